@@ -302,6 +302,11 @@ void hti_dial_met(struct hti_cluster *c,
 {
     memcpy(dial->peer_name, link->name, sizeof dial->peer_name);
     dial->mends = false;
+    /* A learned address is out of date if its node has another one now. */
+    if (dial->transitive && link->hardtack && link->dial != dial) {
+        dial->unlisted =
+            strcmp(dial->target.address, link->connection_string) != 0;
+    }
     set_last(dial, HT_OK, "");
     if (dial->state == HTI_TARGET_WAITING) {
         set_state(c, dial, HTI_TARGET_MET);

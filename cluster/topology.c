@@ -184,12 +184,21 @@ static bool text_of(const ProtobufCBinaryData *data, char buf[HTI_NAME_BUF])
  * does not cost more on a node with many peers. */
 struct known {
     UT_hash_handle hh;
-    char text[]; /* 'n' and a name, or 'a' and an address */
+    char text[]; /* 'n' and a name, 'a' and an address, or 'b' and both */
 };
+
+#define BOTH_BUF (2 * HTI_NAME_BUF)
+
+static const char *
+both(const char *name, const char *address, char buf[BOTH_BUF])
+{
+    snprintf(buf, (size_t)BOTH_BUF, "%s\n%s", name, address);
+    return buf;
+}
 
 static bool knows(struct known *known, char kind, const char *text)
 {
-    char key[HTI_NAME_BUF + 1];
+    char key[BOTH_BUF + 1];
     struct known *k;
 
     snprintf(key, sizeof key, "%c%s", kind, text);
@@ -232,6 +241,20 @@ static void known_free(struct known *known)
     }
 }
 
+/* A learned node that is not connected may have been started again at another
+ * address, and another node may have its address now. */
+static bool know_dial(struct known **known, const struct hti_dial *dial)
+{
+    const char *name = hti_dial_peer_name(dial);
+    char buf[BOTH_BUF];
+
+    if (dial->transitive && (dial->mends || dial->last_err != HT_OK)) {
+        return dial->unlisted ||
+               know(known, 'b', both(name, dial->target.address, buf));
+    }
+    return know(known, 'n', name) && know(known, 'a', dial->target.address);
+}
+
 /* Leaves out the addresses that ractor nodes and roles claim, since they prove
  * nothing. */
 static bool know_all(struct hti_cluster *c, struct known **known)
@@ -247,8 +270,7 @@ static bool know_all(struct hti_cluster *c, struct known **known)
         }
     }
     TAILQ_FOREACH (dial, &c->dials, entry) {
-        good = good && know(known, 'n', hti_dial_peer_name(dial)) &&
-               know(known, 'a', dial->target.address);
+        good = good && know_dial(known, dial);
     }
     return good;
 }
@@ -276,7 +298,8 @@ static bool make_room(struct hti_cluster *c)
 
 /* Adds a node that a peer told us of.  A node that is connected by a link that
  * it made itself is added too: that link may be half-dead, and the node may
- * have forgotten us.  Returns false if there is no room for more. */
+ * have forgotten us.  So is a node that has left: only a handshake shows
+ * whether it was started again.  Returns false if there is no room for more. */
 static bool learn(struct hti_cluster *c,
                   struct known **known,
                   const char *name,
@@ -292,10 +315,11 @@ static bool learn(struct hti_cluster *c,
     bool connected = peer != NULL && !TAILQ_EMPTY(&peer->links);
     const struct hti_link *link;
     struct hti_dial *dial;
+    char buf[BOTH_BUF];
 
     if (knows(*known, 'n', name) ||
         (!connected && knows(*known, 'a', connection_string)) ||
-        (peer != NULL && peer->slot != NULL && peer->slot->left_at != 0)) {
+        knows(*known, 'b', both(name, connection_string, buf))) {
         return true;
     }
     if (c->stopping || !make_room(c) || !know(known, 'n', name) ||
@@ -308,7 +332,7 @@ static bool learn(struct hti_cluster *c,
     link = hti_dial_find_link(c, dial);
     if (link != NULL) {
         hti_dial_met(c, dial, link);
-    } else if (connected) {
+    } else if (connected && !TAILQ_FIRST(&peer->links)->is_broken) {
         /* It is connected, but with another protection than we would use:
          * whoever dialled decided that, so do not dial a second time. */
         hti_dial_free(c, dial, HT_ECANCELLED);

@@ -140,6 +140,48 @@ static void test_a_disconnect_is_not_undone(void **state)
     pipe_free(w);
 }
 
+/* b is started again and meets the seed while a is away from it.  So b is not
+ * told of a, and a must dial b whatever it remembers of b's last life. */
+static void meet_again(bool leaves, const char *name, const char *address)
+{
+    struct pipe_opts opts = {.transitive = true};
+    struct pipe_world *w = pipe_new(5);
+    struct pipe_node *seed = pipe_start(w, "seed", &opts);
+    struct pipe_node *a = pipe_start(w, "a", &opts);
+    struct pipe_node *b = pipe_start(w, "b", &opts);
+
+    /* The later one dials the earlier one. */
+    CHECK_OK(pipe_connect(leaves ? a : b, "seed:1", NULL, true, NULL, NULL));
+    pipe_settle(w);
+    CHECK_OK(pipe_connect(leaves ? b : a, "seed:1", NULL, true, NULL, NULL));
+    pipe_settle(w);
+    CHECK(links(a, b) == 1);
+    if (leaves) {
+        hti_cluster_leave(b->cluster, 5000, "upgrade");
+        pipe_settle(w);
+    }
+    pipe_stop(b);
+    pipe_stop(seed);
+    pipe_run(w, 2000);
+    (void)pipe_start(w, "other-seed", &(struct pipe_opts){.address = "seed:2"});
+    opts.address = address;
+    b = pipe_start(w, name, &opts);
+    CHECK_OK(pipe_connect(b, "seed:2", NULL, true, NULL, NULL));
+    pipe_settle(w);
+    CHECK_OK(pipe_connect(a, "seed:2", NULL, true, NULL, NULL));
+    pipe_run(w, 1000);
+    CHECK(links(a, b) == 1);
+    pipe_free(w);
+}
+
+static void test_an_earlier_life_does_not_hide_a_node(void **state)
+{
+    (void)state;
+    meet_again(true, "b", "b:1");
+    meet_again(false, "b", "b:2");
+    meet_again(false, "c", "b:1");
+}
+
 static bool in_minority(const struct pipe_node *node)
 {
     struct hti_company company;
@@ -181,4 +223,5 @@ static void test_who_is_cut_off_knows_it(void **state)
 CHECK_MAIN(cmocka_unit_test(test_a_leaving_node_is_chosen_last),
            cmocka_unit_test(test_an_older_node_sees_empty_groups),
            cmocka_unit_test(test_a_disconnect_is_not_undone),
+           cmocka_unit_test(test_an_earlier_life_does_not_hide_a_node),
            cmocka_unit_test(test_who_is_cut_off_knows_it))
