@@ -141,6 +141,7 @@ static bool has_turn(const struct hti_dir_member *m)
 
     return share == NULL ||
            (!share->key.peer->leaving &&
+            share->key.peer->reach == HTI_REACH_WELL &&
             (!share->key.peer->limited || TAILQ_FIRST(&share->members) == m));
 }
 
@@ -542,22 +543,34 @@ void hti_rt_group_leave_all(ht_node *node, ht_ref ref)
     pthread_mutex_unlock(&dir->lock);
 }
 
-static void lose_turn(struct hti_dir_member *m)
+static void update_turn(struct hti_dir_member *m)
 {
     struct hti_dir_group *group = m->key.group;
     size_t at = m->index;
 
-    if (at < group->turns_count) {
-        group_place(group, at, group->members[--group->turns_count]);
-        group_place(group, group->turns_count, m);
+    if (has_turn(m) != (at < group->turns_count)) {
+        size_t to = has_turn(m) ? group->turns_count++ : --group->turns_count;
+
+        group_place(group, at, group->members[to]);
+        group_place(group, to, m);
+    }
+}
+
+static void update_turns(struct hti_dir_peer *peer)
+{
+    struct hti_dir_actor *actor;
+    struct hti_dir_member *m;
+
+    LIST_FOREACH (actor, &peer->actors, of_peer) {
+        LIST_FOREACH (m, &actor->members, of_actor) {
+            update_turn(m);
+        }
     }
 }
 
 void hti_rt_node_leaves(ht_node *node, uint64_t peer_node)
 {
     struct hti_directory *dir = node->directory;
-    struct hti_dir_actor *actor;
-    struct hti_dir_member *m;
     struct hti_dir_peer *peer;
 
     pthread_mutex_lock(&dir->lock);
@@ -565,11 +578,21 @@ void hti_rt_node_leaves(ht_node *node, uint64_t peer_node)
     if (peer != NULL && !peer->leaving) {
         peer->leaving = true;
         hti_dir_names_last(peer);
-        LIST_FOREACH (actor, &peer->actors, of_peer) {
-            LIST_FOREACH (m, &actor->members, of_actor) {
-                lose_turn(m);
-            }
-        }
+        update_turns(peer);
+    }
+    pthread_mutex_unlock(&dir->lock);
+}
+
+void hti_rt_node_reach(ht_node *node, uint64_t peer_node, enum hti_reach reach)
+{
+    struct hti_directory *dir = node->directory;
+    struct hti_dir_peer *peer;
+
+    pthread_mutex_lock(&dir->lock);
+    HASH_FIND(hh, dir->peers, &peer_node, sizeof peer_node, peer);
+    if (peer != NULL && peer->reach != reach) {
+        peer->reach = reach;
+        update_turns(peer);
     }
     pthread_mutex_unlock(&dir->lock);
 }

@@ -59,8 +59,9 @@ struct hti_dir_peer {
     LIST_HEAD(, hti_dir_place) places;
     size_t places_count;
     struct hti_dir_use use;
-    bool limited, in_zone;             /* struct hti_announcer */
-    bool leaving;                      /* others are chosen before its actors */
+    bool limited, in_zone; /* struct hti_announcer */
+    bool leaving;          /* others are chosen before its actors */
+    enum hti_reach reach;
     char name[HTI_NAME_BYTES_MAX + 1]; /* NAME@HOST */
 };
 

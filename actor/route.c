@@ -119,14 +119,15 @@ static size_t known_here(const struct hti_dir_group *group)
 static void others_play(struct winner *w,
                         const struct hti_dir_group *group,
                         ht_route_near near,
-                        bool leaving)
+                        bool avoided)
 {
     const struct hti_dir_share *share;
 
     LIST_FOREACH (share, &group->shares, of_group) {
         const struct hti_dir_peer *peer = share->key.peer;
 
-        if (is_near(peer, near) && peer->leaving == leaving) {
+        if (is_near(peer, near) &&
+            (peer->leaving || peer->reach == HTI_REACH_AWAY) == avoided) {
             node_plays(w, peer->name, peer->limited ? 1 : share->count, share);
         }
     }

@@ -378,6 +378,15 @@ void hti_rt_node_down(ht_node *node, uint64_t peer, ht_err err);
 /* The node will end soon: its actors are chosen by name or group only if no
  * other node has one. */
 void hti_rt_node_leaves(ht_node *node, uint64_t peer);
+/* Members of groups on a node whose link is broken are chosen only if no other
+ * node has any.  Keys do not move for a short cut, which nobody shall notice.
+ */
+enum hti_reach {
+    HTI_REACH_WELL,
+    HTI_REACH_BROKEN, /* avoided by turn and by load */
+    HTI_REACH_AWAY,   /* for some time now: by key too */
+};
+void hti_rt_node_reach(ht_node *node, uint64_t peer, enum hti_reach reach);
 /* Tell the actors that watch nodes. */
 void hti_rt_node_event(ht_node *node, const ht_event *event);
 /* The actor on another node takes messages again, or with pid 0 the link to the

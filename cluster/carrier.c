@@ -140,6 +140,12 @@ static ht_err write_on(struct hti_link *link, struct hti_carrier *carrier)
     return HT_OK;
 }
 
+/* The link has got stronger encryption, and neither reads nor writes here. */
+static bool is_too_weak(const struct hti_carrier *carrier)
+{
+    return carrier->mode < carrier->link->mode;
+}
+
 /* Of two connections that were dialled at the same time, both sides choose that
  * of the greater name, so that one is enough. */
 static bool is_better(const struct hti_link *link,
@@ -148,7 +154,8 @@ static bool is_better(const struct hti_link *link,
     const struct hti_carrier *writer = link->writer;
     uint32_t heartbeat_ms = link->cluster->config.heartbeat_ms;
 
-    return writer == NULL || carrier->initiated == writer->initiated ||
+    return writer == NULL || carrier->mode > link->mode ||
+           carrier->initiated == writer->initiated ||
            carrier->since_ms > writer->since_ms + heartbeat_ms ||
            carrier->initiated == (strcmp(link->cluster->name, link->name) > 0);
 }
@@ -182,7 +189,8 @@ static ht_err begin(struct hti_carrier *carrier, uint64_t now_ms)
     struct hti_link *link = carrier->link;
     ht_err err = hti_link_enter(link, now_ms);
 
-    if (err == HT_OK && carrier->generation != link->generation) {
+    if (err == HT_OK &&
+        (carrier->generation != link->generation || is_too_weak(carrier))) {
         err = HT_EDUPLICATE;
     }
     if (err == HT_OK) {
@@ -195,7 +203,8 @@ static ht_err begin(struct hti_carrier *carrier, uint64_t now_ms)
             set_writer(link, NULL); /* it was, for the handshake */
         }
         if (carrier->initiated) {
-            err = link->writer != NULL && hti_link_is_fresh(link, now_ms)
+            err = link->writer != NULL && carrier->mode == link->mode &&
+                          hti_link_is_fresh(link, now_ms)
                       ? HT_EDUPLICATE
                       : write_on(link, carrier);
         }
@@ -323,7 +332,7 @@ ht_err hti_carrier_receive(struct hti_carrier *carrier,
         return hti_stream_append(&carrier->early, data, len);
     }
     if (carrier->is_counted) {
-        return take(carrier, now_ms, data, len);
+        return is_too_weak(carrier) ? HT_OK : take(carrier, now_ms, data, len);
     }
     err = hti_link_enter(link, now_ms);
     if (err == HT_OK) {
@@ -366,8 +375,8 @@ size_t hti_carrier_target(struct hti_carrier *carrier, uint8_t **ret_into)
     const struct hti_link *link = carrier->link;
 
     if (carrier->is_moving ||
-        (carrier->is_counted &&
-         (!carrier->has_from || carrier->position != link->received))) {
+        (carrier->is_counted && (!carrier->has_from || is_too_weak(carrier) ||
+                                 carrier->position != link->received))) {
         return 0;
     }
     return hti_session_target(link->session, ret_into);
@@ -416,6 +425,25 @@ static ht_err tick_idle(const struct hti_carrier *carrier,
     return now_ms >= end_ms ? HT_EDUPLICATE : HT_OK;
 }
 
+static void listen_for_silence(struct hti_carrier *carrier, uint64_t now_ms)
+{
+    struct hti_link *link = carrier->link;
+
+    if (atomic_load(&link->is_unread)) {
+        /* We do not read the link at present, so we cannot hear the peer. */
+        atomic_store_explicit(&link->heard_ms, now_ms, memory_order_relaxed);
+        hti_session_heard(link->session, now_ms);
+    }
+    if (carrier->is_counted && !link->is_broken &&
+        !hti_link_is_fresh(link, now_ms)) {
+        /* Perhaps only this connection is dead. */
+        hti_link_broke(link, true, HT_ETIMEDOUT, "silent for two heartbeats");
+    }
+    if (link->is_broken) {
+        hti_session_heard(link->session, now_ms); /* grace.c decides */
+    }
+}
+
 ht_err hti_carrier_tick(struct hti_carrier *carrier,
                         uint64_t now_ms,
                         uint64_t *ret_deadline_ms)
@@ -423,23 +451,19 @@ ht_err hti_carrier_tick(struct hti_carrier *carrier,
     struct hti_link *link = carrier->link;
     ht_err err;
 
+    hti_grace_timer_fired(link->cluster, carrier->due_ms, now_ms);
+    carrier->due_ms = 0;
     if (carrier->is_moving || (link->writer != carrier &&
                                (link->writer != NULL || link->is_broken))) {
         return tick_idle(carrier, now_ms, ret_deadline_ms);
     }
     err = hti_link_enter(link, now_ms);
-    if (err == HT_OK && atomic_load(&link->is_unread)) {
-        /* We do not read the link at present, so we cannot hear the peer. */
-        atomic_store_explicit(&link->heard_ms, now_ms, memory_order_relaxed);
-        hti_session_heard(link->session, now_ms);
-    }
     if (err == HT_OK) {
+        listen_for_silence(carrier, now_ms);
         err = hti_session_tick(link->session, now_ms, ret_deadline_ms);
     }
-    if (err == HT_OK && carrier->is_counted && !link->is_broken &&
-        !hti_link_is_fresh(link, now_ms)) {
-        /* Perhaps only this connection is dead. */
-        hti_link_broke(link, true, HT_ETIMEDOUT, "silent for two heartbeats");
+    if (err == HT_OK) {
+        carrier->due_ms = *ret_deadline_ms;
     }
     return hti_link_done(link, err);
 }
@@ -458,6 +482,7 @@ struct hti_carrier *hti_carrier_new(struct hti_link *link,
         carrier->io = io;
         carrier->io_arg = io_arg;
         carrier->home = params->home;
+        carrier->mode = params->mode;
         carrier->initiated = params->dial_id != 0;
         enter_list(link, carrier);
         link->writer = carrier;
@@ -494,7 +519,7 @@ static void lose(struct hti_link *link,
         return;
     }
     TAILQ_FOREACH (carrier, &link->carriers, entry) {
-        if (carrier->has_from && !carrier->was_left) {
+        if (carrier->has_from && !carrier->was_left && !is_too_weak(carrier)) {
             best = carrier;
         }
     }

@@ -168,11 +168,22 @@ enum hti_saw {
     HTI_SAW_BROKEN,  /* the link has lost its connection */
     HTI_SAW_RESUMED, /* it has another one */
     HTI_SAW_FAILED,  /* it was dialled, and that failed */
+    /* At the end of the grace, what each witness has said, */
+    HTI_SAW_HEARD,     /* it heard the node ms ago */
+    HTI_SAW_NOT_HEARD, /* it has no connection to the node */
+    HTI_SAW_NO_ANSWER,
+    /* and what follows. */
+    HTI_SAW_WELL,        /* there is no reason to wait longer */
+    HTI_SAW_VOUCHED,     /* a witness hears the node */
+    HTI_SAW_STOOD_STILL, /* this process did, for ms */
+    HTI_SAW_CUT_OFF,     /* most of this node's links are silent */
 };
 struct hti_evidence {
     uint64_t at_ms;
     enum hti_saw what;
     ht_err err;
+    uint64_t ms;
+    uint64_t witness; /* its handle; 0: none */
 };
 #define HTI_EVIDENCE_MAX 16
 /* The last events between this node and that one, the oldest first.  HT_ENOENT:
@@ -182,6 +193,11 @@ hti_cluster_evidence(struct hti_cluster *cluster,
                      const char *name,
                      struct hti_evidence ret[HTI_EVIDENCE_MAX],
                      size_t *ret_count);
+/* Writes the event as a sentence for an operator. */
+void hti_evidence_text(struct hti_cluster *cluster,
+                       const struct hti_evidence *seen,
+                       char *buf,
+                       size_t len);
 
 /* How many nodes this one sees, itself included. */
 struct hti_company {

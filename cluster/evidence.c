@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* evidence.c - the last events between this node and each other one, so that
  * an operator can see why a link is down. */
+#include <stdio.h>
 #include <string.h>
 
 #include "cluster/internal.h"
@@ -22,18 +23,17 @@ is_repeated(const struct hti_peer *peer, enum hti_saw what, ht_err err)
 
 void hti_peer_saw(struct hti_cluster *c,
                   struct hti_peer *peer,
-                  enum hti_saw what,
-                  ht_err err)
+                  struct hti_evidence seen)
 {
-    if (is_repeated(peer, what, err)) {
+    seen.at_ms = ht_now_ms(c->node);
+    if (seen.witness == 0 && is_repeated(peer, seen.what, seen.err)) {
         peer->seen_count--;
     } else if (peer->seen_count == HTI_EVIDENCE_MAX) {
         memmove(peer->seen, peer->seen + 1,
                 sizeof peer->seen - sizeof peer->seen[0]);
         peer->seen_count--;
     }
-    peer->seen[peer->seen_count++] =
-        (struct hti_evidence){ht_now_ms(c->node), what, err};
+    peer->seen[peer->seen_count++] = seen;
 }
 
 void hti_link_saw(struct hti_link *link, ht_node_event event, ht_err reason)
@@ -54,7 +54,8 @@ void hti_link_saw(struct hti_link *link, ht_node_event event, ht_err reason)
     pthread_mutex_lock(&c->lock);
     peer = hti_peer_find(c, link->name);
     if (peer != NULL) {
-        hti_peer_saw(c, peer, seen[event], reason);
+        hti_peer_saw(c, peer,
+                     (struct hti_evidence){.what = seen[event], .err = reason});
     }
     hti_cluster_unlock(c);
 }
@@ -74,4 +75,55 @@ ht_err hti_cluster_evidence(struct hti_cluster *c,
     }
     hti_cluster_unlock(c);
     return peer != NULL ? HT_OK : HT_ENOENT;
+}
+
+/* ---- in words ----------------------------------------------------------- */
+
+static const struct {
+    const char *text;
+    const char *after_time; /* NULL: the event has no time */
+} words[] = {
+    [HTI_SAW_UP] = {"connected", NULL},
+    [HTI_SAW_LEAVES] = {"it says that it leaves", NULL},
+    [HTI_SAW_DOWN] = {"the link was lost: ", NULL},
+    [HTI_SAW_BROKEN] = {"the connection was lost: ", NULL},
+    [HTI_SAW_RESUMED] = {"there is another connection", NULL},
+    [HTI_SAW_FAILED] = {"dialled, and failed: ", NULL},
+    [HTI_SAW_HEARD] = {" heard it ", " ago"},
+    [HTI_SAW_NOT_HEARD] = {" has no connection to it either", NULL},
+    [HTI_SAW_NO_ANSWER] = {" was asked about it, and did not answer", NULL},
+    [HTI_SAW_WELL] = {"given up: no witness hears it, and this node is well",
+                      NULL},
+    [HTI_SAW_VOUCHED] = {"waiting longer: others hear it", NULL},
+    [HTI_SAW_STOOD_STILL] = {"waiting longer: this node stood still for ", ""},
+    [HTI_SAW_CUT_OFF] = {"waiting longer: most links of this node are silent",
+                         NULL},
+};
+
+static const char *witness_name(struct hti_cluster *c, uint64_t witness)
+{
+    const char *name = ht_ref_node_name(c->node, (ht_ref){.node = witness});
+
+    return witness != 0 && name[0] == '\0' ? "a node that has ended" : name;
+}
+
+void hti_evidence_text(struct hti_cluster *c,
+                       const struct hti_evidence *seen,
+                       char *buf,
+                       size_t len)
+{
+    const char *who = witness_name(c, seen->witness);
+    const char *text = words[seen->what].text;
+
+    if (seen->what == HTI_SAW_DOWN && seen->err == HT_OK) {
+        snprintf(buf, len, "it has left");
+    } else if (words[seen->what].after_time != NULL) {
+        snprintf(buf, len, "%s%s%.1f s%s", who, text, (double)seen->ms / 1000,
+                 words[seen->what].after_time);
+    } else {
+        snprintf(buf, len, "%s%s%s", who, text,
+                 seen->err == HT_OK        ? ""
+                 : seen->err == HT_ENOCONN ? "connection closed or refused"
+                                           : ht_strerror(seen->err));
+    }
 }

@@ -173,6 +173,12 @@ void hti_extension_inbound(void *arg, const Hardtack__Wire__Extension *m)
     case HARDTACK__WIRE__EXTENSION__MSG_LEAVE:
         hti_leave_inbound(link, m->leave);
         break;
+    case HARDTACK__WIRE__EXTENSION__MSG_ASK:
+        hti_witness_asked(link, m->ask);
+        break;
+    case HARDTACK__WIRE__EXTENSION__MSG_TELL:
+        hti_witness_told(link, m->tell);
+        break;
     case HARDTACK__WIRE__EXTENSION__MSG_FULL:
         hti_flow_inbound(link, m->full, true);
         break;

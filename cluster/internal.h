@@ -118,6 +118,8 @@ struct hti_carrier {
     const struct hti_link_io *io;
     void *io_arg;
     void *home; /* its loop */
+    enum hti_session_mode mode;
+    uint64_t due_ms; /* of its next tick; 0: not known */
     bool initiated;
     bool is_listed; /* in link->carriers */
     _Atomic bool
@@ -146,6 +148,26 @@ TAILQ_HEAD(hti_carrier_list, hti_carrier);
 
 struct hti_announced;
 
+#define HTI_WITNESSES 3
+
+struct hti_witness {
+    uint64_t node;     /* its handle; 0: none */
+    enum hti_saw said; /* HTI_SAW_HEARD, _NOT_HEARD or _NO_ANSWER */
+    uint64_t heard_ms; /* when it heard the peer, by our clock */
+};
+
+/* How long a broken link waits. */
+struct hti_grace {
+    uint64_t broken_ms;   /* since when */
+    uint64_t from_ms, ms; /* the usual grace */
+    uint64_t until_ms;    /* it waits at least until then */
+    uint64_t ask_ms;      /* when the witnesses are asked next */
+    bool is_silent;       /* it still has its connection */
+    bool is_refused;      /* nobody listens at the peer's address */
+    enum hti_saw reason;  /* what was found after the usual grace; 0: not yet */
+    struct hti_witness witnesses[HTI_WITNESSES];
+};
+
 struct hti_link {
     /* Set when it is made. */
     struct hti_cluster *cluster;
@@ -153,6 +175,7 @@ struct hti_link {
     void *home; /* the loop of its carriers */
     uint64_t order;
     uint64_t connection_id; /* ours, if this node initiated the link */
+    /* Grows with a stronger connection: in the loop, with both locks. */
     enum hti_session_mode mode;
     bool initiated, admin;
     char address[HTI_NAME_BUF];
@@ -213,8 +236,7 @@ struct hti_link {
     bool leaving; /* the peer has said so */
     char leaves_why[64];
     bool is_broken;          /* no connection at present */
-    uint64_t broken_ms;      /* then: since when */
-    uint64_t give_up_ms;     /* then: when it goes down */
+    struct hti_grace grace;  /* while it is broken */
     char name[HTI_NAME_BUF]; /* "" until known */
     char connection_string[HTI_NAME_BUF];
 
@@ -262,6 +284,8 @@ struct hti_cluster {
     bool stopping;
     bool leaving;  /* dials nobody, and no node may dial it */
     bool minority; /* as last logged */
+    uint64_t still_from_ms, still_until_ms; /* the last standstill */
+    _Atomic uint64_t grace_due_ms;          /* of hti_links_expire() */
     uint64_t next_order, next_dial, last_connection_id;
     struct hti_slots slots;
     struct hti_peer *peers;
@@ -470,9 +494,30 @@ void hti_link_mended(struct hti_link *link);
 /* Somebody claims to be that node, and a handshake is under way: a broken link
  * to it waits for that.  Call it with the cluster's lock. */
 void hti_resume_expected(struct hti_cluster *c, const struct hti_hello *peer);
-/* Ends the links that have been broken for too long.  Returns when the next one
- * has to be. */
+
+/* grace.c */
+/* The link breaks, or loses the connection that was silent.  Call it with both
+ * locks, before is_broken is set. */
+void hti_grace_begin(struct hti_link *link, uint64_t now_ms);
+/* A handshake with its peer is under way.  Call it with the cluster's lock. */
+void hti_grace_expect(struct hti_link *link);
+/* Notes a standstill of this process if the timer is late; due_ms may be 0. */
+void hti_grace_timer_fired(struct hti_cluster *c,
+                           uint64_t due_ms,
+                           uint64_t now_ms);
+/* Ends the links that have been broken for too long, and asks the witnesses of
+ * others.  Returns when to call it again. */
 uint64_t hti_links_expire(struct hti_cluster *c, uint64_t now_ms);
+
+/* witness.c; call with link->lock held, */
+void hti_witnesses_ask(struct hti_link *link);
+void hti_witness_asked(struct hti_link *link, const Hardtack__Wire__Ask *m);
+void hti_witness_told(struct hti_link *link, const Hardtack__Wire__Tell *m);
+/* and these with the cluster's.  Until when the peer counts as heard by others;
+ * 0: nobody has heard it. */
+uint64_t hti_witnesses_vouch_until(const struct hti_link *link);
+/* Adds their answers to the evidence. */
+void hti_witnesses_record(struct hti_link *link, uint64_t now_ms);
 
 /* verdict.c; call with link->lock held. */
 enum hti_verdict
@@ -554,8 +599,7 @@ void hti_link_saw(struct hti_link *link, ht_node_event event, ht_err reason);
 /* Call with the cluster's lock held. */
 void hti_peer_saw(struct hti_cluster *c,
                   struct hti_peer *peer,
-                  enum hti_saw what,
-                  ht_err err);
+                  struct hti_evidence seen);
 
 /* leave.c */
 /* Tells the peer, if it understands that. */

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* resume.c - links that outlive their connections: which connection belongs to
- * which link, what has arrived, and how long a link waits for the next
- * connection.
+ * which link, and what has arrived.
  *
  * A link between one life of each node has a generation, from 1.  A node that
  * gives the link up forgets its streams and adds one.  Each handshake says both
@@ -11,15 +10,6 @@
 #include <string.h>
 
 #include "cluster/internal.h"
-
-/* How long a link waits if the peer's kernel has ended the connection.  Then
- * the peer's process has mostly ended too, so it is less than for silence. */
-static uint64_t patience_ms(const struct hti_cluster *c)
-{
-    uint32_t silence_ms = c->config.silence_ms;
-
-    return silence_ms == HT_INFINITE ? 1000 : silence_ms / 5;
-}
 
 /* ---- handshakes --------------------------------------------------------- */
 
@@ -65,6 +55,14 @@ void hti_resume_keep_ticket(struct hti_node_slot *slot,
     }
 }
 
+/* Whether the link may go on by the connection of own.  It may get stronger
+ * encryption, but cannot become the administrator's. */
+static bool can_carry(const struct hti_link *own, const struct hti_link *link)
+{
+    return own->mode == link->mode ||
+           (own->mode > link->mode && own->mode != HTI_MODE_PEERCRED);
+}
+
 /* The acceptor knows what the peer has said, and answers with the generation
  * that holds. */
 static ht_err answer(const struct hti_link *own,
@@ -81,7 +79,7 @@ static ht_err answer(const struct hti_link *own,
         /* It has a stream of which we know nothing. */
         ret->generation +=
             peer->generation == ret->generation && peer->received > 0;
-    } else if (!is_new(link) && link->mode == own->mode &&
+    } else if (!is_new(link) && can_carry(own, link) &&
                (peer->generation < ret->generation || !peer->proved)) {
         return HT_EDUPLICATE;
     }
@@ -106,7 +104,7 @@ ht_err hti_resume_state(void *arg,
     }
     if (known.link != NULL && own->mode < known.link->mode) {
         err = HT_EDUPLICATE; /* never go on with less protection */
-    } else if (known.link != NULL && own->mode > known.link->mode) {
+    } else if (known.link != NULL && !can_carry(own, known.link)) {
         ret_own->generation++;
     } else if (known.link != NULL) {
         ret_own->received = known.link->received;
@@ -152,7 +150,7 @@ ht_err hti_resume_judge(struct hti_link *own,
         own->generation = agreed;
         return HT_OK;
     }
-    if ((!is_new(link) && !said->proved) || link->mode != own->mode) {
+    if ((!is_new(link) && !said->proved) || !can_carry(own, link)) {
         return HT_EDUPLICATE;
     }
     hti_resume_keep_ticket(known.slot, peer);
@@ -220,14 +218,12 @@ void hti_link_broke(struct hti_link *link,
 
     pthread_mutex_lock(&c->lock);
     was_broken = link->is_broken;
+    hti_grace_begin(link, now_ms);
     link->is_broken = true;
-    link->broken_ms = was_broken ? link->broken_ms : now_ms;
-    /* A silent connection ends by itself, if no other comes. */
-    link->give_up_ms =
-        link->writer == NULL ? now_ms + patience_ms(c) : UINT64_MAX;
     hti_dials_broken(c, link, had_progress);
     hti_cluster_unlock(c);
     if (!was_broken) {
+        hti_rt_node_reach(c->node, link->handle, HTI_REACH_BROKEN);
         hti_log(hti_rt_log(c->node), HT_LOG_DEBUG, "HT-NODE-BROKEN",
                 "name=\"%s\" err=%s text=\"%s\"", link->name, ht_errname(why),
                 text == NULL ? "" : text);
@@ -240,13 +236,9 @@ void hti_link_broke(struct hti_link *link,
 void hti_resume_expected(struct hti_cluster *c, const struct hti_hello *peer)
 {
     struct hti_link *link = look_up(c, peer).link;
-    uint64_t until_ms = ht_now_ms(c->node) + patience_ms(c);
 
-    /* Nothing is proved yet, so this must not go on for ever. */
-    if (link != NULL && link->is_broken && link->give_up_ms != 0 &&
-        link->give_up_ms != UINT64_MAX &&
-        until_ms - link->broken_ms <= c->config.silence_ms) {
-        link->give_up_ms = until_ms;
+    if (link != NULL) {
+        hti_grace_expect(link);
     }
 }
 
@@ -259,80 +251,21 @@ void hti_link_mended(struct hti_link *link)
     was_broken = link->is_broken;
     link->is_broken = false;
     link->initiated = link->writer->initiated;
-    if (was_broken) {
+    if (was_broken || link->mode != link->writer->mode) {
+        link->mode = link->writer->mode;
         hti_dials_attached(c, link);
     }
     hti_cluster_unlock(c);
     if (was_broken) {
+        hti_rt_node_reach(c->node, link->handle, HTI_REACH_WELL);
         /* Silence counts from now. */
         atomic_store_explicit(&link->heard_ms, link->now_ms,
                               memory_order_relaxed);
         hti_session_continue(link->session, link->now_ms);
-        hti_log(hti_rt_log(c->node), HT_LOG_DEBUG, "HT-NODE-RESUMED",
-                "name=\"%s\" ms=%llu", link->name,
-                (unsigned long long)(ht_now_ms(c->node) - link->broken_ms));
+        hti_log(
+            hti_rt_log(c->node), HT_LOG_DEBUG, "HT-NODE-RESUMED",
+            "name=\"%s\" ms=%llu", link->name,
+            (unsigned long long)(ht_now_ms(c->node) - link->grace.broken_ms));
         hti_link_event(link, HT_NODE_RESUMED, HT_OK, "");
-    }
-}
-
-void hti_cluster_dial_refused(struct hti_cluster *c, uint64_t dial_id)
-{
-    const struct hti_dial *dial;
-    struct hti_link *link;
-
-    pthread_mutex_lock(&c->lock);
-    dial = hti_dial_by_id(c, dial_id);
-    TAILQ_FOREACH (link, &c->links, entry) {
-        if (dial != NULL && dial->was_reached && link->is_broken &&
-            strcmp(link->name, dial->peer_name) == 0) {
-            link->give_up_ms = 0;
-        }
-    }
-    hti_cluster_unlock(c);
-}
-
-/* When a broken link goes down, unless it gets a connection before. */
-static uint64_t gives_up_ms(struct hti_link *link)
-{
-    return hti_link_close_why(link) != HT_OK ? 0 : link->give_up_ms;
-}
-
-static void give_up(struct hti_link *link)
-{
-    bool over;
-
-    pthread_mutex_lock(&link->lock);
-    over = link->is_broken && !link->detached;
-    if (over) {
-        hti_link_detach(link, HT_ENOCONN, "no connection for too long");
-    }
-    pthread_mutex_unlock(&link->lock);
-    if (over) {
-        hti_link_end(link, HT_ENOCONN, "no connection for too long");
-    }
-}
-
-uint64_t hti_links_expire(struct hti_cluster *c, uint64_t now_ms)
-{
-    for (;;) {
-        struct hti_link *link, *due = NULL;
-        uint64_t next_ms = UINT64_MAX;
-
-        pthread_mutex_lock(&c->lock);
-        TAILQ_FOREACH (link, &c->links, entry) {
-            uint64_t at_ms = link->is_broken ? gives_up_ms(link) : UINT64_MAX;
-
-            if (at_ms <= now_ms) {
-                due = hti_link_ref(link);
-                break;
-            }
-            next_ms = at_ms < next_ms ? at_ms : next_ms;
-        }
-        hti_cluster_unlock(c);
-        if (due == NULL) {
-            return next_ms;
-        }
-        give_up(due);
-        hti_link_unref(due);
     }
 }

@@ -355,8 +355,9 @@ static void attempt_failed(struct hti_cluster *c,
     struct hti_peer *peer = hti_peer_find(c, hti_dial_peer_name(dial));
     struct hti_dial *source = dial->source;
 
-    if (peer != NULL && TAILQ_EMPTY(&peer->links)) {
-        hti_peer_saw(c, peer, HTI_SAW_FAILED, err);
+    if (peer != NULL && (TAILQ_EMPTY(&peer->links) || dial->mends)) {
+        hti_peer_saw(c, peer,
+                     (struct hti_evidence){.what = HTI_SAW_FAILED, .err = err});
     }
     waiters_done(c, dial, err, text);
     dial->failed++;

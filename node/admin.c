@@ -535,25 +535,6 @@ static void on_disconnect(struct asked *asked, const void *data)
 
 /* ---- evidence ----------------------------------------------------------- */
 
-static const char *words_of(const struct hti_evidence *seen)
-{
-    switch (seen->what) {
-    case HTI_SAW_UP:
-        return "connected";
-    case HTI_SAW_LEAVES:
-        return "it says that it leaves";
-    case HTI_SAW_DOWN:
-        return seen->err == HT_OK ? "it has left" : "the link was lost: ";
-    case HTI_SAW_BROKEN:
-        return "the connection was lost: ";
-    case HTI_SAW_RESUMED:
-        return "there is another connection";
-    case HTI_SAW_FAILED:
-        break;
-    }
-    return "dialled, and failed: ";
-}
-
 static void on_why(struct asked *asked, const void *data)
 {
     const Hardtack__Admin__WhyRequest *in = data;
@@ -569,15 +550,12 @@ static void on_why(struct asked *asked, const void *data)
         Hardtack__Admin__WhyEvent *event =
             hti_arena_add(asked->memory, &out->events, &out->n_events,
                           &hardtack__admin__why_event__descriptor);
-        char text[120];
+        char text[HTI_NAME_BYTES_MAX + 120];
 
         if (event == NULL) {
             break;
         }
-        snprintf(text, sizeof(text), "%s%s", words_of(&seen[i]),
-                 seen[i].err == HT_OK        ? ""
-                 : seen[i].err == HT_ENOCONN ? "connection closed or refused"
-                                             : ht_strerror(seen[i].err));
+        hti_evidence_text(server->cluster, &seen[i], text, sizeof(text));
         event->ago_ms = now_ms - seen[i].at_ms;
         event->text = hti_arena_text(asked->memory, text);
     }

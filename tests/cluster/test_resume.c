@@ -183,7 +183,42 @@ static void test_many_cuts(void **state)
     pipe_free(w);
 }
 
-CHECK_MAIN(cmocka_unit_test(test_nobody_notices_a_cut),
+static void count_encrypted(const ht_peer_info *info, void *arg)
+{
+    *(unsigned *)arg += strcmp(info->state, "ready") == 0 &&
+                        strcmp(info->encryption, "cookie") == 0;
+}
+
+/* Whichever side dials, with messages under way in both directions. */
+static void test_stronger_encryption_takes_the_link_over(void **state)
+{
+    (void)state;
+    for (unsigned side = 0; side < 2; side++) {
+        const struct hti_target target = {.address = side ? "a:1" : "b:1",
+                                          .encryption = HT_ENCRYPT_COOKIE};
+        unsigned encrypted = 0;
+
+        start(3, 0);
+        pipe_set_encrypted(w);
+        CHECK_OK(hti_cluster_connect((side ? b : a)->cluster, &target, false,
+                                     NULL, NULL));
+        for (unsigned i = 0; i < 100; i++) {
+            CHECK_OK(probe_cast(a, &pa, to_b, "There"));
+            CHECK_OK(probe_cast(b, &pb, ht_find(b->node, "pa"), "Back"));
+            pipe_run(w, 1);
+        }
+        pipe_run(w, 20000);
+        ht_peer_each(a->node, count_encrypted, &encrypted);
+        ht_peer_each(b->node, count_encrypted, &encrypted);
+        CHECK(encrypted == 2 && pipe_connections(w) == 1 && pipe_dials(w) == 2);
+        CHECK(pa.casts == 100 && pb.casts == 100);
+        CHECK(pa.ups == 1 && pb.ups == 1 && pa.broken == 0 && pb.broken == 0);
+        pipe_free(w);
+    }
+}
+
+CHECK_MAIN(cmocka_unit_test(test_stronger_encryption_takes_the_link_over),
+           cmocka_unit_test(test_nobody_notices_a_cut),
            cmocka_unit_test(test_the_release_before_notices),
            cmocka_unit_test(test_after_a_while_both_give_up),
            cmocka_unit_test(test_silence),

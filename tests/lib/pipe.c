@@ -538,6 +538,11 @@ void pipe_run(struct pipe_world *w, uint64_t ms)
     (void)pipe_until(w, NULL, NULL, ms);
 }
 
+void pipe_stand_still(struct pipe_world *w, uint64_t ms)
+{
+    w->now_ns += ms * MS;
+}
+
 /* ---- nodes -------------------------------------------------------------- */
 
 struct pipe_world *pipe_new(uint64_t seed)

@@ -62,6 +62,8 @@ bool pipe_until(struct pipe_world *world,
                 bool (*done)(void *arg),
                 void *arg,
                 uint64_t ms);
+/* That time passes while no node runs. */
+void pipe_stand_still(struct pipe_world *world, uint64_t ms);
 uint64_t pipe_now_ms(const struct pipe_world *world);
 
 /* New streams count as encrypted by the cookie. */
