@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* sim.c - simulated time, nodes and faults, and the checks. */
+/* sim.c - simulated time, nodes and faults. */
 #include "tests/sim/sim.h"
 
 #include <assert.h>
@@ -10,8 +10,7 @@
 
 #include "tests/sim/sim_internal.h"
 
-#define TURN_BUDGET   64
-#define LISTING_BYTES (256 * 1024)
+#define TURN_BUDGET 64
 
 /* ---- chance ------------------------------------------------------------- */
 
@@ -99,16 +98,22 @@ node_log(ht_log_level level, const char *id, const char *text, void *arg)
 
     (void)level;
     sim_note(n->sim, "%s > %s %s", n->name, id, text);
+    if (n->sim->sick != NULL && strcmp(id, "HT-NODE-DOWN") == 0) {
+        n->downs++;
+        if (n != n->sim->sick && strstr(text, n->sim->sick->name) == NULL) {
+            sim_violation(n->sim, "%s: a healthy pair goes down: %s", n->name,
+                          text);
+        }
+    }
 }
 
-/* What some nodes of each seed cannot do yet, like those of older releases. */
-static uint64_t lacks(const struct sim *sim, unsigned node)
+/* Each seed has a node of the release before, and up to two of this one.  The
+ * others may change their release with each start. */
+static bool is_older(struct sim *sim, unsigned node)
 {
-    uint64_t mixed = sim->options.seed * UINT64_C(0x9e3779b97f4a7c15);
+    uint64_t place = (sim->options.seed + node) % sim->nodes_count;
 
-    return (mixed >> (8 + node)) % 4 == 0 && !sim->options.only_cuts
-               ? HTI_CAP_MEMBERS | HTI_CAP_STREAM | HTI_CAP_FLOW
-               : 0;
+    return place == 0 || (place > 2 && sim_below(sim, 4) == 0);
 }
 
 static void node_start(struct sim *sim, unsigned i)
@@ -132,9 +137,8 @@ static void node_start(struct sim *sim, unsigned i)
         .heartbeat_ms = 1000,
         .silence_ms = 5000,
         .redial_min_ms = 100,
-        .redial_max_ms = 5000,
+        .redial_max_ms = sim->options.step_ms != 0 ? 30000 : 5000,
         .hidden = n->hidden,
-        .lacks = lacks(sim, i),
         .transitive = sim->way == SIM_TRANSITIVE && !n->hidden,
         .encryption = HT_ENCRYPT_NONE,
         .outbox_bytes_max = sim->outbox_bytes_max,
@@ -144,6 +148,9 @@ static void node_start(struct sim *sim, unsigned i)
     };
     ht_err err;
 
+    n->is_older = is_older(sim, i);
+    config.lacks =
+        n->is_older ? HTI_CAP_MEMBERS | HTI_CAP_STREAM | HTI_CAP_FLOW : 0;
     n->incarnation++;
     n->calls_started = 0;
     n->calls_ended = 0;
@@ -263,6 +270,9 @@ static uint64_t next_event(struct sim *sim)
             next = at < next ? at : next;
         }
     }
+    if (sim->options.step_ms != 0 && next != UINT64_MAX && next > sim->now_ms) {
+        next += sim->options.step_ms - 1 - (next - 1) % sim->options.step_ms;
+    }
     return next;
 }
 
@@ -322,10 +332,9 @@ struct sim *sim_new(const struct sim_options *options)
     sim->rng = options->seed;
     TAILQ_INIT(&sim->conns);
     TAILQ_INIT(&sim->dials);
-    sim->nodes_count = options->nodes != 0
-                           ? options->nodes
-                           : 2 + sim_below(sim, SIM_NODES_MAX - 1);
-    sim->latency_ms = 1 + sim_below(sim, 50);
+    sim->nodes_count =
+        options->nodes != 0 ? options->nodes : 2 + sim_below(sim, 7);
+    sim->latency_ms = options->step_ms != 0 ? 1 : 1 + sim_below(sim, 50);
     sim->mode = sim_below(sim, 2) ? HTI_MODE_COOKIE : HTI_MODE_NONE;
     sim->way = (enum sim_way)sim_below(sim, 3);
     sim->outbox_bytes_max = sim_below(sim, 2) ? 8u << 20 : 32u << 10;
@@ -352,6 +361,7 @@ void sim_free(struct sim *sim)
     if (sim == NULL) {
         return;
     }
+    sim->sick = NULL;
     for (unsigned i = 0; i < sim->all_count; i++) {
         node_free(&sim->nodes[i], true);
     }
@@ -378,8 +388,8 @@ static void dial(struct sim *sim, unsigned from, const char *address)
 }
 
 /* In every pair at least one node keeps dialling.  In some both do, so that
- * connections cross.  Transitive nodes dial the first one, learn about the
- * others, and dial each other all at once. */
+ * connections cross, and some dial a second address.  Transitive nodes dial the
+ * first one, learn about the others, and dial each other all at once. */
 static void connect_node(struct sim *sim, unsigned i)
 {
     if (sim->way == SIM_BY_LIST) {
@@ -397,6 +407,12 @@ static void connect_node(struct sim *sim, unsigned i)
     for (unsigned j = 0; j < sim->nodes_count; j++) {
         if (i != j && (i < j || sim_below(sim, 2))) {
             dial(sim, i, sim->nodes[j].address);
+        }
+        if (i != j && sim_below(sim, 4) == 0) {
+            char second[40];
+
+            snprintf(second, sizeof second, "+%s", sim->nodes[j].address);
+            dial(sim, i, second);
         }
     }
 }
@@ -485,7 +501,9 @@ void sim_cut(struct sim *sim)
 {
     struct sim_conn *conn = sim_net_random(sim);
 
-    if (conn != NULL) {
+    if (conn != NULL && (!sim->options.only_cuts ||
+                         (!sim->nodes[conn->end[0].node].is_older &&
+                          !sim->nodes[conn->end[1].node].is_older))) {
         sim_net_cut(sim, conn);
     }
 }
@@ -521,6 +539,7 @@ void sim_heal(struct sim *sim)
     memset(sim->partitioned, 0, sizeof(sim->partitioned));
     for (unsigned i = 0; i < sim->all_count; i++) {
         sim->nodes[i].frozen_ms = 0;
+        sim->nodes[i].is_lossy = false;
     }
     for (unsigned i = 0; i < sim->all_count; i++) {
         if (sim->nodes[i].draining || sim->nodes[i].hidden) {
@@ -541,237 +560,4 @@ void sim_act(struct sim *sim)
         sim_work_act(n);
         hti_sched_leave(n->node);
     }
-}
-
-/* ---- what must hold ----------------------------------------------------- */
-
-struct listing {
-    ht_node *node;
-    char **lines;
-    size_t count;
-    size_t cap;
-};
-
-static void list_group(const char *scope,
-                       const char *group,
-                       const ht_ref *refs,
-                       size_t count,
-                       void *arg)
-{
-    struct listing *l = arg;
-
-    for (size_t i = 0; i < count; i++) {
-        char ref[320];
-        char line[512];
-        ht_ref_format(l->node, refs[i], ref, sizeof(ref));
-        snprintf(line, sizeof(line), "%s/%s %s", scope, group, ref);
-        if (l->count == l->cap) {
-            l->cap = l->cap ? l->cap * 2 : 64;
-            l->lines = realloc(l->lines, l->cap * sizeof(*l->lines));
-            assert(l->lines != NULL);
-        }
-        l->lines[l->count++] = strdup(line);
-    }
-}
-
-static int compare_lines(const void *a, const void *b)
-{
-    return strcmp(*(char *const *)a, *(char *const *)b);
-}
-
-static void list_groups(struct sim_node *n, struct listing *l)
-{
-    memset(l, 0, sizeof(*l));
-    l->node = n->node;
-    ht_group_each(n->node, list_group, l);
-    if (l->count > 0) {
-        qsort(l->lines, l->count, sizeof(*l->lines), compare_lines);
-    }
-}
-
-static void free_listing(struct listing *l)
-{
-    for (size_t i = 0; i < l->count; i++) {
-        free(l->lines[i]);
-    }
-    free(l->lines);
-}
-
-static void print_listing(const char *name, const struct listing *l)
-{
-    for (size_t i = 0; i < l->count; i++) {
-        printf("  %s sees %s\n", name, l->lines[i]);
-    }
-}
-
-static bool same(struct sim *sim,
-                 const struct sim_node *n,
-                 const struct listing *a,
-                 const struct listing *b)
-{
-    size_t i = 0;
-
-    while (i < a->count && i < b->count &&
-           strcmp(a->lines[i], b->lines[i]) == 0) {
-        i++;
-    }
-    if (i < a->count || i < b->count) {
-        if (sim->options.trace) {
-            print_listing(sim->nodes[0].name, a);
-            print_listing(n->name, b);
-        }
-        sim_violation(sim, "groups differ at %s and %s: %s, %s",
-                      sim->nodes[0].name, n->name,
-                      i < a->count ? a->lines[i] : "-",
-                      i < b->count ? b->lines[i] : "-");
-        return false;
-    }
-    return true;
-}
-
-/* Whatever n finds under the name must be local's actor of that name. */
-static void check_found(struct sim_node *n,
-                        const char *text,
-                        const struct sim_node *local,
-                        const char *name)
-{
-    ht_ref found = ht_find(n->node, text);
-    ht_ref there = local != NULL ? ht_whereis(local->node, name) : (ht_ref){0};
-    char is[320] = "nobody", want[320] = "nobody";
-
-    if (!ht_ref_is_none(found)) {
-        ht_ref_format(n->node, found, is, sizeof(is));
-    }
-    if (!ht_ref_is_none(there)) {
-        ht_ref_format(local->node, there, want, sizeof(want));
-    }
-    if (strcmp(is, want) != 0) {
-        sim_violation(n->sim, "%s finds %s as \"%s\", not %s", n->name, is,
-                      text, want);
-    }
-}
-
-/* All nodes must choose the same member for a key. */
-static void check_key(struct sim *sim, const char *group, unsigned key)
-{
-    const ht_route route = {
-        .by = HT_BY_KEY, .key = &key, .key_len = sizeof key};
-    char first[320] = "", text[320];
-
-    for (unsigned i = 0; i < sim->nodes_count; i++) {
-        struct sim_node *n = &sim->nodes[i];
-        ht_ref ref;
-
-        snprintf(text, sizeof text, "nobody");
-        if (ht_group_route(n->node, NULL, group, &route, &ref) == HT_OK) {
-            ht_ref_format(n->node, ref, text, sizeof text);
-        }
-        if (i == 0) {
-            memcpy(first, text, sizeof first);
-        } else if (strcmp(text, first) != 0) {
-            sim_violation(sim, "%s chooses %s for key %u of %s, not %s",
-                          n->name, text, key, group, first);
-        }
-    }
-}
-
-/* If several nodes have the name, all others must find it on the same one. */
-static void check_name(struct sim *sim, const char *name)
-{
-    const struct sim_node *first = NULL;
-
-    for (unsigned i = 0; i < sim->nodes_count; i++) {
-        const struct sim_node *n = &sim->nodes[i];
-
-        if (!ht_ref_is_none(ht_whereis(n->node, name)) &&
-            (first == NULL ||
-             strcmp(ht_node_name(n->node), ht_node_name(first->node)) < 0)) {
-            first = n;
-        }
-    }
-    for (unsigned i = 0; i < sim->nodes_count; i++) {
-        struct sim_node *n = &sim->nodes[i];
-        bool has = !ht_ref_is_none(ht_whereis(n->node, name));
-
-        check_found(n, name, has ? n : first, name);
-        for (unsigned k = 0; k < sim->nodes_count; k++) {
-            char text[320];
-
-            snprintf(text, sizeof(text), "%s:%s",
-                     ht_node_name(sim->nodes[k].node), name);
-            check_found(n, text, &sim->nodes[k], name);
-        }
-    }
-}
-
-static void count_links(const ht_peer_info *info, void *arg)
-{
-    unsigned *ready = arg;
-
-    if (strcmp(info->state, "ready") == 0) {
-        (*ready)++;
-    }
-}
-
-bool sim_check_always(struct sim *sim)
-{
-    return sim->violations == 0;
-}
-
-bool sim_check_settled(struct sim *sim)
-{
-    struct listing first;
-
-    list_groups(&sim->nodes[0], &first);
-    for (unsigned i = 0; i < sim->nodes_count; i++) {
-        struct sim_node *n = &sim->nodes[i];
-        unsigned ready = 0;
-        struct listing mine;
-        list_groups(n, &mine);
-        (void)same(sim, n, &first, &mine);
-        free_listing(&mine);
-        ht_peer_each(n->node, count_links, &ready);
-        if (ready != sim->nodes_count - 1) {
-            sim_violation(sim, "%s has %u ready links", n->name, ready);
-        }
-        if (n->calls_started != n->calls_ended) {
-            sim_violation(sim, "%s: %llu calls started, %llu ended", n->name,
-                          (unsigned long long)n->calls_started,
-                          (unsigned long long)n->calls_ended);
-        }
-        sim_work_check(n);
-    }
-    free_listing(&first);
-    for (unsigned i = 0; i < SIM_NAMES; i++) {
-        char name[16];
-
-        sim_work_name(i, name);
-        check_name(sim, name);
-    }
-    for (unsigned i = 0; i < SIM_GROUPS * 4; i++) {
-        char group[16];
-
-        sim_work_group(i % SIM_GROUPS, group);
-        check_key(sim, group, i);
-    }
-    {
-        struct sim_conn *conn;
-        unsigned live = 0;
-        TAILQ_FOREACH (conn, &sim->conns, entry) {
-            /* A handshake may be under way: a node may dial itself. */
-            for (unsigned i = 0; i < 2; i++) {
-                live += conn->end[i].carrier != NULL &&
-                        hti_carrier_is_open(conn->end[i].carrier);
-            }
-        }
-        if (live != sim->nodes_count * (sim->nodes_count - 1)) {
-            sim_violation(sim, "%u ends of links are left", live);
-        }
-    }
-    return sim->violations == 0;
-}
-
-uint64_t sim_signature(const struct sim *sim)
-{
-    return sim->signature;
 }

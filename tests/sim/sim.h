@@ -12,7 +12,7 @@
 
 #include "cluster/cluster.h"
 
-#define SIM_NODES_MAX   8
+#define SIM_NODES_MAX   32
 #define SIM_CLIENTS_MAX 2
 
 struct sim_options {
@@ -20,8 +20,13 @@ struct sim_options {
     unsigned nodes;  /* 0: 2 to 8, from the seed */
     unsigned faults; /* how many; 0: from the seed */
     bool trace;      /* print every event */
-    /* Nothing but cuts will happen, which nobody may notice. */
+    /* Nothing but cuts between nodes of this release will happen, which nobody
+     * may notice. */
     bool only_cuts;
+    /* For large clusters: time goes in steps of this length, which is also the
+     * latency, and bytes are not split.  Pauses between dials are the default
+     * ones, and lists are complete. */
+    unsigned step_ms;
 };
 
 struct sim;
@@ -32,6 +37,8 @@ void sim_free(struct sim *sim);
 
 /* Lets that much time pass. */
 void sim_run(struct sim *sim, uint64_t for_ms);
+/* The same, until each pair has a ready link; false: not within that time. */
+bool sim_until_meshed(struct sim *sim, uint64_t within_ms);
 uint64_t sim_now(const struct sim *sim);
 unsigned sim_nodes(const struct sim *sim);
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* sim_internal.h - shared by sim.c (time, nodes, checks), sim_net.c (streams)
- * and sim_work.c (actors and their actions). */
+/* sim_internal.h - shared by sim.c (time, nodes), sim_check.c, sim_net.c
+ * (streams) and sim_work.c (actors and their actions). */
 #ifndef TESTS_SIM_SIM_INTERNAL_H
 #define TESTS_SIM_SIM_INTERNAL_H
 
@@ -49,6 +49,7 @@ struct sim_dial {
     TAILQ_ENTRY(sim_dial) entry;
     uint64_t at_ms;
     uint64_t dial_id;
+    unsigned lost; /* of its packets */
     unsigned from;
     unsigned to; /* SIM_NOBODY, SIM_LIST */
 };
@@ -60,6 +61,13 @@ TAILQ_HEAD(sim_dials, sim_dial);
 struct sim_monitor {
     uint64_t id;
     ht_ref ref;
+};
+
+#define SIM_TARGETS_MAX 64
+
+struct sim_last_cast {
+    ht_ref to;
+    uint64_t seq;
 };
 
 struct sim_node {
@@ -81,13 +89,17 @@ struct sim_node {
     uint64_t timers_fired;
     bool computes; /* the client does, and handles nothing else */
     uint64_t casts;
-    struct sim_monitor monitors[SIM_MONITORS_MAX]; /* not fired yet */
+    struct sim_last_cast last_casts[SIM_TARGETS_MAX]; /* by a hash of the ref */
+    struct sim_monitor monitors[SIM_MONITORS_MAX];    /* not fired yet */
     size_t monitors_count;
     /* Senders that were refused and wait to be told. */
     ht_ref waits[SIM_WAITS_MAX];
     size_t waits_count;
     bool draining;
     bool hidden;
+    bool is_older;  /* it speaks the release before */
+    bool is_lossy;  /* half of its packets are lost */
+    unsigned downs; /* links that it has lost */
 };
 
 enum sim_way {
@@ -113,6 +125,7 @@ struct sim {
     unsigned latency_ms; /* at most */
     enum hti_session_mode mode;
     struct hti_keyring *keys;
+    const struct sim_node *sick; /* if set, no other pair may go down */
     unsigned violations;
     unsigned computing; /* handlers that run the simulation inside themselves */
 };
@@ -128,7 +141,7 @@ void sim_violation(struct sim *sim, const char *format, ...)
 /* sim_net.c */
 extern const struct hti_cluster_io sim_cluster_io;
 uint64_t sim_net_next(struct sim *sim); /* when the next event is due */
-/* Handles one event; false: none was due. */
+/* Handles one event, or with step_ms many; false: none was due. */
 bool sim_net_step(struct sim *sim);
 void sim_net_flush(struct sim *sim); /* writes what the links have queued */
 void sim_net_drop_node(struct sim *sim, unsigned node, bool tell_peers);

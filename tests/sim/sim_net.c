@@ -4,7 +4,20 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cluster/internal.h"
 #include "tests/sim/sim_internal.h"
+
+static bool is_lost(struct sim *sim, unsigned from, unsigned to)
+{
+    return (sim->nodes[from].is_lossy || sim->nodes[to].is_lossy) &&
+           sim_below(sim, 2) == 0;
+}
+
+/* The length of the next piece of len bytes. */
+static size_t piece(struct sim *sim, size_t len)
+{
+    return sim->options.step_ms != 0 ? len : 1 + sim_below(sim, (unsigned)len);
+}
 
 /* ---- dialling ----------------------------------------------------------- */
 
@@ -21,7 +34,9 @@ io_dial(void *arg, uint64_t dial_id, const struct hti_target *target)
     dial->to =
         strcmp(target->address, SIM_LIST_ADDRESS) == 0 ? SIM_LIST : SIM_NOBODY;
     for (unsigned i = 0; i < n->sim->nodes_count; i++) {
-        if (strcmp(n->sim->nodes[i].address, target->address) == 0) {
+        /* Its second address begins with a plus sign. */
+        if (strcmp(n->sim->nodes[i].address,
+                   target->address + (target->address[0] == '+')) == 0) {
             dial->to = i;
         }
     }
@@ -96,6 +111,12 @@ put(struct sim *sim, struct sim_end *to, const uint8_t *data, size_t len)
     uint64_t at = sim->now_ms + 1 + sim_below(sim, sim->latency_ms);
 
     assert(chunk != NULL);
+    /* TCP sends a lost packet again, and waits twice as long each time. */
+    for (uint64_t wait_ms = 200;
+         wait_ms < 60000 && is_lost(sim, other(to)->node, to->node);
+         wait_ms *= 2) {
+        at += wait_ms;
+    }
     chunk->at_ms = last != NULL && last->at_ms > at ? last->at_ms : at;
     chunk->len = len;
     if (len > 0) {
@@ -138,7 +159,7 @@ static void flush_end(struct sim *sim, struct sim_end *end)
 
     while (end->carrier != NULL &&
            hti_carrier_peek(end->carrier, &iov, 1) == 1) {
-        size_t len = 1 + sim_below(sim, (unsigned)iov.iov_len);
+        size_t len = piece(sim, iov.iov_len);
 
         if (!end->conn->silent) {
             put(sim, other(end), iov.iov_base, len);
@@ -182,6 +203,20 @@ static void tick_end(struct sim *sim, struct sim_end *end)
     }
 }
 
+/* Both sides end a generation of their link, or none: so the two ends of a
+ * connection never carry different ones. */
+static void check_generation(struct sim *sim, const struct sim_conn *conn)
+{
+    const struct hti_carrier *a = conn->end[0].carrier,
+                             *b = conn->end[1].carrier;
+
+    if (a != NULL && b != NULL && a->is_counted && b->is_counted &&
+        a->link->generation != b->link->generation) {
+        sim_violation(sim, "conn %llu carries two generations",
+                      (unsigned long long)conn->id);
+    }
+}
+
 /* Delivers a chunk in pieces of random sizes. */
 static void deliver(struct sim *sim, struct sim_end *end)
 {
@@ -193,7 +228,7 @@ static void deliver(struct sim *sim, struct sim_end *end)
         closed(sim, end, HT_OK);
     }
     while (end->carrier != NULL && at < chunk->len) {
-        size_t n = 1 + sim_below(sim, (unsigned)(chunk->len - at));
+        size_t n = piece(sim, chunk->len - at);
         ht_err err =
             hti_carrier_receive(end->carrier, sim->now_ms, chunk->data + at, n);
         at += n;
@@ -203,6 +238,7 @@ static void deliver(struct sim *sim, struct sim_end *end)
             tick_end(sim, end);
         }
     }
+    check_generation(sim, end->conn);
     sim->signature = sim->signature * 1099511628211u ^ chunk->len;
     free(chunk);
 }
@@ -240,13 +276,15 @@ static void tell_list(struct sim *sim, const struct sim_dial *dial)
     struct hti_listing listing = {.addresses = addresses, .again_ms = 10000};
 
     for (unsigned i = 0; i < sim->nodes_count; i++) {
-        if (i != without) {
+        if (i != without || sim->options.step_ms != 0) {
             at = stpcpy(at, sim->nodes[i].address) + 1;
             listing.count++;
         }
     }
     hti_cluster_listed(sim->nodes[dial->from].cluster, dial->dial_id, &listing);
 }
+
+#define SYNS 3 /* in the 5 s of a dial: at once, after 1 s, after 3 s */
 
 static void dialled(struct sim *sim, struct sim_dial *dial)
 {
@@ -260,12 +298,13 @@ static void dialled(struct sim *sim, struct sim_dial *dial)
         tell_list(sim, dial);
         return;
     }
-    if (dial->to == SIM_NOBODY || sim->nodes[dial->to].node == NULL ||
-        (dial->from < SIM_NODES_MAX &&
-         sim->partitioned[dial->from][dial->to])) {
-        if (dial->to != SIM_NODES_MAX && sim->nodes[dial->to].node == NULL) {
-            hti_cluster_dial_refused(from->cluster, dial->dial_id);
-        }
+    if (dial->lost == SYNS) {
+        hti_cluster_dial_failed(from->cluster, dial->dial_id, HT_ETIMEDOUT,
+                                "no answer");
+        return;
+    }
+    if (dial->to == SIM_NOBODY || sim->nodes[dial->to].node == NULL) {
+        hti_cluster_dial_refused(from->cluster, dial->dial_id);
         hti_cluster_dial_failed(from->cluster, dial->dial_id, HT_ENOCONN,
                                 "refused");
         return;
@@ -296,7 +335,8 @@ static void dialled(struct sim *sim, struct sim_dial *dial)
 /* NULL: there is none, or none is read now. */
 static struct sim_chunk *next_chunk(const struct sim_end *end)
 {
-    return end->carrier == NULL || hti_carrier_may_read(end->carrier)
+    return TAILQ_EMPTY(&end->in) || end->carrier == NULL ||
+                   hti_carrier_may_read(end->carrier)
                ? TAILQ_FIRST(&end->in)
                : NULL;
 }
@@ -355,49 +395,71 @@ static uint64_t dial_thaws(const struct sim *sim, const struct sim_dial *dial)
     return from_ms > to_ms ? from_ms : to_ms;
 }
 
+/* Whether the dial is over. */
+static bool step_dial(struct sim *sim, struct sim_dial *dial)
+{
+    if (dial->at_ms > sim->now_ms) {
+        return false;
+    }
+    if (dial_thaws(sim, dial) > sim->now_ms) {
+        dial->at_ms = dial_thaws(sim, dial);
+        return false;
+    }
+    if (dial->lost < SYNS && dial->from < SIM_NODES_MAX &&
+        dial->to < SIM_NODES_MAX &&
+        (sim->partitioned[dial->from][dial->to] ||
+         is_lost(sim, dial->from, dial->to))) {
+        dial->at_ms = sim->now_ms + (dial->lost++ == 0 ? 1000 : 2000);
+        return false;
+    }
+    TAILQ_REMOVE(&sim->dials, dial, entry);
+    dialled(sim, dial);
+    free(dial);
+    return true;
+}
+
+static bool step_end(struct sim *sim, struct sim_end *end)
+{
+    const struct sim_chunk *first = next_chunk(end);
+    bool ticks = end->carrier != NULL && end->tick_ms <= sim->now_ms;
+
+    if (sim_is_frozen(sim, end->node)) {
+        return false;
+    }
+    if (first != NULL && first->at_ms <= sim->now_ms &&
+        !(ticks && sim_below(sim, 2))) {
+        deliver(sim, end);
+        return true;
+    }
+    if (ticks) {
+        tick_end(sim, end);
+    }
+    return ticks;
+}
+
 bool sim_net_step(struct sim *sim)
 {
-    struct sim_dial *dial;
-    struct sim_conn *conn;
-    struct sim_conn *next;
+    bool many = sim->options.step_ms != 0, any = false;
+    struct sim_dial *dial, *next_dial;
+    struct sim_conn *conn, *next;
 
-    TAILQ_FOREACH (dial, &sim->dials, entry) {
-        if (dial->at_ms <= sim->now_ms) {
-            uint64_t thaw_ms = dial_thaws(sim, dial);
-            if (thaw_ms > sim->now_ms) {
-                dial->at_ms = thaw_ms;
-                continue;
-            }
-            TAILQ_REMOVE(&sim->dials, dial, entry);
-            dialled(sim, dial);
-            free(dial);
-            return true;
-        }
+    for (dial = TAILQ_FIRST(&sim->dials); dial != NULL && (many || !any);
+         dial = next_dial) {
+        next_dial = TAILQ_NEXT(dial, entry);
+        any = step_dial(sim, dial) || any;
     }
-    for (conn = TAILQ_FIRST(&sim->conns); conn != NULL; conn = next) {
+    for (conn = TAILQ_FIRST(&sim->conns); conn != NULL && (many || !any);
+         conn = next) {
         next = TAILQ_NEXT(conn, entry);
-        for (unsigned i = 0; i < 2; i++) {
-            struct sim_end *end = &conn->end[i];
-            const struct sim_chunk *first = next_chunk(end);
-            bool ticks = end->carrier != NULL && end->tick_ms <= sim->now_ms;
-            if (sim_is_frozen(sim, end->node)) {
-                continue;
-            }
-            if (first != NULL && first->at_ms <= sim->now_ms &&
-                !(ticks && sim_below(sim, 2))) {
-                deliver(sim, end);
-                return true;
-            }
-            if (ticks) {
-                tick_end(sim, end);
-                return true;
-            }
+        while ((many || !any) &&
+               (step_end(sim, &conn->end[0]) || step_end(sim, &conn->end[1]))) {
+            any = true;
         }
         if (conn->end[0].carrier == NULL && conn->end[1].carrier == NULL) {
             free_conn(sim, conn);
         }
     }
-    return false;
+    return any;
 }
 
 /* ---- faults ------------------------------------------------------------- */

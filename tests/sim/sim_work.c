@@ -24,12 +24,15 @@ void sim_work_name(unsigned i, char buf[16])
 /* ---- workers: members of groups ----------------------------------------- */
 
 /* A cast contains its sender and an increasing number.  For each pair of sender
- * and target, the numbers must arrive in order; some may be missing. */
+ * and target, the numbers must arrive in order; some may be missing, unless
+ * nothing but cuts happens. */
 struct numbered {
     uint32_t node;
     uint32_t pad;
     uint64_t incarnation;
     uint64_t seq;
+    uint64_t after; /* the last one that was accepted for this target; 0: not
+                       known */
 };
 
 struct sender {
@@ -79,7 +82,8 @@ static void check_order(struct worker *w, const struct numbered *m)
         s->incarnation = m->incarnation;
         s->last = 0;
     }
-    if (m->seq <= s->last) {
+    if (m->seq <= s->last ||
+        (w->n->sim->options.only_cuts && m->after > s->last)) {
         sim_violation(w->n->sim, "%s got %llu after %llu from node %u",
                       w->n->name, (unsigned long long)m->seq,
                       (unsigned long long)s->last, m->node);
@@ -368,6 +372,10 @@ static void client_cast(ht_actor *self, struct sim_node *n)
     payload = calloc(1, len);
     assert(payload != NULL);
     for (unsigned i = sim_below(n->sim, 8) + 1; i > 0; i--) {
+        struct sim_last_cast *last =
+            &n->last_casts[(to.node * 8 + to.pid) % SIM_TARGETS_MAX];
+
+        m.after = ht_ref_equal(last->to, to) ? last->seq : 0;
         m.seq = ++n->casts;
         memcpy(payload, &m, sizeof(m));
         ht_err err = ht_cast(n->node, to, "number", payload, len);
@@ -378,6 +386,7 @@ static void client_cast(ht_actor *self, struct sim_node *n)
         if (err != HT_OK) {
             break;
         }
+        *last = (struct sim_last_cast){to, m.seq};
     }
     free(payload);
 }

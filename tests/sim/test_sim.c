@@ -83,12 +83,15 @@ static bool run_seed(uint64_t seed, bool trace, uint64_t *ret_signature)
 /* No fault but cuts, of connections and of handshakes. */
 static bool run_cuts(uint64_t seed, bool trace)
 {
-    struct sim_options options = {
-        .seed = seed, .trace = trace, .only_cuts = true};
+    struct sim_options options = {.seed = seed,
+                                  .nodes = 3 + (unsigned)(seed / 3 % 6),
+                                  .trace = trace,
+                                  .only_cuts = true};
     struct sim *sim = sim_new(&options);
     bool good;
 
     sim_connect_all(sim);
+    (void)sim_until_meshed(sim, 60000);
     sim_run(sim, 5000);
     for (unsigned i = 0; i < 100; i++) {
         for (unsigned j = 0; j < 10; j++) {
@@ -144,7 +147,8 @@ static int run_range(uint64_t from, uint64_t count)
     uint64_t failed = 0;
 
     for (uint64_t seed = from; seed < from + count; seed++) {
-        if (!run_seed(seed, false, NULL)) {
+        if (!run_seed(seed, false, NULL) ||
+            (seed % 10 == 0 && !run_cuts(seed, false))) {
             failed++;
             printf("not ok seed %llu\n", (unsigned long long)seed);
             fflush(stdout);

@@ -1,0 +1,254 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* sim_check.c - what must hold in a simulated cluster. */
+#include <assert.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "tests/sim/sim_internal.h"
+
+struct listing {
+    ht_node *node;
+    char **lines;
+    size_t count;
+    size_t cap;
+};
+
+static void list_group(const char *scope,
+                       const char *group,
+                       const ht_ref *refs,
+                       size_t count,
+                       void *arg)
+{
+    struct listing *l = arg;
+
+    for (size_t i = 0; i < count; i++) {
+        char ref[320];
+        char line[512];
+        ht_ref_format(l->node, refs[i], ref, sizeof(ref));
+        snprintf(line, sizeof(line), "%s/%s %s", scope, group, ref);
+        if (l->count == l->cap) {
+            l->cap = l->cap ? l->cap * 2 : 64;
+            l->lines = realloc(l->lines, l->cap * sizeof(*l->lines));
+            assert(l->lines != NULL);
+        }
+        l->lines[l->count++] = strdup(line);
+    }
+}
+
+static int compare_lines(const void *a, const void *b)
+{
+    return strcmp(*(char *const *)a, *(char *const *)b);
+}
+
+static void list_groups(struct sim_node *n, struct listing *l)
+{
+    memset(l, 0, sizeof(*l));
+    l->node = n->node;
+    ht_group_each(n->node, list_group, l);
+    if (l->count > 0) {
+        qsort(l->lines, l->count, sizeof(*l->lines), compare_lines);
+    }
+}
+
+static void free_listing(struct listing *l)
+{
+    for (size_t i = 0; i < l->count; i++) {
+        free(l->lines[i]);
+    }
+    free(l->lines);
+}
+
+static void print_listing(const char *name, const struct listing *l)
+{
+    for (size_t i = 0; i < l->count; i++) {
+        printf("  %s sees %s\n", name, l->lines[i]);
+    }
+}
+
+static bool same(struct sim *sim,
+                 const struct sim_node *n,
+                 const struct listing *a,
+                 const struct listing *b)
+{
+    size_t i = 0;
+
+    while (i < a->count && i < b->count &&
+           strcmp(a->lines[i], b->lines[i]) == 0) {
+        i++;
+    }
+    if (i < a->count || i < b->count) {
+        if (sim->options.trace) {
+            print_listing(sim->nodes[0].name, a);
+            print_listing(n->name, b);
+        }
+        sim_violation(sim, "groups differ at %s and %s: %s, %s",
+                      sim->nodes[0].name, n->name,
+                      i < a->count ? a->lines[i] : "-",
+                      i < b->count ? b->lines[i] : "-");
+        return false;
+    }
+    return true;
+}
+
+/* Whatever n finds under the name must be local's actor of that name. */
+static void check_found(struct sim_node *n,
+                        const char *text,
+                        const struct sim_node *local,
+                        const char *name)
+{
+    ht_ref found = ht_find(n->node, text);
+    ht_ref there = local != NULL ? ht_whereis(local->node, name) : (ht_ref){0};
+    char is[320] = "nobody", want[320] = "nobody";
+
+    if (!ht_ref_is_none(found)) {
+        ht_ref_format(n->node, found, is, sizeof(is));
+    }
+    if (!ht_ref_is_none(there)) {
+        ht_ref_format(local->node, there, want, sizeof(want));
+    }
+    if (strcmp(is, want) != 0) {
+        sim_violation(n->sim, "%s finds %s as \"%s\", not %s", n->name, is,
+                      text, want);
+    }
+}
+
+/* All nodes must choose the same member for a key. */
+static void check_key(struct sim *sim, const char *group, unsigned key)
+{
+    const ht_route route = {
+        .by = HT_BY_KEY, .key = &key, .key_len = sizeof key};
+    char first[320] = "", text[320];
+
+    for (unsigned i = 0; i < sim->nodes_count; i++) {
+        struct sim_node *n = &sim->nodes[i];
+        ht_ref ref;
+
+        snprintf(text, sizeof text, "nobody");
+        if (ht_group_route(n->node, NULL, group, &route, &ref) == HT_OK) {
+            ht_ref_format(n->node, ref, text, sizeof text);
+        }
+        if (i == 0) {
+            memcpy(first, text, sizeof first);
+        } else if (strcmp(text, first) != 0) {
+            sim_violation(sim, "%s chooses %s for key %u of %s, not %s",
+                          n->name, text, key, group, first);
+        }
+    }
+}
+
+/* If several nodes have the name, all others must find it on the same one. */
+static void check_name(struct sim *sim, const char *name)
+{
+    const struct sim_node *first = NULL;
+
+    for (unsigned i = 0; i < sim->nodes_count; i++) {
+        const struct sim_node *n = &sim->nodes[i];
+
+        if (!ht_ref_is_none(ht_whereis(n->node, name)) &&
+            (first == NULL ||
+             strcmp(ht_node_name(n->node), ht_node_name(first->node)) < 0)) {
+            first = n;
+        }
+    }
+    for (unsigned i = 0; i < sim->nodes_count; i++) {
+        struct sim_node *n = &sim->nodes[i];
+        bool has = !ht_ref_is_none(ht_whereis(n->node, name));
+
+        check_found(n, name, has ? n : first, name);
+        for (unsigned k = 0; k < sim->nodes_count; k++) {
+            char text[320];
+
+            snprintf(text, sizeof(text), "%s:%s",
+                     ht_node_name(sim->nodes[k].node), name);
+            check_found(n, text, &sim->nodes[k], name);
+        }
+    }
+}
+
+static void count_links(const ht_peer_info *info, void *arg)
+{
+    unsigned *ready = arg;
+
+    if (strcmp(info->state, "ready") == 0) {
+        (*ready)++;
+    }
+}
+
+bool sim_until_meshed(struct sim *sim, uint64_t within_ms)
+{
+    uint64_t end_ms = sim->now_ms + within_ms;
+    unsigned all = sim->nodes_count * (sim->nodes_count - 1), ready = 0;
+
+    while (ready != all && sim->now_ms < end_ms) {
+        sim_run(sim, 50);
+        ready = 0;
+        for (unsigned i = 0; i < sim->nodes_count; i++) {
+            ht_peer_each(sim->nodes[i].node, count_links, &ready);
+        }
+    }
+    return ready == all;
+}
+
+bool sim_check_always(struct sim *sim)
+{
+    return sim->violations == 0;
+}
+
+bool sim_check_settled(struct sim *sim)
+{
+    struct listing first;
+
+    list_groups(&sim->nodes[0], &first);
+    for (unsigned i = 0; i < sim->nodes_count; i++) {
+        struct sim_node *n = &sim->nodes[i];
+        unsigned ready = 0;
+        struct listing mine;
+        list_groups(n, &mine);
+        (void)same(sim, n, &first, &mine);
+        free_listing(&mine);
+        ht_peer_each(n->node, count_links, &ready);
+        if (ready != sim->nodes_count - 1) {
+            sim_violation(sim, "%s has %u ready links", n->name, ready);
+        }
+        if (n->calls_started != n->calls_ended) {
+            sim_violation(sim, "%s: %llu calls started, %llu ended", n->name,
+                          (unsigned long long)n->calls_started,
+                          (unsigned long long)n->calls_ended);
+        }
+        sim_work_check(n);
+    }
+    free_listing(&first);
+    for (unsigned i = 0; i < SIM_NAMES; i++) {
+        char name[16];
+
+        sim_work_name(i, name);
+        check_name(sim, name);
+    }
+    for (unsigned i = 0; i < SIM_GROUPS * 4; i++) {
+        char group[16];
+
+        sim_work_group(i % SIM_GROUPS, group);
+        check_key(sim, group, i);
+    }
+    {
+        struct sim_conn *conn;
+        unsigned live = 0;
+        TAILQ_FOREACH (conn, &sim->conns, entry) {
+            /* A handshake may be under way: a node may dial itself. */
+            for (unsigned i = 0; i < 2; i++) {
+                live += conn->end[i].carrier != NULL &&
+                        hti_carrier_is_open(conn->end[i].carrier);
+            }
+        }
+        if (live != sim->nodes_count * (sim->nodes_count - 1)) {
+            sim_violation(sim, "%u ends of links are left", live);
+        }
+    }
+    return sim->violations == 0;
+}
+
+uint64_t sim_signature(const struct sim *sim)
+{
+    return sim->signature;
+}
