@@ -66,6 +66,7 @@ struct hti_dial {
     bool said_self;   /* it leads to this node itself, which has been logged */
     bool was_reached; /* peer_name has answered there */
     unsigned failed;  /* consecutive failed attempts */
+    unsigned hurried; /* attempts that may still follow without a pause */
     uint64_t dial_id;
     uint64_t connection_id; /* its last link's */
     uint64_t due_ms, since_ms;
@@ -351,11 +352,11 @@ void hti_dials_lost(struct hti_cluster *c,
 void hti_dial_joined(struct hti_cluster *c,
                      struct hti_dial *dial,
                      struct hti_link *link);
-/* The link has no connection: dial at once, or after a pause if the last one
- * was of no use either. */
+/* The link has no connection: dial at once, or after a pause if the last few
+ * were of no use either. */
 void hti_dials_broken(struct hti_cluster *c,
                       struct hti_link *link,
-                      bool at_once);
+                      bool had_progress);
 /* Whether it is not dialled again. */
 bool hti_dial_is_over(const struct hti_dial *dial);
 /* Ends waiters whose time is up.  Returns the earliest time at which something

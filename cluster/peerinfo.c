@@ -99,7 +99,8 @@ static void fill_link(struct hti_cluster *c,
 }
 
 /* Leaves out a list that was read, and what is normal in one: this node itself,
- * and a second address of a node that is connected. */
+ * and a second address of a node that is connected.  A broken link stands for
+ * the targets that mend it. */
 static bool is_shown(const struct hti_dial *dial)
 {
     bool settled = dial->is_source ? dial->listed > 0 && dial->last_err == HT_OK
@@ -109,7 +110,7 @@ static bool is_shown(const struct hti_dial *dial)
 
     return (dial->state == HTI_TARGET_WAITING ||
             dial->state == HTI_TARGET_DIALLING) &&
-           !dial->parked && !dial->unlisted && !settled;
+           !dial->parked && !dial->mends && !dial->unlisted && !settled;
 }
 
 static void
@@ -213,7 +214,9 @@ static void add_link(const ht_peer_info *info, void *arg)
     const struct row row = {*info, strcmp(info->state, "ready") == 0,
                             info->busy_ms * 1000};
 
-    if (info->name[0] != '\0' && !info->hidden) {
+    /* A link that is closing would be a second row for its peer. */
+    if (info->name[0] != '\0' && !info->hidden &&
+        strcmp(info->state, "handshake") != 0) {
         ht_metrics_row(arg, &row, (const char *[]){"peer", info->name, NULL});
     }
 }

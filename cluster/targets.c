@@ -20,6 +20,11 @@
 /* Consecutive failed attempts after which a node that a peer told us of is
  * given up: 45 minutes with the default times. */
 #define TRANSITIVE_FAILED_MAX 100
+/* Attempts without a pause to mend a link.  What has cut one connection often
+ * cuts the next handshake too, and a dying process may still accept one. */
+#define HURRIED_MAX 5
+/* The kernel repeats a connect after this time, and then ever more rarely. */
+#define HANGS_MS 1000
 
 /* Copies a target, and its texts to ret_texts.  Returns false if one is too
  * long. */
@@ -282,13 +287,27 @@ static void set_deadlines(struct hti_cluster *c, struct hti_dial *dial)
     }
 }
 
+/* While a link is broken the pauses do not grow, or its grace could end in one
+ * although the network is back. */
+static uint64_t
+pause_ms(struct hti_cluster *c, struct hti_dial *dial, uint64_t now_ms)
+{
+    struct hti_backoff backoff = dial->backoff;
+
+    if (dial->mends && dial->hurried > 0) {
+        dial->hurried--;
+        return 0;
+    }
+    return hti_backoff_next(dial->mends ? &backoff : &dial->backoff, now_ms,
+                            hti_cluster_random(c));
+}
+
 static void wait_again(struct hti_cluster *c, struct hti_dial *dial)
 {
     uint64_t now_ms = ht_now_ms(c->node);
 
     set_state(c, dial, HTI_TARGET_WAITING);
-    dial->due_ms = now_ms + hti_backoff_next(&dial->backoff, now_ms,
-                                             hti_cluster_random(c));
+    dial->due_ms = now_ms + pause_ms(c, dial, now_ms);
     /* It may have another address by now. */
     if (dial->source != NULL &&
         dial->source->due_ms > now_ms + HTI_LIST_AGAIN_MS) {
@@ -360,8 +379,8 @@ static void attempt_failed(struct hti_cluster *c,
                      (struct hti_evidence){.what = HTI_SAW_FAILED, .err = err});
     }
     waiters_done(c, dial, err, text);
-    dial->failed++;
-    if (dial->once || dial->on_trial ||
+    dial->failed += !dial->mends;
+    if ((dial->once && !dial->mends) || dial->on_trial ||
         (dial->transitive && dial->failed >= TRANSITIVE_FAILED_MAX)) {
         hti_dial_free(c, dial, err);
     }
@@ -460,6 +479,16 @@ void hti_dials_attached(struct hti_cluster *c, const struct hti_link *link)
     }
 }
 
+/* An attempt that hangs is replaced; its result finds no dial with its id. */
+static void dial_now(struct hti_cluster *c, struct hti_dial *dial)
+{
+    dial->due_ms = ht_now_ms(c->node);
+    if (dial->state == HTI_TARGET_DIALLING && dial->peer_name[0] != '\0' &&
+        dial->due_ms > dial->since_ms + HANGS_MS) {
+        set_state(c, dial, HTI_TARGET_WAITING);
+    }
+}
+
 void hti_dials_ready(struct hti_cluster *c, const struct hti_link *link)
 {
     struct hti_dial *dial;
@@ -475,7 +504,7 @@ void hti_dials_ready(struct hti_cluster *c, const struct hti_link *link)
             /* Perhaps the network works again, or the address is this node's.
              * But leave those that fail as soon as they are connected: they
              * would make each other dial for ever. */
-            dial->due_ms = ht_now_ms(c->node);
+            dial_now(c, dial);
         }
     }
 }
@@ -533,7 +562,7 @@ bool hti_dial_is_over(const struct hti_dial *dial)
 
 void hti_dials_broken(struct hti_cluster *c,
                       struct hti_link *link,
-                      bool at_once)
+                      bool had_progress)
 {
     struct hti_dial *dial;
 
@@ -542,14 +571,12 @@ void hti_dials_broken(struct hti_cluster *c,
                                    strcmp(dial->peer_name, link->name) == 0)) {
             dial->link = NULL;
             dial->mends = true;
-            if (at_once) {
+            if (had_progress) {
                 hti_backoff_init(&dial->backoff, c->config.redial_min_ms,
                                  c->config.redial_max_ms);
-                set_state(c, dial, HTI_TARGET_WAITING);
-                dial->due_ms = dial->since_ms;
-            } else {
-                wait_again(c, dial);
+                dial->hurried = HURRIED_MAX;
             }
+            wait_again(c, dial);
         }
     }
     link->dial = NULL;

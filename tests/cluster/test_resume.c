@@ -217,7 +217,38 @@ static void test_stronger_encryption_takes_the_link_over(void **state)
     }
 }
 
-CHECK_MAIN(cmocka_unit_test(test_stronger_encryption_takes_the_link_over),
+static void test_a_cut_handshake_is_repeated_at_once(void **state)
+{
+    (void)state;
+    start(1, 0);
+    for (unsigned i = 0; i < 4; i++) {
+        pipe_break(a, b);
+        pipe_run(w, 2);
+    }
+    pipe_run(w, 10);
+    CHECK(pa.resumed == 1 && pb.resumed == 1);
+    pipe_free(w);
+}
+
+static void test_the_network_is_back_late_in_the_grace(void **state)
+{
+    (void)state;
+    start(1, 0);
+    for (unsigned i = 1; i <= 10; i++) {
+        pipe_set_listening(b, false);
+        pipe_break(a, b);
+        pipe_run(w, 800);
+        pipe_set_listening(b, true);
+        pipe_run(w, 2000);
+        CHECK(pa.resumed == i && pa.downs_of_nodes == 0);
+    }
+    CHECK(pipe_dials(w) < 200);
+    pipe_free(w);
+}
+
+CHECK_MAIN(cmocka_unit_test(test_a_cut_handshake_is_repeated_at_once),
+           cmocka_unit_test(test_the_network_is_back_late_in_the_grace),
+           cmocka_unit_test(test_stronger_encryption_takes_the_link_over),
            cmocka_unit_test(test_nobody_notices_a_cut),
            cmocka_unit_test(test_the_release_before_notices),
            cmocka_unit_test(test_after_a_while_both_give_up),

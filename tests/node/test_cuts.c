@@ -4,6 +4,8 @@
  *
  * A relay stands between them.  HT_CUTS is the number of cuts: `make cuts` does
  * 10,000. */
+#include <netinet/tcp.h>
+
 #include "tests/node/fixture.h"
 
 #define CUTS      40
@@ -67,7 +69,11 @@ static void carry(struct passage *p)
     struct pollfd fds[2] = {{p->client, POLLIN, 0}, {p->server, POLLIN, 0}};
     struct linger reset = {.l_onoff = 1};
     uint64_t left = lifetime(p);
+    const int yes = 1;
 
+    /* As the nodes do; else the relay holds small frames back for 40 ms. */
+    setsockopt(p->client, IPPROTO_TCP, TCP_NODELAY, &yes, sizeof(yes));
+    setsockopt(p->server, IPPROTO_TCP, TCP_NODELAY, &yes, sizeof(yes));
     while (left > 0 && !atomic_load(&p->relay->stop)) {
         if (poll(fds, 2, 20) < 0) {
             return;
@@ -197,13 +203,48 @@ static void send_number(ht_node *node, ht_ref to, uint64_t number)
     CHECK_OK(err);
 }
 
+/* ---- how long links were broken ----------------------------------------- */
+
+#define RESUME_MS_MAX 1000
+
+struct resumes {
+    _Atomic unsigned count, by_ms[RESUME_MS_MAX + 1];
+};
+
+static void
+note_resume(ht_log_level level, const char *id, const char *text, void *arg)
+{
+    struct resumes *resumes = arg;
+
+    (void)level;
+    if (getenv("TEST_LOG") != NULL) {
+        fprintf(stderr, "%s %s\n", id, text);
+    }
+    if (strcmp(id, "HT-NODE-RESUMED") == 0) {
+        unsigned long ms = strtoul(strrchr(text, '=') + 1, NULL, 10);
+
+        resumes->by_ms[ms < RESUME_MS_MAX ? ms : RESUME_MS_MAX]++;
+        resumes->count++;
+    }
+}
+
+static unsigned percentile(const struct resumes *resumes, unsigned percent)
+{
+    unsigned ms = 0, sum = resumes->by_ms[0];
+
+    while (ms < RESUME_MS_MAX && sum * 100 < resumes->count * percent) {
+        sum += resumes->by_ms[++ms];
+    }
+    return ms;
+}
+
 static void run(ht_encryption encryption, bool both_dial)
 {
     const char *wanted = getenv("HT_CUTS");
     unsigned cuts = wanted == NULL ? CUTS : (unsigned)atoi(wanted);
-    struct log log = LOG_INIT;
-    ht_config ca = node_config("a", encryption, &log);
-    ht_config cb = node_config("b", encryption, &log);
+    struct resumes resumes = {0};
+    ht_config ca = node_config("a", encryption, NULL);
+    ht_config cb = node_config("b", encryption, NULL);
     struct counter counter = {0};
     struct relay to_b, to_a;
     ht_node *a, *b;
@@ -211,7 +252,8 @@ static void run(ht_encryption encryption, bool both_dial)
     char address[64];
     ht_ref ref, peer;
 
-    ca.redial_min_ms = cb.redial_min_ms = 5;
+    ca.log = cb.log = note_resume;
+    ca.log_arg = cb.log_arg = &resumes;
     ca.silence_ms = cb.silence_ms = 60000; /* the machine may be slow */
     cb.mailbox_messages_max = 1000000;
     cb.mailbox_bytes_max = 1 << 30;
@@ -243,12 +285,13 @@ static void run(ht_encryption encryption, bool both_dial)
     }
     WAIT_FOR(atomic_load(&counter.next) == sent);
     CHECK(atomic_load(&counter.wrong) == 0);
-    print_message("%u cuts, %llu casts\n", cuts, (unsigned long long)sent);
+    print_message("%u cuts, %llu casts; resumed in %u ms (p50), %u ms (p99)\n",
+                  cuts, (unsigned long long)sent, percentile(&resumes, 50),
+                  percentile(&resumes, 99));
     relay_end(&to_a);
     relay_end(&to_b);
     ht_node_free(a);
     ht_node_free(b);
-    log_fini(&log);
 }
 
 static void test_plain(void **state)

@@ -263,15 +263,15 @@ static uint64_t next_event(struct sim *sim)
 {
     uint64_t next = sim_net_next(sim);
 
+    if (sim->options.step_ms != 0 && next != UINT64_MAX && next > sim->now_ms) {
+        next += sim->options.step_ms - 1 - (next - 1) % sim->options.step_ms;
+    }
     for (unsigned i = 0; i < sim->all_count; i++) {
         const struct sim_node *n = &sim->nodes[i];
         if (n->node != NULL) {
             uint64_t at = node_next(n);
             next = at < next ? at : next;
         }
-    }
-    if (sim->options.step_ms != 0 && next != UINT64_MAX && next > sim->now_ms) {
-        next += sim->options.step_ms - 1 - (next - 1) % sim->options.step_ms;
     }
     return next;
 }

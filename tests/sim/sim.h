@@ -23,9 +23,9 @@ struct sim_options {
     /* Nothing but cuts between nodes of this release will happen, which nobody
      * may notice. */
     bool only_cuts;
-    /* For large clusters: time goes in steps of this length, which is also the
-     * latency, and bytes are not split.  Pauses between dials are the default
-     * ones, and lists are complete. */
+    /* For large clusters: the network goes in steps of this length, which is
+     * also the latency, and bytes are not split.  Pauses between dials are the
+     * default ones, and lists are complete. */
     unsigned step_ms;
 };
 

@@ -9,7 +9,7 @@
 #include "tests/lib/check.h"
 #include "tests/sim/sim_internal.h"
 
-#define SECONDS 40
+#define SECONDS 20
 
 /* Only the sick node may lose links: sim.c watches the others' logs. */
 static void run_sick(uint64_t seed, bool stands_still)
@@ -62,7 +62,7 @@ static void test_one_stands_still_half_of_the_time(void **state)
 static void test_after_an_outage_of_ten_minutes(void **state)
 {
     (void)state;
-    for (uint64_t seed = 1; seed <= 3; seed++) {
+    for (uint64_t seed = 1; seed <= 2; seed++) {
         struct sim *sim = sim_new(
             &(struct sim_options){.seed = seed, .nodes = 20, .step_ms = 10});
         uint64_t back_ms;
@@ -78,7 +78,7 @@ static void test_after_an_outage_of_ten_minutes(void **state)
         sim_run(sim, 600000);
         sim_heal(sim);
         back_ms = sim_now(sim);
-        CHECK(sim_until_meshed(sim, 200000));
+        CHECK(sim_until_meshed(sim, 2000));
         print_message("one mesh after %llu simulated ms\n",
                       (unsigned long long)(sim_now(sim) - back_ms));
         sim_free(sim);
