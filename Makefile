@@ -31,9 +31,12 @@ IPSEC_MB := $(shell $(CC) -shared -o /dev/null -include intel-ipsec-mb.h -xc /de
 WARN := -Wall -Wextra -Wpedantic -Wshadow -Wconversion -Wstrict-prototypes \
         -Wmissing-prototypes -Wundef -Wvla -Wswitch-enum -Wformat=2 \
         -Wpointer-arith -Wcast-align -Wwrite-strings $(if $(WERROR),-Werror)
+# gcc for x86 clears a struct of 80 bytes or more by `rep stos`, which takes longer
+# to start than a message takes to decode.
+TUNE := $(shell $(CC) -mstringop-strategy=libcall -fsyntax-only -xc /dev/null 2>/dev/null && echo -mstringop-strategy=libcall)
 CPPFLAGS_ALL = -D_GNU_SOURCE -DHT_VERSION='"$(VERSION)"' -Iinclude $(ROOT) \
         -isystem $(BUILD) -isystem $(FETCHED)/include $(if $(IPSEC_MB),-DHTI_WITH_IPSEC_MB) $(shell $(PKG_CONFIG) --cflags $(DEPS) $(CLI_DEPS) 2>/dev/null)
-BASE  = -std=c17 -fPIC $(TLS_MODEL) -fvisibility=hidden -pthread -MMD -MP $(CPPFLAGS_ALL) \
+BASE  = -std=c17 -fPIC $(TLS_MODEL) $(TUNE) -fno-plt -fvisibility=hidden -pthread -MMD -MP $(CPPFLAGS_ALL) \
         $(SAN) $(CPPFLAGS) $(CFLAGS)
 LIBS  = $(shell $(PKG_CONFIG) --libs $(DEPS) 2>/dev/null) $(if $(IPSEC_MB),-lIPSec_MB) -pthread -lm -lresolv
 CLI_LIBS = $(shell $(PKG_CONFIG) --libs $(CLI_DEPS) 2>/dev/null) -ldl

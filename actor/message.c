@@ -128,7 +128,9 @@ void ht_msg_free(ht_msg *msg)
     if (msg == NULL) {
         return;
     }
-    hti_free(msg->metadata_block);
+    if (msg->metadata_block != NULL) {
+        hti_free(msg->metadata_block);
+    }
     if (msg->owner != NULL) {
         hti_buf_unref(msg->owner);
     }

@@ -74,8 +74,9 @@ _Static_assert(HEAD_BYTES == 16, "blocks are aligned as malloc's are");
 
 struct list {
     struct block *first;
-    unsigned count;
-    unsigned batch; /* class_batch() of its class */
+    struct block *spare; /* a whole batch, or NULL */
+    unsigned count;      /* of first; at most a batch */
+    unsigned batch;      /* class_batch() of its class */
 };
 
 struct cache {
@@ -168,21 +169,6 @@ static struct block *depot_take(uint32_t class)
     return batch;
 }
 
-/* Removes a whole batch from the front of a list. */
-static struct block *list_cut(struct list *list, unsigned batch)
-{
-    struct block *first = list->first, *last = first;
-
-    assert(list->count >= batch);
-    for (unsigned i = 1; i < batch; i++) {
-        last = last->next;
-    }
-    list->first = last->next;
-    list->count -= batch;
-    last->next = NULL;
-    return first;
-}
-
 /* Runs when the thread ends.  The depot takes whole batches only; the rest goes
  * to malloc. */
 static void cache_free(void *arg)
@@ -193,8 +179,8 @@ static void cache_free(void *arg)
     for (uint32_t class = 0; class < CLASS_COUNT; class ++) {
         struct list *list = &c->lists[class];
 
-        while (list->count >= list->batch) {
-            depot_put(class, list_cut(list, list->batch));
+        if (list->spare != NULL) {
+            depot_put(class, list->spare);
         }
         free_chain(list->first);
     }
@@ -212,23 +198,26 @@ static void depots_init(void)
 }
 
 /* Returns NULL without memory; the caller then works without a cache. */
-static struct cache *cache_get(void)
+static __attribute__((noinline)) struct cache *cache_new(void)
 {
-    if (cache == NULL) {
-        struct cache *c;
+    struct cache *c;
 
-        pthread_once(&depots_once, depots_init);
-        c = calloc(1, sizeof *c);
-        if (c == NULL || pthread_setspecific(cache_key, c) != 0) {
-            free(c);
-            return NULL;
-        }
-        for (uint32_t class = 0; class < CLASS_COUNT; class ++) {
-            c->lists[class].batch = class_batch(class);
-        }
-        cache = c;
+    pthread_once(&depots_once, depots_init);
+    c = calloc(1, sizeof *c);
+    if (c == NULL || pthread_setspecific(cache_key, c) != 0) {
+        free(c);
+        return NULL;
     }
-    return cache;
+    for (uint32_t class = 0; class < CLASS_COUNT; class ++) {
+        c->lists[class].batch = class_batch(class);
+    }
+    cache = c;
+    return c;
+}
+
+static inline struct cache *cache_get(void)
+{
+    return cache != NULL ? cache : cache_new();
 }
 
 static struct block *block_new(size_t bytes, uint32_t class)
@@ -252,7 +241,8 @@ static struct block *block_take(uint32_t class)
     }
     list = &c->lists[class];
     if (list->first == NULL) {
-        list->first = depot_take(class);
+        list->first = list->spare != NULL ? list->spare : depot_take(class);
+        list->spare = NULL;
         if (list->first == NULL) {
             return block_new(class_bytes(class), class);
         }
@@ -261,6 +251,7 @@ static struct block *block_take(uint32_t class)
     block = list->first;
     list->first = block->next;
     list->count--;
+    __builtin_prefetch(list->first, 1);
     return block;
 }
 
@@ -300,8 +291,13 @@ void hti_free(void *data)
         return;
     }
     list = &c->lists[block->class];
-    if (list->count == 2 * list->batch) {
-        depot_put(block->class, list_cut(list, list->batch));
+    if (list->count == list->batch) {
+        if (list->spare != NULL) {
+            depot_put(block->class, list->spare);
+        }
+        list->spare = list->first;
+        list->first = NULL;
+        list->count = 0;
     }
     block->next = list->first;
     list->first = block;

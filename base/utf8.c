@@ -60,6 +60,10 @@ bool hti_utf8_valid(const void *data, size_t len)
             p += 8;
             len -= 8;
         }
+        while (len > 0 && *p < 0x80) {
+            p++;
+            len--;
+        }
         if (len == 0) {
             break;
         }

@@ -55,7 +55,7 @@ static ht_err server_handle(ht_actor *self, const ht_msg *msg, ht_call call)
     ht_bytes args = ht_msg_args(msg);
 
     if (call.id == 0) {
-        uint64_t until = now_ns() + work_us * 1000;
+        uint64_t until = work_us > 0 ? now_ns() + work_us * 1000 : 0;
 
         check_stamp(args);
         sink_count++;

@@ -431,7 +431,7 @@ static uint8_t *put_optional(uint8_t *p, uint32_t key, ht_bytes v)
 }
 
 /* The size of all fields except the variant and those that only a Call has. */
-static size_t message_size(const struct hti_wire_cast *m)
+static inline size_t message_size(const struct hti_wire_cast *m)
 {
     return uint_size(MESSAGE_TO, m->to) + bytes_size(MESSAGE_WHAT, m->what) +
            optional_size(MESSAGE_METADATA, m->metadata) +
@@ -439,13 +439,13 @@ static size_t message_size(const struct hti_wire_cast *m)
            optional_size(MESSAGE_TO_NAME, m->to_name);
 }
 
-static uint8_t *put_head(uint8_t *p, const struct hti_wire_cast *m)
+static inline uint8_t *put_head(uint8_t *p, const struct hti_wire_cast *m)
 {
     p = put_uint(p, MESSAGE_TO, m->to);
     return put_bytes(p, MESSAGE_WHAT, m->what);
 }
 
-static uint8_t *put_tail(uint8_t *p, const struct hti_wire_cast *m)
+static inline uint8_t *put_tail(uint8_t *p, const struct hti_wire_cast *m)
 {
     p = put_optional(p, MESSAGE_METADATA, m->metadata);
     p = put_uint(p, MESSAGE_FROM, m->from);
