@@ -162,9 +162,10 @@ struct hti_remote_ops {
                     uint64_t pid,
                     const char *name);
     /* Call hti_rt_writable() once the link to the node takes messages again.
-     * HT_EBUSY: it does, but the actor's mailbox is full; hti_rt_writable() is
-     * called with the actor when it no longer is. */
-    ht_err (*notify_writable)(void *arg, ht_ref ref);
+     * HT_EBUSY: it does, but the actor's mailbox is full, or too many casts of
+     * the sender wait for it; hti_rt_writable() is called with the actor when
+     * that is over. */
+    ht_err (*notify_writable)(void *arg, uint64_t from, ht_ref ref);
     /* A mailbox here was full when a message of the node came (hti_view.above).
      * Called once, until writable() says that it is half empty or its actor has
      * ended, and that so many of the node's bytes are no longer above the

@@ -84,7 +84,6 @@ static void identity_init(struct hti_cluster *c)
     c->identity.hidden = c->config.hidden;
     c->identity.lacks =
         c->config.lacks | (c->config.hidden ? HTI_CAP_STREAM : 0);
-    c->identity.keep_max = c->config.outbox_bytes_max;
     hti_rt_random(c->node, c->identity.ticket_key, HTI_TICKET_BYTES);
     c->identity.frame_max = c->config.frame_max;
     c->identity.message_max = c->config.message_max;

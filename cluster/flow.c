@@ -237,6 +237,7 @@ static bool set_aside(void *arg, struct hti_frame *frame)
     if (full == NULL) {
         return false;
     }
+    hti_pace_popped(&link->pace, frame);
     if (e.kind == HTI_ENVELOPE_CALL) {
         answer_call(link, &e.u.call);
         hti_frame_free(frame);

@@ -23,6 +23,7 @@
 #include "cluster/cluster.h"
 #include "cluster/election.h"
 #include "cluster/outbox.h"
+#include "cluster/pace.h"
 #include "cluster/slots.h"
 #include "cluster/window.h"
 
@@ -191,7 +192,6 @@ struct hti_link {
     bool has_role; /* the peer proved a role's cookie only */
     bool outlives; /* its connections */
     uint64_t generation;
-    uint64_t ack_bytes; /* an acknowledgement is due after so many */
 
     pthread_mutex_t lock;
     struct hti_session *session; /* freed with the link */
@@ -209,6 +209,8 @@ struct hti_link {
     struct hti_link *joins;    /* the link that its connection belongs to */
     _Atomic uint64_t received; /* bytes of the peer's stream */
     uint64_t acknowledged;     /* of these, to the peer */
+    uint64_t ack_bytes;        /* an acknowledgement is due after so many */
+    uint64_t asked_ack_bytes;  /* the same, as we have asked the peer */
     uint64_t peer_has;         /* bytes of our stream, as acknowledged */
 
     /* Changed in the loop with the gate, so either is enough to read them. */
@@ -251,6 +253,7 @@ struct hti_link {
     bool is_held; /* more waits until the peer acknowledges something */
     bool is_echo; /* the accepting end of a connection to ourselves */
 
+    struct hti_pace pace;
     _Atomic unsigned refs;
     _Atomic bool is_closing;
     _Atomic bool is_awaited; /* actors wait until it takes messages */

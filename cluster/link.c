@@ -97,9 +97,9 @@ void hti_link_push(struct hti_link *link, struct hti_frame *frame)
 
 /* ---- writing ------------------------------------------------------------ */
 
-/* So much is taken from the outbox, at least, before it is written: with the
- * last frame it fits into the stream's largest piece. */
-#define BATCH_BYTES (56 * 1024)
+/* So much is taken from the outbox for one write.  With a quarter of it, casts
+ * of 1 KiB are a tenth slower. */
+#define BATCH_BYTES (256 * 1024)
 
 static void free_frame(void *frame)
 {
@@ -145,6 +145,9 @@ int hti_link_peek(struct hti_link *link, struct iovec *iov, unsigned max)
 
     while (hti_stream_unwritten(out) < BATCH_BYTES && !is_full(link) &&
            hti_outbox_pop(link->outbox, &slice)) {
+        if (slice.is_last) {
+            hti_pace_popped(&link->pace, slice.frame);
+        }
         if (take(out, &slice) != HT_OK) {
             return HT_ENOMEM;
         }
@@ -154,6 +157,14 @@ int hti_link_peek(struct hti_link *link, struct iovec *iov, unsigned max)
 
 static void drained(struct hti_link *link)
 {
+    uint64_t pid;
+
+    while ((pid = hti_pace_next(&link->pace)) != 0) {
+        /* Otherwise the peer's Writable tells those who wait. */
+        if (!hti_flow_is_full(link, pid, (ht_bytes){0})) {
+            hti_rt_writable(link->cluster->node, (ht_ref){link->handle, pid});
+        }
+    }
     if (atomic_load(&link->is_awaited)) {
         hti_router_drained(link);
     }

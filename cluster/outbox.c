@@ -154,11 +154,11 @@ static uint64_t most(const struct hti_outbox *outbox, enum hti_room room)
 
 /* Takes *frame or fails.  state is the word before charge was added to it; on
  * failure the charge is taken back. */
-static ht_err take(struct hti_outbox *outbox,
-                   struct hti_frame **frame,
-                   enum hti_room room,
-                   uint64_t state,
-                   uint64_t charge)
+static inline ht_err take(struct hti_outbox *outbox,
+                          struct hti_frame **frame,
+                          enum hti_room room,
+                          uint64_t state,
+                          uint64_t charge)
 {
     uint64_t len = (*frame)->len;
     uint64_t max = most(outbox, room);
@@ -309,7 +309,7 @@ static void count(_Atomic uint64_t *counter, uint64_t n)
         memory_order_relaxed);
 }
 
-static struct hti_frame *next_frame(struct hti_outbox *outbox)
+static inline struct hti_frame *next_frame(struct hti_outbox *outbox)
 {
     struct hti_frame *frame =
         (struct hti_frame *)(void *)hti_mpsc_pop(&outbox->queue);

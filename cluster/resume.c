@@ -160,6 +160,15 @@ ht_err hti_resume_judge(struct hti_link *own,
 
 /* ---- acknowledgements --------------------------------------------------- */
 
+/* What is not acknowledged stays in the outbox, and must not fill it. */
+static uint64_t wanted_ack_bytes(const struct hti_link *link)
+{
+    uint64_t most = link->cluster->config.outbox_bytes_max / 8;
+    uint64_t wanted = hti_window_ack_bytes(&link->window);
+
+    return wanted < most ? wanted : most;
+}
+
 void hti_link_acknowledge(struct hti_link *link, bool last)
 {
     Hardtack__Wire__Extension ext = HARDTACK__WIRE__EXTENSION__INIT;
@@ -169,6 +178,10 @@ void hti_link_acknowledge(struct hti_link *link, bool last)
     ack.has_received = true;
     ack.received = link->received;
     ack.has_last = ack.last = last;
+    if (!last) {
+        ack.every = wanted_ack_bytes(link);
+        ack.has_every = ack.every != link->asked_ack_bytes;
+    }
     ext.msg_case = HARDTACK__WIRE__EXTENSION__MSG_ACK;
     ext.ack = &ack;
     frame = hti_frame_ext(&ext, HTI_PAIR_CONTROL);
@@ -179,6 +192,7 @@ void hti_link_acknowledge(struct hti_link *link, bool last)
     } else if (frame != NULL &&
                hti_link_write_first(link, frame->bytes, frame->len) == HT_OK) {
         link->acknowledged = ack.received;
+        link->asked_ack_bytes = ack.every;
     }
     hti_frame_free(frame);
 }
@@ -193,11 +207,17 @@ void hti_link_acknowledged(struct hti_link *link, const Hardtack__Wire__Ack *m)
         return;
     }
     link->peer_ends = link->peer_ends || m->last;
+    if (m->every != 0) {
+        link->ack_bytes = m->every;
+    }
     if (m->received > link->peer_has) {
         link->peer_has = m->received;
         hti_window_acked(&link->window, hti_rt_now_ns(link->cluster->node),
                          m->received, link->out.at);
         hti_link_forget_done(link);
+        if (wanted_ack_bytes(link) != link->asked_ack_bytes) {
+            hti_link_acknowledge(link, false);
+        }
         if (link->is_held && link->writer != NULL) {
             link->is_held = false;
             hti_carrier_wake(link->writer);

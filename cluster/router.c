@@ -25,7 +25,7 @@ uint64_t hti_pair(uint64_t from, uint64_t to)
 }
 
 /* Pushes on an outbox that was entered.  Takes frame, which may be NULL. */
-static ht_err
+static inline ht_err
 push(const struct hti_route *route, struct hti_frame *frame, enum hti_room room)
 {
     size_t len;
@@ -77,9 +77,9 @@ static ht_err push_to(const struct hti_route *route,
 }
 
 /* Copies those fields of a message that the peer supports. */
-static ht_err fill(const struct hti_route *route,
-                   const struct hti_view *view,
-                   struct hti_wire_cast *ret)
+static inline ht_err fill(const struct hti_route *route,
+                          const struct hti_view *view,
+                          struct hti_wire_cast *ret)
 {
     if (view->args.len > route->payload_max ||
         view->metadata.len > route->payload_max) {
@@ -104,6 +104,32 @@ static ht_err fill(const struct hti_route *route,
     return view->to_name.data != NULL ? HT_EUNSUPPORTED : HT_OK;
 }
 
+static ht_err push_cast(const struct hti_route *route,
+                        const struct hti_view *view,
+                        const struct hti_wire_cast *cast)
+{
+    uint64_t pair = hti_pair(view->from, view->to);
+    struct hti_paced *paced = hti_pace_find(&route->link->pace, pair);
+    struct hti_frame *frame;
+    uint32_t len = 0;
+    ht_err err;
+
+    if (paced != NULL && hti_paced_bytes(paced) >= HTI_PACE_BYTES) {
+        return HT_EBUSY;
+    }
+    frame = hti_frame_cast(cast, pair);
+    if (paced != NULL && frame != NULL) {
+        frame->is_paced = true;
+        len = frame->len;
+        atomic_fetch_add(&paced->pushed, len);
+    }
+    err = push_to(route, view, frame, HTI_ROOM_CAST);
+    if (err != HT_OK && paced != NULL) {
+        atomic_fetch_sub(&paced->pushed, len);
+    }
+    return err;
+}
+
 static ht_err on_cast(void *arg, uint64_t node, const struct hti_view *view)
 {
     struct hti_cluster *c = arg;
@@ -116,9 +142,7 @@ static ht_err on_cast(void *arg, uint64_t node, const struct hti_view *view)
     }
     err = fill(&route, view, &cast);
     if (err == HT_OK) {
-        err = push_to(&route, view,
-                      hti_frame_cast(&cast, hti_pair(view->from, view->to)),
-                      HTI_ROOM_CAST);
+        err = push_cast(&route, view, &cast);
     }
     hti_outbox_leave(route.outbox);
     return err;
@@ -316,7 +340,7 @@ void hti_router_drained(struct hti_link *link)
     }
 }
 
-static ht_err on_notify_writable(void *arg, ht_ref ref)
+static ht_err on_notify_writable(void *arg, uint64_t from, ht_ref ref)
 {
     struct hti_cluster *c = arg;
     const struct hti_node_slot *slot;
@@ -334,7 +358,9 @@ static ht_err on_notify_writable(void *arg, ht_ref ref)
     if (link == NULL) {
         return err;
     }
-    if (hti_flow_is_full(link, ref.pid, (ht_bytes){0})) {
+    if ((ref.pid != 0 &&
+         hti_pace_await(&link->pace, hti_pair(from, ref.pid), ref.pid)) ||
+        hti_flow_is_full(link, ref.pid, (ht_bytes){0})) {
         hti_link_unref(link);
         return HT_EBUSY;
     }

@@ -398,14 +398,6 @@ static void set_limits(struct hti_link *link, const struct hti_hello *hello)
         message_max <= UINT64_MAX / 2 ? 2 * message_max : UINT64_MAX);
 }
 
-/* The peer keeps what is not acknowledged, in a queue of that size. */
-static uint64_t ack_bytes(uint64_t keep_max)
-{
-    const uint64_t usual = 64 * 1024;
-
-    return keep_max / 8 < usual ? keep_max / 8 : usual;
-}
-
 static ht_err attach(struct hti_cluster *c,
                      struct hti_peer *peer,
                      struct hti_link *link,
@@ -447,7 +439,7 @@ static ht_err attach(struct hti_cluster *c,
     if (link->outlives) {
         hti_resume_keep_ticket(slot, hello);
         slot->link_generation = link->generation;
-        link->ack_bytes = ack_bytes(hello->keep_max);
+        link->ack_bytes = HTI_ACK_BYTES_MIN;
     }
     link->attached = true;
     link->sync_due = true;

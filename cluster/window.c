@@ -2,8 +2,9 @@
 #include "cluster/window.h"
 
 /* What a round trip takes in the two processes. */
-#define HANDLING_NS 100000
-#define SECOND_NS   UINT64_C(1000000000)
+#define HANDLING_NS   50000
+#define ACK_STEPS_MAX 4
+#define SECOND_NS     UINT64_C(1000000000)
 
 bool hti_window_has_room(struct hti_window *window, uint64_t on_the_way)
 {
@@ -12,6 +13,14 @@ bool hti_window_has_room(struct hti_window *window, uint64_t on_the_way)
     }
     window->was_full = true;
     return false;
+}
+
+uint64_t hti_window_ack_bytes(const struct hti_window *window)
+{
+    uint64_t steps =
+        (HTI_WINDOW_BYTES_MIN + window->more) / 2 / HTI_ACK_BYTES_MIN;
+
+    return (steps < ACK_STEPS_MAX ? steps : ACK_STEPS_MAX) * HTI_ACK_BYTES_MIN;
 }
 
 static uint64_t greatest_rate(const struct hti_window *window)

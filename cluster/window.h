@@ -13,9 +13,9 @@
 
 #include <hardtack/base.h>
 
-/* A peer acknowledges every 64 KiB.  With less than four of these on their way,
- * casts of 64 bytes are a quarter slower, since both sides often sleep. */
-#define HTI_WINDOW_BYTES_MIN (256 * 1024)
+/* A peer acknowledges half a window, while the other half is on its way. */
+#define HTI_ACK_BYTES_MIN    (UINT64_C(64) * 1024)
+#define HTI_WINDOW_BYTES_MIN (2 * HTI_ACK_BYTES_MIN)
 
 #define HTI_WINDOW_RATES     8
 
@@ -32,6 +32,9 @@ struct hti_window {
 
 /* Whether more may be written while so many bytes are on their way. */
 bool hti_window_has_room(struct hti_window *window, uint64_t on_the_way);
+/* After how many bytes the peer is to acknowledge.  Each time costs both sides
+ * a system call, so a fast link does it less often. */
+uint64_t hti_window_ack_bytes(const struct hti_window *window);
 /* The peer has taken the first acked of the written bytes. */
 void hti_window_acked(struct hti_window *window,
                       uint64_t now_ns,

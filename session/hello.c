@@ -54,8 +54,6 @@ void hti_own_hello_init(struct hti_own_hello *own, const struct hti_session *s)
         hello->has_zone = true;
         hello->zone = hti_pb_bytes(self->zone, strlen(self->zone));
     }
-    hello->has_keep_max = self->keep_max != 0;
-    hello->keep_max = self->keep_max;
     if (!self->hidden && self->connection_string[0] != '\0') {
         set_address(own, self->connection_string);
     }
@@ -148,7 +146,6 @@ static ht_err take_hello(struct hti_session *s, const Hardtack__Wire__Hello *m)
     peer->capabilities = m->capabilities;
     peer->incarnation = m->incarnation;
     peer->flags = m->flags;
-    peer->keep_max = m->keep_max;
     peer->frame_max =
         m->frame_max != 0 ? m->frame_max : (uint64_t)HTI_FRAME_BYTES_MAX;
     peer->message_max = m->message_max != 0 ? m->message_max : peer->frame_max;

@@ -61,7 +61,6 @@ struct hti_identity {
     uint64_t lacks; /* capabilities that it does not announce */
     uint64_t frame_max;
     uint64_t message_max;
-    uint64_t keep_max;                    /* bytes of its outboxes */
     uint8_t ticket_key[HTI_TICKET_BYTES]; /* random; see struct hti_resume */
 };
 
@@ -93,7 +92,6 @@ struct hti_hello {
     uint32_t flags;
     uint64_t frame_max; /* HTI_FRAME_BYTES_MAX for a ractor node */
     uint64_t message_max;
-    uint64_t keep_max; /* 0: not said */
     char zone[HTI_NAME_BYTES_MAX + 1];
     /* Not from the Hello, but proved: the role of the peer's cookie; "": the
      * cluster's own cookie. */

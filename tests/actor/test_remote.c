@@ -140,8 +140,9 @@ static void op_named(void *arg, const struct hti_told_name *name)
     tracer_note(&peer, name->pid != 0 ? "named(%s) " : "lost(%s) ", name->text);
 }
 
-static ht_err op_notify_writable(void *arg, ht_ref ref)
+static ht_err op_notify_writable(void *arg, uint64_t from, ht_ref ref)
 {
+    (void)from;
     (void)arg;
     CHECK(ref.node == PEER);
     return ask_err;

@@ -229,7 +229,40 @@ static void test_an_end_does_not_overtake(void **state)
     pipe_free(w);
 }
 
+static unsigned cast_until_refused(void)
+{
+    char variant[200] = {0};
+    unsigned accepted = 0;
+
+    memset(variant, 'v', sizeof variant - 1);
+    while (probe_cast(a, &pa, to_b, variant) == HT_OK) {
+        accepted++;
+    }
+    return accepted;
+}
+
+static void test_a_stream_leaves_the_outbox_to_others(void **state)
+{
+    unsigned accepted;
+
+    (void)state;
+    start(NULL);
+    CHECK_OK(probe_notify_writable(a, &pa, to_b));
+    pipe_stall(a, b, true);
+    accepted = cast_until_refused();
+    CHECK(link_of(a).outbox_bytes < 400000);
+    cast_many(MAILBOX);
+    CHECK_OK(probe_notify_writable(a, &pa, to_b));
+    pipe_settle(w);
+    assert_int_equal(pa.writables, 1);
+    pipe_stall(a, b, false);
+    pipe_settle(w);
+    CHECK(pa.writables == 2 && pb.casts == accepted && counter.next == sent);
+    pipe_free(w);
+}
+
 CHECK_MAIN(
+    cmocka_unit_test(test_a_stream_leaves_the_outbox_to_others),
     cmocka_unit_test(test_a_full_mailbox_stops_its_senders),
     cmocka_unit_test(test_what_waits_for_it_is_set_aside),
     cmocka_unit_test(test_too_much_for_full_mailboxes_is_lost_and_counted),
