@@ -92,6 +92,41 @@ static ht_err grow(ht_actor *a)
     return HT_OK;
 }
 
+static void answer_close(ht_actor *a,
+                         struct hti_answer *answer,
+                         ht_err err,
+                         const char *reason,
+                         ht_bytes data)
+{
+    struct hti_origin origin = answer->origin;
+
+    answer->open = false;
+    answer->next_free = a->answers_free;
+    a->answers_free = (uint32_t)(answer - a->answers);
+    atomic_fetch_sub_explicit(&a->answers_open, 1, memory_order_relaxed);
+    hti_origin_answer(a->node, &origin, err, reason, data);
+}
+
+static void forget_if_gone(ht_actor *a, struct hti_answer *answer)
+{
+    if (answer->open && answer->origin.node != 0 &&
+        a->node->remote->is_gone(&answer->origin)) {
+        answer_close(a, answer, HT_ECANCELLED, "", (ht_bytes){0});
+    }
+}
+
+/* Calls without a deadline whose links have ended would fill the table. */
+static ht_err make_room(ht_actor *a)
+{
+    uint32_t downs = atomic_load(&a->node->downs);
+
+    for (uint32_t i = 0; downs != a->answers_downs && i < a->answers_cap; i++) {
+        forget_if_gone(a, &a->answers[i]);
+    }
+    a->answers_downs = downs;
+    return a->answers_cap == 0 || a->answers_free == NONE ? grow(a) : HT_OK;
+}
+
 ht_err
 hti_answer_open(ht_actor *a, const struct hti_msg_call *call, ht_call *ret_call)
 {
@@ -99,7 +134,7 @@ hti_answer_open(ht_actor *a, const struct hti_msg_call *call, ht_call *ret_call)
     uint32_t index;
 
     if (a->answers_cap == 0 || a->answers_free == NONE) {
-        ht_err err = grow(a);
+        ht_err err = make_room(a);
 
         if (err != HT_OK) {
             return err;
@@ -115,21 +150,6 @@ hti_answer_open(ht_actor *a, const struct hti_msg_call *call, ht_call *ret_call)
     atomic_fetch_add_explicit(&a->answers_open, 1, memory_order_relaxed);
     ret_call->id = (uint64_t)answer->generation << 32 | (index + 1);
     return HT_OK;
-}
-
-static void answer_close(ht_actor *a,
-                         struct hti_answer *answer,
-                         ht_err err,
-                         const char *reason,
-                         ht_bytes data)
-{
-    struct hti_origin origin = answer->origin;
-
-    answer->open = false;
-    answer->next_free = a->answers_free;
-    a->answers_free = (uint32_t)(answer - a->answers);
-    atomic_fetch_sub_explicit(&a->answers_open, 1, memory_order_relaxed);
-    hti_origin_answer(a->node, &origin, err, reason, data);
 }
 
 void hti_answer_end(ht_actor *a, const ht_exit *why)
@@ -166,7 +186,11 @@ void hti_answer_keep(ht_actor *a, ht_call call)
 {
     struct hti_answer *answer = answer_find(a, call);
 
-    if (answer == NULL || answer->deadline_ns == UINT64_MAX) {
+    if (answer == NULL) {
+        return;
+    }
+    if (answer->deadline_ns == UINT64_MAX) {
+        forget_if_gone(a, answer); /* its link may have ended while it waited */
         return;
     }
     if (a->expiry != NULL) {

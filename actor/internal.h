@@ -204,6 +204,7 @@ struct ht_actor {
     uint32_t answers_cap;
     uint32_t answers_free; /* index of the first free one */
     _Atomic uint32_t answers_open;
+    uint32_t answers_downs;   /* node->downs when they were last looked at */
     struct hti_timer *expiry; /* of the open calls; NULL: not needed */
 };
 _Static_assert((offsetof(struct ht_actor, mailbox) +
@@ -231,6 +232,7 @@ struct ht_node {
     void *host_arg;
     const struct hti_remote_ops *remote; /* NULL: no other nodes */
     void *remote_arg;
+    _Atomic uint32_t downs; /* links that have ended */
     void *slots_above[HTI_SLOT_COUNT];
     uint64_t hash_key;
 

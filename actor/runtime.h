@@ -129,6 +129,8 @@ struct hti_remote_ops {
                   const char *reason,
                   const void *data,
                   size_t len);
+    /* Whether the link of that call has ended, so that no answer arrives. */
+    bool (*is_gone)(const struct hti_origin *origin);
     /* 0: no node of that name is connected. */
     uint64_t (*find_node)(void *arg, const char *name);
     /* HT_OK, HT_ENOCONN (not connected now), HT_ENOPROC (the node was started

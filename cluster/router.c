@@ -372,10 +372,18 @@ static ht_err on_notify_writable(void *arg, uint64_t from, ht_ref ref)
     return HT_OK;
 }
 
+static bool is_gone(const struct hti_origin *origin)
+{
+    const struct hti_link *link = origin->link;
+
+    return link->detached;
+}
+
 const struct hti_remote_ops hti_cluster_remote_ops = {
     .cast = on_cast,
     .call = on_call,
     .reply = on_reply,
+    .is_gone = is_gone,
     .find_node = on_find_node,
     .node_state = on_node_state,
     .node_instance = on_node_instance,

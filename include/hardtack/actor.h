@@ -403,9 +403,9 @@ HT_API HT_MUSTUSE ht_err ht_call_name_wait(ht_node *node,
                                            uint32_t timeout_ms,
                                            ht_reply *ret_reply);
 
-/** Answer a call.  HT_ENOENT: it was answered, its deadline has passed, or it
- * was a cast; nothing is sent.  HT_ETOOBIG (over 1 GiB): the caller gets that
- * error.
+/** Answer a call.  HT_ENOENT: it was answered, its deadline has passed, its
+ * caller's link has ended, or it was a cast; nothing is sent.  HT_ETOOBIG (over
+ * 1 GiB): the caller gets that error.
  */
 HT_API ht_err ht_reply_ok(ht_actor *self,
                           ht_call call,

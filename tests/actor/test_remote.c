@@ -50,6 +50,12 @@ static ht_err op_call(void *arg,
     return call_err;
 }
 
+static bool op_is_gone(const struct hti_origin *origin)
+{
+    (void)origin;
+    return false;
+}
+
 static void op_reply(void *arg,
                      const struct hti_origin *origin,
                      ht_err err,
@@ -175,6 +181,7 @@ static const struct hti_remote_ops ops = {
     .cast = op_cast,
     .call = op_call,
     .reply = op_reply,
+    .is_gone = op_is_gone,
     .find_node = op_find_node,
     .node_state = op_node_state,
     .node_instance = op_node_instance,

@@ -468,7 +468,37 @@ static void test_a_link_that_loses_the_election_is_refused(void **state)
     pipe_free(w);
 }
 
-CHECK_MAIN(cmocka_unit_test(test_sync_in_order),
+/* As many as an actor can have open; handled before the link ends, or after. */
+static void test_calls_of_a_dead_caller_are_forgotten(void **state)
+{
+    (void)state;
+    start();
+    for (unsigned held = 0; held < 2; held++) {
+        struct hti_wire_call call = {
+            .m = {.to = pa.ref.pid, .variant = {"hold", 4}}};
+
+        handshake("rust@test");
+        receive_all();
+        for (call.tag = 1; call.tag <= 65536; call.tag++) {
+            pipe_hold(a, held && call.tag > 65000);
+            pipe_raw_send_frame(end, hti_frame_call(&call, 0));
+            pipe_settle(w);
+        }
+        pipe_raw_close(end);
+        pipe_settle(w);
+        pipe_hold(a, false);
+        pipe_settle(w);
+    }
+    handshake("rust@test");
+    receive_all();
+    send_call(pa.ref.pid, "echo", 1);
+    assert_string_equal(receive_all(), "reply:hi error:0 ");
+    CHECK(pa.calls == 2 * 65536 + 1);
+    pipe_free(w);
+}
+
+CHECK_MAIN(cmocka_unit_test(test_calls_of_a_dead_caller_are_forgotten),
+           cmocka_unit_test(test_sync_in_order),
            cmocka_unit_test(test_calls_in),
            cmocka_unit_test(test_a_burst_is_not_lost),
            cmocka_unit_test(test_casts_and_calls_out),
