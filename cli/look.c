@@ -6,6 +6,7 @@
 #include <string.h>
 #include <time.h>
 
+#include "addons/view/survey.h"
 #include "base/setting.h"
 #include "cli/cli.h"
 #include "cli/out.h"
@@ -138,18 +139,11 @@ typedef size_t (*page_fn)(const ProtobufCMessage *reply,
                           json_t *array,
                           uint64_t *after);
 
-/* An actor that has not moved on for this time is worth a word. */
-#define BUSY_MS 1000
-
 static void table_state(struct table *table, const Hardtack__Admin__Node *node)
 {
-    char busy[40];
+    char text[HTV_STATE_BYTES];
 
-    snprintf(busy, sizeof busy, "busy %.1f s", (double)node->busy_ms / 1000);
-    table_text(table, node->hidden               ? "client"
-                      : node->leaving            ? "leaving"
-                      : node->busy_ms >= BUSY_MS ? busy
-                                                 : node->state);
+    table_text(table, node->hidden ? "client" : htv_link_state(node, text));
 }
 
 static size_t nodes_page(const ProtobufCMessage *message,

@@ -194,11 +194,11 @@ static void add_link(struct table *table,
                      const Hardtack__Dashboard__Link *link)
 {
     const Hardtack__Admin__Node *end = link->end;
-    bool ready = strcmp(end->state, "ready") == 0;
+    bool ready = strcmp(link->condition, "ready") == 0;
 
     table_text(table, node->name);
     table_text(table, end->name[0] != '\0' ? end->name : end->address);
-    table_text(table, ready ? end->encryption : end->state);
+    table_text(table, ready ? end->encryption : link->condition);
     table_micros(table, end->rtt_us);
     table_bytes(table, (uint64_t)link->sent_bytes_rate);
     table_bytes(table, (uint64_t)link->received_bytes_rate);
@@ -375,8 +375,9 @@ static size_t cut_to(const char *line, size_t len, unsigned columns)
 
 static bool is_bad(const char *line, size_t len)
 {
-    static const char *const words[] = {"  down", "  silent", "  waiting",
-                                        "  dialling", "  link_down"};
+    static const char *const words[] = {"  down",      "  silent",
+                                        "  waiting",   "  dialling",
+                                        "  link_down", "  broken"};
 
     for (size_t i = 0; i < sizeof(words) / sizeof(words[0]); i++) {
         if (memmem(line, len, words[i], strlen(words[i])) != NULL) {

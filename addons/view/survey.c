@@ -13,9 +13,11 @@ double htv_rate(double now, double before, uint64_t ms)
     return ms > 0 && now >= before ? (now - before) * 1000.0 / (double)ms : 0;
 }
 
+/* A broken link is not down: it may go on without a loss. */
 bool htv_survey_ready(const Hardtack__Admin__Node *link)
 {
-    return link != NULL && strcmp(link->state, "ready") == 0;
+    return link != NULL && (strcmp(link->state, "ready") == 0 ||
+                            strcmp(link->state, "broken") == 0);
 }
 
 const Hardtack__Admin__Node *

@@ -65,6 +65,13 @@ void htv_survey_end(struct htv_survey *survey, struct htv_survey_now now);
 /* The number of rounds that have ended. */
 uint64_t htv_survey_rounds(const struct htv_survey *survey);
 
+/* The state of a link for an operator: its own, such as "ready" or "broken", or
+ * what its peer has said: "leaving", "busy 8.0 s".  The result may be in buf.
+ */
+#define HTV_STATE_BYTES 40
+const char *htv_link_state(const Hardtack__Admin__Node *link,
+                           char buf[HTV_STATE_BYTES]);
+
 /* Finds a metric by name, and by labels if these are not NULL.  Returns NULL if
  * there is none. */
 const Hardtack__Admin__Metric *

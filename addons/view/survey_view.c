@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* survey_view.c - the picture that is shown.  Texts are lent by the survey; the
  * messages and lists live in the view's own memory. */
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -32,6 +33,21 @@ static const char *state_word(enum htv_seen_state state)
 static double rate(uint64_t now, uint64_t before, uint64_t ms)
 {
     return htv_rate((double)now, (double)before, ms);
+}
+
+/* An actor that has not moved on for this time is worth a word. */
+#define BUSY_MS 1000
+
+const char *htv_link_state(const Hardtack__Admin__Node *link,
+                           char buf[HTV_STATE_BYTES])
+{
+    if (strcmp(link->state, "ready") != 0) {
+        return link->state;
+    }
+    snprintf(buf, HTV_STATE_BYTES, "busy %.1f s", (double)link->busy_ms / 1000);
+    return link->leaving              ? "leaving"
+           : link->busy_ms >= BUSY_MS ? buf
+                                      : link->state;
 }
 
 static void fill_link(Hardtack__Dashboard__Link *out,
@@ -67,6 +83,10 @@ static void add_links(struct hti_arena *memory,
                                          DASHBOARD(link));
 
         if (shown != NULL) {
+            char state[HTV_STATE_BYTES];
+
+            shown->condition =
+                hti_arena_text(memory, htv_link_state(link, state));
             fill_link(shown, link, htv_survey_link(seen->before.look, link),
                       ms);
         }

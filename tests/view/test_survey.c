@@ -25,7 +25,8 @@ struct peer {
     const char *name, *state, *auth;
     uint64_t sent_bytes;
     const char *last_error;
-    bool hidden;
+    bool hidden, leaving;
+    uint32_t busy_ms;
 };
 
 static double websockets; /* of every node */
@@ -81,6 +82,8 @@ static look *answer(const char *name,
         links[i].state = (char *)peers[i].state;
         links[i].auth = (char *)(peers[i].auth ? peers[i].auth : "hardtack");
         links[i].sent_bytes = peers[i].sent_bytes;
+        links[i].leaving = peers[i].leaving;
+        links[i].busy_ms = peers[i].busy_ms;
         links[i].hidden = peers[i].hidden;
         if (peers[i].last_error != NULL) {
             links[i].last_error = (char *)peers[i].last_error;
@@ -416,6 +419,24 @@ static void test_through_the_first(void **state)
     assert_null(shown("c@h"));
 }
 
+static void test_leaving_broken_busy(void **state)
+{
+    static const char *const want[] = {"leaving", "broken", "busy 8.0 s"};
+
+    (void)state;
+    htv_survey_begin(s);
+    asks("a@h", "");
+    LOOKED("a@h", 1, 0, {.name = "b@h", .state = "ready", .leaving = true},
+           {.name = "c@h", .state = "broken", .busy_ms = 8000},
+           {.name = "d@h", .state = "ready", .busy_ms = 8000});
+    end();
+    look_after(0);
+    for (size_t i = 0; i < 3; i++) {
+        assert_string_equal(shown("a@h")->links[i]->condition, want[i]);
+    }
+    assert_string_equal(shown("c@h")->state, "silent"); /* and not down */
+}
+
 static void test_metrics(void **state)
 {
     const Hardtack__Admin__Metric *metric;
@@ -450,6 +471,7 @@ int main(void)
         TEST(test_links_come_and_go),
         TEST(test_no_more_than_so_many),
         TEST(test_through_the_first),
+        TEST(test_leaving_broken_busy),
         TEST(test_metrics),
     };
 

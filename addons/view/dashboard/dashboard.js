@@ -348,8 +348,8 @@ function showLinks(nodes) {
   const rows = nodes.flatMap((n) => linksOf(n).map((l) => ({ n, l })));
   table("links", rows, ({ n, l }) => `${n.name} ${l.peer} ${l.address}`, ({ n, l }) => [
     n.name, l.peer || l.address,
-    [ready(l) ? `ready ${lasting(l.since_ms)}` : l.state + (l.last_error ? `: ${l.last_error}` : ""),
-      (ready(l) ? "good" : "bad") + " long", l.last_error],
+    [l.condition === "ready" ? `ready ${lasting(l.since_ms)}` : l.condition + (l.last_error ? `: ${l.last_error}` : ""),
+      (l.condition === "ready" ? "good" : ready(l) ? "warn" : "bad") + " long", l.last_error],
     [ready(l) ? l.encryption + (l.auth === "hardtack" ? "" : `, ${l.auth}`) : "", l.encryption === "none" ? "warn" : ""],
     [ready(l) && number(l.rtt_us) ? micros(l.rtt_us) : "–", "n"], [bytes(l.sent_bytes_rate), "n"], [bytes(l.received_bytes_rate), "n"],
     [short(Math.round((l.sent_frames_rate || 0) + (l.received_frames_rate || 0))), "n"],
