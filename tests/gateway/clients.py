@@ -238,7 +238,7 @@ def sent_away(scene):
     """Before a node ends, /readyz says so, and its clients are sent to others."""
     _, b = pair(scene, "--drain", "10s")
     equal(request(b.gateway, "GET", "/readyz")[0], 200)
-    clients = [WebSocket(b.gateway) for _ in range(20)]
+    clients = [WebSocket(b.gateway) for _ in range(200)]
     for ws in clients:
         ws.ask(type="hello")
     b.signal(signal.SIGTERM)

@@ -246,7 +246,10 @@ def kubernetes(scene):
         until("ready", lambda i=i: probe(i, "readinessProbe") == 200)
         equal(probe(i, "livenessProbe"), 200)
     # A pod is replaced: its successor has the same name and another address.
-    nodes[1].stop()
+    nodes[1].signal(signal.SIGTERM)
+    until("it is not ready", lambda: probe(1, "readinessProbe") == 503)
+    equal(nodes[1].wait(pod["terminationGracePeriodSeconds"]), 0)
+    nodes[0].logged('event=HT-NODE-LEFT name="%s"' % nodes[1].full)
     nodes[1] = start(1, 9)
     for node in nodes:
         node.sees(*(n for n in nodes if n is not node))

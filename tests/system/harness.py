@@ -5,14 +5,17 @@ Nothing here sleeps to synchronise: a node says that it is ready through
 --ready-fd, and everything else is looked at again and again until it is so or
 a limit has passed.
 """
+import contextlib
 import json
 import os
 import re
 import select
 import shutil
 import signal
+import socket
 import subprocess
 import tempfile
+import threading
 import time
 
 # For a machine that does much else; only a failure takes so long.
@@ -55,6 +58,44 @@ def no_sanitizer_spoke(logs):
     for word in ("Sanitizer:", "runtime error:", "Assertion"):
         if word in logs:
             raise Failed("%r in a node's log" % word)
+
+
+class Relay:
+    """Stands before a node's port, so that its connections can be cut."""
+
+    def __init__(self, node):
+        self.port, self.pairs = node.port, set()
+        self.listener = socket.create_server(("127.0.0.1", 0))
+        self.address = "127.0.0.1:%d" % self.listener.getsockname()[1]
+        node.scene.cleanups.append(lambda: self.shut([self.listener]))
+        threading.Thread(target=self.accept, daemon=True).start()
+
+    def accept(self):
+        with contextlib.suppress(OSError):
+            while True:
+                pair = (self.listener.accept()[0],
+                        socket.create_connection(("127.0.0.1", self.port)))
+                self.pairs.add(pair)
+                for way in (pair, pair[::-1]):
+                    threading.Thread(target=self.carry, args=way, daemon=True).start()
+
+    def carry(self, source, sink):
+        with contextlib.suppress(OSError):
+            sink.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+            while data := source.recv(65536):
+                sink.sendall(data)
+        self.shut([source, sink])
+        self.pairs.discard((source, sink))
+
+    @staticmethod
+    def shut(sockets):
+        for one in sockets:
+            with contextlib.suppress(OSError):
+                one.shutdown(socket.SHUT_RDWR)
+
+    def cut(self):
+        for pair in list(self.pairs):
+            self.shut(pair)
 
 
 class Result:

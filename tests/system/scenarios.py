@@ -14,7 +14,7 @@ import urllib.request
 
 from discovery import (file_of_addresses, ip, kubernetes, local_network,
                        one_name_for_many, srv_records)
-from harness import Failed, Skipped, contains, equal, until
+from harness import Failed, Relay, Skipped, contains, equal, until
 
 COMMANDS = ["start", "cookie", "cert", "ping", "status", "nodes",
             "groups", "actors", "connect", "disconnect", "why", "call", "cast",
@@ -299,6 +299,25 @@ def stopped_peer_is_dead(scene):
     b.signal(signal.SIGCONT)
     a.sees(b, c)
     until("groups", lambda: a.members() == ["a@test", "b@test", "c@test"])
+
+
+def witnesses_are_asked(scene):
+    """While a node is silent its link is broken; `why` tells how it ended.
+    A witness answers although it is busy."""
+    a = calculator(scene, "a", "--heartbeat", "200ms", "--silence", "2s")
+    patient = ["--heartbeat", "200ms", "--silence", "10m", "--connect", a.address()]
+    b = calculator(scene, "b", *patient)
+    c = calculator(scene, "c", *patient, "--connect", b.address(),
+                   "--load", scene.plugin("slow") + ":600000")
+    a.sees(b, c)
+    c.sees(a, b)
+    c.run("cast", "slow", "Busy", "--text", "x")
+    b.signal(signal.SIGSTOP)
+    until("top shows both", lambda: {"broken", "busy"} <= set(c.run("top", "--once").out.split()))
+    a.logged('event=HT-NODE-DOWN name="b@test"')
+    why = a.run("why", b.full).out
+    for words in ("  c@test ", "the link was lost: "):
+        contains(why, words)
 
 
 def standstill_is_no_silence(scene):
@@ -1047,6 +1066,38 @@ def certificates_are_renewed(scene):
     call_works(b, a)
 
 
+def certificates_roll(scene):
+    """To another authority, node by node and under load: both are trusted, the
+    certificates change, the old one is dropped.  The connection is cut after
+    each step, and the link goes on."""
+    old, new, work = scene.path("old"), scene.path("new"), scene.plugin("work")
+    for folder in (old, new):
+        scene.run("cert", "ca", folder)
+        for name in ("a@test", "b@test"):
+            scene.run("cert", "node", folder, name)
+
+    def install(name, issuer, trusted):
+        shutil.copytree(issuer, scene.path(name), dirs_exist_ok=True)
+        scene.write(name + "/ca.pem", "".join(
+            line + "\n" for folder in trusted for line in lines(folder + "/ca.pem")))
+        return ["--encryption", "tls", "--silence", "60s", *tls_args(scene, scene.path(name), name)]
+
+    a = scene.node("a", "--load", work, *install("a@test", old, [old]))
+    relay = Relay(a)
+    b = scene.node("b", "--load", work + ":caller", "--connect", relay.address,
+                   *install("b@test", old, [old]))
+    more_calls(b)
+    for step, files in enumerate([(old, [old, new]), (new, [old, new]), (new, [new])]):
+        for node in (a, b):
+            install(node.full, *files)
+            node.signal(signal.SIGHUP)
+            until("reloaded", lambda n=node, s=step: n.log().count("HT-NODE-RELOADED") > s)
+            relay.cut()
+            more_calls(b)
+    equal(answered(b)[1:], [0, 0], "calls that were lost")
+    equal(scene.logs().count("HT-NODE-DOWN"), 0, "links lost")
+
+
 # ---- examples --------------------------------------------------------------
 
 def calculator_example(scene):
@@ -1273,13 +1324,13 @@ def demo(scene):
 TABLE = [(fn.__name__, fn) for fn in (
     start_and_stop, json_logs, sigterm_drains, second_signal_ends_at_once,
     cookies_are_rotated, config_is_reloaded, killed_and_restarted, rolling_restart, rolling_upgrade,
-    stopped_peer_is_dead, standstill_is_no_silence, garbage_hurts_nobody_else,
+    witnesses_are_asked, stopped_peer_is_dead, standstill_is_no_silence, garbage_hurts_nobody_else,
     thousand_strangers, peer_that_stops_reading, busy_actor, every_command,
     calls_and_casts, carts_example, output_that_is_lost, secrets_are_kept,
     looks_are_quiet, call_times_out, help_and_usage, no_node_there,
     environment, bad_configurations, bad_cookies, wrong_cookie, bad_plugins,
     places_in_use, stale_socket, root_asks_a_service, same_name_and_itself, certificates,
-    bad_certificates, certificates_are_renewed,
+    bad_certificates, certificates_are_renewed, certificates_roll,
     administration_by_certificate, certificate_is_no_administrator,
     role_does_what_is_allowed, role_takes_no_members_name, tls_to_a_plaintext_port,
     hup_while_starting, odd_descriptors, port_file_among_links, cookie_of_the_environment,
