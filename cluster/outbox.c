@@ -140,7 +140,8 @@ void hti_outbox_leave(struct hti_outbox *outbox)
 }
 
 /* There is a limit for urgent frames too, because a peer that stops reading
- * must not make us store its group changes for ever. */
+ * must not make us store its group changes for ever.  A large frame counts up
+ * to twice while its pieces wait to be acknowledged. */
 static uint64_t most(const struct hti_outbox *outbox, enum hti_room room)
 {
     uint64_t max = outbox->bytes_max;
@@ -148,8 +149,8 @@ static uint64_t most(const struct hti_outbox *outbox, enum hti_room room)
     return room == HTI_ROOM_CAST ? max
            : room == HTI_ROOM_CALL
                ? max + max / 8
-               : 8 * max + atomic_load_explicit(&outbox->largest,
-                                                memory_order_relaxed);
+               : 8 * max + 2 * atomic_load_explicit(&outbox->largest,
+                                                    memory_order_relaxed);
 }
 
 /* Takes *frame or fails.  state is the word before charge was added to it; on

@@ -48,8 +48,10 @@ static struct hti_frame *queue_shift(struct hti_queue *queue)
     queue->head = (struct hti_frame *)(void *)atomic_load_explicit(
         &frame->node.next, memory_order_relaxed);
     /* It has left the cache, if many wait. */
-    __builtin_prefetch(queue->head);
-    __builtin_prefetch((const char *)queue->head + 64);
+    if (queue->head != NULL) {
+        __builtin_prefetch(queue->head);
+        __builtin_prefetch((const char *)queue->head + 64);
+    }
     queue->offset = 0;
     queue->piece = 0;
     return frame;

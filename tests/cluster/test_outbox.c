@@ -331,6 +331,23 @@ static void test_pairs_with_large_frames_take_turns(void **state)
     hti_outbox_unref(o);
 }
 
+static void test_unacknowledged_pieces_leave_room_for_control(void **state)
+{
+    _Atomic unsigned wakes;
+    struct hti_outbox *o = make_outbox(4096, &wakes);
+    struct hti_frame *frame = hti_frame_ready();
+    struct hti_slice slice;
+
+    (void)state;
+    hti_outbox_fragment(o, HTI_FRAGMENT_BYTES, UINT64_MAX);
+    CHECK_OK(push(o, 1, 1, 8 * HTI_FRAGMENT_BYTES));
+    for (unsigned i = 0; i < 7; i++) {
+        CHECK(hti_outbox_pop(o, &slice));
+    }
+    CHECK_OK(hti_outbox_push(o, &frame, HTI_ROOM_URGENT));
+    hti_outbox_unref(o);
+}
+
 /* Many small ones must not starve a large one. */
 static void test_a_large_frame_gets_its_share(void **state)
 {
@@ -662,6 +679,7 @@ CHECK_MAIN(cmocka_unit_test(test_names_that_wait_share_a_frame),
            cmocka_unit_test(test_a_large_frame_goes_in_pieces),
            cmocka_unit_test(test_small_frames_pass_a_large_one_of_another_pair),
            cmocka_unit_test(test_pairs_with_large_frames_take_turns),
+           cmocka_unit_test(test_unacknowledged_pieces_leave_room_for_control),
            cmocka_unit_test(test_a_large_frame_gets_its_share),
            cmocka_unit_test(test_whole_when_the_peer_takes_no_pieces),
            cmocka_unit_test(test_what_is_left_is_freed),
