@@ -157,6 +157,9 @@ cuts: $(BUILD)/tests/node/test_cuts ## 10,000 connections cut at random bytes, u
 sick: $(BUILD)/tests/sim/test_mesh ## one sick node among 32, for 100,000 simulated seconds
 	$(Q)HT_SICK_SECONDS=100000 $<
 
+soak: all ## 30 minutes of load and faults (SOAK_SECONDS): memory, descriptors and queues stay flat
+	$(Q)python3 tests/system/run.py --suite soak --build $(BUILD)
+
 interop: ## against real ractor_cluster nodes (needs cargo)
 	$(Q)$(MAKE) --no-print-directory -j$$(nproc) all $(BUILD)/tests/interop/cpeer
 	$(Q)tests/interop/build-peers || [ $$? -eq 77 ]
@@ -320,5 +323,5 @@ $(BUILD)/%.o: %.c | $(PB_ALL) $(RAFT_LIB) $(ADDON_ROOT)/.made
 	$(Q)mkdir -p $(@D) && $(CC) $(BASE) $(WARN) -I$(BUILD)/$(dir $*) -c $< -o $@
 
 -include $(shell find $(BUILD) -name '*.d' 2>/dev/null)
-.PHONY: all docs tests test chat demo demo-kv check setup asan tsan fuzz cuts sick interop debian13 arm64 bench format lint symbols installed install deb image clean help
+.PHONY: all docs tests test chat demo demo-kv check setup asan tsan fuzz cuts sick soak interop debian13 arm64 bench format lint symbols installed install deb image clean help
 .SECONDARY:
