@@ -1,15 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* group_read.c - looking groups up, and sending to their members. */
-#include <stdlib.h>
 #include <string.h>
 
 #include "actor/groups.h"
-#include "actor/internal.h"
+#include "actor/mailbox.h"
 
 /* Members in one call of hti_snapshot_ops.group(). */
 #define SNAPSHOT_BATCH 256
-/* Members that ht_group_cast() keeps on the stack. */
-#define CAST_STACK 64
 
 static size_t members_copy(ht_node *node,
                            const char *scope,
@@ -59,6 +56,24 @@ size_t ht_group_local_members(ht_node *node,
     return members_copy(node, scope, group, true, ret_refs, max);
 }
 
+/* Copies the members so that those of one node follow each other. */
+static void copy_by_node(const struct hti_dir_group *group, ht_ref *refs)
+{
+    const struct hti_dir_share *share = LIST_FIRST(&group->shares);
+    const struct hti_dir_member *m;
+
+    memcpy(refs, group->refs, group->count * sizeof *refs);
+    if (share == NULL || LIST_NEXT(share, of_group) == NULL) {
+        return;
+    }
+    refs += group->local_count;
+    LIST_FOREACH (share, &group->shares, of_group) {
+        TAILQ_FOREACH (m, &share->members, of_share) {
+            *refs++ = m->key.ref;
+        }
+    }
+}
+
 size_t ht_group_cast(ht_node *node,
                      const char *scope,
                      const char *group,
@@ -66,24 +81,28 @@ size_t ht_group_cast(ht_node *node,
                      const void *args,
                      size_t args_len)
 {
-    ht_ref stack[CAST_STACK], *refs = stack, *larger = NULL;
-    size_t cap = CAST_STACK, count, accepted = 0;
+    struct hti_directory *dir = node->directory;
+    const struct hti_dir_group *found;
+    struct hti_dir_key key;
+    struct hti_view view;
+    size_t count = 0;
+    ht_ref *refs;
 
-    /* The group may grow while the lock is not held. */
-    while ((count = ht_group_members(node, scope, group, refs, cap)) > cap) {
-        free(larger);
-        cap = count + count / 4;
-        larger = malloc(cap * sizeof *larger);
-        if (larger == NULL) {
-            return 0;
-        }
-        refs = larger;
+    if (hti_dir_key_make(&key, scope, group) != HT_OK ||
+        hti_view_of((ht_ref){0}, variant, args, args_len, &view) != HT_OK) {
+        return 0;
     }
-    for (size_t i = 0; i < count; i++) {
-        accepted += ht_cast(node, refs[i], variant, args, args_len) == HT_OK;
+    pthread_mutex_lock(&dir->lock);
+    found = hti_dir_group_find(dir, &key);
+    refs = found != NULL ? hti_alloc(found->count * sizeof *refs) : NULL;
+    if (refs != NULL) {
+        count = found->count;
+        copy_by_node(found, refs);
     }
-    free(larger);
-    return accepted;
+    pthread_mutex_unlock(&dir->lock);
+    count = hti_cast_many(node, &view, refs, count);
+    hti_free(refs);
+    return count;
 }
 
 void ht_group_each(ht_node *node,

@@ -6,6 +6,7 @@
 #include "actor/directory.h"
 #include "actor/relation.h"
 #include "actor/rights.h"
+#include "base/bytes.h"
 
 /* ---- casts and calls ---------------------------------------------------- */
 
@@ -30,11 +31,11 @@ static ht_err unknown(ht_node *node,
                : HT_EDENIED;
 }
 
-static ht_err admit(ht_node *node,
-                    const struct hti_rights *rights,
-                    const struct hti_view *view,
-                    ht_actor **ret_actor,
-                    uint64_t *ret_pid)
+static inline ht_err admit(ht_node *node,
+                           const struct hti_rights *rights,
+                           const struct hti_view *view,
+                           ht_actor **ret_actor,
+                           uint64_t *ret_pid)
 {
     uint64_t pid = view->to;
     ht_actor *a;
@@ -59,8 +60,14 @@ static ht_err admit(ht_node *node,
     return HT_OK;
 }
 
-/* Into the mailbox.  A message above its limits counts against the link that it
- * came by. */
+/* What is above a mailbox's limits counts against the link that it came by. */
+static void
+charge(ht_node *node, const struct hti_view *view, uint64_t pid, uint64_t bytes)
+{
+    atomic_fetch_add(view->above, bytes);
+    hti_relation_full(node, view->node, pid, bytes);
+}
+
 static ht_err
 put(ht_actor *a, uint64_t pid, const struct hti_view *view, ht_msg *msg)
 {
@@ -73,8 +80,7 @@ put(ht_actor *a, uint64_t pid, const struct hti_view *view, ht_msg *msg)
     }
     err = hti_mailbox_take(a, pid, msg, &full);
     if (err == HT_OK && full) {
-        atomic_fetch_add(view->above, bytes);
-        hti_relation_full(a->node, view->node, pid, bytes);
+        charge(a->node, view, pid, bytes);
     }
     return err;
 }
@@ -122,6 +128,73 @@ ht_err hti_rt_deliver_call(ht_node *node,
                                 .deadline_ns = hti_deadline(node, timeout_ms)};
 
     return deliver(node, origin->caller, rights, view, &call);
+}
+
+/* ---- a cast to many ----------------------------------------------------- */
+
+/* The messages share their bytes, which therefore count against the link only
+ * once: with the fullest mailbox, which is likely to keep them longest. */
+struct sharing {
+    ht_msg model;
+    uint64_t fullest, fullest_bytes; /* a pid; 0: no mailbox is full */
+};
+
+static ht_err share(ht_node *node,
+                    const struct hti_rights *rights,
+                    const struct hti_view *view,
+                    struct sharing *s)
+{
+    ht_actor *a = NULL;
+    uint64_t pid = 0, bytes;
+    bool full = false;
+    ht_msg *msg;
+    ht_err err = admit(node, rights, view, &a, &pid);
+
+    if (err != HT_OK) {
+        return err;
+    }
+    msg = hti_msg_share(&s->model);
+    err = msg != NULL ? hti_mailbox_take(a, pid, msg, &full) : HT_ENOMEM;
+    if (err != HT_OK) {
+        ht_msg_free(msg);
+    } else if (full) {
+        charge(node, view, pid, sizeof(*msg));
+        bytes = HTI_LOAD_BYTES(atomic_load(&a->load));
+        if (bytes >= s->fullest_bytes) {
+            s->fullest = pid;
+            s->fullest_bytes = bytes;
+        }
+    }
+    return err;
+}
+
+void hti_rt_deliver_casts(ht_node *node,
+                          ht_ref from,
+                          const struct hti_rights *rights,
+                          struct hti_view *view,
+                          ht_bytes pids,
+                          void (*refused)(void *arg,
+                                          const struct hti_view *view,
+                                          ht_err err),
+                          void *arg)
+{
+    struct sharing s = {.fullest = 0};
+    ht_err made = hti_msg_model(view, from, &s.model), err;
+
+    for (size_t i = 0; i < pids.len / 8; i++) {
+        view->to = hti_get_le((const uint8_t *)pids.data + 8 * i, 8);
+        if (view->to == 0) {
+            continue;
+        }
+        err = made == HT_OK ? share(node, rights, view, &s) : made;
+        if (err != HT_OK) {
+            refused(arg, view, err);
+        }
+    }
+    if (s.fullest != 0) {
+        charge(node, view, s.fullest, s.model.bytes);
+    }
+    hti_buf_unref(s.model.owner);
 }
 
 /* ---- calls that nobody waits for any more ------------------------------- */

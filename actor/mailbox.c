@@ -320,7 +320,29 @@ static ht_err run_item(ht_actor *a, struct hti_item *item)
     return err;
 }
 
-static void handle_item(ht_actor *a, struct hti_item *item)
+/* Casts of one link that a turn has handled in a row are counted at once. */
+struct row {
+    uint32_t via;
+    unsigned count;
+};
+
+static inline void end_row(ht_node *node, const struct row *row)
+{
+    if (row->via != 0 && node->remote != NULL) {
+        node->remote->count(node->remote_arg, row->via, row->count, 0);
+    }
+}
+
+static inline void add_to_row(ht_node *node, struct row *row, const ht_msg *msg)
+{
+    if (msg->via != row->via) {
+        end_row(node, row);
+        *row = (struct row){.via = msg->via};
+    }
+    row->count++;
+}
+
+static void handle_item(ht_actor *a, struct hti_item *item, struct row *row)
 {
     ht_actor *outer = hti_thread.actor;
     ht_err err;
@@ -328,6 +350,9 @@ static void handle_item(ht_actor *a, struct hti_item *item)
     if (item->pid != a->own_pid || a->life != HTI_LIFE_ALIVE) {
         bounce(a->node, item);
         return;
+    }
+    if (item->kind == HTI_ITEM_MESSAGE) {
+        add_to_row(a->node, row, HTI_CONTAINER(item, struct ht_msg, item));
     }
     hti_thread.actor = a;
     err = run_item(a, item);
@@ -351,6 +376,7 @@ static inline void obey(ht_actor *a)
 
 unsigned hti_actor_turn(ht_actor *a, unsigned limit)
 {
+    struct row row = {0};
     unsigned n = 0;
 
     /* Before the first look into the mailbox; see enum hti_run_state. */
@@ -367,8 +393,9 @@ unsigned hti_actor_turn(ht_actor *a, unsigned limit)
             break;
         }
         n++;
-        handle_item(a, item);
+        handle_item(a, item, &row);
     }
+    end_row(a->node, &row);
     give_back(a);
     obey(a);
     if (atomic_load(&a->waiters)) {

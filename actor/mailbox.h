@@ -70,7 +70,8 @@ struct hti_msg_call {
 
 struct ht_msg {
     struct hti_item item;
-    size_t bytes; /* that count against the mailbox's limit */
+    uint32_t bytes; /* that count against the mailbox's limit */
+    uint32_t via;   /* hti_view.via */
     ht_ref from;
     const char *variant;
     ht_bytes args;
@@ -95,11 +96,23 @@ ht_err hti_view_of_name(ht_node *node,
                         const void *args,
                         size_t args_len,
                         struct hti_view *ret_view);
+/* Casts to each of the actors; those of one node must follow each other.
+ * Returns for how many it was accepted. */
+size_t hti_cast_many(ht_node *node,
+                     struct hti_view *view,
+                     const ht_ref *to,
+                     size_t count);
 /* Copies, or takes a reference to view->owner.  call NULL: a cast.  Returns
  * NULL without memory. */
 ht_msg *hti_msg_build(const struct hti_view *view,
                       ht_ref from,
                       const struct hti_msg_call *call);
+/* Copies a cast's bytes into ret_model->owner, which the caller unrefs, so that
+ * hti_msg_share() can make many messages of them.  HT_ENOMEM. */
+ht_err
+hti_msg_model(const struct hti_view *view, ht_ref from, ht_msg *ret_model);
+/* Returns NULL without memory. */
+ht_msg *hti_msg_share(const ht_msg *model);
 /* Have the actor handle it.  Takes msg.  An error ends the actor. (run) */
 ht_err hti_msg_run(ht_actor *actor, ht_msg *msg);
 /* Answer a call with err, and free msg. */

@@ -41,6 +41,30 @@ static const void *put(char **at, ht_bytes bytes)
     return begin;
 }
 
+static inline void put_body(char **at, ht_msg *msg)
+{
+    msg->args.data = put(at, msg->args);
+    if (msg->metadata.data != NULL) {
+        msg->metadata.data = put(at, msg->metadata);
+    }
+}
+
+/* Sets all but the variant; the body is still the view's. */
+static inline void
+describe(ht_msg *msg, const struct hti_view *view, ht_ref from)
+{
+    msg->item = (struct hti_item){.kind = HTI_ITEM_MESSAGE};
+    msg->bytes =
+        (uint32_t)(view->variant.len + view->args.len + view->metadata.len);
+    msg->via = view->via;
+    msg->from = from;
+    msg->args = view->args;
+    msg->metadata = view->metadata;
+    msg->call = NULL;
+    msg->metadata_block = NULL;
+    msg->owner = NULL;
+}
+
 ht_msg *hti_msg_build(const struct hti_view *view,
                       ht_ref from,
                       const struct hti_msg_call *call)
@@ -55,11 +79,7 @@ ht_msg *hti_msg_build(const struct hti_view *view,
     if (msg == NULL) {
         return NULL;
     }
-    *msg = (ht_msg){.item.kind = HTI_ITEM_MESSAGE,
-                    .bytes = view->variant.len + body,
-                    .from = from,
-                    .args = view->args,
-                    .metadata = view->metadata};
+    describe(msg, view, from);
     at = (char *)(msg + 1);
     if (call != NULL) {
         msg->call = (struct hti_msg_call *)(void *)at;
@@ -69,13 +89,39 @@ ht_msg *hti_msg_build(const struct hti_view *view,
     if (keep) {
         msg->owner = hti_buf_ref(view->owner);
     } else {
-        msg->args.data = put(&at, view->args);
-        if (view->metadata.data != NULL) {
-            msg->metadata.data = put(&at, view->metadata);
-        }
+        put_body(&at, msg);
     }
     msg->variant = put(&at, view->variant);
     *at = '\0';
+    return msg;
+}
+
+ht_err
+hti_msg_model(const struct hti_view *view, ht_ref from, ht_msg *ret_model)
+{
+    char *at;
+
+    describe(ret_model, view, from);
+    ret_model->owner = hti_buf_new(view->variant.len + 1 + view->args.len +
+                                   view->metadata.len);
+    if (ret_model->owner == NULL) {
+        return HT_ENOMEM;
+    }
+    at = (char *)ret_model->owner->data;
+    put_body(&at, ret_model);
+    ret_model->variant = put(&at, view->variant);
+    *at = '\0';
+    return HT_OK;
+}
+
+ht_msg *hti_msg_share(const ht_msg *model)
+{
+    ht_msg *msg = hti_alloc(sizeof(*msg));
+
+    if (msg != NULL) {
+        *msg = *model;
+        hti_buf_ref(msg->owner);
+    }
     return msg;
 }
 
@@ -118,7 +164,7 @@ ht_err ht_msg_set_metadata(ht_msg *msg, const void *data, size_t len)
     }
     hti_free(msg->metadata_block);
     msg->metadata_block = block;
-    msg->bytes += len - msg->metadata.len;
+    msg->bytes += (uint32_t)(len - msg->metadata.len);
     msg->metadata = (ht_bytes){block, len};
     return HT_OK;
 }
@@ -165,6 +211,9 @@ void hti_msg_bounce(ht_node *node, ht_msg *msg, ht_err err)
         hti_origin_answer(node, &msg->call->origin, err,
                           err == HT_ENOPROC ? "actor ended" : "",
                           (ht_bytes){0});
+    }
+    if (msg->via != 0 && node->remote != NULL) {
+        node->remote->count(node->remote_arg, msg->via, 0, 1);
     }
     ht_msg_free(msg);
 }

@@ -81,6 +81,8 @@ struct hti_view {
     /* In: a full mailbox takes the message, too.  Its bytes are added here, and
      * hti_remote_ops.full() is called.  NULL: it is refused. */
     _Atomic uint64_t *above;
+    /* In: names the link of a cast, for hti_remote_ops.count(); 0: none. */
+    uint32_t via;
 };
 
 /* The name of an actor here, as Hardtack peers are told. */
@@ -115,7 +117,13 @@ struct hti_signal {
 struct hti_remote_ops {
     /* Send a message to view->to or view->to_name.  Fails as ht_cast(). */
     ht_err (*cast)(void *arg, uint64_t node, const struct hti_view *view);
-    /* The same for a call.  The answer may come before this returns. */
+    /* The same to several actors of one node.  Returns for how many it was
+     * accepted. */
+    size_t (*cast_many)(void *arg,
+                        const struct hti_view *view,
+                        const ht_ref *to,
+                        size_t count);
+    /* Send a call.  The answer may come before this returns. */
     ht_err (*call)(void *arg,
                    uint64_t node,
                    const struct hti_view *view,
@@ -174,6 +182,9 @@ struct hti_remote_ops {
      * limit. */
     void (*full)(void *arg, uint64_t node, uint64_t pid);
     void (*writable)(void *arg, uint64_t node, uint64_t pid, uint64_t bytes);
+    /* So many casts with that hti_view.via were handled, or have ended with
+     * their actor.  Locks of the runtime may be held. */
+    void (*count)(void *arg, uint32_t via, unsigned handled, unsigned ended);
     /* A call that call() has sent has ended, in whatever way: once for each,
      * for the limit on calls in flight.  Locks of the runtime may be held. */
     void (*call_ended)(void *arg, uint64_t node);
@@ -348,6 +359,18 @@ ht_err hti_rt_deliver_cast(ht_node *node,
                            ht_ref from,
                            const struct hti_rights *rights,
                            const struct hti_view *view);
+/* Deliver a cast to each of the actors; pids has eight bytes for each,
+ * little-endian, and 0 is left out.  refused() gets each error, with the actor
+ * in view->to. */
+void hti_rt_deliver_casts(ht_node *node,
+                          ht_ref from,
+                          const struct hti_rights *rights,
+                          struct hti_view *view,
+                          ht_bytes pids,
+                          void (*refused)(void *arg,
+                                          const struct hti_view *view,
+                                          ht_err err),
+                          void *arg);
 /* Deliver a call.  After HT_OK, hti_remote_ops.reply() is called once with this
  * origin: with an answer, or with HT_EEXPIRED after timeout_ms.  After an error
  * it is not called. */

@@ -60,6 +60,31 @@ ht_err ht_cast(ht_node *node,
                                   : cast_remote(node, &view);
 }
 
+size_t hti_cast_many(ht_node *node,
+                     struct hti_view *view,
+                     const ht_ref *to,
+                     size_t count)
+{
+    size_t accepted = 0, n;
+
+    view->from = sender(node).pid;
+    for (size_t at = 0; at < count; at += n) {
+        n = 1;
+        if (hti_is_local(node, to[at])) {
+            view->to = to[at].pid;
+            accepted += cast_local(node, view) == HT_OK;
+        } else if (node->remote != NULL) {
+            while (at + n < count && to[at + n].node == to[at].node) {
+                n++;
+            }
+            view->to = 0;
+            accepted +=
+                node->remote->cast_many(node->remote_arg, view, to + at, n);
+        }
+    }
+    return accepted;
+}
+
 ht_err ht_send(ht_node *node, ht_ref to, ht_msg **msg)
 {
     ht_msg *m;

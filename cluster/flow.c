@@ -13,6 +13,7 @@
  * does not stop. */
 #include <stdlib.h>
 
+#include "base/bytes.h"
 #include "base/table.h"
 #include "cluster/internal.h"
 
@@ -29,11 +30,6 @@ struct hti_full {
 };
 
 /* ---- mailboxes here ----------------------------------------------------- */
-
-static bool has_flow(const struct hti_link *link)
-{
-    return (link->capabilities & HTI_CAP_FLOW) != 0;
-}
 
 static struct hti_link *link_to(struct hti_cluster *c, uint64_t node)
 {
@@ -55,7 +51,7 @@ static void tell(struct hti_link *link, uint64_t pid, bool full)
     Hardtack__Wire__Extension ext = HARDTACK__WIRE__EXTENSION__INIT;
     Hardtack__Wire__Mailbox m = HARDTACK__WIRE__MAILBOX__INIT;
 
-    if (!has_flow(link)) {
+    if (!hti_has_flow(link)) {
         return;
     }
     m.has_pid = true;
@@ -86,7 +82,7 @@ static uint64_t above_max(const struct hti_link *link)
 {
     uint64_t max = link->cluster->config.outbox_bytes_max;
 
-    return has_flow(link) ? 8 * max : max;
+    return hti_has_flow(link) ? 8 * max : max;
 }
 
 bool hti_carrier_may_read(struct hti_carrier *carrier)
@@ -199,9 +195,8 @@ static void lost(struct hti_link *link)
 }
 
 /* Takes the frame, or returns false: it is to be sent. */
-static bool set_aside(void *arg, struct hti_frame *frame)
+static bool set_aside(struct hti_link *link, struct hti_frame *frame)
 {
-    struct hti_link *link = arg;
     uint64_t max = link->cluster->config.outbox_bytes_max, pid = frame->to;
     struct hti_envelope e;
     struct hti_full *full;
@@ -273,6 +268,60 @@ static struct hti_full *add(struct hti_link *link, uint64_t pid)
     return full;
 }
 
+static bool has_aside(struct hti_link *link, uint64_t pid)
+{
+    const struct hti_full *full;
+    bool has;
+
+    pthread_mutex_lock(&link->gate);
+    full = find(link, pid);
+    has = full != NULL && full->newest != NULL;
+    pthread_mutex_unlock(&link->gate);
+    return has;
+}
+
+/* A cast to many is sent, as its other targets must not wait.  But it must not
+ * overtake what is set aside: such a target is struck out, and gets a copy. */
+static void split(struct hti_link *link, struct hti_frame *frame)
+{
+    struct hti_envelope e;
+    uint8_t *pid;
+
+    if (hti_envelope_decode(hti_frame_payload(frame),
+                            frame->len - HTI_FRAME_HEAD, &e) != HT_OK) {
+        return;
+    }
+    pid =
+        frame->bytes + ((const uint8_t *)e.u.cast.to_many.data - frame->bytes);
+    e.u.cast.to_many = (ht_bytes){0};
+    for (unsigned i = 0; i < frame->targets; i++, pid += HTI_PID_BYTES) {
+        struct hti_frame *copy;
+
+        e.u.cast.to = hti_get_le(pid, HTI_PID_BYTES);
+        if (!has_aside(link, e.u.cast.to)) {
+            continue;
+        }
+        hti_put_le(pid, 0, HTI_PID_BYTES);
+        copy = hti_frame_cast(&e.u.cast, hti_pair(e.u.cast.from, e.u.cast.to));
+        if (copy != NULL) {
+            copy->to = e.u.cast.to;
+        }
+        if (copy == NULL || !set_aside(link, copy)) {
+            hti_frame_free(copy);
+            lost(link);
+        }
+    }
+}
+
+static bool divert(void *arg, struct hti_frame *frame)
+{
+    if (frame->targets != 0) {
+        split(arg, frame);
+        return false;
+    }
+    return set_aside(arg, frame);
+}
+
 static void stop(struct hti_link *link, uint64_t pid)
 {
     struct hti_full *full;
@@ -287,7 +336,7 @@ static void stop(struct hti_link *link, uint64_t pid)
     }
     pthread_mutex_unlock(&link->gate);
     if (full != NULL) {
-        hti_outbox_divert(link->outbox, set_aside);
+        hti_outbox_divert(link->outbox, divert);
         hti_slots_set_full(&link->cluster->slots, link->handle, true);
     }
 }

@@ -21,6 +21,7 @@ static void view_of(struct hti_link *link,
     ret->node = link->handle;
     ret->owner = owner;
     ret->above = hti_flow_above(link);
+    ret->via = 0;
 }
 
 static ht_ref sender_of(const struct hti_link *link, uint64_t from)
@@ -56,6 +57,27 @@ dropped(struct hti_link *link, const struct hti_view *view, ht_err err)
     hti_link_denied(link, "send", what);
 }
 
+static void cast_refused(void *arg, const struct hti_view *view, ht_err err)
+{
+    struct hti_link *link = arg;
+
+    hti_tally_count(link->cluster, link->via, 0, 1);
+    dropped(link, view, err);
+}
+
+static void
+on_cast_to_many(struct hti_link *link, struct hti_view *view, ht_bytes pids)
+{
+    if (pids.len % HTI_PID_BYTES != 0 ||
+        pids.len / HTI_PID_BYTES > HTI_TARGETS_OF_CAST_MAX ||
+        view->to_name.data != NULL) {
+        link->failed = HT_EPROTO;
+        return;
+    }
+    hti_rt_deliver_casts(link->cluster->node, sender_of(link, view->from),
+                         &link->rights, view, pids, cast_refused, link);
+}
+
 static void on_cast(struct hti_link *link,
                     const struct hti_wire_cast *m,
                     struct hti_buf *owner)
@@ -64,10 +86,15 @@ static void on_cast(struct hti_link *link,
     ht_err err;
 
     view_of(link, m, owner, &view);
+    view.via = link->via;
+    if (m->to_many.len > 0 && hti_has_flow(link)) {
+        on_cast_to_many(link, &view, m->to_many);
+        return;
+    }
     err = hti_rt_deliver_cast(link->cluster->node, sender_of(link, view.from),
                               &link->rights, &view);
     if (err != HT_OK) {
-        dropped(link, &view, err);
+        cast_refused(link, &view, err);
     }
 }
 

@@ -191,6 +191,7 @@ struct hti_link {
     bool hardtack, hidden, in_zone;
     bool has_role; /* the peer proved a role's cookie only */
     bool outlives; /* its connections */
+    uint32_t via;  /* hti_view.via */
     uint64_t generation;
 
     pthread_mutex_t lock;
@@ -259,13 +260,18 @@ struct hti_link {
     _Atomic bool is_awaited; /* actors wait until it takes messages */
     _Atomic uint64_t above;  /* hti_view.above */
     _Atomic bool is_unread;  /* it is not read until above is small */
-    _Atomic uint64_t full_refused, full_lost;
+    _Atomic uint64_t full_refused, full_lost, pace_refused;
+    _Atomic uint64_t casts_accepted, casts_handled, casts_ended; /* ours */
     _Atomic uint64_t rtt_us, received_frames, received_bytes, dropped;
     _Atomic uint64_t heard_ms;        /* when bytes were last received */
     _Atomic uint64_t busy_ms, queued; /* struct hti_health of the peer */
 };
 
 /* ---- the cluster -------------------------------------------------------- */
+
+struct hti_tally {
+    uint64_t accepted, handled, ended, lost;
+};
 
 struct hti_cluster {
     ht_node *node;
@@ -294,6 +300,7 @@ struct hti_cluster {
     struct hti_slots slots;
     struct hti_peer *peers;
     struct hti_link_list links;
+    struct hti_tally closed; /* casts of the links that are down */
     struct hti_dials dials;
     struct hti_waiters done; /* told by hti_cluster_unlock() */
     unsigned dials_count, transitive_count;
@@ -544,6 +551,10 @@ ht_err hti_route_push(struct hti_cluster *c,
 void hti_router_drained(struct hti_link *link); /* loop: call after a release */
 
 /* flow.c */
+static inline bool hti_has_flow(const struct hti_link *link)
+{
+    return (link->capabilities & HTI_CAP_FLOW) != 0;
+}
 /* Whether the mailbox that the message is for is full. */
 bool hti_flow_is_full(struct hti_link *link, uint64_t to, ht_bytes to_name);
 unsigned hti_flow_full_actors(struct hti_link *link);
@@ -557,10 +568,16 @@ void hti_flow_writable(void *arg, uint64_t node, uint64_t pid, uint64_t bytes);
  * refused. */
 static inline _Atomic uint64_t *hti_flow_above(struct hti_link *link)
 {
-    return !link->hardtack || (link->capabilities & HTI_CAP_FLOW) != 0
-               ? &link->above
-               : NULL;
+    return !link->hardtack || hti_has_flow(link) ? &link->above : NULL;
 }
+
+/* tally.c */
+void hti_tally_count(void *arg, uint32_t via, unsigned handled, unsigned ended);
+void hti_tally_report(struct hti_link *link, Hardtack__Wire__Ack *ack);
+void hti_tally_reported(struct hti_link *link, const Hardtack__Wire__Ack *ack);
+/* The link leaves the tables.  Call it with the cluster's lock. */
+void hti_tally_close(const struct hti_link *link);
+ht_err hti_tally_show_metrics(ht_node *node);
 
 /* inbound.c */
 void hti_inbound_message(void *arg,

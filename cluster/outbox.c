@@ -31,6 +31,10 @@
 /* Frames that are sorted for each that is sent, so that a small one is found
  * soon behind many. */
 #define SORT_FRAMES 64
+/* Each target of a cast to many takes so much more credit while it waits.  The
+ * peer makes a message for each, and must have room for a whole outbox of them
+ * above the limits of its mailboxes (flow.c). */
+#define TARGET_BYTES UINT64_C(24)
 
 struct hti_outbox {
     _Atomic uint64_t state;
@@ -153,6 +157,11 @@ static uint64_t most(const struct hti_outbox *outbox, enum hti_room room)
                                                     memory_order_relaxed);
 }
 
+static uint64_t credit_of(const struct hti_frame *frame)
+{
+    return frame->len + frame->targets * TARGET_BYTES;
+}
+
 /* Takes *frame or fails.  state is the word before charge was added to it; on
  * failure the charge is taken back. */
 static inline ht_err take(struct hti_outbox *outbox,
@@ -161,7 +170,7 @@ static inline ht_err take(struct hti_outbox *outbox,
                           uint64_t state,
                           uint64_t charge)
 {
-    uint64_t len = (*frame)->len;
+    uint64_t len = credit_of(*frame);
     uint64_t max = most(outbox, room);
     uint64_t bytes = state & BYTES_MASK;
 
@@ -189,7 +198,7 @@ ht_err hti_outbox_push_inside(struct hti_outbox *outbox,
                               struct hti_frame **frame,
                               enum hti_room room)
 {
-    uint64_t charge = (*frame)->len;
+    uint64_t charge = credit_of(*frame);
     uint64_t old =
         atomic_fetch_add_explicit(&outbox->state, charge, memory_order_acquire);
 
@@ -200,7 +209,7 @@ ht_err hti_outbox_push(struct hti_outbox *outbox,
                        struct hti_frame **frame,
                        enum hti_room room)
 {
-    uint64_t charge = PUSHER + (*frame)->len;
+    uint64_t charge = PUSHER + credit_of(*frame);
     uint64_t old =
         atomic_fetch_add_explicit(&outbox->state, charge, memory_order_acquire);
     ht_err err = take(outbox, frame, room, old, charge);
@@ -408,6 +417,9 @@ bool hti_outbox_pop(struct hti_outbox *outbox, struct hti_slice *ret)
     len = ret->head_len + ret->len;
     if (ret->head_len > 0) {
         charge_piece(outbox, ret, len);
+    }
+    if (ret->frame->targets != 0 && ret->is_last) {
+        atomic_fetch_sub(&outbox->state, ret->frame->targets * TARGET_BYTES);
     }
     outbox->kept += len;
     count(&outbox->popped_bytes, len);

@@ -89,7 +89,7 @@ static void fill_link(struct hti_cluster *c,
     ret->received_frames = load(&link->received_frames);
     ret->received_bytes = load(&link->received_bytes);
     ret->outbox_bytes = stats.queued_bytes;
-    ret->outbox_refused = stats.refused;
+    ret->outbox_refused = stats.refused + load(&link->pace_refused);
     ret->calls_in_flight = slot == NULL ? 0 : (uint32_t)load(&slot->calls);
     ret->calls_refused = slot == NULL ? 0 : load(&slot->calls_refused);
     ret->dropped = load(&link->dropped);
@@ -272,6 +272,9 @@ ht_err hti_cluster_show_metrics(ht_node *node)
         err = ht_metrics_add(node, company_table,
                              sizeof(company_table) / sizeof(company_table[0]),
                              read_company, node);
+    }
+    if (err == HT_OK) {
+        err = hti_tally_show_metrics(node);
     }
     return err == HT_OK ? ht_metrics_add(node, protection_table, 1,
                                          read_protection, node)

@@ -18,6 +18,10 @@ struct hti_pairs {
     struct hti_queue *free; /* used before, chained by same */
     struct hti_queue *last; /* where the last frame was added */
     unsigned used;          /* of queue[], so far */
+    struct {
+        size_t elsewhere; /* its frames in the queues of pairs, and in rest */
+        struct hti_queue queue;
+    } senders[HTI_SENDERS];
     struct hti_queue queue[QUEUES];
 };
 
@@ -93,6 +97,9 @@ void hti_queues_fini(struct hti_queues *queues)
     for (unsigned i = 0; queues->pairs != NULL && i < queues->pairs->used;
          i++) {
         queue_clear(&queues->pairs->queue[i]);
+    }
+    for (unsigned i = 0; queues->pairs != NULL && i < HTI_SENDERS; i++) {
+        queue_clear(&queues->pairs->senders[i].queue);
     }
     hti_free(queues->pairs);
     hti_queues_init(queues);
@@ -173,31 +180,58 @@ static struct hti_queue *pairs_find(const struct hti_pairs *pairs,
 
 /* While the shared queue has frames, every pair without a queue of its own is
  * sent there: otherwise a pair could overtake itself. */
-static struct hti_queue *queue_of(struct hti_queues *queues, uint64_t pair)
+static struct hti_queue *queue_of_pair(struct hti_queues *queues, uint64_t pair)
 {
-    struct hti_queue *queue = NULL;
+    struct hti_queue *queue = pairs_find(queues->pairs, pair);
 
-    if (queues->pairs == NULL) {
-        queues->pairs = pairs_new();
+    if (queue == NULL && queues->rest.head == NULL) {
+        queue = pairs_add(queues->pairs, pair);
     }
-    if (queues->pairs != NULL) {
-        queue = pairs_find(queues->pairs, pair);
-        if (queue == NULL && queues->rest.head == NULL) {
-            queue = pairs_add(queues->pairs, pair);
-        }
-        queues->pairs->last = queue;
-    }
+    queues->pairs->last = queue;
+    queues->pairs->senders[pair / HTI_PAIR_SENDER].elsewhere++;
     return queue != NULL ? queue : &queues->rest;
 }
 
+/* Without memory, all frames wait in the shared queue until it is empty. */
+static struct hti_queue *
+queue_of(struct hti_queues *queues, const struct hti_frame *frame, bool first)
+{
+    struct hti_queue *own;
+
+    if (queues->pairs == NULL && queues->rest.head == NULL) {
+        queues->pairs = pairs_new();
+    }
+    if (queues->pairs == NULL) {
+        return &queues->rest;
+    }
+    own = &queues->pairs->senders[frame->pair / HTI_PAIR_SENDER].queue;
+    if (first || (frame->targets == 0 && own->head == NULL)) {
+        return queue_of_pair(queues, frame->pair);
+    }
+    own->of_sender = true;
+    return own;
+}
+
+/* A frame of that pair has left the queue. */
+static void count_out(struct hti_queues *queues,
+                      const struct hti_queue *queue,
+                      uint64_t pair)
+{
+    queues->waiting--;
+    if (queues->pairs != NULL && queue != &queues->control &&
+        !queue->of_sender) {
+        queues->pairs->senders[pair / HTI_PAIR_SENDER].elsewhere--;
+    }
+}
+
 /* Where the frame is to wait. */
-static struct hti_queue *enlist(struct hti_queues *queues,
-                                const struct hti_frame *frame)
+static struct hti_queue *
+enlist(struct hti_queues *queues, const struct hti_frame *frame, bool first)
 {
     struct hti_queue *queue = &queues->control;
 
     if (frame->pair != HTI_PAIR_CONTROL) {
-        queue = queue_of(queues, frame->pair);
+        queue = queue_of(queues, frame, first);
         if (!queue->listed) {
             queue->listed = true;
             queue->credit = HTI_TURN_BYTES;
@@ -210,12 +244,12 @@ static struct hti_queue *enlist(struct hti_queues *queues,
 
 void hti_queues_push(struct hti_queues *queues, struct hti_frame *frame)
 {
-    queue_push(enlist(queues, frame), frame);
+    queue_push(enlist(queues, frame, false), frame);
 }
 
 void hti_queues_push_first(struct hti_queues *queues, struct hti_frame *frame)
 {
-    queue_unshift(enlist(queues, frame), frame);
+    queue_unshift(enlist(queues, frame, true), frame);
 }
 
 /* ---- what goes next ----------------------------------------------------- */
@@ -226,8 +260,15 @@ void hti_queues_push_first(struct hti_queues *queues, struct hti_frame *frame)
 static bool may_go_on(const struct hti_queues *queues,
                       const struct hti_queue *queue)
 {
-    return queue->piece != 0 || queues->pieces == 0 ||
-           !hti_queues_is_large(queues, queue->head) ||
+    if (queue->piece != 0) {
+        return true;
+    }
+    if (queue->of_sender &&
+        queues->pairs->senders[queue->head->pair / HTI_PAIR_SENDER].elsewhere !=
+            0) {
+        return false;
+    }
+    return queues->pieces == 0 || !hti_queues_is_large(queues, queue->head) ||
            (queues->pieces != PIECES &&
             queues->unfinished + queue->head->len - HTI_FRAME_HEAD <=
                 queues->unfinished_max);
@@ -236,7 +277,7 @@ static bool may_go_on(const struct hti_queues *queues,
 static void leave_lists(struct hti_queues *queues, struct hti_queue *queue)
 {
     queue->listed = false;
-    if (queue != &queues->rest) {
+    if (queue != &queues->rest && !queue->of_sender) {
         pairs_remove(queues->pairs, queue);
     }
 }
@@ -297,8 +338,7 @@ static void slice_piece(struct hti_queues *queues,
     if (ret->is_last) {
         queues->pieces &= ~(1u << queue->piece);
         queues->unfinished -= total;
-        (void)queue_shift(queue);
-        queues->waiting--;
+        count_out(queues, queue, queue_shift(queue)->pair);
     }
 }
 
@@ -313,6 +353,7 @@ static void all_sent(struct hti_queues *queues)
 
 static bool is_diverted(struct hti_queues *queues, struct hti_queue *queue)
 {
+    uint64_t pair = queue->head->pair;
     struct hti_frame *frame;
 
     if (queues->divert == NULL || queue->piece != 0) {
@@ -323,7 +364,7 @@ static bool is_diverted(struct hti_queues *queues, struct hti_queue *queue)
         queue_unshift(queue, frame);
         return false;
     }
-    queues->waiting--;
+    count_out(queues, queue, pair);
     if (queues->waiting == 0) {
         all_sent(queues);
     }
@@ -344,7 +385,7 @@ bool hti_queues_pop(struct hti_queues *queues, struct hti_slice *ret)
         slice_piece(queues, queue, ret);
     } else {
         hti_slice_whole(ret, queue_shift(queue));
-        queues->waiting--;
+        count_out(queues, queue, ret->frame->pair);
     }
     queue->credit -= (int32_t)(ret->len < DEBT_MAX ? ret->len : DEBT_MAX);
     if (queues->waiting == 0) {

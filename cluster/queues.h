@@ -8,6 +8,10 @@
  * one pair stay in order.  This is the scheme of fq_codel (RFC 8290, section
  * 4).
  *
+ * A cast to many belongs to several pairs.  It waits in a queue of its sender,
+ * until that sender's earlier frames are sent, and the sender's later frames
+ * wait behind it.
+ *
  * A large frame is cut into pieces, if the peer supports that.  Used by the
  * connection's loop only. */
 #ifndef HTI_CLUSTER_QUEUES_H
@@ -17,6 +21,11 @@
 
 #define HTI_FRAGMENT_BYTES ((size_t)64 * 1024)
 #define HTI_TURN_BYTES     (16 * 1024)
+
+/* pair / HTI_PAIR_SENDER depends on the sender alone.  Senders with the same
+ * number share the queue for casts to many. */
+#define HTI_SENDERS     64
+#define HTI_PAIR_SENDER (UINT64_MAX / HTI_SENDERS + 1)
 
 /* The next bytes to write: head, then data.  When the data of a frame's last
  * slice is no longer needed, free the frame. */
@@ -35,6 +44,7 @@ struct hti_queue {
     size_t offset;  /* bytes of the first frame's payload sent so far */
     uint32_t piece; /* the number of its pieces on the wire; 0: not begun */
     int32_t credit; /* bytes that it may send before the next one's turn */
+    bool of_sender; /* it is for casts to many */
     bool listed;    /* in fresh or turns */
     struct hti_queue *next; /* there */
     struct hti_queue *same; /* with the same hash, or free */

@@ -6,21 +6,25 @@
  * cluster's lock. */
 #include <string.h>
 
+#include "base/bytes.h"
 #include "cluster/internal.h"
 
 /* Calls up to this size have more room in the outbox than casts.  Replies up to
  * this size are sent even if it is full, because somebody waits for them; the
  * limit on calls bounds their number. */
 #define SMALL_BYTES 4096
+/* The keys, lengths and sender of a cast take less than this. */
+#define CAST_HEAD_BYTES 64
 
 /* The queue of the outbox in which a frame waits.  A sender's frames to one
  * target must have the same, to arrive in order. */
 uint64_t hti_pair(uint64_t from, uint64_t to)
 {
-    uint64_t x =
-        from * UINT64_C(0x9e3779b97f4a7c15) ^ to * UINT64_C(0xc2b2ae3d27d4eb4f);
+    uint64_t sender = from * UINT64_C(0x9e3779b97f4a7c15);
+    uint64_t x = sender ^ to * UINT64_C(0xc2b2ae3d27d4eb4f);
 
-    x ^= x >> 32;
+    x = (x ^ x >> 32) % HTI_PAIR_SENDER +
+        sender / HTI_PAIR_SENDER * HTI_PAIR_SENDER;
     return x > HTI_PAIR_NAMES ? x : HTI_PAIR_NAMES + 1;
 }
 
@@ -76,6 +80,22 @@ static ht_err push_to(const struct hti_route *route,
     return push(route, frame, room);
 }
 
+static void count(_Atomic uint64_t *counter, uint64_t n)
+{
+    atomic_fetch_add_explicit(counter, n, memory_order_relaxed);
+}
+
+/* Whether the target's mailbox is full; then a refusal is counted. */
+static inline bool
+is_stopped(const struct hti_route *route, uint64_t to, ht_bytes to_name)
+{
+    if (!route->has_full || !hti_flow_is_full(route->link, to, to_name)) {
+        return false;
+    }
+    count(&route->link->full_refused, 1);
+    return true;
+}
+
 /* Copies those fields of a message that the peer supports. */
 static inline ht_err fill(const struct hti_route *route,
                           const struct hti_view *view,
@@ -85,13 +105,11 @@ static inline ht_err fill(const struct hti_route *route,
         view->metadata.len > route->payload_max) {
         return HT_ETOOBIG;
     }
-    if (route->has_full &&
-        hti_flow_is_full(route->link, view->to, view->to_name)) {
-        atomic_fetch_add_explicit(&route->link->full_refused, 1,
-                                  memory_order_relaxed);
+    if (is_stopped(route, view->to, view->to_name)) {
         return HT_EBUSY;
     }
-    memset(ret, 0, sizeof *ret);
+    ret->from = 0;
+    ret->to_name = ret->to_many = (ht_bytes){0};
     ret->to = view->to;
     ret->what = view->args;
     ret->variant = view->variant;
@@ -115,6 +133,7 @@ static ht_err push_cast(const struct hti_route *route,
     ht_err err;
 
     if (paced != NULL && hti_paced_bytes(paced) >= HTI_PACE_BYTES) {
+        count(&route->link->pace_refused, 1);
         return HT_EBUSY;
     }
     frame = hti_frame_cast(cast, pair);
@@ -124,7 +143,9 @@ static ht_err push_cast(const struct hti_route *route,
         atomic_fetch_add(&paced->pushed, len);
     }
     err = push_to(route, view, frame, HTI_ROOM_CAST);
-    if (err != HT_OK && paced != NULL) {
+    if (err == HT_OK) {
+        count(&route->link->casts_accepted, 1);
+    } else if (paced != NULL) {
         atomic_fetch_sub(&paced->pushed, len);
     }
     return err;
@@ -146,6 +167,78 @@ static ht_err on_cast(void *arg, uint64_t node, const struct hti_view *view)
     }
     hti_outbox_leave(route.outbox);
     return err;
+}
+
+/* Pushes one frame for the targets whose mailboxes are not full.  Returns for
+ * how many it was accepted. */
+static size_t push_many(const struct hti_route *route,
+                        const struct hti_view *view,
+                        const ht_ref *to,
+                        size_t to_count)
+{
+    uint8_t *pids = hti_alloc(to_count * HTI_PID_BYTES);
+    struct hti_frame *frame = NULL;
+    struct hti_wire_cast cast;
+    size_t n = 0;
+
+    for (size_t i = 0; pids != NULL && i < to_count; i++) {
+        if (to[i].pid != 0 && !is_stopped(route, to[i].pid, (ht_bytes){0})) {
+            hti_put_le(pids + n++ * HTI_PID_BYTES, to[i].pid, HTI_PID_BYTES);
+        }
+    }
+    if (n > 0 && fill(route, view, &cast) == HT_OK) {
+        cast.to_many = (ht_bytes){pids, n * HTI_PID_BYTES};
+        frame = hti_frame_cast(&cast, hti_pair(view->from, 0));
+    }
+    hti_free(pids);
+    if (frame != NULL) {
+        frame->targets = (uint16_t)n;
+    }
+    n = push(route, frame, HTI_ROOM_CAST) == HT_OK ? n : 0;
+    count(&route->link->casts_accepted, n);
+    return n;
+}
+
+/* How many targets one frame with that message can name. */
+static size_t targets_max(const struct hti_route *route,
+                          const struct hti_view *view)
+{
+    uint64_t used = CAST_HEAD_BYTES + view->variant.len + view->args.len +
+                    view->metadata.len;
+    uint64_t fit = hti_has_flow(route->link) && used < route->payload_max
+                       ? (route->payload_max - used) / HTI_PID_BYTES
+                       : 0;
+
+    return fit < HTI_TARGETS_OF_CAST_MAX ? (size_t)fit
+                                         : HTI_TARGETS_OF_CAST_MAX;
+}
+
+static size_t on_cast_many(void *arg,
+                           const struct hti_view *view,
+                           const ht_ref *to,
+                           size_t to_count)
+{
+    struct hti_cluster *c = arg;
+    struct hti_view single = *view;
+    struct hti_route route;
+    size_t accepted = 0, at = 0, max;
+
+    if (hti_slots_route(&c->slots, to->node, &route) != HT_OK) {
+        return 0;
+    }
+    max = targets_max(&route, view);
+    while (max > 1 && to_count - at > 1) {
+        size_t n = to_count - at < max ? to_count - at : max;
+
+        accepted += push_many(&route, view, to + at, n);
+        at += n;
+    }
+    hti_outbox_leave(route.outbox);
+    for (; at < to_count; at++) {
+        single.to = to[at].pid;
+        accepted += on_cast(c, to->node, &single) == HT_OK;
+    }
+    return accepted;
 }
 
 static ht_err push_call(const struct hti_route *route,
@@ -381,6 +474,8 @@ static bool is_gone(const struct hti_origin *origin)
 
 const struct hti_remote_ops hti_cluster_remote_ops = {
     .cast = on_cast,
+    .cast_many = on_cast_many,
+    .count = hti_tally_count,
     .call = on_call,
     .reply = on_reply,
     .is_gone = is_gone,

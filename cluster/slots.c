@@ -202,6 +202,39 @@ void hti_slots_set_full(struct hti_slots *slots, uint64_t handle, bool has)
     hti_spin_unlock(&slot->lock);
 }
 
+uint32_t hti_slots_count_anew(struct hti_node_slot *slot)
+{
+    uint32_t via =
+        (slot->via / HTI_SLOTS_MAX + 1) * HTI_SLOTS_MAX + slot->index;
+
+    hti_spin_lock(&slot->lock);
+    slot->via = via;
+    slot->taken = (struct hti_taken){0};
+    hti_spin_unlock(&slot->lock);
+    return via;
+}
+
+struct hti_taken hti_slots_count(struct hti_slots *slots,
+                                 uint32_t via,
+                                 unsigned handled,
+                                 unsigned ended)
+{
+    struct hti_node_slot *slot = slot_at(slots, via % HTI_SLOTS_MAX);
+    struct hti_taken taken = {0};
+
+    if (slot == NULL || via == 0) {
+        return taken;
+    }
+    hti_spin_lock(&slot->lock);
+    if (slot->via == via) {
+        slot->taken.handled += handled;
+        slot->taken.ended += ended;
+        taken = slot->taken;
+    }
+    hti_spin_unlock(&slot->lock);
+    return taken;
+}
+
 void hti_slots_clear_route(struct hti_node_slot *slot,
                            const struct hti_link *link)
 {

@@ -40,12 +40,19 @@ struct hti_route {
     bool has_full; /* the mailboxes of some actors there are full: flow.c */
 };
 
+/* What became of the casts that a link has brought: tally.c. */
+struct hti_taken {
+    uint64_t handled, ended;
+};
+
 struct hti_node_slot {
     _Alignas(
         64) struct hti_spin lock; /* guards what follows, to the blank line */
     bool used;
     uint32_t generation;
     struct hti_route route; /* outbox is NULL: not connected now */
+    uint32_t via;           /* names the link that taken is about */
+    struct hti_taken taken;
 
     _Atomic uint64_t calls;  /* generation << 32 | calls in flight */
     _Atomic uint64_t queued; /* messages there, as of its last heartbeat */
@@ -127,6 +134,15 @@ HT_MUSTUSE ht_err hti_slots_route(struct hti_slots *slots,
 /* Results as above; ret_hardtack may be NULL. */
 ht_err
 hti_slots_state(struct hti_slots *slots, uint64_t handle, bool *ret_hardtack);
+
+/* A new link begins with no casts taken.  Returns its hti_view.via. */
+uint32_t hti_slots_count_anew(struct hti_node_slot *slot);
+/* Adds to that link's counts, and returns them; zero if the slot has another
+ * link by now.  Any thread. */
+struct hti_taken hti_slots_count(struct hti_slots *slots,
+                                 uint32_t via,
+                                 unsigned handled,
+                                 unsigned ended);
 
 /* Counts a call in flight.  HT_EBUSY: max are in flight; HT_ENOPROC. */
 HT_MUSTUSE ht_err hti_slots_call_begin(struct hti_slots *slots,

@@ -439,6 +439,7 @@ static ht_err attach(struct hti_cluster *c,
     if (link->outlives) {
         hti_resume_keep_ticket(slot, hello);
         slot->link_generation = link->generation;
+        link->via = hti_slots_count_anew(slot);
         link->ack_bytes = HTI_ACK_BYTES_MIN;
     }
     link->attached = true;
@@ -634,6 +635,7 @@ void hti_link_detach(struct hti_link *link, ht_err err, const char *text)
     hti_outbox_close(link->outbox);
     hti_mirror_remove(link);
     pthread_mutex_lock(&c->lock);
+    hti_tally_close(link);
     leave_tables(c, link, err, text);
     hti_cluster_unlock(c);
     hti_rt_node_down(c->node, link->handle, HT_ENODEDOWN);

@@ -439,8 +439,9 @@ static void server_free(struct hti_server *server)
     if (server->node != NULL && server->settings->c.single_threaded) {
         hti_sched_leave(server->node);
     }
-    hti_cluster_free(server->cluster);
+    /* The runtime tells the cluster of the last messages that it drops. */
     hti_rt_free(server->node);
+    hti_cluster_free(server->cluster);
     for (unsigned i = 0; server->loops != NULL && i < server->settings->scheds;
          i++) {
         hti_loop_fini(&server->loops[i]);

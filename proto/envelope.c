@@ -28,6 +28,7 @@ enum {
     MESSAGE_TO_NAME = HTI_PB_KEY(1001, HTI_PB_LEN),
 
     CAST_VARIANT = HTI_PB_KEY(3, HTI_PB_LEN),
+    CAST_TO_MANY = HTI_PB_KEY(1002, HTI_PB_LEN),
     CALL_TAG = HTI_PB_KEY(3, HTI_PB_VARINT),
     CALL_TIMEOUT = HTI_PB_KEY(4, HTI_PB_VARINT),
     CALL_VARIANT = HTI_PB_KEY(5, HTI_PB_LEN),
@@ -143,18 +144,27 @@ static inline bool message_field(struct hti_pb_in *in,
     }
 }
 
-static bool decode_cast(ht_bytes body, struct hti_wire_cast *ret)
+static bool
+cast_field(struct hti_pb_in *in, uint32_t key, struct hti_wire_cast *ret)
 {
     const uint64_t known = BIT(1) | BIT(2) | BIT(3) | BIT(6);
+
+    if (key == CAST_VARIANT) {
+        return take_string(in, &ret->variant);
+    }
+    if (key >> 3 == CAST_TO_MANY >> 3) {
+        return key == CAST_TO_MANY && hti_pb_len(in, &ret->to_many);
+    }
+    return message_field(in, key, known, ret);
+}
+
+static bool decode_cast(ht_bytes body, struct hti_wire_cast *ret)
+{
     struct hti_pb_in in = hti_pb_open(body);
     uint32_t key;
 
     while (in.p != in.end) {
-        if (!hti_pb_key(&in, &key)) {
-            return false;
-        }
-        if (key == CAST_VARIANT ? !take_string(&in, &ret->variant)
-                                : !message_field(&in, key, known, ret)) {
+        if (!hti_pb_key(&in, &key) || !cast_field(&in, key, ret)) {
             return false;
         }
     }
@@ -456,7 +466,8 @@ struct hti_frame *hti_frame_cast(const struct hti_wire_cast *cast,
                                  uint64_t pair)
 {
     struct sizes s =
-        wrap(message_size(cast) + bytes_size(CAST_VARIANT, cast->variant));
+        wrap(message_size(cast) + bytes_size(CAST_VARIANT, cast->variant) +
+             bytes_size(CAST_TO_MANY, cast->to_many));
     uint8_t *p;
     struct hti_frame *frame = begin(&s, NODE_CAST, pair, &p);
 
@@ -466,6 +477,7 @@ struct hti_frame *hti_frame_cast(const struct hti_wire_cast *cast,
     p = put_head(p, cast);
     p = put_bytes(p, CAST_VARIANT, cast->variant);
     p = put_tail(p, cast);
+    p = put_bytes(p, CAST_TO_MANY, cast->to_many);
     end(frame, p);
     return frame;
 }

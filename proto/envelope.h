@@ -45,6 +45,9 @@ ht_err hti_wire_error_to(uint32_t error); /* unknown ones: HT_EFAILED */
  * never changes.  Unknown ones become HT_EXIT_FAILED. */
 ht_exit_kind hti_wire_exit_to(uint32_t kind);
 
+#define HTI_PID_BYTES           8 /* in to_many */
+#define HTI_TARGETS_OF_CAST_MAX 16384u
+
 /* All ht_bytes point into the payload.  data is NULL if a field was absent. */
 struct hti_wire_cast {
     uint64_t to;
@@ -53,6 +56,7 @@ struct hti_wire_cast {
     ht_bytes metadata;
     uint64_t from;
     ht_bytes to_name;
+    ht_bytes to_many; /* only in a Cast: pids, little-endian */
 };
 
 struct hti_wire_call {

@@ -31,6 +31,7 @@ struct hti_frame *hti_frame_new(size_t payload_len, uint64_t pair)
     atomic_init(&frame->node.next, NULL);
     frame->pair = pair;
     frame->to = 0;
+    frame->targets = 0;
     frame->is_paced = false;
     hti_frame_set_len(frame, payload_len);
     return frame;

@@ -31,8 +31,9 @@ struct hti_frame {
     /* The actor whose mailbox it is for; 0: none, or it goes there even if that
      * is full. */
     uint64_t to;
-    uint32_t len;  /* length of bytes[], with the head */
-    bool is_paced; /* it counts against its pair: cluster/pace.h */
+    uint32_t len;     /* length of bytes[], with the head */
+    uint16_t targets; /* of a cast to many; 0: it is none */
+    bool is_paced;    /* it counts against its pair: cluster/pace.h */
     uint8_t bytes[];
 };
 

@@ -631,7 +631,10 @@ HT_API HT_MUSTUSE ht_err ht_group_pick(ht_node *node,
                                        const char *group,
                                        bool prefer_local,
                                        ht_ref *ret_ref);
-/** Send to every member.  Returns to how many that was HT_OK. */
+/** Send to every member, in order with the sender's other messages to it.
+ *  Copies args; they cross the link to each other node once, however many
+ *  members are there.  Returns for how many members ht_cast() would have been
+ *  HT_OK.  Any thread; does not block. */
 HT_API size_t ht_group_cast(ht_node *node,
                             const char *scope,
                             const char *group,

@@ -77,20 +77,25 @@ static void on_grouped(void *arg,
     }
 }
 
-static ht_err on_cast(void *arg, uint64_t node, const struct hti_view *view)
+static size_t on_cast_many(void *arg,
+                           const struct hti_view *view,
+                           const ht_ref *to,
+                           size_t count)
 {
     (void)arg;
-    note(told, "cast %lu/%lu %.*s\n", (unsigned long)node,
-         (unsigned long)view->to, (int)view->variant.len,
-         (const char *)view->variant.data);
-    return HT_OK;
+    for (size_t i = 0; i < count; i++) {
+        note(told, "cast %lu/%lu %.*s\n", (unsigned long)to->node,
+             (unsigned long)to[i].pid, (int)view->variant.len,
+             (const char *)view->variant.data);
+    }
+    return count;
 }
 
 static const struct hti_remote_ops peers = {.advertise = on_advertise,
                                             .withdraw = on_withdraw,
                                             .named = on_named,
                                             .grouped = on_grouped,
-                                            .cast = on_cast};
+                                            .cast_many = on_cast_many};
 
 /* ---- actors ------------------------------------------------------------- */
 

@@ -1,5 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Full mailboxes, and what their senders on another node get to know. */
+#include <hardtack/metrics.h>
+
 #include "tests/lib/check.h"
 #include "tests/lib/probe.h"
 
@@ -261,7 +263,123 @@ static void test_a_stream_leaves_the_outbox_to_others(void **state)
     pipe_free(w);
 }
 
+static void join(ht_ref ref)
+{
+    CHECK_OK(ht_group_join(b->node, NULL, "all", ref));
+}
+
+static size_t cast_to_all(void)
+{
+    size_t accepted =
+        ht_group_cast(a->node, NULL, "all", "n", &sent, sizeof sent);
+
+    sent++;
+    return accepted;
+}
+
+static void test_a_group_cast_is_one_frame(void **state)
+{
+    static struct probe members[1000];
+    uint64_t frames;
+
+    (void)state;
+    start(NULL);
+    for (unsigned i = 0; i < 1000; i++) {
+        CHECK_OK(probe_spawn(b, NULL, false, &members[i]));
+        join(members[i].ref);
+    }
+    pipe_settle(w);
+    frames = link_of(b).received_frames;
+    assert_int_equal(ht_group_cast(a->node, NULL, "all", "news", "text", 5),
+                     1000);
+    pipe_settle(w);
+    assert_int_equal(link_of(b).received_frames, frames + 1);
+    for (unsigned i = 0; i < 1000; i++) {
+        assert_int_equal(members[i].casts, 1);
+        assert_string_equal(members[i].variant, "news");
+        assert_string_equal(members[i].args, "text");
+    }
+    pipe_free(w);
+}
+
+/* The counter checks the order: behind a long queue, and when it is full. */
+static void test_group_casts_keep_their_place(void **state)
+{
+    (void)state;
+    start(NULL);
+    join(pb.ref);
+    join(ht_find(b->node, "counter"));
+    pipe_settle(w);
+    for (unsigned full = 0; full < 2; full++) {
+        if (full) {
+            fill_outbox(0, 0);
+        }
+        for (unsigned i = 1; i <= 400; i++) {
+            CHECK_OK(cast_one(2000));
+            CHECK(i % 40 != 0 || cast_to_all() == 2);
+        }
+        hear();
+    }
+    assert_int_equal(ht_group_cast(a->node, NULL, "all", "x", NULL, 0), 1);
+    pipe_hold(b, false);
+    pipe_settle(w);
+    CHECK(counter.next == sent && pb.casts == 21);
+    pipe_run(w, 3000);
+    CHECK(link_of(a).outbox_bytes < 200);
+    pipe_free(w);
+}
+
+static void add_sample(const ht_sample *sample, void *text)
+{
+    static const char prefix[] = "hardtack_remote_casts_";
+
+    if (strncmp(sample->name, prefix, sizeof prefix - 1) == 0) {
+        sprintf(strchr(text, '\0'), "%c%.0f ", sample->name[sizeof prefix - 1],
+                sample->value);
+    }
+}
+
+/* expected has the casts that are accepted, ended, handled and lost. */
+static void check_tally(const char *expected)
+{
+    char text[100] = "";
+
+    pipe_run(w, 3000);
+    CHECK_OK(ht_metric_each(a->node, add_sample, text));
+    assert_string_equal(text, expected);
+}
+
+static void test_a_sender_knows_what_became_of_its_casts(void **state)
+{
+    (void)state;
+    start(NULL);
+    CHECK_OK(hti_cluster_show_metrics(a->node));
+    cast_many(5);
+    check_tally("a5 e0 h5 l0 ");
+    pipe_hold(b, true);
+    cast_many(3);
+    check_tally("a8 e0 h5 l0 ");
+    CHECK_OK(ht_kill(b->node, ht_find(b->node, "counter")));
+    pipe_hold(b, false);
+    check_tally("a8 e3 h5 l0 ");
+    cast_many(1);
+    check_tally("a9 e4 h5 l0 ");
+    /* What an earlier link has brought does not count for the next one. */
+    pipe_hold(b, true);
+    CHECK_OK(ht_cast(a->node, to_b, "x", NULL, 0));
+    pipe_settle(w);
+    pipe_cut(a, b);
+    check_tally("a10 e4 h5 l1 ");
+    pipe_hold(b, false);
+    cast_many(1);
+    check_tally("a11 e5 h5 l1 ");
+    pipe_free(w);
+}
+
 CHECK_MAIN(
+    cmocka_unit_test(test_a_group_cast_is_one_frame),
+    cmocka_unit_test(test_group_casts_keep_their_place),
+    cmocka_unit_test(test_a_sender_knows_what_became_of_its_casts),
     cmocka_unit_test(test_a_stream_leaves_the_outbox_to_others),
     cmocka_unit_test(test_a_full_mailbox_stops_its_senders),
     cmocka_unit_test(test_what_waits_for_it_is_set_aside),

@@ -203,6 +203,8 @@ static void check_node(const struct hti_envelope *ours,
     case HARDTACK__WIRE__NODE_MESSAGE__MSG_CAST:
         require(ours->kind == HTI_ENVELOPE_CAST);
         CHECK_MESSAGE(&ours->u.cast, theirs->cast);
+        check_bytes(ours->u.cast.to_many, theirs->cast->has_to_many,
+                    &theirs->cast->to_many);
         break;
     case HARDTACK__WIRE__NODE_MESSAGE__MSG_CALL:
         require(ours->kind == HTI_ENVELOPE_CALL);

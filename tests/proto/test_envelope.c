@@ -126,12 +126,16 @@ static void test_casts_are_protobuf_c_s(void **state)
 
         draw_message(&seed, &cast);
         FILL(&m, &cast);
+        cast.to_many = draw_bool(&seed) ? draw_bytes(&seed) : (ht_bytes){0};
+        m.has_to_many = cast.to_many.len > 0;
+        m.to_many = pb(cast.to_many);
         node.msg_case = HARDTACK__WIRE__NODE_MESSAGE__MSG_CAST;
         node.cast = &m;
         frame = hti_frame_cast(&cast, 0);
         e = decode(frame);
         assert_int_equal(e.kind, HTI_ENVELOPE_CAST);
         check_message(&e.u.cast, &cast);
+        check_view(e.u.cast.to_many, cast.to_many.data, cast.to_many.len);
         check_same(frame, &node);
     }
 }

@@ -221,8 +221,8 @@ static void node_free(struct sim_node *n, bool tell_peers)
     if (!hti_rt_is_quiet(n->node) || !hti_cluster_is_quiet(n->cluster)) {
         sim_violation(n->sim, "%s does not end", n->name);
     }
-    hti_cluster_free(n->cluster);
     hti_rt_free(n->node);
+    hti_cluster_free(n->cluster);
     n->node = NULL;
     n->cluster = NULL;
 }

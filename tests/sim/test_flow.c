@@ -1,11 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* test_flow.c - senders that wait when they are told to, and actors on other
  * nodes that take 50 ms a message: whatever was accepted is handled or counted
- * as lost, in order, and nobody waits for ever.
+ * as lost, in order, and nobody waits for ever.  Some casts go to a group of
+ * the slow actor and a fast one.
  *
  *   test_flow               some seeds
  *   test_flow FROM COUNT    that many
  */
+#include <hardtack/metrics.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -63,6 +65,26 @@ static ht_err slow_handle(ht_actor *self, const ht_msg *msg, ht_call call)
     return HT_OK;
 }
 
+static ht_err fast_handle(ht_actor *self, const ht_msg *msg, ht_call call)
+{
+    (void)self, (void)msg, (void)call;
+    return HT_OK;
+}
+
+static const char *const groups[NODES] = {"g0", "g1", "g2"};
+
+/* Returns whether the slow actor gets it.  The fast one is never full, and is
+ * the first member: so if only one gets it, it is the fast one. */
+static bool cast_to_group(const struct sender *s,
+                          unsigned to,
+                          const void *bytes,
+                          size_t len)
+{
+    ht_node *node = s->flow->sim->nodes[s - s->flow->senders].node;
+
+    return ht_group_cast(node, NULL, groups[to], "x", bytes, len) == 2;
+}
+
 /* Until it is refused. */
 static void send_to(ht_actor *self, struct sender *s, unsigned to)
 {
@@ -76,6 +98,10 @@ static void send_to(ht_actor *self, struct sender *s, unsigned to)
         ht_err err;
 
         memcpy(bytes, &m, sizeof m);
+        if (sim_below(sim, 4) == 0 && cast_to_group(s, to, bytes, len)) {
+            s->sent[to]++;
+            continue;
+        }
         err = ht_cast(sim->nodes[from].node, s->to[to], "x", bytes, len);
         if (err == HT_EBUSY) {
             CHECK_OK(ht_notify_writable(self, s->to[to]));
@@ -107,9 +133,20 @@ static ht_err sender_event(ht_actor *self, const ht_event *event)
     return HT_OK;
 }
 
+static void
+spawn_member(const struct flow *flow, unsigned at, const ht_actor_spec *spec)
+{
+    ht_node *node = flow->sim->nodes[at].node;
+    ht_ref ref;
+
+    CHECK_OK(ht_spawn(node, spec, &ref));
+    CHECK_OK(ht_group_join(node, NULL, groups[at], ref));
+}
+
 static void start_actors(struct flow *flow)
 {
     static const ht_behavior slow = {.handle = slow_handle},
+                             fast = {.handle = fast_handle},
                              sender = {.handle = sender_handle,
                                        .on_event = sender_event};
 
@@ -118,12 +155,14 @@ static void start_actors(struct flow *flow)
         ht_actor_spec spec = {.behavior = &slow,
                               .mailbox_messages_max = MAILBOX};
         char name[16];
-        ht_ref ref;
 
         snprintf(name, sizeof name, "slow%u", i);
         spec.name = name;
         s->flow = flow;
-        CHECK_OK(ht_spawn(flow->sim->nodes[i].node, &spec, &ref));
+        spawn_member(flow, i,
+                     &(ht_actor_spec){.behavior = &fast,
+                                      .mailbox_bytes_max = UINT32_MAX});
+        spawn_member(flow, i, &spec);
         spec = (ht_actor_spec){.behavior = &sender, .arg = s};
         CHECK_OK(ht_spawn(flow->sim->nodes[i].node, &spec, &s->ref));
     }
@@ -134,11 +173,22 @@ static void note_lost(const ht_peer_info *info, void *arg)
     *(uint64_t *)arg += info->full_lost + info->dropped;
 }
 
+/* Sums up accepted - handled - ended - lost. */
+static void note_open(const ht_sample *sample, void *arg)
+{
+    if (strstr(sample->name, "_remote_casts_") != NULL) {
+        *(double *)arg += strstr(sample->name, "accepted") != NULL
+                              ? sample->value
+                              : -sample->value;
+    }
+}
+
 static bool run_seed(uint64_t seed)
 {
     struct flow flow = {
         .sim = sim_new(&(struct sim_options){.seed = seed, .nodes = NODES})};
     uint64_t lost = 0, missing = 0;
+    double open = 0;
     bool good;
 
     start_actors(&flow);
@@ -163,6 +213,11 @@ static bool run_seed(uint64_t seed)
             missing += flow.senders[i].sent[k] - flow.handled[k][i];
         }
         ht_peer_each(flow.sim->nodes[i].node, note_lost, &lost);
+        CHECK_OK(hti_cluster_show_metrics(flow.sim->nodes[i].node));
+        CHECK_OK(ht_metric_each(flow.sim->nodes[i].node, note_open, &open));
+    }
+    if (open != 0) {
+        sim_violation(flow.sim, "the senders know nothing of %.0f casts", open);
     }
     if (missing != lost) {
         sim_violation(flow.sim, "%llu are missing, and %llu counted as lost",
