@@ -7,6 +7,7 @@
 #include <linux/sockios.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
+#include <poll.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/ioctl.h>
@@ -250,6 +251,13 @@ static void report(struct hti_conn *conn, ht_err why, const char *text)
     }
 }
 
+static bool is_reset(int fd)
+{
+    struct pollfd p = {.fd = fd};
+
+    return poll(&p, 1, 0) > 0 && (p.revents & POLLERR) != 0;
+}
+
 /* If the peer sends to a socket that is closed, or sent what was not read, the
  * connection is reset, and what our kernel has not delivered by then is lost. A
  * node that ends waits for that, so that nothing is lost which had left it. */
@@ -261,7 +269,12 @@ static void linger(const struct hti_conn *conn)
     uint8_t ignored[4096];
     int left = 0, before = INT_MAX;
 
-    while ((now_ns = hti_clock_ns()) < until_ns &&
+    /* The peer answers this at once.  Its kernel alone would acknowledge only
+     * after 40 ms, for one connection after the other. */
+    if (moved_ns < until_ns) {
+        (void)shutdown(conn->fd, SHUT_WR);
+    }
+    while ((now_ns = hti_clock_ns()) < until_ns && !is_reset(conn->fd) &&
            now_ns - moved_ns < STANDSTILL_NS &&
            ioctl(conn->fd, SIOCOUTQ, &left) == 0 && left > 0) {
         if (left < before) {
