@@ -76,6 +76,7 @@ struct hti_sched {
     _Atomic uint64_t now_ns;  /* when its turn began */
     struct hti_alarm *alarms; /* the root */
     uint64_t seen_turns[HTI_SCHEDS_MAX];
+    unsigned extra_budget; /* more messages for the next turn */
     struct hti_flight *free_flights;
 
     struct hti_mpsc back; /* alarms handed back by other threads */
@@ -245,6 +246,7 @@ struct ht_node {
     unsigned workers_count;
     pthread_mutex_t hand;
     pthread_cond_t moved;
+    _Atomic unsigned staying;       /* threads that stay with a slow actor */
     _Atomic uint64_t taken;         /* schedulers, so often */
     _Atomic uint64_t slow;          /* callbacks of more than a second */
     _Atomic uint64_t handled_apart; /* in turns that had lost their scheduler */

@@ -215,10 +215,11 @@ static bool is_stopped(struct hti_worker *w, uint32_t word)
     return atomic_load(&w->word) == word;
 }
 
-static void take(struct hti_worker *w, uint32_t word)
+static void take(struct hti_worker *w, uint32_t word, struct hti_look *look)
 {
     struct hti_sched *s = w->sched;
 
+    look->taken |= UINT64_C(1) << s->index;
     w->apart = w->actor->settled || (word & HTI_SETTLED) != 0;
     if (w->apart) {
         atomic_store(&s->apart, true);
@@ -265,6 +266,20 @@ static void note_slow(struct hti_worker *w)
     w->slow.ms = w->untold_ms = due_ms(w);
 }
 
+/* Whether the thread was in a callback at both looks, with only a few in
+ * between, and could stay with their actor: see stay() in mailbox.c. */
+static bool has_slow_actor(struct hti_worker *w, uint32_t word, uint64_t now_ns)
+{
+    uint32_t before = w->seen * HTI_CALLBACK;
+    /* The word counts the beginning and the end of each. */
+    uint64_t callbacks = (word - before) / (2 * HTI_CALLBACK);
+
+    return (before & HTI_CALLBACK) != 0 && (word & HTI_LENT) != 0 &&
+           now_ns - w->since_ns >= callbacks * HTI_LONG_NS &&
+           atomic_load(&w->node->staying) < w->node->scheds_count &&
+           is_stopped(w, word) && !w->actor->settled;
+}
+
 /* With the lock. */
 static void
 look_at(struct hti_worker *w, uint64_t now_ns, struct hti_look *look)
@@ -276,8 +291,10 @@ look_at(struct hti_worker *w, uint64_t now_ns, struct hti_look *look)
         struct hti_sched *s = w->sched;
         uint64_t turn_ns = s != NULL ? atomic_load(&s->now_ns) : 0;
 
-        /* Many short callbacks in one turn keep its loop waiting, too. */
-        if (turn_ns != 0 && turn_ns == w->seen_turn_ns) {
+        if (s != NULL && has_slow_actor(w, word, now_ns)) {
+            take(w, word, look);
+        } else if (turn_ns != 0 && turn_ns == w->seen_turn_ns) {
+            /* Many short callbacks in one turn keep its loop waiting, too. */
             (void)atomic_fetch_or(&w->asks, HTI_ASKED);
         }
         w->seen = word / HTI_CALLBACK;
@@ -297,8 +314,7 @@ look_at(struct hti_worker *w, uint64_t now_ns, struct hti_look *look)
         return;
     }
     if (w->sched != NULL) {
-        look->taken |= UINT64_C(1) << w->sched->index;
-        take(w, word);
+        take(w, word, look);
     }
     if (due) {
         note_slow(w);

@@ -16,6 +16,10 @@
 #define HTI_SETTLED  2u /* the callback has run a settled actor's init */
 #define HTI_CALLBACK 4u /* a callback runs; adding it begins or ends one */
 
+/* An actor whose callbacks take this long on average is slow enough for a
+ * thread of its own: changing threads costs a fraction of one callback. */
+#define HTI_LONG_NS UINT64_C(200000)
+
 /* hti_worker.asks */
 #define HTI_ASKED    1u /* the keeper wants to be noticed */
 #define HTI_UNFENCED 2u /* it has no barrier for all threads */

@@ -18,6 +18,8 @@
 /* What was popped is subtracted from the load when it is more than the limits
  * divided by this, and at the end of the turn. */
 #define GIVE_BACK_SHARE 64
+/* A thread that stays with an actor looks at the clock after so many. */
+#define STAY_MESSAGES 4
 
 /* ---- in ----------------------------------------------------------------- */
 
@@ -374,16 +376,11 @@ static inline void obey(ht_actor *a)
     }
 }
 
-unsigned hti_actor_turn(ht_actor *a, unsigned limit)
+static unsigned handle_some(ht_actor *a, unsigned limit)
 {
     struct row row = {0};
     unsigned n = 0;
 
-    /* Before the first look into the mailbox; see enum hti_run_state. */
-    atomic_exchange(&a->run_state, HTI_RUN_RUNNING);
-    if (a->life == HTI_LIFE_STARTING) {
-        hti_spawn_finish(a);
-    }
     while (n < limit && !hti_thread.end_turn) {
         struct hti_item *item;
 
@@ -400,6 +397,46 @@ unsigned hti_actor_turn(ht_actor *a, unsigned limit)
     obey(a);
     if (atomic_load(&a->waiters)) {
         hti_relation_check_writable(a);
+    }
+    return n;
+}
+
+/* This thread has lost its scheduler to a slow actor.  If the actor went back
+ * to a run queue, its next message would hold up a loop again.  So the thread
+ * stays with it while it is busy and slow.  At most as many threads do so as
+ * there are schedulers, or a busy node would get a thread for each actor. */
+static void stay(ht_actor *a)
+{
+    ht_node *node = a->node;
+    bool goes_on = atomic_fetch_add(&node->staying, 1) < node->scheds_count;
+
+    while (goes_on && a->life == HTI_LIFE_ALIVE) {
+        uint64_t began_ns = hti_now(node);
+        unsigned n;
+
+        hti_thread.end_turn = false;
+        n = handle_some(a, STAY_MESSAGES);
+        atomic_fetch_add(&node->handled_apart, n);
+        goes_on = n > 0 && hti_now(node) - began_ns >= n * HTI_LONG_NS;
+    }
+    hti_thread.end_turn = true;
+    atomic_fetch_sub(&node->staying, 1);
+}
+
+unsigned hti_actor_turn(ht_actor *a, unsigned limit)
+{
+    unsigned n;
+
+    /* Before the first look into the mailbox; see enum hti_run_state. */
+    atomic_exchange(&a->run_state, HTI_RUN_RUNNING);
+    if (a->life == HTI_LIFE_STARTING) {
+        hti_spawn_finish(a);
+    }
+    n = handle_some(a, limit);
+    /* Not with a settled actor, for which the others of its scheduler wait. */
+    if (hti_thread.lost != NULL && hti_thread.worker != NULL &&
+        !hti_thread.apart) {
+        stay(a);
     }
     hti_actor_let_go(a);
     return n;

@@ -331,15 +331,20 @@ static bool look_and_tell(void)
     return look.untold;
 }
 
-static void test_a_slow_handler_is_named(void **state)
+static void wait_inside(void)
+{
+    while (sem_wait(&inside) != 0) {
+    }
+}
+
+/* Returns the thread of a new node, which is inside of the first query. */
+static pthread_t start_queries(unsigned count)
 {
     static const ht_behavior behavior = {.handle = query};
     struct hti_rt_config config;
-    double seconds = 0;
     pthread_t thread;
     ht_ref db;
 
-    (void)state;
     one = (struct host){.now_ns = 1000000000, .random = 1};
     config = host_config(&one, "slow@localhost");
     config.single_threaded = false;
@@ -348,13 +353,40 @@ static void test_a_slow_handler_is_named(void **state)
     CHECK_OK(hti_rt_show_metrics(one.node));
     CHECK_OK(ht_spawn(
         one.node, &(ht_actor_spec){.behavior = &behavior, .name = "db"}, &db));
-    CHECK_OK(ht_cast(one.node, db, "Query", NULL, 0));
+    while (count-- > 0) {
+        CHECK_OK(ht_cast(one.node, db, "Query", NULL, 0));
+    }
     sem_init(&inside, 0, 0);
     sem_init(&go_on, 0, 0);
     CHECK(pthread_create(&thread, NULL, turn_once, &one) == 0);
-    while (sem_wait(&inside) != 0) {
-    }
+    wait_inside();
+    return thread;
+}
 
+/* No callback is seen twice.  Nobody else turns the scheduler here, so it is
+ * the thread that has lost it which handles the later queries. */
+static void test_a_thread_stays_with_a_slow_actor(void **state)
+{
+    pthread_t thread = start_queries(20);
+
+    (void)state;
+    for (unsigned i = 0; i < 19; i++) {
+        CHECK(i % 5 != 0 || hti_sched_look(one.node).taken == (i == 5));
+        one.now_ns += 2000000;
+        sem_post(&go_on);
+        wait_inside();
+    }
+    sem_post(&go_on);
+    pthread_join(thread, NULL);
+    hti_rt_free(one.node);
+}
+
+static void test_a_slow_handler_is_named(void **state)
+{
+    pthread_t thread = start_queries(1);
+    double seconds = 0;
+
+    (void)state;
     CHECK(!hti_sched_look(one.node).quiet);
     one.now_ns += 10000000;
     CHECK(hti_sched_look(one.node).taken == 1);
@@ -501,6 +533,7 @@ CHECK_MAIN(
     ONE(test_the_others_go_on),
     ONE(test_an_end_that_takes_long),
     ONE(test_settled_actors_wait_for_each_other),
+    cmocka_unit_test(test_a_thread_stays_with_a_slow_actor),
     cmocka_unit_test(test_a_slow_handler_is_named),
     T(test_nothing_is_lost_with_a_scheduler),
     cmocka_unit_test_setup_teardown(test_nothing_is_lost_with_a_scheduler,
