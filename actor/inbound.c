@@ -178,6 +178,7 @@ void hti_rt_deliver_casts(ht_node *node,
                                           ht_err err),
                           void *arg)
 {
+    struct hti_sched *here = hti_here(node);
     struct sharing s = {.fullest = 0};
     ht_err made = hti_msg_model(view, from, &s.model), err;
 
@@ -190,6 +191,11 @@ void hti_rt_deliver_casts(ht_node *node,
         if (err != HT_OK) {
             refused(arg, view, err);
         }
+    }
+    /* A loop reads as many bytes as a turn can handle.  These bytes were many
+     * more messages than usual, which would pile up in the mailboxes. */
+    if (here != NULL) {
+        here->extra_budget += (unsigned)(pids.len / 8);
     }
     if (s.fullest != 0) {
         charge(node, view, s.fullest, s.model.bytes);

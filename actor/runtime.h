@@ -258,6 +258,7 @@ ht_err hti_rt_ref_in(ht_node *node,
 
 struct hti_turn {
     bool more;            /* there is work left: do not wait */
+    bool ran;             /* an actor has had a turn */
     uint64_t deadline_ns; /* when the next timer is due; UINT64_MAX: none */
     /* The scheduler was taken during a callback: it is another thread's, and
      * this one is free to enter any. */

@@ -300,6 +300,8 @@ static struct hti_turn turn(struct hti_sched *s, unsigned budget)
 {
     ht_node *node = s->node;
     uint64_t bit = UINT64_C(1) << s->index;
+    uint64_t turns =
+        atomic_load_explicit(&s->actor_turns, memory_order_relaxed);
 
     if (atomic_load_explicit(&s->guests, memory_order_relaxed) != 0) {
         hti_sched_stand_aside(s);
@@ -310,6 +312,8 @@ static struct hti_turn turn(struct hti_sched *s, unsigned budget)
     atomic_store_explicit(&s->now_ns, hti_now(node), memory_order_relaxed);
     hti_sched_take_back(s);
     fire_alarms(s);
+    budget += s->extra_budget;
+    s->extra_budget = 0;
     run_actors(s, budget);
     if (hti_thread.lost != NULL) {
         if (hti_thread.apart) {
@@ -319,6 +323,8 @@ static struct hti_turn turn(struct hti_sched *s, unsigned budget)
     }
     return (struct hti_turn){
         .more = atomic_load(&s->queued) != 0,
+        .ran = atomic_load_explicit(&s->actor_turns, memory_order_relaxed) !=
+               turns,
         .deadline_ns = s->alarms != NULL ? s->alarms->deadline_ns : UINT64_MAX,
     };
 }

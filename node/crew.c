@@ -99,8 +99,9 @@ static bool staff(struct hti_crew *crew)
 /* With the lock.  A loop says that it runs before it looks whether the keeper
  * dozes, and the keeper does it the other way round: so one sees the other.
  * An actor that becomes runnable just after its loop has looked is noticed at
- * the end of the wait. */
-static void doze(struct hti_crew *crew)
+ * the end of the wait.  Returns whether nobody has roused the keeper: then one
+ * look is enough. */
+static bool doze(struct hti_crew *crew)
 {
     struct timespec end = hti_cond_end(DOZE_MS);
     int rc = 0;
@@ -114,7 +115,7 @@ static void doze(struct hti_crew *crew)
     while (atomic_load(&crew->dozes) && !crew->ending && rc != ETIMEDOUT) {
         rc = pthread_cond_timedwait(&crew->keeper, &crew->lock, &end);
     }
-    atomic_store(&crew->dozes, false);
+    return atomic_exchange(&crew->dozes, false);
 }
 
 void hti_crew_rouse(struct hti_crew *crew)
@@ -180,11 +181,12 @@ static void *keeper_main(void *arg)
     while (!crew->ending) {
         struct timespec end = hti_cond_end(LOOK_MS);
 
-        (void)pthread_cond_timedwait(&crew->keeper, &crew->lock, &end);
+        if (quiet <= QUIET_LOOKS) {
+            (void)pthread_cond_timedwait(&crew->keeper, &crew->lock, &end);
+        }
         quiet = look(crew) ? 0 : quiet + 1;
         if (quiet >= QUIET_LOOKS) {
-            doze(crew);
-            quiet = 0;
+            quiet = doze(crew) ? QUIET_LOOKS + 1 : 0;
         }
     }
     pthread_mutex_unlock(&crew->lock);

@@ -291,6 +291,7 @@ static void run_tasks(struct hti_loop *loop)
             break;
         }
         loop->activity++;
+        loop->expects = true;
         task = HTI_CONTAINER(node, struct hti_task, node);
         task->run(task);
     }
@@ -348,11 +349,13 @@ static enum outcome loop_round(struct hti_loop *loop, uint64_t *ret_deadline_ns)
     if (atomic_load(&loop->server->crew.dozes) && has_work(loop)) {
         hti_crew_rouse(&loop->server->crew);
     }
-    if (hti_sched_turn(loop->node, loop->index, TURN_BUDGET).lost) {
+    turn = hti_sched_turn(loop->node, loop->index, TURN_BUDGET);
+    if (turn.lost) {
         /* What has become true since it was taken is told by a round. */
         hti_loop_wake(loop);
         return LOST;
     }
+    loop->expects |= turn.ran;
     loop->now_ms = hti_clock_ns() / 1000000u;
     run_tasks(loop);
     run_works(loop);
@@ -439,12 +442,13 @@ static void loop_look(struct hti_loop *loop)
 }
 
 /* Waking a sleeping thread takes longer than handling a message, so poll for a
- * short time first.  Returns true if something came. */
+ * short time first.  But not after heartbeats, which nothing follows.  Returns
+ * true if something came. */
 static bool loop_spin(struct hti_loop *loop, uint64_t deadline_ns)
 {
     uint64_t end;
 
-    if (loop->spin_ns == 0) {
+    if (loop->spin_ns == 0 || !loop->expects) {
         return false;
     }
     end = hti_clock_ns() + loop->spin_ns;
@@ -460,6 +464,7 @@ static bool loop_spin(struct hti_loop *loop, uint64_t deadline_ns)
             return true;
         }
     } while (hti_clock_ns() < end);
+    loop->expects = false;
     return false;
 }
 

@@ -108,7 +108,9 @@ struct hti_loop {
     struct hti_io wake_io, timer_io;
     uint64_t armed_ns; /* when timer_fd fires; UINT64_MAX: never */
     uint64_t now_ms;   /* updated after the turn, and after a sleep */
-    bool slept;        /* now_ms is from before the sleep */
+    bool expects; /* an actor or a task has run since polling last found nothing
+                   */
+    bool slept;   /* now_ms is from before the sleep */
     unsigned activity; /* descriptors, tasks and work handled in this round */
     struct hti_io *hot[HTI_LOOP_HOT]; /* the latest ones with data, or NULL */
     unsigned looks;                   /* checks while polling */

@@ -38,7 +38,8 @@ static uint64_t next_ping_after(struct hti_session *s, uint64_t now_ms)
         return UINT64_MAX;
     }
     if (s->peer.hardtack) {
-        return now_ms + hb->heartbeat_ms;
+        /* All links ping at the same moments, so the node wakes only once. */
+        return now_ms - now_ms % hb->heartbeat_ms + hb->heartbeat_ms;
     }
     return now_ms + HTI_RACTOR_PING_MIN_MS + next_random(&hb->rng) % span;
 }
