@@ -112,7 +112,7 @@ FILES      = $(shell git ls-files '*.[ch]' '*.cc')
 all: $(LIB_A) $(LIB_SO) $(GW_A) $(GW_SO) $(RAFT_A) $(RAFT_SO) $(CLI_BIN) $(EX_BINS) $(PLUGINS) ## build library, program and examples
 	@:
 
-tests: all $(TESTS) $(CXX_TESTS) $(SH_TESTS) $(TOOLS) $(addprefix $(BUILD)/bench/,link local gateway) ## build the tests
+tests: all $(TESTS) $(CXX_TESTS) $(SH_TESTS) $(TOOLS) $(addprefix $(BUILD)/bench/,link local mesh gateway) ## build the tests
 	@:
 
 test: setup ## install what is needed, build, run the tests

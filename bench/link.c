@@ -7,19 +7,17 @@
  *   link beside SIZE SECONDS ENC WORK        a call of 64 B alone, and beside
  *                                            casts of SIZE that fill the link
  *                                            to an actor that works WORK us for
- *                                            each: p50, p99 in us, casts/s
- *   link connect COUNT ENC                   dial until ready: p50 in us
- *   link memory PEERS ENC                    resident bytes a connected peer
+ *                                            each: the ratio of their p50, p50
+ * and p99 in us, casts/s link connect COUNT ENC                   dial until
+ * ready: p50 in us link memory PEERS ENC                    resident bytes a
+ * connected peer
  *
  * ENC: none, cookie.  WAIT: spin (poll before sleeping, long enough to stay
  * awake), block (never poll), one (never poll, both on one processor).
  */
 #include <stdatomic.h>
-#include <sys/wait.h>
 
 #include "bench/node.h"
-
-#define SAMPLES_MAX (1u << 20)
 
 static int server_cpu = -1; /* where to pin the server; the client on 0 */
 static uint64_t work_us;    /* of the sink, for each cast */
@@ -69,58 +67,21 @@ static ht_err server_handle(ht_actor *self, const ht_msg *msg, ht_call call)
     return ht_reply_ok(self, call, args.data, args.len);
 }
 
-/* Fork a server node; returns its port and the pipe that ends it. */
-static int serve(int *ret_port, int *ret_stop, pid_t *ret_pid)
+static void serve(ht_node *node)
 {
     static const ht_behavior behavior = {.handle = server_handle};
     ht_actor_spec spec = {.behavior = &behavior,
                           .name = "server",
                           .mailbox_messages_max = UINT32_MAX,
                           .mailbox_bytes_max = UINT32_MAX};
-    int up[2];
-    int down[2];
-    pid_t pid;
+    ht_ref ref;
 
-    if (pipe(up) < 0 || pipe(down) < 0) {
-        return -1;
+    must(ht_spawn(node, &spec, &ref), "spawn");
+    spec.name = "sink";
+    if (work_us > 0) {
+        spec.mailbox_messages_max = spec.mailbox_bytes_max = 0;
     }
-    pid = fork();
-    if (pid == 0) {
-        ht_node *node;
-        ht_ref ref;
-        int port;
-        char byte;
-        close(down[1]);
-        if (server_cpu >= 0) {
-            pin(server_cpu);
-        }
-        node = start("server", HT_PORT_ANY, 1);
-        must(ht_spawn(node, &spec, &ref), "spawn");
-        spec.name = "sink";
-        if (work_us > 0) {
-            spec.mailbox_messages_max = spec.mailbox_bytes_max = 0;
-        }
-        must(ht_spawn(node, &spec, &ref), "spawn");
-        port = ht_node_port(node);
-        if (write(up[1], &port, sizeof(port)) != sizeof(port)) {
-            exit(1);
-        }
-        (void)!read(down[0], &byte, 1);
-        ht_node_free(node);
-        exit(0);
-    }
-    close(up[1]);
-    close(down[0]);
-    *ret_stop = down[1];
-    *ret_pid = pid;
-    return read(up[0], ret_port, sizeof(*ret_port)) == sizeof(*ret_port) ? 0
-                                                                         : -1;
-}
-
-static ht_ref server_of(ht_node *node, int port)
-{
-    connect_to(node, port);
-    return ht_find(node, "server");
+    must(ht_spawn(node, &spec, &ref), "spawn");
 }
 
 /* ---- one at a time, by some callers ------------------------------------- */
@@ -233,23 +194,17 @@ static int run_rpc(size_t size, double seconds, int callers)
     ht_node *node;
     double us[2];
     double calls_s;
-    pid_t pid;
-    int port;
-    int stop;
+    struct server server = server_start(serve, server_cpu);
 
-    if (serve(&port, &stop, &pid) < 0) {
-        return 1;
-    }
-    node = start("client", 0, 1);
-    rpc.to = server_of(node, port);
+    node = client_of(&server);
+    rpc.to = ht_find(node, "server");
     rpc_payload(size);
     if (!measure_calls(node, seconds, callers, us, &calls_s)) {
         return 1;
     }
     printf("p50_us=%.2f p99_us=%.2f calls_s=%.0f\n", us[0], us[1], calls_s);
     ht_node_free(node);
-    close(stop);
-    waitpid(pid, NULL, 0);
+    server_stop(&server);
     free(rpc.payload);
     return 0;
 }
@@ -354,15 +309,10 @@ static int run_cast(size_t size, double seconds)
     ht_node *node;
     uint64_t start_ns;
     uint64_t took;
-    pid_t pid;
-    int port;
-    int stop;
+    struct server server = server_start(serve, server_cpu);
 
-    if (serve(&port, &stop, &pid) < 0) {
-        return 1;
-    }
-    node = start("client", 0, 1);
-    stream.to = server_of(node, port);
+    node = client_of(&server);
+    stream.to = ht_find(node, "server");
     start_ns = now_ns();
     stream_start(node, size, seconds);
     wait_while(&stream.running);
@@ -371,8 +321,7 @@ static int run_cast(size_t size, double seconds)
     }
     took = now_ns() - start_ns;
     ht_node_free(node);
-    close(stop);
-    waitpid(pid, NULL, 0);
+    server_stop(&server);
     printf("msgs_s=%.0f mb_s=%.0f cpu_ns=%.0f\n",
            (double)stream.sent / ((double)took / 1e9),
            (double)stream.sent * (double)size / ((double)took / 1e3),
@@ -389,15 +338,10 @@ static int run_beside(size_t size, double seconds)
     double alone[2];
     double beside[2];
     double calls_s;
-    pid_t pid;
-    int port;
-    int stop;
+    struct server server = server_start(serve, server_cpu);
 
-    if (serve(&port, &stop, &pid) < 0) {
-        return 1;
-    }
-    node = start("client", 0, 1);
-    rpc.to = server_of(node, port);
+    node = client_of(&server);
+    rpc.to = ht_find(node, "server");
     stream.to = ht_find(node, "sink");
     rpc_payload(64);
     if (!measure_calls(node, seconds, 1, alone, &calls_s)) {
@@ -411,11 +355,11 @@ static int run_beside(size_t size, double seconds)
     if (!all_received(node)) {
         return 1;
     }
-    printf("alone_us=%.2f p50_us=%.2f p99_us=%.2f casts_s=%.0f\n", alone[0],
-           beside[0], beside[1], (double)stream.sent / (seconds + 0.4));
+    printf("times_idle=%.2f p50_us=%.2f p99_us=%.2f casts_s=%.0f\n",
+           beside[0] / alone[0], beside[0], beside[1],
+           (double)stream.sent / (seconds + 0.4));
     ht_node_free(node);
-    close(stop);
-    waitpid(pid, NULL, 0);
+    server_stop(&server);
     free(rpc.payload);
     free(stream.payload);
     return 0;
@@ -427,24 +371,18 @@ static int run_connect(size_t count)
 {
     uint32_t *samples = calloc(count, sizeof(*samples));
     ht_node *node;
-    pid_t pid;
-    int port;
-    int stop;
+    struct server server = server_start(serve, server_cpu);
 
-    if (serve(&port, &stop, &pid) < 0) {
-        return 1;
-    }
     for (size_t i = 0; i < count; i++) {
         uint64_t t;
         node = start("client", 0, 1);
         t = now_ns();
-        connect_to(node, port);
+        connect_to(node, server.port);
         samples[i] = (uint32_t)(now_ns() - t);
         ht_node_free(node);
     }
     printf("p50_us=%.2f\n", percentile(samples, count, 0.5));
-    close(stop);
-    waitpid(pid, NULL, 0);
+    server_stop(&server);
     free(samples);
     return 0;
 }
@@ -458,31 +396,25 @@ static int run_memory(size_t count)
     ht_node **nodes = calloc(count, sizeof(*nodes));
     long before;
     long after;
-    pid_t pid;
-    int port;
-    int stop;
+    struct server server = server_start(serve, server_cpu);
 
-    if (serve(&port, &stop, &pid) < 0) {
-        return 1;
-    }
     for (size_t i = 0; i < count; i++) {
         char name[32];
         snprintf(name, sizeof(name), "client%zu", i);
         nodes[i] = start(name, 0, 1);
     }
     /* The first connection pays for what all share. */
-    connect_to(nodes[0], port);
-    before = resident(pid);
+    connect_to(nodes[0], server.port);
+    before = resident(server.pid);
     for (size_t i = 1; i < count; i++) {
-        connect_to(nodes[i], port);
+        connect_to(nodes[i], server.port);
     }
-    after = resident(pid);
+    after = resident(server.pid);
     printf("bytes_peer=%.0f\n", (double)(after - before) / (double)(count - 1));
     for (size_t i = 0; i < count; i++) {
         ht_node_free(nodes[i]);
     }
-    close(stop);
-    waitpid(pid, NULL, 0);
+    server_stop(&server);
     free(nodes);
     return 0;
 }

@@ -20,7 +20,6 @@
 #define SIZE        64
 #define RING        1000
 #define SENDERS_MAX 64
-#define SAMPLES_MAX (1u << 20)
 
 struct message {
     uint64_t number, from;

@@ -11,6 +11,15 @@
 #include <time.h>
 #include <unistd.h>
 
+#define SAMPLES_MAX (1u << 21)
+
+/* A contestant without back pressure sends so many casts, about as much as an
+ * outbox takes, and then waits for the receiver's count. */
+static inline size_t burst_of(size_t size)
+{
+    return (8u << 20) / (size + 256);
+}
+
 static inline uint64_t now_ns(void)
 {
     struct timespec t;

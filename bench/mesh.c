@@ -1,86 +1,82 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* mesh.c - groups and many nodes, all in one process.
+/* mesh.c - groups, and many nodes.
  *
  *   mesh join COUNT              seconds until another node has seen COUNT
  *                                actors join a group
  *   mesh group MEMBERS SECONDS   casts to a group with its members on another
  *                                node: deliveries/s
- *   mesh idle NODES SECONDS      all connected, nothing to do: the part of a
+ *   mesh idle NODES SECONDS ENC  all connected, nothing to do: the part of a
  *                                processor that each takes, in percent
  */
-#include <stdatomic.h>
-
 #include "bench/node.h"
 
-static _Atomic uint64_t delivered;
+/* ---- the server's process ----------------------------------------------- */
 
-static ht_err member_handle(ht_actor *self, const ht_msg *msg, ht_call call)
+static size_t members;
+static ht_ref *refs;
+static uint64_t delivered;
+
+static ht_err handle(ht_actor *self, const ht_msg *msg, ht_call call)
 {
-    (void)self;
-    (void)msg;
-    (void)call;
-    atomic_fetch_add_explicit(&delivered, 1, memory_order_relaxed);
-    return HT_OK;
+    if (call.id == 0) {
+        delivered++;
+        return HT_OK;
+    }
+    for (size_t i = 0; strcmp(ht_msg_variant(msg), "join") == 0 && i < members;
+         i++) {
+        must(ht_group_join(ht_actor_node(self), NULL, "members", refs[i]),
+             "join");
+    }
+    return ht_reply_ok(self, call, &delivered, sizeof(delivered));
 }
+
+/* The members are spawned for the scheduler, so no two count at once. */
+static void serve(ht_node *node)
+{
+    static const ht_behavior behavior = {.handle = handle};
+    ht_ref ref;
+
+    refs = calloc(members, sizeof(*refs));
+    for (size_t i = 0; i < members; i++) {
+        must(ht_spawn(node,
+                      &(ht_actor_spec){.behavior = &behavior, .scheduler = 1},
+                      &refs[i]),
+             "spawn");
+    }
+    must(ht_spawn(node,
+                  &(ht_actor_spec){.behavior = &behavior, .name = "server"},
+                  &ref),
+         "spawn");
+}
+
+/* ---- groups ------------------------------------------------------------- */
 
 static void nap(void)
 {
     nanosleep(&(struct timespec){.tv_nsec = 200000}, NULL);
 }
 
-/* Has count actors of node join a group, and returns how many seconds passed
- * until other has seen them all. */
-static double fill_group(ht_node *node, ht_node *other, size_t count)
+/* Returns how many casts the members have handled. */
+static uint64_t ask(ht_node *node, const char *what)
 {
-    static const ht_behavior behavior = {.handle = member_handle};
-    ht_ref *refs = calloc(count, sizeof(*refs));
-    uint64_t began;
+    uint64_t count;
+    ht_reply reply;
 
-    for (size_t i = 0; i < count; i++) {
-        must(ht_spawn(node, &(ht_actor_spec){.behavior = &behavior}, &refs[i]),
-             "spawn");
-    }
-    began = now_ns();
-    for (size_t i = 0; i < count; i++) {
-        must(ht_group_join(node, NULL, "members", refs[i]), "join");
-    }
-    while (ht_group_members(other, NULL, "members", NULL, 0) < count) {
-        nap();
-    }
-    free(refs);
-    return (double)(now_ns() - began) / 1e9;
+    must(ht_call_wait(node, ht_find(node, "server"), what, NULL, 0, 60000,
+                      &reply),
+         what);
+    memcpy(&count, reply.data, sizeof(count));
+    ht_reply_fini(&reply);
+    return count;
 }
 
-static void start_two(ht_node *nodes[2])
-{
-    nodes[0] = start("a", HT_PORT_ANY, 1);
-    nodes[1] = start("b", HT_PORT_ANY, 1);
-    connect_to(nodes[0], ht_node_port(nodes[1]));
-}
-
-static int run_join(size_t count)
-{
-    ht_node *nodes[2];
-
-    start_two(nodes);
-    printf("seen_s=%.4f\n", fill_group(nodes[1], nodes[0], count));
-    ht_node_free(nodes[0]);
-    ht_node_free(nodes[1]);
-    return 0;
-}
-
-static int run_group(size_t members, double seconds)
+static void cast_to_all(ht_node *node, double seconds)
 {
     uint8_t payload[64] = {0};
-    uint64_t accepted = 0;
-    uint64_t began;
-    ht_node *nodes[2];
+    uint64_t accepted = 0, began = now_ns();
 
-    start_two(nodes);
-    (void)fill_group(nodes[1], nodes[0], members);
-    began = now_ns();
     while ((double)(now_ns() - began) < seconds * 1e9) {
-        size_t sent = ht_group_cast(nodes[0], NULL, "members", "data", payload,
+        size_t sent = ht_group_cast(node, NULL, "members", "data", payload,
                                     sizeof(payload));
 
         accepted += sent;
@@ -88,22 +84,40 @@ static int run_group(size_t members, double seconds)
             nap();
         }
     }
-    while (atomic_load(&delivered) < accepted &&
-           (double)(now_ns() - began) < (seconds + 10) * 1e9) {
-        nap();
-    }
-    if (atomic_load(&delivered) != accepted) {
-        fprintf(stderr, "mesh: accepted %llu, delivered %llu\n",
-                (unsigned long long)accepted,
-                (unsigned long long)atomic_load(&delivered));
-        return 1;
+    while (ask(node, "count") != accepted) {
+        must((double)(now_ns() - began) < (seconds + 30) * 1e9 ? HT_OK
+                                                               : HT_ETIMEDOUT,
+             "casts are missing");
     }
     printf("deliveries_s=%.0f\n",
            (double)accepted / ((double)(now_ns() - began) / 1e9));
-    ht_node_free(nodes[0]);
-    ht_node_free(nodes[1]);
+}
+
+/* seconds 0: the members only join. */
+static int run_group(size_t count, double seconds)
+{
+    struct server server;
+    ht_node *node;
+    uint64_t began;
+
+    members = count;
+    server = server_start(serve, -1);
+    node = client_of(&server);
+    began = now_ns();
+    (void)ask(node, "join");
+    while (ht_group_members(node, NULL, "members", NULL, 0) < count) {
+        nap();
+    }
+    printf("seen_s=%.4f\n", (double)(now_ns() - began) / 1e9);
+    if (seconds > 0) {
+        cast_to_all(node, seconds);
+    }
+    ht_node_free(node);
+    server_stop(&server);
     return 0;
 }
+
+/* ---- many nodes, in one process ----------------------------------------- */
 
 static void count_ready(const ht_peer_info *info, void *arg)
 {
@@ -149,15 +163,16 @@ int main(int argc, char **argv)
 {
     spin_us = 0; /* the default */
     if (argc == 3 && strcmp(argv[1], "join") == 0) {
-        return run_join((size_t)atol(argv[2]));
+        return run_group((size_t)atol(argv[2]), 0);
     }
     if (argc == 4 && strcmp(argv[1], "group") == 0) {
         return run_group((size_t)atol(argv[2]), atof(argv[3]));
     }
-    if (argc == 4 && strcmp(argv[1], "idle") == 0) {
+    if (argc == 5 && strcmp(argv[1], "idle") == 0 && set_encryption(argv[4])) {
+        transitive = true;
         return run_idle((size_t)atol(argv[2]), atof(argv[3]));
     }
     fprintf(stderr, "usage: mesh join COUNT | group MEMBERS SECONDS | "
-                    "idle NODES SECONDS\n");
+                    "idle NODES SECONDS none|cookie\n");
     return 2;
 }

@@ -4,12 +4,14 @@
 #define BENCH_NODE_H
 
 #include <string.h>
+#include <sys/wait.h>
 
 #include <hardtack.h>
 
 #include "bench/measure.h"
 
 static ht_encryption encryption = HT_ENCRYPT_NONE;
+static bool transitive;
 static uint32_t spin_us = HT_INFINITE;
 
 static inline void must(ht_err err, const char *what)
@@ -33,7 +35,7 @@ static inline ht_node *start(const char *name, int port, unsigned threads)
                         .encryption = encryption,
                         .threads = threads,
                         .spin_us = spin_us,
-                        .transitive = true,
+                        .transitive = transitive,
                         .pending_max = 4096,
                         .pending_per_address_max = 4096};
 
@@ -47,6 +49,58 @@ static inline void connect_to(ht_node *node, int port)
 
     snprintf(address, sizeof(address), "127.0.0.1:%d", port);
     must(ht_connect_wait(node, address, NULL), "connect");
+}
+
+/* A node in another process. */
+struct server {
+    pid_t pid;
+    int port;
+    int stop; /* it ends when this is closed */
+};
+
+/* fill() gives the node its actors.  cpu -1: on any processor. */
+static inline struct server server_start(void (*fill)(ht_node *node), int cpu)
+{
+    struct server server;
+    int up[2], down[2];
+
+    must(pipe(up) == 0 && pipe(down) == 0 ? HT_OK : HT_EIO, "pipe");
+    server.pid = fork();
+    if (server.pid == 0) {
+        ht_node *node;
+
+        close(down[1]);
+        if (cpu >= 0) {
+            pin(cpu);
+        }
+        node = start("server", HT_PORT_ANY, 1);
+        fill(node);
+        server.port = ht_node_port(node);
+        (void)!write(up[1], &server.port, sizeof(server.port));
+        (void)!read(down[0], &server.stop, 1);
+        ht_node_free(node);
+        exit(0);
+    }
+    close(up[1]);
+    close(down[0]);
+    server.stop = down[1];
+    must(read(up[0], &server.port, sizeof(server.port)) > 0 ? HT_OK : HT_EIO,
+         "server");
+    return server;
+}
+
+static inline ht_node *client_of(const struct server *server)
+{
+    ht_node *node = start("client", 0, 1);
+
+    connect_to(node, server->port);
+    return node;
+}
+
+static inline void server_stop(const struct server *server)
+{
+    close(server->stop);
+    waitpid(server->pid, NULL, 0);
 }
 
 static inline bool set_encryption(const char *name)

@@ -22,7 +22,6 @@
 
 #define HEAD        8
 #define BATCH_BYTES (64 * 1024)
-#define SAMPLES_MAX (1u << 20)
 
 static void die(const char *what)
 {
@@ -293,7 +292,7 @@ static void cast(size_t size, double seconds)
     uint64_t start;
     uint64_t end;
     size_t batch = frame > BATCH_BYTES ? 1 : BATCH_BYTES / frame;
-    uint8_t *buf = calloc(batch, frame);
+    uint8_t *buf = memset(malloc(batch * frame), 1, batch * frame);
     int fd;
 
     if (pipe(result) < 0) {
@@ -310,7 +309,9 @@ static void cast(size_t size, double seconds)
     while (now_ns() < end) {
         for (size_t i = 0; i < batch; i++) {
             memcpy(buf + i * frame, &length, HEAD);
-            memset(buf + i * frame + HEAD, (int)i, size);
+            if (batch > 1) { /* a large message is sent from where it is */
+                memset(buf + i * frame + HEAD, (int)i, size);
+            }
         }
         write_all(fd, buf, batch * frame);
         sent += batch;
