@@ -96,12 +96,10 @@ ht_err hti_view_of_name(ht_node *node,
                         const void *args,
                         size_t args_len,
                         struct hti_view *ret_view);
-/* Casts to each of the actors; those of one node must follow each other.
- * Returns for how many it was accepted. */
-size_t hti_cast_many(ht_node *node,
-                     struct hti_view *view,
-                     const ht_ref *to,
-                     size_t count);
+/* Casts to each of the actors; those of one node must follow each other, and
+ * are sorted. Returns for how many it was accepted. */
+size_t
+hti_cast_many(ht_node *node, struct hti_view *view, ht_ref *to, size_t count);
 /* Copies, or takes a reference to view->owner.  call NULL: a cast.  Returns
  * NULL without memory. */
 ht_msg *hti_msg_build(const struct hti_view *view,

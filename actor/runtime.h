@@ -117,8 +117,8 @@ struct hti_signal {
 struct hti_remote_ops {
     /* Send a message to view->to or view->to_name.  Fails as ht_cast(). */
     ht_err (*cast)(void *arg, uint64_t node, const struct hti_view *view);
-    /* The same to several actors of one node.  Returns for how many it was
-     * accepted. */
+    /* The same to several actors of one node, whose pids ascend.  Returns for
+     * how many it was accepted. */
     size_t (*cast_many)(void *arg,
                         const struct hti_view *view,
                         const ht_ref *to,

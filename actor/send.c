@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* send.c - casts, and names as targets. */
+#include <stdlib.h>
 #include <string.h>
 
 #include "actor/directory.h"
@@ -60,10 +61,30 @@ ht_err ht_cast(ht_node *node,
                                   : cast_remote(node, &view);
 }
 
-size_t hti_cast_many(ht_node *node,
-                     struct hti_view *view,
-                     const ht_ref *to,
-                     size_t count)
+static int compare_pids(const void *a, const void *b)
+{
+    const ht_ref *x = a, *y = b;
+
+    return (x->pid > y->pid) - (x->pid < y->pid);
+}
+
+/* Sorts the refs of the first one's node, and returns their number. */
+static size_t sort_first_node(ht_ref *refs, size_t count)
+{
+    bool sorted = true;
+    size_t n = 1;
+
+    for (; n < count && refs[n].node == refs->node; n++) {
+        sorted = sorted && refs[n - 1].pid < refs[n].pid;
+    }
+    if (!sorted) {
+        qsort(refs, n, sizeof(*refs), compare_pids);
+    }
+    return n;
+}
+
+size_t
+hti_cast_many(ht_node *node, struct hti_view *view, ht_ref *to, size_t count)
 {
     size_t accepted = 0, n;
 
@@ -74,9 +95,7 @@ size_t hti_cast_many(ht_node *node,
             view->to = to[at].pid;
             accepted += cast_local(node, view) == HT_OK;
         } else if (node->remote != NULL) {
-            while (at + n < count && to[at + n].node == to[at].node) {
-                n++;
-            }
+            n = sort_first_node(to + at, count - at);
             view->to = 0;
             accepted +=
                 node->remote->cast_many(node->remote_arg, view, to + at, n);

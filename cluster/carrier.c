@@ -288,6 +288,14 @@ read_from(struct hti_carrier *carrier, const uint8_t **data, size_t *len)
     return err;
 }
 
+/* A link that was only silent is whole again. */
+static void heard(struct hti_link *link)
+{
+    if (link->is_broken && link->writer != NULL) {
+        hti_link_mended(link);
+    }
+}
+
 /* Takes the bytes that the link does not have yet. */
 static ht_err take(struct hti_carrier *carrier,
                    uint64_t now_ms,
@@ -302,8 +310,8 @@ static ht_err take(struct hti_carrier *carrier,
     if (err == HT_OK && !carrier->has_from) {
         err = read_from(carrier, &data, &len);
     }
-    if (err == HT_OK && link->is_broken && link->writer != NULL) {
-        hti_link_mended(link); /* it was only silent */
+    if (err == HT_OK) {
+        heard(link);
     }
     if (err == HT_OK && carrier->has_from) {
         known = link->received - carrier->position;
@@ -391,6 +399,7 @@ hti_carrier_filled(struct hti_carrier *carrier, uint64_t now_ms, size_t n)
     carrier->used_ms = now_ms;
     carrier->position += n;
     if (err == HT_OK) {
+        heard(link);
         err = hti_link_take_filled(link, n);
     }
     return hti_link_done(link, err);

@@ -302,6 +302,11 @@ static void split(struct hti_link *link, struct hti_frame *frame)
             continue;
         }
         hti_put_le(pid, 0, HTI_PID_BYTES);
+        if (link->aside_bytes + e.u.cast.what.len >
+            link->cluster->config.outbox_bytes_max) {
+            lost(link); /* without a copy, which may be large */
+            continue;
+        }
         copy = hti_frame_cast(&e.u.cast, hti_pair(e.u.cast.from, e.u.cast.to));
         if (copy != NULL) {
             copy->to = e.u.cast.to;

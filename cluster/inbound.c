@@ -3,6 +3,7 @@
  * actors. */
 #include <stdio.h>
 
+#include "base/bytes.h"
 #include "cluster/internal.h"
 
 /* The sender and names are Hardtack extensions: they are ignored in a ractor
@@ -65,12 +66,32 @@ static void cast_refused(void *arg, const struct hti_view *view, ht_err err)
     dropped(link, view, err);
 }
 
+/* They must ascend.  With one actor named many times, a peer could make it work
+ * for nothing, and choose the mailbox that the shared bytes count against. */
+static bool are_targets(ht_bytes pids)
+{
+    uint64_t last = 0;
+
+    if (pids.len % HTI_PID_BYTES != 0 ||
+        pids.len / HTI_PID_BYTES > HTI_TARGETS_OF_CAST_MAX) {
+        return false;
+    }
+    for (size_t at = 0; at < pids.len; at += HTI_PID_BYTES) {
+        uint64_t pid =
+            hti_get_le((const uint8_t *)pids.data + at, HTI_PID_BYTES);
+
+        if (pid != 0 && pid <= last) {
+            return false;
+        }
+        last = pid != 0 ? pid : last;
+    }
+    return true;
+}
+
 static void
 on_cast_to_many(struct hti_link *link, struct hti_view *view, ht_bytes pids)
 {
-    if (pids.len % HTI_PID_BYTES != 0 ||
-        pids.len / HTI_PID_BYTES > HTI_TARGETS_OF_CAST_MAX ||
-        view->to_name.data != NULL) {
+    if (!are_targets(pids) || view->to_name.data != NULL) {
         link->failed = HT_EPROTO;
         return;
     }

@@ -195,7 +195,9 @@ void hti_link_written(struct hti_link *link, size_t len)
 ht_err
 hti_link_write_first(struct hti_link *link, const void *frame, size_t len)
 {
-    ht_err err = hti_stream_append(&link->out, frame, len);
+    ht_err err = hti_outbox_may_pass(link->outbox)
+                     ? hti_stream_append(&link->out, frame, len)
+                     : HT_EOVERLOAD;
 
     if (err == HT_OK) {
         hti_outbox_pass(link->outbox, len);

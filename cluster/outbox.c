@@ -426,6 +426,12 @@ bool hti_outbox_pop(struct hti_outbox *outbox, struct hti_slice *ret)
     return true;
 }
 
+bool hti_outbox_may_pass(const struct hti_outbox *outbox)
+{
+    return outbox->kept <=
+           most(outbox, HTI_ROOM_URGENT) + HTI_OUTBOX_BATCH_BYTES;
+}
+
 void hti_outbox_pass(struct hti_outbox *outbox, size_t len)
 {
     atomic_fetch_add_explicit(&outbox->state, len, memory_order_relaxed);

@@ -66,6 +66,9 @@ void hti_outbox_close(struct hti_outbox *outbox);
 
 /* False: there is nothing to write now. */
 bool hti_outbox_pop(struct hti_outbox *outbox, struct hti_slice *ret);
+/* False: too much is kept for a peer that asks for answers and acknowledges
+ * none. */
+bool hti_outbox_may_pass(const struct hti_outbox *outbox);
 /* A frame of that length is written without being queued. */
 void hti_outbox_pass(struct hti_outbox *outbox, size_t len);
 /* So many bytes of the popped slices, heads included, and of the frames that

@@ -55,12 +55,13 @@ void hti_resume_keep_ticket(struct hti_node_slot *slot,
     }
 }
 
-/* Whether the link may go on by the connection of own.  It may get stronger
- * encryption, but cannot become the administrator's. */
+/* Whether the link may go on by the connection of own.  A plain link may get
+ * encryption by the cookie.  A certificate or the administrator's socket makes
+ * the peer another principal, with other rights, and so needs a new link. */
 static bool can_carry(const struct hti_link *own, const struct hti_link *link)
 {
     return own->mode == link->mode ||
-           (own->mode > link->mode && own->mode != HTI_MODE_PEERCRED);
+           (own->mode > link->mode && own->mode == HTI_MODE_COOKIE);
 }
 
 /* The acceptor knows what the peer has said, and answers with the generation

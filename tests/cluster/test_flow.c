@@ -2,6 +2,7 @@
 /* Full mailboxes, and what their senders on another node get to know. */
 #include <hardtack/metrics.h>
 
+#include "cluster/internal.h"
 #include "tests/lib/check.h"
 #include "tests/lib/probe.h"
 
@@ -307,8 +308,8 @@ static void test_group_casts_keep_their_place(void **state)
 {
     (void)state;
     start(NULL);
-    join(pb.ref);
     join(ht_find(b->node, "counter"));
+    join(pb.ref);
     pipe_settle(w);
     for (unsigned full = 0; full < 2; full++) {
         if (full) {
@@ -376,7 +377,40 @@ static void test_a_sender_knows_what_became_of_its_casts(void **state)
     pipe_free(w);
 }
 
+static void test_a_cast_may_not_name_an_actor_twice(void **state)
+{
+    ht_ref twice[2];
+
+    (void)state;
+    start(NULL);
+    twice[0] = twice[1] = to_b;
+    CHECK_OK(probe_watch_nodes(b, &pb));
+    (void)hti_cluster_remote_ops.cast_many(a->cluster, &(struct hti_view){0},
+                                           twice, 2);
+    pipe_settle(w);
+    CHECK(pb.casts == 0 && pb.downs_of_nodes > 0);
+    pipe_free(w);
+}
+
+/* b does not hear a, and so acknowledges nothing. */
+static void test_frames_that_go_first_have_a_limit(void **state)
+{
+    struct hti_link *link;
+
+    (void)state;
+    start(&(struct pipe_opts){.outbox_bytes_max = 4096});
+    pipe_stall(a, b, true);
+    link = TAILQ_FIRST(&a->cluster->links);
+    for (unsigned i = 0; i < 20000; i++) {
+        hti_link_acknowledge(link, false);
+    }
+    CHECK(link_of(a).outbox_bytes < 200000);
+    pipe_free(w);
+}
+
 CHECK_MAIN(
+    cmocka_unit_test(test_a_cast_may_not_name_an_actor_twice),
+    cmocka_unit_test(test_frames_that_go_first_have_a_limit),
     cmocka_unit_test(test_a_group_cast_is_one_frame),
     cmocka_unit_test(test_group_casts_keep_their_place),
     cmocka_unit_test(test_a_sender_knows_what_became_of_its_casts),
