@@ -69,6 +69,9 @@ void sim_act(struct sim *sim);
  * out of order.  Every monitor has fired once, or its target is alive.  Each
  * refused sender was told once that it may continue. */
 bool sim_check_settled(struct sim *sim);
+/* The last node of a settled cluster leaves: only its keys move, and nobody
+ * connects to it again after a cut. */
+bool sim_check_leaving(struct sim *sim);
 bool sim_check_always(struct sim *sim);
 uint64_t sim_signature(const struct sim *sim);
 /* Connects every node to every other, some in both directions. */

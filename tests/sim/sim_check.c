@@ -248,6 +248,48 @@ bool sim_check_settled(struct sim *sim)
     return sim->violations == 0;
 }
 
+static ht_ref owner_of(ht_node *node, unsigned key)
+{
+    const ht_route route = {
+        .by = HT_BY_KEY, .key = &key, .key_len = sizeof key};
+    char group[16];
+    ht_ref ref;
+
+    sim_work_group(key % SIM_GROUPS, group);
+    return ht_group_route(node, NULL, group, &route, &ref) == HT_OK
+               ? ref
+               : (ht_ref){0};
+}
+
+bool sim_check_leaving(struct sim *sim)
+{
+    struct sim_node *last = &sim->nodes[sim->nodes_count - 1];
+    ht_node *first = sim->nodes[0].node;
+    ht_ref owners[32];
+    unsigned ready = 0;
+
+    for (unsigned key = 0; key < 32; key++) {
+        owners[key] = owner_of(first, key);
+    }
+    sim_drain(sim, last->index);
+    sim_run(sim, 500);
+    sim_net_drop_node(sim, last->index, true);
+    sim_run(sim, 4000);
+    for (unsigned key = 0; key < 32; key++) {
+        bool was_there =
+            strcmp(ht_ref_node_name(first, owners[key]), last->name) == 0;
+
+        if (ht_ref_equal(owners[key], owner_of(first, key)) == was_there) {
+            sim_violation(sim, "key %u %s", key, was_there ? "stays" : "moves");
+        }
+    }
+    ht_peer_each(last->node, count_links, &ready);
+    if (ready != 0) {
+        sim_violation(sim, "%s has left, and has %u links", last->name, ready);
+    }
+    return sim->violations == 0;
+}
+
 uint64_t sim_signature(const struct sim *sim)
 {
     return sim->signature;

@@ -11,6 +11,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cluster/internal.h"
 #include "tests/lib/check.h"
 #include "tests/sim/sim_internal.h"
 
@@ -236,10 +237,78 @@ static void test_what_was_accepted_is_handled_or_counted(void **state)
     }
 }
 
+/* ---- a small message beside bulk ---------------------------------------- */
+
+#define BULK_BYTES (16 * 1024)
+
+struct race {
+    uint64_t bulk;         /* bytes that have arrived */
+    uint64_t before_small; /* of these; UINT64_MAX: it has not arrived */
+};
+
+static ht_err race_handle(ht_actor *self, const ht_msg *msg, ht_call call)
+{
+    struct race *race = ht_state(self);
+
+    (void)call;
+    race->bulk += ht_msg_args(msg).len;
+    if (ht_msg_args(msg).len == 0) {
+        race->before_small = race->bulk;
+    }
+    return HT_OK;
+}
+
+static uint64_t window_to(const struct sim_node *from,
+                          const struct sim_node *to)
+{
+    return HTI_WINDOW_BYTES_MIN +
+           hti_peer_find(from->cluster, to->name)->slot->link->window.more;
+}
+
+static void run_race(uint64_t seed)
+{
+    static const ht_behavior counts = {.handle = race_handle};
+    static const uint8_t bytes[BULK_BYTES];
+    struct sim *sim =
+        sim_new(&(struct sim_options){.seed = seed, .nodes = NODES});
+    struct sim_node *from = &sim->nodes[sim->nodes[0].is_older ? 1 : 0];
+    struct sim_node *to = &sim->nodes[sim->nodes[2].is_older ? 1 : 2];
+    struct race race = {.before_small = UINT64_MAX};
+    ht_actor_spec spec = {.behavior = &counts, .arg = &race, .name = "bulk"};
+    uint64_t limit;
+    ht_ref ref;
+
+    CHECK_OK(ht_spawn(to->node, &spec, &ref));
+    spec.name = "small";
+    CHECK_OK(ht_spawn(to->node, &spec, &ref));
+    sim_connect_all(sim);
+    CHECK(sim_until_meshed(sim, 60000));
+    for (unsigned i = 0; i < sim->outbox_bytes_max / 2 / BULK_BYTES; i++) {
+        (void)!ht_cast(from->node, ht_find(from->node, "bulk"), "x", bytes,
+                       sizeof bytes);
+    }
+    sim_run(sim, sim_below(sim, 4 * sim->latency_ms));
+    /* The outbox sends two batches in the order in which they came. */
+    limit = race.bulk + window_to(from, to) + 2 * HTI_OUTBOX_BATCH_BYTES;
+    CHECK_OK(ht_cast(from->node, ht_find(from->node, "small"), "x", NULL, 0));
+    sim_run(sim, 10000);
+    CHECK(race.bulk > 0 && race.before_small <= limit);
+    sim_free(sim);
+}
+
+static void test_a_small_message_is_behind_one_window_at_most(void **state)
+{
+    (void)state;
+    for (uint64_t seed = 1; seed <= 20; seed++) {
+        run_race(seed);
+    }
+}
+
 int main(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_what_was_accepted_is_handled_or_counted),
+        cmocka_unit_test(test_a_small_message_is_behind_one_window_at_most),
     };
     uint64_t failed = 0;
 

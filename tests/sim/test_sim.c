@@ -69,7 +69,7 @@ static bool run_seed(uint64_t seed, bool trace, uint64_t *ret_signature)
     }
     sim_heal(sim);
     sim_run(sim, 60000);
-    good = sim_check_settled(sim);
+    good = sim_check_settled(sim) && sim_check_leaving(sim);
     if (ret_signature != NULL) {
         *ret_signature = sim_signature(sim);
     }
