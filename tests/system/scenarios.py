@@ -1200,16 +1200,19 @@ def partition(scene):
     ip("netns", "add", name)
     ip("link", "add", name, "type", "veth", "peer", "name", "inside",
        "netns", name)
-    ip("addr", "add", "10.213.77.1/30", "dev", name)
+    # Not that of another run, or of one that was killed and left its cable.
+    net = next("10.213.%d." % (n % 256) for n in range(os.getpid(), os.getpid() + 256)
+               if not any(" 10.213.%d." % (n % 256) in line for line in lines("/proc/net/fib_trie")))
+    ip("addr", "add", net + "1/30", "dev", name)
     ip("link", "set", name, "up")
-    ip("-n", name, "addr", "add", "10.213.77.2/30", "dev", "inside")
+    ip("-n", name, "addr", "add", net + "2/30", "dev", "inside")
     ip("-n", name, "link", "set", "lo", "up")
     ip("-n", name, "link", "set", "inside", "up")
     times = ["--heartbeat", "200ms", "--silence", "1s", "--redial-max",
              "500ms"]
     a = calculator(scene, "a", *times)
     b = calculator(scene, "b", *times, "--connect",
-                   "10.213.77.1:%d" % a.port,
+                   net + "1:%d" % a.port,
                    prefix=["ip", "netns", "exec", name])
     a.sees(b)
     until("groups", lambda: a.members() == ["a@test", "b@test"])
