@@ -43,12 +43,13 @@ LAYERS := base actor proto typed session cluster node
 
 PROTOS   := proto/hardtack_wire.proto proto/admin/admin.proto include/hardtack/hardtack.proto
 PB_LIB   := $(BUILD)/proto/hardtack_wire.pb-c.c $(BUILD)/proto/admin/admin.pb-c.c $(BUILD)/hardtack/hardtack.pb-c.c \
-            $(BUILD)/hardtack/client.pb-c.c
+            $(BUILD)/hardtack/client.pb-c.c $(BUILD)/hardtack/entity.pb-c.c
 PB_EX    := $(patsubst %.proto,$(BUILD)/%.pb-c.c,$(wildcard examples/*/*.proto bench/*.proto tests/*/*.proto))
 PB_GW    := $(BUILD)/addons/gateway/gateway.pb-c.c $(BUILD)/addons/view/dashboard.pb-c.c
 PB_KV    := $(BUILD)/hardtack/kv.pb-c.c $(BUILD)/addons/store/kv/command.pb-c.c $(BUILD)/addons/store/kv/ask.pb-c.c
 PB_RAFT  := $(BUILD)/hardtack/raft.pb-c.c
-PB_ALL   := $(PB_LIB) $(PB_EX) $(PB_GW) $(PB_KV) $(PB_RAFT)
+PB_ENTITY := $(patsubst %.proto,$(BUILD)/%.pb-c.c,$(wildcard addons/entity/*.proto))
+PB_ALL   := $(PB_LIB) $(PB_EX) $(PB_GW) $(PB_KV) $(PB_RAFT) $(PB_ENTITY)
 LIB_SRCS := $(foreach d,$(LAYERS),$(wildcard $(d)/*.c))
 LIB_OBJS := $(LIB_SRCS:%.c=$(BUILD)/%.o) $(PB_LIB:.c=.o)
 LIB_A    := $(BUILD)/libhardtack.a
@@ -87,6 +88,11 @@ RAFT_OBJS := $(patsubst %.c,$(BUILD)/%.o,$(wildcard addons/store/*/*.c)) $(PB_RA
 RAFT_A    := $(BUILD)/libhardtack-raft.a
 RAFT_SO   := $(BUILD)/libhardtack-raft.so.$(VERSION)
 
+# So are entities, which use the store.
+ENTITY_OBJS := $(patsubst %.c,$(BUILD)/%.o,$(wildcard addons/entity/*.c)) $(PB_ENTITY:.c=.o)
+ENTITY_A    := $(BUILD)/libhardtack-entity.a
+ENTITY_SO   := $(BUILD)/libhardtack-entity.so.$(VERSION)
+
 CLI_SRCS := $(wildcard cli/*.c)
 CLI_OBJS := $(CLI_SRCS:%.c=$(BUILD)/%.o) $(JSON_OBJS) $(PB_KV:.c=.o)
 CLI_BIN  := $(BUILD)/bin/hardtack
@@ -106,7 +112,7 @@ TOOLS     := $(patsubst %.c,$(BUILD)/%,$(wildcard tests/interop/cpeer.c tests/sy
 FUZZERS   := $(patsubst tests/fuzz/%.c,build/fuzz/%,$(wildcard tests/fuzz/fuzz_*.c))
 FILES      = $(shell git ls-files '*.[ch]' '*.cc')
 
-all: $(LIB_A) $(LIB_SO) $(GW_A) $(GW_SO) $(RAFT_A) $(RAFT_SO) $(CLI_BIN) $(EX_BINS) $(PLUGINS) ## build library, program and examples
+all: $(LIB_A) $(LIB_SO) $(GW_A) $(GW_SO) $(RAFT_A) $(RAFT_SO) $(ENTITY_A) $(ENTITY_SO) $(CLI_BIN) $(EX_BINS) $(PLUGINS) ## build library, program and examples
 	@:
 
 tests: all $(TESTS) $(CXX_TESTS) $(SH_TESTS) $(TOOLS) $(addprefix $(BUILD)/bench/,link local gateway) ## build the tests
@@ -173,15 +179,16 @@ format: ## rewrite the sources in place
 lint: ## formatting and static analysis
 	$(Q)scripts/lint
 
-symbols: $(LIB_SO) $(LIB_A) $(GW_SO) $(GW_A) $(RAFT_SO) $(RAFT_A) ## only ht_ symbols are exported
-	$(Q)! nm -D --defined-only $(LIB_SO) $(GW_SO) $(RAFT_SO) | awk 'NF == 3 && $$2 != "A" {print $$3}' | sed 's/@.*//' | grep -v '^ht_'
+symbols: $(LIB_SO) $(LIB_A) $(GW_SO) $(GW_A) $(RAFT_SO) $(RAFT_A) $(ENTITY_SO) $(ENTITY_A) ## only ht_ symbols are exported
+	$(Q)! nm -D --defined-only $(LIB_SO) $(GW_SO) $(RAFT_SO) $(ENTITY_SO) | awk 'NF == 3 && $$2 != "A" {print $$3}' | sed 's/@.*//' | grep -v '^ht_'
 	$(Q)! nm -g --defined-only $(LIB_A) | awk 'NF == 3 {print $$3}' | grep -v -e '^hti\?_' -e '^hardtack__'
 	$(Q)! nm -g --defined-only $(GW_A) | awk 'NF == 3 {print $$3}' | grep -v -e '^ht[isv]\?_' -e '^gw_' -e '^hardtack__'
 	$(Q)! nm -g --defined-only $(RAFT_A) | awk 'NF == 3 {print $$3}' | grep -v -e '^ht[isv]\?_' -e '^hardtack__' -e '^raft_'
-	$(Q)! nm -D --undefined-only $(GW_SO) $(RAFT_SO) | awk '{print $$2}' | grep -e '^hti_' -e '^gw_' -e '^raft_'
+	$(Q)! nm -g --defined-only $(ENTITY_A) | awk 'NF == 3 {print $$3}' | grep -v -e '^hte\?_' -e '^hardtack__'
+	$(Q)! nm -D --undefined-only $(GW_SO) $(RAFT_SO) $(ENTITY_SO) | awk '{print $$2}' | grep -e '^hti_' -e '^gw_' -e '^raft_'
 
 # Without the examples and their tools.
-installed: $(LIB_A) $(LIB_SO) $(GW_A) $(GW_SO) $(RAFT_A) $(RAFT_SO) $(CLI_BIN) $(BUILD)/examples/calculator/calculator_plugin.so
+installed: $(LIB_A) $(LIB_SO) $(GW_A) $(GW_SO) $(RAFT_A) $(RAFT_SO) $(ENTITY_A) $(ENTITY_SO) $(CLI_BIN) $(BUILD)/examples/calculator/calculator_plugin.so
 	@:
 
 install: installed ## into DESTDIR/PREFIX
@@ -231,8 +238,17 @@ $(RAFT_SO): $(RAFT_OBJS) $(RAFT_LIB) $(ADDON_MORE) $(LIB_SO) node/libhardtack.ma
 	$(Q)ln -sf $(@F) $(BUILD)/libhardtack-raft.so.$(SOVER)
 	$(Q)ln -sf $(@F) $(BUILD)/libhardtack-raft.so
 
+$(ENTITY_A): $(ENTITY_OBJS)
+	$(Q)rm -f $@ && $(AR) rcs $@ $^
+
+$(ENTITY_SO): $(ENTITY_OBJS) $(ADDON_MORE) $(RAFT_SO) $(LIB_SO) node/libhardtack.map
+	$(Q)$(CC) -shared $(SAN) $(LDFLAGS) -Wl,-soname,libhardtack-entity.so.$(SOVER) \
+		-Wl,--version-script=node/libhardtack.map -o $@ $(filter %.o,$^) $(RAFT_SO) $(LIB_SO) $(LIBS)
+	$(Q)ln -sf $(@F) $(BUILD)/libhardtack-entity.so.$(SOVER)
+	$(Q)ln -sf $(@F) $(BUILD)/libhardtack-entity.so
+
 # The program exports the libraries to its plugins: all of them, needed here or not.
-$(CLI_BIN): $(sort $(CLI_OBJS) $(GW_OBJS) $(RAFT_OBJS) $(LIB_OBJS)) $(RAFT_LIB) node/libhardtack.list
+$(CLI_BIN): $(sort $(CLI_OBJS) $(GW_OBJS) $(ENTITY_OBJS) $(RAFT_OBJS) $(LIB_OBJS)) $(RAFT_LIB) node/libhardtack.list
 	$(Q)mkdir -p $(@D) && $(CC) $(SAN) $(LDFLAGS) -rdynamic -Wl,--dynamic-list=node/libhardtack.list \
 		-o $@ $(filter %.o,$^) $(CLI_LIBS) $(GW_LIBS) $(LIBS)
 
@@ -242,9 +258,10 @@ folder_protos  = $(patsubst %.proto,$(BUILD)/%.pb-c.o,$(wildcard $(1)*.proto))
 folder_sources = $(patsubst %.c,$(BUILD)/%.o,$(filter-out $(1)test_%,$(wildcard $(1)*.c)))
 # An example links every .proto of its folder.
 $(EX_BINS): $(BUILD)/%: $(BUILD)/%.o $$(call folder_protos,$$(dir $$*)) $(LIB_A)
-	$(Q)$(CC) $(SAN) $(LDFLAGS) -o $@ $(filter %.o,$^) $(filter $(RAFT_A),$^) $(LIB_A) $(if $(filter $(RAFT_A),$^),$(RAFT_LIBS)) $(LIBS)
+	$(Q)$(CC) $(SAN) $(LDFLAGS) -o $@ $(filter %.o,$^) $(filter $(ENTITY_A),$^) $(filter $(RAFT_A),$^) $(LIB_A) $(if $(filter $(RAFT_A),$^),$(RAFT_LIBS)) $(LIBS)
 
 $(filter $(BUILD)/examples/kv/%,$(EX_BINS)): $(RAFT_A)
+$(filter $(BUILD)/examples/cart/%,$(EX_BINS)): $(ENTITY_A) $(RAFT_A)
 
 $(BUILD)/examples/rust-peer/call_rust: $(BUILD)/examples/calculator/calculator.pb-c.o
 
@@ -255,7 +272,7 @@ $(PLUGINS): $(BUILD)/%.so: $(BUILD)/%.o $$(call folder_protos,$$(dir $$*))
 	$(Q)$(CC) -shared $(SAN) $(LDFLAGS) -o $@ $^ $(PLUGIN_LIBS)
 
 $(BENCH_BINS): $(BUILD)/%: $(BUILD)/%.o $(filter $(BUILD)/bench/%,$(PB_EX:.c=.o)) $(LIB_A)
-	$(Q)$(CC) $(SAN) $(LDFLAGS) -o $@ $(filter-out $(GW_A) $(RAFT_A) $(LIB_A),$^) $(filter $(GW_A) $(RAFT_A),$^) $(LIB_A) $(if $(filter $(GW_A),$^),$(GW_LIBS)) $(if $(filter $(RAFT_A),$^),$(RAFT_LIBS)) $(LIBS)
+	$(Q)$(CC) $(SAN) $(LDFLAGS) -o $@ $(filter-out %.a,$^) $(filter $(ENTITY_A),$^) $(filter $(GW_A) $(RAFT_A),$^) $(LIB_A) $(if $(filter $(GW_A),$^),$(GW_LIBS)) $(if $(filter $(RAFT_A),$^),$(RAFT_LIBS)) $(LIBS)
 
 $(BUILD)/bench/gateway $(BUILD)/bench/gateway_tls: $(GW_A)
 $(BUILD)/bench/kv: $(PB_KV:.c=.o)
@@ -263,7 +280,7 @@ $(BUILD)/bench/raftlog: $(RAFT_A)
 
 # A test links what else its folder holds.
 $(TESTS): $(BUILD)/%: $(BUILD)/%.o $(TEST_LIB) $$(call folder_sources,$$(dir $$*)) $$(call folder_protos,$$(dir $$*)) $$(call folder_protos,examples/calculator/) $(LIB_A)
-	$(Q)$(CC) $(SAN) $(LDFLAGS) -o $@ $(filter %.o,$^) $(filter $(GW_A) $(RAFT_A),$^) $(LIB_A) -lcmocka -lwslay $(CLI_LIBS) $(GW_LIBS) $(RAFT_LIBS) $(LIBS)
+	$(Q)$(CC) $(SAN) $(LDFLAGS) -o $@ $(filter %.o,$^) $(filter $(ENTITY_A),$^) $(filter $(GW_A) $(RAFT_A),$^) $(LIB_A) -lcmocka -lwslay $(CLI_LIBS) $(GW_LIBS) $(RAFT_LIBS) $(LIBS)
 
 # The program's parts, without its main.
 $(filter $(BUILD)/tests/cli/%,$(TESTS)): $(filter-out %/main.o,$(CLI_OBJS))
@@ -272,6 +289,7 @@ $(filter $(BUILD)/tests/cli/%,$(TESTS)): $(filter-out %/main.o,$(CLI_OBJS))
 $(filter $(BUILD)/tests/cli/% $(BUILD)/tests/gateway/% $(BUILD)/tests/view/%,$(TESTS)): $(GW_A)
 
 $(filter $(BUILD)/tests/cli/% $(BUILD)/tests/raft/% $(BUILD)/tests/kv/% $(BUILD)/tests/sim/%,$(TESTS)): $(RAFT_A)
+$(filter $(BUILD)/tests/cli/% $(BUILD)/tests/entity/%,$(TESTS)): $(ENTITY_A) $(RAFT_A)
 
 $(CXX_TESTS): $(BUILD)/%: %.cc $(LIB_A)
 	$(Q)mkdir -p $(@D) && $(CXX) -std=c++17 -Wall -Wextra -Wpedantic $(CPPFLAGS_ALL) $(SAN) $(CFLAGS) -MMD -MP -o $@ $< $(LIB_A) $(LIBS)

@@ -1,0 +1,229 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* hardtack/entity.h - entities: actors that the whole cluster knows by a name,
+ * "cart/alice", and that outlive every node.  Link with libhardtack-entity.
+ *
+ * An entity has a *type* and an *id*.  Nobody starts it: the first message
+ * wakes it on the node that owns it.  It sleeps when it is idle, moves when
+ * nodes come and go, and finds its state again.  Its name, of at most 255
+ * bytes, is accepted wherever an actor's is:
+ *
+ *   err = ht_stub_new_name(node, NULL, "cart/alice", &cart__descriptor, &stub);
+ *
+ * An entity handles one call at a time.  What a handler changes is durable
+ * before its answer leaves, and is changed once, however often the call had to
+ * be sent.  The calls of one caller are handled in the order in which they were
+ * made.  A cast is a call whose answer nobody waits for.  Beside the entity's
+ * own errors, a call may end with
+ *
+ *   HT_ENOPROC    no node has ever had the type
+ *   HT_EOVERLOAD  a limit was reached: the call was not done
+ *   HT_EEXPIRED   no node could take the call in time: it was not done
+ *   HT_ETIMEDOUT  it may have been done
+ *   HT_EFAILED    the reason says why, for example "deadlock: cart/a waits for
+ *                 stock/7 waits for cart/a"
+ *
+ * Functions that take self are for callbacks of an entity; elsewhere they
+ * return HT_EINVAL, NULL or 0.  The others are for ordinary threads.  HT_EINVAL
+ * and HT_ENOMEM are always possible.  Times are in milliseconds.
+ */
+#ifndef HARDTACK_ENTITY_H
+#define HARDTACK_ENTITY_H
+
+#include <hardtack/actor.h>
+
+#ifdef __cplusplus
+extern "C" {
+#endif
+
+struct ProtobufCMessage;
+struct ProtobufCMessageDescriptor;
+struct ht_entity_storage;
+
+/** This, and then a type's name, is the name of an actor on each node that
+ *  hosts the type.  Tools ask it for the description of the type's service. */
+#define HT_ENTITY_HOST "hardtack.entity."
+
+/* ---- a node's part ------------------------------------------------------ */
+
+/** Zero is the default.  Strings are copied. */
+typedef struct ht_entity_config {
+    const char *store;    /* that says which node owns what; NULL: "kv" */
+    bool alone;           /* no store: all entities live here, in memory */
+    uint32_t lease_ms;    /* until a dead node's wake elsewhere; 0: 3000 */
+    uint32_t weight;      /* this node's share, beside the others'; 0: 100 */
+    uint32_t calls_max;   /* that are kept until they are answered; 0: 65536 */
+    uint64_t reserved[4]; /* 0 */
+} ht_entity_config;
+
+/** Let this node call entities.  If it runs a member of the store, start that
+ *  first.  Does not wait for the store.  config may be NULL.  HT_EEXIST: this
+ *  was called before.  HT_ECLOSED. */
+HT_API HT_MUSTUSE ht_err ht_entity_start(ht_node *node,
+                                         const ht_entity_config *config);
+
+/** Zero is the default.  It is copied with its name; what else it points to
+ *  must exist as long as the node. */
+typedef struct ht_entity_type {
+    /* What each entity is.  name is the type's: 1 to 64 of a-z A-Z 0-9 . _ -.
+     * init runs when an entity wakes and has its state, terminate when it falls
+     * asleep.  link and scheduler must be 0. */
+    ht_actor_spec actor;
+    const struct ProtobufCMessageDescriptor *state; /* NULL: it has none */
+    /* Raise it when older code cannot read what this code writes: entities that
+     * were on a newer version do not go back to an older one. */
+    uint32_t version;
+    const struct ht_entity_storage *storage; /* NULL: the store */
+    void *storage_arg;
+    uint32_t shards;      /* 0: 256; up to 4096.  The first node's is final */
+    uint32_t idle_ms;     /* until an entity sleeps; 0: 60000 */
+    uint32_t awake_max;   /* on this node; 0: 100000 */
+    uint32_t waiting_max; /* calls that wait for one entity; 0: 1024 */
+    bool interleave;      /* handle the next call before the last is answered */
+    /* Ask the store before an answer that has changed nothing.  For machines
+     * whose clock may stand still, such as virtual ones that are suspended. */
+    bool confirm;
+    uint64_t reserved[4]; /* 0 */
+} ht_entity_type;
+
+/** Let entities of a type live on this node, too.  Does not wait for the store.
+ *  HT_ENOENT: ht_entity_start() was not called.  HT_EEXIST: the node has the
+ *  type.  HT_EBUSY: it has 256 types.  HT_ECLOSED. */
+HT_API HT_MUSTUSE ht_err ht_entity_host(ht_node *node,
+                                        const ht_entity_type *type);
+/** Hand all entities over to other nodes, and take no more.  No call is lost.
+ *  Those that no other node can take sleep until one can.  ht_node_drain() and
+ *  ht_run() do this by themselves.  Blocks for at most timeout_ms (0: 5000).
+ *  HT_ETIMEDOUT: some are left, and the hand-over goes on.  HT_ENOENT as above.
+ */
+HT_API ht_err ht_entity_leave(ht_node *node, uint32_t timeout_ms);
+
+/* ---- in a callback of an entity ----------------------------------------- */
+
+/** "alice"; valid while the entity is awake. */
+HT_API const char *ht_entity_id(const ht_actor *self);
+/** Who has made the latest call that self was given; none if that is not known.
+ *  Use it instead of ht_msg_from() and ht_service_from(). */
+HT_API ht_ref ht_entity_from(const ht_actor *self);
+/** The state, a message of the type's `state`, to read.  At first it is empty.
+ *  Valid until the callback returns. */
+HT_API const void *ht_entity_state(const ht_actor *self);
+/**
+ * The same to change, with malloc() and free() as protobuf-c uses them.  It is
+ * stored as it is when the callback returns or, if a call is being handled,
+ * when that is answered; and before any later answer leaves.  If it cannot be
+ * stored, self is killed, and what was not answered is done again from the
+ * state before.  Packed, it may have 768 KiB; a call that makes it larger is
+ * answered HT_ETOOBIG.  Changes in terminate are not stored.
+ *
+ * With interleave, each callback's changes are stored at once.  So a call that
+ * changes the state in an earlier callback than the one that answers it may do
+ * that again after a crash.
+ */
+HT_API void *ht_entity_change(ht_actor *self);
+/** Store all changes so far, and then run fn in a turn of self: for what must
+ *  not happen before, such as charging a card.  If the node dies before the
+ *  call is answered, the call is handled again, with these changes.  fn does
+ *  not run if self ends first.  HT_EBUSY: 1024 functions wait. */
+HT_API HT_MUSTUSE ht_err ht_entity_kept(ht_actor *self,
+                                        void (*fn)(ht_actor *self, void *arg),
+                                        void *arg);
+/** Make the state empty, and take back all posts.  This is a change. */
+HT_API void ht_entity_forget(ht_actor *self);
+/** The fencing token, which grows with each move.  Send it to other systems
+ *  that can refuse a smaller one than they have seen. */
+HT_API uint64_t ht_entity_token(const ht_actor *self);
+
+/** A message to an entity that is stored with the sender's state.  Zero is the
+ *  default. */
+typedef struct ht_entity_message {
+    const char *name;   /* replaces the post of that name; may be NULL */
+    const char *to;     /* "stock/7"; NULL: self */
+    const char *method; /* of its service; required */
+    const struct ProtobufCMessage *args; /* NULL: an empty message */
+    uint64_t after_ms;                   /* by the wall clock; 0: now */
+    uint64_t every_ms;                   /* and again; at least 1000; 0: once */
+    uint64_t reserved[2];                /* 0 */
+} ht_entity_message;
+/** Post a message.  This is a change: the post is sent after it is stored, and
+ *  again with growing pauses until it is answered without an error, whichever
+ *  node dies.  It changes the state of `to` once.  If several times of a
+ *  repeated post were missed, it comes once for them.  Copies.  HT_EBUSY (1000
+ *  posts wait), HT_ETOOBIG (args over 64 KiB). */
+HT_API HT_MUSTUSE ht_err ht_entity_post(ht_actor *self,
+                                        const ht_entity_message *message);
+/** Take back the post of that name.  One to another entity may be on its way
+ *  already.  HT_ENOENT. */
+HT_API ht_err ht_entity_unpost(ht_actor *self, const char *name);
+
+/* ---- other storages ----------------------------------------------------- */
+
+/** A part of a type's entities, and the right to write them. */
+typedef struct ht_entity_shard {
+    const char *type;
+    uint32_t number;
+    const char *epoch; /* tokens of different epochs cannot be compared */
+    uint64_t token;    /* greater than that of every owner before */
+} ht_entity_shard;
+
+typedef struct ht_entity_record {
+    const char *id;
+    /* Counts the writes of this id: each has 1 more than the one that was read
+     * or written last. */
+    uint64_t number;
+    ht_bytes data;   /* len 0: there is none, but the number is still kept */
+    uint64_t due_ms; /* since 1970: the entity is to be woken then; 0: never */
+    uint64_t was_due_ms; /* in a write: due_ms of the record that it replaces */
+} ht_entity_record;
+
+/** The most records that due() returns. */
+#define HT_ENTITY_DUE_MAX 1000
+
+/** Called once, in a turn of self, or before the function returns; not at all
+ *  if self ends first.  records are lent.  HT_EDENIED: the token is old, or of
+ *  another epoch.  After any other error the request is made again. */
+typedef void (*ht_entity_done_fn)(void *done_arg,
+                                  ht_err err,
+                                  const ht_entity_record *records,
+                                  size_t count);
+
+/** Where the entities of a type are stored.  The functions run in turns of
+ *  self, which is one actor for each type and node.  They must not block, and
+ *  their arguments are lent. */
+typedef struct ht_entity_storage {
+    /* Refuses writes with other tokens from now on.  May be repeated. */
+    void (*open)(void *storage,
+                 ht_actor *self,
+                 const ht_entity_shard *shard,
+                 ht_entity_done_fn done,
+                 void *done_arg);
+    /* Returns the record that was written last, or none. */
+    void (*read)(void *storage,
+                 ht_actor *self,
+                 const ht_entity_shard *shard,
+                 const char *id,
+                 ht_entity_done_fn done,
+                 void *done_arg);
+    /* Compares token and number, and writes durably, in one step.  HT_EEXIST:
+     * the token is valid, but the number is not new; nothing was written. */
+    void (*write)(void *storage,
+                  ht_actor *self,
+                  const ht_entity_shard *shard,
+                  const ht_entity_record *record,
+                  ht_entity_done_fn done,
+                  void *done_arg);
+    /* Returns id and due_ms of the records that are due before that time, the
+     * earliest first. */
+    void (*due)(void *storage,
+                ht_actor *self,
+                const ht_entity_shard *shard,
+                uint64_t before_ms,
+                ht_entity_done_fn done,
+                void *done_arg);
+    uint64_t reserved[4]; /* 0 */
+} ht_entity_storage;
+
+#ifdef __cplusplus
+}
+#endif
+
+#endif /* HARDTACK_ENTITY_H */
