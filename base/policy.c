@@ -9,14 +9,16 @@
 #include "base/utf8.h"
 
 #define FIRST_BIT 10 /* the bit of HTI_MAY_NAMED */
+#define USER      "{user}"
 
 struct rule {
     struct hti_rule as; /* a copy of the rule as it was given */
     const char *target; /* this and the next two point into text */
     const char *method; /* NULL: any */
     const char *scope;  /* NULL: the default scope */
-    size_t len;         /* length of target, without a * at its end */
+    size_t len;         /* length of target, without * or USER at its end */
     bool any_rest;      /* target ends in a * */
+    bool user_rest;     /* target ends in USER */
     bool admin;         /* the target is "admin": Hardtack's own actors */
     unsigned verbs;
     uint32_t bit; /* the principal's; 0: clients */
@@ -82,6 +84,22 @@ static bool read_options(struct rule *rule, char *text)
     return true;
 }
 
+/* USER must follow a beginning that settles the kind of the target.  Otherwise
+ * a user named "calculator" or "b@host:calculator" would reach that actor. */
+static bool read_user(struct rule *rule)
+{
+    const char *user = strstr(rule->target, USER);
+
+    if (user == NULL) {
+        return true;
+    }
+    rule->user_rest = true;
+    rule->len = (size_t)(user - rule->target);
+    return rule->as.claim != NULL && strcmp(user, USER) == 0 &&
+           (strchr(rule->target, '/') != NULL ||
+            strncmp(rule->target, "group:", 6) == 0);
+}
+
 static bool read_target(struct rule *rule)
 {
     char *text = rule->text;
@@ -145,7 +163,7 @@ static ht_err rule_init(struct rule *rule, const struct hti_rule *from)
         (from->claim != NULL && rule->as.claim == NULL)) {
         return HT_ENOMEM;
     }
-    return read_target(rule) ? HT_OK : HT_ECONFIG;
+    return read_target(rule) && read_user(rule) ? HT_OK : HT_ECONFIG;
 }
 
 /* The bit of the rule's principal, which all its rules share; 0: all are in
@@ -183,7 +201,8 @@ static ht_err add(struct hti_policy *policy,
     } else if (err == HT_ECONFIG) {
         snprintf(why, why_len,
                  "\"%s\": expected a role, a peer or a claim, and NAME, "
-                 "NODE:NAME or group:NAME, with * at its end or not at all",
+                 "NODE:NAME, TYPE/ID or group:NAME, with * at its end or not "
+                 "at all; with a claim, the last two may end in " USER,
                  from->target != NULL ? from->target : "");
     }
     policy->count++;
@@ -281,8 +300,10 @@ static const char *scope_of(const struct hti_object *target)
 }
 
 /* A * never matches Hardtack's own actors, which a rule's author hardly
- * means. */
-static bool matches(const struct rule *rule, const struct hti_object *target)
+ * means.  Neither does a user's name. */
+static bool matches(const struct rule *rule,
+                    const struct hti_object *target,
+                    const char *user)
 {
     if (rule->admin) {
         return !is_group(target) && is_own_text(target->text);
@@ -290,10 +311,11 @@ static bool matches(const struct rule *rule, const struct hti_object *target)
     if (!equal(rule->scope, scope_of(target))) {
         return false;
     }
-    if (!rule->any_rest) {
+    if (!rule->any_rest && !rule->user_rest) {
         return strcmp(rule->target, target->text) == 0;
     }
     return strncmp(rule->target, target->text, rule->len) == 0 &&
+           (rule->any_rest || equal(target->text + rule->len, user)) &&
            !is_own_text(target->text) && (is_group(target) || !target->own);
 }
 
@@ -380,7 +402,8 @@ bool hti_may(const struct hti_policy *policy,
             continue;
         }
         named = true;
-        if ((rule->verbs & (unsigned)verb) != 0 && matches(rule, target) &&
+        if ((rule->verbs & (unsigned)verb) != 0 &&
+            matches(rule, target, who->name) &&
             (rule->method == NULL || method == NULL ||
              strcmp(rule->method, method) == 0)) {
             return true;
@@ -416,7 +439,7 @@ uint32_t hti_policy_senders(const struct hti_policy *policy,
         const struct rule *rule = &policy->rules[i];
 
         if (rule->bit != 0 && (rule->verbs & HTI_SEND) != 0 &&
-            matches(rule, target)) {
+            matches(rule, target, NULL)) {
             word |= rule->method != NULL ? HTI_MAY_METHODS : rule->bit;
         }
     }

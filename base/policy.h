@@ -50,7 +50,7 @@ struct hti_principal {
 };
 
 /* The target of an action: an actor's NAME, NODE@HOST:NAME, "ref" for an actor
- * without a name, or group:NAME. */
+ * without a name, an entity's TYPE/ID, or group:NAME. */
 struct hti_object {
     const char *text;
     const char *scope; /* a group's; NULL: the default scope */
@@ -66,7 +66,8 @@ struct hti_rule {
     const char *peer;
     const char *claim; /* "*": any token */
     /* [send |join |see |subscribe |stop ]TARGET[ method=NAME][ scope=NAME], or
-     * "admin".  Without a verb it allows send and see. */
+     * "admin".  Without a verb it allows send and see.  With a claim, {user}
+     * at the end of an entity or a group stands for the token's user. */
     const char *target;
 };
 

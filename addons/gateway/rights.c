@@ -79,7 +79,7 @@ ht_err gw_may(struct gw_client *client,
     bool expired = identity != NULL && gw_now_s() >= identity->token.expires_s;
     const struct hti_principal who = {
         .kind = HTI_CLIENT,
-        .name = "",
+        .name = identity != NULL ? identity->token.user : "",
         .token = identity != NULL && !expired ? &identity->token : NULL,
         .has_claim = has_claim};
 

@@ -264,6 +264,49 @@ static void test_what_is_no_rule(void **state)
     hti_policy_free(policy);
 }
 
-CHECK_MAIN(cmocka_unit_test(test_the_table_of_defaults),
+static bool user_may(const char *rule, const char *user, const char *target)
+{
+    const struct hti_principal who = {
+        .kind = HTI_CLIENT, .name = user != NULL ? user : "", .token = user};
+    struct hti_policy *policy = NULL;
+    bool may;
+
+    CHECK_OK(hti_policy_new(&(struct hti_rule){.claim = "*", .target = rule}, 1,
+                            &policy, why, sizeof(why)));
+    may = hti_may(policy, &who, HTI_SEND, &(struct hti_object){.text = target},
+                  NULL);
+    hti_policy_free(policy);
+    return may;
+}
+
+static void test_a_rule_for_the_own_user(void **state)
+{
+    static const struct hti_rule bad[] = {
+        {.claim = "*", .target = "{user}"},
+        {.claim = "*", .target = "cart{user}"},
+        {.claim = "*", .target = "{user}/cart"},
+        {.claim = "*", .target = "cart/{user}*"},
+        {.role = "edge", .target = "cart/{user}"},
+        {.target = "cart/{user}"},
+    };
+    struct hti_policy *policy = NULL;
+
+    (void)state;
+    CHECK(user_may("cart/{user}", "alice", "cart/alice"));
+    CHECK(user_may("group:news-{user}", "alice", "group:news-alice"));
+    CHECK(!user_may("cart/{user}", "al", "cart/alice"));
+    CHECK(!user_may("cart/{user}", "alice", "cart/al"));
+    CHECK(!user_may("cart/{user}", "alice", "cart/{user}"));
+    CHECK(!user_may("cart/{user}", "*", "cart/alice"));
+    CHECK(!user_may("group:news-{user}", NULL, "group:news-"));
+    CHECK(!user_may("group:{user}", "hardtack.kv", "group:hardtack.kv"));
+    for (size_t i = 0; i < sizeof(bad) / sizeof(bad[0]); i++) {
+        CHECK_ERR(hti_policy_new(&bad[i], 1, &policy, why, sizeof(why)),
+                  HT_ECONFIG);
+    }
+}
+
+CHECK_MAIN(cmocka_unit_test(test_a_rule_for_the_own_user),
+           cmocka_unit_test(test_the_table_of_defaults),
            cmocka_unit_test(test_random_rules),
            cmocka_unit_test(test_what_is_no_rule))
