@@ -90,6 +90,7 @@ RAFT_SO   := $(BUILD)/libhardtack-raft.so.$(VERSION)
 
 # So are entities, which use the store.
 ENTITY_OBJS := $(patsubst %.c,$(BUILD)/%.o,$(wildcard addons/entity/*.c)) $(PB_ENTITY:.c=.o)
+ENTITY_MORE := $(ADDON_MORE) $(addprefix $(BUILD)/addons/store/kv/,client.o error.o own_lease.o sync.o)
 ENTITY_A    := $(BUILD)/libhardtack-entity.a
 ENTITY_SO   := $(BUILD)/libhardtack-entity.so.$(VERSION)
 
@@ -241,7 +242,7 @@ $(RAFT_SO): $(RAFT_OBJS) $(RAFT_LIB) $(ADDON_MORE) $(LIB_SO) node/libhardtack.ma
 $(ENTITY_A): $(ENTITY_OBJS)
 	$(Q)rm -f $@ && $(AR) rcs $@ $^
 
-$(ENTITY_SO): $(ENTITY_OBJS) $(ADDON_MORE) $(RAFT_SO) $(LIB_SO) node/libhardtack.map
+$(ENTITY_SO): $(ENTITY_OBJS) $(ENTITY_MORE) $(RAFT_SO) $(LIB_SO) node/libhardtack.map
 	$(Q)$(CC) -shared $(SAN) $(LDFLAGS) -Wl,-soname,libhardtack-entity.so.$(SOVER) \
 		-Wl,--version-script=node/libhardtack.map -o $@ $(filter %.o,$^) $(RAFT_SO) $(LIB_SO) $(LIBS)
 	$(Q)ln -sf $(@F) $(BUILD)/libhardtack-entity.so.$(SOVER)

@@ -32,21 +32,6 @@ struct hts_kv_slot {
     char name[HTI_KV_CLIENT_MAX + 1];
 };
 
-/* ---- names -------------------------------------------------------------- */
-
-const char *hts_kv_store_label(const char *store)
-{
-    return strcmp(store, HTI_KV_STORE) == 0 ? "" : store;
-}
-
-void hts_kv_front_name(const char *store, char ret[80])
-{
-    const char *label = hts_kv_store_label(store);
-
-    (void)snprintf(ret, 80, "hardtack.kv%s%s", label[0] != '\0' ? "." : "",
-                   label);
-}
-
 /* ---- metrics ------------------------------------------------------------ */
 
 #define AT(field) offsetof(struct hts_kv_front, field), NULL

@@ -77,7 +77,7 @@ void hts_kv_own_lease_tick(struct hts_kv_own_lease *lease)
     uint64_t now = ht_now_ms(lease->node);
     uint32_t part = lease->ttl_ms / HTI_KV_OWN_LEASE_PARTS;
 
-    if (!hts_kv_own_lease_holds(lease)) {
+    if (!lease->patient && !hts_kv_own_lease_holds(lease)) {
         lose(lease);
     } else if (!lease->asking &&
                now + lease->ttl_ms - part >= lease->deadline_ms) {

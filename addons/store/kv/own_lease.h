@@ -33,6 +33,9 @@ struct hts_kv_own_lease {
     ht_node *node;
     ht_stub *store; /* borrowed; it must be freed before this struct */
     uint32_t ttl_ms;
+    /* It is lost only when the store says so.  While it does not hold, it is in
+     * doubt, and may hold again. */
+    bool patient;
     uint64_t id; /* 0: none */
     /* The lease has not ended before this time; valid while id is not 0. */
     uint64_t deadline_ms;

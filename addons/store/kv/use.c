@@ -74,29 +74,6 @@ void ht_kv_value_fini(ht_kv_value *value)
     *value = (ht_kv_value){0};
 }
 
-ht_err hts_kv_value_copy(const KeyValue *kv, ht_kv_value *ret_value)
-{
-    char *data = malloc(kv->value.len + 1);
-
-    if (data == NULL) {
-        return HT_ENOMEM;
-    }
-    if (kv->value.len > 0) {
-        memcpy(data, kv->value.data, kv->value.len);
-    }
-    data[kv->value.len] = '\0';
-    *ret_value = (ht_kv_value){
-        .data = data,
-        .len = kv->value.len,
-        .revision = kv->revision,
-        .create_revision = kv->create_revision,
-        .version = kv->version,
-        .lease = kv->lease,
-        .ttl_ms = kv->ttl_ms,
-    };
-    return HT_OK;
-}
-
 ht_err ht_kv_get(ht_node *node,
                  const char *store,
                  const char *key,
