@@ -67,7 +67,7 @@ static ht_err grow(ht_actor *a)
     uint32_t cap = a->answers_cap != 0 ? a->answers_cap * 2 : ANSWERS_AT_ONCE;
     struct hti_answer *answers;
 
-    if (cap > HTI_ANSWERS_MAX) {
+    if (cap > (a->layer != NULL ? HTI_LAYER_ANSWERS_MAX : HTI_ANSWERS_MAX)) {
         return HT_EOVERLOAD;
     }
     answers = hti_alloc(cap * sizeof(*answers));
@@ -129,7 +129,12 @@ static void answer_close(ht_actor *a,
     answer->next_free = a->answers_free;
     a->answers_free = (uint32_t)(answer - a->answers);
     atomic_fetch_sub_explicit(&a->answers_open, 1, memory_order_relaxed);
-    hti_origin_answer(a->node, &origin, err, reason, data);
+    if (!hti_is_of_layer(&origin)) {
+        hti_origin_answer(a->node, &origin, err, reason, data);
+    } else if (a->layer != NULL && a->life == HTI_LIFE_ALIVE) {
+        a->layer->answered(a, origin.tag,
+                           &(ht_reply){err, reason, data.data, data.len, NULL});
+    }
 }
 
 void hti_answer_end(ht_actor *a, const ht_exit *why)

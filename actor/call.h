@@ -12,6 +12,8 @@
 /* A call is open from when its handler begins until it is answered. */
 
 #define HTI_ANSWERS_MAX 65536 /* open calls of one actor */
+/* The same with a layer, which has lower limits of its own. */
+#define HTI_LAYER_ANSWERS_MAX (1u << 20)
 
 /* HT_EOVERLOAD: too many are open. */
 ht_err hti_answer_open(ht_actor *actor,

@@ -274,7 +274,7 @@ ht_err hti_directory_register(struct hti_directory *dir,
     int len = hti_name_len(name);
     ht_err err;
 
-    if (len <= 0) {
+    if (len <= 0 || strchr(name, '/') != NULL) {
         return HT_EINVAL;
     }
     pthread_mutex_lock(&dir->lock);

@@ -9,25 +9,56 @@
 
 /* ---- casts and calls ---------------------------------------------------- */
 
+/* Whether the peer may send to a name, whoever has it.  method data NULL: any
+ * method. */
+static bool may_name(ht_node *node,
+                     const struct hti_rights *rights,
+                     ht_bytes name,
+                     ht_bytes method)
+{
+    char text[HTI_NAME_BYTES_MAX + 1] = "";
+    char verb[HTI_TARGET_MAX + 1] = ""; /* no rule has a longer method */
+
+    if ((atomic_load(&rights->word) & HTI_MAY_ALL) != 0) {
+        return true;
+    }
+    if (name.len < sizeof(text)) {
+        memcpy(text, name.data, name.len);
+    }
+    if (method.data != NULL && method.len < sizeof(verb)) {
+        memcpy(verb, method.data, method.len);
+    }
+    return hti_rt_may(node, &rights->who, HTI_SEND,
+                      &(struct hti_object){.text = text},
+                      method.data != NULL ? verb : NULL);
+}
+
 /* The error for an actor that does not exist.  A peer must not find out which
  * names exist among those that it may not send to. */
 static ht_err unknown(ht_node *node,
                       const struct hti_rights *rights,
                       const struct hti_view *view)
 {
-    char name[HTI_NAME_BYTES_MAX + 1] = "";
-
-    if (view->to_name.data == NULL ||
-        (atomic_load(&rights->word) & HTI_MAY_ALL) != 0) {
-        return HT_ENOPROC;
-    }
-    if (view->to_name.len < sizeof(name)) {
-        memcpy(name, view->to_name.data, view->to_name.len);
-    }
-    return hti_rt_may(node, &rights->who, HTI_SEND,
-                      &(struct hti_object){.text = name}, NULL)
+    return view->to_name.data == NULL ||
+                   may_name(node, rights, view->to_name, (ht_bytes){0})
                ? HT_ENOPROC
                : HT_EDENIED;
+}
+
+static bool may_send(ht_node *node,
+                     const struct hti_rights *rights,
+                     const struct hti_view *view,
+                     uint64_t pid)
+{
+    /* A message without a variant is not allowed by a rule for some method, so
+     * do not ask with NULL, which means any method. */
+    ht_bytes method =
+        view->variant.data != NULL ? view->variant : (ht_bytes){"", 0};
+
+    return hti_is_entity(view->to_name)
+               ? may_name(node, rights, view->to_name, method)
+               : hti_rights_may_send(node, rights, pid,
+                                     hti_actor_flags(node, pid), method);
 }
 
 static ht_err admit(ht_node *node,
@@ -40,18 +71,13 @@ static ht_err admit(ht_node *node,
     ht_actor *a;
 
     if (view->to_name.data != NULL) {
-        pid = hti_directory_find(node->directory, view->to_name.data,
-                                 view->to_name.len);
+        pid = hti_receiver_of(node, view->to_name);
     }
     a = hti_actor_find(node, pid);
     if (a == NULL) {
         return unknown(node, rights, view);
     }
-    /* A message without a variant is not allowed by a rule for some method, so
-     * do not ask with NULL, which means any method. */
-    if (!hti_rights_may_send(node, rights, pid, hti_actor_flags(node, pid),
-                             view->variant.data != NULL ? view->variant
-                                                        : (ht_bytes){"", 0})) {
+    if (!may_send(node, rights, view, pid)) {
         return HT_EDENIED;
     }
     *ret_actor = a;

@@ -205,6 +205,8 @@ struct ht_actor {
     uint32_t answers_free; /* index of the first free one */
     _Atomic uint32_t answers_open;
     struct hti_timer *expiry; /* of the open calls; NULL: not needed */
+    ht_layer *layer;
+    uint32_t jobs; /* of ht_block(), whose done has not run */
 };
 _Static_assert((offsetof(struct ht_actor, mailbox) +
                 offsetof(struct hti_mpsc, tail)) %

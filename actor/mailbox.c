@@ -28,6 +28,11 @@ static void push(ht_actor *a, uint64_t pid, struct hti_item *item)
     hti_actor_wake(a);
 }
 
+static struct hti_letter *letter_of(struct hti_item *item)
+{
+    return HTI_CONTAINER(item, struct hti_letter, item);
+}
+
 static void bounce(ht_node *node, struct hti_item *item)
 {
     switch (item->kind) {
@@ -54,6 +59,9 @@ static void bounce(ht_node *node, struct hti_item *item)
     case HTI_ITEM_DONE:
     case HTI_ITEM_RUN:
         hti_function_drop(HTI_CONTAINER(item, struct hti_function, item));
+        break;
+    case HTI_ITEM_LETTER:
+        letter_of(item)->drop(letter_of(item) + 1);
         break;
     }
 }
@@ -249,15 +257,24 @@ static ht_err run_event(ht_actor *a, struct hti_event_item *item)
 
 static ht_err run_function(ht_actor *a, struct hti_function *f)
 {
+    a->jobs -= f->item.kind == HTI_ITEM_DONE;
     f->run(a, f->arg);
     hti_free(f);
     return HT_OK;
 }
 
+/* err is that of the callback that has just run. */
+static inline ht_err run_layer(ht_actor *a, ht_err err)
+{
+    return a->layer != NULL && err == HT_OK && a->life == HTI_LIFE_ALIVE
+               ? a->layer->after(a)
+               : err;
+}
+
 static ht_err run_message(ht_actor *a, ht_msg *msg)
 {
     struct hti_worker *lent = hti_lend(a, msg->variant);
-    ht_err err = hti_msg_run(a, msg);
+    ht_err err = run_layer(a, hti_msg_run(a, msg));
 
     hti_unlend(lent);
     /* The keeper may read the variant until hti_unlend(). */
@@ -268,11 +285,13 @@ static ht_err run_message(ht_actor *a, ht_msg *msg)
 static ht_err run_reply(ht_actor *a, struct hti_flight *f)
 {
     struct hti_worker *lent = hti_lend(a, "(reply)");
+    ht_err err;
 
     hti_flight_run(a, f);
+    err = run_layer(a, HT_OK);
     hti_unlend(lent);
     hti_flight_release(f);
-    return HT_OK;
+    return err;
 }
 
 static ht_err run_other(ht_actor *a, struct hti_item *item)
@@ -290,6 +309,8 @@ static ht_err run_other(ht_actor *a, struct hti_item *item)
     case HTI_ITEM_DONE:
     case HTI_ITEM_RUN:
         return run_function(a, HTI_CONTAINER(item, struct hti_function, item));
+    case HTI_ITEM_LETTER:
+        return letter_of(item)->run(a, letter_of(item) + 1);
     case HTI_ITEM_MESSAGE:
     case HTI_ITEM_REPLY:
         break;
@@ -304,6 +325,7 @@ static ht_err run_item(ht_actor *a, struct hti_item *item)
         [HTI_ITEM_SIGNAL] = "(signal)",    [HTI_ITEM_TIMER] = "(timer)",
         [HTI_ITEM_WATCH] = "(descriptor)", [HTI_ITEM_EVENT] = "(event)",
         [HTI_ITEM_DONE] = "(work done)",   [HTI_ITEM_RUN] = "(function)",
+        [HTI_ITEM_LETTER] = "(letter)",
     };
     struct hti_worker *lent;
     ht_err err;
@@ -315,7 +337,7 @@ static ht_err run_item(ht_actor *a, struct hti_item *item)
         return run_reply(a, HTI_CONTAINER(item, struct hti_flight, item));
     }
     lent = hti_lend(a, words[item->kind]);
-    err = run_other(a, item);
+    err = run_layer(a, run_other(a, item));
     hti_unlend(lent);
     return err;
 }

@@ -8,6 +8,8 @@
 #ifndef HTI_ACTOR_MAILBOX_H
 #define HTI_ACTOR_MAILBOX_H
 
+#include <string.h>
+
 #include "actor/internal.h"
 
 enum hti_item_kind {
@@ -19,6 +21,7 @@ enum hti_item_kind {
     HTI_ITEM_EVENT,   /* struct hti_event_item */
     HTI_ITEM_DONE,    /* struct hti_function, of ht_block() */
     HTI_ITEM_RUN,     /* struct hti_function, of ht_run_in() */
+    HTI_ITEM_LETTER,  /* struct hti_letter */
 };
 
 struct hti_item {
@@ -56,6 +59,13 @@ struct hti_function {
 /* Call drop, and free the function. */
 void hti_function_drop(struct hti_function *function);
 
+/* It stands before the memory of ht_letter_new(). */
+struct hti_letter {
+    _Alignas(16) struct hti_item item;
+    ht_err (*run)(ht_actor *self, void *letter);
+    void (*drop)(void *letter);
+};
+
 /* ---- messages (message.c, send.c) --------------------------------------- */
 
 #define HTI_VARIANT_BYTES_MAX 65535
@@ -70,7 +80,8 @@ struct hti_msg_call {
 
 struct ht_msg {
     struct hti_item item;
-    size_t bytes; /* that count against the mailbox's limit */
+    uint32_t bytes; /* that count against the mailbox's limit */
+    bool named;     /* an entity's name follows the variant's NUL */
     ht_ref from;
     const char *variant;
     ht_bytes args;
@@ -80,6 +91,20 @@ struct ht_msg {
     struct hti_buf *owner;     /* what args and metadata point into */
 };
 
+/* Whether a message to this name goes to HT_ENTITIES. */
+static inline bool hti_is_entity(ht_bytes name)
+{
+    return name.len > 0 && memchr(name.data, '/', name.len) != NULL;
+}
+
+/* Whether an error of handle is about the message, and not fatal. */
+static inline bool hti_is_refusal(ht_err err)
+{
+    return err == HT_ENOVARIANT || err == HT_EARGS;
+}
+
+/* The actor here that gets what is sent to a name; 0: none. */
+uint64_t hti_receiver_of(ht_node *node, ht_bytes name);
 /* Check and describe a message to an actor.  HT_EINVAL, HT_ETOOBIG. */
 ht_err hti_view_of(ht_ref to,
                    const char *variant,

@@ -47,8 +47,9 @@ ht_msg *hti_msg_build(const struct hti_view *view,
 {
     size_t body = view->args.len + view->metadata.len;
     bool keep = view->owner != NULL && body > HTI_COPY_BYTES_MAX;
+    size_t name = hti_is_entity(view->to_name) ? view->to_name.len + 1 : 0;
     size_t size = sizeof(ht_msg) + (call != NULL ? sizeof(*call) : 0) +
-                  view->variant.len + 1 + (keep ? 0 : body);
+                  view->variant.len + 1 + name + (keep ? 0 : body);
     ht_msg *msg = hti_alloc(size);
     char *at;
 
@@ -56,7 +57,7 @@ ht_msg *hti_msg_build(const struct hti_view *view,
         return NULL;
     }
     *msg = (ht_msg){.item.kind = HTI_ITEM_MESSAGE,
-                    .bytes = view->variant.len + body,
+                    .bytes = (uint32_t)(view->variant.len + name + body),
                     .from = from,
                     .args = view->args,
                     .metadata = view->metadata};
@@ -75,7 +76,14 @@ ht_msg *hti_msg_build(const struct hti_view *view,
         }
     }
     msg->variant = put(&at, view->variant);
-    *at = '\0';
+    *at++ = '\0';
+    if (name > 0) {
+        /* The first NUL ends the variant, also if a peer has put it there. */
+        at -= view->variant.len - strlen(msg->variant);
+        msg->named = true;
+        (void)put(&at, view->to_name);
+        *at = '\0';
+    }
     return msg;
 }
 
@@ -118,7 +126,7 @@ ht_err ht_msg_set_metadata(ht_msg *msg, const void *data, size_t len)
     }
     hti_free(msg->metadata_block);
     msg->metadata_block = block;
-    msg->bytes += len - msg->metadata.len;
+    msg->bytes += (uint32_t)(len - msg->metadata.len);
     msg->metadata = (ht_bytes){block, len};
     return HT_OK;
 }
@@ -167,12 +175,6 @@ void hti_msg_bounce(ht_node *node, ht_msg *msg, ht_err err)
     ht_msg_free(msg);
 }
 
-/* Whether an error of handle is about the message, and not fatal. */
-static bool is_refusal(ht_err err)
-{
-    return err == HT_ENOVARIANT || err == HT_EARGS;
-}
-
 static ht_err run_cast(ht_actor *a, ht_msg *msg)
 {
     ht_err err = HT_ENOVARIANT;
@@ -180,7 +182,7 @@ static ht_err run_cast(ht_actor *a, ht_msg *msg)
     if (a->behavior->handle != NULL) {
         err = a->behavior->handle(a, msg, (ht_call){0});
     }
-    if (is_refusal(err)) {
+    if (hti_is_refusal(err)) {
         hti_count_dropped(a);
         hti_log(&a->node->log, HT_LOG_DEBUG, "HT-ACTOR-REFUSED",
                 "pid=%llu variant=\"%s\" err=%s",
@@ -223,7 +225,7 @@ static ht_err run_call(ht_actor *a, ht_msg *msg)
         return HT_OK;
     }
     err = a->behavior->handle(a, msg, call);
-    if (is_refusal(err)) {
+    if (hti_is_refusal(err)) {
         (void)ht_reply_error(a, call, err, "");
         err = HT_OK;
     } else if (err == HT_OK) {

@@ -9,7 +9,7 @@
 #include <string.h>
 
 #include "actor/groups.h"
-#include "actor/internal.h"
+#include "actor/mailbox.h"
 
 /* ---- records ------------------------------------------------------------ */
 
@@ -199,6 +199,9 @@ uint64_t hti_rt_name_on(ht_node *node, uint64_t peer, ht_bytes name)
 
     if (name.len >= sizeof(text)) {
         return 0;
+    }
+    if (hti_is_entity(name)) {
+        name = (ht_bytes){HT_ENTITIES, sizeof(HT_ENTITIES) - 1};
     }
     memcpy(text, name.data, name.len);
     pthread_mutex_lock(&dir->lock);

@@ -168,6 +168,7 @@ ht_err ht_block(ht_actor *self,
     job->pool = pool;
     job->pid = self->own_pid;
     job->work = work;
+    self->jobs++;
     if (pool->run_inline) {
         job_work(job);
         return HT_OK;
@@ -176,6 +177,7 @@ ht_err ht_block(ht_actor *self,
     err = pool_push(pool, job);
     pthread_mutex_unlock(&pool->lock);
     if (err != HT_OK) {
+        self->jobs--;
         hti_free(job);
     }
     return err;

@@ -15,6 +15,7 @@
 #define HTI_ACTOR_RUNTIME_H
 
 #include <hardtack.h>
+#include <hardtack/layer.h>
 
 #include "base/log.h"
 #include "base/mem.h"
@@ -35,6 +36,8 @@
 struct hti_host_ops {
     /* Monotonic clock, nanoseconds.  Any thread. */
     uint64_t (*now_ns)(void *arg);
+    /* Milliseconds since 1970.  Any thread.  NULL: by the clock above. */
+    uint64_t (*wall_ms)(void *arg);
     /* Fill with random bytes.  Any thread. */
     void (*random)(void *arg, void *buf, size_t len);
     /* The scheduler has work: end its wait, if it waits.  Any thread, but not
@@ -66,6 +69,12 @@ struct hti_origin {
     uint64_t to;   /* the pid that it was sent to */
     uint64_t tag;  /* given by the caller's node */
 };
+
+/* A call of ht_layer_handle() has no node, and the layer as its link. */
+static inline bool hti_is_of_layer(const struct hti_origin *origin)
+{
+    return origin->node == 0 && origin->link != NULL;
+}
 
 /* A message that is sent or has arrived.  Everything is borrowed. */
 struct hti_view {

@@ -99,6 +99,8 @@ static ht_err actor_new(ht_node *node,
     a->trap_exit = spec->trap_exit;
     a->parent = spec->link ? hti_caller(node)->own_pid : 0;
     a->spawn_wait = NULL;
+    a->layer = NULL;
+    a->jobs = 0;
     atomic_store_explicit(&a->handled, 0, memory_order_relaxed);
     atomic_store_explicit(&a->dropped, 0, memory_order_relaxed);
     atomic_store_explicit(&a->service, spec->behavior->service,

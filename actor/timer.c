@@ -79,6 +79,18 @@ static struct hti_timer *timer_find(const ht_actor *a, uint64_t id)
     return t != NULL && t->id == id ? t : NULL;
 }
 
+bool hti_timer_any(const ht_actor *self)
+{
+    for (uint32_t i = 0; i < self->timers_cap; i++) {
+        const struct hti_timer *t = self->timers[i].timer;
+
+        if (t != NULL && !t->for_answers) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* ---- life --------------------------------------------------------------- */
 
 static void timer_unref(struct hti_timer *t)

@@ -28,6 +28,8 @@ ht_err hti_timer_new(ht_actor *self,
                      struct hti_timer **ret_timer);
 void hti_timer_stop(ht_actor *self, struct hti_timer *timer); /* (run) */
 void hti_timer_end(ht_actor *self); /* stops all of them (run) */
+/* Whether the actor has started one that has not ended. (run) */
+bool hti_timer_any(const ht_actor *self);
 
 /* On the alarm's scheduler: the alarm was due, or another thread has handed it
  * back. */

@@ -181,6 +181,37 @@ uint32_t ht_node_time_left(const ht_node *node)
                               : (uint32_t)(end_ms - now_ms);
 }
 
+/* Asks each time, because the actor's mailbox may have been full. */
+static bool have_left(void *node)
+{
+    return !ht_ref_is_none(ht_whereis(node, HT_ENTITIES_LEFT)) ||
+           ht_cast_name(node, NULL, HT_ENTITIES, HT_ENTITIES_LEAVE, NULL, 0) ==
+               HT_ENOPROC;
+}
+
+ht_err ht_entities_leave_wait(ht_node *node, uint32_t timeout_ms)
+{
+    if (node == NULL || ht_current() != NULL) {
+        return HT_EINVAL;
+    }
+    if (ht_ref_is_none(ht_whereis(node, HT_ENTITIES))) {
+        return HT_ENOENT;
+    }
+    return hti_server_wait(hti_server_of(node), have_left, node, timeout_ms)
+               ? HT_OK
+               : HT_ETIMEDOUT;
+}
+
+/* Entities get at most half of the time.  Returns how much is left. */
+static uint32_t hand_over(ht_node *node, uint32_t timeout_ms)
+{
+    uint64_t began_ms = ht_now_ms(node), took_ms;
+
+    (void)ht_entities_leave_wait(node, timeout_ms / 2);
+    took_ms = timeout_ms == HT_INFINITE ? 0 : ht_now_ms(node) - began_ms;
+    return took_ms < timeout_ms ? timeout_ms - (uint32_t)took_ms : 0;
+}
+
 /* Check the mailboxes twice: between two checks, a handler may have moved work
  * from a mailbox to an outbox, or the reverse. */
 static bool is_drained(void *arg)
@@ -204,6 +235,7 @@ ht_err ht_node_drain(ht_node *node, uint32_t timeout_ms)
     }
     if (atomic_load(&server->settled_ms) == 0) {
         hti_server_leave_cluster(server, timeout_ms, "it is drained");
+        timeout_ms = hand_over(node, timeout_ms);
     }
     hti_server_stop_listening(server);
     hti_rt_refuse(node);

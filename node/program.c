@@ -249,6 +249,9 @@ static void drain(struct hti_program *program)
                  ht_now_ms(program->node) + time_of(program, HAND_OVER));
     hti_server_leave_cluster(server, time_of(program, HAND_OVER + FINISH + END),
                              "it is stopped");
+    /* First, because they need the store and the code of other parts. */
+    (void)ht_entities_leave_wait(program->node,
+                                 time_of(program, HAND_OVER) * 2 / 3);
     for (size_t i = program->started; i-- > 0;) {
         const ht_part *part = hti_config_part(program->file, i);
 

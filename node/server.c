@@ -183,8 +183,18 @@ static ht_err host_watch(
     return HT_OK;
 }
 
+static uint64_t host_wall_ms(void *arg)
+{
+    struct timespec now;
+
+    (void)arg;
+    (void)clock_gettime(CLOCK_REALTIME, &now);
+    return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
+}
+
 const struct hti_host_ops hti_server_host_ops = {
     .now_ns = host_now_ns,
+    .wall_ms = host_wall_ms,
     .random = host_random,
     .wake = host_wake,
     .watch = host_watch,

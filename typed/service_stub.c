@@ -18,6 +18,7 @@ struct ht_stub {
     ProtobufCService base; /* first: see stub_invoke() */
     ht_node *node;
     ht_ref to;
+    char *node_name, *name; /* name NULL: it calls `to` */
     uint32_t timeout_ms;
 };
 
@@ -92,8 +93,13 @@ static void call_async(const ht_stub *stub,
         err = HT_EINVAL;
     } else if (kept != NULL) {
         *kept = *pending;
-        err = ht_call_async(self, stub->to, variant, args->data, args->len,
-                            stub->timeout_ms, on_reply, kept, &call);
+        err =
+            stub->name != NULL
+                ? ht_call_name_async(self, stub->node_name, stub->name, variant,
+                                     args->data, args->len, stub->timeout_ms,
+                                     on_reply, kept, &call)
+                : ht_call_async(self, stub->to, variant, args->data, args->len,
+                                stub->timeout_ms, on_reply, kept, &call);
     }
     if (err == HT_OK) {
         (void)ht_call_set_drop(self, call, hti_free);
@@ -109,8 +115,12 @@ static void call_wait(const ht_stub *stub,
                       const struct pending *pending)
 {
     ht_reply reply = {0};
-    ht_err err = ht_call_wait(stub->node, stub->to, variant, args->data,
-                              args->len, stub->timeout_ms, &reply);
+    ht_err err = stub->name != NULL
+                     ? ht_call_name_wait(stub->node, stub->node_name,
+                                         stub->name, variant, args->data,
+                                         args->len, stub->timeout_ms, &reply)
+                     : ht_call_wait(stub->node, stub->to, variant, args->data,
+                                    args->len, stub->timeout_ms, &reply);
 
     (void)err; /* also reply.err */
     deliver_reply(pending, &reply);
@@ -123,7 +133,11 @@ static void cast(const ht_stub *stub,
                  const struct pending *pending)
 {
     ProtobufCMessage none;
-    ht_err err = ht_cast(stub->node, stub->to, variant, args->data, args->len);
+    ht_err err =
+        stub->name != NULL
+            ? ht_cast_name(stub->node, stub->node_name, stub->name, variant,
+                           args->data, args->len)
+            : ht_cast(stub->node, stub->to, variant, args->data, args->len);
 
     protobuf_c_message_init(pending->output, &none);
     deliver(pending, err, "", err == HT_OK ? &none : NULL);
@@ -157,14 +171,14 @@ static void stub_invoke(ProtobufCService *service,
 
 /* ---- life --------------------------------------------------------------- */
 
-ht_err ht_stub_new(ht_node *node,
-                   ht_ref to,
-                   const ProtobufCServiceDescriptor *descriptor,
-                   ht_stub **ret_stub)
+static ht_err stub_new(ht_node *node,
+                       ht_ref to,
+                       const ProtobufCServiceDescriptor *descriptor,
+                       ht_stub **ret_stub)
 {
     ht_stub *stub;
 
-    if (node == NULL || descriptor == NULL || ht_ref_is_none(to)) {
+    if (node == NULL || descriptor == NULL) {
         return HT_EINVAL;
     }
     stub = calloc(1, sizeof *stub);
@@ -179,9 +193,45 @@ ht_err ht_stub_new(ht_node *node,
     return HT_OK;
 }
 
+ht_err ht_stub_new(ht_node *node,
+                   ht_ref to,
+                   const ProtobufCServiceDescriptor *descriptor,
+                   ht_stub **ret_stub)
+{
+    return ht_ref_is_none(to) ? HT_EINVAL
+                              : stub_new(node, to, descriptor, ret_stub);
+}
+
+ht_err ht_stub_new_name(ht_node *node,
+                        const char *node_name,
+                        const char *name,
+                        const ProtobufCServiceDescriptor *descriptor,
+                        ht_stub **ret_stub)
+{
+    ht_stub *stub;
+    ht_err err = name != NULL ? stub_new(node, (ht_ref){0}, descriptor, &stub)
+                              : HT_EINVAL;
+
+    if (err != HT_OK) {
+        return err;
+    }
+    stub->name = strdup(name);
+    stub->node_name = node_name != NULL ? strdup(node_name) : NULL;
+    if (stub->name == NULL || (node_name != NULL && stub->node_name == NULL)) {
+        ht_stub_free(stub);
+        return HT_ENOMEM;
+    }
+    *ret_stub = stub;
+    return HT_OK;
+}
+
 void ht_stub_free(ht_stub *stub)
 {
-    free(stub);
+    if (stub != NULL) {
+        free(stub->node_name);
+        free(stub->name);
+        free(stub);
+    }
 }
 
 ProtobufCService *ht_stub_service(ht_stub *stub)

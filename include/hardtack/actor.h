@@ -530,6 +530,10 @@ HT_API HT_MUSTUSE ht_err ht_run_in(ht_node *node,
 
 /* ---- names -------------------------------------------------------------- */
 
+/** A name with a slash is an entity's (entity.h), and no actor can have it.
+ *  What is sent to such a name goes to this actor of the node. */
+#define HT_ENTITIES "hardtack.entities"
+
 /** Give an actor of this node a name, until it ends.  It may have several.  A
  * name is unique on its node.  HT_EEXIST, HT_ENOPROC, HT_EBUSY (the node has
  * 524,288 names). */

@@ -78,6 +78,14 @@ ht_stub_new(ht_node *node,
             ht_ref to,
             const struct ProtobufCServiceDescriptor *descriptor,
             ht_stub **ret_stub);
+/** The same for an actor or entity that has a name, as ht_cast_name() finds it
+ *  at each call.  Copies the names. */
+HT_API HT_MUSTUSE ht_err
+ht_stub_new_name(ht_node *node,
+                 const char *node_name,
+                 const char *name,
+                 const struct ProtobufCServiceDescriptor *descriptor,
+                 ht_stub **ret_stub);
 /** Free a stub before its node.  Closures of calls in flight still run.  NULL
  * is fine. */
 HT_API void ht_stub_free(ht_stub *stub);

@@ -1,0 +1,116 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* layer.c - hardtack/layer.h: what libraries need to stand around an actor. */
+#include "actor/call.h"
+#include "actor/timer.h"
+
+void ht_set_layer(ht_actor *self, ht_layer *layer)
+{
+    self->layer = layer;
+}
+
+ht_layer *ht_layer_of(const ht_actor *self)
+{
+    return hti_is_current(self) ? self->layer : NULL;
+}
+
+static ht_err open_call(ht_actor *self, const ht_layer_msg *m, ht_call *ret)
+{
+    const struct hti_msg_call call = {
+        .origin = {.caller = m->from, .link = self->layer, .tag = m->tag},
+        .deadline_ns = hti_deadline(self->node, m->timeout_ms)};
+
+    return hti_answer_open(self, &call, ret);
+}
+
+ht_err ht_layer_handle(ht_actor *self, const ht_layer_msg *msg)
+{
+    const ht_msg inner = {
+        .from = msg->from, .variant = msg->variant, .args = msg->args};
+    ht_call call = {0};
+    ht_err err;
+
+    if (ht_layer_of(self) == NULL) {
+        return HT_EINVAL;
+    }
+    err = msg->cast ? HT_OK : open_call(self, msg, &call);
+    if (err == HT_OK) {
+        err = self->behavior->handle != NULL
+                  ? self->behavior->handle(self, &inner, call)
+                  : HT_ENOVARIANT;
+        if (err != HT_OK && !hti_is_refusal(err)) {
+            return err;
+        }
+    }
+    if (call.id == 0) {
+        self->layer->answered(self, msg->tag,
+                              &(ht_reply){.err = err, .reason = ""});
+    } else if (err != HT_OK) {
+        (void)ht_reply_error(self, call, err, "");
+    } else {
+        hti_answer_keep(self, call);
+    }
+    return HT_OK;
+}
+
+bool ht_is_waiting(const ht_actor *self)
+{
+    return !LIST_EMPTY(&self->flights) || !LIST_EMPTY(&self->watches) ||
+           self->jobs > 0 || hti_timer_any(self);
+}
+
+/* ---- letters ------------------------------------------------------------ */
+
+void *ht_letter_new(size_t size)
+{
+    struct hti_letter *letter = hti_alloc(sizeof(*letter) + size);
+
+    return letter != NULL ? letter + 1 : NULL;
+}
+
+void ht_letter_free(void *letter)
+{
+    if (letter != NULL) {
+        hti_free((struct hti_letter *)letter - 1);
+    }
+}
+
+void ht_letter_send(ht_node *node,
+                    ht_ref to,
+                    void *letter,
+                    ht_err (*run)(ht_actor *self, void *letter),
+                    void (*drop)(void *letter))
+{
+    struct hti_letter *head = (struct hti_letter *)letter - 1;
+
+    *head = (struct hti_letter){
+        .item.kind = HTI_ITEM_LETTER, .run = run, .drop = drop};
+    (void)hti_post(node, hti_is_local(node, to) ? to.pid : 0, &head->item);
+}
+
+/* ---- messages, time and chance ------------------------------------------ */
+
+const char *ht_msg_name(const ht_msg *msg)
+{
+    return msg->named ? msg->variant + strlen(msg->variant) + 1 : NULL;
+}
+
+uint64_t ht_msg_deadline_ms(const ht_msg *msg)
+{
+    return msg->call == NULL || msg->call->deadline_ns == UINT64_MAX
+               ? UINT64_MAX
+               : msg->call->deadline_ns / 1000000;
+}
+
+uint64_t ht_wall_ms(ht_node *node)
+{
+    return node->host->wall_ms != NULL ? node->host->wall_ms(node->host_arg)
+                                       : ht_now_ms(node);
+}
+
+uint64_t ht_random(ht_node *node)
+{
+    uint64_t bits;
+
+    hti_rt_random(node, &bits, sizeof(bits));
+    return bits;
+}

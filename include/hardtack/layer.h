@@ -1,0 +1,91 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* hardtack/layer.h - for libraries that stand between an actor and its callers,
+ * as libhardtack-entity does.  Programs do not need it.
+ *
+ * The rules at the top of actor.h apply. */
+#ifndef HARDTACK_LAYER_H
+#define HARDTACK_LAYER_H
+
+#include <hardtack/actor.h>
+
+#ifdef __cplusplus
+extern "C" {
+#endif
+
+/* ---- around an actor ---------------------------------------------------- */
+
+/** The first member of a library's own struct for an actor.  The functions run
+ *  as callbacks of the actor. */
+typedef struct ht_layer {
+    /* Runs after each callback that has not failed, except init and terminate.
+     * An error ends the actor. */
+    ht_err (*after)(ht_actor *self);
+    /* Gets the answer to a call of ht_layer_handle(), or HT_ETIMEDOUT. */
+    void (*answered)(ht_actor *self, uint64_t tag, const ht_reply *reply);
+} ht_layer;
+
+/** Borrows layer until the actor has ended, or another is set.  NULL: none. */
+HT_API void ht_set_layer(ht_actor *self, ht_layer *layer);
+/** NULL: it has none, or this is no callback of self. */
+HT_API ht_layer *ht_layer_of(const ht_actor *self);
+
+typedef struct ht_layer_msg {
+    const char *variant;
+    ht_bytes args;
+    ht_ref from;
+    uint64_t tag;
+    bool cast;           /* it counts as answered when handle returns */
+    uint32_t timeout_ms; /* of a call, or HT_INFINITE */
+} ht_layer_msg;
+/** Give a message to self's handle now.  Its answer goes to self's layer.
+ *  Returns the error of handle, if that must end the actor. */
+HT_API HT_MUSTUSE ht_err ht_layer_handle(ht_actor *self,
+                                         const ht_layer_msg *msg);
+/** Whether self has a timer, a call of its own, a descriptor that it watches,
+ *  or a job of ht_block(). */
+HT_API bool ht_is_waiting(const ht_actor *self);
+
+/* ---- letters ------------------------------------------------------------ */
+
+/** Allocate a letter: memory that can be sent to an actor of this node, whether
+ *  or not its mailbox is full.  So the sender must limit their number.  It is
+ *  not zeroed.  NULL without memory. */
+HT_API void *ht_letter_new(size_t size);
+/** NULL is fine. */
+HT_API void ht_letter_free(void *letter);
+/** Pass a letter to run, in a turn of the actor; an error ends the actor.  If
+ *  that has ended, drop gets the letter instead, on any thread. */
+HT_API void ht_letter_send(ht_node *node,
+                           ht_ref to,
+                           void *letter,
+                           ht_err (*run)(ht_actor *self, void *letter),
+                           void (*drop)(void *letter));
+
+/* ---- for the actor HT_ENTITIES ------------------------------------------ */
+
+/** The entity that the message was sent to; NULL: it was sent to an actor. */
+HT_API const char *ht_msg_name(const ht_msg *msg);
+/** When the caller stops waiting, by ht_now_ms().  UINT64_MAX: never, or it is
+ *  a cast. */
+HT_API uint64_t ht_msg_deadline_ms(const ht_msg *msg);
+
+/** HT_ENTITIES is cast this variant when the node is about to end, and takes
+ *  this name when it has handed over what it had. */
+#define HT_ENTITIES_LEAVE "HtLeave"
+#define HT_ENTITIES_LEFT  "hardtack.entities.left"
+/** Cast the one, and block until the other or for timeout_ms.  HT_ETIMEDOUT;
+ *  HT_ENOENT: the node has no such actor. */
+HT_API ht_err ht_entities_leave_wait(ht_node *node, uint32_t timeout_ms);
+
+/* ---- what a simulation replaces ----------------------------------------- */
+
+/** The time of day, in milliseconds since 1970.  It may jump. */
+HT_API uint64_t ht_wall_ms(ht_node *node);
+/** 64 random bits. */
+HT_API uint64_t ht_random(ht_node *node);
+
+#ifdef __cplusplus
+}
+#endif
+
+#endif /* HARDTACK_LAYER_H */
