@@ -87,7 +87,7 @@ typedef struct ht_entity_type {
 
 /** Let entities of a type live on this node, too.  Does not wait for the store.
  *  HT_ENOENT: ht_entity_start() was not called.  HT_EEXIST: the node has the
- *  type.  HT_EBUSY: it has 256 types.  HT_ECLOSED. */
+ *  type.  HT_ECLOSED. */
 HT_API HT_MUSTUSE ht_err ht_entity_host(ht_node *node,
                                         const ht_entity_type *type);
 /** Hand all entities over to other nodes, and take no more.  No call is lost.

@@ -1,0 +1,116 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* cycle.c - finds entities that wait for each other.
+ *
+ * When calls wait behind one that takes long, a probe follows the calls that
+ * the entity has made since it began that one.  The host of each callee passes
+ * it on in the same way.  If it comes back, the call that it came by fails.  A
+ * probe that is lost does no harm, because another one follows. */
+#include "addons/entity/hub.h"
+
+#define PROBE_MS       100
+#define PATH_MAX_COUNT 32
+
+static void
+send_probe(struct hte_hub *hub, Probe *probe, const struct hte_ask *ask)
+{
+    ht_args args = HT_ARGS_INIT;
+
+    probe->name = ask->request.name;
+    probe->front = ask->request.front;
+    probe->number = ask->request.number;
+    ht_args_message(&args, &probe->base);
+    if (args.err == HT_OK) {
+        (void)!ht_cast_name(hub->node, ask->line->shard->owner->node,
+                            HT_ENTITIES, HTE_PROBE, args.data, args.len);
+    }
+    ht_args_fini(&args);
+}
+
+static void pass_on(struct hte_entity *e, Probe probe)
+{
+    const struct hte_queue *asks =
+        &e->hub->by_caller[e->actor.pid % HTE_CALLERS];
+    char *path[PATH_MAX_COUNT], name[HTE_KEY_MAX];
+
+    for (size_t i = 0; i < probe.n_path; i++) {
+        path[i] = probe.path[i];
+    }
+    path[probe.n_path++] = hte_entity_name(e, name);
+    probe.path = path;
+    e->probe_id = probe.id;
+    for (struct hte_seat *s = asks->first; s != NULL; s = s->next) {
+        const struct hte_ask *ask = HTE_OWNER_OF(s, struct hte_ask, of_caller);
+
+        if (ask->sent && ask->request.number > e->asks_before &&
+            ht_ref_equal(ask->asker.from, e->actor)) {
+            send_probe(e->hub, &probe, ask);
+        }
+    }
+}
+
+void hte_cycle_look(struct hte_entity *e, uint64_t now_ms)
+{
+    Probe probe = HARDTACK__HUB__PROBE__INIT;
+
+    if (!e->type->spec.interleave && e->running.count == 1 &&
+        now_ms >= e->probe_ms + PROBE_MS) {
+        e->probe_ms = now_ms;
+        probe.tag = HTE_JOB(e->running.first, in_stage)->tag;
+        probe.id = ht_random(e->hub->node);
+        pass_on(e, probe);
+    }
+}
+
+static void fail(struct hte_entity *e, struct hte_job *job, const Probe *probe)
+{
+    char text[1024] = "deadlock: ";
+
+    for (size_t i = 0; i <= probe->n_path; i++) {
+        size_t len = strlen(text);
+
+        (void)snprintf(text + len, sizeof(text) - len, "%s%s",
+                       i > 0 ? " waits for " : "",
+                       i < probe->n_path ? probe->path[i] : probe->name);
+    }
+    ht_node_log(e->hub->node, HT_LOG_WARN, "HT-ENTITY-DEADLOCK", "text=%s",
+                text);
+    e->type->n.deadlocks++;
+    hte_job_answer(e, job, HT_EFAILED, hte_text(text));
+}
+
+/* Where the probe's entity stands in its path; n_path: nowhere. */
+static size_t place_in_path(const Probe *probe)
+{
+    size_t i = 0;
+
+    while (i < probe->n_path && strcmp(probe->path[i], probe->name) != 0) {
+        i++;
+    }
+    return i;
+}
+
+void hte_cycle_probe(struct hte_hub *hub, const Probe *probe)
+{
+    const struct hte_shard *shard = hte_shard_find(hub, probe->name);
+    struct hte_entity *e =
+        shard != NULL ? hte_entity_find(shard->type, hte_id_of(probe->name))
+                      : NULL;
+    struct hte_job *job = e != NULL && e->running.count == 1
+                              ? hte_job_find(e, probe->front, probe->number)
+                              : NULL;
+    size_t place = place_in_path(probe);
+    bool blocked;
+
+    if (job == NULL || probe->n_path == 0) {
+        return;
+    }
+    blocked = job->in_stage.queue == &e->waiting && !e->type->spec.interleave;
+    if (place == 0 && blocked &&
+        HTE_JOB(e->running.first, in_stage)->tag == probe->tag) {
+        fail(e, job, probe);
+    } else if (place == probe->n_path && place < PATH_MAX_COUNT &&
+               probe->id != e->probe_id &&
+               (blocked || job->in_stage.queue == &e->running)) {
+        pass_on(e, *probe);
+    }
+}

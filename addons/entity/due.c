@@ -1,0 +1,167 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* due.c - wakes the sleeping entities whose posts are due, the earliest first.
+ *
+ * The owner of a shard asks the storage what is due in the next minute.  An
+ * entity in memory has a timer instead; when it falls asleep, it brings the
+ * shard's horizon forward to its due time. */
+#include "addons/entity/hub.h"
+
+#define AHEAD_MS     60000
+#define LISTINGS_MAX 16 /* under way on a node */
+
+/* The list has letters: text is the id, number the due time. */
+static void drop_first(struct hte_shard *shard)
+{
+    struct hte_letter *first = STAILQ_FIRST(&shard->due);
+
+    STAILQ_REMOVE_HEAD(&shard->due, link);
+    ht_letter_free(first);
+    shard->type->n.posts_due--;
+}
+
+void hte_due_clear(struct hte_shard *shard)
+{
+    while (!STAILQ_EMPTY(&shard->due)) {
+        drop_first(shard);
+    }
+}
+
+/* The list is complete only up to that time. */
+static void cut_short(struct hte_shard *shard, uint64_t horizon_ms)
+{
+    shard->horizon_ms = hte_min(shard->horizon_ms, horizon_ms);
+    shard->list_ms = hte_now(shard->type->hub) + HTE_RETRY_MS;
+}
+
+static void add(struct hte_shard *shard, const ht_entity_record *record)
+{
+    struct hte_letter *due;
+
+    if (hte_shard_number(record->id, shard->type->shards_count) !=
+        shard->number) {
+        return; /* our token is no right to write that */
+    }
+    due = hte_letter_new(HTE_POST, record->due_ms, record->id, (ht_bytes){0});
+    if (due == NULL) {
+        cut_short(shard, record->due_ms);
+        return;
+    }
+    STAILQ_INSERT_TAIL(&shard->due, due, link);
+    shard->type->n.posts_due++;
+}
+
+static void
+on_listed(void *arg, ht_err err, const ht_entity_record *records, size_t count)
+{
+    struct hte_shard *shard = arg;
+    bool wanted = shard->listing == shard->held && shard->state == HTE_OPEN;
+
+    shard->listing = 0;
+    shard->type->hub->listings--;
+    shard->type->hub->marked_due = true;
+    if (wanted && err != HT_OK) {
+        hte_storage_failed(shard->type, "due", err);
+        cut_short(shard, 0);
+    } else if (wanted) {
+        for (size_t i = 0; i < count; i++) {
+            add(shard, &records[i]);
+        }
+        if (count >= HT_ENTITY_DUE_MAX) {
+            cut_short(shard, records[count - 1].due_ms);
+        }
+    }
+}
+
+static void list(struct hte_shard *shard, uint64_t wall_ms)
+{
+    const struct hte_type *type = shard->type;
+    ht_entity_shard right = hte_shard_right(shard);
+
+    hte_due_clear(shard);
+    shard->listing = shard->held;
+    shard->horizon_ms = wall_ms + AHEAD_MS;
+    shard->list_ms = hte_now(type->hub) + 1;
+    type->hub->listings++;
+    type->spec.storage->due(type->spec.storage_arg, type->hub->self, &right,
+                            shard->horizon_ms, on_listed, shard);
+}
+
+/* If there is no room for the entity, the shard pauses. */
+static void wake_first(struct hte_shard *shard)
+{
+    struct hte_entity *e =
+        hte_entity_get(shard, STAILQ_FIRST(&shard->due)->text);
+
+    if (e == NULL) {
+        shard->list_ms = hte_now(shard->type->hub) + HTE_TICK_MS;
+        shard->crowded = true;
+        return;
+    }
+    if (!e->loaded && !e->woken_by_due) {
+        e->woken_by_due = true;
+        e->hub->posting++;
+    }
+    e->posts_marked = true;
+    shard->crowded = false;
+    drop_first(shard);
+}
+
+static bool has_next(const struct hte_shard *shard)
+{
+    return !STAILQ_EMPTY(&shard->due) &&
+           STAILQ_FIRST(&shard->due)->number <= shard->horizon_ms;
+}
+
+/* When the shard wakes an entity or asks the storage; UINT64_MAX: it waits for
+ * something else. */
+static uint64_t next_ms(const struct hte_shard *shard, uint64_t now_ms)
+{
+    bool pauses = now_ms < shard->list_ms;
+
+    if (shard->state != HTE_OPEN || shard->listing != 0) {
+        return UINT64_MAX;
+    }
+    if (has_next(shard)) {
+        return pauses && shard->crowded ? UINT64_MAX
+                                        : STAILQ_FIRST(&shard->due)->number;
+    }
+    return pauses || shard->type->hub->listings >= LISTINGS_MAX
+               ? UINT64_MAX
+               : shard->horizon_ms;
+}
+
+static struct hte_shard *earliest(const struct hte_hub *hub, uint64_t *at_ms)
+{
+    struct hte_shard *first = NULL;
+    uint64_t now_ms = hte_now(hub);
+
+    for (const struct hte_type *t = hub->types; t != NULL; t = t->next) {
+        for (uint32_t i = 0; t->hosted && i < t->shards_count; i++) {
+            if (next_ms(t->shards[i], now_ms) < *at_ms) {
+                first = t->shards[i];
+                *at_ms = next_ms(first, now_ms);
+            }
+        }
+    }
+    return first;
+}
+
+void hte_due_step(struct hte_hub *hub)
+{
+    uint64_t at_ms = UINT64_MAX, wall_ms = ht_wall_ms(hub->node);
+    struct hte_shard *shard = hte_may_post(hub) ? earliest(hub, &at_ms) : NULL;
+
+    if (shard == NULL) {
+        return;
+    }
+    if (at_ms > wall_ms) {
+        hte_timer_set(hub, &hub->due_timer, at_ms - wall_ms);
+        return;
+    }
+    if (has_next(shard)) {
+        wake_first(shard);
+    } else {
+        list(shard, wall_ms);
+    }
+    hub->marked_due = true;
+}

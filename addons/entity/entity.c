@@ -1,0 +1,387 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* entity.c - an entity in the hub's memory: how it comes, wakes, and sleeps.
+ *
+ * The hub has the record with all changes that the actor has sent.  So the
+ * actor may end at any time, and the next one begins from there. */
+#include "addons/entity/hub.h"
+
+#define FAILURE_MIN_MS 100
+#define FAILURE_MAX_MS 10000
+
+#define ENTITY(seat)   HTE_OWNER_OF(seat, struct hte_entity, activity)
+
+char *hte_entity_name(const struct hte_entity *e, char name[HTE_KEY_MAX])
+{
+    (void)snprintf(name, HTE_KEY_MAX, "%s/%s", e->type->name, e->id);
+    return name;
+}
+
+void hte_entity_mark(struct hte_entity *e)
+{
+    hte_seat_move(&e->marked, &e->hub->marked_entities);
+}
+
+/* ---- coming and going --------------------------------------------------- */
+
+struct hte_entity *hte_entity_find(const struct hte_type *type, const char *id)
+{
+    struct hte_entity *e;
+
+    HASH_FIND_STR(type->entities, id, e);
+    return e;
+}
+
+static void make_sleepy(struct hte_entity *e)
+{
+    hte_seat_move(&e->activity, &e->type->sleepy);
+    hte_entity_mark(e);
+}
+
+static bool make_room(struct hte_type *type)
+{
+    while (HASH_COUNT(type->entities) - type->sleepy.count >=
+           type->spec.awake_max) {
+        if (type->idle.count == 0) {
+            type->n.refused_awake++;
+            return false;
+        }
+        make_sleepy(ENTITY(type->idle.first));
+    }
+    return true;
+}
+
+static void on_timer(struct hte_timer *timer)
+{
+    struct hte_entity *e = HTE_OWNER_OF(timer, struct hte_entity, timer);
+
+    e->posts_marked = true;
+    hte_entity_mark(e);
+}
+
+static struct hte_entity *entity_new(struct hte_shard *shard, const char *id)
+{
+    size_t len = strlen(id);
+    struct hte_entity *e = malloc(sizeof(*e) + len + 1);
+
+    if (e == NULL) {
+        return NULL;
+    }
+    *e = (struct hte_entity){.hub = shard->type->hub,
+                             .type = shard->type,
+                             .shard = shard,
+                             .timer.fire = on_timer};
+    TAILQ_INIT(&e->posts);
+    STAILQ_INIT(&e->kept);
+    hti_backoff_init(&e->failures, FAILURE_MIN_MS, FAILURE_MAX_MS);
+    memcpy(e->id, id, len + 1);
+    HASH_ADD_KEYPTR(hh, e->type->entities, e->id, len, e);
+    if (!hti_in_table(&e->hh)) {
+        free(e);
+        return NULL;
+    }
+    hte_seat_move(&e->in_shard, &shard->entities);
+    return e;
+}
+
+struct hte_entity *hte_entity_get(struct hte_shard *shard, const char *id)
+{
+    struct hte_entity *e = hte_entity_find(shard->type, id);
+
+    if (e == NULL && make_room(shard->type)) {
+        e = entity_new(shard, id);
+    }
+    if (e != NULL) {
+        hte_entity_mark(e);
+    }
+    return e;
+}
+
+static void end_waking(struct hte_entity *e)
+{
+    if (e->woken_by_due) {
+        e->woken_by_due = false;
+        hte_posting_ended(e->hub);
+    }
+}
+
+void hte_entity_lose(struct hte_entity *e)
+{
+    hte_posts_free(e);
+    hte_jobs_return(e, &e->done);
+    hte_jobs_return(e, &e->held);
+    hte_jobs_return(e, &e->running);
+    hte_jobs_return(e, &e->waiting);
+    end_waking(e);
+    (void)ht_kill(e->hub->node, e->actor);
+    hte_timer_clear(e->hub, &e->timer);
+    hte_seat_move(&e->activity, NULL);
+    hte_seat_move(&e->for_io, NULL);
+    hte_seat_move(&e->for_post, NULL);
+    hte_seat_move(&e->in_shard, &e->hub->lost);
+    HASH_DEL(e->type->entities, e);
+    e->shard = NULL;
+    hte_entity_mark(e);
+}
+
+void hte_entity_free(struct hte_entity *e)
+{
+    hte_seat_move(&e->in_shard, NULL);
+    hte_seat_move(&e->marked, NULL);
+    hte_letters_free(STAILQ_FIRST(&e->kept));
+    ht_letter_free(e->state);
+    ht_letter_free(e->failure);
+    hti_bytes_fini(&e->writing);
+    free(e);
+}
+
+/* ---- letters from the actor --------------------------------------------- */
+
+static void take_answer(struct hte_entity *e, struct hte_letter *letter)
+{
+    struct hte_seat *s = e->running.first;
+
+    while (HTE_JOB(s, in_stage)->tag != letter->number) {
+        s = s->next;
+    }
+    hte_job_end(e, HTE_JOB(s, in_stage), letter);
+}
+
+static void take_change(struct hte_entity *e, struct hte_letter *letter)
+{
+    struct hte_letter *unused = letter;
+
+    e->version++;
+    e->changes++;
+    if (letter->kind == HTE_STATE) {
+        unused = e->state;
+        e->state = letter;
+    } else if (letter->kind == HTE_UNPOST) {
+        hte_post_withdraw(e, letter->number);
+    } else if (!hte_post_add(e,
+                             hardtack__hub__post__unpack(NULL, letter->data.len,
+                                                         letter->data.data))) {
+        hte_shard_lose(e->shard); /* half of a change must not be stored */
+    }
+    ht_letter_free(unused);
+}
+
+static void set_failure(struct hte_entity *e, ht_bytes reason)
+{
+    char name[HTE_KEY_MAX], text[256];
+
+    (void)snprintf(text, sizeof(text), "the entity cannot wake: %.*s",
+                   (int)reason.len, (const char *)reason.data);
+    ht_letter_free(e->failure);
+    e->failure = hte_letter_new(HTE_ANSWER, 0, "", hte_text(text));
+    (void)hti_backoff_next(&e->failures, hte_now(e->hub),
+                           ht_random(e->hub->node));
+    e->type->n.wakes_failed++;
+    ht_node_log(e->hub->node, HT_LOG_WARN, "HT-ENTITY-NOT-WOKEN",
+                "entity=%s text=%s", hte_entity_name(e, name), text);
+}
+
+static void end_running(struct hte_entity *e, const struct hte_letter *end)
+{
+    bool woken = end->kind == HTE_ENDED;
+
+    if (!woken) {
+        set_failure(e, hte_bytes(end->data));
+    }
+    while (
+        e->running.count > 0 && end->err != HT_OK &&
+        (!woken || HTE_JOB(e->running.first, in_stage)->tag <= end->number)) {
+        hte_job_answer(e, HTE_JOB(e->running.first, in_stage), end->err,
+                       hte_bytes(!woken && e->failure != NULL ? e->failure->data
+                                                              : end->data));
+    }
+    if (e->running.count > 0) {
+        hte_jobs_return(e, &e->running);
+        hte_jobs_return(e, &e->waiting);
+    }
+}
+
+static void take_end(struct hte_entity *e, struct hte_letter *letter)
+{
+    e->actor = (ht_ref){0};
+    e->stopping = e->actor_waits = false;
+    e->type->n.awake--;
+    hte_letters_free(STAILQ_FIRST(&e->kept));
+    STAILQ_INIT(&e->kept);
+    end_running(e, letter);
+    ht_letter_free(letter);
+}
+
+static void take(struct hte_entity *e, struct hte_letter *letter)
+{
+    if (letter->kind >= HTE_ENDED) {
+        take_end(e, letter);
+    } else if (e->shard == NULL || letter->kind == HTE_WAITING) {
+        e->actor_waits = letter->number != 0;
+        ht_letter_free(letter);
+    } else if (letter->kind == HTE_ANSWER) {
+        take_answer(e, letter);
+    } else if (letter->kind == HTE_KEPT) {
+        letter->number = e->version;
+        STAILQ_INSERT_TAIL(&e->kept, letter, link);
+    } else {
+        take_change(e, letter);
+    }
+}
+
+static ht_err on_letters(ht_actor *self, void *first)
+{
+    struct hte_letter *letter = first, *next;
+    struct hte_entity *e = letter->entity;
+
+    (void)self;
+    for (; letter != NULL; letter = next) {
+        next = STAILQ_NEXT(letter, link);
+        take(e, letter);
+    }
+    hte_entity_mark(e);
+    return HT_OK;
+}
+
+/* ---- waking ------------------------------------------------------------- */
+
+/* The posts, and then the state.  NULL without memory. */
+static struct hte_letter *first_letters(const struct hte_entity *e)
+{
+    struct hte_letter *first =
+        hte_letter_new(HTE_STATE, 0, "", hte_bytes(e->state->data));
+
+    for (const struct hte_post *post = TAILQ_FIRST(&e->posts);
+         post != NULL && first != NULL; post = TAILQ_NEXT(post, link)) {
+        struct hte_letter *rest = first;
+
+        first = hte_letter_pack(HTE_POST, &post->is->base);
+        if (first != NULL) {
+            STAILQ_NEXT(first, link) = rest;
+        } else {
+            hte_letters_free(rest);
+        }
+    }
+    return first;
+}
+
+bool hte_entity_wake(struct hte_entity *e)
+{
+    const struct hte_live_spec spec = {&e->type->spec, e->id, e->shard->held,
+                                       e->last_post,   e,     on_letters};
+    struct hte_letter *letters;
+
+    e->woken_ms = hte_now(e->hub);
+    if (e->woken_ms < e->failures.until_ms) {
+        return false;
+    }
+    ht_letter_free(e->failure);
+    e->failure = NULL;
+    letters = first_letters(e);
+    if (letters == NULL ||
+        hte_live_start(e->hub->self, &spec, &e->actor) != HT_OK) {
+        hte_letters_free(letters);
+        return false;
+    }
+    e->type->n.awake++;
+    e->type->n.wakes++;
+    hte_live_send(e->hub->node, e->actor, letters);
+    return true;
+}
+
+/* ---- steps -------------------------------------------------------------- */
+
+static void return_kept(struct hte_entity *e)
+{
+    struct hte_letter *letter;
+
+    while ((letter = STAILQ_FIRST(&e->kept)) != NULL &&
+           letter->number <= e->stored_version && hte_is_sure(e->hub)) {
+        STAILQ_REMOVE_HEAD(&e->kept, link);
+        STAILQ_NEXT(letter, link) = NULL;
+        hte_live_send(e->hub->node, e->actor, letter);
+    }
+}
+
+/* Whether all that was begun is stored and answered. */
+static bool is_settled(const struct hte_entity *e)
+{
+    return e->running.count + e->held.count == 0 &&
+           e->version == e->stored_version && STAILQ_EMPTY(&e->kept);
+}
+
+static void set_activity(struct hte_entity *e)
+{
+    struct hte_type *type = e->type;
+
+    if (!e->loaded || !is_settled(e) || e->waiting.count + e->posts_out > 0) {
+        hte_seat_move(&e->activity, &type->busy);
+    } else if (e->actor_waits) {
+        hte_seat_move(&e->activity, NULL);
+    } else if (e->activity.queue != &type->idle &&
+               e->activity.queue != &type->sleepy) {
+        e->idle_ms = hte_now(e->hub);
+        hte_seat_move(&e->activity, &type->idle);
+    }
+}
+
+static void fall_asleep(struct hte_entity *e)
+{
+    struct hte_shard *shard = e->shard;
+
+    if (!ht_ref_is_none(e->actor)) {
+        e->stopping = e->stopping || hte_live_stop(e->hub->node, e->actor);
+        return;
+    }
+    if (e->due_ms != 0 && e->due_ms < shard->horizon_ms) {
+        shard->horizon_ms = e->due_ms;
+        e->hub->marked_due = true;
+    }
+    hte_entity_lose(e);
+    e->hub->marked_shards |=
+        shard->state == HTE_CLOSING && shard->entities.count == 0;
+}
+
+void hte_entity_step(struct hte_entity *e)
+{
+    if (e->shard == NULL) {
+        if (!e->in_io && ht_ref_is_none(e->actor)) {
+            hte_entity_free(e);
+        }
+        return;
+    }
+    if (e->loaded) {
+        end_waking(e);
+        hte_posts_step(e);
+        return_kept(e);
+        hte_jobs_step(e);
+    }
+    hte_record_step(e);
+    set_activity(e);
+    if (e->activity.queue == &e->type->sleepy ||
+        (e->shard->state == HTE_CLOSING && is_settled(e))) {
+        fall_asleep(e);
+    }
+}
+
+void hte_entities_tick(struct hte_type *type)
+{
+    uint64_t now_ms = hte_now(type->hub), oldest_ms = now_ms, waiting = 0;
+
+    while (type->idle.count > 0 &&
+           ENTITY(type->idle.first)->idle_ms + type->spec.idle_ms <= now_ms) {
+        make_sleepy(ENTITY(type->idle.first));
+    }
+    for (struct hte_seat *s = type->busy.first; s != NULL; s = s->next) {
+        struct hte_entity *e = ENTITY(s);
+
+        if (e->waiting.count > 0) {
+            waiting += e->waiting.count;
+            oldest_ms = hte_min(
+                oldest_ms, HTE_JOB(e->waiting.first, in_stage)->arrived_ms);
+            hte_cycle_look(e, now_ms);
+        }
+        hte_entity_mark(e);
+    }
+    type->n.waiting = waiting;
+    type->n.oldest_us = (now_ms - oldest_ms) * 1000;
+}

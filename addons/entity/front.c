@@ -1,0 +1,460 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* front.c - the requests that this node keeps until they are answered.
+ *
+ * The requests for one entity stand in a line, and are sent in order.  Whatever
+ * goes wrong with one of them, the whole line is sent again from its beginning.
+ * The host knows a repeated request by its number. */
+#include "addons/entity/hub.h"
+
+#define BYTES_MAX    ((size_t)64 << 20)
+#define PAUSE_MIN_MS 2
+#define PAUSE_MAX_MS 100
+/* No request is repeated later, because its host may forget the answer. */
+#define REPEAT_MS (HTE_ANSWER_MS / 2)
+/* Nobody could be told that a cast was refused.  So it waits here while this
+ * many requests of its line are at the host. */
+#define CASTS_SENT_MAX 128
+#define DOWNS_MAX      2
+
+#define ASK(seat)      HTE_OWNER_OF(seat, struct hte_ask, in_line)
+
+static void mark(struct hte_line *line)
+{
+    hte_seat_move(&line->marked, &line->hub->marked_lines);
+}
+
+/* ---- the end of an ask -------------------------------------------------- */
+
+/* No answer to the latest attempt comes after this. */
+static void recall(struct hte_ask *ask)
+{
+    if (ask->flight.id != 0) {
+        (void)ht_call_cancel(ask->line->hub->self, ask->flight);
+    }
+    if (ask->job != NULL) {
+        ask->job->ask = NULL;
+    }
+    ask->line->sent -= ask->sent;
+    ask->maybe_done = ask->maybe_done || ask->sent;
+    ask->flight.id = 0;
+    ask->job = NULL;
+    ask->sent = false;
+}
+
+void hte_ask_free(struct hte_ask *ask)
+{
+    struct hte_line *line = ask->line;
+
+    recall(ask);
+    if (line->unsent == &ask->in_line) {
+        line->unsent = ask->in_line.next;
+    }
+    if (line->unsent != NULL) {
+        mark(line);
+    }
+    hte_seat_move(&ask->in_line, NULL);
+    hte_seat_move(&ask->of_caller, NULL);
+    line->hub->asks--;
+    line->hub->asks_bytes -= ask->size;
+    line->hub->casts -= ask->request.kind == KIND(CAST);
+    hti_free(ask);
+}
+
+static void tell_wrapped(struct hte_hub *hub, ht_call call, ht_bytes data)
+{
+    Hardtack__Entity__CallReply reply = HARDTACK__ENTITY__CALL_REPLY__INIT;
+    ht_args args = HT_REPLY_INIT;
+
+    reply.data = hte_binary(data);
+    ht_args_message(&args, &reply.base);
+    (void)ht_args_reply(hub->self, call, &args);
+}
+
+static void
+tell_error(struct hte_hub *hub, ht_call call, ht_err err, ht_bytes data)
+{
+    char reason[1024];
+
+    (void)snprintf(reason, sizeof(reason), "%.*s", (int)data.len,
+                   data.len > 0 ? (const char *)data.data : "");
+    (void)ht_reply_error(hub->self, call, err, reason);
+}
+
+/* HT_ETIMEDOUT is left to the caller's own timer. */
+static void tell(struct hte_hub *hub,
+                 const struct hte_asker *asker,
+                 ht_err err,
+                 ht_bytes data)
+{
+    if (asker->post != NULL) {
+        hte_post_answered(asker->post, err, data);
+    } else if (asker->call.id == 0) {
+        hub->dropped += err != HT_OK;
+    } else if (err == HT_OK && asker->wrapped) {
+        tell_wrapped(hub, asker->call, data);
+    } else if (err == HT_OK) {
+        (void)ht_reply_ok(hub->self, asker->call, data.data, data.len);
+    } else if (err != HT_ETIMEDOUT || asker->deadline_ms == UINT64_MAX) {
+        tell_error(hub, asker->call, err, data);
+    }
+}
+
+static void finish(struct hte_ask *ask, ht_err err, ht_bytes data)
+{
+    tell(ask->line->hub, &ask->asker, err, data);
+    hte_ask_free(ask);
+}
+
+/* ---- answers ------------------------------------------------------------ */
+
+static void rewind_line(struct hte_line *line, bool cut_off)
+{
+    for (struct hte_seat *s = line->asks.first; s != line->unsent;
+         s = s->next) {
+        ASK(s)->cut_off |= cut_off && ASK(s)->job == NULL;
+        recall(ASK(s));
+    }
+    line->unsent = line->asks.first;
+}
+
+static void pause_line(struct hte_line *line)
+{
+    struct hte_hub *hub = line->hub;
+
+    hte_timer_set(
+        hub, &line->pause,
+        hti_backoff_next(&line->pauses, hte_now(hub), ht_random(hub->node)));
+}
+
+static void on_pause(struct hte_timer *timer)
+{
+    mark(HTE_OWNER_OF(timer, struct hte_line, pause));
+}
+
+void hte_ask_answered(struct hte_ask *ask, const Reply *reply)
+{
+    if (reply->verdict == VERDICT(TAKEN)) {
+        finish(ask, (ht_err)reply->err, hte_bytes(reply->data));
+    } else if (reply->verdict == VERDICT(FULL) && !ask->maybe_done &&
+               ask->request.kind != KIND(CAST)) {
+        finish(ask, HT_EOVERLOAD,
+               hte_text("too many calls wait, or too many entities are busy"));
+    } else {
+        rewind_line(ask->line, false);
+        pause_line(ask->line);
+    }
+}
+
+static void on_reply(ht_actor *self, const ht_reply *answer, void *arg)
+{
+    struct hte_ask *ask = arg;
+    ht_reader reader = ht_reader_reply(answer);
+    Reply *reply =
+        (Reply *)ht_read_message(&reader, &hardtack__hub__reply__descriptor);
+
+    (void)self;
+    ask->flight.id = 0;
+    if (reply != NULL) {
+        hte_ask_answered(ask, reply);
+        hardtack__hub__reply__free_unpacked(reply, NULL);
+    } else if (answer->err == HT_ETOOBIG || answer->err == HT_EDENIED) {
+        finish(ask, answer->err, hte_text(answer->reason));
+    } else {
+        rewind_line(ask->line, answer->err == HT_ENODEDOWN);
+        pause_line(ask->line);
+    }
+}
+
+/* ---- sending ------------------------------------------------------------ */
+
+static void count_sent(struct hte_ask *ask, uint64_t now_ms)
+{
+    ask->first_sent_ms = ask->request.repeated ? ask->first_sent_ms : now_ms;
+    ask->request.repeated = ask->sent = true;
+    ask->line->sent++;
+    ask->line->unsent = ask->in_line.next;
+}
+
+static void send_here(struct hte_ask *ask, uint64_t now_ms)
+{
+    Reply reply = HARDTACK__HUB__REPLY__INIT;
+
+    reply.verdict = hte_job_take(ask->line->hub, &ask->request, ask->asker.from,
+                                 (ht_call){0}, ask);
+    if (reply.verdict == VERDICT(TAKEN)) {
+        count_sent(ask, now_ms);
+    } else {
+        hte_ask_answered(ask, &reply);
+    }
+}
+
+/* The call has no timeout: the host answers every request, and the tick ends
+ * the ask. */
+static ht_err call_owner(struct hte_ask *ask)
+{
+    struct hte_hub *hub = ask->line->hub;
+    ht_args from = HT_ARGS_INIT, args = HT_ARGS_INIT;
+    Request request = ask->request;
+    ht_err err;
+
+    if (ask->asker.from.pid != 0) {
+        ht_args_ref(&from, hub->node, ask->asker.from);
+        request.from =
+            (ProtobufCBinaryData){from.err == HT_OK ? from.len : 0, from.data};
+    }
+    ht_args_message(&args, &request.base);
+    err =
+        args.err != HT_OK
+            ? args.err
+            : ht_call_name_async(hub->self, ask->line->shard->owner->node,
+                                 HT_ENTITIES, HTE_REQUEST, args.data, args.len,
+                                 HT_INFINITE, on_reply, ask, &ask->flight);
+    ht_args_fini(&from);
+    ht_args_fini(&args);
+    return err;
+}
+
+static void send_away(struct hte_ask *ask, uint64_t now_ms)
+{
+    ht_err err = call_owner(ask);
+
+    if (err == HT_OK) {
+        count_sent(ask, now_ms);
+    } else if (err == HT_ETOOBIG) {
+        finish(ask, err, hte_text(""));
+    } else {
+        pause_line(ask->line);
+    }
+}
+
+static void send_ask(struct hte_ask *ask)
+{
+    const struct hte_line *line = ask->line;
+    const struct hte_seat *before = ask->in_line.previous;
+    uint64_t now_ms = hte_now(line->hub);
+    Request *request = &ask->request;
+
+    if (now_ms >= ask->asker.deadline_ms) {
+        finish(ask, HT_ETIMEDOUT, hte_text(""));
+    } else if (ask->downs >= DOWNS_MAX) {
+        finish(ask, HT_ENODEDOWN,
+               hte_text("two nodes went down while they had this call"));
+    } else if (request->repeated && now_ms > ask->first_sent_ms + REPEAT_MS) {
+        finish(ask, HT_EFAILED,
+               hte_text("it may have been done, too long ago to find out"));
+    } else {
+        request->timeout_ms =
+            (uint32_t)hte_min(ask->asker.deadline_ms - now_ms, HT_INFINITE);
+        request->token = line->token;
+        request->first = ASK(line->asks.first)->request.number;
+        request->previous = before != NULL ? ASK(before)->request.number : 0;
+        (line->shard->here ? send_here : send_away)(ask, now_ms);
+    }
+}
+
+static void follow_owner(struct hte_line *line)
+{
+    bool down = hte_shard_was_orphan(line->shard);
+
+    rewind_line(line, down);
+    for (struct hte_seat *s = line->asks.first; s != NULL; s = s->next) {
+        ASK(s)->downs += down && ASK(s)->cut_off;
+        ASK(s)->cut_off = false;
+    }
+    line->token = line->shard->token;
+    hte_timer_clear(line->hub, &line->pause);
+    hti_backoff_init(&line->pauses, PAUSE_MIN_MS, PAUSE_MAX_MS);
+}
+
+static bool find_shard(struct hte_line *line)
+{
+    line->shard = hte_shard_find(line->hub, line->name);
+    while (line->shard == NULL && line->asks.count > 0 &&
+           hte_type_find(line->hub, line->name) == NULL) {
+        finish(ASK(line->asks.first), HT_ENOPROC,
+               hte_text("no node has this type of entity"));
+    }
+    return line->shard != NULL;
+}
+
+static bool may_send(const struct hte_line *line)
+{
+    return line->unsent != NULL && line->token != 0 && line->pause.id.id == 0 &&
+           (line->sent < CASTS_SENT_MAX ||
+            ASK(line->unsent)->request.kind != KIND(CAST));
+}
+
+void hte_line_step(struct hte_line *line)
+{
+    if (!line->hub->current || (line->shard == NULL && !find_shard(line))) {
+        return;
+    }
+    if (line->token != line->shard->token) {
+        follow_owner(line);
+    }
+    for (size_t n = line->asks.count; n > 0 && may_send(line); n--) {
+        send_ask(ASK(line->unsent));
+    }
+}
+
+/* ---- the beginning of an ask -------------------------------------------- */
+
+static struct hte_line *line_get(struct hte_hub *hub, const char *name)
+{
+    size_t len = strlen(name);
+    struct hte_line *line;
+
+    HASH_FIND(hh, hub->lines, name, len, line);
+    if (line == NULL && (line = hti_zalloc(sizeof(*line) + len + 1)) != NULL) {
+        line->hub = hub;
+        line->pause.fire = on_pause;
+        memcpy(line->name, name, len + 1);
+        HASH_ADD_KEYPTR(hh, hub->lines, line->name, len, line);
+        if (!hti_in_table(&line->hh)) {
+            hti_free(line);
+            return NULL;
+        }
+    }
+    return line;
+}
+
+static struct hte_ask *ask_copy(const Request *request)
+{
+    size_t method = strlen(request->method) + 1, key = strlen(request->key) + 1;
+    size_t size = sizeof(struct hte_ask) + method + key + request->args.len;
+    struct hte_ask *ask = hti_alloc(size);
+
+    if (ask != NULL) {
+        *ask = (struct hte_ask){.request = *request, .size = size};
+        ask->request.method = memcpy(ask->bytes, request->method, method);
+        ask->request.key = memcpy(ask->bytes + method, request->key, key);
+        ask->request.args.data = (uint8_t *)ask->bytes + method + key;
+        if (request->args.len > 0) {
+            memcpy(ask->request.args.data, request->args.data,
+                   request->args.len);
+        }
+    }
+    return ask;
+}
+
+static void enter(struct hte_line *line, struct hte_ask *ask)
+{
+    struct hte_hub *hub = line->hub;
+
+    ask->line = line;
+    ask->request.name = line->name;
+    ask->request.front = hub->id;
+    ask->request.number = ++hub->last_number;
+    if (ask->request.kind == KIND(CAST)) {
+        ask->asker.deadline_ms = hte_now(hub) + REPEAT_MS;
+        hub->casts++;
+    } else {
+        hte_seat_move(&ask->of_caller,
+                      &hub->by_caller[ask->asker.from.pid % HTE_CALLERS]);
+    }
+    hte_seat_move(&ask->in_line, &line->asks);
+    line->unsent = line->unsent != NULL ? line->unsent : &ask->in_line;
+    hub->asks++;
+    hub->asks_bytes += ask->size;
+    mark(line);
+}
+
+struct hte_ask *hte_ask_new(struct hte_hub *hub,
+                            const Request *request,
+                            const struct hte_asker *asker)
+{
+    bool room =
+        hub->asks < hub->config.calls_max && hub->asks_bytes < BYTES_MAX;
+    struct hte_line *line;
+    struct hte_ask *ask;
+
+    if (hte_id_of(request->name) == NULL) {
+        tell(hub, asker, HT_ENOPROC, hte_text("no entity can have this name"));
+        return NULL;
+    }
+    line = room ? line_get(hub, request->name) : NULL;
+    ask = line != NULL ? ask_copy(request) : NULL;
+    if (ask == NULL) {
+        hub->refused++;
+        tell(hub, asker, HT_EOVERLOAD,
+             hte_text("this node keeps too many calls to entities"));
+        return NULL;
+    }
+    hte_hub_use(hub);
+    ask->asker = *asker;
+    enter(line, ask);
+    return ask;
+}
+
+/* ---- time --------------------------------------------------------------- */
+
+static void expire(struct hte_ask *ask, uint64_t now_ms)
+{
+    const struct hte_shard *shard = ask->line->shard;
+    char why[HTE_KEY_MAX] =
+        "the store has not answered, and entities are not set to be alone";
+
+    if (shard != NULL && shard->token == 0) {
+        (void)snprintf(why, sizeof(why),
+                       "shard %u of %s has had no owner for %.1f s",
+                       shard->number, shard->type->name,
+                       (double)(now_ms - shard->changed_ms) / 1000);
+    } else if (shard != NULL) {
+        (void)snprintf(why, sizeof(why),
+                       "shard %u of %s is on %s, which could not take the call",
+                       shard->number, shard->type->name, shard->owner->node);
+    }
+    ask->line->hub->expired++;
+    finish(ask, HT_EEXPIRED, hte_text(why));
+}
+
+/* A call that no host has had ends early, so that its caller learns that. */
+static void line_tick(struct hte_line *line, uint64_t now_ms)
+{
+    for (struct hte_seat *s = line->asks.first, *next; s != NULL; s = next) {
+        struct hte_ask *ask = ASK(s);
+
+        next = s->next;
+        if (!ask->request.repeated &&
+            now_ms + HTE_TICK_MS * 3 / 2 >= ask->asker.deadline_ms) {
+            expire(ask, now_ms);
+        } else if (now_ms >= ask->asker.deadline_ms) {
+            finish(ask, HT_ETIMEDOUT, hte_text(""));
+        }
+    }
+    mark(line);
+}
+
+static void line_free(struct hte_hub *hub, struct hte_line *line)
+{
+    hte_seat_move(&line->marked, NULL);
+    hte_timer_clear(hub, &line->pause);
+    HASH_DEL(hub->lines, line);
+    hti_free(line);
+}
+
+void hte_front_tick(struct hte_hub *hub)
+{
+    uint64_t now_ms = hte_now(hub);
+
+    for (struct hte_line *line = hub->lines, *next; line != NULL; line = next) {
+        next = line->hh.next;
+        if (line->asks.count > 0) {
+            line_tick(line, now_ms);
+        } else {
+            line_free(hub, line);
+        }
+    }
+}
+
+void hte_front_fini(struct hte_hub *hub)
+{
+    for (struct hte_line *line = hub->lines, *next; line != NULL; line = next) {
+        next = line->hh.next;
+        while (line->asks.count > 0) {
+            finish(ASK(line->asks.first), HT_EFAILED,
+                   hte_text("the node stops; the call may have been done"));
+        }
+        line_free(hub, line);
+    }
+}

@@ -1,0 +1,371 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "addons/entity/hub.h"
+
+#include <hardtack/metrics.h>
+
+#include "addons/entity/settings.h"
+#include "base/reserved.h"
+#include "base/setting.h"
+
+#define TIMER_MAX_MS 60000 /* so a jump of the wall clock is noticed */
+
+/* ---- queues and timers -------------------------------------------------- */
+
+void hte_seat_move(struct hte_seat *seat, struct hte_queue *queue)
+{
+    struct hte_queue *old = seat->queue;
+
+    if (old == queue) {
+        return;
+    }
+    if (old != NULL) {
+        *(seat->previous != NULL ? &seat->previous->next : &old->first) =
+            seat->next;
+        *(seat->next != NULL ? &seat->next->previous : &old->last) =
+            seat->previous;
+        old->count--;
+    }
+    *seat = (struct hte_seat){.queue = queue};
+    if (queue != NULL) {
+        seat->previous = queue->last;
+        *(queue->last != NULL ? &queue->last->next : &queue->first) = seat;
+        queue->last = seat;
+        queue->count++;
+    }
+}
+
+static struct hte_seat *pop(const struct hte_queue *queue)
+{
+    struct hte_seat *seat = queue->first;
+
+    hte_seat_move(seat, NULL);
+    return seat;
+}
+
+void hte_timer_clear(struct hte_hub *hub, struct hte_timer *timer)
+{
+    if (timer->id.id != 0) {
+        (void)ht_timer_cancel(hub->self, timer->id);
+        timer->id.id = 0;
+    }
+}
+
+void hte_timer_set(struct hte_hub *hub,
+                   struct hte_timer *timer,
+                   uint64_t after_ms)
+{
+    uint32_t ms = (uint32_t)hte_min(after_ms, TIMER_MAX_MS);
+    uint64_t at_ms = hte_now(hub) + ms;
+
+    if (timer->id.id == 0 || at_ms < timer->at_ms) {
+        hte_timer_clear(hub, timer);
+        timer->at_ms = at_ms;
+        /* Without memory, a tick or the entity's sleep makes up for it. */
+        (void)!ht_timer_start(hub->self, ms, 0, timer, &timer->id);
+    }
+}
+
+/* ---- the actor ---------------------------------------------------------- */
+
+/* Posts come last, so that they wait behind calls. */
+static bool step(struct hte_hub *hub)
+{
+    if (hub->marked_shards) {
+        hub->marked_shards = false;
+        hte_members_step(hub);
+    } else if (hub->marked_lines.count > 0) {
+        hte_line_step(
+            HTE_OWNER_OF(pop(&hub->marked_lines), struct hte_line, marked));
+    } else if (hub->marked_entities.count > 0) {
+        hte_entity_step(HTE_OWNER_OF(pop(&hub->marked_entities),
+                                     struct hte_entity, marked));
+    } else if (hte_record_next(hub)) {
+        return true;
+    } else if (hub->want_post.count > 0 && hte_may_post(hub)) {
+        struct hte_entity *e =
+            HTE_OWNER_OF(pop(&hub->want_post), struct hte_entity, for_post);
+
+        e->posts_marked = true;
+        hte_entity_mark(e);
+    } else if (hub->marked_due) {
+        hub->marked_due = false;
+        hte_due_step(hub);
+    } else {
+        return false;
+    }
+    return true;
+}
+
+static ht_err after(ht_actor *self)
+{
+    while (step(ht_state(self))) {
+    }
+    return HT_OK;
+}
+
+static void tick(struct hte_hub *hub)
+{
+    hte_picture_ask(hub);
+    hte_front_tick(hub);
+    hte_serve_early(hub, false);
+    for (struct hte_type *type = hub->types; type != NULL; type = type->next) {
+        hte_entities_tick(type);
+    }
+    hub->marked_shards = hub->marked_due = true;
+}
+
+static ht_err on_event(ht_actor *self, const ht_event *event)
+{
+    struct hte_timer *timer =
+        event->kind == HT_EVENT_TIMER ? event->u.timer.arg : NULL;
+
+    if (timer == NULL) {
+        tick(ht_state(self));
+    } else {
+        timer->id.id = 0;
+        timer->fire(timer);
+    }
+    return HT_OK;
+}
+
+static void on_due(struct hte_timer *timer)
+{
+    HTE_OWNER_OF(timer, struct hte_hub, due_timer)->marked_due = true;
+}
+
+void hte_hub_use(struct hte_hub *hub)
+{
+    ht_ref front;
+
+    if (hub->tick.id == 0 &&
+        (hub->config.alone ||
+         ht_kv_front(hub->node, hub->store, &front) == HT_OK) &&
+        ht_timer_start(hub->self, 0, HTE_TICK_MS, NULL, &hub->tick) == HT_OK) {
+        (void)!hte_hub_show(hub); /* entities work without metrics */
+    }
+}
+
+static ht_err on_message(ht_actor *self, const ht_msg *msg, ht_call call)
+{
+    return hte_serve(ht_state(self), msg, call);
+}
+
+static ht_err on_init(ht_actor *self, void *arg)
+{
+    struct hte_hub *hub = arg;
+    ht_err err = hte_picture_init(hub);
+
+    hub->self = self;
+    hub->layer.after = after;
+    hub->due_timer.fire = on_due;
+    hub->id = ht_random(hub->node) | 1;
+    ht_set_layer(self, &hub->layer);
+    return err == HT_OK ? hte_lease_init(hub) : err;
+}
+
+static void hub_free(struct hte_hub *hub)
+{
+    hte_picture_fini(hub);
+    ht_stub_free(hub->lease.store);
+    if (hub->memory != NULL) {
+        hte_memory_free(hub->memory);
+    }
+    free(hub);
+}
+
+static void on_terminate(ht_actor *self, const ht_exit *why)
+{
+    struct hte_hub *hub = ht_state(self);
+
+    (void)why;
+    ht_set_layer(self, NULL);
+    hub->lease.ops->lost(hub);
+    while (hub->lost.count > 0) {
+        hte_entity_free(
+            HTE_OWNER_OF(hub->lost.first, struct hte_entity, in_shard));
+    }
+    hte_front_fini(hub);
+    hte_serve_early(hub, true);
+    ht_metrics_remove(hub->node, hub);
+    hub_free(hub);
+}
+
+static const ht_behavior behavior = {
+    .init = on_init,
+    .handle = on_message,
+    .on_event = on_event,
+    .terminate = on_terminate,
+    .service = &hte_service,
+};
+
+/* ---- hardtack/entity.h -------------------------------------------------- */
+
+static ht_err configure(struct hte_hub *hub)
+{
+    char why[256];
+
+    if (HTI_ASKS_MORE(&hub->config) ||
+        hti_settings_fill(hte_settings, &hub->config, sizeof(hub->config), why,
+                          sizeof(why)) != HT_OK) {
+        return HT_EINVAL;
+    }
+    (void)snprintf(hub->store, sizeof(hub->store), "%s", hub->config.store);
+    if (hub->config.alone) {
+        hub->memory = hte_memory_new();
+        return hub->memory != NULL ? HT_OK : HT_ENOMEM;
+    }
+    return hub->store[0] != '\0' &&
+                   hub->config.store[hte_type_len(hub->config.store)] == '\0'
+               ? HT_OK
+               : HT_EINVAL;
+}
+
+ht_err ht_entity_start(ht_node *node, const ht_entity_config *config)
+{
+    struct hte_hub *hub = node != NULL ? calloc(1, sizeof(*hub)) : NULL;
+    const ht_actor_spec spec = {.name = HT_ENTITIES,
+                                .behavior = &behavior,
+                                .arg = hub,
+                                .mailbox_messages_max = 65536,
+                                .mailbox_bytes_max = 64u << 20};
+    ht_err err;
+
+    if (hub == NULL) {
+        return node != NULL ? HT_ENOMEM : HT_EINVAL;
+    }
+    hub->node = node;
+    hub->config = config != NULL ? *config : (ht_entity_config){0};
+    err = configure(hub);
+    err = err == HT_OK ? ht_spawn(node, &spec, NULL) : err;
+    if (err != HT_OK) {
+        hub_free(hub);
+    }
+    return err;
+}
+
+/* A letter to the hub. */
+struct hosting {
+    ht_entity_type spec;
+    char name[HTE_TYPE_MAX + 1];
+};
+
+static void fill_in(struct hte_hub *hub, ht_entity_type *spec)
+{
+    spec->shards = spec->shards != 0 ? spec->shards : 256;
+    spec->idle_ms = spec->idle_ms != 0 ? spec->idle_ms : 60000;
+    spec->awake_max = spec->awake_max != 0 ? spec->awake_max : 100000;
+    spec->waiting_max = spec->waiting_max != 0 ? spec->waiting_max : 1024;
+    spec->confirm = spec->confirm && !hub->config.alone;
+    if (spec->storage == NULL) {
+        spec->storage =
+            hub->config.alone ? &hte_memory_storage : &hte_kv_storage;
+        spec->storage_arg = hub->config.alone ? hub->memory : hub->store;
+    }
+}
+
+static ht_err on_hosting(ht_actor *self, void *letter)
+{
+    struct hosting *hosting = letter;
+    struct hte_hub *hub = ht_state(self);
+    struct hte_type *type = hte_type_get(hub, hosting->name);
+
+    if (type != NULL && hte_type_show(type) == HT_OK) {
+        type->spec = hosting->spec;
+        type->spec.actor.name = type->name;
+        fill_in(hub, &type->spec);
+        hte_hub_use(hub);
+        type->hosted = hub->marked_shards = true;
+    } else {
+        ht_node_log(hub->node, HT_LOG_ERROR, "HT-ENTITY-NOT-HOSTED", "type=%s",
+                    hosting->name);
+    }
+    ht_letter_free(hosting);
+    return HT_OK;
+}
+
+static ht_err refuse(ht_actor *self, const ht_msg *msg, ht_call call)
+{
+    (void)self;
+    (void)msg;
+    (void)call;
+    return HT_ENOVARIANT;
+}
+
+static void free_state(ht_actor *self, const ht_exit *why)
+{
+    (void)why;
+    free(ht_state(self));
+}
+
+/* Starts the actor HT_ENTITY_HOST of a type. */
+static ht_err describe(ht_node *node, const ht_actor_spec *entity)
+{
+    char name[sizeof(HT_ENTITY_HOST) + HTE_TYPE_MAX];
+    ht_behavior *own = malloc(sizeof(*own));
+    ht_err err;
+
+    if (own == NULL) {
+        return HT_ENOMEM;
+    }
+    *own = (ht_behavior){.handle = refuse,
+                         .terminate = free_state,
+                         .service = entity->behavior->service};
+    (void)snprintf(name, sizeof(name), HT_ENTITY_HOST "%s", entity->name);
+    err = ht_spawn(node,
+                   &(ht_actor_spec){.name = name, .behavior = own, .arg = own},
+                   NULL);
+    if (err != HT_OK) {
+        free(own);
+    }
+    return err;
+}
+
+static bool storage_is_valid(const ht_entity_storage *s)
+{
+    return s == NULL ||
+           (s->open != NULL && s->read != NULL && s->write != NULL &&
+            s->due != NULL && !HTI_ASKS_MORE(s));
+}
+
+static bool type_is_valid(const ht_entity_type *type)
+{
+    const ht_actor_spec *a = &type->actor;
+
+    return a->name != NULL && a->name[0] != '\0' &&
+           a->name[hte_type_len(a->name)] == '\0' && a->behavior != NULL &&
+           a->behavior->handle != NULL && !a->link && a->scheduler == 0 &&
+           type->shards <= HTE_SHARDS_MAX && storage_is_valid(type->storage) &&
+           !HTI_ASKS_MORE(type) && !HTI_ASKS_MORE(a) &&
+           !HTI_ASKS_MORE(a->behavior);
+}
+
+ht_err ht_entity_host(ht_node *node, const ht_entity_type *type)
+{
+    struct hosting *hosting;
+    ht_ref hub;
+    ht_err err;
+
+    if (node == NULL || type == NULL || !type_is_valid(type)) {
+        return HT_EINVAL;
+    }
+    hub = ht_whereis(node, HT_ENTITIES);
+    if (ht_ref_is_none(hub)) {
+        return HT_ENOENT;
+    }
+    hosting = ht_letter_new(sizeof(*hosting));
+    err = hosting != NULL ? describe(node, &type->actor) : HT_ENOMEM;
+    if (err != HT_OK) {
+        ht_letter_free(hosting);
+        return err;
+    }
+    hosting->spec = *type;
+    (void)snprintf(hosting->name, sizeof(hosting->name), "%s",
+                   type->actor.name);
+    ht_letter_send(node, hub, hosting, on_hosting, ht_letter_free);
+    return HT_OK;
+}
+
+ht_err ht_entity_leave(ht_node *node, uint32_t timeout_ms)
+{
+    return ht_entities_leave_wait(node, timeout_ms != 0 ? timeout_ms : 5000);
+}

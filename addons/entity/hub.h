@@ -1,0 +1,503 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* hub.h - the actor HT_ENTITIES of a node, and all that it owns.
+ *
+ * As the *front* it keeps this node's calls until they are answered.  As the
+ * *host* it owns shards, and stands between their entities and the storage.
+ *
+ * An event only changes fields, and marks what it concerns.  After each of the
+ * hub's callbacks, the marked things take their next steps (hub.c).  So nothing
+ * is freed under a function that uses it, and a storage may answer at once.
+ *
+ * Thread: turns of the hub.  Metrics are read by any thread. */
+#ifndef HTE_HUB_H
+#define HTE_HUB_H
+
+#include <hardtack/args.h>
+#include <hardtack/entity.pb-c.h>
+#include <hardtack/node.h>
+#include <stdatomic.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "addons/entity/live.h"
+#include "addons/entity/place.h"
+#include "addons/entity/storage.h"
+#include "addons/store/kv/own_lease.h"
+#include "addons/store/kv/sync.h"
+#include "base/backoff.h"
+#include "base/bytes.h"
+#include "base/mem.h"
+#include "base/table.h"
+
+typedef Hardtack__Hub__Request Request;
+typedef Hardtack__Hub__Reply Reply;
+typedef Hardtack__Hub__Verdict Verdict;
+typedef Hardtack__Hub__Answer Answer;
+typedef Hardtack__Hub__Probe Probe;
+typedef Hardtack__Hub__Owner Owner;
+#define KIND(name)    HARDTACK__HUB__KIND__##name
+#define VERDICT(name) HARDTACK__HUB__VERDICT__##name
+
+/* The variants between hubs. */
+#define HTE_REQUEST   "HtRequest"
+#define HTE_PROBE     "HtProbe"
+
+#define HTE_TICK_MS   50
+#define HTE_RETRY_MS  200    /* until the store or a storage is asked again */
+#define HTE_ANSWER_MS 600000 /* for which an entity remembers an answer */
+#define HTE_POST_MS                                                            \
+    30000 /* for which the handler of a post or cast may run                   \
+           */
+#define HTE_HASH_BYTES 16
+#define HTE_CALLERS    256
+
+#define HTE_OWNER_OF(pointer, type, member)                                    \
+    ((type *)(void *)((char *)(pointer)-offsetof(type, member)))
+
+static inline uint64_t hte_min(uint64_t a, uint64_t b)
+{
+    return a < b ? a : b;
+}
+
+static inline ht_bytes hte_text(const char *text)
+{
+    return (ht_bytes){text, strlen(text)};
+}
+
+/* ---- queues and timers (hub.c) ------------------------------------------ */
+
+/* A member of a struct, by which that stands in one queue or in none. */
+struct hte_seat {
+    struct hte_seat *next, *previous;
+    struct hte_queue *queue;
+};
+
+struct hte_queue {
+    struct hte_seat *first, *last;
+    size_t count;
+};
+
+/* Moves to the end of a queue, unless it is in that one.  NULL: to none. */
+void hte_seat_move(struct hte_seat *seat, struct hte_queue *queue);
+
+struct hte_hub;
+
+struct hte_timer {
+    ht_timer_id id;
+    uint64_t at_ms;
+    void (*fire)(struct hte_timer *timer);
+};
+/* It fires after that time, or earlier. */
+void hte_timer_set(struct hte_hub *hub,
+                   struct hte_timer *timer,
+                   uint64_t after_ms);
+void hte_timer_clear(struct hte_hub *hub, struct hte_timer *timer);
+
+/* ---- types and shards --------------------------------------------------- */
+
+/* Why a shard came to its owner: the metric's label, and the words after the
+ * name of the node that had it.  The order is stored: add at the end. */
+#define HTE_REASONS(X)                                                         \
+    X(HTE_FREE, "free", "had no owner")                                        \
+    X(HTE_DOWN, "down", "went down")                                           \
+    X(HTE_LEFT, "left", "left")                                                \
+    X(HTE_BALANCE, "balance", "had more than its share")                       \
+    X(HTE_BY_HAND, "hand", "was told to move it")                              \
+    X(HTE_RENEWED, "renewed", "needed a new token")
+
+enum hte_reason {
+#define HTE_REASON(name, label, words) name,
+    HTE_REASONS(HTE_REASON)
+#undef HTE_REASON
+        HTE_REASONS_COUNT
+};
+
+struct hte_shard {
+    struct hte_type *type;
+    uint32_t number;
+
+    /* As the store has it. */
+    uint64_t token, lease; /* 0: it has no owner */
+    Owner *owner;          /* the latest; NULL: none is known */
+    bool here;             /* the owner has this node's name */
+    uint64_t changed_ms;
+    char *pinned;
+    uint32_t version;
+    uint64_t version_revision;
+    const struct hte_member *wish; /* who should own it; NULL: nobody can */
+
+    /* As this node hosts it. */
+    enum { HTE_AWAY, HTE_OPENING, HTE_OPEN, HTE_CLOSING } state;
+    uint64_t held;    /* the last token that was opened; none is opened twice */
+    uint64_t opening; /* the token for which open() is under way */
+    bool writing;     /* its key */
+    uint64_t retry_ms;  /* the two are not repeated before */
+    uint64_t close_ms;  /* CLOSING ends then */
+    uint64_t opened_ms; /* by the wall clock */
+    struct hte_queue entities;
+    /* Reads of its key, for `confirm`: how many were begun, the last that found
+     * our token, and the token of the one under way. */
+    uint64_t checks, checked, checking;
+
+    /* Sleeping entities that are due, the earliest first.  The list is complete
+     * up to horizon_ms, by the wall clock. */
+    struct hte_letters due;
+    uint64_t horizon_ms;
+    uint64_t listing; /* the token for which due() is under way */
+    uint64_t list_ms; /* it is not called again before, */
+    bool crowded;     /* and if this is set, no entity is woken either */
+};
+
+struct hte_counters {
+    _Atomic uint64_t awake, shards, waiting, oldest_us, calls, repeated,
+        changes, kept_us, wakes, wakes_failed, storage_failed, deadlocks, posts,
+        posts_due, posts_late_us, posts_failed, posts_set_aside,
+        refused_waiting, refused_awake, refused_answers,
+        moves[HTE_REASONS_COUNT];
+};
+
+struct hte_type {
+    struct hte_type *next;
+    struct hte_hub *hub;
+    char name[HTE_TYPE_MAX + 1];
+    /* As the store has it. */
+    bool exists;
+    uint32_t shards_count; /* 0: not known yet */
+    uint64_t epoch;
+    char epoch_text[17];
+    struct hte_members members;
+    uint64_t members_ms; /* when they last changed */
+    bool placed;         /* the shards' wishes are up to date */
+
+    /* As this node hosts it. */
+    bool hosted;
+    ht_entity_type spec;
+    bool writing; /* its own key, or that of this member */
+    uint64_t retry_ms, quiet_ms;
+    struct hte_entity *entities; /* by id */
+    struct hte_queue idle;       /* the one first that has been so longest */
+    struct hte_queue sleepy;     /* whose actors are ending */
+    struct hte_queue busy;
+    struct hte_counters n;
+
+    struct hte_shard *shards[HTE_SHARDS_MAX];
+};
+
+struct hte_hub {
+    ht_layer layer;
+    ht_node *node;
+    ht_actor *self;
+    ht_entity_config config;
+    char store[65];
+    void *memory;           /* the storage of a node alone */
+    ht_timer_id tick;       /* 0: nobody has used entities here */
+    struct hte_queue early; /* questions of tools that wait for the picture */
+    struct hte_type *types;
+    struct hts_kv_own_lease lease;
+    uint64_t lease_retry_ms;
+    enum { HTE_STAYING, HTE_LEAVING, HTE_EMPTY, HTE_GONE } presence;
+    uint64_t presence_ms; /* since when */
+
+    struct hts_kv_sync sync;
+    bool syncing;
+    bool current;      /* types and shards are as they were at some revision, */
+    uint64_t revision; /* this one */
+    bool news;         /* the latest reply has changed them */
+
+    /* The front. */
+    uint64_t id, last_number;
+    struct hte_line *lines;                  /* by name */
+    struct hte_queue by_caller[HTE_CALLERS]; /* asks, by their caller's pid */
+    size_t asks_bytes, casts;
+    _Atomic uint64_t asks, refused, expired, dropped, in_doubt;
+
+    /* The host. */
+    uint64_t last_tag;
+    size_t jobs_bytes, io_count, io_bytes, posting, listings;
+    struct hte_queue lost; /* entities that wait for their actor or storage */
+    struct hte_queue want_io, want_post;
+    struct hte_timer due_timer;
+
+    /* What takes its next step after this callback. */
+    struct hte_queue marked_lines, marked_entities;
+    bool marked_shards, marked_due;
+};
+
+static inline uint64_t hte_now(const struct hte_hub *hub)
+{
+    return ht_now_ms(hub->node);
+}
+
+/* Whether this node certainly still owns the shards that it has open. */
+static inline bool hte_is_sure(const struct hte_hub *hub)
+{
+    return hub->config.alone || hts_kv_own_lease_holds(&hub->lease);
+}
+
+/* Until this is called, the hub does nothing, and leaves the store alone. */
+void hte_hub_use(struct hte_hub *hub);
+
+/* picture.c.  name is a type's or an entity's.  These return NULL for what is
+ * not known, or without memory. */
+struct hte_type *hte_type_find(const struct hte_hub *hub, const char *name);
+struct hte_type *hte_type_get(struct hte_hub *hub, const char *name);
+struct hte_shard *hte_shard_find(const struct hte_hub *hub, const char *name);
+struct hte_member *hte_member_find(const struct hte_type *type,
+                                   const char *node);
+HT_MUSTUSE ht_err hte_picture_init(struct hte_hub *hub);
+void hte_picture_fini(struct hte_hub *hub);
+/* Whether a member of the store is connected. */
+bool hte_sees_store(const struct hte_hub *hub);
+void hte_picture_ask(struct hte_hub *hub);
+/* Takes one key's change.  Without a store, this node's own writes come here.
+ */
+void hte_picture_take(void *arg, const ht_kv_event *event);
+
+/* member.c */
+HT_MUSTUSE ht_err hte_lease_init(struct hte_hub *hub);
+void hte_members_step(struct hte_hub *hub);
+char *hte_member_key(char key[HTE_KEY_MAX],
+                     const struct hte_type *type,
+                     const char *node);
+/* Adds a put to txn; for a node alone it is done at once instead. */
+void hte_put(struct hte_hub *hub,
+             ht_kv_txn *txn,
+             const char *key,
+             const ProtobufCMessage *value,
+             uint64_t lease);
+
+/* shard.c.  The first returns how many shards the store says that we own. */
+size_t hte_shards_step(struct hte_type *type);
+/* Ends its entities without another answer or write. */
+void hte_shard_lose(struct hte_shard *shard);
+void hte_shard_check(struct hte_shard *shard);
+ht_entity_shard hte_shard_right(const struct hte_shard *shard);
+/* Whether its last owner did not hand it over. */
+bool hte_shard_was_orphan(const struct hte_shard *shard);
+const char *hte_shard_why(const struct hte_shard *shard, char why[HTE_KEY_MAX]);
+void hte_storage_failed(struct hte_type *type, const char *what, ht_err err);
+
+/* ---- the front (front.c) ------------------------------------------------ */
+
+/* Where the answer to a request goes. */
+struct hte_asker {
+    ht_call call;
+    bool wrapped; /* in a CallReply */
+    struct hte_post *post;
+    ht_ref from;
+    uint64_t deadline_ms;
+};
+
+/* A request that this node keeps until it is answered. */
+struct hte_ask {
+    struct hte_seat in_line, of_caller;
+    struct hte_line *line;
+    struct hte_asker asker;
+    Request request;
+    size_t size;
+    uint64_t first_sent_ms; /* valid if request.repeated */
+    bool sent;
+    ht_call_id flight;   /* to another node, or */
+    struct hte_job *job; /* to this one */
+    bool maybe_done;     /* by an earlier attempt */
+    bool cut_off;        /* the link to its host has ended */
+    unsigned downs;      /* hosts that went down while they had it */
+    char bytes[];
+};
+
+/* The asks for one entity, in order. */
+struct hte_line {
+    UT_hash_handle hh;
+    struct hte_hub *hub;
+    struct hte_shard *shard; /* NULL: not known yet */
+    uint64_t token;          /* with which they were sent */
+    struct hte_queue asks;
+    struct hte_seat *unsent; /* the first that is not sent */
+    size_t sent;
+    struct hte_seat marked;
+    struct hte_timer pause;
+    struct hti_backoff pauses;
+    char name[];
+};
+
+/* Copies kind, name, method, args, key and revision of the request.  NULL: it
+ * was refused, and the asker has been told. */
+struct hte_ask *hte_ask_new(struct hte_hub *hub,
+                            const Request *request,
+                            const struct hte_asker *asker);
+void hte_ask_free(struct hte_ask *ask); /* nobody is told */
+void hte_ask_answered(struct hte_ask *ask, const Reply *reply);
+void hte_line_step(struct hte_line *line);
+/* Ends what is late, and marks the lines whose owner has changed. */
+void hte_front_tick(struct hte_hub *hub);
+void hte_front_fini(struct hte_hub *hub);
+
+/* ---- entities ----------------------------------------------------------- */
+
+/* A request at its host, from its arrival until nobody can repeat it. */
+struct hte_job {
+    struct hte_seat in_entity, in_stage;
+    Hardtack__Hub__Kind kind;
+    Answer answer; /* its data is in letter, its key in hash */
+    uint8_t hash[HTE_HASH_BYTES];
+    struct hte_letter *letter; /* first the call, and later the answer */
+    uint64_t first, previous, revision; /* of the Request */
+    uint64_t arrived_ms, deadline_ms;
+    uint64_t tag, changes;   /* when it was begun */
+    uint64_t version, check; /* that its answer waits for */
+    size_t size;             /* that counts in jobs_bytes */
+    bool durable;            /* its answer belongs in the record */
+    bool chained; /* all earlier requests of its front are here, or answered */
+    bool posting; /* it counts in hub->posting */
+    /* Who waits for the answer: one of these, or none. */
+    ht_call call;
+    struct hte_ask *ask;
+    struct hte_post *post;
+};
+#define HTE_JOB(seat, member) HTE_OWNER_OF(seat, struct hte_job, member)
+
+struct hte_post {
+    TAILQ_ENTRY(hte_post) link;
+    struct hte_entity *entity;
+    Post *is;
+    uint64_t version;    /* it goes on when this is stored */
+    bool delayed, noted; /* after a crash, see post.c */
+    struct hte_job *job; /* it is under way to the entity itself, */
+    struct hte_ask *ask; /* or to another */
+};
+TAILQ_HEAD(hte_posts, hte_post);
+
+/* An entity that is in memory, with or without an actor. */
+struct hte_entity {
+    UT_hash_handle hh;
+    struct hte_hub *hub;
+    struct hte_type *type;
+    struct hte_shard *shard; /* NULL: it is lost */
+    struct hte_seat in_shard, marked, activity, for_io, for_post;
+    struct hte_timer timer;
+    uint64_t idle_ms; /* since when */
+
+    /* The record.  version counts its changes in memory. */
+    bool loaded, damaged, in_io;
+    uint64_t version, stored_version, writing_version;
+    uint64_t number, due_ms; /* of the one that is stored */
+    struct hti_bytes writing;
+    uint64_t writing_due_ms, writing_ms, io_retry_ms;
+    struct hte_letter *state;
+    uint64_t last_post, released;
+    struct hte_posts posts; /* the earliest first */
+    bool posts_marked;
+    bool woken_by_due;  /* it counts in hub->posting until it is loaded */
+    unsigned posts_out; /* under way */
+
+    /* All jobs in the order of their arrival, and the same by stage. */
+    struct hte_queue jobs, waiting, running, held, done;
+    uint64_t changes;     /* that its actors have made */
+    uint64_t asks_before; /* hub->last_number when the last job was begun */
+    uint64_t probe_ms, probe_id;
+
+    ht_ref actor;
+    bool stopping, actor_waits;
+    uint64_t woken_ms;
+    struct hte_letters kept;     /* number is the version that each waits for */
+    struct hte_letter *failure;  /* why it could not wake, */
+    struct hti_backoff failures; /* and until when that is the answer */
+    char id[];
+};
+
+/* entity.c */
+struct hte_entity *hte_entity_find(const struct hte_type *type, const char *id);
+/* Finds or adds it.  NULL: there is no room. */
+struct hte_entity *hte_entity_get(struct hte_shard *shard, const char *id);
+void hte_entity_mark(struct hte_entity *e);
+void hte_entity_step(struct hte_entity *e);
+/* Starts its actor.  False: e->failure says why not, or is NULL. */
+bool hte_entity_wake(struct hte_entity *e);
+void hte_entity_lose(struct hte_entity *e);
+void hte_entity_free(struct hte_entity *e); /* one that is lost */
+void hte_entities_tick(struct hte_type *type);
+char *hte_entity_name(const struct hte_entity *e, char name[HTE_KEY_MAX]);
+
+/* record.c */
+void hte_record_step(struct hte_entity *e);
+/* Begins the next read or write; false: none waits, or too many run. */
+bool hte_record_next(struct hte_hub *hub);
+uint64_t hte_record_due(const struct hte_entity *e);
+
+/* job.c */
+/* TAKEN: the answer goes to ask or, if that is NULL, to call. */
+Verdict hte_job_take(struct hte_hub *hub,
+                     const Request *request,
+                     ht_ref from,
+                     ht_call call,
+                     struct hte_ask *ask);
+/* Adds a job that waits.  NULL without memory. */
+struct hte_job *
+hte_job_new(struct hte_entity *e, const Request *request, ht_ref from);
+struct hte_job *
+hte_job_find(const struct hte_entity *e, uint64_t front, uint64_t number);
+/* Takes the letter with the answer; NULL: there was no memory for it. */
+void hte_job_end(struct hte_entity *e,
+                 struct hte_job *job,
+                 struct hte_letter *letter);
+void hte_job_answer(struct hte_entity *e,
+                    struct hte_job *job,
+                    ht_err err,
+                    ht_bytes data);
+void hte_job_free(struct hte_entity *e, struct hte_job *job);
+void hte_jobs_step(struct hte_entity *e);
+/* Has the fronts send the jobs of a stage again. */
+void hte_jobs_return(struct hte_entity *e, struct hte_queue *stage);
+void hte_reply(struct hte_hub *hub, ht_call call, const Reply *reply);
+
+/* once.c */
+void hte_once_set_key(struct hte_job *job, const char *key);
+/* Takes an answer of the record.  False without memory. */
+bool hte_once_restore(struct hte_entity *e, const Answer *answer);
+/* Forgets the answers that are old, or that the front of `by` has; may be NULL.
+ */
+void hte_once_forget(struct hte_entity *e, const struct hte_job *by);
+/* The job that has begun with the same key; NULL: none. */
+struct hte_job *hte_once_twin(const struct hte_entity *e,
+                              const struct hte_job *job);
+/* Answers a job that must not reach the actor, and returns whether it has. */
+bool hte_once_answer(struct hte_entity *e,
+                     struct hte_job *job,
+                     struct hte_job *twin);
+/* The job has its answer. */
+void hte_once_remember(struct hte_entity *e, struct hte_job *job, bool changed);
+
+/* post.c */
+/* Takes is, also if it returns false: it is not valid, or memory is short. */
+bool hte_post_add(struct hte_entity *e, Post *is);
+void hte_post_withdraw(struct hte_entity *e, uint64_t id);
+/* Its job or ask has ended: with an answer, or without. */
+void hte_post_answered(struct hte_post *post, ht_err err, ht_bytes reason);
+void hte_post_returned(struct hte_post *post);
+void hte_posts_step(struct hte_entity *e);
+void hte_posts_revive(struct hte_entity *e);
+void hte_posts_free(struct hte_entity *e);
+bool hte_may_post(const struct hte_hub *hub);
+void hte_posting_ended(struct hte_hub *hub);
+
+/* due.c */
+void hte_due_step(struct hte_hub *hub);
+void hte_due_clear(struct hte_shard *shard);
+
+/* cycle.c */
+void hte_cycle_look(struct hte_entity *e, uint64_t now_ms);
+void hte_cycle_probe(struct hte_hub *hub, const Probe *probe);
+
+/* service.c */
+extern const ProtobufCService hte_service;
+ht_err hte_serve(struct hte_hub *hub, const ht_msg *msg, ht_call call);
+/* Answers the questions in hub->early that need not wait, or fails all. */
+void hte_serve_early(struct hte_hub *hub, bool fail);
+void hte_answer_where(struct hte_entity *e, struct hte_job *job);
+
+/* metrics.c */
+HT_MUSTUSE ht_err hte_hub_show(struct hte_hub *hub);
+HT_MUSTUSE ht_err hte_type_show(struct hte_type *type);
+
+#endif /* HTE_HUB_H */

@@ -1,0 +1,382 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* job.c - a request at its host:
+ *
+ *   waiting --> running --answer--> held --stored, and the lease holds--> done
+ *
+ * A job that is done stays for as long as its request may come again (once.c).
+ */
+#include "addons/entity/hub.h"
+
+#define BYTES_MAX ((size_t)256 << 20) /* of the jobs that wait on a node */
+/* With these three, a record has room for the numbers of all answers. */
+#define RUNNING_MAX 1024
+#define HELD_MAX    1024
+#define DONE_MAX    2048
+/* The actor is ended if it does not answer in time.  A caller must not be able
+ * to cause that by a short timeout. */
+#define RUN_MIN_MS 6000
+
+/* ---- arriving ----------------------------------------------------------- */
+
+struct hte_job *
+hte_job_find(const struct hte_entity *e, uint64_t front, uint64_t number)
+{
+    for (struct hte_seat *s = e->jobs.last; s != NULL; s = s->previous) {
+        struct hte_job *job = HTE_JOB(s, in_entity);
+
+        if (job->answer.number == number && job->answer.front == front) {
+            return job;
+        }
+    }
+    return NULL;
+}
+
+/* With a service, the method says whether its handler answers. */
+static bool is_cast(const struct hte_type *type, const Request *request)
+{
+    const ProtobufCService *service = type->spec.actor.behavior->service;
+    const ProtobufCMethodDescriptor *method =
+        service != NULL ? protobuf_c_service_descriptor_get_method_by_name(
+                              service->descriptor, request->method)
+                        : NULL;
+
+    return method != NULL ? strcmp(method->output->name, "hardtack.None") == 0
+                          : request->kind == KIND(CAST);
+}
+
+struct hte_job *
+hte_job_new(struct hte_entity *e, const Request *request, ht_ref from)
+{
+    struct hte_letter *letter =
+        hte_letter_new(HTE_CALL, 0, request->method, hte_bytes(request->args));
+    struct hte_job *job = letter != NULL ? hti_alloc(sizeof(*job)) : NULL;
+    uint64_t now_ms = hte_now(e->hub);
+
+    if (job == NULL) {
+        ht_letter_free(letter);
+        return NULL;
+    }
+    letter->call.from = from;
+    letter->call.cast = is_cast(e->type, request);
+    *job = (struct hte_job){.kind = request->kind,
+                            .answer = HARDTACK__HUB__ANSWER__INIT,
+                            .letter = letter,
+                            .first = request->first,
+                            .previous = request->previous,
+                            .revision = request->revision,
+                            .arrived_ms = now_ms,
+                            .deadline_ms = request->timeout_ms == HT_INFINITE
+                                               ? UINT64_MAX
+                                               : now_ms + request->timeout_ms,
+                            .size = sizeof(*job) + strlen(request->method) +
+                                    request->args.len};
+    job->answer.front = request->front;
+    job->answer.number = request->number;
+    hte_once_set_key(job, request->key);
+    e->hub->jobs_bytes += job->size;
+    hte_seat_move(&job->in_entity, &e->jobs);
+    hte_seat_move(&job->in_stage, &e->waiting);
+    return job;
+}
+
+void hte_reply(struct hte_hub *hub, ht_call call, const Reply *reply)
+{
+    ht_args args = HT_REPLY_INIT;
+
+    ht_args_message(&args, &reply->base);
+    (void)ht_args_reply(hub->self, call, &args);
+}
+
+static void tell(struct hte_entity *e, struct hte_job *job, Verdict verdict)
+{
+    Reply reply = HARDTACK__HUB__REPLY__INIT;
+
+    reply.verdict = verdict;
+    if (verdict == VERDICT(TAKEN)) {
+        reply.err = job->answer.err;
+        reply.data = job->answer.data;
+    }
+    if (job->ask != NULL) {
+        hte_ask_answered(job->ask, &reply);
+    } else if (job->call.id != 0) {
+        hte_reply(e->hub, job->call, &reply);
+        job->call.id = 0;
+    }
+}
+
+/* A request must not overtake an earlier one that was lost or refused. */
+static bool is_in_order(const struct hte_entity *e, const Request *request)
+{
+    const struct hte_job *before =
+        request->previous != 0
+            ? hte_job_find(e, request->front, request->previous)
+            : NULL;
+
+    return request->previous == 0 || (before != NULL && before->chained);
+}
+
+static bool is_full(struct hte_entity *e)
+{
+    bool full = e->waiting.count >= e->type->spec.waiting_max ||
+                e->hub->jobs_bytes >= BYTES_MAX;
+
+    if (full) {
+        e->type->n.refused_waiting++;
+    }
+    return full;
+}
+
+static Verdict admit(struct hte_entity *e,
+                     const Request *request,
+                     ht_ref from,
+                     struct hte_job **ret_job)
+{
+    struct hte_job *job = request->repeated
+                              ? hte_job_find(e, request->front, request->number)
+                              : NULL;
+
+    if (job == NULL && is_full(e)) {
+        return VERDICT(FULL);
+    }
+    if (!is_in_order(e, request) || (job != NULL && job->ask != NULL)) {
+        return VERDICT(AGAIN);
+    }
+    if (job != NULL) {
+        e->type->n.repeated++;
+        tell(e, job, VERDICT(AGAIN)); /* closes the earlier attempt */
+        if (job->in_stage.queue == &e->done) {
+            hte_seat_move(&job->in_stage, &e->held);
+        }
+    }
+    *ret_job = job != NULL ? job : hte_job_new(e, request, from);
+    return *ret_job != NULL ? VERDICT(TAKEN) : VERDICT(FULL);
+}
+
+Verdict hte_job_take(struct hte_hub *hub,
+                     const Request *request,
+                     ht_ref from,
+                     ht_call call,
+                     struct hte_ask *ask)
+{
+    struct hte_shard *shard =
+        ask != NULL ? ask->line->shard : hte_shard_find(hub, request->name);
+    struct hte_entity *e;
+    struct hte_job *job = NULL;
+    Verdict verdict;
+
+    if (shard == NULL || shard->state != HTE_OPEN ||
+        shard->held != request->token) {
+        return VERDICT(AGAIN);
+    }
+    e = hte_entity_get(shard, strchr(request->name, '/') + 1);
+    verdict = e != NULL ? admit(e, request, from, &job) : VERDICT(FULL);
+    if (job != NULL) {
+        job->chained = true;
+        job->call = call;
+        job->ask = ask;
+        if (ask != NULL) {
+            ask->job = job;
+        }
+        hte_seat_move(&e->activity, &e->type->busy);
+    }
+    return verdict;
+}
+
+/* ---- ending ------------------------------------------------------------- */
+
+static void drop_letter(struct hte_entity *e, struct hte_job *job)
+{
+    e->hub->jobs_bytes -= job->size;
+    job->size = 0;
+    ht_letter_free(job->letter);
+    job->letter = NULL;
+}
+
+void hte_job_free(struct hte_entity *e, struct hte_job *job)
+{
+    if (job->post != NULL) {
+        hte_post_returned(job->post);
+    }
+    if (job->posting) {
+        hte_posting_ended(e->hub);
+    }
+    drop_letter(e, job);
+    hte_seat_move(&job->in_entity, NULL);
+    hte_seat_move(&job->in_stage, NULL);
+    hti_free(job);
+}
+
+static void unchain(const struct hte_entity *e)
+{
+    for (struct hte_seat *s = e->jobs.first; s != NULL; s = s->next) {
+        HTE_JOB(s, in_entity)->chained = false;
+    }
+}
+
+static void give_back(struct hte_entity *e, struct hte_job *job)
+{
+    tell(e, job, VERDICT(AGAIN));
+    hte_job_free(e, job);
+}
+
+void hte_jobs_return(struct hte_entity *e, struct hte_queue *stage)
+{
+    while (stage->count > 0) {
+        give_back(e, HTE_JOB(stage->first, in_stage));
+    }
+    unchain(e);
+}
+
+void hte_job_end(struct hte_entity *e,
+                 struct hte_job *job,
+                 struct hte_letter *letter)
+{
+    bool changed =
+        job->in_stage.queue == &e->running && job->changes != e->changes;
+
+    drop_letter(e, job);
+    job->letter = letter;
+    job->answer.err = letter != NULL ? letter->err : HT_EFAILED;
+    job->answer.data =
+        letter != NULL && (job->kind != KIND(POST) || letter->err != HT_OK) &&
+                job->kind != KIND(CAST)
+            ? letter->data
+            : (ProtobufCBinaryData){0};
+    hte_seat_move(&job->in_stage, &e->held);
+    if (job->post != NULL) {
+        hte_post_answered(job->post, (ht_err)job->answer.err,
+                          hte_bytes(job->answer.data));
+    }
+    hte_once_remember(e, job, changed);
+    job->version = e->version;
+    job->check = e->type->spec.confirm && !changed ? e->shard->checks + 1 : 0;
+    hte_entity_mark(e);
+}
+
+void hte_job_answer(struct hte_entity *e,
+                    struct hte_job *job,
+                    ht_err err,
+                    ht_bytes data)
+{
+    struct hte_letter *letter = hte_letter_new(HTE_ANSWER, 0, "", data);
+
+    if (letter != NULL) {
+        letter->err = err;
+    }
+    hte_job_end(e, job, letter);
+}
+
+/* Nobody sees what may still be lost, or what another node may have changed. */
+static bool release(struct hte_entity *e, struct hte_job *job)
+{
+    if (job->version > e->stored_version) {
+        return false;
+    }
+    if (job->check > e->shard->checked) {
+        hte_shard_check(e->shard);
+        return false;
+    }
+    tell(e, job, VERDICT(TAKEN));
+    hte_seat_move(&job->in_stage, &e->done);
+    if (job->posting) {
+        hte_job_free(e, job);
+    }
+    return true;
+}
+
+/* ---- beginning ---------------------------------------------------------- */
+
+static void run(struct hte_entity *e, struct hte_job *job, uint64_t now_ms)
+{
+    struct hte_letter *letter = job->letter;
+    uint64_t ms =
+        job->kind == KIND(CALL) ? job->deadline_ms - now_ms : HTE_POST_MS;
+
+    job->tag =
+        ++e->hub->last_tag << 1 | (job->kind == KIND(POST) ? HTE_TAG_POST : 0);
+    job->changes = e->changes;
+    job->letter = NULL;
+    letter->number = job->tag;
+    letter->call.timeout_ms =
+        (uint32_t)hte_min(ms > RUN_MIN_MS ? ms : RUN_MIN_MS, HT_INFINITE);
+    e->asks_before = e->hub->last_number;
+    e->probe_ms = now_ms;
+    e->type->n.calls++;
+    hte_seat_move(&job->in_stage, &e->running);
+    hte_live_send(e->hub->node, e->actor, letter);
+}
+
+/* When the fronts send these again, they say which answers they have.  The
+ * posts of other entities fail instead, because their releases are behind them.
+ */
+static void make_room(struct hte_entity *e, struct hte_job *job)
+{
+    e->type->n.refused_answers++;
+    if (job->kind == KIND(POST)) {
+        hte_job_answer(e, job, HT_EOVERLOAD,
+                       hte_text("the entity remembers too many answers"));
+        return;
+    }
+    for (struct hte_seat *s = e->waiting.first, *next; s != NULL; s = next) {
+        next = s->next;
+        if (HTE_JOB(s, in_stage)->kind <= KIND(CAST)) {
+            give_back(e, HTE_JOB(s, in_stage));
+        }
+    }
+    unchain(e);
+}
+
+/* False: it must wait. */
+static bool begin(struct hte_entity *e, struct hte_job *job)
+{
+    uint64_t now_ms = hte_now(e->hub);
+    struct hte_job *twin;
+
+    hte_once_forget(e, job);
+    twin = hte_once_twin(e, job);
+    if (twin != NULL && twin->in_stage.queue == &e->running) {
+        return false;
+    }
+    if (e->damaged) {
+        hte_job_answer(e, job, HT_EFAILED, hte_text(ht_strerror(HT_ECORRUPT)));
+    } else if (hte_once_answer(e, job, twin)) {
+        return true;
+    } else if (job->kind >= KIND(WHERE)) {
+        hte_answer_where(e, job);
+    } else if (now_ms >= job->deadline_ms) {
+        hte_job_answer(e, job, HT_ETIMEDOUT, hte_text(""));
+    } else if (e->done.count >= DONE_MAX && !job->posting) {
+        make_room(e, job);
+    } else if (!ht_ref_is_none(e->actor) || hte_entity_wake(e)) {
+        run(e, job, now_ms);
+    } else if (e->failure != NULL) {
+        hte_job_answer(e, job, HT_EFAILED, hte_bytes(e->failure->data));
+    } else {
+        return false;
+    }
+    return true;
+}
+
+static bool may_begin(const struct hte_entity *e)
+{
+    return e->waiting.count > 0 && e->shard->state == HTE_OPEN &&
+           !e->stopping && e->held.count < HELD_MAX &&
+           e->running.count < (e->type->spec.interleave ? RUNNING_MAX : 1);
+}
+
+void hte_jobs_step(struct hte_entity *e)
+{
+    if (e->held.count + e->waiting.count == 0 || !hte_is_sure(e->hub)) {
+        return;
+    }
+    while (e->held.count > 0 && release(e, HTE_JOB(e->held.first, in_stage))) {
+    }
+    while (may_begin(e) && begin(e, HTE_JOB(e->waiting.first, in_stage))) {
+    }
+    /* An operator who asks why an entity is stuck must not wait behind it. */
+    if (e->waiting.count > 0 &&
+        HTE_JOB(e->waiting.last, in_stage)->kind == KIND(WHERE) &&
+        e->held.count + e->done.count < DONE_MAX) {
+        hte_answer_where(e, HTE_JOB(e->waiting.last, in_stage));
+    }
+}

@@ -1,0 +1,50 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* letter.c - the letters of live.h. */
+#include <string.h>
+
+#include "addons/entity/live.h"
+
+struct hte_letter *hte_letter_new(enum hte_letter_kind kind,
+                                  uint64_t number,
+                                  const char *text,
+                                  ht_bytes data)
+{
+    size_t size = strlen(text) + 1;
+    struct hte_letter *letter =
+        ht_letter_new(sizeof(*letter) + size + data.len);
+
+    if (letter == NULL) {
+        return NULL;
+    }
+    *letter =
+        (struct hte_letter){.kind = kind,
+                            .number = number,
+                            .data = {data.len, (uint8_t *)letter->text + size}};
+    memcpy(letter->text, text, size);
+    if (data.data != NULL) {
+        memcpy(letter->data.data, data.data, data.len);
+    }
+    return letter;
+}
+
+struct hte_letter *hte_letter_pack(enum hte_letter_kind kind,
+                                   const ProtobufCMessage *message)
+{
+    struct hte_letter *letter = hte_letter_new(
+        kind, 0, "",
+        (ht_bytes){NULL, protobuf_c_message_get_packed_size(message)});
+
+    if (letter != NULL) {
+        (void)protobuf_c_message_pack(message, letter->data.data);
+    }
+    return letter;
+}
+
+void hte_letters_free(void *first)
+{
+    for (struct hte_letter *letter = first, *next; letter != NULL;
+         letter = next) {
+        next = STAILQ_NEXT(letter, link);
+        ht_letter_free(letter);
+    }
+}

@@ -1,0 +1,587 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "addons/entity/live.h"
+
+#include <hardtack/args.h>
+#include <hardtack/hardtack.pb-c.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "addons/entity/place.h"
+#include "base/reserved.h"
+#include "base/table.h"
+#include "base/utf8.h"
+
+#define KEPT_MAX      1024
+#define REASON_MAX    120 /* bytes of the reason why the actor has ended */
+#define POST_ARGS_MAX ((size_t)64 * 1024)
+#define POST_GROWTH   40 /* bytes that the hub may add to a packed Post */
+#define EVERY_MIN_MS  1000
+#define AFTER_MAX_MS  (UINT64_C(1) << 48)
+
+/* What the actor must know of a post that the hub has. */
+struct posted {
+    LIST_ENTRY(posted) link;
+    uint64_t id;
+    size_t bytes;
+    bool to_self, withdrawn;
+    char name[];
+};
+
+struct live {
+    ht_layer layer;
+    ht_behavior behavior; /* the program's, with our init and terminate */
+    const ht_behavior *own;
+    void *arg;
+    const ProtobufCMessageDescriptor *descriptor;
+    ProtobufCMessage *state;
+    ht_ref hub, from;
+    ht_err (*to_hub)(ht_actor *hub, void *letters);
+    struct hte_letters changes, others; /* that the hub does not have yet */
+    struct hte_letter *end;             /* its err is set: the actor must end */
+    LIST_HEAD(, posted) posts;
+    uint64_t token, last_post;
+    size_t state_bytes, posts_bytes;
+    uint32_t posts_count, open_calls, kept_count;
+    bool interleave, woken, changed, waiting;
+    bool urgent; /* send the changes, although a call is open */
+    char id[];
+};
+
+/* Ends the actor after this callback, without the changes that the hub does
+ * not have yet. */
+static void abandon(struct live *live, ht_err err, const char *reason)
+{
+    if (live->end->err == HT_OK) {
+        live->end->err = err;
+        live->end->data.len = strnlen(reason, REASON_MAX);
+        memcpy(live->end->data.data, reason, live->end->data.len);
+    }
+}
+
+static void starve(struct live *live)
+{
+    abandon(live, HT_EFAILED, ht_strerror(HT_ENOMEM));
+}
+
+static void
+add(struct live *live, struct hte_letters *list, struct hte_letter *letter)
+{
+    if (letter != NULL) {
+        STAILQ_INSERT_TAIL(list, letter, link);
+    } else {
+        starve(live);
+    }
+}
+
+/* ---- to the hub --------------------------------------------------------- */
+
+static void answered(ht_actor *self, uint64_t tag, const ht_reply *reply)
+{
+    struct live *live = (struct live *)ht_layer_of(self);
+    struct hte_letter *letter = hte_letter_new(
+        HTE_ANSWER, tag, "",
+        reply->err == HT_OK ? (ht_bytes){reply->data, reply->len}
+                            : (ht_bytes){reply->reason, strlen(reply->reason)});
+
+    live->open_calls--;
+    if (letter != NULL) {
+        letter->err = reply->err;
+    }
+    add(live, &live->others, letter);
+    /* Otherwise the rest of this call could run in the middle of the next. */
+    if (reply->err == HT_ETIMEDOUT && !live->interleave) {
+        abandon(live, reply->err, "the handler has not answered");
+    }
+}
+
+/* A post that has failed comes again, so what it has changed must not stay. */
+static void check_changes(struct live *live)
+{
+    const struct hte_letter *l;
+
+    STAILQ_FOREACH (l, &live->others, link) {
+        if (l->kind == HTE_ANSWER && l->err != HT_OK &&
+            (l->number & HTE_TAG_POST) != 0) {
+            abandon(live, HT_EFAILED, "a post has failed after a change");
+        }
+    }
+    if (live->state_bytes + live->posts_bytes > HTE_BODY_MAX) {
+        abandon(live, HT_ETOOBIG, "state and posts have more than 768 KiB");
+    }
+}
+
+static void collect(const ht_actor *self, struct live *live)
+{
+    bool waiting = live->kept_count > 0 || ht_is_waiting(self);
+
+    if (live->changed) {
+        struct hte_letter *letter = hte_letter_pack(HTE_STATE, live->state);
+
+        live->state_bytes = letter != NULL ? letter->data.len : 0;
+        add(live, &live->changes, letter);
+    }
+    if (waiting != live->waiting) {
+        add(live, &live->others,
+            hte_letter_new(HTE_WAITING, waiting, "", (ht_bytes){0}));
+    }
+    if (!STAILQ_EMPTY(&live->changes)) {
+        check_changes(live);
+    }
+    live->waiting = waiting;
+    live->changed = live->urgent = false;
+    STAILQ_CONCAT(&live->changes, &live->others);
+}
+
+static void tell_hub(const ht_actor *self,
+                     const struct live *live,
+                     struct hte_letter *first)
+{
+    first->entity = live->end->entity;
+    ht_letter_send(ht_actor_node(self), live->hub, first, live->to_hub,
+                   hte_letters_free);
+}
+
+static ht_err after(ht_actor *self)
+{
+    struct live *live = (struct live *)ht_layer_of(self);
+
+    if (live->open_calls > 0 && !live->interleave && !live->urgent) {
+        return live->end->err;
+    }
+    collect(self, live);
+    if (live->end->err == HT_OK && !STAILQ_EMPTY(&live->changes)) {
+        tell_hub(self, live, STAILQ_FIRST(&live->changes));
+        STAILQ_INIT(&live->changes);
+    }
+    return live->end->err;
+}
+
+/* ---- state and posts ---------------------------------------------------- */
+
+static bool set_state(struct live *live, ProtobufCBinaryData packed)
+{
+    const ProtobufCMessageDescriptor *type = live->descriptor;
+    ProtobufCMessage *state =
+        packed.len > 0
+            ? protobuf_c_message_unpack(type, NULL, packed.len, packed.data)
+            : malloc(type->sizeof_message);
+
+    if (state == NULL) {
+        return false;
+    }
+    if (packed.len == 0) {
+        protobuf_c_message_init(type, state);
+    }
+    protobuf_c_message_free_unpacked(live->state, NULL);
+    live->state = state;
+    return true;
+}
+
+static void posted_add(struct live *live, const Post *post)
+{
+    size_t size = strlen(post->name) + 1;
+    struct posted *p = malloc(sizeof(*p) + size);
+
+    if (p == NULL) {
+        starve(live);
+        return;
+    }
+    *p = (struct posted){.id = post->id,
+                         .bytes = hardtack__hub__post__get_packed_size(post) +
+                                  POST_GROWTH,
+                         .to_self = post->to[0] == '\0'};
+    memcpy(p->name, post->name, size);
+    LIST_INSERT_HEAD(&live->posts, p, link);
+    live->posts_count++;
+    live->posts_bytes += p->bytes;
+}
+
+static void posted_free(struct live *live, struct posted *p)
+{
+    if (p != NULL) {
+        LIST_REMOVE(p, link);
+        live->posts_count--;
+        live->posts_bytes -= p->bytes;
+        free(p);
+    }
+}
+
+static struct posted *posted_by_id(const struct live *live, uint64_t id)
+{
+    struct posted *p = LIST_FIRST(&live->posts);
+
+    while (p != NULL && p->id != id) {
+        p = LIST_NEXT(p, link);
+    }
+    return p;
+}
+
+static struct posted *posted_by_name(const struct live *live, const char *name)
+{
+    struct posted *p =
+        name != NULL && name[0] != '\0' ? LIST_FIRST(&live->posts) : NULL;
+
+    while (p != NULL && (p->withdrawn || strcmp(p->name, name) != 0)) {
+        p = LIST_NEXT(p, link);
+    }
+    return p;
+}
+
+/* A post to another entity takes room until the hub has released it there. */
+static void withdraw(struct live *live, struct posted *p)
+{
+    add(live, &live->changes,
+        hte_letter_new(HTE_UNPOST, p->id, "", (ht_bytes){0}));
+    p->withdrawn = true;
+    if (p->to_self) {
+        posted_free(live, p);
+    }
+}
+
+/* ---- from the hub ------------------------------------------------------- */
+
+static void take_post(struct live *live, const struct hte_letter *letter)
+{
+    Post *post =
+        hardtack__hub__post__unpack(NULL, letter->data.len, letter->data.data);
+
+    if (post == NULL) {
+        starve(live);
+        return;
+    }
+    posted_add(live, post);
+    hardtack__hub__post__free_unpacked(post, NULL);
+}
+
+static ht_err
+wake(ht_actor *self, struct live *live, const struct hte_letter *letter)
+{
+    ht_err err = HT_OK;
+
+    live->state_bytes = letter->data.len;
+    if (live->descriptor != NULL && !set_state(live, letter->data)) {
+        return HT_ECORRUPT;
+    }
+    if (live->own->init != NULL) {
+        err = live->own->init(self, live->arg);
+    }
+    live->woken = err == HT_OK;
+    return err;
+}
+
+static ht_err
+handle(ht_actor *self, struct live *live, const struct hte_letter *letter)
+{
+    live->open_calls++;
+    live->end->number = letter->number;
+    live->from = letter->call.from;
+    /* The post was taken back while this letter was on its way. */
+    if (letter->call.post != 0 &&
+        posted_by_id(live, letter->call.post) == NULL) {
+        answered(self, letter->number, &(ht_reply){.reason = ""});
+        return HT_OK;
+    }
+    return ht_layer_handle(
+        self, &(ht_layer_msg){.variant = letter->text,
+                              .args = hte_bytes(letter->data),
+                              .from = letter->call.from,
+                              .tag = letter->number,
+                              .cast = letter->call.cast,
+                              .timeout_ms = letter->call.timeout_ms});
+}
+
+static ht_err
+take(ht_actor *self, struct live *live, const struct hte_letter *letter)
+{
+    if (letter->kind == HTE_CALL) {
+        return handle(self, live, letter);
+    }
+    if (letter->kind == HTE_STATE) {
+        return wake(self, live, letter);
+    }
+    if (letter->kind == HTE_POST) {
+        take_post(live, letter);
+    } else if (letter->kind == HTE_UNPOST) {
+        posted_free(live, posted_by_id(live, letter->number));
+    } else if (letter->kind == HTE_SLEEP) {
+        (void)ht_stop(ht_actor_node(self), ht_self(self), "it sleeps");
+    } else {
+        live->kept_count--;
+        letter->kept.fn(self, letter->kept.arg);
+    }
+    return HT_OK;
+}
+
+static ht_err on_letters(ht_actor *self, void *first)
+{
+    ht_err err = HT_OK;
+
+    for (const struct hte_letter *l = first; l != NULL && err == HT_OK;
+         l = STAILQ_NEXT(l, link)) {
+        err = take(self, (struct live *)ht_layer_of(self), l);
+    }
+    hte_letters_free(first);
+    return err;
+}
+
+void hte_live_send(ht_node *node, ht_ref live, struct hte_letter *first)
+{
+    ht_letter_send(node, live, first, on_letters, hte_letters_free);
+}
+
+bool hte_live_stop(ht_node *node, ht_ref live)
+{
+    struct hte_letter *letter = hte_letter_new(HTE_SLEEP, 0, "", (ht_bytes){0});
+
+    if (letter != NULL) {
+        hte_live_send(node, live, letter);
+    }
+    return letter != NULL;
+}
+
+/* ---- life --------------------------------------------------------------- */
+
+/* This runs in the hub's turn, so the program's init comes later. */
+static ht_err on_init(ht_actor *self, void *arg)
+{
+    struct live *live = arg;
+
+    ht_set_layer(self, &live->layer);
+    ht_set_state(self, live->arg);
+    return HT_OK;
+}
+
+static void live_free(struct live *live)
+{
+    for (struct posted *p = LIST_FIRST(&live->posts), *next; p != NULL;
+         p = next) {
+        next = LIST_NEXT(p, link);
+        free(p);
+    }
+    hte_letters_free(STAILQ_FIRST(&live->changes));
+    hte_letters_free(STAILQ_FIRST(&live->others));
+    protobuf_c_message_free_unpacked(live->state, NULL);
+    free(live);
+}
+
+static void on_terminate(ht_actor *self, const ht_exit *why)
+{
+    struct live *live = (struct live *)ht_layer_of(self);
+
+    if (why->kind != HT_EXIT_SHUTDOWN) {
+        abandon(live, HT_EFAILED,
+                why->text[0] != '\0' ? why->text : "the entity has stopped");
+    }
+    if (!live->woken && why->kind == HT_EXIT_FAILED) {
+        live->end->kind = HTE_NOT_WOKEN;
+    }
+    if (live->woken && live->own->terminate != NULL) {
+        live->own->terminate(self, why);
+    }
+    ht_set_layer(self, NULL);
+    tell_hub(self, live, live->end);
+    live_free(live);
+}
+
+static struct live *live_new(ht_ref hub, const struct hte_live_spec *spec)
+{
+    const ht_entity_type *type = spec->type;
+    size_t size = strlen(spec->id) + 1;
+    struct live *live = malloc(sizeof(*live) + size);
+
+    if (live != NULL) {
+        *live = (struct live){.layer = {after, answered},
+                              .behavior = *type->actor.behavior,
+                              .own = type->actor.behavior,
+                              .arg = type->actor.arg,
+                              .descriptor = type->state,
+                              .hub = hub,
+                              .to_hub = spec->to_hub,
+                              .token = spec->token,
+                              .last_post = spec->last_post,
+                              .interleave = type->interleave};
+        live->behavior.init = on_init;
+        live->behavior.terminate = on_terminate;
+        STAILQ_INIT(&live->changes);
+        STAILQ_INIT(&live->others);
+        memcpy(live->id, spec->id, size);
+    }
+    return live;
+}
+
+ht_err
+hte_live_start(ht_actor *hub, const struct hte_live_spec *spec, ht_ref *ret_ref)
+{
+    struct live *live = live_new(ht_self(hub), spec);
+    struct hte_letter *end =
+        hte_letter_new(HTE_ENDED, 0, "", (ht_bytes){NULL, REASON_MAX});
+    ht_actor_spec actor = spec->type->actor;
+    ht_err err = HT_ENOMEM;
+
+    if (live != NULL && end != NULL) {
+        end->entity = spec->entity;
+        live->end = end;
+        actor.name = NULL;
+        actor.behavior = &live->behavior;
+        actor.arg = live;
+        err = ht_spawn(ht_actor_node(hub), &actor, ret_ref);
+    }
+    if (err != HT_OK) {
+        ht_letter_free(end);
+        free(live);
+    }
+    return err;
+}
+
+/* ---- hardtack/entity.h -------------------------------------------------- */
+
+static struct live *live_of(const ht_actor *self)
+{
+    ht_layer *layer = ht_layer_of(self);
+
+    return layer != NULL && layer->after == after ? (struct live *)layer : NULL;
+}
+
+const char *ht_entity_id(const ht_actor *self)
+{
+    return live_of(self) != NULL ? live_of(self)->id : NULL;
+}
+
+ht_ref ht_entity_from(const ht_actor *self)
+{
+    return live_of(self) != NULL ? live_of(self)->from : (ht_ref){0};
+}
+
+uint64_t ht_entity_token(const ht_actor *self)
+{
+    return live_of(self) != NULL ? live_of(self)->token : 0;
+}
+
+const void *ht_entity_state(const ht_actor *self)
+{
+    return live_of(self) != NULL ? live_of(self)->state : NULL;
+}
+
+void *ht_entity_change(ht_actor *self)
+{
+    struct live *live = live_of(self);
+
+    if (live == NULL || live->state == NULL) {
+        return NULL;
+    }
+    live->changed = true;
+    return live->state;
+}
+
+ht_err
+ht_entity_kept(ht_actor *self, void (*fn)(ht_actor *self, void *arg), void *arg)
+{
+    struct live *live = live_of(self);
+    struct hte_letter *letter;
+
+    if (live == NULL || fn == NULL) {
+        return HT_EINVAL;
+    }
+    if (live->kept_count == KEPT_MAX) {
+        return HT_EBUSY;
+    }
+    letter = hte_letter_new(HTE_KEPT, 0, "", (ht_bytes){0});
+    if (letter == NULL) {
+        return HT_ENOMEM;
+    }
+    letter->kept.fn = fn;
+    letter->kept.arg = arg;
+    add(live, &live->others, letter);
+    live->kept_count++;
+    live->urgent = true;
+    return HT_OK;
+}
+
+void ht_entity_forget(ht_actor *self)
+{
+    struct live *live = live_of(self);
+
+    if (live == NULL) {
+        return;
+    }
+    if (ht_entity_change(self) != NULL &&
+        !set_state(live, (ProtobufCBinaryData){0})) {
+        starve(live);
+    }
+    for (struct posted *p = LIST_FIRST(&live->posts), *next; p != NULL;
+         p = next) {
+        next = LIST_NEXT(p, link);
+        withdraw(live, p);
+    }
+}
+
+static bool is_word(const char *text)
+{
+    return strlen(text) <= HTE_NAME_MAX && hti_utf8_valid(text, strlen(text));
+}
+
+static bool is_valid(const ht_entity_message *m)
+{
+    return m != NULL && !HTI_ASKS_MORE(m) && m->method != NULL &&
+           is_word(m->method) && (m->name == NULL || is_word(m->name)) &&
+           (m->to == NULL || hte_id_of(m->to) != NULL) &&
+           (m->every_ms == 0 || m->every_ms >= EVERY_MIN_MS) &&
+           m->every_ms < AFTER_MAX_MS && m->after_ms < AFTER_MAX_MS;
+}
+
+static void
+add_post(ht_actor *self, const ht_entity_message *m, const ht_args *args)
+{
+    struct live *live = (struct live *)ht_layer_of(self);
+    Post post = HARDTACK__HUB__POST__INIT;
+    /* So a million hourly posts are not all due at the full hour. */
+    uint64_t spread_ms =
+        hti_hash_alike(live->id, strlen(live->id), 1) % (m->every_ms / 10 + 1);
+
+    (void)ht_entity_unpost(self, m->name);
+    post.id = ++live->last_post;
+    post.name = hte_lend(m->name != NULL ? m->name : "");
+    post.to = hte_lend(m->to != NULL ? m->to : "");
+    post.method = hte_lend(m->method);
+    post.args = (ProtobufCBinaryData){args->len, args->data};
+    post.due_ms = ht_wall_ms(ht_actor_node(self)) + m->after_ms + spread_ms;
+    post.every_ms = m->every_ms;
+    posted_add(live, &post);
+    add(live, &live->changes, hte_letter_pack(HTE_POST, &post.base));
+}
+
+ht_err ht_entity_post(ht_actor *self, const ht_entity_message *message)
+{
+    const Hardtack__Empty empty = HARDTACK__EMPTY__INIT;
+    const struct live *live = live_of(self);
+    const struct posted *old;
+    ht_args args = HT_ARGS_INIT;
+    ht_err err;
+
+    if (live == NULL || !is_valid(message)) {
+        return HT_EINVAL;
+    }
+    old = posted_by_name(live, message->name);
+    if (live->posts_count >= HTE_POSTS_MAX && (old == NULL || !old->to_self)) {
+        return HT_EBUSY;
+    }
+    ht_args_message(&args, message->args != NULL ? message->args : &empty.base);
+    err = args.len > POST_ARGS_MAX ? HT_ETOOBIG : args.err;
+    if (err == HT_OK) {
+        add_post(self, message, &args);
+    }
+    ht_args_fini(&args);
+    return err;
+}
+
+ht_err ht_entity_unpost(ht_actor *self, const char *name)
+{
+    struct live *live = live_of(self);
+    struct posted *p = live != NULL ? posted_by_name(live, name) : NULL;
+
+    if (p == NULL) {
+        return live != NULL ? HT_ENOENT : HT_EINVAL;
+    }
+    withdraw(live, p);
+    return HT_OK;
+}

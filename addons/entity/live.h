@@ -1,0 +1,107 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* live.h - the actor of an awake entity, and the letters between it and the
+ * hub.
+ *
+ * The actor has the unpacked state, and runs the program's callbacks.  It sends
+ * its changes and answers to the hub together, so that the hub never has a
+ * change without the answer to the call that made it.  The two share no memory:
+ * a letter belongs to the one that has it. */
+#ifndef HTE_LIVE_H
+#define HTE_LIVE_H
+
+#include <hardtack/entity.h>
+#include <hardtack/layer.h>
+#include <sys/queue.h>
+
+#include "addons/entity/inner.pb-c.h"
+
+typedef Hardtack__Hub__Post Post;
+
+#define HTE_BODY_MAX  ((size_t)768 * 1024) /* the packed state and posts */
+#define HTE_POSTS_MAX 1000
+#define HTE_TAG_POST  1u /* this bit of a call's tag is set for a post */
+
+enum hte_letter_kind {
+    /* in both directions */
+    HTE_STATE,  /* data; to the actor: it wakes with it */
+    HTE_POST,   /* data is a Post */
+    HTE_UNPOST, /* number is its id; to the actor: the post has ended */
+    HTE_KEPT,   /* kept; the hub returns it when all before it is stored */
+    /* to the actor */
+    HTE_CALL, /* number is the tag, text the method; data, call */
+    HTE_SLEEP,
+    /* to the hub */
+    HTE_ANSWER,  /* number is the tag; err; data, or the reason */
+    HTE_WAITING, /* number: whether the actor must stay awake */
+    /* The last letter.  The calls up to the tag in number were begun, and end
+     * with err and the reason in data; HT_OK: they are to be done again. */
+    HTE_ENDED,
+    HTE_NOT_WOKEN, /* instead of that, if init has failed */
+};
+
+struct hte_letter {
+    STAILQ_ENTRY(hte_letter) link; /* letters that are sent together */
+    enum hte_letter_kind kind;
+    ht_err err;
+    void *entity; /* the hub's; the actor only passes it back */
+    uint64_t number;
+    union {
+        struct {
+            ht_ref from;
+            uint64_t post; /* the id of the entity's own post; 0: none */
+            uint32_t timeout_ms;
+            bool cast;
+        } call;
+        struct {
+            void (*fn)(ht_actor *self, void *arg);
+            void *arg;
+        } kept;
+    };
+    ProtobufCBinaryData data;
+    char text[];
+};
+STAILQ_HEAD(hte_letters, hte_letter);
+
+/* These copy, and return NULL without memory.  data.data NULL: only room. */
+struct hte_letter *hte_letter_new(enum hte_letter_kind kind,
+                                  uint64_t number,
+                                  const char *text,
+                                  ht_bytes data);
+struct hte_letter *hte_letter_pack(enum hte_letter_kind kind,
+                                   const ProtobufCMessage *message);
+/* Frees a letter and those that follow it.  NULL is fine. */
+void hte_letters_free(void *first);
+
+static inline ht_bytes hte_bytes(ProtobufCBinaryData data)
+{
+    return (ht_bytes){data.data, data.len};
+}
+
+/* protobuf-c takes what it only reads without const. */
+static inline void *hte_lend(const void *data)
+{
+    return (void *)(uintptr_t)data;
+}
+
+static inline ProtobufCBinaryData hte_binary(ht_bytes bytes)
+{
+    return (ProtobufCBinaryData){bytes.len, hte_lend(bytes.data)};
+}
+
+struct hte_live_spec {
+    const ht_entity_type *type;
+    const char *id;
+    uint64_t token, last_post;
+    void *entity;
+    ht_err (*to_hub)(ht_actor *hub, void *letters);
+};
+/* Starts the actor, which waits for its posts and then its state. */
+HT_MUSTUSE ht_err hte_live_start(ht_actor *hub,
+                                 const struct hte_live_spec *spec,
+                                 ht_ref *ret_ref);
+/* Takes the letters. */
+void hte_live_send(ht_node *node, ht_ref live, struct hte_letter *first);
+/* The actor ends after the letters so far.  False without memory. */
+bool hte_live_stop(ht_node *node, ht_ref live);
+
+#endif /* HTE_LIVE_H */

@@ -1,0 +1,246 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* member.c - this node as a member: its lease, its keys, and how it leaves.
+ *
+ *   STAYING --told--> LEAVING --owns no shard--> EMPTY --has no cast--> GONE
+ */
+#include "addons/entity/hub.h"
+#include "addons/store/kv/front.h"
+
+#define CASTS_MS 2000 /* how long an EMPTY node waits for its casts */
+
+/* ---- the lease ---------------------------------------------------------- */
+
+static void on_granted(void *arg)
+{
+    ((struct hte_hub *)arg)->marked_shards = true;
+}
+
+static void on_refused(void *arg, ht_err err, const char *words)
+{
+    struct hte_hub *hub = arg;
+
+    (void)err;
+    (void)words;
+    hub->lease_retry_ms = hte_now(hub) + HTE_RETRY_MS;
+}
+
+static void on_lost(void *arg)
+{
+    struct hte_hub *hub = arg;
+
+    for (struct hte_type *type = hub->types; type != NULL; type = type->next) {
+        for (uint32_t i = 0; i < type->shards_count; i++) {
+            hte_shard_lose(type->shards[i]);
+        }
+    }
+    hub->marked_shards = true;
+}
+
+ht_err hte_lease_init(struct hte_hub *hub)
+{
+    static const struct hts_kv_own_lease_ops ops = {on_granted, on_refused,
+                                                    on_lost};
+    char front[80];
+
+    hub->lease = (struct hts_kv_own_lease){.ops = &ops,
+                                           .arg = hub,
+                                           .node = hub->node,
+                                           .ttl_ms = hub->config.lease_ms,
+                                           .patient = true};
+    hts_kv_front_name(hub->store, front);
+    return ht_stub_new_name(hub->node, NULL, front,
+                            &hardtack__kv__store__descriptor,
+                            &hub->lease.store);
+}
+
+static void keep_lease(struct hte_hub *hub)
+{
+    bool in_doubt = hub->lease.id != 0 && !hte_is_sure(hub);
+
+    if (in_doubt != (hub->in_doubt != 0)) {
+        hub->in_doubt = in_doubt;
+        ht_node_log(hub->node, HT_LOG_WARN, "HT-ENTITY-LEASE", "state=%s",
+                    in_doubt             ? "in-doubt"
+                    : hub->lease.id != 0 ? "held"
+                                         : "lost");
+    }
+    if (hub->lease.id != 0) {
+        hts_kv_own_lease_tick(&hub->lease);
+    } else if (!hub->config.alone && hub->current && !hub->lease.asking &&
+               hub->presence == HTE_STAYING &&
+               hte_now(hub) >= hub->lease_retry_ms) {
+        hts_kv_own_lease_ask(&hub->lease);
+    }
+}
+
+/* If the store does not get this, the lease ends by itself. */
+static void end_lease(struct hte_hub *hub)
+{
+    LeaseRequest request = HARDTACK__KV__LEASE_REQUEST__INIT;
+
+    request.lease = hub->lease.id;
+    if (hte_is_sure(hub)) {
+        hardtack__kv__store__lease_revoke(ht_stub_service(hub->lease.store),
+                                          &request, NULL, NULL);
+    }
+    hub->lease.id = 0;
+    on_lost(hub);
+}
+
+/* ---- keys --------------------------------------------------------------- */
+
+void hte_put(struct hte_hub *hub,
+             ht_kv_txn *txn,
+             const char *key,
+             const ProtobufCMessage *value,
+             uint64_t lease)
+{
+    struct hte_letter *packed = hte_letter_pack(HTE_STATE, value);
+    uint64_t wall_ms = ht_wall_ms(hub->node);
+
+    if (packed == NULL) {
+        txn->err = HT_ENOMEM;
+    } else if (hub->config.alone) {
+        /* A storage that outlives the node needs greater tokens after a
+         * restart. */
+        hub->revision =
+            (hub->revision > wall_ms * 1000 ? hub->revision : wall_ms * 1000) +
+            1;
+        hte_picture_take(hub, &(ht_kv_event){HT_KV_PUT,
+                                             key,
+                                             {.data = packed->data.data,
+                                              .len = packed->data.len,
+                                              .revision = hub->revision}});
+    } else {
+        ht_kv_txn_put(txn, key, packed->data.data, packed->data.len,
+                      &(ht_kv_put_opts){.lease = lease});
+    }
+    ht_letter_free(packed);
+}
+
+char *hte_member_key(char key[HTE_KEY_MAX],
+                     const struct hte_type *type,
+                     const char *node)
+{
+    (void)snprintf(key, HTE_KEY_MAX, HTE_PREFIX "%s/node/%s", type->name, node);
+    return key;
+}
+
+static void put_layout(struct hte_type *type, ht_kv_txn *txn)
+{
+    Hardtack__Hub__Layout is = HARDTACK__HUB__LAYOUT__INIT;
+    bool known = type->shards_count != 0;
+    char key[HTE_KEY_MAX];
+
+    is.shards = known ? type->shards_count : type->spec.shards;
+    is.epoch = known ? type->epoch : ht_random(type->hub->node);
+    (void)snprintf(key, sizeof(key), HTE_PREFIX "%s/is", type->name);
+    ht_kv_txn_if(txn, key, 0);
+    hte_put(type->hub, txn, key, &is.base, 0);
+}
+
+static void put_member(struct hte_type *type, ht_kv_txn *txn)
+{
+    Hardtack__Hub__Member is = HARDTACK__HUB__MEMBER__INIT;
+    struct hte_hub *hub = type->hub;
+    const struct hte_member *old =
+        hte_member_find(type, ht_node_name(hub->node));
+    char key[HTE_KEY_MAX];
+
+    is.version = type->spec.version;
+    is.weight = hub->config.weight;
+    is.leaving = hub->presence != HTE_STAYING;
+    ht_kv_txn_if(txn, hte_member_key(key, type, ht_node_name(hub->node)),
+                 old != NULL ? old->revision : 0);
+    hte_put(hub, txn, key, &is.base, hub->lease.id);
+}
+
+/* The picture shows what has become of a write. */
+static void on_written(ht_actor *self, ht_err err, uint64_t revision, void *arg)
+{
+    struct hte_type *type = arg;
+
+    (void)self;
+    (void)err;
+    (void)revision;
+    type->writing = false;
+    type->hub->marked_shards = true;
+}
+
+/* Whether the store has this node's keys for the type as they should be. */
+static bool is_registered(const struct hte_type *type)
+{
+    const struct hte_hub *hub = type->hub;
+    const struct hte_member *m = hte_member_find(type, ht_node_name(hub->node));
+
+    return type->exists && m != NULL && m->lease == hub->lease.id &&
+           (hub->config.alone || m->leaving == (hub->presence != HTE_STAYING));
+}
+
+static void do_register(struct hte_type *type)
+{
+    struct hte_hub *hub = type->hub;
+    ht_kv_txn txn = HT_KV_TXN_INIT;
+
+    if (type->writing || hte_now(hub) < type->retry_ms || !hte_is_sure(hub)) {
+        return;
+    }
+    type->retry_ms = hte_now(hub) + HTE_RETRY_MS;
+    (type->exists ? put_member : put_layout)(type, &txn);
+    if (hub->config.alone) {
+        ht_kv_txn_fini(&txn);
+    } else {
+        type->writing = true;
+        ht_kv_commit_async(hub->self, hub->store, &txn, on_written, type, NULL);
+    }
+}
+
+/* ---- all ---------------------------------------------------------------- */
+
+/* A node in doubt cannot hand anything over, and one that is alone has nobody
+ * to hand it to: that goes on answering until it ends. */
+static void leave(struct hte_hub *hub, bool owns)
+{
+    if (hub->presence == HTE_LEAVING &&
+        (!owns || hub->config.alone || !hte_is_sure(hub))) {
+        if (!hub->config.alone) {
+            end_lease(hub);
+        }
+        hub->presence = HTE_EMPTY;
+        hub->presence_ms = hte_now(hub);
+    }
+    if (hub->presence == HTE_EMPTY &&
+        (hub->casts == 0 || hte_now(hub) >= hub->presence_ms + CASTS_MS) &&
+        ht_register(hub->node, HT_ENTITIES_LEFT, ht_self(hub->self)) !=
+            HT_ENOMEM) {
+        hub->presence = HTE_GONE;
+    }
+}
+
+/* Returns whether this node owns shards of the type, or may still get some. */
+static bool type_step(struct hte_type *type)
+{
+    if (!type->hub->current) {
+        return true;
+    }
+    if (!is_registered(type)) {
+        do_register(type);
+    }
+    return hte_shards_step(type) > 0 || !is_registered(type);
+}
+
+void hte_members_step(struct hte_hub *hub)
+{
+    bool hosts = false, owns = false;
+
+    for (struct hte_type *type = hub->types; type != NULL; type = type->next) {
+        if (type->hosted) {
+            hosts = true;
+            owns = type_step(type) || owns;
+        }
+    }
+    if (hosts) {
+        keep_lease(hub);
+    }
+    leave(hub, owns);
+}

@@ -1,0 +1,97 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* metrics.c - what a node counts of entities. */
+#include <hardtack/metrics.h>
+
+#include "addons/entity/hub.h"
+
+#define HUB(field)  offsetof(struct hte_hub, field)
+#define TYPE(field) offsetof(struct hte_counters, field)
+#define REFUSED(at, limit)                                                     \
+    {                                                                          \
+        "hardtack_entity_refused_total", "Requests refused at a limit.",       \
+            HT_COUNTER, at, "limit=\"" limit "\""                              \
+    }
+#define MOVES(name, label, words)                                              \
+    {"hardtack_entity_moves_total", "Shards that have come to this node.",     \
+     HT_COUNTER, TYPE(moves[name]), "reason=\"" label "\""},
+
+static const ht_metric of_hub[] = {
+    {"hardtack_entity_calls_kept", "Calls from here that are not answered yet.",
+     HT_GAUGE, HUB(asks), NULL},
+    {"hardtack_entity_calls_expired_total",
+     "Calls that no host could take in time.", HT_COUNTER, HUB(expired), NULL},
+    {"hardtack_entity_casts_failed_total",
+     "Casts that have ended with an error.", HT_COUNTER, HUB(dropped), NULL},
+    {"hardtack_entity_in_doubt",
+     "The lease was not renewed: entities here wait.", HT_FLAG, HUB(in_doubt),
+     NULL},
+    REFUSED(HUB(refused), "calls"),
+};
+
+static const ht_metric of_type[] = {
+    {"hardtack_entity_awake", "Entities that are awake.", HT_GAUGE, TYPE(awake),
+     NULL},
+    {"hardtack_entity_shards", "Shards that this node owns.", HT_GAUGE,
+     TYPE(shards), NULL},
+    {"hardtack_entity_calls_waiting", "Calls that wait for their entity.",
+     HT_GAUGE, TYPE(waiting), NULL},
+    {"hardtack_entity_oldest_call_seconds",
+     "The longest that one of them has waited.", HT_SECONDS, TYPE(oldest_us),
+     NULL},
+    {"hardtack_entity_calls_total", "Calls, casts and posts that were handled.",
+     HT_COUNTER, TYPE(calls), NULL},
+    {"hardtack_entity_repeated_total",
+     "Requests that came again, and were done once.", HT_COUNTER,
+     TYPE(repeated), NULL},
+    {"hardtack_entity_changes_total", "Writes to the storage.", HT_COUNTER,
+     TYPE(changes), NULL},
+    {"hardtack_entity_changes_seconds_total", "Time that writes have taken.",
+     HT_SECONDS_TOTAL, TYPE(kept_us), NULL},
+    {"hardtack_entity_storage_failed_total",
+     "Requests to the storage that failed.", HT_COUNTER, TYPE(storage_failed),
+     NULL},
+    {"hardtack_entity_wakes_total", "Entities that were woken.", HT_COUNTER,
+     TYPE(wakes), NULL},
+    {"hardtack_entity_wakes_failed_total", "Entities that could not wake.",
+     HT_COUNTER, TYPE(wakes_failed), NULL},
+    {"hardtack_entity_deadlocks_total",
+     "Calls that were failed to end a deadlock.", HT_COUNTER, TYPE(deadlocks),
+     NULL},
+    {"hardtack_entity_posts_total", "Posts that were delivered.", HT_COUNTER,
+     TYPE(posts), NULL},
+    {"hardtack_entity_posts_due",
+     "Entities that the storage lists as due within a minute.", HT_GAUGE,
+     TYPE(posts_due), NULL},
+    {"hardtack_entity_posts_late_seconds_total",
+     "Time by which posts were sent late.", HT_SECONDS_TOTAL,
+     TYPE(posts_late_us), NULL},
+    {"hardtack_entity_posts_failed_total",
+     "Posts that failed, and are sent again.", HT_COUNTER, TYPE(posts_failed),
+     NULL},
+    {"hardtack_entity_posts_set_aside_total",
+     "Posts that were set aside after crashes.", HT_COUNTER,
+     TYPE(posts_set_aside), NULL},
+    REFUSED(TYPE(refused_waiting), "waiting"),
+    REFUSED(TYPE(refused_awake), "awake"),
+    REFUSED(TYPE(refused_answers), "answers"),
+    HTE_REASONS(MOVES)};
+
+ht_err hte_hub_show(struct hte_hub *hub)
+{
+    return ht_metrics_add(hub->node, of_hub, sizeof(of_hub) / sizeof(of_hub[0]),
+                          NULL, hub);
+}
+
+static void read_type(ht_metric_rows *rows, void *arg)
+{
+    const struct hte_type *type = arg;
+
+    ht_metrics_row(rows, &type->n, (const char *[]){"type", type->name, NULL});
+}
+
+ht_err hte_type_show(struct hte_type *type)
+{
+    return ht_metrics_add(type->hub->node, of_type,
+                          sizeof(of_type) / sizeof(of_type[0]), read_type,
+                          type);
+}

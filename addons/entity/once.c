@@ -1,0 +1,176 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* once.c - the answers that an entity remembers, so that nothing is done twice.
+ *
+ * An answer is found by its front and number, until a later request says that
+ * the front has it.  No copy of the request can arrive after that: a host takes
+ * only what was sent with its own token, and that comes in order.
+ *
+ * It is also found by its key: a caller's for ten minutes, a post's until its
+ * sender releases it.  A former owner of the sender may send the post after
+ * that, but only with a revision below the token of the one that released it.
+ */
+#include <sodium.h>
+
+#include "addons/entity/hub.h"
+
+#define KEYS_MAX 256 /* of callers */
+
+void hte_once_set_key(struct hte_job *job, const char *key)
+{
+    if (key[0] != '\0') {
+        (void)crypto_generichash(job->hash, sizeof(job->hash),
+                                 (const uint8_t *)key, strlen(key), NULL, 0);
+        job->answer.key = (ProtobufCBinaryData){sizeof(job->hash), job->hash};
+        job->answer.of_post = job->kind != KIND(CALL);
+    }
+}
+
+static void drop_key(struct hte_job *job)
+{
+    job->answer.key.len = 0;
+    job->answer.of_post = false;
+}
+
+/* A job for an answer whose request has not come again. */
+static struct hte_job *job_for(struct hte_entity *e, const Answer *answer)
+{
+    Request request = HARDTACK__HUB__REQUEST__INIT;
+
+    request.front = answer->front;
+    request.number = answer->number;
+    return hte_job_new(e, &request, (ht_ref){0});
+}
+
+bool hte_once_restore(struct hte_entity *e, const Answer *answer)
+{
+    struct hte_job *job = hte_job_find(e, answer->front, answer->number);
+    bool asked = job != NULL;
+
+    if (!asked && (job = job_for(e, answer)) == NULL) {
+        return false;
+    }
+    if (answer->left_out && answer->err == HT_OK) {
+        hte_job_answer(
+            e, job, HT_EFAILED,
+            hte_text("it was done, but its answer was too large to keep"));
+    } else {
+        hte_job_answer(e, job, (ht_err)answer->err, hte_bytes(answer->data));
+    }
+    job->durable = true;
+    job->answer.at_ms = answer->at_ms;
+    if (answer->key.len == sizeof(job->hash)) {
+        job->answer.key = (ProtobufCBinaryData){
+            sizeof(job->hash),
+            memcpy(job->hash, answer->key.data, sizeof(job->hash))};
+        job->answer.of_post = answer->of_post;
+    }
+    e->type->n.repeated += asked;
+    hte_seat_move(&job->in_stage, asked ? &e->held : &e->done);
+    return true;
+}
+
+static bool front_has(const Answer *answer, const struct hte_job *by)
+{
+    return by != NULL && answer->front == by->answer.front &&
+           (answer->number < by->first || (answer->number > by->previous &&
+                                           answer->number < by->answer.number));
+}
+
+void hte_once_forget(struct hte_entity *e, const struct hte_job *by)
+{
+    uint64_t wall_ms = ht_wall_ms(e->hub->node);
+    size_t keys = 0;
+
+    for (struct hte_seat *s = e->done.last, *next; s != NULL; s = next) {
+        struct hte_job *job = HTE_JOB(s, in_stage);
+        const Answer *answer = &job->answer;
+
+        next = s->previous;
+        if (answer->of_post) {
+            continue;
+        }
+        if (answer->key.len > 0 && ++keys > KEYS_MAX) {
+            drop_key(job);
+        }
+        if (answer->at_ms + HTE_ANSWER_MS <= wall_ms ||
+            (answer->key.len == 0 && front_has(answer, by))) {
+            hte_job_free(e, job);
+        }
+    }
+}
+
+struct hte_job *hte_once_twin(const struct hte_entity *e,
+                              const struct hte_job *job)
+{
+    for (struct hte_seat *s = job->answer.key.len > 0 ? e->jobs.first : NULL;
+         s != NULL; s = s->next) {
+        struct hte_job *other = HTE_JOB(s, in_entity);
+
+        if (other->in_stage.queue != &e->waiting && other->answer.key.len > 0 &&
+            other->answer.of_post == job->answer.of_post &&
+            memcmp(other->hash, job->hash, sizeof(job->hash)) == 0) {
+            return other;
+        }
+    }
+    return NULL;
+}
+
+static void
+release(struct hte_entity *e, const struct hte_job *job, struct hte_job *twin)
+{
+    if (twin != NULL) {
+        drop_key(twin);
+        twin->durable = false;
+    }
+    e->version += twin != NULL || job->revision > e->released;
+    e->released = job->revision > e->released ? job->revision : e->released;
+}
+
+bool hte_once_answer(struct hte_entity *e,
+                     struct hte_job *job,
+                     struct hte_job *twin)
+{
+    if (job->kind == KIND(RELEASE)) {
+        release(e, job, twin);
+        hte_job_answer(e, job, HT_OK, (ht_bytes){0});
+    } else if (twin != NULL) {
+        e->type->n.repeated++;
+        hte_job_answer(e, job, (ht_err)twin->answer.err,
+                       hte_bytes(twin->answer.data));
+    } else if (job->answer.of_post && job->revision < e->released) {
+        hte_job_answer(e, job, HT_EEXPIRED,
+                       hte_text("the sender may have moved"));
+    } else {
+        return false;
+    }
+    return true;
+}
+
+/* Earlier calls of the front that have changed nothing must not be done again
+ * either: they would then come after this one. */
+static void keep_earlier(const struct hte_queue *stage,
+                         const struct hte_job *job)
+{
+    for (struct hte_seat *s = stage->first; s != NULL; s = s->next) {
+        struct hte_job *other = HTE_JOB(s, in_stage);
+
+        other->durable |= other->answer.front == job->answer.front &&
+                          other->kind <= KIND(CAST);
+    }
+}
+
+void hte_once_remember(struct hte_entity *e, struct hte_job *job, bool changed)
+{
+    job->answer.at_ms = ht_wall_ms(e->hub->node);
+    if (!changed || job->posting ||
+        (job->kind == KIND(POST) && job->answer.err != HT_OK)) {
+        drop_key(job);
+        return;
+    }
+    job->durable = true;
+    e->version++;
+    if (job->previous != 0) {
+        keep_earlier(&e->held, job);
+        keep_earlier(&e->done, job);
+    }
+}

@@ -1,0 +1,333 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* picture.c - types, members and owners, as this node follows them in the
+ * store. Below hardtack/entity/TYPE/ it has
+ *
+ *   is         a Layout
+ *   node/NAME  a Member; ends with the node's lease
+ *   shard/N    an Owner; ends with the owner's lease.  Its revision is the
+ * token pin/N      the node that an operator has chosen version/N  the newest
+ * version that the shard was on, as text
+ *
+ * The picture may be old.  Every write that is based on it compares revisions.
+ */
+#include <hardtack/metrics.h>
+#include <inttypes.h>
+
+#include "addons/entity/hub.h"
+#include "addons/store/kv/front.h"
+
+#define TYPES_MAX 1024
+/* How long a member of the store waits for a change.  Unlike with
+ * ht_kv_watch_start(), one that hangs is left before a lease is over. */
+#define WAIT_MS 500
+
+/* ---- finding ------------------------------------------------------------ */
+
+struct hte_type *hte_type_find(const struct hte_hub *hub, const char *name)
+{
+    size_t len = hte_type_len(name);
+    struct hte_type *type = hub->types;
+
+    while (type != NULL &&
+           (type->name[len] != '\0' || memcmp(type->name, name, len) != 0)) {
+        type = type->next;
+    }
+    return type;
+}
+
+struct hte_type *hte_type_get(struct hte_hub *hub, const char *name)
+{
+    struct hte_type *type = hte_type_find(hub, name), **end = &hub->types;
+    size_t count = 0;
+
+    for (; *end != NULL; end = &(*end)->next) {
+        count++;
+    }
+    if (type == NULL && count < TYPES_MAX &&
+        (type = calloc(1, sizeof(*type))) != NULL) {
+        type->hub = hub;
+        memcpy(type->name, name, hte_type_len(name));
+        TAILQ_INIT(&type->members);
+        *end = type;
+    }
+    return type;
+}
+
+struct hte_shard *hte_shard_find(const struct hte_hub *hub, const char *name)
+{
+    const char *id = hte_id_of(name);
+    const struct hte_type *type = id != NULL ? hte_type_find(hub, name) : NULL;
+
+    return type != NULL && type->shards_count != 0
+               ? type->shards[hte_shard_number(id, type->shards_count)]
+               : NULL;
+}
+
+static struct hte_shard *shard_get(struct hte_type *type, uint32_t number)
+{
+    struct hte_shard *shard = type->shards[number];
+
+    if (shard == NULL && (shard = calloc(1, sizeof(*shard))) != NULL) {
+        shard->type = type;
+        shard->number = number;
+        shard->changed_ms = hte_now(type->hub);
+        STAILQ_INIT(&shard->due);
+        type->shards[number] = shard;
+    }
+    return shard;
+}
+
+struct hte_member *hte_member_find(const struct hte_type *type,
+                                   const char *node)
+{
+    struct hte_member *m = TAILQ_FIRST(&type->members);
+
+    while (m != NULL && strcmp(m->name, node) != 0) {
+        m = TAILQ_NEXT(m, link);
+    }
+    return m;
+}
+
+/* ---- one key ------------------------------------------------------------ */
+
+/* NULL: the key is gone, or its value is not such a message. */
+static void *unpack(const ht_kv_event *event,
+                    const ProtobufCMessageDescriptor *type)
+{
+    return event->kind == HT_KV_PUT
+               ? protobuf_c_message_unpack(type, NULL, event->value.len,
+                                           event->value.data)
+               : NULL;
+}
+
+/* With another number of shards, an entity would have two owners.  So a node
+ * that has known one number does not host the type with another. */
+static void take_layout(struct hte_type *type, const ht_kv_event *event)
+{
+    Hardtack__Hub__Layout *is =
+        unpack(event, &hardtack__hub__layout__descriptor);
+    bool good = is != NULL && is->shards > 0 && is->shards <= HTE_SHARDS_MAX &&
+                (type->shards_count == 0 || type->shards_count == is->shards);
+
+    for (uint32_t i = 0; good && i < is->shards; i++) {
+        good = shard_get(type, i) != NULL;
+    }
+    if (good) {
+        type->shards_count = is->shards;
+        type->epoch = is->epoch;
+        (void)snprintf(type->epoch_text, sizeof(type->epoch_text),
+                       type->hub->config.alone ? "alone" : "%016" PRIx64,
+                       is->epoch);
+    }
+    type->exists = good;
+    type->retry_ms = 0;
+    hardtack__hub__layout__free_unpacked(is, NULL);
+}
+
+static void member_insert(struct hte_type *type, struct hte_member *member)
+{
+    struct hte_member *m;
+
+    TAILQ_FOREACH (m, &type->members, link) {
+        if (strcmp(m->name, member->name) > 0) {
+            TAILQ_INSERT_BEFORE(m, member, link);
+            return;
+        }
+    }
+    TAILQ_INSERT_TAIL(&type->members, member, link);
+}
+
+static void
+take_member(struct hte_type *type, const char *node, const ht_kv_event *event)
+{
+    Hardtack__Hub__Member *is =
+        unpack(event, &hardtack__hub__member__descriptor);
+    struct hte_member *old = hte_member_find(type, node);
+    size_t size = strlen(node) + 1;
+    struct hte_member *m = is != NULL ? malloc(sizeof(*m) + size) : NULL;
+
+    if (m != NULL) {
+        *m = (struct hte_member){.lease = event->value.lease,
+                                 .revision = event->value.revision,
+                                 .version = is->version,
+                                 .weight = is->weight,
+                                 .leaving = is->leaving};
+        memcpy(m->name, node, size);
+        member_insert(type, m);
+    }
+    if (old != NULL) {
+        TAILQ_REMOVE(&type->members, old, link);
+        free(old);
+    }
+    type->members_ms = hte_now(type->hub);
+    hardtack__hub__member__free_unpacked(is, NULL);
+}
+
+static void take_owner(struct hte_shard *shard, const ht_kv_event *event)
+{
+    Owner *owner = unpack(event, &hardtack__hub__owner__descriptor);
+    const struct hte_hub *hub = shard->type->hub;
+
+    if (owner != NULL) {
+        hardtack__hub__owner__free_unpacked(shard->owner, NULL);
+        shard->owner = owner;
+        owner->reason %= HTE_REASONS_COUNT;
+    }
+    shard->token = owner != NULL ? event->value.revision : 0;
+    shard->lease = event->value.lease;
+    shard->here =
+        owner != NULL && strcmp(owner->node, ht_node_name(hub->node)) == 0;
+    shard->changed_ms = hte_now(hub);
+    shard->retry_ms = 0;
+    hte_shard_lose(shard);
+}
+
+/* The shard of a key that begins with what; NULL: it is no such key. */
+static struct hte_shard *
+numbered(struct hte_type *type, const char *key, const char *what)
+{
+    unsigned long number = HTE_SHARDS_MAX;
+    char own[32];
+
+    if (strncmp(key, what, strlen(what)) == 0) {
+        number = strtoul(key + strlen(what), NULL, 10);
+    }
+    (void)snprintf(own, sizeof(own), "%s%lu", what, number);
+    return number < HTE_SHARDS_MAX && strcmp(key, own) == 0
+               ? shard_get(type, (uint32_t)number)
+               : NULL;
+}
+
+static void
+take_key(struct hte_type *type, const char *key, const ht_kv_event *event)
+{
+    bool put = event->kind == HT_KV_PUT;
+    struct hte_shard *shard = numbered(type, key, "shard/");
+
+    if (shard != NULL) {
+        take_owner(shard, event);
+        return;
+    }
+    type->placed = false;
+    if (strcmp(key, "is") == 0) {
+        take_layout(type, event);
+    } else if (strncmp(key, "node/", 5) == 0) {
+        take_member(type, key + 5, event);
+    } else if ((shard = numbered(type, key, "pin/")) != NULL) {
+        free(shard->pinned);
+        shard->pinned = put ? strndup(event->value.data, HTE_NAME_MAX) : NULL;
+    } else if ((shard = numbered(type, key, "version/")) != NULL) {
+        shard->version =
+            put ? (uint32_t)strtoul(event->value.data, NULL, 10) : 0;
+        shard->version_revision = put ? event->value.revision : 0;
+    }
+}
+
+void hte_picture_take(void *arg, const ht_kv_event *event)
+{
+    struct hte_hub *hub = arg;
+    const char *name = event->key + strnlen(event->key, strlen(HTE_PREFIX));
+    size_t len = hte_type_len(name);
+    struct hte_type *type =
+        len > 0 && name[len] == '/' ? hte_type_get(hub, name) : NULL;
+
+    if (type != NULL) {
+        take_key(type, name + len + 1, event);
+    }
+    hub->news = hub->marked_shards = true;
+}
+
+/* ---- following ---------------------------------------------------------- */
+
+static void on_reply(ht_actor *self, const ht_reply *reply, void *arg)
+{
+    struct hte_hub *hub = arg;
+    ht_reader reader = ht_reader_reply(reply);
+    ProtobufCMessage *message = ht_read_message(
+        &reader, hub->sync.state == HTI_KV_READING
+                     ? &hardtack__kv__range_reply__descriptor
+                     : &hardtack__kv__changes_reply__descriptor);
+    enum hts_kv_error error = hts_kv_error_of(reply->reason);
+    bool at_once;
+
+    (void)self;
+    hub->syncing = hub->news = false;
+    at_once = message != NULL && hts_kv_sync_reply(&hub->sync, message);
+    protobuf_c_message_free_unpacked(message, NULL);
+    if (error == HTI_KV_COMPACTED || error == HTI_KV_TOO_BIG) {
+        hts_kv_sync_restart(&hub->sync);
+    }
+    hub->current =
+        hub->sync.state == HTI_KV_FOLLOWING || (hub->current && !hub->news);
+    if (hub->sync.state == HTI_KV_FOLLOWING) {
+        hub->revision = hub->sync.next - 1;
+    }
+    if (hub->news) {
+        hte_front_tick(hub);
+    }
+    if (at_once) {
+        hte_picture_ask(hub);
+    }
+}
+
+bool hte_sees_store(const struct hte_hub *hub)
+{
+    return ht_group_members(hub->node, HTI_KV_SCOPE, hub->store, NULL, 0) > 0;
+}
+
+void hte_picture_ask(struct hte_hub *hub)
+{
+    ChangesRequest changes;
+    RangeRequest range;
+    const char *method;
+
+    /* A node is not drained while it has a request open. */
+    if (hub->config.alone || hub->syncing || !hte_sees_store(hub) ||
+        (hub->presence == HTE_GONE && hub->asks == 0)) {
+        return;
+    }
+    method = hts_kv_sync_request(&hub->sync, &range, &changes);
+    changes.wait_ms = (uint32_t)hte_min(changes.wait_ms, WAIT_MS);
+    hub->syncing =
+        hte_store_call(hub->self, hub->store, method,
+                       hub->sync.state == HTI_KV_READING ? &range.base
+                                                         : &changes.base,
+                       on_reply, hub, NULL) == HT_OK;
+}
+
+ht_err hte_picture_init(struct hte_hub *hub)
+{
+    ht_err err = hts_kv_sync_init(&hub->sync, HTE_PREFIX, true);
+
+    hub->sync.on_event = hte_picture_take;
+    hub->sync.arg = hub;
+    hub->current = hub->config.alone;
+    return err;
+}
+
+static void type_free(struct hte_type *type)
+{
+    ht_metrics_remove(type->hub->node, type);
+    for (struct hte_member *m = TAILQ_FIRST(&type->members), *next; m != NULL;
+         m = next) {
+        next = TAILQ_NEXT(m, link);
+        free(m);
+    }
+    for (size_t i = 0; i < HTE_SHARDS_MAX; i++) {
+        if (type->shards[i] != NULL) {
+            hardtack__hub__owner__free_unpacked(type->shards[i]->owner, NULL);
+            free(type->shards[i]->pinned);
+            free(type->shards[i]);
+        }
+    }
+    free(type);
+}
+
+void hte_picture_fini(struct hte_hub *hub)
+{
+    for (struct hte_type *type = hub->types, *next; type != NULL; type = next) {
+        next = type->next;
+        type_free(type);
+    }
+    hts_kv_sync_fini(&hub->sync);
+}

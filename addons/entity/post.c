@@ -1,0 +1,395 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* post.c - the posts of an entity that is in memory.
+ *
+ * A post to the entity itself is a job, and is removed in the write that has
+ * its effect.  A post to another entity is sent, stored as delivered, released
+ * at the receiver (once.c), and removed.  Each step waits until the one before
+ * is stored. */
+#include <inttypes.h>
+
+#include "addons/entity/hub.h"
+
+#define POSTING_MAX  64 /* under way on a node */
+#define OUT_MAX      8  /* of one entity */
+#define ASK_MS       10000
+#define PAUSE_MIN_MS UINT64_C(1000)
+#define PAUSE_MAX_MS 3600000
+#define BEGUN_MAX    3
+#define APART_MS     2000
+
+bool hte_may_post(const struct hte_hub *hub)
+{
+    return hub->posting < POSTING_MAX && hub->current && hte_is_sure(hub);
+}
+
+void hte_posting_ended(struct hte_hub *hub)
+{
+    hub->marked_due |= hub->posting-- >= POSTING_MAX;
+}
+
+static bool is_to_self(const struct hte_post *post)
+{
+    return post->is->to[0] == '\0';
+}
+
+/* ---- the list ----------------------------------------------------------- */
+
+static void mark(struct hte_entity *e)
+{
+    e->posts_marked = true;
+    hte_entity_mark(e);
+}
+
+static void insert(struct hte_entity *e, struct hte_post *post)
+{
+    struct hte_post *before = TAILQ_LAST(&e->posts, hte_posts);
+
+    while (before != NULL && before->is->due_ms > post->is->due_ms) {
+        before = TAILQ_PREV(before, hte_posts, link);
+    }
+    if (before != NULL) {
+        TAILQ_INSERT_AFTER(&e->posts, before, post, link);
+    } else {
+        TAILQ_INSERT_HEAD(&e->posts, post, link);
+    }
+}
+
+static void change(struct hte_post *post, uint64_t due_ms)
+{
+    struct hte_entity *e = post->entity;
+
+    if (due_ms != post->is->due_ms) {
+        post->is->due_ms = due_ms;
+        TAILQ_REMOVE(&e->posts, post, link);
+        insert(e, post);
+    }
+    post->version = ++e->version;
+    mark(e);
+}
+
+bool hte_post_add(struct hte_entity *e, Post *is)
+{
+    struct hte_post *post =
+        is != NULL && (is->to[0] == '\0' || hte_id_of(is->to) != NULL)
+            ? malloc(sizeof(*post))
+            : NULL;
+
+    if (post == NULL) {
+        hardtack__hub__post__free_unpacked(is, NULL);
+        return false;
+    }
+    *post = (struct hte_post){.entity = e, .is = is, .version = e->version};
+    e->last_post = is->id > e->last_post ? is->id : e->last_post;
+    insert(e, post);
+    return true;
+}
+
+void hte_post_returned(struct hte_post *post)
+{
+    if (post->job != NULL) {
+        post->job->post = NULL;
+    }
+    if (post->ask != NULL) {
+        hte_posting_ended(post->entity->hub);
+    }
+    post->entity->posts_out -= post->job != NULL || post->ask != NULL;
+    post->job = NULL;
+    post->ask = NULL;
+    mark(post->entity);
+}
+
+static void recall(struct hte_post *post)
+{
+    struct hte_ask *ask = post->ask;
+
+    hte_post_returned(post);
+    if (ask != NULL) {
+        hte_ask_free(ask);
+    }
+}
+
+static void post_free(struct hte_post *post)
+{
+    recall(post);
+    TAILQ_REMOVE(&post->entity->posts, post, link);
+    hardtack__hub__post__free_unpacked(post->is, NULL);
+    free(post);
+}
+
+void hte_posts_free(struct hte_entity *e)
+{
+    for (struct hte_post *post = TAILQ_FIRST(&e->posts), *next; post != NULL;
+         post = next) {
+        next = TAILQ_NEXT(post, link);
+        post_free(post);
+    }
+}
+
+/* Without memory for the letter, the post counts until the actor ends. */
+static void post_end(struct hte_post *post)
+{
+    struct hte_entity *e = post->entity;
+    struct hte_letter *letter =
+        hte_letter_new(HTE_UNPOST, post->is->id, "", (ht_bytes){0});
+
+    if (letter != NULL) {
+        hte_live_send(e->hub->node, e->actor, letter);
+    }
+    e->version++;
+    post_free(post);
+}
+
+static void withdraw(struct hte_post *post)
+{
+    uint64_t wall_ms = ht_wall_ms(post->entity->hub->node);
+    Post *is = post->is;
+
+    if (is_to_self(post)) {
+        post_free(post);
+    } else if (is->due_ms > wall_ms && is->failures == 0 && !is->releasing) {
+        post_end(post); /* it has not been sent */
+    } else {
+        recall(post);
+        if (is->name[0] != '\0') {
+            is->name[0] = '\0';
+        }
+        is->every_ms = 0;
+        is->set_aside = false;
+        is->releasing = true;
+        change(post, wall_ms);
+    }
+}
+
+void hte_post_withdraw(struct hte_entity *e, uint64_t id)
+{
+    struct hte_post *post = TAILQ_FIRST(&e->posts);
+
+    while (post != NULL && post->is->id != id) {
+        post = TAILQ_NEXT(post, link);
+    }
+    if (post != NULL) {
+        withdraw(post);
+    }
+}
+
+void hte_posts_revive(struct hte_entity *e)
+{
+    struct hte_post *post;
+
+    TAILQ_FOREACH (post, &e->posts, link) {
+        if (post->is->set_aside) {
+            post->is->set_aside = false;
+            post->is->begun = 0;
+            change(post, post->is->due_ms);
+        }
+    }
+}
+
+/* ---- answers ------------------------------------------------------------ */
+
+static void
+failed(struct hte_post *post, ht_err err, ht_bytes reason, uint64_t wall_ms)
+{
+    struct hte_entity *e = post->entity;
+    uint64_t pause_ms = hte_min(
+        PAUSE_MIN_MS << hte_min(post->is->failures++, 12), PAUSE_MAX_MS);
+    char name[HTE_KEY_MAX], text[256];
+
+    (void)snprintf(text, sizeof(text), "%.*s", (int)reason.len,
+                   reason.len > 0 ? (const char *)reason.data : "");
+    ht_node_log(e->hub->node, HT_LOG_WARN, "HT-ENTITY-POST-FAILED",
+                "entity=%s to=%s method=%s err=%s text=%s",
+                hte_entity_name(e, name), post->is->to, post->is->method,
+                ht_errname(err), text);
+    e->type->n.posts_failed++;
+    change(post, wall_ms + pause_ms);
+}
+
+static void succeeded(struct hte_post *post, uint64_t wall_ms)
+{
+    Post *is = post->is;
+    uint64_t late_ms = wall_ms - hte_min(is->due_ms, wall_ms);
+
+    post->entity->type->n.posts += !is->releasing;
+    is->failures = 0;
+    is->releasing = !is->releasing && !is_to_self(post);
+    if (is->releasing) {
+        change(post, is->due_ms);
+    } else if (is->every_ms != 0) {
+        is->round++;
+        change(post, is->due_ms + (late_ms / is->every_ms + 1) * is->every_ms);
+    } else {
+        post_end(post);
+    }
+}
+
+void hte_post_answered(struct hte_post *post, ht_err err, ht_bytes reason)
+{
+    uint64_t wall_ms = ht_wall_ms(post->entity->hub->node);
+
+    hte_post_returned(post);
+    post->noted = post->delayed = false;
+    if (err ==
+        HT_ENODEDOWN) { /* the front has seen two nodes go down with it */
+        post->is->begun += 2;
+    } else if (err == HT_OK || is_to_self(post)) {
+        post->is->begun = 0;
+    }
+    if (err == HT_OK || (err == HT_ENOPROC && post->is->releasing)) {
+        succeeded(post, wall_ms);
+    } else {
+        failed(post, err, reason, wall_ms);
+    }
+}
+
+/* ---- sending ------------------------------------------------------------ */
+
+static void send_to_self(struct hte_post *post, Request *request)
+{
+    request->timeout_ms = HT_INFINITE;
+    post->job = hte_job_new(post->entity, request, (ht_ref){0});
+    if (post->job == NULL) {
+        hte_post_answered(post, HT_ENOMEM, hte_text(""));
+        return;
+    }
+    post->job->post = post;
+    post->job->posting = true;
+    post->job->letter->call.post = post->is->id;
+}
+
+static void send_to_other(struct hte_post *post, Request request)
+{
+    const struct hte_entity *e = post->entity;
+    char key[HTE_KEY_MAX];
+
+    (void)snprintf(key, sizeof(key), "%s/%s %" PRIu64 " %" PRIu64,
+                   e->type->name, e->id, post->is->id, post->is->round);
+    request.name = post->is->to;
+    request.key = key;
+    request.revision = e->hub->revision;
+    if (post->is->releasing) {
+        request.kind = KIND(RELEASE);
+        request.revision = e->shard->held;
+        request.args.len = 0;
+    }
+    post->ask =
+        hte_ask_new(e->hub, &request,
+                    &(struct hte_asker){
+                        .post = post, .deadline_ms = hte_now(e->hub) + ASK_MS});
+}
+
+static void send_post(struct hte_post *post, uint64_t wall_ms)
+{
+    Request request = HARDTACK__HUB__REQUEST__INIT;
+    struct hte_entity *e = post->entity;
+
+    request.kind = KIND(POST);
+    request.method = post->is->method;
+    request.args = post->is->args;
+    if (!post->is->releasing) {
+        e->type->n.posts_late_us += (wall_ms - post->is->due_ms) * 1000;
+    }
+    if (is_to_self(post)) {
+        send_to_self(post, &request);
+    } else {
+        send_to_other(post, request);
+    }
+    if (post->job != NULL || post->ask != NULL) {
+        e->posts_out++;
+        e->hub->posting++;
+    }
+}
+
+/* Whether it may be what has ended the entity's last owner. */
+static bool is_suspect(const struct hte_post *post)
+{
+    const struct hte_shard *shard = post->entity->shard;
+
+    return is_to_self(post) && !post->noted &&
+           (post->is->begun > 0 ||
+            (post->version == 0 && hte_shard_was_orphan(shard) &&
+             post->is->due_ms <= shard->opened_ms));
+}
+
+static void set_aside(struct hte_post *post)
+{
+    struct hte_entity *e = post->entity;
+    char name[HTE_KEY_MAX];
+
+    ht_node_log(e->hub->node, HT_LOG_ERROR, "HT-ENTITY-POST-SET-ASIDE",
+                "entity=%s to=%s method=%s", hte_entity_name(e, name),
+                post->is->to, post->is->method);
+    e->type->n.posts_set_aside++;
+    post->is->set_aside = true;
+    change(post, post->is->due_ms);
+}
+
+/* Suspects that were begun together get different times, so that the guilty one
+ * does not take the others along again. */
+static void begin(struct hte_post *post, uint64_t wall_ms)
+{
+    if (post->is->begun >= BEGUN_MAX && !post->noted && !post->is->releasing) {
+        set_aside(post);
+    } else if (!is_suspect(post)) {
+        send_post(post, wall_ms);
+    } else if (post->is->begun > 0 && !post->delayed) {
+        post->delayed = true;
+        change(post, wall_ms + ht_random(post->entity->hub->node) % APART_MS);
+    } else {
+        post->noted = true;
+        post->is->begun++;
+        change(post, post->is->due_ms);
+    }
+}
+
+/* The first post that waits for nothing but its time; NULL: none. */
+static struct hte_post *next_post(const struct hte_entity *e)
+{
+    struct hte_post *post;
+
+    TAILQ_FOREACH (post, &e->posts, link) {
+        if (post->job == NULL && post->ask == NULL && !post->is->set_aside &&
+            post->version <= e->stored_version) {
+            return post;
+        }
+        if (post->noted) {
+            break; /* suspects run one at a time */
+        }
+    }
+    return NULL;
+}
+
+static void send_due(struct hte_entity *e, uint64_t wall_ms)
+{
+    struct hte_post *post;
+
+    while (e->posts_out < OUT_MAX && (post = next_post(e)) != NULL) {
+        if (post->is->due_ms > wall_ms) {
+            hte_timer_set(e->hub, &e->timer, post->is->due_ms - wall_ms);
+            return;
+        }
+        if (!hte_may_post(e->hub)) {
+            hte_seat_move(&e->for_post, &e->hub->want_post);
+            return;
+        }
+        begin(post, wall_ms);
+    }
+}
+
+void hte_posts_step(struct hte_entity *e)
+{
+    uint64_t wall_ms;
+
+    if (!e->posts_marked || e->damaged || e->shard->state != HTE_OPEN) {
+        return;
+    }
+    e->posts_marked = false;
+    wall_ms = ht_wall_ms(e->hub->node);
+    send_due(e, wall_ms);
+    /* A forgotten entity is due when its last answers are old. */
+    if (e->due_ms != 0 && e->due_ms <= wall_ms &&
+        e->version == e->stored_version) {
+        hte_once_forget(e, NULL);
+        e->version += hte_record_due(e) != e->due_ms;
+    }
+}

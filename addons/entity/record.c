@@ -1,0 +1,238 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* record.c - an entity and its storage: one read, and then one write at a time.
+ * What changes during a write goes into the next.
+ *
+ * A write whose outcome is unknown is repeated with the same bytes.  The entity
+ * stays in memory until the outcome is known or the token is given up.  So no
+ * other write has the same token and number, and HT_EEXIST means "done". */
+#include "addons/entity/hub.h"
+#include "proto/pb.h"
+
+/* Of a node.  The store must still have room for the lease's requests. */
+#define IO_MAX        512
+#define IO_BYTES_MAX  ((size_t)16 << 20)
+#define RECORD_MAX    (((size_t)1 << 20) - 64)
+#define ANSWER_BYTES  60 /* at most, without its data */
+#define FIELD_POSTS   2  /* of a Record */
+#define FIELD_ANSWERS 3
+
+typedef Hardtack__Hub__Record Stored;
+
+/* ---- as bytes ----------------------------------------------------------- */
+
+uint64_t hte_record_due(const struct hte_entity *e)
+{
+    const struct hte_post *post;
+    uint64_t due_ms = 0;
+
+    TAILQ_FOREACH (post, &e->posts, link) {
+        if (!post->is->set_aside) {
+            return post->is->due_ms > 0 ? post->is->due_ms : 1;
+        }
+    }
+    /* A forgotten entity is written once more, without its answers. */
+    for (struct hte_seat *s = e->state->data.len == 0 ? e->jobs.first : NULL;
+         s != NULL; s = s->next) {
+        const struct hte_job *job = HTE_JOB(s, in_entity);
+
+        if (job->durable && !job->answer.of_post &&
+            job->answer.at_ms + HTE_ANSWER_MS > due_ms) {
+            due_ms = job->answer.at_ms + HTE_ANSWER_MS;
+        }
+    }
+    return due_ms;
+}
+
+static void add_field(struct hti_bytes *out,
+                      uint32_t field,
+                      const ProtobufCMessage *message)
+{
+    uint32_t key = HTI_PB_KEY(field, HTI_PB_LEN);
+    size_t len = protobuf_c_message_get_packed_size(message);
+    uint8_t *at = hti_bytes_add(out, hti_pb_bytes_size(key, len));
+
+    if (at != NULL) {
+        (void)protobuf_c_message_pack(message, hti_pb_put_uint(at, key, len));
+    }
+}
+
+/* *room is for the answers' data. */
+static void
+add_answers(struct hti_bytes *out, const struct hte_queue *stage, size_t *room)
+{
+    for (struct hte_seat *s = stage->first; s != NULL; s = s->next) {
+        Answer answer = HTE_JOB(s, in_stage)->answer;
+
+        if (HTE_JOB(s, in_stage)->durable) {
+            answer.left_out = answer.data.len > *room;
+            answer.data.len = answer.left_out ? 0 : answer.data.len;
+            *room -= answer.data.len;
+            add_field(out, FIELD_ANSWERS, &answer.base);
+        }
+    }
+}
+
+static void pack(const struct hte_entity *e, struct hti_bytes *out)
+{
+    Stored stored = HARDTACK__HUB__RECORD__INIT;
+    const struct hte_post *post;
+    size_t room;
+
+    stored.state = e->state->data;
+    stored.last_post = e->last_post;
+    stored.released = e->released;
+    stored.epoch = e->type->epoch;
+    if (hti_bytes_add(out, hardtack__hub__record__get_packed_size(&stored)) !=
+        NULL) {
+        (void)hardtack__hub__record__pack(&stored, out->data);
+    }
+    TAILQ_FOREACH (post, &e->posts, link) {
+        add_field(out, FIELD_POSTS, &post->is->base);
+    }
+    room = RECORD_MAX -
+           hte_min(out->len + ANSWER_BYTES * (e->done.count + e->held.count),
+                   RECORD_MAX);
+    add_answers(out, &e->done, &room);
+    add_answers(out, &e->held, &room);
+}
+
+static bool take_stored(struct hte_entity *e, Stored *stored)
+{
+    bool good = stored->n_posts <= HTE_POSTS_MAX &&
+                stored->n_answers <= RECORD_MAX / ANSWER_BYTES;
+
+    e->state = hte_letter_new(HTE_STATE, 0, "", hte_bytes(stored->state));
+    e->last_post = stored->last_post;
+    e->released = stored->epoch == e->type->epoch ? stored->released : 0;
+    for (size_t i = 0; good && i < stored->n_posts; i++) {
+        good = hte_post_add(e, stored->posts[i]);
+        stored->posts[i] = NULL;
+    }
+    for (size_t i = 0; good && i < stored->n_answers; i++) {
+        good = hte_once_restore(e, stored->answers[i]);
+    }
+    return good && e->state != NULL;
+}
+
+/* A record that cannot be read is never written over. */
+static void load(struct hte_entity *e, const ht_entity_record *record)
+{
+    Stored *stored = record != NULL
+                         ? hardtack__hub__record__unpack(NULL, record->data.len,
+                                                         record->data.data)
+                         : NULL;
+
+    e->loaded = e->posts_marked = true;
+    e->damaged = stored == NULL || !take_stored(e, stored);
+    if (e->damaged) {
+        hte_storage_failed(e->type, e->id, HT_ECORRUPT);
+    } else {
+        e->number = record->number;
+        e->due_ms = record->due_ms;
+    }
+    hardtack__hub__record__free_unpacked(stored, NULL);
+}
+
+/* ---- the storage -------------------------------------------------------- */
+
+/* Returns whether the request was done, and its result is still needed. */
+static bool io_ended(struct hte_entity *e, const char *what, ht_err err)
+{
+    e->in_io = false;
+    e->hub->io_count--;
+    e->hub->io_bytes -= e->writing.len;
+    hte_entity_mark(e);
+    if (e->shard == NULL || err == HT_OK) {
+        return e->shard != NULL;
+    }
+    hte_storage_failed(e->type, what, err);
+    e->io_retry_ms = hte_now(e->hub) + HTE_RETRY_MS;
+    if (err == HT_EDENIED) {
+        hte_shard_lose(e->shard);
+    }
+    return false;
+}
+
+static void
+on_read(void *arg, ht_err err, const ht_entity_record *records, size_t count)
+{
+    static const ht_entity_record none;
+
+    if (io_ended(arg, "read", err == HT_ECORRUPT ? HT_OK : err)) {
+        load(arg, err != HT_OK ? NULL : count > 0 ? records : &none);
+    }
+}
+
+static void
+on_written(void *arg, ht_err err, const ht_entity_record *records, size_t count)
+{
+    struct hte_entity *e = arg;
+
+    (void)records;
+    (void)count;
+    if (io_ended(e, "write", err == HT_EEXIST ? HT_OK : err)) {
+        e->number++;
+        e->due_ms = e->writing_due_ms;
+        e->stored_version = e->writing_version;
+        e->posts_marked = true;
+        e->type->n.changes++;
+        e->type->n.kept_us += (hte_now(e->hub) - e->writing_ms) * 1000;
+        hti_bytes_fini(&e->writing);
+    }
+}
+
+static void write_record(struct hte_entity *e, const ht_entity_shard *right)
+{
+    const ht_entity_type *spec = &e->type->spec;
+
+    if (e->writing_version == e->stored_version || e->writing.failed) {
+        hti_bytes_fini(&e->writing);
+        pack(e, &e->writing);
+        e->writing_version = e->version;
+        e->writing_due_ms = hte_record_due(e);
+        e->writing_ms = hte_now(e->hub);
+    }
+    e->hub->io_bytes += e->writing.len;
+    if (e->writing.failed) {
+        on_written(e, HT_ENOMEM, NULL, 0);
+        return;
+    }
+    spec->storage->write(spec->storage_arg, e->hub->self, right,
+                         &(ht_entity_record){e->id,
+                                             e->number + 1,
+                                             {e->writing.data, e->writing.len},
+                                             e->writing_due_ms,
+                                             e->due_ms},
+                         on_written, e);
+}
+
+bool hte_record_next(struct hte_hub *hub)
+{
+    struct hte_entity *e;
+    ht_entity_shard right;
+
+    if (hub->want_io.count == 0 || hub->io_count >= IO_MAX ||
+        hub->io_bytes >= IO_BYTES_MAX) {
+        return false;
+    }
+    e = HTE_OWNER_OF(hub->want_io.first, struct hte_entity, for_io);
+    right = hte_shard_right(e->shard);
+    hte_seat_move(&e->for_io, NULL);
+    e->in_io = true;
+    hub->io_count++;
+    if (e->loaded) {
+        write_record(e, &right);
+    } else {
+        e->type->spec.storage->read(e->type->spec.storage_arg, hub->self,
+                                    &right, e->id, on_read, e);
+    }
+    return true;
+}
+
+void hte_record_step(struct hte_entity *e)
+{
+    if (!e->in_io && (!e->loaded || e->version > e->stored_version) &&
+        (e->io_retry_ms == 0 || hte_now(e->hub) >= e->io_retry_ms)) {
+        hte_seat_move(&e->for_io, &e->hub->want_io);
+    }
+}

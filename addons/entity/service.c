@@ -1,0 +1,424 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* service.c - the hub's messages: calls to entities, requests of other hubs,
+ * and the service of hardtack/entity.proto. */
+#include "addons/entity/hub.h"
+#include "proto/arena.h"
+
+#define REPLY_MEMORY_MAX ((size_t)64 << 20)
+#define EARLY_MAX        64
+#define EARLY_MS         3000
+
+/* Only the description, for tools. */
+const ProtobufCService hte_service = {
+    .descriptor = &hardtack__entity__entities__descriptor};
+
+/* ---- looking in --------------------------------------------------------- */
+
+static void describe_shard(struct hti_arena *arena,
+                           const struct hte_shard *shard,
+                           Hardtack__Entity__Shard *out)
+{
+    char why[HTE_KEY_MAX];
+
+    if (out == NULL) {
+        return;
+    }
+    out->number = shard->number;
+    out->token = shard->token;
+    out->pinned = shard->pinned != NULL ? shard->pinned : out->pinned;
+    if (shard->token != 0) {
+        out->node = shard->owner->node;
+        out->since_ms = shard->owner->since_ms;
+        out->why = hti_arena_text(arena, hte_shard_why(shard, why));
+    }
+}
+
+static void describe_post(const Post *is, Hardtack__Entity__Post *out)
+{
+    if (out != NULL) {
+        out->name = is->name;
+        out->to = is->to;
+        out->method = is->method;
+        out->due_ms = is->due_ms;
+        out->every_ms = is->every_ms;
+        out->failures = is->failures;
+        out->set_aside = is->set_aside;
+    }
+}
+
+static void describe_entity(struct hti_arena *arena,
+                            const struct hte_entity *e,
+                            Hardtack__Entity__WhereReply *out)
+{
+    const struct hte_post *post;
+
+    out->shard = hti_arena_message(arena, &hardtack__entity__shard__descriptor);
+    describe_shard(arena, e->shard, out->shard);
+    out->awake = !ht_ref_is_none(e->actor);
+    out->awake_ms = out->awake ? hte_now(e->hub) - e->woken_ms : 0;
+    out->waiting = (uint32_t)e->waiting.count - 1; /* without this question */
+    TAILQ_FOREACH (post, &e->posts, link) {
+        describe_post(post->is,
+                      hti_arena_add(arena, &out->posts, &out->n_posts,
+                                    &hardtack__entity__post__descriptor));
+    }
+}
+
+/* Frees the arena. */
+static ht_args pack(struct hti_arena *arena, const ProtobufCMessage *reply)
+{
+    ht_args args = HT_REPLY_INIT;
+
+    args.err = arena == NULL || hti_arena_starved(arena) ? HT_ENOMEM : HT_OK;
+    ht_args_message(&args, reply);
+    hti_arena_free(arena);
+    return args;
+}
+
+void hte_answer_where(struct hte_entity *e, struct hte_job *job)
+{
+    Hardtack__Entity__WhereReply reply = HARDTACK__ENTITY__WHERE_REPLY__INIT;
+    struct hti_arena *arena = hti_arena_new(REPLY_MEMORY_MAX);
+    ht_args args;
+
+    if (job->kind == KIND(REVIVE)) {
+        hte_posts_revive(e);
+    }
+    if (arena != NULL) {
+        describe_entity(arena, e, &reply);
+    }
+    args = pack(arena, &reply.base);
+    hte_job_answer(e, job, args.err,
+                   (ht_bytes){args.data, args.err == HT_OK ? args.len : 0});
+    ht_args_fini(&args);
+}
+
+static void describe_member(const struct hte_type *type,
+                            struct hte_member *m,
+                            Hardtack__Entity__Member *out)
+{
+    if (out == NULL) {
+        return;
+    }
+    out->node = m->name;
+    out->version = m->version;
+    out->weight = m->weight;
+    out->leaving = m->leaving;
+    for (uint32_t i = 0; i < type->shards_count; i++) {
+        out->shards +=
+            type->shards[i]->token != 0 && type->shards[i]->lease == m->lease;
+    }
+}
+
+static void describe_type(struct hti_arena *arena,
+                          struct hte_type *type,
+                          bool with_shards,
+                          Hardtack__Entity__Type *out)
+{
+    struct hte_member *m;
+
+    if (out == NULL) {
+        return;
+    }
+    out->name = type->name;
+    out->shards_count = type->shards_count;
+    out->epoch = type->epoch_text;
+    TAILQ_FOREACH (m, &type->members, link) {
+        describe_member(type, m,
+                        hti_arena_add(arena, &out->members, &out->n_members,
+                                      &hardtack__entity__member__descriptor));
+    }
+    for (uint32_t i = 0; with_shards && i < type->shards_count; i++) {
+        describe_shard(arena, type->shards[i],
+                       hti_arena_add(arena, &out->shards, &out->n_shards,
+                                     &hardtack__entity__shard__descriptor));
+    }
+}
+
+/* ---- the methods -------------------------------------------------------- */
+
+static void
+do_shards(struct hte_hub *hub, const void *input, struct hte_asker *asker)
+{
+    const char *name = ((const Hardtack__Entity__ShardsRequest *)input)->type;
+    Hardtack__Entity__ShardsReply reply = HARDTACK__ENTITY__SHARDS_REPLY__INIT;
+    struct hti_arena *arena = hti_arena_new(REPLY_MEMORY_MAX);
+    ht_args args;
+
+    for (struct hte_type *t = hub->types; arena != NULL && t != NULL;
+         t = t->next) {
+        if (name[0] == '\0' || strcmp(name, t->name) == 0) {
+            describe_type(arena, t, name[0] != '\0',
+                          hti_arena_add(arena, &reply.types, &reply.n_types,
+                                        &hardtack__entity__type__descriptor));
+        }
+    }
+    args = pack(arena, &reply.base);
+    (void)ht_args_reply(hub->self, asker->call, &args);
+}
+
+static void
+do_call(struct hte_hub *hub, const void *input, struct hte_asker *asker)
+{
+    const Hardtack__Entity__CallRequest *call = input;
+    Request request = HARDTACK__HUB__REQUEST__INIT;
+
+    if (strlen(call->key) > HTE_NAME_MAX) {
+        (void)ht_reply_error(hub->self, asker->call, HT_EARGS,
+                             "the key is too long");
+        return;
+    }
+    request.name = call->name;
+    request.method = call->method;
+    request.args = call->args;
+    request.key = call->key;
+    asker->wrapped = true;
+    (void)hte_ask_new(hub, &request, asker);
+}
+
+static void ask_host(struct hte_hub *hub,
+                     Hardtack__Hub__Kind kind,
+                     const Hardtack__Entity__WhereRequest *where,
+                     const struct hte_asker *asker)
+{
+    Request request = HARDTACK__HUB__REQUEST__INIT;
+
+    request.kind = kind;
+    request.name = where->name;
+    (void)hte_ask_new(hub, &request, asker);
+}
+
+static void
+do_where(struct hte_hub *hub, const void *input, struct hte_asker *asker)
+{
+    ask_host(hub, KIND(WHERE), input, asker);
+}
+
+static void
+do_again(struct hte_hub *hub, const void *input, struct hte_asker *asker)
+{
+    ask_host(hub, KIND(REVIVE), input, asker);
+}
+
+static void on_pinned(ht_actor *self, ht_err err, uint64_t revision, void *arg)
+{
+    ht_call call = {(uintptr_t)arg};
+
+    (void)revision;
+    if (err == HT_OK) {
+        (void)ht_reply_ok(self, call, "", 1); /* an Empty after its length */
+    } else {
+        (void)ht_reply_error(self, call, err, ht_kv_reason());
+    }
+}
+
+/* NULL: nothing speaks against it. */
+static const char *against(const struct hte_hub *hub,
+                           const Hardtack__Entity__MoveRequest *move)
+{
+    const struct hte_type *type = hte_type_find(hub, move->type);
+    const struct hte_member *to;
+
+    if (type == NULL || strcmp(type->name, move->type) != 0 ||
+        move->shard >= type->shards_count) {
+        return "there is no such type or shard";
+    }
+    to = hte_member_find(type, move->node);
+    if (move->node[0] != '\0' &&
+        (to == NULL ||
+         !hte_member_fits(to, type->shards[move->shard]->version))) {
+        return "that node does not host the type, is leaving, or has an older "
+               "version";
+    }
+    return hub->config.alone ? "this node is alone" : NULL;
+}
+
+static void
+do_move(struct hte_hub *hub, const void *input, struct hte_asker *asker)
+{
+    const Hardtack__Entity__MoveRequest *move = input;
+    const char *why = against(hub, move);
+    ht_kv_txn txn = HT_KV_TXN_INIT;
+    char key[HTE_KEY_MAX];
+
+    if (why != NULL) {
+        (void)ht_reply_error(hub->self, asker->call, HT_EARGS, why);
+        return;
+    }
+    (void)hte_numbered_key(key, move->type, "pin", move->shard);
+    if (move->node[0] != '\0') {
+        ht_kv_txn_put(&txn, key, move->node, strlen(move->node), NULL);
+    } else {
+        ht_kv_txn_del(&txn, key);
+    }
+    ht_kv_commit_async(hub->self, hub->store, &txn, on_pinned,
+                       (void *)(uintptr_t)asker->call.id, NULL);
+}
+
+static void
+do_request(struct hte_hub *hub, const void *input, struct hte_asker *asker)
+{
+    const Request *request = input;
+    ht_reader from = ht_reader_block(request->from.data, request->from.len);
+    Reply reply = HARDTACK__HUB__REPLY__INIT;
+
+    if ((unsigned)request->kind > KIND(REVIVE) || request->front == 0 ||
+        request->front == hub->id) {
+        (void)ht_reply_error(hub->self, asker->call, HT_EDENIED,
+                             "no hub sends such a request");
+        return;
+    }
+    reply.verdict = hte_job_take(hub, request, ht_read_ref(&from, hub->node),
+                                 asker->call, NULL);
+    if (reply.verdict != VERDICT(TAKEN)) {
+        hte_reply(hub, asker->call, &reply);
+    }
+}
+
+static void
+do_probe(struct hte_hub *hub, const void *input, struct hte_asker *asker)
+{
+    (void)asker;
+    hte_cycle_probe(hub, input);
+}
+
+static const struct method {
+    const char *name;
+    const ProtobufCMessageDescriptor *input;
+    void (*run)(struct hte_hub *hub,
+                const void *input,
+                struct hte_asker *asker);
+    enum { CALL, CAST, ADMINISTRATION } kind;
+    bool needs_picture;
+} methods[] = {
+    {HTE_REQUEST, &hardtack__hub__request__descriptor, do_request, CALL, false},
+    {HTE_PROBE, &hardtack__hub__probe__descriptor, do_probe, CAST, false},
+    {"Call", &hardtack__entity__call_request__descriptor, do_call, CALL, false},
+    {"Where", &hardtack__entity__where_request__descriptor, do_where, CALL,
+     false},
+    {"Shards", &hardtack__entity__shards_request__descriptor, do_shards, CALL,
+     true},
+    {"Move", &hardtack__entity__move_request__descriptor, do_move,
+     ADMINISTRATION, true},
+    {"Again", &hardtack__entity__where_request__descriptor, do_again,
+     ADMINISTRATION, false},
+};
+
+/* A question that has come before this node has read the store. */
+struct early {
+    struct hte_seat seat;
+    const struct method *method;
+    ProtobufCMessage *input;
+    struct hte_asker asker;
+    uint64_t until_ms;
+};
+
+/* Takes *input, unless it refuses the question. */
+static void put_off(struct hte_hub *hub,
+                    const struct method *method,
+                    ProtobufCMessage **input,
+                    const struct hte_asker *asker)
+{
+    struct early *early =
+        hub->early.count < EARLY_MAX ? malloc(sizeof(*early)) : NULL;
+
+    if (early == NULL) {
+        (void)ht_reply_error(hub->self, asker->call, HT_EOVERLOAD, NULL);
+        return;
+    }
+    *early =
+        (struct early){{0}, method, *input, *asker, hte_now(hub) + EARLY_MS};
+    *input = NULL;
+    hte_seat_move(&early->seat, &hub->early);
+}
+
+void hte_serve_early(struct hte_hub *hub, bool fail)
+{
+    for (struct hte_seat *s = hub->early.first, *next; s != NULL; s = next) {
+        struct early *early = HTE_OWNER_OF(s, struct early, seat);
+
+        if (fail || hte_now(hub) >= early->until_ms) {
+            (void)ht_reply_error(hub->self, early->asker.call, HT_EEXPIRED,
+                                 "the store has not answered");
+        } else if (hub->current) {
+            early->method->run(hub, early->input, &early->asker);
+        } else {
+            return;
+        }
+        next = s->next;
+        hte_seat_move(s, NULL);
+        protobuf_c_message_free_unpacked(early->input, NULL);
+        free(early);
+    }
+}
+
+static ht_err run(struct hte_hub *hub,
+                  const struct method *method,
+                  const ht_msg *msg,
+                  struct hte_asker *asker)
+{
+    ht_reader reader = ht_reader_args(msg);
+    ProtobufCMessage *input = ht_read_message(&reader, method->input);
+
+    if (input == NULL) {
+        return HT_EARGS;
+    }
+    if (method->kind == ADMINISTRATION &&
+        !ht_may_administer(hub->self, asker->call, method->name)) {
+        (void)ht_reply_error(hub->self, asker->call, HT_EDENIED,
+                             "that is for administrators");
+    } else if (method->needs_picture && !hub->current && hte_sees_store(hub)) {
+        hte_hub_use(hub);
+        put_off(hub, method, &input, asker);
+    } else {
+        method->run(hub, input, asker);
+    }
+    protobuf_c_message_free_unpacked(input, NULL);
+    return HT_OK;
+}
+
+static void
+to_entity(struct hte_hub *hub, const ht_msg *msg, const struct hte_asker *asker)
+{
+    Request request = HARDTACK__HUB__REQUEST__INIT;
+
+    request.kind = asker->call.id != 0 ? KIND(CALL) : KIND(CAST);
+    request.name = hte_lend(ht_msg_name(msg));
+    request.method = hte_lend(ht_msg_variant(msg));
+    request.args = hte_binary(ht_msg_args(msg));
+    (void)hte_ask_new(hub, &request, asker);
+}
+
+/* Only a thread of this node can tell it to leave. */
+static ht_err leave(struct hte_hub *hub, const ht_msg *msg, ht_call call)
+{
+    if (strcmp(ht_msg_variant(msg), HT_ENTITIES_LEAVE) != 0 || call.id != 0 ||
+        !ht_ref_is_none(ht_msg_from(msg))) {
+        return HT_ENOVARIANT;
+    }
+    if (hub->presence == HTE_STAYING) {
+        hub->presence = HTE_LEAVING;
+        hub->presence_ms = hte_now(hub);
+        hub->marked_shards = true;
+    }
+    return HT_OK;
+}
+
+ht_err hte_serve(struct hte_hub *hub, const ht_msg *msg, ht_call call)
+{
+    struct hte_asker asker = {.call = call,
+                              .from = ht_msg_from(msg),
+                              .deadline_ms = ht_msg_deadline_ms(msg)};
+
+    if (ht_msg_name(msg) != NULL) {
+        to_entity(hub, msg, &asker);
+        return HT_OK;
+    }
+    for (size_t i = 0; i < sizeof(methods) / sizeof(methods[0]); i++) {
+        if (strcmp(methods[i].name, ht_msg_variant(msg)) == 0 &&
+            (methods[i].kind == CAST) == (call.id == 0)) {
+            return run(hub, &methods[i], msg, &asker);
+        }
+    }
+    return leave(hub, msg, call);
+}

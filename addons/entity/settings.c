@@ -1,0 +1,47 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "addons/entity/settings.h"
+
+#include <hardtack/entity.h>
+
+#include "addons/store/kv/front.h"
+#include "addons/store/kv/limits.h"
+
+#define FIELD(kind, field)                                                     \
+    .type = HT_SETTING_##kind, .at = offsetof(ht_entity_config, field)
+
+const ht_setting hte_settings[] = {
+    {.name = "store",
+     .option = "entities-store",
+     FIELD(TEXT, store),
+     .value = "NAME",
+     .standard_text = HTI_KV_STORE,
+     .help = "The store that says which node owns which entities."},
+    {.name = "alone",
+     .option = "entities-alone",
+     FIELD(BOOL, alone),
+     .help = "Use no store: all entities live on this node, and their state is "
+             "in its memory."},
+    {.name = "lease",
+     .option = "entities-lease",
+     FIELD(MS, lease_ms),
+     .standard = 3000,
+     .min = HTI_KV_LEASE_TTL_MIN,
+     .max = HTI_KV_TTL_MAX,
+     .help = "How long the entities of a dead node wait until they wake on "
+             "another one."},
+    {.name = "weight",
+     .option = "entities-weight",
+     FIELD(COUNT, weight),
+     .standard = 100,
+     .max = 1000000,
+     .help = "This node's share of the entities, beside the weights of the "
+             "other nodes."},
+    {.name = "calls",
+     .option = "entities-calls",
+     FIELD(COUNT, calls_max),
+     .standard = 65536,
+     .max = 500000,
+     .help =
+         "How many calls to entities this node keeps until they are answered."},
+    {0},
+};

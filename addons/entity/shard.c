@@ -1,0 +1,346 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* shard.c - the shards of a type that this node hosts.
+ *
+ *   AWAY --the store has a new token for us--> OPENING --storage--> OPEN
+ *    ^                                                               |
+ *    +--its entities sleep, or 2 s-- CLOSING <--another should have it
+ *
+ * Any state ends at once when the key changes, the lease ends, or the storage
+ * refuses the token.  The key is written only in AWAY, so this node has stopped
+ * answering before another can begin. */
+#include <inttypes.h>
+
+#include "addons/entity/hub.h"
+
+#define STABLE_MS                                                              \
+    2000 /* for which the members are the same before shards move */
+#define CLOSE_MS   2000
+#define MOVING_MAX 8
+#define LAST_MS                                                                \
+    1000               /* for which the last node of a type finishes its calls \
+                        */
+#define QUIET_MS 10000 /* between two log lines about a storage */
+
+ht_entity_shard hte_shard_right(const struct hte_shard *shard)
+{
+    return (ht_entity_shard){shard->type->name, shard->number,
+                             shard->type->epoch_text, shard->held};
+}
+
+bool hte_shard_was_orphan(const struct hte_shard *shard)
+{
+    return shard->token == 0 || shard->owner->reason <= HTE_DOWN;
+}
+
+const char *hte_shard_why(const struct hte_shard *shard, char why[HTE_KEY_MAX])
+{
+#define WORDS(name, label, words) words,
+    static const char *const words[] = {HTE_REASONS(WORDS)};
+    const Owner *owner = shard->owner;
+
+    (void)snprintf(why, HTE_KEY_MAX, "%s %s",
+                   owner->before[0] != '\0' ? owner->before : "it",
+                   words[owner->reason]);
+    return why;
+}
+
+void hte_storage_failed(struct hte_type *type, const char *what, ht_err err)
+{
+    type->n.storage_failed++;
+    if (hte_now(type->hub) >= type->quiet_ms) {
+        type->quiet_ms = hte_now(type->hub) + QUIET_MS;
+        ht_node_log(type->hub->node, HT_LOG_WARN, "HT-ENTITY-STORAGE",
+                    "type=%s what=%s err=%s", type->name, what,
+                    ht_errname(err));
+    }
+}
+
+static bool is_ours(const struct hte_shard *shard)
+{
+    const struct hte_hub *hub = shard->type->hub;
+
+    return shard->here && shard->lease == hub->lease.id &&
+           (shard->lease != 0 || hub->config.alone);
+}
+
+static bool is_for_us(const struct hte_shard *shard)
+{
+    return shard->wish != NULL &&
+           shard->wish->lease == shard->type->hub->lease.id;
+}
+
+static void mark_entities(const struct hte_shard *shard, bool all)
+{
+    for (struct hte_seat *s = shard->entities.first; s != NULL; s = s->next) {
+        struct hte_entity *e = HTE_OWNER_OF(s, struct hte_entity, in_shard);
+
+        if (all || e->held.count > 0) {
+            hte_entity_mark(e);
+        }
+    }
+}
+
+void hte_shard_lose(struct hte_shard *shard)
+{
+    while (shard->entities.count > 0) {
+        hte_entity_lose(
+            HTE_OWNER_OF(shard->entities.first, struct hte_entity, in_shard));
+    }
+    hte_due_clear(shard);
+    shard->state = HTE_AWAY;
+}
+
+/* ---- opening ------------------------------------------------------------ */
+
+static void
+on_opened(void *arg, ht_err err, const ht_entity_record *records, size_t count)
+{
+    struct hte_shard *shard = arg;
+    struct hte_hub *hub = shard->type->hub;
+    bool wanted = shard->state == HTE_OPENING && shard->opening == shard->held;
+
+    (void)records;
+    (void)count;
+    shard->opening = 0;
+    if (wanted && err == HT_OK) {
+        shard->state = HTE_OPEN;
+        shard->opened_ms = ht_wall_ms(hub->node);
+        shard->horizon_ms = shard->list_ms = 0;
+        hub->marked_due = true;
+    } else if (wanted) {
+        shard->retry_ms = hte_now(hub) + HTE_RETRY_MS;
+        hte_storage_failed(shard->type, "open", err);
+    }
+}
+
+static void open_storage(struct hte_shard *shard)
+{
+    const struct hte_type *type = shard->type;
+    ht_entity_shard right = hte_shard_right(shard);
+
+    shard->opening = shard->held;
+    type->spec.storage->open(type->spec.storage_arg, type->hub->self, &right,
+                             on_opened, shard);
+}
+
+static void arrive(struct hte_shard *shard)
+{
+    char why[HTE_KEY_MAX];
+
+    shard->state = HTE_OPENING;
+    shard->held = shard->token;
+    shard->type->n.moves[shard->owner->reason]++;
+    ht_node_log(shard->type->hub->node,
+                shard->owner->reason == HTE_FREE ? HT_LOG_DEBUG : HT_LOG_INFO,
+                "HT-ENTITY-MOVED", "type=%s shard=%u token=%llu why=%s",
+                shard->type->name, shard->number,
+                (unsigned long long)shard->token, hte_shard_why(shard, why));
+}
+
+/* ---- confirming --------------------------------------------------------- */
+
+/* After an error, the next tick asks again. */
+static void
+on_checked(void *arg, ht_err err, const ht_entity_record *records, size_t count)
+{
+    struct hte_shard *shard = arg;
+
+    (void)records;
+    (void)count;
+    if (shard->checking == shard->held && err == HT_OK) {
+        shard->checked = shard->checks;
+        mark_entities(shard, false);
+    }
+    shard->checking = 0;
+}
+
+void hte_shard_check(struct hte_shard *shard)
+{
+    struct hte_hub *hub = shard->type->hub;
+    ht_entity_shard right = hte_shard_right(shard);
+
+    if (shard->checking == 0) {
+        shard->checking = shard->held;
+        shard->checks++;
+        hte_kv_storage.open(hub->store, hub->self, &right, on_checked, shard);
+    }
+}
+
+/* ---- taking and giving -------------------------------------------------- */
+
+static enum hte_reason reason_of(const struct hte_shard *shard)
+{
+    if (shard->token == 0) {
+        return shard->owner != NULL ? HTE_DOWN : HTE_FREE;
+    }
+    if (is_for_us(shard)) {
+        return HTE_RENEWED;
+    }
+    if (shard->type->hub->presence != HTE_STAYING) {
+        return HTE_LEFT;
+    }
+    return shard->pinned != NULL &&
+                   strcmp(shard->pinned, shard->wish->name) == 0
+               ? HTE_BY_HAND
+               : HTE_BALANCE;
+}
+
+/* The new owner must still be as we know it: not leaving, and new enough. */
+static void add_conditions(const struct hte_shard *shard, ht_kv_txn *txn)
+{
+    const struct hte_member *to = shard->wish;
+    char key[HTE_KEY_MAX], text[16];
+
+    ht_kv_txn_if(txn, hte_member_key(key, shard->type, to->name), to->revision);
+    ht_kv_txn_if(
+        txn, hte_numbered_key(key, shard->type->name, "version", shard->number),
+        shard->version_revision);
+    if (to->version > shard->version) {
+        ht_kv_txn_put(txn, key, text,
+                      (size_t)snprintf(text, sizeof(text), "%u", to->version),
+                      NULL);
+    }
+}
+
+static void put_owner(struct hte_shard *shard, ht_kv_txn *txn, const char *key)
+{
+    Owner owner = HARDTACK__HUB__OWNER__INIT;
+
+    owner.node = hte_lend(shard->wish->name);
+    owner.since_ms = ht_wall_ms(shard->type->hub->node);
+    owner.reason = reason_of(shard);
+    owner.before = shard->owner != NULL ? shard->owner->node : owner.before;
+    add_conditions(shard, txn);
+    hte_put(shard->type->hub, txn, key, &owner.base, shard->wish->lease);
+}
+
+static void on_written(ht_actor *self, ht_err err, uint64_t revision, void *arg)
+{
+    (void)self;
+    (void)err; /* the picture shows what has become of it */
+    (void)revision;
+    ((struct hte_shard *)arg)->writing = false;
+}
+
+/* Makes the wish the owner, if the key is still as we know it. */
+static void write_key(struct hte_shard *shard)
+{
+    struct hte_hub *hub = shard->type->hub;
+    ht_kv_txn txn = HT_KV_TXN_INIT;
+    char key[HTE_KEY_MAX];
+
+    shard->retry_ms = hte_now(hub) + HTE_RETRY_MS;
+    ht_kv_txn_if(&txn, hte_shard_key(key, shard->type->name, shard->number),
+                 shard->token);
+    if (shard->wish != NULL) {
+        put_owner(shard, &txn, key);
+    } else {
+        ht_kv_txn_del(&txn, key);
+    }
+    if (hub->config.alone) {
+        ht_kv_txn_fini(&txn);
+    } else {
+        shard->writing = true;
+        ht_kv_commit_async(hub->self, hub->store, &txn, on_written, shard,
+                           NULL);
+    }
+}
+
+/* ---- steps -------------------------------------------------------------- */
+
+/* A pin does not change where the other shards go. */
+static void place(struct hte_type *type)
+{
+    hte_place_begin(&type->members, type->shards_count);
+    for (uint32_t i = 0; i < type->shards_count; i++) {
+        struct hte_shard *shard = type->shards[i];
+        const struct hte_member *pin =
+            shard->pinned != NULL ? hte_member_find(type, shard->pinned) : NULL;
+
+        shard->wish = hte_place_next(&type->members, i, shard->version);
+        if (pin != NULL && hte_member_fits(pin, shard->version)) {
+            shard->wish = pin;
+        }
+    }
+    type->placed = true;
+}
+
+static bool should_close(const struct hte_shard *shard, uint64_t now_ms)
+{
+    const struct hte_type *type = shard->type;
+
+    if (shard->state == HTE_AWAY || shard->state == HTE_CLOSING ||
+        is_for_us(shard)) {
+        return false;
+    }
+    if (type->hub->presence == HTE_STAYING) {
+        return shard->wish != NULL && now_ms >= type->members_ms + STABLE_MS;
+    }
+    return shard->wish != NULL || type->busy.count == 0 ||
+           now_ms >= type->hub->presence_ms + LAST_MS;
+}
+
+static void shard_step(struct hte_shard *shard, uint64_t now_ms, bool sure)
+{
+    if (shard->state == HTE_CLOSING &&
+        (shard->entities.count == 0 || now_ms >= shard->close_ms)) {
+        hte_shard_lose(shard);
+    }
+    if (shard->state == HTE_AWAY && is_ours(shard) &&
+        shard->token > shard->held) {
+        arrive(shard);
+    }
+    if (now_ms < shard->retry_ms || !sure) {
+        return;
+    }
+    if (shard->state == HTE_OPENING && shard->opening == 0) {
+        open_storage(shard);
+    } else if (shard->state == HTE_AWAY && !shard->writing &&
+               (is_ours(shard) || (shard->token == 0 && is_for_us(shard)))) {
+        write_key(shard);
+    }
+}
+
+static void close_some(struct hte_type *type, size_t moving, uint64_t now_ms)
+{
+    for (uint32_t i = 0; i < type->shards_count && moving < MOVING_MAX; i++) {
+        struct hte_shard *shard = type->shards[i];
+
+        if (should_close(shard, now_ms)) {
+            shard->state = HTE_CLOSING;
+            shard->close_ms = now_ms + CLOSE_MS;
+            mark_entities(shard, true);
+            type->hub->marked_shards = true;
+            moving++;
+        }
+    }
+}
+
+size_t hte_shards_step(struct hte_type *type)
+{
+    uint64_t now_ms = hte_now(type->hub);
+    bool sure = hte_is_sure(type->hub);
+    size_t owned = 0, moving = 0;
+
+    if (!type->placed) {
+        place(type);
+    }
+    for (uint32_t i = 0; i < type->shards_count; i++) {
+        struct hte_shard *shard = type->shards[i];
+
+        if (type->exists) {
+            shard_step(shard, now_ms, sure);
+        } else {
+            hte_shard_lose(shard);
+        }
+        if (is_ours(shard)) {
+            owned++;
+            moving += shard->state == HTE_CLOSING || shard->state == HTE_AWAY;
+        }
+    }
+    if (sure) {
+        close_some(type, moving, now_ms);
+    }
+    type->n.shards = owned;
+    return owned;
+}

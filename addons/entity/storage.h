@@ -1,0 +1,36 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* storage.h - the two storages that are built in, and requests to the store. */
+#ifndef HTE_STORAGE_H
+#define HTE_STORAGE_H
+
+#include <hardtack/entity.h>
+
+/* Its argument comes from hte_memory_new(), and is for one actor at a time. */
+extern const ht_entity_storage hte_memory_storage;
+void *hte_memory_new(void); /* NULL without memory */
+void hte_memory_free(void *memory);
+
+/* Its argument is the store's name.  A token is valid while it is the revision
+ * of the shard's key. */
+extern const ht_entity_storage hte_kv_storage;
+
+#define HTE_KEY_MAX 512
+#define HTE_PREFIX  "hardtack/entity/" /* of the keys that all nodes follow */
+/* These return key.  what is "shard", "pin" or "version". */
+char *hte_numbered_key(char key[HTE_KEY_MAX],
+                       const char *type,
+                       const char *what,
+                       uint32_t number);
+char *hte_shard_key(char key[HTE_KEY_MAX], const char *type, uint32_t number);
+
+/* Calls a method of the store, as ht_call_async().  The store's front ends
+ * every request, so there is no timeout. */
+HT_MUSTUSE ht_err hte_store_call(ht_actor *self,
+                                 const char *store,
+                                 const char *method,
+                                 const struct ProtobufCMessage *request,
+                                 ht_reply_fn on_reply,
+                                 void *arg,
+                                 ht_call_id *ret_call);
+
+#endif /* HTE_STORAGE_H */

@@ -1,0 +1,207 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* storage_memory.c - records in this process's memory, for a node alone. */
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "addons/entity/storage.h"
+#include "base/table.h"
+
+struct row {
+    UT_hash_handle hh;
+    ht_entity_record record;
+    void *data;
+    char id[];
+};
+
+struct shelf {
+    UT_hash_handle hh;
+    uint64_t token;
+    struct row *rows;
+    char key[];
+};
+
+struct memory {
+    struct shelf *shelves; /* one for each shard */
+};
+
+void *hte_memory_new(void)
+{
+    return calloc(1, sizeof(struct memory));
+}
+
+static void shelf_free(struct shelf *shelf)
+{
+    struct row *row = shelf->rows, *next;
+
+    HASH_CLEAR(hh, shelf->rows);
+    for (; row != NULL; row = next) {
+        next = row->hh.next;
+        free(row->data);
+        free(row);
+    }
+    free(shelf);
+}
+
+void hte_memory_free(void *memory)
+{
+    struct memory *m = memory;
+    struct shelf *shelf = m->shelves, *next;
+
+    HASH_CLEAR(hh, m->shelves);
+    for (; shelf != NULL; shelf = next) {
+        next = shelf->hh.next;
+        shelf_free(shelf);
+    }
+    free(m);
+}
+
+/* These two add what is not there.  NULL without memory. */
+static struct shelf *shelf_get(struct memory *m, const ht_entity_shard *shard)
+{
+    char key[HTE_KEY_MAX];
+    size_t len = strlen(hte_shard_key(key, shard->type, shard->number));
+    struct shelf *shelf;
+
+    HASH_FIND(hh, m->shelves, key, len, shelf);
+    if (shelf == NULL &&
+        (shelf = calloc(1, sizeof(*shelf) + len + 1)) != NULL) {
+        memcpy(shelf->key, key, len + 1);
+        HASH_ADD_KEYPTR(hh, m->shelves, shelf->key, len, shelf);
+        if (!hti_in_table(&shelf->hh)) {
+            free(shelf);
+            return NULL;
+        }
+    }
+    return shelf;
+}
+
+static struct row *row_get(struct shelf *shelf, const char *id)
+{
+    size_t len = strlen(id);
+    struct row *row;
+
+    HASH_FIND(hh, shelf->rows, id, len, row);
+    if (row == NULL && (row = calloc(1, sizeof(*row) + len + 1)) != NULL) {
+        row->record.id = memcpy(row->id, id, len + 1);
+        HASH_ADD_KEYPTR(hh, shelf->rows, row->id, len, row);
+        if (!hti_in_table(&row->hh)) {
+            free(row);
+            return NULL;
+        }
+    }
+    return row;
+}
+
+static void on_open(void *storage,
+                    ht_actor *self,
+                    const ht_entity_shard *shard,
+                    ht_entity_done_fn done,
+                    void *arg)
+{
+    struct shelf *shelf = shelf_get(storage, shard);
+
+    (void)self;
+    if (shelf == NULL || shard->token < shelf->token) {
+        done(arg, shelf == NULL ? HT_ENOMEM : HT_EDENIED, NULL, 0);
+        return;
+    }
+    shelf->token = shard->token;
+    done(arg, HT_OK, NULL, 0);
+}
+
+static void on_read(void *storage,
+                    ht_actor *self,
+                    const ht_entity_shard *shard,
+                    const char *id,
+                    ht_entity_done_fn done,
+                    void *arg)
+{
+    struct shelf *shelf = shelf_get(storage, shard);
+    struct row *row = NULL;
+
+    (void)self;
+    if (shelf != NULL) {
+        HASH_FIND_STR(shelf->rows, id, row);
+    }
+    done(arg, shelf != NULL ? HT_OK : HT_ENOMEM,
+         row != NULL ? &row->record : NULL, row != NULL);
+}
+
+static ht_err put(struct row *row, const ht_entity_record *record)
+{
+    void *data;
+
+    if (row != NULL && record->number <= row->record.number) {
+        return HT_EEXIST;
+    }
+    data = row != NULL ? realloc(row->data, record->data.len + 1) : NULL;
+    if (data == NULL) {
+        return HT_ENOMEM;
+    }
+    if (record->data.len > 0) {
+        memcpy(data, record->data.data, record->data.len);
+    }
+    row->data = data;
+    row->record = (ht_entity_record){
+        row->id, record->number, {data, record->data.len}, record->due_ms, 0};
+    return HT_OK;
+}
+
+static void on_write(void *storage,
+                     ht_actor *self,
+                     const ht_entity_shard *shard,
+                     const ht_entity_record *record,
+                     ht_entity_done_fn done,
+                     void *arg)
+{
+    struct shelf *shelf = shelf_get(storage, shard);
+
+    (void)self;
+    if (shelf == NULL || shard->token != shelf->token) {
+        done(arg, shelf == NULL ? HT_ENOMEM : HT_EDENIED, NULL, 0);
+    } else {
+        done(arg, put(row_get(shelf, record->id), record), NULL, 0);
+    }
+}
+
+static int by_due(const void *left, const void *right)
+{
+    const ht_entity_record *a = left, *b = right;
+
+    return a->due_ms == b->due_ms  ? strcmp(a->id, b->id)
+           : a->due_ms < b->due_ms ? -1
+                                   : 1;
+}
+
+static void on_due(void *storage,
+                   ht_actor *self,
+                   const ht_entity_shard *shard,
+                   uint64_t before_ms,
+                   ht_entity_done_fn done,
+                   void *arg)
+{
+    const struct shelf *shelf = shelf_get(storage, shard);
+    ht_entity_record *due =
+        shelf != NULL ? malloc((HASH_COUNT(shelf->rows) + 1) * sizeof(*due))
+                      : NULL;
+    size_t count = 0;
+
+    (void)self;
+    if (due == NULL) {
+        done(arg, HT_ENOMEM, NULL, 0);
+        return;
+    }
+    for (const struct row *row = shelf->rows; row != NULL; row = row->hh.next) {
+        if (row->record.due_ms != 0 && row->record.due_ms < before_ms) {
+            due[count++] = row->record;
+        }
+    }
+    qsort(due, count, sizeof(*due), by_due);
+    done(arg, HT_OK, due,
+         count < HT_ENTITY_DUE_MAX ? count : HT_ENTITY_DUE_MAX);
+    free(due);
+}
+
+const ht_entity_storage hte_memory_storage = {
+    .open = on_open, .read = on_read, .write = on_write, .due = on_due};

@@ -1,0 +1,116 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* cart - shopping carts, any number of them, that nobody has to start.
+ *
+ *   hardtack cookie -o cookie && cart 4697 cookie &
+ *   hardtack call -n localhost:4697 --cookie-file cookie \
+ *       cart/alice Add '{"name": "biscuit"}'
+ *
+ * This node is alone, and has the carts in its memory.  With the address of a
+ * node that has a store, all nodes that run this share the carts, and lose
+ * none:
+ *
+ *   cart 4698 cookie localhost:4700
+ */
+#include <hardtack.h>
+#include <hardtack/entity.h>
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "shop.pb-c.h"
+
+/* Each post replaces the one before, so a cart ends a day after its last Add.
+ */
+static const ht_entity_message expire = {
+    .name = "expire", .method = "Expire", .after_ms = 86400000};
+
+static bool append(Shop__Items *cart, const char *name)
+{
+    char **names = realloc(cart->names, (cart->n_names + 1) * sizeof(*names));
+
+    if (names == NULL)
+        return false;
+    cart->names = names;
+    names[cart->n_names] = strdup(name);
+    if (names[cart->n_names] == NULL)
+        return false;
+    cart->n_names++;
+    return true;
+}
+
+static void cart_add(Shop__Cart_Service *service,
+                     const Shop__Item *item,
+                     Shop__Items_Closure reply,
+                     void *call)
+{
+    Shop__Items *cart = ht_entity_change(ht_current());
+
+    (void)service;
+    if (ht_entity_post(ht_current(), &expire) == HT_OK &&
+        append(cart, item->name))
+        reply(cart, call); /* it leaves when the cart is stored */
+    else
+        ht_fail(call, HT_EOVERLOAD, "no room");
+}
+
+static void cart_list(Shop__Cart_Service *service,
+                      const Hardtack__Empty *empty,
+                      Shop__Items_Closure reply,
+                      void *call)
+{
+    (void)service;
+    (void)empty;
+    reply(ht_entity_state(ht_current()), call);
+}
+
+static void cart_expire(Shop__Cart_Service *service,
+                        const Hardtack__Empty *empty,
+                        Hardtack__Empty_Closure reply,
+                        void *call)
+{
+    (void)service;
+    ht_entity_forget(ht_current());
+    reply(empty, call);
+}
+
+static const Shop__Cart_Service carts = SHOP__CART__INIT(cart_);
+static const ht_behavior behavior = {.handle = ht_serve,
+                                     .service = &carts.base};
+static const ht_entity_type type = {
+    .actor = {.name = "cart", .behavior = &behavior},
+    .state = &shop__items__descriptor,
+};
+
+int main(int argc, char **argv)
+{
+    char name[32];
+    ht_config config = {
+        .name = name,
+        .port = argc > 1 ? atoi(argv[1]) : 4697,
+        .cookie_file = argc > 2 ? argv[2] : "cookie",
+        .transitive = true,
+    };
+    ht_entity_config entities = {.alone = argc <= 3};
+    ht_node *node = NULL;
+    ht_err err;
+
+    snprintf(name, sizeof(name), "shop%d", config.port);
+    err = ht_node_start(&config, &node);
+    if (!err && !entities.alone)
+        err = ht_connect_wait(node, argv[3], NULL);
+    if (!err)
+        err = ht_entity_start(node, &entities);
+    if (!err)
+        err = ht_entity_host(node, &type);
+    if (!err)
+        printf("%s serves on port %d\n", ht_node_name(node),
+               ht_node_port(node));
+    fflush(stdout);
+    if (!err)
+        err = ht_node_run(node);
+    if (err)
+        fprintf(stderr, "cart: %s: %s\n", ht_strerror(err), ht_start_error());
+    ht_node_free(node);
+    return err != HT_OK;
+}
