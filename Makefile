@@ -32,7 +32,8 @@ WARN := -Wall -Wextra -Wpedantic -Wshadow -Wconversion -Wstrict-prototypes \
         -Wmissing-prototypes -Wundef -Wvla -Wswitch-enum -Wformat=2 \
         -Wpointer-arith -Wcast-align -Wwrite-strings $(if $(WERROR),-Werror)
 CPPFLAGS_ALL = -D_GNU_SOURCE -DHT_VERSION='"$(VERSION)"' -Iinclude $(ROOT) \
-        -isystem $(BUILD) -isystem $(FETCHED)/include $(if $(IPSEC_MB),-DHTI_WITH_IPSEC_MB) $(shell $(PKG_CONFIG) --cflags $(DEPS) $(CLI_DEPS) 2>/dev/null)
+        -isystem $(BUILD) -isystem $(FETCHED)/include $(if $(IPSEC_MB),-DHTI_WITH_IPSEC_MB) $(shell $(PKG_CONFIG) --cflags $(DEPS) $(CLI_DEPS) 2>/dev/null) \
+        $(PG_CFLAGS)
 BASE  = -std=c17 -fPIC $(TLS_MODEL) -fvisibility=hidden -pthread -MMD -MP $(CPPFLAGS_ALL) \
         $(SAN) $(CPPFLAGS) $(CFLAGS)
 LIBS  = $(shell $(PKG_CONFIG) --libs $(DEPS) 2>/dev/null) $(if $(IPSEC_MB),-lIPSec_MB) -pthread -lm -lresolv
@@ -94,6 +95,20 @@ ENTITY_MORE := $(ADDON_MORE) $(addprefix $(BUILD)/addons/store/kv/,client.o erro
 ENTITY_A    := $(BUILD)/libhardtack-entity.a
 ENTITY_SO   := $(BUILD)/libhardtack-entity.so.$(VERSION)
 
+# So is their storage in PostgreSQL, since nothing else needs libpq.
+PG_CFLAGS := $(patsubst -I%,-isystem %,$(shell $(PKG_CONFIG) --cflags libpq 2>/dev/null))
+PG_LIBS    = $(shell $(PKG_CONFIG) --libs libpq 2>/dev/null)
+PG_OBJS   := $(patsubst %.c,$(BUILD)/%.o,$(wildcard addons/postgres/*.c))
+PG_A      := $(BUILD)/libhardtack-postgres.a
+PG_SO     := $(BUILD)/libhardtack-postgres.so.$(VERSION)
+
+# Each before those that it needs.
+ARCHIVES := $(PG_A) $(ENTITY_A) $(GW_A) $(RAFT_A) $(LIB_A)
+SHARED   := $(ARCHIVES:.a=.so.$(VERSION))
+# What a program links: the objects and archives that it depends on, and their libraries.
+LINKED    = $(filter %.o,$^) $(filter $^,$(ARCHIVES)) $(if $(filter $(PG_A),$^),$(PG_LIBS)) \
+            $(if $(filter $(GW_A),$^),$(GW_LIBS)) $(if $(filter $(RAFT_A),$^),$(RAFT_LIBS))
+
 CLI_SRCS := $(wildcard cli/*.c)
 CLI_OBJS := $(CLI_SRCS:%.c=$(BUILD)/%.o) $(JSON_OBJS) $(PB_KV:.c=.o)
 CLI_BIN  := $(BUILD)/bin/hardtack
@@ -113,7 +128,7 @@ TOOLS     := $(patsubst %.c,$(BUILD)/%,$(wildcard tests/interop/cpeer.c tests/sy
 FUZZERS   := $(patsubst tests/fuzz/%.c,build/fuzz/%,$(wildcard tests/fuzz/fuzz_*.c))
 FILES      = $(shell git ls-files '*.[ch]' '*.cc')
 
-all: $(LIB_A) $(LIB_SO) $(GW_A) $(GW_SO) $(RAFT_A) $(RAFT_SO) $(ENTITY_A) $(ENTITY_SO) $(CLI_BIN) $(EX_BINS) $(PLUGINS) ## build library, program and examples
+all: $(ARCHIVES) $(SHARED) $(CLI_BIN) $(EX_BINS) $(PLUGINS) ## build library, program and examples
 	@:
 
 tests: all $(TESTS) $(CXX_TESTS) $(SH_TESTS) $(TOOLS) $(addprefix $(BUILD)/bench/,link local gateway) ## build the tests
@@ -180,16 +195,16 @@ format: ## rewrite the sources in place
 lint: ## formatting and static analysis
 	$(Q)scripts/lint
 
-symbols: $(LIB_SO) $(LIB_A) $(GW_SO) $(GW_A) $(RAFT_SO) $(RAFT_A) $(ENTITY_SO) $(ENTITY_A) ## only ht_ symbols are exported
-	$(Q)! nm -D --defined-only $(LIB_SO) $(GW_SO) $(RAFT_SO) $(ENTITY_SO) | awk 'NF == 3 && $$2 != "A" {print $$3}' | sed 's/@.*//' | grep -v '^ht_'
+symbols: $(ARCHIVES) $(SHARED) ## only ht_ symbols are exported
+	$(Q)! nm -D --defined-only $(SHARED) | awk 'NF == 3 && $$2 != "A" {print $$3}' | sed 's/@.*//' | grep -v '^ht_'
 	$(Q)! nm -g --defined-only $(LIB_A) | awk 'NF == 3 {print $$3}' | grep -v -e '^hti\?_' -e '^hardtack__'
 	$(Q)! nm -g --defined-only $(GW_A) | awk 'NF == 3 {print $$3}' | grep -v -e '^ht[isv]\?_' -e '^gw_' -e '^hardtack__'
 	$(Q)! nm -g --defined-only $(RAFT_A) | awk 'NF == 3 {print $$3}' | grep -v -e '^ht[isv]\?_' -e '^hardtack__' -e '^raft_'
-	$(Q)! nm -g --defined-only $(ENTITY_A) | awk 'NF == 3 {print $$3}' | grep -v -e '^hte\?_' -e '^hardtack__'
-	$(Q)! nm -D --undefined-only $(GW_SO) $(RAFT_SO) $(ENTITY_SO) | awk '{print $$2}' | grep -e '^hti_' -e '^gw_' -e '^raft_'
+	$(Q)! nm -g --defined-only $(ENTITY_A) $(PG_A) | awk 'NF == 3 {print $$3}' | grep -v -e '^ht[ep]\?_' -e '^hardtack__'
+	$(Q)! nm -D --undefined-only $(SHARED) | awk '{print $$2}' | grep -e '^hti_' -e '^gw_' -e '^raft_'
 
 # Without the examples and their tools.
-installed: $(LIB_A) $(LIB_SO) $(GW_A) $(GW_SO) $(RAFT_A) $(RAFT_SO) $(ENTITY_A) $(ENTITY_SO) $(CLI_BIN) $(BUILD)/examples/calculator/calculator_plugin.so
+installed: $(ARCHIVES) $(SHARED) $(CLI_BIN) $(BUILD)/examples/calculator/calculator_plugin.so
 	@:
 
 install: installed ## into DESTDIR/PREFIX
@@ -248,7 +263,16 @@ $(ENTITY_SO): $(ENTITY_OBJS) $(ENTITY_MORE) $(RAFT_SO) $(LIB_SO) node/libhardtac
 	$(Q)ln -sf $(@F) $(BUILD)/libhardtack-entity.so.$(SOVER)
 	$(Q)ln -sf $(@F) $(BUILD)/libhardtack-entity.so
 
-# The program exports the libraries to its plugins: all of them, needed here or not.
+$(PG_A): $(PG_OBJS)
+	$(Q)rm -f $@ && $(AR) rcs $@ $^
+
+$(PG_SO): $(PG_OBJS) $(LIB_SO) node/libhardtack.map
+	$(Q)$(CC) -shared $(SAN) $(LDFLAGS) -Wl,-soname,libhardtack-postgres.so.$(SOVER) \
+		-Wl,--version-script=node/libhardtack.map -o $@ $(PG_OBJS) $(LIB_SO) $(PG_LIBS)
+	$(Q)ln -sf $(@F) $(BUILD)/libhardtack-postgres.so.$(SOVER)
+	$(Q)ln -sf $(@F) $(BUILD)/libhardtack-postgres.so
+
+# The program exports the libraries to its plugins: all but that for PostgreSQL, needed here or not.
 $(CLI_BIN): $(sort $(CLI_OBJS) $(GW_OBJS) $(ENTITY_OBJS) $(RAFT_OBJS) $(LIB_OBJS)) $(RAFT_LIB) node/libhardtack.list
 	$(Q)mkdir -p $(@D) && $(CC) $(SAN) $(LDFLAGS) -rdynamic -Wl,--dynamic-list=node/libhardtack.list \
 		-o $@ $(filter %.o,$^) $(CLI_LIBS) $(GW_LIBS) $(LIBS)
@@ -259,7 +283,7 @@ folder_protos  = $(patsubst %.proto,$(BUILD)/%.pb-c.o,$(wildcard $(1)*.proto))
 folder_sources = $(patsubst %.c,$(BUILD)/%.o,$(filter-out $(1)test_%,$(wildcard $(1)*.c)))
 # An example links every .proto of its folder.
 $(EX_BINS): $(BUILD)/%: $(BUILD)/%.o $$(call folder_protos,$$(dir $$*)) $(LIB_A)
-	$(Q)$(CC) $(SAN) $(LDFLAGS) -o $@ $(filter %.o,$^) $(filter $(ENTITY_A),$^) $(filter $(RAFT_A),$^) $(LIB_A) $(if $(filter $(RAFT_A),$^),$(RAFT_LIBS)) $(LIBS)
+	$(Q)$(CC) $(SAN) $(LDFLAGS) -o $@ $(LINKED) $(LIBS)
 
 $(filter $(BUILD)/examples/kv/%,$(EX_BINS)): $(RAFT_A)
 $(filter $(BUILD)/examples/cart/%,$(EX_BINS)): $(ENTITY_A) $(RAFT_A)
@@ -270,10 +294,10 @@ $(BUILD)/examples/chat/%_plugin.so: PLUGIN_LIBS = $(shell $(PKG_CONFIG) --libs j
 
 # Without the library: the program that loads them exports it.
 $(PLUGINS): $(BUILD)/%.so: $(BUILD)/%.o $$(call folder_protos,$$(dir $$*))
-	$(Q)$(CC) -shared $(SAN) $(LDFLAGS) -o $@ $^ $(PLUGIN_LIBS)
+	$(Q)$(CC) -shared $(SAN) $(LDFLAGS) -o $@ $(LINKED) $(PLUGIN_LIBS)
 
 $(BENCH_BINS): $(BUILD)/%: $(BUILD)/%.o $(filter $(BUILD)/bench/%,$(PB_EX:.c=.o)) $(LIB_A)
-	$(Q)$(CC) $(SAN) $(LDFLAGS) -o $@ $(filter-out %.a,$^) $(filter $(ENTITY_A),$^) $(filter $(GW_A) $(RAFT_A),$^) $(LIB_A) $(if $(filter $(GW_A),$^),$(GW_LIBS)) $(if $(filter $(RAFT_A),$^),$(RAFT_LIBS)) $(LIBS)
+	$(Q)$(CC) $(SAN) $(LDFLAGS) -o $@ $(LINKED) $(LIBS)
 
 $(BUILD)/bench/gateway $(BUILD)/bench/gateway_tls: $(GW_A)
 $(BUILD)/bench/kv: $(PB_KV:.c=.o)
@@ -281,7 +305,7 @@ $(BUILD)/bench/raftlog: $(RAFT_A)
 
 # A test links what else its folder holds.
 $(TESTS): $(BUILD)/%: $(BUILD)/%.o $(TEST_LIB) $$(call folder_sources,$$(dir $$*)) $$(call folder_protos,$$(dir $$*)) $$(call folder_protos,examples/calculator/) $(LIB_A)
-	$(Q)$(CC) $(SAN) $(LDFLAGS) -o $@ $(filter %.o,$^) $(filter $(ENTITY_A),$^) $(filter $(GW_A) $(RAFT_A),$^) $(LIB_A) -lcmocka -lwslay $(CLI_LIBS) $(GW_LIBS) $(RAFT_LIBS) $(LIBS)
+	$(Q)$(CC) $(SAN) $(LDFLAGS) -o $@ $(LINKED) -lcmocka -lwslay $(CLI_LIBS) $(GW_LIBS) $(RAFT_LIBS) $(LIBS)
 
 # The program's parts, without its main.
 $(filter $(BUILD)/tests/cli/%,$(TESTS)): $(filter-out %/main.o,$(CLI_OBJS))
@@ -291,6 +315,7 @@ $(filter $(BUILD)/tests/cli/% $(BUILD)/tests/gateway/% $(BUILD)/tests/view/%,$(T
 
 $(filter $(BUILD)/tests/cli/% $(BUILD)/tests/raft/% $(BUILD)/tests/kv/% $(BUILD)/tests/sim/%,$(TESTS)): $(RAFT_A)
 $(filter $(BUILD)/tests/cli/% $(BUILD)/tests/entity/%,$(TESTS)): $(ENTITY_A) $(RAFT_A)
+$(filter $(BUILD)/tests/storage/%,$(TESTS)): $(PG_A) $(ENTITY_A) $(RAFT_A) $(BUILD)/tests/kv/cluster.o
 
 $(CXX_TESTS): $(BUILD)/%: %.cc $(LIB_A)
 	$(Q)mkdir -p $(@D) && $(CXX) -std=c++17 -Wall -Wextra -Wpedantic $(CPPFLAGS_ALL) $(SAN) $(CFLAGS) -MMD -MP -o $@ $< $(LIB_A) $(LIBS)

@@ -3,8 +3,8 @@
 """usage: libraries.py BUILD
 
 Each library exports what its headers declare, and nothing else; the program
-exports those of all, for its plugins.  Programs that are not written in C can
-load the libraries while they run.
+exports those of all but PostgreSQL's, for its plugins.  Programs that are not
+written in C can load the libraries while they run.
 """
 import glob
 import os
@@ -14,7 +14,8 @@ import sys
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 # Headers that are not of libhardtack itself.
-LIBRARIES = {"gateway": "hardtack-gateway", "token": "hardtack-gateway", "raft": "hardtack-raft", "kv": "hardtack-raft"}
+LIBRARIES = {"gateway": "hardtack-gateway", "token": "hardtack-gateway", "raft": "hardtack-raft", "kv": "hardtack-raft",
+             "entity.h": "hardtack-entity", "postgres": "hardtack-postgres"}
 
 
 def offered(build):
@@ -23,7 +24,8 @@ def offered(build):
     for path in glob.glob(ROOT + "/include/hardtack/*.h") + glob.glob(build + "/hardtack/*.pb-c.h"):
         with open(path, encoding="utf-8") as f:
             text = re.sub(r"/\*.*?\*/", "", f.read(), flags=re.S)
-        library = LIBRARIES.get(os.path.basename(path).split(".")[0], "hardtack")
+        name = os.path.basename(path)
+        library = LIBRARIES.get(name) or LIBRARIES.get(name.split(".")[0], "hardtack")
         found = re.findall(r"^#define \w+ (ht_pb_\w+)$", text, re.M) if path.endswith(".pb-c.h") else \
             re.findall(r"\bHT_API\b[^;(]*?\b(ht_\w+)\s*[(;]", text)
         names.setdefault(library, set()).update(found)
@@ -58,7 +60,7 @@ def main():
         if "asan" not in build and "tsan" not in build:  # a sanitizer must be loaded first
             wrong += load(path)
     program = {name for name in exported(build + "/bin/hardtack") if name.startswith("ht_")}
-    wrong += difference("hardtack", program, set().union(*names.values()))
+    wrong += difference("hardtack", program, set().union(*names.values()) - names["hardtack-postgres"])
     print("\n".join(wrong) or "%d functions of %d libraries" % (len(program), len(names)))
     return bool(wrong)
 

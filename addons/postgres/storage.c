@@ -1,0 +1,164 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* storage.c - the functions of a storage, as calls to the type's client.
+ *
+ * Thread: turns of the actor that uses the storage. */
+#include <hardtack/postgres.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "addons/postgres/client.h"
+#include "addons/postgres/sql.h"
+
+struct waiter {
+    ht_entity_done_fn done;
+    void *arg;
+};
+
+/* Returns how many records the reply has.  records may be NULL. */
+static size_t read_records(const ht_reply *reply, ht_entity_record *records)
+{
+    ht_reader reader = ht_reader_block(reply->data, reply->len);
+
+    for (size_t count = 0;; count++) {
+        ht_entity_record record = {.id = ht_read_bytes(&reader).data};
+
+        record.number = ht_read_u64(&reader);
+        record.data = ht_read_bytes(&reader);
+        record.due_ms = ht_read_u64(&reader);
+        if (reader.err != HT_OK) {
+            return count;
+        }
+        if (records != NULL) {
+            records[count] = record;
+        }
+    }
+}
+
+static void on_reply(ht_actor *self, const ht_reply *reply, void *arg)
+{
+    const struct waiter *waiter = arg;
+    ht_err err =
+        strcmp(reply->reason, HTP_NOT_NEW) == 0 ? HT_EEXIST : reply->err;
+    size_t count = err == HT_OK ? read_records(reply, NULL) : 0;
+    ht_entity_record *records =
+        count > 0 ? calloc(count, sizeof(*records)) : NULL;
+
+    (void)self;
+    if (records != NULL) {
+        waiter->done(waiter->arg, HT_OK, records, read_records(reply, records));
+    } else {
+        waiter->done(waiter->arg, count > 0 ? HT_ENOMEM : err, NULL, 0);
+    }
+    free(records);
+}
+
+/* In the order of enum htp_column.  Text that is not UTF-8 is an error here;
+ * the server would fail the whole batch for it. */
+static ht_args request_of(const ht_entity_shard *shard,
+                          const ht_entity_record *record)
+{
+    ht_args args = HT_ARGS_INIT;
+
+    ht_args_str(&args, shard->type);
+    ht_args_u64(&args, shard->number);
+    ht_args_str(&args, shard->epoch);
+    ht_args_u64(&args, shard->token);
+    ht_args_str(&args, record->id);
+    ht_args_u64(&args, record->number);
+    ht_args_bytes(&args, record->data.data, record->data.len);
+    ht_args_u64(&args, record->due_ms < INT64_MAX ? record->due_ms : INT64_MAX);
+    return args;
+}
+
+static void ask(ht_actor *self,
+                enum htp_statement statement,
+                const ht_entity_shard *shard,
+                const ht_entity_record *record,
+                struct waiter waiter)
+{
+    ht_ref client = htp_client_find(ht_actor_node(self), shard->type);
+    struct waiter *copy = malloc(sizeof(*copy));
+    ht_args args = request_of(shard, record);
+    ht_err err = copy != NULL ? args.err : HT_ENOMEM;
+    ht_call_id call = {0};
+
+    if (err == HT_OK) {
+        *copy = waiter;
+        err = ht_call_async(self, client, htp_sql_name(statement), args.data,
+                            args.len, HT_INFINITE, on_reply, copy, &call);
+    }
+    ht_args_fini(&args);
+    if (err == HT_OK) {
+        (void)ht_call_set_drop(self, call, free);
+    } else {
+        free(copy);
+        waiter.done(waiter.arg, err, NULL, 0);
+    }
+}
+
+static void open_shard(void *storage,
+                       ht_actor *self,
+                       const ht_entity_shard *shard,
+                       ht_entity_done_fn done,
+                       void *arg)
+{
+    (void)storage;
+    ask(self, HTP_OPEN, shard, &(ht_entity_record){.id = ""},
+        (struct waiter){done, arg});
+}
+
+static void read_record(void *storage,
+                        ht_actor *self,
+                        const ht_entity_shard *shard,
+                        const char *id,
+                        ht_entity_done_fn done,
+                        void *arg)
+{
+    (void)storage;
+    ask(self, HTP_READ, shard, &(ht_entity_record){.id = id},
+        (struct waiter){done, arg});
+}
+
+static void write_record(void *storage,
+                         ht_actor *self,
+                         const ht_entity_shard *shard,
+                         const ht_entity_record *record,
+                         ht_entity_done_fn done,
+                         void *arg)
+{
+    (void)storage;
+    ask(self, HTP_WRITE, shard, record, (struct waiter){done, arg});
+}
+
+static void find_due(void *storage,
+                     ht_actor *self,
+                     const ht_entity_shard *shard,
+                     uint64_t before_ms,
+                     ht_entity_done_fn done,
+                     void *arg)
+{
+    (void)storage;
+    ask(self, HTP_DUE, shard,
+        &(ht_entity_record){.id = "", .due_ms = before_ms},
+        (struct waiter){done, arg});
+}
+
+ht_err
+ht_entity_postgres(ht_node *node, const char *conninfo, ht_entity_type *type)
+{
+    static const ht_entity_storage storage = {.open = open_shard,
+                                              .read = read_record,
+                                              .write = write_record,
+                                              .due = find_due};
+    ht_err err;
+
+    if (node == NULL || conninfo == NULL || type == NULL ||
+        type->actor.name == NULL || ht_current() != NULL) {
+        return HT_EINVAL;
+    }
+    err = htp_client_start(node, type->actor.name, conninfo);
+    if (err == HT_OK) {
+        type->storage = &storage;
+    }
+    return err;
+}

@@ -1,0 +1,41 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* hardtack/postgres.h - PostgreSQL as the storage of entities, for more than
+ * the replicated store's memory holds.  Link with libhardtack-postgres.
+ *
+ *   err = ht_entity_postgres(node, "host=db dbname=shop", &type);
+ *   if (!err)
+ *       err = ht_entity_host(node, &type);
+ *
+ * The replicated store still says which node owns an entity.  All nodes that
+ * host a type must use the same database. */
+#ifndef HARDTACK_POSTGRES_H
+#define HARDTACK_POSTGRES_H
+
+#include <hardtack/entity.h>
+
+#ifdef __cplusplus
+extern "C" {
+#endif
+
+/**
+ * Keep the entities of a type in PostgreSQL: sets its storage.  The type must
+ * have its name.  conninfo is a connection string or URI of libpq, and is
+ * copied.  Creates the tables hardtack_shard and hardtack_entity if they do not
+ * exist.  The node then has up to four connections for the type until it ends,
+ * and makes lost ones again.
+ *
+ * For ordinary threads.  Blocks until the server has answered.  HT_ENOCONN: it
+ * cannot be reached, or refuses the login.  HT_ECONFIG: the tables cannot be
+ * made or used, or the database does not store UTF-8.  The node's log has the
+ * server's words.  HT_EEXIST: this was called for the type before.  HT_EINVAL,
+ * HT_ENOMEM, HT_ECLOSED.
+ */
+HT_API HT_MUSTUSE ht_err ht_entity_postgres(ht_node *node,
+                                            const char *conninfo,
+                                            ht_entity_type *type);
+
+#ifdef __cplusplus
+}
+#endif
+
+#endif /* HARDTACK_POSTGRES_H */
