@@ -41,8 +41,10 @@ const char *ht_target_parse(ht_target *ret_target, const char *text)
     if (strncmp(text, GROUP, strlen(GROUP)) == 0) {
         target.kind = HT_TARGET_GROUP;
         target.name = text + strlen(GROUP);
-    } else if (len > 0 && memchr(text, '@', len) != NULL) {
-        /* A node's name contains an @; an actor's may contain a colon. */
+    } else if (len > 0 && memchr(text, '@', len) != NULL &&
+               memchr(text, '/', len) == NULL) {
+        /* A node's name contains an @; an actor's may contain a colon, and an
+         * entity's id both. */
         if (len > NAME_BYTES_MAX) {
             return "has a node's name of more than 255 bytes";
         }

@@ -287,6 +287,12 @@ print_help(const struct command *const *tables, const char *program, FILE *out)
             program);
 }
 
+static bool asks_for_help(const char *word)
+{
+    return strcmp(word, "--help") == 0 || strcmp(word, "-h") == 0 ||
+           strcmp(word, "-?") == 0 || strcmp(word, "help") == 0;
+}
+
 static int choose(const struct command *const *tables, int argc, char **argv)
 {
     static char name[64] = "hardtack";
@@ -296,8 +302,7 @@ static int choose(const struct command *const *tables, int argc, char **argv)
         print_help(tables, name, stderr);
         return EXIT_USAGE;
     }
-    if (strcmp(argv[1], "--help") == 0 || strcmp(argv[1], "-h") == 0 ||
-        strcmp(argv[1], "-?") == 0 || strcmp(argv[1], "help") == 0) {
+    if (asks_for_help(argv[1])) {
         print_help(tables, name, stdout);
         return EXIT_OK;
     }
@@ -309,6 +314,10 @@ static int choose(const struct command *const *tables, int argc, char **argv)
     (void)snprintf(name + strlen(name), sizeof(name) - strlen(name), " %s",
                    command->name);
     argv[1] = name;
+    if (command->first_is_default &&
+        (argc == 2 || (argv[2][0] == '-' && !asks_for_help(argv[2])))) {
+        command = command->commands;
+    }
     return command->commands != NULL
                ? choose(
                      (const struct command *const[]){command->commands, NULL},
@@ -317,9 +326,9 @@ static int choose(const struct command *const *tables, int argc, char **argv)
 }
 
 const struct command *const cli_commands[] = {
-    start_commands, cookie_commands, cert_commands, token_commands,
-    look_commands,  why_commands,    top_commands,  message_commands,
-    kv_commands,    raft_commands,   NULL};
+    start_commands, cookie_commands, cert_commands,     token_commands,
+    look_commands,  why_commands,    top_commands,      message_commands,
+    kv_commands,    raft_commands,   entities_commands, NULL};
 
 int cli_run(int argc, char **argv)
 {

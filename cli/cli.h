@@ -30,6 +30,7 @@ struct command {
     const char *name;
     /* Sentences.  The list of commands shows only the first. */
     const char *help;
+    bool first_is_default; /* of the subcommands, if none is named */
     /* Subcommands; the last one has a NULL name.  The fields below are then
      * unused. */
     const struct command *commands;
@@ -71,7 +72,8 @@ const struct cli_given *cli_given(size_t i);
 extern const struct command *const cli_commands[];
 extern const struct command start_commands[], cookie_commands[],
     cert_commands[], token_commands[], look_commands[], top_commands[],
-    message_commands[], kv_commands[], raft_commands[], why_commands[];
+    message_commands[], kv_commands[], raft_commands[], why_commands[],
+    entities_commands[];
 
 /* Print "hardtack: " and a message to stderr, escaped as by say(). */
 void cli_error(const char *format, ...) __attribute__((format(printf, 1, 2)));

@@ -306,6 +306,23 @@ ht_err client_call(struct client *client,
     return err;
 }
 
+int client_ask(struct client *client,
+               const struct client_method *to,
+               const ProtobufCMessage *request,
+               uint32_t extra_ms,
+               ProtobufCMessage **ret_out)
+{
+    char reason[CLIENT_REASON_MAX];
+    ht_err err = client_call(client, to, request, client->timeout_ms + extra_ms,
+                             ret_out, reason);
+
+    if (err == HT_OK) {
+        return EXIT_OK;
+    }
+    return cli_fail("%s of %s: %s%s%s", to->method, client->peer,
+                    ht_strerror(err), reason[0] != '\0' ? ": " : "", reason);
+}
+
 int client_admin(struct client *client,
                  const char *method,
                  const ProtobufCMessage *request,
@@ -314,13 +331,56 @@ int client_admin(struct client *client,
 {
     const struct client_method to = {
         ADMIN_NAME, &hardtack__admin__admin__descriptor, method};
-    char reason[CLIENT_REASON_MAX];
-    ht_err err = client_call(client, &to, request,
-                             client->timeout_ms + extra_ms, ret_out, reason);
 
+    return client_ask(client, &to, request, extra_ms, ret_out);
+}
+
+static ProtobufCMessage *read_relayed(const Hardtack__Admin__CallReply *answer,
+                                      const char *method)
+{
+    const ProtobufCMethodDescriptor *descriptor =
+        protobuf_c_service_descriptor_get_method_by_name(
+            &hardtack__admin__admin__descriptor, method);
+    ht_reply reply = {.err = cli_err_named(answer->error),
+                      .data = answer->data.data,
+                      .len = answer->data.len};
+    ht_reader reader = ht_reader_reply(&reply);
+
+    return ht_read_message(&reader, descriptor->output);
+}
+
+ProtobufCMessage *client_admin_of(struct client *client,
+                                  const char *node,
+                                  const char *method,
+                                  const ProtobufCMessage *request,
+                                  char reason[CLIENT_REASON_MAX])
+{
+    static const struct client_method relay = {
+        ADMIN_NAME, &hardtack__admin__admin__descriptor, "Call"};
+    Hardtack__Admin__CallRequest call = HARDTACK__ADMIN__CALL_REQUEST__INIT;
+    Hardtack__Admin__Target target = HARDTACK__ADMIN__TARGET__INIT;
+    ProtobufCMessage *message = NULL, *out = NULL;
+    ht_args args = HT_ARGS_INIT;
+    ht_err err;
+
+    ht_args_message(&args, request);
+    target.node = (char *)node;
+    target.name = (char *)ADMIN_NAME;
+    call.target = &target;
+    call.variant = (char *)method;
+    call.args = (ProtobufCBinaryData){args.len, args.data};
+    call.timeout_ms = client->timeout_ms;
+    err = client_call(client, &relay, &call.base, client->timeout_ms + 1000,
+                      &message, reason);
     if (err == HT_OK) {
-        return EXIT_OK;
+        const Hardtack__Admin__CallReply *answer = (const void *)message;
+
+        out = read_relayed(answer, method);
+        snprintf(reason, CLIENT_REASON_MAX, "%s", answer->reason);
+    } else if (reason[0] == '\0') {
+        snprintf(reason, CLIENT_REASON_MAX, "%s", ht_strerror(err));
     }
-    return cli_fail("%s of %s: %s%s%s", method, client->peer, ht_strerror(err),
-                    reason[0] != '\0' ? ": " : "", reason);
+    ht_args_fini(&args);
+    protobuf_c_message_free_unpacked(message, NULL);
+    return out;
 }

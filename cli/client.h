@@ -52,14 +52,25 @@ ht_err client_call(struct client *client,
                    ProtobufCMessage **ret_out,
                    char reason[CLIENT_REASON_MAX]);
 
-/* Call a method of the node's administration.  Borrows request.  The caller
- * frees *ret_out with protobuf_c_message_free_unpacked().  Prints errors.
- * Returns an exit code.  extra_ms is added to the timeout, for requests that
- * wait on the node. */
+/* The same, but prints errors, and returns an exit code.  extra_ms is added to
+ * the client's timeout, for requests that wait on the node. */
+int client_ask(struct client *client,
+               const struct client_method *to,
+               const ProtobufCMessage *request,
+               uint32_t extra_ms,
+               ProtobufCMessage **ret_out);
+/* The same for a method of the node's administration. */
 int client_admin(struct client *client,
                  const char *method,
                  const ProtobufCMessage *request,
                  uint32_t extra_ms,
                  ProtobufCMessage **ret_out);
+/* Call the administration of any node, by way of the one that we are connected
+ * to.  The caller frees the answer as above.  NULL: reason says why. */
+ProtobufCMessage *client_admin_of(struct client *client,
+                                  const char *node,
+                                  const char *method,
+                                  const ProtobufCMessage *request,
+                                  char reason[CLIENT_REASON_MAX]);
 
 #endif /* CLI_CLIENT_H */

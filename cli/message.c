@@ -543,7 +543,8 @@ const struct command message_commands[] = {
      .help =
          "Call an actor, and print its answer."
          "\vTARGET is NAME, an actor of the node asked, or else of another; "
-         "NODE@HOST:NAME; group:GROUP, a member of a group, in turn; or "
+         "NODE@HOST:NAME; TYPE/ID, an entity; group:GROUP, a member of a "
+         "group, in turn; or "
          "\"<NODE@HOST.INCARNATION.PID>\", as `hardtack actors` prints it.\n\n"
          "JSON is the method's message, as the service describes it: "
          "'{\"a\": 10, \"b\": 5}'.  Without it, an empty one is sent.  "

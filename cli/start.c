@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* start.c - `hardtack start`: hardtack/program.h with all parts that there are,
  * and plugins. */
+#include <hardtack/entity.h>
 #include <hardtack/gateway.h>
 #include <hardtack/kv.h>
 #include <stdio.h>
@@ -23,10 +24,11 @@ static struct start {
     size_t load_count;
 } given;
 
-/* The store comes before the plugins, which may use it; the gateway comes after
- * them, so that its first clients find the plugins' actors. */
-static const ht_part *const parts[] = {&ht_kv_part, &plugins_part,
-                                       &ht_gateway_part, NULL};
+/* The store and entities come before the plugins, which may use them; the
+ * gateway comes after them, so that its first clients find the plugins' actors.
+ */
+static const ht_part *const parts[] = {&ht_kv_part, &ht_entity_part,
+                                       &plugins_part, &ht_gateway_part, NULL};
 
 /* ---- the configuration -------------------------------------------------- */
 

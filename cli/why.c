@@ -54,46 +54,21 @@ static void show(const struct cli *in,
 }
 
 /* Asks another node, by way of the one that we are connected to. */
-static int ask_other(struct cli *in,
-                     char *node,
-                     const Hardtack__Admin__WhyRequest *why,
-                     json_t *all)
+static void ask_other(struct cli *in,
+                      char *node,
+                      const Hardtack__Admin__WhyRequest *why,
+                      json_t *all)
 {
-    Hardtack__Admin__CallRequest request = HARDTACK__ADMIN__CALL_REQUEST__INIT;
-    Hardtack__Admin__Target target = HARDTACK__ADMIN__TARGET__INIT;
-    const Hardtack__Admin__CallReply *answer;
-    ProtobufCMessage *message = NULL, *reply = NULL;
-    ht_args args = HT_ARGS_INIT;
-    int code;
+    char reason[CLIENT_REASON_MAX];
+    ProtobufCMessage *reply =
+        client_admin_of(&in->client, node, "Why", &why->base, reason);
 
-    ht_args_message(&args, &why->base);
-    target.node = node;
-    target.name = (char *)"hardtack.admin";
-    request.target = &target;
-    request.variant = (char *)"Why";
-    request.args = (ProtobufCBinaryData){args.len, args.data};
-    request.timeout_ms = in->client.timeout_ms;
-    code = client_admin(&in->client, "Call", &request.base, 1000, &message);
-    ht_args_fini(&args);
-    if (code != EXIT_OK) {
-        return code;
-    }
-    answer = (const void *)message;
-    if (answer->error[0] == '\0') {
-        ht_reply bytes = {.data = answer->data.data, .len = answer->data.len};
-        ht_reader reader = ht_reader_reply(&bytes);
-
-        reply =
-            ht_read_message(&reader, &hardtack__admin__why_reply__descriptor);
-    }
     if (reply != NULL) {
         show(in, node, reply, all);
     } else if (!in->client.json) { /* such as a node of an older release */
-        say("%s: does not say: %s\n", node, answer->reason);
+        say("%s: does not say: %s\n", node, reason);
     }
     protobuf_c_message_free_unpacked(reply, NULL);
-    protobuf_c_message_free_unpacked(message, NULL);
-    return EXIT_OK;
 }
 
 static int
@@ -111,7 +86,7 @@ ask_others(struct cli *in, const Hardtack__Admin__WhyRequest *why, json_t *all)
         if (strcmp(node->state, "ready") == 0 && !node->hidden &&
             strcmp(node->auth, "hardtack") == 0 &&
             strcmp(node->name, why->name) != 0) {
-            code = ask_other(in, node->name, why, all);
+            ask_other(in, node->name, why, all);
         }
     }
     protobuf_c_message_free_unpacked(message, NULL);

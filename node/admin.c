@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "node/admin.h"
 
+#include <hardtack/entity.h>
 #include <stdarg.h>
 #include <stdatomic.h>
 #include <stdio.h>
@@ -131,6 +132,24 @@ static bool is_elsewhere(const struct asked *asked,
            strcmp(target->node, ht_node_name(asked->admin->node)) != 0;
 }
 
+static bool is_entity(const Hardtack__Admin__Target *target)
+{
+    return strchr(target->name, '/') != NULL;
+}
+
+/* Whether messages go to the target's name, because no ref is known here. */
+static bool goes_by_name(const struct asked *asked,
+                         const Hardtack__Admin__Target *target)
+{
+    return is_elsewhere(asked, target) || is_entity(target);
+}
+
+/* NULL: this node. */
+static const char *node_of(const Hardtack__Admin__Target *target)
+{
+    return target->node[0] != '\0' ? target->node : NULL;
+}
+
 static ht_ref find_name(ht_node *node, const Hardtack__Admin__Target *target)
 {
     char text[2 * HTI_NAME_BYTES_MAX + 2];
@@ -259,24 +278,24 @@ static ht_err relay_call(struct asked *asked,
                          const Hardtack__Admin__CallRequest *in)
 {
     const Hardtack__Admin__Target *target = in->target;
-    bool elsewhere = is_elsewhere(asked, target);
+    bool by_name = goes_by_name(asked, target);
     ht_ref ref = {0, 0};
     ht_call_id call = {0};
     struct relay *relay;
     char text[REF_MAX];
-    ht_err err = elsewhere ? HT_OK : resolve(asked, target, &ref);
+    ht_err err = by_name ? HT_OK : resolve(asked, target, &ref);
 
     if (err != HT_OK) {
         return err;
     }
-    relay = relay_new(asked, elsewhere ? ""
-                                       : ht_ref_format(asked->admin->node, ref,
-                                                       text, sizeof(text)));
+    relay = relay_new(asked, by_name ? ""
+                                     : ht_ref_format(asked->admin->node, ref,
+                                                     text, sizeof(text)));
     if (relay == NULL) {
         return HT_EBUSY;
     }
-    err = elsewhere
-              ? ht_call_name_async(asked->self, target->node, target->name,
+    err = by_name
+              ? ht_call_name_async(asked->self, node_of(target), target->name,
                                    in->variant, in->args.data, in->args.len,
                                    in->timeout_ms, on_relayed, relay, &call)
               : ht_call_async(asked->self, ref, in->variant, in->args.data,
@@ -317,8 +336,8 @@ static void on_cast(struct asked *asked, const void *data)
         out.count = ht_group_cast(
             node, in->target->scope[0] != '\0' ? in->target->scope : NULL,
             in->target->group, in->variant, in->args.data, in->args.len);
-    } else if (is_elsewhere(asked, in->target)) {
-        err = ht_cast_name(node, in->target->node, in->target->name,
+    } else if (goes_by_name(asked, in->target)) {
+        err = ht_cast_name(node, node_of(in->target), in->target->name,
                            in->variant, in->args.data, in->args.len);
     } else {
         err = resolve(asked, in->target, &ref);
@@ -395,6 +414,21 @@ static ht_err describe_here(const struct asked *asked, ht_ref ref)
     return err;
 }
 
+/* Finds an actor that has the service of an entity's type. */
+static ht_err
+resolve_type(struct asked *asked, const char *name, ht_ref *ret_ref)
+{
+    char host[HTI_NAME_BYTES_MAX + 1];
+    int len = (int)strcspn(name, "/");
+
+    snprintf(host, sizeof(host), HT_ENTITY_HOST "%.*s", len, name);
+    *ret_ref = ht_find(asked->admin->node, host);
+    return !ht_ref_is_none(*ret_ref)
+               ? HT_OK
+               : say(asked, HT_ENOPROC, "no node hosts the type of \"%s\"",
+                     name);
+}
+
 static ht_err describe(struct asked *asked, const Hardtack__Admin__Target *in)
 {
     Hardtack__Admin__Target there = HARDTACK__ADMIN__TARGET__INIT;
@@ -408,7 +442,8 @@ static ht_err describe(struct asked *asked, const Hardtack__Admin__Target *in)
         there.node = in->node;
         return describe_elsewhere(asked, in->node, &there);
     }
-    err = resolve(asked, in, &ref);
+    err = is_entity(in) ? resolve_type(asked, in->name, &ref)
+                        : resolve(asked, in, &ref);
     if (err != HT_OK) {
         return err;
     }

@@ -193,7 +193,9 @@ static const ht_setting clients[] = {
      .example = "hardtack.admin, group:*",
      .required = true,
      .live = true,
-     .help = "What these clients may reach, as in public of [gateway]."},
+     .help = "What these clients may reach, as in public of [gateway].  At the "
+             "end of an entity or a group, {user} stands for the token's user: "
+             "cart/{user}."},
     {.name = NULL},
 };
 

@@ -7,7 +7,7 @@ _hardtack()
     for word in "${COMP_WORDS[@]:1:COMP_CWORD-1}"; do
         case $word in -*) break ;; esac
         command+=("$word")
-        case $word in cert | kv | raft | token) ;; *) break ;; esac
+        case $word in cert | entities | kv | raft | token) ;; *) break ;; esac
     done
     case $current in
     -*) word=$(hardtack "${command[@]}" --help 2>/dev/null | grep -oE -- '(^ +|, )--[a-z-]+' | tr -d ' ,') ;;

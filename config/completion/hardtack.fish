@@ -5,7 +5,7 @@ function __hardtack_help
     for word in (commandline -opc)[2..]
         string match -q -- '-*' $word; and break
         set -a command $word
-        contains $word cert kv raft token; or break
+        contains $word cert entities kv raft token; or break
     end
     hardtack $command --help 2>/dev/null
 end

@@ -7,7 +7,7 @@ local word
 for word in ${words[2,CURRENT-1]}; do
     [[ $word == -* ]] && break
     command+=$word
-    [[ $word == (cert|kv|raft|token) ]] || break
+    [[ $word == (cert|entities|kv|raft|token) ]] || break
 done
 if [[ $words[CURRENT] == -* ]]; then
     found=(${(f)"$(hardtack $command --help 2>/dev/null | grep -oE -- '(^ +|, )--[a-z-]+' | tr -d ' ,')"})

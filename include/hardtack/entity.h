@@ -30,6 +30,7 @@
 #define HARDTACK_ENTITY_H
 
 #include <hardtack/actor.h>
+#include <hardtack/program.h>
 
 #ifdef __cplusplus
 extern "C" {
@@ -60,6 +61,9 @@ typedef struct ht_entity_config {
  *  was called before.  HT_ECLOSED. */
 HT_API HT_MUSTUSE ht_err ht_entity_start(ht_node *node,
                                          const ht_entity_config *config);
+/** The same as a part of a program (hardtack/program.h), with the section
+ *  [entities].  List it after ht_kv_part, and before parts that host types. */
+extern HT_API const ht_part ht_entity_part;
 
 /** Zero is the default.  It is copied with its name; what else it points to
  *  must exist as long as the node. */

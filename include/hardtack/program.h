@@ -13,9 +13,10 @@
  *       fprintf(stderr, "calculator: %s\n", ht_start_error());
  *   ht_config_free(file);
  *
- * A *part* is something that runs on the node.  Hardtack has ht_kv_part and
- * ht_gateway_part, and you write your own.  Each part defines its sections of
- * the configuration file.  hardtack.conf(5) describes the node's sections. */
+ * A *part* is something that runs on the node.  Hardtack has ht_kv_part,
+ * ht_entity_part and ht_gateway_part, and you write your own.  Each part
+ * defines its sections of the configuration file.  hardtack.conf(5) describes
+ * the node's sections. */
 #ifndef HARDTACK_PROGRAM_H
 #define HARDTACK_PROGRAM_H
 

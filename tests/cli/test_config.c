@@ -2,14 +2,15 @@
 /* The configuration file: every setting, and every kind of mistake. */
 #include "tests/lib/check.h"
 
+#include <hardtack/entity.h>
 #include <hardtack/gateway.h>
 #include <hardtack/kv.h>
 
 #include "cli/plugins.h"
 #include "node/config_file.h"
 
-static const ht_part *const parts[] = {&ht_kv_part, &plugins_part,
-                                       &ht_gateway_part, NULL};
+static const ht_part *const parts[] = {&ht_kv_part, &ht_entity_part,
+                                       &plugins_part, &ht_gateway_part, NULL};
 
 struct config {
     ht_config_file *file;

@@ -5,6 +5,7 @@
 #include "tests/lib/check.h"
 
 #include <ctype.h>
+#include <hardtack/entity.h>
 #include <hardtack/gateway.h>
 #include <hardtack/kv.h>
 
@@ -15,8 +16,9 @@
 
 #define LINE 79
 
-static const ht_part *const parts[] = {&hti_node_part, &plugins_part,
-                                       &ht_gateway_part, &ht_kv_part, NULL};
+static const ht_part *const parts[] = {&hti_node_part,   &plugins_part,
+                                       &ht_gateway_part, &ht_kv_part,
+                                       &ht_entity_part,  NULL};
 
 /* ---- what both say ------------------------------------------------------ */
 

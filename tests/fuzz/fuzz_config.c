@@ -4,6 +4,7 @@
  *
  * Input: the file.
  */
+#include <hardtack/entity.h>
 #include <hardtack/gateway.h>
 #include <hardtack/kv.h>
 #include <stdlib.h>
@@ -30,7 +31,8 @@ static void no_difference(void *arg, const char *section, const char *name)
 
 static ht_err parse(const uint8_t *data, size_t size, ht_config_file **ret_file)
 {
-    static const ht_part *const parts[] = {&ht_kv_part, &ht_gateway_part, NULL};
+    static const ht_part *const parts[] = {&ht_kv_part, &ht_entity_part,
+                                           &ht_gateway_part, NULL};
     const ht_config *node;
     ht_err err;
 

@@ -1,0 +1,28 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* part.c - entities as a part of a program, with their section of its
+ * configuration file. */
+#include <hardtack/entity.h>
+
+#include "addons/entity/settings.h"
+
+static const ht_section sections[] = {
+    {.name = "entities",
+     .settings = hte_settings,
+     .help = "Actors that the cluster places, wakes and keeps; see "
+             "docs/entities.md.  Every node can call them, and plugins host "
+             "their types."},
+    {.name = NULL},
+};
+
+static ht_err start(ht_node *node, const ht_config_file *file, void **ret_part)
+{
+    (void)ret_part;
+    return ht_entity_start(node, ht_config_get(file, &ht_entity_part));
+}
+
+const ht_part ht_entity_part = {
+    .name = "entities",
+    .size = sizeof(ht_entity_config),
+    .sections = sections,
+    .start = start,
+};
