@@ -3,6 +3,8 @@
  *
  * The node knows the names of all actors.  The description of a typed service
  * is requested once from the administration of its node. */
+#include <hardtack/entity.h>
+#include <stdio.h>
 #include <string.h>
 
 #include "addons/gateway/loop.h"
@@ -36,6 +38,19 @@ static ht_err find_actor(struct gw_op *op, char reason[GW_REASON_MAX])
                          is_group ? "group \"%s\" has no member"
                                   : "no actor is named \"%s\"",
                          op->target.name);
+}
+
+static ht_err find_host(struct gw_op *op, char reason[GW_REASON_MAX])
+{
+    char host[sizeof(HT_ENTITY_HOST) + GW_TO_MAX];
+
+    snprintf(host, sizeof(host), HT_ENTITY_HOST "%.*s",
+             (int)strcspn(op->in.to, "/"), op->in.to);
+    op->ref = ht_find(op->client->loop->node, host);
+    return !ht_ref_is_none(op->ref) || !gw_op_is_typed(op)
+               ? HT_OK
+               : gw_fail(reason, HT_ENOPROC, "no node hosts the type of \"%s\"",
+                         op->in.to);
 }
 
 /* ---- what it understands ------------------------------------------------ */
@@ -140,7 +155,7 @@ ht_err gw_op_find(struct gw_op *op, char reason[GW_REASON_MAX])
     ht_err err = HT_OK;
 
     if (ht_ref_is_none(op->ref) && !op->by_name) {
-        err = find_actor(op, reason);
+        err = op->entity ? find_host(op, reason) : find_actor(op, reason);
     }
     if (err == HT_OK && gw_op_is_typed(op) && op->service == NULL &&
         (op->by_name || !ht_ref_is_none(op->ref))) {

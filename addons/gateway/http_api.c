@@ -190,6 +190,17 @@ add_parameter(const struct gw_http *h, const char *name, json_t *message)
     return good;
 }
 
+/* The header is for entities; other targets ignore it.  Returns false if it
+ * cannot be added. */
+static bool
+add_idempotency_key(const struct gw_http *h, const char *to, json_t *message)
+{
+    const char *key = gw_http_header(h, "Idempotency-Key");
+
+    return key == NULL || strchr(to, '/') == NULL ||
+           json_object_set_new(message, "key", json_string(key)) == 0;
+}
+
 /* rest is <target>/<method>.  A plain actor needs no method. */
 static void call_or_cast(struct gw_conn *c, const char *type, char *rest)
 {
@@ -217,10 +228,12 @@ static void call_or_cast(struct gw_conn *c, const char *type, char *rest)
                         "method", method != NULL ? method : "", "key", key);
     free(key);
     if (!add_parameter(h, "timeout_ms", message) ||
-        !add_parameter(h, "all", message)) {
+        !add_parameter(h, "all", message) ||
+        !add_idempotency_key(h, rest, message)) {
         json_decref(message);
         gw_api_error(c, 400, "", HT_EARGS,
-                     "timeout_ms is a number, and all is true or false");
+                     "timeout_ms is a number, all is true or false, and "
+                     "Idempotency-Key is UTF-8");
         return;
     }
     err = gw_message_from_http(message, (ht_bytes){h->body.data, h->body.len},
@@ -403,12 +416,12 @@ static const struct route *find(const char *path, size_t *ret_len)
  * preflight). */
 static void preflight(struct gw_conn *c)
 {
-    gw_http_answer(
-        c, 200,
-        "Access-Control-Allow-Methods: GET, POST\r\n"
-        "Access-Control-Allow-Headers: Authorization, Content-Type\r\n"
-        "Access-Control-Max-Age: 600\r\n",
-        TEXT_TYPE, NULL, 0);
+    gw_http_answer(c, 200,
+                   "Access-Control-Allow-Methods: GET, POST\r\n"
+                   "Access-Control-Allow-Headers: Authorization, Content-Type, "
+                   "Idempotency-Key\r\n"
+                   "Access-Control-Max-Age: 600\r\n",
+                   TEXT_TYPE, NULL, 0);
 }
 
 void gw_api_request(struct gw_conn *c)

@@ -22,6 +22,9 @@ struct gw_op {
     bool noted;   /* its msg_id was noted in client->dedupe */
     bool called;  /* the call was sent, so it may have been done */
     bool by_name; /* the target is a name on another node; ref is none */
+    /* The target is an entity.  ref is then a host of its type, which is only
+     * asked for the description. */
+    bool entity;
     ht_err asked; /* why its node did not say what it understands */
     ht_ref ref;   /* none: not known yet */
     struct gw_service *service; /* NULL: not known yet, or not needed */
@@ -70,8 +73,8 @@ HT_MUSTUSE ht_err gw_op_find(struct gw_op *op, char reason[GW_REASON_MAX]);
 
 /* Whether the op needs the description of its target's service. */
 bool gw_op_is_typed(const struct gw_op *op);
-/* Sends op, whose target is known.  If it is a call, this answers and frees it
- * later. */
+/* Sends op, whose target is known.  If op->called is set then, this answers and
+ * frees it later. */
 HT_MUSTUSE ht_err gw_op_send(struct gw_op *op, char reason[GW_REASON_MAX]);
 
 /* ---- answer.c ----------------------------------------------------------- */

@@ -42,14 +42,14 @@ static void end(struct gw_op *op, ht_err err, const char *reason)
 /* ---- may it? ------------------------------------------------------------ */
 
 /* Methods that only actors may use: with a client's actor (client.proto), with
- * the gateway, and what the store tells actors.  A client that could use them
- * could close another client's connection, or tell an actor that it holds a
- * global name. */
+ * the gateway, between the nodes of entities, and what the store tells actors.
+ * A client that could use them could close another client's connection, or tell
+ * an actor that it holds a global name. */
 static bool is_reserved(const char *method)
 {
     static const char *const beginnings[] = {
-        "gateway.", "HtGlobal", "KvEvents", "HtDeliver",
-        "HtAsk",    "HtWho",    "HtClose"};
+        "gateway.", "HtGlobal", "KvEvents",  "HtDeliver", "HtAsk",
+        "HtWho",    "HtClose",  "HtRequest", "HtProbe",   "HtLeave"};
 
     for (size_t i = 0; i < sizeof(beginnings) / sizeof(beginnings[0]); i++) {
         if (strncmp(method, beginnings[i], strlen(beginnings[i])) == 0) {
@@ -71,9 +71,11 @@ static ht_err check(struct gw_op *op, char reason[GW_REASON_MAX])
     if (op->in.all && op->target.kind != HT_TARGET_GROUP) {
         return gw_fail(reason, HT_EARGS, "\"all\" is for groups only");
     }
-    if (op->in.key[0] != '\0' &&
+    op->entity = strchr(op->target.name, '/') != NULL;
+    if (op->in.key[0] != '\0' && !op->entity &&
         (op->in.all || op->target.kind != HT_TARGET_GROUP)) {
-        return gw_fail(reason, HT_EARGS, "\"key\" is for a member of a group");
+        return gw_fail(reason, HT_EARGS,
+                       "\"key\" is for a member of a group, or an entity");
     }
     if (is_reserved(op->in.method)) {
         return gw_fail(reason, HT_EDENIED, "%s is not for clients",
@@ -136,7 +138,7 @@ static bool step(struct gw_client *client, struct gw_op *op)
     if (err == HT_OK) {
         err = gw_op_send(op, reason);
     }
-    if (err != HT_OK || op->in.type != GW_TYPE(CALL)) {
+    if (!op->called) {
         end(op, err, reason);
     }
     return true;

@@ -8,17 +8,21 @@
  *   given   bytes          method   the bytes: a whole block
  *   given   message        method   a block of one protobuf message
  *   given   JSON, nothing  method   the same, by the service's description */
+#include <hardtack/entity.pb-c.h>
+#include <sodium.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "addons/gateway/gateway.h"
+#include "addons/gateway/login.h"
 #include "addons/gateway/messages.h"
 #include "typed/json/delimited.h"
 #include "typed/json/json_pb.h"
 
 #define NONE_TYPE "hardtack.None"
 /* The time-out of a call, if the client gives none. */
-#define CALL_MS 5000
+#define CALL_MS   5000
+#define KEY_BYTES 16
 
 bool gw_op_is_typed(const struct gw_op *op)
 {
@@ -153,6 +157,10 @@ static void on_reply(ht_actor *self, const ht_reply *reply, void *arg)
         gw_op_fail(op, err, reply->reason);
         return;
     }
+    if (op->in.type == GW_TYPE(CAST)) {
+        gw_op_ok(op);
+        return;
+    }
     err = read_reply(op, (ht_bytes){reply->data, reply->len}, &out, reason);
     if (err == HT_OK) {
         gw_op_reply(op, &out);
@@ -162,6 +170,22 @@ static void on_reply(ht_actor *self, const ht_reply *reply, void *arg)
     json_decref(out.json);
 }
 
+/* Takes the entity's answer out of that of hardtack.entity.Entities.Call. */
+static void on_reply_with_key(ht_actor *self, const ht_reply *reply, void *arg)
+{
+    ht_reader reader = ht_reader_reply(reply);
+    Hardtack__Entity__CallReply *outer = (void *)ht_read_message(
+        &reader, &hardtack__entity__call_reply__descriptor);
+    ht_reply inner = {.err = reader.err, .reason = reply->reason};
+
+    if (outer != NULL) {
+        inner.data = outer->data.data;
+        inner.len = outer->data.len;
+    }
+    on_reply(self, &inner, arg);
+    hardtack__entity__call_reply__free_unpacked(outer, NULL);
+}
+
 static void drop(void *arg)
 {
     gw_op_free(arg);
@@ -169,21 +193,91 @@ static void drop(void *arg)
 
 /* ---- sending ------------------------------------------------------------ */
 
+static bool goes_by_name(const struct gw_op *op)
+{
+    return op->by_name || op->entity;
+}
+
+/* NULL: this node. */
+static const char *node_of(const struct gw_op *op)
+{
+    return op->by_name ? op->target.node : NULL;
+}
+
+static uint32_t timeout_of(const struct gw_op *op)
+{
+    uint32_t max = op->client->gateway->config->call_timeout_ms;
+    uint64_t asked = op->in.timeout_ms != 0 ? op->in.timeout_ms : CALL_MS;
+
+    return asked < max ? (uint32_t)asked : max;
+}
+
+static bool is_idempotent(const struct gw_op *op)
+{
+    return op->entity && op->in.key[0] != '\0';
+}
+
+/* An entity gives the first answer to whoever repeats a key.  So the key
+ * includes user and method: nobody gets an answer that was meant for another
+ * user, or that of a method which he may not call. */
+static void make_key(const struct gw_op *op, char key[2 * KEY_BYTES + 1])
+{
+    const struct gw_identity *identity = op->client->identity;
+    const char *parts[] = {identity != NULL ? identity->token.user : "",
+                           op->in.method, op->in.key};
+    crypto_generichash_state state;
+    uint8_t hash[KEY_BYTES];
+
+    (void)crypto_generichash_init(&state, NULL, 0, sizeof(hash));
+    for (size_t i = 0; i < sizeof(parts) / sizeof(parts[0]); i++) {
+        (void)crypto_generichash_update(&state, (const uint8_t *)parts[i],
+                                        strlen(parts[i]) + 1);
+    }
+    (void)crypto_generichash_final(&state, hash, sizeof(hash));
+    (void)sodium_bin2hex(key, 2 * KEY_BYTES + 1, hash, sizeof(hash));
+}
+
+static ht_err
+call_with_key(struct gw_op *op, ht_bytes bytes, ht_call_id *ret_id)
+{
+    Hardtack__Entity__CallRequest request =
+        HARDTACK__ENTITY__CALL_REQUEST__INIT;
+    char key[2 * KEY_BYTES + 1];
+    ht_args args = HT_ARGS_INIT;
+    ht_err err;
+
+    make_key(op, key);
+    request.name = (char *)op->in.to;
+    request.method = (char *)op->in.method;
+    request.args = (ProtobufCBinaryData){bytes.len, (uint8_t *)bytes.data};
+    request.key = key;
+    ht_args_message(&args, &request.base);
+    err = args.err;
+    if (err == HT_OK) {
+        err = ht_call_name_async(op->client->self, NULL, HT_ENTITIES, "Call",
+                                 args.data, args.len, timeout_of(op),
+                                 on_reply_with_key, op, ret_id);
+    }
+    ht_args_fini(&args);
+    return err;
+}
+
 static ht_err call(struct gw_op *op, ht_bytes args)
 {
     struct gw_client *client = op->client;
-    uint32_t max = client->gateway->config->call_timeout_ms;
-    uint64_t asked = op->in.timeout_ms != 0 ? op->in.timeout_ms : CALL_MS;
-    uint32_t timeout_ms = asked < max ? (uint32_t)asked : max;
-    ht_call_id id;
-    ht_err err =
-        op->by_name
-            ? ht_call_name_async(client->self, op->target.node, op->target.name,
-                                 op->in.method, args.data, args.len, timeout_ms,
-                                 on_reply, op, &id)
-            : ht_call_async(client->self, op->ref, op->in.method, args.data,
-                            args.len, timeout_ms, on_reply, op, &id);
+    ht_call_id id = {0};
+    ht_err err;
 
+    if (is_idempotent(op)) {
+        err = call_with_key(op, args, &id);
+    } else if (goes_by_name(op)) {
+        err = ht_call_name_async(client->self, node_of(op), op->target.name,
+                                 op->in.method, args.data, args.len,
+                                 timeout_of(op), on_reply, op, &id);
+    } else {
+        err = ht_call_async(client->self, op->ref, op->in.method, args.data,
+                            args.len, timeout_of(op), on_reply, op, &id);
+    }
     gw_count(client->loop, GW_CALLS, 1);
     if (err == HT_OK) {
         op->called = true;
@@ -206,9 +300,9 @@ static ht_err cast(struct gw_op *op, ht_bytes args, char reason[GW_REASON_MAX])
                    : gw_fail(reason, HT_ENOPROC,
                              "group \"%.150s\" has no member", op->target.name);
     }
-    return op->by_name
-               ? ht_cast_name(node, op->target.node, op->target.name,
-                              op->in.method, args.data, args.len)
+    return goes_by_name(op)
+               ? ht_cast_name(node, node_of(op), op->target.name, op->in.method,
+                              args.data, args.len)
                : ht_cast(node, op->ref, op->in.method, args.data, args.len);
 }
 
@@ -227,8 +321,9 @@ ht_err gw_op_send(struct gw_op *op, char reason[GW_REASON_MAX])
         bytes = (ht_bytes){args.data, args.len};
     }
     if (err == HT_OK) {
-        err = op->in.type == GW_TYPE(CALL) ? call(op, bytes)
-                                           : cast(op, bytes, reason);
+        err = op->in.type == GW_TYPE(CALL) || is_idempotent(op)
+                  ? call(op, bytes)
+                  : cast(op, bytes, reason);
         if (err == HT_ENOCONN) {
             (void)gw_fail(reason, err, "the node of %.150s is not connected",
                           op->in.to);

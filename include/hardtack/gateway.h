@@ -29,10 +29,11 @@ typedef struct ht_gateway ht_gateway;
 #define HT_GATEWAY_SCOPE "hardtack.clients"
 
 /** Clients whose token has the claim may reach the target.  A target is an
- *  actor's name, `node@host:actor` or `group:name`; a `*` at its end matches
- *  any rest.  "send TARGET" is about calls and casts only, "subscribe TARGET"
- *  about subscriptions.  Actors and groups of Hardtack's own ("hardtack.") are
- *  matched by no `*`.  The claim "*" is any valid token. */
+ *  actor's name, `node@host:actor`, `type/id` or `group:name`; a `*` at its end
+ * matches any rest.  "send TARGET" is about calls and casts only, "subscribe
+ * TARGET" about subscriptions.  Actors and groups of Hardtack's own
+ * ("hardtack.") are matched by no `*`.  The claim "*" is any valid token.  An
+ * entity or a group may end in {user}, which stands for the token's user. */
 typedef struct ht_gateway_rule {
     const char *claim;
     const char *target;

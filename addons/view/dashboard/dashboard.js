@@ -409,6 +409,25 @@ function showStores(nodes) {
   ]);
 }
 
+// A row for each type on each node that has counted something of it.
+function showEntities(nodes) {
+  const typeOf = (m) => m.name.startsWith("hardtack_entity_") && m.value && /\btype="([^"]*)"/.exec(m.labels)?.[1];
+  const rows = nodes.flatMap((n) => [...new Set((n.metrics || []).map(typeOf))].filter(Boolean).map((type) => ({ n, type })));
+  rows.sort((a, b) => a.type.localeCompare(b.type));
+  $("#entities").hidden = rows.length === 0;
+  table("entities", rows, ({ n, type }) => `${type} ${n.name}`, ({ n, type }) => {
+    const cell = (name, field, kind = "n") => {
+      const sum = total(n.metrics.filter((m) => m.name === `hardtack_entity_${name}` && typeOf(m) === type), (m) => m[field] || 0);
+      return [short(Math.round(sum)), sum ? kind : "n"];
+    };
+    return [
+      type, n.name, cell("shards", "value"), cell("awake", "value"), cell("calls_total", "rate"), cell("changes_total", "rate"),
+      cell("wakes_total", "rate"), cell("moves_total", "value"), cell("posts_due", "value"),
+      cell("posts_failed_total", "value", "n warn"), cell("refused_total", "value", "n warn"),
+    ];
+  });
+}
+
 // All metrics of the chosen node.  The next view is requested with its name.
 function showMetrics(nodes) {
   keyed($("#metrics select"), nodes.filter((n) => n.state === "up"), (n) => n.name,
@@ -466,6 +485,7 @@ function show() {
   showLinks(nodes);
   showClients(nodes);
   showStores(nodes);
+  showEntities(nodes);
   showMetrics(nodes);
   showActors("mailboxes", view.by_mailbox, (a) => [[short(a.mailbox_messages), "n"], [bytes(a.mailbox_bytes), "n"],
     [short(a.dropped), number(a.dropped) ? "n warn" : "n"]]);
