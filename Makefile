@@ -188,6 +188,7 @@ bench: ## measure, beside the raw ceiling of the same run
 	$(Q)$(MAKE) --no-print-directory -j$$(nproc) all $(BENCH_BINS)
 	$(Q)bench/run --build $(BUILD)
 	$(Q)bench/run-kv --build $(BUILD)
+	$(Q)bench/run-entities --build $(BUILD)
 
 format: ## rewrite the sources in place
 	$(Q)clang-format -i $(FILES)
@@ -291,6 +292,7 @@ $(filter $(BUILD)/examples/cart/%,$(EX_BINS)): $(ENTITY_A) $(RAFT_A)
 $(BUILD)/examples/rust-peer/call_rust: $(BUILD)/examples/calculator/calculator.pb-c.o
 
 $(BUILD)/examples/chat/%_plugin.so: PLUGIN_LIBS = $(shell $(PKG_CONFIG) --libs jansson libsodium)
+$(BUILD)/tests/system/entity_plugin.so: $(PG_A)
 
 # Without the library: the program that loads them exports it.
 $(PLUGINS): $(BUILD)/%.so: $(BUILD)/%.o $$(call folder_protos,$$(dir $$*))

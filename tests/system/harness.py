@@ -245,7 +245,7 @@ class Node:
     def run(self, command, *args, **kwargs):
         """A command of the program against this node, over its socket."""
         head = [command]
-        if command in ("kv", "raft"):  # whose commands are two words
+        if command in ("kv", "raft", "entities"):  # whose commands are two words
             head, args = [command, args[0]], args[1:]
         if "-t" not in args:
             head += ["-t", "%ds" % (LIMIT_S // 2)]

@@ -1,0 +1,192 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Entities on real processes: their addresses, and faults under load.
+
+Calls have a long timeout here, so that a busy machine fails no scenario.  The
+longest call is shown; bench/run-entities causes the faults with the default timeout.
+"""
+import contextlib
+import json
+import os
+import signal
+import sys
+import time
+
+from entity_harness import HERE, Hosts, Load, Postgres, total
+from harness import contains, equal, until
+
+sys.path.append(os.path.join(HERE, "../gateway"))
+from client import WebSocket, request  # noqa: E402
+
+ENTITIES = 40
+
+
+def count(node, name, method="Get"):
+    return node.run("call", name, method).json()["n"]
+
+
+# ---- addresses
+
+
+def alone(scene):
+    a = scene.node("a", "--entities-alone", "--load", scene.plugin("entity"))
+    for name in ("tally/alice", "tally/bob@example.org:1", "tally/ä ö"):
+        equal(count(a, name, "Add"), 1)
+        a.run("cast", name, "Bump")
+        equal(count(a, name), 2)
+    contains(a.run("call", "cart/alice", "Get", code=1).err, 'no node hosts the type of "cart/alice"')
+    contains(a.run("call", "tally/alice", "Sub", code=1).err, "has no method")
+    equal(scene.run("entities", "--node", "unix:" + a.socket).out.splitlines()[1].split()[:8],
+          ["tally", a.full, "up", "0", "100", "256", "3", "9"])
+    a.stop()
+
+
+def commands(scene):
+    hosts = Hosts(scene, size=2)
+    caller = hosts.caller()
+
+    def where():
+        return caller.run("entities", "where", "tally/alice", "--json").json()
+
+    def shard():
+        return caller.run("entities", "ls", "tally", "--json").json()["types"][0]["shards"][before["number"]]
+    equal(where()["awake"], False)
+    equal(count(caller, "tally/alice", "Add"), 1)
+    caller.run("call", "tally/alice", "Remind", json.dumps({"due_ms": int(time.time() + 7200) * 1000}))
+    before = where()["shard"]
+    other = next(n for n in hosts.nodes.values() if n.full != before["node"])
+    move = ["entities", "move", "tally", "--shard", before["number"]]
+    caller.run(*move, code=2)
+    caller.run("entities", "move", "tally", "--shard", 256, other.full, code=1)
+    caller.run(*move, other.full)
+    until("it has moved", lambda: shard()["node"] == other.full)
+    equal(shard()["token"] > before["token"], True, "the token has grown")
+    equal(count(caller, "tally/alice", "Add"), 2)
+    contains(caller.run("entities", "where", "tally/alice").out, other.full)
+    contains(caller.run("entities", "again", "tally/alice").out, "itself")
+    equal(len(caller.run("entities", "ls", "tally").out.splitlines()), 257)
+    caller.run(*move, "--auto")
+    until("it is no longer pinned", lambda: shard()["pinned"] == "")
+
+
+def clients(scene):
+    hosts = Hosts(scene, size=1)
+    scene.run("token", "key", "-o", "key")
+    config = scene.write("gateway.conf", (
+        "[security]\ncookie_file = %s\n[gateway]\nport = any\ntoken_key_file = key\n"
+        "[clients users]\nclaim = *\ntargets = tally/{user}, tally/shared, cart/*\n" % scene.cookie))
+    one, two = [scene.node(name, "--connect", hosts.nodes[1].address(), config=config) for name in ("g1", "g2")]
+    tokens = {user: scene.run("token", "issue", "--key-file", "key", "--user", user).out.strip() for user in ("al", "bo")}
+    for gateway in (one, two):
+        gateway.sees(hosts.nodes[1])
+
+    def post(user, path, key=None, via=one):
+        """The count, or the status."""
+        headers = {"Authorization": "Bearer " + tokens[user]} if user else {}
+        status, _, body = request(via.gateway, "POST", path + "?timeout_ms=60000", "{}",
+                                  {**headers, **({"Idempotency-Key": key} if key else {})})
+        return body["n"] if status == 200 else status
+    equal([post(user, "/call/tally/al/Add") for user in ("al", "bo", None)], [1, 403, 401])
+    equal([post("al", "/call/" + path) for path in (
+        "tally/al/Sub", "cart/al/Get", "tally/al/x/Get", "hardtack.entities/Call")], [404, 404, 400, 403])
+    add = "/call/tally/shared/Add"
+    equal([post("al", add, "k"), post("al", add, "k", two), post("bo", add, "k"), post("al", add, "l")], [1, 1, 2, 3])
+    equal([post("al", "/cast/tally/shared/Bump", "k") for _ in range(2)], [202, 202])
+    equal([post("al", add, key) for key in ("x" * 300, "\xff")], [400, 400])
+    hosts.kill(1)
+    hosts.start(1)
+    until("the gateway reaches the new process", lambda: post("al", "/call/tally/shared/Get") == 4)
+    ws = WebSocket(one.gateway, headers={"Authorization": "Bearer " + tokens["al"]})
+    equal(ws.ask(to="tally/shared", method="Add", key="k", timeout_ms=60000)["payload"]["n"], 1)
+    ws.send(type="cast", to="tally/shared", method="Bump")
+    equal(ws.ask(to="tally/shared", method="Get", timeout_ms=60000)["payload"]["n"], 5)
+    ws.close()
+    two.stop()
+
+
+# ---- faults
+
+
+@contextlib.contextmanager
+def under_load(hosts, kind="tally"):
+    """No call fails, each answer is right, and each change and each post counts once."""
+    caller = hosts.caller()
+    load = Load(caller, kind + "/n", ENTITIES, "Pass", "Get", per_tick=2)
+    yield load
+    load.more()
+    report = load.stop()
+    equal(report["first_fault"], "", "%(failed)d failed and %(wrong)d wrong calls, the first" % report)
+    equal(total(caller, kind + "/n", ENTITIES), report["added"], "the sum of the counts")
+    until("all posts arrive", lambda: total(caller, kind + "/+n", ENTITIES) >= report["added"])
+    equal(total(caller, kind + "/+n", ENTITIES), report["added"], "the sum of the posts")
+    hosts.scene.note = "%d calls, the longest %.2f s" % (report["calls"], report["max_us"] / 1e6)
+
+
+def kill(hosts, load, index):
+    hosts.kill(index)
+    hosts.settle()
+    load.more()
+    hosts.start(index)
+    hosts.settle()
+
+
+def freeze(hosts, load, index):
+    """It wakes up with old states, old tokens, and calls in its sockets."""
+    hosts.nodes[index].signal(signal.SIGSTOP)
+    hosts.settle(but=index)
+    load.more()
+    hosts.nodes[index].signal(signal.SIGCONT)
+    hosts.settle()
+
+
+def cut(hosts, load, index):
+    """The caller still reaches both sides."""
+    hosts.isolate(index, True)
+    hosts.settle(but=index)
+    load.more()
+    hosts.isolate(index, False)
+    hosts.settle()
+
+
+def restart(hosts, load, index):
+    hosts.nodes[index].stop()
+    load.more()
+    hosts.start(index)
+    hosts.settle()
+
+
+def of_follower_and_leader(fault):
+    def scenario(scene):
+        hosts = Hosts(scene)
+        with under_load(hosts) as load:
+            fault(hosts, load, hosts.follower())
+            fault(hosts, load, hosts.leader())
+    return scenario
+
+
+def rolling_restart(scene):
+    hosts = Hosts(scene)
+    with under_load(hosts) as load:
+        for index in hosts.nodes:
+            restart(hosts, load, index)
+
+
+def only_host_killed(scene):
+    hosts = Hosts(scene, size=1)
+    with under_load(hosts):
+        hosts.kill(1)
+        hosts.start(1)
+
+
+def postgres(scene):
+    server = Postgres(scene)
+    hosts = Hosts(scene, server.conninfo)
+    with under_load(hosts, "row") as load:
+        freeze(hosts, load, hosts.follower())
+        server.do("crash")
+        hosts.kill(hosts.follower())
+        server.do("start")
+
+
+TABLE = [(fault.__name__, of_follower_and_leader(fault)) for fault in (kill, freeze, cut)] + [
+    (scenario.__name__, scenario)
+    for scenario in (postgres, rolling_restart, only_host_killed, commands, clients, alone)]
