@@ -150,6 +150,10 @@ chat: setup ## the chat server on three nodes, and its address
 	$(Q)$(MAKE) --no-print-directory -j$$(nproc) all
 	$(Q)examples/chat/run --build $(BUILD)
 
+auction: setup ## a game of entities on three nodes, and its address
+	$(Q)$(MAKE) --no-print-directory -j$$(nproc) all
+	$(Q)examples/auction/run --build $(BUILD)
+
 docs: $(BUILD)/tests/cli/test_manual ## write the lists of settings: the manual, config/hardtack.conf
 	$(Q)WRITE=1 $<
 
@@ -360,5 +364,5 @@ $(BUILD)/%.o: %.c | $(PB_ALL) $(RAFT_LIB) $(ADDON_ROOT)/.made
 	$(Q)mkdir -p $(@D) && $(CC) $(BASE) $(WARN) -I$(BUILD)/$(dir $*) -c $< -o $@
 
 -include $(shell find $(BUILD) -name '*.d' 2>/dev/null)
-.PHONY: all docs tests test chat demo demo-kv check setup asan tsan fuzz cuts interop debian13 arm64 bench format lint symbols installed install deb image clean help
+.PHONY: all docs tests test chat auction demo demo-kv check setup asan tsan fuzz cuts interop debian13 arm64 bench format lint symbols installed install deb image clean help
 .SECONDARY:

@@ -1,0 +1,267 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* auction - rooms and purses as entities; see README.md.
+ *
+ * Coins move only by posts.  A post is stored together with the change that has
+ * made it, and has its effect once.  So no coin is lost or doubled, whichever
+ * node dies, and nothing here deals with that. */
+#include <hardtack/entity.h>
+#include <hardtack/gateway.h>
+#include <hardtack/plugin.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "auction.pb-c.h"
+
+#define COINS      1000 /* of a new player */
+#define KNOCKS     3
+#define KNOCK_MS   2500
+#define NAME_BYTES 256
+#define ROOM_MAX   32
+
+static const Hardtack__Empty done = HARDTACK__EMPTY__INIT;
+
+static ht_err post(const char *type,
+                   const char *id,
+                   const char *method,
+                   const Auction__Offer *offer)
+{
+    char to[NAME_BYTES];
+
+    snprintf(to, sizeof(to), "%s/%s", type, id);
+    return ht_entity_post(
+        ht_current(),
+        &(ht_entity_message){.to = to, .method = method, .args = &offer->base});
+}
+
+/* Returns the state to change, and tells pages to look again.  They cannot see
+ * the change too early: their calls are answered only after it is stored. */
+static void *change(const char *type)
+{
+    ht_actor *self = ht_current();
+    char group[NAME_BYTES];
+
+    snprintf(group, sizeof(group), "%s-%s", type, ht_entity_id(self));
+    (void)ht_group_cast(ht_actor_node(self), HT_GATEWAY_SCOPE, group, "", NULL,
+                        0);
+    return ht_entity_change(self);
+}
+
+static char *this_node(void)
+{
+    return (char *)ht_node_name(ht_actor_node(ht_current()));
+}
+
+/* NULL: there is no memory. */
+static Auction__Offer *copy_of(const Auction__Offer *offer)
+{
+    uint8_t *bytes = malloc(auction__offer__get_packed_size(offer) + 1);
+    Auction__Offer *copy = NULL;
+
+    if (bytes != NULL) {
+        copy = auction__offer__unpack(NULL, auction__offer__pack(offer, bytes),
+                                      bytes);
+    }
+    free(bytes);
+    return copy;
+}
+
+/* ---- a purse ------------------------------------------------------------ */
+
+static void purse_look(Auction__Purse_Service *service,
+                       const Hardtack__Empty *nothing,
+                       Auction__Holdings_Closure reply,
+                       void *call)
+{
+    const Auction__Holdings *purse = ht_entity_state(ht_current());
+    Auction__Holdings shown = *purse;
+
+    (void)service;
+    (void)nothing;
+    shown.coins = COINS - purse->spent;
+    shown.node = this_node();
+    reply(&shown, call);
+}
+
+static void purse_bid(Auction__Purse_Service *service,
+                      const Auction__Offer *wish,
+                      Auction__Holdings_Closure reply,
+                      void *call)
+{
+    const Auction__Holdings *purse = ht_entity_state(ht_current());
+    Auction__Offer offer = AUCTION__OFFER__INIT;
+
+    offer.room = wish->room;
+    offer.lot = wish->lot;
+    offer.coins = wish->coins;
+    offer.player = (char *)ht_entity_id(ht_current());
+    if (offer.coins == 0 || offer.coins > COINS - purse->spent) {
+        ht_fail(call, HT_EARGS, "You cannot bid that many coins.");
+    } else if (strlen(offer.room) > ROOM_MAX ||
+               post("room", offer.room, "Consider", &offer) != HT_OK) {
+        ht_fail(call, HT_EARGS, "The bid cannot be sent to that room.");
+    } else {
+        ((Auction__Holdings *)change("purse"))->spent += offer.coins;
+        purse_look(service, NULL, reply, call);
+    }
+}
+
+static void purse_refund(Auction__Purse_Service *service,
+                         const Auction__Offer *offer,
+                         Hardtack__Empty_Closure reply,
+                         void *call)
+{
+    Auction__Holdings *purse = change("purse");
+
+    (void)service;
+    purse->spent -= offer->coins;
+    reply(&done, call);
+}
+
+static void purse_win(Auction__Purse_Service *service,
+                      const Auction__Offer *offer,
+                      Hardtack__Empty_Closure reply,
+                      void *call)
+{
+    Auction__Holdings *purse = change("purse");
+    Auction__Offer **won =
+        reallocarray(purse->won, purse->n_won + 1, sizeof(Auction__Offer *));
+
+    (void)service;
+    if (won != NULL) {
+        purse->won = won;
+        won[purse->n_won] = copy_of(offer);
+    }
+    if (won == NULL || won[purse->n_won] == NULL) {
+        ht_fail(call, HT_EOVERLOAD, NULL); /* the post comes again */
+        return;
+    }
+    purse->n_won++;
+    reply(&done, call);
+}
+
+/* ---- a room ------------------------------------------------------------- */
+
+static void room_look(Auction__Room_Service *service,
+                      const Hardtack__Empty *nothing,
+                      Auction__Sale_Closure reply,
+                      void *call)
+{
+    const Auction__Sale *sale = ht_entity_state(ht_current());
+    Auction__Sale shown = *sale;
+
+    (void)service;
+    (void)nothing;
+    shown.node = this_node();
+    reply(&shown, call);
+}
+
+/* The post has a name, so it replaces the one before. */
+static ht_err wind_clock(void)
+{
+    return ht_entity_post(ht_current(),
+                          &(ht_entity_message){.name = "clock",
+                                               .method = "Knock",
+                                               .after_ms = KNOCK_MS});
+}
+
+static ht_err refund(const Auction__Offer *offer)
+{
+    return offer != NULL ? post("purse", offer->player, "Refund", offer)
+                         : HT_OK;
+}
+
+static ht_err accept_offer(Auction__Sale *sale, const Auction__Offer *offer)
+{
+    Auction__Offer *copy = copy_of(offer);
+    ht_err err = copy != NULL ? wind_clock() : HT_ENOMEM;
+
+    if (err == HT_OK) {
+        err = refund(sale->best);
+    }
+    auction__offer__free_unpacked(err == HT_OK ? sale->best : copy, NULL);
+    if (err == HT_OK) {
+        sale->best = copy;
+        sale->knocks = 0;
+    }
+    return err;
+}
+
+static ht_err sell(Auction__Sale *sale)
+{
+    ht_err err = post("purse", sale->best->player, "Win", sale->best);
+
+    if (err == HT_OK) {
+        auction__offer__free_unpacked(sale->sold, NULL);
+        sale->sold = sale->best;
+        sale->best = NULL;
+        sale->knocks = 0;
+        sale->lot++;
+    }
+    return err;
+}
+
+/* After an error the post comes again. */
+static void answer_post(ht_err err, Hardtack__Empty_Closure reply, void *call)
+{
+    if (err == HT_OK) {
+        reply(&done, call);
+    } else {
+        ht_fail(call, HT_EOVERLOAD, ht_strerror(err));
+    }
+}
+
+static void room_consider(Auction__Room_Service *service,
+                          const Auction__Offer *offer,
+                          Hardtack__Empty_Closure reply,
+                          void *call)
+{
+    Auction__Sale *sale = change("room");
+    bool is_best = offer->lot == sale->lot &&
+                   (sale->best == NULL || offer->coins > sale->best->coins);
+
+    (void)service;
+    answer_post(is_best ? accept_offer(sale, offer) : refund(offer), reply,
+                call);
+}
+
+static void room_knock(Auction__Room_Service *service,
+                       const Hardtack__Empty *nothing,
+                       Hardtack__Empty_Closure reply,
+                       void *call)
+{
+    Auction__Sale *sale = change("room");
+    ht_err err = HT_OK;
+
+    (void)service;
+    (void)nothing;
+    if (sale->best != NULL) {
+        err = ++sale->knocks < KNOCKS ? wind_clock() : sell(sale);
+    }
+    answer_post(err, reply, call);
+}
+
+/* ---- the plugin --------------------------------------------------------- */
+
+static const Auction__Purse_Service purse_service =
+    AUCTION__PURSE__INIT(purse_);
+static const ht_behavior purse = {.handle = ht_serve,
+                                  .service = &purse_service.base};
+static const Auction__Room_Service room_service = AUCTION__ROOM__INIT(room_);
+static const ht_behavior room = {.handle = ht_serve,
+                                 .service = &room_service.base};
+
+static ht_err start(ht_node *node, const char *args)
+{
+    const ht_entity_type purses = {
+        .actor = {.name = "purse", .behavior = &purse},
+        .state = &auction__holdings__descriptor};
+    const ht_entity_type rooms = {.actor = {.name = "room", .behavior = &room},
+                                  .state = &auction__sale__descriptor};
+    ht_err err = ht_entity_host(node, &purses);
+
+    (void)args;
+    return err == HT_OK ? ht_entity_host(node, &rooms) : err;
+}
+
+HT_PLUGIN = {HT_PLUGIN_ABI, "auction", start, NULL};
