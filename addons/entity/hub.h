@@ -121,6 +121,7 @@ struct hte_shard {
     uint64_t token, lease; /* 0: it has no owner */
     Owner *owner;          /* the latest; NULL: none is known */
     bool here;             /* the owner has this node's name */
+    bool given_up;         /* the owner has left without a successor */
     uint64_t changed_ms;
     char *pinned;
     uint32_t version;

@@ -167,6 +167,9 @@ static void take_owner(struct hte_shard *shard, const ht_kv_event *event)
 {
     Owner *owner = unpack(event, &hardtack__hub__owner__descriptor);
     const struct hte_hub *hub = shard->type->hub;
+    const struct hte_member *before =
+        shard->token != 0 ? hte_member_find(shard->type, shard->owner->node)
+                          : NULL;
 
     if (owner != NULL) {
         hardtack__hub__owner__free_unpacked(shard->owner, NULL);
@@ -175,6 +178,7 @@ static void take_owner(struct hte_shard *shard, const ht_kv_event *event)
     }
     shard->token = owner != NULL ? event->value.revision : 0;
     shard->lease = event->value.lease;
+    shard->given_up = owner == NULL && before != NULL && before->leaving;
     shard->here =
         owner != NULL && strcmp(owner->node, ht_node_name(hub->node)) == 0;
     shard->changed_ms = hte_now(hub);

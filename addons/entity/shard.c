@@ -29,7 +29,8 @@ ht_entity_shard hte_shard_right(const struct hte_shard *shard)
 
 bool hte_shard_was_orphan(const struct hte_shard *shard)
 {
-    return shard->token == 0 || shard->owner->reason <= HTE_DOWN;
+    return shard->token == 0 ? !shard->given_up
+                             : shard->owner->reason <= HTE_DOWN;
 }
 
 const char *hte_shard_why(const struct hte_shard *shard, char why[HTE_KEY_MAX])
@@ -171,7 +172,9 @@ void hte_shard_check(struct hte_shard *shard)
 static enum hte_reason reason_of(const struct hte_shard *shard)
 {
     if (shard->token == 0) {
-        return shard->owner != NULL ? HTE_DOWN : HTE_FREE;
+        return shard->owner == NULL ? HTE_FREE
+               : shard->given_up    ? HTE_LEFT
+                                    : HTE_DOWN;
     }
     if (is_for_us(shard)) {
         return HTE_RENEWED;
