@@ -323,6 +323,10 @@ $(filter $(BUILD)/tests/cli/% $(BUILD)/tests/raft/% $(BUILD)/tests/kv/% $(BUILD)
 $(filter $(BUILD)/tests/cli/% $(BUILD)/tests/entity/%,$(TESTS)): $(ENTITY_A) $(RAFT_A)
 $(filter $(BUILD)/tests/storage/%,$(TESTS)): $(PG_A) $(ENTITY_A) $(RAFT_A) $(BUILD)/tests/kv/cluster.o
 
+# Entities are tested on simulated nodes.
+$(filter $(BUILD)/tests/entity/%,$(TESTS)): $(patsubst %.c,$(BUILD)/%.o,$(wildcard tests/sim/sim*.c))
+$(BUILD)/tests/entity/test_threads: $(BUILD)/tests/kv/cluster.o
+
 $(CXX_TESTS): $(BUILD)/%: %.cc $(LIB_A)
 	$(Q)mkdir -p $(@D) && $(CXX) -std=c++17 -Wall -Wextra -Wpedantic $(CPPFLAGS_ALL) $(SAN) $(CFLAGS) -MMD -MP -o $@ $< $(LIB_A) $(LIBS)
 

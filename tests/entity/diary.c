@@ -1,0 +1,152 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* diary.c - the entity of diary.proto. */
+#include <assert.h>
+
+#include "tests/entity/world.h"
+
+static void answer(ht_actor *self, void *call)
+{
+    const Book *book = ht_entity_state(self);
+    Diary__Page page = DIARY__PAGE__INIT;
+    ht_args args = HT_REPLY_INIT;
+
+    page.count = (uint32_t)book->n_entries;
+    page.last = page.count > 0 ? book->entries[page.count - 1] : 0;
+    page.token = ht_entity_token(self);
+    ht_args_message(&args, &page.base);
+    (void)ht_args_reply(self, (ht_call){(uintptr_t)call}, &args);
+}
+
+static void on_kept(ht_actor *self, void *call)
+{
+    char name[HTE_KEY_MAX];
+    Book *stored;
+
+    (void)snprintf(name, sizeof(name), "diary/%s", ht_entity_id(self));
+    stored = way_book(name);
+    if (stored->n_entries != ((const Book *)ht_entity_state(self))->n_entries) {
+        sim_violation(world.sim, "%s is not stored yet", name);
+    }
+    diary__book__free_unpacked(stored, NULL);
+    answer(self, call);
+}
+
+static void on_reply(ht_actor *self, const ht_reply *reply, void *call)
+{
+    if (reply->err == HT_OK) {
+        answer(self, call);
+    } else {
+        ht_fail(call, reply->err, reply->reason);
+    }
+}
+
+static void write_down(Book *book, const Deed *deed)
+{
+    book->entries =
+        realloc(book->entries, (book->n_entries + 1) * sizeof(*book->entries));
+    assert(book->entries != NULL);
+    book->entries[book->n_entries++] = deed->entry;
+    if (deed->ballast != 0) {
+        free(book->ballast.data);
+        book->ballast =
+            (ProtobufCBinaryData){deed->ballast, calloc(1, deed->ballast)};
+    }
+}
+
+static ht_err change(ht_actor *self, const Deed *deed)
+{
+    const Diary__Posting *p = deed->post;
+    ht_timer_id timer;
+
+    if (deed->entry != 0) {
+        write_down(ht_entity_change(self), deed);
+    }
+    if (deed->forget) {
+        ht_entity_forget(self);
+    }
+    if (p != NULL) {
+        return ht_entity_post(
+            self, &(ht_entity_message){.name = p->name,
+                                       .to = p->to[0] != '\0' ? p->to : NULL,
+                                       .method = "Act",
+                                       .args = (const void *)p->deed,
+                                       .after_ms = p->after_ms,
+                                       .every_ms = p->every_ms});
+    }
+    if (deed->unpost[0] != '\0') {
+        return ht_entity_unpost(self, deed->unpost);
+    }
+    return deed->alarm_ms != 0
+               ? ht_timer_start(self, deed->alarm_ms, 0, NULL, &timer)
+               : HT_OK;
+}
+
+static ht_err call_other(ht_actor *self, const Deed *deed, void *call)
+{
+    ht_args args = HT_ARGS_INIT;
+    ht_err err;
+
+    ht_args_message(&args, &deed->inner->base);
+    err = ht_call_name_async(self, NULL, deed->call, "Act", args.data, args.len,
+                             0, on_reply, call, NULL);
+    ht_args_fini(&args);
+    return err;
+}
+
+static ht_err go_on(ht_actor *self, const Deed *deed, void *call)
+{
+    ht_timer_id timer;
+
+    if (deed->crash && !world.cured) {
+        world.nodes[way_node_of(self)->index].doomed = true;
+    } else if (deed->wait_ms != 0) {
+        return ht_timer_start(self, deed->wait_ms, 0, call, &timer);
+    } else if (deed->wait_kept) {
+        return ht_entity_kept(self, on_kept, call);
+    } else if (deed->call[0] != '\0') {
+        return call_other(self, deed, call);
+    } else if (deed->refuse && !world.cured) {
+        return HT_EDENIED;
+    } else if (deed->stop) {
+        return ht_stop(ht_actor_node(self), ht_self(self), "enough");
+    } else {
+        answer(self, call);
+    }
+    return HT_OK;
+}
+
+static void diary_act(Diary__Diary_Service *service,
+                      const Deed *deed,
+                      Diary__Page_Closure reply,
+                      void *call)
+{
+    ht_err err = change(ht_current(), deed);
+
+    (void)service;
+    (void)reply;
+    world_check_owners();
+    sim_note(world.sim, "%s: %s does %u", way_node_of(ht_current())->name,
+             ht_entity_id(ht_current()), deed->entry);
+    err = err == HT_OK ? go_on(ht_current(), deed, call) : err;
+    if (err != HT_OK) {
+        ht_fail(call, err, ht_errname(err));
+    }
+}
+
+static ht_err on_event(ht_actor *self, const ht_event *event)
+{
+    answer(self, event->u.timer.arg);
+    return HT_OK;
+}
+
+static ht_err on_init(ht_actor *self, void *arg)
+{
+    (void)arg;
+    return world.cannot_wake || ht_entity_state(self) == NULL ? HT_EIO : HT_OK;
+}
+
+static const Diary__Diary_Service service = DIARY__DIARY__INIT(diary_);
+const ht_behavior diary_behavior = {.init = on_init,
+                                    .handle = ht_serve,
+                                    .on_event = on_event,
+                                    .service = &service.base};

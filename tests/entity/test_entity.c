@@ -1,0 +1,534 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* test_entity.c - one promise or limit at a time, on simulated nodes. */
+#include "tests/lib/check.h"
+
+#include "tests/entity/world.h"
+
+#define A          "diary/a"
+#define B          "diary/b"
+#define C          "diary/c"
+#define TEXT(text) hte_lend(text)
+#define READ       DEED(.entry = 0)
+#define HOUR_MS    UINT64_C(3600000)
+
+static struct world_call calls[8192], *last;
+static size_t calls_count;
+
+static void prepare(unsigned nodes)
+{
+    world_new(
+        &(struct sim_options){.seed = 1, .nodes = nodes, .only_cuts = true});
+    world.sim->latency_ms = 1;
+    world.sim->way = SIM_BY_LIST;
+    calls_count = 0;
+}
+
+static void start(unsigned nodes)
+{
+    prepare(nodes);
+    world_start();
+}
+
+static int finish(void **state)
+{
+    (void)state;
+    for (size_t i = 0; i < calls_count; i++) {
+        protobuf_c_message_free_unpacked(calls[i].output, NULL);
+    }
+    return !world_free();
+}
+
+static struct world_call *
+begin(unsigned node, struct world_call like, const void *input)
+{
+    CHECK(calls_count < sizeof(calls) / sizeof(calls[0]));
+    last = &calls[calls_count++];
+    *last = like;
+    world_call(node, last, input);
+    return last;
+}
+#define BEGIN(node, input, ...)                                                \
+    begin(node, (struct world_call){.name = __VA_ARGS__}, input)
+
+static ht_err end_of(const struct world_call *call)
+{
+    while (!call->ended) {
+        world_run(1);
+    }
+    return call->err;
+}
+#define CALL(...) end_of(BEGIN(__VA_ARGS__))
+
+static uint32_t count_of(unsigned node, const char *name)
+{
+    CHECK_OK(CALL(node, READ, name));
+    return last->page.count;
+}
+
+static const Hardtack__Entity__WhereReply *ask_about(const char *method,
+                                                     const char *name)
+{
+    CHECK_OK(CALL(0,
+                  MESSAGE(Hardtack__Entity__WhereRequest,
+                          hardtack__entity__where_request, .name = TEXT(name)),
+                  HT_ENTITIES, .method = method));
+    return last->output;
+}
+
+static ht_err move(const char *name, const char *node)
+{
+    ht_err err = CALL(
+        0,
+        MESSAGE(Hardtack__Entity__MoveRequest, hardtack__entity__move_request,
+                .type = TEXT("diary"),
+                .shard = hte_shard_number(hte_id_of(name), world.type.shards),
+                .node = TEXT(node)),
+        HT_ENTITIES, .method = "Move");
+
+    world_run(200);
+    return err;
+}
+
+static size_t stored_answers(const char *name)
+{
+    Hardtack__Hub__Record *record = way_record(name);
+    size_t count = record->n_answers;
+
+    hardtack__hub__record__free_unpacked(record, NULL);
+    return count;
+}
+
+/* ---- calls and sleep ---------------------------------------------------- */
+
+static void test_alone_needs_no_store(void **state)
+{
+    (void)state;
+    prepare(1);
+    world.config.alone = true;
+    world.type.idle_ms = 100;
+    world_start();
+    CHECK_OK(
+        CALL(0,
+             DEED(.entry = 1, .post = POSTING(.deed = DEED(.entry = 2),
+                                              .to = TEXT(B), .after_ms = 500)),
+             A));
+    world_run(1000);
+    CHECK(world_metric("awake") == 0 && world.commands == 0);
+    CHECK(count_of(0, A) == 1 && count_of(0, B) == 1);
+}
+
+static void test_wrong_calls_are_refused(void **state)
+{
+    (void)state;
+    start(2);
+    CHECK_ERR(CALL(0, READ, "nothing/a"), HT_ENOPROC);
+    CHECK_ERR(CALL(0, READ, "diary/"), HT_ENOPROC);
+    CHECK_ERR(CALL(0, READ, A, .method = "Nothing"), HT_ENOVARIANT);
+    CHECK_ERR(CALL(0, READ, A, .method = "Move", .via = "n1@sim"),
+              HT_ENOVARIANT);
+    CHECK_OK(CALL(0, READ, A, .via = "n1@sim"));
+    (void)BEGIN(0, READ, HT_ENTITIES, .method = HT_ENTITIES_LEAVE,
+                .via = "n1@sim", .cast = true);
+    world_run(100);
+    CHECK(world.nodes[1].hub->presence == HTE_STAYING);
+}
+
+static void test_waking_and_sleeping_write_nothing(void **state)
+{
+    uint64_t commands;
+
+    (void)state;
+    prepare(1);
+    world.type.idle_ms = 100;
+    world_start();
+    CHECK_OK(CALL(0, DEED(.entry = 1, .wait_kept = true), A));
+    commands = world.commands;
+    CHECK_OK(CALL(0, DEED(.alarm_ms = 1000), A));
+    world_run(900);
+    CHECK(ask_about("Where", A)->awake); /* it has a timer */
+    world_run(400);
+    CHECK(!ask_about("Where", A)->awake);
+    CHECK(count_of(0, A) == 1 && world_metric("wakes_total") == 2 &&
+          world.commands == commands);
+}
+
+static void test_interleave(void **state)
+{
+    (void)state;
+    prepare(1);
+    world.type.interleave = true;
+    world_start();
+    (void)BEGIN(0, DEED(.wait_ms = 1000), A);
+    CHECK_OK(CALL(0, DEED(.call = TEXT(A), .inner = READ), A));
+    CHECK(!calls[0].ended);
+    CHECK_OK(end_of(&calls[0]));
+}
+
+static void test_a_call_that_is_not_answered_changes_nothing(void **state)
+{
+    (void)state;
+    start(1);
+    (void)BEGIN(0, DEED(.entry = 1), A);
+    (void)BEGIN(0, DEED(.entry = 2, .stop = true), A);
+    (void)BEGIN(0, DEED(.entry = 3, .ballast = 1 << 20), A);
+    CHECK_ERR(CALL(0, DEED(.entry = 4, .wait_ms = 100000), A), HT_ETIMEDOUT);
+    CHECK(calls[1].err == HT_EFAILED && calls[2].err == HT_ETOOBIG);
+    CHECK(count_of(0, A) == 1);
+}
+
+static void test_one_that_cannot_wake_pauses(void **state)
+{
+    (void)state;
+    start(1);
+    world.cannot_wake = true;
+    for (int i = 0; i < 200; i++) {
+        CHECK_ERR(CALL(0, READ, A), HT_EFAILED);
+        CHECK(strstr(last->reason, ht_strerror(HT_EIO)) != NULL);
+    }
+    CHECK(world_metric("wakes_total") < 8);
+    world.cannot_wake = false;
+    world_run(15000);
+    CHECK(count_of(0, A) == 0);
+}
+
+static void test_a_damaged_record_is_not_written_over(void **state)
+{
+    uint64_t commands;
+
+    (void)state;
+    start(1);
+    CHECK_OK(CALL(0,
+                  MESSAGE(PutRequest, hardtack__kv__put_request,
+                          .key = TEXT("hardtack/entity-state/" A),
+                          .data_case = HARDTACK__KV__PUT_REQUEST__DATA_TEXT,
+                          .text = TEXT("this is ~~~ no record")),
+                  "hardtack.kv", .method = "Put"));
+    commands = world.commands;
+    CHECK_ERR(CALL(0, DEED(.entry = 1), A), HT_EFAILED);
+    CHECK(world.commands == commands);
+}
+
+static void test_a_key_outlives_forgetting_for_ten_minutes(void **state)
+{
+    (void)state;
+    start(1);
+    CHECK_OK(CALL(0,
+                  DEED(.entry = 1, .post = POSTING(.deed = DEED(.entry = 2),
+                                                   .after_ms = 5000)),
+                  A, .key = "k"));
+    CHECK_OK(CALL(0, DEED(.forget = true), A));
+    world_run(HTE_ANSWER_MS - 10000);
+    CHECK_OK(CALL(0, DEED(.entry = 1), A, .key = "k"));
+    CHECK(last->page.count == 1 && count_of(0, A) == 0);
+    world_run(80000);
+    CHECK(stored_answers(A) == 0);
+}
+
+static void test_deadlocks_are_named(void **state)
+{
+    uint64_t began_ms;
+
+    (void)state;
+    start(3);
+    CHECK(count_of(0, A) + count_of(0, B) + count_of(0, C) == 0);
+    began_ms = sim_now(world.sim);
+    CHECK_ERR(
+        CALL(0,
+             DEED(.call = TEXT(B),
+                  .inner = DEED(.call = TEXT(C),
+                                .inner = DEED(.call = TEXT(A), .inner = READ))),
+             A),
+        HT_EFAILED);
+    assert_string_equal(last->reason, "deadlock: " A " waits for " B
+                                      " waits for " C " waits for " A);
+    CHECK(sim_now(world.sim) - began_ms <= 200);
+    /* Between two requests that know nothing of each other. */
+    (void)BEGIN(world_owner(A), DEED(.call = TEXT(B), .inner = READ), A);
+    (void)CALL(world_owner(B), DEED(.call = TEXT(A), .inner = READ), B);
+    CHECK(end_of(last - 1) == HT_EFAILED || last->err == HT_EFAILED);
+    /* A long wait is none. */
+    (void)BEGIN(0, DEED(.call = TEXT(B), .inner = DEED(.wait_ms = 1000)), A);
+    CHECK_OK(CALL(0, DEED(.call = TEXT(A), .inner = READ), C));
+    CHECK_OK(end_of(last - 1));
+}
+
+/* ---- limits ------------------------------------------------------------- */
+
+static void test_limits_have_an_answer_and_a_counter(void **state)
+{
+    (void)state;
+    prepare(1);
+    world.config.calls_max = 4;
+    world.type.awake_max = 2;
+    world.type.waiting_max = 1;
+    world_start();
+    (void)BEGIN(0, DEED(.wait_ms = 1000), A);
+    (void)BEGIN(0, DEED(.wait_ms = 1000), B);
+    world_run(100);
+    CHECK_ERR(CALL(0, READ, C), HT_EOVERLOAD);
+    (void)BEGIN(0, READ, A);
+    CHECK_ERR(CALL(0, READ, A), HT_EOVERLOAD);
+    (void)BEGIN(0, READ, B);
+    CHECK_ERR(CALL(0, READ, B), HT_EOVERLOAD);
+    CHECK(world.nodes[0].hub->refused == 1 &&
+          world_metric("refused_total") == 3);
+    world_run(1000);
+    CHECK(count_of(0, C) == 0 && world_metric("awake") == 2);
+}
+
+static void test_a_burst_loses_nothing(void **state)
+{
+    (void)state;
+    prepare(1);
+    world.type.waiting_max = 3200;
+    world_start();
+    for (uint32_t i = 1; i <= 3200; i++) {
+        (void)BEGIN(0, DEED(.entry = i), A);
+    }
+    CHECK_OK(end_of(last));
+    CHECK(last->page.count == 3200 && world_metric("refused_total") > 0);
+    for (uint32_t i = 1; i <= 3300; i++) {
+        (void)BEGIN(0, DEED(.entry = i), B, .cast = true);
+    }
+    CHECK(count_of(0, B) == 3300 && last->page.last == 3300);
+}
+
+static void test_posts_are_limited(void **state)
+{
+    (void)state;
+    start(1);
+    for (int i = 0; i <= HTE_POSTS_MAX; i++) {
+        (void)BEGIN(0, DEED(.post = POSTING(.after_ms = 5000)), A);
+    }
+    CHECK(end_of(last) == HT_EFAILED && last[-1].err == HT_OK);
+    assert_string_equal(last->reason, "HT_EBUSY");
+    world_run(10000);
+    CHECK(world_metric("posts_total") == HTE_POSTS_MAX);
+    CHECK_OK(CALL(0, DEED(.post = POSTING(.after_ms = 5000)), A));
+}
+
+/* ---- nodes -------------------------------------------------------------- */
+
+static void test_doubt_is_only_a_pause(void **state)
+{
+    (void)state;
+    start(1);
+    CHECK_OK(CALL(0, DEED(.entry = 1), A));
+    world.nodes[0].cut_off_ms = UINT64_MAX;
+    while (world_metric("in_doubt") == 0) {
+        world_run(1);
+    }
+    (void)BEGIN(0, READ, A);
+    world_run(100);
+    CHECK(!last->ended);
+    world.nodes[0].cut_off_ms = 0;
+    CHECK_OK(end_of(last));
+    CHECK(last->page.token == calls[0].page.token &&
+          world_metric("wakes_total") == 1);
+}
+
+static void test_a_move_by_hand_ends_a_call_that_hangs(void **state)
+{
+    const struct world_call *slow;
+
+    (void)state;
+    start(2);
+    CHECK_ERR(move(A, "n7@sim"), HT_EARGS);
+    CHECK_OK(move(A, "n0@sim"));
+    slow = BEGIN(0, DEED(.entry = 1, .wait_ms = 2500), A);
+    CHECK_OK(move(A, "n1@sim"));
+    CHECK_OK(end_of(slow));
+    CHECK(slow->page.count == 1 && world_owner(A) == 1);
+    assert_string_equal(ask_about("Where", A)->shard->why,
+                        "n0@sim was told to move it");
+}
+
+static void test_a_shard_does_not_go_back_to_an_older_version(void **state)
+{
+    (void)state;
+    start(2);
+    sim_crash(world.sim, 1);
+    world.type.version = 1;
+    world_restart(1);
+    world_run(6000);
+    CHECK_OK(move(A, "n1@sim"));
+    CHECK_OK(CALL(0, DEED(.entry = 1), A));
+    sim_crash(world.sim, 1);
+    world_run(4000);
+    CHECK_ERR(CALL(0, READ, A), HT_EEXPIRED);
+    CHECK(strstr(last->reason, "of diary has had no owner for") != NULL);
+    world_restart(1);
+    CHECK(count_of(1, A) == 1);
+}
+
+static void test_a_call_takes_down_two_nodes_at_most(void **state)
+{
+    (void)state;
+    prepare(4);
+    world_start();
+    while (!world_leave(0)) {
+        world_run(1);
+    }
+    CHECK_ERR(CALL(0, DEED(.crash = true), A, .timeout_ms = 60000), HT_EFAILED);
+    CHECK(world.crashes == 2 && count_of(0, A) == 0);
+}
+
+/* ---- posts -------------------------------------------------------------- */
+
+static void test_posts_are_replaced_and_taken_back(void **state)
+{
+    (void)state;
+    prepare(2);
+    world.type.idle_ms = 100;
+    world_start();
+    CHECK_OK(CALL(0,
+                  DEED(.post = POSTING(.deed = DEED(.entry = 1),
+                                       .name = TEXT("x"), .after_ms = 1000)),
+                  A));
+    CHECK_OK(CALL(0,
+                  DEED(.post = POSTING(.deed = DEED(.entry = 2),
+                                       .name = TEXT("x"), .after_ms = 70000)),
+                  A));
+    CHECK_OK(
+        CALL(0,
+             DEED(.post = POSTING(.deed = DEED(.entry = 3), .name = TEXT("y"),
+                                  .to = TEXT(B), .every_ms = 1000)),
+             A));
+    world_run(2500);
+    CHECK_OK(CALL(0, DEED(.unpost = TEXT("y")), A));
+    CHECK_ERR(CALL(0, DEED(.unpost = TEXT("y")), A), HT_EFAILED);
+    world_run(67000);
+    CHECK(count_of(0, A) == 0);
+    world_run(600);
+    CHECK(world_metric("posts_total") == 4 && stored_answers(B) == 0);
+    CHECK(count_of(0, B) == 3 && count_of(0, A) == 1 && last->page.last == 2);
+}
+
+static void test_what_was_missed_for_days_comes_once(void **state)
+{
+    (void)state;
+    start(1);
+    CHECK_OK(
+        CALL(0,
+             DEED(.post = POSTING(.deed = DEED(.entry = 1), .after_ms = HOUR_MS,
+                                  .every_ms = HOUR_MS)),
+             A));
+    for (uint32_t day = 1; day <= 3; day++) {
+        sim_crash(world.sim, 0);
+        sim_run(world.sim, 24 * HOUR_MS);
+        world_restart(0);
+        world_run(1000);
+        CHECK(world_metric("posts_total") == 1 && count_of(0, A) == day);
+    }
+}
+
+static void test_many_are_due_after_an_outage(void **state)
+{
+    static char names[1200][16];
+
+    (void)state;
+    prepare(1);
+    world.type.shards = 1;
+    world_start();
+    for (size_t i = 0; i < 1200; i++) {
+        (void)snprintf(names[i], sizeof(names[i]), "diary/%zu", i);
+        (void)BEGIN(
+            0,
+            DEED(.post = POSTING(.deed = DEED(.entry = 1), .after_ms = 2000)),
+            names[i]);
+    }
+    world_run(500);
+    sim_crash(world.sim, 0);
+    world.type.awake_max = 100;
+    world_restart(0);
+    world_run(6000);
+    assert_int_equal(world_metric("posts_total"), 1200);
+}
+
+static void test_a_post_that_fails_comes_again(void **state)
+{
+    (void)state;
+    start(1);
+    CHECK_OK(CALL(0,
+                  DEED(.post = POSTING(.deed = DEED(.entry = 1, .refuse = true),
+                                       .to = TEXT(B))),
+                  A));
+    world_run(10000);
+    CHECK(ask_about("Where", A)->posts[0]->failures == 4);
+    world.cured = true;
+    world_run(6000);
+    CHECK(ask_about("Where", A)->n_posts == 0 && count_of(0, B) == 1);
+}
+
+static void test_a_post_that_crashes_nodes_is_set_aside(void **state)
+{
+    (void)state;
+    start(1);
+    (void)BEGIN(0,
+                DEED(.post = POSTING(.deed = DEED(.entry = 1, .crash = true),
+                                     .after_ms = 100)),
+                A);
+    CHECK_OK(CALL(
+        0, DEED(.post = POSTING(.deed = DEED(.entry = 1), .after_ms = 100)),
+        B));
+    for (int i = 0; i < 30; i++) {
+        world_run(1000);
+        world_restart(0);
+    }
+    CHECK(world.crashes == 4 && ask_about("Where", A)->posts[0]->set_aside);
+    CHECK(count_of(0, A) == 0 && count_of(0, B) == 1);
+    world.cured = true;
+    CHECK(!ask_about("Again", A)->posts[0]->set_aside);
+    world_run(100);
+    CHECK(count_of(0, A) == 1);
+}
+
+/* As a former owner of the sender would send it, after a long standstill. */
+static void test_a_released_post_is_not_done_again(void **state)
+{
+    Request late = HARDTACK__HUB__REQUEST__INIT;
+    ht_args args = HT_ARGS_INIT;
+
+    (void)state;
+    start(1);
+    CHECK_OK(CALL(
+        0, DEED(.post = POSTING(.deed = DEED(.entry = 1), .to = TEXT(B))), A));
+    late.revision = last->page.token - 1;
+    world_run(61000);
+    CHECK(count_of(0, B) == 1);
+    ht_args_message(&args, &DEED(.entry = 1)->base);
+    late.kind = KIND(POST);
+    late.name = TEXT(B);
+    late.method = TEXT("Act");
+    late.args = (ProtobufCBinaryData){args.len, args.data};
+    late.key = TEXT(A " 1 0");
+    late.token = last->page.token;
+    late.front = late.number = late.timeout_ms = 2000;
+    CHECK_OK(CALL(0, &late, HT_ENTITIES, .method = HTE_REQUEST));
+    CHECK(count_of(0, B) == 1);
+    ht_args_fini(&args);
+}
+
+#define TEST(name) cmocka_unit_test_teardown(test_##name, finish)
+CHECK_MAIN(TEST(alone_needs_no_store),
+           TEST(wrong_calls_are_refused),
+           TEST(waking_and_sleeping_write_nothing),
+           TEST(interleave),
+           TEST(a_call_that_is_not_answered_changes_nothing),
+           TEST(one_that_cannot_wake_pauses),
+           TEST(a_damaged_record_is_not_written_over),
+           TEST(a_key_outlives_forgetting_for_ten_minutes),
+           TEST(deadlocks_are_named),
+           TEST(limits_have_an_answer_and_a_counter),
+           TEST(a_burst_loses_nothing),
+           TEST(posts_are_limited),
+           TEST(doubt_is_only_a_pause),
+           TEST(a_move_by_hand_ends_a_call_that_hangs),
+           TEST(a_shard_does_not_go_back_to_an_older_version),
+           TEST(a_call_takes_down_two_nodes_at_most),
+           TEST(posts_are_replaced_and_taken_back),
+           TEST(what_was_missed_for_days_comes_once),
+           TEST(many_are_due_after_an_outage),
+           TEST(a_post_that_fails_comes_again),
+           TEST(a_post_that_crashes_nodes_is_set_aside),
+           TEST(a_released_post_is_not_done_again))

@@ -1,0 +1,436 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* test_sim.c - entities under faults, from seeds.
+ *
+ *   test_sim                   what `make test` runs
+ *   test_sim FROM COUNT        that many seeds; prints `N passed, N failed`
+ *   test_sim --trace SEED      one, with what happens
+ *
+ * Each write appends a number of its own to a diary.  So the stored diary is
+ * the order of all writes, and each answer says where in it the call took
+ * place.  The history is linearizable if that order agrees with the answers and
+ * with time. */
+#include "tests/lib/check.h"
+
+#include <inttypes.h>
+
+#include "tests/entity/world.h"
+
+#define DIARIES   6
+#define OPS_MAX   4096
+#define FAULTS_MS 24000
+#define SEEDS     6
+
+static char names[DIARIES][8] = {"diary/a", "diary/b", "diary/c",
+                                 "diary/d", "diary/e", "diary/f"};
+
+static struct op {
+    struct world_call call;
+    unsigned diary, node;
+    uint64_t incarnation;
+    uint32_t entry;  /* its index, or that of its twin; 0: it reads */
+    uint32_t poster; /* the op that posts it; 0: a caller has made it */
+    uint32_t least;  /* the greatest count that was answered before it began */
+    uint32_t begun;  /* ops, when it was answered */
+    uint32_t place;  /* in the diary, from 1; 0: it is not there */
+    char key[12];
+} ops[OPS_MAX];
+
+static struct run {
+    uint32_t count, answered[DIARIES];
+    bool
+        calm; /* one node at a time joins, leaves or is killed: no call fails */
+    bool leaving[SIM_NODES_MAX];
+} run;
+
+static struct {
+    uint64_t answered, failed, posts, repeated, signature;
+} total;
+
+static unsigned below(unsigned n)
+{
+    return sim_below(world.sim, n);
+}
+
+static void expect(bool holds, const struct op *op, const char *otherwise)
+{
+    if (!holds) {
+        sim_violation(world.sim, "op %td of n%u at %s %s (%s %s)", op - ops,
+                      op->node, names[op->diary], otherwise,
+                      ht_errname(op->call.err), op->call.reason);
+    }
+}
+
+/* ---- callers ------------------------------------------------------------ */
+
+static void on_end(struct world_call *call)
+{
+    struct op *op = (struct op *)call;
+
+    sim_note(world.sim, "op %td: %s %u", op - ops, ht_errname(call->err),
+             call->page.count);
+    op->begun = run.count;
+    if (call->page.count > run.answered[op->diary]) {
+        run.answered[op->diary] = call->page.count;
+    }
+    total.answered += call->err == HT_OK;
+    total.failed += call->err != HT_OK;
+}
+
+static struct op *op_new(unsigned node, unsigned diary)
+{
+    struct op *op = &ops[++run.count];
+
+    *op = (struct op){.call = {.name = names[diary], .on_end = on_end},
+                      .diary = diary,
+                      .node = node,
+                      .incarnation = world.sim->nodes[node].incarnation,
+                      .entry = run.count,
+                      .least = run.answered[diary]};
+    sim_note(world.sim, "op %u: n%u to %s", run.count, node, names[diary]);
+    return op;
+}
+
+static void add_post(const struct op *poster, Diary__Posting *posting)
+{
+    struct op *op =
+        op_new(poster->node, below(2) ? poster->diary : below(DIARIES));
+
+    op->poster = poster->entry;
+    posting->deed->entry = op->entry;
+    posting->to = op->diary != poster->diary ? names[op->diary] : NULL;
+    posting->after_ms = below(2) ? 0 : below(5000);
+}
+
+/* A client sends the same write through another node, too. */
+static void add_twin(struct op *op, const Deed *deed)
+{
+    unsigned node = below(sim_nodes(world.sim));
+    struct op *twin;
+
+    (void)snprintf(op->key, sizeof(op->key), "%u", op->entry);
+    op->call.key = op->key;
+    if (world_node(node) != NULL && !run.leaving[node]) {
+        twin = op_new(node, op->diary);
+        twin->entry = op->entry;
+        twin->call.key = op->key;
+        world_call(node, &twin->call, deed);
+    }
+}
+
+static void make_call(unsigned node, unsigned diary)
+{
+    struct op *op = op_new(node, diary);
+    Diary__Posting *posting = POSTING(.deed = DEED(.entry = 0));
+    Deed *deed = DEED(.entry = op->entry);
+    unsigned kind = below(10);
+
+    if (kind < 3) {
+        deed->entry = op->entry = 0;
+    } else if (kind < 5) {
+        add_post(op, deed->post = posting);
+    } else if (kind == 5) {
+        add_twin(op, deed);
+    } else if (kind == 6 && !world.type.interleave) {
+        deed->wait_ms = 1 + below(!run.calm && below(20) == 0 ? 3000 : 30);
+    }
+    op->call.cast = kind == 7;
+    op->call.timeout_ms = run.calm || below(2) ? 0 : 1 + below(20000);
+    world_call(node, &op->call, deed);
+}
+
+static void act(void)
+{
+    unsigned node = below(sim_nodes(world.sim)), diary = below(DIARIES);
+
+    for (unsigned n = 1 + below(4);
+         n > 0 && world_node(node) != NULL && !run.leaving[node] &&
+         run.count < OPS_MAX - 3;
+         n--) {
+        make_call(node, diary);
+    }
+}
+
+/* ---- faults ------------------------------------------------------------- */
+
+static void come_or_go(unsigned node)
+{
+    if (world_node(node) == NULL) {
+        world_restart(node);
+    } else if (below(2)) {
+        sim_crash(world.sim, node);
+    } else {
+        run.leaving[node] = true;
+    }
+}
+
+static void fault(void)
+{
+    struct sim *sim = world.sim;
+    unsigned node = below(sim_nodes(sim)), kind = below(9);
+
+    if (kind < 2 || world_node(node) == NULL) {
+        come_or_go(node);
+    } else if (kind < 4) {
+        sim_freeze(sim, node, below(8000));
+    } else if (kind == 4) {
+        (below(2) ? sim_cut : sim_silence)(sim);
+    } else if (kind == 5) {
+        sim_partition(sim, node, below(sim_nodes(sim)), true);
+    } else if (kind == 6) {
+        memset(sim->partitioned, 0, sizeof(sim->partitioned));
+    } else {
+        world.nodes[node].cut_off_ms = sim_now(sim) + below(6000);
+        world.leap_ms += world.type.confirm ? below(4000) : 0;
+    }
+}
+
+/* Node 0 stays, so some node can always take the shards. */
+static void calm_change(void)
+{
+    come_or_go(1 + below(sim_nodes(world.sim) - 1));
+}
+
+static void stop_leavers(void)
+{
+    for (unsigned i = 0; i < sim_nodes(world.sim); i++) {
+        if (run.leaving[i] && (world_node(i) == NULL || world_leave(i))) {
+            run.leaving[i] = false;
+            sim_stop(world.sim, i);
+        }
+    }
+}
+
+static void choose_world(uint64_t seed, bool trace)
+{
+    run = (struct run){.calm = seed % 5 == 0};
+    world_new(&(struct sim_options){
+        .seed = seed, .nodes = 2 + (unsigned)(seed % 3), .trace = trace});
+    world.delay_ms = below(30);
+    world.hurry = below(25);
+    world.type.storage = below(2) ? &way_storage : NULL;
+    world.type.idle_ms = below(2) ? 0 : 1 + below(500);
+    world.type.interleave = below(4) == 0;
+    world.type.confirm = below(4) == 0;
+    if (run.calm) {
+        world.sim->way = SIM_BY_LIST; /* a node that starts dials the others */
+    } else {
+        world.mishaps = below(60);
+        world.mailbox_max = below(4) == 0 ? 3 : 0;
+        world.type.awake_max = below(4) == 0 ? 2 : 0;
+        world.type.waiting_max = below(4) == 0 ? 3 : 0;
+    }
+}
+
+static void free_output(struct world_call *call)
+{
+    protobuf_c_message_free_unpacked(call->output, NULL);
+}
+
+/* Posts that were under way in three crashes are set aside, however innocent.
+ */
+static bool has_posts(unsigned diary)
+{
+    static struct world_call again[DIARIES];
+    Hardtack__Hub__Record *record = way_record(names[diary]);
+    bool has = record->n_posts > 0;
+
+    if (has && record->posts[0]->set_aside) {
+        again[diary] = (struct world_call){.name = HT_ENTITIES,
+                                           .method = "Again",
+                                           .on_end = free_output,
+                                           .timeout_ms = 900};
+        world_call(0, &again[diary],
+                   MESSAGE(Hardtack__Entity__WhereRequest,
+                           hardtack__entity__where_request,
+                           .name = names[diary]));
+    }
+    hardtack__hub__record__free_unpacked(record, NULL);
+    return has;
+}
+
+static bool is_busy(void)
+{
+    bool busy =
+        world_metric("calls_kept") + world_metric("calls_waiting") > 0 ||
+        world_metric("shards") != world.type.shards;
+
+    for (unsigned i = 0; i < DIARIES; i++) {
+        busy = has_posts(i) || busy;
+    }
+    for (unsigned i = 0; i < sim_nodes(world.sim); i++) {
+        busy = busy || run.leaving[i] || world_node(i) == NULL ||
+               world.nodes[i].hub == NULL ||
+               world.nodes[i].hub->types->busy.count > 0;
+        world_restart(i);
+    }
+    return busy;
+}
+
+static void settle(void)
+{
+    unsigned seconds = 0;
+
+    world.mishaps = 0;
+    memset(world.sim->partitioned, 0, sizeof(world.sim->partitioned));
+    world_run(8000);
+    while (is_busy() && ++seconds < 280) {
+        world_run(1000);
+        stop_leavers();
+    }
+    if (seconds == 280) {
+        sim_violation(world.sim, "calls, posts or shards do not settle");
+    }
+}
+
+/* ---- what must hold ----------------------------------------------------- */
+
+static bool has_caller(const struct op *op)
+{
+    return op->poster == 0 &&
+           op->incarnation == world.sim->nodes[op->node].incarnation;
+}
+
+static void check_answer(const struct op *op, const Book *book)
+{
+    const Diary__Page *page = &op->call.page;
+
+    expect(page->count <= book->n_entries &&
+               page->last ==
+                   (page->count > 0 ? book->entries[page->count - 1] : 0),
+           op, "has seen what was lost");
+    expect(page->count >= op->least, op, "has got a stale answer");
+    expect(op->entry == 0 || page->last == op->entry, op,
+           "has got another's answer");
+    expect(page->last <= op->begun, op, "has seen the future");
+}
+
+static void check_op(const struct op *op, const Book *book)
+{
+    ht_err err = op->call.err;
+
+    expect(op->place == 0 || op->place > op->least, op,
+           "was done before it began");
+    if (op->poster != 0) {
+        expect((op->place != 0) == (ops[op->poster].place != 0), op,
+               "is a post without its change, or is lost");
+        total.posts += op->place != 0;
+    } else if (op->call.ended && err == HT_OK) {
+        check_answer(op, book);
+    } else if (op->call.ended) {
+        expect(op->place == 0 || op->call.key != NULL || err == HT_ETIMEDOUT ||
+                   err == HT_EFAILED,
+               op, "was refused, but done");
+        expect(!run.calm || !has_caller(op), op, "has failed");
+    } else if (has_caller(op)) {
+        expect(op->call.cast, op, "has not ended");
+        expect(op->place != 0 || world_metric("casts_failed_total") > 0, op,
+               "is a cast that was lost");
+    }
+}
+
+static void check_order(unsigned diary, unsigned node)
+{
+    uint64_t incarnation = 0;
+    uint32_t last = 0;
+
+    for (const struct op *op = ops + 1; op <= ops + run.count; op++) {
+        bool read = op->entry == 0 && op->call.ended && op->call.err == HT_OK;
+        uint32_t at = read ? 2 * op->call.page.count + 1 : 2 * op->place;
+
+        if (op->diary == diary && op->node == node && op->poster == 0 &&
+            op->call.key == NULL && at != 0) {
+            expect(at >= last || op->incarnation != incarnation, op,
+                   "has overtaken an earlier one");
+            incarnation = op->incarnation;
+            last = at;
+        }
+    }
+}
+
+static void check_all(void)
+{
+    Book *books[DIARIES];
+
+    for (unsigned d = 0; d < DIARIES; d++) {
+        books[d] = way_book(names[d]);
+        for (uint32_t i = 0; i < books[d]->n_entries; i++) {
+            struct op *op = &ops[books[d]->entries[i]];
+
+            expect(op->place == 0 && op->diary == d, op, "was done twice");
+            op->place = i + 1;
+        }
+    }
+    for (uint32_t i = 1; i <= run.count; i++) {
+        check_op(&ops[i], books[ops[i].diary]);
+    }
+    for (unsigned d = 0; d < DIARIES; d++) {
+        for (unsigned node = 0; node < sim_nodes(world.sim); node++) {
+            check_order(d, node);
+        }
+        diary__book__free_unpacked(books[d], NULL);
+    }
+}
+
+static bool run_seed(uint64_t seed, bool trace)
+{
+    choose_world(seed, trace);
+    world_start();
+    for (unsigned ms = 0; ms < FAULTS_MS; ms += 20) {
+        if (below(4) == 0) {
+            act();
+        }
+        if (run.calm ? ms % 6000 == 1000 : below(50) == 0) {
+            (run.calm ? calm_change : fault)();
+        }
+        stop_leavers();
+        world_run(20);
+    }
+    settle();
+    check_all();
+    total.repeated += world_metric("repeated_total");
+    total.signature = sim_signature(world.sim);
+    return world_free();
+}
+
+static void test_seeds(void **state)
+{
+    uint64_t signature;
+
+    (void)state;
+    for (uint64_t seed = 1; seed <= SEEDS; seed++) {
+        CHECK(run_seed(seed, false));
+    }
+    CHECK(total.answered > 0 && total.posts > 0 && total.repeated > 0);
+    signature = total.signature;
+    CHECK(run_seed(SEEDS, false));
+    CHECK(total.signature == signature);
+}
+
+static int run_range(uint64_t from, uint64_t count)
+{
+    uint64_t failed = 0;
+
+    for (uint64_t seed = from; seed < from + count; seed++) {
+        failed += !run_seed(seed, false);
+        fflush(stdout);
+    }
+    printf("%" PRIu64 " answered, %" PRIu64 " not, %" PRIu64 " posts, %" PRIu64
+           " sent again\n",
+           total.answered, total.failed, total.posts, total.repeated);
+    printf("%" PRIu64 " passed, %" PRIu64 " failed\n", count - failed, failed);
+    return failed != 0;
+}
+
+int main(int argc, char **argv)
+{
+    const struct CMUnitTest tests[] = {cmocka_unit_test(test_seeds)};
+
+    if (argc == 3 && strcmp(argv[1], "--trace") == 0) {
+        return run_seed(strtoull(argv[2], NULL, 10), true) ? 0 : 1;
+    }
+    if (argc == 3) {
+        return run_range(strtoull(argv[1], NULL, 10),
+                         strtoull(argv[2], NULL, 10));
+    }
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

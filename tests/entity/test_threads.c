@@ -1,0 +1,148 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* test_threads.c - entities on real nodes, with threads and the real store. */
+#include <hardtack/entity.h>
+
+#include "tests/entity/diary.pb-c.h"
+#include "tests/kv/cluster.h"
+
+#define CALLERS 4
+
+static void counter_act(Diary__Diary_Service *service,
+                        const Diary__Deed *deed,
+                        Diary__Page_Closure reply,
+                        void *call)
+{
+    Diary__Page *page = ht_entity_change(ht_current());
+
+    (void)service;
+    page->count += deed->entry;
+    reply(page, call);
+}
+
+static const Diary__Diary_Service service = DIARY__DIARY__INIT(counter_);
+static const ht_behavior behavior = {.handle = ht_serve,
+                                     .service = &service.base};
+static const ht_entity_type type = {
+    .actor = {.name = "counter", .behavior = &behavior},
+    .state = &diary__page__descriptor,
+    .shards = 8,
+    .idle_ms = 1};
+
+static struct caller {
+    pthread_t thread;
+    ht_stub *stub;
+    _Atomic uint32_t count, wrong;
+    _Atomic bool stop;
+} callers[CALLERS];
+
+static void on_page(const Diary__Page *page, void *arg)
+{
+    struct caller *caller = arg;
+    uint32_t count = ++caller->count;
+
+    caller->wrong += page == NULL || page->count != count;
+}
+
+static void *count_up(void *arg)
+{
+    struct caller *caller = arg;
+    Diary__Deed deed = DIARY__DEED__INIT;
+
+    deed.entry = 1;
+    while (!caller->stop) {
+        diary__diary__act(ht_stub_service(caller->stub), &deed, on_page,
+                          caller);
+    }
+    return NULL;
+}
+
+static void callers_start(ht_node *node)
+{
+    for (int i = 0; i < CALLERS; i++) {
+        char name[32];
+
+        (void)snprintf(name, sizeof(name), "counter/%d", i);
+        callers[i] = (struct caller){0};
+        CHECK_OK(ht_stub_new_name(node, NULL, name, &diary__diary__descriptor,
+                                  &callers[i].stub));
+        ht_stub_set_timeout(callers[i].stub, PATIENCE_MS);
+        CHECK(pthread_create(&callers[i].thread, NULL, count_up, &callers[i]) ==
+              0);
+    }
+}
+
+static void callers_go_on(void)
+{
+    for (int i = 0; i < CALLERS; i++) {
+        uint32_t count = callers[i].count;
+
+        WAIT_FOR(callers[i].count > count + 5);
+    }
+}
+
+static void callers_stop(void)
+{
+    for (int i = 0; i < CALLERS; i++) {
+        callers[i].stop = true;
+        CHECK(pthread_join(callers[i].thread, NULL) == 0);
+        ht_stub_free(callers[i].stub);
+        CHECK(callers[i].wrong == 0);
+    }
+}
+
+static void test_alone(void **state)
+{
+    struct log log = LOG_INIT;
+    ht_config config = node_config("a", HT_ENCRYPT_NONE, &log);
+    ht_node *node = node_start(&config);
+
+    (void)state;
+    CHECK_ERR(ht_entity_host(node, &type), HT_ENOENT);
+    CHECK_ERR(ht_entity_leave(node, 0), HT_ENOENT);
+    CHECK_ERR(ht_entity_start(node, &(ht_entity_config){.lease_ms = 1}),
+              HT_EINVAL);
+    CHECK_OK(ht_entity_start(node, &(ht_entity_config){.alone = true}));
+    CHECK_ERR(ht_entity_start(node, NULL), HT_EEXIST);
+    CHECK_OK(ht_entity_host(node, &type));
+    CHECK_ERR(ht_entity_host(node, &type), HT_EEXIST);
+    CHECK_ERR(ht_spawn(node,
+                       &(ht_actor_spec){.name = "a/b", .behavior = &behavior},
+                       NULL),
+              HT_EINVAL);
+    CHECK(ht_entity_change(NULL) == NULL);
+    callers_start(node);
+    callers_go_on();
+    callers_stop();
+    ht_node_free(node);
+    log_fini(&log);
+}
+
+/* The lease is so long that only a hand-over can move the entities in time. */
+static void test_a_node_that_drains_hands_over(void **state)
+{
+    const ht_entity_config config = {.lease_ms = 10 * PATIENCE_MS};
+    struct cluster c = {0};
+    ht_node *stays, *leaves;
+
+    (void)state;
+    cluster_start(&c, 1);
+    stays = c.members[0].node;
+    leaves = cluster_client(&c);
+    CHECK_OK(ht_entity_start(stays, &config));
+    CHECK_OK(ht_entity_start(leaves, &config));
+    CHECK_OK(ht_entity_host(leaves, &type));
+    log_expect(&c.log, "HT-ENTITY-MOVED", "type=counter");
+    callers_start(stays);
+    callers_go_on();
+    CHECK_OK(ht_entity_host(stays, &type));
+    callers_go_on();
+    CHECK_OK(ht_node_drain(leaves, PATIENCE_MS));
+    ht_node_free(leaves);
+    callers_go_on();
+    callers_stop();
+    CHECK_OK(ht_entity_leave(stays, PATIENCE_MS));
+    cluster_stop(&c);
+}
+
+CHECK_MAIN(cmocka_unit_test(test_alone),
+           cmocka_unit_test(test_a_node_that_drains_hands_over))

@@ -1,0 +1,497 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* way.c - the store and another storage, behind an unreliable way.  A request
+ * may be done long after its sender was told "unknown", or has died. */
+#include <assert.h>
+
+#include "addons/store/kv/changes.h"
+#include "addons/store/kv/front.h"
+#include "addons/store/kv/state.h"
+#include "tests/entity/world.h"
+
+#define LATE_MS 8000
+
+/* A request and then its answer; a letter. */
+struct trip {
+    struct hte_seat seat;
+    uint64_t at_ms;
+    /* Returns false if it must wait.  NULL: it is on its way back. */
+    bool (*arrive)(struct trip *trip);
+    ht_err (*back)(ht_actor *self, void *trip);
+    bool silent; /* the answer is lost */
+    const struct sim_node *from;
+    uint64_t incarnation;
+    ht_ref actor;
+    ht_err err;
+    struct hti_bytes in, out;
+    /* to the store */
+    const struct method *method;
+    ht_call call;
+    uint64_t sent_ms;
+    /* to the storage */
+    ht_entity_shard shard;
+    ht_entity_record record;
+    char id[32];
+    ht_entity_done_fn done;
+    void *done_arg;
+    ht_entity_record *found; /* the data of the first is in out */
+    size_t found_count;
+};
+
+static struct hts_kv *kv;
+static void *memory;
+static struct hte_queue trips;
+
+struct sim_node *way_node_of(const ht_actor *self)
+{
+    struct sim_node *n = world.sim->nodes;
+
+    while (n->node != ht_actor_node(self)) {
+        n++;
+    }
+    return n;
+}
+
+/* ---- trips -------------------------------------------------------------- */
+
+static void trip_free(void *arg)
+{
+    struct trip *trip = arg;
+
+    hte_seat_move(&trip->seat, NULL);
+    hti_bytes_fini(&trip->in);
+    hti_bytes_fini(&trip->out);
+    free(trip->found);
+    ht_letter_free(trip);
+}
+
+static bool mishap(void)
+{
+    return sim_below(world.sim, 1000) < world.mishaps;
+}
+
+static uint64_t soon(void)
+{
+    return sim_now(world.sim) +
+           sim_below(world.sim, mishap() ? 1000 : world.delay_ms);
+}
+
+static struct trip *
+trip_new(const struct trip *like, ht_bytes in, uint64_t at_ms)
+{
+    struct trip *trip = ht_letter_new(sizeof(*trip));
+
+    assert(trip != NULL);
+    *trip = *like;
+    trip->at_ms = at_ms;
+    hti_bytes_put(&trip->in, in.data, in.len);
+    hte_seat_move(&trip->seat, &trips);
+    return trip;
+}
+
+static void set_out(ht_actor *self, struct trip *like, ht_bytes in)
+{
+    uint64_t now_ms = sim_now(world.sim);
+
+    like->from = way_node_of(self);
+    like->incarnation = like->from->incarnation;
+    like->actor = ht_self(self);
+    like->sent_ms = now_ms;
+    like->err = HT_EUNKNOWN;
+    if (mishap()) { /* twice */
+        trip_new(like, in, now_ms + sim_below(world.sim, LATE_MS))->silent =
+            true;
+    }
+    if (world.nodes[like->from->index].cut_off_ms <= now_ms && !mishap()) {
+        (void)trip_new(like, in, soon());
+        return;
+    }
+    trip_new(like, in, soon() + 100)->arrive = NULL;
+    if (world.mishaps > 0 && sim_below(world.sim, 2)) {
+        trip_new(like, in,
+                 soon() + sim_below(world.sim, 2) *
+                              (uint64_t)sim_below(world.sim, LATE_MS))
+            ->silent = true;
+    }
+}
+
+static void trip_step(struct trip *trip)
+{
+    if (trip->arrive != NULL) {
+        if (trip->arrive(trip)) {
+            trip->arrive = NULL;
+            trip->at_ms = soon();
+            world_check_owners();
+        }
+    } else if (trip->silent || trip->from->node == NULL ||
+               trip->from->incarnation != trip->incarnation) {
+        trip_free(trip);
+    } else {
+        hte_seat_move(&trip->seat, NULL);
+        ht_letter_send(trip->from->node, trip->actor, trip, trip->back,
+                       trip_free);
+    }
+}
+
+/* ---- the store ---------------------------------------------------------- */
+
+#define COMMAND(field) .command = HARDTACK__KVLOG__COMMAND__OP_##field
+#define ASK(field)     .ask = HARDTACK__KVLOG__ASK__WHAT_##field
+
+static const struct method {
+    const char *name;
+    Hardtack__Kvlog__Command__OpCase command;
+    Hardtack__Kvlog__Ask__WhatCase ask;
+} methods[] = {
+    {"Get", ASK(GET)},
+    {"Range", ASK(RANGE)},
+    {"Changes", ASK(CHANGES)},
+    {"Txn", COMMAND(TXN)},
+    {"Put", COMMAND(PUT)},
+    {"LeaseGrant", COMMAND(GRANT)},
+    {"LeaseKeepAlive", COMMAND(KEEP_ALIVE)},
+    {"LeaseRevoke", COMMAND(REVOKE)},
+};
+
+static uint64_t store_ms(void)
+{
+    return sim_now(world.sim) * (100 + world.hurry) / 100 + world.leap_ms;
+}
+
+static void apply(Hardtack__Kvlog__Command__OpCase op, void *input)
+{
+    struct hte_letter *packed = hte_letter_pack(
+        HTE_STATE, &MESSAGE(Command, hardtack__kvlog__command,
+                            .time_ms = store_ms(), .op_case = op, .txn = input)
+                        ->base);
+    ht_bytes answer;
+
+    if (hts_kv_apply(kv, hte_bytes(packed->data), &answer) != HT_OK) {
+        sim_violation(world.sim, "the store cannot apply a command");
+    }
+    world.commands += op == HARDTACK__KVLOG__COMMAND__OP_TXN;
+    ht_letter_free(packed);
+}
+
+static bool find_changes(struct trip *trip, const ChangesRequest *request)
+{
+    const struct hts_kv_filter filter = {.by_prefix = true,
+                                         .len =
+                                             (uint16_t)strlen(request->prefix),
+                                         .key = request->prefix};
+    struct hts_kv_changes changes = {0};
+    struct hts_kv_turn turn;
+    ht_err err = hts_kv_turn_begin(&turn, kv);
+
+    err = err == HT_OK ? hts_kv_changes(&turn, &filter, request->from_revision,
+                                        request->limit, &changes)
+                       : err;
+    if (err == HT_OK) {
+        (void)hts_kv_answer(&kv->answer,
+                            &MESSAGE(ChangesReply, hardtack__kv__changes_reply,
+                                     .n_events = changes.count,
+                                     .events = changes.events,
+                                     .next_revision = changes.next)
+                                 ->base);
+    } else {
+        (void)hts_kv_refuse(&kv->answer, HTI_KV_COMPACTED, "too old");
+    }
+    hts_kv_turn_end(&turn);
+    trip->record.number = kv->revision;
+    trip->record.due_ms = trip->sent_ms + request->wait_ms;
+    return err != HT_OK || changes.count > 0 ||
+           sim_now(world.sim) >= trip->record.due_ms;
+}
+
+static bool do_request(struct trip *trip, void *input)
+{
+    if (trip->method->command != 0) {
+        apply(trip->method->command, input);
+    } else if (trip->method->ask == HARDTACK__KVLOG__ASK__WHAT_CHANGES) {
+        return find_changes(trip, input);
+    } else {
+        hts_kv_read(kv, store_ms(),
+                    MESSAGE(Ask, hardtack__kvlog__ask,
+                            .what_case = trip->method->ask, .get = input));
+    }
+    return true;
+}
+
+/* While Changes waits, record has the revision that it has seen, and its end.
+ */
+static bool at_store(struct trip *trip)
+{
+    ht_reader reader = ht_reader_block(trip->in.data, trip->in.len);
+    void *input;
+
+    if (trip->record.number == kv->revision &&
+        sim_now(world.sim) < trip->record.due_ms) {
+        return false;
+    }
+    input = ht_read_message(
+        &reader, protobuf_c_service_descriptor_get_method_by_name(
+                     &hardtack__kv__store__descriptor, trip->method->name)
+                     ->input);
+    if (do_request(trip, input)) {
+        hti_bytes_put(&trip->out, kv->answer.data, kv->answer.len);
+        hti_bytes_put(&trip->out, "", 1);
+    }
+    protobuf_c_message_free_unpacked(input, NULL);
+    return trip->out.len > 0;
+}
+
+static ht_err from_store(ht_actor *self, void *arg)
+{
+    struct trip *trip = arg;
+    const struct hti_bytes *out = &trip->out;
+
+    if (out->len > 0 && out->data[0] == HTI_KV_DONE) {
+        (void)ht_reply_ok(self, trip->call, out->data + 1, out->len - 2);
+    } else {
+        (void)ht_reply_error(self, trip->call, HT_EFAILED,
+                             out->len > 0 ? (char *)out->data + 1
+                                          : "unknown: no answer");
+    }
+    trip_free(trip);
+    return HT_OK;
+}
+
+static ht_err to_store(ht_actor *self, const ht_msg *msg, ht_call call)
+{
+    for (size_t i = 0; i < sizeof(methods) / sizeof(methods[0]); i++) {
+        if (strcmp(methods[i].name, ht_msg_variant(msg)) == 0) {
+            set_out(self,
+                    &(struct trip){.arrive = at_store,
+                                   .back = from_store,
+                                   .method = &methods[i],
+                                   .call = call},
+                    ht_msg_args(msg));
+            return HT_OK;
+        }
+    }
+    return HT_ENOVARIANT;
+}
+
+static ht_err join(ht_actor *self, void *arg)
+{
+    (void)arg;
+    return ht_group_join(ht_actor_node(self), HTI_KV_SCOPE, HTI_KV_STORE,
+                         ht_self(self));
+}
+
+const ht_behavior way_store = {.init = join, .handle = to_store};
+
+/* ---- the other storage -------------------------------------------------- */
+
+static void
+on_found(void *arg, ht_err err, const ht_entity_record *records, size_t count)
+{
+    struct trip *trip = arg;
+
+    trip->err = err;
+    trip->found = calloc(count + 1, sizeof(*records));
+    trip->found_count = count;
+    for (size_t i = 0; i < count; i++) {
+        trip->found[i] = records[i];
+    }
+    if (count > 0) {
+        hti_bytes_put(&trip->out, records->data.data, records->data.len);
+        trip->found->data.data = trip->out.data;
+    }
+}
+
+static bool at_storage(struct trip *trip)
+{
+    const ht_entity_storage *s = &hte_memory_storage;
+
+    trip->record.id = trip->id;
+    trip->record.data = (ht_bytes){trip->in.data, trip->in.len};
+    if (trip->record.number != 0) {
+        s->write(memory, NULL, &trip->shard, &trip->record, on_found, trip);
+    } else if (trip->record.due_ms != 0) {
+        s->due(memory, NULL, &trip->shard, trip->record.due_ms, on_found, trip);
+    } else if (trip->id[0] != '\0') {
+        s->read(memory, NULL, &trip->shard, trip->id, on_found, trip);
+    } else {
+        s->open(memory, NULL, &trip->shard, on_found, trip);
+    }
+    return true;
+}
+
+static ht_err from_storage(ht_actor *self, void *arg)
+{
+    struct trip *trip = arg;
+
+    (void)self;
+    trip->done(trip->done_arg, trip->err, trip->found, trip->found_count);
+    trip_free(trip);
+    return HT_OK;
+}
+
+/* The fields of record that are set say which function it is. */
+static void to_storage(void *storage,
+                       ht_actor *self,
+                       const ht_entity_shard *shard,
+                       const ht_entity_record *record,
+                       ht_entity_done_fn done,
+                       void *arg)
+{
+    struct trip like = {.arrive = at_storage,
+                        .back = from_storage,
+                        .shard = {"diary", shard->number, "", shard->token},
+                        .record = *record,
+                        .done = done,
+                        .done_arg = arg};
+
+    (void)storage;
+    (void)snprintf(like.id, sizeof(like.id), "%s", record->id);
+    set_out(self, &like, record->data);
+}
+
+static void to_read(void *storage,
+                    ht_actor *self,
+                    const ht_entity_shard *shard,
+                    const char *id,
+                    ht_entity_done_fn done,
+                    void *arg)
+{
+    to_storage(storage, self, shard, &(ht_entity_record){.id = id}, done, arg);
+}
+
+static void to_open(void *storage,
+                    ht_actor *self,
+                    const ht_entity_shard *shard,
+                    ht_entity_done_fn done,
+                    void *arg)
+{
+    to_read(storage, self, shard, "", done, arg);
+}
+
+static void to_due(void *storage,
+                   ht_actor *self,
+                   const ht_entity_shard *shard,
+                   uint64_t before_ms,
+                   ht_entity_done_fn done,
+                   void *arg)
+{
+    to_storage(storage, self, shard,
+               &(ht_entity_record){.id = "", .due_ms = before_ms}, done, arg);
+}
+
+const ht_entity_storage way_storage = {
+    .open = to_open, .read = to_read, .write = to_storage, .due = to_due};
+
+/* ---- for the world ------------------------------------------------------ */
+
+uint64_t way_get(const char *key,
+                 const ProtobufCMessageDescriptor *type,
+                 size_t from,
+                 void *ret_value)
+{
+    GetRequest *get =
+        MESSAGE(GetRequest, hardtack__kv__get_request, .key = hte_lend(key));
+    uint64_t revision;
+    ht_reader reader;
+    GetReply *reply;
+
+    hts_kv_read(kv, store_ms(),
+                MESSAGE(Ask, hardtack__kvlog__ask,
+                        .what_case = HARDTACK__KVLOG__ASK__WHAT_GET,
+                        .get = get));
+    reader = ht_reader_reply(
+        &(ht_reply){.data = kv->answer.data + 1, .len = kv->answer.len - 1});
+    reply = (GetReply *)ht_read_message(&reader,
+                                        &hardtack__kv__get_reply__descriptor);
+    revision = reply->kv != NULL ? reply->kv->revision : 0;
+    *(void **)ret_value =
+        revision != 0
+            ? protobuf_c_message_unpack(type, NULL, reply->kv->value.len - from,
+                                        reply->kv->value.data + from)
+            : protobuf_c_message_unpack(type, NULL, 0, NULL);
+    hardtack__kv__get_reply__free_unpacked(reply, NULL);
+    return revision;
+}
+
+uint64_t way_token(uint32_t shard)
+{
+    static char keys[256][HTE_KEY_MAX];
+    const char *key = keys[shard][0] != '\0'
+                          ? keys[shard]
+                          : hte_shard_key(keys[shard], "diary", shard);
+    const struct hts_kv_item *item =
+        hts_kv_map_find(&kv->map, key, strlen(key));
+
+    return item != NULL ? item->now->revision : 0;
+}
+
+static void unpack_record(void *ret_record,
+                          ht_err err,
+                          const ht_entity_record *records,
+                          size_t count)
+{
+    (void)err;
+    *(void **)ret_record =
+        hardtack__hub__record__unpack(NULL, count > 0 ? records->data.len : 0,
+                                      count > 0 ? records->data.data : NULL);
+}
+
+Hardtack__Hub__Record *way_record(const char *name)
+{
+    const ht_entity_shard shard = {
+        "diary", hte_shard_number(hte_id_of(name), world.type.shards), "", 0};
+    char key[HTE_KEY_MAX];
+    void *record = NULL;
+
+    if (world.type.storage != NULL) {
+        hte_memory_storage.read(memory, NULL, &shard, hte_id_of(name),
+                                unpack_record, &record);
+    } else {
+        (void)snprintf(key, sizeof(key), "hardtack/entity-state/%s", name);
+        (void)way_get(key, &hardtack__hub__record__descriptor, 8, &record);
+    }
+    return record;
+}
+
+Book *way_book(const char *name)
+{
+    Hardtack__Hub__Record *record = way_record(name);
+    Book *book =
+        diary__book__unpack(NULL, record->state.len, record->state.data);
+
+    hardtack__hub__record__free_unpacked(record, NULL);
+    return book;
+}
+
+void way_new(void)
+{
+    kv = hts_kv_new();
+    memory = hte_memory_new();
+    assert(kv != NULL && memory != NULL);
+    if (world.sim->options.seed % 4 ==
+        0) { /* nodes must often read all again */
+        kv->history.count_max = 64;
+    }
+}
+
+void way_free(void)
+{
+    while (trips.count > 0) {
+        trip_free(trips.first);
+    }
+    hts_kv_free(kv);
+    hte_memory_free(memory);
+}
+
+void way_step(void)
+{
+    Hardtack__Kvlog__Tick tick = HARDTACK__KVLOG__TICK__INIT;
+
+    if (hts_kv_due_ms(kv) <= store_ms()) {
+        apply(HARDTACK__KVLOG__COMMAND__OP_TICK, &tick);
+    }
+    for (struct hte_seat *s = trips.first, *next; s != NULL; s = next) {
+        next = s->next;
+        if (((struct trip *)s)->at_ms <= sim_now(world.sim)) {
+            trip_step((struct trip *)s);
+        }
+    }
+}

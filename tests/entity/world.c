@@ -1,0 +1,278 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "tests/entity/world.h"
+
+#include <assert.h>
+#include <hardtack/metrics.h>
+
+#include "actor/internal.h"
+
+#define STEP_MS 4
+
+struct world world;
+
+/* ---- nodes -------------------------------------------------------------- */
+
+ht_node *world_node(unsigned i)
+{
+    return world.sim->nodes[i].node;
+}
+
+static void must(ht_err err)
+{
+    if (err != HT_OK) {
+        sim_violation(world.sim, "the world fails: %s", ht_errname(err));
+    }
+}
+
+static void note_hub(ht_actor *self, void *ret_hub)
+{
+    *(struct hte_hub **)ret_hub = ht_state(self);
+}
+
+static void start(unsigned i)
+{
+    static const ht_behavior caller;
+    ht_node *node = world_node(i);
+
+    world.nodes[i].hub = NULL;
+    hti_sched_enter(node, 0);
+    must(ht_spawn(node,
+                  &(ht_actor_spec){.name = "hardtack.kv",
+                                   .behavior = &way_store,
+                                   .mailbox_messages_max = world.mailbox_max},
+                  NULL));
+    must(ht_spawn(
+        node,
+        &(ht_actor_spec){.behavior = &caller, .mailbox_messages_max = 1u << 20},
+        &world.nodes[i].caller));
+    must(ht_entity_start(node, &world.config));
+    must(ht_run_in(node, ht_whereis(node, HT_ENTITIES), note_hub, NULL,
+                   &world.nodes[i].hub));
+    must(ht_entity_host(node, &world.type));
+    if (world.mailbox_max != 0) {
+        hti_actor_find(node, ht_whereis(node, HT_ENTITIES).pid)->messages_max =
+            world.mailbox_max;
+    }
+    hti_sched_leave(node);
+}
+
+void world_new(const struct sim_options *options)
+{
+    world = (struct world){
+        .sim = sim_new(options),
+        .type = {.actor = {.name = "diary", .behavior = &diary_behavior},
+                 .state = &diary__book__descriptor,
+                 .shards = 12}};
+    way_new();
+}
+
+void world_start(void)
+{
+    sim_connect_all(world.sim);
+    for (unsigned i = 0; i < sim_nodes(world.sim); i++) {
+        start(i);
+    }
+    world_run(4000);
+}
+
+bool world_free(void)
+{
+    bool good = sim_check_always(world.sim);
+
+    sim_free(world.sim);
+    way_free();
+    return good;
+}
+
+void world_restart(unsigned i)
+{
+    if (world_node(i) == NULL) {
+        sim_restart(world.sim, i);
+        start(i);
+    }
+}
+
+bool world_leave(unsigned i)
+{
+    (void)!ht_cast_name(world_node(i), NULL, HT_ENTITIES, HT_ENTITIES_LEAVE,
+                        NULL, 0);
+    return !ht_ref_is_none(ht_whereis(world_node(i), HT_ENTITIES_LEFT));
+}
+
+void world_run(uint64_t for_ms)
+{
+    for (uint64_t ms = 0; ms < for_ms; ms += STEP_MS) {
+        sim_run(world.sim, STEP_MS);
+        for (unsigned i = 0; i < sim_nodes(world.sim); i++) {
+            if (world.nodes[i].doomed) {
+                world.nodes[i].doomed = false;
+                world.crashes++;
+                sim_net_drop_node(world.sim, i, true); /* as the kernel does */
+                sim_crash(world.sim, i);
+            }
+        }
+        way_step();
+    }
+}
+
+/* ---- looking ------------------------------------------------------------ */
+
+static void check_owner(const struct hte_hub *hub)
+{
+    for (uint32_t n = 0; hub->types != NULL && n < hub->types->shards_count;
+         n++) {
+        const struct hte_shard *shard = hub->types->shards[n];
+
+        if (shard->state >= HTE_OPEN && shard->held != way_token(n)) {
+            sim_violation(world.sim,
+                          "%s would answer for shard %u with an old token",
+                          ht_node_name(hub->node), n);
+        }
+    }
+}
+
+/* A node whose clock has stood still cannot know it.  Only its writes and its
+ * confirmed answers are safe then, which the histories show. */
+void world_check_owners(void)
+{
+    for (unsigned i = 0;
+         i < sim_nodes(world.sim) && world.leap_ms == 0 && !world.config.alone;
+         i++) {
+        const struct hte_hub *hub =
+            world_node(i) != NULL ? world.nodes[i].hub : NULL;
+
+        if (hub != NULL && hte_is_sure(hub)) {
+            check_owner(hub);
+        }
+    }
+}
+
+unsigned world_owner(const char *name)
+{
+    char key[HTE_KEY_MAX];
+    void *owner;
+    uint64_t token = way_get(
+        hte_shard_key(key, "diary",
+                      hte_shard_number(hte_id_of(name), world.type.shards)),
+        &hardtack__hub__owner__descriptor, 0, &owner);
+    unsigned i =
+        token != 0 ? (unsigned)(((Owner *)owner)->node[1] - '0') : SIM_NOBODY;
+
+    hardtack__hub__owner__free_unpacked(owner, NULL);
+    return i;
+}
+
+static void add_sample(const ht_sample *sample, void *arg)
+{
+    ht_sample *sum = arg;
+
+    sum->value += strcmp(sample->name, sum->name) == 0 ? sample->value : 0;
+}
+
+uint64_t world_metric(const char *name)
+{
+    char whole[128];
+    ht_sample sum = {.name = whole};
+
+    (void)snprintf(whole, sizeof(whole), "hardtack_entity_%s", name);
+    for (unsigned i = 0; i < sim_nodes(world.sim); i++) {
+        must(world_node(i) != NULL
+                 ? ht_metric_each(world_node(i), add_sample, &sum)
+                 : HT_OK);
+    }
+    return (uint64_t)sum.value;
+}
+
+/* ---- calls -------------------------------------------------------------- */
+
+static void read_page(struct world_call *call, ht_bytes data)
+{
+    ht_reader reader =
+        ht_reader_reply(&(ht_reply){.data = data.data, .len = data.len});
+    void *page = ht_read_message(&reader, &diary__page__descriptor);
+
+    assert(page != NULL);
+    call->page = *(Diary__Page *)page;
+    diary__page__free_unpacked(page, NULL);
+}
+
+static void read_reply(struct world_call *call, const ht_reply *reply)
+{
+    const ProtobufCMethodDescriptor *method =
+        protobuf_c_service_descriptor_get_method_by_name(
+            &hardtack__entity__entities__descriptor, call->method);
+    ht_reader reader = ht_reader_reply(reply);
+    void *output =
+        method != NULL ? ht_read_message(&reader, method->output) : NULL;
+
+    if (strcmp(call->method, "Act") == 0) {
+        read_page(call, (ht_bytes){reply->data, reply->len});
+    } else if (call->key != NULL && output != NULL) {
+        read_page(call,
+                  hte_bytes(((Hardtack__Entity__CallReply *)output)->data));
+        protobuf_c_message_free_unpacked(output, NULL);
+    } else {
+        call->output = output;
+    }
+}
+
+static void on_reply(ht_actor *self, const ht_reply *reply, void *arg)
+{
+    struct world_call *call = arg;
+
+    (void)self;
+    call->ended = true;
+    call->err = reply->err;
+    (void)snprintf(call->reason, sizeof(call->reason), "%s", reply->reason);
+    if (reply->err == HT_OK) {
+        read_reply(call, reply);
+    }
+    if (call->on_end != NULL) {
+        call->on_end(call);
+    }
+}
+
+static void drop_args(void *call)
+{
+    ht_args_fini(&((struct world_call *)call)->args);
+}
+
+static void make_call(ht_actor *self, void *arg)
+{
+    struct world_call *call = arg;
+    ht_err err =
+        call->cast
+            ? ht_cast_name(ht_actor_node(self), call->via, call->name,
+                           call->method, call->args.data, call->args.len)
+            : ht_call_name_async(self, call->via,
+                                 call->key != NULL ? HT_ENTITIES : call->name,
+                                 call->method, call->args.data, call->args.len,
+                                 call->timeout_ms, on_reply, call, NULL);
+
+    drop_args(call);
+    if (err != HT_OK) {
+        on_reply(self, &(ht_reply){.err = err, .reason = ""}, call);
+    }
+}
+
+void world_call(unsigned i, struct world_call *call, const void *input)
+{
+    call->method = call->method != NULL ? call->method : "Act";
+    ht_args_message(&call->args, input);
+    if (call->key != NULL) {
+        ht_args inner = call->args;
+
+        call->args = (ht_args)HT_ARGS_INIT;
+        ht_args_message(&call->args, &MESSAGE(Hardtack__Entity__CallRequest,
+                                              hardtack__entity__call_request,
+                                              .name = hte_lend(call->name),
+                                              .method = hte_lend(call->method),
+                                              .args = {inner.len, inner.data},
+                                              .key = hte_lend(call->key))
+                                          ->base);
+        call->method = "Call";
+        ht_args_fini(&inner);
+    }
+    must(ht_run_in(world_node(i), world.nodes[i].caller, make_call, drop_args,
+                   call));
+}

@@ -1,0 +1,102 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* world.h - whole nodes with entities, on the simulated time and network of
+ * tests/sim/sim.h.  There is one world at a time.
+ *
+ * The store is its real state machine, behind a way on which requests and
+ * answers come late, twice or not at all (way.c).  Every node hosts the type
+ * "diary" (diary.c).  After each event of the store, and before each handler,
+ * the world checks that no shard has two owners that would answer. */
+#ifndef TESTS_ENTITY_WORLD_H
+#define TESTS_ENTITY_WORLD_H
+
+#include "addons/entity/hub.h"
+#include "tests/entity/diary.pb-c.h"
+#include "tests/sim/sim_internal.h"
+
+typedef Diary__Deed Deed;
+typedef Diary__Book Book;
+#define MESSAGE(type, name, ...)                                               \
+    (&(type){.base = PROTOBUF_C_MESSAGE_INIT(&name##__descriptor), __VA_ARGS__})
+#define DEED(...)    MESSAGE(Deed, diary__deed, __VA_ARGS__)
+#define POSTING(...) MESSAGE(Diary__Posting, diary__posting, __VA_ARGS__)
+
+struct world {
+    struct sim *sim;
+    /* Of nodes that start from now on. */
+    ht_entity_config config;
+    ht_entity_type type;
+    uint32_t mailbox_max; /* of the hub and the store; 0: as usual */
+    struct {
+        struct hte_hub *hub;
+        ht_ref caller;
+        uint64_t cut_off_ms; /* from the store, until then */
+        bool doomed;         /* a handler has crashed it */
+    } nodes[SIM_NODES_MAX];
+
+    unsigned delay_ms; /* of each way to the store and back, at most */
+    unsigned mishaps;  /* of 1000 requests */
+    unsigned hurry;    /* percent by which the store's clock is faster */
+    uint64_t leap_ms;  /* of the store's clock, which no node has noticed */
+    uint64_t commands; /* of the store, without those about leases */
+    bool cannot_wake,
+        cured; /* the diaries fail in init; obey no `crash` or `refuse` */
+    unsigned crashes;
+};
+extern struct world world;
+
+/* Set world.config and world.type between these two. */
+void world_new(const struct sim_options *options);
+void world_start(void);
+/* Returns whether nothing was violated. */
+bool world_free(void);
+void world_run(uint64_t for_ms);
+ht_node *world_node(unsigned i); /* NULL: it is down */
+void world_restart(unsigned i);  /* if it is down */
+/* Tells it to leave, and returns whether it has. */
+bool world_leave(unsigned i);
+void world_check_owners(void);
+/* The node that the store names for an entity; SIM_NOBODY: none. */
+unsigned world_owner(const char *name);
+/* The sum of hardtack_entity_NAME over the nodes that run. */
+uint64_t world_metric(const char *name);
+
+struct world_call {
+    const char *name;   /* of an entity, or HT_ENTITIES */
+    const char *method; /* NULL: Act */
+    const char *via;    /* the node that it is sent to; NULL: the own */
+    const char *key;
+    uint32_t timeout_ms;
+    bool cast;
+    void (*on_end)(struct world_call *call); /* may be NULL */
+
+    bool ended;
+    ht_err err;
+    char reason[160];
+    Diary__Page page;
+    void *output; /* of HT_ENTITIES; the test frees it */
+    ht_args args; /* private */
+};
+/* An actor of that node makes the call, when the node runs next. */
+void world_call(unsigned i, struct world_call *call, const void *input);
+
+/* way.c */
+extern const ht_behavior way_store;
+extern const ht_entity_storage way_storage; /* another than the store */
+void way_new(void);
+void way_free(void);
+void way_step(void);
+/* The key's revision, 0 if there is none; its value decoded, from a byte on. */
+uint64_t way_get(const char *key,
+                 const ProtobufCMessageDescriptor *type,
+                 size_t from,
+                 void *ret_value);
+uint64_t way_token(uint32_t shard);
+/* What is stored of an entity; the caller frees it. */
+Hardtack__Hub__Record *way_record(const char *name);
+Book *way_book(const char *name);
+struct sim_node *way_node_of(const ht_actor *self);
+
+/* diary.c */
+extern const ht_behavior diary_behavior;
+
+#endif /* TESTS_ENTITY_WORLD_H */

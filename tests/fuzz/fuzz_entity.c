@@ -1,0 +1,232 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* fuzz_entity.c - sequences of what a node's entities get from outside: calls,
+ * requests and probes of other hubs, questions of tools, keys of the store, and
+ * records of a storage.  A step is its kind, a length, and that many bytes. */
+#include <assert.h>
+
+#include "actor/runtime.h"
+#include "addons/entity/hub.h"
+#include "proto/pb.h"
+
+#define STEPS_MAX 48
+
+static uint64_t now_ms, chance;
+static ht_bytes input, stored;
+static uint8_t kind;
+static struct hte_hub *hub;
+
+static uint64_t host_now(void *arg)
+{
+    (void)arg;
+    return now_ms * 1000000;
+}
+
+static void host_random(void *arg, void *buf, size_t len)
+{
+    (void)arg;
+    memset(buf, (int)(++chance % 251), len);
+}
+
+static void host_wake(void *arg, unsigned sched)
+{
+    (void)arg;
+    (void)sched;
+}
+
+static void
+no_log(ht_log_level level, const char *id, const char *text, void *arg)
+{
+    (void)level;
+    (void)id;
+    (void)text;
+    (void)arg;
+}
+
+/* ---- the type ----------------------------------------------------------- */
+
+static void on_reply(ht_actor *self, const ht_reply *reply, void *call)
+{
+    (void)ht_reply_error(self, (ht_call){(uintptr_t)call}, reply->err, "");
+}
+
+/* The bits of the first byte say what it does. */
+static ht_err handle(ht_actor *self, const ht_msg *msg, ht_call call)
+{
+    ht_bytes args = ht_msg_args(msg);
+    const uint8_t *p = args.data, bits = args.len > 0 ? p[0] : 0;
+    const char *other = bits & 1 ? "t/a" : "t/b";
+
+    if (bits & 2) {
+        ((Hardtack__Hub__Member *)ht_entity_change(self))->weight++;
+    }
+    if (bits & 4) {
+        (void)!ht_entity_post(
+            self, &(ht_entity_message){.name = "p",
+                                       .method = "",
+                                       .to = bits & 8 ? other : NULL,
+                                       .every_ms = bits & 1 ? 1000 : 0});
+    }
+    if (bits & 16) {
+        ht_entity_forget(self);
+    }
+    if (bits & 32) {
+        return ht_call_name_async(self, NULL, other, "", p + 1, args.len - 1, 0,
+                                  on_reply, (void *)(uintptr_t)call.id, NULL);
+    }
+    if (!(bits & 64)) {
+        (void)ht_reply_ok(self, call, args.data, args.len);
+    }
+    return bits & 128 ? HT_EFAILED : HT_OK;
+}
+
+static void read_record(void *storage,
+                        ht_actor *self,
+                        const ht_entity_shard *shard,
+                        const char *id,
+                        ht_entity_done_fn done,
+                        void *arg)
+{
+    const ht_entity_record record = {id, now_ms, stored, 1, 0};
+
+    stored.len = 0;
+    if (record.data.len > 0) {
+        done(arg, HT_OK, &record, 1);
+    } else {
+        hte_memory_storage.read(storage, self, shard, id, done, arg);
+    }
+}
+
+/* ---- steps -------------------------------------------------------------- */
+
+/* A request begins as a valid one; the input's fields replace its fields. */
+static void to_hub(ht_actor *self, const char *variant)
+{
+    Request request = HARDTACK__HUB__REQUEST__INIT;
+    uint8_t valid[64], packed[512], *at;
+    ht_args args = HT_ARGS_INIT;
+    size_t len;
+
+    request.name = hte_lend("t/a");
+    request.token = hte_shard_find(hub, "t/a")->held;
+    request.front = request.timeout_ms = 2000;
+    len = strcmp(variant, HTE_REQUEST) == 0
+              ? hardtack__hub__request__pack(&request, valid)
+              : 0;
+    at = hti_pb_put_varint(packed, len + input.len);
+    at = mempcpy(mempcpy(at, valid, len), input.data, input.len);
+    ht_args_bytes(&args, packed, (size_t)(at - packed));
+    (void)!(strcmp(variant, HTE_PROBE) == 0
+                ? ht_args_cast(hub->node, ht_self(self), variant, &args)
+                : ht_args_call_async(self, ht_self(self), variant, &args, 0,
+                                     on_reply, NULL));
+}
+
+static void to_picture(const char *what)
+{
+    char key[HTE_KEY_MAX], value[256] = "";
+
+    (void)snprintf(key, sizeof(key), HTE_PREFIX "%s", what);
+    hte_picture_take(
+        hub, &(ht_kv_event){input.len > 0 ? HT_KV_PUT : HT_KV_GONE,
+                            key,
+                            {.data = memcpy(value, input.data, input.len),
+                             .len = input.len,
+                             .revision = ++hub->revision,
+                             .lease = 7}});
+}
+
+static void step(ht_actor *self, void *arg)
+{
+    static const char *const variants[] = {HTE_REQUEST, HTE_REQUEST, HTE_PROBE,
+                                           "Call",      "Where",     "Shards",
+                                           "Move",      "Again"};
+    static const char *const keys[] = {"t/is",        "u/is",      "t/node/x",
+                                       "t/shard/0",   "t/shard/9", "t/pin/0",
+                                       "t/version/0", "u/shard/0"};
+
+    (void)arg;
+    hub = ht_state(self);
+    if (kind % 8 < 2) {
+        to_hub(self, variants[kind / 8 % 8]);
+    } else if (kind % 8 < 5) {
+        (void)!ht_call_name_async(self, NULL, kind & 8 ? "t/a" : "t/b", "",
+                                  input.data, input.len, 0, on_reply, NULL,
+                                  NULL);
+    } else if (kind % 8 == 5) {
+        to_picture(keys[kind / 8 % 8]);
+    } else if (kind % 8 == 6) {
+        stored = input;
+    } else {
+        now_ms += UINT64_C(1) << (kind / 8 % 21);
+    }
+}
+
+static void run(ht_node *node)
+{
+    while (hti_sched_turn(node, 0, 64).more) {
+    }
+}
+
+static ht_node *start(void *memory, bool interleave)
+{
+    static const struct hti_host_ops host = {.now_ns = host_now,
+                                             .random = host_random,
+                                             .wake = host_wake,
+                                             .pool_inline = true};
+    static const ht_behavior behavior = {.handle = handle};
+    static ht_entity_storage storage;
+    struct hti_rt_config config = {.name = "a@h",
+                                   .scheds = 1,
+                                   .single_threaded = true,
+                                   .local_handle = 1,
+                                   .host = &host};
+    const ht_entity_type type = {.actor = {.name = "t", .behavior = &behavior},
+                                 .state = &hardtack__hub__member__descriptor,
+                                 .storage = &storage,
+                                 .storage_arg = memory,
+                                 .shards = 1,
+                                 .idle_ms = 200,
+                                 .awake_max = 3,
+                                 .waiting_max = 4,
+                                 .interleave = interleave};
+    ht_node *node = NULL;
+    ht_err err;
+
+    storage = hte_memory_storage;
+    storage.read = read_record;
+    hti_log_init(&config.log, no_log, NULL, HT_LOG_DEBUG);
+    err = hti_rt_new(&config, &node);
+    assert(err == HT_OK);
+    hti_sched_enter(node, 0);
+    err = ht_entity_start(node,
+                          &(ht_entity_config){.alone = true, .calls_max = 8});
+    err = err == HT_OK ? ht_entity_host(node, &type) : err;
+    assert(err == HT_OK);
+    return node;
+}
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+{
+    void *memory = hte_memory_new();
+    ht_node *node;
+
+    now_ms = chance = 1000;
+    stored.len = 0;
+    node = start(memory, size % 2 != 0);
+    for (size_t at = 0, n = 0; at + 2 <= size && n < STEPS_MAX;
+         at += 2 + input.len, n++) {
+        kind = data[at];
+        input = (ht_bytes){data + at + 2,
+                           hte_min(data[at + 1] % 64, size - at - 2)};
+        (void)!ht_run_in(node, ht_whereis(node, HT_ENTITIES), step, NULL, NULL);
+        run(node);
+    }
+    hti_rt_stop(node);
+    run(node);
+    hti_sched_leave(node);
+    hti_rt_free(node);
+    hte_memory_free(memory);
+    return 0;
+}
