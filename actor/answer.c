@@ -64,7 +64,9 @@ static struct hti_answer *answer_find(const ht_actor *a, ht_call call)
 
 static ht_err grow(ht_actor *a)
 {
-    uint32_t cap = a->answers_cap != 0 ? a->answers_cap * 2 : ANSWERS_AT_ONCE;
+    /* Entities are many, and most have one call at a time. */
+    uint32_t least = a->layer != NULL ? 1 : ANSWERS_AT_ONCE;
+    uint32_t cap = a->answers_cap != 0 ? a->answers_cap * 2 : least;
     struct hti_answer *answers;
 
     if (cap > (a->layer != NULL ? HTI_LAYER_ANSWERS_MAX : HTI_ANSWERS_MAX)) {

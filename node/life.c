@@ -184,6 +184,7 @@ uint32_t ht_node_time_left(const ht_node *node)
 /* Asks each time, because the actor's mailbox may have been full. */
 static bool have_left(void *node)
 {
+    (void)!ht_register(node, HT_ENTITIES_LEAVE, ht_whereis(node, HT_ENTITIES));
     return !ht_ref_is_none(ht_whereis(node, HT_ENTITIES_LEFT)) ||
            ht_cast_name(node, NULL, HT_ENTITIES, HT_ENTITIES_LEAVE, NULL, 0) ==
                HT_ENOPROC;

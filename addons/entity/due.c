@@ -7,7 +7,9 @@
 #include "addons/entity/hub.h"
 
 #define AHEAD_MS     60000
-#define LISTINGS_MAX 16 /* under way on a node */
+#define LISTINGS_MAX 16 /* under way to a storage */
+#define OVERDUE_MS   1000
+#define BACKLOG_US   500
 
 /* The list has letters: text is the id, number the due time. */
 static void drop_first(struct hte_shard *shard)
@@ -57,7 +59,7 @@ on_listed(void *arg, ht_err err, const ht_entity_record *records, size_t count)
     bool wanted = shard->listing == shard->held && shard->state == HTE_OPEN;
 
     shard->listing = 0;
-    shard->type->hub->listings--;
+    shard->type->io->listings--;
     shard->type->hub->marked_due = true;
     if (wanted && err != HT_OK) {
         hte_storage_failed(shard->type, "due", err);
@@ -81,7 +83,7 @@ static void list(struct hte_shard *shard, uint64_t wall_ms)
     shard->listing = shard->held;
     shard->horizon_ms = wall_ms + AHEAD_MS;
     shard->list_ms = hte_now(type->hub) + 1;
-    type->hub->listings++;
+    type->io->listings++;
     type->spec.storage->due(type->spec.storage_arg, type->hub->self, &right,
                             shard->horizon_ms, on_listed, shard);
 }
@@ -97,9 +99,8 @@ static void wake_first(struct hte_shard *shard)
         shard->crowded = true;
         return;
     }
-    if (!e->loaded && !e->woken_by_due) {
-        e->woken_by_due = true;
-        e->hub->posting++;
+    if (!e->loaded) {
+        hte_slot_take(e->hub, &e->slot);
     }
     e->posts_marked = true;
     shard->crowded = false;
@@ -125,7 +126,7 @@ static uint64_t next_ms(const struct hte_shard *shard, uint64_t now_ms)
         return pauses && shard->crowded ? UINT64_MAX
                                         : STAILQ_FIRST(&shard->due)->number;
     }
-    return pauses || shard->type->hub->listings >= LISTINGS_MAX
+    return pauses || shard->type->io->listings >= LISTINGS_MAX
                ? UINT64_MAX
                : shard->horizon_ms;
 }
@@ -146,6 +147,23 @@ static struct hte_shard *earliest(const struct hte_hub *hub, uint64_t *at_ms)
     return first;
 }
 
+/* After an outage, posts must not slow down calls.  So while calls come, an
+ * entity that is long overdue is woken only every BACKLOG_US. */
+static bool is_too_fast(struct hte_hub *hub, uint64_t late_ms)
+{
+    uint64_t now_ms = hte_now(hub), now_us = now_ms * 1000;
+
+    if (late_ms < OVERDUE_MS || now_ms > hub->called_ms + HTE_TICK_MS) {
+        return false;
+    }
+    if (hub->backlog_us >= now_us + 1000) {
+        return true;
+    }
+    hub->backlog_us =
+        (hub->backlog_us > now_us ? hub->backlog_us : now_us) + BACKLOG_US;
+    return false;
+}
+
 void hte_due_step(struct hte_hub *hub)
 {
     uint64_t at_ms = UINT64_MAX, wall_ms = ht_wall_ms(hub->node);
@@ -156,6 +174,10 @@ void hte_due_step(struct hte_hub *hub)
     }
     if (at_ms > wall_ms) {
         hte_timer_set(hub, &hub->due_timer, at_ms - wall_ms);
+        return;
+    }
+    if (has_next(shard) && is_too_fast(hub, wall_ms - at_ms)) {
+        hte_timer_set(hub, &hub->due_timer, 1);
         return;
     }
     if (has_next(shard)) {

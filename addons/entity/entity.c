@@ -96,14 +96,6 @@ struct hte_entity *hte_entity_get(struct hte_shard *shard, const char *id)
     return e;
 }
 
-static void end_waking(struct hte_entity *e)
-{
-    if (e->woken_by_due) {
-        e->woken_by_due = false;
-        hte_posting_ended(e->hub);
-    }
-}
-
 void hte_entity_lose(struct hte_entity *e)
 {
     hte_posts_free(e);
@@ -111,7 +103,7 @@ void hte_entity_lose(struct hte_entity *e)
     hte_jobs_return(e, &e->held);
     hte_jobs_return(e, &e->running);
     hte_jobs_return(e, &e->waiting);
-    end_waking(e);
+    hte_slot_leave(e->hub, &e->slot);
     (void)ht_kill(e->hub->node, e->actor);
     hte_timer_clear(e->hub, &e->timer);
     hte_seat_move(&e->activity, NULL);
@@ -350,10 +342,11 @@ void hte_entity_step(struct hte_entity *e)
         return;
     }
     if (e->loaded) {
-        end_waking(e);
+        hte_slot_leave(e->hub, &e->slot);
         hte_posts_step(e);
         return_kept(e);
         hte_jobs_step(e);
+        hte_once_shrink(e);
     }
     hte_record_step(e);
     set_activity(e);

@@ -4,6 +4,8 @@
  * The requests for one entity stand in a line, and are sent in order.  Whatever
  * goes wrong with one of them, the whole line is sent again from its beginning.
  * The host knows a repeated request by its number. */
+#include <sys/param.h>
+
 #include "addons/entity/hub.h"
 
 #define BYTES_MAX    ((size_t)64 << 20)
@@ -54,6 +56,7 @@ void hte_ask_free(struct hte_ask *ask)
     }
     hte_seat_move(&ask->in_line, NULL);
     hte_seat_move(&ask->of_caller, NULL);
+    line->bytes -= ask->size;
     line->hub->asks--;
     line->hub->asks_bytes -= ask->size;
     line->hub->casts -= ask->request.kind == KIND(CAST);
@@ -111,7 +114,7 @@ static void rewind_line(struct hte_line *line, bool cut_off)
 {
     for (struct hte_seat *s = line->asks.first; s != line->unsent;
          s = s->next) {
-        ASK(s)->cut_off |= cut_off && ASK(s)->job == NULL;
+        ASK(s)->cut_off |= cut_off;
         recall(ASK(s));
     }
     line->unsent = line->asks.first;
@@ -256,7 +259,7 @@ static void follow_owner(struct hte_line *line)
 {
     bool down = hte_shard_was_orphan(line->shard);
 
-    rewind_line(line, down);
+    rewind_line(line, false);
     for (struct hte_seat *s = line->asks.first; s != NULL; s = s->next) {
         ASK(s)->downs += down && ASK(s)->cut_off;
         ASK(s)->cut_off = false;
@@ -354,17 +357,30 @@ static void enter(struct hte_line *line, struct hte_ask *ask)
     }
     hte_seat_move(&ask->in_line, &line->asks);
     line->unsent = line->unsent != NULL ? line->unsent : &ask->in_line;
+    line->bytes += ask->size;
     hub->asks++;
     hub->asks_bytes += ask->size;
     mark(line);
+}
+
+/* Casts wait for minutes.  So they leave room for calls, and those to a slow
+ * entity leave room for other casts. */
+static bool has_room(const struct hte_line *line, const Request *request)
+{
+    const struct hte_hub *hub = line->hub;
+    size_t count = hub->asks, bytes = hub->asks_bytes;
+
+    if (request->kind == KIND(CAST)) {
+        count = MAX(2 * count, 4 * line->asks.count);
+        bytes = MAX(2 * bytes, 4 * line->bytes);
+    }
+    return count < hub->config.calls_max && bytes < BYTES_MAX;
 }
 
 struct hte_ask *hte_ask_new(struct hte_hub *hub,
                             const Request *request,
                             const struct hte_asker *asker)
 {
-    bool room =
-        hub->asks < hub->config.calls_max && hub->asks_bytes < BYTES_MAX;
     struct hte_line *line;
     struct hte_ask *ask;
 
@@ -372,15 +388,15 @@ struct hte_ask *hte_ask_new(struct hte_hub *hub,
         tell(hub, asker, HT_ENOPROC, hte_text("no entity can have this name"));
         return NULL;
     }
-    line = room ? line_get(hub, request->name) : NULL;
-    ask = line != NULL ? ask_copy(request) : NULL;
+    hte_hub_use(hub);
+    line = line_get(hub, request->name);
+    ask = line != NULL && has_room(line, request) ? ask_copy(request) : NULL;
     if (ask == NULL) {
         hub->refused++;
         tell(hub, asker, HT_EOVERLOAD,
              hte_text("this node keeps too many calls to entities"));
         return NULL;
     }
-    hte_hub_use(hub);
     ask->asker = *asker;
     enter(line, ask);
     return ask;

@@ -107,6 +107,7 @@ static void tick(struct hte_hub *hub)
 {
     hte_picture_ask(hub);
     hte_front_tick(hub);
+    hte_slots_tick(hub);
     hte_serve_early(hub, false);
     for (struct hte_type *type = hub->types; type != NULL; type = type->next) {
         hte_entities_tick(type);
@@ -272,6 +273,7 @@ static ht_err on_hosting(ht_actor *self, void *letter)
     if (type != NULL && hte_type_show(type) == HT_OK) {
         type->spec = hosting->spec;
         type->spec.actor.name = type->name;
+        type->io = type->spec.storage == NULL ? &hub->io : &type->own_io;
         fill_in(hub, &type->spec);
         hte_hub_use(hub);
         type->hosted = hub->marked_shards = true;

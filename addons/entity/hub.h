@@ -40,15 +40,13 @@ typedef Hardtack__Hub__Owner Owner;
 #define VERDICT(name) HARDTACK__HUB__VERDICT__##name
 
 /* The variants between hubs. */
-#define HTE_REQUEST   "HtRequest"
-#define HTE_PROBE     "HtProbe"
+#define HTE_REQUEST    "HtRequest"
+#define HTE_PROBE      "HtProbe"
 
-#define HTE_TICK_MS   50
-#define HTE_RETRY_MS  200    /* until the store or a storage is asked again */
-#define HTE_ANSWER_MS 600000 /* for which an entity remembers an answer */
-#define HTE_POST_MS                                                            \
-    30000 /* for which the handler of a post or cast may run                   \
-           */
+#define HTE_TICK_MS    50
+#define HTE_RETRY_MS   200    /* until the store or a storage is asked again */
+#define HTE_ANSWER_MS  600000 /* for which an entity remembers an answer */
+#define HTE_POST_MS    30000  /* for the handler of a post or a cast */
 #define HTE_HASH_BYTES 16
 #define HTE_CALLERS    256
 
@@ -58,11 +56,6 @@ typedef Hardtack__Hub__Owner Owner;
 static inline uint64_t hte_min(uint64_t a, uint64_t b)
 {
     return a < b ? a : b;
-}
-
-static inline ht_bytes hte_text(const char *text)
-{
-    return (ht_bytes){text, strlen(text)};
 }
 
 /* ---- queues and timers (hub.c) ------------------------------------------ */
@@ -93,6 +86,18 @@ void hte_timer_set(struct hte_hub *hub,
                    struct hte_timer *timer,
                    uint64_t after_ms);
 void hte_timer_clear(struct hte_hub *hub, struct hte_timer *timer);
+
+/* One of the places for posts that are under way. */
+struct hte_slot {
+    struct hte_seat seat;
+    uint64_t since_ms;
+};
+
+/* The requests to one storage.  One that hangs must not stop the others. */
+struct hte_io {
+    size_t count, bytes, listings; /* under way */
+    struct hte_queue waiting;      /* entities */
+};
 
 /* ---- types and shards --------------------------------------------------- */
 
@@ -174,6 +179,7 @@ struct hte_type {
     /* As this node hosts it. */
     bool hosted;
     ht_entity_type spec;
+    struct hte_io *io, own_io;
     bool writing; /* its own key, or that of this member */
     uint64_t retry_ms, quiet_ms;
     struct hte_entity *entities; /* by id */
@@ -215,10 +221,13 @@ struct hte_hub {
 
     /* The host. */
     uint64_t last_tag;
-    size_t jobs_bytes, io_count, io_bytes, posting, listings;
+    size_t jobs_bytes, answers_bytes;
+    struct hte_io io;      /* of the store */
     struct hte_queue lost; /* entities that wait for their actor or storage */
-    struct hte_queue want_io, want_post;
+    struct hte_queue slots, want_post;
     struct hte_timer due_timer;
+    uint64_t called_ms;  /* when the last call arrived */
+    uint64_t backlog_us; /* no entity that is long overdue is woken before */
 
     /* What takes its next step after this callback. */
     struct hte_queue marked_lines, marked_entities;
@@ -315,7 +324,7 @@ struct hte_line {
     uint64_t token;          /* with which they were sent */
     struct hte_queue asks;
     struct hte_seat *unsent; /* the first that is not sent */
-    size_t sent;
+    size_t sent, bytes;
     struct hte_seat marked;
     struct hte_timer pause;
     struct hti_backoff pauses;
@@ -350,7 +359,8 @@ struct hte_job {
     size_t size;             /* that counts in jobs_bytes */
     bool durable;            /* its answer belongs in the record */
     bool chained; /* all earlier requests of its front are here, or answered */
-    bool posting; /* it counts in hub->posting */
+    bool posting; /* it is a post of the entity to itself */
+    struct hte_slot slot;
     /* Who waits for the answer: one of these, or none. */
     ht_call call;
     struct hte_ask *ask;
@@ -362,10 +372,11 @@ struct hte_post {
     TAILQ_ENTRY(hte_post) link;
     struct hte_entity *entity;
     Post *is;
-    uint64_t version;    /* it goes on when this is stored */
-    bool delayed, noted; /* after a crash, see post.c */
-    struct hte_job *job; /* it is under way to the entity itself, */
-    struct hte_ask *ask; /* or to another */
+    uint64_t version;     /* it goes on when this is stored */
+    struct hte_slot slot; /* while it is noted, and for its ask */
+    bool delayed, noted;  /* after a crash, see post.c */
+    struct hte_job *job;  /* it is under way to the entity itself, */
+    struct hte_ask *ask;  /* or to another */
 };
 TAILQ_HEAD(hte_posts, hte_post);
 
@@ -389,11 +400,12 @@ struct hte_entity {
     uint64_t last_post, released;
     struct hte_posts posts; /* the earliest first */
     bool posts_marked;
-    bool woken_by_due;  /* it counts in hub->posting until it is loaded */
-    unsigned posts_out; /* under way */
+    struct hte_slot slot; /* while it is read because it is due */
+    unsigned posts_out;   /* under way */
 
     /* All jobs in the order of their arrival, and the same by stage. */
     struct hte_queue jobs, waiting, running, held, done;
+    size_t answers_bytes;
     uint64_t changes;     /* that its actors have made */
     uint64_t asks_before; /* hub->last_number when the last job was begun */
     uint64_t probe_ms, probe_id;
@@ -446,6 +458,8 @@ void hte_job_answer(struct hte_entity *e,
                     struct hte_job *job,
                     ht_err err,
                     ht_bytes data);
+/* Frees the data of its answer. */
+void hte_job_leave_out(struct hte_entity *e, struct hte_job *job);
 void hte_job_free(struct hte_entity *e, struct hte_job *job);
 void hte_jobs_step(struct hte_entity *e);
 /* Has the fronts send the jobs of a stage again. */
@@ -466,6 +480,8 @@ struct hte_job *hte_once_twin(const struct hte_entity *e,
 bool hte_once_answer(struct hte_entity *e,
                      struct hte_job *job,
                      struct hte_job *twin);
+/* Frees large answers, if no job is under way. */
+void hte_once_shrink(struct hte_entity *e);
 /* The job has its answer. */
 void hte_once_remember(struct hte_entity *e, struct hte_job *job, bool changed);
 
@@ -480,7 +496,9 @@ void hte_posts_step(struct hte_entity *e);
 void hte_posts_revive(struct hte_entity *e);
 void hte_posts_free(struct hte_entity *e);
 bool hte_may_post(const struct hte_hub *hub);
-void hte_posting_ended(struct hte_hub *hub);
+void hte_slot_take(struct hte_hub *hub, struct hte_slot *slot);
+void hte_slot_leave(struct hte_hub *hub, struct hte_slot *slot);
+void hte_slots_tick(struct hte_hub *hub);
 
 /* due.c */
 void hte_due_step(struct hte_hub *hub);

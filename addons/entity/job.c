@@ -9,9 +9,10 @@
 
 #define BYTES_MAX ((size_t)256 << 20) /* of the jobs that wait on a node */
 /* With these three, a record has room for the numbers of all answers. */
-#define RUNNING_MAX 1024
-#define HELD_MAX    1024
-#define DONE_MAX    2048
+#define RUNNING_MAX       1024
+#define HELD_MAX          1024
+#define DONE_MAX          2048
+#define ANSWERS_BYTES_MAX ((size_t)16 << 20)
 /* The actor is ended if it does not answer in time.  A caller must not be able
  * to cause that by a short timeout. */
 #define RUN_MIN_MS 6000
@@ -92,7 +93,12 @@ static void tell(struct hte_entity *e, struct hte_job *job, Verdict verdict)
     Reply reply = HARDTACK__HUB__REPLY__INIT;
 
     reply.verdict = verdict;
-    if (verdict == VERDICT(TAKEN)) {
+    if (verdict == VERDICT(TAKEN) && job->answer.left_out &&
+        job->answer.err == HT_OK) {
+        reply.err = HT_EFAILED;
+        reply.data = hte_binary(
+            hte_text("it was done, but its answer was too large to keep"));
+    } else if (verdict == VERDICT(TAKEN)) {
         reply.err = job->answer.err;
         reply.data = job->answer.data;
     }
@@ -171,6 +177,9 @@ Verdict hte_job_take(struct hte_hub *hub,
     e = hte_entity_get(shard, strchr(request->name, '/') + 1);
     verdict = e != NULL ? admit(e, request, from, &job) : VERDICT(FULL);
     if (job != NULL) {
+        if (job->kind <= KIND(CAST)) {
+            hub->called_ms = job->arrived_ms;
+        }
         job->chained = true;
         job->call = call;
         job->ask = ask;
@@ -188,8 +197,19 @@ static void drop_letter(struct hte_entity *e, struct hte_job *job)
 {
     e->hub->jobs_bytes -= job->size;
     job->size = 0;
+    if (job->letter != NULL && job->letter->kind == HTE_ANSWER) {
+        e->answers_bytes -= job->letter->data.len;
+        e->hub->answers_bytes -= job->letter->data.len;
+    }
     ht_letter_free(job->letter);
     job->letter = NULL;
+}
+
+void hte_job_leave_out(struct hte_entity *e, struct hte_job *job)
+{
+    drop_letter(e, job);
+    job->answer.left_out = job->answer.left_out || job->answer.data.len > 0;
+    job->answer.data = (ProtobufCBinaryData){0};
 }
 
 void hte_job_free(struct hte_entity *e, struct hte_job *job)
@@ -197,9 +217,7 @@ void hte_job_free(struct hte_entity *e, struct hte_job *job)
     if (job->post != NULL) {
         hte_post_returned(job->post);
     }
-    if (job->posting) {
-        hte_posting_ended(e->hub);
-    }
+    hte_slot_leave(e->hub, &job->slot);
     drop_letter(e, job);
     hte_seat_move(&job->in_entity, NULL);
     hte_seat_move(&job->in_stage, NULL);
@@ -233,9 +251,12 @@ void hte_job_end(struct hte_entity *e,
 {
     bool changed =
         job->in_stage.queue == &e->running && job->changes != e->changes;
+    size_t bytes = letter != NULL ? letter->data.len : 0;
 
     drop_letter(e, job);
     job->letter = letter;
+    e->answers_bytes += bytes;
+    e->hub->answers_bytes += bytes;
     job->answer.err = letter != NULL ? letter->err : HT_EFAILED;
     job->answer.data =
         letter != NULL && (job->kind != KIND(POST) || letter->err != HT_OK) &&
@@ -345,7 +366,9 @@ static bool begin(struct hte_entity *e, struct hte_job *job)
         hte_answer_where(e, job);
     } else if (now_ms >= job->deadline_ms) {
         hte_job_answer(e, job, HT_ETIMEDOUT, hte_text(""));
-    } else if (e->done.count >= DONE_MAX && !job->posting) {
+    } else if ((e->done.count >= DONE_MAX ||
+                e->answers_bytes > ANSWERS_BYTES_MAX) &&
+               !job->posting) {
         make_room(e, job);
     } else if (!ht_ref_is_none(e->actor) || hte_entity_wake(e)) {
         run(e, job, now_ms);

@@ -1,8 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* letter.c - the letters of live.h. */
+/* letter.c - the letters of live.h, and what may be posted in them. */
 #include <string.h>
 
 #include "addons/entity/live.h"
+#include "addons/entity/place.h"
+#include "base/reserved.h"
+#include "base/utf8.h"
+
+#define EVERY_MIN_MS 1000
+#define AFTER_MAX_MS (UINT64_C(1) << 48)
 
 struct hte_letter *hte_letter_new(enum hte_letter_kind kind,
                                   uint64_t number,
@@ -47,4 +53,18 @@ void hte_letters_free(void *first)
         next = STAILQ_NEXT(letter, link);
         ht_letter_free(letter);
     }
+}
+
+static bool is_word(const char *text)
+{
+    return strlen(text) <= HTE_NAME_MAX && hti_utf8_valid(text, strlen(text));
+}
+
+bool hte_message_is_valid(const ht_entity_message *m)
+{
+    return m != NULL && !HTI_ASKS_MORE(m) && m->method != NULL &&
+           is_word(m->method) && (m->name == NULL || is_word(m->name)) &&
+           (m->to == NULL || hte_id_of(m->to) != NULL) &&
+           (m->every_ms == 0 || m->every_ms >= EVERY_MIN_MS) &&
+           m->every_ms < AFTER_MAX_MS && m->after_ms < AFTER_MAX_MS;
 }

@@ -6,17 +6,12 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "addons/entity/place.h"
-#include "base/reserved.h"
 #include "base/table.h"
-#include "base/utf8.h"
 
 #define KEPT_MAX      1024
-#define REASON_MAX    120 /* bytes of the reason why the actor has ended */
+#define REASON_MAX    100 /* bytes of the reason why the actor has ended */
 #define POST_ARGS_MAX ((size_t)64 * 1024)
 #define POST_GROWTH   40 /* bytes that the hub may add to a packed Post */
-#define EVERY_MIN_MS  1000
-#define AFTER_MAX_MS  (UINT64_C(1) << 48)
 
 /* What the actor must know of a post that the hub has. */
 struct posted {
@@ -29,7 +24,7 @@ struct posted {
 
 struct live {
     ht_layer layer;
-    ht_behavior behavior; /* the program's, with our init and terminate */
+    ht_behavior behavior; /* the program's, inside of ours */
     const ht_behavior *own;
     void *arg;
     const ProtobufCMessageDescriptor *descriptor;
@@ -43,24 +38,25 @@ struct live {
     size_t state_bytes, posts_bytes;
     uint32_t posts_count, open_calls, kept_count;
     bool interleave, woken, changed, waiting;
-    bool urgent; /* send the changes, although a call is open */
+    bool from_hub; /* the next message is */
+    bool urgent;   /* send the changes, although a call is open */
     char id[];
 };
 
 /* Ends the actor after this callback, without the changes that the hub does
  * not have yet. */
-static void abandon(struct live *live, ht_err err, const char *reason)
+static void abandon(struct live *live, ht_err err, ht_bytes reason)
 {
     if (live->end->err == HT_OK) {
         live->end->err = err;
-        live->end->data.len = strnlen(reason, REASON_MAX);
-        memcpy(live->end->data.data, reason, live->end->data.len);
+        live->end->data.len = reason.len < REASON_MAX ? reason.len : REASON_MAX;
+        memcpy(live->end->data.data, reason.data, live->end->data.len);
     }
 }
 
 static void starve(struct live *live)
 {
-    abandon(live, HT_EFAILED, ht_strerror(HT_ENOMEM));
+    abandon(live, HT_EFAILED, hte_text(ht_strerror(HT_ENOMEM)));
 }
 
 static void
@@ -90,7 +86,7 @@ static void answered(ht_actor *self, uint64_t tag, const ht_reply *reply)
     add(live, &live->others, letter);
     /* Otherwise the rest of this call could run in the middle of the next. */
     if (reply->err == HT_ETIMEDOUT && !live->interleave) {
-        abandon(live, reply->err, "the handler has not answered");
+        abandon(live, reply->err, hte_text("the handler has not answered"));
     }
 }
 
@@ -102,11 +98,12 @@ static void check_changes(struct live *live)
     STAILQ_FOREACH (l, &live->others, link) {
         if (l->kind == HTE_ANSWER && l->err != HT_OK &&
             (l->number & HTE_TAG_POST) != 0) {
-            abandon(live, HT_EFAILED, "a post has failed after a change");
+            abandon(live, HT_EFAILED, hte_bytes(l->data));
         }
     }
     if (live->state_bytes + live->posts_bytes > HTE_BODY_MAX) {
-        abandon(live, HT_ETOOBIG, "state and posts have more than 768 KiB");
+        abandon(live, HT_ETOOBIG,
+                hte_text("state and posts have more than 768 KiB"));
     }
 }
 
@@ -281,6 +278,7 @@ handle(ht_actor *self, struct live *live, const struct hte_letter *letter)
         answered(self, letter->number, &(ht_reply){.reason = ""});
         return HT_OK;
     }
+    live->from_hub = true;
     return ht_layer_handle(
         self, &(ht_layer_msg){.variant = letter->text,
                               .args = hte_bytes(letter->data),
@@ -351,6 +349,20 @@ static ht_err on_init(ht_actor *self, void *arg)
     return HT_OK;
 }
 
+/* The answer to a call by ref would leave before its change is stored. */
+static ht_err on_message(ht_actor *self, const ht_msg *msg, ht_call call)
+{
+    struct live *live = (struct live *)ht_layer_of(self);
+
+    if (!live->woken || (call.id != 0 && !live->from_hub)) {
+        (void)ht_reply_error(self, call, HT_EDENIED,
+                             "call an entity by its name");
+        return HT_OK;
+    }
+    live->from_hub = false;
+    return live->own->handle(self, msg, call);
+}
+
 static void live_free(struct live *live)
 {
     for (struct posted *p = LIST_FIRST(&live->posts), *next; p != NULL;
@@ -370,7 +382,8 @@ static void on_terminate(ht_actor *self, const ht_exit *why)
 
     if (why->kind != HT_EXIT_SHUTDOWN) {
         abandon(live, HT_EFAILED,
-                why->text[0] != '\0' ? why->text : "the entity has stopped");
+                hte_text(why->text[0] != '\0' ? why->text
+                                              : "the entity has stopped"));
     }
     if (!live->woken && why->kind == HT_EXIT_FAILED) {
         live->end->kind = HTE_NOT_WOKEN;
@@ -401,6 +414,7 @@ static struct live *live_new(ht_ref hub, const struct hte_live_spec *spec)
                               .last_post = spec->last_post,
                               .interleave = type->interleave};
         live->behavior.init = on_init;
+        live->behavior.handle = on_message;
         live->behavior.terminate = on_terminate;
         STAILQ_INIT(&live->changes);
         STAILQ_INIT(&live->others);
@@ -515,20 +529,6 @@ void ht_entity_forget(ht_actor *self)
     }
 }
 
-static bool is_word(const char *text)
-{
-    return strlen(text) <= HTE_NAME_MAX && hti_utf8_valid(text, strlen(text));
-}
-
-static bool is_valid(const ht_entity_message *m)
-{
-    return m != NULL && !HTI_ASKS_MORE(m) && m->method != NULL &&
-           is_word(m->method) && (m->name == NULL || is_word(m->name)) &&
-           (m->to == NULL || hte_id_of(m->to) != NULL) &&
-           (m->every_ms == 0 || m->every_ms >= EVERY_MIN_MS) &&
-           m->every_ms < AFTER_MAX_MS && m->after_ms < AFTER_MAX_MS;
-}
-
 static void
 add_post(ht_actor *self, const ht_entity_message *m, const ht_args *args)
 {
@@ -558,7 +558,7 @@ ht_err ht_entity_post(ht_actor *self, const ht_entity_message *message)
     ht_args args = HT_ARGS_INIT;
     ht_err err;
 
-    if (live == NULL || !is_valid(message)) {
+    if (live == NULL || !hte_message_is_valid(message)) {
         return HT_EINVAL;
     }
     old = posted_by_name(live, message->name);

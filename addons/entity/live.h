@@ -11,6 +11,7 @@
 
 #include <hardtack/entity.h>
 #include <hardtack/layer.h>
+#include <string.h>
 #include <sys/queue.h>
 
 #include "addons/entity/inner.pb-c.h"
@@ -71,10 +72,16 @@ struct hte_letter *hte_letter_pack(enum hte_letter_kind kind,
                                    const ProtobufCMessage *message);
 /* Frees a letter and those that follow it.  NULL is fine. */
 void hte_letters_free(void *first);
+bool hte_message_is_valid(const ht_entity_message *m);
 
 static inline ht_bytes hte_bytes(ProtobufCBinaryData data)
 {
     return (ht_bytes){data.data, data.len};
+}
+
+static inline ht_bytes hte_text(const char *text)
+{
+    return (ht_bytes){text, strlen(text)};
 }
 
 /* protobuf-c takes what it only reads without const. */

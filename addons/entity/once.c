@@ -14,6 +14,13 @@
 #include "addons/entity/hub.h"
 
 #define KEYS_MAX 256 /* of callers */
+/* Each write has the stored answers again, so the older ones lose their data.
+ */
+#define KEYED_BYTES_MAX   ((size_t)64 << 10)
+#define DURABLE_BYTES_MAX ((size_t)1 << 20)
+/* Of the answers that an idle entity keeps in memory, and all of a node. */
+#define IDLE_BYTES_MAX ((size_t)256 << 10)
+#define NODE_BYTES_MAX ((size_t)64 << 20)
 
 void hte_once_set_key(struct hte_job *job, const char *key)
 {
@@ -49,13 +56,8 @@ bool hte_once_restore(struct hte_entity *e, const Answer *answer)
     if (!asked && (job = job_for(e, answer)) == NULL) {
         return false;
     }
-    if (answer->left_out && answer->err == HT_OK) {
-        hte_job_answer(
-            e, job, HT_EFAILED,
-            hte_text("it was done, but its answer was too large to keep"));
-    } else {
-        hte_job_answer(e, job, (ht_err)answer->err, hte_bytes(answer->data));
-    }
+    hte_job_answer(e, job, (ht_err)answer->err, hte_bytes(answer->data));
+    job->answer.left_out = answer->left_out;
     job->durable = true;
     job->answer.at_ms = answer->at_ms;
     if (answer->key.len == sizeof(job->hash)) {
@@ -76,10 +78,20 @@ static bool front_has(const Answer *answer, const struct hte_job *by)
                                            answer->number < by->answer.number));
 }
 
+/* *newer is the size of the newer answers of its kind. */
+static void
+trim(struct hte_entity *e, struct hte_job *job, size_t *newer, size_t max)
+{
+    if (*newer > max) {
+        hte_job_leave_out(e, job);
+    }
+    *newer += job->letter != NULL ? job->letter->data.len : 0;
+}
+
 void hte_once_forget(struct hte_entity *e, const struct hte_job *by)
 {
     uint64_t wall_ms = ht_wall_ms(e->hub->node);
-    size_t keys = 0;
+    size_t keys = 0, keyed = 0, durable = 0;
 
     for (struct hte_seat *s = e->done.last, *next; s != NULL; s = next) {
         struct hte_job *job = HTE_JOB(s, in_stage);
@@ -87,6 +99,7 @@ void hte_once_forget(struct hte_entity *e, const struct hte_job *by)
 
         next = s->previous;
         if (answer->of_post) {
+            hte_job_leave_out(e, job);
             continue;
         }
         if (answer->key.len > 0 && ++keys > KEYS_MAX) {
@@ -95,8 +108,30 @@ void hte_once_forget(struct hte_entity *e, const struct hte_job *by)
         if (answer->at_ms + HTE_ANSWER_MS <= wall_ms ||
             (answer->key.len == 0 && front_has(answer, by))) {
             hte_job_free(e, job);
+        } else if (answer->key.len > 0) {
+            trim(e, job, &keyed, KEYED_BYTES_MAX);
+        } else if (job->durable) {
+            trim(e, job, &durable, DURABLE_BYTES_MAX);
         }
     }
+}
+
+/* What is not durable may be forgotten all together, as it is in sleep. */
+void hte_once_shrink(struct hte_entity *e)
+{
+    if (e->done.count < e->jobs.count ||
+        (e->answers_bytes <= IDLE_BYTES_MAX &&
+         e->hub->answers_bytes <= NODE_BYTES_MAX)) {
+        return;
+    }
+    for (struct hte_seat *s = e->done.first, *next; s != NULL; s = next) {
+        next = s->next;
+        HTE_JOB(s, in_stage)->chained = false;
+        if (!HTE_JOB(s, in_stage)->durable) {
+            hte_job_free(e, HTE_JOB(s, in_stage));
+        }
+    }
+    hte_once_forget(e, NULL);
 }
 
 struct hte_job *hte_once_twin(const struct hte_entity *e,
@@ -137,6 +172,7 @@ bool hte_once_answer(struct hte_entity *e,
         e->type->n.repeated++;
         hte_job_answer(e, job, (ht_err)twin->answer.err,
                        hte_bytes(twin->answer.data));
+        job->answer.left_out = twin->answer.left_out;
     } else if (job->answer.of_post && job->revision < e->released) {
         hte_job_answer(e, job, HT_EEXPIRED,
                        hte_text("the sender may have moved"));

@@ -4,12 +4,11 @@
  *
  *   is         a Layout
  *   node/NAME  a Member; ends with the node's lease
- *   shard/N    an Owner; ends with the owner's lease.  Its revision is the
- * token pin/N      the node that an operator has chosen version/N  the newest
- * version that the shard was on, as text
+ *   shard/N    an Owner; ends with its lease.  The revision is the token
+ *   pin/N      the node that an operator has chosen
+ *   version/N  the newest version that the shard was on, as text
  *
- * The picture may be old.  Every write that is based on it compares revisions.
- */
+ * The picture may be old, so every write compares revisions. */
 #include <hardtack/metrics.h>
 #include <inttypes.h>
 

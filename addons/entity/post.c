@@ -11,6 +11,7 @@
 
 #define POSTING_MAX  64 /* under way on a node */
 #define OUT_MAX      8  /* of one entity */
+#define SLOT_MS      250
 #define ASK_MS       10000
 #define PAUSE_MIN_MS UINT64_C(1000)
 #define PAUSE_MAX_MS 3600000
@@ -19,12 +20,34 @@
 
 bool hte_may_post(const struct hte_hub *hub)
 {
-    return hub->posting < POSTING_MAX && hub->current && hte_is_sure(hub);
+    return hub->slots.count < POSTING_MAX && hub->current && hte_is_sure(hub);
 }
 
-void hte_posting_ended(struct hte_hub *hub)
+void hte_slot_take(struct hte_hub *hub, struct hte_slot *slot)
 {
-    hub->marked_due |= hub->posting-- >= POSTING_MAX;
+    slot->since_ms = hte_now(hub);
+    hte_seat_move(&slot->seat, &hub->slots);
+}
+
+void hte_slot_leave(struct hte_hub *hub, struct hte_slot *slot)
+{
+    if (slot->seat.queue != NULL) {
+        hub->marked_due |= hub->slots.count >= POSTING_MAX;
+        hte_seat_move(&slot->seat, NULL);
+    }
+}
+
+/* Posts that wait for a dead node or a slow entity must not stop the others. */
+void hte_slots_tick(struct hte_hub *hub)
+{
+    for (struct hte_seat *s = hub->slots.first, *next; s != NULL; s = next) {
+        struct hte_slot *slot = HTE_OWNER_OF(s, struct hte_slot, seat);
+
+        next = s->next;
+        if (slot->since_ms + SLOT_MS <= hte_now(hub)) {
+            hte_slot_leave(hub, slot);
+        }
+    }
 }
 
 static bool is_to_self(const struct hte_post *post)
@@ -89,9 +112,7 @@ void hte_post_returned(struct hte_post *post)
     if (post->job != NULL) {
         post->job->post = NULL;
     }
-    if (post->ask != NULL) {
-        hte_posting_ended(post->entity->hub);
-    }
+    hte_slot_leave(post->entity->hub, &post->slot);
     post->entity->posts_out -= post->job != NULL || post->ask != NULL;
     post->job = NULL;
     post->ask = NULL;
@@ -202,7 +223,8 @@ failed(struct hte_post *post, ht_err err, ht_bytes reason, uint64_t wall_ms)
                 hte_entity_name(e, name), post->is->to, post->is->method,
                 ht_errname(err), text);
     e->type->n.posts_failed++;
-    change(post, wall_ms + pause_ms);
+    /* Posts that have failed for each other must not come together again. */
+    change(post, wall_ms + pause_ms - ht_random(e->hub->node) % (pause_ms / 4));
 }
 
 static void succeeded(struct hte_post *post, uint64_t wall_ms)
@@ -296,7 +318,8 @@ static void send_post(struct hte_post *post, uint64_t wall_ms)
     }
     if (post->job != NULL || post->ask != NULL) {
         e->posts_out++;
-        e->hub->posting++;
+        hte_slot_take(e->hub,
+                      post->job != NULL ? &post->job->slot : &post->slot);
     }
 }
 
@@ -336,6 +359,7 @@ static void begin(struct hte_post *post, uint64_t wall_ms)
         post->delayed = true;
         change(post, wall_ms + ht_random(post->entity->hub->node) % APART_MS);
     } else {
+        hte_slot_take(post->entity->hub, &post->slot);
         post->noted = true;
         post->is->begun++;
         change(post, post->is->due_ms);
@@ -368,6 +392,7 @@ static void send_due(struct hte_entity *e, uint64_t wall_ms)
             hte_timer_set(e->hub, &e->timer, post->is->due_ms - wall_ms);
             return;
         }
+        hte_slot_leave(e->hub, &post->slot);
         if (!hte_may_post(e->hub)) {
             hte_seat_move(&e->for_post, &e->hub->want_post);
             return;

@@ -8,7 +8,7 @@
 #include "addons/entity/hub.h"
 #include "proto/pb.h"
 
-/* Of a node.  The store must still have room for the lease's requests. */
+/* The store must still have room for the lease's requests. */
 #define IO_MAX        512
 #define IO_BYTES_MAX  ((size_t)16 << 20)
 #define RECORD_MAX    (((size_t)1 << 20) - 64)
@@ -56,15 +56,15 @@ static void add_field(struct hti_bytes *out,
     }
 }
 
-/* *room is for the answers' data. */
+/* The newest come first.  *room is for the answers' data. */
 static void
 add_answers(struct hti_bytes *out, const struct hte_queue *stage, size_t *room)
 {
-    for (struct hte_seat *s = stage->first; s != NULL; s = s->next) {
+    for (struct hte_seat *s = stage->last; s != NULL; s = s->previous) {
         Answer answer = HTE_JOB(s, in_stage)->answer;
 
         if (HTE_JOB(s, in_stage)->durable) {
-            answer.left_out = answer.data.len > *room;
+            answer.left_out |= answer.data.len > *room;
             answer.data.len = answer.left_out ? 0 : answer.data.len;
             *room -= answer.data.len;
             add_field(out, FIELD_ANSWERS, &answer.base);
@@ -92,8 +92,8 @@ static void pack(const struct hte_entity *e, struct hti_bytes *out)
     room = RECORD_MAX -
            hte_min(out->len + ANSWER_BYTES * (e->done.count + e->held.count),
                    RECORD_MAX);
-    add_answers(out, &e->done, &room);
     add_answers(out, &e->held, &room);
+    add_answers(out, &e->done, &room);
 }
 
 static bool take_stored(struct hte_entity *e, Stored *stored)
@@ -108,7 +108,7 @@ static bool take_stored(struct hte_entity *e, Stored *stored)
         good = hte_post_add(e, stored->posts[i]);
         stored->posts[i] = NULL;
     }
-    for (size_t i = 0; good && i < stored->n_answers; i++) {
+    for (size_t i = stored->n_answers; good && i-- > 0;) {
         good = hte_once_restore(e, stored->answers[i]);
     }
     return good && e->state != NULL;
@@ -139,8 +139,8 @@ static void load(struct hte_entity *e, const ht_entity_record *record)
 static bool io_ended(struct hte_entity *e, const char *what, ht_err err)
 {
     e->in_io = false;
-    e->hub->io_count--;
-    e->hub->io_bytes -= e->writing.len;
+    e->type->io->count--;
+    e->type->io->bytes -= e->writing.len;
     hte_entity_mark(e);
     if (e->shard == NULL || err == HT_OK) {
         return e->shard != NULL;
@@ -192,7 +192,7 @@ static void write_record(struct hte_entity *e, const ht_entity_shard *right)
         e->writing_due_ms = hte_record_due(e);
         e->writing_ms = hte_now(e->hub);
     }
-    e->hub->io_bytes += e->writing.len;
+    e->type->io->bytes += e->writing.len;
     if (e->writing.failed) {
         on_written(e, HT_ENOMEM, NULL, 0);
         return;
@@ -206,33 +206,38 @@ static void write_record(struct hte_entity *e, const ht_entity_shard *right)
                          on_written, e);
 }
 
-bool hte_record_next(struct hte_hub *hub)
+static void begin_io(struct hte_entity *e)
 {
-    struct hte_entity *e;
-    ht_entity_shard right;
+    ht_entity_shard right = hte_shard_right(e->shard);
 
-    if (hub->want_io.count == 0 || hub->io_count >= IO_MAX ||
-        hub->io_bytes >= IO_BYTES_MAX) {
-        return false;
-    }
-    e = HTE_OWNER_OF(hub->want_io.first, struct hte_entity, for_io);
-    right = hte_shard_right(e->shard);
     hte_seat_move(&e->for_io, NULL);
     e->in_io = true;
-    hub->io_count++;
+    e->type->io->count++;
     if (e->loaded) {
         write_record(e, &right);
     } else {
-        e->type->spec.storage->read(e->type->spec.storage_arg, hub->self,
+        e->type->spec.storage->read(e->type->spec.storage_arg, e->hub->self,
                                     &right, e->id, on_read, e);
     }
-    return true;
+}
+
+bool hte_record_next(struct hte_hub *hub)
+{
+    for (const struct hte_type *t = hub->types; t != NULL; t = t->next) {
+        if (t->hosted && t->io->waiting.count > 0 && t->io->count < IO_MAX &&
+            t->io->bytes < IO_BYTES_MAX) {
+            begin_io(
+                HTE_OWNER_OF(t->io->waiting.first, struct hte_entity, for_io));
+            return true;
+        }
+    }
+    return false;
 }
 
 void hte_record_step(struct hte_entity *e)
 {
     if (!e->in_io && (!e->loaded || e->version > e->stored_version) &&
         (e->io_retry_ms == 0 || hte_now(e->hub) >= e->io_retry_ms)) {
-        hte_seat_move(&e->for_io, &e->hub->want_io);
+        hte_seat_move(&e->for_io, &e->type->io->waiting);
     }
 }

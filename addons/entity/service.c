@@ -389,11 +389,11 @@ to_entity(struct hte_hub *hub, const ht_msg *msg, const struct hte_asker *asker)
     (void)hte_ask_new(hub, &request, asker);
 }
 
-/* Only a thread of this node can tell it to leave. */
+/* Any peer can send the message, but only this node can give the name. */
 static ht_err leave(struct hte_hub *hub, const ht_msg *msg, ht_call call)
 {
     if (strcmp(ht_msg_variant(msg), HT_ENTITIES_LEAVE) != 0 || call.id != 0 ||
-        !ht_ref_is_none(ht_msg_from(msg))) {
+        ht_ref_is_none(ht_whereis(hub->node, HT_ENTITIES_LEAVE))) {
         return HT_ENOVARIANT;
     }
     if (hub->presence == HTE_STAYING) {

@@ -12,14 +12,11 @@
 
 #include "addons/entity/hub.h"
 
-#define STABLE_MS                                                              \
-    2000 /* for which the members are the same before shards move */
+#define STABLE_MS  2000 /* without a change of members, before shards move */
 #define CLOSE_MS   2000
 #define MOVING_MAX 8
-#define LAST_MS                                                                \
-    1000               /* for which the last node of a type finishes its calls \
-                        */
-#define QUIET_MS 10000 /* between two log lines about a storage */
+#define LAST_MS    1000  /* for the last node of a type to finish its calls */
+#define QUIET_MS   10000 /* between two log lines about a storage */
 
 ht_entity_shard hte_shard_right(const struct hte_shard *shard)
 {

@@ -22,6 +22,11 @@
  *   HT_EFAILED    the reason says why, for example "deadlock: cart/a waits for
  *                 stock/7 waits for cart/a"
  *
+ * After a crash a handler may run again, and so may its calls to others: use
+ * ht_entity_post() for what must change another entity once.  A cast that finds
+ * no room on its own node is dropped and counted.  An awake entity has a ref,
+ * to which casts can be sent without these promises; a call gets HT_EDENIED.
+ *
  * Functions that take self are for callbacks of an entity; elsewhere they
  * return HT_EINVAL, NULL or 0.  The others are for ordinary threads.  HT_EINVAL
  * and HT_ENOMEM are always possible.  Times are in milliseconds.
@@ -105,8 +110,7 @@ HT_API ht_err ht_entity_leave(ht_node *node, uint32_t timeout_ms);
 
 /** "alice"; valid while the entity is awake. */
 HT_API const char *ht_entity_id(const ht_actor *self);
-/** Who has made the latest call that self was given; none if that is not known.
- *  Use it instead of ht_msg_from() and ht_service_from(). */
+/** Who has made the latest call, also in later callbacks; none if unknown. */
 HT_API ht_ref ht_entity_from(const ht_actor *self);
 /** The state, a message of the type's `state`, to read.  At first it is empty.
  *  Valid until the callback returns. */
@@ -150,9 +154,11 @@ typedef struct ht_entity_message {
 } ht_entity_message;
 /** Post a message.  This is a change: the post is sent after it is stored, and
  *  again with growing pauses until it is answered without an error, whichever
- *  node dies.  It changes the state of `to` once.  If several times of a
- *  repeated post were missed, it comes once for them.  Copies.  HT_EBUSY (1000
- *  posts wait), HT_ETOOBIG (args over 64 KiB). */
+ *  node dies.  It changes the state of `to` once: if its handler changes
+ *  something and fails, that actor ends without the change.  Posts may overtake
+ *  each other.  A repeated post is later by up to a tenth of every_ms, and
+ *  comes once for all times that were missed.  Copies.  HT_EBUSY (1000 posts
+ *  wait), HT_ETOOBIG (args over 64 KiB). */
 HT_API HT_MUSTUSE ht_err ht_entity_post(ht_actor *self,
                                         const ht_entity_message *message);
 /** Take back the post of that name.  One to another entity may be on its way
@@ -191,7 +197,7 @@ typedef void (*ht_entity_done_fn)(void *done_arg,
                                   size_t count);
 
 /** Where the entities of a type are stored.  The functions run in turns of
- *  self, which is one actor for each type and node.  They must not block, and
+ *  self, which is one actor for each node.  They must not block, and
  *  their arguments are lent. */
 typedef struct ht_entity_storage {
     /* Refuses writes with other tokens from now on.  May be repeated. */

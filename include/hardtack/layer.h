@@ -69,11 +69,11 @@ HT_API const char *ht_msg_name(const ht_msg *msg);
  *  a cast. */
 HT_API uint64_t ht_msg_deadline_ms(const ht_msg *msg);
 
-/** HT_ENTITIES is cast this variant when the node is about to end, and takes
- *  this name when it has handed over what it had. */
-#define HT_ENTITIES_LEAVE "HtLeave"
+/** When the node is about to end, HT_ENTITIES is given the first name, and is
+ *  cast it as a variant.  It takes the second when it has handed all over. */
+#define HT_ENTITIES_LEAVE "hardtack.entities.leave"
 #define HT_ENTITIES_LEFT  "hardtack.entities.left"
-/** Cast the one, and block until the other or for timeout_ms.  HT_ETIMEDOUT;
+/** Begin that, and block until its end or for timeout_ms.  HT_ETIMEDOUT;
  *  HT_ENOENT: the node has no such actor. */
 HT_API ht_err ht_entities_leave_wait(ht_node *node, uint32_t timeout_ms);
 

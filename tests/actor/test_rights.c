@@ -248,5 +248,39 @@ static void test_a_peer_is_told_names_that_it_may_send_to(void **state)
     host_free(&host);
 }
 
-CHECK_MAIN(cmocka_unit_test(test_random_rules_names_and_groups),
+static ht_err cast_to(size_t who, const char *name, const char *method)
+{
+    const struct hti_view view = {.variant = {method, strlen(method)},
+                                  .to_name = {name, strlen(name)}};
+
+    return hti_rt_deliver_cast(node, (ht_ref){0}, &rights[who], &view);
+}
+
+static void test_rights_are_asked_for_the_name_of_an_entity(void **state)
+{
+    static const struct hti_rule rule = {.role = "edge",
+                                         .target = "send cart/* method=Get"};
+    static const ht_behavior behavior = {.handle = on_message};
+    struct hti_policy *only;
+    char why[200];
+    enum { EDGE = 4 };
+
+    (void)state;
+    node = host_new(&host);
+    CHECK_OK(hti_policy_new(&rule, 1, &only, why, sizeof why));
+    hti_rt_set_policy(node, only);
+    hti_rt_set_rights(node, &rights[EDGE], &people[EDGE]);
+    CHECK_ERR(cast_to(EDGE, "cart/a", "Get"), HT_ENOPROC);
+    CHECK_OK(ht_spawn(
+        node, &(ht_actor_spec){.name = HT_ENTITIES, .behavior = &behavior},
+        NULL));
+    CHECK_OK(cast_to(EDGE, "cart/a", "Get"));
+    CHECK_ERR(cast_to(EDGE, "cart/a", "Add"), HT_EDENIED);
+    CHECK_ERR(cast_to(EDGE, "bank/a", "Get"), HT_EDENIED);
+    CHECK_ERR(cast_to(EDGE, HT_ENTITIES, "Get"), HT_EDENIED);
+    host_free(&host);
+}
+
+CHECK_MAIN(cmocka_unit_test(test_rights_are_asked_for_the_name_of_an_entity),
+           cmocka_unit_test(test_random_rules_names_and_groups),
            cmocka_unit_test(test_a_peer_is_told_names_that_it_may_send_to))

@@ -12,6 +12,7 @@ static void answer(ht_actor *self, void *call)
 
     page.count = (uint32_t)book->n_entries;
     page.last = page.count > 0 ? book->entries[page.count - 1] : 0;
+    page.ballast = book->ballast;
     page.token = ht_entity_token(self);
     ht_args_message(&args, &page.base);
     (void)ht_args_reply(self, (ht_call){(uintptr_t)call}, &args);

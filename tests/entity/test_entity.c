@@ -127,6 +127,10 @@ static void test_wrong_calls_are_refused(void **state)
     CHECK_ERR(CALL(0, READ, A, .method = "Move", .via = "n1@sim"),
               HT_ENOVARIANT);
     CHECK_OK(CALL(0, READ, A, .via = "n1@sim"));
+    CHECK_OK(
+        ht_register(world_node(world_owner(A)), "ref",
+                    world.nodes[world_owner(A)].hub->types->entities->actor));
+    CHECK_ERR(CALL(world_owner(A), READ, "ref"), HT_EDENIED);
     (void)BEGIN(0, READ, HT_ENTITIES, .method = HT_ENTITIES_LEAVE,
                 .via = "n1@sim", .cast = true);
     world_run(100);
@@ -291,6 +295,50 @@ static void test_a_burst_loses_nothing(void **state)
         (void)BEGIN(0, DEED(.entry = i), B, .cast = true);
     }
     CHECK(count_of(0, B) == 3300 && last->page.last == 3300);
+}
+
+static void test_large_answers_are_not_kept_for_long(void **state)
+{
+    static const char *const keys[] = {"1", "2", "3"};
+
+    (void)state;
+    start(1);
+    for (size_t i = 0; i < 3; i++) {
+        CHECK_OK(
+            CALL(0, DEED(.entry = 1, .ballast = 300000), A, .key = keys[i]));
+    }
+    for (size_t i = 0; i < 100; i++) {
+        (void)BEGIN(0, READ, A);
+    }
+    CHECK_OK(end_of(last));
+    CHECK(world_metric("refused_total") > 0 &&
+          world.nodes[0].hub->answers_bytes < 400000);
+    world_run(61000);
+    CHECK_OK(CALL(0, DEED(.entry = 1), A, .key = "3"));
+    CHECK_ERR(CALL(0, DEED(.entry = 1), A, .key = "1"), HT_EFAILED);
+    CHECK(strstr(last->reason, "it was done") != NULL && count_of(0, A) == 3);
+}
+
+static void test_a_slow_entity_stops_no_others(void **state)
+{
+    static char names[100][16];
+
+    (void)state;
+    prepare(1);
+    world.config.calls_max = 1000;
+    world_start();
+    for (size_t i = 0; i < 1000; i++) {
+        (void)BEGIN(0, DEED(.wait_ms = 20000), A, .cast = true);
+    }
+    for (size_t i = 0; i < 100; i++) {
+        (void)snprintf(names[i], sizeof(names[i]), "diary/%zu", i);
+        (void)BEGIN(0, DEED(.post = POSTING(.to = TEXT(A))), names[i]);
+    }
+    (void)BEGIN(
+        0, DEED(.post = POSTING(.deed = DEED(.entry = 1), .after_ms = 100)), B,
+        .cast = true);
+    world_run(500);
+    CHECK(count_of(0, B) == 1 && world_metric("casts_failed_total") == 750);
 }
 
 static void test_posts_are_limited(void **state)
@@ -521,6 +569,8 @@ CHECK_MAIN(TEST(alone_needs_no_store),
            TEST(deadlocks_are_named),
            TEST(limits_have_an_answer_and_a_counter),
            TEST(a_burst_loses_nothing),
+           TEST(large_answers_are_not_kept_for_long),
+           TEST(a_slow_entity_stops_no_others),
            TEST(posts_are_limited),
            TEST(doubt_is_only_a_pause),
            TEST(a_move_by_hand_ends_a_call_that_hangs),

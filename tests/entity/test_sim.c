@@ -37,8 +37,8 @@ static struct op {
 
 static struct run {
     uint32_t count, answered[DIARIES];
-    bool
-        calm; /* one node at a time joins, leaves or is killed: no call fails */
+    /* One node at a time joins, leaves or is killed: no call may fail. */
+    bool calm;
     bool leaving[SIM_NODES_MAX];
 } run;
 

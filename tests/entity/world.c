@@ -94,6 +94,8 @@ void world_restart(unsigned i)
 
 bool world_leave(unsigned i)
 {
+    (void)!ht_register(world_node(i), HT_ENTITIES_LEAVE,
+                       ht_whereis(world_node(i), HT_ENTITIES));
     (void)!ht_cast_name(world_node(i), NULL, HT_ENTITIES, HT_ENTITIES_LEAVE,
                         NULL, 0);
     return !ht_ref_is_none(ht_whereis(world_node(i), HT_ENTITIES_LEFT));

@@ -38,8 +38,8 @@ struct world {
     unsigned hurry;    /* percent by which the store's clock is faster */
     uint64_t leap_ms;  /* of the store's clock, which no node has noticed */
     uint64_t commands; /* of the store, without those about leases */
-    bool cannot_wake,
-        cured; /* the diaries fail in init; obey no `crash` or `refuse` */
+    bool cannot_wake;  /* diaries fail in init */
+    bool cured;        /* they obey no `crash` or `refuse` */
     unsigned crashes;
 };
 extern struct world world;
