@@ -21,6 +21,7 @@
 /* How long to wait for a member before a request that may be repeated is sent
  * to another one.  The member may hang. */
 #define ATTEMPT_MS   1500u
+#define SILENT_MS    10000u /* for which such a member is avoided */
 #define PAUSE_MIN_MS 10u
 #define PAUSE_MAX_MS 200u
 /* How often a request is forwarded at once before it has to pause. */
@@ -159,6 +160,10 @@ static void choose(struct hts_kv_front_ask *ask)
         /* Our own member knows no leader: it may be cut off, or not be added
          * yet. */
         pick_member(front, ask->to);
+        if (strcmp(ask->to, front->silent) == 0 &&
+            ht_now_ms(front->node) < front->silent_ms) {
+            pick_member(front, ask->to);
+        }
     }
 }
 
@@ -183,6 +188,10 @@ static void on_doubt(struct hts_kv_front_ask *ask)
 static void on_failure(struct hts_kv_front_ask *ask, ht_err err)
 {
     ask->front->leader[0] = '\0';
+    if (err == HT_ETIMEDOUT) {
+        memcpy(ask->front->silent, ask->to, sizeof(ask->to));
+        ask->front->silent_ms = ht_now_ms(ask->front->node) + SILENT_MS;
+    }
     if (err == HT_ETOOBIG) {
         hts_kv_front_fail(ask, HTI_KV_TOO_BIG,
                           "more than the way to the leader takes");

@@ -46,6 +46,10 @@ struct hts_kv_front {
     char store[65];
     char member_name[80];
     char leader[HT_RAFT_NAME_MAX]; /* the leader's node; "": not known */
+    /* The member that last left a request without an answer, and until when
+     * others are preferred. */
+    char silent[HT_RAFT_NAME_MAX];
+    uint64_t silent_ms;
     /* Several stores may have the same name.  This front uses the first one
      * that it met, as long as the node lives.  id 0: none yet. */
     Hardtack__Kvlog__Store which;
