@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// The auction as `make auction` starts it: a sale goes on when the node of its room is killed.
+// The auction as `make auction` starts it: sales go on when alpha is killed, which has the pages'
+// connections and the room "hold".
 "use strict";
 const { spawn } = require("node:child_process");
 const path = require("node:path");
@@ -30,6 +31,10 @@ const shows = (page, selector, hasText) => page.locator(selector, { hasText }).f
 const isWhole = (page) => page.waitForFunction(() => [...document.querySelectorAll("#purse :is(b, li)")]
   .reduce((sum, item) => sum + Number(/\d+$/.exec(item.textContent)), 0) === 1000, null, { timeout: LIMIT_MS });
 
+// A bid that comes just after the hammer is sent back, and must be made again.
+const bid = (scene, page, room) => scene.until("the bid is taken", () => page.$eval(room, (section) =>
+  /from you|Sold to Jack/.test(section.innerText) || section.querySelector("button[value='50']").click()), LIMIT_MS);
+
 async function sale(scene) {
   const said = await start(scene);
   const url = /http:\S+/.exec(said)[0];
@@ -37,17 +42,15 @@ async function sale(scene) {
   const anne = await enter(scene, url, "Anne");
   const jack = await enter(scene, url, "Jack", { viewport: { width: 380, height: 700 }, colorScheme: "dark" });
   await shows(dashboard, "#entities tr", /purse.*gamma@demo/);
-  await scene.shot(dashboard, "dashboard-entities");
-  await anne.click("#cabin button[value='10']");
-  await shows(jack, "#cabin", "Anne");
-  await jack.click("#cabin button[value='50']");
-  await shows(anne, "#cabin", "Jack");
-  const home = await scene.until("the room's node", async () => /on (\w+)@/.exec(await anne.innerText("#cabin .home")));
-  process.kill(Number(new RegExp(`kill -9 (\\d+) +# ${home[1]}`).exec(said)[1]), "SIGKILL");
-  await shows(jack, "#purse li", /\d/);
-  await Promise.all([anne, jack].map(isWhole));
-  await anne.click("#hold button[value='50']");
+  await scene.shot(dashboard.locator("#entities"), "dashboard-entities");
+  await dashboard.close();
+  await anne.click("#hold button[value='10']");
   await shows(jack, "#hold", "Anne");
+  await bid(scene, jack, "#hold");
+  process.kill(Number(/kill -9 (\d+) +# alpha/.exec(said)[1]), "SIGKILL");
+  await anne.click("#cabin button[value='50']");
+  await Promise.all([anne, jack].map((page) => shows(page, "#purse li", /\d/)));
+  await Promise.all([anne, jack].map(isWhole));
   await scene.shot(anne, "auction");
   await scene.shot(jack, "auction-phone");
 }
