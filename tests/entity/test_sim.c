@@ -166,7 +166,7 @@ static void come_or_go(unsigned node)
 static void fault(void)
 {
     struct sim *sim = world.sim;
-    unsigned node = below(sim_nodes(sim)), kind = below(9);
+    unsigned node = below(sim_nodes(sim)), kind = below(10);
 
     if (kind < 2 || world_node(node) == NULL) {
         come_or_go(node);
@@ -178,8 +178,12 @@ static void fault(void)
         sim_partition(sim, node, below(sim_nodes(sim)), true);
     } else if (kind == 6) {
         memset(sim->partitioned, 0, sizeof(sim->partitioned));
-    } else {
+    } else if (kind == 7) {
         world.nodes[node].cut_off_ms = sim_now(sim) + below(6000);
+    } else if (kind == 8) {
+        world.nodes[node].stalled_ms = sim_now(sim) + below(6000);
+    } else {
+        world.nodes[node].blind_ms = sim_now(sim) + below(6000);
         world.leap_ms += world.type.confirm ? below(4000) : 0;
     }
 }

@@ -481,6 +481,19 @@ void way_free(void)
     hte_memory_free(memory);
 }
 
+static bool is_due(const struct trip *trip)
+{
+    uint64_t now_ms = sim_now(world.sim);
+    bool is_news =
+        trip->method != NULL &&
+        (trip->method->ask == HARDTACK__KVLOG__ASK__WHAT_CHANGES ||
+         trip->method->command == HARDTACK__KVLOG__COMMAND__OP_KEEP_ALIVE);
+
+    return trip->at_ms <= now_ms &&
+           world.nodes[trip->from->index].stalled_ms <= now_ms &&
+           (!is_news || world.nodes[trip->from->index].blind_ms <= now_ms);
+}
+
 void way_step(void)
 {
     Hardtack__Kvlog__Tick tick = HARDTACK__KVLOG__TICK__INIT;
@@ -490,7 +503,7 @@ void way_step(void)
     }
     for (struct hte_seat *s = trips.first, *next; s != NULL; s = next) {
         next = s->next;
-        if (((struct trip *)s)->at_ms <= sim_now(world.sim)) {
+        if (is_due((struct trip *)s)) {
             trip_step((struct trip *)s);
         }
     }
