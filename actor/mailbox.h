@@ -94,7 +94,7 @@ struct ht_msg {
 /* Whether a message to this name goes to HT_ENTITIES. */
 static inline bool hti_is_entity(ht_bytes name)
 {
-    return name.len > 0 && memchr(name.data, '/', name.len) != NULL;
+    return name.data != NULL && memchr(name.data, '/', name.len) != NULL;
 }
 
 /* Whether an error of handle is about the message, and not fatal. */

@@ -2,8 +2,8 @@
 /* cart - shopping carts, any number of them, that nobody has to start.
  *
  *   hardtack cookie -o cookie && cart 4697 cookie &
- *   hardtack call -n localhost:4697 --cookie-file cookie \
- *       cart/alice Add '{"name": "biscuit"}'
+ *   export HARDTACK_NODE=localhost:4697 HARDTACK_COOKIE_FILE=cookie
+ *   hardtack call cart/alice Add '{"name": "biscuit"}'
  *
  * This node is alone, and has the carts in its memory.  With the address of a
  * node that has a store, all nodes that run this share the carts, and lose

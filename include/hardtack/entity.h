@@ -135,7 +135,8 @@ HT_API void *ht_entity_change(ht_actor *self);
 HT_API HT_MUSTUSE ht_err ht_entity_kept(ht_actor *self,
                                         void (*fn)(ht_actor *self, void *arg),
                                         void *arg);
-/** Make the state empty, and take back all posts.  This is a change. */
+/** Make the state empty, and take back all posts.  This is a change.  It frees
+ *  the message that ht_entity_state() and ht_entity_change() have returned. */
 HT_API void ht_entity_forget(ht_actor *self);
 /** The fencing token, which grows with each move.  Send it to other systems
  *  that can refuse a smaller one than they have seen. */
