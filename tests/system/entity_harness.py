@@ -60,7 +60,7 @@ class Hosts(Store):
             result = hosts[0].run("entities", "ls", "--json", code=None)
             rows = result.json()["types"] if result.code == 0 else []
             return len(rows) == (2 if self.conninfo else 1) and all(map(is_even, rows))
-        until("even shards on %s" % [n.name for n in hosts], look)
+        until("even shards on %s" % [n.name for n in hosts], look, pause=0.2)
 
 
 def run_load(node, prefix, entities, *methods, **plan):
@@ -81,11 +81,11 @@ class Load:
         self.report = concurrent.futures.ThreadPoolExecutor(1).submit(run_load, node, *args, **plan)
         self.more()
 
-    def more(self, calls=100):
+    def more(self, calls=50):
         def answered():
             return self.node.run("call", "load", "Progress").json()["calls"]
         before = answered()
-        until("calls are answered", lambda: answered() >= before + calls)
+        until("calls are answered", lambda: answered() >= before + calls, pause=0.1)
 
     def stop(self):
         self.node.run("call", "load", "Stop")

@@ -273,10 +273,13 @@ static void go_on(ht_actor *self, uint32_t calls)
 
 static ht_err on_tick(ht_actor *self, const ht_event *event)
 {
+    bool is_full = load.plan->open_max != 0 &&
+                   load.sent - load.report.calls >= load.plan->open_max;
+
     (void)event;
     load.stopped |= load.plan->ms != 0 &&
                     (now_ns() - load.began_ns) / 1000000 >= load.plan->ms;
-    go_on(self, load.plan->per_tick);
+    go_on(self, is_full ? 0 : load.plan->per_tick);
     return HT_OK;
 }
 

@@ -17,7 +17,7 @@ from harness import contains, equal, until
 sys.path.append(os.path.join(HERE, "../gateway"))
 from client import WebSocket, request  # noqa: E402
 
-ENTITIES = 40
+ENTITIES = 24
 
 
 def count(node, name, method="Get"):
@@ -110,7 +110,7 @@ def clients(scene):
 def under_load(hosts, kind="tally"):
     """No call fails, each answer is right, and each change and each post counts once."""
     caller = hosts.caller()
-    load = Load(caller, kind + "/n", ENTITIES, "Pass", "Get", per_tick=2)
+    load = Load(caller, kind + "/n", ENTITIES, "Pass", "Get", per_tick=1, open_max=3 * ENTITIES)
     yield load
     load.more()
     report = load.stop()

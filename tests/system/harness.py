@@ -27,7 +27,7 @@ class Skipped(Exception):
     pass
 
 
-def until(what, fn, limit=LIMIT_S):
+def until(what, fn, limit=LIMIT_S, pause=0.02):
     """Return fn()'s first true value."""
     end = time.monotonic() + limit
     while True:
@@ -36,7 +36,7 @@ def until(what, fn, limit=LIMIT_S):
             return value
         if time.monotonic() > end:
             raise Failed("not within %g s: %s" % (limit, what))
-        time.sleep(0.02)
+        time.sleep(pause)
 
 
 def equal(got, want, what=""):
