@@ -89,6 +89,13 @@ static ht_err move(const char *name, const char *node)
     return err;
 }
 
+static void outage(uint64_t for_ms)
+{
+    sim_crash(world.sim, 0);
+    sim_run(world.sim, for_ms);
+    world_restart(0);
+}
+
 static size_t stored_answers(const char *name)
 {
     Hardtack__Hub__Record *record = way_record(name);
@@ -221,7 +228,7 @@ static void test_a_key_outlives_forgetting_for_ten_minutes(void **state)
                                                    .after_ms = 5000)),
                   A, .key = "k"));
     CHECK_OK(CALL(0, DEED(.forget = true), A));
-    world_run(HTE_ANSWER_MS - 10000);
+    outage(HTE_ANSWER_MS - 10000);
     CHECK_OK(CALL(0, DEED(.entry = 1), A, .key = "k"));
     CHECK(last->page.count == 1 && count_of(0, A) == 0);
     world_run(80000);
@@ -313,7 +320,7 @@ static void test_large_answers_are_not_kept_for_long(void **state)
     CHECK_OK(end_of(last));
     CHECK(world_metric("refused_total") > 0 &&
           world.nodes[0].hub->answers_bytes < 400000);
-    world_run(61000);
+    outage(5000);
     CHECK_OK(CALL(0, DEED(.entry = 1), A, .key = "3"));
     CHECK_ERR(CALL(0, DEED(.entry = 1), A, .key = "1"), HT_EFAILED);
     CHECK(strstr(last->reason, "it was done") != NULL && count_of(0, A) == 3);
@@ -462,9 +469,7 @@ static void test_what_was_missed_for_days_comes_once(void **state)
                                   .every_ms = HOUR_MS)),
              A));
     for (uint32_t day = 1; day <= 3; day++) {
-        sim_crash(world.sim, 0);
-        sim_run(world.sim, 24 * HOUR_MS);
-        world_restart(0);
+        outage(24 * HOUR_MS);
         world_run(1000);
         CHECK(world_metric("posts_total") == 1 && count_of(0, A) == day);
     }
@@ -542,7 +547,8 @@ static void test_a_released_post_is_not_done_again(void **state)
     CHECK_OK(CALL(
         0, DEED(.post = POSTING(.deed = DEED(.entry = 1), .to = TEXT(B))), A));
     late.revision = last->page.token - 1;
-    world_run(61000);
+    world_run(1000);
+    outage(5000);
     CHECK(count_of(0, B) == 1);
     ht_args_message(&args, &DEED(.entry = 1)->base);
     late.kind = KIND(POST);

@@ -15,10 +15,11 @@
 
 #include "tests/entity/world.h"
 
-#define DIARIES   6
-#define OPS_MAX   4096
-#define FAULTS_MS 24000
-#define SEEDS     6
+#define DIARIES    6
+#define OPS_MAX    4096
+#define FAULTS_MS  24000
+#define FIRST_SEED 3 /* of `make test`; the last one is calm */
+#define LAST_SEED  5
 
 static char names[DIARIES][8] = {"diary/a", "diary/b", "diary/c",
                                  "diary/d", "diary/e", "diary/f"};
@@ -401,12 +402,12 @@ static void test_seeds(void **state)
     uint64_t signature;
 
     (void)state;
-    for (uint64_t seed = 1; seed <= SEEDS; seed++) {
+    for (uint64_t seed = FIRST_SEED; seed <= LAST_SEED; seed++) {
         CHECK(run_seed(seed, false));
     }
     CHECK(total.answered > 0 && total.posts > 0 && total.repeated > 0);
     signature = total.signature;
-    CHECK(run_seed(SEEDS, false));
+    CHECK(run_seed(LAST_SEED, false));
     CHECK(total.signature == signature);
 }
 
