@@ -35,7 +35,8 @@ WARN := -Wall -Wextra -Wpedantic -Wshadow -Wconversion -Wstrict-prototypes \
 # to start than a message takes to decode.
 TUNE := $(shell $(CC) -mstringop-strategy=libcall -fsyntax-only -xc /dev/null 2>/dev/null && echo -mstringop-strategy=libcall)
 CPPFLAGS_ALL = -D_GNU_SOURCE -DHT_VERSION='"$(VERSION)"' -Iinclude $(ROOT) \
-        -isystem $(BUILD) -isystem $(FETCHED)/include $(if $(IPSEC_MB),-DHTI_WITH_IPSEC_MB) $(shell $(PKG_CONFIG) --cflags $(DEPS) $(CLI_DEPS) 2>/dev/null)
+        -isystem $(BUILD) -isystem $(FETCHED)/include $(if $(IPSEC_MB),-DHTI_WITH_IPSEC_MB) $(shell $(PKG_CONFIG) --cflags $(DEPS) $(CLI_DEPS) 2>/dev/null) \
+        $(PG_CFLAGS)
 BASE  = -std=c17 -fPIC $(TLS_MODEL) $(TUNE) -fno-plt -fvisibility=hidden -pthread -MMD -MP $(CPPFLAGS_ALL) \
         $(SAN) $(CPPFLAGS) $(CFLAGS)
 LIBS  = $(shell $(PKG_CONFIG) --libs $(DEPS) 2>/dev/null) $(if $(IPSEC_MB),-lIPSec_MB) -pthread -lm -lresolv
@@ -46,12 +47,13 @@ LAYERS := base actor proto typed session cluster node
 
 PROTOS   := proto/hardtack_wire.proto proto/admin/admin.proto include/hardtack/hardtack.proto
 PB_LIB   := $(BUILD)/proto/hardtack_wire.pb-c.c $(BUILD)/proto/admin/admin.pb-c.c $(BUILD)/hardtack/hardtack.pb-c.c \
-            $(BUILD)/hardtack/client.pb-c.c
+            $(BUILD)/hardtack/client.pb-c.c $(BUILD)/hardtack/entity.pb-c.c
 PB_EX    := $(patsubst %.proto,$(BUILD)/%.pb-c.c,$(wildcard examples/*/*.proto bench/*.proto tests/*/*.proto))
 PB_GW    := $(BUILD)/addons/gateway/gateway.pb-c.c $(BUILD)/addons/view/dashboard.pb-c.c
 PB_KV    := $(BUILD)/hardtack/kv.pb-c.c $(BUILD)/addons/store/kv/command.pb-c.c $(BUILD)/addons/store/kv/ask.pb-c.c
 PB_RAFT  := $(BUILD)/hardtack/raft.pb-c.c
-PB_ALL   := $(PB_LIB) $(PB_EX) $(PB_GW) $(PB_KV) $(PB_RAFT)
+PB_ENTITY := $(patsubst %.proto,$(BUILD)/%.pb-c.c,$(wildcard addons/entity/*.proto))
+PB_ALL   := $(PB_LIB) $(PB_EX) $(PB_GW) $(PB_KV) $(PB_RAFT) $(PB_ENTITY)
 LIB_SRCS := $(foreach d,$(LAYERS),$(wildcard $(d)/*.c))
 LIB_OBJS := $(LIB_SRCS:%.c=$(BUILD)/%.o) $(PB_LIB:.c=.o)
 LIB_A    := $(BUILD)/libhardtack.a
@@ -90,6 +92,26 @@ RAFT_OBJS := $(patsubst %.c,$(BUILD)/%.o,$(wildcard addons/store/*/*.c)) $(PB_RA
 RAFT_A    := $(BUILD)/libhardtack-raft.a
 RAFT_SO   := $(BUILD)/libhardtack-raft.so.$(VERSION)
 
+# So are entities, which use the store.
+ENTITY_OBJS := $(patsubst %.c,$(BUILD)/%.o,$(wildcard addons/entity/*.c)) $(PB_ENTITY:.c=.o)
+ENTITY_MORE := $(ADDON_MORE) $(addprefix $(BUILD)/addons/store/kv/,client.o error.o own_lease.o sync.o)
+ENTITY_A    := $(BUILD)/libhardtack-entity.a
+ENTITY_SO   := $(BUILD)/libhardtack-entity.so.$(VERSION)
+
+# So is their storage in PostgreSQL, since nothing else needs libpq.
+PG_CFLAGS := $(patsubst -I%,-isystem %,$(shell $(PKG_CONFIG) --cflags libpq 2>/dev/null))
+PG_LIBS    = $(shell $(PKG_CONFIG) --libs libpq 2>/dev/null)
+PG_OBJS   := $(patsubst %.c,$(BUILD)/%.o,$(wildcard addons/postgres/*.c))
+PG_A      := $(BUILD)/libhardtack-postgres.a
+PG_SO     := $(BUILD)/libhardtack-postgres.so.$(VERSION)
+
+# Each before those that it needs.
+ARCHIVES := $(PG_A) $(ENTITY_A) $(GW_A) $(RAFT_A) $(LIB_A)
+SHARED   := $(ARCHIVES:.a=.so.$(VERSION))
+# What a program links: the objects and archives that it depends on, and their libraries.
+LINKED    = $(filter %.o,$^) $(filter $^,$(ARCHIVES)) $(if $(filter $(PG_A),$^),$(PG_LIBS)) \
+            $(if $(filter $(GW_A),$^),$(GW_LIBS)) $(if $(filter $(RAFT_A),$^),$(RAFT_LIBS))
+
 CLI_SRCS := $(wildcard cli/*.c)
 CLI_OBJS := $(CLI_SRCS:%.c=$(BUILD)/%.o) $(JSON_OBJS) $(PB_KV:.c=.o)
 CLI_BIN  := $(BUILD)/bin/hardtack
@@ -111,7 +133,7 @@ TOOLS     := $(patsubst %.c,$(BUILD)/%,$(wildcard tests/interop/cpeer.c tests/sy
 FUZZERS   := $(patsubst tests/fuzz/%.c,build/fuzz/%,$(wildcard tests/fuzz/fuzz_*.c))
 FILES      = $(shell git ls-files '*.[ch]' '*.cc')
 
-all: $(LIB_A) $(LIB_SO) $(GW_A) $(GW_SO) $(RAFT_A) $(RAFT_SO) $(CLI_BIN) $(EX_BINS) $(PLUGINS) ## build library, program and examples
+all: $(ARCHIVES) $(SHARED) $(CLI_BIN) $(EX_BINS) $(PLUGINS) ## build library, program and examples
 	@:
 
 tests: all $(TESTS) $(CXX_TESTS) $(SH_TESTS) $(TOOLS) $(addprefix $(BUILD)/bench/,link local mesh gateway) ## build the tests
@@ -132,6 +154,10 @@ demo-kv: setup ## the same: a replicated store, its leader killed and cut off
 chat: setup ## the chat server on three nodes, and its address
 	$(Q)$(MAKE) --no-print-directory -j$$(nproc) all
 	$(Q)examples/chat/run --build $(BUILD)
+
+auction: setup ## a game of entities on three nodes, and its address
+	$(Q)$(MAKE) --no-print-directory -j$$(nproc) all
+	$(Q)examples/auction/run --build $(BUILD)
 
 docs: $(BUILD)/tests/cli/test_manual ## write the lists of settings: the manual, config/hardtack.conf
 	$(Q)WRITE=1 $<
@@ -177,6 +203,7 @@ bench: ## measure, beside the raw ceiling of the same run
 	$(Q)$(MAKE) --no-print-directory -j$$(nproc) all $(BENCH_BINS)
 	$(Q)bench/run --build $(BUILD)
 	$(Q)bench/run-kv --build $(BUILD)
+	$(Q)bench/run-entities --build $(BUILD)
 
 format: ## rewrite the sources in place
 	$(Q)clang-format -i $(FILES)
@@ -184,15 +211,16 @@ format: ## rewrite the sources in place
 lint: ## formatting and static analysis
 	$(Q)scripts/lint
 
-symbols: $(LIB_SO) $(LIB_A) $(GW_SO) $(GW_A) $(RAFT_SO) $(RAFT_A) ## only ht_ symbols are exported
-	$(Q)! nm -D --defined-only $(LIB_SO) $(GW_SO) $(RAFT_SO) | awk 'NF == 3 && $$2 != "A" {print $$3}' | sed 's/@.*//' | grep -v '^ht_'
+symbols: $(ARCHIVES) $(SHARED) ## only ht_ symbols are exported
+	$(Q)! nm -D --defined-only $(SHARED) | awk 'NF == 3 && $$2 != "A" {print $$3}' | sed 's/@.*//' | grep -v '^ht_'
 	$(Q)! nm -g --defined-only $(LIB_A) | awk 'NF == 3 {print $$3}' | grep -v -e '^hti\?_' -e '^hardtack__'
 	$(Q)! nm -g --defined-only $(GW_A) | awk 'NF == 3 {print $$3}' | grep -v -e '^ht[isv]\?_' -e '^gw_' -e '^hardtack__'
 	$(Q)! nm -g --defined-only $(RAFT_A) | awk 'NF == 3 {print $$3}' | grep -v -e '^ht[isv]\?_' -e '^hardtack__' -e '^raft_'
-	$(Q)! nm -D --undefined-only $(GW_SO) $(RAFT_SO) | awk '{print $$2}' | grep -e '^hti_' -e '^gw_' -e '^raft_'
+	$(Q)! nm -g --defined-only $(ENTITY_A) $(PG_A) | awk 'NF == 3 {print $$3}' | grep -v -e '^ht[ep]\?_' -e '^hardtack__'
+	$(Q)! nm -D --undefined-only $(SHARED) | awk '{print $$2}' | grep -e '^hti_' -e '^gw_' -e '^raft_'
 
 # Without the examples and their tools.
-installed: $(LIB_A) $(LIB_SO) $(GW_A) $(GW_SO) $(RAFT_A) $(RAFT_SO) $(CLI_BIN) $(BUILD)/examples/calculator/calculator_plugin.so
+installed: $(ARCHIVES) $(SHARED) $(CLI_BIN) $(BUILD)/examples/calculator/calculator_plugin.so
 	@:
 
 install: installed ## into DESTDIR/PREFIX
@@ -242,8 +270,26 @@ $(RAFT_SO): $(RAFT_OBJS) $(RAFT_LIB) $(ADDON_MORE) $(LIB_SO) node/libhardtack.ma
 	$(Q)ln -sf $(@F) $(BUILD)/libhardtack-raft.so.$(SOVER)
 	$(Q)ln -sf $(@F) $(BUILD)/libhardtack-raft.so
 
-# The program exports the libraries to its plugins: all of them, needed here or not.
-$(CLI_BIN): $(sort $(CLI_OBJS) $(GW_OBJS) $(RAFT_OBJS) $(LIB_OBJS)) $(RAFT_LIB) node/libhardtack.list
+$(ENTITY_A): $(ENTITY_OBJS)
+	$(Q)rm -f $@ && $(AR) rcs $@ $^
+
+$(ENTITY_SO): $(ENTITY_OBJS) $(ENTITY_MORE) $(RAFT_SO) $(LIB_SO) node/libhardtack.map
+	$(Q)$(CC) -shared $(SAN) $(LDFLAGS) -Wl,-soname,libhardtack-entity.so.$(SOVER) \
+		-Wl,--version-script=node/libhardtack.map -o $@ $(filter %.o,$^) $(RAFT_SO) $(LIB_SO) $(LIBS)
+	$(Q)ln -sf $(@F) $(BUILD)/libhardtack-entity.so.$(SOVER)
+	$(Q)ln -sf $(@F) $(BUILD)/libhardtack-entity.so
+
+$(PG_A): $(PG_OBJS)
+	$(Q)rm -f $@ && $(AR) rcs $@ $^
+
+$(PG_SO): $(PG_OBJS) $(LIB_SO) node/libhardtack.map
+	$(Q)$(CC) -shared $(SAN) $(LDFLAGS) -Wl,-soname,libhardtack-postgres.so.$(SOVER) \
+		-Wl,--version-script=node/libhardtack.map -o $@ $(PG_OBJS) $(LIB_SO) $(PG_LIBS)
+	$(Q)ln -sf $(@F) $(BUILD)/libhardtack-postgres.so.$(SOVER)
+	$(Q)ln -sf $(@F) $(BUILD)/libhardtack-postgres.so
+
+# The program exports the libraries to its plugins: all but that for PostgreSQL, needed here or not.
+$(CLI_BIN): $(sort $(CLI_OBJS) $(GW_OBJS) $(ENTITY_OBJS) $(RAFT_OBJS) $(LIB_OBJS)) $(RAFT_LIB) node/libhardtack.list
 	$(Q)mkdir -p $(@D) && $(CC) $(SAN) $(LDFLAGS) -rdynamic -Wl,--dynamic-list=node/libhardtack.list \
 		-o $@ $(filter %.o,$^) $(CLI_LIBS) $(GW_LIBS) $(LIBS)
 
@@ -253,20 +299,22 @@ folder_protos  = $(patsubst %.proto,$(BUILD)/%.pb-c.o,$(wildcard $(1)*.proto))
 folder_sources = $(patsubst %.c,$(BUILD)/%.o,$(filter-out $(1)test_%,$(wildcard $(1)*.c)))
 # An example links every .proto of its folder.
 $(EX_BINS): $(BUILD)/%: $(BUILD)/%.o $$(call folder_protos,$$(dir $$*)) $(LIB_A)
-	$(Q)$(CC) $(SAN) $(LDFLAGS) -o $@ $(filter %.o,$^) $(filter $(RAFT_A),$^) $(LIB_A) $(if $(filter $(RAFT_A),$^),$(RAFT_LIBS)) $(LIBS)
+	$(Q)$(CC) $(SAN) $(LDFLAGS) -o $@ $(LINKED) $(LIBS)
 
 $(filter $(BUILD)/examples/kv/%,$(EX_BINS)): $(RAFT_A)
+$(filter $(BUILD)/examples/cart/%,$(EX_BINS)): $(ENTITY_A) $(RAFT_A)
 
 $(BUILD)/examples/rust-peer/call_rust: $(BUILD)/examples/calculator/calculator.pb-c.o
 
 $(BUILD)/examples/chat/%_plugin.so: PLUGIN_LIBS = $(shell $(PKG_CONFIG) --libs jansson libsodium)
+$(BUILD)/tests/system/entity_plugin.so: $(PG_A)
 
 # Without the library: the program that loads them exports it.
 $(PLUGINS): $(BUILD)/%.so: $(BUILD)/%.o $$(call folder_protos,$$(dir $$*))
-	$(Q)$(CC) -shared $(SAN) $(LDFLAGS) -o $@ $^ $(PLUGIN_LIBS)
+	$(Q)$(CC) -shared $(SAN) $(LDFLAGS) -o $@ $(LINKED) $(PLUGIN_LIBS)
 
 $(BENCH_BINS): $(BUILD)/%: $(BUILD)/%.o $(filter $(BUILD)/bench/%,$(PB_EX:.c=.o)) $(LIB_A)
-	$(Q)$(CC) $(SAN) $(LDFLAGS) -o $@ $(filter-out $(GW_A) $(RAFT_A) $(LIB_A),$^) $(filter $(GW_A) $(RAFT_A),$^) $(LIB_A) $(if $(filter $(GW_A),$^),$(GW_LIBS)) $(if $(filter $(RAFT_A),$^),$(RAFT_LIBS)) $(LIBS)
+	$(Q)$(CC) $(SAN) $(LDFLAGS) -o $@ $(LINKED) $(LIBS)
 
 $(BUILD)/bench/gateway $(BUILD)/bench/gateway_tls: $(GW_A)
 $(BUILD)/bench/kv: $(PB_KV:.c=.o)
@@ -274,7 +322,7 @@ $(BUILD)/bench/raftlog: $(RAFT_A)
 
 # A test links what else its folder holds.
 $(TESTS): $(BUILD)/%: $(BUILD)/%.o $(TEST_LIB) $$(call folder_sources,$$(dir $$*)) $$(call folder_protos,$$(dir $$*)) $$(call folder_protos,examples/calculator/) $(LIB_A)
-	$(Q)$(CC) $(SAN) $(LDFLAGS) -o $@ $(filter %.o,$^) $(filter $(GW_A) $(RAFT_A),$^) $(LIB_A) -lcmocka -lwslay $(CLI_LIBS) $(GW_LIBS) $(RAFT_LIBS) $(LIBS)
+	$(Q)$(CC) $(SAN) $(LDFLAGS) -o $@ $(LINKED) -lcmocka -lwslay $(CLI_LIBS) $(GW_LIBS) $(RAFT_LIBS) $(LIBS)
 
 # The program's parts, without its main.
 $(filter $(BUILD)/tests/cli/%,$(TESTS)): $(filter-out %/main.o,$(CLI_OBJS))
@@ -283,6 +331,12 @@ $(filter $(BUILD)/tests/cli/%,$(TESTS)): $(filter-out %/main.o,$(CLI_OBJS))
 $(filter $(BUILD)/tests/cli/% $(BUILD)/tests/gateway/% $(BUILD)/tests/view/%,$(TESTS)): $(GW_A)
 
 $(filter $(BUILD)/tests/cli/% $(BUILD)/tests/raft/% $(BUILD)/tests/kv/% $(BUILD)/tests/sim/%,$(TESTS)): $(RAFT_A)
+$(filter $(BUILD)/tests/cli/% $(BUILD)/tests/entity/%,$(TESTS)): $(ENTITY_A) $(RAFT_A)
+$(filter $(BUILD)/tests/storage/%,$(TESTS)): $(PG_A) $(ENTITY_A) $(RAFT_A) $(BUILD)/tests/kv/cluster.o
+
+# Entities are tested on simulated nodes.
+$(filter $(BUILD)/tests/entity/%,$(TESTS)): $(patsubst %.c,$(BUILD)/%.o,$(wildcard tests/sim/sim*.c))
+$(BUILD)/tests/entity/test_threads: $(BUILD)/tests/kv/cluster.o
 
 $(CXX_TESTS): $(BUILD)/%: %.cc $(LIB_A)
 	$(Q)mkdir -p $(@D) && $(CXX) -std=c++17 -Wall -Wextra -Wpedantic $(CPPFLAGS_ALL) $(SAN) $(CFLAGS) -MMD -MP -o $@ $< $(LIB_A) $(LIBS)
@@ -325,5 +379,5 @@ $(BUILD)/%.o: %.c | $(PB_ALL) $(RAFT_LIB) $(ADDON_ROOT)/.made
 	$(Q)mkdir -p $(@D) && $(CC) $(BASE) $(WARN) -I$(BUILD)/$(dir $*) -c $< -o $@
 
 -include $(shell find $(BUILD) -name '*.d' 2>/dev/null)
-.PHONY: all docs tests test chat demo demo-kv check setup asan tsan fuzz cuts sick soak interop debian13 arm64 bench format lint symbols installed install deb image clean help
+.PHONY: all docs tests test chat auction demo demo-kv check setup asan tsan fuzz cuts sick soak interop debian13 arm64 bench format lint symbols installed install deb image clean help
 .SECONDARY:

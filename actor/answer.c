@@ -64,10 +64,12 @@ static struct hti_answer *answer_find(const ht_actor *a, ht_call call)
 
 static ht_err grow(ht_actor *a)
 {
-    uint32_t cap = a->answers_cap != 0 ? a->answers_cap * 2 : ANSWERS_AT_ONCE;
+    /* Entities are many, and most have one call at a time. */
+    uint32_t least = a->layer != NULL ? 1 : ANSWERS_AT_ONCE;
+    uint32_t cap = a->answers_cap != 0 ? a->answers_cap * 2 : least;
     struct hti_answer *answers;
 
-    if (cap > HTI_ANSWERS_MAX) {
+    if (cap > (a->layer != NULL ? HTI_LAYER_ANSWERS_MAX : HTI_ANSWERS_MAX)) {
         return HT_EOVERLOAD;
     }
     answers = hti_alloc(cap * sizeof(*answers));
@@ -104,7 +106,12 @@ static void answer_close(ht_actor *a,
     answer->next_free = a->answers_free;
     a->answers_free = (uint32_t)(answer - a->answers);
     atomic_fetch_sub_explicit(&a->answers_open, 1, memory_order_relaxed);
-    hti_origin_answer(a->node, &origin, err, reason, data);
+    if (!hti_is_of_layer(&origin)) {
+        hti_origin_answer(a->node, &origin, err, reason, data);
+    } else if (a->layer != NULL && a->life == HTI_LIFE_ALIVE) {
+        a->layer->answered(a, origin.tag,
+                           &(ht_reply){err, reason, data.data, data.len, NULL});
+    }
 }
 
 static void forget_if_gone(ht_actor *a, struct hti_answer *answer)

@@ -207,6 +207,8 @@ struct ht_actor {
     _Atomic uint32_t answers_open;
     uint32_t answers_downs;   /* node->downs when they were last looked at */
     struct hti_timer *expiry; /* of the open calls; NULL: not needed */
+    ht_layer *layer;
+    uint32_t jobs; /* of ht_block(), whose done has not run */
 };
 _Static_assert((offsetof(struct ht_actor, mailbox) +
                 offsetof(struct hti_mpsc, tail)) %

@@ -71,8 +71,9 @@ ht_msg *hti_msg_build(const struct hti_view *view,
 {
     size_t body = view->args.len + view->metadata.len;
     bool keep = view->owner != NULL && body > HTI_COPY_BYTES_MAX;
+    size_t name = hti_is_entity(view->to_name) ? view->to_name.len + 1 : 0;
     size_t size = sizeof(ht_msg) + (call != NULL ? sizeof(*call) : 0) +
-                  view->variant.len + 1 + (keep ? 0 : body);
+                  view->variant.len + 1 + name + (keep ? 0 : body);
     ht_msg *msg = hti_alloc(size);
     char *at;
 
@@ -92,7 +93,15 @@ ht_msg *hti_msg_build(const struct hti_view *view,
         put_body(&at, msg);
     }
     msg->variant = put(&at, view->variant);
-    *at = '\0';
+    *at++ = '\0';
+    if (name > 0) {
+        /* The first NUL ends the variant, also if a peer has put it there. */
+        at -= view->variant.len - strlen(msg->variant);
+        msg->item.named = true;
+        msg->bytes += (uint32_t)name;
+        (void)put(&at, view->to_name);
+        *at = '\0';
+    }
     return msg;
 }
 
@@ -218,12 +227,6 @@ void hti_msg_bounce(ht_node *node, ht_msg *msg, ht_err err)
     ht_msg_free(msg);
 }
 
-/* Whether an error of handle is about the message, and not fatal. */
-static bool is_refusal(ht_err err)
-{
-    return err == HT_ENOVARIANT || err == HT_EARGS;
-}
-
 static ht_err run_cast(ht_actor *a, ht_msg *msg)
 {
     ht_err err = HT_ENOVARIANT;
@@ -231,7 +234,7 @@ static ht_err run_cast(ht_actor *a, ht_msg *msg)
     if (a->behavior->handle != NULL) {
         err = a->behavior->handle(a, msg, (ht_call){0});
     }
-    if (is_refusal(err)) {
+    if (hti_is_refusal(err)) {
         hti_count_dropped(a);
         hti_log(&a->node->log, HT_LOG_DEBUG, "HT-ACTOR-REFUSED",
                 "pid=%llu variant=\"%s\" err=%s",
@@ -274,7 +277,7 @@ static ht_err run_call(ht_actor *a, ht_msg *msg)
         return HT_OK;
     }
     err = a->behavior->handle(a, msg, call);
-    if (is_refusal(err)) {
+    if (hti_is_refusal(err)) {
         (void)ht_reply_error(a, call, err, "");
         err = HT_OK;
     } else if (err == HT_OK) {

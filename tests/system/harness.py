@@ -30,7 +30,7 @@ class Skipped(Exception):
     pass
 
 
-def until(what, fn, limit=LIMIT_S):
+def until(what, fn, limit=LIMIT_S, pause=0.02):
     """Return fn()'s first true value."""
     end = time.monotonic() + limit
     while True:
@@ -39,7 +39,7 @@ def until(what, fn, limit=LIMIT_S):
             return value
         if time.monotonic() > end:
             raise Failed("not within %g s: %s" % (limit, what))
-        time.sleep(0.02)
+        time.sleep(pause)
 
 
 def equal(got, want, what=""):
@@ -286,7 +286,7 @@ class Node:
     def run(self, command, *args, **kwargs):
         """A command of the program against this node, over its socket."""
         head = [command]
-        if command in ("kv", "raft"):  # whose commands are two words
+        if command in ("kv", "raft", "entities"):  # whose commands are two words
             head, args = [command, args[0]], args[1:]
         if "-t" not in args:
             head += ["-t", "%ds" % (LIMIT_S // 2)]

@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Scenarios on real hardtack processes.
 
-usage: run.py [--build BUILD] [--suite kv|soak] [--jobs N] [--list] [NAME...]
+usage: run.py [--build BUILD] [--suite kv|entities|soak] [--jobs N] [--list] [NAME...]
 
 Each scenario has a private directory and ends whatever it started, so several
 run at a time.  A failure shows the nodes' logs.
@@ -15,12 +15,14 @@ import time
 import traceback
 
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
+import entity_scenarios  # noqa: E402
 import harness  # noqa: E402
 import kv_scenarios  # noqa: E402
 import scenarios  # noqa: E402
 import soak  # noqa: E402
 
-SUITES = {"nodes": scenarios.TABLE, "kv": kv_scenarios.TABLE, "soak": soak.TABLE}
+SUITES = {"nodes": scenarios.TABLE, "kv": kv_scenarios.TABLE, "entities": entity_scenarios.TABLE,
+          "soak": soak.TABLE}
 
 
 def run_one(name, fn, build):
