@@ -217,6 +217,7 @@ struct relay {
     struct admin *admin;
     ht_call call;
     char ref[REF_MAX];
+    ht_ref spare; /* is described instead, if the first node does not answer */
 };
 
 static struct relay *relay_new(const struct asked *asked, const char *ref)
@@ -361,6 +362,9 @@ not_described(ht_actor *self, ht_call call, ht_err err, const char *reason)
     send_answer(self, call, &out);
 }
 
+static ht_err
+describe_remote(const struct asked *asked, ht_ref ref, ht_ref spare);
+
 /* Passes on what the other node's administration has answered. */
 static void on_described(ht_actor *self, const ht_reply *reply, void *arg)
 {
@@ -369,7 +373,11 @@ static void on_described(ht_actor *self, const ht_reply *reply, void *arg)
     relay->admin->relays--;
     if (reply->err == HT_OK) {
         (void)ht_reply_ok(self, relay->call, reply->data, reply->len);
-    } else {
+    } else if (ht_ref_is_none(relay->spare) ||
+               describe_remote(&(struct asked){.admin = relay->admin,
+                                               .self = self,
+                                               .call = relay->call},
+                               relay->spare, (ht_ref){0}) != HT_OK) {
         not_described(self, relay->call, reply->err, reply->reason);
     }
 }
@@ -377,7 +385,8 @@ static void on_described(ht_actor *self, const ht_reply *reply, void *arg)
 /* Asks the actor's node, which has the descriptors. */
 static ht_err describe_elsewhere(const struct asked *asked,
                                  const char *node_name,
-                                 const Hardtack__Admin__Target *target)
+                                 const Hardtack__Admin__Target *target,
+                                 ht_ref spare)
 {
     struct relay *relay = relay_new(asked, "");
     ht_args args = HT_ARGS_INIT;
@@ -387,6 +396,7 @@ static ht_err describe_elsewhere(const struct asked *asked,
     if (relay == NULL) {
         return HT_EBUSY;
     }
+    relay->spare = spare;
     ht_args_message(&args, &target->base);
     err = args.err;
     if (err == HT_OK) {
@@ -396,6 +406,19 @@ static ht_err describe_elsewhere(const struct asked *asked,
     }
     ht_args_fini(&args);
     return relay_sent(asked->self, relay, err, call);
+}
+
+static ht_err
+describe_remote(const struct asked *asked, ht_ref ref, ht_ref spare)
+{
+    Hardtack__Admin__Target there = HARDTACK__ADMIN__TARGET__INIT;
+    char node_name[REF_MAX];
+
+    /* Copied, because it is lent until the next call in this thread. */
+    snprintf(node_name, sizeof(node_name), "%s",
+             ht_ref_node_name(asked->admin->node, ref));
+    there.pid = ref.pid;
+    return describe_elsewhere(asked, node_name, &there, spare);
 }
 
 static ht_err describe_here(const struct asked *asked, ht_ref ref)
@@ -414,15 +437,22 @@ static ht_err describe_here(const struct asked *asked, ht_ref ref)
     return err;
 }
 
-/* Finds an actor that has the service of an entity's type. */
-static ht_err
-resolve_type(struct asked *asked, const char *name, ht_ref *ret_ref)
+/* Finds an actor that has the service of an entity's type, and a second one if
+ * there is any: the node of the first may just have died. */
+static ht_err resolve_type(struct asked *asked,
+                           const char *name,
+                           ht_ref *ret_ref,
+                           ht_ref *ret_spare)
 {
     char host[HTI_NAME_BYTES_MAX + 1];
     int len = (int)strcspn(name, "/");
+    ht_ref two[2] = {{0}};
 
     snprintf(host, sizeof(host), HT_ENTITY_HOST "%.*s", len, name);
     *ret_ref = ht_find(asked->admin->node, host);
+    (void)ht_group_members(asked->admin->node, HT_ENTITIES,
+                           host + strlen(HT_ENTITY_HOST), two, 2);
+    *ret_spare = ht_ref_equal(two[0], *ret_ref) ? two[1] : two[0];
     return !ht_ref_is_none(*ret_ref)
                ? HT_OK
                : say(asked, HT_ENOPROC, "no node hosts the type of \"%s\"",
@@ -433,16 +463,15 @@ static ht_err describe(struct asked *asked, const Hardtack__Admin__Target *in)
 {
     Hardtack__Admin__Target there = HARDTACK__ADMIN__TARGET__INIT;
     ht_node *node = asked->admin->node;
-    const char *node_name;
-    ht_ref ref;
+    ht_ref ref, spare = {0};
     ht_err err;
 
     if (is_elsewhere(asked, in)) {
         there.name = in->name;
         there.node = in->node;
-        return describe_elsewhere(asked, in->node, &there);
+        return describe_elsewhere(asked, in->node, &there, spare);
     }
-    err = is_entity(in) ? resolve_type(asked, in->name, &ref)
+    err = is_entity(in) ? resolve_type(asked, in->name, &ref, &spare)
                         : resolve(asked, in, &ref);
     if (err != HT_OK) {
         return err;
@@ -450,11 +479,7 @@ static ht_err describe(struct asked *asked, const Hardtack__Admin__Target *in)
     if (ref.node == hti_rt_local_handle(node)) {
         return describe_here(asked, ref);
     }
-    /* Copied, because it is lent until the next call in this thread. */
-    node_name = hti_arena_text(asked->memory, ht_ref_node_name(node, ref));
-    there.pid = ref.pid;
-    return node_name != NULL ? describe_elsewhere(asked, node_name, &there)
-                             : HT_ENOMEM;
+    return describe_remote(asked, ref, spare);
 }
 
 static void on_describe(struct asked *asked, const void *in)

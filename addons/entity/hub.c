@@ -304,6 +304,7 @@ static ht_err describe(ht_node *node, const ht_actor_spec *entity)
 {
     char name[sizeof(HT_ENTITY_HOST) + HTE_TYPE_MAX];
     ht_behavior *own = malloc(sizeof(*own));
+    ht_ref ref;
     ht_err err;
 
     if (own == NULL) {
@@ -315,9 +316,12 @@ static ht_err describe(ht_node *node, const ht_actor_spec *entity)
     (void)snprintf(name, sizeof(name), HT_ENTITY_HOST "%s", entity->name);
     err = ht_spawn(node,
                    &(ht_actor_spec){.name = name, .behavior = own, .arg = own},
-                   NULL);
+                   &ref);
     if (err != HT_OK) {
         free(own);
+    } else {
+        /* Without the group it is still found by its name. */
+        (void)!ht_group_join(node, HT_ENTITIES, entity->name, ref);
     }
     return err;
 }

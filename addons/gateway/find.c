@@ -55,6 +55,26 @@ static ht_err find_host(struct gw_op *op, char reason[GW_REASON_MAX])
 
 /* ---- what it understands ------------------------------------------------ */
 
+static ht_err error_of(const Hardtack__Admin__Description *description)
+{
+    return strcmp(description->error, ht_errname(HT_ENOPROC)) == 0 ? HT_ENOPROC
+                                                                   : HT_ENOCONN;
+}
+
+/* Another host of an entity's type may have another version of the service. */
+static bool is_about_ref(const struct gw_op *op,
+                         const Hardtack__Admin__Description *description)
+{
+    ht_ref ref;
+
+    if (!op->entity || description == NULL) {
+        return !op->by_name;
+    }
+    return ht_ref_parse(op->client->loop->node, description->ref, &ref) ==
+               HT_OK &&
+           ht_ref_equal(ref, op->ref);
+}
+
 /* Learns from the answer of the target's node.  HT_ENOPROC: there is no such
  * actor.  Other errors say nothing about it. */
 static ht_err understand(struct gw_op *op, const ht_reply *reply)
@@ -67,7 +87,7 @@ static ht_err understand(struct gw_op *op, const ht_reply *reply)
         description = (void *)ht_read_message(
             &reader, &hardtack__admin__description__descriptor);
         err = ht_read_end(&reader) != HT_OK     ? HT_EPROTO
-              : description->error[0] != '\0'   ? HT_ENOPROC
+              : description->error[0] != '\0'   ? error_of(description)
               : description->service[0] == '\0' ? HT_EUNSUPPORTED
                                                 : HT_OK;
     } else if (err == HT_ENOPROC || err == HT_ENOVARIANT) {
@@ -86,7 +106,7 @@ static ht_err understand(struct gw_op *op, const ht_reply *reply)
     if (op->service == NULL) {
         return HT_ENOMEM;
     }
-    if (!op->by_name) {
+    if (is_about_ref(op, description)) {
         gw_services_add(&op->client->loop->services, op->ref, op->service);
     }
     return HT_OK;
@@ -111,7 +131,11 @@ static ht_err ask(struct gw_op *op)
     ht_args args = HT_ARGS_INIT;
     ht_err err;
 
-    if (op->by_name) {
+    if (op->entity) {
+        /* Our own node asks a second host if the first does not answer. */
+        target.name = (char *)op->target.name;
+        node_name = NULL;
+    } else if (op->by_name) {
         target.name = (char *)op->target.name;
         target.node = op->target.node;
     } else {
@@ -121,9 +145,9 @@ static ht_err ask(struct gw_op *op)
     ht_args_message(&args, &target.base);
     err = args.err;
     if (err == HT_OK) {
-        err = ht_call_name_async(client->self, node_name, ADMIN, "Describe",
-                                 args.data, args.len, ASK_MS, on_answer, client,
-                                 NULL);
+        err = ht_call_name_async(
+            client->self, node_name, ADMIN, "Describe", args.data, args.len,
+            op->entity ? 2 * ASK_MS : ASK_MS, on_answer, client, NULL);
     }
     ht_args_fini(&args);
     client->asking = err == HT_OK;

@@ -46,7 +46,8 @@ struct ProtobufCMessageDescriptor;
 struct ht_entity_storage;
 
 /** This, and then a type's name, is the name of an actor on each node that
- *  hosts the type.  Tools ask it for the description of the type's service. */
+ *  hosts the type.  Tools ask it for the description of the type's service.
+ *  These actors form a group of the type's name in the scope HT_ENTITIES. */
 #define HT_ENTITY_HOST "hardtack.entity."
 
 /* ---- a node's part ------------------------------------------------------ */

@@ -177,6 +177,17 @@ def only_host_killed(scene):
         hosts.start(1)
 
 
+def first_call_after_a_fault(scene):
+    """JSON needs the type's description, for which the frozen node is asked first."""
+    hosts = Hosts(scene)
+    caller = hosts.caller("--gateway-port", "any", "--gateway-public", "tally/*")
+    ws = WebSocket(caller.gateway)
+    hosts.nodes[1].signal(signal.SIGSTOP)
+    ws.send(to="tally/web", method="Add", timeout_ms=60000)
+    equal(count(caller, "tally/shell", "Add"), 1)
+    equal(ws.get(60).get("payload", {}).get("n"), 1)
+
+
 def postgres(scene):
     server = Postgres(scene)
     hosts = Hosts(scene, server.conninfo)
@@ -189,4 +200,4 @@ def postgres(scene):
 
 TABLE = [(fault.__name__, of_follower_and_leader(fault)) for fault in (kill, freeze, cut)] + [
     (scenario.__name__, scenario)
-    for scenario in (postgres, rolling_restart, only_host_killed, commands, clients, alone)]
+    for scenario in (postgres, rolling_restart, only_host_killed, first_call_after_a_fault, commands, clients, alone)]
