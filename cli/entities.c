@@ -60,7 +60,10 @@ static void add_duration(struct table *table, bool known, uint64_t ms)
 
 static uint64_t wall_ms(void)
 {
-    return (uint64_t)time(NULL) * 1000;
+    struct timespec now;
+
+    (void)clock_gettime(CLOCK_REALTIME, &now);
+    return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
 }
 
 /* The clocks of two machines may differ. */
