@@ -6,7 +6,7 @@ import os
 import subprocess
 
 from harness import LIMIT_S, Failed, Skipped, equal, until
-from kv_harness import FAST, HERE, Store
+from kv_harness import HERE, Store
 
 
 class Postgres:
@@ -29,6 +29,8 @@ class Postgres:
 
 class Hosts(Store):
     """Members of a store that also host entities."""
+    # Links keep their default times: a lease ends long before a silent node is given up.
+    options = ["--redial-max", "200ms"]
 
     def __init__(self, scene, conninfo="", only=None, **kwargs):
         """only: the index of the one that hosts, instead of all."""
@@ -42,7 +44,7 @@ class Hosts(Store):
 
     def caller(self, *args):
         """A node that is no member and hosts nothing, with cables that are never cut."""
-        node = self.scene.node("caller", "--load", self.scene.plugin("entity") + ":none", *FAST, *args,
+        node = self.scene.node("caller", "--load", self.scene.plugin("entity") + ":none", *self.options, *args,
                                *[word for n in self.nodes.values() for word in ("--connect", n.address())])
         node.sees(*self.nodes.values())
         return node

@@ -131,6 +131,7 @@ class Namespaces:
 
 class Store:
     """Nodes 1, 2, ... with a member each."""
+    options = FAST
 
     def __init__(self, scene, size=3, network=None, directories=None,
                  settings=""):
@@ -153,7 +154,7 @@ class Store:
         return self.directories.get(index, self.scene.path("store%d" % index))
 
     def arguments(self, index):
-        args = ["--kv-directory", self.directory(index), *FAST]
+        args = ["--kv-directory", self.directory(index), *self.options]
         if index == 1:
             args.append("--kv-bootstrap")
         return args + self.network.dial(
