@@ -9,7 +9,5 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)),
 import run  # noqa: E402
 import scenes  # noqa: E402
 
-run.scenarios = scenes
-
 if __name__ == "__main__":
-    sys.exit(run.main())
+    sys.exit(run.main({"chat": scenes.TABLE}))

@@ -10,13 +10,7 @@ import run  # noqa: E402
 import clients  # noqa: E402
 import seen  # noqa: E402
 
-
-class Scenarios:
-    TABLE = clients.TABLE + [(name, clients.to_the_end(scenario))
-                             for name, scenario in seen.TABLE]
-
-
-run.scenarios = Scenarios
+TABLE = clients.TABLE + [(name, clients.to_the_end(scenario)) for name, scenario in seen.TABLE]
 
 if __name__ == "__main__":
-    sys.exit(run.main())
+    sys.exit(run.main({"gateway": TABLE}))

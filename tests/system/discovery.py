@@ -3,6 +3,7 @@
 import os
 import shutil
 import signal
+import socket
 import subprocess
 from http.client import HTTPConnection
 
@@ -110,6 +111,17 @@ def name_server(scene, address, *args, prefix=()):
         stderr=subprocess.DEVNULL)
     scene.cleanups.append(lambda: (server.kill(), server.wait()))
     return server
+
+
+def answers_dns(address):
+    with socket.socket(type=socket.SOCK_DGRAM) as s:
+        s.settimeout(1)
+        try:
+            s.connect((address, 53))
+            s.send(bytes.fromhex("0001 0100 0001 0000 0000 0000 017800 0001 0001"))  # A of "x"
+            return bool(s.recv(512))
+        except OSError:
+            return False
 
 
 def srv_records(scene):
@@ -240,6 +252,8 @@ def kubernetes(scene):
                          "search default.svc.cluster.local svc.cluster.local\n" % here,
                          0o644)
     server = name_server(scene, here, "--addn-hosts=" + answers)
+    # A SIGHUP would end the name server before it is ready.
+    until("the name server answers", lambda: answers_dns(here))
     nodes = [start(i, i + 1) for i in range(pods["spec"]["replicas"])]
     for i, node in enumerate(nodes):
         node.sees(*(n for n in nodes if n is not node))

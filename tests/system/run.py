@@ -46,15 +46,15 @@ def run_one(name, fn, build):
         word, name, time.monotonic() - began, why or scene.note, more)
 
 
-def main():
+def main(suites):
     parser = argparse.ArgumentParser()
     parser.add_argument("--build", default="build/debug")
-    parser.add_argument("--suite", choices=SUITES, default="nodes")
+    parser.add_argument("--suite", choices=suites, default=next(iter(suites)))
     parser.add_argument("--jobs", type=int, default=2 * os.cpu_count())
     parser.add_argument("--list", action="store_true")
     parser.add_argument("names", nargs="*")
     options = parser.parse_args()
-    table = SUITES[options.suite]
+    table = suites[options.suite]
     if options.list:
         print("\n".join(name for name, _ in table))
         return 0
@@ -75,4 +75,4 @@ def main():
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    sys.exit(main(SUITES))
