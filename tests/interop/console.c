@@ -235,10 +235,11 @@ static void do_spawn(const struct command *c)
 {
     ht_node *node = c->console->node;
     bool unnamed = strcmp(c->args[1], "-") == 0;
+    bool usual = strcmp(c->args[1], "usual") == 0;
     /* Tests flood it, and send it the largest frames. */
     ht_actor_spec spec = {.name = unnamed ? NULL : c->args[1],
-                          .mailbox_messages_max = MAILBOX_MSG_MAX,
-                          .mailbox_bytes_max = MAILBOX_MAX};
+                          .mailbox_messages_max = usual ? 0 : MAILBOX_MSG_MAX,
+                          .mailbox_bytes_max = usual ? 0 : MAILBOX_MAX};
     ht_ref ref;
     ht_err err = spawn_kind(node, c->args[0], c->args[1], &spec, &ref);
 

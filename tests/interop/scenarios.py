@@ -417,6 +417,21 @@ def flood(cluster, ka, kb):
         equal("received", me.do("call", group, "SeqCheck", 30000), str(count))
 
 
+def bursts(cluster, ka, kb):
+    """A Rust node cannot be told to stop, and loses nothing at a mailbox with the default limits."""
+    a, b = pair(cluster, ka, kb)
+    for me, other, group in both_ways(a, b):
+        if me.kind == "c":
+            continue
+        group += "-usual"
+        other.do("spawn", "probe", "usual", group)
+        joined(me, group)
+        for command in [me.begin("call", group, "EchoBytes", 60000, "@10000") for _ in range(1000)]:
+            check("answer", me.finish(command, 60).startswith("@10000:"))
+        me.finish(me.begin("flood", group, 100000), 60)
+        equal("received", me.finish(me.begin("call", group, "SeqCheck", 60000), 60), "100000")
+
+
 def crossing_calls(cluster, ka, kb):
     """Hundreds of calls in flight both ways at once; each gets its own answer."""
     a, b = pair(cluster, ka, kb)
@@ -550,7 +565,7 @@ def rust_example(cluster, _):
 
 PAIRS = [handshake, handshake_cookies, wrong_cookie, simultaneous, duplicate_dials, peer_killed, peer_quits,
          groups_before, groups_after, same_name, casts, casts_special, casts_text, calls, calls_special, calculator,
-         timeouts, actor_death, large, flood, crossing_calls, tls, tls_mutual, transitive, isolated]
+         timeouts, actor_death, large, flood, bursts, crossing_calls, tls, tls_mutual, transitive, isolated]
 SINGLES = [self_dial]
 
 # With the programs of examples/rust-peer, if they are built.
