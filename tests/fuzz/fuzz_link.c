@@ -6,6 +6,7 @@
  * The hostile peer is a real node, into whose streams the frames are put.
  *
  * Input: steps of three bytes: what to do, and two arguments. */
+#include <endian.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -100,6 +101,9 @@ static void send_ack(uint8_t x, uint8_t y)
     m.received =
         near(hostile_link() != NULL ? hostile_link()->received : 0, x, y);
     m.last = x >= 224;
+    m.has_every = (x & 4) != 0;
+    m.has_handled = m.has_ended = (x & 8) != 0;
+    m.every = m.handled = m.ended = near(0, x / 16, y);
     send_in_stream(EXTENSION(ACK, ack, &m));
 }
 
@@ -158,6 +162,22 @@ static void send_casts(uint8_t x, uint8_t y)
     }
 }
 
+/* To members twice, to nobody, and with a part of a pid at the end. */
+static void send_group_cast(uint8_t x, uint8_t y)
+{
+    const uint64_t some[] = {narrow.pid, probes[VICTIM].ref.pid, 0, UINT64_MAX};
+    uint64_t pids[32];
+    const struct hti_wire_cast cast = {
+        .variant = {"x", 1},
+        .what = {zeros, (size_t)y * 32},
+        .to_many = {pids, x < 192 ? x / 8u * 8 : x}};
+
+    for (unsigned i = 0; i < 32; i++) {
+        pids[i] = htole64(some[(y >> i % 4 * 2) % 4]);
+    }
+    send_in_stream(hti_frame_cast(&cast, 0));
+}
+
 /* ---- what else happens -------------------------------------------------- */
 
 static void cast_to_group(uint8_t x, uint8_t y)
@@ -210,9 +230,9 @@ static void let_time_pass(uint8_t x, uint8_t y)
 }
 
 static void (*const steps[])(uint8_t x, uint8_t y) = {
-    let_time_pass, send_from,    send_ack,  send_mailbox,
-    send_leave,    send_ask,     send_tell, send_casts,
-    cast_to_group, victim_sends, disturb,   break_third,
+    let_time_pass, send_from,   send_ack,        send_mailbox,  send_leave,
+    send_ask,      send_tell,   send_casts,      cast_to_group, victim_sends,
+    disturb,       break_third, send_group_cast,
 };
 
 /* ---- a run -------------------------------------------------------------- */
