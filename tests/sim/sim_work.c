@@ -497,8 +497,12 @@ void sim_work_act(struct sim_node *n)
     static const char *const orders[] = {"call", "cast", "monitor", "stop",
                                          "compute"};
     unsigned what = sim_below(n->sim, 21);
+    /* More workers begin than end, which would slow a long run down. */
+    bool has_enough =
+        n->sim->sick != NULL &&
+        ht_group_local_members(n->node, NULL, "group0", NULL, 0) > 1;
 
-    if (what < 3 && !n->hidden && !n->draining) {
+    if (what < 3 && !n->hidden && !n->draining && !has_enough) {
         spawn_worker(n);
     } else if (what < 5) {
         disturb(n, what == 3);

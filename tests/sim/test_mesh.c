@@ -85,6 +85,6 @@ static void test_after_an_outage_of_ten_minutes(void **state)
     }
 }
 
-CHECK_MAIN(cmocka_unit_test(test_one_loses_half_of_its_packets),
-           cmocka_unit_test(test_one_stands_still_half_of_the_time),
+CHECK_MAIN(cmocka_unit_test(test_one_stands_still_half_of_the_time),
+           cmocka_unit_test(test_one_loses_half_of_its_packets),
            cmocka_unit_test(test_after_an_outage_of_ten_minutes))
