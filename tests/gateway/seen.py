@@ -405,6 +405,7 @@ def top_in_a_terminal(scene):
             or len(clocks) > 2))
         a.process.send_signal(signal.SIGCONT)
         b.kill()
+        a.logged('HT-NODE-DOWN name="b@test"')  # until then the link is only broken
         until("that b is gone", lambda: shows("1 of 2 nodes up", "down"))
         os.write(master, b"q")
         equal(p.wait(20), 0)
