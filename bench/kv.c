@@ -22,6 +22,7 @@
 
 #include "hardtack/kv.pb-c.h"
 
+#define SAMPLES_MAX  (1u << 21)
 #define KEYS         10000u
 #define STORE        "hardtack.kv"
 #define FILL_CLIENTS 64

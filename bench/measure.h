@@ -11,7 +11,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#define SAMPLES_MAX (1u << 21)
+#define SAMPLES_MAX (1u << 20)
 
 /* A contestant without back pressure sends so many casts, about as much as an
  * outbox takes, and then waits for the receiver's count. */
