@@ -22,10 +22,15 @@ ht_err hti_view_of(ht_ref to,
     if (!hti_utf8_valid(variant, len)) {
         return HT_EINVAL;
     }
-    *ret_view = (struct hti_view){.variant = {variant, len},
-                                  .args = {args, args_len},
-                                  .node = to.node,
-                                  .to = to.pid};
+    /* Member by member: gcc would clear the whole struct first, by a call. */
+    ret_view->variant = (ht_bytes){variant, len};
+    ret_view->args = (ht_bytes){args, args_len};
+    ret_view->metadata = ret_view->to_name = (ht_bytes){0};
+    ret_view->node = to.node;
+    ret_view->to = to.pid;
+    ret_view->from = ret_view->via = 0;
+    ret_view->owner = NULL;
+    ret_view->above = NULL;
     return HT_OK;
 }
 

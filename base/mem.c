@@ -251,7 +251,10 @@ static struct block *block_take(uint32_t class)
     block = list->first;
     list->first = block->next;
     list->count--;
-    __builtin_prefetch(list->first, 1);
+    /* The next block has often left the first cache, and is written soon. */
+    for (uintptr_t at = 0; at < 3 * 64; at += 64) {
+        __builtin_prefetch((void *)((uintptr_t)list->first + at), 1);
+    }
     return block;
 }
 
