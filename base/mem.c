@@ -50,17 +50,18 @@ void hti_alloc_fail_after(long n)
 
 /* Classes of 64, 96, 128, 192, 256, ... bytes, head included. */
 #define CLASS_MIN_SHIFT 6
-#define CLASS_MAX_SHIFT                                                        \
-    17 /* 64 KiB and a head, for frames: see hti_buf_new() */
-#define CLASS_COUNT     (2 * (CLASS_MAX_SHIFT - CLASS_MIN_SHIFT) + 1)
-#define CLASS_NONE      UINT32_MAX /* too large: use malloc directly */
-#define BATCH_BYTES     16384
-#define BATCH_MAX       64
-#define BATCH_MIN       4
-#define DEPOT_BYTES_MAX (4u * 1024 * 1024)
+#define CLASS_MAX_SHIFT 21 /* for large messages: see hti_buf_new() */
+/* A larger block is a batch by itself, and only the depot keeps it. */
+#define THREAD_BYTES_MAX (128 * 1024)
+#define CLASS_COUNT      (2 * (CLASS_MAX_SHIFT - CLASS_MIN_SHIFT) + 1)
+#define CLASS_NONE       UINT32_MAX /* too large: use malloc directly */
+#define BATCH_BYTES      16384
+#define BATCH_MAX        64
+#define BATCH_MIN        4
+#define DEPOT_BYTES_MAX  (4u * 1024 * 1024)
 
-#define MAGIC_USED      0x48544d55u
-#define MAGIC_FREE      0x48544d46u
+#define MAGIC_USED       0x48544d55u
+#define MAGIC_FREE       0x48544d46u
 
 struct block {
     uint32_t class;
@@ -124,6 +125,9 @@ static unsigned class_batch(uint32_t class)
 {
     size_t n = BATCH_BYTES / class_bytes(class);
 
+    if (class_bytes(class) > THREAD_BYTES_MAX) {
+        return 1;
+    }
     return n > BATCH_MAX ? BATCH_MAX : n < BATCH_MIN ? BATCH_MIN : (unsigned)n;
 }
 
@@ -294,6 +298,11 @@ void hti_free(void *data)
         return;
     }
     list = &c->lists[block->class];
+    if (list->batch == 1) {
+        block->next = NULL;
+        depot_put(block->class, block);
+        return;
+    }
     if (list->count == list->batch) {
         if (list->spare != NULL) {
             depot_put(block->class, list->spare);
