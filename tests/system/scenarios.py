@@ -666,7 +666,9 @@ NOBODY = 65534
 def program_for_all(scene):
     """The program where another user may run it."""
     program = os.path.join(scene.dir, "hardtack")
-    shutil.copy(scene.program, program)
+    # Not in this process: the child of another scenario would inherit the open
+    # file for a moment, and a file that is open for writing cannot be run.
+    subprocess.run(["install", "-m", "755", scene.program, program], check=True)
     os.chmod(scene.dir, 0o711)
     return program
 
