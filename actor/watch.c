@@ -21,9 +21,9 @@ struct hti_watch {
     ht_watch_fn on_ready;
     void *arg;
     void *host_watch;
-    bool queued;  /* the item is in the mailbox */
+    bool queued;  /* the item is in the mailbox, or its callback runs */
     bool paused;  /* and nobody looks at fd until it has been handled */
-    bool removed; /* freed when the item is popped */
+    bool removed; /* freed when it is no longer queued */
 };
 
 static struct hti_watch *watch_find(ht_actor *self, int fd)
@@ -160,26 +160,41 @@ void hti_rt_fd_ready(ht_node *node, void *token, int events)
     }
 }
 
-ht_err hti_watch_run(ht_actor *self, struct hti_watch *w)
+/* Another thread may have run the loop during the callback, and seen bytes that
+ * the callback has read since.  Forget that, or the next callback would block
+ * in read().  If the descriptor is still ready, the loop says so again. */
+static ht_err watch_again(struct hti_watch *w)
 {
     struct hti_use use;
-    struct hti_sched *here = hti_use(self->node, &use);
-    int events = w->ready & w->events;
+    struct hti_sched *here = hti_use(w->node, &use);
     ht_err err = HT_OK;
 
     w->queued = false;
     w->ready = 0;
     if (w->removed) {
         hti_free(w);
-        w = NULL;
     } else if (w->paused) {
         w->paused = false;
         err = host_watch(w, here->index, w->events);
     }
     hti_unuse(&use);
-    return w != NULL && err == HT_OK && events != 0
-               ? w->on_ready(self, w->fd, events, w->arg)
-               : err;
+    return err;
+}
+
+ht_err hti_watch_run(ht_actor *self, struct hti_watch *w)
+{
+    struct hti_use use;
+    ht_err err = HT_OK, again;
+    int events;
+
+    (void)hti_use(self->node, &use);
+    events = w->removed ? 0 : w->ready & w->events;
+    hti_unuse(&use);
+    if (events != 0) {
+        err = w->on_ready(self, w->fd, events, w->arg);
+    }
+    again = watch_again(w);
+    return err != HT_OK ? err : again;
 }
 
 void hti_watch_bounce(struct hti_watch *w)

@@ -227,6 +227,38 @@ static void test_the_others_go_on(void **state)
     TRACER_CHECK(&busy, "ready ");
 }
 
+/* The loop sees the descriptor again before the first callback has read it. */
+static ht_err read_late(ht_actor *self, int fd, int events, void *arg)
+{
+    unsigned *calls = arg;
+
+    (void)self;
+    if (++*calls == 1) {
+        hti_sched_lose(one.node);
+        host_ready(&one, fd, events);
+    }
+    return HT_OK;
+}
+
+static void watch_to_read_late(ht_actor *self, void *calls)
+{
+    CHECK_OK(ht_watch(self, 7, HT_READ, read_late, calls));
+}
+
+static void test_what_was_read_is_not_reported(void **state)
+{
+    unsigned calls = 0;
+
+    (void)state;
+    tracer_spawn(one.node, &busy, NULL);
+    tracer_do(one.node, &busy, watch_to_read_late, &calls);
+    host_run(&one);
+    host_ready(&one, 7, HT_READ);
+    host_run(&one);
+    assert_int_equal(calls, 1);
+    CHECK(host_watched(&one, 7) == HT_READ);
+}
+
 static void end_slowly(ht_actor *self, struct tracer *tracer)
 {
     (void)self;
@@ -531,6 +563,7 @@ static int setup_without_barrier(void **state)
 CHECK_MAIN(
     cmocka_unit_test(test_one_thread_has_a_scheduler),
     ONE(test_the_others_go_on),
+    ONE(test_what_was_read_is_not_reported),
     ONE(test_an_end_that_takes_long),
     ONE(test_settled_actors_wait_for_each_other),
     cmocka_unit_test(test_a_thread_stays_with_a_slow_actor),
