@@ -34,6 +34,8 @@ WARN := -Wall -Wextra -Wpedantic -Wshadow -Wconversion -Wstrict-prototypes \
 # gcc for x86 clears a struct of 80 bytes or more by `rep stos`, which takes longer
 # to start than a message takes to decode.
 TUNE := $(shell $(CC) -mstringop-strategy=libcall -fsyntax-only -xc /dev/null 2>/dev/null && echo -mstringop-strategy=libcall)
+# gcc 12 joins two stores into one by way of the stack, and that load must wait for them.
+TUNE += -fno-tree-slp-vectorize
 CPPFLAGS_ALL = -D_GNU_SOURCE -DHT_VERSION='"$(VERSION)"' -Iinclude $(ROOT) \
         -isystem $(BUILD) -isystem $(FETCHED)/include $(if $(IPSEC_MB),-DHTI_WITH_IPSEC_MB) $(shell $(PKG_CONFIG) --cflags $(DEPS) $(CLI_DEPS) 2>/dev/null) \
         $(PG_CFLAGS)

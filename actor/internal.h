@@ -30,6 +30,11 @@
 #include "base/mpsc.h"
 #include "base/spin.h"
 
+/* For the path of a message.  Into a flat function the compiler copies all that
+ * it calls, but for what is rare: that would only take its registers. */
+#define HTI_FLAT __attribute__((flatten))
+#define HTI_RARE __attribute__((noinline))
+
 struct hti_answer;
 struct hti_directory;
 struct hti_flight;
@@ -60,7 +65,7 @@ struct hti_alarm {
 STAILQ_HEAD(hti_run_queue, ht_actor);
 
 struct hti_sched {
-    ht_node *node;
+    _Alignas(128) ht_node *node; /* cores fetch cache lines in pairs */
     unsigned index;
 
     struct hti_spin lock; /* of the run queue */
@@ -70,6 +75,7 @@ struct hti_sched {
     struct hti_run_queue parked;
     _Atomic bool apart;      /* there is such a callback; written under lock */
     _Atomic unsigned queued; /* length; written under lock */
+    _Atomic unsigned following;   /* how many of them: see follow.c */
     _Atomic uint64_t actor_turns; /* whether it moves on: see steal */
 
     /* its own thread only */
@@ -124,6 +130,13 @@ enum hti_run_state {
     HTI_RUN_RUNNING, /* in the hands of its runner */
 };
 
+/* Whether an actor does little but send to one other: see follow.c. */
+enum hti_flood {
+    HTI_FLOOD_NONE,
+    HTI_FLOOD_SEEN,    /* it has sent much; its next turn is timed */
+    HTI_FLOOD_FOLLOWS, /* it runs on the receiver's scheduler */
+};
+
 /* hti_actor_control() */
 #define HTI_CONTROL_STOP  1u
 #define HTI_CONTROL_KILL  2u
@@ -166,6 +179,7 @@ struct ht_actor {
     _Atomic bool pinned;  /* runs on its home scheduler only */
     bool settled;         /* pinned for life, by ht_actor_spec.scheduler */
     _Atomic bool waiters; /* there are some of ht_notify_writable() */
+    uint8_t flood;        /* enum hti_flood; (run), or whoever queues it */
     ht_node *node;
     uint32_t index;
     uint32_t generation;               /* (run) */
@@ -300,6 +314,10 @@ struct hti_thread {
     bool apart;      /* lost, and settled actors wait for its end */
     ht_actor *actor; /* whose callback runs */
     struct hti_worker *worker; /* in a turn; NULL: nobody can take that */
+    /* Of the actor's turn that runs: see follow.c. */
+    const ht_actor *flooded; /* the long mailbox that it sent to last */
+    unsigned floods;         /* messages to that one in a row */
+    uint64_t began_ns;
 };
 extern _Thread_local struct hti_thread hti_thread;
 
@@ -327,10 +345,20 @@ ht_err hti_scheds_new(ht_node *node);
 void hti_scheds_free(ht_node *node);
 /* Take the alarms that other threads have handed back. */
 void hti_sched_take_back(struct hti_sched *sched);
-/* Something was pushed: have the slot's runner look, or make it runnable. */
-void hti_actor_wake(ht_actor *actor);
 /* Put a slot that is QUEUED, and has no runner, into a run queue. */
 void hti_schedule(ht_actor *actor);
+/* Something was pushed: have the slot's runner look, or make it runnable. */
+static inline void hti_actor_wake(ht_actor *a)
+{
+    /* If it is QUEUED, its runner will first say RUNNING and then look, so the
+     * next of many messages costs a load.  All of it is sequentially
+     * consistent: what we pushed comes before this load, that before the
+     * RUNNING that follows what we read, and that before the look. */
+    if (atomic_load(&a->run_state) != HTI_RUN_QUEUED &&
+        atomic_exchange(&a->run_state, HTI_RUN_QUEUED) == HTI_RUN_IDLE) {
+        hti_schedule(a);
+    }
+}
 /* Reads the clock. */
 uint64_t hti_now(ht_node *node);
 /* timeout_ms from now; UINT64_MAX for HT_INFINITE. */
@@ -352,11 +380,11 @@ static inline ht_actor *hti_slot_at(const ht_node *node, uint32_t index)
 {
     struct ht_actor *chunk;
 
-    if (index == 0 || index > atomic_load_explicit(&node->slots_count,
-                                                   memory_order_acquire)) {
+    index--; /* 0 becomes too large */
+    if (index >=
+        atomic_load_explicit(&node->slots_count, memory_order_acquire)) {
         return NULL;
     }
-    index--;
     chunk = atomic_load_explicit(&node->slots[index / HTI_SLOT_CHUNK],
                                  memory_order_acquire);
     return &chunk[index % HTI_SLOT_CHUNK];
@@ -372,7 +400,7 @@ static inline ht_actor *hti_actor_find(const ht_node *node, uint64_t pid)
 {
     ht_actor *a = hti_slot_of(node, pid);
 
-    if (a == NULL || pid == 0 ||
+    if (a == NULL ||
         atomic_load_explicit(&a->pid, memory_order_acquire) != pid) {
         return NULL;
     }
@@ -425,6 +453,25 @@ ht_err hti_actor_control(ht_node *node,
 unsigned hti_actor_turn(ht_actor *actor, unsigned limit);
 /* The runner is done: the slot is IDLE, or in a run queue if there is more. */
 void hti_actor_let_go(ht_actor *actor);
+
+/* ---- senders that follow their receiver (follow.c) ---------------------- */
+
+#define HTI_FLOOD_MESSAGES 32 /* a mailbox with so many is long */
+
+/* This thread sends to a long mailbox. */
+static inline void hti_flood_count(const ht_actor *to, unsigned messages)
+{
+    if (hti_thread.flooded != to) {
+        if (to->node != hti_thread.node) {
+            return;
+        }
+        hti_thread.flooded = to;
+        hti_thread.floods = 0;
+    }
+    hti_thread.floods += messages;
+}
+/* Decide where the actor runs next, after a turn of so many items. (run) */
+void hti_flood_judge(ht_actor *actor, unsigned handled);
 
 /* ---- descriptors (watch.c) ---------------------------------------------- */
 

@@ -35,7 +35,7 @@ static struct hti_letter *letter_of(struct hti_item *item)
     return HTI_CONTAINER(item, struct hti_letter, item);
 }
 
-static void bounce(ht_node *node, struct hti_item *item)
+static HTI_RARE void bounce(ht_node *node, struct hti_item *item)
 {
     switch (item->kind) {
     case HTI_ITEM_MESSAGE:
@@ -87,7 +87,7 @@ void hti_post_to_slot(ht_node *node, uint64_t pid, struct hti_item *item)
 
 /* The runner may have seen the load with this charge, and wait for it to fall:
  * have it look again. */
-static void uncharge(ht_actor *a, uint64_t charge)
+static HTI_RARE void uncharge(ht_actor *a, uint64_t charge)
 {
     atomic_fetch_sub(&a->load, charge);
     if (atomic_load(&a->control) != 0 || atomic_load(&a->waiters)) {
@@ -101,7 +101,7 @@ void hti_count_dropped(ht_actor *a)
     atomic_fetch_add_explicit(&a->node->dropped, 1, memory_order_relaxed);
 }
 
-ht_err hti_mailbox_send(ht_node *node, uint64_t pid, ht_msg *msg)
+HTI_FLAT ht_err hti_mailbox_send(ht_node *node, uint64_t pid, ht_msg *msg)
 {
     ht_actor *a = hti_actor_find(node, pid);
 
@@ -123,6 +123,9 @@ static inline ht_err put(ht_actor *a,
     messages_max = atomic_load_explicit(&a->messages_max, memory_order_relaxed);
     bytes_max = atomic_load_explicit(&a->bytes_max, memory_order_relaxed);
     load = atomic_fetch_add(&a->load, charge);
+    if (full == NULL && HTI_LOAD_MESSAGES(load) >= HTI_FLOOD_MESSAGES) {
+        hti_flood_count(a, 1);
+    }
 
     /* An empty mailbox takes a message of any size: otherwise one above the
      * limit could never be sent. */
@@ -132,6 +135,8 @@ static inline ht_err put(ht_actor *a,
         if (full == NULL) {
             uncharge(a, charge);
             hti_count_dropped(a);
+            hti_flood_count(a,
+                            HTI_FLOOD_MESSAGES); /* it would have sent more */
             return HT_EBUSY;
         }
         *full = true;
@@ -146,7 +151,7 @@ static inline ht_err put(ht_actor *a,
     return HT_OK;
 }
 
-ht_err hti_mailbox_put(ht_actor *a, uint64_t pid, ht_msg *msg)
+HTI_FLAT ht_err hti_mailbox_put(ht_actor *a, uint64_t pid, ht_msg *msg)
 {
     return put(a, pid, &msg->item, msg->bytes, NULL);
 }
@@ -296,7 +301,7 @@ static ht_err run_reply(ht_actor *a, struct hti_flight *f)
     return err;
 }
 
-static ht_err run_other(ht_actor *a, struct hti_item *item)
+static HTI_RARE ht_err run_other(ht_actor *a, struct hti_item *item)
 {
     switch (item->kind) {
     case HTI_ITEM_SIGNAL:
@@ -427,7 +432,7 @@ static unsigned handle_some(ht_actor *a, unsigned limit)
  * to a run queue, its next message would hold up a loop again.  So the thread
  * stays with it while it is busy and slow.  At most as many threads do so as
  * there are schedulers, or a busy node would get a thread for each actor. */
-static void stay(ht_actor *a)
+static HTI_RARE void stay(ht_actor *a)
 {
     ht_node *node = a->node;
     bool goes_on = atomic_fetch_add(&node->staying, 1) < node->scheds_count;
@@ -445,7 +450,7 @@ static void stay(ht_actor *a)
     atomic_fetch_sub(&node->staying, 1);
 }
 
-unsigned hti_actor_turn(ht_actor *a, unsigned limit)
+HTI_FLAT unsigned hti_actor_turn(ht_actor *a, unsigned limit)
 {
     unsigned n;
 
@@ -454,7 +459,14 @@ unsigned hti_actor_turn(ht_actor *a, unsigned limit)
     if (a->life == HTI_LIFE_STARTING) {
         hti_spawn_finish(a);
     }
+    hti_thread.floods = 0;
+    if (a->flood != HTI_FLOOD_NONE) {
+        hti_thread.began_ns = hti_now(a->node);
+    }
     n = handle_some(a, limit);
+    if ((hti_thread.floods | a->flood) != 0) {
+        hti_flood_judge(a, n);
+    }
     /* Not with a settled actor, for which the others of its scheduler wait. */
     if (hti_thread.lost != NULL && hti_thread.worker != NULL &&
         !hti_thread.apart) {

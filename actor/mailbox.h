@@ -121,6 +121,21 @@ ht_err hti_view_of_name(ht_node *node,
                         const void *args,
                         size_t args_len,
                         struct hti_view *ret_view);
+/* The actor of node that sends from this thread; none if there is none. */
+static inline ht_ref hti_sender(const ht_node *node)
+{
+    const ht_actor *a = hti_caller(node);
+
+    return a != NULL ? (ht_ref){node->local_handle, a->own_pid} : (ht_ref){0};
+}
+/* Cast to an actor of this node.  HT_ENOPROC, HT_EBUSY, HT_ENOMEM. */
+ht_err hti_cast_local(ht_node *node, const struct hti_view *view);
+/* hti_view_of() and that in one, so that the compiler leaves out the view. */
+ht_err hti_cast_here(ht_node *node,
+                     ht_ref to,
+                     const char *variant,
+                     const void *args,
+                     size_t args_len);
 /* Casts to each of the actors; those of one node must follow each other, and
  * are sorted. Returns for how many it was accepted. */
 size_t

@@ -5,6 +5,53 @@
 #include "actor/call.h"
 #include "base/utf8.h"
 
+/* Variants are short, and a call costs more than to look at one or copy it. Two
+ * words that overlap cover each length from one word to two. */
+#define SHORT_MAX 16
+
+static inline uint64_t both_ends(const char *text, size_t len, size_t word)
+{
+    uint64_t first = 0, last = 0;
+
+    memcpy(&first, text, word);
+    memcpy(&last, text + len - word, word);
+    return first | last;
+}
+
+static inline bool is_short_ascii(const char *text, size_t len)
+{
+    uint64_t bits;
+
+    if (len == 0 || len > SHORT_MAX) {
+        return false;
+    }
+    bits = len >= 8   ? both_ends(text, len, 8)
+           : len >= 4 ? both_ends(text, len, 4)
+                      : (uint8_t)(text[0] | text[len / 2] | text[len - 1]);
+    return (bits & UINT64_C(0x8080808080808080)) == 0;
+}
+
+static inline void
+copy_ends(char *to, const char *from, size_t len, size_t word)
+{
+    memcpy(to, from, word);
+    memcpy(to + len - word, from + len - word, word);
+}
+
+static inline void copy(char *to, const char *from, size_t len)
+{
+    if (len > SHORT_MAX) {
+        memcpy(to, from, len);
+    } else if (len >= 8) {
+        copy_ends(to, from, len, 8);
+    } else if (len >= 4) {
+        copy_ends(to, from, len, 4);
+    } else if (len > 0) {
+        copy_ends(to, from, len, 1);
+        to[len / 2] = from[len / 2];
+    }
+}
+
 ht_err hti_view_of(ht_ref to,
                    const char *variant,
                    const void *args,
@@ -19,7 +66,7 @@ ht_err hti_view_of(ht_ref to,
     if (len > HTI_VARIANT_BYTES_MAX || args_len > HTI_MESSAGE_BYTES_MAX) {
         return HT_ETOOBIG;
     }
-    if (!hti_utf8_valid(variant, len)) {
+    if (!is_short_ascii(variant, len) && !hti_utf8_valid(variant, len)) {
         return HT_EINVAL;
     }
     /* Member by member: gcc would clear the whole struct first, by a call. */
@@ -35,13 +82,11 @@ ht_err hti_view_of(ht_ref to,
 }
 
 /* Copy bytes to *at. */
-static const void *put(char **at, ht_bytes bytes)
+static inline const void *put(char **at, ht_bytes bytes)
 {
     char *begin = *at;
 
-    if (bytes.len > 0) {
-        memcpy(begin, bytes.data, bytes.len);
-    }
+    copy(begin, bytes.data, bytes.len);
     *at += bytes.len;
     return begin;
 }
@@ -108,6 +153,34 @@ ht_msg *hti_msg_build(const struct hti_view *view,
         *at = '\0';
     }
     return msg;
+}
+
+ht_err hti_cast_local(ht_node *node, const struct hti_view *view)
+{
+    ht_msg *msg = hti_msg_build(view, (ht_ref){0}, NULL);
+    ht_err err;
+
+    if (msg == NULL) {
+        return HT_ENOMEM;
+    }
+    msg->from = hti_sender(node);
+    err = hti_mailbox_send(node, view->to, msg);
+    if (err != HT_OK) {
+        ht_msg_free(msg);
+    }
+    return err;
+}
+
+HTI_FLAT ht_err hti_cast_here(ht_node *node,
+                              ht_ref to,
+                              const char *variant,
+                              const void *args,
+                              size_t args_len)
+{
+    struct hti_view view;
+    ht_err err = hti_view_of(to, variant, args, args_len, &view);
+
+    return err != HT_OK ? err : hti_cast_local(node, &view);
 }
 
 ht_err
@@ -269,7 +342,7 @@ static ht_err is_late(ht_actor *a, const struct hti_msg_call *call)
     return a->behavior->handle == NULL ? HT_ENOVARIANT : HT_OK;
 }
 
-static ht_err run_call(ht_actor *a, ht_msg *msg)
+static HTI_RARE ht_err run_call(ht_actor *a, ht_msg *msg)
 {
     ht_err err = is_late(a, msg->call);
     ht_call call;

@@ -12,6 +12,7 @@
  */
 #include <assert.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "actor/call.h"
 #include "actor/lend.h"
@@ -89,12 +90,30 @@ uint64_t hti_deadline(ht_node *node, uint32_t timeout_ms)
 
 /* ---- run queues --------------------------------------------------------- */
 
-/* Under the lock. Only more of it has to be seen at once: hti_sched_steal(). */
-static void count_down(struct hti_sched *s)
+/* Under the lock.  Returns the sum. */
+static inline unsigned add(_Atomic unsigned *count, int n)
 {
-    atomic_store_explicit(
-        &s->queued, atomic_load_explicit(&s->queued, memory_order_relaxed) - 1,
-        memory_order_release);
+    unsigned sum =
+        atomic_load_explicit(count, memory_order_relaxed) + (unsigned)n;
+
+    atomic_store_explicit(count, sum, memory_order_release);
+    return sum;
+}
+
+static inline bool stays_home(const ht_actor *a)
+{
+    return atomic_load_explicit(&a->pinned, memory_order_relaxed) ||
+           a->flood == HTI_FLOOD_FOLLOWS;
+}
+
+/* Under the lock: a has entered (1) or left (-1) the queue.  Returns its
+ * length. */
+static inline unsigned count(struct hti_sched *s, const ht_actor *a, int n)
+{
+    if (a->flood == HTI_FLOOD_FOLLOWS) {
+        add(&s->following, n);
+    }
+    return add(&s->queued, n);
 }
 
 /* Returns the length after. */
@@ -104,8 +123,7 @@ static unsigned queue_push(struct hti_sched *s, ht_actor *a)
 
     hti_spin_lock(&s->lock);
     STAILQ_INSERT_TAIL(&s->queue, a, run_entry);
-    /* Sequentially consistent, with idle_scheds: see hti_sched_steal(). */
-    n = atomic_fetch_add(&s->queued, 1) + 1;
+    n = count(s, a, 1);
     hti_spin_unlock(&s->lock);
     return n;
 }
@@ -120,7 +138,7 @@ static ht_actor *queue_pop(struct hti_sched *s)
     hti_spin_lock(&s->lock);
     while ((a = STAILQ_FIRST(&s->queue)) != NULL) {
         STAILQ_REMOVE_HEAD(&s->queue, run_entry);
-        count_down(s);
+        count(s, a, -1);
         if (!a->settled ||
             !atomic_load_explicit(&s->apart, memory_order_relaxed)) {
             break;
@@ -138,12 +156,12 @@ static ht_actor *queue_pop_unpinned(struct hti_sched *s)
 
     hti_spin_lock(&s->lock);
     STAILQ_FOREACH (a, &s->queue, run_entry) {
-        if (!atomic_load_explicit(&a->pinned, memory_order_relaxed)) {
+        if (!stays_home(a)) {
             STAILQ_REMOVE(&s->queue, a, ht_actor, run_entry);
-            count_down(s);
+            count(s, a, -1);
             break;
         }
-        if (++scanned == STEAL_SCAN) {
+        if (a->flood != HTI_FLOOD_FOLLOWS && ++scanned == STEAL_SCAN) {
             a = NULL;
             break;
         }
@@ -152,7 +170,7 @@ static ht_actor *queue_pop_unpinned(struct hti_sched *s)
     return a;
 }
 
-static void wake(ht_node *node, unsigned sched)
+static HTI_RARE void wake(ht_node *node, unsigned sched)
 {
     atomic_fetch_add_explicit(&node->wakes, 1, memory_order_relaxed);
     node->host->wake(node->host_arg, sched);
@@ -177,7 +195,7 @@ static void unpark(struct hti_sched *s)
 
 /* Wake one scheduler that is idle, if there is one.  Each is asked once until
  * it has turned. */
-static void wake_helper(ht_node *node)
+static HTI_RARE void wake_helper(ht_node *node)
 {
     uint64_t idle = atomic_load(&node->idle_scheds);
 
@@ -192,48 +210,54 @@ static void wake_helper(ht_node *node)
     }
 }
 
-static bool is_asked(void)
+/* After a push.  Either this sees the keeper's question, or the next thread of
+ * the scheduler sees the push: by the keeper's barrier, or else by the fence
+ * here. */
+static inline bool is_asked(void)
 {
-    return hti_thread.worker != NULL &&
-           (atomic_load(&hti_thread.worker->asks) & HTI_ASKED) != 0;
+    struct hti_worker *w = hti_thread.worker;
+
+    atomic_signal_fence(memory_order_seq_cst);
+    return w != NULL && atomic_load(&w->asks) != 0 &&
+           (atomic_fetch_or(&w->asks, 0) & HTI_ASKED) != 0;
 }
 
-void hti_schedule(ht_actor *a)
+/* awake: s is this thread's, and will turn again by itself. */
+static inline void schedule_on(struct hti_sched *s, ht_actor *a, bool awake)
+{
+    unsigned n = queue_push(s, a);
+
+    if (n == 1) {
+        /* If the keeper has asked, it may be another thread's by now. */
+        if (!awake || is_asked()) {
+            wake(s->node, s->index);
+        }
+    } else if (atomic_load(&s->node->idle_scheds) != 0 &&
+               n >= 2 + atomic_load(&s->following)) {
+        wake_helper(s->node);
+    }
+}
+
+static HTI_RARE void schedule_anywhere(ht_actor *a)
 {
     ht_node *node = a->node;
-    struct hti_sched *here = hti_here(node);
-    /* A scheduler's thread turns after whatever it does now.  A program that
-     * drives a node itself may instead go and wait for its descriptor. */
-    bool awake =
-        here != NULL && (!node->single_threaded ||
-                         (hti_thread.node == node && hti_thread.in_turn));
-    struct hti_sched *s = here;
-    unsigned n;
+    struct hti_sched *here = hti_here(node), *s = here;
 
-    if (here == NULL ||
-        atomic_load_explicit(&a->pinned, memory_order_relaxed)) {
+    if (here == NULL || stays_home(a)) {
         s = &node->scheds[atomic_load_explicit(&a->home, memory_order_relaxed)];
     }
-    n = queue_push(s, a);
-    /* If the keeper has asked, it may be another thread's by now. */
-    if (n == 1 && !(s == here && awake && !is_asked())) {
-        wake(node, s->index);
-    } else if (n >= 2) {
-        wake_helper(node);
-    }
+    /* A scheduler's thread turns after whatever it does now.  A program that
+     * drives a node itself may instead go and wait for its descriptor. */
+    schedule_on(
+        s, a, s == here && (!node->single_threaded || hti_thread.node == node));
 }
 
-void hti_actor_wake(ht_actor *a)
+HTI_FLAT void hti_schedule(ht_actor *a)
 {
-    /* Whoever runs it will first say RUNNING and then look: nothing to do, and
-     * the next of many messages costs a load.  All of it is sequentially
-     * consistent: what we pushed comes before this load, that before the
-     * RUNNING that follows what we read, and that before the look. */
-    if (atomic_load(&a->run_state) == HTI_RUN_QUEUED) {
-        return;
-    }
-    if (atomic_exchange(&a->run_state, HTI_RUN_QUEUED) == HTI_RUN_IDLE) {
-        hti_schedule(a);
+    if (hti_thread.node == a->node && !stays_home(a)) {
+        schedule_on(&a->node->scheds[hti_thread.sched], a, true);
+    } else {
+        schedule_anywhere(a);
     }
 }
 
@@ -377,12 +401,15 @@ struct hti_turn hti_sched_turn(ht_node *node, unsigned sched, unsigned budget)
  * and has not moved on since this thief last looked. */
 static bool is_behind(struct hti_sched *thief, struct hti_sched *s)
 {
-    unsigned queued = atomic_load(&s->queued);
+    unsigned queued;
     uint64_t turns =
         atomic_load_explicit(&s->actor_turns, memory_order_relaxed);
     bool stuck = thief->seen_turns[s->index] == turns;
 
     thief->seen_turns[s->index] = turns;
+    hti_spin_lock(&s->lock);
+    queued = atomic_load(&s->queued) - atomic_load(&s->following);
+    hti_spin_unlock(&s->lock);
     return queued >= 2 || (queued == 1 && stuck);
 }
 
@@ -395,7 +422,7 @@ bool hti_sched_steal(ht_node *node, unsigned sched)
         return false;
     }
     /* Say that we are idle before we look: whoever queues something after we
-     * looked sees it and wakes us. */
+     * looked sees it and wakes us.  The queue's lock orders the two. */
     atomic_fetch_or(&node->idle_scheds, bit);
     for (unsigned i = 1; i < node->scheds_count; i++) {
         struct hti_sched *s = &node->scheds[(sched + i) % node->scheds_count];
@@ -432,10 +459,13 @@ void hti_sched_end_turn(void)
 
 ht_err hti_scheds_new(ht_node *node)
 {
-    node->scheds = calloc(node->scheds_count, sizeof(*node->scheds));
+    size_t size = node->scheds_count * sizeof(*node->scheds);
+
+    node->scheds = aligned_alloc(_Alignof(struct hti_sched), size);
     if (node->scheds == NULL) {
         return HT_ENOMEM;
     }
+    memset((void *)node->scheds, 0, size);
     for (unsigned i = 0; i < node->scheds_count; i++) {
         struct hti_sched *s = &node->scheds[i];
 

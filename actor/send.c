@@ -6,33 +6,6 @@
 #include "actor/directory.h"
 #include "actor/mailbox.h"
 
-static ht_ref sender(const ht_node *node)
-{
-    const ht_actor *a = hti_caller(node);
-
-    return a != NULL ? (ht_ref){node->local_handle, a->own_pid} : (ht_ref){0};
-}
-
-static ht_err cast_local(ht_node *node, struct hti_view *view)
-{
-    ht_actor *a = hti_actor_find(node, view->to);
-    ht_msg *msg;
-    ht_err err;
-
-    if (a == NULL) {
-        return HT_ENOPROC;
-    }
-    msg = hti_msg_build(view, sender(node), NULL);
-    if (msg == NULL) {
-        return HT_ENOMEM;
-    }
-    err = hti_mailbox_put(a, view->to, msg);
-    if (err != HT_OK) {
-        ht_msg_free(msg);
-    }
-    return err;
-}
-
 static ht_err cast_remote(ht_node *node, struct hti_view *view)
 {
     if (view->node == 0) {
@@ -41,8 +14,20 @@ static ht_err cast_remote(ht_node *node, struct hti_view *view)
     if (node->remote == NULL) {
         return HT_ENOCONN;
     }
-    view->from = sender(node).pid;
+    view->from = hti_sender(node).pid;
     return node->remote->cast(node->remote_arg, view->node, view);
+}
+
+static HTI_RARE ht_err cast_there(ht_node *node,
+                                  ht_ref to,
+                                  const char *variant,
+                                  const void *args,
+                                  size_t args_len)
+{
+    struct hti_view view;
+    ht_err err = hti_view_of(to, variant, args, args_len, &view);
+
+    return err != HT_OK ? err : cast_remote(node, &view);
 }
 
 ht_err ht_cast(ht_node *node,
@@ -51,14 +36,12 @@ ht_err ht_cast(ht_node *node,
                const void *args,
                size_t args_len)
 {
-    struct hti_view view;
-    ht_err err = hti_view_of(to, variant, args, args_len, &view);
-
-    if (node == NULL || err != HT_OK) {
-        return node == NULL ? HT_EINVAL : err;
+    if (node == NULL) {
+        return HT_EINVAL;
     }
-    return hti_is_local(node, to) ? cast_local(node, &view)
-                                  : cast_remote(node, &view);
+    return hti_is_local(node, to)
+               ? hti_cast_here(node, to, variant, args, args_len)
+               : cast_there(node, to, variant, args, args_len);
 }
 
 static int compare_pids(const void *a, const void *b)
@@ -88,12 +71,12 @@ hti_cast_many(ht_node *node, struct hti_view *view, ht_ref *to, size_t count)
 {
     size_t accepted = 0, n;
 
-    view->from = sender(node).pid;
+    view->from = hti_sender(node).pid;
     for (size_t at = 0; at < count; at += n) {
         n = 1;
         if (hti_is_local(node, to[at])) {
             view->to = to[at].pid;
-            accepted += cast_local(node, view) == HT_OK;
+            accepted += hti_cast_local(node, view) == HT_OK;
         } else if (node->remote != NULL) {
             n = sort_first_node(to + at, count - at);
             view->to = 0;
@@ -115,7 +98,7 @@ ht_err ht_send(ht_node *node, ht_ref to, ht_msg **msg)
     }
     m = *msg;
     if (hti_is_local(node, to)) {
-        m->from = sender(node);
+        m->from = hti_sender(node);
         err = hti_mailbox_send(node, to.pid, m);
         if (err == HT_OK) {
             *msg = NULL;
@@ -186,6 +169,6 @@ ht_err ht_cast_name(ht_node *node,
     if (err != HT_OK) {
         return err;
     }
-    return view.node == node->local_handle ? cast_local(node, &view)
+    return view.node == node->local_handle ? hti_cast_local(node, &view)
                                            : cast_remote(node, &view);
 }

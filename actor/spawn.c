@@ -115,6 +115,7 @@ static ht_err actor_new(ht_node *node,
         limit(spec->mailbox_bytes_max, node->mailbox_bytes_max, UINT32_MAX),
         memory_order_relaxed);
     a->settled = spec->scheduler != 0;
+    a->flood = HTI_FLOOD_NONE;
     atomic_store_explicit(&a->pinned, a->settled, memory_order_relaxed);
     atomic_store_explicit(&a->home, choose_home(node, spec),
                           memory_order_relaxed);

@@ -52,16 +52,20 @@ void hti_alloc_fail_after(long n)
 #define CLASS_MIN_SHIFT 6
 #define CLASS_MAX_SHIFT 21 /* for large messages: see hti_buf_new() */
 /* A larger block is a batch by itself, and only the depot keeps it. */
-#define THREAD_BYTES_MAX (128 * 1024)
+#define CLASS_THREAD_MAX (2 * (17 - CLASS_MIN_SHIFT)) /* 128 KiB */
 #define CLASS_COUNT      (2 * (CLASS_MAX_SHIFT - CLASS_MIN_SHIFT) + 1)
 #define CLASS_NONE       UINT32_MAX /* too large: use malloc directly */
 #define BATCH_BYTES      16384
 #define BATCH_MAX        64
 #define BATCH_MIN        4
-#define DEPOT_BYTES_MAX  (4u * 1024 * 1024)
+/* Up to this size a table finds the list.  The caller's bytes of each class are
+ * a multiple of the step. */
+#define SMALL_BYTES_MAX 2032
+#define SMALL_STEP      16
+#define DEPOT_BYTES_MAX (4u * 1024 * 1024)
 
-#define MAGIC_USED       0x48544d55u
-#define MAGIC_FREE       0x48544d46u
+#define MAGIC_USED      0x48544d55u
+#define MAGIC_FREE      0x48544d46u
 
 struct block {
     uint32_t class;
@@ -82,6 +86,7 @@ struct list {
 
 struct cache {
     struct list lists[CLASS_COUNT];
+    struct list *small[SMALL_BYTES_MAX / SMALL_STEP + 1]; /* by size */
 };
 
 struct depot {
@@ -125,7 +130,7 @@ static unsigned class_batch(uint32_t class)
 {
     size_t n = BATCH_BYTES / class_bytes(class);
 
-    if (class_bytes(class) > THREAD_BYTES_MAX) {
+    if (class > CLASS_THREAD_MAX) {
         return 1;
     }
     return n > BATCH_MAX ? BATCH_MAX : n < BATCH_MIN ? BATCH_MIN : (unsigned)n;
@@ -215,6 +220,9 @@ static __attribute__((noinline)) struct cache *cache_new(void)
     for (uint32_t class = 0; class < CLASS_COUNT; class ++) {
         c->lists[class].batch = class_batch(class);
     }
+    for (size_t size = 0; size <= SMALL_BYTES_MAX; size += SMALL_STEP) {
+        c->small[size / SMALL_STEP] = &c->lists[class_of(size + HEAD_BYTES)];
+    }
     cache = c;
     return c;
 }
@@ -234,11 +242,37 @@ static struct block *block_new(size_t bytes, uint32_t class)
     return block;
 }
 
+static inline struct block *list_pop(struct list *list)
+{
+    struct block *block = list->first;
+    uintptr_t next = (uintptr_t)block->next;
+
+    list->first = block->next;
+    list->count--;
+    /* The next block has often left the first cache, and is written soon. */
+    __builtin_prefetch((void *)next, 1);
+    __builtin_prefetch((void *)(next + 64), 1);
+    __builtin_prefetch((void *)(next + 128), 1);
+    return block;
+}
+
+static inline void list_push(struct list *list, struct block *block)
+{
+    block->next = list->first;
+    list->first = block;
+    list->count++;
+}
+
+static inline void *hand_out(struct block *block)
+{
+    block->magic = MAGIC_USED;
+    return (char *)block + HEAD_BYTES;
+}
+
 static struct block *block_take(uint32_t class)
 {
     struct cache *c = cache_get();
     struct list *list;
-    struct block *block;
 
     if (c == NULL) {
         return block_new(class_bytes(class), class);
@@ -252,17 +286,10 @@ static struct block *block_take(uint32_t class)
         }
         list->count = list->batch;
     }
-    block = list->first;
-    list->first = block->next;
-    list->count--;
-    /* The next block has often left the first cache, and is written soon. */
-    for (uintptr_t at = 0; at < 3 * 64; at += 64) {
-        __builtin_prefetch((void *)((uintptr_t)list->first + at), 1);
-    }
-    return block;
+    return list_pop(list);
 }
 
-void *hti_alloc(size_t size)
+static __attribute__((noinline)) void *alloc_slowly(size_t size)
 {
     struct block *block;
     uint32_t class;
@@ -273,36 +300,39 @@ void *hti_alloc(size_t size)
     class = class_of(size + HEAD_BYTES);
     block = class != CLASS_NONE ? block_take(class)
                                 : block_new(size + HEAD_BYTES, CLASS_NONE);
-    if (block == NULL) {
-        return NULL;
-    }
-    block->magic = MAGIC_USED;
-    return (char *)block + HEAD_BYTES;
+    return block != NULL ? hand_out(block) : NULL;
 }
 
-void hti_free(void *data)
+void *hti_alloc(size_t size)
 {
-    struct block *block;
-    struct cache *c;
+    struct cache *c = cache;
+
+    if (size <= SMALL_BYTES_MAX && c != NULL &&
+        atomic_load_explicit(&fail_after, memory_order_relaxed) <= 0) {
+        struct list *list = c->small[(size + SMALL_STEP - 1) / SMALL_STEP];
+
+        if (list->first != NULL) {
+            return hand_out(list_pop(list));
+        }
+    }
+    return alloc_slowly(size);
+}
+
+static __attribute__((noinline)) void free_slowly(struct block *block)
+{
+    struct cache *c = block->class != CLASS_NONE ? cache_get() : NULL;
     struct list *list;
 
-    if (data == NULL) {
-        return;
-    }
-    block = (struct block *)(void *)((char *)data - HEAD_BYTES);
-    assert(block->magic == MAGIC_USED);
-    block->magic = MAGIC_FREE;
-    c = block->class != CLASS_NONE ? cache_get() : NULL;
     if (c == NULL) {
         free(block);
         return;
     }
-    list = &c->lists[block->class];
-    if (list->batch == 1) {
+    if (block->class > CLASS_THREAD_MAX) {
         block->next = NULL;
         depot_put(block->class, block);
         return;
     }
+    list = &c->lists[block->class];
     if (list->count == list->batch) {
         if (list->spare != NULL) {
             depot_put(block->class, list->spare);
@@ -311,9 +341,26 @@ void hti_free(void *data)
         list->first = NULL;
         list->count = 0;
     }
-    block->next = list->first;
-    list->first = block;
-    list->count++;
+    list_push(list, block);
+}
+
+void hti_free(void *data)
+{
+    struct cache *c = cache;
+    struct block *block;
+
+    if (data == NULL) {
+        return;
+    }
+    block = (struct block *)(void *)((char *)data - HEAD_BYTES);
+    assert(block->magic == MAGIC_USED);
+    block->magic = MAGIC_FREE;
+    if (c != NULL && block->class <= CLASS_THREAD_MAX &&
+        c->lists[block->class].count < c->lists[block->class].batch) {
+        list_push(&c->lists[block->class], block);
+    } else {
+        free_slowly(block);
+    }
 }
 
 #else /* let the sanitizer see every block */

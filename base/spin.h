@@ -17,18 +17,29 @@ struct hti_spin {
     _Atomic bool held;
 };
 
-static inline void hti_spin_lock(struct hti_spin *spin)
+static inline bool hti_spin_try(struct hti_spin *spin)
 {
-    unsigned tries = 0;
-
     /* Acquire: see what the previous holder wrote. */
-    while (atomic_exchange_explicit(&spin->held, true, memory_order_acquire)) {
-        if (++tries % HTI_SPIN_TRIES == 0) {
+    return !atomic_exchange_explicit(&spin->held, true, memory_order_acquire);
+}
+
+static __attribute__((noinline, cold, unused)) void
+hti_spin_wait(struct hti_spin *spin)
+{
+    for (unsigned tries = 1; !hti_spin_try(spin); tries++) {
+        if (tries % HTI_SPIN_TRIES == 0) {
             sched_yield();
         }
 #if defined(__x86_64__) || defined(__i386__)
         __builtin_ia32_pause();
 #endif
+    }
+}
+
+static inline void hti_spin_lock(struct hti_spin *spin)
+{
+    if (!hti_spin_try(spin)) {
+        hti_spin_wait(spin);
     }
 }
 

@@ -1,12 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* local.c - actors of one node, on as many schedulers as there are cores.
+/* local.c - actors of one node, on as many schedulers as there are cores, or
+ * as SCHEDULERS in the environment says.
  *
  *   local pingpong SECONDS         two actors, one message: ns a round trip
  *   local ring SECONDS TOKENS      a thousand actors in a ring: ns a hop
  *   local fanin SECONDS SENDERS    to one actor: messages/s
  *   local call SECONDS             one caller: p50 in us, calls/s
- *   local idle COUNT               that many actors started: s in all, bytes
- * each
+ *   local idle COUNT               so many actors started: s, bytes each
+ *   local cancel COUNT             one of so many timers cancelled: ns
+ *   local demonitor COUNT          one of so many monitors removed: ns
  *
  * Every message has 64 bytes, and a number that whoever gets it checks.
  */
@@ -19,11 +21,16 @@
 
 #define SIZE        64
 #define RING        1000
-#define SENDERS_MAX 64
+#define SENDERS_MAX 128
 
 struct message {
     uint64_t number, from;
     uint8_t rest[SIZE - 16];
+};
+
+/* In a cache line of its own, or the cores would wait for the benchmark. */
+struct counter {
+    _Alignas(64) uint64_t n;
 };
 
 static ht_node *node;
@@ -99,14 +106,14 @@ static void wait_for_end(void)
  * clock now and then, and lets the tokens end. */
 
 struct member {
-    ht_ref next;
+    _Alignas(64) ht_ref next;
     uint64_t passed;
     uint64_t look; /* at the clock each time so many were passed; 0: never */
 };
 
 static struct member members[RING];
 static unsigned tokens;
-static uint64_t seen[SENDERS_MAX]; /* of each token, hops */
+static struct counter seen[SENDERS_MAX]; /* of each token, hops */
 
 static ht_err pass(ht_actor *self, const ht_msg *msg, ht_call call)
 {
@@ -115,8 +122,8 @@ static ht_err pass(ht_actor *self, const ht_msg *msg, ht_call call)
 
     (void)call;
     /* A token is in one place at a time: no two write its count at once. */
-    expect(m.number, seen[m.from]);
-    seen[m.from]++;
+    expect(m.number, seen[m.from].n);
+    seen[m.from].n++;
     me->passed++;
     if (me->look != 0 && me->passed % me->look == 0 && now_ns() >= end_ns) {
         atomic_fetch_sub(&running, 1);
@@ -152,13 +159,14 @@ static void run_ring(double seconds, unsigned size, unsigned count)
     wait_for_end();
     began = now_ns() - began;
     for (unsigned i = 0; i < tokens; i++) {
-        hops += seen[i];
+        hops += seen[i].n;
     }
     for (unsigned i = 0; i < size; i++) {
         passed += members[i].passed;
     }
     expect(passed, hops);
-    printf("hop_ns=%.1f\n", (double)began / (double)hops);
+    printf("hop_ns=%.1f messages=%.0f\n", (double)began / (double)hops,
+           (double)hops);
     if (size == 2) {
         printf("round_ns=%.1f\n", 2 * (double)began / (double)hops);
     }
@@ -168,7 +176,8 @@ static void run_ring(double seconds, unsigned size, unsigned count)
 
 static struct {
     ht_ref sink;
-    uint64_t sent[SENDERS_MAX], got[SENDERS_MAX];
+    struct counter sent[SENDERS_MAX];
+    uint64_t got[SENDERS_MAX];
 } fan;
 
 static ht_err sink_handle(ht_actor *self, const ht_msg *msg, ht_call call)
@@ -195,13 +204,13 @@ static ht_err send_some(ht_actor *self, uint64_t from)
     for (int i = 0; i < 256; i++) {
         ht_err err;
 
-        m.number = fan.sent[from];
+        m.number = fan.sent[from].n;
         err = ht_cast(node, fan.sink, "m", &m, sizeof(m));
         if (err == HT_EBUSY) {
             return ht_notify_writable(self, fan.sink);
         }
         must(err, "cast");
-        fan.sent[from]++;
+        fan.sent[from].n++;
     }
     return ht_cast(node, ht_self(self), "more", NULL, 0);
 }
@@ -246,13 +255,14 @@ static void run_fanin(double seconds, unsigned senders)
 
             memcpy(&n, (const char *)reply.data + i * sizeof(n), sizeof(n));
             got += n;
-            total += fan.sent[i];
+            total += fan.sent[i].n;
         }
         ht_reply_fini(&reply);
     } while (got < total && now_ns() < end_ns + 60000000000u);
     began = now_ns() - began;
     expect(got, total);
-    printf("msgs_s=%.0f\n", (double)got / ((double)began / 1e9));
+    printf("msgs_s=%.0f messages=%.0f\n", (double)got / ((double)began / 1e9),
+           (double)got);
 }
 
 /* ---- calls -------------------------------------------------------------- */
@@ -368,9 +378,69 @@ static void run_idle(unsigned count)
            (double)(resident(getpid()) - before) / count);
 }
 
+/* ---- one of many timers or monitors ---------------------------------------
+ */
+
+#define STRIDE 7919 /* a prime: they are taken back in another order */
+
+static ht_err cancel_timers(ht_actor *self, const ht_msg *msg, ht_call call)
+{
+    size_t count = *(size_t *)ht_state(self);
+    ht_timer_id *ids = calloc(count, sizeof(*ids));
+    uint64_t began;
+
+    (void)msg;
+    for (size_t i = 0; i < count; i++) {
+        must(ht_timer_start(self, 60000, 0, NULL, &ids[i]), "timer");
+    }
+    began = now_ns();
+    for (size_t i = 0; i < count; i++) {
+        must(ht_timer_cancel(self, ids[i * STRIDE % count]), "cancel");
+    }
+    printf("each_ns=%.0f\n", (double)(now_ns() - began) / (double)count);
+    free(ids);
+    return ht_reply_ok(self, call, NULL, 0);
+}
+
+static ht_err remove_monitors(ht_actor *self, const ht_msg *msg, ht_call call)
+{
+    static const ht_behavior behavior = {.handle = echo};
+    size_t count = *(size_t *)ht_state(self);
+    ht_monitor_id *ids = calloc(count, sizeof(*ids));
+    ht_ref target = spawn(&behavior, NULL, 0);
+    uint64_t began;
+
+    (void)msg;
+    for (size_t i = 0; i < count; i++) {
+        must(ht_monitor(self, target, &ids[i]), "monitor");
+    }
+    began = now_ns();
+    for (size_t i = 0; i < count; i++) {
+        must(ht_demonitor(self, ids[i * STRIDE % count]), "demonitor");
+    }
+    printf("each_ns=%.0f\n", (double)(now_ns() - began) / (double)count);
+    free(ids);
+    return ht_reply_ok(self, call, NULL, 0);
+}
+
+static void run_once(const ht_behavior *behavior, size_t count)
+{
+    ht_reply reply;
+
+    must(ht_call_wait(node, spawn(behavior, &count, 0), "go", NULL, 0,
+                      HT_INFINITE, &reply),
+         "go");
+    ht_reply_fini(&reply);
+}
+
 int main(int argc, char **argv)
 {
-    ht_config config = {.name = "local"};
+    static const ht_behavior timers = {.handle = cancel_timers};
+    static const ht_behavior monitors = {.handle = remove_monitors};
+    const char *schedulers = getenv("SCHEDULERS");
+    ht_config config = {
+        .name = "local",
+        .threads = schedulers != NULL ? (unsigned)atoi(schedulers) : 0};
     const char *what = argc > 2 ? argv[1] : "";
     double seconds = argc > 2 ? atof(argv[2]) : 0;
     unsigned n = argc > 3 ? (unsigned)atoi(argv[3]) : 0;
@@ -388,9 +458,14 @@ int main(int argc, char **argv)
         run_call(seconds);
     } else if (argc == 3 && strcmp(what, "idle") == 0) {
         run_idle((unsigned)seconds);
+    } else if (argc == 3 && strcmp(what, "cancel") == 0) {
+        run_once(&timers, (size_t)seconds);
+    } else if (argc == 3 && strcmp(what, "demonitor") == 0) {
+        run_once(&monitors, (size_t)seconds);
     } else {
         fprintf(stderr, "usage: local pingpong SECONDS | ring SECONDS TOKENS | "
-                        "fanin SECONDS SENDERS | call SECONDS | idle COUNT\n");
+                        "fanin SECONDS SENDERS | call SECONDS | idle COUNT | "
+                        "cancel COUNT | demonitor COUNT\n");
         return 2;
     }
     ht_node_free(node);

@@ -1,0 +1,39 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* follow.c - an actor that does little but send to one other actor runs on the
+ * scheduler of that one.
+ *
+ * A message that crosses cores takes its cache lines and the mailbox's with it,
+ * which costs several times as much as to send it.  So such senders would be
+ * slower on two schedulers than on one.  A sender that has work of its own, or
+ * passes on what it receives, gains by a second core and does not follow.
+ *
+ * A follower is not stolen, and no other scheduler is woken for its sake.  It
+ * stops following with the first turn in which it does something else.
+ */
+#include "actor/internal.h"
+
+#define SENT_EACH  4   /* at least so many for each item that it handles */
+#define MESSAGE_NS 150 /* and at most so much time for each of them */
+
+static bool is_flooding(const ht_actor *a, unsigned handled)
+{
+    return hti_thread.floods >= HTI_FLOOD_MESSAGES &&
+           hti_thread.floods >= SENT_EACH * handled &&
+           a->node->scheds_count > 1 && a->life == HTI_LIFE_ALIVE &&
+           !atomic_load_explicit(&a->pinned, memory_order_relaxed) &&
+           hti_thread.flooded != a;
+}
+
+void hti_flood_judge(ht_actor *a, unsigned handled)
+{
+    if (!is_flooding(a, handled)) {
+        a->flood = HTI_FLOOD_NONE;
+    } else if (a->flood == HTI_FLOOD_NONE ||
+               hti_now(a->node) - hti_thread.began_ns >
+                   (uint64_t)hti_thread.floods * MESSAGE_NS) {
+        a->flood = HTI_FLOOD_SEEN;
+    } else {
+        a->flood = HTI_FLOOD_FOLLOWS;
+        atomic_store(&a->home, atomic_load(&hti_thread.flooded->home));
+    }
+}
