@@ -244,6 +244,15 @@ static struct hti_item *pop(ht_actor *a)
     return item;
 }
 
+void hti_mailbox_recharge(ht_actor *a, const ht_msg *msg)
+{
+    if (a->taken != 0) {
+        a->taken -= HTI_LOAD_MESSAGE + msg->bytes;
+    } else {
+        atomic_fetch_add(&a->load, HTI_LOAD_MESSAGE + msg->bytes);
+    }
+}
+
 void hti_mailbox_bounce(ht_actor *a)
 {
     struct hti_item *item;
@@ -319,10 +328,18 @@ static HTI_RARE ht_err run_other(ht_actor *a, struct hti_item *item)
     case HTI_ITEM_LETTER:
         return letter_of(item)->run(a, letter_of(item) + 1);
     case HTI_ITEM_MESSAGE:
+        return hti_worker_pool_take(a,
+                                    HTI_CONTAINER(item, struct ht_msg, item));
     case HTI_ITEM_REPLY:
         break;
     }
     return HT_OK;
+}
+
+/* A pool passes its messages on; its workers handle and count them. */
+static inline bool is_for_handle(const ht_actor *a, const struct hti_item *item)
+{
+    return item->kind == HTI_ITEM_MESSAGE && a->behavior != &ht_pool;
 }
 
 static ht_err run_item(ht_actor *a, struct hti_item *item)
@@ -332,12 +349,12 @@ static ht_err run_item(ht_actor *a, struct hti_item *item)
         [HTI_ITEM_SIGNAL] = "(signal)",    [HTI_ITEM_TIMER] = "(timer)",
         [HTI_ITEM_WATCH] = "(descriptor)", [HTI_ITEM_EVENT] = "(event)",
         [HTI_ITEM_DONE] = "(work done)",   [HTI_ITEM_RUN] = "(function)",
-        [HTI_ITEM_LETTER] = "(letter)",
+        [HTI_ITEM_LETTER] = "(letter)",    [HTI_ITEM_MESSAGE] = "(pool)",
     };
     struct hti_worker *lent;
     ht_err err;
 
-    if (item->kind == HTI_ITEM_MESSAGE) {
+    if (is_for_handle(a, item)) {
         return run_message(a, HTI_CONTAINER(item, struct ht_msg, item));
     }
     if (item->kind == HTI_ITEM_REPLY) {
@@ -380,7 +397,7 @@ static void handle_item(ht_actor *a, struct hti_item *item, struct row *row)
         bounce(a->node, item);
         return;
     }
-    if (item->kind == HTI_ITEM_MESSAGE) {
+    if (is_for_handle(a, item)) {
         add_to_row(a->node, row, HTI_CONTAINER(item, struct ht_msg, item));
     }
     hti_thread.actor = a;
@@ -481,8 +498,7 @@ void hti_actor_let_go(ht_actor *a)
     for (;;) {
         unsigned running = HTI_RUN_RUNNING;
 
-        if (!hti_mpsc_is_empty(&a->mailbox) || atomic_load(&a->control) != 0 ||
-            atomic_load(&a->waiters)) {
+        if (!hti_mpsc_is_empty(&a->mailbox)) {
             break;
         }
         if (atomic_compare_exchange_strong(&a->run_state, &running,
@@ -490,6 +506,11 @@ void hti_actor_let_go(ht_actor *a)
             return;
         }
         atomic_exchange(&a->run_state, HTI_RUN_RUNNING);
+        /* Only after a wake: an actor that keeps messages in its load would
+         * otherwise spin while it drains, or while senders wait for it. */
+        if (atomic_load(&a->control) != 0 || atomic_load(&a->waiters)) {
+            break;
+        }
     }
     atomic_exchange(&a->run_state, HTI_RUN_QUEUED);
     hti_schedule(a);

@@ -169,6 +169,15 @@ ht_err hti_mailbox_put(ht_actor *actor, uint64_t pid, ht_msg *msg);
 /* The same, but a full mailbox takes msg, too, and *ret_full is set. */
 ht_err
 hti_mailbox_take(ht_actor *actor, uint64_t pid, ht_msg *msg, bool *ret_full);
+/* The message that was just popped counts against the limits again, until it is
+ * discharged; load is HTI_LOAD_*.  (run) */
+void hti_mailbox_recharge(ht_actor *actor, const ht_msg *msg);
+static inline void hti_mailbox_discharge(ht_actor *actor, uint64_t load)
+{
+    actor->taken += load;
+}
+/* A worker pool takes a message for its workers.  An error ends it.  (run) */
+ht_err hti_worker_pool_take(ht_actor *pool, ht_msg *msg);
 /* Count a message that the actor does not handle. */
 void hti_count_dropped(ht_actor *actor);
 /* Bounce all that is queued. (run) */

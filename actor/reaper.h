@@ -9,6 +9,8 @@
 
 #include <hardtack.h>
 
+#define HTI_SHUTDOWN_MS_DEFAULT 5000
+
 struct hti_reap {
     ht_ref ref;
     uint32_t shutdown_ms;

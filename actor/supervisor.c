@@ -23,10 +23,9 @@
 #include "base/backoff.h"
 #include "base/reserved.h"
 
-#define INTENSITY_MAX       65536
-#define PAUSE_MIN_MS        1
-#define PERIOD_MS_DEFAULT   5000
-#define SHUTDOWN_MS_DEFAULT 5000
+#define INTENSITY_MAX     65536
+#define PAUSE_MIN_MS      1
+#define PERIOD_MS_DEFAULT 5000
 
 /* An ordinary thread that waits until a child has been added or removed. */
 struct waiter {
@@ -92,7 +91,7 @@ static struct child *child_new(const ht_child_spec *spec)
     }
     child->restart = spec->restart;
     child->shutdown_ms =
-        spec->shutdown_ms != 0 ? spec->shutdown_ms : SHUTDOWN_MS_DEFAULT;
+        spec->shutdown_ms != 0 ? spec->shutdown_ms : HTI_SHUTDOWN_MS_DEFAULT;
     return child;
 }
 

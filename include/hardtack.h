@@ -9,6 +9,7 @@
 #include <hardtack/args.h>
 #include <hardtack/metrics.h>
 #include <hardtack/node.h>
+#include <hardtack/pool.h>
 #include <hardtack/program.h>
 #include <hardtack/service.h>
 
