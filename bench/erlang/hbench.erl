@@ -5,7 +5,7 @@
 %% and as mesh.c:
 %%           ... -s hbench client SERVER join|group COUNT SECONDS
 %% and those of local.c, in the client alone:
-%%           ... -s hbench client SERVER pingpong|ring|fanin|call|idle N SECONDS
+%%           ... -s hbench client SERVER pingpong|ring|fanin|call|idle|cancel|demonitor N SECONDS
 -module(hbench).
 -export([server/0, client/1, sink/0, members/1, seen/1, delivered/0]).
 
@@ -64,7 +64,7 @@ run(beside, Server, Size, Seconds) ->
     spawn(fun() -> Self ! {sent, cast_loop(Sink, {data, Bulk}, End, 0)} end),
     Sorted = lists:sort(rpc_loop({server, Server}, X, Start, End, [])),
     N = length(Sorted),
-    receive {sent, Sent} -> ok end,
+    Sent = receive {sent, Casts} -> Casts end,
     Sink ! {count, self()},
     receive {count, Sent} -> ok after 60000 -> halt(1) end,
     io:format("p50_us=~.2f p99_us=~.2f casts_s=~w~n",
@@ -116,6 +116,12 @@ run(call, _, _, Seconds) ->
     N = length(Samples),
     io:format("p50_us=~.3f calls_s=~w~n",
               [lists:nth(N div 2 + 1, lists:sort(Samples)) / 1000, N div Seconds]);
+run(cancel, _, Count, _) ->
+    take_back(Count, fun() -> erlang:send_after(60000, self(), late) end,
+              fun erlang:cancel_timer/1);
+run(demonitor, _, Count, _) ->
+    Target = spawn(fun() -> server_loop(0) end),
+    take_back(Count, fun() -> monitor(process, Target) end, fun erlang:demonitor/1);
 run(idle, _, Count, _) ->
     Before = erlang:memory(processes),
     Start = now_us(),
@@ -123,6 +129,13 @@ run(idle, _, Count, _) ->
     Took = now_us() - Start,
     io:format("start_s=~.3f bytes_actor=~w~n",
               [Took / 1000000, (erlang:memory(processes) - Before) div Count]).
+
+take_back(Count, Make, Undo) ->
+    Made = list_to_tuple([Make() || _ <- lists:seq(1, Count)]),
+    Mixed = [element(I * 7919 rem Count + 1, Made) || I <- lists:seq(1, Count)],
+    Start = now_us(),
+    lists:foreach(Undo, Mixed),
+    io:format("each_ns=~w~n", [(now_us() - Start) * 1000 div Count]).
 
 %% Nanoseconds a hop; each token carries 64 bytes and its number.
 ring(Size, Tokens, Seconds) ->
