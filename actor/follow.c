@@ -28,12 +28,15 @@ void hti_flood_judge(ht_actor *a, unsigned handled)
 {
     if (!is_flooding(a, handled)) {
         a->flood = HTI_FLOOD_NONE;
-    } else if (a->flood == HTI_FLOOD_NONE ||
-               hti_now(a->node) - hti_thread.began_ns >
-                   (uint64_t)hti_thread.floods * MESSAGE_NS) {
+    } else if (a->flood == HTI_FLOOD_NONE) {
         a->flood = HTI_FLOOD_SEEN;
-    } else {
-        a->flood = HTI_FLOOD_FOLLOWS;
+    } else if (hti_now(a->node) - hti_thread.began_ns <=
+               (uint64_t)hti_thread.floods * MESSAGE_NS) {
+        a->flood = HTI_FLOOD_SURE;
+    } else if (a->flood > HTI_FLOOD_SEEN) {
+        a->flood--;
+    }
+    if (a->flood >= HTI_FLOOD_FOLLOWS) {
         atomic_store(&a->home, atomic_load(&hti_thread.flooded->home));
     }
 }

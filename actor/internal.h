@@ -135,6 +135,8 @@ enum hti_flood {
     HTI_FLOOD_NONE,
     HTI_FLOOD_SEEN,    /* it has sent much; its next turn is timed */
     HTI_FLOOD_FOLLOWS, /* it runs on the receiver's scheduler */
+    /* The same.  Each slow turn counts down: one may be the kernel's doing. */
+    HTI_FLOOD_SURE = HTI_FLOOD_FOLLOWS + 2,
 };
 
 /* hti_actor_control() */
@@ -164,7 +166,6 @@ enum hti_flood {
 LIST_HEAD(hti_relation_list, hti_relation_end);
 LIST_HEAD(hti_relation_keys, hti_relation);
 LIST_HEAD(hti_flight_list, hti_flight);
-LIST_HEAD(hti_watch_list, hti_watch);
 
 /* Three parts in separate cache lines, by who writes them, so that senders and
  * the runner on different cores slow each other down as little as possible. */
@@ -214,7 +215,7 @@ struct ht_actor {
     struct hti_timer_place *timers;
     uint32_t timers_cap;
     uint32_t timers_free; /* index of the first free one */
-    struct hti_watch_list watches;
+    struct hti_watch *watches;
     struct hti_answer *answers; /* open calls */
     uint32_t answers_cap;
     uint32_t answers_free; /* index of the first free one */

@@ -54,7 +54,7 @@ ht_err ht_layer_handle(ht_actor *self, const ht_layer_msg *msg)
 
 bool ht_is_waiting(const ht_actor *self)
 {
-    return !LIST_EMPTY(&self->flights) || !LIST_EMPTY(&self->watches) ||
+    return !LIST_EMPTY(&self->flights) || self->watches != NULL ||
            self->jobs > 0 || hti_timer_any(self);
 }
 

@@ -103,14 +103,14 @@ static inline unsigned add(_Atomic unsigned *count, int n)
 static inline bool stays_home(const ht_actor *a)
 {
     return atomic_load_explicit(&a->pinned, memory_order_relaxed) ||
-           a->flood == HTI_FLOOD_FOLLOWS;
+           a->flood >= HTI_FLOOD_FOLLOWS;
 }
 
 /* Under the lock: a has entered (1) or left (-1) the queue.  Returns its
  * length. */
 static inline unsigned count(struct hti_sched *s, const ht_actor *a, int n)
 {
-    if (a->flood == HTI_FLOOD_FOLLOWS) {
+    if (a->flood >= HTI_FLOOD_FOLLOWS) {
         add(&s->following, n);
     }
     return add(&s->queued, n);
@@ -161,7 +161,7 @@ static ht_actor *queue_pop_unpinned(struct hti_sched *s)
             count(s, a, -1);
             break;
         }
-        if (a->flood != HTI_FLOOD_FOLLOWS && ++scanned == STEAL_SCAN) {
+        if (a->flood < HTI_FLOOD_FOLLOWS && ++scanned == STEAL_SCAN) {
             a = NULL;
             break;
         }
@@ -407,6 +407,9 @@ static bool is_behind(struct hti_sched *thief, struct hti_sched *s)
     bool stuck = thief->seen_turns[s->index] == turns;
 
     thief->seen_turns[s->index] = turns;
+    if (atomic_load(&s->queued) == 0) {
+        return false;
+    }
     hti_spin_lock(&s->lock);
     queued = atomic_load(&s->queued) - atomic_load(&s->following);
     hti_spin_unlock(&s->lock);

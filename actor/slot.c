@@ -22,7 +22,6 @@ static void slot_init(ht_node *node, ht_actor *a, uint32_t index)
     atomic_init(&a->run_state, HTI_RUN_RUNNING);
     hti_mpsc_init(&a->mailbox);
     LIST_INIT(&a->flights);
-    LIST_INIT(&a->watches);
     LIST_INIT(&a->relations);
 }
 

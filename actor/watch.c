@@ -9,10 +9,11 @@
 
 #include "actor/lend.h"
 #include "actor/mailbox.h"
+#include "base/table.h"
 
 struct hti_watch {
     struct hti_item item; /* kind HTI_ITEM_WATCH; first */
-    LIST_ENTRY(hti_watch) entry;
+    UT_hash_handle hh;    /* by fd */
     ht_node *node;
     uint64_t pid;
     int fd;
@@ -30,12 +31,8 @@ static struct hti_watch *watch_find(ht_actor *self, int fd)
 {
     struct hti_watch *w;
 
-    LIST_FOREACH (w, &self->watches, entry) {
-        if (w->fd == fd) {
-            return w;
-        }
-    }
-    return NULL;
+    HASH_FIND(hh, self->watches, &fd, sizeof fd, w);
+    return w;
 }
 
 /* events 0: not for now. */
@@ -54,8 +51,8 @@ static void watch_remove(ht_actor *self, struct hti_watch *w)
 
     (void)node->host->watch(node->host_arg, home, w->fd, 0, NULL,
                             &w->host_watch);
-    LIST_REMOVE(w, entry);
-    if (LIST_EMPTY(&self->watches) && !self->settled) {
+    HASH_DEL(self->watches, w);
+    if (self->watches == NULL && !self->settled) {
         atomic_store_explicit(&self->pinned, false, memory_order_relaxed);
     }
     if (w->queued) {
@@ -85,14 +82,19 @@ static ht_err watch_add(ht_actor *self,
     w->events = events;
     w->on_ready = on_ready;
     w->arg = arg;
+    HASH_ADD(hh, self->watches, fd, sizeof fd, w);
+    if (!hti_in_table(&w->hh)) {
+        hti_free(w);
+        return HT_ENOMEM;
+    }
     err = host_watch(w, here->index, events);
     if (err != HT_OK) {
+        HASH_DEL(self->watches, w);
         hti_free(w);
         return err;
     }
     atomic_store_explicit(&self->home, here->index, memory_order_relaxed);
     atomic_store_explicit(&self->pinned, true, memory_order_relaxed);
-    LIST_INSERT_HEAD(&self->watches, w, entry);
     return HT_OK;
 }
 
@@ -214,11 +216,11 @@ void hti_watch_end(ht_actor *self)
     struct hti_use use;
     struct hti_watch *w;
 
-    if (LIST_EMPTY(&self->watches)) {
+    if (self->watches == NULL) {
         return;
     }
     (void)hti_use(self->node, &use);
-    while ((w = LIST_FIRST(&self->watches)) != NULL) {
+    while ((w = self->watches) != NULL) {
         watch_remove(self, w);
     }
     hti_unuse(&use);

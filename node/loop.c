@@ -486,8 +486,9 @@ void hti_loop_serve(struct hti_loop *loop)
         outcome = loop_round(loop, &deadline_ns);
         if (outcome == LEFT) {
             poll_descriptors(loop);
-        } else if (outcome == DONE && !loop_spin(loop, deadline_ns) &&
-                   !hti_sched_steal(loop->node, loop->index)) {
+        } else if (outcome == DONE &&
+                   !hti_sched_steal(loop->node, loop->index) &&
+                   !loop_spin(loop, deadline_ns)) {
             loop_sleep(loop, deadline_ns);
         }
     }
