@@ -85,6 +85,7 @@ static void topic_tidy(struct hti_directory *dir, struct hti_dir_topic *topic)
 
 static void watch_free(struct hti_directory *dir, struct hti_dir_watch *watch)
 {
+    HASH_DEL(dir->watches, watch);
     LIST_REMOVE(watch, of_topic);
     LIST_REMOVE(watch, of_actor);
     topic_tidy(dir, watch->topic);
@@ -292,17 +293,15 @@ void hti_rt_node_event(ht_node *node, const ht_event *event)
 
 /* ---- watching ----------------------------------------------------------- */
 
-static struct hti_dir_watch *watch_find(const struct hti_dir_actor *actor,
+static struct hti_dir_watch *watch_find(struct hti_directory *dir,
+                                        const struct hti_dir_actor *actor,
                                         const struct hti_dir_topic *topic)
 {
+    const void *key[] = {topic, actor};
     struct hti_dir_watch *watch;
 
-    LIST_FOREACH (watch, &actor->watches, of_actor) {
-        if (watch->topic == topic) {
-            return watch;
-        }
-    }
-    return NULL;
+    HASH_FIND(hh, dir->watches, (const void *)key, sizeof key, watch);
+    return watch;
 }
 
 static ht_err watch_add(struct hti_directory *dir,
@@ -315,16 +314,20 @@ static ht_err watch_add(struct hti_directory *dir,
     if (topic == NULL) {
         return HT_ENOMEM;
     }
-    if (watch_find(actor, topic) != NULL) {
+    if (watch_find(dir, actor, topic) != NULL) {
         return HT_OK;
     }
     watch = malloc(sizeof *watch);
-    if (watch == NULL) {
+    if (watch != NULL) {
+        watch->topic = topic;
+        watch->actor = actor;
+        HASH_ADD(hh, dir->watches, topic, 2 * sizeof(void *), watch);
+    }
+    if (watch == NULL || !hti_in_table(&watch->hh)) {
+        free(watch);
         topic_tidy(dir, topic);
         return HT_ENOMEM;
     }
-    watch->topic = topic;
-    watch->actor = actor;
     LIST_INSERT_HEAD(&topic->watches, watch, of_topic);
     LIST_INSERT_HEAD(&actor->watches, watch, of_actor);
     return HT_OK;
@@ -379,7 +382,7 @@ static ht_err watch_end(ht_actor *self, const struct pattern *pattern)
     topic = topic_find(dir, pattern);
     actor = hti_dir_actor_find(dir, ht_self(self));
     if (topic != NULL && actor != NULL) {
-        watch = watch_find(actor, topic);
+        watch = watch_find(dir, actor, topic);
     }
     if (watch != NULL) {
         watch_free(dir, watch);

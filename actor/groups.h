@@ -136,6 +136,7 @@ struct hti_dir_topic {
 };
 
 struct hti_dir_watch {
+    UT_hash_handle hh; /* by the next two */
     struct hti_dir_topic *topic;
     struct hti_dir_actor *actor;
     LIST_ENTRY(hti_dir_watch) of_topic;
@@ -153,6 +154,7 @@ struct hti_directory {
     struct hti_dir_member *members;
     struct hti_dir_share *shares;
     struct hti_dir_topic *topics;
+    struct hti_dir_watch *watches;
     size_t told_names;
     struct hti_dir_use use;    /* of the actors here */
     uint64_t changes;          /* so far */

@@ -39,14 +39,18 @@ static struct hti_relation_list *bucket_of(ht_node *node, ht_ref remote)
 }
 
 /* The list that an end is in.  All waits for one node are in the bucket of its
- * pid 0, where they are found at once. */
+ * pid 0, where they are found at once.  Those for an actor here are in its
+ * bucket, apart from its monitors, which may be many. */
 static struct hti_relation_list *list_of(ht_node *node,
                                          const struct hti_relation_end *end)
 {
     ht_ref ref = end->ref;
 
     if (hti_is_local(node, ref)) {
-        return &hti_slot_of(node, ref.pid)->relations;
+        return end->relation->kind == HTI_RELATION_WRITABLE &&
+                       end == &end->relation->ends[1]
+                   ? bucket_of(node, ref)
+                   : &hti_slot_of(node, ref.pid)->relations;
     }
     if (end->relation->kind == HTI_RELATION_WRITABLE) {
         ref.pid = 0;
@@ -435,6 +439,10 @@ static void sever_bucket(struct hti_relation_batch *batch,
 
         next = LIST_NEXT(end, entry);
         if (end->ref.node == peer && (pid == NULL || end->ref.pid == *pid)) {
+            /* Its other end may be in this bucket too, and leaves with it. */
+            if (next != NULL && next->relation == r) {
+                next = LIST_NEXT(next, entry);
+            }
             hti_relation_sever(batch, r, end == &r->ends[0] ? 0 : 1);
         }
     }
@@ -484,12 +492,19 @@ void hti_relation_end(ht_node *node,
     hti_relations_unlock(&batch);
 }
 
+static void sever_waiters(struct hti_relation_batch *batch, ht_actor *a)
+{
+    if (atomic_exchange(&a->waiters, false)) {
+        hti_relations_sever_actor(batch, ht_self(a));
+    }
+}
+
 void hti_relation_end_all(ht_actor *a, const ht_exit *why)
 {
     struct hti_relation_batch batch = hti_relations_lock(a->node, why);
     struct hti_relation_end *end;
 
-    atomic_store(&a->waiters, false);
+    sever_waiters(&batch, a);
     while ((end = LIST_FIRST(&a->relations)) != NULL) {
         struct hti_relation *r = end->relation;
 
@@ -541,22 +556,13 @@ void hti_relation_check_writable(ht_actor *a)
     static const ht_exit why = {HT_EXIT_NORMAL, ""};
     uint64_t load = atomic_load(&a->load);
     struct hti_relation_batch batch;
-    struct hti_relation_end *end, *next;
 
     if (HTI_LOAD_MESSAGES(load) > atomic_load(&a->messages_max) / 2 ||
         HTI_LOAD_BYTES(load) > atomic_load(&a->bytes_max) / 2) {
         return;
     }
     batch = hti_relations_lock(a->node, &why);
-    atomic_store(&a->waiters, false);
-    for (end = LIST_FIRST(&a->relations); end != NULL; end = next) {
-        struct hti_relation *r = end->relation;
-
-        next = LIST_NEXT(end, entry);
-        if (r->kind == HTI_RELATION_WRITABLE && end == &r->ends[1]) {
-            hti_relation_sever(&batch, r, 1);
-        }
-    }
+    sever_waiters(&batch, a);
     hti_relations_unlock(&batch);
 }
 

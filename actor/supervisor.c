@@ -22,6 +22,7 @@
 #include "actor/reaper.h"
 #include "base/backoff.h"
 #include "base/reserved.h"
+#include "base/table.h"
 
 #define INTENSITY_MAX     65536
 #define PAUSE_MIN_MS      1
@@ -33,8 +34,14 @@ struct waiter {
     ht_err err;
 };
 
+/* Queues of the children that are marked, so that no step looks at all. */
+enum queue { STOPS, STARTS, QUEUES };
+
 struct child {
-    TAILQ_ENTRY(child) entry;
+    UT_hash_handle hh;     /* by id */
+    UT_hash_handle by_ref; /* while it runs */
+    TAILQ_ENTRY(child) due[QUEUES];
+    bool queued[QUEUES];
     ht_actor_spec actor; /* its name is in id[] */
     ht_restart restart;
     uint32_t shutdown_ms;
@@ -58,7 +65,9 @@ struct supervisor {
     ht_strategy strategy;
     uint32_t intensity; /* 0: no limit */
     uint32_t period_ms;
-    struct children children;
+    struct child *children; /* in their order */
+    struct child *running;
+    struct children due[QUEUES];
     size_t pauses;          /* children that have one */
     struct child *stopping; /* told to stop, not ended yet; or NULL */
     ht_timer_id timer;      /* when stopping is killed; 0: never */
@@ -95,34 +104,54 @@ static struct child *child_new(const ht_child_spec *spec)
     return child;
 }
 
-static void child_enter(struct supervisor *sup, struct child *child)
-{
-    hti_backoff_init(&child->backoff, PAUSE_MIN_MS, sup->period_ms);
-    TAILQ_INSERT_TAIL(&sup->children, child, entry);
-}
-
 static struct child *child_by_id(struct supervisor *sup, const char *id)
 {
     struct child *child;
 
-    TAILQ_FOREACH (child, &sup->children, entry) {
-        if (strcmp(child->id, id) == 0) {
-            return child;
-        }
+    HASH_FIND(hh, sup->children, id, (unsigned)strlen(id), child);
+    return child;
+}
+
+/* HT_EEXIST, HT_ENOMEM. */
+static ht_err child_enter(struct supervisor *sup, struct child *child)
+{
+    if (child_by_id(sup, child->id) != NULL) {
+        return HT_EEXIST;
     }
-    return NULL;
+    hti_backoff_init(&child->backoff, PAUSE_MIN_MS, sup->period_ms);
+    HASH_ADD(hh, sup->children, id, (unsigned)strlen(child->id), child);
+    return hti_in_table(&child->hh) ? HT_OK : HT_ENOMEM;
 }
 
 static struct child *child_by_ref(struct supervisor *sup, ht_ref ref)
 {
     struct child *child;
 
-    TAILQ_FOREACH (child, &sup->children, entry) {
-        if (ht_ref_equal(child->ref, ref)) {
-            return child;
-        }
+    HASH_FIND(by_ref, sup->running, &ref, sizeof ref, child);
+    return child;
+}
+
+static void set_queued(struct supervisor *sup,
+                       struct child *child,
+                       enum queue q,
+                       bool queued)
+{
+    if (child->queued[q]) {
+        TAILQ_REMOVE(&sup->due[q], child, due[q]);
     }
-    return NULL;
+    if (queued) {
+        TAILQ_INSERT_TAIL(&sup->due[q], child, due[q]);
+    }
+    child->queued[q] = queued;
+}
+
+/* After its marks have changed.  It becomes the last of its queues. */
+static void requeue(struct supervisor *sup, struct child *child)
+{
+    bool rests = sup->strategy == HT_ONE_FOR_ONE && child->pause.id != 0;
+
+    set_queued(sup, child, STOPS, child->stop_due || child->forget);
+    set_queued(sup, child, STARTS, child->start_due && !rests);
 }
 
 static bool child_runs(const struct child *child)
@@ -163,8 +192,21 @@ static void child_forget(struct supervisor *sup, struct child *child)
     assert(!child_runs(child) && sup->stopping != child);
     pause_end(sup, child);
     child_answer(child, HT_OK);
-    TAILQ_REMOVE(&sup->children, child, entry);
+    set_queued(sup, child, STOPS, false);
+    set_queued(sup, child, STARTS, false);
+    HASH_DEL(sup->children, child);
     free(child);
+}
+
+/* A child that could not be found at its end would never start again. */
+static ht_err child_track(struct supervisor *sup, struct child *child)
+{
+    HASH_ADD(by_ref, sup->running, ref, sizeof child->ref, child);
+    if (hti_in_table(&child->by_ref)) {
+        return HT_OK;
+    }
+    ht_kill(ht_actor_node(sup->self), child->ref);
+    return HT_ENOMEM;
 }
 
 static ht_err child_start(struct supervisor *sup, struct child *child)
@@ -173,11 +215,15 @@ static ht_err child_start(struct supervisor *sup, struct child *child)
     ht_err err =
         hti_spawn_flagged(node, &child->actor, HTI_ACTOR_CHILD, &child->ref);
 
+    if (err == HT_OK) {
+        err = child_track(sup, child);
+    }
     if (err != HT_OK) {
         child->ref = (ht_ref){0, 0};
         return err;
     }
     child->start_due = false;
+    requeue(sup, child);
     /* HT_ENOPROC: it has ended already. */
     err = hti_directory_register_child(node->directory, ht_self(sup->self).pid,
                                        child->id, child->ref.pid);
@@ -242,9 +288,10 @@ static ht_err plan_restart(struct supervisor *sup, struct child *failed)
 
     failed->start_due = true;
     if (sup->strategy == HT_ONE_FOR_ONE) {
+        set_queued(sup, failed, STARTS, false);
         return pause_begin(sup, failed);
     }
-    TAILQ_FOREACH (child, &sup->children, entry) {
+    for (child = sup->children; child != NULL; child = child->hh.next) {
         if (child == failed) {
             after = true;
         } else if ((after || sup->strategy == HT_ONE_FOR_ALL) &&
@@ -253,6 +300,7 @@ static ht_err plan_restart(struct supervisor *sup, struct child *failed)
             child->forget |= child->restart == HT_TEMPORARY;
             child->start_due = !child->forget;
         }
+        requeue(sup, child);
     }
     return pause_begin(sup, failed);
 }
@@ -277,19 +325,18 @@ static void stop_begin(struct supervisor *sup, struct child *child)
 /* True: one is being stopped, and its exit will call advance() again. */
 static bool advance_stops(struct supervisor *sup)
 {
-    struct child *child, *before;
+    struct child *child;
 
     if (sup->stopping != NULL) {
         return true;
     }
-    for (child = TAILQ_LAST(&sup->children, children); child != NULL;
-         child = before) {
-        before = TAILQ_PREV(child, children, entry);
+    while ((child = TAILQ_LAST(&sup->due[STOPS], children)) != NULL) {
         if (child->stop_due && child_runs(child)) {
             stop_begin(sup, child);
             return true;
         }
         child->stop_due = false;
+        set_queued(sup, child, STOPS, false);
         if (child->forget && !child_runs(child)) {
             child_forget(sup, child);
         }
@@ -320,11 +367,9 @@ static struct child *next_start(const struct supervisor *sup)
 {
     struct child *child;
 
-    TAILQ_FOREACH (child, &sup->children, entry) {
-        bool waits = sup->strategy == HT_ONE_FOR_ONE ? child->pause.id != 0
-                                                     : sup->pauses != 0;
-
-        if (child->start_due && (!waits || child->added)) {
+    TAILQ_FOREACH (child, &sup->due[STARTS], due[STARTS]) {
+        if (sup->strategy == HT_ONE_FOR_ONE || sup->pauses == 0 ||
+            child->added) {
             return child;
         }
     }
@@ -369,6 +414,7 @@ child_ended(struct supervisor *sup, struct child *child, const ht_exit *why)
     bool asked = child->stop_due || child->forget;
     ht_err err;
 
+    HASH_DELETE(by_ref, sup->running, child);
     child->ref = (ht_ref){0, 0};
     if (sup->stopping == child) {
         sup->stopping = NULL;
@@ -394,6 +440,7 @@ child_ended(struct supervisor *sup, struct child *child, const ht_exit *why)
         }
     } else if (child->restart == HT_TEMPORARY) {
         child->forget = true;
+        requeue(sup, child);
     }
     return advance(sup);
 }
@@ -404,6 +451,9 @@ static ht_err sup_event(ht_actor *self, const ht_event *event)
 
     if (event->kind == HT_EVENT_TIMER && event->u.timer.arg != NULL) {
         pause_end(sup, event->u.timer.arg);
+        if (sup->strategy == HT_ONE_FOR_ONE) {
+            requeue(sup, event->u.timer.arg);
+        }
         return advance(sup);
     }
     if (event->kind == HT_EVENT_TIMER) {
@@ -440,15 +490,16 @@ static void on_add(ht_actor *self, void *arg)
     bool is_one = hti_actor_behavior(self) == &behavior;
     struct supervisor *sup = ht_state(self);
     struct child *child = arg;
+    ht_err err = is_one ? child_enter(sup, child) : HT_EINVAL;
 
-    if (!is_one || child_by_id(sup, child->id) != NULL) {
-        child_answer(child, is_one ? HT_EEXIST : HT_EINVAL);
+    if (err != HT_OK) {
+        child_answer(child, err);
         free(child);
         return;
     }
     child->added = true;
     child->start_due = true;
-    child_enter(sup, child);
+    requeue(sup, child);
     go_on(sup);
 }
 
@@ -472,6 +523,7 @@ static void on_remove(ht_actor *self, void *arg)
     child->stop_due = true;
     child->start_due = false;
     child->forget = true;
+    requeue(sup, child);
     go_on(sup);
 }
 
@@ -542,16 +594,13 @@ ht_ref ht_supervisor_child(ht_node *node, ht_ref supervisor, const char *id)
  * the supervisor would end them all at once. */
 static void sup_free(struct supervisor *sup, ht_actor *self)
 {
-    struct hti_reap *reap;
-    struct child *child;
+    struct hti_reap *reap = calloc(HASH_COUNT(sup->children) + 1, sizeof *reap);
+    struct child *first = sup->children, *child;
     size_t count = 0;
 
-    TAILQ_FOREACH (child, &sup->children, entry) {
-        count += child_runs(child);
-    }
-    reap = calloc(count + 1, sizeof *reap);
-    count = 0;
-    TAILQ_FOREACH (child, &sup->children, entry) {
+    HASH_CLEAR(by_ref, sup->running);
+    HASH_CLEAR(hh, sup->children);
+    for (child = first; child != NULL; child = child->hh.next) {
         if (!child_runs(child)) {
             continue;
         }
@@ -565,8 +614,8 @@ static void sup_free(struct supervisor *sup, ht_actor *self)
     }
     hti_reap(ht_actor_node(self), reap, count);
     free(reap);
-    while ((child = TAILQ_FIRST(&sup->children)) != NULL) {
-        TAILQ_REMOVE(&sup->children, child, entry);
+    while ((child = first) != NULL) {
+        first = child->hh.next;
         child_drop(child);
     }
     free(sup);
@@ -597,7 +646,8 @@ static struct supervisor *sup_new(ht_actor *self, const struct sup_args *args)
     sup->strategy = spec->strategy;
     sup->intensity = spec->intensity;
     sup->period_ms = spec->period_ms != 0 ? spec->period_ms : PERIOD_MS_DEFAULT;
-    TAILQ_INIT(&sup->children);
+    TAILQ_INIT(&sup->due[STOPS]);
+    TAILQ_INIT(&sup->due[STARTS]);
     return sup;
 }
 
@@ -611,19 +661,13 @@ static ht_err sup_init(ht_actor *self, void *arg)
         return HT_ENOMEM;
     }
     for (size_t i = 0; err == HT_OK && i < args->spec->children_count; i++) {
-        const ht_child_spec *spec = &args->spec->children[i];
-        struct child *child = NULL;
+        struct child *child = child_new(&args->spec->children[i]);
 
-        if (child_by_id(sup, id_of(spec)) != NULL) {
-            err = HT_EEXIST;
+        err = child != NULL ? child_enter(sup, child) : HT_ENOMEM;
+        if (err != HT_OK) {
+            free(child);
             break;
         }
-        child = child_new(spec);
-        if (child == NULL) {
-            err = HT_ENOMEM;
-            break;
-        }
-        child_enter(sup, child);
         err = child_start(sup, child);
     }
     if (err != HT_OK) {

@@ -6,11 +6,11 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/queue.h>
 
 #include "addons/store/kv/front.h"
 #include "addons/store/kv/messages.h"
 #include "addons/store/kv/own_lease.h"
+#include "base/table.h"
 #include "base/utf8.h"
 
 #define LEASE_DEFAULT_MS 10000u
@@ -34,7 +34,8 @@ enum name_state {
 };
 
 struct name {
-    TAILQ_ENTRY(name) link;
+    UT_hash_handle hh; /* by text; the first member */
+    UT_hash_handle by_monitor;
     struct names *names;
     enum name_state state;
     ht_ref ref;
@@ -49,14 +50,12 @@ struct name {
     void *closure_data;
     char text[NAME_MAX_BYTES + 1];
 };
-TAILQ_HEAD(name_list, name);
 
 struct names {
     ht_node *node;
     ht_actor *self;
     ht_stub *store;
-    struct name_list list;
-    size_t count;
+    struct name *all, *watched;
     struct hts_kv_own_lease lease; /* keeps all the names */
     char store_name[65];
 };
@@ -73,46 +72,71 @@ static void key_of(const char *name, char ret[300])
     (void)snprintf(ret, 300, "%s%s", HTI_KV_NAMES_PREFIX, name);
 }
 
-static struct name *find(struct names *names, const char *text)
+static bool is_wanted(const struct name *name)
+{
+    return name->state != NAME_GONE && name->state != NAME_LEAVING;
+}
+
+/* Also an earlier claim that may still be done.  It would be released by its
+ * value, and another claim could have the same value; so that must wait. */
+static bool is_in_the_way(const struct name *name)
+{
+    return is_wanted(name) || (name->state == NAME_LEAVING && name->token == 0);
+}
+
+/* Several may have the same text, and are then in the same bucket. */
+static struct name *find(struct names *names,
+                         const char *text,
+                         bool (*fits)(const struct name *name))
 {
     struct name *name;
 
-    TAILQ_FOREACH (name, &names->list, link) {
-        if (name->state != NAME_GONE && name->state != NAME_LEAVING &&
-            strcmp(name->text, text) == 0) {
-            return name;
-        }
+    HASH_FIND(hh, names->all, text, (unsigned)strlen(text), name);
+    while (name != NULL && !(fits(name) && strcmp(name->text, text) == 0)) {
+        name = (struct name *)name->hh.hh_next;
     }
-    return NULL;
+    return name;
 }
 
-/* Whether an earlier claim of that name may still be done.  It would be
- * released by its value, and another claim could have the same value; so
- * wait. */
-static bool in_doubt(const struct names *names, const char *text)
+static void unwatch(struct name *name)
 {
-    const struct name *name;
-
-    TAILQ_FOREACH (name, &names->list, link) {
-        if (name->state == NAME_LEAVING && name->token == 0 &&
-            strcmp(name->text, text) == 0) {
-            return true;
-        }
+    if (hti_in_table(&name->by_monitor)) {
+        HASH_DELETE(by_monitor, name->names->watched, name);
+        name->by_monitor.tbl = NULL;
     }
-    return false;
+    (void)ht_demonitor(name->names->self, name->monitor);
 }
 
 static void forget(struct name *name)
 {
-    struct names *names = name->names;
-
-    if (name->monitor.id != 0) {
-        (void)ht_demonitor(names->self, name->monitor);
+    unwatch(name);
+    if (hti_in_table(&name->hh)) {
+        HASH_DEL(name->names->all, name);
     }
-    TAILQ_REMOVE(&names->list, name, link);
-    names->count--;
     free(name->value);
     free(name);
+}
+
+/* NULL: there are too many, or no memory. */
+static struct name *name_new(struct names *names, const char *text, ht_ref ref)
+{
+    struct name *name =
+        HASH_COUNT(names->all) < NAMES_MAX ? calloc(1, sizeof(*name)) : NULL;
+
+    if (name == NULL || ht_monitor(names->self, ref, &name->monitor) != HT_OK) {
+        free(name);
+        return NULL;
+    }
+    name->names = names;
+    name->ref = ref;
+    (void)snprintf(name->text, sizeof(name->text), "%s", text);
+    HASH_ADD(hh, names->all, text, (unsigned)strlen(text), name);
+    HASH_ADD(by_monitor, names->watched, monitor, sizeof name->monitor, name);
+    if (!hti_in_table(&name->hh) || !hti_in_table(&name->by_monitor)) {
+        forget(name);
+        return NULL;
+    }
+    return name;
 }
 
 /* Answers the claim. */
@@ -174,10 +198,7 @@ static void give_back(struct name *name)
 
 static void leave(struct name *name)
 {
-    if (name->monitor.id != 0) {
-        (void)ht_demonitor(name->names->self, name->monitor);
-        name->monitor.id = 0;
-    }
+    unwatch(name);
     name->state = NAME_LEAVING;
     give_back(name);
 }
@@ -185,10 +206,10 @@ static void leave(struct name *name)
 /* Tries again to release the names for which the store gave no answer. */
 static void leave_again(struct names *names)
 {
-    struct name *name = TAILQ_FIRST(&names->list);
+    struct name *name = names->all;
 
     while (name != NULL) {
-        struct name *next = TAILQ_NEXT(name, link);
+        struct name *next = name->hh.next;
 
         if (name->state == NAME_LEAVING && !name->asking) {
             if (name->lease == names->lease.id) {
@@ -351,10 +372,10 @@ static void claim(struct name *name)
 static void on_lost(void *arg)
 {
     struct names *names = arg;
-    struct name *name = TAILQ_FIRST(&names->list);
+    struct name *name = names->all;
 
     while (name != NULL) {
-        struct name *next = TAILQ_NEXT(name, link);
+        struct name *next = name->hh.next;
 
         if (name->state == NAME_HELD) {
             tell(names, name);
@@ -369,10 +390,10 @@ static void on_lost(void *arg)
 static void on_granted(void *arg)
 {
     struct names *names = arg;
-    struct name *name = TAILQ_FIRST(&names->list);
+    struct name *name = names->all;
 
     while (name != NULL) {
-        struct name *next = TAILQ_NEXT(name, link);
+        struct name *next = name->hh.next;
 
         if (name->state == NAME_WAITING) {
             claim(name);
@@ -384,10 +405,10 @@ static void on_granted(void *arg)
 static void on_refused(void *arg, ht_err err, const char *words)
 {
     struct names *names = arg;
-    struct name *name = TAILQ_FIRST(&names->list);
+    struct name *name = names->all;
 
     while (name != NULL) {
-        struct name *next = TAILQ_NEXT(name, link);
+        struct name *next = name->hh.next;
 
         if (name->state == NAME_WAITING) {
             refuse(name, err, words);
@@ -401,7 +422,7 @@ static bool has_waiting(const struct names *names)
 {
     const struct name *name;
 
-    TAILQ_FOREACH (name, &names->list, link) {
+    for (name = names->all; name != NULL; name = name->hh.next) {
         /* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): freed ones have left */
         if (name->state == NAME_WAITING) {
             return true;
@@ -458,26 +479,20 @@ static void on_claim(Names *service,
         ht_fail(data, HT_ENOPROC, "no such actor on this node");
         return;
     }
-    if (find(names, in->name) != NULL || in_doubt(names, in->name)) {
+    if (find(names, in->name, is_in_the_way) != NULL) {
         ClaimReply taken = HARDTACK__KV__CLAIM_REPLY__INIT;
 
         taken.node = (char *)(uintptr_t)ht_node_name(names->node);
         closure(&taken, data);
         return;
     }
-    name = names->count < NAMES_MAX ? calloc(1, sizeof(*name)) : NULL;
-    if (name == NULL || ht_monitor(names->self, ref, &name->monitor) != HT_OK) {
-        free(name);
+    name = name_new(names, in->name, ref);
+    if (name == NULL) {
         ht_fail(data, HT_EOVERLOAD, "overload: too many names");
         return;
     }
-    name->names = names;
-    name->ref = ref;
     name->closure = closure;
     name->closure_data = data;
-    (void)snprintf(name->text, sizeof(name->text), "%s", in->name);
-    TAILQ_INSERT_TAIL(&names->list, name, link);
-    names->count++;
     if (names->lease.id != 0) {
         claim(name);
     } else if (!names->lease.asking) {
@@ -491,7 +506,7 @@ static void on_release(Names *service,
                        void *data)
 {
     Hardtack__Kv__ReleaseReply reply = HARDTACK__KV__RELEASE_REPLY__INIT;
-    struct name *name = find(ht_state(ht_current()), in->name);
+    struct name *name = find(ht_state(ht_current()), in->name, is_wanted);
 
     (void)service;
     reply.released = name != NULL;
@@ -597,12 +612,10 @@ static ht_err on_event(ht_actor *self, const ht_event *event)
     if (event->kind == HT_EVENT_TIMER) {
         tick(names);
     } else if (event->kind == HT_EVENT_DOWN) {
-        TAILQ_FOREACH (name, &names->list, link) {
-            if (name->monitor.id == event->u.down.monitor.id) {
-                name->monitor.id = 0;
-                drop(name);
-                break;
-            }
+        HASH_FIND(by_monitor, names->watched, &event->u.down.monitor,
+                  sizeof name->monitor, name);
+        if (name != NULL) {
+            drop(name);
         }
     }
     return HT_OK;
@@ -613,14 +626,12 @@ static void on_terminate(ht_actor *self, const ht_exit *why)
     struct names *names = ht_state(self);
 
     (void)why;
-    while (!TAILQ_EMPTY(&names->list)) {
-        struct name *name = TAILQ_FIRST(&names->list);
+    while (names->all != NULL) {
+        struct name *name = names->all;
 
         /* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): each leaves the list */
         refuse(name, HT_ECANCELLED, "the node is stopping");
-        TAILQ_REMOVE(&names->list, name, link);
-        free(name->value);
-        free(name);
+        forget(name);
     }
     ht_stub_free(names->store);
     free(names);
@@ -656,7 +667,6 @@ static ht_err make(ht_node *node, const ht_global_config *config, ht_ref *ret)
         config->lease_ms > 0 ? config->lease_ms : LEASE_DEFAULT_MS;
     (void)snprintf(names->store_name, sizeof(names->store_name), "%s",
                    config->store != NULL ? config->store : "kv");
-    TAILQ_INIT(&names->list);
     err = ht_spawn(node, &spec, ret);
     if (err != HT_OK) {
         ht_stub_free(names->store);
