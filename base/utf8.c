@@ -42,6 +42,28 @@ size_t hti_utf8_next(const void *data, size_t len)
     return n;
 }
 
+uint32_t hti_utf8_decode(const void *data, size_t len)
+{
+    const uint8_t *p = data;
+    uint32_t c = len == 1 ? p[0] : p[0] & (0x7fu >> len);
+
+    for (size_t i = 1; i < len; i++) {
+        c = c << 6 | (p[i] & 0x3fu);
+    }
+    return c;
+}
+
+size_t hti_utf8_encode(uint8_t out[4], uint32_t c)
+{
+    size_t len = 1u + (c >= 0x80) + (c >= 0x800) + (c >= 0x10000);
+
+    for (size_t i = len - 1; i > 0; i--, c >>= 6) {
+        out[i] = (uint8_t)(0x80 | (c & 0x3f));
+    }
+    out[0] = (uint8_t)(len == 1 ? c : c | 0xff00u >> len);
+    return len;
+}
+
 bool hti_utf8_valid(const void *data, size_t len)
 {
     const uint8_t *p = data;

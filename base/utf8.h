@@ -6,6 +6,7 @@
 
 #include <stdbool.h>
 #include <stddef.h>
+#include <stdint.h>
 
 bool hti_utf8_valid(const void *data, size_t len);
 
@@ -17,5 +18,16 @@ bool hti_utf8_printable(const void *data, size_t len);
 /* The length of the first character of data, 1 to 4 bytes; 0 if it is not
  * valid. */
 size_t hti_utf8_next(const void *data, size_t len);
+
+/* Whether c is a Unicode scalar value, as Rust's char. */
+static inline bool hti_is_scalar(uint32_t c)
+{
+    return c <= 0x10ffff && (c < 0xd800 || c > 0xdfff);
+}
+
+/* The character whose length hti_utf8_next() has returned. */
+uint32_t hti_utf8_decode(const void *data, size_t len);
+/* Writes a scalar value, and returns its length. */
+size_t hti_utf8_encode(uint8_t out[4], uint32_t c);
 
 #endif /* HTI_BASE_UTF8_H */

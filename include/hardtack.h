@@ -12,5 +12,6 @@
 #include <hardtack/pool.h>
 #include <hardtack/program.h>
 #include <hardtack/service.h>
+#include <hardtack/term.h>
 
 #endif /* HARDTACK_H */

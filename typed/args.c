@@ -19,12 +19,6 @@
 
 #define LEN_BYTES 8
 
-/* Whether v is a Unicode scalar value, as Rust's char. */
-static bool is_scalar(uint32_t v)
-{
-    return v <= 0x10ffff && (v < 0xd800 || v > 0xdfff);
-}
-
 /* ---- building ----------------------------------------------------------- */
 
 void ht_args_fini(ht_args *args)
@@ -151,7 +145,7 @@ DEFINE_VEC(bool, bool, (uint64_t))
 
 void ht_args_char(ht_args *args, uint32_t v)
 {
-    if (!is_scalar(v)) {
+    if (!hti_is_scalar(v)) {
         fail(args, HT_EINVAL);
         return;
     }
@@ -189,7 +183,7 @@ void ht_args_bytes(ht_args *args, const void *data, size_t len)
 void ht_args_vec_char(ht_args *args, const uint32_t *v, size_t n)
 {
     for (size_t i = 0; v != NULL && i < n; i++) {
-        if (!is_scalar(v[i])) {
+        if (!hti_is_scalar(v[i])) {
             fail(args, HT_EINVAL);
             return;
         }
@@ -357,7 +351,7 @@ uint32_t ht_read_char(ht_reader *r)
 {
     uint32_t v = (uint32_t)take_uint(r, 4);
 
-    if (!is_scalar(v)) {
+    if (!hti_is_scalar(v)) {
         refuse(r, HT_EARGS);
         return 0;
     }
@@ -413,7 +407,7 @@ ht_vec ht_read_vec_char(ht_reader *r)
     ht_vec v = ht_read_vec(r, 4);
 
     for (size_t i = 0; i < v.count; i++) {
-        if (!is_scalar((uint32_t)hti_get_be(v.data + 4 * i, 4))) {
+        if (!hti_is_scalar((uint32_t)hti_get_be(v.data + 4 * i, 4))) {
             refuse(r, HT_EARGS);
             v.count = 0;
         }

@@ -1,0 +1,159 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* term_check.c - whether Erlang can decode a term.
+ *
+ * One term has many encodings, so the keys of a map are compared by a hash of
+ * their values.  Keys that were made to collide only have their map refused. */
+#include <stdlib.h>
+
+#include "base/bytes.h"
+#include "proto/term.h"
+
+#define KEYS_ON_STACK 16
+#define TUPLE_MAX     0xffffffu /* the emulator's limit */
+
+static uint64_t walk(ht_term_reader *r, unsigned depth, bool in_key);
+
+static uint64_t mix(uint64_t hash, uint64_t v)
+{
+    hash = (hash + 1) * UINT64_C(0x9e3779b97f4a7c15);
+    hash = (hash ^ hash >> 29 ^ v) * UINT64_C(0xbf58476d1ce4e5b9);
+    return hash ^ hash >> 32;
+}
+
+static uint64_t mix_bytes(uint64_t hash, ht_bytes bytes)
+{
+    for (size_t i = 0; i < bytes.len; i++) {
+        hash = mix(hash, ((const uint8_t *)bytes.data)[i]);
+    }
+    return hash;
+}
+
+static uint64_t hash_integer(ht_term_reader *r)
+{
+    struct hti_term_int v;
+    uint64_t hash = 0;
+
+    if (hti_term_is_big(r)) {
+        hash = mix_bytes(0, hti_term_read_big(r, &v.negative));
+    } else {
+        for (v = hti_term_read_int(r); v.low != 0; v.low >>= 8) {
+            hash = mix(hash, v.low & 0xff);
+        }
+    }
+    return mix(hash, v.negative);
+}
+
+static uint64_t hash_leaf(ht_term_reader *r, ht_term_kind kind)
+{
+    if (kind == HT_TERM_INTEGER) {
+        return hash_integer(r);
+    }
+    if (kind == HT_TERM_FLOAT) {
+        double v = ht_term_read_f64(r);
+
+        /* Before release 27, 0.0 and -0.0 are one key. */
+        return v == 0 ? 0 : mix_bytes(0, (ht_bytes){&v, sizeof(v)});
+    }
+    return mix_bytes(0, kind == HT_TERM_ATOM ? ht_term_read_atom(r)
+                                             : ht_term_read_raw(r));
+}
+
+/* [a | [b]] is [a, b]. */
+static uint64_t hash_list(ht_term_reader *r, unsigned depth)
+{
+    uint64_t hash = 0;
+
+    while (ht_term_peek(r) == HT_TERM_LIST) {
+        for (size_t n = ht_term_read_list(r); n > 0 && r->err == HT_OK; n--) {
+            hash = mix(hash, walk(r, depth, true));
+        }
+    }
+    return hash ^ walk(r, depth, true);
+}
+
+static int compare(const void *a, const void *b)
+{
+    const uint64_t *x = a, *y = b;
+
+    return (*x > *y) - (*x < *y);
+}
+
+static bool has_twice(uint64_t *keys, size_t count)
+{
+    qsort(keys, count, sizeof(*keys), compare);
+    for (size_t i = 1; i < count; i++) {
+        if (keys[i - 1] == keys[i]) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static uint64_t walk_map(ht_term_reader *r, unsigned depth, bool in_key)
+{
+    ht_term_reader whole = *r;
+    size_t count = ht_term_read_map(r);
+    uint64_t few[KEYS_ON_STACK], *keys = few, hash = 0;
+
+    if (count > KEYS_ON_STACK) { /* only for keys that are really there */
+        keys = ht_term_read_raw(&whole).len > 0 ? calloc(count, sizeof(*keys))
+                                                : NULL;
+    }
+    if (keys == NULL) {
+        r->err = whole.err != HT_OK ? whole.err : HT_ENOMEM;
+        return 0;
+    }
+    for (size_t i = 0; i < count; i++) {
+        keys[i] = walk(r, depth, true);
+        hash += mix(keys[i], walk(r, depth, in_key));
+    }
+    if (has_twice(keys, count)) {
+        hti_term_refuse(r);
+    }
+    if (keys != few) {
+        free(keys);
+    }
+    return hash;
+}
+
+static uint64_t walk_elements(ht_term_reader *r, unsigned depth, bool in_key)
+{
+    bool is_tuple = hti_term_tag(r) == HTI_TAG_TUPLE;
+    size_t count = hti_term_step(r);
+    uint64_t hash = 0;
+
+    if (is_tuple && count > TUPLE_MAX) {
+        hti_term_refuse(r);
+    }
+    for (; count > 0 && r->err == HT_OK; count--) {
+        hash = mix(hash, walk(r, depth, in_key));
+    }
+    return hash;
+}
+
+/* The hash has a meaning only in a key. */
+static uint64_t walk(ht_term_reader *r, unsigned depth, bool in_key)
+{
+    ht_term_kind kind = ht_term_peek(r);
+
+    if (depth++ > HT_TERM_DEPTH_MAX) {
+        hti_term_refuse(r);
+        return 0;
+    }
+    if (kind == HT_TERM_MAP) {
+        return mix(kind, walk_map(r, depth, in_key));
+    }
+    if (!in_key || kind == HT_TERM_TUPLE) {
+        return mix(kind, walk_elements(r, depth, in_key));
+    }
+    return kind == HT_TERM_LIST ? hash_list(r, depth)
+                                : mix(kind, hash_leaf(r, kind));
+}
+
+ht_err hti_term_check(ht_bytes term)
+{
+    ht_term_reader r = ht_term_of_bytes(term.data, term.len);
+
+    (void)walk(&r, 0, false);
+    return ht_term_read_end(&r) == HT_EARGS ? HT_EINVAL : r.err;
+}

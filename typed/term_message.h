@@ -1,0 +1,67 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* term_message.h - Erlang's messages, answers and exit reasons as ours, and the
+ * other way round.
+ *
+ * Arguments and replies that are terms begin with a mark (base/term_mark.h), so
+ * everything that passes bytes on passes terms on.  It does not know the
+ * envelopes of gen_server.  Any thread.  Errors go to out->err. */
+#ifndef HTI_TYPED_TERM_MESSAGE_H
+#define HTI_TYPED_TERM_MESSAGE_H
+
+#include "proto/term.h"
+
+/* The size of the text of a reason, which is cut to fit. */
+#define HTI_TERM_REASON_SIZE 512
+#define HTI_TERM_NAME_SIZE   256
+
+void hti_term_mark(ht_term *out);
+/* Reads the values of arguments.  err is HT_EARGS if they are no terms. */
+ht_term_reader hti_term_open_args(ht_bytes args, size_t *ret_count);
+/* Reads the value of a reply that has the mark: V of {ok, V}, or else all. */
+ht_term_reader hti_term_open_value(ht_bytes data);
+
+/* ---- from Erlang -------------------------------------------------------- */
+
+/* Writes the arguments of {add, 10, 5} to out, and returns the variant, which
+ * points into term.  HT_EARGS: it is not one whole term. */
+ht_bytes hti_term_to_args(ht_term *out, ht_bytes term);
+/* The same for the arguments of a function: [10, 5]. */
+void hti_term_list_to_args(ht_term *out, ht_bytes list);
+/* Whether *term is {<<"alice">>, Message}.  Then it becomes Message, and
+ * ret_name is "KIND/alice". */
+bool hti_term_to_entity(ht_bytes kind,
+                        ht_bytes *term,
+                        char ret_name[HTI_TERM_NAME_SIZE]);
+/* Writes the data of a reply that is this term. */
+void hti_term_to_data(ht_term *out, ht_bytes term);
+/* Returns the error of a server's answer, and always writes ret_reason.  On
+ * HT_OK, out has the reply's data. */
+ht_err hti_term_to_reply(ht_term *out,
+                         ht_bytes term,
+                         char ret_reason[HTI_TERM_REASON_SIZE]);
+/* The result's text is ret_text. */
+ht_exit hti_term_to_exit(ht_bytes term, char ret_text[HTI_TERM_REASON_SIZE]);
+
+/* ---- to Erlang ---------------------------------------------------------- */
+/* These add one term to out, which has passed hti_term_check(). */
+
+/* {add, 10, 5}.  Arguments that are no terms are one binary.  HT_EINVAL. */
+void hti_term_of_message(ht_term *out, ht_bytes variant, ht_bytes args);
+/* [10, 5].  HT_EINVAL. */
+void hti_term_list_of_args(ht_term *out, ht_bytes args);
+/* Whether a message with this metadata is sent as it is, not as a cast. */
+bool hti_term_is_bare(ht_bytes metadata);
+/* ok, {ok, Value}, {error, Reason}, or the term of ht_term_reply(). */
+void hti_term_of_answer(ht_term *out,
+                        ht_err err,
+                        const char *reason,
+                        ht_bytes data);
+/* The same as the result of a function: Value, or Reason if it returns
+ * false. */
+bool hti_term_of_result(ht_term *out,
+                        ht_err err,
+                        const char *reason,
+                        ht_bytes data);
+void hti_term_of_exit(ht_term *out, const ht_exit *why);
+
+#endif /* HTI_TYPED_TERM_MESSAGE_H */
