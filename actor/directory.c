@@ -432,6 +432,20 @@ static void names_free(struct hti_directory *dir, struct hti_dir_actor *actor)
     }
 }
 
+/* Erlang's pg must be told of each group. */
+static void tell_ended_in(const ht_node *node,
+                          const struct hti_dir_actor *actor)
+{
+    const struct hti_dir_member *m;
+
+    if (node->foreign != NULL) {
+        LIST_FOREACH (m, &actor->members, of_actor) {
+            node->foreign->ended_in(node->remote_arg, m->key.group->key,
+                                    m->key.group->group, actor->ref.pid);
+        }
+    }
+}
+
 void hti_directory_actor_ended(struct hti_directory *dir, uint64_t pid)
 {
     ht_ref ref = {hti_rt_local_handle(dir->node), pid};
@@ -445,6 +459,7 @@ void hti_directory_actor_ended(struct hti_directory *dir, uint64_t pid)
         if (actor->advertised && remote != NULL) {
             remote->withdraw(dir->node->remote_arg, pid,
                              !LIST_EMPTY(&actor->members));
+            tell_ended_in(dir->node, actor);
         }
         actor->advertised = false;
         hti_dir_unwatch_all(dir, actor);

@@ -395,10 +395,15 @@ static ht_err watch_end(ht_actor *self, const struct pattern *pattern)
 ht_err ht_group_monitor(ht_actor *self, const char *scope, const char *group)
 {
     struct pattern pattern;
+    ht_err err = hti_is_current(self) && pattern_read(&pattern, scope, group)
+                     ? watch_begin(self, &pattern)
+                     : HT_EINVAL;
 
-    return hti_is_current(self) && pattern_read(&pattern, scope, group)
-               ? watch_begin(self, &pattern)
-               : HT_EINVAL;
+    if (err == HT_OK && self->node->foreign != NULL && scope != NULL &&
+        strcmp(scope, WORLD_SCOPE) != 0) {
+        self->node->foreign->watched(self->node->remote_arg, scope);
+    }
+    return err;
 }
 
 ht_err ht_group_demonitor(ht_actor *self, const char *scope, const char *group)

@@ -250,7 +250,8 @@ struct ht_node {
     void *host_arg;
     const struct hti_remote_ops *remote; /* NULL: no other nodes */
     void *remote_arg;
-    _Atomic uint32_t downs; /* links that have ended */
+    const struct hti_foreign_ops *foreign; /* NULL: no Erlang nodes */
+    _Atomic uint32_t downs;                /* links that have ended */
     void *slots_above[HTI_SLOT_COUNT];
     uint64_t hash_key;
 

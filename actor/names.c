@@ -257,7 +257,11 @@ ht_ref ht_find(ht_node *node, const char *text)
         return ref;
     }
     if (target.kind == HT_TARGET_NODE && strcmp(target.node, node->name) != 0) {
-        return find_remote(node->directory, target.node, target.name);
+        ref = find_remote(node->directory, target.node, target.name);
+        return ht_ref_is_none(ref) && node->foreign != NULL
+                   ? node->foreign->find(node->remote_arg, target.node,
+                                         target.name)
+                   : ref;
     }
     ref = ht_whereis(node, target.name);
     return ht_ref_is_none(ref) && target.kind == HT_TARGET_NAME

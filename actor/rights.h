@@ -16,7 +16,7 @@ bool hti_rights_may_stop(ht_node *node,
                          const struct hti_rights *rights,
                          uint64_t pid);
 /* flags are the actor's.  Asks the policy only if some methods are allowed and
- * others not. */
+ * others not.  A pid that was shown does not lift such a rule. */
 static inline bool hti_rights_may_send(ht_node *node,
                                        const struct hti_rights *rights,
                                        uint64_t pid,
@@ -26,7 +26,11 @@ static inline bool hti_rights_may_send(ht_node *node,
     return (flags &
             atomic_load_explicit(&rights->word, memory_order_relaxed)) != 0 ||
            ((flags & HTI_MAY_METHODS) != 0 &&
-            hti_rights_ask(node, rights, HTI_SEND, pid, method));
+            hti_rights_ask(node, rights, HTI_SEND, pid, method)) ||
+           (rights->was_shown != NULL &&
+            (flags & (HTI_MAY_ALL | HTI_MAY_METHODS | HTI_ACTOR_OWN)) ==
+                HTI_MAY_ALL &&
+            rights->was_shown(rights, pid));
 }
 
 #endif /* HTI_ACTOR_RIGHTS_H */

@@ -121,6 +121,34 @@ struct hti_signal {
     ht_exit why;               /* of DOWN, EXIT and STOP; else text is NULL */
 };
 
+/* An actor or a process, as Erlang names it. */
+struct hti_foreign_pid {
+    char node[256];
+    uint32_t creation;
+    uint64_t id;
+};
+
+/* What only Erlang nodes need.  The argument is that of hti_remote_ops. */
+struct hti_foreign_ops {
+    /* See the functions hti_rt_*() of these names. */
+    bool (*is_erlang)(void *arg, uint64_t node);
+    ht_err (*pid_out)(void *arg, ht_ref ref, struct hti_foreign_pid *ret_pid);
+    /* The handle of that life of a node.  0: a bad name, or the table is full.
+     */
+    uint64_t (*node_in)(void *arg, ht_bytes name, uint32_t creation);
+    /* A ref that stands for a registered name on a connected Erlang node, or
+     * none. */
+    ht_ref (*find)(void *arg, const char *node_name, const char *name);
+    /* An actor watches groups of the scope. */
+    void (*watched)(void *arg, const char *scope);
+    /* An advertised actor has left a group because it ended.  Called with the
+     * directory lock held. */
+    void (*ended_in)(void *arg,
+                     const char *scope,
+                     const char *group,
+                     uint64_t pid);
+};
+
 /* How the runtime reaches other nodes.  A node is named by its handle,
  * ht_ref.node.  Any thread; nothing blocks. */
 struct hti_remote_ops {
@@ -238,6 +266,8 @@ ht_err hti_rt_new(const struct hti_rt_config *config, ht_node **ret_node);
 void hti_rt_set_remote(ht_node *node,
                        const struct hti_remote_ops *ops,
                        void *arg);
+/* The same, for a node that speaks with Erlang nodes. */
+void hti_rt_set_foreign(ht_node *node, const struct hti_foreign_ops *ops);
 /* One pointer for each layer above. */
 enum hti_slot { HTI_SLOT_CLUSTER, HTI_SLOT_SERVER, HTI_SLOT_COUNT };
 void hti_rt_set_slot(ht_node *node, enum hti_slot slot, void *value);
@@ -281,6 +311,18 @@ uint64_t hti_rt_erlang_node(ht_node *node, ht_bytes name, uint32_t creation);
 uint64_t hti_rt_find_node(ht_node *node, const char *name);
 /* Whether a node of the cluster hosts entities of this type. */
 bool hti_rt_is_entity_kind(ht_node *node, ht_bytes name);
+
+/* Whether the handle is that of a connected Erlang node.  Cheap. */
+bool hti_rt_is_erlang(ht_node *node, uint64_t handle);
+/* How refs travel in Erlang's terms.  HT_EINVAL: this node has no Erlang
+ * cookie, or the ref has no pid there, or the pid's node has a bad name. */
+ht_err
+hti_rt_pid_out(ht_node *node, ht_ref ref, struct hti_foreign_pid *ret_pid);
+ht_err hti_rt_pid_in(ht_node *node,
+                     ht_bytes name,
+                     uint32_t creation,
+                     uint64_t id,
+                     ht_ref *ret_ref);
 
 /* ---- schedulers --------------------------------------------------------- */
 
@@ -342,6 +384,9 @@ void hti_rt_fd_ready(ht_node *node, void *token, int events);
 struct hti_rights {
     struct hti_principal who;
     _Atomic uint32_t word; /* hti_rt_set_rights(); 0: nothing */
+    /* Whether the peer was given the actor's pid, and so may send to it.  NULL:
+     * that gives no right. */
+    bool (*was_shown)(const struct hti_rights *rights, uint64_t pid);
 };
 
 /* Takes policy; NULL: only the defaults of base/policy.h. */

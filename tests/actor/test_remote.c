@@ -386,10 +386,10 @@ static void test_a_large_answer_is_kept_not_copied(void **state)
 /* ---- in ----------------------------------------------------------------- */
 
 /* As hti_rt_set_rights() makes them without rules. */
-static const struct hti_rights member = {{.kind = HTI_MEMBER, .name = "m@h"},
-                                         HTI_MAY_ALL};
-static const struct hti_rights ractor = {{.kind = HTI_RACTOR, .name = "ractor"},
-                                         HTI_MAY_RACTOR};
+static const struct hti_rights member = {
+    .who = {.kind = HTI_MEMBER, .name = "m@h"}, .word = HTI_MAY_ALL};
+static const struct hti_rights ractor = {
+    .who = {.kind = HTI_RACTOR, .name = "ractor"}, .word = HTI_MAY_RACTOR};
 
 static ht_err signal_from(enum hti_signal_kind kind,
                           uint64_t from,

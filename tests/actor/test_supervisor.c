@@ -501,10 +501,10 @@ static void test_an_ordinary_thread_hears_what_became_of_it(void **state)
 
 static void test_other_nodes_cannot_reach_a_supervisor(void **state)
 {
-    static const struct hti_rights member = {{HTI_MEMBER, .name = "m@h"},
-                                             HTI_MAY_ALL};
-    static const struct hti_rights ractor = {{HTI_RACTOR, .name = "ractor"},
-                                             HTI_MAY_RACTOR};
+    static const struct hti_rights member = {.who = {HTI_MEMBER, .name = "m@h"},
+                                             .word = HTI_MAY_ALL};
+    static const struct hti_rights ractor = {
+        .who = {HTI_RACTOR, .name = "ractor"}, .word = HTI_MAY_RACTOR};
     const struct hti_view view = {.variant = {"add", 3}, .args = {"x", 1}};
     const ht_supervisor_spec empty = {.name = "sup"};
     struct hti_view to = view;

@@ -487,8 +487,8 @@ static void test_told_nodes_that_are_connected_are_remembered(void **state)
 
 static void test_local_only_actors_are_not_stopped_or_watched(void **state)
 {
-    static const struct hti_rights member = {{HTI_MEMBER, .name = "m@h"},
-                                             HTI_MAY_ALL};
+    static const struct hti_rights member = {.who = {HTI_MEMBER, .name = "m@h"},
+                                             .word = HTI_MAY_ALL};
     struct probe local = {0}, far = {0};
     struct pipe_node *b;
     ht_ref ref;
