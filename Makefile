@@ -65,6 +65,9 @@ LIB_SO   := $(BUILD)/libhardtack.so.$(VERSION)
 # which dlopen() has little: they must be few and small (base/words.h).
 $(LIB_OBJS): TLS_MODEL = -ftls-model=initial-exec
 
+# A switch of stacks would break a shadow stack.  Without this mark the loader makes none.
+$(BUILD)/base/stack.o: BASE += -fcf-protection=none
+
 # What add-ons may include beside include/ and each other: a wrong include does not build.
 ADDON_HEADERS := base/backoff.h base/bytes.h base/clock.h base/mem.h base/node_name.h base/table.h base/utf8.h base/words.h node/own_file.h node/tls_files.h proto/arena.h \
                  proto/pb.h proto/sound.h $(wildcard typed/json/*.h)

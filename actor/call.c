@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* call.c - calls: by actors, which do not wait, and by ordinary threads.
+/* call.c - calls, whose answer goes to a callback or is waited for.
  *
  * The record is made before the message is sent, so every answer finds it.  If
  * sending fails, the record is claimed back.  If that fails too, because the
@@ -178,26 +178,24 @@ ht_err ht_call_cancel(ht_actor *self, ht_call_id call)
     return err;
 }
 
-/* ---- ordinary threads --------------------------------------------------- */
+/* ---- waiting ------------------------------------------------------------ */
 
 static void wait_answer(struct hti_flight *f, uint32_t ms, ht_reply *ret_reply)
 {
-    if (!hti_latch_wait(f->latch, ms)) {
+    /* The call of an actor has an alarm. */
+    ht_err err = hti_wait_for(f->wait, HTI_WAIT_ANSWER,
+                              f->wait->actor != NULL ? HT_INFINITE : ms);
+
+    if (err != HT_OK) {
         if (hti_flight_give_up(f)) {
-            ret_reply->err = HT_ETIMEDOUT;
+            ret_reply->err = err;
             return;
         }
         /* The answer is coming at this moment. */
-        (void)hti_latch_wait(f->latch, HT_INFINITE);
+        (void)hti_wait_for(f->wait, HTI_WAIT_BRIEF, HT_INFINITE);
     }
     *ret_reply = f->reply;
     f->reply = (ht_reply){.reason = ""};
-}
-
-bool hti_may_block(const ht_node *node)
-{
-    return node != NULL && !node->single_threaded && hti_thread.actor == NULL &&
-           hti_here(node) == NULL;
 }
 
 /* err is that of making view. */
@@ -208,25 +206,26 @@ static ht_err call_wait(ht_node *node,
                         ht_reply *ret_reply)
 {
     uint32_t ms = timeout_ms != 0 ? timeout_ms : CALL_MS_DEFAULT;
-    struct hti_latch latch;
-    struct hti_flight_what what = {.latch = &latch};
+    struct hti_wait wait;
+    struct hti_flight_what what = {.wait = &wait};
     struct hti_flight *f;
 
     if (ret_reply == NULL) {
         return HT_EINVAL;
     }
     *ret_reply =
-        (ht_reply){.err = hti_may_block(node) ? err : HT_EINVAL, .reason = ""};
+        (ht_reply){.err = hti_wait_init(&wait, node, ""), .reason = ""};
     if (ret_reply->err != HT_OK) {
         return ret_reply->err;
     }
-    hti_latch_init(&latch);
-    ret_reply->err = begin(node, NULL, view, ms, &what, &f);
+    wait.call = view;
+    ret_reply->err =
+        err == HT_OK ? begin(node, wait.actor, view, ms, &what, &f) : err;
     if (ret_reply->err == HT_OK) {
         wait_answer(f, ms, ret_reply);
         hti_flight_release(f);
     }
-    hti_latch_fini(&latch);
+    hti_wait_fini(&wait);
     return ret_reply->err;
 }
 

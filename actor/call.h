@@ -5,7 +5,7 @@
 #define HTI_ACTOR_CALL_H
 
 #include "actor/mailbox.h"
-#include "base/latch.h"
+#include "actor/wait.h"
 
 /* ---- received ----------------------------------------------------------- */
 
@@ -46,13 +46,13 @@ enum hti_flight_phase {
     HTI_FLIGHT_CLAIMED, /* ended by one thread, which writes the result */
 };
 
-/* A call as it is made.  Its answer goes to on_reply, or to a thread. */
+/* A call as it is made.  Its answer goes to on_reply, or ends a wait. */
 struct hti_flight_what {
     ht_ref to; /* node 0: local; pid 0: by name */
     uint64_t deadline_ns;
     ht_reply_fn on_reply;
     void *arg;
-    struct hti_latch *latch; /* the thread waits for it; NULL: an actor's */
+    struct hti_wait *wait; /* NULL: on_reply */
 };
 
 struct hti_flight {
@@ -68,7 +68,7 @@ struct hti_flight {
 
     /* set before it is PENDING */
     _Atomic uint64_t caller;
-    struct hti_latch *latch;
+    struct hti_wait *wait;
     ht_reply_fn on_reply;
     void *arg;
     void (*drop)(void *arg); /* called when it is released; may be NULL */
@@ -82,10 +82,6 @@ struct hti_flight {
 
     struct hti_flight *next_free;
 };
-
-/* Whether this thread may wait for actors: it is no scheduler, and runs no
- * callback. */
-bool hti_may_block(const ht_node *node);
 
 ht_err hti_flights_new(ht_node *node);
 void hti_flights_free(ht_node *node);

@@ -11,6 +11,7 @@
 
 #include "actor/call.h"
 #include "actor/directory.h"
+#include "actor/inbox.h"
 #include "actor/lend.h"
 #include "actor/relation.h"
 #include "actor/timer.h"
@@ -38,6 +39,7 @@ static void drop_all(ht_actor *a, const ht_exit *why)
     hti_watch_end(a);
     hti_flight_end(a);
     hti_answer_end(a, why);
+    hti_inbox_end(a);
     hti_mailbox_bounce(a);
 }
 

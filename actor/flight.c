@@ -158,7 +158,7 @@ ht_err hti_flight_open(ht_node *node,
     atomic_store_explicit(&f->wire, 0, memory_order_relaxed);
     atomic_store_explicit(&f->caller, self != NULL ? self->own_pid : 0,
                           memory_order_relaxed);
-    f->latch = what->latch;
+    f->wait = what->wait;
     f->on_reply = what->on_reply;
     f->arg = what->arg;
     f->drop = NULL;
@@ -329,8 +329,8 @@ void hti_flight_finish(struct hti_flight *f,
     if (!set_result(&f->reply, reason, data, owner)) {
         f->reply.err = HT_ENOMEM;
     }
-    if (f->latch != NULL) {
-        hti_latch_open(f->latch);
+    if (f->wait != NULL) {
+        hti_wait_signal(f->wait);
         return;
     }
     /* A caller that is ending may still have f in its list, so f must not be

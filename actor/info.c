@@ -34,18 +34,21 @@ void ht_actor_each(ht_node *node,
         uint64_t pid = atomic_load_explicit(&a->pid, memory_order_acquire);
         uint64_t load = waiting(a);
         char name[HTI_NAME_BYTES_MAX + 1];
+        char waits_for[HTI_NAME_BYTES_MAX + 128];
         ht_actor_info info = {
             .ref = {.node = node->local_handle, .pid = pid},
             .mailbox_messages = HTI_LOAD_MESSAGES(load),
             .mailbox_bytes = HTI_LOAD_BYTES(load),
             .handled = read_u64(&a->handled),
             .dropped = read_u64(&a->dropped),
+            .waits_for = waits_for,
         };
 
         if (pid == 0) {
             continue;
         }
         info.name = hti_directory_name(node->directory, pid, name);
+        hti_wait_describe(a, waits_for, sizeof(waits_for));
         fn(&info, arg);
     }
 }
@@ -59,7 +62,7 @@ static bool slot_is_idle(const ht_actor *a)
 {
     return HTI_LOAD_MESSAGES(atomic_load(&a->load)) == 0 &&
            atomic_load(&a->answers_open) == 0 &&
-           atomic_load(&a->run_state) == HTI_RUN_IDLE;
+           atomic_load(&a->run_state) == HTI_RUN_IDLE && !hti_wait_is_busy(a);
 }
 
 bool hti_rt_is_idle(ht_node *node)

@@ -37,7 +37,9 @@
 
 struct hti_answer;
 struct hti_directory;
+struct hti_fiber;
 struct hti_flight;
+struct hti_inbox;
 struct hti_item;
 struct hti_pool;
 struct hti_relation;
@@ -86,6 +88,10 @@ struct hti_sched {
     struct hti_flight *free_flights;
 
     struct hti_mpsc back; /* alarms handed back by other threads */
+
+    struct hti_spin fibers_lock; /* see fiber.c */
+    unsigned free_fibers_count;
+    struct hti_fiber *free_fibers;
 
     /* node->hand, see lend.c */
     struct hti_worker *worker;  /* whose thread has it; NULL: nobody's */
@@ -143,6 +149,8 @@ enum hti_flood {
 #define HTI_CONTROL_STOP  1u
 #define HTI_CONTROL_KILL  2u
 #define HTI_CONTROL_DRAIN 4u
+#define HTI_CONTROL_CANCEL                                                     \
+    8u /* with STOP: its callback may not go on waiting */
 
 /* Flags of an actor, beside those of base/policy.h (HTI_MAY_*), which say who
  * may send to it. */
@@ -205,6 +213,7 @@ struct ht_actor {
     uint64_t own_pid; /* 0: no actor */
     enum hti_life life;
     bool trap_exit;
+    bool has_inbox; /* this actor uses the slot's */
     uint64_t taken; /* popped, but not yet subtracted from load */
     void *state;
     _Atomic uint64_t handled; /* written by the runner only */
@@ -222,6 +231,8 @@ struct ht_actor {
     _Atomic uint32_t answers_open;
     uint32_t answers_downs;   /* node->downs when they were last looked at */
     struct hti_timer *expiry; /* of the open calls; NULL: not needed */
+    _Atomic(struct hti_inbox *) inbox; /* NULL: none was needed yet */
+    const ht_msg *served;              /* hti_actor_served() */
     ht_layer *layer;
     uint32_t jobs; /* of ht_block(), whose done has not run */
 };
@@ -274,6 +285,7 @@ struct ht_node {
     _Atomic uintptr_t owner;
     _Atomic uint64_t idle_scheds; /* a bit for each that is about to sleep */
     _Atomic unsigned next_home;
+    _Atomic unsigned fibers;      /* in use or free */
     _Atomic uint64_t number_next; /* of monitors and timers */
 
     pthread_mutex_t lock;

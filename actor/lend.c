@@ -230,24 +230,6 @@ static void take(struct hti_worker *w, uint32_t word, struct hti_look *look)
     atomic_fetch_add_explicit(&s->node->taken, 1, memory_order_relaxed);
 }
 
-/* What a peer calls its message may be any text, and long. */
-static void copy_text(char *to, size_t room, const char *from)
-{
-    size_t n;
-
-    while ((n = hti_utf8_next(from, strnlen(from, 4))) > 0 && n < room) {
-        if (hti_utf8_printable(from, n)) {
-            memcpy(to, from, n);
-        } else {
-            memset(to, '?', n);
-        }
-        to += n;
-        room -= n;
-        from += n;
-    }
-    *to = '\0';
-}
-
 /* A callback is logged after a second, and each time that its duration has
  * doubled.  Returns the duration at which the next line is due. */
 static uint64_t due_ms(const struct hti_worker *w)
@@ -260,7 +242,9 @@ static void note_slow(struct hti_worker *w)
     if (w->slow.ms == 0) {
         w->slow.pid = w->actor->own_pid;
         w->slow.thread = w->thread;
-        copy_text(w->slow.message, sizeof(w->slow.message), w->what);
+        /* What a peer calls its message may be any text, and long. */
+        hti_utf8_copy_printable(w->slow.message, sizeof(w->slow.message),
+                                w->what, strlen(w->what));
         atomic_fetch_add_explicit(&w->node->slow, 1, memory_order_relaxed);
     }
     w->slow.ms = w->untold_ms = due_ms(w);

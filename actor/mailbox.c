@@ -11,6 +11,7 @@
 #include <assert.h>
 
 #include "actor/call.h"
+#include "actor/inbox.h"
 #include "actor/lend.h"
 #include "actor/relation.h"
 #include "actor/timer.h"
@@ -35,7 +36,7 @@ static struct hti_letter *letter_of(struct hti_item *item)
     return HTI_CONTAINER(item, struct hti_letter, item);
 }
 
-static HTI_RARE void bounce(ht_node *node, struct hti_item *item)
+HTI_RARE void hti_item_bounce(ht_node *node, struct hti_item *item)
 {
     switch (item->kind) {
     case HTI_ITEM_MESSAGE:
@@ -73,7 +74,7 @@ ht_err hti_post(ht_node *node, uint64_t pid, struct hti_item *item)
     ht_actor *a = hti_actor_find(node, pid);
 
     if (a == NULL) {
-        bounce(node, item);
+        hti_item_bounce(node, item);
         return HT_ENOPROC;
     }
     push(a, pid, item);
@@ -258,10 +259,19 @@ void hti_mailbox_bounce(ht_actor *a)
     struct hti_item *item;
 
     while ((item = pop(a)) != NULL) {
-        bounce(a->node, item);
+        hti_item_bounce(a->node, item);
     }
     give_back(a);
 }
+
+/* What a log line calls the callback. */
+static const char *const words[] = {
+    [HTI_ITEM_REPLY] = "(reply)",  [HTI_ITEM_SIGNAL] = "(signal)",
+    [HTI_ITEM_TIMER] = "(timer)",  [HTI_ITEM_WATCH] = "(descriptor)",
+    [HTI_ITEM_EVENT] = "(event)",  [HTI_ITEM_DONE] = "(work done)",
+    [HTI_ITEM_RUN] = "(function)", [HTI_ITEM_LETTER] = "(letter)",
+    [HTI_ITEM_MESSAGE] = "(pool)",
+};
 
 static ht_err run_event(ht_actor *a, struct hti_event_item *item)
 {
@@ -300,7 +310,7 @@ static ht_err run_message(ht_actor *a, ht_msg *msg)
 
 static ht_err run_reply(ht_actor *a, struct hti_flight *f)
 {
-    struct hti_worker *lent = hti_lend(a, "(reply)");
+    struct hti_worker *lent = hti_lend(a, words[HTI_ITEM_REPLY]);
     ht_err err;
 
     hti_flight_run(a, f);
@@ -344,13 +354,6 @@ static inline bool is_for_handle(const ht_actor *a, const struct hti_item *item)
 
 static ht_err run_item(ht_actor *a, struct hti_item *item)
 {
-    /* What a log line calls the callback. */
-    static const char *const words[] = {
-        [HTI_ITEM_SIGNAL] = "(signal)",    [HTI_ITEM_TIMER] = "(timer)",
-        [HTI_ITEM_WATCH] = "(descriptor)", [HTI_ITEM_EVENT] = "(event)",
-        [HTI_ITEM_DONE] = "(work done)",   [HTI_ITEM_RUN] = "(function)",
-        [HTI_ITEM_LETTER] = "(letter)",    [HTI_ITEM_MESSAGE] = "(pool)",
-    };
     struct hti_worker *lent;
     ht_err err;
 
@@ -364,6 +367,31 @@ static ht_err run_item(ht_actor *a, struct hti_item *item)
     err = run_layer(a, run_other(a, item));
     hti_unlend(lent);
     return err;
+}
+
+const char *hti_item_word(struct hti_item *item)
+{
+    return item->kind == HTI_ITEM_MESSAGE ? hti_msg_of(item)->variant
+                                          : words[item->kind];
+}
+
+ht_err hti_item_run(ht_actor *a, struct hti_item *item)
+{
+    if (item->kind == HTI_ITEM_REPLY) {
+        hti_flight_run(a, HTI_CONTAINER(item, struct hti_flight, item));
+        return HT_OK;
+    }
+    return item->kind == HTI_ITEM_MESSAGE ? hti_msg_run(a, hti_msg_of(item))
+                                          : run_other(a, item);
+}
+
+void hti_item_free(struct hti_item *item)
+{
+    if (item->kind == HTI_ITEM_MESSAGE) {
+        ht_msg_free(hti_msg_of(item));
+    } else {
+        hti_flight_release(HTI_CONTAINER(item, struct hti_flight, item));
+    }
 }
 
 /* Casts of one link that a turn has handled in a row are counted at once. */
@@ -394,7 +422,7 @@ static void handle_item(ht_actor *a, struct hti_item *item, struct row *row)
     ht_err err;
 
     if (item->pid != a->own_pid || a->life != HTI_LIFE_ALIVE) {
-        bounce(a->node, item);
+        hti_item_bounce(a->node, item);
         return;
     }
     if (is_for_handle(a, item)) {
@@ -403,10 +431,7 @@ static void handle_item(ht_actor *a, struct hti_item *item, struct row *row)
     hti_thread.actor = a;
     err = run_item(a, item);
     hti_thread.actor = outer;
-    atomic_store_explicit(
-        &a->handled,
-        atomic_load_explicit(&a->handled, memory_order_relaxed) + 1,
-        memory_order_relaxed);
+    hti_count_handled(a);
     if (err != HT_OK && a->life == HTI_LIFE_ALIVE) {
         hti_actor_end(
             a, &(ht_exit){.kind = HT_EXIT_FAILED, .text = ht_strerror(err)});
@@ -425,6 +450,9 @@ static unsigned handle_some(ht_actor *a, unsigned limit)
     struct row row = {0};
     unsigned n = 0;
 
+    if (a->has_inbox) {
+        return hti_inbox_handle(a, limit);
+    }
     while (n < limit && !hti_thread.end_turn) {
         struct hti_item *item;
 
@@ -495,6 +523,10 @@ HTI_FLAT unsigned hti_actor_turn(ht_actor *a, unsigned limit)
 
 void hti_actor_let_go(ht_actor *a)
 {
+    if (a->has_inbox) {
+        hti_inbox_let_go(a);
+        return;
+    }
     for (;;) {
         unsigned running = HTI_RUN_RUNNING;
 

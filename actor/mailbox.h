@@ -92,6 +92,11 @@ struct ht_msg {
     struct hti_buf *owner;     /* what args and metadata point into */
 };
 
+static inline ht_msg *hti_msg_of(struct hti_item *item)
+{
+    return HTI_CONTAINER(item, struct ht_msg, item);
+}
+
 /* Whether a message to this name goes to HT_ENTITIES. */
 static inline bool hti_is_entity(ht_bytes name)
 {
@@ -153,6 +158,9 @@ hti_msg_model(const struct hti_view *view, ht_ref from, ht_msg *ret_model);
 ht_msg *hti_msg_share(const ht_msg *model);
 /* Have the actor handle it.  Takes msg.  An error ends the actor. (run) */
 ht_err hti_msg_run(ht_actor *actor, ht_msg *msg);
+/* Open its call, if it is one.  False: that was answered with an error, and the
+ * message is not to be handled. (run) */
+bool hti_msg_open(ht_actor *actor, const ht_msg *msg, ht_call *ret_call);
 /* Answer a call with err, and free msg. */
 void hti_msg_bounce(ht_node *node, ht_msg *msg, ht_err err);
 /* The error of a call that was not answered in time: HT_ETIMEDOUT for a local
@@ -189,5 +197,26 @@ static inline ht_err hti_actor_event(ht_actor *self, const ht_event *event)
                ? self->behavior->on_event(self, event)
                : HT_OK;
 }
+static inline void hti_count_handled(ht_actor *a)
+{
+    atomic_store_explicit(
+        &a->handled,
+        atomic_load_explicit(&a->handled, memory_order_relaxed) + 1,
+        memory_order_relaxed);
+}
+
+/* ---- any item, step by step (run) --------------------------------------- */
+
+void hti_item_bounce(ht_node *node, struct hti_item *item);
+/* What a log line calls its callback; valid until the item is freed. */
+const char *hti_item_word(struct hti_item *item);
+/* Run its callback.  An error must end the actor. */
+ht_err hti_item_run(ht_actor *actor, struct hti_item *item);
+/* Whether hti_item_free() must follow that; other items are gone after it. */
+static inline bool hti_item_outlives_run(const struct hti_item *item)
+{
+    return item->kind == HTI_ITEM_MESSAGE || item->kind == HTI_ITEM_REPLY;
+}
+void hti_item_free(struct hti_item *item);
 
 #endif /* HTI_ACTOR_MAILBOX_H */

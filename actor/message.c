@@ -339,22 +339,38 @@ static ht_err is_late(ht_actor *a, const struct hti_msg_call *call)
         hti_inbound_is_cancelled(a->node, &call->origin)) {
         return HT_ECANCELLED;
     }
-    return a->behavior->handle == NULL ? HT_ENOVARIANT : HT_OK;
+    return HT_OK;
+}
+
+bool hti_msg_open(ht_actor *a, const ht_msg *msg, ht_call *ret_call)
+{
+    ht_err err;
+
+    if (msg->call == NULL) {
+        ret_call->id = 0;
+        return true;
+    }
+    err = is_late(a, msg->call);
+    if (err == HT_OK) {
+        err = hti_answer_open(a, msg->call, ret_call);
+    }
+    if (err != HT_OK) {
+        hti_origin_answer(a->node, &msg->call->origin, err, "", (ht_bytes){0});
+    }
+    return err == HT_OK;
 }
 
 static HTI_RARE ht_err run_call(ht_actor *a, ht_msg *msg)
 {
-    ht_err err = is_late(a, msg->call);
+    ht_err err = HT_ENOVARIANT;
     ht_call call;
 
-    if (err == HT_OK) {
-        err = hti_answer_open(a, msg->call, &call);
-    }
-    if (err != HT_OK) {
-        hti_origin_answer(a->node, &msg->call->origin, err, "", (ht_bytes){0});
+    if (!hti_msg_open(a, msg, &call)) {
         return HT_OK;
     }
-    err = a->behavior->handle(a, msg, call);
+    if (a->behavior->handle != NULL) {
+        err = a->behavior->handle(a, msg, call);
+    }
     if (hti_is_refusal(err)) {
         (void)ht_reply_error(a, call, err, "");
         err = HT_OK;

@@ -568,12 +568,28 @@ void hti_relation_check_writable(ht_actor *a)
 
 /* ---- at the watcher ----------------------------------------------------- */
 
-void hti_relation_bounce(ht_node *node, struct hti_relation *r)
+/* False: the watcher is not to be told any more. */
+static bool arrive(ht_node *node, struct hti_relation *r)
 {
+    bool cancelled;
+
     pthread_mutex_lock(&node->lock);
     detach(r);
+    cancelled = r->cancelled;
     pthread_mutex_unlock(&node->lock);
+    return !cancelled;
+}
+
+void hti_relation_bounce(ht_node *node, struct hti_relation *r)
+{
+    (void)arrive(node, r);
     hti_relation_free(node, r);
+}
+
+bool hti_relation_is_fatal(const ht_actor *self, const struct hti_relation *r)
+{
+    return r->kind == HTI_RELATION_LINK && !self->trap_exit &&
+           r->why != HT_EXIT_NORMAL && r->why != HT_EXIT_DRAINED;
 }
 
 static ht_err deliver(ht_actor *self, const struct hti_relation *r)
@@ -589,7 +605,7 @@ static ht_err deliver(ht_actor *self, const struct hti_relation *r)
         break;
     case HTI_RELATION_LINK:
         if (!self->trap_exit) {
-            if (why.kind != HT_EXIT_NORMAL && why.kind != HT_EXIT_DRAINED) {
+            if (hti_relation_is_fatal(self, r)) {
                 hti_actor_end(self, &why);
             }
             return HT_OK;
@@ -608,15 +624,18 @@ static ht_err deliver(ht_actor *self, const struct hti_relation *r)
 
 ht_err hti_relation_run(ht_actor *self, struct hti_relation *r)
 {
-    ht_node *node = self->node;
-    bool cancelled;
-    ht_err err;
+    ht_err err = arrive(self->node, r) ? deliver(self, r) : HT_OK;
 
-    pthread_mutex_lock(&node->lock);
-    detach(r);
-    cancelled = r->cancelled;
-    pthread_mutex_unlock(&node->lock);
-    err = cancelled ? HT_OK : deliver(self, r);
-    hti_relation_free(node, r);
+    hti_relation_free(self->node, r);
     return err;
+}
+
+void hti_relation_cancel_wait(ht_actor *self, struct hti_relation *r)
+{
+    if (arrive(self->node, r)) {
+        (void)hti_actor_control(self->node, self->own_pid,
+                                HTI_CONTROL_STOP | HTI_CONTROL_CANCEL, r->why,
+                                text_of(r));
+    }
+    hti_relation_free(self->node, r);
 }

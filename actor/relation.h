@@ -121,5 +121,10 @@ void hti_relation_check_writable(ht_actor *actor);
 /* From the mailbox of the watcher. */
 ht_err hti_relation_run(ht_actor *self, struct hti_relation *relation);
 void hti_relation_bounce(ht_node *node, struct hti_relation *relation);
+/* Whether hti_relation_run() would end the actor. */
+bool hti_relation_is_fatal(const ht_actor *self,
+                           const struct hti_relation *relation);
+/* Instead of that, if its callback waits: it ends when that has returned. */
+void hti_relation_cancel_wait(ht_actor *self, struct hti_relation *relation);
 
 #endif /* HTI_ACTOR_RELATION_H */

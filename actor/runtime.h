@@ -548,6 +548,8 @@ hti_rt_call_origin(ht_actor *self, ht_call call, struct hti_origin *ret_origin);
 
 /* What self was spawned with. */
 const ht_behavior *hti_actor_behavior(const ht_actor *self);
+/* Where ht_serve() keeps the message that it handles; else NULL is there. */
+const ht_msg **hti_actor_served(ht_actor *self);
 /* The service of an actor's behaviour.  NULL: it has none, or has ended. */
 const struct ProtobufCService *hti_rt_actor_service(ht_node *node,
                                                     uint64_t pid);

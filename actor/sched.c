@@ -15,6 +15,7 @@
 #include <string.h>
 
 #include "actor/call.h"
+#include "actor/fiber.h"
 #include "actor/lend.h"
 #include "actor/timer.h"
 
@@ -492,6 +493,7 @@ void hti_scheds_free(ht_node *node)
         struct hti_sched *s = &node->scheds[i];
         struct hti_alarm *alarm;
 
+        hti_fibers_free(s);
         hti_sched_take_back(s);
         while ((alarm = hti_alarm_due(s, UINT64_MAX)) != NULL) {
             assert(!alarm->is_timer);

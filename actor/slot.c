@@ -108,6 +108,9 @@ void hti_slots_free(ht_node *node)
     if (node->slots == NULL) {
         return;
     }
+    for (uint32_t i = 1; i <= count; i++) {
+        free(atomic_load(&hti_slot_at(node, i)->inbox));
+    }
     /* Only as far as it was used: reading the rest would allocate its pages. */
     for (uint32_t i = 0; i * HTI_SLOT_CHUNK < count; i++) {
         free(atomic_load_explicit(&node->slots[i], memory_order_relaxed));

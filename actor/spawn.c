@@ -7,6 +7,7 @@
  * messages after it.
  */
 #include "actor/directory.h"
+#include "actor/inbox.h"
 #include "actor/lend.h"
 #include "actor/relation.h"
 #include "base/latch.h"
@@ -90,6 +91,7 @@ static ht_err actor_new(ht_node *node,
                         ht_actor **ret_actor)
 {
     ht_actor *a = hti_slot_take(node);
+    ht_err err;
 
     if (a == NULL) {
         return HT_ENOMEM;
@@ -119,10 +121,12 @@ static ht_err actor_new(ht_node *node,
     atomic_store_explicit(&a->pinned, a->settled, memory_order_relaxed);
     atomic_store_explicit(&a->home, choose_home(node, spec),
                           memory_order_relaxed);
-    if (!publish(a, flags)) {
+    err = hti_inbox_start(a, spec);
+    if (err != HT_OK || !publish(a, flags)) {
+        hti_inbox_end(a);
         hti_slot_give_back(a);
         hti_actor_let_go(a);
-        return HT_ECLOSED;
+        return err != HT_OK ? err : HT_ECLOSED;
     }
     *ret_actor = a;
     return HT_OK;
@@ -140,7 +144,8 @@ static ht_err run_init(ht_actor *a)
         struct hti_worker *lent = outer == NULL ? hti_lend(a, "(init)") : NULL;
 
         hti_thread.actor = a;
-        err = a->behavior->init(a, a->state);
+        err = a->has_inbox ? hti_inbox_run_init(a)
+                           : a->behavior->init(a, a->state);
         hti_thread.actor = outer;
         hti_unlend(lent);
     }
@@ -302,6 +307,11 @@ void *ht_state(const ht_actor *self)
 const ht_behavior *hti_actor_behavior(const ht_actor *self)
 {
     return self->behavior;
+}
+
+const ht_msg **hti_actor_served(ht_actor *self)
+{
+    return &self->served;
 }
 
 void ht_set_state(ht_actor *self, void *state)

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* stop_wait.c - ht_stop_wait(): an actor monitors the other one, and answers
- * the thread's call when that has ended. */
+ * the caller when that has ended. */
 #include <string.h>
 
 #include "actor/call.h"
@@ -75,7 +75,7 @@ ht_stop_wait(ht_node *node, ht_ref ref, const char *text, uint32_t timeout_ms)
     ht_ref own;
     ht_err err;
 
-    if (!hti_may_block(node)) {
+    if (!hti_may_wait(node)) {
         return HT_EINVAL;
     }
     ending = hti_zalloc(sizeof(*ending));

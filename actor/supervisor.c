@@ -28,9 +28,11 @@
 #define PAUSE_MIN_MS      1
 #define PERIOD_MS_DEFAULT 5000
 
-/* An ordinary thread that waits until a child has been added or removed. */
+/* Who waits until a child has been added or removed.  If the wait is cancelled
+ * first, the supervisor frees this. */
 struct waiter {
-    struct hti_latch done;
+    struct hti_wait wait;
+    _Atomic bool ended;
     ht_err err;
 };
 
@@ -163,11 +165,13 @@ static void child_answer(struct child *child, ht_err err)
 {
     struct waiter *waiter = child->waiter;
 
-    if (waiter != NULL) {
-        child->waiter = NULL;
-        waiter->err = err;
-        hti_latch_open(&waiter->done);
+    child->waiter = NULL;
+    if (waiter == NULL || atomic_exchange(&waiter->ended, true)) {
+        free(waiter);
+        return;
     }
+    waiter->err = err;
+    hti_wait_signal(&waiter->wait);
 }
 
 /* Frees a child whose supervisor has ended. */
@@ -527,31 +531,62 @@ static void on_remove(ht_actor *self, void *arg)
     go_on(sup);
 }
 
+static ht_err waiter_new(ht_node *node, struct waiter **ret_waiter)
+{
+    struct waiter *waiter = calloc(1, sizeof *waiter);
+    ht_err err = waiter != NULL
+                     ? hti_wait_init(&waiter->wait, node, "a supervisor")
+                     : HT_ENOMEM;
+
+    if (err != HT_OK) {
+        free(waiter);
+        return err;
+    }
+    *ret_waiter = waiter;
+    return HT_OK;
+}
+
+/* Takes waiter.  A stop cancels the wait, because the supervisor may be waiting
+ * for the end of this very actor. */
+static ht_err waiter_wait(struct waiter *waiter)
+{
+    ht_err err = hti_wait_for(&waiter->wait, HTI_WAIT_PAUSE, HT_INFINITE);
+
+    if (err != HT_OK) {
+        if (!atomic_exchange(&waiter->ended, true)) {
+            return err;
+        }
+        (void)hti_wait_for(&waiter->wait, HTI_WAIT_BRIEF, HT_INFINITE);
+    }
+    err = waiter->err;
+    hti_wait_fini(&waiter->wait);
+    free(waiter);
+    return err;
+}
+
 /* Run fn, which takes child, in a turn of the supervisor.  Wait for the result
- * if this thread may. */
+ * if the caller may. */
 static ht_err request(ht_node *node,
                       ht_ref supervisor,
                       void (*fn)(ht_actor *self, void *child),
                       struct child *child)
 {
-    bool waits = hti_may_block(node);
-    struct waiter waiter;
+    struct waiter *waiter = NULL;
     ht_err err;
 
     if (child == NULL) {
         return HT_ENOMEM;
     }
-    hti_latch_init(&waiter.done);
-    child->waiter = waits ? &waiter : NULL;
-    err = ht_run_in(node, supervisor, fn, child_drop, child);
-    if (err != HT_OK) {
-        free(child);
-    } else if (waits) {
-        (void)hti_latch_wait(&waiter.done, HT_INFINITE);
-        err = waiter.err;
+    err = hti_may_wait(node) ? waiter_new(node, &waiter) : HT_OK;
+    if (err == HT_OK) {
+        child->waiter = waiter;
+        err = ht_run_in(node, supervisor, fn, child_drop, child);
     }
-    hti_latch_fini(&waiter.done);
-    return err;
+    if (err != HT_OK) {
+        child_answer(child, err);
+        free(child);
+    }
+    return waiter != NULL ? waiter_wait(waiter) : err;
 }
 
 static bool is_valid(const ht_child_spec *spec)

@@ -36,6 +36,13 @@ bool hti_timer_any(const ht_actor *self);
 void hti_timer_fire(struct hti_timer *timer);
 void hti_timer_back(struct hti_sched *sched, struct hti_timer *timer);
 
+/* Whether hti_timer_run() would call nothing of the program's. (run) */
+static inline bool hti_timer_is_silent(const struct hti_timer *timer)
+{
+    return timer->for_answers || timer->msg != NULL ||
+           atomic_load(&timer->stopped);
+}
+
 /* From the mailbox. */
 ht_err hti_timer_run(ht_actor *self, struct hti_timer *timer);
 void hti_timer_bounce(struct hti_timer *timer);

@@ -10,6 +10,7 @@
 #include "actor/lend.h"
 #include "actor/mailbox.h"
 #include "base/table.h"
+#include "base/words.h"
 
 struct hti_watch {
     struct hti_item item; /* kind HTI_ITEM_WATCH; first */
@@ -165,7 +166,7 @@ void hti_rt_fd_ready(ht_node *node, void *token, int events)
 /* Another thread may have run the loop during the callback, and seen bytes that
  * the callback has read since.  Forget that, or the next callback would block
  * in read().  If the descriptor is still ready, the loop says so again. */
-static ht_err watch_again(struct hti_watch *w)
+static HTI_AFTER_WAIT ht_err watch_again(struct hti_watch *w)
 {
     struct hti_use use;
     struct hti_sched *here = hti_use(w->node, &use);

@@ -501,7 +501,7 @@ static ht_err pool_init(ht_actor *self, void *arg)
     const ht_pool_spec *spec = arg;
     ht_err err;
 
-    if (!is_valid(spec)) {
+    if (!is_valid(spec) || self->has_inbox) {
         return HT_EINVAL;
     }
     self->state = pool_new(self, spec);

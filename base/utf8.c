@@ -131,3 +131,22 @@ bool hti_utf8_printable(const void *data, size_t len)
 {
     return hti_utf8_valid(data, len) && !has_control(data, len);
 }
+
+void hti_utf8_copy_printable(char *to,
+                             size_t room,
+                             const char *from,
+                             size_t len)
+{
+    size_t at = 0, n;
+
+    while (at < len && (n = hti_utf8_next(from + at, len - at)) > 0 &&
+           at + n < room) {
+        if (hti_utf8_printable(from + at, n)) {
+            memcpy(to + at, from + at, n);
+        } else {
+            memset(to + at, '?', n);
+        }
+        at += n;
+    }
+    to[at] = '\0';
+}

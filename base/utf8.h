@@ -30,4 +30,11 @@ uint32_t hti_utf8_decode(const void *data, size_t len);
 /* Writes a scalar value, and returns its length. */
 size_t hti_utf8_encode(uint8_t out[4], uint32_t c);
 
+/* Copy as many whole characters as fit in room bytes with a NUL, and write '?'
+ * for those that are not printable. */
+void hti_utf8_copy_printable(char *to,
+                             size_t room,
+                             const char *from,
+                             size_t len);
+
 #endif /* HTI_BASE_UTF8_H */

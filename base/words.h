@@ -11,6 +11,11 @@
 
 #define HTI_WORDS_BYTES 1024 /* longer texts are cut */
 
+/* Marks a function that uses a thread-local variable, and is called after an
+ * actor has waited, perhaps in another thread.  If it were inlined, it could
+ * get the address that the variable had before. */
+#define HTI_AFTER_WAIT __attribute__((noinline))
+
 /* Copies text.  *words must be a thread-local variable that nothing else
  * writes.  Without memory the text is "". */
 void hti_words_set(char **words, const char *text);

@@ -219,6 +219,7 @@ static size_t actors_page(const ProtobufCMessage *message,
         table_bytes(table, actor->mailbox_bytes);
         table_number(table, actor->handled);
         table_number(table, actor->dropped);
+        table_text(table, actor->waits_for);
         *after = actor->pid;
     }
     return reply->n_actors;
@@ -293,7 +294,8 @@ static int run_actors(void *arg)
 
     request.limit = PAGE;
     return run_list(&in->cli.client, "Actors", &request.base, &request.after,
-                    actors_page, "ACTOR|NAME|>QUEUED|>BYTES|>HANDLED|>DROPPED");
+                    actors_page,
+                    "ACTOR|NAME|>QUEUED|>BYTES|>HANDLED|>DROPPED|WAITS FOR");
 }
 
 /* ---- links -------------------------------------------------------------- */

@@ -277,6 +277,9 @@ static void fill_actor(struct hti_arena *memory,
     if (info->name[0] != '\0') {
         out->name = hti_arena_text(memory, info->name);
     }
+    if (info->waits_for[0] != '\0') {
+        out->waits_for = hti_arena_text(memory, info->waits_for);
+    }
     out->pid = info->ref.pid;
     out->mailbox_messages = info->mailbox_messages;
     out->mailbox_bytes = info->mailbox_bytes;

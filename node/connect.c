@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "actor/wait.h"
 #include "base/reserved.h"
 #include "node/server.h"
 
@@ -110,7 +111,7 @@ ht_connect_wait(ht_node *node, const char *address, const ht_connect_opts *opts)
     struct waiting *w;
     ht_err err;
 
-    if (ht_current() != NULL) {
+    if (ht_current() != NULL && !hti_may_wait(node)) {
         /* Waiting here would block the scheduler that must deliver the
          * result. */
         return HT_EINVAL;
@@ -133,9 +134,10 @@ ht_connect_wait(ht_node *node, const char *address, const ht_connect_opts *opts)
         return err;
     }
     err = hti_server_wait(server, is_done, w,
-                          opts->timeout_ms != 0 ? opts->timeout_ms : 5000)
-              ? hti_start_fail(w->err, "%s", w->why)
-              : HT_ETIMEDOUT;
+                          opts->timeout_ms != 0 ? opts->timeout_ms : 5000);
+    if (err == HT_OK) {
+        err = hti_start_fail(w->err, "%s", w->why);
+    }
     waiting_unref(w);
     return err;
 }

@@ -7,11 +7,13 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "actor/wait.h"
 #include "base/clock.h"
 #include "node/listener.h"
 
 /* A waiting thread checks its condition at least this often. */
-#define LOOK_AGAIN_MS 50
+#define LOOK_AGAIN_MS  50
+#define ACTOR_LOOKS_MS 5 /* a waiting actor is not told of changes */
 /* How long after a Leave new work may still come, beside the time that two
  * messages take: whoever has just chosen one of our actors sends to it. */
 #define SETTLE_MS     50
@@ -38,18 +40,36 @@ static bool wait_single(struct hti_server *server,
     return true;
 }
 
-bool hti_server_wait(struct hti_server *server,
-                     bool (*is)(void *arg),
-                     void *arg,
-                     uint32_t timeout_ms)
+static ht_err wait_in_actor(ht_node *node,
+                            bool (*is)(void *arg),
+                            void *arg,
+                            uint64_t until_ms)
+{
+    ht_err err = HT_OK;
+
+    while (err == HT_OK && !is(arg)) {
+        err = ht_now_ms(node) < until_ms
+                  ? hti_pause(node, ACTOR_LOOKS_MS, "other nodes")
+                  : HT_ETIMEDOUT;
+    }
+    return err;
+}
+
+ht_err hti_server_wait(struct hti_server *server,
+                       bool (*is)(void *arg),
+                       void *arg,
+                       uint32_t timeout_ms)
 {
     uint64_t until_ms = timeout_ms == HT_INFINITE
                             ? UINT64_MAX
                             : ht_now_ms(server->node) + timeout_ms;
     bool holds = false;
 
+    if (ht_current() != NULL && hti_may_wait(server->node)) {
+        return wait_in_actor(server->node, is, arg, until_ms);
+    }
     if (server->settings->c.single_threaded) {
-        return wait_single(server, is, arg, until_ms);
+        return wait_single(server, is, arg, until_ms) ? HT_OK : HT_ETIMEDOUT;
     }
     atomic_fetch_add(&server->waiters, 1);
     for (;;) {
@@ -74,7 +94,7 @@ bool hti_server_wait(struct hti_server *server,
         pthread_mutex_unlock(&server->lock);
     }
     atomic_fetch_sub(&server->waiters, 1);
-    return holds;
+    return holds ? HT_OK : HT_ETIMEDOUT;
 }
 
 /* ---- running ------------------------------------------------------------ */
@@ -192,15 +212,13 @@ static bool have_left(void *node)
 
 ht_err ht_entities_leave_wait(ht_node *node, uint32_t timeout_ms)
 {
-    if (node == NULL || ht_current() != NULL) {
+    if (node == NULL || (ht_current() != NULL && !hti_may_wait(node))) {
         return HT_EINVAL;
     }
     if (ht_ref_is_none(ht_whereis(node, HT_ENTITIES))) {
         return HT_ENOENT;
     }
-    return hti_server_wait(hti_server_of(node), have_left, node, timeout_ms)
-               ? HT_OK
-               : HT_ETIMEDOUT;
+    return hti_server_wait(hti_server_of(node), have_left, node, timeout_ms);
 }
 
 /* Entities get at most half of the time.  Returns how much is left. */
@@ -240,9 +258,7 @@ ht_err ht_node_drain(ht_node *node, uint32_t timeout_ms)
     }
     hti_server_stop_listening(server);
     hti_rt_refuse(node);
-    return hti_server_wait(server, is_drained, server, timeout_ms)
-               ? HT_OK
-               : HT_ETIMEDOUT;
+    return hti_server_wait(server, is_drained, server, timeout_ms);
 }
 
 /* ---- single-threaded ---------------------------------------------------- */

@@ -122,13 +122,13 @@ void hti_server_log_limited(struct hti_server *server,
                             const char *format,
                             ...) __attribute__((format(printf, 5, 6)));
 
-/* Waits until is(arg) returns true, or for timeout_ms, and then returns false.
+/* Waits until is(arg) returns true, at most timeout_ms: HT_ETIMEDOUT.
  * Whatever makes it true must happen on a loop.  Drives a single-threaded node
- * meanwhile.  Must not be called in a loop's thread. */
-bool hti_server_wait(struct hti_server *server,
-                     bool (*is)(void *arg),
-                     void *arg,
-                     uint32_t timeout_ms);
+ * meanwhile.  In a loop's thread only an actor that may wait can call it. */
+ht_err hti_server_wait(struct hti_server *server,
+                       bool (*is)(void *arg),
+                       void *arg,
+                       uint32_t timeout_ms);
 void hti_server_stop_listening(struct hti_server *server);
 /* Tells the other nodes that this one will end within that time. */
 void hti_server_leave_cluster(struct hti_server *server,

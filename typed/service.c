@@ -18,9 +18,6 @@
 _Static_assert(sizeof(void *) >= sizeof(uint64_t),
                "a call's number travels as a pointer");
 
-/* The sender of the message that this thread handles. */
-static _Thread_local ht_ref handling_from;
-
 /* ---- answers ------------------------------------------------------------ */
 
 static void *call_token(ht_call call)
@@ -68,7 +65,10 @@ static void answer(const ProtobufCMessage *message, void *token)
 
 ht_ref ht_service_from(void)
 {
-    return handling_from;
+    ht_actor *self = ht_current();
+    const ht_msg *msg = self != NULL ? *hti_actor_served(self) : NULL;
+
+    return msg != NULL ? ht_msg_from(msg) : (ht_ref){0};
 }
 
 /* ---- messages ----------------------------------------------------------- */
@@ -111,18 +111,19 @@ static ht_err refuse(ht_actor *self, ht_call call, ht_err err)
 static void invoke(const ProtobufCService *service,
                    const ProtobufCMethodDescriptor *method,
                    const ProtobufCMessage *input,
-                   ht_ref from,
+                   const ht_msg *msg,
                    ht_call call)
 {
-    ht_ref outer = handling_from;
+    const ht_msg **served = hti_actor_served(ht_current());
+    const ht_msg *outer = *served;
 
-    handling_from = from;
+    *served = msg;
     /* Generated code does not write to the service, but takes it without
      * const. */
     service->invoke((ProtobufCService *)(uintptr_t)service,
                     (unsigned)(method - service->descriptor->methods), input,
                     answer, call_token(call));
-    handling_from = outer;
+    *served = outer;
 }
 
 ht_err ht_serve(ht_actor *self, const ht_msg *msg, ht_call call)
@@ -144,7 +145,7 @@ ht_err ht_serve(ht_actor *self, const ht_msg *msg, ht_call call)
     if (err != HT_OK) {
         return refuse(self, call, err);
     }
-    invoke(service, method, input, ht_msg_from(msg), call);
+    invoke(service, method, input, msg, call);
     protobuf_c_message_free_unpacked(input, NULL);
     return HT_OK;
 }

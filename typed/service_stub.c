@@ -8,7 +8,7 @@
 #include <hardtack.h>
 #include <protobuf-c/protobuf-c.h>
 
-#include "actor/runtime.h"
+#include "actor/wait.h"
 #include "base/mem.h"
 #include "base/words.h"
 #include "typed/args_message.h"
@@ -43,10 +43,10 @@ ht_err ht_stub_error(const char **ret_reason)
 
 /* ---- answers ------------------------------------------------------------ */
 
-static void deliver(const struct pending *pending,
-                    ht_err err,
-                    const char *reason,
-                    const ProtobufCMessage *message)
+static HTI_AFTER_WAIT void deliver(const struct pending *pending,
+                                   ht_err err,
+                                   const char *reason,
+                                   const ProtobufCMessage *message)
 {
     last_err = err;
     hti_words_set(&last_reason, reason);
@@ -161,7 +161,7 @@ static void stub_invoke(ProtobufCService *service,
     }
     if (hti_is_none(method->output)) {
         cast(stub, method->name, &args, &pending);
-    } else if (ht_current() != NULL) {
+    } else if (ht_current() != NULL && !hti_may_wait(stub->node)) {
         call_async(stub, method->name, &args, &pending);
     } else {
         call_wait(stub, method->name, &args, &pending);

@@ -18,7 +18,8 @@
  *             callbacks.  One with an ht_actor *self may be called only in a
  *             callback of that actor; elsewhere it is HT_EINVAL.
  *   Blocking  Only functions whose name ends in _wait block.  They are for
- *             ordinary threads: those that run no callback of an actor.
+ *             ordinary threads, those that run no callback of an actor, and
+ *             for actors that wait: see "straight-line code" below.
  *   Memory    Arguments are used only until the function returns.  What a
  *             callback gets is valid only until it returns.
  *   Values    Strings are UTF-8.  Names of actors, groups and scopes have 1 to
@@ -162,7 +163,9 @@ typedef struct ht_actor_spec {
      * the same time as the others there.  0: on any.  An actor can spawn only
      * for the scheduler that it runs on. */
     uint32_t scheduler;
-    uint64_t reserved[4]; /* 0 */
+    uint32_t unused;      /* ignored */
+    bool waits;           /* its callbacks may wait: see "straight-line code" */
+    uint64_t reserved[3]; /* 0 */
 } ht_actor_spec;
 
 /* ---- inside a callback -------------------------------------------------- */
@@ -246,9 +249,9 @@ HT_API HT_MUSTUSE ht_err ht_supervisor_start(ht_node *node,
                                              const ht_supervisor_spec *spec,
                                              ht_ref *ret_ref);
 /**
- * Add a child to a supervisor of this node, and start it.  An ordinary thread
- * waits until it has started; errors: that of init, HT_EEXIST (the id),
- * HT_ENOPROC.  In a callback, and in a single-threaded node, this only sends a
+ * Add a child to a supervisor of this node, and start it.  It
+ * waits until that has started; errors: that of init, HT_EEXIST (the id),
+ * HT_ENOPROC.  A caller that may not wait only sends a
  * request; errors: HT_EBUSY, HT_ENOPROC.
  */
 HT_API HT_MUSTUSE ht_err ht_supervisor_add(ht_node *node,
@@ -280,9 +283,10 @@ HT_API ht_err ht_kill(ht_node *node, ht_ref ref);
 HT_API ht_err ht_drain(ht_node *node, ht_ref ref);
 /**
  * Stop an actor, and wait until its terminate has run: at most timeout_ms (0:
- * 5000), or HT_INFINITE.  Not in a single-threaded node.  Returns HT_OK, also
- * if it had ended before; HT_ETIMEDOUT (it will still end); HT_ENOCONN (the
- * connection to its node was lost); an error of ht_stop() or ht_spawn().
+ * 5000), or HT_INFINITE.  In a single-threaded node only actors can wait.
+ * Returns HT_OK, also if it had ended before; HT_ETIMEDOUT (it will still end);
+ * HT_ENOCONN (the connection to its node was lost); an error of ht_stop() or
+ * ht_spawn().
  */
 HT_API HT_MUSTUSE ht_err ht_stop_wait(ht_node *node,
                                       ht_ref ref,
@@ -382,9 +386,10 @@ HT_API ht_err ht_call_set_drop(ht_actor *self,
 HT_API ht_err ht_call_cancel(ht_actor *self, ht_call_id call);
 
 /**
- * Call an actor, and wait for the answer, at most timeout_ms as above.  Not in
- * a single-threaded node.  *ret_reply is always written; free it with
- * ht_reply_fini().  Returns its err, which may also be one of ht_call_async().
+ * Call an actor, and wait for the answer, at most timeout_ms as above.  In a
+ * single-threaded node only actors can wait.  *ret_reply is always written;
+ * free it with ht_reply_fini().  Returns its err, which may also be one of
+ * ht_call_async().
  */
 HT_API HT_MUSTUSE ht_err ht_call_wait(ht_node *node,
                                       ht_ref to,
@@ -422,6 +427,43 @@ HT_API ht_err ht_reply_error(ht_actor *self,
  *  cookie, and for whom an [allow] section names.  what says what is to be
  * done, for the log. */
 HT_API bool ht_may_administer(ht_actor *self, ht_call call, const char *what);
+
+/* ---- straight-line code ------------------------------------------------- */
+
+/*
+ * The callbacks of an actor with ht_actor_spec.waits run on a stack of their
+ * own, of 256 KiB.  All but terminate may use what blocks in a thread:
+ * ht_call_wait(), stubs, ht_kv_get() and so on, also in a single-threaded node.
+ * Then the actor waits, and its thread goes on with other actors.  No other
+ * callback of the actor runs meanwhile.
+ *
+ * If init waits, ht_spawn() returns HT_OK at that moment.  So init can be the
+ * actor's main loop.  If it fails later, the actor ends without terminate.
+ *
+ * Every wait can fail with
+ *   HT_ECANCELLED  The actor is ending, and the callback must return.  After
+ *                  ht_stop() only pauses and ht_receive() end like this, and
+ *                  calls are completed.  A kill, the failure of a linked actor
+ *                  and the end of the node cancel calls, too.
+ *   HT_EOVERLOAD   16,384 callbacks of the node had a stack when this began.
+ *
+ * A callback may go on in another thread.  So hold no lock while you wait.  And
+ * in a function that waits, use no thread-local variable, not even errno,
+ * because the compiler may keep its address.  Use it in a function that is not
+ * inlined.
+ */
+
+/** Wait for ms, or HT_INFINITE.  0 only lets other actors run. */
+HT_API HT_MUSTUSE ht_err ht_sleep(ht_actor *self, uint32_t ms);
+/** Take the next message, which handle then does not get.  Waits at most
+ *  timeout_ms (0: not at all), or HT_INFINITE.  *ret_msg is valid until the
+ *  next ht_receive(), or the end of the callback; *ret_call is as for handle.
+ *  Events and replies come after the callback.  HT_ETIMEDOUT.  HT_ECANCELLED
+ *  also after ht_drain(), when no message is left.  HT_EINVAL in an entity. */
+HT_API HT_MUSTUSE ht_err ht_receive(ht_actor *self,
+                                    uint32_t timeout_ms,
+                                    const ht_msg **ret_msg,
+                                    ht_call *ret_call);
 
 /* ---- messages ----------------------------------------------------------- */
 
@@ -674,6 +716,7 @@ typedef struct ht_actor_info {
     uint64_t handled; /* messages so far */
     uint64_t
         dropped; /* refused by a full mailbox, or casts refused by handle */
+    const char *waits_for; /* in words; "": no callback of it waits */
 } ht_actor_info;
 /** Call fn for every actor of this node, in this thread. */
 HT_API void ht_actor_each(ht_node *node,

@@ -16,7 +16,7 @@
  * is done once, however often it is repeated.
  *
  * Any thread may call these functions, unless a comment says otherwise.  Those
- * that block say so; an actor must not call them.
+ * that block say so; an actor may call them only with ht_actor_spec.waits.
  */
 #ifndef HARDTACK_KV_H
 #define HARDTACK_KV_H
@@ -67,7 +67,8 @@ typedef struct ht_kv_config {
 HT_API HT_MUSTUSE ht_err ht_kv_start(ht_node *node,
                                      const ht_kv_config *config,
                                      ht_kv **ret_kv);
-/** Stop and free.  Blocks.  Call it before ht_node_free().  NULL is fine. */
+/** Stop and free.  Blocks; not for actors.  Call it before ht_node_free(). NULL
+ * is fine. */
 HT_API void ht_kv_free(ht_kv *kv);
 /** The member as a part of a program (hardtack/program.h), with the section
  * [kv] of its configuration.  It runs a member only if a directory is set, and
@@ -116,7 +117,8 @@ typedef struct ht_kv_put_opts {
  * The next four functions and ht_kv_commit() block for up to
  * request_timeout_ms.  They return HT_OK, the errors in their comments, and
  *   HT_EFAILED, HT_EARGS, HT_ETOOBIG, HT_EOVERLOAD   see ht_kv_reason();
- *   HT_EINVAL   also if an actor calls; HT_ENOMEM; HT_ECLOSED.
+ *   HT_EINVAL   also in a callback that may not wait;
+ *   HT_ENOMEM, HT_ECLOSED, and the errors of every wait (actor.h).
  */
 
 /** Read a key.  The caller frees *ret_value with ht_kv_value_fini().  With

@@ -205,7 +205,7 @@ HT_API void ht_node_stop(ht_node *node);
  *  connections, and waits until all messages are handled or sent.  Call
  * ht_node_free() after it.  Blocks for at most timeout_ms; 0: drain_ms of the
  * configuration.  HT_ETIMEDOUT: messages were left.  HT_EINVAL inside a
- * callback of an actor. */
+ * callback that may not wait. */
 HT_API ht_err ht_node_drain(ht_node *node, uint32_t timeout_ms);
 /** After SIGTERM (ht_run()), returns for how many ms the node waits until its
  *  parts have handed over what they have.  HT_INFINITE: it does not end. */

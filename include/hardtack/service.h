@@ -67,11 +67,12 @@ typedef struct ht_stub ht_stub;
  * Make a stub.  It does not check that the actor has the service.  descriptor
  * must exist as long as the stub.  One thread at a time may use it.
  *
- * In an ordinary thread, a generated function waits for the answer, and calls
- * the closure before it returns.  In a callback, the closure runs in a later
- * turn of the same actor; but for a cast, and if the call fails at once, it
- * also runs before the function returns.  After an error the closure gets NULL,
- * and ht_stub_error() tells the error.
+ * In an ordinary thread, and in an actor with ht_actor_spec.waits, a generated
+ * function waits for the answer, and calls the closure before it returns.  In
+ * other callbacks, the closure runs in a later turn of the same actor; but for
+ * a cast, and if the call fails at once, it also runs before the function
+ * returns.  After an error the closure gets NULL, and ht_stub_error() tells the
+ * error.
  */
 HT_API HT_MUSTUSE ht_err
 ht_stub_new(ht_node *node,
@@ -97,7 +98,7 @@ HT_API struct ProtobufCService *ht_stub_service(ht_stub *stub);
 HT_API void ht_stub_set_timeout(ht_stub *stub, uint32_t timeout_ms);
 /** In a closure, or after a function that has waited: the err of its ht_reply,
  * or the error of sending.  ret_reason may be NULL; *ret_reason is never NULL,
- * and valid until the next answer in this thread. */
+ * and valid until the next answer in this thread, or the next wait. */
 HT_API ht_err ht_stub_error(const char **ret_reason);
 
 #ifdef __cplusplus

@@ -14,15 +14,15 @@ const char *ht_kv_reason(void)
     return hti_words(reason);
 }
 
-ht_err hts_kv_not_asked(ht_err err)
+HTI_AFTER_WAIT ht_err hts_kv_not_asked(ht_err err)
 {
     hti_words_set(&reason, "");
     return err;
 }
 
-ht_err hts_kv_read_reply(const ht_reply *reply,
-                         const ProtobufCMessageDescriptor *type,
-                         ProtobufCMessage **ret_reply)
+HTI_AFTER_WAIT ht_err hts_kv_read_reply(const ht_reply *reply,
+                                        const ProtobufCMessageDescriptor *type,
+                                        ProtobufCMessage **ret_reply)
 {
     ht_reader reader = ht_reader_reply(reply);
 

@@ -1,0 +1,89 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "actor/fiber.h"
+
+#include <stdlib.h>
+
+#define KEPT_MAX 2048 /* free ones, of all schedulers together */
+
+static struct hti_fiber *fiber_new(struct hti_sched *s, void (*fn)(void *))
+{
+    struct hti_fiber *f = atomic_fetch_add(&s->node->fibers, 1) < HTI_FIBERS_MAX
+                              ? malloc(sizeof(*f))
+                              : NULL;
+    struct hti_stack *stack = f != NULL ? hti_stack_new(fn, f) : NULL;
+
+    if (stack == NULL) {
+        atomic_fetch_sub(&s->node->fibers, 1);
+        free(f);
+        return NULL;
+    }
+    *f = (struct hti_fiber){.stack = stack, .pool = s};
+    return f;
+}
+
+static void fiber_free(struct hti_fiber *f)
+{
+    atomic_fetch_sub(&f->pool->node->fibers, 1);
+    hti_stack_free(f->stack);
+    free(f);
+}
+
+static struct hti_fiber *take_free(struct hti_sched *s)
+{
+    struct hti_fiber *f;
+
+    hti_spin_lock(&s->fibers_lock);
+    f = s->free_fibers;
+    if (f != NULL) {
+        s->free_fibers = f->next_free;
+        s->free_fibers_count--;
+    }
+    hti_spin_unlock(&s->fibers_lock);
+    return f;
+}
+
+struct hti_fiber *hti_fiber_take(ht_actor *a, void (*fn)(void *fiber))
+{
+    ht_node *node = a->node;
+    struct hti_sched *s =
+        &node->scheds[hti_thread.node == node ? hti_thread.sched : 0];
+    struct hti_fiber *f = take_free(s);
+
+    if (f == NULL) {
+        f = fiber_new(s, fn);
+    }
+    for (unsigned i = 0; f == NULL && i < node->scheds_count; i++) {
+        f = take_free(&node->scheds[i]);
+    }
+    if (f != NULL) {
+        f->actor = a;
+    }
+    return f;
+}
+
+void hti_fiber_give_back(struct hti_fiber *f)
+{
+    struct hti_sched *s = f->pool;
+    bool keep;
+
+    hti_spin_lock(&s->fibers_lock);
+    keep = s->free_fibers_count * s->node->scheds_count < KEPT_MAX;
+    if (keep) {
+        f->next_free = s->free_fibers;
+        s->free_fibers = f;
+        s->free_fibers_count++;
+    }
+    hti_spin_unlock(&s->fibers_lock);
+    if (!keep) {
+        fiber_free(f);
+    }
+}
+
+void hti_fibers_free(struct hti_sched *s)
+{
+    struct hti_fiber *f;
+
+    while ((f = take_free(s)) != NULL) {
+        fiber_free(f);
+    }
+}
