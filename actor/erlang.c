@@ -5,34 +5,42 @@
 #include "actor/directory.h"
 #include "actor/internal.h"
 
-static bool has_erlang(const ht_node *node)
+void hti_rt_set_foreign(ht_node *node, const struct hti_foreign_ops *ops)
 {
-    return node != NULL && node->remote != NULL &&
-           node->remote->is_erlang != NULL;
+    node->foreign = ops;
 }
 
 bool hti_rt_is_erlang(ht_node *node, uint64_t handle)
 {
-    return has_erlang(node) && handle != node->local_handle && handle != 0 &&
-           node->remote->is_erlang(node->remote_arg, handle);
+    return node != NULL && node->foreign != NULL &&
+           handle != node->local_handle &&
+           node->foreign->is_erlang(node->remote_arg, handle);
 }
 
-ht_err hti_rt_erlang_name(ht_node *node,
-                          uint64_t handle,
-                          char ret_name[256],
-                          uint32_t *ret_creation)
+ht_err
+hti_rt_pid_out(ht_node *node, ht_ref ref, struct hti_foreign_pid *ret_pid)
 {
-    return has_erlang(node) && handle != 0
-               ? node->remote->erlang_name(node->remote_arg, handle, ret_name,
-                                           ret_creation)
+    return node != NULL && node->foreign != NULL
+               ? node->foreign->pid_out(node->remote_arg, ref, ret_pid)
                : HT_EINVAL;
 }
 
-uint64_t hti_rt_erlang_node(ht_node *node, ht_bytes name, uint32_t creation)
+ht_err hti_rt_pid_in(ht_node *node,
+                     ht_bytes name,
+                     uint32_t creation,
+                     uint64_t id,
+                     ht_ref *ret_ref)
 {
-    return has_erlang(node)
-               ? node->remote->erlang_node(node->remote_arg, name, creation)
-               : 0;
+    uint64_t handle =
+        node != NULL && node->foreign != NULL
+            ? node->foreign->node_in(node->remote_arg, name, creation)
+            : 0;
+
+    if (handle == 0) {
+        return HT_EINVAL;
+    }
+    *ret_ref = (ht_ref){handle, id};
+    return HT_OK;
 }
 
 uint64_t hti_rt_find_node(ht_node *node, const char *name)

@@ -186,15 +186,6 @@ struct hti_remote_ops {
     ht_err (*node_instance)(void *arg, uint64_t node, uint8_t ret_instance[16]);
     /* The inverse, also of a node that was never met.  0: the table is full. */
     uint64_t (*node_of_instance)(void *arg, const uint8_t instance[16]);
-    /* The next three are NULL if there are no Erlang nodes.  A pid has the name
-     * and the creation of an Erlang node, or of this one; HT_EINVAL for others.
-     * erlang_node() is the inverse, and returns 0 if it fails. */
-    bool (*is_erlang)(void *arg, uint64_t node);
-    ht_err (*erlang_name)(void *arg,
-                          uint64_t node,
-                          char ret_name[256],
-                          uint32_t *ret_creation);
-    uint64_t (*erlang_node)(void *arg, ht_bytes name, uint32_t creation);
 
     /* Errors matter for MONITOR, LINK and STOP only: the node was not told. */
     ht_err (*signal)(void *arg, uint64_t node, const struct hti_signal *signal);
@@ -301,13 +292,6 @@ ht_err hti_rt_ref_in(ht_node *node,
                      const uint8_t instance[16],
                      uint64_t pid,
                      ht_ref *ret_ref);
-/* As the members of struct hti_remote_ops, also where there are none. */
-bool hti_rt_is_erlang(ht_node *node, uint64_t handle);
-ht_err hti_rt_erlang_name(ht_node *node,
-                          uint64_t handle,
-                          char ret_name[256],
-                          uint32_t *ret_creation);
-uint64_t hti_rt_erlang_node(ht_node *node, ht_bytes name, uint32_t creation);
 uint64_t hti_rt_find_node(ht_node *node, const char *name);
 /* Whether a node of the cluster hosts entities of this type. */
 bool hti_rt_is_entity_kind(ht_node *node, ht_bytes name);

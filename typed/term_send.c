@@ -6,28 +6,26 @@
 
 void ht_term_ref(ht_term *t, ht_node *node, ht_ref ref)
 {
-    char name[HTI_TERM_NAME_SIZE];
-    uint32_t creation;
+    struct hti_foreign_pid pid;
 
-    if (hti_rt_erlang_name(node, ref.node, name, &creation) != HT_OK) {
+    if (hti_rt_pid_out(node, ref, &pid) != HT_OK) {
         hti_term_fail(t, HT_EINVAL);
         return;
     }
-    hti_term_pid(
-        t, &(struct hti_term_pid){{name, strlen(name)}, creation, ref.pid});
+    hti_term_pid(t, &(struct hti_term_pid){
+                        {pid.node, strlen(pid.node)}, pid.creation, pid.id});
 }
 
 ht_ref ht_term_read_ref(ht_term_reader *r, ht_node *node)
 {
     struct hti_term_pid pid = hti_term_read_pid(r);
-    uint64_t handle =
-        r->err == HT_OK ? hti_rt_erlang_node(node, pid.node, pid.creation) : 0;
+    ht_ref ref = {0};
 
-    if (handle == 0) {
+    if (r->err == HT_OK &&
+        hti_rt_pid_in(node, pid.node, pid.creation, pid.pid, &ref) != HT_OK) {
         hti_term_refuse(r);
-        return (ht_ref){0};
     }
-    return (ht_ref){handle, pid.pid};
+    return ref;
 }
 
 ht_term_reader ht_term_args(const ht_msg *msg)
