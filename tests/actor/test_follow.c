@@ -1,0 +1,145 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Senders that follow their receiver.  The test turns two schedulers itself,
+ * and says how long a message takes. */
+#include "actor/internal.h"
+#include "tests/lib/check.h"
+#include "tests/lib/host.h"
+
+#define BURST 200
+
+static struct host host;
+static ht_node *node;
+static ht_ref sink, senders[3];
+static uint64_t each_ns;
+static unsigned burst, sent, received;
+
+static ht_err receive(ht_actor *self, const ht_msg *msg, ht_call call)
+{
+    (void)self;
+    (void)msg;
+    (void)call;
+    received++;
+    return HT_OK;
+}
+
+static ht_err send_burst(ht_actor *self, const ht_msg *msg, ht_call call)
+{
+    (void)self;
+    (void)msg;
+    (void)call;
+    for (unsigned i = 0; i < burst; i++, sent++) {
+        CHECK_OK(ht_cast(node, sink, "x", NULL, 0));
+        host.now_ns += each_ns;
+    }
+    return HT_OK;
+}
+
+static void settle(void)
+{
+    while (hti_sched_peek(node, 0).more || hti_sched_peek(node, 1).more) {
+        (void)hti_sched_turn(node, 0, 4096);
+        (void)hti_sched_turn(node, 1, 4096);
+    }
+}
+
+static ht_ref spawn_on(unsigned sched, const ht_behavior *behavior)
+{
+    ht_ref ref;
+
+    hti_sched_enter(node, sched);
+    CHECK_OK(ht_spawn(node, &(ht_actor_spec){.behavior = behavior}, &ref));
+    hti_sched_leave(node);
+    atomic_store(&hti_actor_find(node, ref.pid)->home, sched);
+    return ref;
+}
+
+static void wake_senders(void)
+{
+    for (size_t i = 0; i < 3; i++) {
+        CHECK_OK(ht_cast(node, senders[i], "go", NULL, 0));
+    }
+}
+
+/* The senders wait in a run queue afterwards. */
+static void play(unsigned rounds, unsigned messages, uint64_t ns)
+{
+    burst = messages;
+    each_ns = ns;
+    while (rounds-- > 0) {
+        settle();
+        wake_senders();
+    }
+}
+
+static int setup(void **state)
+{
+    static const ht_behavior receiver = {.handle = receive};
+    static const ht_behavior sender = {.handle = send_burst};
+    struct hti_rt_config config = host_config(&host, "test@localhost");
+
+    (void)state;
+    config.scheds = 2;
+    config.single_threaded = false;
+    CHECK_OK(hti_rt_new(&config, &node));
+    sink = spawn_on(1, &receiver);
+    for (size_t i = 0; i < 3; i++) {
+        senders[i] = spawn_on(0, &sender);
+    }
+    wake_senders();
+    return 0;
+}
+
+static int teardown(void **state)
+{
+    (void)state;
+    settle();
+    assert_int_equal(received, sent);
+    for (size_t i = 0; i < 3; i++) {
+        CHECK_OK(ht_stop(node, senders[i], NULL));
+    }
+    CHECK_OK(ht_stop(node, sink, NULL));
+    settle();
+    hti_rt_free(node);
+    return 0;
+}
+
+static void test_who_only_sends_follows_and_is_not_stolen(void **state)
+{
+    (void)state;
+    play(2, BURST, 30);
+    CHECK(!hti_sched_peek(node, 0).more);
+    CHECK(!hti_sched_steal(node, 0));
+}
+
+static void test_who_has_work_of_its_own_stays(void **state)
+{
+    (void)state;
+    play(5, BURST, 1000);
+    CHECK(!hti_sched_peek(node, 1).more);
+    CHECK(hti_sched_steal(node, 1));
+}
+
+static void test_following_ends_after_three_slow_turns(void **state)
+{
+    (void)state;
+    play(2, BURST, 30);
+    play(2, BURST, 1000);
+    CHECK(!hti_sched_steal(node, 0));
+    play(1, BURST, 1000);
+    CHECK(hti_sched_steal(node, 0));
+}
+
+static void test_following_ends_with_the_flood(void **state)
+{
+    (void)state;
+    play(2, BURST, 30);
+    play(1, 1, 30);
+    CHECK(hti_sched_steal(node, 0));
+}
+
+#define T(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
+
+CHECK_MAIN(T(test_who_only_sends_follows_and_is_not_stolen),
+           T(test_who_has_work_of_its_own_stays),
+           T(test_following_ends_after_three_slow_turns),
+           T(test_following_ends_with_the_flood))
