@@ -114,3 +114,8 @@ uint64_t ht_random(ht_node *node)
     hti_rt_random(node, &bits, sizeof(bits));
     return bits;
 }
+
+const void *ht_simulated_disks(const ht_node *node)
+{
+    return node->host->disks;
+}

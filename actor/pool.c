@@ -31,7 +31,8 @@ struct hti_pool {
     struct job_queue queue;
     struct job_queue left; /* not begun when it was stopped */
     unsigned queued;
-    unsigned idle; /* threads that wait */
+    unsigned idle;   /* threads that wait */
+    unsigned nested; /* calls of hti_rt_run_job() that have not returned */
     uint64_t refused;
     bool stopping;
     unsigned threads_count;
@@ -135,8 +136,9 @@ static ht_err pool_push(struct hti_pool *pool, struct job *job)
         pool->refused++;
         return HT_EBUSY;
     }
-    if (pool->queued >= pool->idle && pool->threads_count < pool->threads_max &&
-        !thread_start(pool) && pool->threads_count == 0) {
+    if (pool->node->host->wait == NULL && pool->queued >= pool->idle &&
+        pool->threads_count < pool->threads_max && !thread_start(pool) &&
+        pool->threads_count == 0) {
         return HT_ENOMEM;
     }
     STAILQ_INSERT_TAIL(&pool->queue, job, entry);
@@ -181,6 +183,22 @@ ht_err ht_block(ht_actor *self,
         hti_free(job);
     }
     return err;
+}
+
+bool hti_rt_run_job(ht_node *node)
+{
+    struct hti_pool *pool = node->pool;
+    struct job *job = STAILQ_FIRST(&pool->queue);
+
+    if (job == NULL || pool->nested == pool->threads_max) {
+        return false;
+    }
+    STAILQ_REMOVE_HEAD(&pool->queue, entry);
+    pool->queued--;
+    pool->nested++;
+    job_work(job);
+    pool->nested--;
+    return true;
 }
 
 void hti_pool_stop(struct hti_pool *pool)

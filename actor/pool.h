@@ -17,7 +17,7 @@
 struct hti_pool;
 
 /* threads 0: the default.  run_inline: ht_block() runs the work at once, in no
- * other thread (simulation). */
+ * other thread. */
 ht_err hti_pool_new(ht_node *node,
                     unsigned threads,
                     bool run_inline,

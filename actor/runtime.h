@@ -55,8 +55,16 @@ struct hti_host_ops {
                     int events,
                     void *token,
                     void **watch);
-    /* ht_block() runs the work at once, without threads (simulation). */
+    /* ht_block() runs the work at once, without threads. */
     bool pool_inline;
+    /* Only a simulation has this.  It has one thread, which does not block but
+     * lets the simulation run until is(is_arg) is true.  False: timeout_ms have
+     * passed.  Such a host also calls hti_rt_run_job(). */
+    bool (*wait)(void *arg,
+                 bool (*is)(void *is_arg),
+                 void *is_arg,
+                 uint32_t timeout_ms);
+    const void *disks; /* see ht_simulated_disks() */
 };
 
 /* ---- other nodes -------------------------------------------------------- */
@@ -277,6 +285,10 @@ bool hti_rt_is_idle(ht_node *node);
 /* End the threads of ht_block().  Waits for work that has begun; the rest is
  * dropped by hti_rt_free().  Call it once. */
 void hti_rt_stop_pool(ht_node *node);
+/* In a simulation: do the next work of ht_block(), outside of any callback, as
+ * a thread of the pool would.  False: there is none, or no thread would be
+ * free. */
+bool hti_rt_run_job(ht_node *node);
 /* After the schedulers' threads have ended.  NULL is fine. */
 void hti_rt_free(ht_node *node);
 

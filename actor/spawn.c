@@ -10,6 +10,7 @@
 #include "actor/inbox.h"
 #include "actor/lend.h"
 #include "actor/relation.h"
+#include "actor/wait.h"
 #include "base/latch.h"
 #include "base/reserved.h"
 
@@ -177,7 +178,7 @@ static ht_err init_there(ht_actor *a)
     atomic_exchange_explicit(&a->run_state, HTI_RUN_QUEUED,
                              memory_order_acq_rel);
     hti_schedule(a);
-    (void)hti_latch_wait(&wait.done, HT_INFINITE);
+    (void)hti_block_on(a->node, &wait.done, HT_INFINITE);
     hti_latch_fini(&wait.done);
     return wait.err;
 }

@@ -121,12 +121,25 @@ bool hti_wait_poll(ht_actor *a)
 
 /* ---- waiting ------------------------------------------------------------ */
 
+static bool is_open(void *latch)
+{
+    return ((const struct hti_latch *)latch)->open;
+}
+
+bool hti_block_on(ht_node *node, struct hti_latch *latch, uint32_t ms)
+{
+    return node->host->wait != NULL
+               ? node->host->wait(node->host_arg, is_open, latch, ms)
+               : hti_latch_wait(latch, ms);
+}
+
 bool hti_may_wait(const ht_node *node)
 {
     const ht_actor *a = hti_thread.actor;
 
     if (a == NULL) {
-        return node != NULL && !node->single_threaded && hti_here(node) == NULL;
+        return node != NULL && hti_here(node) == NULL &&
+               (!node->single_threaded || node->host->wait != NULL);
     }
     return a->node == node && a->has_inbox && hti_inbox_of(a)->waits &&
            a->life != HTI_LIFE_ENDING &&
@@ -145,6 +158,7 @@ ht_err hti_wait_init(struct hti_wait *wait, ht_node *node, const char *what)
     wait->call = NULL;
     atomic_init(&wait->signalled, false);
     if (a == NULL) {
+        wait->node = node;
         hti_latch_init(&wait->latch);
         return HT_OK;
     }
@@ -202,7 +216,8 @@ static uint64_t deadline_of(const ht_actor *a, uint32_t ms)
 ht_err hti_wait_for(struct hti_wait *wait, enum hti_wait_kind kind, uint32_t ms)
 {
     if (wait->actor == NULL) {
-        return hti_latch_wait(&wait->latch, ms) ? HT_OK : HT_ETIMEDOUT;
+        return hti_block_on(wait->node, &wait->latch, ms) ? HT_OK
+                                                          : HT_ETIMEDOUT;
     }
     return suspend(wait, kind, deadline_of(wait->actor, ms));
 }

@@ -39,11 +39,12 @@ struct hti_wait {
     bool expired;
     ht_err result;
     struct hti_timer *timer;
+    ht_node *node;
     struct hti_latch latch;
 };
 
-/* Whether this is an ordinary thread, and the node has threads of its own; or
- * a callback that may wait, of an actor of the node. */
+/* Whether this is an ordinary thread, and the node has threads of its own or is
+ * simulated; or a callback that may wait, of an actor of the node. */
 bool hti_may_wait(const ht_node *node);
 
 /* HT_EINVAL: the caller may not wait.  HT_EOVERLOAD: its callback has got no
@@ -59,6 +60,10 @@ void hti_wait_signal(struct hti_wait *wait);
  * HT_ENOMEM; after these it may be called again. */
 ht_err
 hti_wait_for(struct hti_wait *wait, enum hti_wait_kind kind, uint32_t ms);
+
+/* How a thread waits for a latch that an actor of the node opens.  On a
+ * simulated node, the simulation runs meanwhile. */
+bool hti_block_on(ht_node *node, struct hti_latch *latch, uint32_t ms);
 
 /* Let ms pass.  Fails as hti_wait_init() and hti_wait_for(). */
 ht_err hti_pause(ht_node *node, uint32_t ms, const char *what);
