@@ -68,6 +68,10 @@ ht_err hti_server_wait(struct hti_server *server,
     if (ht_current() != NULL && hti_may_wait(server->node)) {
         return wait_in_actor(server->node, is, arg, until_ms);
     }
+    if (hti_server_is_simulated(server)) {
+        return server->platform.host->wait(server->platform.arg, is, arg,
+                                           timeout_ms);
+    }
     if (server->settings->c.single_threaded) {
         return wait_single(server, is, arg, until_ms) ? HT_OK : HT_ETIMEDOUT;
     }
@@ -146,7 +150,8 @@ void ht_node_stop(ht_node *node)
     if (write(server->stop_fd, &one, sizeof(one)) < 0) {
         errno = saved; /* a full eventfd is readable, which is enough */
     }
-    if (server->settings->c.single_threaded) {
+    if (server->settings->c.single_threaded &&
+        !hti_server_is_simulated(server)) {
         hti_loop_wake(&server->loops[0]);
     }
     errno = saved;
@@ -265,7 +270,15 @@ ht_err ht_node_drain(ht_node *node, uint32_t timeout_ms)
 
 int ht_node_fd(ht_node *node)
 {
-    return hti_server_of(node)->loops[0].outer_fd;
+    const struct hti_server *server = hti_server_of(node);
+
+    return hti_server_is_simulated(server) ? -1 : server->loops[0].outer_fd;
+}
+
+static bool never(void *arg)
+{
+    (void)arg;
+    return false;
 }
 
 ht_err ht_node_poll(ht_node *node, uint32_t timeout_ms)
@@ -274,6 +287,10 @@ ht_err ht_node_poll(ht_node *node, uint32_t timeout_ms)
 
     if (!server->settings->c.single_threaded || ht_current() != NULL) {
         return HT_EINVAL;
+    }
+    if (hti_server_is_simulated(server)) {
+        (void)hti_server_wait(server, never, NULL, timeout_ms != 0 ? 1 : 0);
+        return HT_OK;
     }
     hti_loop_poll(&server->loops[0], timeout_ms == HT_INFINITE
                                          ? UINT64_MAX

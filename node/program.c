@@ -105,13 +105,13 @@ static ht_err start_node(struct hti_program *program, const ht_config *from)
                         : does_not_start("the node", ht_start_error(), err);
 }
 
-static ht_err start_parts(struct hti_program *program)
+ht_err hti_program_start_parts(struct hti_program *program, size_t count)
 {
     const ht_part *part;
     ht_err err = HT_OK;
     size_t *i = &program->started;
 
-    while (err == HT_OK &&
+    while (err == HT_OK && *i < count &&
            (part = hti_config_part(program->file, *i)) != NULL) {
         if (part->start != NULL) {
             err =
@@ -238,13 +238,10 @@ static void notice(const struct hti_program *program)
     }
 }
 
-static void drain(struct hti_program *program)
+ht_err hti_program_drain(struct hti_program *program)
 {
     struct hti_server *server = hti_server_of(program->node);
-    ht_err err;
 
-    hti_program_notify(program, "STOPPING=1\n");
-    notice(program);
     atomic_store(&server->hand_over_ms,
                  ht_now_ms(program->node) + time_of(program, HAND_OVER));
     hti_server_leave_cluster(server, time_of(program, HAND_OVER + FINISH + END),
@@ -259,12 +256,21 @@ static void drain(struct hti_program *program)
             part->drain(&program->states[i]);
         }
     }
-    err = ht_node_drain(program->node, time_of(program, FINISH) + 1);
+    return ht_node_drain(program->node, time_of(program, FINISH) + 1);
+}
+
+static void drain(struct hti_program *program)
+{
+    ht_err err;
+
+    hti_program_notify(program, "STOPPING=1\n");
+    notice(program);
+    err = hti_program_drain(program);
     hti_program_log(program, err == HT_OK ? HT_LOG_INFO : HT_LOG_WARN,
                     "HT-NODE-DRAINED", "err=%s", ht_errname(err));
 }
 
-static void end(struct hti_program *program)
+void hti_program_stop_parts(struct hti_program *program)
 {
     while (program->started > 0) {
         const ht_part *part =
@@ -275,6 +281,11 @@ static void end(struct hti_program *program)
             part->stop(state);
         }
     }
+}
+
+static void end(struct hti_program *program)
+{
+    hti_program_stop_parts(program);
     ht_node_free(program->node);
 }
 
@@ -314,7 +325,7 @@ static ht_err live(struct hti_program *program, const ht_config *config)
     ht_err err = start_node(program, config);
 
     if (err == HT_OK) {
-        err = start_parts(program);
+        err = hti_program_start_parts(program, SIZE_MAX);
     }
     if (err == HT_OK) {
         err = run(program);

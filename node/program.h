@@ -25,6 +25,16 @@ struct hti_program {
     char socket[300]; /* the path of the admin socket; "": none */
 };
 
+/* The life of the parts.  A simulation uses these too, so they need only file,
+ * node and states.
+ *
+ * Starts those of the first count parts that do not run yet. */
+HT_MUSTUSE ht_err hti_program_start_parts(struct hti_program *program,
+                                          size_t count);
+/* Leaves the cluster, lets the parts hand over, and drains the node. */
+ht_err hti_program_drain(struct hti_program *program);
+void hti_program_stop_parts(struct hti_program *program);
+
 /* Logs a line of the program itself, as hti_log() does. */
 void hti_program_log(const struct hti_program *program,
                      ht_log_level level,

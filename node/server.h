@@ -46,8 +46,18 @@ struct hti_residents {
     struct hti_loop *loop;
 };
 
+/* What the runtime and the cluster of a node stand on: the loops and sockets of
+ * this folder, or a simulation (sim/). */
+struct hti_platform {
+    const struct hti_host_ops *host;
+    const struct hti_cluster_io *io;
+    void *arg;      /* of both */
+    uint64_t lacks; /* see hti_cluster_config */
+};
+
 struct hti_server {
     struct hti_settings *settings;
+    struct hti_platform platform;
     pthread_mutex_t reload_lock; /* one reload at a time; protects access */
     struct hti_access *access;
     struct hti_log log;
@@ -101,11 +111,24 @@ struct hti_server {
     _Atomic unsigned admin_connects; /* under way; see admin.c */
 };
 
+/* Starts a node without loops, listeners and threads, which the platform
+ * drives.  Before ht_node_free(), the platform ends its actors and links. */
+HT_MUSTUSE ht_err hti_node_start_simulated(const ht_config *config,
+                                           const struct hti_platform *platform,
+                                           struct hti_keyring *keys,
+                                           uint64_t incarnation,
+                                           ht_node **ret_node);
+
+static inline bool hti_server_is_simulated(const struct hti_server *server)
+{
+    return server->platform.host->wait != NULL;
+}
+
 /* This layer's part of each round.  Returns when the next one is due, in ms. */
 uint64_t hti_server_round(struct hti_server *server, struct hti_loop *loop);
 /* The loop for the next connection. */
 struct hti_loop *hti_server_next_loop(struct hti_server *server);
-/* NULL for a node without sockets, as in the simulation. */
+/* NULL for a node that is only a runtime, as in some tests. */
 struct hti_server *hti_server_of(const ht_node *node);
 /* Returns a reference. */
 struct hti_tls *hti_server_tls(struct hti_server *server);

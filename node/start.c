@@ -84,6 +84,9 @@ static ht_err server_new(struct hti_settings *settings,
     }
     memset(server, 0, sizeof(*server));
     server->settings = settings;
+    server->platform = (struct hti_platform){.host = &hti_server_host_ops,
+                                             .io = &hti_server_cluster_io,
+                                             .arg = server};
     hti_log_init(&server->log, settings->c.log, settings->c.log_arg,
                  settings->c.log_level);
     pthread_mutex_init(&server->lock, NULL);
@@ -179,8 +182,8 @@ static ht_err make_runtime(struct hti_server *server)
         .mailbox_bytes_max = s->c.mailbox_bytes_max,
         .local_handle = HTI_LOCAL_HANDLE,
         .log = server->log,
-        .host = &hti_server_host_ops,
-        .host_arg = server,
+        .host = server->platform.host,
+        .host_arg = server->platform.arg,
     };
     ht_err err;
 
@@ -188,7 +191,7 @@ static ht_err make_runtime(struct hti_server *server)
     err = hti_rt_new(&config, &server->node);
     if (err == HT_OK) {
         hti_rt_set_slot(server->node, HTI_SLOT_SERVER, server);
-        for (unsigned i = 0; i < s->scheds; i++) {
+        for (unsigned i = 0; server->loops != NULL && i < s->scheds; i++) {
             server->loops[i].node = server->node;
         }
     }
@@ -252,7 +255,8 @@ static ht_err make_cluster(struct hti_server *server, struct hti_keyring *keys)
         .silence_ms = s->c.silence_ms,
         .redial_min_ms = s->c.redial_min_ms,
         .redial_max_ms = s->c.redial_max_ms,
-        .lacks = s->c.resume == HT_RESUME_NO ? HTI_CAP_STREAM : 0,
+        .lacks = server->platform.lacks |
+                 (s->c.resume == HT_RESUME_NO ? HTI_CAP_STREAM : 0),
         .outbox_bytes_max = s->c.outbox_bytes_max,
         .calls_max = s->c.calls_max,
         .frame_max = s->c.frame_bytes_max,
@@ -262,8 +266,8 @@ static ht_err make_cluster(struct hti_server *server, struct hti_keyring *keys)
     };
 
     connection_string(server, text, sizeof(text));
-    return hti_cluster_new(server->node, &config, &hti_server_cluster_io,
-                           server, &server->cluster);
+    return hti_cluster_new(server->node, &config, server->platform.io,
+                           server->platform.arg, &server->cluster);
 }
 
 /* ---- start -------------------------------------------------------------- */
@@ -410,7 +414,7 @@ static void wind_down(struct hti_server *server)
 
 static bool loops_run(const struct hti_server *server)
 {
-    return server->node != NULL && server->cluster != NULL &&
+    return server->loops != NULL && server->cluster != NULL &&
            (server->crew.keeping.started ||
             server->settings->c.single_threaded);
 }
@@ -515,6 +519,35 @@ ht_err ht_node_start(const ht_config *config, ht_node **ret_node)
     return HT_OK;
 }
 
+ht_err hti_node_start_simulated(const ht_config *config,
+                                const struct hti_platform *platform,
+                                struct hti_keyring *keys,
+                                uint64_t incarnation,
+                                ht_node **ret_node)
+{
+    struct hti_settings *settings = NULL;
+    struct hti_server *server = NULL;
+    ht_err err = hti_settings_new(config, &settings);
+
+    err = err == HT_OK ? server_new(settings, &server) : err;
+    if (server == NULL) {
+        hti_settings_free(settings);
+        return err;
+    }
+    server->platform = *platform;
+    server->incarnation = incarnation;
+    platform->host->random(platform->arg, server->instance,
+                           sizeof(server->instance));
+    err = err == HT_OK ? make_runtime(server) : err;
+    err = err == HT_OK ? make_cluster(server, keys) : err;
+    if (err != HT_OK) {
+        server_free(server);
+        return err;
+    }
+    *ret_node = server->node;
+    return HT_OK;
+}
+
 void ht_node_free(ht_node *node)
 {
     if (node != NULL) {
@@ -575,6 +608,9 @@ static ht_err reload(struct hti_server *server, const ht_access *access)
     ht_err err;
 
     hti_words_set(&start_words, "");
+    if (hti_server_is_simulated(server)) {
+        return HT_EUNSUPPORTED;
+    }
     pthread_mutex_lock(&server->reload_lock);
     err = read_again(server, access, &new_access, &keys, &tls);
     if (err == HT_OK) {
