@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "addons/store/kv/front.h"
 
+#include <hardtack/layer.h>
 #include <hardtack/metrics.h>
 #include <hardtack/node.h>
 #include <hardtack/service.h>
-#include <sodium.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -119,8 +119,8 @@ static void time_is_up(struct hts_kv_front_ask *ask)
 static void wait_and_again(struct hts_kv_front_ask *ask)
 {
     uint64_t now = ht_now_ms(ask->front->node);
-    uint32_t pause_ms =
-        hti_backoff_next(&ask->pause, now, randombytes_random());
+    uint32_t pause_ms = hti_backoff_next(&ask->pause, now,
+                                         (uint32_t)ht_random(ask->front->node));
     ht_timer_id timer;
 
     ask->hops = 0;
@@ -516,8 +516,8 @@ hts_kv_front_start(ht_node *node, const ht_kv_config *config, ht_ref *ret_ref)
     (void)snprintf(front->store, sizeof(front->store), "%s", config->store);
     (void)snprintf(front->member_name, sizeof(front->member_name),
                    "hardtack.raft.%s", config->store);
-    (void)snprintf(front->prefix, sizeof(front->prefix), "~%08x%08x",
-                   randombytes_random(), randombytes_random());
+    (void)snprintf(front->prefix, sizeof(front->prefix), "~%016llx",
+                   (unsigned long long)ht_random(node));
     hardtack__kvlog__store__init(&front->which);
     TAILQ_INIT(&front->asks);
     SLIST_INIT(&front->slots);

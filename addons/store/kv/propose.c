@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* propose.c - what the leader adds to the log: commands with the store's time,
  * and ticks, which let the time advance when nobody writes. */
+#include <hardtack/layer.h>
 #include <string.h>
-#include <time.h>
 
 #include "addons/store/kv/limits.h"
 #include "addons/store/kv/member.h"
@@ -57,10 +57,10 @@ ht_err hts_kv_member_propose(struct hts_kv_member *member,
 /* A revision above all that the old group may have used since the backup, if it
  * made fewer than a million changes a second.  If this clock is far behind,
  * there is still room for four thousand million changes. */
-static uint64_t next_revisions(const struct hts_kv *kv)
+static uint64_t next_revisions(const struct hts_kv_member *member)
 {
-    uint64_t by_time = (uint64_t)time(NULL) << 20;
-    uint64_t at_least = kv->revision + (1ull << 32);
+    uint64_t by_time = (ht_wall_ms(ht_raft_node(member->raft)) / 1000) << 20;
+    uint64_t at_least = member->kv->revision + (1ull << 32);
 
     return by_time > at_least ? by_time : at_least;
 }
@@ -76,7 +76,7 @@ static size_t make_tick(const struct hts_kv_member *member, uint8_t bytes[64])
     command.tick = &tick;
     found.group = ht_raft_group_id(member->raft);
     if (member->kv->group != found.group) {
-        found.revision = next_revisions(member->kv);
+        found.revision = next_revisions(member);
         command.op_case = COMMAND(FOUND);
         command.found = &found;
     }

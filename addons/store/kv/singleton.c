@@ -12,8 +12,8 @@
  *    +--- lost: the instance is killed <----+ */
 #include <hardtack/args.h>
 #include <hardtack/kv.h>
+#include <hardtack/layer.h>
 #include <hardtack/service.h>
-#include <sodium.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -87,7 +87,8 @@ static void on_found(const Hardtack__Kv__FindReply *reply, void *arg)
     keeper->asking = false;
     if (reply == NULL) {
         keeper->look_at_ms =
-            now + hti_backoff_next(&keeper->looks, now, randombytes_random());
+            now + hti_backoff_next(&keeper->looks, now,
+                                   (uint32_t)ht_random(keeper->node));
     } else if (!reply->found && !keeper->stopping) {
         keeper->asking = true;
         claim(keeper, keeper->keeper_name, ht_self(keeper->self), on_keeping);
@@ -131,8 +132,9 @@ static void release(struct keeper *keeper)
 
 static void restart_later(struct keeper *keeper)
 {
-    uint32_t pause_ms = hti_backoff_next(
-        &keeper->restarts, ht_now_ms(keeper->node), randombytes_random());
+    uint32_t pause_ms =
+        hti_backoff_next(&keeper->restarts, ht_now_ms(keeper->node),
+                         (uint32_t)ht_random(keeper->node));
 
     if (ht_timer_start(keeper->self, pause_ms, 0, keeper,
                        &keeper->restart_timer) != HT_OK) {

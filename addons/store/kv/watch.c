@@ -8,8 +8,8 @@
  * when the changes that it needs are compacted.  It delays nobody else. */
 #include <hardtack/args.h>
 #include <hardtack/client.pb-c.h>
+#include <hardtack/layer.h>
 #include <hardtack/service.h>
-#include <sodium.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -346,8 +346,7 @@ void hts_kv_watch(struct hts_kv_member *member,
     watcher->client = request->client != 0;
     watcher->limit = EVENTS_AT_ONCE;
     watcher->told_ms = now_ms(member);
-    randombytes_buf(&watcher->id, sizeof(watcher->id));
-    watcher->id |= 1; /* never 0 */
+    watcher->id = ht_random(ht_actor_node(member->self)) | 1; /* never 0 */
     reply.watch = watcher->id;
     reply.from_revision = watcher->from;
     if (ht_monitor(member->self, ref, &watcher->monitor) != HT_OK ||

@@ -1,27 +1,18 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "addons/store/raft/member.h"
 
+#include <hardtack/layer.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/random.h>
-#include <time.h>
 
 /* The greatest age of the copy of the status that other threads see. */
 #define STATUS_US 20000u
 
-static uint64_t wall_ms(void)
-{
-    struct timespec now;
-
-    (void)clock_gettime(CLOCK_REALTIME, &now);
-    return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
-}
-
 struct hts_when hts_member_now(const ht_raft *raft)
 {
     return (struct hts_when){.us = ht_now_ms(raft->node) * 1000,
-                             .wall_ms = wall_ms()};
+                             .wall_ms = ht_wall_ms(raft->node)};
 }
 
 /* ---- what the core asks for --------------------------------------------- */
@@ -62,7 +53,7 @@ static void submit(void *arg, struct hts_job *job)
 {
     ht_raft *raft = arg;
 
-    hts_runner_submit(raft->runner, job);
+    raft->io->submit(raft->runner, job);
 }
 
 static void __attribute__((format(printf, 4, 0))) say(void *arg,
@@ -87,7 +78,7 @@ void hts_member_publish(ht_raft *raft)
 
     hts_core_status(raft->core, &status);
     status.fsyncs = atomic_load(&raft->store->fsyncs);
-    status.fsync_us = hts_runner_busy_us(raft->runner);
+    status.fsync_us = raft->io->busy_us(raft->runner);
     status.disk_full = atomic_load(&raft->store->full);
     (void)pthread_mutex_lock(&raft->lock);
     raft->status = status;
@@ -166,7 +157,7 @@ static ht_err on_done(ht_actor *self, int fd, int events, void *arg)
     (void)self;
     (void)fd;
     (void)events;
-    hts_runner_take(raft->runner, &done);
+    raft->io->take(raft->runner, &done);
     hts_core_full(raft->core, atomic_load(&raft->store->full));
     while (err == HT_OK && (job = STAILQ_FIRST(&done)) != NULL) {
         STAILQ_REMOVE_HEAD(&done, link);
@@ -280,16 +271,6 @@ static ht_err on_event(ht_actor *self, const ht_event *event)
                : HT_OK;
 }
 
-static unsigned random_seed(void)
-{
-    unsigned seed = 0;
-
-    if (getrandom(&seed, sizeof(seed), 0) != (ssize_t)sizeof(seed)) {
-        seed = (unsigned)wall_ms();
-    }
-    return seed;
-}
-
 /* The other members know this one by its node's name, and refuse messages from
  * another node.  Only a group's single member can change its name. */
 static ht_err check_name(const struct hts_boot *boot, const char *node)
@@ -327,7 +308,7 @@ ht_err hts_member_open(ht_raft *raft)
         .snapshot_after_bytes = raft->config.snapshot_after_bytes,
         .trailing_entries = raft->config.trailing_entries,
         .piece_bytes = 256u << 10,
-        .seed = random_seed(),
+        .seed = (unsigned)ht_random(raft->node),
     };
     ht_err err = hts_store_open(&raft->disk, raft->config.segment_bytes, false,
                                 &boot, &raft->store);
@@ -340,7 +321,7 @@ ht_err hts_member_open(ht_raft *raft)
                            &boot, &raft->core);
     }
     if (err == HT_OK) {
-        err = hts_runner_new(raft->store, &raft->runner);
+        err = raft->io->start(raft->store, &raft->runner);
     }
     hts_boot_fini(&boot);
     if (err != HT_OK) {
@@ -351,7 +332,7 @@ ht_err hts_member_open(ht_raft *raft)
 
 void hts_member_close(ht_raft *raft)
 {
-    hts_runner_free(raft->runner);
+    raft->io->stop(raft->runner);
     raft->runner = NULL;
     hts_core_free(raft->core);
     raft->core = NULL;
@@ -365,8 +346,7 @@ void hts_member_close(ht_raft *raft)
 static ht_err start(ht_raft *raft, ht_actor *self)
 {
     struct hts_when now = hts_member_now(raft);
-    ht_err err =
-        ht_watch(self, hts_runner_fd(raft->runner), HT_READ, on_done, raft);
+    ht_err err = raft->io->watch(raft->runner, self, on_done, raft);
 
     if (err == HT_OK) {
         err = ht_group_join(raft->node, HTI_RAFT_SCOPE, raft->group,
@@ -437,7 +417,7 @@ static void terminate(ht_actor *self, const ht_exit *why)
     (void)why;
     raft->stopping = true;
     if (raft->runner != NULL) {
-        (void)!ht_watch(self, hts_runner_fd(raft->runner), 0, NULL, NULL);
+        (void)!raft->io->watch(raft->runner, self, NULL, NULL);
     }
     if (raft->core != NULL) {
         hts_member_publish(raft);

@@ -30,6 +30,7 @@ struct ht_raft {
     char *directory;
     const ht_raft_machine *table;
     void *machine;
+    const struct hts_io *io;
     struct hts_disk disk; /* locked as long as ht_raft lives */
     ht_ref supervisor;
     ht_raft *next; /* the list of all in the process */
@@ -38,7 +39,7 @@ struct ht_raft {
     ht_actor *self;
     struct hts_core *core;
     struct hts_store *store;
-    struct hts_runner *runner;
+    void *runner; /* of io */
     struct hts_peer peers[HT_RAFT_MEMBERS_MAX];
     ht_timer_id timer;
     uint64_t timer_us; /* when the timer fires; 0: not set */

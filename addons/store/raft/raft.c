@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The public functions that start and end a member, and those that are called
  * in its turns. */
+#include <hardtack/layer.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -85,6 +86,9 @@ static ht_err take_config(ht_raft *raft, const ht_raft_config *config)
         hts_raft_set_error("election", "must be 3 heartbeats at least");
         return HT_ECONFIG;
     }
+    if (own->segment_bytes > raft->io->segment_bytes_max) {
+        own->segment_bytes = raft->io->segment_bytes_max;
+    }
     (void)snprintf(raft->group, sizeof(raft->group), "%s", own->group);
     (void)snprintf(raft->name, sizeof(raft->name), "hardtack.raft.%s",
                    raft->group);
@@ -101,20 +105,29 @@ static bool table_valid(const ht_raft_machine *table)
            table->snapshot_close != NULL && table->restore != NULL;
 }
 
-ht_err hts_raft_draw(bool group, struct hts_meta *ret_who)
+static bool draw(ht_node *node, void *buf, size_t len)
+{
+    if (node == NULL) {
+        return getrandom(buf, len, 0) == (ssize_t)len;
+    }
+    for (size_t i = 0; i < len; i++) {
+        ((uint8_t *)buf)[i] = (uint8_t)ht_random(node);
+    }
+    return true;
+}
+
+ht_err hts_raft_draw(ht_node *node, bool group, struct hts_meta *ret_who)
 {
     struct hts_meta who = {0};
 
-    do {
-        if (getrandom(&who.id, sizeof(who.id), 0) != (ssize_t)sizeof(who.id)) {
+    while (who.id == 0) {
+        if (!draw(node, &who.id, sizeof(who.id))) {
             return HT_EIO;
         }
-    } while (who.id == 0);
+    }
     while (group && who.group == 0) {
-        if (getrandom(&who.group, sizeof(who.group), 0) !=
-                (ssize_t)sizeof(who.group) ||
-            getrandom(who.secret, sizeof(who.secret), 0) !=
-                (ssize_t)sizeof(who.secret)) {
+        if (!draw(node, &who.group, sizeof(who.group)) ||
+            !draw(node, who.secret, sizeof(who.secret))) {
             return HT_EIO;
         }
     }
@@ -132,7 +145,7 @@ static ht_err open_member(ht_raft *raft)
     ht_err err = hts_store_exists(&raft->disk);
 
     if (err == HT_ENOENT) {
-        err = hts_raft_draw(config->bootstrap, &who);
+        err = hts_raft_draw(raft->node, config->bootstrap, &who);
         if (err == HT_OK) {
             err = hts_store_create(&raft->disk, &who, ht_node_name(raft->node),
                                    config->segment_bytes);
@@ -143,7 +156,7 @@ static ht_err open_member(ht_raft *raft)
 
 static ht_err open_directory(ht_raft *raft)
 {
-    ht_err err = hts_disk_open(raft->directory, true, true, &raft->disk);
+    ht_err err = raft->io->open(raft->node, raft->directory, &raft->disk);
 
     if (err == HT_OK) {
         err = open_member(raft);
@@ -158,7 +171,7 @@ static void free_raft(ht_raft *raft)
 {
     ht_node_set_fault(raft->node, raft->name, NULL);
     hts_member_close(raft);
-    hts_disk_close(&raft->disk);
+    raft->io->close(&raft->disk);
     (void)pthread_mutex_destroy(&raft->lock);
     free(raft->directory);
     free(raft);
@@ -203,6 +216,7 @@ ht_err ht_raft_start(ht_node *node,
         return HT_ENOMEM;
     }
     raft->node = node;
+    raft->io = hts_io_of(node);
     raft->table = table;
     raft->machine = machine;
     (void)pthread_mutex_init(&raft->lock, NULL);

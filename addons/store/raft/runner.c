@@ -2,6 +2,7 @@
 #include "addons/store/raft/runner.h"
 
 #include <errno.h>
+#include <hardtack/layer.h>
 #include <pthread.h>
 #include <stdlib.h>
 #include <sys/eventfd.h>
@@ -155,7 +156,22 @@ static void queue_end(struct queue *queue)
     (void)pthread_mutex_destroy(&queue->lock);
 }
 
-ht_err hts_runner_new(struct hts_store *store, struct hts_runner **ret_runner)
+static void stop(void *arg)
+{
+    struct hts_runner *runner = arg;
+
+    if (runner == NULL) {
+        return;
+    }
+    queue_end(&runner->files);
+    queue_end(&runner->log);
+    hts_jobs_free(&runner->done);
+    (void)pthread_mutex_destroy(&runner->done_lock);
+    (void)close(runner->fd);
+    free(runner);
+}
+
+static ht_err start(struct hts_store *store, void **ret_runner)
 {
     struct hts_runner *runner = calloc(1, sizeof(*runner));
 
@@ -176,28 +192,16 @@ ht_err hts_runner_new(struct hts_store *store, struct hts_runner **ret_runner)
     runner->files.started =
         pthread_create(&runner->files.thread, NULL, run_files, runner) == 0;
     if (!runner->log.started || !runner->files.started) {
-        hts_runner_free(runner);
+        stop(runner);
         return HT_ENOMEM;
     }
     *ret_runner = runner;
     return HT_OK;
 }
 
-void hts_runner_free(struct hts_runner *runner)
+static void submit(void *arg, struct hts_job *job)
 {
-    if (runner == NULL) {
-        return;
-    }
-    queue_end(&runner->files);
-    queue_end(&runner->log);
-    hts_jobs_free(&runner->done);
-    (void)pthread_mutex_destroy(&runner->done_lock);
-    (void)close(runner->fd);
-    free(runner);
-}
-
-void hts_runner_submit(struct hts_runner *runner, struct hts_job *job)
-{
+    struct hts_runner *runner = arg;
     struct queue *queue = hts_job_is_log(job) ? &runner->log : &runner->files;
 
     (void)pthread_mutex_lock(&queue->lock);
@@ -206,13 +210,18 @@ void hts_runner_submit(struct hts_runner *runner, struct hts_job *job)
     (void)pthread_mutex_unlock(&queue->lock);
 }
 
-int hts_runner_fd(const struct hts_runner *runner)
+static ht_err
+watch(void *arg, ht_actor *self, ht_watch_fn on_done, void *done_arg)
 {
-    return runner->fd;
+    const struct hts_runner *runner = arg;
+
+    return ht_watch(self, runner->fd, on_done != NULL ? HT_READ : 0, on_done,
+                    done_arg);
 }
 
-void hts_runner_take(struct hts_runner *runner, struct hts_jobs *done)
+static void take(void *arg, struct hts_jobs *done)
 {
+    struct hts_runner *runner = arg;
     uint64_t count;
 
     (void)!read(runner->fd, &count, sizeof(count));
@@ -221,7 +230,32 @@ void hts_runner_take(struct hts_runner *runner, struct hts_jobs *done)
     (void)pthread_mutex_unlock(&runner->done_lock);
 }
 
-uint64_t hts_runner_busy_us(const struct hts_runner *runner)
+static uint64_t busy_us(const void *arg)
 {
+    const struct hts_runner *runner = arg;
+
     return atomic_load(&runner->busy_us);
+}
+
+static ht_err
+open_directory(ht_node *node, const char *directory, struct hts_disk *ret_disk)
+{
+    (void)node;
+    return hts_disk_open(directory, true, true, ret_disk);
+}
+
+const struct hts_io *hts_io_of(const ht_node *node)
+{
+    static const struct hts_io real = {.segment_bytes_max = UINT32_MAX,
+                                       .open = open_directory,
+                                       .close = hts_disk_close,
+                                       .start = start,
+                                       .stop = stop,
+                                       .submit = submit,
+                                       .watch = watch,
+                                       .take = take,
+                                       .busy_us = busy_us};
+    const struct hts_io *simulated = ht_simulated_disks(node);
+
+    return simulated != NULL ? simulated : &real;
 }

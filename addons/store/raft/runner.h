@@ -8,23 +8,39 @@
 #ifndef HTI_RAFT_RUNNER_H
 #define HTI_RAFT_RUNNER_H
 
+#include <hardtack/actor.h>
+
 #include "addons/store/raft/store.h"
 
-struct hts_runner;
+/* A member's directory, and who runs its jobs.  A simulated node has its own:
+ * ht_simulated_disks(). */
+struct hts_io {
+    uint32_t segment_bytes_max;
+    /* Creates the directory if necessary, and locks it. */
+    ht_err (*open)(ht_node *node,
+                   const char *directory,
+                   struct hts_disk *ret_disk);
+    void (*close)(struct hts_disk *disk); /* does nothing if zeroed */
 
-/* Borrows the store. */
-HT_MUSTUSE ht_err hts_runner_new(struct hts_store *store,
-                                 struct hts_runner **ret_runner);
-/* Finishes the queued jobs, ends the threads, and frees finished jobs that
- * nobody took. */
-void hts_runner_free(struct hts_runner *runner);
-/* Takes ownership of the job.  Any thread. */
-void hts_runner_submit(struct hts_runner *runner, struct hts_job *job);
-/* A descriptor that is readable while there are finished jobs. */
-int hts_runner_fd(const struct hts_runner *runner);
-/* Moves all finished jobs to done, in order. */
-void hts_runner_take(struct hts_runner *runner, struct hts_jobs *done);
-/* The time that the log's batches took, in us. */
-uint64_t hts_runner_busy_us(const struct hts_runner *runner);
+    /* Borrows the store. */
+    ht_err (*start)(struct hts_store *store, void **ret_runner);
+    /* Finishes the queued jobs, and frees finished jobs that nobody took.  NULL
+     * is fine. */
+    void (*stop)(void *runner);
+    /* Takes ownership of the job. */
+    void (*submit)(void *runner, struct hts_job *job);
+    /* Has on_done run in self when jobs are finished, or the disk is full;
+     * NULL: no longer. */
+    ht_err (*watch)(void *runner,
+                    ht_actor *self,
+                    ht_watch_fn on_done,
+                    void *arg);
+    /* Moves all finished jobs to done, in order. */
+    void (*take)(void *runner, struct hts_jobs *done);
+    /* The time that the log's batches took, in us. */
+    uint64_t (*busy_us)(const void *runner);
+};
+
+const struct hts_io *hts_io_of(const ht_node *node);
 
 #endif /* HTI_RAFT_RUNNER_H */

@@ -271,7 +271,7 @@ static ht_err restore(const struct hts_disk *from,
     ht_err err = hts_snap_head(from, name, &info);
 
     if (err == HT_OK) {
-        err = hts_raft_draw(true, &meta);
+        err = hts_raft_draw(NULL, true, &meta);
     }
     if (err == HT_OK) {
         meta.term = info.term;

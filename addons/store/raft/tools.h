@@ -10,7 +10,9 @@ void hts_raft_set_error(const char *what, const char *text);
 /* Whether a group may have this name. */
 bool hts_raft_group_valid(const char *group);
 /* Chooses a random id for a member and, if group is true, a new group with its
- * secret. */
-HT_MUSTUSE ht_err hts_raft_draw(bool group, struct hts_meta *ret_who);
+ * secret.  node NULL: the random numbers are the system's. */
+HT_MUSTUSE ht_err hts_raft_draw(ht_node *node,
+                                bool group,
+                                struct hts_meta *ret_who);
 
 #endif /* HTI_RAFT_TOOLS_H */
