@@ -39,7 +39,7 @@ TUNE += -fno-tree-slp-vectorize
 CPPFLAGS_ALL = -D_GNU_SOURCE -DHT_VERSION='"$(VERSION)"' -Iinclude $(ROOT) \
         -isystem $(BUILD) -isystem $(FETCHED)/include $(if $(IPSEC_MB),-DHTI_WITH_IPSEC_MB) $(shell $(PKG_CONFIG) --cflags $(DEPS) $(CLI_DEPS) 2>/dev/null) \
         $(PG_CFLAGS)
-BASE  = -std=c17 -fPIC $(TLS_MODEL) $(TUNE) -fno-plt -fvisibility=hidden -pthread -MMD -MP $(CPPFLAGS_ALL) \
+BASE  = -std=c17 -fPIC $(TLS_MODEL) $(TUNE) -fno-plt -fvisibility=hidden -pthread -MD -MP $(CPPFLAGS_ALL) \
         $(SAN) $(CPPFLAGS) $(CFLAGS)
 LIBS  = $(shell $(PKG_CONFIG) --libs $(DEPS) 2>/dev/null) $(if $(IPSEC_MB),-lIPSec_MB) -pthread -lm -lresolv
 CLI_LIBS = $(shell $(PKG_CONFIG) --libs $(CLI_DEPS) 2>/dev/null) -ldl
@@ -344,7 +344,7 @@ $(filter $(BUILD)/tests/entity/%,$(TESTS)): $(patsubst %.c,$(BUILD)/%.o,$(wildca
 $(BUILD)/tests/entity/test_threads: $(BUILD)/tests/kv/cluster.o
 
 $(CXX_TESTS): $(BUILD)/%: %.cc $(LIB_A)
-	$(Q)mkdir -p $(@D) && $(CXX) -std=c++17 -Wall -Wextra -Wpedantic $(CPPFLAGS_ALL) $(SAN) $(CFLAGS) -MMD -MP -o $@ $< $(LIB_A) $(LIBS)
+	$(Q)mkdir -p $(@D) && $(CXX) -std=c++17 -Wall -Wextra -Wpedantic $(CPPFLAGS_ALL) $(SAN) $(CFLAGS) -MD -MP -o $@ $< $(LIB_A) $(LIBS)
 
 $(TOOLS): $(BUILD)/%: $(BUILD)/%.o $(PB_KV:.c=.o) $(LIB_A)
 	$(Q)$(CC) $(SAN) $(LDFLAGS) -o $@ $(filter %.o,$^) $(LIB_A) $(CLI_LIBS) $(LIBS)
@@ -376,9 +376,10 @@ $(BUILD)/addons/view/dashboard_files.o: export CCACHE_DISABLE = 1
 
 ROOT = -I.
 $(BUILD)/addons/%.o: ROOT = -I$(ADDON_ROOT)
+# The links are replaced in place: make would take a header that is missing for a moment as unchanged.
 $(ADDON_ROOT)/.made: Makefile
-	$(Q)rm -rf $(@D) && mkdir -p $(addprefix $(@D)/,$(sort $(dir $(ADDON_HEADERS)))) && ln -s $(CURDIR)/addons $(@D)/addons
-	$(Q)for header in $(ADDON_HEADERS); do ln -s $(CURDIR)/$$header $(@D)/$$header; done && touch $@
+	$(Q)mkdir -p $(addprefix $(@D)/,$(sort $(dir $(ADDON_HEADERS)))) && ln -sfn $(CURDIR)/addons $(@D)/addons
+	$(Q)for header in $(ADDON_HEADERS); do ln -sf $(CURDIR)/$$header $(@D)/$$header; done && touch $@
 
 $(BUILD)/%.o: %.c | $(PB_ALL) $(RAFT_LIB) $(ADDON_ROOT)/.made
 	$(Q)mkdir -p $(@D) && $(CC) $(BASE) $(WARN) -I$(BUILD)/$(dir $*) -c $< -o $@
