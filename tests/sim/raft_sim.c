@@ -850,6 +850,23 @@ bool rsim_survives_hung_disk(struct rsim *sim)
     return next != NULL && next != lead && hts_core_applied(next->core) > goal;
 }
 
+double rsim_time_to_replace_leader(struct rsim *sim)
+{
+    struct rsim_member *lead;
+    uint64_t began_us;
+
+    run_until(sim, 2000000); /* all are in */
+    began_us = sim->now_us;
+    lead = leader(sim);
+    memset(sim->blocked[lead->number], 1, sizeof(sim->blocked[0]));
+    for (uint64_t us = 0;
+         us < SETTLE_US && (leader(sim) == NULL || leader(sim) == lead);
+         us += 1000) {
+        run_until(sim, began_us + us);
+    }
+    return (double)(sim->now_us - began_us) / 1000 / ELECTION_MS;
+}
+
 uint64_t rsim_signature(const struct rsim *sim)
 {
     return sim->signature ^ sim->events_done * 31 ^ sim->now_us;

@@ -53,6 +53,9 @@ bool rsim_run(struct rsim *sim, uint64_t for_ms);
 /* The disk of a healthy group's leader hangs.  Returns false if no other member
  * takes over. */
 bool rsim_survives_hung_disk(struct rsim *sim);
+/* A healthy group's leader falls silent.  Returns after how many election
+ * timeouts another member leads. */
+double rsim_time_to_replace_leader(struct rsim *sim);
 /* A hash over everything that happened. */
 uint64_t rsim_signature(const struct rsim *sim);
 

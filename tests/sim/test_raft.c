@@ -44,6 +44,24 @@ static void test_hung_disk(void **state)
     }
 }
 
+/* The calls to entities have time for two election timeouts. */
+static void test_silent_leader(void **state)
+{
+    double sum = 0;
+
+    (void)state;
+    for (uint64_t seed = 1; seed <= 20; seed++) {
+        struct rsim *sim =
+            rsim_new(&(struct rsim_options){.seed = seed, .members = 3});
+        double timeouts = rsim_time_to_replace_leader(sim);
+
+        CHECK(timeouts > 0.8 && timeouts < 2);
+        sum += timeouts;
+        rsim_free(sim);
+    }
+    CHECK(sum / 20 < 1.25);
+}
+
 /* The same seed must give the same run, or a failure could not be replayed. */
 static void test_same_seed_same_run(void **state)
 {
@@ -79,6 +97,7 @@ int main(int argc, char **argv)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_seeds),
         cmocka_unit_test(test_hung_disk),
+        cmocka_unit_test(test_silent_leader),
         cmocka_unit_test(test_same_seed_same_run),
     };
 

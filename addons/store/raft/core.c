@@ -388,6 +388,9 @@ ht_err hts_core_tick(struct hts_core *core, struct hts_when now)
     struct raft_event event = {.type = RAFT_TIMEOUT};
     ht_err err = hts_core_event(core, now);
 
+    if (err == HT_OK) {
+        hts_core_elect_tick(core);
+    }
     if (err == HT_OK && core->now.us / 1000 >= raft_timeout(&core->raft)) {
         err = hts_core_lead_alone(core);
         if (err == HT_OK) {
@@ -399,24 +402,6 @@ ht_err hts_core_tick(struct hts_core *core, struct hts_when now)
         hts_core_xfer_tick(core);
         hts_core_intake_tick(core);
         err = hts_core_settle(core);
-    }
-    return err;
-}
-
-/* The link to a node was lost.  If the leader is on it, elect a new one soon,
- * and do not wait for the full timeout.  If only this link broke, that does no
- * harm: members that still hear the leader refuse their votes. */
-ht_err
-hts_core_lost(struct hts_core *core, struct hts_when now, const char *node)
-{
-    uint64_t leader = 0;
-    ht_err err = hts_core_event(core, now);
-
-    if (err == HT_OK && hts_core_is(core, RAFT_FOLLOWER) && !core->elect_soon &&
-        strcmp(hts_core_leader(core, &leader), node) == 0 && leader != 0) {
-        core->elect_soon = true;
-        raft_set_election_timeout(&core->raft,
-                                  core->config.election_ms / 4 + 1);
     }
     return err;
 }
@@ -440,7 +425,7 @@ ht_err hts_core_flush(struct hts_core *core, struct hts_when now)
 
 uint64_t hts_core_deadline(const struct hts_core *core)
 {
-    uint64_t deadline = raft_timeout(&core->raft) * 1000;
+    uint64_t deadline = hts_core_elect_deadline(core);
     uint64_t soon = core->now.us + (uint64_t)core->config.heartbeat_ms * 1000;
 
     if ((core->round || hts_core_xfer_busy(core) || core->intake.from != 0 ||

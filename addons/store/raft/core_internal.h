@@ -163,8 +163,8 @@ struct hts_core {
     uint64_t conf_index;
     /* The term that the only voter has started for itself. */
     uint64_t alone_term;
-    bool elect_soon; /* the leader's node was lost: elect soon */
-    bool renamed;    /* the only member's node has a new name */
+    uint64_t hurry_until_us; /* not 0: it misses its leader (core_elect.c) */
+    bool renamed;            /* the only member's node has a new name */
     bool full;
     bool removed;
 
@@ -355,5 +355,12 @@ void hts_core_change_applied(struct hts_core *core, uint64_t index);
  * removed. */
 void hts_core_asked_to_remove(struct hts_core *core, const char *node);
 void hts_core_was_removed(struct hts_core *core);
+
+/* core_elect.c */
+void hts_core_elect_tick(struct hts_core *core);
+/* When that, or libraft, needs the next tick. */
+uint64_t hts_core_elect_deadline(const struct hts_core *core);
+/* Returns to the full election timeout. */
+void hts_core_calm_down(struct hts_core *core);
 
 #endif /* HTI_RAFT_CORE_INTERNAL_H */

@@ -291,10 +291,7 @@ static ht_err recv_append(struct hts_core *core,
     }
     if (wire->term >= core->raft.current_term) {
         core->removed = false;
-        if (core->elect_soon) {
-            core->elect_soon = false;
-            raft_set_election_timeout(&core->raft, core->config.election_ms);
-        }
+        hts_core_calm_down(core);
         if (core->meta.group == 0) {
             core->meta.group = wire->group;
         }
@@ -373,7 +370,8 @@ recv_vote(struct hts_core *core, const char *node, const struct hts_wire *wire)
     args->candidate_id = wire->u.vote.candidate;
     args->last_log_index = wire->u.vote.last_index;
     args->last_log_term = wire->u.vote.last_term;
-    args->disrupt_leader = wire->u.vote.disrupt && member;
+    args->disrupt_leader =
+        member && (wire->u.vote.disrupt || core->hurry_until_us != 0);
     args->pre_vote = wire->u.vote.pre;
     return receive(core, &message);
 }

@@ -158,14 +158,6 @@ static void tell_role(struct hts_core *core)
     }
 }
 
-static void calm_down(struct hts_core *core)
-{
-    if (core->elect_soon && hts_core_is(core, RAFT_LEADER)) {
-        core->elect_soon = false;
-        raft_set_election_timeout(&core->raft, core->config.election_ms);
-    }
-}
-
 /* Limits how far the leader sends ahead of a member's answers: libraft counts
  * entries, but the limit is in bytes. */
 static void set_ahead(struct hts_core *core)
@@ -206,7 +198,9 @@ ht_err hts_core_settle(struct hts_core *core)
         hts_core_snap_run(core);
     } while (core->batch.count > 0 || applied != core->applied);
     hts_core_disk_watch(core);
-    calm_down(core);
+    if (hts_core_is(core, RAFT_LEADER)) {
+        hts_core_calm_down(core);
+    }
     set_ahead(core);
     return core->failed;
 }
