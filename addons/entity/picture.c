@@ -291,6 +291,7 @@ void hte_picture_ask(struct hte_hub *hub)
     }
     method = hts_kv_sync_request(&hub->sync, &range, &changes);
     changes.wait_ms = (uint32_t)hte_min(changes.wait_ms, WAIT_MS);
+    changes.require_leader = true;
     hub->syncing =
         hte_store_call(hub->self, hub->store, method,
                        hub->sync.state == HTI_KV_READING ? &range.base

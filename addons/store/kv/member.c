@@ -299,6 +299,12 @@ static bool do_watch(struct asked *asked)
 
 static bool do_changes(struct asked *asked)
 {
+    ht_ref actor;
+
+    if (asked->ask->changes->require_leader &&
+        ht_raft_leader(asked->member->raft, &actor)[0] == '\0') {
+        return name_leader(asked->member);
+    }
     if (hts_kv_wait(asked->member, asked->ask->changes, asked->call)) {
         asked->call.id = 0; /* the watcher has it */
     }
