@@ -222,8 +222,14 @@ static void print_where(struct client *client, const void *message)
     struct table table;
 
     (void)client;
-    table_init(&table, SHARD_COLUMNS "|>AWAKE|>WAITING");
+    table_init(&table, reply->unanswered ? SHARD_COLUMNS
+                                         : SHARD_COLUMNS "|>AWAKE|>WAITING");
     add_shard(&table, reply->shard != NULL ? reply->shard : &none);
+    if (reply->unanswered) {
+        print_and_free(&table);
+        say("\nNo owner has answered within a second.\n");
+        return;
+    }
     add_duration(&table, reply->awake, reply->awake_ms);
     table_number(&table, reply->waiting);
     print_and_free(&table);

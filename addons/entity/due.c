@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* due.c - wakes the sleeping entities whose posts are due, the earliest first.
+/* due.c - gives entities whose posts are due their turn, the earliest first.
  *
  * The owner of a shard asks the storage what is due in the next minute.  An
  * entity in memory has a timer instead; when it falls asleep, it brings the
@@ -8,8 +8,10 @@
 
 #define AHEAD_MS     60000
 #define LISTINGS_MAX 16 /* under way to a storage */
-#define OVERDUE_MS   1000
+#define OVERDUE_MS   50
 #define BACKLOG_US   500
+#define FASTER_MS    60000
+#define CAUGHT_UP_US 1000000
 
 /* The list has letters: text is the id, number the due time. */
 static void drop_first(struct hte_shard *shard)
@@ -147,8 +149,9 @@ static struct hte_shard *earliest(const struct hte_hub *hub, uint64_t *at_ms)
     return first;
 }
 
-/* After an outage, posts must not slow down calls.  So while calls come, an
- * entity that is long overdue is woken only every BACKLOG_US. */
+/* A backlog of posts must not slow down calls.  So while calls come, an entity
+ * that is overdue gets its turn only every BACKLOG_US.  That rate is added
+ * again every FASTER_MS, or posts that fall due faster would never catch up. */
 static bool is_too_fast(struct hte_hub *hub, uint64_t late_ms)
 {
     uint64_t now_ms = hte_now(hub), now_us = now_ms * 1000;
@@ -159,31 +162,51 @@ static bool is_too_fast(struct hte_hub *hub, uint64_t late_ms)
     if (hub->backlog_us >= now_us + 1000) {
         return true;
     }
-    hub->backlog_us =
-        (hub->backlog_us > now_us ? hub->backlog_us : now_us) + BACKLOG_US;
+    if (hub->backlog_us + CAUGHT_UP_US < now_us) {
+        hub->behind_ms = now_ms;
+    }
+    hub->backlog_us = (hub->backlog_us > now_us ? hub->backlog_us : now_us) +
+                      BACKLOG_US / (1 + (now_ms - hub->behind_ms) / FASTER_MS);
     return false;
+}
+
+/* Returns the first entity in memory that is due, and since when it is. */
+static struct hte_entity *
+first_in_memory(const struct hte_hub *hub, uint64_t wall_ms, uint64_t *at_ms)
+{
+    struct hte_entity *e;
+
+    if (hub->due.count == 0) {
+        return NULL;
+    }
+    e = HTE_OWNER_OF(hub->due.first, struct hte_entity, for_post);
+    *at_ms = e->due_ms != 0 ? hte_min(e->due_ms, wall_ms) : wall_ms;
+    return e;
 }
 
 void hte_due_step(struct hte_hub *hub)
 {
     uint64_t at_ms = UINT64_MAX, wall_ms = ht_wall_ms(hub->node);
-    struct hte_shard *shard = hte_may_post(hub) ? earliest(hub, &at_ms) : NULL;
+    struct hte_entity *e = first_in_memory(hub, wall_ms, &at_ms);
+    bool may = hte_may_post(hub);
+    struct hte_shard *shard = may ? earliest(hub, &at_ms) : NULL;
+    bool lists = shard != NULL && !has_next(shard);
 
-    if (shard == NULL) {
+    if (!may || (shard == NULL && e == NULL)) {
         return;
     }
-    if (at_ms > wall_ms) {
-        hte_timer_set(hub, &hub->due_timer, at_ms - wall_ms);
+    if (at_ms > wall_ms || (!lists && is_too_fast(hub, wall_ms - at_ms))) {
+        hte_timer_set(hub, &hub->due_timer,
+                      at_ms > wall_ms ? at_ms - wall_ms : 1);
         return;
     }
-    if (has_next(shard) && is_too_fast(hub, wall_ms - at_ms)) {
-        hte_timer_set(hub, &hub->due_timer, 1);
-        return;
-    }
-    if (has_next(shard)) {
+    if (lists) {
+        list(shard, wall_ms);
+    } else if (shard != NULL) {
         wake_first(shard);
     } else {
-        list(shard, wall_ms);
+        hte_seat_move(&e->for_post, NULL);
+        hte_posts_mark(e);
     }
     hub->marked_due = true;
 }

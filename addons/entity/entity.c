@@ -54,8 +54,13 @@ static void on_timer(struct hte_timer *timer)
 {
     struct hte_entity *e = HTE_OWNER_OF(timer, struct hte_entity, timer);
 
-    e->posts_marked = true;
-    hte_entity_mark(e);
+    if (e->due_ms != 0 && e->due_ms <= ht_wall_ms(e->hub->node) &&
+        e->for_post.queue == NULL) {
+        hte_seat_move(&e->for_post, &e->hub->due);
+        e->hub->marked_due |= e->hub->due.count == 1;
+    } else {
+        hte_posts_mark(e);
+    }
 }
 
 static struct hte_entity *entity_new(struct hte_shard *shard, const char *id)
@@ -93,7 +98,7 @@ struct hte_entity *hte_entity_get(struct hte_shard *shard, const char *id)
     if (e != NULL) {
         hte_entity_mark(e);
     }
-    return e;
+    return e != NULL && hte_jobs_unfold(e) ? e : NULL;
 }
 
 void hte_entity_lose(struct hte_entity *e)
@@ -120,7 +125,8 @@ void hte_entity_free(struct hte_entity *e)
     hte_seat_move(&e->in_shard, NULL);
     hte_seat_move(&e->marked, NULL);
     hte_letters_free(STAILQ_FIRST(&e->kept));
-    ht_letter_free(e->state);
+    free(e->state.data);
+    free(e->folded);
     ht_letter_free(e->failure);
     hti_bytes_fini(&e->writing);
     free(e);
@@ -140,21 +146,22 @@ static void take_answer(struct hte_entity *e, struct hte_letter *letter)
 
 static void take_change(struct hte_entity *e, struct hte_letter *letter)
 {
-    struct hte_letter *unused = letter;
+    bool taken = true;
 
     e->version++;
     e->changes++;
     if (letter->kind == HTE_STATE) {
-        unused = e->state;
-        e->state = letter;
+        taken = hte_record_set_state(e, letter->data);
     } else if (letter->kind == HTE_UNPOST) {
         hte_post_withdraw(e, letter->number);
-    } else if (!hte_post_add(e,
-                             hardtack__hub__post__unpack(NULL, letter->data.len,
-                                                         letter->data.data))) {
+    } else {
+        taken = hte_post_add(e, hardtack__hub__post__unpack(
+                                    NULL, letter->data.len, letter->data.data));
+    }
+    if (!taken) {
         hte_shard_lose(e->shard); /* half of a change must not be stored */
     }
-    ht_letter_free(unused);
+    ht_letter_free(letter);
 }
 
 static void set_failure(struct hte_entity *e, ht_bytes reason)
@@ -240,7 +247,7 @@ static ht_err on_letters(ht_actor *self, void *first)
 static struct hte_letter *first_letters(const struct hte_entity *e)
 {
     struct hte_letter *first =
-        hte_letter_new(HTE_STATE, 0, "", hte_bytes(e->state->data));
+        hte_letter_new(HTE_STATE, 0, "", hte_bytes(e->state));
 
     for (const struct hte_post *post = TAILQ_FIRST(&e->posts);
          post != NULL && first != NULL; post = TAILQ_NEXT(post, link)) {
@@ -335,7 +342,7 @@ static void fall_asleep(struct hte_entity *e)
 
 void hte_entity_step(struct hte_entity *e)
 {
-    if (e->shard == NULL) {
+    if (e->shard == NULL || !hte_jobs_unfold(e)) {
         if (!e->in_io && ht_ref_is_none(e->actor)) {
             hte_entity_free(e);
         }
@@ -356,6 +363,15 @@ void hte_entity_step(struct hte_entity *e)
     }
 }
 
+static void fold_newly_idle(struct hte_type *type, uint64_t now_ms)
+{
+    for (struct hte_seat *s = type->idle.last;
+         s != NULL && ENTITY(s)->idle_ms >= type->folded_ms; s = s->previous) {
+        hte_jobs_fold(ENTITY(s));
+    }
+    type->folded_ms = now_ms;
+}
+
 void hte_entities_tick(struct hte_type *type)
 {
     uint64_t now_ms = hte_now(type->hub), oldest_ms = now_ms, waiting = 0;
@@ -364,6 +380,7 @@ void hte_entities_tick(struct hte_type *type)
            ENTITY(type->idle.first)->idle_ms + type->spec.idle_ms <= now_ms) {
         make_sleepy(ENTITY(type->idle.first));
     }
+    fold_newly_idle(type, now_ms);
     for (struct hte_seat *s = type->busy.first; s != NULL; s = s->next) {
         struct hte_entity *e = ENTITY(s);
 

@@ -431,8 +431,12 @@ static void line_tick(struct hte_line *line, uint64_t now_ms)
         struct hte_ask *ask = ASK(s);
 
         next = s->next;
-        if (!ask->request.repeated &&
-            now_ms + HTE_TICK_MS * 3 / 2 >= ask->asker.deadline_ms) {
+        if (ask->asker.where_ms != 0 && now_ms >= ask->asker.where_ms &&
+            line->shard != NULL) {
+            hte_reply_shard(line->shard, ask->asker.call);
+            hte_ask_free(ask);
+        } else if (!ask->request.repeated &&
+                   now_ms + HTE_TICK_MS * 3 / 2 >= ask->asker.deadline_ms) {
             expire(ask, now_ms);
         } else if (now_ms >= ask->asker.deadline_ms) {
             finish(ask, HT_ETIMEDOUT, hte_text(""));

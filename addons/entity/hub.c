@@ -82,11 +82,8 @@ static bool step(struct hte_hub *hub)
     } else if (hte_record_next(hub)) {
         return true;
     } else if (hub->want_post.count > 0 && hte_may_post(hub)) {
-        struct hte_entity *e =
-            HTE_OWNER_OF(pop(&hub->want_post), struct hte_entity, for_post);
-
-        e->posts_marked = true;
-        hte_entity_mark(e);
+        hte_posts_mark(
+            HTE_OWNER_OF(pop(&hub->want_post), struct hte_entity, for_post));
     } else if (hub->marked_due) {
         hub->marked_due = false;
         hte_due_step(hub);

@@ -184,6 +184,7 @@ struct hte_type {
     uint64_t retry_ms, quiet_ms;
     struct hte_entity *entities; /* by id */
     struct hte_queue idle;       /* the one first that has been so longest */
+    uint64_t folded_ms;          /* when they were last folded */
     struct hte_queue sleepy;     /* whose actors are ending */
     struct hte_queue busy;
     struct hte_counters n;
@@ -225,9 +226,11 @@ struct hte_hub {
     struct hte_io io;      /* of the store */
     struct hte_queue lost; /* entities that wait for their actor or storage */
     struct hte_queue slots, want_post;
+    struct hte_queue due; /* entities in memory whose timers have fired */
     struct hte_timer due_timer;
     uint64_t called_ms;  /* when the last call arrived */
-    uint64_t backlog_us; /* no entity that is long overdue is woken before */
+    uint64_t backlog_us; /* no entity that is overdue gets its turn before */
+    uint64_t behind_ms;  /* since when such entities have had to wait */
 
     /* What takes its next step after this callback. */
     struct hte_queue marked_lines, marked_entities;
@@ -297,6 +300,7 @@ struct hte_asker {
     struct hte_post *post;
     ht_ref from;
     uint64_t deadline_ms;
+    uint64_t where_ms; /* not 0: hte_reply_shard() answers then */
 };
 
 /* A request that this node keeps until it is answered. */
@@ -396,15 +400,16 @@ struct hte_entity {
     uint64_t number, due_ms; /* of the one that is stored */
     struct hti_bytes writing;
     uint64_t writing_due_ms, writing_ms, io_retry_ms;
-    struct hte_letter *state;
+    ProtobufCBinaryData state;
     uint64_t last_post, released;
     struct hte_posts posts; /* the earliest first */
     bool posts_marked;
-    struct hte_slot slot; /* while it is read because it is due */
     unsigned posts_out;   /* under way */
+    struct hte_slot slot; /* while it is read because it is due */
 
     /* All jobs in the order of their arrival, and the same by stage. */
     struct hte_queue jobs, waiting, running, held, done;
+    struct hte_folded *folded; /* instead of them, while it is idle */
     size_t answers_bytes;
     uint64_t changes;     /* that its actors have made */
     uint64_t asks_before; /* hub->last_number when the last job was begun */
@@ -433,6 +438,8 @@ void hte_entities_tick(struct hte_type *type);
 char *hte_entity_name(const struct hte_entity *e, char name[HTE_KEY_MAX]);
 
 /* record.c */
+/* Copies the packed state.  False without memory. */
+bool hte_record_set_state(struct hte_entity *e, ProtobufCBinaryData state);
 void hte_record_step(struct hte_entity *e);
 /* Begins the next read or write; false: none waits, or too many run. */
 bool hte_record_next(struct hte_hub *hub);
@@ -468,6 +475,8 @@ void hte_reply(struct hte_hub *hub, ht_call call, const Reply *reply);
 
 /* once.c */
 void hte_once_set_key(struct hte_job *job, const char *key);
+/* Adds a job that is done, with this answer.  NULL without memory. */
+struct hte_job *hte_once_add(struct hte_entity *e, const Answer *answer);
 /* Takes an answer of the record.  False without memory. */
 bool hte_once_restore(struct hte_entity *e, const Answer *answer);
 /* Forgets the answers that are old, or that the front of `by` has; may be NULL.
@@ -485,6 +494,12 @@ void hte_once_shrink(struct hte_entity *e);
 /* The job has its answer. */
 void hte_once_remember(struct hte_entity *e, struct hte_job *job, bool changed);
 
+/* fold.c */
+void hte_jobs_fold(struct hte_entity *e);
+/* Must come before any use of the jobs.  False: memory is short, and the
+ * entity's shard is lost. */
+bool hte_jobs_unfold(struct hte_entity *e);
+
 /* post.c */
 /* Takes is, also if it returns false: it is not valid, or memory is short. */
 bool hte_post_add(struct hte_entity *e, Post *is);
@@ -492,6 +507,7 @@ void hte_post_withdraw(struct hte_entity *e, uint64_t id);
 /* Its job or ask has ended: with an answer, or without. */
 void hte_post_answered(struct hte_post *post, ht_err err, ht_bytes reason);
 void hte_post_returned(struct hte_post *post);
+void hte_posts_mark(struct hte_entity *e);
 void hte_posts_step(struct hte_entity *e);
 void hte_posts_revive(struct hte_entity *e);
 void hte_posts_free(struct hte_entity *e);
@@ -513,6 +529,8 @@ extern const ProtobufCService hte_service;
 ht_err hte_serve(struct hte_hub *hub, const ht_msg *msg, ht_call call);
 /* Answers the questions in hub->early that need not wait, or fails all. */
 void hte_serve_early(struct hte_hub *hub, bool fail);
+/* Answers Where without the entity's host. */
+void hte_reply_shard(const struct hte_shard *shard, ht_call call);
 void hte_answer_where(struct hte_entity *e, struct hte_job *job);
 
 /* metrics.c */

@@ -47,11 +47,19 @@ struct live {
  * not have yet. */
 static void abandon(struct live *live, ht_err err, ht_bytes reason)
 {
-    if (live->end->err == HT_OK) {
-        live->end->err = err;
-        live->end->data.len = reason.len < REASON_MAX ? reason.len : REASON_MAX;
-        memcpy(live->end->data.data, reason.data, live->end->data.len);
+    struct hte_letter *end;
+
+    if (live->end->err != HT_OK) {
+        return;
     }
+    reason.len = reason.len < REASON_MAX ? reason.len : REASON_MAX;
+    end = hte_letter_new(HTE_ENDED, live->end->number, "", reason);
+    if (end != NULL) { /* otherwise it ends without a reason */
+        end->entity = live->end->entity;
+        ht_letter_free(live->end);
+        live->end = end;
+    }
+    live->end->err = err;
 }
 
 static void starve(struct live *live)
@@ -427,8 +435,7 @@ ht_err
 hte_live_start(ht_actor *hub, const struct hte_live_spec *spec, ht_ref *ret_ref)
 {
     struct live *live = live_new(ht_self(hub), spec);
-    struct hte_letter *end =
-        hte_letter_new(HTE_ENDED, 0, "", (ht_bytes){NULL, REASON_MAX});
+    struct hte_letter *end = hte_letter_new(HTE_ENDED, 0, "", (ht_bytes){0});
     ht_actor_spec actor = spec->type->actor;
     ht_err err = HT_ENOMEM;
 

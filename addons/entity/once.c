@@ -38,24 +38,9 @@ static void drop_key(struct hte_job *job)
     job->answer.of_post = false;
 }
 
-/* A job for an answer whose request has not come again. */
-static struct hte_job *job_for(struct hte_entity *e, const Answer *answer)
+static void
+set_answer(struct hte_entity *e, struct hte_job *job, const Answer *answer)
 {
-    Request request = HARDTACK__HUB__REQUEST__INIT;
-
-    request.front = answer->front;
-    request.number = answer->number;
-    return hte_job_new(e, &request, (ht_ref){0});
-}
-
-bool hte_once_restore(struct hte_entity *e, const Answer *answer)
-{
-    struct hte_job *job = hte_job_find(e, answer->front, answer->number);
-    bool asked = job != NULL;
-
-    if (!asked && (job = job_for(e, answer)) == NULL) {
-        return false;
-    }
     hte_job_answer(e, job, (ht_err)answer->err, hte_bytes(answer->data));
     job->answer.left_out = answer->left_out;
     job->durable = true;
@@ -66,8 +51,32 @@ bool hte_once_restore(struct hte_entity *e, const Answer *answer)
             memcpy(job->hash, answer->key.data, sizeof(job->hash))};
         job->answer.of_post = answer->of_post;
     }
-    e->type->n.repeated += asked;
-    hte_seat_move(&job->in_stage, asked ? &e->held : &e->done);
+}
+
+struct hte_job *hte_once_add(struct hte_entity *e, const Answer *answer)
+{
+    Request request = HARDTACK__HUB__REQUEST__INIT;
+    struct hte_job *job;
+
+    request.front = answer->front;
+    request.number = answer->number;
+    job = hte_job_new(e, &request, (ht_ref){0});
+    if (job != NULL) {
+        set_answer(e, job, answer);
+        hte_seat_move(&job->in_stage, &e->done);
+    }
+    return job;
+}
+
+bool hte_once_restore(struct hte_entity *e, const Answer *answer)
+{
+    struct hte_job *job = hte_job_find(e, answer->front, answer->number);
+
+    if (job == NULL) {
+        return hte_once_add(e, answer) != NULL;
+    }
+    set_answer(e, job, answer);
+    e->type->n.repeated++;
     return true;
 }
 

@@ -57,7 +57,7 @@ static bool is_to_self(const struct hte_post *post)
 
 /* ---- the list ----------------------------------------------------------- */
 
-static void mark(struct hte_entity *e)
+void hte_posts_mark(struct hte_entity *e)
 {
     e->posts_marked = true;
     hte_entity_mark(e);
@@ -87,7 +87,7 @@ static void change(struct hte_post *post, uint64_t due_ms)
         insert(e, post);
     }
     post->version = ++e->version;
-    mark(e);
+    hte_posts_mark(e);
 }
 
 bool hte_post_add(struct hte_entity *e, Post *is)
@@ -116,7 +116,7 @@ void hte_post_returned(struct hte_post *post)
     post->entity->posts_out -= post->job != NULL || post->ask != NULL;
     post->job = NULL;
     post->ask = NULL;
-    mark(post->entity);
+    hte_posts_mark(post->entity);
 }
 
 static void recall(struct hte_post *post)

@@ -20,6 +20,21 @@ typedef Hardtack__Hub__Record Stored;
 
 /* ---- as bytes ----------------------------------------------------------- */
 
+/* A letter would take up to a half more memory. */
+bool hte_record_set_state(struct hte_entity *e, ProtobufCBinaryData state)
+{
+    uint8_t *data = realloc(e->state.data, state.len + 1);
+
+    if (data == NULL) {
+        return false;
+    }
+    if (state.len > 0) {
+        memcpy(data, state.data, state.len);
+    }
+    e->state = (ProtobufCBinaryData){state.len, data};
+    return true;
+}
+
 uint64_t hte_record_due(const struct hte_entity *e)
 {
     const struct hte_post *post;
@@ -31,7 +46,7 @@ uint64_t hte_record_due(const struct hte_entity *e)
         }
     }
     /* A forgotten entity is written once more, without its answers. */
-    for (struct hte_seat *s = e->state->data.len == 0 ? e->jobs.first : NULL;
+    for (struct hte_seat *s = e->state.len == 0 ? e->jobs.first : NULL;
          s != NULL; s = s->next) {
         const struct hte_job *job = HTE_JOB(s, in_entity);
 
@@ -78,7 +93,7 @@ static void pack(const struct hte_entity *e, struct hti_bytes *out)
     const struct hte_post *post;
     size_t room;
 
-    stored.state = e->state->data;
+    stored.state = e->state;
     stored.last_post = e->last_post;
     stored.released = e->released;
     stored.epoch = e->type->epoch;
@@ -101,7 +116,6 @@ static bool take_stored(struct hte_entity *e, Stored *stored)
     bool good = stored->n_posts <= HTE_POSTS_MAX &&
                 stored->n_answers <= RECORD_MAX / ANSWER_BYTES;
 
-    e->state = hte_letter_new(HTE_STATE, 0, "", hte_bytes(stored->state));
     e->last_post = stored->last_post;
     e->released = stored->epoch == e->type->epoch ? stored->released : 0;
     for (size_t i = 0; good && i < stored->n_posts; i++) {
@@ -111,7 +125,7 @@ static bool take_stored(struct hte_entity *e, Stored *stored)
     for (size_t i = stored->n_answers; good && i-- > 0;) {
         good = hte_once_restore(e, stored->answers[i]);
     }
-    return good && e->state != NULL;
+    return good && hte_record_set_state(e, stored->state);
 }
 
 /* A record that cannot be read is never written over. */

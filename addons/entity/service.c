@@ -7,6 +7,7 @@
 #define REPLY_MEMORY_MAX ((size_t)64 << 20)
 #define EARLY_MAX        64
 #define EARLY_MS         3000
+#define WHERE_MS         1000
 
 /* Only the description, for tools. */
 const ProtobufCService hte_service = {
@@ -91,6 +92,22 @@ void hte_answer_where(struct hte_entity *e, struct hte_job *job)
     hte_job_answer(e, job, args.err,
                    (ht_bytes){args.data, args.err == HT_OK ? args.len : 0});
     ht_args_fini(&args);
+}
+
+void hte_reply_shard(const struct hte_shard *shard, ht_call call)
+{
+    Hardtack__Entity__WhereReply reply = HARDTACK__ENTITY__WHERE_REPLY__INIT;
+    Hardtack__Entity__Shard described = HARDTACK__ENTITY__SHARD__INIT;
+    struct hti_arena *arena = hti_arena_new(REPLY_MEMORY_MAX);
+    ht_args args;
+
+    if (arena != NULL) {
+        describe_shard(arena, shard, &described);
+    }
+    reply.shard = &described;
+    reply.unanswered = true;
+    args = pack(arena, &reply.base);
+    (void)ht_args_reply(shard->type->hub->self, call, &args);
 }
 
 static void describe_member(const struct hte_type *type,
@@ -191,6 +208,7 @@ static void ask_host(struct hte_hub *hub,
 static void
 do_where(struct hte_hub *hub, const void *input, struct hte_asker *asker)
 {
+    asker->where_ms = hte_now(hub) + WHERE_MS;
     ask_host(hub, KIND(WHERE), input, asker);
 }
 

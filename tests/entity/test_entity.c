@@ -398,6 +398,20 @@ static void test_a_move_by_hand_ends_a_call_that_hangs(void **state)
                         "n0@sim was told to move it");
 }
 
+static void test_where_names_an_owner_that_is_frozen(void **state)
+{
+    const Hardtack__Entity__WhereReply *where;
+
+    (void)state;
+    start(2);
+    CHECK_OK(move(A, "n1@sim"));
+    CHECK(!ask_about("Where", A)->unanswered);
+    sim_freeze(world.sim, 1, 2000);
+    where = ask_about("Where", A);
+    CHECK(where->unanswered);
+    assert_string_equal(where->shard->node, "n1@sim");
+}
+
 static void test_a_shard_does_not_go_back_to_an_older_version(void **state)
 {
     (void)state;
@@ -475,11 +489,11 @@ static void test_what_was_missed_for_days_comes_once(void **state)
     }
 }
 
-static void test_many_are_due_after_an_outage(void **state)
+/* 1200 entities get a post that is due 1.5 s after this returns. */
+static void start_with_many_posts(void)
 {
     static char names[1200][16];
 
-    (void)state;
     prepare(1);
     world.type.shards = 1;
     world_start();
@@ -491,6 +505,28 @@ static void test_many_are_due_after_an_outage(void **state)
             names[i]);
     }
     world_run(500);
+}
+
+static void test_a_backlog_of_posts_leaves_room_for_calls(void **state)
+{
+    (void)state;
+    start_with_many_posts();
+    world_run(1400);
+    sim_freeze(world.sim, 0, 300);
+    world_run(290);
+    for (unsigned i = 0; i < 20; i++) {
+        (void)BEGIN(0, READ, A);
+        world_run(10);
+    }
+    assert_in_range(world_metric("posts_total"), 200, 600);
+    world_run(250); /* without calls, the rest is not held back */
+    assert_int_equal(world_metric("posts_total"), 1200);
+}
+
+static void test_many_are_due_after_an_outage(void **state)
+{
+    (void)state;
+    start_with_many_posts();
     sim_crash(world.sim, 0);
     world.type.awake_max = 100;
     world_restart(0);
@@ -580,10 +616,12 @@ CHECK_MAIN(TEST(alone_needs_no_store),
            TEST(posts_are_limited),
            TEST(doubt_is_only_a_pause),
            TEST(a_move_by_hand_ends_a_call_that_hangs),
+           TEST(where_names_an_owner_that_is_frozen),
            TEST(a_shard_does_not_go_back_to_an_older_version),
            TEST(a_call_takes_down_two_nodes_at_most),
            TEST(posts_are_replaced_and_taken_back),
            TEST(what_was_missed_for_days_comes_once),
+           TEST(a_backlog_of_posts_leaves_room_for_calls),
            TEST(many_are_due_after_an_outage),
            TEST(a_post_that_fails_comes_again),
            TEST(a_post_that_crashes_nodes_is_set_aside),

@@ -1,0 +1,112 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* fold.c - an idle entity keeps its last few answers in one small block.  As
+ * jobs with their letters, they take ten times as much memory.  Nothing is
+ * forgotten: the jobs are made again before the entity's next step. */
+#include "addons/entity/hub.h"
+
+#define JOBS_MAX  8
+#define BYTES_MAX 1024 /* of their answers */
+
+/* What counts of a job that is done.  Their data follows the last one. */
+struct hte_folded {
+    uint64_t front, number, at_ms;
+    uint8_t hash[HTE_HASH_BYTES];
+    ht_err err;
+    uint16_t len;
+    uint8_t kind;
+    bool keyed : 1, of_post : 1, left_out : 1, durable : 1, chained : 1,
+        last : 1;
+};
+
+static void
+fold(const struct hte_job *job, struct hte_folded *to, uint8_t *data)
+{
+    const Answer *answer = &job->answer;
+
+    *to = (struct hte_folded){.front = answer->front,
+                              .number = answer->number,
+                              .at_ms = answer->at_ms,
+                              .err = (ht_err)answer->err,
+                              .len = (uint16_t)answer->data.len,
+                              .kind = (uint8_t)job->kind,
+                              .keyed = answer->key.len > 0,
+                              .of_post = answer->of_post,
+                              .left_out = answer->left_out,
+                              .durable = job->durable,
+                              .chained = job->chained,
+                              .last = job->in_stage.next == NULL};
+    memcpy(to->hash, job->hash, sizeof(to->hash));
+    if (to->len > 0) {
+        memcpy(data, answer->data.data, to->len);
+    }
+}
+
+void hte_jobs_fold(struct hte_entity *e)
+{
+    size_t count = e->done.count, at = count * sizeof(*e->folded);
+
+    if (count == 0 || count > JOBS_MAX || e->answers_bytes > BYTES_MAX) {
+        return;
+    }
+    e->folded = malloc(at + e->answers_bytes);
+    for (size_t i = 0; e->folded != NULL && i < count; i++) {
+        struct hte_job *job = HTE_JOB(e->done.first, in_stage);
+
+        fold(job, &e->folded[i], (uint8_t *)e->folded + at);
+        at += e->folded[i].len;
+        hte_job_free(e, job);
+    }
+}
+
+static bool
+unfold(struct hte_entity *e, const struct hte_folded *from, const uint8_t *data)
+{
+    Answer answer = HARDTACK__HUB__ANSWER__INIT;
+    struct hte_job *job;
+
+    answer.front = from->front;
+    answer.number = from->number;
+    answer.at_ms = from->at_ms;
+    answer.err = from->err;
+    answer.data = hte_binary((ht_bytes){data, from->len});
+    answer.key = hte_binary(
+        (ht_bytes){from->hash, from->keyed ? sizeof(from->hash) : 0});
+    answer.of_post = from->of_post;
+    answer.left_out = from->left_out;
+    job = hte_once_add(e, &answer);
+    if (job != NULL) {
+        job->kind = (Hardtack__Hub__Kind)from->kind;
+        job->durable = from->durable;
+        job->chained = from->chained;
+    }
+    return job != NULL && job->letter != NULL;
+}
+
+static bool unfold_all(struct hte_entity *e)
+{
+    const struct hte_folded *last = e->folded;
+    const uint8_t *data;
+
+    while (!last->last) {
+        last++;
+    }
+    data = (const uint8_t *)(last + 1);
+    for (const struct hte_folded *one = e->folded; one <= last; one++) {
+        if (!unfold(e, one, data)) {
+            return false;
+        }
+        data += one->len;
+    }
+    return true;
+}
+
+bool hte_jobs_unfold(struct hte_entity *e)
+{
+    if (e->folded != NULL && !unfold_all(e)) {
+        hte_shard_lose(e->shard); /* no write may lack an answer */
+        return false;
+    }
+    free(e->folded);
+    e->folded = NULL;
+    return true;
+}
