@@ -1,10 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """Entities on real processes: their addresses, and faults under load.
 
-Calls have a long timeout here, so that a busy machine fails no scenario.  The
-longest call is shown; bench/run-entities causes the faults with the default timeout.
+Calls have the default timeout; see under_load().  The longest call is shown.
 """
-import contextlib
 import json
 import os
 import signal
@@ -12,7 +10,7 @@ import sys
 import time
 
 from entity_harness import HERE, Hosts, Load, Postgres, total
-from harness import contains, equal, until
+from harness import LIMIT_S, contains, equal, until
 
 sys.path.append(os.path.join(HERE, "../gateway"))
 from client import WebSocket, request  # noqa: E402
@@ -63,6 +61,9 @@ def commands(scene):
     equal(count(caller, "tally/alice", "Add"), 2)
     contains(caller.run("entities", "where", "tally/alice").out, other.full)
     contains(caller.run("entities", "again", "tally/alice").out, "itself")
+    other.signal(signal.SIGSTOP)
+    contains(caller.run("entities", "where", "tally/alice").out, "No owner has answered")
+    other.signal(signal.SIGCONT)
     equal(len(caller.run("entities", "ls", "tally").out.splitlines()), 257)
     caller.run(*move, "--auto")
     until("it is no longer pinned", lambda: shard()["pinned"] == "")
@@ -106,19 +107,32 @@ def clients(scene):
 # ---- faults
 
 
-@contextlib.contextmanager
-def under_load(hosts, kind="tally"):
-    """No call fails, each answer is right, and each change and each post counts once."""
-    caller = hosts.caller()
-    load = Load(caller, kind + "/n", ENTITIES, "Pass", "Get", per_tick=1, open_max=3 * ENTITIES)
-    yield load
-    load.more()
-    report = load.stop()
+def is_overloaded():
+    return os.getloadavg()[0] > len(os.sched_getaffinity(0))
+
+
+def under_load(hosts, faults, kind="tally", in_time=True):
+    """No call fails, each answer is right, and each change and each post counts once.
+
+    A machine that stalls lets calls time out too.  So faults() is then tried again, and on an
+    overloaded machine once more with a long timeout.  in_time=False: the outage has no bound.
+    """
+    caller, long_ms = hosts.caller(), 1000 * LIMIT_S
+    for attempt, timeout_ms in enumerate((0, 0, long_ms) if in_time else (long_ms,)):
+        prefix, posts = ["%s/%s%d-" % (kind, sign, attempt) for sign in ("", "+")]
+        load = Load(caller, prefix, ENTITIES, "Pass", "Get", per_tick=1, open_max=3 * ENTITIES, timeout_ms=timeout_ms)
+        faults(load)
+        load.more()
+        report = load.stop()
+        was_late = any(err in report["first_fault"] for err in ("ETIMEDOUT", "EEXPIRED"))
+        if not was_late or (attempt > 0 and not is_overloaded()):
+            break
+        hosts.scene.note += "calls timed out; then "
     equal(report["first_fault"], "", "%(failed)d failed and %(wrong)d wrong calls, the first" % report)
-    equal(total(caller, kind + "/n", ENTITIES), report["added"], "the sum of the counts")
-    until("all posts arrive", lambda: total(caller, kind + "/+n", ENTITIES) >= report["added"])
-    equal(total(caller, kind + "/+n", ENTITIES), report["added"], "the sum of the posts")
-    hosts.scene.note = "%d calls, the longest %.2f s" % (report["calls"], report["max_us"] / 1e6)
+    equal(total(caller, prefix, ENTITIES), report["added"], "the sum of the counts")
+    until("all posts arrive", lambda: total(caller, posts, ENTITIES) >= report["added"])
+    equal(total(caller, posts, ENTITIES), report["added"], "the sum of the posts")
+    hosts.scene.note += "%d calls, the longest %.2f s" % (report["calls"], report["max_us"] / 1e6)
 
 
 def kill(hosts, load, index):
@@ -157,24 +171,18 @@ def restart(hosts, load, index):
 def of_follower_and_leader(fault):
     def scenario(scene):
         hosts = Hosts(scene)
-        with under_load(hosts) as load:
-            fault(hosts, load, hosts.follower())
-            fault(hosts, load, hosts.leader())
+        under_load(hosts, lambda load: [fault(hosts, load, role()) for role in (hosts.follower, hosts.leader)])
     return scenario
 
 
 def rolling_restart(scene):
     hosts = Hosts(scene)
-    with under_load(hosts) as load:
-        for index in hosts.nodes:
-            restart(hosts, load, index)
+    under_load(hosts, lambda load: [restart(hosts, load, index) for index in hosts.nodes])
 
 
 def only_host_killed(scene):
     hosts = Hosts(scene, size=1)
-    with under_load(hosts):
-        hosts.kill(1)
-        hosts.start(1)
+    under_load(hosts, lambda load: (hosts.kill(1), hosts.start(1)), in_time=False)
 
 
 def first_call_after_a_fault(scene):
@@ -191,11 +199,13 @@ def first_call_after_a_fault(scene):
 def postgres(scene):
     server = Postgres(scene)
     hosts = Hosts(scene, server.conninfo)
-    with under_load(hosts, "row") as load:
+
+    def faults(load):
         freeze(hosts, load, hosts.follower())
         server.do("crash")
         hosts.kill(hosts.follower())
         server.do("start")
+    under_load(hosts, faults, "row", in_time=False)
 
 
 TABLE = [(fault.__name__, of_follower_and_leader(fault)) for fault in (kill, freeze, cut)] + [
