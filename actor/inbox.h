@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* inbox.h - for actors that do not simply handle one item after the other.
  *
- * A mailbox gives its items only in order.  An actor that waits must look ahead
- * in it, so it moves them into lists, where they still count against the
- * mailbox's limits.  From the oldest to the newest, items are in
- *
- *   passed, seen, the mailbox.
+ * A mailbox gives its items only in order, and only to the runner.  An actor
+ * that waits or takes batches must look ahead, a stash puts messages back, and
+ * with HT_DROP_OLDEST senders take them out.  So items move into lists, where
+ * they still count against the mailbox's limits.  They are handled in the order
+ * of enum hti_inbox_list, and then come those in the mailbox.
  *
  * Such an actor has turns of another kind (inbox_turn.c), so the others pay for
  * this with one test in a turn.  An inbox stays with its slot until the node is
@@ -24,13 +24,25 @@ struct hti_items {
     struct hti_item *first, *last;
 };
 
+enum hti_inbox_list {
+    HTI_AGAIN,  /* messages of ht_unstash() */
+    HTI_PASSED, /* other items that were seen, before a message that was taken
+                 */
+    HTI_SEEN,   /* a wait has found nothing urgent in them */
+    HTI_UNSEEN, /* items that were popped in search of a message */
+    HTI_INBOX_LISTS
+};
+
 struct hti_inbox {
+    /* With HT_DROP_OLDEST it guards the lists and the tail of the mailbox. */
     struct hti_spin lock;
     bool waits; /* ht_actor_spec.waits */
     bool idle;  /* its last turn has found nothing more to do */
+    _Atomic(ht_mailbox_full) when_full; /* reset under the lock */
 
-    struct hti_items passed; /* no messages: those after them were taken */
-    struct hti_items seen;   /* a wait has found nothing urgent in them */
+    struct hti_items lists[HTI_INBOX_LISTS];
+    struct hti_items stash;
+    uint64_t stash_load; /* HTI_LOAD_* */
 
     /* The callback that runs or waits. */
     struct hti_item *item;   /* that it handles; NULL: it is init */
@@ -55,6 +67,13 @@ static inline struct hti_wait *hti_inbox_wait(const struct hti_inbox *inbox)
     return atomic_load_explicit(&inbox->wait, memory_order_acquire);
 }
 
+/* Whether the actor's messages and answers go through a layer, as an entity's.
+ */
+static inline bool hti_layer_answers(const ht_actor *actor)
+{
+    return actor->layer != NULL && actor->layer->answered != NULL;
+}
+
 /* ---- inbox.c ------------------------------------------------------------ */
 
 /* Give a new actor an inbox, if its spec needs one.  HT_ENOMEM. */
@@ -62,10 +81,12 @@ ht_err hti_inbox_start(ht_actor *actor, const ht_actor_spec *spec);
 /* The actor has ended: bounce what is in the lists. */
 void hti_inbox_end(ht_actor *actor);
 
-/* Take the oldest item, or the oldest message of `seen`.  NULL: none. */
+/* Take the oldest item, or the oldest message that was seen; NULL: none. */
 struct hti_item *hti_inbox_take(ht_actor *actor);
 ht_msg *hti_inbox_take_message(ht_actor *actor);
-/* Move new items to `seen`, until one is urgent.  Takes and returns that. */
+/* Take the oldest item if it is a message. */
+ht_msg *hti_inbox_take_if_message(ht_actor *actor);
+/* Move new items to HTI_SEEN, until one is urgent.  Takes and returns that. */
 struct hti_item *hti_inbox_look_ahead(ht_actor *actor,
                                       bool (*is_urgent)(const ht_actor *actor,
                                                         struct hti_item *item));
@@ -75,6 +96,16 @@ bool hti_inbox_has_new(ht_actor *actor);
 bool hti_inbox_is_drained(ht_actor *actor);
 /* Count an item as handled. */
 void hti_inbox_count(ht_actor *actor, struct hti_item *item);
+
+/* Any thread, for a message that was charged to a full mailbox.  Returns the
+ * actor's choice; with HT_DROP_OLDEST there is room now. */
+ht_mailbox_full
+hti_inbox_overflow(ht_actor *actor, uint64_t pid, uint64_t bytes);
+
+/* ---- batch.c ------------------------------------------------------------ */
+
+/* As hti_msg_run(), for first and the messages behind it. */
+ht_err hti_batch_run(ht_actor *actor, const ht_msg *first);
 
 /* ---- inbox_turn.c ------------------------------------------------------- */
 

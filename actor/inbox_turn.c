@@ -16,8 +16,14 @@ static void call_back(ht_actor *a)
 {
     struct hti_inbox *in = hti_inbox_of(a);
 
-    in->result = in->item != NULL ? hti_item_run(a, in->item)
-                                  : a->behavior->init(a, a->state);
+    if (in->item == NULL) {
+        in->result = a->behavior->init(a, a->state);
+    } else if (a->behavior->handle_batch != NULL &&
+               in->item->kind == HTI_ITEM_MESSAGE) {
+        in->result = hti_batch_run(a, hti_msg_of(in->item));
+    } else {
+        in->result = hti_item_run(a, in->item);
+    }
     /* A layer must not keep what a cancelled callback has half done. */
     if (a->layer != NULL && in->item != NULL && in->result == HT_OK &&
         a->life == HTI_LIFE_ALIVE && !in->cancelled) {

@@ -109,6 +109,34 @@ HTI_FLAT ht_err hti_mailbox_send(ht_node *node, uint64_t pid, ht_msg *msg)
     return a == NULL ? HT_ENOPROC : hti_mailbox_put(a, pid, msg);
 }
 
+/* The item was charged, and has found the mailbox full. */
+static HTI_RARE ht_err overflow(ht_actor *a,
+                                uint64_t pid,
+                                struct hti_item *item,
+                                uint64_t bytes,
+                                bool *full)
+{
+    ht_mailbox_full choice = item->kind == HTI_ITEM_MESSAGE
+                                 ? hti_inbox_overflow(a, pid, bytes)
+                                 : HT_REFUSE;
+
+    if (choice == HT_DROP_OLDEST) {
+        push(a, pid, item);
+    } else if (choice == HT_DROP_NEWEST) {
+        uncharge(a, HTI_LOAD_MESSAGE + bytes);
+        hti_msg_drop(a, hti_msg_of(item));
+    } else if (full != NULL) {
+        *full = true;
+        push(a, pid, item);
+    } else {
+        uncharge(a, HTI_LOAD_MESSAGE + bytes);
+        hti_count_dropped(a);
+        hti_flood_count(a, HTI_FLOOD_MESSAGES); /* it would have sent more */
+        return HT_EBUSY;
+    }
+    return HT_OK;
+}
+
 /* Counts as one message of that many bytes.  full NULL: refuse it at the
  * limits, else take it and set *full. */
 static inline ht_err put(ht_actor *a,
@@ -118,35 +146,19 @@ static inline ht_err put(ht_actor *a,
                          bool *full)
 {
     uint64_t charge = HTI_LOAD_MESSAGE + bytes;
-    uint64_t load;
-    uint32_t messages_max, bytes_max;
+    uint64_t load = atomic_fetch_add(&a->load, charge);
 
-    messages_max = atomic_load_explicit(&a->messages_max, memory_order_relaxed);
-    bytes_max = atomic_load_explicit(&a->bytes_max, memory_order_relaxed);
-    load = atomic_fetch_add(&a->load, charge);
     if (full == NULL && HTI_LOAD_MESSAGES(load) >= HTI_FLOOD_MESSAGES) {
         hti_flood_count(a, 1);
-    }
-
-    /* An empty mailbox takes a message of any size: otherwise one above the
-     * limit could never be sent. */
-    if (HTI_LOAD_MESSAGES(load) >= messages_max ||
-        (HTI_LOAD_BYTES(load) != 0 &&
-         HTI_LOAD_BYTES(load) + bytes > bytes_max)) {
-        if (full == NULL) {
-            uncharge(a, charge);
-            hti_count_dropped(a);
-            hti_flood_count(a,
-                            HTI_FLOOD_MESSAGES); /* it would have sent more */
-            return HT_EBUSY;
-        }
-        *full = true;
     }
     /* Look after the charge was added: so either the runner of a draining actor
      * sees the charge and goes on, or the message is refused here. */
     if (atomic_load(&a->control) & HTI_CONTROL_DRAIN) {
         uncharge(a, charge);
         return HT_ENOPROC;
+    }
+    if (hti_is_full(a, load, bytes)) {
+        return overflow(a, pid, item, bytes, full);
     }
     push(a, pid, item);
     return HT_OK;
@@ -403,7 +415,8 @@ struct row {
 static inline void end_row(ht_node *node, const struct row *row)
 {
     if (row->via != 0 && node->remote != NULL) {
-        node->remote->count(node->remote_arg, row->via, row->count, 0);
+        node->remote->count(node->remote_arg, row->via, HTI_CAST_HANDLED,
+                            row->count);
     }
 }
 

@@ -28,7 +28,8 @@ struct hti_item {
     struct hti_mpsc_node node;
     uint64_t pid; /* the actor that it is for; set by the push */
     enum hti_item_kind kind;
-    bool named; /* a message has an entity's name after the variant's NUL */
+    bool named;  /* a message has an entity's name after the variant's NUL */
+    bool opened; /* a message is of hti_msg_copy_open() */
 };
 
 /* ---- what is never refused ---------------------------------------------- */
@@ -161,6 +162,15 @@ ht_err hti_msg_run(ht_actor *actor, ht_msg *msg);
 /* Open its call, if it is one.  False: that was answered with an error, and the
  * message is not to be handled. (run) */
 bool hti_msg_open(ht_actor *actor, const ht_msg *msg, ht_call *ret_call);
+/* Its handler has returned err.  Returns that if it must end the actor. (run)
+ */
+ht_err
+hti_msg_handled(ht_actor *actor, const ht_msg *msg, ht_call call, ht_err err);
+/* A copy that the same actor handles again.  Its call stays open, and
+ * origin.tag is call.  NULL without memory. */
+ht_msg *hti_msg_copy_open(const ht_msg *msg, ht_call call);
+/* Count and bounce a message for which the actor has no room. */
+void hti_msg_drop(ht_actor *actor, ht_msg *msg);
 /* Answer a call with err, and free msg. */
 void hti_msg_bounce(ht_node *node, ht_msg *msg, ht_err err);
 /* The error of a call that was not answered in time: HT_ETIMEDOUT for a local
@@ -168,6 +178,17 @@ void hti_msg_bounce(ht_node *node, ht_msg *msg, ht_err err);
 ht_err hti_expired(const struct hti_origin *origin);
 
 /* ---- mailboxes ---------------------------------------------------------- */
+
+/* Whether a mailbox with that load has no room for a message.  An empty one
+ * takes any size: otherwise a message above the limit could never be sent. */
+static inline bool hti_is_full(const ht_actor *a, uint64_t load, uint64_t bytes)
+{
+    return HTI_LOAD_MESSAGES(load) >=
+               atomic_load_explicit(&a->messages_max, memory_order_relaxed) ||
+           (HTI_LOAD_BYTES(load) != 0 &&
+            HTI_LOAD_BYTES(load) + bytes >
+                atomic_load_explicit(&a->bytes_max, memory_order_relaxed));
+}
 
 /* Takes msg on HT_OK.  HT_EBUSY (full), HT_ENOPROC. */
 ht_err hti_mailbox_send(ht_node *node, uint64_t pid, ht_msg *msg);

@@ -212,6 +212,21 @@ ht_msg *hti_msg_share(const ht_msg *model)
     return msg;
 }
 
+ht_msg *hti_msg_copy_open(const ht_msg *msg, ht_call call)
+{
+    const struct hti_view view = {
+        .variant = {msg->variant, strlen(msg->variant)},
+        .args = msg->args,
+        .metadata = msg->metadata};
+    ht_msg *copy = hti_msg_build(&view, msg->from, msg->call);
+
+    if (copy != NULL && copy->call != NULL) {
+        copy->item.opened = true;
+        copy->call->origin = (struct hti_origin){.tag = call.id};
+    }
+    return copy;
+}
+
 ht_err ht_msg_new(const char *variant,
                   const void *args,
                   size_t args_len,
@@ -294,15 +309,40 @@ ht_ref ht_msg_from(const ht_msg *msg)
 
 void hti_msg_bounce(ht_node *node, ht_msg *msg, ht_err err)
 {
-    if (msg->call != NULL) {
+    if (msg->call != NULL && !msg->item.opened) {
         hti_origin_answer(node, &msg->call->origin, err,
                           err == HT_ENOPROC ? "actor ended" : "",
                           (ht_bytes){0});
     }
     if (msg->via != 0 && node->remote != NULL) {
-        node->remote->count(node->remote_arg, msg->via, 0, 1);
+        node->remote->count(
+            node->remote_arg, msg->via,
+            err == HT_EOVERLOAD ? HTI_CAST_DROPPED : HTI_CAST_ENDED, 1);
     }
     ht_msg_free(msg);
+}
+
+void hti_msg_drop(ht_actor *a, ht_msg *msg)
+{
+    hti_count_dropped(a);
+    hti_msg_bounce(a->node, msg, HT_EOVERLOAD);
+}
+
+ht_err hti_msg_handled(ht_actor *a, const ht_msg *msg, ht_call call, ht_err err)
+{
+    if (err == HT_OK) {
+        hti_answer_keep(a, call);
+    } else if (!hti_is_refusal(err)) {
+        return err;
+    } else if (call.id != 0) {
+        (void)ht_reply_error(a, call, err, "");
+    } else {
+        hti_count_dropped(a);
+        hti_log(&a->node->log, HT_LOG_DEBUG, "HT-ACTOR-REFUSED",
+                "pid=%llu variant=\"%s\" err=%s",
+                (unsigned long long)a->own_pid, msg->variant, ht_errname(err));
+    }
+    return HT_OK;
 }
 
 static ht_err run_cast(ht_actor *a, ht_msg *msg)
@@ -312,14 +352,7 @@ static ht_err run_cast(ht_actor *a, ht_msg *msg)
     if (a->behavior->handle != NULL) {
         err = a->behavior->handle(a, msg, (ht_call){0});
     }
-    if (hti_is_refusal(err)) {
-        hti_count_dropped(a);
-        hti_log(&a->node->log, HT_LOG_DEBUG, "HT-ACTOR-REFUSED",
-                "pid=%llu variant=\"%s\" err=%s",
-                (unsigned long long)a->own_pid, msg->variant, ht_errname(err));
-        err = HT_OK;
-    }
-    return err;
+    return err == HT_OK ? err : hti_msg_handled(a, msg, (ht_call){0}, err);
 }
 
 ht_err hti_expired(const struct hti_origin *origin)
@@ -350,6 +383,13 @@ bool hti_msg_open(ht_actor *a, const ht_msg *msg, ht_call *ret_call)
         ret_call->id = 0;
         return true;
     }
+    if (msg->item.opened) {
+        struct hti_origin origin;
+
+        ret_call->id = msg->call->origin.tag;
+        return msg->call->deadline_ns > hti_now(a->node) &&
+               hti_rt_call_origin(a, *ret_call, &origin) == HT_OK;
+    }
     err = is_late(a, msg->call);
     if (err == HT_OK) {
         err = hti_answer_open(a, msg->call, ret_call);
@@ -371,13 +411,7 @@ static HTI_RARE ht_err run_call(ht_actor *a, ht_msg *msg)
     if (a->behavior->handle != NULL) {
         err = a->behavior->handle(a, msg, call);
     }
-    if (hti_is_refusal(err)) {
-        (void)ht_reply_error(a, call, err, "");
-        err = HT_OK;
-    } else if (err == HT_OK) {
-        hti_answer_keep(a, call);
-    }
-    return err;
+    return hti_msg_handled(a, msg, call, err);
 }
 
 ht_err hti_msg_run(ht_actor *a, ht_msg *msg)

@@ -157,6 +157,14 @@ struct hti_foreign_ops {
                      uint64_t pid);
 };
 
+/* What became of a cast from another node. */
+enum hti_cast_fate {
+    HTI_CAST_HANDLED,
+    HTI_CAST_ENDED,   /* with its actor */
+    HTI_CAST_DROPPED, /* its actor had no room for it */
+    HTI_CAST_FATES
+};
+
 /* How the runtime reaches other nodes.  A node is named by its handle,
  * ht_ref.node.  Any thread; nothing blocks. */
 struct hti_remote_ops {
@@ -227,9 +235,11 @@ struct hti_remote_ops {
      * limit. */
     void (*full)(void *arg, uint64_t node, uint64_t pid);
     void (*writable)(void *arg, uint64_t node, uint64_t pid, uint64_t bytes);
-    /* So many casts with that hti_view.via were handled, or have ended with
-     * their actor.  Locks of the runtime may be held. */
-    void (*count)(void *arg, uint32_t via, unsigned handled, unsigned ended);
+    /* Count casts with that hti_view.via.  Locks of the runtime may be held. */
+    void (*count)(void *arg,
+                  uint32_t via,
+                  enum hti_cast_fate fate,
+                  unsigned count);
     /* A call that call() has sent has ended, in whatever way: once for each,
      * for the limit on calls in flight.  Locks of the runtime may be held. */
     void (*call_ended)(void *arg, uint64_t node);

@@ -238,8 +238,11 @@ static bool spec_is_valid(const ht_node *node, const ht_actor_spec *spec)
 {
     return spec != NULL && spec->behavior != NULL && !HTI_ASKS_MORE(spec) &&
            !HTI_ASKS_MORE(spec->behavior) &&
-           (spec->behavior->service == NULL ||
-            spec->behavior->handle != NULL) &&
+           (spec->behavior->handle_batch != NULL
+                ? spec->behavior->handle == NULL
+                : spec->behavior->service == NULL ||
+                      spec->behavior->handle != NULL) &&
+           (unsigned)spec->when_full <= HT_DROP_NEWEST &&
            (!spec->link || hti_caller(node) != NULL) &&
            scheduler_is_valid(node, spec);
 }

@@ -273,7 +273,7 @@ ht_err ht_receive(ht_actor *self,
     struct hti_wait wait;
     ht_err err;
 
-    if (!hti_is_current(self) || self->layer != NULL || ret_msg == NULL ||
+    if (!hti_is_current(self) || hti_layer_answers(self) || ret_msg == NULL ||
         ret_call == NULL) {
         return HT_EINVAL;
     }

@@ -62,7 +62,7 @@ static void cast_refused(void *arg, const struct hti_view *view, ht_err err)
 {
     struct hti_link *link = arg;
 
-    hti_tally_count(link->cluster, link->via, 0, 1);
+    hti_tally_count(link->cluster, link->via, HTI_CAST_ENDED, 1);
     dropped(link, view, err);
 }
 

@@ -261,7 +261,7 @@ struct hti_link {
     _Atomic uint64_t above;  /* hti_view.above */
     _Atomic bool is_unread;  /* it is not read until above is small */
     _Atomic uint64_t full_refused, full_lost, pace_refused;
-    _Atomic uint64_t casts_accepted, casts_handled, casts_ended; /* ours */
+    _Atomic uint64_t casts_accepted, casts[HTI_CAST_FATES]; /* ours */
     _Atomic uint64_t rtt_us, received_frames, received_bytes, dropped;
     _Atomic uint64_t heard_ms;        /* when bytes were last received */
     _Atomic uint64_t busy_ms, queued; /* struct hti_health of the peer */
@@ -572,7 +572,10 @@ static inline _Atomic uint64_t *hti_flow_above(struct hti_link *link)
 }
 
 /* tally.c */
-void hti_tally_count(void *arg, uint32_t via, unsigned handled, unsigned ended);
+void hti_tally_count(void *arg,
+                     uint32_t via,
+                     enum hti_cast_fate fate,
+                     unsigned count);
 void hti_tally_report(struct hti_link *link, Hardtack__Wire__Ack *ack);
 void hti_tally_reported(struct hti_link *link, const Hardtack__Wire__Ack *ack);
 /* The link leaves the tables.  Call it with the cluster's lock. */

@@ -216,8 +216,8 @@ uint32_t hti_slots_count_anew(struct hti_node_slot *slot)
 
 struct hti_taken hti_slots_count(struct hti_slots *slots,
                                  uint32_t via,
-                                 unsigned handled,
-                                 unsigned ended)
+                                 enum hti_cast_fate fate,
+                                 unsigned count)
 {
     struct hti_node_slot *slot = slot_at(slots, via % HTI_SLOTS_MAX);
     struct hti_taken taken = {0};
@@ -227,8 +227,7 @@ struct hti_taken hti_slots_count(struct hti_slots *slots,
     }
     hti_spin_lock(&slot->lock);
     if (slot->via == via) {
-        slot->taken.handled += handled;
-        slot->taken.ended += ended;
+        slot->taken.casts[fate] += count;
         taken = slot->taken;
     }
     hti_spin_unlock(&slot->lock);

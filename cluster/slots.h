@@ -16,6 +16,7 @@
 
 #include <sys/queue.h>
 
+#include "actor/runtime.h"
 #include "base/spin.h"
 #include "base/table.h"
 #include "cluster/outbox.h"
@@ -42,7 +43,7 @@ struct hti_route {
 
 /* What became of the casts that a link has brought: tally.c. */
 struct hti_taken {
-    uint64_t handled, ended;
+    uint64_t casts[HTI_CAST_FATES];
 };
 
 struct hti_node_slot {
@@ -141,8 +142,8 @@ uint32_t hti_slots_count_anew(struct hti_node_slot *slot);
  * link by now.  Any thread. */
 struct hti_taken hti_slots_count(struct hti_slots *slots,
                                  uint32_t via,
-                                 unsigned handled,
-                                 unsigned ended);
+                                 enum hti_cast_fate fate,
+                                 unsigned count);
 
 /* Counts a call in flight.  HT_EBUSY: max are in flight; HT_ENOPROC. */
 HT_MUSTUSE ht_err hti_slots_call_begin(struct hti_slots *slots,

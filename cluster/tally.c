@@ -1,11 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* tally.c - what became of the casts that this node has sent to others.
  *
- * The receiver counts what its actors have handled, and what has ended with its
- * target, and says both in each acknowledgement.  When a link goes down, all
- * that was not reported by then counts as lost.  So, once nothing is on its
- * way, accepted = handled + ended + lost.  Peers without acknowledgements
- * report nothing, and casts to them are not counted.
+ * The receiver counts what its actors have handled, what has ended with its
+ * target, and what their mailboxes have dropped, and says that in each
+ * acknowledgement.  What was dropped counts as lost, and so does all that was
+ * not reported when a link goes down.  So, once nothing is on its way, accepted
+ * = handled + ended + lost.  Peers without acknowledgements report nothing, and
+ * casts to them are not counted.
  *
  * A message may outlive its link, so the receiver's counts are in the node's
  * slot.  A message carries the slot's index and a number of the link. */
@@ -15,22 +16,27 @@
 
 /* ---- the receiver ------------------------------------------------------- */
 
-void hti_tally_count(void *arg, uint32_t via, unsigned handled, unsigned ended)
+void hti_tally_count(void *arg,
+                     uint32_t via,
+                     enum hti_cast_fate fate,
+                     unsigned count)
 {
     struct hti_cluster *c = arg;
 
-    (void)hti_slots_count(&c->slots, via, handled, ended);
+    (void)hti_slots_count(&c->slots, via, fate, count);
 }
 
 void hti_tally_report(struct hti_link *link, Hardtack__Wire__Ack *ack)
 {
     struct hti_taken taken =
-        hti_slots_count(&link->cluster->slots, link->via, 0, 0);
+        hti_slots_count(&link->cluster->slots, link->via, HTI_CAST_HANDLED, 0);
 
-    ack->has_handled = taken.handled != 0;
-    ack->handled = taken.handled;
-    ack->has_ended = taken.ended != 0;
-    ack->ended = taken.ended;
+    ack->handled = taken.casts[HTI_CAST_HANDLED];
+    ack->has_handled = ack->handled != 0;
+    ack->ended = taken.casts[HTI_CAST_ENDED];
+    ack->has_ended = ack->ended != 0;
+    ack->dropped = taken.casts[HTI_CAST_DROPPED];
+    ack->has_dropped = ack->dropped != 0;
 }
 
 /* ---- the sender --------------------------------------------------------- */
@@ -38,11 +44,14 @@ void hti_tally_report(struct hti_link *link, Hardtack__Wire__Ack *ack)
 /* The last acknowledgement is queued, so later ones may overtake it. */
 void hti_tally_reported(struct hti_link *link, const Hardtack__Wire__Ack *ack)
 {
-    if (ack->handled > link->casts_handled) {
-        link->casts_handled = ack->handled;
-    }
-    if (ack->ended > link->casts_ended) {
-        link->casts_ended = ack->ended;
+    const uint64_t casts[] = {[HTI_CAST_HANDLED] = ack->handled,
+                              [HTI_CAST_ENDED] = ack->ended,
+                              [HTI_CAST_DROPPED] = ack->dropped};
+
+    for (unsigned fate = 0; fate < HTI_CAST_FATES; fate++) {
+        if (casts[fate] > link->casts[fate]) {
+            link->casts[fate] = casts[fate];
+        }
     }
 }
 
@@ -61,8 +70,9 @@ static uint64_t add(struct hti_tally *sum, const struct hti_link *link)
 
     sum->accepted += left;
     sum->lost += take(&left, link->full_lost);
-    sum->ended += take(&left, link->casts_ended);
-    sum->handled += take(&left, link->casts_handled);
+    sum->lost += take(&left, link->casts[HTI_CAST_DROPPED]);
+    sum->ended += take(&left, link->casts[HTI_CAST_ENDED]);
+    sum->handled += take(&left, link->casts[HTI_CAST_HANDLED]);
     return left;
 }
 
@@ -85,8 +95,8 @@ static const ht_metric table[] = {
      "Accepted casts whose actor had ended, or was not to be reached.",
      AT(ended)},
     {"hardtack_remote_casts_lost_total",
-     "Accepted casts that were dropped here, or not confirmed when their link "
-     "went down.",
+     "Accepted casts that were dropped, here or by a full mailbox, or not "
+     "confirmed when their link went down.",
      AT(lost)},
 };
 

@@ -336,7 +336,8 @@ static bool type_is_valid(const ht_entity_type *type)
 
     return a->name != NULL && a->name[0] != '\0' &&
            a->name[hte_type_len(a->name)] == '\0' && a->behavior != NULL &&
-           a->behavior->handle != NULL && !a->link && a->scheduler == 0 &&
+           a->behavior->handle != NULL && a->behavior->handle_batch == NULL &&
+           a->when_full == HT_REFUSE && !a->link && a->scheduler == 0 &&
            type->shards <= HTE_SHARDS_MAX && storage_is_valid(type->storage) &&
            !HTI_ASKS_MORE(type) && !HTI_ASKS_MORE(a) &&
            !HTI_ASKS_MORE(a->behavior);

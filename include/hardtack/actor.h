@@ -138,8 +138,26 @@ typedef struct ht_behavior {
     void (*terminate)(ht_actor *self, const ht_exit *why);
     /* For handle = ht_serve; see service.h. */
     const struct ProtobufCService *service;
-    uint64_t reserved[4]; /* 0 */
+    /* Instead of handle: takes all messages that wait, at least one.  calls[i]
+     * belongs to msgs[i].  A batch ends before an event or a reply, so the
+     * order is kept.  The result counts as that of handle for each message. */
+    ht_err (*handle_batch)(ht_actor *self,
+                           const ht_msg *const *msgs,
+                           const ht_call *calls,
+                           size_t count);
+    size_t batch_max;     /* messages in a batch; 0: no limit */
+    uint64_t reserved[2]; /* 0 */
 } ht_behavior;
+
+/** What a full mailbox does with another message.  If it drops, no sender is
+ *  held up.  A call that is dropped is answered HT_EOVERLOAD.  A cast was
+ * HT_OK; it is counted as dropped here, and as lost by another node that sent
+ * it. */
+typedef enum ht_mailbox_full {
+    HT_REFUSE = 0,  /* the sender gets HT_EBUSY, and nothing is lost */
+    HT_DROP_OLDEST, /* as many as it takes; none that ht_unstash() put back */
+    HT_DROP_NEWEST, /* the one that is sent */
+} ht_mailbox_full;
 
 /** Describes an actor for ht_spawn(), supervisors and singletons.  All fields
  *  but behavior may be zero. */
@@ -163,9 +181,10 @@ typedef struct ht_actor_spec {
      * the same time as the others there.  0: on any.  An actor can spawn only
      * for the scheduler that it runs on. */
     uint32_t scheduler;
-    uint32_t unused;      /* ignored */
-    bool waits;           /* its callbacks may wait: see "straight-line code" */
-    uint64_t reserved[3]; /* 0 */
+    uint32_t unused; /* ignored */
+    bool waits;      /* its callbacks may wait: see "straight-line code" */
+    ht_mailbox_full when_full; /* not for entities and pools */
+    uint64_t reserved[3];      /* 0 */
 } ht_actor_spec;
 
 /* ---- inside a callback -------------------------------------------------- */
@@ -493,6 +512,16 @@ HT_API void ht_msg_free(ht_msg *msg);
  * the caller's.  Fails as ht_cast(). */
 HT_API HT_MUSTUSE ht_err ht_send(ht_node *node, ht_ref to, ht_msg **msg);
 
+/** Put a copy of a message aside that self cannot handle yet.  Its call stays
+ *  open, and is not handled again if it ends meanwhile.  The stash holds as
+ * much as the mailbox, and ends with self, also after ht_drain().  HT_EBUSY: it
+ * is full.  HT_EINVAL in an entity. */
+HT_API HT_MUSTUSE ht_err ht_stash(ht_actor *self,
+                                  const ht_msg *msg,
+                                  ht_call call);
+/** Have all that was stashed handled next, in its order. */
+HT_API void ht_unstash(ht_actor *self);
+
 /* ---- watching other actors ---------------------------------------------- */
 
 /** Get HT_EVENT_DOWN once, when the actor ends or the connection to its node is
@@ -713,9 +742,8 @@ typedef struct ht_actor_info {
     const char *name;          /* "" if none */
     uint64_t mailbox_messages; /* that wait */
     uint64_t mailbox_bytes;
-    uint64_t handled; /* messages so far */
-    uint64_t
-        dropped; /* refused by a full mailbox, or casts refused by handle */
+    uint64_t handled;      /* messages so far */
+    uint64_t dropped;      /* by a full mailbox, or casts refused by handle */
     const char *waits_for; /* in words; "": no callback of it waits */
 } ht_actor_info;
 /** Call fn for every actor of this node, in this thread. */

@@ -377,6 +377,39 @@ static void test_a_sender_knows_what_became_of_its_casts(void **state)
     pipe_free(w);
 }
 
+static void check_dropping(ht_mailbox_full choice, uint32_t first_kept)
+{
+    static const ht_behavior behavior = {.handle = count};
+    const ht_actor_spec spec = {.behavior = &behavior,
+                                .name = "dropper",
+                                .mailbox_messages_max = 3,
+                                .when_full = choice};
+
+    start(NULL);
+    CHECK_OK(hti_cluster_show_metrics(a->node));
+    CHECK_OK(ht_spawn(b->node, &spec, NULL));
+    pipe_settle(w);
+    to_counter = ht_find(a->node, "dropper");
+    pipe_hold(b, true);
+    cast_many(5);
+    check_tally("a5 e0 h0 l2 ");
+    cast_many(5); /* the sender is not stopped */
+    check_tally("a10 e0 h0 l7 ");
+    counter.next = first_kept;
+    pipe_hold(b, false);
+    check_tally("a10 e0 h3 l7 ");
+    pipe_cut(a, b);
+    check_tally("a10 e0 h3 l7 ");
+    pipe_free(w);
+}
+
+static void test_what_a_mailbox_drops_is_lost_for_the_sender(void **state)
+{
+    (void)state;
+    check_dropping(HT_DROP_NEWEST, 0);
+    check_dropping(HT_DROP_OLDEST, 7);
+}
+
 static void test_a_cast_may_not_name_an_actor_twice(void **state)
 {
     ht_ref twice[2];
@@ -414,6 +447,7 @@ CHECK_MAIN(
     cmocka_unit_test(test_a_group_cast_is_one_frame),
     cmocka_unit_test(test_group_casts_keep_their_place),
     cmocka_unit_test(test_a_sender_knows_what_became_of_its_casts),
+    cmocka_unit_test(test_what_a_mailbox_drops_is_lost_for_the_sender),
     cmocka_unit_test(test_a_stream_leaves_the_outbox_to_others),
     cmocka_unit_test(test_a_full_mailbox_stops_its_senders),
     cmocka_unit_test(test_what_waits_for_it_is_set_aside),

@@ -102,8 +102,8 @@ static void send_ack(uint8_t x, uint8_t y)
         near(hostile_link() != NULL ? hostile_link()->received : 0, x, y);
     m.last = x >= 224;
     m.has_every = (x & 4) != 0;
-    m.has_handled = m.has_ended = (x & 8) != 0;
-    m.every = m.handled = m.ended = near(0, x / 16, y);
+    m.has_handled = m.has_ended = m.has_dropped = (x & 8) != 0;
+    m.every = m.handled = m.ended = m.dropped = near(0, x / 16, y);
     send_in_stream(EXTENSION(ACK, ack, &m));
 }
 
