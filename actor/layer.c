@@ -2,6 +2,7 @@
 /* layer.c - hardtack/layer.h: what libraries need to stand around an actor. */
 #include "actor/call.h"
 #include "actor/timer.h"
+#include "base/term_mark.h"
 
 void ht_set_layer(ht_actor *self, ht_layer *layer)
 {
@@ -16,7 +17,10 @@ ht_layer *ht_layer_of(const ht_actor *self)
 static ht_err open_call(ht_actor *self, const ht_layer_msg *m, ht_call *ret)
 {
     const struct hti_msg_call call = {
-        .origin = {.caller = m->from, .link = self->layer, .tag = m->tag},
+        .origin = {.caller = m->from,
+                   .link = self->layer,
+                   .tag = m->tag,
+                   .term = hti_is_term(m->args)},
         .deadline_ns = hti_deadline(self->node, m->timeout_ms)};
 
     return hti_answer_open(self, &call, ret);

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "actor/call.h"
+#include "base/term_mark.h"
 #include "base/utf8.h"
 
 /* Variants are short, and a call costs more than to look at one or copy it. Two
@@ -135,6 +136,7 @@ ht_msg *hti_msg_build(const struct hti_view *view,
     if (call != NULL) {
         msg->call = (struct hti_msg_call *)(void *)at;
         *msg->call = *call;
+        msg->call->origin.term |= hti_is_term(view->args);
         at += sizeof(*call);
     }
     if (keep) {

@@ -76,6 +76,7 @@ struct hti_origin {
     void *link;    /* a reference to the link it came by; see reply */
     uint64_t to;   /* the pid that it was sent to */
     uint64_t tag;  /* given by the caller's node */
+    bool term;     /* it was asked in Erlang's terms, and is answered so */
 };
 
 /* A call of ht_layer_handle() has no node, and the layer as its link. */

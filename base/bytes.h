@@ -55,4 +55,39 @@ static inline uint64_t hti_get_le(const uint8_t *p, size_t width)
     return le64toh(v);
 }
 
+/* Floating-point numbers as the bits of IEEE 754. */
+
+static inline uint32_t hti_f32_bits(float v)
+{
+    uint32_t bits;
+
+    memcpy(&bits, &v, sizeof bits);
+    return bits;
+}
+
+static inline uint64_t hti_f64_bits(double v)
+{
+    uint64_t bits;
+
+    memcpy(&bits, &v, sizeof bits);
+    return bits;
+}
+
+static inline float hti_f32_of_bits(uint64_t bits)
+{
+    uint32_t narrow = (uint32_t)bits;
+    float v;
+
+    memcpy(&v, &narrow, sizeof v);
+    return v;
+}
+
+static inline double hti_f64_of_bits(uint64_t bits)
+{
+    double v;
+
+    memcpy(&v, &bits, sizeof v);
+    return v;
+}
+
 #endif /* HTI_BASE_BYTES_H */

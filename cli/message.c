@@ -8,9 +8,11 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/term_mark.h"
 #include "cli/cli.h"
 #include "cli/out.h"
 #include "cli/pb_json.h"
+#include "cli/term.h"
 #include "proto/admin/admin.pb-c.h"
 #include "typed/json/base64.h"
 #include "typed/json/delimited.h"
@@ -21,7 +23,7 @@
 static struct message {
     struct cli cli;
     const char *scope, *key;
-    const char *raw; /* NULL: not given */
+    const char *raw, *term; /* NULL: not given */
     const char *const *texts;
     size_t texts_count;
     bool all;
@@ -32,6 +34,7 @@ static struct message {
     ht_target parsed; /* target points to it */
     char ref[512];    /* of the chosen member */
     json_t *json;     /* the method's message; NULL with --text or --raw */
+    char variant[CLI_VARIANT_SIZE]; /* of --term */
     ht_args args;
 } given;
 
@@ -113,11 +116,11 @@ static int read_json(const char *text, json_t **ret_json)
     json_error_t error;
 
     *ret_json = json_loads(text, JSON_REJECT_DUPLICATES, &error);
-    return *ret_json != NULL
-               ? EXIT_OK
-               : cli_usage("the arguments are no JSON object: %s (at character "
-                           "%d)",
-                           error.text, error.position);
+    return *ret_json != NULL ? EXIT_OK
+                             : cli_usage("the arguments are no JSON object or "
+                                         "array: %s (at character "
+                                         "%d)",
+                                         error.text, error.position);
 }
 
 static int check(void *arg)
@@ -132,8 +135,17 @@ static int check(void *arg)
     if (code != EXIT_OK) {
         return code;
     }
-    if ((in->raw != NULL) + (in->texts != NULL) + (json != NULL) > 1) {
-        return cli_usage("give only one of JSON, --text and --raw");
+    if ((in->raw != NULL) + (in->texts != NULL) + (json != NULL) +
+            (in->term != NULL) >
+        1) {
+        return cli_usage("give only one of JSON, --text, --raw and --term");
+    }
+    if ((in->method != NULL) == (in->term != NULL)) {
+        return cli_usage("give either METHOD or --term");
+    }
+    if (in->term != NULL) {
+        in->method = in->variant;
+        return cli_term_parse(in->term, in->variant, &in->args);
     }
     if (in->raw != NULL) {
         return read_raw(in->raw, &in->args);
@@ -211,10 +223,11 @@ static int describe(struct message *in,
         code = cli_fail("cannot ask for what %s understands: %s (--text or "
                         "--raw need no description)",
                         in->name, description->reason);
-    } else if (description->service[0] == '\0') {
-        code = cli_fail("%s is no typed service, so its messages cannot be "
-                        "written as JSON; give --text or --raw",
-                        in->name);
+    } else if (description->service[0] == '\0' && !description->erlang) {
+        code =
+            cli_fail("%s is no typed service, so its messages cannot be "
+                     "written as a JSON object; give an array, --text or --raw",
+                     in->name);
     } else {
         *ret_description = (void *)reply;
         return EXIT_OK;
@@ -297,6 +310,9 @@ decode_plain(const struct message *in, ht_bytes data, json_t **ret_reply)
 {
     char *hex;
 
+    if (in->raw == NULL && hti_is_term(data)) {
+        return cli_term_text(data, ret_reply);
+    }
     if (in->raw == NULL) {
         *ret_reply = json_stringn(data.len > 0 ? data.data : "", data.len);
     }
@@ -355,7 +371,7 @@ static int ask(struct message *in,
                         &request->base, 1000, ret_reply);
 }
 
-/* description and method are NULL with --text and --raw. */
+/* method is NULL unless the JSON was encoded by a description. */
 static int send_message(struct message *in,
                         const Hardtack__Admin__Description *description,
                         const Hardtack__Admin__Method *method)
@@ -389,15 +405,19 @@ static int send_message(struct message *in,
     return code;
 }
 
-/* Get the actor's description, and encode the JSON by it. */
+/* Get the actor's description, and encode the JSON by it, or as terms. */
 static int prepare(struct message *in,
                    Hardtack__Admin__Description **ret_description,
                    const Hardtack__Admin__Method **ret_method)
 {
     int code = in->target.group[0] != '\0' ? choose_member(in) : EXIT_OK;
 
-    if (code == EXIT_OK) {
+    if (code == EXIT_OK && !json_is_array(in->json)) {
         code = describe(in, ret_description);
+    }
+    if (code == EXIT_OK &&
+        (*ret_description == NULL || (*ret_description)->erlang)) {
+        return cli_terms_of_json(in->json, &in->args);
     }
     if (code == EXIT_OK) {
         code = find_method(in, *ret_description, ret_method);
@@ -517,6 +537,11 @@ static int run_cast(void *arg)
          .value = "TEXT",                                                      \
          .help = "A string argument, for actors without a typed service "      \
                  "(repeat for more)."},                                        \
+        {.name = "term",                                                       \
+         CLI_OPTION(TEXT, message, term),                                      \
+         .value = "TERM",                                                      \
+         .help = "The whole message as an Erlang term, instead of METHOD and " \
+                 "JSON: '{add, 5}'."},                                         \
         {.name = "key",                                                        \
          CLI_OPTION(TEXT, message, key),                                       \
          .value = "KEY",                                                       \
@@ -536,7 +561,7 @@ static const ht_setting cast_options[] = {
 
 #define TO_AN_ACTOR                                                            \
     .check = check, .in = &given, .timeout_ms = 5000,                          \
-    .arguments = "TARGET METHOD [JSON]", .least = 2, .most = 3
+    .arguments = "TARGET METHOD [JSON]", .least = 1, .most = 3
 
 const struct command message_commands[] = {
     {.name = "call",
@@ -549,7 +574,10 @@ const struct command message_commands[] = {
          "JSON is the method's message, as the service describes it: "
          "'{\"a\": 10, \"b\": 5}'.  Without it, an empty one is sent.  "
          "Bytes are base64, enums are names or numbers, and 64-bit numbers may "
-         "be strings.",
+         "be strings.\n\n"
+         "An array has the arguments in their order, for an actor in C or an "
+         "Erlang process: add '[5]' is {add, 5}.  Strings are binaries.  The "
+         "answer is printed as an Erlang term.",
      .run = run_call,
      TO_AN_ACTOR,
      .options = call_options},

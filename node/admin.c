@@ -382,17 +382,34 @@ static void on_described(ht_actor *self, const ht_reply *reply, void *arg)
     }
 }
 
+/* Answers for an Erlang node, which has no descriptors.  False: it is none. */
+static bool describe_erlang(const struct asked *asked, const char *node_name)
+{
+    Hardtack__Admin__Description out = HARDTACK__ADMIN__DESCRIPTION__INIT;
+    uint64_t handle = hti_rt_find_node(asked->admin->node, node_name);
+
+    out.erlang = handle != 0 && hti_rt_is_erlang(asked->admin->node, handle);
+    if (out.erlang) {
+        send_answer(asked->self, asked->call, &out);
+    }
+    return out.erlang;
+}
+
 /* Asks the actor's node, which has the descriptors. */
 static ht_err describe_elsewhere(const struct asked *asked,
                                  const char *node_name,
                                  const Hardtack__Admin__Target *target,
                                  ht_ref spare)
 {
-    struct relay *relay = relay_new(asked, "");
+    struct relay *relay;
     ht_args args = HT_ARGS_INIT;
     ht_call_id call = {0};
     ht_err err;
 
+    if (describe_erlang(asked, node_name)) {
+        return HT_OK;
+    }
+    relay = relay_new(asked, "");
     if (relay == NULL) {
         return HT_EBUSY;
     }

@@ -176,9 +176,7 @@ double ht_term_read_f64(ht_term_reader *r)
     double v;
 
     if (match(r, HTI_TAG_FLOAT)) {
-        uint64_t bits = number(r, 8);
-
-        memcpy(&v, &bits, sizeof(v));
+        v = hti_f64_of_bits(number(r, 8));
         return require(r, isfinite(v)) ? v : 0;
     }
     i = hti_term_read_int(r);

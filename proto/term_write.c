@@ -149,13 +149,10 @@ void ht_term_i64(ht_term *t, int64_t v)
 
 void ht_term_f64(ht_term *t, double v)
 {
-    uint64_t bits;
-
     if (!isfinite(v)) {
         hti_term_fail(t, HT_EINVAL);
     }
-    memcpy(&bits, &v, sizeof(bits));
-    head(t, HTI_TAG_FLOAT, bits, 8);
+    head(t, HTI_TAG_FLOAT, hti_f64_bits(v), 8);
 }
 
 /* ---- the others --------------------------------------------------------- */

@@ -4,15 +4,25 @@
 
 #include "actor/runtime.h"
 #include "base/bytes.h"
+#include "base/term_mark.h"
+#include "typed/args_term.h"
 
 /* A ref on the wire: the instance of its node, and its pid (design, "Ref"). */
 #define INSTANCE_BYTES 16
 #define REF_BYTES      (INSTANCE_BYTES + 8)
 
+ht_err hti_args_for(ht_args *args, ht_node *node, ht_ref to)
+{
+    if (node != NULL && hti_rt_is_erlang(node, to.node)) {
+        ht_args_as_terms(args, node);
+    }
+    return args->err;
+}
+
 ht_err
 ht_args_cast(ht_node *node, ht_ref to, const char *variant, ht_args *args)
 {
-    ht_err err = args->err;
+    ht_err err = hti_args_for(args, node, to);
 
     if (err == HT_OK) {
         err = ht_cast(node, to, variant, args->data, args->len);
@@ -29,7 +39,8 @@ ht_err ht_args_call_async(ht_actor *self,
                           ht_reply_fn on_reply,
                           void *arg)
 {
-    ht_err err = args->err;
+    ht_err err =
+        self != NULL ? hti_args_for(args, ht_actor_node(self), to) : HT_EINVAL;
 
     if (err == HT_OK) {
         err = ht_call_async(self, to, variant, args->data, args->len,
@@ -46,7 +57,7 @@ ht_err ht_args_call_wait(ht_node *node,
                          uint32_t timeout_ms,
                          ht_reply *ret_reply)
 {
-    ht_err err = args->err;
+    ht_err err = hti_args_for(args, node, to);
 
     if (err == HT_OK) {
         err = ht_call_wait(node, to, variant, args->data, args->len, timeout_ms,
@@ -58,6 +69,33 @@ ht_err ht_args_call_wait(ht_node *node,
     return err;
 }
 
+/* Bytes that begin with the mark would be taken for a term, except by ractor.
+ * Inside of a term they are read as what they are. */
+static bool needs_term(ht_actor *self, ht_call call, const ht_args *args)
+{
+    struct hti_origin origin;
+    uint8_t instance[INSTANCE_BYTES];
+
+    if (self == NULL || self != ht_current() || hti_args_is_closed(args) ||
+        hti_rt_call_origin(self, call, &origin) != HT_OK) {
+        return false;
+    }
+    return origin.term ||
+           (hti_is_term((ht_bytes){args->data, args->len}) &&
+            (origin.node == 0 ||
+             hti_rt_ref_out(ht_actor_node(self), (ht_ref){.node = origin.node},
+                            instance) == HT_OK));
+}
+
+static ht_err reply_term(ht_actor *self, ht_call call, const ht_args *args)
+{
+    uint8_t room[256];
+    ht_term t = HTI_TERM_ON(room);
+
+    hti_term_of_reply_args(&t, ht_actor_node(self), args);
+    return ht_term_reply(self, call, &t);
+}
+
 /* If the reply could not be built, the caller gets an error at once, not a
  * timeout. */
 ht_err ht_args_reply(ht_actor *self, ht_call call, ht_args *args)
@@ -65,7 +103,9 @@ ht_err ht_args_reply(ht_actor *self, ht_call call, ht_args *args)
     ht_err err = args->bare ? args->err : HT_EINVAL;
 
     if (err == HT_OK) {
-        err = ht_reply_ok(self, call, args->data, args->len);
+        err = needs_term(self, call, args)
+                  ? reply_term(self, call, args)
+                  : ht_reply_ok(self, call, args->data, args->len);
     } else {
         (void)ht_reply_error(self, call, HT_EFAILED, "reply was not built");
     }
@@ -82,22 +122,15 @@ ht_reader ht_reader_args(const ht_msg *msg)
 
 void ht_args_ref(ht_args *args, ht_node *node, ht_ref ref)
 {
-    uint8_t bytes[REF_BYTES];
-    ht_err err;
+    uint8_t *p = hti_args_put(args, REF_BYTES, HTI_NOTE_REF);
 
-    if (args->err != HT_OK) {
-        return;
+    if (p != NULL) {
+        args->err = hti_rt_ref_out(node, ref, p);
+        hti_put_be(p + INSTANCE_BYTES, ref.pid, 8);
     }
-    err = hti_rt_ref_out(node, ref, bytes);
-    if (err != HT_OK) {
-        args->err = err;
-        return;
-    }
-    hti_put_be(bytes + INSTANCE_BYTES, ref.pid, 8);
-    ht_args_bytes(args, bytes, sizeof bytes);
 }
 
-ht_ref ht_read_ref(ht_reader *r, ht_node *node)
+static ht_ref take_ref(ht_reader *r, ht_node *node)
 {
     ht_bytes value = ht_read_bytes(r);
     const uint8_t *p = value.data;
@@ -116,5 +149,18 @@ ht_ref ht_read_ref(ht_reader *r, ht_node *node)
         r->err = err == HT_ENOMEM ? err : HT_EARGS;
         return (ht_ref){0, 0};
     }
+    return ref;
+}
+
+ht_ref ht_read_ref(ht_reader *r, ht_node *node)
+{
+    ht_term_reader terms = hti_reader_terms(r);
+    ht_ref ref;
+
+    if (!r->term) {
+        return take_ref(r, node);
+    }
+    ref = ht_term_read_ref(&terms, node);
+    hti_reader_follow(r, &terms);
     return ref;
 }

@@ -13,7 +13,9 @@
 #include <protobuf-c/protobuf-c.h>
 
 #include "actor/runtime.h"
+#include "base/term_mark.h"
 #include "typed/service_codec.h"
+#include "typed/term_pb.h"
 
 _Static_assert(sizeof(void *) >= sizeof(uint64_t),
                "a call's number travels as a pointer");
@@ -42,6 +44,22 @@ void ht_fail(void *token, ht_err code, const char *reason)
     }
 }
 
+/* False: the caller does not want a term. */
+static bool
+answer_term(ht_actor *self, ht_call call, const ProtobufCMessage *message)
+{
+    uint8_t room[256];
+    ht_term t = HTI_TERM_ON(room);
+    struct hti_origin origin;
+
+    if (hti_rt_call_origin(self, call, &origin) != HT_OK || !origin.term) {
+        return false;
+    }
+    hti_term_ok_message(&t, ht_actor_node(self), message);
+    (void)ht_term_reply(self, call, &t);
+    return true;
+}
+
 /* The closure of all functions. */
 static void answer(const ProtobufCMessage *message, void *token)
 {
@@ -53,6 +71,9 @@ static void answer(const ProtobufCMessage *message, void *token)
     }
     if (message == NULL) {
         ht_fail(token, HT_EFAILED, NULL);
+        return;
+    }
+    if (answer_term(self, token_call(token), message)) {
         return;
     }
     if (hti_pack_reply(&packed, message) != HT_OK) {
@@ -83,13 +104,33 @@ static bool has_handler(const ProtobufCService *service, unsigned method)
            handlers[method] != NULL;
 }
 
+/* Erlang may write add_user for AddUser. */
+static const ProtobufCMethodDescriptor *
+method_of(const ProtobufCServiceDescriptor *service, const ht_msg *msg)
+{
+    const char *variant = ht_msg_variant(msg);
+    const ProtobufCMethodDescriptor *method =
+        protobuf_c_service_descriptor_get_method_by_name(service, variant);
+    char snake[HTI_TERM_NAME_SIZE];
+
+    if (method != NULL || !hti_is_term(ht_msg_args(msg))) {
+        return method;
+    }
+    for (unsigned i = 0; i < service->n_methods; i++) {
+        if (strcmp(hti_snake_case(service->methods[i].name, snake), variant) ==
+            0) {
+            return &service->methods[i];
+        }
+    }
+    return NULL;
+}
+
 /* NULL: the service has no such call, or no such cast. */
 static const ProtobufCMethodDescriptor *
-find_method(const ProtobufCService *service, const char *variant, bool is_call)
+find_method(const ProtobufCService *service, const ht_msg *msg, bool is_call)
 {
     const ProtobufCMethodDescriptor *method =
-        protobuf_c_service_descriptor_get_method_by_name(service->descriptor,
-                                                         variant);
+        method_of(service->descriptor, msg);
 
     if (method == NULL || hti_is_none(method->output) == is_call ||
         !has_handler(service,
@@ -137,11 +178,12 @@ ht_err ht_serve(ht_actor *self, const ht_msg *msg, ht_call call)
     if (service == NULL || service->descriptor->name == NULL) {
         return HT_EINVAL;
     }
-    method = find_method(service, ht_msg_variant(msg), call.id != 0);
+    method = find_method(service, msg, call.id != 0);
     if (method == NULL) {
         return HT_ENOVARIANT;
     }
-    err = hti_unpack_argument(method->input, ht_msg_args(msg), &input);
+    err = hti_unpack_argument(ht_actor_node(self), method->input,
+                              ht_msg_args(msg), &input);
     if (err != HT_OK) {
         return refuse(self, call, err);
     }

@@ -5,8 +5,10 @@
 #include <string.h>
 
 #include "base/bytes.h"
+#include "base/term_mark.h"
 #include "proto/pb.h"
 #include "typed/args_message.h"
+#include "typed/term_pb.h"
 
 #define LENGTH_BYTES 8 /* before an argument */
 
@@ -67,13 +69,55 @@ ht_err hti_pack_argument(struct hti_packed *ret,
     return HT_OK;
 }
 
-ht_err hti_unpack_argument(const ProtobufCMessageDescriptor *descriptor,
+ht_err hti_pack_term(struct hti_packed *ret,
+                     ht_node *node,
+                     const ProtobufCMessage *message)
+{
+    ht_term t = HTI_TERM_ON(ret->small);
+
+    if (message->descriptor->n_fields > 0) {
+        hti_term_mark(&t);
+        ht_term_tuple(&t, 1);
+        hti_term_message(&t, node, message);
+    }
+    if (t.err != HT_OK) {
+        ht_term_fini(&t);
+    }
+    ret->data = t.data;
+    ret->len = t.len;
+    return t.err;
+}
+
+ht_err hti_unpack_reply(ht_node *node,
+                        const ProtobufCMessageDescriptor *descriptor,
+                        ht_bytes data,
+                        ProtobufCMessage **ret_message)
+{
+    ht_term_reader r;
+
+    if (!hti_is_term(data)) {
+        return hti_message_decode_delimited(descriptor, data, ret_message);
+    }
+    r = hti_term_open_value(data);
+    *ret_message = hti_term_read_message(&r, node, descriptor);
+    return r.err;
+}
+
+ht_err hti_unpack_argument(ht_node *node,
+                           const ProtobufCMessageDescriptor *descriptor,
                            ht_bytes block,
                            ProtobufCMessage **ret_message)
 {
     const uint8_t *p = block.data;
     ht_bytes inner;
 
+    if (hti_is_term(block)) {
+        size_t count;
+        ht_term_reader r = hti_term_open_args(block, &count);
+
+        *ret_message = hti_term_read_request(&r, count, node, descriptor);
+        return r.err;
+    }
     if (block.len == 0 && hti_is_none(descriptor)) {
         return hti_message_decode(descriptor, block, ret_message);
     }

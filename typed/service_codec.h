@@ -27,11 +27,20 @@ HT_MUSTUSE ht_err hti_pack_argument(struct hti_packed *ret,
                                     const ProtobufCMessage *message);
 HT_MUSTUSE ht_err hti_pack_reply(struct hti_packed *ret,
                                  const ProtobufCMessage *message);
+/* The argument for an Erlang process: a map.  Also fails with HT_EINVAL. */
+HT_MUSTUSE ht_err hti_pack_term(struct hti_packed *ret,
+                                ht_node *node,
+                                const ProtobufCMessage *message);
 void hti_packed_fini(struct hti_packed *packed);
 
-/* As hti_message_decode(). */
+/* As hti_message_decode(); both also read terms. */
+HT_MUSTUSE ht_err hti_unpack_reply(ht_node *node,
+                                   const ProtobufCMessageDescriptor *descriptor,
+                                   ht_bytes data,
+                                   ProtobufCMessage **ret_message);
 HT_MUSTUSE ht_err
-hti_unpack_argument(const ProtobufCMessageDescriptor *descriptor,
+hti_unpack_argument(ht_node *node,
+                    const ProtobufCMessageDescriptor *descriptor,
                     ht_bytes block,
                     ProtobufCMessage **ret_message);
 

@@ -11,8 +11,8 @@
 #include "actor/wait.h"
 #include "base/mem.h"
 #include "base/words.h"
-#include "typed/args_message.h"
 #include "typed/service_codec.h"
+#include "typed/term_pb.h"
 
 struct ht_stub {
     ProtobufCService base; /* first: see stub_invoke() */
@@ -24,6 +24,7 @@ struct ht_stub {
 
 /* A call that is not answered yet. */
 struct pending {
+    ht_node *node;
     const ProtobufCMessageDescriptor *output;
     ProtobufCClosure closure;
     void *closure_data;
@@ -63,7 +64,7 @@ static void deliver_reply(const struct pending *pending, const ht_reply *reply)
     ht_err err = reply->err;
 
     if (err == HT_OK) {
-        err = hti_message_decode_delimited(pending->output, bytes, &message);
+        err = hti_unpack_reply(pending->node, pending->output, bytes, &message);
     }
     deliver(pending, err, reply->reason, message);
     if (message != NULL) {
@@ -143,6 +144,15 @@ static void cast(const ht_stub *stub,
     deliver(pending, err, "", err == HT_OK ? &none : NULL);
 }
 
+static bool calls_erlang(const ht_stub *stub)
+{
+    uint64_t handle = stub->name != NULL
+                          ? hti_rt_find_node(stub->node, stub->node_name)
+                          : stub->to.node;
+
+    return handle != 0 && hti_rt_is_erlang(stub->node, handle);
+}
+
 static void stub_invoke(ProtobufCService *service,
                         unsigned index,
                         const ProtobufCMessage *input,
@@ -152,19 +162,26 @@ static void stub_invoke(ProtobufCService *service,
     const ht_stub *stub = (const ht_stub *)(const void *)service;
     const ProtobufCMethodDescriptor *method =
         &service->descriptor->methods[index];
-    const struct pending pending = {method->output, closure, closure_data};
+    const struct pending pending = {stub->node, method->output, closure,
+                                    closure_data};
+    bool erlang = method->name != NULL && calls_erlang(stub);
+    char snake[HTI_TERM_NAME_SIZE];
+    const char *variant =
+        erlang ? hti_snake_case(method->name, snake) : method->name;
     struct hti_packed args;
+    ht_err err = erlang ? hti_pack_term(&args, stub->node, input)
+                        : hti_pack_argument(&args, input);
 
-    if (hti_pack_argument(&args, input) != HT_OK) {
-        deliver(&pending, HT_ENOMEM, "", NULL);
+    if (err != HT_OK) {
+        deliver(&pending, err, "", NULL);
         return;
     }
     if (hti_is_none(method->output)) {
-        cast(stub, method->name, &args, &pending);
+        cast(stub, variant, &args, &pending);
     } else if (ht_current() != NULL && !hti_may_wait(stub->node)) {
-        call_async(stub, method->name, &args, &pending);
+        call_async(stub, variant, &args, &pending);
     } else {
-        call_wait(stub, method->name, &args, &pending);
+        call_wait(stub, variant, &args, &pending);
     }
     hti_packed_fini(&args);
 }

@@ -16,6 +16,7 @@
 #include "addons/gateway/gateway.h"
 #include "addons/gateway/login.h"
 #include "addons/gateway/messages.h"
+#include "base/term_mark.h"
 #include "typed/json/delimited.h"
 #include "typed/json/json_pb.h"
 
@@ -314,6 +315,10 @@ ht_err gw_op_send(struct gw_op *op, char reason[GW_REASON_MAX])
     ht_bytes bytes = op->in.data;
     ht_err err = HT_OK;
 
+    /* They could hold atoms, which Erlang never frees, and pids. */
+    if (is_plain && hti_is_term(bytes)) {
+        return gw_fail(reason, HT_EARGS, "a client may not send Erlang terms");
+    }
     /* If a message to all members of a group finds none, only subscribed
      * clients can receive it, and they get the payload itself. */
     if (!is_plain && !(op->in.all && ht_ref_is_none(op->ref))) {

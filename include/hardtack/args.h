@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* hardtack/args.h - writes and reads the arguments of messages, and replies, in
  * the encoding of ractor's derive macro.  So C can call Rust actors, and Rust
- * can call actors in C.
+ * can call actors in C.  With Erlang and Elixir the same functions write and
+ * read terms; docs/erlang.md has the table.
  *
  * ht_args and ht_reader remember their first error, and ignore all further
  * calls after it.  So you need to check for errors only once, at the end.  Use
@@ -99,9 +100,16 @@ HT_API void ht_args_vec_bool(ht_args *args, const bool *v, size_t n);
 HT_API void ht_args_vec_char(ht_args *args, const uint32_t *v, size_t n);
 /** A protobuf message with its length, as ractor encodes it. */
 HT_API void ht_args_message(ht_args *args, const struct ProtobufCMessage *m);
-/** The address of an actor, which only Hardtack nodes can read.  HT_EINVAL if
- *  the actor lives on a ractor node. */
+/** The address of an actor, which Hardtack and Erlang nodes can read. HT_EINVAL
+ * if the actor lives on a ractor node. */
 HT_API void ht_args_ref(ht_args *args, ht_node *node, ht_ref ref);
+
+/** Turns the arguments into Erlang's terms, which actors in C and in Erlang
+ *  read, but not those in Rust.  Nothing can be added afterwards.  The
+ * functions below do it themselves for an Erlang process; call it before you
+ * pass data and len to another one, which would send the block as one binary.
+ * err becomes HT_EINVAL for a reply, and for a value that has no term. */
+HT_API void ht_args_as_terms(ht_args *args, ht_node *node);
 
 /** These send the arguments, as ht_cast(), ht_call_async() and ht_call_wait()
  * do, and always free them.  They return args->err, or an error of that
@@ -137,6 +145,7 @@ typedef struct ht_reader {
     size_t at;
     ht_err err;
     bool bare;
+    bool term;
 } ht_reader;
 
 /** Reads the arguments of a message, in their order. */
@@ -148,7 +157,7 @@ HT_API ht_reader ht_reader_reply(const ht_reply *reply);
 
 /** These return the next value, or zero after an error.  If the value has too
  * few bytes, err becomes HT_EARGS; additional bytes are ignored, as in ractor.
- */
+ * A term must be of the right kind, and in range. */
 HT_API uint8_t ht_read_u8(ht_reader *r);
 HT_API uint16_t ht_read_u16(ht_reader *r);
 HT_API uint32_t ht_read_u32(ht_reader *r);
@@ -173,9 +182,12 @@ HT_API ht_bytes ht_read_bytes(ht_reader *r);
 typedef struct ht_vec {
     const uint8_t *data;
     size_t count;
-    size_t width;
+    uint32_t width;
+    uint32_t stride; /* private */
 } ht_vec;
-/** width is the size of an element: 1, 2, 4, 8 or 16 bytes. */
+/** width is the size of an element: 1, 2, 4, 8 or 16 bytes.  The numbers of an
+ *  Erlang list must fit into it, with a sign or without; a float that is read
+ * as an integer is 0. */
 HT_API ht_vec ht_read_vec(ht_reader *r, size_t width);
 /** A vector of Rust's char, each of which is checked. */
 HT_API ht_vec ht_read_vec_char(ht_reader *r);

@@ -1,0 +1,22 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* term.h - Erlang's terms on the command line.  The functions print their
+ * errors, and return an exit status. */
+#ifndef CLI_TERM_H
+#define CLI_TERM_H
+
+#include <hardtack.h>
+#include <jansson.h>
+
+#define CLI_VARIANT_SIZE 1024 /* more than an atom has */
+
+/* Makes arguments of the elements of an array, or one of an object that is not
+ * empty.  Strings and keys become binaries, and null becomes nil. */
+int cli_terms_of_json(json_t *json, ht_args *ret_args);
+/* Makes a message of the text of --term. */
+int cli_term_parse(const char *text,
+                   char ret_variant[CLI_VARIANT_SIZE],
+                   ht_args *ret_args);
+/* The text of a reply that is a term, as a JSON string. */
+int cli_term_text(ht_bytes data, json_t **ret_text);
+
+#endif /* CLI_TERM_H */

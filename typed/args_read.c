@@ -1,0 +1,359 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* args_read.c - reads arguments and replies: the blocks of args.c, or Erlang's
+ * terms. */
+#include "base/bytes.h"
+#include "base/term_mark.h"
+#include "base/utf8.h"
+#include "typed/args_message.h"
+#include "typed/args_term.h"
+
+/* If r has terms, returns the value that the expression reads from `terms`. */
+#define IF_TERM(r, type, expression)                                           \
+    do {                                                                       \
+        if ((r)->term) {                                                       \
+            ht_term_reader terms = hti_reader_terms(r);                        \
+            type result = (expression);                                        \
+                                                                               \
+            hti_reader_follow(r, &terms);                                      \
+            return result;                                                     \
+        }                                                                      \
+    } while (0)
+
+static ht_reader of_terms(ht_term_reader terms, bool bare)
+{
+    return (ht_reader){terms.data, terms.len, terms.at, terms.err, bare, true};
+}
+
+ht_reader ht_reader_block(const void *data, size_t len)
+{
+    const ht_bytes args = {data, len};
+    size_t count;
+
+    return hti_is_term(args) ? of_terms(hti_term_open_args(args, &count), false)
+                             : (ht_reader){.data = data, .len = len};
+}
+
+ht_reader ht_reader_reply(const ht_reply *reply)
+{
+    const ht_bytes data = {reply->data, reply->len};
+
+    if (reply->err == HT_OK && hti_is_term(data)) {
+        return of_terms(hti_term_open_value(data), true);
+    }
+    /* A call that failed has no value to read. */
+    return (ht_reader){
+        .data = data.data, .len = data.len, .err = reply->err, .bare = true};
+}
+
+static void refuse(ht_reader *r, ht_err err)
+{
+    if (r->err == HT_OK) {
+        r->err = err;
+    }
+}
+
+/* The next value's bytes, at least min of them. */
+static bool take(ht_reader *r, size_t min, ht_bytes *ret)
+{
+    size_t left = r->len - r->at;
+    uint64_t len = left;
+    size_t head = r->bare ? 0 : HTI_ARG_LEN_BYTES;
+
+    if (r->err != HT_OK) {
+        return false;
+    }
+    if (left < head) {
+        refuse(r, HT_EARGS);
+        return false;
+    }
+    if (!r->bare) {
+        len = hti_get_be(r->data + r->at, HTI_ARG_LEN_BYTES);
+    }
+    if (len > left - head || len < min) {
+        refuse(r, HT_EARGS);
+        return false;
+    }
+    ret->len = (size_t)len;
+    /* An empty reader may have no data to point into. */
+    ret->data = len > 0 || r->len > 0 ? r->data + r->at + head : NULL;
+    r->at += head + (size_t)len;
+    return true;
+}
+
+/* More bytes than an integer has are ignored, as ractor does. */
+static uint64_t take_uint(ht_reader *r, size_t width)
+{
+    ht_bytes value;
+
+    return take(r, width, &value) ? hti_get_be(value.data, width) : 0;
+}
+
+#define DEFINE_INTEGER(name, type, is_signed)                                  \
+    type ht_read_##name(ht_reader *r)                                          \
+    {                                                                          \
+        IF_TERM(r, type,                                                       \
+                (type)hti_term_read_sized(&terms, sizeof(type), is_signed));   \
+        return (type)take_uint(r, sizeof(type));                               \
+    }
+DEFINE_INTEGER(u8, uint8_t, false)
+DEFINE_INTEGER(u16, uint16_t, false)
+DEFINE_INTEGER(u32, uint32_t, false)
+DEFINE_INTEGER(u64, uint64_t, false)
+DEFINE_INTEGER(i8, int8_t, true)
+DEFINE_INTEGER(i16, int16_t, true)
+DEFINE_INTEGER(i32, int32_t, true)
+DEFINE_INTEGER(i64, int64_t, true)
+
+float ht_read_f32(ht_reader *r)
+{
+    IF_TERM(r, float, hti_term_read_f32(&terms));
+    return hti_f32_of_bits(take_uint(r, 4));
+}
+
+double ht_read_f64(ht_reader *r)
+{
+    IF_TERM(r, double, ht_term_read_f64(&terms));
+    return hti_f64_of_bits(take_uint(r, 8));
+}
+
+bool ht_read_bool(ht_reader *r)
+{
+    IF_TERM(r, bool, ht_term_read_bool(&terms));
+    return take_uint(r, 1) == 1;
+}
+
+uint32_t ht_read_char(ht_reader *r)
+{
+    uint32_t v = ht_read_u32(r);
+
+    if (!hti_is_scalar(v)) {
+        refuse(r, HT_EARGS);
+        return 0;
+    }
+    return v;
+}
+
+static bool take_unit(ht_reader *r)
+{
+    ht_bytes ignored;
+
+    IF_TERM(r, bool, hti_term_match_unit(&terms));
+    return take(r, 0, &ignored);
+}
+
+void ht_read_unit(ht_reader *r)
+{
+    if (!take_unit(r)) {
+        refuse(r, HT_EARGS);
+    }
+}
+
+ht_bytes ht_read_bytes(ht_reader *r)
+{
+    ht_bytes value = {NULL, 0};
+
+    IF_TERM(r, ht_bytes, hti_term_read_bytes(&terms));
+    (void)take(r, 0, &value);
+    return value;
+}
+
+ht_bytes ht_read_str(ht_reader *r)
+{
+    ht_bytes value;
+
+    IF_TERM(r, ht_bytes, hti_term_read_str(&terms));
+    value = ht_read_bytes(r);
+    if (!hti_utf8_valid(value.data, value.len)) {
+        refuse(r, HT_EARGS);
+        return (ht_bytes){NULL, 0};
+    }
+    return value;
+}
+
+/* ---- vectors ------------------------------------------------------------ */
+
+ht_vec ht_read_vec(ht_reader *r, size_t width)
+{
+    ht_vec v = {.width = (uint32_t)width};
+    ht_bytes value;
+
+    if (width == 0 || width > 16 || (width & (width - 1)) != 0) {
+        refuse(r, HT_EINVAL);
+        return v;
+    }
+    IF_TERM(r, ht_vec, hti_term_read_vec(&terms, width));
+    if (take(r, 0, &value)) {
+        v.data = value.data;
+        v.count = value.len / width;
+    }
+    return v;
+}
+
+ht_vec ht_read_vec_char(ht_reader *r)
+{
+    ht_vec v = ht_read_vec(r, 4);
+
+    for (size_t i = 0; i < v.count; i++) {
+        if (!hti_is_scalar((uint32_t)ht_vec_u64(&v, i))) {
+            refuse(r, HT_EARGS);
+            v.count = 0;
+        }
+    }
+    return v;
+}
+
+/* The bits that a block would have for an integer or a boolean. */
+static uint64_t term_element(const ht_vec *v, size_t i)
+{
+    ht_term_reader r = hti_vec_term(v, i);
+    struct hti_term_int n;
+
+    if (ht_term_peek(&r) == HT_TERM_ATOM) {
+        return ht_term_read_bool(&r);
+    }
+    n = hti_term_read_int(&r);
+    return (n.negative ? 0 - n.low : n.low) & UINT64_MAX >> (64 - 8 * v->width);
+}
+
+static double term_float(const ht_vec *v, size_t i)
+{
+    ht_term_reader r = hti_vec_term(v, i);
+
+    return ht_term_read_f64(&r);
+}
+
+/* Out of range, or of a width that does not fit: zero. */
+static uint64_t element(const ht_vec *v, size_t i, size_t width_max)
+{
+    if (i >= v->count || v->width > width_max) {
+        return 0;
+    }
+    return v->stride != 0 ? term_element(v, i)
+                          : hti_get_be(v->data + i * v->width, v->width);
+}
+
+uint64_t ht_vec_u64(const ht_vec *v, size_t i)
+{
+    return element(v, i, 8);
+}
+
+int64_t ht_vec_i64(const ht_vec *v, size_t i)
+{
+    uint64_t bits = element(v, i, 8);
+    uint64_t sign = v->width < 8 ? UINT64_C(1) << (8 * v->width - 1) : 0;
+
+    /* Flip the sign bit up and take it off again: extends it. */
+    return (int64_t)((bits ^ sign) - sign);
+}
+
+float ht_vec_f32(const ht_vec *v, size_t i)
+{
+    if (v->stride != 0 && v->width == 4) {
+        return (float)term_float(v, i);
+    }
+    return hti_f32_of_bits(v->width == 4 ? element(v, i, 4) : 0);
+}
+
+double ht_vec_f64(const ht_vec *v, size_t i)
+{
+    if (v->stride != 0 && v->width == 8) {
+        return term_float(v, i);
+    }
+    return hti_f64_of_bits(v->width == 8 ? element(v, i, 8) : 0);
+}
+
+bool ht_vec_bool(const ht_vec *v, size_t i)
+{
+    return element(v, i, 1) == 1;
+}
+
+#ifdef __SIZEOF_INT128__
+static ht_u128 load_be128(const uint8_t *p)
+{
+    return (ht_u128)hti_get_be(p, 8) << 64 | hti_get_be(p + 8, 8);
+}
+
+static ht_u128 wide_of(struct hti_term_int n)
+{
+    ht_u128 magnitude = (ht_u128)n.high << 64 | n.low;
+
+    return n.negative ? 0 - magnitude : magnitude;
+}
+
+static ht_u128 term_wide(ht_term_reader *r, bool is_signed)
+{
+    struct hti_term_int n = hti_term_read_int(r);
+
+    if (!hti_term_int_fits(n, 16, is_signed)) {
+        hti_term_refuse(r);
+        return 0;
+    }
+    return wide_of(n);
+}
+
+ht_u128 ht_read_u128(ht_reader *r)
+{
+    ht_bytes value;
+
+    IF_TERM(r, ht_u128, term_wide(&terms, false));
+    return take(r, 16, &value) ? load_be128(value.data) : 0;
+}
+
+ht_i128 ht_read_i128(ht_reader *r)
+{
+    IF_TERM(r, ht_i128, (ht_i128)term_wide(&terms, true));
+    return (ht_i128)ht_read_u128(r);
+}
+
+ht_u128 ht_vec_u128(const ht_vec *v, size_t i)
+{
+    if (v->width != 16) {
+        return element(v, i, 8);
+    }
+    if (v->stride != 0) {
+        ht_term_reader r = hti_vec_term(v, i);
+
+        return wide_of(hti_term_read_int(&r));
+    }
+    return i < v->count ? load_be128(v->data + 16 * i) : 0;
+}
+
+ht_i128 ht_vec_i128(const ht_vec *v, size_t i)
+{
+    return v->width == 16 ? (ht_i128)ht_vec_u128(v, i) : ht_vec_i64(v, i);
+}
+#endif
+
+/* ---- messages, and the end ---------------------------------------------- */
+
+static ht_node *current_node(void)
+{
+    return ht_current() != NULL ? ht_actor_node(ht_current()) : NULL;
+}
+
+struct ProtobufCMessage *
+ht_read_message(ht_reader *r, const struct ProtobufCMessageDescriptor *desc)
+{
+    ProtobufCMessage *m = NULL;
+    ht_bytes value;
+    ht_err err;
+
+    IF_TERM(r, ProtobufCMessage *,
+            hti_term_read_message(&terms, current_node(), desc));
+    if (!take(r, 0, &value)) {
+        return NULL;
+    }
+    err = hti_message_decode_delimited(desc, value, &m);
+    if (err != HT_OK) {
+        refuse(r, err);
+    }
+    return m;
+}
+
+ht_err ht_read_end(ht_reader *r)
+{
+    if (!r->bare && r->at != r->len) {
+        refuse(r, HT_EARGS);
+    }
+    return r->err;
+}

@@ -1,0 +1,259 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* term_pb_write.c - a message as a term.  Its atoms are names from the
+ * descriptor, never values, so there is a fixed number of them. */
+#include <hardtack/hardtack.pb-c.h>
+#include <string.h>
+
+#include "actor/runtime.h"
+#include "typed/term_pb.h"
+
+typedef const ProtobufCFieldDescriptor Field;
+
+struct writer {
+    ht_term *t;
+    ht_node *node;
+    unsigned depth;
+};
+
+static void put_message(struct writer *w, const ProtobufCMessage *m);
+
+/* ---- names -------------------------------------------------------------- */
+
+static bool is_upper(char c)
+{
+    return c >= 'A' && c <= 'Z';
+}
+
+const char *hti_snake_case(const char *name, char ret[HTI_TERM_NAME_SIZE])
+{
+    size_t len = 0;
+
+    for (const char *p = name; *p != '\0' && len + 2 < HTI_TERM_NAME_SIZE;
+         p++) {
+        /* GetHTTPStatus is get_http_status. */
+        if (p > name && is_upper(*p) && p[-1] != '_' &&
+            (!is_upper(p[-1]) || p[1] >= 'a')) {
+            ret[len++] = '_';
+        }
+        ret[len++] = (char)(is_upper(*p) ? *p - 'A' + 'a' : *p);
+    }
+    ret[len] = '\0';
+    return ret;
+}
+
+bool hti_is_ref(const ProtobufCMessageDescriptor *desc)
+{
+    return desc->name != NULL && strcmp(desc->name, "hardtack.Ref") == 0;
+}
+
+/* protobuf-c keeps only what protoc makes of a map: a nested type NameEntry. */
+bool hti_is_map(const ProtobufCMessageDescriptor *desc, Field *field)
+{
+    const ProtobufCMessageDescriptor *entry = field->descriptor;
+    size_t outer, len;
+
+    if (field->type != PROTOBUF_C_TYPE_MESSAGE || entry->n_fields != 2 ||
+        desc->name == NULL || entry->name == NULL) {
+        return false;
+    }
+    outer = strlen(desc->name);
+    len = strlen(entry->name);
+    return len > outer + strlen(".Entry") &&
+           strncmp(entry->name, desc->name, outer) == 0 &&
+           entry->name[outer] == '.' &&
+           strcmp(entry->name + len - strlen("Entry"), "Entry") == 0 &&
+           strcmp(entry->fields[0].name, "key") == 0 &&
+           entry->fields[0].label != PROTOBUF_C_LABEL_REPEATED &&
+           entry->fields[1].label != PROTOBUF_C_LABEL_REPEATED;
+}
+
+/* ---- values ------------------------------------------------------------- */
+
+static const void *member(const ProtobufCMessage *m, unsigned offset)
+{
+    return (const char *)m + offset;
+}
+
+static void put_enum(ht_term *t, const ProtobufCEnumDescriptor *e, int v)
+{
+    const ProtobufCEnumValue *known =
+        protobuf_c_enum_descriptor_get_value(e, v);
+
+    if (known != NULL && known->name != NULL) {
+        ht_term_atom(t, known->name);
+    } else {
+        ht_term_i64(t, v);
+    }
+}
+
+static void put_string(ht_term *t, const char *s)
+{
+    ht_term_binary(t, s, s != NULL ? strlen(s) : 0);
+}
+
+/* Adds element i of an array of the field's type. */
+static void put_value(struct writer *w, Field *field, const void *v, size_t i)
+{
+    switch (field->type) {
+    case PROTOBUF_C_TYPE_INT32:
+    case PROTOBUF_C_TYPE_SINT32:
+    case PROTOBUF_C_TYPE_SFIXED32:
+        ht_term_i64(w->t, ((const int32_t *)v)[i]);
+        break;
+    case PROTOBUF_C_TYPE_INT64:
+    case PROTOBUF_C_TYPE_SINT64:
+    case PROTOBUF_C_TYPE_SFIXED64:
+        ht_term_i64(w->t, ((const int64_t *)v)[i]);
+        break;
+    case PROTOBUF_C_TYPE_UINT32:
+    case PROTOBUF_C_TYPE_FIXED32:
+        ht_term_u64(w->t, ((const uint32_t *)v)[i]);
+        break;
+    case PROTOBUF_C_TYPE_UINT64:
+    case PROTOBUF_C_TYPE_FIXED64:
+        ht_term_u64(w->t, ((const uint64_t *)v)[i]);
+        break;
+    case PROTOBUF_C_TYPE_FLOAT:
+        ht_term_f64(w->t, ((const float *)v)[i]);
+        break;
+    case PROTOBUF_C_TYPE_DOUBLE:
+        ht_term_f64(w->t, ((const double *)v)[i]);
+        break;
+    case PROTOBUF_C_TYPE_BOOL:
+        ht_term_bool(w->t, ((const protobuf_c_boolean *)v)[i] != 0);
+        break;
+    case PROTOBUF_C_TYPE_ENUM:
+        put_enum(w->t, field->descriptor, ((const int *)v)[i]);
+        break;
+    case PROTOBUF_C_TYPE_STRING:
+        put_string(w->t, ((char *const *)v)[i]);
+        break;
+    case PROTOBUF_C_TYPE_BYTES:
+        ht_term_binary(w->t, ((const ProtobufCBinaryData *)v)[i].data,
+                       ((const ProtobufCBinaryData *)v)[i].len);
+        break;
+    case PROTOBUF_C_TYPE_MESSAGE:
+        put_message(w, ((ProtobufCMessage *const *)v)[i]);
+        break;
+    }
+}
+
+/* ---- fields ------------------------------------------------------------- */
+
+static void
+put_entries(struct writer *w, ProtobufCMessage *const *entries, size_t count)
+{
+    ht_term_map(w->t, count);
+    for (size_t i = 0; i < count && entries[i] != NULL; i++) {
+        Field *pair = entries[i]->descriptor->fields;
+
+        put_value(w, &pair[0], member(entries[i], pair[0].offset), 0);
+        put_value(w, &pair[1], member(entries[i], pair[1].offset), 0);
+    }
+}
+
+static void put_repeated(struct writer *w, const ProtobufCMessage *m, Field *f)
+{
+    size_t count = *(const size_t *)member(m, f->quantifier_offset);
+    const void *array = *(void *const *)member(m, f->offset);
+
+    if (hti_is_map(m->descriptor, f)) {
+        put_entries(w, array, count);
+        return;
+    }
+    ht_term_list(w->t, count);
+    for (size_t i = 0; i < count; i++) {
+        put_value(w, f, array, i);
+    }
+    ht_term_nil(w->t);
+}
+
+/* A plain field of proto3 is always set, so that #{value := V} matches 0. */
+static bool is_set(const ProtobufCMessage *m, Field *field)
+{
+    const uint32_t *quantifier = member(m, field->quantifier_offset);
+    bool optional = field->label == PROTOBUF_C_LABEL_OPTIONAL;
+
+    if (field->label == PROTOBUF_C_LABEL_REPEATED) {
+        return true;
+    }
+    if ((field->flags & PROTOBUF_C_FIELD_FLAG_ONEOF) != 0) {
+        return *quantifier == field->id;
+    }
+    if (field->type == PROTOBUF_C_TYPE_MESSAGE ||
+        (optional && field->type == PROTOBUF_C_TYPE_STRING)) {
+        return *(void *const *)member(m, field->offset) != NULL;
+    }
+    return !optional || *quantifier != 0;
+}
+
+static size_t put_pairs(struct writer *w, const ProtobufCMessage *m)
+{
+    size_t count = 0;
+
+    for (unsigned i = 0; i < m->descriptor->n_fields; i++) {
+        Field *field = &m->descriptor->fields[i];
+
+        if (!is_set(m, field)) {
+            continue;
+        }
+        ht_term_atom(w->t, field->name);
+        if (field->label == PROTOBUF_C_LABEL_REPEATED) {
+            put_repeated(w, m, field);
+        } else {
+            put_value(w, field, member(m, field->offset), 0);
+        }
+        count++;
+    }
+    return count;
+}
+
+/* False for an actor that has no pid: that of another Hardtack node. */
+static bool put_pid(struct writer *w, const Hardtack__Ref *m)
+{
+    ht_ref ref;
+
+    if (w->node == NULL || m->instance.len != 16 ||
+        hti_rt_ref_in(w->node, m->instance.data, m->pid, &ref) != HT_OK) {
+        return false;
+    }
+    ht_term_ref(w->t, w->node, ref);
+    if (w->t->err != HT_EINVAL) {
+        return true;
+    }
+    w->t->err = HT_OK;
+    return false;
+}
+
+static void put_message(struct writer *w, const ProtobufCMessage *m)
+{
+    size_t head = w->t->len;
+
+    if (w->depth >= HT_TERM_DEPTH_MAX) {
+        hti_term_fail(w->t, HT_EINVAL);
+    }
+    if (w->t->err != HT_OK || (m != NULL && hti_is_ref(m->descriptor) &&
+                               put_pid(w, (const void *)m))) {
+        return;
+    }
+    ht_term_map(w->t, 0);
+    w->depth++;
+    hti_term_recount(w->t, head, m != NULL ? put_pairs(w, m) : 0);
+    w->depth--;
+}
+
+void hti_term_message(ht_term *t, ht_node *node, const ProtobufCMessage *m)
+{
+    put_message(&(struct writer){t, node, 0}, m);
+}
+
+void hti_term_ok_message(ht_term *t, ht_node *node, const ProtobufCMessage *m)
+{
+    if (m->descriptor->n_fields == 0) {
+        ht_term_atom(t, "ok");
+        return;
+    }
+    ht_term_tuple(t, 2);
+    ht_term_atom(t, "ok");
+    hti_term_message(t, node, m);
+}
