@@ -110,6 +110,12 @@ PG_OBJS   := $(patsubst %.c,$(BUILD)/%.o,$(wildcard addons/postgres/*.c))
 PG_A      := $(BUILD)/libhardtack-postgres.a
 PG_SO     := $(BUILD)/libhardtack-postgres.so.$(VERSION)
 
+# The simulator needs the inside of the libraries, so the test library contains them.
+SIM_OBJS := $(patsubst %.c,$(BUILD)/%.o,$(wildcard sim/*.c))
+TEST_A   := $(BUILD)/libhardtack-test.a
+# What our own tests of simulated nodes link.
+SIM      := $(SIM_OBJS) $(patsubst %.c,$(BUILD)/%.o,$(wildcard tests/sim/sim*.c)) $(ENTITY_A) $(RAFT_A)
+
 # Each before those that it needs.
 ARCHIVES := $(PG_A) $(ENTITY_A) $(GW_A) $(RAFT_A) $(LIB_A)
 SHARED   := $(ARCHIVES:.a=.so.$(VERSION))
@@ -121,8 +127,9 @@ CLI_SRCS := $(wildcard cli/*.c)
 CLI_OBJS := $(CLI_SRCS:%.c=$(BUILD)/%.o) $(JSON_OBJS) $(PB_KV:.c=.o)
 CLI_BIN  := $(BUILD)/bin/hardtack
 
-# One program a file in examples/*/; shared objects are *_plugin.c.
-EX_SRCS    := $(filter-out %_plugin.c,$(wildcard examples/*/*.c))
+# One program a file in examples/*/; shared objects are *_plugin.c, and tests test_*.c.
+EX_TESTS   := $(patsubst %.c,$(BUILD)/%,$(wildcard examples/*/test_*.c))
+EX_SRCS    := $(filter-out %_plugin.c $(EX_TESTS:$(BUILD)/%=%.c),$(wildcard examples/*/*.c))
 EX_BINS    := $(EX_SRCS:%.c=$(BUILD)/%)
 PLUGINS    := $(patsubst %.c,$(BUILD)/%.so,$(wildcard examples/*/*_plugin.c tests/system/*_plugin.c))
 BENCH_BINS := $(patsubst %.c,$(BUILD)/%,$(wildcard bench/*.c))
@@ -138,15 +145,15 @@ TOOLS     := $(patsubst %.c,$(BUILD)/%,$(wildcard tests/interop/cpeer.c tests/sy
 FUZZERS   := $(patsubst tests/fuzz/%.c,build/fuzz/%,$(wildcard tests/fuzz/fuzz_*.c))
 FILES      = $(shell git ls-files '*.[ch]' '*.cc')
 
-all: $(ARCHIVES) $(SHARED) $(CLI_BIN) $(EX_BINS) $(PLUGINS) ## build library, program and examples
+all: $(ARCHIVES) $(TEST_A) $(SHARED) $(CLI_BIN) $(EX_BINS) $(PLUGINS) ## build library, program and examples
 	@:
 
-tests: all $(TESTS) $(CXX_TESTS) $(SH_TESTS) $(TOOLS) $(addprefix $(BUILD)/bench/,link local mesh gateway) ## build the tests
+tests: all $(TESTS) $(EX_TESTS) $(CXX_TESTS) $(SH_TESTS) $(TOOLS) $(addprefix $(BUILD)/bench/,link local mesh gateway) ## build the tests
 	@:
 
 test: setup ## install what is needed, build, run the tests
 	$(Q)$(MAKE) --no-print-directory -j$$(nproc) tests
-	$(Q)scripts/run-tests $(BUILD) $(patsubst $(BUILD)/%,%,$(TESTS) $(CXX_TESTS) $(SH_TESTS))
+	$(Q)scripts/run-tests $(BUILD) $(patsubst $(BUILD)/%,%,$(TESTS) $(EX_TESTS) $(CXX_TESTS) $(SH_TESTS))
 
 demo: setup ## install what is needed, build, show three nodes at work
 	$(Q)$(MAKE) --no-print-directory -j$$(nproc) all
@@ -225,7 +232,7 @@ symbols: $(ARCHIVES) $(SHARED) ## only ht_ symbols are exported
 	$(Q)! nm -D --undefined-only $(SHARED) | awk '{print $$2}' | grep -e '^hti_' -e '^gw_' -e '^raft_'
 
 # Without the examples and their tools.
-installed: $(ARCHIVES) $(SHARED) $(CLI_BIN) $(BUILD)/examples/calculator/calculator_plugin.so
+installed: $(ARCHIVES) $(TEST_A) $(SHARED) $(CLI_BIN) $(BUILD)/examples/calculator/calculator_plugin.so
 	@:
 
 install: installed ## into DESTDIR/PREFIX
@@ -284,6 +291,11 @@ $(ENTITY_SO): $(ENTITY_OBJS) $(ENTITY_MORE) $(RAFT_SO) $(LIB_SO) node/libhardtac
 	$(Q)ln -sf $(@F) $(BUILD)/libhardtack-entity.so.$(SOVER)
 	$(Q)ln -sf $(@F) $(BUILD)/libhardtack-entity.so
 
+# One object, so that a program gets all of it or nothing, and no half from a shared library.
+$(TEST_A): $(SIM_OBJS) $(ENTITY_OBJS) $(RAFT_OBJS) $(RAFT_LIB) $(LIB_OBJS)
+	$(Q)$(CROSS)ld -r -o $(@:.a=.o) $^ && $(CROSS)objcopy --wildcard --keep-global-symbol='ht_*' $(@:.a=.o)
+	$(Q)rm -f $@ && $(AR) rcs $@ $(@:.a=.o) && rm $(@:.a=.o)
+
 $(PG_A): $(PG_OBJS)
 	$(Q)rm -f $@ && $(AR) rcs $@ $^
 
@@ -305,6 +317,11 @@ folder_sources = $(patsubst %.c,$(BUILD)/%.o,$(filter-out $(1)test_%,$(wildcard 
 # An example links every .proto of its folder.
 $(EX_BINS): $(BUILD)/%: $(BUILD)/%.o $$(call folder_protos,$$(dir $$*)) $(LIB_A)
 	$(Q)$(CC) $(SAN) $(LDFLAGS) -o $@ $(LINKED) $(LIBS)
+
+# Its test gets what a user has: the public headers, and the test library.
+$(EX_TESTS:=.o): private ROOT =
+$(EX_TESTS): $(BUILD)/%: $(BUILD)/%.o $$(call folder_protos,$$(dir $$*)) $(TEST_A)
+	$(Q)$(CC) $(SAN) $(LDFLAGS) -o $@ $(filter %.o,$^) $(TEST_A) $(RAFT_LIBS) $(LIBS)
 
 $(filter $(BUILD)/examples/kv/%,$(EX_BINS)): $(RAFT_A)
 $(filter $(BUILD)/examples/cart/%,$(EX_BINS)): $(ENTITY_A) $(RAFT_A)
@@ -335,12 +352,11 @@ $(filter $(BUILD)/tests/cli/%,$(TESTS)): $(filter-out %/main.o,$(CLI_OBJS))
 # The gateway's parts.
 $(filter $(BUILD)/tests/cli/% $(BUILD)/tests/gateway/% $(BUILD)/tests/view/%,$(TESTS)): $(GW_A)
 
-$(filter $(BUILD)/tests/cli/% $(BUILD)/tests/raft/% $(BUILD)/tests/kv/% $(BUILD)/tests/sim/%,$(TESTS)): $(RAFT_A)
-$(filter $(BUILD)/tests/cli/% $(BUILD)/tests/entity/%,$(TESTS)): $(ENTITY_A) $(RAFT_A)
+$(filter $(BUILD)/tests/cli/% $(BUILD)/tests/raft/% $(BUILD)/tests/kv/%,$(TESTS)): $(RAFT_A)
+$(filter $(BUILD)/tests/cli/%,$(TESTS)): $(ENTITY_A) $(RAFT_A)
 $(filter $(BUILD)/tests/storage/%,$(TESTS)): $(PG_A) $(ENTITY_A) $(RAFT_A) $(BUILD)/tests/kv/cluster.o
 
-# Entities are tested on simulated nodes.
-$(filter $(BUILD)/tests/entity/%,$(TESTS)): $(patsubst %.c,$(BUILD)/%.o,$(wildcard tests/sim/sim*.c))
+$(filter $(BUILD)/tests/sim/% $(BUILD)/tests/entity/%,$(TESTS)): $(SIM)
 $(BUILD)/tests/entity/test_threads: $(BUILD)/tests/kv/cluster.o
 
 $(CXX_TESTS): $(BUILD)/%: %.cc $(LIB_A)

@@ -70,7 +70,9 @@ ht_err hti_server_wait(struct hti_server *server,
     }
     if (hti_server_is_simulated(server)) {
         return server->platform.host->wait(server->platform.arg, is, arg,
-                                           timeout_ms);
+                                           timeout_ms)
+                   ? HT_OK
+                   : HT_ETIMEDOUT;
     }
     if (server->settings->c.single_threaded) {
         return wait_single(server, is, arg, until_ms) ? HT_OK : HT_ETIMEDOUT;

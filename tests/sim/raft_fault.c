@@ -206,7 +206,7 @@ static void crash(struct rsim *sim, unsigned i)
     }
     if (rsim_random(sim, 3) == 0) {
         /* In the middle of an operation. */
-        rdisk_die_after(m->disk, 1 + (unsigned)rsim_random(sim, 30));
+        sim_disk_die_after(m->disk, 1 + (unsigned)rsim_random(sim, 30));
         return;
     }
     rsim_crash_member(sim, i, rsim_random(sim, 2) == 0);
@@ -229,9 +229,9 @@ static void damage(struct rsim *sim, unsigned i)
     if (rsim_random(sim, 2) == 0) {
         if (!m->meta_hit) {
             m->meta_hit = true;
-            (void)rdisk_flip(m->disk, "meta",
-                             rsim_random(sim, 2) * 4096 + rsim_random(sim, 64),
-                             bit);
+            (void)sim_disk_flip(
+                m->disk, "meta",
+                rsim_random(sim, 2) * 4096 + rsim_random(sim, 64), bit);
             rsim_note(sim, "%u: meta damaged", i);
         }
         return;
@@ -239,12 +239,12 @@ static void damage(struct rsim *sim, unsigned i)
     /* The first record of the oldest file, if it is not the last of all. */
     m->flip_at = 64 + 25;
     if (rsim_log_has_more(m) &&
-        rdisk_flip(m->disk, m->flip_name, m->flip_at, 3)) {
+        sim_disk_flip(m->disk, m->flip_name, m->flip_at, 3)) {
         m->damaged = true;
         rsim_note(sim, "%u: log damaged", i);
         rsim_start_member(sim, i);
         m->damaged = false;
-        (void)rdisk_flip(m->disk, m->flip_name, m->flip_at, 3);
+        (void)sim_disk_flip(m->disk, m->flip_name, m->flip_at, 3);
     }
 }
 
@@ -261,7 +261,7 @@ static void wipe(struct rsim *sim)
     sim->wipe = 0;
     rsim_note(sim, "%u gets a new disk", i);
     rsim_crash_member(sim, i, false);
-    rdisk_wipe(m->disk);
+    sim_disk_wipe(m->disk);
     rsim_start_member(sim, i);
 }
 
@@ -275,17 +275,17 @@ static void disk_trouble(struct rsim *sim, unsigned i)
         m->slow = !m->slow;
         break;
     case 1:
-        rdisk_full(m->disk, true);
+        sim_disk_full(m->disk, true);
         break;
     case 2:
-        rdisk_full(m->disk, false);
+        sim_disk_full(m->disk, false);
         break;
     case 3:
         m->hung_until_us = sim->now_us + rsim_random(sim, 3000000);
         break;
     default:
         if (m->core != NULL && rsim_random(sim, 3) == 0) {
-            rdisk_fail_sync(m->disk, rsim_random(sim, 2) == 0);
+            sim_disk_fail_sync(m->disk, rsim_random(sim, 2) == 0);
         }
         break;
     }
@@ -388,7 +388,7 @@ void rsim_heal(struct rsim *sim)
         m->slow = false;
         m->paused_until_us = 0;
         m->hung_until_us = 0;
-        rdisk_calm(m->disk);
+        sim_disk_calm(m->disk);
         rsim_start_member(sim, i);
     }
 }

@@ -3,7 +3,7 @@
 #ifndef TESTS_SIM_RAFT_INTERNAL_H
 #define TESTS_SIM_RAFT_INTERNAL_H
 
-#include "tests/sim/raft_disk.h"
+#include "sim/disk.h"
 #include "tests/sim/raft_sim.h"
 
 enum rsim_kind {
@@ -35,7 +35,7 @@ struct rsim_member {
     unsigned number;
     unsigned life; /* 0: never started */
     char name[32];
-    struct rdisk *disk;
+    struct sim_disk *disk;
     struct hts_disk as_disk;
     struct hts_store *store;
     struct hts_core *core; /* NULL: it is not running */

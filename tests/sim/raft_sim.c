@@ -304,12 +304,12 @@ void rsim_after(struct rsim *sim, struct rsim_member *m, ht_err err)
     uint64_t due;
 
     if (err != HT_OK) {
-        if (!rdisk_died(m->disk) && !rdisk_forgot(m->disk)) {
+        if (!sim_disk_died(m->disk) && !sim_disk_forgot(m->disk)) {
             rsim_breach(sim, "%u failed: %s: %s", m->number, ht_errname(err),
                         hts_core_failure(m->core));
         }
         rsim_note(sim, "%u died: %s", m->number, hts_core_failure(m->core));
-        rsim_crash_member(sim, m->number, rdisk_died(m->disk));
+        rsim_crash_member(sim, m->number, sim_disk_died(m->disk));
         return;
     }
     rsim_check(sim, m);
@@ -349,9 +349,9 @@ void rsim_crash_member(struct rsim *sim, unsigned i, bool power)
     rsim_note(sim, "%u crashes%s", i, power ? ", with its disk" : "");
     down(m);
     if (power) {
-        rdisk_crash(m->disk);
+        sim_disk_crash(m->disk);
     } else {
-        rdisk_close_all(m->disk);
+        sim_disk_close_all(m->disk);
     }
 }
 
@@ -397,23 +397,23 @@ void rsim_start_member(struct rsim *sim, unsigned i)
     m->life++;
     config.seed = (unsigned)rsim_random(sim, UINT32_MAX);
     err = open_member(sim, m, &boot);
-    if (m->damaged && !rdisk_died(m->disk) && !rdisk_forgot(m->disk)) {
+    if (m->damaged && !sim_disk_died(m->disk) && !sim_disk_forgot(m->disk)) {
         if (err != HT_ECORRUPT) {
             rsim_breach(sim, "%u started with a damaged log (%s)", i,
                         ht_errname(err));
         }
         rsim_note(sim, "%u refuses: %s", i, hts_disk_words(err));
-        rdisk_close_all(m->disk);
+        sim_disk_close_all(m->disk);
         return;
     }
-    if (err != HT_OK && rdisk_forgot(m->disk)) {
+    if (err != HT_OK && sim_disk_forgot(m->disk)) {
         rsim_note(sim, "%u cannot start yet: %s", i, ht_errname(err));
-        rdisk_close_all(m->disk);
+        sim_disk_close_all(m->disk);
         return;
     }
-    if (err == HT_ENOSPC || (err != HT_OK && rdisk_died(m->disk))) {
+    if (err == HT_ENOSPC || (err != HT_OK && sim_disk_died(m->disk))) {
         rsim_note(sim, "%u cannot start: %s", i, ht_errname(err));
-        rdisk_crash(m->disk);
+        sim_disk_crash(m->disk);
         return;
     }
     if (err != HT_OK) {
@@ -713,8 +713,8 @@ struct rsim *rsim_new(const struct rsim_options *options)
         m->sim = sim;
         m->number = i;
         snprintf(m->name, sizeof(m->name), "m%u@sim", i);
-        m->disk = rdisk_new(options->seed * 31 + i);
-        m->as_disk = rdisk_as_disk(m->disk);
+        m->disk = sim_disk_new(options->seed * 31 + i);
+        m->as_disk = sim_disk_files(m->disk);
         STAILQ_INIT(&m->log_jobs);
         STAILQ_INIT(&m->file_jobs);
         rsim_start_member(sim, i);
@@ -732,7 +732,7 @@ void rsim_free(struct rsim *sim)
             down(&sim->members[i]);
         }
         rsim_check_down(&sim->members[i]);
-        rdisk_free(sim->members[i].disk);
+        sim_disk_free(sim->members[i].disk);
     }
     while (sim->heap_count > 0) {
         free(pop(sim).data);

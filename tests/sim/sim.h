@@ -1,55 +1,22 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* sim.h - whole clusters in one thread, on simulated time and a simulated
- * network, from one seed.
- *
- * Every node has a real runtime, and a real cluster layer with its sessions.
- * Simulated are the clock, random numbers, and the streams, which deliver late,
- * split anywhere, fall silent, or are refused.  The same seed always gives the
- * same run: sim_signature() is a hash over everything that happened, and a test
- * compares it. */
+/* sim.h - simulated clusters (sim/sim.h) whose nodes are of mixed releases and
+ * run a workload: actors that begin, end, call, cast and monitor. */
 #ifndef TESTS_SIM_SIM_H
 #define TESTS_SIM_SIM_H
 
-#include "cluster/cluster.h"
-
-#define SIM_NODES_MAX   32
-#define SIM_CLIENTS_MAX 2
-
-struct sim_options {
-    uint64_t seed;
-    unsigned nodes;  /* 0: 2 to 8, from the seed */
-    unsigned faults; /* how many; 0: from the seed */
-    bool trace;      /* print every event */
-    /* Nothing but cuts between nodes of this release will happen, which nobody
-     * may notice. */
-    bool only_cuts;
-    /* For large clusters: the network goes in steps of this length, which is
-     * also the latency, and bytes are not split.  Pauses between dials are the
-     * default ones, and lists are complete. */
-    unsigned step_ms;
-};
-
-struct sim;
+#include "sim/sim.h"
 
 struct sim *sim_new(const struct sim_options *options);
 /* Ends all nodes first. */
 void sim_free(struct sim *sim);
 
-/* Lets that much time pass. */
-void sim_run(struct sim *sim, uint64_t for_ms);
-/* The same, until each pair has a ready link; false: not within that time. */
-bool sim_until_meshed(struct sim *sim, uint64_t within_ms);
-uint64_t sim_now(const struct sim *sim);
-unsigned sim_nodes(const struct sim *sim);
-
 /* Faults, and how to end them. */
-/* Without closing its connections. */
+/* It is killed, or loses power. */
 void sim_crash(struct sim *sim, unsigned node);
 void sim_restart(struct sim *sim, unsigned node); /* a new incarnation */
 /* A drain says that the node leaves, and refuses new actors for a while; then
  * the actors end and the links close. */
 void sim_drain(struct sim *sim, unsigned node);
-void sim_stop(struct sim *sim, unsigned node);
 /* A hidden client connects, does what nodes do, and leaves. */
 void sim_client(struct sim *sim);
 /* The node stands still for that time, and its input waits. */
@@ -57,7 +24,6 @@ void sim_freeze(struct sim *sim, unsigned node, uint64_t for_ms);
 void sim_cut(struct sim *sim); /* a random connection */
 /* The same, but without an end of the stream. */
 void sim_silence(struct sim *sim);
-void sim_partition(struct sim *sim, unsigned a, unsigned b, bool on);
 void sim_heal(struct sim *sim); /* ends all faults, and restarts nodes */
 /* One random action on a random node: spawn, end, join, leave, call, cast,
  * monitor, dial. */
@@ -73,8 +39,17 @@ bool sim_check_settled(struct sim *sim);
  * connects to it again after a cut. */
 bool sim_check_leaving(struct sim *sim);
 bool sim_check_always(struct sim *sim);
-uint64_t sim_signature(const struct sim *sim);
-/* Connects every node to every other, some in both directions. */
-void sim_connect_all(struct sim *sim);
+
+/* The command line of a program that runs seeds:
+ *
+ *   PROGRAM                 what `make test` runs: sim_has_seeds() is false
+ *   PROGRAM FROM COUNT      that many seeds; prints `N passed, N failed`
+ *   PROGRAM --trace SEED    one, with what happens; so does HT_SIM_SEED=SEED
+ *
+ * sum_up may be NULL, or prints totals.  Returns the exit status. */
+bool sim_has_seeds(int argc);
+int sim_main(char **argv,
+             bool (*run)(uint64_t seed, bool trace),
+             void (*sum_up)(void));
 
 #endif /* TESTS_SIM_SIM_H */

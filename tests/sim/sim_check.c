@@ -166,30 +166,6 @@ static void check_name(struct sim *sim, const char *name)
     }
 }
 
-static void count_links(const ht_peer_info *info, void *arg)
-{
-    unsigned *ready = arg;
-
-    if (strcmp(info->state, "ready") == 0) {
-        (*ready)++;
-    }
-}
-
-bool sim_until_meshed(struct sim *sim, uint64_t within_ms)
-{
-    uint64_t end_ms = sim->now_ms + within_ms;
-    unsigned all = sim->nodes_count * (sim->nodes_count - 1), ready = 0;
-
-    while (ready != all && sim->now_ms < end_ms) {
-        sim_run(sim, 50);
-        ready = 0;
-        for (unsigned i = 0; i < sim->nodes_count; i++) {
-            ht_peer_each(sim->nodes[i].node, count_links, &ready);
-        }
-    }
-    return ready == all;
-}
-
 bool sim_check_always(struct sim *sim)
 {
     return sim->violations == 0;
@@ -207,14 +183,14 @@ bool sim_check_settled(struct sim *sim)
         list_groups(n, &mine);
         (void)same(sim, n, &first, &mine);
         free_listing(&mine);
-        ht_peer_each(n->node, count_links, &ready);
+        ready = sim_ready_links(n);
         if (ready != sim->nodes_count - 1) {
             sim_violation(sim, "%s has %u ready links", n->name, ready);
         }
-        if (n->calls_started != n->calls_ended) {
+        if (sim_books(n)->calls_started != sim_books(n)->calls_ended) {
             sim_violation(sim, "%s: %llu calls started, %llu ended", n->name,
-                          (unsigned long long)n->calls_started,
-                          (unsigned long long)n->calls_ended);
+                          (unsigned long long)sim_books(n)->calls_started,
+                          (unsigned long long)sim_books(n)->calls_ended);
         }
         sim_work_check(n);
     }
@@ -283,14 +259,9 @@ bool sim_check_leaving(struct sim *sim)
             sim_violation(sim, "key %u %s", key, was_there ? "stays" : "moves");
         }
     }
-    ht_peer_each(last->node, count_links, &ready);
+    ready = sim_ready_links(last);
     if (ready != 0) {
         sim_violation(sim, "%s has left, and has %u links", last->name, ready);
     }
     return sim->violations == 0;
-}
-
-uint64_t sim_signature(const struct sim *sim)
-{
-    return sim->signature;
 }

@@ -156,7 +156,7 @@ static void spawn_worker(struct sim_node *n)
 
 static void check_alone(struct sim_node *n)
 {
-    if (n->computes) {
+    if (sim_books(n)->computes) {
         sim_violation(n->sim, "%s: an actor runs beside itself", n->name);
     }
 }
@@ -167,7 +167,7 @@ static void client_replied(ht_actor *self, const ht_reply *reply, void *arg)
 
     (void)self;
     check_alone(n);
-    n->calls_ended++;
+    sim_books(n)->calls_ended++;
     if (n->sim->options.only_cuts && reply->err == HT_ENODEDOWN) {
         sim_violation(n->sim, "%s: a cut ends a call", n->name);
     }
@@ -194,7 +194,7 @@ static void client_call(ht_actor *self, struct sim_node *n)
                       sim_below(n->sim, sizeof(payload)),
                       200 + sim_below(n->sim, 3000), client_replied, n,
                       NULL) == HT_OK) {
-        n->calls_started++;
+        sim_books(n)->calls_started++;
     }
 }
 
@@ -235,7 +235,7 @@ static void start_timer(ht_actor *self, struct sim_node *n, uint32_t ms)
     ht_timer_id timer;
 
     if (ht_timer_start(self, ms, 0, NULL, &timer) == HT_OK) {
-        n->timers_started++;
+        sim_books(n)->timers_started++;
     }
 }
 
@@ -247,18 +247,18 @@ static void client_compute(ht_actor *self, struct sim_node *n)
         .behavior = &ticking, .arg = &ticker, .local_only = true};
     ht_ref ref;
 
-    if (n->sim->computing == COMPUTING_MAX ||
+    if (sim_work(n->sim)->computing == COMPUTING_MAX ||
         ht_spawn(n->node, &spec, &ref) != HT_OK) {
         return;
     }
     sim_note(n->sim, "%s > computes", n->name);
     start_timer(self, n, ticker.ms);
-    n->sim->computing++;
-    n->computes = true;
+    sim_work(n->sim)->computing++;
+    sim_books(n)->computes = true;
     hti_sched_lose(n->node);
     sim_run(n->sim, (uint64_t)TICKS * ticker.ms);
-    n->computes = false;
-    n->sim->computing--;
+    sim_books(n)->computes = false;
+    sim_work(n->sim)->computing--;
     if (ticker.ticks != TICKS) {
         sim_violation(n->sim, "%s: %u ticks of %d while an actor computes",
                       n->name, ticker.ticks, TICKS);
@@ -274,18 +274,20 @@ static void client_compute(ht_actor *self, struct sim_node *n)
  * an error. */
 static void book_monitor(struct sim_node *n, uint64_t id, ht_ref ref)
 {
-    n->monitors[n->monitors_count++] = (struct sim_monitor){id, ref};
+    sim_books(n)->monitors[sim_books(n)->monitors_count++] =
+        (struct sim_monitor){id, ref};
 }
 
 static void book_down(struct sim_node *n, uint64_t id, ht_ref ref)
 {
-    for (size_t i = 0; i < n->monitors_count; i++) {
-        if (n->monitors[i].id == id) {
-            if (!ht_ref_equal(n->monitors[i].ref, ref)) {
+    for (size_t i = 0; i < sim_books(n)->monitors_count; i++) {
+        if (sim_books(n)->monitors[i].id == id) {
+            if (!ht_ref_equal(sim_books(n)->monitors[i].ref, ref)) {
                 sim_violation(n->sim, "%s: a monitor fires for another actor",
                               n->name);
             }
-            n->monitors[i] = n->monitors[--n->monitors_count];
+            sim_books(n)->monitors[i] =
+                sim_books(n)->monitors[--sim_books(n)->monitors_count];
             return;
         }
     }
@@ -296,19 +298,20 @@ static void book_down(struct sim_node *n, uint64_t id, ht_ref ref)
 /* Asking again for the same target, before an answer, counts once. */
 static void book_wait(struct sim_node *n, ht_ref ref)
 {
-    for (size_t i = 0; i < n->waits_count; i++) {
-        if (ht_ref_equal(n->waits[i], ref)) {
+    for (size_t i = 0; i < sim_books(n)->waits_count; i++) {
+        if (ht_ref_equal(sim_books(n)->waits[i], ref)) {
             return;
         }
     }
-    n->waits[n->waits_count++] = ref;
+    sim_books(n)->waits[sim_books(n)->waits_count++] = ref;
 }
 
 static void book_writable(struct sim_node *n, ht_ref ref)
 {
-    for (size_t i = 0; i < n->waits_count; i++) {
-        if (ht_ref_equal(n->waits[i], ref)) {
-            n->waits[i] = n->waits[--n->waits_count];
+    for (size_t i = 0; i < sim_books(n)->waits_count; i++) {
+        if (ht_ref_equal(sim_books(n)->waits[i], ref)) {
+            sim_books(n)->waits[i] =
+                sim_books(n)->waits[--sim_books(n)->waits_count];
             return;
         }
     }
@@ -332,19 +335,19 @@ static bool is_alive(struct sim_node *n, ht_ref ref)
 
 void sim_work_check(struct sim_node *n)
 {
-    if (n->timers_started != n->timers_fired) {
+    if (sim_books(n)->timers_started != sim_books(n)->timers_fired) {
         sim_violation(n->sim, "%s: %llu timers started, %llu fired", n->name,
-                      (unsigned long long)n->timers_started,
-                      (unsigned long long)n->timers_fired);
+                      (unsigned long long)sim_books(n)->timers_started,
+                      (unsigned long long)sim_books(n)->timers_fired);
     }
-    if (n->waits_count != 0) {
+    if (sim_books(n)->waits_count != 0) {
         sim_violation(n->sim, "%s was refused and never told to go on",
                       n->name);
     }
-    for (size_t i = 0; i < n->monitors_count; i++) {
-        if (!is_alive(n, n->monitors[i].ref)) {
+    for (size_t i = 0; i < sim_books(n)->monitors_count; i++) {
+        if (!is_alive(n, sim_books(n)->monitors[i].ref)) {
             sim_violation(n->sim, "%s: monitor %llu never fired", n->name,
-                          (unsigned long long)n->monitors[i].id);
+                          (unsigned long long)sim_books(n)->monitors[i].id);
         }
     }
 }
@@ -373,13 +376,13 @@ static void client_cast(ht_actor *self, struct sim_node *n)
     assert(payload != NULL);
     for (unsigned i = sim_below(n->sim, 8) + 1; i > 0; i--) {
         struct sim_last_cast *last =
-            &n->last_casts[(to.node * 8 + to.pid) % SIM_TARGETS_MAX];
+            &sim_books(n)->last_casts[(to.node * 8 + to.pid) % SIM_TARGETS_MAX];
 
         m.after = ht_ref_equal(last->to, to) ? last->seq : 0;
-        m.seq = ++n->casts;
+        m.seq = ++sim_books(n)->casts;
         memcpy(payload, &m, sizeof(m));
         ht_err err = ht_cast(n->node, to, "number", payload, len);
-        if (err == HT_EBUSY && n->waits_count < SIM_WAITS_MAX &&
+        if (err == HT_EBUSY && sim_books(n)->waits_count < SIM_WAITS_MAX &&
             ht_notify_writable(self, to) == HT_OK) {
             book_wait(n, to);
         }
@@ -405,7 +408,7 @@ static ht_err client_handle(ht_actor *self, const ht_msg *msg, ht_call call)
     } else if (strcmp(what, "monitor") == 0) {
         ht_monitor_id monitor;
         ht_ref to;
-        if (n->monitors_count < SIM_MONITORS_MAX && pick(n, &to)) {
+        if (sim_books(n)->monitors_count < SIM_MONITORS_MAX && pick(n, &to)) {
             if (ht_monitor(self, to, &monitor) == HT_OK) {
                 book_monitor(n, monitor.id, to);
             } else {
@@ -429,7 +432,7 @@ static ht_err client_event(ht_actor *self, const ht_event *event)
 
     check_alone(n);
     if (event->kind == HT_EVENT_TIMER) {
-        n->timers_fired++;
+        sim_books(n)->timers_fired++;
     } else if (event->kind == HT_EVENT_DOWN) {
         sim_note(n->sim, "%s > down %s", n->name,
                  ht_exit_name(event->u.down.why.kind));
@@ -461,7 +464,7 @@ void sim_work_start(struct sim_node *n)
 {
     ht_actor_spec spec = {.behavior = &client, .arg = n, .name = "client"};
 
-    if (ht_spawn(n->node, &spec, &n->client) != HT_OK) {
+    if (ht_spawn(n->node, &spec, &sim_books(n)->client) != HT_OK) {
         sim_violation(n->sim, "%s: no client", n->name);
     }
     for (unsigned i = n->hidden ? 0 : sim_below(n->sim, 4); i > 0; i--) {
@@ -499,7 +502,7 @@ void sim_work_act(struct sim_node *n)
     unsigned what = sim_below(n->sim, 21);
     /* More workers begin than end, which would slow a long run down. */
     bool has_enough =
-        n->sim->sick != NULL &&
+        sim_work(n->sim)->sick != NULL &&
         ht_group_local_members(n->node, NULL, "group0", NULL, 0) > 1;
 
     if (what < 3 && !n->hidden && !n->draining && !has_enough) {
@@ -512,6 +515,6 @@ void sim_work_act(struct sim_node *n)
                      : what < 19 ? 2
                      : what < 20 ? 3
                                  : 4;
-        (void)!ht_cast(n->node, n->client, orders[i], NULL, 0);
+        (void)!ht_cast(n->node, sim_books(n)->client, orders[i], NULL, 0);
     }
 }

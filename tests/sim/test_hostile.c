@@ -12,7 +12,7 @@
 #include "tests/lib/check.h"
 
 #include "addons/store/raft/core_internal.h"
-#include "tests/sim/raft_disk.h"
+#include "sim/disk.h"
 
 #define OWN   1u
 #define GROUP 77u
@@ -26,7 +26,7 @@
 struct victim {
     uint64_t seed;
     uint64_t random;
-    struct rdisk *rdisk;
+    struct sim_disk *simulated;
     struct hts_disk disk;
     struct hts_store *store;
     struct hts_core *core;
@@ -312,8 +312,8 @@ static struct hti_bytes some_entries(struct victim *v, struct hts_wire *wire)
 /* A file as a leader would send it. */
 static struct hti_bytes some_snapshot(struct victim *v, uint64_t index)
 {
-    struct rdisk *rdisk = rdisk_new(1);
-    struct hts_disk disk = rdisk_as_disk(rdisk);
+    struct sim_disk *simulated = sim_disk_new(1);
+    struct hts_disk disk = sim_disk_files(simulated);
     struct hti_bytes conf = some_conf(v);
     struct hts_snap_info info = {
         .index = index,
@@ -335,7 +335,7 @@ static struct hti_bytes some_snapshot(struct victim *v, uint64_t index)
     CHECK(disk.ops->pread(disk.arg, fd, hti_bytes_add(&bytes, (size_t)size),
                           (size_t)size, 0) == (ssize_t)size);
     disk.ops->close(disk.arg, fd);
-    rdisk_free(rdisk);
+    sim_disk_free(simulated);
     hti_bytes_fini(&conf);
     return bytes;
 }
@@ -563,9 +563,9 @@ static void step(struct victim *v)
 
         down(v);
         if (power) {
-            rdisk_crash(v->rdisk);
+            sim_disk_crash(v->simulated);
         } else {
-            rdisk_close_all(v->rdisk);
+            sim_disk_close_all(v->simulated);
         }
         up(v);
     }
@@ -575,8 +575,8 @@ static void run_seed(uint64_t seed)
 {
     struct victim v = {.seed = seed, .random = seed * 2654435761u + 1};
 
-    v.rdisk = rdisk_new(seed);
-    v.disk = rdisk_as_disk(v.rdisk);
+    v.simulated = sim_disk_new(seed);
+    v.disk = sim_disk_files(v.simulated);
     v.bootstrapped = seed % 3 == 0;
     CHECK_OK(hts_store_create(
         &v.disk,
@@ -589,7 +589,7 @@ static void run_seed(uint64_t seed)
     }
     CHECK(hts_core_term(v.core) < UINT32_MAX);
     down(&v);
-    rdisk_free(v.rdisk);
+    sim_disk_free(v.simulated);
 }
 
 static uint64_t first = 1;
@@ -615,8 +615,8 @@ static void test_proposals_are_bounded(void **state)
     unsigned taken = 0;
 
     (void)state;
-    v.rdisk = rdisk_new(1);
-    v.disk = rdisk_as_disk(v.rdisk);
+    v.simulated = sim_disk_new(1);
+    v.disk = sim_disk_files(v.simulated);
     CHECK_OK(hts_store_create(&v.disk,
                               &(struct hts_meta){.id = OWN, .group = GROUP},
                               "n1", FILE_BYTES));
@@ -633,7 +633,7 @@ static void test_proposals_are_bounded(void **state)
     }
     CHECK_OK(hts_core_propose(v.core, when(&v), command, done, &v));
     down(&v);
-    rdisk_free(v.rdisk);
+    sim_disk_free(v.simulated);
     free(bytes);
 }
 
@@ -659,8 +659,8 @@ static void test_time_goes_on(void **state)
     uint64_t now_ms;
 
     (void)state;
-    v.rdisk = rdisk_new(1);
-    v.disk = rdisk_as_disk(v.rdisk);
+    v.simulated = sim_disk_new(1);
+    v.disk = sim_disk_files(v.simulated);
     CHECK_OK(hts_store_create(&v.disk,
                               &(struct hts_meta){.id = OWN, .group = GROUP},
                               "n1", FILE_BYTES));
@@ -673,7 +673,7 @@ static void test_time_goes_on(void **state)
     CHECK(now_ms > 2 * day_ms + 8900 && now_ms <= 2 * day_ms + 9100);
     assert_int_equal(time_of_next(&v, 3 * day_ms), 3 * day_ms);
     down(&v);
-    rdisk_free(v.rdisk);
+    sim_disk_free(v.simulated);
 }
 
 int main(int argc, char **argv)

@@ -26,7 +26,7 @@ static void run_sick(uint64_t seed, bool stands_still)
     }
     sim_connect_all(sim);
     sim_run(sim, 10000);
-    sim->sick = sick;
+    sim_work(sim)->sick = sick;
     sick->is_lossy = !stands_still;
     end_ms = sim_now(sim) + seconds * 1000;
     while (sim_now(sim) < end_ms && sim_check_always(sim)) {
@@ -39,7 +39,7 @@ static void run_sick(uint64_t seed, bool stands_still)
         }
     }
     print_message("%llu s: the sick node lost a link %u times\n",
-                  (unsigned long long)seconds, sick->downs);
+                  (unsigned long long)seconds, sim_books(sick)->downs);
     sim_heal(sim);
     CHECK(sim_until_meshed(sim, 120000));
     CHECK(sim_check_always(sim));

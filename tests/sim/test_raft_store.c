@@ -6,20 +6,20 @@
 #include "addons/store/raft/bytes.h"
 #include "addons/store/raft/log_format.h"
 #include "addons/store/raft/store.h"
-#include "tests/sim/raft_disk.h"
+#include "sim/disk.h"
 
 #define FILE_BYTES 1024u
 #define SLOT_2     4096u /* of the meta file */
 
-static struct rdisk *rdisk;
+static struct sim_disk *simulated;
 static struct hts_disk disk;
 static struct hts_boot boot;
 static struct hts_store *store;
 
 static void begin(uint64_t seed)
 {
-    rdisk = rdisk_new(seed);
-    disk = rdisk_as_disk(rdisk);
+    simulated = sim_disk_new(seed);
+    disk = sim_disk_files(simulated);
     CHECK_OK(hts_store_create(&disk, &(struct hts_meta){.id = 1, .group = 2},
                               "n1", FILE_BYTES));
 }
@@ -39,7 +39,7 @@ static void close_store(void)
 
 static void end(void)
 {
-    rdisk_free(rdisk);
+    sim_disk_free(simulated);
 }
 
 /* Entries from first on, of term 1. */
@@ -135,8 +135,8 @@ static void test_the_received_snapshot_is_missing(void **state)
 static void test_other_files_stay(void **state)
 {
     (void)state;
-    rdisk = rdisk_new(1);
-    disk = rdisk_as_disk(rdisk);
+    simulated = sim_disk_new(1);
+    disk = sim_disk_files(simulated);
     disk.ops->close(disk.arg,
                     disk.ops->open(disk.arg, "creating", HTI_DISK_CREATE));
     disk.ops->close(disk.arg,
@@ -158,14 +158,14 @@ static void test_both_copies_of_the_meta_file(void **state)
     (void)state;
     for (unsigned first = 0; first < 2; first++) {
         begin(1);
-        CHECK(rdisk_flip(rdisk, "meta", first * SLOT_2 + 40, 3));
+        CHECK(sim_disk_flip(simulated, "meta", first * SLOT_2 + 40, 3));
         CHECK_OK(open_store(true)); /* read only */
         close_store();
         CHECK_OK(open_store(false));
         CHECK(boot.meta.id == 1 && boot.meta.group == 2);
         close_store();
-        rdisk_crash(rdisk);
-        CHECK(rdisk_flip(rdisk, "meta", (1 - first) * SLOT_2 + 40, 3));
+        sim_disk_crash(simulated);
+        CHECK(sim_disk_flip(simulated, "meta", (1 - first) * SLOT_2 + 40, 3));
         CHECK_OK(open_store(false));
         CHECK(boot.meta.id == 1 && boot.meta.group == 2);
         close_store();
@@ -185,16 +185,16 @@ static void second_life(uint64_t seed, unsigned operations)
     begin(seed);
     CHECK_OK(open_store(false));
     CHECK_OK(append(2, 5));
-    rdisk_die_after(rdisk, operations);
+    sim_disk_die_after(simulated, operations);
     (void)!append(7, 12);
     close_store();
-    rdisk_close_all(rdisk);
+    sim_disk_close_all(simulated);
 
     CHECK_OK(open_store(false));
     last = boot.cache.first + boot.cache.count - 1;
     CHECK_OK(append(last + 1, 1));
     close_store();
-    rdisk_crash(rdisk);
+    sim_disk_crash(simulated);
 
     CHECK_OK(open_store(false));
     if (boot.cache.first + boot.cache.count - 1 != last + 1) {

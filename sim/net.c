@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* sim_net.c - the simulated network: dials and streams. */
-#include <assert.h>
+#include "sim/net.h"
+
 #include <stdlib.h>
 #include <string.h>
 
 #include "cluster/internal.h"
-#include "tests/sim/sim_internal.h"
+#include "node/server.h"
 
 static bool is_lost(struct sim *sim, unsigned from, unsigned to)
 {
@@ -25,9 +25,8 @@ static void
 io_dial(void *arg, uint64_t dial_id, const struct hti_target *target)
 {
     struct sim_node *n = arg;
-    struct sim_dial *dial = calloc(1, sizeof(*dial));
+    struct sim_dial *dial = sim_need(calloc(1, sizeof(*dial)));
 
-    assert(dial != NULL);
     dial->at_ms = n->sim->now_ms + 1 + sim_below(n->sim, n->sim->latency_ms);
     dial->dial_id = dial_id;
     dial->from = n->index;
@@ -107,10 +106,9 @@ static void
 put(struct sim *sim, struct sim_end *to, const uint8_t *data, size_t len)
 {
     struct sim_chunk *last = TAILQ_LAST(&to->in, sim_chunks);
-    struct sim_chunk *chunk = malloc(sizeof(*chunk) + len);
+    struct sim_chunk *chunk = sim_need(malloc(sizeof(*chunk) + len));
     uint64_t at = sim->now_ms + 1 + sim_below(sim, sim->latency_ms);
 
-    assert(chunk != NULL);
     /* TCP sends a lost packet again, and waits twice as long each time. */
     for (uint64_t wait_ms = 200;
          wait_ms < 60000 && is_lost(sim, other(to)->node, to->node);
@@ -303,14 +301,14 @@ static void dialled(struct sim *sim, struct sim_dial *dial)
                                 "no answer");
         return;
     }
-    if (dial->to == SIM_NOBODY || sim->nodes[dial->to].node == NULL) {
+    if (dial->to == SIM_NOBODY || sim->nodes[dial->to].node == NULL ||
+        hti_server_of(sim->nodes[dial->to].node)->stopped_listening) {
         hti_cluster_dial_refused(from->cluster, dial->dial_id);
         hti_cluster_dial_failed(from->cluster, dial->dial_id, HT_ENOCONN,
                                 "refused");
         return;
     }
-    conn = calloc(1, sizeof(*conn));
-    assert(conn != NULL);
+    conn = sim_need(calloc(1, sizeof(*conn)));
     conn->id = ++sim->next_conn;
     for (unsigned i = 0; i < 2; i++) {
         conn->end[i].conn = conn;
@@ -354,6 +352,16 @@ static uint64_t end_next(const struct sim *sim, const struct sim_end *end)
                : next;
 }
 
+/* When both ends of a dial are running again. */
+static uint64_t dial_thaws(const struct sim *sim, const struct sim_dial *dial)
+{
+    uint64_t from_ms = sim->nodes[dial->from].frozen_ms;
+    uint64_t to_ms =
+        dial->to < SIM_NODES_MAX ? sim->nodes[dial->to].frozen_ms : 0;
+
+    return from_ms > to_ms ? from_ms : to_ms;
+}
+
 uint64_t sim_net_next(struct sim *sim)
 {
     uint64_t next = UINT64_MAX;
@@ -361,7 +369,10 @@ uint64_t sim_net_next(struct sim *sim)
     struct sim_dial *dial;
 
     TAILQ_FOREACH (dial, &sim->dials, entry) {
-        next = dial->at_ms < next ? dial->at_ms : next;
+        uint64_t thaws = dial_thaws(sim, dial);
+        uint64_t at = thaws > dial->at_ms ? thaws : dial->at_ms;
+
+        next = at < next ? at : next;
     }
     TAILQ_FOREACH (conn, &sim->conns, entry) {
         for (unsigned i = 0; i < 2; i++) {
@@ -385,24 +396,10 @@ static void free_conn(struct sim *sim, struct sim_conn *conn)
     free(conn);
 }
 
-/* When both ends of a dial are running again. */
-static uint64_t dial_thaws(const struct sim *sim, const struct sim_dial *dial)
-{
-    uint64_t from_ms = sim->nodes[dial->from].frozen_ms;
-    uint64_t to_ms =
-        dial->to < SIM_NODES_MAX ? sim->nodes[dial->to].frozen_ms : 0;
-
-    return from_ms > to_ms ? from_ms : to_ms;
-}
-
 /* Whether the dial is over. */
 static bool step_dial(struct sim *sim, struct sim_dial *dial)
 {
-    if (dial->at_ms > sim->now_ms) {
-        return false;
-    }
-    if (dial_thaws(sim, dial) > sim->now_ms) {
-        dial->at_ms = dial_thaws(sim, dial);
+    if (dial->at_ms > sim->now_ms || dial_thaws(sim, dial) > sim->now_ms) {
         return false;
     }
     if (dial->lost < SYNS && dial->from < SIM_NODES_MAX &&

@@ -1,14 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "tests/sim/raft_disk.h"
+#include "sim/disk.h"
 
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#define SECTOR    512u
-#define FILES_MAX 256
-#define FDS_MAX   32
+#include "base/table.h"
+
+#define SECTOR      512u
+#define CHANGES_MAX 256
+#define FDS_MAX     32
 
 struct data {
     uint8_t *bytes;
@@ -35,6 +37,7 @@ struct inode {
 struct name {
     char name[32];
     struct inode *inode;
+    UT_hash_handle hh;
 };
 
 /* A change of a name that is not on the disk yet. */
@@ -43,11 +46,12 @@ struct change {
     struct inode *inode; /* NULL: it is gone */
 };
 
-struct rdisk {
+struct sim_disk {
     uint64_t random;
-    struct name now[FILES_MAX];
-    struct name durable[FILES_MAX];
-    struct change changes[FILES_MAX];
+    void *owner;
+    struct name *now;
+    struct name *durable;
+    struct change changes[CHANGES_MAX];
     size_t changes_count;
     struct inode *fds[FDS_MAX];
     unsigned left; /* operations until the disk dies; 0: never */
@@ -58,7 +62,7 @@ struct rdisk {
     bool forgot;
 };
 
-static uint64_t draw(struct rdisk *disk)
+static uint64_t draw(struct sim_disk *disk)
 {
     disk->random = disk->random * 6364136223846793005u + 1442695040888963407u;
     return disk->random >> 33;
@@ -116,38 +120,59 @@ put(struct data *data, uint64_t at, const uint8_t *bytes, size_t len)
     memcpy(data->bytes + at, bytes, len);
 }
 
-static struct name *find(struct name *names, const char *name, bool make)
+static struct name *find(struct name *names, const char *name)
 {
-    struct name *unused = NULL;
+    struct name *at;
 
-    for (size_t i = 0; i < FILES_MAX; i++) {
-        if (names[i].inode == NULL) {
-            unused = unused == NULL ? &names[i] : unused;
-        } else if (strcmp(names[i].name, name) == 0) {
-            return &names[i];
-        }
-    }
-    if (make) {
-        require(unused != NULL && strlen(name) < 32, "too many files");
-        snprintf(unused->name, 32, "%s", name);
-        return unused;
-    }
-    return NULL;
+    HASH_FIND_STR(names, name, at);
+    return at;
 }
 
-static void set(struct name *names, const char *name, struct inode *inode)
+/* inode NULL: the name is removed. */
+static void set(struct name **names, const char *name, struct inode *inode)
 {
-    struct name *at = find(names, name, inode != NULL);
+    struct name *at = find(*names, name);
 
     if (at != NULL) {
+        HASH_DEL(*names, at);
         unref(at->inode);
-        at->inode = ref(inode);
+        free(at);
     }
+    if (inode != NULL) {
+        at = calloc(1, sizeof(*at));
+        require(at != NULL, "no memory");
+        snprintf(at->name, sizeof(at->name), "%s", name);
+        at->inode = ref(inode);
+        HASH_ADD_STR(*names, name, at);
+        require(hti_in_table(&at->hh), "no memory");
+    }
+}
+
+static void clear(struct name **names)
+{
+    struct name *at = *names, *next;
+
+    HASH_CLEAR(hh, *names);
+    for (; at != NULL; at = next) {
+        next = at->hh.next;
+        unref(at->inode);
+        free(at);
+    }
+}
+
+static struct name *copy(const struct name *names)
+{
+    struct name *same = NULL;
+
+    for (; names != NULL; names = names->hh.next) {
+        set(&same, names->name, names->inode);
+    }
+    return same;
 }
 
 /* ---- operations --------------------------------------------------------- */
 
-static bool alive(struct rdisk *disk)
+static bool alive(struct sim_disk *disk)
 {
     if (disk->left > 0 && --disk->left == 0) {
         disk->dead = true;
@@ -155,27 +180,28 @@ static bool alive(struct rdisk *disk)
     return !disk->dead;
 }
 
-static void settle_names(struct rdisk *disk, size_t count)
+static void settle_names(struct sim_disk *disk, size_t count)
 {
     for (size_t i = 0; i < disk->changes_count; i++) {
         if (i < count) {
-            set(disk->durable, disk->changes[i].name, disk->changes[i].inode);
+            set(&disk->durable, disk->changes[i].name, disk->changes[i].inode);
         }
         unref(disk->changes[i].inode);
     }
     disk->changes_count = 0;
 }
 
-static void rename_to(struct rdisk *disk, const char *name, struct inode *inode)
+static void
+rename_to(struct sim_disk *disk, const char *name, struct inode *inode)
 {
     struct change *change;
 
-    if (disk->changes_count == FILES_MAX) {
+    if (disk->changes_count == CHANGES_MAX) {
         settle_names(disk,
                      /* The system writes them at some time anyway. */
                      disk->changes_count);
     }
-    set(disk->now, name, inode);
+    set(&disk->now, name, inode);
     change = &disk->changes[disk->changes_count++];
     snprintf(change->name, 32, "%s", name);
     change->inode = ref(inode);
@@ -183,13 +209,13 @@ static void rename_to(struct rdisk *disk, const char *name, struct inode *inode)
 
 static int op_open(void *arg, const char *name, int how)
 {
-    struct rdisk *disk = arg;
+    struct sim_disk *disk = arg;
     struct name *at;
 
     if (!alive(disk)) {
         return -EIO;
     }
-    at = find(disk->now, name, false);
+    at = find(disk->now, name);
     if (at == NULL && how != HTI_DISK_CREATE) {
         return -ENOENT;
     }
@@ -201,7 +227,7 @@ static int op_open(void *arg, const char *name, int how)
         inode->refs = 1;
         rename_to(disk, name, inode);
         unref(inode);
-        at = find(disk->now, name, false);
+        at = find(disk->now, name);
     }
     for (int i = 0; i < FDS_MAX; i++) {
         if (disk->fds[i] == NULL) {
@@ -215,7 +241,7 @@ static int op_open(void *arg, const char *name, int how)
 
 static void op_close(void *arg, int fd)
 {
-    struct rdisk *disk = arg;
+    struct sim_disk *disk = arg;
 
     if (disk->fds[fd] != NULL) {
         unref(disk->fds[fd]);
@@ -225,7 +251,7 @@ static void op_close(void *arg, int fd)
 
 static ssize_t op_pread(void *arg, int fd, void *buf, size_t len, uint64_t at)
 {
-    struct rdisk *disk = arg;
+    struct sim_disk *disk = arg;
     const struct data *data;
 
     if (!alive(disk)) {
@@ -245,7 +271,7 @@ static ssize_t op_pread(void *arg, int fd, void *buf, size_t len, uint64_t at)
 static int
 op_pwrite(void *arg, int fd, const void *buf, size_t len, uint64_t at)
 {
-    struct rdisk *disk = arg;
+    struct sim_disk *disk = arg;
     struct inode *inode;
     struct write *write;
 
@@ -282,7 +308,7 @@ static void settle(struct inode *inode)
 
 static int op_sync(void *arg, int fd)
 {
-    struct rdisk *disk = arg;
+    struct sim_disk *disk = arg;
 
     if (alive(disk) && disk->fail_sync) {
         disk->fail_sync = false;
@@ -302,14 +328,14 @@ static int op_sync(void *arg, int fd)
 
 static int op_rename(void *arg, const char *from, const char *to)
 {
-    struct rdisk *disk = arg;
+    struct sim_disk *disk = arg;
     struct name *at;
     struct inode *inode;
 
     if (!alive(disk)) {
         return -EIO;
     }
-    at = find(disk->now, from, false);
+    at = find(disk->now, from);
     if (at == NULL) {
         return -ENOENT;
     }
@@ -322,12 +348,12 @@ static int op_rename(void *arg, const char *from, const char *to)
 
 static int op_unlink(void *arg, const char *name)
 {
-    struct rdisk *disk = arg;
+    struct sim_disk *disk = arg;
 
     if (!alive(disk)) {
         return -EIO;
     }
-    if (find(disk->now, name, false) == NULL) {
+    if (find(disk->now, name) == NULL) {
         return -ENOENT;
     }
     rename_to(disk, name, NULL);
@@ -336,7 +362,7 @@ static int op_unlink(void *arg, const char *name)
 
 static int op_sync_dir(void *arg)
 {
-    struct rdisk *disk = arg;
+    struct sim_disk *disk = arg;
 
     if (!alive(disk)) {
         return -EIO;
@@ -349,23 +375,17 @@ static int op_list(void *arg,
                    void (*fn)(const char *name, uint64_t size, void *fn_arg),
                    void *fn_arg)
 {
-    struct rdisk *disk = arg;
-    char names[FILES_MAX][32];
-    uint64_t sizes[FILES_MAX];
-    size_t count = 0;
+    struct sim_disk *disk = arg;
+    struct name *names;
 
     if (!alive(disk)) {
         return -EIO;
     }
-    for (size_t i = 0; i < FILES_MAX; i++) {
-        if (disk->now[i].inode != NULL) {
-            snprintf(names[count], 32, "%s", disk->now[i].name);
-            sizes[count++] = disk->now[i].inode->now.len;
-        }
+    names = copy(disk->now); /* fn may remove files */
+    for (struct name *at = names; at != NULL; at = at->hh.next) {
+        fn(at->name, at->inode->now.len, fn_arg);
     }
-    for (size_t i = 0; i < count; i++) {
-        fn(names[i], sizes[i], fn_arg);
-    }
+    clear(&names);
     return 0;
 }
 
@@ -381,42 +401,44 @@ static const struct hts_disk_ops operations = {.open = op_open,
 
 /* ---- life and faults ---------------------------------------------------- */
 
-struct rdisk *rdisk_new(uint64_t seed)
+struct sim_disk *sim_disk_new(uint64_t seed)
 {
-    struct rdisk *disk = calloc(1, sizeof(*disk));
+    struct sim_disk *disk = calloc(1, sizeof(*disk));
 
     require(disk != NULL, "no memory");
     disk->random = seed * 0x9e3779b97f4a7c15u + 1;
     return disk;
 }
 
-void rdisk_wipe(struct rdisk *disk)
+void sim_disk_wipe(struct sim_disk *disk)
 {
-    rdisk_close_all(disk);
+    sim_disk_close_all(disk);
     settle_names(disk, 0);
-    for (size_t i = 0; i < FILES_MAX; i++) {
-        unref(disk->now[i].inode);
-        unref(disk->durable[i].inode);
-        disk->now[i].inode = disk->durable[i].inode = NULL;
-    }
+    clear(&disk->now);
+    clear(&disk->durable);
     disk->dead = disk->full = disk->fail_sync = false;
     disk->left = 0;
 }
 
-void rdisk_free(struct rdisk *disk)
+void sim_disk_free(struct sim_disk *disk)
 {
     if (disk != NULL) {
-        rdisk_wipe(disk);
+        sim_disk_wipe(disk);
         free(disk);
     }
 }
 
-struct hts_disk rdisk_as_disk(struct rdisk *disk)
+struct hts_disk sim_disk_files(struct sim_disk *disk)
 {
     return (struct hts_disk){.ops = &operations, .arg = disk};
 }
 
-void rdisk_close_all(struct rdisk *disk)
+void **sim_disk_owner(struct sim_disk *disk)
+{
+    return &disk->owner;
+}
+
+void sim_disk_close_all(struct sim_disk *disk)
 {
     for (int i = 0; i < FDS_MAX; i++) {
         op_close(disk, i);
@@ -426,7 +448,7 @@ void rdisk_close_all(struct rdisk *disk)
 }
 
 /* Each sector of a write that was not synced may or may not be on the disk. */
-static void tear(struct rdisk *disk, struct inode *inode)
+static void tear(struct sim_disk *disk, struct inode *inode)
 {
     while (inode->writes != NULL) {
         struct write *write = inode->writes;
@@ -453,69 +475,65 @@ static void tear(struct rdisk *disk, struct inode *inode)
     }
 }
 
-void rdisk_crash(struct rdisk *disk)
+void sim_disk_crash(struct sim_disk *disk)
 {
     size_t count = disk->changes_count;
 
-    rdisk_close_all(disk);
+    sim_disk_close_all(disk);
     settle_names(disk, count > 0 ? (size_t)draw(disk) % (count + 1) : 0);
-    for (size_t i = 0; i < FILES_MAX; i++) {
-        unref(disk->now[i].inode);
-        disk->now[i] = disk->durable[i];
-        (void)ref(disk->now[i].inode);
-        if (disk->now[i].inode != NULL) {
-            tear(disk, disk->now[i].inode);
-        }
+    clear(&disk->now);
+    disk->now = copy(disk->durable);
+    for (struct name *at = disk->now; at != NULL; at = at->hh.next) {
+        tear(disk, at->inode);
     }
 }
 
-void rdisk_die_after(struct rdisk *disk, unsigned count)
+void sim_disk_die_after(struct sim_disk *disk, unsigned count)
 {
     disk->left = count;
 }
 
-bool rdisk_died(const struct rdisk *disk)
+bool sim_disk_died(const struct sim_disk *disk)
 {
     return disk->dead;
 }
 
-void rdisk_full(struct rdisk *disk, bool full)
+void sim_disk_full(struct sim_disk *disk, bool full)
 {
     disk->full = full;
 }
 
-void rdisk_fail_sync(struct rdisk *disk, bool dies)
+void sim_disk_fail_sync(struct sim_disk *disk, bool dies)
 {
     disk->fail_sync = true;
     disk->forget = !dies;
 }
 
-bool rdisk_forgot(const struct rdisk *disk)
+bool sim_disk_forgot(const struct sim_disk *disk)
 {
     return disk->forgot;
 }
 
-void rdisk_calm(struct rdisk *disk)
+void sim_disk_calm(struct sim_disk *disk)
 {
     disk->left = 0;
     disk->full = disk->fail_sync = false;
 }
 
-static struct inode *by_prefix(struct rdisk *disk, const char *prefix)
+static struct inode *by_prefix(struct sim_disk *disk, const char *prefix)
 {
-    for (size_t i = 0; i < FILES_MAX; i++) {
-        if (disk->now[i].inode != NULL &&
-            strncmp(disk->now[i].name, prefix, strlen(prefix)) == 0) {
-            return disk->now[i].inode;
+    for (struct name *at = disk->now; at != NULL; at = at->hh.next) {
+        if (strncmp(at->name, prefix, strlen(prefix)) == 0) {
+            return at->inode;
         }
     }
     return NULL;
 }
 
-bool rdisk_flip(struct rdisk *disk,
-                const char *prefix,
-                uint64_t at,
-                uint8_t bit)
+bool sim_disk_flip(struct sim_disk *disk,
+                   const char *prefix,
+                   uint64_t at,
+                   uint8_t bit)
 {
     struct inode *inode = by_prefix(disk, prefix);
 
@@ -527,7 +545,7 @@ bool rdisk_flip(struct rdisk *disk,
     return true;
 }
 
-uint64_t rdisk_size(struct rdisk *disk, const char *prefix)
+uint64_t sim_disk_size(struct sim_disk *disk, const char *prefix)
 {
     struct inode *inode = by_prefix(disk, prefix);
 

@@ -1,0 +1,122 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* test_cart - the carts of cart.c on a simulated cluster; see docs/testing.md.
+ *
+ *   cc test_cart.c shop.pb-c.c $(pkg-config --cflags --libs hardtack-test)
+ */
+#include <hardtack/test.h>
+
+/* The program as it is.  A larger one would have main() in a file of its own.
+ */
+#define main cart_main
+int main(int argc, char **argv);
+#include "cart.c" /* NOLINT(bugprone-suspicious-include) */
+#undef main
+
+#define ITEMS   20
+#define HOUR_MS 3600000
+
+/* How often each item is in the cart; an item's name is its number. */
+struct tally {
+    unsigned of[ITEMS];
+};
+
+static void count(const Shop__Items *items, void *arg)
+{
+    struct tally *tally = arg;
+
+    for (size_t i = 0; items != NULL && i < items->n_names; i++)
+        tally->of[atoi(items->names[i])]++;
+}
+
+static ht_stub *alice(ht_sim *sim, unsigned node)
+{
+    ht_stub *stub;
+
+    HT_SIM_OK(sim, ht_stub_new_name(ht_sim_node(sim, node), NULL, "cart/alice",
+                                    &shop__cart__descriptor, &stub));
+    return stub;
+}
+
+/* The stub waits for its answer, and the cluster runs meanwhile. */
+static ht_err add(ht_stub *cart, unsigned number)
+{
+    Shop__Item item = SHOP__ITEM__INIT;
+    char name[16];
+
+    snprintf(name, sizeof(name), "%u", number);
+    item.name = name;
+    shop__cart__add(ht_stub_service(cart), &item, count, &(struct tally){{0}});
+    return ht_stub_error(NULL);
+}
+
+static struct tally list(ht_sim *sim, ht_stub *cart)
+{
+    Hardtack__Empty empty = HARDTACK__EMPTY__INIT;
+    struct tally tally = {{0}};
+
+    ht_stub_set_timeout(cart, 60000);
+    shop__cart__list(ht_stub_service(cart), &empty, count, &tally);
+    HT_SIM_OK(sim, ht_stub_error(NULL));
+    return tally;
+}
+
+/* An item that was confirmed is in the cart, and none is there twice. */
+static void test_nothing_is_lost(ht_sim *sim, void *arg)
+{
+    ht_stub *cart = alice(sim, 3);
+    bool confirmed[ITEMS];
+    struct tally tally;
+
+    (void)arg;
+    for (unsigned i = 0; i < ITEMS; i++) {
+        confirmed[i] = add(cart, i) == HT_OK;
+        ht_sim_fault(sim, HT_FAULT_ANY);
+    }
+    HT_SIM_CHECK(sim, confirmed[0]);
+    ht_sim_heal(sim);
+    tally = list(sim, cart);
+    for (unsigned i = 0; i < ITEMS; i++)
+        HT_SIM_CHECK(sim, confirmed[i] ? tally.of[i] == 1 : tally.of[i] <= 1);
+    ht_stub_free(cart);
+}
+
+/* Posts go by the time of day.  A node notices within a minute that it has
+ * jumped. */
+static void skip_hours(ht_sim *sim, int64_t hours)
+{
+    ht_sim_shift_clock(sim, 0, hours * HOUR_MS);
+    ht_sim_run(sim, 61000);
+}
+
+static void test_a_cart_ends_after_a_day(ht_sim *sim, void *arg)
+{
+    ht_stub *cart = alice(sim, 0);
+
+    (void)arg;
+    HT_SIM_OK(sim, add(cart, 7));
+    skip_hours(sim, 23);
+    HT_SIM_CHECK(sim, list(sim, cart).of[7] == 1);
+    skip_hours(sim, 2);
+    HT_SIM_CHECK(sim, list(sim, cart).of[7] == 0);
+    ht_stub_free(cart);
+}
+
+/* Node 3 is the customer's, and has no carts. */
+static ht_err start(ht_node *node, void *entities)
+{
+    ht_err err = ht_entity_start(node, entities);
+
+    return err || ht_sim_number(node) == 3 ? err : ht_entity_host(node, &type);
+}
+
+int main(void)
+{
+    ht_entity_config alone = {.alone = true};
+    ht_sim_config one = {.start = start, .arg = &alone};
+    ht_sim_config four = {
+        .nodes = 4, .members = 3, .spared = 1, .start = start};
+
+    ht_sim_test(&four, 3, test_nothing_is_lost);
+    ht_sim_test(&one, 1, test_a_cart_ends_after_a_day);
+    return 0;
+}

@@ -1,0 +1,39 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* cluster.h - the simulation of hardtack/test.h: nodes that run the parts of a
+ * user's program. */
+#ifndef HTI_SIM_CLUSTER_H
+#define HTI_SIM_CLUSTER_H
+
+#include "node/program.h"
+#include "sim/sim.h"
+
+struct ht_sim {
+    struct sim sim; /* first */
+    ht_sim_config config;
+    const ht_part **parts; /* with that of the store */
+    size_t parts_count;
+    bool is_formed; /* the store has got its members */
+    struct hti_program programs[SIM_NODES_MAX];
+    SLIST_HEAD(, ht_probe) probes;
+    struct sim_replay *replay;
+};
+
+/* The test fails if there is no such node. */
+struct sim_node *sim_node_at(ht_sim *sim, unsigned node);
+/* The test fails if an actor calls. */
+void sim_check_caller(ht_sim *sim);
+/* Starts all nodes that are down: first their stores, which the rest of the
+ * program may wait for. */
+HT_MUSTUSE ht_err sim_start_all(ht_sim *sim);
+
+/* probe.c */
+void sim_probes_free(ht_sim *sim);
+
+/* seeds.c.  If the process ends between the first two, it prints how to replay
+ * the seed. */
+struct sim_replay *sim_replay_new(uint64_t seed);
+void sim_replay_free(struct sim_replay *replay);
+/* The seed that the environment wants replayed; 0: none. */
+uint64_t sim_replayed(void);
+
+#endif /* HTI_SIM_CLUSTER_H */

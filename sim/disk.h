@@ -1,0 +1,47 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* disk.h - a simulated disk.  A crash loses any part of what was not
+ * synced, sector by sector. */
+#ifndef HTI_SIM_DISK_H
+#define HTI_SIM_DISK_H
+
+#include "addons/store/raft/disk.h"
+
+struct sim_disk;
+
+struct sim_disk *sim_disk_new(uint64_t seed);
+void sim_disk_free(struct sim_disk *disk);
+/* Its arg is the disk. */
+struct hts_disk sim_disk_files(struct sim_disk *disk);
+/* A pointer that its owner may use. */
+void **sim_disk_owner(struct sim_disk *disk);
+
+/* A power failure: some sectors that were not synced survive, and so do the
+ * first few of the changes to names. */
+void sim_disk_crash(struct sim_disk *disk);
+/* Only the process dies; nothing that was written is lost. */
+void sim_disk_close_all(struct sim_disk *disk);
+/* After this many operations everything fails until the next crash. */
+void sim_disk_die_after(struct sim_disk *disk, unsigned operations);
+bool sim_disk_died(const struct sim_disk *disk);
+/* New data fails with ENOSPC; existing data can be overwritten. */
+void sim_disk_full(struct sim_disk *disk, bool full);
+/* The next sync fails.  Either the disk dies, or it continues but has lost what
+ * was not synced, while the system still shows it. */
+void sim_disk_fail_sync(struct sim_disk *disk, bool dies);
+/* Whether it has lost data while the process is still running. */
+bool sim_disk_forgot(const struct sim_disk *disk);
+
+/* Ends all faults. */
+void sim_disk_calm(struct sim_disk *disk);
+
+/* Flips a random bit of a durable file whose name begins with prefix; a second
+ * flip restores it.  Returns false if there is no such file. */
+bool sim_disk_flip(struct sim_disk *disk,
+                   const char *prefix,
+                   uint64_t at,
+                   uint8_t bit);
+uint64_t sim_disk_size(struct sim_disk *disk, const char *prefix);
+/* Deletes everything: a new disk. */
+void sim_disk_wipe(struct sim_disk *disk);
+
+#endif /* HTI_SIM_DISK_H */

@@ -1,0 +1,154 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* seeds.c - runs a test for many seeds, and says how to replay one that fails.
+ *
+ * A test may also fail by an assertion, a crash, a sanitizer, or a framework
+ * that jumps out of it.  In each case the process ends with a simulation that
+ * was not freed, so that is what is reported. */
+#include <errno.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "sim/cluster.h"
+
+struct sim_replay {
+    LIST_ENTRY(sim_replay) link;
+    char line[1024]; /* made in advance: a signal handler prints it */
+};
+
+static LIST_HEAD(, sim_replay) unfinished;
+
+/* NULL without a sanitizer. */
+extern void __sanitizer_set_death_callback(void (*callback)(void))
+    __attribute__((weak));
+
+static void report(void)
+{
+    struct sim_replay *replay;
+
+    LIST_FOREACH (replay, &unfinished, link) {
+        (void)!write(STDERR_FILENO, replay->line, strlen(replay->line));
+        replay->line[0] = '\0';
+    }
+}
+
+static void on_signal(int number)
+{
+    report();
+    (void)raise(number);
+}
+
+static void watch_process(void)
+{
+    static const int fatal[] = {SIGABRT, SIGSEGV, SIGBUS, SIGFPE,
+                                SIGILL,  SIGINT,  SIGTERM};
+    static bool watches;
+    struct sigaction ours = {.sa_handler = on_signal,
+                             .sa_flags = (int)SA_RESETHAND},
+                     before;
+
+    for (size_t i = 0; i < sizeof(fatal) / sizeof(fatal[0]); i++) {
+        if (sigaction(fatal[i], NULL, &before) == 0 &&
+            before.sa_handler == SIG_DFL) {
+            (void)sigaction(fatal[i], &ours, NULL);
+        }
+    }
+    if (!watches && __sanitizer_set_death_callback != NULL) {
+        __sanitizer_set_death_callback(report);
+    }
+    watches = watches || atexit(report) == 0;
+}
+
+struct sim_replay *sim_replay_new(uint64_t seed)
+{
+    struct sim_replay *replay = sim_need(malloc(sizeof(*replay)));
+
+    (void)snprintf(replay->line, sizeof(replay->line),
+                   "to replay: HT_SIM_SEED=%llu %.900s\n",
+                   (unsigned long long)seed, program_invocation_name);
+    LIST_INSERT_HEAD(&unfinished, replay, link);
+    watch_process();
+    return replay;
+}
+
+void sim_replay_free(struct sim_replay *replay)
+{
+    LIST_REMOVE(replay, link);
+    free(replay);
+}
+
+/* A mistake must not look like a test that has passed. */
+static uint64_t from_environment(const char *name, uint64_t otherwise)
+{
+    const char *text = getenv(name);
+    uint64_t number;
+
+    if (text == NULL || text[0] == '\0') {
+        return otherwise;
+    }
+    number = strtoull(text, NULL, 10);
+    if (number == 0 || text[strspn(text, "0123456789")] != '\0') {
+        (void)fprintf(stderr, "%s must be a number above 0\n", name);
+        exit(EXIT_FAILURE);
+    }
+    return number;
+}
+
+uint64_t sim_replayed(void)
+{
+    return from_environment("HT_SIM_SEED", 0);
+}
+
+static ht_sim *must_start(const ht_sim_config *config)
+{
+    ht_sim *sim = NULL;
+    ht_err err = ht_sim_new(config, &sim);
+
+    if (err != HT_OK) {
+        (void)fprintf(stderr, "the cluster does not start: %s %s\n",
+                      ht_errname(err), ht_start_error());
+        (void)sim_replay_new(config->seed);
+        report();
+        abort();
+    }
+    return sim;
+}
+
+void ht_sim_test(const ht_sim_config *config,
+                 unsigned seeds,
+                 void (*test)(ht_sim *sim, void *arg))
+{
+    uint64_t only = sim_replayed();
+    uint64_t left = only != 0 ? 1 : from_environment("HT_SIM_SEEDS", seeds);
+    ht_sim_config own = *config;
+
+    own.seed = only != 0 ? only : own.seed + (own.seed == 0);
+    for (; left > 0; left--, own.seed++) {
+        ht_sim *sim = must_start(&own);
+
+        test(sim, own.arg);
+        ht_sim_free(sim);
+    }
+}
+
+void ht_sim_fail(ht_sim *sim, const char *format, ...)
+{
+    va_list args;
+
+    va_start(args, format);
+    sim_violation_v(&sim->sim, format, args);
+    va_end(args);
+    report();
+    abort();
+}
+
+void ht_sim_note(ht_sim *sim, const char *format, ...)
+{
+    va_list args;
+
+    va_start(args, format);
+    sim_note_v(&sim->sim, format, args);
+    va_end(args);
+}

@@ -1,0 +1,182 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* sim.h - the simulator: time, chance and nodes, in one thread, from one seed.
+ *
+ * It does not know what runs on the nodes: that is struct sim_program.
+ * hardtack/test.h puts a user's program there, and tests/sim its own.  A lack
+ * of memory ends the process. */
+#ifndef HTI_SIM_SIM_H
+#define HTI_SIM_SIM_H
+
+#include <bsd/sys/tree.h>
+#include <hardtack/test.h>
+#include <sys/queue.h>
+
+#include "cluster/cluster.h"
+
+#define SIM_NODES_MAX   HT_SIM_NODES_MAX
+#define SIM_CLIENTS_MAX 2
+
+struct sim_options {
+    uint64_t seed;
+    unsigned nodes; /* 0: 2 to 8, from the seed */
+    bool trace;     /* print every event */
+    /* Nothing but cuts between nodes of this release will happen, which nobody
+     * may notice. */
+    bool only_cuts;
+    /* For large clusters: the network goes in steps of this length, which is
+     * also the latency, and bytes are not split.  Pauses between dials are the
+     * default ones, and lists are complete. */
+    unsigned step_ms;
+};
+
+/* Who dials whom. */
+enum sim_way {
+    SIM_TRANSITIVE, /* most nodes are not dialled directly, but learned about */
+    SIM_BY_LIST,    /* all dial one address, which stands for all */
+    SIM_PAIRS,      /* one of each pair, or both */
+    SIM_ALL,        /* each dials all others */
+    SIM_APART,
+};
+
+/* Something that will happen, as a member of its owner's struct. */
+struct sim_event {
+    RB_ENTRY(sim_event) link;
+    uint64_t at_us;
+    uint64_t number; /* breaks ties; 0: it is not posted */
+    void (*run)(struct sim_event *event);
+};
+
+struct sim_node {
+    struct sim *sim;
+    unsigned index;
+    uint64_t incarnation;
+    char name[32];
+    char address[32];
+    ht_node *node; /* NULL: it is down */
+    struct hti_cluster *cluster;
+    uint64_t tick_ms;
+    uint64_t timer_ms;
+    uint64_t frozen_ms; /* stopped until then, as by SIGSTOP */
+    uint64_t busy_ms;   /* its actors have used up the time until then */
+    uint64_t wall_ms;   /* its time of day when the simulation's time was 0 */
+    /* A node that has crashed runs alone until it is freed, and only its own
+     * clock goes on. */
+    bool has_crashed;
+    uint64_t ahead_ms;
+    bool draining;
+    bool hidden;
+    bool is_older; /* it speaks the release before */
+    bool is_lossy; /* half of its packets are lost */
+    SLIST_HEAD(, sim_drive) drives;
+    uint32_t disk_delay_ms;
+    bool disk_is_full;
+};
+
+/* What runs on the nodes.  The last two may be NULL. */
+struct sim_program {
+    ht_err (*configure)(struct sim_node *n, ht_config *ret_config);
+    ht_err (*start)(struct sim_node *n);
+    /* Also after start has failed.  After a crash, the actors have ended. */
+    void (*stop)(struct sim_node *n);
+    void (*log)(struct sim_node *n, const char *id, const char *text);
+};
+
+struct sim {
+    struct sim_options options;
+    uint64_t now_us;
+    uint64_t now_ms; /* the same, as nodes and the network see it */
+    uint64_t rng;
+    uint64_t signature;
+    unsigned violations;
+    RB_HEAD(sim_events, sim_event) events;
+    uint64_t posted;
+
+    const struct sim_program *program;
+    unsigned nodes_count;
+    unsigned all_count; /* including the clients, which come after the nodes */
+    struct sim_node nodes[SIM_NODES_MAX + SIM_CLIENTS_MAX];
+    enum sim_way way;
+    uint32_t outbox_bytes_max; /* 0: as configured */
+    bool partitioned[SIM_NODES_MAX][SIM_NODES_MAX];
+    TAILQ_HEAD(, sim_conn) conns;
+    TAILQ_HEAD(, sim_dial) dials;
+    uint64_t next_conn;
+    unsigned latency_ms; /* at most */
+    enum hti_session_mode mode;
+    struct hti_keyring *keys;
+};
+
+/* ---- clock.c: chance, notes and time ------------------------------------ */
+
+/* Makes one without nodes. */
+void sim_init(struct sim *sim, const struct sim_options *options);
+/* Returns memory, unless it is NULL. */
+void *sim_need(void *memory) __attribute__((returns_nonnull));
+
+uint64_t sim_random(struct sim *sim);
+unsigned sim_below(struct sim *sim, unsigned n); /* 0 to n-1 */
+
+/* Adds a line to the signature and the trace. */
+void sim_note(struct sim *sim, const char *format, ...)
+    __attribute__((format(printf, 2, 3)));
+void sim_note_v(struct sim *sim, const char *format, va_list args)
+    __attribute__((format(printf, 2, 0)));
+/* Prints with the seed what should not have happened, and counts it. */
+void sim_violation(struct sim *sim, const char *format, ...)
+    __attribute__((format(printf, 2, 3)));
+void sim_violation_v(struct sim *sim, const char *format, va_list args)
+    __attribute__((format(printf, 2, 0)));
+/* A hash over everything that happened. */
+uint64_t sim_signature(const struct sim *sim);
+
+/* An event that is posted already gets the new time. */
+void sim_post(struct sim *sim, struct sim_event *event, uint64_t after_us);
+void sim_cancel(struct sim *sim, struct sim_event *event);
+
+uint64_t sim_now(const struct sim *sim); /* ms */
+/* Lets that much time pass. */
+void sim_run(struct sim *sim, uint64_t for_ms);
+/* The same, until is(arg).  False: not within that time. */
+bool sim_until(struct sim *sim,
+               bool (*is)(void *arg),
+               void *arg,
+               uint64_t within_ms);
+
+/* ---- nodes.c ------------------------------------------------------------ */
+
+/* Adds the nodes and hidden clients, which are all down. */
+void sim_nodes_init(struct sim *sim,
+                    const struct sim_program *program,
+                    unsigned nodes,
+                    unsigned clients);
+void sim_nodes_fini(struct sim *sim);
+unsigned sim_nodes(const struct sim *sim);
+struct sim_node *sim_node_of(const ht_node *node);
+
+/* Starts a new incarnation, which dials nobody yet. */
+HT_MUSTUSE ht_err sim_node_start(struct sim_node *n);
+void sim_node_connect(struct sim_node *n);
+/* Runs its actors until they have nothing to do.  False: they had nothing. */
+bool sim_node_turn(struct sim_node *n);
+/* power: its peers hear nothing, and its disks lose what was not synced. */
+void sim_node_crash(struct sim_node *n, bool power);
+/* sim_until(), but HT_INFINITE ends the process after an hour. */
+bool sim_wait(struct sim *sim,
+              bool (*is)(void *arg),
+              void *arg,
+              uint32_t timeout_ms);
+
+void sim_connect_all(struct sim *sim);
+/* Runs until each pair has a ready link; false: not within that time. */
+bool sim_until_meshed(struct sim *sim, uint64_t within_ms);
+unsigned sim_ready_links(const struct sim_node *n);
+/* As a program ends: first the actors end, then the links close. */
+void sim_stop(struct sim *sim, unsigned node);
+void sim_partition(struct sim *sim, unsigned a, unsigned b, bool on);
+
+static inline bool sim_is_frozen(const struct sim *sim, unsigned node)
+{
+    return sim->nodes[node].frozen_ms > sim->now_ms;
+}
+
+#endif /* HTI_SIM_SIM_H */

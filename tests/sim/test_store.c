@@ -1,0 +1,155 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* test_store.c - the whole store on simulated nodes: fronts, members, links and
+ * disks.  Clients on all nodes read and write under faults, and what they have
+ * seen must be linearizable.  For its arguments, see sim_main(). */
+#include "tests/lib/check.h"
+
+#include <hardtack/kv.h>
+
+#include "tests/sim/kv_linear.h"
+#include "tests/sim/sim.h"
+
+#define NODES   4
+#define MEMBERS 3
+#define KEYS    8
+#define FAULTS  10
+
+static struct run {
+    struct linear_op ops[KEYS][LINEAR_OPS_MAX];
+    size_t count[KEYS];
+    uint64_t moment;
+    bool over;
+} run;
+static uint64_t answered, unanswered, signature;
+
+static ht_err perform(ht_node *node, const char *key, struct linear_op *op)
+{
+    ht_kv_value value = {0};
+    ht_err err;
+
+    if (op->kind == LINEAR_WRITE) {
+        return ht_kv_put(node, NULL, key, &op->value, 8, NULL, NULL);
+    }
+    if (op->kind == LINEAR_DEL) {
+        err = ht_kv_del(node, NULL, key);
+        op->result = err == HT_OK;
+    } else if ((err = ht_kv_get(node, NULL, key, false, &value)) == HT_OK) {
+        memcpy(&op->result, value.data, 8);
+        ht_kv_value_fini(&value);
+    }
+    return err == HT_ENOENT ? HT_OK : err;
+}
+
+static ht_err operate(ht_node *node, unsigned key, enum linear_kind kind)
+{
+    struct linear_op *op = &run.ops[key][run.count[key]++];
+    ht_err err;
+
+    run.moment++;
+    *op = (struct linear_op){.kind = kind,
+                             .value = run.moment,
+                             .begin = run.moment,
+                             .end = UINT64_MAX};
+    err = perform(node, (char[]){(char)('a' + key), 0}, op);
+    op->end = err == HT_OK ? ++run.moment : UINT64_MAX;
+    ++*(err == HT_OK ? &answered : &unanswered);
+    ht_sim_note(ht_sim_of(node), "op %u of kind %d on key %u: %s %u",
+                (unsigned)op->begin, (int)kind, key, ht_errname(err),
+                (unsigned)op->result);
+    return err;
+}
+
+static ht_err client(ht_actor *self, void *sim)
+{
+    static const enum linear_kind kinds[] = {
+        LINEAR_READ, LINEAR_READ, LINEAR_WRITE, LINEAR_WRITE, LINEAR_DEL};
+
+    while (ht_sleep(self, ht_sim_random(sim, 300)) == HT_OK && !run.over) {
+        unsigned key = ht_sim_random(sim, KEYS);
+
+        if (run.count[key] < LINEAR_OPS_MAX - 1) {
+            (void)operate(ht_actor_node(self), key,
+                          kinds[ht_sim_random(sim, 5)]);
+        }
+    }
+    return HT_OK;
+}
+
+static ht_err start(ht_node *node, void *arg)
+{
+    static const ht_behavior behavior = {.init = client};
+    const ht_actor_spec spec = {
+        .behavior = &behavior, .arg = ht_sim_of(node), .waits = true};
+
+    (void)arg;
+    return ht_spawn(node, &spec, NULL);
+}
+
+/* A member that was away needs a snapshot. */
+static ht_err configure(ht_config_file *file, unsigned node, void *arg)
+{
+    (void)arg;
+    if (node < MEMBERS) {
+        CHECK_OK(ht_config_set(file, "kv", "snapshot_entries", "30"));
+        CHECK_OK(ht_config_set(file, "kv", "trailing_entries", "5"));
+    }
+    return HT_OK;
+}
+
+static void suffer(ht_sim *sim)
+{
+    for (unsigned i = 0; i < FAULTS; i++) {
+        ht_sim_run(sim, ht_sim_random(sim, 3000));
+        ht_sim_fault(sim, HT_FAULT_ANY);
+    }
+    for (unsigned i = ht_sim_random(sim, 2) * NODES; i < NODES; i++) {
+        ht_sim_power_off(sim, i);
+    }
+    run.over = true;
+    ht_sim_heal(sim);
+    ht_sim_run(sim, 6000);
+}
+
+static bool run_seed(uint64_t seed, bool trace)
+{
+    const ht_sim_config config = {.seed = seed,
+                                  .nodes = NODES,
+                                  .members = MEMBERS,
+                                  .configure = configure,
+                                  .start = start,
+                                  .trace = trace};
+    ht_sim *sim;
+
+    run = (struct run){.over = false};
+    CHECK_OK(ht_sim_new(&config, &sim));
+    suffer(sim);
+    for (unsigned key = 0; key < KEYS; key++) {
+        HT_SIM_OK(sim,
+                  operate(ht_sim_node(sim, key % NODES), key, LINEAR_READ));
+        HT_SIM_CHECK(sim, linear_check(run.ops[key], run.count[key]));
+    }
+    signature = ht_sim_signature(sim);
+    ht_sim_free(sim);
+    return true;
+}
+
+static void test_seeds(void **state)
+{
+    uint64_t before;
+
+    (void)state;
+    for (uint64_t seed = 1; seed <= 4; seed++) {
+        CHECK(run_seed(seed, false));
+    }
+    CHECK(answered > unanswered && unanswered > 0);
+    before = signature;
+    CHECK(run_seed(4, false) && signature == before);
+}
+
+int main(int argc, char **argv)
+{
+    const struct CMUnitTest tests[] = {cmocka_unit_test(test_seeds)};
+
+    return sim_has_seeds(argc) ? sim_main(argv, run_seed, NULL)
+                               : cmocka_run_group_tests(tests, NULL, NULL);
+}
