@@ -8,7 +8,7 @@
  * One timer for each actor watches the deadlines.  It may be late by EXPIRE_MS,
  * because the caller has a timer of its own.
  */
-#include "actor/call.h"
+#include "actor/interest.h"
 #include "actor/timer.h"
 
 #include <stdlib.h>
@@ -17,14 +17,6 @@
 #define NONE            UINT32_MAX
 #define EXPIRE_MS       100 /* deadlines are checked at most this often */
 #define ANSWERS_AT_ONCE 8
-
-struct hti_answer {
-    struct hti_origin origin;
-    uint64_t deadline_ns;
-    uint32_t generation;
-    uint32_t next_free;
-    bool open;
-};
 
 void hti_origin_answer(ht_node *node,
                        const struct hti_origin *origin,
@@ -48,7 +40,7 @@ void hti_origin_answer(ht_node *node,
 
 /* ---- the table ---------------------------------------------------------- */
 
-static struct hti_answer *answer_find(const ht_actor *a, ht_call call)
+struct hti_answer *hti_answer_find(const ht_actor *a, ht_call call)
 {
     uint32_t index = (uint32_t)call.id - 1;
     struct hti_answer *answer;
@@ -94,6 +86,19 @@ static ht_err grow(ht_actor *a)
     return HT_OK;
 }
 
+static struct hti_interest *answer_remove(ht_actor *a,
+                                          struct hti_answer *answer)
+{
+    answer->open = false;
+    answer->next_free = a->answers_free;
+    a->answers_free = (uint32_t)(answer - a->answers);
+    if (a->serving == a->answers_free + 1) {
+        a->serving = 0;
+    }
+    atomic_fetch_sub_explicit(&a->answers_open, 1, memory_order_relaxed);
+    return answer->interest;
+}
+
 static void answer_close(ht_actor *a,
                          struct hti_answer *answer,
                          ht_err err,
@@ -101,24 +106,52 @@ static void answer_close(ht_actor *a,
                          ht_bytes data)
 {
     struct hti_origin origin = answer->origin;
+    struct hti_interest *interest = answer_remove(a, answer);
 
-    answer->open = false;
-    answer->next_free = a->answers_free;
-    a->answers_free = (uint32_t)(answer - a->answers);
-    atomic_fetch_sub_explicit(&a->answers_open, 1, memory_order_relaxed);
     if (!hti_is_of_layer(&origin)) {
         hti_origin_answer(a->node, &origin, err, reason, data);
     } else if (a->layer != NULL && a->life == HTI_LIFE_ALIVE) {
         a->layer->answered(a, origin.tag,
                            &(ht_reply){err, reason, data.data, data.len, NULL});
     }
+    /* Last, because its drop may free the data. */
+    hti_interest_end(interest, false);
+}
+
+/* Closes a call that nobody waits for, and tells the actor if it watches. */
+static void answer_abandon(ht_actor *a, struct hti_answer *answer, ht_err err)
+{
+    hti_interest_end(answer->interest, true);
+    answer->interest = NULL;
+    answer_close(a, answer, err, "", (ht_bytes){0});
+}
+
+void hti_answer_with(ht_actor *a, ht_call call, const ht_reply *reply)
+{
+    struct hti_answer *answer = hti_answer_find(a, call);
+
+    if (answer != NULL) {
+        answer_close(a, answer, reply->err, reply->reason,
+                     (ht_bytes){reply->data, reply->len});
+    }
+}
+
+struct hti_interest *
+hti_answer_take(ht_actor *a, ht_call call, struct hti_msg_call *ret_call)
+{
+    struct hti_answer *answer = &a->answers[(uint32_t)call.id - 1];
+
+    *ret_call = (struct hti_msg_call){.origin = answer->origin,
+                                      .deadline_ns = answer->deadline_ns};
+    hti_interest_unlist(answer->interest);
+    return answer_remove(a, answer);
 }
 
 static void forget_if_gone(ht_actor *a, struct hti_answer *answer)
 {
     if (answer->open && answer->origin.node != 0 &&
         a->node->remote->is_gone(&answer->origin)) {
-        answer_close(a, answer, HT_ECANCELLED, "", (ht_bytes){0});
+        answer_abandon(a, answer, HT_ECANCELLED);
     }
 }
 
@@ -152,6 +185,7 @@ hti_answer_open(ht_actor *a, const struct hti_msg_call *call, ht_call *ret_call)
     a->answers_free = answer->next_free;
     answer->origin = call->origin;
     answer->deadline_ns = call->deadline_ns;
+    answer->interest = NULL;
     answer->generation++;
     answer->open = true;
     atomic_fetch_add_explicit(&a->answers_open, 1, memory_order_relaxed);
@@ -191,7 +225,7 @@ static void expire_at(ht_actor *a, uint64_t deadline_ns)
 
 void hti_answer_keep(ht_actor *a, ht_call call)
 {
-    struct hti_answer *answer = answer_find(a, call);
+    struct hti_answer *answer = hti_answer_find(a, call);
 
     if (answer == NULL) {
         return;
@@ -223,8 +257,7 @@ void hti_answer_expire(ht_actor *a)
             continue;
         }
         if (answer->deadline_ns <= now) {
-            answer_close(a, answer, hti_expired(&answer->origin), "",
-                         (ht_bytes){0});
+            answer_abandon(a, answer, hti_expired(&answer->origin));
         } else if (answer->deadline_ns < next) {
             next = answer->deadline_ns;
         }
@@ -245,7 +278,7 @@ ht_err ht_reply_ok(ht_actor *self, ht_call call, const void *data, size_t len)
     if (!hti_is_current(self) || (data == NULL && len > 0)) {
         return HT_EINVAL;
     }
-    answer = answer_find(self, call);
+    answer = hti_answer_find(self, call);
     if (answer == NULL) {
         return HT_ENOENT;
     }
@@ -257,8 +290,7 @@ ht_err ht_reply_ok(ht_actor *self, ht_call call, const void *data, size_t len)
     return HT_OK;
 }
 
-/* The errors that struct ht_reply lists. */
-static bool is_callee_error(ht_err code)
+bool hti_is_callee_error(ht_err code)
 {
     return code == HT_ENOPROC || code == HT_ENOVARIANT || code == HT_EARGS ||
            code == HT_EOVERLOAD || code == HT_EFAILED || code == HT_EEXPIRED ||
@@ -273,11 +305,11 @@ ht_reply_error(ht_actor *self, ht_call call, ht_err code, const char *reason)
     if (!hti_is_current(self)) {
         return HT_EINVAL;
     }
-    answer = answer_find(self, call);
+    answer = hti_answer_find(self, call);
     if (answer == NULL) {
         return HT_ENOENT;
     }
-    answer_close(self, answer, is_callee_error(code) ? code : HT_EFAILED,
+    answer_close(self, answer, hti_is_callee_error(code) ? code : HT_EFAILED,
                  reason != NULL ? reason : "", (ht_bytes){0});
     return HT_OK;
 }
@@ -285,7 +317,7 @@ ht_reply_error(ht_actor *self, ht_call call, ht_err code, const char *reason)
 ht_err
 hti_rt_call_origin(ht_actor *self, ht_call call, struct hti_origin *ret_origin)
 {
-    const struct hti_answer *answer = answer_find(self, call);
+    const struct hti_answer *answer = hti_answer_find(self, call);
 
     if (answer == NULL) {
         return HT_ENOENT;

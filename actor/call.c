@@ -7,40 +7,73 @@
  */
 #include "actor/call.h"
 
-#define CALL_MS_DEFAULT 5000
-
-static ht_err dispatch(ht_node *node,
-                       struct hti_view *view,
-                       struct hti_flight *f,
-                       uint64_t deadline_ns,
-                       uint32_t timeout_ms)
+ht_err hti_call_post(ht_node *node,
+                     const struct hti_view *view,
+                     const struct hti_msg_call *call)
 {
-    ht_actor *self = hti_caller(node);
-    ht_ref from = self != NULL ? ht_self(self) : (ht_ref){0};
-    struct hti_msg_call call = {
-        .origin = {.caller = from, .to = view->to, .tag = hti_flight_tag(f)},
-        .deadline_ns = deadline_ns};
-    ht_msg *msg;
-    ht_err err;
+    ht_msg *msg = hti_msg_build(view, call->origin.caller, call);
+    ht_err err =
+        msg != NULL ? hti_mailbox_send(node, view->to, msg) : HT_ENOMEM;
 
-    view->from = from.pid;
-    if (view->node != node->local_handle) {
-        err = node->remote->call(node->remote_arg, view->node, view,
-                                 call.origin.tag, timeout_ms);
-        if (err == HT_OK) {
-            hti_flight_sent(f);
-        }
-        return err;
-    }
-    msg = hti_msg_build(view, from, &call);
-    if (msg == NULL) {
-        return HT_ENOMEM;
-    }
-    err = hti_mailbox_send(node, view->to, msg);
     if (err != HT_OK) {
         ht_msg_free(msg);
     }
     return err;
+}
+
+/* Writes who calls, and for how much, into view and origin. */
+static void sign(ht_node *node,
+                 const struct hti_how *how,
+                 struct hti_view *view,
+                 struct hti_origin *origin)
+{
+    const ht_actor *self = hti_caller(node);
+
+    view->from = 0;
+    if (how != NULL && how->take == NULL) {
+        origin->caller = how->from;
+        origin->demand = how->demand;
+        origin->relayed = how->relayed;
+        view->from =
+            hti_is_local(node, how->from) ? how->from.pid : how->sender;
+    } else if (self != NULL) {
+        origin->caller = ht_self(self);
+        origin->lasting = self->life == HTI_LIFE_ENDING;
+        view->from = self->own_pid;
+    }
+    view->demand = origin->demand;
+}
+
+static ht_err dispatch(ht_node *node,
+                       struct hti_view *view,
+                       struct hti_flight *f,
+                       const struct hti_flight_what *what,
+                       uint32_t timeout_ms)
+{
+    struct hti_msg_call call = {
+        .origin = {.to = view->to, .tag = hti_flight_tag(f)},
+        .deadline_ns = what->deadline_ns};
+    ht_err err;
+
+    sign(node, what->how, view, &call.origin);
+    if (what->how != NULL && what->how->take != NULL) {
+        return what->how->take(&call, what->how->arg);
+    }
+    if (view->node == node->local_handle) {
+        return hti_call_post(node, view, &call);
+    }
+    err = node->remote->call(node->remote_arg, view->node, view,
+                             call.origin.tag, timeout_ms);
+    if (err == HT_OK) {
+        hti_flight_sent(f);
+    }
+    return err;
+}
+
+static uint32_t
+timeout_of(ht_node *node, uint32_t timeout_ms, const struct hti_how *how)
+{
+    return how != NULL ? timeout_ms : hti_call_timeout(node, timeout_ms, 100);
 }
 
 /* Make a call for self, or if that is NULL for this thread. */
@@ -61,13 +94,16 @@ static ht_err begin(ht_node *node,
     if (!local && node->remote == NULL) {
         return HT_ENOCONN;
     }
+    if (timeout_ms == 0) {
+        return HT_ETIMEDOUT;
+    }
     what->to = (ht_ref){local ? 0 : view->node, view->to};
     what->deadline_ns = hti_deadline(node, timeout_ms);
     err = hti_flight_open(node, self, what, &f);
     if (err != HT_OK) {
         return err;
     }
-    err = dispatch(node, view, f, what->deadline_ns, timeout_ms);
+    err = dispatch(node, view, f, what, timeout_ms);
     if (err != HT_OK && hti_flight_claim(f, hti_flight_tag(f))) {
         hti_flight_release(f);
         return err;
@@ -78,22 +114,24 @@ static ht_err begin(ht_node *node,
 
 /* ---- actors ------------------------------------------------------------- */
 
-static ht_err call_async(ht_actor *self,
-                         struct hti_view *view,
-                         uint32_t timeout_ms,
-                         ht_reply_fn on_reply,
-                         void *arg,
-                         ht_call_id *ret_call)
+ht_err hti_call_async(ht_actor *self,
+                      struct hti_view *view,
+                      uint32_t timeout_ms,
+                      const struct hti_how *how,
+                      ht_reply_fn on_reply,
+                      void *arg,
+                      ht_call_id *ret_call)
 {
-    uint32_t ms = timeout_ms != 0 ? timeout_ms : CALL_MS_DEFAULT;
-    struct hti_flight_what what = {.on_reply = on_reply, .arg = arg};
+    struct hti_flight_what what = {
+        .on_reply = on_reply, .arg = arg, .how = how};
     struct hti_flight *f;
     ht_err err;
 
     if (!hti_is_current(self) || on_reply == NULL) {
         return HT_EINVAL;
     }
-    err = begin(self->node, self, view, ms, &what, &f);
+    err = begin(self->node, self, view, timeout_of(self->node, timeout_ms, how),
+                &what, &f);
     if (err == HT_OK && ret_call != NULL) {
         ret_call->id = hti_flight_tag(f);
     }
@@ -113,9 +151,9 @@ ht_err ht_call_async(ht_actor *self,
     struct hti_view view;
     ht_err err = hti_view_of(to, variant, args, args_len, &view);
 
-    return err == HT_OK
-               ? call_async(self, &view, timeout_ms, on_reply, arg, ret_call)
-               : err;
+    return err == HT_OK ? hti_call_async(self, &view, timeout_ms, NULL,
+                                         on_reply, arg, ret_call)
+                        : err;
 }
 
 ht_err ht_call_name_async(ht_actor *self,
@@ -133,9 +171,9 @@ ht_err ht_call_name_async(ht_actor *self,
     ht_err err = hti_view_of_name(self != NULL ? self->node : NULL, node_name,
                                   name, variant, args, args_len, &view);
 
-    return err == HT_OK
-               ? call_async(self, &view, timeout_ms, on_reply, arg, ret_call)
-               : err;
+    return err == HT_OK ? hti_call_async(self, &view, timeout_ms, NULL,
+                                         on_reply, arg, ret_call)
+                        : err;
 }
 
 /* A call of self whose on_reply has not run yet.  HT_EINVAL, HT_ENOENT. */
@@ -198,16 +236,16 @@ static void wait_answer(struct hti_flight *f, uint32_t ms, ht_reply *ret_reply)
     f->reply = (ht_reply){.reason = ""};
 }
 
-/* err is that of making view. */
-static ht_err call_wait(ht_node *node,
-                        ht_err err,
-                        struct hti_view *view,
-                        uint32_t timeout_ms,
-                        ht_reply *ret_reply)
+ht_err hti_call_wait(ht_node *node,
+                     ht_err err,
+                     struct hti_view *view,
+                     uint32_t timeout_ms,
+                     const struct hti_how *how,
+                     ht_reply *ret_reply)
 {
-    uint32_t ms = timeout_ms != 0 ? timeout_ms : CALL_MS_DEFAULT;
+    uint32_t ms = timeout_of(node, timeout_ms, how);
     struct hti_wait wait;
-    struct hti_flight_what what = {.wait = &wait};
+    struct hti_flight_what what = {.wait = &wait, .how = how};
     struct hti_flight *f;
 
     if (ret_reply == NULL) {
@@ -240,7 +278,7 @@ ht_err ht_call_wait(ht_node *node,
     struct hti_view view;
     ht_err err = hti_view_of(to, variant, args, args_len, &view);
 
-    return call_wait(node, err, &view, timeout_ms, ret_reply);
+    return hti_call_wait(node, err, &view, timeout_ms, NULL, ret_reply);
 }
 
 ht_err ht_call_name_wait(ht_node *node,
@@ -256,5 +294,5 @@ ht_err ht_call_name_wait(ht_node *node,
     ht_err err =
         hti_view_of_name(node, node_name, name, variant, args, args_len, &view);
 
-    return call_wait(node, err, &view, timeout_ms, ret_reply);
+    return hti_call_wait(node, err, &view, timeout_ms, NULL, ret_reply);
 }

@@ -15,6 +15,15 @@
 /* The same with a layer, which has lower limits of its own. */
 #define HTI_LAYER_ANSWERS_MAX (1u << 20)
 
+struct hti_answer {
+    struct hti_origin origin;
+    uint64_t deadline_ns;
+    struct hti_interest *interest; /* NULL: not needed so far */
+    uint32_t generation;
+    uint32_t next_free;
+    bool open;
+};
+
 /* HT_EOVERLOAD: too many are open. */
 ht_err hti_answer_open(ht_actor *actor,
                        const struct hti_msg_call *call,
@@ -33,12 +42,72 @@ void hti_origin_answer(ht_node *node,
                        const char *reason,
                        ht_bytes data);
 
-/* The caller, on another node, no longer waits. */
-void hti_inbound_cancel(ht_node *node, uint64_t peer, uint64_t tag);
-/* Whether that was said of this call; forgets it. */
-bool hti_inbound_is_cancelled(ht_node *node, const struct hti_origin *origin);
+/* NULL: it is not open.  Valid until the next hti_answer_open(). */
+struct hti_answer *hti_answer_find(const ht_actor *actor, ht_call call);
+/* Answer with any error, if the call is open. */
+void hti_answer_with(ht_actor *actor, ht_call call, const ht_reply *reply);
+/* Take an open call away from the actor, unanswered.  Pass the result to
+ * hti_interest_end(). */
+struct hti_interest *
+hti_answer_take(ht_actor *actor, ht_call call, struct hti_msg_call *ret_call);
+/* Whether struct ht_reply lists it as an error of the callee. */
+bool hti_is_callee_error(ht_err code);
+
+/* Run the handler, whose calls inherit the deadline of call. */
+static inline ht_err
+hti_handle(ht_actor *actor, const ht_msg *msg, ht_call call)
+{
+    ht_err err;
+
+    actor->serving = (uint32_t)call.id;
+    err = actor->behavior->handle(actor, msg, call);
+    actor->serving = 0;
+    return err;
+}
+
+/* ---- deadlines ---------------------------------------------------------- */
+
+/* Rounded up, so 0 means that it has passed; HT_INFINITE for UINT64_MAX. */
+uint32_t hti_ms_until(ht_node *node, uint64_t deadline_ns);
+/* The timeout of a call that is made now, with the default, and with at most
+ * that part of the time that it inherits.  0: no time is left. */
+uint32_t hti_call_timeout(ht_node *node, uint32_t timeout_ms, unsigned percent);
 
 /* ---- made --------------------------------------------------------------- */
+
+/* How a call differs from a plain one.  Its timeout is taken as it is. */
+struct hti_how {
+    /* Gets the call instead of a mailbox; on HT_OK it sees to the answer.  If
+     * it is NULL, the call is sent for somebody else, with the fields below. */
+    ht_err (*take)(const struct hti_msg_call *call, void *arg);
+    void *arg;
+    ht_ref from;
+    uint64_t sender; /* the pid for other nodes, if from is not of this one */
+    uint32_t demand; /* these two: see struct hti_origin */
+    bool relayed;
+};
+
+/* ht_call_async() and ht_call_wait().  how may be NULL; err is that of making
+ * view. */
+ht_err hti_call_async(ht_actor *self,
+                      struct hti_view *view,
+                      uint32_t timeout_ms,
+                      const struct hti_how *how,
+                      ht_reply_fn on_reply,
+                      void *arg,
+                      ht_call_id *ret_call);
+ht_err hti_call_wait(ht_node *node,
+                     ht_err err,
+                     struct hti_view *view,
+                     uint32_t timeout_ms,
+                     const struct hti_how *how,
+                     ht_reply *ret_reply);
+/* Put a call into the mailbox of view's target here.  Fails as ht_cast(). */
+ht_err hti_call_post(ht_node *node,
+                     const struct hti_view *view,
+                     const struct hti_msg_call *call);
+/* Without memory, the copy is HT_ENOMEM. */
+void hti_reply_copy(ht_reply *ret_copy, const ht_reply *reply);
 
 enum hti_flight_phase {
     HTI_FLIGHT_FREE,
@@ -48,7 +117,8 @@ enum hti_flight_phase {
 
 /* A call as it is made.  Its answer goes to on_reply, or ends a wait. */
 struct hti_flight_what {
-    ht_ref to; /* node 0: local; pid 0: by name */
+    ht_ref to;                 /* node 0: local; pid 0: by name */
+    const struct hti_how *how; /* may be NULL */
     uint64_t deadline_ns;
     ht_reply_fn on_reply;
     void *arg;
@@ -63,6 +133,8 @@ struct hti_flight {
     _Atomic uint64_t state; /* generation << 2 | hti_flight_phase */
     _Atomic uint64_t peer;  /* handle of the target's node; 0: this one */
     _Atomic uint64_t target;
+    /* generation << 32 | what a stream's writer may still send, as int32_t */
+    _Atomic uint64_t demand;
     _Atomic unsigned wire; /* WIRE_* of flight.c */
     ht_node *node;
 
@@ -100,12 +172,23 @@ ht_err hti_flight_open(ht_node *node,
                        struct hti_flight **ret_flight);
 uint64_t hti_flight_tag(const struct hti_flight *flight);
 struct hti_flight *hti_flight_find(ht_node *node, uint64_t tag);
+/* NULL: the call has ended. */
+struct hti_flight *hti_flight_pending(ht_node *node, uint64_t tag);
+/* Let the writer of a call's stream send more.  (run) of the caller */
+void hti_flight_demand(ht_node *node, uint64_t tag, uint32_t demand);
+/* A message of it has come.  False: it was not asked for. */
+bool hti_flight_take_demand(struct hti_flight *flight,
+                            uint64_t tag,
+                            uint32_t demand);
+/* Cancel the call, if it has not ended, and give the caller err. */
+void hti_flight_abort(struct hti_flight *flight, uint64_t tag, ht_err err);
 /* The call was sent to another node. */
 void hti_flight_sent(struct hti_flight *flight);
 /* End the call; false: it has ended already. */
 bool hti_flight_claim(struct hti_flight *flight, uint64_t tag);
-/* Write the result of a claimed call, and pass it to the caller. */
-void hti_flight_finish(struct hti_flight *flight,
+/* Write the result of a claimed call, and pass it to the caller.  False: that
+ * gets HT_ENOMEM instead. */
+bool hti_flight_finish(struct hti_flight *flight,
                        ht_err err,
                        ht_bytes reason,
                        ht_bytes data,

@@ -14,7 +14,7 @@
  *
  * A tag is table:8 | generation:32 | slot:24.
  */
-#include "actor/call.h"
+#include "actor/interest.h"
 #include "actor/lend.h"
 
 #include <assert.h>
@@ -68,6 +68,16 @@ struct hti_flight *hti_flight_find(ht_node *node, uint64_t tag)
         return NULL;
     }
     return record_at(t, slot);
+}
+
+struct hti_flight *hti_flight_pending(ht_node *node, uint64_t tag)
+{
+    struct hti_flight *f = hti_flight_find(node, tag);
+
+    return f != NULL &&
+                   f->state == state_of(tag_generation(tag), HTI_FLIGHT_PENDING)
+               ? f
+               : NULL;
 }
 
 /* ---- records ------------------------------------------------------------ */
@@ -155,6 +165,10 @@ ht_err hti_flight_open(ht_node *node,
     generation += generation == 0;
     atomic_store_explicit(&f->peer, what->to.node, memory_order_relaxed);
     atomic_store_explicit(&f->target, what->to.pid, memory_order_relaxed);
+    atomic_store_explicit(&f->demand,
+                          (uint64_t)generation << 32 |
+                              (what->how != NULL ? what->how->demand : 0),
+                          memory_order_relaxed);
     atomic_store_explicit(&f->wire, 0, memory_order_relaxed);
     atomic_store_explicit(&f->caller, self != NULL ? self->own_pid : 0,
                           memory_order_relaxed);
@@ -319,48 +333,107 @@ void ht_reply_fini(ht_reply *reply)
     *reply = (ht_reply){.reason = ""};
 }
 
-void hti_flight_finish(struct hti_flight *f,
+void hti_reply_copy(ht_reply *ret_copy, const ht_reply *reply)
+{
+    *ret_copy = (ht_reply){.err = reply->err, .reason = ""};
+    if (!set_result(ret_copy, (ht_bytes){reply->reason, strlen(reply->reason)},
+                    (ht_bytes){reply->data, reply->len}, NULL)) {
+        ret_copy->err = HT_ENOMEM;
+    }
+}
+
+bool hti_flight_finish(struct hti_flight *f,
                        ht_err err,
                        ht_bytes reason,
                        ht_bytes data,
                        struct hti_buf *owner)
 {
-    f->reply.err = err;
-    if (!set_result(&f->reply, reason, data, owner)) {
-        f->reply.err = HT_ENOMEM;
-    }
+    bool whole = set_result(&f->reply, reason, data, owner);
+
+    f->reply.err = whole ? err : HT_ENOMEM;
     if (f->wait != NULL) {
         hti_wait_signal(f->wait);
-        return;
+        return whole;
     }
     /* A caller that is ending may still have f in its list, so f must not be
      * released here. */
     hti_post_to_slot(f->node,
                      atomic_load_explicit(&f->caller, memory_order_relaxed),
                      &f->item);
+    return whole;
+}
+
+/* Tells the callee, here or on another node. */
+static ht_err signal_callee(struct hti_flight *f, struct hti_signal signal)
+{
+    uint64_t peer = atomic_load_explicit(&f->peer, memory_order_relaxed);
+
+    signal.to = atomic_load_explicit(&f->target, memory_order_relaxed);
+    signal.id = hti_flight_tag(f);
+    if (peer != 0) {
+        return f->node->remote->signal(f->node->remote_arg, peer, &signal);
+    }
+    hti_interest_signal(f->node, 0, &signal);
+    return HT_OK;
+}
+
+static bool give_up(struct hti_flight *f, uint64_t tag)
+{
+    if (!hti_flight_claim(f, tag)) {
+        return false;
+    }
+    (void)signal_callee(f, (struct hti_signal){.kind = HTI_SIGNAL_CANCEL});
+    return true;
 }
 
 bool hti_flight_give_up(struct hti_flight *f)
 {
-    uint64_t peer = atomic_load_explicit(&f->peer, memory_order_relaxed);
-    struct hti_signal cancel = {
-        .kind = HTI_SIGNAL_CANCEL,
-        .to = atomic_load_explicit(&f->target, memory_order_relaxed),
-        .id = hti_flight_tag(f)};
+    return give_up(f, hti_flight_tag(f));
+}
 
-    if (!hti_flight_claim(f, cancel.id)) {
-        return false;
+void hti_flight_abort(struct hti_flight *f, uint64_t tag, ht_err err)
+{
+    if (give_up(f, tag)) {
+        hti_flight_finish(f, err, (ht_bytes){0}, (ht_bytes){0}, NULL);
     }
-    if (peer != 0) {
-        (void)f->node->remote->signal(f->node->remote_arg, peer, &cancel);
-    }
-    return true;
 }
 
 void hti_flight_timeout(struct hti_flight *f)
 {
-    if (hti_flight_give_up(f)) {
-        hti_flight_finish(f, HT_ETIMEDOUT, (ht_bytes){0}, (ht_bytes){0}, NULL);
+    hti_flight_abort(f, hti_flight_tag(f), HT_ETIMEDOUT);
+}
+
+/* ---- streams ------------------------------------------------------------ */
+
+/* False: the record is another call's, or there is no demand to take from. */
+static bool add_demand(struct hti_flight *f, uint64_t tag, int32_t change)
+{
+    uint64_t old = atomic_load(&f->demand);
+
+    do {
+        if (old >> 32 != tag_generation(tag) ||
+            (change < 0 && (int32_t)old <= 0)) {
+            return false;
+        }
+    } while (!atomic_compare_exchange_weak(
+        &f->demand, &old, old >> 32 << 32 | (uint32_t)((int32_t)old + change)));
+    return true;
+}
+
+bool hti_flight_take_demand(struct hti_flight *f, uint64_t tag, uint32_t demand)
+{
+    return add_demand(f, tag, -(int32_t)demand);
+}
+
+void hti_flight_demand(ht_node *node, uint64_t tag, uint32_t demand)
+{
+    struct hti_flight *f = hti_flight_pending(node, tag);
+
+    /* Without the signal, the writer would wait for ever. */
+    if (f != NULL && add_demand(f, tag, (int32_t)demand) &&
+        signal_callee(f, (struct hti_signal){.kind = HTI_SIGNAL_DEMAND,
+                                             .demand = demand}) != HT_OK) {
+        hti_flight_abort(f, tag, HT_ENODEDOWN);
     }
 }
 

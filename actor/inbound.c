@@ -229,39 +229,6 @@ void hti_rt_deliver_casts(ht_node *node,
     hti_buf_unref(s.model.owner);
 }
 
-/* ---- calls that nobody waits for any more ------------------------------- */
-
-/* Never 0. */
-static uint64_t cancel_key(const ht_node *node, uint64_t peer, uint64_t tag)
-{
-    uint64_t h = (peer ^ node->hash_key) * UINT64_C(0x9e3779b97f4a7c15);
-
-    h = (h ^ h >> 29 ^ tag) * UINT64_C(0xbf58476d1ce4e5b9);
-    h ^= h >> 32;
-    return h | 1;
-}
-
-/* A table of hashes, in which a later cancel overwrites an earlier one.  A call
- * that is not found is handled, and its answer dropped by the caller's node. */
-void hti_inbound_cancel(ht_node *node, uint64_t peer, uint64_t tag)
-{
-    uint64_t key = cancel_key(node, peer, tag);
-
-    atomic_store_explicit(&node->cancels[key >> 1 & (HTI_CANCELS - 1)], key,
-                          memory_order_release);
-}
-
-bool hti_inbound_is_cancelled(ht_node *node, const struct hti_origin *origin)
-{
-    uint64_t key = cancel_key(node, origin->node, origin->tag);
-    _Atomic uint64_t *at = &node->cancels[key >> 1 & (HTI_CANCELS - 1)];
-
-    if (atomic_load_explicit(at, memory_order_acquire) != key) {
-        return false;
-    }
-    return atomic_compare_exchange_strong(at, &key, 0);
-}
-
 /* ---- answers ------------------------------------------------------------ */
 
 bool hti_rt_complete_call(ht_node *node,

@@ -24,6 +24,7 @@ static void call_back(ht_actor *a)
     } else {
         in->result = hti_item_run(a, in->item);
     }
+    a->serving = 0; /* of ht_receive() */
     /* A layer must not keep what a cancelled callback has half done. */
     if (a->layer != NULL && in->item != NULL && in->result == HT_OK &&
         a->life == HTI_LIFE_ALIVE && !in->cancelled) {

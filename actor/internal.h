@@ -162,6 +162,8 @@ enum hti_flood {
 #define HTI_ACTOR_NESTED 16u /* a supervisor, which ends after its parent */
 #define HTI_ACTOR_REAPER 32u /* ends when it is done; may also start then */
 #define HTI_ACTOR_OWN    64u /* Hardtack's own: no peer or operator ends it */
+/* See courier.h; it may start while the node refuses other actors. */
+#define HTI_ACTOR_COURIER 128u
 
 /* The load of a mailbox is messages << 40 | bytes, so that one addition counts
  * both.  The limit leaves room in the word for all senders that add to it and
@@ -234,7 +236,8 @@ struct ht_actor {
     _Atomic(struct hti_inbox *) inbox; /* NULL: none was needed yet */
     const ht_msg *served;              /* hti_actor_served() */
     ht_layer *layer;
-    uint32_t jobs; /* of ht_block(), whose done has not run */
+    uint32_t jobs;    /* of ht_block(), whose done has not run */
+    uint32_t serving; /* index + 1 of the open call whose handler runs, or 0 */
 };
 _Static_assert((offsetof(struct ht_actor, mailbox) +
                 offsetof(struct hti_mpsc, tail)) %
@@ -244,7 +247,6 @@ _Static_assert((offsetof(struct ht_actor, mailbox) +
 
 /* ---- the node ----------------------------------------------------------- */
 
-#define HTI_CANCELS       1024
 #define HTI_REMOTE_SHARES 256
 
 struct ht_node {
@@ -311,7 +313,9 @@ struct ht_node {
     struct hti_flight_table flights[HTI_SCHEDS_MAX + 1];
     pthread_mutex_t threads_lock;
     struct hti_flight *threads_free;
-    _Atomic uint64_t cancels[HTI_CANCELS]; /* inbound.c */
+    struct hti_interests *interests;
+    _Atomic size_t courier_bytes;
+    _Atomic uint64_t calls_skipped, calls_retried, calls_broken;
 
     _Atomic uint64_t dropped, wakes;
     struct hti_metrics metrics;

@@ -38,9 +38,8 @@ ht_err ht_layer_handle(ht_actor *self, const ht_layer_msg *msg)
     }
     err = msg->cast ? HT_OK : open_call(self, msg, &call);
     if (err == HT_OK) {
-        err = self->behavior->handle != NULL
-                  ? self->behavior->handle(self, &inner, call)
-                  : HT_ENOVARIANT;
+        err = self->behavior->handle != NULL ? hti_handle(self, &inner, call)
+                                             : HT_ENOVARIANT;
         if (err != HT_OK && !hti_is_refusal(err)) {
             return err;
         }

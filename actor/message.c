@@ -2,7 +2,7 @@
 /* message.c - messages: header, variant and bytes in one block. */
 #include <string.h>
 
-#include "actor/call.h"
+#include "actor/interest.h"
 #include "base/term_mark.h"
 #include "base/utf8.h"
 
@@ -368,10 +368,13 @@ static ht_err is_late(ht_actor *a, const struct hti_msg_call *call)
     /* Read the clock: handlers of this turn may have taken long. */
     if (call->deadline_ns != UINT64_MAX &&
         call->deadline_ns <= hti_now(a->node)) {
+        atomic_fetch_add(&a->node->calls_skipped, 1);
         return hti_expired(&call->origin);
     }
-    if (call->origin.node != 0 &&
-        hti_inbound_is_cancelled(a->node, &call->origin)) {
+    /* An actor may give a lease or a name back to the store, and end. */
+    if (!hti_origin_waits(a->node, &call->origin) &&
+        (call->origin.node != 0 || (a->flags & HTI_ACTOR_OWN) == 0)) {
+        atomic_fetch_add(&a->node->calls_skipped, 1);
         return HT_ECANCELLED;
     }
     return HT_OK;
@@ -411,7 +414,7 @@ static HTI_RARE ht_err run_call(ht_actor *a, ht_msg *msg)
         return HT_OK;
     }
     if (a->behavior->handle != NULL) {
-        err = a->behavior->handle(a, msg, call);
+        err = hti_handle(a, msg, call);
     }
     return hti_msg_handled(a, msg, call, err);
 }

@@ -3,6 +3,7 @@
  * an actor there or the whole node is gone. */
 #include "actor/call.h"
 #include "actor/directory.h"
+#include "actor/interest.h"
 #include "actor/relation.h"
 #include "actor/rights.h"
 
@@ -122,7 +123,8 @@ ht_err hti_rt_signal(ht_node *node,
     case HTI_SIGNAL_STOP:
         return stop(node, rights, s->to, &s->why);
     case HTI_SIGNAL_CANCEL:
-        hti_inbound_cancel(node, peer, s->id);
+    case HTI_SIGNAL_DEMAND:
+        hti_interest_signal(node, peer, s);
         break;
     }
     return HT_OK; /* other kinds are of later versions */
@@ -150,6 +152,7 @@ void hti_rt_node_down(ht_node *node, uint64_t peer, ht_err err)
     /* First, so that an actor that is told of an end finds the others gone. */
     hti_directory_node_down(node->directory, peer);
     hti_flights_fail(node, peer, NULL, HT_ENODEDOWN);
+    hti_interests_cancel(node, peer);
     batch = hti_relations_lock(node, &why);
     hti_relations_sever_node(&batch, peer);
     hti_relations_unlock(&batch);

@@ -8,11 +8,13 @@
  * its keys move, and a node that is back under its name gets them again. */
 #include <string.h>
 
+#include "actor/dest.h"
 #include "actor/groups.h"
 #include "actor/internal.h"
 #include "base/reserved.h"
 
 #define LOAD_UNIT 256 /* a message that waits for one actor */
+#define SAMPLE    64  /* members among which a further try chooses */
 
 static bool is_near(const struct hti_dir_peer *peer, ht_route_near near)
 {
@@ -285,6 +287,65 @@ ht_err ht_group_route(ht_node *node,
     *ret_ref = route->by == HT_BY_LOAD ? less_loaded(node, two, route->near)
                                        : two[0].ref;
     return HT_OK;
+}
+
+/* 0: the member was tried.  One of a node that was not tried is better, since a
+ * node's members often fail together; and then a near one. */
+static unsigned merit(const struct hti_dir_member *m,
+                      ht_route_near near,
+                      const struct hti_tried *tried)
+{
+    bool new_node = true;
+
+    for (size_t i = 0; i < HTI_TRIED_MAX; i++) {
+        if (ht_ref_equal(tried->refs[i], m->key.ref)) {
+            return 0;
+        }
+        new_node = new_node && tried->refs[i].node != m->key.ref.node;
+    }
+    return 1u + 2u * new_node + is_near(m->actor->peer, near);
+}
+
+/* Looks at a sample that is spread over the group. */
+static bool choose_other(const struct hti_dir_group *group,
+                         ht_route_near near,
+                         const struct hti_tried *tried,
+                         uint32_t dice,
+                         ht_ref *ret_ref)
+{
+    size_t count = choice_of(group, HT_NEAR_ANY).count;
+    unsigned best = 0;
+
+    for (size_t i = 0; i < count; i += 1 + count / SAMPLE) {
+        const struct hti_dir_member *m = group->members[(dice + i) % count];
+
+        if (merit(m, near, tried) > best) {
+            best = merit(m, near, tried);
+            *ret_ref = m->key.ref;
+        }
+    }
+    return best > 0;
+}
+
+bool hti_group_other(ht_node *node,
+                     const ht_dest *dest,
+                     const struct hti_tried *tried,
+                     ht_ref *ret_ref)
+{
+    uint32_t dice = (uint32_t)ht_random(node);
+    const struct hti_dir_group *group;
+    struct hti_dir_key key;
+    bool found;
+
+    if (hti_dir_key_make(&key, dest->scope, dest->group) != HT_OK) {
+        return false;
+    }
+    pthread_mutex_lock(&node->directory->lock);
+    group = hti_dir_group_find(node->directory, &key);
+    found = group != NULL &&
+            choose_other(group, dest->route.near, tried, dice, ret_ref);
+    pthread_mutex_unlock(&node->directory->lock);
+    return found;
 }
 
 ht_err ht_group_pick(ht_node *node,

@@ -6,6 +6,7 @@
 
 #include "actor/call.h"
 #include "actor/directory.h"
+#include "actor/interest.h"
 #include "actor/pool.h"
 #include "actor/relation.h"
 
@@ -71,6 +72,9 @@ ht_err hti_rt_new(const struct hti_rt_config *config, ht_node **ret_node)
     }
     if (err == HT_OK) {
         err = hti_flights_new(node);
+    }
+    if (err == HT_OK) {
+        err = hti_interests_new(node);
     }
     if (err == HT_OK) {
         err = hti_directory_new(node, &node->directory);
@@ -186,6 +190,7 @@ void hti_rt_free(ht_node *node)
     hti_directory_free(node->directory);
     hti_scheds_free(node);
     hti_flights_free(node);
+    hti_interests_free(node);
     hti_slots_free(node);
     hti_relations_free(node);
     hti_free(node->name);

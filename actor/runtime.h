@@ -71,13 +71,20 @@ struct hti_host_ops {
 
 /* Where a call came from, and where its answer goes. */
 struct hti_origin {
-    ht_ref caller; /* pid 0: unknown */
-    uint64_t node; /* the caller's node; 0: this one */
-    void *link;    /* a reference to the link it came by; see reply */
-    uint64_t to;   /* the pid that it was sent to */
-    uint64_t tag;  /* given by the caller's node */
-    bool term;     /* it was asked in Erlang's terms, and is answered so */
+    ht_ref caller;   /* pid 0: unknown */
+    uint64_t node;   /* the caller's node; 0: this one */
+    void *link;      /* a reference to the link it came by; see reply */
+    uint64_t to;     /* the pid that it was sent to */
+    uint64_t tag;    /* given by the caller's node */
+    bool term;       /* it was asked in Erlang's terms, and is answered so */
+    bool relayed;    /* made here for a forwarded call, of unknown rights */
+    bool lasting;    /* made by a terminate, it outlives its caller */
+    uint32_t demand; /* the window of a stream; 0: it takes one answer */
 };
+
+/* The reason of an HT_EOVERLOAD that stands for the answer to a handled call.
+ */
+#define HTI_REPLY_LOST "the link back is full"
 
 /* A call of ht_layer_handle() has no node, and the layer as its link. */
 static inline bool hti_is_of_layer(const struct hti_origin *origin)
@@ -101,6 +108,7 @@ struct hti_view {
     _Atomic uint64_t *above;
     /* In: names the link of a cast, for hti_remote_ops.count(); 0: none. */
     uint32_t via;
+    uint32_t demand; /* out, of a call only: see struct hti_origin */
 };
 
 /* The name of an actor here, as Hardtack peers are told. */
@@ -120,6 +128,7 @@ enum hti_signal_kind {
     HTI_SIGNAL_EXIT,        /* from has ended; to is linked to it */
     HTI_SIGNAL_STOP,        /* ht_stop(), ht_kill() or ht_drain() of to */
     HTI_SIGNAL_CANCEL,      /* nobody waits for the answer to call id of to */
+    HTI_SIGNAL_DEMAND, /* the reader takes more of the stream of that call */
 };
 
 struct hti_signal {
@@ -128,6 +137,7 @@ struct hti_signal {
     uint64_t to;               /* a pid of the receiving node */
     uint64_t id;               /* the monitor's number, or the call's tag */
     ht_exit why;               /* of DOWN, EXIT and STOP; else text is NULL */
+    uint32_t demand;           /* of DEMAND */
 };
 
 /* An actor or a process, as Erlang names it. */
@@ -191,6 +201,15 @@ struct hti_remote_ops {
                   const char *reason,
                   const void *data,
                   size_t len);
+    /* Send a message of a call's stream; only if origin has a demand.  Fails as
+     * ht_cast(). */
+    ht_err (*reply_more)(void *arg,
+                         const struct hti_origin *origin,
+                         ht_bytes data);
+    /* Call fn, with a lock held, for the nodes that ht_dest.all means. */
+    void (*each_node)(void *arg,
+                      void (*fn)(const char *name, void *fn_arg),
+                      void *fn_arg);
     /* Whether the link of that call has ended, so that no answer arrives. */
     bool (*is_gone)(const struct hti_origin *origin);
     /* 0: no node of that name is connected. */
@@ -204,7 +223,8 @@ struct hti_remote_ops {
     /* The inverse, also of a node that was never met.  0: the table is full. */
     uint64_t (*node_of_instance)(void *arg, const uint8_t instance[16]);
 
-    /* Errors matter for MONITOR, LINK and STOP only: the node was not told. */
+    /* Errors matter for MONITOR, LINK, STOP and DEMAND only: the node was not
+     * told. */
     ht_err (*signal)(void *arg, uint64_t node, const struct hti_signal *signal);
 
     /* The next four announce changes to peers.  They are called with the
@@ -470,6 +490,10 @@ bool hti_rt_complete_call(ht_node *node,
                           ht_bytes reason,
                           ht_bytes data,
                           struct hti_buf *owner);
+/* Deliver a message of a call's stream; peer 0: from this node.  One beyond the
+ * demand ends the call.  HT_ENOENT: the call has ended. */
+ht_err
+hti_rt_deliver_item(ht_node *node, uint64_t tag, uint64_t peer, ht_bytes data);
 /* Deliver a signal.  A monitor or link that fails is answered as if the actor
  * had ended.  HT_ENOPROC, HT_EDENIED, HT_EBUSY, HT_ENOMEM. */
 ht_err hti_rt_signal(ht_node *node,
@@ -567,6 +591,7 @@ void hti_rt_health(ht_node *node, uint32_t *ret_busy_ms, uint64_t *ret_queued);
 
 struct hti_rt_stats {
     uint64_t actors, runnable, handled, dropped, timers, calls, steals, wakes;
+    uint64_t calls_skipped, calls_retried, calls_broken;
     uint64_t jobs_refused, slow, taken;
 };
 void hti_rt_stats(ht_node *node, struct hti_rt_stats *ret_stats);

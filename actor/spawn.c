@@ -37,7 +37,8 @@ static bool publish(ht_actor *a, uint32_t flags)
     /* A node that stops still needs reapers, to end its actors in order. */
     ok = (flags & HTI_ACTOR_REAPER) != 0 ||
          (!atomic_load_explicit(&node->stopping, memory_order_relaxed) &&
-          !atomic_load_explicit(&node->refusing, memory_order_relaxed));
+          (!atomic_load_explicit(&node->refusing, memory_order_relaxed) ||
+           (flags & HTI_ACTOR_COURIER) != 0));
     if (ok) {
         a->own_pid = pid;
         a->life = HTI_LIFE_STARTING;

@@ -262,6 +262,7 @@ static ht_err receive(struct hti_wait *wait, uint32_t ms, ht_call *ret_call)
         hti_inbox_count(a, &in->received->item);
     } while (!hti_msg_open(a, in->received, ret_call));
     hti_answer_keep(a, *ret_call);
+    a->serving = (uint32_t)ret_call->id;
     return HT_OK;
 }
 

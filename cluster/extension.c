@@ -74,6 +74,7 @@ hti_extension_signal(void *arg, uint64_t node, const struct hti_signal *s)
     PUT(&m, from, s->from);
     PUT(&m, to, s->to);
     PUT(&m, id, s->id);
+    PUT(&m, demand, s->demand);
     if (s->why.text != NULL) {
         PUT(&why, kind, (uint32_t)s->why.kind);
         why.text = hti_pb_bytes(s->why.text,
@@ -114,7 +115,8 @@ static void on_signal(struct hti_link *link, const Hardtack__Wire__Signal *m)
     struct hti_signal signal = {.kind = (enum hti_signal_kind)m->kind,
                                 .from = m->from,
                                 .to = m->to,
-                                .id = m->id};
+                                .id = m->id,
+                                .demand = m->demand};
     char text[HTI_TEXT_BYTES_MAX + 1] = "", what[40];
 
     signal.why.text = text;

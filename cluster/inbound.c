@@ -137,7 +137,7 @@ static void on_call(struct hti_link *link,
                     struct hti_buf *owner)
 {
     const struct hti_remote_ops *ops = &hti_cluster_remote_ops;
-    struct hti_origin origin;
+    struct hti_origin origin = {.demand = link->hardtack ? m->demand : 0};
     struct hti_view view;
     ht_err err;
 
@@ -164,6 +164,11 @@ static void on_reply(struct hti_link *link,
 
     if (link->hardtack && m->error != HTI_WIRE_OK) {
         err = hti_wire_error_to(m->error);
+    }
+    if (link->hardtack && m->more != 0 && err == HT_OK) {
+        (void)hti_rt_deliver_item(link->cluster->node, m->tag, link->handle,
+                                  m->what);
+        return;
     }
     /* No call with this tag: the answer came too late. */
     hti_rt_complete_call(link->cluster->node, m->tag, link->handle, m->to, err,

@@ -100,7 +100,8 @@ bool ht_may_administer(ht_actor *self, ht_call call, const char *what)
         return false;
     }
     if (origin.node == 0) {
-        return !hti_is_of_layer(&origin); /* that may come from anybody */
+        /* These may come from anybody. */
+        return !hti_is_of_layer(&origin) && !origin.relayed;
     }
     link = origin.link;
     if (!hti_rt_may(ht_actor_node(self), &link->rights.who, HTI_ADMIN, &target,

@@ -252,6 +252,7 @@ static ht_err push_call(const struct hti_route *route,
     if (err != HT_OK) {
         return err;
     }
+    call.demand = route->hardtack ? view->demand : 0;
     call.has_timeout = timeout_ms != HT_INFINITE;
     call.timeout_ms = call.has_timeout ? timeout_ms : 0;
     return push_to(
@@ -299,6 +300,33 @@ static uint64_t on_load(void *arg, uint64_t node)
 
 /* ---- answers ------------------------------------------------------------ */
 
+static ht_err push_answer(const struct hti_origin *origin,
+                          const struct hti_wire_reply *reply,
+                          enum hti_room room)
+{
+    struct hti_link *link = origin->link;
+    struct hti_route route = {
+        .outbox = link->outbox,
+        .payload_max = link->payload_max,
+    };
+    struct hti_frame *frame;
+    ht_err err;
+
+    if (reply->what.len > link->payload_max) {
+        return HT_ETOOBIG;
+    }
+    frame = hti_frame_reply(reply, hti_pair(origin->to, origin->caller.pid));
+    /* A stream does not go to the caller's mailbox, and so is not set aside for
+     * it, where a message could be lost. */
+    if (frame != NULL && origin->demand == 0) {
+        frame->to = origin->caller.pid;
+    }
+    hti_outbox_enter(link->outbox);
+    err = push(&route, frame, room);
+    hti_outbox_leave(link->outbox);
+    return err;
+}
+
 /* A ractor node is sent no errors, because its protocol has none. */
 static ht_err push_reply(struct hti_link *link,
                          const struct hti_origin *origin,
@@ -308,13 +336,8 @@ static ht_err push_reply(struct hti_link *link,
                          size_t len)
 {
     struct hti_wire_reply reply = {.to = origin->to, .tag = origin->tag};
-    struct hti_route route = {
-        .outbox = link->outbox,
-        .payload_max = link->payload_max,
-    };
     enum hti_room room =
         err != HT_OK || len <= SMALL_BYTES ? HTI_ROOM_URGENT : HTI_ROOM_CAST;
-    struct hti_frame *frame;
 
     if (err != HT_OK && !link->hardtack) {
         return HT_OK;
@@ -328,17 +351,17 @@ static ht_err push_reply(struct hti_link *link,
         reply.reason.len =
             reason == NULL ? 0 : hti_text_len(reason, HTI_TEXT_BYTES_MAX);
     }
-    if (len > link->payload_max) {
-        return HT_ETOOBIG;
-    }
-    frame = hti_frame_reply(&reply, hti_pair(origin->to, origin->caller.pid));
-    if (frame != NULL) {
-        frame->to = origin->caller.pid;
-    }
-    hti_outbox_enter(link->outbox);
-    err = push(&route, frame, room);
-    hti_outbox_leave(link->outbox);
-    return err;
+    return push_answer(origin, &reply, room);
+}
+
+static ht_err
+on_reply_more(void *arg, const struct hti_origin *origin, ht_bytes data)
+{
+    const struct hti_wire_reply reply = {
+        .to = origin->to, .tag = origin->tag, .what = data, .more = 1};
+
+    (void)arg;
+    return push_answer(origin, &reply, HTI_ROOM_CAST);
 }
 
 static void on_reply(void *arg,
@@ -355,8 +378,7 @@ static void on_reply(void *arg,
     /* Tell the caller why there is no reply; if that cannot be sent either, the
      * call times out. */
     if (sent == HT_EBUSY || sent == HT_ENOMEM) {
-        sent = push_reply(link, origin, HT_EOVERLOAD, "the link back is full",
-                          NULL, 0);
+        sent = push_reply(link, origin, HT_EOVERLOAD, HTI_REPLY_LOST, NULL, 0);
     } else if (sent == HT_ETOOBIG) {
         sent = push_reply(link, origin, HT_ETOOBIG, "the reply is too large",
                           NULL, 0);
@@ -380,6 +402,24 @@ static uint64_t on_find_node(void *arg, const char *name)
     }
     hti_cluster_unlock(c);
     return handle;
+}
+
+static void on_each_node(void *arg,
+                         void (*fn)(const char *name, void *fn_arg),
+                         void *fn_arg)
+{
+    struct hti_cluster *c = arg;
+    const struct hti_link *link;
+
+    pthread_mutex_lock(&c->lock);
+    TAILQ_FOREACH (link, &c->links, entry) {
+        if (link->is_ready && !link->detached && link->hardtack &&
+            !link->hidden &&
+            (atomic_load(&link->rights.word) & HTI_MAY_ALL) != 0) {
+            fn(link->name, fn_arg);
+        }
+    }
+    hti_cluster_unlock(c);
 }
 
 static ht_err on_node_state(void *arg, uint64_t node)
@@ -478,6 +518,8 @@ const struct hti_remote_ops hti_cluster_remote_ops = {
     .count = hti_tally_count,
     .call = on_call,
     .reply = on_reply,
+    .reply_more = on_reply_more,
+    .each_node = on_each_node,
     .is_gone = is_gone,
     .find_node = on_find_node,
     .node_state = on_node_state,

@@ -7,6 +7,7 @@
 
 #include <hardtack/actor.h>
 #include <hardtack/args.h>
+#include <hardtack/call.h>
 #include <hardtack/metrics.h>
 #include <hardtack/node.h>
 #include <hardtack/pool.h>

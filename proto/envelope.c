@@ -32,12 +32,14 @@ enum {
     CALL_TAG = HTI_PB_KEY(3, HTI_PB_VARINT),
     CALL_TIMEOUT = HTI_PB_KEY(4, HTI_PB_VARINT),
     CALL_VARIANT = HTI_PB_KEY(5, HTI_PB_LEN),
+    CALL_DEMAND = HTI_PB_KEY(1015, HTI_PB_VARINT),
 
     REPLY_TO = HTI_PB_KEY(1, HTI_PB_VARINT),
     REPLY_TAG = HTI_PB_KEY(2, HTI_PB_VARINT),
     REPLY_WHAT = HTI_PB_KEY(3, HTI_PB_LEN),
     REPLY_ERROR = HTI_PB_KEY(1000, HTI_PB_VARINT),
     REPLY_REASON = HTI_PB_KEY(1001, HTI_PB_LEN),
+    REPLY_MORE = HTI_PB_KEY(1015, HTI_PB_VARINT),
 
     FRAGMENT_LANE = HTI_PB_KEY(1, HTI_PB_VARINT),
     FRAGMENT_TOTAL = HTI_PB_KEY(2, HTI_PB_VARINT),
@@ -184,8 +186,11 @@ call_field(struct hti_pb_in *in, uint32_t key, struct hti_wire_call *ret)
         return hti_pb_varint(in, &ret->timeout_ms);
     case CALL_VARIANT:
         return take_string(in, &ret->m.variant);
+    case CALL_DEMAND:
+        return take_uint32(in, &ret->demand);
     default:
-        return message_field(in, key, known, &ret->m);
+        return key >> 3 != CALL_DEMAND >> 3 &&
+               message_field(in, key, known, &ret->m);
     }
 }
 
@@ -218,8 +223,11 @@ reply_field(struct hti_pb_in *in, uint32_t key, struct hti_wire_reply *ret)
         return take_uint32(in, &ret->error);
     case REPLY_REASON:
         return take_string(in, &ret->reason);
+    case REPLY_MORE:
+        return take_uint32(in, &ret->more);
     default:
-        return skip_unknown(in, key, known, true, MESSAGE_DEPTH);
+        return key >> 3 != REPLY_MORE >> 3 &&
+               skip_unknown(in, key, known, true, MESSAGE_DEPTH);
     }
 }
 
@@ -485,7 +493,8 @@ struct hti_frame *hti_frame_cast(const struct hti_wire_cast *cast,
 static struct sizes call_sizes(const struct hti_wire_call *call)
 {
     size_t size = message_size(&call->m) + uint_size(CALL_TAG, call->tag) +
-                  bytes_size(CALL_VARIANT, call->m.variant);
+                  bytes_size(CALL_VARIANT, call->m.variant) +
+                  uint_size(CALL_DEMAND, call->demand);
 
     if (call->has_timeout) {
         size += hti_pb_uint_size(CALL_TIMEOUT, call->timeout_ms);
@@ -510,6 +519,7 @@ struct hti_frame *hti_frame_call(const struct hti_wire_call *call,
     }
     p = put_bytes(p, CALL_VARIANT, call->m.variant);
     p = put_tail(p, &call->m);
+    p = put_uint(p, CALL_DEMAND, call->demand);
     end(frame, p);
     return frame;
 }
@@ -521,7 +531,8 @@ struct hti_frame *hti_frame_reply(const struct hti_wire_reply *reply,
         wrap(uint_size(REPLY_TO, reply->to) + uint_size(REPLY_TAG, reply->tag) +
              bytes_size(REPLY_WHAT, reply->what) +
              uint_size(REPLY_ERROR, reply->error) +
-             bytes_size(REPLY_REASON, reply->reason));
+             bytes_size(REPLY_REASON, reply->reason) +
+             uint_size(REPLY_MORE, reply->more));
     uint8_t *p;
     struct hti_frame *frame = begin(&s, NODE_REPLY, pair, &p);
 
@@ -533,6 +544,7 @@ struct hti_frame *hti_frame_reply(const struct hti_wire_reply *reply,
     p = put_bytes(p, REPLY_WHAT, reply->what);
     p = put_uint(p, REPLY_ERROR, reply->error);
     p = put_bytes(p, REPLY_REASON, reply->reason);
+    p = put_uint(p, REPLY_MORE, reply->more);
     end(frame, p);
     return frame;
 }

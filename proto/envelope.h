@@ -63,6 +63,7 @@ struct hti_wire_call {
     struct hti_wire_cast m;
     uint64_t tag;
     bool has_timeout;
+    uint32_t demand;
     uint64_t timeout_ms;
 };
 
@@ -71,6 +72,7 @@ struct hti_wire_reply {
     uint64_t tag;
     ht_bytes what;
     uint32_t error;
+    uint32_t more;
     ht_bytes reason;
 };
 

@@ -12,7 +12,7 @@
 #include <hardtack.h>
 #include <protobuf-c/protobuf-c.h>
 
-#include "actor/runtime.h"
+#include "actor/wait.h"
 #include "base/term_mark.h"
 #include "typed/service_codec.h"
 #include "typed/term_pb.h"
@@ -27,7 +27,7 @@ static void *call_token(ht_call call)
     return (void *)(uintptr_t)call.id;
 }
 
-static ht_call token_call(void *token)
+ht_call ht_service_call(void *token)
 {
     ht_call call = {(uint64_t)(uintptr_t)token};
 
@@ -40,7 +40,7 @@ void ht_fail(void *token, ht_err code, const char *reason)
 
     /* NULL: a cast */
     if (self != NULL && token != NULL) {
-        ht_reply_error(self, token_call(token), code, reason);
+        ht_reply_error(self, ht_service_call(token), code, reason);
     }
 }
 
@@ -60,8 +60,7 @@ answer_term(ht_actor *self, ht_call call, const ProtobufCMessage *message)
     return true;
 }
 
-/* The closure of all functions. */
-static void answer(const ProtobufCMessage *message, void *token)
+void hti_service_answer(const ProtobufCMessage *message, void *token)
 {
     ht_actor *self = ht_current();
     struct hti_packed packed;
@@ -73,15 +72,32 @@ static void answer(const ProtobufCMessage *message, void *token)
         ht_fail(token, HT_EFAILED, NULL);
         return;
     }
-    if (answer_term(self, token_call(token), message)) {
+    if (answer_term(self, ht_service_call(token), message)) {
         return;
     }
     if (hti_pack_reply(&packed, message) != HT_OK) {
         ht_fail(token, HT_EFAILED, "out of memory");
         return;
     }
-    ht_reply_ok(self, token_call(token), packed.data, packed.len);
+    ht_reply_ok(self, ht_service_call(token), packed.data, packed.len);
     hti_packed_fini(&packed);
+}
+
+ht_err ht_service_more(ht_call call, const ProtobufCMessage *message)
+{
+    ht_actor *self = ht_current();
+    struct hti_packed packed;
+    ht_err err = self != NULL && message != NULL
+                     ? hti_pack_reply(&packed, message)
+                     : HT_EINVAL;
+
+    if (err == HT_OK) {
+        err = hti_may_wait(ht_actor_node(self))
+                  ? ht_reply_more_wait(self, call, packed.data, packed.len)
+                  : ht_reply_more(self, call, packed.data, packed.len);
+        hti_packed_fini(&packed);
+    }
+    return err;
 }
 
 ht_ref ht_service_from(void)
@@ -163,7 +179,7 @@ static void invoke(const ProtobufCService *service,
      * const. */
     service->invoke((ProtobufCService *)(uintptr_t)service,
                     (unsigned)(method - service->descriptor->methods), input,
-                    answer, call_token(call));
+                    hti_service_answer, call_token(call));
     *served = outer;
 }
 

@@ -44,4 +44,7 @@ hti_unpack_argument(ht_node *node,
                     ht_bytes block,
                     ProtobufCMessage **ret_message);
 
+/* The closure that ht_serve() gives to all functions.  (service.c) */
+void hti_service_answer(const ProtobufCMessage *message, void *token);
+
 #endif /* HTI_TYPED_SERVICE_CODEC_H */

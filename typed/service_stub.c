@@ -1,38 +1,58 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* service_stub.c - a ProtobufCService whose functions call an actor. */
-#include <assert.h>
-#include <stdio.h>
+/* service_stub.c - a ProtobufCService whose functions call a destination.
+ *
+ * A closure may free the stub, so nothing uses the stub after one has run. */
 #include <stdlib.h>
 #include <string.h>
 
 #include <hardtack.h>
 #include <protobuf-c/protobuf-c.h>
 
+#include "actor/dest.h"
 #include "actor/wait.h"
 #include "base/mem.h"
 #include "base/words.h"
 #include "typed/service_codec.h"
 #include "typed/term_pb.h"
 
+/* What holds for the next call only. */
+struct next {
+    bool streams;
+    ht_stream *ret_stream;
+    ht_bytes key; /* data NULL: none */
+};
+
 struct ht_stub {
     ProtobufCService base; /* first: see stub_invoke() */
     ht_node *node;
-    ht_ref to;
-    char *node_name, *name; /* name NULL: it calls `to` */
-    uint32_t timeout_ms;
+    ht_dest *to;
+    struct next next;
 };
 
 /* A call that is not answered yet. */
 struct pending {
-    ht_node *node;
     const ProtobufCMessageDescriptor *output;
     ProtobufCClosure closure;
     void *closure_data;
+    ht_node *node;
+    bool all;
+    ht_stream stream;
+};
+
+/* A call that is being made. */
+struct request {
+    ht_dest to;
+    const char *variant;
+    bool erlang; /* its target takes terms, and names in snake case */
+    char snake[HTI_TERM_NAME_SIZE];
+    struct hti_packed args;
+    struct pending pending;
 };
 
 /* The last answer that this thread got. */
 static _Thread_local ht_err last_err;
 static _Thread_local char *last_reason;
+static _Thread_local const ht_answer *last_answer;
 
 ht_err ht_stub_error(const char **ret_reason)
 {
@@ -42,115 +62,234 @@ ht_err ht_stub_error(const char **ret_reason)
     return last_err;
 }
 
+const ht_answer *ht_stub_answer(void)
+{
+    return last_answer;
+}
+
 /* ---- answers ------------------------------------------------------------ */
 
-static HTI_AFTER_WAIT void deliver(const struct pending *pending,
-                                   ht_err err,
-                                   const char *reason,
-                                   const ProtobufCMessage *message)
+static HTI_AFTER_WAIT void
+note(ht_err err, const char *reason, const ht_answer *answer)
 {
     last_err = err;
+    last_answer = answer;
     hti_words_set(&last_reason, reason);
-    if (pending->closure != NULL) {
-        pending->closure(message, pending->closure_data);
+}
+
+static void run_closure(const struct pending *p,
+                        const ProtobufCMessage *message)
+{
+    if (p->closure != NULL) {
+        p->closure(message, p->closure_data);
     }
 }
 
-/* The closure may free the stub, so this does not use it. */
-static void deliver_reply(const struct pending *pending, const ht_reply *reply)
+static void deliver_error(const struct pending *p, ht_err err)
+{
+    note(err, "", NULL);
+    run_closure(p, NULL);
+}
+
+/* Returns whether the closure has got a message.  answer may be NULL. */
+static bool
+deliver(const struct pending *p, const ht_reply *reply, const ht_answer *answer)
 {
     const ht_bytes bytes = {reply->data, reply->len};
     ProtobufCMessage *message = NULL;
     ht_err err = reply->err;
 
     if (err == HT_OK) {
-        err = hti_unpack_reply(pending->node, pending->output, bytes, &message);
+        err = hti_unpack_reply(p->node, p->output, bytes, &message);
     }
-    deliver(pending, err, reply->reason, message);
+    note(err, reply->reason, answer);
+    run_closure(p, message);
     if (message != NULL) {
         protobuf_c_message_free_unpacked(message, NULL);
     }
+    return err == HT_OK;
+}
+
+static void on_reply(ht_actor *self, const ht_reply *reply, void *arg)
+{
+    const struct pending *p = arg;
+    ht_answer answer = {0};
+
+    (void)self;
+    if (!p->all || reply->err != HT_OK) {
+        (void)deliver(p, reply, NULL);
+        return;
+    }
+    while (ht_answer_next(reply, &answer)) {
+        (void)deliver(p, &answer.reply, &answer);
+    }
+    deliver_error(p, HT_ECLOSED);
 }
 
 /* ---- calls -------------------------------------------------------------- */
 
-static void on_reply(ht_actor *self, const ht_reply *reply, void *arg)
-{
-    (void)self;
-    deliver_reply(arg, reply);
-}
+static void on_item(ht_actor *self, const ht_reply *reply, void *arg);
 
-static void call_async(const ht_stub *stub,
-                       const char *variant,
-                       const struct hti_packed *args,
-                       const struct pending *pending)
+/* Makes the call r; if that is NULL, asks for a stream's next message. */
+static void
+call_async(ht_actor *self, const struct pending *p, const struct request *r)
 {
-    ht_actor *self = ht_current();
     struct pending *kept = hti_alloc(sizeof *kept);
     ht_call_id call;
     ht_err err = HT_ENOMEM;
 
-    if (ht_actor_node(self) != stub->node) {
+    if (ht_actor_node(self) != p->node) {
         err = HT_EINVAL;
     } else if (kept != NULL) {
-        *kept = *pending;
-        err =
-            stub->name != NULL
-                ? ht_call_name_async(self, stub->node_name, stub->name, variant,
-                                     args->data, args->len, stub->timeout_ms,
-                                     on_reply, kept, &call)
-                : ht_call_async(self, stub->to, variant, args->data, args->len,
-                                stub->timeout_ms, on_reply, kept, &call);
+        *kept = *p;
+        err = r != NULL ? ht_ask_async(self, &r->to, r->variant, r->args.data,
+                                       r->args.len, on_reply, kept, &call)
+                        : ht_stream_next_async(self, p->stream, HT_INFINITE,
+                                               on_item, kept, &call);
     }
     if (err == HT_OK) {
         (void)ht_call_set_drop(self, call, hti_free);
     } else {
         hti_free(kept);
-        deliver(pending, err, "", NULL);
+        ht_stream_close(p->node, p->stream);
+        deliver_error(p, err);
     }
 }
 
-static void call_wait(const ht_stub *stub,
-                      const char *variant,
-                      const struct hti_packed *args,
-                      const struct pending *pending)
+static bool takes_callback(const ht_node *node)
 {
-    ht_reply reply = {0};
-    ht_err err = stub->name != NULL
-                     ? ht_call_name_wait(stub->node, stub->node_name,
-                                         stub->name, variant, args->data,
-                                         args->len, stub->timeout_ms, &reply)
-                     : ht_call_wait(stub->node, stub->to, variant, args->data,
-                                    args->len, stub->timeout_ms, &reply);
+    return ht_current() != NULL && !hti_may_wait(node);
+}
 
-    (void)err; /* also reply.err */
-    deliver_reply(pending, &reply);
+static void call(struct request *r)
+{
+    ht_reply reply;
+
+    if (takes_callback(r->pending.node)) {
+        call_async(ht_current(), &r->pending, r);
+        return;
+    }
+    (void)!ht_ask_wait(r->pending.node, &r->to, r->variant, r->args.data,
+                       r->args.len, &reply);
+    on_reply(NULL, &reply, &r->pending);
     ht_reply_fini(&reply);
 }
 
-static void cast(const ht_stub *stub,
-                 const char *variant,
-                 const struct hti_packed *args,
-                 const struct pending *pending)
+static void cast(const struct request *r)
 {
     ProtobufCMessage none;
-    ht_err err =
-        stub->name != NULL
-            ? ht_cast_name(stub->node, stub->node_name, stub->name, variant,
-                           args->data, args->len)
-            : ht_cast(stub->node, stub->to, variant, args->data, args->len);
+    ht_err err = hti_dest_cast(r->pending.node, &r->to, r->variant,
+                               (ht_bytes){r->args.data, r->args.len});
 
-    protobuf_c_message_init(pending->output, &none);
-    deliver(pending, err, "", err == HT_OK ? &none : NULL);
+    protobuf_c_message_init(r->pending.output, &none);
+    note(err, "", NULL);
+    run_closure(&r->pending, err == HT_OK ? &none : NULL);
 }
 
-static bool calls_erlang(const ht_stub *stub)
+/* Whether the closure is that of a call which this actor has to answer.  An
+ * answer from or for Erlang must come back here, to be converted. */
+static bool is_forward(const struct request *r)
 {
-    uint64_t handle = stub->name != NULL
-                          ? hti_rt_find_node(stub->node, stub->node_name)
-                          : stub->to.node;
+    const struct pending *p = &r->pending;
+    ht_actor *self = ht_current();
+    struct hti_origin origin;
 
-    return handle != 0 && hti_rt_is_erlang(stub->node, handle);
+    return p->closure == hti_service_answer && self != NULL &&
+           ht_actor_node(self) == p->node &&
+           hti_rt_call_origin(self, ht_service_call(p->closure_data),
+                              &origin) == HT_OK &&
+           !origin.term && !r->erlang;
+}
+
+static void forward(const struct request *r)
+{
+    void *token = r->pending.closure_data;
+    ht_err err = ht_forward(ht_current(), ht_service_call(token), &r->to,
+                            r->variant, r->args.data, r->args.len);
+
+    note(err, "", NULL);
+    if (err != HT_OK) {
+        ht_fail(token, err, NULL);
+    }
+}
+
+/* ---- streams ------------------------------------------------------------ */
+
+static void on_item(ht_actor *self, const ht_reply *reply, void *arg)
+{
+    const struct pending *p = arg;
+
+    if (deliver(p, reply, NULL)) {
+        call_async(self, p, NULL);
+    } else {
+        ht_stream_close(p->node, p->stream);
+    }
+}
+
+static void read_waiting(const struct pending *p)
+{
+    ht_reply reply;
+
+    for (bool more = true; more; ht_reply_fini(&reply)) {
+        (void)!ht_stream_next_wait(p->node, p->stream, HT_INFINITE, &reply);
+        more = deliver(p, &reply, NULL);
+    }
+    ht_stream_close(p->node, p->stream);
+}
+
+static void read_stream(struct request *r, ht_stream *ret_stream)
+{
+    struct pending *p = &r->pending;
+    ht_err err = ht_stream_open(p->node, &r->to, r->variant, r->args.data,
+                                r->args.len, &p->stream);
+
+    if (ret_stream != NULL) {
+        *ret_stream = p->stream;
+    }
+    if (err != HT_OK) {
+        deliver_error(p, err);
+    } else if (takes_callback(p->node)) {
+        call_async(ht_current(), p, NULL);
+    } else {
+        read_waiting(p);
+    }
+}
+
+/* ---- generated functions ------------------------------------------------ */
+
+static void send_request(struct request *r, const struct next *next)
+{
+    if (next->key.data != NULL) {
+        r->to.route.by = HT_BY_KEY;
+        r->to.route.key = next->key.data;
+        r->to.route.key_len = next->key.len;
+    }
+    if (hti_is_none(r->pending.output)) {
+        cast(r);
+    } else if (is_forward(r)) {
+        forward(r);
+    } else if (next->streams) {
+        read_stream(r, next->ret_stream);
+    } else {
+        call(r);
+    }
+}
+
+static ht_err pack(struct request *r, const ProtobufCMessage *input)
+{
+    ht_node *node = r->pending.node;
+    uint64_t handle =
+        r->to.node != NULL && strcmp(r->to.node, hti_rt_name(node)) != 0
+            ? hti_rt_find_node(node, r->to.node)
+            : r->to.ref.node;
+
+    r->erlang =
+        r->variant != NULL && handle != 0 && hti_rt_is_erlang(node, handle);
+    if (!r->erlang) {
+        return hti_pack_argument(&r->args, input);
+    }
+    r->variant = hti_snake_case(r->variant, r->snake);
+    return hti_pack_term(&r->args, node, input);
 }
 
 static void stub_invoke(ProtobufCService *service,
@@ -159,53 +298,50 @@ static void stub_invoke(ProtobufCService *service,
                         ProtobufCClosure closure,
                         void *closure_data)
 {
-    const ht_stub *stub = (const ht_stub *)(const void *)service;
+    ht_stub *stub = (ht_stub *)(void *)service;
     const ProtobufCMethodDescriptor *method =
         &service->descriptor->methods[index];
-    const struct pending pending = {stub->node, method->output, closure,
-                                    closure_data};
-    bool erlang = method->name != NULL && calls_erlang(stub);
-    char snake[HTI_TERM_NAME_SIZE];
-    const char *variant =
-        erlang ? hti_snake_case(method->name, snake) : method->name;
-    struct hti_packed args;
-    ht_err err = erlang ? hti_pack_term(&args, stub->node, input)
-                        : hti_pack_argument(&args, input);
+    const struct next next = stub->next;
+    struct request r;
+    ht_err err;
 
+    /* A plain call only reads the stub. */
+    if (next.streams || next.key.data != NULL) {
+        stub->next = (struct next){0};
+    }
+    r.to = *stub->to;
+    r.variant = method->name;
+    r.pending = (struct pending){method->output, closure,  closure_data,
+                                 stub->node,     r.to.all, {0}};
+    err = pack(&r, input);
     if (err != HT_OK) {
-        deliver(&pending, err, "", NULL);
+        deliver_error(&r.pending, err);
         return;
     }
-    if (hti_is_none(method->output)) {
-        cast(stub, variant, &args, &pending);
-    } else if (ht_current() != NULL && !hti_may_wait(stub->node)) {
-        call_async(stub, variant, &args, &pending);
-    } else {
-        call_wait(stub, variant, &args, &pending);
-    }
-    hti_packed_fini(&args);
+    send_request(&r, &next);
+    hti_packed_fini(&r.args);
 }
 
 /* ---- life --------------------------------------------------------------- */
 
-static ht_err stub_new(ht_node *node,
-                       ht_ref to,
-                       const ProtobufCServiceDescriptor *descriptor,
-                       ht_stub **ret_stub)
+ht_err ht_stub_new_dest(ht_node *node,
+                        const ht_dest *to,
+                        const ProtobufCServiceDescriptor *descriptor,
+                        ht_stub **ret_stub)
 {
     ht_stub *stub;
 
-    if (node == NULL || descriptor == NULL) {
+    if (node == NULL || descriptor == NULL || !hti_dest_is_valid(to)) {
         return HT_EINVAL;
     }
     stub = calloc(1, sizeof *stub);
-    if (stub == NULL) {
+    if (stub == NULL || (stub->to = hti_dest_copy(to)) == NULL) {
+        free(stub);
         return HT_ENOMEM;
     }
     stub->base.descriptor = descriptor;
     stub->base.invoke = stub_invoke;
     stub->node = node;
-    stub->to = to;
     *ret_stub = stub;
     return HT_OK;
 }
@@ -215,8 +351,7 @@ ht_err ht_stub_new(ht_node *node,
                    const ProtobufCServiceDescriptor *descriptor,
                    ht_stub **ret_stub)
 {
-    return ht_ref_is_none(to) ? HT_EINVAL
-                              : stub_new(node, to, descriptor, ret_stub);
+    return ht_stub_new_dest(node, &(ht_dest){.ref = to}, descriptor, ret_stub);
 }
 
 ht_err ht_stub_new_name(ht_node *node,
@@ -225,28 +360,18 @@ ht_err ht_stub_new_name(ht_node *node,
                         const ProtobufCServiceDescriptor *descriptor,
                         ht_stub **ret_stub)
 {
-    ht_stub *stub;
-    ht_err err = name != NULL ? stub_new(node, (ht_ref){0}, descriptor, &stub)
-                              : HT_EINVAL;
+    ht_dest to = {.name = name, .node = node_name};
 
-    if (err != HT_OK) {
-        return err;
+    if (node != NULL && node_name == NULL) {
+        to.node = hti_rt_name(node);
     }
-    stub->name = strdup(name);
-    stub->node_name = node_name != NULL ? strdup(node_name) : NULL;
-    if (stub->name == NULL || (node_name != NULL && stub->node_name == NULL)) {
-        ht_stub_free(stub);
-        return HT_ENOMEM;
-    }
-    *ret_stub = stub;
-    return HT_OK;
+    return ht_stub_new_dest(node, &to, descriptor, ret_stub);
 }
 
 void ht_stub_free(ht_stub *stub)
 {
     if (stub != NULL) {
-        free(stub->node_name);
-        free(stub->name);
+        hti_dest_free(stub->to);
         free(stub);
     }
 }
@@ -256,7 +381,20 @@ ProtobufCService *ht_stub_service(ht_stub *stub)
     return &stub->base;
 }
 
+ProtobufCService *ht_stub_stream(ht_stub *stub, ht_stream *ret_stream)
+{
+    stub->next.streams = true;
+    stub->next.ret_stream = ret_stream;
+    return &stub->base;
+}
+
+ProtobufCService *ht_stub_key(ht_stub *stub, const void *key, size_t key_len)
+{
+    stub->next.key = (ht_bytes){key_len > 0 ? key : "", key_len};
+    return &stub->base;
+}
+
 void ht_stub_set_timeout(ht_stub *stub, uint32_t timeout_ms)
 {
-    stub->timeout_ms = timeout_ms;
+    stub->to->timeout_ms = timeout_ms;
 }

@@ -373,6 +373,15 @@ typedef void (*ht_reply_fn)(ht_actor *self, const ht_reply *reply, void *arg);
  * HT_INFINITE, comes to on_reply in a later turn.  It does not run after an
  * error or a cancel, nor if self ends first.  ret_call may be NULL.  Fails as
  * ht_cast(); HT_EBUSY also if too many calls are in flight.
+ *
+ * A handler that has not answered its own call yet passes that call's deadline
+ * on: timeout_ms is cut to the time left, and 0 is all of it.  If none is left,
+ * this returns HT_ETIMEDOUT.  Nothing is inherited with HT_INFINITE, after
+ * ht_call_detach(), in later callbacks, or by a system actor.
+ *
+ * A call is not begun if it has timed out or was cancelled, or self has ended.
+ * On this node, only the timeout stops a call of terminate, or to a system
+ * actor.
  */
 HT_API HT_MUSTUSE ht_err ht_call_async(ht_actor *self,
                                        ht_ref to,

@@ -63,6 +63,7 @@ extern "C" {
     X(HT_ESELF, -2019, "that is this node itself")                             \
     X(HT_ENAME, -2020, "peer is not the node that was dialled")                \
     X(HT_EUNSUPPORTED, -2021, "peer does not support this")                    \
+    X(HT_EBREAKER, -2030, "circuit breaker is open")                           \
     X(HT_ENOSPC, -ENOSPC, "disk is full")                                      \
     X(HT_ENOTLEADER, -2022, "this member does not lead the group")             \
     X(HT_EUNKNOWN, -2023, "it may have been done or not")                      \

@@ -21,11 +21,13 @@
 
 #include <hardtack/actor.h>
 #include <hardtack/base.h>
+#include <hardtack/call.h>
 
 #ifdef __cplusplus
 extern "C" {
 #endif
 
+struct ProtobufCMessage;
 struct ProtobufCService;
 struct ProtobufCServiceDescriptor;
 
@@ -39,7 +41,8 @@ struct ProtobufCServiceDescriptor;
  *
  * The function answers by its closure or by ht_fail(), now or in a later turn
  * of the actor.  It may keep closure_data until then, but not the request.  A
- * cast is not answered.
+ * cast is not answered.  To give closure and closure_data to a stub's function
+ * is ht_forward().
  *
  *   HT_ENOVARIANT  the service has no such method: your own handle can call
  *                  this first, and handle such messages itself
@@ -51,6 +54,13 @@ HT_API ht_err ht_serve(ht_actor *self, const ht_msg *msg, ht_call call);
 /** Answer with an error, as ht_reply_error().  call is the function's
  *  closure_data.  Does nothing for a cast, or if the call was answered. */
 HT_API void ht_fail(void *call, ht_err code, const char *reason);
+/** The call that a function's closure_data stands for, as call.h takes it. */
+HT_API ht_call ht_service_call(void *closure_data);
+/** For a method that returns a stream: ht_reply_more() with a message, or
+ *  ht_reply_more_wait() if the actor waits.  The closure sends a last message;
+ *  ht_reply_ok() without data ends the stream without one. */
+HT_API HT_MUSTUSE ht_err
+ht_service_more(ht_call call, const struct ProtobufCMessage *message);
 /** The sender of the message that is being handled; none if it is unknown. */
 HT_API ht_ref ht_service_from(void);
 
@@ -87,6 +97,19 @@ ht_stub_new_name(ht_node *node,
                  const char *name,
                  const struct ProtobufCServiceDescriptor *descriptor,
                  ht_stub **ret_stub);
+/**
+ * The same for any destination, with its tries and its breaker.  Copies to.
+ *
+ * With to->all, the closure runs for each answer (see ht_stub_answer()), and
+ * then once more with NULL and HT_ECLOSED, or with the error of the whole call.
+ * A cast has one try; to all, it needs a group.  Requests are sent as Erlang's
+ * terms only if to->ref or to->node is of an Erlang node.
+ */
+HT_API HT_MUSTUSE ht_err
+ht_stub_new_dest(ht_node *node,
+                 const ht_dest *to,
+                 const struct ProtobufCServiceDescriptor *descriptor,
+                 ht_stub **ret_stub);
 /** Free a stub before its node.  Closures of calls in flight still run.  NULL
  * is fine. */
 HT_API void ht_stub_free(ht_stub *stub);
@@ -94,12 +117,27 @@ HT_API void ht_stub_free(ht_stub *stub);
  * freed.
  */
 HT_API struct ProtobufCService *ht_stub_service(ht_stub *stub);
+/**
+ * ht_stub_service() for one call of a method that returns a stream; protoc does
+ * not mark these.  The closure runs for each message, and then once with NULL
+ * and HT_ECLOSED, or the error that has ended the stream.  Before it first
+ * runs, *ret_stream is set, for ht_stream_close(); ret_stream may be NULL.
+ */
+HT_API struct ProtobufCService *ht_stub_stream(ht_stub *stub,
+                                               ht_stream *ret_stream);
+/** ht_stub_service() for one call that goes to the member of the stub's group
+ *  that has the key.  Borrows key until the generated function returns. */
+HT_API struct ProtobufCService *
+ht_stub_key(ht_stub *stub, const void *key, size_t key_len);
 /** The timeout of later calls; 0: 5000, or HT_INFINITE. */
 HT_API void ht_stub_set_timeout(ht_stub *stub, uint32_t timeout_ms);
 /** In a closure, or after a function that has waited: the err of its ht_reply,
  * or the error of sending.  ret_reason may be NULL; *ret_reason is never NULL,
  * and valid until the next answer in this thread, or the next wait. */
 HT_API ht_err ht_stub_error(const char **ret_reason);
+/** In a closure, before it calls or waits: whose answer this is.  NULL at the
+ *  end, and without ht_dest.all. */
+HT_API const ht_answer *ht_stub_answer(void);
 
 #ifdef __cplusplus
 }

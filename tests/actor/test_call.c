@@ -232,15 +232,21 @@ static void test_a_cancelled_call_is_not_heard_of(void **state)
     CHECK_ERR(caller.err, HT_ENOENT);
 }
 
+static void have_caller_cancel(ht_actor *self, void *arg)
+{
+    (void)self;
+    tracer_do(node, &caller, cancel, arg);
+}
+
 static void call_then_sleep_and_cancel(ht_actor *self, void *arg)
 {
     callee.echo = true;
+    tracer_do(node, &callee, have_caller_cancel, NULL);
     call(self, arg);
-    tracer_do(node, &caller, cancel, NULL);
 }
 
-/* The cancel is queued before the answer, so it comes first; and the other way
- * round: the answer is in the mailbox when the call is cancelled. */
+/* The cancel is queued before the answer, so it comes first: the answer is in
+ * the mailbox when the call is cancelled. */
 static void test_cancel_when_the_answer_is_on_its_way(void **state)
 {
     (void)state;

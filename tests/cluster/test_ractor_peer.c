@@ -468,7 +468,8 @@ static void test_a_link_that_loses_the_election_is_refused(void **state)
     pipe_free(w);
 }
 
-/* As many as an actor can have open; handled before the link ends, or after. */
+/* As many as an actor can have open.  Those that still wait when the link ends
+ * are not begun. */
 static void test_calls_of_a_dead_caller_are_forgotten(void **state)
 {
     (void)state;
@@ -493,7 +494,7 @@ static void test_calls_of_a_dead_caller_are_forgotten(void **state)
     receive_all();
     send_call(pa.ref.pid, "echo", 1);
     assert_string_equal(receive_all(), "reply:hi error:0 ");
-    CHECK(pa.calls == 2 * 65536 + 1);
+    CHECK(pa.calls == 65536 + 65000 + 1);
     pipe_free(w);
 }
 

@@ -1,0 +1,226 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "actor/dest.h"
+
+#include "actor/interest.h"
+#include "base/reserved.h"
+
+/* ---- circuit breakers --------------------------------------------------- */
+
+struct ht_breaker {
+    _Atomic unsigned refs;
+    uint32_t failures_max, open_ms;
+    struct hti_spin lock;
+    uint32_t failures; /* in a row; it is open at failures_max */
+    uint64_t probe_ms; /* when the next call may pass while it is open */
+};
+
+ht_err
+ht_breaker_new(uint32_t failures, uint32_t open_ms, ht_breaker **ret_breaker)
+{
+    ht_breaker *b;
+
+    if (failures == 0 || open_ms == 0 || ret_breaker == NULL) {
+        return HT_EINVAL;
+    }
+    b = hti_zalloc(sizeof(*b));
+    if (b == NULL) {
+        return HT_ENOMEM;
+    }
+    atomic_init(&b->refs, 1);
+    b->failures_max = failures;
+    b->open_ms = open_ms;
+    *ret_breaker = b;
+    return HT_OK;
+}
+
+void ht_breaker_free(ht_breaker *b)
+{
+    if (b != NULL && atomic_fetch_sub(&b->refs, 1) == 1) {
+        hti_free(b);
+    }
+}
+
+/* Probes pass by time, so one that is cancelled does not keep it open. */
+bool hti_breaker_admits(ht_breaker *b, ht_node *node)
+{
+    uint64_t now;
+    bool admits;
+
+    if (b == NULL) {
+        return true;
+    }
+    now = ht_now_ms(node);
+    hti_spin_lock(&b->lock);
+    admits = b->failures < b->failures_max || now >= b->probe_ms;
+    if (admits) {
+        b->probe_ms = now + b->open_ms;
+    }
+    hti_spin_unlock(&b->lock);
+    if (!admits) {
+        atomic_fetch_add(&node->calls_broken, 1);
+    }
+    return admits;
+}
+
+void hti_breaker_count(ht_breaker *b, ht_node *node, bool failed)
+{
+    uint64_t now;
+
+    if (b == NULL) {
+        return;
+    }
+    now = ht_now_ms(node);
+    hti_spin_lock(&b->lock);
+    b->failures = failed ? b->failures + (b->failures < b->failures_max) : 0;
+    b->probe_ms = now + b->open_ms;
+    hti_spin_unlock(&b->lock);
+}
+
+/* ---- copies ------------------------------------------------------------- */
+
+bool hti_dest_is_valid(const ht_dest *d)
+{
+    return d != NULL && !HTI_ASKS_MORE(d) &&
+           !ht_ref_is_none(d->ref) + (d->refs != NULL) + (d->name != NULL) +
+                   (d->group != NULL) ==
+               1 &&
+           (d->name == NULL || d->name[0] != '\0') &&
+           (d->node == NULL || d->name != NULL) &&
+           (!d->all || (d->node == NULL && d->breaker == NULL)) &&
+           (d->retry & ~(HT_RETRY_LOST | HT_RETRY_FAILED)) == 0 &&
+           d->window <= HTI_WINDOW_MAX;
+}
+
+static size_t text_size(const char *text)
+{
+    return text != NULL ? strlen(text) + 1 : 0;
+}
+
+static const void *put(char **at, const void *data, size_t len)
+{
+    if (data == NULL) {
+        return NULL;
+    }
+    *at += len;
+    return memcpy(*at - len, data, len);
+}
+
+ht_dest *hti_dest_copy(const ht_dest *d)
+{
+    size_t refs = d->refs_count * sizeof(ht_ref);
+    ht_dest *copy = hti_alloc(sizeof(*d) + refs + d->route.key_len +
+                              text_size(d->name) + text_size(d->node) +
+                              text_size(d->group) + text_size(d->scope));
+    char *at;
+
+    if (copy == NULL) {
+        return NULL;
+    }
+    *copy = *d;
+    at = (char *)(copy + 1);
+    copy->refs = put(&at, d->refs, refs);
+    copy->route.key = put(&at, d->route.key, d->route.key_len);
+    copy->name = put(&at, d->name, text_size(d->name));
+    copy->node = put(&at, d->node, text_size(d->node));
+    copy->group = put(&at, d->group, text_size(d->group));
+    copy->scope = put(&at, d->scope, text_size(d->scope));
+    if (d->breaker != NULL) {
+        atomic_fetch_add(&d->breaker->refs, 1);
+    }
+    return copy;
+}
+
+void hti_dest_free(ht_dest *copy)
+{
+    if (copy != NULL) {
+        ht_breaker_free(copy->breaker);
+        hti_free(copy);
+    }
+}
+
+/* ---- the target of a try ------------------------------------------------ */
+
+static ht_err aim_at(ht_ref ref, struct hti_view *view)
+{
+    view->node = ref.node;
+    view->to = ref.pid;
+    view->to_name = (ht_bytes){0};
+    return ref.node != 0 ? HT_OK : HT_ENOPROC;
+}
+
+static ht_err
+aim_by_name(ht_node *node, const ht_dest *d, struct hti_view *view)
+{
+    struct hti_view found;
+    ht_err err = hti_view_of_name(node, d->node, d->name, "", NULL, 0, &found);
+
+    if (err == HT_OK) {
+        view->node = found.node;
+        view->to = found.to;
+        view->to_name = found.to_name;
+    }
+    return err == HT_ENOPROC && d->node == NULL
+               ? aim_at(ht_find(node, d->name), view)
+               : err;
+}
+
+static ht_err aim_at_member(ht_node *node,
+                            const ht_dest *d,
+                            struct hti_tried *tried,
+                            struct hti_view *view)
+{
+    ht_ref ref = {0};
+    ht_err err = HT_OK;
+
+    if (tried == NULL || tried->count == 0 || d->route.by == HT_BY_KEY ||
+        !hti_group_other(node, d, tried, &ref)) {
+        err = ht_group_route(node, d->scope, d->group, &d->route, &ref);
+    }
+    if (tried != NULL) {
+        tried->refs[tried->count++ % HTI_TRIED_MAX] = ref;
+    }
+    return err == HT_EINVAL ? err : aim_at(ref, view);
+}
+
+ht_err hti_dest_aim(ht_node *node,
+                    const ht_dest *d,
+                    struct hti_tried *tried,
+                    struct hti_view *view)
+{
+    if (d->name != NULL) {
+        return aim_by_name(node, d, view);
+    }
+    if (d->group != NULL) {
+        return aim_at_member(node, d, tried, view);
+    }
+    if (d->refs != NULL && d->refs_count > 0) {
+        return aim_at(
+            d->refs[tried != NULL ? tried->count++ % d->refs_count : 0], view);
+    }
+    return aim_at(d->ref, view);
+}
+
+ht_err hti_dest_cast(ht_node *node,
+                     const ht_dest *d,
+                     const char *variant,
+                     ht_bytes args)
+{
+    struct hti_view view = {0};
+    ht_err err;
+
+    if (d->all && d->group != NULL) {
+        return ht_group_cast(node, d->scope, d->group, variant, args.data,
+                             args.len) > 0
+                   ? HT_OK
+                   : HT_ENOPROC;
+    }
+    err = d->all ? HT_EINVAL : hti_dest_aim(node, d, NULL, &view);
+    if (err != HT_OK) {
+        return err;
+    }
+    return view.to_name.data != NULL
+               ? ht_cast_name(node, d->node, d->name, variant, args.data,
+                              args.len)
+               : ht_cast(node, (ht_ref){view.node, view.to}, variant, args.data,
+                         args.len);
+}

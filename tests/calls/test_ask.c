@@ -1,0 +1,407 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Tries, breakers, gathering, forwarding, deadlines and cancels, on simulated
+ * time. */
+#include "tests/calls/world.h"
+
+static struct result r;
+
+static void fail_with(unsigned node, ht_err err)
+{
+    workers[node].mode = FAIL;
+    workers[node].err = err;
+}
+
+static void pass_on(unsigned node, enum mode mode, ht_dest to)
+{
+    workers[node].mode = mode;
+    workers[node].next = to;
+}
+
+static ht_dest within(unsigned node, uint32_t timeout_ms)
+{
+    ht_dest to = worker_on(node);
+
+    to.timeout_ms = timeout_ms;
+    return to;
+}
+
+/* ---- tries -------------------------------------------------------------- */
+
+static void test_wrong_destinations(void **state)
+{
+    (void)state;
+    CHECK_ERR(ask((ht_dest){0}, &r), HT_EINVAL);
+    CHECK_ERR(ask((ht_dest){.name = "w", .group = "g"}, &r), HT_EINVAL);
+    CHECK_ERR(ask((ht_dest){.name = "w", .reserved = {1}}, &r), HT_EINVAL);
+    CHECK_ERR(ask((ht_dest){.name = "", .all = true}, &r), HT_EINVAL);
+    CHECK_ERR(ask((ht_dest){.group = "none"}, &r), HT_ENOPROC);
+    CHECK_ERR(ask((ht_dest){.group = "none", .tries = 2}, &r), HT_ENOPROC);
+}
+
+static void test_each_try_takes_another_member(void **state)
+{
+    (void)state;
+    fail_with(A, HT_EOVERLOAD);
+    fail_with(B, HT_EOVERLOAD);
+    for (int i = 0; i < 20; i++) {
+        CHECK_OK(ask((ht_dest){.group = "g", .tries = 3}, &r));
+    }
+    CHECK(workers[C].calls == 20 && workers[C].from.pid == client.ref.pid);
+}
+
+static void test_key_stays_with_its_member(void **state)
+{
+    const ht_dest to = {.group = "g",
+                        .route = {.by = HT_BY_KEY, .key = "k", .key_len = 1},
+                        .tries = 3};
+    unsigned owner;
+
+    (void)state;
+    CHECK_OK(ask(to, &r));
+    owner = (unsigned)(r.data[0] - 'a');
+    fail_with(owner, HT_EOVERLOAD);
+    CHECK_ERR(ask(to, &r), HT_EOVERLOAD);
+    CHECK(workers[owner].calls == 4);
+}
+
+static void test_begun_calls_are_repeated_only_on_request(void **state)
+{
+    const ht_ref refs[] = {workers[A].ref, client.ref};
+    ht_dest to = {.refs = refs, .refs_count = 2, .tries = 9, .try_ms = 100};
+
+    (void)state;
+    fail_with(A, HT_EFAILED);
+    CHECK_ERR(ask(to, &r), HT_EFAILED);
+    to.retry = HT_RETRY_FAILED;
+    CHECK_ERR(ask(to, &r), HT_ENOVARIANT);
+    workers[A].mode = HOLD;
+    CHECK_ERR(ask(to, &r), HT_ETIMEDOUT);
+    to.retry = HT_RETRY_LOST;
+    CHECK_ERR(ask(to, &r), HT_ENOVARIANT);
+    CHECK(workers[A].calls == 4 && workers[A].cancels == 2);
+}
+
+static void test_pauses_double_and_vary_until_the_timeout(void **state)
+{
+    const uint64_t *at = workers[A].at_ms;
+    unsigned exact = 0;
+
+    (void)state;
+    fail_with(A, HT_EOVERLOAD);
+    CHECK_ERR(ask((ht_dest){.name = "w",
+                            .tries = HT_INFINITE,
+                            .pause_ms = 100,
+                            .pause_max_ms = 800},
+                  &r),
+              HT_EOVERLOAD);
+    CHECK(workers[A].calls > 6 && r.at_ms < at[0] + 5000);
+    for (unsigned i = 0; i + 1 < workers[A].calls; i++) {
+        uint64_t pause = at[i + 1] - at[i], mean = i < 3 ? 100u << i : 800;
+
+        assert_in_range(pause, mean / 2, mean * 3 / 2);
+        exact += pause == mean;
+    }
+    CHECK(exact < 3);
+}
+
+static void test_tries_outlast_a_restart(void **state)
+{
+    ht_dest to = worker_on(B);
+
+    (void)state;
+    to.tries = HT_INFINITE;
+    to.retry = HT_RETRY_LOST;
+    workers[B].mode = HOLD;
+    hti_rt_refuse(nodes[A]->node); /* a node that drains can still call */
+    ask_begin(to, &r);
+    workers[B].mode = ANSWER;
+    world_restart(B);
+    CHECK_OK(await(&r));
+    CHECK(workers[B].calls == 2);
+}
+
+static void test_breaker_opens_probes_and_closes(void **state)
+{
+    ht_dest to = within(B, 100);
+    struct result probe;
+
+    (void)state;
+    CHECK_OK(ht_breaker_new(2, 1000, &to.breaker));
+    fail_with(B, HT_EARGS);
+    for (int i = 0; i < 3; i++) {
+        CHECK_ERR(ask(to, &r), HT_EARGS);
+    }
+    workers[B].mode = HOLD;
+    CHECK_ERR(ask(to, &r), HT_ETIMEDOUT);
+    ask_begin(to, &r);
+    world_restart(B);
+    CHECK_ERR(await(&r), HT_ENOPROC);
+    CHECK_ERR(ask(to, &r), HT_EBREAKER);
+    pipe_run(world, 1000);
+    ask_begin(to, &probe);
+    CHECK_ERR(ask(to, &r), HT_EBREAKER);
+    CHECK_ERR(await(&probe), HT_ETIMEDOUT);
+    workers[B].mode = ANSWER;
+    CHECK_ERR(ask(to, &r), HT_EBREAKER);
+    pipe_run(world, 1000);
+    CHECK_OK(ask(to, &r));
+    pipe_set_latency(world, 5);
+    ask_begin(to, &r);
+    ht_breaker_free(to.breaker);
+    CHECK_OK(await(&r));
+    CHECK(workers[B].calls == 8);
+}
+
+/* ---- gathering ---------------------------------------------------------- */
+
+static void check_answers(const ht_err want[NODES])
+{
+    ht_answer answer = {0};
+    unsigned seen = 0;
+
+    CHECK_OK(await(&r));
+    while (ht_answer_next(&r.reply, &answer)) {
+        CHECK_ERR(answer.reply.err, want[answer.node[0] - 'a']);
+        if (answer.reply.err == HT_OK) {
+            assert_memory_equal(answer.reply.data, answer.node, 1);
+        }
+        seen += 1u << 4 * (answer.node[0] - 'a');
+    }
+    CHECK(seen == 0x111);
+}
+
+static void test_gathering_says_who_did_not_answer(void **state)
+{
+    struct pipe_node *hidden =
+        pipe_start(world, "h", &(struct pipe_opts){.hidden = true});
+
+    (void)state;
+    CHECK_OK(pipe_connect(hidden, "a:1", NULL, false, NULL, NULL));
+    fail_with(A, HT_EFAILED);
+    workers[C].mode = HOLD;
+    ask_begin((ht_dest){.group = "g", .all = true}, &r);
+    check_answers((ht_err[]){HT_EFAILED, HT_OK, HT_ETIMEDOUT});
+    CHECK_OK(ht_unregister(nodes[A]->node, "w"));
+    ask_begin((ht_dest){.name = "w", .all = true}, &r);
+    pipe_cut(nodes[A], nodes[C]);
+    check_answers((ht_err[]){HT_ENOPROC, HT_OK, HT_ENODEDOWN});
+    CHECK_OK(ask((ht_dest){.group = "none", .all = true}, &r));
+    CHECK(!ht_answer_next(&r.reply, &(ht_answer){0}));
+}
+
+static void test_gathering_repeats_only_what_failed(void **state)
+{
+    (void)state;
+    workers[C].mode = HOLD;
+    ask_begin(
+        (ht_dest){.name = "w", .all = true, .tries = 9, .retry = HT_RETRY_LOST},
+        &r);
+    workers[C].mode = ANSWER;
+    world_restart(C);
+    check_answers((ht_err[]){HT_OK, HT_OK, HT_OK});
+    CHECK(workers[B].calls == 1 && workers[C].calls == 2);
+}
+
+/* ---- forwarding --------------------------------------------------------- */
+
+static void stop_self(ht_actor *self, ht_call call)
+{
+    (void)call;
+    ht_stop(ht_actor_node(self), ht_self(self), NULL);
+}
+
+static void test_forwarded_call_outlives_its_forwarders(void **state)
+{
+    (void)state;
+    pipe_set_latency(world, 10);
+    pass_on(A, FORWARD, worker_on(B));
+    pass_on(B, FORWARD, worker_on(C));
+    workers[A].before = workers[B].before = stop_self;
+    CHECK_OK(ask(within(A, 9000), &r));
+    CHECK(r.data[0] == 'c' && workers[C].left_ms == 9000);
+    CHECK(workers[B].from.pid == client.ref.pid);
+}
+
+static void answer_next_time(ht_actor *self, ht_call call)
+{
+    struct worker *w = ht_state(self);
+
+    w->mode = w->calls % 2 == 0 ? ANSWER : FORWARD;
+    w->err = ht_may_administer(self, call, "test") ? HT_OK : HT_EDENIED;
+}
+
+static void
+test_forwarding_on_one_node_keeps_the_caller_and_gives_no_rights(void **state)
+{
+    (void)state;
+    pass_on(B, FORWARD, (ht_dest){.name = "w"});
+    workers[B].before = answer_next_time;
+    CHECK_OK(ask(worker_on(B), &r));
+    CHECK(workers[B].from.node != workers[B].ref.node);
+    CHECK_OK(workers[B].err);
+    workers[B].next.tries = 2;
+    CHECK_OK(ask(worker_on(B), &r));
+    CHECK(workers[B].from.node != workers[B].ref.node);
+    CHECK_ERR(workers[B].err, HT_EDENIED);
+}
+
+static void test_errors_and_cancels_cross_a_forward(void **state)
+{
+    (void)state;
+    pass_on(B, FORWARD, (ht_dest){.group = "none"});
+    CHECK_ERR(ask(worker_on(B), &r), HT_ENOPROC);
+    pass_on(B, FORWARD, worker_on(C));
+    fail_with(C, HT_EDENIED);
+    CHECK_ERR(ask(worker_on(B), &r), HT_EDENIED);
+    workers[C].mode = HOLD;
+    ask_begin(within(B, HT_INFINITE), &r);
+    ask_cancel(&r);
+    CHECK(workers[C].cancels == 1 && workers[B].cancels == 0);
+    ask_begin(within(B, HT_INFINITE), &r);
+    pipe_cut(nodes[B], nodes[C]);
+    CHECK_ERR(await(&r), HT_ENOPROC);
+    CHECK(workers[C].cancels == 2);
+}
+
+/* ---- deadlines and cancels ---------------------------------------------- */
+
+static void take_300_ms(ht_actor *self, ht_call call)
+{
+    (void)self;
+    (void)call;
+    pipe_stand_still(world, 300);
+}
+
+static void detach(ht_actor *self, ht_call call)
+{
+    (void)call;
+    ht_call_detach(self);
+}
+
+static void answer_first(ht_actor *self, ht_call call)
+{
+    ht_reply_ok(self, call, NULL, 0);
+}
+
+/* The time that c has, if b is called with outer_ms and calls it. */
+static uint32_t inherited(uint32_t outer_ms,
+                          ht_dest inner,
+                          void (*before)(ht_actor *self, ht_call call))
+{
+    pass_on(B, ASK, inner);
+    workers[B].before = before;
+    workers[C].left_ms = 0;
+    (void)ask(within(B, outer_ms), &r);
+    return workers[C].left_ms;
+}
+
+static void test_calls_of_a_handler_inherit_its_deadline(void **state)
+{
+    (void)state;
+    CHECK(inherited(9000, within(C, 0), take_300_ms) == 8700);
+    CHECK(workers[B].left_ms == 8700);
+    CHECK(inherited(1000, within(C, 2000), take_300_ms) == 700);
+    CHECK(inherited(1000, within(C, 50), NULL) == 50);
+    CHECK(inherited(1000, within(C, HT_INFINITE), NULL) == HT_INFINITE);
+    CHECK(inherited(1000, within(C, 0), detach) == 5000);
+    CHECK(inherited(1000, within(C, 0), answer_first) == 5000);
+    CHECK(inherited(200, within(C, 0), take_300_ms) == 0);
+    CHECK_ERR(workers[B].asked.err, HT_ETIMEDOUT);
+    CHECK_OK(ht_group_leave(nodes[B]->node, NULL, "g", workers[B].ref));
+    CHECK(inherited(1000, (ht_dest){.group = "g", .all = true}, NULL) == 900);
+    CHECK_OK(ht_register(nodes[B]->node, "hardtack.w", workers[B].ref));
+    CHECK(inherited(1000, within(C, 0), NULL) == 5000);
+}
+
+static ht_err call_and_cancel(ht_actor *self, struct probe *probe, void *to)
+{
+    (void)probe;
+    for (int i = 0; i < 1000; i++) {
+        CHECK_OK(
+            ht_ask_async(self, to, "Do", "this", 4, keep_result, &r, &r.id));
+        CHECK_OK(ht_call_cancel(self, r.id));
+    }
+    return HT_OK;
+}
+
+static void test_call_that_nobody_waits_for_is_not_begun(void **state)
+{
+    (void)state;
+    pipe_hold(nodes[B], true);
+    pipe_hold(nodes[C], true);
+    in_client(call_and_cancel, &(ht_dest){.name = "w"});
+    for (ht_dest to = worker_on(B); to.tries <= 2; to.tries += 2) {
+        in_client(call_and_cancel, &to);
+    }
+    ask_begin(worker_on(C), &r);
+    pipe_cut(nodes[A], nodes[C]);
+    CHECK_ERR(await(&r), HT_ENODEDOWN);
+    pipe_hold(nodes[B], false);
+    pipe_hold(nodes[C], false);
+    pipe_settle(world);
+    assert_int_equal(workers[A].calls, 0);
+    CHECK(workers[B].calls == 0 && workers[C].calls == 0);
+}
+
+static void test_call_that_expired_on_the_way_is_not_begun(void **state)
+{
+    (void)state;
+    pipe_stall(nodes[A], nodes[B], true);
+    CHECK_ERR(ask(within(B, 100), &r), HT_ETIMEDOUT);
+    pipe_stall(nodes[A], nodes[B], false);
+    pipe_run(world, 100);
+    CHECK(workers[B].calls == 0);
+}
+
+static void say_goodbye(ht_actor *self, const ht_exit *why)
+{
+    (void)why;
+    CHECK_OK(ht_call_async(self, workers[A].ref, "Do", "this", 4, 0,
+                           keep_result, &r, NULL));
+}
+
+static void test_call_of_terminate_is_handled(void **state)
+{
+    static const ht_behavior behavior = {.terminate = say_goodbye};
+    ht_ref ref;
+
+    (void)state;
+    CHECK_OK(ht_spawn(nodes[A]->node, &(ht_actor_spec){.behavior = &behavior},
+                      &ref));
+    CHECK_OK(ht_stop(nodes[A]->node, ref, NULL));
+    pipe_settle(world);
+    CHECK(workers[A].calls == 1);
+}
+
+static void test_end_of_the_caller_reaches_all_callees(void **state)
+{
+    (void)state;
+    workers[A].mode = workers[B].mode = workers[C].mode = HOLD;
+    ask_begin((ht_dest){.group = "g", .all = true, .timeout_ms = HT_INFINITE},
+              &r);
+    CHECK_OK(ht_kill(nodes[A]->node, client.ref));
+    pipe_settle(world);
+    for (unsigned i = 0; i < NODES; i++) {
+        CHECK(workers[i].cancels == 1);
+    }
+}
+
+CHECK_MAIN(
+    WORLD_TEST(test_wrong_destinations),
+    WORLD_TEST(test_each_try_takes_another_member),
+    WORLD_TEST(test_key_stays_with_its_member),
+    WORLD_TEST(test_begun_calls_are_repeated_only_on_request),
+    WORLD_TEST(test_pauses_double_and_vary_until_the_timeout),
+    WORLD_TEST(test_tries_outlast_a_restart),
+    WORLD_TEST(test_breaker_opens_probes_and_closes),
+    WORLD_TEST(test_gathering_says_who_did_not_answer),
+    WORLD_TEST(test_gathering_repeats_only_what_failed),
+    WORLD_TEST(test_forwarded_call_outlives_its_forwarders),
+    WORLD_TEST(
+        test_forwarding_on_one_node_keeps_the_caller_and_gives_no_rights),
+    WORLD_TEST(test_errors_and_cancels_cross_a_forward),
+    WORLD_TEST(test_calls_of_a_handler_inherit_its_deadline),
+    WORLD_TEST(test_call_that_nobody_waits_for_is_not_begun),
+    WORLD_TEST(test_call_that_expired_on_the_way_is_not_begun),
+    WORLD_TEST(test_call_of_terminate_is_handled),
+    WORLD_TEST(test_end_of_the_caller_reaches_all_callees))

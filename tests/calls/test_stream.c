@@ -1,0 +1,184 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Streams: order, demand and ends, on one node and between simulated ones. */
+#include "actor/call.h"
+#include "tests/calls/world.h"
+
+static struct result r;
+
+static ht_dest counter(unsigned node, uint32_t items, uint32_t window)
+{
+    ht_dest to = worker_on(node);
+
+    workers[node].mode = COUNT;
+    workers[node].items = items;
+    to.window = window;
+    return to;
+}
+
+static void read_all(ht_stream stream, uint32_t items, ht_err end)
+{
+    for (uint32_t i = 0; i < items; i++) {
+        CHECK_OK(stream_next(stream, i));
+    }
+    CHECK_ERR(stream_next(stream, 0), end);
+    CHECK_ERR(stream_next(stream, 0), HT_ENOPROC);
+}
+
+static void test_writer_is_one_window_ahead(void **state)
+{
+    (void)state;
+    for (unsigned node = A; node <= B; node++) {
+        for (uint32_t window = 1; window < 10; window++) {
+            ht_stream stream = stream_open(counter(node, 50, window));
+
+            CHECK(workers[node].written == window);
+            for (uint32_t i = 0; i < 50; i++) {
+                CHECK(workers[node].written <= i + window);
+                CHECK_OK(stream_next(stream, i));
+            }
+            read_all(stream, 0, HT_ECLOSED);
+            workers[node].written = 0;
+        }
+    }
+}
+
+static void test_large_messages_take_more_demand(void **state)
+{
+    ht_stream stream;
+
+    (void)state;
+    workers[B].size = 200000;
+    workers[B].err = HT_EDENIED;
+    stream = stream_open(counter(B, 10, 0));
+    CHECK(workers[B].written == 2);
+    read_all(stream, 10, HT_EDENIED);
+}
+
+static void test_writer_goes_on_after_a_full_link(void **state)
+{
+    ht_stream stream;
+
+    (void)state;
+    world_teardown(NULL);
+    world_start(1, &(struct pipe_opts){.outbox_bytes_max = 65536});
+    workers[B].size = 4000;
+    pipe_stall(nodes[B], nodes[A], true);
+    stream = stream_open(counter(B, 300, 65536));
+    pipe_run(world, 100);
+    CHECK(workers[B].written < 300);
+    pipe_stall(nodes[B], nodes[A], false);
+    read_all(stream, 300, HT_ECLOSED);
+}
+
+static void test_single_answers_and_streams_meet(void **state)
+{
+    ht_stream stream = stream_open(worker_on(B));
+
+    (void)state;
+    next_begin(stream, 0, &r);
+    CHECK(await(&r) == HT_OK && r.data[0] == 'b');
+    read_all(stream, 0, HT_ECLOSED);
+    CHECK_ERR(ask(counter(B, 3, 0), &r), HT_EFAILED);
+    read_all(stream_open((ht_dest){.group = "none"}), 0, HT_ENOPROC);
+}
+
+static void test_timeouts_of_a_read_and_of_the_stream(void **state)
+{
+    ht_dest to = counter(B, 100, 2);
+    struct result second;
+    ht_stream stream;
+
+    (void)state;
+    to.timeout_ms = 1000;
+    pipe_set_latency(world, 50);
+    stream = stream_open(to);
+    next_begin(stream, 100, &r);
+    next_begin(stream, 100, &second);
+    CHECK_ERR(await(&second), HT_EBUSY);
+    CHECK_ERR(await(&r), HT_ETIMEDOUT);
+    pipe_run(world, 2000);
+    read_all(stream, 2, HT_EEXPIRED);
+    CHECK(workers[B].cancels == 1);
+}
+
+static void test_writer_learns_that_nobody_reads(void **state)
+{
+    ht_stream cut = stream_open(counter(C, 100, 4));
+
+    (void)state;
+    pipe_cut(nodes[A], nodes[C]);
+    read_all(cut, 4, HT_ENODEDOWN);
+    ht_stream_close(nodes[A]->node, stream_open(counter(A, 100, 4)));
+    (void)stream_open(counter(B, 100, 4));
+    CHECK_OK(ht_stop(nodes[A]->node, client.ref, NULL));
+    pipe_settle(world);
+    for (unsigned i = 0; i < NODES; i++) {
+        CHECK(workers[i].cancels == 1);
+    }
+}
+
+static void test_tries_end_with_the_first_message(void **state)
+{
+    ht_dest to = counter(B, 100, 4);
+    ht_stream stream;
+
+    (void)state;
+    to.tries = HT_INFINITE;
+    to.retry = HT_RETRY_LOST;
+    workers[B].mode = HOLD;
+    stream = stream_open(to);
+    workers[B].mode = COUNT;
+    world_restart(B);
+    pipe_run(world, 5000);
+    world_restart(B);
+    read_all(stream, 4, HT_ENOPROC);
+}
+
+static void test_forwarded_stream_survives_broken_connections(void **state)
+{
+    ht_dest to = counter(B, 0, 4);
+    ht_stream stream;
+
+    (void)state;
+    workers[B].mode = FORWARD;
+    workers[B].next = counter(C, 200, 8);
+    pipe_set_latency(world, 3);
+    stream = stream_open(to);
+    for (uint32_t i = 0; i < 200; i++) {
+        CHECK(workers[C].written <= i + 4 + 8);
+        CHECK_OK(stream_next(stream, i));
+        if (i % 45 == 0) {
+            pipe_break(nodes[B], nodes[i % 2 == 0 ? A : C]);
+        }
+    }
+    read_all(stream, 0, HT_ECLOSED);
+}
+
+static void ignore_demand(ht_actor *self, ht_call call)
+{
+    const ht_node *node = self->node;
+
+    for (uint32_t i = 0; i < 100; i++) {
+        CHECK_OK(node->remote->reply_more(node->remote_arg,
+                                          &hti_answer_find(self, call)->origin,
+                                          (ht_bytes){&i, sizeof(i)}));
+    }
+}
+
+static void test_hostile_writer_is_held_to_the_window(void **state)
+{
+    (void)state;
+    workers[B].before = ignore_demand;
+    read_all(stream_open(counter(B, 0, 5)), 5, HT_EPROTO);
+    CHECK_ERR(ask(worker_on(B), &r), HT_EPROTO);
+}
+
+CHECK_MAIN(WORLD_TEST(test_writer_is_one_window_ahead),
+           WORLD_TEST(test_large_messages_take_more_demand),
+           WORLD_TEST(test_writer_goes_on_after_a_full_link),
+           WORLD_TEST(test_single_answers_and_streams_meet),
+           WORLD_TEST(test_timeouts_of_a_read_and_of_the_stream),
+           WORLD_TEST(test_writer_learns_that_nobody_reads),
+           WORLD_TEST(test_tries_end_with_the_first_message),
+           WORLD_TEST(test_forwarded_stream_survives_broken_connections),
+           WORLD_TEST(test_hostile_writer_is_held_to_the_window))
