@@ -59,7 +59,6 @@ struct client {
 
 struct chat {
     ht_node *node;
-    ht_stub *store;
     TAILQ_HEAD(message_list, message) messages; /* by id */
     size_t count;
     uint64_t forgotten; /* the newest id that is no longer in messages */
@@ -270,8 +269,10 @@ static void on_change(ht_actor *self, const ht_kv_event *change, void *arg)
     struct client *c;
     ht_args event;
 
-    (void)self;
-    chat->ready |= change->kind == HT_KV_CURRENT;
+    if (change->kind == HT_KV_CURRENT) {
+        chat->ready = true;
+        ht_unstash(self);
+    }
     if (m == NULL || LIST_EMPTY(&chat->clients)) {
         return;
     }
@@ -290,31 +291,36 @@ struct speaker {
     void *call;
 };
 
-static void on_written(const Hardtack__Kv__SwapReply *out, void *arg)
+static void on_written(ht_actor *self, const ht_reply *reply, void *arg)
 {
     struct speaker *speaker = arg;
     Chat__Said said = CHAT__SAID__INIT;
-    const char *reason = "";
-    ht_err err = ht_stub_error(&reason);
+    ht_reader reader = ht_reader_reply(reply);
+    Hardtack__Kv__SwapReply *out =
+        (void *)ht_read_message(&reader, &hardtack__kv__swap_reply__descriptor);
 
+    (void)self;
     if (out != NULL && out->kv != NULL) {
         said.id = out->kv->revision;
         speaker->reply(&said, speaker->call);
     } else {
-        ht_fail(speaker->call, err, reason);
+        ht_fail(speaker->call, reader.err, reply->reason);
     }
+    hardtack__kv__swap_reply__free_unpacked(out, NULL);
     free(speaker);
 }
 
 /* Writes a message, unless there is one of that author and key already: then
- * the answer is that one's id. */
-static void write_message(ht_stub *store,
-                          const char *from,
+ * the answer is that one's id.  It does not wait, so that the store can write
+ * the messages of many users at once. */
+static void write_message(const char *from,
                           const Chat__Saying *in,
                           Chat__Said_Closure reply,
                           void *call)
 {
     Hardtack__Kv__SwapRequest out = HARDTACK__KV__SWAP_REQUEST__INIT;
+    ht_args args = HT_ARGS_INIT;
+    ht_actor *self = ht_current();
     struct speaker *speaker = malloc(sizeof(*speaker));
     char key[sizeof(MESSAGES) + USER_MAX + 1 + KEY_MAX];
     json_t *json = json_pack("{s:s, s:s, s:s, s:s, s:I}", "channel",
@@ -327,13 +333,15 @@ static void write_message(ht_stub *store,
     out.data_case = HARDTACK__KV__SWAP_REQUEST__DATA_TEXT;
     out.text = json_dumps(json, JSON_COMPACT);
     out.ttl_ms = KEEP_MS;
-    if (speaker == NULL || out.text == NULL) {
+    args.err = speaker != NULL && out.text != NULL ? HT_OK : HT_ENOMEM;
+    ht_args_message(&args, &out.base);
+    if (ht_args_call_async(self, ht_whereis(ht_actor_node(self), "hardtack.kv"),
+                           "CompareAndSwap", &args, 0, on_written,
+                           speaker) != HT_OK) {
         free(speaker);
-        ht_fail(call, HT_EOVERLOAD, ht_strerror(HT_ENOMEM));
-    } else {
+        ht_fail(call, HT_EOVERLOAD, "the store takes no more now");
+    } else if (speaker != NULL) {
         *speaker = (struct speaker){reply, call};
-        hardtack__kv__store__compare_and_swap(ht_stub_service(store), &out,
-                                              on_written, speaker);
     }
     free(out.text);
     json_decref(json);
@@ -354,53 +362,26 @@ static struct client *client_of(const struct chat *chat, ht_ref ref)
     return NULL;
 }
 
-/* A client whose user the gateway is asked for. */
-struct arrival {
-    struct chat *chat;
-    ht_ref ref;
-    uint64_t last;
-    char guild[GUILD_MAX + 1];
-    Chat__Attached_Closure reply;
-    void *call;
-};
-
-static struct client *client_new(const struct arrival *a, const char *user)
+static struct client *
+client_new(struct chat *chat, ht_ref ref, const char *user)
 {
-    struct chat *chat = a->chat;
     struct client *c = calloc(1, sizeof(*c));
     ht_monitor_id monitor;
 
-    if (c == NULL || ht_monitor(ht_current(), a->ref, &monitor) != HT_OK ||
-        seat_new(chat->node, user, a->ref, &c->seat) != HT_OK) {
+    if (c == NULL || ht_monitor(ht_current(), ref, &monitor) != HT_OK ||
+        seat_new(chat->node, user, ref, &c->seat) != HT_OK) {
         free(c);
         return NULL;
     }
-    c->ref = a->ref;
+    c->ref = ref;
     snprintf(c->user, sizeof(c->user), "%s", user);
     LIST_INSERT_HEAD(&chat->clients, c, entry);
     return c;
 }
 
-static void on_who(const Hardtack__Client__Identity *who, void *arg)
+static void copy_user(const Hardtack__Client__Identity *who, void *user)
 {
-    struct arrival *a = arg;
-    Chat__Attached out = CHAT__ATTACHED__INIT;
-    struct client *c = client_of(a->chat, a->ref);
-
-    if (who == NULL || who->user[0] == '\0') {
-        ht_fail(a->call, HT_EDENIED, "log in first");
-    } else if (c == NULL && (c = client_new(a, who->user)) == NULL) {
-        ht_fail(a->call, HT_EOVERLOAD, ht_strerror(HT_ENOMEM));
-    } else {
-        (void)close_user(a->chat->node, c->user, c->seat,
-                         "you are connected from elsewhere");
-        snprintf(c->guild, sizeof(c->guild), "%s", a->guild);
-        out.user = c->user;
-        a->reply(&out, a->call);
-        replay(a->chat, c, a->last, NULL);
-        a->chat->people_changed = true;
-    }
-    free(a);
+    snprintf(user, USER_MAX + 1, "%s", who != NULL ? who->user : "");
 }
 
 static void talk__attach(Chat__Talk_Service *self,
@@ -410,25 +391,33 @@ static void talk__attach(Chat__Talk_Service *self,
 {
     struct chat *chat = ht_state(ht_current());
     const Hardtack__Empty none = HARDTACK__EMPTY__INIT;
-    struct arrival *a = malloc(sizeof(*a));
-    ht_stub *stub = NULL;
+    Chat__Attached out = CHAT__ATTACHED__INIT;
+    ht_ref from = ht_service_from();
+    struct client *c = client_of(chat, from);
+    char user[USER_MAX + 1] = "";
+    ht_stub *gateway;
 
     (void)self;
-    if (!chat->ready || a == NULL ||
-        ht_stub_new(chat->node, ht_service_from(),
-                    &hardtack__client__client__descriptor, &stub) != HT_OK) {
-        ht_fail(call, HT_EOVERLOAD, "the store does not answer: try again");
-        free(a);
-        return;
+    /* This waits, but not for the client: its gateway answers at once. */
+    if (ht_stub_new(chat->node, from, &hardtack__client__client__descriptor,
+                    &gateway) == HT_OK) {
+        hardtack__client__client__ht_who(ht_stub_service(gateway), &none,
+                                         copy_user, user);
+        ht_stub_free(gateway);
     }
-    *a = (struct arrival){.chat = chat,
-                          .ref = ht_service_from(),
-                          .last = in->last,
-                          .reply = reply,
-                          .call = call};
-    snprintf(a->guild, sizeof(a->guild), "%s", in->guild);
-    hardtack__client__client__ht_who(ht_stub_service(stub), &none, on_who, a);
-    ht_stub_free(stub);
+    if (user[0] == '\0') {
+        ht_fail(call, HT_EDENIED, "log in first");
+    } else if (c == NULL && (c = client_new(chat, from, user)) == NULL) {
+        ht_fail(call, HT_EOVERLOAD, ht_strerror(HT_ENOMEM));
+    } else {
+        (void)close_user(chat->node, c->user, c->seat,
+                         "you are connected from elsewhere");
+        snprintf(c->guild, sizeof(c->guild), "%s", in->guild);
+        out.user = c->user;
+        reply(&out, call);
+        replay(chat, c, in->last, NULL);
+        chat->people_changed = true;
+    }
 }
 
 /* Takes one message of a client's rate.  Returns 0, or how long to wait. */
@@ -489,7 +478,7 @@ static void talk__say(Chat__Talk_Service *self,
                  wait);
         ht_fail(call, HT_EOVERLOAD, reason);
     } else {
-        write_message(chat->store, c->user, in, reply, call);
+        write_message(c->user, in, reply, call);
     }
 }
 
@@ -576,6 +565,21 @@ static void client_down(struct chat *chat, ht_ref ref)
     }
 }
 
+/* Clients are served once the node has all messages that they may have missed.
+ */
+static ht_err handle(ht_actor *self, const ht_msg *msg, ht_call call)
+{
+    const struct chat *chat = ht_state(self);
+
+    if (chat->ready) {
+        return ht_serve(self, msg, call);
+    }
+    if (ht_stash(self, msg, call) != HT_OK) {
+        ht_reply_error(self, call, HT_EOVERLOAD, "the store does not answer");
+    }
+    return HT_OK;
+}
+
 static ht_err on_event(ht_actor *self, const ht_event *event)
 {
     struct chat *chat = ht_state(self);
@@ -602,7 +606,6 @@ static void chat_free(struct chat *chat)
         LIST_REMOVE(c, entry);
         free(c);
     }
-    ht_stub_free(chat->store);
     free(chat);
 }
 
@@ -610,17 +613,6 @@ static void on_end(ht_actor *self, const ht_exit *why)
 {
     (void)why;
     chat_free(ht_state(self));
-}
-
-static ht_err store_stub(ht_node *node, ht_stub **ret_stub)
-{
-    ht_ref store;
-    ht_err err = ht_kv_front(node, NULL, &store);
-
-    return err == HT_OK
-               ? ht_stub_new(node, store, &hardtack__kv__store__descriptor,
-                             ret_stub)
-               : err;
 }
 
 static ht_err on_start(ht_actor *self, void *arg)
@@ -636,8 +628,7 @@ static ht_err on_start(ht_actor *self, void *arg)
     }
     chat->node = ht_actor_node(self);
     TAILQ_INIT(&chat->messages);
-    if (store_stub(chat->node, &chat->store) != HT_OK ||
-        ht_group_monitor(self, USERS, NULL) != HT_OK ||
+    if (ht_group_monitor(self, USERS, NULL) != HT_OK ||
         ht_group_monitor(self, GATEWAYS, NULL) != HT_OK ||
         ht_timer_start(self, 0, TICK_MS, NULL, &tick) != HT_OK ||
         ht_kv_watch_start(self, &watch, NULL) != HT_OK) {
@@ -663,7 +654,7 @@ static void operator__announce(Chat__Operator_Service *self,
     saying.channel = (char *)"world";
     saying.text = in->text;
     saying.key = key;
-    write_message(ht_state(ht_current()), "", &saying, reply, call);
+    write_message("", &saying, reply, call);
 }
 
 static void operator__kick(Chat__Operator_Service *self,
@@ -699,22 +690,6 @@ static void operator__gateway(Chat__Operator_Service *self,
     }
 }
 
-static ht_err on_operator_start(ht_actor *self, void *arg)
-{
-    ht_stub *store = NULL;
-    ht_err err = store_stub(ht_actor_node(self), &store);
-
-    (void)arg;
-    ht_set_state(self, store);
-    return err;
-}
-
-static void on_operator_end(ht_actor *self, const ht_exit *why)
-{
-    (void)why;
-    ht_stub_free(ht_state(self));
-}
-
 /* ---- the plugin --------------------------------------------------------- */
 
 static ht_err start(ht_node *node, const char *args)
@@ -723,16 +698,15 @@ static ht_err start(ht_node *node, const char *args)
     static const Chat__Operator_Service operation =
         CHAT__OPERATOR__INIT(operator__);
     static const ht_behavior behaviors[] = {{.init = on_start,
-                                             .handle = ht_serve,
+                                             .handle = handle,
                                              .on_event = on_event,
                                              .terminate = on_end,
                                              .service = &talk.base},
-                                            {.init = on_operator_start,
-                                             .handle = ht_serve,
-                                             .terminate = on_operator_end,
+                                            {.handle = ht_serve,
+
                                              .service = &operation.base}};
     const ht_actor_spec specs[] = {
-        {.name = "chat", .behavior = &behaviors[0]},
+        {.name = "chat", .behavior = &behaviors[0], .waits = true},
         {.name = "chat-operator", .behavior = &behaviors[1]}};
     ht_err err = ht_spawn(node, &specs[0], NULL);
 
