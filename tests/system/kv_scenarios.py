@@ -522,6 +522,18 @@ def damaged(scene):
     contains(refused.stdout.decode(), os.path.basename(logs[-1]))
 
 
+def journal(scene):
+    """An actor that waits for the store writes batches, and drops the oldest."""
+    store = Store(scene)
+    told = subprocess.run(
+        [os.path.join(scene.build, "examples/kv/journal"), "log/", store.nodes[1].address(), scene.cookie],
+        input="".join("line %d\n" % n for n in range(1, 6001)), text=True,
+        stdout=subprocess.PIPE, env=scene.env, timeout=120, check=True).stdout
+    keys = store.nodes[2].run("kv", "ls", "log/", "--keys").out.split()
+    equal(len(keys) + int(told.split()[0]), 6000, "written and dropped")
+    equal(keys[-4000:], ["log/%012d" % n for n in range(2001, 6001)])
+
+
 def backup(scene):
     store = Store(scene)
     fill_some(store)
@@ -545,6 +557,6 @@ def backup(scene):
 
 TABLE = [(f.__name__, f) for f in (
     commands, any_node, foreign_text, watch, killed, all_killed, stopped,
-    follow, partition_by_proxy,
+    follow, journal, partition_by_proxy,
     partition_by_namespace, one_way_cut, disk_full, follower_disk_full,
     leader_leaves, membership, chaos, far_behind, damaged, backup)]
