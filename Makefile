@@ -197,6 +197,9 @@ cuts: $(BUILD)/tests/node/test_cuts ## 10,000 connections cut at random bytes, u
 sick: $(BUILD)/tests/sim/test_mesh ## one sick node among 32, for 100,000 simulated seconds
 	$(Q)HT_SICK_SECONDS=100000 $<
 
+stacks: ## the switch between stacks, with each compiler and checker that is installed
+	$(Q)scripts/test-stack
+
 soak: all ## 30 minutes of load and faults (SOAK_SECONDS): memory, descriptors and queues stay flat
 	$(Q)python3 tests/system/run.py --suite soak --build $(BUILD)
 
@@ -209,7 +212,7 @@ debian13: ## `make demo` and `make test` in a fresh Debian 13 (needs root and de
 	$(Q)scripts/in-debian trixie
 
 arm64: ## cross build for arm64 and `make demo` with qemu, in a fresh Debian 12 (the same)
-	$(Q)scripts/in-debian bookworm+arm64 make demo CROSS=aarch64-linux-gnu-
+	$(Q)scripts/in-debian bookworm+arm64 make demo stacks CROSS=aarch64-linux-gnu-
 
 bench: ## measure, beside the raw ceiling of the same run
 	$(Q)$(MAKE) --no-print-directory -j$$(nproc) all $(BENCH_BINS)
@@ -401,5 +404,5 @@ $(BUILD)/%.o: %.c | $(PB_ALL) $(RAFT_LIB) $(ADDON_ROOT)/.made
 	$(Q)mkdir -p $(@D) && $(CC) $(BASE) $(WARN) -I$(BUILD)/$(dir $*) -c $< -o $@
 
 -include $(shell find $(BUILD) -name '*.d' 2>/dev/null)
-.PHONY: all docs tests test chat auction demo demo-kv check setup asan tsan fuzz cuts sick soak interop debian13 arm64 bench format lint symbols installed install deb image clean help
+.PHONY: all docs tests test chat auction demo demo-kv check setup asan tsan fuzz cuts sick stacks soak interop debian13 arm64 bench format lint symbols installed install deb image clean help
 .SECONDARY:
