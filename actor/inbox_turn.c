@@ -32,7 +32,7 @@ static void call_back(ht_actor *a)
     }
 }
 
-static void on_stack(void *fiber)
+static HTI_FLAT void on_stack(void *fiber)
 {
     call_back(((struct hti_fiber *)fiber)->actor);
 }
@@ -130,15 +130,27 @@ static bool begin_next(ht_actor *a, struct hti_inbox *in)
     return false;
 }
 
-unsigned hti_inbox_handle(ht_actor *a, unsigned limit)
+/* Whether a callback can begin or go on.  This look covers all wakes so far:
+ * otherwise each would cost another turn, in which there is nothing to do. */
+static bool find_work(ht_actor *a, struct hti_inbox *in)
+{
+    if (hti_inbox_wait(in) == NULL && begin_next(a, in)) {
+        return true;
+    }
+    if (atomic_load(&a->run_state) != HTI_RUN_RUNNING) {
+        atomic_exchange(&a->run_state, HTI_RUN_RUNNING);
+    }
+    return hti_inbox_wait(in) != NULL ? hti_wait_poll(a) : begin_next(a, in);
+}
+
+HTI_FLAT unsigned hti_inbox_handle(ht_actor *a, unsigned limit)
 {
     struct hti_inbox *in = hti_inbox_of(a);
     unsigned n = 0;
 
     in->idle = false;
     while (n < limit && !hti_thread.end_turn) {
-        if (hti_inbox_wait(in) != NULL ? !hti_wait_poll(a)
-                                       : !begin_next(a, in)) {
+        if (!find_work(a, in)) {
             in->idle = true;
             break;
         }

@@ -6,6 +6,8 @@
  *   local ring SECONDS TOKENS      a thousand actors in a ring: ns a hop
  *   local fanin SECONDS SENDERS    to one actor: messages/s
  *   local call SECONDS             one caller: p50 in us, calls/s
+ *   local callback SECONDS CALLS   so many calls for each message: ns a call
+ *   local straight SECONDS CALLS   the same by a handler that waits
  *   local idle COUNT               so many actors started: s, bytes each
  *   local cancel COUNT             one of so many timers cancelled: ns
  *   local demonitor COUNT          one of so many monitors removed: ns
@@ -342,6 +344,78 @@ static void run_call(double seconds)
     free(rpc.samples);
 }
 
+/* ---- calls by callbacks, and in a straight line ------------------------- */
+
+static unsigned calls_each;
+
+/* False: it was the last answer for this message. */
+static bool take_answer(ht_actor *self, const ht_reply *reply)
+{
+    must(reply->err, "call");
+    expect(reply->len == SIZE && memcmp(reply->data, &rpc.m, SIZE) == 0, true);
+    if (++rpc.m.number % calls_each != 0) {
+        return true;
+    }
+    if (rpc.m.number % 1000 != 0 || now_ns() < end_ns) {
+        cast(ht_self(self), &rpc.m);
+    } else {
+        rpc.sent_ns = now_ns();
+        atomic_fetch_sub(&running, 1);
+    }
+    return false;
+}
+
+static void ask_again(ht_actor *self, const ht_reply *reply, void *arg)
+{
+    if (reply == NULL || take_answer(self, reply)) {
+        must(ht_call_async(self, rpc.to, "m", &rpc.m, SIZE, 0, ask_again, arg,
+                           NULL),
+             "call");
+    }
+}
+
+static ht_err ask_by_callback(ht_actor *self, const ht_msg *msg, ht_call call)
+{
+    (void)msg;
+    (void)call;
+    ask_again(self, NULL, NULL);
+    return HT_OK;
+}
+
+static ht_err ask_straight(ht_actor *self, const ht_msg *msg, ht_call call)
+{
+    (void)msg;
+    (void)call;
+    for (bool more = true; more;) {
+        ht_reply reply;
+
+        reply.err = ht_call_wait(node, rpc.to, "m", &rpc.m, SIZE, 0, &reply);
+        more = take_answer(self, &reply);
+        ht_reply_fini(&reply);
+    }
+    return HT_OK;
+}
+
+static void run_asking(double seconds, unsigned calls, bool waits)
+{
+    static const ht_behavior server = {.handle = echo};
+    static const ht_behavior callers[] = {{.handle = ask_by_callback},
+                                          {.handle = ask_straight}};
+    const ht_actor_spec spec = {.behavior = &callers[waits], .waits = waits};
+    uint64_t began = now_ns();
+    ht_ref caller;
+
+    calls_each = calls;
+    rpc.to = spawn(&server, NULL, 0);
+    atomic_store(&running, 1);
+    start(seconds);
+    must(ht_spawn(node, &spec, &caller), "spawn");
+    cast(caller, &rpc.m);
+    wait_for_end();
+    printf("call_ns=%.1f\n",
+           (double)(rpc.sent_ns - began) / (double)rpc.m.number);
+}
+
 /* ---- idle ones ---------------------------------------------------------- */
 
 static ht_err start_many(ht_actor *self, const ht_msg *msg, ht_call call)
@@ -456,6 +530,10 @@ int main(int argc, char **argv)
         run_fanin(seconds, n);
     } else if (argc == 3 && strcmp(what, "call") == 0) {
         run_call(seconds);
+    } else if (argc == 4 && strcmp(what, "callback") == 0 && n > 0) {
+        run_asking(seconds, n, false);
+    } else if (argc == 4 && strcmp(what, "straight") == 0 && n > 0) {
+        run_asking(seconds, n, true);
     } else if (argc == 3 && strcmp(what, "idle") == 0) {
         run_idle((unsigned)seconds);
     } else if (argc == 3 && strcmp(what, "cancel") == 0) {
@@ -465,6 +543,7 @@ int main(int argc, char **argv)
     } else {
         fprintf(stderr, "usage: local pingpong SECONDS | ring SECONDS TOKENS | "
                         "fanin SECONDS SENDERS | call SECONDS | idle COUNT | "
+                        "callback SECONDS CALLS | straight SECONDS CALLS | "
                         "cancel COUNT | demonitor COUNT\n");
         return 2;
     }
