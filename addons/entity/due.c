@@ -9,9 +9,10 @@
 #define AHEAD_MS     60000
 #define LISTINGS_MAX 16 /* under way to a storage */
 #define OVERDUE_MS   50
-#define BACKLOG_US   500
+#define BATCH_MS     20
+#define BATCH        30
 #define FASTER_MS    60000
-#define CAUGHT_UP_US 1000000
+#define CAUGHT_UP_MS 1000
 
 /* The list has letters: text is the id, number the due time. */
 static void drop_first(struct hte_shard *shard)
@@ -149,25 +150,29 @@ static struct hte_shard *earliest(const struct hte_hub *hub, uint64_t *at_ms)
     return first;
 }
 
-/* A backlog of posts must not slow down calls.  So while calls come, an entity
- * that is overdue gets its turn only every BACKLOG_US.  That rate is added
- * again every FASTER_MS, or posts that fall due faster would never catch up. */
-static bool is_too_fast(struct hte_hub *hub, uint64_t late_ms)
+/* A backlog of posts must not slow down calls.  So while calls come, overdue
+ * entities get their turns in batches, which share the storage's syncs.  These
+ * grow every FASTER_MS, or posts that fall due faster would never catch up.
+ * Returns how long the entity must wait. */
+static uint64_t pace_ms(struct hte_hub *hub, uint64_t late_ms)
 {
-    uint64_t now_ms = hte_now(hub), now_us = now_ms * 1000;
+    uint64_t now_ms = hte_now(hub);
 
     if (late_ms < OVERDUE_MS || now_ms > hub->called_ms + HTE_TICK_MS) {
-        return false;
+        return 0;
     }
-    if (hub->backlog_us >= now_us + 1000) {
-        return true;
-    }
-    if (hub->backlog_us + CAUGHT_UP_US < now_us) {
+    if (now_ms >= hub->batch_ms + CAUGHT_UP_MS) {
         hub->behind_ms = now_ms;
     }
-    hub->backlog_us = (hub->backlog_us > now_us ? hub->backlog_us : now_us) +
-                      BACKLOG_US / (1 + (now_ms - hub->behind_ms) / FASTER_MS);
-    return false;
+    if (now_ms >= hub->batch_ms) {
+        hub->batch_ms = now_ms + BATCH_MS;
+        hub->batch_left = BATCH * (1 + (now_ms - hub->behind_ms) / FASTER_MS);
+    }
+    if (hub->batch_left == 0) {
+        return hub->batch_ms - now_ms;
+    }
+    hub->batch_left--;
+    return 0;
 }
 
 /* Returns the first entity in memory that is due, and since when it is. */
@@ -191,13 +196,16 @@ void hte_due_step(struct hte_hub *hub)
     bool may = hte_may_post(hub);
     struct hte_shard *shard = may ? earliest(hub, &at_ms) : NULL;
     bool lists = shard != NULL && !has_next(shard);
+    uint64_t wait_ms;
 
     if (!may || (shard == NULL && e == NULL)) {
         return;
     }
-    if (at_ms > wall_ms || (!lists && is_too_fast(hub, wall_ms - at_ms))) {
-        hte_timer_set(hub, &hub->due_timer,
-                      at_ms > wall_ms ? at_ms - wall_ms : 1);
+    wait_ms = at_ms > wall_ms ? at_ms - wall_ms
+              : lists         ? 0
+                              : pace_ms(hub, wall_ms - at_ms);
+    if (wait_ms > 0) {
+        hte_timer_set(hub, &hub->due_timer, wait_ms);
         return;
     }
     if (lists) {

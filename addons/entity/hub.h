@@ -228,9 +228,10 @@ struct hte_hub {
     struct hte_queue slots, want_post;
     struct hte_queue due; /* entities in memory whose timers have fired */
     struct hte_timer due_timer;
-    uint64_t called_ms;  /* when the last call arrived */
-    uint64_t backlog_us; /* no entity that is overdue gets its turn before */
-    uint64_t behind_ms;  /* since when such entities have had to wait */
+    uint64_t called_ms; /* when the last call arrived */
+    /* Overdue entities: since when there are some, how many may still have
+     * their turn, and when the next batch begins. */
+    uint64_t behind_ms, batch_left, batch_ms;
 
     /* What takes its next step after this callback. */
     struct hte_queue marked_lines, marked_entities;

@@ -15,6 +15,9 @@
 #define STABLE_MS  2000 /* without a change of members, before shards move */
 #define CLOSE_MS   2000
 #define MOVING_MAX 8
+/* No further shard is closed while so many entities are ending.  Other actors,
+ * such as the store's leader, wait behind them for each of their turns. */
+#define ENDING_MAX 256
 #define LAST_MS    1000  /* for the last node of a type to finish its calls */
 #define QUIET_MS   10000 /* between two log lines about a storage */
 
@@ -301,9 +304,21 @@ static void shard_step(struct hte_shard *shard, uint64_t now_ms, bool sure)
     }
 }
 
-static void close_some(struct hte_type *type, size_t moving, uint64_t now_ms)
+/* Those that are left after a tick wait for something, and take no turns. */
+static size_t count_ending(const struct hte_shard *shard, uint64_t now_ms)
 {
-    for (uint32_t i = 0; i < type->shards_count && moving < MOVING_MAX; i++) {
+    return shard->state == HTE_CLOSING &&
+                   now_ms + CLOSE_MS < shard->close_ms + HTE_TICK_MS
+               ? shard->entities.count
+               : 0;
+}
+
+static void
+close_some(struct hte_type *type, size_t moving, size_t ending, uint64_t now_ms)
+{
+    for (uint32_t i = 0;
+         i < type->shards_count && moving < MOVING_MAX && ending < ENDING_MAX;
+         i++) {
         struct hte_shard *shard = type->shards[i];
 
         if (should_close(shard, now_ms)) {
@@ -312,6 +327,7 @@ static void close_some(struct hte_type *type, size_t moving, uint64_t now_ms)
             mark_entities(shard, true);
             type->hub->marked_shards = true;
             moving++;
+            ending += shard->entities.count;
         }
     }
 }
@@ -320,7 +336,7 @@ size_t hte_shards_step(struct hte_type *type)
 {
     uint64_t now_ms = hte_now(type->hub);
     bool sure = hte_is_sure(type->hub);
-    size_t owned = 0, moving = 0;
+    size_t owned = 0, moving = 0, ending = 0;
 
     if (!type->placed) {
         place(type);
@@ -336,10 +352,11 @@ size_t hte_shards_step(struct hte_type *type)
         if (is_ours(shard)) {
             owned++;
             moving += shard->state == HTE_CLOSING || shard->state == HTE_AWAY;
+            ending += count_ending(shard, now_ms);
         }
     }
     if (sure) {
-        close_some(type, moving, now_ms);
+        close_some(type, moving, ending, now_ms);
     }
     type->n.shards = owned;
     return owned;
