@@ -10,6 +10,7 @@
  */
 #include "actor/interest.h"
 #include "actor/timer.h"
+#include "actor/trace.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -86,9 +87,13 @@ static ht_err grow(ht_actor *a)
     return HT_OK;
 }
 
-static struct hti_interest *answer_remove(ht_actor *a,
-                                          struct hti_answer *answer)
+static struct hti_interest *
+answer_remove(ht_actor *a, struct hti_answer *answer, ht_err result)
 {
+    if (answer->span != NULL) {
+        hti_span_end(answer->span, result);
+        answer->span = NULL;
+    }
     answer->open = false;
     answer->next_free = a->answers_free;
     a->answers_free = (uint32_t)(answer - a->answers);
@@ -106,7 +111,7 @@ static void answer_close(ht_actor *a,
                          ht_bytes data)
 {
     struct hti_origin origin = answer->origin;
-    struct hti_interest *interest = answer_remove(a, answer);
+    struct hti_interest *interest = answer_remove(a, answer, err);
 
     if (!hti_is_of_layer(&origin)) {
         hti_origin_answer(a->node, &origin, err, reason, data);
@@ -144,7 +149,7 @@ hti_answer_take(ht_actor *a, ht_call call, struct hti_msg_call *ret_call)
     *ret_call = (struct hti_msg_call){.origin = answer->origin,
                                       .deadline_ns = answer->deadline_ns};
     hti_interest_unlist(answer->interest);
-    return answer_remove(a, answer);
+    return answer_remove(a, answer, HT_OK);
 }
 
 static void forget_if_gone(ht_actor *a, struct hti_answer *answer)
@@ -208,6 +213,23 @@ void hti_answer_end(ht_actor *a, const ht_exit *why)
     a->answers_cap = 0;
     /* hti_timer_end() has stopped it. */
     a->expiry = NULL;
+}
+
+/* ---- traces ------------------------------------------------------------- */
+
+void hti_answer_trace(ht_actor *a, ht_call call, const ht_msg *msg)
+{
+    hti_answer_find(a, call)->span =
+        hti_span_of_handler(a, msg, HTI_SPAN_SERVER);
+}
+
+void ht_trace_resume(ht_actor *self, ht_call call)
+{
+    const struct hti_answer *answer =
+        hti_is_current(self) ? hti_answer_find(self, call) : NULL;
+
+    (void)ht_trace_set(
+        answer != NULL && answer->span != NULL ? &answer->span->context : NULL);
 }
 
 /* ---- deadlines ---------------------------------------------------------- */

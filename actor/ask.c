@@ -196,6 +196,7 @@ ht_err ht_forward(ht_actor *self,
                   size_t args_len)
 {
     const struct hti_answer *answer;
+    ht_trace outer;
     struct hti_errand e;
     ht_err err = errand_init(&e, hti_is_current(self) ? self->node : NULL, to,
                              variant, (ht_bytes){args, args_len});
@@ -213,10 +214,13 @@ ht_err ht_forward(ht_actor *self,
     if (answer->deadline_ns < e.deadline_ns) {
         e.deadline_ns = answer->deadline_ns;
     }
+    outer = ht_trace_set(answer->span != NULL ? &answer->span->context : NULL);
+    e.view.trace = hti_trace_current();
     if (hti_is_of_layer(&answer->origin)) {
         relay_call(self, call, &e);
     } else {
         move_call(self, call, &e);
     }
+    (void)ht_trace_set(&outer);
     return HT_OK;
 }

@@ -8,6 +8,7 @@ struct batch {
     const ht_msg **msgs;
     ht_call *calls;
     size_t count, room;
+    ht_trace trace; /* of the last message that has one */
 };
 
 /* Not those that arrive meanwhile: a fast sender would fill every batch. */
@@ -23,6 +24,9 @@ static bool add(ht_actor *a, struct batch *batch, const ht_msg *msg)
 {
     if (!hti_msg_open(a, msg, &batch->calls[batch->count])) {
         return false;
+    }
+    if (msg->item.traced) {
+        batch->trace = ht_trace_current();
     }
     batch->msgs[batch->count++] = msg;
     return true;
@@ -51,6 +55,7 @@ static ht_err run(ht_actor *a, struct batch batch, const ht_msg *first)
     if (batch.count == 0) {
         return HT_OK;
     }
+    (void)ht_trace_set(&batch.trace);
     err = a->behavior->handle_batch(a, batch.msgs, batch.calls, batch.count);
     for (size_t i = 0; i < batch.count; i++) {
         fatal = hti_msg_handled(a, batch.msgs[i], batch.calls[i], err);
@@ -69,11 +74,11 @@ ht_err hti_batch_run(ht_actor *a, const ht_msg *first)
     const ht_msg *msg;
     ht_call call;
     /* Without memory, the batch has one message. */
-    ht_err err = run(
-        a,
-        calls != NULL ? (struct batch){(void *)(calls + room), calls, 0, room}
-                      : (struct batch){&msg, &call, 0, 1},
-        first);
+    ht_err err = run(a,
+                     calls != NULL ? (struct batch){(void *)(calls + room),
+                                                    calls, .room = room}
+                                   : (struct batch){&msg, &call, .room = 1},
+                     first);
 
     hti_free(calls);
     return err;

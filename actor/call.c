@@ -6,6 +6,7 @@
  * callee's node has just gone, the call ends like any other.
  */
 #include "actor/call.h"
+#include "actor/trace.h"
 
 ht_err hti_call_post(ht_node *node,
                      const struct hti_view *view,
@@ -103,8 +104,13 @@ static ht_err begin(ht_node *node,
     if (err != HT_OK) {
         return err;
     }
+    view->trace = hti_trace_current();
+    if (view->trace != NULL || node->spans.on) {
+        f->span = hti_span_of_call(node, view);
+    }
     err = dispatch(node, view, f, what, timeout_ms);
     if (err != HT_OK && hti_flight_claim(f, hti_flight_tag(f))) {
+        hti_flight_end_span(f, err);
         hti_flight_release(f);
         return err;
     }
@@ -261,6 +267,7 @@ ht_err hti_call_wait(ht_node *node,
         err == HT_OK ? begin(node, wait.actor, view, ms, &what, &f) : err;
     if (ret_reply->err == HT_OK) {
         wait_answer(f, ms, ret_reply);
+        hti_flight_end_span(f, ret_reply->err);
         hti_flight_release(f);
     }
     hti_wait_fini(&wait);

@@ -5,6 +5,7 @@
 #define HTI_ACTOR_CALL_H
 
 #include "actor/mailbox.h"
+#include "actor/trace.h"
 #include "actor/wait.h"
 
 /* ---- received ----------------------------------------------------------- */
@@ -17,6 +18,7 @@
 
 struct hti_answer {
     struct hti_origin origin;
+    ht_span *span; /* NULL: it is in no trace */
     uint64_t deadline_ns;
     struct hti_interest *interest; /* NULL: not needed so far */
     uint32_t generation;
@@ -28,6 +30,8 @@ struct hti_answer {
 ht_err hti_answer_open(ht_actor *actor,
                        const struct hti_msg_call *call,
                        ht_call *ret_call);
+/* Begin the span of a call that was just opened, in the current trace. */
+void hti_answer_trace(ht_actor *actor, ht_call call, const ht_msg *msg);
 /* The handler has returned.  If the call is still open, answer it at its
  * deadline. */
 void hti_answer_keep(ht_actor *actor, ht_call call);
@@ -149,6 +153,7 @@ struct hti_flight {
     LIST_ENTRY(hti_flight) entry;
     bool listed;
     bool cancelled;
+    ht_span *span; /* NULL: it is in no trace, or the span has ended */
 
     ht_reply reply; /* written by the thread that claimed it */
 
@@ -193,6 +198,14 @@ bool hti_flight_finish(struct hti_flight *flight,
                        ht_bytes reason,
                        ht_bytes data,
                        struct hti_buf *owner);
+/* The caller has its answer. */
+static inline void hti_flight_end_span(struct hti_flight *flight, ht_err result)
+{
+    if (flight->span != NULL) {
+        hti_span_end(flight->span, result);
+        flight->span = NULL;
+    }
+}
 /* The caller is done: give the record back to its scheduler. */
 void hti_flight_release(struct hti_flight *flight);
 /* The caller no longer waits: claim the call, and tell the callee's node. */

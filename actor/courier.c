@@ -144,6 +144,7 @@ static void try_once(struct hti_courier *c, struct hti_leg *leg)
     if (c->dest->try_ms != 0 && c->dest->try_ms < ms && c->how.demand == 0) {
         ms = c->dest->try_ms;
     }
+    (void)ht_trace_set(&c->trace);
     leg->tries++;
     if (err == HT_OK) {
         err = hti_call_async(c->self, &c->view, ms, &c->how, on_reply, leg,
@@ -288,6 +289,9 @@ static struct hti_courier *courier_new(const struct hti_errand *e)
                               .view = e->view,
                               .deadline_ns = e->deadline_ns,
                               .bytes = sizeof(*c) + sizeof(ht_actor) + kept};
+    if (e->view.trace != NULL) {
+        c->trace = *e->view.trace;
+    }
     STAILQ_INIT(&c->pieces);
     if (keeps) {
         keep_bytes(&c->view.args, (char *)(c + 1));

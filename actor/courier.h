@@ -42,6 +42,7 @@ struct hti_growing {
 };
 
 struct hti_courier {
+    ht_trace trace; /* of all its tries */
     ht_actor *self;
     ht_dest *dest;
     struct hti_view view; /* its bytes outlive init only for further tries */

@@ -15,6 +15,7 @@
 #include "actor/lend.h"
 #include "actor/relation.h"
 #include "actor/timer.h"
+#include "actor/trace.h"
 
 /* The actor is not addressable any more.  Returns the text of ht_stop(), to be
  * freed, or NULL. */
@@ -66,10 +67,12 @@ void hti_actor_end(ht_actor *a, const ht_exit *why)
     hti_directory_actor_ended(a->node->directory, a->own_pid);
     if (a->behavior->terminate != NULL) {
         struct hti_worker *lent = outer == NULL ? hti_lend(a, "(end)") : NULL;
+        ht_trace trace = ht_trace_set(NULL);
 
         hti_thread.actor = a;
         a->behavior->terminate(a, why);
         hti_thread.actor = outer;
+        hti_thread.trace = trace;
         hti_unlend(lent);
     }
     drop_all(a, why);

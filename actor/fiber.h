@@ -14,6 +14,7 @@
 #define HTI_FIBERS_MAX 16384
 
 struct hti_fiber {
+    ht_trace trace; /* of its callback, while that waits */
     struct hti_stack *stack;
     ht_actor *actor;
     struct hti_sched *pool;

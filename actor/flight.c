@@ -16,6 +16,7 @@
  */
 #include "actor/interest.h"
 #include "actor/lend.h"
+#include "actor/trace.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -225,6 +226,7 @@ void hti_flight_release(struct hti_flight *f)
     struct hti_worker *held;
 
     unlist(f);
+    hti_flight_end_span(f, HT_ECANCELLED);
     ht_reply_fini(&f->reply);
     drop(f);
     held = hti_hold();
@@ -457,6 +459,10 @@ bool hti_flight_is_of(const struct hti_flight *f,
 void hti_flight_run(ht_actor *self, struct hti_flight *f)
 {
     unlist(f);
+    if (f->span != NULL) {
+        hti_trace_enter(&f->span->parent);
+        hti_flight_end_span(f, f->reply.err);
+    }
     if (!f->cancelled && f->on_reply != NULL) {
         f->on_reply(self, &f->reply, f->arg);
     }

@@ -6,6 +6,7 @@
 #include "actor/directory.h"
 #include "actor/relation.h"
 #include "actor/rights.h"
+#include "actor/trace.h"
 #include "base/bytes.h"
 
 /* ---- casts and calls ---------------------------------------------------- */
@@ -152,7 +153,14 @@ ht_err hti_rt_deliver_call(ht_node *node,
 {
     struct hti_msg_call call = {.origin = *origin,
                                 .deadline_ns = hti_deadline(node, timeout_ms)};
+    struct hti_view adopted;
+    ht_trace trace;
 
+    if (node->spans.on && view->trace == NULL) {
+        adopted = *view;
+        hti_trace_adopt(node, &adopted, &trace);
+        view = &adopted;
+    }
     return deliver(node, origin->caller, rights, view, &call);
 }
 

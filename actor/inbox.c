@@ -339,6 +339,7 @@ void hti_inbox_end(ht_actor *a)
  * a long time. */
 static void forget_ended(ht_actor *a, struct hti_inbox *in)
 {
+    ht_trace trace = ht_trace_current(); /* hti_msg_open() changes it */
     ht_call call;
 
     while (in->stash.first != NULL &&
@@ -346,6 +347,7 @@ static void forget_ended(ht_actor *a, struct hti_inbox *in)
         in->stash_load -= load_of(in->stash.first);
         ht_msg_free(hti_msg_of(shift(&in->stash)));
     }
+    (void)ht_trace_set(&trace);
 }
 
 static ht_err stash(ht_actor *a, const ht_msg *msg, ht_call call)

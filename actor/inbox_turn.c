@@ -8,6 +8,7 @@
 #include "actor/inbox.h"
 #include "actor/lend.h"
 #include "actor/relation.h"
+#include "actor/trace.h"
 #include "actor/wait.h"
 
 /* ---- one callback ------------------------------------------------------- */
@@ -53,8 +54,13 @@ static inline bool proceed(ht_actor *a, struct hti_inbox *in)
         call_back(a);
         return true;
     }
+    if (in->fiber->trace.hops != 0) {
+        hti_thread.trace = in->fiber->trace;
+        in->fiber->trace.hops = 0;
+    }
     hti_stack_run(in->fiber->stack);
     if (hti_inbox_wait(in) != NULL) {
+        in->fiber->trace = hti_thread.trace;
         return false;
     }
     hti_fiber_give_back(in->fiber);
@@ -105,6 +111,7 @@ static void run(ht_actor *a, struct hti_inbox *in)
     hti_thread.actor = a;
     returned = proceed(a, in);
     hti_thread.actor = outer;
+    hti_trace_clear();
     hti_unlend(lent);
     if (returned) {
         finish(a, in);

@@ -26,6 +26,7 @@
 #include <sys/queue.h>
 
 #include "actor/runtime.h"
+#include "actor/spans.h"
 #include "base/metrics.h"
 #include "base/mpsc.h"
 #include "base/spin.h"
@@ -319,6 +320,7 @@ struct ht_node {
 
     _Atomic uint64_t dropped, wakes;
     struct hti_metrics metrics;
+    struct hti_spans spans;
 };
 
 /* ---- this thread (sched.c) ---------------------------------------------- */
@@ -336,6 +338,7 @@ struct hti_thread {
     const ht_actor *flooded; /* the long mailbox that it sent to last */
     unsigned floods;         /* messages to that one in a row */
     uint64_t began_ns;
+    ht_trace trace; /* see trace.h */
 };
 extern _Thread_local struct hti_thread hti_thread;
 

@@ -2,6 +2,7 @@
 /* layer.c - hardtack/layer.h: what libraries need to stand around an actor. */
 #include "actor/call.h"
 #include "actor/timer.h"
+#include "actor/trace.h"
 #include "base/term_mark.h"
 
 void ht_set_layer(ht_actor *self, ht_layer *layer)
@@ -26,6 +27,27 @@ static ht_err open_call(ht_actor *self, const ht_layer_msg *m, ht_call *ret)
     return hti_answer_open(self, &call, ret);
 }
 
+static ht_err handle(ht_actor *self, const ht_msg *msg, ht_call call)
+{
+    return self->behavior->handle != NULL ? hti_handle(self, msg, call)
+                                          : HT_ENOVARIANT;
+}
+
+static ht_err handle_traced(ht_actor *self, const ht_msg *msg, ht_call call)
+{
+    ht_span *span = NULL;
+    ht_err err;
+
+    if (call.id != 0) {
+        hti_answer_trace(self, call, msg);
+    } else {
+        span = hti_span_of_handler(self, msg, HTI_SPAN_CAST);
+    }
+    err = handle(self, msg, call);
+    hti_span_end(span, err);
+    return err;
+}
+
 ht_err ht_layer_handle(ht_actor *self, const ht_layer_msg *msg)
 {
     const ht_msg inner = {
@@ -38,8 +60,8 @@ ht_err ht_layer_handle(ht_actor *self, const ht_layer_msg *msg)
     }
     err = msg->cast ? HT_OK : open_call(self, msg, &call);
     if (err == HT_OK) {
-        err = self->behavior->handle != NULL ? hti_handle(self, &inner, call)
-                                             : HT_ENOVARIANT;
+        err = hti_trace_current() != NULL ? handle_traced(self, &inner, call)
+                                          : handle(self, &inner, call);
         if (err != HT_OK && !hti_is_refusal(err)) {
             return err;
         }

@@ -15,6 +15,7 @@
 #include "actor/lend.h"
 #include "actor/relation.h"
 #include "actor/timer.h"
+#include "actor/trace.h"
 
 /* What was popped is subtracted from the load when it is more than the limits
  * divided by this, and at the end of the turn. */
@@ -296,6 +297,7 @@ static ht_err run_event(ht_actor *a, struct hti_event_item *item)
 static ht_err run_function(ht_actor *a, struct hti_function *f)
 {
     a->jobs -= f->item.kind == HTI_ITEM_DONE;
+    hti_trace_enter(&f->trace);
     f->run(a, f->arg);
     hti_free(f);
     return HT_OK;
@@ -444,6 +446,7 @@ static void handle_item(ht_actor *a, struct hti_item *item, struct row *row)
     hti_thread.actor = a;
     err = run_item(a, item);
     hti_thread.actor = outer;
+    hti_trace_clear();
     hti_count_handled(a);
     if (err != HT_OK && a->life == HTI_LIFE_ALIVE) {
         hti_actor_end(

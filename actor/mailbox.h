@@ -30,6 +30,7 @@ struct hti_item {
     enum hti_item_kind kind;
     bool named;  /* a message has an entity's name after the variant's NUL */
     bool opened; /* a message is of hti_msg_copy_open() */
+    bool traced; /* a message has an ht_trace before its variant */
 };
 
 /* ---- what is never refused ---------------------------------------------- */
@@ -57,6 +58,7 @@ struct hti_function {
     void (*run)(ht_actor *self, void *arg);
     void (*drop)(void *arg); /* may be NULL */
     void *arg;
+    ht_trace trace;
 };
 /* Call drop, and free the function. */
 void hti_function_drop(struct hti_function *function);
@@ -136,7 +138,8 @@ static inline ht_ref hti_sender(const ht_node *node)
 }
 /* Cast to an actor of this node.  HT_ENOPROC, HT_EBUSY, HT_ENOMEM. */
 ht_err hti_cast_local(ht_node *node, const struct hti_view *view);
-/* hti_view_of() and that in one, so that the compiler leaves out the view. */
+/* hti_view_of() and that in one, so that the compiler leaves out the view.  The
+ * cast is in no trace. */
 ht_err hti_cast_here(ht_node *node,
                      ht_ref to,
                      const char *variant,

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "actor/interest.h"
+#include "actor/trace.h"
 #include "base/term_mark.h"
 #include "base/utf8.h"
 
@@ -79,6 +80,7 @@ ht_err hti_view_of(ht_ref to,
     ret_view->from = ret_view->via = 0;
     ret_view->owner = NULL;
     ret_view->above = NULL;
+    ret_view->trace = hti_trace_current();
     return HT_OK;
 }
 
@@ -98,6 +100,22 @@ static inline void put_body(char **at, ht_msg *msg)
     if (msg->metadata.data != NULL) {
         msg->metadata.data = put(at, msg->metadata);
     }
+}
+
+static inline size_t variant_size(const struct hti_view *view)
+{
+    return (view->trace != NULL ? sizeof(ht_trace) : 0) + view->variant.len + 1;
+}
+
+static inline void
+put_variant(char **at, ht_msg *msg, const struct hti_view *view)
+{
+    if (view->trace != NULL) {
+        msg->item.traced = true;
+        (void)put(at, (ht_bytes){view->trace, sizeof(ht_trace)});
+    }
+    msg->variant = put(at, view->variant);
+    *(*at)++ = '\0';
 }
 
 /* Sets all but the variant; the body is still the view's. */
@@ -124,7 +142,7 @@ ht_msg *hti_msg_build(const struct hti_view *view,
     bool keep = view->owner != NULL && body > HTI_COPY_BYTES_MAX;
     size_t name = hti_is_entity(view->to_name) ? view->to_name.len + 1 : 0;
     size_t size = sizeof(ht_msg) + (call != NULL ? sizeof(*call) : 0) +
-                  view->variant.len + 1 + name + (keep ? 0 : body);
+                  variant_size(view) + name + (keep ? 0 : body);
     ht_msg *msg = hti_alloc(size);
     char *at;
 
@@ -144,8 +162,7 @@ ht_msg *hti_msg_build(const struct hti_view *view,
     } else {
         put_body(&at, msg);
     }
-    msg->variant = put(&at, view->variant);
-    *at++ = '\0';
+    put_variant(&at, msg, view);
     if (name > 0) {
         /* The first NUL ends the variant, also if a peer has put it there. */
         at -= view->variant.len - strlen(msg->variant);
@@ -182,6 +199,7 @@ HTI_FLAT ht_err hti_cast_here(ht_node *node,
     struct hti_view view;
     ht_err err = hti_view_of(to, variant, args, args_len, &view);
 
+    view.trace = NULL;
     return err != HT_OK ? err : hti_cast_local(node, &view);
 }
 
@@ -191,15 +209,14 @@ hti_msg_model(const struct hti_view *view, ht_ref from, ht_msg *ret_model)
     char *at;
 
     describe(ret_model, view, from);
-    ret_model->owner = hti_buf_new(view->variant.len + 1 + view->args.len +
-                                   view->metadata.len);
+    ret_model->owner =
+        hti_buf_new(variant_size(view) + view->args.len + view->metadata.len);
     if (ret_model->owner == NULL) {
         return HT_ENOMEM;
     }
     at = (char *)ret_model->owner->data;
     put_body(&at, ret_model);
-    ret_model->variant = put(&at, view->variant);
-    *at = '\0';
+    put_variant(&at, ret_model, view);
     return HT_OK;
 }
 
@@ -219,6 +236,7 @@ ht_msg *hti_msg_copy_open(const ht_msg *msg, ht_call call)
     const struct hti_view view = {
         .variant = {msg->variant, strlen(msg->variant)},
         .args = msg->args,
+        .trace = hti_trace_current(),
         .metadata = msg->metadata};
     ht_msg *copy = hti_msg_build(&view, msg->from, msg->call);
 
@@ -347,7 +365,7 @@ ht_err hti_msg_handled(ht_actor *a, const ht_msg *msg, ht_call call, ht_err err)
     return HT_OK;
 }
 
-static ht_err run_cast(ht_actor *a, ht_msg *msg)
+static inline ht_err run_cast(ht_actor *a, ht_msg *msg)
 {
     ht_err err = HT_ENOVARIANT;
 
@@ -355,6 +373,18 @@ static ht_err run_cast(ht_actor *a, ht_msg *msg)
         err = a->behavior->handle(a, msg, (ht_call){0});
     }
     return err == HT_OK ? err : hti_msg_handled(a, msg, (ht_call){0}, err);
+}
+
+static HTI_RARE ht_err run_traced_cast(ht_actor *a, ht_msg *msg)
+{
+    ht_span *span;
+    ht_err err;
+
+    hti_trace_enter(hti_msg_trace(msg));
+    span = hti_span_of_handler(a, msg, HTI_SPAN_CAST);
+    err = run_cast(a, msg);
+    hti_span_end(span, err);
+    return err;
 }
 
 ht_err hti_expired(const struct hti_origin *origin)
@@ -384,6 +414,10 @@ bool hti_msg_open(ht_actor *a, const ht_msg *msg, ht_call *ret_call)
 {
     ht_err err;
 
+    hti_trace_clear();
+    if (msg->item.traced) {
+        hti_trace_enter(hti_msg_trace(msg));
+    }
     if (msg->call == NULL) {
         ret_call->id = 0;
         return true;
@@ -401,6 +435,8 @@ bool hti_msg_open(ht_actor *a, const ht_msg *msg, ht_call *ret_call)
     }
     if (err != HT_OK) {
         hti_origin_answer(a->node, &msg->call->origin, err, "", (ht_bytes){0});
+    } else if (msg->item.traced) {
+        hti_answer_trace(a, *ret_call, msg);
     }
     return err == HT_OK;
 }
@@ -421,5 +457,7 @@ static HTI_RARE ht_err run_call(ht_actor *a, ht_msg *msg)
 
 ht_err hti_msg_run(ht_actor *a, ht_msg *msg)
 {
-    return msg->call != NULL ? run_call(a, msg) : run_cast(a, msg);
+    return msg->call != NULL  ? run_call(a, msg)
+           : msg->item.traced ? run_traced_cast(a, msg)
+                              : run_cast(a, msg);
 }

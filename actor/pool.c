@@ -8,6 +8,7 @@
 #include <sys/queue.h>
 
 #include "actor/mailbox.h"
+#include "actor/trace.h"
 
 #define THREADS_MAX 1024
 
@@ -76,7 +77,10 @@ ht_err hti_pool_new(ht_node *node,
 
 static void job_work(struct job *job)
 {
+    ht_trace outer = ht_trace_set(&job->done.trace);
+
     job->work(job->done.arg);
+    (void)ht_trace_set(&outer);
     hti_post(job->pool->node, job->pid, &job->done.item);
 }
 
@@ -167,6 +171,7 @@ ht_err ht_block(ht_actor *self,
     }
     job->done = (struct hti_function){
         .item.kind = HTI_ITEM_DONE, .run = done, .drop = drop, .arg = arg};
+    job->done.trace = ht_trace_current();
     job->pool = pool;
     job->pid = self->own_pid;
     job->work = work;

@@ -37,6 +37,7 @@ static void node_init(ht_node *node, const struct hti_rt_config *config)
     pthread_mutex_init(&node->hand, NULL);
     pthread_cond_init(&node->moved, NULL);
     hti_metrics_init(&node->metrics);
+    hti_spans_init(&node->spans);
 }
 
 static bool config_is_valid(const struct hti_rt_config *config)
@@ -195,6 +196,7 @@ void hti_rt_free(ht_node *node)
     hti_relations_free(node);
     hti_free(node->name);
     hti_metrics_fini(&node->metrics);
+    hti_spans_fini(&node->spans);
     pthread_cond_destroy(&node->moved);
     pthread_mutex_destroy(&node->hand);
     pthread_mutex_destroy(&node->threads_lock);

@@ -108,7 +108,8 @@ struct hti_view {
     _Atomic uint64_t *above;
     /* In: names the link of a cast, for hti_remote_ops.count(); 0: none. */
     uint32_t via;
-    uint32_t demand; /* out, of a call only: see struct hti_origin */
+    uint32_t demand;       /* out, of a call only: see struct hti_origin */
+    const ht_trace *trace; /* NULL: none */
 };
 
 /* The name of an actor here, as Hardtack peers are told. */

@@ -5,6 +5,7 @@
 
 #include "actor/directory.h"
 #include "actor/mailbox.h"
+#include "actor/trace.h"
 
 static ht_err cast_remote(ht_node *node, struct hti_view *view)
 {
@@ -18,16 +19,20 @@ static ht_err cast_remote(ht_node *node, struct hti_view *view)
     return node->remote->cast(node->remote_arg, view->node, view);
 }
 
-static HTI_RARE ht_err cast_there(ht_node *node,
-                                  ht_ref to,
-                                  const char *variant,
-                                  const void *args,
-                                  size_t args_len)
+static HTI_RARE ht_err cast_by_view(ht_node *node,
+                                    ht_ref to,
+                                    const char *variant,
+                                    const void *args,
+                                    size_t args_len)
 {
     struct hti_view view;
     ht_err err = hti_view_of(to, variant, args, args_len, &view);
 
-    return err != HT_OK ? err : cast_remote(node, &view);
+    if (err != HT_OK) {
+        return err;
+    }
+    return hti_is_local(node, to) ? hti_cast_local(node, &view)
+                                  : cast_remote(node, &view);
 }
 
 ht_err ht_cast(ht_node *node,
@@ -39,9 +44,9 @@ ht_err ht_cast(ht_node *node,
     if (node == NULL) {
         return HT_EINVAL;
     }
-    return hti_is_local(node, to)
+    return hti_is_local(node, to) && hti_trace_current() == NULL
                ? hti_cast_here(node, to, variant, args, args_len)
-               : cast_there(node, to, variant, args, args_len);
+               : cast_by_view(node, to, variant, args, args_len);
 }
 
 static int compare_pids(const void *a, const void *b)
@@ -108,6 +113,7 @@ ht_err ht_send(ht_node *node, ht_ref to, ht_msg **msg)
     view = (struct hti_view){.variant = {m->variant, strlen(m->variant)},
                              .args = m->args,
                              .metadata = m->metadata,
+                             .trace = hti_msg_trace(m),
                              .node = to.node,
                              .to = to.pid};
     err = cast_remote(node, &view);

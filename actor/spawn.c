@@ -10,6 +10,7 @@
 #include "actor/inbox.h"
 #include "actor/lend.h"
 #include "actor/relation.h"
+#include "actor/trace.h"
 #include "actor/wait.h"
 #include "base/latch.h"
 #include "base/reserved.h"
@@ -144,11 +145,14 @@ static ht_err run_init(ht_actor *a)
         err = HT_ECLOSED;
     } else if (a->behavior->init != NULL) {
         struct hti_worker *lent = outer == NULL ? hti_lend(a, "(init)") : NULL;
+        /* An actor outlives the request that has spawned it. */
+        ht_trace trace = ht_trace_set(NULL);
 
         hti_thread.actor = a;
         err = a->has_inbox ? hti_inbox_run_init(a)
                            : a->behavior->init(a, a->state);
         hti_thread.actor = outer;
+        hti_thread.trace = trace;
         hti_unlend(lent);
     }
     if (err != HT_OK) {

@@ -384,3 +384,25 @@ ProtobufCMessage *client_admin_of(struct client *client,
     protobuf_c_message_free_unpacked(message, NULL);
     return out;
 }
+
+int client_each_other(struct client *client,
+                      void (*fn)(const char *node, void *arg),
+                      void *arg)
+{
+    Hardtack__Admin__PageRequest page = HARDTACK__ADMIN__PAGE_REQUEST__INIT;
+    const Hardtack__Admin__NodesReply *nodes;
+    ProtobufCMessage *message = NULL;
+    int code = client_admin(client, "Nodes", &page.base, 0, &message);
+
+    nodes = (const void *)message;
+    for (size_t i = 0; code == EXIT_OK && i < nodes->n_nodes; i++) {
+        const Hardtack__Admin__Node *node = nodes->nodes[i];
+
+        if (strcmp(node->state, "ready") == 0 && !node->hidden &&
+            strcmp(node->auth, "hardtack") == 0) {
+            fn(node->name, arg);
+        }
+    }
+    protobuf_c_message_free_unpacked(message, NULL);
+    return code;
+}

@@ -72,5 +72,10 @@ ProtobufCMessage *client_admin_of(struct client *client,
                                   const char *method,
                                   const ProtobufCMessage *request,
                                   char reason[CLIENT_REASON_MAX]);
+/* Calls fn for each Hardtack node that is connected to ours.  Prints errors,
+ * and returns an exit code. */
+int client_each_other(struct client *client,
+                      void (*fn)(const char *node, void *arg),
+                      void *arg);
 
 #endif /* CLI_CLIENT_H */

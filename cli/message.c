@@ -1,18 +1,21 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* message.c - `hardtack call` and `hardtack cast`: messages to actors, through
+/* message.c - `hardtack call`, `cast` and `trace`: messages to actors, through
  * a node's administration. */
 #include <hardtack/client.pb-c.h>
 #include <hardtack/gateway.h>
 #include <jansson.h>
+#include <sodium.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <time.h>
 
 #include "base/term_mark.h"
 #include "cli/cli.h"
 #include "cli/out.h"
 #include "cli/pb_json.h"
 #include "cli/term.h"
+#include "cli/trace.h"
 #include "proto/admin/admin.pb-c.h"
 #include "typed/json/base64.h"
 #include "typed/json/delimited.h"
@@ -27,16 +30,18 @@ static struct message {
     const char *const *texts;
     size_t texts_count;
     bool all;
+    uint32_t wait_ms;
 
     bool cast;
-    const char *name, *method; /* as given, for messages */
+    ProtobufCBinaryData trace_id; /* empty: it is not traced */
+    const char *name, *method;    /* as given, for messages */
     Hardtack__Admin__Target target;
     ht_target parsed; /* target points to it */
     char ref[512];    /* of the chosen member */
     json_t *json;     /* the method's message; NULL with --text or --raw */
     char variant[CLI_VARIANT_SIZE]; /* of --term */
     ht_args args;
-} given;
+} given = {.wait_ms = 100};
 
 /* ---- what was given ----------------------------------------------------- */
 
@@ -178,7 +183,7 @@ static int no_such_method(const struct message *in,
                     description->service, names);
 }
 
-static int find_method(const struct message *in,
+static int find_method(struct message *in,
                        const Hardtack__Admin__Description *description,
                        const Hardtack__Admin__Method **ret_method)
 {
@@ -194,6 +199,7 @@ static int find_method(const struct message *in,
         return no_such_method(in, description);
     }
     is_cast = strcmp(method->output, "hardtack.None") == 0;
+    in->cast |= is_cast && in->trace_id.len > 0;
     if (is_cast != in->cast) {
         return cli_fail(is_cast ? "%s of %s has no answer; use `hardtack cast`"
                                 : "%s of %s has an answer; use `hardtack call`",
@@ -324,20 +330,33 @@ decode_plain(const struct message *in, ht_bytes data, json_t **ret_reply)
     return *ret_reply != NULL ? EXIT_OK : cli_fail("out of memory");
 }
 
+static int show_trace(struct message *in, json_t *json)
+{
+    const struct timespec wait = {in->wait_ms / 1000,
+                                  in->wait_ms % 1000 * 1000000L};
+
+    if (in->trace_id.len == 0) {
+        return EXIT_OK;
+    }
+    (void)nanosleep(&wait, NULL);
+    return trace_show(&in->cli.client, in->trace_id, json);
+}
+
 /* Print the result.  Frees reply, which is NULL for a cast and after an error.
  */
-static int print(const struct message *in,
+static int print(struct message *in,
                  const char *ref,
                  const char *error,
                  const char *reason,
                  json_t *reply)
 {
-    int code = EXIT_OK;
+    json_t *out = in->cli.client.json
+                      ? json_pack("{s:s, s:s, s:s}", "ref", ref, "error", error,
+                                  "reason", reason)
+                      : NULL;
+    int traced = show_trace(in, out), code = EXIT_OK;
 
     if (in->cli.client.json) {
-        json_t *out = json_pack("{s:s, s:s, s:s}", "ref", ref, "error", error,
-                                "reason", reason);
-
         if (reply != NULL) {
             (void)json_object_set_new(out, "reply", reply);
         }
@@ -355,7 +374,7 @@ static int print(const struct message *in,
     } else if (reply != NULL) {
         code = pb_json_print(reply);
     }
-    return error[0] != '\0' ? EXIT_FAILED : code;
+    return error[0] != '\0' || traced != EXIT_OK ? EXIT_FAILED : code;
 }
 
 /* ---- sending ------------------------------------------------------------ */
@@ -365,6 +384,7 @@ static int ask(struct message *in,
                ProtobufCMessage **ret_reply)
 {
     request->target = &in->target;
+    request->trace_id = in->trace_id;
     request->timeout_ms = in->cli.client.timeout_ms;
     /* The node's own timeout is a second shorter, so that we get its error. */
     return client_admin(&in->cli.client, in->cast ? "Cast" : "Call",
@@ -439,6 +459,16 @@ static int run_call(void *arg)
     json_decref(in->json);
     ht_args_fini(&in->args);
     return code;
+}
+
+static int run_trace(void *arg)
+{
+    static ht_trace trace;
+    struct message *in = arg;
+
+    in->trace_id = (ProtobufCBinaryData){sizeof trace.trace_id, trace.trace_id};
+    randombytes_buf(in->trace_id.data, in->trace_id.len);
+    return run_call(in);
 }
 
 /* ---- to all ------------------------------------------------------------- */
@@ -551,6 +581,13 @@ static int run_cast(void *arg)
         .help = "The scope of group:GROUP."                                    \
     }
 static const ht_setting call_options[] = {RAW_TEXT_SCOPE, {.name = NULL}};
+static const ht_setting trace_options[] = {
+    {.name = "wait",
+     CLI_OPTION(MS, message, wait_ms),
+     .otherwise = "100ms",
+     .help = "How long to wait after the answer for work that goes on."},
+    RAW_TEXT_SCOPE,
+    {.name = NULL}};
 static const ht_setting cast_options[] = {
     {.name = "all",
      CLI_OPTION(BOOL, message, all),
@@ -588,4 +625,16 @@ const struct command message_commands[] = {
      .run = run_cast,
      TO_AN_ACTOR,
      .options = cast_options},
+    {.name = "trace",
+     .help = "Call an actor, and show the call's way through the cluster.  "
+             "This needs no collector and no setting."
+             "\vTARGET and JSON are as for `hardtack call`; a method without "
+             "an answer is cast.  Each line is a call or cast that the line "
+             "above it and further left has caused.  TOOK is the time that the "
+             "caller has waited, and HANDLER the part of it that the "
+             "callee has needed.  The rest was spent in mailboxes and on the "
+             "network.",
+     .run = run_trace,
+     TO_AN_ACTOR,
+     .options = trace_options},
     {.name = NULL}};

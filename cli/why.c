@@ -54,43 +54,24 @@ static void show(const struct cli *in,
 }
 
 /* Asks another node, by way of the one that we are connected to. */
-static void ask_other(struct cli *in,
-                      char *node,
-                      const Hardtack__Admin__WhyRequest *why,
-                      json_t *all)
+static void ask_other(const char *node, void *all)
 {
+    Hardtack__Admin__WhyRequest why = HARDTACK__ADMIN__WHY_REQUEST__INIT;
+    struct cli *in = &given;
     char reason[CLIENT_REASON_MAX];
-    ProtobufCMessage *reply =
-        client_admin_of(&in->client, node, "Why", &why->base, reason);
+    ProtobufCMessage *reply;
 
+    why.name = (char *)in->arguments[0];
+    if (strcmp(node, why.name) == 0) {
+        return;
+    }
+    reply = client_admin_of(&in->client, node, "Why", &why.base, reason);
     if (reply != NULL) {
         show(in, node, reply, all);
     } else if (!in->client.json) { /* such as a node of an older release */
         say("%s: does not say: %s\n", node, reason);
     }
     protobuf_c_message_free_unpacked(reply, NULL);
-}
-
-static int
-ask_others(struct cli *in, const Hardtack__Admin__WhyRequest *why, json_t *all)
-{
-    Hardtack__Admin__PageRequest page = HARDTACK__ADMIN__PAGE_REQUEST__INIT;
-    const Hardtack__Admin__NodesReply *nodes;
-    ProtobufCMessage *message = NULL;
-    int code = client_admin(&in->client, "Nodes", &page.base, 0, &message);
-
-    nodes = (const void *)message;
-    for (size_t i = 0; code == EXIT_OK && i < nodes->n_nodes; i++) {
-        const Hardtack__Admin__Node *node = nodes->nodes[i];
-
-        if (strcmp(node->state, "ready") == 0 && !node->hidden &&
-            strcmp(node->auth, "hardtack") == 0 &&
-            strcmp(node->name, why->name) != 0) {
-            ask_other(in, node->name, why, all);
-        }
-    }
-    protobuf_c_message_free_unpacked(message, NULL);
-    return code;
 }
 
 static int run(void *arg)
@@ -105,7 +86,7 @@ static int run(void *arg)
     code = client_admin(&in->client, "Why", &why.base, 0, &reply);
     if (code == EXIT_OK) {
         show(in, in->client.peer, reply, all);
-        code = ask_others(in, &why, all);
+        code = client_each_other(&in->client, ask_other, all);
     }
     protobuf_c_message_free_unpacked(reply, NULL);
     if (code == EXIT_OK && in->client.json) {

@@ -6,6 +6,22 @@
 #include "base/bytes.h"
 #include "cluster/internal.h"
 
+_Static_assert(sizeof(ht_trace) == 26 && _Alignof(ht_trace) == 1,
+               "a trace travels as it is in memory");
+
+/* A collector would refuse all spans that are sent with one whose id is zero.
+ */
+static const ht_trace *trace_of(const struct hti_link *link, ht_bytes bytes)
+{
+    const ht_trace *trace = bytes.data;
+
+    return bytes.len >= sizeof(ht_trace) && link->hardtack &&
+                   (hti_get_le(trace->trace_id, 8) |
+                    hti_get_le(trace->trace_id + 8, 8)) != 0
+               ? trace
+               : NULL;
+}
+
 /* The sender and names are Hardtack extensions: they are ignored in a ractor
  * node's messages. */
 static void view_of(struct hti_link *link,
@@ -23,6 +39,7 @@ static void view_of(struct hti_link *link,
     ret->owner = owner;
     ret->above = hti_flow_above(link);
     ret->via = 0;
+    ret->trace = trace_of(link, m->trace);
 }
 
 static ht_ref sender_of(const struct hti_link *link, uint64_t from)

@@ -13,8 +13,8 @@
  * this size are sent even if it is full, because somebody waits for them; the
  * limit on calls bounds their number. */
 #define SMALL_BYTES 4096
-/* The keys, lengths and sender of a cast take less than this. */
-#define CAST_HEAD_BYTES 64
+/* The keys, lengths, sender and trace of a cast take less than this. */
+#define CAST_HEAD_BYTES 96
 
 /* The queue of the outbox in which a frame waits.  A sender's frames to one
  * target must have the same, to arrive in order. */
@@ -109,7 +109,7 @@ static inline ht_err fill(const struct hti_route *route,
         return HT_EBUSY;
     }
     ret->from = 0;
-    ret->to_name = ret->to_many = (ht_bytes){0};
+    ret->to_name = ret->to_many = ret->trace = (ht_bytes){0};
     ret->to = view->to;
     ret->what = view->args;
     ret->variant = view->variant;
@@ -117,6 +117,9 @@ static inline ht_err fill(const struct hti_route *route,
     if (route->hardtack) {
         ret->from = view->from;
         ret->to_name = view->to_name;
+        if (view->trace != NULL) {
+            ret->trace = (ht_bytes){view->trace, sizeof(ht_trace)};
+        }
         return HT_OK;
     }
     return view->to_name.data != NULL ? HT_EUNSUPPORTED : HT_OK;

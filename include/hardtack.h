@@ -14,5 +14,6 @@
 #include <hardtack/program.h>
 #include <hardtack/service.h>
 #include <hardtack/term.h>
+#include <hardtack/trace.h>
 
 #endif /* HARDTACK_H */

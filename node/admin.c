@@ -11,6 +11,7 @@
 #include "actor/runtime.h"
 #include "node/admin_describe.h"
 #include "node/admin_list.h"
+#include "node/admin_trace.h"
 #include "node/server.h"
 
 /* The most calls for clients, and connects, that are under way. */
@@ -121,6 +122,14 @@ static void on_look(struct asked *asked, const void *in)
 {
     answer(asked, hti_admin_look(asked->memory, asked->admin->node,
                                  asked->admin->started_ms, in));
+}
+
+static void on_spans(struct asked *asked, const void *data)
+{
+    const Hardtack__Admin__SpansRequest *in = data;
+
+    answer(asked,
+           hti_admin_spans(asked->memory, asked->admin->node, in->trace_id));
 }
 
 /* ---- targets ------------------------------------------------------------ */
@@ -314,6 +323,7 @@ static void on_call(struct asked *asked, const void *data)
         refuse(asked, HT_EARGS, "a call needs a target");
         return;
     }
+    hti_admin_begin_trace(in->trace_id);
     err = relay_call(asked, in);
     if (err != HT_OK) {
         call_answer(asked->self, asked->call, "", err, asked->reason,
@@ -333,6 +343,7 @@ static void on_cast(struct asked *asked, const void *data)
         refuse(asked, HT_EARGS, "a cast needs a target");
         return;
     }
+    hti_admin_begin_trace(in->trace_id);
     if (in->all) {
         out.count = ht_group_cast(
             node, in->target->scope[0] != '\0' ? in->target->scope : NULL,
@@ -702,7 +713,7 @@ static const struct method {
     {"Connect", on_connect, true},  {"Disconnect", on_disconnect, true},
     {"Call", on_call, true},        {"Cast", on_cast, true},
     {"Look", on_look, false},       {"Stop", on_stop, true},
-    {"Why", on_why, false},
+    {"Why", on_why, false},         {"Spans", on_spans, false},
 };
 
 static const struct method *find_method(const char *name)

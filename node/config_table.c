@@ -310,6 +310,37 @@ static const ht_setting logs[] = {
     {.name = NULL},
 };
 
+static const ht_setting trace[] = {
+    {.name = "collector",
+     .option = "trace-collector",
+     NODE(TEXT, trace_collector),
+     .value = "URL",
+     .otherwise = "none",
+     .example = "http://localhost:4318",
+     .help = "Where spans are sent, by OTLP over HTTP without TLS.  If the URL "
+             "has no path, that is /v1/traces."},
+    {.name = "service",
+     .option = "trace-service",
+     NODE(TEXT, trace_service),
+     .value = "NAME",
+     .standard_text = "hardtack",
+     .help = "The name under which the collector shows the spans."},
+    {.name = "one_in",
+     .option = "trace-one-in",
+     NODE(COUNT, trace_one_in),
+     .standard = 1,
+     .help = "Of the traces that begin on this node, one in so many is sent to "
+             "the collector."},
+    {.name = "slow_call",
+     .option = "slow-call",
+     NODE(MS, slow_call_ms),
+     .otherwise = "none",
+     .example = "500ms",
+     .help = "Calls that take longer are logged with the id of their trace.  "
+             "This needs no collector."},
+    {.name = NULL},
+};
+
 const ht_setting hti_listen_settings[] = {
     {.name = "address",
      LISTEN(TEXT, address),
@@ -451,6 +482,9 @@ static const ht_section sections[] = {
     {.name = "log",
      .settings = logs,
      .help = "The log goes to standard error."},
+    {.name = "trace",
+     .settings = trace,
+     .help = "Following requests through the cluster; see docs/tracing.md."},
     {.name = "listen",
      .settings = hti_listen_settings,
      .size = sizeof(struct hti_listen_section),

@@ -6,7 +6,7 @@
 
 #include <hardtack/program.h>
 
-/* The settings of [node], [security], [limits] and [log]. */
+/* The settings of [node], [security], [limits], [log] and [trace]. */
 struct hti_node_file {
     ht_config node; /* first, because a bare ht_config uses the table too */
     const char *admin_socket; /* NULL: the default path; "none": none */

@@ -166,4 +166,7 @@ void hti_io_expect_more(struct hti_io *io);
 /* Does nothing if zeroed.  May be called inside ready(). */
 void hti_io_fini(struct hti_io *io);
 
+/* A base for one thread.  NULL: there is no memory or no descriptor. */
+struct event_base *hti_event_base_new(void);
+
 #endif /* HTI_NODE_LOOP_H */

@@ -75,6 +75,7 @@ struct hti_server {
 
     struct hti_keyring *peercred;
     struct hti_resolver *resolver;
+    struct hti_otlp *otlp;          /* NULL: there is no collector */
     struct hti_strangers strangers; /* unauthenticated connections */
 
     /* Protects tls, lan, faults and log limits; used with changed. */

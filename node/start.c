@@ -10,6 +10,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "actor/spans.h"
 #include "base/clock.h"
 #include "base/words.h"
 #include "node/admin.h"
@@ -17,6 +18,7 @@
 #include "node/dialer.h"
 #include "node/lan.h"
 #include "node/listener.h"
+#include "node/otlp.h"
 
 /* How long a node that ends waits for the peers' kernels to take what it has
  * sent. */
@@ -281,6 +283,21 @@ static ht_err make_loops_or_say(struct hti_server *server)
     return err != HT_OK ? kernel_refused("an event loop", err) : HT_OK;
 }
 
+static ht_err start_tracing(struct hti_server *server)
+{
+    const ht_config *c = &server->settings->c;
+    const struct hti_trace_config config = {
+        .one_in = c->trace_collector != NULL ? c->trace_one_in : 0,
+        .slow_ms = c->slow_call_ms,
+        .format_ref = ht_ref_format};
+    ht_err err = hti_spans_configure(server->node, &config);
+
+    return err == HT_OK && c->trace_collector != NULL &&
+                   !hti_server_is_simulated(server)
+               ? hti_otlp_start(server->node, c, &server->otlp)
+               : err;
+}
+
 static ht_err build(struct hti_server *server, const ht_access *access)
 {
     struct hti_keyring *keys = NULL;
@@ -316,6 +333,9 @@ static ht_err build(struct hti_server *server, const ht_access *access)
     }
     if (err == HT_OK) {
         err = hti_server_show_metrics(server->node);
+    }
+    if (err == HT_OK) {
+        err = start_tracing(server);
     }
     hti_keyring_unref(keys);
     return err;
@@ -433,6 +453,7 @@ static void server_free(struct hti_server *server)
         hti_rt_stop_pool(server->node);
     }
     hti_crew_stop(&server->crew);
+    hti_otlp_stop(server->otlp);
     /* Free it before the loops, because its threads may still be inside a
      * function that wakes one. */
     hti_resolver_free(server->resolver);
@@ -540,6 +561,7 @@ ht_err hti_node_start_simulated(const ht_config *config,
                            sizeof(server->instance));
     err = err == HT_OK ? make_runtime(server) : err;
     err = err == HT_OK ? make_cluster(server, keys) : err;
+    err = err == HT_OK ? start_tracing(server) : err;
     if (err != HT_OK) {
         server_free(server);
         return err;

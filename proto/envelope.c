@@ -26,6 +26,7 @@ enum {
     MESSAGE_METADATA = HTI_PB_KEY(6, HTI_PB_LEN),
     MESSAGE_FROM = HTI_PB_KEY(1000, HTI_PB_VARINT),
     MESSAGE_TO_NAME = HTI_PB_KEY(1001, HTI_PB_LEN),
+    MESSAGE_TRACE = HTI_PB_KEY(1010, HTI_PB_LEN),
 
     CAST_VARIANT = HTI_PB_KEY(3, HTI_PB_LEN),
     CAST_TO_MANY = HTI_PB_KEY(1002, HTI_PB_LEN),
@@ -141,8 +142,11 @@ static inline bool message_field(struct hti_pb_in *in,
         return hti_pb_varint(in, &ret->from);
     case MESSAGE_TO_NAME:
         return take_string(in, &ret->to_name);
+    case MESSAGE_TRACE:
+        return hti_pb_len(in, &ret->trace);
     default:
-        return skip_unknown(in, key, known, true, MESSAGE_DEPTH);
+        return key >> 3 != MESSAGE_TRACE >> 3 &&
+               skip_unknown(in, key, known, true, MESSAGE_DEPTH);
     }
 }
 
@@ -454,7 +458,8 @@ static inline size_t message_size(const struct hti_wire_cast *m)
     return uint_size(MESSAGE_TO, m->to) + bytes_size(MESSAGE_WHAT, m->what) +
            optional_size(MESSAGE_METADATA, m->metadata) +
            uint_size(MESSAGE_FROM, m->from) +
-           optional_size(MESSAGE_TO_NAME, m->to_name);
+           optional_size(MESSAGE_TO_NAME, m->to_name) +
+           bytes_size(MESSAGE_TRACE, m->trace);
 }
 
 static inline uint8_t *put_head(uint8_t *p, const struct hti_wire_cast *m)
@@ -486,6 +491,7 @@ struct hti_frame *hti_frame_cast(const struct hti_wire_cast *cast,
     p = put_bytes(p, CAST_VARIANT, cast->variant);
     p = put_tail(p, cast);
     p = put_bytes(p, CAST_TO_MANY, cast->to_many);
+    p = put_bytes(p, MESSAGE_TRACE, cast->trace);
     end(frame, p);
     return frame;
 }
@@ -519,6 +525,7 @@ struct hti_frame *hti_frame_call(const struct hti_wire_call *call,
     }
     p = put_bytes(p, CALL_VARIANT, call->m.variant);
     p = put_tail(p, &call->m);
+    p = put_bytes(p, MESSAGE_TRACE, call->m.trace);
     p = put_uint(p, CALL_DEMAND, call->demand);
     end(frame, p);
     return frame;

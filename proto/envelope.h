@@ -57,6 +57,7 @@ struct hti_wire_cast {
     uint64_t from;
     ht_bytes to_name;
     ht_bytes to_many; /* only in a Cast: pids, little-endian */
+    ht_bytes trace;
 };
 
 struct hti_wire_call {

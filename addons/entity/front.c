@@ -296,7 +296,10 @@ void hte_line_step(struct hte_line *line)
         follow_owner(line);
     }
     for (size_t n = line->asks.count; n > 0 && may_send(line); n--) {
+        bool traced = hte_trace_enter(&ASK(line->unsent)->trace);
+
         send_ask(ASK(line->unsent));
+        hte_trace_leave(traced);
     }
 }
 
@@ -398,6 +401,7 @@ struct hte_ask *hte_ask_new(struct hte_hub *hub,
         return NULL;
     }
     ask->asker = *asker;
+    ask->trace = ht_trace_current();
     enter(line, ask);
     return ask;
 }

@@ -95,6 +95,7 @@ static bool step(struct hte_hub *hub)
 
 static ht_err after(ht_actor *self)
 {
+    (void)ht_trace_set(NULL); /* the steps are for all requests */
     while (step(ht_state(self))) {
     }
     return HT_OK;

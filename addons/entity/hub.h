@@ -58,6 +58,22 @@ static inline uint64_t hte_min(uint64_t a, uint64_t b)
     return a < b ? a : b;
 }
 
+/* The hub's steps are in no trace, except between these two. */
+static inline bool hte_trace_enter(const ht_trace *trace)
+{
+    if (trace->hops != 0) {
+        (void)ht_trace_set(trace);
+    }
+    return trace->hops != 0;
+}
+
+static inline void hte_trace_leave(bool entered)
+{
+    if (entered) {
+        (void)ht_trace_set(NULL);
+    }
+}
+
 /* ---- queues and timers (hub.c) ------------------------------------------ */
 
 /* A member of a struct, by which that stands in one queue or in none. */
@@ -310,6 +326,7 @@ struct hte_ask {
     struct hte_line *line;
     struct hte_asker asker;
     Request request;
+    ht_trace trace;
     size_t size;
     uint64_t first_sent_ms; /* valid if request.repeated */
     bool sent;
@@ -356,6 +373,7 @@ struct hte_job {
     Hardtack__Hub__Kind kind;
     Answer answer; /* its data is in letter, its key in hash */
     uint8_t hash[HTE_HASH_BYTES];
+    ht_trace trace;
     struct hte_letter *letter; /* first the call, and later the answer */
     uint64_t first, previous, revision; /* of the Request */
     uint64_t arrived_ms, deadline_ms;

@@ -71,6 +71,7 @@ hte_job_new(struct hte_entity *e, const Request *request, ht_ref from)
                                                : now_ms + request->timeout_ms,
                             .size = sizeof(*job) + strlen(request->method) +
                                     request->args.len};
+    job->trace = letter->call.trace = ht_trace_current();
     job->answer.front = request->front;
     job->answer.number = request->number;
     hte_once_set_key(job, request->key);

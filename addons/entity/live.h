@@ -11,6 +11,7 @@
 
 #include <hardtack/entity.h>
 #include <hardtack/layer.h>
+#include <hardtack/trace.h>
 #include <string.h>
 #include <sys/queue.h>
 
@@ -52,6 +53,7 @@ struct hte_letter {
             uint64_t post; /* the id of the entity's own post; 0: none */
             uint32_t timeout_ms;
             bool cast;
+            ht_trace trace;
         } call;
         struct {
             void (*fn)(ht_actor *self, void *arg);

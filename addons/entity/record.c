@@ -223,6 +223,10 @@ static void write_record(struct hte_entity *e, const ht_entity_shard *right)
 static void begin_io(struct hte_entity *e)
 {
     ht_entity_shard right = hte_shard_right(e->shard);
+    /* One of the requests that wait for it has it in its trace. */
+    struct hte_seat *cause = e->loaded ? e->held.last : e->waiting.first;
+    bool traced =
+        cause != NULL && hte_trace_enter(&HTE_JOB(cause, in_stage)->trace);
 
     hte_seat_move(&e->for_io, NULL);
     e->in_io = true;
@@ -233,6 +237,7 @@ static void begin_io(struct hte_entity *e)
         e->type->spec.storage->read(e->type->spec.storage_arg, e->hub->self,
                                     &right, e->id, on_read, e);
     }
+    hte_trace_leave(traced);
 }
 
 bool hte_record_next(struct hte_hub *hub)

@@ -134,6 +134,7 @@ void gw_op_fail(struct gw_op *op, ht_err err, const char *reason)
 {
     struct gw_message out = error_to(&op->in, err, reason);
 
+    op->result = err;
     gw_count(op->client->loop, GW_CALLS_FAILED, op->in.type == GW_TYPE(CALL));
     if (op->noted && was_not_done(op, err)) {
         gw_dedupe_forget(op->client->dedupe, op->in.msg_id);

@@ -3,6 +3,7 @@
 
 #include <assert.h>
 #include <errno.h>
+#include <hardtack/layer.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -65,7 +66,8 @@ void gw_conn_evict(struct hti_stranger *stranger)
     ht_node *node = c->gateway->node;
     ht_ref client = {c->node, atomic_load(&c->client_pid)};
 
-    if (client.pid != 0 && ht_cast(node, client, GW_KICK, NULL, 0) != HT_OK) {
+    if (client.pid != 0 &&
+        ht_cast_untraced(node, client, GW_KICK, NULL, 0) != HT_OK) {
         /* If the mailbox is full, the client gets a turn anyway. */
     }
 }
@@ -192,8 +194,8 @@ void gw_conn_kick(struct gw_conn *c)
     /* If the mailbox is full, the client gets a turn anyway; without memory,
      * the next tick helps. */
     if (c->client != NULL && !c->kicked) {
-        c->kicked =
-            ht_cast(c->loop->node, c->client->ref, GW_KICK, NULL, 0) == HT_OK;
+        c->kicked = ht_cast_untraced(c->loop->node, c->client->ref, GW_KICK,
+                                     NULL, 0) == HT_OK;
     }
 }
 

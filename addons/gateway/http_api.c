@@ -239,6 +239,7 @@ static void call_or_cast(struct gw_conn *c, const char *type, char *rest)
     err = gw_message_from_http(message, (ht_bytes){h->body.data, h->body.len},
                                &in, reason);
     if (err == HT_OK) {
+        in.traceparent = gw_http_header(h, "traceparent");
         gw_op_start(c->client, &in, true);
     } else {
         gw_count(c->loop, GW_BAD_MESSAGES, 1);
@@ -419,7 +420,7 @@ static void preflight(struct gw_conn *c)
     gw_http_answer(c, 200,
                    "Access-Control-Allow-Methods: GET, POST\r\n"
                    "Access-Control-Allow-Headers: Authorization, Content-Type, "
-                   "Idempotency-Key\r\n"
+                   "Idempotency-Key, traceparent, tracestate\r\n"
                    "Access-Control-Max-Age: 600\r\n",
                    TEXT_TYPE, NULL, 0);
 }

@@ -3,6 +3,7 @@
 
 #include <arpa/inet.h>
 #include <errno.h>
+#include <hardtack/layer.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <sodium.h>
@@ -69,8 +70,8 @@ void gw_loop_dirty(struct gw_loop *loop, struct gw_conn *conn)
     conn->dirty = true;
     TAILQ_INSERT_TAIL(&loop->dirty, conn, dirty_entry);
     if (!loop->flush_posted) {
-        loop->flush_posted =
-            ht_cast(loop->node, loop->manager, FLUSH, NULL, 0) == HT_OK;
+        loop->flush_posted = ht_cast_untraced(loop->node, loop->manager, FLUSH,
+                                              NULL, 0) == HT_OK;
     }
     if (!loop->flush_posted) {
         gw_conn_flush(conn);

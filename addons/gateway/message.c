@@ -58,6 +58,7 @@ static const struct field fields[] = {
     [25] = {"joined", TEXTS, AT(joined), 0, GW_TYPE(MEMBERS)},
     [26] = {"left", TEXTS, AT(left), 0, GW_TYPE(MEMBERS)},
     [27] = {"key", TEXT, AT(key), GW_NAME_MAX, 0},
+    [28] = {"traceparent", TEXT, AT(traceparent), GW_NAME_MAX, 0},
 };
 #define FIELDS_END (sizeof(fields) / sizeof(fields[0]))
 

@@ -58,6 +58,7 @@ struct gw_message {
     json_t *json;  /* JSON: an object */
     uint64_t timeout_ms;
     const char *key;
+    const char *traceparent;
     bool all;
     bool members;
     const char *token;

@@ -19,6 +19,9 @@ struct gw_op {
     struct gw_message in;
     ht_target target; /* points into in */
     bool http;
+    ht_span *span;  /* until it is freed; NULL: it is in no trace */
+    ht_trace trace; /* with that span */
+    ht_err result;
     bool noted;   /* its msg_id was noted in client->dedupe */
     bool called;  /* the call was sent, so it may have been done */
     bool by_name; /* the target is a name on another node; ref is none */

@@ -8,9 +8,11 @@
 #include "addons/gateway/gateway.h"
 #include "addons/gateway/messages.h"
 #include "addons/gateway/rights.h"
+#include "addons/view/dashboard.h"
 
 void gw_op_free(struct gw_op *op)
 {
+    ht_span_end(op->span, op->result);
     gw_service_unref(op->service);
     gw_message_fini(&op->in);
     free(op);
@@ -123,6 +125,23 @@ static bool was_seen(struct gw_op *op, ht_err *ret_err)
     return true;
 }
 
+/* ---- its trace ---------------------------------------------------------- */
+
+/* A traceparent that is not valid is ignored, as W3C asks.  The dashboard's
+ * calls, which wait for news, are not traced. */
+static void begin_span(struct gw_op *op)
+{
+    if (strcmp(op->in.to, GW_DASHBOARD_NAME) == 0) {
+        return;
+    }
+    (void)ht_trace_parse(op->in.traceparent, &op->trace);
+    op->in.traceparent = ""; /* that of a header is only lent */
+    (void)ht_trace_set(&op->trace);
+    op->span = ht_span_begin(op->client->loop->node,
+                             op->http ? "gateway HTTP" : "gateway WebSocket");
+    op->trace = ht_trace_set(NULL);
+}
+
 /* ---- in order ----------------------------------------------------------- */
 
 /* Returns false if the op must wait for an answer. */
@@ -136,7 +155,9 @@ static bool step(struct gw_client *client, struct gw_op *op)
     }
     TAILQ_REMOVE(&client->waiting, op, entry);
     if (err == HT_OK) {
+        (void)ht_trace_set(&op->trace);
         err = gw_op_send(op, reason);
+        (void)ht_trace_set(NULL);
     }
     if (!op->called) {
         end(op, err, reason);
@@ -180,6 +201,7 @@ void gw_op_start(struct gw_client *client, struct gw_message *in, bool http)
         gw_op_free(op);
         return;
     }
+    begin_span(op);
     if (err == HT_OK) {
         err = check(op, reason);
     }

@@ -37,8 +37,9 @@ typedef struct ht_layer_msg {
     bool cast;           /* it counts as answered when handle returns */
     uint32_t timeout_ms; /* of a call, or HT_INFINITE */
 } ht_layer_msg;
-/** Give a message to self's handle now.  Its answer goes to self's layer.
- *  Returns the error of handle, if that must end the actor. */
+/** Give a message to self's handle now, in the current trace.  Its answer goes
+ *  to self's layer.  Returns the error of handle, if that must end the actor.
+ */
 HT_API HT_MUSTUSE ht_err ht_layer_handle(ht_actor *self,
                                          const ht_layer_msg *msg);
 /** Whether self has a timer, a call of its own, a descriptor that it watches,
@@ -60,6 +61,15 @@ HT_API void ht_letter_send(ht_node *node,
                            void *letter,
                            ht_err (*run)(ht_actor *self, void *letter),
                            void (*drop)(void *letter));
+
+/* ---- traces ------------------------------------------------------------- */
+
+/** ht_cast() in no trace, for a message that serves many requests at once. */
+HT_API HT_MUSTUSE ht_err ht_cast_untraced(ht_node *node,
+                                          ht_ref to,
+                                          const char *variant,
+                                          const void *args,
+                                          size_t args_len);
 
 /* ---- for the actor HT_ENTITIES ------------------------------------------ */
 

@@ -174,8 +174,14 @@ typedef struct ht_config {
 
     ht_access access;
     ht_resume resume;
-    const char *zone;      /* where the node runs; see HT_NEAR_ZONE (actor.h) */
-    uint64_t reserved[14]; /* 0 */
+    const char *zone; /* where the node runs; see HT_NEAR_ZONE (actor.h) */
+
+    /* Tracing is on with a collector, or with slow_call_ms. */
+    const char *trace_collector; /* "http://localhost:4318", for OTLP */
+    const char *trace_service;   /* the name under which it shows the spans */
+    uint32_t trace_one_in;       /* so many traces is exported; 0: all */
+    uint32_t slow_call_ms; /* calls that take longer are logged; 0: none */
+    uint64_t reserved[11]; /* 0 */
 } ht_config;
 
 /* ---- start and end ------------------------------------------------------ */

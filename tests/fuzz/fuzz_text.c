@@ -1,7 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* fuzz_text.c - whatever a string holds, it writes no line and no pair of its
- * own into a log; and a target is read as what it would be written as.
+ * own into a log; and a target or a traceparent is read as what it would be
+ * written as.
  */
+#include <hardtack/trace.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -57,6 +59,18 @@ static void check_target(const char *text)
     require(strncmp(text, target.node, strlen(target.node)) == 0);
 }
 
+static void check_traceparent(const char *text)
+{
+    char again[HT_TRACEPARENT_BYTES];
+    ht_trace trace;
+
+    if (ht_trace_parse(text, &trace) == HT_OK) {
+        /* All but version and flags. */
+        require(memcmp(ht_trace_format(&trace, again) + 2, text + 2,
+                       sizeof again - 5) == 0);
+    }
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     char *text = malloc(size + 1);
@@ -68,6 +82,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     hti_log_init(&log, on_line, NULL, 0);
     hti_log(&log, HT_LOG_INFO, "HT-FUZZ", "a=\"%s\" b=%s c=%d", text, text, 1);
     check_target(text);
+    check_traceparent(text);
     free(text);
     return 0;
 }

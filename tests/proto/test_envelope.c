@@ -51,6 +51,7 @@ static void draw_message(uint64_t *seed, struct hti_wire_cast *m)
     m->variant = draw_bool(seed) ? draw_text(seed) : (ht_bytes){NULL, 0};
     m->metadata = draw_bool(seed) ? draw_bytes(seed) : (ht_bytes){NULL, 0};
     m->from = draw_bool(seed) ? draw_uint(seed) : 0;
+    m->trace = draw_bool(seed) ? draw_bytes(seed) : (ht_bytes){NULL, 0};
     m->to_name = draw_bool(seed) ? draw_text(seed) : (ht_bytes){NULL, 0};
 }
 
@@ -67,6 +68,8 @@ static void draw_message(uint64_t *seed, struct hti_wire_cast *m)
         (m_)->metadata = pb((from_)->metadata);                                \
         (m_)->has_from = (from_)->from != 0;                                   \
         (m_)->from = (from_)->from;                                            \
+        (m_)->has_trace = (from_)->trace.len > 0;                              \
+        (m_)->trace = pb((from_)->trace);                                      \
         (m_)->has_to_name = (from_)->to_name.data != NULL;                     \
         (m_)->to_name = pb((from_)->to_name);                                  \
     } while (0)
@@ -99,6 +102,7 @@ static void check_message(const struct hti_wire_cast *got,
     check_view(got->what, want->what.data, want->what.len);
     check_view(got->variant, want->variant.data, want->variant.len);
     check_view(got->metadata, want->metadata.data, want->metadata.len);
+    check_view(got->trace, want->trace.data, want->trace.len);
     check_view(got->to_name, want->to_name.data, want->to_name.len);
     assert_int_equal(got->metadata.data != NULL, want->metadata.data != NULL);
     assert_int_equal(got->to_name.data != NULL, want->to_name.data != NULL);
@@ -420,6 +424,7 @@ static void test_broken_messages_are_refused(void **state)
         {"call variant as a group", "120412022b2c"},
         {"reply what as a varint", "12041a021801"},
         {"from as bytes", "12050a03c23e00"},
+        {"trace as a varint", "12050a03903f00"},
         {"to_name as a varint", "12050a03c83e00"},
         {"error as bytes", "12051a03c23e00"},
         {"extension as a varint", "c03e00"},

@@ -20,9 +20,10 @@ import harness  # noqa: E402
 import kv_scenarios  # noqa: E402
 import scenarios  # noqa: E402
 import soak  # noqa: E402
+import trace_scenarios  # noqa: E402
 
-SUITES = {"nodes": scenarios.TABLE, "kv": kv_scenarios.TABLE, "entities": entity_scenarios.TABLE,
-          "soak": soak.TABLE}
+SUITES = {"nodes": scenarios.TABLE + trace_scenarios.TABLE, "kv": kv_scenarios.TABLE,
+          "entities": entity_scenarios.TABLE, "soak": soak.TABLE}
 
 
 def run_one(name, fn, build):

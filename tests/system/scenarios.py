@@ -258,12 +258,13 @@ def rolling_restart(scene):
 
 def rolling_upgrade(scene):
     """From 0.1.0 and back under load.  0.1.0 does not say that it leaves, so
-    calls that are under way then are repeated; else none is."""
+    calls that are under way then are repeated; else none is.  The calls of c
+    carry a trace, which 0.1.0 does not know."""
     older = scene.older("d1b0815")
     program, work = older + "/bin/hardtack", "/tests/system/work_plugin.so"
     nodes = [scene.node(name, "--load", older + work, program=program) for name in "ab"]
     to_both = [arg for n in nodes for arg in ("--connect", n.address())]
-    callers = [scene.node("c", "--load", scene.build + work + ":caller", *to_both),
+    callers = [scene.node("c", "--load", scene.build + work + ":caller", "--slow-call", "1h", *to_both),
                scene.node("d", "--load", older + work + ":caller", *to_both, program=program)]
 
     def replace(program, build):

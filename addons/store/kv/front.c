@@ -5,6 +5,7 @@
 #include <hardtack/metrics.h>
 #include <hardtack/node.h>
 #include <hardtack/service.h>
+#include <hardtack/trace.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -457,7 +458,10 @@ static ht_err on_event(ht_actor *self, const ht_event *event)
     if (event->kind == HT_EVENT_TIMER && event->u.timer.arg == NULL) {
         visit(ht_state(self));
     } else if (event->kind == HT_EVENT_TIMER) {
-        attempt(event->u.timer.arg);
+        struct hts_kv_front_ask *ask = event->u.timer.arg;
+
+        ht_trace_resume(self, ask->call);
+        attempt(ask);
     }
     return HT_OK;
 }

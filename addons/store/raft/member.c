@@ -37,7 +37,8 @@ send(void *arg, uint64_t id, const char *node, const uint8_t *data, size_t len)
     ht_err err = HT_ENOPROC;
 
     if (peer != NULL) {
-        err = ht_cast(raft->node, peer->ref, HTI_RAFT_VARIANT, data, len);
+        err = ht_cast_untraced(raft->node, peer->ref, HTI_RAFT_VARIANT, data,
+                               len);
         if (err == HT_ENOPROC || err == HT_ENOCONN) {
             *peer = (struct hts_peer){0};
         }
@@ -175,8 +176,8 @@ void hts_member_owe_flush(ht_raft *raft)
         return;
     }
     raft->flush_owed = true;
-    if (ht_cast(raft->node, ht_self(raft->self), HTI_RAFT_VARIANT, NULL, 0) !=
-        HT_OK) {
+    if (ht_cast_untraced(raft->node, ht_self(raft->self), HTI_RAFT_VARIANT,
+                         NULL, 0) != HT_OK) {
         /* The mailbox is full: flush at the next tick. */
         raft->flush_owed = false;
         (void)ht_timer_cancel(raft->self, raft->timer);

@@ -1,0 +1,14 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* trace.h - the tree that `hardtack trace` prints. */
+#ifndef CLI_TRACE_H
+#define CLI_TRACE_H
+
+#include <jansson.h>
+
+#include "cli/client.h"
+
+/* Asks all nodes for the spans of a trace.  Prints them as a tree, or adds them
+ * to the object json if that is not NULL.  Returns an exit code. */
+int trace_show(struct client *client, ProtobufCBinaryData id, json_t *json);
+
+#endif /* CLI_TRACE_H */

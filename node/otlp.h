@@ -1,0 +1,26 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* otlp.h - sends a node's spans to a collector, by OTLP over HTTP with JSON.
+ *
+ * It has a thread with an event base of its own, so that neither the lookup of
+ * a name nor the encoding holds up a loop.  One batch is under way at a time.
+ * While that is tried again, new spans wait in the queue of actor/spans.h.
+ *
+ * Lifetime: it ends before the node's runtime and cluster. */
+#ifndef HTI_NODE_OTLP_H
+#define HTI_NODE_OTLP_H
+
+#include <hardtack.h>
+
+struct hti_otlp;
+
+/* Borrows config.  HT_ECONFIG, with ht_start_error(); HT_ENOMEM, HT_EIO. */
+HT_MUSTUSE ht_err hti_otlp_start(ht_node *node,
+                                 const ht_config *config,
+                                 struct hti_otlp **ret_otlp);
+/* Sends what waits, for up to a second, and frees it.  NULL is fine. */
+void hti_otlp_stop(struct hti_otlp *otlp);
+
+/* A time of hti_clock_ns() plus this is in nanoseconds since 1970. */
+uint64_t hti_wall_offset_ns(void);
+
+#endif /* HTI_NODE_OTLP_H */
