@@ -1,9 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* test_sim.c - entities under faults, from seeds.
  *
- *   test_sim                   what `make test` runs
- *   test_sim FROM COUNT        that many seeds; prints `N passed, N failed`
- *   test_sim --trace SEED      one, with what happens
+ * For its arguments, see sim_main().
  *
  * Each write appends a number of its own to a diary.  So the stored diary is
  * the order of all writes, and each answer says where in it the call took
@@ -18,8 +16,8 @@
 #define DIARIES    6
 #define OPS_MAX    4096
 #define FAULTS_MS  24000
-#define FIRST_SEED 3 /* of `make test`; the last one is calm */
-#define LAST_SEED  5
+#define FIRST_SEED 2 /* of `make test`; it has the whole store */
+#define LAST_SEED  5 /* it is calm */
 
 static char names[DIARIES][8] = {"diary/a", "diary/b", "diary/c",
                                  "diary/d", "diary/e", "diary/f"};
@@ -179,6 +177,8 @@ static void fault(void)
         sim_partition(sim, node, below(sim_nodes(sim)), true);
     } else if (kind == 6) {
         memset(sim->partitioned, 0, sizeof(sim->partitioned));
+    } else if (world.whole != NULL) {
+        ht_sim_slow_disk(world.whole, node, below(2) * below(1500));
     } else if (kind == 7) {
         world.nodes[node].cut_off_ms = sim_now(sim) + below(6000);
     } else if (kind == 8) {
@@ -208,8 +208,13 @@ static void stop_leavers(void)
 static void choose_world(uint64_t seed, bool trace)
 {
     run = (struct run){.calm = seed % 5 == 0};
-    world_new(&(struct sim_options){
-        .seed = seed, .nodes = 2 + (unsigned)(seed % 3), .trace = trace});
+    if (seed % 10 == 2) {
+        world_new_whole(
+            &(struct sim_options){.seed = seed, .nodes = 4, .trace = trace});
+    } else {
+        world_new(&(struct sim_options){
+            .seed = seed, .nodes = 2 + (unsigned)(seed % 3), .trace = trace});
+    }
     world.delay_ms = below(30);
     world.hurry = below(25);
     world.type.storage = below(2) ? &way_storage : NULL;
@@ -276,6 +281,9 @@ static void settle(void)
     unsigned seconds = 0;
 
     world.mishaps = 0;
+    for (unsigned i = 0; world.whole != NULL && i < sim_nodes(world.sim); i++) {
+        ht_sim_slow_disk(world.whole, i, 0);
+    }
     memset(world.sim->partitioned, 0, sizeof(world.sim->partitioned));
     world_run(8000);
     while (is_busy() && ++seconds < 280) {
@@ -411,31 +419,19 @@ static void test_seeds(void **state)
     CHECK(total.signature == signature);
 }
 
-static int run_range(uint64_t from, uint64_t count)
+static void sum_up(void)
 {
-    uint64_t failed = 0;
-
-    for (uint64_t seed = from; seed < from + count; seed++) {
-        failed += !run_seed(seed, false);
-        fflush(stdout);
-    }
     printf("%" PRIu64 " answered, %" PRIu64 " not, %" PRIu64 " posts, %" PRIu64
            " sent again\n",
            total.answered, total.failed, total.posts, total.repeated);
-    printf("%" PRIu64 " passed, %" PRIu64 " failed\n", count - failed, failed);
-    return failed != 0;
 }
 
 int main(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(test_seeds)};
 
-    if (argc == 3 && strcmp(argv[1], "--trace") == 0) {
-        return run_seed(strtoull(argv[2], NULL, 10), true) ? 0 : 1;
-    }
-    if (argc == 3) {
-        return run_range(strtoull(argv[1], NULL, 10),
-                         strtoull(argv[2], NULL, 10));
+    if (sim_has_seeds(argc)) {
+        return sim_main(argv, run_seed, sum_up);
     }
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -5,7 +5,9 @@
 
 #include "addons/store/kv/changes.h"
 #include "addons/store/kv/front.h"
+#include "addons/store/kv/member.h"
 #include "addons/store/kv/state.h"
+#include "addons/store/raft/member.h"
 #include "tests/entity/world.h"
 
 #define LATE_MS 8000
@@ -382,6 +384,27 @@ const ht_entity_storage way_storage = {
 
 /* ---- for the world ------------------------------------------------------ */
 
+static void take_if_newer(ht_raft *raft, void *arg)
+{
+    const struct hts_kv_member *member = raft->machine;
+    struct hts_kv **state = arg;
+
+    if (member->kv->revision > (*state)->revision) {
+        *state = member->kv;
+    }
+}
+
+/* Of a whole store, that of the running member which is furthest. */
+static struct hts_kv *newest(void)
+{
+    struct hts_kv *state = kv;
+
+    for (unsigned i = 0; world.whole != NULL && i < sim_nodes(world.sim); i++) {
+        ht_raft_each(world_node(i), take_if_newer, &state);
+    }
+    return state;
+}
+
 uint64_t way_get(const char *key,
                  const ProtobufCMessageDescriptor *type,
                  size_t from,
@@ -389,16 +412,17 @@ uint64_t way_get(const char *key,
 {
     GetRequest *get =
         MESSAGE(GetRequest, hardtack__kv__get_request, .key = hte_lend(key));
+    struct hts_kv *state = newest();
     uint64_t revision;
     ht_reader reader;
     GetReply *reply;
 
-    hts_kv_read(kv, store_ms(),
+    hts_kv_read(state, store_ms(),
                 MESSAGE(Ask, hardtack__kvlog__ask,
                         .what_case = HARDTACK__KVLOG__ASK__WHAT_GET,
                         .get = get));
-    reader = ht_reader_reply(
-        &(ht_reply){.data = kv->answer.data + 1, .len = kv->answer.len - 1});
+    reader = ht_reader_reply(&(ht_reply){.data = state->answer.data + 1,
+                                         .len = state->answer.len - 1});
     reply = (GetReply *)ht_read_message(&reader,
                                         &hardtack__kv__get_reply__descriptor);
     revision = reply->kv != NULL ? reply->kv->revision : 0;
@@ -411,16 +435,20 @@ uint64_t way_get(const char *key,
     return revision;
 }
 
-uint64_t way_token(uint32_t shard)
+bool way_is_outdated(uint32_t shard, uint64_t token)
 {
     static char keys[256][HTE_KEY_MAX];
     const char *key = keys[shard][0] != '\0'
                           ? keys[shard]
                           : hte_shard_key(keys[shard], "diary", shard);
+    struct hts_kv *state = newest();
     const struct hts_kv_item *item =
-        hts_kv_map_find(&kv->map, key, strlen(key));
+        hts_kv_map_find(&state->map, key, strlen(key));
 
-    return item != NULL ? item->now->revision : 0;
+    if (world.whole != NULL && state->revision < token) {
+        return false; /* the members that have applied it are down */
+    }
+    return item == NULL || item->now->revision != token;
 }
 
 static void unpack_record(void *ret_record,

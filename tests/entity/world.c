@@ -5,6 +5,7 @@
 #include <hardtack/metrics.h>
 
 #include "actor/internal.h"
+#include "sim/cluster.h"
 
 #define STEP_MS 4
 
@@ -34,13 +35,15 @@ static void start(unsigned i)
     static const ht_behavior caller;
     ht_node *node = world_node(i);
 
-    world.nodes[i].hub = NULL;
     hti_sched_enter(node, 0);
-    must(ht_spawn(node,
-                  &(ht_actor_spec){.name = "hardtack.kv",
-                                   .behavior = &way_store,
-                                   .mailbox_messages_max = world.mailbox_max},
-                  NULL));
+    if (world.whole == NULL) {
+        must(ht_spawn(
+            node,
+            &(ht_actor_spec){.name = "hardtack.kv",
+                             .behavior = &way_store,
+                             .mailbox_messages_max = world.mailbox_max},
+            NULL));
+    }
     must(ht_spawn(
         node,
         &(ht_actor_spec){.behavior = &caller, .mailbox_messages_max = 1u << 20},
@@ -48,6 +51,7 @@ static void start(unsigned i)
     must(ht_entity_start(node, &world.config));
     must(ht_run_in(node, ht_whereis(node, HT_ENTITIES), note_hub, NULL,
                    &world.nodes[i].hub));
+    world.nodes[i].hub_ref = ht_whereis(node, HT_ENTITIES);
     must(ht_entity_host(node, &world.type));
     if (world.mailbox_max != 0) {
         hti_actor_find(node, ht_whereis(node, HT_ENTITIES).pid)->messages_max =
@@ -56,19 +60,41 @@ static void start(unsigned i)
     hti_sched_leave(node);
 }
 
-void world_new(const struct sim_options *options)
+static void world_init(struct sim *sim, ht_sim *whole)
 {
     world = (struct world){
-        .sim = sim_new(options),
+        .sim = sim,
+        .whole = whole,
         .type = {.actor = {.name = "diary", .behavior = &diary_behavior},
                  .state = &diary__book__descriptor,
                  .shards = 12}};
     way_new();
 }
 
+void world_new(const struct sim_options *options)
+{
+    world_init(sim_new(options), NULL);
+}
+
+void world_new_whole(const struct sim_options *options)
+{
+    const ht_sim_config config = {.seed = options->seed,
+                                  .nodes = options->nodes,
+                                  .members = 3,
+                                  .trace = options->trace};
+    ht_sim *whole;
+
+    if (ht_sim_new(&config, &whole) != HT_OK) {
+        abort();
+    }
+    world_init(&whole->sim, whole);
+}
+
 void world_start(void)
 {
-    sim_connect_all(world.sim);
+    if (world.whole == NULL) {
+        sim_connect_all(world.sim);
+    }
     for (unsigned i = 0; i < sim_nodes(world.sim); i++) {
         start(i);
     }
@@ -79,7 +105,11 @@ bool world_free(void)
 {
     bool good = sim_check_always(world.sim);
 
-    sim_free(world.sim);
+    if (world.whole != NULL) {
+        ht_sim_free(world.whole);
+    } else {
+        sim_free(world.sim);
+    }
     way_free();
     return good;
 }
@@ -87,6 +117,7 @@ bool world_free(void)
 void world_restart(unsigned i)
 {
     if (world_node(i) == NULL) {
+        world.nodes[i].hub = NULL;
         sim_restart(world.sim, i);
         start(i);
     }
@@ -125,7 +156,7 @@ static void check_owner(const struct hte_hub *hub)
          n++) {
         const struct hte_shard *shard = hub->types->shards[n];
 
-        if (shard->state >= HTE_OPEN && shard->held != way_token(n)) {
+        if (shard->state >= HTE_OPEN && way_is_outdated(n, shard->held)) {
             sim_violation(world.sim,
                           "%s would answer for shard %u with an old token",
                           ht_node_name(hub->node), n);
@@ -143,7 +174,8 @@ void world_check_owners(void)
         const struct hte_hub *hub =
             world_node(i) != NULL ? world.nodes[i].hub : NULL;
 
-        if (hub != NULL && hte_is_sure(hub)) {
+        if (hub != NULL && ht_is_alive(world_node(i), world.nodes[i].hub_ref) &&
+            hte_is_sure(hub)) {
             check_owner(hub);
         }
     }

@@ -3,9 +3,10 @@
  * tests/sim/sim.h.  There is one world at a time.
  *
  * The store is its real state machine, behind a way on which requests and
- * answers come late, twice or not at all (way.c).  Every node hosts the type
- * "diary" (diary.c).  After each event of the store, and before each handler,
- * the world checks that no shard has two owners that would answer. */
+ * answers come late, twice or not at all (way.c); or it is whole, on the first
+ * three nodes.  Every node hosts the type "diary" (diary.c).  After each event
+ * of the store, and before each handler, the world checks that no shard has two
+ * owners that would answer. */
 #ifndef TESTS_ENTITY_WORLD_H
 #define TESTS_ENTITY_WORLD_H
 
@@ -22,13 +23,14 @@ typedef Diary__Book Book;
 
 struct world {
     struct sim *sim;
+    ht_sim *whole; /* NULL: the store is behind the way */
     /* Of nodes that start from now on. */
     ht_entity_config config;
     ht_entity_type type;
     uint32_t mailbox_max; /* of the hub and the store; 0: as usual */
     struct {
         struct hte_hub *hub;
-        ht_ref caller;
+        ht_ref hub_ref, caller;
         uint64_t cut_off_ms; /* from the store, until then */
         uint64_t stalled_ms; /* its requests and their answers wait */
         uint64_t blind_ms;   /* only those about its lease and changes do */
@@ -46,8 +48,9 @@ struct world {
 };
 extern struct world world;
 
-/* Set world.config and world.type between these two. */
+/* Set world.config and world.type before world_start(). */
 void world_new(const struct sim_options *options);
+void world_new_whole(const struct sim_options *options);
 void world_start(void);
 /* Returns whether nothing was violated. */
 bool world_free(void);
@@ -92,7 +95,8 @@ uint64_t way_get(const char *key,
                  const ProtobufCMessageDescriptor *type,
                  size_t from,
                  void *ret_value);
-uint64_t way_token(uint32_t shard);
+/* Whether the store knows that the shard has no longer that token. */
+bool way_is_outdated(uint32_t shard, uint64_t token);
 /* What is stored of an entity; the caller frees it. */
 Hardtack__Hub__Record *way_record(const char *name);
 Book *way_book(const char *name);

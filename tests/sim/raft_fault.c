@@ -13,7 +13,7 @@ static struct rsim_member *any_leader(struct rsim *sim)
 {
     for (unsigned i = 0; i < sim->count; i++) {
         if (rsim_leads(sim, i) &&
-            sim->members[i].paused_until_us <= sim->now_us) {
+            sim->members[i].paused_until_us <= sim->base.now_us) {
             return &sim->members[i];
         }
     }
@@ -32,7 +32,7 @@ static void changed(void *arg, ht_err err, const char *text)
     struct rsim *sim = arg;
 
     sim->changing = false;
-    rsim_note(sim, "change: %s %s", ht_errname(err), text);
+    sim_note(&sim->base, "change: %s %s", ht_errname(err), text);
     if (err == HT_OK && sim->change_removes && rsim_random(sim, 2) == 0) {
         sim->members[sim->change_target].damaged = false;
         sim->members[sim->change_target].paused_until_us = 0;
@@ -72,8 +72,8 @@ static void try_change(struct rsim *sim, bool remove)
     sim->change_target = target;
     err = remove ? hts_core_remove(lead->core, m->name, changed, sim)
                  : hts_core_add(lead->core, m->name, true, changed, sim);
-    rsim_note(sim, "%s %u: %s", remove ? "remove" : "add", target,
-              ht_errname(err));
+    sim_note(&sim->base, "%s %u: %s", remove ? "remove" : "add", target,
+             ht_errname(err));
     if (err != HT_OK) {
         sim->changing = false;
         return;
@@ -109,7 +109,7 @@ static void transfer(struct rsim *sim)
     err = hts_core_transfer(
         lead->core, rsim_random(sim, 2) == 0 ? NULL : sim->members[target].name,
         changed, sim);
-    rsim_note(sim, "transfer: %s", ht_errname(err));
+    sim_note(&sim->base, "transfer: %s", ht_errname(err));
     if (err != HT_OK) {
         sim->changing = false;
         return;
@@ -131,7 +131,8 @@ static void partition(struct rsim *sim)
             sim->blocked[i][j] = apart && (!one_way || ((side >> i) & 1));
         }
     }
-    rsim_note(sim, "partition %" PRIx64 "%s", side, one_way ? " one way" : "");
+    sim_note(&sim->base, "partition %" PRIx64 "%s", side,
+             one_way ? " one way" : "");
 }
 
 static void cut_off(struct rsim *sim)
@@ -143,13 +144,13 @@ static void cut_off(struct rsim *sim)
         sim->blocked[i][j] |= how != 0;
         sim->blocked[j][i] |= how != 1;
     }
-    rsim_note(sim, "cut off %u, %" PRIu64, i, how);
+    sim_note(&sim->base, "cut off %u, %" PRIu64, i, how);
 }
 
 static void mend(struct rsim *sim)
 {
     memset(sim->blocked, 0, sizeof(sim->blocked));
-    rsim_note(sim, "mended");
+    sim_note(&sim->base, "mended");
 }
 
 static void weather(struct rsim *sim)
@@ -159,8 +160,8 @@ static void weather(struct rsim *sim)
     sim->lose = loses[rsim_random(sim, 5)];
     sim->twice = loses[rsim_random(sim, 5)];
     sim->delay_us = rsim_random(sim, 4) == 0 ? 60000 : 2000;
-    rsim_note(sim, "network: lose %u twice %u delay %u", sim->lose, sim->twice,
-              sim->delay_us);
+    sim_note(&sim->base, "network: lose %u twice %u delay %u", sim->lose,
+             sim->twice, sim->delay_us);
 }
 
 #define HEAD       (34 + HTI_WIRE_PROOF_BYTES)
@@ -187,7 +188,8 @@ static void link_lost(struct rsim *sim, unsigned gone)
     for (unsigned i = 0; i < sim->count; i++) {
         struct rsim_member *m = &sim->members[i];
 
-        if (i != gone && m->core != NULL && m->paused_until_us <= sim->now_us) {
+        if (i != gone && m->core != NULL &&
+            m->paused_until_us <= sim->base.now_us) {
             rsim_after(
                 sim, m,
                 hts_core_lost(m->core, rsim_when(m), sim->members[gone].name));
@@ -206,7 +208,7 @@ static void crash(struct rsim *sim, unsigned i)
     }
     if (rsim_random(sim, 3) == 0) {
         /* In the middle of an operation. */
-        sim_disk_die_after(m->disk, 1 + (unsigned)rsim_random(sim, 30));
+        sim_disk_die_after(m->drive.disk, 1 + (unsigned)rsim_random(sim, 30));
         return;
     }
     rsim_crash_member(sim, i, rsim_random(sim, 2) == 0);
@@ -230,21 +232,21 @@ static void damage(struct rsim *sim, unsigned i)
         if (!m->meta_hit) {
             m->meta_hit = true;
             (void)sim_disk_flip(
-                m->disk, "meta",
+                m->drive.disk, "meta",
                 rsim_random(sim, 2) * 4096 + rsim_random(sim, 64), bit);
-            rsim_note(sim, "%u: meta damaged", i);
+            sim_note(&sim->base, "%u: meta damaged", i);
         }
         return;
     }
     /* The first record of the oldest file, if it is not the last of all. */
     m->flip_at = 64 + 25;
     if (rsim_log_has_more(m) &&
-        sim_disk_flip(m->disk, m->flip_name, m->flip_at, 3)) {
+        sim_disk_flip(m->drive.disk, m->flip_name, m->flip_at, 3)) {
         m->damaged = true;
-        rsim_note(sim, "%u: log damaged", i);
+        sim_note(&sim->base, "%u: log damaged", i);
         rsim_start_member(sim, i);
         m->damaged = false;
-        (void)sim_disk_flip(m->disk, m->flip_name, m->flip_at, 3);
+        (void)sim_disk_flip(m->drive.disk, m->flip_name, m->flip_at, 3);
     }
 }
 
@@ -259,9 +261,9 @@ static void wipe(struct rsim *sim)
     struct rsim_member *m = &sim->members[i];
 
     sim->wipe = 0;
-    rsim_note(sim, "%u gets a new disk", i);
+    sim_note(&sim->base, "%u gets a new disk", i);
     rsim_crash_member(sim, i, false);
-    sim_disk_wipe(m->disk);
+    sim_disk_wipe(m->drive.disk);
     rsim_start_member(sim, i);
 }
 
@@ -272,24 +274,24 @@ static void disk_trouble(struct rsim *sim, unsigned i)
 
     switch (what) {
     case 0:
-        m->slow = !m->slow;
+        m->drive.stutters = !m->drive.stutters;
         break;
     case 1:
-        sim_disk_full(m->disk, true);
+        sim_disk_full(m->drive.disk, true);
         break;
     case 2:
-        sim_disk_full(m->disk, false);
+        sim_disk_full(m->drive.disk, false);
         break;
     case 3:
-        m->hung_until_us = sim->now_us + rsim_random(sim, 3000000);
+        m->drive.hung_until_us = sim->base.now_us + rsim_random(sim, 3000000);
         break;
     default:
         if (m->core != NULL && rsim_random(sim, 3) == 0) {
-            sim_disk_fail_sync(m->disk, rsim_random(sim, 2) == 0);
+            sim_disk_fail_sync(m->drive.disk, rsim_random(sim, 2) == 0);
         }
         break;
     }
-    rsim_note(sim, "%u: disk trouble %" PRIu64, i, what);
+    sim_note(&sim->base, "%u: disk trouble %" PRIu64, i, what);
 }
 
 static void one_fault(struct rsim *sim)
@@ -323,8 +325,8 @@ static void one_fault(struct rsim *sim)
         restart(sim, i);
         break;
     case 12:
-        m->paused_until_us = sim->now_us + rsim_random(sim, 1500000);
-        rsim_note(sim, "%u stands still", i);
+        m->paused_until_us = sim->base.now_us + rsim_random(sim, 1500000);
+        sim_note(&sim->base, "%u stands still", i);
         break;
     case 13:
         disk_trouble(sim, i);
@@ -345,7 +347,7 @@ static void one_fault(struct rsim *sim)
         try_change(sim, false);
         break;
     default:
-        if (m->core != NULL && m->paused_until_us <= sim->now_us) {
+        if (m->core != NULL && m->paused_until_us <= sim->base.now_us) {
             (void)!hts_core_snapshot(m->core, NULL, NULL);
             flush(sim, m);
         }
@@ -362,7 +364,7 @@ void rsim_fault(struct rsim *sim)
     if (sim->wipe != 0) {
         wipe(sim);
     }
-    if (sim->faults && sim->now_us > 4000000) {
+    if (sim->faults && sim->base.now_us > 4000000) {
         one_fault(sim);
         if (rsim_random(sim, 4) == 0) {
             rsim_grow(sim);
@@ -385,10 +387,10 @@ void rsim_heal(struct rsim *sim)
     for (unsigned i = 0; i < sim->count; i++) {
         struct rsim_member *m = &sim->members[i];
 
-        m->slow = false;
+        m->drive.stutters = false;
         m->paused_until_us = 0;
-        m->hung_until_us = 0;
-        sim_disk_calm(m->disk);
+        m->drive.hung_until_us = 0;
+        sim_disk_calm(m->drive.disk);
         rsim_start_member(sim, i);
     }
 }

@@ -3,13 +3,12 @@
 #ifndef TESTS_SIM_RAFT_INTERNAL_H
 #define TESTS_SIM_RAFT_INTERNAL_H
 
-#include "sim/disk.h"
+#include "sim/drive.h"
 #include "tests/sim/raft_sim.h"
 
 enum rsim_kind {
     RSIM_MESSAGE,
-    RSIM_LOG,  /* the jobs of the log's queue that wait are run */
-    RSIM_FILE, /* the first of the files' queue */
+    RSIM_DONE, /* its drive has finished jobs */
     RSIM_TICK,
     RSIM_FLUSH,
     RSIM_ACT,   /* clients */
@@ -20,8 +19,8 @@ enum rsim_kind {
 #define RSIM_STRANGER RSIM_MEMBERS_MAX
 
 struct rsim_event {
-    uint64_t at_us;
-    uint64_t number; /* ties are broken by it */
+    struct sim_event event; /* first */
+    struct rsim *sim;
     enum rsim_kind kind;
     unsigned member;
     unsigned life;
@@ -31,26 +30,19 @@ struct rsim_event {
 };
 
 struct rsim_member {
+    struct sim_drive drive; /* first */
     struct rsim *sim;
     unsigned number;
     unsigned life; /* 0: never started */
     char name[32];
-    struct sim_disk *disk;
     struct hts_disk as_disk;
-    struct hts_store *store;
     struct hts_core *core; /* NULL: it is not running */
     void *machine;
-    struct hts_jobs log_jobs;
-    struct hts_jobs file_jobs;
-    bool log_due;
-    bool file_due;
     bool flush_due;
     uint64_t tick_at;
     uint64_t paused_until_us;
     int64_t clock_ms; /* offset of its wall clock */
-    bool slow;
-    uint64_t hung_until_us; /* its disk finishes nothing before that */
-    bool damaged;           /* it has a flipped bit, and must refuse to start */
+    bool damaged;     /* it has a flipped bit, and must refuse to start */
     uint64_t flip_at;
     char flip_name[32];
     bool meta_hit; /* since it started last */
@@ -83,15 +75,8 @@ struct rsim_index {
 };
 
 struct rsim {
+    struct sim base; /* without nodes */
     struct rsim_options options;
-    uint64_t random;
-    uint64_t now_us;
-    uint64_t events_done;
-    uint64_t signature;
-    struct rsim_event *heap;
-    size_t heap_count;
-    size_t heap_cap;
-    uint64_t next_number;
     unsigned voters; /* how many there should be */
     unsigned count;  /* of members, spares included */
     struct rsim_member members[RSIM_MEMBERS_MAX];
@@ -114,8 +99,6 @@ struct rsim {
 };
 
 /* raft_sim.c */
-void rsim_note(struct rsim *sim, const char *format, ...)
-    __attribute__((format(printf, 2, 3)));
 void rsim_post(struct rsim *sim, uint64_t after_us, struct rsim_event event);
 void rsim_start_member(struct rsim *sim, unsigned i);
 /* power: its disk loses what was not synced. */

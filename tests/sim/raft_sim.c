@@ -20,24 +20,7 @@
 
 uint64_t rsim_random(struct rsim *sim, uint64_t below)
 {
-    sim->random = sim->random * 6364136223846793005u + 1442695040888963407u;
-    return (sim->random >> 33) % below;
-}
-
-void rsim_note(struct rsim *sim, const char *format, ...)
-{
-    char text[600];
-    va_list args;
-
-    va_start(args, format);
-    vsnprintf(text, sizeof(text), format, args);
-    va_end(args);
-    for (const char *c = text; *c != '\0'; c++) {
-        sim->signature = (sim->signature ^ (uint8_t)*c) * 1099511628211u;
-    }
-    if (sim->options.trace) {
-        printf("[%9.3f] %s\n", (double)sim->now_us / 1000, text);
-    }
+    return sim_random(&sim->base) % below;
 }
 
 void rsim_breach(const struct rsim *sim, const char *format, ...)
@@ -45,7 +28,7 @@ void rsim_breach(const struct rsim *sim, const char *format, ...)
     va_list args;
 
     printf("seed %" PRIu64 ", %.3f ms: ", sim->options.seed,
-           (double)sim->now_us / 1000);
+           (double)sim->base.now_us / 1000);
     va_start(args, format);
     vprintf(format, args);
     va_end(args);
@@ -57,57 +40,16 @@ void rsim_breach(const struct rsim *sim, const char *format, ...)
 
 /* ---- events ------------------------------------------------------------- */
 
-static bool before(const struct rsim_event *a, const struct rsim_event *b)
-{
-    return a->at_us != b->at_us ? a->at_us < b->at_us : a->number < b->number;
-}
+static void step(struct sim_event *due);
 
 void rsim_post(struct rsim *sim, uint64_t after_us, struct rsim_event event)
 {
-    size_t i = sim->heap_count;
+    struct rsim_event *own = sim_need(malloc(sizeof(*own)));
 
-    if (sim->heap_count == sim->heap_cap) {
-        sim->heap_cap = sim->heap_cap != 0 ? sim->heap_cap * 2 : 1024;
-        sim->heap =
-            realloc(sim->heap, sim->heap_cap * sizeof(struct rsim_event));
-        if (sim->heap == NULL) {
-            abort();
-        }
-    }
-    event.at_us = sim->now_us + after_us;
-    event.number = sim->next_number++;
-    sim->heap_count++;
-    while (i > 0 && before(&event, &sim->heap[(i - 1) / 2])) {
-        sim->heap[i] = sim->heap[(i - 1) / 2];
-        i = (i - 1) / 2;
-    }
-    sim->heap[i] = event;
-}
-
-static struct rsim_event pop(struct rsim *sim)
-{
-    struct rsim_event first = sim->heap[0];
-    struct rsim_event last = sim->heap[--sim->heap_count];
-    size_t i = 0;
-
-    for (;;) {
-        size_t child = 2 * i + 1;
-
-        if (child >= sim->heap_count) {
-            break;
-        }
-        if (child + 1 < sim->heap_count &&
-            before(&sim->heap[child + 1], &sim->heap[child])) {
-            child++;
-        }
-        if (!before(&sim->heap[child], &last)) {
-            break;
-        }
-        sim->heap[i] = sim->heap[child];
-        i = child;
-    }
-    sim->heap[i] = last;
-    return first;
+    *own = event;
+    own->event = (struct sim_event){.run = step};
+    own->sim = sim;
+    sim_post(&sim->base, &own->event, after_us);
 }
 
 /* ---- what the core asks for --------------------------------------------- */
@@ -159,39 +101,18 @@ send(void *arg, uint64_t id, const char *node, const uint8_t *data, size_t len)
     }
 }
 
-static uint64_t disk_us(struct rsim_member *m)
+static void submit(void *member, struct hts_job *job)
 {
-    struct rsim *sim = m->sim;
-
-    if (m->hung_until_us > sim->now_us) {
-        return m->hung_until_us - sim->now_us;
-    }
-    if (m->slow && rsim_random(sim, 4) == 0) {
-        return 20000 + rsim_random(sim, 400000);
-    }
-    return 100 + rsim_random(sim, 3000);
+    sim_drive_submit(member, job);
 }
 
-static void submit(void *arg, struct hts_job *job)
+static void on_finished(struct sim_drive *drive)
 {
-    struct rsim_member *m = arg;
-    struct rsim_event event = {.member = m->number, .life = m->life};
+    struct rsim_member *m = (struct rsim_member *)drive;
 
-    if (hts_job_is_log(job)) {
-        STAILQ_INSERT_TAIL(&m->log_jobs, job, link);
-        if (!m->log_due) {
-            m->log_due = true;
-            event.kind = RSIM_LOG;
-            rsim_post(m->sim, disk_us(m), event);
-        }
-        return;
-    }
-    STAILQ_INSERT_TAIL(&m->file_jobs, job, link);
-    if (!m->file_due) {
-        m->file_due = true;
-        event.kind = RSIM_FILE;
-        rsim_post(m->sim, disk_us(m), event);
-    }
+    rsim_post(m->sim, 0,
+              (struct rsim_event){
+                  .kind = RSIM_DONE, .member = m->number, .life = m->life});
 }
 
 static void __attribute__((format(printf, 4, 0))) say(void *arg,
@@ -205,7 +126,7 @@ static void __attribute__((format(printf, 4, 0))) say(void *arg,
 
     (void)level;
     (void)vsnprintf(text, sizeof(text), format, args);
-    rsim_note(m->sim, "%u %s %s", m->number, id, text);
+    sim_note(&m->sim->base, "%u %s %s", m->number, id, text);
     if (strcmp(id, "HT-RAFT-CONFLICT") == 0) {
         rsim_breach(m->sim, "%u: %s", m->number, text);
     }
@@ -290,10 +211,10 @@ static const ht_raft_machine watched = {.apply = apply,
 
 struct hts_when rsim_when(const struct rsim_member *m)
 {
-    return (struct hts_when){.us = m->sim->now_us,
-                             .wall_ms =
-                                 (uint64_t)((int64_t)(m->sim->now_us / 1000) +
-                                            1000000 + m->clock_ms)};
+    return (struct hts_when){
+        .us = m->sim->base.now_us,
+        .wall_ms = (uint64_t)((int64_t)(m->sim->base.now_us / 1000) + 1000000 +
+                              m->clock_ms)};
 }
 
 /* Does what a real node does after each turn. */
@@ -304,19 +225,20 @@ void rsim_after(struct rsim *sim, struct rsim_member *m, ht_err err)
     uint64_t due;
 
     if (err != HT_OK) {
-        if (!sim_disk_died(m->disk) && !sim_disk_forgot(m->disk)) {
+        if (!sim_disk_died(m->drive.disk) && !sim_disk_forgot(m->drive.disk)) {
             rsim_breach(sim, "%u failed: %s: %s", m->number, ht_errname(err),
                         hts_core_failure(m->core));
         }
-        rsim_note(sim, "%u died: %s", m->number, hts_core_failure(m->core));
-        rsim_crash_member(sim, m->number, sim_disk_died(m->disk));
+        sim_note(&sim->base, "%u died: %s", m->number,
+                 hts_core_failure(m->core));
+        rsim_crash_member(sim, m->number, sim_disk_died(m->drive.disk));
         return;
     }
     rsim_check(sim, m);
     due = hts_core_deadline(m->core);
-    if (due < m->tick_at || m->tick_at <= sim->now_us) {
-        m->tick_at = due > sim->now_us ? due : sim->now_us + 1;
-        rsim_post(sim, m->tick_at - sim->now_us, tick);
+    if (due < m->tick_at || m->tick_at <= sim->base.now_us) {
+        m->tick_at = due > sim->base.now_us ? due : sim->base.now_us + 1;
+        rsim_post(sim, m->tick_at - sim->base.now_us, tick);
     }
 }
 
@@ -326,11 +248,9 @@ static void down(struct rsim_member *m)
 
     m->core = NULL;
     hts_core_free(core);
-    hts_store_free(m->store);
-    m->store = NULL;
-    hts_jobs_free(&m->log_jobs);
-    hts_jobs_free(&m->file_jobs);
-    m->log_due = m->file_due = m->flush_due = false;
+    hts_store_free(m->drive.store);
+    sim_drive_halt(&m->drive);
+    m->flush_due = false;
     m->tick_at = 0;
     if (m->machine != NULL) {
         m->sim->options.app->machine_free(m->sim->options.app_arg, m->machine);
@@ -346,12 +266,12 @@ void rsim_crash_member(struct rsim *sim, unsigned i, bool power)
     if (m->core == NULL) {
         return;
     }
-    rsim_note(sim, "%u crashes%s", i, power ? ", with its disk" : "");
+    sim_note(&sim->base, "%u crashes%s", i, power ? ", with its disk" : "");
     down(m);
     if (power) {
-        sim_disk_crash(m->disk);
+        sim_disk_crash(m->drive.disk);
     } else {
-        sim_disk_close_all(m->disk);
+        sim_disk_close_all(m->drive.disk);
     }
 }
 
@@ -370,7 +290,8 @@ open_member(struct rsim *sim, struct rsim_member *m, struct hts_boot *boot)
         err = hts_store_create(&m->as_disk, &who, m->name, file_bytes);
     }
     if (err == HT_OK) {
-        err = hts_store_open(&m->as_disk, file_bytes, false, boot, &m->store);
+        err = hts_store_open(&m->as_disk, file_bytes, false, boot,
+                             &m->drive.store);
     }
     return err;
 }
@@ -397,23 +318,24 @@ void rsim_start_member(struct rsim *sim, unsigned i)
     m->life++;
     config.seed = (unsigned)rsim_random(sim, UINT32_MAX);
     err = open_member(sim, m, &boot);
-    if (m->damaged && !sim_disk_died(m->disk) && !sim_disk_forgot(m->disk)) {
+    if (m->damaged && !sim_disk_died(m->drive.disk) &&
+        !sim_disk_forgot(m->drive.disk)) {
         if (err != HT_ECORRUPT) {
             rsim_breach(sim, "%u started with a damaged log (%s)", i,
                         ht_errname(err));
         }
-        rsim_note(sim, "%u refuses: %s", i, hts_disk_words(err));
-        sim_disk_close_all(m->disk);
+        sim_note(&sim->base, "%u refuses: %s", i, hts_disk_words(err));
+        sim_disk_close_all(m->drive.disk);
         return;
     }
-    if (err != HT_OK && sim_disk_forgot(m->disk)) {
-        rsim_note(sim, "%u cannot start yet: %s", i, ht_errname(err));
-        sim_disk_close_all(m->disk);
+    if (err != HT_OK && sim_disk_forgot(m->drive.disk)) {
+        sim_note(&sim->base, "%u cannot start yet: %s", i, ht_errname(err));
+        sim_disk_close_all(m->drive.disk);
         return;
     }
-    if (err == HT_ENOSPC || (err != HT_OK && sim_disk_died(m->disk))) {
-        rsim_note(sim, "%u cannot start: %s", i, ht_errname(err));
-        sim_disk_crash(m->disk);
+    if (err == HT_ENOSPC || (err != HT_OK && sim_disk_died(m->drive.disk))) {
+        sim_note(&sim->base, "%u cannot start: %s", i, ht_errname(err));
+        sim_disk_crash(m->drive.disk);
         return;
     }
     if (err != HT_OK) {
@@ -427,8 +349,8 @@ void rsim_start_member(struct rsim *sim, unsigned i)
         abort();
     }
     hts_boot_fini(&boot);
-    rsim_note(sim, "%u starts, term %" PRIu64 " last %" PRIu64, i,
-              hts_core_term(m->core), hts_core_last(m->core));
+    sim_note(&sim->base, "%u starts, term %" PRIu64 " last %" PRIu64, i,
+             hts_core_term(m->core), hts_core_last(m->core));
     rsim_after(sim, m, hts_core_start(m->core, rsim_when(m)));
 }
 
@@ -474,44 +396,16 @@ bool rsim_log_has_more(struct rsim_member *m)
 
 /* ---- what happens ------------------------------------------------------- */
 
-static void run_log(struct rsim *sim, struct rsim_member *m)
+/* If the member fails, the jobs that are left are freed. */
+static void take_jobs(struct rsim *sim, struct rsim_member *m)
 {
-    struct hts_jobs done = STAILQ_HEAD_INITIALIZER(done);
-    struct rsim_event again = {
-        .kind = RSIM_LOG, .member = m->number, .life = m->life};
-    unsigned life = m->life;
     struct hts_job *job;
 
-    m->log_due = false;
-    hts_store_run_log(m->store, &m->log_jobs, &done);
-    if (!STAILQ_EMPTY(&m->log_jobs)) {
-        m->log_due = true;
-        rsim_post(sim, 20000, again);
-    }
-    if (m->core != NULL) {
-        hts_core_full(m->core, atomic_load(&m->store->full));
-    }
-    while (m->core != NULL && m->life == life &&
-           (job = STAILQ_FIRST(&done)) != NULL) {
-        STAILQ_REMOVE_HEAD(&done, link);
+    hts_core_full(m->core, atomic_load(&m->drive.store->full));
+    while ((job = STAILQ_FIRST(&m->drive.done)) != NULL) {
+        STAILQ_REMOVE_HEAD(&m->drive.done, link);
         rsim_after(sim, m, hts_core_done(m->core, rsim_when(m), job));
     }
-    hts_jobs_free(&done);
-}
-
-static void run_file(struct rsim *sim, struct rsim_member *m)
-{
-    struct hts_job *job = STAILQ_FIRST(&m->file_jobs);
-    struct rsim_event again = {
-        .kind = RSIM_FILE, .member = m->number, .life = m->life};
-
-    STAILQ_REMOVE_HEAD(&m->file_jobs, link);
-    hts_store_run_file(m->store, job);
-    m->file_due = !STAILQ_EMPTY(&m->file_jobs);
-    if (m->file_due) {
-        rsim_post(sim, disk_us(m), again);
-    }
-    rsim_after(sim, m, hts_core_done(m->core, rsim_when(m), job));
 }
 
 static void act(struct rsim *sim)
@@ -522,7 +416,7 @@ static void act(struct rsim *sim)
         unsigned i = (unsigned)rsim_random(sim, sim->count);
 
         if (rsim_alive(sim, i) &&
-            sim->members[i].paused_until_us <= sim->now_us) {
+            sim->members[i].paused_until_us <= sim->base.now_us) {
             sim->options.app->act(sim->options.app_arg, sim, i);
         }
     }
@@ -534,10 +428,10 @@ static bool put_off(struct rsim *sim, const struct rsim_event *event)
 {
     const struct rsim_member *m = &sim->members[event->member];
 
-    if (event->kind >= RSIM_ACT || m->paused_until_us <= sim->now_us) {
+    if (event->kind >= RSIM_ACT || m->paused_until_us <= sim->base.now_us) {
         return false;
     }
-    rsim_post(sim, m->paused_until_us - sim->now_us, *event);
+    rsim_post(sim, m->paused_until_us - sim->base.now_us, *event);
     return true;
 }
 
@@ -560,14 +454,11 @@ static void on_member(struct rsim *sim, struct rsim_event *event)
                                     (ht_bytes){event->data, event->len},
                                     &from));
         break;
-    case RSIM_LOG:
-        run_log(sim, m);
-        break;
-    case RSIM_FILE:
-        run_file(sim, m);
+    case RSIM_DONE:
+        take_jobs(sim, m);
         break;
     case RSIM_TICK:
-        if (event->at_us >= m->tick_at) {
+        if (event->event.at_us >= m->tick_at) {
             rsim_after(sim, m, hts_core_tick(m->core, rsim_when(m)));
         }
         break;
@@ -581,12 +472,12 @@ static void on_member(struct rsim *sim, struct rsim_event *event)
     }
 }
 
-static void step(struct rsim *sim)
+static void step(struct sim_event *due)
 {
-    struct rsim_event event = pop(sim);
+    struct rsim_event event = *(struct rsim_event *)due;
+    struct rsim *sim = event.sim;
 
-    sim->now_us = event.at_us;
-    sim->events_done++;
+    free(due);
     if (put_off(sim, &event)) {
         return;
     }
@@ -598,8 +489,7 @@ static void step(struct rsim *sim)
         rsim_fault(sim);
         break;
     case RSIM_MESSAGE:
-    case RSIM_LOG:
-    case RSIM_FILE:
+    case RSIM_DONE:
     case RSIM_TICK:
     case RSIM_FLUSH:
         on_member(sim, &event);
@@ -610,10 +500,7 @@ static void step(struct rsim *sim)
 
 static void run_until(struct rsim *sim, uint64_t until_us)
 {
-    while (sim->heap_count > 0 && sim->heap[0].at_us <= until_us) {
-        step(sim);
-    }
-    sim->now_us = until_us;
+    sim_run(&sim->base, (until_us - sim->base.now_us) / 1000);
 }
 
 /* ---- for the app -------------------------------------------------------- */
@@ -661,7 +548,7 @@ rsim_read(struct rsim *sim, unsigned i, ht_raft_ready_fn ready, void *arg)
 
 uint64_t rsim_now_us(const struct rsim *sim)
 {
-    return sim->now_us;
+    return sim->base.now_us;
 }
 
 bool rsim_alive(const struct rsim *sim, unsigned member)
@@ -696,7 +583,8 @@ struct rsim *rsim_new(const struct rsim_options *options)
         abort();
     }
     sim->options = *options;
-    sim->random = options->seed * 0x9e3779b97f4a7c15u + 7;
+    sim_init(&sim->base, &(struct sim_options){.seed = options->seed,
+                                               .trace = options->trace});
     if (options->app == NULL) {
         sim->own_app = rsim_list_new();
         sim->options.app = &rsim_list_app;
@@ -713,10 +601,8 @@ struct rsim *rsim_new(const struct rsim_options *options)
         m->sim = sim;
         m->number = i;
         snprintf(m->name, sizeof(m->name), "m%u@sim", i);
-        m->disk = sim_disk_new(options->seed * 31 + i);
-        m->as_disk = sim_disk_files(m->disk);
-        STAILQ_INIT(&m->log_jobs);
-        STAILQ_INIT(&m->file_jobs);
+        sim_drive_init(&m->drive, &sim->base, on_finished);
+        m->as_disk = sim_disk_files(m->drive.disk);
         rsim_start_member(sim, i);
     }
     rsim_post(sim, 1000, event);
@@ -732,12 +618,16 @@ void rsim_free(struct rsim *sim)
             down(&sim->members[i]);
         }
         rsim_check_down(&sim->members[i]);
-        sim_disk_free(sim->members[i].disk);
+        sim_drive_fini(&sim->members[i].drive);
     }
-    while (sim->heap_count > 0) {
-        free(pop(sim).data);
+    while (!RB_EMPTY(&sim->base.events)) {
+        struct rsim_event *left =
+            (struct rsim_event *)RB_ROOT(&sim->base.events);
+
+        sim_cancel(&sim->base, &left->event);
+        free(left->data);
+        free(left);
     }
-    free(sim->heap);
     rsim_check_fini(sim);
     rsim_list_free(sim->own_app);
     free(sim);
@@ -813,14 +703,14 @@ bool rsim_run(struct rsim *sim, uint64_t for_ms)
     uint64_t goal;
 
     sim->faults = true;
-    run_until(sim, sim->now_us + for_ms * 1000);
+    run_until(sim, sim->base.now_us + for_ms * 1000);
     sim->faults = false;
     rsim_heal(sim);
-    until = sim->now_us + SETTLE_US;
+    until = sim->base.now_us + SETTLE_US;
     /* Clients continue until something new was done, and then stop. */
     goal = sim->committed + 5;
-    while (sim->now_us < until && !agree(sim, goal)) {
-        run_until(sim, sim->now_us + 50000);
+    while (sim->base.now_us < until && !agree(sim, goal)) {
+        run_until(sim, sim->base.now_us + 50000);
     }
     if (!agree(sim, goal)) {
         printf("seed %" PRIu64 ": no progress after the faults (committed "
@@ -830,7 +720,7 @@ bool rsim_run(struct rsim *sim, uint64_t for_ms)
         show(sim);
         return false;
     }
-    rsim_note(sim, "settled after %" PRIu64 " events", sim->events_done);
+    sim_note(&sim->base, "settled after %" PRIu64 " events", sim->base.posted);
     return sim->options.app->settled == NULL ||
            sim->options.app->settled(sim->options.app_arg, sim);
 }
@@ -843,9 +733,9 @@ bool rsim_survives_hung_disk(struct rsim *sim)
 
     run_until(sim, 5000000); /* all are in */
     lead = leader(sim);
-    lead->hung_until_us = UINT64_MAX / 2;
+    lead->drive.hung_until_us = UINT64_MAX / 2;
     goal = sim->committed + 100;
-    run_until(sim, sim->now_us + 5000000);
+    run_until(sim, sim->base.now_us + 5000000);
     next = leader(sim);
     return next != NULL && next != lead && hts_core_applied(next->core) > goal;
 }
@@ -856,7 +746,7 @@ double rsim_time_to_replace_leader(struct rsim *sim)
     uint64_t began_us;
 
     run_until(sim, 2000000); /* all are in */
-    began_us = sim->now_us;
+    began_us = sim->base.now_us;
     lead = leader(sim);
     memset(sim->blocked[lead->number], 1, sizeof(sim->blocked[0]));
     for (uint64_t us = 0;
@@ -864,10 +754,10 @@ double rsim_time_to_replace_leader(struct rsim *sim)
          us += 1000) {
         run_until(sim, began_us + us);
     }
-    return (double)(sim->now_us - began_us) / 1000 / ELECTION_MS;
+    return (double)(sim->base.now_us - began_us) / 1000 / ELECTION_MS;
 }
 
 uint64_t rsim_signature(const struct rsim *sim)
 {
-    return sim->signature ^ sim->events_done * 31 ^ sim->now_us;
+    return sim_signature(&sim->base);
 }

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* raft_sim.h - groups of Raft members in one thread: the real core, log,
- * snapshots and jobs, on simulated time, network and disks, from one seed.
+ * snapshots and jobs, on the time and the drives of sim/, from one seed.  There
+ * are no nodes, because their links would hide most faults of the network;
+ * test_store.c has them.
  *
  * Messages are lost, delayed, doubled and reordered.  Members lose contact in
  * one or both directions, stand still, crash and come back; then their disks

@@ -19,14 +19,11 @@ count_failed(uint64_t from, uint64_t count, bool (*run)(uint64_t, bool))
     uint64_t failed = 0;
 
     for (uint64_t seed = from; seed < from + count; seed++) {
-        struct sim_replay *replay = sim_replay_new(seed);
-
         if (!run(seed, false)) {
             failed++;
             printf("not ok seed %" PRIu64 "\n", seed);
             fflush(stdout);
         }
-        sim_replay_free(replay);
     }
     return failed;
 }

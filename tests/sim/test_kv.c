@@ -1,14 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* test_kv.c - the store on Raft groups under faults, from seeds.
  *
- *   test_kv                   what `make test` runs
- *   test_kv FROM COUNT        that many seeds; prints `N passed, N failed`
- *   test_kv --trace SEED      one, with what happens
+ * For its arguments, see sim_main().
  */
 #include "tests/lib/check.h"
 
 #include "tests/sim/kv_app.h"
 #include "tests/sim/kv_linear.h"
+#include "tests/sim/sim.h"
 
 #define FAULTS_MS 20000
 
@@ -97,23 +96,11 @@ static void test_the_checker_refuses(void **state)
     CHECK(!linear_check(never, 1));
 }
 
-static int run_range(uint64_t from, uint64_t count)
+static void sum_up(void)
 {
-    uint64_t failed = 0;
-
-    for (uint64_t seed = from; seed < from + count; seed++) {
-        if (!run_seed(seed, false)) {
-            failed++;
-            printf("not ok seed %llu\n", (unsigned long long)seed);
-            fflush(stdout);
-        }
-    }
     printf("%llu answered, %llu sent again, %llu locked\n",
            (unsigned long long)total.answered, (unsigned long long)total.again,
            (unsigned long long)total.locked);
-    printf("%llu passed, %llu failed\n", (unsigned long long)(count - failed),
-           (unsigned long long)failed);
-    return failed != 0;
 }
 
 int main(int argc, char **argv)
@@ -124,12 +111,8 @@ int main(int argc, char **argv)
         cmocka_unit_test(test_seeds),
     };
 
-    if (argc == 3 && strcmp(argv[1], "--trace") == 0) {
-        return run_seed(strtoull(argv[2], NULL, 10), true) ? 0 : 1;
-    }
-    if (argc == 3) {
-        return run_range(strtoull(argv[1], NULL, 10),
-                         strtoull(argv[2], NULL, 10));
+    if (sim_has_seeds(argc)) {
+        return sim_main(argv, run_seed, sum_up);
     }
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

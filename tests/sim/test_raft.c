@@ -1,13 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* test_raft.c - Raft groups under faults, from seeds.
  *
- *   test_raft                   what `make test` runs
- *   test_raft FROM COUNT        that many seeds; prints `N passed, N failed`
- *   test_raft --trace SEED      one, with what happens
+ * For its arguments, see sim_main().
  */
 #include "tests/lib/check.h"
 
 #include "tests/sim/raft_sim.h"
+#include "tests/sim/sim.h"
 
 #define FAULTS_MS 20000
 
@@ -76,20 +75,9 @@ static void test_same_seed_same_run(void **state)
     CHECK(first != second);
 }
 
-static int run_range(uint64_t from, uint64_t count)
+static bool run_one(uint64_t seed, bool trace)
 {
-    uint64_t failed = 0;
-
-    for (uint64_t seed = from; seed < from + count; seed++) {
-        if (!run_seed(seed, false, NULL)) {
-            failed++;
-            printf("not ok seed %llu\n", (unsigned long long)seed);
-            fflush(stdout);
-        }
-    }
-    printf("%llu passed, %llu failed\n", (unsigned long long)(count - failed),
-           (unsigned long long)failed);
-    return failed != 0;
+    return run_seed(seed, trace, NULL);
 }
 
 int main(int argc, char **argv)
@@ -101,12 +89,8 @@ int main(int argc, char **argv)
         cmocka_unit_test(test_same_seed_same_run),
     };
 
-    if (argc == 3 && strcmp(argv[1], "--trace") == 0) {
-        return run_seed(strtoull(argv[2], NULL, 10), true, NULL) ? 0 : 1;
-    }
-    if (argc == 3) {
-        return run_range(strtoull(argv[1], NULL, 10),
-                         strtoull(argv[2], NULL, 10));
+    if (sim_has_seeds(argc)) {
+        return sim_main(argv, run_one, NULL);
     }
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -5,7 +5,7 @@
  *                              same seed gives the same run
  *   test_sim FROM COUNT        that many seeds; prints `N passed, N failed`
  *   test_sim --trace SEED      one, with every event
- *   test_sim --cuts SEED       the same, with cuts only
+ * --cuts SEED is like --trace, with cuts only.
  */
 #include "tests/lib/check.h"
 
@@ -142,21 +142,10 @@ static void test_same_seed_same_run(void **state)
     CHECK(first != second);
 }
 
-static int run_range(uint64_t from, uint64_t count)
+static bool run_one(uint64_t seed, bool trace)
 {
-    uint64_t failed = 0;
-
-    for (uint64_t seed = from; seed < from + count; seed++) {
-        if (!run_seed(seed, false, NULL) ||
-            (seed % 10 == 0 && !run_cuts(seed, false))) {
-            failed++;
-            printf("not ok seed %llu\n", (unsigned long long)seed);
-            fflush(stdout);
-        }
-    }
-    printf("%llu passed, %llu failed\n", (unsigned long long)(count - failed),
-           (unsigned long long)failed);
-    return failed != 0;
+    return run_seed(seed, trace, NULL) &&
+           (seed % 10 != 0 || run_cuts(seed, trace));
 }
 
 int main(int argc, char **argv)
@@ -167,15 +156,11 @@ int main(int argc, char **argv)
         cmocka_unit_test(test_same_seed_same_run),
     };
 
-    if (argc == 3 && strcmp(argv[1], "--trace") == 0) {
-        return run_seed(strtoull(argv[2], NULL, 10), true, NULL) ? 0 : 1;
-    }
     if (argc == 3 && strcmp(argv[1], "--cuts") == 0) {
         return run_cuts(strtoull(argv[2], NULL, 10), true) ? 0 : 1;
     }
-    if (argc == 3) {
-        return run_range(strtoull(argv[1], NULL, 10),
-                         strtoull(argv[2], NULL, 10));
+    if (sim_has_seeds(argc)) {
+        return sim_main(argv, run_one, NULL);
     }
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
