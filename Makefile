@@ -171,6 +171,10 @@ auction: setup ## a game of entities on three nodes, and its address
 	$(Q)$(MAKE) --no-print-directory -j$$(nproc) all
 	$(Q)examples/auction/run --build $(BUILD)
 
+jobs: setup ## a job runner on three nodes: one is killed, one drained, and no job is lost
+	$(Q)$(MAKE) --no-print-directory -j$$(nproc) all
+	$(Q)examples/jobs/run --build $(BUILD) --run "$(RUN)"
+
 docs: $(BUILD)/tests/cli/test_manual ## write the lists of settings: the manual, config/hardtack.conf
 	$(Q)WRITE=1 $<
 
@@ -326,7 +330,7 @@ $(EX_TESTS:=.o): private ROOT =
 $(EX_TESTS): $(BUILD)/%: $(BUILD)/%.o $$(call folder_protos,$$(dir $$*)) $(TEST_A)
 	$(Q)$(CC) $(SAN) $(LDFLAGS) -o $@ $(filter %.o,$^) $(TEST_A) $(RAFT_LIBS) $(LIBS)
 
-$(filter $(BUILD)/examples/kv/%,$(EX_BINS)): $(RAFT_A)
+$(filter $(BUILD)/examples/kv/% $(BUILD)/examples/jobs/%,$(EX_BINS)): $(RAFT_A)
 $(filter $(BUILD)/examples/cart/%,$(EX_BINS)): $(ENTITY_A) $(RAFT_A)
 
 $(BUILD)/examples/rust-peer/call_rust: $(BUILD)/examples/calculator/calculator.pb-c.o
@@ -404,5 +408,5 @@ $(BUILD)/%.o: %.c | $(PB_ALL) $(RAFT_LIB) $(ADDON_ROOT)/.made
 	$(Q)mkdir -p $(@D) && $(CC) $(BASE) $(WARN) -I$(BUILD)/$(dir $*) -c $< -o $@
 
 -include $(shell find $(BUILD) -name '*.d' 2>/dev/null)
-.PHONY: all docs tests test chat auction demo demo-kv check setup asan tsan fuzz cuts sick stacks soak interop debian13 arm64 bench format lint symbols installed install deb image clean help
+.PHONY: all docs tests test chat auction jobs demo demo-kv check setup asan tsan fuzz cuts sick stacks soak interop debian13 arm64 bench format lint symbols installed install deb image clean help
 .SECONDARY:

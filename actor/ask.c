@@ -51,6 +51,9 @@ static ht_err plan(struct asking *a)
         hti_call_timeout(e->node, e->dest->timeout_ms, e->dest->all ? 90 : 100);
     e->deadline_ns = hti_deadline(e->node, ms);
     a->by_courier = (struct hti_how){.take = give_courier, .arg = e};
+    a->by_courier.whom = e->dest->group != NULL  ? e->dest->group
+                         : e->dest->name != NULL ? e->dest->name
+                                                 : "other actors";
     a->how = &a->by_courier;
     a->timeout_ms = HT_INFINITE; /* the courier answers at the deadline */
     return ms != 0 ? HT_OK : HT_ETIMEDOUT;

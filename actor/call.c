@@ -257,8 +257,10 @@ ht_err hti_call_wait(ht_node *node,
     if (ret_reply == NULL) {
         return HT_EINVAL;
     }
-    *ret_reply =
-        (ht_reply){.err = hti_wait_init(&wait, node, ""), .reason = ""};
+    *ret_reply = (ht_reply){
+        .err = hti_wait_init(&wait, node,
+                             how != NULL && how->whom != NULL ? how->whom : ""),
+        .reason = ""};
     if (ret_reply->err != HT_OK) {
         return ret_reply->err;
     }

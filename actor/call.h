@@ -81,6 +81,7 @@ uint32_t hti_call_timeout(ht_node *node, uint32_t timeout_ms, unsigned percent);
 
 /* How a call differs from a plain one.  Its timeout is taken as it is. */
 struct hti_how {
+    const char *whom; /* the callee for operators, if the view has none */
     /* Gets the call instead of a mailbox; on HT_OK it sees to the answer.  If
      * it is NULL, the call is sent for somebody else, with the fields below. */
     ht_err (*take)(const struct hti_msg_call *call, void *arg);

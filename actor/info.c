@@ -135,7 +135,7 @@ void ht_node_log_v(ht_node *node,
 
 struct row {
     struct hti_rt_stats stats;
-    uint64_t mailbox_messages, mailbox_bytes, groups;
+    uint64_t mailbox_messages, mailbox_bytes, groups, stacks;
 };
 
 #define AT(field) offsetof(struct row, field), NULL
@@ -167,6 +167,8 @@ static const ht_metric table[] = {
      AT(stats.timers)},
     {"hardtack_groups", "Process groups that have members.", HT_GAUGE,
      AT(groups)},
+    {"hardtack_stacks", "Stacks for callbacks that wait, in use or free.",
+     HT_GAUGE, AT(stacks)},
     {"hardtack_jobs_refused_total",
      "Jobs refused by a full queue of the blocking pool.", HT_COUNTER,
      AT(stats.jobs_refused)},
@@ -194,7 +196,7 @@ static void count_group(const char *scope,
 static void read_metrics(ht_metric_rows *rows, void *arg)
 {
     ht_node *node = arg;
-    struct row row = {0};
+    struct row row = {.stacks = atomic_load(&node->fibers)};
 
     hti_rt_stats(node, &row.stats);
     for (uint32_t i = 1; i <= slots(node); i++) {

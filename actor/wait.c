@@ -297,13 +297,17 @@ struct copy {
     ht_ref callee;
 };
 
-static void copy_call(const struct hti_view *call, struct copy *copy)
+static void
+copy_call(const struct hti_view *call, const char *whom, struct copy *copy)
 {
+    ht_bytes name =
+        whom[0] != '\0' ? (ht_bytes){whom, strlen(whom)} : call->to_name;
+
     copy->callee = (ht_ref){call->node, call->to};
     hti_utf8_copy_printable(copy->what, sizeof(copy->what), call->variant.data,
                             call->variant.len);
-    hti_utf8_copy_printable(copy->name, sizeof(copy->name), call->to_name.data,
-                            call->to_name.len);
+    hti_utf8_copy_printable(copy->name, sizeof(copy->name), name.data,
+                            name.len);
 }
 
 /* False: it does not wait. */
@@ -321,7 +325,7 @@ static bool copy_wait(const ht_actor *a, struct copy *ret_copy)
         *ret_copy = (struct copy){.kind = wait->kind};
         strncat(ret_copy->what, wait->what, sizeof(ret_copy->what) - 1);
         if (wait->call != NULL) {
-            copy_call(wait->call, ret_copy);
+            copy_call(wait->call, wait->what, ret_copy);
         }
     }
     hti_spin_unlock(&in->lock);

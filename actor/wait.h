@@ -29,7 +29,8 @@ enum hti_wait_kind {
 
 struct hti_wait {
     ht_actor *actor; /* NULL: a thread waits */
-    /* For operators; borrowed.  call may be set after hti_wait_init(). */
+    /* For operators; borrowed.  call may be set after hti_wait_init(); then
+     * what is "", or names the callee. */
     const char *what;
     const struct hti_view *call;
 

@@ -133,9 +133,9 @@ class Cluster:
 
     # ---- commands
 
-    def popen(self, *args, **kwargs):
+    def popen(self, *args, program=None, **kwargs):
         # Ctrl-C is for the demo alone, which then ends them.
-        return subprocess.Popen([*self.program, *args], cwd=self.dir, text=True,
+        return subprocess.Popen([*(program or self.program), *args], cwd=self.dir, text=True,
                                 env=self.env, stdin=subprocess.DEVNULL,
                                 preexec_fn=os.setpgrp, **kwargs)
 
@@ -169,15 +169,18 @@ class Cluster:
 
     def start(self, name, *args):
         """Start a node, at the port that it had before."""
+        self.launch(name, lambda port, ready_fd: [
+            *self.program, "start", *(() if "--config" in args else ("--no-config",)),
+            "--name", name, "--hostname", "demo",
+            "--cookie-file", "cookie", "--socket", name + ".sock",
+            "--port", port, "--ready-fd", ready_fd, "--redial-max", "200ms", *args])
+
+    def launch(self, name, command):
+        """The same for any program: command(port, ready_fd) is its command line."""
         read, write = os.pipe()
         with open(os.path.join(self.dir, name + ".log"), "ab") as log:
-            process = self.popen(
-                "start", *(() if "--config" in args else ("--no-config",)),
-                "--name", name, "--hostname", "demo",
-                "--cookie-file", "cookie", "--socket", name + ".sock",
-                "--port", str(self.ports.get(name, "any")), "--ready-fd",
-                str(write), "--redial-max", "200ms", *args, pass_fds=[write],
-                stdout=log, stderr=log)
+            process = self.popen(program=command(str(self.ports.get(name, "any")), str(write)),
+                                 pass_fds=[write], stdout=log, stderr=log)
         os.close(write)
         self.processes[name] = process
         with open(read, "rb") as ready:

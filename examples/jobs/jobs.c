@@ -1,0 +1,194 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* jobs - a job runner on as many nodes as run it, any of which may die.
+ *
+ *   jobs jobs.conf &
+ *   hardtack kv put jobs/todo/first 27
+ *   hardtack kv get jobs/done/first
+ *
+ *   the store --> dispatcher --> foremen --> workers
+ *   the queue     one in all     its pool    a pool on each node
+ *
+ * A job leaves the queue in the transaction that writes its result.  So it may
+ * be begun twice, but it is never lost, and has one result. */
+#include <hardtack.h>
+#include <hardtack/kv.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define QUEUE    "jobs/todo/"
+#define DONE     "jobs/done/"
+#define GIVEN_UP "jobs/dead/"
+#define AT_ONCE  16 /* jobs in the whole cluster */
+
+/* ---- a worker does a job ------------------------------------------------ */
+
+/* Counts the steps from a number to 1 by Collatz's rule, slowly.  From 0 that
+ * never ends, so it also shows what a deadline is for. */
+static ht_err work(ht_actor *self, const ht_msg *msg, ht_call call)
+{
+    ht_bytes job = ht_msg_args(msg);
+    unsigned long long n, steps = 0;
+    char text[300], *rest;
+
+    snprintf(text, sizeof(text), "%.*s", (int)job.len, (const char *)job.data);
+    n = strtoull(text, &rest, 10);
+    if (rest == text || *rest != '\0' || n > UINT32_MAX)
+        return HT_EARGS;
+    for (; n != 1; steps++) {
+        if (ht_sleep(self, 2) != HT_OK || ht_call_left_ms(self, call) == 0)
+            return HT_OK; /* nobody will get the answer */
+        n = n % 2 == 0 ? n / 2 : 3 * n + 1;
+    }
+    snprintf(text, sizeof(text), "%llu steps, on %s", steps,
+             ht_node_name(ht_actor_node(self)));
+    ht_reply_ok(self, call, text, strlen(text));
+    return HT_OK;
+}
+
+static const ht_behavior worker = {.handle = work};
+static ht_pool_spec workers = {.worker = {.behavior = &worker, .waits = true},
+                               .workers_max = AT_ONCE,
+                               .group = "workers"};
+
+/* ---- a foreman sees a job through --------------------------------------- */
+
+/* Replaces a job by its result, unless the job has changed or is gone. */
+static ht_err
+finish(ht_node *node, const char *key, uint64_t revision, const ht_reply *reply)
+{
+    const char *why = ht_strerror(reply->err);
+    ht_kv_txn txn = HT_KV_TXN_INIT;
+    char result[1025];
+
+    snprintf(result, sizeof(result), "%s%s", reply->err ? GIVEN_UP : DONE,
+             key + strlen(QUEUE));
+    ht_kv_txn_if(&txn, key, revision);
+    ht_kv_txn_del(&txn, key);
+    if (reply->err)
+        ht_kv_txn_put(&txn, result, why, strlen(why), NULL);
+    else
+        ht_kv_txn_put(&txn, result, reply->data, reply->len, NULL);
+    return ht_kv_commit(node, NULL, &txn, NULL);
+}
+
+/* A job that is wrong, or too slow in its third try, is given up.  Any other
+ * error is not the job's fault, and leaves it in the queue. */
+static ht_err attempt(ht_node *node, const char *key)
+{
+    static const ht_dest any_worker = {.group = "workers",
+                                       .tries = 3,
+                                       .try_ms = 2000,
+                                       .timeout_ms = HT_INFINITE,
+                                       .retry = HT_RETRY_LOST};
+    ht_kv_value job;
+    ht_reply reply;
+    ht_err err = ht_kv_get(node, NULL, key, false, &job);
+
+    if (err)
+        return err == HT_ENOENT ? HT_OK : err;
+    err = ht_ask_wait(node, &any_worker, "Run", job.data, job.len, &reply);
+    if (!err || err == HT_EARGS || err == HT_ETIMEDOUT || err == HT_EEXPIRED)
+        err = finish(node, key, job.revision, &reply);
+    ht_reply_fini(&reply);
+    ht_kv_value_fini(&job);
+    return err;
+}
+
+static ht_err see_through(ht_actor *self, const ht_msg *msg, ht_call call)
+{
+    const char *key = ht_msg_args(msg).data;
+    ht_err err = HT_OK;
+
+    (void)call;
+    while (!err && attempt(ht_actor_node(self), key) != HT_OK)
+        err = ht_sleep(self, 500);
+    return err;
+}
+
+static const ht_behavior foreman = {.handle = see_through};
+static ht_pool_spec foremen = {.worker = {.behavior = &foreman, .waits = true},
+                               .workers = AT_ONCE};
+
+/* ---- the dispatcher reads the queue ------------------------------------- */
+
+/* First come the jobs that are in the queue, then the new ones.  While the
+ * foremen have too many, this waits, and the rest stays in the store. */
+static void on_job(ht_actor *self, const ht_kv_event *job, void *node)
+{
+    ht_err err;
+
+    if (job->kind != HT_KV_PUT)
+        return;
+    do
+        err = ht_cast_name(node, NULL, "foremen", "Job", job->key,
+                           strlen(job->key) + 1);
+    while (err == HT_EBUSY && ht_sleep(self, 100) == HT_OK);
+    if (err)
+        ht_kill(node, ht_self(self)); /* the next one reads all again */
+}
+
+static ht_err begin(ht_actor *self, void *node)
+{
+    const ht_actor_spec pool = {.name = "foremen",
+                                .behavior = &ht_pool,
+                                .arg = &foremen,
+                                .link = true,
+                                .local_only = true};
+    const ht_kv_watch_spec queue = {
+        .prefix = QUEUE, .on_event = on_job, .arg = node};
+    ht_err err = ht_spawn(node, &pool, NULL);
+
+    return err ? err : ht_kv_watch_start(self, &queue, NULL);
+}
+
+static void end(ht_actor *self, const ht_exit *why)
+{
+    ht_node *node = ht_actor_node(self);
+
+    ht_stop(node, ht_whereis(node, "foremen"), why->text);
+}
+
+static const ht_behavior dispatcher = {.init = begin, .terminate = end};
+
+/* ---- each node ---------------------------------------------------------- */
+
+static ht_err start(ht_node *node, const ht_config_file *file, void **ret_part)
+{
+    const ht_actor_spec pool = {
+        .name = "workers", .behavior = &ht_pool, .arg = &workers};
+    const ht_actor_spec once = {.name = "dispatcher",
+                                .behavior = &dispatcher,
+                                .arg = node,
+                                .waits = true};
+    ht_err err = ht_global_start(node, &(ht_global_config){.lease_ms = 3000});
+
+    (void)file;
+    *ret_part = node;
+    if (!err)
+        err = ht_spawn(node, &pool, NULL);
+    return err ? err : ht_singleton_start(node, &once);
+}
+
+/* After SIGTERM the workers get no new jobs, and finish those that they have.
+ */
+static void drain(void **node)
+{
+    ht_singleton_stop(*node, "dispatcher");
+}
+
+static const ht_part jobs = {.name = "jobs", .start = start, .drain = drain};
+static const ht_part *const parts[] = {&ht_kv_part, &jobs, NULL};
+
+int main(int argc, char **argv)
+{
+    ht_config_file *file = NULL;
+    ht_err err = ht_config_load(argc > 1 ? argv[1] : "jobs.conf", parts, &file);
+
+    if (!err)
+        err = ht_run(file);
+    if (err)
+        fprintf(stderr, "jobs: %s\n", ht_start_error());
+    ht_config_free(file);
+    return err != HT_OK;
+}
