@@ -175,7 +175,8 @@ void hti_rt_snapshot(ht_node *node,
     const struct hti_dir_group *group;
 
     pthread_mutex_lock(&dir->lock);
-    for (actor = dir->actors; actor != NULL; actor = actor->hh.next) {
+    for (actor = ops->actor != NULL ? dir->actors : NULL; actor != NULL;
+         actor = actor->hh.next) {
         if (actor->advertised) {
             snapshot_actor(actor, ops, arg);
         }

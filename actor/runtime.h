@@ -557,7 +557,8 @@ uint64_t hti_rt_name_on(ht_node *node, uint64_t peer, ht_bytes name);
 
 /* Call actor() for each advertised actor, name() for each of its names, group()
  * for each group with such members, and done() at the end.  The directory lock
- * is held throughout, so no change is announced in between. */
+ * is held throughout, so no change is announced in between.  Without actor(),
+ * there are only groups. */
 struct hti_snapshot_ops {
     void (*actor)(void *arg, uint64_t pid, const char *name);
     void (*name)(void *arg, const struct hti_told_name *name);

@@ -23,3 +23,11 @@ bool hti_is_node_name(const char *text)
            hti_is_node_part(text, (size_t)(at - text)) &&
            hti_is_node_part(at + 1, strlen(at + 1));
 }
+
+/* A host may have that name: erlang:4697. */
+bool hti_is_erlang_address(const char *address)
+{
+    return strncmp(address, HTI_ERLANG_PREFIX, strlen(HTI_ERLANG_PREFIX)) ==
+               0 &&
+           strchr(address, '@') != NULL;
+}

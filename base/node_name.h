@@ -15,4 +15,8 @@ bool hti_is_node_part(const char *text, size_t len);
 #define HTI_NODE_NAME_BYTES_MAX 255
 bool hti_is_node_name(const char *text);
 
+/* The address of an Erlang node is erlang:NAME@HOST, and may end in :PORT. */
+#define HTI_ERLANG_PREFIX "erlang:"
+bool hti_is_erlang_address(const char *address);
+
 #endif /* HTI_BASE_NODE_NAME_H */

@@ -355,6 +355,7 @@ static bool applies(const struct hti_rule *rule,
         return rule->peer != NULL && matches_name(rule->peer, who->name);
     case HTI_ROLE:
     case HTI_RACTOR:
+    case HTI_ERLANG:
         return rule->role != NULL && strcmp(rule->role, who->name) == 0;
     case HTI_CLIENT:
         break;
@@ -378,6 +379,7 @@ static bool may_by_default(const struct hti_principal *who,
     case HTI_CERTIFIED:
         return verb != HTI_ADMIN && (verb != HTI_STOP || !is_own(target));
     case HTI_RACTOR:
+    case HTI_ERLANG:
         return verb != HTI_ADMIN && !is_own(target) &&
                strcmp(target->text, "ref") != 0;
     case HTI_ROLE:
@@ -425,9 +427,9 @@ uint32_t hti_policy_peer(const struct hti_policy *policy,
     if (word != 0) {
         return word;
     }
-    return who->kind <= HTI_CERTIFIED ? HTI_MAY_ALL
-           : who->kind == HTI_RACTOR  ? HTI_MAY_RACTOR
-                                      : 0;
+    return who->kind <= HTI_CERTIFIED                           ? HTI_MAY_ALL
+           : who->kind == HTI_RACTOR || who->kind == HTI_ERLANG ? HTI_MAY_RACTOR
+                                                                : 0;
 }
 
 uint32_t hti_policy_senders(const struct hti_policy *policy,

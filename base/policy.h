@@ -8,6 +8,7 @@
  *   certified      all                 all              not ours   no
  *   role, client   nothing             nothing          nothing    no
  *   ractor         named, not ours     not ours         named      no
+ *   erlang         the same, and it may send to actors whose pid it was given
  *
  * "Ours" are Hardtack's own actors and groups.  If there are rules for a
  * principal, they replace its defaults.
@@ -37,6 +38,7 @@ enum hti_principal_kind {
     HTI_CERTIFIED, /* a member whose certificate names it */
     HTI_ROLE,      /* a node that proved a role's cookie */
     HTI_RACTOR,    /* a ractor_cluster node; its role is "ractor" */
+    HTI_ERLANG,    /* an Erlang node; its role is "erlang" */
     HTI_CLIENT,    /* a gateway's client */
 };
 

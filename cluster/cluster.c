@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "cluster/internal.h"
+#include "cluster/erlang.h"
 
 #define OUTBOX_MAX  (8u * 1024 * 1024)
 #define CALLS_MAX   65536u
@@ -125,6 +125,9 @@ ht_err hti_cluster_new(ht_node *node,
     if (err == HT_OK && config->connection_string != NULL) {
         err = hti_cluster_set_connection_string(c, config->connection_string);
     }
+    if (err == HT_OK && hti_keyring_erlang_count(c->keys) > 0) {
+        err = hti_erl_cluster_start(c);
+    }
     if (err != HT_OK) {
         hti_cluster_free(c);
         return err;
@@ -169,6 +172,7 @@ void hti_cluster_free(struct hti_cluster *c)
     }
     assert(TAILQ_EMPTY(&c->links));
     hti_cluster_stop(c);
+    hti_erl_cluster_free(c->erl);
     hti_peers_fini(c);
     hti_slots_fini(&c->slots);
     hti_keyring_unref(c->keys);
@@ -267,7 +271,7 @@ static void pin(struct hti_cluster *c, const struct hti_target *target)
 {
     struct hti_peer *peer;
 
-    if (target->name == NULL || target->any_peer) {
+    if (target->name == NULL || target->any_peer || target->erlang) {
         return;
     }
     peer = hti_peer_get(c, target->name, true);
@@ -278,10 +282,11 @@ static void pin(struct hti_cluster *c, const struct hti_target *target)
 }
 
 static ht_err connect_locked(struct hti_cluster *c,
-                             const struct hti_target *target,
+                             struct hti_target *target,
                              bool once,
                              struct hti_waiter *waiter)
 {
+    char name[HTI_NAME_BUF];
     struct hti_dial *dial;
     struct hti_link *link;
     ht_err err;
@@ -291,6 +296,10 @@ static ht_err connect_locked(struct hti_cluster *c,
     }
     if (target->address == NULL) {
         return HT_EINVAL;
+    }
+    if (hti_is_erlang_address(target->address) &&
+        (err = hti_erl_target(c, target, name)) != HT_OK) {
+        return err;
     }
     dial = hti_dial_find(c, target);
     if (dial == NULL) {
@@ -325,6 +334,7 @@ hti_cluster_connect(struct hti_cluster *c,
                     void (*on_result)(void *arg, ht_err err, const char *text),
                     void *arg)
 {
+    struct hti_target completed = *target;
     struct hti_waiter *waiter = NULL;
     ht_err err;
 
@@ -338,7 +348,7 @@ hti_cluster_connect(struct hti_cluster *c,
         waiter->deadline_ms = UINT64_MAX;
     }
     pthread_mutex_lock(&c->lock);
-    err = connect_locked(c, target, once, waiter);
+    err = connect_locked(c, &completed, once, waiter);
     hti_cluster_unlock(c);
     if (err != HT_OK) {
         free(waiter);

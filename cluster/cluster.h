@@ -24,6 +24,7 @@
 #include <sys/uio.h>
 
 #include "actor/runtime.h"
+#include "base/node_name.h"
 #include "session/session.h"
 
 struct hti_cluster;
@@ -43,6 +44,9 @@ struct hti_target {
     const char *server_name;
     const char *host; /* the name that stands for the address; NULL: none */
     bool admin;       /* unix: authenticate by peer credentials */
+    /* The cluster sets these, for an address with HTI_ERLANG_PREFIX and those
+     * that it stands for.  asks_port: it has no port. */
+    bool erlang, asks_port;
 };
 
 /* The addresses that one address stands for: those of a host name, or the lines
@@ -107,6 +111,8 @@ struct hti_cluster_config {
     uint32_t frame_max, message_max;
     ht_encryption encryption; /* for peers that other peers told us of */
     bool any_peer;
+    /* For Erlang nodes, if keys has a cookie for them: none or tls. */
+    ht_encryption erlang_encryption;
     uint64_t lacks; /* capabilities that tests take from it */
 };
 
@@ -215,6 +221,7 @@ struct hti_link_params {
     const char *address; /* the peer's, for logs */
     enum hti_session_mode mode;
     bool any_peer;
+    bool erlang;                    /* it speaks Erlang's protocol */
     struct hti_keyring *keys;       /* NULL: the cluster's present ones */
     const struct hti_keys *tls_key; /* one of keys */
     const uint8_t *exporter;        /* HTI_EXPORTER_BYTES long, or NULL */

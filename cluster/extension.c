@@ -9,7 +9,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "cluster/internal.h"
+#include "cluster/erlang.h"
 
 /* Sets a proto2 scalar; a default value is not encoded. */
 #define PUT(m, field, value)                                                   \
@@ -53,6 +53,19 @@ signal_ractor(struct hti_cluster *c, uint64_t node, const struct hti_signal *s)
     return err;
 }
 
+static ht_err
+signal_erlang(struct hti_cluster *c, uint64_t node, const struct hti_signal *s)
+{
+    struct hti_route route;
+    ht_err err = hti_slots_route(&c->slots, node, &route);
+
+    if (err == HT_OK) {
+        err = route.erlang ? hti_erl_signal(route.link, s) : HT_ENOCONN;
+        hti_outbox_leave(route.outbox);
+    }
+    return err;
+}
+
 ht_err
 hti_extension_signal(void *arg, uint64_t node, const struct hti_signal *s)
 {
@@ -61,14 +74,14 @@ hti_extension_signal(void *arg, uint64_t node, const struct hti_signal *s)
     Hardtack__Wire__Signal m = HARDTACK__WIRE__SIGNAL__INIT;
     struct hti_cluster *c = arg;
     struct hti_frame *frame;
-    bool hardtack;
-    ht_err err = hti_slots_state(&c->slots, node, &hardtack);
+    struct hti_route route;
+    ht_err err = hti_slots_state(&c->slots, node, &route);
 
     if (err != HT_OK) {
         return err;
     }
-    if (!hardtack) {
-        return signal_ractor(c, node, s);
+    if (!route.hardtack) {
+        return (route.erlang ? signal_erlang : signal_ractor)(c, node, s);
     }
     PUT(&m, kind, (uint32_t)s->kind);
     PUT(&m, from, s->from);
@@ -110,6 +123,22 @@ void hti_extension_duplicate(struct hti_cluster *c,
 
 /* ---- in ----------------------------------------------------------------- */
 
+void hti_link_signalled(struct hti_link *link, const struct hti_signal *signal)
+{
+    char what[40];
+
+    if (hti_rt_signal(link->cluster->node, link->handle, &link->rights,
+                      signal) == HT_EDENIED) {
+        snprintf(what, sizeof what, "actor %llu",
+                 (unsigned long long)signal->to);
+        hti_link_denied(link,
+                        signal->kind == HTI_SIGNAL_MONITOR ? "monitor"
+                        : signal->kind == HTI_SIGNAL_LINK  ? "link"
+                                                           : "stop",
+                        what);
+    }
+}
+
 static void on_signal(struct hti_link *link, const Hardtack__Wire__Signal *m)
 {
     struct hti_signal signal = {.kind = (enum hti_signal_kind)m->kind,
@@ -117,7 +146,7 @@ static void on_signal(struct hti_link *link, const Hardtack__Wire__Signal *m)
                                 .to = m->to,
                                 .id = m->id,
                                 .demand = m->demand};
-    char text[HTI_TEXT_BYTES_MAX + 1] = "", what[40];
+    char text[HTI_TEXT_BYTES_MAX + 1] = "";
 
     signal.why.text = text;
     if (m->why != NULL) {
@@ -129,15 +158,7 @@ static void on_signal(struct hti_link *link, const Hardtack__Wire__Signal *m)
                    len < HTI_TEXT_BYTES_MAX ? len : HTI_TEXT_BYTES_MAX);
         }
     }
-    if (hti_rt_signal(link->cluster->node, link->handle, &link->rights,
-                      &signal) == HT_EDENIED) {
-        snprintf(what, sizeof what, "actor %llu", (unsigned long long)m->to);
-        hti_link_denied(link,
-                        signal.kind == HTI_SIGNAL_MONITOR ? "monitor"
-                        : signal.kind == HTI_SIGNAL_LINK  ? "link"
-                                                          : "stop",
-                        what);
-    }
+    hti_link_signalled(link, &signal);
 }
 
 static void on_duplicate(struct hti_link *link,

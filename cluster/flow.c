@@ -31,7 +31,7 @@ struct hti_full {
 
 /* ---- mailboxes here ----------------------------------------------------- */
 
-static struct hti_link *link_to(struct hti_cluster *c, uint64_t node)
+struct hti_link *hti_link_to(struct hti_cluster *c, uint64_t node)
 {
     const struct hti_node_slot *slot;
     struct hti_link *link = NULL;
@@ -68,7 +68,7 @@ static void tell(struct hti_link *link, uint64_t pid, bool full)
 
 void hti_flow_full(void *arg, uint64_t node, uint64_t pid)
 {
-    struct hti_link *link = link_to(arg, node);
+    struct hti_link *link = hti_link_to(arg, node);
 
     if (link != NULL) {
         tell(link, pid, true);
@@ -82,7 +82,15 @@ static uint64_t above_max(const struct hti_link *link)
 {
     uint64_t max = link->cluster->config.outbox_bytes_max;
 
-    return hti_has_flow(link) ? 8 * max : max;
+    return hti_has_flow(link) || link->erl != NULL ? 8 * max : max;
+}
+
+/* An Erlang node is always read: otherwise each of its processes that sends to
+ * this node would be suspended, those of its kernel too.  At the bound, full
+ * mailboxes refuse its messages. */
+_Atomic uint64_t *hti_flow_above_erlang(struct hti_link *link)
+{
+    return atomic_load(&link->above) <= above_max(link) ? &link->above : NULL;
 }
 
 bool hti_carrier_may_read(struct hti_carrier *carrier)
@@ -90,7 +98,7 @@ bool hti_carrier_may_read(struct hti_carrier *carrier)
     struct hti_link *link = carrier->link;
     uint64_t max = above_max(link);
 
-    if (atomic_load(&link->above) <= max) {
+    if (atomic_load(&link->above) <= max || link->erl != NULL) {
         return true;
     }
     /* Set it before the second look: either that sees that the mailboxes have
@@ -113,7 +121,7 @@ static uint64_t subtract(_Atomic uint64_t *from, uint64_t bytes)
 
 void hti_flow_writable(void *arg, uint64_t node, uint64_t pid, uint64_t bytes)
 {
-    struct hti_link *link = link_to(arg, node);
+    struct hti_link *link = hti_link_to(arg, node);
     struct hti_carrier *carrier;
 
     if (link == NULL) {

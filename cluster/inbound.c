@@ -54,8 +54,9 @@ static ht_ref sender_of(const struct hti_link *link, uint64_t from)
 }
 
 /* Logs a refused message: its target, by name or pid, and its method. */
-static void
-dropped(struct hti_link *link, const struct hti_view *view, ht_err err)
+void hti_inbound_dropped(struct hti_link *link,
+                         const struct hti_view *view,
+                         ht_err err)
 {
     char what[300];
 
@@ -80,7 +81,7 @@ static void cast_refused(void *arg, const struct hti_view *view, ht_err err)
     struct hti_link *link = arg;
 
     hti_tally_count(link->cluster, link->via, HTI_CAST_ENDED, 1);
-    dropped(link, view, err);
+    hti_inbound_dropped(link, view, err);
 }
 
 /* They must ascend.  With one actor named many times, a peer could make it work
@@ -167,7 +168,7 @@ static void on_call(struct hti_link *link,
     err = hti_rt_deliver_call(link->cluster->node, &origin, &link->rights,
                               &view, timeout_of(m));
     if (err != HT_OK) {
-        dropped(link, &view, err);
+        hti_inbound_dropped(link, &view, err);
         ops->reply(link->cluster, &origin, err, "", NULL, 0);
     }
 }

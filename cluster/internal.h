@@ -105,7 +105,8 @@ struct hti_peer {
     /* configured, or seen as a Hardtack node: pinned */
     bool hardtack;
     bool member; /* seen with the cluster's cookie: no role may take the name */
-    uint64_t lost_ms; /* when its last link ended; 0: never */
+    uint64_t lost_ms;  /* when its last link ended; 0: never */
+    uint64_t replaced; /* the incarnation before the present one; 0: none */
     struct hti_evidence seen[HTI_EVIDENCE_MAX];
     unsigned seen_count;
     UT_hash_handle hh;
@@ -174,7 +175,8 @@ struct hti_link {
     /* Set when it is made. */
     struct hti_cluster *cluster;
     struct hti_outbox *outbox;
-    void *home; /* the loop of its carriers */
+    struct hti_erl_link *erl; /* NULL: the peer is no Erlang node */
+    void *home;               /* the loop of its carriers */
     uint64_t order;
     uint64_t connection_id; /* ours, if this node initiated the link */
     /* Grows with a stronger connection: in the loop, with both locks. */
@@ -285,6 +287,7 @@ struct hti_cluster {
     struct hti_identity identity;
     uint8_t hash_key[16]; /* of group hashes */
     uint64_t started_ns;
+    struct hti_erl_cluster *erl; /* NULL: there is no Erlang cookie */
 
     pthread_mutex_t mirror_lock;
     struct hti_link_list mirrored;
@@ -434,6 +437,10 @@ void hti_link_event(struct hti_link *link,
                     const char *text);
 /* Logs and counts something from the peer that was not done. */
 void hti_link_dropped(struct hti_link *link, const char *what);
+/* How its peer was authenticated, for people. */
+const char *hti_link_auth(const struct hti_link *link);
+/* Nothing of ours keeps it from being ready.  Call it with link->lock. */
+void hti_link_synced(struct hti_link *link);
 extern const struct hti_session_ops hti_link_session_ops;
 /* Call enter first in each function that the loop calls, and done last, which
  * returns the error, if any.  After an error the connection must be closed. */
@@ -535,12 +542,17 @@ enum hti_verdict
 hti_verdict_on_name(void *arg, const struct hti_hello *peer, ht_err *ret_why);
 ht_err hti_verdict_check_peer(void *arg, const struct hti_hello *peer);
 ht_err hti_verdict_check_challenge(void *arg, uint32_t challenge, bool issued);
+bool hti_verdict_is_connected(void *arg, const char *name);
 ht_err hti_verdict_on_open(void *arg, const struct hti_hello *peer);
 /* Removes the link from the tables: afterwards no push succeeds and nothing is
  * delivered.  Idempotent. */
 void hti_link_detach(struct hti_link *link, ht_err err, const char *text);
 
 /* router.c */
+/* Calls up to this size have more room in the outbox than casts.  Replies up to
+ * this size are sent even if it is full, because somebody waits for them; the
+ * limit on calls bounds their number. */
+#define HTI_SMALL_BYTES 4096
 extern const struct hti_remote_ops hti_cluster_remote_ops;
 uint64_t hti_pair(uint64_t from, uint64_t to);
 /* Pushes a frame to a node, by its handle; takes ownership of frame. */
@@ -562,6 +574,8 @@ void hti_flow_inbound(struct hti_link *link,
                       const Hardtack__Wire__Mailbox *m,
                       bool full);
 void hti_flow_forget(struct hti_link *link);
+/* A reference to the node's link; NULL: it has none. */
+struct hti_link *hti_link_to(struct hti_cluster *c, uint64_t node);
 void hti_flow_full(void *arg, uint64_t node, uint64_t pid);
 void hti_flow_writable(void *arg, uint64_t node, uint64_t pid, uint64_t bytes);
 /* Where messages above the limits of mailboxes are counted; NULL: they are
@@ -570,6 +584,9 @@ static inline _Atomic uint64_t *hti_flow_above(struct hti_link *link)
 {
     return !link->hardtack || hti_has_flow(link) ? &link->above : NULL;
 }
+
+/* The same for an Erlang node. */
+_Atomic uint64_t *hti_flow_above_erlang(struct hti_link *link);
 
 /* tally.c */
 void hti_tally_count(void *arg,
@@ -583,11 +600,16 @@ void hti_tally_close(const struct hti_link *link);
 ht_err hti_tally_show_metrics(ht_node *node);
 
 /* inbound.c */
+/* Counts and logs a message that was refused. */
+void hti_inbound_dropped(struct hti_link *link,
+                         const struct hti_view *view,
+                         ht_err err);
 void hti_inbound_message(void *arg,
                          const struct hti_envelope *envelope,
                          struct hti_buf *owner);
 
 /* mirror.c */
+struct hti_announcer hti_link_announcer(const struct hti_link *link);
 void hti_mirror_sync(struct hti_link *link); /* with link->lock */
 void hti_mirror_remove(struct hti_link *link);
 void hti_mirror_inbound(struct hti_link *link,
@@ -633,6 +655,8 @@ void hti_leave_inbound(struct hti_link *link, const Hardtack__Wire__Leave *m);
 /* extension.c */
 /* The length of text, cut to max bytes at a character boundary. */
 size_t hti_text_len(const char *text, size_t max);
+/* Gives the peer's signal to the runtime, and logs a refusal. */
+void hti_link_signalled(struct hti_link *link, const struct hti_signal *signal);
 void hti_extension_inbound(void *arg, const Hardtack__Wire__Extension *m);
 /* Tells a Hardtack node that its connection of that id lost the election to the
  * link that leads to it. */
@@ -643,6 +667,10 @@ ht_err
 hti_extension_signal(void *arg, uint64_t node, const struct hti_signal *signal);
 
 /* topology.c */
+/* Adds a target that a peer told us of, with the cluster's lock.  NULL: there
+ * is no room. */
+struct hti_dial *hti_topology_dial(struct hti_cluster *c,
+                                   const struct hti_target *target);
 void hti_topology_ask(struct hti_link *link);
 void hti_topology_answer(struct hti_link *link);
 void hti_topology_learn(struct hti_link *link,

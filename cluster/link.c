@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "cluster/internal.h"
+#include "cluster/erlang.h"
 
 /* ---- references --------------------------------------------------------- */
 
@@ -25,6 +25,7 @@ struct hti_link *hti_link_unref(struct hti_link *link)
         assert(link->session == NULL);
         hti_mirror_forget(link);
         hti_flow_forget(link);
+        hti_erl_link_free(link->erl);
         hti_outbox_unref(link->outbox);
         pthread_mutex_destroy(&link->lock);
         pthread_mutex_destroy(&link->gate);
@@ -265,6 +266,20 @@ static void check_ready(struct hti_link *link)
     c->io->tick_at(c->io_arg, link->since_ms);
 }
 
+void hti_link_synced(struct hti_link *link)
+{
+    hti_session_synced(link->session);
+    check_ready(link);
+}
+
+const char *hti_link_auth(const struct hti_link *link)
+{
+    return link->admin         ? "admin"
+           : link->hardtack    ? "hardtack"
+           : link->erl != NULL ? "erlang"
+                               : "ractor";
+}
+
 /* ---- session ops -------------------------------------------------------- */
 
 static void on_send(void *arg, const void *frame, size_t len)
@@ -278,11 +293,13 @@ static void on_send(void *arg, const void *frame, size_t len)
         link->failed = link->failed == HT_OK ? err : link->failed;
         return;
     }
-    if (link->outlives) {
+    if (link->outlives || link->erl != NULL) {
         err = hti_link_write_first(link, frame, len);
         link->failed = link->failed == HT_OK ? err : link->failed;
         /* With each ping and each answer to one, so that little is kept. */
-        hti_link_acknowledge(link, false);
+        if (link->outlives) {
+            hti_link_acknowledge(link, false);
+        }
         return;
     }
     assert(len >= HTI_FRAME_HEAD);
@@ -389,6 +406,8 @@ const struct hti_session_ops hti_link_session_ops = {
     .on_message = hti_inbound_message,
     .on_control = on_control,
     .on_extension = hti_extension_inbound,
+    .is_connected = hti_verdict_is_connected,
+    .on_erlang = hti_erl_inbound,
     .on_rtt = on_rtt,
     .health = on_asked_health,
     .on_health = on_health,
@@ -425,6 +444,9 @@ static struct hti_link *link_new(struct hti_cluster *c,
     link->payload_max = HTI_HANDSHAKE_BYTES_MAX;
     if (params->address != NULL) {
         snprintf(link->address, sizeof link->address, "%s", params->address);
+    }
+    if (params->erlang && (link->erl = hti_erl_link_new()) == NULL) {
+        return hti_link_unref(link);
     }
     return link;
 }
@@ -501,6 +523,7 @@ static ht_err session_new(struct hti_link *link,
         .mode = params->mode,
         .tls_key = params->tls_key,
         .any_peer = params->any_peer,
+        .erlang = params->erlang,
         .expected_name = expected_name[0] != '\0' ? expected_name : NULL,
         .connection_id = link->connection_id,
         .ping_seed = hti_cluster_random(c),
@@ -623,8 +646,7 @@ ht_err hti_link_done(struct hti_link *link, ht_err err)
     if (err == HT_OK && link->sync_due) {
         link->sync_due = false;
         hti_mirror_sync(link);
-        hti_session_synced(link->session);
-        check_ready(link);
+        hti_link_synced(link);
     }
     if (err == HT_OK) {
         err = link->failed;

@@ -14,7 +14,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "cluster/internal.h"
+#include "cluster/erlang.h"
 
 /* A control frame ends after about this many bytes of entries, or at the peer's
  * limit. */
@@ -168,6 +168,9 @@ void hti_mirror_grouped(void *arg,
     if (!is_mute(c)) {
         broadcast(c, hti_frame_group(joined, scope, group, &pid, &name, 1),
                   is_told_member, &member);
+    }
+    if (c->erl != NULL) {
+        hti_erl_pg_changed(c, joined, scope, group, pid);
     }
 }
 
@@ -327,6 +330,9 @@ void hti_mirror_leave_groups(struct hti_cluster *c)
     struct hti_link *link;
     uint64_t order = 0;
 
+    if (c->erl != NULL) {
+        hti_erl_pg_leave(c);
+    }
     while ((link = next_untold(c, order)) != NULL) {
         struct sync *s = sync_new(link, true);
 
@@ -345,7 +351,8 @@ void hti_mirror_remove(struct hti_link *link)
 
     pthread_mutex_lock(&c->mirror_lock);
     if (link->mirrored) {
-        TAILQ_REMOVE(&c->mirrored, link, mirror_entry);
+        TAILQ_REMOVE(link->erl != NULL ? &c->erl->links : &c->mirrored, link,
+                     mirror_entry);
         link->mirrored = false;
     }
     pthread_mutex_unlock(&c->mirror_lock);
@@ -483,20 +490,21 @@ static bool name_of(const ProtobufCBinaryData *data, char buf[HTI_NAME_BUF])
     return true;
 }
 
-static struct hti_announcer announcer(const struct hti_link *link)
+struct hti_announcer hti_link_announcer(const struct hti_link *link)
 {
     return (struct hti_announcer){
         .node = link->handle,
         .name = link->name,
         .in_zone = link->in_zone,
         .limited = (atomic_load(&link->rights.word) & HTI_MAY_ALL) == 0,
-        .memberships_max =
-            link->hardtack ? HTI_MEMBERSHIPS_MAX : HTI_RACTOR_ACTORS_MAX};
+        .memberships_max = link->hardtack || link->erl != NULL
+                               ? HTI_MEMBERSHIPS_MAX
+                               : HTI_RACTOR_ACTORS_MAX};
 }
 
 void hti_mirror_names(struct hti_link *link, const Hardtack__Wire__Names *m)
 {
-    const struct hti_announcer by = announcer(link);
+    const struct hti_announcer by = hti_link_announcer(link);
     ht_err err = HT_OK;
 
     for (size_t i = 0; i < m->n_actors && err == HT_OK; i++) {
@@ -516,7 +524,7 @@ static void on_members(struct hti_link *link,
                        bool joined,
                        const Hardtack__Wire__PgMembers *m)
 {
-    const struct hti_announcer by = announcer(link);
+    const struct hti_announcer by = hti_link_announcer(link);
     ht_node *node = link->cluster->node;
     char scope[HTI_NAME_BUF], group[HTI_NAME_BUF];
     ht_err err = HT_ENOMEM;

@@ -300,6 +300,12 @@ void hti_outbox_fragment(struct hti_outbox *outbox,
     outbox->queues.unfinished_max = unfinished_max;
 }
 
+void hti_outbox_fragment_erlang(struct hti_outbox *outbox)
+{
+    hti_outbox_fragment(outbox, HTI_FRAGMENT_BYTES, UINT64_MAX);
+    outbox->queues.erlang = true;
+}
+
 /* Ends the frame's growth, so that its length can be read. */
 static void finish_names(struct hti_outbox *outbox, struct hti_frame *frame)
 {

@@ -87,6 +87,8 @@ void hti_outbox_return(struct hti_outbox *outbox, struct hti_frame *frame);
 void hti_outbox_fragment(struct hti_outbox *outbox,
                          uint64_t whole_max,
                          uint64_t unfinished_max);
+/* The same, as Erlang's fragments. */
+void hti_outbox_fragment_erlang(struct hti_outbox *outbox);
 /* Call it before the loop waits.  True: the next push calls on_busy, or one
  * does so now.  False: there is a frame to pop after all. */
 bool hti_outbox_sleep(struct hti_outbox *outbox);

@@ -70,10 +70,7 @@ static void fill_link(struct hti_cluster *c,
                  : link->is_ready  ? "ready"
                                    : "syncing";
     ret->encryption = mode_words(link->mode);
-    ret->auth = !open            ? ""
-                : link->admin    ? "admin"
-                : link->hardtack ? "hardtack"
-                                 : "ractor";
+    ret->auth = open ? hti_link_auth(link) : "";
     ret->last_error = "";
     ret->initiated = link->initiated;
     ret->hidden = open && link->hidden;

@@ -73,7 +73,7 @@ hti_peer_get(struct hti_cluster *c, const char *name, bool hardtack)
  * time, and ractor nodes, whose handles end with the session. */
 void hti_peer_forget(struct hti_cluster *c, struct hti_peer *peer)
 {
-    if (TAILQ_EMPTY(&peer->links) && !peer->hardtack) {
+    if (TAILQ_EMPTY(&peer->links) && !peer->hardtack && peer->slot == NULL) {
         peer_remove(c, peer);
     }
 }

@@ -4,6 +4,8 @@
 #include <assert.h>
 #include <string.h>
 
+#include "proto/erlang.h"
+
 /* The numbers, from 1, of large frames that are sent in part.  A receiver takes
  * 16 at once. */
 #define PIECES UINT32_C(0xfffe)
@@ -318,7 +320,8 @@ static void slice_piece(struct hti_queues *queues,
                         struct hti_slice *ret)
 {
     struct hti_frame *frame = queue->head;
-    size_t total = frame->len - HTI_FRAME_HEAD;
+    size_t body_at = queues->erlang ? HTI_ERL_BODY_AT : HTI_FRAME_HEAD;
+    size_t total = frame->len - body_at;
     size_t left = total - queue->offset;
     size_t len = left < HTI_FRAGMENT_BYTES ? left : HTI_FRAGMENT_BYTES;
     bool begins = queue->piece == 0;
@@ -329,8 +332,12 @@ static void slice_piece(struct hti_queues *queues,
         queues->unfinished += total;
     }
     ret->head_len =
-        hti_fragment_head(ret->head, queue->piece, begins ? total : 0, len);
-    ret->data = hti_frame_payload(frame) + queue->offset;
+        queues->erlang
+            ? hti_erl_fragment_head(ret->head, begins, queue->piece,
+                                    (left - 1) / HTI_FRAGMENT_BYTES + 1, len)
+            : hti_fragment_head(ret->head, queue->piece, begins ? total : 0,
+                                len);
+    ret->data = frame->bytes + body_at + queue->offset;
     ret->len = len;
     ret->frame = frame;
     ret->is_last = len == left;

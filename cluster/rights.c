@@ -13,7 +13,8 @@ static const char *kind_words(const struct hti_principal *who)
     static const char *const words[] = {
         [HTI_ADMINISTRATOR] = "admin", [HTI_MEMBER] = "member",
         [HTI_CERTIFIED] = "certified", [HTI_ROLE] = "role",
-        [HTI_RACTOR] = "ractor",       [HTI_CLIENT] = "client",
+        [HTI_RACTOR] = "ractor",       [HTI_ERLANG] = "erlang",
+        [HTI_CLIENT] = "client",
     };
 
     return words[who->kind];
@@ -40,6 +41,9 @@ void hti_link_set_rights(struct hti_link *link, const struct hti_hello *peer)
 
     if (link->admin) {
         who.kind = HTI_ADMINISTRATOR;
+    } else if (link->erl != NULL) {
+        memcpy(link->proved, "erlang", sizeof "erlang");
+        who.kind = HTI_ERLANG;
     } else if (!link->hardtack) {
         memcpy(link->proved, "ractor", sizeof "ractor");
         who.kind = HTI_RACTOR;

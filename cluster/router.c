@@ -7,12 +7,8 @@
 #include <string.h>
 
 #include "base/bytes.h"
-#include "cluster/internal.h"
+#include "cluster/erlang.h"
 
-/* Calls up to this size have more room in the outbox than casts.  Replies up to
- * this size are sent even if it is full, because somebody waits for them; the
- * limit on calls bounds their number. */
-#define SMALL_BYTES 4096
 /* The keys, lengths, sender and trace of a cast take less than this. */
 #define CAST_HEAD_BYTES 96
 
@@ -122,7 +118,8 @@ static inline ht_err fill(const struct hti_route *route,
         }
         return HT_OK;
     }
-    return view->to_name.data != NULL ? HT_EUNSUPPORTED : HT_OK;
+    return view->to_name.data != NULL && !route->erlang ? HT_EUNSUPPORTED
+                                                        : HT_OK;
 }
 
 static ht_err push_cast(const struct hti_route *route,
@@ -139,7 +136,11 @@ static ht_err push_cast(const struct hti_route *route,
         count(&route->link->pace_refused, 1);
         return HT_EBUSY;
     }
-    frame = hti_frame_cast(cast, pair);
+    if (!route->erlang) {
+        frame = hti_frame_cast(cast, pair);
+    } else if ((err = hti_erl_cast(route->link, view, &frame)) != HT_OK) {
+        return err;
+    }
     if (paced != NULL && frame != NULL) {
         frame->is_paced = true;
         len = frame->len;
@@ -250,17 +251,21 @@ static ht_err push_call(const struct hti_route *route,
                         uint32_t timeout_ms)
 {
     struct hti_wire_call call = {.tag = tag};
+    enum hti_room room =
+        view->args.len <= HTI_SMALL_BYTES ? HTI_ROOM_CALL : HTI_ROOM_CAST;
     ht_err err = fill(route, view, &call.m);
 
     if (err != HT_OK) {
         return err;
     }
     call.demand = route->hardtack ? view->demand : 0;
+    if (route->erlang) {
+        return hti_erl_call(route->link, view, tag, room);
+    }
     call.has_timeout = timeout_ms != HT_INFINITE;
     call.timeout_ms = call.has_timeout ? timeout_ms : 0;
-    return push_to(
-        route, view, hti_frame_call(&call, hti_pair(view->from, view->to)),
-        view->args.len <= SMALL_BYTES ? HTI_ROOM_CALL : HTI_ROOM_CAST);
+    return push_to(route, view,
+                   hti_frame_call(&call, hti_pair(view->from, view->to)), room);
 }
 
 static ht_err on_call(void *arg,
@@ -339,9 +344,14 @@ static ht_err push_reply(struct hti_link *link,
                          size_t len)
 {
     struct hti_wire_reply reply = {.to = origin->to, .tag = origin->tag};
-    enum hti_room room =
-        err != HT_OK || len <= SMALL_BYTES ? HTI_ROOM_URGENT : HTI_ROOM_CAST;
+    enum hti_room room = err != HT_OK || len <= HTI_SMALL_BYTES
+                             ? HTI_ROOM_URGENT
+                             : HTI_ROOM_CAST;
 
+    if (link->erl != NULL) {
+        hti_erl_reply(origin, err, reason, (ht_bytes){data, len});
+        return HT_OK;
+    }
     if (err != HT_OK && !link->hardtack) {
         return HT_OK;
     }

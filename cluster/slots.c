@@ -17,6 +17,10 @@ ht_err hti_slots_init(struct hti_slots *slots)
 
 void hti_slots_fini(struct hti_slots *slots)
 {
+    for (struct hti_node_slot *slot = slots->by_instance; slot != NULL;
+         slot = slot->hh.next) {
+        free(slot->erlang_name);
+    }
     HASH_CLEAR(hh, slots->by_instance);
     for (size_t i = 0; i < HTI_SLOTS_MAX / HTI_SLOTS_CHUNK; i++) {
         free(atomic_load_explicit(&slots->chunks[i], memory_order_relaxed));
@@ -127,6 +131,8 @@ void hti_slots_retire(struct hti_slots *slots, struct hti_node_slot *slot)
         HASH_DEL(slots->by_instance, slot);
         memset(&slot->hh, 0, sizeof slot->hh);
         slot->has_instance = false;
+        free(slot->erlang_name);
+        slot->erlang_name = NULL;
     }
     slot->peer = NULL;
     hti_spin_lock(&slot->lock);
@@ -170,6 +176,17 @@ struct hti_node_slot *hti_slots_find_or_take(struct hti_slots *slots,
         slot = hti_slots_take(slots, instance);
     }
     return slot;
+}
+
+bool hti_slots_name(struct hti_node_slot *slot,
+                    const char *name,
+                    uint32_t creation)
+{
+    if (slot->erlang_name == NULL) {
+        slot->erlang_name = strdup(name);
+        slot->incarnation = creation;
+    }
+    return slot->erlang_name != NULL;
 }
 
 void hti_slots_meet(struct hti_slots *slots,
@@ -279,7 +296,7 @@ hti_slots_route(struct hti_slots *slots, uint64_t handle, struct hti_route *ret)
 }
 
 ht_err
-hti_slots_state(struct hti_slots *slots, uint64_t handle, bool *ret_hardtack)
+hti_slots_state(struct hti_slots *slots, uint64_t handle, struct hti_route *ret)
 {
     struct hti_node_slot *slot = slot_at(slots, handle);
     ht_err err;
@@ -289,8 +306,8 @@ hti_slots_state(struct hti_slots *slots, uint64_t handle, bool *ret_hardtack)
     }
     hti_spin_lock(&slot->lock);
     err = state_locked(slot, handle);
-    if (err == HT_OK && ret_hardtack != NULL) {
-        *ret_hardtack = slot->route.hardtack;
+    if (err == HT_OK && ret != NULL) {
+        *ret = slot->route;
     }
     hti_spin_unlock(&slot->lock);
     return err;

@@ -37,7 +37,7 @@ struct hti_route {
     struct hti_outbox *outbox; /* keeps a reference */
     struct hti_link *link;     /* valid while in the outbox */
     uint64_t payload_max;
-    bool hardtack;
+    bool hardtack, erlang;
     bool has_full; /* the mailboxes of some actors there are full: flow.c */
 };
 
@@ -61,9 +61,10 @@ struct hti_node_slot {
 
     /* Under the cluster's lock. */
     uint32_t index;
-    bool has_instance; /* a Hardtack node, and in the table by instance */
+    bool has_instance; /* no ractor node, and in the table by instance */
     uint8_t instance[HTI_INSTANCE_LEN];
     uint64_t incarnation;
+    char *erlang_name;     /* NULL: not known to be an Erlang node */
     struct hti_peer *peer; /* NULL: not met yet */
     struct hti_link *link; /* where the route leads; NULL: none */
     uint64_t left_at;      /* when one side has left the other, as a number of
@@ -112,6 +113,10 @@ struct hti_node_slot *hti_slots_find(struct hti_slots *slots,
  * the table is full, or without memory. */
 struct hti_node_slot *hti_slots_find_or_take(struct hti_slots *slots,
                                              const uint8_t *instance);
+/* It is that life of an Erlang node.  False without memory. */
+bool hti_slots_name(struct hti_node_slot *slot,
+                    const char *name,
+                    uint32_t creation);
 /* The incarnation has connected: binds the slot to its peer. */
 void hti_slots_meet(struct hti_slots *slots,
                     struct hti_node_slot *slot,
@@ -132,9 +137,10 @@ void hti_slots_clear_route(struct hti_node_slot *slot,
 HT_MUSTUSE ht_err hti_slots_route(struct hti_slots *slots,
                                   uint64_t handle,
                                   struct hti_route *ret);
-/* Results as above; ret_hardtack may be NULL. */
-ht_err
-hti_slots_state(struct hti_slots *slots, uint64_t handle, bool *ret_hardtack);
+/* Results as above.  ret may be NULL; do not use its pointers. */
+ht_err hti_slots_state(struct hti_slots *slots,
+                       uint64_t handle,
+                       struct hti_route *ret);
 
 /* A new link begins with no casts taken.  Returns its hti_view.via. */
 uint32_t hti_slots_count_anew(struct hti_node_slot *slot);

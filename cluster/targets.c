@@ -157,7 +157,8 @@ bool hti_target_is_alike(const struct hti_target *a, const struct hti_target *b)
     return same_text(a->name, b->name) &&
            same_text(a->server_name, b->server_name) &&
            a->encryption == b->encryption && a->any_peer == b->any_peer &&
-           a->admin == b->admin;
+           a->admin == b->admin && a->erlang == b->erlang &&
+           a->asks_port == b->asks_port;
 }
 
 /* A target with another address or policy is a different one, and gets its own
@@ -199,7 +200,8 @@ const char *hti_dial_peer_name(const struct hti_dial *dial)
  * a node with a role's cookie, which we never dial with. */
 bool hti_dial_allows(const struct hti_dial *dial, const struct hti_link *link)
 {
-    if (link->has_role || (!link->hardtack && !dial->target.any_peer)) {
+    if (link->has_role || (link->erl != NULL) != dial->target.erlang ||
+        (!link->hardtack && link->erl == NULL && !dial->target.any_peer)) {
         return false;
     }
     switch (dial->target.encryption) {

@@ -296,6 +296,20 @@ static bool make_room(struct hti_cluster *c)
     return false;
 }
 
+struct hti_dial *hti_topology_dial(struct hti_cluster *c,
+                                   const struct hti_target *target)
+{
+    struct hti_dial *dial;
+
+    if (c->stopping || !make_room(c) ||
+        hti_dial_new(c, target, &dial) != HT_OK) {
+        return NULL;
+    }
+    dial->transitive = true;
+    c->transitive_count++;
+    return dial;
+}
+
 /* Adds a node that a peer told us of.  A node that is connected by a link that
  * it made itself is added too: that link may be half-dead, and the node may
  * have forgotten us.  So is a node that has left: only a handshake shows
@@ -322,13 +336,10 @@ static bool learn(struct hti_cluster *c,
         knows(*known, 'b', both(name, connection_string, buf))) {
         return true;
     }
-    if (c->stopping || !make_room(c) || !know(known, 'n', name) ||
-        !know(known, 'a', connection_string) ||
-        hti_dial_new(c, &target, &dial) != HT_OK) {
+    if (!know(known, 'n', name) || !know(known, 'a', connection_string) ||
+        (dial = hti_topology_dial(c, &target)) == NULL) {
         return false;
     }
-    dial->transitive = true;
-    c->transitive_count++;
     link = hti_dial_find_link(c, dial);
     if (link != NULL) {
         hti_dial_met(c, dial, link);

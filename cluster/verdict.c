@@ -5,11 +5,15 @@
  * If there are several connections to one incarnation of a node, an election
  * decides (election.h).  A newer incarnation replaces an older one at once, and
  * an older one is refused, so that two nodes with the same name do not replace
- * each other for ever. */
+ * each other for ever.
+ *
+ * Erlang has rules of its own.  Of two dials that cross, that of the greater
+ * name goes on.  A later connection replaces an earlier one once it is proved,
+ * because creations have no order. */
 #include <stdio.h>
 #include <string.h>
 
-#include "cluster/internal.h"
+#include "cluster/erlang.h"
 
 /* The most connections to one node that are open at once. */
 #define CANDIDATES_MAX 16
@@ -75,7 +79,7 @@ enum comparison {
     NEWER_INCARNATION,
     OLDER_INCARNATION,
     HARDTACK_OVER_RACTOR, /* a Hardtack node, whose name a ractor node bears */
-    RACTOR_OVER_HARDTACK, /* a ractor node, and the name is a Hardtack node's */
+    RACTOR_OVER_HARDTACK, /* no Hardtack node, and another kind has the name */
 };
 
 /* Compares the newcomer with the incarnation that is connected. */
@@ -86,7 +90,10 @@ static enum comparison compare_incarnations(const struct hti_peer *peer,
     const struct hti_node_slot *slot = peer->slot;
 
     if (!hello->hardtack) {
-        return is_hardtack_name(peer) ? RACTOR_OVER_HARDTACK : SAME_INCARNATION;
+        return is_hardtack_name(peer) ||
+                       (link != NULL && (link->erl != NULL) != hello->erlang)
+                   ? RACTOR_OVER_HARDTACK
+                   : SAME_INCARNATION;
     }
     if (link != NULL && !link->hardtack) {
         return HARDTACK_OVER_RACTOR;
@@ -128,6 +135,28 @@ static bool outlives(const struct hti_cluster *c, const struct hti_hello *hello)
     return (hello->capabilities & ~c->identity.lacks & HTI_CAP_STREAM) != 0;
 }
 
+/* Our own dial is left to the peer to refuse, since its name is not proved. */
+static enum hti_verdict on_erlang_name(struct hti_cluster *c, const char *name)
+{
+    const struct hti_link *own;
+
+    TAILQ_FOREACH (own, &c->links, entry) {
+        if (own->erl != NULL && own->dial != NULL && !own->was_attached &&
+            strcmp(hti_dial_peer_name(own->dial), name) == 0) {
+            return strcmp(name, c->name) > 0 ? HTI_VERDICT_OK_SIMULTANEOUS
+                                             : HTI_VERDICT_NOT_OK;
+        }
+    }
+    return HTI_VERDICT_OK;
+}
+
+bool hti_verdict_is_connected(void *arg, const char *name)
+{
+    const struct hti_link *link = arg;
+
+    return hti_cluster_remote_ops.find_node(link->cluster, name) != 0;
+}
+
 enum hti_verdict
 hti_verdict_on_name(void *arg, const struct hti_hello *hello, ht_err *ret_why)
 {
@@ -143,6 +172,9 @@ hti_verdict_on_name(void *arg, const struct hti_hello *hello, ht_err *ret_why)
     if (c->stopping || (c->leaving && (hello->flags & HTI_HELLO_HIDDEN) == 0)) {
         *ret_why = HT_ECLOSED;
         verdict = HTI_VERDICT_NOT_OK;
+    } else if (hello->erlang) {
+        *ret_why = HT_EDUPLICATE;
+        verdict = on_erlang_name(c, hello->name);
     } else if (peer != NULL && !TAILQ_EMPTY(&peer->links)) {
         switch (compare_incarnations(peer, hello)) {
         case NEWER_INCARNATION:
@@ -206,8 +238,8 @@ static bool is_superfluous(struct hti_cluster *c,
     bool proved = hello->hardtack && link->mode != HTI_MODE_NONE;
     const struct hti_link *other;
 
-    if (!link->initiated || link->dial == NULL || peer == NULL ||
-        (!proved && link->dial->source == NULL) ||
+    if (!link->initiated || link->dial == NULL || hello->erlang ||
+        peer == NULL || (!proved && link->dial->source == NULL) ||
         (hello->hardtack &&
          (peer->slot == NULL || memcmp(peer->slot->instance, hello->instance,
                                        HTI_INSTANCE_BYTES) != 0))) {
@@ -335,8 +367,21 @@ static ht_err judge(struct hti_cluster *c,
     case SAME_INCARNATION:
         break;
     }
+    if (hello->erlang) {
+        r->candidates[0].survives = false; /* there is one link at most */
+        return r->links[0]->order <= link->order ? HT_OK : HT_EDUPLICATE;
+    }
     hti_elect(c->name, peer->name, r->candidates, r->count);
     return r->candidates[r->count - 1].survives ? HT_OK : HT_EDUPLICATE;
+}
+
+static void retire_slot(struct hti_cluster *c, struct hti_peer *peer)
+{
+    if (peer->slot != NULL) {
+        peer->replaced = peer->slot->incarnation;
+        hti_slots_retire(&c->slots, peer->slot);
+        peer->slot = NULL;
+    }
 }
 
 static ht_err take_slot(struct hti_cluster *c,
@@ -346,7 +391,8 @@ static ht_err take_slot(struct hti_cluster *c,
 {
     struct hti_node_slot *slot;
 
-    if (!hello->hardtack) {
+    if (!hello->hardtack && !hello->erlang) {
+        retire_slot(c, peer); /* an Erlang node may have had the name */
         slot = hti_slots_take(&c->slots, NULL);
         if (slot == NULL) {
             return HT_EBUSY;
@@ -367,8 +413,12 @@ static ht_err take_slot(struct hti_cluster *c,
     if ((slot->peer != NULL && slot->peer != peer) || slot->link != NULL) {
         return HT_EDENIED;
     }
-    if (peer->slot != NULL && peer->slot != slot) {
-        hti_slots_retire(&c->slots, peer->slot);
+    if (hello->erlang &&
+        !hti_slots_name(slot, hello->name, (uint32_t)hello->incarnation)) {
+        return HT_ENOMEM;
+    }
+    if (peer->slot != slot) {
+        retire_slot(c, peer);
     }
     hti_slots_meet(&c->slots, slot, peer, hello->incarnation);
     peer->slot = slot;
@@ -403,7 +453,9 @@ static ht_err attach(struct hti_cluster *c,
                      struct hti_link *link,
                      const struct hti_hello *hello)
 {
-    struct hti_route route = {.link = link, .hardtack = hello->hardtack};
+    struct hti_route route = {
+        .link = link, .hardtack = hello->hardtack, .erlang = hello->erlang};
+    bool is_back = peer->replaced != 0 && peer->replaced == hello->incarnation;
     struct hti_node_slot *slot;
     ht_err err = take_slot(c, peer, hello, &slot);
 
@@ -433,6 +485,10 @@ static ht_err attach(struct hti_cluster *c,
     if (link->hardtack && !link->hidden) {
         peer->hardtack = true;
     }
+    if (hello->erlang) {
+        hti_erl_attach(link, hello);
+        link->erl->has_namesake = is_back;
+    }
     route.outbox = hti_outbox_ref(link->outbox);
     route.payload_max = link->payload_max;
     hti_slots_set_route(slot, link, &route);
@@ -443,7 +499,7 @@ static ht_err attach(struct hti_cluster *c,
         link->ack_bytes = HTI_ACK_BYTES_MIN;
     }
     link->attached = true;
-    link->sync_due = true;
+    link->sync_due = !hello->erlang;
     hti_dials_attached(c, link);
     return HT_OK;
 }
@@ -505,9 +561,9 @@ static ht_err open_round(struct hti_cluster *c,
         }
         return err;
     }
-    *ret_why = compared == NEWER_INCARNATION      ? HT_ENODEDOWN
-               : compared == HARDTACK_OVER_RACTOR ? HT_EDENIED
-                                                  : HT_EDUPLICATE;
+    *ret_why = compared == NEWER_INCARNATION || hello->erlang ? HT_ENODEDOWN
+               : compared == HARDTACK_OVER_RACTOR             ? HT_EDENIED
+                                                              : HT_EDUPLICATE;
     err = judge(c, peer, link, hello, &r);
     for (size_t i = 0; err == HT_OK && i < r.count - 1; i++) {
         if (!r.candidates[i].survives) {
@@ -526,11 +582,6 @@ static ht_err open_round(struct hti_cluster *c,
     return err;
 }
 
-static const char *auth_words(const struct hti_link *link)
-{
-    return link->admin ? "admin" : link->hardtack ? "hardtack" : "ractor";
-}
-
 /* Command-line clients connect and leave often, so log them at debug level. */
 static ht_log_level log_level(const struct hti_link *link)
 {
@@ -541,9 +592,16 @@ static void log_up(struct hti_link *link)
 {
     hti_log(hti_rt_log(link->cluster->node), log_level(link), "HT-NODE-UP",
             "name=\"%s\" address=\"%s\" auth=%s initiated=%s incarnation=%llu",
-            link->name, link->address, auth_words(link),
+            link->name, link->address, hti_link_auth(link),
             link->initiated ? "yes" : "no",
             (unsigned long long)link->incarnation);
+    if (link->erl != NULL && link->erl->has_namesake) {
+        hti_log(hti_rt_log(link->cluster->node), HT_LOG_WARN,
+                "HT-ERLANG-NAMESAKE",
+                "name=\"%s\" text=\"two nodes have this name, and replace each "
+                "other\"",
+                link->name);
+    }
 }
 
 ht_err hti_verdict_on_open(void *arg, const struct hti_hello *hello)
@@ -575,6 +633,10 @@ ht_err hti_verdict_on_open(void *arg, const struct hti_hello *hello)
     hti_link_set_rights(link, hello);
     log_up(link);
     hti_link_event(link, HT_NODE_AUTHENTICATED, HT_OK, "");
+    if (hello->erlang) {
+        hti_erl_pg_open(link);
+        hti_erl_ask_nodes(link);
+    }
     hti_cluster_company(c, &company);
     return HT_OK;
 }
@@ -595,7 +657,8 @@ static void leave_tables(struct hti_cluster *c,
     if (slot != NULL) {
         hti_slots_clear_route(slot, link);
         slot->link_generation = link->generation + 1;
-        if ((!link->hardtack || link->hidden) && slot->link == NULL) {
+        if (link->erl == NULL && (!link->hardtack || link->hidden) &&
+            slot->link == NULL) {
             if (peer->slot == slot) {
                 peer->slot = NULL;
             }

@@ -18,7 +18,7 @@ void hti_access_free(struct hti_access *access)
     }
 }
 
-/* "ractor" is the role of all ractor nodes. */
+/* All ractor nodes have the role "ractor", and all Erlang nodes "erlang". */
 static bool is_role(const struct hti_access *access, const char *name)
 {
     for (size_t i = 0; i < access->count; i++) {
@@ -27,7 +27,7 @@ static bool is_role(const struct hti_access *access, const char *name)
         }
     }
     return name[0] != '\0' && strlen(name) <= HTI_ROLE_BYTES_MAX &&
-           strcmp(name, "ractor") != 0;
+           strcmp(name, "ractor") != 0 && strcmp(name, "erlang") != 0;
 }
 
 static ht_err add_role(struct hti_access *access, const ht_role *role)
@@ -38,7 +38,7 @@ static ht_err add_role(struct hti_access *access, const ht_role *role)
         return hti_start_fail(
             HT_ECONFIG,
             "role \"%s\": expected a name of at most %d bytes "
-            "that is there once, and is not \"ractor\"",
+            "that is there once, and is not \"ractor\" or \"erlang\"",
             role->name != NULL ? role->name : "", HTI_ROLE_BYTES_MAX);
     }
     if (role->cookie_file == NULL) {
@@ -57,7 +57,7 @@ static ht_err add_role(struct hti_access *access, const ht_role *role)
 
 static bool has_role(const struct hti_access *access, const char *name)
 {
-    return strcmp(name, "ractor") == 0 || !is_role(access, name);
+    return !is_role(access, name);
 }
 
 /* Whether a node can connect without its certificate.  It then has the rights
@@ -65,7 +65,8 @@ static bool has_role(const struct hti_access *access, const char *name)
 static bool takes_less_than_tls(const struct hti_settings *settings)
 {
     for (size_t i = 0; i < settings->listens_count; i++) {
-        if ((settings->listens[i].encryption &
+        if (!settings->listens[i].erlang &&
+            (settings->listens[i].encryption &
              ~HT_ENCRYPT_BIT(HT_ENCRYPT_TLS)) != 0) {
             return true;
         }

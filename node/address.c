@@ -5,6 +5,8 @@
 #include <string.h>
 #include <strings.h>
 
+#include "base/node_name.h"
+
 #include "base/ip.h"
 
 ht_err hti_address_unix(const char *path,
@@ -102,6 +104,31 @@ static ht_err parse_source(enum hti_source source,
     return HT_OK;
 }
 
+/* text: NAME@HOST or NAME@HOST:PORT. */
+static ht_err parse_erlang(const char *text,
+                           struct hti_address *ret_address,
+                           const char **ret_why)
+{
+    struct hti_address address = {.is_erlang = true};
+    size_t len = strcspn(text, ":");
+    char name[HTI_HOST_BYTES_MAX + 1] = "";
+    const char *host;
+
+    memcpy(name, text, len < sizeof(name) ? len : 0);
+    address.port = text[len] == ':' ? parse_port(text + len + 1) : 0;
+    if (!hti_is_node_name(name) || address.port < 0) {
+        *ret_why = "expected erlang:name@host or erlang:name@host:port";
+        return HT_EINVAL;
+    }
+    host = name + strcspn(name, "@") + 1;
+    if (check_host(host, false, ret_why) != HT_OK) {
+        return HT_EINVAL;
+    }
+    memcpy(address.host, host, strlen(host) + 1);
+    *ret_address = address;
+    return HT_OK;
+}
+
 ht_err hti_address_parse(const char *text,
                          struct hti_address *ret_address,
                          const char **ret_why)
@@ -120,6 +147,10 @@ ht_err hti_address_parse(const char *text,
             *ret_address = address;
         }
         return err;
+    }
+    if (hti_is_erlang_address(text)) {
+        return parse_erlang(text + strlen(HTI_ERLANG_PREFIX), ret_address,
+                            ret_why);
     }
     /* A host may have such a name: srv:4697. */
     if (strncmp(text, "srv:", 4) == 0 && parse_port(text + 4) < 0) {

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* address.h - parses addresses: host:port, [v6]:port, unix:/path, and those
- * that stand for others: srv:NAME, file:/path,
- * lan:. */
+/* address.h - parses addresses: host:port, [v6]:port, unix:/path,
+ * erlang:name@host[:port], and those that stand for others: srv:NAME,
+ * file:/path, lan:. */
 #ifndef HTI_NODE_ADDRESS_H
 #define HTI_NODE_ADDRESS_H
 
@@ -22,6 +22,7 @@ enum hti_source {
 
 struct hti_address {
     bool is_unix;
+    bool is_erlang; /* its port may be 0 */
     enum hti_source source;
     /* Without brackets; the name of SRV records, the path of a file. */
     char host[HTI_HOST_BYTES_MAX + 1];

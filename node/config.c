@@ -56,6 +56,7 @@ void hti_settings_free(struct hti_settings *settings)
     }
     hti_cookies_fini(&settings->cookie);
     hti_cookies_fini(&settings->ractor_cookie);
+    hti_cookies_fini(&settings->erlang_cookie);
     free(settings->full_name);
     free(settings->listens);
     free(settings->peers);
@@ -141,7 +142,8 @@ static ht_err check_advertise(struct hti_settings *s)
     if (s->c.advertise != NULL &&
         (strlen(s->c.advertise) > HTI_NAME_BYTES_MAX ||
          hti_address_parse(s->c.advertise, &address, &wrong) != HT_OK ||
-         address.is_unix || address.source != HTI_SOURCE_NONE)) {
+         address.is_unix || address.is_erlang ||
+         address.source != HTI_SOURCE_NONE)) {
         return hti_start_fail(HT_ECONFIG, "advertise %.100s: %s",
                               s->c.advertise, wrong);
     }
@@ -348,7 +350,12 @@ static ht_err derive(const struct hti_settings *s,
     for (size_t i = 0; i < accepted->count; i++) {
         hti_keyring_set_role(*ret_keys, i, accepted->roles[i]);
     }
-    return HT_OK;
+    err = hti_settings_erlang_keys(s, accepted->cookies, accepted->count,
+                                   *ret_keys);
+    if (err != HT_OK) {
+        *ret_keys = hti_keyring_unref(*ret_keys);
+    }
+    return err;
 }
 
 ht_err hti_settings_keys(const struct hti_settings *settings,
@@ -404,6 +411,7 @@ ht_err hti_settings_new(const ht_config *config,
         check_advertise,
         check_times,
         hti_settings_add_listeners,
+        hti_settings_add_erlang,
         hti_settings_add_peers,
         check_cookies,
         take_cookies,

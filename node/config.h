@@ -20,6 +20,7 @@ struct hti_listen_config {
     int port;            /* 0: any free one */
     unsigned encryption; /* HT_ENCRYPT_BIT()s */
     bool any_peer;
+    bool erlang; /* only for Erlang nodes */
     bool cert_optional;
     unsigned unix_mode;
     bool admin;
@@ -33,7 +34,8 @@ struct hti_settings {
     ht_peer_config *peers;
     size_t peers_count;
     unsigned scheds;
-    struct hti_cookies cookie, ractor_cookie; /* those that are not in files */
+    /* Those that are not in files. */
+    struct hti_cookies cookie, ractor_cookie, erlang_cookie;
     bool needs_cookie;        /* a listener or a peer uses a cookie */
     struct hti_arena *memory; /* of strings */
 };
@@ -57,6 +59,15 @@ ht_err hti_start_fail(ht_err err, const char *format, ...)
 HT_MUSTUSE ht_err hti_settings_new(const ht_config *config,
                                    struct hti_settings **ret_settings);
 void hti_settings_free(struct hti_settings *settings);
+bool hti_settings_has_erlang(const struct hti_settings *s);
+/* How an address is dialled, if that is what was asked for. */
+ht_encryption hti_settings_encryption(const struct hti_settings *s,
+                                      const char *address,
+                                      ht_encryption asked);
+/* HT_ECONFIG: it is that of an Erlang node, which cannot be dialled so. */
+HT_MUSTUSE ht_err hti_settings_check_dial(const struct hti_settings *s,
+                                          const char *address,
+                                          ht_encryption asked);
 
 HT_MUSTUSE ht_err hti_access_new(const struct hti_settings *settings,
                                  const ht_access *from,

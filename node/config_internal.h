@@ -19,4 +19,12 @@ HT_MUSTUSE ht_err hti_settings_own(struct hti_settings *s, const char **text);
 HT_MUSTUSE ht_err hti_settings_add_listeners(struct hti_settings *s);
 HT_MUSTUSE ht_err hti_settings_add_peers(struct hti_settings *s);
 
+/* config_erlang.c; the first comes after the other listeners. */
+HT_MUSTUSE ht_err hti_settings_add_erlang(struct hti_settings *s);
+/* Adds the Erlang cookies to keys.  own: those of Hardtack. */
+HT_MUSTUSE ht_err hti_settings_erlang_keys(const struct hti_settings *s,
+                                           const ht_bytes *own,
+                                           size_t own_count,
+                                           struct hti_keyring *keys);
+
 #endif /* HTI_NODE_CONFIG_INTERNAL_H */

@@ -104,7 +104,7 @@ ht_err hti_settings_add_listeners(struct hti_settings *s)
         return hti_start_fail(HT_ECONFIG, "more than %d listeners",
                               LISTENERS_MAX);
     }
-    s->listens = calloc(s->c.listeners_count + 1, sizeof(*s->listens));
+    s->listens = calloc(s->c.listeners_count + 2, sizeof(*s->listens));
     if (s->listens == NULL) {
         return HT_ENOMEM;
     }
@@ -135,12 +135,13 @@ static ht_err add_peer(struct hti_settings *s, const ht_peer_config *from)
         return hti_start_fail(HT_ECONFIG, "peer %s: %s", to->address, wrong);
     }
     err = hti_settings_check(hti_peer_settings, &section, sizeof(section));
+    if (err == HT_OK) {
+        err = hti_settings_check_dial(s, to->address, to->encryption);
+    }
     if (err != HT_OK) {
         return err;
     }
-    if (to->encryption == HT_ENCRYPT_DEFAULT) {
-        to->encryption = s->c.encryption;
-    }
+    to->encryption = hti_settings_encryption(s, to->address, to->encryption);
     if (to->protocol == HT_PROTOCOL_DEFAULT) {
         to->protocol = s->c.protocol;
     }
@@ -150,7 +151,7 @@ static ht_err add_peer(struct hti_settings *s, const ht_peer_config *from)
             "peer %s is dialled with tls, and tls_cert_file is not set",
             to->address);
     }
-    s->needs_cookie = true;
+    s->needs_cookie = s->needs_cookie || !address.is_erlang;
     s->peers_count++;
     if (hti_settings_own(s, &to->address) != HT_OK ||
         hti_settings_own(s, &to->name) != HT_OK ||

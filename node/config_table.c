@@ -195,6 +195,54 @@ static const ht_setting security[] = {
     {.name = NULL},
 };
 
+static const ht_setting erlang[] = {
+    {.name = "cookie_file",
+     NODE(TEXT, erlang_cookie_file),
+     .value = "FILE",
+     .example = "/etc/hardtack/erlang-cookie",
+     .option = "erlang-cookie-file",
+     .help =
+         "The cookie of the Erlang nodes, at least 32 characters.  Whoever has "
+         "it can run any command on each of them, so guard it like their root "
+         "password.  It must differ from the cookies in [security]."},
+    {.name = "port",
+     NODE(PORT, erlang_port),
+     .otherwise = "none",
+     .example = "any",
+     .option = "erlang-port",
+     .help = "The port on which Erlang nodes connect.  It is registered with "
+             "this machine's port mapper, under the node's name."},
+    {.name = "address",
+     NODE(TEXT, erlang_address),
+     .value = "ADDRESS",
+     .otherwise = "all",
+     .example = "192.0.2.1",
+     .option = "erlang-address",
+     .help = "The IP address of that port."},
+    {.name = "encryption",
+     NODE(WORD, erlang_encryption),
+     .words = HTI_ENCRYPTION_WORDS,
+     .standard = HT_ENCRYPT_NONE,
+     .option = "erlang-encryption",
+     .help = "none, or tls for nodes with -proto_dist inet_tls; Erlang has no "
+             "encryption by the cookie.  tls uses the files of [security].  "
+             "Both sides need a certificate that has the host of their node's "
+             "name as a DNS name."},
+    {.name = "epmd_port",
+     NODE(COUNT, epmd_port),
+     .max = 65535,
+     .otherwise = "$ERL_EPMD_PORT, else 4369",
+     .example = "4369",
+     .option = "epmd-port",
+     .help = "The port of the port mappers, on all machines."},
+    {.name = "no_epmd",
+     NODE(BOOL, no_epmd),
+     .option = "no-epmd",
+     .help = "Use no port mappers.  A peer whose address has no port is "
+             "dialled at this node's own, as with -erl_epmd_port."},
+    {.name = NULL},
+};
+
 static const ht_setting limits[] = {
     {.name = "connect_timeout",
      NODE(MS, connect_timeout_ms),
@@ -391,12 +439,14 @@ const ht_setting hti_peer_settings[] = {
      .example = "node2.example:4697",
      .required = true,
      .live = true,
-     .help = "HOST:PORT, [V6]:PORT or unix:/PATH.  If HOST is a name, each of "
-             "its addresses is a peer.  So one name may stand for a whole "
-             "cluster, this node included.  The same is true of srv:NAME, for "
-             "the SRV records of a name; file:/PATH, for a file with one "
-             "address a line; and lan:, for the nodes on the local network.  "
-             "They are read again and again."},
+     .help =
+         "HOST:PORT, [V6]:PORT or unix:/PATH.  If HOST is a name, each of "
+         "its addresses is a peer.  So one name may stand for a whole "
+         "cluster, this node included.  The same is true of srv:NAME, for "
+         "the SRV records of a name; file:/PATH, for a file with one "
+         "address a line; and lan:, for the nodes on the local network.  "
+         "They are read again and again.  An Erlang node is erlang:NAME@HOST, "
+         "or without a port mapper erlang:NAME@HOST:PORT."},
     {.name = "name",
      PEER(TEXT, name),
      .value = "NAME@HOST",
@@ -449,7 +499,7 @@ static const ht_setting allow[] = {
      .example = "edge",
      .live = true,
      .help = "The role that this section is for.  \"ractor\" stands for all "
-             "nodes of ractor_cluster."},
+             "nodes of ractor_cluster, and \"erlang\" for all Erlang nodes."},
     {.name = "peer",
      ALLOW(TEXT, peer),
      .value = "NAME@HOST",
@@ -478,6 +528,10 @@ static const ht_setting allow[] = {
 static const ht_section sections[] = {
     {.name = "node", .settings = node},
     {.name = "security", .settings = security},
+    {.name = "erlang",
+     .settings = erlang,
+     .help = "Erlang and Elixir nodes, from OTP 25 on.  Without cookie_file, "
+             "this node has nothing to do with them."},
     {.name = "limits", .settings = limits},
     {.name = "log",
      .settings = logs,
@@ -511,7 +565,9 @@ static const ht_section sections[] = {
          "section, nodes with the cluster's cookie may do everything, nodes "
          "with a certificate everything except administration, and nodes with "
          "a role nothing.  Nodes of ractor_cluster reach actors that have a "
-         "name or a group, except Hardtack's own."},
+         "name or a group, except Hardtack's own.  So do Erlang nodes.  "
+         "Whatever the sections say, these may also send to an actor whose pid "
+         "was sent to them, unless a rule is about its methods."},
     {.name = NULL},
 };
 

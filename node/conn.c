@@ -378,6 +378,7 @@ void hti_conn_make_link(struct hti_conn *conn, enum hti_session_mode mode)
         .address = conn->address,
         .mode = mode,
         .any_peer = conn->any_peer,
+        .erlang = conn->erlang,
         .keys = mode == HTI_MODE_PEERCRED ? conn->server->peercred
                 : tls                     ? hti_tls_keyring(conn->tls)
                                           : NULL,
@@ -661,6 +662,7 @@ ht_err hti_conn_open(struct hti_server *server,
     conn->dial_id = params->dial_id;
     conn->encryption = params->encryption;
     conn->any_peer = params->any_peer;
+    conn->erlang = params->erlang;
     conn->is_unix = params->is_unix;
     conn->admin = params->admin;
     conn->cert_optional = params->cert_optional;

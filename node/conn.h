@@ -38,6 +38,7 @@ struct hti_conn_params {
     const char *address; /* the peer's; this and the other strings are copied */
     unsigned encryption; /* HT_ENCRYPT_BIT()s of the allowed protections */
     bool any_peer;
+    bool erlang;
     bool is_unix;
     bool admin; /* authenticate by peer credentials; acceptor: allow it */
     bool cert_optional;

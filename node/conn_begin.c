@@ -69,6 +69,7 @@ void hti_conn_start_tls(struct hti_conn *conn)
         .initiator = conn->initiator,
         .encryption = conn->encryption,
         .cert_optional = conn->cert_optional,
+        .erlang = conn->erlang,
         .server_name = conn->server_name,
         .host = conn->host,
         .rekey_bytes = conn->server->rekey_bytes,
@@ -175,7 +176,7 @@ void hti_conn_sniff(struct hti_conn *conn)
     }
     if (first == 0x16) {
         sniffed_tls(conn);
-    } else if (first == 0x00) {
+    } else if (first == 0x00 || (first == 0x01 && conn->erlang)) {
         sniffed_plain(conn);
         if (conn->state == HTI_CONN_LINKED) {
             hti_conn_read(conn);

@@ -52,7 +52,7 @@ struct hti_conn {
     bool buffered; /* TLS: in the loop's list of connections with buffers */
     TAILQ_ENTRY(hti_conn) buffered_entry;
 
-    bool initiator, any_peer, is_unix, admin, cert_optional;
+    bool initiator, any_peer, erlang, is_unix, admin, cert_optional;
     unsigned encryption;
     uint64_t dial_id;
     char *server_name, *host; /* may be NULL */

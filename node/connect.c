@@ -74,15 +74,14 @@ static ht_err make_target(struct hti_server *server,
     *ret_target = (struct hti_target){
         .address = address,
         .name = opts->name,
-        .encryption = opts->encryption == HT_ENCRYPT_DEFAULT ? s->c.encryption
-                                                             : opts->encryption,
+        .encryption = hti_settings_encryption(s, address, opts->encryption),
         .any_peer = (opts->protocol == HT_PROTOCOL_DEFAULT
                          ? s->c.protocol
                          : opts->protocol) == HT_PROTOCOL_ANY,
         .server_name = opts->server_name,
         .admin = is_admin(s, &parsed, opts),
     };
-    return HT_OK;
+    return hti_settings_check_dial(s, address, opts->encryption);
 }
 
 ht_err

@@ -9,6 +9,7 @@
 #include "base/ip.h"
 #include "base/mem.h"
 #include "node/conn.h"
+#include "node/epmd.h"
 #include "node/lan.h"
 
 /* The longest time until names are looked up again, and what needs no name
@@ -29,7 +30,9 @@ struct hti_dialer {
     bool cancelled;
     bool listed; /* in the loop's list of dialers */
     struct hti_address address;
-    struct hti_target target; /* owns its strings */
+    struct hti_epmd_answer answer; /* while target.asks_port */
+    char mapped[HTI_IP_TEXT_MAX];  /* the address by that answer */
+    struct hti_target target;      /* owns its strings */
     char *text, *name, *server_name, *host;
 };
 
@@ -101,7 +104,8 @@ static void address_failed(struct hti_dialer *d, ht_err err, const char *text)
 {
     char why[200];
 
-    snprintf(why, sizeof(why), "%.100s: %.90s", d->target.address, text);
+    snprintf(why, sizeof(why), "%.100s: %s%.80s", d->target.address,
+             d->target.asks_port ? "port mapper: " : "", text);
     fail(d, err, why);
 }
 
@@ -130,6 +134,7 @@ static void connected(struct hti_dialer *d)
         .address = d->target.address,
         .encryption = HT_ENCRYPT_BIT(d->target.encryption),
         .any_peer = d->target.any_peer,
+        .erlang = d->target.erlang,
         .is_unix = d->address.is_unix,
         .admin = d->target.admin && d->address.is_unix,
         .server_name = d->target.server_name,
@@ -157,6 +162,39 @@ static void connect_failed(struct hti_dialer *d, int error)
     address_failed(d, HT_ENOCONN, strerror(error));
 }
 
+static void
+dial_address(struct hti_dialer *d, const void *address, socklen_t len);
+
+/* The port mapper answers.  The node is at the same IP address. */
+static void on_mapped(struct hti_io *io, int events)
+{
+    struct hti_dialer *d = HTI_CONTAINER(io, struct hti_dialer, io);
+    int port = hti_epmd_port(d->fd, &d->answer);
+    struct sockaddr_storage ip;
+    socklen_t len;
+
+    (void)events;
+    if (port > 0 && hti_ip_parse(d->address.host, port, &ip, &len) == HT_OK) {
+        hti_io_fini(&d->io);
+        close(d->fd);
+        d->target.asks_port = false;
+        hti_ip_format(&ip, d->mapped, sizeof(d->mapped));
+        d->target.address = d->mapped;
+        dial_address(d, &ip, len);
+    } else if (port != 0) {
+        address_failed(d, HT_ENOCONN, "no such node");
+    }
+}
+
+static void ask_mapper(struct hti_dialer *d)
+{
+    d->io.ready = on_mapped;
+    if (!hti_epmd_ask(d->fd, d->target.name) ||
+        hti_io_set(&d->io, HT_READ) != HT_OK) {
+        address_failed(d, HT_ENOCONN, "it takes no question");
+    }
+}
+
 static void on_ready(struct hti_io *io, int events)
 {
     struct hti_dialer *d = HTI_CONTAINER(io, struct hti_dialer, io);
@@ -172,9 +210,11 @@ static void on_ready(struct hti_io *io, int events)
     }
     if (error != 0) {
         connect_failed(d, error);
-        return;
+    } else if (d->target.asks_port) {
+        ask_mapper(d);
+    } else {
+        connected(d);
     }
-    connected(d);
 }
 
 static void on_timer(struct hti_timer *timer, uint64_t now_ms)
@@ -257,6 +297,25 @@ static void look_around(struct hti_dialer *d)
     hti_list_fini(&list);
 }
 
+/* An Erlang node without a port is asked for at the mapper's, or has ours. */
+static ht_err read_address(struct hti_dialer *d, const char **ret_why)
+{
+    const ht_config *c = &d->server->settings->c;
+    ht_err err = hti_address_parse(d->target.address, &d->address, ret_why);
+
+    d->target.asks_port = d->target.asks_port && !c->no_epmd;
+    if (err != HT_OK || !d->address.is_erlang) {
+        return err;
+    }
+    if (d->address.port == 0) {
+        d->address.port = c->no_epmd ? d->server->erlang_port : c->epmd_port;
+    }
+    *ret_why = d->target.erlang
+                   ? "without port mappers, the address needs a port"
+                   : "only a configured address may be that of an Erlang node";
+    return d->target.erlang && d->address.port != 0 ? HT_OK : HT_EINVAL;
+}
+
 static void begin(struct hti_task *task)
 {
     struct hti_dialer *d = HTI_CONTAINER(task, struct hti_dialer, task);
@@ -276,7 +335,7 @@ static void begin(struct hti_task *task)
         fail(d, HT_ECLOSED, "node is stopping");
         return;
     }
-    err = hti_address_parse(d->target.address, &d->address, &why);
+    err = read_address(d, &why);
     if (err != HT_OK) {
         fail(d, err, why);
         return;

@@ -9,6 +9,7 @@
 
 #include "actor/wait.h"
 #include "base/clock.h"
+#include "node/epmd.h"
 #include "node/listener.h"
 
 /* A waiting thread checks its condition at least this often. */
@@ -169,6 +170,7 @@ void hti_server_stop_listening(struct hti_server *server)
     for (size_t i = 0; i < server->listeners_count; i++) {
         hti_listener_stop(&server->listeners[i]);
     }
+    hti_epmd_stop(server);
 }
 
 static void find_slowest(const ht_peer_info *peer, void *arg)

@@ -53,7 +53,9 @@ static ht_err open_ip(struct hti_listener *l)
         return fail(l);
     }
     hti_ip_format(&address, l->text, sizeof(l->text));
-    if (l->server->port == 0) {
+    if (l->config->erlang) {
+        l->server->erlang_port = hti_ip_port(&address);
+    } else if (l->server->port == 0) {
         l->server->port = hti_ip_port(&address);
     }
     return HT_OK;
@@ -148,6 +150,7 @@ accepted(struct hti_listener *l, int fd, const struct sockaddr_storage *peer)
         .address = text,
         .encryption = config->encryption,
         .any_peer = config->any_peer,
+        .erlang = config->erlang,
         .is_unix = config->is_unix,
         .admin = config->admin,
         .cert_optional = config->cert_optional,

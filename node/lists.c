@@ -173,7 +173,7 @@ add_line(struct hti_list *list, const char *text, size_t len, unsigned number)
         line[len] = '\0';
         if (hti_address_parse(line, &address, &why) == HT_OK) {
             /* A list of lists could contain itself. */
-            if (address.source == HTI_SOURCE_NONE) {
+            if (address.source == HTI_SOURCE_NONE && !address.is_erlang) {
                 return hti_list_add(list, line);
             }
             why = "expected host:port, [v6]:port or unix:/path";

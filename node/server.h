@@ -73,6 +73,8 @@ struct hti_server {
     size_t listeners_count;
     int port; /* the first TCP listener's; 0: none */
 
+    int erlang_port;       /* 0: none */
+    struct hti_epmd *epmd; /* its registration, or NULL */
     struct hti_keyring *peercred;
     struct hti_resolver *resolver;
     struct hti_otlp *otlp;          /* NULL: there is no collector */

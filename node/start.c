@@ -16,6 +16,7 @@
 #include "node/admin.h"
 #include "node/conn.h"
 #include "node/dialer.h"
+#include "node/epmd.h"
 #include "node/lan.h"
 #include "node/listener.h"
 #include "node/otlp.h"
@@ -113,6 +114,7 @@ static ht_err make_tls(const struct hti_settings *s, struct hti_tls **ret)
         .cert = s->c.tls_cert_file,
         .key = s->c.tls_key_file,
         .ca = s->c.tls_ca_file,
+        .erlang = hti_settings_has_erlang(s),
     };
 
     return hti_tls_new(&files, ret);
@@ -264,6 +266,7 @@ static ht_err make_cluster(struct hti_server *server, struct hti_keyring *keys)
         .frame_max = s->c.frame_bytes_max,
         .message_max = s->c.message_bytes_max,
         .encryption = s->c.encryption,
+        .erlang_encryption = s->c.erlang_encryption,
         .any_peer = s->c.protocol == HT_PROTOCOL_ANY,
     };
 
@@ -387,6 +390,9 @@ static ht_err go(struct hti_server *server)
         err = hti_admin_start(server->node);
     }
     if (err == HT_OK) {
+        err = hti_epmd_start(server);
+    }
+    if (err == HT_OK) {
         for (size_t i = 0; i < server->listeners_count; i++) {
             hti_listener_start(&server->listeners[i]);
         }
@@ -483,6 +489,7 @@ static void server_free(struct hti_server *server)
     pthread_mutex_destroy(&server->lock);
     pthread_mutex_destroy(&server->reload_lock);
     pthread_cond_destroy(&server->changed);
+    free(server->epmd);
     free(server->listeners);
     free(server->residents);
     free(server->loops);

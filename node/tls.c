@@ -16,6 +16,8 @@
 /* AES-GCM is safe for about 2^24 full records under one key; change it long
  * before that. */
 #define REKEY_BYTES (UINT64_C(16) << 30)
+/* Without a change, an attacker gains 2^-40 after so many. */
+#define KEY_BYTES_MAX (UINT64_C(1) << 48)
 
 static void set_why(struct hti_tls_conn *conn, const char *text)
 {
@@ -28,6 +30,10 @@ static SSL_CTX *pick_ctx(const struct hti_tls_params *params)
 {
     bool cert = (params->encryption & HT_ENCRYPT_BIT(HT_ENCRYPT_TLS)) != 0;
 
+    if (params->erlang) {
+        return params->initiator ? params->tls->client_erlang
+                                 : params->tls->server_erlang;
+    }
     if (params->initiator) {
         return cert ? params->tls->client_cert : params->tls->client_cookie;
     }
@@ -355,6 +361,12 @@ long hti_tls_write(struct hti_tls_conn *conn, const void *data, size_t len)
         len = HTI_TLS_RECORD;
     }
     if (conn->written >= conn->rekey_at) {
+        /* TLS 1.2 cannot change its key; a new connection must do that. */
+        if (SSL_version(conn->ssl) < TLS1_3_VERSION &&
+            conn->written >= KEY_BYTES_MAX) {
+            set_why(conn, "the key of TLS 1.2 is used up");
+            return HT_ETLS;
+        }
         conn->rekey_at = conn->written + conn->rekey_bytes;
         SSL_key_update(conn->ssl, SSL_KEY_UPDATE_REQUESTED);
     }

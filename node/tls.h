@@ -33,6 +33,7 @@ struct hti_tls_conn;
 /* The configured files: all are set, or all are NULL. */
 struct hti_tls_files {
     const char *cert, *key, *ca;
+    bool erlang; /* they are for Erlang nodes too */
 };
 /* HT_ETLS, HT_ENOENT, HT_EACCES or HT_ENOMEM, with the reason in
  * ht_start_error(). */
@@ -45,6 +46,8 @@ struct hti_tls_params {
     struct hti_tls *tls;      /* keeps a reference */
     struct hti_keyring *keys; /* keeps a reference */
     bool initiator;
+    bool erlang; /* certificates, and TLS 1.2 too: OTP uses no other by default
+                  */
     unsigned encryption; /* HT_ENCRYPT_BIT()s; an initiator has exactly one */
     bool cert_optional;  /* acceptor: a ractor peer may connect without one */
     /* For an initiator with certificates: the name for the SNI, and the host

@@ -13,7 +13,9 @@
 /* All suites must use the same hash.  With a SHA-384 suite in the list, the
  * server would choose that first, and silently ignore a PSK for SHA-256
  * (openssl#21226). */
-#define SUITES "TLS_AES_128_GCM_SHA256:TLS_CHACHA20_POLY1305_SHA256"
+#define SUITES     "TLS_AES_128_GCM_SHA256:TLS_CHACHA20_POLY1305_SHA256"
+
+#define SUITES_1_2 "ECDHE+AESGCM"
 
 static const unsigned char session_context[] = "hardtack";
 
@@ -92,17 +94,21 @@ static int psk_find(SSL *ssl,
 
 /* ---- contexts ----------------------------------------------------------- */
 
-static SSL_CTX *ctx_new(bool server)
+/* The faster AES knows only the records of TLS 1.3. */
+static SSL_CTX *ctx_new(bool server, int version_min)
 {
-    const char *properties;
-    OSSL_LIB_CTX *lib = hti_tls_aes_context(&properties);
+    const char *properties = NULL;
+    OSSL_LIB_CTX *lib =
+        version_min == TLS1_3_VERSION ? hti_tls_aes_context(&properties) : NULL;
     SSL_CTX *ctx = SSL_CTX_new_ex(
         lib, properties, server ? TLS_server_method() : TLS_client_method());
 
     if (ctx == NULL) {
         return NULL;
     }
-    if (!SSL_CTX_set_min_proto_version(ctx, TLS1_3_VERSION) ||
+    if (!SSL_CTX_set_min_proto_version(ctx, version_min) ||
+        (version_min < TLS1_3_VERSION &&
+         !SSL_CTX_set_cipher_list(ctx, SUITES_1_2)) ||
         !SSL_CTX_set_ciphersuites(ctx, SUITES) ||
         !SSL_CTX_set_num_tickets(ctx, 0) ||
         !SSL_CTX_set_session_id_context(ctx, session_context,
@@ -141,6 +147,21 @@ ctx_load(SSL_CTX *ctx, const struct hti_tls_files *files, bool server)
     return err == HT_OK ? err : hti_start_fail(err, "%s", why);
 }
 
+/* The caller frees both, also after an error. */
+static ht_err load_both(const struct hti_tls_files *files,
+                        int version_min,
+                        SSL_CTX **client,
+                        SSL_CTX **server)
+{
+    ht_err err;
+
+    *client = ctx_new(false, version_min);
+    *server = ctx_new(true, version_min);
+    err = *client != NULL && *server != NULL ? ctx_load(*client, files, false)
+                                             : HT_ENOMEM;
+    return err == HT_OK ? ctx_load(*server, files, true) : err;
+}
+
 ht_err hti_tls_new(const struct hti_tls_files *files, struct hti_tls **ret_tls)
 {
     struct hti_tls *tls = calloc(1, sizeof(*tls));
@@ -150,25 +171,21 @@ ht_err hti_tls_new(const struct hti_tls_files *files, struct hti_tls **ret_tls)
         return HT_ENOMEM;
     }
     atomic_init(&tls->refs, 1);
-    tls->client_cookie = ctx_new(false);
-    tls->server_cookie = ctx_new(true);
+    tls->client_cookie = ctx_new(false, TLS1_3_VERSION);
+    tls->server_cookie = ctx_new(true, TLS1_3_VERSION);
     if (tls->client_cookie == NULL || tls->server_cookie == NULL) {
         goto fail;
     }
     SSL_CTX_set_psk_use_session_callback(tls->client_cookie, psk_use);
-    if (files->cert != NULL) {
-        tls->client_cert = ctx_new(false);
-        tls->server_cert = ctx_new(true);
-        if (tls->client_cert == NULL || tls->server_cert == NULL) {
-            goto fail;
-        }
-        err = ctx_load(tls->client_cert, files, false);
-        if (err == HT_OK) {
-            err = ctx_load(tls->server_cert, files, true);
-        }
-        if (err != HT_OK) {
-            goto fail;
-        }
+    err = files->cert != NULL ? load_both(files, TLS1_3_VERSION,
+                                          &tls->client_cert, &tls->server_cert)
+                              : HT_OK;
+    if (err == HT_OK && files->cert != NULL && files->erlang) {
+        err = load_both(files, TLS1_2_VERSION, &tls->client_erlang,
+                        &tls->server_erlang);
+    }
+    if (err != HT_OK) {
+        goto fail;
     }
     *ret_tls = tls;
     return HT_OK;
@@ -194,6 +211,8 @@ struct hti_tls *hti_tls_unref(struct hti_tls *tls)
     SSL_CTX_free(tls->server_cookie);
     SSL_CTX_free(tls->client_cert);
     SSL_CTX_free(tls->server_cert);
+    SSL_CTX_free(tls->client_erlang);
+    SSL_CTX_free(tls->server_erlang);
     free(tls);
     return NULL;
 }

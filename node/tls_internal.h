@@ -11,7 +11,8 @@
 struct hti_tls {
     _Atomic unsigned refs;
     SSL_CTX *client_cookie, *server_cookie;
-    SSL_CTX *client_cert, *server_cert; /* NULL: none configured */
+    SSL_CTX *client_cert, *server_cert;     /* NULL: none configured */
+    SSL_CTX *client_erlang, *server_erlang; /* the same */
 };
 
 /* The identity of a PSK: a version, then the key's id. */

@@ -49,6 +49,7 @@ void hti_reader_init(struct hti_reader *reader, uint64_t limit)
 {
     memset(reader, 0, sizeof *reader);
     reader->limit = limit;
+    reader->width = HTI_FRAME_HEAD;
 }
 
 void hti_reader_fini(struct hti_reader *reader)
@@ -159,19 +160,22 @@ static int gather(struct hti_reader *reader,
 static bool
 take_head(struct hti_reader *reader, const uint8_t **data, size_t *len)
 {
-    size_t n = min_size(HTI_FRAME_HEAD - reader->head_len, *len);
+    size_t n = min_size(reader->width - reader->head_len, *len);
 
-    if (n > 0) {
-        memcpy(reader->head + reader->head_len, *data, n);
-        reader->head_len += (unsigned)n;
+    /* The usual case, by one load. */
+    if (reader->head_len == 0 && *len >= HTI_FRAME_HEAD) {
+        reader->want =
+            hti_get_be(*data, HTI_FRAME_HEAD) >> 8 * (HTI_FRAME_HEAD - n);
+        reader->head_len = (unsigned)n;
         *data += n;
         *len -= n;
+        return true;
     }
-    if (reader->head_len < HTI_FRAME_HEAD) {
-        return false;
+    for (; n > 0; n--, (*len)--) {
+        reader->want = reader->want << 8 | *(*data)++;
+        reader->head_len++;
     }
-    reader->want = hti_get_be(reader->head, HTI_FRAME_HEAD);
-    return true;
+    return reader->head_len == reader->width;
 }
 
 int hti_reader_next(struct hti_reader *reader,

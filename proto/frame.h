@@ -63,9 +63,9 @@ static inline uint8_t *hti_frame_payload(struct hti_frame *frame)
 #define HTI_INPLACE_MAX 4096
 
 struct hti_reader {
-    uint64_t limit; /* the largest payload that is accepted */
-    uint8_t head[HTI_FRAME_HEAD];
-    unsigned head_len;
+    uint64_t limit;      /* the largest payload that is accepted */
+    unsigned head_len;   /* bytes of the length that were read */
+    unsigned width;      /* of the length; may be changed between frames */
     uint64_t want;       /* size of the payload that is being read */
     size_t have;         /* bytes of it that were read */
     struct hti_buf *buf; /* NULL between frames */

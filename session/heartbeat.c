@@ -8,6 +8,9 @@
  * silence counts from a ping that it did not answer: it may have had no reason
  * to send anything before.  Source: ractor-wire, section 8.
  *
+ * An Erlang node gives up a silent peer after a time that we do not know, so
+ * it is pinged at least once a second.
+ *
  * If this process was stopped, or the machine slept, what the peers sent
  * meanwhile has not been read yet.  So silence is then counted anew. */
 #include <inttypes.h>
@@ -18,6 +21,7 @@
 #define TIMESTAMP_SECONDS_MAX INT64_C(253402300799)
 #define NANOS_MAX             999999999
 #define HELD_UP_MS_MIN        500
+#define ERLANG_PING_MS_MAX    1000
 
 /* splitmix64, which works with any seed, 0 included. */
 static uint64_t next_random(uint64_t *rng)
@@ -34,10 +38,13 @@ static uint64_t next_ping_after(struct hti_session *s, uint64_t now_ms)
     struct hti_heartbeat *hb = &s->heartbeat;
     uint64_t span = HTI_RACTOR_PING_MAX_MS - HTI_RACTOR_PING_MIN_MS;
 
+    if (s->peer.erlang && hb->heartbeat_ms > ERLANG_PING_MS_MAX) {
+        return now_ms + ERLANG_PING_MS_MAX;
+    }
     if (hb->heartbeat_ms == HT_INFINITE) {
         return UINT64_MAX;
     }
-    if (s->peer.hardtack) {
+    if (s->peer.hardtack || s->peer.erlang) {
         /* All links ping at the same moments, so the node wakes only once. */
         return now_ms - now_ms % hb->heartbeat_ms + hb->heartbeat_ms;
     }
@@ -77,7 +84,8 @@ static ht_err send_ping(struct hti_session *s, uint64_t now_ms)
     s->heartbeat.pinged = true;
     s->heartbeat.last_ping_ms = now_ms;
     s->heartbeat.last_ping_us = fine_us(s);
-    return hti_session_send_frame(s, hti_frame_control(&m));
+    return hti_session_send_frame(s, s->peer.erlang ? hti_erl_session_ping(s)
+                                                    : hti_frame_control(&m));
 }
 
 static uint64_t dead_at(const struct hti_session *s)
@@ -87,7 +95,7 @@ static uint64_t dead_at(const struct hti_session *s)
     if (hb->silence_ms == HT_INFINITE) {
         return UINT64_MAX;
     }
-    if (s->peer.hardtack) {
+    if (s->peer.hardtack || s->peer.erlang) {
         return s->received_ms + hb->silence_ms;
     }
     return hb->answered && hb->asked_ms > s->received_ms
@@ -218,4 +226,13 @@ void hti_heartbeat_pong(struct hti_session *s,
     s->ops->on_rtt(s->arg, sent_us == last_us && s->ops->now_us != NULL
                                ? fine_us(s) - hb->last_ping_us
                                : (now_ms - s->created_ms) * 1000 - sent_us);
+}
+
+void hti_heartbeat_answered(struct hti_session *s, uint64_t age_ms)
+{
+    const struct hti_heartbeat *hb = &s->heartbeat;
+
+    if (hb->pinged && age_ms == hb->last_ping_ms - s->created_ms) {
+        s->ops->on_rtt(s->arg, fine_us(s) - hb->last_ping_us);
+    }
 }

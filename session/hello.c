@@ -196,6 +196,13 @@ static ht_err check_dialled(struct hti_session *s)
         hti_quote(quoted, sizeof(quoted), want, strlen(want)));
 }
 
+ht_err hti_session_check_name(struct hti_session *s)
+{
+    ht_err err = check_self(s);
+
+    return err == HT_OK ? check_dialled(s) : err;
+}
+
 ht_err hti_session_meet(struct hti_session *s,
                         const ProtobufCBinaryData *name,
                         const ProtobufCBinaryData *connection_string,

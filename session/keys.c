@@ -33,6 +33,8 @@ struct hti_keyring {
     size_t ractor_count;
     size_t ractor_at[HTI_KEYS_MAX + 1]; /* offsets in secrets->ractor */
     struct secrets *secrets;
+    /* Holds Erlang's cookies as they are, like those of ractor; or NULL. */
+    struct hti_keyring *erlang;
     char roles[HTI_KEYS_MAX][HTI_ROLE_BYTES_MAX + 1];
 };
 
@@ -41,6 +43,7 @@ static void keyring_free(struct hti_keyring *ring)
     if (ring == NULL) {
         return;
     }
+    hti_keyring_unref(ring->erlang);
     sodium_free(ring->secrets); /* wipes; does nothing for NULL */
     free(ring);
 }
@@ -285,6 +288,24 @@ ht_bytes hti_keyring_ractor_at(const struct hti_keyring *ring, size_t i)
     cookie.data = ring->secrets->ractor + ring->ractor_at[i];
     cookie.len = ring->ractor_at[i + 1] - ring->ractor_at[i];
     return cookie;
+}
+
+ht_err hti_keyring_set_erlang(struct hti_keyring *ring,
+                              const ht_bytes *cookies,
+                              size_t count)
+{
+    return hti_keyring_new(NULL, 0, cookies, count, NULL, HTI_KDF_FAST,
+                           &ring->erlang);
+}
+
+size_t hti_keyring_erlang_count(const struct hti_keyring *ring)
+{
+    return ring->erlang != NULL ? ring->erlang->ractor_count : 0;
+}
+
+ht_bytes hti_keyring_erlang_at(const struct hti_keyring *ring, size_t i)
+{
+    return hti_keyring_ractor_at(ring->erlang, i);
 }
 
 /* ---- what a good cookie looks like --------------------------------------- */

@@ -71,6 +71,14 @@ const char *hti_keyring_role(const struct hti_keyring *ring,
 size_t hti_keyring_ractor_count(const struct hti_keyring *ring);
 ht_bytes hti_keyring_ractor_at(const struct hti_keyring *ring, size_t i);
 
+/* Copies the cookies for Erlang nodes.  Call it once, before the ring is
+ * shared.  Fails as hti_keyring_new(). */
+HT_MUSTUSE ht_err hti_keyring_set_erlang(struct hti_keyring *ring,
+                                         const ht_bytes *cookies,
+                                         size_t count);
+size_t hti_keyring_erlang_count(const struct hti_keyring *ring);
+ht_bytes hti_keyring_erlang_at(const struct hti_keyring *ring, size_t i);
+
 /* Whether the text can be the work of `hardtack cookie`: this many random
  * hexadecimal digits.  Other texts are refused, because nobody can compute
  * whether they are easy to guess. */

@@ -142,6 +142,7 @@ static void copy_config(struct hti_session *s,
 {
     s->initiator = config->initiator;
     s->mode = config->mode;
+    s->peer.erlang = config->erlang;
     s->self = config->self;
     s->frame_max = first_of(config->frame_max, config->self->frame_max,
                             (uint64_t)HTI_FRAME_BYTES_MAX);
@@ -196,6 +197,7 @@ void hti_session_free(struct hti_session *session)
     }
     handshake_free(session->handshake);
     hti_reassembly_free(session->reassembly);
+    hti_erl_session_fini(session);
     hti_reader_fini(&session->reader);
     free(session);
 }
@@ -205,6 +207,9 @@ ht_err hti_session_start(struct hti_session *session, uint64_t now_ms)
     (void)now_ms; /* the handshake's time-out counts from hti_session_new() */
     if (session->state == HTI_SESSION_CLOSED) {
         return session->err;
+    }
+    if (session->peer.erlang) {
+        return hti_erl_session_start(session);
     }
     return session->initiator ? hti_initiator_start(session) : HT_OK;
 }
@@ -457,7 +462,11 @@ ht_err hti_session_dispatch(struct hti_session *s,
 static ht_err
 take_payload(struct hti_session *s, uint64_t now_ms, struct hti_payload *p)
 {
-    ht_err err = hti_session_dispatch(s, now_ms, p, false);
+    const ht_bytes bytes = {p->data, p->len};
+    ht_err err = !s->peer.erlang ? hti_session_dispatch(s, now_ms, p, false)
+                 : s->state == HTI_SESSION_OPEN
+                     ? hti_erl_session_frame(s, bytes)
+                     : hti_erl_session_greet(s, now_ms, bytes);
 
     hti_buf_unref(p->owner);
     return err;
@@ -567,8 +576,9 @@ ht_err hti_session_end(struct hti_session *session)
                                 "our kind is not wanted there",
                                 peer, waiting_for(session));
     case HTI_SESSION_ACK:
-        return hti_session_fail(session, HT_EAUTH,
-                                "%s does not know our cookie", peer);
+        return hti_session_fail(
+            session, HT_EAUTH, "%s does not know our cookie%s", peer,
+            session->peer.erlang ? ", or the connection broke" : "");
     case HTI_SESSION_START:
     case HTI_SESSION_NAME:
     case HTI_SESSION_REPLY:

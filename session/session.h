@@ -16,6 +16,8 @@
  * The Hardtack handshake uses ractor's messages with additional fields
  * (docs/protocol.md).  A peer whose first message has no Hello is a ractor
  * node, and the session speaks ractor's protocol with it if the policy allows.
+ * A session with an Erlang node has the same states and other messages
+ * (erlang.h); its owner says so at the start.
  *
  * Source: ractor-wire, sections 3 and 8; design, "Security".  Thread: a session
  * belongs to one loop.  Lifetime: its link's. */
@@ -97,6 +99,10 @@ struct hti_hello {
      * cluster's own cookie. */
     char role[HTI_ROLE_BYTES_MAX + 1];
     struct hti_resume resume; /* known when on_open is called */
+    /* An Erlang node has a name, flags, an instance, its creation as the
+     * incarnation, and these. */
+    bool erlang;
+    uint64_t erlang_flags;
 };
 
 struct hti_session_config {
@@ -110,6 +116,7 @@ struct hti_session_config {
     uint8_t exporter[HTI_EXPORTER_BYTES]; /* from TLS, or zeros */
     /* the policy is protocol = any: accept ractor nodes too */
     bool any_peer;
+    bool erlang;               /* speak Erlang's protocol */
     const char *expected_name; /* the name that was dialled; NULL: any */
     /* initiator: not 0, and smaller for newer connections */
     uint64_t connection_id;
@@ -135,6 +142,8 @@ enum hti_verdict {
     HTI_VERDICT_OK_SIMULTANEOUS,
     HTI_VERDICT_NOT_OK,
 };
+
+struct hti_erl_control;
 
 /* What the owner implements.  All are called on the session's loop, from inside
  * the functions below.  None may free the session. */
@@ -176,6 +185,10 @@ struct hti_session_ops {
     void (*on_control)(void *arg, const Hardtack__Wire__ControlMessage *m);
     /* Hardtack peers only. */
     void (*on_extension)(void *arg, const Hardtack__Wire__Extension *m);
+    /* Erlang peers only.  is_connected: whether there is a link to a node of
+     * that name.  An error of on_erlang closes the session. */
+    bool (*is_connected)(void *arg, const char *name);
+    ht_err (*on_erlang)(void *arg, const struct hti_erl_control *m);
     /* A round trip was measured, by a ping. */
     void (*on_rtt)(void *arg, uint64_t rtt_us);
     /* The answer to a ping says how this node is, if the peer understands it,

@@ -61,6 +61,7 @@ struct hti_handshake {
     struct hti_keyring *keys;
     const struct hti_keys *tls_key; /* one of keys */
     uint64_t timeout_ms;            /* UINT64_MAX: none */
+    bool said_alive; /* Erlang, acceptor: the peer has yet to answer that */
 };
 
 /* All times are by the session's clock. */
@@ -80,6 +81,7 @@ struct hti_heartbeat {
 };
 
 struct hti_reassembly;
+struct hti_erl_sequence;
 
 struct hti_session {
     enum hti_session_state state;
@@ -93,8 +95,10 @@ struct hti_session {
     void *arg;
     struct hti_handshake *handshake; /* NULL once OPEN or CLOSED */
     struct hti_reader reader;
-    ht_bytes rest;                     /* see hti_session_rest() */
-    struct hti_reassembly *reassembly; /* NULL until the first fragment */
+    ht_bytes rest;                      /* see hti_session_rest() */
+    struct hti_reassembly *reassembly;  /* NULL until the first fragment */
+    struct hti_erl_sequence *sequences; /* the same for an Erlang peer */
+    uint64_t sequences_bytes;
     struct hti_heartbeat heartbeat;
     uint64_t created_ms;
     uint64_t received_ms; /* when bytes were last received */
@@ -158,6 +162,8 @@ ht_err hti_session_meet(struct hti_session *s,
                         const ProtobufCBinaryData *connection_string,
                         uint64_t connection_id,
                         const Hardtack__Wire__Hello *hello);
+/* Refuses a peer that is this node, or not the one that was dialled. */
+ht_err hti_session_check_name(struct hti_session *s);
 /* Closes the session because of a message that is not allowed in its state. */
 ht_err hti_session_unexpected(struct hti_session *s,
                               const Hardtack__Wire__AuthenticationMessage *m);
@@ -220,6 +226,9 @@ void hti_heartbeat_pong(struct hti_session *s,
                         uint64_t now_ms,
                         const Hardtack__Wire__Pong *pong);
 
+/* An Erlang peer has answered the ping that was sent at that age. */
+void hti_heartbeat_answered(struct hti_session *s, uint64_t age_ms);
+
 /* ---- reassembly.c ------------------------------------------------------- */
 
 void hti_reassembly_free(struct hti_reassembly *r);
@@ -228,5 +237,15 @@ void hti_reassembly_free(struct hti_reassembly *r);
 ht_err hti_session_fragment(struct hti_session *s,
                             uint64_t now_ms,
                             const struct hti_wire_fragment *fragment);
+
+/* ---- erlang*.c ---------------------------------------------------------- */
+
+ht_err hti_erl_session_start(struct hti_session *s);
+ht_err
+hti_erl_session_greet(struct hti_session *s, uint64_t now_ms, ht_bytes message);
+ht_err hti_erl_session_frame(struct hti_session *s, ht_bytes frame);
+/* A frame that the peer's emulator answers; NULL without memory. */
+struct hti_frame *hti_erl_session_ping(const struct hti_session *s);
+void hti_erl_session_fini(struct hti_session *s);
 
 #endif /* HTI_SESSION_SESSION_INTERNAL_H */

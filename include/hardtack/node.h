@@ -94,7 +94,7 @@ typedef struct ht_peer_config {
 
 /** Nodes with a cookie of their own.  They may do only what the rules allow. */
 typedef struct ht_role {
-    const char *name;        /* not "ractor", the role of all ractor nodes */
+    const char *name; /* not "ractor" or "erlang": those nodes have these */
     const char *cookie_file; /* one cookie in each line; all are accepted */
 } ht_role;
 
@@ -181,7 +181,17 @@ typedef struct ht_config {
     const char *trace_service;   /* the name under which it shows the spans */
     uint32_t trace_one_in;       /* so many traces is exported; 0: all */
     uint32_t slow_call_ms; /* calls that take longer are logged; 0: none */
-    uint64_t reserved[11]; /* 0 */
+
+    /* Erlang and Elixir nodes; nothing of it works without a cookie for them.
+     * Whoever has that cookie can run any command on each of those nodes. */
+    const char *erlang_cookie_file;
+    const char *erlang_cookie;       /* or the same as text */
+    const char *erlang_address;      /* the IP to listen on; NULL: all */
+    int erlang_port;                 /* may be HT_PORT_ANY; 0: do not listen */
+    ht_encryption erlang_encryption; /* none or tls; 0: none */
+    int epmd_port; /* of the port mappers; 0: $ERL_EPMD_PORT, or 4369 */
+    bool no_epmd;  /* there are none: a peer's default port is erlang_port */
+    uint64_t reserved[6]; /* 0 */
 } ht_config;
 
 /* ---- start and end ------------------------------------------------------ */
@@ -241,6 +251,8 @@ HT_API ht_err ht_node_set_access(ht_node *node, const ht_access *access);
 HT_API const char *ht_node_name(const ht_node *node);
 /** Returns the port of the first TCP listener; 0: there is none. */
 HT_API int ht_node_port(const ht_node *node);
+/** Returns the port for Erlang nodes; 0: there is none. */
+HT_API int ht_node_erlang_port(const ht_node *node);
 /** Returns a number that is larger after each start of the node: the time of
  * the start, in microseconds since 1970. */
 HT_API uint64_t ht_node_incarnation(const ht_node *node);
@@ -261,7 +273,9 @@ typedef struct ht_connect_opts {
 /** Dials a peer, and again whenever the connection is lost.  If the address is
  * a host name, each of its addresses is a peer; the name is looked up again and
  *  again.  opts may be NULL.  Copies.  Does not wait for the connection;
- * ht_monitor_nodes() reports it. HT_EBUSY: there are too many peers. */
+ * ht_monitor_nodes() reports it. HT_EBUSY: there are too many peers.
+ *  An Erlang node has the address erlang:NAME@HOST, with :PORT if no port
+ * mapper is to be asked; HT_ECONFIG: there is no Erlang cookie. */
 HT_API HT_MUSTUSE ht_err ht_connect(ht_node *node,
                                     const char *address,
                                     const ht_connect_opts *opts);
@@ -292,7 +306,7 @@ typedef struct ht_peer_info {
     const char *address;
     const char *state;      /* dialling handshake syncing ready waiting */
     const char *encryption; /* cookie tls none unix */
-    const char *auth;       /* hardtack ractor admin; "": not yet */
+    const char *auth;       /* hardtack ractor erlang admin; "": not yet */
     const char *last_error; /* why the last attempt failed; "": it did not */
     bool initiated;         /* we dialled */
     bool hidden;

@@ -48,7 +48,8 @@ static void end_init(struct end *end,
 
     memset(end, 0, sizeof(*end));
     if (files != NULL) {
-        tls_files = (struct hti_tls_files){files->cert, files->key, files->ca};
+        tls_files = (struct hti_tls_files){
+            .cert = files->cert, .key = files->key, .ca = files->ca};
     }
     CHECK_OK(hti_tls_new(&tls_files, &end->tls));
     end->keys = keys;

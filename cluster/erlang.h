@@ -1,0 +1,177 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* erlang.h - what a link to an Erlang node has beyond other links.  README.md
+ * says what the files erlang*.c do, and docs/protocol.md what they send.
+ *
+ * Thread: functions that get a control tuple run in the link's loop, with
+ * link->lock.  Any thread may call the others, if it keeps the link alive. */
+#ifndef HTI_CLUSTER_ERLANG_H
+#define HTI_CLUSTER_ERLANG_H
+
+#include "cluster/erlang_table.h"
+#include "cluster/internal.h"
+#include "session/erlang.h"
+#include "typed/term_message.h"
+
+/* A term of this size is built without an allocation. */
+#define HTI_ERL_ROOM 1024
+
+struct hti_erl_cluster {
+    struct hti_erl_table table;
+    _Atomic uint64_t next_number; /* of unlinks, and of virtual processes */
+    struct hti_log_limit log_output;
+    /* Under the mirror's lock. */
+    struct hti_link_list links;  /* that are open; by mirror_entry */
+    struct hti_erl_used *scopes; /* that actors have joined or watched */
+    bool has_left;               /* our members were withdrawn */
+};
+
+struct hti_erl_link {
+    /* Set when it is attached. */
+    struct hti_erl_node self, peer;
+    uint64_t flags;    /* the peer's */
+    bool has_namesake; /* this life of the node was replaced before */
+    struct hti_erl_table table;
+    /* Changed in the loop with the mirror's lock; either is enough to read. */
+    struct hti_erl_scope *scopes;
+    /* Only in the loop. */
+    uint64_t ask_nodes_ms;
+    bool asks_nodes;
+};
+
+/* erlang.c */
+HT_MUSTUSE ht_err hti_erl_cluster_start(struct hti_cluster *c);
+void hti_erl_cluster_free(struct hti_erl_cluster *erl);
+struct hti_erl_link *hti_erl_link_new(void);
+void hti_erl_link_free(struct hti_erl_link *erl);
+/* Call it with the cluster's lock, before the link has a route. */
+void hti_erl_attach(struct hti_link *link, const struct hti_hello *hello);
+/* Completes a target whose address is erlang:NAME@HOST[:PORT]; its name may
+ * then point into room.  HT_EINVAL, HT_ECONFIG: there is no Erlang cookie. */
+HT_MUSTUSE ht_err hti_erl_target(const struct hti_cluster *c,
+                                 struct hti_target *target,
+                                 char room[HTI_NAME_BUF]);
+/* Copies an atom.  False: nothing here can have such a name. */
+bool hti_erl_name(ht_bytes atom, char ret_name[HTI_NAME_BUF]);
+/* The pid that stands for a name. */
+uint64_t hti_erl_name_pid(ht_bytes name);
+/* The same, for a name that becomes an atom there.  HT_EINVAL, HT_ENOMEM;
+ * HT_EBUSY: this node has made too many. */
+HT_MUSTUSE ht_err hti_erl_atom(struct hti_cluster *c,
+                               ht_bytes name,
+                               uint64_t *ret_pid);
+/* The process or the name that a pid of the peer stands for; a name points into
+ * room.  False: the name is not known here. */
+bool hti_erl_process(const struct hti_link *link,
+                     uint64_t pid,
+                     char room[HTI_NAME_BUF],
+                     struct hti_erl_process *ret);
+/* An actor here; 0: the node itself. */
+struct hti_erl_process hti_erl_actor(const struct hti_link *link, uint64_t pid);
+/* The peer is given the pid, or those in the term, and may send to them. */
+void hti_erl_show(struct hti_link *link, uint64_t pid);
+void hti_erl_show_all(struct hti_link *link, ht_bytes terms);
+/* Makes a frame with the payload t, which it frees; t may be NULL.  Fails with
+ * t's error, HT_ETOOBIG or HT_ENOMEM. */
+HT_MUSTUSE ht_err hti_erl_encode(const struct hti_link *link,
+                                 struct hti_erl_control *m,
+                                 ht_term *t,
+                                 uint64_t pair,
+                                 struct hti_frame **ret_frame);
+/* The same, and queues it.  Also fails as hti_outbox_push(). */
+HT_MUSTUSE ht_err hti_erl_offer(struct hti_link *link,
+                                struct hti_erl_control *m,
+                                ht_term *t,
+                                uint64_t pair,
+                                enum hti_room room);
+/* The same for what must not be lost, of any size: the link is closed if it
+ * cannot be queued. */
+void hti_erl_push(struct hti_link *link,
+                  struct hti_erl_control *m,
+                  ht_term *t,
+                  uint64_t pair);
+/* Sends a message of the node's own, in the same way. */
+void hti_erl_tell(struct hti_link *link,
+                  uint64_t from,
+                  struct hti_erl_process to,
+                  ht_term *t);
+
+/* erlang_out.c */
+HT_MUSTUSE ht_err hti_erl_cast(struct hti_link *link,
+                               const struct hti_view *view,
+                               struct hti_frame **ret_frame);
+HT_MUSTUSE ht_err hti_erl_call(struct hti_link *link,
+                               const struct hti_view *view,
+                               uint64_t tag,
+                               enum hti_room room);
+void hti_erl_cancel(struct hti_link *link, uint64_t tag);
+/* Fills in a request to run a function, and writes its payload up to the list
+ * of arguments, which the caller adds, followed by []. */
+void hti_erl_apply(const struct hti_link *link,
+                   struct hti_erl_control *m,
+                   ht_term *t,
+                   ht_bytes module,
+                   ht_bytes function);
+/* Whether a message is the answer to a call of ours, which then ends. */
+bool hti_erl_answered(struct hti_link *link, const struct hti_erl_control *m);
+/* The process that was called has ended, or none was spawned. */
+void hti_erl_call_down(struct hti_link *link,
+                       uint64_t tag,
+                       const struct hti_erl_control *m);
+
+/* erlang_in.c */
+ht_err hti_erl_inbound(void *arg, const struct hti_erl_control *m);
+/* The actor that the peer addresses; 0: none. */
+uint64_t hti_erl_receiver(const struct hti_link *link,
+                          const struct hti_erl_process *to);
+
+/* erlang_answer.c */
+/* These read who waits for an answer: {Pid, Tag} of gen_server, or erpc's
+ * Res before Module, Function and Args.  They return a tag for struct
+ * hti_origin, which hti_erl_reply() frees; 0: malformed, too large, or no
+ * memory. */
+uint64_t
+hti_erl_caller(struct hti_link *link, ht_term_reader *r, ht_ref *ret_caller);
+uint64_t hti_erl_rpc_caller(const struct hti_erl_control *spawned,
+                            ht_term_reader *r);
+void hti_erl_reply(const struct hti_origin *origin,
+                   ht_err err,
+                   const char *reason,
+                   ht_bytes data);
+
+/* erlang_signal.c */
+ht_err hti_erl_signal(struct hti_link *link, const struct hti_signal *s);
+void hti_erl_signalled(struct hti_link *link, const struct hti_erl_control *m);
+uint64_t hti_erl_monitor_id(const struct hti_term_reference *ref);
+/* Ends a monitor of the peer's process as if its target did not exist. */
+void hti_erl_noproc(struct hti_link *link, uint64_t watcher, uint64_t id);
+
+/* erlang_kernel.c */
+/* Whether the node itself stands for that process, which never ends. */
+bool hti_erl_is_kernel(struct hti_link *link,
+                       const struct hti_erl_process *process);
+/* Whether the message is for such a process; then it was handled. */
+bool hti_erl_kernel(struct hti_link *link, const struct hti_erl_control *m);
+/* Asks for the peer's nodes, if it is time; and dials them. */
+void hti_erl_ask_nodes(struct hti_link *link);
+void hti_erl_learn_nodes(struct hti_link *link,
+                         const struct hti_erl_control *m);
+
+/* erlang_pg.c, erlang_pg_in.c */
+void hti_erl_pg_open(struct hti_link *link);
+void hti_erl_pg_free(struct hti_erl_link *erl);
+void hti_erl_pg_free_used(struct hti_erl_cluster *erl);
+bool hti_erl_pg_has(struct hti_cluster *c, uint64_t scope_pid);
+/* Whether the message is for a scope; then it was handled. */
+bool hti_erl_pg_inbound(struct hti_link *link, const struct hti_erl_control *m);
+void hti_erl_pg_down(struct hti_link *link, uint64_t scope_pid, uint64_t peer);
+void hti_erl_pg_watched(void *arg, const char *scope);
+/* Call it with the directory lock. */
+void hti_erl_pg_changed(struct hti_cluster *c,
+                        bool joined,
+                        const char *scope,
+                        const char *group,
+                        uint64_t pid);
+/* This node will end: its members leave all groups there. */
+void hti_erl_pg_leave(struct hti_cluster *c);
+
+#endif /* HTI_CLUSTER_ERLANG_H */

@@ -1,0 +1,307 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* erlang_pg_in.c - what pg tells us about its members. */
+#include "base/utf8.h"
+#include "cluster/erlang_pg.h"
+
+#define BATCH_MAX 256
+/* In a second.  A discover has a few bytes, its answer may have millions. */
+#define DISCOVERS_MAX 16
+
+/* Changes of one group, which the directory gets together. */
+struct batch {
+    struct hti_link *link;
+    struct hti_erl_scope *scope;
+    char group[HTI_NAME_BUF]; /* "": it is not mirrored */
+    bool joined;
+    size_t count;
+    uint64_t pids[BATCH_MAX];
+};
+
+static void
+batch_init(struct batch *b, struct hti_link *link, struct hti_erl_scope *scope)
+{
+    b->link = link;
+    b->scope = scope;
+    b->group[0] = '\0';
+    b->joined = false;
+    b->count = 0;
+}
+
+static void flush(struct batch *b)
+{
+    struct hti_link *link = b->link;
+
+    if (b->count > 0 && link->failed == HT_OK) {
+        const struct hti_announcer by = hti_link_announcer(link);
+
+        link->failed = hti_rt_group_remote(link->cluster->node, &by, b->joined,
+                                           b->scope->used->name, b->group,
+                                           b->pids, b->count);
+    }
+    b->count = 0;
+}
+
+static void note(struct batch *b, bool joined, uint64_t pid)
+{
+    if (b->count == BATCH_MAX || b->joined != joined) {
+        flush(b);
+    }
+    b->joined = joined;
+    b->pids[b->count++] = pid;
+}
+
+static void count(struct batch *b, bool joined, uint64_t pid)
+{
+    struct hti_erl_member **theirs = &b->scope->theirs;
+    struct hti_erl_member *member = hti_erl_member_find(*theirs, b->group, pid);
+
+    if (joined && member == NULL) {
+        member = hti_erl_member_add(theirs, b->group, pid);
+        b->link->failed = member != NULL ? b->link->failed : HT_ENOMEM;
+        note(b, true, pid);
+    }
+    if (member != NULL && joined) {
+        member->times++;
+    } else if (member != NULL && --member->times == 0) {
+        hti_erl_member_free(theirs, member);
+        note(b, false, pid);
+    }
+}
+
+/* Between these two, a member that does not join again leaves. */
+static void doubt_all(struct hti_erl_scope *scope)
+{
+    for (struct hti_erl_member *m = scope->theirs; m != NULL; m = m->hh.next) {
+        m->times = 0;
+    }
+}
+
+static void drop_doubted(struct batch *b)
+{
+    struct hti_erl_member *member, *next;
+
+    for (member = b->scope->theirs; member != NULL; member = next) {
+        next = member->hh.next;
+        if (member->times > 0) {
+            continue;
+        }
+        if (strcmp(member->group, b->group) != 0) {
+            flush(b);
+            memcpy(b->group, member->group, strlen(member->group) + 1);
+        }
+        note(b, false, member->pid);
+        hti_erl_member_free(&b->scope->theirs, member);
+    }
+    flush(b);
+}
+
+/* ---- reading ------------------------------------------------------------ */
+
+/* <<"workers">> is "workers", and workers is ":workers". */
+static bool read_name(ht_term_reader *r, char ret_group[HTI_NAME_BUF])
+{
+    ht_term_reader term = *r;
+    char atom[HTI_NAME_BUF];
+    ht_bytes text;
+
+    (void)ht_term_read_raw(r);
+    if (ht_term_peek(&term) != HT_TERM_ATOM) {
+        text = ht_term_read_binary(&term);
+        return hti_erl_name(text, ret_group) && ret_group[0] != ':' &&
+               hti_utf8_valid(text.data, text.len);
+    }
+    text = ht_term_read_atom(&term);
+    if (text.len >= HTI_NAME_BYTES_MAX || !hti_erl_name(text, atom)) {
+        return false;
+    }
+    ret_group[0] = ':';
+    memcpy(ret_group + 1, atom, text.len + 1);
+    return true;
+}
+
+static void read_group(struct batch *b, ht_term_reader *r)
+{
+    struct hti_link *link = b->link;
+
+    flush(b);
+    if (!read_name(r, b->group)) {
+        hti_link_dropped(link, "group name is not one here");
+        b->group[0] = '\0';
+    } else if (!hti_rt_may_join(link->cluster->node, &link->rights,
+                                b->scope->used->name, b->group)) {
+        hti_link_denied(link, "join", b->group);
+        b->group[0] = '\0';
+    }
+}
+
+static bool goes_on(const struct batch *b, const ht_term_reader *r)
+{
+    return r->err == HT_OK && b->link->failed == HT_OK;
+}
+
+/* A pid or a list of them.  Returns their number. */
+static size_t read_pids(struct batch *b, ht_term_reader *r, bool joined)
+{
+    bool is_list = hti_term_tag(r) != HTI_TAG_PID;
+    size_t n = is_list ? ht_term_read_list(r) : 1;
+
+    for (size_t i = 0; i < n && goes_on(b, r); i++) {
+        struct hti_term_pid pid = hti_term_read_pid(r);
+
+        if (r->err == HT_OK && b->group[0] != '\0' &&
+            hti_erl_is_of(b->link->erl->peer, &pid)) {
+            count(b, joined, pid.pid);
+        }
+    }
+    if (is_list) {
+        ht_term_read_nil(r);
+    }
+    return n;
+}
+
+/* A list of tuples of a group, those that join, and with width 3 those that
+ * leave; or a map from groups to those that join. */
+static void read_groups(struct batch *b, ht_term_reader *r, size_t width)
+{
+    bool is_map = width == 2 && hti_term_tag(r) == HTI_TAG_MAP;
+    size_t n = is_map ? ht_term_read_map(r) : ht_term_read_list(r);
+
+    for (; n > 0 && goes_on(b, r) && (is_map || ht_term_read_tuple(r) == width);
+         n--) {
+        read_group(b, r);
+        (void)read_pids(b, r, true);
+        if (width == 3) {
+            (void)read_pids(b, r, false);
+        }
+    }
+}
+
+/* ---- messages, after the sender's pid ----------------------------------- */
+
+/* Returns whether the process is new. */
+static bool meet(struct batch *b, uint64_t peer)
+{
+    bool is_new = b->scope->peer != peer;
+
+    if (is_new) {
+        doubt_all(b->scope);
+        drop_doubted(b);
+        hti_erl_scope_meet(b->link, b->scope, peer);
+    }
+    return is_new;
+}
+
+static void on_discover(struct batch *b, uint64_t peer, bool has_version)
+{
+    struct hti_erl_scope *scope = b->scope;
+
+    if (b->link->now_ms >= scope->second_ms + 1000) {
+        scope->second_ms = b->link->now_ms;
+        scope->discovers = 0;
+    }
+    if (scope->discovers++ < DISCOVERS_MAX) {
+        hti_erl_scope_tell(b->link, scope, has_version, meet(b, peer));
+    } else {
+        b->link->failed = HT_EOVERLOAD;
+    }
+}
+
+static void on_sync(struct batch *b, uint64_t peer, ht_term_reader *r)
+{
+    (void)meet(b, peer);
+    doubt_all(b->scope);
+    read_groups(b, r, 2);
+    drop_doubted(b);
+    if (b->link->failed == HT_OK &&
+        strcmp(b->scope->used->name, HT_SCOPE_DEFAULT) == 0) {
+        hti_link_synced(b->link);
+    }
+}
+
+/* pg names several pids or several groups.  Both would cost their product. */
+static void on_leave(struct batch *b, ht_term_reader *r)
+{
+    const ht_term_reader first = *r;
+    size_t pids = 0;
+
+    (void)ht_term_read_raw(r);
+    for (size_t n = ht_term_read_list(r); n > 0 && pids <= 1 && goes_on(b, r);
+         n--) {
+        ht_term_reader again = first;
+
+        read_group(b, r);
+        pids = read_pids(b, &again, false);
+    }
+}
+
+static void on_message(struct batch *b, ht_term_reader *r)
+{
+    size_t width = ht_term_read_tuple(r);
+    ht_bytes name = ht_term_read_atom(r);
+    struct hti_term_pid from = hti_term_read_pid(r);
+    bool is_known = from.pid == b->scope->peer;
+
+    if (r->err != HT_OK || from.pid == 0 ||
+        !hti_erl_is_of(b->link->erl->peer, &from)) {
+        hti_link_dropped(b->link, "no message of pg");
+    } else if (hti_erl_is(name, "discover")) {
+        on_discover(b, from.pid, width > 2);
+    } else if (hti_erl_is(name, "sync") ||
+               (hti_erl_is(name, "local_data") && ht_term_read_u64(r) > 0)) {
+        on_sync(b, from.pid, r);
+    } else if (is_known && hti_erl_is(name, "join")) {
+        read_group(b, r);
+        (void)read_pids(b, r, true);
+    } else if (is_known && hti_erl_is(name, "leave")) {
+        on_leave(b, r);
+    } else if (is_known && hti_erl_is(name, "update")) {
+        read_groups(b, r, 3);
+    }
+    flush(b);
+}
+
+/* Only {discover, Self} comes by name. */
+static bool is_discover(const struct hti_erl_control *m, ht_term_reader r)
+{
+    return m->to.name.data != NULL && ht_term_read_tuple(&r) >= 2 &&
+           ht_term_match_atom(&r, "discover") &&
+           hti_term_read_pid(&r).pid == m->from.pid.pid && r.err == HT_OK;
+}
+
+bool hti_erl_pg_inbound(struct hti_link *link, const struct hti_erl_control *m)
+{
+    ht_term_reader r = ht_term_of_bytes(m->payload.data, m->payload.len);
+    uint64_t pid = m->to.pid.pid;
+    struct batch b;
+
+    if (is_discover(m, r)) {
+        /* Before the look: an actor may begin to use the scope just now. */
+        pid = hti_erl_name_pid(m->to.name);
+        link->failed =
+            hti_erl_put(&link->erl->table, HTI_ERL_KEY(OFFER, pid, 0), "", 0);
+    } else if ((pid & HTI_ERL_PID_VIRTUAL) == 0 ||
+               !hti_erl_is_of(link->erl->self, &m->to.pid)) {
+        return false;
+    }
+    batch_init(&b, link, hti_erl_scope_get(link, pid));
+    if (b.scope == NULL) {
+        return hti_erl_receiver(link, &m->to) == 0;
+    }
+    if (m->is_cut) {
+        link->failed = HT_ETOOBIG; /* our view would be incomplete */
+    } else {
+        (void)hti_term_match_tuple(&r, "$gen_cast", 2);
+        on_message(&b, &r);
+    }
+    return true;
+}
+
+void hti_erl_pg_down(struct hti_link *link, uint64_t scope_pid, uint64_t peer)
+{
+    struct batch b;
+
+    batch_init(&b, link, hti_erl_scope_get(link, scope_pid));
+    if (b.scope != NULL && b.scope->peer == peer) {
+        (void)meet(&b, 0);
+    }
+}

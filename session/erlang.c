@@ -1,0 +1,217 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* erlang.c - an open session with an Erlang node: frames, fragments and pings.
+ *
+ * The peer cannot know our limits.  So a message that is too large does not
+ * close the session: the owner gets its beginning, and the rest is skipped. */
+#include "session/erlang.h"
+
+#include <stdlib.h>
+
+#include "base/bytes.h"
+#include "base/table.h"
+#include "session/session_internal.h"
+
+/* Each process of the peer may be in the middle of one message. */
+#define SEQUENCES_MAX 65536u
+/* Smaller creations have a meaning of their own. */
+#define CREATION_MIN 4u
+
+struct hti_erl_sequence {
+    UT_hash_handle hh;
+    uint64_t id;
+    uint64_t next; /* the number of the fragment that must follow */
+    bool is_skipped;
+    struct hti_bytes body;
+};
+
+/* ---- names -------------------------------------------------------------- */
+
+uint32_t hti_erl_creation(uint64_t incarnation)
+{
+    uint32_t creation = (uint32_t)incarnation;
+
+    return creation < CREATION_MIN ? ~creation : creation;
+}
+
+void hti_erl_instance(struct hti_erl_node node,
+                      uint8_t ret_instance[HTI_INSTANCE_BYTES])
+{
+    uint8_t key[crypto_generichash_KEYBYTES_MIN] = {0};
+
+    hti_put_be(key, node.creation, sizeof node.creation);
+    crypto_generichash(ret_instance, HTI_INSTANCE_BYTES, node.name.data,
+                       node.name.len, key, sizeof key);
+}
+
+struct hti_term_reference hti_erl_reference(struct hti_erl_node self,
+                                            enum hti_erl_purpose purpose,
+                                            uint64_t number)
+{
+    return (struct hti_term_reference){
+        .node = self.name,
+        .creation = self.creation,
+        .count = 3,
+        .words = {purpose, (uint32_t)(number >> 32), (uint32_t)number}};
+}
+
+enum hti_erl_purpose hti_erl_purpose(struct hti_erl_node self,
+                                     const struct hti_term_reference *ref,
+                                     uint64_t *ret_number)
+{
+    bool ours = ref->count == 3 && ref->creation == self.creation &&
+                ref->words[0] <= HTI_ERL_FOR_PING &&
+                hti_erl_same(ref->node, self.name);
+
+    *ret_number = ours ? (uint64_t)ref->words[1] << 32 | ref->words[2] : 0;
+    return ours ? (enum hti_erl_purpose)ref->words[0] : HTI_ERL_FOR_NOTHING;
+}
+
+static struct hti_erl_node self_of(const struct hti_session *s)
+{
+    return (struct hti_erl_node){hti_erl_text(s->self->name),
+                                 hti_erl_creation(s->self->incarnation)};
+}
+
+/* ---- whole messages ----------------------------------------------------- */
+
+/* Erlang answers no tick.  But it answers a monitor of a name that nobody has,
+ * without waking a process. */
+struct hti_frame *hti_erl_session_ping(const struct hti_session *s)
+{
+    const struct hti_erl_control m = {
+        .op = HTI_ERL_MONITOR,
+        .from = hti_erl_pid(self_of(s), HTI_ERL_PID_NODE),
+        .to.name = {"", 0},
+        .ref = hti_erl_reference(self_of(s), HTI_ERL_FOR_PING,
+                                 s->heartbeat.last_ping_ms - s->created_ms),
+    };
+
+    return hti_erl_frame(&m, s->peer.erlang_flags, HTI_PAIR_CONTROL);
+}
+
+static ht_err
+dispatch(struct hti_session *s, ht_bytes body, bool has_versions, bool is_cut)
+{
+    struct hti_erl_control m;
+    uint64_t age_ms;
+    ht_err err;
+
+    if (hti_erl_control_decode(body, has_versions, &m) != HT_OK) {
+        return hti_session_fail(s, HT_EPROTO, "control tuple does not decode");
+    }
+    if (m.op == HTI_ERL_DOWN &&
+        hti_erl_purpose(self_of(s), &m.ref, &age_ms) == HTI_ERL_FOR_PING) {
+        hti_heartbeat_answered(s, age_ms);
+    }
+    m.is_cut = is_cut || m.payload.len > s->message_max;
+    err = s->ops->on_erlang(s->arg, &m);
+    return err == HT_OK ? HT_OK
+                        : hti_session_fail(s, err, "operation %d: %s",
+                                           (int)m.op, ht_strerror(err));
+}
+
+/* ---- fragments ---------------------------------------------------------- */
+
+static void sequence_clear(struct hti_session *s, struct hti_erl_sequence *q)
+{
+    s->sequences_bytes -= q->body.len;
+    hti_bytes_fini(&q->body);
+}
+
+static void sequence_free(struct hti_session *s, struct hti_erl_sequence *q)
+{
+    HASH_DEL(s->sequences, q);
+    sequence_clear(s, q);
+    free(q);
+}
+
+void hti_erl_session_fini(struct hti_session *s)
+{
+    while (s->sequences != NULL) {
+        /* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): each leaves the table */
+        sequence_free(s, s->sequences);
+    }
+}
+
+/* NULL: too many, or no memory. */
+static struct hti_erl_sequence *sequence_new(struct hti_session *s,
+                                             const struct hti_erl_fragment *f)
+{
+    struct hti_erl_sequence *q =
+        HASH_COUNT(s->sequences) < SEQUENCES_MAX ? calloc(1, sizeof *q) : NULL;
+
+    if (q != NULL) {
+        q->id = f->sequence;
+        q->next = f->number;
+        HASH_ADD(hh, s->sequences, id, sizeof q->id, q);
+        if (!hti_in_table(&q->hh)) {
+            free(q);
+            return NULL;
+        }
+    }
+    return q;
+}
+
+static bool
+keep(struct hti_session *s, struct hti_erl_sequence *q, ht_bytes more)
+{
+    if (q->body.len + more.len > s->message_max + HTI_ERL_CONTROL_BYTES_MAX ||
+        s->sequences_bytes + more.len > 2 * s->message_max) {
+        return false;
+    }
+    hti_bytes_put(&q->body, more.data, more.len);
+    s->sequences_bytes += q->body.failed ? 0 : more.len;
+    return !q->body.failed;
+}
+
+static ht_err add(struct hti_session *s,
+                  struct hti_erl_sequence *q,
+                  const struct hti_erl_fragment *f)
+{
+    ht_err err = HT_OK;
+
+    if (!q->is_skipped) {
+        q->is_skipped = !keep(s, q, f->body);
+        if (q->is_skipped || f->number == 1) {
+            err = dispatch(s,
+                           f->is_first ? f->body
+                                       : (ht_bytes){q->body.data, q->body.len},
+                           false, q->is_skipped);
+            sequence_clear(s, q);
+        }
+    }
+    if (--q->next == 0) {
+        sequence_free(s, q);
+    }
+    return err;
+}
+
+static ht_err take_fragment(struct hti_session *s,
+                            const struct hti_erl_fragment *f)
+{
+    struct hti_erl_sequence *q;
+
+    HASH_FIND(hh, s->sequences, &f->sequence, sizeof f->sequence, q);
+    if (f->is_first ? q != NULL : q == NULL || q->next != f->number) {
+        return hti_session_fail(s, HT_EPROTO, "fragment is out of order");
+    }
+    q = f->is_first ? sequence_new(s, f) : q;
+    return q != NULL ? add(s, q, f)
+                     : hti_session_fail(s, HT_ETOOBIG,
+                                        "too many fragmented messages at once");
+}
+
+ht_err hti_erl_session_frame(struct hti_session *s, ht_bytes frame)
+{
+    struct hti_erl_fragment f;
+
+    if (frame.len == 0) {
+        return HT_OK; /* a tick */
+    }
+    if (hti_erl_fragment_decode(frame, &f) != HT_OK) {
+        return hti_session_fail(s, HT_EPROTO, "frame has an unknown header");
+    }
+    return f.is_first && f.number == 1
+               ? dispatch(s, f.body, f.has_versions, false)
+               : take_fragment(s, &f);
+}

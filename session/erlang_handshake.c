@@ -1,0 +1,357 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* erlang_handshake.c - both sides of the handshake with an Erlang node.
+ *
+ *   initiator                                           acceptor
+ *       N flags:8 creation:4 len:2 name             -->
+ *   <-- s ok | ok_simultaneous | nok | not_allowed | alive
+ *       s true | false                              -->   only after alive
+ *   <-- N flags:8 challenge:4 creation:4 len:2 name
+ *       r challenge:4 digest:16                     -->
+ *   <-- a digest:16
+ *
+ * A message has two bytes of length before it, but four inside TLS. */
+#include <inttypes.h>
+#include <stdio.h>
+
+#include <openssl/evp.h>
+
+#include "base/bytes.h"
+#include "base/node_name.h"
+#include "session/erlang.h"
+#include "session/session_internal.h"
+
+#define MESSAGE_BYTES_MAX 512
+#define DIGEST_BYTES      16
+/* Erlang's fragments have 64 KiB and a control tuple, whatever our limit is. */
+#define FRAME_MAX_MIN (UINT64_C(128) * 1024)
+
+#define FLAG(bit)     (UINT64_C(1) << (bit))
+/* The encodings of terms, and this handshake.  Bit 26 stands for all of them;
+ * OTP's documentation gives it another number than the nodes do. */
+#define FLAGS_TERMS UINT64_C(0x01070f94)
+#define FLAG_TERMS  FLAG(26)
+/* Monitors by pid and by name, senders, reasons as payloads, fragments, unlink
+ * ids, spawn requests and pids of 64 bits.  OTP has them since release 24. */
+#define FLAGS_SIGNALS                                                          \
+    (FLAG(3) | FLAG(5) | FLAG(19) | FLAG(22) | FLAG(23) | FLAG(25) |           \
+     FLAG(32) | FLAG(34))
+#define FLAGS_ALIASES   (HTI_ERL_FLAG_ALIAS | HTI_ERL_FLAG_ALTACT)
+#define FLAG_BIG_LABELS FLAG(20)
+#define FLAG_NAME_ME    FLAG(33)
+#define FLAGS_OWN                                                              \
+    (FLAGS_TERMS | FLAG_TERMS | FLAGS_SIGNALS | FLAGS_ALIASES | FLAG_BIG_LABELS)
+
+/* ---- sending ------------------------------------------------------------ */
+
+static void say(struct hti_session *s, char kind, const void *body, size_t len)
+{
+    uint8_t message[HTI_ERL_LENGTH_BYTES + MESSAGE_BYTES_MAX];
+    size_t width = s->reader.width;
+
+    hti_put_be(message, 1 + len, width);
+    message[width] = (uint8_t)kind;
+    memcpy(message + width + 1, body, len);
+    s->ops->send(s->arg, message, width + 1 + len);
+}
+
+static void say_status(struct hti_session *s, const char *status)
+{
+    say(s, 's', status, strlen(status));
+}
+
+static uint8_t *put(uint8_t *at, uint64_t value, size_t width)
+{
+    hti_put_be(at, value, width);
+    return at + width;
+}
+
+static uint8_t *put_challenge(struct hti_session *s, uint8_t *at)
+{
+    (void)s->ops->check_challenge(s->arg, s->handshake->challenge, true);
+    return put(at, s->handshake->challenge, 4);
+}
+
+static void say_name(struct hti_session *s)
+{
+    uint8_t body[MESSAGE_BYTES_MAX - 1], *at = body;
+    size_t len = strlen(s->self->name);
+
+    at = put(at, FLAGS_OWN | (s->self->hidden ? 0 : HTI_ERL_FLAG_PUBLISHED), 8);
+    if (!s->initiator) {
+        at = put_challenge(s, at);
+    }
+    at = put(at, hti_erl_creation(s->self->incarnation), 4);
+    at = mempcpy(put(at, len, 2), s->self->name, len);
+    say(s, 'N', body, (size_t)(at - body));
+    hti_session_set_state(s, s->initiator ? HTI_SESSION_STATUS
+                                          : HTI_SESSION_REPLY);
+}
+
+/* ---- both sides --------------------------------------------------------- */
+
+static ht_err fail(struct hti_session *s, ht_err err, const char *what)
+{
+    char words[HTI_QUOTE_BYTES];
+
+    return hti_session_fail(s, err, "%s %s", hti_session_peer_words(s, words),
+                            what);
+}
+
+static ht_err malformed(struct hti_session *s)
+{
+    return fail(s, HT_EPROTO,
+                "does not speak the handshake of Erlang/OTP 24 or later");
+}
+
+/* MD5 of a cookie and the challenge's decimal digits. */
+static ht_err digest(struct hti_session *s,
+                     size_t cookie_at,
+                     uint64_t challenge,
+                     uint8_t ret[DIGEST_BYTES])
+{
+    ht_bytes cookie = hti_keyring_erlang_at(s->handshake->keys, cookie_at);
+    EVP_MD_CTX *md = EVP_MD_CTX_new();
+    char digits[24];
+    int len = snprintf(digits, sizeof digits, "%" PRIu64, challenge);
+    bool done = md != NULL && EVP_DigestInit_ex(md, EVP_md5(), NULL) == 1 &&
+                EVP_DigestUpdate(md, cookie.data, cookie.len) == 1 &&
+                EVP_DigestUpdate(md, digits, (size_t)len) == 1 &&
+                EVP_DigestFinal_ex(md, ret, NULL) == 1;
+
+    EVP_MD_CTX_free(md);
+    return done ? HT_OK
+                : hti_session_fail(s, HT_EUNSUPPORTED,
+                                   "OpenSSL computes no MD5");
+}
+
+static bool proves(struct hti_session *s, size_t cookie_at, const uint8_t *got)
+{
+    uint8_t want[DIGEST_BYTES];
+
+    return digest(s, cookie_at, s->handshake->challenge, want) == HT_OK &&
+           sodium_memcmp(got, want, sizeof want) == 0;
+}
+
+static bool has_flags(uint64_t flags)
+{
+    return (flags & FLAGS_SIGNALS) == FLAGS_SIGNALS &&
+           (flags & FLAGS_ALIASES) != 0 &&
+           ((flags & FLAG_TERMS) != 0 || (flags & FLAGS_TERMS) == FLAGS_TERMS);
+}
+
+/* Reads an N message into s->peer.  Bytes after the name are ignored. */
+static ht_err read_name(struct hti_session *s, ht_bytes m)
+{
+    const uint8_t *p = m.data;
+    size_t at = s->initiator ? 19 : 15, len;
+    struct hti_hello *peer = &s->peer;
+
+    if (m.len < at || p[0] != 'N') {
+        return malformed(s);
+    }
+    len = (size_t)hti_get_be(p + at - 2, 2);
+    if (len > m.len - at || len > HTI_NAME_BYTES_MAX ||
+        memchr(p + at, 0, len) != NULL) {
+        return malformed(s);
+    }
+    memcpy(peer->name, p + at, len);
+    peer->erlang_flags = hti_get_be(p + 1, 8);
+    peer->incarnation = hti_get_be(p + at - 6, 4);
+    peer->flags =
+        peer->erlang_flags & HTI_ERL_FLAG_PUBLISHED ? 0 : HTI_HELLO_HIDDEN;
+    hti_erl_instance(
+        (struct hti_erl_node){{p + at, len}, (uint32_t)peer->incarnation},
+        peer->instance);
+    return HT_OK;
+}
+
+static ht_err check_peer(struct hti_session *s)
+{
+    ht_err err;
+
+    if ((s->peer.erlang_flags & FLAG_NAME_ME) != 0 ||
+        !hti_is_node_name(s->peer.name)) {
+        return fail(s, HT_EDENIED, "has no name of the form name@host");
+    }
+    if (!has_flags(s->peer.erlang_flags)) {
+        return fail(s, HT_EUNSUPPORTED,
+                    "lacks flags that Erlang/OTP 24 and later have");
+    }
+    err = hti_session_check_name(s);
+    if (err == HT_OK) {
+        err = s->ops->check_peer(s->arg, &s->peer);
+    }
+    return err == HT_OK
+               ? HT_OK
+               : fail(s, err,
+                      err == HT_EDENIED ? "has the name of a Hardtack node"
+                      : err == HT_EAUTH ? "has a certificate for another host"
+                                        : "is connected already");
+}
+
+static ht_err open_session(struct hti_session *s, uint64_t now_ms)
+{
+    s->reader.width = HTI_ERL_LENGTH_BYTES;
+    s->frame_max = s->frame_max > FRAME_MAX_MIN ? s->frame_max : FRAME_MAX_MIN;
+    return hti_session_open(s, now_ms);
+}
+
+/* ---- the acceptor ------------------------------------------------------- */
+
+static ht_err on_name(struct hti_session *s, ht_bytes m)
+{
+    enum hti_verdict verdict = HTI_VERDICT_NOT_OK;
+    ht_err err = read_name(s, m);
+
+    if (err != HT_OK) {
+        return err;
+    }
+    err = check_peer(s);
+    if (err == HT_OK) {
+        verdict = s->ops->on_name(s->arg, &s->peer, &err);
+    }
+    if (verdict == HTI_VERDICT_NOT_OK) {
+        say_status(s, err == HT_EDUPLICATE || err == HT_ESELF ? "nok"
+                                                              : "not_allowed");
+        return fail(s, err,
+                    err == HT_EDUPLICATE ? "is being dialled by us"
+                                         : "is not taken now");
+    }
+    if (s->ops->is_connected(s->arg, s->peer.name)) {
+        s->handshake->said_alive = true;
+        say_status(s, "alive");
+        return HT_OK;
+    }
+    say_status(s, verdict == HTI_VERDICT_OK ? "ok" : "ok_simultaneous");
+    say_name(s);
+    return HT_OK;
+}
+
+static ht_err on_alive_answer(struct hti_session *s, ht_bytes m)
+{
+    if (!hti_erl_is(m, "strue")) {
+        return hti_erl_is(m, "sfalse")
+                   ? fail(s, HT_EDUPLICATE, "is connected already")
+                   : malformed(s);
+    }
+    say_name(s);
+    return HT_OK;
+}
+
+static ht_err on_reply(struct hti_session *s, uint64_t now_ms, ht_bytes m)
+{
+    const uint8_t *p = m.data;
+    uint8_t own[DIGEST_BYTES];
+
+    if (m.len != 5 + DIGEST_BYTES || p[0] != 'r') {
+        return malformed(s);
+    }
+    for (size_t i = 0; i < hti_keyring_erlang_count(s->handshake->keys) &&
+                       s->state == HTI_SESSION_REPLY;
+         i++) {
+        if (proves(s, i, p + 5) &&
+            digest(s, i, hti_get_be(p + 1, 4), own) == HT_OK) {
+            say(s, 'a', own, sizeof own);
+            return open_session(s, now_ms);
+        }
+    }
+    return fail(s, HT_EAUTH, "does not know the Erlang cookie");
+}
+
+/* ---- the initiator ------------------------------------------------------ */
+
+static ht_err on_status(struct hti_session *s, ht_bytes m)
+{
+    const char *name = s->handshake->expected_name;
+
+    if (hti_erl_is(m, "salive")) {
+        bool connected = name != NULL && s->ops->is_connected(s->arg, name);
+
+        say_status(s, connected ? "false" : "true");
+        if (connected) {
+            return fail(s, HT_EDUPLICATE, "is connected already");
+        }
+    } else if (hti_erl_is(m, "snok")) {
+        return fail(s, HT_EDUPLICATE, "is dialling us");
+    } else if (hti_erl_is(m, "snot_allowed")) {
+        return fail(s, HT_EDENIED, "does not allow this node");
+    } else if (!hti_erl_is(m, "sok") && !hti_erl_is(m, "sok_simultaneous")) {
+        return malformed(s);
+    }
+    hti_session_set_state(s, HTI_SESSION_CHALLENGE);
+    return HT_OK;
+}
+
+static ht_err on_challenge(struct hti_session *s, ht_bytes m)
+{
+    uint8_t reply[4 + DIGEST_BYTES];
+    uint32_t challenge;
+    ht_err err = read_name(s, m);
+
+    if (err != HT_OK || (err = check_peer(s)) != HT_OK) {
+        return err;
+    }
+    challenge = (uint32_t)hti_get_be((const uint8_t *)m.data + 9, 4);
+    if (challenge == s->handshake->challenge ||
+        s->ops->check_challenge(s->arg, challenge, false) != HT_OK) {
+        return fail(s, HT_EAUTH, "sent a challenge of ours back");
+    }
+    err = digest(s, 0, challenge, put_challenge(s, reply));
+    if (err == HT_OK) {
+        say(s, 'r', reply, sizeof reply);
+        hti_session_set_state(s, HTI_SESSION_ACK);
+    }
+    return err;
+}
+
+static ht_err on_ack(struct hti_session *s, uint64_t now_ms, ht_bytes m)
+{
+    const uint8_t *p = m.data;
+
+    if (m.len != 1 + DIGEST_BYTES || p[0] != 'a') {
+        return malformed(s);
+    }
+    return proves(s, 0, p + 1)
+               ? open_session(s, now_ms)
+               : fail(s, HT_EAUTH, "does not know the Erlang cookie");
+}
+
+/* ---- for session.c ------------------------------------------------------ */
+
+ht_err hti_erl_session_start(struct hti_session *s)
+{
+    s->reader.width = s->mode == HTI_MODE_TLS ? HTI_ERL_LENGTH_BYTES : 2;
+    s->reader.limit = MESSAGE_BYTES_MAX;
+    s->peer_ready = true; /* the owner knows when it has the peer's groups */
+    if (hti_keyring_erlang_count(s->handshake->keys) == 0) {
+        return hti_session_fail(s, HT_EAUTH, "no Erlang cookie is configured");
+    }
+    if (s->initiator) {
+        say_name(s);
+    }
+    return HT_OK;
+}
+
+ht_err
+hti_erl_session_greet(struct hti_session *s, uint64_t now_ms, ht_bytes message)
+{
+    switch (s->state) {
+    case HTI_SESSION_NAME:
+        return s->handshake->said_alive ? on_alive_answer(s, message)
+                                        : on_name(s, message);
+    case HTI_SESSION_REPLY:
+        return on_reply(s, now_ms, message);
+    case HTI_SESSION_STATUS:
+        return on_status(s, message);
+    case HTI_SESSION_CHALLENGE:
+        return on_challenge(s, message);
+    case HTI_SESSION_ACK:
+        return on_ack(s, now_ms, message);
+    case HTI_SESSION_START:
+    case HTI_SESSION_OPEN:
+    case HTI_SESSION_CLOSED:
+    case HTI_SESSION_STATE_COUNT:
+        break;
+    }
+    return malformed(s);
+}
