@@ -250,6 +250,10 @@ bool hti_rights_may_stop(ht_node *node,
     if ((atomic_load(&rights->word) & HTI_MAY_ALL) != 0) {
         return (flags & HTI_ACTOR_OWN) == 0;
     }
+    /* The name of an unlisted actor gives no right by default. */
+    if ((atomic_load(&rights->word) & ~flags & HTI_MAY_RACTOR) != 0) {
+        return false;
+    }
     return hti_rights_ask(node, rights, HTI_STOP, pid, (ht_bytes){0});
 }
 
