@@ -6,8 +6,8 @@
  *   local ring SECONDS TOKENS      a thousand actors in a ring: ns a hop
  *   local fanin SECONDS SENDERS    to one actor: messages/s
  *   local call SECONDS             one caller: p50 in us, calls/s
- *   local callback SECONDS CALLS   so many calls for each message: ns a call
- *   local straight SECONDS CALLS   the same by a handler that waits
+ *   local straight SECONDS CALLS   so many calls for each message, by callbacks
+ *                                  and by a handler that waits: ns a call
  *   local idle COUNT               so many actors started: s, bytes each
  *   local cancel COUNT             one of so many timers cancelled: ns
  *   local demonitor COUNT          one of so many monitors removed: ns
@@ -346,20 +346,32 @@ static void run_call(double seconds)
 
 /* ---- calls by callbacks, and in a straight line ------------------------- */
 
-static unsigned calls_each;
+#define SLICE 1000 /* calls; then it is the other caller's turn */
+
+static struct {
+    ht_ref callers[2]; /* by callbacks, waiting */
+    uint32_t *ns[2];   /* of each slice */
+    unsigned calls, slices;
+} line;
 
 /* False: it was the last answer for this message. */
-static bool take_answer(ht_actor *self, const ht_reply *reply)
+static bool take_answer(const ht_reply *reply)
 {
     must(reply->err, "call");
     expect(reply->len == SIZE && memcmp(reply->data, &rpc.m, SIZE) == 0, true);
-    if (++rpc.m.number % calls_each != 0) {
+    if (++rpc.m.number % line.calls != 0) {
         return true;
     }
-    if (rpc.m.number % 1000 != 0 || now_ns() < end_ns) {
-        cast(ht_self(self), &rpc.m);
-    } else {
+    if (rpc.m.number % SLICE == 0) {
+        line.ns[line.slices % 2][line.slices / 2] =
+            (uint32_t)(now_ns() - rpc.sent_ns);
+        line.slices++;
         rpc.sent_ns = now_ns();
+    }
+    if (line.slices < 2 ||
+        (rpc.sent_ns < end_ns && line.slices < SAMPLES_MAX)) {
+        cast(line.callers[line.slices % 2], &rpc.m);
+    } else {
         atomic_fetch_sub(&running, 1);
     }
     return false;
@@ -367,7 +379,7 @@ static bool take_answer(ht_actor *self, const ht_reply *reply)
 
 static void ask_again(ht_actor *self, const ht_reply *reply, void *arg)
 {
-    if (reply == NULL || take_answer(self, reply)) {
+    if (reply == NULL || take_answer(reply)) {
         must(ht_call_async(self, rpc.to, "m", &rpc.m, SIZE, 0, ask_again, arg,
                            NULL),
              "call");
@@ -384,36 +396,44 @@ static ht_err ask_by_callback(ht_actor *self, const ht_msg *msg, ht_call call)
 
 static ht_err ask_straight(ht_actor *self, const ht_msg *msg, ht_call call)
 {
+    (void)self;
     (void)msg;
     (void)call;
     for (bool more = true; more;) {
         ht_reply reply;
 
         reply.err = ht_call_wait(node, rpc.to, "m", &rpc.m, SIZE, 0, &reply);
-        more = take_answer(self, &reply);
+        more = take_answer(&reply);
         ht_reply_fini(&reply);
     }
     return HT_OK;
 }
 
-static void run_asking(double seconds, unsigned calls, bool waits)
+static void run_straight(double seconds, unsigned calls)
 {
     static const ht_behavior server = {.handle = echo};
     static const ht_behavior callers[] = {{.handle = ask_by_callback},
                                           {.handle = ask_straight}};
-    const ht_actor_spec spec = {.behavior = &callers[waits], .waits = waits};
-    uint64_t began = now_ns();
-    ht_ref caller;
+    double ns[2];
 
-    calls_each = calls;
+    for (int i = 0; i < 2; i++) {
+        const ht_actor_spec spec = {.behavior = &callers[i], .waits = i == 1};
+
+        must(ht_spawn(node, &spec, &line.callers[i]), "spawn");
+        line.ns[i] = calloc(SAMPLES_MAX, sizeof(*line.ns[i]));
+    }
+    line.calls = calls;
     rpc.to = spawn(&server, NULL, 0);
     atomic_store(&running, 1);
     start(seconds);
-    must(ht_spawn(node, &spec, &caller), "spawn");
-    cast(caller, &rpc.m);
+    rpc.sent_ns = now_ns();
+    cast(line.callers[0], &rpc.m);
     wait_for_end();
-    printf("call_ns=%.1f\n",
-           (double)(rpc.sent_ns - began) / (double)rpc.m.number);
+    for (int i = 0; i < 2; i++) {
+        ns[i] = percentile(line.ns[i], line.slices / 2, 0.5) * 1000 / SLICE;
+        free(line.ns[i]);
+    }
+    printf("callback_ns=%.0f more_ns=%.0f\n", ns[0], ns[1] - ns[0]);
 }
 
 /* ---- idle ones ---------------------------------------------------------- */
@@ -530,10 +550,9 @@ int main(int argc, char **argv)
         run_fanin(seconds, n);
     } else if (argc == 3 && strcmp(what, "call") == 0) {
         run_call(seconds);
-    } else if (argc == 4 && strcmp(what, "callback") == 0 && n > 0) {
-        run_asking(seconds, n, false);
-    } else if (argc == 4 && strcmp(what, "straight") == 0 && n > 0) {
-        run_asking(seconds, n, true);
+    } else if (argc == 4 && strcmp(what, "straight") == 0 && n > 0 &&
+               SLICE % n == 0) {
+        run_straight(seconds, n);
     } else if (argc == 3 && strcmp(what, "idle") == 0) {
         run_idle((unsigned)seconds);
     } else if (argc == 3 && strcmp(what, "cancel") == 0) {
@@ -543,7 +562,7 @@ int main(int argc, char **argv)
     } else {
         fprintf(stderr, "usage: local pingpong SECONDS | ring SECONDS TOKENS | "
                         "fanin SECONDS SENDERS | call SECONDS | idle COUNT | "
-                        "callback SECONDS CALLS | straight SECONDS CALLS | "
+                        "straight SECONDS CALLS | "
                         "cancel COUNT | demonitor COUNT\n");
         return 2;
     }
