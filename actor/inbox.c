@@ -340,10 +340,8 @@ void hti_inbox_end(ht_actor *a)
 static void forget_ended(ht_actor *a, struct hti_inbox *in)
 {
     ht_trace trace = ht_trace_current(); /* hti_msg_open() changes it */
-    ht_call call;
-
     while (in->stash.first != NULL &&
-           !hti_msg_open(a, hti_msg_of(in->stash.first), &call)) {
+           hti_msg_has_ended(a, hti_msg_of(in->stash.first))) {
         in->stash_load -= load_of(in->stash.first);
         ht_msg_free(hti_msg_of(shift(&in->stash)));
     }

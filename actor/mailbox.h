@@ -172,6 +172,8 @@ hti_msg_handled(ht_actor *actor, const ht_msg *msg, ht_call call, ht_err err);
 /* A copy that the same actor handles again.  Its call stays open, and
  * origin.tag is call.  NULL without memory. */
 ht_msg *hti_msg_copy_open(const ht_msg *msg, ht_call call);
+/* Whether it is a call that nobody waits for any more. (run) */
+bool hti_msg_has_ended(ht_actor *actor, const ht_msg *copy);
 /* Count and bounce a message for which the actor has no room. */
 void hti_msg_drop(ht_actor *actor, ht_msg *msg);
 /* Answer a call with err, and free msg. */

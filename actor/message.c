@@ -410,6 +410,20 @@ static ht_err is_late(ht_actor *a, const struct hti_msg_call *call)
     return HT_OK;
 }
 
+bool hti_msg_has_ended(ht_actor *a, const ht_msg *copy)
+{
+    ht_call call = {copy->call != NULL ? copy->call->origin.tag : 0};
+
+    if (copy->call == NULL || ht_call_left_ms(a, call) != 0) {
+        return false;
+    }
+    /* Others are closed at their deadline. */
+    if (copy->call->deadline_ns == UINT64_MAX) {
+        (void)ht_reply_error(a, call, HT_ECANCELLED, "");
+    }
+    return true;
+}
+
 bool hti_msg_open(ht_actor *a, const ht_msg *msg, ht_call *ret_call)
 {
     ht_err err;
@@ -423,11 +437,8 @@ bool hti_msg_open(ht_actor *a, const ht_msg *msg, ht_call *ret_call)
         return true;
     }
     if (msg->item.opened) {
-        struct hti_origin origin;
-
         ret_call->id = msg->call->origin.tag;
-        return msg->call->deadline_ns > hti_now(a->node) &&
-               hti_rt_call_origin(a, *ret_call, &origin) == HT_OK;
+        return !hti_msg_has_ended(a, msg);
     }
     err = is_late(a, msg->call);
     if (err == HT_OK) {

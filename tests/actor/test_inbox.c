@@ -234,6 +234,30 @@ static void test_the_stash_has_a_limit_and_forgets_late_calls(void **state)
     TRACER_CHECK(&actor, "full b() e() ");
 }
 
+static void calls_for_ever(ht_actor *self, void *arg)
+{
+    (void)arg;
+    CHECK_OK(ht_call_async(self, actor.ref, "a", NULL, 0, HT_INFINITE,
+                           tracer_on_reply, &caller, &caller.call));
+}
+
+static void cancels(ht_actor *self, void *arg)
+{
+    (void)arg;
+    CHECK_OK(ht_call_cancel(self, caller.call));
+}
+
+static void test_a_cancelled_call_does_not_come_back(void **state)
+{
+    (void)state;
+    spawn(&stashing, (ht_actor_spec){0});
+    tracer_do(node, &caller, calls_for_ever, NULL);
+    send_all("b");
+    tracer_do(node, &caller, cancels, NULL);
+    send_all("open");
+    TRACER_CHECK(&actor, "b() ");
+}
+
 static void test_the_stash_ends_with_its_actor(void **state)
 {
     (void)state;
@@ -285,5 +309,6 @@ CHECK_MAIN(T(test_the_newest_is_dropped),
            T(test_late_calls_are_in_no_batch),
            T(test_what_was_stashed_comes_first),
            T(test_the_stash_has_a_limit_and_forgets_late_calls),
+           T(test_a_cancelled_call_does_not_come_back),
            T(test_the_stash_ends_with_its_actor),
            T(test_a_selective_receive))
