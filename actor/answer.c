@@ -191,6 +191,7 @@ hti_answer_open(ht_actor *a, const struct hti_msg_call *call, ht_call *ret_call)
     answer->origin = call->origin;
     answer->deadline_ns = call->deadline_ns;
     answer->interest = NULL;
+    answer->grace_ms = 0;
     answer->generation++;
     answer->open = true;
     atomic_fetch_add_explicit(&a->answers_open, 1, memory_order_relaxed);
@@ -251,6 +252,10 @@ void hti_answer_keep(ht_actor *a, ht_call call)
 
     if (answer == NULL) {
         return;
+    }
+    /* A stream seldom has a deadline, so its reader's cancel must close it. */
+    if (answer->origin.demand != 0 && answer->interest == NULL) {
+        answer->interest = hti_interest_new(a, call, &answer->origin);
     }
     if (answer->deadline_ns == UINT64_MAX) {
         forget_if_gone(a, answer); /* its link may have ended while it waited */

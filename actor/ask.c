@@ -214,8 +214,8 @@ ht_err ht_forward(ht_actor *self,
     }
     e.forwarded = true;
     e.deadline_ns = own_deadline(e.node, to);
-    if (answer->deadline_ns < e.deadline_ns) {
-        e.deadline_ns = answer->deadline_ns;
+    if (hti_answer_due(answer) < e.deadline_ns) {
+        e.deadline_ns = hti_answer_due(answer);
     }
     outer = ht_trace_set(answer->span != NULL ? &answer->span->context : NULL);
     e.view.trace = hti_trace_current();

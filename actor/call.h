@@ -23,8 +23,15 @@ struct hti_answer {
     struct hti_interest *interest; /* NULL: not needed so far */
     uint32_t generation;
     uint32_t next_free;
+    uint32_t grace_ms; /* see ht_layer_msg */
     bool open;
 };
+
+/* When the handler's time is over. */
+static inline uint64_t hti_answer_due(const struct hti_answer *answer)
+{
+    return answer->deadline_ns - (uint64_t)answer->grace_ms * 1000000;
+}
 
 /* HT_EOVERLOAD: too many are open. */
 ht_err hti_answer_open(ht_actor *actor,

@@ -19,7 +19,7 @@ static ht_err relayed_error(ht_err err, const struct hti_origin *origin)
     if (err == HT_EBUSY || err == HT_EBREAKER) {
         return HT_EOVERLOAD;
     }
-    if (err == HT_ENOCONN || err == HT_ENODEDOWN || err == HT_ECLOSED) {
+    if (err == HT_ENOCONN || err == HT_ENODEDOWN) {
         return HT_ENOPROC;
     }
     return err == HT_OK || hti_is_callee_error(err) ? err : HT_EFAILED;
@@ -332,5 +332,6 @@ ht_err hti_courier_start(const struct hti_errand *e,
     if (err != HT_OK) {
         courier_free(e->node, c);
     }
-    return err;
+    /* HT_ECLOSED would be taken for the good end of a stream. */
+    return err == HT_ECLOSED ? HT_ECANCELLED : err;
 }

@@ -68,7 +68,7 @@ struct hti_courier {
 };
 
 /* On HT_OK the courier answers call; NULL: it is the reading end of a stream.
- * ret_ref may be NULL.  HT_EBREAKER, HT_EBUSY, HT_ECLOSED, HT_ENOMEM. */
+ * ret_ref may be NULL.  HT_EBREAKER, HT_EBUSY, HT_ECANCELLED, HT_ENOMEM. */
 ht_err hti_courier_start(const struct hti_errand *errand,
                          const struct hti_msg_call *call,
                          ht_ref *ret_ref);

@@ -27,7 +27,8 @@ uint32_t hti_call_timeout(ht_node *node, uint32_t timeout_ms, unsigned percent)
 
     if (self != NULL && self->serving != 0 && timeout_ms != HT_INFINITE &&
         (self->flags & HTI_ACTOR_OWN) == 0) {
-        left = hti_ms_until(node, self->answers[self->serving - 1].deadline_ns);
+        left = hti_ms_until(node,
+                            hti_answer_due(&self->answers[self->serving - 1]));
     }
     if (left == HT_INFINITE) {
         return timeout_ms != 0 ? timeout_ms : CALL_MS_DEFAULT;
@@ -42,7 +43,7 @@ uint32_t ht_call_left_ms(ht_actor *self, ht_call call)
         hti_is_current(self) ? hti_answer_find(self, call) : NULL;
 
     return answer != NULL && hti_origin_waits(self->node, &answer->origin)
-               ? hti_ms_until(self->node, answer->deadline_ns)
+               ? hti_ms_until(self->node, hti_answer_due(answer))
                : 0;
 }
 

@@ -288,8 +288,8 @@ void hti_interests_cancel(ht_node *node, uint64_t peer)
     }
 }
 
-static struct hti_interest *
-interest_new(ht_actor *self, ht_call call, const struct hti_origin *origin)
+struct hti_interest *
+hti_interest_new(ht_actor *self, ht_call call, const struct hti_origin *origin)
 {
     struct hti_interest *i = hti_zalloc(sizeof(*i));
     bool lost;
@@ -355,7 +355,7 @@ static ht_err find_open(ht_actor *self, ht_call call, struct hti_answer **ret)
         return HT_ENOENT;
     }
     if (answer->interest == NULL) {
-        answer->interest = interest_new(self, call, &answer->origin);
+        answer->interest = hti_interest_new(self, call, &answer->origin);
     }
     *ret = answer;
     return answer->interest != NULL ? HT_OK : HT_ENOMEM;

@@ -32,6 +32,10 @@ void hti_interest_signal(ht_node *node,
 /* The link to the node has ended, and with it all its calls. */
 void hti_interests_cancel(ht_node *node, uint64_t peer);
 
+/* The record of an open call, which a cancel then closes.  NULL: no memory.
+ * (run) */
+struct hti_interest *
+hti_interest_new(ht_actor *self, ht_call call, const struct hti_origin *origin);
 /* These three take NULL.
  *
  * The call moves to another actor, which may need a record for it.  (run) */

@@ -23,8 +23,13 @@ static ht_err open_call(ht_actor *self, const ht_layer_msg *m, ht_call *ret)
                    .tag = m->tag,
                    .term = hti_is_term(m->args)},
         .deadline_ns = hti_deadline(self->node, m->timeout_ms)};
+    ht_err err = hti_answer_open(self, &call, ret);
 
-    return hti_answer_open(self, &call, ret);
+    if (err == HT_OK && m->timeout_ms != HT_INFINITE &&
+        m->grace_ms <= m->timeout_ms) {
+        hti_answer_find(self, *ret)->grace_ms = m->grace_ms;
+    }
+    return err;
 }
 
 static ht_err handle(ht_actor *self, const ht_msg *msg, ht_call call)

@@ -16,6 +16,8 @@
 /* The actor is ended if it does not answer in time.  A caller must not be able
  * to cause that by a short timeout. */
 #define RUN_MIN_MS 6000
+/* The calls that it makes time out so much earlier, so that it can answer. */
+#define GRACE_MS 1000
 
 /* ---- arriving ----------------------------------------------------------- */
 
@@ -321,6 +323,8 @@ static void run(struct hte_entity *e, struct hte_job *job, uint64_t now_ms)
     letter->number = job->tag;
     letter->call.timeout_ms =
         (uint32_t)hte_min(ms > RUN_MIN_MS ? ms : RUN_MIN_MS, HT_INFINITE);
+    letter->call.grace_ms =
+        ms < RUN_MIN_MS - GRACE_MS ? RUN_MIN_MS - (uint32_t)ms : GRACE_MS;
     e->asks_before = e->hub->last_number;
     e->probe_ms = now_ms;
     e->type->n.calls++;

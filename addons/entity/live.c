@@ -296,7 +296,8 @@ handle(ht_actor *self, struct live *live, const struct hte_letter *letter)
                               .from = letter->call.from,
                               .tag = letter->number,
                               .cast = letter->call.cast,
-                              .timeout_ms = letter->call.timeout_ms});
+                              .timeout_ms = letter->call.timeout_ms,
+                              .grace_ms = letter->call.grace_ms});
 }
 
 static ht_err

@@ -51,7 +51,7 @@ struct hte_letter {
         struct {
             ht_ref from;
             uint64_t post; /* the id of the entity's own post; 0: none */
-            uint32_t timeout_ms;
+            uint32_t timeout_ms, grace_ms; /* as in ht_layer_msg */
             bool cast;
             ht_trace trace;
         } call;

@@ -18,7 +18,7 @@ extern "C" {
 /* ---- where a call goes -------------------------------------------------- */
 
 /* Bits of ht_dest.retry.  A call that was refused before it began is always
- * tried again: there was no such actor or connection, or a queue was full.
+ * tried again: no actor or connection was known, or a queue was full.
  * With these bits, a call may be handled more than once. */
 #define HT_RETRY_LOST   1u /* no answer in time, or the actor or link ended */
 #define HT_RETRY_FAILED 2u /* the answer was HT_EFAILED */
@@ -59,7 +59,7 @@ typedef struct ht_dest {
 
 /** ht_call_async() to a destination.  If all tries fail, the error of the last
  *  is returned or is the answer.  An empty group is HT_ENOPROC.  Also
- *  HT_EBREAKER, and HT_ECLOSED (the node is stopping). */
+ *  HT_EBREAKER, and HT_ECANCELLED (the node is stopping). */
 HT_API HT_MUSTUSE ht_err ht_ask_async(ht_actor *self,
                                       const ht_dest *to,
                                       const char *variant,
@@ -68,7 +68,7 @@ HT_API HT_MUSTUSE ht_err ht_ask_async(ht_actor *self,
                                       ht_reply_fn on_reply,
                                       void *arg,
                                       ht_call_id *ret_call);
-/** The same as ht_call_wait(). */
+/** The same, but waits as ht_call_wait(). */
 HT_API HT_MUSTUSE ht_err ht_ask_wait(ht_node *node,
                                      const ht_dest *to,
                                      const char *variant,
@@ -162,7 +162,8 @@ HT_API HT_MUSTUSE ht_err ht_reply_more(ht_actor *self,
                                        ht_call call,
                                        const void *data,
                                        size_t len);
-/** The same for an actor with a stack, which waits instead of HT_EBUSY. */
+/** The same for an actor with ht_actor_spec.waits: it waits instead of
+ *  HT_EBUSY, and may fail as ht_call_wait(). */
 HT_API HT_MUSTUSE ht_err ht_reply_more_wait(ht_actor *self,
                                             ht_call call,
                                             const void *data,
@@ -179,7 +180,8 @@ typedef struct ht_stream {
  *
  * timeout_ms limits the whole stream; 0: no limit, and none is inherited.
  * Tries end with the first message, and try_ms does not apply.  Not with all.
- * Errors of the call are read from the stream.  HT_EBREAKER, HT_ECLOSED.
+ * Errors of the call are read from the stream.  HT_EBREAKER, HT_EBUSY,
+ * HT_ECANCELLED (the node is stopping).
  */
 HT_API HT_MUSTUSE ht_err ht_stream_open(ht_node *node,
                                         const ht_dest *to,
@@ -196,7 +198,7 @@ HT_API HT_MUSTUSE ht_err ht_stream_next_async(ht_actor *self,
                                               ht_reply_fn on_reply,
                                               void *arg,
                                               ht_call_id *ret_call);
-/** The same as ht_call_wait(). */
+/** The same, but waits as ht_call_wait(). */
 HT_API HT_MUSTUSE ht_err ht_stream_next_wait(ht_node *node,
                                              ht_stream stream,
                                              uint32_t timeout_ms,

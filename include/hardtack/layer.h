@@ -36,6 +36,8 @@ typedef struct ht_layer_msg {
     uint64_t tag;
     bool cast;           /* it counts as answered when handle returns */
     uint32_t timeout_ms; /* of a call, or HT_INFINITE */
+    /* So much of timeout_ms is not time left for the handler and its calls. */
+    uint32_t grace_ms;
 } ht_layer_msg;
 /** Give a message to self's handle now, in the current trace.  Its answer goes
  *  to self's layer.  Returns the error of handle, if that must end the actor.

@@ -154,6 +154,17 @@ static void test_forwarded_stream_survives_broken_connections(void **state)
     read_all(stream, 0, HT_ECLOSED);
 }
 
+static void test_cancel_closes_a_stream_that_is_not_watched(void **state)
+{
+    (void)state;
+    workers[B].mode = ASK;
+    workers[B].next = worker_on(C);
+    ht_stream_close(nodes[A]->node, stream_open(worker_on(B)));
+    CHECK(!hti_rt_is_idle(nodes[B]->node));
+    pipe_settle(world);
+    CHECK(hti_rt_is_idle(nodes[B]->node));
+}
+
 static void ignore_demand(ht_actor *self, ht_call call)
 {
     const ht_node *node = self->node;
@@ -181,4 +192,5 @@ CHECK_MAIN(WORLD_TEST(test_writer_is_one_window_ahead),
            WORLD_TEST(test_writer_learns_that_nobody_reads),
            WORLD_TEST(test_tries_end_with_the_first_message),
            WORLD_TEST(test_forwarded_stream_survives_broken_connections),
+           WORLD_TEST(test_cancel_closes_a_stream_that_is_not_watched),
            WORLD_TEST(test_hostile_writer_is_held_to_the_window))

@@ -468,6 +468,39 @@ static void test_a_link_that_loses_the_election_is_refused(void **state)
     pipe_free(w);
 }
 
+static ht_err forward_to_probe(ht_actor *self, const ht_msg *msg, ht_call call)
+{
+    const ht_dest to = {.ref = pa.ref, .tries = 2};
+
+    CHECK_ERR(ht_reply_more(self, call, "", 0), HT_EUNSUPPORTED);
+    return ht_forward(self, call, &to, ht_msg_variant(msg), "on", 2);
+}
+
+/* It counts tags for each target, so two calls may have the same. */
+static void test_its_calls_are_forwarded_and_are_no_streams(void **state)
+{
+    static const ht_behavior behavior = {.handle = forward_to_probe};
+    struct hti_wire_call call = {
+        .m.variant = {"echo", 4}, .tag = 1, .demand = 9};
+    ht_ref refs[2];
+
+    (void)state;
+    start();
+    for (unsigned i = 0; i < 2; i++) {
+        CHECK_OK(ht_spawn(a->node, &(ht_actor_spec){.behavior = &behavior},
+                          &refs[i]));
+        CHECK_OK(ht_group_join(a->node, NULL, "fronts", refs[i]));
+    }
+    handshake("rust@test");
+    receive_all();
+    for (unsigned i = 0; i < 2; i++) {
+        call.m.to = refs[i].pid;
+        pipe_raw_send_frame(end, hti_frame_call(&call, 0));
+    }
+    assert_string_equal(receive_all(), "reply:on error:0 reply:on error:0 ");
+    pipe_free(w);
+}
+
 /* As many as an actor can have open.  Those that still wait when the link ends
  * are not begun. */
 static void test_calls_of_a_dead_caller_are_forgotten(void **state)
@@ -501,6 +534,7 @@ static void test_calls_of_a_dead_caller_are_forgotten(void **state)
 CHECK_MAIN(cmocka_unit_test(test_calls_of_a_dead_caller_are_forgotten),
            cmocka_unit_test(test_sync_in_order),
            cmocka_unit_test(test_calls_in),
+           cmocka_unit_test(test_its_calls_are_forwarded_and_are_no_streams),
            cmocka_unit_test(test_a_burst_is_not_lost),
            cmocka_unit_test(test_casts_and_calls_out),
            cmocka_unit_test(test_terminate_stands_for_down),

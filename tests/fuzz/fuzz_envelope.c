@@ -177,6 +177,7 @@ static void check_call(const struct hti_wire_call *ours,
     require(ours->tag == theirs->tag);
     require(ours->has_timeout == (bool)theirs->has_timeout_ms);
     require(ours->timeout_ms == theirs->timeout_ms);
+    require(ours->demand == theirs->demand);
 }
 
 static void check_reply(const struct hti_wire_reply *ours,
@@ -186,6 +187,7 @@ static void check_reply(const struct hti_wire_reply *ours,
     check_bytes(ours->what, theirs->has_what, &theirs->what);
     require(ours->error == theirs->error);
     check_bytes(ours->reason, theirs->has_reason, &theirs->reason);
+    require(ours->more == theirs->more);
 }
 
 static void check_fragment(const struct hti_wire_fragment *ours,

@@ -165,6 +165,8 @@ static void test_calls_are_protobuf_c_s(void **state)
         m.tag = call.tag;
         m.has_timeout_ms = call.has_timeout;
         m.timeout_ms = call.timeout_ms;
+        m.demand = call.demand = (uint32_t)draw_uint(&seed);
+        m.has_demand = m.demand != 0;
         node.msg_case = HARDTACK__WIRE__NODE_MESSAGE__MSG_CALL;
         node.call = &m;
         frame = hti_frame_call(&call, 0);
@@ -174,6 +176,7 @@ static void test_calls_are_protobuf_c_s(void **state)
         CHECK(e.u.call.tag == call.tag);
         assert_int_equal(e.u.call.has_timeout, call.has_timeout);
         CHECK(e.u.call.timeout_ms == call.timeout_ms);
+        CHECK(e.u.call.demand == call.demand);
         check_same(frame, &node);
     }
 }
@@ -190,6 +193,7 @@ static void test_replies_are_protobuf_c_s(void **state)
             .what = draw_bytes(&seed),
             .error = draw_bool(&seed) ? (uint32_t)draw_uint(&seed) : 0,
             .reason = draw_text(&seed),
+            .more = draw_bool(&seed),
         };
         Hardtack__Wire__CallReply m = HARDTACK__WIRE__CALL_REPLY__INIT;
         Hardtack__Wire__NodeMessage node = HARDTACK__WIRE__NODE_MESSAGE__INIT;
@@ -206,6 +210,8 @@ static void test_replies_are_protobuf_c_s(void **state)
         m.error = reply.error;
         m.has_reason = reply.reason.len > 0;
         m.reason = pb(reply.reason);
+        m.has_more = reply.more != 0;
+        m.more = reply.more;
         node.msg_case = HARDTACK__WIRE__NODE_MESSAGE__MSG_REPLY;
         node.reply = &m;
         assert_int_equal(e.kind, HTI_ENVELOPE_REPLY);
@@ -213,6 +219,7 @@ static void test_replies_are_protobuf_c_s(void **state)
         check_view(e.u.reply.what, reply.what.data, reply.what.len);
         CHECK(e.u.reply.error == reply.error);
         check_view(e.u.reply.reason, reply.reason.data, reply.reason.len);
+        CHECK(e.u.reply.more == reply.more);
         check_same(frame, &node);
     }
 }
