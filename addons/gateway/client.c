@@ -229,6 +229,7 @@ ht_err gw_client_settle(struct gw_client *client)
     if (client->conn != NULL && client->conn->lost) {
         lost(client);
     }
+    gw_streams_resume(client);
     return HT_OK;
 }
 
@@ -308,6 +309,10 @@ void gw_client_written(struct gw_client *client)
     if (client->conn->warned &&
         q->waiting_bytes < config(client)->queued_bytes_max / 4) {
         client->conn->warned = false;
+    }
+    /* If its mailbox is full, the client's actor has a turn anyway. */
+    if (client->streams_held && q->waiting_bytes == 0) {
+        (void)!ht_cast(client->loop->node, client->ref, GW_KICK, NULL, 0);
     }
     gw_count(client->loop, GW_MESSAGES_OUT, 1);
     client->messages_out++;

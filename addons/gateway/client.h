@@ -79,9 +79,11 @@ struct gw_client {
     /* The client's calls and casts (messages.h). */
     TAILQ_HEAD(gw_ops, gw_op) waiting; /* in order; the first is being sent */
     unsigned ops_count;                /* waiting, or called and not answered */
-    bool asking;              /* what the first one's target understands */
-    bool pumping;             /* gw_ops_pump() is at work */
-    struct gw_dedupe *dedupe; /* NULL: no msg_id was used yet */
+    bool asking;               /* what the first one's target understands */
+    bool pumping;              /* gw_ops_pump() is at work */
+    bool streams_held;         /* one waits until the connection takes more */
+    struct gw_dedupe *dedupe;  /* NULL: no msg_id was used yet */
+    struct gw_stream *streams; /* a table */
 
     /* Calls of actors that it has to answer, the oldest first. */
     TAILQ_HEAD(gw_askeds, gw_asked) asked;

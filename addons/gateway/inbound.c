@@ -146,6 +146,8 @@ void gw_inbound(struct gw_client *client, ht_bytes data)
         [GW_TYPE(LOGIN)] = on_login,
         [GW_TYPE(ACK)] = on_ack,
         [GW_TYPE(PING)] = on_ping,
+        [GW_TYPE(MORE)] = gw_stream_steer,
+        [GW_TYPE(CANCEL)] = gw_stream_steer,
         [GW_TYPE(REPLY)] = on_answer,
         [GW_TYPE(ERROR)] = on_answer,
     };

@@ -59,6 +59,7 @@ static const struct field fields[] = {
     [26] = {"left", TEXTS, AT(left), 0, GW_TYPE(MEMBERS)},
     [27] = {"key", TEXT, AT(key), GW_NAME_MAX, 0},
     [28] = {"traceparent", TEXT, AT(traceparent), GW_NAME_MAX, 0},
+    [29] = {"demand", NUMBER, AT(demand), INT64_MAX, 0},
 };
 #define FIELDS_END (sizeof(fields) / sizeof(fields[0]))
 
@@ -72,7 +73,8 @@ static const char *const types[] = {
     [GW_TYPE(MESSAGE)] = "message",     [GW_TYPE(MEMBERS)] = "members",
     [GW_TYPE(WELCOME)] = "welcome",     [GW_TYPE(NOTICE)] = "notice",
     [GW_TYPE(SLOW)] = "slow",           [GW_TYPE(DRAIN)] = "drain",
-    [GW_TYPE(PONG)] = "pong",
+    [GW_TYPE(PONG)] = "pong",           [GW_TYPE(MORE)] = "more",
+    [GW_TYPE(CANCEL)] = "cancel",       [GW_TYPE(ITEM)] = "item",
 };
 #define TYPES_END (sizeof(types) / sizeof(types[0]))
 
@@ -116,6 +118,10 @@ static ht_err check_sent(const struct gw_message *m, char reason[GW_REASON_MAX])
         return gw_fail(reason, HT_EARGS,
                        "a payload other than text or bytes needs a method");
     }
+    if (m->demand != 0 && (m->type != GW_TYPE(CALL) || m->msg_id[0] == '\0')) {
+        return gw_fail(reason, HT_EARGS,
+                       "\"demand\" is for calls with a \"msg_id\"");
+    }
     if (m->all && m->type != GW_TYPE(CAST)) {
         return gw_fail(reason, HT_EARGS, "\"all\" is for casts only");
     }
@@ -126,7 +132,8 @@ static ht_err check(const struct gw_message *m, char reason[GW_REASON_MAX])
 {
     bool group =
         m->type == GW_TYPE(SUBSCRIBE) || m->type == GW_TYPE(UNSUBSCRIBE);
-    bool answer = m->type == GW_TYPE(REPLY) || m->type == GW_TYPE(ERROR);
+    bool of_call = m->type == GW_TYPE(REPLY) || m->type == GW_TYPE(ERROR) ||
+                   m->type == GW_TYPE(MORE) || m->type == GW_TYPE(CANCEL);
 
     if (m->type == GW_TYPE(CALL) || m->type == GW_TYPE(CAST)) {
         return check_sent(m, reason);
@@ -142,7 +149,7 @@ static ht_err check(const struct gw_message *m, char reason[GW_REASON_MAX])
                        group ? "\"to\" is missing"
                              : "there is nobody to send this to");
     }
-    if (answer && m->msg_id[0] == '\0') {
+    if (of_call && m->msg_id[0] == '\0') {
         return gw_fail(reason, HT_EARGS, "\"msg_id\" is missing");
     }
     if (m->type == GW_TYPE(LOGIN) && m->token[0] == '\0') {
@@ -212,7 +219,7 @@ static void set_number(const struct field *field,
 static void
 set_type(uint64_t type, struct gw_message *m, char reason[GW_REASON_MAX])
 {
-    if (type <= GW_TYPE(PING) || type == GW_TYPE(REPLY) ||
+    if (type <= GW_TYPE(CANCEL) || type == GW_TYPE(REPLY) ||
         type == GW_TYPE(ERROR)) {
         m->type = (Hardtack__Gateway__Type)type;
     } else {

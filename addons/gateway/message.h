@@ -57,6 +57,7 @@ struct gw_message {
     ht_bytes data; /* TEXT (UTF-8), BYTES, MESSAGE */
     json_t *json;  /* JSON: an object */
     uint64_t timeout_ms;
+    uint64_t demand;
     const char *key;
     const char *traceparent;
     bool all;

@@ -32,6 +32,7 @@ struct gw_op {
     ht_ref ref;   /* none: not known yet */
     struct gw_service *service; /* NULL: not known yet, or not needed */
     const Hardtack__Admin__Method *method; /* of service */
+    struct gw_stream *stream;              /* NULL: it has one answer */
 };
 
 /* ---- inbound.c ---------------------------------------------------------- */
@@ -60,7 +61,9 @@ void gw_asked_end(struct gw_client *client);
 /* Starts a CALL or CAST; takes what in points to.  The client gets the
  * answer. */
 void gw_op_start(struct gw_client *client, struct gw_message *in, bool http);
-void gw_op_free(struct gw_op *op); /* any thread */
+void gw_op_free(struct gw_op *op); /* any thread, unless it is a stream */
+/* Answers and frees an op that is not a plain call in progress. */
+void gw_op_end(struct gw_op *op, ht_err err, const char *reason);
 /* Sends the waiting ops, until one must wait for an answer. */
 void gw_ops_pump(struct gw_client *client);
 /* The client ends: frees the waiting ops. */
@@ -79,6 +82,25 @@ bool gw_op_is_typed(const struct gw_op *op);
 /* Sends op, whose target is known.  If op->called is set then, this answers and
  * frees it later. */
 HT_MUSTUSE ht_err gw_op_send(struct gw_op *op, char reason[GW_REASON_MAX]);
+/* Sets the payload of out from an actor's answer; release out->json. */
+HT_MUSTUSE ht_err gw_op_read_reply(const struct gw_op *op,
+                                   ht_bytes data,
+                                   struct gw_message *out,
+                                   char reason[GW_REASON_MAX]);
+
+/* ---- stream.c ----------------------------------------------------------- */
+
+/* Makes op a stream, which gw_op_free() ends. */
+HT_MUSTUSE ht_err gw_stream_new(struct gw_op *op, char reason[GW_REASON_MAX]);
+void gw_stream_free(struct gw_stream *stream);
+/* Sends op's call.  After HT_OK, this answers and frees op later. */
+HT_MUSTUSE ht_err gw_stream_open(struct gw_op *op, ht_dest to, ht_bytes args);
+/* Handles MORE and CANCEL. */
+void gw_stream_steer(struct gw_client *client, struct gw_message *in);
+/* Lets streams go on that have waited for the connection. */
+void gw_streams_resume(struct gw_client *client);
+/* The client ends: frees the ops of its open streams. */
+void gw_streams_end(struct gw_client *client);
 
 /* ---- answer.c ----------------------------------------------------------- */
 

@@ -13,6 +13,9 @@
 void gw_op_free(struct gw_op *op)
 {
     ht_span_end(op->span, op->result);
+    if (op->stream != NULL) {
+        gw_stream_free(op->stream);
+    }
     gw_service_unref(op->service);
     gw_message_fini(&op->in);
     free(op);
@@ -26,11 +29,11 @@ void gw_ops_end(struct gw_client *client)
         TAILQ_REMOVE(&client->waiting, op, entry);
         gw_op_free(op);
     }
+    gw_streams_end(client);
     gw_dedupe_free(client->dedupe);
 }
 
-/* Answers an op that is not a call in progress. */
-static void end(struct gw_op *op, ht_err err, const char *reason)
+void gw_op_end(struct gw_op *op, ht_err err, const char *reason)
 {
     op->client->ops_count--;
     if (err == HT_OK) {
@@ -160,7 +163,7 @@ static bool step(struct gw_client *client, struct gw_op *op)
         (void)ht_trace_set(NULL);
     }
     if (!op->called) {
-        end(op, err, reason);
+        gw_op_end(op, err, reason);
     }
     return true;
 }
@@ -205,8 +208,11 @@ void gw_op_start(struct gw_client *client, struct gw_message *in, bool http)
     if (err == HT_OK) {
         err = check(op, reason);
     }
+    if (err == HT_OK && op->in.demand != 0) {
+        err = gw_stream_new(op, reason);
+    }
     if (err != HT_OK) {
-        end(op, err, reason);
+        gw_op_end(op, err, reason);
         return;
     }
     TAILQ_INSERT_TAIL(&client->waiting, op, entry);

@@ -91,6 +91,7 @@ const ht_setting gw_config_settings[] = {
          "the names of this machine are always accepted."},
     {.name = "pages",
      GATEWAY(TEXT, pages),
+     .option = "gateway-pages",
      .value = "DIRECTORY",
      .otherwise = "none",
      .example = "/usr/share/hardtack/pages",

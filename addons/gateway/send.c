@@ -117,10 +117,10 @@ put_args(struct gw_op *op, ht_args *args, char reason[GW_REASON_MAX])
 
 /* ---- answers ------------------------------------------------------------ */
 
-static ht_err read_reply(const struct gw_op *op,
-                         ht_bytes data,
-                         struct gw_message *out,
-                         char reason[GW_REASON_MAX])
+ht_err gw_op_read_reply(const struct gw_op *op,
+                        ht_bytes data,
+                        struct gw_message *out,
+                        char reason[GW_REASON_MAX])
 {
     bool is_message = op->in.payload == GW_PAYLOAD_MESSAGE;
     ht_err err;
@@ -162,7 +162,8 @@ static void on_reply(ht_actor *self, const ht_reply *reply, void *arg)
         gw_op_ok(op);
         return;
     }
-    err = read_reply(op, (ht_bytes){reply->data, reply->len}, &out, reason);
+    err =
+        gw_op_read_reply(op, (ht_bytes){reply->data, reply->len}, &out, reason);
     if (err == HT_OK) {
         gw_op_reply(op, &out);
     } else {
@@ -211,6 +212,20 @@ static uint32_t timeout_of(const struct gw_op *op)
     uint64_t asked = op->in.timeout_ms != 0 ? op->in.timeout_ms : CALL_MS;
 
     return asked < max ? (uint32_t)asked : max;
+}
+
+static ht_dest dest_of(const struct gw_op *op)
+{
+    ht_dest to = {.timeout_ms = timeout_of(op)};
+
+    if (goes_by_name(op)) {
+        to.name = op->target.name;
+        to.node = op->by_name ? op->target.node
+                              : ht_node_name(op->client->loop->node);
+    } else {
+        to.ref = op->ref;
+    }
+    return to;
 }
 
 static bool is_idempotent(const struct gw_op *op)
@@ -266,22 +281,21 @@ call_with_key(struct gw_op *op, ht_bytes bytes, ht_call_id *ret_id)
 static ht_err call(struct gw_op *op, ht_bytes args)
 {
     struct gw_client *client = op->client;
+    const ht_dest to = dest_of(op);
     ht_call_id id = {0};
     ht_err err;
 
-    if (is_idempotent(op)) {
+    if (op->stream != NULL) {
+        err = gw_stream_open(op, to, args);
+    } else if (is_idempotent(op)) {
         err = call_with_key(op, args, &id);
-    } else if (goes_by_name(op)) {
-        err = ht_call_name_async(client->self, node_of(op), op->target.name,
-                                 op->in.method, args.data, args.len,
-                                 timeout_of(op), on_reply, op, &id);
     } else {
-        err = ht_call_async(client->self, op->ref, op->in.method, args.data,
-                            args.len, timeout_of(op), on_reply, op, &id);
+        err = ht_ask_async(client->self, &to, op->in.method, args.data,
+                           args.len, on_reply, op, &id);
     }
     gw_count(client->loop, GW_CALLS, 1);
-    if (err == HT_OK) {
-        op->called = true;
+    op->called = err == HT_OK;
+    if (id.id != 0) {
         (void)ht_call_set_drop(client->self, id, drop);
     }
     return err;

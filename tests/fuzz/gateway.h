@@ -56,7 +56,7 @@ check_message(const struct gw_message *in, ht_err err, const char *error)
         require(err == HT_EARGS && error[0] != '\0');
         return;
     }
-    require(in->type <= GW_TYPE(PING) || in->type == GW_TYPE(REPLY) ||
+    require(in->type <= GW_TYPE(CANCEL) || in->type == GW_TYPE(REPLY) ||
             in->type == GW_TYPE(ERROR));
     require(strlen(in->to) <= GW_TO_MAX && strlen(in->method) <= GW_NAME_MAX);
     require(hti_utf8_valid(in->to, strlen(in->to)));

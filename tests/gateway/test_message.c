@@ -439,6 +439,7 @@ static void test_the_table_is_the_schema(void **state)
         .joined = {two, 2},
         .left = {two, 2},
         .key = "key",
+        .demand = 1,
         .traceparent = "traceparent",
     };
     Hardtack__Gateway__Message *in;
