@@ -107,51 +107,41 @@ ht_err gw_clients_tell(struct gw_loop *loop, const ht_msg *msg, ht_call call)
 
 /* ---- the clients of this gateway ---------------------------------------- */
 
-/* A list that is being collected.  Each call in progress has a reference. */
+/* A list that is being collected. */
 struct ask {
-    _Atomic unsigned refs;
     unsigned *count; /* of the actor that asks; use it only in its turns */
     Hardtack__Dashboard__ClientsReply_Closure reply;
     void *call;
-    unsigned pending, silent;
-    unsigned told_count;
-    clients_reply *told[]; /* of the loops */
 };
 
-static void ask_unref(void *arg)
+/* on_reply gets a copy of ask.  If it will not run, the call has failed. */
+static void ask_send(struct ask ask,
+                     const ht_dest *to,
+                     const char *variant,
+                     ht_bytes args,
+                     ht_reply_fn on_reply)
 {
-    struct ask *ask = arg;
+    struct ask *kept =
+        *ask.count < GW_CLIENTS_ASKS_MAX ? malloc(sizeof(ask)) : NULL;
+    ht_call_id id;
+    ht_err err;
 
-    if (atomic_fetch_sub(&ask->refs, 1) == 1) {
-        for (unsigned i = 0; i < ask->told_count; i++) {
-            hardtack__dashboard__clients_reply__free_unpacked(ask->told[i],
-                                                              NULL);
-        }
-        free(ask);
+    if (kept == NULL) {
+        ht_fail(ask.call, HT_EOVERLOAD, "too many lists are requested");
+        return;
     }
-}
-
-/* NULL: the call has failed. */
-static struct ask *ask_new(unsigned *count,
-                           unsigned loops,
-                           Hardtack__Dashboard__ClientsReply_Closure reply,
-                           void *call)
-{
-    struct ask *ask =
-        *count < GW_CLIENTS_ASKS_MAX
-            ? calloc(1, sizeof(*ask) + loops * sizeof(clients_reply *))
-            : NULL;
-
-    if (ask == NULL) {
-        ht_fail(call, HT_EOVERLOAD, "too many lists are requested");
-        return NULL;
+    *kept = ask;
+    err = ht_ask_async(ht_current(), to, variant, args.data, args.len, on_reply,
+                       kept, &id);
+    if (err == HT_OK) {
+        ++*ask.count;
+        (void)ht_call_set_drop(ht_current(), id, free);
+        return;
     }
-    atomic_init(&ask->refs, 1);
-    ask->count = count;
-    ask->reply = reply;
-    ask->call = call;
-    ++*count;
-    return ask;
+    ht_fail(ask.call, HT_EFAILED,
+            err == HT_ENOCONN ? "that node is not connected to this one"
+                              : ht_strerror(err));
+    free(kept);
 }
 
 /* ---- all loops of this gateway ------------------------------------------ */
@@ -164,55 +154,47 @@ static int newer(const void *a, const void *b)
     return (x > y) - (x < y);
 }
 
-static void gathered(struct ask *ask)
+/* Takes the rows of one loop, of which there are at most GW_CLIENTS_MAX. */
+static void merge(clients_reply *out, clients_reply *told)
 {
-    clients_reply out = HARDTACK__DASHBOARD__CLIENTS_REPLY__INIT;
-    client_row **rows = NULL;
-    size_t count = 0;
-
-    --*ask->count;
-    for (unsigned i = 0; i < ask->told_count; i++) {
-        count += ask->told[i]->n_clients;
-        out.total += ask->told[i]->total;
+    out->total += told->total;
+    while (told->n_clients > 0) {
+        out->clients[out->n_clients++] = told->clients[--told->n_clients];
     }
-    rows = calloc(count + 1, sizeof(client_row *));
-    if (rows == NULL) {
-        ht_fail(ask->call, HT_EFAILED, "no memory");
-        return;
-    }
-    for (unsigned i = 0; i < ask->told_count; i++) {
-        for (size_t j = 0; j < ask->told[i]->n_clients; j++) {
-            rows[out.n_clients++] = ask->told[i]->clients[j];
-        }
-    }
-    qsort(rows, out.n_clients, sizeof(client_row *), newer);
-    out.clients = rows;
-    if (out.n_clients > GW_CLIENTS_MAX) {
-        out.n_clients = GW_CLIENTS_MAX;
-    }
-    out.loops_silent = ask->silent;
-    ask->reply(&out, ask->call);
-    free(rows);
+    qsort(out->clients, out->n_clients, sizeof(client_row *), newer);
 }
 
-static void on_loop(ht_actor *self, const ht_reply *reply, void *arg)
+static void keep_first(clients_reply *out, size_t count)
 {
+    while (out->n_clients > count) {
+        hardtack__dashboard__client__free_unpacked(
+            out->clients[--out->n_clients], NULL);
+    }
+}
+
+static void on_loops(ht_actor *self, const ht_reply *reply, void *arg)
+{
+    clients_reply out = HARDTACK__DASHBOARD__CLIENTS_REPLY__INIT;
+    client_row *rows[2 * GW_CLIENTS_MAX];
     struct ask *ask = arg;
-    clients_reply *told = NULL;
 
     (void)self;
-    if (reply->err == HT_OK) {
-        told = hardtack__dashboard__clients_reply__unpack(NULL, reply->len,
-                                                          reply->data);
+    --*ask->count;
+    out.clients = rows;
+    for (ht_answer a = {0}; ht_answer_next(reply, &a);) {
+        clients_reply *told = hardtack__dashboard__clients_reply__unpack(
+            NULL, a.reply.len, a.reply.data);
+
+        if (a.reply.err == HT_OK && told != NULL) {
+            merge(&out, told);
+            keep_first(&out, GW_CLIENTS_MAX);
+        } else {
+            out.loops_silent++;
+        }
+        hardtack__dashboard__clients_reply__free_unpacked(told, NULL);
     }
-    if (told != NULL) {
-        ask->told[ask->told_count++] = told;
-    } else {
-        ask->silent++;
-    }
-    if (--ask->pending == 0) {
-        gathered(ask);
-    }
+    ask->reply(reply->err == HT_OK ? &out : NULL, ask->call);
+    keep_first(&out, 0);
 }
 
 void gw_clients_gather(unsigned *asks,
@@ -221,27 +203,23 @@ void gw_clients_gather(unsigned *asks,
                        Hardtack__Dashboard__ClientsReply_Closure reply,
                        void *call)
 {
-    struct ask *ask = ask_new(asks, gateway->loops_count, reply, call);
+    ht_ref *managers = calloc(gateway->loops_count, sizeof(*managers));
+    const ht_dest to = {.refs = managers,
+                        .refs_count = gateway->loops_count,
+                        .all = true,
+                        .timeout_ms = LOOP_MS};
     char with = persons;
-    ht_call_id id;
 
-    if (ask == NULL) {
+    if (managers == NULL) {
+        ht_fail(call, HT_EFAILED, "no memory");
         return;
     }
     for (unsigned i = 0; i < gateway->loops_count; i++) {
-        if (ht_call_async(ht_current(), gateway->loops[i].manager, GW_CLIENTS,
-                          &with, 1, LOOP_MS, on_loop, ask, &id) == HT_OK) {
-            atomic_fetch_add(&ask->refs, 1);
-            (void)ht_call_set_drop(ht_current(), id, ask_unref);
-            ask->pending++;
-        } else {
-            ask->silent++;
-        }
+        managers[i] = gateway->loops[i].manager;
     }
-    if (ask->pending == 0) {
-        gathered(ask);
-    }
-    ask_unref(ask);
+    ask_send((struct ask){asks, reply, call}, &to, GW_CLIENTS,
+             (ht_bytes){&with, 1}, on_loops);
+    free(managers);
 }
 
 /* ---- the clients of another gateway ------------------------------------- */
@@ -279,32 +257,20 @@ void gw_clients_relay(unsigned *asks,
 {
     Hardtack__Dashboard__ClientsRequest request =
         HARDTACK__DASHBOARD__CLIENTS_REQUEST__INIT;
-    struct ask *ask = ask_new(asks, 0, reply, call);
+    const ht_dest to = {.name = HTI_GATEWAY_NAME,
+                        .node = node[0] != '\0' ? node : NULL,
+                        .timeout_ms = NODE_MS};
     ht_args args = HT_ARGS_INIT;
-    ht_call_id id;
-    ht_err err;
 
-    if (ask == NULL) {
-        return;
-    }
     request.persons = persons;
     ht_args_message(&args, &request.base);
-    err = args.err;
-    if (err == HT_OK) {
-        err = ht_call_name_async(ht_current(), node[0] != '\0' ? node : NULL,
-                                 HTI_GATEWAY_NAME, "Clients", args.data,
-                                 args.len, NODE_MS, on_node, ask, &id);
+    if (args.err == HT_OK) {
+        ask_send((struct ask){asks, reply, call}, &to, "Clients",
+                 (ht_bytes){args.data, args.len}, on_node);
+    } else {
+        ht_fail(call, HT_EFAILED, ht_strerror(args.err));
     }
     ht_args_fini(&args);
-    if (err == HT_OK) {
-        (void)ht_call_set_drop(ht_current(), id, ask_unref);
-    } else {
-        ht_fail(call, HT_EFAILED,
-                err == HT_ENOCONN ? "that node is not connected to this one"
-                                  : ht_strerror(err));
-        --*asks;
-        ask_unref(ask);
-    }
 }
 
 /* ---- the actor that other gateways ask ---------------------------------- */
