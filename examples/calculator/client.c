@@ -25,7 +25,7 @@ int main(int argc, char **argv)
     ht_config config = {.name = "calc-client", .hidden = true};
     ht_node *node = NULL;
     ht_stub *stub = NULL;
-    ht_ref calc = {0, 0};
+    ht_dest to = {.group = "calculators", .tries = 3, .retry = HT_RETRY_LOST};
     bool ok = false;
     ht_err err;
 
@@ -39,9 +39,7 @@ int main(int argc, char **argv)
     if (!err)
         err = ht_connect_wait(node, argv[1], NULL);
     if (!err)
-        err = ht_group_pick(node, NULL, "calculators", false, &calc);
-    if (!err)
-        err = ht_stub_new(node, calc, &calc__calculator__descriptor, &stub);
+        err = ht_stub_new_dest(node, &to, &calc__calculator__descriptor, &stub);
     if (!err)
         calc__calculator__eval(ht_stub_service(stub), &in, print, &ok);
     else

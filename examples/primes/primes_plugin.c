@@ -1,0 +1,208 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* primes_plugin - a worker that finds primes, and the actor "primes", which
+ * hands calls on to the workers of all nodes.  See README.md. */
+#include <hardtack/plugin.h>
+
+#include <stdlib.h>
+
+#include "primes.pb-c.h"
+
+#define WORKERS "primes-workers"
+
+static Primes__Number number(uint64_t value)
+{
+    Primes__Number out = PRIMES__NUMBER__INIT;
+
+    out.value = value;
+    return out;
+}
+
+/* ---- a worker ----------------------------------------------------------- */
+
+static bool is_prime(uint32_t n)
+{
+    uint64_t *tested = ht_state(ht_current());
+
+    ++*tested;
+    for (uint32_t d = 2; d <= n / d; d++)
+        if (n % d == 0)
+            return false;
+    return n >= 2;
+}
+
+/* Writes as long as the reader takes messages, and runs again when it does. */
+static void write_more(ht_actor *self, ht_call call, ht_err state, void *arg)
+{
+    Primes__Range *rest = arg;
+
+    while (state == HT_OK && rest->from < rest->below) {
+        Primes__Number out = number(rest->from);
+
+        if (is_prime(rest->from))
+            state = ht_service_more(call, &out.base);
+        rest->from += state == HT_OK;
+    }
+    if (state == HT_OK)
+        ht_reply_ok(self, call, NULL, 0);
+    else if (state != HT_EBUSY)
+        ht_reply_error(self, call, state, "List is a stream, and must be read");
+}
+
+static void worker__list(Primes__Primes_Service *service,
+                         const Primes__Range *in,
+                         Primes__Number_Closure reply,
+                         void *call)
+{
+    Primes__Range *rest = malloc(sizeof(*rest));
+
+    (void)service;
+    (void)reply;
+    if (rest == NULL || ht_call_watch(ht_current(), ht_service_call(call),
+                                      write_more, free, rest) != HT_OK) {
+        ht_fail(call, HT_EOVERLOAD, NULL);
+        free(rest);
+        return;
+    }
+    *rest = *in;
+    write_more(ht_current(), ht_service_call(call), HT_OK, rest);
+}
+
+static void worker__count(Primes__Primes_Service *service,
+                          const Primes__Range *in,
+                          Primes__Number_Closure reply,
+                          void *call)
+{
+    Primes__Number out = number(0);
+
+    (void)service;
+    for (uint32_t n = in->from; n < in->below; n++) {
+        if (n % 1024 == 0 &&
+            ht_call_left_ms(ht_current(), ht_service_call(call)) == 0) {
+            ht_fail(call, HT_EEXPIRED, NULL); /* nobody waits any more */
+            return;
+        }
+        out.value += is_prime(n);
+    }
+    reply(&out, call);
+}
+
+static void worker__tested(Primes__Primes_Service *service,
+                           const Hardtack__Empty *in,
+                           Primes__Number_Closure reply,
+                           void *call)
+{
+    Primes__Number out = number(*(uint64_t *)ht_state(ht_current()));
+
+    (void)service;
+    (void)in;
+    reply(&out, call);
+}
+
+static ht_err worker_init(ht_actor *self, void *arg)
+{
+    ht_err err =
+        ht_group_join(ht_actor_node(self), NULL, WORKERS, ht_self(self));
+
+    (void)arg;
+    if (err)
+        return err;
+    ht_set_state(self, calloc(1, sizeof(uint64_t)));
+    return ht_state(self) != NULL ? HT_OK : HT_ENOMEM;
+}
+
+static void worker_end(ht_actor *self, const ht_exit *why)
+{
+    (void)why;
+    free(ht_state(self));
+}
+
+/* ---- the front ---------------------------------------------------------- */
+
+/* A stub that is given the closure of a call forwards that call. */
+static void front__list(Primes__Primes_Service *service,
+                        const Primes__Range *in,
+                        Primes__Number_Closure reply,
+                        void *call)
+{
+    (void)service;
+    primes__primes__list(ht_stub_service(ht_state(ht_current())), in, reply,
+                         call);
+}
+
+static void front__count(Primes__Primes_Service *service,
+                         const Primes__Range *in,
+                         Primes__Number_Closure reply,
+                         void *call)
+{
+    (void)service;
+    primes__primes__count(ht_stub_service(ht_state(ht_current())), in, reply,
+                          call);
+}
+
+static void add_up(const Primes__Number *tested, void *sum)
+{
+    if (tested != NULL)
+        *(uint64_t *)sum += tested->value;
+}
+
+/* The front waits for the answers, so a busy worker is left out soon. */
+static void front__tested(Primes__Primes_Service *service,
+                          const Hardtack__Empty *in,
+                          Primes__Number_Closure reply,
+                          void *call)
+{
+    const ht_dest all = {.group = WORKERS, .all = true, .timeout_ms = 500};
+    Primes__Number sum = number(0);
+    ht_stub *stub = NULL;
+    ht_err err = ht_stub_new_dest(ht_actor_node(ht_current()), &all,
+                                  service->base.descriptor, &stub);
+
+    if (!err)
+        primes__primes__tested(ht_stub_service(stub), in, add_up, &sum.value);
+    reply(err ? NULL : &sum, call);
+    ht_stub_free(stub);
+}
+
+/* Counting twice does no harm, so a call that was lost is repeated. */
+static ht_err front_init(ht_actor *self, void *arg)
+{
+    ht_dest to = {.group = WORKERS, .tries = 3, .retry = HT_RETRY_LOST};
+    ht_stub *stub = NULL;
+    ht_err err = ht_breaker_new(5, 1000, &to.breaker);
+
+    (void)arg;
+    if (!err)
+        err = ht_stub_new_dest(ht_actor_node(self), &to,
+                               &primes__primes__descriptor, &stub);
+    ht_breaker_free(to.breaker);
+    ht_set_state(self, stub);
+    return err;
+}
+
+static void front_end(ht_actor *self, const ht_exit *why)
+{
+    (void)why;
+    ht_stub_free(ht_state(self));
+}
+
+static ht_err primes_start(ht_node *node, const char *args)
+{
+    static const Primes__Primes_Service works = PRIMES__PRIMES__INIT(worker__);
+    static const Primes__Primes_Service fronts = PRIMES__PRIMES__INIT(front__);
+    static const ht_behavior worker = {.init = worker_init,
+                                       .handle = ht_serve,
+                                       .terminate = worker_end,
+                                       .service = &works.base};
+    static const ht_behavior front = {.init = front_init,
+                                      .handle = ht_serve,
+                                      .terminate = front_end,
+                                      .service = &fronts.base};
+    const ht_actor_spec spec = {
+        .name = "primes", .behavior = &front, .waits = true};
+    ht_err err = ht_spawn(node, &(ht_actor_spec){.behavior = &worker}, NULL);
+
+    (void)args;
+    return err ? err : ht_spawn(node, &spec, NULL);
+}
+
+HT_PLUGIN = {HT_PLUGIN_ABI, "primes", primes_start, NULL};
