@@ -291,7 +291,8 @@ static void cast(size_t size, double seconds)
     uint64_t got = 0;
     uint64_t start;
     uint64_t end;
-    size_t batch = frame > BATCH_BYTES ? 1 : BATCH_BYTES / frame;
+    /* Several large ones too: each write ends with a short segment. */
+    size_t batch = frame > BATCH_BYTES ? 4 : BATCH_BYTES / frame;
     uint8_t *buf = memset(malloc(batch * frame), 1, batch * frame);
     int fd;
 
@@ -309,7 +310,7 @@ static void cast(size_t size, double seconds)
     while (now_ns() < end) {
         for (size_t i = 0; i < batch; i++) {
             memcpy(buf + i * frame, &length, HEAD);
-            if (batch > 1) { /* a large message is sent from where it is */
+            if (frame <= BATCH_BYTES) { /* a large one is sent in place */
                 memset(buf + i * frame + HEAD, (int)i, size);
             }
         }
