@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* clock.c - chance, notes, events, and the loop that lets time pass. */
+#include <sodium.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -9,6 +10,9 @@
 
 void sim_init(struct sim *sim, const struct sim_options *options)
 {
+    if (sodium_init() < 0) {
+        abort();
+    }
     *sim = (struct sim){.options = *options, .rng = options->seed};
     TAILQ_INIT(&sim->conns);
     TAILQ_INIT(&sim->dials);

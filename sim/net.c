@@ -173,7 +173,8 @@ void sim_net_flush(struct sim *sim)
     TAILQ_FOREACH (conn, &sim->conns, entry) {
         for (unsigned i = 0; i < 2; i++) {
             struct sim_end *end = &conn->end[i];
-            if (sim_is_frozen(sim, end->node)) {
+            if (!(end->dirty || end->closing) ||
+                sim_is_frozen(sim, end->node)) {
                 continue;
             }
             while (end->carrier != NULL && end->dirty) {
@@ -417,14 +418,14 @@ static bool step_dial(struct sim *sim, struct sim_dial *dial)
 
 static bool step_end(struct sim *sim, struct sim_end *end)
 {
-    const struct sim_chunk *first = next_chunk(end);
+    const struct sim_chunk *first = TAILQ_FIRST(&end->in);
     bool ticks = end->carrier != NULL && end->tick_ms <= sim->now_ms;
+    bool arrives = first != NULL && first->at_ms <= sim->now_ms;
 
-    if (sim_is_frozen(sim, end->node)) {
+    if (!(ticks || arrives) || sim_is_frozen(sim, end->node)) {
         return false;
     }
-    if (first != NULL && first->at_ms <= sim->now_ms &&
-        !(ticks && sim_below(sim, 2))) {
+    if (arrives && next_chunk(end) != NULL && !(ticks && sim_below(sim, 2))) {
         deliver(sim, end);
         return true;
     }

@@ -155,12 +155,9 @@ static void shadow_trim(struct rsim_member *m, uint64_t first)
  * appends, so it may not replace entries. */
 static void check_log(struct rsim *sim, struct rsim_member *m, bool led)
 {
-    ht_raft_status status;
     uint64_t last = hts_core_last(m->core);
-    uint64_t first;
+    uint64_t first = hts_core_first(m->core);
 
-    hts_core_status(m->core, &status);
-    first = status.first_index;
     if (first < m->shadow_first) {
         shadow_cut(m, 0);
         m->shadow_first = first;

@@ -142,6 +142,7 @@ uint64_t hts_core_term(const struct hts_core *core);
 uint64_t hts_core_id(const struct hts_core *core);
 uint64_t hts_core_group(const struct hts_core *core);
 uint64_t hts_core_commit(const struct hts_core *core);
+uint64_t hts_core_first(const struct hts_core *core);
 uint64_t hts_core_last(const struct hts_core *core);
 uint64_t hts_core_applied(const struct hts_core *core);
 /* The term of an entry; 0: the entry is not in memory. */

@@ -54,6 +54,11 @@ uint64_t hts_core_commit(const struct hts_core *core)
     return core->raft.commit_index;
 }
 
+uint64_t hts_core_first(const struct hts_core *core)
+{
+    return core->cache.first;
+}
+
 uint64_t hts_core_last(const struct hts_core *core)
 {
     return hts_core_index(core);
@@ -126,7 +131,7 @@ void hts_core_status(const struct hts_core *core, ht_raft_status *ret_status)
     status->voter = self != NULL && self->role == RAFT_VOTER;
     status->removed = core->removed;
     status->term = core->raft.current_term;
-    status->first_index = core->cache.first;
+    status->first_index = hts_core_first(core);
     status->last_index = hts_core_index(core);
     status->stored_index = core->raft.last_stored;
     status->commit_index = core->raft.commit_index;
