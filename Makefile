@@ -230,12 +230,13 @@ format: ## rewrite the sources in place
 lint: ## formatting and static analysis
 	$(Q)scripts/lint
 
-symbols: $(ARCHIVES) $(SHARED) ## only ht_ symbols are exported
+symbols: $(ARCHIVES) $(TEST_A) $(SHARED) ## only ht_ symbols are exported
 	$(Q)! nm -D --defined-only $(SHARED) | awk 'NF == 3 && $$2 != "A" {print $$3}' | sed 's/@.*//' | grep -v '^ht_'
 	$(Q)! nm -g --defined-only $(LIB_A) | awk 'NF == 3 {print $$3}' | grep -v -e '^hti\?_' -e '^hardtack__'
 	$(Q)! nm -g --defined-only $(GW_A) | awk 'NF == 3 {print $$3}' | grep -v -e '^ht[isv]\?_' -e '^gw_' -e '^hardtack__'
 	$(Q)! nm -g --defined-only $(RAFT_A) | awk 'NF == 3 {print $$3}' | grep -v -e '^ht[isv]\?_' -e '^hardtack__' -e '^raft_'
 	$(Q)! nm -g --defined-only $(ENTITY_A) $(PG_A) | awk 'NF == 3 {print $$3}' | grep -v -e '^ht[ep]\?_' -e '^hardtack__'
+	$(Q)! nm -g --defined-only $(TEST_A) | awk 'NF == 3 {print $$3}' | grep -v '^ht_'
 	$(Q)! nm -D --undefined-only $(SHARED) | awk '{print $$2}' | grep -e '^hti_' -e '^gw_' -e '^raft_'
 
 # Without the examples and their tools.

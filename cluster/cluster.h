@@ -6,7 +6,7 @@
  * It implements struct hti_remote_ops for the runtime, and struct
  * hti_session_ops for its sessions.  Sockets, TLS and name resolution belong to
  * the implementer of struct hti_cluster_io: node/ uses libevent and OpenSSL,
- * tests/sim/ a simulated network.
+ * sim/ a simulated network.
  *
  * A *peer* is a node, known by name, that this node wants to dial or has met. A
  * *link* is what the two have in common from the handshake until one is down

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* disk.h - the files of one directory, as a table of functions.  disk.c has the
- * real ones; those of tests/sim lose what was not synced, as a crash does.
+ * real ones; those of sim/ lose what was not synced, as a crash does.
  *
  * Names are relative to the directory.  Results are 0, a count or a descriptor,
  * or a negative errno.  A write is complete or an error; after an error the
