@@ -5,8 +5,7 @@
  */
 #include <hardtack/test.h>
 
-/* The program as it is.  A larger one would have main() in a file of its own.
- */
+/* The program as it is, without its main(). */
 #define main cart_main
 int main(int argc, char **argv);
 #include "cart.c" /* NOLINT(bugprone-suspicious-include) */
@@ -68,6 +67,7 @@ static void test_nothing_is_lost(ht_sim *sim, void *arg)
     struct tally tally;
 
     (void)arg;
+    ht_sim_run(sim, 1000); /* until node 3 knows that there are carts */
     for (unsigned i = 0; i < ITEMS; i++) {
         confirmed[i] = add(cart, i) == HT_OK;
         ht_sim_fault(sim, HT_FAULT_ANY);

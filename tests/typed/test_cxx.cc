@@ -8,6 +8,7 @@
 
 #include <hardtack.h>
 #include <hardtack/plugin.h>
+#include <hardtack/test.h>
 
 namespace
 {

@@ -1,0 +1,169 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* test_jobs - the job runner on a simulated cluster; see docs/testing.md.
+ *
+ *   cc test_jobs.c $(pkg-config --cflags --libs hardtack-test)
+ */
+#include <hardtack/test.h>
+
+/* The program as it is, without its main(). */
+#define main jobs_main
+int main(int argc, char **argv);
+#include "jobs.c" /* NOLINT(bugprone-suspicious-include) */
+#undef main
+
+#define NODES 3
+#define JOBS  40
+
+/* ---- a customer --------------------------------------------------------- */
+
+/* The first node that runs; NULL: all are down. */
+static ht_node *some_node(ht_sim *sim)
+{
+    ht_node *node = NULL;
+
+    for (unsigned i = 0; i < NODES && node == NULL; i++)
+        node = ht_sim_node(sim, i);
+    return node;
+}
+
+static const char *key_of(const char *prefix, unsigned job)
+{
+    static char key[32];
+
+    snprintf(key, sizeof(key), "%s%u", prefix, job);
+    return key;
+}
+
+static ht_err submit(ht_sim *sim, unsigned job, const char *number)
+{
+    return ht_kv_put(some_node(sim), NULL, key_of(QUEUE, job), number,
+                     strlen(number), NULL, NULL);
+}
+
+/* Whether the key exists.  If so, it was written once, and begins with text. */
+static bool has(ht_sim *sim, const char *prefix, unsigned job, const char *text)
+{
+    ht_kv_value value;
+    ht_err err =
+        ht_kv_get(some_node(sim), NULL, key_of(prefix, job), false, &value);
+
+    if (err == HT_ENOENT)
+        return false;
+    HT_SIM_OK(sim, err);
+    HT_SIM_CHECK(sim, value.version == 1);
+    HT_SIM_CHECK(sim, strncmp(value.data, text, strlen(text)) == 0);
+    ht_kv_value_fini(&value);
+    return true;
+}
+
+/* Waits until the job has left the queue.  It has one result: done or not. */
+static bool is_done(ht_sim *sim, unsigned job)
+{
+    bool done;
+
+    for (unsigned seconds = 0; has(sim, QUEUE, job, ""); seconds++) {
+        HT_SIM_CHECK(sim, seconds < 60);
+        ht_sim_run(sim, 1000);
+    }
+    done = has(sim, DONE, job, "111 steps"); /* from 27 */
+    HT_SIM_CHECK(sim, done != has(sim, GIVEN_UP, job, ""));
+    return done;
+}
+
+/* Exactly one node has the dispatcher, with its foremen. */
+static unsigned dispatching_node(ht_sim *sim)
+{
+    unsigned found = 0, count = 0;
+
+    for (unsigned i = 0; i < NODES; i++) {
+        ht_node *node = ht_sim_node(sim, i);
+
+        if (node != NULL && !ht_ref_is_none(ht_whereis(node, "foremen"))) {
+            found = i;
+            count++;
+        }
+    }
+    HT_SIM_CHECK(sim, count == 1);
+    return found;
+}
+
+/* ---- tests -------------------------------------------------------------- */
+
+/* Faults may make all tries of a job too slow, but it gets a result. */
+static void test_no_job_is_lost(ht_sim *sim, void *arg)
+{
+    bool accepted[JOBS];
+    unsigned done = 0;
+
+    (void)arg;
+    for (unsigned job = 0; job < JOBS; job++) {
+        accepted[job] = submit(sim, job, "27") == HT_OK;
+        ht_sim_run(sim, ht_sim_random(sim, 300));
+        if (job % 4 == 3)
+            ht_sim_fault(sim, HT_FAULT_ANY);
+    }
+    ht_sim_heal(sim);
+    ht_sim_run(sim, 15000);
+    for (unsigned job = 0; job < JOBS; job++)
+        done += accepted[job] && is_done(sim, job);
+    HT_SIM_CHECK(sim, done > 0);
+    dispatching_node(sim);
+}
+
+static void test_the_dispatcher_moves(ht_sim *sim, void *arg)
+{
+    void (*const ends[])(ht_sim *, unsigned) = {ht_sim_stop, ht_sim_kill,
+                                                ht_sim_power_off};
+
+    (void)arg;
+    for (unsigned i = 0; i < 3; i++) {
+        ht_sim_run(sim, 2000);
+        for (unsigned job = 10 * i; job < 10 * i + 10; job++)
+            HT_SIM_OK(sim, submit(sim, job, "27"));
+        ends[i](sim, dispatching_node(sim));
+        ht_sim_run(sim, 10000);
+        for (unsigned job = 10 * i; job < 10 * i + 10; job++)
+            HT_SIM_CHECK(sim, is_done(sim, job));
+        ht_sim_heal(sim);
+    }
+}
+
+static void test_bad_jobs_are_given_up(ht_sim *sim, void *arg)
+{
+    (void)arg;
+    HT_SIM_OK(sim, submit(sim, 0, "abc"));
+    HT_SIM_OK(sim, submit(sim, 1, "0"));
+    ht_sim_run(sim, 5000); /* less than three tries */
+    HT_SIM_CHECK(sim, has(sim, GIVEN_UP, 0, ht_strerror(HT_EARGS)));
+    HT_SIM_CHECK(sim, has(sim, QUEUE, 1, "0"));
+    HT_SIM_CHECK(sim, !is_done(sim, 1));
+}
+
+/* A probe plays a worker that takes a job and never answers. */
+static void test_another_worker_is_tried(ht_sim *sim, void *arg)
+{
+    ht_probe *idler = ht_probe_new(sim, 1, NULL);
+    unsigned job = 0;
+
+    (void)arg;
+    HT_SIM_OK(sim, ht_group_join(ht_sim_node(sim, 1), NULL, "workers",
+                                 ht_probe_ref(idler)));
+    while (ht_probe_next(idler, 100) == NULL) {
+        HT_SIM_CHECK(sim, job < JOBS);
+        HT_SIM_OK(sim, submit(sim, job++, "27"));
+    }
+    while (job-- > 0)
+        HT_SIM_CHECK(sim, is_done(sim, job));
+}
+
+int main(void)
+{
+    const ht_sim_config config = {
+        .nodes = NODES, .members = NODES, .parts = parts};
+
+    ht_sim_test(&config, 8, test_no_job_is_lost);
+    ht_sim_test(&config, 2, test_the_dispatcher_moves);
+    ht_sim_test(&config, 2, test_bad_jobs_are_given_up);
+    ht_sim_test(&config, 2, test_another_worker_is_tried);
+    return 0;
+}
