@@ -200,9 +200,12 @@ static bool is_ip(const char *host)
            inet_pton(AF_INET6, host, address) == 1;
 }
 
+/* Erlang looks for an IPv4 address among the DNS names. */
 static bool add_host(GENERAL_NAMES *names, const char *host)
 {
-    return add_general_name(names, is_ip(host) ? GEN_IPADD : GEN_DNS, host);
+    return (!is_ip(host) || add_general_name(names, GEN_IPADD, host)) &&
+           ((is_ip(host) && strchr(host, ':') != NULL) ||
+            add_general_name(names, GEN_DNS, host));
 }
 
 static bool add_sans(X509 *cert, const struct cert *in)
