@@ -216,7 +216,8 @@ const char *htv_survey_next(struct htv_survey *survey)
 
     TAILQ_FOREACH (seen, &survey->nodes, entry) {
         if (seen->reached_round == survey->round &&
-            seen->asked_round != survey->round && !seen->ractor) {
+            seen->asked_round != survey->round && !seen->ractor &&
+            !seen->erlang) {
             seen->asked_round = survey->round;
             return seen->name;
         }
@@ -254,6 +255,7 @@ static void reach(struct htv_survey *survey,
     }
     peer->reached_round = survey->round;
     peer->ractor = strcmp(link->auth, "ractor") == 0;
+    peer->erlang = strcmp(link->auth, "erlang") == 0;
     set_text(&peer->via, direct && !survey->through ? "" : asker->name);
 }
 
@@ -298,7 +300,7 @@ bool htv_survey_silent(struct htv_survey *survey,
 static bool is_there(const struct htv_seen *seen)
 {
     return seen->state == HTI_SEEN_UP || seen->state == HTI_SEEN_SILENT ||
-           seen->state == HTI_SEEN_RACTOR;
+           seen->state == HTI_SEEN_RACTOR || seen->state == HTI_SEEN_ERLANG;
 }
 
 /* Why a node is down: the error of our own link, or of a node that dials it. */
@@ -331,8 +333,8 @@ static enum htv_seen_state state_of(const struct htv_survey *survey,
     if (seen->reached_round != survey->round) {
         return seen->state == HTI_SEEN_NEW ? HTI_SEEN_NEW : HTI_SEEN_DOWN;
     }
-    if (seen->ractor) {
-        return HTI_SEEN_RACTOR;
+    if (seen->ractor || seen->erlang) {
+        return seen->erlang ? HTI_SEEN_ERLANG : HTI_SEEN_RACTOR;
     }
     return seen->answered_round == survey->round ? HTI_SEEN_UP
                                                  : HTI_SEEN_SILENT;

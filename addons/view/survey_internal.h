@@ -14,6 +14,7 @@ enum htv_seen_state {
     HTI_SEEN_UP,     /* answers */
     HTI_SEEN_SILENT, /* connected, but does not answer */
     HTI_SEEN_RACTOR, /* connected, but has no administration */
+    HTI_SEEN_ERLANG, /* the same */
     HTI_SEEN_DOWN,   /* nobody is connected to it */
 };
 
@@ -35,7 +36,7 @@ struct htv_seen {
     enum htv_seen_state state;
     bool changed; /* state has changed in the last round */
     uint64_t since_ms;
-    bool ractor;
+    bool ractor, erlang;
     uint64_t reached_round; /* some node was connected to it */
     uint64_t asked_round, answered_round;
     struct htv_answer now, before;

@@ -23,6 +23,8 @@ static const char *state_word(enum htv_seen_state state)
         return "silent";
     case HTI_SEEN_RACTOR:
         return "ractor";
+    case HTI_SEEN_ERLANG:
+        return "erlang";
     case HTI_SEEN_NEW:
     case HTI_SEEN_DOWN:
         break;

@@ -313,7 +313,7 @@ function showPlots() {
   });
 }
 
-const STATES = { up: "good", silent: "warn", ractor: "", down: "bad" };
+const STATES = { up: "good", silent: "warn", ractor: "", erlang: "", down: "bad" };
 
 const hasGateway = (node) => count(node, "gateway_info") > 0;
 
