@@ -270,7 +270,7 @@ static bool know_all(struct hti_cluster *c, struct known **known)
         }
     }
     TAILQ_FOREACH (dial, &c->dials, entry) {
-        good = good && know_dial(known, dial);
+        good = good && (dial->target.erlang || know_dial(known, dial));
     }
     return good;
 }
@@ -326,7 +326,9 @@ static bool learn(struct hti_cluster *c,
         .any_peer = c->config.any_peer,
     };
     const struct hti_peer *peer = hti_peer_find(c, name);
-    bool connected = peer != NULL && !TAILQ_EMPTY(&peer->links);
+    /* Two of ours may have met as Erlang nodes first; that link is replaced. */
+    bool connected = peer != NULL && !TAILQ_EMPTY(&peer->links) &&
+                     TAILQ_FIRST(&peer->links)->erl == NULL;
     const struct hti_link *link;
     struct hti_dial *dial;
     char buf[BOTH_BUF];

@@ -142,6 +142,7 @@ static enum hti_verdict on_erlang_name(struct hti_cluster *c, const char *name)
 
     TAILQ_FOREACH (own, &c->links, entry) {
         if (own->erl != NULL && own->dial != NULL && !own->was_attached &&
+            !atomic_load(&own->is_closing) &&
             strcmp(hti_dial_peer_name(own->dial), name) == 0) {
             return strcmp(name, c->name) > 0 ? HTI_VERDICT_OK_SIMULTANEOUS
                                              : HTI_VERDICT_NOT_OK;

@@ -260,12 +260,18 @@ static ht_err on_reply(struct hti_session *s, uint64_t now_ms, ht_bytes m)
 
 /* ---- the initiator ------------------------------------------------------ */
 
-static ht_err on_status(struct hti_session *s, ht_bytes m)
+/* Whether the node that we dial has connected to us meanwhile. */
+static bool is_needless(const struct hti_session *s)
 {
     const char *name = s->handshake->expected_name;
 
+    return name != NULL && s->ops->is_connected(s->arg, name);
+}
+
+static ht_err on_status(struct hti_session *s, ht_bytes m)
+{
     if (hti_erl_is(m, "salive")) {
-        bool connected = name != NULL && s->ops->is_connected(s->arg, name);
+        bool connected = is_needless(s);
 
         say_status(s, connected ? "false" : "true");
         if (connected) {
@@ -325,6 +331,9 @@ ht_err hti_erl_session_start(struct hti_session *s)
     s->peer_ready = true; /* the owner knows when it has the peer's groups */
     if (hti_keyring_erlang_count(s->handshake->keys) == 0) {
         return hti_session_fail(s, HT_EAUTH, "no Erlang cookie is configured");
+    }
+    if (is_needless(s)) {
+        return fail(s, HT_EDUPLICATE, "is connected already");
     }
     if (s->initiator) {
         say_name(s);
