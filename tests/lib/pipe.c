@@ -35,6 +35,7 @@ struct pipe_end {
 struct pipe_conn {
     TAILQ_ENTRY(pipe_conn) entry;
     struct pipe_end end[2]; /* [0] has dialled */
+    bool erlang, unaccepted;
 };
 TAILQ_HEAD(conns, pipe_conn);
 
@@ -222,6 +223,7 @@ static void end_open(struct pipe_end *end, uint64_t dial_id, bool any_peer)
         .keys = end->node->keys,
         .tls_key = cookie ? hti_keyring_at(end->node->keys, 0) : NULL,
         .any_peer = any_peer,
+        .erlang = end->conn->erlang,
         .address = other(end)->node != NULL ? other(end)->node->address : "raw",
     };
 
@@ -378,6 +380,13 @@ static void dial_done(struct pipe_world *w, struct pipe_dial *dial)
 
     if (list != NULL) {
         tell_list(dial, list);
+        return;
+    }
+    if (hti_is_erlang_address(dial->address)) {
+        conn = conn_new(w);
+        conn->erlang = conn->unaccepted = true;
+        conn->end[0].node = dial->from;
+        end_open(&conn->end[0], dial->id, false);
         return;
     }
     while (to != NULL && (to->node == NULL || strlen(to->address) != len ||
@@ -574,6 +583,10 @@ static void node_keys(struct pipe_node *n)
 
     must(hti_keyring_new(&cookie, 1, &ractor, ractor.len > 0 ? 1 : 0, "test",
                          HTI_KDF_FAST, &n->keys));
+    if (n->opts.erlang_cookie != NULL) {
+        cookie = text(n->opts.erlang_cookie);
+        must(hti_keyring_set_erlang(n->keys, &cookie, 1));
+    }
 }
 
 static void node_runtime(struct pipe_node *n)
@@ -609,7 +622,8 @@ pipe_start(struct pipe_world *w, const char *name, const struct pipe_opts *opts)
     n->world = w;
     n->up = true;
     n->tick_ms = 0;
-    snprintf(n->name, sizeof n->name, "%s@test", name);
+    snprintf(n->name, sizeof n->name, "%s%s", name,
+             strchr(name, '@') != NULL ? "" : "@test");
     snprintf(n->address, sizeof n->address, "%s:1", name);
     if (n->opts.address != NULL) {
         snprintf(n->address, sizeof n->address, "%s", n->opts.address);
@@ -627,6 +641,7 @@ pipe_start(struct pipe_world *w, const char *name, const struct pipe_opts *opts)
     config.keys = n->keys;
     config.any_peer = n->opts.any_peer;
     config.encryption = HT_ENCRYPT_NONE; /* for nodes that others tell it of */
+    config.erlang_encryption = HT_ENCRYPT_NONE;
     config.handshake_ms = 5000;
     config.redial_min_ms = 100;
     config.redial_max_ms = 30000;
@@ -825,13 +840,42 @@ ht_err pipe_connect(struct pipe_node *from,
 
 /* ---- raw peers ---------------------------------------------------------- */
 
-struct pipe_end *pipe_raw(struct pipe_node *to)
+static struct pipe_end *raw_open(struct pipe_node *to, bool erlang)
 {
     struct pipe_conn *conn = conn_new(to->world);
 
+    conn->erlang = erlang;
     conn->end[1].node = to;
     end_open(&conn->end[1], 0, to->opts.any_peer);
     return &conn->end[0];
+}
+
+struct pipe_end *pipe_raw(struct pipe_node *to)
+{
+    return raw_open(to, false);
+}
+
+struct pipe_end *pipe_raw_erlang(struct pipe_node *to)
+{
+    return raw_open(to, true);
+}
+
+struct pipe_end *pipe_raw_accept(struct pipe_world *w)
+{
+    struct pipe_conn *conn;
+
+    TAILQ_FOREACH (conn, &w->conns, entry) {
+        if (conn->unaccepted) {
+            conn->unaccepted = false;
+            return &conn->end[1];
+        }
+    }
+    return NULL;
+}
+
+void pipe_raw_stall(struct pipe_end *end, bool on)
+{
+    other(end)->stalled = on;
 }
 
 void pipe_raw_send(struct pipe_end *end, const void *data, size_t len)
@@ -844,6 +888,25 @@ void pipe_raw_send_frame(struct pipe_end *end, struct hti_frame *frame)
     assert(frame != NULL);
     pipe_raw_send(end, frame->bytes, frame->len);
     hti_frame_free(frame);
+}
+
+long pipe_raw_read(struct pipe_end *end, void *buf, size_t len)
+{
+    struct pipe_chunk *chunk = STAILQ_FIRST(&end->in);
+
+    if (chunk == NULL || chunk->len == 0) {
+        return chunk == NULL ? 0 : -1;
+    }
+    len = len < chunk->len ? len : chunk->len;
+    memcpy(buf, chunk->data, len);
+    chunk->len -= len;
+    if (chunk->len > 0) {
+        memmove(chunk->data, chunk->data + len, chunk->len);
+    } else {
+        STAILQ_REMOVE_HEAD(&end->in, entry);
+        free(chunk);
+    }
+    return (long)len;
 }
 
 /* A chunk has whole frames, since the sender splits none for such a peer. */
@@ -861,15 +924,8 @@ long pipe_raw_receive(struct pipe_end *end, void *buf, size_t buf_len)
     assert(chunk->len > HTI_FRAME_HEAD);
     len = (size_t)hti_get_be(chunk->data, HTI_FRAME_HEAD);
     assert(len <= buf_len && len <= chunk->len - HTI_FRAME_HEAD);
-    memcpy(buf, chunk->data + HTI_FRAME_HEAD, len);
-    chunk->len -= HTI_FRAME_HEAD + len;
-    if (chunk->len > 0) {
-        memmove(chunk->data, chunk->data + HTI_FRAME_HEAD + len, chunk->len);
-    } else {
-        STAILQ_REMOVE_HEAD(&end->in, entry);
-        free(chunk);
-    }
-    return (long)len;
+    (void)pipe_raw_read(end, (uint8_t[HTI_FRAME_HEAD]){0}, HTI_FRAME_HEAD);
+    return pipe_raw_read(end, buf, len);
 }
 
 void pipe_raw_close(struct pipe_end *end)

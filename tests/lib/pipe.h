@@ -20,6 +20,7 @@ struct pipe_end;
 struct pipe_opts {
     const char *cookie;
     const char *ractor_cookie;
+    const char *erlang_cookie;
     const char *address; /* NULL: "<name>:1" */
     const char *zone;
     bool hidden, transitive, any_peer;
@@ -106,6 +107,14 @@ void pipe_raw_send(struct pipe_end *end, const void *data, size_t len);
 void pipe_raw_send_frame(struct pipe_end *end, struct hti_frame *frame);
 /* Copies the next complete payload to buf.  0: there is none; -1: closed. */
 long pipe_raw_receive(struct pipe_end *end, void *buf, size_t buf_len);
+/* Takes at most len bytes, whatever frames they are.  Returns as above. */
+long pipe_raw_read(struct pipe_end *end, void *buf, size_t len);
+/* The node can write nothing to it, so that its outbox fills up. */
+void pipe_raw_stall(struct pipe_end *end, bool on);
 void pipe_raw_close(struct pipe_end *end);
+/* The same to the node's port for Erlang nodes. */
+struct pipe_end *pipe_raw_erlang(struct pipe_node *to);
+/* The next stream that was dialled to an erlang: address, or NULL. */
+struct pipe_end *pipe_raw_accept(struct pipe_world *world);
 
 #endif /* TESTS_LIB_PIPE_H */

@@ -1,0 +1,509 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Messages, calls, signals and groups between a node and an Erlang node. */
+#include "tests/cluster/erlang_fixture.h"
+
+#define PG (hti_erl_name_pid(hti_erl_text("pg")))
+
+/* ---- the kernel --------------------------------------------------------- */
+
+static void test_global_and_ping(void **state)
+{
+    (void)state;
+    connected(USUAL);
+    say(erl_hex(E_INIT_CONNECT));
+    HEARS_FRAME(with_pid(C_IN_SYNC, 4, HTI_ERL_PID_NODE));
+    call(TERM("global_name_server"), TERM("{set_lock, x}"));
+    HEARS(&e, DOWN, "noproc");
+    call(TERM("net_kernel"), TERM("{is_auth, 'e@h'}"));
+    HEARS(&e, ALIAS_SEND, "{[alias | %t], yes}", erl_ref(&e, 1));
+    hears_nothing(&e);
+}
+
+static void test_group_leader(void **state)
+{
+    (void)state;
+    connected(USUAL);
+    for (unsigned i = 0; i < 2; i++) {
+        erl_send(
+            &e, TERM("{22, %t, %t}", P, erl_actor(HTI_ERL_PID_NODE)),
+            TERM(i == 0 ? "{io_request, %t, t, {put_chars, unicode, <<\"x\">>}}"
+                        : "{io_request, %t, t, getopts}",
+                 P));
+    }
+    HEARS(&e, SEND, "{io_reply, t, ok}");
+    HEARS(&e, SEND, "{io_reply, t, {error, enotsup}}");
+}
+
+/* ---- calls from Erlang -------------------------------------------------- */
+
+static void test_call(void **state)
+{
+    (void)state;
+    connected(USUAL);
+    say(erl_hex(E_CALL_MONITOR E_CALL));
+    HEARS_FRAME(erl_hex(C_ANSWER));
+    say(erl_hex(E_CALL_DEMONITOR));
+    say(erl_hex(E_CAST)); /* ends it */
+    CHECK(!ht_is_alive(c->node, probes[CALCULATOR].ref));
+    hears_nothing(&e);
+    erl_send(&e,
+             TERM("{19, %t, nobody, %t}", P,
+                  erl_hex("5a000377036540680e0e0e0e0001a05d385500017faf455e")),
+             NOTHING);
+    HEARS_FRAME(erl_hex(C_NOPROC));
+}
+
+static void test_call_of_otp_29(void **state)
+{
+    (void)state;
+    start(USUAL);
+    e.flags = ERL_FLAGS_29;
+    CHECK(erl_dial(&e));
+    erl_send(&e, TERM("{37, 9, %t, calculator}", P),
+             TERM("{'$gen_call', {%t, [alias | %t]}, {add, 10, 5}}", P,
+                  erl_hex("5a000577036540680e0e0e0e0003dddd88550001e443a0b10000"
+                          "050300000000")));
+    HEARS_FRAME(erl_hex(C_ANSWER_ALTACT));
+}
+
+static void test_tags_and_callers(void **state)
+{
+    (void)state;
+    connected(USUAL);
+    f.name = "f@h";
+    CHECK(erl_dial(&f));
+    for (unsigned i = 0; i < 4; i++) {
+        struct erl *caller = i < 2 ? &e : &f;
+        ht_bytes tag =
+            TERM(i % 2 ? "[[alias | %t] | label]" : "%t", erl_ref(caller, i));
+
+        erl_send(&e, TERM("{6, %t, '', calculator}", P),
+                 TERM("{'$gen_call', {%t, %t}, {add, 1, 2}}",
+                      erl_pid(caller, 8), tag));
+        CHECK(erl_next(caller));
+        assert_int_equal(caller->m.op,
+                         i % 2 ? HTI_ERL_ALIAS_SEND : HTI_ERL_SEND);
+        SAME(caller->m.payload, TERM("{%t, 3}", tag));
+    }
+}
+
+static void test_an_actor_that_ends_answers_by_its_down(void **state)
+{
+    (void)state;
+    connected(USUAL);
+    call(TERM("calculator"), TERM("crash"));
+    HEARS(&e, DOWN, "{failed, %s}", ht_strerror(HT_EIO));
+    call(TERM("named"), TERM("hold"));
+    hears_nothing(&e);
+    CHECK_OK(ht_kill(c->node, probes[NAMED].ref));
+    HEARS(&e, DOWN, "killed");
+    CHECK(hti_erl_is(e.m.from.name, "named"));
+    hears_nothing(&e);
+}
+
+static void test_erpc_and_spawn(void **state)
+{
+    uint64_t first;
+
+    (void)state;
+    connected(USUAL);
+    say(erl_hex(E_ERPC));
+    HEARS_FRAME(with_pid(C_ERPC_SPAWNED, 8, first = e.m.from.pid.pid));
+    HEARS_FRAME(with_pid(C_ERPC_RESULT, 8, first));
+    erl_send(&e,
+             TERM("{29, %t, %t, %t, {erpc, execute_call, 4}, [monitor]}",
+                  erl_hex("5a000377036540680e0e0e0e0001a080385400017faf455e"),
+                  P, P),
+             TERM("[%t, m, f, []]",
+                  erl_hex("5a000377036540680e0e0e0e0001a07f385400017faf455e")));
+    HEARS_OP(&e, SPAWN_REPLY);
+    CHECK(e.m.from.pid.pid != first);
+    HEARS_FRAME(with_pid(C_ERPC_UNDEF, 9, e.m.from.pid.pid));
+    say(erl_hex(E_SPAWN));
+    HEARS_FRAME(erl_hex(C_NOTSUP));
+}
+
+/* ---- calls to Erlang ---------------------------------------------------- */
+
+/* Returns the call's reference. */
+static ht_bytes call_server(void)
+{
+    ht_bytes ref;
+
+    CHECK_OK(probe_call(c, &probes[NAMELESS], ht_find(c->node, "e@h:server"),
+                        "get", "", 100));
+    HEARS_OP(&e, MONITOR);
+    CHECK(hti_erl_is(e.m.to.name, "server"));
+    ref = erl_encode_ref(&e.m.ref);
+    HEARS(&e, REG_SEND, "{'$gen_call', {%t, [alias | %t]}, get}",
+          erl_actor(NAMELESS), ref);
+    return ref;
+}
+
+static void test_how_our_calls_end(void **state)
+{
+    const struct probe *p = &probes[NAMELESS];
+    ht_bytes ref;
+
+    (void)state;
+    connected(USUAL);
+    ref = call_server();
+    erl_send(&e, TERM("{33, %t, %t}", P, ref), TERM("{[alias | %t], 7}", ref));
+    HEARS_OP(&e, DEMONITOR);
+    CHECK(p->replies == 1 && p->reply_err == HT_OK);
+    ref = call_server();
+    erl_send(&e, TERM("{28, server, %t, %t}", erl_actor(NAMELESS), ref),
+             TERM("noproc"));
+    hears_nothing(&e);
+    CHECK_ERR(p->reply_err, HT_ENOPROC);
+    ref = call_server();
+    pipe_run(w, 200);
+    HEARS_OP(&e, DEMONITOR);
+    erl_send(&e, TERM("{22, %t, %t}", P, erl_actor(NAMELESS)),
+             TERM("{[alias | %t], late}", ref));
+    hears_nothing(&e);
+    CHECK(p->replies == 3 && p->reply_err == HT_ETIMEDOUT && p->casts == 0);
+    (void)call_server();
+    erl_close(&e);
+    CHECK_ERR(p->reply_err, HT_ENODEDOWN);
+    CHECK(ht_ref_is_none(ht_find(c->node, "e@h:server")));
+}
+
+static void test_we_call_a_function(void **state)
+{
+    static const char *const results[] = {"{%t, return, 'e@h'}",
+                                          "{%t, error, undef, []}",
+                                          "{%t, throw, x}", "killed"};
+    static const ht_err errors[] = {HT_OK, HT_ENOVARIANT, HT_EFAILED,
+                                    HT_EFAILED};
+
+    (void)state;
+    connected(USUAL);
+    for (unsigned i = 0; i < 4; i++) {
+        CHECK_OK(probe_call_name(c, &probes[NAMED], "e@h", "rpc:erlang", "node",
+                                 ""));
+        HEARS(&e, SPAWN, "[%t, erlang, node, []]", erl_encode_ref(&e.m.ref));
+        erl_send(&e,
+                 TERM("{28, %t, %t, %t}", P, erl_actor(NAMED),
+                      erl_encode_ref(&e.m.ref)),
+                 TERM(results[i], erl_encode_ref(&e.m.ref)));
+        hears_nothing(&e);
+        assert_int_equal(probes[NAMED].replies, i + 1);
+        CHECK_ERR(probes[NAMED].reply_err, errors[i]);
+    }
+}
+
+static void test_names_do_not_fill_the_table_of_atoms(void **state)
+{
+    char name[32];
+    unsigned n = 0;
+
+    (void)state;
+    connected(USUAL);
+    do {
+        snprintf(name, sizeof name, "e@h:n%u", n++);
+    } while (!ht_ref_is_none(ht_find(c->node, name)) && n < 100000);
+    CHECK_ERR(ht_cast_name(c->node, "e@h", "other", "n0", NULL, 0), HT_EBUSY);
+    CHECK_ERR(ht_cast_name(c->node, "e@h", "n0", "other", NULL, 0), HT_EBUSY);
+    CHECK_OK(ht_cast_name(c->node, "e@h", "n0", "n1", NULL, 0));
+}
+
+/* ---- signals and rights ------------------------------------------------- */
+
+static void test_links_and_exits(void **state)
+{
+    (void)state;
+    connected(USUAL);
+    say(erl_hex(E_LINK E_UNLINK));
+    HEARS_FRAME(erl_hex(C_UNLINK_ACK));
+    say(erl_hex(E_LINK));
+    CHECK_OK(ht_kill(c->node, probes[CALCULATOR].ref));
+    HEARS(&e, EXIT, "killed");
+    say(erl_hex(E_LINK));
+    HEARS(&e, EXIT, "noproc");
+    erl_send(&e, TERM("{26, %t, %t}", P, erl_actor(NAMED)), TERM("normal"));
+    say(erl_hex(E_MONITOR));
+    hears_nothing(&e);
+    say(erl_hex(E_EXIT2));
+    HEARS(&e, DOWN, "{failed, <<\"stop\">>}");
+    CHECK_OK(ht_kill(c->node, process(&e, 9)));
+    HEARS(&e, EXIT2, "kill");
+    CHECK_ERR(ht_kill(c->node, ht_find(c->node, "e@h:server")),
+              HT_EUNSUPPORTED);
+}
+
+static void test_a_link_that_crosses_our_unlink(void **state)
+{
+    struct probe *p = &probes[NAMED];
+    unsigned long id;
+
+    (void)state;
+    connected(USUAL);
+    CHECK_OK(probe_link(c, p, process(&e, 9)));
+    CHECK_OK(probe_unlink(c, p, process(&e, 9)));
+    HEARS_OP(&e, LINK);
+    HEARS_OP(&e, UNLINK);
+    id = e.m.number;
+    for (unsigned right = 0; right < 2; right++) {
+        erl_send(&e,
+                 TERM("{36, %lu, %t, %t}", id + !right, P, erl_actor(NAMED)),
+                 NOTHING);
+        erl_send(&e, TERM("{1, %t, %t}", P, erl_actor(NAMED)), NOTHING);
+        erl_send(&e, TERM("{3, %t, %t, shutdown}", P, erl_actor(NAMED)),
+                 NOTHING);
+        hears_nothing(&e);
+        assert_int_equal(p->exits, right);
+    }
+}
+
+static bool reaches(uint64_t pid)
+{
+    unsigned before = probes[pid].casts;
+
+    erl_send(&e, TERM("{22, %t, %t}", P, erl_actor(pid)), TERM("hello"));
+    hears_nothing(&e);
+    return probes[pid].casts > before;
+}
+
+static void test_a_pid_that_was_sent_may_be_used(void **state)
+{
+    ht_term t = HT_TERM_INIT;
+
+    (void)state;
+    connected(USUAL);
+    call(erl_actor(NAMELESS), TERM("echo"));
+    HEARS(&e, DOWN, "noproc");
+    /* A tag comes back, but shows nothing. */
+    erl_send(
+        &e, TERM("{6, %t, '', calculator}", P),
+        TERM("{'$gen_call', {%t, %t}, {add, 1, 2}}", P, erl_actor(NAMELESS)));
+    HEARS_OP(&e, SEND);
+    CHECK(reaches(NAMED) && !reaches(NAMELESS) && !reaches(MEMBER));
+    ht_term_format(&t, "#{to => [%r, %r]}", c->node, probes[NAMELESS].ref,
+                   c->node, probes[LOCAL_ONLY].ref);
+    CHECK_OK(ht_term_send(c->node, process(&e, 9), &t));
+    CHECK_OK(probe_cast(c, &probes[MEMBER], process(&e, 9), "x"));
+    CHECK(erl_next(&e) && erl_next(&e));
+    erl_send(&e, TERM("{26, %t, %t}", P, erl_actor(NAMELESS)), TERM("kill"));
+    CHECK(reaches(NAMELESS) && reaches(MEMBER) && !reaches(LOCAL_ONLY));
+    CHECK(erl_dial(&e));
+    CHECK(!reaches(NAMELESS));
+}
+
+static void test_rules(void **state)
+{
+    const struct hti_rule rule = {.role = "erlang",
+                                  .target = "send named method=fail"};
+    struct hti_policy *policy;
+    char why[200];
+
+    (void)state;
+    start(USUAL);
+    CHECK_OK(hti_policy_new(&rule, 1, &policy, why, sizeof why));
+    hti_rt_set_policy(c->node, policy);
+    CHECK(erl_dial(&e));
+    call(TERM("calculator"), TERM("{add, 1, 2}"));
+    HEARS(&e, DOWN, "noproc");
+    CHECK_OK(probe_cast(c, &probes[NAMED], process(&e, 9), "x"));
+    HEARS_OP(&e, SEND);
+    say(erl_hex(E_EXIT2));
+    call(erl_actor(NAMED), TERM("echo"));
+    HEARS(&e, ALIAS_SEND, "{[alias | %t], {error, denied}}", erl_ref(&e, 1));
+    CHECK_OK(ht_group_join(c->node, NULL, "calc", probes[MEMBER].ref));
+    say(erl_hex(E_DISCOVER));
+    say(with_pid(E_SYNC, 3, PG));
+    HEARS_OP(&e, MONITOR);
+    HEARS_FRAME(with_pid(C_SYNC, 3, PG));
+    assert_int_equal(ht_group_members(c->node, NULL, ":workers", NULL, 0), 0);
+}
+
+static void test_a_node_speaks_only_for_itself(void **state)
+{
+    (void)state;
+    connected(USUAL);
+    f.name = "f@h";
+    erl_send(&e, TERM("{1, %t, %t}", erl_pid(&f, 9), erl_actor(NAMED)),
+             NOTHING);
+    is_closed(&e);
+}
+
+/* ---- limits ------------------------------------------------------------- */
+
+static const uint8_t zeros[3 * 65536];
+
+static void test_every_size_around_a_fragment(void **state)
+{
+    (void)state;
+    connected(USUAL);
+    for (size_t i = 0; i < 200; i++) {
+        size_t len = (1 + i % 2) * 65536 - i / 2;
+
+        CHECK_OK(ht_cast(c->node, process(&e, 9), "", zeros, len));
+        HEARS_OP(&e, SEND);
+        assert_int_equal(e.m.payload.len,
+                         len + TERM("{'$gen_cast', <<>>}").len);
+    }
+}
+
+static void test_too_large_and_malformed_messages(void **state)
+{
+    struct hti_bytes first = {0};
+    ht_bytes part;
+
+    (void)state;
+    connected((struct pipe_opts){.message_max = 100000});
+    part = TERM("{6, %t, '', named}", P);
+    hti_bytes_put(&first, part.data, part.len);
+    erl_send(&e, part, erl_hex("6803ff"));
+    part = TERM("{'$gen_call', {%t, tag}, %t}", P, erl_hex("6d00030000"));
+    hti_bytes_put(&first, part.data, part.len);
+    erl_send_fragment(&e, true, 7, 4, (ht_bytes){first.data, first.len});
+    hti_bytes_fini(&first);
+    for (unsigned n = 3; n > 0; n--) {
+        erl_send_fragment(&e, false, 7, n, (ht_bytes){zeros, 65536});
+    }
+    HEARS(&e, SEND, "{tag, {error, too_big}}");
+    CHECK(probes[NAMED].casts == 0 && reaches(NAMED));
+    CHECK_ERR(ht_cast(c->node, process(&e, 9), "", zeros, 100001), HT_ETOOBIG);
+}
+
+static void test_a_full_mailbox_does_not_stop_reading(void **state)
+{
+    (void)state;
+    connected((struct pipe_opts){.outbox_bytes_max = 4096});
+    pipe_hold(c, true);
+    for (unsigned i = 0; i < 6000; i++) {
+        erl_send(&e, TERM("{6, %t, '', named}", P), TERM("x"));
+    }
+    call(TERM("named"), TERM("echo"));
+    HEARS(&e, ALIAS_SEND, "{[alias | %t], {error, overload}}", erl_ref(&e, 1));
+    pipe_hold(c, false);
+    pipe_settle(w);
+    CHECK(probes[NAMED].casts < 6000 && reaches(NAMED));
+}
+
+static void test_a_peer_that_asks_and_does_not_read(void **state)
+{
+    (void)state;
+    connected((struct pipe_opts){.outbox_bytes_max = 4096});
+    pipe_raw_stall(e.end, true);
+    for (unsigned i = 0; i < 1000; i++) {
+        say(erl_hex(E_CALL));
+    }
+    CHECK_ERR(probes[WATCHER].node_reason, HT_EOVERLOAD);
+}
+
+/* ---- pg ----------------------------------------------------------------- */
+
+static size_t members(const char *scope, const char *group)
+{
+    pipe_settle(w);
+    return ht_group_members(c->node, scope, group, NULL, 0);
+}
+
+static void test_pg(void **state)
+{
+    (void)state;
+    start(USUAL);
+    e.runs_pg = true;
+    CHECK(erl_dial(&e));
+    say(erl_hex(E_DISCOVER));
+    HEARS_OP(&e, MONITOR);
+    HEARS_FRAME(with_pid(C_SYNC, 3, PG));
+    HEARS_FRAME(with_pid(C_DISCOVER, 3, PG));
+    assert_int_equal(probes[WATCHER].ups, 0);
+    say(with_pid(E_SYNC, 3, PG));
+    CHECK(probes[WATCHER].ups == 1 && members(NULL, ":workers") == 1);
+    CHECK_OK(ht_group_join(c->node, NULL, "calc", probes[MEMBER].ref));
+    HEARS_FRAME(with_pid(C_JOIN, 3, PG));
+    CHECK_OK(ht_kill(c->node, probes[MEMBER].ref));
+    HEARS_FRAME(with_pid(C_LEAVE, 3, PG));
+    say(with_pid(E_LEAVE, 3, PG));
+    assert_int_equal(members(NULL, ":workers"), 0);
+}
+
+static void test_pg_of_otp_29(void **state)
+{
+    (void)state;
+    connected(USUAL);
+    say(erl_hex(E_DISCOVER_29));
+    HEARS_OP(&e, MONITOR);
+    HEARS_FRAME(with_pid(C_LOCAL_DATA, 3, PG));
+    HEARS(&e, SEND, "{discover, %t, 1}", erl_actor(PG));
+    say(with_pid(E_LOCAL_DATA, 3, PG));
+    assert_int_equal(members(NULL, ":workers"), 1);
+    CHECK_OK(ht_group_join(c->node, NULL, "calc", probes[MEMBER].ref));
+    HEARS_FRAME(with_pid(C_UPDATE_JOIN, 3, PG));
+    CHECK_OK(ht_group_leave(c->node, NULL, "calc", probes[MEMBER].ref));
+    HEARS_FRAME(with_pid(C_UPDATE_LEAVE, 3, PG));
+}
+
+static void test_a_node_that_leaves_takes_its_members_back_once(void **state)
+{
+    (void)state;
+    connected(USUAL);
+    CHECK_OK(ht_group_join(c->node, NULL, "calc", probes[MEMBER].ref));
+    say(erl_hex(E_DISCOVER));
+    CHECK(erl_next(&e) && erl_next(&e) && erl_next(&e));
+    hti_cluster_leave(c->cluster, 1000, "");
+    HEARS_FRAME(with_pid(C_SYNC, 3, PG));
+    CHECK_OK(ht_kill(c->node, probes[MEMBER].ref));
+    hears_nothing(&e);
+}
+
+static void test_a_scope_is_mirrored_once_it_is_used(void **state)
+{
+    const uint64_t chat = hti_erl_name_pid(hti_erl_text("chat"));
+
+    (void)state;
+    connected(USUAL);
+    erl_send(&e, TERM("{6, %t, '', chat}", P), TERM("{discover, %t, 1}", P));
+    CHECK_OK(ht_group_join(c->node, "only_here", "g", probes[MEMBER].ref));
+    hears_nothing(&e);
+    CHECK_OK(ht_group_join(c->node, "chat", "room", probes[MEMBER].ref));
+    HEARS(&e, REG_SEND, "{discover, %t}", erl_actor(chat));
+    erl_send(&e, TERM("{22, %t, %t}", P, erl_actor(chat)),
+             TERM("{'$gen_cast', {sync, %t, [{{odd}, [%t]}, {<<\":x\">>, "
+                  "[%t]}, {<<255>>, [%t]}, {<<\"room\">>, [%t, %t]}]}}",
+                  P, P, P, P, P, erl_actor(NAMELESS)));
+    CHECK(members("chat", "room") == 2 && members("chat", ":x") == 0);
+    HEARS_OP(&e, MONITOR);
+    erl_send(
+        &e,
+        TERM("{28, %t, %t, %t}", P, erl_actor(chat), erl_encode_ref(&e.m.ref)),
+        TERM("killed"));
+    assert_int_equal(members("chat", "room"), 1);
+}
+
+static void test_a_hidden_node_asks_for_groups(void **state)
+{
+    (void)state;
+    start((struct pipe_opts){.hidden = true});
+    CHECK(erl_dial(&e));
+    HEARS(&e, REG_SEND, "{discover, %t}", erl_actor(PG));
+}
+
+CHECK_MAIN(TEST(test_global_and_ping),
+           TEST(test_group_leader),
+           TEST(test_call),
+           TEST(test_call_of_otp_29),
+           TEST(test_tags_and_callers),
+           TEST(test_an_actor_that_ends_answers_by_its_down),
+           TEST(test_erpc_and_spawn),
+           TEST(test_how_our_calls_end),
+           TEST(test_we_call_a_function),
+           TEST(test_names_do_not_fill_the_table_of_atoms),
+           TEST(test_links_and_exits),
+           TEST(test_a_link_that_crosses_our_unlink),
+           TEST(test_a_pid_that_was_sent_may_be_used),
+           TEST(test_rules),
+           TEST(test_a_node_speaks_only_for_itself),
+           TEST(test_every_size_around_a_fragment),
+           TEST(test_too_large_and_malformed_messages),
+           TEST(test_a_full_mailbox_does_not_stop_reading),
+           TEST(test_a_peer_that_asks_and_does_not_read),
+           TEST(test_pg),
+           TEST(test_pg_of_otp_29),
+           TEST(test_a_node_that_leaves_takes_its_members_back_once),
+           TEST(test_a_scope_is_mirrored_once_it_is_used),
+           TEST(test_a_hidden_node_asks_for_groups))

@@ -1,0 +1,221 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Which connection to an Erlang node is kept, and which nodes are dialled. */
+#include "tests/cluster/erlang_fixture.h"
+
+static ht_err result;
+
+static void on_result(void *arg, ht_err err, const char *text)
+{
+    (void)arg, (void)text;
+    result = err;
+}
+
+static void dial(const char *address)
+{
+    result = HT_EUNKNOWN;
+    CHECK_OK(pipe_connect(c, address, NULL, false, on_result, NULL));
+}
+
+static void take_dial(struct erl *who)
+{
+    CHECK(erl_accept(who));
+    erl_say_status(who, "ok");
+    CHECK(erl_challenge(who, 1));
+}
+
+static void test_we_dial_again(void **state)
+{
+    ht_ref ref;
+
+    (void)state;
+    start(USUAL);
+    ref = process(&e, 9);
+    dial("erlang:e@h");
+    for (unsigned i = 0; i < 3; i++) {
+        CHECK_ERR(ht_cast(c->node, ref, "x", NULL, 0), HT_ENOCONN);
+        e.creation -= i == 2;
+        take_dial(&e);
+        hears_nothing(&e);
+        CHECK_OK(result);
+        CHECK_ERR(ht_cast(c->node, ref, "x", NULL, 0),
+                  i < 2 ? HT_OK : HT_ENOPROC);
+        erl_close(&e);
+        pipe_run(w, 1000);
+    }
+}
+
+static void test_the_greater_name_wins_and_it_is_theirs(void **state)
+{
+    (void)state;
+    start(USUAL);
+    dial("erlang:e@h");
+    CHECK(erl_accept(&f));
+    assert_string_equal(erl_greet(&e), "ok_simultaneous");
+    erl_say_status(&f, "nok");
+    is_closed(&f);
+    CHECK_ERR(result, HT_EUNKNOWN);
+    CHECK(erl_prove(&e));
+    hears_nothing(&e);
+    CHECK_OK(result);
+    pipe_run(w, 3000);
+    assert_int_equal(pipe_dials(w), 1);
+}
+
+static void test_the_greater_name_wins_and_it_is_ours(void **state)
+{
+    (void)state;
+    start(USUAL);
+    e.name = f.name = "a@h";
+    dial("erlang:a@h");
+    CHECK(erl_accept(&f));
+    assert_string_equal(erl_greet(&e), "nok");
+    is_closed(&e);
+    erl_say_status(&f, "ok_simultaneous");
+    CHECK(erl_challenge(&f, 1));
+    hears_nothing(&f);
+    CHECK_OK(result);
+}
+
+static void test_our_late_dial_does_not_end_their_link(void **state)
+{
+    (void)state;
+    start(USUAL);
+    dial("erlang:e@h");
+    CHECK(erl_accept(&f) && erl_dial(&e));
+    erl_say_status(&f, "alive");
+    assert_string_equal(erl_read_status(&f), "false");
+    hears_nothing(&e);
+    CHECK_OK(result);
+}
+
+static void test_a_link_falls_only_to_a_proof(void **state)
+{
+    (void)state;
+    connected(USUAL);
+    CHECK_OK(probe_link(c, &probes[NAMED], process(&e, 9)));
+    HEARS_OP(&e, LINK);
+    f.creation--;
+    f.cookie = "wrong";
+    CHECK(!erl_dial(&f));
+    f.cookie = ERL_COOKIE;
+    assert_string_equal(erl_greet(&f), "alive");
+    erl_say_status(&f, "false");
+    is_closed(&f);
+    hears_nothing(&e);
+    CHECK(erl_dial(&f));
+    is_closed(&e);
+    assert_int_equal(probes[NAMED].exit_kind, HT_EXIT_NOCONNECTION);
+    CHECK_OK(ht_kill(c->node, probes[NAMED].ref));
+    hears_nothing(&f);
+}
+
+static void test_our_challenge_is_not_answered(void **state)
+{
+    (void)state;
+    start(USUAL);
+    f.name = "f@h";
+    assert_string_equal(erl_greet(&f), "ok");
+    (void)erl_read_status(&f); /* the challenge */
+    dial("erlang:e@h");
+    CHECK(erl_accept(&e));
+    erl_say_status(&e, "ok");
+    CHECK(!erl_challenge(&e, (uint32_t)hti_get_be(f.frame.data + 11, 4)));
+    CHECK_ERR(result, HT_EAUTH);
+}
+
+static void test_a_hardtack_node_keeps_its_name(void **state)
+{
+    struct hti_foreign_pid pid;
+    struct pipe_node *b;
+    ht_ref ref;
+
+    (void)state;
+    start(USUAL);
+    e.name = "b@test";
+    CHECK(erl_dial(&e));
+    b = pipe_start(w, "b", NULL);
+    CHECK_ERR(pipe_connect(b, "erlang:e@h", NULL, false, NULL, NULL),
+              HT_ECONFIG);
+    dial("b:1");
+    is_closed(&e);
+    assert_string_equal(erl_greet(&e), "not_allowed");
+    /* Its actors have pids too. */
+    ref = (ht_ref){hti_rt_find_node(c->node, "b@test"), 7};
+    CHECK_OK(hti_rt_pid_out(c->node, ref, &pid));
+    e.creation = pid.creation;
+    CHECK(ht_ref_equal(process(&e, 7), ref));
+}
+
+static void test_one_of_ours_that_was_met_as_an_erlang_node(void **state)
+{
+    (void)state;
+    start((struct pipe_opts){.transitive = true});
+    e.name = "b@test";
+    dial("erlang:b@test");
+    take_dial(&e);
+    (void)pipe_start(w, "a", NULL);
+    CHECK_OK(
+        pipe_connect(pipe_start(w, "b", NULL), "a:1", NULL, false, NULL, NULL));
+    pipe_settle(w);
+    dial("a:1");
+    is_closed(&e);
+    CHECK(hti_rt_find_node(c->node, "b@test") != 0);
+}
+
+static void test_pings_and_silence(void **state)
+{
+    (void)state;
+    connected(USUAL);
+    for (unsigned i = 1; i <= 10; i++) {
+        pipe_run(w, 1000);
+        hears_nothing(&e);
+        assert_int_equal(e.pings, i);
+    }
+    pipe_run(w, 5000);
+    CHECK_ERR(probes[WATCHER].node_reason, HT_ETIMEDOUT);
+}
+
+static void tell_nodes(void)
+{
+    ht_bytes ref;
+
+    for (unsigned s = 0; !erl_next(&e); s++) {
+        CHECK(s < 31);
+        (void)erl_next(&f);
+        pipe_run(w, 1000);
+    }
+    ref = erl_encode_ref(&e.m.ref);
+    SAME(e.m.payload, TERM("[%t, erlang, nodes, []]", ref));
+    erl_send(&e, TERM("{28, %t, %t, %t}", P, erl_actor(HTI_ERL_PID_NODE), ref),
+             TERM("{%t, return, ['c@h', 'e@h', 'f@h', 'g@h:22', x]}", ref));
+    pipe_settle(w);
+}
+
+static void test_transitive(void **state)
+{
+    (void)state;
+    start((struct pipe_opts){.transitive = true});
+    f.name = "f@h";
+    CHECK(erl_dial(&e));
+    for (unsigned i = 1; i <= 2; i++) {
+        erl_close(&f);
+        tell_nodes();
+        take_dial(&f);
+        tell_nodes();
+        assert_int_equal(pipe_dials(w), i);
+    }
+    CHECK_OK(hti_cluster_disconnect(c->cluster, "f@h"));
+    tell_nodes();
+    assert_int_equal(pipe_dials(w), 2);
+}
+
+CHECK_MAIN(TEST(test_we_dial_again),
+           TEST(test_the_greater_name_wins_and_it_is_theirs),
+           TEST(test_the_greater_name_wins_and_it_is_ours),
+           TEST(test_our_late_dial_does_not_end_their_link),
+           TEST(test_a_link_falls_only_to_a_proof),
+           TEST(test_our_challenge_is_not_answered),
+           TEST(test_a_hardtack_node_keeps_its_name),
+           TEST(test_one_of_ours_that_was_met_as_an_erlang_node),
+           TEST(test_pings_and_silence),
+           TEST(test_transitive))
