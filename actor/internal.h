@@ -319,6 +319,7 @@ struct ht_node {
     _Atomic uint64_t calls_skipped, calls_retried, calls_broken;
 
     _Atomic uint64_t dropped, wakes;
+    _Atomic uint64_t pooled; /* messages that wait in worker pools */
     struct hti_metrics metrics;
     struct hti_spans spans;
 };

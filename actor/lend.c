@@ -351,7 +351,7 @@ void hti_rt_health(ht_node *node, uint32_t *ret_busy_ms, uint64_t *ret_queued)
 {
     uint64_t now_ns = hti_now(node), longest_ns = 0;
 
-    *ret_queued = 0;
+    *ret_queued = atomic_load(&node->pooled);
     for (unsigned i = 0; i < node->scheds_count; i++) {
         struct hti_sched *s = &node->scheds[i];
         unsigned queued = atomic_load(&s->queued);

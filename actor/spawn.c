@@ -27,6 +27,12 @@ static uint32_t limit(uint32_t wanted, uint32_t node_default, uint32_t max)
     return n < max ? n : max;
 }
 
+/* A node that drains still needs workers, to finish what its pools have. */
+static bool is_for_pool(const ht_node *node)
+{
+    return hti_caller(node) != NULL && hti_caller(node)->behavior == &ht_pool;
+}
+
 /* Make the actor addressable.  False: the node is stopping, or about to. */
 static bool publish(ht_actor *a, uint32_t flags)
 {
@@ -39,7 +45,7 @@ static bool publish(ht_actor *a, uint32_t flags)
     ok = (flags & HTI_ACTOR_REAPER) != 0 ||
          (!atomic_load_explicit(&node->stopping, memory_order_relaxed) &&
           (!atomic_load_explicit(&node->refusing, memory_order_relaxed) ||
-           (flags & HTI_ACTOR_COURIER) != 0));
+           is_for_pool(node) || (flags & HTI_ACTOR_COURIER) != 0));
     if (ok) {
         a->own_pid = pid;
         a->life = HTI_LIFE_STARTING;

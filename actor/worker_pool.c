@@ -84,12 +84,19 @@ static struct queue *queue_of(struct pool *pool, struct seat *seat)
     return pool->spec.by == HT_BY_KEY ? &seat->queue : &pool->queue;
 }
 
+/* Other nodes route by the node's sum. */
+static void count_waiting(struct pool *pool, int64_t change)
+{
+    pool->waiting += (uint64_t)change;
+    pool->self->node->pooled += (uint64_t)change;
+}
+
 static void bounce_first(struct pool *pool, struct queue *queue, ht_err err)
 {
     ht_msg *msg = first_of(queue);
 
     queue->first = queue->first->next;
-    pool->waiting--;
+    count_waiting(pool, -1);
     hti_mailbox_discharge(pool->self, HTI_LOAD_MESSAGE + msg->bytes);
     hti_msg_bounce(pool->self->node, msg, err);
 }
@@ -175,8 +182,7 @@ static ht_err start(struct pool *pool, struct seat *seat)
 {
     ht_err err = spawn(pool, seat);
 
-    /* A node that drains starts no actors.  The other workers go on. */
-    if (err == HT_OK || (err == HT_ECLOSED && pool->self->node->refusing)) {
+    if (err == HT_OK) {
         return HT_OK;
     }
     return pause_seat(pool, seat, (ht_exit){HT_EXIT_FAILED, ht_strerror(err)});
@@ -236,7 +242,7 @@ static void assign(struct pool *pool, struct seat *seat, struct queue *queue)
     } else {
         ht_letter_send(node, seat->worker, letter, on_handled, ht_letter_free);
         queue->first = second;
-        pool->waiting--;
+        count_waiting(pool, -1);
         /* Or a few large messages would keep the other workers idle. */
         hti_mailbox_discharge(pool->self, bytes);
         set_state(pool, seat, BUSY);
@@ -297,7 +303,7 @@ ht_err hti_worker_pool_take(ht_actor *self, ht_msg *msg)
 
     hti_mailbox_recharge(self, msg);
     enqueue(queue, msg);
-    pool->waiting++;
+    count_waiting(pool, 1);
     err = serve(pool, queue);
     if (queue->first != NULL && pool->spec.when_busy == HT_POOL_REFUSE) {
         refuse_first(pool, queue);

@@ -228,12 +228,17 @@ static void test_it_grows_and_shrinks(void **state)
 
 static void test_a_full_pool_stops_its_senders(void **state)
 {
+    uint32_t busy_ms;
+    uint64_t queued;
+
     (void)state;
     CHECK_OK(start((ht_pool_spec){.workers = 1}));
     call_each("abcdef");
     call_each("g");
     EXPECT(2 * WORK_MS, "+0 0a 0b 0c");
     CHECK(seen.writable == 0);
+    hti_rt_health(node, &busy_ms, &queued);
+    CHECK(queued == 3);
     EXPECT(100, "0d 0e 0f");
     CHECK(seen.writable == 1);
 }
@@ -275,6 +280,15 @@ static void test_drain_finishes_all(void **state)
     CHECK_ERR(ht_cast(node, pool, "c", NULL, 0), HT_ENOPROC);
     EXPECT(100, "+0 0a 0b -0");
     CHECK(seen.answers == 2 && !ht_is_alive(node, pool));
+}
+
+static void test_a_node_that_drains_replaces_workers(void **state)
+{
+    (void)state;
+    CHECK_OK(start((ht_pool_spec){.workers = 1}));
+    hti_rt_refuse(node);
+    call_each("!a");
+    EXPECT(100, "+0 0! -0 +1 1a");
 }
 
 static void test_a_supervisor_restarts_the_whole(void **state)
@@ -365,6 +379,7 @@ CHECK_MAIN(T(test_a_worker_is_busy_until_it_answers),
            T(test_refuse),
            T(test_a_dead_worker_is_replaced),
            T(test_drain_finishes_all),
+           T(test_a_node_that_drains_replaces_workers),
            T(test_a_supervisor_restarts_the_whole),
            T(test_starts_that_fail),
            cmocka_unit_test(test_threads))
