@@ -54,6 +54,9 @@ static ht_err plan(struct asking *a)
     a->by_courier.whom = e->dest->group != NULL  ? e->dest->group
                          : e->dest->name != NULL ? e->dest->name
                                                  : "other actors";
+    /* This names the span of all tries together. */
+    e->view.to_name =
+        (ht_bytes){a->by_courier.whom, strlen(a->by_courier.whom)};
     a->how = &a->by_courier;
     a->timeout_ms = HT_INFINITE; /* the courier answers at the deadline */
     return ms != 0 ? HT_OK : HT_ETIMEDOUT;

@@ -106,7 +106,8 @@ static ht_err begin(ht_node *node,
     }
     view->trace = hti_trace_current();
     if (view->trace != NULL || node->spans.on) {
-        f->span = hti_span_of_call(node, view);
+        f->span = hti_span_of_call(node, view,
+                                   what->how != NULL && what->how->demand != 0);
     }
     err = dispatch(node, view, f, what, timeout_ms);
     if (err != HT_OK && hti_flight_claim(f, hti_flight_tag(f))) {

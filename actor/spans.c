@@ -63,7 +63,7 @@ ht_err hti_spans_configure(ht_node *node, const struct hti_trace_config *config)
 /* The caller logs it; the callee only if the caller does not trace. */
 static bool is_slow(const struct hti_spans *spans, const ht_span *span)
 {
-    return spans->config.slow_ms != 0 &&
+    return spans->config.slow_ms != 0 && !span->stream &&
            span->end_ns - span->begin_ns >
                spans->config.slow_ms * UINT64_C(1000000) &&
            (span->kind == HTI_SPAN_CLIENT ||

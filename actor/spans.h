@@ -22,7 +22,8 @@
 
 /* The numbers are OpenTelemetry's. */
 enum hti_span_kind {
-    HTI_SPAN_OWN = 1, /* ht_span_begin() */
+    HTI_SPAN_NONE = 0, /* it is never timed */
+    HTI_SPAN_OWN = 1,  /* ht_span_begin() */
     HTI_SPAN_SERVER =
         2, /* a call, from its handler's beginning to its answer */
     HTI_SPAN_CLIENT = 3, /* a call, until its caller takes the answer */
@@ -36,6 +37,7 @@ struct ht_span {
     ht_trace context;
     /* If not, it only holds the parent's context, and what follows is unset. */
     bool timed;
+    bool stream; /* it may last long, and is not slow for that */
     enum hti_span_kind kind;
     ht_err result;
     uint64_t begin_ns, end_ns; /* by the node's clock */

@@ -82,7 +82,8 @@ static bool begins_trace(ht_node *node, const struct hti_view *view)
     const ht_actor *caller = hti_caller(node);
 
     return caller == NULL || !hti_rt_is_own(node, caller->own_pid) ||
-           (view->node == node->local_handle && is_for_program(node, view));
+           (view->node == node->local_handle && view->to != 0 &&
+            is_for_program(node, view));
 }
 
 void hti_trace_adopt(ht_node *node, struct hti_view *view, ht_trace *room)
@@ -124,10 +125,11 @@ span_new(ht_node *node, const ht_trace *parent, enum hti_span_kind kind)
     span->node = node;
     span->parent = parent != NULL ? *parent : (ht_trace){0};
     span->context = parent != NULL ? *parent : trace_new(node);
-    span->timed = is_needed(span, kind);
+    span->timed = kind != HTI_SPAN_NONE && is_needed(span, kind);
     if (span->timed) {
         hti_put_be(span->context.span_id, next_id(node) | 1, 8);
         span->kind = kind;
+        span->stream = false;
         span->to = (ht_ref){0};
         span->actor[0] = '\0';
         span->begin_ns = hti_now(node);
@@ -156,7 +158,7 @@ void hti_span_name_actor(ht_span *span)
     }
 }
 
-ht_span *hti_span_of_call(ht_node *node, struct hti_view *view)
+static ht_span *client_span(ht_node *node, struct hti_view *view, bool stream)
 {
     ht_span *span = view->trace != NULL || begins_trace(node, view)
                         ? span_new(node, view->trace, HTI_SPAN_CLIENT)
@@ -166,6 +168,7 @@ ht_span *hti_span_of_call(ht_node *node, struct hti_view *view)
         return NULL;
     }
     if (span->timed) {
+        span->stream = stream;
         span->to = (ht_ref){view->node, view->to};
         hti_utf8_copy_printable(span->actor, sizeof span->actor,
                                 view->to_name.data, view->to_name.len);
@@ -174,6 +177,24 @@ ht_span *hti_span_of_call(ht_node *node, struct hti_view *view)
     }
     view->trace = &span->context;
     return span;
+}
+
+/* A stream has one span, and not one more for each message that is read. */
+static bool reads_stream(ht_node *node, const struct hti_view *view)
+{
+    return view->node == node->local_handle &&
+           (hti_actor_flags(node, view->to) & HTI_ACTOR_COURIER) != 0;
+}
+
+ht_span *hti_span_of_call(ht_node *node, struct hti_view *view, bool stream)
+{
+    const ht_trace *trace = view->trace;
+
+    if (!reads_stream(node, view)) {
+        return client_span(node, view, stream);
+    }
+    view->trace = NULL;
+    return trace != NULL ? span_new(node, trace, HTI_SPAN_NONE) : NULL;
 }
 
 /* Begins a span in the current trace, and makes it the current span. */
@@ -197,6 +218,7 @@ hti_span_of_handler(ht_actor *self, const ht_msg *msg, enum hti_span_kind kind)
 
     if (span != NULL && span->timed) {
         span->to = ht_self(self);
+        span->stream = msg->call != NULL && msg->call->origin.demand != 0;
         set_text(span->actor, msg->item.named ? ht_msg_name(msg) : "");
         /* Now, because an actor that fails loses its name before it answers. */
         hti_span_name_actor(span);

@@ -32,7 +32,7 @@ void hti_trace_enter(const ht_trace *trace);
 
 /* Begins the caller's span of a call, and perhaps a trace, and has view->trace
  * point into it.  NULL: there is none. */
-ht_span *hti_span_of_call(ht_node *node, struct hti_view *view);
+ht_span *hti_span_of_call(ht_node *node, struct hti_view *view, bool stream);
 /* Begins a trace for a call from a node that has sent none, unless that is for
  * one of Hardtack's own actors.  view->trace then points to *room. */
 void hti_trace_adopt(ht_node *node, struct hti_view *view, ht_trace *room);

@@ -66,6 +66,7 @@ static ht_err handle(ht_actor *self, const ht_msg *msg, ht_call call)
     const char *what = ht_msg_variant(msg);
     ht_trace trace = ht_trace_current();
     ht_timer_id timer;
+    ht_stream stream;
 
     ht_trace_format(&trace, seen);
     if (strncmp(what, "call ", 5) == 0) {
@@ -75,6 +76,28 @@ static ht_err handle(ht_actor *self, const ht_msg *msg, ht_call call)
     if (strcmp(what, "slow") == 0) {
         return ht_timer_start(self, 100, 0, (void *)(uintptr_t)call.id, &timer);
     }
+    if (strcmp(what, "forward") == 0) {
+        ht_trace_set(NULL); /* as in a later callback */
+        return ht_forward(self, call, &(ht_dest){.ref = plain}, "x", NULL, 0);
+    }
+    if (strcmp(what, "retry") == 0) {
+        return ht_ask_async(self, &(ht_dest){.ref = plain, .tries = 2}, "busy",
+                            NULL, 0, on_reply, NULL, NULL);
+    }
+    if (strcmp(what, "busy") == 0) {
+        return ht_reply_error(self, call, HT_EOVERLOAD, NULL);
+    }
+    if (strcmp(what, "stream") == 0) {
+        CHECK_OK(ht_stream_open(node, &(ht_dest){.ref = plain}, "slow", NULL, 0,
+                                &stream));
+        return ht_stream_next_async(self, stream, 0, on_reply, NULL, NULL);
+    }
+    if (strcmp(what, "stash") == 0 && loops++ < 2) {
+        CHECK_OK(ht_stash(self, msg, call));
+        cast(waiter, "stashed");
+        return HT_OK;
+    }
+    ht_unstash(self);
     if (strcmp(what, "block") == 0) {
         return ht_block(self, work, done, NULL, (char *)"work");
     }
@@ -112,6 +135,7 @@ static void start(uint32_t one_in, uint32_t slow_ms)
     hti_log_init(&config.log, on_log, NULL, HT_LOG_WARN);
     CHECK_OK(host_start(&host, &config));
     node = host.node;
+    lines = loops = 0;
     CHECK_OK(hti_spans_configure(
         node, &(struct hti_trace_config){one_in, slow_ms, NULL}));
     CHECK_OK(ht_spawn(node,
@@ -234,6 +258,47 @@ static void test_it_goes_on_after_a_wait(void **state)
     expect("*a(~wait(>slow(<slow(~resumed()))~waited()))*b(~received())");
 }
 
+static void test_forwards_retries_and_streams(void **state)
+{
+    (void)state;
+    start(1, 99);
+    cast(plain, "call forward");
+    expect(">forward(<forward(<x()))");
+    cast(plain, "retry");
+    expect(">busy(>busy(<busy())>busy(<busy()))");
+    cast_in_span("a", plain, "stream");
+    expect("*a(~stream(>slow(<slow(~resumed()))~replied()))");
+    CHECK(lines == 0);
+}
+
+static ht_err on_batch(ht_actor *self,
+                       const ht_msg *const *msgs,
+                       const ht_call *calls,
+                       size_t n)
+{
+    (void)self, (void)msgs, (void)calls, (void)n;
+    cast(plain, "batched");
+    return HT_OK;
+}
+
+static void test_stash_and_batch(void **state)
+{
+    static const ht_behavior batches = {.handle_batch = on_batch};
+    ht_ref ref;
+
+    (void)state;
+    start(1, 0);
+    cast_in_span("a", plain, "stash");
+    cast_in_span("b", plain, "stash");
+    host_run(&host);
+    cast(plain, "x");
+    expect("*a(~stash(~stashed()~stash()))*b(~stash(~stashed()~stash()))");
+    CHECK_OK(ht_spawn(node, &(ht_actor_spec){.behavior = &batches}, &ref));
+    cast_in_span("c", ref, "x");
+    cast(ref, "x");
+    expect("*c(~batched())");
+}
+
 static void test_a_node_that_is_off_hands_it_on(void **state)
 {
     ht_trace trace;
@@ -299,7 +364,6 @@ static void test_limits(void **state)
 
     (void)state;
     start(1, 0);
-    loops = 0;
     cast_in_span("a", plain, "loop");
     CHECK(take_spans() == UINT8_MAX && loops == 1000);
     ht_trace_set(&kept);
@@ -316,6 +380,8 @@ static void test_limits(void **state)
 CHECK_MAIN(cmocka_unit_test(test_traceparent),
            T(test_it_goes_on_in_later_callbacks),
            T(test_it_goes_on_after_a_wait),
+           T(test_forwards_retries_and_streams),
+           T(test_stash_and_batch),
            T(test_a_node_that_is_off_hands_it_on),
            T(test_a_trace_is_sampled_as_a_whole),
            T(test_slow_calls),

@@ -123,6 +123,7 @@ static const char *receive_all(void)
 
         CHECK_OK(hti_envelope_decode(payload, (size_t)len, &e));
         if (e.kind == HTI_ENVELOPE_CAST) {
+            CHECK(e.u.cast.trace.len == 0);
             n = snprintf(words + at, sizeof words - at, "cast:%.*s from:%u ",
                          (int)e.u.cast.variant.len,
                          (const char *)e.u.cast.variant.data,
@@ -274,6 +275,10 @@ static void test_casts_and_calls_out(void **state)
     CHECK(ref.node != 0 && ref.pid == 0);
     CHECK_OK(probe_cast(a, &pa, ref, "Hey"));
     assert_string_equal(receive_all(), "cast:Hey from:0 ");
+    ht_trace_set(&(ht_trace){.trace_id = {1}, .hops = 9});
+    CHECK_OK(ht_cast(pa.node, ref, "Traced", NULL, 0));
+    ht_trace_set(NULL);
+    assert_string_equal(receive_all(), "cast:Traced from:0 ");
     CHECK_OK(probe_call(a, &pa, ref, "Ask", "?", 0));
     {
         struct hti_envelope e;
