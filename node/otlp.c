@@ -296,6 +296,7 @@ static void post(struct hti_otlp *o)
                             strlen(path) > 1 ? path : "/v1/traces") == 0) {
         run_events(o, REQUEST_MS, &o->too_late);
     }
+    o->done = false; /* also if the request has failed at once */
     if (o->status == 0) {
         close_connection(o);
     }

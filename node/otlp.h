@@ -17,7 +17,8 @@ struct hti_otlp;
 HT_MUSTUSE ht_err hti_otlp_start(ht_node *node,
                                  const ht_config *config,
                                  struct hti_otlp **ret_otlp);
-/* Sends what waits, for up to a second, and frees it.  NULL is fine. */
+/* Sends what waits, for up to a second after a lookup of the name that is under
+ * way, and frees it.  NULL is fine. */
 void hti_otlp_stop(struct hti_otlp *otlp);
 
 /* A time of hti_clock_ns() plus this is in nanoseconds since 1970. */

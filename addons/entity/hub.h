@@ -61,10 +61,11 @@ static inline uint64_t hte_min(uint64_t a, uint64_t b)
 /* The hub's steps are in no trace, except between these two. */
 static inline bool hte_trace_enter(const ht_trace *trace)
 {
-    if (trace->hops != 0) {
-        (void)ht_trace_set(trace);
+    if (trace == NULL || trace->hops == 0) {
+        return false;
     }
-    return trace->hops != 0;
+    (void)ht_trace_set(trace);
+    return true;
 }
 
 static inline void hte_trace_leave(bool entered)
@@ -373,7 +374,7 @@ struct hte_job {
     Hardtack__Hub__Kind kind;
     Answer answer; /* its data is in letter, its key in hash */
     uint8_t hash[HTE_HASH_BYTES];
-    ht_trace trace;
+    ht_trace *trace;           /* NULL: none */
     struct hte_letter *letter; /* first the call, and later the answer */
     uint64_t first, previous, revision; /* of the Request */
     uint64_t arrived_ms, deadline_ms;

@@ -47,11 +47,31 @@ static bool is_cast(const struct hte_type *type, const Request *request)
                           : request->kind == KIND(CAST);
 }
 
+/* Idle entities keep letters and jobs, which must not grow for a rare trace. */
+static struct hte_letter *call_letter(const Request *request,
+                                      const ht_trace *trace)
+{
+    size_t len = request->args.len,
+           more = trace->hops != 0 ? sizeof(*trace) : 0;
+    struct hte_letter *letter = hte_letter_new(HTE_CALL, 0, request->method,
+                                               (ht_bytes){NULL, len + more});
+
+    if (letter != NULL && len > 0) {
+        memcpy(letter->data.data, request->args.data, len);
+    }
+    if (letter != NULL && more > 0) {
+        memcpy(letter->data.data + len, trace, more);
+        letter->data.len = len;
+        letter->call.traced = true;
+    }
+    return letter;
+}
+
 struct hte_job *
 hte_job_new(struct hte_entity *e, const Request *request, ht_ref from)
 {
-    struct hte_letter *letter =
-        hte_letter_new(HTE_CALL, 0, request->method, hte_bytes(request->args));
+    ht_trace trace = ht_trace_current();
+    struct hte_letter *letter = call_letter(request, &trace);
     struct hte_job *job = letter != NULL ? hti_alloc(sizeof(*job)) : NULL;
     uint64_t now_ms = hte_now(e->hub);
 
@@ -73,7 +93,9 @@ hte_job_new(struct hte_entity *e, const Request *request, ht_ref from)
                                                : now_ms + request->timeout_ms,
                             .size = sizeof(*job) + strlen(request->method) +
                                     request->args.len};
-    job->trace = letter->call.trace = ht_trace_current();
+    if (trace.hops != 0 && (job->trace = hti_alloc(sizeof(trace))) != NULL) {
+        *job->trace = trace;
+    }
     job->answer.front = request->front;
     job->answer.number = request->number;
     hte_once_set_key(job, request->key);
@@ -224,6 +246,7 @@ void hte_job_free(struct hte_entity *e, struct hte_job *job)
     drop_letter(e, job);
     hte_seat_move(&job->in_entity, NULL);
     hte_seat_move(&job->in_stage, NULL);
+    hti_free(job->trace);
     hti_free(job);
 }
 

@@ -286,8 +286,9 @@ handle(ht_actor *self, struct live *live, const struct hte_letter *letter)
         answered(self, letter->number, &(ht_reply){.reason = ""});
         return HT_OK;
     }
-    if (letter->call.trace.hops != 0) {
-        (void)ht_trace_set(&letter->call.trace);
+    if (letter->call.traced) {
+        (void)ht_trace_set(
+            (const ht_trace *)(letter->data.data + letter->data.len));
     }
     live->from_hub = true;
     return ht_layer_handle(

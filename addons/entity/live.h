@@ -53,7 +53,7 @@ struct hte_letter {
             uint64_t post; /* the id of the entity's own post; 0: none */
             uint32_t timeout_ms, grace_ms; /* as in ht_layer_msg */
             bool cast;
-            ht_trace trace;
+            bool traced; /* an ht_trace follows the data */
         } call;
         struct {
             void (*fn)(ht_actor *self, void *arg);

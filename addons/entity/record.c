@@ -226,7 +226,7 @@ static void begin_io(struct hte_entity *e)
     /* One of the requests that wait for it has it in its trace. */
     struct hte_seat *cause = e->loaded ? e->held.last : e->waiting.first;
     bool traced =
-        cause != NULL && hte_trace_enter(&HTE_JOB(cause, in_stage)->trace);
+        cause != NULL && hte_trace_enter(HTE_JOB(cause, in_stage)->trace);
 
     hte_seat_move(&e->for_io, NULL);
     e->in_io = true;

@@ -78,7 +78,8 @@ def trace_clients(scene):
     for header in ("00-%s-%s-01" % ("1" * 32, parent), "00-%s-%s-00" % ("2" * 32, parent), "\xff" * 300):
         equal(request(b.gateway, "POST", "/call/group:calculators/Add?timeout_ms=60000", {"a": 1, "b": 2},
                       {"traceparent": header})[0], 200)
-    WebSocket(b.gateway).ask(to="group:calculators", method="Add", traceparent="00-%s-%s-01" % ("3" * 32, parent))
+    WebSocket(b.gateway).ask(to="group:calculators", method="Add", timeout_ms=60000,
+                             traceparent="00-%s-%s-01" % ("3" * 32, parent))
     below = [("Add", 3), ("calculator/Add", 2)]
     until("three traces", lambda: len({span["spanId"] for span in collector.spans()}) == 9)
     equal(collector.chain("1" * 32, parent), [("gateway HTTP", 1)] + below)
