@@ -276,60 +276,68 @@ static struct hti_full *add(struct hti_link *link, uint64_t pid)
     return full;
 }
 
-static bool has_aside(struct hti_link *link, uint64_t pid)
+/* With link->gate.  Returns the newest of the frames. */
+static struct hti_frame *take_aside(struct hti_link *link,
+                                    struct hti_full *full)
 {
-    const struct hti_full *full;
-    bool has;
+    struct hti_frame *newest = full->newest;
+
+    for (struct hti_frame *frame = newest; frame != NULL;
+         frame = before(frame)) {
+        link->aside_bytes -= frame->len;
+    }
+    full->newest = NULL;
+    return newest;
+}
+
+/* Each goes before the one that is younger. */
+static void put_back(struct hti_link *link, struct hti_frame *newest)
+{
+    for (struct hti_frame *frame = newest, *next; frame != NULL; frame = next) {
+        next = before(frame);
+        hti_outbox_return(link->outbox, frame);
+    }
+}
+
+static void send_anyway(struct hti_link *link, uint64_t pid)
+{
+    struct hti_frame *newest;
+    struct hti_full *full;
 
     pthread_mutex_lock(&link->gate);
     full = find(link, pid);
-    has = full != NULL && full->newest != NULL;
+    newest = full != NULL ? take_aside(link, full) : NULL;
     pthread_mutex_unlock(&link->gate);
-    return has;
+    for (struct hti_frame *frame = newest; frame != NULL;
+         frame = before(frame)) {
+        frame->to = 0; /* it is not set aside again */
+    }
+    put_back(link, newest);
 }
 
 /* A cast to many is sent, as its other targets must not wait.  But it must not
- * overtake what is set aside: such a target is struck out, and gets a copy. */
-static void split(struct hti_link *link, struct hti_frame *frame)
+ * overtake what is set aside, so that is sent before it.  A copy for each full
+ * target could take thousands of times the memory that was accepted. */
+static void clear_way(struct hti_link *link, struct hti_frame *frame)
 {
     struct hti_envelope e;
-    uint8_t *pid;
 
-    if (hti_envelope_decode(hti_frame_payload(frame),
+    if (link->aside_bytes == 0 ||
+        hti_envelope_decode(hti_frame_payload(frame),
                             frame->len - HTI_FRAME_HEAD, &e) != HT_OK) {
         return;
     }
-    pid =
-        frame->bytes + ((const uint8_t *)e.u.cast.to_many.data - frame->bytes);
-    e.u.cast.to_many = (ht_bytes){0};
-    for (unsigned i = 0; i < frame->targets; i++, pid += HTI_PID_BYTES) {
-        struct hti_frame *copy;
-
-        e.u.cast.to = hti_get_le(pid, HTI_PID_BYTES);
-        if (!has_aside(link, e.u.cast.to)) {
-            continue;
-        }
-        hti_put_le(pid, 0, HTI_PID_BYTES);
-        if (link->aside_bytes + e.u.cast.what.len >
-            link->cluster->config.outbox_bytes_max) {
-            lost(link); /* without a copy, which may be large */
-            continue;
-        }
-        copy = hti_frame_cast(&e.u.cast, hti_pair(e.u.cast.from, e.u.cast.to));
-        if (copy != NULL) {
-            copy->to = e.u.cast.to;
-        }
-        if (copy == NULL || !set_aside(link, copy)) {
-            hti_frame_free(copy);
-            lost(link);
-        }
+    for (size_t at = 0; at < e.u.cast.to_many.len; at += HTI_PID_BYTES) {
+        send_anyway(link,
+                    hti_get_le((const uint8_t *)e.u.cast.to_many.data + at,
+                               HTI_PID_BYTES));
     }
 }
 
 static bool divert(void *arg, struct hti_frame *frame)
 {
     if (frame->targets != 0) {
-        split(arg, frame);
+        clear_way(arg, frame);
         return false;
     }
     return set_aside(arg, frame);
@@ -356,7 +364,7 @@ static void stop(struct hti_link *link, uint64_t pid)
 
 static void go_on(struct hti_link *link, uint64_t pid)
 {
-    struct hti_frame *frame = NULL, *next;
+    struct hti_frame *newest;
     struct hti_full *full;
     bool is_last;
 
@@ -368,20 +376,14 @@ static void go_on(struct hti_link *link, uint64_t pid)
     }
     HASH_DEL(link->full, full);
     is_last = link->full == NULL;
-    for (frame = full->newest; frame != NULL; frame = before(frame)) {
-        link->aside_bytes -= frame->len;
-    }
+    newest = take_aside(link, full);
     pthread_mutex_unlock(&link->gate);
     if (is_last) {
         hti_outbox_divert(link->outbox, NULL);
         hti_slots_set_full(&link->cluster->slots, link->handle, false);
     }
-    /* Each goes before the one that is younger. */
     hti_outbox_enter(link->outbox);
-    for (frame = full->newest; frame != NULL; frame = next) {
-        next = before(frame);
-        hti_outbox_return(link->outbox, frame);
-    }
+    put_back(link, newest);
     hti_outbox_leave(link->outbox);
     free(full);
     hti_rt_writable(link->cluster->node, (ht_ref){link->handle, pid});

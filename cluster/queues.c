@@ -358,6 +358,7 @@ static void all_sent(struct hti_queues *queues)
     queues->turns.head = NULL;
 }
 
+/* Whether the queues have changed, so that another frame may be the next. */
 static bool is_diverted(struct hti_queues *queues, struct hti_queue *queue)
 {
     uint64_t pair = queue->head->pair;
@@ -365,6 +366,12 @@ static bool is_diverted(struct hti_queues *queues, struct hti_queue *queue)
 
     if (queues->divert == NULL || queue->piece != 0) {
         return false;
+    }
+    if (queue->head->targets != 0) {
+        size_t waiting = queues->waiting;
+
+        (void)queues->divert(queues->divert_arg, queue->head);
+        return queues->waiting != waiting;
     }
     frame = queue_shift(queue);
     if (!queues->divert(queues->divert_arg, frame)) {

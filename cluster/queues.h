@@ -66,7 +66,8 @@ struct hti_queues {
     struct hti_queue_list fresh, turns;
     struct hti_pairs *pairs; /* NULL while nothing waits */
     /* Asked before a frame is sent.  True: it has taken the frame.  NULL: all
-     * are sent. */
+     * are sent.  It never takes a cast to many, but may push frames before it.
+     */
     bool (*divert)(void *arg, struct hti_frame *frame);
     void *divert_arg;
 };

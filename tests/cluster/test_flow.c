@@ -330,6 +330,45 @@ static void test_group_casts_keep_their_place(void **state)
     pipe_free(w);
 }
 
+/* Copies for each member would be more than the outbox takes. */
+static void test_group_casts_to_many_full_members_are_not_lost(void **state)
+{
+    static struct probe members[8];
+    static const char news[16 * 1024];
+
+    (void)state;
+    start(&(struct pipe_opts){.outbox_bytes_max = 512 * 1024});
+    for (unsigned i = 0; i < 8; i++) {
+        CHECK_OK(probe_spawn(b, NULL, false, &members[i]));
+        join(members[i].ref);
+    }
+    pipe_settle(w);
+    pipe_hold(b, true);
+    for (unsigned i = 0; i <= MAILBOX; i++) {
+        pipe_stall(b, a, i == MAILBOX);
+        CHECK(cast_to_all() == 8);
+        pipe_settle(w);
+    }
+    pipe_stall(a, b, true);
+    for (unsigned i = 0; i < 8; i++) {
+        CHECK_OK(ht_cast(a->node, (ht_ref){to_b.node, members[i].ref.pid},
+                         "own", NULL, 0));
+    }
+    for (unsigned i = 0; i < 16; i++) {
+        CHECK(ht_group_cast(a->node, NULL, "all", "news", news, sizeof news) ==
+              8);
+    }
+    hear();
+    CHECK(cast_to_all() == 0);
+    pipe_hold(b, false);
+    pipe_settle(w);
+    for (unsigned i = 0; i < 8; i++) {
+        assert_int_equal(members[i].casts, MAILBOX + 18);
+        assert_string_equal(members[i].variant, "news");
+    }
+    pipe_free(w);
+}
+
 static void add_sample(const ht_sample *sample, void *text)
 {
     static const char prefix[] = "hardtack_remote_casts_";
@@ -445,6 +484,7 @@ CHECK_MAIN(
     cmocka_unit_test(test_a_cast_may_not_name_an_actor_twice),
     cmocka_unit_test(test_frames_that_go_first_have_a_limit),
     cmocka_unit_test(test_a_group_cast_is_one_frame),
+    cmocka_unit_test(test_group_casts_to_many_full_members_are_not_lost),
     cmocka_unit_test(test_group_casts_keep_their_place),
     cmocka_unit_test(test_a_sender_knows_what_became_of_its_casts),
     cmocka_unit_test(test_what_a_mailbox_drops_is_lost_for_the_sender),
