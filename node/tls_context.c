@@ -162,6 +162,19 @@ static ht_err load_both(const struct hti_tls_files *files,
     return err == HT_OK ? ctx_load(*server, files, true) : err;
 }
 
+/* A cut link waits for the key exchange.  Some systems prefer P-384, which
+ * takes ten times as long, and is stronger than our suites.  The acceptor keeps
+ * its system's list, so a group that is forbidden there is not used.  From
+ * OpenSSL 3.5 on, the system's list has post-quantum groups, which matter more.
+ */
+static void prefer_fast_group(SSL_CTX *client)
+{
+    if (OpenSSL_version_num() < 0x30500000 &&
+        !SSL_CTX_set1_groups_list(client, "X25519:P-256:P-384:P-521:X448")) {
+        ERR_clear_error(); /* the system's list stays */
+    }
+}
+
 ht_err hti_tls_new(const struct hti_tls_files *files, struct hti_tls **ret_tls)
 {
     struct hti_tls *tls = calloc(1, sizeof(*tls));
@@ -176,6 +189,7 @@ ht_err hti_tls_new(const struct hti_tls_files *files, struct hti_tls **ret_tls)
     if (tls->client_cookie == NULL || tls->server_cookie == NULL) {
         goto fail;
     }
+    prefer_fast_group(tls->client_cookie);
     SSL_CTX_set_psk_use_session_callback(tls->client_cookie, psk_use);
     err = files->cert != NULL ? load_both(files, TLS1_3_VERSION,
                                           &tls->client_cert, &tls->server_cert)
