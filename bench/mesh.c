@@ -5,9 +5,14 @@
  *                                actors join a group
  *   mesh group MEMBERS SECONDS   casts to a group with its members on another
  *                                node: deliveries/s
+ *   mesh kill                    ms until a killed node is down at one that it
+ *                                has dialled
  *   mesh idle NODES SECONDS ENC  all connected, nothing to do: the part of a
  *                                processor that each takes, in percent
  */
+#include <pthread.h>
+#include <signal.h>
+
 #include "bench/node.h"
 
 /* ---- the server's process ----------------------------------------------- */
@@ -159,9 +164,61 @@ static int run_idle(size_t count, double seconds)
     return 0;
 }
 
+/* ---- a killed peer ------------------------------------------------------ */
+
+static int port_pipe[2];
+
+static void *dial_parent(void *node)
+{
+    int port = 0;
+
+    (void)!read(port_pipe[0], &port, sizeof(port));
+    connect_to(node, port);
+    return NULL;
+}
+
+static void serve_and_dial(ht_node *node)
+{
+    pthread_t thread;
+
+    serve(node);
+    pthread_create(&thread, NULL, dial_parent, node);
+}
+
+static void await_server(ht_node *node, bool is_up)
+{
+    while (ht_ref_is_none(ht_find(node, "server")) == is_up) {
+        nap();
+    }
+}
+
+static int run_kill(void)
+{
+    struct server server;
+    ht_node *node;
+    uint64_t began;
+
+    must(pipe(port_pipe) == 0 ? HT_OK : HT_EIO, "pipe");
+    server = server_start(serve_and_dial, -1);
+    node = start("client", HT_PORT_ANY, 1);
+    (void)!write(port_pipe[1], &(int){ht_node_port(node)}, sizeof(int));
+    await_server(node, true);
+    usleep(100000);
+    began = now_ns();
+    kill(server.pid, SIGKILL);
+    await_server(node, false);
+    printf("down_ms=%.2f\n", (double)(now_ns() - began) / 1e6);
+    server_stop(&server);
+    ht_node_free(node);
+    return 0;
+}
+
 int main(int argc, char **argv)
 {
     spin_us = 0; /* the default */
+    if (argc == 2 && strcmp(argv[1], "kill") == 0) {
+        return run_kill();
+    }
     if (argc == 3 && strcmp(argv[1], "join") == 0) {
         return run_group((size_t)atol(argv[2]), 0);
     }
@@ -173,6 +230,6 @@ int main(int argc, char **argv)
         return run_idle((size_t)atol(argv[2]), atof(argv[3]));
     }
     fprintf(stderr, "usage: mesh join COUNT | group MEMBERS SECONDS | "
-                    "idle NODES SECONDS none|cookie\n");
+                    "kill | idle NODES SECONDS none|cookie\n");
     return 2;
 }
