@@ -223,7 +223,7 @@ uint64_t hti_cluster_tick(struct hti_cluster *c, uint64_t now_ms)
         c->io->dial(c->io_arg, dial.dial_id, &dial.target);
         pthread_mutex_lock(&c->lock);
     }
-    next_ms = hti_dials_expire(c, now_ms);
+    next_ms = hti_ports_check(c, now_ms, hti_dials_expire(c, now_ms));
     hti_cluster_unlock(c);
     broken_ms = hti_links_expire(c, now_ms);
     return broken_ms < next_ms ? broken_ms : next_ms;
@@ -244,6 +244,7 @@ void hti_cluster_dial_failed(struct hti_cluster *c,
         text = ht_strerror(err);
     }
     pthread_mutex_lock(&c->lock);
+    hti_port_checked(c, dial_id, false);
     dial = hti_dial_by_id(c, dial_id);
     if (dial != NULL) {
         for (at = dial; at->source != NULL; at = at->source) {
@@ -260,8 +261,8 @@ void hti_cluster_dial_failed(struct hti_cluster *c,
             "HT-NODE-UNREACHABLE",
             "address=\"%s\" source=\"%s\" err=%s text=\"%s\"", address, source,
             ht_errname(err), text);
-        c->io->tick_at(c->io_arg, now_ms);
     }
+    c->io->tick_at(c->io_arg, now_ms);
 }
 
 /* ---- connect and disconnect --------------------------------------------- */

@@ -47,6 +47,9 @@ struct hti_target {
     /* The cluster sets these, for an address with HTI_ERLANG_PREFIX and those
      * that it stands for.  asks_port: it has no port. */
     bool erlang, asks_port;
+    /* Hang up when connected, and call hti_cluster_port_open() instead of
+     * hti_cluster_link(). */
+    bool only_port;
 };
 
 /* The addresses that one address stands for: those of a host name, or the lines
@@ -239,6 +242,7 @@ HT_MUSTUSE ht_err hti_cluster_link(struct hti_cluster *cluster,
                                    void *io_arg,
                                    uint64_t now_ms,
                                    struct hti_carrier **ret_carrier);
+void hti_cluster_port_open(struct hti_cluster *cluster, uint64_t dial_id);
 /* Nobody listens at the target's address.  Call it before
  * hti_cluster_dial_failed(): a broken link to the node that was there is given
  * up at once. */

@@ -108,8 +108,12 @@ void hti_cluster_dial_refused(struct hti_cluster *c, uint64_t dial_id)
     pthread_mutex_lock(&c->lock);
     dial = hti_dial_by_id(c, dial_id);
     TAILQ_FOREACH (link, &c->links, entry) {
-        if (dial != NULL && dial->was_reached && link->is_broken &&
-            strcmp(link->name, dial->peer_name) == 0) {
+        bool was_there =
+            dial != NULL
+                ? dial->was_reached && strcmp(link->name, dial->peer_name) == 0
+                : link->port == HTI_PORT_OPEN && link->port_dial == dial_id;
+
+        if (was_there && link->is_broken) {
             link->grace.is_refused = true;
         }
     }

@@ -165,6 +165,7 @@ struct hti_grace {
     uint64_t from_ms, ms; /* the usual grace */
     uint64_t until_ms;    /* it waits at least until then */
     uint64_t ask_ms;      /* when the witnesses are asked next */
+    uint64_t check_ms;    /* when the peer's port is checked next */
     bool is_silent;       /* it still has its connection */
     bool is_refused;      /* nobody listens at the peer's address */
     enum hti_saw reason;  /* what was found after the usual grace; 0: not yet */
@@ -241,6 +242,8 @@ struct hti_link {
     bool is_ready;
     bool leaving; /* the peer has said so */
     char leaves_why[64];
+    enum { HTI_PORT_UNKNOWN, HTI_PORT_UNTRIED, HTI_PORT_OPEN } port;
+    uint64_t port_dial;      /* the check of it that is under way, or 0 */
     bool is_broken;          /* no connection at present */
     struct hti_grace grace;  /* while it is broken */
     char name[HTI_NAME_BUF]; /* "" until known */
@@ -526,6 +529,16 @@ void hti_grace_timer_fired(struct hti_cluster *c,
 /* Ends the links that have been broken for too long, and asks the witnesses of
  * others.  Returns when to call it again. */
 uint64_t hti_links_expire(struct hti_cluster *c, uint64_t now_ms);
+
+/* port_check.c; call with the cluster's lock held.  The link is ready; a
+ * connection with that address has joined it. */
+void hti_port_check_begin(struct hti_link *link);
+void hti_port_check_joined(struct hti_link *link, const char *address);
+/* Starts the checks that are due, and releases the lock for that.  Returns
+ * next_ms, or the earlier time of the next one. */
+uint64_t
+hti_ports_check(struct hti_cluster *c, uint64_t now_ms, uint64_t next_ms);
+void hti_port_checked(struct hti_cluster *c, uint64_t dial_id, bool is_open);
 
 /* witness.c; call with link->lock held, */
 void hti_witnesses_ask(struct hti_link *link);

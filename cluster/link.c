@@ -261,6 +261,7 @@ static void check_ready(struct hti_link *link)
     link->is_ready = true;
     link->since_ms = ht_now_ms(c->node);
     hti_dials_ready(c, link);
+    hti_port_check_begin(link);
     hti_cluster_unlock(c);
     hti_link_event(link, HT_NODE_READY, HT_OK, "");
     c->io->tick_at(c->io_arg, link->since_ms);
@@ -835,6 +836,7 @@ void hti_link_joined(struct hti_link *link)
 
     pthread_mutex_lock(&c->lock);
     TAILQ_REMOVE(&c->links, link, entry);
+    hti_port_check_joined(other, link->address);
     dial = link->dial;
     link->dial = NULL;
     if (dial != NULL) {

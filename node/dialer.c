@@ -212,6 +212,9 @@ static void on_ready(struct hti_io *io, int events)
         connect_failed(d, error);
     } else if (d->target.asks_port) {
         ask_mapper(d);
+    } else if (d->target.only_port) {
+        hti_cluster_port_open(d->server->cluster, d->id);
+        dialer_free(d);
     } else {
         connected(d);
     }

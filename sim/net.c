@@ -29,6 +29,7 @@ io_dial(void *arg, uint64_t dial_id, const struct hti_target *target)
 
     dial->at_ms = n->sim->now_ms + 1 + sim_below(n->sim, n->sim->latency_ms);
     dial->dial_id = dial_id;
+    dial->only_port = target->only_port;
     dial->from = n->index;
     dial->to =
         strcmp(target->address, SIM_LIST_ADDRESS) == 0 ? SIM_LIST : SIM_NOBODY;
@@ -307,6 +308,10 @@ static void dialled(struct sim *sim, struct sim_dial *dial)
         hti_cluster_dial_refused(from->cluster, dial->dial_id);
         hti_cluster_dial_failed(from->cluster, dial->dial_id, HT_ENOCONN,
                                 "refused");
+        return;
+    }
+    if (dial->only_port) {
+        hti_cluster_port_open(from->cluster, dial->dial_id);
         return;
     }
     conn = sim_need(calloc(1, sizeof(*conn)));

@@ -44,6 +44,7 @@ struct sim_dial {
     TAILQ_ENTRY(sim_dial) entry;
     uint64_t at_ms;
     uint64_t dial_id;
+    bool only_port;
     unsigned lost; /* of its packets */
     unsigned from;
     unsigned to; /* SIM_NOBODY, SIM_LIST */

@@ -112,6 +112,83 @@ static void test_silence(void **state)
     pipe_free(w);
 }
 
+/* The dying process closes its port a little after its connection. */
+static void test_refused_at_the_side_that_accepted(void **state)
+{
+    (void)state;
+    start(0, 0);
+    pipe_set_listening(b, false);
+    pipe_break(a, b);
+    pipe_run(w, 2);
+    CHECK(pb.broken == 1 && pb.downs_of_nodes == 0);
+    pipe_stop(a);
+    pipe_run(w, 3);
+    CHECK(pb.downs_of_nodes == 1);
+    pipe_free(w);
+}
+
+/* As behind a NAT. */
+static void test_a_port_that_always_refuses_means_nothing(void **state)
+{
+    struct pipe_node *c;
+
+    (void)state;
+    start(3, 0);
+    c = pipe_start(w, "c", NULL);
+    strcpy(c->address, "nat:7");
+    CHECK_OK(pipe_connect(c, "b:1", NULL, false, NULL, NULL));
+    pipe_run(w, 200);
+    pipe_break(c, b);
+    pipe_run(w, 200);
+    CHECK(pb.resumed == 1 && pb.downs_of_nodes == 0);
+    pipe_free(w);
+}
+
+/* The peer is another principal then, so nothing of the old link goes on. */
+static void test_certificates_begin_a_new_link(void **state)
+{
+    (void)state;
+    for (unsigned side = 0; side < 2; side++) {
+        const struct hti_target target = {.address = side ? "a:1" : "b:1",
+                                          .encryption = HT_ENCRYPT_TLS};
+
+        start(3, 0);
+        CHECK_OK(probe_call(a, &pa, to_b, "hold", "", HT_INFINITE));
+        pipe_set_certificates(w);
+        CHECK_OK(hti_cluster_connect((side ? b : a)->cluster, &target, false,
+                                     NULL, NULL));
+        pipe_run(w, 20000);
+        CHECK(pa.replies == 1 && pa.reply_err == HT_ENODEDOWN);
+        CHECK(pa.ups == 2 && pb.ups == 2 && pa.resumed + pb.resumed == 0);
+        CHECK_OK(probe_cast(a, &pa, to_b, "There"));
+        pipe_run(w, 20);
+        CHECK(pb.casts == 1 && pipe_connections(w) == 1);
+        pipe_free(w);
+    }
+}
+
+static void test_mending_inside_a_large_frame(void **state)
+{
+    static const char large[60000];
+
+    (void)state;
+    start(3, 0);
+    pipe_stall(a, b, true);
+    CHECK_OK(ht_cast(a->node, to_b, "Large", large, sizeof large));
+    CHECK(pipe_trickle(a, b, 1000) > 0);
+    pipe_run(w, 3500);
+    CHECK(pb.broken == 1 && pb.resumed == 0);
+    for (unsigned i = 0; i < 20; i++) { /* for longer than any grace */
+        CHECK(pipe_trickle(a, b, 100) == 100);
+        pipe_run(w, 1000);
+        CHECK(pb.resumed == 1);
+    }
+    pipe_break(a, b);
+    pipe_run(w, 200);
+    CHECK(pb.casts == 1 && pb.ups == 1);
+    pipe_free(w);
+}
+
 /* A killed node's address refuses, and it is down at once. */
 static void test_refused(void **state)
 {
@@ -254,6 +331,10 @@ CHECK_MAIN(cmocka_unit_test(test_a_cut_handshake_is_repeated_at_once),
            cmocka_unit_test(test_after_a_while_both_give_up),
            cmocka_unit_test(test_silence),
            cmocka_unit_test(test_refused),
+           cmocka_unit_test(test_mending_inside_a_large_frame),
+           cmocka_unit_test(test_refused_at_the_side_that_accepted),
+           cmocka_unit_test(test_a_port_that_always_refuses_means_nothing),
+           cmocka_unit_test(test_certificates_begin_a_new_link),
            cmocka_unit_test(test_one_side_gives_up),
            cmocka_unit_test(test_a_broken_link_has_a_limit),
            cmocka_unit_test(test_many_cuts))

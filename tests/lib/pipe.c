@@ -43,7 +43,7 @@ struct pipe_dial {
     TAILQ_ENTRY(pipe_dial) entry;
     struct pipe_node *from;
     uint64_t id, at_ms;
-    bool any_peer;
+    bool any_peer, only_port;
     char address[256];
 };
 TAILQ_HEAD(dials, pipe_dial);
@@ -58,7 +58,7 @@ struct pipe_list {
 struct pipe_world {
     _Atomic uint64_t now_ns;
     uint64_t rng, latency_ms, incarnation;
-    bool cookie_mode;
+    enum hti_session_mode mode;
     unsigned dials_count;
     struct pipe_node *nodes;
     struct conns conns;
@@ -171,7 +171,14 @@ static void io_read(void *arg)
     (void)arg;
 }
 
+static bool io_cert_matches(void *arg, const char *name, bool hardtack)
+{
+    (void)hardtack;
+    return strcmp(other(arg)->node->name, name) == 0;
+}
+
 static const struct hti_link_io link_io = {
+    .cert_matches = io_cert_matches,
     .wake = io_wake,
     .read = io_read,
     .close = io_close,
@@ -216,10 +223,10 @@ static void end_close(struct pipe_end *end, ht_err why, const char *text)
 
 static void end_open(struct pipe_end *end, uint64_t dial_id, bool any_peer)
 {
-    bool cookie = end->node->world->cookie_mode;
+    bool cookie = end->node->world->mode == HTI_MODE_COOKIE;
     struct hti_link_params params = {
         .dial_id = dial_id,
-        .mode = cookie ? HTI_MODE_COOKIE : HTI_MODE_NONE,
+        .mode = end->node->world->mode,
         .keys = end->node->keys,
         .tls_key = cookie ? hti_keyring_at(end->node->keys, 0) : NULL,
         .any_peer = any_peer,
@@ -325,11 +332,12 @@ static void io_dial(void *arg, uint64_t id, const struct hti_target *target)
 
     dial->from = n;
     dial->id = id;
+    dial->only_port = target->only_port;
     dial->any_peer = target->any_peer;
     dial->at_ms = pipe_now_ms(n->world) + n->world->latency_ms;
     snprintf(dial->address, sizeof dial->address, "%s", target->address);
     TAILQ_INSERT_TAIL(&n->world->dials, dial, entry);
-    n->world->dials_count++;
+    n->world->dials_count += !target->only_port;
 }
 
 static void io_tick_at(void *arg, uint64_t at_ms)
@@ -399,6 +407,10 @@ static void dial_done(struct pipe_world *w, struct pipe_dial *dial)
     if (to == NULL || !to->up) {
         hti_cluster_dial_failed(dial->from->cluster, dial->id, HT_ENOCONN,
                                 "connection refused");
+        return;
+    }
+    if (dial->only_port) {
+        hti_cluster_port_open(dial->from->cluster, dial->id);
         return;
     }
     conn = conn_new(w);
@@ -734,9 +746,49 @@ static bool is_between(const struct pipe_conn *conn,
            (conn->end[0].node == b && conn->end[1].node == a);
 }
 
+static size_t trickle(struct pipe_end *from, size_t len)
+{
+    struct hti_carrier *to = other(from)->carrier;
+    uint64_t now_ms = pipe_now_ms(from->node->world);
+    size_t direct = 0;
+    struct iovec iov;
+    uint8_t *into;
+
+    while (len-- > 0 && hti_carrier_peek(from->carrier, &iov, 1) > 0) {
+        if (hti_carrier_target(to, &into) > 0) {
+            memcpy(into, iov.iov_base, 1);
+            must(hti_carrier_filled(to, now_ms, 1));
+            direct++;
+        } else {
+            must(hti_carrier_receive(to, now_ms, iov.iov_base, 1));
+        }
+        hti_carrier_written(from->carrier, 1);
+    }
+    return direct;
+}
+
+size_t pipe_trickle(struct pipe_node *a, struct pipe_node *b, size_t len)
+{
+    struct pipe_conn *conn;
+
+    TAILQ_FOREACH (conn, &a->world->conns, entry) {
+        struct pipe_end *end = &conn->end[conn->end[1].node == a];
+
+        if (end->node == a && other(end)->node == b && end->stalled) {
+            return trickle(end, len);
+        }
+    }
+    abort();
+}
+
 void pipe_set_encrypted(struct pipe_world *world)
 {
-    world->cookie_mode = true;
+    world->mode = HTI_MODE_COOKIE;
+}
+
+void pipe_set_certificates(struct pipe_world *world)
+{
+    world->mode = HTI_MODE_TLS;
 }
 
 static void

@@ -67,8 +67,9 @@ bool pipe_until(struct pipe_world *world,
 void pipe_stand_still(struct pipe_world *world, uint64_t ms);
 uint64_t pipe_now_ms(const struct pipe_world *world);
 
-/* New streams count as encrypted by the cookie. */
+/* New streams count as encrypted by the cookie, or with certificates. */
 void pipe_set_encrypted(struct pipe_world *world);
+void pipe_set_certificates(struct pipe_world *world);
 /* The time that bytes take. */
 void pipe_set_latency(struct pipe_world *world, uint64_t ms);
 /* These close all streams between the two nodes.  Both give up their link, */
@@ -79,6 +80,9 @@ void pipe_break(struct pipe_node *a, struct pipe_node *b);
 void pipe_leave(struct pipe_node *a, struct pipe_node *b);
 /* Holds back the bytes from a to b, so that a's outbox fills up. */
 void pipe_stall(struct pipe_node *a, struct pipe_node *b, bool on);
+/* Lets len of these bytes arrive now.  As from a socket, they are read directly
+ * into a large frame if b offers that; returns how many were. */
+size_t pipe_trickle(struct pipe_node *a, struct pipe_node *b, size_t len);
 /* Makes an address that stands for others, which have spaces between them.  A
  * further call changes them.  The texts are borrowed. */
 void pipe_list(struct pipe_world *world,
