@@ -136,7 +136,7 @@ BENCH_BINS := $(patsubst %.c,$(BUILD)/%,$(wildcard bench/*.c))
 
 TEST_LIB  := $(patsubst %.c,$(BUILD)/%.o,$(wildcard tests/lib/*.c))
 # The long simulations and the models have one thread: the thread sanitizer would take minutes to find no race.
-ONE_THREAD := %/test_sim.c %model.c $(patsubst %,tests/sim/test_%.c,mesh raft kv ownership)
+ONE_THREAD := %/test_sim.c %model.c $(patsubst %,tests/sim/test_%.c,mesh raft kv ownership failover)
 TEST_SRCS := $(filter-out $(if $(findstring thread,$(SAN)),$(ONE_THREAD)),$(wildcard tests/*/test_*.c))
 TESTS     := $(TEST_SRCS:%.c=$(BUILD)/%)
 CXX_TESTS := $(patsubst %.cc,$(BUILD)/%,$(wildcard tests/*/test_*.cc))
