@@ -9,13 +9,16 @@ static ht_err errand_init(struct hti_errand *e,
                           const char *variant,
                           ht_bytes args)
 {
+    ht_err err = node != NULL && hti_dest_is_valid(to)
+                     ? hti_view_of((ht_ref){node->local_handle, 0}, variant,
+                                   args.data, args.len, &e->view)
+                     : HT_EINVAL;
+
     e->node = node;
     e->dest = to;
     e->forwarded = false;
-    return node != NULL && hti_dest_is_valid(to)
-               ? hti_view_of((ht_ref){node->local_handle, 0}, variant,
-                             args.data, args.len, &e->view)
-               : HT_EINVAL;
+    e->view.input = err == HT_OK ? to->input : NULL;
+    return err;
 }
 
 static bool is_plain(const ht_dest *d)

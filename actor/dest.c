@@ -205,22 +205,17 @@ ht_err hti_dest_cast(ht_node *node,
                      const char *variant,
                      ht_bytes args)
 {
-    struct hti_view view = {0};
-    ht_err err;
+    struct hti_view view;
+    ht_err err = hti_view_of((ht_ref){0}, variant, args.data, args.len, &view);
 
-    if (d->all && d->group != NULL) {
-        return ht_group_cast(node, d->scope, d->group, variant, args.data,
-                             args.len) > 0
-                   ? HT_OK
-                   : HT_ENOPROC;
-    }
-    err = d->all ? HT_EINVAL : hti_dest_aim(node, d, NULL, &view);
     if (err != HT_OK) {
         return err;
     }
-    return view.to_name.data != NULL
-               ? ht_cast_name(node, d->node, d->name, variant, args.data,
-                              args.len)
-               : ht_cast(node, (ht_ref){view.node, view.to}, variant, args.data,
-                         args.len);
+    view.input = d->input;
+    if (d->all && d->group != NULL) {
+        return hti_group_cast(node, d->scope, d->group, &view) > 0 ? HT_OK
+                                                                   : HT_ENOPROC;
+    }
+    err = d->all ? HT_EINVAL : hti_dest_aim(node, d, NULL, &view);
+    return err == HT_OK ? hti_cast_view(node, &view) : err;
 }

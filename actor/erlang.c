@@ -2,7 +2,7 @@
 /* erlang.c - what the layers above ask in order to make and read terms. */
 #include <string.h>
 
-#include "actor/directory.h"
+#include "actor/groups.h"
 #include "actor/internal.h"
 
 void hti_rt_set_foreign(ht_node *node, const struct hti_foreign_ops *ops)
@@ -61,4 +61,28 @@ bool hti_rt_is_entity_kind(ht_node *node, ht_bytes name)
     memcpy(text, name.data, name.len);
     text[name.len] = '\0';
     return ht_group_members(node, HT_ENTITIES, text, NULL, 0) > 0;
+}
+
+bool hti_rt_group_has_erlang(ht_node *node,
+                             const char *scope,
+                             const char *group)
+{
+    const struct hti_dir_group *found;
+    const struct hti_dir_share *share;
+    struct hti_dir_key key;
+
+    if (node->foreign == NULL ||
+        hti_dir_key_make(&key, scope, group) != HT_OK) {
+        return false;
+    }
+    pthread_mutex_lock(&node->directory->lock);
+    found = hti_dir_group_find(node->directory, &key);
+    share = found != NULL ? LIST_FIRST(&found->shares) : NULL;
+    while (
+        share != NULL &&
+        !hti_rt_is_erlang(node, TAILQ_FIRST(&share->members)->key.ref.node)) {
+        share = LIST_NEXT(share, of_group);
+    }
+    pthread_mutex_unlock(&node->directory->lock);
+    return share != NULL;
 }

@@ -74,22 +74,18 @@ static void copy_by_node(const struct hti_dir_group *group, ht_ref *refs)
     }
 }
 
-size_t ht_group_cast(ht_node *node,
-                     const char *scope,
-                     const char *group,
-                     const char *variant,
-                     const void *args,
-                     size_t args_len)
+size_t hti_group_cast(ht_node *node,
+                      const char *scope,
+                      const char *group,
+                      struct hti_view *view)
 {
     struct hti_directory *dir = node->directory;
     const struct hti_dir_group *found;
     struct hti_dir_key key;
-    struct hti_view view;
     size_t count = 0;
     ht_ref *refs;
 
-    if (hti_dir_key_make(&key, scope, group) != HT_OK ||
-        hti_view_of((ht_ref){0}, variant, args, args_len, &view) != HT_OK) {
+    if (hti_dir_key_make(&key, scope, group) != HT_OK) {
         return 0;
     }
     pthread_mutex_lock(&dir->lock);
@@ -100,9 +96,23 @@ size_t ht_group_cast(ht_node *node,
         copy_by_node(found, refs);
     }
     pthread_mutex_unlock(&dir->lock);
-    count = hti_cast_many(node, &view, refs, count);
+    count = hti_cast_many(node, view, refs, count);
     hti_free(refs);
     return count;
+}
+
+size_t ht_group_cast(ht_node *node,
+                     const char *scope,
+                     const char *group,
+                     const char *variant,
+                     const void *args,
+                     size_t args_len)
+{
+    struct hti_view view;
+
+    return hti_view_of((ht_ref){0}, variant, args, args_len, &view) == HT_OK
+               ? hti_group_cast(node, scope, group, &view)
+               : 0;
 }
 
 void ht_group_each(ht_node *node,

@@ -149,6 +149,12 @@ ht_err hti_cast_here(ht_node *node,
  * are sorted. Returns for how many it was accepted. */
 size_t
 hti_cast_many(ht_node *node, struct hti_view *view, ht_ref *to, size_t count);
+/* ht_cast() and ht_group_cast() of a view. */
+ht_err hti_cast_view(ht_node *node, struct hti_view *view);
+size_t hti_group_cast(ht_node *node,
+                      const char *scope,
+                      const char *group,
+                      struct hti_view *view);
 /* Copies, or takes a reference to view->owner.  call NULL: a cast.  Returns
  * NULL without memory. */
 ht_msg *hti_msg_build(const struct hti_view *view,

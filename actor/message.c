@@ -80,6 +80,7 @@ ht_err hti_view_of(ht_ref to,
     ret_view->from = ret_view->via = 0;
     ret_view->owner = NULL;
     ret_view->above = NULL;
+    ret_view->input = NULL;
     ret_view->trace = hti_trace_current();
     return HT_OK;
 }

@@ -110,6 +110,7 @@ struct hti_view {
     uint32_t via;
     uint32_t demand;       /* out, of a call only: see struct hti_origin */
     const ht_trace *trace; /* NULL: none */
+    const struct ProtobufCMessageDescriptor *input; /* out: as in ht_dest */
 };
 
 /* The name of an actor here, as Hardtack peers are told. */
@@ -342,6 +343,10 @@ bool hti_rt_is_entity_kind(ht_node *node, ht_bytes name);
 
 /* Whether the handle is that of a connected Erlang node.  Cheap. */
 bool hti_rt_is_erlang(ht_node *node, uint64_t handle);
+/* Whether an Erlang process is in the group. */
+bool hti_rt_group_has_erlang(ht_node *node,
+                             const char *scope,
+                             const char *group);
 /* How refs travel in Erlang's terms.  HT_EINVAL: this node has no Erlang
  * cookie, or the ref has no pid there, or the pid's node has a bad name. */
 ht_err

@@ -19,6 +19,12 @@ static ht_err cast_remote(ht_node *node, struct hti_view *view)
     return node->remote->cast(node->remote_arg, view->node, view);
 }
 
+ht_err hti_cast_view(ht_node *node, struct hti_view *view)
+{
+    return view->node == node->local_handle ? hti_cast_local(node, view)
+                                            : cast_remote(node, view);
+}
+
 static HTI_RARE ht_err cast_by_view(ht_node *node,
                                     ht_ref to,
                                     const char *variant,
@@ -28,11 +34,7 @@ static HTI_RARE ht_err cast_by_view(ht_node *node,
     struct hti_view view;
     ht_err err = hti_view_of(to, variant, args, args_len, &view);
 
-    if (err != HT_OK) {
-        return err;
-    }
-    return hti_is_local(node, to) ? hti_cast_local(node, &view)
-                                  : cast_remote(node, &view);
+    return err == HT_OK ? hti_cast_view(node, &view) : err;
 }
 
 ht_err ht_cast(ht_node *node,
@@ -172,9 +174,5 @@ ht_err ht_cast_name(ht_node *node,
     ht_err err =
         hti_view_of_name(node, node_name, name, variant, args, args_len, &view);
 
-    if (err != HT_OK) {
-        return err;
-    }
-    return view.node == node->local_handle ? hti_cast_local(node, &view)
-                                           : cast_remote(node, &view);
+    return err == HT_OK ? hti_cast_view(node, &view) : err;
 }

@@ -41,6 +41,7 @@ static struct message {
     json_t *json;     /* the method's message; NULL with --text or --raw */
     char variant[CLI_VARIANT_SIZE]; /* of --term */
     ht_args args;
+    ht_args terms; /* --text for an Erlang process */
 } given = {.wait_ms = 100};
 
 /* ---- what was given ----------------------------------------------------- */
@@ -157,6 +158,10 @@ static int check(void *arg)
     }
     for (size_t i = 0; in->texts != NULL && i < in->texts_count; i++) {
         ht_args_str(&in->args, in->texts[i]);
+        ht_args_str(&in->terms, in->texts[i]);
+    }
+    if (in->texts != NULL) {
+        ht_args_as_terms(&in->terms, NULL);
     }
     if (in->args.err != HT_OK) {
         return cli_fail("the text cannot be sent: %s",
@@ -403,6 +408,7 @@ static int send_message(struct message *in,
 
     request.variant = (char *)in->method;
     request.args = (ProtobufCBinaryData){in->args.len, in->args.data};
+    request.terms = (ProtobufCBinaryData){in->terms.len, in->terms.data};
     code = ask(in, &request, &message);
     if (code == EXIT_OK && in->cast) {
         const Hardtack__Admin__CastReply *reply = (const void *)message;
@@ -458,6 +464,7 @@ static int run_call(void *arg)
     protobuf_c_message_free_unpacked((void *)description, NULL);
     json_decref(in->json);
     ht_args_fini(&in->args);
+    ht_args_fini(&in->terms);
     return code;
 }
 
@@ -551,6 +558,7 @@ static int run_cast(void *arg)
     protobuf_c_message_free_unpacked((void *)description, NULL);
     json_decref(in->json);
     ht_args_fini(&in->args);
+    ht_args_fini(&in->terms);
     return code;
 }
 

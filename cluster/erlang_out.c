@@ -6,6 +6,8 @@
  * functions of a module.  They are run as erpc runs them: by a new process,
  * whose exit reason is the result. */
 #include "cluster/erlang.h"
+#include "typed/service_codec.h"
+#include "typed/term_pb.h"
 
 #define RPC_PREFIX     "rpc:"
 #define RPC_PREFIX_LEN (sizeof RPC_PREFIX - 1)
@@ -74,7 +76,7 @@ void hti_erl_apply(const struct hti_link *link,
 }
 
 /* Adds the message or the function call, after any envelope. */
-static void write_request(struct hti_link *link,
+static void write_message(struct hti_link *link,
                           const struct hti_view *view,
                           struct request *q,
                           ht_term *t)
@@ -96,6 +98,29 @@ static void write_request(struct hti_link *link,
         hti_erl_show(link, view->from);
         hti_erl_show_all(link, (ht_bytes){t->data + at, t->len - at});
     }
+}
+
+/* The request AddUser of a service is {add_user, Map}.  It is converted only
+ * here, since the other members of its group may be actors in C or Rust. */
+static void write_request(struct hti_link *link,
+                          const struct hti_view *view,
+                          struct request *q,
+                          ht_term *t)
+{
+    char method[HTI_NAME_BUF], snake[HTI_TERM_NAME_SIZE];
+    uint8_t room[HTI_ERL_ROOM];
+    ht_term args = HTI_TERM_ON(room);
+    struct hti_view message = *view;
+
+    if (view->input != NULL && hti_erl_name(view->variant, method)) {
+        hti_argument_as_term(&args, link->cluster->node, view->input,
+                             view->args);
+        hti_term_fail(t, args.err);
+        message.variant = hti_erl_text(hti_snake_case(method, snake));
+        message.args = (ht_bytes){args.data, args.len};
+    }
+    write_message(link, &message, q, t);
+    ht_term_fini(&args);
 }
 
 ht_err hti_erl_cast(struct hti_link *link,

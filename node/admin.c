@@ -283,6 +283,17 @@ static void on_relayed(ht_actor *self, const ht_reply *reply, void *arg)
     call_answer(self, relay->call, relay->ref, reply->err, reply->reason, data);
 }
 
+/* The arguments for ref; if that is none, for the target's name. */
+static ProtobufCBinaryData
+args_for(ht_node *node, const Hardtack__Admin__CallRequest *in, ht_ref ref)
+{
+    uint64_t handle =
+        ref.node != 0 ? ref.node : hti_rt_find_node(node, node_of(in->target));
+
+    return in->terms.len > 0 && hti_rt_is_erlang(node, handle) ? in->terms
+                                                               : in->args;
+}
+
 /* Sends what a client gave us to the target that it named. */
 static ht_err relay_call(struct asked *asked,
                          const Hardtack__Admin__CallRequest *in)
@@ -294,6 +305,7 @@ static ht_err relay_call(struct asked *asked,
     struct relay *relay;
     char text[REF_MAX];
     ht_err err = by_name ? HT_OK : resolve(asked, target, &ref);
+    ProtobufCBinaryData args = args_for(asked->admin->node, in, ref);
 
     if (err != HT_OK) {
         return err;
@@ -304,13 +316,13 @@ static ht_err relay_call(struct asked *asked,
     if (relay == NULL) {
         return HT_EBUSY;
     }
-    err = by_name
-              ? ht_call_name_async(asked->self, node_of(target), target->name,
-                                   in->variant, in->args.data, in->args.len,
-                                   in->timeout_ms, on_relayed, relay, &call)
-              : ht_call_async(asked->self, ref, in->variant, in->args.data,
-                              in->args.len, in->timeout_ms, on_relayed, relay,
-                              &call);
+    err =
+        by_name
+            ? ht_call_name_async(asked->self, node_of(target), target->name,
+                                 in->variant, args.data, args.len,
+                                 in->timeout_ms, on_relayed, relay, &call)
+            : ht_call_async(asked->self, ref, in->variant, args.data, args.len,
+                            in->timeout_ms, on_relayed, relay, &call);
     return relay_sent(asked->self, relay, err, call);
 }
 
@@ -349,13 +361,17 @@ static void on_cast(struct asked *asked, const void *data)
             node, in->target->scope[0] != '\0' ? in->target->scope : NULL,
             in->target->group, in->variant, in->args.data, in->args.len);
     } else if (goes_by_name(asked, in->target)) {
+        ProtobufCBinaryData args = args_for(node, in, (ht_ref){0});
+
         err = ht_cast_name(node, node_of(in->target), in->target->name,
-                           in->variant, in->args.data, in->args.len);
+                           in->variant, args.data, args.len);
     } else {
         err = resolve(asked, in->target, &ref);
         if (err == HT_OK) {
+            ProtobufCBinaryData args = args_for(node, in, ref);
+
             out.ref = ref_text(asked, ref);
-            err = ht_cast(node, ref, in->variant, in->args.data, in->args.len);
+            err = ht_cast(node, ref, in->variant, args.data, args.len);
         }
     }
     set_result(&out.error, &out.reason, err, asked->reason);

@@ -61,7 +61,7 @@ static void put_value(ht_term *t, ht_node *node, ht_reader *r, hti_note note)
         hti_term_message(t, node, m);
         protobuf_c_message_free_unpacked(m, NULL);
     } else if (note == HTI_NOTE_REF) {
-        ht_term_ref(t, node, ht_read_ref(r, node));
+        ht_term_ref(t, node, node != NULL ? ht_read_ref(r, node) : (ht_ref){0});
     } else {
         put_plain(t, note, ht_read_bytes(r));
     }
@@ -101,7 +101,7 @@ void ht_args_as_terms(ht_args *args, ht_node *node)
     if (args->err != HT_OK || hti_args_is_closed(args)) {
         return;
     }
-    if (args->bare || node == NULL) {
+    if (args->bare) {
         args->err = HT_EINVAL;
         return;
     }

@@ -69,23 +69,21 @@ ht_err hti_pack_argument(struct hti_packed *ret,
     return HT_OK;
 }
 
-ht_err hti_pack_term(struct hti_packed *ret,
-                     ht_node *node,
-                     const ProtobufCMessage *message)
+void hti_argument_as_term(ht_term *out,
+                          ht_node *node,
+                          const ProtobufCMessageDescriptor *descriptor,
+                          ht_bytes block)
 {
-    ht_term t = HTI_TERM_ON(ret->small);
+    ProtobufCMessage *message = NULL;
 
-    if (message->descriptor->n_fields > 0) {
-        hti_term_mark(&t);
-        ht_term_tuple(&t, 1);
-        hti_term_message(&t, node, message);
+    if (descriptor->n_fields > 0) {
+        hti_term_fail(out,
+                      hti_unpack_argument(node, descriptor, block, &message));
+        hti_term_mark(out);
+        ht_term_tuple(out, 1);
+        hti_term_message(out, node, message);
+        protobuf_c_message_free_unpacked(message, NULL);
     }
-    if (t.err != HT_OK) {
-        ht_term_fini(&t);
-    }
-    ret->data = t.data;
-    ret->len = t.len;
-    return t.err;
 }
 
 ht_err hti_unpack_reply(ht_node *node,

@@ -10,7 +10,7 @@
 #ifndef HTI_TYPED_SERVICE_CODEC_H
 #define HTI_TYPED_SERVICE_CODEC_H
 
-#include <hardtack/base.h>
+#include <hardtack/term.h>
 
 #include <protobuf-c/protobuf-c.h>
 
@@ -27,10 +27,6 @@ HT_MUSTUSE ht_err hti_pack_argument(struct hti_packed *ret,
                                     const ProtobufCMessage *message);
 HT_MUSTUSE ht_err hti_pack_reply(struct hti_packed *ret,
                                  const ProtobufCMessage *message);
-/* The argument for an Erlang process: a map.  Also fails with HT_EINVAL. */
-HT_MUSTUSE ht_err hti_pack_term(struct hti_packed *ret,
-                                ht_node *node,
-                                const ProtobufCMessage *message);
 void hti_packed_fini(struct hti_packed *packed);
 
 /* As hti_message_decode(); both also read terms. */
@@ -46,5 +42,11 @@ hti_unpack_argument(ht_node *node,
 
 /* The closure that ht_serve() gives to all functions.  (service.c) */
 void hti_service_answer(const ProtobufCMessage *message, void *token);
+/* Writes the arguments for an Erlang process: a map, or none if the message
+ * has no fields. */
+void hti_argument_as_term(ht_term *out,
+                          ht_node *node,
+                          const ProtobufCMessageDescriptor *descriptor,
+                          ht_bytes block);
 
 #endif /* HTI_TYPED_SERVICE_CODEC_H */

@@ -13,7 +13,6 @@
 #include "base/mem.h"
 #include "base/words.h"
 #include "typed/service_codec.h"
-#include "typed/term_pb.h"
 
 /* What holds for the next call only. */
 struct next {
@@ -43,8 +42,6 @@ struct pending {
 struct request {
     ht_dest to;
     const char *variant;
-    bool erlang; /* its target takes terms, and names in snake case */
-    char snake[HTI_TERM_NAME_SIZE];
     struct hti_packed args;
     struct pending pending;
 };
@@ -186,6 +183,23 @@ static void cast(const struct request *r)
     run_closure(&r->pending, err == HT_OK ? &none : NULL);
 }
 
+static bool may_be_erlang(ht_node *node, const struct request *r)
+{
+    const ht_dest *to = &r->to;
+
+    for (size_t i = 0; to->refs != NULL && i < to->refs_count; i++) {
+        if (hti_rt_is_erlang(node, to->refs[i].node)) {
+            return true;
+        }
+    }
+    if (to->group != NULL) {
+        return hti_rt_group_has_erlang(node, to->scope, to->group);
+    }
+    return hti_rt_is_erlang(node, to->node != NULL
+                                      ? hti_rt_find_node(node, to->node)
+                                      : to->ref.node);
+}
+
 /* Whether the closure is that of a call which this actor has to answer.  An
  * answer from or for Erlang must come back here, to be converted. */
 static bool is_forward(const struct request *r)
@@ -198,7 +212,7 @@ static bool is_forward(const struct request *r)
            ht_actor_node(self) == p->node &&
            hti_rt_call_origin(self, ht_service_call(p->closure_data),
                               &origin) == HT_OK &&
-           !origin.term && !r->erlang;
+           !origin.term && !may_be_erlang(p->node, r);
 }
 
 static void forward(const struct request *r)
@@ -275,23 +289,6 @@ static void send_request(struct request *r, const struct next *next)
     }
 }
 
-static ht_err pack(struct request *r, const ProtobufCMessage *input)
-{
-    ht_node *node = r->pending.node;
-    uint64_t handle =
-        r->to.node != NULL && strcmp(r->to.node, hti_rt_name(node)) != 0
-            ? hti_rt_find_node(node, r->to.node)
-            : r->to.ref.node;
-
-    r->erlang =
-        r->variant != NULL && handle != 0 && hti_rt_is_erlang(node, handle);
-    if (!r->erlang) {
-        return hti_pack_argument(&r->args, input);
-    }
-    r->variant = hti_snake_case(r->variant, r->snake);
-    return hti_pack_term(&r->args, node, input);
-}
-
 static void stub_invoke(ProtobufCService *service,
                         unsigned index,
                         const ProtobufCMessage *input,
@@ -313,7 +310,8 @@ static void stub_invoke(ProtobufCService *service,
     r.variant = method->name;
     r.pending = (struct pending){method->output, closure,  closure_data,
                                  stub->node,     r.to.all, {0}};
-    err = pack(&r, input);
+    r.to.input = method->input;
+    err = hti_pack_argument(&r.args, input);
     if (err != HT_OK) {
         deliver_error(&r.pending, err);
         return;

@@ -108,7 +108,8 @@ HT_API void ht_args_ref(ht_args *args, ht_node *node, ht_ref ref);
  *  read, but not those in Rust.  Nothing can be added afterwards.  The
  * functions below do it themselves for an Erlang process; call it before you
  * pass data and len to another one, which would send the block as one binary.
- * err becomes HT_EINVAL for a reply, and for a value that has no term. */
+ * err becomes HT_EINVAL for a reply, and for a value that has no term.  node
+ * may be NULL if there is no ref. */
 HT_API void ht_args_as_terms(ht_args *args, ht_node *node);
 
 /** These send the arguments, as ht_cast(), ht_call_async() and ht_call_wait()
@@ -178,7 +179,8 @@ HT_API void ht_read_unit(ht_reader *r);
 /** Valid UTF-8, without a NUL at its end. */
 HT_API ht_bytes ht_read_str(ht_reader *r);
 HT_API ht_bytes ht_read_bytes(ht_reader *r);
-/** A vector.  Read its elements with the ht_vec_...() functions. */
+/** A vector.  Read its elements with the ht_vec_...() functions, not from data,
+ *  which may be an Erlang list. */
 typedef struct ht_vec {
     const uint8_t *data;
     size_t count;

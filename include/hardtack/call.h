@@ -24,6 +24,7 @@ extern "C" {
 #define HT_RETRY_FAILED 2u /* the answer was HT_EFAILED */
 
 typedef struct ht_breaker ht_breaker;
+struct ProtobufCMessageDescriptor;
 
 /** The destination of a call, and its policy.  Set exactly one of ref, refs,
  *  name and group.  The actor is looked up again for each try. */
@@ -53,8 +54,12 @@ typedef struct ht_dest {
     /* How many messages the writer of a stream may be ahead of the reader; 0:
      * 64, at most 65,536.  A message counts once more for each 4 KiB. */
     uint32_t window;
-    ht_breaker *breaker;  /* NULL: none.  Not with all. */
-    uint64_t reserved[4]; /* 0 */
+    ht_breaker *breaker; /* NULL: none.  Not with all. */
+    /* The type of the one protobuf message in the arguments, or NULL.  With it,
+     * an Erlang process gets a map.  Stubs set it.  It must outlive the call.
+     */
+    const struct ProtobufCMessageDescriptor *input;
+    uint64_t reserved[3]; /* 0 */
 } ht_dest;
 
 /** ht_call_async() to a destination.  If all tries fail, the error of the last
