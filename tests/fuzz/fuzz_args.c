@@ -172,6 +172,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         count = size - 2;
     }
     r = ht_reader_block(data + 2 + count, size - 2 - count);
+    if (r.term) { /* fuzz_term.c has those */
+        return 0;
+    }
     r.bare = data[0] % 2 != 0;
     once.bare = r.bare;
     twice.bare = r.bare;
@@ -179,7 +182,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         count = 1;
     }
     if (copy_all(data + 2, count, r, &once) == HT_OK) {
-        ht_reader again = ht_reader_block(once.data, once.len);
+        ht_reader again = {.data = once.data, .len = once.len};
 
         require(once.err == HT_OK);
         again.bare = once.bare;

@@ -1,0 +1,159 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* fuzz_term.c - Erlang's terms.  The input is tried as a term, as text, and as
+ * arguments with a sequence of reads.  What is accepted must be the same term
+ * after it was text, a message, or an answer. */
+#include <hardtack/args.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/utf8.h"
+#include "tests/typed/term.pb-c.h"
+#include "typed/term_pb.h"
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+
+static void require(bool condition)
+{
+    if (!condition) {
+        abort();
+    }
+}
+
+static ht_bytes bytes_of(const ht_term *t)
+{
+    require(t->err == HT_OK);
+    return (ht_bytes){t->data, t->len};
+}
+
+/* Two terms are the same if they cannot both be keys of a map.  Frees b. */
+static void require_same(ht_bytes a, ht_term *b)
+{
+    ht_term map = HT_TERM_INIT;
+
+    require(hti_term_check(bytes_of(b)) == HT_OK);
+    ht_term_format(&map, "#{%t => 1, %t => 2}", a, bytes_of(b));
+    require(hti_term_check(bytes_of(&map)) == HT_EINVAL);
+    ht_term_fini(&map);
+    ht_term_fini(b);
+}
+
+static void through_text(ht_bytes term)
+{
+    ht_term_reader r = ht_term_of_bytes(term.data, term.len);
+    ht_term back = HT_TERM_INIT;
+    char *text = malloc(8 * term.len);
+    const char *wrong;
+
+    require(ht_term_read_text(&r, text, 8 * term.len));
+    require(hti_utf8_printable(text, strlen(text)));
+    wrong = ht_term_parse(&back, text);
+    if (wrong == NULL) {
+        require_same(term, &back);
+    }
+    require(wrong == NULL || *wrong == '#');
+    ht_term_fini(&back);
+    free(text);
+}
+
+static void through_message(ht_bytes term)
+{
+    ht_term ours = HT_TERM_INIT, back = HT_TERM_INIT;
+    ht_bytes variant = hti_term_to_args(&ours, term);
+
+    hti_term_of_message(&back, variant, bytes_of(&ours));
+    require_same(term, &back);
+    ht_term_fini(&ours);
+    hti_term_to_data(&ours, term);
+    hti_term_of_answer(&back, HT_OK, "", bytes_of(&ours));
+    require_same(term, &back);
+    ht_term_fini(&ours);
+}
+
+static void read_one(ht_reader *r, uint8_t what)
+{
+    ht_term t = HT_TERM_INIT;
+
+    if (what % 8 < 5) {
+        ht_vec v = ht_read_vec(r, (size_t)1 << what % 8);
+
+        for (size_t i = 0; i <= v.count; i++) {
+            (void)ht_vec_i128(&v, i);
+            (void)ht_vec_f32(&v, i);
+            (void)ht_vec_f64(&v, i);
+        }
+    } else if (what % 8 == 5) {
+        ht_term_raw(&t, what < 128 ? ht_read_str(r) : ht_read_bytes(r));
+    } else if (what % 8 == 6) {
+        (void)ht_read_i128(r);
+    } else {
+        ProtobufCMessage *m = ht_read_message(r, &term_test__mixed__descriptor);
+
+        hti_term_message(&t, NULL, m);
+        protobuf_c_message_free_unpacked(m, NULL);
+    }
+    ht_term_fini(&t);
+}
+
+/* Each value is read as every type; the input chooses with which to go on. */
+static void read_all(const ht_term *args)
+{
+    ht_reader r = ht_reader_block(args->data, args->len);
+
+    for (int i = 0; i < 8 && r.err == HT_OK; i++) {
+        const ht_reader before = r;
+
+        r.err = HT_EARGS;
+        for (unsigned what = 0; what < 8; what++) {
+            ht_reader next = before;
+
+            read_one(&next, (uint8_t)(args->data[args->len - 1] + what));
+            require(next.at <= next.len);
+            r = next.err == HT_OK ? next : r;
+        }
+    }
+}
+
+static void on_pid(void *arg, const struct hti_term_pid *pid)
+{
+    (void)arg;
+    require(hti_term_is_atom(pid->node));
+}
+
+static void try_bytes(ht_bytes term)
+{
+    char text[HTI_TERM_REASON_SIZE];
+    ht_term t = HT_TERM_INIT;
+
+    /* In a tuple, since the text of a string is one level deeper. */
+    ht_term_format(&t, "{%t}", term);
+    if (hti_term_check(bytes_of(&t)) == HT_OK) {
+        through_text(term);
+        through_message(term);
+    }
+    ht_term_fini(&t);
+    hti_term_mark(&t);
+    ht_term_raw(&t, term);
+    read_all(&t);
+    ht_term_fini(&t);
+    (void)hti_term_to_args(&t, term);
+    read_all(&t);
+    ht_term_fini(&t);
+    hti_term_each_pid(term, on_pid, NULL);
+    (void)hti_term_to_exit(term, text);
+    require(hti_utf8_printable(text, strlen(text)));
+    (void)hti_term_to_entity((ht_bytes){"cart", 4}, &term, text);
+}
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+{
+    char *text = strndup((const char *)data, size);
+    ht_term t = HT_TERM_INIT;
+
+    try_bytes((ht_bytes){data, size});
+    if (ht_term_parse(&t, text) == NULL) {
+        try_bytes(bytes_of(&t));
+    }
+    ht_term_fini(&t);
+    free(text);
+    return 0;
+}
