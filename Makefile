@@ -175,6 +175,17 @@ jobs: setup ## a job runner on three nodes: one is killed, one drained, and no j
 	$(Q)$(MAKE) --no-print-directory -j$$(nproc) all
 	$(Q)examples/jobs/run --build $(BUILD) --run "$(RUN)"
 
+elixir: ## install what is needed, build, show Elixir, C and Rust in one group
+	$(Q)scripts/setup --elixir
+	$(Q)$(MAKE) --no-print-directory -j$$(nproc) all
+	$(Q)tests/interop/build-peers examples/rust-peer || [ $$? -eq 77 ]
+	$(Q)examples/elixir/run elixir --build $(BUILD)
+
+erlang: ## the same with Erlang and C alone
+	$(Q)scripts/setup --erlang
+	$(Q)$(MAKE) --no-print-directory -j$$(nproc) all
+	$(Q)examples/elixir/run erlang --build $(BUILD)
+
 docs: $(BUILD)/tests/cli/test_manual ## write the lists of settings: the manual, config/hardtack.conf
 	$(Q)WRITE=1 $<
 
@@ -223,6 +234,7 @@ bench: ## measure, beside the raw ceiling of the same run
 	$(Q)bench/run --build $(BUILD)
 	$(Q)bench/run-kv --build $(BUILD)
 	$(Q)bench/run-entities --build $(BUILD)
+	$(Q)bench/run-erlang --build $(BUILD)
 
 format: ## rewrite the sources in place
 	$(Q)clang-format -i $(FILES)
@@ -334,7 +346,7 @@ $(EX_TESTS): $(BUILD)/%: $(BUILD)/%.o $$(call folder_protos,$$(dir $$*)) $(TEST_
 $(filter $(BUILD)/examples/kv/% $(BUILD)/examples/jobs/%,$(EX_BINS)): $(RAFT_A)
 $(filter $(BUILD)/examples/cart/%,$(EX_BINS)): $(ENTITY_A) $(RAFT_A)
 
-$(BUILD)/examples/rust-peer/call_rust: $(BUILD)/examples/calculator/calculator.pb-c.o
+$(BUILD)/examples/rust-peer/call_rust $(BUILD)/examples/elixir/dealer_plugin.so: $(BUILD)/examples/calculator/calculator.pb-c.o
 
 $(BUILD)/examples/chat/%_plugin.so: PLUGIN_LIBS = $(shell $(PKG_CONFIG) --libs jansson libsodium)
 $(BUILD)/tests/system/entity_plugin.so: $(PG_A)
@@ -409,5 +421,6 @@ $(BUILD)/%.o: %.c | $(PB_ALL) $(RAFT_LIB) $(ADDON_ROOT)/.made
 	$(Q)mkdir -p $(@D) && $(CC) $(BASE) $(WARN) -I$(BUILD)/$(dir $*) -c $< -o $@
 
 -include $(shell find $(BUILD) -name '*.d' 2>/dev/null)
-.PHONY: all docs tests test chat auction jobs demo demo-kv check setup asan tsan fuzz cuts sick stacks soak interop debian13 arm64 bench format lint symbols installed install deb image clean help
+.PHONY: all docs tests test chat auction jobs elixir erlang demo demo-kv check setup asan tsan fuzz cuts sick stacks soak interop debian13 arm64 bench format lint symbols installed install deb image clean help
+
 .SECONDARY:
