@@ -65,6 +65,8 @@ LIB_SO   := $(BUILD)/libhardtack.so.$(VERSION)
 # which dlopen() has little: they must be few and small (base/words.h).
 $(LIB_OBJS): TLS_MODEL = -ftls-model=initial-exec
 
+# Inlined across files, a thread-local address could be kept across a wait (base/stack.h).
+BASE += -fno-lto
 # A switch of stacks would break a shadow stack.  Without this mark the loader makes none.
 $(BUILD)/base/stack.o: BASE += -fcf-protection=none
 

@@ -277,13 +277,13 @@ ht_err hti_call_wait(ht_node *node,
     return ret_reply->err;
 }
 
-ht_err ht_call_wait(ht_node *node,
-                    ht_ref to,
-                    const char *variant,
-                    const void *args,
-                    size_t args_len,
-                    uint32_t timeout_ms,
-                    ht_reply *ret_reply)
+HTI_FLAT ht_err ht_call_wait(ht_node *node,
+                             ht_ref to,
+                             const char *variant,
+                             const void *args,
+                             size_t args_len,
+                             uint32_t timeout_ms,
+                             ht_reply *ret_reply)
 {
     struct hti_view view;
     ht_err err = hti_view_of(to, variant, args, args_len, &view);

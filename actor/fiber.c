@@ -5,7 +5,8 @@
 
 #define KEPT_MAX 2048 /* free ones, of all schedulers together */
 
-static struct hti_fiber *fiber_new(struct hti_sched *s, void (*fn)(void *))
+static HTI_RARE struct hti_fiber *fiber_new(struct hti_sched *s,
+                                            void (*fn)(void *))
 {
     struct hti_fiber *f = atomic_fetch_add(&s->node->fibers, 1) < HTI_FIBERS_MAX
                               ? malloc(sizeof(*f))
@@ -24,6 +25,8 @@ static struct hti_fiber *fiber_new(struct hti_sched *s, void (*fn)(void *))
 static void fiber_free(struct hti_fiber *f)
 {
     atomic_fetch_sub(&f->pool->node->fibers, 1);
+    f->actor = NULL;
+    hti_stack_run(f->stack, 0);
     hti_stack_free(f->stack);
     free(f);
 }
@@ -42,7 +45,7 @@ static struct hti_fiber *take_free(struct hti_sched *s)
     return f;
 }
 
-struct hti_fiber *hti_fiber_take(ht_actor *a, void (*fn)(void *fiber))
+HTI_FLAT struct hti_fiber *hti_fiber_take(ht_actor *a, void (*fn)(void *fiber))
 {
     ht_node *node = a->node;
     struct hti_sched *s =

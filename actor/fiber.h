@@ -16,7 +16,7 @@
 struct hti_fiber {
     ht_trace trace; /* of its callback, while that waits */
     struct hti_stack *stack;
-    ht_actor *actor;
+    ht_actor *actor; /* NULL: the function of the stack must return */
     struct hti_sched *pool;
     struct hti_fiber *next_free;
 };

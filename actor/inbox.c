@@ -58,23 +58,6 @@ static void prepend(struct hti_items *list, struct hti_items *front)
 
 /* ---- taking ------------------------------------------------------------- */
 
-static struct hti_inbox *enter(const ht_actor *a)
-{
-    struct hti_inbox *in = hti_inbox_of(a);
-
-    if (atomic_load(&in->when_full) == HT_DROP_OLDEST) {
-        hti_spin_lock(&in->lock);
-    }
-    return in;
-}
-
-static void leave(struct hti_inbox *in)
-{
-    if (atomic_load(&in->when_full) == HT_DROP_OLDEST) {
-        hti_spin_unlock(&in->lock);
-    }
-}
-
 static uint64_t load_of(struct hti_item *item)
 {
     if (item->kind == HTI_ITEM_MESSAGE) {
@@ -83,13 +66,13 @@ static uint64_t load_of(struct hti_item *item)
     return item->kind == HTI_ITEM_RUN ? HTI_LOAD_MESSAGE : 0;
 }
 
-/* leave() with an item, which no longer counts against the limits, or NULL. */
+/* Leave with an item, which no longer counts against the limits, or NULL. */
 static struct hti_item *leave_with(ht_actor *a, struct hti_item *item)
 {
     if (item != NULL && load_of(item) != 0) {
         atomic_fetch_sub(&a->load, load_of(item));
     }
-    leave(hti_inbox_of(a));
+    hti_inbox_leave(hti_inbox_of(a));
     return item;
 }
 
@@ -136,14 +119,14 @@ static struct hti_item *oldest_seen_message(struct hti_inbox *in)
     return item;
 }
 
-struct hti_item *hti_inbox_take(ht_actor *a)
+HTI_FLAT struct hti_item *hti_inbox_take(ht_actor *a)
 {
-    return leave_with(a, shift(oldest(a, enter(a), HTI_AGAIN)));
+    return leave_with(a, shift(oldest(a, hti_inbox_enter(a), HTI_AGAIN)));
 }
 
 ht_msg *hti_inbox_take_if_message(ht_actor *a)
 {
-    struct hti_items *list = oldest(a, enter(a), HTI_AGAIN);
+    struct hti_items *list = oldest(a, hti_inbox_enter(a), HTI_AGAIN);
 
     return as_message(leave_with(
         a, is_message_for(list->first, a->own_pid) ? shift(list) : NULL));
@@ -151,7 +134,7 @@ ht_msg *hti_inbox_take_if_message(ht_actor *a)
 
 ht_msg *hti_inbox_take_message(ht_actor *a)
 {
-    struct hti_inbox *in = enter(a);
+    struct hti_inbox *in = hti_inbox_enter(a);
     struct hti_item *item = shift(&in->lists[HTI_AGAIN]);
 
     return as_message(
@@ -162,7 +145,7 @@ struct hti_item *hti_inbox_look_ahead(ht_actor *a,
                                       bool (*is_urgent)(const ht_actor *actor,
                                                         struct hti_item *item))
 {
-    struct hti_inbox *in = enter(a);
+    struct hti_inbox *in = hti_inbox_enter(a);
 
     for (int i = 0; i < AHEAD_MAX; i++) {
         struct hti_item *item = shift(oldest(a, in, HTI_UNSEEN));
@@ -175,26 +158,16 @@ struct hti_item *hti_inbox_look_ahead(ht_actor *a,
     return leave_with(a, NULL);
 }
 
-bool hti_inbox_has_new(ht_actor *a)
-{
-    struct hti_inbox *in = enter(a);
-    bool has =
-        in->lists[HTI_UNSEEN].first != NULL || !hti_mpsc_is_empty(&a->mailbox);
-
-    leave(in);
-    return has;
-}
-
 bool hti_inbox_is_drained(ht_actor *a)
 {
-    struct hti_inbox *in = enter(a);
+    struct hti_inbox *in = hti_inbox_enter(a);
     uint64_t left = atomic_load(&a->load);
 
     for (struct hti_item *item = in->lists[HTI_PASSED].first; item != NULL;
          item = next_of(item)) {
         left -= load_of(item);
     }
-    leave(in);
+    hti_inbox_leave(in);
     return left == 0;
 }
 
@@ -307,12 +280,12 @@ ht_err hti_inbox_start(ht_actor *a, const ht_actor_spec *spec)
 
 static void unstash(ht_actor *a)
 {
-    struct hti_inbox *in = enter(a);
+    struct hti_inbox *in = hti_inbox_enter(a);
 
     prepend(&in->lists[HTI_AGAIN], &in->stash);
     atomic_fetch_add(&a->load, in->stash_load);
     in->stash_load = 0;
-    leave(in);
+    hti_inbox_leave(in);
 }
 
 void hti_inbox_end(ht_actor *a)

@@ -50,7 +50,7 @@ struct hti_inbox {
     bool frees_item;         /* hti_item_outlives_run() */
     struct hti_fiber *fiber; /* NULL: it runs on the thread's stack */
     ht_msg *received;        /* by ht_receive() */
-    ht_err result;
+    ht_err result;  /* of the wait that has ended, and at last its own */
     bool cancelled; /* one of its waits was */
     /* NULL: it does not wait.  It is cleared under the lock, because other
      * threads read what it points to. */
@@ -74,6 +74,24 @@ static inline bool hti_layer_answers(const ht_actor *actor)
     return actor->layer != NULL && actor->layer->answered != NULL;
 }
 
+/* The runner uses the lists and the mailbox only between these two. */
+static inline struct hti_inbox *hti_inbox_enter(const ht_actor *a)
+{
+    struct hti_inbox *in = hti_inbox_of(a);
+
+    if (atomic_load(&in->when_full) == HT_DROP_OLDEST) {
+        hti_spin_lock(&in->lock);
+    }
+    return in;
+}
+
+static inline void hti_inbox_leave(struct hti_inbox *in)
+{
+    if (atomic_load(&in->when_full) == HT_DROP_OLDEST) {
+        hti_spin_unlock(&in->lock);
+    }
+}
+
 /* ---- inbox.c ------------------------------------------------------------ */
 
 /* Give a new actor an inbox, if its spec needs one.  HT_ENOMEM. */
@@ -91,7 +109,15 @@ struct hti_item *hti_inbox_look_ahead(ht_actor *actor,
                                       bool (*is_urgent)(const ht_actor *actor,
                                                         struct hti_item *item));
 /* Whether there are items that it has not seen. */
-bool hti_inbox_has_new(ht_actor *actor);
+static inline bool hti_inbox_has_new(ht_actor *actor)
+{
+    struct hti_inbox *in = hti_inbox_enter(actor);
+    bool has = in->lists[HTI_UNSEEN].first != NULL ||
+               !hti_mpsc_is_empty(&actor->mailbox);
+
+    hti_inbox_leave(in);
+    return has;
+}
 /* After hti_inbox_take_message() has found none: whether none is on its way. */
 bool hti_inbox_is_drained(ht_actor *actor);
 /* Count an item as handled. */
@@ -113,6 +139,8 @@ ht_err hti_batch_run(ht_actor *actor, const ht_msg *first);
 ht_err hti_inbox_run_init(ht_actor *actor);
 /* Run or resume up to limit callbacks.  Returns how many. */
 unsigned hti_inbox_handle(ht_actor *actor, unsigned limit);
+/* That, and hti_actor_end_turn(). */
+unsigned hti_inbox_turn(ht_actor *actor, unsigned limit);
 /* Instead of hti_actor_let_go(). */
 void hti_inbox_let_go(ht_actor *actor);
 

@@ -33,9 +33,15 @@ static void call_back(ht_actor *a)
     }
 }
 
+/* To return after each callback would cost a wrong prediction. */
 static HTI_FLAT void on_stack(void *fiber)
 {
-    call_back(((struct hti_fiber *)fiber)->actor);
+    const struct hti_fiber *f = fiber;
+
+    while (f->actor != NULL) {
+        call_back(f->actor);
+        (void)hti_stack_suspend(f->stack);
+    }
 }
 
 static void begin(ht_actor *a, struct hti_inbox *in, struct hti_item *item)
@@ -58,15 +64,17 @@ static inline bool proceed(ht_actor *a, struct hti_inbox *in)
         hti_thread.trace = in->fiber->trace;
         in->fiber->trace.hops = 0;
     }
-    hti_stack_run(in->fiber->stack);
+    hti_stack_run(in->fiber->stack, in->result);
     if (hti_inbox_wait(in) != NULL) {
         in->fiber->trace = hti_thread.trace;
         return false;
     }
     hti_fiber_give_back(in->fiber);
     in->fiber = NULL;
-    ht_msg_free(in->received);
-    in->received = NULL;
+    if (in->received != NULL) {
+        ht_msg_free(in->received);
+        in->received = NULL;
+    }
     return true;
 }
 
@@ -125,7 +133,9 @@ static bool begin_next(ht_actor *a, struct hti_inbox *in)
 {
     struct hti_item *item;
 
-    hti_actor_obey(a);
+    if (atomic_load(&a->control) != 0) {
+        hti_actor_obey(a);
+    }
     while (a->has_inbox && (item = hti_inbox_take(a)) != NULL) {
         if (item->pid == a->own_pid) {
             hti_inbox_count(a, item);
@@ -150,7 +160,7 @@ static bool find_work(ht_actor *a, struct hti_inbox *in)
     return hti_inbox_wait(in) != NULL ? hti_wait_poll(a) : begin_next(a, in);
 }
 
-HTI_FLAT unsigned hti_inbox_handle(ht_actor *a, unsigned limit)
+unsigned hti_inbox_handle(ht_actor *a, unsigned limit)
 {
     struct hti_inbox *in = hti_inbox_of(a);
     unsigned n = 0;
@@ -168,6 +178,11 @@ HTI_FLAT unsigned hti_inbox_handle(ht_actor *a, unsigned limit)
         hti_relation_check_writable(a);
     }
     return n;
+}
+
+HTI_FLAT unsigned hti_inbox_turn(ht_actor *a, unsigned limit)
+{
+    return hti_actor_end_turn(a, hti_inbox_handle(a, limit));
 }
 
 /* Whatever can end a wait wakes the actor, and then the exchange fails. */

@@ -492,8 +492,10 @@ static ht_err take_waiter(const struct hti_msg_call *call, void *arg)
 static ht_err wait_for_demand(const struct hti_answer *answer)
 {
     struct hti_interest *i = answer->interest;
-    const struct hti_how how = {.take = take_waiter, .arg = i};
-    struct hti_view view = {.node = i->node->local_handle};
+    const struct hti_how how = {
+        .whom = "its reader", .take = take_waiter, .arg = i};
+    struct hti_view view = {.variant = {"demand", strlen("demand")},
+                            .node = i->node->local_handle};
     uint32_t left = hti_ms_until(i->node, answer->deadline_ns);
     ht_reply reply;
     ht_err err;

@@ -473,6 +473,8 @@ ht_err hti_actor_control(ht_node *node,
 
 /* Handle up to limit items, and let the slot go.  Returns how many. */
 unsigned hti_actor_turn(ht_actor *actor, unsigned limit);
+/* Its last part, after so many items.  Returns that number. */
+unsigned hti_actor_end_turn(ht_actor *actor, unsigned handled);
 /* The runner is done: the slot is IDLE, or in a run queue if there is more. */
 void hti_actor_let_go(ht_actor *actor);
 

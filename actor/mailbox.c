@@ -466,9 +466,6 @@ static unsigned handle_some(ht_actor *a, unsigned limit)
     struct row row = {0};
     unsigned n = 0;
 
-    if (a->has_inbox) {
-        return hti_inbox_handle(a, limit);
-    }
     while (n < limit && !hti_thread.end_turn) {
         struct hti_item *item;
 
@@ -503,7 +500,8 @@ static HTI_RARE void stay(ht_actor *a)
         unsigned n;
 
         hti_thread.end_turn = false;
-        n = handle_some(a, STAY_MESSAGES);
+        n = a->has_inbox ? hti_inbox_handle(a, STAY_MESSAGES)
+                         : handle_some(a, STAY_MESSAGES);
         atomic_fetch_add(&node->handled_apart, n);
         goes_on = n > 0 && hti_now(node) - began_ns >= n * HTI_LONG_NS;
     }
@@ -511,20 +509,8 @@ static HTI_RARE void stay(ht_actor *a)
     atomic_fetch_sub(&node->staying, 1);
 }
 
-HTI_FLAT unsigned hti_actor_turn(ht_actor *a, unsigned limit)
+unsigned hti_actor_end_turn(ht_actor *a, unsigned n)
 {
-    unsigned n;
-
-    /* Before the first look into the mailbox; see enum hti_run_state. */
-    atomic_exchange(&a->run_state, HTI_RUN_RUNNING);
-    if (a->life == HTI_LIFE_STARTING) {
-        hti_spawn_finish(a);
-    }
-    hti_thread.floods = 0;
-    if (a->flood != HTI_FLOOD_NONE) {
-        hti_thread.began_ns = hti_now(a->node);
-    }
-    n = handle_some(a, limit);
     if ((hti_thread.floods | a->flood) != 0) {
         hti_flood_judge(a, n);
     }
@@ -535,6 +521,25 @@ HTI_FLAT unsigned hti_actor_turn(ht_actor *a, unsigned limit)
     }
     hti_actor_let_go(a);
     return n;
+}
+
+HTI_FLAT unsigned hti_actor_turn(ht_actor *a, unsigned limit)
+{
+    /* Before the first look into the mailbox; see enum hti_run_state. */
+    atomic_exchange(&a->run_state, HTI_RUN_RUNNING);
+    if (a->life == HTI_LIFE_STARTING) {
+        hti_spawn_finish(a);
+    }
+    hti_thread.floods = 0;
+    if (a->flood != HTI_FLOOD_NONE) {
+        hti_thread.began_ns = hti_now(a->node);
+    }
+    /* A jump, not a call: after a switch of stacks, the processor predicts each
+     * return wrongly. */
+    if (a->has_inbox) {
+        return hti_inbox_turn(a, limit);
+    }
+    return hti_actor_end_turn(a, handle_some(a, limit));
 }
 
 void hti_actor_let_go(ht_actor *a)

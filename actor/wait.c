@@ -53,7 +53,7 @@ static bool is_urgent(const ht_actor *a, struct hti_item *item)
            hti_relation_is_fatal(a, relation_of(item));
 }
 
-static void
+static HTI_RARE void
 handle_urgent(ht_actor *a, struct hti_wait *wait, struct hti_item *item)
 {
     ht_actor *outer = hti_thread.actor;
@@ -102,17 +102,18 @@ bool hti_wait_poll(ht_actor *a)
     struct hti_wait *wait = hti_inbox_wait(in);
     struct hti_item *item;
 
-    while ((item = hti_inbox_look_ahead(a, is_urgent)) != NULL) {
+    while (hti_inbox_has_new(a) &&
+           (item = hti_inbox_look_ahead(a, is_urgent)) != NULL) {
         handle_urgent(a, wait, item);
     }
-    wait->result = result_of(a, wait);
-    if (wait->result == HT_EBUSY) {
+    in->result = result_of(a, wait);
+    if (in->result == HT_EBUSY) {
         return false;
     }
     if (wait->timer != NULL) {
         hti_timer_stop(a, wait->timer);
     }
-    in->cancelled |= wait->result == HT_ECANCELLED;
+    in->cancelled |= in->result == HT_ECANCELLED;
     hti_spin_lock(&in->lock);
     atomic_store_explicit(&in->wait, NULL, memory_order_relaxed);
     hti_spin_unlock(&in->lock);
@@ -146,7 +147,9 @@ bool hti_may_wait(const ht_node *node)
            hti_inbox_wait(hti_inbox_of(a)) == NULL;
 }
 
-ht_err hti_wait_init(struct hti_wait *wait, ht_node *node, const char *what)
+HTI_FLAT ht_err hti_wait_init(struct hti_wait *wait,
+                              ht_node *node,
+                              const char *what)
 {
     ht_actor *a = hti_thread.actor;
 
@@ -204,8 +207,7 @@ suspend(struct hti_wait *wait, enum hti_wait_kind kind, uint64_t deadline_ns)
         return HT_ENOMEM;
     }
     atomic_store_explicit(&in->wait, wait, memory_order_release);
-    hti_stack_suspend(in->fiber->stack);
-    return wait->result;
+    return hti_stack_suspend(in->fiber->stack);
 }
 
 static uint64_t deadline_of(const ht_actor *a, uint32_t ms)

@@ -38,7 +38,6 @@ struct hti_wait {
     enum hti_wait_kind kind;
     _Atomic bool signalled;
     bool expired;
-    ht_err result;
     struct hti_timer *timer;
     ht_node *node;
     struct hti_latch latch;

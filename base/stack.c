@@ -51,6 +51,7 @@
 struct context {
 #ifdef HTI_UCONTEXT
     ucontext_t saved;
+    int value;
 #else
     void *pointer;
 #endif
@@ -90,18 +91,21 @@ static void prepare(struct hti_stack *stack)
 }
 
 /* A context has a signal mask, which may be that of another thread. */
-#define SWITCH(from, to)                                                       \
-    ((void)pthread_sigmask(SIG_BLOCK, NULL, &(to)->saved.uc_sigmask),          \
-     (void)swapcontext(&(from)->saved, &(to)->saved))
+#define SWITCH(from, to, given)                                                \
+    ((to)->value = (given),                                                    \
+     (void)pthread_sigmask(SIG_BLOCK, NULL, &(to)->saved.uc_sigmask),          \
+     (void)swapcontext(&(from)->saved, &(to)->saved), (from)->value)
 
 #else
 
-void hti_stack_switch(void **ret_pointer, void *pointer);
+/* The other side's switch returns value. */
+int hti_stack_switch(void **ret_pointer, void *pointer, int value);
 /* The first switch to a stack returns here.  It calls the function in the first
  * saved register with the second one.  Debuggers stop at it. */
 void hti_stack_enter(void);
 
-#define SWITCH(from, to) hti_stack_switch(&(from)->pointer, (to)->pointer)
+#define SWITCH(from, to, given)                                                \
+    hti_stack_switch(&(from)->pointer, (to)->pointer, given)
 
 #define FUNCTION(name, code)                                                   \
     __asm__(".pushsection .text\n.p2align 4\n.globl " name "\n.hidden " name   \
@@ -118,7 +122,7 @@ FUNCTION("hti_stack_switch",
          "mov %rsp, (%rdi)\n"
          "mov %rsi, %rsp\n"
          "pop %r12; pop %r13; pop %r14; pop %r15; pop %rbx; pop %rbp\n"
-         "pop %rcx; jmp *%rcx\n");
+         "mov %edx, %eax; pop %rcx; jmp *%rcx\n");
 FUNCTION("hti_stack_enter",
          ".cfi_startproc; .cfi_undefined rip\n"
          "mov %r13, %rdi; call *%r12; ud2\n"
@@ -140,10 +144,10 @@ FUNCTION("hti_stack_switch",
          "hint 34\n" /* bti c */
          "sub sp, sp, 160\n"
          REGISTERS("stp")
-         "mov x2, sp; str x2, [x0]\n"
+         "mov x3, sp; str x3, [x0]\n"
          "mov sp, x1\n"
          REGISTERS("ldp")
-         "add sp, sp, 160; ret\n");
+         "add sp, sp, 160; mov w0, w2; ret\n");
 /* clang-format on */
 FUNCTION("hti_stack_enter",
          ".cfi_startproc; .cfi_undefined x30\n"
@@ -167,25 +171,28 @@ static void prepare(struct hti_stack *stack)
 
 #endif
 
-void hti_stack_run(struct hti_stack *stack)
+void hti_stack_run(struct hti_stack *stack, int value)
 {
     WITH_ASAN(__sanitizer_start_switch_fiber(
         &stack->caller.asan, stack->own.bottom, stack->own.size));
     WITH_TSAN(stack->caller.tsan = __tsan_get_current_fiber());
     WITH_TSAN(__tsan_switch_to_fiber(stack->own.tsan, 0));
-    SWITCH(&stack->caller, &stack->own);
+    (void)SWITCH(&stack->caller, &stack->own, value);
     WITH_ASAN(__sanitizer_finish_switch_fiber(stack->caller.asan, NULL, NULL));
 }
 
-void hti_stack_suspend(struct hti_stack *stack)
+int hti_stack_suspend(struct hti_stack *stack)
 {
+    int value;
+
     WITH_ASAN(__sanitizer_start_switch_fiber(
         stack->fn != NULL ? &stack->own.asan : NULL, stack->caller.bottom,
         stack->caller.size));
     WITH_TSAN(__tsan_switch_to_fiber(stack->caller.tsan, 0));
-    SWITCH(&stack->own, &stack->caller);
+    value = SWITCH(&stack->own, &stack->caller, 0);
     WITH_ASAN(__sanitizer_finish_switch_fiber(
         stack->own.asan, &stack->caller.bottom, &stack->caller.size));
+    return value;
 }
 
 static void begin(struct hti_stack *stack)
@@ -196,7 +203,7 @@ static void begin(struct hti_stack *stack)
         if (stack->fn != NULL) {
             stack->fn(stack->arg);
         }
-        hti_stack_suspend(stack);
+        (void)hti_stack_suspend(stack);
     }
 }
 
@@ -243,7 +250,7 @@ void hti_stack_free(struct hti_stack *stack)
 {
     /* The sanitizer frees its part at the last switch from a stack. */
     WITH_ASAN(stack->fn = NULL);
-    WITH_ASAN(hti_stack_run(stack));
+    WITH_ASAN(hti_stack_run(stack, 0));
     WITH_ASAN(
         __asan_unpoison_memory_region(stack->own.bottom, stack->own.size));
     WITH_TSAN(__tsan_destroy_fiber(stack->own.tsan));

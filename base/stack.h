@@ -25,8 +25,9 @@ void hti_stack_free(struct hti_stack *stack);
 
 /* Resume fn if it is suspended, or else call it, until it returns or suspends
  * itself. */
-void hti_stack_run(struct hti_stack *stack);
-/* In fn: let hti_stack_run() return. */
-void hti_stack_suspend(struct hti_stack *stack);
+void hti_stack_run(struct hti_stack *stack, int value);
+/* In fn: let hti_stack_run() return.  Returns the value of the one that resumes
+ * fn, so that this can be a tail call. */
+int hti_stack_suspend(struct hti_stack *stack);
 
 #endif /* HTI_BASE_STACK_H */

@@ -18,8 +18,8 @@
 static struct hti_stack *stack, *inner;
 
 /* Has more values than there are registers, and needs them after each call. */
-static __attribute__((noinline)) double
-juggle(uint64_t seed, void (*between)(struct hti_stack *))
+static __attribute__((noinline)) double juggle(uint64_t seed,
+                                               void (*between)(int round))
 {
 #define EACH(F) F(1) F(2) F(3) F(4) F(5) F(6) F(7) F(8) F(9) F(10) F(11) F(12)
 #define BEGIN(i)                                                               \
@@ -33,17 +33,29 @@ juggle(uint64_t seed, void (*between)(struct hti_stack *))
 
     for (int round = 0; round < ROUNDS; round++) {
         if (between != NULL) {
-            between(stack);
+            between(round);
         }
         EACH(STEP)
     }
     return sum;
 }
 
+static void run(int round)
+{
+    hti_stack_run(stack, -round);
+}
+
+static void suspend(int round)
+{
+    int value = hti_stack_suspend(stack);
+
+    assert(value == -(round + 1));
+}
+
 static void juggle_inside(void *result)
 {
     assert((uintptr_t)__builtin_frame_address(0) % (2 * sizeof(void *)) == 0);
-    *(double *)result = juggle(1, hti_stack_suspend);
+    *(double *)result = juggle(1, suspend);
 }
 
 static void test_both_sides_keep_their_registers(void)
@@ -53,8 +65,8 @@ static void test_both_sides_keep_their_registers(void)
     stack = hti_stack_new(juggle_inside, &result);
     for (int use = 0; use < 3; use++) {
         result = 0;
-        assert(juggle(2, hti_stack_run) == juggle(2, NULL) && result == 0);
-        hti_stack_run(stack);
+        assert(juggle(2, run) == juggle(2, NULL) && result == 0);
+        run(ROUNDS);
         assert(result == juggle(1, NULL));
     }
     hti_stack_free(stack);
@@ -88,7 +100,7 @@ static void *resume(void *number)
     sigemptyset(&set);
     sigaddset(&set, SIGUSR1);
     pthread_sigmask(thread_number % 2 ? SIG_BLOCK : SIG_UNBLOCK, &set, NULL);
-    hti_stack_run(stack);
+    hti_stack_run(stack, 0);
     return NULL;
 }
 
@@ -97,7 +109,7 @@ static void test_it_goes_on_in_other_threads(void)
     int steps = 0;
 
     stack = hti_stack_new(wander, &steps);
-    hti_stack_run(stack);
+    hti_stack_run(stack, 0);
     for (int number = 1; number <= 4; number++) {
         pthread_t thread;
         int rc = pthread_create(&thread, NULL, resume, &number);
@@ -122,7 +134,7 @@ static void jump(void *steps)
 
 static void run_inner(void *steps)
 {
-    hti_stack_run(inner);
+    hti_stack_run(inner, 0);
     ++*(int *)steps;
 }
 
@@ -132,10 +144,10 @@ static void test_one_stack_begins_another(void)
 
     stack = hti_stack_new(run_inner, &steps);
     inner = hti_stack_new(jump, &steps);
-    hti_stack_run(stack);
+    hti_stack_run(stack, 0);
     hti_stack_free(stack);
     assert(steps == 1);
-    hti_stack_run(inner);
+    hti_stack_run(inner, 0);
     assert(steps == 2);
     hti_stack_free(inner);
 }
@@ -156,7 +168,7 @@ static void test_it_has_its_size_and_a_guard(void)
     FILE *maps;
 
     stack = hti_stack_new(fill, &top);
-    hti_stack_run(stack);
+    hti_stack_run(stack, 0);
     below = (uintptr_t)top - HTI_STACK_BYTES;
     maps = fopen("/proc/self/maps", "r");
     assert(maps != NULL);
