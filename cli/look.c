@@ -425,7 +425,7 @@ const struct command look_commands[] = {
      .run = run_nodes,
      AT_A_NODE},
     {.name = "actors",
-     .help = "List the actors of a node.",
+     .help = "List the actors of a node, and what they wait for.",
      .run = run_actors,
      AT_A_NODE},
     {.name = "groups",

@@ -76,7 +76,9 @@ extern HT_API const ht_part ht_entity_part;
 typedef struct ht_entity_type {
     /* What each entity is.  name is the type's: 1 to 64 of a-z A-Z 0-9 . _ -.
      * init runs when an entity wakes and has its state, terminate when it falls
-     * asleep.  link and scheduler must be 0. */
+     * asleep.  link, scheduler, when_full and handle_batch must be 0.  With
+     * waits, the changes and answers of a callback leave when it has returned.
+     */
     ht_actor_spec actor;
     const struct ProtobufCMessageDescriptor *state; /* NULL: it has none */
     /* Raise it when older code cannot read what this code writes: entities that

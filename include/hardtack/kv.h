@@ -91,7 +91,7 @@ HT_API HT_MUSTUSE ht_err ht_kv_front(ht_node *node,
 
 /** The reason for the last error that a function of this header returned in
  * this thread, or that the running callback was given: one of those in kv.proto
- *  ("no_leader: ..."), or "".  Valid until the next call. */
+ *  ("no_leader: ..."), or "".  Valid until the next call or wait. */
 HT_API const char *ht_kv_reason(void);
 
 typedef struct ht_kv_value {
@@ -118,7 +118,8 @@ typedef struct ht_kv_put_opts {
  * request_timeout_ms.  They return HT_OK, the errors in their comments, and
  *   HT_EFAILED, HT_EARGS, HT_ETOOBIG, HT_EOVERLOAD   see ht_kv_reason();
  *   HT_EINVAL   also in a callback that may not wait;
- *   HT_ENOMEM, HT_ECLOSED, and the errors of every wait (actor.h).
+ *   HT_ENOMEM, HT_ECLOSED, and the errors of every wait (actor.h);
+ *   HT_ETIMEDOUT   a handler's own call has reached its deadline.
  */
 
 /** Read a key.  The caller frees *ret_value with ht_kv_value_fini().  With
