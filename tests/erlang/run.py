@@ -122,7 +122,7 @@ def ticks_and_silence(world):
 @scenario
 def erl_is_started_again(world):
     """No exit signal goes to a process of its earlier life."""
-    c, e = world.pair()
+    c, e = world.pair(allow_erl=MAY_STOP)
     f = world.erl("f", "-hidden")
     f("""Old = erpc:call(e@localhost, console, idle, []), P = new(A),
          ok = call(P, {signal, Old, link, trap}), ok = call(A, {signal, Old, monitor}),
@@ -134,7 +134,7 @@ def erl_is_started_again(world):
     e = world.erl()
     e("pong = net_adm:ping(C), monitor_node(C, true)")
     f("true = ok =/= call(A, {send, Old, hello}), ok = call(A, {signal, P, kill})")
-    e("[] = mail(A), Q = new(A), link(Q)")
+    e("[] = mail(A), Q = new(A), link(Q), [] = mail(Q)")
     c.kill()
     e("[{nodedown, C}, {'EXIT', Q, noconnection}] = lists:sort([next(), next()])")
     world.node()

@@ -128,6 +128,8 @@ def plain(scene):
     # A block of one argument is its length in eight bytes, then the argument.
     like(ws.ask(to="recorder", method="Add", bytes="AAAAAAAAAARmb3Vy"),
          bytes="NA==")
+    like(ws.ask(to="recorder", method="Add", bytes="gwD/dGVybQFq"), code="HT_EARGS",
+         reason="a client may not send Erlang terms")
     like(ws.ask(to="recorder", method="List"), payload="one two three four")
     like(ws.ask(to="recorder", method="Fail", payload=""), code="HT_EFAILED",
          reason="as you wish")
