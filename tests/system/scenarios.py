@@ -18,7 +18,7 @@ from harness import Failed, Relay, Skipped, contains, equal, until
 
 COMMANDS = ["start", "cookie", "cert", "ping", "status", "nodes",
             "groups", "actors", "connect", "disconnect", "why", "call", "cast",
-            "kv", "raft"]
+            "trace", "kv", "raft"]
 
 
 def lines(path):
