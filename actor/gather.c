@@ -19,8 +19,11 @@ static void append(struct hti_growing *g, const void *data, size_t len)
     if (!g->failed && g->len + len > g->cap) {
         char *larger = realloc(g->data, 2 * (g->len + len));
 
-        g->failed = larger == NULL;
-        g->data = larger != NULL ? larger : g->data;
+        if (larger == NULL) {
+            g->failed = true;
+            return;
+        }
+        g->data = larger;
         g->cap = 2 * (g->len + len);
     }
     if (!g->failed && len > 0) {

@@ -105,6 +105,10 @@ ht_err hti_pieces_read(ht_actor *self, const ht_msg *msg, ht_call call)
     if (c->call.id != 0 || call.id == 0 || msg->call->origin.node != 0) {
         return HT_ENOVARIANT;
     }
+    /* ht_stream_close() came just before; the courier's end answers this. */
+    if (atomic_load(&self->control) != 0) {
+        return HT_OK;
+    }
     if (hti_flight_pending(self->node, c->reader) != NULL) {
         hti_answer_with(self, call, &(ht_reply){.err = HT_EBUSY, .reason = ""});
         return HT_OK;

@@ -202,6 +202,29 @@ static void test_gathering_repeats_only_what_failed(void **state)
     CHECK(workers[B].calls == 1 && workers[C].calls == 2);
 }
 
+static ht_err ask_without_memory(ht_actor *self, struct probe *probe, void *nth)
+{
+    const ht_dest to = {.ref = workers[A].ref, .all = true, .tries = 2};
+
+    (void)probe;
+    r = (struct result){0};
+    hti_alloc_fail_after(*(long *)nth);
+    r.err = ht_ask_async(self, &to, "Do", "this", 4, keep_result, &r, NULL);
+    r.replies = r.err != HT_OK;
+    return HT_OK;
+}
+
+static void test_call_ends_once_if_any_allocation_fails(void **state)
+{
+    (void)state;
+    for (long nth = 1; nth < 20; nth++) {
+        in_client(ask_without_memory, &nth);
+        hti_alloc_fail_after(0);
+        CHECK(await(&r) == HT_OK || r.err == HT_ENOMEM);
+    }
+    CHECK_OK(r.err);
+}
+
 /* ---- forwarding --------------------------------------------------------- */
 
 static void stop_self(ht_actor *self, ht_call call)
@@ -396,6 +419,7 @@ CHECK_MAIN(
     WORLD_TEST(test_breaker_opens_probes_and_closes),
     WORLD_TEST(test_gathering_says_who_did_not_answer),
     WORLD_TEST(test_gathering_repeats_only_what_failed),
+    WORLD_TEST(test_call_ends_once_if_any_allocation_fails),
     WORLD_TEST(test_forwarded_call_outlives_its_forwarders),
     WORLD_TEST(
         test_forwarding_on_one_node_keeps_the_caller_and_gives_no_rights),

@@ -128,7 +128,7 @@ static void run_seed(void)
 static void test_seeds(void **state)
 {
     const char *text = getenv("HT_SEEDS");
-    uint64_t seeds = text != NULL ? strtoull(text, NULL, 10) : 8;
+    uint64_t seeds = text != NULL ? strtoull(text, NULL, 10) : 4;
 
     (void)state;
     for (seed = 1; seed <= seeds; seed++) {

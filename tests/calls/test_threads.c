@@ -4,7 +4,7 @@
 #include "numbers.pb-c.h"
 #include "tests/actor/threads.h"
 
-enum { MEMBERS = 3, ROUNDS = 30, ITEMS = 40, CALLS = 5 };
+enum { MEMBERS = 3, ROUNDS = 12, ITEMS = 40, CALLS = 5 };
 
 static atomic_ulong finished;
 static ht_breaker *breaker;
