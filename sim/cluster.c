@@ -82,20 +82,30 @@ static ht_err start_store(struct sim_node *n)
 
 static ht_err start_rest(struct sim_node *n)
 {
-    const ht_sim_config *config = &((ht_sim *)n->sim)->config;
+    ht_sim *sim = (ht_sim *)n->sim;
     ht_err err = hti_program_start_parts(program_of(n), SIZE_MAX);
 
-    if (err == HT_OK && config->start != NULL) {
-        err = config->start(n->node, config->arg);
+    if (err == HT_OK && sim->config.start != NULL) {
+        err = sim->config.start(n->node, sim->config.arg);
     }
+    sim->must_stop[n->index] = err == HT_OK && sim->config.stop != NULL;
     if (err != HT_OK) {
         sim_node_crash(n, false);
+        return hti_start_fail(err, "%s: %s", n->name,
+                              ht_start_error()[0] != '\0' ? ht_start_error()
+                                                          : ht_strerror(err));
     }
-    return err;
+    return HT_OK;
 }
 
 static void stop(struct sim_node *n)
 {
+    ht_sim *sim = (ht_sim *)n->sim;
+
+    if (sim->must_stop[n->index]) {
+        sim->must_stop[n->index] = false;
+        sim->config.stop(n->node, sim->config.arg);
+    }
     hti_program_stop_parts(program_of(n));
     free(program_of(n)->states);
 }

@@ -14,6 +14,7 @@ struct ht_sim {
     size_t parts_count;
     bool is_formed; /* the store has got its members */
     struct hti_program programs[SIM_NODES_MAX];
+    bool must_stop[SIM_NODES_MAX]; /* config.stop is owed */
     SLIST_HEAD(, ht_probe) probes;
     struct sim_replay *replay;
 };

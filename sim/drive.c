@@ -282,7 +282,12 @@ void sim_drives_reset(struct sim_node *n, bool power)
     struct sim_drive *drive;
 
     SLIST_FOREACH (drive, &n->drives, link) {
-        ((struct directory *)drive)->locked = false;
+        if (((struct directory *)drive)->locked) {
+            sim_violation(n->sim,
+                          "%s ends without ht_kv_free() or ht_raft_free()",
+                          n->name);
+            abort();
+        }
         (power ? sim_disk_crash : sim_disk_close_all)(drive->disk);
     }
 }

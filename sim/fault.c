@@ -22,7 +22,10 @@ void ht_sim_kill(ht_sim *sim, unsigned node)
 
 void ht_sim_power_off(ht_sim *sim, unsigned node)
 {
-    sim_node_crash(victim(sim, node), true);
+    struct sim_node *n = victim(sim, node);
+
+    n->is_off |= n->node != NULL;
+    sim_node_crash(n, true);
 }
 
 void ht_sim_stop(ht_sim *sim, unsigned node)
@@ -53,7 +56,7 @@ void ht_sim_cut(ht_sim *sim, unsigned a, unsigned b)
 {
     struct sim_conn *conn;
 
-    if (victim(sim, a) == victim(sim, b)) {
+    if (victim(sim, a) == victim(sim, b) || sim->sim.partitioned[a][b]) {
         return;
     }
     TAILQ_FOREACH (conn, &sim->sim.conns, entry) {
@@ -155,7 +158,7 @@ static void hit_node(ht_sim *sim, unsigned node, unsigned kind)
     if (kind == HT_FAULT_PAUSE) {
         ht_sim_pause(sim, node, ht_sim_random(sim, PAUSE_MS_MAX));
     } else if (kind == HT_FAULT_CRASH) {
-        sim_node_crash(victim(sim, node), toss(sim));
+        (toss(sim) ? ht_sim_kill : ht_sim_power_off)(sim, node);
     } else if (kind == HT_FAULT_STOP) {
         ht_sim_stop(sim, node);
     } else {

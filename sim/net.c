@@ -411,7 +411,7 @@ static bool step_dial(struct sim *sim, struct sim_dial *dial)
     if (dial->lost < SYNS && dial->from < SIM_NODES_MAX &&
         dial->to < SIM_NODES_MAX &&
         (sim->partitioned[dial->from][dial->to] ||
-         is_lost(sim, dial->from, dial->to))) {
+         sim->nodes[dial->to].is_off || is_lost(sim, dial->from, dial->to))) {
         dial->at_ms = sim->now_ms + (dial->lost++ == 0 ? 1000 : 2000);
         return false;
     }

@@ -188,7 +188,7 @@ static ht_err boot(struct sim_node *n, ht_config config)
 
     memcpy(name, n->name, strcspn(n->name, "@"));
     adapt(n, name, &config);
-    n->draining = n->has_crashed = false;
+    n->draining = n->is_off = n->has_crashed = false;
     n->frozen_ms = n->busy_ms = n->ahead_ms = 0;
     n->tick_ms = n->timer_ms = n->sim->now_ms;
     return hti_node_start_simulated(&config, &platform, n->sim->keys,

@@ -40,13 +40,26 @@ static void on_signal(int number)
     (void)raise(number);
 }
 
+/* The signal may be the overflow of an actor's stack. */
+static void give_signals_a_stack(void)
+{
+    static char room[64 << 10];
+    stack_t before;
+
+    if (sigaltstack(NULL, &before) == 0 &&
+        (before.ss_flags & SS_DISABLE) != 0) {
+        (void)sigaltstack(&(stack_t){.ss_sp = room, .ss_size = sizeof(room)},
+                          NULL);
+    }
+}
+
 static void watch_process(void)
 {
     static const int fatal[] = {SIGABRT, SIGSEGV, SIGBUS, SIGFPE,
                                 SIGILL,  SIGINT,  SIGTERM};
     static bool watches;
     struct sigaction ours = {.sa_handler = on_signal,
-                             .sa_flags = (int)SA_RESETHAND},
+                             .sa_flags = (int)SA_RESETHAND | SA_ONSTACK},
                      before;
 
     for (size_t i = 0; i < sizeof(fatal) / sizeof(fatal[0]); i++) {
@@ -55,6 +68,7 @@ static void watch_process(void)
             (void)sigaction(fatal[i], &ours, NULL);
         }
     }
+    give_signals_a_stack();
     if (!watches && __sanitizer_set_death_callback != NULL) {
         __sanitizer_set_death_callback(report);
     }

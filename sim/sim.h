@@ -67,6 +67,7 @@ struct sim_node {
     bool hidden;
     bool is_older; /* it speaks the release before */
     bool is_lossy; /* half of its packets are lost */
+    bool is_off;   /* not even a refusal answers a dial */
     SLIST_HEAD(, sim_drive) drives;
     uint32_t disk_delay_ms;
     bool disk_is_full;

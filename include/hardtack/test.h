@@ -62,6 +62,9 @@ typedef struct ht_sim_config {
     ht_err (*configure)(ht_config_file *file, unsigned node, void *arg);
     /* Runs at each start of a node, after its parts.  It may block. */
     ht_err (*start)(ht_node *node, void *arg);
+    /* Frees what start has made, if that succeeded.  Runs however the node
+     * ends, before stop of its parts. */
+    void (*stop)(ht_node *node, void *arg);
     void *arg;
     uint64_t reserved[8]; /* 0 */
 } ht_sim_config;

@@ -253,29 +253,26 @@ static void test_a_start_fails(void **state)
 
 /* ---- the store ---------------------------------------------------------- */
 
-static ht_err own_start(ht_node *node, const ht_config_file *file, void **ret)
+static ht_kv *members[3];
+
+static ht_err own_start(ht_node *node, void *arg)
 {
     const ht_kv_config config = {.directory = "/nowhere",
                                  .bootstrap = ht_sim_number(node) == 1};
-    ht_kv *kv = NULL;
-    ht_err err = ht_kv_start(node, &config, &kv);
 
-    (void)file;
-    *ret = kv;
-    return err;
+    (void)arg;
+    return ht_kv_start(node, &config, &members[ht_sim_number(node)]);
 }
 
-static void own_stop(void *kv)
+static void own_stop(ht_node *node, void *arg)
 {
-    ht_kv_free(kv);
+    (void)arg;
+    ht_kv_free(members[ht_sim_number(node)]);
 }
 
 static void test_a_program_starts_its_own_store(void **state)
 {
-    static const ht_part own = {.start = own_start, .stop = own_stop};
-    static const ht_part *const own_parts[] = {&own, NULL};
-
-    BEGIN(.nodes = 3, .parts = own_parts);
+    BEGIN(.nodes = 3, .start = own_start, .stop = own_stop);
     CHECK_ERR(ht_sim_add_members(sim, "other"), HT_ENOENT);
     CHECK_OK(ht_sim_add_members(sim, "kv"));
     CHECK_OK(put(NODE(1)));
