@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <utlist.h>
 
 #include "addons/store/kv/front.h"
 #include "addons/store/kv/messages.h"
@@ -55,6 +56,7 @@ struct names {
     ht_node *node;
     ht_actor *self;
     ht_stub *store;
+    struct finding *findings; /* that wait for the store */
     struct name *all, *watched;
     struct hts_kv_own_lease lease; /* keeps all the names */
     char store_name[65];
@@ -517,6 +519,7 @@ static void on_release(Names *service,
 }
 
 struct finding {
+    struct finding *prev, *next;
     Hardtack__Kv__FindReply_Closure closure;
     void *closure_data;
 };
@@ -524,9 +527,12 @@ struct finding {
 static void on_found(const GetReply *reply, void *arg)
 {
     Hardtack__Kv__FindReply found = HARDTACK__KV__FIND_REPLY__INIT;
+    struct names *names = ht_state(ht_current());
     struct finding *finding = arg;
     NameRecord *record = NULL;
     const char *words = "";
+
+    DL_DELETE(names->findings, finding);
 
     if (reply == NULL) {
         ht_err err = ht_stub_error(&words);
@@ -572,7 +578,8 @@ static void on_find(Names *service,
         ht_fail(data, HT_EOVERLOAD, "overload: out of memory");
         return;
     }
-    *finding = (struct finding){closure, data};
+    *finding = (struct finding){.closure = closure, .closure_data = data};
+    DL_APPEND(names->findings, finding);
     key_of(in->name, key);
     request.key = key;
     hardtack__kv__store__get(ht_stub_service(names->store), &request, on_found,
@@ -632,6 +639,12 @@ static void on_terminate(ht_actor *self, const ht_exit *why)
         /* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): each leaves the list */
         refuse(name, HT_ECANCELLED, "the node is stopping");
         forget(name);
+    }
+    while (names->findings != NULL) {
+        struct finding *finding = names->findings;
+
+        names->findings = finding->next;
+        free(finding);
     }
     ht_stub_free(names->store);
     free(names);
