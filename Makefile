@@ -130,17 +130,17 @@ CLI_OBJS := $(CLI_SRCS:%.c=$(BUILD)/%.o) $(JSON_OBJS) $(PB_KV:.c=.o)
 CLI_BIN  := $(BUILD)/bin/hardtack
 
 # One program a file in examples/*/; shared objects are *_plugin.c, and tests test_*.c.
-EX_TESTS   := $(patsubst %.c,$(BUILD)/%,$(wildcard examples/*/test_*.c))
-EX_SRCS    := $(filter-out %_plugin.c $(EX_TESTS:$(BUILD)/%=%.c),$(wildcard examples/*/*.c))
+EX_SRCS    := $(filter-out %_plugin.c $(wildcard examples/*/test_*.c),$(wildcard examples/*/*.c))
 EX_BINS    := $(EX_SRCS:%.c=$(BUILD)/%)
 PLUGINS    := $(patsubst %.c,$(BUILD)/%.so,$(wildcard examples/*/*_plugin.c tests/system/*_plugin.c))
 BENCH_BINS := $(patsubst %.c,$(BUILD)/%,$(wildcard bench/*.c))
 
 TEST_LIB  := $(patsubst %.c,$(BUILD)/%.o,$(wildcard tests/lib/*.c))
 # The long simulations and the models have one thread: the thread sanitizer would take minutes to find no race.
-ONE_THREAD := %/test_sim.c %model.c $(patsubst %,tests/sim/test_%.c,mesh raft kv ownership failover)
-TEST_SRCS := $(filter-out $(if $(findstring thread,$(SAN)),$(ONE_THREAD)),$(wildcard tests/*/test_*.c))
-TESTS     := $(TEST_SRCS:%.c=$(BUILD)/%)
+ONE_THREAD := %/test_sim.c %model.c examples/% $(patsubst %,tests/sim/test_%.c,mesh raft kv store ownership failover)
+TEST_SRCS := $(filter-out $(if $(findstring thread,$(SAN)),$(ONE_THREAD)),$(wildcard tests/*/test_*.c examples/*/test_*.c))
+TESTS     := $(patsubst %.c,$(BUILD)/%,$(filter tests/%,$(TEST_SRCS)))
+EX_TESTS  := $(patsubst %.c,$(BUILD)/%,$(filter examples/%,$(TEST_SRCS)))
 CXX_TESTS := $(patsubst %.cc,$(BUILD)/%,$(wildcard tests/*/test_*.cc))
 SH_TESTS  := $(patsubst %.sh,$(BUILD)/%,$(wildcard tests/*/test_*.sh))
 TOOLS     := $(patsubst %.c,$(BUILD)/%,$(wildcard tests/interop/cpeer.c tests/system/peer_*.c))

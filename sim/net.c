@@ -553,14 +553,15 @@ void sim_net_drop_node(struct sim *sim, unsigned node, bool tell_peers)
 
 void sim_net_free(struct sim *sim)
 {
-    struct sim_conn *conn;
-    struct sim_dial *dial;
+    struct sim_conn *conn, *next;
+    struct sim_dial *dial, *next_dial;
 
-    while ((conn = TAILQ_FIRST(&sim->conns)) != NULL) {
+    for (conn = TAILQ_FIRST(&sim->conns); conn != NULL; conn = next) {
+        next = TAILQ_NEXT(conn, entry);
         free_conn(sim, conn);
     }
-    while ((dial = TAILQ_FIRST(&sim->dials)) != NULL) {
-        TAILQ_REMOVE(&sim->dials, dial, entry);
+    for (dial = TAILQ_FIRST(&sim->dials); dial != NULL; dial = next_dial) {
+        next_dial = TAILQ_NEXT(dial, entry);
         free(dial);
     }
 }

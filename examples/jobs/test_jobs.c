@@ -139,6 +139,17 @@ static void test_bad_jobs_are_given_up(ht_sim *sim, void *arg)
     HT_SIM_CHECK(sim, !is_done(sim, 1));
 }
 
+static void test_a_job_is_replaced_while_it_runs(ht_sim *sim, void *arg)
+{
+    (void)arg;
+    ht_sim_run(sim, 2000);
+    HT_SIM_OK(sim, submit(sim, 0, "77031")); /* it takes 700 ms */
+    ht_sim_run(sim, 200);
+    HT_SIM_OK(sim, submit(sim, 0, "27"));
+    ht_sim_run(sim, 5000);
+    HT_SIM_CHECK(sim, is_done(sim, 0));
+}
+
 /* A probe plays a worker that takes a job and never answers. */
 static void test_another_worker_is_tried(ht_sim *sim, void *arg)
 {
@@ -164,6 +175,7 @@ int main(void)
     ht_sim_test(&config, 8, test_no_job_is_lost);
     ht_sim_test(&config, 2, test_the_dispatcher_moves);
     ht_sim_test(&config, 2, test_bad_jobs_are_given_up);
+    ht_sim_test(&config, 2, test_a_job_is_replaced_while_it_runs);
     ht_sim_test(&config, 2, test_another_worker_is_tried);
     return 0;
 }
