@@ -253,7 +253,7 @@ ht_err hti_call_wait(ht_node *node,
     uint32_t ms = timeout_of(node, timeout_ms, how);
     struct hti_wait wait;
     struct hti_flight_what what = {.wait = &wait, .how = how};
-    struct hti_flight *f;
+    struct hti_flight *f = NULL;
 
     if (ret_reply == NULL) {
         return HT_EINVAL;
