@@ -26,6 +26,8 @@ struct hti_erl_cluster {
 };
 
 struct hti_erl_link {
+    /* Under the cluster's lock: with whom its handshake goes on, or "". */
+    char greets[HTI_NAME_BUF];
     /* Set when it is attached. */
     struct hti_erl_node self, peer;
     uint64_t flags;    /* the peer's */
@@ -94,6 +96,13 @@ void hti_erl_tell(struct hti_link *link,
                   uint64_t from,
                   struct hti_erl_process to,
                   ht_term *t);
+
+/* erlang_election.c */
+bool hti_erl_is_connected(void *arg, const char *name);
+/* Whether a connection that we have dialled may begin its handshake. */
+bool hti_erl_may_greet(struct hti_link *link, const char *name);
+/* Call it with the cluster's lock. */
+enum hti_verdict hti_erl_on_name(struct hti_link *link, const char *name);
 
 /* erlang_out.c */
 HT_MUSTUSE ht_err hti_erl_cast(struct hti_link *link,

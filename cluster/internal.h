@@ -71,6 +71,9 @@ struct hti_dial {
     uint64_t dial_id;
     uint64_t connection_id; /* its last link's */
     uint64_t due_ms, since_ms;
+    /* Erlang: it waits for another handshake until then; 0: it does not wait.
+     */
+    uint64_t yields_ms;
     /* When somebody asked for it, as slot->left_at; 0: a peer told us of it. */
     uint64_t asked_at;
     struct hti_backoff backoff;
@@ -555,7 +558,6 @@ enum hti_verdict
 hti_verdict_on_name(void *arg, const struct hti_hello *peer, ht_err *ret_why);
 ht_err hti_verdict_check_peer(void *arg, const struct hti_hello *peer);
 ht_err hti_verdict_check_challenge(void *arg, uint32_t challenge, bool issued);
-bool hti_verdict_is_connected(void *arg, const char *name);
 ht_err hti_verdict_on_open(void *arg, const struct hti_hello *peer);
 /* Removes the link from the tables: afterwards no push succeeds and nothing is
  * delivered.  Idempotent. */

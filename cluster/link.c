@@ -407,7 +407,7 @@ const struct hti_session_ops hti_link_session_ops = {
     .on_message = hti_inbound_message,
     .on_control = on_control,
     .on_extension = hti_extension_inbound,
-    .is_connected = hti_verdict_is_connected,
+    .is_connected = hti_erl_is_connected,
     .on_erlang = hti_erl_inbound,
     .on_rtt = on_rtt,
     .health = on_asked_health,
@@ -575,7 +575,10 @@ ht_err hti_cluster_link(struct hti_cluster *c,
         hti_link_unref(link);
         return err;
     }
-    err = session_new(link, params, expected_name, now_ms);
+    err = params->erlang && link->initiated &&
+                  !hti_erl_may_greet(link, expected_name)
+              ? HT_EDUPLICATE
+              : session_new(link, params, expected_name, now_ms);
     if (err == HT_OK) {
         hti_link_event(link, HT_NODE_OPENED, HT_OK, "");
         /* This may call wake() of the io. */

@@ -323,6 +323,7 @@ void hti_dial_met(struct hti_cluster *c,
 {
     memcpy(dial->peer_name, link->name, sizeof dial->peer_name);
     dial->mends = false;
+    dial->yields_ms = 0;
     /* A learned address is out of date if its node has another one now. */
     if (dial->transitive && link->hardtack && link->dial != dial) {
         dial->unlisted =

@@ -7,9 +7,8 @@
  * an older one is refused, so that two nodes with the same name do not replace
  * each other for ever.
  *
- * Erlang has rules of its own.  Of two dials that cross, that of the greater
- * name goes on.  A later connection replaces an earlier one once it is proved,
- * because creations have no order. */
+ * Erlang has rules of its own (erlang_election.c).  A later connection replaces
+ * an earlier one once it is proved, because creations have no order. */
 #include <stdio.h>
 #include <string.h>
 
@@ -135,29 +134,6 @@ static bool outlives(const struct hti_cluster *c, const struct hti_hello *hello)
     return (hello->capabilities & ~c->identity.lacks & HTI_CAP_STREAM) != 0;
 }
 
-/* Our own dial is left to the peer to refuse, since its name is not proved. */
-static enum hti_verdict on_erlang_name(struct hti_cluster *c, const char *name)
-{
-    const struct hti_link *own;
-
-    TAILQ_FOREACH (own, &c->links, entry) {
-        if (own->erl != NULL && own->dial != NULL && !own->was_attached &&
-            !atomic_load(&own->is_closing) &&
-            strcmp(hti_dial_peer_name(own->dial), name) == 0) {
-            return strcmp(name, c->name) > 0 ? HTI_VERDICT_OK_SIMULTANEOUS
-                                             : HTI_VERDICT_NOT_OK;
-        }
-    }
-    return HTI_VERDICT_OK;
-}
-
-bool hti_verdict_is_connected(void *arg, const char *name)
-{
-    const struct hti_link *link = arg;
-
-    return hti_cluster_remote_ops.find_node(link->cluster, name) != 0;
-}
-
 enum hti_verdict
 hti_verdict_on_name(void *arg, const struct hti_hello *hello, ht_err *ret_why)
 {
@@ -175,7 +151,7 @@ hti_verdict_on_name(void *arg, const struct hti_hello *hello, ht_err *ret_why)
         verdict = HTI_VERDICT_NOT_OK;
     } else if (hello->erlang) {
         *ret_why = HT_EDUPLICATE;
-        verdict = on_erlang_name(c, hello->name);
+        verdict = hti_erl_on_name(link, hello->name);
     } else if (peer != NULL && !TAILQ_EMPTY(&peer->links)) {
         switch (compare_incarnations(peer, hello)) {
         case NEWER_INCARNATION:

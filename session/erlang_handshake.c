@@ -332,9 +332,6 @@ ht_err hti_erl_session_start(struct hti_session *s)
     if (hti_keyring_erlang_count(s->handshake->keys) == 0) {
         return hti_session_fail(s, HT_EAUTH, "no Erlang cookie is configured");
     }
-    if (is_needless(s)) {
-        return fail(s, HT_EDUPLICATE, "is connected already");
-    }
     if (s->initiator) {
         say_name(s);
     }

@@ -88,6 +88,23 @@ static void test_our_late_dial_does_not_end_their_link(void **state)
     CHECK_OK(result);
 }
 
+static void test_our_dial_waits_for_theirs_but_not_for_ever(void **state)
+{
+    uint64_t begun_ms;
+
+    (void)state;
+    start(USUAL);
+    begun_ms = pipe_now_ms(w);
+    assert_string_equal(erl_greet(&f), "ok");
+    CHECK_OK(pipe_connect(c, "erlang:e@h", NULL, false, NULL, NULL));
+    while (!erl_accept(&e)) {
+        CHECK(pipe_now_ms(w) < begun_ms + 30000);
+        assert_string_not_equal(erl_greet(&f), "nok");
+        pipe_run(w, 50);
+    }
+    CHECK(pipe_now_ms(w) >= begun_ms + 5000);
+}
+
 static void test_a_link_falls_only_to_a_proof(void **state)
 {
     (void)state;
@@ -213,6 +230,7 @@ CHECK_MAIN(TEST(test_we_dial_again),
            TEST(test_the_greater_name_wins_and_it_is_theirs),
            TEST(test_the_greater_name_wins_and_it_is_ours),
            TEST(test_our_late_dial_does_not_end_their_link),
+           TEST(test_our_dial_waits_for_theirs_but_not_for_ever),
            TEST(test_a_link_falls_only_to_a_proof),
            TEST(test_our_challenge_is_not_answered),
            TEST(test_a_hardtack_node_keeps_its_name),

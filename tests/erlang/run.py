@@ -99,7 +99,7 @@ def simultaneous_dials(world):
                  gen_server:cast(A, {connect, <<"erlang:%s">>}),
                  pong = erpc:call(E, net_adm, ping, [C]),
                  {ok, 3} = erpc:call(E, console, call, [A, {add, 1, 2}]),
-                 ok = call(A, {disconnect, atom_to_binary(E)}),
+                 until(ok, fun() -> call(A, {disconnect, atom_to_binary(E)}) end),
                  until([], fun() -> erpc:call(E, erlang, nodes, []) end)
              end || E <- [%s], _ <- lists:seq(1, 150)]""" % (e.full, e.full))
     c.sees()
@@ -139,6 +139,7 @@ def erl_is_started_again(world):
     e("[{nodedown, C}, {'EXIT', Q, noconnection}] = lists:sort([next(), next()])")
     world.node()
     e("[new(A) || _ <- lists:seq(1, 4)], noproc = exits(Q, count)")
+    e("link(Q), {'EXIT', Q, noproc} = next(), link(Q), unlink(Q), {ok, 3} = call(A, {add, 1, 2})")
 
 
 def tls_flags(world, name, folder="ca", host=None):

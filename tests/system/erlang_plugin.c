@@ -369,11 +369,20 @@ static ht_err do_connect(struct order *o)
     return ht_connect(o->node, text(o, address), NULL);
 }
 
+static void find_handshake(const ht_peer_info *peer, void *found)
+{
+    *(bool *)found |= strcmp(peer->state, "handshake") == 0;
+}
+
+/* A handshake that is cut off could meet the next dial of the peer. */
 static ht_err do_disconnect(struct order *o)
 {
     char name[TEXT_SIZE];
+    bool busy = false;
 
-    return ht_disconnect(o->node, text(o, name));
+    (void)text(o, name);
+    ht_peer_each(o->node, find_handshake, &busy);
+    return busy ? HT_EBUSY : ht_disconnect(o->node, name);
 }
 
 /* ---- the actor ---------------------------------------------------------- */
