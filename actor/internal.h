@@ -33,8 +33,9 @@
 
 /* For the path of a message.  Into a flat function the compiler copies all that
  * it calls, but for what is rare: that would only take its registers. */
-#define HTI_FLAT __attribute__((flatten))
-#define HTI_RARE __attribute__((noinline))
+#define HTI_FLAT              __attribute__((flatten))
+#define HTI_RARE              __attribute__((noinline))
+#define HTI_MOSTLY(condition) __builtin_expect((condition), 1)
 
 struct hti_answer;
 struct hti_directory;
@@ -216,8 +217,9 @@ struct ht_actor {
     uint64_t own_pid; /* 0: no actor */
     enum hti_life life;
     bool trap_exit;
-    bool has_inbox; /* this actor uses the slot's */
-    uint64_t taken; /* popped, but not yet subtracted from load */
+    bool has_inbox;     /* this actor uses the slot's */
+    uint64_t taken;     /* popped, but not yet subtracted from load */
+    uint64_t taken_due; /* with one of these bits it is subtracted at once */
     void *state;
     _Atomic uint64_t handled; /* written by the runner only */
     struct hti_spawn_wait *spawn_wait;
@@ -240,6 +242,7 @@ struct ht_actor {
     uint32_t jobs;    /* of ht_block(), whose done has not run */
     uint32_t serving; /* index + 1 of the open call whose handler runs, or 0 */
 };
+_Static_assert(sizeof(struct ht_actor) <= 320, "an idle actor has grown");
 _Static_assert((offsetof(struct ht_actor, mailbox) +
                 offsetof(struct hti_mpsc, tail)) %
                        64 ==

@@ -17,7 +17,7 @@
 #include "actor/timer.h"
 #include "actor/trace.h"
 
-/* What was popped is subtracted from the load when it is more than the limits
+/* What was popped is subtracted from the load before it is more than the limits
  * divided by this, and at the end of the turn. */
 #define GIVE_BACK_SHARE 64
 /* A thread that stays with an actor looks at the clock after so many. */
@@ -97,6 +97,12 @@ static HTI_RARE void uncharge(ht_actor *a, uint64_t charge)
     }
 }
 
+static HTI_RARE ht_err turn_away(ht_actor *a, uint64_t charge)
+{
+    uncharge(a, charge);
+    return HT_ENOPROC;
+}
+
 void hti_count_dropped(ht_actor *a)
 {
     atomic_fetch_add_explicit(&a->dropped, 1, memory_order_relaxed);
@@ -155,8 +161,7 @@ static inline ht_err put(ht_actor *a,
     /* Look after the charge was added: so either the runner of a draining actor
      * sees the charge and goes on, or the message is refused here. */
     if (atomic_load(&a->control) & HTI_CONTROL_DRAIN) {
-        uncharge(a, charge);
-        return HT_ENOPROC;
+        return turn_away(a, charge);
     }
     if (hti_is_full(a, load, bytes)) {
         return overflow(a, pid, item, bytes, full);
@@ -227,14 +232,18 @@ static void give_back(ht_actor *a)
     }
 }
 
-static bool is_due(const ht_actor *a)
+/* All bits below the highest of a limit's share. */
+static uint64_t below_share(uint32_t limit)
 {
-    return HTI_LOAD_MESSAGES(a->taken) >
-               atomic_load_explicit(&a->messages_max, memory_order_relaxed) /
-                   GIVE_BACK_SHARE ||
-           HTI_LOAD_BYTES(a->taken) >
-               atomic_load_explicit(&a->bytes_max, memory_order_relaxed) /
-                   GIVE_BACK_SHARE;
+    return (UINT32_MAX >> __builtin_clz(limit / GIVE_BACK_SHARE | 1)) >> 1;
+}
+
+void hti_mailbox_limit(ht_actor *a, uint32_t messages, uint32_t bytes)
+{
+    atomic_store_explicit(&a->messages_max, messages, memory_order_relaxed);
+    atomic_store_explicit(&a->bytes_max, bytes, memory_order_relaxed);
+    a->taken_due =
+        ~(below_share(messages) * HTI_LOAD_MESSAGE | below_share(bytes));
 }
 
 static struct hti_item *pop(ht_actor *a)
@@ -246,10 +255,10 @@ static struct hti_item *pop(ht_actor *a)
         return NULL;
     }
     item = HTI_CONTAINER(n, struct hti_item, node);
-    if (item->kind == HTI_ITEM_MESSAGE) {
+    if (HTI_MOSTLY(item->kind == HTI_ITEM_MESSAGE)) {
         a->taken +=
             HTI_LOAD_MESSAGE + HTI_CONTAINER(item, struct ht_msg, item)->bytes;
-        if (is_due(a)) {
+        if ((a->taken & a->taken_due) != 0) {
             give_back(a);
         }
     } else if (item->kind == HTI_ITEM_RUN) {
@@ -314,11 +323,13 @@ static inline ht_err run_layer(ht_actor *a, ht_err err)
 static ht_err run_message(ht_actor *a, ht_msg *msg)
 {
     struct hti_worker *lent = hti_lend(a, msg->variant);
-    ht_err err = run_layer(a, hti_msg_run(a, msg));
+    ht_err err = run_layer(a, msg->call == NULL && !msg->item.traced
+                                  ? hti_cast_run(a, msg)
+                                  : hti_msg_run(a, msg));
 
     hti_unlend(lent);
     /* The keeper may read the variant until hti_unlend(). */
-    ht_msg_free(msg);
+    hti_msg_free(msg);
     return err;
 }
 
@@ -366,14 +377,11 @@ static inline bool is_for_handle(const ht_actor *a, const struct hti_item *item)
     return item->kind == HTI_ITEM_MESSAGE && a->behavior != &ht_pool;
 }
 
-static ht_err run_item(ht_actor *a, struct hti_item *item)
+static HTI_RARE ht_err run_item(ht_actor *a, struct hti_item *item)
 {
     struct hti_worker *lent;
     ht_err err;
 
-    if (is_for_handle(a, item)) {
-        return run_message(a, HTI_CONTAINER(item, struct ht_msg, item));
-    }
     if (item->kind == HTI_ITEM_REPLY) {
         return run_reply(a, HTI_CONTAINER(item, struct hti_flight, item));
     }
@@ -424,7 +432,7 @@ static inline void end_row(ht_node *node, const struct row *row)
 
 static inline void add_to_row(ht_node *node, struct row *row, const ht_msg *msg)
 {
-    if (msg->via != row->via) {
+    if (!HTI_MOSTLY(msg->via == row->via)) {
         end_row(node, row);
         *row = (struct row){.via = msg->via};
     }
@@ -436,15 +444,17 @@ static void handle_item(ht_actor *a, struct hti_item *item, struct row *row)
     ht_actor *outer = hti_thread.actor;
     ht_err err;
 
-    if (item->pid != a->own_pid || a->life != HTI_LIFE_ALIVE) {
+    if (!HTI_MOSTLY(item->pid == a->own_pid && a->life == HTI_LIFE_ALIVE)) {
         hti_item_bounce(a->node, item);
         return;
     }
-    if (is_for_handle(a, item)) {
-        add_to_row(a->node, row, HTI_CONTAINER(item, struct ht_msg, item));
-    }
     hti_thread.actor = a;
-    err = run_item(a, item);
+    if (HTI_MOSTLY(is_for_handle(a, item))) {
+        add_to_row(a->node, row, hti_msg_of(item));
+        err = run_message(a, hti_msg_of(item));
+    } else {
+        err = run_item(a, item);
+    }
     hti_thread.actor = outer;
     hti_trace_clear();
     hti_count_handled(a);
@@ -476,6 +486,9 @@ static unsigned handle_some(ht_actor *a, unsigned limit)
         }
         n++;
         handle_item(a, item, &row);
+        if (hti_mpsc_is_empty(&a->mailbox)) {
+            break;
+        }
     }
     end_row(a->node, &row);
     give_back(a);

@@ -91,9 +91,16 @@ struct ht_msg {
     ht_bytes args;
     ht_bytes metadata;
     struct hti_msg_call *call; /* NULL: a cast */
-    void *metadata_block;      /* of ht_msg_set_metadata() */
-    struct hti_buf *owner;     /* what args and metadata point into */
+    struct hti_buf *owner;     /* what args or metadata point into, or NULL */
 };
+
+static inline void hti_msg_free(ht_msg *msg)
+{
+    if (msg->owner != NULL) {
+        hti_buf_unref(msg->owner);
+    }
+    hti_free(msg);
+}
 
 static inline ht_msg *hti_msg_of(struct hti_item *item)
 {
@@ -188,6 +195,17 @@ void hti_msg_bounce(ht_node *node, ht_msg *msg, ht_err err);
  * caller, whose own deadline is the same moment; else HT_EEXPIRED. */
 ht_err hti_expired(const struct hti_origin *origin);
 
+/* hti_msg_run() of a cast, without tracing. */
+static inline ht_err hti_cast_run(ht_actor *a, const ht_msg *msg)
+{
+    ht_err err = HT_ENOVARIANT;
+
+    if (a->behavior->handle != NULL) {
+        err = a->behavior->handle(a, msg, (ht_call){0});
+    }
+    return err == HT_OK ? err : hti_msg_handled(a, msg, (ht_call){0}, err);
+}
+
 /* ---- mailboxes ---------------------------------------------------------- */
 
 /* Whether a mailbox with that load has no room for a message.  An empty one
@@ -201,6 +219,8 @@ static inline bool hti_is_full(const ht_actor *a, uint64_t load, uint64_t bytes)
                 atomic_load_explicit(&a->bytes_max, memory_order_relaxed));
 }
 
+/* Set the limits of an actor that begins. */
+void hti_mailbox_limit(ht_actor *actor, uint32_t messages, uint32_t bytes);
 /* Takes msg on HT_OK.  HT_EBUSY (full), HT_ENOPROC. */
 ht_err hti_mailbox_send(ht_node *node, uint64_t pid, ht_msg *msg);
 /* The same for an actor that was just looked up.  If it has ended since, msg is

@@ -131,7 +131,6 @@ describe(ht_msg *msg, const struct hti_view *view, ht_ref from)
     msg->args = view->args;
     msg->metadata = view->metadata;
     msg->call = NULL;
-    msg->metadata_block = NULL;
     msg->owner = NULL;
 }
 
@@ -270,7 +269,7 @@ ht_err ht_msg_new(const char *variant,
 
 ht_err ht_msg_set_metadata(ht_msg *msg, const void *data, size_t len)
 {
-    void *block;
+    struct hti_buf *block;
 
     if (msg == NULL || (data == NULL && len > 0)) {
         return HT_EINVAL;
@@ -278,32 +277,26 @@ ht_err ht_msg_set_metadata(ht_msg *msg, const void *data, size_t len)
     if (len > HTI_MESSAGE_BYTES_MAX) {
         return HT_ETOOBIG;
     }
-    block = hti_alloc(len > 0 ? len : 1);
+    block = hti_buf_new(len);
     if (block == NULL) {
         return HT_ENOMEM;
     }
     if (len > 0) {
-        memcpy(block, data, len);
+        memcpy(block->data, data, len);
     }
-    hti_free(msg->metadata_block);
-    msg->metadata_block = block;
+    /* The args of a message that the user has made are in the message. */
+    hti_buf_unref(msg->owner);
+    msg->owner = block;
     msg->bytes += (uint32_t)(len - msg->metadata.len);
-    msg->metadata = (ht_bytes){block, len};
+    msg->metadata = (ht_bytes){block->data, len};
     return HT_OK;
 }
 
 void ht_msg_free(ht_msg *msg)
 {
-    if (msg == NULL) {
-        return;
+    if (msg != NULL) {
+        hti_msg_free(msg);
     }
-    if (msg->metadata_block != NULL) {
-        hti_free(msg->metadata_block);
-    }
-    if (msg->owner != NULL) {
-        hti_buf_unref(msg->owner);
-    }
-    hti_free(msg);
 }
 
 const char *ht_msg_variant(const ht_msg *msg)
@@ -366,16 +359,6 @@ ht_err hti_msg_handled(ht_actor *a, const ht_msg *msg, ht_call call, ht_err err)
     return HT_OK;
 }
 
-static inline ht_err run_cast(ht_actor *a, ht_msg *msg)
-{
-    ht_err err = HT_ENOVARIANT;
-
-    if (a->behavior->handle != NULL) {
-        err = a->behavior->handle(a, msg, (ht_call){0});
-    }
-    return err == HT_OK ? err : hti_msg_handled(a, msg, (ht_call){0}, err);
-}
-
 static HTI_RARE ht_err run_traced_cast(ht_actor *a, ht_msg *msg)
 {
     ht_span *span;
@@ -383,7 +366,7 @@ static HTI_RARE ht_err run_traced_cast(ht_actor *a, ht_msg *msg)
 
     hti_trace_enter(hti_msg_trace(msg));
     span = hti_span_of_handler(a, msg, HTI_SPAN_CAST);
-    err = run_cast(a, msg);
+    err = hti_cast_run(a, msg);
     hti_span_end(span, err);
     return err;
 }
@@ -471,5 +454,5 @@ ht_err hti_msg_run(ht_actor *a, ht_msg *msg)
 {
     return msg->call != NULL  ? run_call(a, msg)
            : msg->item.traced ? run_traced_cast(a, msg)
-                              : run_cast(a, msg);
+                              : hti_cast_run(a, msg);
 }

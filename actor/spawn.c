@@ -116,15 +116,11 @@ static ht_err actor_new(ht_node *node,
     atomic_store_explicit(&a->dropped, 0, memory_order_relaxed);
     atomic_store_explicit(&a->service, spec->behavior->service,
                           memory_order_relaxed);
-    atomic_store_explicit(&a->messages_max,
-                          limit(spec->mailbox_messages_max,
-                                node->mailbox_messages_max,
-                                HTI_MAILBOX_MESSAGES_MAX),
-                          memory_order_relaxed);
-    atomic_store_explicit(
-        &a->bytes_max,
-        limit(spec->mailbox_bytes_max, node->mailbox_bytes_max, UINT32_MAX),
-        memory_order_relaxed);
+    hti_mailbox_limit(
+        a,
+        limit(spec->mailbox_messages_max, node->mailbox_messages_max,
+              HTI_MAILBOX_MESSAGES_MAX),
+        limit(spec->mailbox_bytes_max, node->mailbox_bytes_max, UINT32_MAX));
     a->settled = spec->scheduler != 0;
     a->flood = HTI_FLOOD_NONE;
     atomic_store_explicit(&a->pinned, a->settled, memory_order_relaxed);
