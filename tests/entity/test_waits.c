@@ -141,14 +141,27 @@ static const ht_sim_config cluster = {
 
 /* ---- tests -------------------------------------------------------------- */
 
-static ht_err write_entries(ht_actor *self, void *count)
+/* A call that two nodes have died with is given up, and may have been done. */
+static ht_err write_entries(ht_actor *self, void *confirmed)
 {
+    ht_node *node = ht_actor_node(self);
     Diary__Deed deed = DIARY__DEED__INIT;
+    uint32_t count, last = 0, unknown = 0;
+    const char *reason;
 
     deed.wait_ms = 300;
-    for (deed.entry = 1; deed.entry <= ENTRIES; deed.entry++) {
-        CHECK_OK(act(ht_actor_node(self), "diary/a", &deed, count));
-        assert_int_equal(*(uint32_t *)count, deed.entry);
+    while (*(uint32_t *)confirmed < ENTRIES) {
+        (void)act(node, "diary/a", &deed, &count);
+        if (ht_stub_error(&reason) != HT_OK) {
+            assert_string_equal(reason,
+                                "two nodes went down while they had this call");
+            unknown++;
+            continue;
+        }
+        assert_in_range(count, last + 1, last + 1 + unknown);
+        last = count;
+        unknown = 0;
+        ++*(uint32_t *)confirmed;
     }
     return HT_OK;
 }
