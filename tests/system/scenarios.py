@@ -258,14 +258,17 @@ def rolling_restart(scene):
 
 def rolling_upgrade(scene):
     """From 0.1.0 and back under load.  0.1.0 does not say that it leaves, so
-    calls that are under way then are repeated; else none is.  The calls of c
-    carry a trace, which 0.1.0 does not know."""
+    calls that are under way then are repeated; else none is."""
     older = scene.older("d1b0815")
     program, work = older + "/bin/hardtack", "/tests/system/work_plugin.so"
     nodes = [scene.node(name, "--load", older + work, program=program) for name in "ab"]
     to_both = [arg for n in nodes for arg in ("--connect", n.address())]
-    callers = [scene.node("c", "--load", scene.build + work + ":caller", "--slow-call", "1h", *to_both),
+    callers = [scene.node("c", "--load", scene.build + work + ":caller", *to_both),
                scene.node("d", "--load", older + work + ":caller", *to_both, program=program)]
+    # 0.1.0 answers a call that carries a trace.
+    until("c sees a", lambda: "a@test" in callers[0].peers())
+    contains(callers[0].run("trace", "a@test:hardtack.admin", "Groups", "--raw", "000000000000000100").out,
+             "call hardtack.admin Groups")
 
     def replace(program, build):
         for node in nodes:
