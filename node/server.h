@@ -133,6 +133,9 @@ uint64_t hti_server_round(struct hti_server *server, struct hti_loop *loop);
 struct hti_loop *hti_server_next_loop(struct hti_server *server);
 /* NULL for a node that is only a runtime, as in some tests. */
 struct hti_server *hti_server_of(const ht_node *node);
+/* Reads the files of the certificates. */
+HT_MUSTUSE ht_err hti_server_read_tls(const struct hti_settings *s,
+                                      struct hti_tls **ret);
 /* Returns a reference. */
 struct hti_tls *hti_server_tls(struct hti_server *server);
 struct hti_residents *hti_server_residents(struct hti_server *server,

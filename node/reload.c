@@ -1,0 +1,96 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* reload.c - reads cookies, certificates and rules again while a node runs. */
+#include "node/server.h"
+
+ht_err hti_server_read_tls(const struct hti_settings *s, struct hti_tls **ret)
+{
+    const struct hti_tls_files files = {
+        .cert = s->c.tls_cert_file,
+        .key = s->c.tls_key_file,
+        .ca = s->c.tls_ca_file,
+        .erlang = hti_settings_has_erlang(s),
+    };
+
+    return hti_tls_new(&files, ret);
+}
+
+/* Reads all files again, and fails if any is wrong.  access NULL: the rules
+ * stay. */
+static ht_err read_again(struct hti_server *server,
+                         const ht_access *access,
+                         struct hti_access **ret_access,
+                         struct hti_keyring **ret_keys,
+                         struct hti_tls **ret_tls)
+{
+    ht_err err = HT_OK;
+
+    if (access != NULL) {
+        err = hti_access_new(server->settings, access, ret_access);
+    }
+    if (err == HT_OK) {
+        err = hti_settings_keys(server->settings,
+                                access != NULL ? *ret_access : server->access,
+                                ret_keys);
+    }
+    return err == HT_OK ? hti_server_read_tls(server->settings, ret_tls) : err;
+}
+
+static void use(struct hti_server *server,
+                struct hti_access *access,
+                struct hti_keyring *keys,
+                struct hti_tls *tls)
+{
+    struct hti_tls *old;
+
+    pthread_mutex_lock(&server->lock);
+    old = server->tls;
+    server->tls = tls;
+    pthread_mutex_unlock(&server->lock);
+    hti_tls_unref(old);
+    hti_cluster_set_keys(server->cluster, keys);
+    if (access != NULL) {
+        hti_access_free(server->access);
+        server->access = access;
+        hti_rt_set_policy(server->node, access->policy);
+        access->policy = NULL;
+    }
+}
+
+static ht_err reload(struct hti_server *server, const ht_access *access)
+{
+    struct hti_access *new_access = NULL;
+    struct hti_keyring *keys = NULL;
+    struct hti_tls *tls = NULL;
+    ht_err err;
+
+    (void)hti_start_fail(HT_OK, "%s", "");
+    if (hti_server_is_simulated(server)) {
+        return HT_EUNSUPPORTED;
+    }
+    pthread_mutex_lock(&server->reload_lock);
+    err = read_again(server, access, &new_access, &keys, &tls);
+    if (err == HT_OK) {
+        use(server, new_access, keys, tls);
+        hti_log(&server->log, HT_LOG_INFO, "HT-NODE-RELOAD",
+                "node=%s cookies=%zu", server->settings->full_name,
+                hti_keyring_count(keys));
+    } else {
+        hti_access_free(new_access);
+        hti_log(&server->log, HT_LOG_ERROR, "HT-NODE-RELOAD",
+                "node=%s err=%s text=\"%s\"", server->settings->full_name,
+                ht_errname(err), ht_start_error());
+    }
+    pthread_mutex_unlock(&server->reload_lock);
+    hti_keyring_unref(keys);
+    return err;
+}
+
+ht_err ht_node_reload(ht_node *node)
+{
+    return reload(hti_server_of(node), NULL);
+}
+
+ht_err ht_node_set_access(ht_node *node, const ht_access *access)
+{
+    return access != NULL ? reload(hti_server_of(node), access) : HT_EINVAL;
+}
