@@ -129,9 +129,12 @@ static struct hti_dir_share *share_find(struct hti_directory *dir,
                                         struct hti_dir_peer *peer)
 {
     struct hti_dir_share_key key = {group, peer};
-    struct hti_dir_share *share;
+    struct hti_dir_share *share = LIST_FIRST(&group->shares);
 
-    HASH_FIND(hh, dir->shares, &key, sizeof key, share);
+    /* The newest is that of a node which is just telling all its members. */
+    if (share != NULL && share->key.peer != peer) {
+        HASH_FIND(hh, dir->shares, &key, sizeof key, share);
+    }
     return share;
 }
 
@@ -253,7 +256,8 @@ static ht_err member_add(struct hti_directory *dir,
     struct hti_dir_member *m;
     ht_err err;
 
-    if (member_find(dir, group, actor->ref) != NULL) {
+    if (actor->members_count > 0 &&
+        member_find(dir, group, actor->ref) != NULL) {
         return HT_OK;
     }
     err = check_limits(dir, group, actor);

@@ -314,22 +314,28 @@ static struct hti_erl_scope *scope_add(struct hti_link *link,
     return scope;
 }
 
-/* Notes a member that the peer is to be told of; else returns NULL.  Needs the
- * directory lock too. */
+/* Needs the directory lock too. */
+static bool may_tell(struct hti_link *link,
+                     const struct hti_erl_scope *scope,
+                     const char *group,
+                     uint64_t pid)
+{
+    struct hti_cluster *c = link->cluster;
+
+    return !c->config.hidden && !c->erl->has_left &&
+           hti_rt_may_see(c->node, &link->rights, scope->used->name, group,
+                          pid);
+}
+
+/* Notes a member that the peer is told of. */
 static const struct hti_erl_member *admit(struct hti_link *link,
                                           struct hti_erl_scope *scope,
                                           const char *group,
                                           uint64_t pid)
 {
-    struct hti_cluster *c = link->cluster;
-    const struct hti_erl_member *member;
+    const struct hti_erl_member *member =
+        hti_erl_member_add(&scope->ours, group, pid);
 
-    if (c->config.hidden || c->erl->has_left ||
-        !hti_rt_may_see(c->node, &link->rights, scope->used->name, group,
-                        pid)) {
-        return NULL;
-    }
-    member = hti_erl_member_add(&scope->ours, group, pid);
     if (member == NULL) {
         hti_link_close(link, HT_ENOMEM);
     }
@@ -344,7 +350,9 @@ static void change(struct hti_link *link,
 {
     struct hti_erl_member *told = hti_erl_member_find(scope->ours, group, pid);
     const struct hti_erl_member *added =
-        joined && told == NULL ? admit(link, scope, group, pid) : NULL;
+        joined && told == NULL && may_tell(link, scope, group, pid)
+            ? admit(link, scope, group, pid)
+            : NULL;
 
     if (added != NULL) {
         send_change(link, scope, true, added);
@@ -413,6 +421,27 @@ struct snapshot {
     bool has_version;
 };
 
+/* The rules tell members of a group apart only as Hardtack's own and others. */
+static void admit_all(const struct snapshot *s,
+                      const char *group,
+                      const uint64_t *pids,
+                      size_t count)
+{
+    bool was_own = false, may = false;
+
+    for (size_t i = 0; i < count; i++) {
+        bool own = hti_rt_is_own(s->link->cluster->node, pids[i]);
+
+        if (i == 0 || own != was_own) {
+            may = may_tell(s->link, s->scope, group, pids[i]);
+        }
+        if (may) {
+            (void)admit(s->link, s->scope, group, pids[i]);
+        }
+        was_own = own;
+    }
+}
+
 static void on_group(void *arg,
                      const char *scope,
                      const char *group,
@@ -425,9 +454,7 @@ static void on_group(void *arg,
     (void)names;
     if (strcmp(scope, s->scope->used->name) == 0) {
         pthread_mutex_lock(&s->link->cluster->mirror_lock);
-        for (size_t i = 0; i < count; i++) {
-            (void)admit(s->link, s->scope, group, pids[i]);
-        }
+        admit_all(s, group, pids, count);
         pthread_mutex_unlock(&s->link->cluster->mirror_lock);
     }
 }
