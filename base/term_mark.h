@@ -16,7 +16,7 @@
 
 static inline bool hti_is_term(ht_bytes bytes)
 {
-    return bytes.len > HTI_TERM_MARK_BYTES &&
+    return bytes.len > HTI_TERM_MARK_BYTES && bytes.data != NULL &&
            memcmp(bytes.data, HTI_TERM_MARK, HTI_TERM_MARK_BYTES) == 0;
 }
 
