@@ -13,10 +13,10 @@
 
 /* Whether the peer may send to a name, whoever has it.  method data NULL: any
  * method. */
-static bool may_name(ht_node *node,
-                     const struct hti_rights *rights,
-                     ht_bytes name,
-                     ht_bytes method)
+static HTI_RARE bool may_name(ht_node *node,
+                              const struct hti_rights *rights,
+                              ht_bytes name,
+                              ht_bytes method)
 {
     char text[HTI_NAME_BYTES_MAX + 1] = "";
     char verb[HTI_TARGET_MAX + 1] = ""; /* no rule has a longer method */
@@ -50,7 +50,8 @@ static ht_err unknown(ht_node *node,
 static inline bool may_send(ht_node *node,
                             const struct hti_rights *rights,
                             const struct hti_view *view,
-                            uint64_t pid)
+                            uint64_t pid,
+                            const ht_actor *a)
 {
     /* A message without a variant is not allowed by a rule for some method, so
      * do not ask with NULL, which means any method. */
@@ -59,8 +60,8 @@ static inline bool may_send(ht_node *node,
 
     return hti_is_entity(view->to_name)
                ? may_name(node, rights, view->to_name, method)
-               : hti_rights_may_send(node, rights, pid,
-                                     hti_actor_flags(node, pid), method);
+               : hti_rights_may_send(node, rights, pid, atomic_load(&a->flags),
+                                     method);
 }
 
 static inline ht_err admit(ht_node *node,
@@ -79,7 +80,8 @@ static inline ht_err admit(ht_node *node,
     if (a == NULL) {
         return unknown(node, rights, view);
     }
-    if (!may_send(node, rights, view, pid)) {
+    /* If the flags are already the slot's next actor's, nobody gets it. */
+    if (!may_send(node, rights, view, pid, a)) {
         return HT_EDENIED;
     }
     *ret_actor = a;
@@ -137,19 +139,19 @@ static ht_err deliver(ht_node *node,
     return err == HT_EBUSY ? HT_EOVERLOAD : err;
 }
 
-ht_err hti_rt_deliver_cast(ht_node *node,
-                           ht_ref from,
-                           const struct hti_rights *rights,
-                           const struct hti_view *view)
+HTI_FLAT ht_err hti_rt_deliver_cast(ht_node *node,
+                                    ht_ref from,
+                                    const struct hti_rights *rights,
+                                    const struct hti_view *view)
 {
     return deliver(node, from, rights, view, NULL);
 }
 
-ht_err hti_rt_deliver_call(ht_node *node,
-                           const struct hti_origin *origin,
-                           const struct hti_rights *rights,
-                           const struct hti_view *view,
-                           uint32_t timeout_ms)
+HTI_FLAT ht_err hti_rt_deliver_call(ht_node *node,
+                                    const struct hti_origin *origin,
+                                    const struct hti_rights *rights,
+                                    const struct hti_view *view,
+                                    uint32_t timeout_ms)
 {
     struct hti_msg_call call = {.origin = *origin,
                                 .deadline_ns = hti_deadline(node, timeout_ms)};

@@ -175,7 +175,10 @@ HTI_FLAT ht_err hti_mailbox_put(ht_actor *a, uint64_t pid, ht_msg *msg)
     return put(a, pid, &msg->item, msg->bytes, NULL);
 }
 
-ht_err hti_mailbox_take(ht_actor *a, uint64_t pid, ht_msg *msg, bool *ret_full)
+HTI_FLAT ht_err hti_mailbox_take(ht_actor *a,
+                                 uint64_t pid,
+                                 ht_msg *msg,
+                                 bool *ret_full)
 {
     return put(a, pid, &msg->item, msg->bytes, ret_full);
 }

@@ -7,31 +7,9 @@
 #include "base/term_mark.h"
 #include "base/utf8.h"
 
-/* Variants are short, and a call costs more than to look at one or copy it. Two
+/* Variants are short, and a call costs more than to copy one. Two
  * words that overlap cover each length from one word to two. */
 #define SHORT_MAX 16
-
-static inline uint64_t both_ends(const char *text, size_t len, size_t word)
-{
-    uint64_t first = 0, last = 0;
-
-    memcpy(&first, text, word);
-    memcpy(&last, text + len - word, word);
-    return first | last;
-}
-
-static inline bool is_short_ascii(const char *text, size_t len)
-{
-    uint64_t bits;
-
-    if (len == 0 || len > SHORT_MAX) {
-        return false;
-    }
-    bits = len >= 8   ? both_ends(text, len, 8)
-           : len >= 4 ? both_ends(text, len, 4)
-                      : (uint8_t)(text[0] | text[len / 2] | text[len - 1]);
-    return (bits & UINT64_C(0x8080808080808080)) == 0;
-}
 
 static inline void
 copy_ends(char *to, const char *from, size_t len, size_t word)
@@ -68,7 +46,7 @@ ht_err hti_view_of(ht_ref to,
     if (len > HTI_VARIANT_BYTES_MAX || args_len > HTI_MESSAGE_BYTES_MAX) {
         return HT_ETOOBIG;
     }
-    if (!is_short_ascii(variant, len) && !hti_utf8_valid(variant, len)) {
+    if (!hti_utf8_valid_short(variant, len)) {
         return HT_EINVAL;
     }
     /* Member by member: gcc would clear the whole struct first, by a call. */

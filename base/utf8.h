@@ -7,8 +7,39 @@
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <string.h>
 
 bool hti_utf8_valid(const void *data, size_t len);
+
+/* The same for text that is mostly short ASCII, where the call would cost more
+ * than the check.  Reads whole words; the last may overlap the one before. */
+static inline bool hti_utf8_valid_short(const void *data, size_t len)
+{
+    const uint8_t *p = data;
+    uint64_t word;
+    uint64_t any = 0;
+
+    if (len >= sizeof word) {
+        const uint8_t *last = p + len - sizeof word;
+
+        for (; p < last; p += sizeof word) {
+            memcpy(&word, p, sizeof word);
+            any |= word;
+        }
+        memcpy(&word, last, sizeof word);
+        any |= word;
+    } else if (len >= 4) {
+        uint32_t half;
+
+        memcpy(&half, p, sizeof half);
+        any |= half;
+        memcpy(&half, p + len - sizeof half, sizeof half);
+        any |= half;
+    } else if (len > 0) {
+        any = (uint8_t)(p[0] | p[len / 2] | p[len - 1]);
+    }
+    return (any & 0x8080808080808080u) == 0 || hti_utf8_valid(data, len);
+}
 
 /* Valid UTF-8 without characters that move a cursor, end a line or change the
  * direction of text.  Required of names, because they are printed in tables and

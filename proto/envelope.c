@@ -63,6 +63,8 @@ static bool skip_unknown(struct hti_pb_in *in,
                          unsigned depth)
 {
     uint32_t number = key >> 3;
+    struct hti_pb_in rest = *in; /* see hti_pb_varint() */
+    bool skipped;
 
     if (number < 64 && (known >> number & 1) != 0) {
         return false;
@@ -70,47 +72,16 @@ static bool skip_unknown(struct hti_pb_in *in,
     if (extended && (number == 1000 || number == 1001)) {
         return false;
     }
-    return hti_pb_skip(in, key, depth);
+    skipped = hti_pb_skip(&rest, key, depth);
+    in->p = rest.p;
+    return skipped;
 }
 
 #define BIT(number) (1u << (number))
 
-/* Reads whole words, of which the last may overlap the one before.  Variants
- * are short, and a loop over bytes would take longer than the rest of the
- * field. */
-static inline bool is_ascii(const uint8_t *p, size_t len)
-{
-    uint64_t word;
-    uint64_t any = 0;
-
-    if (len >= sizeof word) {
-        const uint8_t *last = p + len - sizeof word;
-
-        for (; p < last; p += sizeof word) {
-            memcpy(&word, p, sizeof word);
-            any |= word;
-        }
-        memcpy(&word, last, sizeof word);
-        any |= word;
-    } else if (len >= 4) {
-        uint32_t half;
-
-        memcpy(&half, p, sizeof half);
-        any |= half;
-        memcpy(&half, p + len - sizeof half, sizeof half);
-        any |= half;
-    } else {
-        for (size_t i = 0; i < len; i++) {
-            any |= p[i];
-        }
-    }
-    return (any & 0x8080808080808080u) == 0;
-}
-
 static inline bool take_string(struct hti_pb_in *in, ht_bytes *ret)
 {
-    return hti_pb_len(in, ret) && (is_ascii(ret->data, ret->len) ||
-                                   hti_utf8_valid(ret->data, ret->len));
+    return hti_pb_len(in, ret) && hti_utf8_valid_short(ret->data, ret->len);
 }
 
 static bool take_uint32(struct hti_pb_in *in, uint32_t *ret)
@@ -363,7 +334,7 @@ network_field(struct hti_pb_in *in, uint32_t key, struct hti_envelope *e)
     }
 }
 
-ht_err
+__attribute__((flatten)) ht_err
 hti_envelope_decode(const void *data, size_t len, struct hti_envelope *ret)
 {
     struct hti_pb_in in = hti_pb_open((ht_bytes){data, len});

@@ -1,13 +1,46 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "proto/pb.h"
 
+#include <endian.h>
+
 #define VARINT_BYTES_MAX 10
+
+/* Joins the low seven bits of eight bytes, in pairs three times. */
+static uint64_t join_bits(uint64_t x)
+{
+    x = (x & 0x007f007f007f007fu) | (x & 0x7f007f007f007f00u) >> 1;
+    x = (x & 0x00003fff00003fffu) | (x & 0x3fff00003fff0000u) >> 2;
+    return (x & 0x000000000fffffffu) | (x & 0x0fffffff00000000u) >> 4;
+}
+
+/* Tags and pids have five bytes and more.  False: it has more than eight, or
+ * the input has fewer. */
+static bool varint_at_once(struct hti_pb_in *in, uint64_t *ret)
+{
+    uint64_t word, ends;
+
+    if (in->end - in->p < 8) {
+        return false;
+    }
+    memcpy(&word, in->p, sizeof word);
+    word = le64toh(word);
+    ends = ~word & 0x8080808080808080u;
+    if (ends == 0) {
+        return false;
+    }
+    *ret = join_bits(word & (ends ^ (ends - 1)));
+    in->p += __builtin_ctzll(ends) / 8 + 1;
+    return true;
+}
 
 bool hti_pb_varint_slow(struct hti_pb_in *in, uint64_t *ret)
 {
     uint64_t v = 0;
     const uint8_t *p = in->p;
 
+    if (varint_at_once(in, ret)) {
+        return true;
+    }
     for (unsigned i = 0; i < VARINT_BYTES_MAX && p != in->end; i++) {
         uint8_t byte = *p++;
 

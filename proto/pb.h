@@ -46,6 +46,8 @@ bool hti_pb_varint_slow(struct hti_pb_in *in, uint64_t *ret);
 static inline bool hti_pb_varint(struct hti_pb_in *in, uint64_t *ret)
 {
     const uint8_t *p = in->p;
+    struct hti_pb_in rest;
+    uint64_t v;
 
     /* The fast path: nearly all keys, lengths and pids take one or two
      * bytes. */
@@ -59,7 +61,14 @@ static inline bool hti_pb_varint(struct hti_pb_in *in, uint64_t *ret)
         in->p = p + 2;
         return true;
     }
-    return hti_pb_varint_slow(in, ret);
+    /* With copies: what a call may change cannot stay in registers. */
+    rest = *in;
+    if (!hti_pb_varint_slow(&rest, &v)) {
+        return false;
+    }
+    in->p = rest.p;
+    *ret = v;
+    return true;
 }
 
 /* Reads and checks a field's key: number << 3 | wire type. */

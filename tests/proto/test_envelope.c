@@ -550,7 +550,7 @@ static void test_varint_sizes(void **state)
         uint8_t data[16];
         size_t len = (size_t)(hti_pb_put_varint(data, v) - data);
         struct hti_pb_in in = hti_pb_open((ht_bytes){data, len});
-        uint64_t got;
+        uint64_t got = 0;
 
         assert_int_equal(hti_pb_varint_size(v), len);
         CHECK(hti_pb_varint(&in, &got));
