@@ -640,6 +640,9 @@ HT_API ht_ref ht_whereis(ht_node *node, const char *name);
  * other nodes have a NAME, the node is chosen whose name is first in strcmp()'s
  * order.  On a node with restricted rights, an actor is found only by
  * NODE@HOST:NAME.
+ *
+ * An Erlang node announces no names.  While it is connected, NODE@HOST:NAME
+ * gives a ref that stands for whichever process has the name at each use.
  */
 HT_API ht_ref ht_find(ht_node *node, const char *text);
 

@@ -57,8 +57,9 @@ HT_API void ht_term_bool(ht_term *t, bool v);
 HT_API void ht_term_atom(ht_term *t, const char *name);
 HT_API void ht_term_atomn(ht_term *t, const char *name, size_t len);
 HT_API void ht_term_binary(ht_term *t, const void *data, size_t len);
-/** The pid of an actor of this node, or of an Erlang process.  HT_EINVAL for
- *  others, and if this node does not speak Erlang's protocol. */
+/** The pid of an actor of a Hardtack node, or of an Erlang process.  HT_EINVAL
+ *  for others, for a ref that stands for a name (ht_find()), and if this node
+ *  does not speak Erlang's protocol. */
 HT_API void ht_term_ref(ht_term *t, ht_node *node, ht_ref ref);
 /** What ht_term_read_raw() has returned. */
 HT_API void ht_term_raw(ht_term *t, ht_bytes term);
