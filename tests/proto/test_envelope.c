@@ -547,7 +547,7 @@ static void test_varint_sizes(void **state)
     (void)state;
     for (unsigned bits = 0; bits <= 64; bits++) {
         uint64_t v = bits == 0 ? 0 : UINT64_MAX >> (64 - bits);
-        uint8_t data[16];
+        uint8_t data[16] = {0};
         size_t len = (size_t)(hti_pb_put_varint(data, v) - data);
         struct hti_pb_in in = hti_pb_open((ht_bytes){data, len});
         uint64_t got = 0;
@@ -555,6 +555,11 @@ static void test_varint_sizes(void **state)
         assert_int_equal(hti_pb_varint_size(v), len);
         CHECK(hti_pb_varint(&in, &got));
         CHECK(got == v && in.p == in.end);
+        /* With bytes behind it, it is read as one word. */
+        memset(data + len, bits % 2 ? 0xff : 0x7f, sizeof data - len);
+        in = hti_pb_open((ht_bytes){data, sizeof data});
+        CHECK(hti_pb_varint(&in, &got));
+        CHECK(got == v && in.p == data + len);
     }
 }
 
