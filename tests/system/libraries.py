@@ -15,7 +15,7 @@ import sys
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 # Headers that are not of libhardtack itself.
 LIBRARIES = {"gateway": "hardtack-gateway", "token": "hardtack-gateway", "raft": "hardtack-raft", "kv": "hardtack-raft",
-             "entity.h": "hardtack-entity", "postgres": "hardtack-postgres"}
+             "entity.h": "hardtack-entity", "postgres": "hardtack-postgres", "test": "hardtack-test"}
 
 
 def offered(build):
@@ -32,9 +32,9 @@ def offered(build):
     return names
 
 
-def exported(path):
-    out = subprocess.run(["nm", "-D", "--defined-only", path], check=True, capture_output=True, text=True).stdout
-    return {line.split()[-1].split("@")[0] for line in out.splitlines() if " A " not in line}
+def exported(path, table="-D"):
+    out = subprocess.run(["nm", table, "--defined-only", path], check=True, capture_output=True, text=True).stdout
+    return {line.split()[-1].split("@")[0] for line in out.splitlines() if line and " A " not in line}
 
 
 def load(path):
@@ -53,7 +53,9 @@ def difference(what, has, should):
 def main():
     build = os.path.abspath(sys.argv[1])
     names = offered(build)
-    wrong = []
+    # That one is static, and has the others in it.
+    wrong = ["libhardtack-test.a lacks " + name for name in
+             sorted(names.pop("hardtack-test") - exported(build + "/libhardtack-test.a", "-g"))]
     for library, should in sorted(names.items()):
         path = "%s/lib%s.so" % (build, library)
         wrong += difference(os.path.basename(path), exported(path), should)
