@@ -31,7 +31,8 @@ bool hte_record_set_state(struct hte_entity *e, ProtobufCBinaryData state)
     if (state.len > 0) {
         memcpy(data, state.data, state.len);
     }
-    e->state = (ProtobufCBinaryData){state.len, data};
+    e->state.data = data;
+    e->state.len = state.len;
     return true;
 }
 
