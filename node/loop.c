@@ -468,6 +468,18 @@ static bool loop_spin(struct hti_loop *loop, uint64_t deadline_ns)
     return false;
 }
 
+/* A busy neighbour may have something to steal after every round, and the own
+ * descriptors must not wait for that to end. */
+static bool loop_steal(struct hti_loop *loop)
+{
+    bool stolen = hti_sched_steal(loop->node, loop->index);
+
+    if (stolen && ++loop->looks % LOOKS_INTERVAL == 0) {
+        poll_descriptors(loop);
+    }
+    return stolen;
+}
+
 void hti_loop_serve(struct hti_loop *loop)
 {
     enum outcome outcome = DONE;
@@ -486,8 +498,7 @@ void hti_loop_serve(struct hti_loop *loop)
         outcome = loop_round(loop, &deadline_ns);
         if (outcome == LEFT) {
             poll_descriptors(loop);
-        } else if (outcome == DONE &&
-                   !hti_sched_steal(loop->node, loop->index) &&
+        } else if (outcome == DONE && !loop_steal(loop) &&
                    !loop_spin(loop, deadline_ns)) {
             loop_sleep(loop, deadline_ns);
         }
