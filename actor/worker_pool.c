@@ -31,6 +31,7 @@ struct queue {
 
 enum state {
     VACANT,
+    STARTING, /* its worker's init may still wait, and fail */
     FREE,
     BUSY,
     LOST,     /* its worker takes no messages, and its exit will come */
@@ -144,6 +145,25 @@ static void dismiss(struct pool *pool, const struct seat *seat)
              &(struct hti_reap){seat->worker, pool->spec.shutdown_ms}, 1);
 }
 
+static ht_err on_handled(ht_actor *worker, void *letter);
+
+/* If messages can wait in the pool, a worker gets none before its init has
+ * returned.  It reports that like the end of a message. */
+static void welcome(struct pool *pool, struct seat *seat)
+{
+    const ht_pool_spec *spec = &pool->spec;
+    void *letter = spec->worker.waits && spec->worker.behavior->init != NULL &&
+                           spec->when_busy == HT_POOL_QUEUE
+                       ? ht_letter_new(0)
+                       : NULL;
+
+    set_state(pool, seat, letter != NULL ? STARTING : FREE);
+    if (letter != NULL) {
+        ht_letter_send(pool->self->node, seat->worker, letter, on_handled,
+                       ht_letter_free);
+    }
+}
+
 static ht_err spawn(struct pool *pool, struct seat *seat)
 {
     ht_err err = hti_spawn_flagged(pool->self->node, &pool->spec.worker,
@@ -158,7 +178,7 @@ static ht_err spawn(struct pool *pool, struct seat *seat)
         dismiss(pool, seat);
         return HT_ENOMEM;
     }
-    set_state(pool, seat, FREE);
+    welcome(pool, seat);
     return HT_OK;
 }
 
@@ -256,7 +276,9 @@ static struct seat *choose(struct pool *pool, struct queue *queue)
         return HTI_CONTAINER(queue, struct seat, queue);
     }
     if (TAILQ_EMPTY(&pool->in[FREE])) {
-        return TAILQ_FIRST(&pool->in[VACANT]);
+        return pool->waiting > pool->count[STARTING]
+                   ? TAILQ_FIRST(&pool->in[VACANT])
+                   : NULL;
     }
     return pool->spec.by == HT_BY_TURN ? TAILQ_FIRST(&pool->in[FREE])
                                        : TAILQ_LAST(&pool->in[FREE], seats);
@@ -410,11 +432,15 @@ static void pool_terminate(ht_actor *self, const ht_exit *why)
 {
     struct pool *pool = self->state;
 
-    (void)why;
     ht_metrics_remove(self->node, pool);
     for (struct seat *s = pool->by_worker; s != NULL; s = s->hh.next) {
         ht_unlink(self, s->worker);
-        dismiss(pool, s);
+        /* A singleton that is cut off must make no further call. */
+        if (why != NULL && why->kind == HT_EXIT_KILLED) {
+            (void)ht_kill(self->node, s->worker);
+        } else {
+            dismiss(pool, s);
+        }
     }
     HASH_CLEAR(hh, pool->by_worker);
     for (uint32_t i = 0; i < pool->spec.workers_max; i++) {

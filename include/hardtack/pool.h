@@ -5,8 +5,8 @@
  *   static ht_pool_spec pool = {.worker = {.behavior = &resizer},
  *                               .workers = 2,
  *                               .workers_max = 16};
- *   ht_actor_spec spec = {.name = "resize", .behavior = &ht_pool, .arg =
- * &pool}; err = ht_spawn(node, &spec, NULL);
+ *   ht_actor_spec spec = {.behavior = &ht_pool, .arg = &pool};
+ *   err = ht_spawn(node, &spec, NULL);
  *
  * A worker is an ordinary actor.  It gets the message as it was sent, with its
  * sender and deadline, and answers the caller itself.  It is busy until its
@@ -18,8 +18,10 @@
  * it fails again and again.  Its message is not tried again: the caller gets
  * the error.  Messages that wait are kept.
  *
- * The pool can be a supervisor's child or a singleton.  Its workers end with
- * it.  After ht_drain() it ends when they have finished all its messages.
+ * The pool can be a supervisor's child or a singleton.  If it is killed, so are
+ * its workers.  If it ends otherwise they are stopped, and a handler that waits
+ * for a call may outlast it by shutdown_ms.  After ht_drain() it ends when they
+ * have finished all its messages.
  *
  * The rules at the top of actor.h apply. */
 #ifndef HARDTACK_POOL_H
@@ -66,8 +68,8 @@ typedef struct ht_pool_spec {
 
 /** The behaviour of a pool.  Its arg is an ht_pool_spec, which its init copies.
  *  The behavior and arg of the workers must exist until they have ended, which
- *  is after the pool.  ht_spawn() also fails with the error of a worker's init
- *  or of ht_group_join(). */
+ *  is after the pool.  ht_spawn() also fails with the error of a worker's init,
+ *  unless that has waited, or of ht_group_join(). */
 HT_API extern const ht_behavior ht_pool;
 
 #ifdef __cplusplus

@@ -324,6 +324,68 @@ static void test_starts_that_fail(void **state)
     EXPECT(0, "+0 -0");
 }
 
+/* ---- workers that wait -------------------------------------------------- */
+
+static ht_err slow_init(ht_actor *self, void *arg)
+{
+    ht_err err = ht_sleep(self, WORK_MS);
+
+    return err == HT_OK ? worker_init(self, arg) : err;
+}
+
+/* "w" waits for a call that is not answered. */
+static ht_err slow_handle(ht_actor *self, const ht_msg *msg, ht_call call)
+{
+    ht_err err = worker_handle(self, msg, call);
+    ht_reply reply;
+
+    return ht_msg_variant(msg)[0] == 'w'
+               ? ht_call_wait(node, ht_self(self), "", NULL, 0, 0, &reply)
+               : err;
+}
+
+static void start_slow(uint32_t workers_max)
+{
+    static const ht_behavior slow = {.init = slow_init,
+                                     .handle = slow_handle,
+                                     .terminate = worker_terminate};
+    ht_pool_spec spec = {.worker = {.behavior = &slow, .waits = true},
+                         .workers_max = workers_max};
+
+    CHECK_OK(ht_spawn(
+        node, &(ht_actor_spec){.behavior = &ht_pool, .arg = &spec}, &pool));
+}
+
+static void test_an_init_that_fails_later_loses_no_message(void **state)
+{
+    (void)state;
+    seen.starts_max = 1;
+    start_slow(1);
+    cast_each("!ab");
+    EXPECT(1000, "+0 0! -0");
+    seen.starts_max = 0;
+    EXPECT(2000, "+1 1a 1b");
+}
+
+static void test_no_more_workers_start_than_messages_wait(void **state)
+{
+    (void)state;
+    start_slow(8);
+    cast_each("abc");
+    host_advance(&host, 100);
+    CHECK(seen.started == 3);
+}
+
+static void test_a_kill_reaches_the_workers(void **state)
+{
+    (void)state;
+    start_slow(1);
+    cast_each("w");
+    EXPECT(100, "+0 0w");
+    CHECK_OK(ht_kill(node, pool));
+    EXPECT(0, "-0");
+}
+
 /* ---- with threads ------------------------------------------------------- */
 
 #define KEYS     7
@@ -382,4 +444,7 @@ CHECK_MAIN(T(test_a_worker_is_busy_until_it_answers),
            T(test_a_node_that_drains_replaces_workers),
            T(test_a_supervisor_restarts_the_whole),
            T(test_starts_that_fail),
+           T(test_an_init_that_fails_later_loses_no_message),
+           T(test_no_more_workers_start_than_messages_wait),
+           T(test_a_kill_reaches_the_workers),
            cmocka_unit_test(test_threads))
