@@ -4,6 +4,7 @@
  * Only the handler itself inherits, and only until it has answered.  A later
  * callback often works for other callers: for the next one in a queue.  So do
  * the handlers of Hardtack's own actors, which therefore never inherit. */
+#include "actor/inbox.h"
 #include "actor/interest.h"
 
 #define CALL_MS_DEFAULT 5000
@@ -20,6 +21,15 @@ uint32_t hti_ms_until(ht_node *node, uint64_t deadline_ns)
                              : 0;
 }
 
+uint64_t hti_serving_due(const ht_actor *a)
+{
+    if (a->serving == HTI_SERVING_CLOSED) {
+        return hti_inbox_of(a)->due_ns;
+    }
+    return a->serving != 0 ? hti_answer_due(&a->answers[a->serving - 1])
+                           : UINT64_MAX;
+}
+
 uint32_t hti_call_timeout(ht_node *node, uint32_t timeout_ms, unsigned percent)
 {
     const ht_actor *self = hti_caller(node);
@@ -27,8 +37,7 @@ uint32_t hti_call_timeout(ht_node *node, uint32_t timeout_ms, unsigned percent)
 
     if (self != NULL && self->serving != 0 && timeout_ms != HT_INFINITE &&
         (self->flags & HTI_ACTOR_OWN) == 0) {
-        left = hti_ms_until(node,
-                            hti_answer_due(&self->answers[self->serving - 1]));
+        left = hti_ms_until(node, hti_serving_due(self));
     }
     if (left == HT_INFINITE) {
         return timeout_ms != 0 ? timeout_ms : CALL_MS_DEFAULT;

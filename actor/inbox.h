@@ -33,6 +33,10 @@ enum hti_inbox_list {
     HTI_INBOX_LISTS
 };
 
+/* In ht_actor.serving: the call was closed while its handler waited, because
+ * the caller had given up.  The handler's calls still inherit due_ns. */
+#define HTI_SERVING_CLOSED UINT32_MAX
+
 struct hti_inbox {
     /* With HT_DROP_OLDEST it guards the lists and the tail of the mailbox. */
     struct hti_spin lock;
@@ -50,6 +54,7 @@ struct hti_inbox {
     bool frees_item;         /* hti_item_outlives_run() */
     struct hti_fiber *fiber; /* NULL: it runs on the thread's stack */
     ht_msg *received;        /* by ht_receive() */
+    uint64_t due_ns;         /* see HTI_SERVING_CLOSED */
     ht_err result;  /* of the wait that has ended, and at last its own */
     bool cancelled; /* one of its waits was */
     /* NULL: it does not wait.  It is cleared under the lock, because other
@@ -127,6 +132,11 @@ void hti_inbox_count(ht_actor *actor, struct hti_item *item);
  * actor's choice; with HT_DROP_OLDEST there is room now. */
 ht_mailbox_full
 hti_inbox_overflow(ht_actor *actor, uint64_t pid, uint64_t bytes);
+
+/* ---- deadline.c --------------------------------------------------------- */
+
+/* The deadline that the actor's calls inherit; UINT64_MAX: none. */
+uint64_t hti_serving_due(const ht_actor *actor);
 
 /* ---- batch.c ------------------------------------------------------------ */
 

@@ -180,6 +180,18 @@ static ht_err run_letter(ht_actor *self, void *letter)
     return HT_OK;
 }
 
+bool hti_interest_is_silent(struct hti_item *item)
+{
+    struct hti_letter *letter =
+        item->kind == HTI_ITEM_LETTER
+            ? HTI_CONTAINER(item, struct hti_letter, item)
+            : NULL;
+
+    return letter != NULL && letter->run == run_letter &&
+           of_letter(letter + 1)->on_change == NULL &&
+           of_letter(letter + 1)->drop == NULL;
+}
+
 /* Releases the lock, after which i may be gone. */
 static void unlock_and_tell(struct hti_interest *i)
 {

@@ -36,6 +36,9 @@ void hti_interests_cancel(ht_node *node, uint64_t peer);
  * (run) */
 struct hti_interest *
 hti_interest_new(ht_actor *self, ht_call call, const struct hti_origin *origin);
+/* Whether an item is the news of a cancel or of demand, and would call nothing
+ * of the program's.  (run) */
+bool hti_interest_is_silent(struct hti_item *item);
 /* These three take NULL.
  *
  * The call moves to another actor, which may need a record for it.  (run) */

@@ -11,6 +11,7 @@
 #include "actor/directory.h"
 #include "actor/fiber.h"
 #include "actor/inbox.h"
+#include "actor/interest.h"
 #include "actor/relation.h"
 #include "actor/timer.h"
 #include "base/utf8.h"
@@ -39,7 +40,8 @@ static struct hti_relation *relation_of(struct hti_item *item)
     return HTI_CONTAINER(item, struct hti_relation, item);
 }
 
-/* Whether an item must not wait until the callback has returned. */
+/* Whether an item must not wait until the callback has returned, which a main
+ * loop never does. */
 static bool is_urgent(const ht_actor *a, struct hti_item *item)
 {
     if (item->pid != a->own_pid) {
@@ -49,26 +51,40 @@ static bool is_urgent(const ht_actor *a, struct hti_item *item)
         return timer_of(item) == hti_inbox_wait(hti_inbox_of(a))->timer ||
                hti_timer_is_silent(timer_of(item));
     }
-    return item->kind == HTI_ITEM_SIGNAL &&
-           hti_relation_is_fatal(a, relation_of(item));
+    if (item->kind == HTI_ITEM_SIGNAL) {
+        return relation_of(item)->kind == HTI_RELATION_LINK && !a->trap_exit;
+    }
+    return hti_interest_is_silent(item);
+}
+
+/* The item calls nothing of the program's, but may close its calls. */
+static void run_silent(ht_actor *a, struct hti_item *item)
+{
+    ht_actor *outer = hti_thread.actor;
+    uint32_t serving = a->serving;
+
+    hti_inbox_of(a)->due_ns = hti_serving_due(a);
+    hti_thread.actor = a;
+    (void)hti_item_run(a, item);
+    hti_thread.actor = outer;
+    if (a->serving != serving) {
+        a->serving = HTI_SERVING_CLOSED;
+    }
 }
 
 static HTI_RARE void
 handle_urgent(ht_actor *a, struct hti_wait *wait, struct hti_item *item)
 {
-    ht_actor *outer = hti_thread.actor;
-
     if (item->pid != a->own_pid) {
         hti_item_bounce(a->node, item);
-    } else if (item->kind == HTI_ITEM_SIGNAL) {
+    } else if (item->kind == HTI_ITEM_SIGNAL &&
+               hti_relation_is_fatal(a, relation_of(item))) {
         hti_relation_cancel_wait(a, relation_of(item));
-    } else if (timer_of(item) == wait->timer) {
+    } else if (item->kind == HTI_ITEM_TIMER && timer_of(item) == wait->timer) {
         wait->expired = true;
         hti_item_bounce(a->node, item);
     } else {
-        hti_thread.actor = a;
-        (void)hti_timer_run(a, timer_of(item));
-        hti_thread.actor = outer;
+        run_silent(a, item);
     }
 }
 
@@ -252,6 +268,9 @@ static ht_err receive(struct hti_wait *wait, uint32_t ms, ht_call *ret_call)
     struct hti_inbox *in = hti_inbox_of(a);
     uint64_t deadline_ns = deadline_of(a, ms);
 
+    if (in->received != NULL) {
+        a->serving = 0;
+    }
     do {
         ht_err err;
 

@@ -411,6 +411,69 @@ static void test_an_init_that_fails_at_once(void **state)
               HT_EARGS);
 }
 
+/* ---- callbacks that last ------------------------------------------------ */
+
+static void outlasts_a_call(ht_actor *self, void *arg)
+{
+    const ht_msg *msg;
+    ht_call call;
+
+    CHECK_OK(ht_receive(self, 100, &msg, &call));
+    CHECK_OK(ht_sleep(self, 200));
+    calls(self, arg);
+    CHECK_ERR(ht_receive(self, 100, &msg, &call), HT_ETIMEDOUT);
+    calls(self, arg);
+}
+
+static void test_a_deadline_holds_until_the_next_receive(void **state)
+{
+    (void)state;
+    other.echo = true;
+    step(&waiter, outlasts_a_call);
+    step(&other, calls_waiter);
+    host_advance(&host, 300);
+    TRACER_CHECK(&waiter, "reply(HT_ETIMEDOUT:) reply(HT_OK:) ");
+}
+
+static void test_normal_exits_do_not_pile_up(void **state)
+{
+    (void)state;
+    step(&waiter, links);
+    step(&waiter, receives);
+    CHECK_OK(ht_stop(node, other.ref, NULL));
+    cast("x");
+    TRACER_CHECK(&waiter, "got:x ");
+    CHECK(node->relations == 0);
+}
+
+static void writes_a_stream(ht_actor *self, void *arg)
+{
+    const ht_msg *msg;
+    ht_call call;
+    ht_err err = ht_receive(self, 100, &msg, &call);
+
+    while (err == HT_OK) {
+        err = ht_reply_more_wait(self, call, "s", 1);
+    }
+    note(err);
+    receives(self, arg);
+}
+
+static void test_a_stream_without_a_reader_is_closed(void **state)
+{
+    ht_stream stream;
+
+    (void)state;
+    step(&waiter, writes_a_stream);
+    CHECK_OK(ht_stream_open(node, &(ht_dest){.ref = waiter.ref}, "s", NULL, 0,
+                            &stream));
+    host_run(&host);
+    ht_stream_close(node, stream);
+    host_run(&host);
+    TRACER_CHECK(&waiter, "HT_ENOENT ");
+    CHECK(hti_rt_is_idle(node));
+}
+
 #define T(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 
 CHECK_MAIN(T(test_nothing_else_is_handled_during_a_call),
@@ -429,4 +492,7 @@ CHECK_MAIN(T(test_nothing_else_is_handled_during_a_call),
            T(test_the_end_of_the_node_cancels),
            T(test_stop_wait),
            T(test_a_child_whose_init_waits),
-           T(test_an_init_that_fails_at_once))
+           T(test_an_init_that_fails_at_once),
+           T(test_a_deadline_holds_until_the_next_receive),
+           T(test_normal_exits_do_not_pile_up),
+           T(test_a_stream_without_a_reader_is_closed))
