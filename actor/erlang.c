@@ -2,6 +2,8 @@
 /* erlang.c - what the layers above ask in order to make and read terms. */
 #include <string.h>
 
+#include <hardtack/term.h>
+
 #include "actor/groups.h"
 #include "actor/internal.h"
 
@@ -48,6 +50,16 @@ uint64_t hti_rt_find_node(ht_node *node, const char *name)
     return node->remote != NULL && name != NULL
                ? node->remote->find_node(node->remote_arg, name)
                : 0;
+}
+
+ht_err ht_peer_is_erlang(ht_node *node, const char *name, bool *ret_is)
+{
+    uint64_t handle = node->foreign == NULL || strcmp(name, node->name) == 0
+                          ? node->local_handle
+                          : hti_rt_find_node(node, name);
+
+    *ret_is = handle != 0 && hti_rt_is_erlang(node, handle);
+    return handle != 0 ? HT_OK : HT_ENOCONN;
 }
 
 bool hti_rt_is_entity_kind(ht_node *node, ht_bytes name)

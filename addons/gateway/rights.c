@@ -6,6 +6,8 @@
 #include <string.h>
 #include <time.h>
 
+#include <hardtack/term.h>
+
 #include "addons/gateway/conn.h"
 #include "addons/gateway/gateway.h"
 #include "addons/gateway/login.h"
@@ -68,6 +70,20 @@ static bool has_claim(const void *token, const char *claim)
 
 /* ---- when it is used ---------------------------------------------------- */
 
+/* An Erlang node has no rules, and its names include rpc:os, pg and the file
+ * server.  So they count as Hardtack's own, which no * matches. */
+static struct hti_object object_of(ht_node *node, const char *text)
+{
+    struct hti_object object = {.text = text};
+    ht_target target;
+
+    if (strchr(text, '@') != NULL && ht_target_parse(&target, text) == NULL &&
+        target.kind == HT_TARGET_NODE) {
+        (void)ht_peer_is_erlang(node, target.node, &object.own);
+    }
+    return object;
+}
+
 ht_err gw_may(struct gw_client *client,
               enum hti_verb verb,
               const char *target,
@@ -82,11 +98,12 @@ ht_err gw_may(struct gw_client *client,
         .name = identity != NULL ? identity->token.user : "",
         .token = identity != NULL && !expired ? &identity->token : NULL,
         .has_claim = has_claim};
+    const struct hti_object object = object_of(gateway->node, target);
 
     /* The configuration may allow the dashboard to everybody on this machine,
      * without a rule. */
-    if (hti_may(atomic_load(&gateway->rules)->policy, &who, verb,
-                &(struct hti_object){.text = target}, method) ||
+    if (hti_may(atomic_load(&gateway->rules)->policy, &who, verb, &object,
+                method) ||
         (verb == HTI_SEND && strcmp(target, GW_DASHBOARD_NAME) == 0 &&
          gateway->config->dashboard == HT_DASHBOARD_LOCAL &&
          client->conn != NULL && client->conn->local)) {

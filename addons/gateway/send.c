@@ -9,6 +9,7 @@
  *   given   message        method   a block of one protobuf message
  *   given   JSON, nothing  method   the same, by the service's description */
 #include <hardtack/entity.pb-c.h>
+#include <hardtack/term.h>
 #include <sodium.h>
 #include <stdlib.h>
 #include <string.h>
@@ -16,6 +17,7 @@
 #include "addons/gateway/gateway.h"
 #include "addons/gateway/login.h"
 #include "addons/gateway/messages.h"
+#include "addons/gateway/rights.h"
 #include "base/term_mark.h"
 #include "typed/json/delimited.h"
 #include "typed/json/json_pb.h"
@@ -321,6 +323,20 @@ static ht_err cast(struct gw_op *op, ht_bytes args, char reason[GW_REASON_MAX])
                : ht_cast(node, op->ref, op->in.method, args.data, args.len);
 }
 
+/* An Erlang node may have connected since the rules were asked. */
+static ht_err check_node(const struct gw_op *op, char reason[GW_REASON_MAX])
+{
+    bool is_erlang = false;
+    ht_err err = op->target.kind == HT_TARGET_NODE && !op->entity
+                     ? ht_peer_is_erlang(op->client->loop->node,
+                                         op->target.node, &is_erlang)
+                     : HT_OK;
+
+    return is_erlang
+               ? gw_may(op->client, HTI_SEND, op->in.to, op->in.method, reason)
+               : err;
+}
+
 ht_err gw_op_send(struct gw_op *op, char reason[GW_REASON_MAX])
 {
     bool is_plain =
@@ -339,14 +355,14 @@ ht_err gw_op_send(struct gw_op *op, char reason[GW_REASON_MAX])
         err = put_args(op, &args, reason);
         bytes = (ht_bytes){args.data, args.len};
     }
-    if (err == HT_OK) {
+    if (err == HT_OK && (err = check_node(op, reason)) == HT_OK) {
         err = op->in.type == GW_TYPE(CALL) || is_idempotent(op)
                   ? call(op, bytes)
                   : cast(op, bytes, reason);
-        if (err == HT_ENOCONN) {
-            (void)gw_fail(reason, err, "the node of %.150s is not connected",
-                          op->in.to);
-        }
+    }
+    if (err == HT_ENOCONN) {
+        (void)gw_fail(reason, err, "the node of %.150s is not connected",
+                      op->in.to);
     }
     ht_args_fini(&args);
     return err;

@@ -187,6 +187,14 @@ HT_API bool ht_term_match_atom(ht_term_reader *r, const char *name);
 /** Returns the first error, HT_EARGS if values are left, or HT_OK. */
 HT_API HT_MUSTUSE ht_err ht_term_read_end(ht_term_reader *r);
 
+/* ---- nodes -------------------------------------------------------------- */
+
+/** Whether name@host is an Erlang node.  Whoever may send to any name there
+ *  can run any function, so ask this before you send for a stranger.  Any
+ *  thread.  HT_ENOCONN: it may be one, but is not connected.  Always writes
+ *  *ret_is. */
+HT_API ht_err ht_peer_is_erlang(ht_node *node, const char *name, bool *ret_is);
+
 #ifdef __cplusplus
 }
 #endif

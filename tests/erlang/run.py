@@ -6,6 +6,7 @@ The options are those of tests/system/run.py.  The expressions run in
 console.erl, and their matches are the checks; the agent that they call is
 tests/system/erlang_plugin.c.  Each scenario ends with "erl logged nothing".
 """
+import http.client
 import os
 import signal
 import sys
@@ -473,6 +474,20 @@ def rules_confine_erl(world):
     e("""0 = call(A, count), {error, denied} = call(A, crash), A ! crash, 0 = call(A, count),
         {ok, _} = call({calculator, C}, {'Add', 1, 2}), {error, denied} = call({calculator, C}, {sub, 1, 2}),
         noproc = exits({memory, C}, recall), pong = net_adm:ping(C)""")
+
+
+@scenario
+def a_web_client_reaches_only_names_that_a_rule_spells_out(world):
+    c, e = world.pair(gateway="port = any\npublic = *, e@localhost:*, e@localhost:server")
+
+    def status(path):
+        web = http.client.HTTPConnection("127.0.0.1", c.gateway)
+        world.scene.cleanups.append(web.close)
+        web.request("POST", path)
+        return web.getresponse().status
+
+    equal([status("/cast/e@localhost:pg/crash"), status("/call/e@localhost:rpc:erlang/halt")], [401, 401])
+    equal(status("/call/e@localhost:server/echo"), 200)
 
 
 def resident_mb(node):
