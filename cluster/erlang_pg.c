@@ -314,6 +314,22 @@ static struct hti_erl_scope *scope_add(struct hti_link *link,
     return scope;
 }
 
+/* A user may have typed the name, and a full table of atoms ends the peer. */
+static bool has_room_for(struct hti_link *link, const char *group)
+{
+    const ht_bytes name = hti_erl_text(group);
+
+    if (group[0] == ':' &&
+        hti_erl_put(&link->cluster->erl->table,
+                    HTI_ERL_KEY(GROUP, hti_erl_name_pid(name),
+                                hti_hash(name.data, name.len)),
+                    "", 0) != HT_OK) {
+        atomic_fetch_add_explicit(&link->dropped, 1, memory_order_relaxed);
+        return false;
+    }
+    return true;
+}
+
 /* Needs the directory lock too. */
 static bool may_tell(struct hti_link *link,
                      const struct hti_erl_scope *scope,
@@ -324,7 +340,8 @@ static bool may_tell(struct hti_link *link,
 
     return !c->config.hidden && !c->erl->has_left &&
            hti_rt_may_see(c->node, &link->rights, scope->used->name, group,
-                          pid);
+                          pid) &&
+           has_room_for(link, group);
 }
 
 /* Notes a member that the peer is told of. */

@@ -22,6 +22,7 @@ static const uint32_t limits[HTI_ERL_KINDS] = {
     [HTI_ERL_OFFER] = 1u << 16,
     /* An Erlang node ends when it has 16 times as many. */
     [HTI_ERL_ATOM] = 1u << 16,
+    [HTI_ERL_GROUP] = 1u << 14,
 };
 
 void hti_erl_table_init(struct hti_erl_table *table)

@@ -101,6 +101,45 @@ static void test_an_actor_that_ends_answers_by_its_down(void **state)
     hears_nothing(&e);
 }
 
+static ht_err pass_on(ht_actor *self, const ht_msg *msg, ht_call asked)
+{
+    ht_bytes args = ht_msg_args(msg);
+
+    return ht_forward(self, asked, &(ht_dest){.node = "e@h", .name = "server"},
+                      ht_msg_variant(msg), args.data, args.len);
+}
+
+static void test_a_call_is_forwarded_from_and_to_erlang(void **state)
+{
+    static const ht_behavior behavior = {.handle = pass_on};
+    const ht_actor_spec spec = {.behavior = &behavior, .name = "front"};
+    ht_ref front;
+
+    (void)state;
+    connected(USUAL);
+    CHECK_OK(ht_spawn(c->node, &spec, &front));
+    for (unsigned is_gone = 0; is_gone < 2; is_gone++) {
+        ht_bytes ref, from;
+
+        call(TERM("front"), TERM("{add, 1}"));
+        HEARS_OP(&e, MONITOR);
+        ref = erl_encode_ref(&e.m.ref);
+        from = erl_actor(e.m.from.pid.pid);
+        HEARS(&e, REG_SEND, "{'$gen_call', {%t, [alias | %t]}, {add, 1}}", from,
+              ref);
+        if (is_gone) {
+            erl_send(&e, TERM("{21, server, %t, %t, noproc}", from, ref),
+                     NOTHING);
+            HEARS(&e, DOWN, "noproc");
+        } else {
+            erl_send(&e, TERM("{33, %t, %t}", P, ref),
+                     TERM("{[alias | %t], 7}", ref));
+            HEARS_OP(&e, DEMONITOR);
+            HEARS(&e, ALIAS_SEND, "{[alias | %t], 7}", erl_ref(&e, 1));
+        }
+    }
+}
+
 static void test_erpc_and_spawn(void **state)
 {
     uint64_t first;
@@ -475,6 +514,32 @@ static void test_a_scope_is_mirrored_once_it_is_used(void **state)
     assert_int_equal(members("chat", "room"), 1);
 }
 
+static void test_groups_do_not_fill_the_table_of_atoms(void **state)
+{
+    const ht_ref member = {HTI_LOCAL_HANDLE, MEMBER};
+    char name[32];
+    bool is_told;
+    unsigned n = 0;
+
+    (void)state;
+    connected(USUAL);
+    say(erl_hex(E_DISCOVER));
+    CHECK(erl_next(&e) && erl_next(&e) && erl_next(&e));
+    do {
+        snprintf(name, sizeof name, ":g%u", n++);
+        CHECK_OK(ht_group_join(c->node, NULL, name, member));
+        is_told = erl_next(&e);
+        CHECK_OK(ht_group_leave(c->node, NULL, name, member));
+        CHECK(erl_next(&e) == is_told);
+    } while (is_told && n < 20000);
+    CHECK(n < 20000);
+    hears_nothing(&e);
+    CHECK_OK(ht_group_join(c->node, NULL, ":g0", member));
+    HEARS(&e, SEND, "{join, %t, g0, [%t]}", erl_actor(PG), erl_actor(MEMBER));
+    CHECK_OK(ht_group_join(c->node, NULL, "calc", member));
+    HEARS_FRAME(with_pid(C_JOIN, 3, PG));
+}
+
 static void test_a_hidden_node_asks_for_groups(void **state)
 {
     (void)state;
@@ -489,6 +554,7 @@ CHECK_MAIN(TEST(test_global_and_ping),
            TEST(test_call_of_otp_29),
            TEST(test_tags_and_callers),
            TEST(test_an_actor_that_ends_answers_by_its_down),
+           TEST(test_a_call_is_forwarded_from_and_to_erlang),
            TEST(test_erpc_and_spawn),
            TEST(test_how_our_calls_end),
            TEST(test_we_call_a_function),
@@ -506,4 +572,5 @@ CHECK_MAIN(TEST(test_global_and_ping),
            TEST(test_pg_of_otp_29),
            TEST(test_a_node_that_leaves_takes_its_members_back_once),
            TEST(test_a_scope_is_mirrored_once_it_is_used),
+           TEST(test_groups_do_not_fill_the_table_of_atoms),
            TEST(test_a_hidden_node_asks_for_groups))
