@@ -7,7 +7,7 @@
 #include "base/utf8.h"
 
 #define BOOL_BYTES 7 /* false as a small atom, and true as a large one */
-/* A list is not made larger than this for the sake of ht_read_vec(). */
+/* A message is not made larger than this for the sake of ht_read_vec(). */
 #define VECTOR_BYTES_MAX ((size_t)64 << 20)
 
 static ht_term_reader open_term(ht_bytes term)
@@ -28,8 +28,8 @@ void hti_term_mark(ht_term *out)
 /* ---- vectors ------------------------------------------------------------ */
 
 /* The size that all elements of a list of numbers, or of booleans, can be
- * given.  0: it is no such list. */
-static size_t stride_of(ht_term_reader r)
+ * given, after so many used bytes.  0: it is no such list, or too large. */
+static size_t stride_of(ht_term_reader r, size_t used)
 {
     size_t count = ht_term_read_list(&r), stride = 0, fixed = 0;
     bool bools = ht_term_peek(&r) == HT_TERM_ATOM;
@@ -47,7 +47,7 @@ static size_t stride_of(ht_term_reader r)
     }
     ht_term_read_nil(&r);
     return r.err == HT_OK && (fixed == 0 || fixed == stride) &&
-                   count * stride <= VECTOR_BYTES_MAX
+                   used + count * stride <= VECTOR_BYTES_MAX
                ? stride
                : 0;
 }
@@ -91,7 +91,8 @@ static void copy_vector(ht_term *out, ht_term_reader *r, size_t stride)
 static void copy_values(ht_term *out, ht_term_reader *r, size_t count)
 {
     for (; count > 0 && r->err == HT_OK; count--) {
-        size_t stride = hti_term_tag(r) == HTI_TAG_LIST ? stride_of(*r) : 0;
+        size_t stride =
+            hti_term_tag(r) == HTI_TAG_LIST ? stride_of(*r, out->len) : 0;
 
         if (stride > 0) {
             copy_vector(out, r, stride);

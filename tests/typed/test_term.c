@@ -454,6 +454,25 @@ static void test_a_block_becomes_terms(void **state)
     ht_args_fini(&args);
 }
 
+/* One large element makes all of its list large. */
+static void test_the_lists_of_a_message_grow_within_one_limit(void **state)
+{
+    const size_t full = (size_t)64 << 20;
+    ht_term list = HT_TERM_INIT, args = HT_TERM_INIT;
+
+    (void)state;
+    ht_term_list(&list, 1000);
+    for (unsigned i = 0; i < 1000; i++) {
+        ht_term_u64(&list, i == 0 ? UINT64_MAX : 0);
+    }
+    ht_term_nil(&list);
+    CHECK(hti_term_add(&args, full - 4000) != NULL); /* earlier lists */
+    hti_term_to_data(&args, (ht_bytes){list.data, list.len});
+    CHECK(args.err == HT_OK && args.len <= full);
+    ht_term_fini(&list);
+    ht_term_fini(&args);
+}
+
 #define WITH_NODE(test) cmocka_unit_test_setup_teardown(test, set_up, tear_down)
 
 CHECK_MAIN(cmocka_unit_test(test_the_bytes_are_those_of_erl),
@@ -462,6 +481,7 @@ CHECK_MAIN(cmocka_unit_test(test_the_bytes_are_those_of_erl),
            cmocka_unit_test(test_format_takes_values),
            cmocka_unit_test(test_a_deep_term_is_skipped_but_not_sent),
            cmocka_unit_test(test_a_message_goes_back_as_it_came),
+           cmocka_unit_test(test_the_lists_of_a_message_grow_within_one_limit),
            cmocka_unit_test(test_exit_reasons),
            WITH_NODE(test_a_handler_reads_and_answers_terms),
            WITH_NODE(test_bytes_that_look_like_a_term_stay_bytes),
