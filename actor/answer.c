@@ -113,6 +113,10 @@ static void answer_close(ht_actor *a,
     struct hti_origin origin = answer->origin;
     struct hti_interest *interest = answer_remove(a, answer, err);
 
+    /* Once a peer's call is answered, its next one may have the same tag. */
+    if (interest != NULL && origin.node != 0) {
+        hti_interest_unlist(interest);
+    }
     if (!hti_is_of_layer(&origin)) {
         hti_origin_answer(a->node, &origin, err, reason, data);
     } else if (a->layer != NULL && a->life == HTI_LIFE_ALIVE) {
