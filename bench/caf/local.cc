@@ -53,7 +53,8 @@ static double sum_of(scoped_actor &self, int count)
 /* Returns the time of a hop. */
 static double ring(scoped_actor &self, int size, int tokens)
 {
-    actor head = self->spawn(first, actor{self}, size == 2 ? 128u : 1u), next = head;
+    actor head = self->spawn(first, actor{self}, size == 2 ? 128u : 1u),
+          next = head;
 
     for (int i = 1; i < size; i++) {
         next = self->spawn(member, next);
@@ -77,7 +78,8 @@ static behavior sink()
 }
 
 /* Mailboxes have no limit, so it waits for the sink after each burst. */
-static void send_some(event_based_actor *self, const actor &to, const actor &home)
+static void
+send_some(event_based_actor *self, const actor &to, const actor &home)
 {
     for (int i = 0; i < 1024; i++) {
         self->send(to, token{});
