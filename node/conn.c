@@ -422,6 +422,8 @@ static void on_work(struct hti_work *work)
         hti_conn_close(conn, (ht_err)atomic_load(&conn->close_why), "");
         return;
     }
+    conn->trickles = 0;
+    conn->gathers = false;
     interest = hti_carrier_may_read(conn->carrier) ? HT_READ : 0;
     switch (conn->hung_up ? HTI_FLUSH_DONE : hti_conn_flush(conn)) {
     case HTI_FLUSH_DONE:
@@ -446,7 +448,7 @@ static void on_work(struct hti_work *work)
 
 static void read_link(struct hti_conn *conn)
 {
-    if (hti_carrier_may_read(conn->carrier)) {
+    if (!conn->gathers && hti_carrier_may_read(conn->carrier)) {
         hti_conn_read(conn);
     }
     if (conn->state == HTI_CONN_LINKED &&
@@ -496,6 +498,9 @@ static void on_timer(struct hti_timer *timer, uint64_t now_ms)
 
     (void)now_ms;
     if (conn->state == HTI_CONN_LINKED) {
+        if (conn->gathers) {
+            hti_loop_defer(conn->loop, &conn->work); /* watches again */
+        }
         tick(conn);
         return;
     }

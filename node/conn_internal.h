@@ -42,8 +42,11 @@ struct hti_conn {
     int fd;
     struct hti_carrier *carrier;
     bool was_open, close_asked, awake;
-    bool hung_up;  /* the peer: write nothing more */
-    bool reported; /* somebody else reports why it ended */
+    uint64_t trickle_ms;
+    unsigned trickles; /* small reads in that one, since the last write */
+    bool gathers;      /* it is not read until its timer: see expect_more() */
+    bool hung_up;      /* the peer: write nothing more */
+    bool reported;     /* somebody else reports why it ended */
     struct hti_stranger stranger;
     uint8_t key[HTI_ADDRESS_KEY_BYTES];
 

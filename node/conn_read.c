@@ -10,6 +10,9 @@
  * the same call.  That is enough for small frames; a second large frame is
  * better read directly to its place than copied. */
 #define BEHIND_BYTES (8 * 1024)
+/* A dense stream has so many reads of at most that size in a millisecond. */
+#define TRICKLE_BYTES 4096
+#define TRICKLE_READS 32
 
 /* Returns whether to continue reading. */
 static bool still_on(struct hti_conn *conn)
@@ -27,6 +30,29 @@ static void stream_ended(struct hti_conn *conn, ssize_t n)
         hti_conn_close(conn, HT_OK, "");
     } else if (errno != EAGAIN && errno != EINTR) {
         hti_conn_close(conn, HT_ENOCONN, strerror(errno));
+    }
+}
+
+/* Erlang writes each message by itself.  If we read each at once, its kernel
+ * sends a segment and handles an acknowledgement for each, which slows it down.
+ * So a dense stream is left to gather until the next millisecond, or until we
+ * write, which a caller would wait for. */
+static void expect_more(struct hti_conn *conn, ssize_t got)
+{
+    struct hti_loop *loop = conn->loop;
+
+    hti_io_expect_more(&conn->io);
+    if (!conn->erlang || !conn->was_open || got > TRICKLE_BYTES) {
+        return;
+    }
+    if (conn->trickle_ms != loop->now_ms) {
+        conn->trickle_ms = loop->now_ms;
+        conn->trickles = 0;
+    }
+    if (++conn->trickles == TRICKLE_READS && conn->io.events == HT_READ) {
+        conn->gathers = true;
+        (void)!hti_io_set(&conn->io, 0);
+        hti_timer_set(&loop->timers, &conn->timer, loop->now_ms + 1);
     }
 }
 
@@ -53,7 +79,7 @@ static void read_plain(struct hti_conn *conn)
             stream_ended(conn, n);
             return;
         }
-        hti_io_expect_more(&conn->io);
+        expect_more(conn, n);
         got = (size_t)n;
         total += got;
         hti_carrier_count_received(conn->carrier, got);
@@ -145,7 +171,7 @@ static void read_tls(struct hti_conn *conn)
             stream_ended(conn, n);
             break;
         }
-        hti_io_expect_more(&conn->io);
+        expect_more(conn, n);
         total += (size_t)n;
         hti_carrier_count_received(conn->carrier, (size_t)n);
         hti_tls_feed(conn->tls, loop->read_buf, (size_t)n);
