@@ -86,8 +86,10 @@ struct hti_dir_actor *hti_dir_actor_get(struct hti_directory *dir,
                                         ht_ref ref,
                                         const struct hti_announcer *by)
 {
-    struct hti_dir_actor *actor = hti_dir_actor_find(dir, ref);
+    unsigned hash = hti_hash(&ref, sizeof ref);
+    struct hti_dir_actor *actor;
 
+    HASH_FIND_BYHASHVALUE(hh, dir->actors, &ref, sizeof ref, hash, actor);
     if (actor != NULL) {
         return actor;
     }
@@ -97,8 +99,8 @@ struct hti_dir_actor *hti_dir_actor_get(struct hti_directory *dir,
     }
     actor->ref = ref;
     TAILQ_INIT(&actor->names);
-    HASH_ADD(hh, dir->actors, ref, sizeof actor->ref, actor);
-    if (!hti_in_table(&actor->hh)) {
+    HASH_ADD_BYHASHVALUE(hh, dir->actors, ref, sizeof ref, hash, actor);
+    if (!hti_in_growing_table(&actor->hh)) {
         free(actor);
         return NULL;
     }

@@ -275,7 +275,7 @@ static ht_err member_add(struct hti_directory *dir,
     m->key.ref = actor->ref;
     m->actor = actor;
     HASH_ADD(hh, dir->members, key, sizeof m->key, m);
-    if (!hti_in_table(&m->hh)) {
+    if (!hti_in_growing_table(&m->hh)) {
         free(m);
         return HT_ENOMEM;
     }

@@ -8,6 +8,24 @@
 
 #include "base/bytes.h"
 
+#define GROWTH            8
+#define EARLY_BUCKETS_MAX 16384 /* 256 KiB; from there uthash's rule holds */
+
+bool hti_in_growing_table(const struct UT_hash_handle *hh)
+{
+    UT_hash_table *table = hh->tbl;
+    int no_memory = 0;
+
+    if (table == NULL || table->num_items < table->num_buckets) {
+        return table != NULL;
+    }
+    while (!no_memory && table->num_buckets < EARLY_BUCKETS_MAX &&
+           table->num_buckets < GROWTH * table->num_items) {
+        HASH_EXPAND_BUCKETS(hh, table, no_memory);
+    }
+    return true;
+}
+
 static unsigned char hash_key[crypto_shorthash_KEYBYTES];
 
 static void hash_key_draw(void)

@@ -26,4 +26,9 @@ static inline bool hti_in_table(const struct UT_hash_handle *hh)
     return hh->tbl != NULL;
 }
 
+/* hti_in_table() for tables that get thousands of entries at once.  It lets
+ * them grow early and in large steps: uthash waits until chains are long, and
+ * then moves all entries for each doubling. */
+bool hti_in_growing_table(const struct UT_hash_handle *hh);
+
 #endif /* HTI_BASE_TABLE_H */

@@ -40,7 +40,7 @@ struct hti_erl_member *hti_erl_member_add(struct hti_erl_member **members,
         member->pid = pid;
         memcpy(member->group, group, size);
         HASH_ADD(hh, *members, pid, sizeof pid + size, member);
-        if (!hti_in_table(&member->hh)) {
+        if (!hti_in_growing_table(&member->hh)) {
             free(member);
             return NULL;
         }
