@@ -77,7 +77,7 @@ static ht_err grow(ht_actor *a)
             .next_free = i + 1 < cap ? i + 1 : NONE,
             /* Other numbers than those of the slot's last actor, so that its
              * calls are not found here. */
-            .generation = a->generation << 8,
+            .generation = (a->generation << 8) + (i == 0 ? a->answers_free : 0),
         };
     }
     a->answers_free = a->answers_cap;
@@ -203,6 +203,17 @@ hti_answer_open(ht_actor *a, const struct hti_msg_call *call, ht_call *ret_call)
     return HT_OK;
 }
 
+void hti_answer_shrink(ht_actor *a)
+{
+    if (a->answers_cap == 1 && !a->answers->open && a->serving == 0) {
+        /* The next table counts on, or an old call would be found in it. */
+        a->answers_free = a->answers->generation - (a->generation << 8);
+        hti_free(a->answers);
+        a->answers = NULL;
+        a->answers_cap = 0;
+    }
+}
+
 void hti_answer_end(ht_actor *a, const ht_exit *why)
 {
     bool failed = why->kind == HT_EXIT_FAILED;
@@ -215,7 +226,7 @@ void hti_answer_end(ht_actor *a, const ht_exit *why)
     }
     hti_free(a->answers);
     a->answers = NULL;
-    a->answers_cap = 0;
+    a->answers_cap = a->answers_free = 0;
     /* hti_timer_end() has stopped it. */
     a->expiry = NULL;
 }

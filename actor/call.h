@@ -46,6 +46,8 @@ void hti_answer_keep(ht_actor *actor, ht_call call);
 void hti_answer_expire(ht_actor *actor);
 /* The actor has ended: answer all that is open. */
 void hti_answer_end(ht_actor *actor, const ht_exit *why);
+/* Free a table of one call that is not open: entities are many. (run) */
+void hti_answer_shrink(ht_actor *actor);
 /* Send an answer to the caller, here or on another node. */
 void hti_origin_answer(ht_node *node,
                        const struct hti_origin *origin,

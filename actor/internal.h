@@ -232,7 +232,8 @@ struct ht_actor {
     struct hti_watch *watches;
     struct hti_answer *answers; /* open calls */
     uint32_t answers_cap;
-    uint32_t answers_free; /* index of the first free one */
+    uint32_t
+        answers_free; /* the first free one; without a table, calls so far */
     _Atomic uint32_t answers_open;
     uint32_t answers_downs;   /* node->downs when they were last looked at */
     struct hti_timer *expiry; /* of the open calls; NULL: not needed */

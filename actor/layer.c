@@ -79,6 +79,7 @@ ht_err ht_layer_handle(ht_actor *self, const ht_layer_msg *msg)
     } else {
         hti_answer_keep(self, call);
     }
+    hti_answer_shrink(self);
     return HT_OK;
 }
 
