@@ -291,8 +291,7 @@ static void cast(size_t size, double seconds)
     uint64_t got = 0;
     uint64_t start;
     uint64_t end;
-    /* Several large ones too: each write ends with a short segment. */
-    size_t batch = frame > BATCH_BYTES ? 4 : BATCH_BYTES / frame;
+    size_t batch = frame > BATCH_BYTES ? 1 : BATCH_BYTES / frame;
     uint8_t *buf = memset(malloc(batch * frame), 1, batch * frame);
     int fd;
 
@@ -310,7 +309,7 @@ static void cast(size_t size, double seconds)
     while (now_ns() < end) {
         for (size_t i = 0; i < batch; i++) {
             memcpy(buf + i * frame, &length, HEAD);
-            if (frame <= BATCH_BYTES) { /* a large one is sent in place */
+            if (batch > 1) { /* a large message is sent from where it is */
                 memset(buf + i * frame + HEAD, (int)i, size);
             }
         }
