@@ -113,9 +113,35 @@ member_find(struct hti_directory *dir, struct hti_dir_group *group, ht_ref ref)
 {
     struct hti_dir_member_key key = {group, ref};
     struct hti_dir_member *m;
+    const struct hti_dir_actor *actor = hti_dir_actor_find(dir, ref);
 
+    if (actor != NULL && actor->first != NULL &&
+        actor->first->key.group == group) {
+        return actor->first;
+    }
     HASH_FIND(hh, dir->members, &key, sizeof key, m);
     return m;
+}
+
+/* Most actors are in one group, and need no entry in the table.  False: no
+ * memory. */
+static bool member_list(struct hti_directory *dir, struct hti_dir_member *m)
+{
+    if (m->actor->first == NULL) {
+        m->actor->first = m;
+        return true;
+    }
+    HASH_ADD(hh, dir->members, key, sizeof m->key, m);
+    return hti_in_growing_table(&m->hh);
+}
+
+static void member_unlist(struct hti_directory *dir, struct hti_dir_member *m)
+{
+    if (m->actor->first == m) {
+        m->actor->first = NULL;
+    } else {
+        HASH_DEL(dir->members, m);
+    }
 }
 
 static struct hti_dir_use *use_of(struct hti_directory *dir,
@@ -274,13 +300,12 @@ static ht_err member_add(struct hti_directory *dir,
     m->key.group = group;
     m->key.ref = actor->ref;
     m->actor = actor;
-    HASH_ADD(hh, dir->members, key, sizeof m->key, m);
-    if (!hti_in_growing_table(&m->hh)) {
+    if (!member_list(dir, m)) {
         free(m);
         return HT_ENOMEM;
     }
     if (actor->peer != NULL && !share_enter(dir, m)) {
-        HASH_DEL(dir->members, m);
+        member_unlist(dir, m);
         free(m);
         return HT_ENOMEM;
     }
@@ -300,7 +325,7 @@ static void member_remove(struct hti_directory *dir,
     struct hti_dir_group *group = m->key.group;
     size_t hole = m->index;
 
-    HASH_DEL(dir->members, m);
+    member_unlist(dir, m);
     LIST_REMOVE(m, of_actor);
     m->actor->members_count--;
     use_of(dir, m->actor)->memberships--;

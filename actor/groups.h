@@ -41,6 +41,7 @@ struct hti_dir_actor {
     LIST_ENTRY(hti_dir_actor) of_peer;
     TAILQ_HEAD(, hti_dir_name) names; /* the first public one is shown */
     LIST_HEAD(, hti_dir_member) members;
+    struct hti_dir_member *first; /* the one that is in no table, or NULL */
     size_t members_count;
     LIST_HEAD(, hti_dir_watch) watches;
 };
