@@ -44,7 +44,10 @@ static void send_in_stream(struct hti_frame *frame)
     struct hti_link *link = hostile_link();
 
     if (link != NULL && link->attached && !link->detached) {
-        require(hti_link_write_first(link, frame->bytes, frame->len) == HT_OK);
+        ht_err err = hti_link_write_first(link, frame->bytes, frame->len);
+
+        /* The hostile node's own outbox has a limit, too. */
+        require(err == HT_OK || err == HT_EOVERLOAD);
     }
     hti_frame_free(frame);
 }
