@@ -11,7 +11,8 @@ struct batch {
     ht_trace trace; /* of the last message that has one */
 };
 
-/* Not those that arrive meanwhile: a fast sender would fill every batch. */
+/* A batch takes only the messages that wait now, or a fast sender would fill
+ * every batch. */
 static size_t room_for(const ht_actor *a)
 {
     size_t waiting = 1 + HTI_LOAD_MESSAGES(atomic_load(&a->load));

@@ -339,7 +339,7 @@ struct hti_thread {
     bool apart;      /* lost, and settled actors wait for its end */
     ht_actor *actor; /* whose callback runs */
     struct hti_worker *worker; /* in a turn; NULL: nobody can take that */
-    /* Of the actor's turn that runs: see follow.c. */
+    /* follow.c judges the running actor's turn by these three. */
     const ht_actor *flooded; /* the long mailbox that it sent to last */
     unsigned floods;         /* messages to that one in a row */
     uint64_t began_ns;
@@ -477,7 +477,7 @@ ht_err hti_actor_control(ht_node *node,
 
 /* Handle up to limit items, and let the slot go.  Returns how many. */
 unsigned hti_actor_turn(ht_actor *actor, unsigned limit);
-/* Its last part, after so many items.  Returns that number. */
+/* End a turn that has handled so many items.  Returns that number. */
 unsigned hti_actor_end_turn(ht_actor *actor, unsigned handled);
 /* The runner is done: the slot is IDLE, or in a run queue if there is more. */
 void hti_actor_let_go(ht_actor *actor);

@@ -439,7 +439,7 @@ static void sever_bucket(struct hti_relation_batch *batch,
 
         next = LIST_NEXT(end, entry);
         if (end->ref.node == peer && (pid == NULL || end->ref.pid == *pid)) {
-            /* Its other end may be in this bucket too, and leaves with it. */
+            /* Severing r may also unlink its other end, so skip that. */
             if (next != NULL && next->relation == r) {
                 next = LIST_NEXT(next, entry);
             }

@@ -139,7 +139,7 @@ void hti_spans_add(ht_span *span)
     bool slow = is_slow(spans, span);
     bool sampled = (span->context.flags & HT_TRACE_SAMPLED) != 0;
 
-    /* Not earlier, because it takes a lock, and few spans may be needed. */
+    /* Finding the name takes a lock, so only spans that are used get one. */
     if (slow || sampled) {
         hti_span_name_actor(span);
     }

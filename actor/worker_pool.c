@@ -338,7 +338,7 @@ ht_err hti_worker_pool_take(ht_actor *self, ht_msg *msg)
 static ht_err on_finished(ht_actor *self, void *letter)
 {
     struct pool *pool = self->state;
-    /* It is found: a worker's exit comes after all that it has sent. */
+    /* The seat exists: a worker's exit comes after all that it has sent. */
     struct seat *seat = seat_of_worker(pool, *(ht_ref *)letter);
 
     ht_letter_free(letter);
