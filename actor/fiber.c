@@ -49,7 +49,7 @@ HTI_FLAT struct hti_fiber *hti_fiber_take(ht_actor *a, void (*fn)(void *fiber))
 {
     ht_node *node = a->node;
     struct hti_sched *s =
-        &node->scheds[hti_thread.node == node ? hti_thread.sched : 0];
+        hti_thread.node == node ? hti_thread.sched : node->scheds;
     struct hti_fiber *f = take_free(s);
 
     if (f == NULL) {

@@ -149,8 +149,6 @@ ht_err hti_batch_run(ht_actor *actor, const ht_msg *first);
 ht_err hti_inbox_run_init(ht_actor *actor);
 /* Run or resume up to limit callbacks.  Returns how many. */
 unsigned hti_inbox_handle(ht_actor *actor, unsigned limit);
-/* That, and hti_actor_end_turn(). */
-unsigned hti_inbox_turn(ht_actor *actor, unsigned limit);
 /* Instead of hti_actor_let_go(). */
 void hti_inbox_let_go(ht_actor *actor);
 

@@ -160,7 +160,7 @@ static bool find_work(ht_actor *a, struct hti_inbox *in)
     return hti_inbox_wait(in) != NULL ? hti_wait_poll(a) : begin_next(a, in);
 }
 
-unsigned hti_inbox_handle(ht_actor *a, unsigned limit)
+HTI_FLAT unsigned hti_inbox_handle(ht_actor *a, unsigned limit)
 {
     struct hti_inbox *in = hti_inbox_of(a);
     unsigned n = 0;
@@ -178,11 +178,6 @@ unsigned hti_inbox_handle(ht_actor *a, unsigned limit)
         hti_relation_check_writable(a);
     }
     return n;
-}
-
-HTI_FLAT unsigned hti_inbox_turn(ht_actor *a, unsigned limit)
-{
-    return hti_actor_end_turn(a, hti_inbox_handle(a, limit));
 }
 
 /* Whatever can end a wait wakes the actor, and then the exchange fails. */

@@ -36,6 +36,7 @@
 #define HTI_FLAT              __attribute__((flatten))
 #define HTI_RARE              __attribute__((noinline))
 #define HTI_MOSTLY(condition) __builtin_expect((condition), 1)
+#define HTI_SELDOM(condition) __builtin_expect((condition), 0)
 
 struct hti_answer;
 struct hti_directory;
@@ -210,7 +211,7 @@ struct ht_actor {
     struct hti_relation_list relations;
     char *stop_text;
     ht_exit_kind stop_kind;
-    /* Senders write its head; its tail begins the runner's part. */
+    /* Senders write its head; its stub begins the runner's part. */
     struct hti_mpsc mailbox;
 
     /* ---- (run) ---- */
@@ -245,7 +246,7 @@ struct ht_actor {
 };
 _Static_assert(sizeof(struct ht_actor) <= 320, "an idle actor has grown");
 _Static_assert((offsetof(struct ht_actor, mailbox) +
-                offsetof(struct hti_mpsc, tail)) %
+                offsetof(struct hti_mpsc, stub)) %
                        64 ==
                    0,
                "the mailbox is in the wrong cache line");
@@ -333,7 +334,7 @@ struct ht_node {
 struct hti_thread {
     ht_node *node; /* whose scheduler this thread is now; NULL: nobody's */
     ht_node *lost; /* whose it was until another thread took it in this turn */
-    unsigned sched;
+    struct hti_sched *sched; /* of either */
     bool in_turn;
     bool end_turn;   /* after the callback that runs: hti_sched_end_turn() */
     bool apart;      /* lost, and settled actors wait for its end */
@@ -354,7 +355,7 @@ static inline ht_actor *hti_caller(const ht_node *node)
 {
     ht_actor *a = hti_thread.actor;
 
-    return a != NULL && a->node == node ? a : NULL;
+    return HTI_MOSTLY(a != NULL && a->node == node) ? a : NULL;
 }
 /* Whether self may call: this thread runs one of its callbacks. */
 static inline bool hti_is_current(const ht_actor *self)
@@ -373,15 +374,20 @@ void hti_scheds_free(ht_node *node);
 void hti_sched_take_back(struct hti_sched *sched);
 /* Put a slot that is QUEUED, and has no runner, into a run queue. */
 void hti_schedule(ht_actor *actor);
-/* Something was pushed: have the slot's runner look, or make it runnable. */
-static inline void hti_actor_wake(ht_actor *a)
+/* Something was pushed: have the slot's runner look.  True: it has none, and
+ * the caller must schedule it. */
+static inline bool hti_actor_alert(ht_actor *a)
 {
     /* If it is QUEUED, its runner will first say RUNNING and then look, so the
      * next of many messages costs a load.  All of it is sequentially
      * consistent: what we pushed comes before this load, that before the
      * RUNNING that follows what we read, and that before the look. */
-    if (atomic_load(&a->run_state) != HTI_RUN_QUEUED &&
-        atomic_exchange(&a->run_state, HTI_RUN_QUEUED) == HTI_RUN_IDLE) {
+    return atomic_load(&a->run_state) != HTI_RUN_QUEUED &&
+           atomic_exchange(&a->run_state, HTI_RUN_QUEUED) == HTI_RUN_IDLE;
+}
+static inline void hti_actor_wake(ht_actor *a)
+{
+    if (hti_actor_alert(a)) {
         hti_schedule(a);
     }
 }
@@ -473,12 +479,11 @@ ht_err hti_actor_control(ht_node *node,
                          ht_exit_kind kind,
                          const char *text);
 
-/* ---- turns (mailbox.c) -------------------------------------------------- */
+/* ---- turns (turn.c) ----------------------------------------------------- */
 
-/* Handle up to limit items, and let the slot go.  Returns how many. */
-unsigned hti_actor_turn(ht_actor *actor, unsigned limit);
-/* End a turn that has handled so many items.  Returns that number. */
-unsigned hti_actor_end_turn(ht_actor *actor, unsigned handled);
+/* Give turns to the actors in a run queue, until they have handled about so
+ * many items.  Returns how many. */
+unsigned hti_run_actors(struct hti_sched *sched, unsigned budget);
 /* The runner is done: the slot is IDLE, or in a run queue if there is more. */
 void hti_actor_let_go(ht_actor *actor);
 

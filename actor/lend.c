@@ -151,7 +151,7 @@ bool hti_sched_is_held(void)
 
 struct hti_sched *hti_use_other(ht_node *node, struct hti_use *use)
 {
-    struct hti_sched *s = &node->scheds[hti_thread.sched];
+    struct hti_sched *s = hti_thread.sched;
     uint32_t ticket;
 
     if (hti_thread.lost != node) {
@@ -251,7 +251,7 @@ static void note_slow(struct hti_worker *w)
 }
 
 /* Whether the thread was in a callback at both looks, with only a few in
- * between, and could stay with their actor: see stay() in mailbox.c. */
+ * between, and could stay with their actor: see stay() in turn.c. */
 static bool has_slow_actor(struct hti_worker *w, uint32_t word, uint64_t now_ns)
 {
     uint32_t before = w->seen * HTI_CALLBACK;

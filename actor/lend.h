@@ -60,7 +60,7 @@ static inline void hti_worker_say(struct hti_worker *w, uint32_t word)
 {
     atomic_store_explicit(&w->word, word, memory_order_relaxed);
     atomic_signal_fence(memory_order_seq_cst);
-    if (atomic_load(&w->asks) != 0) {
+    if (HTI_SELDOM(atomic_load(&w->asks) != 0)) {
         hti_worker_check(w);
     }
 }
@@ -128,7 +128,7 @@ void hti_unuse_other(struct hti_sched *sched);
 static inline struct hti_sched *hti_use(ht_node *node, struct hti_use *use)
 {
     *use = (struct hti_use){.held = hti_hold()};
-    return hti_thread.node == node ? &node->scheds[hti_thread.sched]
+    return hti_thread.node == node ? hti_thread.sched
                                    : hti_use_other(node, use);
 }
 

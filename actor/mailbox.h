@@ -13,15 +13,15 @@
 #include "actor/internal.h"
 
 enum hti_item_kind {
-    HTI_ITEM_MESSAGE, /* struct ht_msg: a cast or a call */
-    HTI_ITEM_REPLY,   /* struct hti_flight: a call of this actor has ended */
-    HTI_ITEM_SIGNAL,  /* struct hti_relation: down, exit or writable */
-    HTI_ITEM_TIMER,   /* struct hti_timer */
-    HTI_ITEM_WATCH,   /* struct hti_watch: a descriptor is ready */
-    HTI_ITEM_EVENT,   /* struct hti_event_item */
-    HTI_ITEM_DONE,    /* struct hti_function, of ht_block() */
-    HTI_ITEM_RUN,     /* struct hti_function, of ht_run_in() */
-    HTI_ITEM_LETTER,  /* struct hti_letter */
+    HTI_ITEM_MESSAGE = 0, /* struct ht_msg: a cast or a call */
+    HTI_ITEM_REPLY,  /* struct hti_flight: a call of this actor has ended */
+    HTI_ITEM_SIGNAL, /* struct hti_relation: down, exit or writable */
+    HTI_ITEM_TIMER,  /* struct hti_timer */
+    HTI_ITEM_WATCH,  /* struct hti_watch: a descriptor is ready */
+    HTI_ITEM_EVENT,  /* struct hti_event_item */
+    HTI_ITEM_DONE,   /* struct hti_function, of ht_block() */
+    HTI_ITEM_RUN,    /* struct hti_function, of ht_run_in() */
+    HTI_ITEM_LETTER, /* struct hti_letter */
 };
 
 struct hti_item {
@@ -70,6 +70,11 @@ struct hti_letter {
     void (*drop)(void *letter);
 };
 
+static inline struct hti_letter *hti_letter_of(struct hti_item *item)
+{
+    return HTI_CONTAINER(item, struct hti_letter, item);
+}
+
 /* ---- messages (message.c, send.c) --------------------------------------- */
 
 #define HTI_VARIANT_BYTES_MAX 65535
@@ -86,21 +91,14 @@ struct ht_msg {
     struct hti_item item;
     uint32_t bytes; /* that count against the mailbox's limit */
     uint32_t via;   /* hti_view.via */
-    ht_ref from;
-    const char *variant;
-    ht_bytes args;
     ht_bytes metadata;
     struct hti_msg_call *call; /* NULL: a cast */
     struct hti_buf *owner;     /* what args or metadata point into, or NULL */
+    /* A new message is zero from item.kind up to here. */
+    ht_ref from;
+    const char *variant;
+    ht_bytes args;
 };
-
-static inline void hti_msg_free(ht_msg *msg)
-{
-    if (msg->owner != NULL) {
-        hti_buf_unref(msg->owner);
-    }
-    hti_free(msg);
-}
 
 static inline ht_msg *hti_msg_of(struct hti_item *item)
 {
@@ -141,17 +139,11 @@ static inline ht_ref hti_sender(const ht_node *node)
 {
     const ht_actor *a = hti_caller(node);
 
-    return a != NULL ? (ht_ref){node->local_handle, a->own_pid} : (ht_ref){0};
+    return HTI_MOSTLY(a != NULL) ? (ht_ref){node->local_handle, a->own_pid}
+                                 : (ht_ref){0};
 }
 /* Cast to an actor of this node.  HT_ENOPROC, HT_EBUSY, HT_ENOMEM. */
 ht_err hti_cast_local(ht_node *node, const struct hti_view *view);
-/* hti_view_of() and that in one, so that the compiler leaves out the view.  The
- * cast is in no trace. */
-ht_err hti_cast_here(ht_node *node,
-                     ht_ref to,
-                     const char *variant,
-                     const void *args,
-                     size_t args_len);
 /* Casts to each of the actors; those of one node must follow each other, and
  * are sorted. Returns for how many it was accepted. */
 size_t
@@ -200,10 +192,12 @@ static inline ht_err hti_cast_run(ht_actor *a, const ht_msg *msg)
 {
     ht_err err = HT_ENOVARIANT;
 
-    if (a->behavior->handle != NULL) {
+    if (HTI_MOSTLY(a->behavior->handle != NULL)) {
         err = a->behavior->handle(a, msg, (ht_call){0});
     }
-    return err == HT_OK ? err : hti_msg_handled(a, msg, (ht_call){0}, err);
+    return HTI_MOSTLY(err == HT_OK)
+               ? err
+               : hti_msg_handled(a, msg, (ht_call){0}, err);
 }
 
 /* ---- mailboxes ---------------------------------------------------------- */

@@ -3,7 +3,9 @@
 #include <string.h>
 
 #include "actor/interest.h"
+#include "actor/put.h"
 #include "actor/trace.h"
+#include "base/mem_cache.h"
 #include "base/term_mark.h"
 #include "base/utf8.h"
 
@@ -11,24 +13,35 @@
  * words that overlap cover each length from one word to two. */
 #define SHORT_MAX 16
 
-static inline void
+/* Returns whether the bytes are ASCII. */
+static inline bool
 copy_ends(char *to, const char *from, size_t len, size_t word)
 {
-    memcpy(to, from, word);
-    memcpy(to + len - word, from + len - word, word);
+    uint64_t first = 0, last = 0;
+
+    memcpy(&first, from, word);
+    memcpy(&last, from + len - word, word);
+    memcpy(to, &first, word);
+    memcpy(to + len - word, &last, word);
+    return ((first | last) & 0x8080808080808080u) == 0;
+}
+
+/* The same for 1 to SHORT_MAX bytes. */
+static inline bool copy_short(char *to, const char *from, size_t len)
+{
+    if (len >= 4) {
+        return len >= 8 ? copy_ends(to, from, len, 8)
+                        : copy_ends(to, from, len, 4);
+    }
+    return len >= 2 ? copy_ends(to, from, len, 2) : copy_ends(to, from, 1, 1);
 }
 
 static inline void copy(char *to, const char *from, size_t len)
 {
     if (len > SHORT_MAX) {
         memcpy(to, from, len);
-    } else if (len >= 8) {
-        copy_ends(to, from, len, 8);
-    } else if (len >= 4) {
-        copy_ends(to, from, len, 4);
     } else if (len > 0) {
-        copy_ends(to, from, len, 1);
-        to[len / 2] = from[len / 2];
+        (void)copy_short(to, from, len);
     }
 }
 
@@ -66,11 +79,11 @@ ht_err hti_view_of(ht_ref to,
 /* Copy bytes to *at. */
 static inline const void *put(char **at, ht_bytes bytes)
 {
-    char *begin = *at;
+    char *to = *at;
 
-    copy(begin, bytes.data, bytes.len);
+    copy(to, bytes.data, bytes.len);
     *at += bytes.len;
-    return begin;
+    return to;
 }
 
 static inline void put_body(char **at, ht_msg *msg)
@@ -97,19 +110,25 @@ put_variant(char **at, ht_msg *msg, const struct hti_view *view)
     *(*at)++ = '\0';
 }
 
+/* Sets all but the sender and the variant, as for a cast of this node without
+ * metadata. */
+static inline void begin(ht_msg *msg, size_t variant_len, ht_bytes args)
+{
+    memset((char *)msg + offsetof(ht_msg, item.kind), 0,
+           offsetof(ht_msg, from) - offsetof(ht_msg, item.kind));
+    msg->bytes = (uint32_t)(variant_len + args.len);
+    msg->args = args;
+}
+
 /* Sets all but the variant; the body is still the view's. */
 static inline void
 describe(ht_msg *msg, const struct hti_view *view, ht_ref from)
 {
-    msg->item = (struct hti_item){.kind = HTI_ITEM_MESSAGE};
-    msg->bytes =
-        (uint32_t)(view->variant.len + view->args.len + view->metadata.len);
+    begin(msg, view->variant.len, view->args);
+    msg->bytes += (uint32_t)view->metadata.len;
     msg->via = view->via;
     msg->from = from;
-    msg->args = view->args;
     msg->metadata = view->metadata;
-    msg->call = NULL;
-    msg->owner = NULL;
 }
 
 ht_msg *hti_msg_build(const struct hti_view *view,
@@ -152,33 +171,95 @@ ht_msg *hti_msg_build(const struct hti_view *view,
     return msg;
 }
 
-ht_err hti_cast_local(ht_node *node, const struct hti_view *view)
+static inline ht_err send_or_free(ht_node *node, uint64_t pid, ht_msg *msg)
 {
-    ht_msg *msg = hti_msg_build(view, (ht_ref){0}, NULL);
+    ht_actor *a = hti_actor_find(node, pid);
     ht_err err;
 
-    if (msg == NULL) {
-        return HT_ENOMEM;
-    }
     msg->from = hti_sender(node);
-    err = hti_mailbox_send(node, view->to, msg);
-    if (err != HT_OK) {
+    err =
+        a != NULL ? hti_put(a, pid, &msg->item, msg->bytes, NULL) : HT_ENOPROC;
+    if (HTI_SELDOM(err != HT_OK)) {
         ht_msg_free(msg);
     }
     return err;
 }
 
-HTI_FLAT ht_err hti_cast_here(ht_node *node,
-                              ht_ref to,
-                              const char *variant,
-                              const void *args,
-                              size_t args_len)
+ht_err hti_cast_local(ht_node *node, const struct hti_view *view)
+{
+    ht_msg *msg = hti_msg_build(view, (ht_ref){0}, NULL);
+
+    return msg != NULL ? send_or_free(node, view->to, msg) : HT_ENOMEM;
+}
+
+/* Most casts have a short variant in ASCII and small arguments.  NULL: this is
+ * another one, or the thread has no block at hand. */
+static inline ht_msg *build_small(const char *variant, ht_bytes args)
+{
+    size_t len = strlen(variant);
+    ht_msg *msg = len - 1 < SHORT_MAX
+                      ? hti_cache_take(sizeof(*msg) + args.len + len + 1)
+                      : NULL;
+    char *body;
+
+    if (HTI_SELDOM(msg == NULL)) {
+        return NULL;
+    }
+    body = (char *)(msg + 1);
+    if (HTI_SELDOM(!copy_short(body + args.len, variant, len))) {
+        hti_free(msg);
+        return NULL;
+    }
+    body[args.len + len] = '\0';
+    begin(msg, len, (ht_bytes){body, args.len});
+    msg->variant = body + args.len;
+    memcpy(body, args.data, args.len);
+    return msg;
+}
+
+static HTI_RARE ht_err cast_by_view(ht_node *node,
+                                    ht_ref to,
+                                    const char *variant,
+                                    const void *args,
+                                    size_t args_len)
 {
     struct hti_view view;
-    ht_err err = hti_view_of(to, variant, args, args_len, &view);
+    ht_err err = node != NULL ? hti_view_of(to, variant, args, args_len, &view)
+                              : HT_EINVAL;
 
-    view.trace = NULL;
-    return err != HT_OK ? err : hti_cast_local(node, &view);
+    return err == HT_OK ? hti_cast_view(node, &view) : err;
+}
+
+/* Not inlined, or a cast to another node would save its registers. */
+static HTI_FLAT HTI_RARE ht_err cast_small(ht_node *node,
+                                           ht_ref to,
+                                           const char *variant,
+                                           const void *args,
+                                           size_t args_len)
+{
+    ht_msg *msg = build_small(variant, (ht_bytes){args, args_len});
+
+    to.node = node->local_handle; /* as it was, without keeping it */
+    return HTI_MOSTLY(msg != NULL)
+               ? send_or_free(node, to.pid, msg)
+               : cast_by_view(node, to, variant, args, args_len);
+}
+
+ht_err ht_cast(ht_node *node,
+               ht_ref to,
+               const char *variant,
+               const void *args,
+               size_t args_len)
+{
+    if (node == NULL || !hti_is_local(node, to) ||
+        hti_trace_current() != NULL || variant == NULL ||
+        args_len > HTI_SMALL_MAX) {
+        return cast_by_view(node, to, variant, args, args_len);
+    }
+    if (HTI_SELDOM(args == NULL)) {
+        return args_len == 0 ? cast_small(node, to, variant, "", 0) : HT_EINVAL;
+    }
+    return cast_small(node, to, variant, args, args_len);
 }
 
 ht_err
@@ -273,7 +354,10 @@ ht_err ht_msg_set_metadata(ht_msg *msg, const void *data, size_t len)
 void ht_msg_free(ht_msg *msg)
 {
     if (msg != NULL) {
-        hti_msg_free(msg);
+        if (msg->owner != NULL) {
+            hti_buf_unref(msg->owner);
+        }
+        hti_free(msg);
     }
 }
 

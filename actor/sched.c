@@ -6,9 +6,6 @@
  * a thread costs more than handling a message, so a scheduler is woken only
  * when its queue turns from empty to busy, and an idle one is asked for help
  * only when somebody has two slots waiting.
- *
- * The run queue is a FIFO under a lock that is hardly ever contended: its owner
- * pushes and pops, strangers push on an edge, thieves come when idle.
  */
 #include <assert.h>
 #include <stdlib.h>
@@ -16,7 +13,7 @@
 
 #include "actor/call.h"
 #include "actor/fiber.h"
-#include "actor/lend.h"
+#include "actor/run_queue.h"
 #include "actor/timer.h"
 
 #define STEAL_SCAN 16 /* slots looked at for one that is not pinned */
@@ -28,7 +25,7 @@ _Thread_local struct hti_thread hti_thread;
 int hti_sched_current(const ht_node *node)
 {
     if (hti_thread.node == node) {
-        return (int)hti_thread.sched;
+        return (int)hti_thread.sched->index;
     }
     /* One thread may drive many single-threaded nodes, and call one from a
      * handler of another. */
@@ -61,14 +58,15 @@ void hti_sched_enter(ht_node *node, unsigned sched)
         return;
     }
     assert(hti_thread.node == NULL);
-    hti_thread = (struct hti_thread){.node = node, .sched = sched};
+    hti_thread =
+        (struct hti_thread){.node = node, .sched = &node->scheds[sched]};
     hti_worker_enter(&node->scheds[sched]);
 }
 
 void hti_sched_leave(ht_node *node)
 {
     if (hti_thread.node == node) {
-        hti_worker_leave(node, node->scheds[hti_thread.sched].worker);
+        hti_worker_leave(node, hti_thread.sched->worker);
         hti_thread = (struct hti_thread){0};
     }
     if (node->single_threaded) {
@@ -91,65 +89,6 @@ uint64_t hti_deadline(ht_node *node, uint32_t timeout_ms)
 
 /* ---- run queues --------------------------------------------------------- */
 
-/* Under the lock.  Returns the sum. */
-static inline unsigned add(_Atomic unsigned *count, int n)
-{
-    unsigned sum =
-        atomic_load_explicit(count, memory_order_relaxed) + (unsigned)n;
-
-    atomic_store_explicit(count, sum, memory_order_release);
-    return sum;
-}
-
-static inline bool stays_home(const ht_actor *a)
-{
-    return atomic_load_explicit(&a->pinned, memory_order_relaxed) ||
-           a->flood >= HTI_FLOOD_FOLLOWS;
-}
-
-/* Under the lock: a has entered (1) or left (-1) the queue.  Returns its
- * length. */
-static inline unsigned count(struct hti_sched *s, const ht_actor *a, int n)
-{
-    if (a->flood >= HTI_FLOOD_FOLLOWS) {
-        add(&s->following, n);
-    }
-    return add(&s->queued, n);
-}
-
-/* Returns the length after. */
-static unsigned queue_push(struct hti_sched *s, ht_actor *a)
-{
-    unsigned n;
-
-    hti_spin_lock(&s->lock);
-    STAILQ_INSERT_TAIL(&s->queue, a, run_entry);
-    n = count(s, a, 1);
-    hti_spin_unlock(&s->lock);
-    return n;
-}
-
-static ht_actor *queue_pop(struct hti_sched *s)
-{
-    ht_actor *a;
-
-    if (atomic_load_explicit(&s->queued, memory_order_acquire) == 0) {
-        return NULL;
-    }
-    hti_spin_lock(&s->lock);
-    while ((a = STAILQ_FIRST(&s->queue)) != NULL) {
-        STAILQ_REMOVE_HEAD(&s->queue, run_entry);
-        count(s, a, -1);
-        if (!a->settled ||
-            !atomic_load_explicit(&s->apart, memory_order_relaxed)) {
-            break;
-        }
-        STAILQ_INSERT_TAIL(&s->parked, a, run_entry);
-    }
-    hti_spin_unlock(&s->lock);
-    return a;
-}
-
 static ht_actor *queue_pop_unpinned(struct hti_sched *s)
 {
     ht_actor *a;
@@ -157,9 +96,9 @@ static ht_actor *queue_pop_unpinned(struct hti_sched *s)
 
     hti_spin_lock(&s->lock);
     STAILQ_FOREACH (a, &s->queue, run_entry) {
-        if (!stays_home(a)) {
+        if (!hti_stays_home(a)) {
             STAILQ_REMOVE(&s->queue, a, ht_actor, run_entry);
-            count(s, a, -1);
+            hti_queue_count(s, a, -1);
             break;
         }
         if (a->flood < HTI_FLOOD_FOLLOWS && ++scanned == STEAL_SCAN) {
@@ -171,7 +110,7 @@ static ht_actor *queue_pop_unpinned(struct hti_sched *s)
     return a;
 }
 
-static HTI_RARE void wake(ht_node *node, unsigned sched)
+HTI_RARE void hti_wake(ht_node *node, unsigned sched)
 {
     atomic_fetch_add_explicit(&node->wakes, 1, memory_order_relaxed);
     node->host->wake(node->host_arg, sched);
@@ -191,12 +130,10 @@ static void unpark(struct hti_sched *s)
     STAILQ_CONCAT(&s->queue, &s->parked);
     atomic_fetch_add(&s->queued, n);
     hti_spin_unlock(&s->lock);
-    wake(s->node, s->index);
+    hti_wake(s->node, s->index);
 }
 
-/* Wake one scheduler that is idle, if there is one.  Each is asked once until
- * it has turned. */
-static HTI_RARE void wake_helper(ht_node *node)
+HTI_RARE void hti_wake_helper(ht_node *node)
 {
     uint64_t idle = atomic_load(&node->idle_scheds);
 
@@ -205,61 +142,29 @@ static HTI_RARE void wake_helper(ht_node *node)
 
         if (atomic_compare_exchange_weak(&node->idle_scheds, &idle,
                                          idle & ~bit)) {
-            wake(node, (unsigned)__builtin_ctzll(bit));
+            hti_wake(node, (unsigned)__builtin_ctzll(bit));
             return;
         }
     }
 }
 
-/* After a push.  Either this sees the keeper's question, or the next thread of
- * the scheduler sees the push: by the keeper's barrier, or else by the fence
- * here. */
-static inline bool is_asked(void)
-{
-    struct hti_worker *w = hti_thread.worker;
-
-    atomic_signal_fence(memory_order_seq_cst);
-    return w != NULL && atomic_load(&w->asks) != 0 &&
-           (atomic_fetch_or(&w->asks, 0) & HTI_ASKED) != 0;
-}
-
-/* awake: s is this thread's, and will turn again by itself. */
-static inline void schedule_on(struct hti_sched *s, ht_actor *a, bool awake)
-{
-    unsigned n = queue_push(s, a);
-
-    if (n == 1) {
-        /* If the keeper has asked, it may be another thread's by now. */
-        if (!awake || is_asked()) {
-            wake(s->node, s->index);
-        }
-    } else if (atomic_load(&s->node->idle_scheds) != 0 &&
-               n >= 2 + atomic_load(&s->following)) {
-        wake_helper(s->node);
-    }
-}
-
-static HTI_RARE void schedule_anywhere(ht_actor *a)
+HTI_RARE void hti_schedule_anywhere(ht_actor *a)
 {
     ht_node *node = a->node;
     struct hti_sched *here = hti_here(node), *s = here;
 
-    if (here == NULL || stays_home(a)) {
+    if (here == NULL || hti_stays_home(a)) {
         s = &node->scheds[atomic_load_explicit(&a->home, memory_order_relaxed)];
     }
     /* A scheduler's thread turns after whatever it does now.  A program that
      * drives a node itself may instead go and wait for its descriptor. */
-    schedule_on(
+    hti_schedule_on(
         s, a, s == here && (!node->single_threaded || hti_thread.node == node));
 }
 
-HTI_FLAT void hti_schedule(ht_actor *a)
+void hti_schedule(ht_actor *a)
 {
-    if (hti_thread.node == a->node && !stays_home(a)) {
-        schedule_on(&a->node->scheds[hti_thread.sched], a, true);
-    } else {
-        schedule_anywhere(a);
-    }
+    hti_schedule_inline(a);
 }
 
 /* ---- turns -------------------------------------------------------------- */
@@ -294,23 +199,8 @@ static void fire_alarms(struct hti_sched *s)
 
 static void run_actors(struct hti_sched *s, unsigned budget)
 {
-    ht_actor *a;
-    uint64_t handled = 0;
-    unsigned ran = 0;
+    unsigned handled = hti_run_actors(s, budget);
 
-    while (handled < budget && !hti_thread.end_turn &&
-           (a = queue_pop(s)) != NULL) {
-        ran++;
-        atomic_store_explicit(
-            &s->actor_turns,
-            atomic_load_explicit(&s->actor_turns, memory_order_relaxed) + 1,
-            memory_order_relaxed);
-        handled += hti_actor_turn(a, HTI_TURN_MESSAGES);
-        /* A slot that only bounces must use up the budget too. */
-        if (ran >= budget) {
-            break;
-        }
-    }
     if (hti_thread.lost != NULL) {
         atomic_fetch_add(&s->node->handled_apart, handled);
         return;
@@ -361,10 +251,8 @@ static struct hti_turn turn_alone(struct hti_sched *s, unsigned budget)
     struct hti_thread outer = hti_thread;
     struct hti_turn done;
 
-    hti_thread = (struct hti_thread){.node = s->node,
-                                     .sched = s->index,
-                                     .in_turn = true,
-                                     .actor = outer.actor};
+    hti_thread = (struct hti_thread){
+        .node = s->node, .sched = s, .in_turn = true, .actor = outer.actor};
     if (s->node->single_threaded) {
         atomic_store_explicit(&s->node->owner, (uintptr_t)&hti_thread,
                               memory_order_relaxed);
@@ -438,7 +326,7 @@ bool hti_sched_steal(ht_node *node, unsigned sched)
         atomic_fetch_and(&node->idle_scheds, ~bit);
         atomic_store_explicit(&a->home, sched, memory_order_relaxed);
         atomic_fetch_add_explicit(&thief->steals, 1, memory_order_relaxed);
-        queue_push(thief, a);
+        hti_queue_push(thief, a);
         return true;
     }
     return false;

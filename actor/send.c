@@ -25,32 +25,6 @@ ht_err hti_cast_view(ht_node *node, struct hti_view *view)
                                             : cast_remote(node, view);
 }
 
-static HTI_RARE ht_err cast_by_view(ht_node *node,
-                                    ht_ref to,
-                                    const char *variant,
-                                    const void *args,
-                                    size_t args_len)
-{
-    struct hti_view view;
-    ht_err err = hti_view_of(to, variant, args, args_len, &view);
-
-    return err == HT_OK ? hti_cast_view(node, &view) : err;
-}
-
-ht_err ht_cast(ht_node *node,
-               ht_ref to,
-               const char *variant,
-               const void *args,
-               size_t args_len)
-{
-    if (node == NULL) {
-        return HT_EINVAL;
-    }
-    return hti_is_local(node, to) && hti_trace_current() == NULL
-               ? hti_cast_here(node, to, variant, args, args_len)
-               : cast_by_view(node, to, variant, args, args_len);
-}
-
 static int compare_pids(const void *a, const void *b)
 {
     const ht_ref *x = a, *y = b;

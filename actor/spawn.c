@@ -65,7 +65,7 @@ static bool publish(ht_actor *a, uint32_t flags)
  * an ordinary thread. */
 static int own_sched(const ht_node *node)
 {
-    return hti_thread.lost == node ? (int)hti_thread.sched
+    return hti_thread.lost == node ? (int)hti_thread.sched->index
                                    : hti_sched_current(node);
 }
 

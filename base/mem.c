@@ -15,23 +15,14 @@
 #include <stdlib.h>
 #include <string.h>
 
-#if defined(__SANITIZE_ADDRESS__) || defined(__SANITIZE_THREAD__)
-#define RECYCLE 0
-#elif defined(__has_feature)
-#if __has_feature(address_sanitizer) || __has_feature(thread_sanitizer) ||     \
-    __has_feature(memory_sanitizer)
-#define RECYCLE 0
-#endif
-#endif
-#ifndef RECYCLE
-#define RECYCLE 1
-#endif
+#include "base/mem_cache.h"
 
 /* malloc refuses more, and a sanitizer's would end the program. */
 #define SIZE_BYTES_MAX ((size_t)PTRDIFF_MAX)
 
 /* Counts down to the allocation that fails; 0 and less: none fails. */
 static _Atomic long fail_after;
+_Atomic size_t hti_cached_below = HTI_SMALL_MAX + 1;
 
 static bool should_fail(void)
 {
@@ -44,61 +35,36 @@ static bool should_fail(void)
 void hti_alloc_fail_after(long n)
 {
     atomic_store_explicit(&fail_after, n, memory_order_relaxed);
+    atomic_store(&hti_cached_below, n > 0 ? 0 : HTI_SMALL_MAX + 1);
 }
 
-#if RECYCLE
+#if HTI_RECYCLE
 
 /* Classes of 64, 96, 128, 192, 256, ... bytes, head included. */
 #define CLASS_MIN_SHIFT 6
 #define CLASS_MAX_SHIFT 21 /* for large messages: see hti_buf_new() */
 /* A larger block is a batch by itself, and only the depot keeps it. */
 #define CLASS_THREAD_MAX (2 * (17 - CLASS_MIN_SHIFT)) /* 128 KiB */
-#define CLASS_COUNT      (2 * (CLASS_MAX_SHIFT - CLASS_MIN_SHIFT) + 1)
-#define CLASS_NONE       UINT32_MAX /* too large: use malloc directly */
+#define CLASS_NONE       HTI_CLASSES /* too large: use malloc directly */
 #define BATCH_BYTES      16384
 #define BATCH_MAX        64
 #define BATCH_MIN        4
-/* Up to this size a table finds the list.  The caller's bytes of each class are
- * a multiple of the step. */
-#define SMALL_BYTES_MAX 2032
-#define SMALL_STEP      16
-#define DEPOT_BYTES_MAX (4u * 1024 * 1024)
+#define DEPOT_BYTES_MAX  (4u * 1024 * 1024)
 
-#define MAGIC_USED      0x48544d55u
-#define MAGIC_FREE      0x48544d46u
-
-struct block {
-    uint32_t class;
-    uint32_t magic;           /* detects a second free */
-    struct block *next_batch; /* valid for a batch's first block in the depot */
-    /* Stored in the caller's bytes, while the block is free. */
-    struct block *next;
-};
-#define HEAD_BYTES offsetof(struct block, next)
-_Static_assert(HEAD_BYTES == 16, "blocks are aligned as malloc's are");
-
-struct list {
-    struct block *first;
-    struct block *spare; /* a whole batch, or NULL */
-    unsigned count;      /* of first; at most a batch */
-    unsigned batch;      /* class_batch() of its class */
-};
-
-struct cache {
-    struct list lists[CLASS_COUNT];
-    struct list *small[SMALL_BYTES_MAX / SMALL_STEP + 1]; /* by size */
-};
+_Static_assert(HTI_CLASSES == 2 * (CLASS_MAX_SHIFT - CLASS_MIN_SHIFT) + 1,
+               "each class has a list");
 
 struct depot {
     pthread_mutex_t lock;
-    struct block *batches;
+    struct hti_block *batches;
     unsigned count;
 };
 
-static struct depot depots[CLASS_COUNT];
+static struct depot depots[HTI_CLASSES];
 static pthread_once_t depots_once = PTHREAD_ONCE_INIT;
 static pthread_key_t cache_key;
-static _Thread_local struct cache *cache;
+static struct hti_cache no_cache;
+_Thread_local struct hti_cache *hti_cache = &no_cache;
 
 static uint32_t class_of(size_t total)
 {
@@ -136,10 +102,10 @@ static unsigned class_batch(uint32_t class)
     return n > BATCH_MAX ? BATCH_MAX : n < BATCH_MIN ? BATCH_MIN : (unsigned)n;
 }
 
-static void free_chain(struct block *block)
+static void free_chain(struct hti_block *block)
 {
     while (block != NULL) {
-        struct block *next = block->next;
+        struct hti_block *next = block->next;
 
         free(block);
         block = next;
@@ -147,7 +113,7 @@ static void free_chain(struct block *block)
 }
 
 /* Adds a batch to the depot, or returns it to malloc if the depot is full. */
-static void depot_put(uint32_t class, struct block *batch)
+static void depot_put(uint32_t class, struct hti_block *batch)
 {
     struct depot *depot = &depots[class];
     size_t bytes = class_bytes(class) * class_batch(class);
@@ -163,10 +129,10 @@ static void depot_put(uint32_t class, struct block *batch)
     free_chain(batch);
 }
 
-static struct block *depot_take(uint32_t class)
+static struct hti_block *depot_take(uint32_t class)
 {
     struct depot *depot = &depots[class];
-    struct block *batch;
+    struct hti_block *batch;
 
     pthread_mutex_lock(&depot->lock);
     batch = depot->batches;
@@ -182,23 +148,21 @@ static struct block *depot_take(uint32_t class)
  * to malloc. */
 static void cache_free(void *arg)
 {
-    struct cache *c = arg;
+    struct hti_cache *c = arg;
 
-    cache = NULL;
-    for (uint32_t class = 0; class < CLASS_COUNT; class ++) {
-        struct list *list = &c->lists[class];
-
-        if (list->spare != NULL) {
-            depot_put(class, list->spare);
+    hti_cache = &no_cache;
+    for (uint32_t class = 0; class < HTI_CLASSES; class ++) {
+        if (c->spares[class] != NULL) {
+            depot_put(class, c->spares[class]);
         }
-        free_chain(list->first);
+        free_chain(c->lists[class].first);
     }
     free(c);
 }
 
 static void depots_init(void)
 {
-    for (uint32_t class = 0; class < CLASS_COUNT; class ++) {
+    for (uint32_t class = 0; class < HTI_CLASSES; class ++) {
         pthread_mutex_init(&depots[class].lock, NULL);
     }
     if (pthread_key_create(&cache_key, cache_free) != 0) {
@@ -207,9 +171,9 @@ static void depots_init(void)
 }
 
 /* Returns NULL without memory; the caller then works without a cache. */
-static __attribute__((noinline)) struct cache *cache_new(void)
+static __attribute__((noinline)) struct hti_cache *cache_new(void)
 {
-    struct cache *c;
+    struct hti_cache *c;
 
     pthread_once(&depots_once, depots_init);
     c = calloc(1, sizeof *c);
@@ -217,24 +181,25 @@ static __attribute__((noinline)) struct cache *cache_new(void)
         free(c);
         return NULL;
     }
-    for (uint32_t class = 0; class < CLASS_COUNT; class ++) {
-        c->lists[class].batch = class_batch(class);
+    for (uint32_t class = 0; class <= CLASS_THREAD_MAX; class ++) {
+        c->lists[class].room = class_batch(class);
     }
-    for (size_t size = 0; size <= SMALL_BYTES_MAX; size += SMALL_STEP) {
-        c->small[size / SMALL_STEP] = &c->lists[class_of(size + HEAD_BYTES)];
+    for (size_t size = 0; size <= HTI_SMALL_MAX; size += HTI_SMALL_STEP) {
+        c->classes[size / HTI_SMALL_STEP] =
+            (uint8_t)class_of(size + HTI_BLOCK_HEAD);
     }
-    cache = c;
+    hti_cache = c;
     return c;
 }
 
-static inline struct cache *cache_get(void)
+static inline struct hti_cache *cache_get(void)
 {
-    return cache != NULL ? cache : cache_new();
+    return hti_cache != &no_cache ? hti_cache : cache_new();
 }
 
-static struct block *block_new(size_t bytes, uint32_t class)
+static struct hti_block *block_new(size_t bytes, uint32_t class)
 {
-    struct block *block = malloc(bytes);
+    struct hti_block *block = malloc(bytes);
 
     if (block != NULL) {
         block->class = class;
@@ -242,124 +207,89 @@ static struct block *block_new(size_t bytes, uint32_t class)
     return block;
 }
 
-static inline struct block *list_pop(struct list *list)
+/* NULL: none is free. */
+static struct hti_block *block_reuse(uint32_t class)
 {
-    struct block *block = list->first;
-    uintptr_t next = (uintptr_t)block->next;
-
-    list->first = block->next;
-    list->count--;
-    /* The next block has often left the first cache, and is written soon. */
-    __builtin_prefetch((void *)next, 1);
-    __builtin_prefetch((void *)(next + 64), 1);
-    __builtin_prefetch((void *)(next + 128), 1);
-    return block;
-}
-
-static inline void list_push(struct list *list, struct block *block)
-{
-    block->next = list->first;
-    list->first = block;
-    list->count++;
-}
-
-static inline void *hand_out(struct block *block)
-{
-    block->magic = MAGIC_USED;
-    return (char *)block + HEAD_BYTES;
-}
-
-static struct block *block_take(uint32_t class)
-{
-    struct cache *c = cache_get();
-    struct list *list;
+    struct hti_cache *c = cache_get();
+    struct hti_block_list *list;
 
     if (c == NULL) {
-        return block_new(class_bytes(class), class);
+        return NULL;
+    }
+    if (class > CLASS_THREAD_MAX) {
+        return depot_take(class);
     }
     list = &c->lists[class];
     if (list->first == NULL) {
-        list->first = list->spare != NULL ? list->spare : depot_take(class);
-        list->spare = NULL;
+        list->first =
+            c->spares[class] != NULL ? c->spares[class] : depot_take(class);
+        c->spares[class] = NULL;
         if (list->first == NULL) {
-            return block_new(class_bytes(class), class);
+            return NULL;
         }
-        list->count = list->batch;
+        list->room = 0;
     }
-    return list_pop(list);
+    return hti_block_pop(list);
+}
+
+static struct hti_block *block_take(uint32_t class)
+{
+    struct hti_block *block = block_reuse(class);
+
+    return block != NULL ? block : block_new(class_bytes(class), class);
 }
 
 static __attribute__((noinline)) void *alloc_slowly(size_t size)
 {
-    struct block *block;
+    struct hti_block *block;
     uint32_t class;
 
-    if (size > SIZE_BYTES_MAX - HEAD_BYTES || should_fail()) {
+    if (size > SIZE_BYTES_MAX - HTI_BLOCK_HEAD || should_fail()) {
         return NULL;
     }
-    class = class_of(size + HEAD_BYTES);
+    class = class_of(size + HTI_BLOCK_HEAD);
     block = class != CLASS_NONE ? block_take(class)
-                                : block_new(size + HEAD_BYTES, CLASS_NONE);
-    return block != NULL ? hand_out(block) : NULL;
+                                : block_new(size + HTI_BLOCK_HEAD, CLASS_NONE);
+    return block != NULL ? hti_block_use(block) : NULL;
 }
 
 void *hti_alloc(size_t size)
 {
-    struct cache *c = cache;
+    void *data = hti_cache_take(size);
 
-    if (size <= SMALL_BYTES_MAX && c != NULL &&
-        atomic_load_explicit(&fail_after, memory_order_relaxed) <= 0) {
-        struct list *list = c->small[(size + SMALL_STEP - 1) / SMALL_STEP];
-
-        if (list->first != NULL) {
-            return hand_out(list_pop(list));
-        }
-    }
-    return alloc_slowly(size);
+    return data != NULL ? data : alloc_slowly(size);
 }
 
-static __attribute__((noinline)) void free_slowly(struct block *block)
+static __attribute__((noinline)) void free_slowly(struct hti_block *block)
 {
-    struct cache *c = block->class != CLASS_NONE ? cache_get() : NULL;
-    struct list *list;
+    uint32_t class = block->class;
+    struct hti_cache *c = class != CLASS_NONE ? cache_get() : NULL;
 
+    assert(block->magic == HTI_BLOCK_USED);
+    block->magic = HTI_BLOCK_FREE;
     if (c == NULL) {
         free(block);
         return;
     }
-    if (block->class > CLASS_THREAD_MAX) {
+    if (class > CLASS_THREAD_MAX) {
         block->next = NULL;
-        depot_put(block->class, block);
+        depot_put(class, block);
         return;
     }
-    list = &c->lists[block->class];
-    if (list->count == list->batch) {
-        if (list->spare != NULL) {
-            depot_put(block->class, list->spare);
+    if (c->lists[class].room == 0) {
+        if (c->spares[class] != NULL) {
+            depot_put(class, c->spares[class]);
         }
-        list->spare = list->first;
-        list->first = NULL;
-        list->count = 0;
+        c->spares[class] = c->lists[class].first;
+        c->lists[class] = (struct hti_block_list){.room = class_batch(class)};
     }
-    list_push(list, block);
+    hti_block_push(&c->lists[class], block);
 }
 
 void hti_free(void *data)
 {
-    struct cache *c = cache;
-    struct block *block;
-
-    if (data == NULL) {
-        return;
-    }
-    block = (struct block *)(void *)((char *)data - HEAD_BYTES);
-    assert(block->magic == MAGIC_USED);
-    block->magic = MAGIC_FREE;
-    if (c != NULL && block->class <= CLASS_THREAD_MAX &&
-        c->lists[block->class].count < c->lists[block->class].batch) {
-        list_push(&c->lists[block->class], block);
-    } else {
-        free_slowly(block);
+    if (data != NULL && !hti_cache_put(data)) {
+        free_slowly(hti_block_of(data));
     }
 }
 

@@ -6,7 +6,8 @@
  * although the queue is not empty.  hti_mpsc_is_empty() is false then.  So a
  * consumer that wants to sleep must check that, not pop.
  *
- * Source: D. Vyukov, "Intrusive MPSC node-based queue", 1024cores.net. */
+ * Source: D. Vyukov, "Intrusive MPSC node-based queue", 1024cores.net.  The
+ * stub stays in front, as in the wfcqueue of Userspace RCU. */
 #ifndef HTI_BASE_MPSC_H
 #define HTI_BASE_MPSC_H
 
@@ -24,7 +25,7 @@ struct hti_mpsc_node {
 
 struct hti_mpsc {
     _Atomic(struct hti_mpsc_node *) head; /* producers: the node pushed last */
-    struct hti_mpsc_node *tail;           /* consumer: the next node to pop */
+    /* It stands before the first node, and is the head of an empty queue. */
     struct hti_mpsc_node stub;
 };
 
@@ -32,7 +33,6 @@ static inline void hti_mpsc_init(struct hti_mpsc *q)
 {
     atomic_init(&q->stub.next, NULL);
     atomic_init(&q->head, &q->stub);
-    q->tail = &q->stub;
 }
 
 /* Any thread. */
@@ -51,45 +51,44 @@ static inline void hti_mpsc_push(struct hti_mpsc *q, struct hti_mpsc_node *n)
 }
 
 /* Consumer only.  NULL: the queue is empty, or a push is half done. */
+static inline struct hti_mpsc_node *hti_mpsc_first(struct hti_mpsc *q)
+{
+    return atomic_load_explicit(&q->stub.next, memory_order_acquire);
+}
+
+/* Consumer only.  NULL: the queue is empty, or a push is half done. */
 static inline struct hti_mpsc_node *hti_mpsc_pop(struct hti_mpsc *q)
 {
-    struct hti_mpsc_node *tail = q->tail;
-    struct hti_mpsc_node *next =
-        atomic_load_explicit(&tail->next, memory_order_acquire);
+    struct hti_mpsc_node *first = hti_mpsc_first(q), *last = first, *next;
 
-    if (tail == &q->stub) {
-        if (next == NULL) {
-            return NULL;
-        }
-        q->tail = next;
-        tail = next;
-        next = atomic_load_explicit(&tail->next, memory_order_acquire);
+    if (first == NULL) {
+        return NULL;
     }
+    next = atomic_load_explicit(&first->next, memory_order_acquire);
+    /* Before the exchange below: from then on a producer writes this. */
+    atomic_store_explicit(&q->stub.next, next, memory_order_relaxed);
     if (next != NULL) {
         /* The next node was probably written on another core: fetch its cache
          * lines while the caller handles this one. */
         __builtin_prefetch(next);
         __builtin_prefetch((const char *)next + 64);
         __builtin_prefetch((const char *)next + 128);
-        q->tail = next;
-        return tail;
+        return first;
     }
-    if (tail != atomic_load_explicit(&q->head, memory_order_acquire)) {
-        return NULL;
+    if (atomic_compare_exchange_strong(&q->head, &last, &q->stub)) {
+        return first;
     }
-    hti_mpsc_push(q, &q->stub);
-    next = atomic_load_explicit(&tail->next, memory_order_acquire);
-    if (next != NULL) {
-        q->tail = next;
-        return tail;
-    }
-    return NULL;
+    /* A producer links its node to the first, which must stay until then. */
+    next = atomic_load_explicit(&first->next, memory_order_acquire);
+    atomic_store_explicit(&q->stub.next, next != NULL ? next : first,
+                          memory_order_relaxed);
+    return next != NULL ? first : NULL;
 }
 
 /* Consumer only.  Exact at the moment of the call. */
 static inline bool hti_mpsc_is_empty(struct hti_mpsc *q)
 {
-    return q->tail == &q->stub && atomic_load(&q->head) == &q->stub;
+    return atomic_load(&q->head) == &q->stub;
 }
 
 #endif /* HTI_BASE_MPSC_H */

@@ -22,7 +22,7 @@ static ht_err settler_handle(ht_actor *self, const ht_msg *msg, ht_call call)
 
     (void)msg;
     (void)call;
-    if (hti_thread.sched != s->sched) {
+    if (hti_thread.sched->index != s->sched) {
         atomic_fetch_add(&s->elsewhere, 1);
     }
     CHECK(atomic_fetch_add(&running[s->sched], 1) == 0);
@@ -35,13 +35,14 @@ static ht_err settler_handle(ht_actor *self, const ht_msg *msg, ht_call call)
 static ht_err settler_spawns_elsewhere(ht_actor *self, void *arg)
 {
     static const ht_behavior behavior = {.handle = settler_handle};
-    ht_actor_spec spec = {
-        .behavior = &behavior, .arg = arg, .scheduler = hti_thread.sched + 1};
+    ht_actor_spec spec = {.behavior = &behavior,
+                          .arg = arg,
+                          .scheduler = hti_thread.sched->index + 1};
     ht_ref ref;
 
     CHECK_OK(ht_spawn(ht_actor_node(self), &spec, &ref));
     CHECK_OK(ht_stop(ht_actor_node(self), ref, NULL));
-    spec.scheduler = (hti_thread.sched + 1) % SCHEDS + 1;
+    spec.scheduler = (hti_thread.sched->index + 1) % SCHEDS + 1;
     CHECK_ERR(ht_spawn(ht_actor_node(self), &spec, &ref), HT_EINVAL);
     return HT_OK;
 }
@@ -165,7 +166,7 @@ static ht_err pipe_ready(ht_actor *self, int fd, int events, void *arg)
     (void)self;
     (void)arg;
     CHECK(events == HT_READ && n > 0);
-    CHECK(hti_thread.sched == atomic_load(&watch_sched));
+    CHECK(hti_thread.sched->index == atomic_load(&watch_sched));
     atomic_fetch_add(&bytes_read, (unsigned long)n);
     return HT_OK;
 }
@@ -173,7 +174,7 @@ static ht_err pipe_ready(ht_actor *self, int fd, int events, void *arg)
 static ht_err pipe_init(ht_actor *self, void *arg)
 {
     (void)arg;
-    atomic_store(&watch_sched, hti_thread.sched);
+    atomic_store(&watch_sched, hti_thread.sched->index);
     return ht_watch(self, pipe_fds[0], HT_READ, pipe_ready, NULL);
 }
 
@@ -182,7 +183,7 @@ static ht_err pipe_handle(ht_actor *self, const ht_msg *msg, ht_call call)
     (void)self;
     (void)msg;
     (void)call;
-    CHECK(hti_thread.sched == atomic_load(&watch_sched));
+    CHECK(hti_thread.sched->index == atomic_load(&watch_sched));
     atomic_fetch_add(&worked, 1);
     return HT_OK;
 }
