@@ -33,6 +33,18 @@ static struct hti_relation_key key_of(const ht_actor *self,
     return (struct hti_relation_key){kind, ht_self(self), ref, id};
 }
 
+/* Whether there is such a relation.  A link holds in both directions once the
+ * actor here asks for it.  With node->lock. */
+static bool adopt(ht_node *node, const struct hti_relation_key *key)
+{
+    struct hti_relation *r = hti_relation_find(node, key);
+
+    if (r != NULL) {
+        r->one_way = false;
+    }
+    return r != NULL;
+}
+
 /* Make a relation of self, the watcher, unless there is one.  If the target has
  * ended, self gets the event, or for HTI_RELATION_WRITABLE the error. *ret_new:
  * there was none, and the target has not ended. */
@@ -53,8 +65,7 @@ relate(ht_node *node, const struct hti_relation_key *key, bool *ret_new)
         state = HT_ENOPROC;
     }
     made = kind == HTI_RELATION_MONITOR || /* there may be several */
-           ((state == HT_OK || kind == HTI_RELATION_LINK) &&
-            hti_relation_find(node, key) == NULL);
+           ((state == HT_OK || kind == HTI_RELATION_LINK) && !adopt(node, key));
     if (made && state != HT_OK) {
         hti_relation_fire(r, exit_of(state));
     }

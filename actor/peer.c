@@ -9,6 +9,17 @@
 
 /* ---- signals ------------------------------------------------------------ */
 
+/* Erlang programs link to what they use, and take a refusal for its end. */
+static bool may_watch(ht_node *node,
+                      const struct hti_rights *rights,
+                      uint64_t pid,
+                      bool by_link)
+{
+    return (!by_link || rights->who.kind == HTI_ERLANG) &&
+           hti_rights_may_send(node, rights, pid, hti_actor_flags(node, pid),
+                               (ht_bytes){0});
+}
+
 /* A peer's actor watches one here. */
 static ht_err attach(ht_node *node,
                      const struct hti_rights *rights,
@@ -16,16 +27,14 @@ static ht_err attach(ht_node *node,
 {
     uint64_t peer = key->watcher.node, pid = key->target.pid;
     struct hti_relation *r;
-    bool attached = false;
+    bool attached = false, is_link = key->kind == HTI_RELATION_LINK, may_stop;
     ht_err err = HT_OK;
 
     if (hti_actor_find(node, pid) == NULL) {
         return HT_ENOPROC;
     }
-    if (key->kind == HTI_RELATION_LINK
-            ? !hti_rights_may_stop(node, rights, pid)
-            : !hti_rights_may_send(node, rights, pid,
-                                   hti_actor_flags(node, pid), (ht_bytes){0})) {
+    may_stop = is_link && hti_rights_may_stop(node, rights, pid);
+    if (!may_stop && !may_watch(node, rights, pid, is_link)) {
         return HT_EDENIED;
     }
     if (!hti_remote_made(node, peer)) {
@@ -37,6 +46,7 @@ static ht_err attach(ht_node *node,
         return HT_ENOMEM;
     }
     r->made_by = peer;
+    r->one_way = is_link && !may_stop;
     pthread_mutex_lock(&node->lock);
     if (hti_actor_find(node, pid) == NULL) {
         err = HT_ENOPROC;

@@ -575,7 +575,7 @@ static bool arrive(ht_node *node, struct hti_relation *r)
 
     pthread_mutex_lock(&node->lock);
     detach(r);
-    cancelled = r->cancelled;
+    cancelled = r->cancelled || r->one_way;
     pthread_mutex_unlock(&node->lock);
     return !cancelled;
 }

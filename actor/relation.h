@@ -35,10 +35,13 @@ struct hti_relation_end {
 struct hti_relation {
     struct hti_item item; /* kind HTI_ITEM_SIGNAL */
     enum hti_relation_kind kind;
-    bool fired;       /* the target has ended; the item is sent to ends[0] */
-    bool cancelled;   /* the watcher is not to be told any more */
-    bool keyed;       /* in node->by_key */
-    bool counted;     /* in node->relations */
+    bool fired;     /* the target has ended; the item is sent to ends[0] */
+    bool cancelled; /* the watcher is not to be told any more */
+    bool keyed;     /* in node->by_key */
+    bool counted;   /* in node->relations */
+    /* A link of a peer that may not stop the actor here, which is therefore not
+     * told of the other's end. */
+    bool one_way;
     uint64_t made_by; /* the peer that asked for it; 0: an actor here */
     uint64_t id;
     /* Of HTI_RELATION_WRITABLE.  The target is on another node, and its mailbox

@@ -226,6 +226,29 @@ static void test_transitive(void **state)
     assert_int_equal(pipe_dials(w), 2);
 }
 
+static void test_a_link_without_the_right_to_stop(void **state)
+{
+    struct probe *p = &probes[NAMELESS];
+
+    (void)state;
+    connected(USUAL);
+    CHECK_OK(probe_cast(c, p, process(&e, 9), "x"));
+    HEARS_OP(&e, SEND);
+    for (unsigned agrees = 0; agrees < 2; agrees++) {
+        erl_send(&e, TERM("{1, %t, %t}", P, erl_actor(NAMELESS)), NOTHING);
+        hears_nothing(&e);
+        CHECK_OK(agrees ? probe_link(c, p, process(&e, 9)) : HT_OK);
+        erl_send(&e, TERM("{24, %t, %t}", P, erl_actor(NAMELESS)),
+                 TERM("boom"));
+        hears_nothing(&e);
+        assert_int_equal(p->exits, agrees);
+    }
+    erl_send(&e, TERM("{1, %t, %t}", P, erl_actor(NAMELESS)), NOTHING);
+    hears_nothing(&e);
+    CHECK_OK(ht_kill(c->node, p->ref));
+    HEARS(&e, EXIT, "killed");
+}
+
 CHECK_MAIN(TEST(test_we_dial_again),
            TEST(test_the_greater_name_wins_and_it_is_theirs),
            TEST(test_the_greater_name_wins_and_it_is_ours),
@@ -236,4 +259,5 @@ CHECK_MAIN(TEST(test_we_dial_again),
            TEST(test_a_hardtack_node_keeps_its_name),
            TEST(test_one_of_ours_that_was_met_as_an_erlang_node),
            TEST(test_pings_and_silence),
-           TEST(test_transitive))
+           TEST(test_transitive),
+           TEST(test_a_link_without_the_right_to_stop))

@@ -461,6 +461,7 @@ def hostile_addresses_and_signals(world):
         exit(Known, kill), exit(Known, boom), group_leader(self(), Known), 0 = call(Known, count),
         down(element(2, spawn_monitor(fun() -> link(Known), call(Known, count), exit(boom) end))),
         0 = call(Known, count),
+        Linked = new(A), link(Linked), Linked ! crash, {'EXIT', Linked, {failed, _}} = next(),
         [{To, C} ! M || To <- [agent, net_kernel, rex, global_name_server, '', 'a/b'],
                         M <- [{'$gen_call', a, b}, {'$gen_call', {a, [alias | b]}, c}, {'$gen_cast'}, <<1:1>>,
                               {discover, a}, {join, self(), a, b}, {io_request, a, b, c}]],
