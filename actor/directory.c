@@ -105,7 +105,12 @@ struct hti_dir_actor *hti_dir_actor_get(struct hti_directory *dir,
         return NULL;
     }
     if (by != NULL) {
-        actor->peer = hti_dir_peer_get(dir, by);
+        /* A node announces many actors in a row. */
+        const struct hti_dir_actor *last = actor->hh.prev;
+
+        actor->peer = last != NULL && last->ref.node == ref.node
+                          ? last->peer
+                          : hti_dir_peer_get(dir, by);
         if (actor->peer == NULL) {
             HASH_DEL(dir->actors, actor);
             free(actor);
@@ -480,7 +485,7 @@ void hti_directory_node_down(struct hti_directory *dir, uint64_t node)
     HASH_FIND(hh, dir->peers, &node, sizeof node, peer);
     if (peer != NULL) {
         hti_dir_forget_names(dir, peer);
-        hti_dir_peer_down(dir, peer);
+        hti_dir_peer_leave(dir, peer, true);
     }
     pthread_mutex_unlock(&dir->lock);
 }

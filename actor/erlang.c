@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* erlang.c - what the layers above ask in order to make and read terms. */
+/* erlang.c - what the layers above need only for Erlang nodes. */
 #include <string.h>
 
 #include <hardtack/term.h>
@@ -97,4 +97,44 @@ bool hti_rt_group_has_erlang(ht_node *node,
     }
     pthread_mutex_unlock(&node->directory->lock);
     return share != NULL;
+}
+
+static void reset_joins(const struct hti_dir_peer *peer, const char *scope)
+{
+    const struct hti_dir_actor *actor;
+    struct hti_dir_member *m;
+
+    LIST_FOREACH (actor, &peer->actors, of_peer) {
+        LIST_FOREACH (m, &actor->members, of_actor) {
+            if (strcmp(m->key.group->key, scope) == 0) {
+                m->joins = 0;
+            }
+        }
+    }
+}
+
+void hti_rt_scope_reset(ht_node *node, uint64_t handle, const char *scope)
+{
+    struct hti_directory *dir = node->directory;
+    struct hti_dir_peer *peer;
+
+    pthread_mutex_lock(&dir->lock);
+    HASH_FIND(hh, dir->peers, &handle, sizeof handle, peer);
+    if (peer != NULL) {
+        reset_joins(peer, scope);
+    }
+    pthread_mutex_unlock(&dir->lock);
+}
+
+void hti_rt_scope_sweep(ht_node *node, uint64_t handle)
+{
+    struct hti_directory *dir = node->directory;
+    struct hti_dir_peer *peer;
+
+    pthread_mutex_lock(&dir->lock);
+    HASH_FIND(hh, dir->peers, &handle, sizeof handle, peer);
+    if (peer != NULL) {
+        hti_dir_peer_leave(dir, peer, false);
+    }
+    pthread_mutex_unlock(&dir->lock);
 }

@@ -283,7 +283,8 @@ static ht_err member_add(struct hti_directory *dir,
     ht_err err;
 
     if (actor->members_count > 0 &&
-        member_find(dir, group, actor->ref) != NULL) {
+        (m = member_find(dir, group, actor->ref)) != NULL) {
+        m->joins++;
         return HT_OK;
     }
     err = check_limits(dir, group, actor);
@@ -300,6 +301,7 @@ static ht_err member_add(struct hti_directory *dir,
     m->key.group = group;
     m->key.ref = actor->ref;
     m->actor = actor;
+    m->joins = 1;
     if (!member_list(dir, m)) {
         free(m);
         return HT_ENOMEM;
@@ -518,7 +520,7 @@ static void leave_remote(struct hti_directory *dir,
         struct hti_dir_member *m =
             member_find(dir, group, (ht_ref){by->node, pids[i]});
 
-        if (m != NULL) {
+        if (m != NULL && (!by->counts_joins || --m->joins == 0)) {
             struct hti_dir_actor *actor = m->actor;
 
             member_remove(dir, m, &change);
@@ -627,28 +629,32 @@ void hti_rt_node_reach(ht_node *node, uint64_t peer_node, enum hti_reach reach)
 }
 
 /* Watchers get one event for each group, with all members that it loses. */
-void hti_dir_peer_down(struct hti_directory *dir, struct hti_dir_peer *peer)
+void hti_dir_peer_leave(struct hti_directory *dir,
+                        struct hti_dir_peer *peer,
+                        bool all)
 {
     SLIST_HEAD(, hti_dir_group) touched = SLIST_HEAD_INITIALIZER(touched);
-    bool last = LIST_EMPTY(&peer->actors);
+    struct hti_dir_actor *actor = LIST_FIRST(&peer->actors), *next_actor;
+    struct hti_dir_member *m, *next;
 
-    if (last) {
+    if (actor == NULL) {
         hti_dir_peer_tidy(dir, peer);
     }
-    while (!last) {
-        struct hti_dir_actor *actor = LIST_FIRST(&peer->actors);
-
-        while (!LIST_EMPTY(&actor->members)) {
-            struct hti_dir_member *m = LIST_FIRST(&actor->members);
+    for (; actor != NULL; actor = next_actor) {
+        for (m = LIST_FIRST(&actor->members); m != NULL; m = next) {
             struct hti_dir_group *group = m->key.group;
 
+            next = LIST_NEXT(m, of_actor);
+            if (!all && m->joins > 0) {
+                continue;
+            }
             if (SLIST_EMPTY(&group->gone)) {
                 SLIST_INSERT_HEAD(&touched, group, of_down);
             }
             member_remove(dir, m, &group->gone);
         }
         /* The peer's record goes with its last actor's. */
-        last = LIST_NEXT(actor, of_peer) == NULL;
+        next_actor = LIST_NEXT(actor, of_peer);
         hti_dir_actor_tidy(dir, actor);
     }
     while (!SLIST_EMPTY(&touched)) {

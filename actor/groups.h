@@ -103,7 +103,8 @@ struct hti_dir_member {
     UT_hash_handle hh; /* by key */
     struct hti_dir_member_key key;
     struct hti_dir_actor *actor;
-    size_t index; /* in refs and members of the group */
+    uint64_t joins; /* that no leave has undone: hti_announcer.counts_joins */
+    size_t index;   /* in refs and members of the group */
     LIST_ENTRY(hti_dir_member) of_actor;
     SLIST_ENTRY(hti_dir_member) of_change;
     struct hti_dir_share *share; /* NULL: an actor here */
@@ -211,8 +212,11 @@ struct hti_dir_group *hti_dir_group_find(struct hti_directory *dir,
 
 /* Leave every group, and tell watchers, but not peers. */
 void hti_dir_leave_all(struct hti_directory *dir, struct hti_dir_actor *actor);
-/* The actors of a node leave every group. */
-void hti_dir_peer_down(struct hti_directory *dir, struct hti_dir_peer *peer);
+/* The actors of a node leave every group; unless all, only those in which they
+ * have no joins.  That may free peer. */
+void hti_dir_peer_leave(struct hti_directory *dir,
+                        struct hti_dir_peer *peer,
+                        bool all);
 
 /* group_watch.c */
 

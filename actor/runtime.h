@@ -538,9 +538,11 @@ struct hti_announcer {
      * node's name, and ht_group_pick() counts all its members as one. */
     bool limited;
     bool in_zone; /* this node's */
+    /* A member stays until it has left as often as it has joined, as in pg. */
+    bool counts_joins;
     size_t memberships_max;
 };
-/* Its actors have joined or left a group.  Idempotent.  HT_EINVAL (the names),
+/* Its actors have joined or left a group.  HT_EINVAL (the names),
  * HT_ETOOBIG (over memberships_max or the limits above), HT_ENOMEM. */
 ht_err hti_rt_group_remote(ht_node *node,
                            const struct hti_announcer *by,
@@ -549,6 +551,10 @@ ht_err hti_rt_group_remote(ht_node *node,
                            const char *group,
                            const uint64_t *pids,
                            size_t count);
+/* These replace a node's members in a scope: those that do not join again
+ * between the two calls leave.  Both visit all its memberships. */
+void hti_rt_scope_reset(ht_node *node, uint64_t handle, const char *scope);
+void hti_rt_scope_sweep(ht_node *node, uint64_t handle);
 /* An actor of another node has ended: it leaves its groups. */
 void hti_rt_group_leave_all(ht_node *node, ht_ref ref);
 /* The name belongs to its actor pid now; 0: to none.  HT_ETOOBIG (over

@@ -16,9 +16,8 @@ static_assert(offsetof(struct hti_erl_member, group) ==
 
 /* ---- members ------------------------------------------------------------ */
 
-struct hti_erl_member *hti_erl_member_find(struct hti_erl_member *members,
-                                           const char *group,
-                                           uint64_t pid)
+static struct hti_erl_member *
+member_find(struct hti_erl_member *members, const char *group, uint64_t pid)
 {
     char key[sizeof pid + HTI_NAME_BUF];
     size_t size = strlen(group) + 1;
@@ -29,9 +28,8 @@ struct hti_erl_member *hti_erl_member_find(struct hti_erl_member *members,
     return member;
 }
 
-struct hti_erl_member *hti_erl_member_add(struct hti_erl_member **members,
-                                          const char *group,
-                                          uint64_t pid)
+static struct hti_erl_member *
+member_add(struct hti_erl_member **members, const char *group, uint64_t pid)
 {
     size_t size = strlen(group) + 1;
     struct hti_erl_member *member = calloc(1, sizeof *member + size);
@@ -48,8 +46,8 @@ struct hti_erl_member *hti_erl_member_add(struct hti_erl_member **members,
     return member;
 }
 
-void hti_erl_member_free(struct hti_erl_member **members,
-                         struct hti_erl_member *member)
+static void member_free(struct hti_erl_member **members,
+                        struct hti_erl_member *member)
 {
     HASH_DEL(*members, member);
     free(member);
@@ -350,8 +348,7 @@ static const struct hti_erl_member *admit(struct hti_link *link,
                                           const char *group,
                                           uint64_t pid)
 {
-    const struct hti_erl_member *member =
-        hti_erl_member_add(&scope->ours, group, pid);
+    const struct hti_erl_member *member = member_add(&scope->ours, group, pid);
 
     if (member == NULL) {
         hti_link_close(link, HT_ENOMEM);
@@ -365,7 +362,7 @@ static void change(struct hti_link *link,
                    const char *group,
                    uint64_t pid)
 {
-    struct hti_erl_member *told = hti_erl_member_find(scope->ours, group, pid);
+    struct hti_erl_member *told = member_find(scope->ours, group, pid);
     const struct hti_erl_member *added =
         joined && told == NULL && may_tell(link, scope, group, pid)
             ? admit(link, scope, group, pid)
@@ -375,7 +372,7 @@ static void change(struct hti_link *link,
         send_change(link, scope, true, added);
     } else if (!joined && told != NULL) {
         send_change(link, scope, false, told);
-        hti_erl_member_free(&scope->ours, told);
+        member_free(&scope->ours, told);
     }
 }
 
@@ -582,7 +579,6 @@ void hti_erl_pg_free(struct hti_erl_link *erl)
     for (; scope != NULL; scope = next) {
         next = scope->hh.next;
         members_free(&scope->ours);
-        members_free(&scope->theirs);
         free(scope);
     }
 }

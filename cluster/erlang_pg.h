@@ -25,9 +25,9 @@ struct hti_erl_used {
     char name[];  /* in Hardtack */
 };
 
+/* A member here that a peer was told of. */
 struct hti_erl_member {
     UT_hash_handle hh; /* by pid and group */
-    uint64_t times;    /* pg counts the joins of a member */
     uint64_t pid;
     char group[];
 };
@@ -42,20 +42,10 @@ struct hti_erl_scope {
     bool has_version;
     struct hti_erl_member *ours; /* under the mirror's lock */
     /* Only in the loop. */
-    struct hti_erl_member *theirs;
-    uint64_t second_ms; /* since when discovers are counted */
-    unsigned discovers;
+    bool has_joined;    /* the directory may have members of it */
+    uint64_t second_ms; /* since when syncs are counted */
+    unsigned syncs;
 };
-
-struct hti_erl_member *hti_erl_member_find(struct hti_erl_member *members,
-                                           const char *group,
-                                           uint64_t pid);
-/* NULL without memory. */
-struct hti_erl_member *hti_erl_member_add(struct hti_erl_member **members,
-                                          const char *group,
-                                          uint64_t pid);
-void hti_erl_member_free(struct hti_erl_member **members,
-                         struct hti_erl_member *member);
 
 /* These are for the link's loop.  NULL: the scope is not used here. */
 struct hti_erl_scope *hti_erl_scope_get(struct hti_link *link, uint64_t pid);

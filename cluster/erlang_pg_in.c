@@ -4,8 +4,8 @@
 #include "cluster/erlang_pg.h"
 
 #define BATCH_MAX 256
-/* In a second.  A discover has a few bytes, its answer may have millions. */
-#define DISCOVERS_MAX 16
+/* In a second.  A few bytes of the peer can mean work for a million members. */
+#define SYNCS_MAX 32
 
 /* Changes of one group, which the directory gets together. */
 struct batch {
@@ -34,6 +34,7 @@ static void flush(struct batch *b)
     if (b->count > 0 && link->failed == HT_OK) {
         const struct hti_announcer by = hti_link_announcer(link);
 
+        b->scope->has_joined |= b->joined;
         link->failed = hti_rt_group_remote(link->cluster->node, &by, b->joined,
                                            b->scope->used->name, b->group,
                                            b->pids, b->count);
@@ -50,49 +51,19 @@ static void note(struct batch *b, bool joined, uint64_t pid)
     b->pids[b->count++] = pid;
 }
 
-static void count(struct batch *b, bool joined, uint64_t pid)
+/* Whether the peer may have one more thing done for all members. */
+static bool may_sync(struct batch *b)
 {
-    struct hti_erl_member **theirs = &b->scope->theirs;
-    struct hti_erl_member *member = hti_erl_member_find(*theirs, b->group, pid);
+    struct hti_erl_scope *scope = b->scope;
 
-    if (joined && member == NULL) {
-        member = hti_erl_member_add(theirs, b->group, pid);
-        b->link->failed = member != NULL ? b->link->failed : HT_ENOMEM;
-        note(b, true, pid);
+    if (b->link->now_ms >= scope->second_ms + 1000) {
+        scope->second_ms = b->link->now_ms;
+        scope->syncs = 0;
     }
-    if (member != NULL && joined) {
-        member->times++;
-    } else if (member != NULL && --member->times == 0) {
-        hti_erl_member_free(theirs, member);
-        note(b, false, pid);
+    if (scope->syncs++ >= SYNCS_MAX) {
+        b->link->failed = HT_EOVERLOAD;
     }
-}
-
-/* Between these two, a member that does not join again leaves. */
-static void doubt_all(struct hti_erl_scope *scope)
-{
-    for (struct hti_erl_member *m = scope->theirs; m != NULL; m = m->hh.next) {
-        m->times = 0;
-    }
-}
-
-static void drop_doubted(struct batch *b)
-{
-    struct hti_erl_member *member, *next;
-
-    for (member = b->scope->theirs; member != NULL; member = next) {
-        next = member->hh.next;
-        if (member->times > 0) {
-            continue;
-        }
-        if (strcmp(member->group, b->group) != 0) {
-            flush(b);
-            memcpy(b->group, member->group, strlen(member->group) + 1);
-        }
-        note(b, false, member->pid);
-        hti_erl_member_free(&b->scope->theirs, member);
-    }
-    flush(b);
+    return b->link->failed == HT_OK;
 }
 
 /* ---- reading ------------------------------------------------------------ */
@@ -150,7 +121,7 @@ static size_t read_pids(struct batch *b, ht_term_reader *r, bool joined)
 
         if (r->err == HT_OK && b->group[0] != '\0' &&
             hti_erl_is_of(b->link->erl->peer, &pid)) {
-            count(b, joined, pid.pid);
+            note(b, joined, pid.pid);
         }
     }
     if (is_list) {
@@ -178,14 +149,32 @@ static void read_groups(struct batch *b, ht_term_reader *r, size_t width)
 
 /* ---- messages, after the sender's pid ----------------------------------- */
 
+/* The scope has only the members that r lists; NULL: none. */
+static void replace_all(struct batch *b, ht_term_reader *r)
+{
+    ht_node *node = b->link->cluster->node;
+    bool sweeps = b->scope->has_joined && may_sync(b);
+
+    b->scope->has_joined = false;
+    if (sweeps) {
+        hti_rt_scope_reset(node, b->link->handle, b->scope->used->name);
+    }
+    if (r != NULL) {
+        read_groups(b, r, 2);
+        flush(b);
+    }
+    if (sweeps) {
+        hti_rt_scope_sweep(node, b->link->handle);
+    }
+}
+
 /* Returns whether the process is new. */
 static bool meet(struct batch *b, uint64_t peer)
 {
     bool is_new = b->scope->peer != peer;
 
     if (is_new) {
-        doubt_all(b->scope);
-        drop_doubted(b);
+        replace_all(b, NULL);
         hti_erl_scope_meet(b->link, b->scope, peer);
     }
     return is_new;
@@ -193,25 +182,15 @@ static bool meet(struct batch *b, uint64_t peer)
 
 static void on_discover(struct batch *b, uint64_t peer, bool has_version)
 {
-    struct hti_erl_scope *scope = b->scope;
-
-    if (b->link->now_ms >= scope->second_ms + 1000) {
-        scope->second_ms = b->link->now_ms;
-        scope->discovers = 0;
-    }
-    if (scope->discovers++ < DISCOVERS_MAX) {
-        hti_erl_scope_tell(b->link, scope, has_version, meet(b, peer));
-    } else {
-        b->link->failed = HT_EOVERLOAD;
+    if (may_sync(b)) {
+        hti_erl_scope_tell(b->link, b->scope, has_version, meet(b, peer));
     }
 }
 
 static void on_sync(struct batch *b, uint64_t peer, ht_term_reader *r)
 {
     (void)meet(b, peer);
-    doubt_all(b->scope);
-    read_groups(b, r, 2);
-    drop_doubted(b);
+    replace_all(b, r);
     if (b->link->failed == HT_OK &&
         strcmp(b->scope->used->name, HT_SCOPE_DEFAULT) == 0) {
         hti_link_synced(b->link);

@@ -496,6 +496,7 @@ struct hti_announcer hti_link_announcer(const struct hti_link *link)
         .node = link->handle,
         .name = link->name,
         .in_zone = link->in_zone,
+        .counts_joins = link->erl != NULL,
         .limited = (atomic_load(&link->rights.word) & HTI_MAY_ALL) == 0,
         .memberships_max = link->hardtack || link->erl != NULL
                                ? HTI_MEMBERSHIPS_MAX

@@ -249,6 +249,31 @@ static void test_a_link_without_the_right_to_stop(void **state)
     HEARS(&e, EXIT, "killed");
 }
 
+static void sync_scope(const char *scope, ht_bytes pids)
+{
+    erl_send(&e,
+             TERM("{22, %t, %t}", P,
+                  erl_actor(hti_erl_name_pid(hti_erl_text(scope)))),
+             TERM("{'$gen_cast', {sync, %t, [{g, %t}]}}", P, pids));
+    pipe_settle(w);
+}
+
+static void test_a_sync_replaces_the_members_of_one_scope(void **state)
+{
+    (void)state;
+    connected(USUAL);
+    CHECK_OK(ht_group_join(c->node, "chat", "room", probes[MEMBER].ref));
+    sync_scope("chat", TERM("[%t]", P));
+    sync_scope("pg", TERM("[%t, %t, %t]", P, P, erl_pid(&e, 10)));
+    sync_scope("pg", TERM("[%t]", erl_pid(&e, 10)));
+    assert_int_equal(ht_group_members(c->node, NULL, ":g", NULL, 0), 1);
+    assert_int_equal(ht_group_members(c->node, "chat", ":g", NULL, 0), 1);
+    for (unsigned i = 0; i < 100; i++) {
+        sync_scope("pg", TERM("[%t]", P));
+    }
+    CHECK_ERR(probes[WATCHER].node_reason, HT_EOVERLOAD);
+}
+
 CHECK_MAIN(TEST(test_we_dial_again),
            TEST(test_the_greater_name_wins_and_it_is_theirs),
            TEST(test_the_greater_name_wins_and_it_is_ours),
@@ -260,4 +285,5 @@ CHECK_MAIN(TEST(test_we_dial_again),
            TEST(test_one_of_ours_that_was_met_as_an_erlang_node),
            TEST(test_pings_and_silence),
            TEST(test_transitive),
-           TEST(test_a_link_without_the_right_to_stop))
+           TEST(test_a_link_without_the_right_to_stop),
+           TEST(test_a_sync_replaces_the_members_of_one_scope))
