@@ -348,7 +348,7 @@ $(EX_TESTS): $(BUILD)/%: $(BUILD)/%.o $$(call folder_protos,$$(dir $$*)) $(TEST_
 $(filter $(BUILD)/examples/kv/% $(BUILD)/examples/jobs/%,$(EX_BINS)): $(RAFT_A)
 $(filter $(BUILD)/examples/cart/%,$(EX_BINS)): $(ENTITY_A) $(RAFT_A)
 
-$(BUILD)/examples/rust-peer/call_rust $(BUILD)/examples/elixir/dealer_plugin.so: $(BUILD)/examples/calculator/calculator.pb-c.o
+$(BUILD)/examples/rust-peer/call_rust $(BUILD)/examples/elixir/dealer_plugin.so $(BUILD)/examples/elixir/proxy_plugin.so: $(BUILD)/examples/calculator/calculator.pb-c.o
 
 $(BUILD)/examples/chat/%_plugin.so: PLUGIN_LIBS = $(shell $(PKG_CONFIG) --libs jansson libsodium)
 $(BUILD)/tests/system/entity_plugin.so: $(PG_A)

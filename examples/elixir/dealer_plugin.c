@@ -40,6 +40,9 @@ static ht_err pass_on(ht_node *node, const Calc__Operands *sum, ht_call call)
 
     if (!err)
         err = ht_group_pick(node, NULL, "calculators", false, &deal->member);
+    /* C needs no proxy, and Rust would have two turns. */
+    if (!err && ht_ref_equal(deal->member, ht_whereis(node, "rust")))
+        err = ht_group_pick(node, NULL, "calculators", false, &deal->member);
     if (!err)
         err = ht_stub_new(node, deal->member, &calc__calculator__descriptor,
                           &stub);

@@ -43,9 +43,12 @@ defmodule Demo do
     {:ok, %{value: 42.0}} = show(GenServer.call({:calculator, calc}, {:eval, %{text: "6 * 7"}}))
     {:error, _} = show(GenServer.call({:calculator, calc}, {:div, 1, 0}))
 
-    IO.puts("\nIts calculator and ours are in one group.")
-    until(fn -> length(:pg.get_members("calculators")) == 2 end)
-    show(Enum.map(:pg.get_members("calculators"), &node/1))
+    IO.puts("\nAll calculators are in one group; that of Rust by a proxy on the C node.")
+    until(fn -> length(:pg.get_members("calculators")) == members end)
+    show(pids = :pg.get_members("calculators"))
+    show(Enum.map(pids, &node/1))
+    answers = show(Enum.map(pids, &GenServer.call(&1, {:add, %{a: 10, b: 5}})))
+    true = Enum.all?(answers, &(&1 == {:ok, %{value: 15}}))
 
     IO.puts("\nAn actor in C deals sums to all members that it knows, in turn.")
     deal(calc, members)

@@ -1,0 +1,103 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* proxy_plugin - puts the Rust calculator into Elixir's pg.
+ *
+ * pg lists pids, and a ractor actor has none.  So the actor "rust" is in the
+ * group while such a member is, and passes calls on.  Its service converts
+ * between Elixir's terms and Rust's protobuf. */
+#include <hardtack/plugin.h>
+
+#include <stdlib.h>
+
+#include "examples/calculator/calculator.pb-c.h"
+
+#define GROUP "calculators"
+
+static bool has_pid(ht_node *node, ht_ref ref)
+{
+    ht_term pid = HT_TERM_INIT;
+    bool has;
+
+    ht_term_ref(&pid, node, ref);
+    has = pid.err == HT_OK;
+    ht_term_fini(&pid);
+    return has;
+}
+
+static ht_ref find_rust(ht_node *node)
+{
+    size_t room = ht_group_members(node, NULL, GROUP, NULL, 0), count = 0;
+    ht_ref *members = calloc(room + 1, sizeof(*members)), found = {0};
+
+    if (members != NULL)
+        count = ht_group_members(node, NULL, GROUP, members, room);
+    for (size_t i = 0; i < count && i < room; i++)
+        if (!has_pid(node, members[i]))
+            found = members[i];
+    free(members);
+    return found;
+}
+
+/* The state is a stub for the member. */
+static ht_err on_change(ht_actor *self, const ht_event *event)
+{
+    ht_node *node = ht_actor_node(self);
+    ht_ref rust = find_rust(node);
+    ht_stub *stub = NULL;
+    ht_err err = HT_OK;
+
+    (void)event;
+    if (ht_ref_is_none(rust))
+        (void)ht_group_leave(node, NULL, GROUP, ht_self(self));
+    else
+        err = ht_stub_new(node, rust, &calc__calculator__descriptor, &stub);
+    ht_stub_free(ht_state(self));
+    ht_set_state(self, stub);
+    return stub != NULL ? ht_group_join(node, NULL, GROUP, ht_self(self)) : err;
+}
+
+static void pass_on(ProtobufCService *service,
+                    unsigned method,
+                    const ProtobufCMessage *request,
+                    ProtobufCClosure answer,
+                    void *call)
+{
+    ht_stub *stub = ht_state(ht_current());
+
+    if (stub == NULL) {
+        ht_fail(call, HT_EFAILED, "no Rust node is connected");
+        return;
+    }
+    service = ht_stub_service(stub);
+    service->invoke(service, method, request, answer, call);
+}
+
+static ht_err init(ht_actor *self, void *arg)
+{
+    ht_err err = ht_group_monitor(self, HT_SCOPE_DEFAULT, GROUP);
+
+    (void)arg;
+    return err ? err : on_change(self, NULL);
+}
+
+static void terminate(ht_actor *self, const ht_exit *why)
+{
+    (void)why;
+    ht_stub_free(ht_state(self));
+}
+
+static ht_err start(ht_node *node, const char *args)
+{
+    static const ProtobufCService service = {&calc__calculator__descriptor,
+                                             pass_on, NULL};
+    static const ht_behavior proxy = {.init = init,
+                                      .handle = ht_serve,
+                                      .on_event = on_change,
+                                      .terminate = terminate,
+                                      .service = &service};
+    const ht_actor_spec spec = {.name = "rust", .behavior = &proxy};
+
+    (void)args;
+    return ht_spawn(node, &spec, NULL);
+}
+
+HT_PLUGIN = {HT_PLUGIN_ABI, "proxy", start, NULL};
