@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The settings for Erlang nodes, the port mapper, and real sockets.  The test
  * plays the mapper, and two nodes of ours speak Erlang's protocol. */
+#include "node/conn_internal.h"
 #include "tests/lib/erl.h"
 #include "tests/node/certs.h"
 #include "tests/node/fixture.h"
@@ -231,7 +232,93 @@ static void test_tls(void **state)
     over_tls("DNS:other", "DNS:localhost", HT_EDENIED);
 }
 
+/* ---- small reads -------------------------------------------------------- */
+
+struct two {
+    ht_node *nodes[2];
+    struct hti_conn *conns[2];
+};
+
+static void poll_both(const struct two *t, uint64_t began_ms)
+{
+    CHECK(clock_ms() - began_ms < PATIENCE_MS);
+    CHECK_OK(ht_node_poll(t->nodes[0], 0));
+    CHECK_OK(ht_node_poll(t->nodes[1], 1));
+}
+
+static struct two connect_two(struct log *log)
+{
+    const ht_connect_opts opts = {.name = "e@localhost"};
+    uint64_t began_ms = clock_ms();
+    char address[64];
+    struct two t;
+
+    for (unsigned i = 0; i < 2; i++) {
+        ht_config config = erlang_config(i == 0 ? "c" : "e", log);
+
+        config.threads = 0;
+        config.single_threaded = true;
+        t.nodes[i] = node_start(&config);
+    }
+    snprintf(address, sizeof address, "erlang:e@127.0.0.1:%d",
+             ht_node_erlang_port(t.nodes[1]));
+    CHECK_OK(ht_connect(t.nodes[0], address, &opts));
+    while (ready_peers(t.nodes[0]) + ready_peers(t.nodes[1]) < 2) {
+        poll_both(&t, began_ms);
+    }
+    for (unsigned i = 0; i < 2; i++) {
+        t.conns[i] =
+            TAILQ_FIRST(&hti_server_of(t.nodes[i])->residents[0].conns);
+    }
+    return t;
+}
+
+/* The first node reads so many times len bytes of ticks.  Its loop does not
+ * run, so its clock stands still.  Returns whether it then rests. */
+static bool rests_after(const struct two *t, unsigned reads, size_t len)
+{
+    static const uint8_t ticks[5000];
+    struct pollfd in = {.fd = t->conns[0]->fd, .events = POLLIN};
+
+    for (; reads > 0; reads--) {
+        raw_send(t->conns[1]->fd, ticks, len);
+        assert_int_equal(poll(&in, 1, PATIENCE_MS), 1);
+        hti_conn_read(t->conns[0]);
+    }
+    return t->conns[0]->io.events == 0;
+}
+
+static void test_a_dense_stream_is_left_to_gather(void **state)
+{
+    struct log log = LOG_INIT;
+    const struct two t = connect_two(&log);
+    struct hti_conn *conn = t.conns[0];
+    struct echo echo = {0};
+
+    (void)state;
+    (void)echo_spawn(t.nodes[0], &echo);
+    CHECK(!rests_after(&t, 40, 5000));
+    conn->trickle_ms--; /* each of these begins a new millisecond */
+    CHECK(!rests_after(&t, 31, 4));
+    conn->trickle_ms--;
+    CHECK(!rests_after(&t, 31, 4) && rests_after(&t, 1, 4));
+    conn->work.run(&conn->work); /* as for a write */
+    CHECK(!rests_after(&t, 31, 4) && rests_after(&t, 1, 4));
+    CHECK_OK(ht_cast_name(t.nodes[1], "c@localhost", "echo", "x", NULL, 0));
+    /* The first round of a later millisecond ends the rest. */
+    for (uint64_t began_ms = clock_ms(); echo.casts == 0;) {
+        bool is_due = conn->loop->now_ms > conn->trickle_ms;
+
+        poll_both(&t, began_ms);
+        CHECK(!is_due || !conn->gathers);
+    }
+    ht_node_free(t.nodes[0]);
+    ht_node_free(t.nodes[1]);
+    log_fini(&log);
+}
+
 CHECK_MAIN(cmocka_unit_test(test_settings),
            cmocka_unit_test(test_registration),
            cmocka_unit_test(test_look_up),
-           cmocka_unit_test(test_tls))
+           cmocka_unit_test(test_tls),
+           cmocka_unit_test(test_a_dense_stream_is_left_to_gather))
