@@ -4,6 +4,7 @@
 
 #include <hardtack/term.h>
 
+#include "actor/courier.h"
 #include "actor/groups.h"
 #include "actor/internal.h"
 
@@ -60,6 +61,33 @@ ht_err ht_peer_is_erlang(ht_node *node, const char *name, bool *ret_is)
 
     *ret_is = handle != 0 && hti_rt_is_erlang(node, handle);
     return handle != 0 ? HT_OK : HT_ENOCONN;
+}
+
+ht_err ht_atom_reserve(ht_node *node, const char *atom, ht_atom_source source)
+{
+    if (atom == NULL || (unsigned)source > HT_ATOM_STRANGER) {
+        return HT_EINVAL;
+    }
+    return node->foreign != NULL
+               ? node->foreign->reserve(node->remote_arg, atom, source)
+               : HT_OK;
+}
+
+bool hti_rt_is_client(ht_node *node, uint64_t pid)
+{
+    const uint32_t both = HTI_ACTOR_OWN | HTI_ACTOR_UNLISTED;
+    char name[HTI_NAME_BYTES_MAX + 1];
+
+    return (hti_actor_flags(node, pid) & both) == both &&
+           hti_directory_name(node->directory, pid, name)[0] == '\0';
+}
+
+bool hti_rt_is_relaying(ht_node *node)
+{
+    const ht_actor *self = hti_caller(node);
+
+    return self != NULL && (self->flags & HTI_ACTOR_COURIER) != 0 &&
+           ((const struct hti_courier *)self->state)->how.relayed;
 }
 
 bool hti_rt_is_entity_kind(ht_node *node, ht_bytes name)

@@ -16,6 +16,7 @@
 
 #include <hardtack.h>
 #include <hardtack/layer.h>
+#include <hardtack/term.h>
 
 #include "base/log.h"
 #include "base/mem.h"
@@ -160,6 +161,7 @@ struct hti_foreign_ops {
     /* A ref that stands for a registered name on a connected Erlang node, or
      * none. */
     ht_ref (*find)(void *arg, const char *node_name, const char *name);
+    ht_err (*reserve)(void *arg, const char *atom, ht_atom_source source);
     /* An actor watches groups of the scope. */
     void (*watched)(void *arg, const char *scope);
     /* An advertised actor has left a group because it ended.  Called with the
@@ -343,6 +345,11 @@ bool hti_rt_is_entity_kind(ht_node *node, ht_bytes name);
 
 /* Whether the handle is that of a connected Erlang node.  Cheap. */
 bool hti_rt_is_erlang(ht_node *node, uint64_t handle);
+/* Whether the actor here stands for a gateway's client: it is Hardtack's own,
+ * unlisted, and has no name.  May take the directory lock. */
+bool hti_rt_is_client(ht_node *node, uint64_t pid);
+/* Whether this thread is sending a call that an actor has forwarded. */
+bool hti_rt_is_relaying(ht_node *node);
 /* Whether an Erlang process is in the group. */
 bool hti_rt_group_has_erlang(ht_node *node,
                              const char *scope,

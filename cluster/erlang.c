@@ -25,34 +25,39 @@ uint64_t hti_erl_name_pid(ht_bytes name)
     return hti_hash_alike(name.data, name.len, 0) | HTI_ERL_PID_VIRTUAL;
 }
 
-ht_err hti_erl_atom(struct hti_cluster *c, ht_bytes name, uint64_t *ret_pid)
+ht_err hti_erl_use_name(struct hti_cluster *c,
+                        ht_bytes name,
+                        enum hti_erl_budget budget,
+                        uint64_t *ret_pid)
 {
-    const struct hti_erl_key key = HTI_ERL_KEY(ATOM, hti_erl_name_pid(name), 0);
+    const struct hti_erl_key key = HTI_ERL_KEY(NAME, hti_erl_name_pid(name), 0);
     char text[HTI_NAME_BUF];
+    ht_err err;
 
     *ret_pid = key.a;
     if (hti_erl_get(&c->erl->table, key, text)) {
         return hti_erl_is(name, text) ? HT_OK : HT_EINVAL;
     }
-    return hti_erl_name(name, text) && hti_term_is_atom(name)
-               ? hti_erl_put(&c->erl->table, key, text, name.len + 1)
-               : HT_EINVAL;
+    err = hti_erl_name(name, text) ? hti_erl_atom(c, name, budget) : HT_EINVAL;
+    return err == HT_OK ? hti_erl_put(&c->erl->table, key, text, name.len + 1)
+                        : err;
 }
 
-bool hti_erl_process(const struct hti_link *link,
-                     uint64_t pid,
-                     char room[HTI_NAME_BUF],
-                     struct hti_erl_process *ret)
+ht_err hti_erl_process(const struct hti_link *link,
+                       uint64_t pid,
+                       char room[HTI_NAME_BUF],
+                       struct hti_erl_process *ret)
 {
     *ret = hti_erl_pid(link->erl->peer, pid);
     if ((pid & HTI_ERL_PID_VIRTUAL) == 0) {
-        return true;
+        return hti_erl_check_pid(link, pid);
     }
-    if (hti_erl_get(&link->cluster->erl->table, HTI_ERL_KEY(ATOM, pid, 0),
-                    room)) {
-        ret->name = hti_erl_text(room);
+    if (!hti_erl_get(&link->cluster->erl->table, HTI_ERL_KEY(NAME, pid, 0),
+                     room)) {
+        return HT_ENOPROC;
     }
-    return ret->name.data != NULL;
+    ret->name = hti_erl_text(room);
+    return HT_OK;
 }
 
 struct hti_erl_process hti_erl_actor(const struct hti_link *link, uint64_t pid)
@@ -107,18 +112,40 @@ void hti_erl_show(struct hti_link *link, uint64_t pid)
     }
 }
 
-static void show_if_ours(void *arg, const struct hti_term_pid *pid)
+static ht_err admit_part(const struct hti_link *link,
+                         const struct hti_term_part *part,
+                         enum hti_erl_budget budget)
 {
-    struct hti_link *link = arg;
+    const ht_bytes atoms[] = {part->atoms[0], part->atoms[1], part->id.node};
+    ht_err err = hti_erl_check_id(link, part);
 
-    if (hti_erl_is_of(link->erl->self, pid)) {
-        hti_erl_show(link, pid->pid);
+    for (size_t i = 0; i < sizeof atoms / sizeof *atoms && err == HT_OK; i++) {
+        if (atoms[i].len > 0 && !hti_erl_same(atoms[i], link->erl->self.name) &&
+            !hti_erl_same(atoms[i], link->erl->peer.name)) {
+            err = hti_erl_atom(link->cluster, atoms[i], budget);
+        }
     }
+    return err;
 }
 
-void hti_erl_show_all(struct hti_link *link, ht_bytes terms)
+ht_err hti_erl_admit(struct hti_link *link,
+                     ht_bytes terms,
+                     enum hti_erl_budget budget,
+                     bool shows)
 {
-    hti_term_each_pid(terms, show_if_ours, link);
+    ht_term_reader r = ht_term_of_bytes(terms.data, terms.len);
+    struct hti_term_part part;
+    ht_err err = HT_OK;
+
+    while (err == HT_OK && hti_term_tag(&r) != 0) {
+        (void)hti_term_read_part(&r, &part);
+        err = admit_part(link, &part, budget);
+        if (shows && part.tag == HTI_TAG_PID &&
+            hti_erl_is_of(link->erl->self, &part.id)) {
+            hti_erl_show(link, part.id.pid);
+        }
+    }
+    return err;
 }
 
 /* ---- sending ------------------------------------------------------------ */
@@ -284,7 +311,8 @@ static ht_ref on_find(void *arg, const char *node_name, const char *name)
     ht_ref ref = {hti_cluster_remote_ops.find_node(arg, node_name), 0};
 
     return on_is_erlang(arg, ref.node) &&
-                   hti_erl_atom(arg, hti_erl_text(name), &ref.pid) == HT_OK
+                   hti_erl_use_name(arg, hti_erl_text(name), HTI_ERL_BY_PROGRAM,
+                                    &ref.pid) == HT_OK
                ? ref
                : (ht_ref){0, 0};
 }
@@ -304,6 +332,7 @@ ht_err hti_erl_cluster_start(struct hti_cluster *c)
         .pid_out = on_pid_out,
         .node_in = on_node_in,
         .find = on_find,
+        .reserve = hti_erl_reserve,
         .watched = hti_erl_pg_watched,
         .ended_in = on_ended_in,
     };

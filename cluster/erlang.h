@@ -15,8 +15,27 @@
 /* A term of this size is built without an allocation. */
 #define HTI_ERL_ROOM 1024
 
+/* Who has chosen an atom. */
+enum hti_erl_budget {
+    HTI_ERL_BY_PROGRAM = HT_ATOM_PROGRAM, /* these three: names and methods */
+    HTI_ERL_BY_USER = HT_ATOM_USER,
+    HTI_ERL_BY_STRANGER = HT_ATOM_STRANGER,
+    HTI_ERL_BY_RELAY, /* the caller of a call that is forwarded */
+    HTI_ERL_BY_GROUP, /* whoever has named a group */
+    HTI_ERL_BY_TERM,  /* whoever has made an actor's arguments or answer */
+    HTI_ERL_BUDGETS,
+};
+
+enum hti_erl_id {
+    HTI_ERL_ID_PID,
+    HTI_ERL_ID_PORT,
+    HTI_ERL_ID_REFERENCE,
+    HTI_ERL_IDS,
+};
+
 struct hti_erl_cluster {
     struct hti_erl_table table;
+    _Atomic uint64_t atoms[HTI_ERL_BUDGETS]; /* new ones that were asked for */
     _Atomic uint64_t next_number; /* of unlinks, and of virtual processes */
     struct hti_log_limit log_output;
     /* Under the mirror's lock. */
@@ -35,7 +54,11 @@ struct hti_erl_link {
     struct hti_erl_table table;
     /* Changed in the loop with the mirror's lock; either is enough to read. */
     struct hti_erl_scope *scopes;
+    /* Changed in the loop: erlang_ids.c. */
+    _Atomic uint64_t id_bits[HTI_ERL_IDS];
+    _Atomic bool knows_ids;
     /* Only in the loop. */
+    bool is_wide, knows_groups;
     uint64_t ask_nodes_ms;
     bool asks_nodes;
 };
@@ -56,22 +79,28 @@ HT_MUSTUSE ht_err hti_erl_target(const struct hti_cluster *c,
 bool hti_erl_name(ht_bytes atom, char ret_name[HTI_NAME_BUF]);
 /* The pid that stands for a name. */
 uint64_t hti_erl_name_pid(ht_bytes name);
-/* The same, for a name that becomes an atom there.  HT_EINVAL, HT_ENOMEM;
- * HT_EBUSY: this node has made too many. */
-HT_MUSTUSE ht_err hti_erl_atom(struct hti_cluster *c,
-                               ht_bytes name,
-                               uint64_t *ret_pid);
+/* The same, and remembers the name.  Fails as hti_erl_atom(). */
+HT_MUSTUSE ht_err hti_erl_use_name(struct hti_cluster *c,
+                                   ht_bytes name,
+                                   enum hti_erl_budget budget,
+                                   uint64_t *ret_pid);
 /* The process or the name that a pid of the peer stands for; a name points into
- * room.  False: the name is not known here. */
-bool hti_erl_process(const struct hti_link *link,
-                     uint64_t pid,
-                     char room[HTI_NAME_BUF],
-                     struct hti_erl_process *ret);
+ * room.  Fails as hti_erl_check_pid(), also for a name that is not known. */
+HT_MUSTUSE ht_err hti_erl_process(const struct hti_link *link,
+                                  uint64_t pid,
+                                  char room[HTI_NAME_BUF],
+                                  struct hti_erl_process *ret);
 /* An actor here; 0: the node itself. */
 struct hti_erl_process hti_erl_actor(const struct hti_link *link, uint64_t pid);
-/* The peer is given the pid, or those in the term, and may send to them. */
+/* The peer is given the pid, and may send to it. */
 void hti_erl_show(struct hti_link *link, uint64_t pid);
-void hti_erl_show_all(struct hti_link *link, ht_bytes terms);
+/* Call it for all terms that neither the node nor this peer has made.  Counts
+ * their atoms and checks their identifiers; shows: and shows their pids.  Fails
+ * as hti_erl_atom() and hti_erl_check_id(). */
+HT_MUSTUSE ht_err hti_erl_admit(struct hti_link *link,
+                                ht_bytes terms,
+                                enum hti_erl_budget budget,
+                                bool shows);
 /* Makes a frame with the payload t, which it frees; t may be NULL.  Fails with
  * t's error, HT_ETOOBIG or HT_ENOMEM. */
 HT_MUSTUSE ht_err hti_erl_encode(const struct hti_link *link,
@@ -96,6 +125,31 @@ void hti_erl_tell(struct hti_link *link,
                   uint64_t from,
                   struct hti_erl_process to,
                   ht_term *t);
+
+/* erlang_atoms.c */
+/* The atom will be sent.  HT_EINVAL, HT_ENOMEM; HT_EBUSY: it is new, and the
+ * budget is used up. */
+HT_MUSTUSE ht_err hti_erl_atom(struct hti_cluster *c,
+                               ht_bytes atom,
+                               enum hti_erl_budget budget);
+ht_err hti_erl_reserve(void *arg, const char *atom, ht_atom_source source);
+
+/* erlang_ids.c */
+/* HT_ENOPROC: the peer cannot have such a process.  HT_ENOCONN: that is not
+ * known until the link is ready. */
+HT_MUSTUSE ht_err hti_erl_check_pid(const struct hti_link *link, uint64_t pid);
+/* The same for a value of a term, with HT_EINVAL.  Takes the cluster's lock. */
+HT_MUSTUSE ht_err hti_erl_check_id(const struct hti_link *link,
+                                   const struct hti_term_part *part);
+/* The rest is for the link's loop.  The peer has sent this pid, or these terms.
+ * The first returns whether the pid is the peer's. */
+bool hti_erl_learn_pid(struct hti_link *link, const struct hti_term_pid *pid);
+void hti_erl_learn_ids(struct hti_link *link, ht_bytes terms);
+void hti_erl_ask_ids(struct hti_link *link);
+/* The link is ready after both of these. */
+void hti_erl_ids_answered(struct hti_link *link,
+                          const struct hti_erl_control *m);
+void hti_erl_groups_known(struct hti_link *link);
 
 /* erlang_election.c */
 bool hti_erl_is_connected(void *arg, const char *name);
@@ -153,6 +207,9 @@ void hti_erl_signalled(struct hti_link *link, const struct hti_erl_control *m);
 uint64_t hti_erl_monitor_id(const struct hti_term_reference *ref);
 /* Ends a monitor of the peer's process as if its target did not exist. */
 void hti_erl_noproc(struct hti_link *link, uint64_t watcher, uint64_t id);
+/* Whether the message is a request of the module sys, whose caller then exits.
+ * gen_server:stop/1 would wait for ever. */
+bool hti_erl_refuse_sys(struct hti_link *link, ht_term_reader r);
 
 /* erlang_kernel.c */
 /* Whether the node itself stands for that process, which never ends. */

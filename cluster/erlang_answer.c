@@ -7,6 +7,7 @@
 #define ECHO_BYTES_MAX 4096
 /* Larger arguments are left out of the stack trace of an exception. */
 #define TRACE_BYTES_MAX 256
+#define IMPOSSIBLE      "the reply has an impossible pid, port or reference"
 
 struct caller {
     /* SEND or ALIAS_SEND for gen_server, DOWN for erpc. */
@@ -141,7 +142,8 @@ static void write_answer(struct hti_link *link,
     }
     /* Not what is echoed: the peer would show itself any pid. */
     if (reply->err == HT_OK && t->err == HT_OK) {
-        hti_erl_show_all(link, (ht_bytes){t->data + at, t->len - at});
+        t->err = hti_erl_admit(link, (ht_bytes){t->data + at, t->len - at},
+                               HTI_ERL_BY_TERM, true);
     }
 }
 
@@ -163,7 +165,7 @@ static ht_err push_answer(struct hti_link *link,
 
     m.ref.node = link->erl->peer.name;
     write_answer(link, &t, caller, reply);
-    if (reply->len > HTI_SMALL_BYTES) {
+    if (reply->len > HTI_SMALL_BYTES || t.err != HT_OK) {
         return hti_erl_offer(link, &m, &t, pair, HTI_ROOM_CAST);
     }
     hti_erl_push(link, &m, &t, pair);
@@ -203,10 +205,22 @@ static void answer(struct hti_link *link,
                      : push_answer(link, origin, caller, &reply);
 
     if (err != HT_OK) {
-        reply = (ht_reply){.err = err == HT_ETOOBIG ? err : HT_EOVERLOAD,
-                           .reason = ""};
+        reply = err == HT_EINVAL
+                    ? (ht_reply){.err = HT_EFAILED, .reason = IMPOSSIBLE}
+                    : (ht_reply){.err = err == HT_ETOOBIG ? err : HT_EOVERLOAD,
+                                 .reason = ""};
         (void)push_answer(link, origin, caller, &reply);
     }
+}
+
+/* Whether the node can take a pid and a tag that another node has given us. */
+static bool can_take(struct hti_link *third,
+                     const struct hti_origin *origin,
+                     const struct caller *caller)
+{
+    return hti_erl_check_pid(third, origin->caller.pid) == HT_OK &&
+           hti_erl_admit(third, (ht_bytes){caller->echo, caller->tag_len},
+                         HTI_ERL_BY_RELAY, false) == HT_OK;
 }
 
 void hti_erl_reply(const struct hti_origin *origin,
@@ -225,7 +239,8 @@ void hti_erl_reply(const struct hti_origin *origin,
     if (!link->detached && origin->caller.node != link->handle) {
         link = third = hti_link_to(link->cluster, origin->caller.node);
     }
-    if (link != NULL && link->erl != NULL && !link->detached) {
+    if (link != NULL && link->erl != NULL && !link->detached &&
+        (third == NULL || can_take(third, origin, caller))) {
         answer(link, origin, caller, reply);
     }
     hti_link_unref(third);

@@ -94,6 +94,9 @@ static void on_message(struct hti_link *link, const struct hti_erl_control *m)
     struct delivery d;
     ht_bytes message;
 
+    if (hti_erl_refuse_sys(link, r)) {
+        return;
+    }
     delivery_init(&d, link, m);
     if (!hti_term_match_tuple(&r, "$gen_cast", 2) &&
         hti_term_match_tuple(&r, "$gen_call", 3)) {
@@ -182,7 +185,10 @@ static void on_down(struct hti_link *link, const struct hti_erl_control *m)
         hti_erl_pg_down(link, number, m->from.pid.pid);
         break;
     case HTI_ERL_FOR_PG:
-        hti_link_synced(link);
+        hti_erl_groups_known(link);
+        break;
+    case HTI_ERL_FOR_IDS:
+        hti_erl_ids_answered(link, m);
         break;
     case HTI_ERL_FOR_NODES:
         hti_erl_learn_nodes(link, m);
@@ -215,6 +221,11 @@ ht_err hti_erl_inbound(void *arg, const struct hti_erl_control *m)
 
     atomic_store_explicit(&link->received_frames, link->received_frames + 1,
                           memory_order_relaxed);
+    (void)hti_erl_learn_pid(link, &m->from.pid);
+    if (m->op != HTI_ERL_SEND || m->to.pid.pid == HTI_ERL_PID_NODE ||
+        (m->to.pid.pid & HTI_ERL_PID_VIRTUAL) == 0) {
+        hti_erl_learn_ids(link, m->payload); /* a scope does that as it reads */
+    }
     switch (m->op) {
     case HTI_ERL_SEND:
     case HTI_ERL_REG_SEND:

@@ -22,33 +22,42 @@ struct call {
 struct request {
     struct call call;
     struct hti_erl_control m;
+    enum hti_erl_budget budget; /* of its arguments */
     char name[HTI_NAME_BUF];
 };
 
 /* ---- requests ----------------------------------------------------------- */
 
+/* Who has chosen the method.  That of a stub is in the program. */
+static enum hti_erl_budget budget_of(ht_node *node, const struct hti_view *view)
+{
+    return view->input != NULL                  ? HTI_ERL_BY_PROGRAM
+           : hti_rt_is_client(node, view->from) ? HTI_ERL_BY_STRANGER
+           : hti_rt_is_relaying(node)           ? HTI_ERL_BY_RELAY
+                                                : HTI_ERL_BY_PROGRAM;
+}
+
 static ht_err
 address(struct hti_link *link, const struct hti_view *view, struct request *q)
 {
     const ht_bytes *name = &q->m.to.name;
-    uint64_t variant;
+    enum hti_erl_budget budget = budget_of(link->cluster->node, view);
     ht_err err;
 
+    q->budget = budget == HTI_ERL_BY_RELAY ? budget : HTI_ERL_BY_TERM;
     q->call = (struct call){view->from, view->to, view->to, false};
     q->m = (struct hti_erl_control){.from = hti_erl_actor(link, view->from),
                                     .to.name = view->to_name};
     if (name->data != NULL) {
-        err = hti_erl_atom(link->cluster, *name, &q->call.target);
+        err = hti_erl_use_name(link->cluster, *name, budget, &q->call.target);
     } else {
-        err = hti_erl_process(link, view->to, q->name, &q->m.to) ? HT_OK
-                                                                 : HT_ENOPROC;
+        err = hti_erl_process(link, view->to, q->name, &q->m.to);
     }
     q->m.op = name->data != NULL ? HTI_ERL_REG_SEND : HTI_ERL_SEND;
     q->call.is_rpc = name->data != NULL && name->len > RPC_PREFIX_LEN &&
                      memcmp(name->data, RPC_PREFIX, RPC_PREFIX_LEN) == 0;
-    return err == HT_OK && view->variant.len > 0
-               ? hti_erl_atom(link->cluster, view->variant, &variant)
-               : err;
+    return err == HT_OK ? hti_erl_atom(link->cluster, view->variant, budget)
+                        : err;
 }
 
 void hti_erl_apply(const struct hti_link *link,
@@ -96,7 +105,8 @@ static void write_message(struct hti_link *link,
     }
     if (t->err == HT_OK) {
         hti_erl_show(link, view->from);
-        hti_erl_show_all(link, (ht_bytes){t->data + at, t->len - at});
+        t->err = hti_erl_admit(link, (ht_bytes){t->data + at, t->len - at},
+                               q->budget, true);
     }
 }
 
@@ -224,7 +234,8 @@ demonitor(struct hti_link *link, uint64_t tag, const struct call *call)
     };
     char name[HTI_NAME_BUF];
 
-    if (!call->is_rpc && hti_erl_process(link, call->target, name, &m.to)) {
+    if (!call->is_rpc &&
+        hti_erl_process(link, call->target, name, &m.to) == HT_OK) {
         hti_erl_push(link, &m, NULL, hti_pair(call->from, call->to));
     }
 }

@@ -315,13 +315,8 @@ static struct hti_erl_scope *scope_add(struct hti_link *link,
 /* A user may have typed the name, and a full table of atoms ends the peer. */
 static bool has_room_for(struct hti_link *link, const char *group)
 {
-    const ht_bytes name = hti_erl_text(group);
-
-    if (group[0] == ':' &&
-        hti_erl_put(&link->cluster->erl->table,
-                    HTI_ERL_KEY(GROUP, hti_erl_name_pid(name),
-                                hti_hash(name.data, name.len)),
-                    "", 0) != HT_OK) {
+    if (group[0] == ':' && hti_erl_atom(link->cluster, hti_erl_text(group + 1),
+                                        HTI_ERL_BY_GROUP) != HT_OK) {
         atomic_fetch_add_explicit(&link->dropped, 1, memory_order_relaxed);
         return false;
     }
@@ -548,8 +543,8 @@ void hti_erl_scope_meet(struct hti_link *link,
     }
 }
 
-/* The link is ready when the default scope has told its members, or the monitor
- * says that there is none. */
+/* The groups are known when the default scope has told its members, or the
+ * monitor says that there is none. */
 void hti_erl_pg_open(struct hti_link *link)
 {
     struct hti_cluster *c = link->cluster;
@@ -563,7 +558,7 @@ void hti_erl_pg_open(struct hti_link *link)
     }
     pthread_mutex_unlock(&c->mirror_lock);
     if (link->hidden && !c->config.hidden) {
-        hti_link_synced(link); /* its pg takes no part */
+        hti_erl_groups_known(link); /* its pg takes no part */
     } else {
         send_monitor(
             link, (struct hti_erl_process){.name = hti_erl_text(DEFAULT_SCOPE)},

@@ -120,7 +120,7 @@ static size_t read_pids(struct batch *b, ht_term_reader *r, bool joined)
         struct hti_term_pid pid = hti_term_read_pid(r);
 
         if (r->err == HT_OK && b->group[0] != '\0' &&
-            hti_erl_is_of(b->link->erl->peer, &pid)) {
+            hti_erl_learn_pid(b->link, &pid)) {
             note(b, joined, pid.pid);
         }
     }
@@ -193,7 +193,7 @@ static void on_sync(struct batch *b, uint64_t peer, ht_term_reader *r)
     replace_all(b, r);
     if (b->link->failed == HT_OK &&
         strcmp(b->scope->used->name, HT_SCOPE_DEFAULT) == 0) {
-        hti_link_synced(b->link);
+        hti_erl_groups_known(b->link);
     }
 }
 

@@ -72,9 +72,10 @@ static ht_err send_monitor(struct hti_link *link,
                            struct hti_erl_control *m)
 {
     char name[HTI_NAME_BUF];
+    ht_err err = hti_erl_process(link, s->to, name, &m->to);
 
-    if (!hti_erl_process(link, s->to, name, &m->to)) {
-        return HT_ENOPROC;
+    if (err != HT_OK) {
+        return err;
     }
     m->op = s->kind == HTI_SIGNAL_MONITOR ? HTI_ERL_MONITOR : HTI_ERL_DEMONITOR;
     m->ref = hti_erl_reference(link->erl->self, HTI_ERL_FOR_MONITOR, s->id);
@@ -107,33 +108,57 @@ static void send_unlink(struct hti_link *link,
     hti_erl_push(link, m, NULL, hti_pair(s->from, s->to));
 }
 
+/* Links and exit signals, which a name cannot get. */
+static ht_err send_to_pid(struct hti_link *link,
+                          const struct hti_signal *s,
+                          struct hti_erl_control *m)
+{
+    ht_err err = (s->to & HTI_ERL_PID_VIRTUAL) != 0
+                     ? HT_EUNSUPPORTED
+                     : hti_erl_check_pid(link, s->to);
+
+    if (err != HT_OK) {
+        return err;
+    }
+    if (s->kind == HTI_SIGNAL_LINK) {
+        return send_link(link, s, m);
+    }
+    if (s->kind == HTI_SIGNAL_UNLINK) {
+        send_unlink(link, s, m);
+    } else {
+        m->op = s->kind == HTI_SIGNAL_EXIT ? HTI_ERL_EXIT : HTI_ERL_EXIT2;
+        push_exit(link, m, &s->why);
+    }
+    return HT_OK;
+}
+
 ht_err hti_erl_signal(struct hti_link *link, const struct hti_signal *s)
 {
     struct hti_erl_control m = {.from = hti_erl_actor(link, s->from),
                                 .to = hti_erl_pid(link->erl->peer, s->to)};
-    bool to_name = (s->to & HTI_ERL_PID_VIRTUAL) != 0;
     struct watch w;
 
-    if (s->kind == HTI_SIGNAL_MONITOR || s->kind == HTI_SIGNAL_DEMONITOR) {
+    switch (s->kind) {
+    case HTI_SIGNAL_MONITOR:
+    case HTI_SIGNAL_DEMONITOR:
         return send_monitor(link, s, &m);
-    }
-    if (s->kind == HTI_SIGNAL_LINK && !to_name) {
-        return send_link(link, s, &m);
-    }
-    if (s->kind == HTI_SIGNAL_UNLINK) {
-        send_unlink(link, s, &m);
-    } else if (s->kind == HTI_SIGNAL_EXIT ||
-               (s->kind == HTI_SIGNAL_STOP && !to_name)) {
-        m.op = s->kind == HTI_SIGNAL_EXIT ? HTI_ERL_EXIT : HTI_ERL_EXIT2;
-        push_exit(link, &m, &s->why);
-    } else if (s->kind == HTI_SIGNAL_CANCEL) {
+    case HTI_SIGNAL_LINK:
+    case HTI_SIGNAL_UNLINK:
+    case HTI_SIGNAL_EXIT:
+    case HTI_SIGNAL_STOP:
+        return send_to_pid(link, s, &m);
+    case HTI_SIGNAL_CANCEL:
         hti_erl_cancel(link, s->id);
-    } else if (s->kind != HTI_SIGNAL_DOWN) {
-        return HT_EUNSUPPORTED;
-    } else if (take_watch(link, s->to, s->id, &w)) {
-        push_down(link, s->to, &w, &s->why);
+        return HT_OK;
+    case HTI_SIGNAL_DOWN:
+        if (take_watch(link, s->to, s->id, &w)) {
+            push_down(link, s->to, &w, &s->why);
+        }
+        return HT_OK;
+    case HTI_SIGNAL_DEMAND:
+        break;
     }
-    return HT_OK;
+    return HT_EUNSUPPORTED;
 }
 
 /* ---- in ----------------------------------------------------------------- */
@@ -197,6 +222,28 @@ void hti_erl_noproc(struct hti_link *link, uint64_t watcher, uint64_t id)
     if (demonitor(link, watcher, id, &w)) {
         push_down(link, watcher, &w, &noproc);
     }
+}
+
+/* {system, {Pid, [alias | Ref]}, Request}, where Ref is the caller's monitor */
+bool hti_erl_refuse_sys(struct hti_link *link, ht_term_reader r)
+{
+    static const ht_exit why = {HT_EXIT_FAILED, "an actor does not serve sys"};
+    struct hti_term_reference ref;
+    struct watch w;
+    uint64_t caller;
+
+    if (!hti_term_match_tuple(&r, "system", 3) || ht_term_read_tuple(&r) != 2) {
+        return false;
+    }
+    caller = hti_term_read_pid(&r).pid;
+    if (ht_term_read_list(&r) != 1 || !ht_term_match_atom(&r, "alias")) {
+        return false;
+    }
+    ref = hti_term_read_reference(&r);
+    if (demonitor(link, caller, hti_erl_monitor_id(&ref), &w)) {
+        push_down(link, caller, &w, &why);
+    }
+    return true;
 }
 
 /* A link that has crossed our unlink is undone by it. */

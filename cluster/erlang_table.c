@@ -13,16 +13,12 @@ struct hti_erl_entry {
     uint8_t value[];
 };
 
-/* Calls and actors have limits of their own. */
+/* Calls, actors and atoms have limits of their own. */
 static const uint32_t limits[HTI_ERL_KINDS] = {
-    [HTI_ERL_WATCH] = 1u << 18,
-    [HTI_ERL_CALL] = UINT32_MAX,
-    [HTI_ERL_UNLINKING] = 1u << 18,
-    [HTI_ERL_SHOWN] = UINT32_MAX,
-    [HTI_ERL_OFFER] = 1u << 16,
-    /* An Erlang node ends when it has 16 times as many. */
-    [HTI_ERL_ATOM] = 1u << 16,
-    [HTI_ERL_GROUP] = 1u << 14,
+    [HTI_ERL_WATCH] = 1u << 18,     [HTI_ERL_CALL] = UINT32_MAX,
+    [HTI_ERL_UNLINKING] = 1u << 18, [HTI_ERL_SHOWN] = UINT32_MAX,
+    [HTI_ERL_OFFER] = 1u << 16,     [HTI_ERL_NAME] = UINT32_MAX,
+    [HTI_ERL_ATOM] = UINT32_MAX,
 };
 
 void hti_erl_table_init(struct hti_erl_table *table)

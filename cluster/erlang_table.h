@@ -19,8 +19,8 @@ enum hti_erl_kind {
     HTI_ERL_SHOWN,     /* an actor's slot: its pid, which the peer was given */
     HTI_ERL_OFFER,     /* a scope's pid: nothing; the peer has such a scope */
     /* In the node's table. */
-    HTI_ERL_ATOM,  /* the pid that stands for a name: the name */
-    HTI_ERL_GROUP, /* the hash of a group that was sent as an atom: nothing */
+    HTI_ERL_NAME, /* the pid that stands for a name: the name */
+    HTI_ERL_ATOM, /* an atom that was counted: nothing */
     HTI_ERL_KINDS,
 };
 

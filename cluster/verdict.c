@@ -611,6 +611,7 @@ ht_err hti_verdict_on_open(void *arg, const struct hti_hello *hello)
     log_up(link);
     hti_link_event(link, HT_NODE_AUTHENTICATED, HT_OK, "");
     if (hello->erlang) {
+        hti_erl_ask_ids(link);
         hti_erl_pg_open(link);
         hti_erl_ask_nodes(link);
     }

@@ -51,6 +51,18 @@ struct hti_term_reference {
     uint32_t words[HTI_TERM_WORDS_MAX];
 };
 
+/* The contents of an atom, a pid, a reference or an HT_TERM_OTHER. */
+struct hti_term_part {
+    uint8_t tag;       /* HTI_TAG_PORT for both forms of a port */
+    ht_bytes atoms[2]; /* but the node's name; empty: none */
+    /* The node of a pid, a port, a reference or a closure, else empty.  pid is
+     * also a port's number, and the creator of a closure. */
+    struct hti_term_pid id;
+    struct hti_term_reference ref;
+    uint64_t number; /* a function's arity; a closure's index */
+    ht_bytes bits;   /* of a bitstring; number of them are in its last byte */
+};
+
 /* An integer whose magnitude has at most 128 bits. */
 struct hti_term_int {
     uint64_t low, high;
@@ -118,6 +130,8 @@ static inline bool hti_term_is_big(const ht_term_reader *r)
 
 /* Reads a value without the values in it, and returns how many those are. */
 size_t hti_term_step(ht_term_reader *r);
+/* The same, and writes what the value consists of. */
+size_t hti_term_read_part(ht_term_reader *r, struct hti_term_part *ret);
 struct hti_term_int hti_term_read_int(ht_term_reader *r);
 /* Whether a C integer of width bytes, at most 16, can hold it. */
 bool hti_term_int_fits(struct hti_term_int v, size_t width, bool is_signed);
@@ -143,10 +157,6 @@ bool hti_term_match_tuple(ht_term_reader *r, const char *atom, size_t count);
 bool hti_term_is_atom(ht_bytes text);
 /* The length of the atom without quotes that the text begins with. */
 size_t hti_term_bare_len(ht_bytes text);
-/* Calls fn for each pid in terms, up to the first error. */
-void hti_term_each_pid(ht_bytes terms,
-                       void (*fn)(void *arg, const struct hti_term_pid *pid),
-                       void *arg);
 /* Whether this is one whole term that may be sent: Erlang closes the connection
  * for one that it cannot decode, such as a map that has a key twice.
  * HT_EINVAL, HT_ENOMEM. */

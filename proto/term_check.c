@@ -10,6 +10,8 @@
 
 #define KEYS_ON_STACK 16
 #define TUPLE_MAX     0xffffffu /* the emulator's limit */
+/* So many words tell references apart; an alias has its process in the rest. */
+#define REFERENCE_WORDS 3
 
 static uint64_t walk(ht_term_reader *r, unsigned depth, bool in_key);
 
@@ -43,19 +45,55 @@ static uint64_t hash_integer(ht_term_reader *r)
     return mix(hash, v.negative);
 }
 
-static uint64_t hash_leaf(ht_term_reader *r, ht_term_kind kind)
+/* A bitstring of whole bytes is a binary, and its unused bits do not count. */
+static uint64_t hash_bits(ht_bytes bytes, uint64_t in_last)
+{
+    uint64_t last =
+        bytes.len > 0 ? (0x100u | ((const uint8_t *)bytes.data)[--bytes.len]) >>
+                            (8 - in_last)
+                      : 0;
+
+    return mix(mix_bytes(HT_TERM_BINARY, bytes), last);
+}
+
+/* Neither a closure's creator nor a reference's words that are 0 count. */
+static uint64_t hash_part(ht_term_reader *r, unsigned depth)
+{
+    uint64_t hash = ht_term_peek(r) == HT_TERM_ATOM ? HTI_TAG_ATOM : 0;
+    struct hti_term_part part;
+    size_t count = hti_term_read_part(r, &part);
+
+    if (part.tag == HTI_TAG_BITS) {
+        return r->err == HT_OK ? hash_bits(part.bits, part.number) : 0;
+    }
+    hash = mix_bytes(hash != 0 ? hash : part.tag, part.atoms[0]);
+    hash = mix_bytes(mix(hash, ~part.number), part.atoms[1]);
+    if (part.tag != HTI_TAG_CLOSURE) {
+        hash = mix(mix(mix_bytes(hash, part.id.node), part.id.creation),
+                   part.id.pid);
+    }
+    for (unsigned i = 0; i < part.ref.count && i < REFERENCE_WORDS; i++) {
+        hash += part.ref.words[i] != 0 ? mix(i, part.ref.words[i]) : 0;
+    }
+    for (; count > 0 && r->err == HT_OK; count--) {
+        hash = mix(hash, walk(r, depth, true));
+    }
+    return hash;
+}
+
+static uint64_t hash_leaf(ht_term_reader *r, ht_term_kind kind, unsigned depth)
 {
     if (kind == HT_TERM_INTEGER) {
-        return hash_integer(r);
+        return mix(kind, hash_integer(r));
     }
     if (kind == HT_TERM_FLOAT) {
         double v = ht_term_read_f64(r);
 
         /* Before release 27, 0.0 and -0.0 are one key. */
-        return v == 0 ? 0 : mix_bytes(0, (ht_bytes){&v, sizeof(v)});
+        return mix(kind, v == 0 ? 0 : hti_f64_bits(v));
     }
-    return mix_bytes(0, kind == HT_TERM_ATOM ? ht_term_read_atom(r)
-                                             : ht_term_read_raw(r));
+    return kind == HT_TERM_BINARY ? hash_bits(ht_term_read_binary(r), 8)
+                                  : hash_part(r, depth);
 }
 
 /* [a | [b]] is [a, b]. */
@@ -147,7 +185,7 @@ static uint64_t walk(ht_term_reader *r, unsigned depth, bool in_key)
         return mix(kind, walk_elements(r, depth, in_key));
     }
     return kind == HT_TERM_LIST ? hash_list(r, depth)
-                                : mix(kind, hash_leaf(r, kind));
+                                : hash_leaf(r, kind, depth);
 }
 
 ht_err hti_term_check(ht_bytes term)

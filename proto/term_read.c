@@ -7,8 +7,9 @@
 #include "base/utf8.h"
 #include "proto/term.h"
 
-/* A closure's size, arity, checksum and index. */
-#define CLOSURE_HEAD_BYTES 25
+/* A closure's size, arity and checksum. */
+#define CLOSURE_HEAD_BYTES    21
+#define CLOSURE_VARIABLES_MAX 255
 
 ht_term_reader ht_term_of_bytes(const void *data, size_t len)
 {
@@ -362,37 +363,43 @@ struct hti_term_reference hti_term_read_reference(ht_term_reader *r)
 
 /* ---- whole terms -------------------------------------------------------- */
 
-static size_t step_closure(ht_term_reader *r)
+static size_t step_closure(ht_term_reader *r, struct hti_term_part *part)
 {
     size_t variables;
 
     (void)take(r, CLOSURE_HEAD_BYTES);
+    part->number = number(r, 4);
     variables = counted(r, number(r, 4));
-    (void)ht_term_read_atom(r);
-    (void)hti_term_read_sized(r, 4, true);
-    (void)hti_term_read_sized(r, 4, true);
-    (void)hti_term_read_pid(r);
-    return variables;
+    part->atoms[0] = ht_term_read_atom(r);
+    for (unsigned i = 0; i < 2 && require(r, !hti_term_is_big(r)); i++) {
+        (void)hti_term_read_int(r);
+    }
+    part->id = hti_term_read_pid(r);
+    return require(r, variables <= CLOSURE_VARIABLES_MAX) ? variables : 0;
 }
 
-static size_t step_other(ht_term_reader *r)
+static size_t step_other(ht_term_reader *r, struct hti_term_part *part)
 {
     uint64_t tag = number(r, 1);
 
     if (tag == HTI_TAG_CLOSURE) {
-        return step_closure(r);
+        return step_closure(r, part);
     }
     if (tag == HTI_TAG_BITS) {
-        uint64_t len = number(r, 4), bits = number(r, 1);
+        uint64_t len = number(r, 4);
 
-        (void)require(r, take(r, len).len > 0 && bits >= 1 && bits <= 8);
+        part->number = number(r, 1);
+        part->bits = take(r, len);
+        (void)require(r, len > 0 && part->number >= 1 && part->number <= 8);
     } else if (tag == HTI_TAG_EXPORT) {
-        (void)ht_term_read_atom(r);
-        (void)ht_term_read_atom(r);
-        (void)head(r, HTI_TAG_BYTE, 1);
+        part->atoms[0] = ht_term_read_atom(r);
+        part->atoms[1] = ht_term_read_atom(r);
+        part->number = head(r, HTI_TAG_BYTE, 1);
     } else {
-        (void)ht_term_read_atom(r);
-        (void)take(r, tag == HTI_TAG_PORT ? 12 : 8);
+        part->tag = HTI_TAG_PORT;
+        part->id.node = ht_term_read_atom(r);
+        part->id.pid = number(r, tag == HTI_TAG_PORT ? 8 : 4);
+        part->id.creation = (uint32_t)number(r, 4);
     }
     return 0;
 }
@@ -407,7 +414,7 @@ size_t hti_term_step(ht_term_reader *r)
     case HT_TERM_MAP:
         return 2 * ht_term_read_map(r);
     case HT_TERM_OTHER:
-        return step_other(r);
+        return step_other(r, &(struct hti_term_part){0});
     case HT_TERM_LIST:
     case HT_TERM_NIL:
     case HT_TERM_BINARY:
@@ -471,23 +478,24 @@ ht_bytes ht_term_read_raw(ht_term_reader *r)
                            : (ht_bytes){"", 0};
 }
 
-void hti_term_each_pid(ht_bytes terms,
-                       void (*fn)(void *arg, const struct hti_term_pid *pid),
-                       void *arg)
+size_t hti_term_read_part(ht_term_reader *r, struct hti_term_part *ret)
 {
-    ht_term_reader r = ht_term_of_bytes(terms.data, terms.len);
+    static const struct hti_term_part empty;
+    ht_term_kind kind = ht_term_peek(r);
 
-    while (hti_term_tag(&r) != 0) {
-        if (hti_term_tag(&r) == HTI_TAG_PID) {
-            struct hti_term_pid pid = hti_term_read_pid(&r);
-
-            if (r.err == HT_OK) {
-                fn(arg, &pid);
-            }
-        } else {
-            (void)hti_term_step(&r);
-        }
+    *ret = empty;
+    ret->tag = hti_term_tag(r);
+    if (kind == HT_TERM_ATOM) {
+        ret->atoms[0] = ht_term_read_atom(r);
+    } else if (kind == HT_TERM_PID) {
+        ret->id = hti_term_read_pid(r);
+    } else if (kind == HT_TERM_REFERENCE) {
+        ret->ref = hti_term_read_reference(r);
+        ret->id = (struct hti_term_pid){ret->ref.node, ret->ref.creation, 0};
+    } else {
+        return kind == HT_TERM_OTHER ? step_other(r, ret) : hti_term_step(r);
     }
+    return 0;
 }
 
 ht_err ht_term_read_end(ht_term_reader *r)

@@ -22,6 +22,7 @@ enum hti_erl_purpose {
     HTI_ERL_FOR_SCOPE,   /* the peer's process of a pg scope */
     HTI_ERL_FOR_PG,      /* whether the peer runs pg */
     HTI_ERL_FOR_NODES,   /* erlang:nodes() */
+    HTI_ERL_FOR_IDS,     /* whether the peer has wide pids */
     HTI_ERL_FOR_PING,    /* the session's age in ms */
 };
 

@@ -4,6 +4,7 @@
  * The node knows the names of all actors.  The description of a typed service
  * is requested once from the administration of its node. */
 #include <hardtack/entity.h>
+#include <hardtack/term.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -12,8 +13,9 @@
 
 /* The administration service (proto/admin/admin.proto), which "hardtack call"
  * uses too, and how long another node may take to answer. */
-#define ADMIN  "hardtack.admin"
-#define ASK_MS 2000
+#define ADMIN    "hardtack.admin"
+#define DESCRIBE "Describe"
+#define ASK_MS   2000
 
 static ht_err find_actor(struct gw_op *op, char reason[GW_REASON_MAX])
 {
@@ -142,11 +144,14 @@ static ht_err ask(struct gw_op *op)
         target.pid = op->ref.pid;
         node_name = ht_ref_node_name(client->loop->node, op->ref);
     }
+    /* The client has not chosen these. */
+    (void)ht_atom_reserve(client->loop->node, ADMIN, HT_ATOM_PROGRAM);
+    (void)ht_atom_reserve(client->loop->node, DESCRIBE, HT_ATOM_PROGRAM);
     ht_args_message(&args, &target.base);
     err = args.err;
     if (err == HT_OK) {
         err = ht_call_name_async(
-            client->self, node_name, ADMIN, "Describe", args.data, args.len,
+            client->self, node_name, ADMIN, DESCRIBE, args.data, args.len,
             op->entity ? 2 * ASK_MS : ASK_MS, on_answer, client, NULL);
     }
     ht_args_fini(&args);

@@ -84,34 +84,67 @@ static struct hti_object object_of(ht_node *node, const char *text)
     return object;
 }
 
+static bool has_expired(const struct gw_identity *identity)
+{
+    return identity != NULL && gw_now_s() >= identity->token.expires_s;
+}
+
+static bool rules_allow(const struct gw_client *client,
+                        enum hti_verb verb,
+                        const char *target,
+                        const char *method)
+{
+    const struct gw_identity *identity = client->identity;
+    const struct hti_principal who = {
+        .kind = HTI_CLIENT,
+        .name = identity != NULL ? identity->token.user : "",
+        .token = identity != NULL && !has_expired(identity) ? &identity->token
+                                                            : NULL,
+        .has_claim = has_claim};
+    const struct hti_object object = object_of(client->gateway->node, target);
+
+    return hti_may(atomic_load(&client->gateway->rules)->policy, &who, verb,
+                   &object, method);
+}
+
+void gw_reserve_method(const struct gw_client *client,
+                       const char *target,
+                       const char *method)
+{
+    ht_node *node = client->gateway->node;
+    bool is_user = client->identity != NULL && !client->identity->ended;
+
+    /* No rule spells the method "" out, so only one for all methods has it. */
+    if (ht_atom_reserve(node, method,
+                        is_user ? HT_ATOM_USER : HT_ATOM_STRANGER) ==
+            HT_EBUSY &&
+        !rules_allow(client, HTI_SEND, target, "") &&
+        rules_allow(client, HTI_SEND, target, method)) {
+        (void)ht_atom_reserve(node, method, HT_ATOM_PROGRAM);
+    }
+}
+
 ht_err gw_may(struct gw_client *client,
               enum hti_verb verb,
               const char *target,
               const char *method,
               char reason[GW_REASON_MAX])
 {
-    struct ht_gateway *gateway = client->gateway;
+    const struct ht_gateway *gateway = client->gateway;
     const struct gw_identity *identity = client->identity;
-    bool expired = identity != NULL && gw_now_s() >= identity->token.expires_s;
-    const struct hti_principal who = {
-        .kind = HTI_CLIENT,
-        .name = identity != NULL ? identity->token.user : "",
-        .token = identity != NULL && !expired ? &identity->token : NULL,
-        .has_claim = has_claim};
-    const struct hti_object object = object_of(gateway->node, target);
 
     /* The configuration may allow the dashboard to everybody on this machine,
      * without a rule. */
-    if (hti_may(atomic_load(&gateway->rules)->policy, &who, verb, &object,
-                method) ||
+    if (rules_allow(client, verb, target, method) ||
         (verb == HTI_SEND && strcmp(target, GW_DASHBOARD_NAME) == 0 &&
          gateway->config->dashboard == HT_DASHBOARD_LOCAL &&
          client->conn != NULL && client->conn->local)) {
         return HT_OK;
     }
     gw_count(client->loop, GW_DENIED, 1);
-    return expired ? gw_fail(reason, HT_EAUTH, "%.150s: the token has expired",
-                             target)
+    return has_expired(identity)
+               ? gw_fail(reason, HT_EAUTH, "%.150s: the token has expired",
+                         target)
            : identity == NULL
                ? gw_fail(reason, HT_EAUTH, "%.150s needs a token", target)
                : gw_fail(reason, HT_EDENIED, "%.150s is not allowed", target);

@@ -33,6 +33,13 @@ HT_MUSTUSE ht_err gw_may(struct gw_client *client,
                          const char *method,
                          char reason[GW_REASON_MAX]);
 
+/* The method may become an atom of an Erlang node.  Counts it for the clients
+ * with a token or for those without; one that a rule spells out is always
+ * taken.  If it is not, only a message to such a node fails. */
+void gw_reserve_method(const struct gw_client *client,
+                       const char *target,
+                       const char *method);
+
 /* The client calls a method of that target, which it may.  Remembers it if the
  * call asks the store to send changes.  HT_EARGS (it has no WebSocket),
  * HT_EBUSY (it watches another store); HT_ENOMEM.  Call it in the client's

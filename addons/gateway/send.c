@@ -356,6 +356,7 @@ ht_err gw_op_send(struct gw_op *op, char reason[GW_REASON_MAX])
         bytes = (ht_bytes){args.data, args.len};
     }
     if (err == HT_OK && (err = check_node(op, reason)) == HT_OK) {
+        gw_reserve_method(op->client, op->in.to, op->in.method);
         err = op->in.type == GW_TYPE(CALL) || is_idempotent(op)
                   ? call(op, bytes)
                   : cast(op, bytes, reason);

@@ -102,8 +102,7 @@ ht_stub_new_name(ht_node *node,
  *
  * With to->all, the closure runs for each answer (see ht_stub_answer()), and
  * then once more with NULL and HT_ECLOSED, or with the error of the whole call.
- * A cast has one try; to all, it needs a group.  Requests are sent as Erlang's
- * terms only if to->ref or to->node is of an Erlang node.
+ * A cast has one try; to all, it needs a group.
  */
 HT_API HT_MUSTUSE ht_err
 ht_stub_new_dest(ht_node *node,

@@ -12,7 +12,8 @@
  * at a time.  Only ht_term_call_wait() blocks.
  *
  * Erlang never frees an atom, and a node ends when it has too many.  So never
- * make an atom of what a user has typed.
+ * make an atom of what a user has typed.  After 131,072 different ones, a term
+ * with a new atom is refused with HT_EBUSY.
  */
 #ifndef HARDTACK_TERM_H
 #define HARDTACK_TERM_H
@@ -88,8 +89,9 @@ HT_API void ht_term_format(ht_term *t, const char *format, ...);
 /* ---- sending ------------------------------------------------------------ */
 
 /* These always free the term.  They return its err, HT_EINVAL if it is not one
- * whole term, or an error of ht_cast(), ht_call_async() or ht_call_wait().  An
- * actor of Hardtack gets the term as if Erlang had sent it. */
+ * whole term or has a pid that its Erlang node cannot have, or an error of
+ * ht_cast(), ht_call_async() or ht_call_wait().  An actor of Hardtack gets the
+ * term as if Erlang had sent it. */
 
 /** Pid ! Term. */
 HT_API HT_MUSTUSE ht_err ht_term_send(ht_node *node, ht_ref to, ht_term *t);
@@ -194,6 +196,22 @@ HT_API HT_MUSTUSE ht_err ht_term_read_end(ht_term_reader *r);
  *  thread.  HT_ENOCONN: it may be one, but is not connected.  Always writes
  *  *ret_is. */
 HT_API ht_err ht_peer_is_erlang(ht_node *node, const char *name, bool *ret_is);
+
+/** Who has chosen the name of a method, and how many new atoms all of that kind
+ *  may make on Erlang nodes in the life of this node. */
+typedef enum ht_atom_source {
+    HT_ATOM_PROGRAM,  /* you, or the configuration: 65,536 */
+    HT_ATOM_USER,     /* a client that has logged in: 16,384 */
+    HT_ATOM_STRANGER, /* any other client: 4,096 */
+} ht_atom_source;
+/** Counts an atom for source, unless it was counted before; then anybody can
+ *  send it.  Call it before you send a method that a client has chosen, which
+ *  would else count as yours.  Any thread.  It does nothing if this node does
+ *  not speak Erlang's protocol.  HT_EBUSY: source has made too many; HT_EINVAL,
+ *  HT_ENOMEM. */
+HT_API ht_err ht_atom_reserve(ht_node *node,
+                              const char *atom,
+                              ht_atom_source source);
 
 #ifdef __cplusplus
 }

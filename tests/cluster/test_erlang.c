@@ -71,7 +71,9 @@ static void test_tags_and_callers(void **state)
     (void)state;
     connected(USUAL);
     f.name = "f@h";
+    f.has_wide_pids = true; /* and references of five words */
     CHECK(erl_dial(&f));
+    hears_nothing(&f);
     for (unsigned i = 0; i < 4; i++) {
         struct erl *caller = i < 2 ? &e : &f;
         ht_bytes tag =

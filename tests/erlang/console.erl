@@ -74,6 +74,14 @@ forge(Pid, Number) ->
     <<Head:Size/binary, _:64, Creation:32>> = term_to_binary(Pid),
     binary_to_term(<<Head/binary, Number:32, (Number bsr 32):32, Creation:32>>).
 
+%% The encoding of Term, without the version, with each of its bits flipped.
+flips(Term) ->
+    <<131, Bytes/binary>> = term_to_binary(Term),
+    Bits = bit_size(Bytes),
+    [<<(binary:decode_unsigned(Bytes) bxor (1 bsl N)):Bits>> || N <- lists:seq(0, Bits - 1)].
+
+closure(X) -> fun() -> X end.
+
 casts(_, _, 0) -> ok;
 casts(To, Message, N) -> gen_server:cast(To, Message), casts(To, Message, N - 1).
 

@@ -208,6 +208,7 @@ def calls_from_erl(world):
         {[{C, 0}], []} = gen_server:multi_call([C], agent, count),
         {[{C, 0}], []} = gen_server:multi_call([C], agent, count, 60000),
         {[], [C]} = gen_server:multi_call([C], nobody, count),
+        {'EXIT', {{failed, _}, _}} = (catch gen_server:stop(P)), {'EXIT', {{failed, _}, _}} = (catch sys:get_state(A, 60000)),
         {'EXIT', {timeout, _}} = (catch gen_server:call(P, {stall, <<"go">>}, 1)),
         ok = file:write_file("go", ""), [] = mail(P),
         {failed, _} = exits(P, crash), noproc = exits(P, count)""")
@@ -470,6 +471,21 @@ def hostile_addresses_and_signals(world):
 
 
 @scenario
+def made_up_terms_close_no_connection(world):
+    """Of pids and ports, exactly those are sent that this release decodes."""
+    world.pair()[1]("""
+        monitor_node(C, true), Port = hd(erlang:ports()),
+        [case catch binary_to_term(<<131, B/binary>>) of
+             {'EXIT', _} -> {error, _} = call(A, {decode, B});
+             Same -> Same = call(A, {decode, B})
+         end || {T, Bits} <- [{self(), 96}, {Port, 64}], B <- lists:sublist(flips(T), Bits)],
+        [call(A, {decode, B})
+         || T <- [self(), Port, make_ref(), alias(), closure(1), fun a:b/1, #{<<1:1>> => 1.0, <<0:1>> => 1 bsl 70}],
+            B <- flips(T)],
+        [] = mail(A)""")
+
+
+@scenario
 def rules_confine_erl(world):
     _, e = world.pair(allow_erl="role = erlang\ntargets = send agent method=count, send calculator method=Add")
     e("""0 = call(A, count), {error, denied} = call(A, crash), A ! crash, 0 = call(A, count),
@@ -489,6 +505,25 @@ def a_web_client_reaches_only_names_that_a_rule_spells_out(world):
 
     equal([status("/cast/e@localhost:pg/crash"), status("/call/e@localhost:rpc:erlang/halt")], [401, 401])
     equal(status("/call/e@localhost:server/echo"), 200)
+
+
+@scenario
+def web_clients_use_up_only_their_own_atoms(world):
+    c, e = world.pair(gateway="port = any\nmessages_per_second = 100000\n"
+                      "public = agent, e@localhost:console, e@localhost:server method=spelled")
+    web = http.client.HTTPConnection("127.0.0.1", c.gateway)
+    world.scene.cleanups.append(web.close)
+
+    def is_taken(path):
+        web.request("POST", "/cast/" + path)
+        with web.getresponse() as answer:
+            answer.read()
+            return answer.status < 300
+
+    equal(sum(is_taken("e@localhost:console/m%d" % n) for n in range(4100)), 4096)
+    equal([is_taken(path) for path in ("e@localhost:console/m0", "e@localhost:server/spelled", "agent/new")], [True] * 3)
+    equal(c.run("call", "e@localhost:server", "fresh").out.strip(), "{other,fresh}")
+    e("{got, {other, own}} = call(A, {call, whereis(server), own})")
 
 
 def resident_mb(node):

@@ -108,6 +108,7 @@ static const struct form payloads[] = {
     {"{join, %t, %t, %t}", "pgp"},
     {"{leave, %t, [%t], [%t, g]}", "ppg"},
     {"{update, %t, [{%t, [%t], [%t]}]}", "pgpp"},
+    {"{system, {%t, [alias | %t]}, get_state}", "pr"},
 };
 
 /* ---- steps -------------------------------------------------------------- */

@@ -113,10 +113,16 @@ static void read_all(const ht_term *args)
     }
 }
 
-static void on_pid(void *arg, const struct hti_term_pid *pid)
+static void read_parts(ht_bytes term)
 {
-    (void)arg;
-    require(hti_term_is_atom(pid->node));
+    ht_term_reader r = ht_term_of_bytes(term.data, term.len), steps = r;
+    struct hti_term_part part;
+
+    while (hti_term_tag(&r) != 0) {
+        require(hti_term_read_part(&r, &part) == hti_term_step(&steps));
+        require(r.at == steps.at && r.err == steps.err);
+        require(part.id.node.len == 0 || hti_term_is_atom(part.id.node));
+    }
 }
 
 static void try_bytes(ht_bytes term)
@@ -138,7 +144,7 @@ static void try_bytes(ht_bytes term)
     (void)hti_term_to_args(&t, term);
     read_all(&t);
     ht_term_fini(&t);
-    hti_term_each_pid(term, on_pid, NULL);
+    read_parts(term);
     (void)hti_term_to_exit(term, text);
     require(hti_utf8_printable(text, strlen(text)));
     (void)hti_term_to_entity((ht_bytes){"cart", 4}, &term, text);

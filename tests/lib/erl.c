@@ -290,6 +290,15 @@ static bool is_routine(struct erl *e)
     const struct hti_erl_control *m = &e->m;
     bool is_ping = m->to.name.data != NULL && m->to.name.len == 0;
 
+    if (m->op == HTI_ERL_SPAWN && m->ref.words[0] == HTI_ERL_FOR_IDS) {
+        erl_send(e,
+                 TERM("{28, %t, %t, %t}", erl_pid(e, 1),
+                      erl_actor(m->from.pid.pid), erl_encode_ref(&m->ref)),
+                 TERM(e->has_wide_pids ? "{%t, return, pid}"
+                                       : "{%t, error, badarg, []}",
+                      erl_encode_ref(&m->ref)));
+        return true;
+    }
     if (m->op != HTI_ERL_MONITOR ||
         (!is_ping && !hti_erl_is(m->to.name, "pg"))) {
         return false;

@@ -2,7 +2,7 @@
 /* erl.h - an Erlang node that a test plays, against a node of pipe.h.
  *
  * It does the handshake, puts fragments together, and answers pings and the
- * question whether it runs pg.  Like a real node, it does not forgive a frame
+ * questions of a new link.  Like a real node, it does not forgive a frame
  * that it cannot decode: it aborts. */
 #ifndef TESTS_LIB_ERL_H
 #define TESTS_LIB_ERL_H
@@ -22,7 +22,7 @@ struct erl {
     const char *name, *cookie;
     uint32_t creation;
     uint64_t flags;
-    bool runs_pg;
+    bool runs_pg, has_wide_pids;
 
     struct pipe_end *end; /* NULL: not connected */
     bool is_closed;       /* by the node */

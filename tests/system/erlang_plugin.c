@@ -72,6 +72,13 @@ static ht_err do_echo(struct order *o)
     return HT_OK;
 }
 
+/* Answers with the term whose bytes it is given. */
+static ht_err do_decode(struct order *o)
+{
+    ht_term_raw(&o->out, ht_term_read_binary(&o->in));
+    return HT_OK;
+}
+
 static ht_err do_text(struct order *o)
 {
     char buf[8192];
@@ -393,6 +400,7 @@ static const struct {
 } commands[] = {
     {"data", do_data},
     {"echo", do_echo},
+    {"decode", do_decode},
     {"text", do_text},
     {"add", do_add},
     {"next", do_next},
