@@ -344,7 +344,7 @@ ht_err hti_erl_cluster_start(struct hti_cluster *c)
     hti_erl_table_init(&c->erl->table);
     TAILQ_INIT(&c->erl->links);
     hti_erl_pg_watched(c, HT_SCOPE_DEFAULT);
-    if (c->erl->scopes == NULL) {
+    if (c->erl->scopes == NULL || hti_erl_reserve_usual(c) != HT_OK) {
         return HT_ENOMEM;
     }
     hti_rt_set_foreign(c->node, &ops);

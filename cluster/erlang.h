@@ -133,6 +133,8 @@ HT_MUSTUSE ht_err hti_erl_atom(struct hti_cluster *c,
                                ht_bytes atom,
                                enum hti_erl_budget budget);
 ht_err hti_erl_reserve(void *arg, const char *atom, ht_atom_source source);
+/* Those of pings and plain answers, which no budget may stop.  HT_ENOMEM. */
+HT_MUSTUSE ht_err hti_erl_reserve_usual(struct hti_cluster *c);
 
 /* erlang_ids.c */
 /* HT_ENOPROC: the peer cannot have such a process.  HT_ENOCONN: that is not

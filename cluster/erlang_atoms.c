@@ -47,3 +47,15 @@ ht_err hti_erl_reserve(void *arg, const char *atom, ht_atom_source source)
 {
     return hti_erl_atom(arg, hti_erl_text(atom), (enum hti_erl_budget)source);
 }
+
+ht_err hti_erl_reserve_usual(struct hti_cluster *c)
+{
+    static const char *const usual[] = {"ok",  "error", "true", "false",
+                                        "nil", "yes",   "alias"};
+    ht_err err = HT_OK;
+
+    for (size_t i = 0; i < sizeof usual / sizeof *usual && err == HT_OK; i++) {
+        err = hti_erl_reserve(c, usual[i], HT_ATOM_PROGRAM);
+    }
+    return err;
+}

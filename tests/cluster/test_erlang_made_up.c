@@ -128,7 +128,7 @@ static void test_atoms_in_terms_and_in_forwarded_calls(void **state)
     CHECK_ERR(send_term(TERM("#{1 => an_atom_with_a_long_name}")), HT_EBUSY);
     f.name = "new@h";
     CHECK_ERR(send_term(erl_pid(&f, 1)), HT_EBUSY);
-    CHECK_OK(send_term(TERM("{known, %t}", P)));
+    CHECK_OK(send_term(TERM("{known, ok, yes, %t}", P)));
 }
 
 CHECK_MAIN(TEST(test_a_node_gets_the_bits_that_it_has_used),

@@ -275,6 +275,9 @@ static void actor_calls(void)
 {
     ht_ref to = below(2) ? process(&e, FIRST) : ht_find(c->node, "e@h:server");
 
+    /* In no state of the link is a pid sent that the peer cannot decode. */
+    CHECK(ht_kill(c->node, process(&e, UINT64_C(1) << (15 + below(16)))) !=
+          HT_OK);
     s.calls +=
         probe_call(c, &probes[NAMED], to, "get", "", 1 + below(2000)) == HT_OK;
 }
