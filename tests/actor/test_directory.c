@@ -479,10 +479,14 @@ static void test_a_snapshot_holds_what_is_advertised(void **state)
 
 /* ---- names on other nodes ----------------------------------------------- */
 
-static const struct hti_announcer node_a = {PEER, "a@host", false, false, 100};
-static const struct hti_announcer node_b = {PEER + 1, "b@host", false, false,
-                                            100};
-static const struct hti_announcer edge = {PEER + 2, "0@host", true, false, 100};
+static const struct hti_announcer node_a = {
+    .node = PEER, .name = "a@host", .memberships_max = 100};
+static const struct hti_announcer node_b = {
+    .node = PEER + 1, .name = "b@host", .memberships_max = 100};
+static const struct hti_announcer edge = {.node = PEER + 2,
+                                          .name = "0@host",
+                                          .limited = true,
+                                          .memberships_max = 100};
 
 static bool finds(const char *text, uint64_t handle, uint64_t pid)
 {
