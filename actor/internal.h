@@ -336,9 +336,10 @@ struct hti_thread {
     ht_node *lost; /* whose it was until another thread took it in this turn */
     struct hti_sched *sched; /* of either */
     bool in_turn;
-    bool end_turn;   /* after the callback that runs: hti_sched_end_turn() */
-    bool apart;      /* lost, and settled actors wait for its end */
-    ht_actor *actor; /* whose callback runs */
+    bool end_turn;      /* after the callback that runs: hti_sched_end_turn() */
+    uint8_t last_items; /* items that others may still handle after that */
+    bool apart;         /* lost, and settled actors wait for its end */
+    ht_actor *actor;    /* whose callback runs */
     struct hti_worker *worker; /* in a turn; NULL: nobody can take that */
     /* follow.c judges the running actor's turn by these three. */
     const ht_actor *flooded; /* the long mailbox that it sent to last */

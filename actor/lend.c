@@ -116,6 +116,7 @@ void hti_worker_check(struct hti_worker *w)
     }
     pthread_mutex_unlock(&node->hand);
     hti_thread.end_turn = true;
+    hti_thread.last_items = 0;
 }
 
 void hti_sched_lose(ht_node *node)
@@ -126,6 +127,7 @@ void hti_sched_lose(ht_node *node)
     atomic_store(&node->scheds[0].apart, apart);
     lose(node, apart);
     hti_thread.end_turn = true;
+    hti_thread.last_items = 0;
 }
 
 struct hti_worker *hti_sched_hold(void)

@@ -16,6 +16,7 @@
 #include "actor/run_queue.h"
 #include "actor/timer.h"
 
+#define LAST_ITEMS 16 /* see hti_sched_end_turn() */
 #define STEAL_SCAN 16 /* slots looked at for one that is not pinned */
 
 _Thread_local struct hti_thread hti_thread;
@@ -201,6 +202,11 @@ static void run_actors(struct hti_sched *s, unsigned budget)
 {
     unsigned handled = hti_run_actors(s, budget);
 
+    if (hti_thread.last_items != 0) {
+        hti_thread.end_turn = false;
+        handled += hti_run_actors(s, hti_thread.last_items);
+        hti_thread.last_items = 0;
+    }
     if (hti_thread.lost != NULL) {
         atomic_fetch_add(&s->node->handled_apart, handled);
         return;
@@ -344,7 +350,15 @@ struct hti_turn hti_sched_peek(ht_node *node, unsigned sched)
 
 void hti_sched_end_turn(void)
 {
-    hti_thread.end_turn = hti_thread.in_turn;
+    if (hti_thread.in_turn && !hti_thread.end_turn) {
+        unsigned waiting = hti_thread.lost == NULL
+                               ? atomic_load(&hti_thread.sched->queued)
+                               : 0;
+
+        hti_thread.end_turn = true;
+        hti_thread.last_items =
+            (uint8_t)(waiting < LAST_ITEMS ? waiting : LAST_ITEMS);
+    }
 }
 
 /* ---- life --------------------------------------------------------------- */

@@ -7,10 +7,11 @@
  *   link beside SIZE SECONDS ENC WORK        a call of 64 B alone, and beside
  *                                            casts of SIZE that fill the link
  *                                            to an actor that works WORK us for
- *                                            each: the ratio of their p50, p50
- * and p99 in us, casts/s link connect COUNT ENC                   dial until
- * ready: p50 in us link memory PEERS ENC                    resident bytes a
- * connected peer
+ *                                            each: ratio of their p50, p50
+ *                                            and p99 in us, casts/s, and their
+ *                                            share of the rate without calls
+ *   link connect COUNT ENC                   dial until ready: p50 in us
+ *   link memory PEERS ENC                    resident bytes a connected peer
  *
  * ENC: none, cookie.  WAIT: spin (poll before sleeping, long enough to stay
  * awake), block (never poll), one (never poll, both on one processor).
@@ -217,6 +218,7 @@ static struct {
     size_t size;
     uint64_t end;
     uint64_t sent;
+    _Atomic uint64_t told; /* sent, for other threads */
     _Atomic int running;
 } stream;
 
@@ -225,6 +227,7 @@ static ht_err stream_some(ht_actor *self)
 {
     ht_node *node = ht_actor_node(self);
 
+    atomic_store_explicit(&stream.told, stream.sent, memory_order_relaxed);
     if (now_ns() >= stream.end) {
         atomic_store(&stream.running, 0);
         return HT_OK;
@@ -332,12 +335,23 @@ static int run_cast(size_t size, double seconds)
 
 /* ---- a call beside casts ------------------------------------------------ */
 
+/* Casts per second, since it was asked last. */
+static double stream_rate(void)
+{
+    static uint64_t then_ns, sent_then;
+    uint64_t ns = now_ns() - then_ns, sent = stream.told - sent_then;
+
+    then_ns += ns;
+    sent_then += sent;
+    return (double)sent * 1e9 / (double)ns;
+}
+
 static int run_beside(size_t size, double seconds)
 {
     ht_node *node;
     double alone[2];
     double beside[2];
-    double calls_s;
+    double calls_s, casts_s, casts_alone;
     struct server server = server_start(serve, server_cpu);
 
     node = client_of(&server);
@@ -347,17 +361,23 @@ static int run_beside(size_t size, double seconds)
     if (!measure_calls(node, seconds, 1, alone, &calls_s)) {
         return 1;
     }
-    stream_start(node, size, seconds + 0.4);
+    stream_start(node, size, 2 * seconds + 0.5);
+    usleep(100000);
+    (void)stream_rate();
+    usleep((useconds_t)(seconds * 1e6));
+    casts_alone = stream_rate();
     if (!measure_calls(node, seconds, 1, beside, &calls_s)) {
         return 1;
     }
+    casts_s = stream_rate();
     wait_while(&stream.running);
     if (!all_received(node)) {
         return 1;
     }
-    printf("times_idle=%.2f p50_us=%.2f p99_us=%.2f casts_s=%.0f\n",
-           beside[0] / alone[0], beside[0], beside[1],
-           (double)stream.sent / (seconds + 0.4));
+    printf(
+        "times_idle=%.2f p50_us=%.2f p99_us=%.2f casts_s=%.0f of_alone=%.2f\n",
+        beside[0] / alone[0], beside[0], beside[1], casts_s,
+        casts_s / casts_alone);
     ht_node_free(node);
     server_stop(&server);
     free(rpc.payload);
