@@ -37,6 +37,70 @@ static void test_spawn_runs_init_at_once(void **state)
     CHECK(ht_ref_is_none(p.from));
 }
 
+/* The arguments repeat the variant. */
+static ht_err count_if_same(ht_actor *self, const ht_msg *msg, ht_call call)
+{
+    (void)call;
+    assert_string_equal(ht_msg_variant(msg), ht_msg_args(msg).data);
+    ++*(size_t *)ht_state(self);
+    return HT_OK;
+}
+
+/* Short variants are copied and checked in words that overlap. */
+static void test_each_byte_of_a_variant_is_checked_and_arrives(void **state)
+{
+    static const ht_behavior behavior = {.handle = count_if_same};
+    size_t handled = 0;
+    char variant[24] = "";
+    ht_ref ref;
+
+    (void)state;
+    CHECK_OK(ht_spawn(
+        node, &(ht_actor_spec){.behavior = &behavior, .arg = &handled}, &ref));
+    for (size_t len = 0; len < sizeof(variant); len++) {
+        for (size_t i = len; i-- > 0;) {
+            variant[i] = '\x80';
+            CHECK_ERR(ht_cast(node, ref, variant, NULL, 0), HT_EINVAL);
+            variant[i] = (char)('A' + len + i);
+        }
+        CHECK_OK(ht_cast(node, ref, variant, variant, len + 1));
+        host_run(&host);
+    }
+    CHECK_OK(ht_cast(node, ref, "\xc3\xa4", "\xc3\xa4", 3));
+    CHECK_ERR(ht_cast(node, ref, "a", NULL, 1), HT_EINVAL);
+    host_run(&host);
+    assert_int_equal(handled, sizeof(variant) + 1);
+}
+
+static ht_err fill_a_batch(ht_actor *self, const ht_msg *msg, ht_call call)
+{
+    (void)msg;
+    (void)call;
+    ++*(int *)ht_state(self);
+    hti_sched_end_turn();
+    return HT_OK;
+}
+
+static void test_who_waits_runs_before_a_batch_is_written(void **state)
+{
+    static const ht_behavior behavior = {.handle = fill_a_batch};
+    static struct tracer p = {.echo = false};
+    static int batches;
+    ht_ref other = tracer_spawn(node, &p, NULL), sender;
+
+    (void)state;
+    CHECK_OK(ht_spawn(node,
+                      &(ht_actor_spec){.behavior = &behavior, .arg = &batches},
+                      &sender));
+    host_run(&host);
+    CHECK_OK(ht_cast(node, sender, "", NULL, 0));
+    CHECK_OK(ht_cast(node, sender, "", NULL, 0));
+    CHECK_OK(ht_cast(node, other, "hello", "x", 1));
+    CHECK(hti_sched_turn(node, 0, 4096).more);
+    assert_int_equal(batches, 1);
+    TRACER_CHECK(&p, "hello(x) ");
+}
+
 static void test_failed_init_leaves_nothing(void **state)
 {
     static struct tracer p = {.init_err = HT_EIO};
@@ -498,6 +562,8 @@ CHECK_MAIN(T(test_a_function_runs_in_an_actor_or_is_dropped),
            T(test_drain_of_more_than_one_turn),
            T(test_an_error_of_a_handler_ends_the_actor),
            T(test_a_refused_message_does_not_end_the_actor),
+           T(test_each_byte_of_a_variant_is_checked_and_arrives),
+           T(test_who_waits_runs_before_a_batch_is_written),
            T(test_a_pid_is_not_used_again),
            T(test_spawn_in_a_handler_is_inline),
            T(test_a_linked_child_that_fails_to_start_is_only_an_error),
