@@ -367,6 +367,7 @@ ht_err hti_rt_pid_in(ht_node *node,
 /* ---- schedulers --------------------------------------------------------- */
 
 struct hti_turn {
+    uint64_t began_ns;
     bool more;            /* there is work left: do not wait */
     bool ran;             /* an actor has had a turn */
     uint64_t deadline_ns; /* when the next timer is due; UINT64_MAX: none */
@@ -382,8 +383,9 @@ struct hti_turn hti_sched_turn(ht_node *node, unsigned sched, unsigned budget);
 /* Whether there is something to do, without doing it. */
 struct hti_turn hti_sched_peek(ht_node *node, unsigned sched);
 /* End the turn after the callback that runs, so that the host can write what
- * was sent so far, while it is still in the processor's cache.  Any thread;
- * does nothing outside a turn. */
+ * was sent so far, while it is still in the processor's cache.  A few actors
+ * that are waiting already still run, or they would wait for that write too.
+ * Any thread; does nothing outside a turn. */
 void hti_sched_end_turn(void);
 /* Try to take a runnable actor from another scheduler; true: turn again. The
  * host calls it after a short wait, before it sleeps. */

@@ -243,6 +243,7 @@ static struct hti_turn turn(struct hti_sched *s, unsigned budget)
         return (struct hti_turn){.more = true, .lost = true};
     }
     return (struct hti_turn){
+        .began_ns = s->now_ns,
         .more = atomic_load(&s->queued) != 0,
         .ran = atomic_load_explicit(&s->actor_turns, memory_order_relaxed) !=
                turns,

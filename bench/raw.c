@@ -29,6 +29,12 @@ static void die(const char *what)
     exit(1);
 }
 
+/* At a page, for the reason given in node/loop.c. */
+static uint8_t *read_buffer(void)
+{
+    return aligned_alloc(4096, 4u * BATCH_BYTES);
+}
+
 static int listen_any(struct sockaddr_in *address)
 {
     socklen_t len = sizeof(*address);
@@ -186,7 +192,7 @@ static void echo_what_comes(int listener)
 {
     int one = 1;
     int fd = accept(listener, NULL, NULL);
-    uint8_t *buf = malloc(4u * BATCH_BYTES);
+    uint8_t *buf = read_buffer();
     ssize_t n;
 
     setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &one, sizeof(one));
@@ -240,7 +246,7 @@ static void many(size_t size, double seconds, size_t count)
 /* Count frames in place, as a node's reader must: read a length, skip. */
 static uint64_t count_frames(int fd)
 {
-    uint8_t *buf = malloc(4u * BATCH_BYTES);
+    uint8_t *buf = read_buffer();
     uint64_t messages = 0;
     uint64_t skip = 0;
     uint8_t head[HEAD];
@@ -291,7 +297,8 @@ static void cast(size_t size, double seconds)
     uint64_t got = 0;
     uint64_t start;
     uint64_t end;
-    size_t batch = frame > BATCH_BYTES ? 1 : BATCH_BYTES / frame;
+    /* The sizes that were fastest. */
+    size_t batch = 1 + (size < 1024 ? 1u : 3u) * (BATCH_BYTES - 256) / frame;
     uint8_t *buf = memset(malloc(batch * frame), 1, batch * frame);
     int fd;
 
@@ -309,7 +316,8 @@ static void cast(size_t size, double seconds)
     while (now_ns() < end) {
         for (size_t i = 0; i < batch; i++) {
             memcpy(buf + i * frame, &length, HEAD);
-            if (batch > 1) { /* a large message is sent from where it is */
+            if (frame <
+                BATCH_BYTES) { /* a large message is sent from where it is */
                 memset(buf + i * frame + HEAD, (int)i, size);
             }
         }

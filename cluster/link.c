@@ -98,10 +98,6 @@ void hti_link_push(struct hti_link *link, struct hti_frame *frame)
 
 /* ---- writing ------------------------------------------------------------ */
 
-/* So much is taken from the outbox for one write.  With a quarter of it, casts
- * of 1 KiB are a tenth slower. */
-#define BATCH_BYTES (256 * 1024)
-
 static void free_frame(void *frame)
 {
     hti_frame_free(frame);
@@ -139,13 +135,29 @@ static bool is_full(struct hti_link *link)
            !hti_window_has_room(&link->window, link->out.end - link->peer_has);
 }
 
+/* A few bytes above a batch would take a segment of their own, so they go with
+ * the next one.  Returns how many of the pieces are left. */
+static unsigned cut_to(size_t bytes, struct iovec *iov, unsigned count)
+{
+    for (unsigned i = 0; i < count; i++) {
+        if (iov[i].iov_len >= bytes) {
+            iov[i].iov_len = bytes;
+            return i + 1;
+        }
+        bytes -= iov[i].iov_len;
+    }
+    return count;
+}
+
 int hti_link_peek(struct hti_link *link, struct iovec *iov, unsigned max)
 {
     struct hti_stream *out = &link->out;
+    uint64_t batch = hti_window_batch_bytes(&link->window);
     struct hti_slice slice;
 
-    while (hti_stream_unwritten(out) < BATCH_BYTES && !is_full(link) &&
+    while (hti_stream_unwritten(out) < batch && !is_full(link) &&
            hti_outbox_pop(link->outbox, &slice)) {
+        hti_window_note(&link->window, slice.frame, link->now_ms);
         if (slice.is_last) {
             hti_pace_popped(&link->pace, slice.frame);
         }
@@ -153,7 +165,7 @@ int hti_link_peek(struct hti_link *link, struct iovec *iov, unsigned max)
             return HT_ENOMEM;
         }
     }
-    return (int)hti_stream_peek(out, iov, max);
+    return (int)cut_to(batch, iov, hti_stream_peek(out, iov, max));
 }
 
 static void drained(struct hti_link *link)

@@ -23,9 +23,10 @@
 #define PUSHERS    (((UINT64_C(1) << 20) - 1) << 42)
 #define BYTES_MASK (PUSHER - 1)
 
-/* Up to so many queued bytes leave in the order in which they came. */
+/* Up to so many queued bytes of small frames leave in the order in which they
+ * came, as sorting them costs more than it gains.  Of others, LOOK_BYTES do. */
 #define IN_ORDER_BYTES (2 * HTI_OUTBOX_BATCH_BYTES)
-/* Of these, so many before the loop looks at the word again, in a cache line
+/* So many leave before the loop looks at the word again, in a cache line
  * that producers write. */
 #define LOOK_BYTES (16 * 1024)
 /* Frames that are sorted for each that is sent, so that a small one is found
@@ -376,7 +377,9 @@ static bool is_next(struct hti_outbox *outbox, const struct hti_frame *frame)
         uint64_t state =
             atomic_load_explicit(&outbox->state, memory_order_relaxed);
 
-        if ((state & BYTES_MASK) - outbox->kept > IN_ORDER_BYTES) {
+        if ((state & BYTES_MASK) - outbox->kept >
+            (frame->len < HTI_SMALL_FRAME_BYTES ? IN_ORDER_BYTES
+                                                : LOOK_BYTES)) {
             return false;
         }
         outbox->in_order = LOOK_BYTES + frame->len;

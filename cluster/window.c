@@ -2,25 +2,51 @@
 #include "cluster/window.h"
 
 /* What a round trip takes in the two processes. */
-#define HANDLING_NS   50000
-#define ACK_STEPS_MAX 4
+#define HANDLING_NS 50000
+/* On a shared link, a batch is what the peer takes in this time. */
+#define BATCH_NS 60000
+/* Over fewer, the rate would be that of acknowledgements which come together.
+ */
+#define MEASURED_BATCHES UINT64_C(3)
+/* A link counts as shared for so long after it was. */
+#define SHARED_MS 1000
+/* With the heads of TLS, this fits the kernel's largest segment. */
+#define SEGMENT_BYTES (UINT64_C(63) * 1024)
+#define STEPS_MAX     4
 #define SECOND_NS     UINT64_C(1000000000)
+
+static uint64_t size_of(const struct hti_window *window)
+{
+    return HTI_WINDOW_BYTES_MIN +
+           (window->shared_ms != 0 ? window->more_if_shared : window->more);
+}
 
 bool hti_window_has_room(struct hti_window *window, uint64_t on_the_way)
 {
-    if (on_the_way < HTI_WINDOW_BYTES_MIN + window->more) {
+    if (on_the_way < size_of(window)) {
         return true;
     }
     window->was_full = true;
     return false;
 }
 
+/* bytes, rounded down to 1 to STEPS_MAX steps. */
+static uint64_t in_steps(uint64_t bytes, uint64_t step)
+{
+    uint64_t steps = bytes / step;
+
+    return step * (steps < 1 ? 1 : steps > STEPS_MAX ? STEPS_MAX : steps);
+}
+
 uint64_t hti_window_ack_bytes(const struct hti_window *window)
 {
-    uint64_t steps =
-        (HTI_WINDOW_BYTES_MIN + window->more) / 2 / HTI_ACK_BYTES_MIN;
+    return in_steps(size_of(window) / 2, HTI_ACK_BYTES_MIN);
+}
 
-    return (steps < ACK_STEPS_MAX ? steps : ACK_STEPS_MAX) * HTI_ACK_BYTES_MIN;
+uint64_t hti_window_batch_bytes(const struct hti_window *window)
+{
+    return in_steps(window->shared_ms != 0 ? window->batch : UINT64_MAX,
+                    SEGMENT_BYTES);
 }
 
 static uint64_t greatest_rate(const struct hti_window *window)
@@ -35,14 +61,24 @@ static uint64_t greatest_rate(const struct hti_window *window)
     return greatest;
 }
 
+static uint64_t bytes_in(const struct hti_window *window, uint64_t ns)
+{
+    return (uint64_t)((double)greatest_rate(window) * (double)ns /
+                      (double)SECOND_NS);
+}
+
 /* Without a full window, the rate is what there was to send, and says only that
  * the peer takes at least that. */
 static void add_rate(struct hti_window *window, uint64_t rate, uint64_t trip_ns)
 {
     if (window->was_full || rate > greatest_rate(window)) {
         window->rates[window->next++ % HTI_WINDOW_RATES] = rate;
-        window->more = (uint64_t)((double)greatest_rate(window) * 2 *
-                                  (double)trip_ns / (double)SECOND_NS);
+        window->more = 2 * bytes_in(window, trip_ns);
+        window->batch = bytes_in(window, BATCH_NS);
+        window->more_if_shared = 2 * bytes_in(window, window->rtt_ns);
+        if (2 * window->batch > HTI_WINDOW_BYTES_MIN) {
+            window->more_if_shared += 2 * window->batch - HTI_WINDOW_BYTES_MIN;
+        }
     }
 }
 
@@ -54,7 +90,11 @@ void hti_window_acked(struct hti_window *window,
     uint64_t trip_ns = window->rtt_ns + HANDLING_NS;
     uint64_t took_ns = now_ns - window->since_ns;
 
-    if (window->since_ns != 0 && took_ns < trip_ns) {
+    if (window->shared_ms + SHARED_MS < now_ns / 1000000) {
+        window->shared_ms = 0;
+    }
+    if (window->since_ns != 0 &&
+        took_ns < trip_ns + MEASURED_BATCHES * BATCH_NS) {
         return;
     }
     if (window->since_ns != 0) {

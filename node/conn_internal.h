@@ -103,4 +103,13 @@ enum hti_flush hti_conn_flush(struct hti_conn *conn);
 enum hti_flush hti_conn_send_cipher(struct hti_conn *conn);
 bool hti_conn_has_left(const struct hti_conn *conn);
 
+/* After how many bytes a connection stops reading or writing for this round.
+ * While turns are short, one large piece is enough, and a small message that
+ * has come is handled at once.  Between long turns, that would starve the link.
+ */
+static inline size_t hti_conn_share(const struct hti_conn *conn, size_t most)
+{
+    return conn->loop->was_long ? most : HTI_LOOP_BATCH_BYTES / 2;
+}
+
 #endif /* HTI_NODE_CONN_INTERNAL_H */

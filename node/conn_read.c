@@ -61,7 +61,7 @@ static void read_plain(struct hti_conn *conn)
     struct hti_loop *loop = conn->loop;
     size_t total = 0;
 
-    while (total < HTI_CONN_READ_MAX) {
+    while (total < hti_conn_share(conn, HTI_CONN_READ_MAX)) {
         uint8_t *into = NULL;
         size_t target = hti_carrier_target(conn->carrier, &into);
         struct iovec iov[2] = {{into, target}, {loop->read_buf, BEHIND_BYTES}};
@@ -164,7 +164,7 @@ static void read_tls(struct hti_conn *conn)
     if (hti_tls_is_fed(conn->tls) && (!decrypt(conn) || !answer(conn))) {
         return;
     }
-    for (size_t total = 0; total < HTI_CONN_READ_MAX;) {
+    for (size_t total = 0; total < hti_conn_share(conn, HTI_CONN_READ_MAX);) {
         ssize_t n = recv(conn->fd, loop->read_buf, HTI_LOOP_BATCH_BYTES, 0);
 
         if (n <= 0) {

@@ -44,7 +44,7 @@ static enum hti_flush flush_plain(struct hti_conn *conn)
 {
     size_t written = 0;
 
-    while (written < HTI_CONN_WRITE_MAX) {
+    while (written < hti_conn_share(conn, HTI_CONN_WRITE_MAX)) {
         struct iovec iov[PIECES_MAX];
         int count = peek(conn, iov);
         size_t len;
@@ -195,7 +195,7 @@ static enum hti_flush flush_tls(struct hti_conn *conn)
     }
     assert(conn->loop->cipher.len == 0);
     hti_conn_keep_buffers(conn);
-    while (written < HTI_CONN_WRITE_MAX) {
+    while (written < hti_conn_share(conn, HTI_CONN_WRITE_MAX)) {
         struct iovec iov[PIECES_MAX];
         int count = peek(conn, iov);
         ssize_t n;

@@ -20,7 +20,8 @@
 
 /* The most messages that a turn may handle before descriptors are checked
  * again. */
-#define TURN_BUDGET 4096
+#define TURN_BUDGET  4096
+#define LONG_TURN_NS 100000
 /* While polling, every so many checks look at all descriptors and yield the
  * core; the others look at the hot ones only. */
 #define LOOKS_INTERVAL 16
@@ -342,7 +343,7 @@ enum outcome { DONE, LEFT, LOST };
 static enum outcome loop_round(struct hti_loop *loop, uint64_t *ret_deadline_ns)
 {
     struct hti_turn turn;
-    uint64_t next_ms;
+    uint64_t now_ns, next_ms;
 
     atomic_exchange(&loop->state, STATE_RUNNING);
     loop->activity += hti_timers_run(&loop->timers, loop->now_ms);
@@ -356,7 +357,11 @@ static enum outcome loop_round(struct hti_loop *loop, uint64_t *ret_deadline_ns)
         return LOST;
     }
     loop->expects |= turn.ran;
-    loop->now_ms = hti_clock_ns() / 1000000u;
+    now_ns = hti_clock_ns();
+    /* A program that polls may stay away for any time. */
+    loop->was_long =
+        loop->outer_fd >= 0 || now_ns - turn.began_ns > LONG_TURN_NS;
+    loop->now_ms = now_ns / 1000000u;
     run_tasks(loop);
     run_works(loop);
     next_ms = hti_server_round(loop->server, loop);
@@ -612,7 +617,10 @@ ht_err hti_loop_init(struct hti_loop *loop,
     if (single_threaded) {
         loop->outer_fd = epoll_create1(EPOLL_CLOEXEC);
     }
-    loop->read_buf = malloc(HTI_LOOP_READ_BYTES);
+    /* AMD's Zen 3 copies 30 times slower if the target lies 1 to 31 bytes
+     * further in its page than the source.  The kernel's data often begins at a
+     * page, and a large block of malloc() 16 bytes after one. */
+    loop->read_buf = aligned_alloc(4096, HTI_LOOP_READ_BYTES);
     loop->cipher.buf = malloc(HTI_LOOP_CIPHER_BYTES);
     loop->cipher.cap = HTI_LOOP_CIPHER_BYTES;
     if (loop->base == NULL || loop->read_buf == NULL ||

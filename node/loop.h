@@ -108,6 +108,7 @@ struct hti_loop {
     struct hti_io wake_io, timer_io;
     uint64_t armed_ns; /* when timer_fd fires; UINT64_MAX: never */
     uint64_t now_ms;   /* updated after the turn, and after a sleep */
+    bool was_long;     /* the last turn of its actors */
     bool expects; /* an actor or a task has run since polling last found nothing
                    */
     bool slept;   /* now_ms is from before the sleep */

@@ -114,6 +114,40 @@ static void test_pauses_do_not_count(void **state)
     assert_int_equal(w.more, more);
 }
 
-CHECK_MAIN(cmocka_unit_test(test_full_rate_with_little_on_its_way),
+static void note(struct hti_window *w, uint64_t pair, uint32_t len, uint64_t ms)
+{
+    struct hti_frame *frame = hti_frame_new(len, pair);
+
+    hti_window_note(w, frame, ms);
+    hti_frame_free(frame);
+}
+
+static void test_batches_are_smaller_while_the_link_is_shared(void **state)
+{
+    const struct path path = {10000, 1e9};
+    struct hti_window w = {0};
+    uint64_t whole = hti_window_batch_bytes(&w), most, alone;
+
+    (void)state;
+    (void)run(&w, &path, 100, &alone);
+    note(&w, 2, 64, 100); /* before a large one */
+    note(&w, 1, 4096, 100);
+    note(&w, 1, 64, 100); /* of the same pair */
+    note(&w, 2, 64, 200); /* long after it */
+    assert_int_equal(hti_window_batch_bytes(&w), whole);
+
+    note(&w, 1, 4096, 200);
+    note(&w, 2, 64, 200);
+    w.since_ns = 0;
+    CHECK(run(&w, &path, 1000, &most) > 0.97 * path.rate);
+    CHECK(most + ACK <= alone && hti_window_batch_bytes(&w) <= ACK);
+
+    w.since_ns = 0;
+    (void)run(&w, &path, 1300, &most);
+    assert_int_equal(hti_window_batch_bytes(&w), whole);
+}
+
+CHECK_MAIN(cmocka_unit_test(test_batches_are_smaller_while_the_link_is_shared),
+           cmocka_unit_test(test_full_rate_with_little_on_its_way),
            cmocka_unit_test(test_follows_the_peer),
            cmocka_unit_test(test_pauses_do_not_count))
