@@ -261,6 +261,15 @@ static void expire_at(ht_actor *a, uint64_t deadline_ns)
     }
 }
 
+/* Whether a cancel must close the call, because no deadline will.  A stream
+ * seldom has one.  Other calls pay for this only if they may fill the table. */
+static bool needs_cancel(const ht_actor *a, const struct hti_answer *answer)
+{
+    return answer->origin.demand != 0 ||
+           (answer->deadline_ns == UINT64_MAX &&
+            atomic_load(&a->answers_open) > HTI_ANSWERS_MAX / 8);
+}
+
 void hti_answer_keep(ht_actor *a, ht_call call)
 {
     struct hti_answer *answer = hti_answer_find(a, call);
@@ -268,9 +277,8 @@ void hti_answer_keep(ht_actor *a, ht_call call)
     if (answer == NULL) {
         return;
     }
-    /* A stream seldom has a deadline, so its reader's cancel must close it. */
-    if (answer->origin.demand != 0 && answer->interest == NULL) {
-        answer->interest = hti_interest_new(a, call, &answer->origin);
+    if (needs_cancel(a, answer)) {
+        hti_interest_start(a, call, answer);
     }
     if (answer->deadline_ns == UINT64_MAX) {
         forget_if_gone(a, answer); /* its link may have ended while it waited */

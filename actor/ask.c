@@ -140,13 +140,14 @@ ht_err ht_stream_open(ht_node *node,
 
 /* ---- forwarding --------------------------------------------------------- */
 
-/* On this node the call itself moves.  On HT_OK another actor answers it. */
+/* On this node the call itself moves, unless the forward has a timeout: no
+ * timer watches a call in a mailbox.  On HT_OK another actor answers it. */
 static ht_err hand_on(struct hti_errand e, const struct hti_msg_call *call)
 {
     ht_dest chosen = {.window = e.dest->window};
     ht_err err;
 
-    if (!is_plain(e.dest)) {
+    if (!is_plain(e.dest) || own_deadline(e.node, e.dest) != UINT64_MAX) {
         return hti_courier_start(&e, call, NULL);
     }
     err = hti_dest_aim(e.node, e.dest, NULL, &e.view);

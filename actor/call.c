@@ -35,6 +35,7 @@ static void sign(ht_node *node,
         origin->caller = how->from;
         origin->demand = how->demand;
         origin->relayed = how->relayed;
+        origin->term = how->term;
         view->from =
             hti_is_local(node, how->from) ? how->from.pid : how->sender;
     } else if (self != NULL) {
@@ -105,7 +106,8 @@ static ht_err begin(ht_node *node,
         return err;
     }
     view->trace = hti_trace_current();
-    if (view->trace != NULL || node->spans.on) {
+    if ((view->trace != NULL || node->spans.on) &&
+        (what->how == NULL || !what->how->untraced)) {
         f->span = hti_span_of_call(node, view,
                                    what->how != NULL && what->how->demand != 0);
     }

@@ -91,14 +91,15 @@ uint32_t hti_call_timeout(ht_node *node, uint32_t timeout_ms, unsigned percent);
 /* How a call differs from a plain one.  Its timeout is taken as it is. */
 struct hti_how {
     const char *whom; /* the callee for operators, if the view has none */
+    bool untraced;    /* it is only a way to wait, and gets no span */
     /* Gets the call instead of a mailbox; on HT_OK it sees to the answer.  If
      * it is NULL, the call is sent for somebody else, with the fields below. */
     ht_err (*take)(const struct hti_msg_call *call, void *arg);
     void *arg;
     ht_ref from;
     uint64_t sender; /* the pid for other nodes, if from is not of this one */
-    uint32_t demand; /* these two: see struct hti_origin */
-    bool relayed;
+    uint32_t demand; /* these three: see struct hti_origin */
+    bool relayed, term;
 };
 
 /* ht_call_async() and ht_call_wait().  how may be NULL; err is that of making

@@ -261,6 +261,7 @@ static struct hti_how how_of(const struct hti_errand *e,
     }
     if (call != NULL) {
         how.from = call->origin.caller;
+        how.term = call->origin.term;
     }
     if (call == NULL || call->origin.demand != 0) {
         how.demand = e->dest->window != 0 ? e->dest->window : WINDOW_DEFAULT;
@@ -300,6 +301,13 @@ static struct hti_courier *courier_new(const struct hti_errand *e)
     return c;
 }
 
+/* False: there is no room for it.  courier_free() takes the charge back. */
+static bool charge(ht_node *node, const struct hti_courier *c)
+{
+    return atomic_fetch_add(&node->courier_bytes, c->bytes) < BYTES_MAX &&
+           (c->how.demand == 0 || node->unread_bytes < HTI_UNREAD_BYTES_MAX);
+}
+
 ht_err hti_courier_start(const struct hti_errand *e,
                          const struct hti_msg_call *call,
                          ht_ref *ret_ref)
@@ -324,8 +332,7 @@ ht_err hti_courier_start(const struct hti_errand *e,
         return HT_ENOMEM;
     }
     c->how = how_of(e, call);
-    err = atomic_fetch_add(&e->node->courier_bytes, c->bytes) >= BYTES_MAX
-              ? HT_EBUSY
+    err = !charge(e->node, c) ? HT_EBUSY
           : c->dest == NULL
               ? HT_ENOMEM
               : hti_spawn_flagged(e->node, &spec, HTI_ACTOR_COURIER, ret_ref);

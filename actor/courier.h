@@ -17,6 +17,10 @@
 #include "actor/interest.h"
 #include "base/backoff.h"
 
+/* No stream begins while so much of all streams is not read.  A window limits
+ * only one stream, and peers and web clients choose how many there are. */
+#define HTI_UNREAD_BYTES_MAX ((size_t)512 << 20)
+
 /* What a courier is to do.  Everything is borrowed. */
 struct hti_errand {
     ht_node *node;

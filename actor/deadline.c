@@ -48,12 +48,18 @@ uint32_t hti_call_timeout(ht_node *node, uint32_t timeout_ms, unsigned percent)
 
 uint32_t ht_call_left_ms(ht_actor *self, ht_call call)
 {
-    const struct hti_answer *answer =
+    struct hti_answer *answer =
         hti_is_current(self) ? hti_answer_find(self, call) : NULL;
 
-    return answer != NULL && hti_origin_waits(self->node, &answer->origin)
-               ? hti_ms_until(self->node, hti_answer_due(answer))
-               : 0;
+    if (answer == NULL) {
+        return 0;
+    }
+    if (hti_origin_waits(self->node, &answer->origin)) {
+        return hti_ms_until(self->node, hti_answer_due(answer));
+    }
+    /* The handler may give up now, and an open call keeps a worker busy. */
+    hti_interest_start(self, call, answer);
+    return 0;
 }
 
 void ht_call_detach(ht_actor *self)

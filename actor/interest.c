@@ -156,7 +156,12 @@ static struct hti_interest *of_letter(void *letter)
 
 static void drop_letter(void *letter)
 {
-    unref(of_letter(letter));
+    struct hti_interest *i = of_letter(letter);
+
+    lock(i->node);
+    i->posted = false;
+    unlock(i->node);
+    unref(i);
 }
 
 static ht_err run_letter(ht_actor *self, void *letter)
@@ -192,8 +197,9 @@ bool hti_interest_is_silent(struct hti_item *item)
            of_letter(letter + 1)->drop == NULL;
 }
 
-/* Releases the lock, after which i may be gone. */
-static void unlock_and_tell(struct hti_interest *i)
+/* Releases the lock, and a reference.  That is never the last, because the
+ * letter has one: so drop does not run in this thread while the actor lives. */
+static void unlock_and_hand_over(struct hti_interest *i)
 {
     const struct hti_origin waiter = {.tag = i->waiter};
     ht_node *node = i->node;
@@ -202,7 +208,7 @@ static void unlock_and_tell(struct hti_interest *i)
     i->posted = true;
     i->blocked = false;
     i->waiter = 0;
-    atomic_fetch_add(&i->refs, post);
+    atomic_fetch_sub(&i->refs, !post);
     unlock(node);
     if (waiter.tag != 0) {
         hti_origin_answer(node, &waiter, HT_OK, "", (ht_bytes){0});
@@ -211,6 +217,13 @@ static void unlock_and_tell(struct hti_interest *i)
         ht_letter_send(node, (ht_ref){node->local_handle, i->pid},
                        &i->letter + 1, run_letter, drop_letter);
     }
+}
+
+/* Releases the lock, after which i may be gone. */
+static void unlock_and_tell(struct hti_interest *i)
+{
+    atomic_fetch_add(&i->refs, 1);
+    unlock_and_hand_over(i);
 }
 
 /* ---- the table ---------------------------------------------------------- */
@@ -262,7 +275,7 @@ void hti_interest_signal(ht_node *node,
     struct hti_interest *i;
 
     lock(node);
-    if (cancels && peer != 0) {
+    if (cancels && peer != 0 && !was_cancelled(node, peer, s->id)) {
         remember_cancel(node, peer, s->id);
     }
     i = find(node, key_of(peer, s->to, s->id));
@@ -295,13 +308,14 @@ void hti_interests_cancel(ht_node *node, uint64_t peer)
     unlock(node);
     for (i = gone; i != NULL; i = next) {
         next = i->next_gone;
-        cancel(i);
-        unref(i);
+        lock(node);
+        i->cancelled = true;
+        unlock_and_hand_over(i);
     }
 }
 
-struct hti_interest *
-hti_interest_new(ht_actor *self, ht_call call, const struct hti_origin *origin)
+static struct hti_interest *
+interest_new(ht_actor *self, ht_call call, const struct hti_origin *origin)
 {
     struct hti_interest *i = hti_zalloc(sizeof(*i));
     bool lost;
@@ -324,6 +338,13 @@ hti_interest_new(ht_actor *self, ht_call call, const struct hti_origin *origin)
         cancel(i);
     }
     return i;
+}
+
+void hti_interest_start(ht_actor *self, ht_call call, struct hti_answer *answer)
+{
+    if (answer->interest == NULL) {
+        answer->interest = interest_new(self, call, &answer->origin);
+    }
 }
 
 void hti_interest_unlist(struct hti_interest *i)
@@ -366,9 +387,7 @@ static ht_err find_open(ht_actor *self, ht_call call, struct hti_answer **ret)
     if (answer == NULL) {
         return HT_ENOENT;
     }
-    if (answer->interest == NULL) {
-        answer->interest = hti_interest_new(self, call, &answer->origin);
-    }
+    hti_interest_start(self, call, answer);
     *ret = answer;
     return answer->interest != NULL ? HT_OK : HT_ENOMEM;
 }
@@ -465,7 +484,7 @@ static void on_paused(ht_actor *self, const ht_reply *reply, void *arg)
 /* Returns HT_EBUSY if on_change will run. */
 static ht_err pause_for_link(ht_actor *self, struct hti_interest *i)
 {
-    static const struct hti_how how = {.take = take_nothing};
+    static const struct hti_how how = {.take = take_nothing, .untraced = true};
     struct hti_view view = {.node = self->node->local_handle};
 
     i->pausing = i->pausing ||
@@ -505,7 +524,7 @@ static ht_err wait_for_demand(const struct hti_answer *answer)
 {
     struct hti_interest *i = answer->interest;
     const struct hti_how how = {
-        .whom = "its reader", .take = take_waiter, .arg = i};
+        .whom = "its reader", .take = take_waiter, .arg = i, .untraced = true};
     struct hti_view view = {.variant = {"demand", strlen("demand")},
                             .node = i->node->local_handle};
     uint32_t left = hti_ms_until(i->node, answer->deadline_ns);

@@ -32,10 +32,11 @@ void hti_interest_signal(ht_node *node,
 /* The link to the node has ended, and with it all its calls. */
 void hti_interests_cancel(ht_node *node, uint64_t peer);
 
-/* The record of an open call, which a cancel then closes.  NULL: no memory.
- * (run) */
-struct hti_interest *
-hti_interest_new(ht_actor *self, ht_call call, const struct hti_origin *origin);
+/* Give an open call a record, if it has none and there is memory.  A cancel
+ * then closes the call, also one that came before.  (run) */
+void hti_interest_start(ht_actor *self,
+                        ht_call call,
+                        struct hti_answer *answer);
 /* Whether an item is the news of a cancel or of demand, and would call nothing
  * of the program's.  (run) */
 bool hti_interest_is_silent(struct hti_item *item);

@@ -321,6 +321,7 @@ struct ht_node {
     struct hti_flight *threads_free;
     struct hti_interests *interests;
     _Atomic size_t courier_bytes;
+    _Atomic size_t unread_bytes; /* messages of streams that couriers keep */
     _Atomic uint64_t calls_skipped, calls_retried, calls_broken;
 
     _Atomic uint64_t dropped, wakes;

@@ -80,6 +80,7 @@ struct hti_origin {
     bool term;       /* it was asked in Erlang's terms, and is answered so */
     bool relayed;    /* made here for a forwarded call, of unknown rights */
     bool lasting;    /* made by a terminate, it outlives its caller */
+    bool endless;    /* of a Hardtack node that waits without a timeout */
     uint32_t demand; /* the window of a stream; 0: it takes one answer */
 };
 
@@ -228,7 +229,7 @@ struct hti_remote_ops {
     uint64_t (*node_of_instance)(void *arg, const uint8_t instance[16]);
 
     /* Errors matter for MONITOR, LINK, STOP and DEMAND only: the node was not
-     * told. */
+     * told.  If another kind cannot be sent, the link ends. */
     ht_err (*signal)(void *arg, uint64_t node, const struct hti_signal *signal);
 
     /* The next four announce changes to peers.  They are called with the

@@ -436,8 +436,8 @@ HT_API HT_MUSTUSE ht_err ht_call_name_wait(ht_node *node,
                                            uint32_t timeout_ms,
                                            ht_reply *ret_reply);
 
-/** Answer a call.  HT_ENOENT: it was answered, its deadline has passed, its
- * caller's link has ended, or it was a cast; nothing is sent.  HT_ETOOBIG (over
+/** Answer a call.  HT_ENOENT: it was answered, it was closed because nobody
+ * waits for it any more, or it was a cast; nothing is sent.  HT_ETOOBIG (over
  * 1 GiB): the caller gets that error.  Use ht_args_reply() for bytes that a
  * stranger has chosen: here they could be taken for an Erlang term.
  */

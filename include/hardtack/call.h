@@ -130,7 +130,8 @@ HT_API ht_err ht_forward(ht_actor *self,
 
 /** How long the caller still waits, by the clock as it is now; or HT_INFINITE.
  *  0: the call has expired, was cancelled or is not open, or its caller or the
- *  link has ended.  A long handler asks this from time to time. */
+ *  link has ended.  A long handler asks this from time to time.  After 0 it
+ *  need not answer, unless self is an entity. */
 HT_API uint32_t ht_call_left_ms(ht_actor *self, ht_call call);
 /** The calls that this handler makes from now on do not inherit the deadline of
  *  the call that it handles; see ht_call_async(). */
@@ -196,7 +197,8 @@ HT_API HT_MUSTUSE ht_err ht_stream_open(ht_node *node,
                                         ht_stream *ret_stream);
 /** Ask for the next message, as ht_call_async(); one at a time.  After the last
  *  one the answer is HT_ECLOSED, or the error that ended the stream (its own
- *  timeout is HT_EEXPIRED).  After HT_ETIMEDOUT the stream goes on. */
+ *  timeout is HT_EEXPIRED).  After HT_ETIMEDOUT the stream goes on.  After
+ *  ht_call_cancel() close it, because a message may be missing. */
 HT_API HT_MUSTUSE ht_err ht_stream_next_async(ht_actor *self,
                                               ht_stream stream,
                                               uint32_t timeout_ms,
