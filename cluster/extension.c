@@ -66,6 +66,29 @@ signal_erlang(struct hti_cluster *c, uint64_t node, const struct hti_signal *s)
     return err;
 }
 
+/* Whether the sender gets the error.  If another signal were lost, an actor of
+ * the peer would wait for ever. */
+static bool may_fail(enum hti_signal_kind kind)
+{
+    return kind == HTI_SIGNAL_MONITOR || kind == HTI_SIGNAL_LINK ||
+           kind == HTI_SIGNAL_STOP || kind == HTI_SIGNAL_DEMAND;
+}
+
+static ht_err
+push_or_close(struct hti_cluster *c, uint64_t node, struct hti_frame *frame)
+{
+    struct hti_route route;
+    ht_err err = hti_slots_route(&c->slots, node, &route);
+
+    if (err != HT_OK) {
+        hti_frame_free(frame);
+        return err;
+    }
+    hti_link_push(route.link, frame);
+    hti_outbox_leave(route.outbox);
+    return HT_OK;
+}
+
 ht_err
 hti_extension_signal(void *arg, uint64_t node, const struct hti_signal *s)
 {
@@ -103,7 +126,8 @@ hti_extension_signal(void *arg, uint64_t node, const struct hti_signal *s)
         (s->kind == HTI_SIGNAL_DOWN || s->kind == HTI_SIGNAL_EXIT)) {
         frame->to = s->to;
     }
-    return hti_route_push(c, node, frame, HTI_ROOM_URGENT);
+    return may_fail(s->kind) ? hti_route_push(c, node, frame, HTI_ROOM_URGENT)
+                             : push_or_close(c, node, frame);
 }
 
 /* Best effort: if this is lost, the peer's dial waits for its next retry. */

@@ -165,11 +165,27 @@ static void on_call(struct hti_link *link,
     origin.link = hti_link_ref(link);
     origin.to = m->m.to;
     origin.tag = m->tag;
+    origin.endless = link->hardtack && !m->has_timeout;
     err = hti_rt_deliver_call(link->cluster->node, &origin, &link->rights,
                               &view, timeout_of(m));
     if (err != HT_OK) {
         hti_inbound_dropped(link, &view, err);
         ops->reply(link->cluster, &origin, err, "", NULL, 0);
+    }
+}
+
+/* The peer remembers only its latest cancels.  If it has forgotten ours while
+ * the call was in a mailbox, the writer would wait for demand for ever. */
+static void on_item(struct hti_link *link, const struct hti_wire_reply *m)
+{
+    const struct hti_signal cancel = {
+        .kind = HTI_SIGNAL_CANCEL, .to = m->to, .id = m->tag};
+
+    if (hti_rt_deliver_item(link->cluster->node, m->tag, link->handle,
+                            m->what) != HT_OK &&
+        link->cancelled_again != m->tag) {
+        link->cancelled_again = m->tag;
+        (void)hti_extension_signal(link->cluster, link->handle, &cancel);
     }
 }
 
@@ -184,8 +200,7 @@ static void on_reply(struct hti_link *link,
         err = hti_wire_error_to(m->error);
     }
     if (link->hardtack && m->more != 0 && err == HT_OK) {
-        (void)hti_rt_deliver_item(link->cluster->node, m->tag, link->handle,
-                                  m->what);
+        on_item(link, m);
         return;
     }
     /* No call with this tag: the answer came too late. */

@@ -206,14 +206,15 @@ struct hti_link {
     uint64_t asked_ms;           /* start of the second in which asked counts */
     unsigned asked;              /* answers since asked_ms */
     ht_err failed; /* an error that could not be returned where it occurred */
-    bool attached; /* authenticated, elected, in the tables */
-    _Atomic bool detached;  /* it was attached, and no longer is */
-    bool sync_due;          /* attached, but the sync block is not sent yet */
-    bool told_ready;        /* the event was emitted */
-    bool has_ended;         /* link_end() was called */
-    bool peer_ends;         /* the peer ends the link with this connection */
-    struct hti_resume said; /* in the handshake */
-    struct hti_link *joins; /* the link that its connection belongs to */
+    uint64_t cancelled_again; /* a tag; see on_item() in inbound.c */
+    bool attached;            /* authenticated, elected, in the tables */
+    _Atomic bool detached;    /* it was attached, and no longer is */
+    bool sync_due;            /* attached, but the sync block is not sent yet */
+    bool told_ready;          /* the event was emitted */
+    bool has_ended;           /* link_end() was called */
+    bool peer_ends;           /* the peer ends the link with this connection */
+    struct hti_resume said;   /* in the handshake */
+    struct hti_link *joins;   /* the link that its connection belongs to */
     _Atomic uint64_t received; /* bytes of the peer's stream */
     uint64_t acknowledged;     /* of these, to the peer */
     uint64_t ack_bytes;        /* an acknowledgement is due after so many */

@@ -331,6 +331,10 @@ static ht_err push_answer(const struct hti_origin *origin,
     }
     hti_outbox_enter(link->outbox);
     err = push(&route, frame, room);
+    /* Only the end of the link can tell this caller now. */
+    if (err == HT_EBUSY && reply->error != HTI_WIRE_OK && origin->endless) {
+        hti_link_close(link, HT_EOVERLOAD);
+    }
     hti_outbox_leave(link->outbox);
     return err;
 }

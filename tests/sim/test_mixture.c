@@ -257,8 +257,8 @@ static bool is_over(void *arg)
     ht_node *node = arg;
 
     return clients_done == CLIENTS && node->courier_bytes == 0 &&
-           node->pooled == 0 && hti_rt_is_idle(node) &&
-           hti_flights_pending(node) == 0;
+           node->unread_bytes == 0 && node->pooled == 0 &&
+           hti_rt_is_idle(node) && hti_flights_pending(node) == 0;
 }
 
 static void with_faults(ht_sim *sim, void *arg)
