@@ -428,7 +428,7 @@ hti_peer_get(struct hti_cluster *c, const char *name, bool hardtack);
 void hti_peer_forget(struct hti_cluster *c, struct hti_peer *peer);
 void hti_peers_fini(struct hti_cluster *c);
 
-/* link.c */
+/* link.c, link_life.c */
 struct hti_link *hti_link_ref(struct hti_link *link);
 struct hti_link *hti_link_unref(struct hti_link *link);
 /* Asks the transport to close the link.  Any thread, with any lock but gate. */
