@@ -1,0 +1,482 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "node/admin_target.h"
+
+#include <hardtack/entity.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "actor/directory.h"
+#include "actor/runtime.h"
+#include "node/admin.h"
+#include "node/admin_describe.h"
+#include "node/admin_trace.h"
+
+#define RELAYS_MAX 1024 /* calls for clients that are under way */
+/* How long another node may take to describe its actor. */
+#define DESCRIBE_MS 2000
+#define REF_MAX     512
+
+/* ---- targets ------------------------------------------------------------ */
+
+static char *ref_text(const struct hti_asked *asked, ht_ref ref)
+{
+    char text[REF_MAX];
+
+    return hti_arena_text(asked->memory, ht_ref_format(asked->admin->node, ref,
+                                                       text, sizeof(text)));
+}
+
+static bool is_elsewhere(const struct hti_asked *asked,
+                         const Hardtack__Admin__Target *target)
+{
+    return target->node[0] != '\0' &&
+           strcmp(target->node, ht_node_name(asked->admin->node)) != 0;
+}
+
+static bool is_entity(const Hardtack__Admin__Target *target)
+{
+    return strchr(target->name, '/') != NULL;
+}
+
+/* Whether messages go to the target's name, because no ref is known here. */
+static bool goes_by_name(const struct hti_asked *asked,
+                         const Hardtack__Admin__Target *target)
+{
+    return is_elsewhere(asked, target) || is_entity(target);
+}
+
+/* NULL: this node. */
+static const char *node_of(const Hardtack__Admin__Target *target)
+{
+    return target->node[0] != '\0' ? target->node : NULL;
+}
+
+static ht_ref find_name(ht_node *node, const Hardtack__Admin__Target *target)
+{
+    char text[2 * HTI_NAME_BYTES_MAX + 2];
+    int len = snprintf(text, sizeof(text), "%s%s%s", target->node,
+                       target->node[0] != '\0' ? ":" : "", target->name);
+
+    return (size_t)len < sizeof(text) ? ht_find(node, text) : (ht_ref){0, 0};
+}
+
+/* Finds the actor that a target means. */
+static ht_err resolve(struct hti_asked *asked,
+                      const Hardtack__Admin__Target *target,
+                      ht_ref *ret_ref)
+{
+    const char *scope = target->scope[0] != '\0' ? target->scope : NULL;
+    const ht_route route = {.by =
+                                target->key[0] != '\0' ? HT_BY_KEY : HT_BY_TURN,
+                            .key = target->key,
+                            .key_len = strlen(target->key)};
+    ht_node *node = asked->admin->node;
+    ht_err err;
+
+    if (target->ref[0] != '\0') {
+        err = ht_ref_parse(node, target->ref, ret_ref);
+        return err == HT_OK
+                   ? err
+                   : hti_admin_say(asked, err, "no actor can be \"%s\"",
+                                   target->ref);
+    }
+    if (target->group[0] != '\0') {
+        err = ht_group_route(node, scope, target->group, &route, ret_ref);
+        return err == HT_OK
+                   ? err
+                   : hti_admin_say(asked, err,
+                                   "group \"%s\" has no member known to %s",
+                                   target->group, ht_node_name(node));
+    }
+    if (target->pid != 0) {
+        *ret_ref = (ht_ref){hti_rt_local_handle(node), target->pid};
+        return HT_OK;
+    }
+    *ret_ref = find_name(node, target);
+    return !ht_ref_is_none(*ret_ref)
+               ? HT_OK
+               : hti_admin_say(asked, HT_ENOPROC,
+                               "no actor is named \"%s\"%s%s", target->name,
+                               target->node[0] != '\0' ? " on " : "",
+                               target->node);
+}
+
+void hti_admin_on_whereis(struct hti_asked *asked, const void *in)
+{
+    Hardtack__Admin__WhereisReply out = HARDTACK__ADMIN__WHEREIS_REPLY__INIT;
+    ht_ref ref;
+    ht_err err = resolve(asked, in, &ref);
+
+    if (err == HT_OK) {
+        out.ref = ref_text(asked, ref);
+    }
+    hti_admin_set_result(&out.error, &out.reason, err, asked->reason);
+    hti_admin_answer(asked, &out);
+}
+
+/* ---- calls for clients -------------------------------------------------- */
+
+/* A call that was made for a client. */
+struct relay {
+    struct hti_admin *admin;
+    ht_call call;
+    char ref[REF_MAX];
+    ht_ref spare; /* is described instead, if the first node does not answer */
+};
+
+static struct relay *relay_new(const struct hti_asked *asked, const char *ref)
+{
+    struct relay *relay =
+        asked->admin->relays < RELAYS_MAX ? calloc(1, sizeof(*relay)) : NULL;
+
+    if (relay != NULL) {
+        relay->admin = asked->admin;
+        relay->call = asked->call;
+        snprintf(relay->ref, sizeof(relay->ref), "%s", ref);
+        asked->admin->relays++;
+    }
+    return relay;
+}
+
+/* Call it after the call, with its result, which it returns.  The end of the
+ * call frees relay. */
+static ht_err
+relay_sent(ht_actor *self, struct relay *relay, ht_err err, ht_call_id call)
+{
+    if (err == HT_OK) {
+        (void)ht_call_set_drop(self, call, free);
+    } else {
+        relay->admin->relays--;
+        free(relay);
+    }
+    return err;
+}
+
+static void call_answer(ht_actor *self,
+                        ht_call call,
+                        const char *ref,
+                        ht_err err,
+                        const char *reason,
+                        ht_bytes data)
+{
+    Hardtack__Admin__CallReply out = HARDTACK__ADMIN__CALL_REPLY__INIT;
+
+    out.ref = (char *)ref;
+    hti_admin_set_result(&out.error, &out.reason, err, reason);
+    out.data.data = (uint8_t *)data.data;
+    out.data.len = data.len;
+    hti_admin_send(self, call, &out);
+}
+
+static void on_relayed(ht_actor *self, const ht_reply *reply, void *arg)
+{
+    struct relay *relay = arg;
+    ht_bytes data = {reply->err == HT_OK ? reply->data : NULL,
+                     reply->err == HT_OK ? reply->len : 0};
+
+    relay->admin->relays--;
+    call_answer(self, relay->call, relay->ref, reply->err, reply->reason, data);
+}
+
+/* The arguments for ref; if that is none, for the target's name. */
+static ProtobufCBinaryData
+args_for(ht_node *node, const Hardtack__Admin__CallRequest *in, ht_ref ref)
+{
+    uint64_t handle =
+        ref.node != 0 ? ref.node : hti_rt_find_node(node, node_of(in->target));
+
+    return in->terms.len > 0 && hti_rt_is_erlang(node, handle) ? in->terms
+                                                               : in->args;
+}
+
+/* Sends what a client gave us to the target that it named. */
+static ht_err relay_call(struct hti_asked *asked,
+                         const Hardtack__Admin__CallRequest *in)
+{
+    const Hardtack__Admin__Target *target = in->target;
+    bool by_name = goes_by_name(asked, target);
+    ht_ref ref = {0, 0};
+    ht_call_id call = {0};
+    struct relay *relay;
+    char text[REF_MAX];
+    ht_err err = by_name ? HT_OK : resolve(asked, target, &ref);
+    ProtobufCBinaryData args = args_for(asked->admin->node, in, ref);
+
+    if (err != HT_OK) {
+        return err;
+    }
+    relay = relay_new(asked, by_name ? ""
+                                     : ht_ref_format(asked->admin->node, ref,
+                                                     text, sizeof(text)));
+    if (relay == NULL) {
+        return HT_EBUSY;
+    }
+    err =
+        by_name
+            ? ht_call_name_async(asked->self, node_of(target), target->name,
+                                 in->variant, args.data, args.len,
+                                 in->timeout_ms, on_relayed, relay, &call)
+            : ht_call_async(asked->self, ref, in->variant, args.data, args.len,
+                            in->timeout_ms, on_relayed, relay, &call);
+    return relay_sent(asked->self, relay, err, call);
+}
+
+void hti_admin_on_call(struct hti_asked *asked, const void *data)
+{
+    const Hardtack__Admin__CallRequest *in = data;
+    ht_err err;
+
+    if (in->target == NULL) {
+        hti_admin_refuse(asked, HT_EARGS, "a call needs a target");
+        return;
+    }
+    hti_admin_begin_trace(in->trace_id);
+    err = relay_call(asked, in);
+    if (err != HT_OK) {
+        call_answer(asked->self, asked->call, "", err, asked->reason,
+                    (ht_bytes){NULL, 0});
+    }
+}
+
+void hti_admin_on_cast(struct hti_asked *asked, const void *data)
+{
+    const Hardtack__Admin__CallRequest *in = data;
+    Hardtack__Admin__CastReply out = HARDTACK__ADMIN__CAST_REPLY__INIT;
+    ht_node *node = asked->admin->node;
+    ht_ref ref;
+    ht_err err = HT_OK;
+
+    if (in->target == NULL) {
+        hti_admin_refuse(asked, HT_EARGS, "a cast needs a target");
+        return;
+    }
+    hti_admin_begin_trace(in->trace_id);
+    if (in->all) {
+        out.count = ht_group_cast(
+            node, in->target->scope[0] != '\0' ? in->target->scope : NULL,
+            in->target->group, in->variant, in->args.data, in->args.len);
+    } else if (goes_by_name(asked, in->target)) {
+        ProtobufCBinaryData args = args_for(node, in, (ht_ref){0});
+
+        err = ht_cast_name(node, node_of(in->target), in->target->name,
+                           in->variant, args.data, args.len);
+    } else {
+        err = resolve(asked, in->target, &ref);
+        if (err == HT_OK) {
+            ProtobufCBinaryData args = args_for(node, in, ref);
+
+            out.ref = ref_text(asked, ref);
+            err = ht_cast(node, ref, in->variant, args.data, args.len);
+        }
+    }
+    hti_admin_set_result(&out.error, &out.reason, err, asked->reason);
+    hti_admin_answer(asked, &out);
+}
+
+/* ---- descriptions ------------------------------------------------------- */
+
+static void
+not_described(ht_actor *self, ht_call call, ht_err err, const char *reason)
+{
+    Hardtack__Admin__Description out = HARDTACK__ADMIN__DESCRIPTION__INIT;
+
+    hti_admin_set_result(&out.error, &out.reason, err, reason);
+    hti_admin_send(self, call, &out);
+}
+
+static ht_err
+describe_remote(const struct hti_asked *asked, ht_ref ref, ht_ref spare);
+
+/* Passes on what the other node's administration has answered. */
+static void on_described(ht_actor *self, const ht_reply *reply, void *arg)
+{
+    struct relay *relay = arg;
+
+    relay->admin->relays--;
+    if (reply->err == HT_OK) {
+        (void)ht_reply_ok(self, relay->call, reply->data, reply->len);
+    } else if (ht_ref_is_none(relay->spare) ||
+               describe_remote(&(struct hti_asked){.admin = relay->admin,
+                                                   .self = self,
+                                                   .call = relay->call},
+                               relay->spare, (ht_ref){0}) != HT_OK) {
+        not_described(self, relay->call, reply->err, reply->reason);
+    }
+}
+
+/* Answers for an Erlang node, which has no descriptors.  False: it is none. */
+static bool describe_erlang(const struct hti_asked *asked,
+                            const char *node_name)
+{
+    Hardtack__Admin__Description out = HARDTACK__ADMIN__DESCRIPTION__INIT;
+    uint64_t handle = hti_rt_find_node(asked->admin->node, node_name);
+
+    out.erlang = handle != 0 && hti_rt_is_erlang(asked->admin->node, handle);
+    if (out.erlang) {
+        hti_admin_send(asked->self, asked->call, &out);
+    }
+    return out.erlang;
+}
+
+/* Asks the actor's node, which has the descriptors. */
+static ht_err describe_elsewhere(const struct hti_asked *asked,
+                                 const char *node_name,
+                                 const Hardtack__Admin__Target *target,
+                                 ht_ref spare)
+{
+    struct relay *relay;
+    ht_args args = HT_ARGS_INIT;
+    ht_call_id call = {0};
+    ht_err err;
+
+    if (describe_erlang(asked, node_name)) {
+        return HT_OK;
+    }
+    relay = relay_new(asked, "");
+    if (relay == NULL) {
+        return HT_EBUSY;
+    }
+    relay->spare = spare;
+    ht_args_message(&args, &target->base);
+    err = args.err;
+    if (err == HT_OK) {
+        err = ht_call_name_async(asked->self, node_name, HTI_ADMIN_NAME,
+                                 "Describe", args.data, args.len, DESCRIBE_MS,
+                                 on_described, relay, &call);
+    }
+    ht_args_fini(&args);
+    return relay_sent(asked->self, relay, err, call);
+}
+
+static ht_err
+describe_remote(const struct hti_asked *asked, ht_ref ref, ht_ref spare)
+{
+    Hardtack__Admin__Target there = HARDTACK__ADMIN__TARGET__INIT;
+    char node_name[REF_MAX];
+
+    /* Copied, because it is lent until the next call in this thread. */
+    snprintf(node_name, sizeof(node_name), "%s",
+             ht_ref_node_name(asked->admin->node, ref));
+    there.pid = ref.pid;
+    return describe_elsewhere(asked, node_name, &there, spare);
+}
+
+static ht_err describe_here(const struct hti_asked *asked, ht_ref ref)
+{
+    Hardtack__Admin__Description out = HARDTACK__ADMIN__DESCRIPTION__INIT;
+    const ProtobufCServiceDescriptor *service =
+        ht_service_descriptor(asked->admin->node, ref);
+    ht_err err = service != NULL
+                     ? hti_admin_describe(asked->memory, service, &out)
+                     : HT_OK;
+
+    if (err == HT_OK) {
+        out.ref = ref_text(asked, ref);
+        hti_admin_answer(asked, &out);
+    }
+    return err;
+}
+
+/* Finds an actor that has the service of an entity's type, and a second one if
+ * there is any: the node of the first may just have died. */
+static ht_err resolve_type(struct hti_asked *asked,
+                           const char *name,
+                           ht_ref *ret_ref,
+                           ht_ref *ret_spare)
+{
+    char host[HTI_NAME_BYTES_MAX + 1];
+    int len = (int)strcspn(name, "/");
+    ht_ref two[2] = {{0}};
+
+    snprintf(host, sizeof(host), HT_ENTITY_HOST "%.*s", len, name);
+    *ret_ref = ht_find(asked->admin->node, host);
+    (void)ht_group_members(asked->admin->node, HT_ENTITIES,
+                           host + strlen(HT_ENTITY_HOST), two, 2);
+    *ret_spare = ht_ref_equal(two[0], *ret_ref) ? two[1] : two[0];
+    return !ht_ref_is_none(*ret_ref)
+               ? HT_OK
+               : hti_admin_say(asked, HT_ENOPROC,
+                               "no node hosts the type of \"%s\"", name);
+}
+
+static ht_err describe(struct hti_asked *asked,
+                       const Hardtack__Admin__Target *in)
+{
+    Hardtack__Admin__Target there = HARDTACK__ADMIN__TARGET__INIT;
+    ht_node *node = asked->admin->node;
+    ht_ref ref, spare = {0};
+    ht_err err;
+
+    if (is_elsewhere(asked, in)) {
+        there.name = in->name;
+        there.node = in->node;
+        return describe_elsewhere(asked, in->node, &there, spare);
+    }
+    err = is_entity(in) ? resolve_type(asked, in->name, &ref, &spare)
+                        : resolve(asked, in, &ref);
+    if (err != HT_OK) {
+        return err;
+    }
+    if (ref.node == hti_rt_local_handle(node)) {
+        return describe_here(asked, ref);
+    }
+    return describe_remote(asked, ref, spare);
+}
+
+void hti_admin_on_describe(struct hti_asked *asked, const void *in)
+{
+    ht_err err = describe(asked, in);
+
+    if (err != HT_OK) {
+        not_described(asked->self, asked->call, err, asked->reason);
+    }
+}
+
+/* ---- stopping an actor -------------------------------------------------- */
+
+static ht_err stop_actor(struct hti_asked *asked,
+                         const Hardtack__Admin__StopRequest *in,
+                         ht_ref *ret_ref)
+{
+    ht_node *node = asked->admin->node;
+    ht_err err;
+
+    if (is_elsewhere(asked, in->target)) {
+        return hti_admin_say(asked, HT_EUNSUPPORTED, "ask %s itself",
+                             in->target->node);
+    }
+    err = resolve(asked, in->target, ret_ref);
+    if (err != HT_OK) {
+        return err;
+    }
+    if (ret_ref->node != hti_rt_local_handle(node)) {
+        return hti_admin_say(asked, HT_EUNSUPPORTED,
+                             "it lives elsewhere: ask its node");
+    }
+    if (hti_rt_is_own(node, ret_ref->pid)) {
+        return hti_admin_say(asked, HT_EDENIED, "it is one of Hardtack's own");
+    }
+    return ht_stop(node, *ret_ref,
+                   in->reason[0] != '\0' ? in->reason
+                                         : "stopped by an operator");
+}
+
+void hti_admin_on_stop(struct hti_asked *asked, const void *data)
+{
+    const Hardtack__Admin__StopRequest *in = data;
+    Hardtack__Admin__StopReply out = HARDTACK__ADMIN__STOP_REPLY__INIT;
+    ht_ref ref = {0};
+    ht_err err;
+
+    if (in->target == NULL) {
+        hti_admin_refuse(asked, HT_EARGS, "which actor?");
+        return;
+    }
+    err = stop_actor(asked, in, &ref);
+    if (err == HT_OK) {
+        out.ref = ref_text(asked, ref);
+    }
+    hti_admin_set_result(&out.error, &out.reason, err, asked->reason);
+    hti_admin_answer(asked, &out);
+}
