@@ -64,8 +64,10 @@ const ht_setting client_output_options[] = {
      .help = "Show what our own node logs."},
     {.name = NULL}};
 
-static void
-silent_log(ht_log_level level, const char *id, const char *text, void *arg)
+void client_log_nothing(ht_log_level level,
+                        const char *id,
+                        const char *text,
+                        void *arg)
 {
     (void)level;
     (void)id;
@@ -194,7 +196,7 @@ static int start_node(struct client *client, bool is_unix)
         .name = name,
         .hidden = true,
         .threads = 1,
-        .log = client->verbose ? verbose_log : silent_log,
+        .log = client->verbose ? verbose_log : client_log_nothing,
         .log_level = HT_LOG_DEBUG,
         .cookie_file = client->cookie_file,
         .tls_cert_file = client->tls_cert,

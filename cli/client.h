@@ -78,4 +78,10 @@ int client_each_other(struct client *client,
                       void (*fn)(const char *node, void *arg),
                       void *arg);
 
+/* The log of a node that a command starts for itself. */
+void client_log_nothing(ht_log_level level,
+                        const char *id,
+                        const char *text,
+                        void *arg);
+
 #endif /* CLI_CLIENT_H */

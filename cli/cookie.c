@@ -10,6 +10,7 @@
 #include <sodium.h>
 
 #include "cli/cli.h"
+#include "cli/client.h"
 #include "cli/out.h"
 
 #define SECRET_BYTES 32
@@ -105,15 +106,6 @@ int cli_make_secret(const char *path)
     return code;
 }
 
-static void
-silent_log(ht_log_level level, const char *id, const char *text, void *arg)
-{
-    (void)level;
-    (void)id;
-    (void)text;
-    (void)arg;
-}
-
 /* Start a node that does not listen, so that the file is checked exactly as by
  * a real node. */
 static int check_cookie(const char *path)
@@ -123,7 +115,7 @@ static int check_cookie(const char *path)
         .hidden = true,
         .threads = 1,
         .cookie_file = path,
-        .log = silent_log,
+        .log = client_log_nothing,
     };
     ht_node *node = NULL;
     ht_err err = ht_node_start(&config, &node);
