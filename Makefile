@@ -208,6 +208,9 @@ tsan: ## the tests under the thread sanitizer
 fuzz: ## a fixed number of runs of every fuzzer
 	$(Q)scripts/fuzz
 
+stress: $(BUILD)/tests/node/test_stress ## threads and actors of two nodes use the API at random
+	$(Q)HT_STRESS=1000 $<
+
 cuts: $(BUILD)/tests/node/test_cuts ## 10,000 connections cut at random bytes, under load
 	$(Q)HT_CUTS=10000 $<
 
@@ -423,6 +426,6 @@ $(BUILD)/%.o: %.c | $(PB_ALL) $(RAFT_LIB) $(ADDON_ROOT)/.made
 	$(Q)mkdir -p $(@D) && $(CC) $(BASE) $(WARN) -I$(BUILD)/$(dir $*) -c $< -o $@
 
 -include $(shell find $(BUILD) -name '*.d' 2>/dev/null)
-.PHONY: all docs tests test chat auction jobs elixir erlang demo demo-kv check setup asan tsan fuzz cuts sick stacks soak interop debian13 arm64 bench format lint symbols installed install deb image clean help
+.PHONY: all docs tests test chat auction jobs elixir erlang demo demo-kv check setup asan tsan fuzz cuts stress sick stacks soak interop debian13 arm64 bench format lint symbols installed install deb image clean help
 
 .SECONDARY:

@@ -143,6 +143,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     pipe_stop(hostile);
     pipe_run(w, 6000);
     require(hti_rt_is_idle(victim->node) && victim->node->courier_bytes == 0 &&
+            victim->node->unread_bytes == 0 &&
             hti_flights_pending(victim->node) == 0);
     pipe_free(w);
     return 0;
