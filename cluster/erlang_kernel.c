@@ -7,6 +7,7 @@
 #include <stdio.h>
 
 #include "base/node_name.h"
+#include "base/utf8.h"
 #include "cluster/erlang.h"
 
 #define ASK_NODES_MS 30000
@@ -49,6 +50,22 @@ static void global(struct hti_link *link,
     }
 }
 
+/* A line of text stands for itself; all else is written as a term. */
+static void read_output(ht_term_reader *r, char text[HTI_TERM_REASON_SIZE])
+{
+    ht_term_reader next = *r;
+    ht_bytes line = hti_term_read_str(&next);
+    const char *chars = line.data;
+
+    line.len -= line.len > 0 && chars[line.len - 1] == '\n';
+    if (next.err == HT_OK && line.len < HTI_TERM_REASON_SIZE &&
+        hti_utf8_printable(chars, line.len)) {
+        *(char *)mempcpy(text, chars, line.len) = '\0';
+    } else {
+        (void)ht_term_read_text(r, text, HTI_TERM_REASON_SIZE);
+    }
+}
+
 /* {put_chars, Encoding, Text}, or Module, Function, Args in place of Text. */
 static bool log_output(struct hti_link *link, ht_term_reader *r)
 {
@@ -62,7 +79,7 @@ static bool log_output(struct hti_link *link, ht_term_reader *r)
     for (; count > 2; count--) {
         (void)ht_term_read_raw(r);
     }
-    (void)ht_term_read_text(r, text, sizeof text);
+    read_output(r, text);
     hti_cluster_log_limited(c, &c->erl->log_output, HT_LOG_INFO,
                             "HT-ERLANG-OUTPUT", "name=\"%s\" text=\"%s\"",
                             link->name, text);

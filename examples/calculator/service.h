@@ -84,7 +84,10 @@ static inline void calculator__eval(Calc__Calculator_Service *self,
 static inline ht_err
 calculator_text(ht_actor *self, const ht_msg *msg, ht_call call)
 {
-    ht_bytes args = ht_msg_args(msg);
+    ht_term_reader term = ht_term_args(msg); /* Erlang sends a binary */
+    ht_bytes args = ht_term_peek(&term) == HT_TERM_BINARY
+                        ? ht_term_read_binary(&term)
+                        : ht_msg_args(msg);
     char text[1024];
     struct eval e;
     double value = 0;

@@ -198,6 +198,7 @@ def calls_from_erl(world):
         Calc = {calculator, C},
         {ok, #{value := 15.0}} = call(Calc, {add, 10, 5}),
         {ok, #{value := 2.0}} = call(Calc, {'Eval', #{text => <<"1 + 1">>}}),
+        {ok, <<"3">>} = call(Calc, <<"1 + 2">>),
         {error, {failed, <<"division by zero">>}} = call(Calc, {'div', 1, 0}),
         gen_server:cast({memory, C}, {store, 7}), {ok, #{value := 7.0}} = call({memory, C}, recall),
         P = new(A), C = node(P),
@@ -272,7 +273,7 @@ def erpc_in_both_directions(world):
         {'EXIT', {{exception, undef, _}, _}} = (catch erpc:call(C, agent, nonsense, [])),
         {[{badrpc, {'EXIT', {undef, _}}}], []} = rpc:multicall([C], erlang, memory, []),
         {got, [1, 2, 3]} = call(A, {call, at("rpc:lists"), {seq, 1, 3}}),
-        {got, ok} = call(A, {call, at("rpc:io"), {put_chars, <<"printed there">>}}),
+        {got, ok} = call(A, {call, at("rpc:io"), {put_chars, <<"printed there", 10>>}}),
         {got, ok} = call(A, {call, at("rpc:io"), {format, "~p~n", [1]}}),
         {'HT_EFAILED', _} = call(A, {call, at("rpc:erlang"), {error, boom}})""")
     c.logged("printed there")
