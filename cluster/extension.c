@@ -125,6 +125,7 @@ hti_extension_signal(void *arg, uint64_t node, const struct hti_signal *s)
     if (frame != NULL &&
         (s->kind == HTI_SIGNAL_DOWN || s->kind == HTI_SIGNAL_EXIT)) {
         frame->to = s->to;
+        frame->ends_wait = s->kind == HTI_SIGNAL_EXIT;
     }
     return may_fail(s->kind) ? hti_route_push(c, node, frame, HTI_ROOM_URGENT)
                              : push_or_close(c, node, frame);

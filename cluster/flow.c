@@ -223,7 +223,7 @@ static bool set_aside(struct hti_link *link, struct hti_frame *frame)
     pthread_mutex_lock(&link->gate);
     full = find(link, pid);
     if (full != NULL && e.kind != HTI_ENVELOPE_CALL) {
-        /* Only casts are limited here.  Replies and signals are few: somebody
+        /* Only casts are limited here.  Downs are few: somebody
          * waits for each of them. */
         is_lost = e.kind == HTI_ENVELOPE_CAST && link->aside_bytes != 0 &&
                   link->aside_bytes + frame->len > max;
@@ -338,6 +338,11 @@ static bool divert(void *arg, struct hti_frame *frame)
 {
     if (frame->targets != 0) {
         clear_way(arg, frame);
+        return false;
+    }
+    /* An actor that waits for this frame does not empty its mailbox. */
+    if (frame->ends_wait) {
+        send_anyway(arg, frame->to);
         return false;
     }
     return set_aside(arg, frame);

@@ -79,7 +79,7 @@ void hti_outbox_forget(struct hti_outbox *outbox, size_t len);
 void hti_outbox_divert(struct hti_outbox *outbox,
                        bool (*divert)(void *arg, struct hti_frame *frame));
 /* Takes such a frame back, to go before the others of its pair.  The outbox
- * must have been entered, unless divert calls this for a cast to many. */
+ * must have been entered, unless divert calls this (see queues.h). */
 void hti_outbox_return(struct hti_outbox *outbox, struct hti_frame *frame);
 /* From now on payloads above whole_max are sent in pieces of
  * HTI_FRAGMENT_BYTES. The frames that are sent in part are at most

@@ -367,7 +367,7 @@ static bool is_diverted(struct hti_queues *queues, struct hti_queue *queue)
     if (queues->divert == NULL || queue->piece != 0) {
         return false;
     }
-    if (queue->head->targets != 0) {
+    if (queue->head->targets != 0 || queue->head->ends_wait) {
         size_t waiting = queues->waiting;
 
         (void)queues->divert(queues->divert_arg, queue->head);

@@ -68,8 +68,8 @@ struct hti_queues {
     struct hti_queue_list fresh, turns;
     struct hti_pairs *pairs; /* NULL while nothing waits */
     /* Asked before a frame is sent.  True: it has taken the frame.  NULL: all
-     * are sent.  It never takes a cast to many, but may push frames before it.
-     */
+     * are sent.  It never takes a cast to many or a frame that ends a wait,
+     * but may push frames before these. */
     bool (*divert)(void *arg, struct hti_frame *frame);
     void *divert_arg;
 };

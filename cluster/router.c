@@ -328,6 +328,7 @@ static ht_err push_answer(const struct hti_origin *origin,
      * it, where a message could be lost. */
     if (frame != NULL && origin->demand == 0) {
         frame->to = origin->caller.pid;
+        frame->ends_wait = true;
     }
     hti_outbox_enter(link->outbox);
     err = push(&route, frame, room);

@@ -33,6 +33,7 @@ struct hti_frame *hti_frame_new(size_t payload_len, uint64_t pair)
     frame->to = 0;
     frame->targets = 0;
     frame->is_paced = false;
+    frame->ends_wait = false;
     hti_frame_set_len(frame, payload_len);
     return frame;
 }

@@ -204,6 +204,64 @@ static void test_too_much_for_full_mailboxes_is_lost_and_counted(void **state)
     pipe_free(w);
 }
 
+/* Keeps a call.  A cast makes it send numbers, and then the answer. */
+static ht_err answer_late(ht_actor *self, const ht_msg *msg, ht_call call)
+{
+    static ht_call kept;
+
+    if (call.id != 0) {
+        kept = call;
+        to_counter = ht_msg_from(msg);
+        return HT_OK;
+    }
+    cast_many(100);
+    return ht_reply_ok(self, kept, NULL, 0);
+}
+
+static ht_err call_late(ht_actor *self, void *result)
+{
+    ht_reply reply;
+
+    CHECK_OK(ht_link(self, ht_find(b->node, "pa")));
+    *(ht_err *)result = ht_call_wait(b->node, ht_find(b->node, "late"), "",
+                                     NULL, 0, HT_INFINITE, &reply);
+    ht_reply_fini(&reply);
+    return HT_OK;
+}
+
+/* An actor that waits does not empty its mailbox. */
+static void test_a_wait_ends_although_the_mailbox_is_full(void **state)
+{
+    static const ht_behavior callee = {.handle = answer_late};
+    static const ht_behavior caller = {.init = call_late, .handle = count};
+
+    (void)state;
+    for (unsigned by_exit = 0; by_exit < 2; by_exit++) {
+        ht_err result = HT_EBUSY;
+        const ht_actor_spec waits = {
+            .behavior = &caller, .arg = &result, .waits = true};
+        ht_ref late;
+
+        start(NULL);
+        CHECK_OK(ht_spawn(a->node,
+                          &(ht_actor_spec){.behavior = &callee, .name = "late"},
+                          &late));
+        pipe_settle(w);
+        CHECK_OK(ht_spawn(b->node, &waits, NULL));
+        pipe_settle(w);
+        fill_outbox(0, 0);
+        CHECK_OK(by_exit ? ht_kill(a->node, pa.ref)
+                         : ht_cast(a->node, late, "", NULL, 0));
+        pipe_settle(w);
+        hear();
+        pipe_hold(b, false);
+        pipe_settle(w);
+        CHECK_ERR(result, by_exit ? HT_ECANCELLED : HT_OK);
+        CHECK(by_exit || counter.next == sent);
+        pipe_free(w);
+    }
+}
+
 /* The news of an actor's end comes after what it has sent. */
 static void test_an_end_does_not_overtake(void **state)
 {
@@ -481,6 +539,7 @@ static void test_frames_that_go_first_have_a_limit(void **state)
 }
 
 CHECK_MAIN(
+    cmocka_unit_test(test_a_wait_ends_although_the_mailbox_is_full),
     cmocka_unit_test(test_a_cast_may_not_name_an_actor_twice),
     cmocka_unit_test(test_frames_that_go_first_have_a_limit),
     cmocka_unit_test(test_a_group_cast_is_one_frame),
