@@ -179,7 +179,7 @@ static ht_err aim_at_member(ht_node *node,
     if (tried != NULL) {
         tried->refs[tried->count++ % HTI_TRIED_MAX] = ref;
     }
-    return err == HT_EINVAL ? err : aim_at(ref, view);
+    return err == HT_EINVAL || err == HT_ENOMEM ? err : aim_at(ref, view);
 }
 
 ht_err hti_dest_aim(ht_node *node,

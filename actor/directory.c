@@ -132,6 +132,7 @@ void hti_dir_actor_tidy(struct hti_directory *dir, struct hti_dir_actor *actor)
         hti_dir_peer_tidy(dir, actor->peer);
     }
     HASH_DEL(dir->actors, actor);
+    free(actor->matches);
     free(actor);
 }
 
@@ -233,7 +234,7 @@ static void publish(struct hti_directory *dir, struct hti_dir_name *name)
     if (strncmp(name->text, HTI_OWN_PREFIX, strlen(HTI_OWN_PREFIX)) == 0) {
         hti_actor_change_flags(dir->node, pid, HTI_MAY_RACTOR, HTI_ACTOR_OWN);
     }
-    hti_dir_named(dir, name->actor);
+    hti_dir_named(dir, name->actor, name->text, 1);
     hti_dir_advertise(dir, name->actor);
     name->own = hti_rt_is_own(dir->node, pid);
     name->told = is_listed(dir, pid);
@@ -408,7 +409,7 @@ ht_err ht_unregister(ht_node *node, const char *text)
         struct hti_dir_actor *actor = name->actor;
 
         name_free(dir, name);
-        hti_dir_named(dir, actor);
+        hti_dir_named(dir, actor, text, -1);
         hti_dir_actor_tidy(dir, actor);
     }
     pthread_mutex_unlock(&dir->lock);

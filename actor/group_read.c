@@ -28,7 +28,7 @@ static size_t members_copy(ht_node *node,
     if (found != NULL) {
         size_t copied;
 
-        count = only_local ? found->local_count : found->count;
+        count = only_local ? found->ends[HTI_RANK_HERE] : found->count;
         copied = count < max ? count : max;
         if (copied > 0) {
             memcpy(ret_refs, found->refs, copied * sizeof *ret_refs);
@@ -66,7 +66,7 @@ static void copy_by_node(const struct hti_dir_group *group, ht_ref *refs)
     if (share == NULL || LIST_NEXT(share, of_group) == NULL) {
         return;
     }
-    refs += group->local_count;
+    refs += group->ends[HTI_RANK_HERE];
     LIST_FOREACH (share, &group->shares, of_group) {
         TAILQ_FOREACH (m, &share->members, of_share) {
             *refs++ = m->key.ref;
@@ -143,7 +143,7 @@ static void snapshot_group(const struct hti_dir_group *group,
     const char *names[SNAPSHOT_BATCH];
     size_t count = 0;
 
-    for (size_t i = 0; i < group->local_count; i++) {
+    for (size_t i = 0; i < group->ends[HTI_RANK_HERE]; i++) {
         const struct hti_dir_actor *actor = group->members[i]->actor;
 
         if (!actor->advertised) {

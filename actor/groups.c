@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "actor/internal.h"
+#include "actor/keys.h"
 
 /* ---- keys --------------------------------------------------------------- */
 
@@ -103,7 +104,32 @@ group_place(struct hti_dir_group *group, size_t at, struct hti_dir_member *m)
 {
     group->refs[at] = m->key.ref;
     group->members[at] = m;
-    m->index = at;
+    m->index = (uint32_t)at;
+}
+
+/* Moves the member at from into the hole.  Returns the new hole. */
+static size_t group_fill(struct hti_dir_group *group, size_t hole, size_t from)
+{
+    if (from != hole) {
+        group_place(group, hole, group->members[from]);
+    }
+    return from;
+}
+
+/* At most one other member moves for each rank that m passes. */
+static void set_rank(struct hti_dir_member *m, enum hti_dir_rank rank)
+{
+    struct hti_dir_group *group = m->key.group;
+    size_t hole = m->index;
+
+    for (unsigned r = m->rank; r > rank; r--) {
+        hole = group_fill(group, hole, group->ends[r - 1]++);
+    }
+    for (unsigned r = m->rank; r < rank; r++) {
+        hole = group_fill(group, hole, --group->ends[r]);
+    }
+    m->rank = rank;
+    group_place(group, hole, m);
 }
 
 /* ---- members ------------------------------------------------------------ */
@@ -164,14 +190,18 @@ static struct hti_dir_share *share_find(struct hti_directory *dir,
     return share;
 }
 
-static bool has_turn(const struct hti_dir_member *m)
+static enum hti_dir_rank rank_of(const struct hti_dir_member *m)
 {
-    const struct hti_dir_share *share = m->share;
+    const struct hti_dir_peer *peer = m->actor->peer;
 
-    return share == NULL ||
-           (!share->key.peer->leaving &&
-            share->key.peer->reach == HTI_REACH_WELL &&
-            (!share->key.peer->limited || TAILQ_FIRST(&share->members) == m));
+    if (peer == NULL) {
+        return HTI_RANK_HERE;
+    }
+    if (peer->leaving || peer->reach != HTI_REACH_WELL ||
+        (peer->limited && TAILQ_FIRST(&m->share->members) != m)) {
+        return peer->in_zone ? HTI_RANK_SPARE_ZONE : HTI_RANK_SPARE_FAR;
+    }
+    return peer->in_zone ? HTI_RANK_ZONE : HTI_RANK_FAR;
 }
 
 static bool share_enter(struct hti_directory *dir, struct hti_dir_member *m)
@@ -197,6 +227,7 @@ static bool share_enter(struct hti_directory *dir, struct hti_dir_member *m)
     TAILQ_INSERT_TAIL(&share->members, m, of_share);
     share->count++;
     m->share = share;
+    hti_keys_add(&share->keys, m);
     return true;
 }
 
@@ -205,14 +236,9 @@ static bool share_enter(struct hti_directory *dir, struct hti_dir_member *m)
 static void share_leave(struct hti_directory *dir, struct hti_dir_member *m)
 {
     struct hti_dir_share *share = m->share;
-    struct hti_dir_group *group = m->key.group;
     struct hti_dir_member *next;
-    bool had_turn;
 
-    if (share == NULL) {
-        return;
-    }
-    had_turn = has_turn(m);
+    hti_keys_remove(&share->keys, m);
     TAILQ_REMOVE(&share->members, m, of_share);
     share->count--;
     m->share = NULL;
@@ -222,36 +248,30 @@ static void share_leave(struct hti_directory *dir, struct hti_dir_member *m)
         LIST_REMOVE(share, of_group);
         HASH_DEL(dir->shares, share);
         free(share);
-    } else if (had_turn && share->key.peer->limited) {
-        group_place(group, next->index, group->members[group->turns_count]);
-        group_place(group, group->turns_count++, next);
+    } else if (share->key.peer->limited) {
+        set_rank(next, rank_of(next));
     }
 }
 
-static void member_place(struct hti_directory *dir,
-                         struct hti_dir_group *group,
-                         struct hti_dir_member *m)
+/* After m has entered the group's arrays, and its actor was advertised. */
+static void own_enter(struct hti_directory *dir, struct hti_dir_member *m)
 {
-    size_t at = group->count++;
+    struct hti_dir_group *group = m->key.group;
 
-    if (has_turn(m)) {
-        size_t first_without = group->turns_count++;
+    dir->use.groups += group->ends[HTI_RANK_HERE] == 1;
+    m->known = m->actor->advertised;
+    group->known_count += m->known;
+    hti_keys_add(&group->keys[m->known], m);
+}
 
-        if (first_without < at) {
-            group_place(group, at, group->members[first_without]);
-        }
-        at = first_without;
-    }
-    if (m->actor->peer == NULL) {
-        size_t first_remote = group->local_count++;
+/* After m has left them. */
+static void own_leave(struct hti_directory *dir, const struct hti_dir_member *m)
+{
+    struct hti_dir_group *group = m->key.group;
 
-        dir->use.groups += first_remote == 0;
-        if (first_remote < at) {
-            group_place(group, at, group->members[first_remote]);
-        }
-        at = first_remote;
-    }
-    group_place(group, at, m);
+    dir->use.groups -= group->ends[HTI_RANK_HERE] == 0;
+    group->known_count -= m->known;
+    hti_keys_remove(&group->keys[m->known], m);
 }
 
 /* Whether the actor may join one more group.  HT_EBUSY: no, and it lives here.
@@ -262,7 +282,7 @@ static ht_err check_limits(struct hti_directory *dir,
 {
     const struct hti_dir_use *use = use_of(dir, actor);
     bool first = actor->peer == NULL
-                     ? group->local_count == 0
+                     ? group->ends[HTI_RANK_HERE] == 0
                      : share_find(dir, group, actor->peer) == NULL;
 
     if (actor->members_count < HTI_GROUPS_OF_ACTOR_MAX &&
@@ -314,7 +334,9 @@ static ht_err member_add(struct hti_directory *dir,
     LIST_INSERT_HEAD(&actor->members, m, of_actor);
     actor->members_count++;
     use_of(dir, actor)->memberships++;
-    member_place(dir, group, m);
+    m->index = (uint32_t)group->count++;
+    m->rank = HTI_RANK_SPARE_FAR;
+    set_rank(m, rank_of(m));
     SLIST_INSERT_HEAD(change, m, of_change);
     return HT_OK;
 }
@@ -325,28 +347,18 @@ static void member_remove(struct hti_directory *dir,
                           struct hti_dir_change *change)
 {
     struct hti_dir_group *group = m->key.group;
-    size_t hole = m->index;
 
     member_unlist(dir, m);
     LIST_REMOVE(m, of_actor);
     m->actor->members_count--;
     use_of(dir, m->actor)->memberships--;
-    if (hole < group->local_count) {
-        size_t last_local = --group->local_count;
-
-        dir->use.groups -= last_local == 0;
-        group_place(group, hole, group->members[last_local]);
-        hole = last_local;
+    set_rank(m, HTI_RANK_SPARE_FAR);
+    (void)group_fill(group, m->index, --group->count);
+    if (m->share != NULL) {
+        share_leave(dir, m);
+    } else {
+        own_leave(dir, m);
     }
-    /* Nothing to move if the hole is the last place. */
-    if (hole < group->turns_count && hole != --group->turns_count) {
-        group_place(group, hole, group->members[group->turns_count]);
-        hole = group->turns_count;
-    }
-    if (hole != --group->count) {
-        group_place(group, hole, group->members[group->count]);
-    }
-    share_leave(dir, m);
     SLIST_INSERT_HEAD(change, m, of_change);
 }
 
@@ -394,8 +406,9 @@ join_own(struct hti_directory *dir, const struct hti_dir_key *key, ht_ref ref)
     if (actor != NULL) {
         err = member_add(dir, group, actor, &change);
         if (err == HT_OK && !SLIST_EMPTY(&change)) {
-            hti_dir_named(dir, actor);
+            hti_dir_grouped(dir, actor, group, 1);
             hti_dir_advertise(dir, actor);
+            own_enter(dir, SLIST_FIRST(&change));
             tell_peers(dir, group, true, actor);
             hti_dir_tell_watchers(dir, group, true, &change);
         }
@@ -450,7 +463,7 @@ leave_own(struct hti_directory *dir, const struct hti_dir_key *key, ht_ref ref)
     tell_peers(dir, group, false, actor);
     hti_dir_tell_watchers(dir, group, false, &change);
     change_free(&change);
-    hti_dir_named(dir, actor);
+    hti_dir_grouped(dir, actor, group, -1);
     group_tidy(dir, group);
     hti_dir_actor_tidy(dir, actor);
     return HT_OK;
@@ -574,27 +587,14 @@ void hti_rt_group_leave_all(ht_node *node, ht_ref ref)
     pthread_mutex_unlock(&dir->lock);
 }
 
-static void update_turn(struct hti_dir_member *m)
-{
-    struct hti_dir_group *group = m->key.group;
-    size_t at = m->index;
-
-    if (has_turn(m) != (at < group->turns_count)) {
-        size_t to = has_turn(m) ? group->turns_count++ : --group->turns_count;
-
-        group_place(group, at, group->members[to]);
-        group_place(group, to, m);
-    }
-}
-
-static void update_turns(struct hti_dir_peer *peer)
+static void update_ranks(struct hti_dir_peer *peer)
 {
     struct hti_dir_actor *actor;
     struct hti_dir_member *m;
 
     LIST_FOREACH (actor, &peer->actors, of_peer) {
         LIST_FOREACH (m, &actor->members, of_actor) {
-            update_turn(m);
+            set_rank(m, rank_of(m));
         }
     }
 }
@@ -609,7 +609,7 @@ void hti_rt_node_leaves(ht_node *node, uint64_t peer_node)
     if (peer != NULL && !peer->leaving) {
         peer->leaving = true;
         hti_dir_names_last(peer);
-        update_turns(peer);
+        update_ranks(peer);
     }
     pthread_mutex_unlock(&dir->lock);
 }
@@ -623,7 +623,7 @@ void hti_rt_node_reach(ht_node *node, uint64_t peer_node, enum hti_reach reach)
     HASH_FIND(hh, dir->peers, &peer_node, sizeof peer_node, peer);
     if (peer != NULL && peer->reach != reach) {
         peer->reach = reach;
-        update_turns(peer);
+        update_ranks(peer);
     }
     pthread_mutex_unlock(&dir->lock);
 }

@@ -43,6 +43,7 @@ struct hti_dir_actor {
     LIST_HEAD(, hti_dir_member) members;
     struct hti_dir_member *first; /* the one that is in no table, or NULL */
     size_t members_count;
+    struct hti_dir_matches *matches; /* rights.c; may be NULL */
     LIST_HEAD(, hti_dir_watch) watches;
 };
 
@@ -91,7 +92,18 @@ struct hti_dir_share {
     } key;
     TAILQ_HEAD(, hti_dir_member) members; /* the first has the turn */
     size_t count;
+    struct hti_keys *keys; /* NULL until a route by key needs it */
     LIST_ENTRY(hti_dir_share) of_group;
+};
+
+/* A group's members are sorted by this, so that each route chooses from one
+ * range.  Spare members are chosen only if there are no others. */
+enum hti_dir_rank {
+    HTI_RANK_HERE,
+    HTI_RANK_ZONE,
+    HTI_RANK_FAR,
+    HTI_RANK_SPARE_ZONE,
+    HTI_RANK_SPARE_FAR,
 };
 
 struct hti_dir_member_key {
@@ -103,8 +115,11 @@ struct hti_dir_member {
     UT_hash_handle hh; /* by key */
     struct hti_dir_member_key key;
     struct hti_dir_actor *actor;
-    uint64_t joins; /* that no leave has undone: hti_announcer.counts_joins */
-    size_t index;   /* in refs and members of the group */
+    uint64_t joins;  /* that no leave has undone: hti_announcer.counts_joins */
+    uint32_t index;  /* in refs and members of the group */
+    uint32_t points; /* its place in a struct hti_keys */
+    enum hti_dir_rank rank;
+    bool known; /* an actor here, of which other nodes are told */
     LIST_ENTRY(hti_dir_member) of_actor;
     SLIST_ENTRY(hti_dir_member) of_change;
     struct hti_dir_share *share; /* NULL: an actor here */
@@ -114,12 +129,13 @@ struct hti_dir_member {
 SLIST_HEAD(hti_dir_change, hti_dir_member);
 
 struct hti_dir_group {
-    UT_hash_handle hh; /* by key */
-    ht_ref *refs;      /* actors here, then others, last those without a turn */
+    UT_hash_handle hh;               /* by key */
+    ht_ref *refs;                    /* by rank */
     struct hti_dir_member **members; /* of refs[i] */
     size_t count;
-    size_t local_count;
-    size_t turns_count; /* that ht_group_pick() chooses from, if any */
+    size_t ends[HTI_RANK_SPARE_FAR]; /* of each rank; the last ends at count */
+    size_t known_count;
+    struct hti_keys *keys[2]; /* of members here, by known; as of a share */
     size_t cap;
     size_t turn; /* of ht_group_pick() */
     LIST_HEAD(, hti_dir_share) shares;
@@ -197,9 +213,16 @@ void hti_dir_names_last(struct hti_dir_peer *peer);
 
 /* rights.c */
 
-/* The names or groups of an actor here have changed, and with them who may send
- * to it. */
-void hti_dir_named(struct hti_directory *dir, struct hti_dir_actor *actor);
+/* An actor here has got (change 1) or lost (-1) a public name or a group, which
+ * may change who can send to it. */
+void hti_dir_named(struct hti_directory *dir,
+                   struct hti_dir_actor *actor,
+                   const char *name,
+                   int change);
+void hti_dir_grouped(struct hti_directory *dir,
+                     struct hti_dir_actor *actor,
+                     const struct hti_dir_group *group,
+                     int change);
 
 /* groups.c */
 

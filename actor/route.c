@@ -1,16 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* route.c - which member of a group gets a message.
  *
- * By key, every node chooses alike without asking the others (rendezvous
- * hashing).  The name of each node with members is hashed with the key, once
- * for each member, and the greatest number wins; in the same way the pids
- * choose among the members of that node.  So when a member or a node goes, only
- * its keys move, and a node that is back under its name gets them again. */
-#include <string.h>
-
+ * By key, every node chooses alike without asking the others (keys.h): first a
+ * node, by its name and its number of members, and then a member, by its pid.
+ * So a node that is back under its name gets its keys again. */
 #include "actor/dest.h"
 #include "actor/groups.h"
 #include "actor/internal.h"
+#include "actor/keys.h"
 #include "base/reserved.h"
 
 #define LOAD_UNIT 256 /* a message that waits for one actor */
@@ -24,98 +21,45 @@ static bool is_near(const struct hti_dir_peer *peer, ht_route_near near)
 
 /* ---- by turn ------------------------------------------------------------ */
 
-/* The members to choose from: those before end that are near. */
+/* The members before end can be chosen, and the first count are preferred. */
 struct choice {
     const struct hti_dir_group *group;
-    ht_route_near near;
     size_t end, count;
 };
 
 static struct choice choice_of(const struct hti_dir_group *group,
                                ht_route_near near)
 {
-    size_t end = group->turns_count > 0 ? group->turns_count : group->count;
-    struct choice all = {group, HT_NEAR_ANY, end, end};
-    struct choice some = {group, near, end, 0};
+    bool spare = group->ends[HTI_RANK_FAR] == 0;
+    size_t end = spare ? group->count : group->ends[HTI_RANK_FAR];
+    size_t zone = group->ends[spare ? HTI_RANK_SPARE_ZONE : HTI_RANK_ZONE];
 
-    if (near == HT_NEAR_NODE && group->local_count > 0) {
-        all.end = all.count = group->local_count;
+    if (near == HT_NEAR_NODE && group->ends[HTI_RANK_HERE] > 0) {
+        end = group->ends[HTI_RANK_HERE];
     }
-    for (size_t i = 0; near == HT_NEAR_ZONE && i < end; i++) {
-        some.count += is_near(group->members[i]->actor->peer, near);
-    }
-    return some.count > 0 ? some : all;
-}
-
-static const struct hti_dir_member *nth(const struct choice *choice, size_t n)
-{
-    struct hti_dir_member *const *m = choice->group->members;
-
-    if (choice->near == HT_NEAR_ANY) {
-        return m[n];
-    }
-    while (!is_near((*m)->actor->peer, choice->near) || n-- > 0) {
-        m++;
-    }
-    return *m;
+    return (struct choice){group, end,
+                           near == HT_NEAR_ZONE && zone > 0 ? zone : end};
 }
 
 /* ---- by key ------------------------------------------------------------- */
 
-/* The last steps of SplitMix64. */
-static uint64_t mix(uint64_t x)
-{
-    x = (x ^ x >> 30) * UINT64_C(0xbf58476d1ce4e5b9);
-    x = (x ^ x >> 27) * UINT64_C(0x94d049bb133111eb);
-    return x ^ x >> 31;
-}
-
 struct winner {
     uint64_t key; /* its hash */
-    uint64_t score;
+    uint64_t distance;
     bool found;
-    const struct hti_dir_share *share; /* NULL: this node */
+    struct hti_dir_share *share; /* NULL: this node */
 };
 
 static void node_plays(struct winner *w,
                        const char *name,
                        size_t members,
-                       const struct hti_dir_share *share)
+                       struct hti_dir_share *share)
 {
-    uint64_t node = hti_hash_alike(name, strlen(name), w->key);
+    uint64_t distance = hti_keys_distance(w->key, name, members);
 
-    for (size_t i = 0; i < members; i++) {
-        uint64_t score = mix(node + i);
-
-        if (!w->found || score > w->score) {
-            w->score = score;
-            w->share = share;
-            w->found = true;
-        }
+    if (!w->found || distance < w->distance) {
+        *w = (struct winner){w->key, distance, true, share};
     }
-}
-
-static void member_plays(struct winner *w,
-                         const struct hti_dir_member *m,
-                         const struct hti_dir_member **best)
-{
-    uint64_t score = mix(w->key + m->key.ref.pid);
-
-    if (*best == NULL || score > w->score) {
-        w->score = score;
-        *best = m;
-    }
-}
-
-/* The members here that other nodes know. */
-static size_t known_here(const struct hti_dir_group *group)
-{
-    size_t count = 0;
-
-    for (size_t i = 0; i < group->local_count; i++) {
-        count += group->members[i]->actor->advertised;
-    }
-    return count;
 }
 
 static void others_play(struct winner *w,
@@ -123,7 +67,7 @@ static void others_play(struct winner *w,
                         ht_route_near near,
                         bool avoided)
 {
-    const struct hti_dir_share *share;
+    struct hti_dir_share *share;
 
     LIST_FOREACH (share, &group->shares, of_group) {
         const struct hti_dir_peer *peer = share->key.peer;
@@ -135,46 +79,76 @@ static void others_play(struct winner *w,
     }
 }
 
-/* Of this node.  Those that other nodes do not know play only if there are no
- * others. */
-static const struct hti_dir_member *
-own_by_key(struct winner *w, const struct hti_dir_group *group, bool only_known)
+/* The members on the node that has the key.  NULL: that is this node. */
+static struct hti_dir_share *share_by_key(const ht_node *node,
+                                          const struct hti_dir_group *group,
+                                          ht_route_near near,
+                                          uint64_t key)
 {
-    const struct hti_dir_member *best = NULL;
+    struct winner w = {.key = key};
 
-    for (size_t i = 0; i < group->local_count; i++) {
-        if (!only_known || group->members[i]->actor->advertised) {
-            member_plays(w, group->members[i], &best);
-        }
+    if (LIST_EMPTY(&group->shares) ||
+        (near == HT_NEAR_NODE && group->ends[HTI_RANK_HERE] > 0)) {
+        return NULL;
     }
-    return best;
-}
-
-static const struct hti_dir_member *
-by_key(ht_node *node, const struct hti_dir_group *group, const ht_route *route)
-{
-    struct winner w = {.key = hti_hash_alike(route->key, route->key_len, 0)};
-    const struct hti_dir_member *m, *best = NULL;
-    size_t known = known_here(group);
-
-    if (route->near == HT_NEAR_NODE && group->local_count > 0) {
-        return own_by_key(&w, group, known > 0);
+    if (group->known_count > 0) {
+        node_plays(&w, node->name, group->known_count, NULL);
     }
-    node_plays(&w, node->name, known, NULL);
-    others_play(&w, group, route->near, false);
+    others_play(&w, group, near, false);
     if (!w.found) {
         others_play(&w, group, HT_NEAR_ANY, false);
     }
     if (!w.found) {
         others_play(&w, group, HT_NEAR_ANY, true);
     }
-    if (w.share == NULL) {
-        return own_by_key(&w, group, known > 0);
+    return w.share;
+}
+
+/* Members that other nodes do not know get keys only if there are no others. */
+static const struct hti_keys *own_keys(struct hti_dir_group *group)
+{
+    bool known = group->known_count > 0;
+    size_t here = group->ends[HTI_RANK_HERE];
+
+    if (group->keys[known] == NULL) {
+        group->keys[known] = hti_keys_new(known ? group->known_count : here);
+        for (size_t i = 0; i < here; i++) {
+            if (group->members[i]->known == known) {
+                hti_keys_add(&group->keys[known], group->members[i]);
+            }
+        }
     }
-    TAILQ_FOREACH (m, &w.share->members, of_share) {
-        member_plays(&w, m, &best);
+    return group->keys[known];
+}
+
+static const struct hti_keys *share_keys(struct hti_dir_share *share)
+{
+    struct hti_dir_member *m;
+
+    if (share->keys == NULL) {
+        share->keys = hti_keys_new(share->count);
+        TAILQ_FOREACH (m, &share->members, of_share) {
+            hti_keys_add(&share->keys, m);
+        }
     }
-    return best;
+    return share->keys;
+}
+
+static ht_err by_key(const ht_node *node,
+                     struct hti_dir_group *group,
+                     const ht_route *route,
+                     ht_ref *ret_ref)
+{
+    uint64_t key = hti_hash_alike(route->key, route->key_len, 0);
+    struct hti_dir_share *share = share_by_key(node, group, route->near, key);
+    const struct hti_keys *keys =
+        share != NULL ? share_keys(share) : own_keys(group);
+
+    if (keys == NULL) {
+        return HT_ENOMEM;
+    }
+    *ret_ref = hti_keys_find(keys, key)->key.ref;
+    return HT_OK;
 }
 
 /* ---- by load ------------------------------------------------------------ */
@@ -202,7 +176,7 @@ draw(ht_node *node, const struct choice *choice, struct candidate two[2])
     size_t second;
 
     node->host->random(node->host_arg, dice, sizeof dice);
-    first = nth(choice, dice[0] % choice->count);
+    first = group->members[dice[0] % choice->count];
     two[0] = two[1] = candidate_of(first);
     if (choice->end > 1) {
         second = dice[1] % (choice->end - 1);
@@ -238,24 +212,24 @@ less_loaded(ht_node *node, const struct candidate two[2], ht_route_near near)
 /* ---- the choice --------------------------------------------------------- */
 
 /* With the lock.  Sets two members only by load. */
-static void choose(ht_node *node,
-                   struct hti_dir_group *group,
-                   const ht_route *route,
-                   struct candidate ret[2])
+static ht_err choose(ht_node *node,
+                     struct hti_dir_group *group,
+                     const ht_route *route,
+                     struct candidate ret[2])
 {
     struct choice choice = choice_of(group, route->near);
 
     switch (route->by) {
     case HT_BY_TURN:
-        ret[0] = candidate_of(nth(&choice, group->turn++ % choice.count));
+        ret[0].ref = group->refs[group->turn++ % choice.count];
         break;
     case HT_BY_KEY:
-        ret[0] = candidate_of(by_key(node, group, route));
-        break;
+        return by_key(node, group, route, &ret[0].ref);
     case HT_BY_LOAD:
         draw(node, &choice, ret);
         break;
     }
+    return HT_OK;
 }
 
 ht_err ht_group_route(ht_node *node,
@@ -266,8 +240,9 @@ ht_err ht_group_route(ht_node *node,
 {
     struct hti_directory *dir = node->directory;
     struct hti_dir_group *found;
-    struct candidate two[2];
+    struct candidate two[2] = {0};
     struct hti_dir_key key;
+    ht_err err;
 
     if (hti_dir_key_make(&key, scope, group) != HT_OK ||
         (unsigned)route->by > HT_BY_LOAD ||
@@ -277,12 +252,10 @@ ht_err ht_group_route(ht_node *node,
     }
     pthread_mutex_lock(&dir->lock);
     found = hti_dir_group_find(dir, &key);
-    if (found != NULL) {
-        choose(node, found, route, two);
-    }
+    err = found != NULL ? choose(node, found, route, two) : HT_ENOENT;
     pthread_mutex_unlock(&dir->lock);
-    if (found == NULL) {
-        return HT_ENOENT;
+    if (err != HT_OK) {
+        return err;
     }
     *ret_ref = route->by == HT_BY_LOAD ? less_loaded(node, two, route->near)
                                        : two[0].ref;

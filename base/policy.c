@@ -319,6 +319,32 @@ static bool matches(const struct rule *rule,
            !is_own_text(target->text) && (is_group(target) || !target->own);
 }
 
+static bool covers(const struct hti_policy *policy,
+                   size_t rule,
+                   const struct hti_object *target,
+                   const char *user)
+{
+    return target->counts != NULL ? target->counts[rule] > 0
+                                  : matches(&policy->rules[rule], target, user);
+}
+
+size_t hti_policy_size(const struct hti_policy *policy)
+{
+    return policy->count;
+}
+
+void hti_policy_count(const struct hti_policy *policy,
+                      const struct hti_object *target,
+                      int change,
+                      uint32_t *counts)
+{
+    for (size_t i = 0; i < policy->count; i++) {
+        if (matches(&policy->rules[i], target, NULL)) {
+            counts[i] += (uint32_t)change;
+        }
+    }
+}
+
 /* Matches a pattern in which * stands for any text.  Once a * was reached, try
  * every place where the rest may begin. */
 static bool matches_name(const char *pattern, const char *name)
@@ -405,7 +431,7 @@ bool hti_may(const struct hti_policy *policy,
         }
         named = true;
         if ((rule->verbs & (unsigned)verb) != 0 &&
-            matches(rule, target, who->name) &&
+            covers(policy, i, target, who->name) &&
             (rule->method == NULL || method == NULL ||
              strcmp(rule->method, method) == 0)) {
             return true;
@@ -441,7 +467,7 @@ uint32_t hti_policy_senders(const struct hti_policy *policy,
         const struct rule *rule = &policy->rules[i];
 
         if (rule->bit != 0 && (rule->verbs & HTI_SEND) != 0 &&
-            matches(rule, target, NULL)) {
+            covers(policy, i, target, NULL)) {
             word |= rule->method != NULL ? HTI_MAY_METHODS : rule->bit;
         }
     }

@@ -58,6 +58,9 @@ struct hti_object {
     const char *scope; /* a group's; NULL: the default scope */
     /* The target is one of Hardtack's own actors, whatever its name is. */
     bool own;
+    /* Not NULL: it stands for any of the targets that hti_policy_count() has
+     * counted here.  Only for nodes that rules apply to. */
+    const uint32_t *counts;
 };
 
 /* A rule as it is configured, for a role, a peer, or the clients with a claim.
@@ -91,6 +94,14 @@ bool hti_may(const struct hti_policy *policy,
              enum hti_verb verb,
              const struct hti_object *target,
              const char *method);
+
+/* The number of rules. */
+size_t hti_policy_size(const struct hti_policy *policy);
+/* counts has a number for each rule.  Adds change where the target matches. */
+void hti_policy_count(const struct hti_policy *policy,
+                      const struct hti_object *target,
+                      int change,
+                      uint32_t *counts);
 
 /* ---- the same for messages, as one AND ---------------------------------- */
 

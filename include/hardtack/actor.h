@@ -700,14 +700,15 @@ typedef struct ht_route {
 
 /** Find the member of a group that a message should go to.
  *
- *  By key: when a member or a node ends, only its keys move to others; the keys
- *  of a node return when it is back under its name.  While nodes connect or
- * end, two nodes may choose differently, so this is no lock.
+ *  By key: when a node ends, only its keys move to others; they return when it
+ *  is back under its name.  When a member ends, its keys move, and at most
+ *  about as many others, from its node to other nodes.  While nodes connect or
+ *  end, two nodes may choose differently, so this is no lock.
  *
  *  By load: of members here, the length of the mailbox counts; of others, what
  *  their node said of its mailboxes in its last heartbeat, and our calls there.
  *
- *  HT_EINVAL.  HT_ENOENT: the group is empty. */
+ *  HT_EINVAL.  HT_ENOENT: the group is empty.  HT_ENOMEM: only by key. */
 HT_API HT_MUSTUSE ht_err ht_group_route(ht_node *node,
                                         const char *scope,
                                         const char *group,
