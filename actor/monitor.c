@@ -168,19 +168,6 @@ ht_err ht_unlink(ht_actor *self, ht_ref ref)
     return unrelate(self->node, &key);
 }
 
-/* The target's mailbox is full: it does not help if the link takes messages. */
-static void hold(ht_node *node, const struct hti_relation_key *key)
-{
-    struct hti_relation *r;
-
-    pthread_mutex_lock(&node->lock);
-    r = hti_relation_find(node, key);
-    if (r != NULL) {
-        r->held = true;
-    }
-    pthread_mutex_unlock(&node->lock);
-}
-
 ht_err ht_notify_writable(ht_actor *self, ht_ref ref)
 {
     struct hti_relation_key key;
@@ -204,7 +191,7 @@ ht_err ht_notify_writable(ht_actor *self, ht_ref ref)
     }
     err = node->remote->notify_writable(node->remote_arg, self->own_pid, ref);
     if (err == HT_EBUSY) {
-        hold(node, &key);
+        hti_relation_hold(node, &key);
         /* It may have become writable before that, and then nobody tells
          * self. */
         err =

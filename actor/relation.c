@@ -38,9 +38,15 @@ static struct hti_relation_list *bucket_of(ht_node *node, ht_ref remote)
                               (node->relation_buckets - 1)];
 }
 
-/* The list that an end is in.  All waits for one node are in the bucket of its
- * pid 0, where they are found at once.  Those for an actor here are in its
- * bucket, apart from its monitors, which may be many. */
+/* The waits for an actor of another node, or with pid 0 for the link, are apart
+ * from its monitors, which may be many. */
+static struct hti_relation_list *waits_for(ht_node *node, ht_ref remote)
+{
+    return bucket_of(node, (ht_ref){remote.node, ~remote.pid});
+}
+
+/* The list that an end is in.  The waits for an actor here are in its bucket,
+ * also apart from its monitors. */
 static struct hti_relation_list *list_of(ht_node *node,
                                          const struct hti_relation_end *end)
 {
@@ -52,8 +58,10 @@ static struct hti_relation_list *list_of(ht_node *node,
                    ? bucket_of(node, ref)
                    : &hti_slot_of(node, ref.pid)->relations;
     }
-    if (end->relation->kind == HTI_RELATION_WRITABLE) {
-        ref.pid = 0;
+    if (end->relation->kind == HTI_RELATION_WRITABLE &&
+        end == &end->relation->ends[1]) {
+        ref.pid = end->relation->held ? ref.pid : 0;
+        return waits_for(node, ref);
     }
     return bucket_of(node, ref);
 }
@@ -62,11 +70,15 @@ static struct hti_relation_keys *
 bucket_of_key(ht_node *node, const struct hti_relation_key *key)
 {
     uint64_t h = hash_ref(node, key->watcher);
+    uint64_t mask = node->relation_buckets - 1;
 
-    /* A monitor is found without its target, a link from both sides. */
-    h = key->kind == HTI_RELATION_MONITOR ? mix(h + key->id)
-                                          : h + hash_ref(node, key->target);
-    return &node->by_key[mix(h) & (node->relation_buckets - 1)];
+    /* A monitor is found without its target, a link from both sides.  Monitors
+     * with consecutive ids get consecutive buckets: they do not collide, and
+     * each collision is a cache miss. */
+    h = key->kind == HTI_RELATION_MONITOR
+            ? mix(mix(h + (key->id & ~mask))) + key->id
+            : mix(h + hash_ref(node, key->target));
+    return &node->by_key[h & mask];
 }
 
 static void enter_key(ht_node *node, struct hti_relation *r)
@@ -224,6 +236,20 @@ void hti_relation_attach(ht_node *node, struct hti_relation *r)
             atomic_store(&hti_slot_of(node, r->ends[1].ref.pid)->waiters, true);
         }
     }
+}
+
+void hti_relation_hold(ht_node *node, const struct hti_relation_key *key)
+{
+    struct hti_relation *r;
+
+    pthread_mutex_lock(&node->lock);
+    r = hti_relation_find(node, key);
+    if (r != NULL && !r->fired) {
+        unlist_end(&r->ends[1]);
+        r->held = true;
+        list_end(node, &r->ends[1]);
+    }
+    pthread_mutex_unlock(&node->lock);
 }
 
 static void detach(struct hti_relation *r)
@@ -465,14 +491,14 @@ void hti_relations_sever_waits(struct hti_relation_batch *batch, ht_ref ref)
 {
     struct hti_relation_end *end, *next;
 
-    for (end = LIST_FIRST(bucket_of(batch->node, (ht_ref){ref.node, 0}));
-         end != NULL; end = next) {
+    for (end = LIST_FIRST(waits_for(batch->node, ref)); end != NULL;
+         end = next) {
         struct hti_relation *r = end->relation;
 
         next = LIST_NEXT(end, entry);
         if (r->kind == HTI_RELATION_WRITABLE && end == &r->ends[1] &&
             end->ref.node == ref.node &&
-            (ref.pid == 0 ? !r->held : end->ref.pid == ref.pid)) {
+            (r->held ? end->ref.pid : 0) == ref.pid) {
             hti_relation_sever(batch, r, 1);
         }
     }

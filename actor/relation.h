@@ -73,6 +73,8 @@ void hti_relation_attach(ht_node *node, struct hti_relation *relation);
 /* With node->lock.  NULL: none. */
 struct hti_relation *hti_relation_find(ht_node *node,
                                        const struct hti_relation_key *key);
+/* The target's mailbox is full: it does not help if the link takes messages. */
+void hti_relation_hold(ht_node *node, const struct hti_relation_key *key);
 /* The watcher is not told any more.  tell: say so to the target's node.  False:
  * there is none. */
 bool hti_relation_remove(ht_node *node,
