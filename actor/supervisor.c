@@ -37,7 +37,7 @@ struct waiter {
 };
 
 /* Queues of the children that are marked, so that no step looks at all. */
-enum queue { STOPS, STARTS, QUEUES };
+enum queue { STOPS, STARTS, ADDS, QUEUES };
 
 struct child {
     UT_hash_handle hh;     /* by id */
@@ -154,6 +154,7 @@ static void requeue(struct supervisor *sup, struct child *child)
 
     set_queued(sup, child, STOPS, child->stop_due || child->forget);
     set_queued(sup, child, STARTS, child->start_due && !rests);
+    set_queued(sup, child, ADDS, child->start_due && child->added);
 }
 
 static bool child_runs(const struct child *child)
@@ -196,8 +197,9 @@ static void child_forget(struct supervisor *sup, struct child *child)
     assert(!child_runs(child) && sup->stopping != child);
     pause_end(sup, child);
     child_answer(child, HT_OK);
-    set_queued(sup, child, STOPS, false);
-    set_queued(sup, child, STARTS, false);
+    for (enum queue q = 0; q < QUEUES; q++) {
+        set_queued(sup, child, q, false);
+    }
     HASH_DEL(sup->children, child);
     free(child);
 }
@@ -287,7 +289,6 @@ static ht_err pause_begin(struct supervisor *sup, struct child *child)
 /* Mark what must stop and start because a child has failed.  HT_ENOMEM. */
 static ht_err plan_restart(struct supervisor *sup, struct child *failed)
 {
-    bool after = false;
     struct child *child;
 
     failed->start_due = true;
@@ -295,11 +296,9 @@ static ht_err plan_restart(struct supervisor *sup, struct child *failed)
         set_queued(sup, failed, STARTS, false);
         return pause_begin(sup, failed);
     }
-    for (child = sup->children; child != NULL; child = child->hh.next) {
-        if (child == failed) {
-            after = true;
-        } else if ((after || sup->strategy == HT_ONE_FOR_ALL) &&
-                   child_runs(child)) {
+    for (child = sup->strategy == HT_ONE_FOR_ALL ? sup->children : failed;
+         child != NULL; child = child->hh.next) {
+        if (child != failed && child_runs(child)) {
             child->stop_due = true;
             child->forget |= child->restart == HT_TEMPORARY;
             child->start_due = !child->forget;
@@ -369,15 +368,9 @@ start_failed(struct supervisor *sup, struct child *child, ht_err err)
  * waits. */
 static struct child *next_start(const struct supervisor *sup)
 {
-    struct child *child;
+    bool paused = sup->strategy != HT_ONE_FOR_ONE && sup->pauses > 0;
 
-    TAILQ_FOREACH (child, &sup->due[STARTS], due[STARTS]) {
-        if (sup->strategy == HT_ONE_FOR_ONE || sup->pauses == 0 ||
-            child->added) {
-            return child;
-        }
-    }
-    return NULL;
+    return TAILQ_FIRST(&sup->due[paused ? ADDS : STARTS]);
 }
 
 /* Stop and start what is marked.  An error ends the supervisor. */
@@ -681,8 +674,9 @@ static struct supervisor *sup_new(ht_actor *self, const struct sup_args *args)
     sup->strategy = spec->strategy;
     sup->intensity = spec->intensity;
     sup->period_ms = spec->period_ms != 0 ? spec->period_ms : PERIOD_MS_DEFAULT;
-    TAILQ_INIT(&sup->due[STOPS]);
-    TAILQ_INIT(&sup->due[STARTS]);
+    for (enum queue q = 0; q < QUEUES; q++) {
+        TAILQ_INIT(&sup->due[q]);
+    }
     return sup;
 }
 
