@@ -7,9 +7,10 @@
 #include <string.h>
 
 #include "base/bytes.h"
+#include "base/table.h"
 
 struct hti_metrics_source {
-    SLIST_ENTRY(hti_metrics_source) entry;
+    UT_hash_handle hh; /* by arg, which several may have */
     const ht_metric *table;
     size_t count;
     ht_metrics_read_fn read; /* NULL: arg is the row */
@@ -34,15 +35,16 @@ struct ht_metric_rows {
 void hti_metrics_init(struct hti_metrics *metrics)
 {
     pthread_mutex_init(&metrics->lock, NULL);
-    SLIST_INIT(&metrics->sources);
+    metrics->sources = NULL;
 }
 
 void hti_metrics_fini(struct hti_metrics *metrics)
 {
-    struct hti_metrics_source *source;
+    struct hti_metrics_source *source = metrics->sources, *next;
 
-    while ((source = SLIST_FIRST(&metrics->sources)) != NULL) {
-        SLIST_REMOVE_HEAD(&metrics->sources, entry);
+    HASH_CLEAR(hh, metrics->sources);
+    for (; source != NULL; source = next) {
+        next = source->hh.next;
         free(source);
     }
     pthread_mutex_destroy(&metrics->lock);
@@ -55,6 +57,7 @@ ht_err hti_metrics_add(struct hti_metrics *metrics,
                        void *arg)
 {
     struct hti_metrics_source *source = malloc(sizeof(*source));
+    ht_err err = HT_OK;
 
     if (source == NULL) {
         return HT_ENOMEM;
@@ -62,23 +65,25 @@ ht_err hti_metrics_add(struct hti_metrics *metrics,
     *source = (struct hti_metrics_source){
         .table = table, .count = count, .read = read, .arg = arg};
     pthread_mutex_lock(&metrics->lock);
-    SLIST_INSERT_HEAD(&metrics->sources, source, entry);
+    HASH_ADD_PTR(metrics->sources, arg, source);
+    if (!hti_in_table(&source->hh)) {
+        free(source);
+        err = HT_ENOMEM;
+    }
     pthread_mutex_unlock(&metrics->lock);
-    return HT_OK;
+    return err;
 }
 
 void hti_metrics_remove(struct hti_metrics *metrics, const void *arg)
 {
-    struct hti_metrics_source *source, *next;
+    struct hti_metrics_source *source;
 
     pthread_mutex_lock(&metrics->lock);
-    for (source = SLIST_FIRST(&metrics->sources); source != NULL;
-         source = next) {
-        next = SLIST_NEXT(source, entry);
-        if (source->arg == arg) {
-            SLIST_REMOVE(&metrics->sources, source, hti_metrics_source, entry);
-            free(source);
-        }
+    HASH_FIND_PTR(metrics->sources, &arg, source);
+    while (source != NULL) {
+        HASH_DEL(metrics->sources, source);
+        free(source);
+        HASH_FIND_PTR(metrics->sources, &arg, source);
     }
     pthread_mutex_unlock(&metrics->lock);
 }
@@ -224,7 +229,7 @@ static void read_all(struct hti_metrics *metrics, ht_metric_rows *rows)
     const struct hti_metrics_source *source;
 
     pthread_mutex_lock(&metrics->lock);
-    SLIST_FOREACH (source, &metrics->sources, entry) {
+    for (source = metrics->sources; source != NULL; source = source->hh.next) {
         rows->source = source;
         if (source->read != NULL) {
             source->read(rows, source->arg);

@@ -8,11 +8,10 @@
 
 #include <hardtack/metrics.h>
 #include <pthread.h>
-#include <sys/queue.h>
 
 struct hti_metrics {
     pthread_mutex_t lock;
-    SLIST_HEAD(, hti_metrics_source) sources;
+    struct hti_metrics_source *sources;
 };
 
 void hti_metrics_init(struct hti_metrics *metrics);
