@@ -539,7 +539,7 @@ ht_err hts_kv_member_init(struct hts_kv_member *member,
         .leases_max = config->leases_max,
         .watchers_max = config->watchers_max,
     };
-    TAILQ_INIT(&member->watchers);
+    hts_kv_watchers_init(&member->watchers);
     (void)snprintf(member->store, sizeof(member->store), "%s", config->store);
     if (member->kv == NULL) {
         return HT_ENOMEM;

@@ -15,6 +15,7 @@
 
 #include "addons/store/kv/clock.h"
 #include "addons/store/kv/state.h"
+#include "addons/store/kv/watchers.h"
 
 /* See ask.proto. */
 #define HTI_KV_ASK   "HtKvAsk"
@@ -22,9 +23,6 @@
 /* Special first bytes of answers. */
 #define HTI_KV_ELSEWHERE   0xffu
 #define HTI_KV_OTHER_STORE 0xfeu
-
-struct hts_kv_watcher;
-TAILQ_HEAD(hts_kv_watchers, hts_kv_watcher);
 
 /* What the metrics show (status.c).  Other threads read it. */
 struct hts_kv_numbers {
@@ -43,7 +41,7 @@ struct hts_kv_member {
     bool of_group; /* false: the state belongs to no group */
     struct hts_kv_clock clock;
     struct hts_kv_watchers watchers;
-    size_t watchers_count, watchers_max;
+    size_t watchers_max;
     ht_timer_id watch_timer; /* 0: none */
     bool watch_soon;         /* it fires after this turn */
     ht_timer_id due_timer;   /* 0: none */

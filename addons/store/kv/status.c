@@ -68,7 +68,7 @@ void hts_kv_member_status(struct hts_kv_member *member)
     reply.keys = kv->map.count;
     reply.bytes = hts_kv_bytes(kv);
     reply.leases = kv->leases.count;
-    reply.watchers = member->watchers_count;
+    reply.watchers = member->watchers.count;
     (void)hts_kv_answer(&member->kv->answer, &reply.base);
 }
 
@@ -112,7 +112,7 @@ void hts_kv_member_publish(void *machine)
     numbers->keys = kv->map.count;
     numbers->bytes = hts_kv_bytes(kv);
     numbers->leases = kv->leases.count;
-    numbers->watchers = member->watchers_count;
+    numbers->watchers = member->watchers.count;
     numbers->history_bytes = kv->history.bytes;
     numbers->repeated = kv->repeated;
     numbers->expired = kv->expired;

@@ -18,7 +18,7 @@
 #include "addons/store/kv/member.h"
 #include "typed/json/message_json.h"
 
-#define TICK_MS 1000u
+#define RETRY_MS 1000u
 /* How long watchers are told in one turn.  Raft uses the same actor, and must
  * send its heartbeats in between. */
 #define TELL_MS 10u
@@ -26,25 +26,6 @@
  * it never has to continue from one that was compacted long ago. */
 #define PROGRESS_MS    10000u
 #define EVENTS_AT_ONCE ((size_t)100)
-
-struct hts_kv_watcher {
-    TAILQ_ENTRY(hts_kv_watcher) link;
-    struct hts_kv_filter filter;
-    uint64_t from; /* the first revision to send next */
-    uint64_t told; /* the watcher knows everything before this revision */
-    /* For actors. */
-    uint64_t id; /* 0: this watcher is a call */
-    ht_ref ref;
-    ht_monitor_id monitor;
-    uint64_t told_ms;
-    bool client;  /* a gateway's client */
-    bool blocked; /* until HT_EVENT_WRITABLE */
-    /* For calls. */
-    ht_call call;
-    uint64_t until_ms;
-    uint32_t limit;
-    char key[]; /* the filter's */
-};
 
 static uint64_t now_ms(const struct hts_kv_member *member)
 {
@@ -56,8 +37,7 @@ static void drop(struct hts_kv_member *member, struct hts_kv_watcher *watcher)
     if (watcher->monitor.id != 0) {
         (void)ht_demonitor(member->self, watcher->monitor);
     }
-    TAILQ_REMOVE(&member->watchers, watcher, link);
-    member->watchers_count--;
+    hts_kv_watchers_remove(&member->watchers, watcher);
     free(watcher);
 }
 
@@ -154,7 +134,7 @@ static bool tell_actor(struct hts_kv_member *member,
     if (err == HT_OK) {
         watcher->from = changes->next;
     } else if (err == HT_EBUSY) {
-        /* If this fails, the next tick tries again. */
+        /* If this fails, it is tried again after RETRY_MS. */
         watcher->blocked =
             ht_notify_writable(member->self, watcher->ref) == HT_OK;
     } else if (err == HT_ETOOBIG) {
@@ -195,7 +175,7 @@ static bool serve(struct hts_kv_member *member, struct hts_kv_watcher *watcher)
     ht_err err;
 
     if (hts_kv_turn_begin(&turn, member->kv) != HT_OK) {
-        return false; /* try again at the next change or tick */
+        return false; /* try again after RETRY_MS */
     }
     err = hts_kv_changes(&turn, &watcher->filter, watcher->from, watcher->limit,
                          &changes);
@@ -216,7 +196,7 @@ static bool serve(struct hts_kv_member *member, struct hts_kv_watcher *watcher)
 void hts_kv_member_wake(struct hts_kv_member *member)
 {
     /* Once for all commands that are applied now. */
-    if (member->watchers_count > 0 && !member->watch_soon) {
+    if (member->watchers.count > 0 && !member->watch_soon) {
         hts_kv_member_set_timer(member, &member->watch_timer, 0);
         member->watch_soon = member->watch_timer.id != 0;
     }
@@ -242,55 +222,101 @@ static bool attend(struct hts_kv_member *member,
     return false;
 }
 
+/* When the watcher needs attention, even if nothing changes. */
+static uint64_t next_ms(const struct hts_kv_member *member,
+                        const struct hts_kv_watcher *watcher,
+                        uint64_t now)
+{
+    uint64_t at =
+        watcher->id != 0 ? watcher->told_ms + PROGRESS_MS : watcher->until_ms;
+
+    if (watcher->blocked) {
+        return UINT64_MAX;
+    }
+    return at > now && watcher->from > member->kv->revision ? at
+                                                            : now + RETRY_MS;
+}
+
+static void attend_first(struct hts_kv_member *member, uint64_t now)
+{
+    struct hts_kv_watchers *all = &member->watchers;
+    struct hts_kv_watcher *watcher;
+    size_t count = all->count;
+    bool more = attend(member, TAILQ_FIRST(&all->due), now);
+
+    if (all->count < count) {
+        return; /* it has ended */
+    }
+    watcher = TAILQ_FIRST(&all->due);
+    hts_kv_watchers_sleep(all, watcher, next_ms(member, watcher, now));
+    if (more) {
+        hts_kv_watchers_wake(all, watcher);
+    }
+}
+
 void hts_kv_member_tell(struct hts_kv_member *member)
 {
-    size_t left = member->kv->restore == NULL ? member->watchers_count : 0;
+    struct hts_kv_watchers *all = &member->watchers;
     uint64_t began = now_ms(member);
     uint64_t now = began;
-    bool more = false;
 
     member->watch_timer.id = 0;
     member->watch_soon = false;
-    for (; left > 0 && now - began < TELL_MS; left--) {
-        struct hts_kv_watcher *watcher = TAILQ_FIRST(&member->watchers);
-
-        /* The next turn begins with those that this one does not reach. */
-        TAILQ_REMOVE(&member->watchers, watcher, link);
-        TAILQ_INSERT_TAIL(&member->watchers, watcher, link);
-        more |= attend(member, watcher, now);
+    if (member->kv->restore != NULL) {
+        hts_kv_member_set_timer(member, &member->watch_timer, RETRY_MS);
+        return;
+    }
+    hts_kv_watchers_check(all, member->kv, now);
+    for (size_t left = all->count;
+         left > 0 && !TAILQ_EMPTY(&all->due) && now - began < TELL_MS; left--) {
+        attend_first(member, now);
         now = now_ms(member);
     }
-    if (more || left > 0) {
+    if (!TAILQ_EMPTY(&all->due)) {
         hts_kv_member_wake(member);
-    } else if (member->watchers_count > 0) {
-        hts_kv_member_set_timer(member, &member->watch_timer, TICK_MS);
+    } else if (all->count > 0) {
+        hts_kv_member_set_timer(member, &member->watch_timer,
+                                hts_kv_watchers_first(all)->wake_ms - began);
     }
 }
 
 /* ---- coming and going --------------------------------------------------- */
 
+/* The actor's next watcher; after NULL: its first.  NULL: it has no more. */
+static struct hts_kv_watcher *next_of(struct hts_kv_member *member,
+                                      ht_ref ref,
+                                      const struct hts_kv_watcher *after)
+{
+    const struct hts_kv_watcher first = {.ref = ref, .id = 1};
+    struct hts_kv_watcher *watcher = hts_kv_watchers_from(
+        &member->watchers, HTS_KV_BY_ID, after != NULL ? after : &first);
+
+    return watcher != NULL && ht_ref_equal(watcher->ref, ref) ? watcher : NULL;
+}
+
 /* One actor cannot take all watches: when half of them are in use, it may have
  * a sixteenth. */
-static bool has_room(const struct hts_kv_member *member, ht_ref ref)
+static bool has_room(struct hts_kv_member *member, ht_ref ref)
 {
-    const struct hts_kv_watcher *watcher;
+    const struct hts_kv_watcher *watcher = NULL;
     size_t own = 0;
 
-    if (member->watchers_count >= member->watchers_max / 2) {
-        TAILQ_FOREACH (watcher, &member->watchers, link) {
-            own += watcher->id != 0 && ht_ref_equal(watcher->ref, ref);
+    if (member->watchers.count >= member->watchers_max / 2) {
+        while (own <= member->watchers_max / 16 &&
+               (watcher = next_of(member, ref, watcher)) != NULL) {
+            own++;
         }
     }
-    return member->watchers_count < member->watchers_max &&
+    return member->watchers.count < member->watchers_max &&
            own <= member->watchers_max / 16;
 }
 
 /* Copies the filter.  ref is none for a call.  NULL: the answer is a refusal.
  */
-static struct hts_kv_watcher *enter(struct hts_kv_member *member,
-                                    const struct hts_kv_filter *filter,
-                                    uint64_t from,
-                                    ht_ref ref)
+static struct hts_kv_watcher *watcher_new(struct hts_kv_member *member,
+                                          const struct hts_kv_filter *filter,
+                                          uint64_t from,
+                                          ht_ref ref)
 {
     struct hti_bytes *answer = &member->kv->answer;
     struct hts_kv_watcher *watcher = NULL;
@@ -312,17 +338,19 @@ static struct hts_kv_watcher *enter(struct hts_kv_member *member,
         (void)hts_kv_refuse(answer, HTI_KV_OVERLOAD, "out of memory");
         return NULL;
     }
-    memcpy(watcher->key, filter->key, len);
     watcher->ref = ref;
     watcher->filter = *filter;
     watcher->filter.len = (uint16_t)len;
-    watcher->filter.key = watcher->key;
+    watcher->filter.key = memcpy(watcher + 1, filter->key, len);
     watcher->from = from != 0 ? from : member->kv->revision + 1;
     watcher->told = watcher->from;
-    TAILQ_INSERT_TAIL(&member->watchers, watcher, link);
-    member->watchers_count++;
-    hts_kv_member_wake(member);
     return watcher;
+}
+
+static void enter(struct hts_kv_member *member, struct hts_kv_watcher *watcher)
+{
+    hts_kv_watchers_add(&member->watchers, watcher);
+    hts_kv_member_wake(member);
 }
 
 void hts_kv_watch(struct hts_kv_member *member,
@@ -338,7 +366,8 @@ void hts_kv_watch(struct hts_kv_member *member,
     };
     WatchReply reply = HARDTACK__KV__WATCH_REPLY__INIT;
     struct hts_kv_watcher *watcher =
-        enter(member, &filter, request->from_revision, ref);
+        watcher_new(member, &filter, request->from_revision, ref);
+    ht_err err;
 
     if (watcher == NULL) {
         return;
@@ -349,7 +378,9 @@ void hts_kv_watch(struct hts_kv_member *member,
     watcher->id = ht_random(ht_actor_node(member->self)) | 1; /* never 0 */
     reply.watch = watcher->id;
     reply.from_revision = watcher->from;
-    if (ht_monitor(member->self, ref, &watcher->monitor) != HT_OK ||
+    err = ht_monitor(member->self, ref, &watcher->monitor);
+    enter(member, watcher);
+    if (err != HT_OK ||
         hts_kv_answer(&member->kv->answer, &reply.base) != HT_OK) {
         drop(member, watcher);
         (void)hts_kv_refuse(&member->kv->answer, HTI_KV_OVERLOAD,
@@ -369,53 +400,67 @@ bool hts_kv_wait(struct hts_kv_member *member,
         .key = request->key,
     };
     struct hts_kv_watcher *watcher =
-        enter(member, &filter, request->from_revision, (ht_ref){0});
+        watcher_new(member, &filter, request->from_revision, (ht_ref){0});
 
     if (watcher != NULL) {
         watcher->call = call;
         watcher->limit =
             request->limit > 0 ? request->limit : HTI_KV_RANGE_DEFAULT;
         watcher->until_ms = now_ms(member) + request->wait_ms;
+        enter(member, watcher);
     }
     return watcher != NULL;
 }
 
 void hts_kv_unwatch(struct hts_kv_member *member, uint64_t id, ht_ref ref)
 {
-    struct hts_kv_watcher *watcher;
+    struct hts_kv_watcher *watcher =
+        next_of(member, ref, &(struct hts_kv_watcher){.ref = ref, .id = id});
 
-    TAILQ_FOREACH (watcher, &member->watchers, link) {
-        if (watcher->id != 0 && watcher->id == id &&
-            ht_ref_equal(watcher->ref, ref)) {
-            drop(member, watcher);
-            return;
-        }
+    if (watcher != NULL && id != 0 && watcher->id == id) {
+        drop(member, watcher);
     }
 }
 
 void hts_kv_end_watches(struct hts_kv_member *member, const char *why)
 {
-    while (!TAILQ_EMPTY(&member->watchers)) {
-        /* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): each leaves the list */
-        end(member, TAILQ_FIRST(&member->watchers), HTI_KV_UNKNOWN, why);
+    struct hts_kv_watcher *watcher;
+
+    while ((watcher = hts_kv_watchers_first(&member->watchers)) != NULL) {
+        hts_kv_watchers_wake(&member->watchers, watcher); /* updates from */
+        end(member, watcher, HTI_KV_UNKNOWN, why);
+    }
+}
+
+static void on_down(struct hts_kv_member *member, ht_monitor_id monitor)
+{
+    struct hts_kv_watcher *watcher =
+        hts_kv_watchers_from(&member->watchers, HTS_KV_BY_MONITOR,
+                             &(struct hts_kv_watcher){.monitor = monitor});
+
+    if (watcher != NULL && watcher->monitor.id == monitor.id) {
+        drop(member, watcher);
+    }
+}
+
+static void on_writable(struct hts_kv_member *member, ht_ref ref)
+{
+    struct hts_kv_watcher *watcher = NULL;
+
+    while ((watcher = next_of(member, ref, watcher)) != NULL) {
+        if (watcher->blocked) {
+            watcher->blocked = false;
+            hts_kv_watchers_wake(&member->watchers, watcher);
+            hts_kv_member_wake(member);
+        }
     }
 }
 
 void hts_kv_watch_event(struct hts_kv_member *member, const ht_event *event)
 {
-    struct hts_kv_watcher *watcher, *next;
-
-    for (watcher = TAILQ_FIRST(&member->watchers); watcher != NULL;
-         watcher = next) {
-        next = TAILQ_NEXT(watcher, link);
-        if (event->kind == HT_EVENT_DOWN &&
-            event->u.down.monitor.id == watcher->monitor.id) {
-            watcher->monitor.id = 0;
-            drop(member, watcher);
-        } else if (event->kind == HT_EVENT_WRITABLE && watcher->blocked &&
-                   ht_ref_equal(event->u.writable.ref, watcher->ref)) {
-            watcher->blocked = false;
-            hts_kv_member_wake(member);
-        }
+    if (event->kind == HT_EVENT_DOWN) {
+        on_down(member, event->u.down.monitor);
+    } else if (event->kind == HT_EVENT_WRITABLE) {
+        on_writable(member, event->u.writable.ref);
     }
 }
