@@ -20,6 +20,7 @@
 #ifndef GW_CLIENT_H
 #define GW_CLIENT_H
 
+#include <bsd/sys/tree.h>
 #include <hardtack.h>
 #include <hardtack/gateway.h>
 #include <sys/queue.h>
@@ -90,7 +91,7 @@ struct gw_client {
     unsigned asked_count;
     uint64_t asked_number; /* of the last one */
 
-    LIST_HEAD(gw_subs, gw_sub) subs; /* hub.h */
+    RB_HEAD(gw_subs, gw_sub) subs; /* hub.h */
     unsigned subs_count;
 
     char *watched;            /* the store that sends it changes; NULL: none */

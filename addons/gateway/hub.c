@@ -33,7 +33,7 @@ struct gw_hub {
     UT_hash_handle hh;
     struct gw_loop *loop;
     ht_ref ref;
-    struct gw_subs subs;
+    LIST_HEAD(, gw_sub) subs;
     bool listed;      /* it is in the table */
     uint64_t dropped; /* dropped messages that the subscribers know of */
     bool missed;      /* they must be told of more */
@@ -44,12 +44,21 @@ struct gw_hub {
 };
 
 struct gw_sub {
-    LIST_ENTRY(gw_sub) of_client;
+    RB_ENTRY(gw_sub) of_client;
     LIST_ENTRY(gw_sub) of_hub;
     struct gw_hub *hub;
     struct gw_client *client;
     bool members; /* it wants to know who joins and leaves */
 };
+
+static int compare(const struct gw_sub *a, const struct gw_sub *b)
+{
+    return strcmp(a->hub->group, b->hub->group);
+}
+
+/* A hash table would take 600 bytes for each client. */
+RB_GENERATE_INTERNAL(
+    gw_subs, gw_sub, of_client, compare, __attribute__((unused)) static)
 
 /* ---- fanning out -------------------------------------------------------- */
 
@@ -270,7 +279,7 @@ static void sub_free(struct gw_sub *sub)
     struct gw_hub *hub = sub->hub;
 
     LIST_REMOVE(sub, of_hub);
-    LIST_REMOVE(sub, of_client);
+    RB_REMOVE(gw_subs, &sub->client->subs, sub);
     sub->client->subs_count--;
     free(sub);
     if (LIST_EMPTY(&hub->subs) && hub->listed) {
@@ -415,14 +424,10 @@ static ht_err hub_of(struct gw_client *client,
 
 static struct gw_sub *sub_find(struct gw_client *client, const char *group)
 {
-    struct gw_sub *sub;
+    struct gw_hub hub = {.group = group};
+    struct gw_sub like = {.hub = &hub};
 
-    LIST_FOREACH (sub, &client->subs, of_client) {
-        if (strcmp(sub->hub->group, group) == 0) {
-            break;
-        }
-    }
-    return sub;
+    return RB_FIND(gw_subs, &client->subs, &like);
 }
 
 static ht_err sub_new(struct gw_client *client,
@@ -447,7 +452,7 @@ static ht_err sub_new(struct gw_client *client,
     }
     sub->client = client;
     LIST_INSERT_HEAD(&sub->hub->subs, sub, of_hub);
-    LIST_INSERT_HEAD(&client->subs, sub, of_client);
+    RB_INSERT(gw_subs, &client->subs, sub);
     client->subs_count++;
     *ret_sub = sub;
     return HT_OK;
@@ -483,11 +488,11 @@ void gw_hub_review(struct gw_client *client)
 {
     struct gw_sub *sub, *next;
 
-    for (sub = LIST_FIRST(&client->subs); sub != NULL; sub = next) {
+    for (sub = RB_MIN(gw_subs, &client->subs); sub != NULL; sub = next) {
         char reason[GW_REASON_MAX] = "";
         ht_err err = gw_may(client, HTI_SEE, sub->hub->target, NULL, reason);
 
-        next = LIST_NEXT(sub, of_client);
+        next = RB_NEXT(gw_subs, &client->subs, sub);
         if (err != HT_OK) {
             sub_end(sub, err, reason);
         }
@@ -498,7 +503,7 @@ void gw_hub_leave_all(struct gw_client *client)
 {
     struct gw_sub *sub;
 
-    while ((sub = LIST_FIRST(&client->subs)) != NULL) {
+    while ((sub = RB_MIN(gw_subs, &client->subs)) != NULL) {
         /* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): each leaves the list */
         sub_free(sub);
     }

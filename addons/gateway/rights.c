@@ -154,7 +154,7 @@ ht_err gw_may(struct gw_client *client,
 
 static bool has_something(const struct gw_client *client)
 {
-    return !LIST_EMPTY(&client->subs) || client->watched != NULL;
+    return !RB_EMPTY(&client->subs) || client->watched != NULL;
 }
 
 ht_err gw_rights_use(struct gw_client *client,

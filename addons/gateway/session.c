@@ -11,6 +11,7 @@
 #include "addons/gateway/login.h"
 #include "addons/gateway/rights.h"
 #include "addons/gateway/ws.h"
+#include "base/table.h"
 
 #define ATTACH_TIMEOUT_MS 5000
 #define TOKEN_BYTES                                                            \
@@ -19,7 +20,7 @@
 /* ---- handovers ---------------------------------------------------------- */
 
 struct gw_handover {
-    LIST_ENTRY(gw_handover) entry;
+    UT_hash_handle hh; /* by id */
     uint8_t id[GW_SECRET_BYTES];
     uint8_t secret[GW_SECRET_BYTES]; /* the one that the session must have */
     uint64_t received;
@@ -32,7 +33,7 @@ struct gw_handover {
 void gw_handovers_init(struct gw_handovers *handovers)
 {
     pthread_mutex_init(&handovers->lock, NULL);
-    LIST_INIT(&handovers->all);
+    handovers->all = NULL;
 }
 
 static void handover_free(struct gw_handover *handover)
@@ -47,10 +48,11 @@ static void handover_free(struct gw_handover *handover)
 
 void gw_handovers_fini(struct gw_handovers *handovers)
 {
-    struct gw_handover *t;
+    struct gw_handover *t = handovers->all, *next;
 
-    while ((t = LIST_FIRST(&handovers->all)) != NULL) {
-        LIST_REMOVE(t, entry);
+    HASH_CLEAR(hh, handovers->all);
+    for (; t != NULL; t = next) {
+        next = t->hh.next;
         handover_free(t);
     }
     pthread_mutex_destroy(&handovers->lock);
@@ -62,11 +64,7 @@ static struct gw_handover *find(const struct gw_handovers *handovers,
 {
     struct gw_handover *t;
 
-    LIST_FOREACH (t, &handovers->all, entry) {
-        if (memcmp(t->id, id, GW_SECRET_BYTES) == 0) {
-            break;
-        }
-    }
+    HASH_FIND(hh, handovers->all, id, GW_SECRET_BYTES, t);
     return t;
 }
 
@@ -79,7 +77,7 @@ static struct gw_handover *take_back(struct gw_client *client)
     pthread_mutex_lock(&handovers->lock);
     t = find(handovers, client->session->moving_id);
     if (t != NULL) {
-        LIST_REMOVE(t, entry);
+        HASH_DEL(handovers->all, t);
     }
     pthread_mutex_unlock(&handovers->lock);
     client->session->moving = false;
@@ -366,6 +364,7 @@ void gw_session_move(struct gw_client *client)
     struct gw_handovers *handovers = &client->gateway->handovers;
     struct gw_session *s = client->session;
     struct gw_handover *t = s->wanted;
+    bool listed;
 
     s->wanted = NULL;
     t->conn = client->conn;
@@ -377,8 +376,12 @@ void gw_session_move(struct gw_client *client)
     memcpy(s->moving_id, t->id, sizeof(s->moving_id));
     s->moving = true;
     pthread_mutex_lock(&handovers->lock);
-    LIST_INSERT_HEAD(&handovers->all, t, entry);
+    HASH_ADD(hh, handovers->all, id, sizeof(t->id), t);
+    listed = hti_in_table(&t->hh);
     pthread_mutex_unlock(&handovers->lock);
+    if (!listed) {
+        handover_free(t); /* no memory: the client loses its connection */
+    }
     if (ht_call_async(client->self, s->earlier, GW_ATTACH, s->moving_id,
                       sizeof(s->moving_id), ATTACH_TIMEOUT_MS, on_attached,
                       client, NULL) != HT_OK) {
@@ -478,7 +481,7 @@ void gw_session_attach(struct gw_client *client,
         why = refusal(client, t);
     }
     if (why == NULL) {
-        LIST_REMOVE(t, entry);
+        HASH_DEL(handovers->all, t);
     }
     pthread_mutex_unlock(&handovers->lock);
     if (why != NULL) {

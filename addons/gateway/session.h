@@ -27,7 +27,7 @@
 struct gw_handover;
 struct gw_handovers {
     pthread_mutex_t lock;
-    LIST_HEAD(gw_handover_list, gw_handover) all;
+    struct gw_handover *all;
 };
 void gw_handovers_init(struct gw_handovers *handovers);
 /* Frees the connections that nobody has taken. */
