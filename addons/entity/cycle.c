@@ -28,8 +28,6 @@ send_probe(struct hte_hub *hub, Probe *probe, const struct hte_ask *ask)
 
 static void pass_on(struct hte_entity *e, Probe probe)
 {
-    const struct hte_queue *asks =
-        &e->hub->by_caller[e->actor.pid % HTE_CALLERS];
     char *path[PATH_MAX_COUNT], name[HTE_KEY_MAX];
 
     for (size_t i = 0; i < probe.n_path; i++) {
@@ -38,7 +36,8 @@ static void pass_on(struct hte_entity *e, Probe probe)
     path[probe.n_path++] = hte_entity_name(e, name);
     probe.path = path;
     e->probe_id = probe.id;
-    for (struct hte_seat *s = asks->first; s != NULL; s = s->next) {
+    for (struct hte_seat *s = hte_front_asks_of(e->hub, e->actor.pid);
+         s != NULL; s = s->next) {
         const struct hte_ask *ask = HTE_OWNER_OF(s, struct hte_ask, of_caller);
 
         if (ask->sent && ask->request.number > e->asks_before &&

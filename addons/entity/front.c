@@ -343,6 +343,42 @@ static struct hte_ask *ask_copy(const Request *request)
     return ask;
 }
 
+static struct hte_queue *caller_queue(const struct hte_hub *hub, uint64_t pid)
+{
+    return hub->callers > 0 ? &hub->by_caller[pid & (hub->callers - 1)] : NULL;
+}
+
+struct hte_seat *hte_front_asks_of(const struct hte_hub *hub, uint64_t pid)
+{
+    return hub->callers > 0 ? caller_queue(hub, pid)->first : NULL;
+}
+
+static void list_by_caller(const struct hte_hub *hub, struct hte_ask *ask)
+{
+    hte_seat_move(&ask->of_caller, caller_queue(hub, ask->asker.from.pid));
+}
+
+/* Without memory the queues get longer, or a cycle ends by its timeout. */
+static void grow_callers(struct hte_hub *hub)
+{
+    size_t count = hub->callers, more = count > 0 ? 2 * count : 1;
+    struct hte_queue *old = hub->by_caller;
+    struct hte_queue *queues = hti_zalloc(more * sizeof(*queues));
+
+    if (queues == NULL) {
+        return;
+    }
+    hub->by_caller = queues;
+    hub->callers = more;
+    for (size_t i = 0; i < count; i++) {
+        while (old[i].first != NULL) {
+            list_by_caller(
+                hub, HTE_OWNER_OF(old[i].first, struct hte_ask, of_caller));
+        }
+    }
+    hti_free(old);
+}
+
 static void enter(struct hte_line *line, struct hte_ask *ask)
 {
     struct hte_hub *hub = line->hub;
@@ -355,8 +391,10 @@ static void enter(struct hte_line *line, struct hte_ask *ask)
         ask->asker.deadline_ms = hte_now(hub) + REPEAT_MS;
         hub->casts++;
     } else {
-        hte_seat_move(&ask->of_caller,
-                      &hub->by_caller[ask->asker.from.pid % HTE_CALLERS]);
+        if (hub->asks >= hub->callers) {
+            grow_callers(hub);
+        }
+        list_by_caller(hub, ask);
     }
     hte_seat_move(&ask->in_line, &line->asks);
     line->unsent = line->unsent != NULL ? line->unsent : &ask->in_line;
@@ -481,4 +519,7 @@ void hte_front_fini(struct hte_hub *hub)
         }
         line_free(hub, line);
     }
+    hti_free(hub->by_caller);
+    hub->by_caller = NULL;
+    hub->callers = 0;
 }

@@ -48,7 +48,6 @@ typedef Hardtack__Hub__Owner Owner;
 #define HTE_ANSWER_MS  600000 /* for which an entity remembers an answer */
 #define HTE_POST_MS    30000  /* for the handler of a post or a cast */
 #define HTE_HASH_BYTES 16
-#define HTE_CALLERS    256
 
 #define HTE_OWNER_OF(pointer, type, member)                                    \
     ((type *)(void *)((char *)(pointer)-offsetof(type, member)))
@@ -232,8 +231,9 @@ struct hte_hub {
 
     /* The front. */
     uint64_t id, last_number;
-    struct hte_line *lines;                  /* by name */
-    struct hte_queue by_caller[HTE_CALLERS]; /* asks, by their caller's pid */
+    struct hte_line *lines;      /* by name */
+    struct hte_queue *by_caller; /* asks, by their caller's pid; it grows */
+    size_t callers;              /* its size: a power of two, or 0 */
     size_t asks_bytes, casts;
     _Atomic uint64_t asks, refused, expired, dropped, in_doubt;
 
@@ -362,6 +362,8 @@ struct hte_ask *hte_ask_new(struct hte_hub *hub,
 void hte_ask_free(struct hte_ask *ask); /* nobody is told */
 void hte_ask_answered(struct hte_ask *ask, const Reply *reply);
 void hte_line_step(struct hte_line *line);
+/* The calls of that actor, among some others.  NULL: none. */
+struct hte_seat *hte_front_asks_of(const struct hte_hub *hub, uint64_t pid);
 /* Ends what is late, and marks the lines whose owner has changed. */
 void hte_front_tick(struct hte_hub *hub);
 void hte_front_fini(struct hte_hub *hub);
