@@ -12,20 +12,29 @@
 #include <string.h>
 
 /* Puts an article into a customer's cart.  A real cart would be a table. */
-static ht_err put(ht_actor *self, const ht_msg *msg, ht_call call)
+static void put(const ht_msg *msg)
 {
     ht_reader in = ht_reader_args(msg);
     ht_bytes customer = ht_read_str(&in), article = ht_read_str(&in);
     ht_err err = ht_read_end(&in);
 
-    (void)self;
-    (void)call;
     if (!err)
         printf("%.*s's cart is here: %.*s\n", (int)customer.len,
                (const char *)customer.data, (int)article.len,
                (const char *)article.data);
     fflush(stdout);
-    return HT_OK; /* a bad message does not end the actor */
+}
+
+/* The actor's main loop.  It takes no thread while it waits. */
+static ht_err keep_carts(ht_actor *self, void *arg)
+{
+    const ht_msg *msg;
+    ht_call call;
+
+    (void)arg;
+    while (ht_receive(self, HT_INFINITE, &msg, &call) == HT_OK)
+        put(msg);
+    return HT_OK;
 }
 
 /* Sends it to the member that has the customer's cart. */
@@ -46,8 +55,8 @@ static ht_err send_put(ht_node *node, const char *customer, const char *article)
 
 int main(int argc, char **argv)
 {
-    static const ht_behavior behavior = {.handle = put};
-    const ht_actor_spec actor = {.behavior = &behavior};
+    static const ht_behavior behavior = {.init = keep_carts};
+    const ht_actor_spec actor = {.behavior = &behavior, .waits = true};
     ht_config config = {.cookie_file = "cookie", .transitive = true};
     char line[256], customer[100], article[100];
     ht_node *node = NULL;
