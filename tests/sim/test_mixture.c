@@ -12,12 +12,12 @@
 #include "tests/lib/host.h"
 
 #define NODES   3
-#define SERVERS 6
+#define SERVERS 7
 #define CLIENTS 6
 #define PIECES  6 /* of a stream */
 
 /* A server calls only later ones, so none waits for itself. */
-static const char *const names[SERVERS] = {"0", "1", "2", "3", "4", "5"};
+static const char *const names[SERVERS] = {"0", "1", "2", "3", "4", "5", "6"};
 
 struct request {
     uint32_t id, server;
@@ -140,6 +140,9 @@ static ht_err serve(ht_actor *self, const ht_msg *msg, ht_call call)
     if (what == 0) {
         return HT_EFAILED;
     }
+    if (what % 8 == 0) {
+        ht_call_detach(self);
+    }
     if (what < 10 && ht_stash(self, msg, call) == HT_OK) {
         ht_unstash(self);
     } else if (what < 35 && r.server + 1 < SERVERS) {
@@ -208,7 +211,11 @@ static ht_pool_spec growing = {.worker = {.behavior = &worker, .waits = true},
                     keyed = {.worker.behavior = &worker,
                              .workers = 2,
                              .by = HT_BY_KEY,
-                             .group = "4"};
+                             .group = "4"},
+                    refusing = {.worker = {.behavior = &worker, .waits = true},
+                                .workers = 1,
+                                .when_busy = HT_POOL_REFUSE,
+                                .group = "6"};
 
 static const ht_actor_spec servers[SERVERS] = {
     {.behavior = &single, .waits = true, .when_full = HT_DROP_NEWEST},
@@ -217,6 +224,7 @@ static const ht_actor_spec servers[SERVERS] = {
     {.behavior = &batches, .waits = true, .when_full = HT_DROP_OLDEST},
     {.behavior = &ht_pool, .arg = &keyed},
     {.behavior = &loop, .waits = true},
+    {.behavior = &ht_pool, .arg = &refusing},
 };
 
 static ht_err start(ht_node *node, void *arg)

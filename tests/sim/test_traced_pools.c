@@ -119,6 +119,9 @@ static ht_err start(ht_node *node, void *arg)
 static ht_err configure(ht_config_file *file, unsigned node, void *arg)
 {
     (void)arg;
+    if (node == CLIENT) {
+        CHECK_OK(ht_config_set(file, "trace", "slow_call", "50ms"));
+    }
     return node == OFF ? HT_OK
                        : ht_config_set(file, "trace", "collector", "http://x");
 }
@@ -177,6 +180,12 @@ static void check_spans(bool whole)
 
     for (unsigned i = 0; i < NODES; i++) {
         while ((span = hti_spans_take(ht_sim_node(sim, i))) != NULL) {
+            /* A slow call is sent even if it is not sampled. */
+            if (i == CLIENT && span->context.flags == 0 &&
+                span->end_ns - span->begin_ns > 50000000) {
+                hti_free(span);
+                continue;
+            }
             HT_SIM_CHECK(sim,
                          i != OFF && span->context.flags == HT_TRACE_SAMPLED);
             STAILQ_INSERT_TAIL(&all, span, entry);
@@ -200,6 +209,22 @@ static void check_empty(const ht_actor_info *info, void *arg)
                           info->mailbox_messages + info->mailbox_bytes == 0);
 }
 
+static void read_slow_calls(const ht_sample *sample, void *count)
+{
+    if (strcmp(sample->name, "hardtack_calls_slow_total") == 0) {
+        *(double *)count = sample->value;
+    }
+}
+
+static void check_slow_calls(void)
+{
+    double count = 0;
+
+    HT_SIM_OK(
+        sim, ht_metric_each(ht_sim_node(sim, CLIENT), read_slow_calls, &count));
+    HT_SIM_CHECK(sim, count > 0);
+}
+
 static void run(ht_sim *cluster, void *arg)
 {
     ht_probe *client = ht_probe_new(cluster, CLIENT, NULL);
@@ -221,6 +246,7 @@ static void run(ht_sim *cluster, void *arg)
     HT_SIM_OK(sim, ht_probe_run(client, submit, NULL));
     ht_sim_run(sim, 20000);
     check_spans(true);
+    check_slow_calls();
     for (unsigned i = 0; i < jobs_count; i++) {
         HT_SIM_CHECK(sim, jobs[i].answers == 1);
         HT_SIM_CHECK(sim, i < ROUNDS * JOBS || (jobs[i].result == HT_OK &&
