@@ -150,7 +150,7 @@ FILES      = $(shell git ls-files '*.[ch]' '*.cc')
 all: $(ARCHIVES) $(TEST_A) $(SHARED) $(CLI_BIN) $(EX_BINS) $(PLUGINS) ## build library, program and examples
 	@:
 
-tests: all $(TESTS) $(EX_TESTS) $(CXX_TESTS) $(SH_TESTS) $(TOOLS) $(addprefix $(BUILD)/bench/,link local mesh gateway) ## build the tests
+tests: all $(TESTS) $(EX_TESTS) $(CXX_TESTS) $(SH_TESTS) $(TOOLS) $(addprefix $(BUILD)/bench/,link local mesh gateway scale) ## build the tests
 	@:
 
 test: setup ## install what is needed, build, run the tests
@@ -365,7 +365,7 @@ $(BENCH_BINS): $(BUILD)/%: $(BUILD)/%.o $(filter $(BUILD)/bench/%,$(PB_EX:.c=.o)
 
 $(BUILD)/bench/gateway $(BUILD)/bench/gateway_tls: $(GW_A)
 $(BUILD)/bench/kv: $(PB_KV:.c=.o)
-$(BUILD)/bench/raftlog: $(RAFT_A)
+$(BUILD)/bench/raftlog $(BUILD)/bench/scale: $(RAFT_A)
 
 # A test links what else its folder holds.
 $(TESTS): $(BUILD)/%: $(BUILD)/%.o $(TEST_LIB) $$(call folder_sources,$$(dir $$*)) $$(call folder_protos,$$(dir $$*)) $$(call folder_protos,examples/calculator/) $(LIB_A)

@@ -1,0 +1,301 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* scale - whether an operation gets slower with the number of things that a
+ * program has.
+ *
+ *   scale COUNT [WORD]    ns for each row, or those with WORD in their name
+ *
+ * A row makes COUNT things, or as many as are allowed.  Then it measures how
+ * long it takes to remove one, to make it again, and to use it, as far as the
+ * row has these.  bench/run-scale counts instructions instead. */
+#include <ftw.h>
+#include <hardtack/kv.h>
+
+#include "actor/runtime.h"
+#include "bench/node.h"
+
+#if __has_include(<valgrind/callgrind.h>)
+#include <valgrind/callgrind.h>
+#else
+#define CALLGRIND_START_INSTRUMENTATION
+#define CALLGRIND_STOP_INSTRUMENTATION
+#define CALLGRIND_DUMP_STATS_AT(name)
+#endif
+
+#define ROUNDS 200
+#define STRIDE 7919 /* a prime */
+
+static struct thing {
+    char name[24];
+    ht_ref actor, pool;
+    ht_timer_id timer;
+    ht_monitor_id monitor;
+    ht_call_id call;
+    ht_stream stream;
+} * things;
+static uint32_t count;
+static ht_node *node;
+static ht_actor *self;
+static ht_ref boss; /* a supervisor, a pool, or a plain actor */
+static ht_kv *store;
+static char directory[] = "/tmp/hardtack-scale-XXXXXX";
+
+static ht_err handle(ht_actor *actor, const ht_msg *msg, ht_call call)
+{
+    const char *what = ht_msg_variant(msg);
+
+    return strcmp(what, "stash") == 0  ? ht_stash(actor, msg, call)
+           : strcmp(what, "echo") == 0 ? ht_reply_ok(actor, call, NULL, 0)
+                                       : HT_OK;
+}
+
+static const ht_behavior behavior = {.handle = handle};
+static const ht_actor_spec plain = {.behavior = &behavior,
+                                    .mailbox_messages_max = 1 << 20,
+                                    .mailbox_bytes_max = 1 << 28};
+
+/* ---- what a row needs first --------------------------------------------- */
+
+static ht_err rules(void)
+{
+    const struct hti_rule rule = {.role = "edge", .target = "group:1*"};
+    struct hti_policy *policy = NULL;
+    char why[100];
+    ht_err err = hti_policy_new(&rule, 1, &policy, why, sizeof why);
+
+    hti_rt_set_policy(node, policy);
+    return err;
+}
+
+static ht_err supervisor(void)
+{
+    return ht_supervisor_start(node, &(ht_supervisor_spec){0}, &boss);
+}
+
+static ht_err pool_of(uint32_t workers, ht_ref *ret_ref)
+{
+    ht_pool_spec pool = {.worker = plain, .workers = workers};
+
+    return ht_spawn(node, &(ht_actor_spec){.behavior = &ht_pool, .arg = &pool},
+                    ret_ref);
+}
+
+static ht_err workers(void)
+{
+    return pool_of(count, &boss);
+}
+
+static ht_err member(void)
+{
+    const ht_kv_config config = {.directory = mkdtemp(directory),
+                                 .bootstrap = true,
+                                 .watchers_max = 4 * count,
+                                 .requests_max = 4 * count};
+
+    must(ht_kv_start(node, &config, &store), "store");
+    return ht_kv_put(node, NULL, "ready", "", 0, NULL, NULL);
+}
+
+static int
+remove_file(const char *path, const struct stat *s, int type, struct FTW *at)
+{
+    (void)s, (void)type, (void)at;
+    return remove(path);
+}
+
+/* ---- making and removing ------------------------------------------------ */
+
+static void on_reply(ht_actor *actor, const ht_reply *reply, void *arg)
+{
+    (void)actor, (void)reply, (void)arg;
+}
+
+static void on_change(ht_actor *actor, const ht_kv_event *event, void *arg)
+{
+    (void)actor, (void)event, (void)arg;
+}
+
+static ht_err watch_key(ht_actor *actor, void *key)
+{
+    return ht_kv_watch_start(
+        actor, &(ht_kv_watch_spec){.key = key, .on_event = on_change}, NULL);
+}
+
+static const ht_behavior follower = {.init = watch_key};
+
+#define OP(name, result)                                                       \
+    static ht_err name(struct thing *t)                                        \
+    {                                                                          \
+        return (void)t, (result);                                              \
+    }
+#define PAIR(name, make, remove) OP(name, make) OP(un##name, remove)
+
+PAIR(timer,
+     ht_timer_start(self, 3600000, 0, NULL, &t->timer),
+     ht_timer_cancel(self, t->timer))
+PAIR(monitor,
+     ht_monitor(self, boss, &t->monitor),
+     ht_demonitor(self, t->monitor))
+PAIR(tie, ht_link(self, t->actor), ht_unlink(self, t->actor))
+PAIR(name, ht_register(node, t->name, boss), ht_unregister(node, t->name))
+PAIR(join,
+     ht_group_join(node, NULL, "g", t->actor),
+     ht_group_leave(node, NULL, "g", t->actor))
+PAIR(group,
+     ht_group_join(node, NULL, t->name, boss),
+     ht_group_leave(node, NULL, t->name, boss))
+PAIR(scope,
+     ht_group_join(node, t->name, "g", t->actor),
+     ht_group_leave(node, t->name, "g", t->actor))
+PAIR(watch,
+     ht_group_monitor(self, NULL, t->name),
+     ht_group_demonitor(self, NULL, t->name))
+PAIR(child,
+     ht_supervisor_add(node,
+                       boss,
+                       &(ht_child_spec){.id = t->name, .actor = plain}),
+     ht_supervisor_remove(node, boss, t->name))
+PAIR(pool, pool_of(1, &t->pool), ht_stop_wait(node, t->pool, NULL, HT_INFINITE))
+PAIR(call,
+     ht_call_async(
+         self, boss, "keep", NULL, 0, 3600000, on_reply, NULL, &t->call),
+     ht_call_cancel(self, t->call))
+PAIR(stream,
+     ht_stream_open(node, &(ht_dest){.ref = boss}, "keep", NULL, 0, &t->stream),
+     (ht_stream_close(node, t->stream), HT_OK))
+OP(follow,
+   ht_spawn(node,
+            &(ht_actor_spec){.behavior = &follower, .arg = t->name},
+            NULL))
+OP(stash, ht_cast(node, boss, "stash", NULL, 0))
+
+/* ---- using -------------------------------------------------------------- */
+
+static ht_err route(const char *key, ht_route_by by, ht_route_near near)
+{
+    const ht_route how = {
+        .by = by, .near = near, .key = key, .key_len = strlen(key)};
+
+    return ht_group_route(node, NULL, "g", &how, &(ht_ref){0});
+}
+
+/* Afterwards the boss has handled all that it was sent. */
+static ht_err echo(struct thing *t)
+{
+    ht_reply reply;
+    ht_err err = ht_call_wait(node, boss, "echo", t, 0, HT_INFINITE, &reply);
+
+    ht_reply_fini(&reply);
+    return err;
+}
+
+OP(by_key, route(t->name, HT_BY_KEY, HT_NEAR_ANY))
+OP(by_zone, route("", HT_BY_TURN, HT_NEAR_ZONE))
+OP(stash_more, stash(t) == HT_OK ? echo(t) : HT_EFAILED)
+OP(put, ht_kv_put(node, NULL, t->name, "x", 1, NULL, NULL))
+
+/* ---- rows --------------------------------------------------------------- */
+
+typedef ht_err op_fn(struct thing *t);
+
+static struct row {
+    const char *name;
+    op_fn *make, *remove, *use;
+    ht_err (*first)(void);
+    uint32_t max; /* 0: no limit */
+} rows[] = {
+    {"timers", timer, untimer, NULL, NULL, 0},
+    {"monitors", monitor, unmonitor, NULL, NULL, 0},
+    {"links", tie, untie, NULL, NULL, 0},
+    {"names of an actor, with rules", name, unname, NULL, rules, 0},
+    {"groups of an actor, with rules", group, ungroup, NULL, rules, 4000},
+    {"members", join, unjoin, NULL, NULL, 0},
+    {"members, and a route by key", join, unjoin, by_key, NULL, 0},
+    {"route by key", join, NULL, by_key, NULL, 0},
+    {"route by zone", join, NULL, by_zone, NULL, 0},
+    {"scopes", scope, unscope, NULL, NULL, 60000},
+    {"watched groups", watch, unwatch, NULL, NULL, 0},
+    {"children", child, unchild, NULL, supervisor, 0},
+    {"pools", pool, unpool, NULL, NULL, 0},
+    {"workers of a pool", NULL, NULL, echo, workers, 0},
+    {"open calls", call, uncall, echo, NULL, 60000},
+    {"streams", stream, unstream, echo, NULL, 60000},
+    {"stash", stash, NULL, stash_more, NULL, 0},
+    {"watches of the store", follow, NULL, put, member, 10000},
+};
+
+static void run_rounds(const struct row *row, size_t from)
+{
+    for (size_t i = from; i < from + ROUNDS; i++) {
+        struct thing *t = &things[i * STRIDE % count];
+
+        if (row->remove != NULL) {
+            must(row->remove(t), row->name);
+            must(row->make(t), row->name);
+        }
+        must(row->use != NULL ? row->use(t) : HT_OK, row->name);
+    }
+}
+
+static ht_err measure(ht_actor *actor, const ht_msg *msg, ht_call asked)
+{
+    const struct row *row = ht_state(actor);
+    uint64_t began;
+
+    (void)msg;
+    self = actor;
+    for (uint32_t i = 0; row->make != NULL && i < count; i++) {
+        snprintf(things[i].name, sizeof things[i].name, "%u", i);
+        must(ht_spawn(node, &plain, &things[i].actor), "spawn");
+        must(row->make(&things[i]), row->name);
+        must(i % 100 == 0 ? ht_sleep(self, 0) : HT_OK, "sleep");
+    }
+    run_rounds(row, 0); /* builds what is built at the first use */
+    began = now_ns();
+    CALLGRIND_START_INSTRUMENTATION;
+    run_rounds(row, ROUNDS);
+    CALLGRIND_DUMP_STATS_AT(row->name);
+    CALLGRIND_STOP_INSTRUMENTATION;
+    printf("%-32s count=%u rounds=%d each_ns=%.0f\n", row->name, count, ROUNDS,
+           (double)(now_ns() - began) / ROUNDS);
+    return ht_reply_ok(self, asked, NULL, 0);
+}
+
+static void run(struct row *row)
+{
+    static const ht_behavior measures = {.handle = measure};
+    const ht_actor_spec spec = {
+        .behavior = &measures, .arg = row, .waits = true};
+    ht_reply reply;
+    ht_ref ref;
+
+    node = start("scale", 0, 1);
+    must(ht_spawn(node, &plain, &boss), "spawn");
+    must(row->first != NULL ? row->first() : HT_OK, row->name);
+    must(ht_spawn(node, &spec, &ref), "spawn");
+    must(ht_call_wait(node, ref, "", NULL, 0, HT_INFINITE, &reply), row->name);
+    ht_reply_fini(&reply);
+    if (row->first == member) {
+        ht_kv_free(store);
+        nftw(directory, remove_file, 4, FTW_DEPTH | FTW_PHYS);
+    }
+    ht_node_free(node);
+}
+
+int main(int argc, char **argv)
+{
+    uint32_t wanted = argc > 1 ? (uint32_t)atoi(argv[1]) : 0;
+
+    if (wanted == 0 || (things = calloc(wanted, sizeof *things)) == NULL) {
+        fprintf(stderr, "usage: scale COUNT [WORD]\n");
+        return 2;
+    }
+    for (struct row *row = rows; row < rows + sizeof rows / sizeof *rows;
+         row++) {
+        count = row->max != 0 && row->max < wanted ? row->max : wanted;
+        if (argc < 3 || strstr(row->name, argv[2]) != NULL) {
+            run(row);
+        }
+    }
+    free(things);
+    return 0;
+}
