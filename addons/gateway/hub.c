@@ -57,6 +57,7 @@ static int compare(const struct gw_sub *a, const struct gw_sub *b)
 }
 
 /* A hash table would take 600 bytes for each client. */
+/* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): each leaves the tree */
 RB_GENERATE_INTERNAL(
     gw_subs, gw_sub, of_client, compare, __attribute__((unused)) static)
 
@@ -318,8 +319,10 @@ static void hub_end(ht_actor *self, const ht_exit *why)
     while (!LIST_EMPTY(&hub->subs)) {
         if (why->kind == HT_EXIT_SHUTDOWN) {
             /* The client itself may end too. */
+            /* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): it leaves */
             sub_free(LIST_FIRST(&hub->subs));
         } else {
+            /* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): it leaves */
             sub_end(LIST_FIRST(&hub->subs), HT_ENOPROC, MISSED);
         }
     }
@@ -504,7 +507,7 @@ void gw_hub_leave_all(struct gw_client *client)
     struct gw_sub *sub;
 
     while ((sub = RB_MIN(gw_subs, &client->subs)) != NULL) {
-        /* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): each leaves the list */
+        /* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): each leaves the tree */
         sub_free(sub);
     }
 }
