@@ -82,6 +82,22 @@ struct hti_dir_peer *hti_dir_peer_get(struct hti_directory *dir,
     return peer;
 }
 
+/* A node announces many actors in a row.  False: no memory. */
+static bool enter_peer(struct hti_directory *dir,
+                       struct hti_dir_actor *actor,
+                       const struct hti_announcer *by)
+{
+    const struct hti_dir_actor *last = actor->hh.prev;
+
+    actor->peer = last != NULL && last->ref.node == actor->ref.node
+                      ? last->peer
+                      : hti_dir_peer_get(dir, by);
+    if (actor->peer != NULL) {
+        LIST_INSERT_HEAD(&actor->peer->actors, actor, of_peer);
+    }
+    return actor->peer != NULL;
+}
+
 struct hti_dir_actor *hti_dir_actor_get(struct hti_directory *dir,
                                         ht_ref ref,
                                         const struct hti_announcer *by)
@@ -104,19 +120,11 @@ struct hti_dir_actor *hti_dir_actor_get(struct hti_directory *dir,
         free(actor);
         return NULL;
     }
-    if (by != NULL) {
-        /* A node announces many actors in a row. */
-        const struct hti_dir_actor *last = actor->hh.prev;
-
-        actor->peer = last != NULL && last->ref.node == ref.node
-                          ? last->peer
-                          : hti_dir_peer_get(dir, by);
-        if (actor->peer == NULL) {
-            HASH_DEL(dir->actors, actor);
-            free(actor);
-            return NULL;
-        }
-        LIST_INSERT_HEAD(&actor->peer->actors, actor, of_peer);
+    if (by != NULL && !enter_peer(dir, actor, by)) {
+        /* NOLINTNEXTLINE(clang-analyzer-core.NullDereference): it was added */
+        HASH_DEL(dir->actors, actor);
+        free(actor);
+        return NULL;
     }
     return actor;
 }
