@@ -174,11 +174,8 @@ struct hti_flight {
 ht_err hti_flights_new(ht_node *node);
 void hti_flights_free(ht_node *node);
 size_t hti_flights_pending(ht_node *node);
-/* Fail all calls to a node; pid not NULL: only those to that actor. */
-void hti_flights_fail(ht_node *node,
-                      uint64_t peer,
-                      const uint64_t *pid,
-                      ht_err err);
+/* Fail all calls to a node. */
+void hti_flights_fail(ht_node *node, uint64_t peer, ht_err err);
 
 /* Make the record of a call, PENDING.  self NULL: a thread's.  HT_EBUSY,
  * HT_ENOMEM. */

@@ -81,6 +81,11 @@ struct hti_flight *hti_flight_pending(ht_node *node, uint64_t tag)
                : NULL;
 }
 
+bool hti_rt_is_pending(ht_node *node, uint64_t tag)
+{
+    return hti_flight_pending(node, tag) != NULL;
+}
+
 /* ---- records ------------------------------------------------------------ */
 
 /* Add a record to a table.  Only its owner may; see struct hti_flight_table. */
@@ -510,29 +515,24 @@ size_t hti_flights_pending(ht_node *node)
 
 /* If the record is used for another call meanwhile, its generation has changed
  * and the claim fails. */
-static void
-fail(struct hti_flight *f, uint64_t peer, const uint64_t *pid, ht_err err)
+static void fail(struct hti_flight *f, uint64_t peer, ht_err err)
 {
     uint64_t state = atomic_load(&f->state);
 
     if ((state & 3) == HTI_FLIGHT_PENDING && atomic_load(&f->peer) == peer &&
-        (pid == NULL || atomic_load(&f->target) == *pid) &&
         hti_flight_claim(f, (state >> 2) << 24)) {
         hti_flight_finish(f, err, (ht_bytes){0}, (ht_bytes){0}, NULL);
     }
 }
 
-void hti_flights_fail(ht_node *node,
-                      uint64_t peer,
-                      const uint64_t *pid,
-                      ht_err err)
+void hti_flights_fail(ht_node *node, uint64_t peer, ht_err err)
 {
     for (unsigned i = 0; i <= HTI_SCHEDS_MAX; i++) {
         struct hti_flight_table *t = &node->flights[i];
         uint32_t count = atomic_load_explicit(&t->count, memory_order_acquire);
 
         for (uint32_t slot = 0; slot < count; slot++) {
-            fail(record_at(t, slot), peer, pid, err);
+            fail(record_at(t, slot), peer, err);
         }
     }
 }

@@ -223,12 +223,14 @@ struct ht_actor {
     uint64_t taken_due; /* with one of these bits it is subtracted at once */
     void *state;
     _Atomic uint64_t handled; /* written by the runner only */
+    ht_layer *layer;
+    /* A cast uses nothing from here on, which begins another cache line. */
     struct hti_spawn_wait *spawn_wait;
     uint64_t parent; /* it was spawned with a link to that; 0: none */
     _Atomic(const struct ProtobufCService *) service; /* behavior's */
     struct hti_flight_list flights;
     struct hti_timer_place *timers;
-    uint32_t timers_cap;
+    uint32_t timers_cap, timers_used;
     uint32_t timers_free; /* index of the first free one */
     struct hti_watch *watches;
     struct hti_answer *answers; /* open calls */
@@ -240,7 +242,6 @@ struct ht_actor {
     struct hti_timer *expiry; /* of the open calls; NULL: not needed */
     _Atomic(struct hti_inbox *) inbox; /* NULL: none was needed yet */
     const ht_msg *served;              /* hti_actor_served() */
-    ht_layer *layer;
     uint32_t jobs;    /* of ht_block(), whose done has not run */
     uint32_t serving; /* index + 1 of the open call whose handler runs, or 0 */
 };

@@ -142,12 +142,20 @@ ht_err hti_rt_signal(ht_node *node,
 
 /* ---- ends --------------------------------------------------------------- */
 
-void hti_rt_remote_ended(ht_node *node, ht_ref remote, const ht_exit *why)
+void hti_rt_remote_ended(ht_node *node,
+                         ht_ref remote,
+                         const ht_exit *why,
+                         const uint64_t *tags,
+                         size_t tags_count)
 {
     struct hti_relation_batch batch;
 
     hti_rt_group_leave_all(node, remote);
-    hti_flights_fail(node, remote.node, &remote.pid, HT_ENOPROC);
+    for (size_t i = 0; i < tags_count; i++) {
+        (void)hti_rt_complete_call(node, tags[i], remote.node, remote.pid,
+                                   HT_ENOPROC, (ht_bytes){0}, (ht_bytes){0},
+                                   NULL);
+    }
     batch = hti_relations_lock(node, why);
     hti_relations_sever_actor(&batch, remote);
     hti_relations_unlock(&batch);
@@ -161,7 +169,7 @@ void hti_rt_node_down(ht_node *node, uint64_t peer, ht_err err)
     atomic_fetch_add(&node->downs, 1);
     /* First, so that an actor that is told of an end finds the others gone. */
     hti_directory_node_down(node->directory, peer);
-    hti_flights_fail(node, peer, NULL, HT_ENODEDOWN);
+    hti_flights_fail(node, peer, HT_ENODEDOWN);
     hti_interests_cancel(node, peer);
     batch = hti_relations_lock(node, &why);
     hti_relations_sever_node(&batch, peer);

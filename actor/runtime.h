@@ -506,6 +506,8 @@ bool hti_rt_complete_call(ht_node *node,
                           ht_bytes reason,
                           ht_bytes data,
                           struct hti_buf *owner);
+/* Whether the call has not ended.  Takes no lock. */
+bool hti_rt_is_pending(ht_node *node, uint64_t tag);
 /* Deliver a message of a call's stream; peer 0: from this node.  One beyond the
  * demand ends the call.  HT_ENOENT: the call has ended. */
 ht_err
@@ -516,9 +518,14 @@ ht_err hti_rt_signal(ht_node *node,
                      uint64_t peer,
                      const struct hti_rights *rights,
                      const struct hti_signal *signal);
-/* An actor has ended on a ractor node, which sends no signals: calls, monitors
- * and links to it end, and it leaves its groups. */
-void hti_rt_remote_ended(ht_node *node, ht_ref remote, const ht_exit *why);
+/* An actor has ended on a ractor node, which sends no signals: monitors and
+ * links to it end, as do the calls with these tags, and it leaves its groups.
+ */
+void hti_rt_remote_ended(ht_node *node,
+                         ht_ref remote,
+                         const ht_exit *why,
+                         const uint64_t *tags,
+                         size_t tags_count);
 /* The link to a node is gone: calls, monitors and links to its actors end, and
  * they leave their groups. */
 void hti_rt_node_down(ht_node *node, uint64_t peer, ht_err err);

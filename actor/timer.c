@@ -56,6 +56,7 @@ static ht_err place(ht_actor *a, struct hti_timer *t)
     index = a->timers_free;
     a->timers_free = a->timers[index].next_free;
     a->timers[index].timer = t;
+    a->timers_used++;
     t->id = atomic_fetch_add_explicit(&a->node->number_next, 1,
                                       memory_order_relaxed)
                 << 32 |
@@ -69,6 +70,7 @@ static void displace(ht_actor *a, const struct hti_timer *t)
 
     a->timers[index] = (struct hti_timer_place){.next_free = a->timers_free};
     a->timers_free = index;
+    a->timers_used--;
 }
 
 static struct hti_timer *timer_find(const ht_actor *a, uint64_t id)
@@ -81,14 +83,7 @@ static struct hti_timer *timer_find(const ht_actor *a, uint64_t id)
 
 bool hti_timer_any(const ht_actor *self)
 {
-    for (uint32_t i = 0; i < self->timers_cap; i++) {
-        const struct hti_timer *t = self->timers[i].timer;
-
-        if (t != NULL && !t->for_answers) {
-            return true;
-        }
-    }
-    return false;
+    return self->timers_used > (self->expiry != NULL ? 1u : 0u);
 }
 
 /* ---- life --------------------------------------------------------------- */

@@ -46,7 +46,7 @@ signal_ractor(struct hti_cluster *c, uint64_t node, const struct hti_signal *s)
     pthread_mutex_lock(&c->lock);
     slot = hti_slots_get(&c->slots, node);
     if (slot != NULL && slot->link != NULL &&
-        hti_mirror_has_announced(slot->link, s->to)) {
+        hti_announced_has(slot->link, s->to)) {
         err = HT_OK;
     }
     hti_cluster_unlock(c);

@@ -643,9 +643,15 @@ void hti_mirror_grouped(void *arg,
 /* Tells nodes that do not understand Leave that our actors have left their
  * groups. */
 void hti_mirror_leave_groups(struct hti_cluster *c);
-/* Whether the ractor node has announced the actor. */
-bool hti_mirror_has_announced(struct hti_link *link, uint64_t pid);
-void hti_mirror_forget(struct hti_link *link); /* frees what it has announced */
+
+/* announced.c */
+/* Call with link->gate held.  HT_ETOOBIG, HT_ENOMEM. */
+ht_err hti_announced_add(struct hti_link *link, uint64_t pid);
+bool hti_announced_has(struct hti_link *link, uint64_t pid);
+/* The call is to fail if the actor ends.  HT_ENOMEM. */
+ht_err hti_announced_call(struct hti_link *link, uint64_t pid, uint64_t tag);
+void hti_announced_end(struct hti_link *link, uint64_t pid);
+void hti_announced_forget(struct hti_link *link);
 
 /* rights.c */
 /* Call with link->lock held. */

@@ -22,7 +22,7 @@ struct hti_link *hti_link_unref(struct hti_link *link)
     if (link != NULL &&
         atomic_fetch_sub_explicit(&link->refs, 1, memory_order_acq_rel) == 1) {
         assert(link->session == NULL);
-        hti_mirror_forget(link);
+        hti_announced_forget(link);
         hti_flow_forget(link);
         hti_erl_link_free(link->erl);
         hti_outbox_unref(link->outbox);

@@ -358,69 +358,6 @@ void hti_mirror_remove(struct hti_link *link)
     pthread_mutex_unlock(&c->mirror_lock);
 }
 
-/* ---- in: what a ractor node has announced ------------------------------- */
-
-struct hti_announced {
-    UT_hash_handle hh; /* by pid */
-    uint64_t pid;
-};
-
-static struct hti_announced *announced_find(const struct hti_link *link,
-                                            uint64_t pid)
-{
-    struct hti_announced *actor;
-
-    HASH_FIND(hh, link->announced, &pid, sizeof pid, actor);
-    return actor;
-}
-
-/* With the gate. */
-static ht_err announced_add(struct hti_link *link, uint64_t pid)
-{
-    struct hti_announced *actor;
-
-    if (announced_find(link, pid) != NULL) {
-        return HT_OK;
-    }
-    if (HASH_COUNT(link->announced) >= HTI_RACTOR_ACTORS_MAX) {
-        return HT_ETOOBIG;
-    }
-    actor = malloc(sizeof *actor);
-    if (actor == NULL) {
-        return HT_ENOMEM;
-    }
-    actor->pid = pid;
-    HASH_ADD(hh, link->announced, pid, sizeof actor->pid, actor);
-    if (!hti_in_table(&actor->hh)) {
-        free(actor);
-        return HT_ENOMEM;
-    }
-    return HT_OK;
-}
-
-bool hti_mirror_has_announced(struct hti_link *link, uint64_t pid)
-{
-    bool has;
-
-    pthread_mutex_lock(&link->gate);
-    has = announced_find(link, pid) != NULL;
-    pthread_mutex_unlock(&link->gate);
-    return has;
-}
-
-void hti_mirror_forget(struct hti_link *link)
-{
-    struct hti_announced *actor = link->announced, *next;
-
-    /* HASH_CLEAR frees the hash table but keeps the list of entries, which is
-     * walked here to free them. */
-    HASH_CLEAR(hh, link->announced);
-    for (; actor != NULL; actor = next) {
-        next = actor->hh.next;
-        free(actor);
-    }
-}
-
 /* ---- in ----------------------------------------------------------------- */
 
 /* The peer's announcement could not be stored, so our view of it is incomplete:
@@ -441,36 +378,21 @@ static void on_actors(struct hti_link *link,
 
     pthread_mutex_lock(&link->gate);
     for (size_t i = 0; i < count && err == HT_OK && !link->hardtack; i++) {
-        err = announced_add(link, actors[i]->pid);
+        err = hti_announced_add(link, actors[i]->pid);
     }
     pthread_mutex_unlock(&link->gate);
     fail(link, err);
 }
 
-/* A ractor node gives no reason, so treat it as a normal end. */
 static void on_terminate(struct hti_link *link,
                          const Hardtack__Wire__Terminate *m)
 {
-    static const ht_exit why = {HT_EXIT_NORMAL, "ended on its ractor node"};
-    ht_node *node = link->cluster->node;
-
     for (size_t i = 0; i < m->n_ids; i++) {
-        const ht_ref ref = {link->handle, m->ids[i]};
-        struct hti_announced *actor;
-
         if (link->hardtack) {
-            hti_rt_group_leave_all(node, ref);
-            continue;
-        }
-        pthread_mutex_lock(&link->gate);
-        actor = announced_find(link, ref.pid);
-        if (actor != NULL) {
-            HASH_DEL(link->announced, actor);
-        }
-        pthread_mutex_unlock(&link->gate);
-        if (actor != NULL) {
-            free(actor);
-            hti_rt_remote_ended(node, ref, &why);
+            hti_rt_group_leave_all(link->cluster->node,
+                                   (ht_ref){link->handle, m->ids[i]});
+        } else {
+            hti_announced_end(link, m->ids[i]);
         }
     }
 }

@@ -262,6 +262,10 @@ static ht_err push_call(const struct hti_route *route,
     if (route->erlang) {
         return hti_erl_call(route->link, view, tag, room);
     }
+    if (!route->hardtack &&
+        hti_announced_call(route->link, view->to, tag) != HT_OK) {
+        return HT_ENOMEM;
+    }
     call.has_timeout = timeout_ms != HT_INFINITE;
     call.timeout_ms = call.has_timeout ? timeout_ms : 0;
     return push_to(route, view,

@@ -366,7 +366,7 @@ static void *answer_peer(void *arg)
         uint64_t tag = atomic_load(&tags[r % 1024]);
 
         if (r % 512 == 0) {
-            hti_flights_fail(node, PEER, NULL, HT_ENODEDOWN);
+            hti_flights_fail(node, PEER, HT_ENODEDOWN);
         } else {
             (void)hti_rt_complete_call(node, tag, PEER, 7, HT_OK, (ht_bytes){0},
                                        (ht_bytes){"data", 4}, NULL);

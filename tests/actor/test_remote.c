@@ -352,10 +352,10 @@ static void test_calls_fail_with_their_actor_or_node(void **state)
 
     (void)state;
     a_calls();
-    hti_rt_remote_ended(node, (ht_ref){PEER, 8}, &why);
+    hti_rt_remote_ended(node, (ht_ref){PEER, 8}, &why, &last_tag, 1);
     host_run(&host);
     TRACER_CHECK(&a, "");
-    hti_rt_remote_ended(node, there, &why);
+    hti_rt_remote_ended(node, there, &why, &last_tag, 1);
     host_run(&host);
     TRACER_CHECK(&a, "reply(HT_ENOPROC:) ");
     a_calls();
@@ -669,10 +669,10 @@ static void test_the_end_of_a_node_or_of_one_actor_of_it(void **state)
     (void)state;
     step(monitor);
     step(link_there);
-    hti_rt_remote_ended(node, (ht_ref){PEER, 8}, &why);
+    hti_rt_remote_ended(node, (ht_ref){PEER, 8}, &why, &last_tag, 1);
     host_run(&host);
     TRACER_CHECK(&a, "");
-    hti_rt_remote_ended(node, there, &why);
+    hti_rt_remote_ended(node, there, &why, &last_tag, 1);
     host_run(&host);
     CHECK(strstr(a.trace, "down(normal:) ") != NULL &&
           strstr(a.trace, "exit(normal:) ") != NULL);

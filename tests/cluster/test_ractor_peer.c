@@ -334,6 +334,30 @@ static void test_terminate_stands_for_down(void **state)
     pipe_free(w);
 }
 
+static void test_terminate_fails_the_calls_that_are_left(void **state)
+{
+    uint64_t pid = 5;
+
+    (void)state;
+    start();
+    handshake("rust@test");
+    send_join(pid, "rust", true);
+    send_join(pid + 1, "other", true);
+    pipe_settle(w);
+    CHECK_OK(
+        probe_call(a, &pa, remote_member("other"), "Ask", "", HT_INFINITE));
+    for (int i = 0; i < 90; i++) {
+        CHECK_OK(probe_call(a, &pa, remote_member("rust"), "Ask", "",
+                            i % 3 == 0 ? HT_INFINITE : 1));
+        pipe_run(w, 2);
+    }
+    assert_int_equal(pa.replies, 60);
+    pipe_raw_send_frame(end, hti_frame_terminate(&pid, 1));
+    pipe_settle(w);
+    CHECK(pa.replies == 90 && pa.reply_err == HT_ENOPROC);
+    pipe_free(w);
+}
+
 static void test_each_session_is_a_new_node(void **state)
 {
     ht_ref ref;
@@ -542,6 +566,7 @@ CHECK_MAIN(cmocka_unit_test(test_calls_of_a_dead_caller_are_forgotten),
            cmocka_unit_test(test_its_calls_are_forwarded_and_are_no_streams),
            cmocka_unit_test(test_a_burst_is_not_lost),
            cmocka_unit_test(test_casts_and_calls_out),
+           cmocka_unit_test(test_terminate_fails_the_calls_that_are_left),
            cmocka_unit_test(test_terminate_stands_for_down),
            cmocka_unit_test(test_each_session_is_a_new_node),
            cmocka_unit_test(test_pinned_names),
