@@ -16,7 +16,8 @@ static ht_err errand_init(struct hti_errand *e,
 
     e->node = node;
     e->dest = to;
-    e->forwarded = false;
+    e->forwarded = NULL;
+    e->hurried = false;
     e->view.input = err == HT_OK ? to->input : NULL;
     return err;
 }
@@ -53,6 +54,7 @@ static ht_err plan(struct asking *a)
     ms =
         hti_call_timeout(e->node, e->dest->timeout_ms, e->dest->all ? 90 : 100);
     e->deadline_ns = hti_deadline(e->node, ms);
+    e->hurried = ms < hti_own_timeout(e->dest->timeout_ms);
     a->by_courier = (struct hti_how){.take = give_courier, .arg = e};
     a->by_courier.whom = e->dest->group != NULL  ? e->dest->group
                          : e->dest->name != NULL ? e->dest->name
@@ -206,6 +208,7 @@ ht_err ht_forward(ht_actor *self,
                   size_t args_len)
 {
     const struct hti_answer *answer;
+    struct hti_origin origin;
     ht_trace outer;
     struct hti_errand e;
     ht_err err = errand_init(&e, hti_is_current(self) ? self->node : NULL, to,
@@ -219,10 +222,13 @@ ht_err ht_forward(ht_actor *self,
         hti_interest_has_written(answer->interest)) {
         return answer == NULL ? HT_ENOENT : HT_EINVAL;
     }
-    e.forwarded = true;
+    origin = answer->origin;
+    e.forwarded = &origin;
     e.deadline_ns = own_deadline(e.node, to);
     if (hti_answer_due(answer) < e.deadline_ns) {
         e.deadline_ns = hti_answer_due(answer);
+        e.hurried = hti_ms_until(e.node, e.deadline_ns) <
+                    hti_own_timeout(to->timeout_ms);
     }
     outer = ht_trace_set(answer->span != NULL ? &answer->span->context : NULL);
     e.view.trace = hti_trace_current();

@@ -27,6 +27,14 @@ struct hti_answer {
     bool open;
 };
 
+#define HTI_CALL_MS_DEFAULT 5000
+
+/* The timeout of a call that inherits no deadline. */
+static inline uint32_t hti_own_timeout(uint32_t timeout_ms)
+{
+    return timeout_ms != 0 ? timeout_ms : HTI_CALL_MS_DEFAULT;
+}
+
 /* When the handler's time is over. */
 static inline uint64_t hti_answer_due(const struct hti_answer *answer)
 {

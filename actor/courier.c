@@ -2,11 +2,12 @@
 /* courier.c - the life of a courier, and its tries. */
 #include "actor/courier.h"
 
+#include "actor/inbox.h"
+
 #define PAUSE_MS       20
 #define PAUSE_MAX_MS   2000
 #define WINDOW_DEFAULT 64
-#define BYTES_MAX      ((size_t)256 << 20) /* of all couriers of a node */
-#define RETRY_REFUSED  4u                  /* beside HT_RETRY_* */
+#define RETRY_REFUSED  4u /* beside HT_RETRY_* */
 
 /* ---- answers ------------------------------------------------------------ */
 
@@ -57,7 +58,7 @@ void hti_courier_finish(struct hti_courier *c, const ht_reply *reply)
 
 void hti_courier_count(struct hti_courier *c, bool failed)
 {
-    if (!c->counted) {
+    if (!c->counted && !(failed && c->hurried)) {
         c->counted = true;
         hti_breaker_count(c->dest->breaker, c->self->node, failed);
     }
@@ -99,6 +100,13 @@ static bool start_pause(struct hti_courier *c, struct hti_leg *leg)
            ht_timer_start(c->self, ms, 0, leg, &timer) == HT_OK;
 }
 
+/* A callee that has the same deadline may give up with any error. */
+static bool ran_out_of_time(const struct hti_courier *c, ht_err err)
+{
+    return hti_ms_until(c->self->node, c->deadline_ns) <= 1 ||
+           (!c->has_try_ms && (err == HT_ETIMEDOUT || err == HT_EEXPIRED));
+}
+
 static void try_ended(struct hti_courier *c,
                       struct hti_leg *leg,
                       const ht_reply *reply,
@@ -106,6 +114,7 @@ static void try_ended(struct hti_courier *c,
 {
     unsigned failure = failure_of(reply, sent);
 
+    c->hurried = c->hurried && ran_out_of_time(c, reply->err);
     if ((failure & (c->dest->retry | RETRY_REFUSED)) != 0 &&
         start_pause(c, leg)) {
         return;
@@ -141,7 +150,9 @@ static void try_once(struct hti_courier *c, struct hti_leg *leg)
     uint32_t ms = hti_ms_until(c->self->node, c->deadline_ns);
     ht_err err = ms != 0 ? aim(c, leg) : HT_ETIMEDOUT;
 
-    if (c->dest->try_ms != 0 && c->dest->try_ms < ms && c->how.demand == 0) {
+    c->has_try_ms =
+        c->dest->try_ms != 0 && c->dest->try_ms < ms && c->how.demand == 0;
+    if (c->has_try_ms) {
         ms = c->dest->try_ms;
     }
     (void)ht_trace_set(&c->trace);
@@ -176,7 +187,7 @@ static void on_change(ht_actor *self, ht_call call, ht_err state, void *arg)
         return;
     }
     /* The caller of a forwarded call gives up at the same deadline. */
-    if (hti_ms_until(self->node, c->deadline_ns) <= 1) {
+    if (ran_out_of_time(c, HT_OK)) {
         hti_courier_count(c, true);
     }
     (void)ht_stop(self->node, ht_self(self), NULL);
@@ -253,7 +264,7 @@ static struct hti_how how_of(const struct hti_errand *e,
                              const struct hti_msg_call *call)
 {
     const ht_actor *sender = hti_caller(e->node);
-    struct hti_how how = {.relayed = e->forwarded};
+    struct hti_how how = {.relayed = e->forwarded != NULL};
 
     if (sender != NULL) {
         how.from = ht_self(sender);
@@ -267,6 +278,36 @@ static struct hti_how how_of(const struct hti_errand *e,
         how.demand = e->dest->window != 0 ? e->dest->window : WINDOW_DEFAULT;
     }
     return how;
+}
+
+/* The call that is forwarded, or whose handler runs.  NULL: there is none. */
+static const struct hti_origin *cause_of(const struct hti_errand *e,
+                                         const ht_actor *self)
+{
+    if (e->forwarded != NULL || self->serving == 0 ||
+        self->serving == HTI_SERVING_CLOSED) {
+        return e->forwarded;
+    }
+    return &self->answers[self->serving - 1].origin;
+}
+
+static enum hti_party party_of(const struct hti_errand *e)
+{
+    const ht_actor *self = hti_caller(e->node);
+    const struct hti_origin *cause = self != NULL ? cause_of(e, self) : NULL;
+    ht_ref who = cause != NULL ? cause->caller : hti_sender(e->node);
+
+    if (cause != NULL && cause->node != 0) {
+        return HTI_FOR_PEER;
+    }
+    if (hti_is_local(e->node, who)) {
+        return hti_rt_is_client(e->node, who.pid) ? HTI_FOR_CLIENT
+                                                  : HTI_FOR_PROGRAM;
+    }
+    /* A layer or a relay may not know the caller. */
+    return cause != NULL && (cause->relayed || hti_is_of_layer(cause))
+               ? HTI_FOR_PEER
+               : HTI_FOR_PROGRAM;
 }
 
 static void keep_bytes(ht_bytes *bytes, char *room)
@@ -289,6 +330,8 @@ static struct hti_courier *courier_new(const struct hti_errand *e)
     *c = (struct hti_courier){.dest = hti_dest_copy(e->dest),
                               .view = e->view,
                               .deadline_ns = e->deadline_ns,
+                              .party = party_of(e),
+                              .hurried = e->hurried,
                               .bytes = sizeof(*c) + sizeof(ht_actor) + kept};
     if (e->view.trace != NULL) {
         c->trace = *e->view.trace;
@@ -304,8 +347,16 @@ static struct hti_courier *courier_new(const struct hti_errand *e)
 /* False: there is no room for it.  courier_free() takes the charge back. */
 static bool charge(ht_node *node, const struct hti_courier *c)
 {
-    return atomic_fetch_add(&node->courier_bytes, c->bytes) < BYTES_MAX &&
-           (c->how.demand == 0 || node->unread_bytes < HTI_UNREAD_BYTES_MAX);
+    static const size_t limits[HTI_PARTIES] = {
+        [HTI_FOR_PROGRAM] = HTI_COURIER_BYTES_MAX,
+        [HTI_FOR_PEER] = HTI_COURIER_BYTES_MAX / 4 * 3,
+        [HTI_FOR_CLIENT] = HTI_COURIER_BYTES_MAX / 2,
+    };
+
+    return atomic_fetch_add(&node->courier_bytes, c->bytes) <
+               limits[c->party] &&
+           (c->how.demand == 0 ||
+            node->unread_bytes[c->party] < HTI_UNREAD_BYTES_MAX);
 }
 
 ht_err hti_courier_start(const struct hti_errand *e,

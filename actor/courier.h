@@ -17,9 +17,12 @@
 #include "actor/interest.h"
 #include "base/backoff.h"
 
-/* No stream begins while so much of all streams is not read.  A window limits
- * only one stream, and peers and web clients choose how many there are. */
-#define HTI_UNREAD_BYTES_MAX ((size_t)512 << 20)
+/* Of all couriers of a node.  Peers and web clients may fill only a part. */
+#define HTI_COURIER_BYTES_MAX ((size_t)256 << 20)
+/* No stream begins while so much of its party's streams is not read.  A window
+ * limits only one stream, and peers and web clients choose how many there are.
+ */
+#define HTI_UNREAD_BYTES_MAX ((size_t)256 << 20)
 
 /* What a courier is to do.  Everything is borrowed. */
 struct hti_errand {
@@ -27,7 +30,8 @@ struct hti_errand {
     const ht_dest *dest;
     struct hti_view view;
     uint64_t deadline_ns;
-    bool forwarded;
+    const struct hti_origin *forwarded; /* NULL: it is a new call */
+    bool hurried; /* an inherited deadline has shortened its timeout */
 };
 
 /* The tries to one target; only a gathering has several legs. */
@@ -54,7 +58,10 @@ struct hti_courier {
     uint64_t deadline_ns;
     size_t bytes; /* of ht_node.courier_bytes */
     ht_call call; /* to answer; id 0: ht_stream_next_*() reads */
-    bool counted; /* by the breaker */
+    enum hti_party party;
+    bool counted;    /* by the breaker */
+    bool hurried;    /* as its errand, until a try fails for another reason */
+    bool has_try_ms; /* the latest try ends before the deadline */
     struct hti_leg leg;
     struct hti_tried tried;
 
@@ -78,7 +85,7 @@ ht_err hti_courier_start(const struct hti_errand *errand,
                          ht_ref *ret_ref);
 /* Make the first try. */
 void hti_leg_begin(struct hti_courier *courier, struct hti_leg *leg);
-/* Tell the breaker, once. */
+/* Tell the breaker, once; but not of a failure while it is hurried. */
 void hti_courier_count(struct hti_courier *courier, bool failed);
 /* Answer, if there is a call to answer, and end. */
 void hti_courier_finish(struct hti_courier *courier, const ht_reply *reply);

@@ -38,6 +38,9 @@
 #define HTI_MOSTLY(condition) __builtin_expect((condition), 1)
 #define HTI_SELDOM(condition) __builtin_expect((condition), 0)
 
+/* For whom a courier works. */
+enum hti_party { HTI_FOR_PROGRAM, HTI_FOR_PEER, HTI_FOR_CLIENT, HTI_PARTIES };
+
 struct hti_answer;
 struct hti_directory;
 struct hti_fiber;
@@ -322,7 +325,8 @@ struct ht_node {
     struct hti_flight *threads_free;
     struct hti_interests *interests;
     _Atomic size_t courier_bytes;
-    _Atomic size_t unread_bytes; /* messages of streams that couriers keep */
+    /* Messages of streams that couriers keep. */
+    _Atomic size_t unread_bytes[HTI_PARTIES];
     _Atomic uint64_t calls_skipped, calls_retried, calls_broken;
 
     _Atomic uint64_t dropped, wakes;

@@ -37,7 +37,7 @@ static void drop_first(struct hti_courier *c)
     struct hti_piece *p = STAILQ_FIRST(&c->pieces);
 
     STAILQ_REMOVE_HEAD(&c->pieces, entry);
-    c->self->node->unread_bytes -= sizeof(*p) + p->len;
+    c->self->node->unread_bytes[c->party] -= sizeof(*p) + p->len;
     c->owed += hti_demand_of(p->len);
     ht_letter_free(p);
 }
@@ -68,7 +68,7 @@ static ht_err give_end(struct hti_courier *c)
     if (end.len > 0) {
         err = give_reader(c, &end);
         c->end.len = err == HT_OK ? 0 : end.len;
-        c->self->node->unread_bytes -= end.len - c->end.len;
+        c->self->node->unread_bytes[c->party] -= end.len - c->end.len;
         return err == HT_OK ? HT_EBUSY : err;
     }
     end.err = end.err == HT_OK          ? HT_ECLOSED
@@ -96,7 +96,7 @@ void hti_pieces_end(struct hti_courier *c, const ht_reply *reply)
 {
     c->ended = true;
     hti_reply_copy(&c->end, reply);
-    c->self->node->unread_bytes += c->end.len;
+    c->self->node->unread_bytes[c->party] += c->end.len;
     hti_pieces_pump(c);
 }
 
@@ -128,7 +128,7 @@ void hti_pieces_fini(struct hti_courier *c)
     while (!STAILQ_EMPTY(&c->pieces)) {
         drop_first(c);
     }
-    c->self->node->unread_bytes -= c->end.len;
+    c->self->node->unread_bytes[c->party] -= c->end.len;
     ht_reply_fini(&c->end);
 }
 
@@ -146,7 +146,7 @@ static ht_err on_piece(ht_actor *self, void *letter)
     }
     c->flowing = true;
     hti_courier_count(c, false);
-    self->node->unread_bytes += sizeof(*p) + p->len;
+    self->node->unread_bytes[c->party] += sizeof(*p) + p->len;
     STAILQ_INSERT_TAIL(&c->pieces, p, entry);
     hti_pieces_pump(c);
     return HT_OK;

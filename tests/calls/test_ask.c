@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Tries, breakers, gathering, forwarding, deadlines and cancels, on simulated
  * time. */
+#include "actor/courier.h"
 #include "tests/calls/world.h"
 
 static struct result r;
@@ -150,6 +151,99 @@ static void test_breaker_opens_probes_and_closes(void **state)
     ht_breaker_free(to.breaker);
     CHECK_OK(await(&r));
     CHECK(workers[B].calls == 8);
+}
+
+/* Whether a call through b gets to c. */
+static bool reaches_c(uint32_t timeout_ms)
+{
+    unsigned before = workers[C].calls;
+
+    (void)ask(within(B, timeout_ms), &r);
+    pipe_run(world, 10);
+    return workers[C].calls > before;
+}
+
+static void test_impatient_caller_does_not_open_a_breaker(void **state)
+{
+    (void)state;
+    workers[C].mode = HOLD;
+    for (unsigned i = 0; i < 6; i++) {
+        ht_dest to = within(C, i / 2 == 0 ? 100 : 0);
+
+        to.try_ms = i / 2 == 1 ? 100 : 0;
+        to.tries = 3;
+        to.retry = HT_RETRY_LOST;
+        CHECK_OK(ht_breaker_new(2, 60000, &to.breaker));
+        pass_on(B, i % 2 == 0 ? FORWARD : ASK, to);
+        for (unsigned failures = 0; failures < 2; failures++) {
+            for (unsigned k = 0; k < 3; k++) {
+                CHECK(reaches_c(50));
+            }
+            CHECK(reaches_c(i / 2 == 2 ? 6000 : 200));
+        }
+        CHECK(!reaches_c(200));
+        ht_breaker_free(to.breaker);
+    }
+}
+
+/* ---- limits ------------------------------------------------------------- */
+
+static void test_peers_leave_couriers_for_the_program(void **state)
+{
+    const size_t used = HTI_COURIER_BYTES_MAX / 4 * 3;
+    ht_dest to = worker_on(C);
+
+    (void)state;
+    to.tries = 2;
+    nodes[A]->node->courier_bytes += used;
+    nodes[B]->node->courier_bytes += used;
+    pass_on(B, FORWARD, to);
+    CHECK_ERR(ask(worker_on(B), &r), HT_EOVERLOAD);
+    pass_on(B, ASK, to);
+    CHECK(!reaches_c(100));
+    CHECK_ERR(workers[B].asked.err, HT_EBUSY);
+    pass_on(A, FORWARD, to);
+    CHECK_OK(ask(worker_on(A), &r));
+    CHECK_OK(ask(to, &r));
+    nodes[A]->node->courier_bytes -= used;
+    nodes[B]->node->courier_bytes -= used;
+}
+
+static void test_web_clients_leave_couriers_for_peers(void **state)
+{
+    const size_t used = HTI_COURIER_BYTES_MAX / 2;
+
+    (void)state;
+    hti_actor_change_flags(nodes[A]->node, client.ref.pid, 0,
+                           HTI_ACTOR_OWN | HTI_ACTOR_UNLISTED);
+    CHECK(hti_rt_is_client(nodes[A]->node, client.ref.pid));
+    nodes[A]->node->courier_bytes += used;
+    nodes[B]->node->courier_bytes += used;
+    pass_on(A, FORWARD, worker_on(C));
+    pass_on(B, FORWARD, worker_on(C));
+    CHECK_ERR(ask((ht_dest){.name = "w", .tries = 2}, &r), HT_EBUSY);
+    CHECK_ERR(ask(worker_on(A), &r), HT_EOVERLOAD);
+    CHECK_OK(ask(worker_on(B), &r));
+    nodes[A]->node->courier_bytes -= used;
+    nodes[B]->node->courier_bytes -= used;
+}
+
+static void test_unread_streams_of_peers_stop_only_peers(void **state)
+{
+    ht_stream stream;
+
+    (void)state;
+    workers[C].mode = COUNT;
+    workers[C].items = 1000;
+    workers[C].size = 100;
+    pass_on(B, FORWARD, worker_on(C));
+    nodes[A]->node->unread_bytes[HTI_FOR_PEER] = 2 * HTI_UNREAD_BYTES_MAX;
+    nodes[B]->node->unread_bytes[HTI_FOR_PEER] = HTI_UNREAD_BYTES_MAX - 1;
+    stream = stream_open(worker_on(B));
+    CHECK_OK(stream_next(stream, 0));
+    CHECK_ERR(stream_next(stream_open(worker_on(B)), 0), HT_EOVERLOAD);
+    CHECK(nodes[B]->node->unread_bytes[HTI_FOR_PROGRAM] == 0);
+    ht_stream_close(nodes[A]->node, stream);
 }
 
 /* ---- gathering ---------------------------------------------------------- */
@@ -417,6 +511,10 @@ CHECK_MAIN(
     WORLD_TEST(test_pauses_double_and_vary_until_the_timeout),
     WORLD_TEST(test_tries_outlast_a_restart),
     WORLD_TEST(test_breaker_opens_probes_and_closes),
+    WORLD_TEST(test_impatient_caller_does_not_open_a_breaker),
+    WORLD_TEST(test_peers_leave_couriers_for_the_program),
+    WORLD_TEST(test_web_clients_leave_couriers_for_peers),
+    WORLD_TEST(test_unread_streams_of_peers_stop_only_peers),
     WORLD_TEST(test_gathering_says_who_did_not_answer),
     WORLD_TEST(test_gathering_repeats_only_what_failed),
     WORLD_TEST(test_call_ends_once_if_any_allocation_fails),

@@ -230,7 +230,8 @@ static void test_no_stream_begins_while_much_is_unread(void **state)
 
     (void)state;
     begin(NULL);
-    ht_sim_node(sim, 1)->unread_bytes = HTI_UNREAD_BYTES_MAX - sizeof block;
+    ht_sim_node(sim, 1)->unread_bytes[HTI_FOR_PROGRAM] =
+        HTI_UNREAD_BYTES_MAX - sizeof block;
     CHECK_OK(open_stream(1, &first));
     CHECK_ERR(open_stream(1, &second), HT_EBUSY);
     ht_stream_close(ht_sim_node(sim, 1), first);

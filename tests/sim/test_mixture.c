@@ -265,7 +265,9 @@ static bool is_over(void *arg)
     ht_node *node = arg;
 
     return clients_done == CLIENTS && node->courier_bytes == 0 &&
-           node->unread_bytes == 0 && node->pooled == 0 &&
+           node->unread_bytes[HTI_FOR_PROGRAM] == 0 &&
+           node->unread_bytes[HTI_FOR_PEER] == 0 &&
+           node->unread_bytes[HTI_FOR_CLIENT] == 0 && node->pooled == 0 &&
            hti_rt_is_idle(node) && hti_flights_pending(node) == 0;
 }
 
