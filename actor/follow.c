@@ -14,6 +14,9 @@
 
 #define SENT_EACH  4   /* at least so many for each item that it handles */
 #define MESSAGE_NS 150 /* and at most so much time for each of them */
+/* Between distant cores, a message alone can take that long.  Only a trial on
+ * the receiver's scheduler shows whether the sender has work of its own. */
+#define DISTANT_NS 800
 
 static bool is_flooding(const ht_actor *a, unsigned handled)
 {
@@ -24,17 +27,27 @@ static bool is_flooding(const ht_actor *a, unsigned handled)
            hti_thread.flooded != a;
 }
 
+static unsigned after_timed_turn(unsigned flood, uint64_t each_ns)
+{
+    if (each_ns <= MESSAGE_NS) {
+        return HTI_FLOOD_SURE;
+    }
+    if (flood < HTI_FLOOD_FOLLOWS) {
+        return each_ns <= DISTANT_NS ? flood + 1 : flood;
+    }
+    return flood > HTI_FLOOD_FOLLOWS ? flood - 1 : HTI_FLOOD_SEEN;
+}
+
 void hti_flood_judge(ht_actor *a, unsigned handled)
 {
     if (!is_flooding(a, handled)) {
         a->flood = HTI_FLOOD_NONE;
     } else if (a->flood == HTI_FLOOD_NONE) {
-        a->flood = HTI_FLOOD_SEEN;
-    } else if (hti_now(a->node) - hti_thread.began_ns <=
-               (uint64_t)hti_thread.floods * MESSAGE_NS) {
-        a->flood = HTI_FLOOD_SURE;
-    } else if (a->flood > HTI_FLOOD_SEEN) {
-        a->flood--;
+        a->flood = HTI_FLOOD_FOLLOWS - 1;
+    } else {
+        a->flood = (uint8_t)after_timed_turn(
+            a->flood,
+            (hti_now(a->node) - hti_thread.began_ns) / hti_thread.floods);
     }
     if (a->flood >= HTI_FLOOD_FOLLOWS) {
         atomic_store(&a->home, atomic_load(&hti_thread.flooded->home));

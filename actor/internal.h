@@ -145,8 +145,9 @@ enum hti_run_state {
 /* Whether an actor does little but send to one other: see follow.c. */
 enum hti_flood {
     HTI_FLOOD_NONE,
-    HTI_FLOOD_SEEN,    /* it has sent much; its next turn is timed */
-    HTI_FLOOD_FOLLOWS, /* it runs on the receiver's scheduler */
+    /* It has sent much, and its turns are timed.  They count up to a trial. */
+    HTI_FLOOD_SEEN,
+    HTI_FLOOD_FOLLOWS = 64, /* it runs on the receiver's scheduler */
     /* The same.  Each slow turn counts down: one may be the kernel's doing. */
     HTI_FLOOD_SURE = HTI_FLOOD_FOLLOWS + 2,
 };

@@ -12,6 +12,9 @@
 /* What was popped is subtracted from the load before it is more than the limits
  * divided by this, and at the end of the turn. */
 #define GIVE_BACK_SHARE 64
+/* A turn ends when it has sent so many to one long mailbox: follow.c judges
+ * only between turns. */
+#define TURN_FLOODS 1024
 /* A thread that stays with an actor looks at the clock after so many. */
 #define STAY_MESSAGES 4
 
@@ -298,7 +301,8 @@ static unsigned handle_some(ht_actor *a, unsigned limit, struct turns *turns)
         }
         n++;
         handle_item(a, item, turns);
-        if (hti_mpsc_first(&a->mailbox) == NULL || n == limit) {
+        if (hti_mpsc_first(&a->mailbox) == NULL || n == limit ||
+            hti_thread.floods >= TURN_FLOODS) {
             break;
         }
     }
@@ -326,6 +330,7 @@ static HTI_RARE void stay(ht_actor *a)
         unsigned n;
 
         hti_thread.end_turn = false;
+        hti_thread.floods = 0;
         n = a->has_inbox ? hti_inbox_handle(a, STAY_MESSAGES)
                          : handle_some(a, STAY_MESSAGES, &turns);
         atomic_fetch_add(&node->handled_apart, n);

@@ -137,9 +137,19 @@ static void test_following_ends_with_the_flood(void **state)
     CHECK(hti_sched_steal(node, 0));
 }
 
+static void test_who_may_be_slow_by_distance_follows_on_trial(void **state)
+{
+    (void)state;
+    play(2, BURST, 400);
+    CHECK(!hti_sched_peek(node, 0).more && !hti_sched_steal(node, 0));
+    play(10, BURST, 400);
+    CHECK(hti_sched_steal(node, 0));
+}
+
 #define T(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 CHECK_MAIN(T(test_who_only_sends_follows_and_is_not_stolen),
            T(test_who_has_work_of_its_own_stays),
+           T(test_who_may_be_slow_by_distance_follows_on_trial),
            T(test_following_ends_after_three_slow_turns),
            T(test_following_ends_with_the_flood))
