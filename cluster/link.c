@@ -116,6 +116,7 @@ int hti_link_peek(struct hti_link *link, struct iovec *iov, unsigned max)
     uint64_t batch = hti_window_batch_bytes(&link->window);
     struct hti_slice slice;
 
+    hti_outbox_sort_early(link->outbox, link->window.shared_ms != 0);
     while (hti_stream_unwritten(out) < batch && !is_full(link) &&
            hti_outbox_pop(link->outbox, &slice)) {
         hti_window_note(&link->window, slice.frame, link->now_ms);

@@ -23,8 +23,7 @@
 #define PUSHERS    (((UINT64_C(1) << 20) - 1) << 42)
 #define BYTES_MASK (PUSHER - 1)
 
-/* Up to so many queued bytes of small frames leave in the order in which they
- * came, as sorting them costs more than it gains.  Of others, LOOK_BYTES do. */
+/* Up to so many queued bytes leave in the order in which they came. */
 #define IN_ORDER_BYTES (2 * HTI_OUTBOX_BATCH_BYTES)
 /* So many leave before the loop looks at the word again, in a cache line
  * that producers write. */
@@ -52,6 +51,7 @@ struct hti_outbox {
     _Atomic uint64_t popped, popped_bytes;
     uint64_t kept;     /* bytes popped and not forgotten; state has them too */
     uint64_t in_order; /* bytes to send before the next look at state */
+    bool sorts_early;
     bool (*divert)(void *arg, struct hti_frame *frame);
     struct hti_queues queues;
 
@@ -367,6 +367,11 @@ void hti_outbox_return(struct hti_outbox *outbox, struct hti_frame *frame)
     hti_queues_push_first(&outbox->queues, frame);
 }
 
+void hti_outbox_sort_early(struct hti_outbox *outbox, bool early)
+{
+    outbox->sorts_early = early;
+}
+
 /* Whether the frame may be sent at once, as nothing waits in a queue. */
 static bool is_next(struct hti_outbox *outbox, const struct hti_frame *frame)
 {
@@ -378,8 +383,7 @@ static bool is_next(struct hti_outbox *outbox, const struct hti_frame *frame)
             atomic_load_explicit(&outbox->state, memory_order_relaxed);
 
         if ((state & BYTES_MASK) - outbox->kept >
-            (frame->len < HTI_SMALL_FRAME_BYTES ? IN_ORDER_BYTES
-                                                : LOOK_BYTES)) {
+            (outbox->sorts_early ? LOOK_BYTES : IN_ORDER_BYTES)) {
             return false;
         }
         outbox->in_order = LOOK_BYTES + frame->len;

@@ -89,6 +89,9 @@ void hti_outbox_fragment(struct hti_outbox *outbox,
                          uint64_t unfinished_max);
 /* The same, as Erlang's fragments. */
 void hti_outbox_fragment_erlang(struct hti_outbox *outbox);
+/* Whether pairs take turns even if less than a batch waits.  That takes time
+ * for each frame. */
+void hti_outbox_sort_early(struct hti_outbox *outbox, bool early);
 /* Call it before the loop waits.  True: the next push calls on_busy, or one
  * does so now.  False: there is a frame to pop after all. */
 bool hti_outbox_sleep(struct hti_outbox *outbox);

@@ -21,9 +21,6 @@
 
 #define HTI_FRAGMENT_BYTES ((size_t)64 * 1024)
 #define HTI_TURN_BYTES     (16 * 1024)
-/* Below this size, a frame costs more to handle than to copy. */
-#define HTI_SMALL_FRAME_BYTES 512
-
 /* pair / HTI_PAIR_SENDER depends on the sender alone.  Senders with the same
  * number share the queue for casts to many. */
 #define HTI_SENDERS     64

@@ -15,13 +15,15 @@
 #ifndef HTI_CLUSTER_WINDOW_H
 #define HTI_CLUSTER_WINDOW_H
 
-#include "cluster/queues.h"
+#include "proto/frame.h"
 
 /* A peer acknowledges half a window, while the other half is on its way. */
 #define HTI_ACK_BYTES_MIN    (UINT64_C(64) * 1024)
 #define HTI_WINDOW_BYTES_MIN (2 * HTI_ACK_BYTES_MIN)
 
 #define HTI_WINDOW_RATES     8
+/* Below this size, a frame costs more to handle than to copy. */
+#define HTI_SMALL_FRAME_BYTES 512
 /* A small frame that follows a large one so soon has waited for it. */
 #define HTI_BETWEEN_MS 10
 

@@ -86,8 +86,8 @@ struct hti_sink {
  * one call. */
 #define HTI_LOOP_READ_BYTES  (256 * 1024)
 #define HTI_LOOP_BATCH_BYTES (64 * 1024)
-/* For ciphertext: two batches, and what one more record can add. */
-#define HTI_LOOP_CIPHER_BYTES (2 * HTI_LOOP_BATCH_BYTES + 18 * 1024)
+/* For ciphertext: a link's largest write, and what one more record can add. */
+#define HTI_LOOP_CIPHER_BYTES (4 * HTI_LOOP_BATCH_BYTES + 18 * 1024)
 
 /* The number of descriptors that are read without asking epoll.  Only a few,
  * because an unsuccessful read costs nearly as much as asking epoll for all. */
