@@ -217,11 +217,11 @@ static inline ht_msg *build_small(const char *variant, ht_bytes args)
     return msg;
 }
 
-static HTI_RARE ht_err cast_by_view(ht_node *node,
-                                    ht_ref to,
-                                    const char *variant,
-                                    const void *args,
-                                    size_t args_len)
+static HTI_FLAT HTI_RARE ht_err cast_by_view(ht_node *node,
+                                             ht_ref to,
+                                             const char *variant,
+                                             const void *args,
+                                             size_t args_len)
 {
     struct hti_view view;
     ht_err err = node != NULL ? hti_view_of(to, variant, args, args_len, &view)

@@ -88,12 +88,13 @@ static ht_err take(struct hti_stream *out, const struct hti_slice *slice)
     return err;
 }
 
-/* Whether the peer must acknowledge something before more is written.  The last
+/* How much may be written before the peer must acknowledge something.  The last
  * bytes of a link do not wait for that. */
-static bool is_full(struct hti_link *link)
+static uint64_t room(struct hti_link *link)
 {
-    return link->outlives && !atomic_load(&link->is_closing) &&
-           !hti_window_has_room(&link->window, link->out.end - link->peer_has);
+    return link->outlives && !atomic_load(&link->is_closing)
+               ? hti_window_room(&link->window, link->out.end - link->peer_has)
+               : UINT32_MAX;
 }
 
 /* A few bytes above a batch would take a segment of their own, so they go with
@@ -114,11 +115,12 @@ int hti_link_peek(struct hti_link *link, struct iovec *iov, unsigned max)
 {
     struct hti_stream *out = &link->out;
     uint64_t batch = hti_window_batch_bytes(&link->window);
+    uint64_t end = out->end + room(link);
     struct hti_slice slice;
 
+    end = end < out->at + batch ? end : out->at + batch;
     hti_outbox_sort_early(link->outbox, link->window.shared_ms != 0);
-    while (hti_stream_unwritten(out) < batch && !is_full(link) &&
-           hti_outbox_pop(link->outbox, &slice)) {
+    while (out->end < end && hti_outbox_pop(link->outbox, &slice)) {
         hti_window_note(&link->window, slice.frame, link->now_ms);
         if (slice.is_last) {
             hti_pace_popped(&link->pace, slice.frame);
@@ -186,7 +188,7 @@ hti_link_write_first(struct hti_link *link, const void *frame, size_t len)
 bool hti_link_sleep(struct hti_link *link)
 {
     drained(link); /* frames may have been set aside */
-    link->is_held = is_full(link);
+    link->is_held = room(link) == 0;
     return link->is_held || hti_outbox_sleep(link->outbox);
 }
 

@@ -2,12 +2,12 @@
 #include "cluster/window.h"
 
 /* What a round trip takes in the two processes. */
-#define HANDLING_NS 50000
+#define HANDLING_NS 100000
 /* On a shared link, a batch is what the peer takes in this time. */
 #define BATCH_NS 60000
 /* Over fewer, the rate would be that of acknowledgements which come together.
  */
-#define MEASURED_BATCHES UINT64_C(3)
+#define MEASURED_BATCHES UINT64_C(2)
 /* A link counts as shared for so long after it was. */
 #define SHARED_MS 1000
 /* With the heads of TLS, this fits the kernel's largest segment. */
@@ -21,13 +21,13 @@ static uint64_t size_of(const struct hti_window *window)
            (window->shared_ms != 0 ? window->more_if_shared : window->more);
 }
 
-bool hti_window_has_room(struct hti_window *window, uint64_t on_the_way)
+uint64_t hti_window_room(struct hti_window *window, uint64_t on_the_way)
 {
     if (on_the_way < size_of(window)) {
-        return true;
+        return size_of(window) - on_the_way;
     }
     window->was_full = true;
-    return false;
+    return 0;
 }
 
 /* bytes, rounded down to 1 to STEPS_MAX steps. */

@@ -43,8 +43,8 @@ struct hti_window {
     uint64_t rates[HTI_WINDOW_RATES]; /* bytes per second, the latest ones */
 };
 
-/* Whether more may be written while so many bytes are on their way. */
-bool hti_window_has_room(struct hti_window *window, uint64_t on_the_way);
+/* How much more may be written while so many bytes are on their way. */
+uint64_t hti_window_room(struct hti_window *window, uint64_t on_the_way);
 /* How much to write at once. */
 uint64_t hti_window_batch_bytes(const struct hti_window *window);
 /* A frame, or a piece of it, is written. */

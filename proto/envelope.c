@@ -424,7 +424,8 @@ static uint8_t *put_optional(uint8_t *p, uint32_t key, ht_bytes v)
 }
 
 /* The size of all fields except the variant and those that only a Call has. */
-static inline size_t message_size(const struct hti_wire_cast *m)
+static inline __attribute__((always_inline)) size_t
+message_size(const struct hti_wire_cast *m)
 {
     return uint_size(MESSAGE_TO, m->to) + bytes_size(MESSAGE_WHAT, m->what) +
            optional_size(MESSAGE_METADATA, m->metadata) +

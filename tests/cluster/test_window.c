@@ -37,7 +37,7 @@ static double run(struct hti_window *w,
     while (now_ns < end_ns) {
         uint64_t ack_ns;
 
-        while (hti_window_has_room(w, written - acked)) {
+        while (hti_window_room(w, written - acked) > 0) {
             double from = (double)(now_ns + half_ns);
 
             busy_ns = (busy_ns > from ? busy_ns : from) +
