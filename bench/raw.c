@@ -254,13 +254,14 @@ static uint64_t count_frames(int fd)
     volatile uint8_t sink = 0;
 
     for (;;) {
-        ssize_t n = recv(fd, buf, 4u * BATCH_BYTES, 0);
+        /* It polls, as a node does: to wake it would slow the sender down. */
+        size_t n = read_some(fd, -1, true, buf, 4u * BATCH_BYTES);
         size_t at = 0;
-        if (n <= 0) {
+        if (n == 0) {
             break;
         }
-        while (at < (size_t)n) {
-            size_t left = (size_t)n - at;
+        while (at < n) {
+            size_t left = n - at;
             if (head_len == HEAD) {
                 size_t take = skip < left ? (size_t)skip : left;
                 sink ^= buf[at];
