@@ -14,9 +14,9 @@
 #ifndef HTI_ACTOR_INBOX_H
 #define HTI_ACTOR_INBOX_H
 
+#include "actor/fiber.h"
 #include "actor/mailbox.h"
 
-struct hti_fiber;
 struct hti_wait;
 
 /* A queue, linked by hti_item.node. */
@@ -147,8 +147,18 @@ ht_err hti_batch_run(ht_actor *actor, const ht_msg *first);
 
 /* Run init.  HT_OK also if it waits. */
 ht_err hti_inbox_run_init(ht_actor *actor);
-/* Run or resume up to limit callbacks.  Returns how many. */
-unsigned hti_inbox_handle(ht_actor *actor, unsigned limit);
+/* These three run or resume one callback.  They are apart because after a
+ * switch of stacks the processor predicts each return wrongly: so the switch is
+ * in the scheduler's own loop.  False: there is nothing to do, and the others
+ * do not follow.  outer was hti_thread.actor before. */
+bool hti_inbox_step_begin(ht_actor *actor);
+static inline void hti_inbox_switch(const struct hti_inbox *in)
+{
+    if (in->fiber != NULL) {
+        hti_stack_run(in->fiber->stack, in->result);
+    }
+}
+void hti_inbox_step_end(ht_actor *actor, ht_actor *outer);
 /* Instead of hti_actor_let_go(). */
 void hti_inbox_let_go(ht_actor *actor);
 

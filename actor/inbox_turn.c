@@ -7,7 +7,6 @@
 #include "actor/fiber.h"
 #include "actor/inbox.h"
 #include "actor/lend.h"
-#include "actor/relation.h"
 #include "actor/trace.h"
 #include "actor/wait.h"
 
@@ -22,6 +21,9 @@ static void call_back(ht_actor *a)
     } else if (a->behavior->handle_batch != NULL &&
                in->item->kind == HTI_ITEM_MESSAGE) {
         in->result = hti_batch_run(a, hti_msg_of(in->item));
+    } else if (in->item->kind == HTI_ITEM_MESSAGE) {
+        /* After a wait, the processor predicts each return wrongly. */
+        in->result = hti_msg_run(a, hti_msg_of(in->item));
     } else {
         in->result = hti_item_run(a, in->item);
     }
@@ -53,18 +55,23 @@ static void begin(ht_actor *a, struct hti_inbox *in, struct hti_item *item)
     in->fiber = in->waits ? hti_fiber_take(a, on_stack) : NULL;
 }
 
-/* Run the callback until it returns (true) or waits. */
-static inline bool proceed(ht_actor *a, struct hti_inbox *in)
+/* A callback without a stack runs at once; another by hti_inbox_switch(). */
+static inline void before_switch(ht_actor *a, struct hti_inbox *in)
 {
     if (in->fiber == NULL) {
         call_back(a);
-        return true;
-    }
-    if (in->fiber->trace.hops != 0) {
+    } else if (in->fiber->trace.hops != 0) {
         hti_thread.trace = in->fiber->trace;
         in->fiber->trace.hops = 0;
     }
-    hti_stack_run(in->fiber->stack, in->result);
+}
+
+/* Whether the callback has returned; if not, it waits. */
+static inline bool after_switch(struct hti_inbox *in)
+{
+    if (in->fiber == NULL) {
+        return true;
+    }
     if (hti_inbox_wait(in) != NULL) {
         in->fiber->trace = hti_thread.trace;
         return false;
@@ -84,7 +91,9 @@ ht_err hti_inbox_run_init(ht_actor *a)
 
     in->idle = false;
     begin(a, in, NULL);
-    return proceed(a, in) ? in->result : HT_OK;
+    before_switch(a, in);
+    hti_inbox_switch(in);
+    return after_switch(in) ? in->result : HT_OK;
 }
 
 static void finish(ht_actor *a, const struct hti_inbox *in)
@@ -108,22 +117,6 @@ static void finish(ht_actor *a, const struct hti_inbox *in)
      * on to functions of ht_run_in() after an error. */
     (void)hti_actor_control(a->node, a->own_pid, HTI_CONTROL_STOP,
                             HT_EXIT_DRAINED, "drained");
-}
-
-static void run(ht_actor *a, struct hti_inbox *in)
-{
-    ht_actor *outer = hti_thread.actor;
-    struct hti_worker *lent = hti_lend(a, in->word);
-    bool returned;
-
-    hti_thread.actor = a;
-    returned = proceed(a, in);
-    hti_thread.actor = outer;
-    hti_trace_clear();
-    hti_unlend(lent);
-    if (returned) {
-        finish(a, in);
-    }
 }
 
 /* ---- turns -------------------------------------------------------------- */
@@ -160,24 +153,31 @@ static bool find_work(ht_actor *a, struct hti_inbox *in)
     return hti_inbox_wait(in) != NULL ? hti_wait_poll(a) : begin_next(a, in);
 }
 
-HTI_FLAT unsigned hti_inbox_handle(ht_actor *a, unsigned limit)
+HTI_FLAT bool hti_inbox_step_begin(ht_actor *a)
 {
     struct hti_inbox *in = hti_inbox_of(a);
-    unsigned n = 0;
 
-    in->idle = false;
-    while (n < limit && !hti_thread.end_turn) {
-        if (!find_work(a, in)) {
-            in->idle = true;
-            break;
-        }
-        run(a, in);
-        n++;
+    if (!find_work(a, in)) {
+        in->idle = true;
+        return false;
     }
-    if (atomic_load(&a->waiters)) {
-        hti_relation_check_writable(a);
+    (void)hti_lend(a, in->word);
+    hti_thread.actor = a;
+    before_switch(a, in);
+    return true;
+}
+
+HTI_FLAT void hti_inbox_step_end(ht_actor *a, ht_actor *outer)
+{
+    struct hti_inbox *in = hti_inbox_of(a);
+    bool returned = after_switch(in);
+
+    hti_thread.actor = outer;
+    hti_trace_clear();
+    hti_unlend(hti_thread.worker);
+    if (returned) {
+        finish(a, in);
     }
-    return n;
 }
 
 /* Whatever can end a wait wakes the actor, and then the exchange fails. */

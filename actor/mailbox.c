@@ -61,7 +61,8 @@ ht_err hti_post(ht_node *node, uint64_t pid, struct hti_item *item)
     return HT_OK;
 }
 
-void hti_post_to_slot(ht_node *node, uint64_t pid, struct hti_item *item)
+HTI_FLAT void
+hti_post_to_slot(ht_node *node, uint64_t pid, struct hti_item *item)
 {
     hti_push(hti_slot_of(node, pid), pid, item);
 }

@@ -165,8 +165,8 @@ ht_err
 hti_msg_model(const struct hti_view *view, ht_ref from, ht_msg *ret_model);
 /* Returns NULL without memory. */
 ht_msg *hti_msg_share(const ht_msg *model);
-/* Have the actor handle it.  Takes msg.  An error ends the actor. (run) */
-ht_err hti_msg_run(ht_actor *actor, ht_msg *msg);
+/* hti_msg_run() of a call, or of a cast in a trace. */
+ht_err hti_msg_run_other(ht_actor *actor, ht_msg *msg);
 /* Open its call, if it is one.  False: that was answered with an error, and the
  * message is not to be handled. (run) */
 bool hti_msg_open(ht_actor *actor, const ht_msg *msg, ht_call *ret_call);
@@ -198,6 +198,14 @@ static inline ht_err hti_cast_run(ht_actor *a, const ht_msg *msg)
     return HTI_MOSTLY(err == HT_OK)
                ? err
                : hti_msg_handled(a, msg, (ht_call){0}, err);
+}
+
+/* Have the actor handle it.  An error ends the actor. (run) */
+static inline ht_err hti_msg_run(ht_actor *a, ht_msg *msg)
+{
+    return HTI_MOSTLY(msg->call == NULL && !msg->item.traced)
+               ? hti_cast_run(a, msg)
+               : hti_msg_run_other(a, msg);
 }
 
 /* ---- mailboxes ---------------------------------------------------------- */

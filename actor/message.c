@@ -512,9 +512,7 @@ static HTI_RARE ht_err run_call(ht_actor *a, ht_msg *msg)
     return hti_msg_handled(a, msg, call, err);
 }
 
-ht_err hti_msg_run(ht_actor *a, ht_msg *msg)
+ht_err hti_msg_run_other(ht_actor *a, ht_msg *msg)
 {
-    return msg->call != NULL  ? run_call(a, msg)
-           : msg->item.traced ? run_traced_cast(a, msg)
-                              : hti_cast_run(a, msg);
+    return msg->call != NULL ? run_call(a, msg) : run_traced_cast(a, msg);
 }

@@ -163,7 +163,7 @@ HTI_RARE void hti_schedule_anywhere(ht_actor *a)
         s, a, s == here && (!node->single_threaded || hti_thread.node == node));
 }
 
-void hti_schedule(ht_actor *a)
+HTI_FLAT void hti_schedule(ht_actor *a)
 {
     hti_schedule_inline(a);
 }

@@ -120,9 +120,7 @@ static inline ht_err run_layer(ht_actor *a, ht_err err)
 static ht_err run_message(ht_actor *a, ht_msg *msg)
 {
     struct hti_worker *lent = hti_lend(a, msg->variant);
-    ht_err err = run_layer(a, HTI_MOSTLY(msg->call == NULL && !msg->item.traced)
-                                  ? hti_cast_run(a, msg)
-                                  : hti_msg_run(a, msg));
+    ht_err err = run_layer(a, hti_msg_run(a, msg));
 
     hti_unlend(lent);
     /* The keeper may read the variant until hti_unlend(). */
@@ -286,8 +284,7 @@ static inline void obey(ht_actor *a)
     }
 }
 
-/* limit is at least 1. */
-static unsigned handle_some(ht_actor *a, unsigned limit, struct turns *turns)
+static unsigned handle_mailbox(ht_actor *a, unsigned limit, struct turns *turns)
 {
     unsigned n = 0;
 
@@ -309,6 +306,27 @@ static unsigned handle_some(ht_actor *a, unsigned limit, struct turns *turns)
     end_row(a, &turns->row);
     give_back(a);
     obey(a);
+    return n;
+}
+
+static unsigned handle_inbox(ht_actor *a, unsigned limit, ht_actor *outer)
+{
+    unsigned n = 0;
+
+    hti_inbox_of(a)->idle = false;
+    for (; n < limit && !hti_thread.end_turn && hti_inbox_step_begin(a); n++) {
+        hti_inbox_switch(hti_inbox_of(a));
+        hti_inbox_step_end(a, outer);
+    }
+    return n;
+}
+
+/* Handles up to limit items, which is at least 1.  Returns how many. */
+static unsigned handle_some(ht_actor *a, unsigned limit, struct turns *turns)
+{
+    unsigned n = HTI_SELDOM(a->has_inbox) ? handle_inbox(a, limit, turns->outer)
+                                          : handle_mailbox(a, limit, turns);
+
     if (HTI_SELDOM(atomic_load(&a->waiters))) {
         hti_relation_check_writable(a);
     }
@@ -331,8 +349,7 @@ static HTI_RARE void stay(ht_actor *a)
 
         hti_thread.end_turn = false;
         hti_thread.floods = 0;
-        n = a->has_inbox ? hti_inbox_handle(a, STAY_MESSAGES)
-                         : handle_some(a, STAY_MESSAGES, &turns);
+        n = handle_some(a, STAY_MESSAGES, &turns);
         atomic_fetch_add(&node->handled_apart, n);
         goes_on = n > 0 && hti_now(node) - began_ns >= n * HTI_LONG_NS;
     }
@@ -367,9 +384,7 @@ static unsigned take_turn(ht_actor *a, struct turns *turns)
     if (HTI_SELDOM(a->flood != HTI_FLOOD_NONE)) {
         hti_thread.began_ns = hti_now(a->node);
     }
-    return end_turn(a, HTI_SELDOM(a->has_inbox)
-                           ? hti_inbox_handle(a, HTI_TURN_MESSAGES)
-                           : handle_some(a, HTI_TURN_MESSAGES, turns));
+    return end_turn(a, handle_some(a, HTI_TURN_MESSAGES, turns));
 }
 
 HTI_FLAT unsigned hti_run_actors(struct hti_sched *s, unsigned budget)
