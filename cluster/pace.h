@@ -16,8 +16,8 @@
 #include "base/spin.h"
 #include "proto/frame.h"
 
-/* With the last frame, this fills three of the kernel's largest segments. */
-#define HTI_PACE_BYTES (UINT64_C(180) * 1024)
+/* With the last frame, this fills the largest batch (window.c). */
+#define HTI_PACE_BYTES (UINT64_C(250) * 1024)
 #define HTI_PACE_PAIRS 8
 
 struct hti_paced {
