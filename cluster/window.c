@@ -12,8 +12,12 @@
 #define SHARED_MS 1000
 /* With the heads of TLS, this fits the kernel's largest segment. */
 #define SEGMENT_BYTES (UINT64_C(63) * 1024)
-#define STEPS_MAX     4
-#define SECOND_NS     UINT64_C(1000000000)
+/* A little less, so that a batch is acknowledged without the next one. */
+#define ACK_STEP (UINT64_C(60) * 1024)
+/* With only two batches, the two sides would often wait for each other. */
+#define SLACK_BYTES (UINT64_C(48) * 1024)
+#define STEPS_MAX   4
+#define SECOND_NS   UINT64_C(1000000000)
 
 static uint64_t size_of(const struct hti_window *window)
 {
@@ -40,7 +44,7 @@ static uint64_t in_steps(uint64_t bytes, uint64_t step)
 
 uint64_t hti_window_ack_bytes(const struct hti_window *window)
 {
-    return in_steps(size_of(window) / 2, HTI_ACK_BYTES_MIN);
+    return in_steps(size_of(window) / 2, ACK_STEP);
 }
 
 uint64_t hti_window_batch_bytes(const struct hti_window *window)
@@ -75,7 +79,8 @@ static void add_rate(struct hti_window *window, uint64_t rate, uint64_t trip_ns)
         window->rates[window->next++ % HTI_WINDOW_RATES] = rate;
         window->more = 2 * bytes_in(window, trip_ns);
         window->batch = bytes_in(window, BATCH_NS);
-        window->more_if_shared = 2 * bytes_in(window, window->rtt_ns);
+        window->more_if_shared =
+            SLACK_BYTES + 2 * bytes_in(window, window->rtt_ns);
         if (2 * window->batch > HTI_WINDOW_BYTES_MIN) {
             window->more_if_shared += 2 * window->batch - HTI_WINDOW_BYTES_MIN;
         }
