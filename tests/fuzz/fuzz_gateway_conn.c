@@ -130,8 +130,7 @@ static void pass(long ms)
 static bool is_empty(void)
 {
     const struct gw_loop *loop = &gateway->loops[0];
-    bool empty =
-        LIST_EMPTY(&loop->clients) && LIST_EMPTY(&gateway->handovers.all);
+    bool empty = LIST_EMPTY(&loop->clients) && gateway->handovers.all == NULL;
 
     for (int i = 0; i < GW_GAUGES; i++) {
         empty = empty && atomic_load(&loop->gauges[i]) == 0;
