@@ -3,6 +3,9 @@
 
 /* What a round trip takes in the two processes. */
 #define HANDLING_NS 100000
+/* Small frames take the two sides so much longer for a batch each.  Without
+ * room for that, casts of 64 bytes are a quarter slower. */
+#define SMALL_BATCHES_NS 500000
 /* On a shared link, a batch is what the peer takes in this time. */
 #define BATCH_NS 60000
 /* Over fewer, the rate would be that of acknowledgements which come together.
@@ -21,8 +24,11 @@
 
 static uint64_t size_of(const struct hti_window *window)
 {
-    return HTI_WINDOW_BYTES_MIN +
-           (window->shared_ms != 0 ? window->more_if_shared : window->more);
+    if (window->shared_ms != 0) {
+        return HTI_WINDOW_BYTES_MIN + window->more_if_shared;
+    }
+    return HTI_WINDOW_BYTES_MIN + window->more +
+           (window->is_small ? window->extra_if_small : 0);
 }
 
 uint64_t hti_window_room(struct hti_window *window, uint64_t on_the_way)
@@ -78,6 +84,7 @@ static void add_rate(struct hti_window *window, uint64_t rate, uint64_t trip_ns)
     if (window->was_full || rate > greatest_rate(window)) {
         window->rates[window->next++ % HTI_WINDOW_RATES] = rate;
         window->more = 2 * bytes_in(window, trip_ns);
+        window->extra_if_small = bytes_in(window, SMALL_BATCHES_NS);
         window->batch = bytes_in(window, BATCH_NS);
         window->more_if_shared =
             SLACK_BYTES + 2 * bytes_in(window, window->rtt_ns);
