@@ -33,7 +33,9 @@ struct hti_window {
     uint64_t more;   /* bytes above the smallest window */
     uint64_t more_if_shared; /* instead of that */
     uint64_t extra_if_small; /* on top of it */
-    bool is_small;           /* the last frame */
+    bool is_small;           /* one pair alone sends, and small frames */
+    uint64_t pair;           /* of the last frame */
+    uint64_t alone_ms;       /* from when on that counts as alone */
     uint64_t batch;          /* bytes, if it is shared */
     uint64_t shared_ms;      /* when it was last seen to be; 0: it is not */
     uint64_t large_pair;     /* of the last frame that was not small */
@@ -54,8 +56,14 @@ static inline void hti_window_note(struct hti_window *window,
                                    const struct hti_frame *frame,
                                    uint64_t now_ms)
 {
-    window->is_small = frame->len < HTI_SMALL_FRAME_BYTES;
-    if (!window->is_small) {
+    bool is_small = frame->len < HTI_SMALL_FRAME_BYTES;
+
+    if (frame->pair != window->pair) {
+        window->pair = frame->pair;
+        window->alone_ms = now_ms + HTI_BETWEEN_MS;
+    }
+    window->is_small = is_small && now_ms >= window->alone_ms;
+    if (!is_small) {
         window->large_pair = frame->pair;
         window->large_until_ms = now_ms + HTI_BETWEEN_MS;
     } else if (now_ms < window->large_until_ms &&

@@ -130,6 +130,8 @@ static void test_batches_are_smaller_while_the_link_is_shared(void **state)
 
     (void)state;
     (void)run(&w, &path, 100, &alone);
+    note(&w, 2, 64, 50);
+    CHECK(hti_window_room(&w, alone) == 0);
     note(&w, 2, 64, 100); /* before a large one */
     CHECK(hti_window_room(&w, alone) > 2 * ACK);
     note(&w, 1, 4096, 100);
