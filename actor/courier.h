@@ -17,7 +17,7 @@
 #include "actor/interest.h"
 #include "base/backoff.h"
 
-/* Of all couriers of a node.  Peers and web clients may fill only a part. */
+/* A node's couriers share this.  Peers and web clients may fill only part. */
 #define HTI_COURIER_BYTES_MAX ((size_t)256 << 20)
 /* No stream begins while so much of its party's streams is not read.  A window
  * limits only one stream, and peers and web clients choose how many there are.

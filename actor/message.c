@@ -230,7 +230,7 @@ static HTI_FLAT HTI_RARE ht_err cast_by_view(ht_node *node,
     return err == HT_OK ? hti_cast_view(node, &view) : err;
 }
 
-/* Not inlined, or a cast to another node would save its registers. */
+/* If this were inlined, a cast to another node would save its registers. */
 static HTI_FLAT HTI_RARE ht_err cast_small(ht_node *node,
                                            ht_ref to,
                                            const char *variant,

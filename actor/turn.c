@@ -363,7 +363,7 @@ static unsigned end_turn(ht_actor *a, unsigned n)
     if (HTI_SELDOM((hti_thread.floods | a->flood) != 0)) {
         hti_flood_judge(a, n);
     }
-    /* Not with a settled actor, for which the others of its scheduler wait. */
+    /* The thread does not stay with a settled actor: others wait for that. */
     if (HTI_SELDOM(hti_thread.lost != NULL) && hti_thread.worker != NULL &&
         !hti_thread.apart) {
         stay(a);
