@@ -28,8 +28,8 @@
 #define PAUSE_MIN_MS      1
 #define PERIOD_MS_DEFAULT 5000
 
-/* Who waits until a child has been added or removed.  If the wait is cancelled
- * first, the supervisor frees this. */
+/* A caller waits here until a child has been added or removed.  If the wait is
+ * cancelled first, the supervisor frees this. */
 struct waiter {
     struct hti_wait wait;
     _Atomic bool ended;

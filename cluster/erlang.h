@@ -15,7 +15,7 @@
 /* A term of this size is built without an allocation. */
 #define HTI_ERL_ROOM 1024
 
-/* Who has chosen an atom. */
+/* An atom counts against the budget of whoever has chosen it. */
 enum hti_erl_budget {
     HTI_ERL_BY_PROGRAM = HT_ATOM_PROGRAM, /* these three: names and methods */
     HTI_ERL_BY_USER = HT_ATOM_USER,

@@ -27,7 +27,8 @@ static const uint64_t wide[HTI_ERL_IDS] = {
     [HTI_ERL_ID_REFERENCE] = BITS(5) << 32 | BITS(18),
 };
 
-/* Its first word, a bit for each word, and the top bit if it has a bad pid. */
+/* Returns the first word of the reference, and above it a bit for each of its
+ * words.  The top bit is set if the reference holds a bad pid. */
 static uint64_t reference_bits(const struct hti_term_reference *ref)
 {
     bool is_odd = ref->count > 3 && (ref->words[1] & HAS_PID) != 0 &&

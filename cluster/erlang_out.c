@@ -28,7 +28,8 @@ struct request {
 
 /* ---- requests ----------------------------------------------------------- */
 
-/* Who has chosen the method.  That of a stub is in the program. */
+/* Returns the budget of whoever has chosen the method.  The program has chosen
+ * the methods of its stubs. */
 static enum hti_erl_budget budget_of(ht_node *node, const struct hti_view *view)
 {
     return view->input != NULL                  ? HTI_ERL_BY_PROGRAM

@@ -387,7 +387,7 @@ struct hte_job {
     bool chained; /* all earlier requests of its front are here, or answered */
     bool posting; /* it is a post of the entity to itself */
     struct hte_slot slot;
-    /* Who waits for the answer: one of these, or none. */
+    /* At most one of these waits for the answer. */
     ht_call call;
     struct hte_ask *ask;
     struct hte_post *post;

@@ -285,7 +285,7 @@ static void on_change(ht_actor *self, const ht_kv_event *change, void *arg)
     ht_args_fini(&event);
 }
 
-/* Who waits for the id of a message. */
+/* A speaker waits for the id of a message. */
 struct speaker {
     Chat__Said_Closure reply;
     void *call;

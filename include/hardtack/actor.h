@@ -345,8 +345,9 @@ HT_API HT_MUSTUSE ht_err ht_cast_name(ht_node *node,
  *  again, on whatever node it is.  It comes once, also if this was called
  * several times.  A sender that waits for it after each HT_EBUSY loses messages
  * only with the actor, its node or the link.  From then on, casts of self to
- * that actor on another node are refused as soon as 250 KiB of them wait, so
- * that the outbox stays free for others.  HT_ENOCONN, HT_ENOPROC. */
+ * that actor on another node are refused long before the outbox is full, so
+ * that it stays free for others (docs/operations.md has the limit).
+ * HT_ENOCONN, HT_ENOPROC. */
 HT_API ht_err ht_notify_writable(ht_actor *self, ht_ref ref);
 
 /* ---- calls: messages with an answer ------------------------------------- */

@@ -113,7 +113,7 @@ HT_API ht_err ht_entity_leave(ht_node *node, uint32_t timeout_ms);
 
 /** "alice"; valid while the entity is awake. */
 HT_API const char *ht_entity_id(const ht_actor *self);
-/** Who has made the latest call, also in later callbacks; none if unknown. */
+/** Returns the latest caller, also in later callbacks; none if unknown. */
 HT_API ht_ref ht_entity_from(const ht_actor *self);
 /** The state, a message of the type's `state`, to read.  At first it is empty.
  *  Valid until the callback returns. */

@@ -39,7 +39,7 @@ typedef struct ht_gateway_rule {
     const char *target;
 } ht_gateway_rule;
 
-/** Who sees the dashboard: the page /dashboard and the actor
+/** This says who sees the dashboard: the page /dashboard and the actor
  *  "hardtack.dashboard".  A token needs to be allowed that actor's name;
  *  one that is allowed "hardtack.operator" may act, too. */
 typedef enum ht_dashboard {
@@ -59,7 +59,7 @@ typedef struct ht_gateway_config {
     const char *certificate; /* PEM chain; NULL: plain */
     const char *private_key; /* PEM */
 
-    /* Who may: by default nobody reaches anything. */
+    /* These give rights.  By default nobody reaches anything. */
     const char *token_key_file;        /* made by `hardtack token key` */
     const char *const *public_targets; /* reached without a token */
     size_t public_targets_count;
@@ -135,8 +135,8 @@ HT_API HT_MUSTUSE ht_err ht_gateway_page(ht_gateway *gateway,
 /** Read the token keys, the certificate and the pages of the directory again;
  *  on an error everything stays as it was, but pages that were read. */
 HT_API ht_err ht_gateway_reload(ht_gateway *gateway);
-/** Who may reach what from now on: public_targets and rules of config, the rest
- *  of which counts at the start only.  What clients may not do any more ends.
+/** Replaces the rights by public_targets and rules of config.  The rest of
+ *  config counts at the start only.  What clients may not do any more ends.
  *  HT_ECONFIG (the log says why), HT_EINVAL, HT_ENOMEM. */
 HT_API ht_err ht_gateway_set_rules(ht_gateway *gateway,
                                    const ht_gateway_config *config);

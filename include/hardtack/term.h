@@ -197,8 +197,8 @@ HT_API HT_MUSTUSE ht_err ht_term_read_end(ht_term_reader *r);
  *  *ret_is. */
 HT_API ht_err ht_peer_is_erlang(ht_node *node, const char *name, bool *ret_is);
 
-/** Who has chosen the name of a method, and how many new atoms all of that kind
- *  may make on Erlang nodes in the life of this node. */
+/** The name of a method comes from one of these sources.  Each may make so many
+ *  new atoms on Erlang nodes in the life of this node. */
 typedef enum ht_atom_source {
     HT_ATOM_PROGRAM,  /* you, or the configuration: 65,536 */
     HT_ATOM_USER,     /* a client that has logged in: 16,384 */
