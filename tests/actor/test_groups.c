@@ -1,0 +1,420 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The members of groups, and their watchers. */
+#include "actor/mailbox.h"
+#include "base/mem.h"
+#include "tests/actor/recorder.h"
+
+/* ---- members ------------------------------------------------------------ */
+
+static void test_members_of_other_nodes_come_and_go(void **state)
+{
+    const ht_ref remote[] = {{PEER, 501}, {PEER, 502}, {PEER + 1, 501}};
+    ht_ref a = spawn(), got[8];
+
+    (void)state;
+    CHECK_OK(by_peers(true, "s", "g", remote, 3, false));
+    CHECK_OK(by_peers(true, "s", "g", remote, 2, false));
+    CHECK_OK(ht_group_join(node, "s", "g", a));
+    assert_int_equal(ht_group_members(node, "s", "g", got, 8), 4);
+    CHECK(ht_ref_equal(got[0], a));
+    assert_int_equal(ht_group_local_members(node, "s", "g", got, 8), 1);
+    assert_int_equal(ht_group_members(node, "s", "g", got, 1), 4);
+    assert_int_equal(ht_group_members(node, NULL, "g", got, 8), 0);
+    CHECK_OK(by_peers(false, "s", "g", remote, 1, false));
+    CHECK_OK(by_peers(false, "s", "g", remote, 1, false));
+    assert_int_equal(ht_group_members(node, "s", "g", got, 8), 3);
+    hti_rt_group_leave_all(node, remote[2]);
+    hti_rt_group_leave_all(node, a);
+    assert_int_equal(ht_group_members(node, "s", "g", got, 8), 2);
+    check_log(told, "advertise 1 ''\njoined s/g 1 ''\n");
+}
+
+static ht_err
+join_by(const struct hti_announcer *by, uint64_t group, uint64_t pid)
+{
+    char name[16];
+
+    snprintf(name, sizeof name, "%u", (unsigned)group);
+    return hti_rt_group_remote(node, by, true, "s", name, &pid, 1);
+}
+
+/* As an own node's actors are. */
+static void test_groups_of_other_nodes_are_bounded(void **state)
+{
+    const struct hti_announcer by = announcer(PEER);
+    uint64_t group = 0, pid = 0;
+
+    (void)state;
+    while (group < HTI_GROUPS_MAX) {
+        pid += group % HTI_GROUPS_OF_ACTOR_MAX == 0;
+        CHECK_OK(join_by(&by, ++group, pid));
+    }
+    CHECK_ERR(join_by(&by, 1, pid), HT_ETOOBIG); /* one actor's groups */
+    CHECK_ERR(join_by(&by, group + 1, pid + 1), HT_ETOOBIG);
+    CHECK_OK(join_by(&by, group, pid + 1));
+    CHECK_OK(join_by(&by, group, pid + 1)); /* it is in */
+    /* The last member gone, there is room for another group. */
+    hti_rt_group_leave_all(node, (ht_ref){PEER, 1});
+    CHECK_OK(join_by(&by, group + 1, pid + 1));
+}
+
+static void test_memberships_of_other_nodes_are_bounded(void **state)
+{
+    struct hti_announcer by = announcer(PEER), other = announcer(PEER + 1);
+
+    (void)state;
+    by.memberships_max = other.memberships_max = 10;
+    for (uint64_t pid = 1; pid <= 10; pid++) {
+        CHECK_OK(join_by(&by, pid % 3, pid));
+        CHECK_OK(join_by(&by, pid % 3, pid));
+    }
+    CHECK_ERR(join_by(&by, 1, 11), HT_ETOOBIG);
+    CHECK_OK(join_by(&other, 1, 11));
+    hti_rt_group_leave_all(node, (ht_ref){PEER, 3});
+    CHECK_OK(join_by(&by, 1, 11));
+    CHECK_ERR(join_by(&by, 2, 11), HT_ETOOBIG);
+    hti_directory_node_down(node->directory, PEER);
+    CHECK_OK(join_by(&by, 2, 11));
+}
+
+static void test_a_node_takes_its_members_with_it(void **state)
+{
+    const ht_ref remote[] = {{PEER, 501}, {PEER, 502}, {PEER + 1, 501}};
+    ht_ref watcher = spawn(), got[8];
+
+    (void)state;
+    CHECK_OK(by_peers(true, "s", "g", remote, 3, false));
+    CHECK_OK(by_peers(true, "s", "h", remote, 1, false));
+    ask(watcher, "watch", "-", "-");
+    hti_directory_node_down(node->directory, PEER);
+    hti_directory_node_down(node->directory, PEER);
+    host_run(&host);
+    assert_int_equal(ht_group_members(node, "s", "g", got, 8), 1);
+    assert_int_equal(ht_group_members(node, "s", "h", got, 8), 0);
+    /* One event a group. */
+    CHECK(strstr(heard, "leave s/h 501\n") != NULL);
+    CHECK(strstr(heard, "leave s/g 501 502\n") != NULL ||
+          strstr(heard, "leave s/g 502 501\n") != NULL);
+    assert_int_equal(strlen(heard),
+                     strlen("leave s/h 501\nleave s/g 501 502\n"));
+}
+
+/* Places in the arrays are reused; every order must leave the rest whole. */
+static void test_leaving_in_any_order_keeps_the_others(void **state)
+{
+    static const unsigned orders[][4] = {
+        {0, 1, 2, 3}, {3, 2, 1, 0}, {1, 3, 0, 2}, {2, 0, 3, 1}};
+
+    (void)state;
+    for (size_t o = 0; o < 4; o++) {
+        ht_ref all[4] = {spawn(), {PEER, 501}, {0, 0}, {PEER, 502}}, got[4];
+
+        all[2] = spawn();
+        actors_count = 0;
+        CHECK_OK(ht_group_join(node, NULL, "g", all[0]));
+        CHECK_OK(by_peers(true, HT_SCOPE_DEFAULT, "g", &all[1], 1, false));
+        CHECK_OK(ht_group_join(node, NULL, "g", all[2]));
+        CHECK_OK(by_peers(true, HT_SCOPE_DEFAULT, "g", &all[3], 1, false));
+        for (size_t i = 0; i < 4; i++) {
+            ht_ref leaver = all[orders[o][i]];
+            size_t count, local = 0;
+
+            if (leaver.node == PEER) {
+                hti_rt_group_leave_all(node, leaver);
+            } else {
+                CHECK_OK(ht_group_leave(node, NULL, "g", leaver));
+            }
+            count = ht_group_members(node, NULL, "g", got, 4);
+            assert_int_equal(count, 3 - i);
+            for (size_t k = 0; k < count; k++) {
+                CHECK(!ht_ref_equal(got[k], leaver));
+                local += got[k].node != PEER;
+                CHECK((got[k].node == PEER) == (k >= local));
+            }
+            assert_int_equal(ht_group_local_members(node, NULL, "g", NULL, 0),
+                             local);
+        }
+    }
+}
+
+/* A turn for the own member, one for all of the limited node's, whoever of them
+ * leaves. */
+static void test_a_limited_node_has_one_turn(void **state)
+{
+    enum { MANY = 20 };
+    ht_ref own = spawn(), remote[MANY], got;
+
+    (void)state;
+    for (size_t i = 0; i < MANY; i++) {
+        remote[i] = (ht_ref){PEER, 500 + i};
+    }
+    CHECK_OK(by_peers(true, HT_SCOPE_DEFAULT, "g", remote, MANY, true));
+    CHECK_OK(ht_group_join(node, NULL, "g", own));
+    for (size_t left = MANY; left > 0; left--) {
+        unsigned owns = 0;
+
+        for (int i = 0; i < 10; i++) {
+            CHECK_OK(ht_group_pick(node, NULL, "g", false, &got));
+            owns += ht_ref_equal(got, own);
+        }
+        assert_int_equal(owns, 5);
+        assert_int_equal(ht_group_members(node, NULL, "g", NULL, 0), left + 1);
+        /* Now the one that has the turn, now another. */
+        hti_rt_group_leave_all(
+            node, remote[left % 2 == 0 ? left / 2 - 1 : MANY - 1 - left / 2]);
+    }
+    CHECK_OK(ht_group_leave(node, NULL, "g", own));
+    CHECK_ERR(ht_group_pick(node, NULL, "g", false, &got), HT_ENOENT);
+}
+
+/* With no member of another node behind them. */
+static void test_own_members_leave_in_any_order(void **state)
+{
+    static const unsigned orders[][3] = {{0, 1, 2}, {2, 1, 0}, {1, 0, 2},
+                                         {0, 2, 1}, {1, 2, 0}, {2, 0, 1}};
+    ht_ref all[3] = {spawn(), spawn(), spawn()}, got[3];
+
+    (void)state;
+    for (size_t o = 0; o < 6; o++) {
+        for (size_t i = 0; i < 3; i++) {
+            CHECK_OK(ht_group_join(node, NULL, "g", all[i]));
+        }
+        for (size_t i = 0; i < 3; i++) {
+            CHECK_OK(ht_group_leave(node, NULL, "g", all[orders[o][i]]));
+            assert_int_equal(ht_group_members(node, NULL, "g", got, 3), 2 - i);
+            assert_int_equal(ht_group_local_members(node, NULL, "g", NULL, 0),
+                             2 - i);
+            for (size_t k = 0; k < 2 - i; k++) {
+                CHECK(!ht_ref_equal(got[k], all[orders[o][i]]));
+            }
+        }
+    }
+}
+
+static void test_picking_goes_round_and_prefers_local(void **state)
+{
+    const ht_ref remote[] = {{PEER, 501}, {PEER, 502}};
+    ht_ref a = spawn(), got;
+    unsigned seen[2] = {0, 0};
+
+    (void)state;
+    CHECK_ERR(ht_group_pick(node, NULL, "g", true, &got), HT_ENOENT);
+    CHECK_OK(by_peers(true, HT_SCOPE_DEFAULT, "g", remote, 2, false));
+    for (unsigned i = 0; i < 10; i++) {
+        CHECK_OK(ht_group_pick(node, NULL, "g", true, &got));
+        seen[got.pid - 501]++;
+    }
+    CHECK(seen[0] == 5 && seen[1] == 5);
+    CHECK_OK(ht_group_join(node, NULL, "g", a));
+    CHECK_OK(ht_group_pick(node, NULL, "g", true, &got));
+    CHECK(ht_ref_equal(got, a));
+    CHECK_OK(ht_group_pick(node, NULL, "g", true, &got));
+    CHECK(ht_ref_equal(got, a));
+}
+
+static void test_a_group_cast_reaches_every_member(void **state)
+{
+    const ht_ref remote = {PEER, 501};
+
+    (void)state;
+    CHECK_OK(ht_group_join(node, NULL, "g", spawn()));
+    CHECK_OK(ht_group_join(node, NULL, "g", spawn()));
+    CHECK_OK(by_peers(true, HT_SCOPE_DEFAULT, "g", &remote, 1, false));
+    told[0] = '\0';
+    assert_int_equal(ht_group_cast(node, NULL, "g", "hello", NULL, 0), 3);
+    host_run(&host);
+    check_log(heard, "hello 1\nhello 2\n");
+    check_log(told, "cast 77/501 hello\n");
+    assert_int_equal(ht_group_cast(node, NULL, "none", "hello", NULL, 0), 0);
+}
+
+static void test_a_cast_to_a_large_group_reaches_all(void **state)
+{
+    enum { MANY = 300 };
+    ht_ref remote[MANY];
+
+    (void)state;
+    for (size_t i = 0; i < MANY; i++) {
+        remote[i] = (ht_ref){PEER, 1000 + i};
+    }
+    CHECK_OK(by_peers(true, HT_SCOPE_DEFAULT, "g", remote, MANY, false));
+    assert_int_equal(ht_group_cast(node, NULL, "g", "x", NULL, 0), MANY);
+}
+
+static void on_group(const char *scope,
+                     const char *group,
+                     const ht_ref *refs,
+                     size_t count,
+                     void *arg)
+{
+    (void)refs;
+    (void)arg;
+    note(heard, "%s/%s %lu\n", scope, group, (unsigned long)count);
+}
+
+static void test_every_group_can_be_seen(void **state)
+{
+    ht_ref a = spawn(), b = spawn();
+
+    (void)state;
+    CHECK_OK(ht_group_join(node, NULL, "g", a));
+    CHECK_OK(ht_group_join(node, NULL, "g", b));
+    CHECK_OK(ht_group_join(node, "s", "", a));
+    CHECK_OK(ht_group_join(node, NULL, "gone", a));
+    CHECK_OK(ht_group_leave(node, NULL, "gone", a));
+    ht_group_each(node, on_group, NULL);
+    check_log(heard, "__default_scope__/g 2\ns/ 1\n");
+}
+
+/* The member that fills the place of one that left must be found again. */
+static void
+test_the_last_of_a_local_group_can_leave_after_the_first(void **state)
+{
+    ht_ref refs[3], got[3];
+
+    (void)state;
+    for (size_t i = 0; i < 3; i++) {
+        refs[i] = spawn();
+        CHECK_OK(ht_group_join(node, NULL, "g", refs[i]));
+    }
+    CHECK_OK(ht_group_leave(node, NULL, "g", refs[0]));
+    CHECK_OK(ht_group_leave(node, NULL, "g", refs[2]));
+    CHECK(ht_group_members(node, NULL, "g", got, 3) == 1);
+    CHECK(ht_ref_equal(got[0], refs[1]));
+}
+
+/* ---- watchers ----------------------------------------------------------- */
+
+static void test_watchers_hear_of_their_groups_only(void **state)
+{
+    ht_ref watcher = spawn(), a = spawn();
+
+    (void)state;
+    ask(watcher, "watch", "s", "g");
+    CHECK_OK(ht_group_join(node, "s", "g", a));
+    CHECK_OK(ht_group_join(node, "s", "g", a));
+    CHECK_OK(ht_group_join(node, "s", "h", a));
+    CHECK_OK(ht_group_join(node, "t", "g", a));
+    CHECK_OK(ht_group_leave(node, "s", "g", a));
+    host_run(&host);
+    check_log(heard, "join s/g 2\nleave s/g 2\n");
+    ask(watcher, "unwatch", "s", "g");
+    CHECK_OK(ht_group_join(node, "s", "g", a));
+    host_run(&host);
+    check_log(heard, "");
+}
+
+static void test_every_scope_and_every_group_can_be_watched(void **state)
+{
+    ht_ref scope = spawn(), group = spawn(), world = spawn(), a = spawn();
+
+    (void)state;
+    ask(scope, "watch", "s", "-");
+    CHECK_OK(ht_group_join(node, "s", "g", a));
+    CHECK_OK(ht_group_join(node, "t", "g", a));
+    host_run(&host);
+    check_log(heard, "join s/g 4\n");
+    ask(scope, "unwatch", "s", "-");
+    ask(group, "watch", "__world_scope__", "g");
+    CHECK_OK(ht_group_leave(node, "t", "g", a));
+    CHECK_OK(ht_group_join(node, "t", "h", a));
+    host_run(&host);
+    check_log(heard, "leave t/g 4\n");
+    ask(group, "unwatch", "-", "g");
+    ask(world, "watch", "__world_scope__", "__world_group_");
+    end(a);
+    CHECK(strstr(heard, "leave s/g 4\n") != NULL);
+    CHECK(strstr(heard, "leave t/h 4\n") != NULL);
+}
+
+/* However many of its patterns match, and how often it asked. */
+static void test_a_watcher_hears_of_a_change_once(void **state)
+{
+    ht_ref watcher = spawn(), a = spawn();
+
+    (void)state;
+    ask(watcher, "watch", "s", "g");
+    ask(watcher, "watch", "s", "g");
+    ask(watcher, "watch", "s", "-");
+    ask(watcher, "watch", "-", "-");
+    CHECK_OK(ht_group_join(node, "s", "g", a));
+    host_run(&host);
+    check_log(heard, "join s/g 2\n");
+}
+
+static void test_a_watcher_that_ends_is_forgotten(void **state)
+{
+    ht_ref watcher = spawn(), a = spawn();
+
+    (void)state;
+    ask(watcher, "watch", "s", "g");
+    /* The event is on its way when it ends. */
+    CHECK_OK(ht_group_join(node, "s", "g", a));
+    CHECK_OK(ht_kill(node, watcher));
+    host_run(&host);
+    CHECK_OK(ht_group_leave(node, "s", "g", a));
+    host_run(&host);
+    check_log(heard, "");
+}
+
+/* ---- memory ------------------------------------------------------------- */
+
+static void test_events_without_memory_are_lost_not_wrong(void **state)
+{
+    ht_ref watcher = spawn(), a = spawn();
+
+    (void)state;
+    ask(watcher, "watch", "s", "g");
+    for (long n = 1; n <= 2; n++) {
+        hti_alloc_fail_after(n);
+        CHECK_OK(ht_group_join(node, "s", "g", a));
+        hti_alloc_fail_after(0);
+        CHECK_OK(ht_group_leave(node, "s", "g", a));
+        host_run(&host);
+        check_log(heard, "leave s/g 2\n");
+    }
+}
+
+static uint64_t dropped_by(ht_ref ref)
+{
+    return atomic_load(&hti_slot_of(node, ref.pid)->dropped);
+}
+
+static void test_a_watcher_that_does_not_keep_up_loses_events(void **state)
+{
+    ht_ref watcher = spawn(), a = spawn();
+
+    (void)state;
+    ask(watcher, "watch", "s", "g");
+    for (unsigned i = 0; i < HTI_GROUP_EVENTS_MAX / 2; i++) {
+        CHECK_OK(ht_group_join(node, "s", "g", a));
+        CHECK_OK(ht_group_leave(node, "s", "g", a));
+    }
+    CHECK(dropped_by(watcher) == 0);
+    CHECK_OK(ht_group_join(node, "s", "g", a));
+    CHECK(dropped_by(watcher) == 1);
+    host_run(&host);
+    heard[0] = '\0';
+    CHECK_OK(ht_group_leave(node, "s", "g", a));
+    host_run(&host);
+    check_log(heard, "leave s/g 2\n");
+}
+
+CHECK_MAIN(TEST(test_members_of_other_nodes_come_and_go),
+           TEST(test_groups_of_other_nodes_are_bounded),
+           TEST(test_memberships_of_other_nodes_are_bounded),
+           TEST(test_a_node_takes_its_members_with_it),
+           TEST(test_leaving_in_any_order_keeps_the_others),
+           TEST(test_a_limited_node_has_one_turn),
+           TEST(test_own_members_leave_in_any_order),
+           TEST(test_picking_goes_round_and_prefers_local),
+           TEST(test_a_group_cast_reaches_every_member),
+           TEST(test_a_cast_to_a_large_group_reaches_all),
+           TEST(test_every_group_can_be_seen),
+           TEST(test_the_last_of_a_local_group_can_leave_after_the_first),
+           TEST(test_watchers_hear_of_their_groups_only),
+           TEST(test_every_scope_and_every_group_can_be_watched),
+           TEST(test_a_watcher_hears_of_a_change_once),
+           TEST(test_a_watcher_that_ends_is_forgotten),
+           TEST(test_events_without_memory_are_lost_not_wrong),
+           TEST(test_a_watcher_that_does_not_keep_up_loses_events))
