@@ -247,6 +247,9 @@ static ht_err init(ht_actor *self, void *arg)
 
 static void courier_free(ht_node *node, struct hti_courier *c)
 {
+    if (c->is_trial && !c->counted && c->dest != NULL) {
+        hti_breaker_abandon(c->dest->breaker);
+    }
     atomic_fetch_sub(&node->courier_bytes, c->bytes);
     hti_dest_free(c->dest);
     hti_free(c);
@@ -373,15 +376,17 @@ ht_err hti_courier_start(const struct hti_errand *e,
                                 .local_only = true,
                                 .system = true};
     struct hti_courier *c;
+    bool is_trial;
     ht_err err;
 
-    if (!hti_breaker_admits(e->dest->breaker, e->node)) {
+    if (!hti_breaker_admits(e->dest->breaker, e->node, &is_trial)) {
         return HT_EBREAKER;
     }
     start.courier = c = courier_new(e);
     if (c == NULL) {
         return HT_ENOMEM;
     }
+    c->is_trial = is_trial;
     c->how = how_of(e, call);
     err = !charge(e->node, c) ? HT_EBUSY
           : c->dest == NULL

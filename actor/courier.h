@@ -59,6 +59,7 @@ struct hti_courier {
     size_t bytes; /* of ht_node.courier_bytes */
     ht_call call; /* to answer; id 0: ht_stream_next_*() reads */
     enum hti_party party;
+    bool is_trial;   /* it has passed an open breaker */
     bool counted;    /* by the breaker */
     bool hurried;    /* as its errand, until a try fails for another reason */
     bool has_try_ms; /* the latest try ends before the deadline */

@@ -11,7 +11,10 @@ struct ht_breaker {
     uint32_t failures_max, open_ms;
     struct hti_spin lock;
     uint32_t failures; /* in a row; it is open at failures_max */
-    uint64_t probe_ms; /* when the next call may pass while it is open */
+    /* While it is open, trial calls pass in periods of open_ms. */
+    uint64_t period_end_ms;
+    uint64_t trials;    /* so many may still pass in this period */
+    uint64_t abandoned; /* so many have ended in it without a result */
 };
 
 ht_err
@@ -40,21 +43,35 @@ void ht_breaker_free(ht_breaker *b)
     }
 }
 
-/* Probes pass by time, so one that is cancelled does not keep it open. */
-bool hti_breaker_admits(ht_breaker *b, ht_node *node)
+/* Two trials replace each that was abandoned.  If only one did, the caller who
+ * has abandoned it could take that too, and keep the breaker open for ever. */
+static bool take_trial(ht_breaker *b, uint64_t now_ms)
+{
+    if (now_ms >= b->period_end_ms) {
+        b->period_end_ms = now_ms + b->open_ms;
+        b->trials = 1 + 2 * b->abandoned;
+        b->abandoned = 0;
+    }
+    if (b->trials == 0) {
+        return false;
+    }
+    b->trials--;
+    return true;
+}
+
+bool hti_breaker_admits(ht_breaker *b, ht_node *node, bool *ret_is_trial)
 {
     uint64_t now;
     bool admits;
 
+    *ret_is_trial = false;
     if (b == NULL) {
         return true;
     }
     now = ht_now_ms(node);
     hti_spin_lock(&b->lock);
-    admits = b->failures < b->failures_max || now >= b->probe_ms;
-    if (admits) {
-        b->probe_ms = now + b->open_ms;
-    }
+    *ret_is_trial = b->failures == b->failures_max;
+    admits = !*ret_is_trial || take_trial(b, now);
     hti_spin_unlock(&b->lock);
     if (!admits) {
         atomic_fetch_add(&node->calls_broken, 1);
@@ -72,7 +89,15 @@ void hti_breaker_count(ht_breaker *b, ht_node *node, bool failed)
     now = ht_now_ms(node);
     hti_spin_lock(&b->lock);
     b->failures = failed ? b->failures + (b->failures < b->failures_max) : 0;
-    b->probe_ms = now + b->open_ms;
+    b->period_end_ms = now + b->open_ms;
+    b->trials = b->abandoned = 0;
+    hti_spin_unlock(&b->lock);
+}
+
+void hti_breaker_abandon(ht_breaker *b)
+{
+    hti_spin_lock(&b->lock);
+    b->abandoned++;
     hti_spin_unlock(&b->lock);
 }
 

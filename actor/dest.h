@@ -37,8 +37,11 @@ ht_err hti_dest_cast(ht_node *node,
                      const char *variant,
                      ht_bytes args);
 
-/* Both take NULL.  False: the breaker is open. */
-bool hti_breaker_admits(ht_breaker *breaker, ht_node *node);
+/* Both take NULL.  False: the breaker is open.  A call that passes an open
+ * breaker is a trial. */
+bool hti_breaker_admits(ht_breaker *breaker, ht_node *node, bool *ret_is_trial);
 void hti_breaker_count(ht_breaker *breaker, ht_node *node, bool failed);
+/* A trial has ended, and was not counted. */
+void hti_breaker_abandon(ht_breaker *breaker);
 
 #endif /* HTI_ACTOR_DEST_H */

@@ -100,9 +100,11 @@ HT_API bool ht_answer_next(const ht_reply *gathered, ht_answer *answer);
 /**
  * Make a circuit breaker.  It opens when so many calls in a row were refused,
  * lost or HT_EFAILED, each after all its tries.  Then calls fail at once with
- * HT_EBREAKER, except one every open_ms; if that succeeds, it closes.  Neither
- * number may be 0.  Any threads and actors of one node may share it.  A timeout
- * that an inherited deadline has shortened does not count.
+ * HT_EBREAKER, except one trial every open_ms; if that succeeds, it closes.
+ * Neither number may be 0.  Any threads and actors of one node may share it.
+ *
+ * A cancel does not count, nor does a timeout that an inherited deadline has
+ * shortened.  For each trial that ends so, two more pass in the next open_ms.
  */
 HT_API HT_MUSTUSE ht_err ht_breaker_new(uint32_t failures,
                                         uint32_t open_ms,

@@ -186,6 +186,59 @@ static void test_impatient_caller_does_not_open_a_breaker(void **state)
     }
 }
 
+/* Calls c through b ten times, and gives up before the answer can come. */
+static void pester(bool cancels)
+{
+    for (unsigned i = 0; i < 10; i++) {
+        ask_begin(within(B, cancels ? HT_INFINITE : 2), &r);
+        if (cancels) {
+            pipe_run(world, 2);
+            ask_cancel(&r);
+        }
+        pipe_run(world, 20);
+    }
+}
+
+/* Returns how many of five patient calls, sent at once, get to c. */
+static unsigned burst(void)
+{
+    unsigned before = workers[C].calls;
+
+    for (unsigned i = 0; i < 5; i++) {
+        ask_begin(worker_on(B), &r);
+    }
+    pipe_run(world, 200);
+    return workers[C].calls - before;
+}
+
+/* The impatient caller is the first in each period. */
+static void outlast_pestering(bool cancels)
+{
+    for (unsigned period = 0; period < 4; period++) {
+        pipe_run(world, 1000);
+        pester(cancels);
+        assert_int_equal(burst(), period < 3 ? 0 : 5);
+    }
+}
+
+static void test_impatient_caller_does_not_keep_a_breaker_open(void **state)
+{
+    (void)state;
+    pipe_set_latency(world, 5);
+    for (unsigned cancels = 0; cancels < 2; cancels++) {
+        pass_on(B, FORWARD, within(C, 100));
+        CHECK_OK(ht_breaker_new(1, 1000, &workers[B].next.breaker));
+        workers[C].mode = HOLD;
+        pester(cancels); /* these are no trials, and earn none */
+        CHECK(burst() == 5);
+        outlast_pestering(cancels); /* c still hangs, so it begins anew */
+        workers[C].mode = ANSWER;
+        outlast_pestering(cancels);
+        CHECK(burst() == 5);
+        ht_breaker_free(workers[B].next.breaker);
+    }
+}
+
 /* ---- limits ------------------------------------------------------------- */
 
 static void test_peers_leave_couriers_for_the_program(void **state)
@@ -512,6 +565,7 @@ CHECK_MAIN(
     WORLD_TEST(test_tries_outlast_a_restart),
     WORLD_TEST(test_breaker_opens_probes_and_closes),
     WORLD_TEST(test_impatient_caller_does_not_open_a_breaker),
+    WORLD_TEST(test_impatient_caller_does_not_keep_a_breaker_open),
     WORLD_TEST(test_peers_leave_couriers_for_the_program),
     WORLD_TEST(test_web_clients_leave_couriers_for_peers),
     WORLD_TEST(test_unread_streams_of_peers_stop_only_peers),
