@@ -335,6 +335,8 @@ static void write_message(const char *from,
     out.ttl_ms = KEEP_MS;
     args.err = speaker != NULL && out.text != NULL ? HT_OK : HT_ENOMEM;
     ht_args_message(&args, &out.base);
+    /* The others get the message even if its speaker waits only a moment. */
+    ht_call_detach(self);
     if (ht_args_call_async(self, ht_whereis(ht_actor_node(self), "hardtack.kv"),
                            "CompareAndSwap", &args, 0, on_written,
                            speaker) != HT_OK) {

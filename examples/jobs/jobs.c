@@ -46,9 +46,11 @@ static ht_err work(ht_actor *self, const ht_msg *msg, ht_call call)
     return HT_OK;
 }
 
+/* A busy pool refuses a job, which would use up its time in a queue. */
 static const ht_behavior worker = {.handle = work};
 static ht_pool_spec workers = {.worker = {.behavior = &worker, .waits = true},
                                .workers_max = AT_ONCE,
+                               .when_busy = HT_POOL_REFUSE,
                                .group = "workers"};
 
 /* ---- a foreman sees a job through --------------------------------------- */
@@ -77,6 +79,7 @@ finish(ht_node *node, const char *key, uint64_t revision, const ht_reply *reply)
 static ht_err attempt(ht_node *node, const char *key)
 {
     static const ht_dest any_worker = {.group = "workers",
+                                       .route.by = HT_BY_LOAD,
                                        .tries = 3,
                                        .try_ms = 2000,
                                        .timeout_ms = HT_INFINITE,

@@ -167,6 +167,21 @@ static void test_another_worker_is_tried(ht_sim *sim, void *arg)
         HT_SIM_CHECK(sim, is_done(sim, job));
 }
 
+/* Other callers keep all workers busy for longer than three tries take. */
+static void test_a_job_outlasts_busy_workers(ht_sim *sim, void *arg)
+{
+    (void)arg;
+    for (unsigned i = 0; i < NODES; i++) {
+        ht_probe *caller = ht_probe_new(sim, i, NULL);
+        ht_ref pool = ht_whereis(ht_sim_node(sim, i), "workers");
+
+        for (unsigned k = 0; k < AT_ONCE; k++)
+            HT_SIM_OK(sim, ht_probe_call(caller, pool, "Run", "0", 1, 8000));
+    }
+    HT_SIM_OK(sim, submit(sim, 0, "27"));
+    HT_SIM_CHECK(sim, is_done(sim, 0));
+}
+
 int main(void)
 {
     const ht_sim_config config = {
@@ -177,5 +192,6 @@ int main(void)
     ht_sim_test(&config, 2, test_bad_jobs_are_given_up);
     ht_sim_test(&config, 2, test_a_job_is_replaced_while_it_runs);
     ht_sim_test(&config, 2, test_another_worker_is_tried);
+    ht_sim_test(&config, 1, test_a_job_outlasts_busy_workers);
     return 0;
 }

@@ -1,11 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* journal - keeps the lines of its input in the replicated store, for an hour.
  *
- *   some-server | journal log/ localhost:4697 cookie
+ *   some-server | journal log/ localhost:4697 cookie [--keep-first]
  *
  * It never holds up the program that writes the lines.  Those that arrive
  * during one write go into the next one together.  If the store is too slow for
- * that, the oldest lines are dropped.
+ * that, the oldest lines are dropped.  With --keep-first the newest are: in a
+ * flood of errors, the first ones tell the cause.
  *
  * Link with: pkg-config --libs hardtack-raft */
 #include <inttypes.h>
@@ -14,6 +15,8 @@
 
 #include <hardtack.h>
 #include <hardtack/kv.h>
+
+static uint64_t lines_read, lines_kept;
 
 /* The variant of a cast is its key.  A call asks whether all is written. */
 static ht_err write_lines(ht_actor *self,
@@ -30,6 +33,7 @@ static ht_err write_lines(ht_actor *self,
 
         ht_kv_txn_put(&txn, ht_msg_variant(msgs[i]), line.data, line.len,
                       &for_an_hour);
+        lines_kept++;
     }
     err = calls[0].id == 0 ? ht_kv_commit(ht_actor_node(self), NULL, &txn, NULL)
                            : HT_OK;
@@ -40,36 +44,47 @@ static ht_err write_lines(ht_actor *self,
     return HT_OK;
 }
 
-static ht_err copy_input(ht_node *node, const char *prefix)
+/* A full mailbox may drop this call too, so it is repeated. */
+static ht_err await_written(ht_node *node, ht_ref writer)
+{
+    const ht_dest to = {
+        .ref = writer, .tries = HT_INFINITE, .timeout_ms = HT_INFINITE};
+    ht_reply written;
+    ht_err err = ht_ask_wait(node, &to, "", NULL, 0, &written);
+
+    ht_reply_fini(&written);
+    return err;
+}
+
+static ht_err copy_input(ht_node *node, const char *prefix, bool keep_first)
 {
     static const ht_behavior behavior = {.handle_batch = write_lines,
                                          .batch_max = 100};
     const ht_actor_spec spec = {.behavior = &behavior,
                                 .local_only = true,
                                 .waits = true,
-                                .when_full = HT_DROP_OLDEST};
+                                .when_full = keep_first ? HT_DROP_NEWEST
+                                                        : HT_DROP_OLDEST};
     char line[4096], key[256];
-    ht_reply written = {0};
     ht_ref writer;
     ht_err err = ht_spawn(node, &spec, &writer);
 
-    for (uint64_t n = 1; !err && fgets(line, sizeof(line), stdin); n++) {
-        snprintf(key, sizeof(key), "%.200s%012" PRIu64, prefix, n);
+    while (!err && fgets(line, sizeof(line), stdin)) {
+        snprintf(key, sizeof(key), "%.200s%012" PRIu64, prefix, ++lines_read);
         err = ht_cast(node, writer, key, line, strcspn(line, "\n"));
     }
-    if (!err)
-        err = ht_call_wait(node, writer, "", NULL, 0, HT_INFINITE, &written);
-    ht_reply_fini(&written);
-    return err;
+    return err ? err : await_written(node, writer);
 }
 
 int main(int argc, char **argv)
 {
+    bool keep_first = argc == 5 && strcmp(argv[4], "--keep-first") == 0;
     ht_node *node = NULL;
     ht_err err;
 
-    if (argc != 4) {
-        fprintf(stderr, "usage: journal PREFIX ADDRESS COOKIE-FILE\n");
+    if (argc != 4 && !keep_first) {
+        fprintf(stderr,
+                "usage: journal PREFIX ADDRESS COOKIE-FILE [--keep-first]\n");
         return 2;
     }
     err = ht_node_start(
@@ -78,11 +93,11 @@ int main(int argc, char **argv)
     if (!err)
         err = ht_connect_wait(node, argv[2], NULL);
     if (!err)
-        err = copy_input(node, argv[1]);
+        err = copy_input(node, argv[1], keep_first);
     if (err)
         fprintf(stderr, "journal: %s %s\n", ht_strerror(err), ht_start_error());
     else
-        printf("%" PRIu64 " lines were dropped\n", ht_node_dropped(node));
+        printf("%" PRIu64 " lines were dropped\n", lines_read - lines_kept);
     ht_node_free(node);
     return err != HT_OK;
 }

@@ -523,15 +523,20 @@ def damaged(scene):
 
 
 def journal(scene):
-    """An actor that waits for the store writes batches, and drops the oldest."""
+    """An actor that waits for the store writes batches, and drops the oldest or the newest."""
     store = Store(scene)
-    told = subprocess.run(
-        [os.path.join(scene.build, "examples/kv/journal"), "log/", store.nodes[1].address(), scene.cookie],
-        input="".join("line %d\n" % n for n in range(1, 6001)), text=True,
-        stdout=subprocess.PIPE, env=scene.env, timeout=120, check=True).stdout
-    keys = store.nodes[2].run("kv", "ls", "log/", "--keys").out.split()
-    equal(len(keys) + int(told.split()[0]), 6000, "written and dropped")
-    equal(keys[-4000:], ["log/%012d" % n for n in range(2001, 6001)])
+
+    def kept(prefix, *options):
+        told = subprocess.run(
+            [os.path.join(scene.build, "examples/kv/journal"), prefix, store.nodes[1].address(), scene.cookie, *options],
+            input="".join("line %d\n" % n for n in range(1, 6001)), text=True,
+            stdout=subprocess.PIPE, env=scene.env, timeout=120, check=True).stdout
+        keys = store.nodes[2].run("kv", "ls", prefix, "--keys").out.split()
+        equal(len(keys) + int(told.split()[0]), 6000, "written and dropped")
+        return keys
+
+    equal(kept("log/")[-4000:], ["log/%012d" % n for n in range(2001, 6001)])
+    equal(kept("errors/", "--keep-first")[:4000], ["errors/%012d" % n for n in range(1, 4001)])
 
 
 def backup(scene):
