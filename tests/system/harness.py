@@ -126,7 +126,7 @@ class Scene:
         return os.path.join(self.dir, name)
 
     def plugin(self, name):
-        folder = "examples/calculator" if name == "calculator" \
+        folder = "examples/" + name if name in ("calculator", "primes") \
             else "tests/system"
         return os.path.join(self.build, folder, name + "_plugin.so")
 

@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Scenarios on real hardtack processes.
 
-usage: run.py [--build BUILD] [--suite kv|entities|soak] [--jobs N] [--list] [NAME...]
+usage: run.py [--build BUILD] [--suite trace|kv|entities|soak] [--jobs N] [--list] [NAME...]
 
 Each scenario has a private directory and ends whatever it started, so several
 run at a time.  A failure shows the nodes' logs.
@@ -22,7 +22,7 @@ import scenarios  # noqa: E402
 import soak  # noqa: E402
 import trace_scenarios  # noqa: E402
 
-SUITES = {"nodes": scenarios.TABLE + trace_scenarios.TABLE, "kv": kv_scenarios.TABLE,
+SUITES = {"nodes": scenarios.TABLE, "trace": trace_scenarios.TABLE, "kv": kv_scenarios.TABLE,
           "entities": entity_scenarios.TABLE, "soak": soak.TABLE}
 
 

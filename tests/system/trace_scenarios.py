@@ -8,7 +8,7 @@ import sys
 import threading
 
 from entity_harness import HERE, Hosts
-from harness import contains, equal, until
+from harness import Relay, contains, equal, until
 
 sys.path.append(os.path.join(HERE, "../gateway"))
 from client import WebSocket, request  # noqa: E402
@@ -107,4 +107,39 @@ def trace_bad_collector(scene):
         contains(scene.run(*a.command("--trace-collector", url)[1:], code=1).err, "collector must be")
 
 
-TABLE = [(scenario.__name__, scenario) for scenario in (trace_command, trace_clients, trace_bad_collector)]
+def trace_faults(scene):
+    """The simulator has no gateway, exporter or command, so they meet a cut and a restart here."""
+    collector = Collector(scene)
+    b = scene.node("b", "--gateway-port", "any", "--gateway-public", "primes", *collector.options)
+    relay = Relay(b)
+    options = ["--load", scene.plugin("primes"), "--connect", relay.address, *collector.options]
+    a = scene.node("a", *options)
+
+    def traces_a():
+        result = b.run("trace", "primes", "Count", "--json", code=None)
+        return result.code == 0 and any(row["depth"] > 0 and row["node"] == a.full for row in result.json()["spans"])
+
+    until("a is traced", traces_a)
+    client = WebSocket(b.gateway)
+    client.send(to="primes", method="List", payload={"below": 10 ** 6}, msg_id="s", demand=1,
+                traceparent="00-%s-%s-01" % ("1" * 32, "2" * 16))
+    primes = (str(n) for n in range(2, 10 ** 6) if all(n % d for d in range(2, n)))
+    equal(client.get()["payload"]["value"], next(primes))
+    client.send(type="more", msg_id="s", demand=200)
+    relay.cut()
+    for _ in range(199):
+        equal(client.get()["payload"]["value"], next(primes))
+    a.kill()
+    a.start(*options)
+    client.send(type="more", msg_id="s", demand=1000)
+    while (message := client.get())["type"] == "item":
+        equal(message["payload"]["value"], next(primes))
+    equal(message["code"], "HT_ENODEDOWN")
+    client.close()
+    until("the failure is exported",
+          lambda: any(span["traceId"] == "1" * 32 and "status" in span for span in collector.spans()))
+    until("a is traced again", traces_a)
+    b.stop()
+
+
+TABLE = [(scenario.__name__, scenario) for scenario in (trace_command, trace_clients, trace_bad_collector, trace_faults)]
