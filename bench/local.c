@@ -14,7 +14,7 @@
  *
  * Every message has 64 bytes, and a number that whoever gets it checks.
  */
-#include <stdatomic.h>
+#include <semaphore.h>
 #include <string.h>
 
 #include <hardtack.h>
@@ -37,7 +37,7 @@ struct counter {
 
 static ht_node *node;
 static uint64_t end_ns;
-static _Atomic unsigned running;
+static sem_t ended;
 
 static void must(ht_err err, const char *what)
 {
@@ -93,12 +93,10 @@ static void start(double seconds)
     end_ns = now_ns() + (uint64_t)(seconds * 1e9);
 }
 
-static void wait_for_end(void)
+static void wait_for_ends(unsigned count)
 {
-    struct timespec nap = {.tv_nsec = 10000000};
-
-    while (atomic_load(&running) > 0) {
-        nanosleep(&nap, NULL);
+    while (count > 0) {
+        count -= sem_wait(&ended) == 0;
     }
 }
 
@@ -128,7 +126,7 @@ static ht_err pass(ht_actor *self, const ht_msg *msg, ht_call call)
     seen[m.from].n++;
     me->passed++;
     if (me->look != 0 && me->passed % me->look == 0 && now_ns() >= end_ns) {
-        atomic_fetch_sub(&running, 1);
+        sem_post(&ended);
         return HT_OK;
     }
     m.number++;
@@ -150,7 +148,6 @@ static void run_ring(double seconds, unsigned size, unsigned count)
         members[i].next = refs[(i + 1) % size];
     }
     tokens = count;
-    atomic_store(&running, tokens);
     start(seconds);
     began = now_ns();
     for (unsigned i = 0; i < tokens; i++) {
@@ -158,7 +155,7 @@ static void run_ring(double seconds, unsigned size, unsigned count)
 
         cast(refs[(uint64_t)i * size / tokens], &m);
     }
-    wait_for_end();
+    wait_for_ends(tokens);
     began = now_ns() - began;
     for (unsigned i = 0; i < tokens; i++) {
         hops += seen[i].n;
@@ -200,7 +197,7 @@ static ht_err send_some(ht_actor *self, uint64_t from)
     struct message m = {.from = from};
 
     if (now_ns() >= end_ns) {
-        atomic_fetch_sub(&running, 1);
+        sem_post(&ended);
         return HT_OK;
     }
     for (int i = 0; i < 256; i++) {
@@ -239,7 +236,6 @@ static void run_fanin(double seconds, unsigned senders)
     ht_reply reply;
 
     fan.sink = spawn(&sink, NULL, 16384);
-    atomic_store(&running, senders);
     start(seconds);
     began = now_ns();
     for (unsigned i = 0; i < senders; i++) {
@@ -247,7 +243,7 @@ static void run_fanin(double seconds, unsigned senders)
 
         must(ht_cast(node, ref, "go", NULL, 0), "go");
     }
-    wait_for_end();
+    wait_for_ends(senders);
     do {
         got = total = 0;
         must(ht_call_wait(node, fan.sink, "count", NULL, 0, 60000, &reply),
@@ -302,7 +298,7 @@ static void called(ht_actor *self, const ht_reply *reply, void *arg)
     if (t < end_ns) {
         call_next(self);
     } else {
-        atomic_fetch_sub(&running, 1);
+        sem_post(&ended);
     }
 }
 
@@ -331,11 +327,10 @@ static void run_call(double seconds)
 
     rpc.samples = calloc(SAMPLES_MAX, sizeof(*rpc.samples));
     rpc.to = spawn(&server, NULL, 0);
-    atomic_store(&running, 1);
     start(seconds);
     began = now_ns();
     must(ht_cast(node, spawn(&caller, NULL, 0), "go", NULL, 0), "go");
-    wait_for_end();
+    wait_for_ends(1);
     began = now_ns() - began;
     printf("p50_us=%.3f calls_s=%.0f\n",
            percentile(rpc.samples,
@@ -372,7 +367,7 @@ static bool take_answer(const ht_reply *reply)
         (rpc.sent_ns < end_ns && line.slices < SAMPLES_MAX)) {
         cast(line.callers[line.slices % 2], &rpc.m);
     } else {
-        atomic_fetch_sub(&running, 1);
+        sem_post(&ended);
     }
     return false;
 }
@@ -424,11 +419,10 @@ static void run_straight(double seconds, unsigned calls)
     }
     line.calls = calls;
     rpc.to = spawn(&server, NULL, 0);
-    atomic_store(&running, 1);
     start(seconds);
     rpc.sent_ns = now_ns();
     cast(line.callers[0], &rpc.m);
-    wait_for_end();
+    wait_for_ends(1);
     for (int i = 0; i < 2; i++) {
         ns[i] = percentile(line.ns[i], line.slices / 2, 0.5) * 1000 / SLICE;
         free(line.ns[i]);
@@ -452,7 +446,7 @@ static ht_err start_many(ht_actor *self, const ht_msg *msg, ht_call call)
     if (*left > 0) {
         return ht_cast(node, ht_self(self), "more", NULL, 0);
     }
-    atomic_fetch_sub(&running, 1);
+    sem_post(&ended);
     return HT_OK;
 }
 
@@ -464,10 +458,9 @@ static void run_idle(unsigned count)
     unsigned left = count;
     uint64_t began;
 
-    atomic_store(&running, 1);
     began = now_ns();
     must(ht_cast(node, spawn(&starter, &left, 0), "go", NULL, 0), "go");
-    wait_for_end();
+    wait_for_ends(1);
     printf("start_s=%.3f bytes_actor=%.0f\n", (double)(now_ns() - began) / 1e9,
            (double)(resident(getpid()) - before) / count);
 }
@@ -539,6 +532,7 @@ int main(int argc, char **argv)
     double seconds = argc > 2 ? atof(argv[2]) : 0;
     unsigned n = argc > 3 ? (unsigned)atoi(argv[3]) : 0;
 
+    sem_init(&ended, 0, 0);
     must(ht_node_start(&config, &node), "start");
     if (argc == 3 && strcmp(what, "pingpong") == 0) {
         run_ring(seconds, 2, 1);
