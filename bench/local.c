@@ -4,7 +4,9 @@
  *
  *   local pingpong SECONDS         two actors, one message: ns a round trip
  *   local ring SECONDS TOKENS      a thousand actors in a ring: ns a hop
- *   local fanin SECONDS SENDERS    to one actor: messages/s
+ *   local fanin SECONDS SENDERS [STEPS]
+ *                                  to one actor: messages/s; a sender computes
+ *                                  so many steps of 1 or 2 ns for each
  *   local call SECONDS             one caller: p50 in us, calls/s
  *   local straight SECONDS CALLS   so many calls for each message, by callbacks
  *                                  and by a handler that waits: ns a call
@@ -175,6 +177,7 @@ static void run_ring(double seconds, unsigned size, unsigned count)
 
 static struct {
     ht_ref sink;
+    unsigned steps;
     struct counter sent[SENDERS_MAX];
     uint64_t got[SENDERS_MAX];
 } fan;
@@ -192,6 +195,14 @@ static ht_err sink_handle(ht_actor *self, const ht_msg *msg, ht_call call)
     return HT_OK;
 }
 
+static uint8_t compute(uint64_t x)
+{
+    for (unsigned i = 0; i < fan.steps; i++) {
+        x = x * x + i;
+    }
+    return (uint8_t)(x >> 56);
+}
+
 static ht_err send_some(ht_actor *self, uint64_t from)
 {
     struct message m = {.from = from};
@@ -204,6 +215,7 @@ static ht_err send_some(ht_actor *self, uint64_t from)
         ht_err err;
 
         m.number = fan.sent[from].n;
+        m.rest[0] = compute(m.number);
         err = ht_cast(node, fan.sink, "m", &m, sizeof(m));
         if (err == HT_EBUSY) {
             return ht_notify_writable(self, fan.sink);
@@ -539,8 +551,9 @@ int main(int argc, char **argv)
     } else if (argc == 4 && strcmp(what, "ring") == 0 && n > 0 &&
                n <= SENDERS_MAX) {
         run_ring(seconds, RING, n);
-    } else if (argc == 4 && strcmp(what, "fanin") == 0 && n > 0 &&
+    } else if (argc <= 5 && strcmp(what, "fanin") == 0 && n > 0 &&
                n <= SENDERS_MAX) {
+        fan.steps = argc == 5 ? (unsigned)atoi(argv[4]) : 0;
         run_fanin(seconds, n);
     } else if (argc == 3 && strcmp(what, "call") == 0) {
         run_call(seconds);
@@ -555,8 +568,8 @@ int main(int argc, char **argv)
         run_once(&monitors, (size_t)seconds);
     } else {
         fprintf(stderr, "usage: local pingpong SECONDS | ring SECONDS TOKENS | "
-                        "fanin SECONDS SENDERS | call SECONDS | idle COUNT | "
-                        "straight SECONDS CALLS | "
+                        "fanin SECONDS SENDERS [STEPS] | call SECONDS | "
+                        "idle COUNT | straight SECONDS CALLS | "
                         "cancel COUNT | demonitor COUNT\n");
         return 2;
     }
