@@ -30,7 +30,7 @@ static bool is_flooding(const ht_actor *a, unsigned handled)
 static unsigned after_timed_turn(unsigned flood, uint64_t each_ns)
 {
     if (each_ns <= MESSAGE_NS) {
-        return HTI_FLOOD_SURE;
+        return flood == HTI_FLOOD_SURE ? HTI_FLOOD_TRUSTED : HTI_FLOOD_SURE;
     }
     if (flood < HTI_FLOOD_FOLLOWS) {
         return each_ns <= DISTANT_NS ? flood + 1 : flood;
@@ -44,12 +44,15 @@ void hti_flood_judge(ht_actor *a, unsigned handled)
         a->flood = HTI_FLOOD_NONE;
     } else if (a->flood == HTI_FLOOD_NONE) {
         a->flood = HTI_FLOOD_FOLLOWS - 1;
+    } else if (a->flood > HTI_FLOOD_SURE) {
+        a->flood--;
     } else {
         a->flood = (uint8_t)after_timed_turn(
             a->flood,
             (hti_now(a->node) - hti_thread.began_ns) / hti_thread.floods);
     }
     if (a->flood >= HTI_FLOOD_FOLLOWS) {
-        atomic_store(&a->home, atomic_load(&hti_thread.flooded->home));
+        atomic_store_explicit(&a->home, atomic_load(&hti_thread.flooded->home),
+                              memory_order_relaxed);
     }
 }

@@ -150,6 +150,8 @@ enum hti_flood {
     HTI_FLOOD_FOLLOWS = 64, /* it runs on the receiver's scheduler */
     /* The same.  Each slow turn counts down: one may be the kernel's doing. */
     HTI_FLOOD_SURE = HTI_FLOOD_FOLLOWS + 2,
+    /* After two fast turns, so many are not timed; they count down. */
+    HTI_FLOOD_TRUSTED = HTI_FLOOD_SURE + 15,
 };
 
 /* hti_actor_control() */

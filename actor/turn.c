@@ -381,7 +381,7 @@ static unsigned take_turn(ht_actor *a, struct turns *turns)
     if (HTI_SELDOM(a->life == HTI_LIFE_STARTING)) {
         hti_spawn_finish(a);
     }
-    if (HTI_SELDOM(a->flood != HTI_FLOOD_NONE)) {
+    if (HTI_SELDOM(a->flood != HTI_FLOOD_NONE) && a->flood <= HTI_FLOOD_SURE) {
         hti_thread.began_ns = hti_now(a->node);
     }
     return end_turn(a, handle_some(a, HTI_TURN_MESSAGES, turns));

@@ -129,6 +129,16 @@ static void test_following_ends_after_three_slow_turns(void **state)
     CHECK(hti_sched_steal(node, 0));
 }
 
+static void test_a_trusted_follower_is_timed_again(void **state)
+{
+    (void)state;
+    play(3, BURST, 30);
+    play(HTI_FLOOD_TRUSTED - HTI_FLOOD_FOLLOWS, BURST, 1000);
+    CHECK(!hti_sched_steal(node, 0));
+    play(1, BURST, 1000);
+    CHECK(hti_sched_steal(node, 0));
+}
+
 static void test_following_ends_with_the_flood(void **state)
 {
     (void)state;
@@ -152,4 +162,5 @@ CHECK_MAIN(T(test_who_only_sends_follows_and_is_not_stolen),
            T(test_who_has_work_of_its_own_stays),
            T(test_who_may_be_slow_by_distance_follows_on_trial),
            T(test_following_ends_after_three_slow_turns),
+           T(test_a_trusted_follower_is_timed_again),
            T(test_following_ends_with_the_flood))
