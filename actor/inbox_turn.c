@@ -188,7 +188,6 @@ void hti_inbox_let_go(ht_actor *a)
     if (!hti_inbox_of(a)->idle || hti_inbox_has_new(a) ||
         !atomic_compare_exchange_strong(&a->run_state, &running,
                                         HTI_RUN_IDLE)) {
-        atomic_exchange(&a->run_state, HTI_RUN_QUEUED);
-        hti_schedule(a);
+        hti_schedule_again(a);
     }
 }

@@ -384,6 +384,8 @@ void hti_scheds_free(ht_node *node);
 void hti_sched_take_back(struct hti_sched *sched);
 /* Put a slot that is QUEUED, and has no runner, into a run queue. */
 void hti_schedule(ht_actor *actor);
+/* The runner lets go of a slot that has more to do. */
+void hti_schedule_again(ht_actor *actor);
 /* Something was pushed: have the slot's runner look.  True: it has none, and
  * the caller must schedule it. */
 static inline bool hti_actor_alert(ht_actor *a)

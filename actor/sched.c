@@ -168,6 +168,18 @@ HTI_FLAT void hti_schedule(ht_actor *a)
     hti_schedule_inline(a);
 }
 
+HTI_FLAT void hti_schedule_again(ht_actor *a)
+{
+    /* A busy actor is at home where it runs.  Otherwise its followers would
+     * gather on another scheduler, and keep it busy from there for ever. */
+    if (hti_thread.node == a->node && !hti_stays_home(a) &&
+        atomic_load(&a->home) != hti_thread.sched->index) {
+        atomic_store(&a->home, hti_thread.sched->index);
+    }
+    atomic_exchange(&a->run_state, HTI_RUN_QUEUED);
+    hti_schedule_inline(a);
+}
+
 /* ---- turns -------------------------------------------------------------- */
 
 void hti_sched_take_back(struct hti_sched *s)

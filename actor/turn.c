@@ -435,6 +435,5 @@ void hti_actor_let_go(ht_actor *a)
             break;
         }
     }
-    atomic_exchange(&a->run_state, HTI_RUN_QUEUED);
-    hti_schedule(a);
+    hti_schedule_again(a);
 }

@@ -82,6 +82,7 @@ static int setup(void **state)
     config.single_threaded = false;
     CHECK_OK(hti_rt_new(&config, &node));
     sink = spawn_on(1, &receiver);
+    atomic_store(&hti_actor_find(node, sink.pid)->pinned, true);
     for (size_t i = 0; i < 3; i++) {
         senders[i] = spawn_on(0, &sender);
     }
@@ -139,6 +140,21 @@ static void test_a_trusted_follower_is_timed_again(void **state)
     CHECK(hti_sched_steal(node, 0));
 }
 
+static void test_followers_find_a_receiver_away_from_home(void **state)
+{
+    (void)state;
+    burst = BURST;
+    each_ns = 30;
+    atomic_store(&hti_actor_find(node, sink.pid)->pinned, false);
+    /* The first sender wakes it on scheduler 0, where it never gets idle. */
+    for (int round = 0; round < 4; round++) {
+        (void)hti_sched_turn(node, 0, 2 * HTI_TURN_MESSAGES);
+        (void)hti_sched_turn(node, 1, 2 * HTI_TURN_MESSAGES);
+        wake_senders();
+    }
+    CHECK(hti_sched_peek(node, 0).more != hti_sched_peek(node, 1).more);
+}
+
 static void test_following_ends_with_the_flood(void **state)
 {
     (void)state;
@@ -163,4 +179,5 @@ CHECK_MAIN(T(test_who_only_sends_follows_and_is_not_stolen),
            T(test_who_may_be_slow_by_distance_follows_on_trial),
            T(test_following_ends_after_three_slow_turns),
            T(test_a_trusted_follower_is_timed_again),
+           T(test_followers_find_a_receiver_away_from_home),
            T(test_following_ends_with_the_flood))
