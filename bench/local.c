@@ -7,6 +7,9 @@
  *   local fanin SECONDS SENDERS [STEPS]
  *                                  to one actor: messages/s; a sender computes
  *                                  so many steps of 1 or 2 ns for each
+ *   local second SECONDS SENDERS [STEPS]
+ *                                  the same on one scheduler and on two, by
+ *                                  turns: the median ratio of their rates
  *   local call SECONDS             one caller: p50 in us, calls/s
  *   local straight SECONDS CALLS   so many calls for each message, by callbacks
  *                                  and by a handler that waits: ns a call
@@ -48,6 +51,13 @@ static void must(ht_err err, const char *what)
                 ht_start_error());
         exit(1);
     }
+}
+
+static void start_node(unsigned schedulers)
+{
+    const ht_config config = {.name = "local", .threads = schedulers};
+
+    must(ht_node_start(&config, &node), "start");
 }
 
 static ht_ref
@@ -239,7 +249,8 @@ static ht_err sender_event(ht_actor *self, const ht_event *event)
     return send_some(self, (uint64_t)(uintptr_t)ht_state(self));
 }
 
-static void run_fanin(double seconds, unsigned senders)
+/* Returns messages/s. */
+static double fan_in(double seconds, unsigned senders)
 {
     static const ht_behavior sink = {.handle = sink_handle};
     static const ht_behavior sender = {.handle = sender_handle,
@@ -247,6 +258,8 @@ static void run_fanin(double seconds, unsigned senders)
     uint64_t total = 0, got, began;
     ht_reply reply;
 
+    memset(fan.sent, 0, sizeof(fan.sent));
+    memset(fan.got, 0, sizeof(fan.got));
     fan.sink = spawn(&sink, NULL, 16384);
     start(seconds);
     began = now_ns();
@@ -271,8 +284,30 @@ static void run_fanin(double seconds, unsigned senders)
     } while (got < total && now_ns() < end_ns + 60000000000u);
     began = now_ns() - began;
     expect(got, total);
-    printf("msgs_s=%.0f messages=%.0f\n", (double)got / ((double)began / 1e9),
-           (double)got);
+    return (double)got / ((double)began / 1e9);
+}
+
+#define PAIR_S 0.2
+
+/* Two processes differ by more than the schedulers do: the speed of the host
+ * changes, and so does the order of the blocks in a new heap. */
+static void run_second(double seconds, unsigned senders)
+{
+    size_t pairs = 1 + (size_t)(seconds / PAIR_S);
+    uint32_t *permille = calloc(pairs, sizeof(*permille));
+
+    for (size_t pair = 0; pair < pairs; pair++) {
+        double rates[2];
+
+        for (size_t i = pair; i < pair + 2; i++) {
+            ht_node_free(node);
+            start_node(1 + i % 2);
+            rates[i % 2] = fan_in(PAIR_S / 2, senders);
+        }
+        permille[pair] = (uint32_t)(1000 * rates[1] / rates[0] + 0.5);
+    }
+    printf("two_over_one=%.3f\n", percentile(permille, pairs, 0.5));
+    free(permille);
 }
 
 /* ---- calls -------------------------------------------------------------- */
@@ -537,15 +572,13 @@ int main(int argc, char **argv)
     static const ht_behavior timers = {.handle = cancel_timers};
     static const ht_behavior monitors = {.handle = remove_monitors};
     const char *schedulers = getenv("SCHEDULERS");
-    ht_config config = {
-        .name = "local",
-        .threads = schedulers != NULL ? (unsigned)atoi(schedulers) : 0};
     const char *what = argc > 2 ? argv[1] : "";
     double seconds = argc > 2 ? atof(argv[2]) : 0;
     unsigned n = argc > 3 ? (unsigned)atoi(argv[3]) : 0;
 
     sem_init(&ended, 0, 0);
-    must(ht_node_start(&config, &node), "start");
+    fan.steps = argc > 4 ? (unsigned)atoi(argv[4]) : 0;
+    start_node(schedulers != NULL ? (unsigned)atoi(schedulers) : 0);
     if (argc == 3 && strcmp(what, "pingpong") == 0) {
         run_ring(seconds, 2, 1);
     } else if (argc == 4 && strcmp(what, "ring") == 0 && n > 0 &&
@@ -553,8 +586,10 @@ int main(int argc, char **argv)
         run_ring(seconds, RING, n);
     } else if (argc <= 5 && strcmp(what, "fanin") == 0 && n > 0 &&
                n <= SENDERS_MAX) {
-        fan.steps = argc == 5 ? (unsigned)atoi(argv[4]) : 0;
-        run_fanin(seconds, n);
+        printf("msgs_s=%.0f\n", fan_in(seconds, n));
+    } else if (argc <= 5 && strcmp(what, "second") == 0 && n > 0 &&
+               n <= SENDERS_MAX) {
+        run_second(seconds, n);
     } else if (argc == 3 && strcmp(what, "call") == 0) {
         run_call(seconds);
     } else if (argc == 4 && strcmp(what, "straight") == 0 && n > 0 &&
@@ -568,7 +603,7 @@ int main(int argc, char **argv)
         run_once(&monitors, (size_t)seconds);
     } else {
         fprintf(stderr, "usage: local pingpong SECONDS | ring SECONDS TOKENS | "
-                        "fanin SECONDS SENDERS [STEPS] | call SECONDS | "
+                        "fanin|second SECONDS SENDERS [STEPS] | call SECONDS | "
                         "idle COUNT | straight SECONDS CALLS | "
                         "cancel COUNT | demonitor COUNT\n");
         return 2;
