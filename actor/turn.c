@@ -12,9 +12,11 @@
 /* What was popped is subtracted from the load before it is more than the limits
  * divided by this, and at the end of the turn. */
 #define GIVE_BACK_SHARE 64
-/* A turn ends when it has sent so many to one long mailbox: follow.c judges
- * only between turns. */
-#define TURN_FLOODS 1024
+/* A turn ends when it has sent so many to one long mailbox, because follow.c
+ * judges only between turns.  It ends sooner while the messages may be crossing
+ * cores. */
+#define TURN_FLOODS       1024
+#define TURN_FLOODS_APART 128
 /* A thread that stays with an actor looks at the clock after so many. */
 #define STAY_MESSAGES 4
 
@@ -284,6 +286,13 @@ static inline void obey(ht_actor *a)
     }
 }
 
+static inline bool has_sent_enough(const ht_actor *a)
+{
+    return HTI_SELDOM(hti_thread.floods >= TURN_FLOODS_APART) &&
+           (hti_thread.floods >= TURN_FLOODS ||
+            (a->flood < HTI_FLOOD_FOLLOWS && a->node->scheds_count > 1));
+}
+
 static unsigned handle_mailbox(ht_actor *a, unsigned limit, struct turns *turns)
 {
     unsigned n = 0;
@@ -299,7 +308,7 @@ static unsigned handle_mailbox(ht_actor *a, unsigned limit, struct turns *turns)
         n++;
         handle_item(a, item, turns);
         if (hti_mpsc_first(&a->mailbox) == NULL || n == limit ||
-            hti_thread.floods >= TURN_FLOODS) {
+            has_sent_enough(a)) {
             break;
         }
     }
