@@ -15,7 +15,9 @@
  *                                  and by a handler that waits: ns a call
  *   local idle COUNT               so many actors started: s, bytes each
  *   local cancel COUNT             one of so many timers cancelled: ns
- *   local demonitor COUNT          one of so many monitors removed: ns
+ *   local demonitor COUNT          one of so many monitors removed: ns with
+ *                                  empty caches, if it was just made, and if
+ *                                  all are removed
  *
  * Every message has 64 bytes, and a number that whoever gets it checks.
  */
@@ -536,23 +538,54 @@ static ht_err cancel_timers(ht_actor *self, const ht_msg *msg, ht_call call)
     return ht_reply_ok(self, call, NULL, 0);
 }
 
+#define FEW         1000
+#define CACHE_BYTES (256u << 20)
+
+static void empty_caches(void)
+{
+    volatile char *other = calloc(1, CACHE_BYTES);
+
+    for (size_t i = 0; other != NULL && i < CACHE_BYTES; i += 64) {
+        other[i] = 1;
+    }
+    free((void *)(uintptr_t)other);
+}
+
+/* Removes some of the count monitors, and makes them again.  Returns the ns of
+ * one removal. */
+static double renew_monitors(ht_actor *self,
+                             ht_ref target,
+                             ht_monitor_id *ids,
+                             size_t count,
+                             size_t some)
+{
+    uint64_t ns = now_ns();
+
+    for (size_t i = 0; i < some; i++) {
+        must(ht_demonitor(self, ids[i * STRIDE % count]), "demonitor");
+    }
+    ns = now_ns() - ns;
+    for (size_t i = 0; i < some; i++) {
+        must(ht_monitor(self, target, &ids[i * STRIDE % count]), "monitor");
+    }
+    return (double)ns / (double)some;
+}
+
 static ht_err remove_monitors(ht_actor *self, const ht_msg *msg, ht_call call)
 {
     static const ht_behavior behavior = {.handle = echo};
-    size_t count = *(size_t *)ht_state(self);
+    size_t count = *(size_t *)ht_state(self), few = count < FEW ? count : FEW;
     ht_monitor_id *ids = calloc(count, sizeof(*ids));
     ht_ref target = spawn(&behavior, NULL, 0);
-    uint64_t began;
 
     (void)msg;
     for (size_t i = 0; i < count; i++) {
         must(ht_monitor(self, target, &ids[i]), "monitor");
     }
-    began = now_ns();
-    for (size_t i = 0; i < count; i++) {
-        must(ht_demonitor(self, ids[i * STRIDE % count]), "demonitor");
-    }
-    printf("each_ns=%.0f\n", (double)(now_ns() - began) / (double)count);
+    empty_caches();
+    printf("cold_ns=%.0f ", renew_monitors(self, target, ids, count, few));
+    printf("warm_ns=%.0f ", renew_monitors(self, target, ids, count, few));
+    printf("each_ns=%.0f\n", renew_monitors(self, target, ids, count, count));
     free(ids);
     return ht_reply_ok(self, call, NULL, 0);
 }
