@@ -17,7 +17,8 @@ static ht_err greet(ht_actor *self, const ht_msg *msg, ht_call call)
     snprintf(text, sizeof(text), "Ahoy, %.*s!", (int)name.len,
              (const char *)name.data);
     ht_args_str(&reply, text);
-    return ht_args_reply(self, call, &reply);
+    ht_args_reply(self, call, &reply);
+    return HT_OK;
 }
 
 int main(void)

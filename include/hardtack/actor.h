@@ -5,7 +5,8 @@
  *   static ht_err handle(ht_actor *self, const ht_msg *msg, ht_call call)
  *   {
  *       ht_bytes args = ht_msg_args(msg);
- *       return ht_reply_ok(self, call, args.data, args.len);
+ *       ht_reply_ok(self, call, args.data, args.len);
+ *       return HT_OK;
  *   }
  *   static const ht_behavior echo = {.handle = handle};
  *
@@ -124,6 +125,9 @@ struct ProtobufCService;
  * Two errors of handle do not end it, because they are about the message:
  * HT_ENOVARIANT and HT_EARGS.  They are the answer to a call that is still
  * open; a cast is counted as dropped.
+ *
+ * Do not return the result of ht_reply_ok() or its kind.  It is an error for a
+ * cast, and may be one if the caller has gone: any sender could end the actor.
  */
 typedef struct ht_behavior {
     /* Prepares the state; see ht_set_state().  An error is returned by
