@@ -33,7 +33,7 @@ typedef struct ht_dest {
     const ht_ref *refs; /* each try takes the next one */
     size_t refs_count;
     const char *name; /* of an actor or an entity */
-    const char *node; /* that has the name; NULL: any, as ht_find() */
+    const char *node; /* of the name, as NAME@HOST; NULL: any, as ht_find() */
     const char *group;
     const char *scope; /* of the group; may be NULL */
     /* Chooses the member.  A further try goes to another one, on another node
