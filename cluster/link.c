@@ -92,9 +92,16 @@ static ht_err take(struct hti_stream *out, const struct hti_slice *slice)
  * bytes of a link do not wait for that. */
 static uint64_t room(struct hti_link *link)
 {
-    return link->outlives && !atomic_load(&link->is_closing)
-               ? hti_window_room(&link->window, link->out.end - link->peer_has)
-               : UINT32_MAX;
+    uint64_t on_the_way = link->out.end - link->peer_has, left;
+
+    if (!link->outlives || atomic_load(&link->is_closing)) {
+        return UINT32_MAX;
+    }
+    left = hti_window_room(&link->window, on_the_way);
+    /* The window may have shrunk below what the peer waits for. */
+    return left == 0 && on_the_way < link->asked_ack_bytes
+               ? link->asked_ack_bytes - on_the_way
+               : left;
 }
 
 /* A few bytes above a batch would take a segment of their own, so they go with

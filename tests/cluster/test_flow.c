@@ -538,7 +538,42 @@ static void test_frames_that_go_first_have_a_limit(void **state)
     pipe_free(w);
 }
 
+/* At 500 MB/s, a shared link's window is less than half of that for a lone
+ * stream of small frames.  No time passes at the end, so no heartbeat helps. */
+static void test_a_window_that_shrinks_is_still_acknowledged(void **state)
+{
+    struct hti_link *link;
+
+    (void)state;
+    start(NULL);
+    link = TAILQ_FIRST(&a->cluster->links);
+    cast_many(1);
+    pipe_settle(w);
+    pipe_run(w, 10000);
+    cast_many(1);
+    pipe_settle(w);
+    link->window.rtt_ns = 20000;
+    link->window.since_ns = 0;
+    hti_window_acked(&link->window, 1000000, 0, 500000);
+    hti_window_acked(&link->window, 2000000, 500000, 500000);
+    hti_link_acknowledge(link, false);
+    pipe_settle(w);
+    CHECK_OK(cast_one(2048));
+    CHECK_OK(ht_cast(a->node, to_b, "between", NULL, 0));
+    pipe_settle(w);
+    assert_in_range(hti_window_room(&link->window, 0), 1,
+                    link->asked_ack_bytes - 1);
+    for (unsigned i = 0; i < 200; i++) {
+        CHECK_OK(cast_one(2048));
+    }
+    pipe_settle(w);
+    assert_int_equal(counter.next, sent);
+    pipe_free(w);
+}
+
 CHECK_MAIN(
+    cmocka_unit_test(test_a_window_that_shrinks_is_still_acknowledged),
+
     cmocka_unit_test(test_a_wait_ends_although_the_mailbox_is_full),
     cmocka_unit_test(test_a_cast_may_not_name_an_actor_twice),
     cmocka_unit_test(test_frames_that_go_first_have_a_limit),
