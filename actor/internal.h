@@ -321,6 +321,7 @@ struct ht_node {
     _Atomic size_t relations;   /* attached, and not freed yet */
     _Atomic size_t remote_made; /* monitors and links that peers asked for */
     _Atomic size_t remote_shares[HTI_REMOTE_SHARES]; /* by handle modulo that */
+    struct hti_relation_keys by_peer[HTI_REMOTE_SHARES]; /* likewise */
 
     /* calls in flight: one table a scheduler, the last for ordinary threads */
     struct hti_flight_table flights[HTI_SCHEDS_MAX + 1];

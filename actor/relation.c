@@ -72,7 +72,12 @@ bucket_of_key(ht_node *node, const struct hti_relation_key *key)
     uint64_t h = hash_ref(node, key->watcher);
     uint64_t mask = node->relation_buckets - 1;
 
-    /* A monitor is found without its target, a link from both sides.  Monitors
+    /* A peer could use one id for many targets. */
+    if (key->kind == HTI_RELATION_MONITOR &&
+        !hti_is_local(node, key->watcher)) {
+        h = mix(h + key->target.pid);
+    }
+    /* Our monitor is found without its target, a link from both sides. Monitors
      * with consecutive ids get consecutive buckets: they do not collide, and
      * each collision is a cache miss. */
     h = key->kind == HTI_RELATION_MONITOR
@@ -219,6 +224,23 @@ static void unlist_end(struct hti_relation_end *end)
     }
 }
 
+/* The end that is on another node, if one is. */
+static unsigned far_end(const ht_node *node, const struct hti_relation *r)
+{
+    return hti_is_local(node, r->ends[0].ref) ? 1 : 0;
+}
+
+static void enter_peer(ht_node *node, struct hti_relation *r)
+{
+    ht_ref far = r->ends[far_end(node, r)].ref;
+
+    if (!hti_is_local(node, far)) {
+        LIST_INSERT_HEAD(&node->by_peer[far.node % HTI_REMOTE_SHARES], r,
+                         by_peer);
+        r->of_peer = true;
+    }
+}
+
 void hti_relation_attach(ht_node *node, struct hti_relation *r)
 {
     r->counted = true;
@@ -227,6 +249,7 @@ void hti_relation_attach(ht_node *node, struct hti_relation *r)
         grow(node);
     }
     enter_key(node, r);
+    enter_peer(node, r);
     list_end(node, &r->ends[0]);
     /* If it has fired already, the target has ended. */
     if (!r->fired) {
@@ -259,6 +282,10 @@ static void detach(struct hti_relation *r)
     if (r->keyed) {
         LIST_REMOVE(r, by_key);
         r->keyed = false;
+    }
+    if (r->of_peer) {
+        LIST_REMOVE(r, by_peer);
+        r->of_peer = false;
     }
 }
 
@@ -452,19 +479,16 @@ void hti_relations_unlock(struct hti_relation_batch *batch)
     }
 }
 
-/* Sever those in a bucket that are of a node; pid not NULL: of that actor. */
-static void sever_bucket(struct hti_relation_batch *batch,
-                         struct hti_relation_list *bucket,
-                         uint64_t peer,
-                         const uint64_t *pid)
+void hti_relations_sever_actor(struct hti_relation_batch *batch, ht_ref remote)
 {
     struct hti_relation_end *end, *next;
 
-    for (end = LIST_FIRST(bucket); end != NULL; end = next) {
+    for (end = LIST_FIRST(bucket_of(batch->node, remote)); end != NULL;
+         end = next) {
         struct hti_relation *r = end->relation;
 
         next = LIST_NEXT(end, entry);
-        if (end->ref.node == peer && (pid == NULL || end->ref.pid == *pid)) {
+        if (ht_ref_equal(end->ref, remote)) {
             /* Severing r may also unlink its other end, so skip that. */
             if (next != NULL && next->relation == r) {
                 next = LIST_NEXT(next, entry);
@@ -474,16 +498,18 @@ static void sever_bucket(struct hti_relation_batch *batch,
     }
 }
 
-void hti_relations_sever_actor(struct hti_relation_batch *batch, ht_ref remote)
-{
-    sever_bucket(batch, bucket_of(batch->node, remote), remote.node,
-                 &remote.pid);
-}
-
 void hti_relations_sever_node(struct hti_relation_batch *batch, uint64_t peer)
 {
-    for (size_t i = 0; i < batch->node->relation_buckets; i++) {
-        sever_bucket(batch, &batch->node->remote_ends[i], peer, NULL);
+    struct hti_relation *r, *next;
+
+    for (r = LIST_FIRST(&batch->node->by_peer[peer % HTI_REMOTE_SHARES]);
+         r != NULL; r = next) {
+        unsigned far = far_end(batch->node, r);
+
+        next = LIST_NEXT(r, by_peer);
+        if (r->ends[far].ref.node == peer && !r->fired) {
+            hti_relation_sever(batch, r, far);
+        }
     }
 }
 

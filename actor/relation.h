@@ -21,7 +21,7 @@ enum hti_relation_kind {
 struct hti_relation_key {
     enum hti_relation_kind kind;
     ht_ref watcher;
-    ht_ref target; /* may be none to find a monitor */
+    ht_ref target; /* may be none to find a monitor of an actor here */
     uint64_t id;   /* of a monitor, given by the watcher's node; else 0 */
 };
 
@@ -38,6 +38,7 @@ struct hti_relation {
     bool fired;     /* the target has ended; the item is sent to ends[0] */
     bool cancelled; /* the watcher is not to be told any more */
     bool keyed;     /* in node->by_key */
+    bool of_peer;   /* in node->by_peer */
     bool counted;   /* in node->relations */
     /* A link of a peer that may not stop the actor here, which is therefore not
      * told of the other's end. */
@@ -49,7 +50,7 @@ struct hti_relation {
     bool held;
     uint64_t above; /* the watcher is a node: hti_remote_ops.writable() */
     struct hti_relation_end ends[2]; /* watcher, target */
-    LIST_ENTRY(hti_relation) by_key;
+    LIST_ENTRY(hti_relation) by_key, by_peer;
     struct hti_relation *next; /* in a batch */
     /* once fired: */
     ht_ref from; /* the actor that has ended */

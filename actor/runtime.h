@@ -527,8 +527,9 @@ void hti_rt_remote_ended(ht_node *node,
                          const uint64_t *tags,
                          size_t tags_count);
 /* The link to a node is gone: calls, monitors and links to its actors end, and
- * they leave their groups. */
-void hti_rt_node_down(ht_node *node, uint64_t peer, ht_err err);
+ * they leave their groups.  has_calls: some that were sent to it may not have
+ * ended; to find them, all calls in flight are checked. */
+void hti_rt_node_down(ht_node *node, uint64_t peer, ht_err err, bool has_calls);
 /* The node will end soon: its actors are chosen by name or group only if no
  * other node has one. */
 void hti_rt_node_leaves(ht_node *node, uint64_t peer);

@@ -368,6 +368,13 @@ void hti_slots_set_queued(struct hti_slots *slots,
     }
 }
 
+bool hti_slots_may_have_calls(struct hti_slots *slots, uint64_t handle)
+{
+    const struct hti_node_slot *slot = slot_at(slots, handle);
+
+    return slot != NULL && atomic_load(&slot->calls) != handle >> 32 << 32;
+}
+
 uint64_t hti_slots_load(struct hti_slots *slots, uint64_t handle)
 {
     const struct hti_node_slot *slot = slot_at(slots, handle);

@@ -162,5 +162,8 @@ void hti_slots_set_queued(struct hti_slots *slots,
                           uint64_t handle,
                           uint64_t queued);
 uint64_t hti_slots_load(struct hti_slots *slots, uint64_t handle);
+/* False: all calls to the node have ended.  That is not known once another node
+ * has its slot. */
+bool hti_slots_may_have_calls(struct hti_slots *slots, uint64_t handle);
 
 #endif /* HTI_CLUSTER_SLOTS_H */

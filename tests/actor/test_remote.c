@@ -2,6 +2,7 @@
 /* The seam to other nodes: what the runtime asks of it and what it takes from
  * it, against a peer that only writes down. */
 #include "actor/call.h"
+#include "actor/relation.h"
 #include "tests/lib/check.h"
 #include "tests/lib/host.h"
 #include "tests/lib/tracer.h"
@@ -45,7 +46,7 @@ static ht_err op_call(void *arg,
     tracer_note(&peer, "call(%.*s:%u) ", (int)view->variant.len,
                 (const char *)view->variant.data, timeout_ms);
     if (down_in_call) {
-        hti_rt_node_down(node, handle, HT_EIO);
+        hti_rt_node_down(node, handle, HT_EIO, true);
     }
     return call_err;
 }
@@ -359,10 +360,10 @@ static void test_calls_fail_with_their_actor_or_node(void **state)
     host_run(&host);
     TRACER_CHECK(&a, "reply(HT_ENOPROC:) ");
     a_calls();
-    hti_rt_node_down(node, PEER + 1, HT_EIO);
+    hti_rt_node_down(node, PEER + 1, HT_EIO, true);
     host_run(&host);
     TRACER_CHECK(&a, "");
-    hti_rt_node_down(node, PEER, HT_EIO);
+    hti_rt_node_down(node, PEER, HT_EIO, true);
     host_run(&host);
     TRACER_CHECK(&a, "reply(HT_ENODEDOWN:) ");
     CHECK(ended == 2);
@@ -678,10 +679,10 @@ static void test_the_end_of_a_node_or_of_one_actor_of_it(void **state)
           strstr(a.trace, "exit(normal:) ") != NULL);
     a.trace[0] = '\0';
     step(monitor);
-    hti_rt_node_down(node, PEER, HT_ETIMEDOUT);
+    hti_rt_node_down(node, PEER, HT_ETIMEDOUT, true);
     host_run(&host);
     TRACER_CHECK(&a, "down(noconnection:timed out) ");
-    hti_rt_node_down(node, PEER, HT_ETIMEDOUT);
+    hti_rt_node_down(node, PEER, HT_ETIMEDOUT, true);
     host_run(&host);
     TRACER_CHECK(&a, "");
 }
@@ -718,7 +719,7 @@ static void test_a_node_that_goes_down_watches_nothing_more(void **state)
 {
     (void)state;
     CHECK_OK(from_peer(HTI_SIGNAL_MONITOR, 9, 1));
-    hti_rt_node_down(node, PEER, HT_EIO);
+    hti_rt_node_down(node, PEER, HT_EIO, true);
     CHECK_OK(ht_kill(node, a.ref));
     host_run(&host);
     TRACER_CHECK(&peer, "");
@@ -759,7 +760,7 @@ static void test_writable_of_a_peer(void **state)
     host_run(&host);
     TRACER_CHECK(&a, "writable ");
     step(ask_writable);
-    hti_rt_node_down(node, PEER, HT_EIO);
+    hti_rt_node_down(node, PEER, HT_EIO, true);
     host_run(&host);
     TRACER_CHECK(&a, "writable ");
     ask_err = HT_ENOCONN;
@@ -834,7 +835,29 @@ static void test_refs_of_peers_travel(void **state)
 
 #define T(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 
-CHECK_MAIN(T(test_casts_go_out),
+static void test_a_peer_cannot_make_its_monitors_collide(void **state)
+{
+    static const ht_behavior idle = {0};
+    size_t used = 0;
+    ht_ref ref;
+
+    (void)state;
+    for (unsigned i = 0; i < 100; i++) {
+        CHECK_OK(ht_spawn(node, &(ht_actor_spec){.behavior = &idle}, &ref));
+        CHECK_OK(signal_from(HTI_SIGNAL_MONITOR, 9, ref.pid, 1, NULL));
+    }
+    for (size_t i = 0; i < node->relation_buckets; i++) {
+        used += !LIST_EMPTY(&node->by_key[i]);
+    }
+    hti_rt_node_down(node, PEER + HTI_REMOTE_SHARES, HT_EIO, true);
+    assert_int_equal(node->relations, 100);
+    hti_rt_node_down(node, PEER, HT_EIO, true);
+    assert_int_equal(node->relations, 0);
+    CHECK(used > 50);
+}
+
+CHECK_MAIN(T(test_a_peer_cannot_make_its_monitors_collide),
+           T(test_casts_go_out),
            T(test_a_call_is_answered_by_whom_it_asked_only),
            T(test_a_call_that_cannot_leave_is_an_error_only),
            T(test_a_call_while_the_node_goes_down_ends_once),
