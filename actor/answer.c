@@ -18,6 +18,7 @@
 #define NONE            UINT32_MAX
 #define EXPIRE_MS       100 /* deadlines are checked at most this often */
 #define ANSWERS_AT_ONCE 8
+#define ANSWERS_FEW     256 /* a table that may be checked more often */
 
 void hti_origin_answer(ht_node *node,
                        const struct hti_origin *origin,
@@ -261,6 +262,34 @@ static void expire_at(ht_actor *a, uint64_t deadline_ns)
     }
 }
 
+static uint64_t not_too_soon(uint64_t deadline_ns, uint64_t now_ns)
+{
+    uint64_t soonest = now_ns + (uint64_t)EXPIRE_MS * 1000000;
+
+    return deadline_ns > soonest ? deadline_ns : soonest;
+}
+
+static bool expires_by(const ht_actor *a, uint64_t deadline_ns)
+{
+    return a->expiry != NULL && a->expiry->deadline_ns <= deadline_ns;
+}
+
+/* Callers choose the deadlines, and each check reads the whole table. */
+static void watch_deadline(ht_actor *a, uint64_t deadline_ns)
+{
+    if (!expires_by(a, deadline_ns) && a->answers_cap > ANSWERS_FEW) {
+        deadline_ns = not_too_soon(deadline_ns, hti_now(a->node));
+    }
+    if (expires_by(a, deadline_ns)) {
+        return;
+    }
+    if (a->expiry != NULL) {
+        hti_timer_stop(a, a->expiry);
+        a->expiry = NULL;
+    }
+    expire_at(a, deadline_ns);
+}
+
 /* Whether a cancel must close the call, because no deadline will.  A stream
  * seldom has one.  Other calls pay for this only if they may fill the table. */
 static bool needs_cancel(const ht_actor *a, const struct hti_answer *answer)
@@ -284,14 +313,7 @@ void hti_answer_keep(ht_actor *a, ht_call call)
         forget_if_gone(a, answer); /* its link may have ended while it waited */
         return;
     }
-    if (a->expiry != NULL) {
-        if (a->expiry->deadline_ns <= answer->deadline_ns) {
-            return;
-        }
-        hti_timer_stop(a, a->expiry);
-        a->expiry = NULL;
-    }
-    expire_at(a, answer->deadline_ns);
+    watch_deadline(a, answer->deadline_ns);
 }
 
 void hti_answer_expire(ht_actor *a)
@@ -313,9 +335,7 @@ void hti_answer_expire(ht_actor *a)
         }
     }
     if (next != UINT64_MAX) {
-        uint64_t soonest = now + (uint64_t)EXPIRE_MS * 1000000;
-
-        expire_at(a, next > soonest ? next : soonest);
+        expire_at(a, not_too_soon(next, now));
     }
 }
 

@@ -250,7 +250,7 @@ static void courier_free(ht_node *node, struct hti_courier *c)
     if (c->is_trial && !c->counted && c->dest != NULL) {
         hti_breaker_abandon(c->dest->breaker);
     }
-    atomic_fetch_sub(&node->courier_bytes, c->bytes);
+    hti_account_refund(node, c->account, c->bytes);
     hti_dest_free(c->dest);
     hti_free(c);
 }
@@ -294,23 +294,26 @@ static const struct hti_origin *cause_of(const struct hti_errand *e,
     return &self->answers[self->serving - 1].origin;
 }
 
-static enum hti_party party_of(const struct hti_errand *e)
+static struct hti_holder holder_of(const struct hti_errand *e)
 {
     const ht_actor *self = hti_caller(e->node);
     const struct hti_origin *cause = self != NULL ? cause_of(e, self) : NULL;
     ht_ref who = cause != NULL ? cause->caller : hti_sender(e->node);
 
     if (cause != NULL && cause->node != 0) {
-        return HTI_FOR_PEER;
+        return (struct hti_holder){HTI_FOR_PEER, cause->node};
     }
     if (hti_is_local(e->node, who)) {
-        return hti_rt_is_client(e->node, who.pid) ? HTI_FOR_CLIENT
-                                                  : HTI_FOR_PROGRAM;
+        return (struct hti_holder){hti_rt_is_client(e->node, who.pid)
+                                       ? HTI_FOR_CLIENT
+                                       : HTI_FOR_PROGRAM,
+                                   who.pid};
     }
     /* A layer or a relay may not know the caller. */
-    return cause != NULL && (cause->relayed || hti_is_of_layer(cause))
-               ? HTI_FOR_PEER
-               : HTI_FOR_PROGRAM;
+    if (cause != NULL && (cause->relayed || hti_is_of_layer(cause))) {
+        return (struct hti_holder){HTI_FOR_PEER, who.node};
+    }
+    return (struct hti_holder){HTI_FOR_PROGRAM, 0};
 }
 
 static void keep_bytes(ht_bytes *bytes, char *room)
@@ -333,7 +336,6 @@ static struct hti_courier *courier_new(const struct hti_errand *e)
     *c = (struct hti_courier){.dest = hti_dest_copy(e->dest),
                               .view = e->view,
                               .deadline_ns = e->deadline_ns,
-                              .party = party_of(e),
                               .hurried = e->hurried,
                               .bytes = sizeof(*c) + sizeof(ht_actor) + kept};
     if (e->view.trace != NULL) {
@@ -345,21 +347,6 @@ static struct hti_courier *courier_new(const struct hti_errand *e)
         keep_bytes(&c->view.variant, (char *)(c + 1) + c->view.args.len);
     }
     return c;
-}
-
-/* False: there is no room for it.  courier_free() takes the charge back. */
-static bool charge(ht_node *node, const struct hti_courier *c)
-{
-    static const size_t limits[HTI_PARTIES] = {
-        [HTI_FOR_PROGRAM] = HTI_COURIER_BYTES_MAX,
-        [HTI_FOR_PEER] = HTI_COURIER_BYTES_MAX / 4 * 3,
-        [HTI_FOR_CLIENT] = HTI_COURIER_BYTES_MAX / 2,
-    };
-
-    return atomic_fetch_add(&node->courier_bytes, c->bytes) <
-               limits[c->party] &&
-           (c->how.demand == 0 ||
-            node->unread_bytes[c->party] < HTI_UNREAD_BYTES_MAX);
 }
 
 ht_err hti_courier_start(const struct hti_errand *e,
@@ -388,10 +375,14 @@ ht_err hti_courier_start(const struct hti_errand *e,
     }
     c->is_trial = is_trial;
     c->how = how_of(e, call);
-    err = !charge(e->node, c) ? HT_EBUSY
-          : c->dest == NULL
-              ? HT_ENOMEM
-              : hti_spawn_flagged(e->node, &spec, HTI_ACTOR_COURIER, ret_ref);
+    err = c->dest != NULL ? hti_account_charge(e->node, holder_of(e), c->bytes,
+                                               c->how.demand != 0, &c->account)
+                          : HT_ENOMEM;
+    if (err == HT_OK) {
+        err = hti_spawn_flagged(e->node, &spec, HTI_ACTOR_COURIER, ret_ref);
+    } else {
+        c->bytes = 0; /* nothing was charged */
+    }
     if (err != HT_OK) {
         courier_free(e->node, c);
     }

@@ -13,16 +13,10 @@
 #ifndef HTI_ACTOR_COURIER_H
 #define HTI_ACTOR_COURIER_H
 
+#include "actor/account.h"
 #include "actor/dest.h"
 #include "actor/interest.h"
 #include "base/backoff.h"
-
-/* A node's couriers share this.  Peers and web clients may fill only part. */
-#define HTI_COURIER_BYTES_MAX ((size_t)256 << 20)
-/* No stream begins while so much of its party's streams is not read.  A window
- * limits only one stream, and peers and web clients choose how many there are.
- */
-#define HTI_UNREAD_BYTES_MAX ((size_t)256 << 20)
 
 /* What a courier is to do.  Everything is borrowed. */
 struct hti_errand {
@@ -58,7 +52,7 @@ struct hti_courier {
     uint64_t deadline_ns;
     size_t bytes; /* of ht_node.courier_bytes */
     ht_call call; /* to answer; id 0: ht_stream_next_*() reads */
-    enum hti_party party;
+    struct hti_account *account;
     bool is_trial;   /* it has passed an open breaker */
     bool counted;    /* by the breaker */
     bool hurried;    /* as its errand, until a try fails for another reason */

@@ -41,6 +41,7 @@
 /* For whom a courier works. */
 enum hti_party { HTI_FOR_PROGRAM, HTI_FOR_PEER, HTI_FOR_CLIENT, HTI_PARTIES };
 
+struct hti_account;
 struct hti_answer;
 struct hti_directory;
 struct hti_fiber;
@@ -328,6 +329,8 @@ struct ht_node {
     pthread_mutex_t threads_lock;
     struct hti_flight *threads_free;
     struct hti_interests *interests;
+    pthread_mutex_t accounts_lock;
+    struct hti_account *accounts[HTI_PARTIES];
     _Atomic size_t courier_bytes;
     /* Messages of streams that couriers keep. */
     _Atomic size_t unread_bytes[HTI_PARTIES];

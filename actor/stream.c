@@ -14,6 +14,9 @@ struct hti_piece {
     char data[];
 };
 
+/* With this reason nobody takes it for a refusal, and tries again. */
+static const ht_reply no_room = {.err = HT_EOVERLOAD, .reason = HTI_REPLY_LOST};
+
 /* ---- passing on --------------------------------------------------------- */
 
 /* HT_EBUSY: no reader waits.  One that has timed out loses no message, because
@@ -37,7 +40,7 @@ static void drop_first(struct hti_courier *c)
     struct hti_piece *p = STAILQ_FIRST(&c->pieces);
 
     STAILQ_REMOVE_HEAD(&c->pieces, entry);
-    c->self->node->unread_bytes[c->party] -= sizeof(*p) + p->len;
+    hti_account_drop(c->self->node, c->account, sizeof(*p) + p->len);
     c->owed += hti_demand_of(p->len);
     ht_letter_free(p);
 }
@@ -68,7 +71,7 @@ static ht_err give_end(struct hti_courier *c)
     if (end.len > 0) {
         err = give_reader(c, &end);
         c->end.len = err == HT_OK ? 0 : end.len;
-        c->self->node->unread_bytes[c->party] -= end.len - c->end.len;
+        hti_account_drop(c->self->node, c->account, end.len - c->end.len);
         return err == HT_OK ? HT_EBUSY : err;
     }
     end.err = end.err == HT_OK          ? HT_ECLOSED
@@ -94,9 +97,12 @@ void hti_pieces_pump(struct hti_courier *c)
 
 void hti_pieces_end(struct hti_courier *c, const ht_reply *reply)
 {
+    bool fits =
+        reply->len == 0 || hti_account_may_keep(c->self->node, c->account);
+
     c->ended = true;
-    hti_reply_copy(&c->end, reply);
-    c->self->node->unread_bytes[c->party] += c->end.len;
+    hti_reply_copy(&c->end, fits ? reply : &no_room);
+    hti_account_keep(c->self->node, c->account, c->end.len);
     hti_pieces_pump(c);
 }
 
@@ -128,7 +134,7 @@ void hti_pieces_fini(struct hti_courier *c)
     while (!STAILQ_EMPTY(&c->pieces)) {
         drop_first(c);
     }
-    c->self->node->unread_bytes[c->party] -= c->end.len;
+    hti_account_drop(c->self->node, c->account, c->end.len);
     ht_reply_fini(&c->end);
 }
 
@@ -146,7 +152,13 @@ static ht_err on_piece(ht_actor *self, void *letter)
     }
     c->flowing = true;
     hti_courier_count(c, false);
-    self->node->unread_bytes[c->party] += sizeof(*p) + p->len;
+    if (!hti_account_may_keep(self->node, c->account)) {
+        ht_letter_free(p);
+        (void)ht_call_cancel(self, c->leg.call); /* drops what follows, too */
+        hti_pieces_end(c, &no_room);
+        return HT_OK;
+    }
+    hti_account_keep(self->node, c->account, sizeof(*p) + p->len);
     STAILQ_INSERT_TAIL(&c->pieces, p, entry);
     hti_pieces_pump(c);
     return HT_OK;

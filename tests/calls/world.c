@@ -158,6 +158,8 @@ int world_teardown(void **state)
         CHECK(hti_flights_pending(nodes[i]->node) == 0);
         CHECK(hti_rt_is_idle(nodes[i]->node));
         CHECK(nodes[i]->node->courier_bytes == 0);
+        CHECK(nodes[i]->node->accounts[HTI_FOR_PEER] == NULL &&
+              nodes[i]->node->accounts[HTI_FOR_CLIENT] == NULL);
         CHECK(workers[i].watched == 0);
     }
     pipe_free(world);

@@ -1,0 +1,129 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "actor/account.h"
+
+#include "base/table.h"
+
+struct hti_account {
+    UT_hash_handle hh; /* by holder.id */
+    struct hti_holder holder;
+    size_t bytes; /* of its couriers; under node->accounts_lock */
+    _Atomic size_t unread_bytes;
+};
+
+static const struct {
+    size_t bytes_max; /* of all parties' couriers together */
+    size_t weight;    /* one holder leaves so many times its own bytes free */
+} parties[HTI_PARTIES] = {
+    [HTI_FOR_PROGRAM] = {HTI_COURIER_BYTES_MAX, 0},
+    [HTI_FOR_PEER] = {HTI_COURIER_BYTES_MAX / 4 * 3, 2},
+    [HTI_FOR_CLIENT] = {HTI_COURIER_BYTES_MAX / 2, 16},
+};
+
+/* ---- couriers ----------------------------------------------------------- */
+
+static bool
+has_room(const ht_node *node, const struct hti_account *a, bool is_stream)
+{
+    enum hti_party party = a->holder.party;
+    size_t weight = parties[party].weight;
+
+    return node->courier_bytes + weight * a->bytes < parties[party].bytes_max &&
+           (!is_stream || node->unread_bytes[party] + weight * a->unread_bytes <
+                              HTI_UNREAD_BYTES_MAX);
+}
+
+/* Find or make, with the lock.  NULL: no memory. */
+static struct hti_account *get(ht_node *node, struct hti_holder holder)
+{
+    struct hti_account **table = &node->accounts[holder.party], *a;
+
+    HASH_FIND(hh, *table, &holder.id, sizeof(holder.id), a);
+    if (a == NULL && (a = hti_zalloc(sizeof(*a))) != NULL) {
+        a->holder = holder;
+        HASH_ADD(hh, *table, holder.id, sizeof(holder.id), a);
+        if (!hti_in_table(&a->hh)) {
+            hti_free(a);
+            return NULL;
+        }
+    }
+    return a;
+}
+
+/* With the lock. */
+static void tidy(ht_node *node, struct hti_account *a)
+{
+    if (a->bytes == 0) {
+        HASH_DEL(node->accounts[a->holder.party], a);
+        hti_free(a);
+    }
+}
+
+ht_err hti_account_charge(ht_node *node,
+                          struct hti_holder holder,
+                          size_t bytes,
+                          bool is_stream,
+                          struct hti_account **ret_account)
+{
+    static const struct hti_account program = {.holder.party = HTI_FOR_PROGRAM};
+    struct hti_account *a = NULL;
+    ht_err err;
+
+    if (holder.party == HTI_FOR_PROGRAM) {
+        err = has_room(node, &program, is_stream) ? HT_OK : HT_EBUSY;
+    } else {
+        pthread_mutex_lock(&node->accounts_lock);
+        a = get(node, holder);
+        err = a == NULL                      ? HT_ENOMEM
+              : has_room(node, a, is_stream) ? HT_OK
+                                             : HT_EBUSY;
+        if (err == HT_OK) {
+            a->bytes += bytes;
+        } else if (a != NULL) {
+            tidy(node, a);
+        }
+        pthread_mutex_unlock(&node->accounts_lock);
+    }
+    if (err == HT_OK) {
+        node->courier_bytes += bytes;
+        *ret_account = a;
+    }
+    return err;
+}
+
+void hti_account_refund(ht_node *node, struct hti_account *a, size_t bytes)
+{
+    if (a != NULL) {
+        pthread_mutex_lock(&node->accounts_lock);
+        a->bytes -= bytes;
+        tidy(node, a);
+        pthread_mutex_unlock(&node->accounts_lock);
+    }
+    node->courier_bytes -= bytes;
+}
+
+/* ---- unread messages ---------------------------------------------------- */
+
+/* Many streams may begin before any has a message.  With half the weight, new
+ * streams are refused well before open ones are cut.  A holder that has read
+ * everything never loses one. */
+bool hti_account_may_keep(const ht_node *node, const struct hti_account *a)
+{
+    size_t own = a != NULL ? a->unread_bytes : 0;
+
+    return own == 0 || node->unread_bytes[a->holder.party] +
+                               parties[a->holder.party].weight / 2 * own <
+                           HTI_UNREAD_BYTES_MAX;
+}
+
+void hti_account_keep(ht_node *node, struct hti_account *a, size_t bytes)
+{
+    node->unread_bytes[a != NULL ? a->holder.party : HTI_FOR_PROGRAM] += bytes;
+    if (a != NULL) {
+        a->unread_bytes += bytes;
+    }
+}
+
+void hti_account_drop(ht_node *node, struct hti_account *a, size_t bytes)
+{
+    hti_account_keep(node, a, 0 - bytes);
+}

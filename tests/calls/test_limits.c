@@ -1,0 +1,124 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* What one greedy caller can take from the others. */
+#include "actor/courier.h"
+#include "tests/calls/world.h"
+
+#define ROOM ((size_t)1 << 20) /* that a test leaves of a budget */
+
+static ht_err keep(ht_actor *self, const ht_msg *msg, ht_call call)
+{
+    (void)self, (void)msg, (void)call;
+    return HT_OK;
+}
+
+static void test_short_timeouts_do_not_keep_an_actor_searching(void **state)
+{
+    static const ht_behavior keeps = {.handle = keep};
+    ht_node *node = nodes[A]->node;
+    uint64_t timers = node->scheds[0].timers;
+    ht_ref ref;
+
+    (void)state;
+    CHECK_OK(ht_spawn(node, &(ht_actor_spec){.behavior = &keeps}, &ref));
+    for (unsigned i = 0; i < 2500; i++) {
+        CHECK_OK(
+            probe_call(nodes[A], &client, ref, "", "", i < 2000 ? 9000 : 1));
+        pipe_run(world, i < 2000 ? 0 : 2);
+    }
+    pipe_run(world, 200);
+    assert_in_range(node->scheds[0].timers - timers, 1, 12);
+    assert_int_equal(hti_actor_find(node, ref.pid)->answers_open, 2000);
+}
+
+/* Returns how many of the calls the worker of b has forwarded. */
+static unsigned call_b(unsigned node, struct probe *caller, unsigned count)
+{
+    unsigned before = workers[C].calls;
+
+    workers[B].mode = FORWARD;
+    workers[B].next = worker_on(C);
+    workers[C].mode = HOLD;
+    while (count-- > 0) {
+        CHECK_OK(probe_call_name(nodes[node], caller, worker_on(B).node, "w",
+                                 "Do", "this"));
+        pipe_settle(world);
+    }
+    return workers[C].calls - before;
+}
+
+static void test_a_peer_leaves_couriers_for_other_peers(void **state)
+{
+    const size_t used = HTI_COURIER_BYTES_MAX / 4 * 3 - ROOM / 4;
+    static struct probe other;
+    unsigned share;
+
+    (void)state;
+    CHECK_OK(probe_spawn(nodes[C], NULL, false, &other));
+    nodes[B]->node->courier_bytes += used;
+    share = call_b(A, &client, 400);
+    CHECK_ERR(client.reply_err, HT_EOVERLOAD);
+    assert_int_equal(call_b(C, &other, 10), 10);
+    pipe_run(world, 30000);
+    assert_int_equal(call_b(A, &client, 400), share);
+    nodes[B]->node->courier_bytes -= used;
+}
+
+static void test_web_clients_leave_couriers_for_each_other(void **state)
+{
+    const size_t used = HTI_COURIER_BYTES_MAX / 2 - ROOM / 4;
+    static struct probe web[20];
+
+    (void)state;
+    nodes[B]->node->courier_bytes += used;
+    for (unsigned i = 0; i < 20; i++) {
+        CHECK_OK(probe_spawn(nodes[B], NULL, false, &web[i]));
+        hti_actor_change_flags(nodes[B]->node, web[i].ref.pid, 0,
+                               HTI_ACTOR_OWN | HTI_ACTOR_UNLISTED);
+        assert_in_range(call_b(B, &web[i], 30), 2, 29);
+    }
+    nodes[B]->node->courier_bytes -= used;
+}
+
+/* All are open before the first message comes.  Each stream's end is right
+ * behind its messages, and must not hide a gap. */
+static void test_streams_that_begin_together_have_a_limit(void **state)
+{
+    const size_t used = HTI_UNREAD_BYTES_MAX - ROOM;
+    _Atomic size_t *unread = &nodes[B]->node->unread_bytes[HTI_FOR_PEER];
+    ht_dest to = worker_on(B);
+    ht_stream streams[20];
+    unsigned whole = 0;
+
+    (void)state;
+    workers[B].mode = FORWARD;
+    workers[B].next = worker_on(C);
+    workers[C].mode = COUNT;
+    workers[C].items = 30;
+    workers[C].size = 4000;
+    *unread = used;
+    to.window = 1;
+    to.tries = 2;
+    pipe_hold(nodes[C], true);
+    for (unsigned i = 0; i < 20; i++) {
+        streams[i] = stream_open(to);
+    }
+    pipe_hold(nodes[C], false);
+    pipe_run(world, 100);
+    assert_in_range(*unread - used, ROOM / 3, ROOM * 2 / 3);
+    for (unsigned i = 0; i < 20; i++) {
+        uint32_t read = 0;
+        ht_err err;
+
+        while ((err = stream_next(streams[i], read)) == HT_OK) {
+            read++;
+        }
+        CHECK_ERR(err, read == 30 ? HT_ECLOSED : HT_EOVERLOAD);
+        whole += read == 30;
+    }
+    CHECK(whole < 20 && workers[C].calls == 20 && *unread == used);
+}
+
+CHECK_MAIN(WORLD_TEST(test_short_timeouts_do_not_keep_an_actor_searching),
+           WORLD_TEST(test_a_peer_leaves_couriers_for_other_peers),
+           WORLD_TEST(test_web_clients_leave_couriers_for_each_other),
+           WORLD_TEST(test_streams_that_begin_together_have_a_limit))
