@@ -341,6 +341,13 @@ void hti_answer_expire(ht_actor *a)
 
 /* ---- public ------------------------------------------------------------- */
 
+/* The reply to a cast succeeds.  Otherwise any sender could end an actor whose
+ * handler returns the result of its reply. */
+static ht_err not_open(ht_call call)
+{
+    return call.id == 0 ? HT_OK : HT_ENOENT;
+}
+
 ht_err ht_reply_ok(ht_actor *self, ht_call call, const void *data, size_t len)
 {
     struct hti_answer *answer;
@@ -350,7 +357,7 @@ ht_err ht_reply_ok(ht_actor *self, ht_call call, const void *data, size_t len)
     }
     answer = hti_answer_find(self, call);
     if (answer == NULL) {
-        return HT_ENOENT;
+        return not_open(call);
     }
     if (len > HTI_MESSAGE_BYTES_MAX) {
         answer_close(self, answer, HT_ETOOBIG, "", (ht_bytes){0});
@@ -377,7 +384,7 @@ ht_reply_error(ht_actor *self, ht_call call, ht_err code, const char *reason)
     }
     answer = hti_answer_find(self, call);
     if (answer == NULL) {
-        return HT_ENOENT;
+        return not_open(call);
     }
     answer_close(self, answer, hti_is_callee_error(code) ? code : HT_EFAILED,
                  reason != NULL ? reason : "", (ht_bytes){0});

@@ -97,7 +97,8 @@ ht_err gw_clients_tell(struct gw_loop *loop, const ht_msg *msg, ht_call call)
     len = hardtack__dashboard__clients_reply__get_packed_size(&out);
     packed = malloc(len + 1);
     if (packed == NULL) {
-        return ht_reply_error(loop->self, call, HT_EFAILED, "no memory");
+        (void)ht_reply_error(loop->self, call, HT_EFAILED, "no memory");
+        return HT_OK;
     }
     hardtack__dashboard__clients_reply__pack(&out, packed);
     (void)ht_reply_ok(loop->self, call, packed, len);

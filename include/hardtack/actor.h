@@ -126,8 +126,8 @@ struct ProtobufCService;
  * HT_ENOVARIANT and HT_EARGS.  They are the answer to a call that is still
  * open; a cast is counted as dropped.
  *
- * Do not return the result of ht_reply_ok() or its kind.  It is an error for a
- * cast, and may be one if the caller has gone: any sender could end the actor.
+ * Do not return the result of ht_reply_ok() or its kind.  After a wait, or in a
+ * later callback, the caller may have gone, and that error would end the actor.
  */
 typedef struct ht_behavior {
     /* Prepares the state; see ht_set_state().  An error is returned by
@@ -441,10 +441,10 @@ HT_API HT_MUSTUSE ht_err ht_call_name_wait(ht_node *node,
                                            uint32_t timeout_ms,
                                            ht_reply *ret_reply);
 
-/** Answer a call.  HT_ENOENT: it was answered, it was closed because nobody
- * waits for it any more, or it was a cast; nothing is sent.  HT_ETOOBIG (over
- * 1 GiB): the caller gets that error.  Use ht_args_reply() for bytes that a
- * stranger has chosen: here they could be taken for an Erlang term.
+/** Answer a call; for a cast, do nothing.  HT_ENOENT: it was answered, or
+ * closed because nobody waits for it any more; nothing is sent.  HT_ETOOBIG
+ * (over 1 GiB): the caller gets that error.  Use ht_args_reply() for bytes that
+ * a stranger has chosen: here they could be taken for an Erlang term.
  */
 HT_API ht_err ht_reply_ok(ht_actor *self,
                           ht_call call,

@@ -57,6 +57,26 @@ static void callee_replies(const char *data)
     host_run(&host);
 }
 
+static ht_err return_reply(ht_actor *self, const ht_msg *msg, ht_call asked)
+{
+    return strcmp(ht_msg_variant(msg), "ok") == 0
+               ? ht_reply_ok(self, asked, "", 0)
+               : ht_reply_error(self, asked, HT_EFAILED, NULL);
+}
+
+static void test_a_reply_to_a_cast_does_not_end_the_actor(void **state)
+{
+    static const ht_behavior behavior = {.handle = return_reply};
+    ht_ref ref;
+
+    (void)state;
+    CHECK_OK(ht_spawn(node, &(ht_actor_spec){.behavior = &behavior}, &ref));
+    CHECK_OK(ht_cast(node, ref, "ok", NULL, 0));
+    CHECK_OK(ht_cast(node, ref, "error", NULL, 0));
+    host_run(&host);
+    CHECK(hti_actor_find(node, ref.pid) != NULL);
+}
+
 static void test_a_reply(void **state)
 {
     (void)state;
@@ -560,6 +580,7 @@ static void test_messages_are_checked_when_they_are_made(void **state)
 #define T(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 
 CHECK_MAIN(T(test_a_reply),
+           T(test_a_reply_to_a_cast_does_not_end_the_actor),
            T(test_a_late_reply),
            T(test_an_error_reply),
            T(test_a_timeout),
