@@ -12,8 +12,8 @@
 
 /* A node's couriers share this.  Peers and web clients may fill only part. */
 #define HTI_COURIER_BYTES_MAX ((size_t)256 << 20)
-/* Of each party's streams.  A window limits only one stream, and peers and web
- * clients choose how many there are. */
+/* Of each party's streams and gathered answers.  A window limits only one
+ * stream, and peers and web clients choose how many there are. */
 #define HTI_UNREAD_BYTES_MAX ((size_t)256 << 20)
 
 struct hti_holder {
@@ -33,7 +33,7 @@ void hti_account_refund(ht_node *node,
                         struct hti_account *account,
                         size_t bytes);
 
-/* Whether an open stream may keep one more message. */
+/* Whether a courier may keep one more message of a stream, or answer. */
 bool hti_account_may_keep(const ht_node *node,
                           const struct hti_account *account);
 /* So many bytes more are unread, or fewer. */

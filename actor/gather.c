@@ -116,14 +116,22 @@ void hti_gather_begin(struct hti_courier *c)
 
 /* ---- answers ------------------------------------------------------------ */
 
+/* One who is slow to answer makes the courier keep the answers of all others,
+ * and peers and web clients choose how many such calls there are. */
+static bool has_room(const struct hti_courier *c, size_t bytes)
+{
+    return bytes == 0 || (c->answers.len + bytes <= HTI_MESSAGE_BYTES_MAX &&
+                          hti_account_may_keep(c->self->node, c->account));
+}
+
 void hti_gather_add(struct hti_courier *c,
                     const struct hti_leg *leg,
                     const ht_reply *reply)
 {
     struct hti_growing *all = &c->answers;
     const char *name = c->names.data + leg->name_at;
-    bool fits =
-        all->len + reply->len + strlen(reply->reason) <= HTI_MESSAGE_BYTES_MAX;
+    size_t before = all->len;
+    bool fits = has_room(c, reply->len + strlen(reply->reason));
     const char *reason = fits ? reply->reason : "";
     const struct head head = {
         leg->ref, fits ? reply->err : HT_ETOOBIG, (uint32_t)strlen(name) + 1,
@@ -133,6 +141,7 @@ void hti_gather_add(struct hti_courier *c,
     append(all, name, head.node_size);
     append(all, reason, head.reason_size);
     append(all, reply->data, head.len);
+    hti_account_keep(c->self->node, c->account, all->len - before);
     if (--c->legs_open == 0) {
         hti_courier_finish(
             c, all->failed ? &(ht_reply){.err = HT_ENOMEM, .reason = ""}
@@ -142,6 +151,7 @@ void hti_gather_add(struct hti_courier *c,
 
 void hti_gather_fini(struct hti_courier *c)
 {
+    hti_account_drop(c->self->node, c->account, c->answers.len);
     free(c->legs.data);
     free(c->names.data);
     free(c->answers.data);

@@ -332,7 +332,7 @@ struct ht_node {
     pthread_mutex_t accounts_lock;
     struct hti_account *accounts[HTI_PARTIES];
     _Atomic size_t courier_bytes;
-    /* Messages of streams that couriers keep. */
+    /* Messages of streams and gathered answers that couriers keep. */
     _Atomic size_t unread_bytes[HTI_PARTIES];
     _Atomic uint64_t calls_skipped, calls_retried, calls_broken;
 

@@ -94,6 +94,7 @@ typedef struct ht_answer {
  *
  * There is one answer for each who was called, in the order of their arrival.
  * The reply itself is HT_OK even if all have failed, or the group was empty.
+ * An answer for which there was no room is HT_ETOOBIG (docs/calls.md).
  */
 HT_API bool ht_answer_next(const ht_reply *gathered, ht_answer *answer);
 

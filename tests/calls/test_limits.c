@@ -118,7 +118,44 @@ static void test_streams_that_begin_together_have_a_limit(void **state)
     CHECK(whole < 20 && workers[C].calls == 20 && *unread == used);
 }
 
-CHECK_MAIN(WORLD_TEST(test_short_timeouts_do_not_keep_an_actor_searching),
+/* The worker of b asks all for a peer.  Returns how many answers were kept. */
+static unsigned gather_for_a_peer(void)
+{
+    const ht_ref c = ht_find(nodes[B]->node, "other"), refs[] = {c, c, c};
+    struct result *asked = &workers[B].asked;
+    unsigned answers = 0, kept = 0;
+
+    *asked = (struct result){0};
+    workers[B].mode = ASK;
+    workers[B].next = (ht_dest){.refs = refs, .refs_count = 3, .all = true};
+    CHECK_OK(probe_call_name(nodes[A], &client, worker_on(B).node, "w", "Do",
+                             "this"));
+    CHECK_OK(await(asked));
+    for (ht_answer a = {0}; ht_answer_next(&asked->reply, &a); answers++) {
+        CHECK_ERR(a.reply.err, a.reply.len == 1 ? HT_OK : HT_ETOOBIG);
+        kept += a.reply.err == HT_OK;
+    }
+    assert_int_equal(answers, 3);
+    pipe_settle(world);
+    return kept;
+}
+
+static void test_gathered_answers_have_a_limit(void **state)
+{
+    _Atomic size_t *unread = &nodes[B]->node->unread_bytes[HTI_FOR_PEER];
+
+    (void)state;
+    CHECK_OK(ht_register(nodes[C]->node, "other", workers[C].ref));
+    pipe_run(world, 100);
+    assert_int_equal(gather_for_a_peer(), 3);
+    assert_int_equal(*unread, 0);
+    *unread = HTI_UNREAD_BYTES_MAX;
+    assert_int_equal(gather_for_a_peer(), 1);
+    assert_int_equal(*unread, HTI_UNREAD_BYTES_MAX);
+}
+
+CHECK_MAIN(WORLD_TEST(test_gathered_answers_have_a_limit),
+           WORLD_TEST(test_short_timeouts_do_not_keep_an_actor_searching),
            WORLD_TEST(test_a_peer_leaves_couriers_for_other_peers),
            WORLD_TEST(test_web_clients_leave_couriers_for_each_other),
            WORLD_TEST(test_streams_that_begin_together_have_a_limit))
