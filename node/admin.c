@@ -166,10 +166,11 @@ static void on_why(struct hti_asked *asked, const void *data)
     struct hti_server *server = hti_server_of(asked->admin->node);
     Hardtack__Admin__WhyReply *out = hti_arena_message(
         asked->memory, &hardtack__admin__why_reply__descriptor);
-    uint64_t now_ms = ht_now_ms(asked->admin->node);
     struct hti_evidence seen[HTI_EVIDENCE_MAX];
     size_t count = 0;
     ht_err err = hti_cluster_evidence(server->cluster, in->name, seen, &count);
+    /* Read after the evidence, which could otherwise be newer. */
+    uint64_t now_ms = ht_now_ms(asked->admin->node);
 
     for (size_t i = 0; out != NULL && i < count; i++) {
         Hardtack__Admin__WhyEvent *event =
