@@ -601,6 +601,18 @@ def looks_are_quiet(scene):
         equal(quiet_ping(scene, a), "")
 
 
+def texts_that_are_cut(scene):
+    """One of the two names makes the node cut its reason inside of a character.
+    Both are too long for DNS, so no name server is asked."""
+    names = [start + "\u00e9" * 120 for start in ("x", "xx")]
+    a = scene.node("a", *[word for name in names for word in ("--connect", name + ":1")])
+    until("both targets have failed",
+          lambda: sum(bool(row["last_error"]) for row in a.run("nodes", "--json").json()) == 2)
+    for name in names:
+        contains(a.run("call", name, "Add", code=1).err, "no actor is named")
+        contains(a.run("disconnect", name, code=1).err, "knows no node named")
+
+
 def call_times_out(scene):
     a = scene.node("a", "--load", scene.plugin("slow") + ":600000")
 
@@ -1336,7 +1348,7 @@ TABLE = [(fn.__name__, fn) for fn in (
     witnesses_are_asked, stopped_peer_is_dead, standstill_is_no_silence, garbage_hurts_nobody_else,
     thousand_strangers, peer_that_stops_reading, busy_actor, every_command,
     calls_and_casts, carts_example, output_that_is_lost, secrets_are_kept,
-    looks_are_quiet, call_times_out, help_and_usage, no_node_there,
+    looks_are_quiet, texts_that_are_cut, call_times_out, help_and_usage, no_node_there,
     environment, bad_configurations, bad_cookies, wrong_cookie, bad_plugins,
     places_in_use, stale_socket, root_asks_a_service, same_name_and_itself, certificates,
     bad_certificates, certificates_are_renewed, certificates_roll,
