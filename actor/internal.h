@@ -355,8 +355,8 @@ struct hti_thread {
     ht_actor *actor;    /* whose callback runs */
     struct hti_worker *worker; /* in a turn; NULL: nobody can take that */
     /* follow.c judges the running actor's turn by these three. */
-    const ht_actor *flooded; /* the long mailbox that it sent to last */
-    unsigned floods;         /* messages to that one in a row */
+    ht_actor *flooded; /* the long mailbox that it sent to last */
+    unsigned floods;   /* messages to that one in a row */
     uint64_t began_ns;
     ht_trace trace; /* see trace.h */
 };
@@ -508,7 +508,7 @@ void hti_actor_let_go(ht_actor *actor);
 #define HTI_FLOOD_MESSAGES 32 /* a mailbox with so many is long */
 
 /* This thread sends to a long mailbox. */
-static inline void hti_flood_count(const ht_actor *to, unsigned messages)
+static inline void hti_flood_count(ht_actor *to, unsigned messages)
 {
     if (hti_thread.flooded != to) {
         if (to->node != hti_thread.node) {

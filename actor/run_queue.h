@@ -15,6 +15,9 @@ void hti_wake(ht_node *node, unsigned sched);
 void hti_wake_helper(ht_node *node);
 /* hti_schedule() from any thread, and of an actor that stays at home. */
 void hti_schedule_anywhere(ht_actor *actor);
+/* Take an actor out of the queue, to run it before its time.  False: it is not
+ * near the front, or may not run now. */
+bool hti_queue_take(struct hti_sched *sched, ht_actor *actor);
 
 /* Under the lock.  Returns the sum. */
 static inline unsigned hti_queue_add(_Atomic unsigned *count, int n)
@@ -55,6 +58,13 @@ static inline unsigned hti_queue_push(struct hti_sched *s, ht_actor *a)
     return n;
 }
 
+/* Under the lock.  False: it must be parked. */
+static inline bool hti_may_run(struct hti_sched *s, const ht_actor *a)
+{
+    return HTI_MOSTLY(!a->settled) ||
+           !atomic_load_explicit(&s->apart, memory_order_relaxed);
+}
+
 static inline ht_actor *hti_queue_pop(struct hti_sched *s)
 {
     ht_actor *a;
@@ -66,8 +76,7 @@ static inline ht_actor *hti_queue_pop(struct hti_sched *s)
     while ((a = STAILQ_FIRST(&s->queue)) != NULL) {
         STAILQ_REMOVE_HEAD(&s->queue, run_entry);
         hti_queue_count(s, a, -1);
-        if (HTI_MOSTLY(!a->settled) ||
-            !atomic_load_explicit(&s->apart, memory_order_relaxed)) {
+        if (hti_may_run(s, a)) {
             break;
         }
         STAILQ_INSERT_TAIL(&s->parked, a, run_entry);
@@ -88,9 +97,11 @@ static inline bool hti_is_asked(void)
            (atomic_fetch_or(&w->asks, 0) & HTI_ASKED) != 0;
 }
 
-/* awake: s is this thread's, and will turn again by itself. */
+/* awake: s is this thread's, and will turn again by itself.  No helper is woken
+ * for an actor that it could not take: each such wake is a system call. */
 static inline void hti_schedule_on(struct hti_sched *s, ht_actor *a, bool awake)
 {
+    bool stays = hti_stays_home(a); /* after the push, a may run elsewhere */
     unsigned n = hti_queue_push(s, a);
 
     if (n == 1) {
@@ -98,7 +109,7 @@ static inline void hti_schedule_on(struct hti_sched *s, ht_actor *a, bool awake)
         if (!awake || hti_is_asked()) {
             hti_wake(s->node, s->index);
         }
-    } else if (atomic_load(&s->node->idle_scheds) != 0 &&
+    } else if (!stays && atomic_load(&s->node->idle_scheds) != 0 &&
                n >= 2 + atomic_load(&s->following)) {
         hti_wake_helper(s->node);
     }

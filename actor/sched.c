@@ -18,6 +18,7 @@
 
 #define LAST_ITEMS 16 /* see hti_sched_end_turn() */
 #define STEAL_SCAN 16 /* slots looked at for one that is not pinned */
+#define TAKE_SCAN  64 /* slots looked at for the receiver of a flood */
 
 _Thread_local struct hti_thread hti_thread;
 
@@ -109,6 +110,25 @@ static ht_actor *queue_pop_unpinned(struct hti_sched *s)
     }
     hti_spin_unlock(&s->lock);
     return a;
+}
+
+bool hti_queue_take(struct hti_sched *s, ht_actor *wanted)
+{
+    ht_actor *a;
+    bool taken;
+
+    hti_spin_lock(&s->lock);
+    a = STAILQ_FIRST(&s->queue);
+    for (int i = 1; i < TAKE_SCAN && a != NULL && a != wanted; i++) {
+        a = STAILQ_NEXT(a, run_entry);
+    }
+    taken = a == wanted && hti_may_run(s, a);
+    if (taken) {
+        STAILQ_REMOVE(&s->queue, a, ht_actor, run_entry);
+        hti_queue_count(s, a, -1);
+    }
+    hti_spin_unlock(&s->lock);
+    return taken;
 }
 
 HTI_RARE void hti_wake(ht_node *node, unsigned sched)

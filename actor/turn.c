@@ -13,10 +13,10 @@
  * divided by this, and at the end of the turn. */
 #define GIVE_BACK_SHARE 64
 /* A turn ends when it has sent so many to one long mailbox, because follow.c
- * judges only between turns.  It ends sooner while the messages may be crossing
- * cores. */
-#define TURN_FLOODS       1024
-#define TURN_FLOODS_APART 128
+ * judges only between turns. */
+#define TURN_FLOODS 128
+/* The receiver of those may go on for so long, see catch_up(). */
+#define CATCH_UP_NS 20000
 /* A thread that stays with an actor looks at the clock after so many. */
 #define STAY_MESSAGES 4
 
@@ -286,13 +286,6 @@ static inline void obey(ht_actor *a)
     }
 }
 
-static inline bool has_sent_enough(const ht_actor *a)
-{
-    return HTI_SELDOM(hti_thread.floods >= TURN_FLOODS_APART) &&
-           (hti_thread.floods >= TURN_FLOODS ||
-            (a->flood < HTI_FLOOD_FOLLOWS && a->node->scheds_count > 1));
-}
-
 static unsigned handle_mailbox(ht_actor *a, unsigned limit, struct turns *turns)
 {
     unsigned n = 0;
@@ -308,7 +301,7 @@ static unsigned handle_mailbox(ht_actor *a, unsigned limit, struct turns *turns)
         n++;
         handle_item(a, item, turns);
         if (hti_mpsc_first(&a->mailbox) == NULL || n == limit ||
-            has_sent_enough(a)) {
+            HTI_SELDOM(hti_thread.floods >= TURN_FLOODS)) {
             break;
         }
     }
@@ -381,9 +374,13 @@ static unsigned end_turn(ht_actor *a, unsigned n)
     return n;
 }
 
-/* Handle some items, and let the slot go.  Returns how many. */
-static unsigned take_turn(ht_actor *a, struct turns *turns)
+/* The actor has left the run queue of s. */
+static void begin_turn(struct hti_sched *s, ht_actor *a)
 {
+    atomic_store_explicit(
+        &s->actor_turns,
+        atomic_load_explicit(&s->actor_turns, memory_order_relaxed) + 1,
+        memory_order_relaxed);
     /* Before the first look into the mailbox; see enum hti_run_state. */
     atomic_exchange(&a->run_state, HTI_RUN_RUNNING);
     hti_thread.floods = 0;
@@ -393,7 +390,30 @@ static unsigned take_turn(ht_actor *a, struct turns *turns)
     if (HTI_SELDOM(a->flood != HTI_FLOOD_NONE) && a->flood <= HTI_FLOOD_SURE) {
         hti_thread.began_ns = hti_now(a->node);
     }
-    return end_turn(a, handle_some(a, HTI_TURN_MESSAGES, turns));
+}
+
+/* The turn that has just ended has flooded an actor, which gets the next one if
+ * it waits here.  Otherwise its mailbox would fill to the limit, and each
+ * message would leave the cache before it is handled.  The clock keeps a slow
+ * receiver from holding up the others.  Returns how many items it handled. */
+static HTI_FLAT HTI_RARE unsigned catch_up(struct hti_sched *s)
+{
+    struct turns turns = {.outer = hti_thread.actor};
+    unsigned sent = hti_thread.floods, n = 0, some;
+    ht_actor *a = hti_thread.flooded;
+    uint64_t until_ns;
+
+    if (hti_thread.end_turn || !hti_queue_take(s, a)) {
+        return 0;
+    }
+    until_ns = hti_now(s->node) + CATCH_UP_NS;
+    begin_turn(s, a);
+    do {
+        some = handle_some(a, HTI_TURN_MESSAGES, &turns);
+        n += some;
+    } while (some == HTI_TURN_MESSAGES && n < 2 * sent &&
+             hti_thread.floods == 0 && hti_now(s->node) < until_ns);
+    return end_turn(a, n);
 }
 
 HTI_FLAT unsigned hti_run_actors(struct hti_sched *s, unsigned budget)
@@ -406,11 +426,12 @@ HTI_FLAT unsigned hti_run_actors(struct hti_sched *s, unsigned budget)
            (a = hti_queue_pop(s)) != NULL) {
         unsigned n;
 
-        atomic_store_explicit(
-            &s->actor_turns,
-            atomic_load_explicit(&s->actor_turns, memory_order_relaxed) + 1,
-            memory_order_relaxed);
-        n = take_turn(a, &turns);
+        begin_turn(s, a);
+        n = end_turn(a, handle_some(a, HTI_TURN_MESSAGES, &turns));
+        if (HTI_SELDOM(hti_thread.floods >= TURN_FLOODS) &&
+            hti_thread.flooded != a) {
+            n += catch_up(s);
+        }
         /* A turn without an item must use up the budget too. */
         if (HTI_SELDOM(n == 0)) {
             empty++;

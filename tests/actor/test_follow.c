@@ -10,8 +10,9 @@
 static struct host host;
 static ht_node *node;
 static ht_ref sink, senders[3];
-static uint64_t each_ns;
+static uint64_t each_ns, receive_ns;
 static unsigned burst, sent, received;
+static unsigned backlog; /* when the latest burst began */
 
 static ht_err receive(ht_actor *self, const ht_msg *msg, ht_call call)
 {
@@ -19,6 +20,7 @@ static ht_err receive(ht_actor *self, const ht_msg *msg, ht_call call)
     (void)msg;
     (void)call;
     received++;
+    host.now_ns += receive_ns;
     return HT_OK;
 }
 
@@ -27,6 +29,7 @@ static ht_err send_burst(ht_actor *self, const ht_msg *msg, ht_call call)
     (void)self;
     (void)msg;
     (void)call;
+    backlog = sent - received;
     for (unsigned i = 0; i < burst; i++, sent++) {
         CHECK_OK(ht_cast(node, sink, "x", NULL, 0));
         host.now_ns += each_ns;
@@ -78,6 +81,7 @@ static int setup(void **state)
     struct hti_rt_config config = host_config(&host, "test@localhost");
 
     (void)state;
+    receive_ns = 0;
     config.scheds = 2;
     config.single_threaded = false;
     CHECK_OK(hti_rt_new(&config, &node));
@@ -145,11 +149,12 @@ static void test_followers_find_a_receiver_away_from_home(void **state)
     (void)state;
     burst = BURST;
     each_ns = 30;
+    receive_ns = 1000000;
     atomic_store(&hti_actor_find(node, sink.pid)->pinned, false);
     /* The first sender wakes it on scheduler 0, where it never gets idle. */
     for (int round = 0; round < 4; round++) {
-        (void)hti_sched_turn(node, 0, 2 * HTI_TURN_MESSAGES);
-        (void)hti_sched_turn(node, 1, 2 * HTI_TURN_MESSAGES);
+        (void)hti_sched_turn(node, 0, 4 * HTI_TURN_MESSAGES);
+        (void)hti_sched_turn(node, 1, 4 * HTI_TURN_MESSAGES);
         wake_senders();
     }
     CHECK(hti_sched_peek(node, 0).more != hti_sched_peek(node, 1).more);
@@ -172,6 +177,39 @@ static void test_who_may_be_slow_by_distance_follows_on_trial(void **state)
     CHECK(hti_sched_steal(node, 0));
 }
 
+static void test_the_receiver_runs_after_each_sender(void **state)
+{
+    (void)state;
+    play(3, BURST, 30);
+    settle();
+    assert_int_equal(backlog, 0);
+}
+
+static void test_a_slow_receiver_has_turns_of_the_usual_length(void **state)
+{
+    (void)state;
+    play(3, BURST, 30);
+    receive_ns = 1000000;
+    settle();
+    assert_int_equal(backlog, 2 * (BURST - HTI_TURN_MESSAGES));
+}
+
+static void test_no_helper_is_woken_for_pinned_actors(void **state)
+{
+    unsigned wakes;
+
+    (void)state;
+    play(0, 0, 0);
+    settle();
+    for (size_t i = 0; i < 3; i++) {
+        atomic_store(&hti_actor_find(node, senders[i].pid)->pinned, true);
+    }
+    CHECK(!hti_sched_steal(node, 1));
+    wakes = host.wakes;
+    wake_senders();
+    assert_int_equal(host.wakes - wakes, 1); /* their own scheduler */
+}
+
 #define T(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 CHECK_MAIN(T(test_who_only_sends_follows_and_is_not_stolen),
@@ -180,4 +218,7 @@ CHECK_MAIN(T(test_who_only_sends_follows_and_is_not_stolen),
            T(test_following_ends_after_three_slow_turns),
            T(test_a_trusted_follower_is_timed_again),
            T(test_followers_find_a_receiver_away_from_home),
-           T(test_following_ends_with_the_flood))
+           T(test_following_ends_with_the_flood),
+           T(test_the_receiver_runs_after_each_sender),
+           T(test_a_slow_receiver_has_turns_of_the_usual_length),
+           T(test_no_helper_is_woken_for_pinned_actors))
