@@ -145,9 +145,7 @@ static ht_err append_part(struct hts_core *core,
     struct raft_append_entries *args = &message.append_entries;
     uint64_t commit = wire->u.append.commit;
 
-    /* libraft refuses messages of an earlier term by itself. */
-    if (wire->term >= core->raft.current_term &&
-        !append_fits(core, prev_index, prev_term, entries, count)) {
+    if (!append_fits(core, prev_index, prev_term, entries, count)) {
         hts_core_say(core, HT_LOG_ERROR, "HT-RAFT-CONFLICT",
                      "group=%s from=%s index=%" PRIu64 " commit=%" PRIu64,
                      core->group, node, prev_index,
@@ -285,16 +283,19 @@ static ht_err recv_append(struct hts_core *core,
         wire->term == core->raft.current_term) {
         return refuse(core);
     }
+    /* libraft's refusal would carry uninitialised bytes as its last index. */
+    if (wire->term < core->raft.current_term) {
+        hts_core_tell_term(core, node, wire->from, wire->u.append.prev_index);
+        return HT_OK;
+    }
     entries = calloc((size_t)wire->u.append.count + 1, sizeof(*entries));
     if (entries == NULL) {
         return hts_core_fail(core, HT_ENOMEM, "out of memory");
     }
-    if (wire->term >= core->raft.current_term) {
-        core->removed = false;
-        hts_core_calm_down(core);
-        if (core->meta.group == 0) {
-            core->meta.group = wire->group;
-        }
+    core->removed = false;
+    hts_core_calm_down(core);
+    if (core->meta.group == 0) {
+        core->meta.group = wire->group;
     }
     read_entries(wire, entries);
     err = append_parts(core, node, wire, entries);

@@ -167,6 +167,22 @@ static void send_result(struct hts_core *core,
     hts_core_send(core, message->server_id, message->server_address, &wire);
 }
 
+void hts_core_tell_term(struct hts_core *core,
+                        const char *node,
+                        uint64_t leader,
+                        uint64_t rejected)
+{
+    struct hts_wire answer = {.kind = HTI_WIRE_APPEND_RESULT,
+                              .term = core->raft.current_term};
+
+    /* last_index stays 0: the sender may lead this term by now, and must not
+     * take the answer for an acknowledgement. */
+    answer.u.append_result.rejected = rejected;
+    /* Any number but 0: the disk is not full. */
+    answer.u.append_result.capacity = 1;
+    hts_core_send(core, leader, node, &answer);
+}
+
 void hts_core_send_raft(struct hts_core *core,
                         const struct raft_message *message)
 {

@@ -213,22 +213,6 @@ static ht_err write_piece(struct hts_core *core, const struct hts_wire *wire)
     return HT_OK;
 }
 
-/* Tells a leader of an older term to step down.  If it has no log entries for
- * this member, it sends only pieces of a snapshot, and so would never learn the
- * present term otherwise. */
-static void
-tell_term(struct hts_core *core, const char *node, const struct hts_wire *wire)
-{
-    struct hts_wire answer = {.kind = HTI_WIRE_APPEND_RESULT,
-                              .term = core->raft.current_term};
-
-    answer.u.append_result.rejected = wire->u.piece.index;
-    answer.u.append_result.last_index = hts_core_last(core);
-    /* Any number but 0: the disk is not full. */
-    answer.u.append_result.capacity = 1;
-    hts_core_send(core, wire->from, node, &answer);
-}
-
 /* Whether the piece is useless: this member has the snapshot's contents
  * already, or the piece comes from a second leader. */
 static bool unwanted(const struct hts_core *core, const struct hts_wire *wire)
@@ -245,7 +229,8 @@ ht_err hts_core_intake(struct hts_core *core,
     struct hts_intake *intake = &core->intake;
 
     if (wire->term < core->raft.current_term) {
-        tell_term(core, node, wire);
+        /* It may send only pieces, and would never learn the term otherwise. */
+        hts_core_tell_term(core, node, wire->from, wire->u.piece.index);
         return HT_OK;
     }
     if (unwanted(core, wire)) {
