@@ -565,6 +565,11 @@ HT_API void ht_trap_exit(ht_actor *self, bool trap);
  * while the machine sleeps.  It is not the time of day; only differences of two
  * values of one machine have a meaning. */
 HT_API uint64_t ht_now_ms(ht_node *node);
+/** The time of day, in milliseconds since 1970.  It may jump.  A simulation
+ *  replaces it, as it does the clock above and the random numbers below. */
+HT_API uint64_t ht_wall_ms(ht_node *node);
+/** 64 random bits. */
+HT_API uint64_t ht_random(ht_node *node);
 
 /** Get HT_EVENT_TIMER with arg after after_ms, and then every interval_ms, if
  * that is not 0.  The timer ends with self. */

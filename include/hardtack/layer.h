@@ -91,10 +91,6 @@ HT_API ht_err ht_entities_leave_wait(ht_node *node, uint32_t timeout_ms);
 
 /* ---- what a simulation replaces ----------------------------------------- */
 
-/** The time of day, in milliseconds since 1970.  It may jump. */
-HT_API uint64_t ht_wall_ms(ht_node *node);
-/** 64 random bits. */
-HT_API uint64_t ht_random(ht_node *node);
 /** For libhardtack-raft: its replacement of directories and threads, in a form
  *  that is private to Hardtack.  NULL: the node is a real one. */
 HT_API const void *ht_simulated_disks(const ht_node *node);
