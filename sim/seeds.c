@@ -75,13 +75,41 @@ static void watch_process(void)
     watches = watches || atexit(report) == 0;
 }
 
+/* A shell takes the line as it is, unless an argument contains a quote. */
+static void write_line(struct sim_replay *replay, uint64_t seed)
+{
+    static const char plain[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRST"
+                                "UVWXYZ0123456789_-+=.,:/@";
+    const size_t room = sizeof(replay->line) - 1; /* and the line's end */
+    FILE *file = fopen("/proc/self/cmdline", "re");
+    char *word = NULL;
+    size_t cap = 0, len;
+
+    len = (size_t)snprintf(replay->line, room,
+                           "to replay: HT_SIM_SEED=%llu %.900s",
+                           (unsigned long long)seed, program_invocation_name);
+    for (int i = 0; file != NULL && getdelim(&word, &cap, '\0', file) > 0;
+         i++) {
+        bool is_plain = word[0] != '\0' && word[strspn(word, plain)] == '\0';
+
+        if (i > 0) {
+            (void)snprintf(replay->line + len, room - len,
+                           is_plain ? " %s" : " '%s'", word);
+            len = strlen(replay->line);
+        }
+    }
+    memcpy(replay->line + len, "\n", 2);
+    free(word);
+    if (file != NULL) {
+        (void)fclose(file);
+    }
+}
+
 struct sim_replay *sim_replay_new(uint64_t seed)
 {
     struct sim_replay *replay = sim_need(malloc(sizeof(*replay)));
 
-    (void)snprintf(replay->line, sizeof(replay->line),
-                   "to replay: HT_SIM_SEED=%llu %.900s\n",
-                   (unsigned long long)seed, program_invocation_name);
+    write_line(replay, seed);
     LIST_INSERT_HEAD(&unfinished, replay, link);
     watch_process();
     return replay;

@@ -385,7 +385,8 @@ run_failing(const char *variable, const char *how, char failure[1024])
     snprintf(line, sizeof line, "exec env %s '%s' %s 2>&1", variable,
              program_invocation_name, how);
     for (out = popen(line, "r"); fgets(line, sizeof line, out); lines++) {
-        replays += strstr(line, "to replay: HT_SIM_SEED=42 ") == line;
+        replays += strstr(line, "to replay: HT_SIM_SEED=42 ") == line &&
+                   strstr(line, how) != NULL;
         if (strstr(line, "seed 42, ") == line) {
             strcpy(failure, line);
         }
