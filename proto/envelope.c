@@ -34,6 +34,7 @@ enum {
     CALL_TIMEOUT = HTI_PB_KEY(4, HTI_PB_VARINT),
     CALL_VARIANT = HTI_PB_KEY(5, HTI_PB_LEN),
     CALL_DEMAND = HTI_PB_KEY(1015, HTI_PB_VARINT),
+    CALL_FORWARDS = HTI_PB_KEY(1016, HTI_PB_VARINT),
 
     REPLY_TO = HTI_PB_KEY(1, HTI_PB_VARINT),
     REPLY_TAG = HTI_PB_KEY(2, HTI_PB_VARINT),
@@ -163,8 +164,10 @@ call_field(struct hti_pb_in *in, uint32_t key, struct hti_wire_call *ret)
         return take_string(in, &ret->m.variant);
     case CALL_DEMAND:
         return take_uint32(in, &ret->demand);
+    case CALL_FORWARDS:
+        return take_uint32(in, &ret->forwards);
     default:
-        return key >> 3 != CALL_DEMAND >> 3 &&
+        return key >> 3 != CALL_DEMAND >> 3 && key >> 3 != CALL_FORWARDS >> 3 &&
                message_field(in, key, known, &ret->m);
     }
 }
@@ -472,7 +475,8 @@ static struct sizes call_sizes(const struct hti_wire_call *call)
 {
     size_t size = message_size(&call->m) + uint_size(CALL_TAG, call->tag) +
                   bytes_size(CALL_VARIANT, call->m.variant) +
-                  uint_size(CALL_DEMAND, call->demand);
+                  uint_size(CALL_DEMAND, call->demand) +
+                  uint_size(CALL_FORWARDS, call->forwards);
 
     if (call->has_timeout) {
         size += hti_pb_uint_size(CALL_TIMEOUT, call->timeout_ms);
@@ -499,6 +503,7 @@ struct hti_frame *hti_frame_call(const struct hti_wire_call *call,
     p = put_tail(p, &call->m);
     p = put_bytes(p, MESSAGE_TRACE, call->m.trace);
     p = put_uint(p, CALL_DEMAND, call->demand);
+    p = put_uint(p, CALL_FORWARDS, call->forwards);
     end(frame, p);
     return frame;
 }

@@ -64,7 +64,7 @@ struct hti_wire_call {
     struct hti_wire_cast m;
     uint64_t tag;
     bool has_timeout;
-    uint32_t demand;
+    uint32_t demand, forwards;
     uint64_t timeout_ms;
 };
 

@@ -178,6 +178,7 @@ static void check_call(const struct hti_wire_call *ours,
     require(ours->has_timeout == (bool)theirs->has_timeout_ms);
     require(ours->timeout_ms == theirs->timeout_ms);
     require(ours->demand == theirs->demand);
+    require(ours->forwards == theirs->forwards);
 }
 
 static void check_reply(const struct hti_wire_reply *ours,

@@ -167,6 +167,8 @@ static void test_calls_are_protobuf_c_s(void **state)
         m.timeout_ms = call.timeout_ms;
         m.demand = call.demand = (uint32_t)draw_uint(&seed);
         m.has_demand = m.demand != 0;
+        m.forwards = call.forwards = (uint32_t)draw_uint(&seed);
+        m.has_forwards = m.forwards != 0;
         node.msg_case = HARDTACK__WIRE__NODE_MESSAGE__MSG_CALL;
         node.call = &m;
         frame = hti_frame_call(&call, 0);
@@ -177,6 +179,7 @@ static void test_calls_are_protobuf_c_s(void **state)
         assert_int_equal(e.u.call.has_timeout, call.has_timeout);
         CHECK(e.u.call.timeout_ms == call.timeout_ms);
         CHECK(e.u.call.demand == call.demand);
+        CHECK(e.u.call.forwards == call.forwards);
         check_same(frame, &node);
     }
 }
