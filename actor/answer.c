@@ -299,6 +299,19 @@ static bool needs_cancel(const ht_actor *a, const struct hti_answer *answer)
             atomic_load(&a->answers_open) > HTI_ANSWERS_MAX / 8);
 }
 
+void hti_answer_heed_cancels(ht_actor *a)
+{
+    for (uint32_t i = 0; a->answers_open > 0 && i < a->answers_cap; i++) {
+        struct hti_answer *answer = &a->answers[i];
+
+        if (answer->open && answer->deadline_ns == UINT64_MAX) {
+            hti_interest_start(
+                a, (ht_call){(uint64_t)answer->generation << 32 | (i + 1)},
+                answer);
+        }
+    }
+}
+
 void hti_answer_keep(ht_actor *a, ht_call call)
 {
     struct hti_answer *answer = hti_answer_find(a, call);

@@ -50,6 +50,8 @@ void hti_answer_trace(ht_actor *actor, ht_call call, const ht_msg *msg);
 /* The handler has returned.  If the call is still open, answer it at its
  * deadline. */
 void hti_answer_keep(ht_actor *actor, ht_call call);
+/* Each open call without a deadline is closed when nobody waits for it. */
+void hti_answer_heed_cancels(ht_actor *actor);
 /* Answer what is past its deadline. */
 void hti_answer_expire(ht_actor *actor);
 /* The actor has ended: answer all that is open. */

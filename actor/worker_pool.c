@@ -14,8 +14,8 @@
  * seat has its own queue; otherwise there is one for all. */
 #include <stdlib.h>
 
+#include "actor/call.h"
 #include "actor/directory.h"
-#include "actor/mailbox.h"
 #include "actor/reaper.h"
 #include "base/backoff.h"
 #include "base/reserved.h"
@@ -236,6 +236,8 @@ static ht_err on_handled(ht_actor *worker, void *letter)
 
     ht_letter_free(letter);
     ht_set_layer(worker, &busy);
+    /* Otherwise a cancelled call could keep it busy for ever. */
+    hti_answer_heed_cancels(worker);
     return HT_OK;
 }
 

@@ -11,8 +11,9 @@
  * A worker is an ordinary actor.  It gets the message as it was sent, with its
  * sender and deadline, and answers the caller itself.  It is busy until its
  * handler has returned and it has no open call, and gets nothing else from the
- * pool meanwhile.  Its handler may wait (ht_actor_spec.waits), but a loop with
- * ht_receive() cannot take its place.
+ * pool meanwhile.  A call is closed at its deadline, and one without when
+ * nobody waits for it; ht_call_watch() tells the worker.  Its handler may wait
+ * (ht_actor_spec.waits), but a loop with ht_receive() cannot take its place.
  *
  * A worker that ends is replaced, after a pause that grows from 1 ms to 1 s if
  * it fails again and again.  Its message is not tried again: the caller gets

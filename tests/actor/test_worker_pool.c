@@ -64,6 +64,9 @@ static ht_err worker_handle(ht_actor *self, const ht_msg *msg, ht_call call)
     }
     CHECK(ht_ref_equal(ht_msg_from(msg), client));
     worker->call = call;
+    if (ht_msg_variant(msg)[0] == '~') {
+        return HT_OK;
+    }
     return ht_timer_start(self, WORK_MS, 0, NULL, &timer);
 }
 
@@ -97,13 +100,17 @@ static void on_answer(ht_actor *self, const ht_reply *reply, void *arg)
     }
 }
 
-/* Makes a call of each letter.  "?" has a short timeout. */
+/* Makes a call of each letter.  "?" has a short timeout; "~" has none, and is
+ * never answered. */
 static ht_err client_handle(ht_actor *self, const ht_msg *msg, ht_call call)
 {
     (void)call;
     for (const char *c = ht_msg_variant(msg); *c != '\0'; c++) {
         ht_err err = ht_call_async(self, pool, (char[]){*c, '\0'}, c, 1,
-                                   *c == '?' ? 1 : 0, on_answer, NULL, NULL);
+                                   *c == '?'   ? 1
+                                   : *c == '~' ? HT_INFINITE
+                                               : 0,
+                                   on_answer, NULL, NULL);
 
         CHECK_OK(err == HT_EBUSY ? ht_notify_writable(self, pool) : err);
     }
@@ -174,6 +181,17 @@ static void cast_each(const char *letters)
         CHECK_OK(ht_cast(node, pool, (char[]){*c, '\0'}, c, 1));
         host_run(&host);
     }
+}
+
+static void test_a_worker_is_free_when_nobody_waits(void **state)
+{
+    (void)state;
+    CHECK_OK(start((ht_pool_spec){.workers = 1}));
+    call_each("~");
+    cast_each("a");
+    EXPECT(60000, "+0 0~");
+    CHECK_OK(ht_stop(node, client, NULL));
+    EXPECT(0, "0a");
 }
 
 static void test_by_turn_and_by_load(void **state)
@@ -434,6 +452,7 @@ static void test_threads(void **state)
 #define T(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 
 CHECK_MAIN(T(test_a_worker_is_busy_until_it_answers),
+           T(test_a_worker_is_free_when_nobody_waits),
            T(test_by_turn_and_by_load),
            T(test_a_key_waits_only_for_its_worker),
            T(test_it_grows_and_shrinks),
