@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "actor/account.h"
 
+#include "actor/call.h"
+#include "actor/inbox.h"
 #include "base/table.h"
 
 struct hti_account {
@@ -19,17 +21,87 @@ static const struct {
     [HTI_FOR_CLIENT] = {HTI_COURIER_BYTES_MAX / 2, 16},
 };
 
+/* ---- holders ------------------------------------------------------------ */
+
+static const struct hti_holder the_program = {HTI_FOR_PROGRAM, 0};
+
+/* A sender that has ended may have been a web client. */
+static struct hti_holder holder_of_sender(ht_node *node, ht_ref sender)
+{
+    if (!hti_is_local(node, sender)) {
+        return (struct hti_holder){HTI_FOR_PEER, sender.node};
+    }
+    return hti_actor_find(node, sender.pid) == NULL ||
+                   hti_rt_is_client(node, sender.pid)
+               ? (struct hti_holder){HTI_FOR_CLIENT, sender.pid}
+               : the_program;
+}
+
+static struct hti_holder holder_of_call(ht_node *node,
+                                        const struct hti_origin *origin)
+{
+    if (origin->node != 0) {
+        return (struct hti_holder){HTI_FOR_PEER, origin->node};
+    }
+    /* A layer or a relay may not know the caller, which may then be a peer. */
+    return origin->caller.pid != 0 || origin->relayed || hti_is_of_layer(origin)
+               ? holder_of_sender(node, origin->caller)
+               : the_program;
+}
+
+/* It must not matter whether the message is a call that is still open, because
+ * the sender can choose that. */
+static struct hti_holder holder_of_message(const ht_actor *a, const ht_msg *msg)
+{
+    const struct hti_answer *stashed =
+        msg->item.opened ? hti_answer_find(a, (ht_call){msg->call->origin.tag})
+                         : NULL;
+
+    if (stashed != NULL) {
+        return holder_of_call(a->node, &stashed->origin);
+    }
+    if (msg->call != NULL && !msg->item.opened) {
+        return holder_of_call(a->node, &msg->call->origin);
+    }
+    if (msg->from.pid != 0) {
+        return holder_of_sender(a->node, msg->from);
+    }
+    return msg->via != 0 || hti_layer_answers(a)
+               ? (struct hti_holder){HTI_FOR_PEER, msg->via}
+               : the_program;
+}
+
+struct hti_holder hti_holder_now(ht_node *node,
+                                 const struct hti_origin *forwarded)
+{
+    const ht_actor *a = hti_caller(node);
+
+    if (forwarded != NULL) {
+        return holder_of_call(node, forwarded);
+    }
+    if (a == NULL) {
+        return the_program;
+    }
+    if (hti_rt_is_client(node, a->own_pid)) {
+        return (struct hti_holder){HTI_FOR_CLIENT, a->own_pid};
+    }
+    if (a->has_inbox && hti_inbox_of(a)->received != NULL) {
+        return holder_of_message(a, hti_inbox_of(a)->received);
+    }
+    return a->served != NULL ? holder_of_message(a, a->served) : the_program;
+}
+
 /* ---- couriers ----------------------------------------------------------- */
 
 static bool
-has_room(const ht_node *node, const struct hti_account *a, bool is_stream)
+has_room(const ht_node *node, const struct hti_account *a, bool buffers)
 {
     enum hti_party party = a->holder.party;
     size_t weight = parties[party].weight;
 
     return node->courier_bytes + weight * a->bytes < parties[party].bytes_max &&
-           (!is_stream || node->unread_bytes[party] + weight * a->unread_bytes <
-                              HTI_UNREAD_BYTES_MAX);
+           (!buffers || node->unread_bytes[party] + weight * a->unread_bytes <
+                            HTI_UNREAD_BYTES_MAX);
 }
 
 /* Find or make, with the lock.  NULL: no memory. */
@@ -61,7 +133,7 @@ static void tidy(ht_node *node, struct hti_account *a)
 ht_err hti_account_charge(ht_node *node,
                           struct hti_holder holder,
                           size_t bytes,
-                          bool is_stream,
+                          bool buffers,
                           struct hti_account **ret_account)
 {
     static const struct hti_account program = {.holder.party = HTI_FOR_PROGRAM};
@@ -69,13 +141,13 @@ ht_err hti_account_charge(ht_node *node,
     ht_err err;
 
     if (holder.party == HTI_FOR_PROGRAM) {
-        err = has_room(node, &program, is_stream) ? HT_OK : HT_EBUSY;
+        err = has_room(node, &program, buffers) ? HT_OK : HT_EBUSY;
     } else {
         pthread_mutex_lock(&node->accounts_lock);
         a = get(node, holder);
-        err = a == NULL                      ? HT_ENOMEM
-              : has_room(node, a, is_stream) ? HT_OK
-                                             : HT_EBUSY;
+        err = a == NULL                    ? HT_ENOMEM
+              : has_room(node, a, buffers) ? HT_OK
+                                           : HT_EBUSY;
         if (err == HT_OK) {
             a->bytes += bytes;
         } else if (a != NULL) {

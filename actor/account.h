@@ -21,12 +21,17 @@ struct hti_holder {
     uint64_t id; /* a peer's handle, or a client's pid; 0: not known */
 };
 
+/* For whom a courier works that this thread starts now.  forwarded may be NULL.
+ */
+struct hti_holder hti_holder_now(ht_node *node,
+                                 const struct hti_origin *forwarded);
+
 /* Charge a new courier.  The program's account is NULL, here and below.
- * HT_EBUSY, HT_ENOMEM. */
+ * buffers: it will keep unread bytes.  HT_EBUSY, HT_ENOMEM. */
 ht_err hti_account_charge(ht_node *node,
                           struct hti_holder holder,
                           size_t bytes,
-                          bool is_stream,
+                          bool buffers,
                           struct hti_account **ret_account);
 /* The courier has ended, and nothing of it is unread.  May free the account. */
 void hti_account_refund(ht_node *node,

@@ -173,6 +173,7 @@ static void move_call(ht_actor *self, ht_call call, const struct hti_errand *e)
     ht_reply failure = {.reason = ""};
 
     moved.deadline_ns = e->deadline_ns;
+    moved.origin.forwards++;
     failure.err = hand_on(*e, &moved);
     if (failure.err != HT_OK) {
         failure = hti_relayed(&failure, &moved.origin);
@@ -217,10 +218,22 @@ ht_err ht_forward(ht_actor *self,
     if (err != HT_OK) {
         return err;
     }
+    if (to->all) {
+        return HT_EINVAL;
+    }
+    if (call.id == 0) {
+        /* As any cast, it may be lost.  An error could end the actor. */
+        (void)hti_dest_cast(e.node, to, variant, e.view.args);
+        return HT_OK;
+    }
     answer = hti_answer_find(self, call);
-    if (answer == NULL || to->all ||
-        hti_interest_has_written(answer->interest)) {
+    if (answer == NULL || hti_interest_has_written(answer->interest)) {
         return answer == NULL ? HT_ENOENT : HT_EINVAL;
+    }
+    if (answer->origin.forwards >= HT_FORWARDS_MAX) {
+        return ht_reply_error(
+            self, call, HT_EFAILED,
+            "the call was forwarded too often; it may be in a cycle");
     }
     origin = answer->origin;
     e.forwarded = &origin;

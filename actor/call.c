@@ -34,6 +34,7 @@ static void sign(ht_node *node,
     if (how != NULL && how->take == NULL) {
         origin->caller = how->from;
         origin->demand = how->demand;
+        origin->forwards = how->forwards;
         origin->relayed = how->relayed;
         origin->term = how->term;
         view->from =
@@ -44,6 +45,7 @@ static void sign(ht_node *node,
         view->from = self->own_pid;
     }
     view->demand = origin->demand;
+    view->forwards = origin->forwards;
 }
 
 static ht_err dispatch(ht_node *node,
@@ -264,6 +266,10 @@ ht_err hti_call_wait(ht_node *node,
         .err = hti_wait_init(&wait, node,
                              how != NULL && how->whom != NULL ? how->whom : ""),
         .reason = ""};
+    if (ret_reply->err == HT_EINVAL && hti_thread.actor != NULL) {
+        ret_reply->reason =
+            "this callback may not wait: see ht_actor_spec.waits";
+    }
     if (ret_reply->err != HT_OK) {
         return ret_reply->err;
     }

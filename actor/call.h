@@ -83,7 +83,9 @@ hti_handle(ht_actor *actor, const ht_msg *msg, ht_call call)
     ht_err err;
 
     actor->serving = (uint32_t)call.id;
+    actor->served = msg;
     err = actor->behavior->handle(actor, msg, call);
+    actor->served = NULL;
     actor->serving = 0;
     return err;
 }
@@ -108,7 +110,8 @@ struct hti_how {
     void *arg;
     ht_ref from;
     uint64_t sender; /* the pid for other nodes, if from is not of this one */
-    uint32_t demand; /* these three: see struct hti_origin */
+    uint32_t demand; /* these four: see struct hti_origin */
+    uint16_t forwards;
     bool relayed, term;
 };
 

@@ -2,8 +2,6 @@
 /* courier.c - the life of a courier, and its tries. */
 #include "actor/courier.h"
 
-#include "actor/inbox.h"
-
 #define PAUSE_MS       20
 #define PAUSE_MAX_MS   2000
 #define WINDOW_DEFAULT 64
@@ -74,7 +72,8 @@ static unsigned failure_of(const ht_reply *reply, bool sent)
     if (!sent && (err == HT_EBUSY || err == HT_ENOPROC || err == HT_ENOCONN)) {
         return RETRY_REFUSED;
     }
-    if (err == HT_EOVERLOAD && strcmp(reply->reason, HTI_REPLY_LOST) != 0) {
+    if (err == HT_EOVERLOAD && strcmp(reply->reason, HTI_REPLY_LOST) != 0 &&
+        strcmp(reply->reason, HTI_STREAM_CUT) != 0) {
         return RETRY_REFUSED;
     }
     if (err == HT_EOVERLOAD || err == HT_ENOPROC || err == HT_ENODEDOWN ||
@@ -275,45 +274,13 @@ static struct hti_how how_of(const struct hti_errand *e,
     }
     if (call != NULL) {
         how.from = call->origin.caller;
+        how.forwards = call->origin.forwards;
         how.term = call->origin.term;
     }
     if (call == NULL || call->origin.demand != 0) {
         how.demand = e->dest->window != 0 ? e->dest->window : WINDOW_DEFAULT;
     }
     return how;
-}
-
-/* The call that is forwarded, or whose handler runs.  NULL: there is none. */
-static const struct hti_origin *cause_of(const struct hti_errand *e,
-                                         const ht_actor *self)
-{
-    if (e->forwarded != NULL || self->serving == 0 ||
-        self->serving == HTI_SERVING_CLOSED) {
-        return e->forwarded;
-    }
-    return &self->answers[self->serving - 1].origin;
-}
-
-static struct hti_holder holder_of(const struct hti_errand *e)
-{
-    const ht_actor *self = hti_caller(e->node);
-    const struct hti_origin *cause = self != NULL ? cause_of(e, self) : NULL;
-    ht_ref who = cause != NULL ? cause->caller : hti_sender(e->node);
-
-    if (cause != NULL && cause->node != 0) {
-        return (struct hti_holder){HTI_FOR_PEER, cause->node};
-    }
-    if (hti_is_local(e->node, who)) {
-        return (struct hti_holder){hti_rt_is_client(e->node, who.pid)
-                                       ? HTI_FOR_CLIENT
-                                       : HTI_FOR_PROGRAM,
-                                   who.pid};
-    }
-    /* A layer or a relay may not know the caller. */
-    if (cause != NULL && (cause->relayed || hti_is_of_layer(cause))) {
-        return (struct hti_holder){HTI_FOR_PEER, who.node};
-    }
-    return (struct hti_holder){HTI_FOR_PROGRAM, 0};
 }
 
 static void keep_bytes(ht_bytes *bytes, char *room)
@@ -337,7 +304,8 @@ static struct hti_courier *courier_new(const struct hti_errand *e)
                               .view = e->view,
                               .deadline_ns = e->deadline_ns,
                               .hurried = e->hurried,
-                              .bytes = sizeof(*c) + sizeof(ht_actor) + kept};
+                              .bytes = sizeof(*c) + sizeof(ht_actor) + kept +
+                                       hti_dest_size(e->dest)};
     if (e->view.trace != NULL) {
         c->trace = *e->view.trace;
     }
@@ -375,9 +343,11 @@ ht_err hti_courier_start(const struct hti_errand *e,
     }
     c->is_trial = is_trial;
     c->how = how_of(e, call);
-    err = c->dest != NULL ? hti_account_charge(e->node, holder_of(e), c->bytes,
-                                               c->how.demand != 0, &c->account)
-                          : HT_ENOMEM;
+    err = c->dest != NULL
+              ? hti_account_charge(
+                    e->node, hti_holder_now(e->node, e->forwarded), c->bytes,
+                    c->how.demand != 0 || e->dest->all, &c->account)
+              : HT_ENOMEM;
     if (err == HT_OK) {
         err = hti_spawn_flagged(e->node, &spec, HTI_ACTOR_COURIER, ret_ref);
     } else {

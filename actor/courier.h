@@ -18,6 +18,10 @@
 #include "actor/interest.h"
 #include "base/backoff.h"
 
+/* The reason of an HT_EOVERLOAD that ends a stream.  It is no refusal: the call
+ * was handled, and another try would do that again. */
+#define HTI_STREAM_CUT "too many messages of streams are unread"
+
 /* What a courier is to do.  Everything is borrowed. */
 struct hti_errand {
     ht_node *node;
@@ -71,6 +75,7 @@ struct hti_courier {
     uint64_t reader; /* the tag of the latest ht_stream_next_*() */
     bool ended;      /* only end follows the pieces */
     ht_reply end;
+    size_t end_bytes; /* of it that count as unread */
 };
 
 /* On HT_OK the courier answers call; NULL: it is the reading end of a stream.

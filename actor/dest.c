@@ -111,7 +111,8 @@ bool hti_dest_is_valid(const ht_dest *d)
                1 &&
            (d->name == NULL || d->name[0] != '\0') &&
            (d->node == NULL || d->name != NULL) &&
-           (!d->all || (d->node == NULL && d->breaker == NULL)) &&
+           (!d->all || (d->node == NULL && d->breaker == NULL &&
+                        (d->name == NULL || strchr(d->name, '/') == NULL))) &&
            (d->retry & ~(HT_RETRY_LOST | HT_RETRY_FAILED)) == 0 &&
            d->window <= HTI_WINDOW_MAX;
 }
@@ -130,12 +131,16 @@ static const void *put(char **at, const void *data, size_t len)
     return memcpy(*at - len, data, len);
 }
 
+size_t hti_dest_size(const ht_dest *d)
+{
+    return sizeof(*d) + d->refs_count * sizeof(ht_ref) + d->route.key_len +
+           text_size(d->name) + text_size(d->node) + text_size(d->group) +
+           text_size(d->scope);
+}
+
 ht_dest *hti_dest_copy(const ht_dest *d)
 {
-    size_t refs = d->refs_count * sizeof(ht_ref);
-    ht_dest *copy = hti_alloc(sizeof(*d) + refs + d->route.key_len +
-                              text_size(d->name) + text_size(d->node) +
-                              text_size(d->group) + text_size(d->scope));
+    ht_dest *copy = hti_alloc(hti_dest_size(d));
     char *at;
 
     if (copy == NULL) {
@@ -143,7 +148,7 @@ ht_dest *hti_dest_copy(const ht_dest *d)
     }
     *copy = *d;
     at = (char *)(copy + 1);
-    copy->refs = put(&at, d->refs, refs);
+    copy->refs = put(&at, d->refs, d->refs_count * sizeof(ht_ref));
     copy->route.key = put(&at, d->route.key, d->route.key_len);
     copy->name = put(&at, d->name, text_size(d->name));
     copy->node = put(&at, d->node, text_size(d->node));

@@ -18,7 +18,8 @@ struct hti_tried {
 bool hti_dest_is_valid(const ht_dest *dest);
 /* Copies all that it points to, and keeps its breaker.  NULL: no memory. */
 ht_dest *hti_dest_copy(const ht_dest *dest);
-void hti_dest_free(ht_dest *copy); /* NULL is fine */
+size_t hti_dest_size(const ht_dest *dest); /* of a copy */
+void hti_dest_free(ht_dest *copy);         /* NULL is fine */
 
 /* Choose the target of the next try, and write it into view, which may then
  * borrow dest's name.  tried may be NULL.  HT_ENOPROC, HT_ENOCONN. */

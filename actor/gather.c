@@ -103,6 +103,7 @@ void hti_gather_begin(struct hti_courier *c)
     struct hti_leg *legs = (void *)c->legs.data;
     size_t count = c->legs.len / sizeof(*legs);
 
+    hti_account_keep(c->self->node, c->account, c->legs.len + c->names.len);
     err = c->legs.failed || c->names.failed ? HT_ENOMEM : err;
     if (err != HT_OK || count == 0) {
         hti_courier_finish(c, &(ht_reply){.err = err, .reason = ""});
@@ -151,7 +152,8 @@ void hti_gather_add(struct hti_courier *c,
 
 void hti_gather_fini(struct hti_courier *c)
 {
-    hti_account_drop(c->self->node, c->account, c->answers.len);
+    hti_account_drop(c->self->node, c->account,
+                     c->legs.len + c->names.len + c->answers.len);
     free(c->legs.data);
     free(c->names.data);
     free(c->answers.data);

@@ -547,8 +547,9 @@ ht_reply_more_wait(ht_actor *self, ht_call call, const void *data, size_t len)
     struct hti_answer *answer;
     ht_err err = find_open(self, call, &answer);
 
-    if (err != HT_OK) {
-        return err;
+    /* At once, or the mistake would show only when a reader is slow. */
+    if (err != HT_OK || !hti_may_wait(self->node)) {
+        return err != HT_OK ? err : HT_EINVAL;
     }
     do {
         answer = hti_answer_find(self, call);

@@ -203,9 +203,9 @@ struct ht_actor {
     uint8_t flood;        /* enum hti_flood; (run), or whoever queues it */
     ht_node *node;
     uint32_t index;
-    uint32_t generation;               /* (run) */
-    STAILQ_ENTRY(ht_actor) free_entry; /* (lock) */
-    const ht_behavior *behavior;       /* (run) */
+    uint32_t generation;         /* (run) */
+    ht_layer *layer;             /* (run) */
+    const ht_behavior *behavior; /* (run) */
 
     /* ---- written by senders ---- */
     /* load and news are the slot's: they go on when the next actor begins. */
@@ -230,7 +230,7 @@ struct ht_actor {
     uint64_t taken_due; /* with one of these bits it is subtracted at once */
     void *state;
     _Atomic uint64_t handled; /* written by the runner only */
-    ht_layer *layer;
+    const ht_msg *served;     /* whose handler runs; NULL: none does */
     /* A cast uses nothing from here on, which begins another cache line. */
     struct hti_spawn_wait *spawn_wait;
     uint64_t parent; /* it was spawned with a link to that; 0: none */
@@ -248,7 +248,7 @@ struct ht_actor {
     uint32_t answers_downs;   /* node->downs when they were last looked at */
     struct hti_timer *expiry; /* of the open calls; NULL: not needed */
     _Atomic(struct hti_inbox *) inbox; /* NULL: none was needed yet */
-    const ht_msg *served;              /* hti_actor_served() */
+    STAILQ_ENTRY(ht_actor) free_entry; /* (lock) */
     uint32_t jobs;    /* of ht_block(), whose done has not run */
     uint32_t serving; /* index + 1 of the open call whose handler runs, or 0 */
 };

@@ -193,7 +193,9 @@ static inline ht_err hti_cast_run(ht_actor *a, const ht_msg *msg)
     ht_err err = HT_ENOVARIANT;
 
     if (HTI_MOSTLY(a->behavior->handle != NULL)) {
+        a->served = msg;
         err = a->behavior->handle(a, msg, (ht_call){0});
+        a->served = NULL;
     }
     return HTI_MOSTLY(err == HT_OK)
                ? err

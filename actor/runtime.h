@@ -72,16 +72,17 @@ struct hti_host_ops {
 
 /* Where a call came from, and where its answer goes. */
 struct hti_origin {
-    ht_ref caller;   /* pid 0: unknown */
-    uint64_t node;   /* the caller's node; 0: this one */
-    void *link;      /* a reference to the link it came by; see reply */
-    uint64_t to;     /* the pid that it was sent to */
-    uint64_t tag;    /* given by the caller's node */
-    bool term;       /* it was asked in Erlang's terms, and is answered so */
-    bool relayed;    /* made here for a forwarded call, of unknown rights */
-    bool lasting;    /* made by a terminate, it outlives its caller */
-    bool endless;    /* of a Hardtack node that waits without a timeout */
-    uint32_t demand; /* the window of a stream; 0: it takes one answer */
+    ht_ref caller;     /* pid 0: unknown */
+    uint64_t node;     /* the caller's node; 0: this one */
+    void *link;        /* a reference to the link it came by; see reply */
+    uint64_t to;       /* the pid that it was sent to */
+    uint64_t tag;      /* given by the caller's node */
+    bool term;         /* it was asked in Erlang's terms, and is answered so */
+    bool relayed;      /* made here for a forwarded call, of unknown rights */
+    bool lasting;      /* made by a terminate, it outlives its caller */
+    bool endless;      /* of a Hardtack node that waits without a timeout */
+    uint16_t forwards; /* so often it was handed on: see HT_FORWARDS_MAX */
+    uint32_t demand;   /* the window of a stream; 0: it takes one answer */
 };
 
 /* The reason of an HT_EOVERLOAD that stands for the answer to a handled call.
@@ -110,8 +111,8 @@ struct hti_view {
     _Atomic uint64_t *above;
     /* In: names the link of a cast, for hti_remote_ops.count(); 0: none. */
     uint32_t via;
-    uint32_t demand;       /* out, of a call only: see struct hti_origin */
-    const ht_trace *trace; /* NULL: none */
+    uint32_t demand, forwards; /* out, of a call only: see struct hti_origin */
+    const ht_trace *trace;     /* NULL: none */
     const struct ProtobufCMessageDescriptor *input; /* out: as in ht_dest */
 };
 
@@ -610,7 +611,8 @@ hti_rt_call_origin(ht_actor *self, ht_call call, struct hti_origin *ret_origin);
 
 /* What self was spawned with. */
 const ht_behavior *hti_actor_behavior(const ht_actor *self);
-/* Where ht_serve() keeps the message that it handles; else NULL is there. */
+/* Where the message stands whose handler runs, or NULL.  ht_serve() puts its
+ * own there for a while. */
 const ht_msg **hti_actor_served(ht_actor *self);
 /* The service of an actor's behaviour.  NULL: it has none, or has ended. */
 const struct ProtobufCService *hti_rt_actor_service(ht_node *node,

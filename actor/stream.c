@@ -14,8 +14,7 @@ struct hti_piece {
     char data[];
 };
 
-/* With this reason nobody takes it for a refusal, and tries again. */
-static const ht_reply no_room = {.err = HT_EOVERLOAD, .reason = HTI_REPLY_LOST};
+static const ht_reply no_room = {.err = HT_EOVERLOAD, .reason = HTI_STREAM_CUT};
 
 /* ---- passing on --------------------------------------------------------- */
 
@@ -62,6 +61,14 @@ static ht_err give_pieces(struct hti_courier *c)
     return err;
 }
 
+/* What is left is the good end of a stream, without data. */
+static void drop_end(struct hti_courier *c)
+{
+    hti_account_drop(c->self->node, c->account, c->end_bytes);
+    c->end_bytes = 0;
+    ht_reply_fini(&c->end);
+}
+
 /* Returns HT_EBUSY until the reader has seen the end. */
 static ht_err give_end(struct hti_courier *c)
 {
@@ -70,8 +77,9 @@ static ht_err give_end(struct hti_courier *c)
 
     if (end.len > 0) {
         err = give_reader(c, &end);
-        c->end.len = err == HT_OK ? 0 : end.len;
-        hti_account_drop(c->self->node, c->account, end.len - c->end.len);
+        if (err == HT_OK) {
+            drop_end(c);
+        }
         return err == HT_OK ? HT_EBUSY : err;
     }
     end.err = end.err == HT_OK          ? HT_ECLOSED
@@ -97,12 +105,14 @@ void hti_pieces_pump(struct hti_courier *c)
 
 void hti_pieces_end(struct hti_courier *c, const ht_reply *reply)
 {
-    bool fits =
-        reply->len == 0 || hti_account_may_keep(c->self->node, c->account);
+    /* A peer chooses the length of the reason, too. */
+    size_t bytes = reply->len + strlen(reply->reason);
+    bool fits = bytes == 0 || hti_account_may_keep(c->self->node, c->account);
 
     c->ended = true;
     hti_reply_copy(&c->end, fits ? reply : &no_room);
-    hti_account_keep(c->self->node, c->account, c->end.len);
+    c->end_bytes = fits ? bytes : 0;
+    hti_account_keep(c->self->node, c->account, c->end_bytes);
     hti_pieces_pump(c);
 }
 
@@ -134,8 +144,7 @@ void hti_pieces_fini(struct hti_courier *c)
     while (!STAILQ_EMPTY(&c->pieces)) {
         drop_first(c);
     }
-    hti_account_drop(c->self->node, c->account, c->end.len);
-    ht_reply_fini(&c->end);
+    drop_end(c);
 }
 
 /* ---- arriving ----------------------------------------------------------- */

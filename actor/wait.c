@@ -270,6 +270,7 @@ static ht_err receive(struct hti_wait *wait, uint32_t ms, ht_call *ret_call)
 
     if (in->received != NULL) {
         a->serving = 0;
+        a->served = a->served != in->received ? a->served : NULL;
     }
     do {
         ht_err err;

@@ -259,6 +259,7 @@ static ht_err push_call(const struct hti_route *route,
         return err;
     }
     call.demand = route->hardtack ? view->demand : 0;
+    call.forwards = route->hardtack ? view->forwards : 0;
     if (route->erlang) {
         return hti_erl_call(route->link, view, tag, room);
     }

@@ -41,13 +41,15 @@ typedef struct ht_dest {
     ht_route route;
     /* Call all refs, all members, or the name on all nodes, and gather the
      * answers for ht_answer_next().  All nodes are this one and the connected
-     * Hardtack nodes that are neither hidden nor restricted in their rights. */
+     * Hardtack nodes that are neither hidden nor restricted in their rights.
+     * Not with the name of an entity, which exists only once. */
     bool all;
 
     uint32_t timeout_ms; /* for all tries together; as in ht_call_async() */
-    uint32_t tries;      /* 0: 1; HT_INFINITE: until the timeout */
-    uint32_t try_ms;     /* the timeout of one try; 0: all that is left */
-    uint32_t retry;      /* HT_RETRY_* */
+    /* 0: 1; HT_INFINITE: until the next pause would pass the timeout. */
+    uint32_t tries;
+    uint32_t try_ms; /* the timeout of one try; 0: all that is left */
+    uint32_t retry;  /* HT_RETRY_* */
     /* The pause between tries doubles from pause_ms (0: 20) to pause_max_ms (0:
      * 2000).  Each is varied at random by up to half. */
     uint32_t pause_ms, pause_max_ms;
@@ -115,11 +117,16 @@ HT_API void ht_breaker_free(ht_breaker *breaker);
 
 /* ---- a call that self has to answer ------------------------------------- */
 
+/** A call that was handed on so often is answered HT_EFAILED instead.  Nodes
+ *  that disagree about its destination would else pass it round for ever. */
+#define HT_FORWARDS_MAX 32
+
 /**
  * Hand an open call on: the destination answers the caller, also if self ends.
  * The deadline, a cancel and a stream's demand follow the call.  If it cannot
  * be delivered, the caller gets the error.  Not with ht_dest.all, nor after
- * ht_reply_more().  HT_ENOENT: the call is not open.
+ * ht_reply_more().  HT_ENOENT: the call is not open.  A cast is passed on as a
+ * cast of self, with one try and without a limit of forwards.
  *
  * The caller's right to send to the destination is not checked, and another
  * node sees the call as one of this node.  ht_msg_from() is the caller, but

@@ -160,7 +160,8 @@ static void test_only_such_actors_may_wait(void **state)
     step(&other, sleeps);
     step(&other, receives);
     step(&other, calls);
-    TRACER_CHECK(&waiter, "HT_EINVAL HT_EINVAL reply(HT_EINVAL:) ");
+    TRACER_CHECK(&waiter, "HT_EINVAL HT_EINVAL reply(HT_EINVAL:this callback "
+                          "may not wait: see ht_actor_spec.waits) ");
 }
 
 static void wants_room(ht_actor *self, void *arg)

@@ -34,6 +34,7 @@ static void test_wrong_destinations(void **state)
     CHECK_ERR(ask((ht_dest){0}, &r), HT_EINVAL);
     CHECK_ERR(ask((ht_dest){.name = "w", .group = "g"}, &r), HT_EINVAL);
     CHECK_ERR(ask((ht_dest){.name = "w", .reserved = {1}}, &r), HT_EINVAL);
+    CHECK_ERR(ask((ht_dest){.name = "cart/1", .all = true}, &r), HT_EINVAL);
     CHECK_ERR(ask((ht_dest){.name = "", .all = true}, &r), HT_EINVAL);
     CHECK_ERR(ask((ht_dest){.group = "none"}, &r), HT_ENOPROC);
     CHECK_ERR(ask((ht_dest){.group = "none", .tries = 2}, &r), HT_ENOPROC);
@@ -433,6 +434,27 @@ static void test_errors_and_cancels_cross_a_forward(void **state)
     CHECK(workers[C].cancels == 2);
 }
 
+static void test_a_cycle_of_forwards_ends(void **state)
+{
+    (void)state;
+    pass_on(B, FORWARD, worker_on(C));
+    pass_on(C, FORWARD, worker_on(B));
+    CHECK_ERR(ask(within(B, HT_INFINITE), &r), HT_EFAILED);
+    assert_int_equal(workers[B].calls + workers[C].calls, HT_FORWARDS_MAX + 1);
+    pass_on(A, FORWARD, worker_on(A));
+    CHECK_ERR(ask(worker_on(A), &r), HT_EFAILED);
+    assert_int_equal(workers[A].calls, HT_FORWARDS_MAX + 1);
+}
+
+static void test_a_cast_is_forwarded_as_a_cast(void **state)
+{
+    (void)state;
+    pass_on(A, FORWARD, worker_on(B));
+    CHECK_OK(ht_cast(nodes[A]->node, workers[A].ref, "Do", "this", 4));
+    pipe_settle(world);
+    CHECK(workers[B].calls == 1 && ht_is_alive(nodes[A]->node, workers[A].ref));
+}
+
 /* ---- deadlines and cancels ---------------------------------------------- */
 
 static void take_300_ms(ht_actor *self, ht_call call)
@@ -576,6 +598,8 @@ CHECK_MAIN(
     WORLD_TEST(
         test_forwarding_on_one_node_keeps_the_caller_and_gives_no_rights),
     WORLD_TEST(test_errors_and_cancels_cross_a_forward),
+    WORLD_TEST(test_a_cycle_of_forwards_ends),
+    WORLD_TEST(test_a_cast_is_forwarded_as_a_cast),
     WORLD_TEST(test_calls_of_a_handler_inherit_its_deadline),
     WORLD_TEST(test_call_that_nobody_waits_for_is_not_begun),
     WORLD_TEST(test_call_that_expired_on_the_way_is_not_begun),

@@ -121,10 +121,11 @@ static void test_streams_that_begin_together_have_a_limit(void **state)
 /* The worker of b asks all for a peer.  Returns how many answers were kept. */
 static unsigned gather_for_a_peer(void)
 {
-    const ht_ref c = ht_find(nodes[B]->node, "other"), refs[] = {c, c, c};
+    static ht_ref refs[3]; /* the worker keeps them */
     struct result *asked = &workers[B].asked;
     unsigned answers = 0, kept = 0;
 
+    refs[0] = refs[1] = refs[2] = ht_find(nodes[B]->node, "other");
     *asked = (struct result){0};
     workers[B].mode = ASK;
     workers[B].next = (ht_dest){.refs = refs, .refs_count = 3, .all = true};
@@ -149,12 +150,107 @@ static void test_gathered_answers_have_a_limit(void **state)
     pipe_run(world, 100);
     assert_int_equal(gather_for_a_peer(), 3);
     assert_int_equal(*unread, 0);
+    *unread = HTI_UNREAD_BYTES_MAX - 1;
+    assert_int_equal(gather_for_a_peer(), 0);
+    assert_int_equal(*unread, HTI_UNREAD_BYTES_MAX - 1);
     *unread = HTI_UNREAD_BYTES_MAX;
-    assert_int_equal(gather_for_a_peer(), 1);
-    assert_int_equal(*unread, HTI_UNREAD_BYTES_MAX);
+    CHECK_OK(probe_call_name(nodes[A], &client, worker_on(B).node, "w", "Do",
+                             "this"));
+    pipe_settle(world);
+    CHECK_ERR(workers[B].asked.err, HT_EBUSY);
+}
+
+static void detach(ht_actor *self, ht_call call)
+{
+    (void)call;
+    ht_call_detach(self);
+}
+
+static void answer_first(ht_actor *self, ht_call call)
+{
+    CHECK_OK(ht_reply_ok(self, call, NULL, 0));
+}
+
+/* A peer has had the worker of b make a call that stays open. */
+static void expect_a_courier_of_a_peer(void)
+{
+    pipe_settle(world);
+    CHECK(nodes[B]->node->accounts[HTI_FOR_PEER] != NULL);
+    pipe_run(world, 30000);
+    CHECK(nodes[B]->node->courier_bytes == 0);
+}
+
+static void test_a_peer_cannot_spend_the_budget_of_the_program(void **state)
+{
+    const char *b = worker_on(B).node;
+
+    (void)state;
+    workers[B].mode = ASK;
+    workers[B].next = worker_on(C);
+    workers[B].next.tries = 2;
+    workers[C].mode = HOLD;
+    CHECK_OK(ht_cast_name(nodes[A]->node, b, "w", "Do", "this", 4));
+    expect_a_courier_of_a_peer();
+    workers[B].before = detach;
+    CHECK_OK(probe_call_name(nodes[A], &client, b, "w", "Do", "this"));
+    expect_a_courier_of_a_peer();
+    workers[B].before = answer_first;
+    CHECK_OK(probe_call_name(nodes[A], &client, b, "w", "Do", "this"));
+    expect_a_courier_of_a_peer();
+
+    CHECK_OK(ht_cast(nodes[B]->node, workers[B].ref, "Do", "this", 4));
+    pipe_settle(world);
+    CHECK(nodes[B]->node->courier_bytes > 0 &&
+          nodes[B]->node->accounts[HTI_FOR_PEER] == NULL);
+}
+
+static void test_keys_and_targets_count(void **state)
+{
+    static const char key[100000];
+    const ht_node *node = nodes[A]->node;
+    struct result by_key, to_all;
+
+    (void)state;
+    workers[A].mode = workers[B].mode = workers[C].mode = HOLD;
+    ask_begin(
+        (ht_dest){
+            .group = "g",
+            .tries = 2,
+            .route = {.by = HT_BY_KEY, .key = key, .key_len = sizeof(key)}},
+        &by_key);
+    CHECK(node->courier_bytes > sizeof(key));
+    ask_begin((ht_dest){.group = "g", .all = true}, &to_all);
+    CHECK(node->unread_bytes[HTI_FOR_PROGRAM] > NODES * sizeof(struct hti_leg));
+    pipe_run(world, 30000);
+    CHECK(node->unread_bytes[HTI_FOR_PROGRAM] == 0);
+}
+
+static void test_the_end_of_a_stream_counts_until_it_is_read(void **state)
+{
+    _Atomic size_t *unread = &nodes[A]->node->unread_bytes[HTI_FOR_PROGRAM];
+    const struct hti_courier *courier;
+    struct result read;
+    ht_stream stream;
+
+    (void)state;
+    workers[B].mode = FAIL;
+    workers[B].err = HT_EFAILED;
+    stream = stream_open(worker_on(B));
+    assert_int_equal(*unread, strlen("no"));
+    ht_stream_close(nodes[A]->node, stream);
+
+    stream = stream_open(worker_on(C));
+    next_begin(stream, 0, &read);
+    CHECK_OK(await(&read));
+    courier = hti_actor_find(nodes[A]->node, stream.id)->state;
+    CHECK(*unread == 0 && courier->end.owner == NULL);
+    CHECK_ERR(stream_next(stream, 0), HT_ECLOSED);
 }
 
 CHECK_MAIN(WORLD_TEST(test_gathered_answers_have_a_limit),
+           WORLD_TEST(test_a_peer_cannot_spend_the_budget_of_the_program),
+           WORLD_TEST(test_keys_and_targets_count),
+           WORLD_TEST(test_the_end_of_a_stream_counts_until_it_is_read),
            WORLD_TEST(test_short_timeouts_do_not_keep_an_actor_searching),
            WORLD_TEST(test_a_peer_leaves_couriers_for_other_peers),
            WORLD_TEST(test_web_clients_leave_couriers_for_each_other),

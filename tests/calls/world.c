@@ -93,7 +93,9 @@ static ht_err work(ht_actor *self, const ht_msg *msg, ht_call call)
         (void)job_new(self, call);
         break;
     case FORWARD:
-        (void)job_new(self, call);
+        if (call.id != 0) {
+            (void)job_new(self, call);
+        }
         return ht_forward(self, call, &w->next, "Do", "this", 4);
     case ASK:
         w->asked.err = ht_ask_async(self, &w->next, "Do", "this", 4,
