@@ -32,11 +32,13 @@ enum name_state {
     NAME_GONE,
     /* Being released, until the store confirms that it is no longer ours. */
     NAME_LEAVING,
+    NAME_STATES
 };
 
 struct name {
     UT_hash_handle hh; /* by text; the first member */
     UT_hash_handle by_monitor;
+    struct name *prev, *next; /* in the list of its state */
     struct names *names;
     enum name_state state;
     ht_ref ref;
@@ -58,6 +60,8 @@ struct names {
     ht_stub *store;
     struct finding *findings; /* that wait for the store */
     struct name *all, *watched;
+    /* A list for each state, so that a tick passes no name that is held. */
+    struct name *in_state[NAME_STATES];
     struct hts_kv_own_lease lease; /* keeps all the names */
     char store_name[65];
 };
@@ -100,6 +104,13 @@ static struct name *find(struct names *names,
     return name;
 }
 
+static void set_state(struct name *name, enum name_state state)
+{
+    DL_DELETE(name->names->in_state[name->state], name);
+    name->state = state;
+    DL_APPEND(name->names->in_state[state], name);
+}
+
 static void unwatch(struct name *name)
 {
     if (hti_in_table(&name->by_monitor)) {
@@ -115,6 +126,7 @@ static void forget(struct name *name)
     if (hti_in_table(&name->hh)) {
         HASH_DEL(name->names->all, name);
     }
+    DL_DELETE(name->names->in_state[name->state], name);
     free(name->value);
     free(name);
 }
@@ -131,6 +143,7 @@ static struct name *name_new(struct names *names, const char *text, ht_ref ref)
     }
     name->names = names;
     name->ref = ref;
+    DL_APPEND(names->in_state[NAME_WAITING], name);
     (void)snprintf(name->text, sizeof(name->text), "%s", text);
     HASH_ADD(hh, names->all, text, (unsigned)strlen(text), name);
     HASH_ADD(by_monitor, names->watched, monitor, sizeof name->monitor, name);
@@ -201,26 +214,25 @@ static void give_back(struct name *name)
 static void leave(struct name *name)
 {
     unwatch(name);
-    name->state = NAME_LEAVING;
+    set_state(name, NAME_LEAVING);
     give_back(name);
 }
 
 /* Tries again to release the names for which the store gave no answer. */
 static void leave_again(struct names *names)
 {
-    struct name *name = names->all;
+    struct name *name, *next;
 
-    while (name != NULL) {
-        struct name *next = name->hh.next;
-
-        if (name->state == NAME_LEAVING && !name->asking) {
-            if (name->lease == names->lease.id) {
-                give_back(name);
-            } else {
-                forget(name);
-            }
+    DL_FOREACH_SAFE(names->in_state[NAME_LEAVING], name, next)
+    {
+        if (name->asking) {
+            continue;
         }
-        name = next;
+        if (name->lease == names->lease.id) {
+            give_back(name);
+        } else {
+            forget(name);
+        }
     }
 }
 
@@ -230,7 +242,7 @@ static void drop(struct name *name)
         return;
     }
     if (name->state == NAME_CLAIMING) {
-        name->state = NAME_GONE;
+        set_state(name, NAME_GONE);
         refuse(name, HT_ECANCELLED, "the actor has ended, or gave it up");
         return;
     }
@@ -312,7 +324,7 @@ static void on_claimed(const SwapReply *reply, void *arg)
         leave(name);
         return;
     }
-    name->state = NAME_HELD;
+    set_state(name, NAME_HELD);
     done.held = true;
     done.token = name->token;
     answer(name, &done);
@@ -363,7 +375,7 @@ static void claim(struct name *name)
     request.value.len = name->value_len;
     request.value.data = name->value;
     request.lease = names->lease.id;
-    name->state = NAME_CLAIMING;
+    set_state(name, NAME_CLAIMING);
     name->lease = names->lease.id;
     hardtack__kv__store__compare_and_swap(ht_stub_service(names->store),
                                           &request, on_claimed, name);
@@ -374,63 +386,40 @@ static void claim(struct name *name)
 static void on_lost(void *arg)
 {
     struct names *names = arg;
-    struct name *name = names->all;
+    struct name *name, *next;
 
-    while (name != NULL) {
-        struct name *next = name->hh.next;
-
-        if (name->state == NAME_HELD) {
-            tell(names, name);
-            forget(name);
-        } else if (name->state == NAME_CLAIMING) {
-            name->state = NAME_GONE;
-        }
-        name = next;
+    DL_FOREACH_SAFE(names->in_state[NAME_HELD], name, next)
+    {
+        tell(names, name);
+        forget(name);
+    }
+    DL_FOREACH_SAFE(names->in_state[NAME_CLAIMING], name, next)
+    {
+        set_state(name, NAME_GONE);
     }
 }
 
 static void on_granted(void *arg)
 {
     struct names *names = arg;
-    struct name *name = names->all;
+    struct name *name, *next;
 
-    while (name != NULL) {
-        struct name *next = name->hh.next;
-
-        if (name->state == NAME_WAITING) {
-            claim(name);
-        }
-        name = next;
+    DL_FOREACH_SAFE(names->in_state[NAME_WAITING], name, next)
+    {
+        claim(name);
     }
 }
 
 static void on_refused(void *arg, ht_err err, const char *words)
 {
     struct names *names = arg;
-    struct name *name = names->all;
+    struct name *name, *next;
 
-    while (name != NULL) {
-        struct name *next = name->hh.next;
-
-        if (name->state == NAME_WAITING) {
-            refuse(name, err, words);
-            forget(name);
-        }
-        name = next;
+    DL_FOREACH_SAFE(names->in_state[NAME_WAITING], name, next)
+    {
+        refuse(name, err, words);
+        forget(name);
     }
-}
-
-static bool has_waiting(const struct names *names)
-{
-    const struct name *name;
-
-    for (name = names->all; name != NULL; name = name->hh.next) {
-        /* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): freed ones have left */
-        if (name->state == NAME_WAITING) {
-            return true;
-        }
-    }
-    return false;
 }
 
 static void tick(struct names *names)
@@ -438,7 +427,7 @@ static void tick(struct names *names)
     leave_again(names);
     if (names->lease.id != 0) {
         hts_kv_own_lease_tick(&names->lease);
-    } else if (!names->lease.asking && has_waiting(names)) {
+    } else if (!names->lease.asking && names->in_state[NAME_WAITING] != NULL) {
         /* These were claimed while the old lease was being lost. */
         hts_kv_own_lease_ask(&names->lease);
     }
