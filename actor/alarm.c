@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* alarm.c - a scheduler's heap of deadlines: a pairing heap.
+/* alarm.c - pairing heaps of deadlines: a scheduler's, and that of an actor's
+ * open calls.
  *
  * Intrusive, so that arming never fails: a timer that could not be put back
  * after it fired would be lost.  Arming costs a comparison (most deadlines are
@@ -68,33 +69,22 @@ static struct hti_alarm *meld_siblings(struct hti_alarm *first)
     return root;
 }
 
-void hti_alarm_arm(struct hti_sched *sched,
-                   struct hti_alarm *alarm,
-                   uint64_t deadline_ns)
+void hti_heap_add(struct hti_alarm **root,
+                  struct hti_alarm *alarm,
+                  uint64_t deadline_ns)
 {
-    assert(!alarm->armed);
-
     alarm->deadline_ns = deadline_ns;
     alarm->child = alarm->next = alarm->prev = NULL;
     alarm->armed = true;
-    /* Other threads read whose it is while an interval is armed again. */
-    if (alarm->sched != sched->index) {
-        alarm->sched = (uint16_t)sched->index;
-    }
-    sched->alarms = meld(sched->alarms, alarm);
+    *root = meld(*root, alarm);
 }
 
-void hti_alarm_disarm(struct hti_sched *sched, struct hti_alarm *alarm)
+void hti_heap_remove(struct hti_alarm **root, struct hti_alarm *alarm)
 {
-    struct hti_alarm *children;
+    struct hti_alarm *children = meld_siblings(alarm->child);
 
-    if (!alarm->armed) {
-        return;
-    }
-    assert(alarm->sched == sched->index);
-    children = meld_siblings(alarm->child);
-    if (alarm == sched->alarms) {
-        sched->alarms = children;
+    if (alarm == *root) {
+        *root = children;
     } else {
         if (alarm->prev->child == alarm) {
             alarm->prev->child = alarm->next;
@@ -104,10 +94,31 @@ void hti_alarm_disarm(struct hti_sched *sched, struct hti_alarm *alarm)
         if (alarm->next != NULL) {
             alarm->next->prev = alarm->prev;
         }
-        sched->alarms = meld(sched->alarms, children);
+        *root = meld(*root, children);
     }
     alarm->child = alarm->next = alarm->prev = NULL;
     alarm->armed = false;
+}
+
+void hti_alarm_arm(struct hti_sched *sched,
+                   struct hti_alarm *alarm,
+                   uint64_t deadline_ns)
+{
+    assert(!alarm->armed);
+
+    /* Other threads read whose it is while an interval is armed again. */
+    if (alarm->sched != sched->index) {
+        alarm->sched = (uint16_t)sched->index;
+    }
+    hti_heap_add(&sched->alarms, alarm, deadline_ns);
+}
+
+void hti_alarm_disarm(struct hti_sched *sched, struct hti_alarm *alarm)
+{
+    if (alarm->armed) {
+        assert(alarm->sched == sched->index);
+        hti_heap_remove(&sched->alarms, alarm);
+    }
 }
 
 struct hti_alarm *hti_alarm_due(struct hti_sched *sched, uint64_t now_ns)

@@ -5,8 +5,9 @@
  * answered exactly once: by the handler, at its deadline, or when the actor
  * ends.  Until then a call from a peer holds a reference to its link.
  *
- * One timer for each actor watches the deadlines.  It may be late by EXPIRE_MS,
- * because the caller has a timer of its own.
+ * A call that outlasts its handler enters the actor's heap of deadlines.  One
+ * timer watches the heap.  An answer leaves the timer running, because most
+ * calls are answered in time and would each have to start another.
  */
 #include "actor/interest.h"
 #include "actor/timer.h"
@@ -16,9 +17,7 @@
 #include <string.h>
 
 #define NONE            UINT32_MAX
-#define EXPIRE_MS       100 /* deadlines are checked at most this often */
-#define ANSWERS_AT_ONCE 8
-#define ANSWERS_FEW     256 /* a table that may be checked more often */
+#define ANSWERS_AT_ONCE 4
 
 void hti_origin_answer(ht_node *node,
                        const struct hti_origin *origin,
@@ -56,6 +55,19 @@ struct hti_answer *hti_answer_find(const ht_actor *a, ht_call call)
                : NULL;
 }
 
+/* The heap points into the table, so it is built again when that has moved. */
+static void rebuild_deadlines(ht_actor *a)
+{
+    a->deadlines = NULL;
+    for (uint32_t i = 0; i < a->answers_cap; i++) {
+        struct hti_answer *answer = &a->answers[i];
+
+        if (answer->alarm.armed) {
+            hti_heap_add(&a->deadlines, &answer->alarm, answer->deadline_ns);
+        }
+    }
+}
+
 static ht_err grow(ht_actor *a)
 {
     /* Entities are many, and most have one call at a time. */
@@ -84,16 +96,20 @@ static ht_err grow(ht_actor *a)
     a->answers_free = a->answers_cap;
     hti_free(a->answers);
     a->answers = answers;
+    rebuild_deadlines(a);
     a->answers_cap = cap;
     return HT_OK;
 }
 
-static struct hti_interest *
+static inline struct hti_interest *
 answer_remove(ht_actor *a, struct hti_answer *answer, ht_err result)
 {
     if (answer->span != NULL) {
         hti_span_end(answer->span, result);
         answer->span = NULL;
+    }
+    if (answer->alarm.armed) {
+        hti_heap_remove(&a->deadlines, &answer->alarm);
     }
     answer->open = false;
     answer->next_free = a->answers_free;
@@ -125,7 +141,9 @@ static void answer_close(ht_actor *a,
                            &(ht_reply){err, reason, data.data, data.len, NULL});
     }
     /* Last, because its drop may free the data. */
-    hti_interest_end(interest, false);
+    if (interest != NULL) {
+        hti_interest_end(interest, false);
+    }
 }
 
 /* Closes a call that nobody waits for, and tells the actor if it watches. */
@@ -166,7 +184,7 @@ static void forget_if_gone(ht_actor *a, struct hti_answer *answer)
 }
 
 /* Calls without a deadline whose links have ended would fill the table. */
-static ht_err make_room(ht_actor *a)
+static HTI_RARE ht_err make_room(ht_actor *a)
 {
     uint32_t downs = atomic_load(&a->node->downs);
 
@@ -251,43 +269,25 @@ void ht_trace_resume(ht_actor *self, ht_call call)
 
 /* ---- deadlines ---------------------------------------------------------- */
 
-static void expire_at(ht_actor *a, uint64_t deadline_ns)
+/* Has the timer fire no later than the first deadline. */
+static void watch_deadlines(ht_actor *a)
 {
+    const struct hti_alarm *first = a->deadlines;
     struct hti_timer *timer;
 
-    /* Without memory, the calls stay open until the next hti_answer_keep(). */
-    if (hti_timer_new(a, deadline_ns, 0, &timer) == HT_OK) {
-        timer->for_answers = true;
-        a->expiry = timer;
+    if (first == NULL ||
+        (a->expiry != NULL && a->expiry->deadline_ns <= first->deadline_ns)) {
+        return;
     }
-}
-
-static uint64_t not_too_soon(uint64_t deadline_ns, uint64_t now_ns)
-{
-    uint64_t soonest = now_ns + (uint64_t)EXPIRE_MS * 1000000;
-
-    return deadline_ns > soonest ? deadline_ns : soonest;
-}
-
-static bool expires_by(const ht_actor *a, uint64_t deadline_ns)
-{
-    return a->expiry != NULL && a->expiry->deadline_ns <= deadline_ns;
-}
-
-/* Callers choose the deadlines, and each check reads the whole table. */
-static void watch_deadline(ht_actor *a, uint64_t deadline_ns)
-{
-    if (!expires_by(a, deadline_ns) && a->answers_cap > ANSWERS_FEW) {
-        deadline_ns = not_too_soon(deadline_ns, hti_now(a->node));
-    }
-    if (expires_by(a, deadline_ns)) {
+    /* Without memory, the next hti_answer_keep() tries again. */
+    if (hti_timer_new(a, first->deadline_ns, 0, &timer) != HT_OK) {
         return;
     }
     if (a->expiry != NULL) {
         hti_timer_stop(a, a->expiry);
-        a->expiry = NULL;
     }
-    expire_at(a, deadline_ns);
+    timer->for_answers = true;
+    a->expiry = timer;
 }
 
 /* Whether a cancel must close the call, because no deadline will.  A stream
@@ -312,13 +312,8 @@ void hti_answer_heed_cancels(ht_actor *a)
     }
 }
 
-void hti_answer_keep(ht_actor *a, ht_call call)
+static HTI_RARE void keep(ht_actor *a, ht_call call, struct hti_answer *answer)
 {
-    struct hti_answer *answer = hti_answer_find(a, call);
-
-    if (answer == NULL) {
-        return;
-    }
     if (needs_cancel(a, answer)) {
         hti_interest_start(a, call, answer);
     }
@@ -326,30 +321,34 @@ void hti_answer_keep(ht_actor *a, ht_call call)
         forget_if_gone(a, answer); /* its link may have ended while it waited */
         return;
     }
-    watch_deadline(a, answer->deadline_ns);
+    /* A call that comes out of the stash is kept a second time. */
+    if (!answer->alarm.armed) {
+        hti_heap_add(&a->deadlines, &answer->alarm, answer->deadline_ns);
+    }
+    watch_deadlines(a);
+}
+
+void hti_answer_keep(ht_actor *a, ht_call call)
+{
+    struct hti_answer *answer = hti_answer_find(a, call);
+
+    if (answer != NULL) {
+        keep(a, call, answer);
+    }
 }
 
 void hti_answer_expire(ht_actor *a)
 {
     uint64_t now = hti_now(a->node);
-    uint64_t next = UINT64_MAX;
 
     a->expiry = NULL;
-    for (uint32_t i = 0; i < a->answers_cap; i++) {
-        struct hti_answer *answer = &a->answers[i];
+    while (a->deadlines != NULL && a->deadlines->deadline_ns <= now) {
+        struct hti_answer *answer =
+            HTI_CONTAINER(a->deadlines, struct hti_answer, alarm);
 
-        if (!answer->open) {
-            continue;
-        }
-        if (answer->deadline_ns <= now) {
-            answer_abandon(a, answer, hti_expired(&answer->origin));
-        } else if (answer->deadline_ns < next) {
-            next = answer->deadline_ns;
-        }
+        answer_abandon(a, answer, hti_expired(&answer->origin));
     }
-    if (next != UINT64_MAX) {
-        expire_at(a, not_too_soon(next, now));
-    }
+    watch_deadlines(a);
 }
 
 /* ---- public ------------------------------------------------------------- */

@@ -25,6 +25,7 @@ struct hti_answer {
     uint32_t next_free;
     uint32_t grace_ms; /* see ht_layer_msg */
     bool open;
+    struct hti_alarm alarm; /* armed by hti_answer_keep() */
 };
 
 #define HTI_CALL_MS_DEFAULT 5000

@@ -57,7 +57,8 @@ struct hti_watch;
 /* ---- alarms ------------------------------------------------------------- */
 
 /* A deadline, in the heap of one scheduler.  Only that scheduler's thread uses
- * the heap; other threads hand the alarm back to it. */
+ * the heap; other threads hand the alarm back to it.  That of an open call is
+ * in a heap of its actor instead, and needs no field after armed. */
 struct hti_alarm {
     uint64_t deadline_ns;
     struct hti_alarm *child, *next, *prev; /* in the pairing heap */
@@ -245,8 +246,9 @@ struct ht_actor {
     uint32_t
         answers_free; /* the first free one; without a table, calls so far */
     _Atomic uint32_t answers_open;
-    uint32_t answers_downs;   /* node->downs when they were last looked at */
-    struct hti_timer *expiry; /* of the open calls; NULL: not needed */
+    uint32_t answers_downs;      /* node->downs when they were last looked at */
+    struct hti_alarm *deadlines; /* of the open calls: the root of a heap */
+    struct hti_timer *expiry;    /* fires by the first of them; may be NULL */
     _Atomic(struct hti_inbox *) inbox; /* NULL: none was needed yet */
     STAILQ_ENTRY(ht_actor) free_entry; /* (lock) */
     uint32_t jobs;    /* of ht_block(), whose done has not run */
@@ -412,8 +414,16 @@ uint64_t hti_now(ht_node *node);
 /* timeout_ms from now; UINT64_MAX for HT_INFINITE. */
 uint64_t hti_deadline(ht_node *node, uint32_t timeout_ms);
 
-/* ---- alarms (alarm.c); on the scheduler's own thread -------------------- */
+/* ---- alarms (alarm.c) --------------------------------------------------- */
 
+/* The root is the earliest.  An alarm is armed while it is in a heap, and must
+ * not move meanwhile. */
+void hti_heap_add(struct hti_alarm **root,
+                  struct hti_alarm *alarm,
+                  uint64_t deadline_ns);
+void hti_heap_remove(struct hti_alarm **root, struct hti_alarm *alarm);
+
+/* These three run on the scheduler's own thread. */
 void hti_alarm_arm(struct hti_sched *sched,
                    struct hti_alarm *alarm,
                    uint64_t deadline_ns);

@@ -473,6 +473,53 @@ static void test_the_reaper_follows_the_earliest_deadline(void **state)
     TRACER_CHECK(&caller, "reply(HT_ETIMEDOUT:) reply(HT_ETIMEDOUT:) ");
 }
 
+#define KEPT 1000
+
+static ht_call kept[KEPT];
+static unsigned kept_count;
+
+/* Each of 1 to KEPT, in no order. */
+static uint32_t timeout_of(unsigned call_number)
+{
+    return call_number * 617 % KEPT + 1;
+}
+
+/* A cast has it answer every third call. */
+static ht_err keep(ht_actor *self, const ht_msg *msg, ht_call asked)
+{
+    (void)msg;
+    if (asked.id != 0) {
+        kept[kept_count++] = asked;
+    }
+    for (unsigned i = 0; asked.id == 0 && i < KEPT; i += 3) {
+        CHECK_OK(ht_reply_ok(self, kept[i], NULL, 0));
+    }
+    return HT_OK;
+}
+
+/* The table grows several times while calls are in the heap. */
+static void test_each_of_many_open_calls_ends_at_its_deadline(void **state)
+{
+    static const ht_behavior keeps = {.handle = keep};
+    const ht_actor *a;
+
+    (void)state;
+    CHECK_OK(ht_spawn(node, &(ht_actor_spec){.behavior = &keeps}, &callee.ref));
+    a = hti_actor_find(node, callee.ref.pid);
+    for (unsigned i = 0; i < KEPT; i++) {
+        caller_calls("", timeout_of(i));
+    }
+    CHECK_OK(ht_cast(node, callee.ref, "", NULL, 0));
+    for (uint32_t ms = 1; ms <= KEPT; ms++) {
+        host_advance(&host, 1);
+        for (unsigned i = 0; i < KEPT; i++) {
+            CHECK((hti_answer_find(a, kept[i]) != NULL) ==
+                  (i % 3 != 0 && timeout_of(i) > ms));
+        }
+    }
+    CHECK(a->deadlines == NULL && a->expiry == NULL);
+}
+
 /* ---- bounds ------------------------------------------------------------- */
 
 static void test_a_mailbox_refuses_at_its_number(void **state)
@@ -604,6 +651,7 @@ CHECK_MAIN(T(test_a_reply),
            T(test_calls_outside_a_handler_are_refused),
            T(test_many_calls_open_at_once_end_with_the_callee),
            T(test_the_reaper_follows_the_earliest_deadline),
+           T(test_each_of_many_open_calls_ends_at_its_deadline),
            T(test_a_mailbox_refuses_at_its_number),
            T(test_a_mailbox_refuses_at_its_bytes),
            T(test_the_default_bound_is_4096_messages),

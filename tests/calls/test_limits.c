@@ -5,31 +5,6 @@
 
 #define ROOM ((size_t)1 << 20) /* that a test leaves of a budget */
 
-static ht_err keep(ht_actor *self, const ht_msg *msg, ht_call call)
-{
-    (void)self, (void)msg, (void)call;
-    return HT_OK;
-}
-
-static void test_short_timeouts_do_not_keep_an_actor_searching(void **state)
-{
-    static const ht_behavior keeps = {.handle = keep};
-    ht_node *node = nodes[A]->node;
-    uint64_t timers = node->scheds[0].timers;
-    ht_ref ref;
-
-    (void)state;
-    CHECK_OK(ht_spawn(node, &(ht_actor_spec){.behavior = &keeps}, &ref));
-    for (unsigned i = 0; i < 2500; i++) {
-        CHECK_OK(
-            probe_call(nodes[A], &client, ref, "", "", i < 2000 ? 9000 : 1));
-        pipe_run(world, i < 2000 ? 0 : 2);
-    }
-    pipe_run(world, 200);
-    assert_in_range(node->scheds[0].timers - timers, 1, 12);
-    assert_int_equal(hti_actor_find(node, ref.pid)->answers_open, 2000);
-}
-
 /* Returns how many of the calls the worker of b has forwarded. */
 static unsigned call_b(unsigned node, struct probe *caller, unsigned count)
 {
@@ -251,7 +226,6 @@ CHECK_MAIN(WORLD_TEST(test_gathered_answers_have_a_limit),
            WORLD_TEST(test_a_peer_cannot_spend_the_budget_of_the_program),
            WORLD_TEST(test_keys_and_targets_count),
            WORLD_TEST(test_the_end_of_a_stream_counts_until_it_is_read),
-           WORLD_TEST(test_short_timeouts_do_not_keep_an_actor_searching),
            WORLD_TEST(test_a_peer_leaves_couriers_for_other_peers),
            WORLD_TEST(test_web_clients_leave_couriers_for_each_other),
            WORLD_TEST(test_streams_that_begin_together_have_a_limit))
