@@ -20,6 +20,8 @@ struct cancels {
 struct hti_interests {
     pthread_mutex_t lock;
     struct hti_interest *table;
+    /* Those of the table that peers have called, by handle modulo the size. */
+    LIST_HEAD(, hti_interest) by_peer[HTI_REMOTE_SHARES];
     _Atomic(struct cancels *) cancels; /* from the first one on */
 };
 
@@ -39,6 +41,7 @@ struct hti_interest {
 
     /* under the table's lock */
     UT_hash_handle hh;
+    LIST_ENTRY(hti_interest) of_peer;
     bool listed, posted, cancelled;
     bool blocked; /* ht_reply_more() has found no demand */
     int64_t demand;
@@ -245,15 +248,24 @@ static struct hti_interest *find(const ht_node *node, struct key key)
 /* False: there is no memory, or a peer has used one tag for two calls. */
 static bool list(struct hti_interest *i)
 {
+    struct hti_interests *all = i->node->interests;
+
     if (find(i->node, i->key) == NULL) {
-        HASH_ADD(hh, i->node->interests->table, key, sizeof(i->key), i);
+        HASH_ADD(hh, all->table, key, sizeof(i->key), i);
         i->listed = hti_in_table(&i->hh);
+    }
+    if (i->listed && i->key.peer != 0) {
+        LIST_INSERT_HEAD(&all->by_peer[i->key.peer % HTI_REMOTE_SHARES], i,
+                         of_peer);
     }
     return i->listed;
 }
 
 static void unlist(struct hti_interest *i)
 {
+    if (i->listed && i->key.peer != 0) {
+        LIST_REMOVE(i, of_peer);
+    }
     if (i->listed) {
         HASH_DEL(i->node->interests->table, i);
         i->listed = false;
@@ -296,8 +308,9 @@ void hti_interests_cancel(ht_node *node, uint64_t peer)
     struct hti_interest *i, *next, *gone = NULL;
 
     lock(node);
-    HASH_ITER(hh, node->interests->table, i, next)
-    {
+    for (i = LIST_FIRST(&node->interests->by_peer[peer % HTI_REMOTE_SHARES]);
+         i != NULL; i = next) {
+        next = LIST_NEXT(i, of_peer);
         if (i->key.peer == peer) {
             unlist(i);
             i->next_gone = gone;

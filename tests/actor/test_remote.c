@@ -566,6 +566,39 @@ static void test_calls_from_peers_end_with_the_actor(void **state)
     TRACER_CHECK(&peer, "reply(4:HT_EFAILED:input or output failed) ");
 }
 
+static void on_change(ht_actor *self, ht_call asked, ht_err state, void *arg)
+{
+    (void)self, (void)asked, (void)arg;
+    tracer_note(&a, "%s ", ht_errname(state));
+}
+
+static void watch_calls(ht_actor *self, void *arg)
+{
+    (void)arg;
+    for (unsigned i = 0; i < a.calls_count; i++) {
+        CHECK_OK(ht_call_watch(self, a.calls[i], on_change, NULL, NULL));
+    }
+}
+
+static void test_a_node_that_goes_down_cancels_only_its_own_calls(void **state)
+{
+    (void)state;
+    for (uint64_t tag = 1; tag <= 3; tag++) {
+        CHECK_OK(deliver(&a, tag, HT_INFINITE));
+    }
+    tracer_do(node, &a, watch_calls, NULL);
+    tracer_do(node, &a, answer, "x");
+    host_run(&host);
+    TRACER_CHECK(&a, "?q(x) ?q(x) ?q(x) ");
+    hti_rt_node_down(node, PEER + HTI_REMOTE_SHARES, HT_EIO, true);
+    host_run(&host);
+    TRACER_CHECK(&peer, "reply(1:HT_OK:x) ");
+    hti_rt_node_down(node, PEER, HT_EIO, true);
+    host_run(&host);
+    TRACER_CHECK(&a, "HT_ECANCELLED HT_ECANCELLED ");
+    TRACER_CHECK(&peer, "reply(2:HT_ECANCELLED:) reply(3:HT_ECANCELLED:) ");
+}
+
 /* ---- monitors and links across ------------------------------------------ */
 
 static void monitor(ht_actor *self, void *arg)
@@ -872,6 +905,7 @@ CHECK_MAIN(T(test_a_peer_cannot_make_its_monitors_collide),
            T(test_calls_from_peers_are_reaped),
            T(test_a_cancelled_call_from_a_peer_is_not_handled),
            T(test_calls_from_peers_end_with_the_actor),
+           T(test_a_node_that_goes_down_cancels_only_its_own_calls),
            T(test_a_remote_monitor),
            T(test_a_remote_monitor_that_cannot_be),
            T(test_a_remote_link),
