@@ -73,6 +73,7 @@ static ht_err grow(ht_actor *a)
     /* Entities are many, and most have one call at a time. */
     uint32_t least = a->layer != NULL ? 1 : ANSWERS_AT_ONCE;
     uint32_t cap = a->answers_cap != 0 ? a->answers_cap * 2 : least;
+    uint32_t first_free = a->answers_cap != 0 ? a->answers_free : NONE;
     struct hti_answer *answers;
 
     if (cap > (a->layer != NULL ? HTI_LAYER_ANSWERS_MAX : HTI_ANSWERS_MAX)) {
@@ -87,7 +88,7 @@ static ht_err grow(ht_actor *a)
     }
     for (uint32_t i = a->answers_cap; i < cap; i++) {
         answers[i] = (struct hti_answer){
-            .next_free = i + 1 < cap ? i + 1 : NONE,
+            .next_free = i + 1 < cap ? i + 1 : first_free,
             /* Other numbers than those of the slot's last actor, so that its
              * calls are not found here. */
             .generation = (a->generation << 8) + (i == 0 ? a->answers_free : 0),
@@ -183,7 +184,9 @@ static void forget_if_gone(ht_actor *a, struct hti_answer *answer)
     }
 }
 
-/* Calls without a deadline whose links have ended would fill the table. */
+/* Calls whose links have ended would fill the table, so it is searched for
+ * them.  It grows unless that frees half of it: otherwise it would soon be full
+ * again, and be searched for each node that goes down. */
 static HTI_RARE ht_err make_room(ht_actor *a)
 {
     uint32_t downs = atomic_load(&a->node->downs);
@@ -192,7 +195,13 @@ static HTI_RARE ht_err make_room(ht_actor *a)
         forget_if_gone(a, &a->answers[i]);
     }
     a->answers_downs = downs;
-    return a->answers_cap == 0 || a->answers_free == NONE ? grow(a) : HT_OK;
+    if (a->answers_cap == 0) {
+        return grow(a);
+    }
+    if (atomic_load(&a->answers_open) > a->answers_cap / 2) {
+        (void)grow(a);
+    }
+    return a->answers_free != NONE ? HT_OK : HT_EOVERLOAD;
 }
 
 ht_err

@@ -20,6 +20,7 @@ static ht_err cast_err, call_err, state_err, ask_err;
 static bool down_in_call; /* the node goes down while call() runs */
 static uint64_t last_tag, last_id;
 static _Atomic uint64_t above;
+static uint64_t gone_below; /* the links of calls with lower tags have ended */
 static int ended;
 
 static ht_err op_cast(void *arg, uint64_t handle, const struct hti_view *view)
@@ -53,8 +54,7 @@ static ht_err op_call(void *arg,
 
 static bool op_is_gone(const struct hti_origin *origin)
 {
-    (void)origin;
-    return false;
+    return origin->tag < gone_below;
 }
 
 static void op_reply(void *arg,
@@ -207,6 +207,7 @@ static int setup(void **state)
     a = b = peer = (struct tracer){.echo = false};
     cast_err = call_err = state_err = ask_err = HT_OK;
     down_in_call = false;
+    gone_below = 0;
     ended = 0;
     tracer_spawn(node, &a, NULL);
     tracer_spawn(node, &b, NULL);
@@ -599,6 +600,33 @@ static void test_a_node_that_goes_down_cancels_only_its_own_calls(void **state)
     TRACER_CHECK(&peer, "reply(2:HT_ECANCELLED:) reply(3:HT_ECANCELLED:) ");
 }
 
+static void keep_calls(uint64_t first_tag, uint64_t last)
+{
+    for (uint64_t tag = first_tag; tag <= last; tag++) {
+        CHECK_OK(deliver(&a, tag, HT_INFINITE));
+    }
+    host_run(&host);
+}
+
+static void test_a_full_table_grows_unless_half_of_it_is_gone(void **state)
+{
+    const ht_actor *callee = hti_actor_find(node, a.ref.pid);
+
+    (void)state;
+    keep_calls(1, 16);
+    gone_below = 9;
+    hti_rt_node_down(node, PEER, HT_EIO, false);
+    keep_calls(17, 24);
+    CHECK(callee->answers_open == 16 && callee->answers_cap == 16);
+    gone_below = 10;
+    hti_rt_node_down(node, PEER, HT_EIO, false);
+    keep_calls(25, 25);
+    CHECK(callee->answers_open == 16 && callee->answers_cap == 32);
+    /* The place that became free is not lost. */
+    keep_calls(26, 41);
+    CHECK(callee->answers_open == 32 && callee->answers_cap == 32);
+}
+
 /* ---- monitors and links across ------------------------------------------ */
 
 static void monitor(ht_actor *self, void *arg)
@@ -906,6 +934,7 @@ CHECK_MAIN(T(test_a_peer_cannot_make_its_monitors_collide),
            T(test_a_cancelled_call_from_a_peer_is_not_handled),
            T(test_calls_from_peers_end_with_the_actor),
            T(test_a_node_that_goes_down_cancels_only_its_own_calls),
+           T(test_a_full_table_grows_unless_half_of_it_is_gone),
            T(test_a_remote_monitor),
            T(test_a_remote_monitor_that_cannot_be),
            T(test_a_remote_link),
