@@ -187,6 +187,9 @@ struct hti_flight {
 
 ht_err hti_flights_new(ht_node *node);
 void hti_flights_free(ht_node *node);
+/* How many calls were made whose callers have not taken the result yet. */
+size_t hti_flights_used(const ht_node *node);
+/* For tests: how many calls have not ended.  It reads every record. */
 size_t hti_flights_pending(ht_node *node);
 /* Fail all calls to a node. */
 void hti_flights_fail(ht_node *node, uint64_t peer, ht_err err);

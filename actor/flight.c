@@ -149,6 +149,20 @@ static ht_err take_of_threads(ht_node *node, struct hti_flight **ret_flight)
     return err;
 }
 
+/* Each scheduler counts the records that it takes and releases, whoever owns
+ * them.  So a counter has one writer, and only the sum has a meaning. */
+static void count_used(ht_node *node, struct hti_sched *here, int change)
+{
+    if (here == NULL) {
+        atomic_fetch_add(&node->threads_calls, change);
+        return;
+    }
+    atomic_store_explicit(
+        &here->calls,
+        atomic_load_explicit(&here->calls, memory_order_relaxed) + change,
+        memory_order_relaxed);
+}
+
 ht_err hti_flight_open(ht_node *node,
                        ht_actor *self,
                        const struct hti_flight_what *what,
@@ -166,6 +180,7 @@ ht_err hti_flight_open(ht_node *node,
         hti_unuse(&use);
         return err;
     }
+    count_used(node, here, 1);
     state = atomic_load_explicit(&f->state, memory_order_relaxed);
     generation = (uint32_t)(state >> 2) + 1;
     generation += generation == 0;
@@ -229,12 +244,15 @@ void hti_flight_release(struct hti_flight *f)
     ht_node *node = f->node;
     uint64_t state = atomic_load_explicit(&f->state, memory_order_relaxed);
     struct hti_worker *held;
+    struct hti_sched *here;
 
     unlist(f);
     hti_flight_end_span(f, HT_ECANCELLED);
     ht_reply_fini(&f->reply);
     drop(f);
     held = hti_hold();
+    here = hti_here(node);
+    count_used(node, here, -1);
     atomic_store_explicit(&f->state,
                           state_of((uint32_t)(state >> 2), HTI_FLIGHT_FREE),
                           memory_order_release);
@@ -243,8 +261,8 @@ void hti_flight_release(struct hti_flight *f)
         f->next_free = node->threads_free;
         node->threads_free = f;
         pthread_mutex_unlock(&node->threads_lock);
-    } else if (hti_here(node) == &node->scheds[f->table]) {
-        hti_flight_back(&node->scheds[f->table], f);
+    } else if (here == &node->scheds[f->table]) {
+        hti_flight_back(here, f);
     } else {
         hti_mpsc_push(&node->scheds[f->table].back, &f->alarm.back);
     }
@@ -495,6 +513,17 @@ void hti_flight_end(ht_actor *self)
 }
 
 /* ---- all calls ---------------------------------------------------------- */
+
+size_t hti_flights_used(const ht_node *node)
+{
+    int64_t n = atomic_load(&node->threads_calls);
+
+    for (unsigned i = 0; i < node->scheds_count; i++) {
+        n += atomic_load(&node->scheds[i].calls);
+    }
+    /* The sum may have the end of a call without its beginning. */
+    return n > 0 ? (size_t)n : 0;
+}
 
 size_t hti_flights_pending(ht_node *node)
 {

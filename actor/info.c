@@ -81,7 +81,7 @@ void hti_rt_stats(ht_node *node, struct hti_rt_stats *ret_stats)
         .actors = read_u64(&node->actors),
         .dropped = read_u64(&node->dropped),
         .wakes = read_u64(&node->wakes),
-        .calls = hti_flights_pending(node),
+        .calls = hti_flights_used(node),
         .calls_skipped = read_u64(&node->calls_skipped),
         .calls_retried = read_u64(&node->calls_retried),
         .calls_broken = read_u64(&node->calls_broken),

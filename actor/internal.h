@@ -94,6 +94,7 @@ struct hti_sched {
     uint64_t seen_turns[HTI_SCHEDS_MAX];
     unsigned extra_budget; /* more messages for the next turn */
     struct hti_flight *free_flights;
+    _Atomic int64_t calls; /* see hti_flights_used(), which any thread calls */
 
     struct hti_mpsc back; /* alarms handed back by other threads */
 
@@ -330,6 +331,7 @@ struct ht_node {
     struct hti_flight_table flights[HTI_SCHEDS_MAX + 1];
     pthread_mutex_t threads_lock;
     struct hti_flight *threads_free;
+    _Atomic int64_t threads_calls; /* as hti_sched.calls, without a scheduler */
     struct hti_interests *interests;
     pthread_mutex_t accounts_lock;
     struct hti_account *accounts[HTI_PARTIES];

@@ -22,7 +22,7 @@ static int setup(void **state)
 static int teardown(void **state)
 {
     (void)state;
-    CHECK(hti_flights_pending(node) == 0);
+    CHECK(hti_flights_pending(node) == 0 && hti_flights_used(node) == 0);
     host_free(&host);
     return 0;
 }
