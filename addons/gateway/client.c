@@ -154,7 +154,6 @@ gw_client_new(struct gw_loop *loop, struct gw_conn *conn, const char *address)
     client->made_ms = ht_now_ms(client->gateway->node);
     gw_queue_init(&client->queue);
     TAILQ_INIT(&client->waiting);
-    TAILQ_INIT(&client->asked);
     snprintf(client->address, sizeof(client->address), "%s", address);
     gw_hold(loop->gateway);
     LIST_INSERT_HEAD(&loop->clients, client, entry);

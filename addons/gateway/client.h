@@ -87,9 +87,8 @@ struct gw_client {
     struct gw_stream *streams; /* a table */
 
     /* Calls of actors that it has to answer, the oldest first. */
-    TAILQ_HEAD(gw_askeds, gw_asked) asked;
-    unsigned asked_count;
-    uint64_t asked_number; /* of the last one */
+    struct gw_asked *asked; /* a table */
+    uint64_t asked_number;  /* of the last one */
 
     RB_HEAD(gw_subs, gw_sub) subs; /* hub.h */
     unsigned subs_count;

@@ -8,12 +8,13 @@
 #include "addons/gateway/gateway.h"
 #include "addons/gateway/login.h"
 #include "addons/gateway/messages.h"
+#include "base/table.h"
 #include "typed/json/delimited.h"
 
 /* ---- calls that the client answers -------------------------------------- */
 
 struct gw_asked {
-    TAILQ_ENTRY(gw_asked) entry; /* in client->asked */
+    UT_hash_handle hh; /* in client->asked, by name */
     ht_call call;
     bool typed;    /* HtAsk, whose answer is a Delivery */
     char name[32]; /* the msg_id that the client gives back */
@@ -21,17 +22,18 @@ struct gw_asked {
 
 static void forget(struct gw_client *client, struct gw_asked *asked)
 {
-    TAILQ_REMOVE(&client->asked, asked, entry);
-    client->asked_count--;
+    if (hti_in_table(&asked->hh)) {
+        HASH_DEL(client->asked, asked);
+    }
     free(asked);
 }
 
 void gw_asked_end(struct gw_client *client)
 {
     /* The callers learn that the actor has ended. */
-    while (!TAILQ_EMPTY(&client->asked)) {
-        /* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): each leaves the list */
-        forget(client, TAILQ_FIRST(&client->asked));
+    while (client->asked != NULL) {
+        /* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): each leaves the table */
+        forget(client, client->asked);
     }
 }
 
@@ -63,8 +65,8 @@ static ht_err on_call(struct gw_client *client, const ht_msg *msg, ht_call call)
     }
     /* Nobody says when a caller has given up.  So the oldest call gives way: it
      * is the most likely to be over. */
-    if (client->asked_count == client->gateway->config->calls_max) {
-        refuse(client, TAILQ_FIRST(&client->asked), HT_EOVERLOAD,
+    if (HASH_COUNT(client->asked) == client->gateway->config->calls_max) {
+        refuse(client, client->asked, HT_EOVERLOAD,
                "the client has too many calls to answer");
     }
     gw_count(client->loop, GW_ASKED, 1);
@@ -72,8 +74,12 @@ static ht_err on_call(struct gw_client *client, const ht_msg *msg, ht_call call)
     asked->typed = strcmp(ht_msg_variant(msg), GW_ASK) == 0;
     (void)snprintf(asked->name, sizeof(asked->name), "call-%llu",
                    (unsigned long long)++client->asked_number);
-    TAILQ_INSERT_TAIL(&client->asked, asked, entry);
-    client->asked_count++;
+    HASH_ADD_STR(client->asked, name, asked);
+    if (!hti_in_table(&asked->hh)) {
+        gw_delivery_fini(&delivery);
+        refuse(client, asked, HT_EOVERLOAD, "out of memory");
+        return HT_OK;
+    }
     out = gw_delivery_message(&delivery, client->encoding == GW_PB);
     out.type = GW_TYPE(CALL);
     out.to = client->name;
@@ -122,11 +128,7 @@ void gw_asked_answer(struct gw_client *client, const struct gw_message *in)
     ht_args args = HT_REPLY_INIT;
     struct gw_asked *asked;
 
-    TAILQ_FOREACH (asked, &client->asked, entry) {
-        if (strcmp(asked->name, in->msg_id) == 0) {
-            break;
-        }
-    }
+    HASH_FIND_STR(client->asked, in->msg_id, asked);
     if (asked == NULL) {
         return; /* it was answered before, or had to give way */
     }
