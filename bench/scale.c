@@ -21,8 +21,9 @@
 #define CALLGRIND_DUMP_STATS_AT(name)
 #endif
 
-#define ROUNDS 200
-#define STRIDE 7919 /* a prime */
+#define ROUNDS   200
+#define STRIDE   7919   /* a prime */
+#define STRANGER 0x2002 /* the handle of a node that has nothing here */
 
 static struct thing {
     char name[24];
@@ -188,6 +189,17 @@ static ht_err echo(struct thing *t)
     return err;
 }
 
+static ht_err expire(struct thing *t)
+{
+    ht_reply reply;
+    ht_err err = ht_call_wait(node, boss, "keep", t, 0, 5, &reply);
+
+    ht_reply_fini(&reply);
+    return err == HT_ETIMEDOUT ? HT_OK : HT_EFAILED;
+}
+
+OP(node_down, (hti_rt_node_down(node, STRANGER, HT_ENODEDOWN, false), HT_OK))
+OP(stats, (hti_rt_stats(node, &(struct hti_rt_stats){0}), HT_OK))
 OP(by_key, route(t->name, HT_BY_KEY, HT_NEAR_ANY))
 OP(by_zone, route("", HT_BY_TURN, HT_NEAR_ZONE))
 OP(stash_more, stash(t) == HT_OK ? echo(t) : HT_EFAILED)
@@ -218,7 +230,10 @@ static struct row {
     {"pools", pool, unpool, NULL, NULL, 0},
     {"workers of a pool", NULL, NULL, echo, workers, 0},
     {"open calls", call, uncall, echo, NULL, 60000},
+    {"open calls, and one expires", call, NULL, expire, NULL, 60000},
+    {"open calls, and metrics", call, NULL, stats, NULL, 60000},
     {"streams", stream, unstream, echo, NULL, 60000},
+    {"streams, and a node goes down", stream, NULL, node_down, NULL, 60000},
     {"stash", stash, NULL, stash_more, NULL, 0},
     {"watches of the store", follow, NULL, put, member, 10000},
 };
