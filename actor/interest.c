@@ -10,8 +10,8 @@
 #define CANCEL_WAYS 8  /* one cache line */
 #define LINK_MS     10 /* a writer tries a full link again after this */
 
-/* Hashes of the latest cancels of peers.  A call that is not found is handled,
- * and its answer dropped by the caller's node. */
+/* Hashes of the latest cancels of peers and layers.  A call that is not found
+ * is handled, and its answer dropped by the caller's node. */
 struct cancels {
     _Atomic uint64_t sets[CANCEL_SETS][CANCEL_WAYS];
     uint8_t oldest[CANCEL_SETS];
@@ -124,9 +124,19 @@ static bool was_cancelled(const ht_node *node, uint64_t peer, uint64_t tag)
     return false;
 }
 
-static bool can_be_cancelled(const struct hti_origin *origin)
+/* Layers count as one peer, with this node's own handle, which no link has.
+ * Their tags are mixed with the pid, because two actors may use the same. */
+static struct key key_of_layer(const ht_node *node, uint64_t pid, uint64_t tag)
 {
-    return !origin->lasting && !hti_is_of_layer(origin);
+    return (struct key){node->local_handle, pid,
+                        tag ^ pid * UINT64_C(0x9e3779b97f4a7c15)};
+}
+
+bool hti_layer_waits(const ht_node *node, uint64_t pid, uint64_t tag)
+{
+    struct key key = key_of_layer(node, pid, tag);
+
+    return !was_cancelled(node, key.peer, key.tag);
 }
 
 bool hti_origin_waits(ht_node *node, const struct hti_origin *origin)
@@ -135,8 +145,10 @@ bool hti_origin_waits(ht_node *node, const struct hti_origin *origin)
         return !was_cancelled(node, origin->node, origin->tag) &&
                !node->remote->is_gone(origin);
     }
-    return !can_be_cancelled(origin) ||
-           hti_flight_pending(node, origin->tag) != NULL;
+    if (hti_is_of_layer(origin)) {
+        return hti_layer_waits(node, origin->to, origin->tag);
+    }
+    return origin->lasting || hti_flight_pending(node, origin->tag) != NULL;
 }
 
 /* ---- telling the actor -------------------------------------------------- */
@@ -303,6 +315,18 @@ void hti_interest_signal(ht_node *node,
     }
 }
 
+void ht_layer_cancel(ht_node *node, ht_ref actor, uint64_t tag)
+{
+    struct key key = key_of_layer(node, actor.pid, tag);
+
+    if (hti_is_local(node, actor)) {
+        hti_interest_signal(node, key.peer,
+                            &(struct hti_signal){.kind = HTI_SIGNAL_CANCEL,
+                                                 .to = key.to,
+                                                 .id = key.tag});
+    }
+}
+
 void hti_interests_cancel(ht_node *node, uint64_t peer)
 {
     struct hti_interest *i, *next, *gone = NULL;
@@ -340,11 +364,13 @@ interest_new(ht_actor *self, ht_call call, const struct hti_origin *origin)
     i->node = self->node;
     i->pid = self->own_pid;
     i->call = call;
-    i->key = key_of(origin->node, origin->to, origin->tag);
+    i->key = hti_is_of_layer(origin)
+                 ? key_of_layer(i->node, origin->to, origin->tag)
+                 : key_of(origin->node, origin->to, origin->tag);
     i->demand =
         origin->demand < HTI_WINDOW_MAX ? origin->demand : HTI_WINDOW_MAX;
     lock(i->node);
-    lost = can_be_cancelled(origin) && !list(i);
+    lost = !origin->lasting && !list(i);
     unlock(i->node);
     /* After it is listed: a cancel either finds it, or is seen here. */
     if (lost || !hti_origin_waits(i->node, origin)) {

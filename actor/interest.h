@@ -25,6 +25,8 @@ void hti_interests_free(ht_node *node);
 
 /* False: the call was cancelled, or its caller or its link has ended. */
 bool hti_origin_waits(ht_node *node, const struct hti_origin *origin);
+/* The same for a message of ht_layer_handle(), which need not be open. */
+bool hti_layer_waits(const ht_node *node, uint64_t pid, uint64_t tag);
 /* HTI_SIGNAL_CANCEL or HTI_SIGNAL_DEMAND of a caller; peer 0: one here. */
 void hti_interest_signal(ht_node *node,
                          uint64_t peer,

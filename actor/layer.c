@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* layer.c - hardtack/layer.h: what libraries need to stand around an actor. */
-#include "actor/call.h"
+#include "actor/interest.h"
 #include "actor/timer.h"
 #include "actor/trace.h"
 #include "base/term_mark.h"
@@ -20,6 +20,7 @@ static ht_err open_call(ht_actor *self, const ht_layer_msg *m, ht_call *ret)
     const struct hti_msg_call call = {
         .origin = {.caller = m->from,
                    .link = self->layer,
+                   .to = self->own_pid,
                    .tag = m->tag,
                    .term = hti_is_term(m->args)},
         .deadline_ns = hti_deadline(self->node, m->timeout_ms)};
@@ -63,7 +64,9 @@ ht_err ht_layer_handle(ht_actor *self, const ht_layer_msg *msg)
     if (ht_layer_of(self) == NULL) {
         return HT_EINVAL;
     }
-    err = msg->cast ? HT_OK : open_call(self, msg, &call);
+    err = !hti_layer_waits(self->node, self->own_pid, msg->tag) ? HT_ECANCELLED
+          : msg->cast                                           ? HT_OK
+                      : open_call(self, msg, &call);
     if (err == HT_OK) {
         err = hti_trace_current() != NULL ? handle_traced(self, &inner, call)
                                           : handle(self, &inner, call);

@@ -20,7 +20,8 @@ typedef struct ht_layer {
     /* Runs after each callback that has not failed, except init and terminate.
      * An error ends the actor. */
     ht_err (*after)(ht_actor *self);
-    /* Gets the answer to a call of ht_layer_handle(), or HT_ETIMEDOUT. */
+    /* Gets the answer to a call of ht_layer_handle(), HT_ETIMEDOUT, or
+     * HT_ECANCELLED. */
     void (*answered)(ht_actor *self, uint64_t tag, const ht_reply *reply);
 } ht_layer;
 
@@ -44,6 +45,11 @@ typedef struct ht_layer_msg {
  */
 HT_API HT_MUSTUSE ht_err ht_layer_handle(ht_actor *self,
                                          const ht_layer_msg *msg);
+/** Say that nobody waits for the actor's message with this tag, which must not
+ *  be used again.  Any thread may call this, also while the handler runs.  If
+ *  the message was not begun or is watched, it ends with HT_ECANCELLED.
+ *  Otherwise it stays open, and ht_call_left_ms() is 0. */
+HT_API void ht_layer_cancel(ht_node *node, ht_ref actor, uint64_t tag);
 /** Whether self has a timer, a call of its own, a descriptor that it watches,
  *  or a job of ht_block(). */
 HT_API bool ht_is_waiting(const ht_actor *self);

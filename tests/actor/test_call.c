@@ -328,6 +328,61 @@ static void test_the_callee_ends_with_the_call_queued(void **state)
     CHECK(strstr(caller.trace, "HT_OK") == NULL);
 }
 
+static ht_err layer_result;
+
+static ht_err layer_after(ht_actor *self)
+{
+    (void)self;
+    return HT_OK;
+}
+
+static void layer_answered(ht_actor *self, uint64_t tag, const ht_reply *reply)
+{
+    (void)self, (void)tag;
+    layer_result = reply->err;
+}
+
+static void on_cancelled(ht_actor *self, ht_call asked, ht_err state, void *arg)
+{
+    (void)self, (void)asked, (void)arg;
+    callee.err = state;
+}
+
+static void cancel_while_handling(ht_actor *self, void *arg)
+{
+    static ht_layer layer = {layer_after, layer_answered};
+    ht_layer_msg msg = {.variant = "Ask", .tag = 1, .timeout_ms = HT_INFINITE};
+
+    (void)arg;
+    ht_set_layer(self, &layer);
+    ht_layer_cancel(node, callee.ref, 1);
+    CHECK_OK(ht_layer_handle(self, &msg));
+    CHECK_ERR(layer_result, HT_ECANCELLED);
+    layer_result = HT_OK;
+    msg.tag = 2;
+    CHECK_OK(ht_layer_handle(self, &msg));
+    ht_layer_cancel(node, caller.ref, 2);
+    CHECK(ht_call_left_ms(self, callee.calls[0]) == HT_INFINITE);
+    ht_layer_cancel(node, callee.ref, 2);
+    CHECK(ht_call_left_ms(self, callee.calls[0]) == 0);
+}
+
+static void watch_first(ht_actor *self, void *arg)
+{
+    CHECK_OK(ht_call_watch(self, callee.calls[0], on_cancelled, NULL, arg));
+}
+
+static void test_a_layers_cancel_closes_only_a_watched_call(void **state)
+{
+    (void)state;
+    tracer_do(node, &callee, cancel_while_handling, NULL);
+    host_run(&host);
+    CHECK_OK(layer_result);
+    tracer_do(node, &callee, watch_first, NULL);
+    host_run(&host);
+    CHECK(layer_result == HT_ECANCELLED && callee.err == HT_ECANCELLED);
+}
+
 static void test_the_callee_is_gone(void **state)
 {
     (void)state;
@@ -642,6 +697,7 @@ CHECK_MAIN(T(test_a_reply),
            T(test_the_callee_ends_with_the_call_open),
            T(test_the_callee_fails_with_the_call_open),
            T(test_the_callee_ends_with_the_call_queued),
+           T(test_a_layers_cancel_closes_only_a_watched_call),
            T(test_the_callee_is_gone),
            T(test_the_caller_ends_first),
            T(test_refusals_answer_the_call),
