@@ -54,7 +54,7 @@ static bool is_reserved(const char *method)
 {
     static const char *const beginnings[] = {
         "gateway.", "HtGlobal", "KvEvents",  "HtDeliver", "HtAsk",
-        "HtWho",    "HtClose",  "HtRequest", "HtProbe"};
+        "HtWho",    "HtClose",  "HtRequest", "HtProbe",   "HtCancel"};
 
     for (size_t i = 0; i < sizeof(beginnings) / sizeof(beginnings[0]); i++) {
         if (strncmp(method, beginnings[i], strlen(beginnings[i])) == 0) {
