@@ -498,6 +498,7 @@ static void cut_stream(struct sim *sim, struct sim_end *end)
 void sim_net_cut(struct sim *sim, struct sim_conn *conn)
 {
     sim_note(sim, "cut conn %llu", (unsigned long long)conn->id);
+    sim->cuts += !conn->silent;
     cut_stream(sim, &conn->end[0]);
     cut_stream(sim, &conn->end[1]);
     conn->silent = true; /* nothing more after the cut */

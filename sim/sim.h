@@ -102,6 +102,7 @@ struct sim {
     TAILQ_HEAD(, sim_conn) conns;
     TAILQ_HEAD(, sim_dial) dials;
     uint64_t next_conn;
+    unsigned cuts;       /* of connections that still carried bytes */
     unsigned latency_ms; /* at most */
     enum hti_session_mode mode;
     struct hti_keyring *keys;

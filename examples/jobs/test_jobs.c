@@ -99,7 +99,9 @@ static void test_no_job_is_lost(ht_sim *sim, void *arg)
     for (unsigned job = 0; job < JOBS; job++) {
         accepted[job] = submit(sim, job, "27") == HT_OK;
         ht_sim_run(sim, ht_sim_random(sim, 300));
-        if (job % 4 == 3)
+        if (job == 1 || job == 2) /* each seed has these two */
+            ht_sim_fault(sim, job == 1 ? HT_FAULT_CUT : HT_FAULT_CRASH);
+        else if (job % 4 == 3)
             ht_sim_fault(sim, HT_FAULT_ANY);
     }
     ht_sim_heal(sim);

@@ -6,6 +6,7 @@
 
 #include "tests/entity/diary.pb-c.h"
 #include "tests/lib/check.h"
+#include "tests/sim/sim_faults.h"
 
 #define SPARED    3    /* the node of the callers */
 #define HOSTED_MS 3000 /* until the store has the type */
@@ -192,7 +193,7 @@ static void change_once(ht_sim *sim, void *arg)
 static void test_each_change_is_made_once_whatever_fails(void **state)
 {
     (void)state;
-    ht_sim_test(&cluster, 3, change_once);
+    sim_test_faults(&cluster, 3, change_once);
 }
 
 static void cancel_and_cycle(ht_sim *sim, void *arg)
@@ -256,7 +257,7 @@ static void answer_once(ht_sim *sim, void *arg)
         ht_sim_run(sim, 1000);
         open += send_some(sim, probe, round);
         ht_sim_run(sim, ht_sim_random(sim, 100));
-        ht_sim_fault(sim, HT_FAULT_ANY);
+        ht_sim_fault(sim, round == 0 ? HT_FAULT_CUT : HT_FAULT_ANY);
     }
     ht_sim_heal(sim);
     ht_sim_run(sim, 10000);
@@ -274,7 +275,7 @@ static void answer_once(ht_sim *sim, void *arg)
 static void test_stashed_batched_and_dropped_calls_end_once(void **state)
 {
     (void)state;
-    ht_sim_test(&cluster, 3, answer_once);
+    sim_test_faults(&cluster, 3, answer_once);
     CHECK(kept > 0 && dropped > 0 && keepers[0].stashed > 0 &&
           keepers[0].together > 0);
 }

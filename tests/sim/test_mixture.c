@@ -10,6 +10,7 @@
 
 #include "actor/call.h"
 #include "tests/lib/host.h"
+#include "tests/sim/sim_faults.h"
 
 #define NODES   3
 #define SERVERS 7
@@ -275,9 +276,9 @@ static void with_faults(ht_sim *sim, void *arg)
 {
     (void)arg;
     start_clients(ht_sim_node(sim, NODES - 1), 60);
-    for (unsigned i = 0; i < 4; i++) {
+    for (unsigned i = 0; i < 5; i++) {
         ht_sim_run(sim, 100);
-        ht_sim_fault(sim, HT_FAULT_ANY);
+        ht_sim_fault(sim, i == 0 ? HT_FAULT_CUT : HT_FAULT_ANY);
     }
     ht_sim_heal(sim);
     for (unsigned i = 0; i < NODES; i++) {
@@ -293,7 +294,7 @@ static void test_a_cluster(void **state)
         .nodes = NODES, .spared = 1, .latency_ms = 3, .start = start};
 
     (void)state;
-    ht_sim_test(&config, 5, with_faults);
+    sim_test_faults(&config, 5, with_faults);
 }
 
 static void test_threads(void **state)

@@ -8,6 +8,7 @@
 
 #include "tests/sim/kv_linear.h"
 #include "tests/sim/sim.h"
+#include "tests/sim/sim_faults.h"
 
 #define NODES   4
 #define MEMBERS 3
@@ -110,6 +111,8 @@ static void suffer(ht_sim *sim)
     ht_sim_run(sim, 6000);
 }
 
+static struct sim_faults faults;
+
 static bool run_seed(uint64_t seed, bool trace)
 {
     const ht_sim_config config = {.seed = seed,
@@ -129,21 +132,25 @@ static bool run_seed(uint64_t seed, bool trace)
         HT_SIM_CHECK(sim, linear_check(run.ops[key], run.count[key]));
     }
     signature = ht_sim_signature(sim);
+    sim_faults_add(&faults, sim);
     ht_sim_free(sim);
     return true;
 }
 
 static void test_seeds(void **state)
 {
-    uint64_t before;
+    uint64_t before, seed = 0;
 
     (void)state;
-    for (uint64_t seed = 1; seed <= 4; seed++) {
-        CHECK(run_seed(seed, false));
+    /* Which faults a seed has changes with the code. */
+    while (seed < 4 ||
+           (seed < 40 && (faults.cuts == 0 || faults.restarts == 0))) {
+        CHECK(run_seed(++seed, false));
     }
     CHECK(answered > unanswered && unanswered > 0);
+    CHECK(faults.cuts > 0 && faults.restarts > 0);
     before = signature;
-    CHECK(run_seed(4, false) && signature == before);
+    CHECK(run_seed(seed, false) && signature == before);
 }
 
 int main(int argc, char **argv)

@@ -10,6 +10,7 @@
 
 #include "actor/spans.h"
 #include "base/mem.h"
+#include "tests/sim/sim_faults.h"
 
 #define NODES  4
 #define CLIENT (NODES - 1) /* it is spared */
@@ -260,13 +261,13 @@ static void run(ht_sim *cluster, void *arg)
 static void test_seeds(void **state)
 {
     (void)state;
-    ht_sim_test(&(ht_sim_config){.nodes = NODES,
-                                 .members = 3,
-                                 .spared = 1,
-                                 .settings = "[trace]\none_in = 2\n",
-                                 .configure = configure,
-                                 .start = start},
-                6, run);
+    sim_test_faults(&(ht_sim_config){.nodes = NODES,
+                                     .members = 3,
+                                     .spared = 1,
+                                     .settings = "[trace]\none_in = 2\n",
+                                     .configure = configure,
+                                     .start = start},
+                    6, run);
 }
 
 CHECK_MAIN(cmocka_unit_test(test_seeds))
