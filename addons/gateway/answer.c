@@ -121,7 +121,8 @@ void gw_op_ok(struct gw_op *op)
  * that does not remember a large answer, have done what was asked. */
 static bool was_not_done(const struct gw_op *op, ht_err err)
 {
-    if (op->called && (err == HT_ENOPROC || err == HT_ETOOBIG)) {
+    if (op->flowed ||
+        (op->called && (err == HT_ENOPROC || err == HT_ETOOBIG))) {
         return false;
     }
     return err == HT_EBUSY || err == HT_ENOCONN || err == HT_ENOPROC ||

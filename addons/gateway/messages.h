@@ -24,6 +24,7 @@ struct gw_op {
     ht_err result;
     bool noted;   /* its msg_id was noted in client->dedupe */
     bool called;  /* the call was sent, so it may have been done */
+    bool flowed;  /* its stream has had an item, so it was done */
     bool by_name; /* the target is a name on another node; ref is none */
     /* The target is an entity.  ref is then a host of its type, which is only
      * asked for the description. */

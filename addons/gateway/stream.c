@@ -149,6 +149,7 @@ static void on_item(ht_actor *self, const ht_reply *reply, void *arg)
         gw_op_end(s->op, err == HT_ECLOSED ? HT_OK : err, reply->reason);
         return;
     }
+    s->op->flowed = true;
     err = send_item(s->op, (ht_bytes){reply->data, reply->len}, reason);
     if (err != HT_OK) {
         gw_op_end(s->op, err, reason);

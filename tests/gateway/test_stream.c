@@ -128,6 +128,13 @@ static void test_stream_ends_with_the_right_to_it(void **state)
     CHECK_OK(ht_gateway_set_rules(gate.gateway, &(ht_gateway_config){0}));
     web_text(&w, MORE(2));
     web_expect(&w, "HT_EAUTH");
+    /* A repeated call gets that answer again, and not the first item. */
+    CHECK_OK(ht_gateway_set_rules(
+        gate.gateway,
+        &(ht_gateway_config){.public_targets = (const char *[]){"counter"},
+                             .public_targets_count = 1}));
+    web_text(&w, OPEN(1));
+    web_expect(&w, "HT_EAUTH");
     WAIT_FOR(ended == 1);
     stop(&w);
 }
