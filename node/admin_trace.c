@@ -3,7 +3,7 @@
 
 #include "actor/spans.h"
 #include "base/bytes.h"
-#include "node/otlp.h"
+#include "node/server.h"
 
 #define ID_BYTES sizeof(((ht_trace *)NULL)->trace_id)
 
@@ -44,7 +44,7 @@ hti_admin_spans(struct hti_arena *memory, ht_node *node, ProtobufCBinaryData id)
         hti_arena_message(memory, &hardtack__admin__spans_reply__descriptor);
     ht_span *spans =
         hti_arena_alloc(memory, HTI_SPANS_KEPT_MAX * sizeof *spans);
-    uint64_t offset_ns = hti_wall_offset_ns();
+    uint64_t offset_ns = hti_wall_offset_ns(node);
     size_t count = reply != NULL && spans != NULL && id.len == ID_BYTES
                        ? hti_spans_copy_kept(node, id.data, spans)
                        : 0;

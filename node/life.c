@@ -5,6 +5,7 @@
 #include <errno.h>
 #include <poll.h>
 #include <string.h>
+#include <time.h>
 #include <unistd.h>
 
 #include "actor/wait.h"
@@ -307,6 +308,19 @@ ht_err ht_node_poll(ht_node *node, uint32_t timeout_ms)
 const char *ht_node_name(const ht_node *node)
 {
     return hti_rt_name(node);
+}
+
+/* ht_wall_ms() is too coarse for spans, except in a simulation. */
+uint64_t hti_wall_offset_ns(ht_node *node)
+{
+    struct timespec now;
+
+    if (hti_server_is_simulated(hti_server_of(node))) {
+        return (ht_wall_ms(node) - ht_now_ms(node)) * 1000000;
+    }
+    (void)clock_gettime(CLOCK_REALTIME, &now);
+    return (uint64_t)now.tv_sec * 1000000000 + (uint64_t)now.tv_nsec -
+           hti_rt_now_ns(node);
 }
 
 int ht_node_port(const ht_node *node)

@@ -21,7 +21,4 @@ HT_MUSTUSE ht_err hti_otlp_start(ht_node *node,
  * way, and frees it.  NULL is fine. */
 void hti_otlp_stop(struct hti_otlp *otlp);
 
-/* A time of hti_clock_ns() plus this is in nanoseconds since 1970. */
-uint64_t hti_wall_offset_ns(void);
-
 #endif /* HTI_NODE_OTLP_H */

@@ -127,6 +127,9 @@ static inline bool hti_server_is_simulated(const struct hti_server *server)
     return server->platform.host->wait != NULL;
 }
 
+/* A time of the node's clock plus this is in nanoseconds since 1970. */
+uint64_t hti_wall_offset_ns(ht_node *node);
+
 /* This layer's part of each round.  Returns when the next one is due, in ms. */
 uint64_t hti_server_round(struct hti_server *server, struct hti_loop *loop);
 /* The loop for the next connection. */
