@@ -382,7 +382,7 @@ $(filter $(BUILD)/tests/cli/%,$(TESTS)): $(ENTITY_A) $(RAFT_A)
 $(filter $(BUILD)/tests/storage/%,$(TESTS)): $(PG_A) $(ENTITY_A) $(RAFT_A) $(BUILD)/tests/kv/cluster.o
 
 $(filter $(BUILD)/tests/sim/% $(BUILD)/tests/entity/%,$(TESTS)): $(SIM)
-$(addprefix $(BUILD)/tests/,calls/test_faults calls/test_stub_faults gateway/test_faults): $(SIM)
+$(addprefix $(BUILD)/tests/,calls/test_faults calls/test_stub_faults cli/test_trace gateway/test_faults): $(SIM)
 $(BUILD)/tests/entity/test_threads: $(BUILD)/tests/kv/cluster.o
 
 $(CXX_TESTS): $(BUILD)/%: %.cc $(LIB_A)

@@ -220,6 +220,8 @@ struct hti_remote_ops {
     bool (*is_gone)(const struct hti_origin *origin);
     /* 0: no node of that name is connected. */
     uint64_t (*find_node)(void *arg, const char *name);
+    /* Write the name of a node, if its handle is still valid.  May be NULL. */
+    void (*name_node)(void *arg, uint64_t node, char *buf, size_t len);
     /* HT_OK, HT_ENOCONN (not connected now), HT_ENOPROC (the node was started
      * again since). */
     ht_err (*node_state)(void *arg, uint64_t node);

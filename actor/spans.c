@@ -3,7 +3,6 @@
 
 #include <sodium.h>
 
-#include "actor/directory.h"
 #include "actor/trace.h"
 
 #define SLOW_LINES_MAX 10 /* in a second */
@@ -139,9 +138,10 @@ void hti_spans_add(ht_span *span)
     bool slow = is_slow(spans, span);
     bool sampled = (span->context.flags & HT_TRACE_SAMPLED) != 0;
 
-    /* Finding the name takes a lock, so only spans that are used get one. */
+    /* Finding a name takes a lock, so only spans that are used get theirs. */
     if (slow || sampled) {
         hti_span_name_actor(span);
+        hti_span_name_node(span);
     }
     if (slow) {
         log_slow(spans, span);

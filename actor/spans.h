@@ -11,6 +11,7 @@
 #include <string.h>
 #include <sys/queue.h>
 
+#include "actor/directory.h"
 #include "base/log.h"
 
 /* In ht_trace.flags: each node keeps the spans, also if its tracing is off. */
@@ -44,6 +45,7 @@ struct ht_span {
     ht_ref to;                 /* the actor that gets the message, or none */
     /* Printable UTF-8; "": not known. */
     char actor[HTI_SPAN_TEXT_BYTES], method[HTI_SPAN_TEXT_BYTES];
+    char to_node[HTI_NAME_BYTES_MAX + 1];
 };
 STAILQ_HEAD(hti_span_list, ht_span);
 

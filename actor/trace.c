@@ -131,7 +131,7 @@ span_new(ht_node *node, const ht_trace *parent, enum hti_span_kind kind)
         span->kind = kind;
         span->stream = false;
         span->to = (ht_ref){0};
-        span->actor[0] = '\0';
+        span->actor[0] = span->to_node[0] = '\0';
         span->begin_ns = hti_now(node);
     }
     return span;
@@ -158,6 +158,22 @@ void hti_span_name_actor(ht_span *span)
     }
 }
 
+void hti_span_name_node(ht_span *span)
+{
+    ht_node *node = span->node;
+
+    if (span->to_node[0] != '\0') {
+        return;
+    }
+    if (span->kind != HTI_SPAN_CLIENT || hti_is_local(node, span->to)) {
+        hti_utf8_copy_printable(span->to_node, sizeof span->to_node, node->name,
+                                strlen(node->name));
+    } else if (node->remote != NULL && node->remote->name_node != NULL) {
+        node->remote->name_node(node->remote_arg, span->to.node, span->to_node,
+                                sizeof span->to_node);
+    }
+}
+
 static ht_span *client_span(ht_node *node, struct hti_view *view, bool stream)
 {
     ht_span *span = view->trace != NULL || begins_trace(node, view)
@@ -174,6 +190,10 @@ static ht_span *client_span(ht_node *node, struct hti_view *view, bool stream)
                                 view->to_name.data, view->to_name.len);
         hti_utf8_copy_printable(span->method, sizeof span->method,
                                 view->variant.data, view->variant.len);
+    }
+    /* If the callee's node ends during the call, its name is gone after it. */
+    if (span->timed && (span->context.flags & HT_TRACE_SAMPLED) != 0) {
+        hti_span_name_node(span);
     }
     view->trace = &span->context;
     return span;

@@ -45,5 +45,7 @@ hti_span_of_handler(ht_actor *self, const ht_msg *msg, enum hti_span_kind kind);
 void hti_span_end(ht_span *span, ht_err result);
 /* Sets span->actor, if that is empty and span->to has a name here. */
 void hti_span_name_actor(ht_span *span);
+/* Sets span->to_node, unless it is set. */
+void hti_span_name_node(ht_span *span);
 
 #endif /* HTI_ACTOR_TRACE_H */

@@ -4,6 +4,7 @@
  * A message is encoded into its final frame in its sender's thread, and pushed
  * on the outbox of the node's present connection.  That does not take the
  * cluster's lock. */
+#include <stdio.h>
 #include <string.h>
 
 #include "base/bytes.h"
@@ -427,6 +428,19 @@ static uint64_t on_find_node(void *arg, const char *name)
     return handle;
 }
 
+static void on_name_node(void *arg, uint64_t node, char *buf, size_t len)
+{
+    struct hti_cluster *c = arg;
+    const struct hti_node_slot *slot;
+
+    pthread_mutex_lock(&c->lock);
+    slot = hti_slots_get(&c->slots, node);
+    if (slot != NULL && slot->peer != NULL) {
+        snprintf(buf, len, "%s", slot->peer->name);
+    }
+    hti_cluster_unlock(c);
+}
+
 static void on_each_node(void *arg,
                          void (*fn)(const char *name, void *fn_arg),
                          void *fn_arg)
@@ -545,6 +559,7 @@ const struct hti_remote_ops hti_cluster_remote_ops = {
     .each_node = on_each_node,
     .is_gone = is_gone,
     .find_node = on_find_node,
+    .name_node = on_name_node,
     .node_state = on_node_state,
     .node_instance = on_node_instance,
     .node_of_instance = on_node_of_instance,

@@ -26,10 +26,7 @@ static void describe(struct hti_arena *memory,
     out->parent = hti_get_be(span->parent.span_id, 8);
     out->kind = span->kind;
     out->took_ns = span->end_ns - span->begin_ns;
-    out->node =
-        hti_arena_text(memory, span->kind == HTI_SPAN_CLIENT
-                                   ? ht_ref_node_name(span->node, span->to)
-                                   : ht_node_name(span->node));
+    out->node = hti_arena_text(memory, span->to_node);
     out->actor = hti_arena_text(memory, span->actor);
     out->method = hti_arena_text(memory, span->method);
     if (span->result != HT_OK) {

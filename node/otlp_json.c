@@ -82,8 +82,7 @@ static void put_attributes(struct hti_bytes *out, const ht_span *span)
         put_attribute(out, "rpc.system", "hardtack");
         put_attribute(out, "rpc.method", span->method);
         put_attribute(out, "hardtack.actor", span->actor);
-        put_attribute(out, "hardtack.node",
-                      ht_ref_node_name(span->node, span->to));
+        put_attribute(out, "hardtack.node", span->to_node);
     }
     put(out, "]");
 }

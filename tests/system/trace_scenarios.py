@@ -108,7 +108,7 @@ def trace_bad_collector(scene):
 
 
 def trace_faults(scene):
-    """The simulator has no gateway, exporter or command, so they meet a cut and a restart here."""
+    """The gateway, the exporter and the command meet a cut and a restart, with real sockets."""
     collector = Collector(scene)
     b = scene.node("b", "--gateway-port", "any", "--gateway-public", "primes", *collector.options)
     relay = Relay(b)
