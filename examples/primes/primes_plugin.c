@@ -3,11 +3,14 @@
  * hands calls on to the workers of all nodes.  See README.md. */
 #include <hardtack/plugin.h>
 
+#include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "primes.pb-c.h"
 
-#define WORKERS "primes-workers"
+#define WORKER  "primes-worker"  /* its name on each node */
+#define WORKERS "primes-workers" /* their group */
 
 static Primes__Number number(uint64_t value)
 {
@@ -19,11 +22,16 @@ static Primes__Number number(uint64_t value)
 
 /* ---- a worker ----------------------------------------------------------- */
 
+struct worker {
+    uint64_t tested;
+    uint32_t from, below, count; /* it remembers the last count */
+};
+
 static bool is_prime(uint32_t n)
 {
-    uint64_t *tested = ht_state(ht_current());
+    struct worker *w = ht_state(ht_current());
 
-    ++*tested;
+    w->tested++;
     for (uint32_t d = 2; d <= n / d; d++)
         if (n % d == 0)
             return false;
@@ -72,10 +80,12 @@ static void worker__count(Primes__Primes_Service *service,
                           Primes__Number_Closure reply,
                           void *call)
 {
-    Primes__Number out = number(0);
+    struct worker *w = ht_state(ht_current());
+    bool known = in->from == w->from && in->below == w->below;
+    Primes__Number out = number(known ? w->count : 0);
 
     (void)service;
-    for (uint32_t n = in->from; n < in->below; n++) {
+    for (uint32_t n = in->from; !known && n < in->below; n++) {
         if (n % 1024 == 0 &&
             ht_call_left_ms(ht_current(), ht_service_call(call)) == 0) {
             ht_fail(call, HT_EEXPIRED, NULL); /* nobody waits any more */
@@ -83,18 +93,21 @@ static void worker__count(Primes__Primes_Service *service,
         }
         out.value += is_prime(n);
     }
+    *w = (struct worker){w->tested, in->from, in->below, (uint32_t)out.value};
     reply(&out, call);
 }
 
 static void worker__tested(Primes__Primes_Service *service,
                            const Hardtack__Empty *in,
-                           Primes__Number_Closure reply,
+                           Primes__Total_Closure reply,
                            void *call)
 {
-    Primes__Number out = number(*(uint64_t *)ht_state(ht_current()));
+    const struct worker *w = ht_state(ht_current());
+    Primes__Total out = PRIMES__TOTAL__INIT;
 
     (void)service;
     (void)in;
+    out.value = w->tested;
     reply(&out, call);
 }
 
@@ -106,7 +119,7 @@ static ht_err worker_init(ht_actor *self, void *arg)
     (void)arg;
     if (err)
         return err;
-    ht_set_state(self, calloc(1, sizeof(uint64_t)));
+    ht_set_state(self, calloc(1, sizeof(struct worker)));
     return ht_state(self) != NULL ? HT_OK : HT_ENOMEM;
 }
 
@@ -129,37 +142,57 @@ static void front__list(Primes__Primes_Service *service,
                          call);
 }
 
+/* The range is the key, so a repeated question finds the worker that knows. */
 static void front__count(Primes__Primes_Service *service,
                          const Primes__Range *in,
                          Primes__Number_Closure reply,
                          void *call)
 {
+    ht_stub *stub = ht_state(ht_current());
+    char key[32];
+
     (void)service;
-    primes__primes__count(ht_stub_service(ht_state(ht_current())), in, reply,
-                          call);
+    snprintf(key, sizeof(key), "%u-%u", in->from, in->below);
+    primes__primes__count(ht_stub_key(stub, key, strlen(key)), in, reply, call);
 }
 
-static void add_up(const Primes__Number *tested, void *sum)
+struct sum {
+    uint64_t tested;
+    char missing[1024];
+};
+
+/* Runs for each node, and then once more without an answer. */
+static void add_up(const Primes__Total *part, void *arg)
 {
-    if (tested != NULL)
-        *(uint64_t *)sum += tested->value;
+    const ht_answer *answer = ht_stub_answer();
+    struct sum *sum = arg;
+    size_t len = strlen(sum->missing);
+
+    if (part != NULL)
+        sum->tested += part->value;
+    else if (answer != NULL)
+        snprintf(sum->missing + len, sizeof(sum->missing) - len, "%s%s",
+                 len > 0 ? " " : "", answer->node);
 }
 
 /* The front waits for the answers, so a busy worker is left out soon. */
 static void front__tested(Primes__Primes_Service *service,
                           const Hardtack__Empty *in,
-                          Primes__Number_Closure reply,
+                          Primes__Total_Closure reply,
                           void *call)
 {
-    const ht_dest all = {.group = WORKERS, .all = true, .timeout_ms = 500};
-    Primes__Number sum = number(0);
+    const ht_dest all = {.name = WORKER, .all = true, .timeout_ms = 500};
+    Primes__Total out = PRIMES__TOTAL__INIT;
+    struct sum sum = {0};
     ht_stub *stub = NULL;
     ht_err err = ht_stub_new_dest(ht_actor_node(ht_current()), &all,
                                   service->base.descriptor, &stub);
 
     if (!err)
-        primes__primes__tested(ht_stub_service(stub), in, add_up, &sum.value);
-    reply(err ? NULL : &sum, call);
+        primes__primes__tested(ht_stub_service(stub), in, add_up, &sum);
+    out.value = sum.tested;
+    out.missing = sum.missing;
+    reply(err ? NULL : &out, call);
     ht_stub_free(stub);
 }
 
@@ -199,7 +232,8 @@ static ht_err primes_start(ht_node *node, const char *args)
                                       .service = &fronts.base};
     const ht_actor_spec spec = {
         .name = "primes", .behavior = &front, .waits = true};
-    ht_err err = ht_spawn(node, &(ht_actor_spec){.behavior = &worker}, NULL);
+    ht_err err = ht_spawn(
+        node, &(ht_actor_spec){.name = WORKER, .behavior = &worker}, NULL);
 
     (void)args;
     return err ? err : ht_spawn(node, &spec, NULL);
