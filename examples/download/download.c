@@ -1,0 +1,129 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* download - one node offers a file, and others fetch it as a stream of bytes.
+ * A download goes on where it was if the server is restarted.
+ *
+ *   download offer 4697 cookie FILE &
+ *   download fetch localhost:4697 cookie COPY
+ */
+#include <hardtack.h>
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#define PATIENCE_MS 60000 /* for a server that sends nothing */
+
+/* ---- the server --------------------------------------------------------- */
+
+/* Sends the file from an offset on.  It waits while the reader is behind. */
+static ht_err send_file(ht_actor *self, const ht_msg *msg, ht_call call)
+{
+    ht_reader args = ht_reader_args(msg);
+    off_t at = ht_read_i64(&args);
+    ht_err err = ht_read_end(&args);
+    char piece[16384];
+    ssize_t len = 0;
+
+    while (!err && (len = pread(fileno(ht_state(self)), piece, sizeof(piece),
+                                at)) > 0) {
+        err = ht_reply_more_wait(self, call, piece, (size_t)len);
+        at += len;
+    }
+    if (err || len < 0)
+        ht_reply_error(self, call, err ? err : HT_EFAILED, NULL);
+    else
+        ht_reply_ok(self, call, NULL, 0);
+    return HT_OK; /* a reader that leaves is no reason to end */
+}
+
+/* A slow reader holds up its sender, so each gets its own from a pool. */
+static ht_err offer(ht_node *node, FILE *file)
+{
+    static const ht_behavior sender = {.handle = send_file};
+    ht_pool_spec senders = {
+        .worker = {.behavior = &sender, .arg = file, .waits = true},
+        .workers = 1,
+        .workers_max = 64};
+    const ht_actor_spec pool = {
+        .name = "download", .behavior = &ht_pool, .arg = &senders};
+
+    return ht_spawn(node, &pool, NULL);
+}
+
+/* ---- the client --------------------------------------------------------- */
+
+/* Copies from *at on, and advances that.  Returns HT_ECLOSED at the end. */
+static ht_err fetch_rest(ht_node *node, FILE *copy, int64_t *at)
+{
+    const ht_dest server = {
+        .name = "download", .tries = HT_INFINITE, .retry = HT_RETRY_LOST};
+    ht_args args = HT_ARGS_INIT;
+    ht_stream stream = {0};
+    ht_reply piece;
+    ht_err err;
+
+    ht_args_i64(&args, *at);
+    err = args.err ? args.err
+                   : ht_stream_open(node, &server, "Send", args.data, args.len,
+                                    &stream);
+    ht_args_fini(&args);
+    while (!err) {
+        err = ht_stream_next_wait(node, stream, PATIENCE_MS, &piece);
+        if (!err && fwrite(piece.data, piece.len, 1, copy) != 1)
+            err = HT_EIO;
+        *at += (int64_t)piece.len;
+        ht_reply_fini(&piece);
+    }
+    ht_stream_close(node, stream);
+    return err;
+}
+
+/* Tries end with a stream's first message.  So if it breaks later, this asks
+ * for the rest. */
+static ht_err fetch(ht_node *node, FILE *copy)
+{
+    int64_t at = 0, before;
+    ht_err err;
+
+    do {
+        before = at;
+        err = fetch_rest(node, copy, &at);
+    } while (err != HT_ECLOSED && err != HT_EIO && at > before);
+    if (err == HT_ECLOSED)
+        err = fflush(copy) == 0 ? HT_OK : HT_EIO;
+    return err;
+}
+
+int main(int argc, char **argv)
+{
+    bool offers = argc == 5 && strcmp(argv[1], "offer") == 0;
+    ht_config config = {.name = argv[argc > 1], .hidden = !offers};
+    ht_node *node = NULL;
+    FILE *file;
+    ht_err err;
+
+    if (argc != 5 || (!offers && strcmp(argv[1], "fetch") != 0)) {
+        fprintf(stderr, "usage: download offer PORT COOKIE-FILE FILE\n"
+                        "       download fetch HOST:PORT COOKIE-FILE COPY\n");
+        return 2;
+    }
+    file = fopen(argv[4], offers ? "rb" : "wb");
+    if (file == NULL) {
+        perror(argv[4]);
+        return 1;
+    }
+    config.port = offers ? atoi(argv[2]) : 0;
+    config.cookie_file = argv[3];
+    err = ht_node_start(&config, &node);
+    if (!err)
+        err = offers ? offer(node, file) : ht_connect_wait(node, argv[2], NULL);
+    if (!err)
+        err = offers ? ht_node_run(node) : fetch(node, file);
+    if (err)
+        fprintf(stderr, "download: %s: %s\n", ht_strerror(err),
+                ht_start_error());
+    ht_node_free(node);
+    fclose(file);
+    return err != HT_OK;
+}
