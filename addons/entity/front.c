@@ -3,7 +3,11 @@
  *
  * The requests for one entity stand in a line, and are sent in order.  Whatever
  * goes wrong with one of them, the whole line is sent again from its beginning.
- * The host knows a repeated request by its number. */
+ * The host knows a repeated request by its number.
+ *
+ * To watch a call costs too much for one that is answered here at once.  So it
+ * is watched from the next tick on, or when it goes to another node. */
+#include <hardtack/call.h>
 #include <sys/param.h>
 
 #include "addons/entity/hub.h"
@@ -43,6 +47,15 @@ static void recall(struct hte_ask *ask)
     ask->sent = false;
 }
 
+static void let_go(void *arg)
+{
+    struct hte_ask *ask = arg;
+
+    if (!ask->watched || atomic_exchange(&ask->half_freed, true)) {
+        hti_free(ask);
+    }
+}
+
 void hte_ask_free(struct hte_ask *ask)
 {
     struct hte_line *line = ask->line;
@@ -60,7 +73,8 @@ void hte_ask_free(struct hte_ask *ask)
     line->hub->asks--;
     line->hub->asks_bytes -= ask->size;
     line->hub->casts -= ask->request.kind == KIND(CAST);
-    hti_free(ask);
+    ask->line = NULL;
+    let_go(ask);
 }
 
 static void tell_wrapped(struct hte_hub *hub, ht_call call, ht_bytes data)
@@ -106,6 +120,68 @@ static void finish(struct hte_ask *ask, ht_err err, ht_bytes data)
 {
     tell(ask->line->hub, &ask->asker, err, data);
     hte_ask_free(ask);
+}
+
+/* ---- cancels ------------------------------------------------------------ */
+
+/* The end of a flight cannot say this, because recall() ends flights too. */
+static void cancel_at_host(const struct hte_ask *ask)
+{
+    const struct hte_line *line = ask->line;
+    Request request = HARDTACK__HUB__REQUEST__INIT;
+    ht_args args = HT_ARGS_INIT;
+
+    request.name = ask->request.name;
+    request.front = ask->request.front;
+    request.number = ask->request.number;
+    if (line->shard->here) {
+        hte_job_cancel(line->hub, &request, (ht_ref){0});
+        return;
+    }
+    ht_args_message(&args, &request.base);
+    if (args.err == HT_OK) {
+        (void)!ht_cast_name(line->hub->node, line->shard->owner->node,
+                            HT_ENTITIES, HTE_CANCEL, args.data, args.len);
+    }
+    ht_args_fini(&args);
+}
+
+/* Ends an ask that nobody waits for any more. */
+static void give_up(struct hte_ask *ask)
+{
+    if (ask->request.kind == KIND(CALL) && ask->request.repeated &&
+        ask->line->shard->token != 0) {
+        cancel_at_host(ask);
+    }
+    finish(ask, HT_ETIMEDOUT, hte_text(""));
+}
+
+static void on_cancelled(ht_actor *self, ht_call call, ht_err state, void *arg)
+{
+    struct hte_ask *ask = arg;
+
+    (void)self;
+    (void)call;
+    (void)state;
+    if (ask->line != NULL) {
+        give_up(ask);
+    }
+}
+
+bool hte_ask_is_wanted(const struct hte_ask *ask)
+{
+    return ask->request.kind != KIND(CALL) ||
+           ht_call_left_ms(ask->line->hub->self, ask->asker.call) != 0;
+}
+
+/* Returns whether it is wanted.  Without memory, the next tick tries again. */
+static bool watch(struct hte_ask *ask)
+{
+    if (ask->request.kind == KIND(CALL) && !ask->watched) {
+        ask->watched = ht_call_watch(ask->line->hub->self, ask->asker.call,
+                                     on_cancelled, let_go, ask) == HT_OK;
+    }
+    return hte_ask_is_wanted(ask);
 }
 
 /* ---- answers ------------------------------------------------------------ */
@@ -182,8 +258,8 @@ static void send_here(struct hte_ask *ask, uint64_t now_ms)
 {
     Reply reply = HARDTACK__HUB__REPLY__INIT;
 
-    reply.verdict = hte_job_take(ask->line->hub, &ask->request, ask->asker.from,
-                                 (ht_call){0}, ask);
+    reply.verdict =
+        hte_job_take(ask->line->hub, &ask->request, ask->asker.from, NULL, ask);
     if (reply.verdict == VERDICT(TAKEN)) {
         count_sent(ask, now_ms);
     } else {
@@ -237,8 +313,9 @@ static void send_ask(struct hte_ask *ask)
     uint64_t now_ms = hte_now(line->hub);
     Request *request = &ask->request;
 
-    if (now_ms >= ask->asker.deadline_ms) {
-        finish(ask, HT_ETIMEDOUT, hte_text(""));
+    if (now_ms >= ask->asker.deadline_ms ||
+        (!line->shard->here && !watch(ask))) {
+        give_up(ask);
     } else if (ask->downs >= DOWNS_MAX) {
         finish(ask, HT_ENODEDOWN,
                hte_text("two nodes went down while they had this call"));
@@ -480,8 +557,9 @@ static void line_tick(struct hte_line *line, uint64_t now_ms)
         } else if (!ask->request.repeated &&
                    now_ms + HTE_TICK_MS * 3 / 2 >= ask->asker.deadline_ms) {
             expire(ask, now_ms);
-        } else if (now_ms >= ask->asker.deadline_ms) {
-            finish(ask, HT_ETIMEDOUT, hte_text(""));
+        } else if (now_ms >= ask->asker.deadline_ms ||
+                   (!ask->watched && !watch(ask))) {
+            give_up(ask);
         }
     }
     mark(line);

@@ -42,6 +42,7 @@ typedef Hardtack__Hub__Owner Owner;
 /* The variants between hubs. */
 #define HTE_REQUEST    "HtRequest"
 #define HTE_PROBE      "HtProbe"
+#define HTE_CANCEL     "HtCancel"
 
 #define HTE_TICK_MS    50
 #define HTE_RETRY_MS   200    /* until the store or a storage is asked again */
@@ -335,7 +336,10 @@ struct hte_ask {
     struct hte_job *job; /* to this one */
     bool maybe_done;     /* by an earlier attempt */
     bool cut_off;        /* the link to its host has ended */
-    unsigned downs;      /* hosts that went down while they had it */
+    /* Its watch may outlive it; the later of the two frees the memory. */
+    bool watched;
+    _Atomic bool half_freed;
+    unsigned downs; /* hosts that went down while they had it */
     char bytes[];
 };
 
@@ -361,6 +365,8 @@ struct hte_ask *hte_ask_new(struct hte_hub *hub,
                             const struct hte_asker *asker);
 void hte_ask_free(struct hte_ask *ask); /* nobody is told */
 void hte_ask_answered(struct hte_ask *ask, const Reply *reply);
+/* False: it is a call, and nobody waits for it any more. */
+bool hte_ask_is_wanted(const struct hte_ask *ask);
 void hte_line_step(struct hte_line *line);
 /* The calls of that actor, among some others.  NULL: none. */
 struct hte_seat *hte_front_asks_of(const struct hte_hub *hub, uint64_t pid);
@@ -379,6 +385,7 @@ struct hte_job {
     ht_trace *trace;           /* NULL: none */
     struct hte_letter *letter; /* first the call, and later the answer */
     uint64_t first, previous, revision; /* of the Request */
+    ht_ref sender; /* the hub that sent it first; none: this one */
     uint64_t arrived_ms, deadline_ms;
     uint64_t tag, changes;   /* when it was begun */
     uint64_t version, check; /* that its answer waits for */
@@ -468,12 +475,14 @@ bool hte_record_next(struct hte_hub *hub);
 uint64_t hte_record_due(const struct hte_entity *e);
 
 /* job.c */
-/* TAKEN: the answer goes to ask or, if that is NULL, to call. */
+/* TAKEN: the answer goes to ask or, if that is NULL, to the other hub. */
 Verdict hte_job_take(struct hte_hub *hub,
                      const Request *request,
                      ht_ref from,
-                     ht_call call,
+                     const struct hte_asker *other,
                      struct hte_ask *ask);
+/* Nobody waits for the call, and its front will not send it again. */
+void hte_job_cancel(struct hte_hub *hub, const Request *request, ht_ref sender);
 /* Adds a job that waits.  NULL without memory. */
 struct hte_job *
 hte_job_new(struct hte_entity *e, const Request *request, ht_ref from);

@@ -160,6 +160,7 @@ static bool is_full(struct hte_entity *e)
 static Verdict admit(struct hte_entity *e,
                      const Request *request,
                      ht_ref from,
+                     const struct hte_asker *other,
                      struct hte_job **ret_job)
 {
     struct hte_job *job = request->repeated
@@ -178,15 +179,17 @@ static Verdict admit(struct hte_entity *e,
         if (job->in_stage.queue == &e->done) {
             hte_seat_move(&job->in_stage, &e->held);
         }
+    } else if ((job = hte_job_new(e, request, from)) != NULL && other != NULL) {
+        job->sender = other->from;
     }
-    *ret_job = job != NULL ? job : hte_job_new(e, request, from);
-    return *ret_job != NULL ? VERDICT(TAKEN) : VERDICT(FULL);
+    *ret_job = job;
+    return job != NULL ? VERDICT(TAKEN) : VERDICT(FULL);
 }
 
 Verdict hte_job_take(struct hte_hub *hub,
                      const Request *request,
                      ht_ref from,
-                     ht_call call,
+                     const struct hte_asker *other,
                      struct hte_ask *ask)
 {
     struct hte_shard *shard =
@@ -200,13 +203,13 @@ Verdict hte_job_take(struct hte_hub *hub,
         return VERDICT(AGAIN);
     }
     e = hte_entity_get(shard, strchr(request->name, '/') + 1);
-    verdict = e != NULL ? admit(e, request, from, &job) : VERDICT(FULL);
+    verdict = e != NULL ? admit(e, request, from, other, &job) : VERDICT(FULL);
     if (job != NULL) {
         if (job->kind <= KIND(CAST)) {
             hub->called_ms = job->arrived_ms;
         }
         job->chained = true;
-        job->call = call;
+        job->call = other != NULL ? other->call : (ht_call){0};
         job->ask = ask;
         if (ask != NULL) {
             ask->job = job;
@@ -214,6 +217,29 @@ Verdict hte_job_take(struct hte_hub *hub,
         hte_seat_move(&e->activity, &e->type->busy);
     }
     return verdict;
+}
+
+/* A job that waits keeps its place, because later requests name it.  With
+ * interleave, the changes of other calls make an answer durable.  So a call
+ * with a key is left to run, or its repetitions would get HT_ECANCELLED. */
+void hte_job_cancel(struct hte_hub *hub, const Request *request, ht_ref sender)
+{
+    const struct hte_shard *shard = hte_shard_find(hub, request->name);
+    struct hte_entity *e =
+        shard != NULL ? hte_entity_find(shard->type, hte_id_of(request->name))
+                      : NULL;
+    struct hte_job *job =
+        e != NULL ? hte_job_find(e, request->front, request->number) : NULL;
+
+    if (job == NULL || job->kind != KIND(CALL) ||
+        !ht_ref_equal(job->sender, sender)) {
+        return;
+    }
+    job->deadline_ms = 0;
+    if (job->in_stage.queue == &e->running &&
+        (!e->type->spec.interleave || job->answer.key.len == 0)) {
+        ht_layer_cancel(hub->node, e->actor, job->tag);
+    }
 }
 
 /* ---- ending ------------------------------------------------------------- */
@@ -375,6 +401,30 @@ static void make_room(struct hte_entity *e, struct hte_job *job)
     unchain(e);
 }
 
+/* A front whose link has ended is dead, or sends its requests again; so its
+ * calls need not be begun.  But none may be overtaken, and a cast would be lost
+ * with a dead front: so all that wait go back, and only if they are calls. */
+static bool return_orphans(struct hte_entity *e, ht_ref sender)
+{
+    if (ht_ref_is_none(sender) || ht_is_alive(e->hub->node, sender)) {
+        return false;
+    }
+    for (struct hte_seat *s = e->waiting.last; s != NULL; s = s->previous) {
+        if (ht_ref_equal(HTE_JOB(s, in_stage)->sender, sender) &&
+            HTE_JOB(s, in_stage)->kind != KIND(CALL)) {
+            return false;
+        }
+    }
+    for (struct hte_seat *s = e->waiting.first, *next; s != NULL; s = next) {
+        next = s->next;
+        if (ht_ref_equal(HTE_JOB(s, in_stage)->sender, sender)) {
+            give_back(e, HTE_JOB(s, in_stage));
+        }
+    }
+    unchain(e);
+    return true;
+}
+
 /* False: it must wait. */
 static bool begin(struct hte_entity *e, struct hte_job *job)
 {
@@ -388,11 +438,13 @@ static bool begin(struct hte_entity *e, struct hte_job *job)
     }
     if (e->damaged) {
         hte_job_answer(e, job, HT_EFAILED, hte_text(ht_strerror(HT_ECORRUPT)));
-    } else if (hte_once_answer(e, job, twin)) {
+    } else if (hte_once_answer(e, job, twin) ||
+               return_orphans(e, job->sender)) {
         return true;
     } else if (job->kind >= KIND(WHERE)) {
         hte_answer_where(e, job);
-    } else if (now_ms >= job->deadline_ms) {
+    } else if (now_ms >= job->deadline_ms ||
+               (job->ask != NULL && !hte_ask_is_wanted(job->ask))) {
         hte_job_answer(e, job, HT_ETIMEDOUT, hte_text(""));
     } else if ((e->done.count >= DONE_MAX ||
                 e->answers_bytes > ANSWERS_BYTES_MAX) &&

@@ -98,7 +98,8 @@ static void answered(ht_actor *self, uint64_t tag, const ht_reply *reply)
     }
 }
 
-/* A post that has failed comes again, so what it has changed must not stay. */
+/* A post that has failed comes again, and a cancelled call is half done: so
+ * what they have changed must not stay. */
 static void check_changes(struct live *live)
 {
     const struct hte_letter *l;
@@ -107,6 +108,8 @@ static void check_changes(struct live *live)
         if (l->kind == HTE_ANSWER && l->err != HT_OK &&
             (l->number & HTE_TAG_POST) != 0) {
             abandon(live, HT_EFAILED, hte_bytes(l->data));
+        } else if (l->err == HT_ECANCELLED && !live->interleave) {
+            abandon(live, l->err, hte_bytes(l->data));
         }
     }
     if (live->state_bytes + live->posts_bytes > HTE_BODY_MAX) {
@@ -277,6 +280,8 @@ wake(ht_actor *self, struct live *live, const struct hte_letter *letter)
 static ht_err
 handle(ht_actor *self, struct live *live, const struct hte_letter *letter)
 {
+    ht_err err;
+
     live->open_calls++;
     live->end->number = letter->number;
     live->from = letter->call.from;
@@ -291,14 +296,16 @@ handle(ht_actor *self, struct live *live, const struct hte_letter *letter)
             (const ht_trace *)(letter->data.data + letter->data.len));
     }
     live->from_hub = true;
-    return ht_layer_handle(
-        self, &(ht_layer_msg){.variant = letter->text,
-                              .args = hte_bytes(letter->data),
-                              .from = letter->call.from,
-                              .tag = letter->number,
-                              .cast = letter->call.cast,
-                              .timeout_ms = letter->call.timeout_ms,
-                              .grace_ms = letter->call.grace_ms});
+    err = ht_layer_handle(self,
+                          &(ht_layer_msg){.variant = letter->text,
+                                          .args = hte_bytes(letter->data),
+                                          .from = letter->call.from,
+                                          .tag = letter->number,
+                                          .cast = letter->call.cast,
+                                          .timeout_ms = letter->call.timeout_ms,
+                                          .grace_ms = letter->call.grace_ms});
+    live->from_hub = false; /* a cancelled call has not reached on_message() */
+    return err;
 }
 
 static ht_err

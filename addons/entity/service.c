@@ -286,10 +286,19 @@ do_request(struct hte_hub *hub, const void *input, struct hte_asker *asker)
                              "no hub sends such a request");
         return;
     }
-    reply.verdict = hte_job_take(hub, request, ht_read_ref(&from, hub->node),
-                                 asker->call, NULL);
+    reply.verdict =
+        hte_job_take(hub, request, ht_read_ref(&from, hub->node), asker, NULL);
     if (reply.verdict != VERDICT(TAKEN)) {
         hte_reply(hub, asker->call, &reply);
+    }
+}
+
+/* A sender that is not known must not pass for this hub. */
+static void
+do_cancel(struct hte_hub *hub, const void *input, struct hte_asker *asker)
+{
+    if (!ht_ref_is_none(asker->from)) {
+        hte_job_cancel(hub, input, asker->from);
     }
 }
 
@@ -310,6 +319,7 @@ static const struct method {
     bool needs_picture;
 } methods[] = {
     {HTE_REQUEST, &hardtack__hub__request__descriptor, do_request, CALL, false},
+    {HTE_CANCEL, &hardtack__hub__request__descriptor, do_cancel, CAST, false},
     {HTE_PROBE, &hardtack__hub__probe__descriptor, do_probe, CAST, false},
     {"Call", &hardtack__entity__call_request__descriptor, do_call, CALL, false},
     {"Where", &hardtack__entity__where_request__descriptor, do_where, CALL,

@@ -22,6 +22,10 @@
  *   HT_EFAILED    the reason says why, for example "deadlock: cart/a waits for
  *                 stock/7 waits for cart/a"
  *
+ * A call that nobody waits for is not begun, and a handler learns of a cancel
+ * by ht_call_left_ms() or ht_call_watch(); docs/entities.md has the limits.
+ * Casts and posts are never cancelled.
+ *
  * After a crash a handler may run again, and so may its calls to others: use
  * ht_entity_post() for what must change another entity once.  A cast that finds
  * no room on its own node is dropped and counted.  An awake entity has a ref,
@@ -124,7 +128,9 @@ HT_API const void *ht_entity_state(const ht_actor *self);
  * when that is answered; and before any later answer leaves.  If it cannot be
  * stored, self is killed, and what was not answered is done again from the
  * state before.  Packed, it may have 768 KiB; a call that makes it larger is
- * answered HT_ETOOBIG.  Changes in terminate are not stored.
+ * answered HT_ETOOBIG.  Changes in terminate are not stored.  Nor are those of
+ * a call that ends with HT_ECANCELLED, by its answer or because it is watched:
+ * self ends without them.
  *
  * With interleave, each callback's changes are stored at once.  So a call that
  * changes the state in an earlier callback than the one that answers it may do

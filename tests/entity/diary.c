@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* diary.c - the entity of diary.proto. */
 #include <assert.h>
+#include <hardtack/call.h>
 
 #include "tests/entity/world.h"
 
@@ -94,14 +95,42 @@ static ht_err call_other(ht_actor *self, const Deed *deed, void *call)
     return err;
 }
 
+struct waiting {
+    ht_timer_id timer;
+    uint32_t entry;
+};
+
+static void on_cancelled(ht_actor *self, ht_call call, ht_err state, void *arg)
+{
+    const struct waiting *waiting = arg;
+
+    assert(state == HT_ECANCELLED && ht_call_left_ms(self, call) == 0);
+    world.entries[waiting->entry].told++;
+    (void)ht_timer_cancel(self, waiting->timer);
+}
+
+static ht_err begin_wait(ht_actor *self, const Deed *deed, void *call)
+{
+    struct waiting *waiting = malloc(sizeof(*waiting));
+    ht_err err;
+
+    assert(waiting != NULL);
+    waiting->entry = deed->entry;
+    err = ht_timer_start(self, deed->wait_ms, 0, call, &waiting->timer);
+    if (err != HT_OK || !deed->watch ||
+        ht_call_watch(self, ht_service_call(call), on_cancelled, free,
+                      waiting) != HT_OK) {
+        free(waiting);
+    }
+    return err;
+}
+
 static ht_err go_on(ht_actor *self, const Deed *deed, void *call)
 {
-    ht_timer_id timer;
-
     if (deed->crash && !world.cured) {
         world.nodes[way_node_of(self)->index].doomed = true;
     } else if (deed->wait_ms != 0) {
-        return ht_timer_start(self, deed->wait_ms, 0, call, &timer);
+        return begin_wait(self, deed, call);
     } else if (deed->wait_kept) {
         return ht_entity_kept(self, on_kept, call);
     } else if (deed->call[0] != '\0') {
@@ -126,6 +155,8 @@ static void diary_act(Diary__Diary_Service *service,
     (void)service;
     (void)reply;
     world_check_owners();
+    assert(deed->entry < WORLD_ENTRIES);
+    world.entries[deed->entry].begun++;
     sim_note(world.sim, "%s: %s does %u", way_node_of(ht_current())->name,
              ht_entity_id(ht_current()), deed->entry);
     err = err == HT_OK ? go_on(ht_current(), deed, call) : err;
@@ -136,7 +167,11 @@ static void diary_act(Diary__Diary_Service *service,
 
 static ht_err on_event(ht_actor *self, const ht_event *event)
 {
-    answer(self, event->u.timer.arg);
+    void *call = event->u.timer.arg;
+
+    world.unwanted +=
+        call != NULL && ht_call_left_ms(self, ht_service_call(call)) == 0;
+    answer(self, call);
     return HT_OK;
 }
 

@@ -14,7 +14,7 @@
 #include "tests/entity/world.h"
 
 #define DIARIES    6
-#define OPS_MAX    4096
+#define OPS_MAX    WORLD_ENTRIES
 #define FAULTS_MS  24000
 #define FIRST_SEED 2 /* of `make test`; it has the whole store */
 #define LAST_SEED  5 /* it is calm */
@@ -42,7 +42,7 @@ static struct run {
 } run;
 
 static struct {
-    uint64_t answered, failed, posts, repeated, signature;
+    uint64_t answered, failed, posts, repeated, cancelled, told, signature;
 } total;
 
 static unsigned below(unsigned n)
@@ -130,7 +130,8 @@ static void make_call(unsigned node, unsigned diary)
     } else if (kind == 5) {
         add_twin(op, deed);
     } else if (kind == 6 && !world.type.interleave) {
-        deed->wait_ms = 1 + below(!run.calm && below(20) == 0 ? 3000 : 30);
+        deed->watch = below(2) == 0;
+        deed->wait_ms = 1 + below(!run.calm && below(20) == 0 ? 3000 : 150);
     }
     op->call.cast = kind == 7;
     op->call.timeout_ms = run.calm || below(2) ? 0 : 1 + below(20000);
@@ -146,6 +147,24 @@ static void act(void)
          run.count < OPS_MAX - 3;
          n--) {
         make_call(node, diary);
+    }
+}
+
+static bool has_caller(const struct op *op)
+{
+    return op->poster == 0 &&
+           op->incarnation == world.sim->nodes[op->node].incarnation;
+}
+
+/* Most of the calls that have not ended are among the latest. */
+static void cancel_one(void)
+{
+    uint32_t back = below(below(4) == 0 ? 200 : 8);
+    struct op *op = &ops[run.count > back ? run.count - back : 0];
+
+    if (op != ops && has_caller(op) && world_node(op->node) != NULL) {
+        sim_note(world.sim, "op %td: cancel", op - ops);
+        world_cancel(op->node, &op->call);
     }
 }
 
@@ -297,12 +316,6 @@ static void settle(void)
 
 /* ---- what must hold ----------------------------------------------------- */
 
-static bool has_caller(const struct op *op)
-{
-    return op->poster == 0 &&
-           op->incarnation == world.sim->nodes[op->node].incarnation;
-}
-
 static void check_answer(const struct op *op, const Book *book)
 {
     const Diary__Page *page = &op->call.page;
@@ -315,6 +328,19 @@ static void check_answer(const struct op *op, const Book *book)
     expect(op->entry == 0 || page->last == op->entry, op,
            "has got another's answer");
     expect(page->last <= op->begun, op, "has seen the future");
+}
+
+/* A call that is only sent again must not be taken for a cancelled one. */
+static void check_cancel(const struct op *op)
+{
+    bool told = world.entries[op - ops].told > 0;
+
+    expect(op->call.err != HT_ECANCELLED &&
+               (!told || !op->call.ended || op->call.err == HT_ETIMEDOUT),
+           op, "was cancelled, but not by its caller");
+    expect(!told || op->place == 0, op, "was cut short, but has changed it");
+    total.cancelled += op->call.cancelled;
+    total.told += told;
 }
 
 static void check_op(const struct op *op, const Book *book)
@@ -334,7 +360,7 @@ static void check_op(const struct op *op, const Book *book)
                    err == HT_EFAILED,
                op, "was refused, but done");
         expect(!run.calm || !has_caller(op), op, "has failed");
-    } else if (has_caller(op)) {
+    } else if (has_caller(op) && !op->call.cancelled) {
         expect(op->call.cast, op, "has not ended");
         expect(op->place != 0 || world_metric("casts_failed_total") > 0, op,
                "is a cast that was lost");
@@ -375,6 +401,7 @@ static void check_all(void)
     }
     for (uint32_t i = 1; i <= run.count; i++) {
         check_op(&ops[i], books[ops[i].diary]);
+        check_cancel(&ops[i]);
     }
     for (unsigned d = 0; d < DIARIES; d++) {
         for (unsigned node = 0; node < sim_nodes(world.sim); node++) {
@@ -391,6 +418,9 @@ static bool run_seed(uint64_t seed, bool trace)
     for (unsigned ms = 0; ms < FAULTS_MS; ms += 20) {
         if (below(4) == 0) {
             act();
+        }
+        if (below(4) == 0) {
+            cancel_one();
         }
         if (run.calm ? ms % 6000 == 1000 : below(50) == 0) {
             (run.calm ? calm_change : fault)();
@@ -413,7 +443,8 @@ static void test_seeds(void **state)
     for (uint64_t seed = FIRST_SEED; seed <= LAST_SEED; seed++) {
         CHECK(run_seed(seed, false));
     }
-    CHECK(total.answered > 0 && total.posts > 0 && total.repeated > 0);
+    CHECK(total.answered > 0 && total.posts > 0 && total.repeated > 0 &&
+          total.told > 0);
     signature = total.signature;
     CHECK(run_seed(LAST_SEED, false));
     CHECK(total.signature == signature);
@@ -422,8 +453,9 @@ static void test_seeds(void **state)
 static void sum_up(void)
 {
     printf("%" PRIu64 " answered, %" PRIu64 " not, %" PRIu64 " posts, %" PRIu64
-           " sent again\n",
-           total.answered, total.failed, total.posts, total.repeated);
+           " sent again, %" PRIu64 " cancelled, %" PRIu64 " told\n",
+           total.answered, total.failed, total.posts, total.repeated,
+           total.cancelled, total.told);
 }
 
 int main(int argc, char **argv)

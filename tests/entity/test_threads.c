@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* test_threads.c - entities on real nodes, with threads and the real store. */
+#include <hardtack/call.h>
 #include <hardtack/entity.h>
+#include <sched.h>
 
 #include "tests/entity/diary.pb-c.h"
 #include "tests/kv/cluster.h"
@@ -117,6 +119,51 @@ static void test_alone(void **state)
     log_fini(&log);
 }
 
+static _Atomic bool spinning;
+
+static ht_err spin(ht_actor *self, const ht_msg *msg, ht_call call)
+{
+    (void)msg;
+    spinning = true;
+    while (ht_call_left_ms(self, call) != 0) {
+        sched_yield();
+    }
+    spinning = false;
+    return ht_reply_error(self, call, HT_ECANCELLED, "");
+}
+
+static ht_err call_spinner(ht_actor *self, void *arg)
+{
+    ht_reply reply;
+
+    (void)arg;
+    return ht_call_name_wait(ht_actor_node(self), NULL, "spinner/a", "Spin",
+                             NULL, 0, HT_INFINITE, &reply);
+}
+
+static void test_a_cancel_reaches_a_handler_on_its_thread(void **state)
+{
+    static const ht_behavior spinner = {.handle = spin};
+    static const ht_behavior calls = {.init = call_spinner};
+    struct log log = LOG_INIT;
+    ht_config config = node_config("a", HT_ENCRYPT_NONE, &log);
+    ht_node *node = node_start(&config);
+    ht_ref caller;
+
+    (void)state;
+    CHECK_OK(ht_entity_start(node, &(ht_entity_config){.alone = true}));
+    CHECK_OK(ht_entity_host(
+        node,
+        &(ht_entity_type){.actor = {.name = "spinner", .behavior = &spinner}}));
+    CHECK_OK(ht_spawn(node, &(ht_actor_spec){.behavior = &calls, .waits = true},
+                      &caller));
+    WAIT_FOR(spinning);
+    CHECK_OK(ht_kill(node, caller));
+    WAIT_FOR(!spinning);
+    ht_node_free(node);
+    log_fini(&log);
+}
+
 /* The lease is so long that only a hand-over can move the entities in time. */
 static void test_a_node_that_drains_hands_over(void **state)
 {
@@ -145,4 +192,5 @@ static void test_a_node_that_drains_hands_over(void **state)
 }
 
 CHECK_MAIN(cmocka_unit_test(test_alone),
+           cmocka_unit_test(test_a_cancel_reaches_a_handler_on_its_thread),
            cmocka_unit_test(test_a_node_that_drains_hands_over))

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Actors and entities that wait, on a simulated cluster with a store. */
+#include <hardtack/call.h>
 #include <hardtack/entity.h>
 #include <hardtack/kv.h>
 #include <hardtack/test.h>
@@ -226,6 +227,84 @@ static void test_a_cancelled_change_is_lost_and_a_cycle_is_named(void **state)
     ht_sim_test(&cluster, 1, cancel_and_cycle);
 }
 
+static unsigned begun, given_up;
+
+/* It takes no other message until its caller has gone. */
+static ht_err work(ht_actor *self, const ht_msg *msg, ht_call call)
+{
+    Diary__Page *page = ht_entity_change(self);
+
+    if (strcmp(ht_msg_variant(msg), "Count") == 0) {
+        return ht_reply_ok(self, call, &page->count, sizeof(page->count));
+    }
+    page->count++;
+    begun++;
+    while (ht_call_left_ms(self, call) != 0) {
+        CHECK_OK(ht_sleep(self, 10));
+    }
+    given_up++;
+    return ht_reply_error(self, call, HT_ECANCELLED, "");
+}
+
+static ht_err call_worker(ht_actor *self, void *arg)
+{
+    ht_reply reply;
+
+    (void)arg;
+    return ht_call_name_wait(ht_actor_node(self), NULL, "worker/a", "Work",
+                             NULL, 0, HT_INFINITE, &reply);
+}
+
+static void leave_the_worker(ht_sim *sim, bool interleave)
+{
+    static const ht_behavior worker = {.handle = work};
+    static const ht_behavior caller = {.init = call_worker};
+    const ht_actor_spec spec = {.behavior = &caller, .waits = true};
+    const ht_entity_type type = {
+        .actor = {.name = "worker", .behavior = &worker, .waits = true},
+        .state = &diary__page__descriptor,
+        .interleave = interleave};
+    ht_node *node = ht_sim_node(sim, 0);
+    ht_ref callers[2];
+    ht_reply reply;
+
+    begun = given_up = 0;
+    CHECK_OK(ht_entity_start(node, &(ht_entity_config){.alone = true}));
+    CHECK_OK(ht_entity_host(node, &type));
+    for (size_t i = 0; i < 2; i++) {
+        CHECK_OK(ht_spawn(node, &spec, &callers[i]));
+        ht_sim_run(sim, 500);
+    }
+    for (size_t i = 2; i-- > 0;) {
+        CHECK_OK(ht_kill(node, callers[i]));
+        ht_sim_run(sim, 500);
+    }
+    CHECK(begun == 1 && given_up == 1);
+    CHECK_OK(
+        ht_call_name_wait(node, NULL, "worker/a", "Count", NULL, 0, 0, &reply));
+    assert_memory_equal(reply.data, &(uint32_t){interleave}, sizeof(uint32_t));
+    ht_reply_fini(&reply);
+}
+
+static void leave_one_at_a_time(ht_sim *sim, void *arg)
+{
+    (void)arg;
+    leave_the_worker(sim, false);
+}
+
+static void leave_interleaved(ht_sim *sim, void *arg)
+{
+    (void)arg;
+    leave_the_worker(sim, true);
+}
+
+static void test_a_running_handler_sees_that_nobody_waits(void **state)
+{
+    (void)state;
+    ht_sim_test(&(ht_sim_config){.nodes = 1}, 1, leave_one_at_a_time);
+    ht_sim_test(&(ht_sim_config){.nodes = 1}, 1, leave_interleaved);
+}
+
 static unsigned kept, dropped;
 
 /* Returns how many calls were accepted. */
@@ -326,5 +405,6 @@ static void test_an_actor_connects_and_loses_its_callee(void **state)
 CHECK_MAIN(
     cmocka_unit_test(test_each_change_is_made_once_whatever_fails),
     cmocka_unit_test(test_a_cancelled_change_is_lost_and_a_cycle_is_named),
+    cmocka_unit_test(test_a_running_handler_sees_that_nobody_waits),
     cmocka_unit_test(test_stashed_batched_and_dropped_calls_end_once),
     cmocka_unit_test(test_an_actor_connects_and_loses_its_callee))

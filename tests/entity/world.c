@@ -281,7 +281,7 @@ static void make_call(ht_actor *self, void *arg)
             : ht_call_name_async(self, call->via,
                                  call->key != NULL ? HT_ENTITIES : call->name,
                                  call->method, call->args.data, call->args.len,
-                                 call->timeout_ms, on_reply, call, NULL);
+                                 call->timeout_ms, on_reply, call, &call->id);
 
     drop_args(call);
     if (err != HT_OK) {
@@ -308,5 +308,18 @@ void world_call(unsigned i, struct world_call *call, const void *input)
         ht_args_fini(&inner);
     }
     must(ht_run_in(world_node(i), world.nodes[i].caller, make_call, drop_args,
+                   call));
+}
+
+static void cancel_call(ht_actor *self, void *arg)
+{
+    struct world_call *call = arg;
+
+    call->cancelled |= ht_call_cancel(self, call->id) == HT_OK;
+}
+
+void world_cancel(unsigned i, struct world_call *call)
+{
+    must(ht_run_in(world_node(i), world.nodes[i].caller, cancel_call, NULL,
                    call));
 }

@@ -18,8 +18,10 @@ typedef Diary__Deed Deed;
 typedef Diary__Book Book;
 #define MESSAGE(type, name, ...)                                               \
     (&(type){.base = PROTOBUF_C_MESSAGE_INIT(&name##__descriptor), __VA_ARGS__})
-#define DEED(...)    MESSAGE(Deed, diary__deed, __VA_ARGS__)
-#define POSTING(...) MESSAGE(Diary__Posting, diary__posting, __VA_ARGS__)
+#define DEED(...)     MESSAGE(Deed, diary__deed, __VA_ARGS__)
+#define POSTING(...)  MESSAGE(Diary__Posting, diary__posting, __VA_ARGS__)
+
+#define WORLD_ENTRIES 4096
 
 struct world {
     struct sim *sim;
@@ -45,6 +47,11 @@ struct world {
     bool cannot_wake;  /* diaries fail in init */
     bool cured;        /* they obey no `crash` or `refuse` */
     unsigned crashes;
+    /* What the handlers of each entry have seen. */
+    struct {
+        unsigned begun, told;
+    } entries[WORLD_ENTRIES];
+    unsigned unwanted; /* waits after which no time was left */
 };
 extern struct world world;
 
@@ -74,15 +81,18 @@ struct world_call {
     bool cast;
     void (*on_end)(struct world_call *call); /* may be NULL */
 
-    bool ended;
+    bool ended, cancelled;
     ht_err err;
     char reason[160];
     Diary__Page page;
     void *output; /* of HT_ENTITIES; the test frees it */
-    ht_args args; /* private */
+    ht_args args; /* private, as is id */
+    ht_call_id id;
 };
 /* An actor of that node makes the call, when the node runs next. */
 void world_call(unsigned i, struct world_call *call, const void *input);
+/* It cancels the call in the same way, unless that has ended. */
+void world_cancel(unsigned i, struct world_call *call);
 
 /* way.c */
 extern const ht_behavior way_store;

@@ -1,8 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* fuzz_entity.c - sequences of what a node's entities get from outside: calls,
- * requests and probes of other hubs, questions of tools, keys of the store, and
- * records of a storage.  A step is its kind, a length, and that many bytes. */
+ * cancels, requests and probes of other hubs, questions of tools, keys of the
+ * store, and records of a storage.  A step is its kind, a length, and that many
+ * bytes. */
 #include <assert.h>
+#include <hardtack/call.h>
 
 #include "actor/runtime.h"
 #include "addons/entity/hub.h"
@@ -13,6 +15,7 @@
 static uint64_t now_ms, chance;
 static ht_bytes input, stored;
 static uint8_t kind;
+static ht_call_id calls[2]; /* the latest to each entity */
 static struct hte_hub *hub;
 
 static uint64_t host_now(void *arg)
@@ -49,6 +52,12 @@ static void on_reply(ht_actor *self, const ht_reply *reply, void *call)
     (void)ht_reply_error(self, (ht_call){(uintptr_t)call}, reply->err, "");
 }
 
+static void on_cancelled(ht_actor *self, ht_call call, ht_err state, void *arg)
+{
+    (void)arg;
+    assert(state == HT_ECANCELLED && ht_call_left_ms(self, call) == 0);
+}
+
 /* The bits of the first byte say what it does. */
 static ht_err handle(ht_actor *self, const ht_msg *msg, ht_call call)
 {
@@ -56,6 +65,9 @@ static ht_err handle(ht_actor *self, const ht_msg *msg, ht_call call)
     const uint8_t *p = args.data, bits = args.len > 0 ? p[0] : 0;
     const char *other = bits & 1 ? "t/a" : "t/b";
 
+    if (args.len % 2 != 0) {
+        (void)!ht_call_watch(self, call, on_cancelled, NULL, NULL);
+    }
     if (bits & 2) {
         ((Hardtack__Hub__Member *)ht_entity_change(self))->weight++;
     }
@@ -98,24 +110,26 @@ static void read_record(void *storage,
 
 /* ---- steps -------------------------------------------------------------- */
 
-/* A request begins as a valid one; the input's fields replace its fields. */
+/* A request or a cancel begins as a valid one; the input's fields replace its
+ * fields. */
 static void to_hub(ht_actor *self, const char *variant)
 {
     Request request = HARDTACK__HUB__REQUEST__INIT;
     uint8_t valid[64], packed[512], *at;
     ht_args args = HT_ARGS_INIT;
+    bool cancels = strcmp(variant, HTE_CANCEL) == 0;
     size_t len;
 
     request.name = hte_lend("t/a");
     request.token = hte_shard_find(hub, "t/a")->held;
     request.front = request.timeout_ms = 2000;
-    len = strcmp(variant, HTE_REQUEST) == 0
+    len = cancels || strcmp(variant, HTE_REQUEST) == 0
               ? hardtack__hub__request__pack(&request, valid)
               : 0;
     at = hti_pb_put_varint(packed, len + input.len);
     at = mempcpy(mempcpy(at, valid, len), input.data, input.len);
     ht_args_bytes(&args, packed, (size_t)(at - packed));
-    (void)!(strcmp(variant, HTE_PROBE) == 0
+    (void)!(cancels || strcmp(variant, HTE_PROBE) == 0
                 ? ht_args_cast(hub->node, ht_self(self), variant, &args)
                 : ht_args_call_async(self, ht_self(self), variant, &args, 0,
                                      on_reply, NULL));
@@ -137,9 +151,9 @@ static void to_picture(const char *what)
 
 static void step(ht_actor *self, void *arg)
 {
-    static const char *const variants[] = {HTE_REQUEST, HTE_REQUEST, HTE_PROBE,
-                                           "Call",      "Where",     "Shards",
-                                           "Move",      "Again"};
+    static const char *const variants[] = {
+        HTE_REQUEST, HTE_REQUEST, HTE_PROBE, "Call",    "Where",
+        "Shards",    "Move",      "Again",   HTE_CANCEL};
     static const char *const keys[] = {"t/is",        "u/is",      "t/node/x",
                                        "t/shard/0",   "t/shard/9", "t/pin/0",
                                        "t/version/0", "u/shard/0"};
@@ -147,11 +161,13 @@ static void step(ht_actor *self, void *arg)
     (void)arg;
     hub = ht_state(self);
     if (kind % 8 < 2) {
-        to_hub(self, variants[kind / 8 % 8]);
+        to_hub(self, variants[kind / 8 % 9]);
+    } else if (kind % 8 == 4 && kind & 16) {
+        (void)ht_call_cancel(self, calls[kind / 8 % 2]);
     } else if (kind % 8 < 5) {
         (void)!ht_call_name_async(self, NULL, kind & 8 ? "t/a" : "t/b", "",
                                   input.data, input.len, 0, on_reply, NULL,
-                                  NULL);
+                                  &calls[kind / 8 % 2]);
     } else if (kind % 8 == 5) {
         to_picture(keys[kind / 8 % 8]);
     } else if (kind % 8 == 6) {
@@ -214,6 +230,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 
     now_ms = chance = 1000;
     stored.len = 0;
+    memset(calls, 0, sizeof(calls));
     node = start(memory, size % 2 != 0);
     for (size_t at = 0, n = 0; at + 2 <= size && n < STEPS_MAX;
          at += 2 + input.len, n++) {
