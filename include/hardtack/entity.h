@@ -20,7 +20,8 @@
  *   HT_EEXPIRED   no node could take the call in time: it was not done
  *   HT_ETIMEDOUT  it may have been done
  *   HT_EFAILED    the reason says why, for example "deadlock: cart/a waits for
- *                 stock/7 waits for cart/a"
+ *                 stock/7 waits for cart/a"; after "two nodes went down while
+ *                 they had this call" it may have been done
  *
  * A call that nobody waits for is not begun, and a handler learns of a cancel
  * by ht_call_left_ms() or ht_call_watch(); docs/entities.md has the limits.
