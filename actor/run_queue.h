@@ -97,11 +97,11 @@ static inline bool hti_is_asked(void)
            (atomic_fetch_or(&w->asks, 0) & HTI_ASKED) != 0;
 }
 
-/* awake: s is this thread's, and will turn again by itself.  No helper is woken
- * for an actor that it could not take: each such wake is a system call. */
-static inline void hti_schedule_on(struct hti_sched *s, ht_actor *a, bool awake)
+/* awake: s is this thread's, and will turn again by itself.  stays:
+ * hti_stays_home(); then no helper is woken, because it could not take a. */
+static inline void
+hti_schedule_on(struct hti_sched *s, ht_actor *a, bool awake, bool stays)
 {
-    bool stays = hti_stays_home(a); /* after the push, a may run elsewhere */
     unsigned n = hti_queue_push(s, a);
 
     if (n == 1) {
@@ -118,7 +118,7 @@ static inline void hti_schedule_on(struct hti_sched *s, ht_actor *a, bool awake)
 static inline void hti_schedule_inline(ht_actor *a)
 {
     if (HTI_MOSTLY(hti_thread.node == a->node && !hti_stays_home(a))) {
-        hti_schedule_on(hti_thread.sched, a, true);
+        hti_schedule_on(hti_thread.sched, a, true, false);
     } else {
         hti_schedule_anywhere(a);
     }

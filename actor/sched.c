@@ -173,14 +173,16 @@ HTI_RARE void hti_schedule_anywhere(ht_actor *a)
 {
     ht_node *node = a->node;
     struct hti_sched *here = hti_here(node), *s = here;
+    bool stays = hti_stays_home(a);
 
-    if (here == NULL || hti_stays_home(a)) {
+    if (here == NULL || stays) {
         s = &node->scheds[atomic_load_explicit(&a->home, memory_order_relaxed)];
     }
     /* A scheduler's thread turns after whatever it does now.  A program that
      * drives a node itself may instead go and wait for its descriptor. */
     hti_schedule_on(
-        s, a, s == here && (!node->single_threaded || hti_thread.node == node));
+        s, a, s == here && (!node->single_threaded || hti_thread.node == node),
+        stays);
 }
 
 HTI_FLAT void hti_schedule(ht_actor *a)
