@@ -475,6 +475,17 @@ send_item(ht_node *node, const struct hti_origin *o, ht_bytes data)
                         : hti_rt_deliver_item(node, o->tag, 0, data);
 }
 
+/* A record would let a cancel close a layer's call, of which nobody is told. */
+static ht_err find_stream(ht_actor *self, ht_call call, struct hti_answer **ret)
+{
+    const struct hti_answer *answer =
+        hti_is_current(self) ? hti_answer_find(self, call) : NULL;
+
+    return answer != NULL && hti_is_of_layer(&answer->origin)
+               ? HT_EUNSUPPORTED
+               : find_open(self, call, ret);
+}
+
 static ht_err write_item(const struct hti_answer *answer, ht_bytes data)
 {
     struct hti_interest *i = answer->interest;
@@ -535,7 +546,7 @@ static ht_err pause_for_link(ht_actor *self, struct hti_interest *i)
 ht_err ht_reply_more(ht_actor *self, ht_call call, const void *data, size_t len)
 {
     struct hti_answer *answer;
-    ht_err err = find_open(self, call, &answer);
+    ht_err err = find_stream(self, call, &answer);
 
     if (err != HT_OK) {
         return err;
@@ -584,7 +595,7 @@ ht_err
 ht_reply_more_wait(ht_actor *self, ht_call call, const void *data, size_t len)
 {
     struct hti_answer *answer;
-    ht_err err = find_open(self, call, &answer);
+    ht_err err = find_stream(self, call, &answer);
 
     /* At once, or the mistake would show only when a reader is slow. */
     if (err != HT_OK || !hti_may_wait(self->node)) {

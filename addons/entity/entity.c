@@ -221,6 +221,9 @@ static void take(struct hte_entity *e, struct hte_letter *letter)
         take_answer(e, letter);
     } else if (letter->kind == HTE_KEPT) {
         letter->number = e->version;
+        if (e->running.count > 0) {
+            HTE_JOB(e->running.first, in_stage)->kept = true;
+        }
         STAILQ_INSERT_TAIL(&e->kept, letter, link);
     } else {
         take_change(e, letter);

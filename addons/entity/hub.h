@@ -392,6 +392,7 @@ struct hte_job {
     size_t size;             /* that counts in jobs_bytes */
     bool durable;            /* its answer belongs in the record */
     bool chained; /* all earlier requests of its front are here, or answered */
+    bool kept;    /* ht_entity_kept() has sent its changes before its answer */
     bool posting; /* it is a post of the entity to itself */
     struct hte_slot slot;
     /* At most one of these waits for the answer. */

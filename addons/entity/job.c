@@ -13,8 +13,8 @@
 #define HELD_MAX          1024
 #define DONE_MAX          2048
 #define ANSWERS_BYTES_MAX ((size_t)16 << 20)
-/* The actor is ended if it does not answer in time.  A caller must not be able
- * to cause that by a short timeout. */
+/* The actor is ended if it does not answer in time.  A short timeout must not
+ * cause that, unless the handler has chosen to heed cancels. */
 #define RUN_MIN_MS 6000
 /* The calls that it makes time out so much earlier, so that it can answer. */
 #define GRACE_MS 1000
@@ -297,12 +297,22 @@ void hte_jobs_return(struct hte_entity *e, struct hte_queue *stage)
     unchain(e);
 }
 
+/* The changes of a cancelled call were dropped.  Others that came meanwhile,
+ * such as those of init, must not make its repetitions get that answer. */
+static bool has_changed(const struct hte_entity *e,
+                        const struct hte_job *job,
+                        const struct hte_letter *answer)
+{
+    return job->in_stage.queue == &e->running && job->changes != e->changes &&
+           (answer == NULL || answer->err != HT_ECANCELLED ||
+            e->type->spec.interleave || job->kept);
+}
+
 void hte_job_end(struct hte_entity *e,
                  struct hte_job *job,
                  struct hte_letter *letter)
 {
-    bool changed =
-        job->in_stage.queue == &e->running && job->changes != e->changes;
+    bool changed = has_changed(e, job, letter);
     size_t bytes = letter != NULL ? letter->data.len : 0;
 
     drop_letter(e, job);
@@ -404,20 +414,24 @@ static void make_room(struct hte_entity *e, struct hte_job *job)
 /* A front whose link has ended is dead, or sends its requests again; so its
  * calls need not be begun.  But none may be overtaken, and a cast would be lost
  * with a dead front: so all that wait go back, and only if they are calls. */
-static bool return_orphans(struct hte_entity *e, ht_ref sender)
+static bool return_orphans(struct hte_entity *e, const struct hte_job *first)
 {
-    if (ht_ref_is_none(sender) || ht_is_alive(e->hub->node, sender)) {
+    /* Not by their senders: a hidden node has another ref on each link. */
+    uint64_t front = first->answer.front;
+
+    if (ht_ref_is_none(first->sender) ||
+        ht_is_alive(e->hub->node, first->sender)) {
         return false;
     }
     for (struct hte_seat *s = e->waiting.last; s != NULL; s = s->previous) {
-        if (ht_ref_equal(HTE_JOB(s, in_stage)->sender, sender) &&
+        if (HTE_JOB(s, in_stage)->answer.front == front &&
             HTE_JOB(s, in_stage)->kind != KIND(CALL)) {
             return false;
         }
     }
     for (struct hte_seat *s = e->waiting.first, *next; s != NULL; s = next) {
         next = s->next;
-        if (ht_ref_equal(HTE_JOB(s, in_stage)->sender, sender)) {
+        if (HTE_JOB(s, in_stage)->answer.front == front) {
             give_back(e, HTE_JOB(s, in_stage));
         }
     }
@@ -438,8 +452,7 @@ static bool begin(struct hte_entity *e, struct hte_job *job)
     }
     if (e->damaged) {
         hte_job_answer(e, job, HT_EFAILED, hte_text(ht_strerror(HT_ECORRUPT)));
-    } else if (hte_once_answer(e, job, twin) ||
-               return_orphans(e, job->sender)) {
+    } else if (hte_once_answer(e, job, twin) || return_orphans(e, job)) {
         return true;
     } else if (job->kind >= KIND(WHERE)) {
         hte_answer_where(e, job);
@@ -460,11 +473,15 @@ static bool begin(struct hte_entity *e, struct hte_job *job)
     return true;
 }
 
+/* The cancel of the next call may end the actor.  So the functions of
+ * ht_entity_kept() must be in its mailbox before that call. */
 static bool may_begin(const struct hte_entity *e)
 {
     return e->waiting.count > 0 && e->shard->state == HTE_OPEN &&
            !e->stopping && e->held.count < HELD_MAX &&
-           e->running.count < (e->type->spec.interleave ? RUNNING_MAX : 1);
+           (e->type->spec.interleave
+                ? e->running.count < RUNNING_MAX
+                : e->running.count == 0 && STAILQ_EMPTY(&e->kept));
 }
 
 void hte_jobs_step(struct hte_entity *e)

@@ -131,7 +131,7 @@ HT_API const void *ht_entity_state(const ht_actor *self);
  * state before.  Packed, it may have 768 KiB; a call that makes it larger is
  * answered HT_ETOOBIG.  Changes in terminate are not stored.  Nor are those of
  * a call that ends with HT_ECANCELLED, by its answer or because it is watched:
- * self ends without them.
+ * self ends without all that has changed since that call began.
  *
  * With interleave, each callback's changes are stored at once.  So a call that
  * changes the state in an earlier callback than the one that answers it may do
@@ -141,7 +141,8 @@ HT_API void *ht_entity_change(ht_actor *self);
 /** Store all changes so far, and then run fn in a turn of self: for what must
  *  not happen before, such as charging a card.  If the node dies before the
  *  call is answered, the call is handled again, with these changes.  fn does
- *  not run if self ends first.  HT_EBUSY: 1024 functions wait. */
+ *  not run if self ends first.  Without interleave, the next call begins after
+ *  it.  HT_EBUSY: 1024 functions wait. */
 HT_API HT_MUSTUSE ht_err ht_entity_kept(ht_actor *self,
                                         void (*fn)(ht_actor *self, void *arg),
                                         void *arg);

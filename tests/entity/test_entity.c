@@ -528,6 +528,31 @@ static void test_the_calls_of_a_dead_front_are_not_begun(void **state)
     CHECK(count_of(HOST, A) == 1 && last->page.last == 2);
 }
 
+static void test_a_hidden_front_keeps_its_order_over_two_links(void **state)
+{
+    struct world_call *first;
+
+    (void)state;
+    start_with_host(false);
+    sim_net_drop_node(world.sim, 2, true);
+    sim_crash(world.sim, 2);
+    world.sim->nodes[2].hidden = true;
+    world_restart(2);
+    world_run(20000);
+    (void)BEGIN(HOST, DEED(.wait_ms = 20000), A, .timeout_ms = 60000);
+    world_run(20);
+    first = BEGIN(2, DEED(.entry = 1), A, .timeout_ms = 60000);
+    world_run(100);
+    sim_partition(world.sim, 2, HOST, true);
+    sim_net_drop_node(world.sim, 2, true);
+    world_run(2000);
+    sim_partition(world.sim, 2, HOST, false);
+    world_run(5000);
+    CHECK_OK(CALL(2, DEED(.entry = 2), A, .timeout_ms = 60000));
+    CHECK_OK(end_of(first));
+    CHECK(first->page.count == 1 && last->page.count == 2);
+}
+
 static void test_a_call_that_is_cut_short_changes_nothing(void **state)
 {
     (void)state;
@@ -811,6 +836,7 @@ CHECK_MAIN(TEST(alone_needs_no_store),
            TEST(a_cancelled_call_is_not_begun_at_its_host),
            TEST(a_call_ends_with_its_caller_or_link),
            TEST(the_calls_of_a_dead_front_are_not_begun),
+           TEST(a_hidden_front_keeps_its_order_over_two_links),
            TEST(a_call_that_is_cut_short_changes_nothing),
            TEST(a_handler_that_answers_keeps_its_changes),
            TEST(with_interleave_a_cancel_spares_the_others),
