@@ -287,11 +287,10 @@ void hts_core_send_raft(struct hts_core *core,
                         const struct raft_message *message);
 /* Sends the messages that waited. */
 void hts_core_release(struct hts_core *core);
-/* Refuse a message of an earlier term, so that its sender steps down. */
+/* Answer a message of an earlier term, so that its sender steps down. */
 void hts_core_tell_term(struct hts_core *core,
                         const char *node,
-                        uint64_t leader,
-                        uint64_t rejected);
+                        uint64_t leader);
 void hts_core_send_fini(struct hts_core *core);
 
 /* ---- core_client.c ------------------------------------------------------ */

@@ -222,8 +222,7 @@ static ht_err conf_before(struct hts_core *core,
     if (pending == 0 || index + 1 <= pending) {
         return HT_OK;
     }
-    if (wire->term < core->raft.current_term ||
-        hts_core_term_at(core, index) != term) {
+    if (hts_core_term_at(core, index) != term) {
         /* This will be refused, whatever follows. */
         *ret_go_on = false;
         return append_part(core, node, wire, index, term, NULL, 0);
@@ -243,9 +242,7 @@ static ht_err append_parts(struct hts_core *core,
     uint32_t from = 0;
     ht_err err = HT_OK;
 
-    if (wire->term >= core->raft.current_term) {
-        skip_compacted(core, &index, &term, &entries, &count);
-    }
+    skip_compacted(core, &index, &term, &entries, &count);
     do {
         uint32_t to = from;
         bool go_on = true;
@@ -285,7 +282,7 @@ static ht_err recv_append(struct hts_core *core,
     }
     /* libraft's refusal would carry uninitialised bytes as its last index. */
     if (wire->term < core->raft.current_term) {
-        hts_core_tell_term(core, node, wire->from, wire->u.append.prev_index);
+        hts_core_tell_term(core, node, wire->from);
         return HT_OK;
     }
     entries = calloc((size_t)wire->u.append.count + 1, sizeof(*entries));

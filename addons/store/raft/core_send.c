@@ -169,16 +169,13 @@ static void send_result(struct hts_core *core,
 
 void hts_core_tell_term(struct hts_core *core,
                         const char *node,
-                        uint64_t leader,
-                        uint64_t rejected)
+                        uint64_t leader)
 {
     struct hts_wire answer = {.kind = HTI_WIRE_APPEND_RESULT,
                               .term = core->raft.current_term};
 
-    /* last_index stays 0: the sender may lead this term by now, and must not
-     * take the answer for an acknowledgement. */
-    answer.u.append_result.rejected = rejected;
-    /* Any number but 0: the disk is not full. */
+    /* Both indexes stay 0: the sender may lead this term by now, and the answer
+     * must then change nothing.  Any capacity but 0 says: the disk has room. */
     answer.u.append_result.capacity = 1;
     hts_core_send(core, leader, node, &answer);
 }

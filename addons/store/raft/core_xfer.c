@@ -230,7 +230,7 @@ ht_err hts_core_intake(struct hts_core *core,
 
     if (wire->term < core->raft.current_term) {
         /* It may send only pieces, and would never learn the term otherwise. */
-        hts_core_tell_term(core, node, wire->from, wire->u.piece.index);
+        hts_core_tell_term(core, node, wire->from);
         return HT_OK;
     }
     if (unwanted(core, wire)) {
