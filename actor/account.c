@@ -53,21 +53,11 @@ static struct hti_holder holder_of_call(ht_node *node,
  * the sender can choose that. */
 static struct hti_holder holder_of_message(const ht_actor *a, const ht_msg *msg)
 {
-    const struct hti_answer *stashed =
-        msg->item.opened ? hti_answer_find(a, (ht_call){msg->call->origin.tag})
-                         : NULL;
-
-    if (stashed != NULL) {
-        return holder_of_call(a->node, &stashed->origin);
-    }
     if (msg->call != NULL && !msg->item.opened) {
         return holder_of_call(a->node, &msg->call->origin);
     }
-    if (msg->from.pid != 0) {
-        return holder_of_sender(a->node, msg->from);
-    }
-    return msg->via != 0 || hti_layer_answers(a)
-               ? (struct hti_holder){HTI_FOR_PEER, msg->via}
+    return msg->from.node != 0 || hti_layer_answers(a)
+               ? holder_of_sender(a->node, msg->from)
                : the_program;
 }
 

@@ -231,9 +231,7 @@ ht_err ht_forward(ht_actor *self,
         return answer == NULL ? HT_ENOENT : HT_EINVAL;
     }
     if (answer->origin.forwards >= HT_FORWARDS_MAX) {
-        return ht_reply_error(
-            self, call, HT_EFAILED,
-            "the call was forwarded too often; it may be in a cycle");
+        return ht_reply_error(self, call, HT_EFAILED, HTI_FORWARD_CYCLE);
     }
     origin = answer->origin;
     e.forwarded = &origin;

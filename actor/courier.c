@@ -80,7 +80,9 @@ static unsigned failure_of(const ht_reply *reply, bool sent)
         err == HT_ETIMEDOUT || err == HT_EEXPIRED) {
         return HT_RETRY_LOST;
     }
-    return err == HT_EFAILED ? HT_RETRY_FAILED : 0;
+    return err == HT_EFAILED && strcmp(reply->reason, HTI_FORWARD_CYCLE) != 0
+               ? HT_RETRY_FAILED
+               : 0;
 }
 
 /* False: there is no further try, or no time for one. */

@@ -22,6 +22,11 @@
  * was handled, and another try would do that again. */
 #define HTI_STREAM_CUT "too many messages of streams are unread"
 
+/* The reason of the HT_EFAILED at HT_FORWARDS_MAX.  If each courier on the way
+ * back tried again, the cycle would multiply instead of ending. */
+#define HTI_FORWARD_CYCLE                                                      \
+    "the call was forwarded too often; it may be in a cycle"
+
 /* What a courier is to do.  Everything is borrowed. */
 struct hti_errand {
     ht_node *node;

@@ -114,6 +114,12 @@ put(ht_actor *a, uint64_t pid, const struct hti_view *view, ht_msg *msg)
     return err;
 }
 
+/* See ht_msg.from. */
+static ht_ref source_of(ht_ref from, const struct hti_view *view)
+{
+    return from.pid != 0 ? from : (ht_ref){view->node, 0};
+}
+
 static ht_err deliver(ht_node *node,
                       ht_ref from,
                       const struct hti_rights *rights,
@@ -128,7 +134,7 @@ static ht_err deliver(ht_node *node,
     if (err != HT_OK) {
         return err;
     }
-    msg = hti_msg_build(view, from, call);
+    msg = hti_msg_build(view, source_of(from, view), call);
     if (msg == NULL) {
         return HT_ENOMEM;
     }
@@ -216,7 +222,7 @@ void hti_rt_deliver_casts(ht_node *node,
 {
     struct hti_sched *here = hti_here(node);
     struct sharing s = {.fullest = 0};
-    ht_err made = hti_msg_model(view, from, &s.model), err;
+    ht_err made = hti_msg_model(view, source_of(from, view), &s.model), err;
 
     for (size_t i = 0; i < pids.len / 8; i++) {
         view->to = hti_get_le((const uint8_t *)pids.data + 8 * i, 8);

@@ -95,7 +95,7 @@ struct ht_msg {
     struct hti_msg_call *call; /* NULL: a cast */
     struct hti_buf *owner;     /* what args or metadata point into, or NULL */
     /* A new message is zero from item.kind up to here. */
-    ht_ref from;
+    ht_ref from; /* pid 0: unknown; node is then that of the peer, or 0 */
     const char *variant;
     ht_bytes args;
 };

@@ -118,7 +118,8 @@ HT_API void ht_breaker_free(ht_breaker *breaker);
 /* ---- a call that self has to answer ------------------------------------- */
 
 /** A call that was handed on so often is answered HT_EFAILED instead.  Nodes
- *  that disagree about its destination would else pass it round for ever. */
+ *  that disagree about its destination would else pass it round for ever.
+ *  An entity counts anew. */
 #define HT_FORWARDS_MAX 32
 
 /**

@@ -34,7 +34,7 @@ typedef struct ht_layer_msg {
     const char *variant;
     ht_bytes args;
     ht_ref from;
-    uint64_t tag;
+    uint64_t tag;        /* no two open calls may have the same */
     bool cast;           /* it counts as answered when handle returns */
     uint32_t timeout_ms; /* of a call, or HT_INFINITE */
     /* So much of timeout_ms is not time left for the handler and its calls. */

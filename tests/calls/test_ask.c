@@ -441,6 +441,11 @@ static void test_a_cycle_of_forwards_ends(void **state)
     pass_on(C, FORWARD, worker_on(B));
     CHECK_ERR(ask(within(B, HT_INFINITE), &r), HT_EFAILED);
     assert_int_equal(workers[B].calls + workers[C].calls, HT_FORWARDS_MAX + 1);
+    workers[B].calls = workers[C].calls = 0;
+    workers[B].next.tries = workers[C].next.tries = 2;
+    workers[B].next.retry = workers[C].next.retry = HT_RETRY_FAILED;
+    CHECK_ERR(ask(worker_on(B), &r), HT_EFAILED);
+    assert_int_equal(workers[B].calls + workers[C].calls, HT_FORWARDS_MAX + 1);
     pass_on(A, FORWARD, worker_on(A));
     CHECK_ERR(ask(worker_on(A), &r), HT_EFAILED);
     assert_int_equal(workers[A].calls, HT_FORWARDS_MAX + 1);

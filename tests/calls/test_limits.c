@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What one greedy caller can take from the others. */
 #include "actor/courier.h"
+#include "base/policy.h"
 #include "tests/calls/world.h"
 
 #define ROOM ((size_t)1 << 20) /* that a test leaves of a budget */
@@ -160,12 +161,23 @@ static void test_a_peer_cannot_spend_the_budget_of_the_program(void **state)
     const char *b = worker_on(B).node;
 
     (void)state;
+    CHECK_OK(ht_register(nodes[C]->node, "other", workers[C].ref));
+    pipe_run(world, 100);
     workers[B].mode = ASK;
     workers[B].next = worker_on(C);
     workers[B].next.tries = 2;
     workers[C].mode = HOLD;
     CHECK_OK(ht_cast_name(nodes[A]->node, b, "w", "Do", "this", 4));
     expect_a_courier_of_a_peer();
+    /* So a ractor node sends it: without a sender, and not counted. */
+    CHECK_OK(hti_rt_deliver_cast(
+        nodes[B]->node, (ht_ref){0}, &(struct hti_rights){.word = HTI_MAY_ALL},
+        &(struct hti_view){.node = ht_find(nodes[B]->node, "other").node,
+                           .to = workers[B].ref.pid,
+                           .variant = {"Do", 2},
+                           .args = {"this", 4}}));
+    expect_a_courier_of_a_peer();
+    CHECK(ht_ref_is_none(workers[B].from));
     workers[B].before = detach;
     CHECK_OK(probe_call_name(nodes[A], &client, b, "w", "Do", "this"));
     expect_a_courier_of_a_peer();
