@@ -38,6 +38,13 @@ static unsigned after_timed_turn(unsigned flood, uint64_t each_ns)
     return flood > HTI_FLOOD_FOLLOWS ? flood - 1 : HTI_FLOOD_SEEN;
 }
 
+void hti_flood_begin(const ht_actor *a)
+{
+    if (a->flood <= HTI_FLOOD_SURE) {
+        hti_thread.began_ns = hti_now(a->node);
+    }
+}
+
 void hti_flood_judge(ht_actor *a, unsigned handled)
 {
     if (!is_flooding(a, handled)) {

@@ -531,6 +531,8 @@ static inline void hti_flood_count(ht_actor *to, unsigned messages)
     }
     hti_thread.floods += messages;
 }
+/* An actor that has flooded begins a turn, which may be timed. (run) */
+void hti_flood_begin(const ht_actor *actor);
 /* Decide where the actor runs next, after a turn of so many items. (run) */
 void hti_flood_judge(ht_actor *actor, unsigned handled);
 

@@ -31,6 +31,8 @@ struct hti_item {
     bool named;  /* a message has an entity's name after the variant's NUL */
     bool opened; /* a message is of hti_msg_copy_open() */
     bool traced; /* a message has an ht_trace before its variant */
+    /* False: the message is a local cast that has no trace and no owner. */
+    bool general;
 };
 
 /* ---- what is never refused ---------------------------------------------- */

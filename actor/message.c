@@ -125,6 +125,7 @@ static inline void
 describe(ht_msg *msg, const struct hti_view *view, ht_ref from)
 {
     begin(msg, view->variant.len, view->args);
+    msg->item.general = true;
     msg->bytes += (uint32_t)view->metadata.len;
     msg->via = view->via;
     msg->from = from;

@@ -46,14 +46,15 @@ hti_queue_count(struct hti_sched *s, const ht_actor *a, int n)
     return hti_queue_add(&s->queued, n);
 }
 
-/* Returns the length after. */
-static inline unsigned hti_queue_push(struct hti_sched *s, ht_actor *a)
+/* stays: hti_stays_home().  Returns the length after. */
+static inline unsigned
+hti_queue_push(struct hti_sched *s, ht_actor *a, bool stays)
 {
     unsigned n;
 
     hti_spin_lock(&s->lock);
     STAILQ_INSERT_TAIL(&s->queue, a, run_entry);
-    n = hti_queue_count(s, a, 1);
+    n = stays ? hti_queue_count(s, a, 1) : hti_queue_add(&s->queued, 1);
     hti_spin_unlock(&s->lock);
     return n;
 }
@@ -102,7 +103,7 @@ static inline bool hti_is_asked(void)
 static inline void
 hti_schedule_on(struct hti_sched *s, ht_actor *a, bool awake, bool stays)
 {
-    unsigned n = hti_queue_push(s, a);
+    unsigned n = hti_queue_push(s, a, stays);
 
     if (n == 1) {
         /* If the keeper has asked, it may be another thread's by now. */

@@ -367,7 +367,7 @@ bool hti_sched_steal(ht_node *node, unsigned sched)
         atomic_fetch_and(&node->idle_scheds, ~bit);
         atomic_store_explicit(&a->home, sched, memory_order_relaxed);
         atomic_fetch_add_explicit(&thief->steals, 1, memory_order_relaxed);
-        hti_queue_push(thief, a);
+        hti_queue_push(thief, a, false);
         return true;
     }
     return false;

@@ -119,14 +119,16 @@ static inline ht_err run_layer(ht_actor *a, ht_err err)
                : err;
 }
 
-static ht_err run_message(ht_actor *a, ht_msg *msg)
+/* general is that of its item, as a constant: the compiler drops the tests. */
+static ht_err run_message(ht_actor *a, ht_msg *msg, bool general)
 {
     struct hti_worker *lent = hti_lend(a, msg->variant);
-    ht_err err = run_layer(a, hti_msg_run(a, msg));
+    ht_err err =
+        run_layer(a, general ? hti_msg_run(a, msg) : hti_cast_run(a, msg));
 
     hti_unlend(lent);
     /* The keeper may read the variant until hti_unlend(). */
-    if (HTI_SELDOM(msg->owner != NULL) || !hti_cache_put(msg)) {
+    if ((general && HTI_SELDOM(msg->owner != NULL)) || !hti_cache_put(msg)) {
         ht_msg_free(msg);
     }
     return err;
@@ -264,12 +266,15 @@ static void handle_item(ht_actor *a, struct hti_item *item, struct turns *turns)
     }
     hti_thread.actor = a;
     /* A pool passes its messages on; its workers handle and count them. */
-    if (HTI_MOSTLY(item->kind == HTI_ITEM_MESSAGE && a->behavior != &ht_pool)) {
+    if (HTI_SELDOM(item->kind != HTI_ITEM_MESSAGE || a->behavior == &ht_pool)) {
+        err = run_item(a, item);
+    } else if (item->general) {
         discharge(a, item);
         add_to_row(a, &turns->row, hti_msg_of(item));
-        err = run_message(a, hti_msg_of(item));
+        err = run_message(a, hti_msg_of(item), true);
     } else {
-        err = run_item(a, item);
+        discharge(a, item);
+        err = run_message(a, hti_msg_of(item), false);
     }
     hti_thread.actor = turns->outer;
     hti_trace_clear();
@@ -387,8 +392,8 @@ static void begin_turn(struct hti_sched *s, ht_actor *a)
     if (HTI_SELDOM(a->life == HTI_LIFE_STARTING)) {
         hti_spawn_finish(a);
     }
-    if (HTI_SELDOM(a->flood != HTI_FLOOD_NONE) && a->flood <= HTI_FLOOD_SURE) {
-        hti_thread.began_ns = hti_now(a->node);
+    if (HTI_SELDOM(a->flood != HTI_FLOOD_NONE)) {
+        hti_flood_begin(a);
     }
 }
 
