@@ -72,15 +72,17 @@ struct hti_host_ops {
 
 /* Where a call came from, and where its answer goes. */
 struct hti_origin {
-    ht_ref caller;     /* pid 0: unknown */
-    uint64_t node;     /* the caller's node; 0: this one */
-    void *link;        /* a reference to the link it came by; see reply */
-    uint64_t to;       /* the pid that it was sent to */
-    uint64_t tag;      /* given by the caller's node */
-    bool term;         /* it was asked in Erlang's terms, and is answered so */
-    bool relayed;      /* made here for a forwarded call, of unknown rights */
-    bool lasting;      /* made by a terminate, it outlives its caller */
-    bool endless;      /* of a Hardtack node that waits without a timeout */
+    ht_ref caller; /* pid 0: unknown */
+    uint64_t node; /* the caller's node; 0: this one */
+    void *link;    /* a reference to the link it came by; see reply */
+    uint64_t to;   /* the pid that it was sent to */
+    uint64_t tag;  /* given by the caller's node */
+    /* With more than a word for the rest, a call of 64 bytes needs a larger
+     * block. */
+    bool term : 1;     /* it was asked in Erlang's terms, and is answered so */
+    bool relayed : 1;  /* made here for a forwarded call, of unknown rights */
+    bool lasting : 1;  /* made by a terminate, it outlives its caller */
+    bool endless : 1;  /* of a Hardtack node that waits without a timeout */
     uint16_t forwards; /* so often it was handed on: see HT_FORWARDS_MAX */
     uint32_t demand;   /* the window of a stream; 0: it takes one answer */
 };
