@@ -186,7 +186,7 @@ def own_address(cluster, kind):
             raise Failure(f"{who} {connection} was let in")
         except Closed:
             pass
-    equal("sessions", peer.sessions(), {})
+    poll("no session", lambda: peer.sessions() == {})
 
 
 def in_pieces(cluster, kind):
