@@ -29,6 +29,8 @@ static void test_seeds(void **state)
     for (uint64_t seed = 1; seed <= 30; seed++) {
         CHECK(run_seed(seed, false, NULL));
     }
+    /* The only voter dies while it promotes a second one. */
+    CHECK(run_seed(1291, false, NULL));
 }
 
 static void test_hung_disk(void **state)

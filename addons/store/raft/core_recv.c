@@ -341,6 +341,28 @@ static ht_err recv_append_result(struct hts_core *core,
 
 /* ---- elections ---------------------------------------------------------- */
 
+/* libraft lets only a voter vote.  But the candidate's log may have this
+ * member's promotion, which only an elected leader could send here (Ongaro's
+ * thesis, 4.1).  The candidate counts only the votes of its own voters. */
+static ht_err receive_as_voter(struct hts_core *core,
+                               struct raft_message *message)
+{
+    struct raft_configuration *conf = &core->raft.configuration;
+
+    for (unsigned i = 0; i < conf->n; i++) {
+        if (conf->servers[i].id == core->raft.id) {
+            int role = conf->servers[i].role;
+            ht_err err;
+
+            conf->servers[i].role = RAFT_VOTER;
+            err = receive(core, message); /* a vote changes no configuration */
+            conf->servers[i].role = role;
+            return err;
+        }
+    }
+    return receive(core, message);
+}
+
 static ht_err
 recv_vote(struct hts_core *core, const char *node, const struct hts_wire *wire)
 {
@@ -371,7 +393,7 @@ recv_vote(struct hts_core *core, const char *node, const struct hts_wire *wire)
     args->disrupt_leader =
         member && (wire->u.vote.disrupt || core->hurry_until_us != 0);
     args->pre_vote = wire->u.vote.pre;
-    return receive(core, &message);
+    return receive_as_voter(core, &message);
 }
 
 static ht_err recv_vote_result(struct hts_core *core,
