@@ -416,7 +416,7 @@ static void make_room(struct hte_entity *e, struct hte_job *job)
  * with a dead front: so all that wait go back, and only if they are calls. */
 static bool return_orphans(struct hte_entity *e, const struct hte_job *first)
 {
-    /* Not by their senders: a hidden node has another ref on each link. */
+    /* Senders cannot be compared: a hidden node has a new ref on each link. */
     uint64_t front = first->answer.front;
 
     if (ht_ref_is_none(first->sender) ||
