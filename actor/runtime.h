@@ -77,8 +77,8 @@ struct hti_origin {
     void *link;    /* a reference to the link it came by; see reply */
     uint64_t to;   /* the pid that it was sent to */
     uint64_t tag;  /* given by the caller's node */
-    /* With more than a word for the rest, a call of 64 bytes needs a larger
-     * block. */
+    /* The fields below fit into 8 bytes.  If they grow, a call with 64 bytes of
+     * arguments needs a block of the next size class. */
     bool term : 1;     /* it was asked in Erlang's terms, and is answered so */
     bool relayed : 1;  /* made here for a forwarded call, of unknown rights */
     bool lasting : 1;  /* made by a terminate, it outlives its caller */

@@ -336,7 +336,7 @@ struct hte_ask {
     struct hte_job *job; /* to this one */
     bool maybe_done;     /* by an earlier attempt */
     bool cut_off;        /* the link to its host has ended */
-    /* Its watch may outlive it; the later of the two frees the memory. */
+    /* A watch may outlive the ask; whichever ends last frees the memory. */
     bool watched;
     _Atomic bool half_freed;
     unsigned downs; /* hosts that went down while they had it */
