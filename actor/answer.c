@@ -105,7 +105,7 @@ static ht_err grow(ht_actor *a)
 static inline struct hti_interest *
 answer_remove(ht_actor *a, struct hti_answer *answer, ht_err result)
 {
-    if (answer->span != NULL) {
+    if (HTI_SELDOM(answer->span != NULL)) {
         hti_span_end(answer->span, result);
         answer->span = NULL;
     }

@@ -8,7 +8,7 @@
 #include "actor/call.h"
 #include "actor/trace.h"
 
-ht_err hti_call_post(ht_node *node,
+HTI_FLAT ht_err hti_call_post(ht_node *node,
                      const struct hti_view *view,
                      const struct hti_msg_call *call)
 {
@@ -149,7 +149,7 @@ ht_err hti_call_async(ht_actor *self,
     return err;
 }
 
-ht_err ht_call_async(ht_actor *self,
+HTI_FLAT ht_err ht_call_async(ht_actor *self,
                      ht_ref to,
                      const char *variant,
                      const void *args,

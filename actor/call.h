@@ -226,7 +226,7 @@ bool hti_flight_finish(struct hti_flight *flight,
 /* The caller has its answer. */
 static inline void hti_flight_end_span(struct hti_flight *flight, ht_err result)
 {
-    if (flight->span != NULL) {
+    if (HTI_SELDOM(flight->span != NULL)) {
         hti_span_end(flight->span, result);
         flight->span = NULL;
     }

@@ -479,12 +479,18 @@ bool hti_flight_is_of(const struct hti_flight *f,
            f->listed;
 }
 
+/* The callback of the answer is in the trace in which the call was made. */
+static HTI_RARE void resume_trace(struct hti_flight *f)
+{
+    hti_trace_enter(&f->span->parent);
+    hti_flight_end_span(f, f->reply.err);
+}
+
 void hti_flight_run(ht_actor *self, struct hti_flight *f)
 {
     unlist(f);
-    if (f->span != NULL) {
-        hti_trace_enter(&f->span->parent);
-        hti_flight_end_span(f, f->reply.err);
+    if (HTI_SELDOM(f->span != NULL)) {
+        resume_trace(f);
     }
     if (!f->cancelled && f->on_reply != NULL) {
         f->on_reply(self, &f->reply, f->arg);

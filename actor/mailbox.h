@@ -167,8 +167,9 @@ ht_err
 hti_msg_model(const struct hti_view *view, ht_ref from, ht_msg *ret_model);
 /* Returns NULL without memory. */
 ht_msg *hti_msg_share(const ht_msg *model);
-/* hti_msg_run() of a call, or of a cast in a trace. */
-ht_err hti_msg_run_other(ht_actor *actor, ht_msg *msg);
+/* hti_msg_run() of a call that is in no trace, and of any message in one. */
+ht_err hti_call_run(ht_actor *actor, const ht_msg *msg);
+ht_err hti_traced_run(ht_actor *actor, const ht_msg *msg);
 /* Open its call, if it is one.  False: that was answered with an error, and the
  * message is not to be handled. (run) */
 bool hti_msg_open(ht_actor *actor, const ht_msg *msg, ht_call *ret_call);
@@ -207,9 +208,11 @@ static inline ht_err hti_cast_run(ht_actor *a, const ht_msg *msg)
 /* Have the actor handle it.  An error ends the actor. (run) */
 static inline ht_err hti_msg_run(ht_actor *a, ht_msg *msg)
 {
-    return HTI_MOSTLY(msg->call == NULL && !msg->item.traced)
-               ? hti_cast_run(a, msg)
-               : hti_msg_run_other(a, msg);
+    if (HTI_SELDOM(msg->item.traced)) {
+        return hti_traced_run(a, msg);
+    }
+    return HTI_MOSTLY(msg->call == NULL) ? hti_cast_run(a, msg)
+                                         : hti_call_run(a, msg);
 }
 
 /* ---- mailboxes ---------------------------------------------------------- */

@@ -72,7 +72,10 @@ ht_err hti_view_of(ht_ref to,
     ret_view->owner = NULL;
     ret_view->above = NULL;
     ret_view->input = NULL;
-    ret_view->trace = hti_trace_current();
+    ret_view->trace = NULL;
+    if (HTI_SELDOM(hti_trace_current() != NULL)) {
+        ret_view->trace = hti_trace_current();
+    }
     return HT_OK;
 }
 
@@ -96,13 +99,14 @@ static inline void put_body(char **at, ht_msg *msg)
 
 static inline size_t variant_size(const struct hti_view *view)
 {
-    return (view->trace != NULL ? sizeof(ht_trace) : 0) + view->variant.len + 1;
+    return (HTI_SELDOM(view->trace != NULL) ? sizeof(ht_trace) : 0) +
+           view->variant.len + 1;
 }
 
 static inline void
 put_variant(char **at, ht_msg *msg, const struct hti_view *view)
 {
-    if (view->trace != NULL) {
+    if (HTI_SELDOM(view->trace != NULL)) {
         msg->item.traced = true;
         (void)put(at, (ht_bytes){view->trace, sizeof(ht_trace)});
     }
@@ -422,18 +426,6 @@ ht_err hti_msg_handled(ht_actor *a, const ht_msg *msg, ht_call call, ht_err err)
     return HT_OK;
 }
 
-static HTI_RARE ht_err run_traced_cast(ht_actor *a, ht_msg *msg)
-{
-    ht_span *span;
-    ht_err err;
-
-    hti_trace_enter(hti_msg_trace(msg));
-    span = hti_span_of_handler(a, msg, HTI_SPAN_CAST);
-    err = hti_cast_run(a, msg);
-    hti_span_end(span, err);
-    return err;
-}
-
 ht_err hti_expired(const struct hti_origin *origin)
 {
     return origin->node == 0 ? HT_ETIMEDOUT : HT_EEXPIRED;
@@ -471,18 +463,11 @@ bool hti_msg_has_ended(ht_actor *a, const ht_msg *copy)
     return true;
 }
 
-bool hti_msg_open(ht_actor *a, const ht_msg *msg, ht_call *ret_call)
+/* hti_msg_open() of a call, without tracing. */
+static inline bool open_call(ht_actor *a, const ht_msg *msg, ht_call *ret_call)
 {
     ht_err err;
 
-    hti_trace_clear();
-    if (msg->item.traced) {
-        hti_trace_enter(hti_msg_trace(msg));
-    }
-    if (msg->call == NULL) {
-        ret_call->id = 0;
-        return true;
-    }
     if (msg->item.opened) {
         ret_call->id = msg->call->origin.tag;
         return !hti_msg_has_ended(a, msg);
@@ -493,27 +478,55 @@ bool hti_msg_open(ht_actor *a, const ht_msg *msg, ht_call *ret_call)
     }
     if (err != HT_OK) {
         hti_origin_answer(a->node, &msg->call->origin, err, "", (ht_bytes){0});
-    } else if (msg->item.traced) {
-        hti_answer_trace(a, *ret_call, msg);
     }
     return err == HT_OK;
 }
 
-static HTI_RARE ht_err run_call(ht_actor *a, ht_msg *msg)
+bool hti_msg_open(ht_actor *a, const ht_msg *msg, ht_call *ret_call)
 {
-    ht_err err = HT_ENOVARIANT;
+    hti_trace_enter(hti_msg_trace(msg));
+    if (msg->call == NULL) {
+        ret_call->id = 0;
+        return true;
+    }
+    if (!open_call(a, msg, ret_call)) {
+        return false;
+    }
+    if (msg->item.traced && !msg->item.opened) {
+        hti_answer_trace(a, *ret_call, msg);
+    }
+    return true;
+}
+
+static inline ht_err run_call(ht_actor *a, const ht_msg *msg, ht_call call)
+{
+    ht_err err =
+        a->behavior->handle != NULL ? hti_handle(a, msg, call) : HT_ENOVARIANT;
+
+    return hti_msg_handled(a, msg, call, err);
+}
+
+HTI_FLAT ht_err hti_call_run(ht_actor *a, const ht_msg *msg)
+{
     ht_call call;
+
+    return open_call(a, msg, &call) ? run_call(a, msg, call) : HT_OK;
+}
+
+ht_err hti_traced_run(ht_actor *a, const ht_msg *msg)
+{
+    ht_call call;
+    ht_span *span;
+    ht_err err;
 
     if (!hti_msg_open(a, msg, &call)) {
         return HT_OK;
     }
-    if (a->behavior->handle != NULL) {
-        err = hti_handle(a, msg, call);
+    if (msg->call != NULL) {
+        return run_call(a, msg, call);
     }
-    return hti_msg_handled(a, msg, call, err);
-}
-
-ht_err hti_msg_run_other(ht_actor *a, ht_msg *msg)
-{
-    return msg->call != NULL ? run_call(a, msg) : run_traced_cast(a, msg);
+    span = hti_span_of_handler(a, msg, HTI_SPAN_CAST);
+    err = hti_cast_run(a, msg);
+    hti_span_end(span, err);
+    return err;
 }
