@@ -2,6 +2,7 @@
 /* ask.c - calls to an ht_dest: asking, forwarding, opening a stream.  What a
  * plain call can do is a plain call; a courier does the rest. */
 #include "actor/courier.h"
+#include "actor/mistake.h"
 
 static ht_err errand_init(struct hti_errand *e,
                           ht_node *node,
@@ -9,11 +10,12 @@ static ht_err errand_init(struct hti_errand *e,
                           const char *variant,
                           ht_bytes args)
 {
-    ht_err err = node != NULL && hti_dest_is_valid(to)
-                     ? hti_view_of((ht_ref){node->local_handle, 0}, variant,
-                                   args.data, args.len, &e->view)
-                     : HT_EINVAL;
+    ht_err err = hti_dest_check(node, to);
 
+    if (err == HT_OK) {
+        err = hti_view_of((ht_ref){node->local_handle, 0}, variant, args.data,
+                          args.len, &e->view);
+    }
     e->node = node;
     e->dest = to;
     e->forwarded = NULL;
@@ -129,8 +131,11 @@ ht_err ht_stream_open(ht_node *node,
     ht_ref courier;
     ht_err err = errand_init(&e, node, to, variant, (ht_bytes){args, args_len});
 
-    if (err != HT_OK || to->all || ret_stream == NULL) {
+    if (err != HT_OK || ret_stream == NULL) {
         return err != HT_OK ? err : HT_EINVAL;
+    }
+    if (to->all) {
+        return hti_mistake(node, "ht_dest", "all does not go with a stream");
     }
     e.deadline_ns = own_deadline(node, to);
     err = hti_courier_start(&e, NULL, &courier);
@@ -219,7 +224,7 @@ ht_err ht_forward(ht_actor *self,
         return err;
     }
     if (to->all) {
-        return HT_EINVAL;
+        return hti_mistake(e.node, "ht_dest", "all does not go with a forward");
     }
     if (call.id == 0) {
         /* As any cast, it may be lost.  An error could end the actor. */

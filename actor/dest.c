@@ -2,7 +2,7 @@
 #include "actor/dest.h"
 
 #include "actor/interest.h"
-#include "base/reserved.h"
+#include "actor/mistake.h"
 
 /* ---- circuit breakers --------------------------------------------------- */
 
@@ -101,21 +101,50 @@ void hti_breaker_abandon(ht_breaker *b)
     hti_spin_unlock(&b->lock);
 }
 
-/* ---- copies ------------------------------------------------------------- */
+/* ---- checks ------------------------------------------------------------- */
 
-bool hti_dest_is_valid(const ht_dest *d)
+static const char *mistake_of_target(const ht_dest *d)
 {
-    return d != NULL && !HTI_ASKS_MORE(d) &&
-           !ht_ref_is_none(d->ref) + (d->refs != NULL) + (d->name != NULL) +
-                   (d->group != NULL) ==
-               1 &&
-           (d->name == NULL || d->name[0] != '\0') &&
-           (d->node == NULL || d->name != NULL) &&
-           (!d->all || (d->node == NULL && d->breaker == NULL &&
-                        (d->name == NULL || strchr(d->name, '/') == NULL))) &&
-           (d->retry & ~(HT_RETRY_LOST | HT_RETRY_FAILED)) == 0 &&
-           d->window <= HTI_WINDOW_MAX;
+    int targets = !ht_ref_is_none(d->ref) + (d->refs != NULL) +
+                  (d->name != NULL) + (d->group != NULL);
+
+    if (targets != 1) {
+        return targets == 0 ? "ref is none, and refs, name and group are NULL"
+                            : "set only one of ref, refs, name and group";
+    }
+    if (d->name == NULL) {
+        return d->node != NULL ? "node needs a name" : NULL;
+    }
+    if (d->all && (d->node != NULL || strchr(d->name, '/') != NULL)) {
+        return "all does not go with a node, or with the name of an entity";
+    }
+    return d->name[0] == '\0' ? "name is empty" : NULL;
 }
+
+static const char *mistake_of(const ht_dest *d)
+{
+    const char *mistake = HTI_MISTAKE_OF(d);
+
+    if (mistake != NULL) {
+        return mistake;
+    }
+    if (d->all && d->breaker != NULL) {
+        return "all does not go with a breaker";
+    }
+    if ((d->retry & ~(HT_RETRY_LOST | HT_RETRY_FAILED)) != 0) {
+        return "retry takes HT_RETRY_*; the number of tries is in tries";
+    }
+    return d->window > HTI_WINDOW_MAX ? "window is too large"
+                                      : mistake_of_target(d);
+}
+
+ht_err hti_dest_check(ht_node *node, const ht_dest *d)
+{
+    return node != NULL ? hti_mistake(node, "ht_dest", mistake_of(d))
+                        : HT_EINVAL;
+}
+
+/* ---- copies ------------------------------------------------------------- */
 
 static size_t text_size(const char *text)
 {

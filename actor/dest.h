@@ -15,7 +15,8 @@ struct hti_tried {
     ht_ref refs[HTI_TRIED_MAX];
 };
 
-bool hti_dest_is_valid(const ht_dest *dest);
+/* HT_EINVAL, also if node is NULL; see mistake.h. */
+ht_err hti_dest_check(ht_node *node, const ht_dest *dest);
 /* Copies all that it points to, and keeps its breaker.  NULL: no memory. */
 ht_dest *hti_dest_copy(const ht_dest *dest);
 size_t hti_dest_size(const ht_dest *dest); /* of a copy */

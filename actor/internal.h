@@ -308,8 +308,9 @@ struct ht_node {
     _Atomic uint64_t number_next; /* of monitors and timers */
 
     pthread_mutex_t lock;
-    _Atomic bool stopping; /* written under lock */
-    _Atomic bool refusing; /* no new actors */
+    _Atomic bool stopping;         /* written under lock */
+    _Atomic bool refusing;         /* no new actors */
+    struct hti_log_limit mistakes; /* (lock) see mistake.h */
 
     /* actors; written under lock */
     _Atomic(struct ht_actor *) *slots; /* HTI_SLOT_CHUNKS_MAX chunks */

@@ -9,11 +9,11 @@
 #include "actor/directory.h"
 #include "actor/inbox.h"
 #include "actor/lend.h"
+#include "actor/mistake.h"
 #include "actor/relation.h"
 #include "actor/trace.h"
 #include "actor/wait.h"
 #include "base/latch.h"
-#include "base/reserved.h"
 
 struct hti_spawn_wait {
     struct hti_latch done;
@@ -85,13 +85,20 @@ static unsigned choose_home(ht_node *node, const ht_actor_spec *spec)
 }
 
 /* On a scheduler's thread init runs at once, so it must be that scheduler. */
-static bool scheduler_is_valid(const ht_node *node, const ht_actor_spec *spec)
+static const char *mistake_of_scheduler(const ht_node *node, unsigned scheduler)
 {
-    int own = own_sched(node);
+    int own;
 
-    return spec->scheduler == 0 ||
-           (spec->scheduler <= node->scheds_count &&
-            (own < 0 || (unsigned)own == spec->scheduler - 1));
+    if (scheduler == 0) {
+        return NULL;
+    }
+    if (scheduler > node->scheds_count) {
+        return "the node does not have this scheduler";
+    }
+    own = own_sched(node);
+    return own >= 0 && (unsigned)own != scheduler - 1
+               ? "a callback can spawn only for the scheduler that it runs on"
+               : NULL;
 }
 
 static ht_err actor_new(ht_node *node,
@@ -241,17 +248,39 @@ static ht_err link_parent(ht_actor *a)
     return HT_OK;
 }
 
-static bool spec_is_valid(const ht_node *node, const ht_actor_spec *spec)
+static const char *mistake_of_behavior(const ht_behavior *b)
 {
-    return spec != NULL && spec->behavior != NULL && !HTI_ASKS_MORE(spec) &&
-           !HTI_ASKS_MORE(spec->behavior) &&
-           (spec->behavior->handle_batch != NULL
-                ? spec->behavior->handle == NULL
-                : spec->behavior->service == NULL ||
-                      spec->behavior->handle != NULL) &&
-           (unsigned)spec->when_full <= HT_DROP_NEWEST &&
-           (!spec->link || hti_caller(node) != NULL) &&
-           scheduler_is_valid(node, spec);
+    if (HTI_ASKS_MORE(b)) {
+        return "behavior was not zeroed, or is for a newer library";
+    }
+    if (b->handle_batch != NULL) {
+        return b->handle != NULL ? "behavior has both handle and handle_batch"
+                                 : NULL;
+    }
+    return b->service != NULL && b->handle == NULL
+               ? "behavior has a service, but no handle"
+               : NULL;
+}
+
+static const char *mistake_of(const ht_node *node, const ht_actor_spec *spec)
+{
+    const char *mistake = HTI_MISTAKE_OF(spec);
+
+    if (mistake != NULL) {
+        return mistake;
+    }
+    if (spec->behavior == NULL) {
+        return "behavior is NULL";
+    }
+    if ((unsigned)spec->when_full > HT_DROP_NEWEST) {
+        return "when_full is no ht_mailbox_full";
+    }
+    if (spec->link && hti_caller(node) == NULL) {
+        return "only an actor of this node can spawn with link";
+    }
+    mistake = mistake_of_behavior(spec->behavior);
+    return mistake != NULL ? mistake
+                           : mistake_of_scheduler(node, spec->scheduler);
 }
 
 ht_err hti_spawn_flagged(ht_node *node,
@@ -263,7 +292,8 @@ ht_err hti_spawn_flagged(ht_node *node,
     uint64_t pid;
     ht_err err;
 
-    if (node == NULL || !spec_is_valid(node, spec)) {
+    if (node == NULL ||
+        hti_mistake(node, "ht_actor_spec", mistake_of(node, spec)) != HT_OK) {
         return HT_EINVAL;
     }
     flags |= spec->local_only ? HTI_ACTOR_LOCAL_ONLY : 0;

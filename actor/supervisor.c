@@ -19,9 +19,9 @@
 
 #include "actor/call.h"
 #include "actor/directory.h"
+#include "actor/mistake.h"
 #include "actor/reaper.h"
 #include "base/backoff.h"
-#include "base/reserved.h"
 #include "base/table.h"
 
 #define INTENSITY_MAX     65536
@@ -582,19 +582,37 @@ static ht_err request(ht_node *node,
     return waiter != NULL ? waiter_wait(waiter) : err;
 }
 
-static bool is_valid(const ht_child_spec *spec)
+static const char *mistake_of_child(const ht_child_spec *spec)
 {
-    return spec != NULL && !HTI_ASKS_MORE(spec) &&
-           spec->actor.behavior != NULL && hti_name_len(id_of(spec)) > 0 &&
-           (spec->actor.name == NULL || hti_name_len(spec->actor.name) > 0) &&
-           spec->restart >= HT_PERMANENT && spec->restart <= HT_TEMPORARY;
+    const char *mistake = HTI_MISTAKE_OF(spec);
+
+    if (mistake != NULL) {
+        return mistake;
+    }
+    if (spec->actor.behavior == NULL) {
+        return "actor.behavior is NULL";
+    }
+    if (hti_name_len(id_of(spec)) <= 0 ||
+        (spec->actor.name != NULL && hti_name_len(spec->actor.name) <= 0)) {
+        return "it needs an id or actor.name, of 1 to 255 bytes of UTF-8";
+    }
+    return spec->restart < HT_PERMANENT || spec->restart > HT_TEMPORARY
+               ? "restart is none of its constants"
+               : NULL;
+}
+
+static ht_err check_child(ht_node *node, const ht_child_spec *spec)
+{
+    return hti_mistake(node, "ht_child_spec", mistake_of_child(spec));
 }
 
 ht_err
 ht_supervisor_add(ht_node *node, ht_ref supervisor, const ht_child_spec *spec)
 {
-    return is_valid(spec) ? request(node, supervisor, on_add, child_new(spec))
-                          : HT_EINVAL;
+    ht_err err = check_child(node, spec);
+
+    return err == HT_OK ? request(node, supervisor, on_add, child_new(spec))
+                        : err;
 }
 
 ht_err ht_supervisor_remove(ht_node *node, ht_ref supervisor, const char *id)
@@ -710,6 +728,22 @@ static ht_err sup_init(ht_actor *self, void *arg)
 static const ht_behavior behavior = {
     .init = sup_init, .on_event = sup_event, .terminate = sup_terminate};
 
+static const char *mistake_of(const ht_supervisor_spec *spec)
+{
+    const char *mistake = HTI_MISTAKE_OF(spec);
+
+    if (mistake != NULL) {
+        return mistake;
+    }
+    if (spec->strategy < HT_ONE_FOR_ONE || spec->strategy > HT_REST_FOR_ONE) {
+        return "strategy is none of its constants";
+    }
+    if (spec->children == NULL && spec->children_count > 0) {
+        return "children is NULL";
+    }
+    return spec->intensity > INTENSITY_MAX ? "intensity is too large" : NULL;
+}
+
 ht_err ht_supervisor_start(ht_node *node,
                            const ht_supervisor_spec *spec,
                            ht_ref *ret_ref)
@@ -721,13 +755,11 @@ ht_err ht_supervisor_start(ht_node *node,
                            .trap_exit = true,
                            .local_only = true};
 
-    if (spec == NULL || HTI_ASKS_MORE(spec) ||
-        spec->strategy < HT_ONE_FOR_ONE || spec->strategy > HT_REST_FOR_ONE ||
-        spec->intensity > INTENSITY_MAX) {
+    if (hti_mistake(node, "ht_supervisor_spec", mistake_of(spec)) != HT_OK) {
         return HT_EINVAL;
     }
     for (size_t i = 0; i < spec->children_count; i++) {
-        if (!is_valid(&spec->children[i])) {
+        if (check_child(node, &spec->children[i]) != HT_OK) {
             return HT_EINVAL;
         }
         actor.system = actor.system || spec->children[i].actor.system;

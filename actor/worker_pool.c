@@ -16,9 +16,9 @@
 
 #include "actor/call.h"
 #include "actor/directory.h"
+#include "actor/mistake.h"
 #include "actor/reaper.h"
 #include "base/backoff.h"
-#include "base/reserved.h"
 #include "base/table.h"
 
 #define IDLE_MS_DEFAULT 60000
@@ -456,13 +456,26 @@ static void pool_terminate(ht_actor *self, const ht_exit *why)
     free(pool);
 }
 
-static bool is_valid(const ht_pool_spec *spec)
+static const char *mistake_of(const ht_actor *self, const ht_pool_spec *spec)
 {
-    return spec != NULL && !HTI_ASKS_MORE(spec) &&
-           spec->worker.behavior != NULL && spec->worker.name == NULL &&
-           (spec->workers_max == 0 || spec->workers_max >= spec->workers) &&
-           (unsigned)spec->by <= HT_BY_LOAD &&
-           (unsigned)spec->when_busy <= HT_POOL_REFUSE;
+    const char *mistake = HTI_MISTAKE_OF(spec);
+
+    if (mistake != NULL) {
+        return mistake;
+    }
+    if (spec->worker.behavior == NULL || spec->worker.name != NULL) {
+        return "worker needs a behavior, and cannot have a name";
+    }
+    if (spec->workers_max != 0 && spec->workers_max < spec->workers) {
+        return "workers_max is less than workers";
+    }
+    if ((unsigned)spec->by > HT_BY_LOAD ||
+        (unsigned)spec->when_busy > HT_POOL_REFUSE) {
+        return "by or when_busy is none of its constants";
+    }
+    return self->has_inbox ? "waits and when_full are for the worker's spec, "
+                             "not for that of the pool"
+                           : NULL;
 }
 
 static uint32_t or_else(uint32_t value, uint32_t fallback)
@@ -533,10 +546,11 @@ static ht_err pool_open(ht_actor *self, struct pool *pool)
 static ht_err pool_init(ht_actor *self, void *arg)
 {
     const ht_pool_spec *spec = arg;
-    ht_err err;
+    ht_err err =
+        hti_mistake(self->node, "ht_pool_spec", mistake_of(self, spec));
 
-    if (!is_valid(spec) || self->has_inbox) {
-        return HT_EINVAL;
+    if (err != HT_OK) {
+        return err;
     }
     self->state = pool_new(self, spec);
     if (self->state == NULL) {

@@ -329,7 +329,7 @@ ht_err ht_stub_new_dest(ht_node *node,
 {
     ht_stub *stub;
 
-    if (node == NULL || descriptor == NULL || !hti_dest_is_valid(to)) {
+    if (descriptor == NULL || hti_dest_check(node, to) != HT_OK) {
         return HT_EINVAL;
     }
     stub = calloc(1, sizeof *stub);

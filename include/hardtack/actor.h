@@ -26,7 +26,8 @@
  *   Values    Strings are UTF-8.  Names of actors, groups and scopes have 1 to
  *             255 bytes.  Times are in milliseconds.
  *   Errors    ret_ arguments are written only on HT_OK.  HT_EINVAL and
- *             HT_ENOMEM are always possible, and not listed.
+ *             HT_ENOMEM are always possible, and not listed.  The log says
+ *             what is wrong with a spec or an ht_dest (HT-INVALID).
  */
 #ifndef HARDTACK_ACTOR_H
 #define HARDTACK_ACTOR_H

@@ -1,0 +1,33 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* mistake.h - structs that the program has filled in wrongly.
+ *
+ * HT_EINVAL does not say which of twenty members is wrong, so the log does.
+ *
+ * Thread: any.  No lock may be held. */
+#ifndef HTI_ACTOR_MISTAKE_H
+#define HTI_ACTOR_MISTAKE_H
+
+#include "actor/runtime.h"
+#include "base/reserved.h"
+
+/* What is wrong with any public struct; NULL: nothing. */
+#define HTI_MISTAKE_OF(given)                                                  \
+    ((given) == NULL        ? "it is NULL"                                     \
+     : HTI_ASKS_MORE(given) ? "it was not zeroed, or is for a newer library"   \
+                            : NULL)
+
+void hti_mistake_log(ht_node *node, const char *type, const char *mistake);
+
+/* HT_EINVAL, and a line in the log, unless mistake is NULL.  type is the name
+ * of the struct. */
+static inline ht_err
+hti_mistake(ht_node *node, const char *type, const char *mistake)
+{
+    if (mistake == NULL) {
+        return HT_OK;
+    }
+    hti_mistake_log(node, type, mistake);
+    return HT_EINVAL;
+}
+
+#endif /* HTI_ACTOR_MISTAKE_H */

@@ -1,0 +1,111 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The log says what is wrong with a struct that is refused. */
+#include <hardtack.h>
+
+#include "tests/lib/check.h"
+#include "tests/lib/host.h"
+
+static struct host host;
+static char logged[256];
+static unsigned lines;
+static const ht_behavior idle;
+
+static void
+on_log(ht_log_level level, const char *id, const char *text, void *arg)
+{
+    (void)level;
+    (void)arg;
+    snprintf(logged, sizeof logged, "%s %s", id, text);
+    lines++;
+}
+
+static void start(void)
+{
+    struct hti_rt_config config = host_config(&host, "a@test");
+
+    hti_log_init(&config.log, on_log, NULL, HT_LOG_WARN);
+    CHECK_OK(host_start(&host, &config));
+    lines = 0;
+}
+
+static void expect(ht_err err, const char *words)
+{
+    CHECK_ERR(err, HT_EINVAL);
+    if (strstr(logged, words) == NULL) {
+        fail_msg("\"%s\" lacks \"%s\"", logged, words);
+    }
+    host_advance(&host, HTI_LOG_PERIOD_MS);
+}
+
+static ht_err open_stream(ht_dest to)
+{
+    ht_stream stream;
+
+    return ht_stream_open(host.node, &to, "m", NULL, 0, &stream);
+}
+
+static ht_err spawn(ht_actor_spec spec)
+{
+    return ht_spawn(host.node, &spec, NULL);
+}
+
+static ht_err supervise(ht_child_spec child)
+{
+    const ht_supervisor_spec spec = {.children = &child, .children_count = 1};
+
+    return ht_supervisor_start(host.node, &spec, NULL);
+}
+
+static void test_destinations(void **state)
+{
+    (void)state;
+    start();
+    expect(open_stream((ht_dest){.name = "a", .group = "g"}),
+           "HT-INVALID type=ht_dest why=\"set only one of ref,");
+    expect(open_stream((ht_dest){0}), "ref is none");
+    expect(open_stream((ht_dest){.group = "g", .node = "b"}), "needs a name");
+    expect(open_stream((ht_dest){.name = ""}), "name is empty");
+    expect(open_stream((ht_dest){.name = "a/b", .all = true}), "an entity");
+    expect(open_stream((ht_dest){.name = "a", .all = true}), "a stream");
+    expect(open_stream((ht_dest){.name = "a", .retry = 5}), "is in tries");
+    expect(open_stream((ht_dest){.name = "a", .window = 65537}), "window");
+    expect(open_stream((ht_dest){.name = "a", .reserved = {1}}), "not zeroed");
+    host_free(&host);
+}
+
+static void test_specs(void **state)
+{
+    ht_pool_spec pool = {.worker.behavior = &idle};
+
+    (void)state;
+    start();
+    expect(ht_spawn(host.node, NULL, NULL), "ht_actor_spec why=\"it is NULL");
+    expect(spawn((ht_actor_spec){0}), "behavior is NULL");
+    expect(spawn((ht_actor_spec){.behavior = &idle, .link = true}), "link");
+    expect(spawn((ht_actor_spec){.behavior = &idle, .scheduler = 2}),
+           "this scheduler");
+    expect(spawn((ht_actor_spec){
+               .behavior = &ht_pool, .arg = &pool, .waits = true}),
+           "ht_pool_spec why=\"waits");
+    expect(supervise((ht_child_spec){.actor.behavior = &idle}),
+           "ht_child_spec why=\"it needs an id");
+    expect(ht_supervisor_start(host.node, NULL, NULL), "ht_supervisor_spec");
+    host_free(&host);
+}
+
+static void test_a_repeated_mistake_does_not_flood_the_log(void **state)
+{
+    (void)state;
+    start();
+    for (unsigned i = 0; i < 100; i++) {
+        CHECK_ERR(spawn((ht_actor_spec){0}), HT_EINVAL);
+    }
+    CHECK(lines == 5);
+    host_advance(&host, HTI_LOG_PERIOD_MS);
+    expect(spawn((ht_actor_spec){0}), "left_out=95");
+    host_free(&host);
+}
+
+CHECK_MAIN(cmocka_unit_test(test_destinations),
+           cmocka_unit_test(test_specs),
+           cmocka_unit_test(test_a_repeated_mistake_does_not_flood_the_log))
