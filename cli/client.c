@@ -337,6 +337,25 @@ int client_admin(struct client *client,
     return client_ask(client, &to, request, extra_ms, ret_out);
 }
 
+int client_admin_stream(struct client *client,
+                        const char *method,
+                        const ProtobufCMessage *request,
+                        ht_stream *ret_stream)
+{
+    const ht_dest to = {.name = ADMIN_NAME, .node = client->peer};
+    ht_args args = HT_ARGS_INIT;
+    ht_err err;
+
+    ht_args_message(&args, request);
+    err = args.err == HT_OK ? ht_stream_open(client->node, &to, method,
+                                             args.data, args.len, ret_stream)
+                            : args.err;
+    ht_args_fini(&args);
+    return err == HT_OK ? EXIT_OK
+                        : cli_fail("%s of %s: %s", method, client->peer,
+                                   ht_strerror(err));
+}
+
 static ProtobufCMessage *read_relayed(const Hardtack__Admin__CallReply *answer,
                                       const char *method)
 {

@@ -65,6 +65,12 @@ int client_admin(struct client *client,
                  const ProtobufCMessage *request,
                  uint32_t extra_ms,
                  ProtobufCMessage **ret_out);
+/* Opens the stream of such a method.  Prints errors, and returns an exit code.
+ */
+int client_admin_stream(struct client *client,
+                        const char *method,
+                        const ProtobufCMessage *request,
+                        ht_stream *ret_stream);
 /* Call the administration of any node, by way of the one that we are connected
  * to.  The caller frees the answer as above.  NULL: reason says why. */
 ProtobufCMessage *client_admin_of(struct client *client,

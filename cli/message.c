@@ -3,46 +3,19 @@
  * a node's administration. */
 #include <hardtack/client.pb-c.h>
 #include <hardtack/gateway.h>
-#include <jansson.h>
 #include <sodium.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 
-#include "base/term_mark.h"
-#include "cli/cli.h"
-#include "cli/out.h"
-#include "cli/pb_json.h"
-#include "cli/term.h"
-#include "cli/trace.h"
-#include "proto/admin/admin.pb-c.h"
+#include "cli/message.h"
 #include "typed/json/base64.h"
 #include "typed/json/delimited.h"
 #include "typed/json/json_pb.h"
 
 #define RAW_MAX (16u << 20) /* bytes of --raw */
 
-static struct message {
-    struct cli cli;
-    const char *scope, *key;
-    const char *raw, *term; /* NULL: not given */
-    const char *const *texts;
-    size_t texts_count;
-    bool all;
-    uint32_t wait_ms;
-
-    bool cast;
-    ProtobufCBinaryData trace_id; /* empty: it is not traced */
-    const char *name, *method;    /* as given, for messages */
-    Hardtack__Admin__Target target;
-    ht_target parsed; /* target points to it */
-    char ref[512];    /* of the chosen member */
-    json_t *json;     /* the method's message; NULL with --text or --raw */
-    char variant[CLI_VARIANT_SIZE]; /* of --term */
-    ht_args args;
-    ht_args terms; /* --text for an Erlang process */
-} given = {.wait_ms = 100};
+static struct message given = {.wait_ms = 100};
 
 /* ---- what was given ----------------------------------------------------- */
 
@@ -188,10 +161,9 @@ static int no_such_method(const struct message *in,
                     description->service, names);
 }
 
-static int find_method(struct message *in,
-                       const Hardtack__Admin__Description *description,
-                       const Hardtack__Admin__Method **ret_method)
+static int find_method(struct message *in)
 {
+    const Hardtack__Admin__Description *description = in->description;
     const Hardtack__Admin__Method *method = NULL;
     bool is_cast;
 
@@ -210,12 +182,11 @@ static int find_method(struct message *in,
                                 : "%s of %s has an answer; use `hardtack call`",
                         in->method, in->name);
     }
-    *ret_method = method;
+    in->typed = method;
     return EXIT_OK;
 }
 
-static int describe(struct message *in,
-                    Hardtack__Admin__Description **ret_description)
+static int describe(struct message *in)
 {
     ProtobufCMessage *reply = NULL;
     const Hardtack__Admin__Description *description;
@@ -240,7 +211,7 @@ static int describe(struct message *in,
                      "written as a JSON object; give an array, --text or --raw",
                      in->name);
     } else {
-        *ret_description = (void *)reply;
+        in->description = (void *)reply;
         return EXIT_OK;
     }
     protobuf_c_message_free_unpacked(reply, NULL);
@@ -272,15 +243,14 @@ static int choose_member(struct message *in)
     return code;
 }
 
-static int encode(struct message *in,
-                  const Hardtack__Admin__Description *description,
-                  const Hardtack__Admin__Method *method)
+static int encode(struct message *in)
 {
+    const Hardtack__Admin__Method *method = in->typed;
     char error[JSON_PB_ERROR_MAX] = "";
     uint8_t *data = NULL, *block = NULL;
     size_t len = 0, block_len = 0;
-    ht_err err = hti_json_pb_encode(description, method->input, in->json, &data,
-                                    &len, error);
+    ht_err err = hti_json_pb_encode(in->description, method->input, in->json,
+                                    &data, &len, error);
 
     if (err != HT_OK) {
         return cli_fail("the arguments of %s do not fit %s: %s", method->name,
@@ -296,175 +266,43 @@ static int encode(struct message *in,
                                                   : cli_fail("out of memory");
 }
 
-/* ---- answers ------------------------------------------------------------ */
-
-static int decode(const struct message *in,
-                  const Hardtack__Admin__Description *description,
-                  const Hardtack__Admin__Method *method,
-                  ht_bytes data,
-                  json_t **ret_reply)
-{
-    char error[JSON_PB_ERROR_MAX] = "it is malformed";
-    ht_bytes bytes;
-
-    return hti_delimited_decode(data, &bytes) &&
-                   hti_json_pb_decode(description, method->output, bytes.data,
-                                      bytes.len, ret_reply, error) == HT_OK
-               ? EXIT_OK
-               : cli_fail("the answer of %s is no %s: %s", in->name,
-                          method->output, error);
-}
-
-/* Convert the answer to text, or to hexadecimal if it is not UTF-8. */
-static int
-decode_plain(const struct message *in, ht_bytes data, json_t **ret_reply)
-{
-    char *hex;
-
-    if (in->raw == NULL && hti_is_term(data)) {
-        return cli_term_text(data, ret_reply);
-    }
-    if (in->raw == NULL) {
-        *ret_reply = json_stringn(data.len > 0 ? data.data : "", data.len);
-    }
-    if (*ret_reply == NULL) {
-        hex = hti_hex_encode(data.data, data.len);
-        *ret_reply = hex != NULL ? json_string(hex) : NULL;
-        free(hex);
-    }
-    return *ret_reply != NULL ? EXIT_OK : cli_fail("out of memory");
-}
-
-static int show_trace(struct message *in, json_t *json)
-{
-    const struct timespec wait = {in->wait_ms / 1000,
-                                  in->wait_ms % 1000 * 1000000L};
-
-    if (in->trace_id.len == 0) {
-        return EXIT_OK;
-    }
-    (void)nanosleep(&wait, NULL);
-    return trace_show(&in->cli.client, in->trace_id, json);
-}
-
-/* Print the result.  Frees reply, which is NULL for a cast and after an error.
- */
-static int print(struct message *in,
-                 const char *ref,
-                 const char *error,
-                 const char *reason,
-                 json_t *reply)
-{
-    json_t *out = in->cli.client.json
-                      ? json_pack("{s:s, s:s, s:s}", "ref", ref, "error", error,
-                                  "reason", reason)
-                      : NULL;
-    int traced = show_trace(in, out), code = EXIT_OK;
-
-    if (in->cli.client.json) {
-        if (reply != NULL) {
-            (void)json_object_set_new(out, "reply", reply);
-        }
-        code = pb_json_print(out);
-    } else if (error[0] != '\0') {
-        const char *text = ht_strerror(cli_err_named(error));
-        bool more = reason[0] != '\0' && strcmp(reason, text) != 0;
-
-        cli_error("%s of %s: %s%s%s", in->method, in->name, text,
-                  more ? ": " : "", more ? reason : "");
-    } else if (json_is_string(reply)) {
-        say_value(json_string_value(reply), json_string_length(reply));
-        say("\n");
-        json_decref(reply);
-    } else if (reply != NULL) {
-        code = pb_json_print(reply);
-    }
-    return error[0] != '\0' || traced != EXIT_OK ? EXIT_FAILED : code;
-}
-
-/* ---- sending ------------------------------------------------------------ */
-
-static int ask(struct message *in,
-               Hardtack__Admin__CallRequest *request,
-               ProtobufCMessage **ret_reply)
-{
-    request->target = &in->target;
-    request->trace_id = in->trace_id;
-    request->timeout_ms = in->cli.client.timeout_ms;
-    /* The node's own timeout is a second shorter, so that we get its error. */
-    return client_admin(&in->cli.client, in->cast ? "Cast" : "Call",
-                        &request->base, 1000, ret_reply);
-}
-
-/* method is NULL unless the JSON was encoded by a description. */
-static int send_message(struct message *in,
-                        const Hardtack__Admin__Description *description,
-                        const Hardtack__Admin__Method *method)
-{
-    Hardtack__Admin__CallRequest request = HARDTACK__ADMIN__CALL_REQUEST__INIT;
-    ProtobufCMessage *message = NULL;
-    json_t *value = NULL;
-    int code;
-
-    request.variant = (char *)in->method;
-    request.args = (ProtobufCBinaryData){in->args.len, in->args.data};
-    request.terms = (ProtobufCBinaryData){in->terms.len, in->terms.data};
-    code = ask(in, &request, &message);
-    if (code == EXIT_OK && in->cast) {
-        const Hardtack__Admin__CastReply *reply = (const void *)message;
-
-        code = print(in, reply->ref, reply->error, reply->reason, NULL);
-    } else if (code == EXIT_OK) {
-        const Hardtack__Admin__CallReply *reply = (const void *)message;
-        ht_bytes data = {reply->data.data, reply->data.len};
-
-        if (reply->error[0] == '\0') {
-            code = method != NULL
-                       ? decode(in, description, method, data, &value)
-                       : decode_plain(in, data, &value);
-        }
-        if (code == EXIT_OK) {
-            code = print(in, reply->ref, reply->error, reply->reason, value);
-        }
-    }
-    protobuf_c_message_free_unpacked(message, NULL);
-    return code;
-}
+/* ---- to one ------------------------------------------------------------- */
 
 /* Get the actor's description, and encode the JSON by it, or as terms. */
-static int prepare(struct message *in,
-                   Hardtack__Admin__Description **ret_description,
-                   const Hardtack__Admin__Method **ret_method)
+static int prepare(struct message *in)
 {
     int code = in->target.group[0] != '\0' ? choose_member(in) : EXIT_OK;
 
     if (code == EXIT_OK && !json_is_array(in->json)) {
-        code = describe(in, ret_description);
+        code = describe(in);
     }
     if (code == EXIT_OK &&
-        (*ret_description == NULL || (*ret_description)->erlang)) {
+        (in->description == NULL || in->description->erlang)) {
         return cli_terms_of_json(in->json, &in->args);
     }
     if (code == EXIT_OK) {
-        code = find_method(in, *ret_description, ret_method);
+        code = find_method(in);
     }
-    return code == EXIT_OK ? encode(in, *ret_description, *ret_method) : code;
+    return code == EXIT_OK ? encode(in) : code;
+}
+
+static void message_fini(struct message *in)
+{
+    protobuf_c_message_free_unpacked((void *)in->description, NULL);
+    json_decref(in->json);
+    ht_args_fini(&in->args);
+    ht_args_fini(&in->terms);
 }
 
 static int run_call(void *arg)
 {
     struct message *in = arg;
-    Hardtack__Admin__Description *description = NULL;
-    const Hardtack__Admin__Method *method = NULL;
-    int code = in->json != NULL ? prepare(in, &description, &method) : EXIT_OK;
+    int code = in->json != NULL ? prepare(in) : EXIT_OK;
 
     if (code == EXIT_OK) {
-        code = send_message(in, description, method);
+        code = message_send(in);
     }
-    protobuf_c_message_free_unpacked((void *)description, NULL);
-    json_decref(in->json);
-    ht_args_fini(&in->args);
-    ht_args_fini(&in->terms);
+    message_fini(in);
     return code;
 }
 
@@ -496,7 +334,7 @@ static int cast_to_group(struct message *in,
     request.variant = (char *)method;
     request.args = (ProtobufCBinaryData){args->len, args->data};
     request.all = true;
-    code = ask(in, &request, &reply);
+    code = message_ask(in, &request, &reply);
     if (code == EXIT_OK) {
         *count += ((const Hardtack__Admin__CastReply *)(void *)reply)->count;
     }
@@ -533,8 +371,6 @@ static int cast_to_subscribers(struct message *in, uint64_t *count)
 static int run_cast(void *arg)
 {
     struct message *in = arg;
-    Hardtack__Admin__Description *description = NULL;
-    const Hardtack__Admin__Method *method = NULL;
     uint64_t count = 0;
     int code;
 
@@ -544,7 +380,7 @@ static int run_cast(void *arg)
     }
     code = in->json != NULL ? choose_member(in) : EXIT_OK;
     if (code == EXIT_OK && in->ref[0] != '\0') {
-        code = prepare(in, &description, &method);
+        code = prepare(in);
     }
     if (code == EXIT_OK && (in->json == NULL || in->ref[0] != '\0')) {
         code = cast_to_group(in, in->scope, in->method, &in->args, &count);
@@ -555,10 +391,7 @@ static int run_cast(void *arg)
     if (code == EXIT_OK && count == 0) {
         code = cli_fail("%s has no member and no subscriber", in->name);
     }
-    protobuf_c_message_free_unpacked((void *)description, NULL);
-    json_decref(in->json);
-    ht_args_fini(&in->args);
-    ht_args_fini(&in->terms);
+    message_fini(in);
     return code;
 }
 
@@ -588,7 +421,13 @@ static int run_cast(void *arg)
         .name = "scope", CLI_OPTION(TEXT, message, scope), .value = "SCOPE",   \
         .help = "The scope of group:GROUP."                                    \
     }
-static const ht_setting call_options[] = {RAW_TEXT_SCOPE, {.name = NULL}};
+static const ht_setting call_options[] = {
+    {.name = "stream",
+     CLI_OPTION(BOOL, message, stream),
+     .help = "The method answers with a stream: print each message in a line "
+             "as it comes, and wait up to --timeout for each."},
+    RAW_TEXT_SCOPE,
+    {.name = NULL}};
 static const ht_setting trace_options[] = {
     {.name = "wait",
      CLI_OPTION(MS, message, wait_ms),

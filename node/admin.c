@@ -209,6 +209,7 @@ static const struct method {
     {"Disconnect", on_disconnect, true},
     {"Call", hti_admin_on_call, true},
     {"Cast", hti_admin_on_cast, true},
+    {"Forward", hti_admin_on_forward, true},
     {"Look", on_look, false},
     {"Stop", hti_admin_on_stop, true},
     {"Why", on_why, false},

@@ -274,6 +274,38 @@ void hti_admin_on_cast(struct hti_asked *asked, const void *data)
     hti_admin_answer(asked, &out);
 }
 
+static ht_err forward(struct hti_asked *asked,
+                      const Hardtack__Admin__CallRequest *in)
+{
+    ht_dest to = {0};
+    ProtobufCBinaryData args;
+    ht_err err = HT_OK;
+
+    if (goes_by_name(asked, in->target) && in->target->name[0] != '\0') {
+        to = (ht_dest){.name = in->target->name, .node = node_of(in->target)};
+    } else {
+        err = resolve(asked, in->target, &to.ref);
+    }
+    if (err != HT_OK) {
+        return err;
+    }
+    args = args_for(asked->admin->node, in, to.ref);
+    return ht_forward(asked->self, asked->call, &to, in->variant, args.data,
+                      args.len);
+}
+
+void hti_admin_on_forward(struct hti_asked *asked, const void *data)
+{
+    const Hardtack__Admin__CallRequest *in = data;
+    ht_err err = in->target != NULL
+                     ? forward(asked, in)
+                     : hti_admin_say(asked, HT_EARGS, "a call needs a target");
+
+    if (err != HT_OK) {
+        hti_admin_refuse(asked, err, asked->reason);
+    }
+}
+
 /* ---- descriptions ------------------------------------------------------- */
 
 static void

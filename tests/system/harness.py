@@ -293,6 +293,9 @@ class Node:
         return self.scene.run(*head, "--node", "unix:" + self.socket, *args,
                               **kwargs)
 
+    def metric(self, name):
+        return [m["value"] for m in self.run("status", "--json").json()["metrics"] if m["name"] == name][0]
+
     def peers(self):
         """name -> row of the connected nodes, clients left out."""
         rows = self.run("nodes", "--json").json()

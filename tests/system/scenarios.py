@@ -568,6 +568,44 @@ def calls_and_casts(scene):
         call(*args, code=2)
 
 
+def streams_are_read(scene):
+    a = scene.node("a", "--load", scene.plugin("slow") + ":1")
+    b = scene.node("b", "--load", scene.plugin("primes"), "--connect", a.address())
+    until("groups", lambda: a.members("primes-workers") == ["b@test"])
+
+    def read(node, *args, **kwargs):
+        return node.run("call", "--stream", *args, **kwargs)
+
+    def endless():
+        p = subprocess.Popen([scene.program, "call", "--stream", "--node", "unix:" + a.socket, "-t", "60s",
+                              "primes", "List", '{"below": 4000000000}'],
+                             stdout=subprocess.PIPE, stderr=subprocess.PIPE, env=scene.env)
+        equal(json.loads(p.stdout.readline()), {"value": "2"})
+        return p
+
+    def is_open():
+        return a.metric("hardtack_calls_in_flight") > 0
+
+    primes = [{"value": str(n)} for n in range(2, 3000) if all(n % d for d in range(2, n))]
+    for node, target in ((b, "primes"), (a, "primes"), (a, "b@test:primes"), (a, "group:primes-workers")):
+        out = read(node, target, "List", '{"below": 3000}').out
+        equal([json.loads(line) for line in out.splitlines()], primes, target)
+    equal(read(a, "primes", "List").out, "")
+    equal(read(a, "slow", "Slow", "--text", "x").out, "done\n")
+    equal(read(a, "slow", "Slow", "--text", "x", "--json").out, '"done"\n')
+    contains(read(a, "nobody", "List", "--text", "x", code=1).err, 'no actor is named "nobody"')
+    contains(a.run("call", "primes", "List", '{"below": 9}', code=1).err, "List is a stream")
+    with endless() as reader:
+        until("the stream is open", is_open)
+        reader.kill()
+    until("the stream has ended with its reader", lambda: not is_open())
+    with endless() as reader:
+        b.kill()
+        err = reader.communicate(timeout=60)[1].decode()
+    equal(reader.returncode, 1)
+    contains(err, "List of primes: ")
+
+
 def output_that_is_lost(scene):
     """Nobody takes a file for whole that could not be written."""
     a = scene.node("a")
@@ -998,6 +1036,7 @@ def certificate_is_no_administrator(scene):
     stop = ("call", "a@test:hardtack.admin", "Stop",
             '{"target": {"name": "calculator"}}')
     contains(b.run(*stop, code=1).err, "only an administrator")
+    contains(b.run(*stop[:2], "Forward", code=1).err, "only an administrator")
     a.logged("event=HT-NODE-DENIED name=\"b@test\" as=certified")
     call_works(b, a)
 
@@ -1347,7 +1386,7 @@ TABLE = [(fn.__name__, fn) for fn in (
     cookies_are_rotated, config_is_reloaded, killed_and_restarted, rolling_restart, rolling_upgrade,
     witnesses_are_asked, stopped_peer_is_dead, standstill_is_no_silence, garbage_hurts_nobody_else,
     thousand_strangers, peer_that_stops_reading, busy_actor, every_command,
-    calls_and_casts, carts_example, output_that_is_lost, secrets_are_kept,
+    calls_and_casts, streams_are_read, carts_example, output_that_is_lost, secrets_are_kept,
     looks_are_quiet, texts_that_are_cut, call_times_out, help_and_usage, no_node_there,
     environment, bad_configurations, bad_cookies, wrong_cookie, bad_plugins,
     places_in_use, stale_socket, root_asks_a_service, same_name_and_itself, certificates,

@@ -48,10 +48,6 @@ class Collector(http.server.ThreadingHTTPServer):
         return []
 
 
-def metric(node, name):
-    return [m["value"] for m in node.run("status", "--json").json()["metrics"] if m["name"] == name][0]
-
-
 def trace_command(scene):
     """Through an entity on another node into the store; no node has a setting for it."""
     hosts = Hosts(scene, size=1)
@@ -93,7 +89,7 @@ def trace_bad_collector(scene):
     collector = Collector(scene, 400, 503, None)
     a = scene.node("a", "--load", scene.plugin("calculator"), *collector.options)
     a.run("call", "calculator", "Add")
-    until("a batch is given up", lambda: metric(a, "hardtack_spans_rejected_total"))
+    until("a batch is given up", lambda: a.metric("hardtack_spans_rejected_total"))
     a.run("call", "calculator", '"\\\n' + "ä" * 99, "--text", "", code=1)
     span = until("a batch is repeated", lambda: [span for span in collector.spans() if "status" in span])[0]
     equal((span["name"], span["status"]["message"]), ('calculator/"\\?' + "ä" * 30, "HT_ENOVARIANT"))

@@ -1,0 +1,46 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* message.h - a message to an actor, as the command line has given it. */
+#ifndef CLI_MESSAGE_H
+#define CLI_MESSAGE_H
+
+#include <jansson.h>
+
+#include "cli/cli.h"
+#include "cli/term.h"
+#include "proto/admin/admin.pb-c.h"
+
+struct message {
+    struct cli cli;
+    const char *scope, *key;
+    const char *raw, *term; /* NULL: not given */
+    const char *const *texts;
+    size_t texts_count;
+    bool all, stream;
+    uint32_t wait_ms;
+
+    bool cast;
+    ProtobufCBinaryData trace_id; /* empty: it is not traced */
+    const char *name, *method;    /* as given, for messages */
+    Hardtack__Admin__Target target;
+    ht_target parsed; /* target points to it */
+    char ref[512];    /* of the chosen member */
+    json_t *json;     /* the method's message; NULL with --text or --raw */
+    char variant[CLI_VARIANT_SIZE];            /* of --term */
+    Hardtack__Admin__Description *description; /* may be NULL */
+    /* Its method, by which the JSON was encoded; or NULL. */
+    const Hardtack__Admin__Method *typed;
+    ht_args args;
+    ht_args terms; /* --text for an Erlang process */
+};
+
+/* Both print errors, and return an exit code. */
+
+/* Sends the encoded message, and prints what comes back. */
+int message_send(struct message *in);
+/* Has the node call or cast the request to the message's target.  The caller
+ * frees *ret_reply. */
+int message_ask(struct message *in,
+                Hardtack__Admin__CallRequest *request,
+                ProtobufCMessage **ret_reply);
+
+#endif /* CLI_MESSAGE_H */
