@@ -4,6 +4,7 @@
 
 #include <stdlib.h>
 
+#include "actor/ties.h"
 #include "base/table.h"
 
 #define CANCEL_SETS 2048
@@ -20,8 +21,6 @@ struct cancels {
 struct hti_interests {
     pthread_mutex_t lock;
     struct hti_interest *table;
-    /* Those of the table that peers have called, by handle modulo the size. */
-    LIST_HEAD(, hti_interest) by_peer[HTI_REMOTE_SHARES];
     _Atomic(struct cancels *) cancels; /* from the first one on */
 };
 
@@ -248,6 +247,11 @@ static struct key key_of(uint64_t peer, uint64_t to, uint64_t tag)
     return (struct key){peer, peer != 0 ? to : 0, tag};
 }
 
+static bool is_of_peer(const struct hti_interest *i)
+{
+    return i->key.peer != 0 && i->key.peer != i->node->local_handle;
+}
+
 /* These three need the lock. */
 static struct hti_interest *find(const ht_node *node, struct key key)
 {
@@ -260,22 +264,22 @@ static struct hti_interest *find(const ht_node *node, struct key key)
 /* False: there is no memory, or a peer has used one tag for two calls. */
 static bool list(struct hti_interest *i)
 {
-    struct hti_interests *all = i->node->interests;
+    bool remote = is_of_peer(i);
+    struct hti_ties *ties = remote ? hti_ties_get(i->node, i->key.peer) : NULL;
 
-    if (find(i->node, i->key) == NULL) {
-        HASH_ADD(hh, all->table, key, sizeof(i->key), i);
+    if ((!remote || ties != NULL) && find(i->node, i->key) == NULL) {
+        HASH_ADD(hh, i->node->interests->table, key, sizeof(i->key), i);
         i->listed = hti_in_table(&i->hh);
     }
-    if (i->listed && i->key.peer != 0) {
-        LIST_INSERT_HEAD(&all->by_peer[i->key.peer % HTI_REMOTE_SHARES], i,
-                         of_peer);
+    if (i->listed && ties != NULL) {
+        LIST_INSERT_HEAD(&ties->interests, i, of_peer);
     }
     return i->listed;
 }
 
 static void unlist(struct hti_interest *i)
 {
-    if (i->listed && i->key.peer != 0) {
+    if (i->listed && is_of_peer(i)) {
         LIST_REMOVE(i, of_peer);
     }
     if (i->listed) {
@@ -330,10 +334,12 @@ void ht_layer_cancel(ht_node *node, ht_ref actor, uint64_t tag)
 void hti_interests_cancel(ht_node *node, uint64_t peer)
 {
     struct hti_interest *i, *next, *gone = NULL;
+    struct hti_ties *ties;
 
     lock(node);
-    for (i = LIST_FIRST(&node->interests->by_peer[peer % HTI_REMOTE_SHARES]);
-         i != NULL; i = next) {
+    ties = hti_ties_find(node, peer);
+    for (i = ties != NULL ? LIST_FIRST(&ties->interests) : NULL; i != NULL;
+         i = next) {
         next = LIST_NEXT(i, of_peer);
         if (i->key.peer == peer) {
             unlist(i);

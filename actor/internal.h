@@ -51,6 +51,7 @@ struct hti_item;
 struct hti_pool;
 struct hti_relation;
 struct hti_spawn_wait;
+struct hti_ties;
 struct hti_timer;
 struct hti_watch;
 
@@ -264,7 +265,7 @@ _Static_assert((offsetof(struct ht_actor, mailbox) +
 
 /* ---- the node ----------------------------------------------------------- */
 
-#define HTI_REMOTE_SHARES 256
+#define HTI_TIES_CHUNK 256
 
 struct ht_node {
     /* ---- set once ---- */
@@ -325,8 +326,8 @@ struct ht_node {
     size_t relation_buckets;    /* of each: a power of two that grows */
     _Atomic size_t relations;   /* attached, and not freed yet */
     _Atomic size_t remote_made; /* monitors and links that peers asked for */
-    _Atomic size_t remote_shares[HTI_REMOTE_SHARES]; /* by handle modulo that */
-    struct hti_relation_keys by_peer[HTI_REMOTE_SHARES]; /* likewise */
+
+    _Atomic(struct hti_ties *) ties[HTI_HANDLES_MAX / HTI_TIES_CHUNK];
 
     /* calls in flight: one table a scheduler, the last for ordinary threads */
     struct hti_flight_table flights[HTI_SCHEDS_MAX + 1];

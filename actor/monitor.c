@@ -53,7 +53,7 @@ relate(ht_node *node, const struct hti_relation_key *key, bool *ret_new)
 {
     enum hti_relation_kind kind = key->kind;
     ht_err state = state_of(node, key->target);
-    struct hti_relation *r = hti_relation_new(key);
+    struct hti_relation *r = hti_relation_new(node, key);
     bool made;
 
     if (r == NULL) {

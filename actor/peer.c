@@ -1,11 +1,46 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* peer.c - signals from other nodes (struct hti_signal), and what happens when
  * an actor there or the whole node is gone. */
+#include <stdlib.h>
+#include <string.h>
+
 #include "actor/call.h"
 #include "actor/directory.h"
 #include "actor/interest.h"
 #include "actor/relation.h"
 #include "actor/rights.h"
+#include "actor/ties.h"
+
+/* ---- ties --------------------------------------------------------------- */
+
+static HTI_RARE void add_chunk(_Atomic(struct hti_ties *) *place)
+{
+    size_t size = HTI_TIES_CHUNK * sizeof(struct hti_ties);
+    struct hti_ties *chunk = aligned_alloc(_Alignof(struct hti_ties), size);
+    struct hti_ties *none = NULL;
+
+    if (chunk != NULL) {
+        memset(chunk, 0, size);
+        if (!atomic_compare_exchange_strong(place, &none, chunk)) {
+            free(chunk);
+        }
+    }
+}
+
+struct hti_ties *hti_ties_get(ht_node *node, uint64_t peer)
+{
+    if (hti_ties_find(node, peer) == NULL) {
+        add_chunk(hti_ties_chunk(node, peer));
+    }
+    return hti_ties_find(node, peer);
+}
+
+void hti_ties_free(ht_node *node)
+{
+    for (uint64_t i = 0; i < HTI_HANDLES_MAX; i += HTI_TIES_CHUNK) {
+        free(*hti_ties_chunk(node, i));
+    }
+}
 
 /* ---- signals ------------------------------------------------------------ */
 
@@ -25,7 +60,7 @@ static ht_err attach(ht_node *node,
                      const struct hti_rights *rights,
                      const struct hti_relation_key *key)
 {
-    uint64_t peer = key->watcher.node, pid = key->target.pid;
+    uint64_t pid = key->target.pid;
     struct hti_relation *r;
     bool attached = false, is_link = key->kind == HTI_RELATION_LINK, may_stop;
     ht_err err = HT_OK;
@@ -37,15 +72,14 @@ static ht_err attach(ht_node *node,
     if (!may_stop && !may_watch(node, rights, pid, is_link)) {
         return HT_EDENIED;
     }
-    if (!hti_remote_made(node, peer)) {
-        return HT_EBUSY;
-    }
-    r = hti_relation_new(key);
+    r = hti_relation_new(node, key);
     if (r == NULL) {
-        hti_remote_unmade(node, peer);
         return HT_ENOMEM;
     }
-    r->made_by = peer;
+    if (!hti_relation_charge(node, r)) {
+        hti_relation_free(node, r);
+        return HT_EBUSY;
+    }
     r->one_way = is_link && !may_stop;
     pthread_mutex_lock(&node->lock);
     if (hti_actor_find(node, pid) == NULL) {

@@ -14,6 +14,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "actor/ties.h"
+
 #define BUCKETS_MIN 1024
 /* Monitors and links that all peers, and one peer, may have here. */
 #define REMOTE_MADE_MAX   (1u << 20)
@@ -146,41 +148,17 @@ static void grow(ht_node *node)
     free(keys);
 }
 
-/* ---- limits for peers --------------------------------------------------- */
-
-static _Atomic size_t *remote_share(ht_node *node, uint64_t peer)
-{
-    return &node->remote_shares[(uint32_t)peer % HTI_REMOTE_SHARES];
-}
-
-bool hti_remote_made(ht_node *node, uint64_t peer)
-{
-    _Atomic size_t *of_peer = remote_share(node, peer);
-    size_t all =
-        atomic_fetch_add_explicit(&node->remote_made, 1, memory_order_relaxed);
-    size_t own = atomic_fetch_add_explicit(of_peer, 1, memory_order_relaxed);
-
-    if (all < REMOTE_MADE_MAX && own < REMOTE_MADE_SHARE) {
-        return true;
-    }
-    hti_remote_unmade(node, peer);
-    return false;
-}
-
-void hti_remote_unmade(ht_node *node, uint64_t peer)
-{
-    atomic_fetch_sub_explicit(&node->remote_made, 1, memory_order_relaxed);
-    atomic_fetch_sub_explicit(remote_share(node, peer), 1,
-                              memory_order_relaxed);
-}
-
 /* ---- records ------------------------------------------------------------ */
 
-struct hti_relation *hti_relation_new(const struct hti_relation_key *key)
+struct hti_relation *hti_relation_new(ht_node *node,
+                                      const struct hti_relation_key *key)
 {
+    ht_ref far = hti_is_local(node, key->watcher) ? key->target : key->watcher;
     struct hti_relation *r = hti_zalloc(sizeof(*r));
 
-    if (r == NULL) {
+    if (r == NULL || (!hti_is_local(node, far) &&
+                      (r->ties = hti_ties_get(node, far.node)) == NULL)) {
+        hti_free(r);
         return NULL;
     }
     r->item.kind = HTI_ITEM_SIGNAL;
@@ -192,6 +170,17 @@ struct hti_relation *hti_relation_new(const struct hti_relation_key *key)
     return r;
 }
 
+bool hti_relation_charge(ht_node *node, struct hti_relation *r)
+{
+    size_t all =
+        atomic_fetch_add_explicit(&node->remote_made, 1, memory_order_relaxed);
+    size_t own =
+        atomic_fetch_add_explicit(&r->ties->made, 1, memory_order_relaxed);
+
+    r->charged = true;
+    return all < REMOTE_MADE_MAX && own < REMOTE_MADE_SHARE;
+}
+
 void hti_relation_free(ht_node *node, struct hti_relation *r)
 {
     if (r == NULL) {
@@ -201,8 +190,9 @@ void hti_relation_free(ht_node *node, struct hti_relation *r)
     if (r->counted) {
         atomic_fetch_sub_explicit(&node->relations, 1, memory_order_relaxed);
     }
-    if (r->made_by != 0) {
-        hti_remote_unmade(node, r->made_by);
+    if (r->charged) {
+        atomic_fetch_sub_explicit(&node->remote_made, 1, memory_order_relaxed);
+        atomic_fetch_sub_explicit(&r->ties->made, 1, memory_order_relaxed);
     }
     if (r->text != NULL) {
         hti_buf_unref(r->text);
@@ -230,13 +220,10 @@ static unsigned far_end(const ht_node *node, const struct hti_relation *r)
     return hti_is_local(node, r->ends[0].ref) ? 1 : 0;
 }
 
-static void enter_peer(ht_node *node, struct hti_relation *r)
+static void enter_peer(struct hti_relation *r)
 {
-    ht_ref far = r->ends[far_end(node, r)].ref;
-
-    if (!hti_is_local(node, far)) {
-        LIST_INSERT_HEAD(&node->by_peer[far.node % HTI_REMOTE_SHARES], r,
-                         by_peer);
+    if (r->ties != NULL) {
+        LIST_INSERT_HEAD(&r->ties->relations, r, by_peer);
         r->of_peer = true;
     }
 }
@@ -249,7 +236,7 @@ void hti_relation_attach(ht_node *node, struct hti_relation *r)
         grow(node);
     }
     enter_key(node, r);
-    enter_peer(node, r);
+    enter_peer(r);
     list_end(node, &r->ends[0]);
     /* If it has fired already, the target has ended. */
     if (!r->fired) {
@@ -500,10 +487,11 @@ void hti_relations_sever_actor(struct hti_relation_batch *batch, ht_ref remote)
 
 void hti_relations_sever_node(struct hti_relation_batch *batch, uint64_t peer)
 {
+    struct hti_ties *ties = hti_ties_find(batch->node, peer);
     struct hti_relation *r, *next;
 
-    for (r = LIST_FIRST(&batch->node->by_peer[peer % HTI_REMOTE_SHARES]);
-         r != NULL; r = next) {
+    for (r = ties != NULL ? LIST_FIRST(&ties->relations) : NULL; r != NULL;
+         r = next) {
         unsigned far = far_end(batch->node, r);
 
         next = LIST_NEXT(r, by_peer);
@@ -584,7 +572,7 @@ void hti_relation_full(ht_node *node,
     if (r != NULL) {
         return;
     }
-    r = hti_relation_new(&key);
+    r = hti_relation_new(node, &key);
     /* Before the record can be seen, so that the node hears it first. */
     node->remote->full(node->remote_arg, peer, pid);
     pthread_mutex_lock(&node->lock);

@@ -38,12 +38,13 @@ struct hti_relation {
     bool fired;     /* the target has ended; the item is sent to ends[0] */
     bool cancelled; /* the watcher is not to be told any more */
     bool keyed;     /* in node->by_key */
-    bool of_peer;   /* in node->by_peer */
+    bool of_peer;   /* in ties->relations */
     bool counted;   /* in node->relations */
+    bool charged;   /* hti_relation_charge() */
     /* A link of a peer that may not stop the actor here, which is therefore not
      * told of the other's end. */
     bool one_way;
-    uint64_t made_by; /* the peer that asked for it; 0: an actor here */
+    struct hti_ties *ties; /* of the other node; NULL: both ends are here */
     uint64_t id;
     /* Of HTI_RELATION_WRITABLE.  The target is on another node, and its mailbox
      * is full: */
@@ -61,13 +62,12 @@ struct hti_relation {
 ht_err hti_relations_new(ht_node *node);
 void hti_relations_free(ht_node *node);
 
-/* Count a monitor or link that a peer asks for.  False: there are too many, in
- * all or of that peer, and it is not counted. */
-bool hti_remote_made(ht_node *node, uint64_t peer);
-void hti_remote_unmade(ht_node *node, uint64_t peer);
-
 /* NULL: no memory. */
-struct hti_relation *hti_relation_new(const struct hti_relation_key *key);
+struct hti_relation *hti_relation_new(ht_node *node,
+                                      const struct hti_relation_key *key);
+/* Count a monitor or link that a peer asks for, until it is freed.  False:
+ * there are too many, in all or of that peer. */
+bool hti_relation_charge(ht_node *node, struct hti_relation *relation);
 void hti_relation_free(ht_node *node, struct hti_relation *relation);
 /* With node->lock. */
 void hti_relation_attach(ht_node *node, struct hti_relation *relation);

@@ -9,6 +9,7 @@
 #include "actor/interest.h"
 #include "actor/pool.h"
 #include "actor/relation.h"
+#include "actor/ties.h"
 
 #define MAILBOX_MESSAGES_DEFAULT 4096
 #define MAILBOX_BYTES_DEFAULT    (1024 * 1024)
@@ -195,6 +196,7 @@ void hti_rt_free(ht_node *node)
     hti_interests_free(node);
     hti_slots_free(node);
     hti_relations_free(node);
+    hti_ties_free(node);
     hti_free(node->name);
     hti_metrics_fini(&node->metrics);
     hti_spans_fini(&node->spans);

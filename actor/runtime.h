@@ -23,6 +23,8 @@
 #include "base/policy.h"
 
 #define HTI_SCHEDS_MAX 64
+/* A node's handle modulo this is its index, which no other has meanwhile. */
+#define HTI_HANDLES_MAX 65536u
 
 /* How many groups and names a node may announce.  Beyond that, a join fails
  * here with HT_EBUSY, and a peer closes the link.  So a node never loses a link

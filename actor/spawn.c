@@ -235,6 +235,7 @@ static ht_err link_parent(ht_actor *a)
 {
     ht_node *node = a->node;
     struct hti_relation *r = hti_relation_new(
+        node,
         &(struct hti_relation_key){.kind = HTI_RELATION_LINK,
                                    .watcher = {node->local_handle, a->parent},
                                    .target = ht_self(a)});

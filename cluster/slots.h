@@ -22,7 +22,7 @@
 #include "cluster/outbox.h"
 #include "session/session.h"
 
-#define HTI_SLOTS_MAX   65536u
+#define HTI_SLOTS_MAX   HTI_HANDLES_MAX
 #define HTI_SLOTS_CHUNK 256u
 /* Incarnations that a ref names but that this node never met. */
 #define HTI_SLOTS_UNMET_MAX 4096u

@@ -7,7 +7,8 @@
 #include "tests/lib/host.h"
 #include "tests/lib/tracer.h"
 
-#define PEER 0x2002u
+#define PEER        0x2002u
+#define PEER_REBORN (PEER + (UINT64_C(1) << 32)) /* has the same index */
 
 static struct host host;
 static ht_node *node;
@@ -591,7 +592,7 @@ static void test_a_node_that_goes_down_cancels_only_its_own_calls(void **state)
     tracer_do(node, &a, answer, "x");
     host_run(&host);
     TRACER_CHECK(&a, "?q(x) ?q(x) ?q(x) ");
-    hti_rt_node_down(node, PEER + HTI_REMOTE_SHARES, HT_EIO, true);
+    hti_rt_node_down(node, PEER_REBORN, HT_EIO, true);
     host_run(&host);
     TRACER_CHECK(&peer, "reply(1:HT_OK:x) ");
     hti_rt_node_down(node, PEER, HT_EIO, true);
@@ -910,14 +911,41 @@ static void test_a_peer_cannot_make_its_monitors_collide(void **state)
     for (size_t i = 0; i < node->relation_buckets; i++) {
         used += !LIST_EMPTY(&node->by_key[i]);
     }
-    hti_rt_node_down(node, PEER + HTI_REMOTE_SHARES, HT_EIO, true);
+    hti_rt_node_down(node, PEER_REBORN, HT_EIO, true);
     assert_int_equal(node->relations, 100);
     hti_rt_node_down(node, PEER, HT_EIO, true);
     assert_int_equal(node->relations, 0);
     CHECK(used > 50);
 }
 
+static ht_err monitor_by(uint64_t handle, uint64_t id)
+{
+    const struct hti_signal signal = {
+        .kind = HTI_SIGNAL_MONITOR, .from = 9, .to = a.ref.pid, .id = id};
+
+    return hti_rt_signal(node, handle, &member, &signal);
+}
+
+static void test_a_peer_uses_up_only_its_own_share(void **state)
+{
+    uint64_t id = 0;
+
+    (void)state;
+    while (monitor_by(PEER, id) == HT_OK) {
+        id++;
+    }
+    assert_int_equal(id, 262144);
+    for (uint64_t apart = 1; apart < HTI_HANDLES_MAX; apart *= 2) {
+        CHECK_OK(monitor_by(PEER + apart, 1));
+        hti_rt_node_down(node, PEER + apart, HT_EIO, true);
+    }
+    assert_int_equal(node->relations, id);
+    hti_rt_node_down(node, PEER, HT_EIO, true);
+    CHECK_OK(monitor_by(PEER, 1));
+}
+
 CHECK_MAIN(T(test_a_peer_cannot_make_its_monitors_collide),
+           T(test_a_peer_uses_up_only_its_own_share),
            T(test_casts_go_out),
            T(test_a_call_is_answered_by_whom_it_asked_only),
            T(test_a_call_that_cannot_leave_is_an_error_only),
