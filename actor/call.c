@@ -57,7 +57,6 @@ static ht_err dispatch(ht_node *node,
     struct hti_msg_call call = {
         .origin = {.to = view->to, .tag = hti_flight_tag(f)},
         .deadline_ns = what->deadline_ns};
-    ht_err err;
 
     sign(node, what->how, view, &call.origin);
     if (what->how != NULL && what->how->take != NULL) {
@@ -66,12 +65,8 @@ static ht_err dispatch(ht_node *node,
     if (view->node == node->local_handle) {
         return hti_call_post(node, view, &call);
     }
-    err = node->remote->call(node->remote_arg, view->node, view,
-                             call.origin.tag, timeout_ms);
-    if (err == HT_OK) {
-        hti_flight_sent(f);
-    }
-    return err;
+    return node->remote->call(node->remote_arg, view->node, view,
+                              call.origin.tag, timeout_ms);
 }
 
 static uint32_t

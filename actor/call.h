@@ -164,8 +164,8 @@ struct hti_flight {
     _Atomic uint64_t target;
     /* generation << 32 | what a stream's writer may still send, as int32_t */
     _Atomic uint64_t demand;
-    _Atomic unsigned wire; /* WIRE_* of flight.c */
     ht_node *node;
+    LIST_ENTRY(hti_flight) of_peer; /* hti_ties.flights */
 
     /* set before it is PENDING */
     _Atomic uint64_t caller;
@@ -212,8 +212,6 @@ bool hti_flight_take_demand(struct hti_flight *flight,
                             uint32_t demand);
 /* Cancel the call, if it has not ended, and give the caller err. */
 void hti_flight_abort(struct hti_flight *flight, uint64_t tag, ht_err err);
-/* The call was sent to another node. */
-void hti_flight_sent(struct hti_flight *flight);
 /* End the call; false: it has ended already. */
 bool hti_flight_claim(struct hti_flight *flight, uint64_t tag);
 /* Write the result of a claimed call, and pass it to the caller.  False: that

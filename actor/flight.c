@@ -12,18 +12,19 @@
  * A record and its alarm belong to the scheduler that made them, and return to
  * it through hti_sched.back.
  *
+ * A call to another node is in that node's list from before it is PENDING, and
+ * so before it is sent.  The thread that claims it takes it out.
+ *
  * A tag is table:8 | generation:32 | slot:24.
  */
 #include "actor/interest.h"
 #include "actor/lend.h"
+#include "actor/ties.h"
 #include "actor/trace.h"
 
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>
-
-#define WIRE_SENT    1u /* hti_remote_ops.call() has returned HT_OK */
-#define WIRE_CLAIMED 2u
 
 static uint64_t state_of(uint32_t generation, enum hti_flight_phase phase)
 {
@@ -84,6 +85,44 @@ struct hti_flight *hti_flight_pending(ht_node *node, uint64_t tag)
 bool hti_rt_is_pending(ht_node *node, uint64_t tag)
 {
     return hti_flight_pending(node, tag) != NULL;
+}
+
+/* ---- the calls to a peer ------------------------------------------------ */
+
+static void count_tied(struct hti_ties *ties, int change)
+{
+    atomic_store_explicit(&ties->flights_count,
+                          ties->flights_count + (uint32_t)change,
+                          memory_order_relaxed);
+}
+
+static HTI_RARE void enter_peer(struct hti_ties *ties, struct hti_flight *f)
+{
+    hti_spin_lock(&ties->flights_lock);
+    LIST_INSERT_HEAD(&ties->flights, f, of_peer);
+    count_tied(ties, 1);
+    hti_spin_unlock(&ties->flights_lock);
+}
+
+/* With the lock. */
+static void untie(struct hti_ties *ties, struct hti_flight *f)
+{
+    LIST_REMOVE(f, of_peer);
+    count_tied(ties, -1);
+}
+
+static HTI_RARE void leave_peer(struct hti_ties *ties, struct hti_flight *f)
+{
+    hti_spin_lock(&ties->flights_lock);
+    untie(ties, f);
+    hti_spin_unlock(&ties->flights_lock);
+}
+
+uint32_t hti_rt_calls_to(ht_node *node, uint64_t peer)
+{
+    const struct hti_ties *ties = hti_ties_find(node, peer);
+
+    return ties != NULL ? ties->flights_count : 0;
 }
 
 /* ---- records ------------------------------------------------------------ */
@@ -169,13 +208,17 @@ ht_err hti_flight_open(ht_node *node,
                        struct hti_flight **ret_flight)
 {
     struct hti_use use = {0};
-    struct hti_sched *here = self != NULL ? hti_use(node, &use) : NULL;
+    struct hti_sched *here;
     struct hti_flight *f;
     uint64_t state;
     uint32_t generation;
-    ht_err err =
-        here != NULL ? take_of_sched(here, &f) : take_of_threads(node, &f);
+    ht_err err;
 
+    if (what->to.node != 0 && hti_ties_get(node, what->to.node) == NULL) {
+        return HT_ENOMEM;
+    }
+    here = self != NULL ? hti_use(node, &use) : NULL;
+    err = here != NULL ? take_of_sched(here, &f) : take_of_threads(node, &f);
     if (err != HT_OK) {
         hti_unuse(&use);
         return err;
@@ -190,7 +233,6 @@ ht_err hti_flight_open(ht_node *node,
                           (uint64_t)generation << 32 |
                               (what->how != NULL ? what->how->demand : 0),
                           memory_order_relaxed);
-    atomic_store_explicit(&f->wire, 0, memory_order_relaxed);
     atomic_store_explicit(&f->caller, self != NULL ? self->own_pid : 0,
                           memory_order_relaxed);
     f->wait = what->wait;
@@ -208,6 +250,9 @@ ht_err hti_flight_open(ht_node *node,
         } else {
             f->alarm.sched = (uint16_t)here->index;
         }
+    }
+    if (what->to.node != 0) {
+        enter_peer(hti_ties_find(node, what->to.node), f);
     }
     atomic_store_explicit(&f->state, state_of(generation, HTI_FLIGHT_PENDING),
                           memory_order_release);
@@ -271,38 +316,25 @@ void hti_flight_release(struct hti_flight *f)
 
 /* ---- ends --------------------------------------------------------------- */
 
-/* call_ended() may only follow hti_remote_ops.call(), but the call may end
- * before that returns.  So the second of the two reports it. */
-static void wire_note(struct hti_flight *f, unsigned what)
+static bool take_claim(struct hti_flight *f, uint32_t generation)
 {
-    unsigned old =
-        atomic_fetch_or_explicit(&f->wire, what, memory_order_acq_rel);
-    const struct hti_remote_ops *remote = f->node->remote;
-    uint64_t peer = atomic_load_explicit(&f->peer, memory_order_relaxed);
+    uint64_t pending = state_of(generation, HTI_FLIGHT_PENDING);
 
-    if ((old | what) == (WIRE_SENT | WIRE_CLAIMED) && old != (old | what) &&
-        remote->call_ended != NULL) {
-        remote->call_ended(f->node->remote_arg, peer);
-    }
-}
-
-void hti_flight_sent(struct hti_flight *f)
-{
-    wire_note(f, WIRE_SENT);
+    return atomic_compare_exchange_strong_explicit(
+        &f->state, &pending, state_of(generation, HTI_FLIGHT_CLAIMED),
+        memory_order_acq_rel, memory_order_relaxed);
 }
 
 bool hti_flight_claim(struct hti_flight *f, uint64_t tag)
 {
-    uint64_t pending = state_of(tag_generation(tag), HTI_FLIGHT_PENDING);
+    uint64_t peer;
 
-    if (!atomic_compare_exchange_strong_explicit(
-            &f->state, &pending,
-            state_of(tag_generation(tag), HTI_FLIGHT_CLAIMED),
-            memory_order_acq_rel, memory_order_relaxed)) {
+    if (!take_claim(f, tag_generation(tag))) {
         return false;
     }
-    if (atomic_load_explicit(&f->peer, memory_order_relaxed) != 0) {
-        wire_note(f, WIRE_CLAIMED);
+    peer = atomic_load_explicit(&f->peer, memory_order_relaxed);
+    if (peer != 0) {
+        leave_peer(hti_ties_find(f->node, peer), f);
     }
     return true;
 }
@@ -548,27 +580,32 @@ size_t hti_flights_pending(ht_node *node)
     return n;
 }
 
-/* If the record is used for another call meanwhile, its generation has changed
- * and the claim fails. */
-static void fail(struct hti_flight *f, uint64_t peer, ht_err err)
+/* Returns the calls that it has claimed, the oldest first. */
+static struct hti_flight *claim_all(struct hti_ties *ties, uint64_t peer)
 {
-    uint64_t state = atomic_load(&f->state);
+    struct hti_flight *f, *next, *claimed = NULL;
 
-    if ((state & 3) == HTI_FLIGHT_PENDING && atomic_load(&f->peer) == peer &&
-        hti_flight_claim(f, (state >> 2) << 24)) {
-        hti_flight_finish(f, err, (ht_bytes){0}, (ht_bytes){0}, NULL);
+    hti_spin_lock(&ties->flights_lock);
+    for (f = LIST_FIRST(&ties->flights); f != NULL; f = next) {
+        next = LIST_NEXT(f, of_peer);
+        if (f->peer == peer && take_claim(f, (uint32_t)(f->state >> 2))) {
+            untie(ties, f);
+            f->next_free = claimed;
+            claimed = f;
+        }
     }
+    hti_spin_unlock(&ties->flights_lock);
+    return claimed;
 }
 
 void hti_flights_fail(ht_node *node, uint64_t peer, ht_err err)
 {
-    for (unsigned i = 0; i <= HTI_SCHEDS_MAX; i++) {
-        struct hti_flight_table *t = &node->flights[i];
-        uint32_t count = atomic_load_explicit(&t->count, memory_order_acquire);
+    struct hti_ties *ties = hti_ties_find(node, peer);
+    struct hti_flight *f = ties != NULL ? claim_all(ties, peer) : NULL, *next;
 
-        for (uint32_t slot = 0; slot < count; slot++) {
-            fail(record_at(t, slot), peer, err);
-        }
+    for (; f != NULL; f = next) {
+        next = f->next_free;
+        hti_flight_finish(f, err, (ht_bytes){0}, (ht_bytes){0}, NULL);
     }
 }
 

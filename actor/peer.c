@@ -195,7 +195,7 @@ void hti_rt_remote_ended(ht_node *node,
     hti_relations_unlock(&batch);
 }
 
-void hti_rt_node_down(ht_node *node, uint64_t peer, ht_err err, bool has_calls)
+void hti_rt_node_down(ht_node *node, uint64_t peer, ht_err err)
 {
     const ht_exit why = {HT_EXIT_NOCONNECTION, ht_strerror(err)};
     struct hti_relation_batch batch;
@@ -203,9 +203,7 @@ void hti_rt_node_down(ht_node *node, uint64_t peer, ht_err err, bool has_calls)
     atomic_fetch_add(&node->downs, 1);
     /* First, so that an actor that is told of an end finds the others gone. */
     hti_directory_node_down(node->directory, peer);
-    if (has_calls) {
-        hti_flights_fail(node, peer, HT_ENODEDOWN);
-    }
+    hti_flights_fail(node, peer, HT_ENODEDOWN);
     hti_interests_cancel(node, peer);
     batch = hti_relations_lock(node, &why);
     hti_relations_sever_node(&batch, peer);

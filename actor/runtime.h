@@ -273,9 +273,6 @@ struct hti_remote_ops {
                   uint32_t via,
                   enum hti_cast_fate fate,
                   unsigned count);
-    /* A call that call() has sent has ended, in whatever way: once for each,
-     * for the limit on calls in flight.  Locks of the runtime may be held. */
-    void (*call_ended)(void *arg, uint64_t node);
     /* How many messages wait for the node's actors, as far as is known here. */
     uint64_t (*load)(void *arg, uint64_t node);
     /* The rules change; either may be NULL.  Called with the directory lock
@@ -515,6 +512,9 @@ bool hti_rt_complete_call(ht_node *node,
                           struct hti_buf *owner);
 /* Whether the call has not ended.  Takes no lock. */
 bool hti_rt_is_pending(ht_node *node, uint64_t tag);
+/* How many calls to the node have not ended, with those that
+ * hti_remote_ops.call() is sending.  Takes no lock. */
+uint32_t hti_rt_calls_to(ht_node *node, uint64_t peer);
 /* Deliver a message of a call's stream; peer 0: from this node.  One beyond the
  * demand ends the call.  HT_ENOENT: the call has ended. */
 ht_err
@@ -534,9 +534,8 @@ void hti_rt_remote_ended(ht_node *node,
                          const uint64_t *tags,
                          size_t tags_count);
 /* The link to a node is gone: calls, monitors and links to its actors end, and
- * they leave their groups.  has_calls: some that were sent to it may not have
- * ended; to find them, all calls in flight are checked. */
-void hti_rt_node_down(ht_node *node, uint64_t peer, ht_err err, bool has_calls);
+ * they leave their groups. */
+void hti_rt_node_down(ht_node *node, uint64_t peer, ht_err err);
 /* The node will end soon: its actors are chosen by name or group only if no
  * other node has one. */
 void hti_rt_node_leaves(ht_node *node, uint64_t peer);

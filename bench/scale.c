@@ -34,7 +34,8 @@ static struct thing {
     ht_stream stream;
 } * things;
 static uint32_t count;
-static ht_node *node;
+static ht_node *node, *other;
+static ht_ref far; /* a plain actor of the other node */
 static ht_actor *self;
 static ht_ref boss; /* a supervisor, a pool, or a plain actor */
 static ht_kv *store;
@@ -83,6 +84,18 @@ static ht_err pool_of(uint32_t workers, ht_ref *ret_ref)
 static ht_err workers(void)
 {
     return pool_of(count, &boss);
+}
+
+static ht_err peer(void)
+{
+    ht_actor_spec spec = plain;
+
+    spec.name = "far";
+    other = start("other", HT_PORT_ANY, 1);
+    must(ht_spawn(other, &spec, NULL), "spawn");
+    connect_to(node, ht_node_port(other));
+    far = ht_find(node, "far");
+    return ht_ref_is_none(far) ? HT_ENOPROC : HT_OK;
 }
 
 static ht_err member(void)
@@ -179,11 +192,11 @@ static ht_err route(const char *key, ht_route_by by, ht_route_near near)
     return ht_group_route(node, NULL, "g", &how, &(ht_ref){0});
 }
 
-/* Afterwards the boss has handled all that it was sent. */
-static ht_err echo(struct thing *t)
+/* Afterwards the actor has handled all that it was sent. */
+static ht_err echo_of(ht_ref ref)
 {
     ht_reply reply;
-    ht_err err = ht_call_wait(node, boss, "echo", t, 0, HT_INFINITE, &reply);
+    ht_err err = ht_call_wait(node, ref, "echo", NULL, 0, HT_INFINITE, &reply);
 
     ht_reply_fini(&reply);
     return err;
@@ -198,7 +211,19 @@ static ht_err expire(struct thing *t)
     return err == HT_ETIMEDOUT ? HT_OK : HT_EFAILED;
 }
 
-OP(node_down, (hti_rt_node_down(node, STRANGER, HT_ENODEDOWN, false), HT_OK))
+/* Only the runtime is told so; the link stays for the next round. */
+static ht_err call_down(struct thing *t)
+{
+    ht_err err =
+        ht_call_async(self, far, "echo", t, 0, 0, on_reply, NULL, NULL);
+
+    hti_rt_node_down(node, far.node, HT_ENODEDOWN);
+    return err == HT_OK ? echo_of(far) : err;
+}
+
+OP(echo, echo_of(boss))
+OP(echo_far, echo_of(far))
+OP(node_down, (hti_rt_node_down(node, STRANGER, HT_ENODEDOWN), HT_OK))
 OP(stats, (hti_rt_stats(node, &(struct hti_rt_stats){0}), HT_OK))
 OP(by_key, route(t->name, HT_BY_KEY, HT_NEAR_ANY))
 OP(by_zone, route("", HT_BY_TURN, HT_NEAR_ZONE))
@@ -232,6 +257,8 @@ static struct row {
     {"open calls", call, uncall, echo, NULL, 60000},
     {"open calls, and one expires", call, NULL, expire, NULL, 60000},
     {"open calls, and metrics", call, NULL, stats, NULL, 60000},
+    {"open calls, and a remote one", call, NULL, echo_far, peer, 60000},
+    {"open calls, and a callee's end", call, NULL, call_down, peer, 60000},
     {"streams", stream, unstream, echo, NULL, 60000},
     {"streams, and a node goes down", stream, NULL, node_down, NULL, 60000},
     {"stash", stash, NULL, stash_more, NULL, 0},
@@ -292,6 +319,9 @@ static void run(struct row *row)
     if (row->first == member) {
         ht_kv_free(store);
         nftw(directory, remove_file, 4, FTW_DEPTH | FTW_PHYS);
+    }
+    if (row->first == peer) {
+        ht_node_free(other);
     }
     ht_node_free(node);
 }

@@ -9,8 +9,8 @@
  *   mirror_lock     who is sent changes of actors and groups.  Frames are
  *                   pushed under it, so they are sent in the order of the
  *                   changes.
- *   cluster->lock   everything else.  With it held, call neither the runtime
- *                   nor io, but for a link's close().
+ *   cluster->lock   everything else.  With it held, take no lock of the
+ *                   runtime, and call no io but a link's close().
  *   link->gate      the io of one link, and what its peer announced. */
 #ifndef HTI_CLUSTER_INTERNAL_H
 #define HTI_CLUSTER_INTERNAL_H

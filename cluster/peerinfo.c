@@ -87,7 +87,8 @@ static void fill_link(struct hti_cluster *c,
     ret->received_bytes = load(&link->received_bytes);
     ret->outbox_bytes = stats.queued_bytes;
     ret->outbox_refused = stats.refused + load(&link->pace_refused);
-    ret->calls_in_flight = slot == NULL ? 0 : (uint32_t)load(&slot->calls);
+    ret->calls_in_flight =
+        slot == NULL ? 0 : hti_rt_calls_to(link->cluster->node, link->handle);
     ret->calls_refused = slot == NULL ? 0 : load(&slot->calls_refused);
     ret->dropped = load(&link->dropped);
     ret->full_actors = hti_flow_full_actors(link);

@@ -287,29 +287,21 @@ static ht_err on_call(void *arg,
     if (err != HT_OK) {
         return err;
     }
-    err = hti_slots_call_begin(&c->slots, node, c->config.calls_max);
-    if (err == HT_OK) {
+    if (hti_rt_calls_to(c->node, node) > c->config.calls_max) {
+        hti_slots_call_refused(&c->slots, node);
+        err = HT_EBUSY;
+    } else {
         err = push_call(&route, view, tag, timeout_ms);
-        if (err != HT_OK) {
-            hti_slots_call_end(&c->slots, node);
-        }
     }
     hti_outbox_leave(route.outbox);
     return err;
-}
-
-static void on_call_ended(void *arg, uint64_t node)
-{
-    struct hti_cluster *c = arg;
-
-    hti_slots_call_end(&c->slots, node);
 }
 
 static uint64_t on_load(void *arg, uint64_t node)
 {
     struct hti_cluster *c = arg;
 
-    return hti_slots_load(&c->slots, node);
+    return hti_slots_queued(&c->slots, node) + hti_rt_calls_to(c->node, node);
 }
 
 /* ---- answers ------------------------------------------------------------ */
@@ -572,6 +564,5 @@ const struct hti_remote_ops hti_cluster_remote_ops = {
     .notify_writable = on_notify_writable,
     .full = hti_flow_full,
     .writable = hti_flow_writable,
-    .call_ended = on_call_ended,
     .load = on_load,
 };

@@ -115,8 +115,6 @@ struct hti_node_slot *hti_slots_take(struct hti_slots *slots,
     slot->has_ticket = false;
     atomic_store_explicit(&slot->calls_refused, 0, memory_order_relaxed);
     atomic_store_explicit(&slot->queued, 0, memory_order_relaxed);
-    atomic_store_explicit(&slot->calls, (uint64_t)slot->generation << 32,
-                          memory_order_relaxed);
     hti_spin_lock(&slot->lock);
     slot->used = true;
     hti_spin_unlock(&slot->lock);
@@ -313,48 +311,10 @@ hti_slots_state(struct hti_slots *slots, uint64_t handle, struct hti_route *ret)
     return err;
 }
 
-ht_err
-hti_slots_call_begin(struct hti_slots *slots, uint64_t handle, uint32_t max)
+void hti_slots_call_refused(struct hti_slots *slots, uint64_t handle)
 {
-    struct hti_node_slot *slot = slot_at(slots, handle);
-    uint64_t calls;
-
-    if (slot == NULL) {
-        return HT_ENOPROC;
-    }
-    calls = atomic_load_explicit(&slot->calls, memory_order_relaxed);
-    do {
-        if (calls >> 32 != handle >> 32) {
-            return HT_ENOPROC;
-        }
-        if ((uint32_t)calls >= max) {
-            atomic_fetch_add_explicit(&slot->calls_refused, 1,
-                                      memory_order_relaxed);
-            return HT_EBUSY;
-        }
-    } while (!atomic_compare_exchange_weak_explicit(
-        &slot->calls, &calls, calls + 1, memory_order_relaxed,
-        memory_order_relaxed));
-    return HT_OK;
-}
-
-void hti_slots_call_end(struct hti_slots *slots, uint64_t handle)
-{
-    struct hti_node_slot *slot = slot_at(slots, handle);
-    uint64_t calls;
-
-    if (slot == NULL) {
-        return;
-    }
-    calls = atomic_load_explicit(&slot->calls, memory_order_relaxed);
-    do {
-        if (calls >> 32 != handle >> 32) {
-            return;
-        }
-        assert((uint32_t)calls > 0);
-    } while (!atomic_compare_exchange_weak_explicit(
-        &slot->calls, &calls, calls - 1, memory_order_relaxed,
-        memory_order_relaxed));
+    atomic_fetch_add_explicit(&slot_at(slots, handle)->calls_refused, 1,
+                              memory_order_relaxed);
 }
 
 void hti_slots_set_queued(struct hti_slots *slots,
@@ -368,20 +328,11 @@ void hti_slots_set_queued(struct hti_slots *slots,
     }
 }
 
-bool hti_slots_may_have_calls(struct hti_slots *slots, uint64_t handle)
-{
-    const struct hti_node_slot *slot = slot_at(slots, handle);
-
-    return slot != NULL && atomic_load(&slot->calls) != handle >> 32 << 32;
-}
-
-uint64_t hti_slots_load(struct hti_slots *slots, uint64_t handle)
+uint64_t hti_slots_queued(struct hti_slots *slots, uint64_t handle)
 {
     const struct hti_node_slot *slot = slot_at(slots, handle);
 
     return slot == NULL
                ? 0
-               : (uint32_t)atomic_load_explicit(&slot->calls,
-                                                memory_order_relaxed) +
-                     atomic_load_explicit(&slot->queued, memory_order_relaxed);
+               : atomic_load_explicit(&slot->queued, memory_order_relaxed);
 }

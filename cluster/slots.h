@@ -9,7 +9,7 @@
  * lock, under the slot's own spinlock, which is held just long enough to enter
  * the outbox.
  *
- * Thread: any for hti_slots_route() and the call counts; the rest needs the
+ * Thread: any for hti_slots_route() and the counts; the rest needs the
  * cluster's lock.  Lifetime: the cluster's. */
 #ifndef HTI_CLUSTER_SLOTS_H
 #define HTI_CLUSTER_SLOTS_H
@@ -55,7 +55,6 @@ struct hti_node_slot {
     uint32_t via;           /* names the link that taken is about */
     struct hti_taken taken;
 
-    _Atomic uint64_t calls;  /* generation << 32 | calls in flight */
     _Atomic uint64_t queued; /* messages there, as of its last heartbeat */
     _Atomic uint64_t calls_refused;
 
@@ -151,19 +150,12 @@ struct hti_taken hti_slots_count(struct hti_slots *slots,
                                  enum hti_cast_fate fate,
                                  unsigned count);
 
-/* Counts a call in flight.  HT_EBUSY: max are in flight; HT_ENOPROC. */
-HT_MUSTUSE ht_err hti_slots_call_begin(struct hti_slots *slots,
-                                       uint64_t handle,
-                                       uint32_t max);
-/* Does nothing if the handle is no longer valid. */
-void hti_slots_call_end(struct hti_slots *slots, uint64_t handle);
-/* What the node has said of its mailboxes, and that with our calls there. */
+/* Counts a call that had a route, but was one too many. */
+void hti_slots_call_refused(struct hti_slots *slots, uint64_t handle);
+/* What the node has said of its mailboxes. */
 void hti_slots_set_queued(struct hti_slots *slots,
                           uint64_t handle,
                           uint64_t queued);
-uint64_t hti_slots_load(struct hti_slots *slots, uint64_t handle);
-/* False: all calls to the node have ended.  That is not known once another node
- * has its slot. */
-bool hti_slots_may_have_calls(struct hti_slots *slots, uint64_t handle);
+uint64_t hti_slots_queued(struct hti_slots *slots, uint64_t handle);
 
 #endif /* HTI_CLUSTER_SLOTS_H */

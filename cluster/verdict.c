@@ -662,7 +662,6 @@ void hti_link_detach(struct hti_link *link, ht_err err, const char *text)
 {
     struct hti_cluster *c = link->cluster;
     struct hti_company company;
-    bool has_calls;
 
     if (!link->attached || link->detached) {
         return;
@@ -675,13 +674,12 @@ void hti_link_detach(struct hti_link *link, ht_err err, const char *text)
      * and then every call that was pushed can be failed, since no further one
      * follows. */
     hti_outbox_close(link->outbox);
-    has_calls = hti_slots_may_have_calls(&c->slots, link->handle);
     hti_mirror_remove(link);
     pthread_mutex_lock(&c->lock);
     hti_tally_close(link);
     leave_tables(c, link, err, text);
     hti_cluster_unlock(c);
-    hti_rt_node_down(c->node, link->handle, HT_ENODEDOWN, has_calls);
+    hti_rt_node_down(c->node, link->handle, HT_ENODEDOWN);
     if (link->leaving) {
         err = HT_OK;
         text = link->leaves_why;

@@ -280,7 +280,7 @@ static void test_ends_race_with_everything(void **state)
 #define PEER 0x2002u
 
 static _Atomic uint64_t tags[1024];
-static atomic_ulong tag_next, calls_ended, calls_sent;
+static atomic_ulong tag_next;
 
 static ht_err peer_call(void *arg,
                         uint64_t handle,
@@ -295,7 +295,6 @@ static ht_err peer_call(void *arg,
     if (tag % 16 == 3) {
         return HT_EBUSY;
     }
-    atomic_fetch_add(&calls_sent, 1);
     atomic_store(&tags[atomic_fetch_add(&tag_next, 1) % 1024], tag);
     return HT_OK;
 }
@@ -309,13 +308,6 @@ peer_signal(void *arg, uint64_t handle, const struct hti_signal *signal)
     return HT_OK;
 }
 
-static void peer_call_ended(void *arg, uint64_t handle)
-{
-    (void)arg;
-    (void)handle;
-    atomic_fetch_add(&calls_ended, 1);
-}
-
 static ht_err peer_state(void *arg, uint64_t handle)
 {
     (void)arg;
@@ -323,10 +315,8 @@ static ht_err peer_state(void *arg, uint64_t handle)
     return HT_OK;
 }
 
-static const struct hti_remote_ops peer_ops = {.call = peer_call,
-                                               .signal = peer_signal,
-                                               .call_ended = peer_call_ended,
-                                               .node_state = peer_state};
+static const struct hti_remote_ops peer_ops = {
+    .call = peer_call, .signal = peer_signal, .node_state = peer_state};
 
 static void on_peer(ht_actor *self, const ht_reply *reply, void *arg)
 {
@@ -398,7 +388,7 @@ static void test_answers_of_a_peer_race_with_timeouts(void **state)
     CHECK(pthread_create(&answerer, NULL, answer_peer, &done) == 0);
     pthread_join(answerer, NULL);
     wait_for(&answered, atomic_load(&asked));
-    wait_for(&calls_ended, atomic_load(&calls_sent));
+    CHECK(hti_rt_calls_to(node, PEER) == 0);
 }
 
 CHECK_MAIN(T(test_replies_race_with_timeouts),

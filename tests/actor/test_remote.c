@@ -22,7 +22,6 @@ static bool down_in_call; /* the node goes down while call() runs */
 static uint64_t last_tag, last_id;
 static _Atomic uint64_t above;
 static uint64_t gone_below; /* the links of calls with lower tags have ended */
-static int ended;
 
 static ht_err op_cast(void *arg, uint64_t handle, const struct hti_view *view)
 {
@@ -48,7 +47,7 @@ static ht_err op_call(void *arg,
     tracer_note(&peer, "call(%.*s:%u) ", (int)view->variant.len,
                 (const char *)view->variant.data, timeout_ms);
     if (down_in_call) {
-        hti_rt_node_down(node, handle, HT_EIO, true);
+        hti_rt_node_down(node, handle, HT_EIO);
     }
     return call_err;
 }
@@ -172,13 +171,6 @@ op_writable(void *arg, uint64_t handle, uint64_t pid, uint64_t bytes)
     tracer_note(&peer, "writable(%s) ", pid == a.ref.pid ? "a" : "?");
 }
 
-static void op_call_ended(void *arg, uint64_t handle)
-{
-    (void)arg;
-    CHECK(handle == PEER);
-    ended++;
-}
-
 static const struct hti_remote_ops ops = {
     .cast = op_cast,
     .call = op_call,
@@ -195,7 +187,6 @@ static const struct hti_remote_ops ops = {
     .notify_writable = op_notify_writable,
     .full = op_full,
     .writable = op_writable,
-    .call_ended = op_call_ended,
 };
 
 static const ht_ref there = {.node = PEER, .pid = 7};
@@ -209,7 +200,6 @@ static int setup(void **state)
     cast_err = call_err = state_err = ask_err = HT_OK;
     down_in_call = false;
     gone_below = 0;
-    ended = 0;
     tracer_spawn(node, &a, NULL);
     tracer_spawn(node, &b, NULL);
     return 0;
@@ -283,7 +273,7 @@ static void test_a_call_is_answered_by_whom_it_asked_only(void **state)
     CHECK(!complete(PEER, 7, HT_OK, "twice"));
     TRACER_CHECK(&a, "reply(HT_OK:answer) ");
     TRACER_CHECK(&peer, "call(q:100) ");
-    CHECK(ended == 1);
+    CHECK(hti_rt_calls_to(node, PEER) == 0);
     CHECK(hti_flights_pending(node) == 0);
     for (uint64_t tag = 0; tag < 70; tag++) {
         CHECK(!hti_rt_complete_call(node, tag << 56 | tag << 17 | tag, PEER, 7,
@@ -300,7 +290,7 @@ static void test_a_call_that_cannot_leave_is_an_error_only(void **state)
     host_advance(&host, 1000);
     TRACER_CHECK(&a, "");
     TRACER_CHECK(&peer, "call(q:100) ");
-    CHECK(ended == 0);
+    CHECK(hti_rt_calls_to(node, PEER) == 0);
 }
 
 static void test_a_call_while_the_node_goes_down_ends_once(void **state)
@@ -310,12 +300,12 @@ static void test_a_call_while_the_node_goes_down_ends_once(void **state)
     a_calls();
     CHECK_OK(a.err);
     TRACER_CHECK(&a, "reply(HT_ENODEDOWN:) ");
-    CHECK(ended == 1);
+    CHECK(hti_rt_calls_to(node, PEER) == 0);
     call_err = HT_ENOCONN;
     a_calls();
     CHECK_OK(a.err);
     TRACER_CHECK(&a, "reply(HT_ENODEDOWN:) ");
-    CHECK(ended == 1);
+    CHECK(hti_rt_calls_to(node, PEER) == 0);
 }
 
 static void test_a_timeout_tells_the_peer(void **state)
@@ -326,7 +316,7 @@ static void test_a_timeout_tells_the_peer(void **state)
     TRACER_CHECK(&a, "reply(HT_ETIMEDOUT:) ");
     TRACER_CHECK(&peer, "call(q:100) cancel(7) ");
     CHECK(!complete(PEER, 7, HT_OK, "late"));
-    CHECK(ended == 1);
+    CHECK(hti_rt_calls_to(node, PEER) == 0);
 }
 
 static void cancel(ht_actor *self, void *arg)
@@ -346,7 +336,7 @@ static void test_a_cancel_and_an_end_tell_the_peer(void **state)
     CHECK_OK(ht_kill(node, a.ref));
     host_run(&host);
     TRACER_CHECK(&peer, "call(q:100) cancel(7) ");
-    CHECK(ended == 2);
+    CHECK(hti_rt_calls_to(node, PEER) == 0);
 }
 
 static void test_calls_fail_with_their_actor_or_node(void **state)
@@ -362,13 +352,40 @@ static void test_calls_fail_with_their_actor_or_node(void **state)
     host_run(&host);
     TRACER_CHECK(&a, "reply(HT_ENOPROC:) ");
     a_calls();
-    hti_rt_node_down(node, PEER + 1, HT_EIO, true);
+    hti_rt_node_down(node, PEER + 1, HT_EIO);
     host_run(&host);
     TRACER_CHECK(&a, "");
-    hti_rt_node_down(node, PEER, HT_EIO, true);
+    hti_rt_node_down(node, PEER, HT_EIO);
     host_run(&host);
     TRACER_CHECK(&a, "reply(HT_ENODEDOWN:) ");
-    CHECK(ended == 2);
+    CHECK(hti_rt_calls_to(node, PEER) == 0);
+}
+
+static void call_peer(ht_actor *self, void *handle)
+{
+    CHECK_OK(ht_call_async(self, (ht_ref){*(uint64_t *)handle, 7}, "q", NULL, 0,
+                           HT_INFINITE, tracer_on_reply, &a, NULL));
+}
+
+static void test_each_node_has_its_own_calls(void **state)
+{
+    uint64_t handles[] = {PEER, PEER + 256, PEER_REBORN, PEER};
+
+    (void)state;
+    for (unsigned i = 0; i < 4; i++) {
+        tracer_do(node, &a, call_peer, &handles[i]);
+    }
+    host_run(&host);
+    hti_rt_node_down(node, PEER, HT_EIO);
+    host_run(&host);
+    TRACER_CHECK(&a, "reply(HT_ENODEDOWN:) reply(HT_ENODEDOWN:) ");
+    for (unsigned i = 1; i < 3; i++) {
+        CHECK(hti_rt_calls_to(node, handles[i]) == 1);
+        hti_rt_node_down(node, handles[i], HT_EIO);
+        host_run(&host);
+        TRACER_CHECK(&a, "reply(HT_ENODEDOWN:) ");
+        CHECK(hti_rt_calls_to(node, handles[i]) == 0);
+    }
 }
 
 static void test_a_large_answer_is_kept_not_copied(void **state)
@@ -592,10 +609,10 @@ static void test_a_node_that_goes_down_cancels_only_its_own_calls(void **state)
     tracer_do(node, &a, answer, "x");
     host_run(&host);
     TRACER_CHECK(&a, "?q(x) ?q(x) ?q(x) ");
-    hti_rt_node_down(node, PEER_REBORN, HT_EIO, true);
+    hti_rt_node_down(node, PEER_REBORN, HT_EIO);
     host_run(&host);
     TRACER_CHECK(&peer, "reply(1:HT_OK:x) ");
-    hti_rt_node_down(node, PEER, HT_EIO, true);
+    hti_rt_node_down(node, PEER, HT_EIO);
     host_run(&host);
     TRACER_CHECK(&a, "HT_ECANCELLED HT_ECANCELLED ");
     TRACER_CHECK(&peer, "reply(2:HT_ECANCELLED:) reply(3:HT_ECANCELLED:) ");
@@ -616,11 +633,11 @@ static void test_a_full_table_grows_unless_half_of_it_is_gone(void **state)
     (void)state;
     keep_calls(1, 16);
     gone_below = 9;
-    hti_rt_node_down(node, PEER, HT_EIO, false);
+    hti_rt_node_down(node, PEER, HT_EIO);
     keep_calls(17, 24);
     CHECK(callee->answers_open == 16 && callee->answers_cap == 16);
     gone_below = 10;
-    hti_rt_node_down(node, PEER, HT_EIO, false);
+    hti_rt_node_down(node, PEER, HT_EIO);
     keep_calls(25, 25);
     CHECK(callee->answers_open == 16 && callee->answers_cap == 32);
     /* The place that became free is not lost. */
@@ -741,10 +758,10 @@ static void test_the_end_of_a_node_or_of_one_actor_of_it(void **state)
           strstr(a.trace, "exit(normal:) ") != NULL);
     a.trace[0] = '\0';
     step(monitor);
-    hti_rt_node_down(node, PEER, HT_ETIMEDOUT, true);
+    hti_rt_node_down(node, PEER, HT_ETIMEDOUT);
     host_run(&host);
     TRACER_CHECK(&a, "down(noconnection:timed out) ");
-    hti_rt_node_down(node, PEER, HT_ETIMEDOUT, true);
+    hti_rt_node_down(node, PEER, HT_ETIMEDOUT);
     host_run(&host);
     TRACER_CHECK(&a, "");
 }
@@ -781,7 +798,7 @@ static void test_a_node_that_goes_down_watches_nothing_more(void **state)
 {
     (void)state;
     CHECK_OK(from_peer(HTI_SIGNAL_MONITOR, 9, 1));
-    hti_rt_node_down(node, PEER, HT_EIO, true);
+    hti_rt_node_down(node, PEER, HT_EIO);
     CHECK_OK(ht_kill(node, a.ref));
     host_run(&host);
     TRACER_CHECK(&peer, "");
@@ -822,7 +839,7 @@ static void test_writable_of_a_peer(void **state)
     host_run(&host);
     TRACER_CHECK(&a, "writable ");
     step(ask_writable);
-    hti_rt_node_down(node, PEER, HT_EIO, true);
+    hti_rt_node_down(node, PEER, HT_EIO);
     host_run(&host);
     TRACER_CHECK(&a, "writable ");
     ask_err = HT_ENOCONN;
@@ -911,9 +928,9 @@ static void test_a_peer_cannot_make_its_monitors_collide(void **state)
     for (size_t i = 0; i < node->relation_buckets; i++) {
         used += !LIST_EMPTY(&node->by_key[i]);
     }
-    hti_rt_node_down(node, PEER_REBORN, HT_EIO, true);
+    hti_rt_node_down(node, PEER_REBORN, HT_EIO);
     assert_int_equal(node->relations, 100);
-    hti_rt_node_down(node, PEER, HT_EIO, true);
+    hti_rt_node_down(node, PEER, HT_EIO);
     assert_int_equal(node->relations, 0);
     CHECK(used > 50);
 }
@@ -937,10 +954,10 @@ static void test_a_peer_uses_up_only_its_own_share(void **state)
     assert_int_equal(id, 262144);
     for (uint64_t apart = 1; apart < HTI_HANDLES_MAX; apart *= 2) {
         CHECK_OK(monitor_by(PEER + apart, 1));
-        hti_rt_node_down(node, PEER + apart, HT_EIO, true);
+        hti_rt_node_down(node, PEER + apart, HT_EIO);
     }
     assert_int_equal(node->relations, id);
-    hti_rt_node_down(node, PEER, HT_EIO, true);
+    hti_rt_node_down(node, PEER, HT_EIO);
     CHECK_OK(monitor_by(PEER, 1));
 }
 
@@ -953,6 +970,7 @@ CHECK_MAIN(T(test_a_peer_cannot_make_its_monitors_collide),
            T(test_a_timeout_tells_the_peer),
            T(test_a_cancel_and_an_end_tell_the_peer),
            T(test_calls_fail_with_their_actor_or_node),
+           T(test_each_node_has_its_own_calls),
            T(test_a_large_answer_is_kept_not_copied),
            T(test_casts_come_in_for_those_who_may_be_reached),
            T(test_a_full_mailbox_is_an_overload),
