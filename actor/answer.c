@@ -55,6 +55,12 @@ struct hti_answer *hti_answer_find(const ht_actor *a, ht_call call)
                : NULL;
 }
 
+static ht_call call_of(const ht_actor *a, const struct hti_answer *answer)
+{
+    return (ht_call){(uint64_t)answer->generation << 32 |
+                     (uint32_t)(answer - a->answers + 1)};
+}
+
 /* The heap points into the table, so it is built again when that has moved. */
 static void rebuild_deadlines(ht_actor *a)
 {
@@ -68,18 +74,20 @@ static void rebuild_deadlines(ht_actor *a)
     }
 }
 
+static bool is_largest(const ht_actor *a)
+{
+    return a->answers_cap >=
+           (a->layer != NULL ? HTI_LAYER_ANSWERS_MAX : HTI_ANSWERS_MAX);
+}
+
 static ht_err grow(ht_actor *a)
 {
     /* Entities are many, and most have one call at a time. */
     uint32_t least = a->layer != NULL ? 1 : ANSWERS_AT_ONCE;
     uint32_t cap = a->answers_cap != 0 ? a->answers_cap * 2 : least;
     uint32_t first_free = a->answers_cap != 0 ? a->answers_free : NONE;
-    struct hti_answer *answers;
+    struct hti_answer *answers = hti_alloc(cap * sizeof(*answers));
 
-    if (cap > (a->layer != NULL ? HTI_LAYER_ANSWERS_MAX : HTI_ANSWERS_MAX)) {
-        return HT_EOVERLOAD;
-    }
-    answers = hti_alloc(cap * sizeof(*answers));
     if (answers == NULL) {
         return HT_EOVERLOAD;
     }
@@ -184,22 +192,39 @@ static void forget_if_gone(ht_actor *a, struct hti_answer *answer)
     }
 }
 
+/* A table that cannot grow is not searched.  Each call of a peer has an
+ * interest instead, by which the end of its link closes it. */
+static bool needs_listing(const ht_actor *a, const struct hti_answer *answer)
+{
+    return answer->open && answer->origin.node != 0 && is_largest(a);
+}
+
+static void list_by_peer(ht_actor *a)
+{
+    for (uint32_t i = 0; i < a->answers_cap; i++) {
+        if (needs_listing(a, &a->answers[i])) {
+            hti_interest_start(a, call_of(a, &a->answers[i]), &a->answers[i]);
+        }
+    }
+}
+
 /* Calls whose links have ended would fill the table, so it is searched for
  * them.  It grows unless that frees half of it: otherwise it would soon be full
- * again, and be searched for each node that goes down. */
+ * and be searched again. */
 static HTI_RARE ht_err make_room(ht_actor *a)
 {
-    uint32_t downs = atomic_load(&a->node->downs);
-
-    for (uint32_t i = 0; downs != a->answers_downs && i < a->answers_cap; i++) {
-        forget_if_gone(a, &a->answers[i]);
-    }
-    a->answers_downs = downs;
     if (a->answers_cap == 0) {
         return grow(a);
     }
-    if (atomic_load(&a->answers_open) > a->answers_cap / 2) {
-        (void)grow(a);
+    if (is_largest(a)) {
+        return HT_EOVERLOAD;
+    }
+    for (uint32_t i = 0; i < a->answers_cap; i++) {
+        forget_if_gone(a, &a->answers[i]);
+    }
+    if (atomic_load(&a->answers_open) > a->answers_cap / 2 &&
+        grow(a) == HT_OK && is_largest(a)) {
+        list_by_peer(a);
     }
     return a->answers_free != NONE ? HT_OK : HT_EOVERLOAD;
 }
@@ -303,7 +328,7 @@ static void watch_deadlines(ht_actor *a)
  * seldom has one.  Other calls pay for this only if they may fill the table. */
 static bool needs_cancel(const ht_actor *a, const struct hti_answer *answer)
 {
-    return answer->origin.demand != 0 ||
+    return answer->origin.demand != 0 || needs_listing(a, answer) ||
            (answer->deadline_ns == UINT64_MAX &&
             atomic_load(&a->answers_open) > HTI_ANSWERS_MAX / 8);
 }
@@ -314,9 +339,7 @@ void hti_answer_heed_cancels(ht_actor *a)
         struct hti_answer *answer = &a->answers[i];
 
         if (answer->open && answer->deadline_ns == UINT64_MAX) {
-            hti_interest_start(
-                a, (ht_call){(uint64_t)answer->generation << 32 | (i + 1)},
-                answer);
+            hti_interest_start(a, call_of(a, answer), answer);
         }
     }
 }

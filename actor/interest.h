@@ -2,9 +2,9 @@
 /* interest.h - whether the caller of a call still waits, and how much of a
  * stream it takes.
  *
- * To ask needs no record.  A call that is watched, or is answered by a stream,
- * has one in a table of the node, where cancels and demand find it by the
- * caller's tag: also after the call was forwarded.
+ * To ask needs no record.  A call that is watched, is answered by a stream, or
+ * may fill its actor's table has one in a table of the node, where cancels and
+ * demand find it by the caller's tag: also after the call was forwarded.
  *
  * Thread: any, but for (run).  No lock is taken under the table's. */
 #ifndef HTI_ACTOR_INTEREST_H

@@ -248,7 +248,6 @@ struct ht_actor {
     uint32_t
         answers_free; /* the first free one; without a table, calls so far */
     _Atomic uint32_t answers_open;
-    uint32_t answers_downs;      /* node->downs when they were last looked at */
     struct hti_alarm *deadlines; /* of the open calls: the root of a heap */
     struct hti_timer *expiry;    /* fires by the first of them; may be NULL */
     _Atomic(struct hti_inbox *) inbox; /* NULL: none was needed yet */
@@ -282,7 +281,6 @@ struct ht_node {
     const struct hti_remote_ops *remote; /* NULL: no other nodes */
     void *remote_arg;
     const struct hti_foreign_ops *foreign; /* NULL: no Erlang nodes */
-    _Atomic uint32_t downs;                /* links that have ended */
     void *slots_above[HTI_SLOT_COUNT];
     uint64_t hash_key;
 

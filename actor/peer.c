@@ -200,7 +200,6 @@ void hti_rt_node_down(ht_node *node, uint64_t peer, ht_err err)
     const ht_exit why = {HT_EXIT_NOCONNECTION, ht_strerror(err)};
     struct hti_relation_batch batch;
 
-    atomic_fetch_add(&node->downs, 1);
     /* First, so that an actor that is told of an end finds the others gone. */
     hti_directory_node_down(node->directory, peer);
     hti_flights_fail(node, peer, HT_ENODEDOWN);

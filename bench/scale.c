@@ -225,6 +225,7 @@ OP(echo, echo_of(boss))
 OP(echo_far, echo_of(far))
 OP(node_down, (hti_rt_node_down(node, STRANGER, HT_ENODEDOWN), HT_OK))
 OP(stats, (hti_rt_stats(node, &(struct hti_rt_stats){0}), HT_OK))
+OP(down_full, (node_down(t), echo(t), HT_OK)) /* at the limit, it is refused */
 OP(by_key, route(t->name, HT_BY_KEY, HT_NEAR_ANY))
 OP(by_zone, route("", HT_BY_TURN, HT_NEAR_ZONE))
 OP(stash_more, stash(t) == HT_OK ? echo(t) : HT_EFAILED)
@@ -259,6 +260,7 @@ static struct row {
     {"open calls, and metrics", call, NULL, stats, NULL, 60000},
     {"open calls, and a remote one", call, NULL, echo_far, peer, 60000},
     {"open calls, and a callee's end", call, NULL, call_down, peer, 60000},
+    {"all open calls, and a node down", call, NULL, down_full, NULL, 65536},
     {"streams", stream, unstream, echo, NULL, 60000},
     {"streams, and a node goes down", stream, NULL, node_down, NULL, 60000},
     {"stash", stash, NULL, stash_more, NULL, 0},

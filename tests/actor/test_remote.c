@@ -22,6 +22,7 @@ static bool down_in_call; /* the node goes down while call() runs */
 static uint64_t last_tag, last_id;
 static _Atomic uint64_t above;
 static uint64_t gone_below; /* the links of calls with lower tags have ended */
+static unsigned links_checked;
 
 static ht_err op_cast(void *arg, uint64_t handle, const struct hti_view *view)
 {
@@ -54,6 +55,7 @@ static ht_err op_call(void *arg,
 
 static bool op_is_gone(const struct hti_origin *origin)
 {
+    links_checked++;
     return origin->tag < gone_below;
 }
 
@@ -645,6 +647,35 @@ static void test_a_full_table_grows_unless_half_of_it_is_gone(void **state)
     CHECK(callee->answers_open == 32 && callee->answers_cap == 32);
 }
 
+static ht_err keep_open(ht_actor *self, const ht_msg *msg, ht_call asked)
+{
+    (void)self, (void)msg, (void)asked;
+    return HT_OK;
+}
+
+static void test_a_table_at_its_limit_is_not_searched(void **state)
+{
+    static const ht_behavior keeper = {.handle = keep_open};
+    const ht_actor *callee;
+
+    (void)state;
+    CHECK_OK(ht_spawn(node, &(ht_actor_spec){.behavior = &keeper}, &b.ref));
+    callee = hti_actor_find(node, b.ref.pid);
+    for (uint64_t tag = 1; tag <= HTI_ANSWERS_MAX; tag++) {
+        CHECK_OK(deliver(&b, tag, tag % 2 == 0 ? 1000 : HT_INFINITE));
+        host_run(&host);
+    }
+    links_checked = 0;
+    hti_rt_node_down(node, PEER + 1, HT_EIO);
+    CHECK_OK(deliver(&b, HTI_ANSWERS_MAX + 1, 1000));
+    host_run(&host);
+    TRACER_CHECK(&peer, "reply(65537:HT_EOVERLOAD:) ");
+    CHECK(links_checked <= 1);
+    hti_rt_node_down(node, PEER, HT_EIO);
+    host_run(&host);
+    CHECK(callee->answers_open == 0);
+}
+
 /* ---- monitors and links across ------------------------------------------ */
 
 static void monitor(ht_actor *self, void *arg)
@@ -981,6 +1012,7 @@ CHECK_MAIN(T(test_a_peer_cannot_make_its_monitors_collide),
            T(test_calls_from_peers_end_with_the_actor),
            T(test_a_node_that_goes_down_cancels_only_its_own_calls),
            T(test_a_full_table_grows_unless_half_of_it_is_gone),
+           T(test_a_table_at_its_limit_is_not_searched),
            T(test_a_remote_monitor),
            T(test_a_remote_monitor_that_cannot_be),
            T(test_a_remote_link),
