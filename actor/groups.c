@@ -7,7 +7,6 @@
 #include <string.h>
 
 #include "actor/internal.h"
-#include "actor/keys.h"
 
 /* ---- keys --------------------------------------------------------------- */
 
@@ -70,6 +69,9 @@ static void group_tidy(struct hti_directory *dir, struct hti_dir_group *group)
 {
     if (group->count == 0) {
         HASH_DEL(dir->groups, group);
+        for (unsigned circle = 0; circle < HTI_CIRCLES; circle++) {
+            free(group->circles[circle]);
+        }
         free(group->refs);
         free(group->members);
         free(group);
@@ -227,7 +229,8 @@ static bool share_enter(struct hti_directory *dir, struct hti_dir_member *m)
     TAILQ_INSERT_TAIL(&share->members, m, of_share);
     share->count++;
     m->share = share;
-    hti_keys_add(&share->keys, m);
+    hti_dir_index(&share->keys, m);
+    hti_dir_reseat(m->key.group, share, peer->name);
     return true;
 }
 
@@ -238,9 +241,10 @@ static void share_leave(struct hti_directory *dir, struct hti_dir_member *m)
     struct hti_dir_share *share = m->share;
     struct hti_dir_member *next;
 
-    hti_keys_remove(&share->keys, m);
+    hti_keys_remove(&share->keys, m->points);
     TAILQ_REMOVE(&share->members, m, of_share);
     share->count--;
+    hti_dir_reseat(m->key.group, share, share->key.peer->name);
     m->share = NULL;
     next = TAILQ_FIRST(&share->members);
     if (next == NULL) {
@@ -261,7 +265,8 @@ static void own_enter(struct hti_directory *dir, struct hti_dir_member *m)
     dir->use.groups += group->ends[HTI_RANK_HERE] == 1;
     m->known = m->actor->advertised;
     group->known_count += m->known;
-    hti_keys_add(&group->keys[m->known], m);
+    hti_dir_index(&group->keys[m->known], m);
+    hti_dir_reseat(group, NULL, dir->node->name);
 }
 
 /* After m has left them. */
@@ -271,7 +276,8 @@ static void own_leave(struct hti_directory *dir, const struct hti_dir_member *m)
 
     dir->use.groups -= group->ends[HTI_RANK_HERE] == 0;
     group->known_count -= m->known;
-    hti_keys_remove(&group->keys[m->known], m);
+    hti_keys_remove(&group->keys[m->known], m->points);
+    hti_dir_reseat(group, NULL, dir->node->name);
 }
 
 /* Whether the actor may join one more group.  HT_EBUSY: no, and it lives here.
@@ -595,6 +601,7 @@ static void update_ranks(struct hti_dir_peer *peer)
     LIST_FOREACH (actor, &peer->actors, of_peer) {
         LIST_FOREACH (m, &actor->members, of_actor) {
             set_rank(m, rank_of(m));
+            hti_dir_reseat(m->key.group, m->share, peer->name);
         }
     }
 }

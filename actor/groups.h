@@ -19,6 +19,7 @@
 #include <sys/queue.h>
 
 #include "actor/directory.h"
+#include "actor/keys.h"
 #include "base/table.h"
 
 struct hti_dir_name {
@@ -82,6 +83,14 @@ struct hti_dir_place {
     LIST_ENTRY(hti_dir_place) of_peer;
 };
 
+/* The nodes among which a key chooses: the first of these that has any. */
+enum hti_dir_circle {
+    HTI_CIRCLE_ZONE, /* those of the next that are in this node's zone */
+    HTI_CIRCLE_WELL, /* all that neither leave nor are away */
+    HTI_CIRCLE_ALL,
+};
+#define HTI_CIRCLES (HTI_CIRCLE_ALL + 1)
+
 /* The members that a group has on one other node.  If the node is limited, they
  * have one turn at ht_group_pick() together. */
 struct hti_dir_share {
@@ -92,7 +101,8 @@ struct hti_dir_share {
     } key;
     TAILQ_HEAD(, hti_dir_member) members; /* the first has the turn */
     size_t count;
-    struct hti_keys *keys; /* NULL until a route by key needs it */
+    struct hti_keys *keys;       /* NULL until a route by key needs it */
+    uint32_t seats[HTI_CIRCLES]; /* that it has in the group's circles */
     LIST_ENTRY(hti_dir_share) of_group;
 };
 
@@ -136,6 +146,8 @@ struct hti_dir_group {
     size_t ends[HTI_RANK_SPARE_FAR]; /* of each rank; the last ends at count */
     size_t known_count;
     struct hti_keys *keys[2]; /* of members here, by known; as of a share */
+    struct hti_keys *circles[HTI_CIRCLES]; /* of nodes; likewise */
+    uint32_t seats[HTI_CIRCLES];           /* of this node */
     size_t cap;
     size_t turn; /* of ht_group_pick() */
     LIST_HEAD(, hti_dir_share) shares;
@@ -240,6 +252,19 @@ void hti_dir_leave_all(struct hti_directory *dir, struct hti_dir_actor *actor);
 void hti_dir_peer_leave(struct hti_directory *dir,
                         struct hti_dir_peer *peer,
                         bool all);
+
+/* route.c */
+
+static inline void hti_dir_index(struct hti_keys **keys,
+                                 struct hti_dir_member *m)
+{
+    m->points = hti_keys_add(keys, m->key.ref.pid, m);
+}
+/* The node of that name has another number of members, or is in other circles.
+ * share NULL: it is this one. */
+void hti_dir_reseat(struct hti_dir_group *group,
+                    struct hti_dir_share *share,
+                    const char *name);
 
 /* group_watch.c */
 

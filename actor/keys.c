@@ -1,25 +1,21 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* keys.c - nodes are chosen by weighted rendezvous hashing, and their members
- * by multi-probe consistent hashing.
+/* keys.c - multi-probe consistent hashing.
  *
- * A member has POINTS hashes of its pid, and a key has PROBES hashes.  The pair
- * with the least XOR wins.  No member changes the distance of another, so only
- * the keys of one that comes or goes move.  With these numbers, the members'
- * shares have a standard deviation of about 6 %. */
+ * An entry has POINTS hashes of its id, and a key has one hash for each probe.
+ * The pair with the least XOR wins.  No entry changes the distance of another,
+ * so only the keys of one that comes or goes move. */
 #include "actor/keys.h"
 
 #include <assert.h>
 #include <stdlib.h>
-#include <string.h>
+#include <sys/queue.h>
 
-#define POINTS   4
-#define PROBES   16
-#define LOG_BITS 24 /* after the binary point */
+#define POINTS 4
 
 struct point {
     LIST_ENTRY(point) entry;
     uint64_t hash;
-    struct hti_dir_member *member;
+    void *owner;
 };
 LIST_HEAD(points, point);
 
@@ -28,7 +24,7 @@ struct hti_keys {
     unsigned shift;         /* a hash's bucket is its highest bits */
     struct points *buckets; /* in the same allocation */
     struct points unused;   /* the first point of each row that was given up */
-    struct point points[];  /* a row of POINTS for each member */
+    struct point points[];  /* a row of POINTS for each entry */
 };
 
 /* The last steps of SplitMix64. */
@@ -38,33 +34,6 @@ static uint64_t mix(uint64_t x)
     x = (x ^ x >> 27) * UINT64_C(0x94d049bb133111eb);
     return x ^ x >> 31;
 }
-
-/* ---- nodes -------------------------------------------------------------- */
-
-/* -log2(x / 2^64) in fixed point.  C libraries round log2() differently. */
-static uint64_t minus_log2(uint64_t x)
-{
-    unsigned zeros = (unsigned)__builtin_clzll(x | 1);
-    uint64_t mantissa = x << zeros >> 32, result = zeros + 1;
-
-    for (unsigned i = 0; i < LOG_BITS; i++) {
-        uint64_t square = mantissa * mantissa, bit = square >> 63;
-
-        result = 2 * result - bit;
-        mantissa = square >> (31 + bit);
-    }
-    return result;
-}
-
-uint64_t hti_keys_distance(uint64_t key, const char *node, size_t members)
-{
-    uint64_t hash = hti_hash_alike(node, strlen(node), key);
-
-    /* The low bits break ties. */
-    return (minus_log2(hash) << 32 | (uint32_t)hash) / members;
-}
-
-/* ---- members ------------------------------------------------------------ */
 
 struct hti_keys *hti_keys_new(size_t count)
 {
@@ -82,10 +51,10 @@ struct hti_keys *hti_keys_new(size_t count)
     return keys;
 }
 
-static void enter(struct hti_keys *keys, struct hti_dir_member *m)
+static uint32_t enter(struct hti_keys *keys, uint64_t id, void *owner)
 {
     struct point *row = LIST_FIRST(&keys->unused);
-    uint64_t seed = mix(m->key.ref.pid);
+    uint64_t seed = mix(id);
 
     if (row != NULL) {
         LIST_REMOVE(row, entry);
@@ -93,28 +62,28 @@ static void enter(struct hti_keys *keys, struct hti_dir_member *m)
         row = &keys->points[keys->count * POINTS];
     }
     keys->count++;
-    m->points = (uint32_t)(row - keys->points);
     for (struct point *p = row; p < row + POINTS; p++) {
         p->hash = mix(seed++);
-        p->member = m;
+        p->owner = owner;
         LIST_INSERT_HEAD(&keys->buckets[p->hash >> keys->shift], p, entry);
     }
+    return (uint32_t)(row - keys->points);
 }
 
-void hti_keys_add(struct hti_keys **keys, struct hti_dir_member *m)
+uint32_t hti_keys_add(struct hti_keys **keys, uint64_t id, void *owner)
 {
     if (*keys != NULL && (*keys)->count < (*keys)->cap) {
-        enter(*keys, m);
-    } else if (*keys != NULL) {
-        free(*keys);
-        *keys = NULL;
+        return enter(*keys, id, owner);
     }
+    free(*keys);
+    *keys = NULL;
+    return 0;
 }
 
-void hti_keys_remove(struct hti_keys **keys, const struct hti_dir_member *m)
+void hti_keys_remove(struct hti_keys **keys, uint32_t place)
 {
     if (*keys != NULL && --(*keys)->count > (*keys)->cap / 4) {
-        struct point *row = &(*keys)->points[m->points];
+        struct point *row = &(*keys)->points[place];
 
         for (struct point *p = row; p < row + POINTS; p++) {
             LIST_REMOVE(p, entry);
@@ -126,8 +95,26 @@ void hti_keys_remove(struct hti_keys **keys, const struct hti_dir_member *m)
     }
 }
 
+uint32_t
+hti_keys_place(const struct hti_keys *keys, uint64_t id, const void *owner)
+{
+    uint64_t hash = mix(mix(id));
+    const struct point *p = LIST_FIRST(&keys->buckets[hash >> keys->shift]);
+
+    while (p->hash != hash || p->owner != owner ||
+           (p - keys->points) % POINTS != 0) {
+        p = LIST_NEXT(p, entry);
+    }
+    return (uint32_t)(p - keys->points);
+}
+
+bool hti_keys_is_empty(const struct hti_keys *keys)
+{
+    return keys->count == 0;
+}
+
 struct nearest {
-    const struct hti_dir_member *member;
+    const struct point *point;
     uint64_t distance;
 };
 
@@ -139,28 +126,26 @@ search(const struct points *bucket, uint64_t probe, struct nearest *best)
     LIST_FOREACH (p, bucket, entry) {
         uint64_t distance = p->hash ^ probe;
 
-        if (best->member == NULL || distance < best->distance ||
-            (distance == best->distance &&
-             p->member->key.ref.pid < best->member->key.ref.pid)) {
-            *best = (struct nearest){p->member, distance};
+        if (best->point == NULL || distance < best->distance ||
+            (distance == best->distance && p->hash < best->point->hash)) {
+            *best = (struct nearest){p, distance};
         }
     }
 }
 
 /* A round finds all pairs whose distance has these highest bits.  So the result
  * does not depend on the number of buckets. */
-const struct hti_dir_member *hti_keys_find(const struct hti_keys *keys,
-                                           uint64_t key)
+void *hti_keys_find(const struct hti_keys *keys, uint64_t key, unsigned probes)
 {
     struct nearest best = {0};
 
     assert(keys->count > 0);
-    for (uint64_t high = 0; best.member == NULL; high++) {
-        for (unsigned i = 0; i < PROBES; i++) {
+    for (uint64_t high = 0; best.point == NULL; high++) {
+        for (unsigned i = 0; i < probes; i++) {
             uint64_t probe = mix(key + i);
 
             search(&keys->buckets[probe >> keys->shift ^ high], probe, &best);
         }
     }
-    return best.member;
+    return best.point->owner;
 }

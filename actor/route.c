@@ -2,12 +2,14 @@
 /* route.c - which member of a group gets a message.
  *
  * By key, every node chooses alike without asking the others (keys.h): first a
- * node, by its name and its number of members, and then a member, by its pid.
- * So a node that is back under its name gets its keys again. */
+ * node, and then a member, by its pid.  A node has a seat in the index for each
+ * member, whose id follows from the node's name.  So a node that is back under
+ * its name gets its keys again. */
+#include <string.h>
+
 #include "actor/dest.h"
 #include "actor/groups.h"
 #include "actor/internal.h"
-#include "actor/keys.h"
 #include "base/reserved.h"
 
 #define LOAD_UNIT 256 /* a message that waits for one actor */
@@ -43,65 +45,105 @@ static struct choice choice_of(const struct hti_dir_group *group,
 
 /* ---- by key ------------------------------------------------------------- */
 
-struct winner {
-    uint64_t key; /* its hash */
-    uint64_t distance;
-    bool found;
-    struct hti_dir_share *share; /* NULL: this node */
-};
+/* Shares have a standard deviation of about 3 % for a seat, and 6 % for a
+ * member among those of its node.  The numbers are part of the protocol. */
+#define NODE_PROBES   64
+#define MEMBER_PROBES 16
 
-static void node_plays(struct winner *w,
-                       const char *name,
-                       size_t members,
-                       struct hti_dir_share *share)
+/* In these functions, share NULL stands for this node. */
+static size_t seats_due(const struct hti_dir_group *group,
+                        const struct hti_dir_share *share,
+                        enum hti_dir_circle circle)
 {
-    uint64_t distance = hti_keys_distance(w->key, name, members);
+    const struct hti_dir_peer *peer = share != NULL ? share->key.peer : NULL;
 
-    if (!w->found || distance < w->distance) {
-        *w = (struct winner){w->key, distance, true, share};
+    if (peer == NULL) {
+        return group->known_count;
+    }
+    if ((circle != HTI_CIRCLE_ALL &&
+         (peer->leaving || peer->reach == HTI_REACH_AWAY)) ||
+        (circle == HTI_CIRCLE_ZONE && !peer->in_zone)) {
+        return 0;
+    }
+    return peer->limited ? share->count > 0 : share->count;
+}
+
+/* A node's seats are numbered, and the last one goes first. */
+static void reseat(struct hti_dir_group *group,
+                   struct hti_dir_share *share,
+                   const char *name,
+                   enum hti_dir_circle circle)
+{
+    struct hti_keys **keys = &group->circles[circle];
+    uint32_t *seats = &(share != NULL ? share->seats : group->seats)[circle];
+    size_t due = seats_due(group, share, circle);
+    uint64_t first = hti_hash_alike(name, strlen(name), 0);
+
+    while (*keys != NULL && *seats < due) {
+        (void)hti_keys_add(keys, first + (*seats)++, share);
+    }
+    while (*keys != NULL && *seats > due) {
+        hti_keys_remove(keys, hti_keys_place(*keys, first + --*seats, share));
     }
 }
 
-static void others_play(struct winner *w,
-                        const struct hti_dir_group *group,
-                        ht_route_near near,
-                        bool avoided)
+void hti_dir_reseat(struct hti_dir_group *group,
+                    struct hti_dir_share *share,
+                    const char *name)
 {
-    struct hti_dir_share *share;
-
-    LIST_FOREACH (share, &group->shares, of_group) {
-        const struct hti_dir_peer *peer = share->key.peer;
-
-        if (is_near(peer, near) &&
-            (peer->leaving || peer->reach == HTI_REACH_AWAY) == avoided) {
-            node_plays(w, peer->name, peer->limited ? 1 : share->count, share);
+    for (unsigned circle = 0; circle < HTI_CIRCLES; circle++) {
+        if (group->circles[circle] != NULL) {
+            reseat(group, share, name, circle);
         }
     }
 }
 
-/* The members on the node that has the key.  NULL: that is this node. */
-static struct hti_dir_share *share_by_key(const ht_node *node,
-                                          const struct hti_dir_group *group,
-                                          ht_route_near near,
-                                          uint64_t key)
+static const struct hti_keys *circle_keys(const ht_node *node,
+                                          struct hti_dir_group *group,
+                                          enum hti_dir_circle circle)
 {
-    struct winner w = {.key = key};
+    size_t count = seats_due(group, NULL, circle);
+    struct hti_dir_share *share;
+
+    if (group->circles[circle] == NULL) {
+        LIST_FOREACH (share, &group->shares, of_group) {
+            count += seats_due(group, share, circle);
+        }
+        group->circles[circle] = hti_keys_new(count);
+        group->seats[circle] = 0;
+        reseat(group, NULL, node->name, circle);
+        LIST_FOREACH (share, &group->shares, of_group) {
+            share->seats[circle] = 0;
+            reseat(group, share, share->key.peer->name, circle);
+        }
+    }
+    return group->circles[circle];
+}
+
+/* Finds the members on the node that has the key.  HT_ENOMEM. */
+static ht_err share_by_key(const ht_node *node,
+                           struct hti_dir_group *group,
+                           ht_route_near near,
+                           uint64_t key,
+                           struct hti_dir_share **ret_share)
+{
+    unsigned circle = near == HT_NEAR_ZONE ? HTI_CIRCLE_ZONE : HTI_CIRCLE_WELL;
+    const struct hti_keys *keys;
 
     if (LIST_EMPTY(&group->shares) ||
         (near == HT_NEAR_NODE && group->ends[HTI_RANK_HERE] > 0)) {
-        return NULL;
+        *ret_share = NULL;
+        return HT_OK;
     }
-    if (group->known_count > 0) {
-        node_plays(&w, node->name, group->known_count, NULL);
+    do {
+        keys = circle_keys(node, group, circle++);
+    } while (keys != NULL && hti_keys_is_empty(keys));
+    if (keys == NULL) {
+        return HT_ENOMEM;
     }
-    others_play(&w, group, near, false);
-    if (!w.found) {
-        others_play(&w, group, HT_NEAR_ANY, false);
-    }
-    if (!w.found) {
-        others_play(&w, group, HT_NEAR_ANY, true);
-    }
-    return w.share;
+    /* With the same probes, members near the node's seats would get more. */
+    *ret_share = hti_keys_find(keys, ~key, NODE_PROBES);
+    return HT_OK;
 }
 
 /* Members that other nodes do not know get keys only if there are no others. */
@@ -114,7 +156,7 @@ static const struct hti_keys *own_keys(struct hti_dir_group *group)
         group->keys[known] = hti_keys_new(known ? group->known_count : here);
         for (size_t i = 0; i < here; i++) {
             if (group->members[i]->known == known) {
-                hti_keys_add(&group->keys[known], group->members[i]);
+                hti_dir_index(&group->keys[known], group->members[i]);
             }
         }
     }
@@ -128,7 +170,7 @@ static const struct hti_keys *share_keys(struct hti_dir_share *share)
     if (share->keys == NULL) {
         share->keys = hti_keys_new(share->count);
         TAILQ_FOREACH (m, &share->members, of_share) {
-            hti_keys_add(&share->keys, m);
+            hti_dir_index(&share->keys, m);
         }
     }
     return share->keys;
@@ -140,14 +182,18 @@ static ht_err by_key(const ht_node *node,
                      ht_ref *ret_ref)
 {
     uint64_t key = hti_hash_alike(route->key, route->key_len, 0);
-    struct hti_dir_share *share = share_by_key(node, group, route->near, key);
-    const struct hti_keys *keys =
-        share != NULL ? share_keys(share) : own_keys(group);
+    const struct hti_keys *keys = NULL;
+    const struct hti_dir_member *m;
+    struct hti_dir_share *share;
 
+    if (share_by_key(node, group, route->near, key, &share) == HT_OK) {
+        keys = share != NULL ? share_keys(share) : own_keys(group);
+    }
     if (keys == NULL) {
         return HT_ENOMEM;
     }
-    *ret_ref = hti_keys_find(keys, key)->key.ref;
+    m = hti_keys_find(keys, key, MEMBER_PROBES);
+    *ret_ref = m->key.ref;
     return HT_OK;
 }
 

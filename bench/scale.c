@@ -136,6 +136,16 @@ static ht_err watch_key(ht_actor *actor, void *key)
 
 static const ht_behavior follower = {.init = watch_key};
 
+/* A node that is not there announces a member. */
+static ht_err announce(const struct thing *t, bool joined)
+{
+    const struct hti_announcer by = {.node = STRANGER + (uint64_t)(t - things),
+                                     .name = t->name,
+                                     .memberships_max = 1};
+
+    return hti_rt_group_remote(node, &by, joined, NULL, "g", &(uint64_t){1}, 1);
+}
+
 #define OP(name, result)                                                       \
     static ht_err name(struct thing *t)                                        \
     {                                                                          \
@@ -154,6 +164,7 @@ PAIR(name, ht_register(node, t->name, boss), ht_unregister(node, t->name))
 PAIR(join,
      ht_group_join(node, NULL, "g", t->actor),
      ht_group_leave(node, NULL, "g", t->actor))
+PAIR(come, announce(t, true), announce(t, false))
 PAIR(group,
      ht_group_join(node, NULL, t->name, boss),
      ht_group_leave(node, NULL, t->name, boss))
@@ -249,6 +260,8 @@ static struct row {
     {"members", join, unjoin, NULL, NULL, 0},
     {"members, and a route by key", join, unjoin, by_key, NULL, 0},
     {"route by key", join, NULL, by_key, NULL, 0},
+    {"nodes, and a route by key", come, uncome, by_key, NULL, 4000},
+    {"route by key among nodes", come, NULL, by_key, NULL, 4000},
     {"route by zone", join, NULL, by_zone, NULL, 0},
     {"scopes", scope, unscope, NULL, NULL, 60000},
     {"watched groups", watch, unwatch, NULL, NULL, 0},

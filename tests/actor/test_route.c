@@ -2,7 +2,7 @@
 /* Routes in large groups whose members come and go. */
 #include <math.h>
 
-#include "actor/keys.h"
+#include "actor/runtime.h"
 #include "tests/lib/check.h"
 #include "tests/lib/host.h"
 
@@ -94,6 +94,7 @@ static void test_members_get_even_shares_on_uneven_nodes(void **state)
     enum { EACH = 500 };
     unsigned share[PIDS + 1] = {0};
     double squares = 0;
+    uint64_t sum = 0;
 
     (void)state;
     host_new(&host);
@@ -104,13 +105,106 @@ static void test_members_get_even_shares_on_uneven_nodes(void **state)
         share[owner("g", key).pid]++;
     }
     for (unsigned pid = 1; pid <= PIDS; pid++) {
-        assert_in_range(share[pid], EACH * 3 / 4, EACH * 6 / 5);
+        assert_in_range(share[pid], EACH * 7 / 10, EACH * 6 / 5);
         squares += pow((double)share[pid] / EACH - 1, 2);
     }
     CHECK(sqrt(squares / PIDS) < 0.08);
     /* Nodes of all versions and processors must get these. */
-    CHECK(hti_keys_distance(1, "a@h", 3) == UINT64_C(19397742559318286));
-    CHECK(owner("g", 0).pid == 48);
+    for (unsigned key = 0; key < KEYS; key++) {
+        sum = sum * 31 + owner("g", key).pid;
+    }
+    CHECK(sum == UINT64_C(0x9801172130ecdd29));
+    host_free(&host);
+}
+
+enum { NODES = 40, EACH_MAX = 4 };
+
+static struct far_node {
+    char name[8];
+    unsigned members; /* a bit for each pid */
+    bool away;
+} far[NODES];
+
+/* Every fourth node is in the zone, and every fifth is limited. */
+static void tell(const char *group, unsigned n, uint64_t pid, bool in)
+{
+    const struct hti_announcer by = {n + 1, far[n].name, .limited = n % 5 == 0,
+                                     .in_zone = n % 4 == 0,
+                                     .memberships_max = 1000};
+
+    snprintf(far[n].name, sizeof far[n].name, "%u@h", n);
+    CHECK_OK(hti_rt_group_remote(host.node, &by, in, NULL, group, &pid, 1));
+    hti_rt_node_reach(host.node, n + 1,
+                      far[n].away ? HTI_REACH_AWAY : HTI_REACH_WELL);
+}
+
+static void copy_members(const char *group, bool in)
+{
+    for (unsigned i = 0; i < NODES * EACH_MAX; i++) {
+        if ((far[i % NODES].members >> i / NODES & 1) != 0) {
+            tell(group, i % NODES, 1 + i / NODES, in);
+        }
+    }
+}
+
+/* The higher, the more a key prefers the node. */
+static unsigned standing(uint64_t n, ht_route_near near)
+{
+    return far[n].members == 0 ? 0
+           : far[n].away       ? 1
+                               : 2u + (near == HT_NEAR_ZONE && n % 4 == 0);
+}
+
+static void check_nodes(ht_route_near near)
+{
+    unsigned best = 0, key;
+    const ht_route route = {
+        .by = HT_BY_KEY, .near = near, .key = &key, .key_len = sizeof key};
+
+    for (unsigned n = 0; n < NODES; n++) {
+        best = standing(n, near) > best ? standing(n, near) : best;
+    }
+    copy_members("new", true);
+    for (key = 0; best > 0 && key < 20; key++) {
+        CHECK(standing(choose("g", route).node - 1, near) == best);
+        CHECK(ht_ref_equal(choose("g", route), choose("new", route)));
+    }
+    copy_members("new", false);
+}
+
+static void test_the_index_of_nodes_follows_every_change(void **state)
+{
+    (void)state;
+    host_new(&host);
+    for (unsigned step = 0; step < 1500; step++) {
+        unsigned n = dice(NODES), pid = dice(EACH_MAX);
+        bool in = dice(700) > step % 700;
+
+        far[n].away = dice(500) < step % 500 * 2;
+        far[n].members = (far[n].members & ~(1u << pid)) | (unsigned)in << pid;
+        tell("g", n, 1 + pid, in);
+        check_nodes((ht_route_near)dice(3));
+    }
+    host_free(&host);
+}
+
+static void test_many_nodes_get_even_shares(void **state)
+{
+    enum { EACH = 2000 };
+    unsigned share[NODES + 1] = {0};
+
+    (void)state;
+    host_new(&host);
+    memset(far, 0, sizeof far);
+    for (unsigned n = 0; n < NODES; n++) {
+        tell("g", n, 1, true);
+    }
+    for (unsigned key = 0; key < EACH * NODES; key++) {
+        share[owner("g", key).node]++;
+    }
+    for (unsigned n = 1; n <= NODES; n++) {
+        assert_in_range(share[n], EACH * 3 / 4, EACH * 6 / 5);
+    }
     host_free(&host);
 }
 
@@ -151,4 +245,6 @@ static void test_turns_follow_zones_and_broken_links(void **state)
 
 CHECK_MAIN(cmocka_unit_test(test_only_the_keys_of_the_member_move),
            cmocka_unit_test(test_members_get_even_shares_on_uneven_nodes),
+           cmocka_unit_test(test_the_index_of_nodes_follows_every_change),
+           cmocka_unit_test(test_many_nodes_get_even_shares),
            cmocka_unit_test(test_turns_follow_zones_and_broken_links))
