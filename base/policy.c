@@ -16,18 +16,25 @@ struct rule {
     const char *target; /* this and the next two point into text */
     const char *method; /* NULL: any */
     const char *scope;  /* NULL: the default scope */
-    size_t len;         /* length of target, without * or USER at its end */
-    bool any_rest;      /* target ends in a * */
-    bool user_rest;     /* target ends in USER */
-    bool admin;         /* the target is "admin": Hardtack's own actors */
+    /* The length of its stem, with which all that it matches begins: target
+     * without * or USER at its end. */
+    size_t len;
+    bool any_rest;  /* target ends in a * */
+    bool user_rest; /* target ends in USER */
+    bool admin;     /* the target is "admin": Hardtack's own actors */
     unsigned verbs;
     uint32_t bit; /* the principal's; 0: clients */
     char *text;
+    /* The last rule before it whose stem begins its own; NULL: none. */
+    const struct rule *wider;
 };
 
 struct hti_policy {
+    /* For each bit, a rule as it was given, which says whose bit it is. */
+    struct hti_rule named[HTI_NAMED_MAX];
+    unsigned named_count;
     size_t count;
-    struct rule rules[];
+    struct rule rules[]; /* sorted by their stems */
 };
 
 /* ---- making ------------------------------------------------------------- */
@@ -119,7 +126,7 @@ static bool read_target(struct rule *rule)
         rule->verbs = HTI_SEND | HTI_ADMIN;
     }
     rule->target = text;
-    rule->len = strlen(text);
+    rule->len = rule->admin ? 0 : strlen(text);
     star = strchr(text, '*');
     rule->any_rest = star != NULL;
     rule->len -= rule->any_rest;
@@ -168,23 +175,22 @@ static ht_err rule_init(struct rule *rule, const struct hti_rule *from)
 
 /* The bit of the rule's principal, which all its rules share; 0: all are in
  * use. */
-static uint32_t
-bit_of(const struct hti_policy *policy, const struct rule *rule, unsigned *used)
+static uint32_t bit_of(struct hti_policy *policy, const struct hti_rule *rule)
 {
-    for (size_t i = 0; i < policy->count; i++) {
-        const struct rule *other = &policy->rules[i];
-
-        if (equal(other->as.role, rule->as.role) &&
-            equal(other->as.peer, rule->as.peer) && other->bit != 0) {
-            return other->bit;
+    for (unsigned i = 0; i < HTI_NAMED_MAX; i++) {
+        if (i == policy->named_count) {
+            policy->named[policy->named_count++] = *rule;
+        }
+        if (equal(policy->named[i].role, rule->role) &&
+            equal(policy->named[i].peer, rule->peer)) {
+            return 1u << (FIRST_BIT + i);
         }
     }
-    return *used < HTI_NAMED_MAX ? 1u << (FIRST_BIT + (*used)++) : 0;
+    return 0;
 }
 
 static ht_err add(struct hti_policy *policy,
                   const struct hti_rule *from,
-                  unsigned *used,
                   char *why,
                   size_t why_len)
 {
@@ -192,7 +198,7 @@ static ht_err add(struct hti_policy *policy,
     ht_err err = rule_init(rule, from);
 
     if (err == HT_OK && (from->role != NULL || from->peer != NULL)) {
-        rule->bit = bit_of(policy, rule, used);
+        rule->bit = bit_of(policy, &rule->as);
         if (rule->bit == 0) {
             snprintf(why, why_len, "rules are for more than %d nodes and roles",
                      HTI_NAMED_MAX);
@@ -209,6 +215,34 @@ static ht_err add(struct hti_policy *policy,
     return err;
 }
 
+static int compare_stems(const void *left, const void *right)
+{
+    const struct rule *a = left, *b = right;
+    int order = memcmp(a->target, b->target, a->len < b->len ? a->len : b->len);
+
+    return order != 0 ? order : (a->len > b->len) - (a->len < b->len);
+}
+
+static bool stem_begins(const struct rule *rule, const struct rule *other)
+{
+    return rule->len <= other->len &&
+           memcmp(rule->target, other->target, rule->len) == 0;
+}
+
+static void sort(struct hti_policy *policy)
+{
+    qsort(policy->rules, policy->count, sizeof(policy->rules[0]),
+          compare_stems);
+    for (size_t i = 1; i < policy->count; i++) {
+        const struct rule *wider = &policy->rules[i - 1];
+
+        while (wider != NULL && !stem_begins(wider, &policy->rules[i])) {
+            wider = wider->wider;
+        }
+        policy->rules[i].wider = wider;
+    }
+}
+
 ht_err hti_policy_new(const struct hti_rule *rules,
                       size_t count,
                       struct hti_policy **ret_policy,
@@ -216,7 +250,6 @@ ht_err hti_policy_new(const struct hti_rule *rules,
                       size_t why_len)
 {
     struct hti_policy *policy = NULL;
-    unsigned used = 0;
     ht_err err = HT_OK;
 
     if (count > HTI_RULES_MAX) {
@@ -228,7 +261,7 @@ ht_err hti_policy_new(const struct hti_rule *rules,
         err = HT_ENOMEM;
     }
     for (size_t i = 0; i < count && err == HT_OK; i++) {
-        err = add(policy, &rules[i], &used, why, why_len);
+        err = add(policy, &rules[i], why, why_len);
     }
     if (err != HT_OK) {
         hti_policy_free(policy);
@@ -237,6 +270,7 @@ ht_err hti_policy_new(const struct hti_rule *rules,
         }
         return err;
     }
+    sort(policy);
     *ret_policy = policy;
     return HT_OK;
 }
@@ -319,13 +353,50 @@ static bool matches(const struct rule *rule,
            !is_own_text(target->text) && (is_group(target) || !target->own);
 }
 
+/* How many rules have a stem that does not sort after text. */
+static size_t count_up_to(const struct hti_policy *policy, const char *text)
+{
+    size_t low = 0, high = policy->count;
+
+    while (low < high) {
+        const struct rule *rule = &policy->rules[(low + high) / 2];
+
+        if (strncmp(rule->target, text, rule->len) <= 0) {
+            low = (low + high) / 2 + 1;
+        } else {
+            high = (low + high) / 2;
+        }
+    }
+    return low;
+}
+
+/* These two visit the rules that may cover the target.  A stem that begins its
+ * text also begins every stem that sorts between the two. */
+static const struct rule *first_for(const struct hti_policy *policy,
+                                    const struct hti_object *target)
+{
+    size_t count = policy == NULL           ? 0
+                   : target->counts != NULL ? policy->count
+                                            : count_up_to(policy, target->text);
+
+    return count > 0 ? &policy->rules[count - 1] : NULL;
+}
+
+static const struct rule *next_for(const struct hti_policy *policy,
+                                   const struct rule *rule,
+                                   const struct hti_object *target)
+{
+    return target->counts != NULL && rule > policy->rules ? rule - 1
+                                                          : rule->wider;
+}
+
 static bool covers(const struct hti_policy *policy,
-                   size_t rule,
+                   const struct rule *rule,
                    const struct hti_object *target,
                    const char *user)
 {
-    return target->counts != NULL ? target->counts[rule] > 0
-                                  : matches(&policy->rules[rule], target, user);
+    return target->counts != NULL ? target->counts[rule - policy->rules] > 0
+                                  : matches(rule, target, user);
 }
 
 size_t hti_policy_size(const struct hti_policy *policy)
@@ -338,9 +409,10 @@ void hti_policy_count(const struct hti_policy *policy,
                       int change,
                       uint32_t *counts)
 {
-    for (size_t i = 0; i < policy->count; i++) {
-        if (matches(&policy->rules[i], target, NULL)) {
-            counts[i] += (uint32_t)change;
+    for (const struct rule *rule = first_for(policy, target); rule != NULL;
+         rule = next_for(policy, rule, target)) {
+        if (matches(rule, target, NULL)) {
+            counts[rule - policy->rules] += (uint32_t)change;
         }
     }
 }
@@ -394,6 +466,20 @@ static bool applies(const struct hti_rule *rule,
                                    who->has_claim(who->token, rule->claim)));
 }
 
+/* 0: no rule is for that node. */
+static uint32_t bits_of(const struct hti_policy *policy,
+                        const struct hti_principal *who)
+{
+    uint32_t word = 0;
+
+    for (unsigned i = 0; policy != NULL && i < policy->named_count; i++) {
+        if (applies(&policy->named[i], who)) {
+            word |= 1u << (FIRST_BIT + i);
+        }
+    }
+    return word;
+}
+
 static bool may_by_default(const struct hti_principal *who,
                            enum hti_verb verb,
                            const struct hti_object *target)
@@ -421,35 +507,24 @@ bool hti_may(const struct hti_policy *policy,
              const struct hti_object *target,
              const char *method)
 {
-    bool named = false;
-
-    for (size_t i = 0; policy != NULL && i < policy->count; i++) {
-        const struct rule *rule = &policy->rules[i];
-
-        if (!applies(&rule->as, who)) {
-            continue;
-        }
-        named = true;
+    for (const struct rule *rule = first_for(policy, target); rule != NULL;
+         rule = next_for(policy, rule, target)) {
         if ((rule->verbs & (unsigned)verb) != 0 &&
-            covers(policy, i, target, who->name) &&
+            covers(policy, rule, target, who->name) &&
             (rule->method == NULL || method == NULL ||
-             strcmp(rule->method, method) == 0)) {
+             strcmp(rule->method, method) == 0) &&
+            applies(&rule->as, who)) {
             return true;
         }
     }
-    return !named && may_by_default(who, verb, target);
+    return may_by_default(who, verb, target) && bits_of(policy, who) == 0;
 }
 
 uint32_t hti_policy_peer(const struct hti_policy *policy,
                          const struct hti_principal *who)
 {
-    uint32_t word = 0;
+    uint32_t word = bits_of(policy, who);
 
-    for (size_t i = 0; policy != NULL && i < policy->count; i++) {
-        if (applies(&policy->rules[i].as, who)) {
-            word |= policy->rules[i].bit;
-        }
-    }
     if (word != 0) {
         return word;
     }
@@ -463,11 +538,10 @@ uint32_t hti_policy_senders(const struct hti_policy *policy,
 {
     uint32_t word = 0;
 
-    for (size_t i = 0; policy != NULL && i < policy->count; i++) {
-        const struct rule *rule = &policy->rules[i];
-
+    for (const struct rule *rule = first_for(policy, target); rule != NULL;
+         rule = next_for(policy, rule, target)) {
         if (rule->bit != 0 && (rule->verbs & HTI_SEND) != 0 &&
-            covers(policy, i, target, NULL)) {
+            covers(policy, rule, target, NULL)) {
             word |= rule->method != NULL ? HTI_MAY_METHODS : rule->bit;
         }
     }

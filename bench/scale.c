@@ -68,6 +68,25 @@ static ht_err rules(void)
     return err;
 }
 
+static ht_err many_rules(void)
+{
+    struct hti_rule *list = calloc(count, sizeof *list);
+    struct hti_policy *policy = NULL;
+    char why[100];
+    ht_err err = HT_ENOMEM;
+
+    for (uint32_t i = 0; list != NULL && i < count; i++) {
+        snprintf(things[i].name, sizeof things[i].name, "%u", i);
+        list[i] = (struct hti_rule){.role = "edge", .target = things[i].name};
+    }
+    if (list != NULL) {
+        err = hti_policy_new(list, count, &policy, why, sizeof why);
+    }
+    hti_rt_set_policy(node, policy);
+    free(list);
+    return err;
+}
+
 static ht_err supervisor(void)
 {
     return ht_supervisor_start(node, &(ht_supervisor_spec){0}, &boss);
@@ -232,6 +251,14 @@ static ht_err call_down(struct thing *t)
     return err == HT_OK ? echo_of(far) : err;
 }
 
+static ht_err may(struct thing *t)
+{
+    const struct hti_principal who = {.kind = HTI_ROLE, .name = "edge"};
+    const struct hti_object target = {.text = t->name};
+
+    return hti_rt_may(node, &who, HTI_SEND, &target, NULL) ? HT_OK : HT_EDENIED;
+}
+
 OP(echo, echo_of(boss))
 OP(echo_far, echo_of(far))
 OP(node_down, (hti_rt_node_down(node, STRANGER, HT_ENODEDOWN), HT_OK))
@@ -257,6 +284,7 @@ static struct row {
     {"links", tie, untie, NULL, NULL, 0},
     {"names of an actor, with rules", name, unname, NULL, rules, 0},
     {"groups of an actor, with rules", group, ungroup, NULL, rules, 4000},
+    {"rules", NULL, NULL, may, many_rules, HTI_RULES_MAX},
     {"members", join, unjoin, NULL, NULL, 0},
     {"members, and a route by key", join, unjoin, by_key, NULL, 0},
     {"route by key", join, NULL, by_key, NULL, 0},

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The table of rights, cell by cell, and random rules against a second, naive
  * reading of them. */
+#include <fnmatch.h>
+
 #include "base/policy.h"
 #include "tests/lib/check.h"
 
@@ -226,6 +228,44 @@ static void test_random_rules(void **state)
     }
 }
 
+/* Up to five letters of few kinds, so that many words begin with others. */
+static void draw_word(char word[8], const char *end)
+{
+    size_t len = 1 + pick(5);
+
+    for (size_t i = 0; i < len; i++) {
+        word[i] = "!a~"[pick(3)];
+    }
+    strcpy(word + len, end);
+}
+
+static void test_each_rule_is_found_among_many(void **state)
+{
+    enum { RULES = 300 };
+    struct hti_policy *policy = NULL;
+    struct hti_rule rules[RULES];
+    char texts[RULES][8], name[8];
+
+    (void)state;
+    for (size_t i = 0; i < RULES; i++) {
+        draw_word(texts[i], pick(4) == 0 ? "*" : "");
+        rules[i] = (struct hti_rule){.target = texts[i]};
+    }
+    CHECK_OK(hti_policy_new(rules, RULES, &policy, why, sizeof(why)));
+    for (unsigned round = 0; round < ROUNDS; round++) {
+        uint32_t counts[RULES] = {0}, found = 0, due = 0;
+
+        draw_word(name, "");
+        hti_policy_count(policy, &(struct hti_object){.text = name}, 1, counts);
+        for (size_t i = 0; i < RULES; i++) {
+            found += counts[i];
+            due += fnmatch(texts[i], name, 0) == 0;
+        }
+        assert_int_equal(found, due);
+    }
+    hti_policy_free(policy);
+}
+
 static void test_what_is_no_rule(void **state)
 {
     static const struct hti_rule bad[] = {
@@ -310,4 +350,5 @@ static void test_a_rule_for_the_own_user(void **state)
 CHECK_MAIN(cmocka_unit_test(test_a_rule_for_the_own_user),
            cmocka_unit_test(test_the_table_of_defaults),
            cmocka_unit_test(test_random_rules),
+           cmocka_unit_test(test_each_rule_is_found_among_many),
            cmocka_unit_test(test_what_is_no_rule))
