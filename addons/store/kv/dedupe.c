@@ -10,7 +10,7 @@ static int compare(const struct hts_kv_client *a, const struct hts_kv_client *b)
     return strcmp(a->name, b->name);
 }
 
-HTI_KV_TREE(hts_kv_client_tree, hts_kv_client, link, compare)
+HTI_TREE(hts_kv_client_tree, hts_kv_client, link, compare)
 
 void hts_kv_dedupe_init(struct hts_kv_dedupe *dedupe)
 {

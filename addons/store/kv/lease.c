@@ -37,9 +37,9 @@ static int compare_timers(struct hts_kv_timer *a, struct hts_kv_timer *b)
     return compare_ties(hts_kv_timer_tie(a), hts_kv_timer_tie(b));
 }
 
-HTI_KV_TREE(hts_kv_lease_tree, hts_kv_lease, link, compare_leases)
-HTI_KV_TREE(hts_kv_ties, hts_kv_tie, in_lease, compare_ties)
-HTI_KV_TREE(hts_kv_timers, hts_kv_timer, link, compare_timers)
+HTI_TREE(hts_kv_lease_tree, hts_kv_lease, link, compare_leases)
+HTI_TREE(hts_kv_ties, hts_kv_tie, in_lease, compare_ties)
+HTI_TREE(hts_kv_timers, hts_kv_timer, link, compare_timers)
 
 struct hts_kv_timer *hts_kv_timers_first(struct hts_kv_leases *leases)
 {

@@ -58,7 +58,7 @@ static int compare_items(const struct hts_kv_item *a,
     return hts_kv_key_compare(a->key, a->key_len, b->key, b->key_len);
 }
 
-HTI_KV_TREE(hts_kv_items, hts_kv_item, link, compare_items)
+HTI_TREE(hts_kv_items, hts_kv_item, link, compare_items)
 
 struct hts_kv_saved {
     RB_ENTRY(hts_kv_saved) link;
@@ -72,7 +72,7 @@ static int compare_saved(const struct hts_kv_saved *a,
                               b->version->bytes, b->version->key_len);
 }
 
-HTI_KV_TREE(hts_kv_saves, hts_kv_saved, link, compare_saved)
+HTI_TREE(hts_kv_saves, hts_kv_saved, link, compare_saved)
 
 struct hts_kv_item *hts_kv_map_from(const struct hts_kv_map *map,
                                     const void *key,

@@ -14,17 +14,11 @@
 #ifndef HTI_KV_MAP_H
 #define HTI_KV_MAP_H
 
-#include <bsd/sys/tree.h>
 #include <string.h>
 
 #include <hardtack/base.h>
 
-/* Defines the functions of a tree; a file need not use all of them. */
-#define HTI_KV_TREE(name, type, field, compare)                                \
-    RB_PROTOTYPE_INTERNAL(name, type, field, compare,                          \
-                          __attribute__((unused)) static)                      \
-    RB_GENERATE_INTERNAL(name, type, field, compare,                           \
-                         __attribute__((unused)) static)
+#include "base/tree.h"
 
 enum hts_kv_kind { HTI_KV_PUT = 0, HTI_KV_DEL, HTI_KV_EXPIRED };
 

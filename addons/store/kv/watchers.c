@@ -3,12 +3,6 @@
 
 /* ---- orders ------------------------------------------------------------- */
 
-/* Compares a and b, unless an earlier comparison has decided. */
-static int then(int order, uint64_t a, uint64_t b)
-{
-    return order != 0 ? order : (a > b) - (a < b);
-}
-
 /* Descending, so that the prefixes of a key follow it. */
 static int compare_keys(const struct hts_kv_filter *a,
                         const struct hts_kv_filter *b)
@@ -28,15 +22,15 @@ static int compare(enum hts_kv_order by,
     if (by == HTS_KV_BY_KEY) {
         order = compare_keys(&a->filter, &b->filter);
     } else if (by == HTS_KV_BY_TIME) {
-        order = then(0, a->wake_ms, b->wake_ms);
+        order = hti_then(0, a->wake_ms, b->wake_ms);
     } else if (by == HTS_KV_BY_MONITOR) {
-        order = then(0, a->monitor.id, b->monitor.id);
+        order = hti_then(0, a->monitor.id, b->monitor.id);
     } else {
-        order = then(0, a->ref.node, b->ref.node);
-        order = then(order, a->ref.pid, b->ref.pid);
-        order = then(order, a->id, b->id);
+        order = hti_then(0, a->ref.node, b->ref.node);
+        order = hti_then(order, a->ref.pid, b->ref.pid);
+        order = hti_then(order, a->id, b->id);
     }
-    return then(order, a->serial, b->serial);
+    return hti_then(order, a->serial, b->serial);
 }
 
 static int compare_entries(const struct hts_kv_watcher_entry *a,
@@ -45,7 +39,7 @@ static int compare_entries(const struct hts_kv_watcher_entry *a,
     return compare(a->order, a->watcher, b->watcher);
 }
 
-HTI_KV_TREE(hts_kv_watcher_tree, hts_kv_watcher_entry, link, compare_entries)
+HTI_TREE(hts_kv_watcher_tree, hts_kv_watcher_entry, link, compare_entries)
 
 static void enter(struct hts_kv_watchers *all,
                   struct hts_kv_watcher *w,
