@@ -88,5 +88,36 @@ static void test_times_and_gaps(void **state)
     machine_end(&m);
 }
 
+/* Ids are in no order, so an actor's first watcher changes.  Pid 0: calls. */
+static void test_those_of_one_actor(void **state)
+{
+    size_t counts[4] = {0};
+
+    (void)state;
+    hts_kv_watchers_init(&all);
+    for (unsigned i = 0; i < COUNT; i++) {
+        struct hts_kv_watcher *w = &watchers[i];
+
+        *w = (struct hts_kv_watcher){
+            .ref.pid = i % 4, .id = i % 4 != 0 ? 1 + (i + 40) * 37 % 83 : 0};
+        hts_kv_watchers_add(&all, w);
+        hts_kv_watchers_sleep(&all, w, UINT64_MAX);
+        counts[i % 4] += w->id != 0;
+        CHECK(hts_kv_watchers_count(&all, w->ref) == counts[i % 4]);
+        if (w->id != 0 && i % 3 == 0) {
+            hts_kv_watchers_block(&all, w);
+        }
+    }
+    CHECK(hts_kv_watchers_unblock(&all, watchers[2].ref));
+    for (unsigned i = 0; i < COUNT; i++) {
+        CHECK(watchers[i].due == (i % 4 == 2 && i % 3 == 0));
+        hts_kv_watchers_remove(&all, &watchers[i]);
+        counts[i % 4] -= watchers[i].id != 0;
+        CHECK(hts_kv_watchers_count(&all, watchers[i].ref) == counts[i % 4]);
+    }
+    CHECK(!hts_kv_watchers_unblock(&all, watchers[1].ref));
+}
+
 CHECK_MAIN(cmocka_unit_test(test_changes),
+           cmocka_unit_test(test_those_of_one_actor),
            cmocka_unit_test(test_times_and_gaps))

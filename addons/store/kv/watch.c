@@ -135,8 +135,9 @@ static bool tell_actor(struct hts_kv_member *member,
         watcher->from = changes->next;
     } else if (err == HT_EBUSY) {
         /* If this fails, it is tried again after RETRY_MS. */
-        watcher->blocked =
-            ht_notify_writable(member->self, watcher->ref) == HT_OK;
+        if (ht_notify_writable(member->self, watcher->ref) == HT_OK) {
+            hts_kv_watchers_block(&member->watchers, watcher);
+        }
     } else if (err == HT_ETOOBIG) {
         end(member, watcher, HTI_KV_TOO_BIG,
             "the changes of one revision do not fit into a message");
@@ -282,33 +283,15 @@ void hts_kv_member_tell(struct hts_kv_member *member)
 
 /* ---- coming and going --------------------------------------------------- */
 
-/* The actor's next watcher; after NULL: its first.  NULL: it has no more. */
-static struct hts_kv_watcher *next_of(struct hts_kv_member *member,
-                                      ht_ref ref,
-                                      const struct hts_kv_watcher *after)
-{
-    const struct hts_kv_watcher first = {.ref = ref, .id = 1};
-    struct hts_kv_watcher *watcher = hts_kv_watchers_from(
-        &member->watchers, HTS_KV_BY_ID, after != NULL ? after : &first);
-
-    return watcher != NULL && ht_ref_equal(watcher->ref, ref) ? watcher : NULL;
-}
-
 /* One actor cannot take all watches: when half of them are in use, it may have
  * a sixteenth. */
 static bool has_room(struct hts_kv_member *member, ht_ref ref)
 {
-    const struct hts_kv_watcher *watcher = NULL;
-    size_t own = 0;
+    struct hts_kv_watchers *all = &member->watchers;
 
-    if (member->watchers.count >= member->watchers_max / 2) {
-        while (own <= member->watchers_max / 16 &&
-               (watcher = next_of(member, ref, watcher)) != NULL) {
-            own++;
-        }
-    }
-    return member->watchers.count < member->watchers_max &&
-           own <= member->watchers_max / 16;
+    return all->count < member->watchers_max &&
+           (all->count < member->watchers_max / 2 ||
+            hts_kv_watchers_count(all, ref) <= member->watchers_max / 16);
 }
 
 /* Copies the filter.  ref is none for a call.  NULL: the answer is a refusal.
@@ -415,9 +398,11 @@ bool hts_kv_wait(struct hts_kv_member *member,
 void hts_kv_unwatch(struct hts_kv_member *member, uint64_t id, ht_ref ref)
 {
     struct hts_kv_watcher *watcher =
-        next_of(member, ref, &(struct hts_kv_watcher){.ref = ref, .id = id});
+        hts_kv_watchers_from(&member->watchers, HTS_KV_BY_ID,
+                             &(struct hts_kv_watcher){.ref = ref, .id = id});
 
-    if (watcher != NULL && id != 0 && watcher->id == id) {
+    if (watcher != NULL && id != 0 && watcher->id == id &&
+        ht_ref_equal(watcher->ref, ref)) {
         drop(member, watcher);
     }
 }
@@ -443,24 +428,13 @@ static void on_down(struct hts_kv_member *member, ht_monitor_id monitor)
     }
 }
 
-static void on_writable(struct hts_kv_member *member, ht_ref ref)
-{
-    struct hts_kv_watcher *watcher = NULL;
-
-    while ((watcher = next_of(member, ref, watcher)) != NULL) {
-        if (watcher->blocked) {
-            watcher->blocked = false;
-            hts_kv_watchers_wake(&member->watchers, watcher);
-            hts_kv_member_wake(member);
-        }
-    }
-}
-
 void hts_kv_watch_event(struct hts_kv_member *member, const ht_event *event)
 {
     if (event->kind == HT_EVENT_DOWN) {
         on_down(member, event->u.down.monitor);
-    } else if (event->kind == HT_EVENT_WRITABLE) {
-        on_writable(member, event->u.writable.ref);
+    } else if (event->kind == HT_EVENT_WRITABLE &&
+               hts_kv_watchers_unblock(&member->watchers,
+                                       event->u.writable.ref)) {
+        hts_kv_member_wake(member);
     }
 }

@@ -81,6 +81,54 @@ struct hts_kv_watcher *hts_kv_watchers_first(struct hts_kv_watchers *all)
                                 &(struct hts_kv_watcher){0});
 }
 
+/* ---- those of an actor -------------------------------------------------- */
+
+static struct hts_kv_watcher *
+first_of(struct hts_kv_watchers *all, enum hts_kv_order order, ht_ref ref)
+{
+    struct hts_kv_watcher *w = hts_kv_watchers_from(
+        all, order, &(struct hts_kv_watcher){.ref = ref, .id = 1});
+
+    return w != NULL && ht_ref_equal(w->ref, ref) ? w : NULL;
+}
+
+size_t hts_kv_watchers_count(struct hts_kv_watchers *all, ht_ref ref)
+{
+    const struct hts_kv_watcher *first = first_of(all, HTS_KV_BY_ID, ref);
+
+    return first != NULL ? first->of_actor : 0;
+}
+
+static void set_count(struct hts_kv_watchers *all, ht_ref ref, size_t count)
+{
+    struct hts_kv_watcher *first = first_of(all, HTS_KV_BY_ID, ref);
+
+    if (first != NULL) {
+        first->of_actor = count;
+    }
+}
+
+void hts_kv_watchers_block(struct hts_kv_watchers *all,
+                           struct hts_kv_watcher *w)
+{
+    w->blocked = true;
+    enter(all, w, HTS_KV_BLOCKED);
+}
+
+bool hts_kv_watchers_unblock(struct hts_kv_watchers *all, ht_ref ref)
+{
+    struct hts_kv_watcher *w;
+    bool any = false;
+
+    while ((w = first_of(all, HTS_KV_BLOCKED, ref)) != NULL) {
+        leave(all, w, HTS_KV_BLOCKED);
+        w->blocked = false;
+        hts_kv_watchers_wake(all, w);
+        any = true;
+    }
+    return any;
+}
+
 /* ---- one watcher -------------------------------------------------------- */
 
 void hts_kv_watchers_init(struct hts_kv_watchers *all)
@@ -91,24 +139,33 @@ void hts_kv_watchers_init(struct hts_kv_watchers *all)
 
 void hts_kv_watchers_add(struct hts_kv_watchers *all, struct hts_kv_watcher *w)
 {
+    size_t others = hts_kv_watchers_count(all, w->ref);
+
     w->serial = ++all->serial;
     w->wake_ms = UINT64_MAX;
     for (enum hts_kv_order order = 0; order < HTS_KV_BY_KEY; order++) {
         enter(all, w, order);
     }
     all->count++;
+    set_count(all, w->ref, others + 1);
     hts_kv_watchers_wake(all, w);
 }
 
 void hts_kv_watchers_remove(struct hts_kv_watchers *all,
                             struct hts_kv_watcher *w)
 {
+    size_t count = hts_kv_watchers_count(all, w->ref);
+
     hts_kv_watchers_wake(all, w);
     TAILQ_REMOVE(&all->due, w, link);
     for (enum hts_kv_order order = 0; order < HTS_KV_BY_KEY; order++) {
         leave(all, w, order);
     }
+    if (w->blocked) {
+        leave(all, w, HTS_KV_BLOCKED);
+    }
     all->count--;
+    set_count(all, w->ref, count - 1);
 }
 
 void hts_kv_watchers_wake(struct hts_kv_watchers *all, struct hts_kv_watcher *w)

@@ -16,7 +16,8 @@ enum hts_kv_order {
     HTS_KV_BY_TIME, /* wake_ms */
     HTS_KV_BY_ID,   /* ref, then id */
     HTS_KV_BY_MONITOR,
-    HTS_KV_BY_KEY, /* only those that are current */
+    HTS_KV_BY_KEY,  /* only those that are current */
+    HTS_KV_BLOCKED, /* only those that are; as by id */
     HTS_KV_ORDERS
 };
 
@@ -31,6 +32,8 @@ struct hts_kv_watcher {
     struct hts_kv_watcher_entry entries[HTS_KV_ORDERS];
     TAILQ_ENTRY(hts_kv_watcher) link;
     uint64_t serial, wake_ms;
+    size_t of_actor; /* their number; valid in the actor's first one by id */
+    bool blocked;    /* its actor's mailbox is full */
     bool due;
     bool current; /* it waits for a change, and `from` is not kept up to date */
 
@@ -42,8 +45,7 @@ struct hts_kv_watcher {
     ht_ref ref;
     ht_monitor_id monitor;
     uint64_t told_ms;
-    bool client;  /* a gateway's client */
-    bool blocked; /* until HT_EVENT_WRITABLE */
+    bool client; /* a gateway's client */
     /* For calls. */
     ht_call call;
     uint64_t until_ms;
@@ -76,9 +78,16 @@ void hts_kv_watchers_wake(struct hts_kv_watchers *all,
 void hts_kv_watchers_sleep(struct hts_kv_watchers *all,
                            struct hts_kv_watcher *w,
                            uint64_t wake_ms);
+/* It is blocked until the next function is called for its actor. */
+void hts_kv_watchers_block(struct hts_kv_watchers *all,
+                           struct hts_kv_watcher *w);
+/* Makes the actor's blocked ones due, and returns whether it had any. */
+bool hts_kv_watchers_unblock(struct hts_kv_watchers *all, ht_ref ref);
 
+/* How many an actor has.  Calls count for nobody. */
+size_t hts_kv_watchers_count(struct hts_kv_watchers *all, ht_ref ref);
 /* The first one that is not before like, in which only the fields of that order
- * are set.  With a watcher of the set as like: the next one.  NULL: none. */
+ * are set.  NULL: none. */
 struct hts_kv_watcher *hts_kv_watchers_from(struct hts_kv_watchers *all,
                                             enum hts_kv_order order,
                                             const struct hts_kv_watcher *like);
