@@ -75,7 +75,6 @@ static struct hte_entity *entity_new(struct hte_shard *shard, const char *id)
                              .type = shard->type,
                              .shard = shard,
                              .timer.fire = on_timer};
-    TAILQ_INIT(&e->posts);
     STAILQ_INIT(&e->kept);
     hti_backoff_init(&e->failures, FAILURE_MIN_MS, FAILURE_MAX_MS);
     memcpy(e->id, id, len + 1);
@@ -252,8 +251,8 @@ static struct hte_letter *first_letters(const struct hte_entity *e)
     struct hte_letter *first =
         hte_letter_new(HTE_STATE, 0, "", hte_bytes(e->state));
 
-    for (const struct hte_post *post = TAILQ_FIRST(&e->posts);
-         post != NULL && first != NULL; post = TAILQ_NEXT(post, link)) {
+    for (const struct hte_post *post = hte_post_first(e);
+         post != NULL && first != NULL; post = hte_post_next(post)) {
         struct hte_letter *rest = first;
 
         first = hte_letter_pack(HTE_POST, &post->is->base);

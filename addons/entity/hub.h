@@ -29,6 +29,7 @@
 #include "base/bytes.h"
 #include "base/mem.h"
 #include "base/table.h"
+#include "base/tree.h"
 
 typedef Hardtack__Hub__Request Request;
 typedef Hardtack__Hub__Reply Reply;
@@ -403,7 +404,7 @@ struct hte_job {
 #define HTE_JOB(seat, member) HTE_OWNER_OF(seat, struct hte_job, member)
 
 struct hte_post {
-    TAILQ_ENTRY(hte_post) link;
+    RB_ENTRY(hte_post) by_due, by_id;
     struct hte_entity *entity;
     Post *is;
     uint64_t version;     /* it goes on when this is stored */
@@ -412,7 +413,10 @@ struct hte_post {
     struct hte_job *job;  /* it is under way to the entity itself, */
     struct hte_ask *ask;  /* or to another */
 };
-TAILQ_HEAD(hte_posts, hte_post);
+
+#define HTE_POSTS_EACH(post, e)                                                \
+    for ((post) = hte_post_first(e); (post) != NULL;                           \
+         (post) = hte_post_next(post))
 
 /* An entity that is in memory, with or without an actor. */
 struct hte_entity {
@@ -432,7 +436,8 @@ struct hte_entity {
     uint64_t writing_due_ms, writing_ms, io_retry_ms;
     ProtobufCBinaryData state;
     uint64_t last_post, released;
-    struct hte_posts posts; /* the earliest first */
+    RB_HEAD(hte_posts, hte_post) posts;
+    RB_HEAD(hte_post_ids, hte_post) post_ids;
     bool posts_marked;
     unsigned posts_out;   /* under way */
     struct hte_slot slot; /* while it is read because it is due */
@@ -533,6 +538,9 @@ void hte_jobs_fold(struct hte_entity *e);
 bool hte_jobs_unfold(struct hte_entity *e);
 
 /* post.c */
+/* These give the posts by their time, then by id.  NULL: there are no more. */
+struct hte_post *hte_post_first(const struct hte_entity *e);
+struct hte_post *hte_post_next(const struct hte_post *post);
 /* Takes is, also if it returns false: it is not valid, or memory is short. */
 bool hte_post_add(struct hte_entity *e, Post *is);
 void hte_post_withdraw(struct hte_entity *e, uint64_t id);

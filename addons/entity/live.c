@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/table.h"
+#include "base/tree.h"
 
 #define KEPT_MAX      1024
 #define REASON_MAX    100 /* bytes of the reason why the actor has ended */
@@ -15,11 +16,11 @@
 
 /* What the actor must know of a post that the hub has. */
 struct posted {
-    LIST_ENTRY(posted) link;
+    RB_ENTRY(posted) by_id, by_name;
     uint64_t id;
     size_t bytes;
-    bool to_self, withdrawn;
-    char name[];
+    bool to_self;
+    const char *name; /* follows this struct; NULL: none, or it is withdrawn */
 };
 
 struct live {
@@ -33,7 +34,8 @@ struct live {
     ht_err (*to_hub)(ht_actor *hub, void *letters);
     struct hte_letters changes, others; /* that the hub does not have yet */
     struct hte_letter *end;             /* its err is set: the actor must end */
-    LIST_HEAD(, posted) posts;
+    RB_HEAD(posted_ids, posted) posts;
+    RB_HEAD(posted_names, posted) named;
     uint64_t token, last_post;
     size_t state_bytes, posts_bytes;
     uint32_t posts_count, open_calls, kept_count;
@@ -185,10 +187,37 @@ static bool set_state(struct live *live, ProtobufCBinaryData packed)
     return true;
 }
 
+static int compare_ids(const struct posted *a, const struct posted *b)
+{
+    return hti_then(0, a->id, b->id);
+}
+
+static int compare_names(const struct posted *a, const struct posted *b)
+{
+    return strcmp(a->name, b->name);
+}
+
+HTI_TREE(posted_ids, posted, by_id, compare_ids)
+HTI_TREE(posted_names, posted, by_name, compare_names)
+
+static struct posted *posted_by_id(struct live *live, uint64_t id)
+{
+    return RB_FIND(posted_ids, &live->posts, &(struct posted){.id = id});
+}
+
+static struct posted *posted_by_name(struct live *live, const char *name)
+{
+    return name != NULL ? RB_FIND(posted_names, &live->named,
+                                  &(struct posted){.name = name})
+                        : NULL;
+}
+
+/* Only a damaged record can lead to an id or a name that is there twice. */
 static void posted_add(struct live *live, const Post *post)
 {
     size_t size = strlen(post->name) + 1;
-    struct posted *p = malloc(sizeof(*p) + size);
+    struct posted *p =
+        posted_by_id(live, post->id) == NULL ? malloc(sizeof(*p) + size) : NULL;
 
     if (p == NULL) {
         starve(live);
@@ -197,42 +226,33 @@ static void posted_add(struct live *live, const Post *post)
     *p = (struct posted){.id = post->id,
                          .bytes = hardtack__hub__post__get_packed_size(post) +
                                   POST_GROWTH,
-                         .to_self = post->to[0] == '\0'};
-    memcpy(p->name, post->name, size);
-    LIST_INSERT_HEAD(&live->posts, p, link);
+                         .to_self = post->to[0] == '\0',
+                         .name = memcpy(p + 1, post->name, size)};
+    RB_INSERT(posted_ids, &live->posts, p);
+    if (size == 1 || RB_INSERT(posted_names, &live->named, p) != NULL) {
+        p->name = NULL;
+    }
     live->posts_count++;
     live->posts_bytes += p->bytes;
+}
+
+static void unname(struct live *live, struct posted *p)
+{
+    if (p->name != NULL) {
+        RB_REMOVE(posted_names, &live->named, p);
+        p->name = NULL;
+    }
 }
 
 static void posted_free(struct live *live, struct posted *p)
 {
     if (p != NULL) {
-        LIST_REMOVE(p, link);
+        unname(live, p);
+        RB_REMOVE(posted_ids, &live->posts, p);
         live->posts_count--;
         live->posts_bytes -= p->bytes;
         free(p);
     }
-}
-
-static struct posted *posted_by_id(const struct live *live, uint64_t id)
-{
-    struct posted *p = LIST_FIRST(&live->posts);
-
-    while (p != NULL && p->id != id) {
-        p = LIST_NEXT(p, link);
-    }
-    return p;
-}
-
-static struct posted *posted_by_name(const struct live *live, const char *name)
-{
-    struct posted *p =
-        name != NULL && name[0] != '\0' ? LIST_FIRST(&live->posts) : NULL;
-
-    while (p != NULL && (p->withdrawn || strcmp(p->name, name) != 0)) {
-        p = LIST_NEXT(p, link);
-    }
-    return p;
 }
 
 /* A post to another entity takes room until the hub has released it there. */
@@ -240,7 +260,7 @@ static void withdraw(struct live *live, struct posted *p)
 {
     add(live, &live->changes,
         hte_letter_new(HTE_UNPOST, p->id, "", (ht_bytes){0}));
-    p->withdrawn = true;
+    unname(live, p);
     if (p->to_self) {
         posted_free(live, p);
     }
@@ -385,10 +405,8 @@ static ht_err on_message(ht_actor *self, const ht_msg *msg, ht_call call)
 
 static void live_free(struct live *live)
 {
-    for (struct posted *p = LIST_FIRST(&live->posts), *next; p != NULL;
-         p = next) {
-        next = LIST_NEXT(p, link);
-        free(p);
+    while (!RB_EMPTY(&live->posts)) {
+        posted_free(live, RB_ROOT(&live->posts));
     }
     hte_letters_free(STAILQ_FIRST(&live->changes));
     hte_letters_free(STAILQ_FIRST(&live->others));
@@ -541,9 +559,9 @@ void ht_entity_forget(ht_actor *self)
         !set_state(live, (ProtobufCBinaryData){0})) {
         starve(live);
     }
-    for (struct posted *p = LIST_FIRST(&live->posts), *next; p != NULL;
+    for (struct posted *p = RB_MIN(posted_ids, &live->posts), *next; p != NULL;
          p = next) {
-        next = LIST_NEXT(p, link);
+        next = RB_NEXT(posted_ids, &live->posts, p);
         withdraw(live, p);
     }
 }
@@ -572,7 +590,7 @@ add_post(ht_actor *self, const ht_entity_message *m, const ht_args *args)
 ht_err ht_entity_post(ht_actor *self, const ht_entity_message *message)
 {
     const Hardtack__Empty empty = HARDTACK__EMPTY__INIT;
-    const struct live *live = live_of(self);
+    struct live *live = live_of(self);
     const struct posted *old;
     ht_args args = HT_ARGS_INIT;
     ht_err err;

@@ -55,7 +55,31 @@ static bool is_to_self(const struct hte_post *post)
     return post->is->to[0] == '\0';
 }
 
-/* ---- the list ----------------------------------------------------------- */
+/* ---- the posts of an entity --------------------------------------------- */
+
+static int compare_ids(const struct hte_post *a, const struct hte_post *b)
+{
+    return hti_then(0, a->is->id, b->is->id);
+}
+
+static int compare_times(const struct hte_post *a, const struct hte_post *b)
+{
+    return hti_then(hti_then(0, a->is->due_ms, b->is->due_ms), a->is->id,
+                    b->is->id);
+}
+
+HTI_TREE(hte_post_ids, hte_post, by_id, compare_ids)
+HTI_TREE(hte_posts, hte_post, by_due, compare_times)
+
+struct hte_post *hte_post_first(const struct hte_entity *e)
+{
+    return RB_MIN(hte_posts, hte_lend(&e->posts));
+}
+
+struct hte_post *hte_post_next(const struct hte_post *post)
+{
+    return RB_NEXT(hte_posts, NULL, hte_lend(post));
+}
 
 void hte_posts_mark(struct hte_entity *e)
 {
@@ -63,37 +87,30 @@ void hte_posts_mark(struct hte_entity *e)
     hte_entity_mark(e);
 }
 
-static void insert(struct hte_entity *e, struct hte_post *post)
-{
-    struct hte_post *before = TAILQ_LAST(&e->posts, hte_posts);
-
-    while (before != NULL && before->is->due_ms > post->is->due_ms) {
-        before = TAILQ_PREV(before, hte_posts, link);
-    }
-    if (before != NULL) {
-        TAILQ_INSERT_AFTER(&e->posts, before, post, link);
-    } else {
-        TAILQ_INSERT_HEAD(&e->posts, post, link);
-    }
-}
-
 static void change(struct hte_post *post, uint64_t due_ms)
 {
     struct hte_entity *e = post->entity;
 
     if (due_ms != post->is->due_ms) {
+        RB_REMOVE(hte_posts, &e->posts, post);
         post->is->due_ms = due_ms;
-        TAILQ_REMOVE(&e->posts, post, link);
-        insert(e, post);
+        RB_INSERT(hte_posts, &e->posts, post);
     }
     post->version = ++e->version;
     hte_posts_mark(e);
 }
 
+static struct hte_post *find(struct hte_entity *e, uint64_t id)
+{
+    return RB_FIND(hte_post_ids, &e->post_ids,
+                   &(struct hte_post){.is = &(Post){.id = id}});
+}
+
 bool hte_post_add(struct hte_entity *e, Post *is)
 {
     struct hte_post *post =
-        is != NULL && (is->to[0] == '\0' || hte_id_of(is->to) != NULL)
+        is != NULL && find(e, is->id) == NULL &&
+                (is->to[0] == '\0' || hte_id_of(is->to) != NULL)
             ? malloc(sizeof(*post))
             : NULL;
 
@@ -103,7 +120,8 @@ bool hte_post_add(struct hte_entity *e, Post *is)
     }
     *post = (struct hte_post){.entity = e, .is = is, .version = e->version};
     e->last_post = is->id > e->last_post ? is->id : e->last_post;
-    insert(e, post);
+    RB_INSERT(hte_post_ids, &e->post_ids, post);
+    RB_INSERT(hte_posts, &e->posts, post);
     return true;
 }
 
@@ -132,16 +150,17 @@ static void recall(struct hte_post *post)
 static void post_free(struct hte_post *post)
 {
     recall(post);
-    TAILQ_REMOVE(&post->entity->posts, post, link);
+    RB_REMOVE(hte_post_ids, &post->entity->post_ids, post);
+    RB_REMOVE(hte_posts, &post->entity->posts, post);
     hardtack__hub__post__free_unpacked(post->is, NULL);
     free(post);
 }
 
 void hte_posts_free(struct hte_entity *e)
 {
-    for (struct hte_post *post = TAILQ_FIRST(&e->posts), *next; post != NULL;
+    for (struct hte_post *post = hte_post_first(e), *next; post != NULL;
          post = next) {
-        next = TAILQ_NEXT(post, link);
+        next = hte_post_next(post);
         post_free(post);
     }
 }
@@ -183,11 +202,8 @@ static void withdraw(struct hte_post *post)
 
 void hte_post_withdraw(struct hte_entity *e, uint64_t id)
 {
-    struct hte_post *post = TAILQ_FIRST(&e->posts);
+    struct hte_post *post = find(e, id);
 
-    while (post != NULL && post->is->id != id) {
-        post = TAILQ_NEXT(post, link);
-    }
     if (post != NULL) {
         withdraw(post);
     }
@@ -197,7 +213,7 @@ void hte_posts_revive(struct hte_entity *e)
 {
     struct hte_post *post;
 
-    TAILQ_FOREACH (post, &e->posts, link) {
+    HTE_POSTS_EACH (post, e) {
         if (post->is->set_aside) {
             post->is->set_aside = false;
             post->is->begun = 0;
@@ -371,7 +387,7 @@ static struct hte_post *next_post(const struct hte_entity *e)
 {
     struct hte_post *post;
 
-    TAILQ_FOREACH (post, &e->posts, link) {
+    HTE_POSTS_EACH (post, e) {
         if (post->job == NULL && post->ask == NULL && !post->is->set_aside &&
             post->version <= e->stored_version) {
             return post;

@@ -41,7 +41,7 @@ uint64_t hte_record_due(const struct hte_entity *e)
     const struct hte_post *post;
     uint64_t due_ms = 0;
 
-    TAILQ_FOREACH (post, &e->posts, link) {
+    HTE_POSTS_EACH (post, e) {
         if (!post->is->set_aside) {
             return post->is->due_ms > 0 ? post->is->due_ms : 1;
         }
@@ -102,7 +102,7 @@ static void pack(const struct hte_entity *e, struct hti_bytes *out)
         NULL) {
         (void)hardtack__hub__record__pack(&stored, out->data);
     }
-    TAILQ_FOREACH (post, &e->posts, link) {
+    HTE_POSTS_EACH (post, e) {
         add_field(out, FIELD_POSTS, &post->is->base);
     }
     room = RECORD_MAX -

@@ -58,7 +58,7 @@ static void describe_entity(struct hti_arena *arena,
     out->awake = !ht_ref_is_none(e->actor);
     out->awake_ms = out->awake ? hte_now(e->hub) - e->woken_ms : 0;
     out->waiting = (uint32_t)e->waiting.count - 1; /* without this question */
-    TAILQ_FOREACH (post, &e->posts, link) {
+    HTE_POSTS_EACH (post, e) {
         describe_post(post->is,
                       hti_arena_add(arena, &out->posts, &out->n_posts,
                                     &hardtack__entity__post__descriptor));

@@ -686,6 +686,40 @@ static void test_posts_are_replaced_and_taken_back(void **state)
     CHECK(count_of(0, B) == 3 && count_of(0, A) == 1 && last->page.last == 2);
 }
 
+/* Names, times and ids are each in another order, and the entity sleeps between
+ * the rounds. */
+static void test_many_posts_are_found_and_stay_in_order(void **state)
+{
+    const Hardtack__Entity__WhereReply *where;
+    char name[8];
+
+    (void)state;
+    prepare(1);
+    world.type.idle_ms = 100;
+    world_start();
+    for (uint32_t round = 1; round <= 3; round++) {
+        for (uint32_t i = 0; i < 300; i += round) {
+            (void)snprintf(name, sizeof(name), "%u", i * 7 % 300);
+            (void)BEGIN(
+                0,
+                round == 3
+                    ? DEED(.unpost = name)
+                    : DEED(.post = POSTING(.name = name,
+                                           .after_ms =
+                                               HOUR_MS * (1 + i * round % 11))),
+                A);
+        }
+        CHECK_OK(end_of(last));
+        world_run(500);
+    }
+    where = ask_about("Where", A);
+    assert_int_equal(where->n_posts, 200);
+    for (size_t i = 0; i < where->n_posts; i++) {
+        CHECK(strtoul(where->posts[i]->name, NULL, 10) % 3 != 0);
+        CHECK(i == 0 || where->posts[i - 1]->due_ms <= where->posts[i]->due_ms);
+    }
+}
+
 static void test_what_was_missed_for_days_comes_once(void **state)
 {
     (void)state;
@@ -843,6 +877,7 @@ CHECK_MAIN(TEST(alone_needs_no_store),
            TEST(a_call_that_is_sent_again_is_not_cancelled),
            TEST(only_its_front_cancels_a_call),
            TEST(posts_are_replaced_and_taken_back),
+           TEST(many_posts_are_found_and_stay_in_order),
            TEST(what_was_missed_for_days_comes_once),
            TEST(a_backlog_of_posts_leaves_room_for_calls),
            TEST(many_are_due_after_an_outage),
