@@ -20,13 +20,13 @@
 #ifndef GW_CLIENT_H
 #define GW_CLIENT_H
 
-#include <bsd/sys/tree.h>
 #include <hardtack.h>
 #include <hardtack/gateway.h>
 #include <sys/queue.h>
 
 #include "addons/gateway/frame.h"
 #include "addons/gateway/queue.h"
+#include "base/tree.h"
 
 struct gw_conn;     /* conn.h */
 struct gw_dedupe;   /* dedupe.h */

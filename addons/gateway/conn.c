@@ -157,7 +157,7 @@ ht_err gw_conn_attach(struct gw_conn *c, struct gw_client *client)
     if (atomic_load(&c->stranger.evicted)) {
         gw_conn_kick(c);
     }
-    TAILQ_INSERT_TAIL(&loop->conns, c, entry);
+    gw_loop_add(loop, c);
     gw_gauge(loop, GW_CONNECTIONS, 1);
     gw_gauge(loop, GW_WEBSOCKETS, c->ws != NULL);
     gw_conn_measure(c);
@@ -177,7 +177,7 @@ void gw_conn_detach(struct gw_conn *c)
         TAILQ_REMOVE(&loop->dirty, c, dirty_entry);
         c->dirty = false;
     }
-    TAILQ_REMOVE(&loop->conns, c, entry);
+    gw_loop_remove(loop, c);
     gw_gauge(loop, GW_CONNECTIONS, -1);
     gw_gauge(loop, GW_WEBSOCKETS, -(c->ws != NULL));
     gw_gauge(loop, GW_STREAMS, -(client->transport == GW_EVENTS));
@@ -196,6 +196,9 @@ void gw_conn_kick(struct gw_conn *c)
     if (c->client != NULL && !c->kicked) {
         c->kicked = ht_cast_untraced(c->loop->node, c->client->ref, GW_KICK,
                                      NULL, 0) == HT_OK;
+    }
+    if (c->client != NULL && c->lost) {
+        gw_loop_look(c->loop, c, 0);
     }
 }
 
@@ -350,6 +353,14 @@ void gw_conn_settle(struct gw_conn *c)
 
 /* ---- phases ------------------------------------------------------------- */
 
+void gw_conn_set_deadline(struct gw_conn *c, uint64_t deadline_ms)
+{
+    c->deadline_ms = deadline_ms;
+    if (c->loop != NULL) {
+        gw_loop_look(c->loop, c, deadline_ms);
+    }
+}
+
 void gw_conn_enter(struct gw_conn *c, enum gw_phase phase, uint64_t deadline_ms)
 {
     if (c->phase == GW_PHASE_CLOSING) {
@@ -363,7 +374,7 @@ void gw_conn_enter(struct gw_conn *c, enum gw_phase phase, uint64_t deadline_ms)
         gw_ws_forget(c->ws);
     }
     c->phase = (uint8_t)phase;
-    c->deadline_ms = deadline_ms;
+    gw_conn_set_deadline(c, deadline_ms);
 }
 
 /* ---- the end ------------------------------------------------------------ */
@@ -383,7 +394,7 @@ void gw_conn_finish_later(struct gw_conn *c)
 {
     if (c->phase != GW_PHASE_CLOSING) {
         c->finishing = true;
-        c->deadline_ms = ht_now_ms(c->gateway->node) + GW_LINGER_MS;
+        gw_conn_set_deadline(c, ht_now_ms(c->gateway->node) + GW_LINGER_MS);
         gw_loop_dirty(c->loop, c);
     }
 }
@@ -400,9 +411,9 @@ static void late_silence(struct gw_conn *c, uint64_t now_ms)
     }
     if (now_ms - c->heard_ms >= idle_ms / 2) {
         gw_ws_ping(c);
-        c->deadline_ms = c->heard_ms + idle_ms;
+        gw_conn_set_deadline(c, c->heard_ms + idle_ms);
     } else {
-        c->deadline_ms = c->heard_ms + idle_ms / 2;
+        gw_conn_set_deadline(c, c->heard_ms + idle_ms / 2);
     }
 }
 
@@ -425,10 +436,10 @@ void gw_conn_late(struct gw_conn *c, uint64_t now_ms)
     case GW_PHASE_STREAM:
         /* An empty comment.  If the client is gone, TCP will notice. */
         gw_conn_put_bytes(c, ":\n\n", 3);
-        c->deadline_ms = now_ms + idle_ms / 2;
+        gw_conn_set_deadline(c, now_ms + idle_ms / 2);
         return;
     case GW_PHASE_ANSWER: /* calls have their own time-out */
-        c->deadline_ms = UINT64_MAX;
+        gw_conn_set_deadline(c, UINT64_MAX);
         return;
     case GW_PHASE_CLOSING:
         gw_conn_lose(c);

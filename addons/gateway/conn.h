@@ -41,7 +41,7 @@ enum gw_phase {
 };
 
 struct gw_conn {
-    TAILQ_ENTRY(gw_conn) entry;       /* in loop->conns */
+    RB_ENTRY(gw_conn) entry;          /* in loop->conns */
     TAILQ_ENTRY(gw_conn) dirty_entry; /* in loop->dirty */
     struct ht_gateway *gateway;
     struct gw_loop *loop;     /* NULL: in a handover */
@@ -55,6 +55,7 @@ struct gw_conn {
     uint8_t *held;         /* received, but not handled yet */
     size_t held_len;
 
+    uint64_t look_ms;     /* its place in loop->conns */
     uint64_t deadline_ms; /* UINT64_MAX: never */
     uint64_t heard_ms;    /* when something was last received */
     /* A drain: when to tell the client to go elsewhere or, if told, when to
@@ -142,6 +143,8 @@ void gw_conn_kick(struct gw_conn *conn);
 /* Call it after a turn of the client: handles input that was kept, and updates
  * what is watched. */
 void gw_conn_settle(struct gw_conn *conn);
+/* Nothing else may change deadline_ms, or the loop would come too late. */
+void gw_conn_set_deadline(struct gw_conn *conn, uint64_t deadline_ms);
 /* The deadline has passed. */
 void gw_conn_late(struct gw_conn *conn, uint64_t now_ms);
 /* The number of bytes that wait to be written. */

@@ -382,8 +382,8 @@ size_t gw_http_feed(struct gw_conn *c, const uint8_t *data, size_t len)
             return len;
         }
         if (c->asked) {
-            c->deadline_ms =
-                c->heard_ms + c->gateway->config->handshake_timeout_ms;
+            gw_conn_set_deadline(
+                c, c->heard_ms + c->gateway->config->handshake_timeout_ms);
         }
     }
     h = c->http;

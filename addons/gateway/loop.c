@@ -10,6 +10,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -90,9 +91,49 @@ static void flush(struct gw_loop *loop)
 
 /* ---- time --------------------------------------------------------------- */
 
+static int compare(const struct gw_conn *a, const struct gw_conn *b)
+{
+    return hti_then(hti_then(0, a->look_ms, b->look_ms), (uint64_t)a->fd,
+                    (uint64_t)b->fd);
+}
+
+HTI_TREE(gw_conns, gw_conn, entry, compare)
+
+static uint64_t due_ms(const struct gw_conn *conn)
+{
+    return conn->lost           ? 0
+           : conn->away_ms != 0 ? MIN(conn->away_ms, conn->deadline_ms)
+                                : conn->deadline_ms;
+}
+
+void gw_loop_add(struct gw_loop *loop, struct gw_conn *conn)
+{
+    conn->look_ms = due_ms(conn);
+    RB_INSERT(gw_conns, &loop->conns, conn);
+}
+
+void gw_loop_remove(struct gw_loop *loop, struct gw_conn *conn)
+{
+    RB_REMOVE(gw_conns, &loop->conns, conn);
+}
+
+static void move(struct gw_loop *loop, struct gw_conn *conn, uint64_t look_ms)
+{
+    gw_loop_remove(loop, conn);
+    conn->look_ms = look_ms;
+    RB_INSERT(gw_conns, &loop->conns, conn);
+}
+
+void gw_loop_look(struct gw_loop *loop, struct gw_conn *conn, uint64_t at_ms)
+{
+    if (at_ms < conn->look_ms) {
+        move(loop, conn, at_ms);
+    }
+}
+
 static bool has_work(const struct gw_loop *loop)
 {
-    return !TAILQ_EMPTY(&loop->conns) || !TAILQ_EMPTY(&loop->detached) ||
+    return !RB_EMPTY(&loop->conns) || !TAILQ_EMPTY(&loop->detached) ||
            loop->accept_after_ms != 0;
 }
 
@@ -135,23 +176,29 @@ static void send_away(struct gw_conn *conn, uint64_t now_ms)
     }
 }
 
+static void look_at_conn(struct gw_conn *conn, uint64_t now_ms)
+{
+    if (conn->lost) {
+        conn->kicked = false;
+        gw_conn_kick(conn);
+        return;
+    }
+    if (now_ms >= conn->deadline_ms) {
+        gw_conn_late(conn, now_ms);
+    }
+    if (conn->away_ms != 0 && now_ms >= conn->away_ms) {
+        send_away(conn, now_ms);
+    }
+}
+
 static void look_at_conns(struct gw_loop *loop, uint64_t now_ms)
 {
-    struct gw_conn *conn, *next;
+    struct gw_conn *conn;
 
-    for (conn = TAILQ_FIRST(&loop->conns); conn != NULL; conn = next) {
-        next = TAILQ_NEXT(conn, entry);
-        if (conn->lost) {
-            conn->kicked = false;
-            gw_conn_kick(conn);
-            continue;
-        }
-        if (now_ms >= conn->deadline_ms) {
-            gw_conn_late(conn, now_ms);
-        }
-        if (conn->away_ms != 0 && now_ms >= conn->away_ms) {
-            send_away(conn, now_ms);
-        }
+    while ((conn = RB_MIN(gw_conns, &loop->conns)) != NULL &&
+           conn->look_ms <= now_ms) {
+        look_at_conn(conn, now_ms);
+        move(loop, conn, MAX(due_ms(conn), now_ms + 1));
     }
 }
 
@@ -160,7 +207,10 @@ static void look_at_sessions(struct gw_loop *loop, uint64_t now_ms)
     struct gw_session *s;
 
     TAILQ_FOREACH (s, &loop->detached, entry) {
-        if (now_ms >= s->deadline_ms && !s->client->closing) {
+        if (now_ms < s->deadline_ms) {
+            break; /* all have the same grace */
+        }
+        if (!s->client->closing) {
             s->client->closing = true;
             gw_count(loop, GW_SESSIONS_EXPIRED, 1);
             (void)ht_stop(loop->node, s->client->ref,
@@ -336,7 +386,7 @@ static void drain(struct gw_loop *loop, const ht_msg *msg)
 {
     ht_bytes args = ht_msg_args(msg);
     uint64_t now_ms = ht_now_ms(loop->gateway->node);
-    struct gw_conn *conn;
+    struct gw_client *client;
     uint32_t spread_ms;
 
     if (args.len != sizeof(spread_ms)) {
@@ -344,8 +394,11 @@ static void drain(struct gw_loop *loop, const ht_msg *msg)
     }
     memcpy(&spread_ms, args.data, sizeof(spread_ms));
     stop_accepting(loop);
-    TAILQ_FOREACH (conn, &loop->conns, entry) {
-        conn->away_ms = now_ms + 1 + randombytes_uniform(spread_ms);
+    LIST_FOREACH (client, &loop->clients, entry) {
+        if (client->conn != NULL) {
+            client->conn->away_ms = now_ms + 1 + randombytes_uniform(spread_ms);
+            gw_loop_look(loop, client->conn, client->conn->away_ms);
+        }
     }
 }
 
@@ -483,7 +536,7 @@ ht_err gw_loop_open(struct gw_loop *loop,
     loop->ended = true;
     loop->tick_ms = tick_of(gateway->config);
     LIST_INIT(&loop->clients);
-    TAILQ_INIT(&loop->conns);
+    RB_INIT(&loop->conns);
     TAILQ_INIT(&loop->dirty);
     TAILQ_INIT(&loop->detached);
     TAILQ_INIT(&loop->hubs.idle);

@@ -22,8 +22,6 @@ struct gw_deflate;
 /* What is worth a write: as much as a TLS record takes. */
 #define GW_BATCH_BYTES (16 * 1024)
 
-TAILQ_HEAD(gw_conns, gw_conn);
-
 struct gw_loop {
     struct ht_gateway *gateway;
     ht_node *node;
@@ -38,8 +36,8 @@ struct gw_loop {
     uint64_t accept_after_ms;
 
     LIST_HEAD(gw_clients, gw_client) clients; /* all of them */
-    struct gw_conns conns;
-    struct gw_conns dirty; /* connections with something to write */
+    RB_HEAD(gw_conns, gw_conn) conns;         /* by look_ms */
+    TAILQ_HEAD(, gw_conn) dirty; /* connections with something to write */
     /* Sessions without a connection, the oldest first. */
     TAILQ_HEAD(gw_sessions, gw_session) detached;
     bool flush_posted;
@@ -77,6 +75,13 @@ void gw_loop_drain(struct gw_loop *loop, uint32_t spread_ms);
 /* Any thread may read what these write. */
 void gw_count(struct gw_loop *loop, enum gw_counter counter, uint64_t n);
 void gw_gauge(struct gw_loop *loop, enum gw_gauge gauge, int64_t change);
+
+/* The loop watches the connection's deadlines between these two. */
+void gw_loop_add(struct gw_loop *loop, struct gw_conn *conn);
+void gw_loop_remove(struct gw_loop *loop, struct gw_conn *conn);
+/* The first tick from that time on looks at it, unless an earlier one does.  So
+ * a deadline that is put off, as by each request, costs nothing. */
+void gw_loop_look(struct gw_loop *loop, struct gw_conn *conn, uint64_t at_ms);
 
 /* The connection has something to write; it is written soon. */
 void gw_loop_dirty(struct gw_loop *loop, struct gw_conn *conn);

@@ -162,6 +162,28 @@ static void test_handshake_takes_too_long(void **state)
     gate_stop(&gate);
 }
 
+/* The first request's time is over before the second one begins, so the loop
+ * has put the connection off until it would be idle. */
+static void test_a_deadline_comes_closer(void **state)
+{
+    ht_gateway_config config = {.handshake_timeout_ms = 400,
+                                .idle_ms = 3600000};
+    struct web w, silent;
+
+    (void)state;
+    gate_start(&gate, &config);
+    web_open(&w, gate.port);
+    web_say(&w, "GET /healthz HTTP/1.1\r\nHost: x\r\n\r\n");
+    assert_int_equal(web_answer(&w, answer, sizeof(answer)), 200);
+    web_open(&silent, gate.port);
+    web_expect_end(&silent);
+    web_say(&w, "GET /healthz HTTP/1.1\r\nHost");
+    web_expect_end(&w);
+    web_close(&w);
+    web_close(&silent);
+    gate_stop(&gate);
+}
+
 /* It is asked first, and an answer saves it. */
 static void test_silence(void **state)
 {
@@ -508,6 +530,7 @@ CHECK_MAIN(cmocka_unit_test(test_connections),
            cmocka_unit_test(test_a_group_waits_for_the_next),
            cmocka_unit_test(test_the_last_descriptors_are_kept),
            cmocka_unit_test(test_handshake_takes_too_long),
+           cmocka_unit_test(test_a_deadline_comes_closer),
            cmocka_unit_test(test_silence),
            cmocka_unit_test(test_rate_of_messages),
            cmocka_unit_test(test_rate_of_requests),
