@@ -31,12 +31,12 @@
 
 struct gw_hub {
     UT_hash_handle hh;
+    RB_ENTRY(gw_hub) by_pid;
     struct gw_loop *loop;
     ht_ref ref;
     LIST_HEAD(, gw_sub) subs;
     bool listed;      /* it is in the table */
     uint64_t dropped; /* dropped messages that the subscribers know of */
-    bool missed;      /* they must be told of more */
     uint64_t idle_ms; /* when its last subscriber left; 0: it has subscribers */
     TAILQ_ENTRY(gw_hub) idle_entry;
     const char *group; /* the end of target */
@@ -58,8 +58,14 @@ static int compare(const struct gw_sub *a, const struct gw_sub *b)
 
 /* A hash table would take 600 bytes for each client. */
 /* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): each leaves the tree */
-RB_GENERATE_INTERNAL(
-    gw_subs, gw_sub, of_client, compare, __attribute__((unused)) static)
+HTI_TREE(gw_subs, gw_sub, of_client, compare)
+
+static int compare_pids(const struct gw_hub *a, const struct gw_hub *b)
+{
+    return hti_then(0, a->ref.pid, b->ref.pid);
+}
+
+HTI_TREE(gw_pids, gw_hub, by_pid, compare_pids)
 
 /* ---- fanning out -------------------------------------------------------- */
 
@@ -248,6 +254,7 @@ static void hub_unlist(struct gw_hub *hub)
     if (hub->listed) {
         hub_wake(hub);
         HASH_DEL(hub->loop->hubs.table, hub);
+        RB_REMOVE(gw_pids, &hub->loop->hubs.by_pid, hub);
         hub->listed = false;
     }
 }
@@ -380,7 +387,9 @@ hub_new(struct gw_loop *loop, const char *group, struct gw_hub **ret_hub)
         hub->listed = hti_in_table(&hub->hh);
         err = hub->listed ? HT_OK : HT_ENOMEM;
     }
-    if (err != HT_OK) {
+    if (err == HT_OK) {
+        RB_INSERT(gw_pids, &loop->hubs.by_pid, hub);
+    } else {
         (void)ht_stop(loop->node, hub->ref, NULL);
     }
     *ret_hub = hub;
@@ -517,33 +526,19 @@ void gw_hub_leave_all(struct gw_client *client)
 static void look_at_actor(const ht_actor_info *info, void *arg)
 {
     struct gw_hubs *hubs = arg;
-    struct gw_hub *hub, *next;
+    struct gw_hub *hub = info->dropped != 0
+                             ? RB_FIND(gw_pids, &hubs->by_pid,
+                                       &(struct gw_hub){.ref = info->ref})
+                             : NULL;
+    struct gw_sub *sub, *next;
 
-    if (info->dropped == 0) {
+    if (hub == NULL || hub->dropped == info->dropped) {
         return;
     }
-    HASH_ITER(hh, hubs->table, hub, next)
-    {
-        if (ht_ref_equal(hub->ref, info->ref) &&
-            hub->dropped != info->dropped) {
-            hub->dropped = info->dropped;
-            hub->missed = true;
-        }
-    }
-}
-
-static void tell_missed(struct gw_hubs *hubs)
-{
-    struct gw_hub *hub, *next;
-    struct gw_sub *sub, *next_sub;
-
-    HASH_ITER(hh, hubs->table, hub, next)
-    {
-        sub = hub->missed ? LIST_FIRST(&hub->subs) : NULL;
-        for (hub->missed = false; sub != NULL; sub = next_sub) {
-            next_sub = LIST_NEXT(sub, of_hub);
-            gw_send_about(sub->client, hub->target, HT_EBUSY, MISSED);
-        }
+    hub->dropped = info->dropped;
+    for (sub = LIST_FIRST(&hub->subs); sub != NULL; sub = next) {
+        next = LIST_NEXT(sub, of_hub);
+        gw_send_about(sub->client, hub->target, HT_EBUSY, MISSED);
     }
 }
 
@@ -556,7 +551,6 @@ bool gw_hubs_tick(struct gw_loop *loop, uint64_t now_ms)
     if (hubs->table != NULL && dropped != hubs->dropped) {
         hubs->dropped = dropped;
         ht_actor_each(loop->node, look_at_actor, hubs);
-        tell_missed(hubs);
     }
     while ((hub = TAILQ_FIRST(&hubs->idle)) != NULL) {
         if (now_ms - hub->idle_ms < HUB_IDLE_MS) {

@@ -92,6 +92,25 @@ static void test_a_token_gets_in(void **state)
 
 /* Other nodes are told of a group that clients want once, not each time that
  * one comes and goes. */
+/* A hub counts a cast that it cannot read as dropped. */
+static void test_subscribers_hear_of_what_was_dropped(void **state)
+{
+    struct web w;
+
+    (void)state;
+    gate_start(&gate, NULL);
+    web_socket(&w, gate.port);
+    web_text(&w, "{\"type\":\"subscribe\",\"to\":\"group:calm\"}");
+    web_text(&w, "{\"type\":\"subscribe\",\"to\":\"group:news\"}");
+    WAIT_FOR(ht_group_members(gate.node, HT_GATEWAY_SCOPE, "news", NULL, 0) ==
+             1);
+    CHECK(ht_group_cast(gate.node, HT_GATEWAY_SCOPE, "news", "HtDeliver", "?",
+                        1) == 1);
+    web_expect(&w, "group:news");
+    web_close(&w);
+    gate_stop(&gate);
+}
+
 static void test_a_group_waits_for_the_next(void **state)
 {
     ht_ref first, refs[64];
@@ -527,6 +546,7 @@ static void test_single_threaded_node(void **state)
 CHECK_MAIN(cmocka_unit_test(test_connections),
            cmocka_unit_test(test_connections_of_an_address),
            cmocka_unit_test(test_a_token_gets_in),
+           cmocka_unit_test(test_subscribers_hear_of_what_was_dropped),
            cmocka_unit_test(test_a_group_waits_for_the_next),
            cmocka_unit_test(test_the_last_descriptors_are_kept),
            cmocka_unit_test(test_handshake_takes_too_long),
