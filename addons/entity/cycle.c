@@ -52,7 +52,7 @@ void hte_cycle_look(struct hte_entity *e, uint64_t now_ms)
     Probe probe = HARDTACK__HUB__PROBE__INIT;
 
     if (!e->type->spec.interleave && e->running.count == 1 &&
-        now_ms >= e->probe_ms + PROBE_MS) {
+        e->waiting.count > 0 && now_ms >= e->probe_ms + PROBE_MS) {
         e->probe_ms = now_ms;
         probe.tag = HTE_JOB(e->running.first, in_stage)->tag;
         probe.id = ht_random(e->hub->node);

@@ -113,6 +113,7 @@ void hte_entity_lose(struct hte_entity *e)
     hte_seat_move(&e->activity, NULL);
     hte_seat_move(&e->for_io, NULL);
     hte_seat_move(&e->for_post, NULL);
+    hte_seat_move(&e->for_check, NULL);
     hte_seat_move(&e->in_shard, &e->hub->lost);
     HASH_DEL(e->type->entities, e);
     e->shard = NULL;
@@ -310,12 +311,24 @@ static bool is_settled(const struct hte_entity *e)
            e->version == e->stored_version && STAILQ_EMPTY(&e->kept);
 }
 
+/* No event says that the lease holds again, that the storage's pause is over,
+ * that there is memory for an actor, or that it is time for a probe. */
+static bool needs_ticks(const struct hte_entity *e)
+{
+    bool pauses = (!e->loaded || e->version > e->stored_version) && !e->in_io &&
+                  e->for_io.queue == NULL;
+
+    return !hte_is_sure(e->hub) || pauses ||
+           (e->loaded && e->waiting.count > 0);
+}
+
 static void set_activity(struct hte_entity *e)
 {
     struct hte_type *type = e->type;
 
     if (!e->loaded || !is_settled(e) || e->waiting.count + e->posts_out > 0) {
-        hte_seat_move(&e->activity, &type->busy);
+        hte_seat_move(&e->activity,
+                      needs_ticks(e) ? &type->polled : &type->busy);
     } else if (e->actor_waits) {
         hte_seat_move(&e->activity, NULL);
     } else if (e->activity.queue != &type->idle &&
@@ -376,24 +389,20 @@ static void fold_newly_idle(struct hte_type *type, uint64_t now_ms)
 
 void hte_entities_tick(struct hte_type *type)
 {
-    uint64_t now_ms = hte_now(type->hub), oldest_ms = now_ms, waiting = 0;
+    uint64_t now_ms = hte_now(type->hub);
+    struct hte_seat *oldest = type->waiting.first;
 
     while (type->idle.count > 0 &&
            ENTITY(type->idle.first)->idle_ms + type->spec.idle_ms <= now_ms) {
         make_sleepy(ENTITY(type->idle.first));
     }
     fold_newly_idle(type, now_ms);
-    for (struct hte_seat *s = type->busy.first; s != NULL; s = s->next) {
-        struct hte_entity *e = ENTITY(s);
-
-        if (e->waiting.count > 0) {
-            waiting += e->waiting.count;
-            oldest_ms = hte_min(
-                oldest_ms, HTE_JOB(e->waiting.first, in_stage)->arrived_ms);
-            hte_cycle_look(e, now_ms);
-        }
-        hte_entity_mark(e);
+    for (struct hte_seat *s = type->polled.first; s != NULL; s = s->next) {
+        hte_cycle_look(ENTITY(s), now_ms);
+        hte_entity_mark(ENTITY(s));
     }
-    type->n.waiting = waiting;
-    type->n.oldest_us = (now_ms - oldest_ms) * 1000;
+    type->n.waiting = type->waiting.count;
+    type->n.oldest_us =
+        oldest != NULL ? (now_ms - HTE_JOB(oldest, in_type)->arrived_ms) * 1000
+                       : 0;
 }

@@ -34,7 +34,7 @@ void hte_seat_move(struct hte_seat *seat, struct hte_queue *queue)
     }
 }
 
-static struct hte_seat *pop(const struct hte_queue *queue)
+struct hte_seat *hte_queue_pop(const struct hte_queue *queue)
 {
     struct hte_seat *seat = queue->first;
 
@@ -74,16 +74,16 @@ static bool step(struct hte_hub *hub)
         hub->marked_shards = false;
         hte_members_step(hub);
     } else if (hub->marked_lines.count > 0) {
-        hte_line_step(
-            HTE_OWNER_OF(pop(&hub->marked_lines), struct hte_line, marked));
+        hte_line_step(HTE_OWNER_OF(hte_queue_pop(&hub->marked_lines),
+                                   struct hte_line, marked));
     } else if (hub->marked_entities.count > 0) {
-        hte_entity_step(HTE_OWNER_OF(pop(&hub->marked_entities),
+        hte_entity_step(HTE_OWNER_OF(hte_queue_pop(&hub->marked_entities),
                                      struct hte_entity, marked));
     } else if (hte_record_next(hub)) {
         return true;
     } else if (hub->want_post.count > 0 && hte_may_post(hub)) {
-        hte_posts_mark(
-            HTE_OWNER_OF(pop(&hub->want_post), struct hte_entity, for_post));
+        hte_posts_mark(HTE_OWNER_OF(hte_queue_pop(&hub->want_post),
+                                    struct hte_entity, for_post));
     } else if (hub->marked_due) {
         hub->marked_due = false;
         hte_due_step(hub);

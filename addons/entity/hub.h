@@ -91,6 +91,8 @@ struct hte_queue {
 
 /* Moves to the end of a queue, unless it is in that one.  NULL: to none. */
 void hte_seat_move(struct hte_seat *seat, struct hte_queue *queue);
+/* Takes the first one out of a queue that is not empty. */
+struct hte_seat *hte_queue_pop(const struct hte_queue *queue);
 
 struct hte_hub;
 
@@ -163,6 +165,7 @@ struct hte_shard {
     /* Reads of its key, for `confirm`: how many were begun, the last that found
      * our token, and the token of the one under way. */
     uint64_t checks, checked, checking;
+    struct hte_queue unchecked; /* entities that wait for one */
 
     /* Sleeping entities that are due, the earliest first.  The list is complete
      * up to horizon_ms, by the wall clock. */
@@ -204,7 +207,10 @@ struct hte_type {
     struct hte_queue idle;       /* the one first that has been so longest */
     uint64_t folded_ms;          /* when they were last folded */
     struct hte_queue sleepy;     /* whose actors are ending */
-    struct hte_queue busy;
+    /* Those that are busy wait for an event, those that are polled for the next
+     * tick too. */
+    struct hte_queue busy, polled;
+    struct hte_queue waiting; /* the jobs of that stage, the oldest first */
     struct hte_counters n;
 
     struct hte_shard *shards[HTE_SHARDS_MAX];
@@ -379,7 +385,7 @@ void hte_front_fini(struct hte_hub *hub);
 
 /* A request at its host, from its arrival until nobody can repeat it. */
 struct hte_job {
-    struct hte_seat in_entity, in_stage;
+    struct hte_seat in_entity, in_stage, in_type;
     Hardtack__Hub__Kind kind;
     Answer answer; /* its data is in letter, its key in hash */
     uint8_t hash[HTE_HASH_BYTES];
@@ -424,7 +430,7 @@ struct hte_entity {
     struct hte_hub *hub;
     struct hte_type *type;
     struct hte_shard *shard; /* NULL: it is lost */
-    struct hte_seat in_shard, marked, activity, for_io, for_post;
+    struct hte_seat in_shard, marked, activity, for_io, for_post, for_check;
     struct hte_timer timer;
     uint64_t idle_ms; /* since when */
 

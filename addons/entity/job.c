@@ -19,6 +19,14 @@
 /* The calls that it makes time out so much earlier, so that it can answer. */
 #define GRACE_MS 1000
 
+static void
+set_stage(struct hte_entity *e, struct hte_job *job, struct hte_queue *stage)
+{
+    hte_seat_move(&job->in_stage, stage);
+    hte_seat_move(&job->in_type,
+                  stage == &e->waiting ? &e->type->waiting : NULL);
+}
+
 /* ---- arriving ----------------------------------------------------------- */
 
 struct hte_job *
@@ -101,7 +109,7 @@ hte_job_new(struct hte_entity *e, const Request *request, ht_ref from)
     hte_once_set_key(job, request->key);
     e->hub->jobs_bytes += job->size;
     hte_seat_move(&job->in_entity, &e->jobs);
-    hte_seat_move(&job->in_stage, &e->waiting);
+    set_stage(e, job, &e->waiting);
     return job;
 }
 
@@ -177,7 +185,7 @@ static Verdict admit(struct hte_entity *e,
         e->type->n.repeated++;
         tell(e, job, VERDICT(AGAIN)); /* closes the earlier attempt */
         if (job->in_stage.queue == &e->done) {
-            hte_seat_move(&job->in_stage, &e->held);
+            set_stage(e, job, &e->held);
         }
     } else if ((job = hte_job_new(e, request, from)) != NULL && other != NULL) {
         job->sender = other->from;
@@ -271,7 +279,7 @@ void hte_job_free(struct hte_entity *e, struct hte_job *job)
     hte_slot_leave(e->hub, &job->slot);
     drop_letter(e, job);
     hte_seat_move(&job->in_entity, NULL);
-    hte_seat_move(&job->in_stage, NULL);
+    set_stage(e, job, NULL);
     hti_free(job->trace);
     hti_free(job);
 }
@@ -325,7 +333,7 @@ void hte_job_end(struct hte_entity *e,
                 job->kind != KIND(CAST)
             ? letter->data
             : (ProtobufCBinaryData){0};
-    hte_seat_move(&job->in_stage, &e->held);
+    set_stage(e, job, &e->held);
     if (job->post != NULL) {
         hte_post_answered(job->post, (ht_err)job->answer.err,
                           hte_bytes(job->answer.data));
@@ -356,11 +364,12 @@ static bool release(struct hte_entity *e, struct hte_job *job)
         return false;
     }
     if (job->check > e->shard->checked) {
+        hte_seat_move(&e->for_check, &e->shard->unchecked);
         hte_shard_check(e->shard);
         return false;
     }
     tell(e, job, VERDICT(TAKEN));
-    hte_seat_move(&job->in_stage, &e->done);
+    set_stage(e, job, &e->done);
     if (job->posting) {
         hte_job_free(e, job);
     }
@@ -387,7 +396,7 @@ static void run(struct hte_entity *e, struct hte_job *job, uint64_t now_ms)
     e->asks_before = e->hub->last_number;
     e->probe_ms = now_ms;
     e->type->n.calls++;
-    hte_seat_move(&job->in_stage, &e->running);
+    set_stage(e, job, &e->running);
     hte_live_send(e->hub->node, e->actor, letter);
 }
 

@@ -70,14 +70,10 @@ static bool is_for_us(const struct hte_shard *shard)
            shard->wish->lease == shard->type->hub->lease.id;
 }
 
-static void mark_entities(const struct hte_shard *shard, bool all)
+static void mark_entities(const struct hte_shard *shard)
 {
     for (struct hte_seat *s = shard->entities.first; s != NULL; s = s->next) {
-        struct hte_entity *e = HTE_OWNER_OF(s, struct hte_entity, in_shard);
-
-        if (all || e->held.count > 0) {
-            hte_entity_mark(e);
-        }
+        hte_entity_mark(HTE_OWNER_OF(s, struct hte_entity, in_shard));
     }
 }
 
@@ -150,7 +146,10 @@ on_checked(void *arg, ht_err err, const ht_entity_record *records, size_t count)
     (void)count;
     if (shard->checking == shard->held && err == HT_OK) {
         shard->checked = shard->checks;
-        mark_entities(shard, false);
+        while (shard->unchecked.count > 0) {
+            hte_entity_mark(HTE_OWNER_OF(hte_queue_pop(&shard->unchecked),
+                                         struct hte_entity, for_check));
+        }
     }
     shard->checking = 0;
 }
@@ -279,7 +278,7 @@ static bool should_close(const struct hte_shard *shard, uint64_t now_ms)
     if (type->hub->presence == HTE_STAYING) {
         return shard->wish != NULL && now_ms >= type->members_ms + STABLE_MS;
     }
-    return shard->wish != NULL || type->busy.count == 0 ||
+    return shard->wish != NULL || type->busy.count + type->polled.count == 0 ||
            now_ms >= type->hub->presence_ms + LAST_MS;
 }
 
@@ -296,7 +295,9 @@ static void shard_step(struct hte_shard *shard, uint64_t now_ms, bool sure)
     if (now_ms < shard->retry_ms || !sure) {
         return;
     }
-    if (shard->state == HTE_OPENING && shard->opening == 0) {
+    if (shard->unchecked.count > 0) {
+        hte_shard_check(shard);
+    } else if (shard->state == HTE_OPENING && shard->opening == 0) {
         open_storage(shard);
     } else if (shard->state == HTE_AWAY && !shard->writing &&
                (is_ours(shard) || (shard->token == 0 && is_for_us(shard)))) {
@@ -324,7 +325,7 @@ close_some(struct hte_type *type, size_t moving, size_t ending, uint64_t now_ms)
         if (should_close(shard, now_ms)) {
             shard->state = HTE_CLOSING;
             shard->close_ms = now_ms + CLOSE_MS;
-            mark_entities(shard, true);
+            mark_entities(shard);
             type->hub->marked_shards = true;
             moving++;
             ending += shard->entities.count;

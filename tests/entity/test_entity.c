@@ -348,6 +348,25 @@ static void test_a_slow_entity_stops_no_others(void **state)
     CHECK(count_of(0, B) == 1 && world_metric("casts_failed_total") == 750);
 }
 
+static void test_a_tick_leaves_alone_what_waits_for_an_event(void **state)
+{
+    const struct hte_type *type;
+
+    (void)state;
+    start(1);
+    type = world.nodes[0].hub->types;
+    (void)BEGIN(0, DEED(.wait_ms = 1000), A);
+    (void)BEGIN(0, DEED(.wait_ms = 1000), B);
+    (void)BEGIN(0, READ, B);
+    (void)BEGIN(0, READ, B);
+    world_run(500);
+    CHECK(type->busy.count == 1 && type->polled.count == 1);
+    CHECK(world_metric("calls_waiting") == 2 && type->n.oldest_us > 0);
+    CHECK_OK(end_of(last));
+    world_run(100);
+    CHECK(world_metric("calls_waiting") == 0 && type->n.oldest_us == 0);
+}
+
 static void test_posts_are_limited(void **state)
 {
     (void)state;
@@ -860,6 +879,7 @@ CHECK_MAIN(TEST(alone_needs_no_store),
            TEST(a_burst_loses_nothing),
            TEST(large_answers_are_not_kept_for_long),
            TEST(a_slow_entity_stops_no_others),
+           TEST(a_tick_leaves_alone_what_waits_for_an_event),
            TEST(posts_are_limited),
            TEST(doubt_is_only_a_pause),
            TEST(a_move_by_hand_ends_a_call_that_hangs),

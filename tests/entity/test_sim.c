@@ -289,7 +289,8 @@ static bool is_busy(void)
     for (unsigned i = 0; i < sim_nodes(world.sim); i++) {
         busy = busy || run.leaving[i] || world_node(i) == NULL ||
                world.nodes[i].hub == NULL ||
-               world.nodes[i].hub->types->busy.count > 0;
+               world.nodes[i].hub->types->busy.count > 0 ||
+               world.nodes[i].hub->types->polled.count > 0;
         world_restart(i);
     }
     return busy;
