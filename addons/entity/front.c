@@ -6,7 +6,9 @@
  * The host knows a repeated request by its number.
  *
  * To watch a call costs too much for one that is answered here at once.  So it
- * is watched from the next tick on, or when it goes to another node. */
+ * is watched from the next tick on, or when it goes to another node.  That
+ * tick also starts its timer, and later ones leave it alone until that fires.
+ */
 #include <hardtack/call.h>
 #include <sys/param.h>
 
@@ -21,12 +23,22 @@
  * many requests of its line are at the host. */
 #define CASTS_SENT_MAX 128
 #define DOWNS_MAX      2
+/* A call that no host has had ends so early, so that its caller learns that. */
+#define EARLY_MS  (HTE_TICK_MS * 3 / 2)
 
-#define ASK(seat)      HTE_OWNER_OF(seat, struct hte_ask, in_line)
+#define ASK(seat) HTE_OWNER_OF(seat, struct hte_ask, in_line)
 
 static void mark(struct hte_line *line)
 {
     hte_seat_move(&line->marked, &line->hub->marked_lines);
+}
+
+/* For a line that may be empty, or has found no memory for its pause. */
+static void mark_at_tick(struct hte_line *line)
+{
+    if (line->marked.queue == NULL) {
+        hte_seat_move(&line->marked, &line->hub->tick_lines);
+    }
 }
 
 /* ---- the end of an ask -------------------------------------------------- */
@@ -64,9 +76,9 @@ void hte_ask_free(struct hte_ask *ask)
     if (line->unsent == &ask->in_line) {
         line->unsent = ask->in_line.next;
     }
-    if (line->unsent != NULL) {
-        mark(line);
-    }
+    (line->unsent != NULL ? mark : mark_at_tick)(line);
+    hte_timer_clear(line->hub, &ask->timer);
+    hte_seat_move(&ask->for_tick, NULL);
     hte_seat_move(&ask->in_line, NULL);
     hte_seat_move(&ask->of_caller, NULL);
     line->bytes -= ask->size;
@@ -203,6 +215,7 @@ static void pause_line(struct hte_line *line)
     hte_timer_set(
         hub, &line->pause,
         hti_backoff_next(&line->pauses, hte_now(hub), ht_random(hub->node)));
+    mark_at_tick(line);
 }
 
 static void on_pause(struct hte_timer *timer)
@@ -366,6 +379,10 @@ static bool may_send(const struct hte_line *line)
 
 void hte_line_step(struct hte_line *line)
 {
+    if (line->asks.count == 0) {
+        mark_at_tick(line);
+        return;
+    }
     if (!line->hub->current || (line->shard == NULL && !find_shard(line))) {
         return;
     }
@@ -397,6 +414,7 @@ static struct hte_line *line_get(struct hte_hub *hub, const char *name)
             hti_free(line);
             return NULL;
         }
+        mark(line);
     }
     return line;
 }
@@ -456,11 +474,20 @@ static void grow_callers(struct hte_hub *hub)
     hti_free(old);
 }
 
+static void on_timer(struct hte_timer *timer)
+{
+    struct hte_ask *ask = HTE_OWNER_OF(timer, struct hte_ask, timer);
+
+    hte_seat_move(&ask->for_tick, &ask->line->hub->tick_asks);
+}
+
 static void enter(struct hte_line *line, struct hte_ask *ask)
 {
     struct hte_hub *hub = line->hub;
 
     ask->line = line;
+    ask->timer.fire = on_timer;
+    hte_seat_move(&ask->for_tick, &hub->tick_asks);
     ask->request.name = line->name;
     ask->request.front = hub->id;
     ask->request.number = ++hub->last_number;
@@ -543,26 +570,37 @@ static void expire(struct hte_ask *ask, uint64_t now_ms)
     finish(ask, HT_EEXPIRED, hte_text(why));
 }
 
-/* A call that no host has had ends early, so that its caller learns that. */
-static void line_tick(struct hte_line *line, uint64_t now_ms)
+/* Leaves it to its timer, unless it is nearly due, or memory is short. */
+static void put_off(struct hte_ask *ask, uint64_t now_ms)
 {
-    for (struct hte_seat *s = line->asks.first, *next; s != NULL; s = next) {
-        struct hte_ask *ask = ASK(s);
+    uint64_t at_ms =
+        hte_min(ask->asker.deadline_ms,
+                ask->asker.where_ms != 0 ? ask->asker.where_ms : UINT64_MAX);
 
-        next = s->next;
-        if (ask->asker.where_ms != 0 && now_ms >= ask->asker.where_ms &&
-            line->shard != NULL) {
-            hte_reply_shard(line->shard, ask->asker.call);
-            hte_ask_free(ask);
-        } else if (!ask->request.repeated &&
-                   now_ms + HTE_TICK_MS * 3 / 2 >= ask->asker.deadline_ms) {
-            expire(ask, now_ms);
-        } else if (now_ms >= ask->asker.deadline_ms ||
-                   (!ask->watched && !watch(ask))) {
-            give_up(ask);
-        }
+    if (at_ms > now_ms + EARLY_MS &&
+        (ask->watched || ask->request.kind != KIND(CALL))) {
+        hte_timer_set(ask->line->hub, &ask->timer, at_ms - now_ms - EARLY_MS);
     }
-    mark(line);
+    if (ask->timer.id.id == 0) {
+        hte_seat_move(&ask->for_tick, &ask->line->hub->tick_asks);
+    }
+}
+
+static void ask_tick(struct hte_ask *ask, uint64_t now_ms)
+{
+    if (ask->asker.where_ms != 0 && now_ms >= ask->asker.where_ms &&
+        ask->line->shard != NULL) {
+        hte_reply_shard(ask->line->shard, ask->asker.call);
+        hte_ask_free(ask);
+    } else if (!ask->request.repeated &&
+               now_ms + EARLY_MS >= ask->asker.deadline_ms) {
+        expire(ask, now_ms);
+    } else if (now_ms >= ask->asker.deadline_ms ||
+               (!ask->watched && !watch(ask))) {
+        give_up(ask);
+    } else {
+        put_off(ask, now_ms);
+    }
 }
 
 static void line_free(struct hte_hub *hub, struct hte_line *line)
@@ -577,13 +615,29 @@ void hte_front_tick(struct hte_hub *hub)
 {
     uint64_t now_ms = hte_now(hub);
 
-    for (struct hte_line *line = hub->lines, *next; line != NULL; line = next) {
-        next = line->hh.next;
+    while (hub->tick_lines.count > 0) {
+        struct hte_line *line = HTE_OWNER_OF(hte_queue_pop(&hub->tick_lines),
+                                             struct hte_line, marked);
+
         if (line->asks.count > 0) {
-            line_tick(line, now_ms);
+            mark(line);
         } else {
             line_free(hub, line);
         }
+    }
+    for (size_t n = hub->tick_asks.count; n > 0 && hub->tick_asks.count > 0;
+         n--) {
+        ask_tick(HTE_OWNER_OF(hte_queue_pop(&hub->tick_asks), struct hte_ask,
+                              for_tick),
+                 now_ms);
+    }
+}
+
+void hte_front_mark(struct hte_hub *hub)
+{
+    for (struct hte_line *line = hub->lines; line != NULL;
+         line = line->hh.next) {
+        mark(line);
     }
 }
 

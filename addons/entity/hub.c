@@ -73,6 +73,9 @@ static bool step(struct hte_hub *hub)
     if (hub->marked_shards) {
         hub->marked_shards = false;
         hte_members_step(hub);
+    } else if (hub->marked_front) {
+        hub->marked_front = false;
+        hte_front_mark(hub);
     } else if (hub->marked_lines.count > 0) {
         hte_line_step(HTE_OWNER_OF(hte_queue_pop(&hub->marked_lines),
                                    struct hte_line, marked));

@@ -242,6 +242,7 @@ struct hte_hub {
     struct hte_line *lines;      /* by name */
     struct hte_queue *by_caller; /* asks, by their caller's pid; it grows */
     size_t callers;              /* its size: a power of two, or 0 */
+    struct hte_queue tick_lines, tick_asks; /* what the next tick looks at */
     size_t asks_bytes, casts;
     _Atomic uint64_t asks, refused, expired, dropped, in_doubt;
 
@@ -260,7 +261,7 @@ struct hte_hub {
 
     /* What takes its next step after this callback. */
     struct hte_queue marked_lines, marked_entities;
-    bool marked_shards, marked_due;
+    bool marked_shards, marked_front, marked_due;
 };
 
 static inline uint64_t hte_now(const struct hte_hub *hub)
@@ -331,7 +332,8 @@ struct hte_asker {
 
 /* A request that this node keeps until it is answered. */
 struct hte_ask {
-    struct hte_seat in_line, of_caller;
+    struct hte_seat in_line, of_caller, for_tick;
+    struct hte_timer timer; /* it is in tick_asks again then */
     struct hte_line *line;
     struct hte_asker asker;
     Request request;
@@ -359,7 +361,7 @@ struct hte_line {
     struct hte_queue asks;
     struct hte_seat *unsent; /* the first that is not sent */
     size_t sent, bytes;
-    struct hte_seat marked;
+    struct hte_seat marked; /* in marked_lines or tick_lines */
     struct hte_timer pause;
     struct hti_backoff pauses;
     char name[];
@@ -377,7 +379,9 @@ bool hte_ask_is_wanted(const struct hte_ask *ask);
 void hte_line_step(struct hte_line *line);
 /* The calls of that actor, among some others.  NULL: none. */
 struct hte_seat *hte_front_asks_of(const struct hte_hub *hub, uint64_t pid);
-/* Ends what is late, and marks the lines whose owner has changed. */
+/* Marks all lines, because owners may have changed. */
+void hte_front_mark(struct hte_hub *hub);
+/* Ends what is late, and frees the lines that are empty. */
 void hte_front_tick(struct hte_hub *hub);
 void hte_front_fini(struct hte_hub *hub);
 

@@ -237,7 +237,7 @@ void hte_picture_take(void *arg, const ht_kv_event *event)
     if (type != NULL) {
         take_key(type, name + len + 1, event);
     }
-    hub->news = hub->marked_shards = true;
+    hub->news = hub->marked_shards = hub->marked_front = true;
 }
 
 /* ---- following ---------------------------------------------------------- */
@@ -251,7 +251,7 @@ static void on_reply(ht_actor *self, const ht_reply *reply, void *arg)
                      ? &hardtack__kv__range_reply__descriptor
                      : &hardtack__kv__changes_reply__descriptor);
     enum hts_kv_error error = hts_kv_error_of(reply->reason);
-    bool at_once;
+    bool was_current = hub->current, at_once;
 
     (void)self;
     hub->syncing = hub->news = false;
@@ -265,9 +265,7 @@ static void on_reply(ht_actor *self, const ht_reply *reply, void *arg)
     if (hub->sync.state == HTI_KV_FOLLOWING) {
         hub->revision = hub->sync.next - 1;
     }
-    if (hub->news) {
-        hte_front_tick(hub);
-    }
+    hub->marked_front |= hub->current && !was_current;
     if (at_once) {
         hte_picture_ask(hub);
     }

@@ -361,10 +361,12 @@ static void test_a_tick_leaves_alone_what_waits_for_an_event(void **state)
     (void)BEGIN(0, READ, B);
     world_run(500);
     CHECK(type->busy.count == 1 && type->polled.count == 1);
+    CHECK(type->hub->tick_asks.count + type->hub->tick_lines.count == 0);
     CHECK(world_metric("calls_waiting") == 2 && type->n.oldest_us > 0);
     CHECK_OK(end_of(last));
     world_run(100);
     CHECK(world_metric("calls_waiting") == 0 && type->n.oldest_us == 0);
+    CHECK(type->hub->lines == NULL);
 }
 
 static void test_posts_are_limited(void **state)

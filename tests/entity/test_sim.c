@@ -290,6 +290,7 @@ static bool is_busy(void)
         busy = busy || run.leaving[i] || world_node(i) == NULL ||
                world.nodes[i].hub == NULL ||
                world.nodes[i].hub->types->busy.count > 0 ||
+               world.nodes[i].hub->lines != NULL ||
                world.nodes[i].hub->types->polled.count > 0;
         world_restart(i);
     }
