@@ -119,7 +119,8 @@ typedef struct ht_kv_put_opts {
  *   HT_EFAILED, HT_EARGS, HT_ETOOBIG, HT_EOVERLOAD   see ht_kv_reason();
  *   HT_EINVAL   also in a callback that may not wait;
  *   HT_ENOMEM, HT_ECLOSED, and the errors of every wait (actor.h);
- *   HT_ETIMEDOUT   a handler's own call has reached its deadline.
+ *   HT_ETIMEDOUT   the deadline that they inherit in a handler has passed; a
+ *       write may have been done, or still be done.
  */
 
 /** Read a key.  The caller frees *ret_value with ht_kv_value_fini().  With
@@ -297,15 +298,15 @@ HT_API HT_MUSTUSE ht_err ht_global_start(ht_node *node,
  * NULL.
  *
  * HT_EEXIST: another actor has the name.  HT_ENOPROC: the actor has ended, or
- * is not one of this node.  Blocks, and fails, as ht_kv_put() does.  Actors can
- * call the service Names of kv.proto instead.
+ * is not one of this node.  Blocks, and fails, as ht_kv_put() does, but
+ * inherits no deadline.  Actors can call the service Names of kv.proto instead.
  */
 HT_API HT_MUSTUSE ht_err ht_register_global(ht_node *node,
                                             const char *name,
                                             ht_ref ref,
                                             uint64_t *ret_token);
 /** Release the name.  HT_ENOENT: no actor of this node has it.  Blocks, and
- *  fails, as ht_kv_put() does; so does the next function. */
+ *  fails, as ht_register_global() does; so does the next function. */
 HT_API ht_err ht_unregister_global(ht_node *node, const char *name);
 /** Find the actor with this name.  ret_token may be NULL.  HT_ENOENT: there is
  *  none. */

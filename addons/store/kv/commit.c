@@ -261,7 +261,7 @@ static ht_err commit_later(ht_actor *self,
     }
     if (err == HT_OK) {
         err = ht_call_async(self, front, "Txn", args.data, args.len,
-                            HT_INFINITE, on_committed, committing, &call);
+                            HTI_KV_INHERIT, on_committed, committing, &call);
     }
     if (err == HT_OK) {
         (void)ht_call_set_drop(self, call, committing_drop);

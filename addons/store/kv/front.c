@@ -322,7 +322,7 @@ static void attempt(struct hts_kv_front_ask *ask)
     ht_bytes message;
     uint64_t left;
 
-    if (now >= ask->deadline_ms) {
+    if (now >= ask->deadline_ms || now > ask->wanted_ms) {
         time_is_up(ask);
         return;
     }

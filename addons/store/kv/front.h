@@ -96,6 +96,10 @@ struct hts_kv_front_ask {
     bool anywhere;    /* any member may answer, not only the leader */
     uint32_t more_ms; /* additional time that the member may take */
     uint64_t deadline_ms;
+    /* The caller's deadline.  No attempt begins after it, or a write could
+     * overtake those that the caller makes next.  It does not cut one short,
+     * because the member would then count as silent. */
+    uint64_t wanted_ms;
     struct hti_backoff pause;
     unsigned hops;
     bool maybe_done;           /* an earlier attempt may have been done */

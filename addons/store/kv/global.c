@@ -41,7 +41,9 @@ static ht_err ask(ht_node *node,
         return err;
     }
     ht_args_message(&args, request);
-    return hts_kv_call(node, names, method, &args, type, ret_reply);
+    /* After a timeout an actor could have a name, and never learn its token. */
+    return hts_kv_call(node, names, method, &args, HT_INFINITE, type,
+                       ret_reply);
 }
 
 ht_err ht_register_global(ht_node *node,

@@ -35,15 +35,15 @@ ht_err hts_kv_call(ht_node *node,
                    ht_ref actor,
                    const char *method,
                    ht_args *args,
+                   uint32_t timeout_ms,
                    const ProtobufCMessageDescriptor *type,
                    ProtobufCMessage **ret_reply)
 {
     ht_reply reply;
     ht_err err;
 
-    /* No time-out is needed, because the actor ends every request. */
     reply.err =
-        ht_args_call_wait(node, actor, method, args, HT_INFINITE, &reply);
+        ht_args_call_wait(node, actor, method, args, timeout_ms, &reply);
     err = hts_kv_read_reply(&reply, type, ret_reply);
     ht_reply_fini(&reply);
     return err;
@@ -63,7 +63,8 @@ ht_err hts_kv_call_store(ht_node *node,
         ht_args_fini(args);
         return hts_kv_not_asked(err);
     }
-    return hts_kv_call(node, front, method, args, type, ret_reply);
+    return hts_kv_call(node, front, method, args, HTI_KV_INHERIT, type,
+                       ret_reply);
 }
 
 /* ---- get ---------------------------------------------------------------- */

@@ -9,6 +9,10 @@
 
 #include "addons/store/kv/messages.h"
 
+/* The front ends every request itself.  With this timeout a handler's call has
+ * no limit but the deadline that it inherits, which HT_INFINITE would not. */
+#define HTI_KV_INHERIT (HT_INFINITE - 1)
+
 /* Calls a method and waits, in an ordinary thread.  Frees args.  The caller
  * frees *ret_reply with protobuf_c_message_free_unpacked(); it is NULL after an
  * error.  ht_kv_reason() then has the error's text. */
@@ -16,9 +20,10 @@ HT_MUSTUSE ht_err hts_kv_call(ht_node *node,
                               ht_ref actor,
                               const char *method,
                               ht_args *args,
+                              uint32_t timeout_ms,
                               const ProtobufCMessageDescriptor *type,
                               ProtobufCMessage **ret_reply);
-/* The same, to the front of a store. */
+/* The same, to the front of a store, with HTI_KV_INHERIT. */
 HT_MUSTUSE ht_err hts_kv_call_store(ht_node *node,
                                     const char *store,
                                     const char *method,
