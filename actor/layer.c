@@ -67,7 +67,9 @@ ht_err ht_layer_handle(ht_actor *self, const ht_layer_msg *msg)
     err = !hti_layer_waits(self->node, self->own_pid, msg->tag) ? HT_ECANCELLED
           : msg->cast                                           ? HT_OK
                       : open_call(self, msg, &call);
-    if (err == HT_OK) {
+    if (err == HT_ECANCELLED) {
+        atomic_fetch_add(&self->node->calls_skipped, 1);
+    } else if (err == HT_OK) {
         err = hti_trace_current() != NULL ? handle_traced(self, &inner, call)
                                           : handle(self, &inner, call);
         if (err != HT_OK && !hti_is_refusal(err)) {

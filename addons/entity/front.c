@@ -9,6 +9,7 @@
  * is watched from the next tick on, or when it goes to another node.  That
  * tick also starts its timer, and later ones leave it alone until that fires.
  */
+#include <assert.h>
 #include <hardtack/call.h>
 #include <sys/param.h>
 
@@ -161,8 +162,11 @@ static void cancel_at_host(const struct hte_ask *ask)
 /* Ends an ask that nobody waits for any more. */
 static void give_up(struct hte_ask *ask)
 {
-    if (ask->request.kind == KIND(CALL) && ask->request.repeated &&
-        ask->line->shard->token != 0) {
+    assert(!ask->request.repeated || ask->line->shard != NULL);
+    if (ask->request.kind == KIND(CALL) && !ask->request.repeated) {
+        ask->line->hub->skipped++;
+    } else if (ask->request.kind == KIND(CALL) &&
+               ask->line->shard->token != 0) {
         cancel_at_host(ask);
     }
     finish(ask, HT_ETIMEDOUT, hte_text(""));

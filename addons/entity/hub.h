@@ -245,6 +245,7 @@ struct hte_hub {
     struct hte_queue tick_lines, tick_asks; /* what the next tick looks at */
     size_t asks_bytes, casts;
     _Atomic uint64_t asks, refused, expired, dropped, in_doubt;
+    _Atomic uint64_t skipped; /* here, or by the host */
 
     /* The host. */
     uint64_t last_tag;

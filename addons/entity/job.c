@@ -467,6 +467,7 @@ static bool begin(struct hte_entity *e, struct hte_job *job)
         hte_answer_where(e, job);
     } else if (now_ms >= job->deadline_ms ||
                (job->ask != NULL && !hte_ask_is_wanted(job->ask))) {
+        e->hub->skipped += job->kind == KIND(CALL);
         hte_job_answer(e, job, HT_ETIMEDOUT, hte_text(""));
     } else if ((e->done.count >= DONE_MAX ||
                 e->answers_bytes > ANSWERS_BYTES_MAX) &&

@@ -20,6 +20,10 @@ static const ht_metric of_hub[] = {
      HT_GAUGE, HUB(asks), NULL},
     {"hardtack_entity_calls_expired_total",
      "Calls that no host could take in time.", HT_COUNTER, HUB(expired), NULL},
+    /* This is added to the runtime's. */
+    {"hardtack_calls_skipped_total",
+     "Calls that were not begun because nobody waited any more.", HT_COUNTER,
+     HUB(skipped), NULL},
     {"hardtack_entity_casts_failed_total",
      "Casts that have ended with an error.", HT_COUNTER, HUB(dropped), NULL},
     {"hardtack_entity_in_doubt",

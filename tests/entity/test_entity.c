@@ -493,6 +493,8 @@ static void test_a_cancelled_call_leaves_its_front(void **state)
     world_run(200);
     cancel(0, last);
     CHECK(world_metric("calls_kept") == 0 && count_of(0, A) == 0);
+    /* The first was sent, so only its host could have known. */
+    assert_int_equal(world_any_metric("hardtack_calls_skipped_total"), 1);
 }
 
 static void test_a_cancelled_call_is_not_begun_at_its_host(void **state)
@@ -515,6 +517,7 @@ static void test_a_cancelled_call_is_not_begun_at_its_host(void **state)
         }
     }
     CHECK(world.entries[1].begun == 0);
+    assert_int_equal(world_any_metric("hardtack_calls_skipped_total"), 4);
 }
 
 static void test_a_call_ends_with_its_caller_or_link(void **state)

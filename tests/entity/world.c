@@ -203,18 +203,24 @@ static void add_sample(const ht_sample *sample, void *arg)
     sum->value += strcmp(sample->name, sum->name) == 0 ? sample->value : 0;
 }
 
-uint64_t world_metric(const char *name)
+uint64_t world_any_metric(const char *name)
 {
-    char whole[128];
-    ht_sample sum = {.name = whole};
+    ht_sample sum = {.name = name};
 
-    (void)snprintf(whole, sizeof(whole), "hardtack_entity_%s", name);
     for (unsigned i = 0; i < sim_nodes(world.sim); i++) {
         must(world_node(i) != NULL
                  ? ht_metric_each(world_node(i), add_sample, &sum)
                  : HT_OK);
     }
     return (uint64_t)sum.value;
+}
+
+uint64_t world_metric(const char *name)
+{
+    char whole[128];
+
+    (void)snprintf(whole, sizeof(whole), "hardtack_entity_%s", name);
+    return world_any_metric(whole);
 }
 
 /* ---- calls -------------------------------------------------------------- */

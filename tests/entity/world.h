@@ -69,7 +69,8 @@ bool world_leave(unsigned i);
 void world_check_owners(void);
 /* The node that the store names for an entity; SIM_NOBODY: none. */
 unsigned world_owner(const char *name);
-/* The sum of hardtack_entity_NAME over the nodes that run. */
+/* The sum of a metric over the nodes that run; of hardtack_entity_NAME. */
+uint64_t world_any_metric(const char *name);
 uint64_t world_metric(const char *name);
 
 struct world_call {
