@@ -6,9 +6,11 @@
 
 #include "addons/entity/storage.h"
 #include "base/table.h"
+#include "base/tree.h"
 
 struct row {
     UT_hash_handle hh;
+    RB_ENTRY(row) by_due;
     ht_entity_record record;
     void *data;
     char id[];
@@ -18,12 +20,22 @@ struct shelf {
     UT_hash_handle hh;
     uint64_t token;
     struct row *rows;
+    RB_HEAD(due_rows, row) due; /* those that have a due time */
     char key[];
 };
 
 struct memory {
     struct shelf *shelves; /* one for each shard */
 };
+
+static int compare(const struct row *a, const struct row *b)
+{
+    int order = hti_then(0, a->record.due_ms, b->record.due_ms);
+
+    return order != 0 ? order : strcmp(a->id, b->id);
+}
+
+HTI_TREE(due_rows, row, by_due, compare)
 
 void *hte_memory_new(void)
 {
@@ -128,7 +140,20 @@ static void on_read(void *storage,
          row != NULL ? &row->record : NULL, row != NULL);
 }
 
-static ht_err put(struct row *row, const ht_entity_record *record)
+static void
+set_record(struct shelf *shelf, struct row *row, ht_entity_record record)
+{
+    if (row->record.due_ms != 0) {
+        RB_REMOVE(due_rows, &shelf->due, row);
+    }
+    row->record = record;
+    if (record.due_ms != 0) {
+        RB_INSERT(due_rows, &shelf->due, row);
+    }
+}
+
+static ht_err
+put(struct shelf *shelf, struct row *row, const ht_entity_record *record)
 {
     void *data;
 
@@ -143,8 +168,12 @@ static ht_err put(struct row *row, const ht_entity_record *record)
         memcpy(data, record->data.data, record->data.len);
     }
     row->data = data;
-    row->record = (ht_entity_record){
-        row->id, record->number, {data, record->data.len}, record->due_ms, 0};
+    set_record(shelf, row,
+               (ht_entity_record){row->id,
+                                  record->number,
+                                  {data, record->data.len},
+                                  record->due_ms,
+                                  0});
     return HT_OK;
 }
 
@@ -161,17 +190,8 @@ static void on_write(void *storage,
     if (shelf == NULL || shard->token != shelf->token) {
         done(arg, shelf == NULL ? HT_ENOMEM : HT_EDENIED, NULL, 0);
     } else {
-        done(arg, put(row_get(shelf, record->id), record), NULL, 0);
+        done(arg, put(shelf, row_get(shelf, record->id), record), NULL, 0);
     }
-}
-
-static int by_due(const void *left, const void *right)
-{
-    const ht_entity_record *a = left, *b = right;
-
-    return a->due_ms == b->due_ms  ? strcmp(a->id, b->id)
-           : a->due_ms < b->due_ms ? -1
-                                   : 1;
 }
 
 static void on_due(void *storage,
@@ -181,10 +201,9 @@ static void on_due(void *storage,
                    ht_entity_done_fn done,
                    void *arg)
 {
-    const struct shelf *shelf = shelf_get(storage, shard);
+    struct shelf *shelf = shelf_get(storage, shard);
     ht_entity_record *due =
-        shelf != NULL ? malloc((HASH_COUNT(shelf->rows) + 1) * sizeof(*due))
-                      : NULL;
+        shelf != NULL ? malloc(HT_ENTITY_DUE_MAX * sizeof(*due)) : NULL;
     size_t count = 0;
 
     (void)self;
@@ -192,14 +211,13 @@ static void on_due(void *storage,
         done(arg, HT_ENOMEM, NULL, 0);
         return;
     }
-    for (const struct row *row = shelf->rows; row != NULL; row = row->hh.next) {
-        if (row->record.due_ms != 0 && row->record.due_ms < before_ms) {
-            due[count++] = row->record;
-        }
+    for (struct row *row = RB_MIN(due_rows, &shelf->due);
+         row != NULL && row->record.due_ms < before_ms &&
+         count < HT_ENTITY_DUE_MAX;
+         row = RB_NEXT(due_rows, &shelf->due, row)) {
+        due[count++] = row->record;
     }
-    qsort(due, count, sizeof(*due), by_due);
-    done(arg, HT_OK, due,
-         count < HT_ENTITY_DUE_MAX ? count : HT_ENTITY_DUE_MAX);
+    done(arg, HT_OK, due, count);
     free(due);
 }
 
