@@ -9,8 +9,8 @@
 #include "actor/trace.h"
 
 HTI_FLAT ht_err hti_call_post(ht_node *node,
-                     const struct hti_view *view,
-                     const struct hti_msg_call *call)
+                              const struct hti_view *view,
+                              const struct hti_msg_call *call)
 {
     ht_msg *msg = hti_msg_build(view, call->origin.caller, call);
     ht_err err =
@@ -145,14 +145,14 @@ ht_err hti_call_async(ht_actor *self,
 }
 
 HTI_FLAT ht_err ht_call_async(ht_actor *self,
-                     ht_ref to,
-                     const char *variant,
-                     const void *args,
-                     size_t args_len,
-                     uint32_t timeout_ms,
-                     ht_reply_fn on_reply,
-                     void *arg,
-                     ht_call_id *ret_call)
+                              ht_ref to,
+                              const char *variant,
+                              const void *args,
+                              size_t args_len,
+                              uint32_t timeout_ms,
+                              ht_reply_fn on_reply,
+                              void *arg,
+                              ht_call_id *ret_call)
 {
     struct hti_view view;
     ht_err err = hti_view_of(to, variant, args, args_len, &view);
