@@ -3,7 +3,7 @@
 
 #include "actor/internal.h"
 
-/* In a second: a handler may repeat its mistake for each message. */
+/* Lines per second.  A handler may repeat its mistake for each message. */
 #define LINES_MAX 5
 
 void hti_mistake_log(ht_node *node, const char *type, const char *mistake)

@@ -25,7 +25,7 @@ struct rule {
     unsigned verbs;
     uint32_t bit; /* the principal's; 0: clients */
     char *text;
-    /* The last rule before it whose stem begins its own; NULL: none. */
+    /* The last earlier rule whose stem is a prefix of this one's, or NULL. */
     const struct rule *wider;
 };
 
@@ -370,8 +370,8 @@ static size_t count_up_to(const struct hti_policy *policy, const char *text)
     return low;
 }
 
-/* These two visit the rules that may cover the target.  A stem that begins its
- * text also begins every stem that sorts between the two. */
+/* These two visit the rules that may cover the target.  A prefix of its text
+ * is also a prefix of every stem that sorts between the two. */
 static const struct rule *first_for(const struct hti_policy *policy,
                                     const struct hti_object *target)
 {

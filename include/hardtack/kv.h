@@ -208,7 +208,8 @@ typedef void (*ht_kv_done_fn)(ht_actor *self,
 /** The same for an actor, without blocking.  on_done runs once, in a later turn
  *  of self, or, if no request can be sent, before this function returns.  It
  *  does not run if self ends first.  drop(arg) runs last in any case, on any
- *  thread; drop may be NULL. */
+ *  thread; drop may be NULL.  In a handler the write inherits its deadline,
+ *  even if the handler answers next; ht_call_detach() prevents that. */
 HT_API void ht_kv_commit_async(ht_actor *self,
                                const char *store,
                                ht_kv_txn *txn,

@@ -17,7 +17,7 @@ enum hts_kv_order {
     HTS_KV_BY_ID,   /* ref, then id */
     HTS_KV_BY_MONITOR,
     HTS_KV_BY_KEY,  /* only those that are current */
-    HTS_KV_BLOCKED, /* only those that are; as by id */
+    HTS_KV_BLOCKED, /* only the blocked ones, by ref and id */
     HTS_KV_ORDERS
 };
 
@@ -32,7 +32,7 @@ struct hts_kv_watcher {
     struct hts_kv_watcher_entry entries[HTS_KV_ORDERS];
     TAILQ_ENTRY(hts_kv_watcher) link;
     uint64_t serial, wake_ms;
-    size_t of_actor; /* their number; valid in the actor's first one by id */
+    size_t of_actor; /* how many its actor has; only valid in the first by id */
     bool blocked;    /* its actor's mailbox is full */
     bool due;
     bool current; /* it waits for a change, and `from` is not kept up to date */
@@ -78,7 +78,7 @@ void hts_kv_watchers_wake(struct hts_kv_watchers *all,
 void hts_kv_watchers_sleep(struct hts_kv_watchers *all,
                            struct hts_kv_watcher *w,
                            uint64_t wake_ms);
-/* It is blocked until the next function is called for its actor. */
+/* It stays blocked until hts_kv_watchers_unblock() for its actor. */
 void hts_kv_watchers_block(struct hts_kv_watchers *all,
                            struct hts_kv_watcher *w);
 /* Makes the actor's blocked ones due, and returns whether it had any. */
