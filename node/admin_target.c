@@ -281,7 +281,7 @@ static ht_err forward(struct hti_asked *asked,
     ProtobufCBinaryData args;
     ht_err err = HT_OK;
 
-    if (goes_by_name(asked, in->target) && in->target->name[0] != '\0') {
+    if (goes_by_name(asked, in->target)) {
         to = (ht_dest){.name = in->target->name, .node = node_of(in->target)};
     } else {
         err = resolve(asked, in->target, &to.ref);
