@@ -107,6 +107,17 @@ uint64_t ht_node_dropped(const ht_node *node)
     return read_u64(&node->dropped);
 }
 
+uint64_t ht_actor_dropped(const ht_node *node, ht_ref ref)
+{
+    const ht_actor *a =
+        hti_is_local(node, ref) ? hti_actor_find(node, ref.pid) : NULL;
+    uint64_t dropped =
+        a != NULL ? atomic_load_explicit(&a->dropped, memory_order_acquire) : 0;
+
+    /* Meanwhile the slot may have got another actor. */
+    return dropped != 0 && hti_actor_find(node, ref.pid) != NULL ? dropped : 0;
+}
+
 uint32_t ht_node_schedulers(const ht_node *node)
 {
     return node->scheds_count;

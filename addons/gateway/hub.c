@@ -31,7 +31,6 @@
 
 struct gw_hub {
     UT_hash_handle hh;
-    RB_ENTRY(gw_hub) by_pid;
     struct gw_loop *loop;
     ht_ref ref;
     LIST_HEAD(, gw_sub) subs;
@@ -59,13 +58,6 @@ static int compare(const struct gw_sub *a, const struct gw_sub *b)
 /* A hash table would take 600 bytes for each client. */
 /* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): each leaves the tree */
 HTI_TREE(gw_subs, gw_sub, of_client, compare)
-
-static int compare_pids(const struct gw_hub *a, const struct gw_hub *b)
-{
-    return hti_then(0, a->ref.pid, b->ref.pid);
-}
-
-HTI_TREE(gw_pids, gw_hub, by_pid, compare_pids)
 
 /* ---- fanning out -------------------------------------------------------- */
 
@@ -254,7 +246,6 @@ static void hub_unlist(struct gw_hub *hub)
     if (hub->listed) {
         hub_wake(hub);
         HASH_DEL(hub->loop->hubs.table, hub);
-        RB_REMOVE(gw_pids, &hub->loop->hubs.by_pid, hub);
         hub->listed = false;
     }
 }
@@ -387,9 +378,7 @@ hub_new(struct gw_loop *loop, const char *group, struct gw_hub **ret_hub)
         hub->listed = hti_in_table(&hub->hh);
         err = hub->listed ? HT_OK : HT_ENOMEM;
     }
-    if (err == HT_OK) {
-        RB_INSERT(gw_pids, &loop->hubs.by_pid, hub);
-    } else {
+    if (err != HT_OK) {
         (void)ht_stop(loop->node, hub->ref, NULL);
     }
     *ret_hub = hub;
@@ -523,19 +512,15 @@ void gw_hub_leave_all(struct gw_client *client)
 
 /* ---- regularly ---------------------------------------------------------- */
 
-static void look_at_actor(const ht_actor_info *info, void *arg)
+static void tell_dropped(struct gw_hub *hub)
 {
-    struct gw_hubs *hubs = arg;
-    struct gw_hub *hub = info->dropped != 0
-                             ? RB_FIND(gw_pids, &hubs->by_pid,
-                                       &(struct gw_hub){.ref = info->ref})
-                             : NULL;
+    uint64_t dropped = ht_actor_dropped(hub->loop->node, hub->ref);
     struct gw_sub *sub, *next;
 
-    if (hub == NULL || hub->dropped == info->dropped) {
+    if (dropped <= hub->dropped) {
         return;
     }
-    hub->dropped = info->dropped;
+    hub->dropped = dropped;
     for (sub = LIST_FIRST(&hub->subs); sub != NULL; sub = next) {
         next = LIST_NEXT(sub, of_hub);
         gw_send_about(sub->client, hub->target, HT_EBUSY, MISSED);
@@ -548,9 +533,11 @@ bool gw_hubs_tick(struct gw_loop *loop, uint64_t now_ms)
     uint64_t dropped = ht_node_dropped(loop->node);
     struct gw_hub *hub;
 
-    if (hubs->table != NULL && dropped != hubs->dropped) {
+    if (dropped != hubs->dropped) {
         hubs->dropped = dropped;
-        ht_actor_each(loop->node, look_at_actor, hubs);
+        for (hub = hubs->table; hub != NULL; hub = hub->hh.next) {
+            tell_dropped(hub);
+        }
     }
     while ((hub = TAILQ_FIRST(&hubs->idle)) != NULL) {
         if (now_ms - hub->idle_ms < HUB_IDLE_MS) {

@@ -18,7 +18,6 @@
 /* Those of a loop. */
 struct gw_hubs {
     struct gw_hub *table;             /* by group */
-    RB_HEAD(gw_pids, gw_hub) by_pid;  /* the same ones */
     TAILQ_HEAD(gw_idle, gw_hub) idle; /* the longest idle first */
     size_t idle_count;
     /* Messages dropped by the whole node, at the last check. */

@@ -778,6 +778,8 @@ HT_API void ht_actor_each(ht_node *node,
 
 /** How many messages were dropped so far.  metrics.h has the other counters. */
 HT_API uint64_t ht_node_dropped(const ht_node *node);
+/** The same for one actor.  0 if it has ended, or is on another node. */
+HT_API uint64_t ht_actor_dropped(const ht_node *node, ht_ref ref);
 
 #ifdef __cplusplus
 }
