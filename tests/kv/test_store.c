@@ -538,6 +538,28 @@ static void test_answers_are_bounded(void **state)
     free(value);
 }
 
+/* All members must forget the same answers, whatever their version. */
+static void test_answers_go_in_the_order_of_the_last_writes(void **state)
+{
+    static const uint8_t third[HTI_KV_ANSWERS_BYTES_MAX / 3];
+    static const char *const writers[] = {"a", "b", "a", "c", "b", "d"};
+    static const char *const kept[] = {"a", "ab", "a", "c", "bc", "bd"};
+    struct hts_kv_dedupe dedupe;
+    const struct hts_kv_client *client;
+
+    (void)state;
+    hts_kv_dedupe_init(&dedupe);
+    for (size_t i = 0; i < 6; i++) {
+        CHECK_OK(hts_kv_dedupe_add(&dedupe, writers[i], i + 1, false,
+                                   (ht_bytes){third, sizeof(third)}));
+        TAILQ_FOREACH (client, &dedupe.used, used) {
+            CHECK((client->count > 0) ==
+                  (strstr(kept[i], client->name) != NULL));
+        }
+    }
+    hts_kv_dedupe_clear(&dedupe);
+}
+
 static void put_settled(uint64_t sequence, const char *text)
 {
     PutRequest put = HARDTACK__KV__PUT_REQUEST__INIT;
@@ -807,6 +829,7 @@ CHECK_MAIN(TEST(put_get_del),
            TEST(clients_are_bounded),
            TEST(large_answers_are_not_kept),
            TEST(answers_are_bounded),
+           TEST(answers_go_in_the_order_of_the_last_writes),
            TEST(settled),
            TEST(no_changes_while_restoring),
            TEST(snapshot_restores_all),

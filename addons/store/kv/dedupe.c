@@ -16,6 +16,7 @@ void hts_kv_dedupe_init(struct hts_kv_dedupe *dedupe)
 {
     *dedupe = (struct hts_kv_dedupe){0};
     TAILQ_INIT(&dedupe->used);
+    TAILQ_INIT(&dedupe->answered);
 }
 
 /* Forgets the client's oldest answers, until this many are left. */
@@ -30,7 +31,9 @@ static void forget_answers(struct hts_kv_dedupe *dedupe,
         if (answer->sequence > client->forgotten) {
             client->forgotten = answer->sequence;
         }
-        client->count--;
+        if (--client->count == 0) {
+            TAILQ_REMOVE(&dedupe->answered, client, answered);
+        }
         dedupe->bytes -= HTI_KV_ANSWER_COST + answer->len;
         TAILQ_REMOVE(&client->answers, answer, link);
         free(answer);
@@ -91,14 +94,24 @@ enum hts_kv_seen hts_kv_dedupe_find(const struct hts_kv_dedupe *dedupe,
     return sequence <= known->forgotten ? HTI_KV_FORGOTTEN : HTI_KV_NEW;
 }
 
+static void move_to_end(struct hts_kv_dedupe *dedupe,
+                        struct hts_kv_client *client)
+{
+    TAILQ_REMOVE(&dedupe->used, client, used);
+    TAILQ_INSERT_TAIL(&dedupe->used, client, used);
+    if (client->count > 0) {
+        TAILQ_REMOVE(&dedupe->answered, client, answered);
+        TAILQ_INSERT_TAIL(&dedupe->answered, client, answered);
+    }
+}
+
 struct hts_kv_client *hts_kv_dedupe_client(struct hts_kv_dedupe *dedupe,
                                            const char *name)
 {
     struct hts_kv_client *client = find(dedupe, name);
 
     if (client != NULL) {
-        TAILQ_REMOVE(&dedupe->used, client, used);
-        TAILQ_INSERT_TAIL(&dedupe->used, client, used);
+        move_to_end(dedupe, client);
         return client;
     }
     client = calloc(1, sizeof(*client));
@@ -119,12 +132,9 @@ struct hts_kv_client *hts_kv_dedupe_client(struct hts_kv_dedupe *dedupe,
  * is repeated, it gets an error, and is not done twice. */
 static void limit_answers(struct hts_kv_dedupe *dedupe)
 {
-    struct hts_kv_client *client = TAILQ_FIRST(&dedupe->used);
-
     while (dedupe->bytes > HTI_KV_ANSWERS_BYTES_MAX &&
-           TAILQ_NEXT(client, used) != NULL) {
-        forget_answers(dedupe, client, 0);
-        client = TAILQ_NEXT(client, used);
+           TAILQ_NEXT(TAILQ_FIRST(&dedupe->answered), answered) != NULL) {
+        forget_answers(dedupe, TAILQ_FIRST(&dedupe->answered), 0);
     }
 }
 
@@ -156,7 +166,9 @@ ht_err hts_kv_dedupe_add(struct hts_kv_dedupe *dedupe,
     entry->len = answer.len;
     memcpy(entry->answer, answer.data, answer.len);
     TAILQ_INSERT_TAIL(&client->answers, entry, link);
-    client->count++;
+    if (client->count++ == 0) {
+        TAILQ_INSERT_TAIL(&dedupe->answered, client, answered);
+    }
     dedupe->bytes += HTI_KV_ANSWER_COST + answer.len;
     forget_answers(dedupe, client, HTI_KV_WINDOW_MAX);
     forget_clients(dedupe, HTI_KV_CLIENTS_MAX);

@@ -27,7 +27,7 @@ TAILQ_HEAD(hts_kv_remembers, hts_kv_remembered);
 
 struct hts_kv_client {
     RB_ENTRY(hts_kv_client) link;
-    TAILQ_ENTRY(hts_kv_client) used;
+    TAILQ_ENTRY(hts_kv_client) used, answered;
     struct hts_kv_remembers answers; /* in the order in which they were given */
     size_t count;
     uint64_t forgotten; /* the greatest sequence whose answer was forgotten */
@@ -39,6 +39,7 @@ TAILQ_HEAD(hts_kv_client_list, hts_kv_client);
 struct hts_kv_dedupe {
     struct hts_kv_client_tree clients; /* by name */
     struct hts_kv_client_list used; /* by their last write, the oldest first */
+    struct hts_kv_client_list answered; /* those of them that have answers */
     size_t count;
     size_t bytes;
 };
