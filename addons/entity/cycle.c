@@ -4,10 +4,14 @@
  * When calls wait behind one that takes long, a probe follows the calls that
  * the entity has made since it began that one.  The host of each callee passes
  * it on in the same way.  If it comes back, the call that it came by fails.  A
- * probe that is lost does no harm, because another one follows. */
+ * probe that is lost does no harm, because another one follows.
+ *
+ * The call that closes a cycle arrives at one of its entities.  So the pauses
+ * between probes double for as long as no call arrives or begins. */
 #include "addons/entity/hub.h"
 
-#define PROBE_MS       100
+#define PROBE_MS       UINT64_C(100)
+#define DOUBLINGS_MAX  10
 #define PATH_MAX_COUNT 32
 
 static void
@@ -47,17 +51,26 @@ static void pass_on(struct hte_entity *e, Probe probe)
     }
 }
 
-void hte_cycle_look(struct hte_entity *e, uint64_t now_ms)
+static uint64_t next_ms(const struct hte_entity *e)
+{
+    return !e->type->spec.interleave && e->running.count == 1 &&
+                   e->waiting.count > 0
+               ? e->probe_ms + (PROBE_MS << e->probes)
+               : UINT64_MAX;
+}
+
+uint64_t hte_cycle_look(struct hte_entity *e)
 {
     Probe probe = HARDTACK__HUB__PROBE__INIT;
 
-    if (!e->type->spec.interleave && e->running.count == 1 &&
-        e->waiting.count > 0 && now_ms >= e->probe_ms + PROBE_MS) {
-        e->probe_ms = now_ms;
+    if (next_ms(e) != UINT64_MAX && hte_now(e->hub) >= next_ms(e)) {
+        e->probe_ms = hte_now(e->hub);
+        e->probes = (uint8_t)hte_min(e->probes + 1u, DOUBLINGS_MAX);
         probe.tag = HTE_JOB(e->running.first, in_stage)->tag;
         probe.id = ht_random(e->hub->node);
         pass_on(e, probe);
     }
+    return next_ms(e);
 }
 
 static void fail(struct hte_entity *e, struct hte_job *job, const Probe *probe)

@@ -63,6 +63,16 @@ static void on_timer(struct hte_timer *timer)
     }
 }
 
+/* A step would unfold the jobs of one that has become idle. */
+static void on_pause(struct hte_timer *timer)
+{
+    struct hte_entity *e = HTE_OWNER_OF(timer, struct hte_entity, pause);
+
+    if (e->activity.queue != &e->type->idle) {
+        hte_entity_mark(e);
+    }
+}
+
 static struct hte_entity *entity_new(struct hte_shard *shard, const char *id)
 {
     size_t len = strlen(id);
@@ -74,7 +84,8 @@ static struct hte_entity *entity_new(struct hte_shard *shard, const char *id)
     *e = (struct hte_entity){.hub = shard->type->hub,
                              .type = shard->type,
                              .shard = shard,
-                             .timer.fire = on_timer};
+                             .timer.fire = on_timer,
+                             .pause.fire = on_pause};
     STAILQ_INIT(&e->kept);
     hti_backoff_init(&e->failures, FAILURE_MIN_MS, FAILURE_MAX_MS);
     memcpy(e->id, id, len + 1);
@@ -110,6 +121,7 @@ void hte_entity_lose(struct hte_entity *e)
     hte_slot_leave(e->hub, &e->slot);
     (void)ht_kill(e->hub->node, e->actor);
     hte_timer_clear(e->hub, &e->timer);
+    hte_timer_clear(e->hub, &e->pause);
     hte_seat_move(&e->activity, NULL);
     hte_seat_move(&e->for_io, NULL);
     hte_seat_move(&e->for_post, NULL);
@@ -311,15 +323,27 @@ static bool is_settled(const struct hte_entity *e)
            e->version == e->stored_version && STAILQ_EMPTY(&e->kept);
 }
 
-/* No event says that the lease holds again, that the storage's pause is over,
- * that there is memory for an actor, or that it is time for a probe. */
+/* False: it needs its timer, and there is no memory for that. */
+static bool set_pause(struct hte_entity *e)
+{
+    bool retries = (!e->loaded || e->version > e->stored_version) &&
+                   !e->in_io && e->for_io.queue == NULL;
+    uint64_t at_ms =
+        hte_min(hte_cycle_look(e), retries ? e->io_retry_ms : UINT64_MAX);
+
+    if (at_ms == UINT64_MAX) {
+        return true;
+    }
+    hte_timer_set(e->hub, &e->pause, at_ms - hte_min(at_ms, hte_now(e->hub)));
+    return e->pause.id.id != 0;
+}
+
+/* No event says that the lease holds again, or that there is memory for an
+ * actor. */
 static bool needs_ticks(const struct hte_entity *e)
 {
-    bool pauses = (!e->loaded || e->version > e->stored_version) && !e->in_io &&
-                  e->for_io.queue == NULL;
-
-    return !hte_is_sure(e->hub) || pauses ||
-           (e->loaded && e->waiting.count > 0);
+    return !hte_is_sure(e->hub) ||
+           (e->loaded && e->waiting.count > 0 && ht_ref_is_none(e->actor));
 }
 
 static void set_activity(struct hte_entity *e)
@@ -327,8 +351,9 @@ static void set_activity(struct hte_entity *e)
     struct hte_type *type = e->type;
 
     if (!e->loaded || !is_settled(e) || e->waiting.count + e->posts_out > 0) {
-        hte_seat_move(&e->activity,
-                      needs_ticks(e) ? &type->polled : &type->busy);
+        hte_seat_move(&e->activity, !set_pause(e) || needs_ticks(e)
+                                        ? &type->polled
+                                        : &type->busy);
     } else if (e->actor_waits) {
         hte_seat_move(&e->activity, NULL);
     } else if (e->activity.queue != &type->idle &&
@@ -397,8 +422,9 @@ void hte_entities_tick(struct hte_type *type)
         make_sleepy(ENTITY(type->idle.first));
     }
     fold_newly_idle(type, now_ms);
-    for (struct hte_seat *s = type->polled.first; s != NULL; s = s->next) {
-        hte_cycle_look(ENTITY(s), now_ms);
+    for (struct hte_seat *s = hte_is_sure(type->hub) ? type->polled.first
+                                                     : NULL;
+         s != NULL; s = s->next) {
         hte_entity_mark(ENTITY(s));
     }
     type->n.waiting = type->waiting.count;

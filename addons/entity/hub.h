@@ -207,8 +207,8 @@ struct hte_type {
     struct hte_queue idle;       /* the one first that has been so longest */
     uint64_t folded_ms;          /* when they were last folded */
     struct hte_queue sleepy;     /* whose actors are ending */
-    /* Those that are busy wait for an event, those that are polled for the next
-     * tick too. */
+    /* Those that are busy wait for an event, those that are polled also for the
+     * next tick at which the lease holds. */
     struct hte_queue busy, polled;
     struct hte_queue waiting; /* the jobs of that stage, the oldest first */
     struct hte_counters n;
@@ -436,8 +436,9 @@ struct hte_entity {
     struct hte_type *type;
     struct hte_shard *shard; /* NULL: it is lost */
     struct hte_seat in_shard, marked, activity, for_io, for_post, for_check;
-    struct hte_timer timer;
-    uint64_t idle_ms; /* since when */
+    struct hte_timer timer; /* for its posts */
+    struct hte_timer pause; /* until a probe, or the next try at its storage */
+    uint64_t idle_ms;       /* since when */
 
     /* The record.  version counts its changes in memory. */
     bool loaded, damaged, in_io;
@@ -463,6 +464,7 @@ struct hte_entity {
 
     ht_ref actor;
     bool stopping, actor_waits;
+    uint8_t probes; /* since a job last came or was begun */
     uint64_t woken_ms;
     struct hte_letters kept;     /* number is the version that each waits for */
     struct hte_letter *failure;  /* why it could not wake, */
@@ -572,7 +574,8 @@ void hte_due_step(struct hte_hub *hub);
 void hte_due_clear(struct hte_shard *shard);
 
 /* cycle.c */
-void hte_cycle_look(struct hte_entity *e, uint64_t now_ms);
+/* Sends a probe if one is due.  Returns when the next is; UINT64_MAX: never. */
+uint64_t hte_cycle_look(struct hte_entity *e);
 void hte_cycle_probe(struct hte_hub *hub, const Probe *probe);
 
 /* service.c */

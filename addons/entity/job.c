@@ -222,6 +222,7 @@ Verdict hte_job_take(struct hte_hub *hub,
         if (ask != NULL) {
             ask->job = job;
         }
+        e->probes = 0;
         hte_seat_move(&e->activity, &e->type->busy);
     }
     return verdict;
@@ -395,6 +396,7 @@ static void run(struct hte_entity *e, struct hte_job *job, uint64_t now_ms)
         ms < RUN_MIN_MS - GRACE_MS ? RUN_MIN_MS - (uint32_t)ms : GRACE_MS;
     e->asks_before = e->hub->last_number;
     e->probe_ms = now_ms;
+    e->probes = 0;
     e->type->n.calls++;
     set_stage(e, job, &e->running);
     hte_live_send(e->hub->node, e->actor, letter);

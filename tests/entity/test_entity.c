@@ -263,6 +263,43 @@ static void test_deadlocks_are_named(void **state)
     CHECK_OK(end_of(last - 1));
 }
 
+static void test_a_late_deadlock_is_named_as_soon(void **state)
+{
+    const struct hte_entity *a;
+
+    (void)state;
+    start(1);
+    (void)BEGIN(0, DEED(.wait_ms = 1700), B);
+    (void)BEGIN(0, DEED(.call = TEXT(A), .inner = READ), B);
+    (void)BEGIN(0, DEED(.call = TEXT(B), .inner = READ), A);
+    (void)BEGIN(0, READ, A);
+    world_run(1650);
+    a = hte_entity_find(world.nodes[0].hub->types, "a");
+    CHECK(a->probes == 4);
+    (void)BEGIN(0, READ, A); /* it might have closed a cycle */
+    world_run(10);
+    CHECK(a->probes == 1);
+    world_run(250);
+    CHECK(world_metric("deadlocks_total") > 0);
+    CHECK_OK(end_of(last));
+}
+
+static void test_a_storage_that_has_failed_is_asked_again(void **state)
+{
+    const struct hte_type *type;
+
+    (void)state;
+    start(1);
+    type = world.nodes[0].hub->types;
+    CHECK_OK(CALL(0, DEED(.entry = 1), A));
+    world.nodes[0].cut_off_ms = sim_now(world.sim) + 700;
+    (void)BEGIN(0, DEED(.entry = 2), A);
+    (void)BEGIN(0, READ, B);
+    world_run(700);
+    CHECK(type->n.storage_failed > 2 && type->polled.count == 0);
+    CHECK(end_of(last - 1) == HT_OK && end_of(last) == HT_OK);
+}
+
 /* ---- limits ------------------------------------------------------------- */
 
 static void test_limits_have_an_answer_and_a_counter(void **state)
@@ -360,7 +397,7 @@ static void test_a_tick_leaves_alone_what_waits_for_an_event(void **state)
     (void)BEGIN(0, READ, B);
     (void)BEGIN(0, READ, B);
     world_run(500);
-    CHECK(type->busy.count == 1 && type->polled.count == 1);
+    CHECK(type->busy.count == 2 && type->polled.count == 0);
     CHECK(type->hub->tick_asks.count + type->hub->tick_lines.count == 0);
     CHECK(world_metric("calls_waiting") == 2 && type->n.oldest_us > 0);
     CHECK_OK(end_of(last));
@@ -880,6 +917,8 @@ CHECK_MAIN(TEST(alone_needs_no_store),
            TEST(a_damaged_record_is_not_written_over),
            TEST(a_key_outlives_forgetting_for_ten_minutes),
            TEST(deadlocks_are_named),
+           TEST(a_late_deadlock_is_named_as_soon),
+           TEST(a_storage_that_has_failed_is_asked_again),
            TEST(limits_have_an_answer_and_a_counter),
            TEST(a_burst_loses_nothing),
            TEST(large_answers_are_not_kept_for_long),
