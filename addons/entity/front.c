@@ -37,7 +37,7 @@ static void mark(struct hte_line *line)
 /* For a line that may be empty, or has found no memory for its pause. */
 static void mark_at_tick(struct hte_line *line)
 {
-    if (line->marked.queue == NULL) {
+    if (line->marked.queue != &line->hub->marked_lines) {
         hte_seat_move(&line->marked, &line->hub->tick_lines);
     }
 }
@@ -371,6 +371,8 @@ static bool find_shard(struct hte_line *line)
         finish(ASK(line->asks.first), HT_ENOPROC,
                hte_text("no node has this type of entity"));
     }
+    hte_seat_move(&line->in_shard,
+                  line->shard != NULL ? &line->shard->lines : NULL);
     return line->shard != NULL;
 }
 
@@ -388,6 +390,9 @@ void hte_line_step(struct hte_line *line)
         return;
     }
     if (!line->hub->current || (line->shard == NULL && !find_shard(line))) {
+        if (line->asks.count > 0) {
+            hte_seat_move(&line->marked, &line->hub->stalled);
+        }
         return;
     }
     if (line->token != line->shard->token) {
@@ -610,6 +615,7 @@ static void ask_tick(struct hte_ask *ask, uint64_t now_ms)
 static void line_free(struct hte_hub *hub, struct hte_line *line)
 {
     hte_seat_move(&line->marked, NULL);
+    hte_seat_move(&line->in_shard, NULL);
     hte_timer_clear(hub, &line->pause);
     HASH_DEL(hub->lines, line);
     hti_free(line);
@@ -639,9 +645,15 @@ void hte_front_tick(struct hte_hub *hub)
 
 void hte_front_mark(struct hte_hub *hub)
 {
-    for (struct hte_line *line = hub->lines; line != NULL;
-         line = line->hh.next) {
-        mark(line);
+    while (hub->stalled.count > 0) {
+        mark(HTE_OWNER_OF(hub->stalled.first, struct hte_line, marked));
+    }
+}
+
+void hte_front_follow(const struct hte_shard *shard)
+{
+    for (struct hte_seat *s = shard->lines.first; s != NULL; s = s->next) {
+        mark(HTE_OWNER_OF(s, struct hte_line, in_shard));
     }
 }
 

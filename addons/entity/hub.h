@@ -152,6 +152,7 @@ struct hte_shard {
     uint32_t version;
     uint64_t version_revision;
     const struct hte_member *wish; /* who should own it; NULL: nobody can */
+    struct hte_queue lines;        /* of this node's front */
 
     /* As this node hosts it. */
     enum { HTE_AWAY, HTE_OPENING, HTE_OPEN, HTE_CLOSING } state;
@@ -243,6 +244,7 @@ struct hte_hub {
     struct hte_queue *by_caller; /* asks, by their caller's pid; it grows */
     size_t callers;              /* its size: a power of two, or 0 */
     struct hte_queue tick_lines, tick_asks; /* what the next tick looks at */
+    struct hte_queue stalled; /* lines that wait for the picture */
     size_t asks_bytes, casts;
     _Atomic uint64_t asks, refused, expired, dropped, in_doubt;
     _Atomic uint64_t skipped; /* here, or by the host */
@@ -362,7 +364,8 @@ struct hte_line {
     struct hte_queue asks;
     struct hte_seat *unsent; /* the first that is not sent */
     size_t sent, bytes;
-    struct hte_seat marked; /* in marked_lines or tick_lines */
+    struct hte_seat in_shard;
+    struct hte_seat marked; /* in marked_lines, tick_lines or stalled */
     struct hte_timer pause;
     struct hti_backoff pauses;
     char name[];
@@ -380,8 +383,10 @@ bool hte_ask_is_wanted(const struct hte_ask *ask);
 void hte_line_step(struct hte_line *line);
 /* The calls of that actor, among some others.  NULL: none. */
 struct hte_seat *hte_front_asks_of(const struct hte_hub *hub, uint64_t pid);
-/* Marks all lines, because owners may have changed. */
+/* Marks the lines that have waited for the picture. */
 void hte_front_mark(struct hte_hub *hub);
+/* Marks its lines, because it has another owner. */
+void hte_front_follow(const struct hte_shard *shard);
 /* Ends what is late, and frees the lines that are empty. */
 void hte_front_tick(struct hte_hub *hub);
 void hte_front_fini(struct hte_hub *hub);

@@ -183,6 +183,7 @@ static void take_owner(struct hte_shard *shard, const ht_kv_event *event)
     shard->changed_ms = hte_now(hub);
     shard->retry_ms = 0;
     hte_shard_lose(shard);
+    hte_front_follow(shard);
 }
 
 /* The shard of a key that begins with what; NULL: it is no such key. */

@@ -456,6 +456,25 @@ static void test_a_move_by_hand_ends_a_call_that_hangs(void **state)
                         "n0@sim was told to move it");
 }
 
+static void test_a_shard_knows_the_lines_that_follow_it(void **state)
+{
+    const struct hte_hub *hub;
+
+    (void)state;
+    start(2);
+    hub = world.nodes[0].hub;
+    CHECK(hte_shard_find(hub, A) != hte_shard_find(hub, B));
+    CHECK_OK(move(A, "n1@sim"));
+    (void)BEGIN(0, DEED(.wait_ms = 500), B);
+    (void)BEGIN(0, DEED(.wait_ms = 500), A, .timeout_ms = 20000);
+    world_run(100);
+    CHECK(hte_shard_find(hub, A)->lines.count == 1);
+    sim_crash(world.sim, 1);
+    CHECK_OK(end_of(last));
+    world_run(1000);
+    CHECK(hte_shard_find(hub, A)->lines.count + hub->stalled.count == 0);
+}
+
 static void test_where_names_an_owner_that_is_frozen(void **state)
 {
     const Hardtack__Entity__WhereReply *where;
@@ -927,6 +946,7 @@ CHECK_MAIN(TEST(alone_needs_no_store),
            TEST(posts_are_limited),
            TEST(doubt_is_only_a_pause),
            TEST(a_move_by_hand_ends_a_call_that_hangs),
+           TEST(a_shard_knows_the_lines_that_follow_it),
            TEST(where_names_an_owner_that_is_frozen),
            TEST(a_shard_does_not_go_back_to_an_older_version),
            TEST(a_call_takes_down_two_nodes_at_most),
