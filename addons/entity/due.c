@@ -139,7 +139,7 @@ static struct hte_shard *earliest(const struct hte_hub *hub, uint64_t *at_ms)
     struct hte_shard *first = NULL;
     uint64_t now_ms = hte_now(hub);
 
-    for (const struct hte_type *t = hub->types; t != NULL; t = t->next) {
+    for (const struct hte_type *t = hub->types; t != NULL; t = t->hh.next) {
         for (uint32_t i = 0; t->hosted && i < t->shards_count; i++) {
             if (next_ms(t->shards[i], now_ms) < *at_ms) {
                 first = t->shards[i];

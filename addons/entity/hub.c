@@ -110,7 +110,8 @@ static void tick(struct hte_hub *hub)
     hte_front_tick(hub);
     hte_slots_tick(hub);
     hte_serve_early(hub, false);
-    for (struct hte_type *type = hub->types; type != NULL; type = type->next) {
+    for (struct hte_type *type = hub->types; type != NULL;
+         type = type->hh.next) {
         hte_entities_tick(type);
     }
     hub->marked_shards = hub->marked_due = true;

@@ -117,6 +117,7 @@ struct hte_slot {
 struct hte_io {
     size_t count, bytes, listings; /* under way */
     struct hte_queue waiting;      /* entities */
+    struct hte_seat marked;
 };
 
 /* ---- types and shards --------------------------------------------------- */
@@ -186,7 +187,7 @@ struct hte_counters {
 };
 
 struct hte_type {
-    struct hte_type *next;
+    UT_hash_handle hh;
     struct hte_hub *hub;
     char name[HTE_TYPE_MAX + 1];
     /* As the store has it. */
@@ -226,7 +227,7 @@ struct hte_hub {
     void *memory;           /* the storage of a node alone */
     ht_timer_id tick;       /* 0: nobody has used entities here */
     struct hte_queue early; /* questions of tools that wait for the picture */
-    struct hte_type *types;
+    struct hte_type *types; /* by name */
     struct hts_kv_own_lease lease;
     uint64_t lease_retry_ms;
     enum { HTE_STAYING, HTE_LEAVING, HTE_EMPTY, HTE_GONE } presence;
@@ -263,7 +264,7 @@ struct hte_hub {
     uint64_t behind_ms, batch_left, batch_ms;
 
     /* What takes its next step after this callback. */
-    struct hte_queue marked_lines, marked_entities;
+    struct hte_queue marked_lines, marked_entities, marked_ios;
     bool marked_shards, marked_front, marked_due;
 };
 

@@ -28,7 +28,8 @@ static void on_lost(void *arg)
 {
     struct hte_hub *hub = arg;
 
-    for (struct hte_type *type = hub->types; type != NULL; type = type->next) {
+    for (struct hte_type *type = hub->types; type != NULL;
+         type = type->hh.next) {
         for (uint32_t i = 0; i < type->shards_count; i++) {
             hte_shard_lose(type->shards[i]);
         }
@@ -233,7 +234,8 @@ void hte_members_step(struct hte_hub *hub)
 {
     bool hosts = false, owns = false;
 
-    for (struct hte_type *type = hub->types; type != NULL; type = type->next) {
+    for (struct hte_type *type = hub->types; type != NULL;
+         type = type->hh.next) {
         if (type->hosted) {
             hosts = true;
             owns = type_step(type) || owns;

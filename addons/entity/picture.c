@@ -25,29 +25,27 @@
 struct hte_type *hte_type_find(const struct hte_hub *hub, const char *name)
 {
     size_t len = hte_type_len(name);
-    struct hte_type *type = hub->types;
+    struct hte_type *type;
 
-    while (type != NULL &&
-           (type->name[len] != '\0' || memcmp(type->name, name, len) != 0)) {
-        type = type->next;
-    }
+    HASH_FIND(hh, hub->types, name, len, type);
     return type;
 }
 
 struct hte_type *hte_type_get(struct hte_hub *hub, const char *name)
 {
-    struct hte_type *type = hte_type_find(hub, name), **end = &hub->types;
-    size_t count = 0;
+    struct hte_type *type = hte_type_find(hub, name);
+    size_t len = hte_type_len(name);
 
-    for (; *end != NULL; end = &(*end)->next) {
-        count++;
-    }
-    if (type == NULL && count < TYPES_MAX &&
+    if (type == NULL && HASH_COUNT(hub->types) < TYPES_MAX &&
         (type = calloc(1, sizeof(*type))) != NULL) {
         type->hub = hub;
-        memcpy(type->name, name, hte_type_len(name));
+        memcpy(type->name, name, len);
         TAILQ_INIT(&type->members);
-        *end = type;
+        HASH_ADD_KEYPTR(hh, hub->types, type->name, len, type);
+        if (!hti_in_table(&type->hh)) {
+            free(type);
+            return NULL;
+        }
     }
     return type;
 }
@@ -328,8 +326,11 @@ static void type_free(struct hte_type *type)
 
 void hte_picture_fini(struct hte_hub *hub)
 {
-    for (struct hte_type *type = hub->types, *next; type != NULL; type = next) {
-        next = type->next;
+    struct hte_type *type = hub->types, *next;
+
+    HASH_CLEAR(hh, hub->types);
+    for (; type != NULL; type = next) {
+        next = type->hh.next;
         type_free(type);
     }
     hts_kv_sync_fini(&hub->sync);

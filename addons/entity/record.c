@@ -150,12 +150,18 @@ static void load(struct hte_entity *e, const ht_entity_record *record)
 
 /* ---- the storage -------------------------------------------------------- */
 
+static void mark_io(const struct hte_entity *e)
+{
+    hte_seat_move(&e->type->io->marked, &e->hub->marked_ios);
+}
+
 /* Returns whether the request was done, and its result is still needed. */
 static bool io_ended(struct hte_entity *e, const char *what, ht_err err)
 {
     e->in_io = false;
     e->type->io->count--;
     e->type->io->bytes -= e->writing.len;
+    mark_io(e);
     hte_entity_mark(e);
     if (e->shard == NULL || err == HT_OK) {
         return e->shard != NULL;
@@ -243,13 +249,17 @@ static void begin_io(struct hte_entity *e)
 
 bool hte_record_next(struct hte_hub *hub)
 {
-    for (const struct hte_type *t = hub->types; t != NULL; t = t->next) {
-        if (t->hosted && t->io->waiting.count > 0 && t->io->count < IO_MAX &&
-            t->io->bytes < IO_BYTES_MAX) {
+    while (hub->marked_ios.count > 0) {
+        struct hte_io *io =
+            HTE_OWNER_OF(hub->marked_ios.first, struct hte_io, marked);
+
+        if (io->waiting.count > 0 && io->count < IO_MAX &&
+            io->bytes < IO_BYTES_MAX) {
             begin_io(
-                HTE_OWNER_OF(t->io->waiting.first, struct hte_entity, for_io));
+                HTE_OWNER_OF(io->waiting.first, struct hte_entity, for_io));
             return true;
         }
+        hte_seat_move(&io->marked, NULL);
     }
     return false;
 }
@@ -259,5 +269,6 @@ void hte_record_step(struct hte_entity *e)
     if (!e->in_io && (!e->loaded || e->version > e->stored_version) &&
         (e->io_retry_ms == 0 || hte_now(e->hub) >= e->io_retry_ms)) {
         hte_seat_move(&e->for_io, &e->type->io->waiting);
+        mark_io(e);
     }
 }

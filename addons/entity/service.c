@@ -163,7 +163,7 @@ do_shards(struct hte_hub *hub, const void *input, struct hte_asker *asker)
     ht_args args;
 
     for (struct hte_type *t = hub->types; arena != NULL && t != NULL;
-         t = t->next) {
+         t = t->hh.next) {
         if (name[0] == '\0' || strcmp(name, t->name) == 0) {
             describe_type(arena, t, name[0] != '\0',
                           hti_arena_add(arena, &reply.types, &reply.n_types,

@@ -406,6 +406,27 @@ static void test_a_tick_leaves_alone_what_waits_for_an_event(void **state)
     CHECK(type->hub->lines == NULL);
 }
 
+static void test_types_are_told_apart(void **state)
+{
+    ht_entity_type type;
+    char name[16];
+
+    (void)state;
+    prepare(1);
+    world.config.alone = true;
+    world_start();
+    type = world.type;
+    type.actor.name = name;
+    for (unsigned i = 0; i < 40; i++) {
+        (void)snprintf(name, sizeof(name), "d%u", i);
+        CHECK_OK(ht_entity_host(world_node(0), &type));
+    }
+    world_run(500);
+    CHECK_OK(CALL(0, DEED(.entry = 1), "d1/a"));
+    CHECK(count_of(0, "d1/a") == 1 && count_of(0, "d10/a") == 0);
+    CHECK_ERR(CALL(0, READ, "d/a"), HT_ENOPROC);
+}
+
 static void test_posts_are_limited(void **state)
 {
     (void)state;
@@ -943,6 +964,7 @@ CHECK_MAIN(TEST(alone_needs_no_store),
            TEST(large_answers_are_not_kept_for_long),
            TEST(a_slow_entity_stops_no_others),
            TEST(a_tick_leaves_alone_what_waits_for_an_event),
+           TEST(types_are_told_apart),
            TEST(posts_are_limited),
            TEST(doubt_is_only_a_pause),
            TEST(a_move_by_hand_ends_a_call_that_hangs),
