@@ -14,6 +14,79 @@
 #define FASTER_MS    60000
 #define CAUGHT_UP_MS 1000
 
+/* ---- the schedule of the shards ----------------------------------------- */
+
+#define SHARD(seat) HTE_OWNER_OF(seat, struct hte_shard, for_due)
+
+static int compare(const struct hte_shard *a, const struct hte_shard *b)
+{
+    int order =
+        hti_then(hti_then(0, a->next_ms, b->next_ms), a->number, b->number);
+
+    return order != 0 ? order : strcmp(a->type->name, b->type->name);
+}
+
+HTI_TREE(hte_schedule, hte_shard, by_next, compare)
+
+static bool has_next(const struct hte_shard *shard)
+{
+    return !STAILQ_EMPTY(&shard->due) &&
+           STAILQ_FIRST(&shard->due)->number <= shard->horizon_ms;
+}
+
+/* It waits in that queue instead; NULL: in none. */
+static void unschedule(struct hte_shard *shard, struct hte_queue *queue)
+{
+    if (shard->scheduled) {
+        RB_REMOVE(hte_schedule, &shard->type->hub->schedule, shard);
+        shard->scheduled = false;
+    }
+    hte_seat_move(&shard->for_due, queue);
+}
+
+void hte_due_schedule(struct hte_shard *shard)
+{
+    struct hte_hub *hub = shard->type->hub;
+
+    unschedule(shard, NULL);
+    hub->marked_due = true;
+    if (shard->state != HTE_OPEN || shard->listing != 0) {
+        return;
+    }
+    if (hte_now(hub) < shard->list_ms && (shard->crowded || !has_next(shard))) {
+        hte_seat_move(&shard->for_due, &hub->paused);
+        return;
+    }
+    shard->next_ms =
+        has_next(shard) ? STAILQ_FIRST(&shard->due)->number : shard->horizon_ms;
+    shard->scheduled = true;
+    RB_INSERT(hte_schedule, &hub->schedule, shard);
+}
+
+static void let_one_list(const struct hte_io *io)
+{
+    if (io->unlisted.count > 0 && io->listings < LISTINGS_MAX) {
+        hte_due_schedule(SHARD(io->unlisted.first));
+    }
+}
+
+/* A shard may be lost between its turn to list and the listing.  Then no
+ * answer of the storage gives the next one its turn. */
+void hte_due_tick(struct hte_hub *hub)
+{
+    for (size_t n = hub->paused.count; n > 0; n--) {
+        hte_due_schedule(SHARD(hub->paused.first));
+    }
+    for (const struct hte_type *t = hub->types; t != NULL; t = t->hh.next) {
+        if (t->hosted) {
+            let_one_list(t->io);
+        }
+    }
+    hub->marked_due = true;
+}
+
+/* ---- the list of a shard ------------------------------------------------ */
+
 /* The list has letters: text is the id, number the due time. */
 static void drop_first(struct hte_shard *shard)
 {
@@ -63,7 +136,6 @@ on_listed(void *arg, ht_err err, const ht_entity_record *records, size_t count)
 
     shard->listing = 0;
     shard->type->io->listings--;
-    shard->type->hub->marked_due = true;
     if (wanted && err != HT_OK) {
         hte_storage_failed(shard->type, "due", err);
         cut_short(shard, 0);
@@ -75,6 +147,8 @@ on_listed(void *arg, ht_err err, const ht_entity_record *records, size_t count)
             cut_short(shard, records[count - 1].due_ms);
         }
     }
+    hte_due_schedule(shard);
+    let_one_list(shard->type->io);
 }
 
 static void list(struct hte_shard *shard, uint64_t wall_ms)
@@ -87,6 +161,7 @@ static void list(struct hte_shard *shard, uint64_t wall_ms)
     shard->horizon_ms = wall_ms + AHEAD_MS;
     shard->list_ms = hte_now(type->hub) + 1;
     type->io->listings++;
+    hte_due_schedule(shard);
     type->spec.storage->due(type->spec.storage_arg, type->hub->self, &right,
                             shard->horizon_ms, on_listed, shard);
 }
@@ -110,44 +185,19 @@ static void wake_first(struct hte_shard *shard)
     drop_first(shard);
 }
 
-static bool has_next(const struct hte_shard *shard)
+/* ---- steps -------------------------------------------------------------- */
+
+/* A shard that must list, and cannot, leaves the schedule. */
+static struct hte_shard *earliest(struct hte_hub *hub, uint64_t wall_ms)
 {
-    return !STAILQ_EMPTY(&shard->due) &&
-           STAILQ_FIRST(&shard->due)->number <= shard->horizon_ms;
-}
+    struct hte_shard *shard;
 
-/* When the shard wakes an entity or asks the storage; UINT64_MAX: it waits for
- * something else. */
-static uint64_t next_ms(const struct hte_shard *shard, uint64_t now_ms)
-{
-    bool pauses = now_ms < shard->list_ms;
-
-    if (shard->state != HTE_OPEN || shard->listing != 0) {
-        return UINT64_MAX;
+    while ((shard = RB_MIN(hte_schedule, &hub->schedule)) != NULL &&
+           shard->next_ms <= wall_ms && !has_next(shard) &&
+           shard->type->io->listings >= LISTINGS_MAX) {
+        unschedule(shard, &shard->type->io->unlisted);
     }
-    if (has_next(shard)) {
-        return pauses && shard->crowded ? UINT64_MAX
-                                        : STAILQ_FIRST(&shard->due)->number;
-    }
-    return pauses || shard->type->io->listings >= LISTINGS_MAX
-               ? UINT64_MAX
-               : shard->horizon_ms;
-}
-
-static struct hte_shard *earliest(const struct hte_hub *hub, uint64_t *at_ms)
-{
-    struct hte_shard *first = NULL;
-    uint64_t now_ms = hte_now(hub);
-
-    for (const struct hte_type *t = hub->types; t != NULL; t = t->hh.next) {
-        for (uint32_t i = 0; t->hosted && i < t->shards_count; i++) {
-            if (next_ms(t->shards[i], now_ms) < *at_ms) {
-                first = t->shards[i];
-                *at_ms = next_ms(first, now_ms);
-            }
-        }
-    }
-    return first;
+    return shard;
 }
 
 /* A backlog of posts must not slow down calls.  So while calls come, overdue
@@ -194,13 +244,16 @@ void hte_due_step(struct hte_hub *hub)
     uint64_t at_ms = UINT64_MAX, wall_ms = ht_wall_ms(hub->node);
     struct hte_entity *e = first_in_memory(hub, wall_ms, &at_ms);
     bool may = hte_may_post(hub);
-    struct hte_shard *shard = may ? earliest(hub, &at_ms) : NULL;
+    struct hte_shard *first = may ? earliest(hub, wall_ms) : NULL;
+    struct hte_shard *shard =
+        first != NULL && first->next_ms < at_ms ? first : NULL;
     bool lists = shard != NULL && !has_next(shard);
     uint64_t wait_ms;
 
     if (!may || (shard == NULL && e == NULL)) {
         return;
     }
+    at_ms = shard != NULL ? shard->next_ms : at_ms;
     wait_ms = at_ms > wall_ms ? at_ms - wall_ms
               : lists         ? 0
                               : pace_ms(hub, wall_ms - at_ms);
@@ -212,6 +265,7 @@ void hte_due_step(struct hte_hub *hub)
         list(shard, wall_ms);
     } else if (shard != NULL) {
         wake_first(shard);
+        hte_due_schedule(shard);
     } else {
         hte_seat_move(&e->for_post, NULL);
         hte_posts_mark(e);

@@ -373,7 +373,7 @@ static void fall_asleep(struct hte_entity *e)
     }
     if (e->due_ms != 0 && e->due_ms < shard->horizon_ms) {
         shard->horizon_ms = e->due_ms;
-        e->hub->marked_due = true;
+        hte_due_schedule(shard);
     }
     hte_entity_lose(e);
     e->hub->marked_shards |=

@@ -114,7 +114,8 @@ static void tick(struct hte_hub *hub)
          type = type->hh.next) {
         hte_entities_tick(type);
     }
-    hub->marked_shards = hub->marked_due = true;
+    hte_due_tick(hub);
+    hub->marked_shards = true;
 }
 
 static ht_err on_event(ht_actor *self, const ht_event *event)

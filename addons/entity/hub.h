@@ -117,6 +117,7 @@ struct hte_slot {
 struct hte_io {
     size_t count, bytes, listings; /* under way */
     struct hte_queue waiting;      /* entities */
+    struct hte_queue unlisted;     /* shards that wait to ask what is due */
     struct hte_seat marked;
 };
 
@@ -176,6 +177,12 @@ struct hte_shard {
     uint64_t listing; /* the token for which due() is under way */
     uint64_t list_ms; /* it is not called again before, */
     bool crowded;     /* and if this is set, no entity is woken either */
+    /* If it has a next step, it is in the hub's schedule for that time, or in
+     * a queue. */
+    RB_ENTRY(hte_shard) by_next;
+    uint64_t next_ms;
+    bool scheduled;
+    struct hte_seat for_due;
 };
 
 struct hte_counters {
@@ -257,6 +264,8 @@ struct hte_hub {
     struct hte_queue lost; /* entities that wait for their actor or storage */
     struct hte_queue slots, want_post;
     struct hte_queue due; /* entities in memory whose timers have fired */
+    RB_HEAD(hte_schedule, hte_shard) schedule;
+    struct hte_queue paused; /* shards that wait for their list_ms */
     struct hte_timer due_timer;
     uint64_t called_ms; /* when the last call arrived */
     /* Overdue entities: since when there are some, how many may still have
@@ -577,6 +586,9 @@ void hte_slots_tick(struct hte_hub *hub);
 
 /* due.c */
 void hte_due_step(struct hte_hub *hub);
+void hte_due_tick(struct hte_hub *hub);
+/* Must follow each change of the shard's state, list or horizon. */
+void hte_due_schedule(struct hte_shard *shard);
 void hte_due_clear(struct hte_shard *shard);
 
 /* cycle.c */

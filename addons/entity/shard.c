@@ -85,6 +85,7 @@ void hte_shard_lose(struct hte_shard *shard)
     }
     hte_due_clear(shard);
     shard->state = HTE_AWAY;
+    hte_due_schedule(shard);
 }
 
 /* ---- opening ------------------------------------------------------------ */
@@ -103,7 +104,7 @@ on_opened(void *arg, ht_err err, const ht_entity_record *records, size_t count)
         shard->state = HTE_OPEN;
         shard->opened_ms = ht_wall_ms(hub->node);
         shard->horizon_ms = shard->list_ms = 0;
-        hub->marked_due = true;
+        hte_due_schedule(shard);
     } else if (wanted) {
         shard->retry_ms = hte_now(hub) + HTE_RETRY_MS;
         hte_storage_failed(shard->type, "open", err);
@@ -325,6 +326,7 @@ close_some(struct hte_type *type, size_t moving, size_t ending, uint64_t now_ms)
         if (should_close(shard, now_ms)) {
             shard->state = HTE_CLOSING;
             shard->close_ms = now_ms + CLOSE_MS;
+            hte_due_schedule(shard);
             mark_entities(shard);
             type->hub->marked_shards = true;
             moving++;

@@ -882,6 +882,27 @@ static void test_many_are_due_after_an_outage(void **state)
     assert_int_equal(world_metric("posts_total"), 1200);
 }
 
+static void test_more_shards_are_due_than_may_list(void **state)
+{
+    static char names[200][16];
+    const struct hte_hub *hub;
+
+    (void)state;
+    prepare(1);
+    world.type.shards = 100;
+    world_start();
+    for (size_t i = 0; i < 200; i++) {
+        (void)snprintf(names[i], sizeof(names[i]), "diary/%zu", i);
+        CHECK_OK(CALL(0, DEED(.post = POSTING(.after_ms = HOUR_MS)), names[i]));
+    }
+    outage(2 * HOUR_MS);
+    world.delay_ms = 20;
+    world_run(10000);
+    hub = world.nodes[0].hub;
+    CHECK(world_metric("posts_total") == 200);
+    CHECK(hub->paused.count + hub->io.unlisted.count == 0);
+}
+
 static void test_a_post_that_fails_comes_again(void **state)
 {
     (void)state;
@@ -987,6 +1008,7 @@ CHECK_MAIN(TEST(alone_needs_no_store),
            TEST(what_was_missed_for_days_comes_once),
            TEST(a_backlog_of_posts_leaves_room_for_calls),
            TEST(many_are_due_after_an_outage),
+           TEST(more_shards_are_due_than_may_list),
            TEST(a_post_that_fails_comes_again),
            TEST(a_post_that_crashes_nodes_is_set_aside),
            TEST(a_released_post_is_not_done_again))
