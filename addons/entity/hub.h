@@ -211,6 +211,7 @@ struct hte_type {
     ht_entity_type spec;
     struct hte_io *io, own_io;
     bool writing; /* its own key, or that of this member */
+    bool calm;    /* no shard has a next step, so they are not looked at */
     uint64_t retry_ms, quiet_ms;
     struct hte_entity *entities; /* by id */
     struct hte_queue idle;       /* the one first that has been so longest */

@@ -234,6 +234,7 @@ void hte_picture_take(void *arg, const ht_kv_event *event)
         len > 0 && name[len] == '/' ? hte_type_get(hub, name) : NULL;
 
     if (type != NULL) {
+        type->calm = false;
         take_key(type, name + len + 1, event);
     }
     hub->news = hub->marked_shards = hub->marked_front = true;

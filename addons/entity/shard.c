@@ -8,6 +8,7 @@
  * Any state ends at once when the key changes, the lease ends, or the storage
  * refuses the token.  The key is written only in AWAY, so this node has stopped
  * answering before another can begin. */
+#include <assert.h>
 #include <inttypes.h>
 
 #include "addons/entity/hub.h"
@@ -85,6 +86,7 @@ void hte_shard_lose(struct hte_shard *shard)
     }
     hte_due_clear(shard);
     shard->state = HTE_AWAY;
+    shard->type->calm = false;
     hte_due_schedule(shard);
 }
 
@@ -153,6 +155,7 @@ on_checked(void *arg, ht_err err, const ht_entity_record *records, size_t count)
         }
     }
     shard->checking = 0;
+    shard->type->calm &= shard->unchecked.count == 0;
 }
 
 void hte_shard_check(struct hte_shard *shard)
@@ -171,6 +174,7 @@ void hte_shard_check(struct hte_shard *shard)
 
 static enum hte_reason reason_of(const struct hte_shard *shard)
 {
+    assert(shard->wish != NULL);
     if (shard->token == 0) {
         return shard->owner == NULL ? HTE_FREE
                : shard->given_up    ? HTE_LEFT
@@ -335,15 +339,23 @@ close_some(struct hte_type *type, size_t moving, size_t ending, uint64_t now_ms)
     }
 }
 
-size_t hte_shards_step(struct hte_type *type)
+/* Whether it has no step until a key changes, it is lost, or a check fails. */
+static bool is_calm(const struct hte_shard *shard)
+{
+    if (shard->state == HTE_AWAY) {
+        return !is_ours(shard) && (shard->token != 0 || !is_for_us(shard));
+    }
+    return shard->state == HTE_OPEN && is_for_us(shard) &&
+           shard->unchecked.count == 0;
+}
+
+static void step_all(struct hte_type *type)
 {
     uint64_t now_ms = hte_now(type->hub);
     bool sure = hte_is_sure(type->hub);
     size_t owned = 0, moving = 0, ending = 0;
 
-    if (!type->placed) {
-        place(type);
-    }
+    type->calm = true;
     for (uint32_t i = 0; i < type->shards_count; i++) {
         struct hte_shard *shard = type->shards[i];
 
@@ -352,6 +364,7 @@ size_t hte_shards_step(struct hte_type *type)
         } else {
             hte_shard_lose(shard);
         }
+        type->calm &= is_calm(shard);
         if (is_ours(shard)) {
             owned++;
             moving += shard->state == HTE_CLOSING || shard->state == HTE_AWAY;
@@ -362,5 +375,15 @@ size_t hte_shards_step(struct hte_type *type)
         close_some(type, moving, ending, now_ms);
     }
     type->n.shards = owned;
-    return owned;
+}
+
+size_t hte_shards_step(struct hte_type *type)
+{
+    if (!type->placed) {
+        place(type);
+    }
+    if (!type->calm) {
+        step_all(type);
+    }
+    return type->n.shards;
 }

@@ -398,6 +398,7 @@ static void test_a_tick_leaves_alone_what_waits_for_an_event(void **state)
     (void)BEGIN(0, READ, B);
     world_run(500);
     CHECK(type->busy.count == 2 && type->polled.count == 0);
+    CHECK(type->calm && type->hub->paused.count == 0);
     CHECK(type->hub->tick_asks.count + type->hub->tick_lines.count == 0);
     CHECK(world_metric("calls_waiting") == 2 && type->n.oldest_us > 0);
     CHECK_OK(end_of(last));
@@ -459,6 +460,19 @@ static void test_doubt_is_only_a_pause(void **state)
     CHECK_OK(end_of(last));
     CHECK(last->page.token == calls[0].page.token &&
           world_metric("wakes_total") == 1);
+}
+
+static void test_a_confirmation_that_has_failed_is_repeated(void **state)
+{
+    (void)state;
+    prepare(1);
+    world.type.confirm = true;
+    world_start();
+    CHECK(count_of(0, A) == 0);
+    world_run(200);
+    CHECK(world.nodes[0].hub->types->calm);
+    world.nodes[0].cut_off_ms = sim_now(world.sim) + 500;
+    CHECK(count_of(0, A) == 0);
 }
 
 static void test_a_move_by_hand_ends_a_call_that_hangs(void **state)
@@ -988,6 +1002,7 @@ CHECK_MAIN(TEST(alone_needs_no_store),
            TEST(types_are_told_apart),
            TEST(posts_are_limited),
            TEST(doubt_is_only_a_pause),
+           TEST(a_confirmation_that_has_failed_is_repeated),
            TEST(a_move_by_hand_ends_a_call_that_hangs),
            TEST(a_shard_knows_the_lines_that_follow_it),
            TEST(where_names_an_owner_that_is_frozen),
