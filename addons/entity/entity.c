@@ -146,16 +146,6 @@ void hte_entity_free(struct hte_entity *e)
 
 /* ---- letters from the actor --------------------------------------------- */
 
-static void take_answer(struct hte_entity *e, struct hte_letter *letter)
-{
-    struct hte_seat *s = e->running.first;
-
-    while (HTE_JOB(s, in_stage)->tag != letter->number) {
-        s = s->next;
-    }
-    hte_job_end(e, HTE_JOB(s, in_stage), letter);
-}
-
 static void take_change(struct hte_entity *e, struct hte_letter *letter)
 {
     bool taken = true;
@@ -230,7 +220,7 @@ static void take(struct hte_entity *e, struct hte_letter *letter)
         e->actor_waits = letter->number != 0;
         ht_letter_free(letter);
     } else if (letter->kind == HTE_ANSWER) {
-        take_answer(e, letter);
+        hte_job_end(e, hte_job_running(e, letter->number), letter);
     } else if (letter->kind == HTE_KEPT) {
         letter->number = e->version;
         if (e->running.count > 0) {

@@ -259,7 +259,7 @@ struct hte_hub {
     _Atomic uint64_t skipped; /* here, or by the host */
 
     /* The host. */
-    uint64_t last_tag;
+    uint64_t last_tag, last_arrival;
     size_t jobs_bytes, answers_bytes;
     struct hte_io io;      /* of the store */
     struct hte_queue lost; /* entities that wait for their actor or storage */
@@ -406,7 +406,9 @@ void hte_front_fini(struct hte_hub *hub);
 
 /* A request at its host, from its arrival until nobody can repeat it. */
 struct hte_job {
-    struct hte_seat in_entity, in_stage, in_type;
+    struct hte_seat in_stage, in_type;
+    RB_ENTRY(hte_job) by_number, by_key, by_tag;
+    uint64_t arrival; /* counts the hub's jobs; 0: it is not in numbers */
     Hardtack__Hub__Kind kind;
     Answer answer; /* its data is in letter, its key in hash */
     uint8_t hash[HTE_HASH_BYTES];
@@ -422,6 +424,7 @@ struct hte_job {
     bool chained; /* all earlier requests of its front are here, or answered */
     bool kept;    /* ht_entity_kept() has sent its changes before its answer */
     bool posting; /* it is a post of the entity to itself */
+    bool in_keys;
     struct hte_slot slot;
     /* At most one of these waits for the answer. */
     ht_call call;
@@ -470,9 +473,12 @@ struct hte_entity {
     unsigned posts_out;   /* under way */
     struct hte_slot slot; /* while it is read because it is due */
 
-    /* All jobs in the order of their arrival, and the same by stage. */
-    struct hte_queue jobs, waiting, running, held, done;
-    struct hte_folded *folded; /* instead of them, while it is idle */
+    /* The jobs, by stage. */
+    struct hte_queue waiting, running, held, done;
+    RB_HEAD(hte_numbers, hte_job) numbers;
+    RB_HEAD(hte_keys, hte_job) keys; /* of those that have begun */
+    RB_HEAD(hte_tags, hte_job) tags; /* of those that run */
+    struct hte_folded *folded;       /* instead of them, while it is idle */
     size_t answers_bytes;
     uint64_t changes;     /* that its actors have made */
     uint64_t asks_before; /* hub->last_number when the last job was begun */
@@ -521,8 +527,6 @@ void hte_job_cancel(struct hte_hub *hub, const Request *request, ht_ref sender);
 /* Adds a job that waits.  NULL without memory. */
 struct hte_job *
 hte_job_new(struct hte_entity *e, const Request *request, ht_ref from);
-struct hte_job *
-hte_job_find(const struct hte_entity *e, uint64_t front, uint64_t number);
 /* Takes the letter with the answer; NULL: there was no memory for it. */
 void hte_job_end(struct hte_entity *e,
                  struct hte_job *job,
@@ -539,6 +543,25 @@ void hte_jobs_step(struct hte_entity *e);
 void hte_jobs_return(struct hte_entity *e, struct hte_queue *stage);
 void hte_reply(struct hte_hub *hub, ht_call call, const Reply *reply);
 
+/* index.c.  NULL: there is no such job. */
+void hte_index_add_number(struct hte_entity *e, struct hte_job *job);
+void hte_index_drop_number(struct hte_entity *e, struct hte_job *job);
+void hte_index_add_key(struct hte_entity *e, struct hte_job *job);
+void hte_index_drop_key(struct hte_entity *e, struct hte_job *job);
+void hte_index_add_tag(struct hte_entity *e, struct hte_job *job);
+void hte_index_drop_tag(struct hte_entity *e, struct hte_job *job);
+/* The latest with that number. */
+struct hte_job *
+hte_job_find(const struct hte_entity *e, uint64_t front, uint64_t number);
+/* These give the jobs by front, then by number, from that one on. */
+struct hte_job *
+hte_job_from(const struct hte_entity *e, uint64_t front, uint64_t number);
+struct hte_job *hte_job_next(struct hte_job *job);
+/* The one that has begun with the same key as this one, which waits. */
+struct hte_job *hte_job_twin(struct hte_entity *e, struct hte_job *job);
+/* There must be one with that tag. */
+struct hte_job *hte_job_running(const struct hte_entity *e, uint64_t tag);
+
 /* once.c */
 void hte_once_set_key(struct hte_job *job, const char *key);
 /* Adds a job that is done, with this answer.  NULL without memory. */
@@ -548,9 +571,6 @@ bool hte_once_restore(struct hte_entity *e, const Answer *answer);
 /* Forgets the answers that are old, or that the front of `by` has; may be NULL.
  */
 void hte_once_forget(struct hte_entity *e, const struct hte_job *by);
-/* The job that has begun with the same key; NULL: none. */
-struct hte_job *hte_once_twin(const struct hte_entity *e,
-                              const struct hte_job *job);
 /* Answers a job that must not reach the actor, and returns whether it has. */
 bool hte_once_answer(struct hte_entity *e,
                      struct hte_job *job,

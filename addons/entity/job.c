@@ -22,25 +22,18 @@
 static void
 set_stage(struct hte_entity *e, struct hte_job *job, struct hte_queue *stage)
 {
+    if (job->in_stage.queue == &e->running) {
+        hte_index_drop_tag(e, job);
+    } else if (stage == &e->running) {
+        hte_index_add_tag(e, job);
+        hte_index_add_key(e, job);
+    }
     hte_seat_move(&job->in_stage, stage);
     hte_seat_move(&job->in_type,
                   stage == &e->waiting ? &e->type->waiting : NULL);
 }
 
 /* ---- arriving ----------------------------------------------------------- */
-
-struct hte_job *
-hte_job_find(const struct hte_entity *e, uint64_t front, uint64_t number)
-{
-    for (struct hte_seat *s = e->jobs.last; s != NULL; s = s->previous) {
-        struct hte_job *job = HTE_JOB(s, in_entity);
-
-        if (job->answer.number == number && job->answer.front == front) {
-            return job;
-        }
-    }
-    return NULL;
-}
 
 /* With a service, the method says whether its handler answers. */
 static bool is_cast(const struct hte_type *type, const Request *request)
@@ -108,7 +101,7 @@ hte_job_new(struct hte_entity *e, const Request *request, ht_ref from)
     job->answer.number = request->number;
     hte_once_set_key(job, request->key);
     e->hub->jobs_bytes += job->size;
-    hte_seat_move(&job->in_entity, &e->jobs);
+    hte_index_add_number(e, job);
     set_stage(e, job, &e->waiting);
     return job;
 }
@@ -279,7 +272,8 @@ void hte_job_free(struct hte_entity *e, struct hte_job *job)
     }
     hte_slot_leave(e->hub, &job->slot);
     drop_letter(e, job);
-    hte_seat_move(&job->in_entity, NULL);
+    hte_index_drop_number(e, job);
+    hte_index_drop_key(e, job);
     set_stage(e, job, NULL);
     hti_free(job->trace);
     hti_free(job);
@@ -287,8 +281,9 @@ void hte_job_free(struct hte_entity *e, struct hte_job *job)
 
 static void unchain(const struct hte_entity *e)
 {
-    for (struct hte_seat *s = e->jobs.first; s != NULL; s = s->next) {
-        HTE_JOB(s, in_entity)->chained = false;
+    for (struct hte_job *job = hte_job_from(e, 0, 0); job != NULL;
+         job = hte_job_next(job)) {
+        job->chained = false;
     }
 }
 
@@ -457,7 +452,7 @@ static bool begin(struct hte_entity *e, struct hte_job *job)
     struct hte_job *twin;
 
     hte_once_forget(e, job);
-    twin = hte_once_twin(e, job);
+    twin = hte_job_twin(e, job);
     if (twin != NULL && twin->in_stage.queue == &e->running) {
         return false;
     }

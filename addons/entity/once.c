@@ -32,8 +32,9 @@ void hte_once_set_key(struct hte_job *job, const char *key)
     }
 }
 
-static void drop_key(struct hte_job *job)
+static void drop_key(struct hte_entity *e, struct hte_job *job)
 {
+    hte_index_drop_key(e, job);
     job->answer.key.len = 0;
     job->answer.of_post = false;
 }
@@ -50,6 +51,7 @@ set_answer(struct hte_entity *e, struct hte_job *job, const Answer *answer)
             sizeof(job->hash),
             memcpy(job->hash, answer->key.data, sizeof(job->hash))};
         job->answer.of_post = answer->of_post;
+        hte_index_add_key(e, job);
     }
 }
 
@@ -112,7 +114,7 @@ void hte_once_forget(struct hte_entity *e, const struct hte_job *by)
             continue;
         }
         if (answer->key.len > 0 && ++keys > KEYS_MAX) {
-            drop_key(job);
+            drop_key(e, job);
         }
         if (answer->at_ms + HTE_ANSWER_MS <= wall_ms ||
             (answer->key.len == 0 && front_has(answer, by))) {
@@ -128,7 +130,7 @@ void hte_once_forget(struct hte_entity *e, const struct hte_job *by)
 /* What is not durable may be forgotten all together, as it is in sleep. */
 void hte_once_shrink(struct hte_entity *e)
 {
-    if (e->done.count < e->jobs.count ||
+    if (e->waiting.count + e->running.count + e->held.count > 0 ||
         (e->answers_bytes <= IDLE_BYTES_MAX &&
          e->hub->answers_bytes <= NODE_BYTES_MAX)) {
         return;
@@ -143,27 +145,11 @@ void hte_once_shrink(struct hte_entity *e)
     hte_once_forget(e, NULL);
 }
 
-struct hte_job *hte_once_twin(const struct hte_entity *e,
-                              const struct hte_job *job)
-{
-    for (struct hte_seat *s = job->answer.key.len > 0 ? e->jobs.first : NULL;
-         s != NULL; s = s->next) {
-        struct hte_job *other = HTE_JOB(s, in_entity);
-
-        if (other->in_stage.queue != &e->waiting && other->answer.key.len > 0 &&
-            other->answer.of_post == job->answer.of_post &&
-            memcmp(other->hash, job->hash, sizeof(job->hash)) == 0) {
-            return other;
-        }
-    }
-    return NULL;
-}
-
 static void
 release(struct hte_entity *e, const struct hte_job *job, struct hte_job *twin)
 {
     if (twin != NULL) {
-        drop_key(twin);
+        drop_key(e, twin);
         twin->durable = false;
     }
     e->version += twin != NULL || job->revision > e->released;
@@ -209,7 +195,7 @@ void hte_once_remember(struct hte_entity *e, struct hte_job *job, bool changed)
     job->answer.at_ms = ht_wall_ms(e->hub->node);
     if (!changed || job->posting ||
         (job->kind == KIND(POST) && job->answer.err != HT_OK)) {
-        drop_key(job);
+        drop_key(e, job);
         return;
     }
     job->durable = true;

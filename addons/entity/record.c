@@ -36,20 +36,12 @@ bool hte_record_set_state(struct hte_entity *e, ProtobufCBinaryData state)
     return true;
 }
 
-uint64_t hte_record_due(const struct hte_entity *e)
+/* When the last stored answer of the stage is old, or due_ms if that is later.
+ */
+static uint64_t last_answer_ms(const struct hte_queue *stage, uint64_t due_ms)
 {
-    const struct hte_post *post;
-    uint64_t due_ms = 0;
-
-    HTE_POSTS_EACH (post, e) {
-        if (!post->is->set_aside) {
-            return post->is->due_ms > 0 ? post->is->due_ms : 1;
-        }
-    }
-    /* A forgotten entity is written once more, without its answers. */
-    for (struct hte_seat *s = e->state.len == 0 ? e->jobs.first : NULL;
-         s != NULL; s = s->next) {
-        const struct hte_job *job = HTE_JOB(s, in_entity);
+    for (struct hte_seat *s = stage->first; s != NULL; s = s->next) {
+        const struct hte_job *job = HTE_JOB(s, in_stage);
 
         if (job->durable && !job->answer.of_post &&
             job->answer.at_ms + HTE_ANSWER_MS > due_ms) {
@@ -57,6 +49,21 @@ uint64_t hte_record_due(const struct hte_entity *e)
         }
     }
     return due_ms;
+}
+
+uint64_t hte_record_due(const struct hte_entity *e)
+{
+    const struct hte_post *post;
+
+    HTE_POSTS_EACH (post, e) {
+        if (!post->is->set_aside) {
+            return post->is->due_ms > 0 ? post->is->due_ms : 1;
+        }
+    }
+    /* A forgotten entity is written once more, without its answers. */
+    return e->state.len == 0
+               ? last_answer_ms(&e->held, last_answer_ms(&e->done, 0))
+               : 0;
 }
 
 static void add_field(struct hti_bytes *out,

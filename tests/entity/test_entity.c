@@ -175,6 +175,22 @@ static void test_interleave(void **state)
     CHECK_OK(end_of(&calls[0]));
 }
 
+static void test_interleaved_calls_get_their_own_answers(void **state)
+{
+    (void)state;
+    prepare(1);
+    world.type.interleave = true;
+    world_start();
+    for (uint32_t i = 0; i < 100; i++) {
+        (void)BEGIN(0, DEED(.wait_ms = i % 3 == 1 ? 200 - i : 2000), A);
+    }
+    world_run(1000);
+    for (uint32_t i = 0; i < 100; i++) {
+        CHECK(calls[i].ended == (i % 3 == 1));
+    }
+    CHECK_OK(end_of(last));
+}
+
 static void test_a_call_that_is_not_answered_changes_nothing(void **state)
 {
     (void)state;
@@ -987,6 +1003,7 @@ CHECK_MAIN(TEST(alone_needs_no_store),
            TEST(wrong_calls_are_refused),
            TEST(waking_and_sleeping_write_nothing),
            TEST(interleave),
+           TEST(interleaved_calls_get_their_own_answers),
            TEST(a_call_that_is_not_answered_changes_nothing),
            TEST(one_that_cannot_wake_pauses),
            TEST(a_damaged_record_is_not_written_over),

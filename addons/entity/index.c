@@ -1,0 +1,124 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* index.c - finds the jobs of an entity: by front and number, by key, and by
+ * tag.  Hash tables would take too much memory for each entity. */
+#include "addons/entity/hub.h"
+
+/* ---- by front and number ------------------------------------------------ */
+
+static int
+compare_with(const struct hte_job *job, uint64_t front, uint64_t number)
+{
+    return hti_then(hti_then(0, job->answer.front, front), job->answer.number,
+                    number);
+}
+
+/* Posts to the entity itself have no number, and a peer may use one twice. */
+static int compare_numbers(const struct hte_job *a, const struct hte_job *b)
+{
+    return hti_then(compare_with(a, b->answer.front, b->answer.number),
+                    b->arrival, a->arrival);
+}
+
+HTI_TREE(hte_numbers, hte_job, by_number, compare_numbers)
+
+void hte_index_add_number(struct hte_entity *e, struct hte_job *job)
+{
+    job->arrival = ++e->hub->last_arrival;
+    RB_INSERT(hte_numbers, &e->numbers, job);
+}
+
+void hte_index_drop_number(struct hte_entity *e, struct hte_job *job)
+{
+    if (job->arrival != 0) {
+        RB_REMOVE(hte_numbers, &e->numbers, job);
+        job->arrival = 0;
+    }
+}
+
+struct hte_job *
+hte_job_from(const struct hte_entity *e, uint64_t front, uint64_t number)
+{
+    struct hte_job *found = NULL;
+
+    for (struct hte_job *at = RB_ROOT(&e->numbers); at != NULL;) {
+        if (compare_with(at, front, number) < 0) {
+            at = RB_RIGHT(at, by_number);
+        } else {
+            found = at;
+            at = RB_LEFT(at, by_number);
+        }
+    }
+    return found;
+}
+
+struct hte_job *hte_job_next(struct hte_job *job)
+{
+    return RB_NEXT(hte_numbers, NULL, job);
+}
+
+struct hte_job *
+hte_job_find(const struct hte_entity *e, uint64_t front, uint64_t number)
+{
+    struct hte_job *job = hte_job_from(e, front, number);
+
+    return job != NULL && compare_with(job, front, number) == 0 ? job : NULL;
+}
+
+/* ---- by key ------------------------------------------------------------- */
+
+static int compare_keys(const struct hte_job *a, const struct hte_job *b)
+{
+    return hti_then(memcmp(a->hash, b->hash, sizeof(a->hash)),
+                    a->answer.of_post != 0, b->answer.of_post != 0);
+}
+
+HTI_TREE(hte_keys, hte_job, by_key, compare_keys)
+
+/* Only a damaged record has a key twice. */
+void hte_index_add_key(struct hte_entity *e, struct hte_job *job)
+{
+    job->in_keys =
+        job->answer.key.len > 0 && RB_INSERT(hte_keys, &e->keys, job) == NULL;
+}
+
+void hte_index_drop_key(struct hte_entity *e, struct hte_job *job)
+{
+    if (job->in_keys) {
+        RB_REMOVE(hte_keys, &e->keys, job);
+        job->in_keys = false;
+    }
+}
+
+struct hte_job *hte_job_twin(struct hte_entity *e, struct hte_job *job)
+{
+    return job->answer.key.len > 0 ? RB_FIND(hte_keys, &e->keys, job) : NULL;
+}
+
+/* ---- by tag ------------------------------------------------------------- */
+
+static int compare_tags(const struct hte_job *a, const struct hte_job *b)
+{
+    return hti_then(0, a->tag, b->tag);
+}
+
+HTI_TREE(hte_tags, hte_job, by_tag, compare_tags)
+
+void hte_index_add_tag(struct hte_entity *e, struct hte_job *job)
+{
+    RB_INSERT(hte_tags, &e->tags, job);
+}
+
+void hte_index_drop_tag(struct hte_entity *e, struct hte_job *job)
+{
+    RB_REMOVE(hte_tags, &e->tags, job);
+}
+
+struct hte_job *hte_job_running(const struct hte_entity *e, uint64_t tag)
+{
+    struct hte_job *at = RB_ROOT(&e->tags);
+
+    while (at->tag != tag) {
+        at = tag < at->tag ? RB_LEFT(at, by_tag) : RB_RIGHT(at, by_tag);
+    }
+    return at;
+}
