@@ -425,6 +425,7 @@ struct hte_job {
     bool kept;    /* ht_entity_kept() has sent its changes before its answer */
     bool posting; /* it is a post of the entity to itself */
     bool in_keys;
+    bool keeps; /* its front's answers before it have been made durable */
     struct hte_slot slot;
     /* At most one of these waits for the answer. */
     ht_call call;
@@ -480,6 +481,7 @@ struct hte_entity {
     RB_HEAD(hte_tags, hte_job) tags; /* of those that run */
     struct hte_folded *folded;       /* instead of them, while it is idle */
     size_t answers_bytes;
+    uint64_t sweep_ms;    /* by the wall clock: see once.c */
     uint64_t changes;     /* that its actors have made */
     uint64_t asks_before; /* hub->last_number when the last job was begun */
     uint64_t probe_ms, probe_id;

@@ -178,6 +178,7 @@ static Verdict admit(struct hte_entity *e,
         e->type->n.repeated++;
         tell(e, job, VERDICT(AGAIN)); /* closes the earlier attempt */
         if (job->in_stage.queue == &e->done) {
+            job->keeps = false;
             set_stage(e, job, &e->held);
         }
     } else if ((job = hte_job_new(e, request, from)) != NULL && other != NULL) {
@@ -366,6 +367,7 @@ static bool release(struct hte_entity *e, struct hte_job *job)
     }
     tell(e, job, VERDICT(TAKEN));
     set_stage(e, job, &e->done);
+    e->sweep_ms = job->durable ? 0 : e->sweep_ms;
     if (job->posting) {
         hte_job_free(e, job);
     }

@@ -66,6 +66,7 @@ struct hte_job *hte_once_add(struct hte_entity *e, const Answer *answer)
     if (job != NULL) {
         set_answer(e, job, answer);
         hte_seat_move(&job->in_stage, &e->done);
+        e->sweep_ms = 0;
     }
     return job;
 }
@@ -84,9 +85,29 @@ bool hte_once_restore(struct hte_entity *e, const Answer *answer)
 
 static bool front_has(const Answer *answer, const struct hte_job *by)
 {
-    return by != NULL && answer->front == by->answer.front &&
+    return answer->front == by->answer.front &&
            (answer->number < by->first || (answer->number > by->previous &&
                                            answer->number < by->answer.number));
+}
+
+/* An answer with a key stays, but only for that key. */
+static void
+forget_from(struct hte_entity *e, const struct hte_job *by, uint64_t number)
+{
+    for (struct hte_job *job = hte_job_from(e, by->answer.front, number), *next;
+         job != NULL && front_has(&job->answer, by); job = next) {
+        next = hte_job_next(job);
+        if (job->in_stage.queue == &e->done && job->answer.key.len > 0) {
+            hte_index_drop_number(e, job);
+        } else if (job->in_stage.queue == &e->done) {
+            hte_job_free(e, job);
+        }
+    }
+}
+
+static bool can_be_found(const struct hte_job *job)
+{
+    return job->arrival != 0 || job->answer.key.len > 0;
 }
 
 /* *newer is the size of the newer answers of its kind. */
@@ -99,11 +120,13 @@ trim(struct hte_entity *e, struct hte_job *job, size_t *newer, size_t max)
     *newer += job->letter != NULL ? job->letter->data.len : 0;
 }
 
-void hte_once_forget(struct hte_entity *e, const struct hte_job *by)
+/* Only time and durable answers give it work, and these come with a write that
+ * packs them all. */
+static void sweep(struct hte_entity *e, uint64_t wall_ms)
 {
-    uint64_t wall_ms = ht_wall_ms(e->hub->node);
     size_t keys = 0, keyed = 0, durable = 0;
 
+    e->sweep_ms = wall_ms + HTE_ANSWER_MS;
     for (struct hte_seat *s = e->done.last, *next; s != NULL; s = next) {
         struct hte_job *job = HTE_JOB(s, in_stage);
         const Answer *answer = &job->answer;
@@ -116,14 +139,29 @@ void hte_once_forget(struct hte_entity *e, const struct hte_job *by)
         if (answer->key.len > 0 && ++keys > KEYS_MAX) {
             drop_key(e, job);
         }
-        if (answer->at_ms + HTE_ANSWER_MS <= wall_ms ||
-            (answer->key.len == 0 && front_has(answer, by))) {
+        if (answer->at_ms + HTE_ANSWER_MS <= wall_ms || !can_be_found(job)) {
             hte_job_free(e, job);
-        } else if (answer->key.len > 0) {
+            continue;
+        }
+        e->sweep_ms = hte_min(e->sweep_ms, answer->at_ms + HTE_ANSWER_MS);
+        if (answer->key.len > 0) {
             trim(e, job, &keyed, KEYED_BYTES_MAX);
         } else if (job->durable) {
             trim(e, job, &durable, DURABLE_BYTES_MAX);
         }
+    }
+}
+
+void hte_once_forget(struct hte_entity *e, const struct hte_job *by)
+{
+    uint64_t wall_ms = ht_wall_ms(e->hub->node);
+
+    if (by != NULL) {
+        forget_from(e, by, 0);
+        forget_from(e, by, by->previous + 1);
+    }
+    if (by == NULL || wall_ms >= e->sweep_ms) {
+        sweep(e, wall_ms);
     }
 }
 
@@ -148,12 +186,15 @@ void hte_once_shrink(struct hte_entity *e)
 static void
 release(struct hte_entity *e, const struct hte_job *job, struct hte_job *twin)
 {
+    e->version += twin != NULL || job->revision > e->released;
+    e->released = job->revision > e->released ? job->revision : e->released;
     if (twin != NULL) {
         drop_key(e, twin);
         twin->durable = false;
+        if (!can_be_found(twin)) {
+            hte_job_free(e, twin);
+        }
     }
-    e->version += twin != NULL || job->revision > e->released;
-    e->released = job->revision > e->released ? job->revision : e->released;
 }
 
 bool hte_once_answer(struct hte_entity *e,
@@ -178,16 +219,22 @@ bool hte_once_answer(struct hte_entity *e,
 }
 
 /* Earlier calls of the front that have changed nothing must not be done again
- * either: they would then come after this one. */
-static void keep_earlier(const struct hte_queue *stage,
+ * either: they would then come after this one.  Returns whether it has met a
+ * job that has seen to the rest. */
+static bool keep_earlier(const struct hte_queue *stage,
                          const struct hte_job *job)
 {
-    for (struct hte_seat *s = stage->first; s != NULL; s = s->next) {
+    for (struct hte_seat *s = stage->last; s != NULL; s = s->previous) {
         struct hte_job *other = HTE_JOB(s, in_stage);
 
-        other->durable |= other->answer.front == job->answer.front &&
-                          other->kind <= KIND(CAST);
+        if (other->answer.front == job->answer.front) {
+            other->durable |= other->kind <= KIND(CAST);
+            if (other->keeps) {
+                return true;
+            }
+        }
     }
+    return false;
 }
 
 void hte_once_remember(struct hte_entity *e, struct hte_job *job, bool changed)
@@ -201,7 +248,9 @@ void hte_once_remember(struct hte_entity *e, struct hte_job *job, bool changed)
     job->durable = true;
     e->version++;
     if (job->previous != 0) {
-        keep_earlier(&e->held, job);
-        keep_earlier(&e->done, job);
+        if (!keep_earlier(&e->held, job)) {
+            (void)keep_earlier(&e->done, job);
+        }
+        job->keeps = true;
     }
 }

@@ -251,6 +251,38 @@ static void test_a_key_outlives_forgetting_for_ten_minutes(void **state)
     CHECK(stored_answers(A) == 0);
 }
 
+static void test_the_newest_keys_stay(void **state)
+{
+    static char keys[300][8];
+    const struct hte_entity *a;
+
+    (void)state;
+    start(1);
+    for (size_t i = 0; i < 300; i++) {
+        (void)snprintf(keys[i], sizeof(keys[i]), "%zu", i);
+        CHECK_OK(CALL(0, DEED(.entry = 1), A, .key = keys[i]));
+    }
+    CHECK(count_of(0, A) == 300);
+    a = hte_entity_find(world.nodes[0].hub->types, "a");
+    CHECK(a->done.count == 256 + 1);
+    CHECK(hte_job_next(hte_job_from(a, 0, 0)) == NULL);
+    CHECK_OK(CALL(0, DEED(.entry = 1), A, .key = keys[44]));
+    CHECK(last->page.count == 45);
+    CHECK_OK(CALL(0, DEED(.entry = 1), A, .key = keys[43]));
+    CHECK(last->page.count == 301);
+}
+
+static void test_reads_between_changes_are_stored_with_them(void **state)
+{
+    (void)state;
+    start(1);
+    for (uint32_t i = 0; i < 21; i++) {
+        (void)BEGIN(0, DEED(.entry = i % 3 == 1), A);
+    }
+    CHECK_OK(end_of(last));
+    CHECK(stored_answers(A) == 20);
+}
+
 static void test_deadlocks_are_named(void **state)
 {
     uint64_t began_ms;
@@ -1008,6 +1040,8 @@ CHECK_MAIN(TEST(alone_needs_no_store),
            TEST(one_that_cannot_wake_pauses),
            TEST(a_damaged_record_is_not_written_over),
            TEST(a_key_outlives_forgetting_for_ten_minutes),
+           TEST(the_newest_keys_stay),
+           TEST(reads_between_changes_are_stored_with_them),
            TEST(deadlocks_are_named),
            TEST(a_late_deadlock_is_named_as_soon),
            TEST(a_storage_that_has_failed_is_asked_again),
