@@ -589,7 +589,8 @@ void hte_jobs_fold(struct hte_entity *e);
 bool hte_jobs_unfold(struct hte_entity *e);
 
 /* post.c */
-/* These give the posts by their time, then by id.  NULL: there are no more. */
+/* These give the posts by their time, then by id; those that are set aside come
+ * last.  NULL: there are no more. */
 struct hte_post *hte_post_first(const struct hte_entity *e);
 struct hte_post *hte_post_next(const struct hte_post *post);
 /* Takes is, also if it returns false: it is not valid, or memory is short. */

@@ -64,7 +64,9 @@ static int compare_ids(const struct hte_post *a, const struct hte_post *b)
 
 static int compare_times(const struct hte_post *a, const struct hte_post *b)
 {
-    return hti_then(hti_then(0, a->is->due_ms, b->is->due_ms), a->is->id,
+    int order = hti_then(0, a->is->set_aside != 0, b->is->set_aside != 0);
+
+    return hti_then(hti_then(order, a->is->due_ms, b->is->due_ms), a->is->id,
                     b->is->id);
 }
 
@@ -98,6 +100,13 @@ static void change(struct hte_post *post, uint64_t due_ms)
     }
     post->version = ++e->version;
     hte_posts_mark(e);
+}
+
+static void set_place(struct hte_post *post, bool aside)
+{
+    RB_REMOVE(hte_posts, &post->entity->posts, post);
+    post->is->set_aside = aside;
+    RB_INSERT(hte_posts, &post->entity->posts, post);
 }
 
 static struct hte_post *find(struct hte_entity *e, uint64_t id)
@@ -194,7 +203,7 @@ static void withdraw(struct hte_post *post)
             is->name[0] = '\0';
         }
         is->every_ms = 0;
-        is->set_aside = false;
+        set_place(post, false);
         is->releasing = true;
         change(post, wall_ms);
     }
@@ -213,12 +222,11 @@ void hte_posts_revive(struct hte_entity *e)
 {
     struct hte_post *post;
 
-    HTE_POSTS_EACH (post, e) {
-        if (post->is->set_aside) {
-            post->is->set_aside = false;
-            post->is->begun = 0;
-            change(post, post->is->due_ms);
-        }
+    while ((post = RB_MAX(hte_posts, &e->posts)) != NULL &&
+           post->is->set_aside) {
+        set_place(post, false);
+        post->is->begun = 0;
+        change(post, post->is->due_ms);
     }
 }
 
@@ -359,7 +367,7 @@ static void set_aside(struct hte_post *post)
                 "entity=%s to=%s method=%s", hte_entity_name(e, name),
                 post->is->to, post->is->method);
     e->type->n.posts_set_aside++;
-    post->is->set_aside = true;
+    set_place(post, true);
     change(post, post->is->due_ms);
 }
 
@@ -385,10 +393,9 @@ static void begin(struct hte_post *post, uint64_t wall_ms)
 /* The first post that waits for nothing but its time; NULL: none. */
 static struct hte_post *next_post(const struct hte_entity *e)
 {
-    struct hte_post *post;
-
-    HTE_POSTS_EACH (post, e) {
-        if (post->job == NULL && post->ask == NULL && !post->is->set_aside &&
+    for (struct hte_post *post = hte_post_first(e);
+         post != NULL && !post->is->set_aside; post = hte_post_next(post)) {
+        if (post->job == NULL && post->ask == NULL &&
             post->version <= e->stored_version) {
             return post;
         }

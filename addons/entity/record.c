@@ -53,12 +53,10 @@ static uint64_t last_answer_ms(const struct hte_queue *stage, uint64_t due_ms)
 
 uint64_t hte_record_due(const struct hte_entity *e)
 {
-    const struct hte_post *post;
+    const struct hte_post *post = hte_post_first(e);
 
-    HTE_POSTS_EACH (post, e) {
-        if (!post->is->set_aside) {
-            return post->is->due_ms > 0 ? post->is->due_ms : 1;
-        }
+    if (post != NULL && !post->is->set_aside) {
+        return post->is->due_ms > 0 ? post->is->due_ms : 1;
     }
     /* A forgotten entity is written once more, without its answers. */
     return e->state.len == 0

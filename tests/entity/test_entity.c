@@ -997,6 +997,10 @@ static void test_a_post_that_crashes_nodes_is_set_aside(void **state)
     }
     CHECK(world.crashes == 4 && ask_about("Where", A)->posts[0]->set_aside);
     CHECK(count_of(0, A) == 0 && count_of(0, B) == 1);
+    CHECK_OK(CALL(0, DEED(.post = POSTING(.after_ms = 100)), A));
+    CHECK(ask_about("Where", A)->posts[1]->set_aside);
+    world_run(1000);
+    CHECK(ask_about("Where", A)->n_posts == 1);
     world.cured = true;
     CHECK(!ask_about("Again", A)->posts[0]->set_aside);
     world_run(100);
