@@ -3,18 +3,15 @@
 
 #include <stdlib.h>
 
+#include "actor/burst.h"
+
 #define AHEAD_MAX 1024 /* items that are looked at in one go */
 
 /* ---- lists -------------------------------------------------------------- */
 
-static struct hti_item *item_of(struct hti_mpsc_node *node)
-{
-    return node != NULL ? HTI_CONTAINER(node, struct hti_item, node) : NULL;
-}
-
 static struct hti_item *next_of(const struct hti_item *item)
 {
-    return item_of(
+    return hti_item_of(
         atomic_load_explicit(&item->node.next, memory_order_relaxed));
 }
 
@@ -86,11 +83,6 @@ static bool is_message_for(const struct hti_item *item, uint64_t pid)
     return item != NULL && item->kind == HTI_ITEM_MESSAGE && item->pid == pid;
 }
 
-static struct hti_item *pop(ht_actor *a)
-{
-    return item_of(hti_mpsc_pop(&a->mailbox));
-}
-
 /* The list with the oldest item, from list on; an empty one if there is none.
  */
 static inline struct hti_items *
@@ -102,7 +94,7 @@ oldest(ht_actor *a, struct hti_inbox *in, enum hti_inbox_list list)
     while (items->first == NULL && items != &in->lists[HTI_UNSEEN]) {
         items++;
     }
-    if (items->first == NULL && (item = pop(a)) != NULL) {
+    if (items->first == NULL && (item = hti_mailbox_pop(a)) != NULL) {
         append(items, item);
     }
     return items;
@@ -195,7 +187,7 @@ oldest_message(ht_actor *a, uint64_t pid, bool *ret_later)
     if (item != NULL) {
         return item;
     }
-    while ((item = pop(a)) != NULL && !is_message_for(item, pid)) {
+    while ((item = hti_mailbox_pop(a)) != NULL && !is_message_for(item, pid)) {
         append(&in->lists[HTI_UNSEEN], item);
     }
     *ret_later = item == NULL && !hti_mpsc_is_empty(&a->mailbox);

@@ -43,6 +43,7 @@ enum hti_party { HTI_FOR_PROGRAM, HTI_FOR_PEER, HTI_FOR_CLIENT, HTI_PARTIES };
 
 struct hti_account;
 struct hti_answer;
+struct hti_burst;
 struct hti_directory;
 struct hti_fiber;
 struct hti_flight;
@@ -149,6 +150,7 @@ enum hti_run_state {
 /* Whether an actor does little but send to one other: see follow.c. */
 enum hti_flood {
     HTI_FLOOD_NONE,
+    HTI_FLOOD_BURSTS, /* instead of following, it sends bursts (burst.h) */
     /* It has sent much, and its turns are timed.  They count up to a trial. */
     HTI_FLOOD_SEEN,
     HTI_FLOOD_FOLLOWS = 64, /* it runs on the receiver's scheduler */
@@ -156,6 +158,7 @@ enum hti_flood {
     HTI_FLOOD_SURE = HTI_FLOOD_FOLLOWS + 2,
     /* After two fast turns, so many are not timed; they count down. */
     HTI_FLOOD_TRUSTED = HTI_FLOOD_SURE + 15,
+    HTI_FLOOD_MOVES, /* a receiver: its next burst is of another scheduler */
 };
 
 /* hti_actor_control() */
@@ -266,6 +269,16 @@ _Static_assert((offsetof(struct ht_actor, mailbox) +
 
 #define HTI_TIES_CHUNK 256
 
+/* See hti_bursts_pay(). */
+struct hti_burst_trial {
+    _Atomic uint64_t sent; /* in this window */
+    _Atomic bool on;
+    unsigned windows; /* since that has changed */
+    uint64_t began_ns;
+    int64_t plain_ns; /* the time of a window without bursts */
+    int64_t saved_ns;
+};
+
 struct ht_node {
     /* ---- set once ---- */
     char *name;
@@ -342,6 +355,7 @@ struct ht_node {
 
     _Atomic uint64_t dropped, wakes;
     _Atomic uint64_t pooled; /* messages that wait in worker pools */
+    struct hti_burst_trial burst_trial;
     struct hti_metrics metrics;
     struct hti_spans spans;
 };
@@ -362,6 +376,9 @@ struct hti_thread {
     ht_actor *flooded; /* the long mailbox that it sent to last */
     unsigned floods;   /* messages to that one in a row */
     uint64_t began_ns;
+    struct hti_burst *burst; /* that the callback has begun, or NULL */
+    bool bursts;             /* it has, or may begin one */
+    bool expects;   /* the receiver of its last burst will come here for that */
     ht_trace trace; /* see trace.h */
 };
 extern _Thread_local struct hti_thread hti_thread;
@@ -518,6 +535,9 @@ void hti_actor_let_go(ht_actor *actor);
 /* ---- senders that follow their receiver (follow.c) ---------------------- */
 
 #define HTI_FLOOD_MESSAGES 32 /* a mailbox with so many is long */
+/* A turn ends when it has sent so many to one long mailbox, because follow.c
+ * judges only between turns. */
+#define HTI_TURN_FLOODS 128
 
 /* This thread sends to a long mailbox. */
 static inline void hti_flood_count(ht_actor *to, unsigned messages)

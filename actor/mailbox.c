@@ -46,7 +46,17 @@ HTI_RARE void hti_item_bounce(ht_node *node, struct hti_item *item)
     case HTI_ITEM_LETTER:
         hti_letter_of(item)->drop(hti_letter_of(item) + 1);
         break;
+    case HTI_ITEM_BURST:
+        break;
     }
+}
+
+static inline void post(ht_actor *a, uint64_t pid, struct hti_item *item)
+{
+    if (HTI_SELDOM(hti_thread.bursts)) {
+        hti_burst_end();
+    }
+    hti_push(a, pid, item);
 }
 
 ht_err hti_post(ht_node *node, uint64_t pid, struct hti_item *item)
@@ -57,19 +67,19 @@ ht_err hti_post(ht_node *node, uint64_t pid, struct hti_item *item)
         hti_item_bounce(node, item);
         return HT_ENOPROC;
     }
-    hti_push(a, pid, item);
+    post(a, pid, item);
     return HT_OK;
 }
 
 HTI_FLAT void
 hti_post_to_slot(ht_node *node, uint64_t pid, struct hti_item *item)
 {
-    hti_push(hti_slot_of(node, pid), pid, item);
+    post(hti_slot_of(node, pid), pid, item);
 }
 
 /* The runner may have seen the load with this charge, and wait for it to fall:
  * have it look again. */
-static HTI_RARE void uncharge(ht_actor *a, uint64_t charge)
+HTI_RARE void hti_uncharge(ht_actor *a, uint64_t charge)
 {
     atomic_fetch_sub(&a->load, charge);
     if (atomic_load(&a->control) != 0 || atomic_load(&a->waiters)) {
@@ -79,7 +89,7 @@ static HTI_RARE void uncharge(ht_actor *a, uint64_t charge)
 
 HTI_RARE ht_err hti_turn_away(ht_actor *a, uint64_t charge)
 {
-    uncharge(a, charge);
+    hti_uncharge(a, charge);
     return HT_ENOPROC;
 }
 
@@ -109,13 +119,13 @@ HTI_RARE ht_err hti_overflow(ht_actor *a,
     if (choice == HT_DROP_OLDEST) {
         hti_push(a, pid, item);
     } else if (choice == HT_DROP_NEWEST) {
-        uncharge(a, HTI_LOAD_MESSAGE + bytes);
+        hti_uncharge(a, HTI_LOAD_MESSAGE + bytes);
         hti_msg_drop(a, hti_msg_of(item));
     } else if (full != NULL) {
         *full = true;
         hti_push(a, pid, item);
     } else {
-        uncharge(a, HTI_LOAD_MESSAGE + bytes);
+        hti_uncharge(a, HTI_LOAD_MESSAGE + bytes);
         hti_count_dropped(a);
         hti_flood_count(a, HTI_FLOOD_MESSAGES); /* it would have sent more */
         return HT_EBUSY;

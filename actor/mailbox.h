@@ -22,6 +22,7 @@ enum hti_item_kind {
     HTI_ITEM_DONE,   /* struct hti_function, of ht_block() */
     HTI_ITEM_RUN,    /* struct hti_function, of ht_run_in() */
     HTI_ITEM_LETTER, /* struct hti_letter */
+    HTI_ITEM_BURST,  /* burst.h; it is unpacked, and never run or bounced */
 };
 
 struct hti_item {
@@ -34,6 +35,11 @@ struct hti_item {
     /* False: the message is a local cast that has no trace and no owner. */
     bool general;
 };
+
+static inline struct hti_item *hti_item_of(struct hti_mpsc_node *node)
+{
+    return node != NULL ? HTI_CONTAINER(node, struct hti_item, node) : NULL;
+}
 
 /* ---- what is never refused ---------------------------------------------- */
 
@@ -226,6 +232,12 @@ static inline bool hti_is_full(const ht_actor *a, uint64_t load, uint64_t bytes)
            (HTI_LOAD_BYTES(load) != 0 &&
             HTI_LOAD_BYTES(load) + bytes >
                 atomic_load_explicit(&a->bytes_max, memory_order_relaxed));
+}
+
+static inline bool hti_is_half_full(const ht_actor *a, uint64_t load)
+{
+    return HTI_LOAD_MESSAGES(load) > atomic_load(&a->messages_max) / 2 ||
+           HTI_LOAD_BYTES(load) > atomic_load(&a->bytes_max) / 2;
 }
 
 /* Set the limits of an actor that begins. */

@@ -3,9 +3,11 @@
 #ifndef HTI_ACTOR_PUT_H
 #define HTI_ACTOR_PUT_H
 
-#include "actor/mailbox.h"
+#include "actor/burst.h"
 #include "actor/run_queue.h"
 
+/* Take back what was added to the load. */
+void hti_uncharge(ht_actor *actor, uint64_t charge);
 /* An item was charged, and has found the actor draining. */
 ht_err hti_turn_away(ht_actor *actor, uint64_t charge);
 /* The item was charged, and has found the mailbox full. */
@@ -32,9 +34,12 @@ static inline ht_err hti_put(ht_actor *a,
                              uint64_t bytes,
                              bool *full)
 {
-    uint64_t charge = HTI_LOAD_MESSAGE + bytes;
-    uint64_t load = atomic_fetch_add(&a->load, charge);
+    uint64_t charge = HTI_LOAD_MESSAGE + bytes, load;
 
+    if (HTI_SELDOM(hti_thread.bursts) && hti_burst_add(a, pid, item, bytes)) {
+        return HT_OK;
+    }
+    load = atomic_fetch_add(&a->load, charge);
     if (full == NULL && HTI_LOAD_MESSAGES(load) >= HTI_FLOOD_MESSAGES) {
         hti_flood_count(a, 1);
     }

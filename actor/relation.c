@@ -594,11 +594,9 @@ void hti_relation_full(ht_node *node,
 void hti_relation_check_writable(ht_actor *a)
 {
     static const ht_exit why = {HT_EXIT_NORMAL, ""};
-    uint64_t load = atomic_load(&a->load);
     struct hti_relation_batch batch;
 
-    if (HTI_LOAD_MESSAGES(load) > atomic_load(&a->messages_max) / 2 ||
-        HTI_LOAD_BYTES(load) > atomic_load(&a->bytes_max) / 2) {
+    if (hti_is_half_full(a, atomic_load(&a->load))) {
         return;
     }
     batch = hti_relations_lock(a->node, &why);

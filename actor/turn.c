@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* turn.c - an actor's turn: its items leave the mailbox, and their callbacks
  * run. */
+#include "actor/burst.h"
 #include "actor/call.h"
 #include "actor/inbox.h"
 #include "actor/relation.h"
@@ -12,11 +13,10 @@
 /* What was popped is subtracted from the load before it is more than the limits
  * divided by this, and at the end of the turn. */
 #define GIVE_BACK_SHARE 64
-/* A turn ends when it has sent so many to one long mailbox, because follow.c
- * judges only between turns. */
-#define TURN_FLOODS 128
-/* The receiver of those may go on for so long, see catch_up(). */
+/* The receiver of a flood may go on for so long, see catch_up().  That of a
+ * burst is awaited for as long, and for at most so many looks. */
 #define CATCH_UP_NS 20000
+#define AWAIT_LOOKS 2000
 /* A thread that stays with an actor looks at the clock after so many. */
 #define STAY_MESSAGES 4
 
@@ -42,13 +42,6 @@ void hti_mailbox_limit(ht_actor *a, uint32_t messages, uint32_t bytes)
     atomic_store_explicit(&a->bytes_max, bytes, memory_order_relaxed);
     a->taken_due =
         ~(below_share(messages) * HTI_LOAD_MESSAGE | below_share(bytes));
-}
-
-static inline struct hti_item *pop(ht_actor *a)
-{
-    struct hti_mpsc_node *n = hti_mpsc_pop(&a->mailbox);
-
-    return n != NULL ? HTI_CONTAINER(n, struct hti_item, node) : NULL;
 }
 
 /* An item that was popped stops counting against the limits. */
@@ -77,7 +70,7 @@ void hti_mailbox_bounce(ht_actor *a)
 {
     struct hti_item *item;
 
-    while ((item = pop(a)) != NULL) {
+    while ((item = hti_mailbox_pop(a)) != NULL) {
         discharge(a, item);
         hti_item_bounce(a->node, item);
     }
@@ -167,6 +160,7 @@ static HTI_RARE ht_err run_other(ht_actor *a, struct hti_item *item)
         return hti_worker_pool_take(a,
                                     HTI_CONTAINER(item, struct ht_msg, item));
     case HTI_ITEM_REPLY:
+    case HTI_ITEM_BURST:
         break;
     }
     return HT_OK;
@@ -254,15 +248,31 @@ struct turns {
     struct row row;
 };
 
-static void handle_item(ht_actor *a, struct hti_item *item, struct turns *turns)
+static HTI_RARE void meet_burst(ht_actor *a, struct hti_item *burst)
+{
+    if (!hti_burst_unpack_here(a, burst)) {
+        /* This ends the turn, and no other actor catches up. */
+        a->flood = HTI_FLOOD_MOVES;
+        hti_thread.flooded = a;
+        hti_thread.floods = HTI_TURN_FLOODS;
+    }
+}
+
+/* False: it was a burst, which does not count as an item. */
+static bool handle_item(ht_actor *a, struct hti_item *item, struct turns *turns)
 {
     ht_err err;
 
+    if (HTI_SELDOM(item->kind != HTI_ITEM_MESSAGE) &&
+        item->kind == HTI_ITEM_BURST) {
+        meet_burst(a, item);
+        return false;
+    }
     /* Between two callbacks, an actor that has a pid is alive. */
     if (HTI_SELDOM(item->pid != a->own_pid)) {
         discharge(a, item);
         hti_item_bounce(a->node, item);
-        return;
+        return true;
     }
     hti_thread.actor = a;
     /* A pool passes its messages on; its workers handle and count them. */
@@ -282,6 +292,7 @@ static void handle_item(ht_actor *a, struct hti_item *item, struct turns *turns)
     if (HTI_SELDOM(err != HT_OK)) {
         fail(a, err);
     }
+    return true;
 }
 
 static inline void obey(ht_actor *a)
@@ -299,14 +310,14 @@ static unsigned handle_mailbox(ht_actor *a, unsigned limit, struct turns *turns)
         struct hti_item *item;
 
         obey(a);
-        item = pop(a);
+        item = hti_item_of(hti_mpsc_pop(&a->mailbox));
         if (HTI_SELDOM(item == NULL)) {
             break;
         }
-        n++;
-        handle_item(a, item, turns);
+        n += handle_item(a, item, turns);
         if (hti_mpsc_first(&a->mailbox) == NULL || n == limit ||
-            HTI_SELDOM(hti_thread.floods >= TURN_FLOODS)) {
+            HTI_SELDOM(hti_thread.floods >= HTI_TURN_FLOODS ||
+                       hti_thread.bursts)) {
             break;
         }
     }
@@ -397,18 +408,38 @@ static void begin_turn(struct hti_sched *s, ht_actor *a)
     }
 }
 
-/* The turn that has just ended has flooded an actor, which gets the next one if
- * it waits here.  Otherwise its mailbox would fill to the limit, and each
- * message would leave the cache before it is handled.  The clock keeps a slow
- * receiver from holding up the others.  Returns how many items it handled. */
-static HTI_FLAT HTI_RARE unsigned catch_up(struct hti_sched *s)
+/* hti_queue_take() of a flooded actor.  Without the wait, this scheduler would
+ * send more before the receiver is here, and the mailbox would fill. */
+static bool take_receiver(struct hti_sched *s, ht_actor *a)
 {
-    struct turns turns = {.outer = hti_thread.actor};
-    unsigned sent = hti_thread.floods, n = 0, some;
-    ht_actor *a = hti_thread.flooded;
+    unsigned looks = hti_thread.expects ? AWAIT_LOOKS : 0;
+    unsigned queued = atomic_load(&s->queued);
     uint64_t until_ns;
 
-    if (hti_thread.end_turn || !hti_queue_take(s, a)) {
+    hti_thread.expects = false;
+    if (hti_queue_take(s, a)) {
+        return true;
+    }
+    until_ns = looks != 0 ? hti_now(s->node) + CATCH_UP_NS : 0;
+    while (looks-- > 0 && hti_now(s->node) < until_ns) {
+        if (atomic_load(&s->queued) != queued) {
+            return hti_queue_take(s, a);
+        }
+    }
+    return false;
+}
+
+/* A turn of a flooded actor, for about so many messages.  The clock keeps a
+ * slow one from holding up the others.  *ret_moves: it goes on elsewhere. */
+static HTI_FLAT HTI_RARE unsigned
+receive_flood(struct hti_sched *s, ht_actor *a, unsigned sent, bool *ret_moves)
+{
+    struct turns turns = {.outer = hti_thread.actor};
+    unsigned n = 0, some;
+    uint64_t until_ns;
+
+    *ret_moves = false;
+    if (hti_thread.end_turn || !take_receiver(s, a)) {
         return 0;
     }
     until_ns = hti_now(s->node) + CATCH_UP_NS;
@@ -418,7 +449,28 @@ static HTI_FLAT HTI_RARE unsigned catch_up(struct hti_sched *s)
         n += some;
     } while (some == HTI_TURN_MESSAGES && n < 2 * sent &&
              hti_thread.floods == 0 && hti_now(s->node) < until_ns);
+    *ret_moves = a->flood == HTI_FLOOD_MOVES;
     return end_turn(a, n);
+}
+
+/* The turn that has just ended has flooded an actor, which gets the next one if
+ * it waits here.  Otherwise its mailbox would fill to the limit, and each
+ * message would leave the cache before it is handled.  Returns how many items
+ * it handled. */
+static HTI_RARE unsigned catch_up(struct hti_sched *s)
+{
+    unsigned sent = hti_thread.floods;
+    ht_actor *a = hti_thread.flooded;
+    bool moves;
+    unsigned n = receive_flood(s, a, sent, &moves);
+
+    /* With one visit for each new burst, a backlog would never shrink. */
+    if (moves && HTI_LOAD_MESSAGES(atomic_load(&a->load)) >
+                     (uint64_t)sent * 2 * s->node->scheds_count) {
+        hti_thread.expects = true;
+        n += receive_flood(s, a, sent, &moves);
+    }
+    return n;
 }
 
 HTI_FLAT unsigned hti_run_actors(struct hti_sched *s, unsigned budget)
@@ -433,7 +485,7 @@ HTI_FLAT unsigned hti_run_actors(struct hti_sched *s, unsigned budget)
 
         begin_turn(s, a);
         n = end_turn(a, handle_some(a, HTI_TURN_MESSAGES, &turns));
-        if (HTI_SELDOM(hti_thread.floods >= TURN_FLOODS) &&
+        if (HTI_SELDOM(hti_thread.floods >= HTI_TURN_FLOODS) &&
             hti_thread.flooded != a) {
             n += catch_up(s);
         }

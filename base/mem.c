@@ -47,9 +47,12 @@ void hti_alloc_fail_after(long n)
 #define CLASS_THREAD_MAX (2 * (17 - CLASS_MIN_SHIFT)) /* 128 KiB */
 #define CLASS_NONE       HTI_CLASSES /* too large: use malloc directly */
 #define BATCH_BYTES      16384
-#define BATCH_MAX        64
-#define BATCH_MIN        4
-#define DEPOT_BYTES_MAX  (4u * 1024 * 1024)
+/* A thread should keep the blocks of a whole burst (actor/burst.h): by way of
+ * the depot they would get to another core. */
+#define SMALL_BYTES_MAX 256
+#define SMALL_BATCH     256
+#define BATCH_MIN       4
+#define DEPOT_BYTES_MAX (4u * 1024 * 1024)
 
 _Static_assert(HTI_CLASSES == 2 * (CLASS_MAX_SHIFT - CLASS_MIN_SHIFT) + 1,
                "each class has a list");
@@ -99,7 +102,10 @@ static unsigned class_batch(uint32_t class)
     if (class > CLASS_THREAD_MAX) {
         return 1;
     }
-    return n > BATCH_MAX ? BATCH_MAX : n < BATCH_MIN ? BATCH_MIN : (unsigned)n;
+    if (class_bytes(class) <= SMALL_BYTES_MAX) {
+        return SMALL_BATCH;
+    }
+    return n < BATCH_MIN ? BATCH_MIN : (unsigned)n;
 }
 
 static void free_chain(struct hti_block *block)
