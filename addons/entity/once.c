@@ -120,8 +120,13 @@ trim(struct hte_entity *e, struct hte_job *job, size_t *newer, size_t max)
     *newer += job->letter != NULL ? job->letter->data.len : 0;
 }
 
-/* Only time and durable answers give it work, and these come with a write that
- * packs them all. */
+static void sweep_when_old(struct hte_entity *e, const struct hte_job *job)
+{
+    e->sweep_ms = hte_min(e->sweep_ms, job->answer.at_ms + HTE_ANSWER_MS);
+}
+
+/* This checks all answers.  So it runs only when one has become old, or after a
+ * durable answer, whose write has packed them all anyway. */
 static void sweep(struct hte_entity *e, uint64_t wall_ms)
 {
     size_t keys = 0, keyed = 0, durable = 0;
@@ -143,7 +148,7 @@ static void sweep(struct hte_entity *e, uint64_t wall_ms)
             hte_job_free(e, job);
             continue;
         }
-        e->sweep_ms = hte_min(e->sweep_ms, answer->at_ms + HTE_ANSWER_MS);
+        sweep_when_old(e, job);
         if (answer->key.len > 0) {
             trim(e, job, &keyed, KEYED_BYTES_MAX);
         } else if (job->durable) {
@@ -191,6 +196,7 @@ release(struct hte_entity *e, const struct hte_job *job, struct hte_job *twin)
     if (twin != NULL) {
         drop_key(e, twin);
         twin->durable = false;
+        sweep_when_old(e, twin);
         if (!can_be_found(twin)) {
             hte_job_free(e, twin);
         }

@@ -1035,6 +1035,47 @@ static void test_a_released_post_is_not_done_again(void **state)
 }
 
 #define TEST(name) cmocka_unit_test_teardown(test_##name, finish)
+/* Sends 2048 requests with different keys: an entity remembers no more. */
+static void send_keys(Request request)
+{
+    char key[16];
+
+    CHECK_OK(CALL(0, READ, A));
+    request.name = TEXT(B);
+    request.method = TEXT("Act");
+    request.key = key;
+    request.token = hte_shard_find(world.nodes[0].hub, B)->held;
+    request.revision = request.token;
+    for (request.number = 1; request.number <= 2048; request.number++) {
+        (void)snprintf(key, sizeof(key), "%u", (unsigned)request.number);
+        (void)BEGIN(0, &request, HT_ENTITIES, .method = HTE_REQUEST);
+        if (request.number % 512 == 0) {
+            CHECK_OK(end_of(last));
+        }
+    }
+}
+
+/* The senders were away for long, and release their posts from another node. */
+static void test_old_posts_that_are_released_make_room(void **state)
+{
+    Request request = HARDTACK__HUB__REQUEST__INIT;
+    ht_args args = HT_ARGS_INIT;
+
+    (void)state;
+    start(1);
+    ht_args_message(&args, &DEED(.entry = 1)->base);
+    request.kind = KIND(POST);
+    request.args = (ProtobufCBinaryData){args.len, args.data};
+    request.front = request.timeout_ms = 2000;
+    send_keys(request);
+    outage(HOUR_MS);
+    request.kind = KIND(RELEASE);
+    request.front++;
+    send_keys(request);
+    ht_args_fini(&args);
+    CHECK(count_of(0, B) == 2048);
+}
+
 CHECK_MAIN(TEST(alone_needs_no_store),
            TEST(wrong_calls_are_refused),
            TEST(waking_and_sleeping_write_nothing),
@@ -1081,4 +1122,5 @@ CHECK_MAIN(TEST(alone_needs_no_store),
            TEST(more_shards_are_due_than_may_list),
            TEST(a_post_that_fails_comes_again),
            TEST(a_post_that_crashes_nodes_is_set_aside),
-           TEST(a_released_post_is_not_done_again))
+           TEST(a_released_post_is_not_done_again),
+           TEST(old_posts_that_are_released_make_room))
