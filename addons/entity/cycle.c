@@ -7,12 +7,15 @@
  * probe that is lost does no harm, because another one follows.
  *
  * The call that closes a cycle arrives at one of its entities.  So the pauses
- * between probes double for as long as no call arrives or begins. */
+ * between probes double for as long as no call arrives or begins.  But a probe
+ * may be lost, or stop at an entity with several running calls.  So the pauses
+ * stay below a second while the entity waits for a call of its own. */
 #include "addons/entity/hub.h"
 
-#define PROBE_MS       UINT64_C(100)
-#define DOUBLINGS_MAX  10
-#define PATH_MAX_COUNT 32
+#define PROBE_MS              UINT64_C(100)
+#define DOUBLINGS_MAX         10
+#define DOUBLINGS_CALLING_MAX 3
+#define PATH_MAX_COUNT        32
 
 static void
 send_probe(struct hte_hub *hub, Probe *probe, const struct hte_ask *ask)
@@ -30,9 +33,11 @@ send_probe(struct hte_hub *hub, Probe *probe, const struct hte_ask *ask)
     ht_args_fini(&args);
 }
 
-static void pass_on(struct hte_entity *e, Probe probe)
+/* Returns whether the entity has a call that the probe can follow. */
+static bool pass_on(struct hte_entity *e, Probe probe)
 {
     char *path[PATH_MAX_COUNT], name[HTE_KEY_MAX];
+    bool calling = false;
 
     for (size_t i = 0; i < probe.n_path; i++) {
         path[i] = probe.path[i];
@@ -47,8 +52,10 @@ static void pass_on(struct hte_entity *e, Probe probe)
         if (ask->sent && ask->request.number > e->asks_before &&
             ht_ref_equal(ask->asker.from, e->actor)) {
             send_probe(e->hub, &probe, ask);
+            calling = true;
         }
     }
+    return calling;
 }
 
 static uint64_t next_ms(const struct hte_entity *e)
@@ -62,13 +69,14 @@ static uint64_t next_ms(const struct hte_entity *e)
 uint64_t hte_cycle_look(struct hte_entity *e)
 {
     Probe probe = HARDTACK__HUB__PROBE__INIT;
+    unsigned most;
 
     if (next_ms(e) != UINT64_MAX && hte_now(e->hub) >= next_ms(e)) {
         e->probe_ms = hte_now(e->hub);
-        e->probes = (uint8_t)hte_min(e->probes + 1u, DOUBLINGS_MAX);
         probe.tag = HTE_JOB(e->running.first, in_stage)->tag;
         probe.id = ht_random(e->hub->node);
-        pass_on(e, probe);
+        most = pass_on(e, probe) ? DOUBLINGS_CALLING_MAX : DOUBLINGS_MAX;
+        e->probes = (uint8_t)hte_min(e->probes + 1u, most);
     }
     return next_ms(e);
 }
@@ -123,6 +131,6 @@ void hte_cycle_probe(struct hte_hub *hub, const Probe *probe)
     } else if (place == probe->n_path && place < PATH_MAX_COUNT &&
                probe->id != e->probe_id &&
                (blocked || job->in_stage.queue == &e->running)) {
-        pass_on(e, *probe);
+        (void)pass_on(e, *probe);
     }
 }

@@ -488,7 +488,7 @@ struct hte_entity {
 
     ht_ref actor;
     bool stopping, actor_waits;
-    uint8_t probes; /* since a job last came or was begun */
+    uint8_t probes; /* how often the pause between them has doubled */
     uint64_t woken_ms;
     struct hte_letters kept;     /* number is the version that each waits for */
     struct hte_letter *failure;  /* why it could not wake, */

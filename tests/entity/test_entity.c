@@ -323,13 +323,36 @@ static void test_a_late_deadlock_is_named_as_soon(void **state)
     (void)BEGIN(0, READ, A);
     world_run(1650);
     a = hte_entity_find(world.nodes[0].hub->types, "a");
-    CHECK(a->probes == 4);
+    CHECK(a->probes == 3 && hte_entity_find(a->type, "b")->probes == 4);
     (void)BEGIN(0, READ, A); /* it might have closed a cycle */
     world_run(10);
     CHECK(a->probes == 1);
     world_run(250);
     CHECK(world_metric("deadlocks_total") > 0);
     CHECK_OK(end_of(last));
+}
+
+/* No probe passes an entity while several of its calls run. */
+static void test_a_deadlock_is_named_when_probes_pass_again(void **state)
+{
+    ht_entity_type type;
+
+    (void)state;
+    prepare(1);
+    world.config.alone = true;
+    world_start();
+    type = world.type;
+    type.actor.name = "open";
+    type.interleave = true;
+    CHECK_OK(ht_entity_host(world_node(0), &type));
+    world_run(500);
+    (void)BEGIN(0, DEED(.wait_ms = 3300), "open/a");
+    CHECK_ERR(CALL(0,
+                   DEED(.call = TEXT("open/a"),
+                        .inner = DEED(.call = TEXT(A), .inner = READ)),
+                   A),
+              HT_EFAILED);
+    CHECK(world_metric("deadlocks_total") == 1);
 }
 
 static void test_a_storage_that_has_failed_is_asked_again(void **state)
@@ -1089,6 +1112,7 @@ CHECK_MAIN(TEST(alone_needs_no_store),
            TEST(reads_between_changes_are_stored_with_them),
            TEST(deadlocks_are_named),
            TEST(a_late_deadlock_is_named_as_soon),
+           TEST(a_deadlock_is_named_when_probes_pass_again),
            TEST(a_storage_that_has_failed_is_asked_again),
            TEST(limits_have_an_answer_and_a_counter),
            TEST(a_burst_loses_nothing),
