@@ -34,7 +34,7 @@ static bool has_next(const struct hte_shard *shard)
            STAILQ_FIRST(&shard->due)->number <= shard->horizon_ms;
 }
 
-/* It waits in that queue instead; NULL: in none. */
+/* Moves the shard from the schedule to that queue; NULL: to none. */
 static void unschedule(struct hte_shard *shard, struct hte_queue *queue)
 {
     if (shard->scheduled) {

@@ -481,7 +481,7 @@ struct hte_entity {
     RB_HEAD(hte_tags, hte_job) tags; /* of those that run */
     struct hte_folded *folded;       /* instead of them, while it is idle */
     size_t answers_bytes;
-    uint64_t sweep_ms;    /* by the wall clock: see once.c */
+    uint64_t sweep_ms;    /* wall time of the next check of all answers */
     uint64_t changes;     /* that its actors have made */
     uint64_t asks_before; /* hub->last_number when the last job was begun */
     uint64_t probe_ms, probe_id;
@@ -559,7 +559,7 @@ hte_job_find(const struct hte_entity *e, uint64_t front, uint64_t number);
 struct hte_job *
 hte_job_from(const struct hte_entity *e, uint64_t front, uint64_t number);
 struct hte_job *hte_job_next(struct hte_job *job);
-/* The one that has begun with the same key as this one, which waits. */
+/* For a job that waits: the job with the same key that has begun. */
 struct hte_job *hte_job_twin(struct hte_entity *e, struct hte_job *job);
 /* There must be one with that tag. */
 struct hte_job *hte_job_running(const struct hte_entity *e, uint64_t tag);

@@ -225,8 +225,8 @@ bool hte_once_answer(struct hte_entity *e,
 }
 
 /* Earlier calls of the front that have changed nothing must not be done again
- * either: they would then come after this one.  Returns whether it has met a
- * job that has seen to the rest. */
+ * either: they would then come after this one.  Returns true if it stops at an
+ * earlier change, which has made the answers before it durable. */
 static bool keep_earlier(const struct hte_queue *stage,
                          const struct hte_job *job)
 {

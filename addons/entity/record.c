@@ -36,8 +36,7 @@ bool hte_record_set_state(struct hte_entity *e, ProtobufCBinaryData state)
     return true;
 }
 
-/* When the last stored answer of the stage is old, or due_ms if that is later.
- */
+/* Returns when the stage's last stored answer expires, but at least due_ms. */
 static uint64_t last_answer_ms(const struct hte_queue *stage, uint64_t due_ms)
 {
     for (struct hte_seat *s = stage->first; s != NULL; s = s->next) {
