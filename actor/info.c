@@ -104,7 +104,7 @@ void hti_rt_stats(ht_node *node, struct hti_rt_stats *ret_stats)
 
 uint64_t ht_node_dropped(const ht_node *node)
 {
-    return read_u64(&node->dropped);
+    return atomic_load(&node->dropped);
 }
 
 uint64_t ht_actor_dropped(const ht_node *node, ht_ref ref)

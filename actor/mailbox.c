@@ -96,7 +96,8 @@ HTI_RARE ht_err hti_turn_away(ht_actor *a, uint64_t charge)
 void hti_count_dropped(ht_actor *a)
 {
     atomic_fetch_add_explicit(&a->dropped, 1, memory_order_relaxed);
-    atomic_fetch_add_explicit(&a->node->dropped, 1, memory_order_relaxed);
+    /* Whoever sees the node's count must see the actor's too. */
+    atomic_fetch_add(&a->node->dropped, 1);
 }
 
 HTI_FLAT ht_err hti_mailbox_send(ht_node *node, uint64_t pid, ht_msg *msg)

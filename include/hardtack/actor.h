@@ -325,7 +325,8 @@ HT_API bool ht_is_alive(ht_node *node, ht_ref ref);
 /**
  * Send a message.  On HT_OK it is in the mailbox, or on its way to another
  * node, and may be lost with the connection.  Messages from one actor or thread
- * to another arrive in the order in which they were sent.
+ * to another arrive in the order in which they were sent.  There is no order
+ * between senders.
  *
  *   HT_EBUSY    the mailbox or the link to the actor's node is full
  *   HT_ENOPROC  the actor has ended, or its node was started again
