@@ -174,13 +174,6 @@ static void news_item_release(struct hti_item *item)
     hti_free(self);
 }
 
-/* Counted with the messages that the mailbox refused. */
-static void news_lost(ht_node *node, ht_actor *watcher)
-{
-    atomic_fetch_add_explicit(&watcher->dropped, 1, memory_order_relaxed);
-    atomic_fetch_add_explicit(&node->dropped, 1, memory_order_relaxed);
-}
-
 static void news_post(ht_node *node, uint64_t pid, struct news *news)
 {
     ht_actor *watcher = hti_slot_of(node, pid);
@@ -192,7 +185,7 @@ static void news_post(ht_node *node, uint64_t pid, struct news *news)
     }
     if (item == NULL) {
         atomic_fetch_sub_explicit(&watcher->news, 1, memory_order_relaxed);
-        news_lost(node, watcher);
+        hti_count_dropped(watcher);
         return;
     }
     atomic_fetch_add_explicit(&news->refs, 1, memory_order_relaxed);
