@@ -9,6 +9,7 @@
 #include <assert.h>
 #include <string.h>
 
+#include "actor/burst.h"
 #include "actor/call.h"
 #include "actor/directory.h"
 #include "actor/inbox.h"
@@ -63,6 +64,9 @@ void hti_actor_end(ht_actor *a, const ht_exit *why)
 
     assert(a->life == HTI_LIFE_ALIVE);
     a->life = HTI_LIFE_ENDING;
+    if (hti_thread.bursts) {
+        hti_burst_end(); /* terminate is another callback */
+    }
     text = unpublish(a);
     hti_directory_actor_ended(a->node->directory, a->own_pid);
     if (a->behavior->terminate != NULL) {

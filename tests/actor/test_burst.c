@@ -236,6 +236,45 @@ static void test_an_answer_keeps_its_place_among_casts(void **state)
     CHECK(bursts == 1 && seen == MANY / 2 + 1 && received == MANY);
 }
 
+static void cast_second(ht_actor *self, const ht_exit *why)
+{
+    const struct note note = {.from = 1, .number = 1};
+
+    (void)self;
+    (void)why;
+    CHECK_OK(ht_cast(node, sink, "x", &note, sizeof note));
+}
+
+static void *cast_first_and_stop(void *arg)
+{
+    const struct note note = {.from = 1};
+
+    CHECK_OK(ht_cast(node, sink, "x", &note, sizeof note));
+    CHECK_OK(ht_stop(node, senders[0].ref, NULL));
+    return arg;
+}
+
+static void be_stopped(ht_actor *self, ht_call call)
+{
+    static const ht_behavior ending = {.terminate = cast_second};
+    pthread_t thread;
+
+    (void)call;
+    self->behavior = &ending;
+    CHECK(pthread_create(&thread, NULL, cast_first_and_stop, NULL) == 0);
+    CHECK(pthread_join(thread, NULL) == 0);
+}
+
+static void test_terminate_does_not_overtake_who_has_stopped_it(void **state)
+{
+    (void)state;
+    spawn_sink((ht_actor_spec){0});
+    halfway = be_stopped;
+    wake(1);
+    settle();
+    CHECK(bursts == 1 && received == MANY + 2);
+}
+
 static void test_the_limit_of_the_mailbox_holds(void **state)
 {
     (void)state;
@@ -350,6 +389,7 @@ CHECK_MAIN(T(test_messages_are_handled_where_they_were_sent),
            T(test_a_receiver_that_drains_takes_no_more),
            T(test_the_burst_of_a_dead_receiver_is_released),
            T(test_an_answer_keeps_its_place_among_casts),
+           T(test_terminate_does_not_overtake_who_has_stopped_it),
            T(test_the_limit_of_the_mailbox_holds),
            T(test_the_oldest_are_dropped_from_a_burst),
            T(test_senders_follow_when_bursts_do_not_pay),
