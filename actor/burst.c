@@ -50,9 +50,14 @@ static struct contents let_go(struct hti_burst *b)
 static uint64_t reserve(ht_actor *a, uint64_t bytes)
 {
     uint64_t room = RESERVED * (HTI_LOAD_MESSAGE + bytes);
+    uint64_t load = atomic_load(&a->load);
 
-    if (hti_is_half_full(a, atomic_fetch_add(&a->load, room) + room) ||
-        atomic_load(&a->control) != 0) {
+    do {
+        if (hti_is_half_full(a, load + room)) {
+            return 0;
+        }
+    } while (!atomic_compare_exchange_weak(&a->load, &load, load + room));
+    if (atomic_load(&a->control) != 0) {
         hti_uncharge(a, room);
         return 0;
     }

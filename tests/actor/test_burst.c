@@ -381,6 +381,34 @@ static void test_nothing_is_lost_between_threads(void **state)
     flood_on_threads(HT_DROP_OLDEST, false);
 }
 
+static void *try_bursts(void *done)
+{
+    struct hti_item item = {.kind = HTI_ITEM_MESSAGE};
+
+    hti_sched_enter(node, 0);
+    for (unsigned i = 0; i < 300000; i++) {
+        CHECK(!hti_burst_add(actor_of(sink), sink.pid, &item, 1));
+    }
+    hti_sched_leave(node);
+    atomic_store((atomic_bool *)done, true);
+    return NULL;
+}
+
+static void test_a_burst_without_room_never_fills_the_mailbox(void **state)
+{
+    atomic_bool done = false;
+    pthread_t thread;
+    bool full = false;
+
+    (void)state;
+    spawn_sink((ht_actor_spec){.mailbox_messages_max = 100});
+    CHECK(pthread_create(&thread, NULL, try_bursts, &done) == 0);
+    while (!done) {
+        full |= hti_is_full(actor_of(sink), actor_of(sink)->load, 1);
+    }
+    CHECK(pthread_join(thread, NULL) == 0 && !full);
+}
+
 #define T(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 CHECK_MAIN(T(test_messages_are_handled_where_they_were_sent),
@@ -394,4 +422,5 @@ CHECK_MAIN(T(test_messages_are_handled_where_they_were_sent),
            T(test_the_oldest_are_dropped_from_a_burst),
            T(test_senders_follow_when_bursts_do_not_pay),
            T(test_bursts_go_on_only_while_they_save_time),
+           T(test_a_burst_without_room_never_fills_the_mailbox),
            cmocka_unit_test(test_nothing_is_lost_between_threads))
