@@ -4,9 +4,10 @@
 #include <sys/param.h>
 
 #include "actor/put.h"
-#include "base/mem_cache.h"
 
 #define RESERVED 256 /* messages that are added to the load at once */
+/* Of a message.  Else the reserved bytes could keep large messages out. */
+#define BYTES_MAX 256
 
 struct contents {
     bool open;     /* whoever lets go of it second frees it */
@@ -132,7 +133,7 @@ bool hti_burst_add(ht_actor *a,
         return false;
     }
     item->pid = pid;
-    if (item->kind != HTI_ITEM_MESSAGE || bytes > HTI_SMALL_MAX ||
+    if (item->kind != HTI_ITEM_MESSAGE || bytes > BYTES_MAX ||
         atomic_load(&a->control) != 0 ||
         !(b == NULL ? begin(a, item, bytes)
                     : append(b, item, bytes, 0) || extend(b, item, bytes))) {

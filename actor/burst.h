@@ -7,8 +7,9 @@
  * it there, while the other schedulers send.
  *
  * A message may overtake those of other senders that came after its burst
- * began.  It does not wait for the end of the callback: a receiver that unpacks
- * the burst ends it, and the sender goes on as usual.
+ * began.  A receiver that unpacks the burst ends it, and the sender goes on as
+ * usual.  So a callback that blocks holds up its messages only until the keeper
+ * gives its scheduler to another thread.
  *
  * Thread: the sender's, but for (run).  follow.c chooses the senders. */
 #ifndef HTI_ACTOR_BURST_H

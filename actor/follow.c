@@ -43,7 +43,7 @@ static unsigned after_timed_turn(unsigned flood, uint64_t each_ns)
 void hti_flood_begin(const ht_actor *a)
 {
     if (a->flood == HTI_FLOOD_BURSTS) {
-        hti_thread.bursts = true;
+        hti_thread.bursts = !a->has_inbox;
     } else if (a->flood <= HTI_FLOOD_SURE) {
         hti_thread.began_ns = hti_now(a->node);
     }
