@@ -9,9 +9,10 @@
 #define ITEMS 300u
 
 static uint32_t left_ms, read_items;
-static ht_err late_call, late_put, write_end;
+static ht_err late_call, late_put, detached_put, write_end;
 
-/* Its caller has given up, but the store still does what it is asked. */
+/* Its caller has given up, so the store does only what is detached from that.
+ */
 static void be_late(ht_actor *self)
 {
     ht_node *node = ht_actor_node(self);
@@ -22,6 +23,8 @@ static void be_late(ht_actor *self)
         ht_call_name_wait(node, "n2@sim", "w", "Left", NULL, 0, 0, &reply);
     ht_reply_fini(&reply);
     late_put = ht_kv_put(node, NULL, "late", "x", 1, NULL, NULL);
+    ht_call_detach(self);
+    detached_put = ht_kv_put(node, NULL, "late", "x", 1, NULL, NULL);
 }
 
 static void write_items(ht_actor *self, ht_call call)
@@ -104,12 +107,13 @@ static void deadlines(ht_sim *sim, void *arg)
     HT_SIM_OK(sim, call(sim, "w", "ToEntity", 4000));
     HT_SIM_CHECK(sim, left_ms > 2000 && left_ms <= 4000);
     for (unsigned i = 0; i < 2; i++) {
-        late_call = late_put = HT_EINVAL;
+        late_call = late_put = detached_put = HT_EINVAL;
         HT_SIM_CHECK(sim,
                      call(sim, i == 0 ? "w" : "e/1", "Late", 1000) != HT_OK);
         ht_sim_run(sim, 5000);
         CHECK_ERR(late_call, HT_ETIMEDOUT);
-        CHECK_OK(late_put);
+        CHECK_ERR(late_put, HT_ETIMEDOUT);
+        CHECK_OK(detached_put);
     }
     /* An entity that does not answer in time is ended, so it keeps a margin. */
     HT_SIM_OK(sim, call(sim, "e/1", "Forward", 20000));
@@ -140,7 +144,7 @@ static void streams(ht_sim *sim, void *arg)
 
 static const ht_sim_config config = {.nodes = 3, .members = 3, .start = start};
 
-static void test_deadlines_cross_entities_and_spare_the_store(void **state)
+static void test_deadlines_cross_entities_and_reach_the_store(void **state)
 {
     (void)state;
     ht_sim_test(&config, 2, deadlines);
@@ -152,5 +156,5 @@ static void test_actors_that_wait_write_and_read_a_stream(void **state)
     ht_sim_test(&config, 2, streams);
 }
 
-CHECK_MAIN(cmocka_unit_test(test_deadlines_cross_entities_and_spare_the_store),
+CHECK_MAIN(cmocka_unit_test(test_deadlines_cross_entities_and_reach_the_store),
            cmocka_unit_test(test_actors_that_wait_write_and_read_a_stream))
