@@ -10,7 +10,7 @@ static ht_err errand_init(struct hti_errand *e,
                           const char *variant,
                           ht_bytes args)
 {
-    ht_err err = hti_dest_check(node, to);
+    ht_err err = node != NULL ? hti_dest_check(node, to) : HT_EINVAL;
 
     if (err == HT_OK) {
         err = hti_view_of((ht_ref){node->local_handle, 0}, variant, args.data,

@@ -140,8 +140,7 @@ static const char *mistake_of(const ht_dest *d)
 
 ht_err hti_dest_check(ht_node *node, const ht_dest *d)
 {
-    return node != NULL ? hti_mistake(node, "ht_dest", mistake_of(d))
-                        : HT_EINVAL;
+    return hti_mistake(node, "ht_dest", mistake_of(d));
 }
 
 /* ---- copies ------------------------------------------------------------- */

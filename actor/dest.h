@@ -15,7 +15,7 @@ struct hti_tried {
     ht_ref refs[HTI_TRIED_MAX];
 };
 
-/* HT_EINVAL, also if node is NULL; see mistake.h. */
+/* HT_EINVAL; see mistake.h. */
 ht_err hti_dest_check(ht_node *node, const ht_dest *dest);
 /* Copies all that it points to, and keeps its breaker.  NULL: no memory. */
 ht_dest *hti_dest_copy(const ht_dest *dest);

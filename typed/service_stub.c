@@ -329,7 +329,8 @@ ht_err ht_stub_new_dest(ht_node *node,
 {
     ht_stub *stub;
 
-    if (descriptor == NULL || hti_dest_check(node, to) != HT_OK) {
+    if (node == NULL || descriptor == NULL ||
+        hti_dest_check(node, to) != HT_OK) {
         return HT_EINVAL;
     }
     stub = calloc(1, sizeof *stub);
