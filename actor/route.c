@@ -10,7 +10,7 @@
 #include "actor/dest.h"
 #include "actor/groups.h"
 #include "actor/internal.h"
-#include "base/reserved.h"
+#include "actor/mistake.h"
 
 #define LOAD_UNIT 256 /* a message that waits for one actor */
 #define SAMPLE    64  /* members among which a further try chooses */
@@ -278,6 +278,22 @@ static ht_err choose(ht_node *node,
     return HT_OK;
 }
 
+static const char *mistake_of(const ht_route *route)
+{
+    const char *mistake = HTI_MISTAKE_OF(route);
+
+    if (mistake != NULL) {
+        return mistake;
+    }
+    if ((unsigned)route->by > HT_BY_LOAD ||
+        (unsigned)route->near > HT_NEAR_ZONE) {
+        return "by or near is none of its constants";
+    }
+    return route->by == HT_BY_KEY && route->key == NULL
+               ? "HT_BY_KEY needs a key"
+               : NULL;
+}
+
 ht_err ht_group_route(ht_node *node,
                       const char *scope,
                       const char *group,
@@ -291,9 +307,7 @@ ht_err ht_group_route(ht_node *node,
     ht_err err;
 
     if (hti_dir_key_make(&key, scope, group) != HT_OK ||
-        (unsigned)route->by > HT_BY_LOAD ||
-        (unsigned)route->near > HT_NEAR_ZONE || HTI_ASKS_MORE(route) ||
-        (route->by == HT_BY_KEY && route->key == NULL)) {
+        hti_mistake(node, "ht_route", mistake_of(route)) != HT_OK) {
         return HT_EINVAL;
     }
     pthread_mutex_lock(&dir->lock);

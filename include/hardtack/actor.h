@@ -27,7 +27,8 @@
  *             255 bytes.  Times are in milliseconds.
  *   Errors    ret_ arguments are written only on HT_OK.  HT_EINVAL and
  *             HT_ENOMEM are always possible, and not listed.  The log says
- *             what is wrong with a spec or an ht_dest (HT-INVALID).
+ *             what is wrong with an ht_dest, an ht_route, or the spec of an
+ *             actor, a supervisor or a pool (HT-INVALID).
  */
 #ifndef HARDTACK_ACTOR_H
 #define HARDTACK_ACTOR_H
