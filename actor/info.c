@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* info.c - what can be seen of the runtime: actors, counts, metrics. */
+#include <hardtack/layer.h>
 #include <stdarg.h>
 
 #include "actor/call.h"
@@ -167,8 +168,7 @@ static const ht_metric table[] = {
      AT(stats.dropped)},
     {"hardtack_calls_in_flight", "Calls that are not answered yet.", HT_GAUGE,
      AT(stats.calls)},
-    {"hardtack_calls_skipped_total",
-     "Calls that were not begun because nobody waited any more.", HT_COUNTER,
+    {HT_CALLS_SKIPPED_NAME, HT_CALLS_SKIPPED_HELP, HT_COUNTER,
      AT(stats.calls_skipped)},
     {"hardtack_calls_retried_total", "Tries of calls after the first.",
      HT_COUNTER, AT(stats.calls_retried)},

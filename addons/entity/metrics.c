@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* metrics.c - what a node counts of entities. */
+#include <hardtack/layer.h>
 #include <hardtack/metrics.h>
 
 #include "addons/entity/hub.h"
@@ -21,9 +22,8 @@ static const ht_metric of_hub[] = {
     {"hardtack_entity_calls_expired_total",
      "Calls that no host could take in time.", HT_COUNTER, HUB(expired), NULL},
     /* This is added to the runtime's. */
-    {"hardtack_calls_skipped_total",
-     "Calls that were not begun because nobody waited any more.", HT_COUNTER,
-     HUB(skipped), NULL},
+    {HT_CALLS_SKIPPED_NAME, HT_CALLS_SKIPPED_HELP, HT_COUNTER, HUB(skipped),
+     NULL},
     {"hardtack_entity_casts_failed_total",
      "Casts that have ended with an error.", HT_COUNTER, HUB(dropped), NULL},
     {"hardtack_entity_in_doubt",

@@ -95,6 +95,12 @@ HT_API uint64_t ht_msg_deadline_ms(const ht_msg *msg);
  *  HT_ENOENT: the node has no such actor. */
 HT_API ht_err ht_entities_leave_wait(ht_node *node, uint32_t timeout_ms);
 
+/** The name and help of a counter of the runtime.  A layer adds the calls that
+ *  it does not begin, by a metric of its own with these two (metrics.h). */
+#define HT_CALLS_SKIPPED_NAME "hardtack_calls_skipped_total"
+#define HT_CALLS_SKIPPED_HELP                                                  \
+    "Calls that were not begun because nobody waited any more."
+
 /* ---- what a simulation replaces ----------------------------------------- */
 
 /** For libhardtack-raft: its replacement of directories and threads, in a form
