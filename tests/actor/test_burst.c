@@ -354,6 +354,9 @@ static void flood_on_threads(ht_mailbox_full when_full, bool waits)
     begin();
     may_drop = when_full != HT_REFUSE;
     CHECK_OK(ht_spawn(node, &spec, &sink));
+    for (unsigned i = 0; i < SENDERS; i++) {
+        actor_of(senders[i].ref)->flood = HTI_FLOOD_BURSTS;
+    }
     for (unsigned i = 0; i < ROUNDS * SENDERS; i++) {
         CHECK_OK(ht_cast(node, senders[i % SENDERS].ref, "go", NULL, 0));
     }
@@ -368,7 +371,7 @@ static void flood_on_threads(ht_mailbox_full when_full, bool waits)
     while (ht_is_alive(node, sink)) {
         sched_yield();
     }
-    CHECK(sent + refused == ROUNDS * SENDERS * MANY);
+    CHECK(bursts > 0 && sent + refused == ROUNDS * SENDERS * MANY);
     CHECK(received + (may_drop ? node->dropped : 0) == sent);
     host_threads_free(&threads);
 }

@@ -116,6 +116,17 @@ static void test_who_only_sends_follows_and_is_not_stolen(void **state)
     CHECK(!hti_sched_steal(node, 0));
 }
 
+static void test_followers_spread_again_for_bursts(void **state)
+{
+    (void)state;
+    play(3, BURST, 30);
+    CHECK(!hti_sched_steal(node, 0));
+    node->burst_trial.on = true;
+    play(1, BURST, 30);
+    CHECK(hti_actor_find(node, senders[0].pid)->flood == HTI_FLOOD_BURSTS);
+    CHECK(hti_sched_steal(node, 0));
+}
+
 static void test_who_has_work_of_its_own_stays(void **state)
 {
     (void)state;
@@ -213,6 +224,7 @@ static void test_no_helper_is_woken_for_pinned_actors(void **state)
 #define T(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 CHECK_MAIN(T(test_who_only_sends_follows_and_is_not_stolen),
+           T(test_followers_spread_again_for_bursts),
            T(test_who_has_work_of_its_own_stays),
            T(test_who_may_be_slow_by_distance_follows_on_trial),
            T(test_following_ends_after_three_slow_turns),
