@@ -1,17 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "actor/burst.h"
 
-#include <sys/param.h>
-
 #include "actor/put.h"
 
 #define RESERVED 256 /* messages that are added to the load at once */
-/* Of a message.  Else the reserved bytes could keep large messages out. */
+/* A larger message ends the burst.  It would reserve so many bytes that the
+ * mailbox could refuse the messages of others. */
 #define BYTES_MAX 256
 
 struct contents {
-    bool open;     /* whoever lets go of it second frees it */
-    uint64_t room; /* is in the receiver's load, and not used yet */
+    bool open;     /* both sides hold it; the last one frees it */
+    uint64_t room; /* the load that is reserved, and not used yet */
     struct hti_mpsc_node *first, *last;
 };
 
@@ -65,7 +64,7 @@ static uint64_t reserve(ht_actor *a, uint64_t bytes)
     return room;
 }
 
-/* more is new room, which it takes on success. */
+/* more is newly reserved room.  The burst takes it on success. */
 static inline bool append(struct hti_burst *b,
                           struct hti_item *item,
                           uint64_t bytes,
@@ -182,64 +181,4 @@ bool hti_burst_unpack_here(ht_actor *a, struct hti_item *burst)
     hti_mpsc_put_back(&a->mailbox, &burst->node, &burst->node);
     atomic_store(&a->home, sched);
     return false;
-}
-
-/* ---- whether bursts pay ------------------------------------------------- */
-
-/* The time of each window of so many messages is compared with that of a window
- * without bursts.  Bursts go on while they have saved time in all. */
-#define WINDOW_MESSAGES 32768
-#define GAIN_SHARE      8   /* they must save this part, for a second core */
-#define TRIAL_SHARE     256 /* trials may lose this part of the other time */
-#define DRIFT_SHARE     16  /* that time may rise by this part in a window */
-#define SETTLING        2   /* windows, until the senders follow */
-#define SAVED_MAX       4   /* windows: a short stall does not end bursts */
-#define LOST_MAX        2   /* windows: nor a long one for long */
-#define WINDOWS_MAX     256 /* then the other time is measured again */
-
-/* The least of the latest times counts, because a window may have a pause. */
-static void end_plain_window(struct hti_burst_trial *t, int64_t took_ns)
-{
-    int64_t most_ns = t->plain_ns + t->plain_ns / DRIFT_SHARE;
-
-    t->plain_ns = most_ns != 0 ? MIN(took_ns, most_ns) : took_ns;
-    if (t->windows > SETTLING) {
-        t->saved_ns += t->plain_ns / TRIAL_SHARE;
-    }
-}
-
-static void end_window(struct hti_burst_trial *t, int64_t took_ns)
-{
-    bool on = t->on;
-
-    t->windows++;
-    if (on) {
-        t->saved_ns += t->plain_ns - t->plain_ns / GAIN_SHARE - took_ns;
-    } else {
-        end_plain_window(t, took_ns);
-    }
-    t->saved_ns =
-        MAX(-LOST_MAX * t->plain_ns, MIN(t->saved_ns, SAVED_MAX * t->plain_ns));
-    if (on ? t->saved_ns <= 0 || t->windows == WINDOWS_MAX
-           : t->saved_ns > 0 && t->windows > SETTLING) {
-        t->on = !on;
-        t->windows = 0;
-    }
-}
-
-bool hti_bursts_pay(ht_node *node, unsigned sent)
-{
-    struct hti_burst_trial *t = &node->burst_trial;
-    uint64_t before = atomic_fetch_add(&t->sent, sent);
-
-    /* The thread that ends a window has the other members until the store. */
-    if (before < WINDOW_MESSAGES && before + sent >= WINDOW_MESSAGES) {
-        uint64_t now_ns = hti_now(node);
-        uint64_t took_ns = MIN(now_ns - t->began_ns, UINT32_MAX);
-
-        end_window(t, (int64_t)(took_ns * WINDOW_MESSAGES / (before + sent)));
-        t->began_ns = now_ns;
-        atomic_store(&t->sent, 0);
-    }
-    return t->on;
 }

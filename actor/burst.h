@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* burst.h - senders on several cores flood one actor, and no message crosses.
+/* burst.h - many senders to one actor, without messages between cores.
  *
  * A burst is one item of a mailbox.  It stands for the messages that a callback
  * sends to that actor, and grows while the callback runs, without a write to
@@ -27,10 +27,10 @@ bool hti_burst_add(ht_actor *actor,
  * burst would overtake, and after the callback. */
 void hti_burst_end(void);
 
-/* The burst was just popped: its messages take its place.  Only for whoever may
- * pop. */
+/* The burst was just popped: its messages take its place.  Only the consumer of
+ * the mailbox may call it. */
 void hti_burst_unpack(ht_actor *actor, struct hti_item *burst);
-/* The next item that is no burst. */
+/* Pops the next item, and unpacks the bursts before it. */
 static inline struct hti_item *hti_mailbox_pop(ht_actor *a)
 {
     struct hti_item *item;

@@ -376,8 +376,8 @@ struct hti_thread {
     ht_actor *flooded; /* the long mailbox that it sent to last */
     unsigned floods;   /* messages to that one in a row */
     uint64_t began_ns;
-    struct hti_burst *burst; /* that the callback has begun, or NULL */
-    bool bursts;             /* it has, or may begin one */
+    struct hti_burst *burst; /* the callback has begun it; or NULL */
+    bool bursts;             /* the callback may use one */
     bool expects;   /* the receiver of its last burst will come here for that */
     ht_trace trace; /* see trace.h */
 };

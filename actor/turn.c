@@ -13,8 +13,9 @@
 /* What was popped is subtracted from the load before it is more than the limits
  * divided by this, and at the end of the turn. */
 #define GIVE_BACK_SHARE 64
-/* The receiver of a flood may go on for so long, see catch_up().  That of a
- * burst is awaited for as long, and for at most so many looks. */
+/* The receiver of a flood may go on for so long, see catch_up().  A scheduler
+ * waits as long for that of a burst.  It also counts its checks, because the
+ * clock of a test may stand still. */
 #define CATCH_UP_NS 20000
 #define AWAIT_LOOKS 2000
 /* A thread that stays with an actor looks at the clock after so many. */
@@ -429,8 +430,9 @@ static bool take_receiver(struct hti_sched *s, ht_actor *a)
     return false;
 }
 
-/* A turn of a flooded actor, for about so many messages.  The clock keeps a
- * slow one from holding up the others.  *ret_moves: it goes on elsewhere. */
+/* Gives a flooded actor a turn of about so many messages.  The clock keeps a
+ * slow one from holding up the others.  *ret_moves: it has gone to another
+ * scheduler. */
 static HTI_FLAT HTI_RARE unsigned
 receive_flood(struct hti_sched *s, ht_actor *a, unsigned sent, bool *ret_moves)
 {

@@ -27,7 +27,7 @@ struct message {
     json_t *json;     /* the method's message; NULL with --text or --raw */
     char variant[CLI_VARIANT_SIZE];            /* of --term */
     Hardtack__Admin__Description *description; /* may be NULL */
-    /* Its method, by which the JSON was encoded; or NULL. */
+    /* The JSON was encoded by this method of the description; may be NULL. */
     const Hardtack__Admin__Method *typed;
     ht_args args;
     ht_args terms; /* --text for an Erlang process */

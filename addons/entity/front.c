@@ -34,7 +34,8 @@ static void mark(struct hte_line *line)
     hte_seat_move(&line->marked, &line->hub->marked_lines);
 }
 
-/* For a line that may be empty, or has found no memory for its pause. */
+/* The next tick frees the line if it is empty.  Otherwise it marks the line,
+ * whose pause may have found no memory for its timer. */
 static void mark_at_tick(struct hte_line *line)
 {
     if (line->marked.queue != &line->hub->marked_lines) {

@@ -256,7 +256,8 @@ struct hte_hub {
     struct hte_queue stalled; /* lines that wait for the picture */
     size_t asks_bytes, casts;
     _Atomic uint64_t asks, refused, expired, dropped, in_doubt;
-    _Atomic uint64_t skipped; /* here, or by the host */
+    _Atomic uint64_t
+        skipped; /* calls that the front or the host has not begun */
 
     /* The host. */
     uint64_t last_tag, last_arrival;
@@ -347,7 +348,7 @@ struct hte_asker {
 /* A request that this node keeps until it is answered. */
 struct hte_ask {
     struct hte_seat in_line, of_caller, for_tick;
-    struct hte_timer timer; /* it is in tick_asks again then */
+    struct hte_timer timer; /* it puts the ask into tick_asks again */
     struct hte_line *line;
     struct hte_asker asker;
     Request request;
