@@ -113,6 +113,7 @@ def ticks_and_silence(world):
     e, f = world.erl("e", "-kernel", "net_ticktime", "6"), world.erl("f")
     for erl in (e, f):
         erl("pong = net_adm:ping(C), monitor_node(C, true)")
+    c.sees(e, f)
     f.process.send_signal(signal.SIGSTOP)
     c.sees(e)
     f.process.send_signal(signal.SIGCONT)

@@ -297,10 +297,15 @@ class Node:
         return [m["value"] for m in self.run("status", "--json").json()["metrics"] if m["name"] == name][0]
 
     def peers(self):
-        """name -> row of the connected nodes, clients left out."""
-        rows = self.run("nodes", "--json").json()
-        return {r["name"]: r for r in rows
-                if r["state"] == "ready" and not r["hidden"]}
+        """name -> row of the connected nodes, clients left out.  Waits while one
+        is syncing: else a node that is just coming would count as gone."""
+        rows = []
+
+        def settled():
+            rows[:] = [r for r in self.run("nodes", "--json").json() if not r["hidden"]]
+            return all(r["state"] != "syncing" for r in rows)
+        until("no peer of %s is syncing" % self.name, settled)
+        return {r["name"]: r for r in rows if r["state"] == "ready"}
 
     def sees(self, *others):
         wanted = {o.full for o in others}
