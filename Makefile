@@ -74,7 +74,7 @@ $(BUILD)/base/stack.o: BASE += -fcf-protection=none
 ADDON_HEADERS := base/backoff.h base/bytes.h base/clock.h base/mem.h base/node_name.h base/table.h base/utf8.h base/words.h node/own_file.h node/tls_files.h proto/arena.h \
                  proto/pb.h proto/sound.h $(wildcard typed/json/*.h)
 ADDON_ROOT    := $(BUILD)/for-addons
-ADDON_HEADERS += base/ip.h base/policy.h base/reserved.h base/setting.h base/stream.h base/strangers.h base/term_mark.h base/tree.h node/socket.h
+ADDON_HEADERS += base/ip.h base/mistake.h base/policy.h base/reserved.h base/setting.h base/stream.h base/strangers.h base/term_mark.h base/tree.h node/socket.h
 # Their shared objects have copies of their own, as libhardtack exports only the public API.
 ADDON_MORE    := $(patsubst %.c,$(BUILD)/%.o,$(wildcard $(patsubst %.h,%.c,$(filter base/% node/% proto/%,$(ADDON_HEADERS)))))
 

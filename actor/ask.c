@@ -2,7 +2,7 @@
 /* ask.c - calls to an ht_dest: asking, forwarding, opening a stream.  What a
  * plain call can do is a plain call; a courier does the rest. */
 #include "actor/courier.h"
-#include "actor/mistake.h"
+#include "base/mistake.h"
 
 static ht_err errand_init(struct hti_errand *e,
                           ht_node *node,

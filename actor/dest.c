@@ -2,7 +2,7 @@
 #include "actor/dest.h"
 
 #include "actor/interest.h"
-#include "actor/mistake.h"
+#include "base/mistake.h"
 
 /* ---- circuit breakers --------------------------------------------------- */
 

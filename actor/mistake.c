@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "actor/mistake.h"
+#include <hardtack/layer.h>
 
 #include "actor/internal.h"
 
 /* Lines per second.  A handler may repeat its mistake for each message. */
 #define LINES_MAX 5
 
-void hti_mistake_log(ht_node *node, const char *type, const char *mistake)
+void ht_log_mistake(ht_node *node, const char *type, const char *mistake)
 {
     uint64_t now_ms;
     unsigned left_out;

@@ -10,7 +10,7 @@
 #include "actor/dest.h"
 #include "actor/groups.h"
 #include "actor/internal.h"
-#include "actor/mistake.h"
+#include "base/mistake.h"
 
 #define LOAD_UNIT 256 /* a message that waits for one actor */
 #define SAMPLE    64  /* members among which a further try chooses */

@@ -9,11 +9,11 @@
 #include "actor/directory.h"
 #include "actor/inbox.h"
 #include "actor/lend.h"
-#include "actor/mistake.h"
 #include "actor/relation.h"
 #include "actor/trace.h"
 #include "actor/wait.h"
 #include "base/latch.h"
+#include "base/mistake.h"
 
 struct hti_spawn_wait {
     struct hti_latch done;

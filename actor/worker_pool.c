@@ -16,9 +16,9 @@
 
 #include "actor/call.h"
 #include "actor/directory.h"
-#include "actor/mistake.h"
 #include "actor/reaper.h"
 #include "base/backoff.h"
+#include "base/mistake.h"
 #include "base/table.h"
 
 #define IDLE_MS_DEFAULT 60000

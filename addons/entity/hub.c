@@ -4,7 +4,7 @@
 #include <hardtack/metrics.h>
 
 #include "addons/entity/settings.h"
-#include "base/reserved.h"
+#include "base/mistake.h"
 #include "base/setting.h"
 
 #define TIMER_MAX_MS 60000 /* so a jump of the wall clock is noticed */
@@ -204,24 +204,36 @@ static const ht_behavior behavior = {
 
 /* ---- hardtack/entity.h -------------------------------------------------- */
 
+#define NAME_RULE "needs 1 to 64 of a-z A-Z 0-9 . _ -"
+
+static bool is_name(const char *text)
+{
+    return text != NULL && text[0] != '\0' && text[hte_type_len(text)] == '\0';
+}
+
 static ht_err configure(struct hte_hub *hub)
 {
+    ht_entity_config *config = &hub->config;
+    const char *mistake = HTI_MISTAKE_OF(config);
     char why[256];
 
-    if (HTI_ASKS_MORE(&hub->config) ||
-        hti_settings_fill(hte_settings, &hub->config, sizeof(hub->config), why,
+    if (mistake == NULL &&
+        hti_settings_fill(hte_settings, config, sizeof(*config), why,
                           sizeof(why)) != HT_OK) {
+        mistake = why;
+    }
+    if (mistake == NULL && !config->alone && !is_name(config->store)) {
+        mistake = "store " NAME_RULE;
+    }
+    if (hti_mistake(hub->node, "ht_entity_config", mistake) != HT_OK) {
         return HT_EINVAL;
     }
-    (void)snprintf(hub->store, sizeof(hub->store), "%s", hub->config.store);
-    if (hub->config.alone) {
+    (void)snprintf(hub->store, sizeof(hub->store), "%s", config->store);
+    if (config->alone) {
         hub->memory = hte_memory_new();
         return hub->memory != NULL ? HT_OK : HT_ENOMEM;
     }
-    return hub->store[0] != '\0' &&
-                   hub->config.store[hte_type_len(hub->config.store)] == '\0'
-               ? HT_OK
-               : HT_EINVAL;
+    return HT_OK;
 }
 
 ht_err ht_entity_start(ht_node *node, const ht_entity_config *config)
@@ -329,24 +341,44 @@ static ht_err describe(ht_node *node, const ht_actor_spec *entity)
     return err;
 }
 
-static bool storage_is_valid(const ht_entity_storage *s)
+static const char *mistake_of_storage(const ht_entity_storage *s)
 {
-    return s == NULL ||
-           (s->open != NULL && s->read != NULL && s->write != NULL &&
-            s->due != NULL && !HTI_ASKS_MORE(s));
+    if (s == NULL) {
+        return NULL;
+    }
+    return s->open == NULL || s->read == NULL || s->write == NULL ||
+                   s->due == NULL
+               ? "storage needs open, read, write and due"
+               : HTI_MISTAKE_OF(s);
 }
 
-static bool type_is_valid(const ht_entity_type *type)
+static const char *mistake_of_actor(const ht_actor_spec *a)
 {
-    const ht_actor_spec *a = &type->actor;
+    if (!is_name(a->name)) {
+        return "actor.name " NAME_RULE;
+    }
+    if (a->behavior == NULL || a->behavior->handle == NULL) {
+        return "actor needs a behavior with handle";
+    }
+    if (a->link || a->scheduler != 0 || a->when_full != HT_REFUSE ||
+        a->behavior->handle_batch != NULL) {
+        return "link, scheduler, when_full and handle_batch must be 0";
+    }
+    return HTI_ASKS_MORE(a) ? HTI_MISTAKE_OF(a) : HTI_MISTAKE_OF(a->behavior);
+}
 
-    return a->name != NULL && a->name[0] != '\0' &&
-           a->name[hte_type_len(a->name)] == '\0' && a->behavior != NULL &&
-           a->behavior->handle != NULL && a->behavior->handle_batch == NULL &&
-           a->when_full == HT_REFUSE && !a->link && a->scheduler == 0 &&
-           type->shards <= HTE_SHARDS_MAX && storage_is_valid(type->storage) &&
-           !HTI_ASKS_MORE(type) && !HTI_ASKS_MORE(a) &&
-           !HTI_ASKS_MORE(a->behavior);
+static const char *mistake_of(const ht_entity_type *type)
+{
+    const char *mistake = HTI_MISTAKE_OF(type);
+
+    if (mistake != NULL) {
+        return mistake;
+    }
+    if (type->shards > HTE_SHARDS_MAX) {
+        return "shards is above 4096";
+    }
+    mistake = mistake_of_actor(&type->actor);
+    return mistake != NULL ? mistake : mistake_of_storage(type->storage);
 }
 
 ht_err ht_entity_host(ht_node *node, const ht_entity_type *type)
@@ -355,7 +387,8 @@ ht_err ht_entity_host(ht_node *node, const ht_entity_type *type)
     ht_ref hub;
     ht_err err;
 
-    if (node == NULL || type == NULL || !type_is_valid(type)) {
+    if (node == NULL ||
+        hti_mistake(node, "ht_entity_type", mistake_of(type)) != HT_OK) {
         return HT_EINVAL;
     }
     hub = ht_whereis(node, HT_ENTITIES);

@@ -27,8 +27,9 @@
  *             255 bytes.  Times are in milliseconds.
  *   Errors    ret_ arguments are written only on HT_OK.  HT_EINVAL and
  *             HT_ENOMEM are always possible, and not listed.  The log says
- *             what is wrong with an ht_dest, an ht_route, or the spec of an
- *             actor, a supervisor or a pool (HT-INVALID).
+ *             what is wrong with an ht_dest, an ht_route, the spec of an
+ *             actor, supervisor, pool or watch, or a type of entities
+ *             (HT-INVALID).
  */
 #ifndef HARDTACK_ACTOR_H
 #define HARDTACK_ACTOR_H

@@ -79,6 +79,13 @@ HT_API HT_MUSTUSE ht_err ht_cast_untraced(ht_node *node,
                                           const void *args,
                                           size_t args_len);
 
+/* ---- errors ------------------------------------------------------------- */
+
+/** Say in the log why a struct of this type gets HT_EINVAL (HT-INVALID), a few
+ *  times a second at most.  Any thread.  Without a node it does nothing. */
+HT_API void
+ht_log_mistake(ht_node *node, const char *type, const char *mistake);
+
 /* ---- for the actor HT_ENTITIES ------------------------------------------ */
 
 /** The entity that the message was sent to; NULL: it was sent to an actor. */

@@ -103,6 +103,13 @@ static void test_alone(void **state)
     CHECK_ERR(ht_entity_leave(node, 0), HT_ENOENT);
     CHECK_ERR(ht_entity_start(node, &(ht_entity_config){.lease_ms = 1}),
               HT_EINVAL);
+    log_expect(&log, "type=ht_entity_config", "lease");
+    CHECK_ERR(ht_entity_host(node, &(ht_entity_type){.actor.name = "a/b"}),
+              HT_EINVAL);
+    log_expect(&log, "type=ht_entity_type", "actor.name needs");
+    CHECK_ERR(ht_singleton_start(node, &(ht_actor_spec){.behavior = &behavior}),
+              HT_EINVAL);
+    log_expect(&log, "type=ht_actor_spec", "a singleton needs a name");
     CHECK_OK(ht_entity_start(node, &(ht_entity_config){.alone = true}));
     CHECK_ERR(ht_entity_start(node, NULL), HT_EEXIST);
     CHECK_OK(ht_entity_host(node, &type));

@@ -151,6 +151,7 @@ static void test_bad_watches(void **state)
     CHECK_ERR(ht_spawn(client, &spec, NULL), HT_EINVAL);
     w.spec.key = "\xff";
     CHECK_ERR(ht_spawn(client, &spec, NULL), HT_EINVAL);
+    log_expect(&c.log, "type=ht_kv_watch_spec", "not UTF-8");
     w.spec.key = "k";
     w.spec.prefix = "k";
     CHECK_ERR(ht_spawn(client, &spec, NULL), HT_EINVAL);

@@ -20,7 +20,7 @@
 #include "addons/store/kv/front.h"
 #include "addons/store/kv/sync.h"
 #include "addons/store/kv/use.h"
-#include "base/reserved.h"
+#include "base/mistake.h"
 
 #define TICK_MS 1000u
 
@@ -198,17 +198,23 @@ static const ht_behavior helping = {
 
 /* ---- hardtack/kv.h ------------------------------------------------------ */
 
-/* Whether the store accepts the key or prefix. */
-static bool is_valid(const ht_kv_watch_spec *spec)
+/* HT_EINVAL also if the store would refuse the key or prefix. */
+static ht_err check_spec(ht_node *node, const ht_kv_watch_spec *spec)
 {
     ChangesRequest changes = HARDTACK__KV__CHANGES_REQUEST__INIT;
     Ask request = HARDTACK__KVLOG__ASK__INIT;
     uint8_t text[HTI_KV_REFUSAL_MAX];
     struct hti_bytes refusal = {.data = text, .cap = sizeof(text)};
+    const char *mistake = HTI_MISTAKE_OF(spec);
 
-    if (spec == NULL || spec->on_event == NULL || HTI_ASKS_MORE(spec) ||
-        (spec->key == NULL) == (spec->prefix == NULL)) {
-        return false;
+    if (mistake == NULL && spec->on_event == NULL) {
+        mistake = "on_event is NULL";
+    }
+    if (mistake == NULL && (spec->key == NULL) == (spec->prefix == NULL)) {
+        mistake = "set one of key and prefix";
+    }
+    if (mistake != NULL) {
+        return hti_mistake(node, "ht_kv_watch_spec", mistake);
     }
     request.what_case = HARDTACK__KVLOG__ASK__WHAT_CHANGES;
     request.changes = &changes;
@@ -219,7 +225,10 @@ static bool is_valid(const ht_kv_watch_spec *spec)
         changes.what_case = HARDTACK__KV__CHANGES_REQUEST__WHAT_PREFIX;
         changes.prefix = (char *)(uintptr_t)spec->prefix;
     }
-    return hts_kv_check_ask(&request, &refusal);
+    /* A refusal is the number of the error, and then its words. */
+    return hts_kv_check_ask(&request, &refusal)
+               ? HT_OK
+               : hti_mistake(node, "ht_kv_watch_spec", (const char *)text + 1);
 }
 
 static ht_err
@@ -255,10 +264,12 @@ ht_err ht_kv_watch_start(ht_actor *self,
         .behavior = &helping, .local_only = true, .system = true};
     ht_kv_watch *watch;
     ht_ref front;
-    ht_err err = self != NULL && is_valid(spec)
-                     ? ht_kv_front(ht_actor_node(self), spec->store, &front)
-                     : HT_EINVAL;
+    ht_err err =
+        self != NULL ? check_spec(ht_actor_node(self), spec) : HT_EINVAL;
 
+    if (err == HT_OK) {
+        err = ht_kv_front(ht_actor_node(self), spec->store, &front);
+    }
     if (err == HT_OK) {
         err = watch_new(self, spec, &watch);
     }

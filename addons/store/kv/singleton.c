@@ -21,6 +21,7 @@
 #include "addons/store/kv/messages.h"
 #include "addons/store/kv/names.h"
 #include "base/backoff.h"
+#include "base/mistake.h"
 
 #define NAME_MAX_BYTES 200u
 /* How often to check whether the keeper's name is free. */
@@ -294,6 +295,22 @@ static const ht_behavior keeping = {
     .terminate = on_terminate,
 };
 
+static const char *mistake_of(const ht_actor_spec *spec)
+{
+    const char *mistake = HTI_MISTAKE_OF(spec);
+
+    if (mistake != NULL) {
+        return mistake;
+    }
+    if (spec->behavior == NULL || spec->link) {
+        return "a singleton needs a behavior, and has no link";
+    }
+    return spec->name != NULL &&
+                   hts_kv_global_name_valid(spec->name, NAME_MAX_BYTES)
+               ? NULL
+               : "a singleton needs a name of 1 to 200 printable bytes";
+}
+
 ht_err ht_singleton_start(ht_node *node, const ht_actor_spec *spec)
 {
     ht_actor_spec own = {
@@ -301,9 +318,8 @@ ht_err ht_singleton_start(ht_node *node, const ht_actor_spec *spec)
     struct keeper *keeper;
     ht_err err;
 
-    if (node == NULL || spec == NULL || spec->behavior == NULL || spec->link ||
-        spec->name == NULL ||
-        !hts_kv_global_name_valid(spec->name, NAME_MAX_BYTES)) {
+    if (node == NULL ||
+        hti_mistake(node, "ht_actor_spec", mistake_of(spec)) != HT_OK) {
         return HT_EINVAL;
     }
     keeper = calloc(1, sizeof(*keeper));

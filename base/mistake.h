@@ -4,10 +4,11 @@
  * HT_EINVAL does not say which of twenty members is wrong, so the log does.
  *
  * Thread: any.  No lock may be held. */
-#ifndef HTI_ACTOR_MISTAKE_H
-#define HTI_ACTOR_MISTAKE_H
+#ifndef HTI_BASE_MISTAKE_H
+#define HTI_BASE_MISTAKE_H
 
-#include "actor/runtime.h"
+#include <hardtack/layer.h>
+
 #include "base/reserved.h"
 
 /* What is wrong with any public struct; NULL: nothing. */
@@ -15,8 +16,6 @@
     ((given) == NULL        ? "it is NULL"                                     \
      : HTI_ASKS_MORE(given) ? "it was not zeroed, or is for a newer library"   \
                             : NULL)
-
-void hti_mistake_log(ht_node *node, const char *type, const char *mistake);
 
 /* HT_EINVAL, and a line in the log, unless mistake is NULL.  type is the name
  * of the struct. */
@@ -26,8 +25,8 @@ hti_mistake(ht_node *node, const char *type, const char *mistake)
     if (mistake == NULL) {
         return HT_OK;
     }
-    hti_mistake_log(node, type, mistake);
+    ht_log_mistake(node, type, mistake);
     return HT_EINVAL;
 }
 
-#endif /* HTI_ACTOR_MISTAKE_H */
+#endif /* HTI_BASE_MISTAKE_H */
