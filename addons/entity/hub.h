@@ -426,6 +426,7 @@ struct hte_job {
     bool kept;    /* ht_entity_kept() has sent its changes before its answer */
     bool posting; /* it is a post of the entity to itself */
     bool in_keys;
+    bool stays; /* it is begun although the link of its front has ended */
     bool keeps; /* its front's answers before it have been made durable */
     struct hte_slot slot;
     /* At most one of these waits for the answer. */

@@ -419,6 +419,22 @@ static void make_room(struct hte_entity *e, struct hte_job *job)
     unchain(e);
 }
 
+/* Marks what waits of a front, up to its last request that is no call.  Else
+ * each of its calls would search all that waits again. */
+static void mark_staying(struct hte_entity *e, uint64_t front)
+{
+    bool stays = false;
+
+    for (struct hte_seat *s = e->waiting.last; s != NULL; s = s->previous) {
+        struct hte_job *job = HTE_JOB(s, in_stage);
+
+        if (job->answer.front == front) {
+            stays = stays || job->kind != KIND(CALL);
+            job->stays = stays;
+        }
+    }
+}
+
 /* A front whose link has ended is dead, or sends its requests again; so its
  * calls need not be begun.  But none may be overtaken, and a cast would be lost
  * with a dead front: so all that wait go back, and only if they are calls. */
@@ -427,15 +443,13 @@ static bool return_orphans(struct hte_entity *e, const struct hte_job *first)
     /* Senders cannot be compared: a hidden node has a new ref on each link. */
     uint64_t front = first->answer.front;
 
-    if (ht_ref_is_none(first->sender) ||
+    if (ht_ref_is_none(first->sender) || first->stays ||
         ht_is_alive(e->hub->node, first->sender)) {
         return false;
     }
-    for (struct hte_seat *s = e->waiting.last; s != NULL; s = s->previous) {
-        if (HTE_JOB(s, in_stage)->answer.front == front &&
-            HTE_JOB(s, in_stage)->kind != KIND(CALL)) {
-            return false;
-        }
+    mark_staying(e, front);
+    if (first->stays) {
+        return false;
     }
     for (struct hte_seat *s = e->waiting.first, *next; s != NULL; s = next) {
         next = s->next;

@@ -704,6 +704,9 @@ static void test_the_calls_of_a_dead_front_are_not_begun(void **state)
     start_with_host(false);
     (void)BEGIN(HOST, DEED(.wait_ms = 2000), A);
     (void)BEGIN(0, DEED(.entry = 1), A);
+    /* The cast must not be lost, and must not overtake these two. */
+    (void)BEGIN(2, DEED(.entry = 4), A);
+    (void)BEGIN(2, DEED(.entry = 5), A);
     (void)BEGIN(2, DEED(.entry = 2), A, .cast = true);
     (void)BEGIN(2, DEED(.entry = 3), A);
     world_run(100);
@@ -711,7 +714,7 @@ static void test_the_calls_of_a_dead_front_are_not_begun(void **state)
         sim_net_drop_node(world.sim, node, true);
         sim_crash(world.sim, node);
     }
-    CHECK(count_of(HOST, A) == 1 && last->page.last == 2);
+    CHECK(count_of(HOST, A) == 3 && last->page.last == 2);
 }
 
 static void test_a_hidden_front_keeps_its_order_over_two_links(void **state)
