@@ -10,11 +10,14 @@
 #include <hardtack/layer.h>
 
 #include "base/reserved.h"
+#include "base/words.h"
+
+#define HTI_NOT_ZEROED "was not zeroed, or is for a newer library"
 
 /* What is wrong with any public struct; NULL: nothing. */
 #define HTI_MISTAKE_OF(given)                                                  \
     ((given) == NULL        ? "it is NULL"                                     \
-     : HTI_ASKS_MORE(given) ? "it was not zeroed, or is for a newer library"   \
+     : HTI_ASKS_MORE(given) ? "it " HTI_NOT_ZEROED                             \
                             : NULL)
 
 /* HT_EINVAL, and a line in the log, unless mistake is NULL.  type is the name

@@ -11,6 +11,10 @@
 
 #define HTI_WORDS_BYTES 1024 /* longer texts are cut */
 
+/* A macro's number as a string literal, so that a text need not repeat it. */
+#define HTI_QUOTE(text)    #text
+#define HTI_TEXT_OF(macro) HTI_QUOTE(macro)
+
 /* Marks a function that uses a thread-local variable, and is called after an
  * actor has waited, perhaps in another thread.  If it were inlined, it could
  * get the address that the variable had before. */

@@ -5,7 +5,7 @@
 #include <stdlib.h>
 
 #include "actor/wait.h"
-#include "base/reserved.h"
+#include "base/mistake.h"
 #include "node/server.h"
 
 /* A thread that waits for a result.  It may give up before the cluster answers,
@@ -65,11 +65,15 @@ static ht_err make_target(struct hti_server *server,
     if (address == NULL || hti_address_parse(address, &parsed, &why) != HT_OK) {
         return hti_start_fail(HT_EINVAL, "%s", why);
     }
-    if (HTI_ASKS_MORE(opts) || (int)opts->encryption < HT_ENCRYPT_DEFAULT ||
+    if (HTI_ASKS_MORE(opts)) {
+        return hti_start_fail(HT_EINVAL, "ht_connect_opts " HTI_NOT_ZEROED);
+    }
+    if ((int)opts->encryption < HT_ENCRYPT_DEFAULT ||
         (int)opts->encryption > HT_ENCRYPT_NONE ||
         (int)opts->protocol < HT_PROTOCOL_DEFAULT ||
         (int)opts->protocol > HT_PROTOCOL_ANY) {
-        return HT_EINVAL;
+        return hti_start_fail(
+            HT_EINVAL, "encryption or protocol is none of its constants");
     }
     *ret_target = (struct hti_target){
         .address = address,

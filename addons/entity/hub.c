@@ -204,7 +204,8 @@ static const ht_behavior behavior = {
 
 /* ---- hardtack/entity.h -------------------------------------------------- */
 
-#define NAME_RULE "needs 1 to 64 of a-z A-Z 0-9 . _ -"
+#define NAME_RULE                                                              \
+    "needs 1 to " HTI_TEXT_OF(HTE_TYPE_MAX) " of a-z A-Z 0-9 . _ -"
 
 static bool is_name(const char *text)
 {
@@ -346,10 +347,11 @@ static const char *mistake_of_storage(const ht_entity_storage *s)
     if (s == NULL) {
         return NULL;
     }
-    return s->open == NULL || s->read == NULL || s->write == NULL ||
-                   s->due == NULL
-               ? "storage needs open, read, write and due"
-               : HTI_MISTAKE_OF(s);
+    if (s->open == NULL || s->read == NULL || s->write == NULL ||
+        s->due == NULL) {
+        return "storage needs open, read, write and due";
+    }
+    return HTI_ASKS_MORE(s) ? "storage " HTI_NOT_ZEROED : NULL;
 }
 
 static const char *mistake_of_actor(const ht_actor_spec *a)
@@ -364,7 +366,9 @@ static const char *mistake_of_actor(const ht_actor_spec *a)
         a->behavior->handle_batch != NULL) {
         return "link, scheduler, when_full and handle_batch must be 0";
     }
-    return HTI_ASKS_MORE(a) ? HTI_MISTAKE_OF(a) : HTI_MISTAKE_OF(a->behavior);
+    return HTI_ASKS_MORE(a) || HTI_ASKS_MORE(a->behavior)
+               ? "actor or its behavior " HTI_NOT_ZEROED
+               : NULL;
 }
 
 static const char *mistake_of(const ht_entity_type *type)
@@ -375,7 +379,7 @@ static const char *mistake_of(const ht_entity_type *type)
         return mistake;
     }
     if (type->shards > HTE_SHARDS_MAX) {
-        return "shards is above 4096";
+        return "shards is above " HTI_TEXT_OF(HTE_SHARDS_MAX);
     }
     mistake = mistake_of_actor(&type->actor);
     return mistake != NULL ? mistake : mistake_of_storage(type->storage);

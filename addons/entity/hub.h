@@ -256,8 +256,8 @@ struct hte_hub {
     struct hte_queue stalled; /* lines that wait for the picture */
     size_t asks_bytes, casts;
     _Atomic uint64_t asks, refused, expired, dropped, in_doubt;
-    _Atomic uint64_t
-        skipped; /* calls that the front or the host has not begun */
+    /* Calls that the front or the host has not begun. */
+    _Atomic uint64_t skipped;
 
     /* The host. */
     uint64_t last_tag, last_arrival;

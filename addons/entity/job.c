@@ -419,8 +419,8 @@ static void make_room(struct hte_entity *e, struct hte_job *job)
     unchain(e);
 }
 
-/* Marks what waits of a front, up to its last request that is no call.  Else
- * each of its calls would search all that waits again. */
+/* Marks the waiting requests of a front, up to the last one that is not a call.
+ * Without the marks, each of its calls would search the queue again. */
 static void mark_staying(struct hte_entity *e, uint64_t front)
 {
     bool stays = false;

@@ -4,7 +4,7 @@
 
 #include "addons/entity/live.h"
 #include "addons/entity/place.h"
-#include "base/reserved.h"
+#include "base/mistake.h"
 #include "base/utf8.h"
 
 #define EVERY_MIN_MS 1000
@@ -60,11 +60,26 @@ static bool is_word(const char *text)
     return strlen(text) <= HTE_NAME_MAX && hti_utf8_valid(text, strlen(text));
 }
 
-bool hte_message_is_valid(const ht_entity_message *m)
+const char *hte_message_mistake(const ht_entity_message *m)
 {
-    return m != NULL && !HTI_ASKS_MORE(m) && m->method != NULL &&
-           is_word(m->method) && (m->name == NULL || is_word(m->name)) &&
-           (m->to == NULL || hte_id_of(m->to) != NULL) &&
-           (m->every_ms == 0 || m->every_ms >= EVERY_MIN_MS) &&
-           m->every_ms < AFTER_MAX_MS && m->after_ms < AFTER_MAX_MS;
+    const char *mistake = HTI_MISTAKE_OF(m);
+
+    if (mistake != NULL) {
+        return mistake;
+    }
+    if (m->method == NULL) {
+        return "method is NULL";
+    }
+    if (!is_word(m->method) || (m->name != NULL && !is_word(m->name))) {
+        return "method or name is too long, or is not UTF-8";
+    }
+    if (m->to != NULL && hte_id_of(m->to) == NULL) {
+        return "to is not the name of an entity, TYPE/ID";
+    }
+    if (m->every_ms != 0 && m->every_ms < EVERY_MIN_MS) {
+        return "every_ms is below " HTI_TEXT_OF(EVERY_MIN_MS);
+    }
+    return m->every_ms >= AFTER_MAX_MS || m->after_ms >= AFTER_MAX_MS
+               ? "after_ms or every_ms is too large"
+               : NULL;
 }

@@ -74,7 +74,8 @@ struct hte_letter *hte_letter_pack(enum hte_letter_kind kind,
                                    const ProtobufCMessage *message);
 /* Frees a letter and those that follow it.  NULL is fine. */
 void hte_letters_free(void *first);
-bool hte_message_is_valid(const ht_entity_message *m);
+/* What is wrong with it; NULL: nothing. */
+const char *hte_message_mistake(const ht_entity_message *m);
 
 static inline ht_bytes hte_bytes(ProtobufCBinaryData data)
 {

@@ -6,9 +6,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define QUOTE(text)    #text
-#define TEXT_OF(macro) QUOTE(macro)
-#define DUE_MAX        TEXT_OF(HT_ENTITY_DUE_MAX)
+#include "base/words.h"
+
+#define DUE_MAX HTI_TEXT_OF(HT_ENTITY_DUE_MAX)
 
 /* The plans are made once, perhaps while the tables are empty, and must still
  * use the indexes when they are large.  The fence needs READ COMMITTED, in

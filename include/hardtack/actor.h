@@ -27,9 +27,7 @@
  *             255 bytes.  Times are in milliseconds.
  *   Errors    ret_ arguments are written only on HT_OK.  HT_EINVAL and
  *             HT_ENOMEM are always possible, and not listed.  The log says
- *             what is wrong with an ht_dest, an ht_route, the spec of an
- *             actor, supervisor, pool or watch, or a type of entities
- *             (HT-INVALID).
+ *             what is wrong with most structs that are refused (HT-INVALID).
  */
 #ifndef HARDTACK_ACTOR_H
 #define HARDTACK_ACTOR_H

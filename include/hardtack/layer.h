@@ -82,7 +82,9 @@ HT_API HT_MUSTUSE ht_err ht_cast_untraced(ht_node *node,
 /* ---- errors ------------------------------------------------------------- */
 
 /** Say in the log why a struct of this type gets HT_EINVAL (HT-INVALID), a few
- *  times a second at most.  Any thread.  Without a node it does nothing. */
+ *  times a second at most.  Borrows both texts until it returns.  Any thread
+ *  may call this, but not the node's ht_log_fn, for which it waits.  Without a
+ *  node it does nothing. */
 HT_API void
 ht_log_mistake(ht_node *node, const char *type, const char *mistake);
 

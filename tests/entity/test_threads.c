@@ -110,6 +110,9 @@ static void test_alone(void **state)
     CHECK_ERR(ht_singleton_start(node, &(ht_actor_spec){.behavior = &behavior}),
               HT_EINVAL);
     log_expect(&log, "type=ht_actor_spec", "a singleton needs a name");
+    CHECK_ERR(ht_global_start(node, &(ht_global_config){.lease_ms = 1}),
+              HT_EINVAL);
+    log_expect(&log, "type=ht_global_config", "lease_ms is below 1000");
     CHECK_OK(ht_entity_start(node, &(ht_entity_config){.alone = true}));
     CHECK_ERR(ht_entity_start(node, NULL), HT_EEXIST);
     CHECK_OK(ht_entity_host(node, &type));

@@ -8,14 +8,21 @@
 #include "addons/store/kv/messages.h"
 #include "addons/store/kv/names.h"
 #include "addons/store/kv/use.h"
-#include "base/reserved.h"
+#include "base/mistake.h"
+
+#define LEASE_MIN_MS 1000
 
 ht_err ht_global_start(ht_node *node, const ht_global_config *config)
 {
+    const char *mistake = HTI_MISTAKE_OF(config);
     ht_ref ref;
 
-    if (node == NULL || config == NULL || HTI_ASKS_MORE(config) ||
-        (config->lease_ms != 0 && config->lease_ms < 1000)) {
+    if (mistake == NULL && config->lease_ms != 0 &&
+        config->lease_ms < LEASE_MIN_MS) {
+        mistake = "lease_ms is below " HTI_TEXT_OF(LEASE_MIN_MS);
+    }
+    if (node == NULL ||
+        hti_mistake(node, "ht_global_config", mistake) != HT_OK) {
         return hts_kv_not_asked(HT_EINVAL);
     }
     return hts_kv_not_asked(hts_kv_names_start(node, config, &ref));

@@ -14,7 +14,7 @@
 #include "addons/store/kv/member.h"
 #include "addons/store/kv/part.h"
 #include "addons/store/raft/tools.h"
-#include "base/reserved.h"
+#include "base/mistake.h"
 #include "base/setting.h"
 
 #define BYTES_DEFAULT ((uint64_t)4 * 1024 * 1024 * 1024)
@@ -80,7 +80,8 @@ ht_err ht_kv_start(ht_node *node, const ht_kv_config *from, ht_kv **ret_kv)
     ht_err err;
     ht_kv *kv;
 
-    if (node == NULL || from == NULL || ret_kv == NULL || HTI_ASKS_MORE(from)) {
+    if (node == NULL || ret_kv == NULL ||
+        hti_mistake(node, "ht_kv_config", HTI_MISTAKE_OF(from)) != HT_OK) {
         return HT_EINVAL;
     }
     err = take_config(from, &config);

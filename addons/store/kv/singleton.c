@@ -23,7 +23,7 @@
 #include "base/backoff.h"
 #include "base/mistake.h"
 
-#define NAME_MAX_BYTES 200u
+#define NAME_MAX_BYTES 200
 /* How often to check whether the keeper's name is free. */
 #define LOOK_MS      500u
 #define PAUSE_MIN_MS 50u /* the shortest pause before a retry */
@@ -305,10 +305,12 @@ static const char *mistake_of(const ht_actor_spec *spec)
     if (spec->behavior == NULL || spec->link) {
         return "a singleton needs a behavior, and has no link";
     }
-    return spec->name != NULL &&
-                   hts_kv_global_name_valid(spec->name, NAME_MAX_BYTES)
-               ? NULL
-               : "a singleton needs a name of 1 to 200 printable bytes";
+    if (spec->name == NULL ||
+        !hts_kv_global_name_valid(spec->name, NAME_MAX_BYTES)) {
+        return "a singleton needs a name of printable bytes, at "
+               "most " HTI_TEXT_OF(NAME_MAX_BYTES);
+    }
+    return NULL;
 }
 
 ht_err ht_singleton_start(ht_node *node, const ht_actor_spec *spec)
