@@ -3,7 +3,8 @@
  *
  * base/policy.h decides by an actor's names and groups.  Its answer is stored
  * in the actor's flags, and computed again when these change.  An actor with
- * more than a few counts how many match each rule, so that they are not walked.
+ * more than a few counts the rights that they give, so that they are not
+ * walked.
  */
 #include <stdio.h>
 #include <stdlib.h>
@@ -90,8 +91,8 @@ static void recount(struct hti_directory *dir, struct hti_dir_actor *actor)
     struct hti_dir_matches *m = NULL;
 
     if (dir->policy != NULL && actor->peer == NULL && has_many(actor)) {
-        m = calloc(1, sizeof *m +
-                          hti_policy_size(dir->policy) * sizeof m->counts[0]);
+        m = calloc(1, sizeof *m + hti_policy_counters(dir->policy) *
+                                      sizeof m->counts[0]);
     }
     if (m != NULL) {
         m->own = hti_rt_is_own(dir->node, actor->ref.pid);

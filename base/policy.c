@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/tree.h"
 #include "base/utf8.h"
 
 #define FIRST_BIT 10 /* the bit of HTI_MAY_NAMED */
@@ -25,16 +26,29 @@ struct rule {
     unsigned verbs;
     uint32_t bit; /* the principal's; 0: clients */
     char *text;
-    /* The last earlier rule whose stem is a prefix of this one's, or NULL. */
+    const struct rule *first; /* with the same stem */
+    /* The last rule whose stem is a shorter prefix of this one's, or NULL. */
     const struct rule *wider;
 };
+
+/* A principal may send this method to some target. */
+struct grant {
+    const char *method;
+    uint32_t bit;
+};
+
+/* The counters of hti_policy_count(): these for each principal, and then one
+ * for each grant. */
+enum { MAY_STOP, MAY_SEND_ALL, MAY_SEND_SOME, COUNTERS_EACH };
 
 struct hti_policy {
     /* For each bit, a rule as it was given, which says whose bit it is. */
     struct hti_rule named[HTI_NAMED_MAX];
     unsigned named_count;
+    struct grant *grants; /* sorted */
+    size_t grants_count;
     size_t count;
-    struct rule rules[]; /* sorted by their stems */
+    struct rule rules[]; /* sorted by stem, and then by method */
 };
 
 /* ---- making ------------------------------------------------------------- */
@@ -215,12 +229,26 @@ static ht_err add(struct hti_policy *policy,
     return err;
 }
 
-static int compare_stems(const void *left, const void *right)
+/* NULL, which is any method, comes first. */
+static int compare_methods(const char *a, const char *b)
+{
+    return a != NULL && b != NULL ? strcmp(a, b) : (a != NULL) - (b != NULL);
+}
+
+static int compare_rules(const void *left, const void *right)
 {
     const struct rule *a = left, *b = right;
     int order = memcmp(a->target, b->target, a->len < b->len ? a->len : b->len);
 
-    return order != 0 ? order : (a->len > b->len) - (a->len < b->len);
+    order = hti_then(order, a->len, b->len);
+    return order != 0 ? order : compare_methods(a->method, b->method);
+}
+
+static int compare_grants(const void *left, const void *right)
+{
+    const struct grant *a = left, *b = right;
+
+    return hti_then(strcmp(a->method, b->method), a->bit, b->bit);
 }
 
 static bool stem_begins(const struct rule *rule, const struct rule *other)
@@ -229,18 +257,35 @@ static bool stem_begins(const struct rule *rule, const struct rule *other)
            memcmp(rule->target, other->target, rule->len) == 0;
 }
 
+static void place(struct rule *rule, const struct rule *before)
+{
+    while (before != NULL && !stem_begins(before, rule)) {
+        before = before->wider;
+    }
+    if (before != NULL && before->len == rule->len) {
+        rule->first = before->first;
+        rule->wider = before->wider;
+    } else {
+        rule->first = rule;
+        rule->wider = before;
+    }
+}
+
 static void sort(struct hti_policy *policy)
 {
     qsort(policy->rules, policy->count, sizeof(policy->rules[0]),
-          compare_stems);
-    for (size_t i = 1; i < policy->count; i++) {
-        const struct rule *wider = &policy->rules[i - 1];
+          compare_rules);
+    for (size_t i = 0; i < policy->count; i++) {
+        struct rule *rule = &policy->rules[i];
 
-        while (wider != NULL && !stem_begins(wider, &policy->rules[i])) {
-            wider = wider->wider;
+        place(rule, i > 0 ? rule - 1 : NULL);
+        if (rule->bit != 0 && rule->method != NULL) {
+            policy->grants[policy->grants_count++] =
+                (struct grant){rule->method, rule->bit};
         }
-        policy->rules[i].wider = wider;
     }
+    qsort(policy->grants, policy->grants_count, sizeof(policy->grants[0]),
+          compare_grants);
 }
 
 ht_err hti_policy_new(const struct hti_rule *rules,
@@ -257,7 +302,8 @@ ht_err hti_policy_new(const struct hti_rule *rules,
         return HT_ECONFIG;
     }
     policy = calloc(1, sizeof(*policy) + count * sizeof(policy->rules[0]));
-    if (policy == NULL) {
+    if (policy == NULL ||
+        (policy->grants = calloc(count + 1, sizeof(struct grant))) == NULL) {
         err = HT_ENOMEM;
     }
     for (size_t i = 0; i < count && err == HT_OK; i++) {
@@ -286,6 +332,7 @@ void hti_policy_free(struct hti_policy *policy)
         free((void *)(uintptr_t)rule->as.target);
         free(rule->text);
     }
+    free(policy != NULL ? policy->grants : NULL);
     free(policy);
 }
 
@@ -307,7 +354,7 @@ bool hti_policy_equal(const struct hti_policy *a, const struct hti_policy *b)
     return true;
 }
 
-/* ---- asking ------------------------------------------------------------- */
+/* ---- the rules for a target --------------------------------------------- */
 
 static bool is_own_text(const char *text)
 {
@@ -370,38 +417,83 @@ static size_t count_up_to(const struct hti_policy *policy, const char *text)
     return low;
 }
 
-/* These two visit the rules that may cover the target.  A prefix of its text
- * is also a prefix of every stem that sorts between the two. */
-static const struct rule *first_for(const struct hti_policy *policy,
-                                    const struct hti_object *target)
+/* Of the rules from rule->first up to this one, the last whose method does not
+ * sort after that.  If there is none, the last of a wider stem. */
+static const struct rule *last_up_to(const struct rule *rule,
+                                     const char *method)
 {
-    size_t count = policy == NULL           ? 0
-                   : target->counts != NULL ? policy->count
-                                            : count_up_to(policy, target->text);
+    const struct rule *low = rule->first, *high = rule + 1;
 
-    return count > 0 ? &policy->rules[count - 1] : NULL;
+    while (low < high) {
+        const struct rule *middle = low + (high - low) / 2;
+
+        if (compare_methods(middle->method, method) <= 0) {
+            low = middle + 1;
+        } else {
+            high = middle;
+        }
+    }
+    return low > rule->first ? low - 1 : rule->wider;
 }
 
-static const struct rule *next_for(const struct hti_policy *policy,
-                                   const struct rule *rule,
-                                   const struct hti_object *target)
+/* Goes back from this rule, if that is only for another method. */
+static const struct rule *skip_others(const struct rule *rule,
+                                      const char *method)
 {
-    return target->counts != NULL && rule > policy->rules ? rule - 1
-                                                          : rule->wider;
+    int order;
+
+    while (rule != NULL && rule->method != NULL && method != NULL &&
+           (order = strcmp(rule->method, method)) != 0) {
+        rule = last_up_to(rule, order > 0 ? method : NULL);
+    }
+    return rule;
 }
 
-static bool covers(const struct hti_policy *policy,
-                   const struct rule *rule,
-                   const struct hti_object *target,
-                   const char *user)
+/* These two visit the rules whose stem is a prefix of text, and that allow the
+ * method (NULL: any).  Such a prefix is also a prefix of every stem that sorts
+ * between the two. */
+static const struct rule *
+first_for(const struct hti_policy *policy, const char *text, const char *method)
 {
-    return target->counts != NULL ? target->counts[rule - policy->rules] > 0
-                                  : matches(rule, target, user);
+    size_t count = policy != NULL ? count_up_to(policy, text) : 0;
+    const struct rule *rule = count > 0 ? &policy->rules[count - 1] : NULL;
+
+    while (rule != NULL && strncmp(rule->target, text, rule->len) != 0) {
+        rule = rule->wider;
+    }
+    return skip_others(rule, method);
 }
 
-size_t hti_policy_size(const struct hti_policy *policy)
+static const struct rule *next_for(const struct rule *rule, const char *method)
 {
-    return policy->count;
+    return skip_others(rule != rule->first ? rule - 1 : rule->wider, method);
+}
+
+/* ---- many targets as one ------------------------------------------------ */
+
+size_t hti_policy_counters(const struct hti_policy *policy)
+{
+    return (size_t)policy->named_count * COUNTERS_EACH + policy->grants_count;
+}
+
+static size_t counter_of(uint32_t bit, unsigned which)
+{
+    return ((size_t)__builtin_ctz(bit) - FIRST_BIT) * COUNTERS_EACH + which;
+}
+
+/* 0: no rule has that grant.  If several have it, the search always ends at the
+ * same one. */
+static size_t counter_of_grant(const struct hti_policy *policy,
+                               uint32_t bit,
+                               const char *method)
+{
+    const struct grant *grant =
+        bsearch(&(struct grant){method, bit}, policy->grants,
+                policy->grants_count, sizeof(*grant), compare_grants);
+
+    return grant != NULL ? (size_t)policy->named_count * COUNTERS_EACH +
+                               (size_t)(grant - policy->grants)
+                         : 0;
 }
 
 void hti_policy_count(const struct hti_policy *policy,
@@ -409,13 +501,61 @@ void hti_policy_count(const struct hti_policy *policy,
                       int change,
                       uint32_t *counts)
 {
-    for (const struct rule *rule = first_for(policy, target); rule != NULL;
-         rule = next_for(policy, rule, target)) {
-        if (matches(rule, target, NULL)) {
-            counts[rule - policy->rules] += (uint32_t)change;
+    for (const struct rule *rule = first_for(policy, target->text, NULL);
+         rule != NULL; rule = next_for(rule, NULL)) {
+        if (rule->bit == 0 || (rule->verbs & (HTI_SEND | HTI_STOP)) == 0 ||
+            !matches(rule, target, NULL)) {
+            continue;
+        }
+        if ((rule->verbs & HTI_STOP) != 0) { /* then it has no other verb */
+            counts[counter_of(rule->bit, MAY_STOP)] += (uint32_t)change;
+        } else if (rule->method == NULL) {
+            counts[counter_of(rule->bit, MAY_SEND_ALL)] += (uint32_t)change;
+        } else {
+            counts[counter_of(rule->bit, MAY_SEND_SOME)] += (uint32_t)change;
+            counts[counter_of_grant(policy, rule->bit, rule->method)] +=
+                (uint32_t)change;
         }
     }
 }
+
+static bool counts_allow(const struct hti_policy *policy,
+                         const uint32_t *counts,
+                         uint32_t bit,
+                         enum hti_verb verb,
+                         const char *method)
+{
+    size_t grant;
+
+    if (verb != HTI_SEND) {
+        return verb == HTI_STOP && counts[counter_of(bit, MAY_STOP)] > 0;
+    }
+    if (counts[counter_of(bit, MAY_SEND_ALL)] > 0) {
+        return true;
+    }
+    if (method == NULL) {
+        return counts[counter_of(bit, MAY_SEND_SOME)] > 0;
+    }
+    grant = counter_of_grant(policy, bit, method);
+    return grant != 0 && counts[grant] > 0;
+}
+
+static uint32_t counted_senders(const struct hti_policy *policy,
+                                const uint32_t *counts)
+{
+    uint32_t word = 0;
+
+    for (unsigned i = 0; i < policy->named_count; i++) {
+        uint32_t bit = 1u << (FIRST_BIT + i);
+
+        word |= counts[counter_of(bit, MAY_SEND_ALL)] > 0 ? bit : 0;
+        word |=
+            counts[counter_of(bit, MAY_SEND_SOME)] > 0 ? HTI_MAY_METHODS : 0;
+    }
+    return word;
+}
+
+/* ---- deciding ----------------------------------------------------------- */
 
 /* Matches a pattern in which * stands for any text.  Once a * was reached, try
  * every place where the rest may begin. */
@@ -507,13 +647,19 @@ bool hti_may(const struct hti_policy *policy,
              const struct hti_object *target,
              const char *method)
 {
-    for (const struct rule *rule = first_for(policy, target); rule != NULL;
-         rule = next_for(policy, rule, target)) {
+    if (target->counts != NULL) {
+        uint32_t bits = bits_of(policy, who);
+
+        while (bits != 0 && !counts_allow(policy, target->counts, bits & -bits,
+                                          verb, method)) {
+            bits &= bits - 1;
+        }
+        return bits != 0;
+    }
+    for (const struct rule *rule = first_for(policy, target->text, method);
+         rule != NULL; rule = next_for(rule, method)) {
         if ((rule->verbs & (unsigned)verb) != 0 &&
-            covers(policy, rule, target, who->name) &&
-            (rule->method == NULL || method == NULL ||
-             strcmp(rule->method, method) == 0) &&
-            applies(&rule->as, who)) {
+            matches(rule, target, who->name) && applies(&rule->as, who)) {
             return true;
         }
     }
@@ -538,10 +684,13 @@ uint32_t hti_policy_senders(const struct hti_policy *policy,
 {
     uint32_t word = 0;
 
-    for (const struct rule *rule = first_for(policy, target); rule != NULL;
-         rule = next_for(policy, rule, target)) {
+    if (target->counts != NULL) {
+        return counted_senders(policy, target->counts);
+    }
+    for (const struct rule *rule = first_for(policy, target->text, NULL);
+         rule != NULL; rule = next_for(rule, NULL)) {
         if (rule->bit != 0 && (rule->verbs & HTI_SEND) != 0 &&
-            covers(policy, rule, target, NULL)) {
+            matches(rule, target, NULL)) {
             word |= rule->method != NULL ? HTI_MAY_METHODS : rule->bit;
         }
     }

@@ -59,7 +59,8 @@ struct hti_object {
     /* The target is one of Hardtack's own actors, whatever its name is. */
     bool own;
     /* Not NULL: it stands for any of the targets that hti_policy_count() has
-     * counted here.  Only for nodes that rules apply to. */
+     * counted here.  Only for HTI_SEND and HTI_STOP of nodes that rules apply
+     * to; the defaults give it no right. */
     const uint32_t *counts;
 };
 
@@ -95,9 +96,11 @@ bool hti_may(const struct hti_policy *policy,
              const struct hti_object *target,
              const char *method);
 
-/* The number of rules. */
-size_t hti_policy_size(const struct hti_policy *policy);
-/* counts has a number for each rule.  Adds change where the target matches. */
+/* How many counters there are for a set of targets; at first they are 0. */
+size_t hti_policy_counters(const struct hti_policy *policy);
+/* Adds the target to the set (change 1), or takes it out (-1).  A question
+ * about the set then reads a few counters, however many targets and rules there
+ * are. */
 void hti_policy_count(const struct hti_policy *policy,
                       const struct hti_object *target,
                       int change,

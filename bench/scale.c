@@ -10,6 +10,7 @@
 #include <ftw.h>
 #include <hardtack/kv.h>
 
+#include "actor/rights.h"
 #include "actor/runtime.h"
 #include "bench/node.h"
 
@@ -68,7 +69,8 @@ static ht_err rules(void)
     return err;
 }
 
-static ht_err many_rules(void)
+/* A rule for each thing. */
+static ht_err rule_each(const char *before)
 {
     struct hti_rule *list = calloc(count, sizeof *list);
     struct hti_policy *policy = NULL;
@@ -76,7 +78,7 @@ static ht_err many_rules(void)
     ht_err err = HT_ENOMEM;
 
     for (uint32_t i = 0; list != NULL && i < count; i++) {
-        snprintf(things[i].name, sizeof things[i].name, "%u", i);
+        snprintf(things[i].name, sizeof things[i].name, "%s%u", before, i);
         list[i] = (struct hti_rule){.role = "edge", .target = things[i].name};
     }
     if (list != NULL) {
@@ -84,6 +86,28 @@ static ht_err many_rules(void)
     }
     hti_rt_set_policy(node, policy);
     free(list);
+    return err;
+}
+
+static ht_err many_rules(void)
+{
+    return rule_each("");
+}
+
+static ht_err many_methods(void)
+{
+    ht_err err = rule_each("boss method=");
+
+    return err == HT_OK ? ht_register(node, "boss", boss) : err;
+}
+
+static ht_err methods_and_groups(void)
+{
+    ht_err err = many_methods();
+
+    for (uint32_t i = 0; err == HT_OK && i < 8; i++) {
+        err = ht_group_join(node, NULL, things[i % count].name, boss);
+    }
     return err;
 }
 
@@ -251,14 +275,30 @@ static ht_err call_down(struct thing *t)
     return err == HT_OK ? echo_of(far) : err;
 }
 
+static const struct hti_rights edge = {
+    .who = {.kind = HTI_ROLE, .name = "edge"}};
+
 static ht_err may(struct thing *t)
 {
-    const struct hti_principal who = {.kind = HTI_ROLE, .name = "edge"};
     const struct hti_object target = {.text = t->name};
 
-    return hti_rt_may(node, &who, HTI_SEND, &target, NULL) ? HT_OK : HT_EDENIED;
+    return hti_rt_may(node, &edge.who, HTI_SEND, &target, NULL) ? HT_OK
+                                                                : HT_EDENIED;
 }
 
+static ht_err may_call(struct thing *t)
+{
+    const char *method = strchr(t->name, '=') + 1;
+
+    return hti_rights_ask(node, &edge, HTI_SEND, boss.pid,
+                          (ht_bytes){method, strlen(method)})
+               ? HT_OK
+               : HT_EDENIED;
+}
+
+OP(one_group,
+   (must(ht_group_join(node, NULL, "g", boss), "join"),
+    ht_group_leave(node, NULL, "g", boss)))
 OP(echo, echo_of(boss))
 OP(echo_far, echo_of(far))
 OP(node_down, (hti_rt_node_down(node, STRANGER, HT_ENODEDOWN), HT_OK))
@@ -285,6 +325,11 @@ static struct row {
     {"names of an actor, with rules", name, unname, NULL, rules, 0},
     {"groups of an actor, with rules", group, ungroup, NULL, rules, 4000},
     {"rules", NULL, NULL, may, many_rules, HTI_RULES_MAX},
+    {"rules for methods", NULL, NULL, may_call, many_methods, HTI_RULES_MAX},
+    {"rules for methods, and groups", NULL, NULL, may_call, methods_and_groups,
+     HTI_RULES_MAX},
+    {"rules, and a group more", NULL, NULL, one_group, methods_and_groups,
+     HTI_RULES_MAX},
     {"members", join, unjoin, NULL, NULL, 0},
     {"members, and a route by key", join, unjoin, by_key, NULL, 0},
     {"route by key", join, NULL, by_key, NULL, 0},

@@ -4,7 +4,9 @@
 #include <stddef.h>
 
 #include "actor/runtime.h"
+#include "base/policy.h"
 #include "base/setting.h"
+#include "base/words.h"
 #include "proto/frame.h"
 #include "session/session.h"
 
@@ -525,6 +527,9 @@ static const ht_setting allow[] = {
     {.name = NULL},
 };
 
+#define NAMED_TEXT HTI_TEXT_OF(HTI_NAMED_MAX)
+#define RULES_TEXT HTI_TEXT_OF(HTI_RULES_MAX)
+
 static const ht_section sections[] = {
     {.name = "node", .settings = node},
     {.name = "security", .settings = security},
@@ -567,7 +572,9 @@ static const ht_section sections[] = {
          "a role nothing.  Nodes of ractor_cluster reach actors that have a "
          "name or a group, except Hardtack's own.  So do Erlang nodes.  "
          "Whatever the sections say, these may also send to an actor whose pid "
-         "was sent to them, unless a rule is about its methods."},
+         "was sent to them, unless a rule is about its methods.  All "
+         "sections together may have " NAMED_TEXT " different roles and "
+         "peers, and " RULES_TEXT " targets."},
     {.name = NULL},
 };
 

@@ -239,31 +239,99 @@ static void draw_word(char word[8], const char *end)
     strcpy(word + len, end);
 }
 
+/* The rules of a test with many, as the test itself reads them. */
+static struct {
+    char role[4], pattern[8], method[8], text[32];
+    bool stop;
+} many_rules[300];
+#define MANY (sizeof many_rules / sizeof many_rules[0])
+
+static struct hti_policy *draw_many(void)
+{
+    struct hti_policy *policy = NULL;
+    struct hti_rule rules[MANY];
+
+    memset(many_rules, 0, sizeof many_rules);
+    for (size_t i = 0; i < MANY; i++) {
+        snprintf(many_rules[i].role, 4, "r%c", (char)('0' + pick(8)));
+        draw_word(many_rules[i].pattern, pick(4) == 0 ? "*" : "");
+        if (pick(8) != 0) {
+            draw_word(many_rules[i].method, "");
+        }
+        many_rules[i].stop = pick(8) == 0;
+        snprintf(many_rules[i].text, sizeof many_rules[i].text, "%s %.7s%s%.7s",
+                 many_rules[i].stop ? "stop" : "send", many_rules[i].pattern,
+                 many_rules[i].method[0] != '\0' ? " method=" : "",
+                 many_rules[i].method);
+        rules[i] = (struct hti_rule){.role = many_rules[i].role,
+                                     .target = many_rules[i].text};
+    }
+    CHECK_OK(hti_policy_new(rules, MANY, &policy, why, sizeof(why)));
+    return policy;
+}
+
+static bool
+any_of_many(const char *role, bool stop, const char *name, const char *method)
+{
+    for (size_t i = 0; i < MANY; i++) {
+        if (strcmp(many_rules[i].role, role) == 0 &&
+            many_rules[i].stop == stop &&
+            fnmatch(many_rules[i].pattern, name, 0) == 0 &&
+            (method == NULL || many_rules[i].method[0] == '\0' ||
+             strcmp(many_rules[i].method, method) == 0)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Asks about each name, and about the set of them, which counts has. */
+static void
+ask_many(const struct hti_policy *policy, char names[][8], uint32_t *counts)
+{
+    const struct hti_object set = {.text = "ref", .counts = counts};
+    const struct hti_principal who = {HTI_ROLE,
+                                      .name = many_rules[pick(MANY)].role};
+    bool stop = pick(4) == 0, any = false;
+    enum hti_verb verb = stop ? HTI_STOP : HTI_SEND;
+    uint32_t senders = 0;
+    char word[8];
+    const char *method = stop || pick(4) == 0 ? NULL : word;
+
+    draw_word(word, "");
+    for (size_t i = 0; i < 4; i++) {
+        const struct hti_object one = {.text = names[i]};
+        bool may = any_of_many(who.name, stop, names[i], method);
+
+        CHECK(hti_may(policy, &who, verb, &one, method) == may);
+        senders |= hti_policy_senders(policy, &one);
+        any |= may;
+    }
+    CHECK(hti_may(policy, &who, verb, &set, method) == any);
+    CHECK(hti_policy_senders(policy, &set) == senders);
+}
+
 static void test_each_rule_is_found_among_many(void **state)
 {
-    enum { RULES = 300 };
-    struct hti_policy *policy = NULL;
-    struct hti_rule rules[RULES];
-    char texts[RULES][8], name[8];
-
     (void)state;
-    for (size_t i = 0; i < RULES; i++) {
-        draw_word(texts[i], pick(4) == 0 ? "*" : "");
-        rules[i] = (struct hti_rule){.target = texts[i]};
-    }
-    CHECK_OK(hti_policy_new(rules, RULES, &policy, why, sizeof(why)));
-    for (unsigned round = 0; round < ROUNDS; round++) {
-        uint32_t counts[RULES] = {0}, found = 0, due = 0;
+    for (unsigned policies = 0; policies < 20; policies++) {
+        struct hti_policy *policy = draw_many();
+        uint32_t *counts = calloc(hti_policy_counters(policy), sizeof *counts);
+        char names[4][8];
 
-        draw_word(name, "");
-        hti_policy_count(policy, &(struct hti_object){.text = name}, 1, counts);
-        for (size_t i = 0; i < RULES; i++) {
-            found += counts[i];
-            due += fnmatch(texts[i], name, 0) == 0;
+        for (unsigned round = 0; round < 1000; round++) {
+            const struct hti_object one = {.text = names[round % 4]};
+
+            if (round >= 4) {
+                ask_many(policy, names, counts);
+                hti_policy_count(policy, &one, -1, counts);
+            }
+            draw_word(names[round % 4], "");
+            hti_policy_count(policy, &one, 1, counts);
         }
-        assert_int_equal(found, due);
+        free(counts);
+        hti_policy_free(policy);
     }
-    hti_policy_free(policy);
 }
 
 static void test_what_is_no_rule(void **state)
