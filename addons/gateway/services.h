@@ -13,7 +13,8 @@
 
 #include "proto/admin/admin.pb-c.h"
 
-#define GW_SERVICES_MAX 256
+#define GW_SERVICES_MAX        256 /* different descriptions */
+#define GW_SERVICES_ACTORS_MAX 65536
 
 /* A service's description, reference-counted. */
 struct gw_service {
@@ -29,13 +30,16 @@ gw_service_method(const struct gw_service *service, const char *name);
 
 /* Zeroed it is empty. */
 struct gw_services {
-    struct gw_services_entry *table; /* the oldest first */
+    /* Both have the oldest first. */
+    struct gw_services_kind *kinds;
+    struct gw_services_actor *actors;
 };
 void gw_services_fini(struct gw_services *services);
 /* Takes a reference; NULL: not known. */
 struct gw_service *gw_services_find(struct gw_services *services, ht_ref ref);
-/* Adds an actor's service, and takes a reference to it.  The oldest entry makes
- * room.  Without memory nothing is stored. */
+/* Adds an actor's service.  Actors with the same description share the first
+ * such service, to which it takes a reference.  The oldest description or actor
+ * makes room.  Without memory nothing is stored. */
 void gw_services_add(struct gw_services *services,
                      ht_ref ref,
                      struct gw_service *service);

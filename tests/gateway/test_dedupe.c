@@ -87,25 +87,65 @@ static void test_large_answers_are_forgotten_sooner(void **state)
 
 /* ---- services.h --------------------------------------------------------- */
 
-static void test_the_oldest_service_gives_way(void **state)
+/* Returns a reference to what the cache has for the actor afterwards. */
+static struct gw_service *
+describe(struct gw_services *services, unsigned pid, unsigned kind)
 {
-    struct gw_services services = {NULL};
-    struct gw_service *service = gw_service_new(NULL);
+    Hardtack__Admin__Description is = HARDTACK__ADMIN__DESCRIPTION__INIT;
+    char ref[16], name[16];
+    uint8_t packed[64];
+    struct gw_service *service;
+
+    snprintf(is.ref = ref, sizeof(ref), "%u", pid);
+    snprintf(is.service = name, sizeof(name), "%u", kind);
+    service = gw_service_new(hardtack__admin__description__unpack(
+        NULL, hardtack__admin__description__pack(&is, packed), packed));
+    gw_services_add(services, (ht_ref){1, pid}, service);
+    gw_service_unref(service);
+    service = gw_services_find(services, (ht_ref){1, pid});
+    assert_string_equal(service->description->service, name);
+    return service;
+}
+
+static bool knows(struct gw_services *services, unsigned pid)
+{
+    struct gw_service *service = gw_services_find(services, (ht_ref){1, pid});
+    bool known = service != NULL;
+
+    gw_service_unref(service);
+    return known;
+}
+
+static void test_actors_share_a_description(void **state)
+{
+    struct gw_services services = {0};
+    struct gw_service *first = describe(&services, 1, 0);
 
     (void)state;
-    for (unsigned i = 1; i <= GW_SERVICES_MAX + 1; i++) {
-        gw_services_add(&services, (ht_ref){1, i}, service);
+    for (unsigned pid = 2; pid <= GW_SERVICES_ACTORS_MAX + 1; pid++) {
+        CHECK(knows(&services, 1) && describe(&services, pid, 0) == first);
+        gw_service_unref(first);
     }
-    assert_null(gw_services_find(&services, (ht_ref){1, 1}));
-    assert_ptr_equal(gw_services_find(&services, (ht_ref){1, 2}), service);
-    assert_int_equal(service->refs, GW_SERVICES_MAX + 2);
+    CHECK(!knows(&services, 1) && knows(&services, 2));
     gw_services_fini(&services);
-    assert_int_equal(service->refs, 2);
-    gw_service_unref(service);
-    gw_service_unref(service);
+    assert_int_equal(first->refs, 1);
+    gw_service_unref(first);
+}
+
+static void test_the_oldest_service_gives_way(void **state)
+{
+    struct gw_services services = {0};
+
+    (void)state;
+    for (unsigned pid = 0; pid < 2 * (GW_SERVICES_MAX + 1); pid++) {
+        gw_service_unref(describe(&services, pid, pid / 2));
+    }
+    CHECK(!knows(&services, 0) && !knows(&services, 1) && knows(&services, 2));
+    gw_services_fini(&services);
 }
 
 CHECK_MAIN(cmocka_unit_test(test_an_id_goes_from_new_to_answered),
            cmocka_unit_test(test_the_oldest_answers_are_forgotten),
            cmocka_unit_test(test_large_answers_are_forgotten_sooner),
+           cmocka_unit_test(test_actors_share_a_description),
            cmocka_unit_test(test_the_oldest_service_gives_way))
