@@ -154,6 +154,7 @@ gw_client_new(struct gw_loop *loop, struct gw_conn *conn, const char *address)
     client->made_ms = ht_now_ms(client->gateway->node);
     gw_queue_init(&client->queue);
     TAILQ_INIT(&client->waiting);
+    TAILQ_INIT(&client->streams_held);
     snprintf(client->address, sizeof(client->address), "%s", address);
     gw_hold(loop->gateway);
     LIST_INSERT_HEAD(&loop->clients, client, entry);
@@ -310,7 +311,7 @@ void gw_client_written(struct gw_client *client)
         client->conn->warned = false;
     }
     /* If its mailbox is full, the client's actor has a turn anyway. */
-    if (client->streams_held && q->waiting_bytes == 0) {
+    if (!TAILQ_EMPTY(&client->streams_held) && q->waiting_bytes == 0) {
         (void)!ht_cast(client->loop->node, client->ref, GW_KICK, NULL, 0);
     }
     gw_count(client->loop, GW_MESSAGES_OUT, 1);

@@ -80,9 +80,10 @@ struct gw_client {
     /* The client's calls and casts (messages.h). */
     TAILQ_HEAD(gw_ops, gw_op) waiting; /* in order; the first is being sent */
     unsigned ops_count;                /* waiting, or called and not answered */
-    bool asking;               /* what the first one's target understands */
-    bool pumping;              /* gw_ops_pump() is at work */
-    bool streams_held;         /* one waits until the connection takes more */
+    bool asking;  /* what the first one's target understands */
+    bool pumping; /* gw_ops_pump() is at work */
+    /* Those that wait until the connection takes more. */
+    TAILQ_HEAD(, gw_stream) streams_held;
     struct gw_dedupe *dedupe;  /* NULL: no msg_id was used yet */
     struct gw_stream *streams; /* a table */
 

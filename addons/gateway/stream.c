@@ -18,6 +18,8 @@
 
 struct gw_stream {
     UT_hash_handle hh; /* in client->streams, by the op's msg_id */
+    TAILQ_ENTRY(gw_stream) of_held;
+    bool held; /* it waits for room, in client->streams_held */
     struct gw_op *op;
     ht_stream stream; /* none: the op still waits for its target */
     ht_call_id read;  /* none: no message is being read */
@@ -58,11 +60,22 @@ ht_err gw_stream_new(struct gw_op *op, char reason[GW_REASON_MAX])
     return HT_OK;
 }
 
+static void set_held(struct gw_stream *s, bool held)
+{
+    if (held && !s->held) {
+        TAILQ_INSERT_TAIL(&s->op->client->streams_held, s, of_held);
+    } else if (!held && s->held) {
+        TAILQ_REMOVE(&s->op->client->streams_held, s, of_held);
+    }
+    s->held = held;
+}
+
 void gw_stream_free(struct gw_stream *s)
 {
     struct gw_client *client = s->op->client;
 
     HASH_DEL(client->streams, s);
+    set_held(s, false);
     (void)ht_call_cancel(client->self, s->read);
     ht_stream_close(client->loop->node, s->stream);
     free(s);
@@ -94,7 +107,7 @@ static ht_err read_next(struct gw_stream *s)
         return HT_OK;
     }
     if (!has_room(client)) {
-        client->streams_held = true;
+        set_held(s, true);
         return HT_OK;
     }
     return ht_stream_next_async(client->self, s->stream, HT_INFINITE, on_item,
@@ -190,13 +203,11 @@ void gw_stream_steer(struct gw_client *client, struct gw_message *in)
 
 void gw_streams_resume(struct gw_client *client)
 {
-    struct gw_stream *s, *next;
+    struct gw_stream *s;
 
-    if (client->streams_held && has_room(client)) {
-        client->streams_held = false;
-        HASH_ITER(hh, client->streams, s, next)
-        {
-            go_on(s);
-        }
+    while ((s = TAILQ_FIRST(&client->streams_held)) != NULL &&
+           has_room(client)) {
+        set_held(s, false);
+        go_on(s);
     }
 }

@@ -532,7 +532,7 @@ static void pass(unsigned ms)
         }
     }
     LIST_FOREACH (client, &gateway->loops[0].clients, entry) {
-        held += client->streams_held && client->conn != NULL;
+        held += !TAILQ_EMPTY(&client->streams_held) && client->conn != NULL;
     }
 }
 
