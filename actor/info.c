@@ -41,7 +41,7 @@ void ht_actor_each(ht_node *node,
             .mailbox_messages = HTI_LOAD_MESSAGES(load),
             .mailbox_bytes = HTI_LOAD_BYTES(load),
             .handled = read_u64(&a->handled),
-            .dropped = read_u64(&a->dropped),
+            .dropped = HTI_DROPS_COUNT(read_u64(&a->dropped)),
             .waits_for = waits_for,
         };
 
@@ -106,17 +106,6 @@ void hti_rt_stats(ht_node *node, struct hti_rt_stats *ret_stats)
 uint64_t ht_node_dropped(const ht_node *node)
 {
     return atomic_load(&node->dropped);
-}
-
-uint64_t ht_actor_dropped(const ht_node *node, ht_ref ref)
-{
-    const ht_actor *a =
-        hti_is_local(node, ref) ? hti_actor_find(node, ref.pid) : NULL;
-    uint64_t dropped =
-        a != NULL ? atomic_load_explicit(&a->dropped, memory_order_acquire) : 0;
-
-    /* Meanwhile the slot may have got another actor. */
-    return dropped != 0 && hti_actor_find(node, ref.pid) != NULL ? dropped : 0;
 }
 
 uint32_t ht_node_schedulers(const ht_node *node)

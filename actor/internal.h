@@ -189,6 +189,12 @@ enum hti_flood {
 #define HTI_LOAD_BYTES(load)     ((load) & (HTI_LOAD_MESSAGE - 1))
 #define HTI_LOAD_MESSAGES(load)  ((load) >> 40)
 
+/* An actor's count of drops has two flags above it, so that whoever counts one
+ * sees in the same step whether the actor must be told. */
+#define HTI_DROPS_WANTED      (UINT64_C(1) << 63) /* ht_monitor_drops() */
+#define HTI_DROPS_TOLD        (UINT64_C(1) << 62) /* the event is on its way */
+#define HTI_DROPS_COUNT(word) ((word) & (HTI_DROPS_TOLD - 1))
+
 LIST_HEAD(hti_relation_list, hti_relation_end);
 LIST_HEAD(hti_relation_keys, hti_relation);
 LIST_HEAD(hti_flight_list, hti_flight);
@@ -216,7 +222,7 @@ struct ht_actor {
     /* ---- written by senders ---- */
     /* load and news are the slot's: they go on when the next actor begins. */
     _Alignas(64) _Atomic uint64_t load; /* HTI_LOAD_* */
-    _Atomic uint64_t dropped;
+    _Atomic uint64_t dropped;           /* HTI_DROPS_* */
     _Atomic unsigned run_state;
     _Atomic uint32_t news;            /* queued events of groups and nodes */
     STAILQ_ENTRY(ht_actor) run_entry; /* the run queue's lock */

@@ -93,13 +93,6 @@ HTI_RARE ht_err hti_turn_away(ht_actor *a, uint64_t charge)
     return HT_ENOPROC;
 }
 
-void hti_count_dropped(ht_actor *a)
-{
-    atomic_fetch_add_explicit(&a->dropped, 1, memory_order_relaxed);
-    /* Whoever sees the node's count must see the actor's too. */
-    atomic_fetch_add(&a->node->dropped, 1);
-}
-
 HTI_FLAT ht_err hti_mailbox_send(ht_node *node, uint64_t pid, ht_msg *msg)
 {
     ht_actor *a = hti_actor_find(node, pid);
@@ -145,6 +138,60 @@ HTI_FLAT ht_err hti_mailbox_take(ht_actor *a,
                                  bool *ret_full)
 {
     return hti_put(a, pid, &msg->item, msg->bytes, ret_full);
+}
+
+/* ---- drops -------------------------------------------------------------- */
+
+/* The letter may be meant for an actor that had this slot before. */
+static ht_err run_drops(ht_actor *self, void *letter)
+{
+    uint64_t word = atomic_fetch_and(&self->dropped, ~HTI_DROPS_TOLD);
+    const ht_event event = {.kind = HT_EVENT_DROPPED,
+                            .u.dropped.count = HTI_DROPS_COUNT(word)};
+
+    ht_letter_free(letter);
+    return (word & HTI_DROPS_WANTED) != 0 && event.u.dropped.count > 0
+               ? hti_actor_event(self, &event)
+               : HT_OK;
+}
+
+/* The pid is read after the flag is set.  Otherwise the flag could be that of
+ * the slot's next actor, which would never get the letter that clears it. */
+static void tell_drops(ht_actor *a)
+{
+    void *letter = ht_letter_new(0);
+
+    if (letter != NULL &&
+        (atomic_fetch_or(&a->dropped, HTI_DROPS_TOLD) & HTI_DROPS_TOLD) == 0) {
+        ht_letter_send(a->node,
+                       (ht_ref){a->node->local_handle, atomic_load(&a->pid)},
+                       letter, run_drops, ht_letter_free);
+    } else {
+        ht_letter_free(letter);
+    }
+}
+
+void hti_count_dropped(ht_actor *a)
+{
+    uint64_t word = atomic_fetch_add(&a->dropped, 1);
+
+    atomic_fetch_add_explicit(&a->node->dropped, 1, memory_order_relaxed);
+    if ((word & (HTI_DROPS_WANTED | HTI_DROPS_TOLD)) == HTI_DROPS_WANTED) {
+        tell_drops(a);
+    }
+}
+
+/* A late sender to the slot's last actor may have left the second flag. */
+ht_err ht_monitor_drops(ht_actor *self)
+{
+    if (!hti_is_current(self)) {
+        return HT_EINVAL;
+    }
+    if ((atomic_load(&self->dropped) & HTI_DROPS_WANTED) == 0) {
+        atomic_fetch_and(&self->dropped, ~HTI_DROPS_TOLD);
+        atomic_fetch_or(&self->dropped, HTI_DROPS_WANTED);
+    }
+    return HT_OK;
 }
 
 /* ---- functions ---------------------------------------------------------- */

@@ -35,7 +35,6 @@ struct gw_hub {
     ht_ref ref;
     LIST_HEAD(, gw_sub) subs;
     bool listed;      /* it is in the table */
-    uint64_t dropped; /* dropped messages that the subscribers know of */
     uint64_t idle_ms; /* when its last subscriber left; 0: it has subscribers */
     TAILQ_ENTRY(gw_hub) idle_entry;
     const char *group; /* the end of target */
@@ -215,6 +214,16 @@ static ht_err tell_present(struct gw_hub *hub, struct gw_client *client)
     return HT_OK;
 }
 
+static void tell_dropped(struct gw_hub *hub)
+{
+    struct gw_sub *sub, *next;
+
+    for (sub = LIST_FIRST(&hub->subs); sub != NULL; sub = next) {
+        next = LIST_NEXT(sub, of_hub);
+        gw_send_about(sub->client, hub->target, HT_EBUSY, MISSED);
+    }
+}
+
 static ht_err hub_event(ht_actor *self, const ht_event *event)
 {
     struct gw_hub *hub = ht_state(self);
@@ -223,6 +232,8 @@ static ht_err hub_event(ht_actor *self, const ht_event *event)
         end_rights(hub);
         tell_members(hub, NULL, event->u.group.joined, event->u.group.refs,
                      event->u.group.count);
+    } else if (event->kind == HT_EVENT_DROPPED) {
+        tell_dropped(hub);
     }
     return HT_OK;
 }
@@ -303,6 +314,7 @@ static ht_err hub_init(ht_actor *self, void *arg)
     struct gw_hub *hub = arg;
 
     ht_set_state(self, hub);
+    (void)ht_monitor_drops(self);
     return ht_group_monitor(self, HT_SCOPE_DEFAULT, hub->group);
 }
 
@@ -512,33 +524,11 @@ void gw_hub_leave_all(struct gw_client *client)
 
 /* ---- regularly ---------------------------------------------------------- */
 
-static void tell_dropped(struct gw_hub *hub)
-{
-    uint64_t dropped = ht_actor_dropped(hub->loop->node, hub->ref);
-    struct gw_sub *sub, *next;
-
-    if (dropped <= hub->dropped) {
-        return;
-    }
-    hub->dropped = dropped;
-    for (sub = LIST_FIRST(&hub->subs); sub != NULL; sub = next) {
-        next = LIST_NEXT(sub, of_hub);
-        gw_send_about(sub->client, hub->target, HT_EBUSY, MISSED);
-    }
-}
-
 bool gw_hubs_tick(struct gw_loop *loop, uint64_t now_ms)
 {
     struct gw_hubs *hubs = &loop->hubs;
-    uint64_t dropped = ht_node_dropped(loop->node);
     struct gw_hub *hub;
 
-    if (dropped != hubs->dropped) {
-        hubs->dropped = dropped;
-        for (hub = hubs->table; hub != NULL; hub = hub->hh.next) {
-            tell_dropped(hub);
-        }
-    }
     while ((hub = TAILQ_FIRST(&hubs->idle)) != NULL) {
         if (now_ms - hub->idle_ms < HUB_IDLE_MS) {
             return true;

@@ -20,8 +20,6 @@ struct gw_hubs {
     struct gw_hub *table;             /* by group */
     TAILQ_HEAD(gw_idle, gw_hub) idle; /* the longest idle first */
     size_t idle_count;
-    /* Messages dropped by the whole node, at the last check. */
-    uint64_t dropped;
 };
 
 /* HT_OK also if the client is subscribed already. */
@@ -37,8 +35,7 @@ void gw_hub_leave_all(struct gw_client *client);
 void gw_hub_review(struct gw_client *client);
 
 /* Call it regularly in a turn of the loop's manager: ends hubs that are idle
- * for long, and tells subscribers of hubs that lost messages because their
- * mailbox was full.  Returns whether others will have to be ended later. */
+ * for long.  Returns whether others will have to be ended later. */
 bool gw_hubs_tick(struct gw_loop *loop, uint64_t now_ms);
 
 /* Sends a client's message to all subscribers of a group, on all nodes.

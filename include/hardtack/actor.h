@@ -66,6 +66,7 @@ typedef enum ht_event_kind {
     HT_EVENT_GROUP,    /* ht_group_monitor(): actors have joined or left */
     HT_EVENT_NODE,     /* ht_monitor_nodes(): see ht_node_event */
     HT_EVENT_WRITABLE, /* ht_notify_writable(): the actor takes messages */
+    HT_EVENT_DROPPED,  /* ht_monitor_drops(): something for self was dropped */
 } ht_event_kind;
 
 typedef enum ht_node_event {
@@ -113,6 +114,9 @@ typedef struct ht_event {
         struct {
             ht_ref ref;
         } writable;
+        struct {
+            uint64_t count; /* since self began */
+        } dropped;
     } u;
 } ht_event;
 
@@ -355,6 +359,12 @@ HT_API HT_MUSTUSE ht_err ht_cast_name(ht_node *node,
  * that it stays free for others (docs/operations.md has the limit).
  * HT_ENOCONN, HT_ENOPROC. */
 HT_API ht_err ht_notify_writable(ht_actor *self, ht_ref ref);
+/** From now on, get HT_EVENT_DROPPED after a message or an event for self was
+ *  refused or dropped (ht_actor_info.dropped), for example to ask again for
+ *  what was missed.  It comes after what waited at that time, also if the
+ *  mailbox is full, and once for all drops until then.  Without memory it comes
+ *  with the next drop. */
+HT_API ht_err ht_monitor_drops(ht_actor *self);
 
 /* ---- calls: messages with an answer ------------------------------------- */
 
@@ -779,8 +789,6 @@ HT_API void ht_actor_each(ht_node *node,
 
 /** How many messages were dropped so far.  metrics.h has the other counters. */
 HT_API uint64_t ht_node_dropped(const ht_node *node);
-/** The same for one actor.  0 if it has ended, or is on another node. */
-HT_API uint64_t ht_actor_dropped(const ht_node *node, ht_ref ref);
 
 #ifdef __cplusplus
 }

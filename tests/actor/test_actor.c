@@ -456,11 +456,7 @@ static void test_each_shows_names_and_counts(void **state)
     CHECK_OK(ht_cast(node, p.ref, "d", "e", 1));
     CHECK_ERR(ht_cast(node, p.ref, "f", NULL, 0), HT_EBUSY);
     ht_actor_each(node, count, &n);
-    CHECK(n == 1 && ht_actor_dropped(node, p.ref) == 1);
-    CHECK(ht_actor_dropped(node, (ht_ref){0}) == 0);
-    CHECK_OK(ht_kill(node, p.ref));
-    host_run(&host);
-    CHECK(ht_actor_dropped(node, p.ref) == 0);
+    CHECK(n == 1);
 }
 
 static void test_new_refuses_a_wrong_configuration(void **state)

@@ -98,6 +98,66 @@ static void test_the_oldest_message_is_dropped(void **state)
     CHECK(ht_node_dropped(node) == 3);
 }
 
+static void monitor_drops(ht_actor *self, void *arg)
+{
+    (void)arg;
+    CHECK_OK(ht_monitor_drops(self));
+}
+
+static void spawn_and_monitor_drops(ht_actor_spec spec)
+{
+    spawn(&tracer_behavior, spec);
+    CHECK_ERR(ht_monitor_drops(NULL), HT_EINVAL);
+    tracer_do(node, &actor, monitor_drops, NULL);
+    host_run(&host);
+}
+
+static void test_drops_are_told_once_for_all(void **state)
+{
+    (void)state;
+    spawn_and_monitor_drops((ht_actor_spec){.mailbox_messages_max = 2,
+                                            .when_full = HT_DROP_NEWEST});
+    send_all("a b c d e");
+    TRACER_CHECK(&actor, "a() b() dropped(3) ");
+    send_all("f g");
+    TRACER_CHECK(&actor, "f() g() ");
+    send_all("h i j");
+    TRACER_CHECK(&actor, "h() i() dropped(4) ");
+}
+
+static void test_drops_are_told_after_a_wait(void **state)
+{
+    (void)state;
+    spawn_and_monitor_drops((ht_actor_spec){
+        .mailbox_messages_max = 2, .when_full = HT_DROP_OLDEST, .waits = true});
+    send_all("~");
+    send_all("a b c d");
+    host_advance(&host, 10);
+    TRACER_CHECK(&actor, "dropped(2) c() d() ");
+}
+
+static void test_a_refusal_is_told_but_not_to_the_next_actor(void **state)
+{
+    const ht_actor_spec spec = {.mailbox_messages_max = 1};
+
+    (void)state;
+    spawn_and_monitor_drops(spec);
+    CHECK_OK(ht_cast(node, actor.ref, "a", NULL, 0));
+    CHECK_ERR(ht_cast(node, actor.ref, "b", NULL, 0), HT_EBUSY);
+    host_run(&host);
+    TRACER_CHECK(&actor, "a() dropped(1) ");
+    CHECK_OK(ht_cast(node, actor.ref, "c", NULL, 0));
+    CHECK_ERR(ht_cast(node, actor.ref, "d", NULL, 0), HT_EBUSY);
+    CHECK_OK(ht_kill(node, actor.ref));
+    host_run(&host);
+    actor = (struct tracer){.echo = true};
+    spawn(&tracer_behavior, spec);
+    CHECK_OK(ht_cast(node, actor.ref, "e", NULL, 0));
+    CHECK_ERR(ht_cast(node, actor.ref, "f", NULL, 0), HT_EBUSY);
+    host_run(&host);
+    TRACER_CHECK(&actor, "e() ");
+}
+
 static void test_a_large_message_drops_several(void **state)
 {
     (void)state;
@@ -301,6 +361,9 @@ static void test_a_selective_receive(void **state)
 
 CHECK_MAIN(T(test_the_newest_is_dropped),
            T(test_the_oldest_message_is_dropped),
+           T(test_drops_are_told_once_for_all),
+           T(test_drops_are_told_after_a_wait),
+           T(test_a_refusal_is_told_but_not_to_the_next_actor),
            T(test_a_large_message_drops_several),
            T(test_the_oldest_is_dropped_during_a_wait),
            T(test_the_next_actor_of_the_slot_refuses),

@@ -1,5 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Who subscribed to a group hears everything, or is told that it has not. */
+#include <semaphore.h>
+
 #include "tests/gateway/web.h"
 
 static struct gate gate;
@@ -93,18 +95,31 @@ static void test_all_members_are_told(void **state)
     web_close(&w);
 }
 
-/* More than the hub's mailbox takes. */
+static void hold(ht_actor *self, void *sent)
+{
+    (void)self;
+    while (sem_wait(sent) != 0) {
+    }
+}
+
+/* More than the hub's mailbox takes.  If the hub were not held, it might keep
+ * up until the client's queue is full instead. */
 static void test_lost_messages_are_told(void **state)
 {
     static char text[60000];
+    static sem_t sent;
     struct web w;
 
     (void)state;
     memset(text, 'x', sizeof(text));
     subscribe(&w, "");
     web_expect(&w, "\"ok\"");
-    WAIT_FOR(ht_group_cast(gate.node, HT_GATEWAY_SCOPE, "g", "", text,
-                           sizeof(text)) == 0);
+    CHECK(sem_init(&sent, 0, 0) == 0);
+    CHECK_OK(ht_run_in(gate.node, hub(), hold, NULL, &sent));
+    while (ht_group_cast(gate.node, HT_GATEWAY_SCOPE, "g", "", text,
+                         sizeof(text)) > 0) {
+    }
+    CHECK(sem_post(&sent) == 0);
     do {
         web_next(&w, &f);
         assert_int_equal(f.op, OP_TEXT);

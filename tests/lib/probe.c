@@ -131,6 +131,7 @@ static ht_err on_event(ht_actor *self, const ht_event *event)
         break;
     case HT_EVENT_TIMER:
     case HT_EVENT_GROUP:
+    case HT_EVENT_DROPPED:
         break;
     }
     return HT_OK;

@@ -84,6 +84,9 @@ static ht_err tracer_on_event(ht_actor *self, const ht_event *event)
     case HT_EVENT_WRITABLE:
         tracer_note(tracer, "writable ");
         break;
+    case HT_EVENT_DROPPED:
+        tracer_note(tracer, "dropped(%u) ", (unsigned)event->u.dropped.count);
+        break;
     }
     return tracer->ret;
 }
