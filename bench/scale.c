@@ -12,6 +12,7 @@
 
 #include "actor/rights.h"
 #include "actor/runtime.h"
+#include "addons/entity/live.h"
 #include "bench/node.h"
 
 #if __has_include(<valgrind/callgrind.h>)
@@ -22,9 +23,10 @@
 #define CALLGRIND_DUMP_STATS_AT(name)
 #endif
 
-#define ROUNDS   200
-#define STRIDE   7919   /* a prime */
-#define STRANGER 0x2002 /* the handle of a node that has nothing here */
+#define ROUNDS     200
+#define STRIDE     7919   /* a prime */
+#define POST_BYTES 23     /* in a record */
+#define STRANGER   0x2002 /* the handle of a node that has nothing here */
 
 static struct thing {
     char name[24];
@@ -40,7 +42,7 @@ static ht_ref far; /* a plain actor of the other node */
 static ht_actor *self;
 static ht_ref boss; /* a supervisor, a pool, or a plain actor */
 static ht_kv *store;
-static char directory[] = "/tmp/hardtack-scale-XXXXXX";
+static char directory[32];
 
 static ht_err handle(ht_actor *actor, const ht_msg *msg, ht_call call)
 {
@@ -55,6 +57,28 @@ static const ht_behavior behavior = {.handle = handle};
 static const ht_actor_spec plain = {.behavior = &behavior,
                                     .mailbox_messages_max = 1 << 20,
                                     .mailbox_bytes_max = 1 << 28};
+
+/* The variant is + or -, and a post's name; or the size of the new state. */
+static ht_err entity_handle(ht_actor *actor, const ht_msg *msg, ht_call call)
+{
+    const char *what = ht_msg_variant(msg);
+    ht_err err = HT_OK;
+
+    if (what[0] == '+') {
+        err = ht_entity_post(actor, &(ht_entity_message){.name = what + 1,
+                                                         .method = "Ring",
+                                                         .after_ms = 3600000});
+    } else if (what[0] == '-') {
+        err = ht_entity_unpost(actor, what + 1);
+    } else {
+        Post *state = ht_entity_change(actor); /* any message with bytes */
+
+        free(state->args.data);
+        state->args.len = (size_t)atoi(what);
+        state->args.data = calloc(1, state->args.len);
+    }
+    return err == HT_OK ? ht_reply_ok(actor, call, NULL, 0) : err;
+}
 
 /* ---- what a row needs first --------------------------------------------- */
 
@@ -143,13 +167,36 @@ static ht_err peer(void)
 
 static ht_err member(void)
 {
-    const ht_kv_config config = {.directory = mkdtemp(directory),
-                                 .bootstrap = true,
-                                 .watchers_max = 4 * count,
-                                 .requests_max = 4 * count};
+    const ht_kv_config config = {
+        .directory = mkdtemp(strcpy(directory, "/tmp/hardtack-scale-XXXXXX")),
+        .bootstrap = true,
+        .watchers_max = 4 * count,
+        .requests_max = 4 * count};
 
     must(ht_kv_start(node, &config, &store), "store");
     return ht_kv_put(node, NULL, "ready", "", 0, NULL, NULL);
+}
+
+static ht_err host(const char *name)
+{
+    static const ht_behavior entity = {.handle = entity_handle};
+
+    return ht_entity_host(
+        node, &(ht_entity_type){.actor = {.name = name, .behavior = &entity},
+                                .state = &hardtack__hub__post__descriptor,
+                                .shards = 1});
+}
+
+static ht_err entities(void)
+{
+    must(member(), "store");
+    must(ht_entity_start(node, &(ht_entity_config){.lease_ms = 60000}), "hub");
+    return host("type");
+}
+
+static ht_err entities_alone(void)
+{
+    return ht_entity_start(node, &(ht_entity_config){.alone = true});
 }
 
 static int
@@ -187,6 +234,26 @@ static ht_err announce(const struct thing *t, bool joined)
                                      .memberships_max = 1};
 
     return hti_rt_group_remote(node, &by, joined, NULL, "g", &(uint64_t){1}, 1);
+}
+
+static ht_err ask_entity(const char *sign, const char *text)
+{
+    char variant[32];
+    ht_reply reply;
+    ht_err err;
+
+    snprintf(variant, sizeof variant, "%s%s", sign, text);
+    err = ht_call_name_wait(node, NULL, "type/id", variant, NULL, 0, 60000,
+                            &reply);
+    ht_reply_fini(&reply);
+    return err;
+}
+
+/* With as many bytes as a post for each thing would have. */
+static ht_err set_state(struct thing *t)
+{
+    snprintf(t->name, sizeof t->name, "%u", count * POST_BYTES);
+    return ask_entity("", t->name);
 }
 
 #define OP(name, result)                                                       \
@@ -230,6 +297,8 @@ PAIR(call,
 PAIR(stream,
      ht_stream_open(node, &(ht_dest){.ref = boss}, "keep", NULL, 0, &t->stream),
      (ht_stream_close(node, t->stream), HT_OK))
+PAIR(post, ask_entity("+", t->name), ask_entity("-", t->name))
+OP(type, host(t->name))
 OP(follow,
    ht_spawn(node,
             &(ht_actor_spec){.behavior = &follower, .arg = t->name},
@@ -307,6 +376,7 @@ OP(down_full, (node_down(t), echo(t), HT_OK)) /* at the limit, it is refused */
 OP(by_key, route(t->name, HT_BY_KEY, HT_NEAR_ANY))
 OP(by_zone, route("", HT_BY_TURN, HT_NEAR_ZONE))
 OP(stash_more, stash(t) == HT_OK ? echo(t) : HT_EFAILED)
+OP(tick, ht_sleep(self, 50))
 OP(put, ht_kv_put(node, NULL, t->name, "x", 1, NULL, NULL))
 
 /* ---- rows --------------------------------------------------------------- */
@@ -351,6 +421,10 @@ static struct row {
     {"streams, and a node goes down", stream, NULL, node_down, NULL, 60000},
     {"stash", stash, NULL, stash_more, NULL, 0},
     {"watches of the store", follow, NULL, put, member, 10000},
+    {"posts of an entity", post, unpost, NULL, entities, HTE_POSTS_MAX},
+    {"as much state of an entity", set_state, set_state, NULL, entities,
+     HTE_POSTS_MAX},
+    {"types of entities, and a tick", type, NULL, tick, entities_alone, 1000},
 };
 
 static void run_rounds(const struct row *row, size_t from)
@@ -404,7 +478,7 @@ static void run(struct row *row)
     must(ht_spawn(node, &spec, &ref), "spawn");
     must(ht_call_wait(node, ref, "", NULL, 0, HT_INFINITE, &reply), row->name);
     ht_reply_fini(&reply);
-    if (row->first == member) {
+    if (row->first == member || row->first == entities) {
         ht_kv_free(store);
         nftw(directory, remove_file, 4, FTW_DEPTH | FTW_PHYS);
     }

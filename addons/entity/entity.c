@@ -84,6 +84,7 @@ static struct hte_entity *entity_new(struct hte_shard *shard, const char *id)
     *e = (struct hte_entity){.hub = shard->type->hub,
                              .type = shard->type,
                              .shard = shard,
+                             .chain = 1,
                              .timer.fire = on_timer,
                              .pause.fire = on_pause};
     STAILQ_INIT(&e->kept);

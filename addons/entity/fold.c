@@ -18,8 +18,10 @@ struct hte_folded {
         last : 1;
 };
 
-static void
-fold(const struct hte_job *job, struct hte_folded *to, uint8_t *data)
+static void fold(const struct hte_entity *e,
+                 const struct hte_job *job,
+                 struct hte_folded *to,
+                 uint8_t *data)
 {
     const Answer *answer = &job->answer;
 
@@ -33,7 +35,7 @@ fold(const struct hte_job *job, struct hte_folded *to, uint8_t *data)
                               .of_post = answer->of_post,
                               .left_out = answer->left_out,
                               .durable = job->durable,
-                              .chained = job->chained,
+                              .chained = hte_job_is_chained(e, job),
                               .last = job->in_stage.next == NULL};
     memcpy(to->hash, job->hash, sizeof(to->hash));
     if (to->len > 0) {
@@ -52,7 +54,7 @@ void hte_jobs_fold(struct hte_entity *e)
     for (size_t i = 0; e->folded != NULL && i < count; i++) {
         struct hte_job *job = HTE_JOB(e->done.first, in_stage);
 
-        fold(job, &e->folded[i], (uint8_t *)e->folded + at);
+        fold(e, job, &e->folded[i], (uint8_t *)e->folded + at);
         at += e->folded[i].len;
         hte_job_free(e, job);
     }
@@ -77,7 +79,7 @@ unfold(struct hte_entity *e, const struct hte_folded *from, const uint8_t *data)
     if (job != NULL) {
         job->kind = (Hardtack__Hub__Kind)from->kind;
         job->durable = from->durable;
-        job->chained = from->chained;
+        job->chain = from->chained ? e->chain : 0;
     }
     return job != NULL && job->letter != NULL;
 }

@@ -405,6 +405,19 @@ void hte_front_fini(struct hte_hub *hub);
 
 /* ---- entities ----------------------------------------------------------- */
 
+/* A post or an answer, as the record has it.  Whoever changes that must call
+ * hte_packed_drop(), or the next write has the old one again. */
+struct hte_packed {
+    size_t len;
+    uint8_t data[];
+};
+
+static inline void hte_packed_drop(struct hte_packed **packed)
+{
+    hti_free(*packed);
+    *packed = NULL;
+}
+
 /* A request at its host, from its arrival until nobody can repeat it. */
 struct hte_job {
     struct hte_seat in_stage, in_type;
@@ -413,6 +426,7 @@ struct hte_job {
     Hardtack__Hub__Kind kind;
     Answer answer; /* its data is in letter, its key in hash */
     uint8_t hash[HTE_HASH_BYTES];
+    struct hte_packed *packed; /* the answer; NULL: not yet */
     ht_trace *trace;           /* NULL: none */
     struct hte_letter *letter; /* first the call, and later the answer */
     uint64_t first, previous, revision; /* of the Request */
@@ -421,8 +435,8 @@ struct hte_job {
     uint64_t tag, changes;   /* when it was begun */
     uint64_t version, check; /* that its answer waits for */
     size_t size;             /* that counts in jobs_bytes */
+    uint64_t chain;          /* see hte_job_is_chained() */
     bool durable;            /* its answer belongs in the record */
-    bool chained; /* all earlier requests of its front are here, or answered */
     bool kept;    /* ht_entity_kept() has sent its changes before its answer */
     bool posting; /* it is a post of the entity to itself */
     bool in_keys;
@@ -440,11 +454,13 @@ struct hte_post {
     RB_ENTRY(hte_post) by_due, by_id;
     struct hte_entity *entity;
     Post *is;
-    uint64_t version;     /* it goes on when this is stored */
-    struct hte_slot slot; /* while it is noted, and for its ask */
-    bool delayed, noted;  /* after a crash, see post.c */
-    struct hte_job *job;  /* it is under way to the entity itself, */
-    struct hte_ask *ask;  /* or to another */
+    struct hte_packed *packed; /* NULL: not yet */
+    uint64_t version;          /* it goes on when this is stored, */
+    bool unstored;             /* and waits for that apart from the others */
+    struct hte_slot slot;      /* while it is noted, and for its ask */
+    bool delayed, noted;       /* after a crash, see post.c */
+    struct hte_job *job;       /* it is under way to the entity itself, */
+    struct hte_ask *ask;       /* or to another */
 };
 
 #define HTE_POSTS_EACH(post, e)                                                \
@@ -483,6 +499,7 @@ struct hte_entity {
     RB_HEAD(hte_tags, hte_job) tags; /* of those that run */
     struct hte_folded *folded;       /* instead of them, while it is idle */
     size_t answers_bytes;
+    uint64_t chain;       /* from 1; counts up when requests go back */
     uint64_t sweep_ms;    /* wall time of the next check of all answers */
     uint64_t changes;     /* that its actors have made */
     uint64_t asks_before; /* hub->last_number when the last job was begun */
@@ -497,6 +514,13 @@ struct hte_entity {
     struct hti_backoff failures; /* and until when that is the answer */
     char id[];
 };
+
+/* Whether all earlier requests of its front are here, or answered. */
+static inline bool hte_job_is_chained(const struct hte_entity *e,
+                                      const struct hte_job *job)
+{
+    return job->chain == e->chain;
+}
 
 /* entity.c */
 struct hte_entity *hte_entity_find(const struct hte_type *type, const char *id);
@@ -591,10 +615,13 @@ void hte_jobs_fold(struct hte_entity *e);
 bool hte_jobs_unfold(struct hte_entity *e);
 
 /* post.c */
-/* These give the posts by their time, then by id; those that are set aside come
- * last.  NULL: there are no more. */
+/* These give the posts by their time, then by id.  Those that wait for a write
+ * come after the others, and those that are set aside last.  NULL: there are no
+ * more. */
 struct hte_post *hte_post_first(const struct hte_entity *e);
 struct hte_post *hte_post_next(const struct hte_post *post);
+/* The earliest that is not set aside; NULL: none. */
+const struct hte_post *hte_post_earliest(const struct hte_entity *e);
 /* Takes is, also if it returns false: it is not valid, or memory is short. */
 bool hte_post_add(struct hte_entity *e, Post *is);
 void hte_post_withdraw(struct hte_entity *e, uint64_t id);
@@ -602,6 +629,7 @@ void hte_post_withdraw(struct hte_entity *e, uint64_t id);
 void hte_post_answered(struct hte_post *post, ht_err err, ht_bytes reason);
 void hte_post_returned(struct hte_post *post);
 void hte_posts_mark(struct hte_entity *e);
+void hte_posts_stored(struct hte_entity *e); /* after a write */
 void hte_posts_step(struct hte_entity *e);
 void hte_posts_revive(struct hte_entity *e);
 void hte_posts_free(struct hte_entity *e);

@@ -144,7 +144,8 @@ static bool is_in_order(const struct hte_entity *e, const Request *request)
             ? hte_job_find(e, request->front, request->previous)
             : NULL;
 
-    return request->previous == 0 || (before != NULL && before->chained);
+    return request->previous == 0 ||
+           (before != NULL && hte_job_is_chained(e, before));
 }
 
 static bool is_full(struct hte_entity *e)
@@ -210,7 +211,7 @@ Verdict hte_job_take(struct hte_hub *hub,
         if (job->kind <= KIND(CAST)) {
             hub->called_ms = job->arrived_ms;
         }
-        job->chained = true;
+        job->chain = e->chain;
         job->call = other != NULL ? other->call : (ht_call){0};
         job->ask = ask;
         if (ask != NULL) {
@@ -262,7 +263,10 @@ static void drop_letter(struct hte_entity *e, struct hte_job *job)
 void hte_job_leave_out(struct hte_entity *e, struct hte_job *job)
 {
     drop_letter(e, job);
-    job->answer.left_out = job->answer.left_out || job->answer.data.len > 0;
+    if (job->answer.data.len > 0) {
+        job->answer.left_out = true;
+        hte_packed_drop(&job->packed);
+    }
     job->answer.data = (ProtobufCBinaryData){0};
 }
 
@@ -276,16 +280,9 @@ void hte_job_free(struct hte_entity *e, struct hte_job *job)
     hte_index_drop_number(e, job);
     hte_index_drop_key(e, job);
     set_stage(e, job, NULL);
+    hte_packed_drop(&job->packed);
     hti_free(job->trace);
     hti_free(job);
-}
-
-static void unchain(const struct hte_entity *e)
-{
-    for (struct hte_job *job = hte_job_from(e, 0, 0); job != NULL;
-         job = hte_job_next(job)) {
-        job->chained = false;
-    }
 }
 
 static void give_back(struct hte_entity *e, struct hte_job *job)
@@ -299,7 +296,7 @@ void hte_jobs_return(struct hte_entity *e, struct hte_queue *stage)
     while (stage->count > 0) {
         give_back(e, HTE_JOB(stage->first, in_stage));
     }
-    unchain(e);
+    e->chain++;
 }
 
 /* The changes of a cancelled call were dropped.  Others that came meanwhile,
@@ -416,21 +413,32 @@ static void make_room(struct hte_entity *e, struct hte_job *job)
             give_back(e, HTE_JOB(s, in_stage));
         }
     }
-    unchain(e);
+    e->chain++;
+}
+
+/* From that job on, the first one of the front that waits; NULL: none. */
+static struct hte_job *
+waiting_from(const struct hte_entity *e, struct hte_job *job, uint64_t front)
+{
+    for (; job != NULL && job->answer.front == front; job = hte_job_next(job)) {
+        if (job->in_stage.queue == &e->waiting) {
+            return job;
+        }
+    }
+    return NULL;
 }
 
 /* Marks the waiting requests of a front, up to the last one that is not a call.
- * Without the marks, each of its calls would search the queue again. */
-static void mark_staying(struct hte_entity *e, uint64_t front)
+ * Without the marks, each of its calls would search them again. */
+static void mark_staying(const struct hte_entity *e, struct hte_job *from)
 {
-    bool stays = false;
+    uint64_t front = from->answer.front;
 
-    for (struct hte_seat *s = e->waiting.last; s != NULL; s = s->previous) {
-        struct hte_job *job = HTE_JOB(s, in_stage);
-
-        if (job->answer.front == front) {
-            stays = stays || job->kind != KIND(CALL);
-            job->stays = stays;
+    for (struct hte_job *job = from, *next; job != NULL; job = next) {
+        next = waiting_from(e, hte_job_next(job), front);
+        while (job->kind != KIND(CALL) && from != next) {
+            from->stays = true;
+            from = waiting_from(e, hte_job_next(from), front);
         }
     }
 }
@@ -442,22 +450,22 @@ static bool return_orphans(struct hte_entity *e, const struct hte_job *first)
 {
     /* Senders cannot be compared: a hidden node has a new ref on each link. */
     uint64_t front = first->answer.front;
+    struct hte_job *job, *next;
 
     if (ht_ref_is_none(first->sender) || first->stays ||
         ht_is_alive(e->hub->node, first->sender)) {
         return false;
     }
-    mark_staying(e, front);
+    job = waiting_from(e, hte_job_from(e, front, first->answer.number), front);
+    mark_staying(e, job);
     if (first->stays) {
         return false;
     }
-    for (struct hte_seat *s = e->waiting.first, *next; s != NULL; s = next) {
-        next = s->next;
-        if (HTE_JOB(s, in_stage)->answer.front == front) {
-            give_back(e, HTE_JOB(s, in_stage));
-        }
+    for (; job != NULL; job = next) {
+        next = waiting_from(e, hte_job_next(job), front);
+        give_back(e, job);
     }
-    unchain(e);
+    e->chain++;
     return true;
 }
 

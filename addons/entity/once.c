@@ -37,6 +37,7 @@ static void drop_key(struct hte_entity *e, struct hte_job *job)
     hte_index_drop_key(e, job);
     job->answer.key.len = 0;
     job->answer.of_post = false;
+    hte_packed_drop(&job->packed);
 }
 
 static void
@@ -180,7 +181,7 @@ void hte_once_shrink(struct hte_entity *e)
     }
     for (struct hte_seat *s = e->done.first, *next; s != NULL; s = next) {
         next = s->next;
-        HTE_JOB(s, in_stage)->chained = false;
+        HTE_JOB(s, in_stage)->chain = 0;
         if (!HTE_JOB(s, in_stage)->durable) {
             hte_job_free(e, HTE_JOB(s, in_stage));
         }

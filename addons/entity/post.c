@@ -62,9 +62,14 @@ static int compare_ids(const struct hte_post *a, const struct hte_post *b)
     return hti_then(0, a->is->id, b->is->id);
 }
 
+static unsigned rank_of(const struct hte_post *post)
+{
+    return post->is->set_aside ? 2 : post->unstored;
+}
+
 static int compare_times(const struct hte_post *a, const struct hte_post *b)
 {
-    int order = hti_then(0, a->is->set_aside != 0, b->is->set_aside != 0);
+    int order = hti_then(0, rank_of(a), rank_of(b));
 
     return hti_then(hti_then(order, a->is->due_ms, b->is->due_ms), a->is->id,
                     b->is->id);
@@ -83,22 +88,66 @@ struct hte_post *hte_post_next(const struct hte_post *post)
     return RB_NEXT(hte_posts, NULL, hte_lend(post));
 }
 
+/* The first post that waits for a write; NULL: none. */
+static struct hte_post *first_unstored(const struct hte_entity *e)
+{
+    struct hte_post *post = RB_NFIND(
+        hte_posts, hte_lend(&e->posts),
+        (&(struct hte_post){.is = &(Post){.id = 0}, .unstored = true}));
+
+    return post != NULL && !post->is->set_aside ? post : NULL;
+}
+
+const struct hte_post *hte_post_earliest(const struct hte_entity *e)
+{
+    const struct hte_post *first = hte_post_first(e);
+    const struct hte_post *unstored = first_unstored(e);
+
+    if (first == NULL || first->is->set_aside) {
+        return NULL;
+    }
+    return unstored != NULL && unstored->is->due_ms < first->is->due_ms
+               ? unstored
+               : first;
+}
+
+/* A noted post keeps its place, because it holds up the later ones. */
+static void enter(struct hte_post *post)
+{
+    post->unstored =
+        post->version > post->entity->stored_version && !post->noted;
+    RB_INSERT(hte_posts, &post->entity->posts, post);
+}
+
+void hte_posts_stored(struct hte_entity *e)
+{
+    for (struct hte_post *post = first_unstored(e), *next;
+         post != NULL && !post->is->set_aside; post = next) {
+        next = hte_post_next(post);
+        if (post->version <= e->stored_version) {
+            RB_REMOVE(hte_posts, &e->posts, post);
+            enter(post);
+        }
+    }
+    e->posts_marked = true;
+}
+
 void hte_posts_mark(struct hte_entity *e)
 {
     e->posts_marked = true;
     hte_entity_mark(e);
 }
 
+/* Must follow each change of post->is. */
 static void change(struct hte_post *post, uint64_t due_ms)
 {
     struct hte_entity *e = post->entity;
 
-    if (due_ms != post->is->due_ms) {
-        RB_REMOVE(hte_posts, &e->posts, post);
-        post->is->due_ms = due_ms;
-        RB_INSERT(hte_posts, &e->posts, post);
-    }
+    RB_REMOVE(hte_posts, &e->posts, post);
+    post->is->due_ms = due_ms;
     post->version = ++e->version;
+    enter(post);
+    hte_packed_drop(&post->packed);
     hte_posts_mark(e);
 }
 
@@ -130,7 +179,7 @@ bool hte_post_add(struct hte_entity *e, Post *is)
     *post = (struct hte_post){.entity = e, .is = is, .version = e->version};
     e->last_post = is->id > e->last_post ? is->id : e->last_post;
     RB_INSERT(hte_post_ids, &e->post_ids, post);
-    RB_INSERT(hte_posts, &e->posts, post);
+    enter(post);
     return true;
 }
 
@@ -162,6 +211,7 @@ static void post_free(struct hte_post *post)
     RB_REMOVE(hte_post_ids, &post->entity->post_ids, post);
     RB_REMOVE(hte_posts, &post->entity->posts, post);
     hardtack__hub__post__free_unpacked(post->is, NULL);
+    hte_packed_drop(&post->packed);
     free(post);
 }
 
@@ -394,7 +444,7 @@ static void begin(struct hte_post *post, uint64_t wall_ms)
 static struct hte_post *next_post(const struct hte_entity *e)
 {
     for (struct hte_post *post = hte_post_first(e);
-         post != NULL && !post->is->set_aside; post = hte_post_next(post)) {
+         post != NULL && rank_of(post) == 0; post = hte_post_next(post)) {
         if (post->job == NULL && post->ask == NULL &&
             post->version <= e->stored_version) {
             return post;

@@ -12,8 +12,9 @@
 #define IO_MAX        512
 #define IO_BYTES_MAX  ((size_t)16 << 20)
 #define RECORD_MAX    (((size_t)1 << 20) - 64)
-#define ANSWER_BYTES  60 /* at most, without its data */
-#define FIELD_POSTS   2  /* of a Record */
+#define ANSWER_BYTES  60   /* at most, without its data */
+#define PACKED_MAX    1024 /* larger fields are not worth their memory twice */
+#define FIELD_POSTS   2    /* of a Record */
 #define FIELD_ANSWERS 3
 
 typedef Hardtack__Hub__Record Stored;
@@ -52,9 +53,9 @@ static uint64_t last_answer_ms(const struct hte_queue *stage, uint64_t due_ms)
 
 uint64_t hte_record_due(const struct hte_entity *e)
 {
-    const struct hte_post *post = hte_post_first(e);
+    const struct hte_post *post = hte_post_earliest(e);
 
-    if (post != NULL && !post->is->set_aside) {
+    if (post != NULL) {
         return post->is->due_ms > 0 ? post->is->due_ms : 1;
     }
     /* A forgotten entity is written once more, without its answers. */
@@ -76,17 +77,43 @@ static void add_field(struct hti_bytes *out,
     }
 }
 
+/* Each write has all posts and answers again.  To pack one takes twenty times
+ * as long as to copy it, so that is done only after it has changed. */
+static void add_packed(struct hti_bytes *out,
+                       uint32_t field,
+                       const ProtobufCMessage *message,
+                       struct hte_packed **packed)
+{
+    size_t at = out->len, len;
+
+    if (*packed != NULL) {
+        hti_bytes_put(out, (*packed)->data, (*packed)->len);
+        return;
+    }
+    add_field(out, field, message);
+    len = out->len - at;
+    if (!out->failed && len <= PACKED_MAX &&
+        (*packed = hti_alloc(sizeof(**packed) + len)) != NULL) {
+        (*packed)->len = len;
+        memcpy((*packed)->data, out->data + at, len);
+    }
+}
+
 /* The newest come first.  *room is for the answers' data. */
 static void
 add_answers(struct hti_bytes *out, const struct hte_queue *stage, size_t *room)
 {
     for (struct hte_seat *s = stage->last; s != NULL; s = s->previous) {
-        Answer answer = HTE_JOB(s, in_stage)->answer;
+        struct hte_job *job = HTE_JOB(s, in_stage);
 
-        if (HTE_JOB(s, in_stage)->durable) {
-            answer.left_out |= answer.data.len > *room;
-            answer.data.len = answer.left_out ? 0 : answer.data.len;
-            *room -= answer.data.len;
+        if (job->durable && job->answer.data.len <= *room) {
+            *room -= job->answer.data.len;
+            add_packed(out, FIELD_ANSWERS, &job->answer.base, &job->packed);
+        } else if (job->durable) {
+            Answer answer = job->answer;
+
+            answer.left_out = true;
+            answer.data.len = 0;
             add_field(out, FIELD_ANSWERS, &answer.base);
         }
     }
@@ -95,7 +122,7 @@ add_answers(struct hti_bytes *out, const struct hte_queue *stage, size_t *room)
 static void pack(const struct hte_entity *e, struct hti_bytes *out)
 {
     Stored stored = HARDTACK__HUB__RECORD__INIT;
-    const struct hte_post *post;
+    struct hte_post *post;
     size_t room;
 
     stored.state = e->state;
@@ -107,7 +134,7 @@ static void pack(const struct hte_entity *e, struct hti_bytes *out)
         (void)hardtack__hub__record__pack(&stored, out->data);
     }
     HTE_POSTS_EACH (post, e) {
-        add_field(out, FIELD_POSTS, &post->is->base);
+        add_packed(out, FIELD_POSTS, &post->is->base, &post->packed);
     }
     room = RECORD_MAX -
            hte_min(out->len + ANSWER_BYTES * (e->done.count + e->held.count),
@@ -199,7 +226,7 @@ on_written(void *arg, ht_err err, const ht_entity_record *records, size_t count)
         e->number++;
         e->due_ms = e->writing_due_ms;
         e->stored_version = e->writing_version;
-        e->posts_marked = true;
+        hte_posts_stored(e);
         e->type->n.changes++;
         e->type->n.kept_us += (hte_now(e->hub) - e->writing_ms) * 1000;
         hti_bytes_fini(&e->writing);

@@ -331,6 +331,29 @@ static void test_large_answers_are_not_kept_for_long(void **state)
     CHECK(strstr(last->reason, "it was done") != NULL && count_of(0, A) == 3);
 }
 
+/* Small answers are packed once for many writes, and change after that. */
+static void test_stored_answers_lose_their_data_and_keys(void **state)
+{
+    Hardtack__Hub__Record *record;
+    size_t keys = 0, bytes = 0;
+    char key[8];
+
+    (void)state;
+    start(2);
+    for (unsigned i = 0; i < 300; i++) {
+        (void)snprintf(key, sizeof(key), "%u", i);
+        CHECK_OK(CALL(i == 0, DEED(.entry = 1, .ballast = 500), A, .key = key));
+    }
+    record = way_record(A);
+    for (size_t i = 0; i < record->n_answers; i++) {
+        keys += record->answers[i]->key.len > 0;
+        bytes += record->answers[i]->data.len;
+    }
+    CHECK(keys == 257 && record->n_answers == 258);
+    assert_in_range(bytes, 64 << 10, 66 << 10);
+    hardtack__hub__record__free_unpacked(record, NULL);
+}
+
 static void test_a_slow_entity_stops_no_others(void **state)
 {
     static char names[100][16];
@@ -540,6 +563,7 @@ CHECK_MAIN(TEST(alone_needs_no_store),
            TEST(limits_have_an_answer_and_a_counter),
            TEST(a_burst_loses_nothing),
            TEST(large_answers_are_not_kept_for_long),
+           TEST(stored_answers_lose_their_data_and_keys),
            TEST(a_slow_entity_stops_no_others),
            TEST(a_tick_leaves_alone_what_waits_for_an_event),
            TEST(types_are_told_apart),
