@@ -72,15 +72,18 @@ static void let_one_list(const struct hte_io *io)
 
 /* A shard may be lost between its turn to list and the listing.  Then no
  * answer of the storage gives the next one its turn. */
+bool hte_due_tick_type(const struct hte_type *type)
+{
+    bool waits = type->io->unlisted.count > 0;
+
+    let_one_list(type->io);
+    return waits;
+}
+
 void hte_due_tick(struct hte_hub *hub)
 {
     for (size_t n = hub->paused.count; n > 0; n--) {
         hte_due_schedule(SHARD(hub->paused.first));
-    }
-    for (const struct hte_type *t = hub->types; t != NULL; t = t->hh.next) {
-        if (t->hosted) {
-            let_one_list(t->io);
-        }
     }
     hub->marked_due = true;
 }
@@ -196,6 +199,7 @@ static struct hte_shard *earliest(struct hte_hub *hub, uint64_t wall_ms)
            shard->next_ms <= wall_ms && !has_next(shard) &&
            shard->type->io->listings >= LISTINGS_MAX) {
         unschedule(shard, &shard->type->io->unlisted);
+        hte_type_mark(shard->type);
     }
     return shard;
 }

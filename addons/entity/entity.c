@@ -373,6 +373,7 @@ static void fall_asleep(struct hte_entity *e)
 
 void hte_entity_step(struct hte_entity *e)
 {
+    hte_type_mark(e->type);
     if (e->shard == NULL || !hte_jobs_unfold(e)) {
         if (!e->in_io && ht_ref_is_none(e->actor)) {
             hte_entity_free(e);
@@ -403,7 +404,19 @@ static void fold_newly_idle(struct hte_type *type, uint64_t now_ms)
     type->folded_ms = now_ms;
 }
 
-void hte_entities_tick(struct hte_type *type)
+/* False: there is no memory for the timer. */
+static bool wait_for_idle(struct hte_type *type, uint64_t now_ms)
+{
+    if (type->idle.count == 0) {
+        return true;
+    }
+    hte_timer_set(type->hub, &type->timer,
+                  ENTITY(type->idle.first)->idle_ms + type->spec.idle_ms -
+                      now_ms);
+    return type->timer.id.id != 0;
+}
+
+bool hte_entities_tick(struct hte_type *type)
 {
     uint64_t now_ms = hte_now(type->hub);
     struct hte_seat *oldest = type->waiting.first;
@@ -422,4 +435,6 @@ void hte_entities_tick(struct hte_type *type)
     type->n.oldest_us =
         oldest != NULL ? (now_ms - HTE_JOB(oldest, in_type)->arrived_ms) * 1000
                        : 0;
+    return oldest != NULL || type->polled.count > 0 ||
+           !wait_for_idle(type, now_ms);
 }

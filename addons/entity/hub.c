@@ -104,15 +104,26 @@ static ht_err after(ht_actor *self)
     return HT_OK;
 }
 
+/* Returns whether it needs the next tick. */
+static bool tick_type(struct hte_type *type)
+{
+    bool entities = hte_entities_tick(type), due = hte_due_tick_type(type);
+
+    return entities || due || hte_member_has_work(type);
+}
+
 static void tick(struct hte_hub *hub)
 {
     hte_picture_ask(hub);
     hte_front_tick(hub);
     hte_slots_tick(hub);
     hte_serve_early(hub, false);
-    for (struct hte_type *type = hub->types; type != NULL;
-         type = type->hh.next) {
-        hte_entities_tick(type);
+    for (struct hte_seat *s = hub->marked_types.first, *next; s != NULL;
+         s = next) {
+        next = s->next;
+        if (!HTE_TYPE(s)->hosted || !tick_type(HTE_TYPE(s))) {
+            hte_seat_move(s, NULL);
+        }
     }
     hte_due_tick(hub);
     hub->marked_shards = true;
@@ -280,6 +291,11 @@ static void fill_in(struct hte_hub *hub, ht_entity_type *spec)
     }
 }
 
+static void on_type_timer(struct hte_timer *timer)
+{
+    hte_type_mark(HTE_OWNER_OF(timer, struct hte_type, timer));
+}
+
 static ht_err on_hosting(ht_actor *self, void *letter)
 {
     struct hosting *hosting = letter;
@@ -292,7 +308,9 @@ static ht_err on_hosting(ht_actor *self, void *letter)
         type->io = type->spec.storage == NULL ? &hub->io : &type->own_io;
         fill_in(hub, &type->spec);
         hte_hub_use(hub);
-        type->hosted = hub->marked_shards = true;
+        type->timer.fire = on_type_timer;
+        type->hosted = hub->hosts = hub->marked_shards = true;
+        hte_shards_mark(type);
     } else {
         ht_node_log(hub->node, HT_LOG_ERROR, "HT-ENTITY-NOT-HOSTED", "type=%s",
                     hosting->name);

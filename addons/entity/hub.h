@@ -221,9 +221,13 @@ struct hte_type {
      * next tick at which the lease holds. */
     struct hte_queue busy, polled;
     struct hte_queue waiting; /* the jobs of that stage, the oldest first */
+    struct hte_seat marked;
+    struct hte_timer timer; /* marks it when an entity has been idle too long */
     struct hte_counters n;
 
-    struct hte_shard *shards[HTE_SHARDS_MAX];
+    /* Keys of shards may come before the layout; until then some are NULL. */
+    struct hte_shard **shards;
+    size_t shards_cap;
 };
 
 struct hte_hub {
@@ -236,6 +240,10 @@ struct hte_hub {
     ht_timer_id tick;       /* 0: nobody has used entities here */
     struct hte_queue early; /* questions of tools that wait for the picture */
     struct hte_type *types; /* by name */
+    bool hosts;             /* one of them */
+    /* Steps and ticks look only at these types; a tick takes out those that
+     * have nothing to do. */
+    struct hte_queue marked_types;
     struct hts_kv_own_lease lease;
     uint64_t lease_retry_ms;
     enum { HTE_STAYING, HTE_LEAVING, HTE_EMPTY, HTE_GONE } presence;
@@ -290,6 +298,20 @@ static inline bool hte_is_sure(const struct hte_hub *hub)
     return hub->config.alone || hts_kv_own_lease_holds(&hub->lease);
 }
 
+#define HTE_TYPE(seat) HTE_OWNER_OF(seat, struct hte_type, marked)
+
+static inline void hte_type_mark(struct hte_type *type)
+{
+    hte_seat_move(&type->marked, &type->hub->marked_types);
+}
+
+/* Has the next step look at all its shards. */
+static inline void hte_shards_mark(struct hte_type *type)
+{
+    type->calm = false;
+    hte_type_mark(type);
+}
+
 /* Until this is called, the hub does nothing, and leaves the store alone. */
 void hte_hub_use(struct hte_hub *hub);
 
@@ -312,6 +334,9 @@ void hte_picture_take(void *arg, const ht_kv_event *event);
 /* member.c */
 HT_MUSTUSE ht_err hte_lease_init(struct hte_hub *hub);
 void hte_members_step(struct hte_hub *hub);
+void hte_members_leave(struct hte_hub *hub);
+/* Whether its keys or shards need another step, also without an event. */
+bool hte_member_has_work(const struct hte_type *type);
 char *hte_member_key(char key[HTE_KEY_MAX],
                      const struct hte_type *type,
                      const char *node);
@@ -532,7 +557,8 @@ void hte_entity_step(struct hte_entity *e);
 bool hte_entity_wake(struct hte_entity *e);
 void hte_entity_lose(struct hte_entity *e);
 void hte_entity_free(struct hte_entity *e); /* one that is lost */
-void hte_entities_tick(struct hte_type *type);
+/* Returns whether they need the next tick, also without an event. */
+bool hte_entities_tick(struct hte_type *type);
 char *hte_entity_name(const struct hte_entity *e, char name[HTE_KEY_MAX]);
 
 /* record.c */
@@ -641,6 +667,8 @@ void hte_slots_tick(struct hte_hub *hub);
 /* due.c */
 void hte_due_step(struct hte_hub *hub);
 void hte_due_tick(struct hte_hub *hub);
+/* Returns whether shards still wait for their turn to list. */
+bool hte_due_tick_type(const struct hte_type *type);
 /* Must follow each change of the shard's state, list or horizon. */
 void hte_due_schedule(struct hte_shard *shard);
 void hte_due_clear(struct hte_shard *shard);

@@ -230,18 +230,35 @@ static bool type_step(struct hte_type *type)
     return hte_shards_step(type) > 0 || !is_registered(type);
 }
 
-void hte_members_step(struct hte_hub *hub)
+/* While the node leaves, all its types stay marked, so that each step sees all
+ * that it owns. */
+bool hte_member_has_work(const struct hte_type *type)
 {
-    bool hosts = false, owns = false;
+    return !type->calm || !is_registered(type) ||
+           type->hub->presence != HTE_STAYING;
+}
 
+void hte_members_leave(struct hte_hub *hub)
+{
+    hub->presence = HTE_LEAVING;
+    hub->presence_ms = hte_now(hub);
+    hub->marked_shards = true;
     for (struct hte_type *type = hub->types; type != NULL;
          type = type->hh.next) {
-        if (type->hosted) {
-            hosts = true;
-            owns = type_step(type) || owns;
+        hte_type_mark(type);
+    }
+}
+
+void hte_members_step(struct hte_hub *hub)
+{
+    bool owns = false;
+
+    for (struct hte_seat *s = hub->marked_types.first; s != NULL; s = s->next) {
+        if (HTE_TYPE(s)->hosted) {
+            owns = type_step(HTE_TYPE(s)) || owns;
         }
     }
-    if (hosts) {
+    if (hub->hosts) {
         keep_lease(hub);
     }
     leave(hub, owns);

@@ -62,8 +62,20 @@ struct hte_shard *hte_shard_find(const struct hte_hub *hub, const char *name)
 
 static struct hte_shard *shard_get(struct hte_type *type, uint32_t number)
 {
-    struct hte_shard *shard = type->shards[number];
+    size_t cap = type->shards_cap;
+    struct hte_shard **shards =
+        hti_grow(type->shards, &type->shards_cap, number + 1,
+                 sizeof(struct hte_shard *));
+    struct hte_shard *shard;
 
+    if (shards == NULL) {
+        return NULL;
+    }
+    type->shards = shards;
+    while (cap < type->shards_cap) {
+        shards[cap++] = NULL;
+    }
+    shard = shards[number];
     if (shard == NULL && (shard = calloc(1, sizeof(*shard))) != NULL) {
         shard->type = type;
         shard->number = number;
@@ -234,7 +246,7 @@ void hte_picture_take(void *arg, const ht_kv_event *event)
         len > 0 && name[len] == '/' ? hte_type_get(hub, name) : NULL;
 
     if (type != NULL) {
-        type->calm = false;
+        hte_shards_mark(type);
         take_key(type, name + len + 1, event);
     }
     hub->news = hub->marked_shards = hub->marked_front = true;
@@ -315,13 +327,14 @@ static void type_free(struct hte_type *type)
         next = TAILQ_NEXT(m, link);
         free(m);
     }
-    for (size_t i = 0; i < HTE_SHARDS_MAX; i++) {
+    for (size_t i = 0; i < type->shards_cap; i++) {
         if (type->shards[i] != NULL) {
             hardtack__hub__owner__free_unpacked(type->shards[i]->owner, NULL);
             free(type->shards[i]->pinned);
             free(type->shards[i]);
         }
     }
+    free(type->shards);
     free(type);
 }
 

@@ -425,9 +425,7 @@ static ht_err leave(struct hte_hub *hub, const ht_msg *msg, ht_call call)
         return HT_ENOVARIANT;
     }
     if (hub->presence == HTE_STAYING) {
-        hub->presence = HTE_LEAVING;
-        hub->presence_ms = hte_now(hub);
-        hub->marked_shards = true;
+        hte_members_leave(hub);
     }
     return HT_OK;
 }

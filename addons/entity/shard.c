@@ -86,7 +86,7 @@ void hte_shard_lose(struct hte_shard *shard)
     }
     hte_due_clear(shard);
     shard->state = HTE_AWAY;
-    shard->type->calm = false;
+    hte_shards_mark(shard->type);
     hte_due_schedule(shard);
 }
 
@@ -155,7 +155,9 @@ on_checked(void *arg, ht_err err, const ht_entity_record *records, size_t count)
         }
     }
     shard->checking = 0;
-    shard->type->calm &= shard->unchecked.count == 0;
+    if (shard->unchecked.count > 0) {
+        hte_shards_mark(shard->type);
+    }
 }
 
 void hte_shard_check(struct hte_shard *shard)

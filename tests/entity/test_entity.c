@@ -414,7 +414,10 @@ static void test_types_are_told_apart(void **state)
         CHECK_OK(ht_entity_host(world_node(0), &type));
     }
     world_run(500);
+    CHECK(world.nodes[0].hub->marked_types.count == 0);
     CHECK_OK(CALL(0, DEED(.entry = 1), "d1/a"));
+    world_run(100);
+    CHECK(world.nodes[0].hub->marked_types.count == 0);
     CHECK(count_of(0, "d1/a") == 1 && count_of(0, "d10/a") == 0);
     CHECK_ERR(CALL(0, READ, "d/a"), HT_ENOPROC);
 }
