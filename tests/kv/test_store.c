@@ -710,6 +710,42 @@ static void test_snapshot_while_commands_go_on(void **state)
     free((void *)(uintptr_t)before.data);
 }
 
+/* A step that looked beyond the key that it returns would do the work of later
+ * steps, again and again.  Here that would crash: the last key has no version
+ * until the scan has come to it. */
+static void test_a_scan_does_not_look_ahead(void **state)
+{
+    static const char *const old[] = {"b", "d", "f", "h"};
+    struct hts_kv_map *map = &m.kv->map;
+    struct hts_kv_version *hidden;
+    struct hts_kv_item *last;
+    struct hts_kv_scan scan;
+
+    (void)state;
+    for (size_t i = 0; i < 4; i++) {
+        machine_put(&m, old[i], "old");
+    }
+    CHECK_OK(hts_kv_scan_begin(map, &scan, m.kv->revision));
+    machine_put(&m, "a", "created");
+    machine_put(&m, "b", "written");
+    machine_put(&m, "c", "created");
+    CHECK(machine_del(&m, "d") == 1 && machine_del(&m, "f") == 1);
+    machine_put(&m, "f", "created again");
+    machine_put(&m, "g", "created");
+    last = hts_kv_map_find(map, "h", 1);
+    hidden = last->now;
+    for (size_t i = 0; i < 4; i++) {
+        const struct hts_kv_version *next;
+
+        last->now = i < 3 ? NULL : hidden;
+        next = hts_kv_scan_next(map);
+        assert_string_equal(next->bytes, old[i]);
+        assert_string_equal(hts_kv_version_value(next), "old");
+    }
+    CHECK(hts_kv_scan_next(map) == NULL);
+    hts_kv_scan_end(map);
+}
+
 static void test_broken_snapshots_are_refused(void **state)
 {
     struct machine other;
@@ -834,6 +870,7 @@ CHECK_MAIN(TEST(put_get_del),
            TEST(no_changes_while_restoring),
            TEST(snapshot_restores_all),
            TEST(snapshot_while_commands_go_on),
+           TEST(a_scan_does_not_look_ahead),
            TEST(broken_snapshots_are_refused),
            TEST(wrong_requests),
            TEST(wrong_commands),

@@ -224,8 +224,11 @@ ht_err hts_kv_scan_begin(struct hts_kv_map *map,
     return HT_OK;
 }
 
-/* The next item that existed when the scan began and has not changed since. */
-static struct hts_kv_item *next_unchanged(const struct hts_kv_map *map)
+/* The next item that existed when the scan began and has not changed since.
+ * NULL: there is none before saved, which may be NULL.  The walk must end
+ * there, or each call would pass the same changed keys again. */
+static struct hts_kv_item *next_unchanged(const struct hts_kv_map *map,
+                                          const struct hts_kv_saved *saved)
 {
     const struct hts_kv_scan *scan = map->scan;
     struct hts_kv_item *item = scan->last == NULL
@@ -233,28 +236,32 @@ static struct hts_kv_item *next_unchanged(const struct hts_kv_map *map)
                                    : hts_kv_map_from(map, scan->last->bytes,
                                                      scan->last->key_len, true);
 
-    while (item != NULL && item->now->revision > scan->revision) {
-        item = hts_kv_map_next(item);
+    for (; item != NULL; item = hts_kv_map_next(item)) {
+        if (saved != NULL &&
+            hts_kv_key_compare(saved->version->bytes, saved->version->key_len,
+                               item->key, item->key_len) <= 0) {
+            return NULL;
+        }
+        if (item->now->revision <= scan->revision) {
+            return item;
+        }
     }
-    return item;
+    return NULL;
 }
 
 const struct hts_kv_version *hts_kv_scan_next(struct hts_kv_map *map)
 {
     struct hts_kv_scan *scan = map->scan;
-    struct hts_kv_item *item = next_unchanged(map);
     struct hts_kv_saved *saved = RB_MIN(hts_kv_saves, &scan->saves);
+    struct hts_kv_item *item = next_unchanged(map, saved);
     struct hts_kv_version *next = NULL;
 
-    if (saved != NULL &&
-        (item == NULL ||
-         hts_kv_key_compare(saved->version->bytes, saved->version->key_len,
-                            item->key, item->key_len) < 0)) {
+    if (item != NULL) {
+        next = hts_kv_version_ref(item->now);
+    } else if (saved != NULL) {
         next = saved->version; /* takes over its reference */
         RB_REMOVE(hts_kv_saves, &scan->saves, saved);
         free(saved);
-    } else if (item != NULL) {
-        next = hts_kv_version_ref(item->now);
     }
     if (next != NULL) {
         hts_kv_version_unref(scan->last);
