@@ -710,6 +710,35 @@ static void test_snapshot_while_commands_go_on(void **state)
     free((void *)(uintptr_t)before.data);
 }
 
+/* Leases are written as they were at the start, too. */
+static void test_snapshot_while_leases_change(void **state)
+{
+    struct hts_kv_cursor *cursor;
+    uint64_t leases[100];
+    ht_bytes before;
+    size_t at = 0, len;
+    uint8_t piece[8];
+
+    (void)state;
+    for (size_t i = 0; i < 100; i++) {
+        leases[i] = machine_grant(&m, 9000);
+    }
+    put_tied("tied", leases[99], 0);
+    before = machine_snapshot(m.kv, 1 << 20);
+    CHECK_OK(hts_kv_snapshot_open(m.kv, &cursor));
+    for (size_t i = 0; at < before.len; i++, at += len) {
+        m.time_ms++;
+        (i % 2 == 0 ? machine_revoke
+                    : machine_keep_alive)(&m, leases[99 - i % 100]);
+        (void)machine_grant(&m, 9000);
+        CHECK_OK(hts_kv_snapshot_read(m.kv, cursor, piece, 8, &len));
+        CHECK(len > 0 && at + len <= before.len);
+        CHECK(memcmp(piece, (const uint8_t *)before.data + at, len) == 0);
+    }
+    hts_kv_snapshot_close(m.kv, cursor);
+    free((void *)(uintptr_t)before.data);
+}
+
 /* A step that looked beyond the key that it returns would do the work of later
  * steps, again and again.  Here that would crash: the last key has no version
  * until the scan has come to it. */
@@ -870,6 +899,7 @@ CHECK_MAIN(TEST(put_get_del),
            TEST(no_changes_while_restoring),
            TEST(snapshot_restores_all),
            TEST(snapshot_while_commands_go_on),
+           TEST(snapshot_while_leases_change),
            TEST(a_scan_does_not_look_ahead),
            TEST(broken_snapshots_are_refused),
            TEST(wrong_requests),

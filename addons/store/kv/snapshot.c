@@ -21,8 +21,15 @@
 
 #define RECORD(field)     HARDTACK__KVLOG__RECORD__RECORD_##field
 
+struct lease_copy {
+    uint64_t id, ttl_ms, due_ms;
+    bool ended;
+};
+
 struct hts_kv_cursor {
     struct hts_kv_scan scan;
+    struct hti_bytes leases; /* a struct lease_copy for each */
+    size_t leases_at;
     struct hti_bytes buf; /* written, but not read yet */
     size_t at;
     uint64_t items;
@@ -65,22 +72,37 @@ static ht_err put_head(const struct hts_kv *kv, struct hti_bytes *buf)
     return put_record(buf, RECORD(HEAD), &head);
 }
 
-static ht_err put_leases(struct hts_kv *kv, struct hti_bytes *buf)
+/* The copies are packed later, piece by piece.  To pack them all in this turn
+ * would take several times as long, and delay raft's heartbeats. */
+static ht_err copy_leases(struct hts_kv *kv, struct hti_bytes *copies)
 {
     struct hts_kv_lease *lease = NULL;
-    ht_err err = HT_OK;
 
-    while (err == HT_OK &&
-           (lease = hts_kv_lease_next(&kv->leases, lease)) != NULL) {
-        Hardtack__Kvlog__Lease out = HARDTACK__KVLOG__LEASE__INIT;
+    while ((lease = hts_kv_lease_next(&kv->leases, lease)) != NULL) {
+        const struct lease_copy copy = {lease->id, lease->ttl_ms,
+                                        lease->timer.due_ms, lease->ended};
+        uint8_t *at = hti_bytes_add(copies, sizeof(copy));
 
-        out.id = lease->id;
-        out.ttl_ms = lease->ttl_ms;
-        out.due_ms = lease->timer.due_ms;
-        out.ended = lease->ended;
-        err = put_record(buf, RECORD(LEASE), &out);
+        if (at == NULL) {
+            return HT_ENOMEM;
+        }
+        memcpy(at, &copy, sizeof(copy));
     }
-    return err;
+    return HT_OK;
+}
+
+static ht_err put_lease(struct hts_kv_cursor *cursor)
+{
+    Hardtack__Kvlog__Lease out = HARDTACK__KVLOG__LEASE__INIT;
+    struct lease_copy copy;
+
+    memcpy(&copy, cursor->leases.data + cursor->leases_at, sizeof(copy));
+    cursor->leases_at += sizeof(copy);
+    out.id = copy.id;
+    out.ttl_ms = copy.ttl_ms;
+    out.due_ms = copy.due_ms;
+    out.ended = copy.ended;
+    return put_record(&cursor->buf, RECORD(LEASE), &out);
 }
 
 static ht_err
@@ -161,7 +183,7 @@ ht_err hts_kv_snapshot_open(struct hts_kv *kv,
     }
     err = put_head(kv, &cursor->buf);
     if (err == HT_OK) {
-        err = put_leases(kv, &cursor->buf);
+        err = copy_leases(kv, &cursor->leases);
     }
     if (err == HT_OK) {
         err = put_clients(&kv->callers, false, &cursor->buf);
@@ -185,6 +207,11 @@ static ht_err fill(struct hts_kv *kv, struct hts_kv_cursor *cursor, size_t cap)
     if (cursor->at == cursor->buf.len) {
         cursor->at = 0;
         cursor->buf.len = 0;
+    }
+    /* Leases come first, because a key is refused without its lease. */
+    while (err == HT_OK && cursor->leases_at < cursor->leases.len &&
+           cursor->buf.len - cursor->at < cap) {
+        err = put_lease(cursor);
     }
     while (err == HT_OK && !cursor->ended &&
            cursor->buf.len - cursor->at < cap) {
@@ -224,6 +251,7 @@ ht_err hts_kv_snapshot_read(struct hts_kv *kv,
 void hts_kv_snapshot_close(struct hts_kv *kv, struct hts_kv_cursor *cursor)
 {
     hts_kv_scan_end(&kv->map);
+    hti_bytes_fini(&cursor->leases);
     hti_bytes_fini(&cursor->buf);
     free(cursor);
 }
