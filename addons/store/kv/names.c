@@ -39,13 +39,13 @@ struct name {
     UT_hash_handle hh; /* by text; the first member */
     UT_hash_handle by_monitor;
     struct name *prev, *next; /* in the list of its state */
+    struct name *next_again;
     struct names *names;
     enum name_state state;
     ht_ref ref;
     ht_monitor_id monitor;
     uint64_t token; /* LEAVING: 0 if it is not known */
     uint64_t lease; /* the lease with which it was claimed */
-    bool asking;    /* LEAVING: the store was asked */
     uint8_t *value; /* its value in the store */
     size_t value_len;
     /* The caller, until the claim is answered. */
@@ -62,6 +62,7 @@ struct names {
     struct name *all, *watched;
     /* A list for each state, so that a tick passes no name that is held. */
     struct name *in_state[NAME_STATES];
+    struct name *again; /* LEAVING, and their last request has failed */
     struct hts_kv_own_lease lease; /* keeps all the names */
     char store_name[65];
 };
@@ -177,12 +178,13 @@ static void on_given_back(const SwapReply *reply, void *arg)
 {
     struct name *name = arg;
 
-    name->asking = false;
     /* Releasing failed.  If the lease has changed, the name ends with the old
      * lease.  Otherwise it would stay ours as long as this node lives, so try
      * again. */
     if (reply != NULL || name->lease != name->names->lease.id) {
         forget(name);
+    } else {
+        LL_PREPEND2(name->names->again, name, next_again);
     }
 }
 
@@ -206,7 +208,6 @@ static void give_back(struct name *name)
     }
     request.data_case = HARDTACK__KV__SWAP_REQUEST__DATA_REMOVE;
     request.remove = true;
-    name->asking = true;
     hardtack__kv__store__compare_and_swap(ht_stub_service(name->names->store),
                                           &request, on_given_back, name);
 }
@@ -221,13 +222,12 @@ static void leave(struct name *name)
 /* Tries again to release the names for which the store gave no answer. */
 static void leave_again(struct names *names)
 {
-    struct name *name, *next;
+    struct name *failed = names->again, *name, *next;
 
-    DL_FOREACH_SAFE(names->in_state[NAME_LEAVING], name, next)
+    /* A request that fails at once must wait for the next tick. */
+    names->again = NULL;
+    LL_FOREACH_SAFE2(failed, name, next, next_again)
     {
-        if (name->asking) {
-            continue;
-        }
         if (name->lease == names->lease.id) {
             give_back(name);
         } else {
