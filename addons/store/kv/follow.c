@@ -23,6 +23,8 @@
 #include "base/mistake.h"
 
 #define TICK_MS 1000u
+/* While ASKING: longer than a request takes, so an idle watch has no ticks. */
+#define REST_MS 60000u
 
 struct ht_kv_watch {
     _Atomic unsigned refs; /* of the helper, the user and run_in() */
@@ -33,6 +35,7 @@ struct ht_kv_watch {
     _Atomic enum { IDLE, ASKING, READY, TAKING } state;
     struct hts_kv_sync sync;
     ProtobufCMessage *reply;
+    ht_timer_id ticks; /* of the helper */
     /* The rest is for turns of the owner. */
     ht_actor *self;
     ht_kv_event_fn on_event;
@@ -98,6 +101,20 @@ static void take(ht_actor *self, void *arg)
 
 /* ---- the helper --------------------------------------------------------- */
 
+/* Without memory the old timer goes on.  A watch with no timer at all could
+ * stall for ever. */
+static ht_err tick_every(ht_actor *self, ht_kv_watch *watch, uint32_t ms)
+{
+    ht_timer_id ticks;
+    ht_err err = ht_timer_start(self, ms, ms, NULL, &ticks);
+
+    if (err == HT_OK) {
+        (void)ht_timer_cancel(self, watch->ticks);
+        watch->ticks = ticks;
+    }
+    return err;
+}
+
 static void pass_on(ht_kv_watch *watch)
 {
     atomic_store(&watch->state, TAKING);
@@ -111,7 +128,7 @@ static void on_reply(ht_actor *self, const ht_reply *reply, void *arg)
     ht_kv_watch *watch = arg;
     enum hts_kv_error error;
 
-    (void)self;
+    (void)tick_every(self, watch, TICK_MS);
     if (hts_kv_read_reply(reply,
                           watch->sync.state == HTI_KV_READING
                               ? &hardtack__kv__range_reply__descriptor
@@ -144,6 +161,8 @@ static void ask(ht_actor *self, ht_kv_watch *watch)
     if (ht_args_call_async(self, front, method, &args, HT_INFINITE, on_reply,
                            watch) != HT_OK) {
         atomic_store(&watch->state, IDLE);
+    } else {
+        (void)tick_every(self, watch, REST_MS);
     }
 }
 
@@ -166,11 +185,10 @@ static ht_err on_init(ht_actor *self, void *arg)
 {
     ht_kv_watch *watch = arg;
     ht_monitor_id monitor;
-    ht_timer_id timer;
     ht_err err = ht_monitor(self, watch->owner, &monitor);
 
     if (err == HT_OK) {
-        err = ht_timer_start(self, TICK_MS, TICK_MS, NULL, &timer);
+        err = tick_every(self, watch, TICK_MS);
     }
     if (err == HT_OK) {
         ask(self, watch);
