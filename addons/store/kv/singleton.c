@@ -25,7 +25,14 @@
 
 #define NAME_MAX_BYTES 200
 /* How often to check whether the keeper's name is free. */
-#define LOOK_MS      500u
+#define LOOK_MS 500u
+/* Looks are made at multiples of this time, so that those of many keepers share
+ * packets and rounds of raft.  With long steps, too many would come at once for
+ * the mailbox of the names' actor. */
+#define LOOK_STEP_MS 20u
+/* The timer repeats itself after this time.  So a keeper that has no memory for
+ * its next timer is late, but does not sleep for ever. */
+#define REST_MS      60000u
 #define PAUSE_MIN_MS 50u /* the shortest pause before a retry */
 #define PAUSE_MAX_MS 5000u
 
@@ -39,16 +46,43 @@ struct keeper {
     bool stopping;      /* end when the instance has ended */
     ht_ref instance;    /* none: no instance runs */
     ht_monitor_id monitor;
-    ht_timer_id restart_timer;
+    ht_timer_id timer; /* held: of the next restart; else of the next look */
     struct hti_backoff restarts; /* pauses between restarts of the instance */
     struct hti_backoff looks;    /* pauses after the store gave no answer */
-    uint64_t look_at_ms;
     char name[NAME_MAX_BYTES + 1];
     char keeper_name[NAME_MAX_BYTES + 16];
     char actor_name[NAME_MAX_BYTES + 32];
 };
 
 static void run_instance(struct keeper *keeper);
+
+/* ---- the timer ---------------------------------------------------------- */
+
+static ht_err wake_after(struct keeper *keeper, uint32_t ms)
+{
+    ht_timer_id timer;
+    ht_err err = ht_timer_start(keeper->self, ms, REST_MS, NULL, &timer);
+
+    if (err == HT_OK) {
+        (void)ht_timer_cancel(keeper->self, keeper->timer);
+        keeper->timer = timer;
+    }
+    return err;
+}
+
+static ht_err back_off(struct keeper *keeper, struct hti_backoff *backoff)
+{
+    return wake_after(keeper,
+                      hti_backoff_next(backoff, ht_now_ms(keeper->node),
+                                       (uint32_t)ht_random(keeper->node)));
+}
+
+static void look_later(struct keeper *keeper)
+{
+    uint32_t past_ms = (uint32_t)(ht_now_ms(keeper->node) % LOOK_STEP_MS);
+
+    (void)wake_after(keeper, LOOK_MS - past_ms);
+}
 
 /* ---- claiming ----------------------------------------------------------- */
 
@@ -77,34 +111,35 @@ static void on_keeping(const Hardtack__Kv__ClaimReply *reply, void *arg)
     if (reply != NULL && reply->held) {
         keeper->held = true;
         run_instance(keeper);
+    } else {
+        look_later(keeper);
     }
 }
 
 static void on_found(const Hardtack__Kv__FindReply *reply, void *arg)
 {
     struct keeper *keeper = arg;
-    uint64_t now = ht_now_ms(keeper->node);
 
     keeper->asking = false;
     if (reply == NULL) {
-        keeper->look_at_ms =
-            now + hti_backoff_next(&keeper->looks, now,
-                                   (uint32_t)ht_random(keeper->node));
-    } else if (!reply->found && !keeper->stopping) {
+        (void)back_off(keeper, &keeper->looks);
+    } else if (reply->found) {
+        look_later(keeper);
+    } else if (!keeper->stopping) {
         keeper->asking = true;
         claim(keeper, keeper->keeper_name, ht_self(keeper->self), on_keeping);
     }
 }
 
 /* First look whether the name is free: that costs no write, as a failed claim
- * would. */
+ * would.  A watch of the name would use up one of a member's watchers, and
+ * would delay the takeover while that member hangs or is cut off. */
 static void look(struct keeper *keeper)
 {
     Hardtack__Kv__FindRequest request = HARDTACK__KV__FIND_REQUEST__INIT;
 
-    if (keeper->held || keeper->asking || keeper->stopping ||
-        !ht_ref_is_none(keeper->instance) ||
-        ht_now_ms(keeper->node) < keeper->look_at_ms) {
+    if (keeper->asking || keeper->stopping ||
+        !ht_ref_is_none(keeper->instance)) {
         return;
     }
     keeper->asking = true;
@@ -133,13 +168,7 @@ static void release(struct keeper *keeper)
 
 static void restart_later(struct keeper *keeper)
 {
-    uint32_t pause_ms =
-        hti_backoff_next(&keeper->restarts, ht_now_ms(keeper->node),
-                         (uint32_t)ht_random(keeper->node));
-
-    if (ht_timer_start(keeper->self, pause_ms, 0, keeper,
-                       &keeper->restart_timer) != HT_OK) {
-        keeper->restart_timer.id = 0;
+    if (back_off(keeper, &keeper->restarts) != HT_OK) {
         release(keeper); /* let another node try */
     }
 }
@@ -197,6 +226,8 @@ static void on_instance_down(struct keeper *keeper)
         (void)ht_stop(keeper->node, ht_self(keeper->self), NULL);
     } else if (keeper->held) {
         restart_later(keeper);
+    } else {
+        look_later(keeper);
     }
 }
 
@@ -205,6 +236,8 @@ static void on_lost(struct keeper *keeper)
     keeper->held = false;
     if (!ht_ref_is_none(keeper->instance)) {
         (void)ht_kill(keeper->node, keeper->instance);
+    } else {
+        look_later(keeper);
     }
 }
 
@@ -223,7 +256,6 @@ static void on_stop(struct keeper *keeper)
 static ht_err on_init(ht_actor *self, void *arg)
 {
     struct keeper *keeper = arg;
-    ht_timer_id timer;
     ht_ref names;
     ht_err err = hts_kv_names_start(keeper->node, NULL, &names);
 
@@ -235,7 +267,7 @@ static ht_err on_init(ht_actor *self, void *arg)
     }
     if (err == HT_OK) {
         ht_stub_set_timeout(keeper->names, HT_INFINITE);
-        err = ht_timer_start(self, 0, LOOK_MS, keeper, &timer);
+        err = wake_after(keeper, 0);
     }
     return err;
 }
@@ -264,8 +296,7 @@ static ht_err on_event(ht_actor *self, const ht_event *event)
         event->u.down.monitor.id == keeper->monitor.id) {
         on_instance_down(keeper);
     } else if (event->kind == HT_EVENT_TIMER) {
-        if (event->u.timer.timer.id == keeper->restart_timer.id) {
-            keeper->restart_timer.id = 0;
+        if (keeper->held) {
             run_instance(keeper);
         } else {
             look(keeper);
