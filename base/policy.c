@@ -279,7 +279,8 @@ static void sort(struct hti_policy *policy)
         struct rule *rule = &policy->rules[i];
 
         place(rule, i > 0 ? rule - 1 : NULL);
-        if (rule->bit != 0 && rule->method != NULL) {
+        if (rule->bit != 0 && rule->method != NULL &&
+            (rule->verbs & HTI_SEND) != 0) {
             policy->grants[policy->grants_count++] =
                 (struct grant){rule->method, rule->bit};
         }
@@ -528,7 +529,8 @@ static bool counts_allow(const struct hti_policy *policy,
     size_t grant;
 
     if (verb != HTI_SEND) {
-        return verb == HTI_STOP && counts[counter_of(bit, MAY_STOP)] > 0;
+        return verb == HTI_STOP && method == NULL &&
+               counts[counter_of(bit, MAY_STOP)] > 0;
     }
     if (counts[counter_of(bit, MAY_SEND_ALL)] > 0) {
         return true;

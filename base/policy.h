@@ -59,8 +59,8 @@ struct hti_object {
     /* The target is one of Hardtack's own actors, whatever its name is. */
     bool own;
     /* Not NULL: it stands for any of the targets that hti_policy_count() has
-     * counted here.  Only for HTI_SEND and HTI_STOP of nodes that rules apply
-     * to; the defaults give it no right. */
+     * counted here.  Only for HTI_SEND, and HTI_STOP without a method, of nodes
+     * that rules apply to; the defaults give it no right. */
     const uint32_t *counts;
 };
 

@@ -240,7 +240,7 @@ struct hte_hub {
     ht_timer_id tick;       /* 0: nobody has used entities here */
     struct hte_queue early; /* questions of tools that wait for the picture */
     struct hte_type *types; /* by name */
-    bool hosts;             /* one of them */
+    bool hosts;             /* at least one type is hosted here */
     /* Steps and ticks look only at these types; a tick takes out those that
      * have nothing to do. */
     struct hte_queue marked_types;

@@ -18,7 +18,8 @@
  */
 #define KEYED_BYTES_MAX   ((size_t)64 << 10)
 #define DURABLE_BYTES_MAX ((size_t)1 << 20)
-/* Of the answers that an idle entity keeps in memory, and all of a node. */
+/* Of the answers that an idle entity keeps in memory, and all of a node.  The
+ * packed copies of small stored answers (record.c) take as much again. */
 #define IDLE_BYTES_MAX ((size_t)256 << 10)
 #define NODE_BYTES_MAX ((size_t)64 << 20)
 

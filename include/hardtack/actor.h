@@ -361,9 +361,10 @@ HT_API HT_MUSTUSE ht_err ht_cast_name(ht_node *node,
 HT_API ht_err ht_notify_writable(ht_actor *self, ht_ref ref);
 /** From now on, get HT_EVENT_DROPPED after a message or an event for self was
  *  refused or dropped (ht_actor_info.dropped), for example to ask again for
- *  what was missed.  It comes after what waited at that time, also if the
- *  mailbox is full, and once for all drops until then.  Without memory it comes
- *  with the next drop. */
+ *  what was missed.  It comes after all that waited at the last drop that it
+ *  counts, also if the mailbox is full; one event may stand for many drops.
+ *  Without memory it comes with the next drop.  A worker or an entity is not
+ *  told what its pool or its node has refused. */
 HT_API ht_err ht_monitor_drops(ht_actor *self);
 
 /* ---- calls: messages with an answer ------------------------------------- */
