@@ -26,31 +26,56 @@ static uint64_t waiting(const ht_actor *a)
     return a == hti_thread.actor ? load - a->taken : load;
 }
 
+bool hti_rt_actor_next(ht_node *node, ht_actor_info *info)
+{
+    const ht_actor *a;
+
+    for (uint32_t i = (uint32_t)info->ref.pid + 1;
+         (a = hti_slot_at(node, i)) != NULL; i++) {
+        uint64_t pid = atomic_load_explicit(&a->pid, memory_order_acquire);
+
+        if (pid != 0) {
+            uint64_t load = waiting(a);
+
+            *info = (ht_actor_info){
+                .ref = {.node = node->local_handle, .pid = pid},
+                .mailbox_messages = HTI_LOAD_MESSAGES(load),
+                .mailbox_bytes = HTI_LOAD_BYTES(load),
+                .handled = read_u64(&a->handled),
+                .dropped = HTI_DROPS_COUNT(read_u64(&a->dropped)),
+            };
+            return true;
+        }
+    }
+    return false;
+}
+
+void hti_rt_actor_describe(ht_node *node,
+                           ht_actor_info info,
+                           void (*fn)(const ht_actor_info *info, void *arg),
+                           void *arg)
+{
+    const ht_actor *a = hti_actor_find(node, info.ref.pid);
+    char name[HTI_NAME_BYTES_MAX + 1];
+    char waits_for[HTI_NAME_BYTES_MAX + 128];
+
+    info.name = hti_directory_name(node->directory, info.ref.pid, name);
+    info.waits_for = "";
+    if (a != NULL) {
+        hti_wait_describe(a, waits_for, sizeof(waits_for));
+        info.waits_for = waits_for;
+    }
+    fn(&info, arg);
+}
+
 void ht_actor_each(ht_node *node,
                    void (*fn)(const ht_actor_info *info, void *arg),
                    void *arg)
 {
-    for (uint32_t i = 1; i <= slots(node); i++) {
-        const ht_actor *a = hti_slot_at(node, i);
-        uint64_t pid = atomic_load_explicit(&a->pid, memory_order_acquire);
-        uint64_t load = waiting(a);
-        char name[HTI_NAME_BYTES_MAX + 1];
-        char waits_for[HTI_NAME_BYTES_MAX + 128];
-        ht_actor_info info = {
-            .ref = {.node = node->local_handle, .pid = pid},
-            .mailbox_messages = HTI_LOAD_MESSAGES(load),
-            .mailbox_bytes = HTI_LOAD_BYTES(load),
-            .handled = read_u64(&a->handled),
-            .dropped = HTI_DROPS_COUNT(read_u64(&a->dropped)),
-            .waits_for = waits_for,
-        };
+    ht_actor_info info = {0};
 
-        if (pid == 0) {
-            continue;
-        }
-        info.name = hti_directory_name(node->directory, pid, name);
-        hti_wait_describe(a, waits_for, sizeof(waits_for));
-        fn(&info, arg);
+    while (hti_rt_actor_next(node, &info)) {
+        hti_rt_actor_describe(node, info, fn, arg);
     }
 }
 

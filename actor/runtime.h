@@ -627,6 +627,16 @@ const struct ProtobufCService *hti_rt_actor_service(ht_node *node,
  * for a thread, and about how many messages wait.  Cheap. */
 void hti_rt_health(ht_node *node, uint32_t *ret_busy_ms, uint64_t *ret_queued);
 
+/* Moves info on to the next actor, in the order of their slots; from pid 0 to
+ * the first.  The one before may have ended.  It takes no lock, and leaves the
+ * texts NULL.  False: there is no further one. */
+bool hti_rt_actor_next(ht_node *node, ht_actor_info *info);
+/* Calls fn with info and its texts, which cost the directory lock. */
+void hti_rt_actor_describe(ht_node *node,
+                           ht_actor_info info,
+                           void (*fn)(const ht_actor_info *info, void *arg),
+                           void *arg);
+
 struct hti_rt_stats {
     uint64_t actors, runnable, handled, dropped, timers, calls, steals, wakes;
     uint64_t calls_skipped, calls_retried, calls_broken;

@@ -269,55 +269,30 @@ hti_admin_groups(struct hti_arena *memory,
 
 /* ---- actors ------------------------------------------------------------- */
 
-static void fill_actor(struct hti_arena *memory,
-                       Hardtack__Admin__Actor *out,
-                       const ht_actor_info *info)
+struct actors {
+    struct hti_arena *memory;
+    ht_node *node;
+    Hardtack__Admin__Actor ***list;
+    size_t *count;
+};
+
+static void add_actor(const ht_actor_info *info, void *arg)
 {
-    hardtack__admin__actor__init(out);
-    if (info->name[0] != '\0') {
-        out->name = hti_arena_text(memory, info->name);
+    const struct actors *to = arg;
+    Hardtack__Admin__Actor *out =
+        hti_arena_add(to->memory, to->list, to->count, MESSAGE(actor));
+
+    if (out == NULL) {
+        return;
     }
-    if (info->waits_for[0] != '\0') {
-        out->waits_for = hti_arena_text(memory, info->waits_for);
-    }
+    out->ref = ref_text(to->memory, to->node, info->ref);
+    out->name = hti_arena_text(to->memory, info->name);
+    out->waits_for = hti_arena_text(to->memory, info->waits_for);
     out->pid = info->ref.pid;
     out->mailbox_messages = info->mailbox_messages;
     out->mailbox_bytes = info->mailbox_bytes;
     out->handled = info->handled;
     out->dropped = info->dropped;
-}
-
-/* Of local actors. */
-static void add_refs(struct hti_arena *memory,
-                     ht_node *node,
-                     Hardtack__Admin__Actor **actors,
-                     size_t count)
-{
-    for (size_t i = 0; i < count; i++) {
-        ht_ref ref = {hti_rt_local_handle(node), actors[i]->pid};
-
-        actors[i]->ref = ref_text(memory, node, ref);
-    }
-}
-
-static void add_actor(const ht_actor_info *info, void *arg)
-{
-    const struct walk *walk = arg;
-    Hardtack__Admin__ActorsReply *out = walk->out;
-    Hardtack__Admin__Actor *actor = hti_arena_add(
-        walk->memory, &out->actors, &out->n_actors, MESSAGE(actor));
-
-    if (actor != NULL) {
-        fill_actor(walk->memory, actor, info);
-    }
-}
-
-static int compare_actors(const void *a, const void *b)
-{
-    const Hardtack__Admin__Actor *const *left = a;
-    const Hardtack__Admin__Actor *const *right = b;
-
-    return ((*left)->pid > (*right)->pid) - ((*left)->pid < (*right)->pid);
 }
 
 Hardtack__Admin__ActorsReply *
@@ -327,72 +302,76 @@ hti_admin_actors(struct hti_arena *memory,
 {
     Hardtack__Admin__ActorsReply *out =
         hti_arena_message(memory, MESSAGE(actors_reply));
-    struct walk walk = {.memory = memory, .out = out};
-    size_t after = 0;
+    /* after is a pid and not a position, so that actors that start or end
+     * between two pages make no other actor appear twice or not at all. */
+    ht_actor_info info = {.ref.pid = request->after};
+    struct hti_rt_stats stats;
 
     if (out == NULL) {
         return NULL;
     }
-    ht_actor_each(node, add_actor, &walk);
-    if (hti_arena_starved(memory)) {
-        return NULL;
+    hti_rt_stats(node, &stats);
+    out->total = stats.actors;
+    for (size_t left = at_most(request->limit, PAGE_MAX);
+         left > 0 && hti_rt_actor_next(node, &info); left--) {
+        hti_rt_actor_describe(
+            node, info, add_actor,
+            &(struct actors){memory, node, &out->actors, &out->n_actors});
     }
-    out->total = out->n_actors;
-    sort(out->actors, out->n_actors, compare_actors);
-    /* after is a pid and not a position, so that actors that start or end
-     * between two pages make no other actor appear twice or not at all. */
-    while (after < out->n_actors && out->actors[after]->pid <= request->after) {
-        after++;
-    }
-    out->actors = cut(out->actors, &out->n_actors, after, request->limit);
-    add_refs(memory, node, out->actors, out->n_actors);
-    return out;
+    return hti_arena_starved(memory) ? NULL : out;
 }
 
 /* ---- a look ------------------------------------------------------------- */
 
-static uint64_t amount(const Hardtack__Admin__Actor *actor, bool handled)
-{
-    return handled ? actor->handled : actor->mailbox_messages;
-}
+/* The max actors with the most of something, the most first. */
+struct top {
+    size_t count, max;
+    struct ranked {
+        uint64_t amount;
+        ht_actor_info info;
+    } list[ACTORS_MAX];
+};
 
-/* Keeps the max actors with the most of something, the most first. */
-static void keep_top(const struct walk *walk,
-                     Hardtack__Admin__Actor ***list,
-                     size_t *count,
-                     const ht_actor_info *info,
-                     bool handled)
+static void
+top_keep(struct top *top, uint64_t amount, const ht_actor_info *info)
 {
-    uint64_t value = handled ? info->handled : info->mailbox_messages;
-    Hardtack__Admin__Actor *actor;
     size_t at;
 
-    if (value == 0 || walk->max == 0 ||
-        (*count == walk->max &&
-         value <= amount((*list)[*count - 1], handled))) {
+    if (amount <=
+        (top->count < top->max ? 0 : top->list[top->max - 1].amount)) {
         return;
     }
-    actor = *count < walk->max
-                ? hti_arena_add(walk->memory, list, count, MESSAGE(actor))
-                : (*list)[*count - 1];
-    if (actor == NULL) {
-        return;
-    }
-    fill_actor(walk->memory, actor, info);
-    for (at = *count - 1; at > 0 && value > amount((*list)[at - 1], handled);
+    top->count += top->count < top->max;
+    for (at = top->count - 1; at > 0 && amount > top->list[at - 1].amount;
          at--) {
-        (*list)[at] = (*list)[at - 1];
+        top->list[at] = top->list[at - 1];
     }
-    (*list)[at] = actor;
+    top->list[at] = (struct ranked){amount, *info};
 }
 
-static void look_at_actor(const ht_actor_info *info, void *arg)
+static void top_add(const struct top *top, struct actors *to)
 {
-    const struct walk *walk = arg;
-    Hardtack__Admin__LookReply *out = walk->out;
+    for (size_t i = 0; i < top->count; i++) {
+        hti_rt_actor_describe(to->node, top->list[i].info, add_actor, to);
+    }
+}
 
-    keep_top(walk, &out->by_mailbox, &out->n_by_mailbox, info, false);
-    keep_top(walk, &out->by_handled, &out->n_by_handled, info, true);
+static void add_tops(struct hti_arena *memory,
+                     ht_node *node,
+                     Hardtack__Admin__LookReply *out,
+                     size_t max)
+{
+    struct top by_mailbox = {.max = max}, by_handled = {.max = max};
+    ht_actor_info info = {0};
+
+    while (hti_rt_actor_next(node, &info)) {
+        top_keep(&by_mailbox, info.mailbox_messages, &info);
+        top_keep(&by_handled, info.handled, &info);
+    }
+    top_add(&by_mailbox, &(struct actors){memory, node, &out->by_mailbox,
+                                          &out->n_by_mailbox});
+    top_add(&by_handled, &(struct actors){memory, node, &out->by_handled,
+                                          &out->n_by_handled});
 }
 
 Hardtack__Admin__LookReply *
@@ -406,11 +385,6 @@ hti_admin_look(struct hti_arena *memory,
     Hardtack__Admin__PageRequest nodes = HARDTACK__ADMIN__PAGE_REQUEST__INIT;
     Hardtack__Admin__GroupsRequest groups =
         HARDTACK__ADMIN__GROUPS_REQUEST__INIT;
-    struct walk walk = {
-        .memory = memory,
-        .out = out,
-        .max = request->actors < ACTORS_MAX ? request->actors : ACTORS_MAX,
-    };
 
     if (out == NULL) {
         return NULL;
@@ -425,8 +399,8 @@ hti_admin_look(struct hti_arena *memory,
     if (groups.limit > 0) {
         out->groups = hti_admin_groups(memory, node, &groups);
     }
-    ht_actor_each(node, look_at_actor, &walk);
-    add_refs(memory, node, out->by_mailbox, out->n_by_mailbox);
-    add_refs(memory, node, out->by_handled, out->n_by_handled);
+    if (request->actors > 0) {
+        add_tops(memory, node, out, at_most(request->actors, ACTORS_MAX));
+    }
     return out->status != NULL ? out : NULL;
 }

@@ -2,9 +2,7 @@
 /* admin_list.h - what a node knows, as messages: its metrics, peers, groups and
  * actors.
  *
- * The walks copy, because most hold a lock; sorting, cutting to a page and
- * formatting come after them.  The messages belong to memory.  NULL: it is
- * starved.
+ * The messages belong to memory.  NULL: it is starved.
  *
  * Thread: any. */
 #ifndef HTI_NODE_ADMIN_LIST_H
