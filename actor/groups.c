@@ -62,6 +62,7 @@ static struct hti_dir_group *group_get(struct hti_directory *dir,
         free(group);
         return NULL;
     }
+    hti_dir_order_add(dir, group);
     return group;
 }
 
@@ -69,6 +70,7 @@ static void group_tidy(struct hti_directory *dir, struct hti_dir_group *group)
 {
     if (group->count == 0) {
         HASH_DEL(dir->groups, group);
+        hti_dir_order_remove(dir, group);
         for (unsigned circle = 0; circle < HTI_CIRCLES; circle++) {
             free(group->circles[circle]);
         }

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* groups.h - the records of the directory, and what its files share:
  * directory.c (actors and their names), names.c (names on other nodes),
- * groups.c (members), group_read.c, route.c and group_watch.c.  Everything
- * needs the directory lock.
+ * groups.c (members), group_order.c, group_read.c, route.c and group_watch.c.
+ * Everything needs the directory lock.
  *
  *   actor --< name              an actor may have several names
  *   peer  --< place  >-- known  what actors of other nodes are called
@@ -21,6 +21,7 @@
 #include "actor/directory.h"
 #include "actor/keys.h"
 #include "base/table.h"
+#include "base/tree.h"
 
 struct hti_dir_name {
     UT_hash_handle hh; /* by text */
@@ -153,6 +154,7 @@ struct hti_dir_group {
     LIST_HEAD(, hti_dir_share) shares;
     struct hti_dir_change gone; /* while a node goes down */
     SLIST_ENTRY(hti_dir_group) of_down;
+    RB_ENTRY(hti_dir_group) in_order;
     const char *group; /* in key, after the scope */
     size_t key_len;
     char key[]; /* scope NUL group NUL */
@@ -181,6 +183,7 @@ struct hti_directory {
     struct hti_dir_known *known; /* of others */
     struct hti_dir_peer *peers;
     struct hti_dir_group *groups;
+    RB_HEAD(hti_dir_order, hti_dir_group) order; /* the same groups */
     struct hti_dir_member *members;
     struct hti_dir_share *shares;
     struct hti_dir_topic *topics;
@@ -252,6 +255,12 @@ void hti_dir_leave_all(struct hti_directory *dir, struct hti_dir_actor *actor);
 void hti_dir_peer_leave(struct hti_directory *dir,
                         struct hti_dir_peer *peer,
                         bool all);
+
+/* group_order.c */
+
+void hti_dir_order_add(struct hti_directory *dir, struct hti_dir_group *group);
+void hti_dir_order_remove(struct hti_directory *dir,
+                          struct hti_dir_group *group);
 
 /* route.c */
 

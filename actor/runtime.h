@@ -609,6 +609,27 @@ void hti_rt_snapshot(ht_node *node,
                      const struct hti_snapshot_ops *ops,
                      void *arg);
 
+/* Some of the groups of all nodes. */
+struct hti_group_range {
+    const char *scope, *name; /* NULL: every */
+    /* Only those that sort behind this one, which need not exist.  NULL: all.
+     */
+    const char *behind_scope, *behind_name;
+};
+/* As for ht_group_each().  False: enough. */
+typedef bool (*hti_group_fn)(const char *scope,
+                             const char *name,
+                             const ht_ref *refs,
+                             size_t count,
+                             void *arg);
+/* Calls fn for them, sorted by scope and name.  A name without a scope is
+ * searched for in each scope. */
+void hti_rt_groups(ht_node *node,
+                   const struct hti_group_range *range,
+                   hti_group_fn fn,
+                   void *arg);
+size_t hti_rt_groups_count(ht_node *node);
+
 /* Returns who made a call that self has not answered yet.  Fails with
  * HT_ENOENT. */
 ht_err

@@ -14,7 +14,8 @@
 #include "cli/table.h"
 #include "proto/admin/admin.pb-c.h"
 
-#define PAGE 500
+#define PAGE       500
+#define NAME_BYTES 256 /* of a scope or group, with the NUL */
 
 static struct look {
     struct cli cli;
@@ -132,12 +133,12 @@ static int run_status(void *arg)
 
 /* ---- lists -------------------------------------------------------------- */
 
-/* Handles one page of a list: adds its rows, sets where the next page begins,
- * and returns the number of rows. */
+/* Handles one page of a list: adds its rows, sets in the request where the
+ * next page begins, and returns the number of rows. */
 typedef size_t (*page_fn)(const ProtobufCMessage *reply,
                           struct table *table,
                           json_t *array,
-                          uint64_t *after);
+                          void *request);
 
 static void table_state(struct table *table, const Hardtack__Admin__Node *node)
 {
@@ -149,9 +150,10 @@ static void table_state(struct table *table, const Hardtack__Admin__Node *node)
 static size_t nodes_page(const ProtobufCMessage *message,
                          struct table *table,
                          json_t *array,
-                         uint64_t *after)
+                         void *request)
 {
     const Hardtack__Admin__NodesReply *reply = (const void *)message;
+    Hardtack__Admin__PageRequest *next = request;
 
     for (size_t i = 0; i < reply->n_nodes; i++) {
         const Hardtack__Admin__Node *node = reply->nodes[i];
@@ -172,20 +174,40 @@ static size_t nodes_page(const ProtobufCMessage *message,
         table_number(table, node->calls_in_flight);
         table_text(table, node->last_error);
     }
-    *after += reply->n_nodes;
+    next->after += reply->n_nodes;
     return reply->n_nodes;
+}
+
+/* A request, with room for what it points to. */
+struct groups_request {
+    Hardtack__Admin__GroupsRequest request;
+    Hardtack__Admin__Group last;
+    char scope[NAME_BYTES], group[NAME_BYTES];
+};
+
+static void go_behind(struct groups_request *next,
+                      const Hardtack__Admin__Group *group)
+{
+    snprintf(next->scope, sizeof(next->scope), "%s", group->scope);
+    snprintf(next->group, sizeof(next->group), "%s", group->group);
+    next->last.scope = next->scope;
+    next->last.group = next->group;
+    next->request.last = &next->last;
+    /* A node of an earlier version ignores last, and would repeat its page. */
+    next->request.after++;
 }
 
 static size_t groups_page(const ProtobufCMessage *message,
                           struct table *table,
                           json_t *array,
-                          uint64_t *after)
+                          void *request)
 {
     const Hardtack__Admin__GroupsReply *reply = (const void *)message;
 
     for (size_t i = 0; i < reply->n_groups; i++) {
         const Hardtack__Admin__Group *group = reply->groups[i];
 
+        go_behind(request, group);
         (void)json_array_append_new(array, pb_json(&group->base));
         for (size_t m = 0; m < group->n_members; m++) {
             table_text(table, m == 0 ? group->scope : "");
@@ -198,16 +220,16 @@ static size_t groups_page(const ProtobufCMessage *message,
             table_text(table, "...");
         }
     }
-    *after += reply->n_groups;
     return reply->n_groups;
 }
 
 static size_t actors_page(const ProtobufCMessage *message,
                           struct table *table,
                           json_t *array,
-                          uint64_t *after)
+                          void *request)
 {
     const Hardtack__Admin__ActorsReply *reply = (const void *)message;
+    Hardtack__Admin__PageRequest *next = request;
 
     for (size_t i = 0; i < reply->n_actors; i++) {
         const Hardtack__Admin__Actor *actor = reply->actors[i];
@@ -220,16 +242,15 @@ static size_t actors_page(const ProtobufCMessage *message,
         table_number(table, actor->handled);
         table_number(table, actor->dropped);
         table_text(table, actor->waits_for);
-        *after = actor->pid;
+        next->after = actor->pid;
     }
     return reply->n_actors;
 }
 
-/* Ask for all pages.  after is a field of request. */
+/* Ask for all pages. */
 static int run_list(struct client *client,
                     const char *method,
-                    const ProtobufCMessage *request,
-                    uint64_t *after,
+                    ProtobufCMessage *request,
                     page_fn add_page,
                     const char *header)
 {
@@ -244,7 +265,7 @@ static int run_list(struct client *client,
 
         code = client_admin(client, method, request, 0, &reply);
         if (code == EXIT_OK) {
-            added = add_page(reply, &table, array, after);
+            added = add_page(reply, &table, array, request);
         }
         protobuf_c_message_free_unpacked(reply, NULL);
     }
@@ -264,8 +285,7 @@ static int run_nodes(void *arg)
     Hardtack__Admin__PageRequest request = HARDTACK__ADMIN__PAGE_REQUEST__INIT;
 
     request.limit = PAGE;
-    return run_list(&in->cli.client, "Nodes", &request.base, &request.after,
-                    nodes_page,
+    return run_list(&in->cli.client, "Nodes", &request.base, nodes_page,
                     "NODE|ADDRESS|STATE|ENCRYPTION|AUTH|>SINCE|DIALLED BY|"
                     ">SENT|>RECEIVED|>CALLS|LAST ERROR");
 }
@@ -273,18 +293,20 @@ static int run_nodes(void *arg)
 static int run_groups(void *arg)
 {
     struct look *in = arg;
-    Hardtack__Admin__GroupsRequest request =
-        HARDTACK__ADMIN__GROUPS_REQUEST__INIT;
+    struct groups_request next = {
+        .request = HARDTACK__ADMIN__GROUPS_REQUEST__INIT,
+        .last = HARDTACK__ADMIN__GROUP__INIT,
+    };
 
-    request.limit = PAGE;
+    next.request.limit = PAGE;
     if (in->scope != NULL) {
-        request.scope = (char *)in->scope;
+        next.request.scope = (char *)in->scope;
     }
     if (in->cli.count > 0) {
-        request.group = (char *)in->cli.arguments[0];
+        next.request.group = (char *)in->cli.arguments[0];
     }
-    return run_list(&in->cli.client, "Groups", &request.base, &request.after,
-                    groups_page, "SCOPE|GROUP|MEMBERS");
+    return run_list(&in->cli.client, "Groups", &next.request.base, groups_page,
+                    "SCOPE|GROUP|MEMBERS");
 }
 
 static int run_actors(void *arg)
@@ -293,8 +315,7 @@ static int run_actors(void *arg)
     Hardtack__Admin__PageRequest request = HARDTACK__ADMIN__PAGE_REQUEST__INIT;
 
     request.limit = PAGE;
-    return run_list(&in->cli.client, "Actors", &request.base, &request.after,
-                    actors_page,
+    return run_list(&in->cli.client, "Actors", &request.base, actors_page,
                     "ACTOR|NAME|>QUEUED|>BYTES|>HANDLED|>DROPPED|WAITS FOR");
 }
 

@@ -23,31 +23,12 @@
 struct walk {
     struct hti_arena *memory;
     void *out;
-    const void *request;
     size_t max;
 };
 
 static size_t at_most(uint32_t asked, size_t max)
 {
     return asked == 0 || asked > max ? max : asked;
-}
-
-/* Returns the entries [after, after + limit) of a list, at most a page. */
-static void *cut(void *list, size_t *count, uint64_t after, uint32_t limit)
-{
-    size_t skipped = after < *count ? (size_t)after : *count;
-    size_t max = at_most(limit, PAGE_MAX);
-
-    *count = *count - skipped < max ? *count - skipped : max;
-    return skipped > 0 ? (void **)list + skipped : list;
-}
-
-static void
-sort(void *list, size_t count, int (*compare)(const void *, const void *))
-{
-    if (count > 0) {
-        qsort(list, count, sizeof(void *), compare);
-    }
 }
 
 /* ---- status ------------------------------------------------------------- */
@@ -160,6 +141,7 @@ hti_admin_nodes(struct hti_arena *memory,
     Hardtack__Admin__NodesReply *out =
         hti_arena_message(memory, MESSAGE(nodes_reply));
     struct walk walk = {.memory = memory, .out = out};
+    size_t max = at_most(request->limit, PAGE_MAX);
 
     if (out == NULL) {
         return NULL;
@@ -169,8 +151,14 @@ hti_admin_nodes(struct hti_arena *memory,
         return NULL;
     }
     out->total = out->n_nodes;
-    sort(out->nodes, out->n_nodes, compare_nodes);
-    out->nodes = cut(out->nodes, &out->n_nodes, request->after, request->limit);
+    if (request->after >= out->total) {
+        out->n_nodes = 0;
+        return out;
+    }
+    qsort(out->nodes, out->n_nodes, sizeof(void *), compare_nodes);
+    out->nodes += request->after;
+    out->n_nodes -= (size_t)request->after;
+    out->n_nodes = out->n_nodes < max ? out->n_nodes : max;
     return out;
 }
 
@@ -184,48 +172,41 @@ struct group {
     ht_ref members[];
 };
 
-static bool is_asked_for(const char *asked, const char *name)
-{
-    return asked[0] == '\0' || strcmp(asked, name) == 0;
-}
+struct groups {
+    struct hti_arena *memory;
+    const Hardtack__Admin__GroupsRequest *request;
+    Hardtack__Admin__GroupsReply *out;
+    uint64_t skip;
+};
 
-static void add_group(const char *scope,
+static bool add_group(const char *scope,
                       const char *name,
                       const ht_ref *members,
                       size_t count,
                       void *arg)
 {
-    const struct walk *walk = arg;
-    const Hardtack__Admin__GroupsRequest *request = walk->request;
-    Hardtack__Admin__GroupsReply *out = walk->out;
-    size_t max = at_most(request->members, MEMBERS_MAX);
+    struct groups *to = arg;
+    size_t max = at_most(to->request->members, MEMBERS_MAX);
     size_t kept = count < max ? count : max;
     struct group *group;
 
-    if (!is_asked_for(request->scope, scope) ||
-        !is_asked_for(request->group, name)) {
-        return;
+    if (to->skip > 0) {
+        to->skip--;
+        return true;
     }
     group = hti_arena_push(
-        walk->memory, &out->groups, &out->n_groups,
-        hti_arena_alloc(walk->memory, sizeof(*group) + kept * sizeof(ht_ref)));
-    if (group != NULL) {
-        hardtack__admin__group__init(&group->shown);
-        group->shown.scope = hti_arena_text(walk->memory, scope);
-        group->shown.group = hti_arena_text(walk->memory, name);
-        group->shown.count = count;
-        group->count = kept;
-        memcpy(group->members, members, kept * sizeof(ht_ref));
+        to->memory, &to->out->groups, &to->out->n_groups,
+        hti_arena_alloc(to->memory, sizeof(*group) + kept * sizeof(ht_ref)));
+    if (group == NULL) {
+        return false;
     }
-}
-
-static int compare_groups(const void *a, const void *b)
-{
-    const Hardtack__Admin__Group *const *left = a;
-    const Hardtack__Admin__Group *const *right = b;
-    int order = strcmp((*left)->scope, (*right)->scope);
-
-    return order != 0 ? order : strcmp((*left)->group, (*right)->group);
+    hardtack__admin__group__init(&group->shown);
+    group->shown.scope = hti_arena_text(to->memory, scope);
+    group->shown.group = hti_arena_text(to->memory, name);
+    group->shown.count = count;
+    group->count = kept;
+    memcpy(group->members, members, kept * sizeof(ht_ref));
+    return to->out->n_groups < at_most(to->request->limit, PAGE_MAX);
 }
 
 static char *ref_text(struct hti_arena *memory, ht_node *node, ht_ref ref)
@@ -242,19 +223,26 @@ hti_admin_groups(struct hti_arena *memory,
 {
     Hardtack__Admin__GroupsReply *out =
         hti_arena_message(memory, MESSAGE(groups_reply));
-    struct walk walk = {.memory = memory, .out = out, .request = request};
+    struct groups to = {.memory = memory, .request = request, .out = out};
+    struct hti_group_range range = {
+        .scope = request->scope[0] != '\0' ? request->scope : NULL,
+        .name = request->group[0] != '\0' ? request->group : NULL,
+    };
 
     if (out == NULL) {
         return NULL;
     }
-    ht_group_each(node, add_group, &walk);
+    if (request->last != NULL) {
+        range.behind_scope = request->last->scope;
+        range.behind_name = request->last->group;
+    } else {
+        to.skip = request->after;
+    }
+    hti_rt_groups(node, &range, add_group, &to);
     if (hti_arena_starved(memory)) {
         return NULL;
     }
-    out->total = out->n_groups;
-    sort(out->groups, out->n_groups, compare_groups);
-    out->groups =
-        cut(out->groups, &out->n_groups, request->after, request->limit);
+    out->total = hti_rt_groups_count(node);
     for (size_t i = 0; i < out->n_groups; i++) {
         struct group *group = (struct group *)(void *)out->groups[i];
 

@@ -114,7 +114,81 @@ static void test_a_look_names_the_fullest_mailboxes(void **state)
     CHECK(look->n_by_mailbox == ACTORS - 1); /* one is empty */
 }
 
+/* ---- groups ------------------------------------------------------------- */
+
+/* Each is "SG": a scope and a name of one letter. */
+static void join(const char *groups)
+{
+    for (; groups[0] != '\0'; groups += groups[2] != '\0' ? 3 : 2) {
+        CHECK_OK(ht_group_join(node, (char[]){groups[0], 0},
+                               (char[]){groups[1], 0}, refs[0]));
+    }
+}
+
+static void check_page(const Hardtack__Admin__GroupsRequest *request,
+                       const char *want)
+{
+    const Hardtack__Admin__GroupsReply *page =
+        hti_admin_groups(memory, node, request);
+    char got[128] = "";
+
+    for (size_t i = 0; i < page->n_groups; i++) {
+        snprintf(got + strlen(got), sizeof got - strlen(got), "%s%s%s",
+                 i > 0 ? " " : "", page->groups[i]->scope,
+                 page->groups[i]->group);
+        CHECK(page->groups[i]->n_members == 1);
+    }
+    assert_string_equal(got, want);
+}
+
+static void test_a_page_of_groups_begins_behind_the_last(void **state)
+{
+    Hardtack__Admin__GroupsRequest request =
+        HARDTACK__ADMIN__GROUPS_REQUEST__INIT;
+    Hardtack__Admin__Group last = HARDTACK__ADMIN__GROUP__INIT;
+
+    (void)state;
+    join("c1 a2 b2 a1 b3 b1");
+    request.limit = 3;
+    check_page(&request, "a1 a2 b1");
+    CHECK(hti_admin_groups(memory, node, &request)->total == 6);
+    request.after = 4;
+    check_page(&request, "b3 c1");
+    last.scope = (char *)"b";
+    last.group = (char *)"1";
+    request.last = &last;
+    check_page(&request, "b2 b3 c1");
+    CHECK_OK(ht_group_leave(node, "b", "1", refs[0]));
+    check_page(&request, "b2 b3 c1");
+    request.scope = (char *)"a";
+    check_page(&request, "");
+    request.scope = (char *)"b";
+    check_page(&request, "b2 b3");
+    request.scope = (char *)"c";
+    last.scope = (char *)"a";
+    check_page(&request, "c1");
+}
+
+static void test_a_name_is_found_in_every_scope(void **state)
+{
+    Hardtack__Admin__GroupsRequest request =
+        HARDTACK__ADMIN__GROUPS_REQUEST__INIT;
+
+    (void)state;
+    join("a1 a2 a5 a7 a8 b5 c1 c2 d6 d7 e4 f5 f6 g1 g9");
+    request.group = (char *)"5";
+    check_page(&request, "a5 b5 f5");
+    request.scope = (char *)"a";
+    check_page(&request, "a5");
+    request.scope = (char *)"c";
+    check_page(&request, "");
+    request.scope = (char *)"z";
+    check_page(&request, "");
+}
+
 #define T(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 CHECK_MAIN(T(test_pages_show_each_actor_once),
-           T(test_a_look_names_the_fullest_mailboxes))
+           T(test_a_look_names_the_fullest_mailboxes),
+           T(test_a_page_of_groups_begins_behind_the_last),
+           T(test_a_name_is_found_in_every_scope))
