@@ -205,32 +205,21 @@ static const ht_metric table[] = {
      HT_COUNTER, AT(stats.taken)},
 };
 
-static void count_group(const char *scope,
-                        const char *group,
-                        const ht_ref *refs,
-                        size_t count,
-                        void *arg)
-{
-    (void)scope;
-    (void)group;
-    (void)refs;
-    (void)count;
-    ++*(uint64_t *)arg;
-}
-
 static void read_metrics(ht_metric_rows *rows, void *arg)
 {
     ht_node *node = arg;
     struct row row = {.stacks = atomic_load(&node->fibers)};
 
     hti_rt_stats(node, &row.stats);
+    /* A sum for the node would cost every message an addition.  And the run
+     * queues lack actors that run or wait, and pools. */
     for (uint32_t i = 1; i <= slots(node); i++) {
         uint64_t load = waiting(hti_slot_at(node, i));
 
         row.mailbox_messages += HTI_LOAD_MESSAGES(load);
         row.mailbox_bytes += HTI_LOAD_BYTES(load);
     }
-    ht_group_each(node, count_group, &row.groups);
+    row.groups = hti_rt_groups_count(node);
     ht_metrics_row(rows, &row, NULL);
 }
 

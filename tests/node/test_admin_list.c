@@ -186,9 +186,29 @@ static void test_a_name_is_found_in_every_scope(void **state)
     check_page(&request, "");
 }
 
+static void see_groups(const ht_sample *sample, void *arg)
+{
+    if (strcmp(sample->name, "hardtack_groups") == 0) {
+        *(double *)arg = sample->value;
+    }
+}
+
+static void test_the_gauge_counts_groups_with_members(void **state)
+{
+    double groups = 0;
+
+    (void)state;
+    join("a1 a2 b1");
+    CHECK_OK(ht_group_join(node, "a", "1", refs[1]));
+    CHECK_OK(ht_group_leave(node, "a", "2", refs[0]));
+    CHECK_OK(ht_metric_each(node, see_groups, &groups));
+    CHECK(groups == 2);
+}
+
 #define T(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 CHECK_MAIN(T(test_pages_show_each_actor_once),
            T(test_a_look_names_the_fullest_mailboxes),
            T(test_a_page_of_groups_begins_behind_the_last),
-           T(test_a_name_is_found_in_every_scope))
+           T(test_a_name_is_found_in_every_scope),
+           T(test_the_gauge_counts_groups_with_members))
