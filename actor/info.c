@@ -91,13 +91,22 @@ static bool slot_is_idle(const ht_actor *a)
            atomic_load(&a->run_state) == HTI_RUN_IDLE && !hti_wait_is_busy(a);
 }
 
+/* A drain asks again and again.  Each search begins where the last has ended,
+ * or it would pass the same idle actors every time. */
 bool hti_rt_is_idle(ht_node *node)
 {
-    for (uint32_t i = 1; i <= slots(node); i++) {
-        if (!slot_is_idle(hti_slot_at(node, i))) {
+    uint32_t first = atomic_load(&node->busy_slot), at = first;
+
+    if (slots(node) == 0) {
+        return true;
+    }
+    do {
+        if (!slot_is_idle(hti_slot_at(node, at + 1))) {
+            atomic_store(&node->busy_slot, at);
             return false;
         }
-    }
+        at = at + 1 < slots(node) ? at + 1 : 0;
+    } while (at != first);
     return true;
 }
 

@@ -364,6 +364,7 @@ struct ht_node {
     struct hti_burst_trial burst_trial;
     struct hti_metrics metrics;
     struct hti_spans spans;
+    _Atomic uint32_t busy_slot; /* from 0; see hti_rt_is_idle() */
 };
 
 /* ---- this thread (sched.c) ---------------------------------------------- */

@@ -432,6 +432,24 @@ static void test_idle_means_nothing_queued_and_nothing_open(void **state)
     CHECK(hti_rt_is_idle(node));
 }
 
+static void test_a_busy_actor_is_found_on_either_side_of_the_last(void **state)
+{
+    static struct tracer p[3];
+    static const size_t order[] = {1, 0, 2, 1, 1, 2, 0};
+
+    (void)state;
+    CHECK(hti_rt_is_idle(node));
+    for (size_t i = 0; i < 3; i++) {
+        tracer_spawn(node, &p[i], NULL);
+    }
+    for (size_t i = 0; i < sizeof order / sizeof order[0]; i++) {
+        host_run(&host);
+        CHECK(hti_rt_is_idle(node));
+        CHECK_OK(ht_cast(node, p[order[i]].ref, "a", NULL, 0));
+        CHECK(!hti_rt_is_idle(node));
+    }
+}
+
 static void count(const ht_actor_info *info, void *arg)
 {
     unsigned *n = arg;
@@ -572,6 +590,7 @@ CHECK_MAIN(T(test_a_function_runs_in_an_actor_or_is_dropped),
            T(test_stop_of_the_node_ends_all_and_refuses_more),
            T(test_free_ends_whoever_is_left),
            T(test_idle_means_nothing_queued_and_nothing_open),
+           T(test_a_busy_actor_is_found_on_either_side_of_the_last),
            T(test_each_shows_names_and_counts),
            T(test_new_refuses_a_wrong_configuration),
            T(test_refs_travel_by_instance),
