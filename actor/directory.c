@@ -494,7 +494,7 @@ void hti_directory_node_down(struct hti_directory *dir, uint64_t node)
     HASH_FIND(hh, dir->peers, &node, sizeof node, peer);
     if (peer != NULL) {
         hti_dir_forget_names(dir, peer);
-        hti_dir_peer_leave(dir, peer, true);
+        hti_dir_peer_leave(dir, peer);
     }
     pthread_mutex_unlock(&dir->lock);
 }

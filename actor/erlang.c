@@ -127,42 +127,50 @@ bool hti_rt_group_has_erlang(ht_node *node,
     return share != NULL;
 }
 
-static void reset_joins(const struct hti_dir_peer *peer, const char *scope)
+/* Calls fn for the members that a node has in each group of the scope. */
+static void each_share(ht_node *node,
+                       uint64_t handle,
+                       const char *scope,
+                       void (*fn)(struct hti_directory *dir,
+                                  struct hti_dir_share *share))
 {
-    const struct hti_dir_actor *actor;
+    struct hti_directory *dir = node->directory;
+    struct hti_dir_group *group, *next;
+    struct hti_dir_peer *peer;
+
+    pthread_mutex_lock(&dir->lock);
+    HASH_FIND(hh, dir->peers, &handle, sizeof handle, peer);
+    for (group = peer != NULL ? hti_dir_scope_first(dir, scope) : NULL;
+         group != NULL; group = next) {
+        struct hti_dir_share *share = hti_dir_share_find(dir, group, peer);
+
+        /* With the peer's only share, fn may free the peer. */
+        next = share != NULL && peer->use.groups == 1
+                   ? NULL
+                   : hti_dir_scope_next(group);
+        if (share != NULL) {
+            fn(dir, share);
+        }
+    }
+    pthread_mutex_unlock(&dir->lock);
+}
+
+static void reset_joins(struct hti_directory *dir, struct hti_dir_share *share)
+{
     struct hti_dir_member *m;
 
-    LIST_FOREACH (actor, &peer->actors, of_peer) {
-        LIST_FOREACH (m, &actor->members, of_actor) {
-            if (strcmp(m->key.group->key, scope) == 0) {
-                m->joins = 0;
-            }
-        }
+    (void)dir;
+    TAILQ_FOREACH (m, &share->members, of_share) {
+        m->joins = 0;
     }
 }
 
 void hti_rt_scope_reset(ht_node *node, uint64_t handle, const char *scope)
 {
-    struct hti_directory *dir = node->directory;
-    struct hti_dir_peer *peer;
-
-    pthread_mutex_lock(&dir->lock);
-    HASH_FIND(hh, dir->peers, &handle, sizeof handle, peer);
-    if (peer != NULL) {
-        reset_joins(peer, scope);
-    }
-    pthread_mutex_unlock(&dir->lock);
+    each_share(node, handle, scope, reset_joins);
 }
 
-void hti_rt_scope_sweep(ht_node *node, uint64_t handle)
+void hti_rt_scope_sweep(ht_node *node, uint64_t handle, const char *scope)
 {
-    struct hti_directory *dir = node->directory;
-    struct hti_dir_peer *peer;
-
-    pthread_mutex_lock(&dir->lock);
-    HASH_FIND(hh, dir->peers, &handle, sizeof handle, peer);
-    if (peer != NULL) {
-        hti_dir_peer_leave(dir, peer, false);
-    }
-    pthread_mutex_unlock(&dir->lock);
+    each_share(node, handle, scope, hti_dir_share_sweep);
 }

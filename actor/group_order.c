@@ -64,6 +64,21 @@ static bool is_in(const struct hti_dir_group *group, const char *scope)
     return group != NULL && (scope == NULL || strcmp(group->key, scope) == 0);
 }
 
+struct hti_dir_group *hti_dir_scope_first(struct hti_directory *dir,
+                                          const char *scope)
+{
+    struct hti_dir_group *first = seek(dir, scope, "");
+
+    return is_in(first, scope) ? first : NULL;
+}
+
+struct hti_dir_group *hti_dir_scope_next(struct hti_dir_group *group)
+{
+    struct hti_dir_group *next = next_of(group);
+
+    return is_in(next, group->key) ? next : NULL;
+}
+
 /* ---- ranges ------------------------------------------------------------- */
 
 static struct hti_dir_group *range_first(struct hti_directory *dir,

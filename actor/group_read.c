@@ -185,13 +185,28 @@ void hti_rt_snapshot(ht_node *node,
     const struct hti_dir_group *group;
 
     pthread_mutex_lock(&dir->lock);
-    for (actor = ops->actor != NULL ? dir->actors : NULL; actor != NULL;
-         actor = actor->hh.next) {
+    for (actor = dir->actors; actor != NULL; actor = actor->hh.next) {
         if (actor->advertised) {
             snapshot_actor(actor, ops, arg);
         }
     }
     for (group = dir->groups; group != NULL; group = group->hh.next) {
+        snapshot_group(group, ops, arg);
+    }
+    ops->done(arg);
+    pthread_mutex_unlock(&dir->lock);
+}
+
+void hti_rt_snapshot_scope(ht_node *node,
+                           const char *scope,
+                           const struct hti_snapshot_ops *ops,
+                           void *arg)
+{
+    struct hti_directory *dir = node->directory;
+
+    pthread_mutex_lock(&dir->lock);
+    for (struct hti_dir_group *group = hti_dir_scope_first(dir, scope);
+         group != NULL; group = hti_dir_scope_next(group)) {
         snapshot_group(group, ops, arg);
     }
     ops->done(arg);

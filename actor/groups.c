@@ -180,9 +180,9 @@ static struct hti_dir_use *use_of(struct hti_directory *dir,
     return actor->peer != NULL ? &actor->peer->use : &dir->use;
 }
 
-static struct hti_dir_share *share_find(struct hti_directory *dir,
-                                        struct hti_dir_group *group,
-                                        struct hti_dir_peer *peer)
+struct hti_dir_share *hti_dir_share_find(struct hti_directory *dir,
+                                         struct hti_dir_group *group,
+                                         struct hti_dir_peer *peer)
 {
     struct hti_dir_share_key key = {group, peer};
     struct hti_dir_share *share = LIST_FIRST(&group->shares);
@@ -211,7 +211,7 @@ static enum hti_dir_rank rank_of(const struct hti_dir_member *m)
 static bool share_enter(struct hti_directory *dir, struct hti_dir_member *m)
 {
     struct hti_dir_peer *peer = m->actor->peer;
-    struct hti_dir_share *share = share_find(dir, m->key.group, peer);
+    struct hti_dir_share *share = hti_dir_share_find(dir, m->key.group, peer);
 
     if (share == NULL) {
         share = calloc(1, sizeof *share);
@@ -291,7 +291,7 @@ static ht_err check_limits(struct hti_directory *dir,
     const struct hti_dir_use *use = use_of(dir, actor);
     bool first = actor->peer == NULL
                      ? group->ends[HTI_RANK_HERE] == 0
-                     : share_find(dir, group, actor->peer) == NULL;
+                     : hti_dir_share_find(dir, group, actor->peer) == NULL;
 
     if (actor->members_count < HTI_GROUPS_OF_ACTOR_MAX &&
         use->memberships < use->memberships_max &&
@@ -555,6 +555,24 @@ static void leave_remote(struct hti_directory *dir,
     }
 }
 
+void hti_dir_share_sweep(struct hti_directory *dir, struct hti_dir_share *share)
+{
+    struct hti_dir_change change = SLIST_HEAD_INITIALIZER(change);
+    struct hti_dir_group *group = share->key.group;
+    struct hti_dir_member *m, *next;
+
+    for (m = TAILQ_FIRST(&share->members); m != NULL; m = next) {
+        next = TAILQ_NEXT(m, of_share);
+        if (m->joins == 0) {
+            member_remove(dir, m, &change);
+            hti_dir_actor_tidy(dir, m->actor);
+        }
+    }
+    hti_dir_tell_watchers(dir, group, false, &change);
+    change_free(&change);
+    group_tidy(dir, group);
+}
+
 ht_err hti_rt_group_remote(ht_node *node,
                            const struct hti_announcer *by,
                            bool joined,
@@ -638,9 +656,7 @@ void hti_rt_node_reach(ht_node *node, uint64_t peer_node, enum hti_reach reach)
 }
 
 /* Watchers get one event for each group, with all members that it loses. */
-void hti_dir_peer_leave(struct hti_directory *dir,
-                        struct hti_dir_peer *peer,
-                        bool all)
+void hti_dir_peer_leave(struct hti_directory *dir, struct hti_dir_peer *peer)
 {
     SLIST_HEAD(, hti_dir_group) touched = SLIST_HEAD_INITIALIZER(touched);
     struct hti_dir_actor *actor = LIST_FIRST(&peer->actors), *next_actor;
@@ -654,9 +670,6 @@ void hti_dir_peer_leave(struct hti_directory *dir,
             struct hti_dir_group *group = m->key.group;
 
             next = LIST_NEXT(m, of_actor);
-            if (!all && m->joins > 0) {
-                continue;
-            }
             if (SLIST_EMPTY(&group->gone)) {
                 SLIST_INSERT_HEAD(&touched, group, of_down);
             }

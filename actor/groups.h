@@ -250,17 +250,26 @@ struct hti_dir_group *hti_dir_group_find(struct hti_directory *dir,
 
 /* Leave every group, and tell watchers, but not peers. */
 void hti_dir_leave_all(struct hti_directory *dir, struct hti_dir_actor *actor);
-/* The actors of a node leave every group; unless all, only those in which they
- * have no joins.  That may free peer. */
-void hti_dir_peer_leave(struct hti_directory *dir,
-                        struct hti_dir_peer *peer,
-                        bool all);
+/* The actors of a node leave every group.  That may free peer. */
+void hti_dir_peer_leave(struct hti_directory *dir, struct hti_dir_peer *peer);
+/* NULL: the node has no members in the group. */
+struct hti_dir_share *hti_dir_share_find(struct hti_directory *dir,
+                                         struct hti_dir_group *group,
+                                         struct hti_dir_peer *peer);
+/* The members without joins leave.  That may free the share, its group and its
+ * peer. */
+void hti_dir_share_sweep(struct hti_directory *dir,
+                         struct hti_dir_share *share);
 
 /* group_order.c */
 
 void hti_dir_order_add(struct hti_directory *dir, struct hti_dir_group *group);
 void hti_dir_order_remove(struct hti_directory *dir,
                           struct hti_dir_group *group);
+/* The groups of one scope.  NULL: there is no further one. */
+struct hti_dir_group *hti_dir_scope_first(struct hti_directory *dir,
+                                          const char *scope);
+struct hti_dir_group *hti_dir_scope_next(struct hti_dir_group *group);
 
 /* route.c */
 

@@ -576,9 +576,9 @@ ht_err hti_rt_group_remote(ht_node *node,
                            const uint64_t *pids,
                            size_t count);
 /* These replace a node's members in a scope: those that do not join again
- * between the two calls leave.  Both visit all its memberships. */
+ * between the two calls leave.  Both visit all groups of the scope. */
 void hti_rt_scope_reset(ht_node *node, uint64_t handle, const char *scope);
-void hti_rt_scope_sweep(ht_node *node, uint64_t handle);
+void hti_rt_scope_sweep(ht_node *node, uint64_t handle, const char *scope);
 /* An actor of another node has ended: it leaves its groups. */
 void hti_rt_group_leave_all(ht_node *node, ht_ref ref);
 /* The name belongs to its actor pid now; 0: to none.  HT_ETOOBIG (over
@@ -592,8 +592,7 @@ uint64_t hti_rt_name_on(ht_node *node, uint64_t peer, ht_bytes name);
 
 /* Call actor() for each advertised actor, name() for each of its names, group()
  * for each group with such members, and done() at the end.  The directory lock
- * is held throughout, so no change is announced in between.  Without actor(),
- * there are only groups. */
+ * is held throughout, so no change is announced in between. */
 struct hti_snapshot_ops {
     void (*actor)(void *arg, uint64_t pid, const char *name);
     void (*name)(void *arg, const struct hti_told_name *name);
@@ -608,6 +607,11 @@ struct hti_snapshot_ops {
 void hti_rt_snapshot(ht_node *node,
                      const struct hti_snapshot_ops *ops,
                      void *arg);
+/* The same with only group(), for one scope, and done(). */
+void hti_rt_snapshot_scope(ht_node *node,
+                           const char *scope,
+                           const struct hti_snapshot_ops *ops,
+                           void *arg);
 
 /* Some of the groups of all nodes. */
 struct hti_group_range {

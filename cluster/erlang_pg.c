@@ -460,12 +460,11 @@ static void on_group(void *arg,
 {
     const struct snapshot *s = arg;
 
+    (void)scope;
     (void)names;
-    if (strcmp(scope, s->scope->used->name) == 0) {
-        pthread_mutex_lock(&s->link->cluster->mirror_lock);
-        admit_all(s, group, pids, count);
-        pthread_mutex_unlock(&s->link->cluster->mirror_lock);
-    }
+    pthread_mutex_lock(&s->link->cluster->mirror_lock);
+    admit_all(s, group, pids, count);
+    pthread_mutex_unlock(&s->link->cluster->mirror_lock);
 }
 
 static void on_done(void *arg)
@@ -498,8 +497,8 @@ void hti_erl_scope_tell(struct hti_link *link,
                                                 .done = on_done};
 
     reset(link, scope, scope->peer);
-    hti_rt_snapshot(link->cluster->node, &ops,
-                    &(struct snapshot){link, scope, has_version});
+    hti_rt_snapshot_scope(link->cluster->node, scope->used->name, &ops,
+                          &(struct snapshot){link, scope, has_version});
     if (asks) {
         send_discover(link, scope->used->pid,
                       hti_erl_pid(link->erl->peer, scope->peer), has_version);

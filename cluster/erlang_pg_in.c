@@ -164,7 +164,7 @@ static void replace_all(struct batch *b, ht_term_reader *r)
         flush(b);
     }
     if (sweeps) {
-        hti_rt_scope_sweep(node, b->link->handle);
+        hti_rt_scope_sweep(node, b->link->handle, b->scope->used->name);
     }
 }
 

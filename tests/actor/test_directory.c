@@ -257,6 +257,11 @@ static void test_a_snapshot_holds_what_is_advertised(void **state)
                      "actor 2 ''\n"
                      "group __default_scope__/g 2 ''\n"
                      "done\n");
+    CHECK_OK(ht_group_join(node, "s", "h", b));
+    CHECK_OK(ht_group_join(node, "ss", "g", b));
+    hti_rt_snapshot_scope(node, "s", &ops, NULL);
+    hti_rt_snapshot_scope(node, "r", &ops, NULL);
+    check_log(heard, "group s/h 2 ''\ndone\ndone\n");
 }
 
 /* ---- names on other nodes ----------------------------------------------- */

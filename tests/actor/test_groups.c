@@ -99,6 +99,34 @@ static void test_a_node_takes_its_members_with_it(void **state)
                      strlen("leave s/h 501\nleave s/g 501 502\n"));
 }
 
+static void test_a_sweep_takes_members_of_one_node_and_scope(void **state)
+{
+    const ht_ref remote[] = {{PEER, 501}, {PEER, 502}, {PEER + 1, 501}};
+    ht_ref watcher = spawn();
+
+    (void)state;
+    CHECK_OK(by_peers(true, "r", "g", remote, 1, false));
+    CHECK_OK(by_peers(true, "s", "f", &remote[2], 1, false));
+    CHECK_OK(by_peers(true, "s", "g", remote, 3, false));
+    CHECK_OK(by_peers(true, "s", "h", remote, 1, false));
+    CHECK_OK(by_peers(true, "s", "i", &remote[2], 1, false));
+    CHECK_OK(by_peers(true, "t", "g", remote, 1, false));
+    ask(watcher, "watch", "-", "-");
+    hti_rt_scope_reset(node, PEER, "s");
+    CHECK_OK(by_peers(true, "s", "g", remote, 1, false));
+    hti_rt_scope_sweep(node, PEER, "s");
+    host_run(&host);
+    check_log(heard, "leave s/g 502\nleave s/h 501\n");
+    /* In "s" the node loses its last member before the last group. */
+    for (const char *scope = "t\0r\0s\0"; *scope != '\0'; scope += 2) {
+        hti_rt_scope_reset(node, PEER, scope);
+        hti_rt_scope_sweep(node, PEER, scope);
+    }
+    host_run(&host);
+    check_log(heard, "leave t/g 501\nleave r/g 501\nleave s/g 501\n");
+    assert_int_equal(hti_rt_groups_count(node), 3);
+}
+
 /* Places in the arrays are reused; every order must leave the rest whole. */
 static void test_leaving_in_any_order_keeps_the_others(void **state)
 {
@@ -404,6 +432,7 @@ CHECK_MAIN(TEST(test_members_of_other_nodes_come_and_go),
            TEST(test_groups_of_other_nodes_are_bounded),
            TEST(test_memberships_of_other_nodes_are_bounded),
            TEST(test_a_node_takes_its_members_with_it),
+           TEST(test_a_sweep_takes_members_of_one_node_and_scope),
            TEST(test_leaving_in_any_order_keeps_the_others),
            TEST(test_a_limited_node_has_one_turn),
            TEST(test_own_members_leave_in_any_order),
