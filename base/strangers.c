@@ -13,8 +13,8 @@
 struct hti_strangers_address {
     UT_hash_handle hh;
     uint8_t key[HTI_ADDRESS_KEY_BYTES];
-    size_t count;
-    LIST_HEAD(, hti_stranger) all;
+    struct hti_places places;
+    size_t cap; /* of places.all */
 };
 
 static bool is_address(const uint8_t key[HTI_ADDRESS_KEY_BYTES])
@@ -24,75 +24,120 @@ static bool is_address(const uint8_t key[HTI_ADDRESS_KEY_BYTES])
 
 /* ---- places by rank ----------------------------------------------------- */
 
-/* All entries are in one array, sorted by rank.  To move an entry to the next
- * rank, swap it with the last or first entry of its own. */
+/* To move an entry to the next rank, swap it with the last or first entry of
+ * its own. */
 
-static size_t first_of(const struct hti_strangers *table, enum hti_rank rank)
+static size_t first_of(const struct hti_places *places, unsigned rank)
 {
     size_t at = 0;
 
     for (unsigned r = 0; r < rank; r++) {
-        at += table->counts[r];
+        at += places->counts[r];
     }
     return at;
 }
 
-static void
-place(struct hti_strangers *table, struct hti_stranger *stranger, size_t at)
+static size_t total(const struct hti_places *places)
 {
-    struct hti_stranger *other = table->places[at];
+    return first_of(places, HTI_RANKS);
+}
 
-    table->places[stranger->at] = other;
-    other->at = stranger->at;
-    table->places[at] = stranger;
-    stranger->at = at;
+static void
+place(struct hti_places *places, struct hti_stranger *stranger, size_t at)
+{
+    struct hti_stranger *other = places->all[at];
+    size_t from = stranger->at[places->of_address];
+
+    places->all[from] = other;
+    other->at[places->of_address] = from;
+    places->all[at] = stranger;
+    stranger->at[places->of_address] = at;
+}
+
+static void move(struct hti_places *places,
+                 struct hti_stranger *stranger,
+                 unsigned from,
+                 unsigned to)
+{
+    while (from < to) {
+        place(places, stranger, first_of(places, from + 1) - 1);
+        places->counts[from]--;
+        places->counts[++from]++;
+    }
+    while (from > to) {
+        place(places, stranger, first_of(places, from));
+        places->counts[from]--;
+        places->counts[--from]++;
+    }
+}
+
+/* It becomes the last of its rank. */
+static void enter(struct hti_places *places, struct hti_stranger *stranger)
+{
+    size_t at = total(places);
+
+    places->all[at] = stranger;
+    stranger->at[places->of_address] = at;
+    places->counts[HTI_RANK_PROVED]++;
+    move(places, stranger, HTI_RANK_PROVED, stranger->rank);
+}
+
+static void leave(struct hti_places *places, struct hti_stranger *stranger)
+{
+    move(places, stranger, stranger->rank, HTI_RANK_PROVED);
+    place(places, stranger, total(places) - 1);
+    places->counts[HTI_RANK_PROVED]--;
 }
 
 static void set_rank(struct hti_strangers *table,
                      struct hti_stranger *stranger,
                      enum hti_rank rank)
 {
-    while (stranger->rank < rank) {
-        place(table, stranger, first_of(table, stranger->rank + 1) - 1);
-        table->counts[stranger->rank]--;
-        table->counts[++stranger->rank]++;
+    move(&table->places, stranger, stranger->rank, rank);
+    if (stranger->address != NULL) {
+        move(&stranger->address->places, stranger, stranger->rank, rank);
     }
-    while (stranger->rank > rank) {
-        place(table, stranger, first_of(table, stranger->rank));
-        table->counts[stranger->rank]--;
-        table->counts[--stranger->rank]++;
-    }
+    stranger->rank = rank;
 }
 
-static size_t total(const struct hti_strangers *table)
+/* False: no memory, and nothing has changed. */
+static bool address_resize(struct hti_strangers_address *address, size_t cap)
 {
-    return first_of(table, HTI_RANK_PROVED) + table->counts[HTI_RANK_PROVED];
+    struct hti_stranger **all =
+        realloc(address->places.all, cap * sizeof(struct hti_stranger *));
+
+    if (all != NULL) {
+        address->places.all = all;
+        address->cap = cap;
+    }
+    return all != NULL;
 }
 
-/* ---- leaving --------------------------------------------------------------
- */
+/* ---- leaving ------------------------------------------------------------ */
 
-static void address_leave(struct hti_strangers *table,
-                          struct hti_stranger *stranger)
+/* The array shrinks, or one connection could keep the room of thousands. */
+static void address_tidy(struct hti_strangers *table,
+                         struct hti_strangers_address *address)
 {
-    struct hti_strangers_address *address = stranger->address;
+    size_t count = total(&address->places);
 
-    if (address != NULL) {
-        LIST_REMOVE(stranger, of_address);
-        stranger->address = NULL;
-        if (--address->count == 0) {
-            HASH_DEL(table->addresses, address);
-            free(address);
-        }
+    if (count == 0) {
+        HASH_DEL(table->addresses, address);
+        free(address->places.all);
+        free(address);
+    } else if (count < address->cap / 4) {
+        (void)address_resize(address, 2 * count);
     }
 }
 
 static void drop(struct hti_strangers *table, struct hti_stranger *stranger)
 {
-    set_rank(table, stranger, HTI_RANK_PROVED);
-    place(table, stranger, total(table) - 1);
-    table->counts[HTI_RANK_PROVED]--;
-    address_leave(table, stranger);
+    leave(&table->places, stranger);
+    if (stranger->address != NULL) {
+        leave(&stranger->address->places, stranger);
+        address_tidy(table, stranger->address);
+        stranger->address = NULL;
+    }
     stranger->listed = false;
 }
 
@@ -156,54 +201,31 @@ static size_t draw(size_t count, const struct hti_stranger *newcomer)
     return spared + randombytes_uniform((uint32_t)(count - spared));
 }
 
-static ht_err judge_all(struct hti_strangers *table,
-                        struct hti_stranger *newcomer)
+static ht_err judge_among(struct hti_strangers *table,
+                          const struct hti_places *places,
+                          size_t max,
+                          struct hti_stranger *newcomer)
 {
-    int rank = loser(table->counts, table->max, newcomer);
+    int rank = loser(places->counts, max, newcomer);
     size_t last;
 
     if (rank < 0) {
         return HT_OK;
     }
-    last = first_of(table, (enum hti_rank)rank) + table->counts[rank] - 1;
+    last = first_of(places, (unsigned)rank + 1) - 1;
     return give_way(table,
-                    table->places[last - draw(table->counts[rank], newcomer)],
+                    places->all[last - draw(places->counts[rank], newcomer)],
                     newcomer);
-}
-
-static ht_err judge_address(struct hti_strangers *table,
-                            struct hti_stranger *newcomer)
-{
-    const struct hti_strangers_address *address = newcomer->address;
-    size_t counts[HTI_RANKS] = {0};
-    struct hti_stranger *s;
-    size_t skip;
-    int rank;
-
-    if (address == NULL || address->count <= table->per_address_max) {
-        return HT_OK;
-    }
-    LIST_FOREACH (s, &address->all, of_address) {
-        counts[s->rank]++;
-    }
-    rank = loser(counts, table->per_address_max, newcomer);
-    if (rank < 0) {
-        return HT_OK;
-    }
-    skip = draw(counts[rank], newcomer);
-    LIST_FOREACH (s, &address->all, of_address) {
-        if ((int)s->rank == rank && skip-- == 0) {
-            break;
-        }
-    }
-    return give_way(table, s, newcomer) == HT_OK ? HT_OK : HT_EOVERLOAD;
 }
 
 static ht_err judge(struct hti_strangers *table, struct hti_stranger *newcomer)
 {
-    ht_err err = judge_address(table, newcomer);
-
-    return err == HT_OK ? judge_all(table, newcomer) : err;
+    if (newcomer->address != NULL &&
+        judge_among(table, &newcomer->address->places, table->per_address_max,
+                    newcomer) != HT_OK) {
+        return HT_EOVERLOAD;
+    }
+    return judge_among(table, &table->places, table->max, newcomer);
 }
 
 /* ---- entering ----------------------------------------------------------- */
@@ -230,14 +252,19 @@ static ht_err address_enter(struct hti_strangers *table,
             return HT_ENOMEM;
         }
         memcpy(address->key, key, HTI_ADDRESS_KEY_BYTES);
+        address->places.of_address = true;
         HASH_ADD(hh, table->addresses, key, HTI_ADDRESS_KEY_BYTES, address);
         if (!hti_in_table(&address->hh)) {
             free(address);
             return HT_ENOMEM;
         }
     }
-    address->count++;
-    LIST_INSERT_HEAD(&address->all, stranger, of_address);
+    if (total(&address->places) >= address->cap &&
+        !address_resize(address, 2 * address->cap + 1)) {
+        address_tidy(table, address);
+        return HT_ENOMEM;
+    }
+    enter(&address->places, stranger);
     stranger->address = address;
     return HT_OK;
 }
@@ -314,8 +341,9 @@ ht_err hti_strangers_init(struct hti_strangers *table,
     memset(table, 0, sizeof(*table));
     /* Room for an eighth more silent ones, and for a newcomer that is being
      * judged. */
-    table->places = calloc(max + max / 8 + 1, sizeof(struct hti_stranger *));
-    if (table->places == NULL) {
+    table->places.all =
+        calloc(max + max / 8 + 1, sizeof(struct hti_stranger *));
+    if (table->places.all == NULL) {
         return HT_ENOMEM;
     }
     pthread_mutex_init(&table->lock, NULL);
@@ -327,11 +355,11 @@ ht_err hti_strangers_init(struct hti_strangers *table,
 
 void hti_strangers_fini(struct hti_strangers *table)
 {
-    if (table->places != NULL) {
-        assert(total(table) == 0);
+    if (table->places.all != NULL) {
+        assert(total(&table->places) == 0);
         pthread_mutex_destroy(&table->lock);
-        free(table->places);
-        table->places = NULL;
+        free(table->places.all);
+        table->places.all = NULL;
     }
 }
 
@@ -341,14 +369,11 @@ static ht_err add(struct hti_strangers *table,
                   const uint8_t key[HTI_ADDRESS_KEY_BYTES],
                   enum hti_rank rank)
 {
+    stranger->rank = rank;
     if (is_address(key) && address_enter(table, stranger, key) != HT_OK) {
         return HT_ENOMEM;
     }
-    stranger->at = total(table);
-    stranger->rank = HTI_RANK_PROVED;
-    table->places[stranger->at] = stranger;
-    table->counts[HTI_RANK_PROVED]++;
-    set_rank(table, stranger, rank);
+    enter(&table->places, stranger);
     stranger->listed = true;
     return judge(table, stranger);
 }
@@ -404,11 +429,12 @@ bool hti_strangers_shed(struct hti_strangers *table)
     bool any;
 
     pthread_mutex_lock(&table->lock);
-    any = total(table) > 0;
+    any = total(&table->places) > 0;
     if (any) {
-        size_t lowest = table->counts[table->places[0]->rank];
+        size_t lowest = table->places.counts[table->places.all[0]->rank];
 
-        turn_out(table, table->places[randombytes_uniform((uint32_t)lowest)]);
+        turn_out(table,
+                 table->places.all[randombytes_uniform((uint32_t)lowest)]);
     }
     pthread_mutex_unlock(&table->lock);
     return any;
@@ -418,7 +444,7 @@ void hti_strangers_stats(struct hti_strangers *table,
                          struct hti_strangers_stats *ret)
 {
     pthread_mutex_lock(&table->lock);
-    ret->waiting = total(table);
+    ret->waiting = total(&table->places);
     ret->evicted = table->evicted;
     ret->suspect = table->suspect;
     pthread_mutex_unlock(&table->lock);

@@ -18,7 +18,6 @@
 #include <hardtack/base.h>
 #include <pthread.h>
 #include <stdatomic.h>
-#include <sys/queue.h>
 
 #include "base/ip.h"
 
@@ -37,10 +36,16 @@ enum hti_rank {
 #define HTI_OFFENCE_PERIOD_MS 10000
 #define HTI_OFFENDERS_MAX     64
 
+/* The entries of a table, or those of one address. */
+struct hti_places {
+    struct hti_stranger **all; /* sorted by rank, lowest first */
+    size_t counts[HTI_RANKS];
+    bool of_address;
+};
+
 struct hti_stranger {
-    LIST_ENTRY(hti_stranger) of_address;
     struct hti_strangers_address *address; /* NULL for a Unix socket */
-    size_t at;                             /* index in the table's places */
+    size_t at[2]; /* its index, by hti_places.of_address */
     enum hti_rank rank;
     bool listed;
     _Atomic bool evicted; /* set once, never cleared */
@@ -54,8 +59,7 @@ struct hti_offender {
 
 struct hti_strangers {
     pthread_mutex_t lock;
-    struct hti_stranger **places; /* sorted by rank, lowest first */
-    size_t counts[HTI_RANKS];
+    struct hti_places places;
     size_t max, per_address_max;
     /* For long-lived connections: one that was heard keeps its place against
      * others of its rank.  Otherwise a stream of short-lived ones would end

@@ -141,6 +141,33 @@ static void test_addresses_have_their_share(void **state)
     end();
 }
 
+/* The order of the whole table holds for one address, also after its entries
+ * have risen and left; and no other address pays. */
+static void test_of_an_address_goes_who_proved_least(void **state)
+{
+    (void)state;
+    begin(8, false);
+    CHECK_OK(add(0, 1, HTI_RANK_SILENT));
+    for (unsigned i = 1; i < 400; i++) {
+        CHECK_OK(add(i, 7, HTI_RANK_SILENT)); /* it may speak */
+        if (i % 100 == 50) {
+            CHECK_OK(hti_strangers_rise(&table, &all[i], HTI_RANK_PROVED));
+        } else if (i % 3 == 0) {
+            (void)!hti_strangers_rise(&table, &all[i], HTI_RANK_HEARD);
+        }
+        CHECK(listed(1, 400) <= 8 + 1);
+        for (unsigned k = 1; i == 120 && k <= i; k++) {
+            if (k != 50) {
+                hti_strangers_remove(&table, &all[k]);
+            }
+        }
+    }
+    CHECK(all[0].listed && listed(1, 400) >= 8);
+    CHECK(all[50].listed && all[150].listed && all[250].listed &&
+          all[350].listed);
+    end();
+}
+
 /* An address that guesses is not barred: its connections go first, until one of
  * them proves something. */
 static void test_a_suspect_goes_first(void **state)
@@ -216,6 +243,7 @@ CHECK_MAIN(cmocka_unit_test(test_who_proves_most_stays),
            cmocka_unit_test(test_who_was_heard_keeps_a_lasting_place),
            cmocka_unit_test(test_equals_lose_at_random),
            cmocka_unit_test(test_addresses_have_their_share),
+           cmocka_unit_test(test_of_an_address_goes_who_proved_least),
            cmocka_unit_test(test_a_suspect_goes_first),
            cmocka_unit_test(test_the_lowest_are_shed_first),
            cmocka_unit_test(test_the_last_descriptors_are_kept))
