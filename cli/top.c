@@ -179,7 +179,7 @@ static ht_err on_event(ht_actor *self, const ht_event *event)
     struct top *top = ht_state(self);
 
     if (event->kind == HT_EVENT_TIMER && event->u.timer.arg == NULL) {
-        htv_asker_begin(top->asker);
+        htv_asker_begin(top->asker, true);
     } else if (event->kind == HT_EVENT_TIMER) {
         show(top); /* the clock goes on if no node answers */
     } else if (event->kind == HT_EVENT_NODE &&

@@ -19,6 +19,8 @@ struct htv_asker {
     char *first;
     size_t asked; /* calls in progress */
     bool running; /* a round is in progress */
+    bool lists;   /* it asks for actors and groups */
+    bool has_lists;
     void (*on_round)(void *arg);
     void *arg;
 };
@@ -178,9 +180,9 @@ static void ask_to_look(struct htv_asker *a, const char *name)
 
     request.nodes = HTI_SURVEY_LINKS_MAX;
     request.members = HTI_SURVEY_MEMBERS_MAX;
-    request.actors = HTI_SURVEY_ACTORS_MAX;
+    request.actors = a->lists ? HTI_SURVEY_ACTORS_MAX : 0;
     /* All nodes have the same groups. */
-    if (strcmp(name, a->first) == 0) {
+    if (a->lists && strcmp(name, a->first) == 0) {
         request.groups = HTI_SURVEY_GROUPS_MAX;
     }
     ask(a, name, &request.base);
@@ -188,10 +190,12 @@ static void ask_to_look(struct htv_asker *a, const char *name)
 
 /* ---- rounds ------------------------------------------------------------- */
 
-void htv_asker_begin(struct htv_asker *a)
+void htv_asker_begin(struct htv_asker *a, bool lists)
 {
     if (!a->running) {
         a->running = true;
+        a->lists = lists;
+        a->has_lists = a->has_lists && lists;
         htv_survey_begin(a->survey);
         go_on(a);
     }
@@ -209,8 +213,14 @@ static void go_on(struct htv_asker *a)
     if (a->asked == 0 && a->running) {
         htv_survey_end(a->survey, htv_asker_now(a));
         a->running = false;
+        a->has_lists = a->lists;
         a->on_round(a->arg);
     }
+}
+
+bool htv_asker_has_lists(const struct htv_asker *a)
+{
+    return a->has_lists;
 }
 
 /* ---- life --------------------------------------------------------------- */

@@ -25,8 +25,12 @@ struct htv_asker *htv_asker_new(ht_actor *self,
                                 void *arg);
 /* Call it in the actor's terminate at the latest.  Does nothing for NULL. */
 void htv_asker_free(struct htv_asker *asker);
-/* Starts a round, unless one is in progress. */
-void htv_asker_begin(struct htv_asker *asker);
+/* Starts a round, unless one is in progress.  lists: it also asks for actors
+ * and groups, for which each node must visit all its actors. */
+void htv_asker_begin(struct htv_asker *asker, bool lists);
+/* Whether a view would have them: the last round that has ended has asked for
+ * them, and so does one that is in progress. */
+bool htv_asker_has_lists(const struct htv_asker *asker);
 /* Borrowed. */
 struct htv_survey *htv_asker_survey(const struct htv_asker *asker);
 struct htv_survey_now htv_asker_now(const struct htv_asker *asker);

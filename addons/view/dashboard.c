@@ -12,9 +12,12 @@
 #include "addons/view/dashboard_files.h"
 #include "addons/view/operator.h"
 
-/* After a link was lost, the next round starts after this time, so that one
- * round shows the loss of many links. */
+/* A round that cannot wait for its turn starts after this time: so one round
+ * shows the loss of many links, or answers many clients. */
 #define SOON_MS 100
+/* Rounds ask for actors and groups for so long after a client has asked for a
+ * view. */
+#define WATCHED_MS 10000
 /* The most clients that wait for the end of a round. */
 #define WAITING_MAX 256
 
@@ -34,6 +37,7 @@ struct dashboard {
     ht_timer_id timer, soon_timer;
     struct waiting waiting[WAITING_MAX];
     size_t waiting_count;
+    uint64_t watched_until_ms;
     unsigned asks; /* for lists of clients, see clients.h */
 };
 
@@ -55,6 +59,14 @@ static void show(struct dashboard *d, const struct waiting *to)
     htv_view_fini(&view);
 }
 
+static void round_soon(struct dashboard *d)
+{
+    if (!d->soon &&
+        ht_timer_start(d->self, SOON_MS, 0, NULL, &d->soon_timer) == HT_OK) {
+        d->soon = true;
+    }
+}
+
 static void on_view(Hardtack__Dashboard__Dashboard_Service *service,
                     const Hardtack__Dashboard__ViewRequest *in,
                     Hardtack__Dashboard__ViewReply_Closure reply,
@@ -63,11 +75,16 @@ static void on_view(Hardtack__Dashboard__Dashboard_Service *service,
     struct dashboard *d = ht_state(ht_current());
     struct waiting who = {.reply = reply, .call = data, .after = in->after};
     uint64_t rounds = htv_survey_rounds(htv_asker_survey(d->asker));
+    bool has_lists = htv_asker_has_lists(d->asker);
 
     (void)service;
     (void)snprintf(who.metrics_of, sizeof(who.metrics_of), "%s",
                    in->metrics_of);
-    if (rounds > 0 && in->after != rounds) {
+    d->watched_until_ms = ht_now_ms(d->gateway->node) + WATCHED_MS;
+    if (!has_lists) {
+        round_soon(d);
+    }
+    if (has_lists && in->after != rounds) {
         show(d, &who);
     } else if (d->waiting_count == WAITING_MAX) {
         ht_fail(data, HT_EOVERLOAD, "too many clients are waiting");
@@ -93,18 +110,15 @@ static void on_round(void *arg)
 {
     struct dashboard *d = arg;
 
+    /* They have come during a round without actors and groups. */
+    if (d->waiting_count > 0 && !htv_asker_has_lists(d->asker)) {
+        round_soon(d);
+        return;
+    }
     for (size_t i = 0; i < d->waiting_count; i++) {
         show(d, &d->waiting[i]);
     }
     d->waiting_count = 0;
-}
-
-static void round_soon(struct dashboard *d)
-{
-    if (!d->soon &&
-        ht_timer_start(d->self, SOON_MS, 0, NULL, &d->soon_timer) == HT_OK) {
-        d->soon = true;
-    }
 }
 
 static ht_err on_event(ht_actor *self, const ht_event *event)
@@ -115,7 +129,9 @@ static ht_err on_event(ht_actor *self, const ht_event *event)
         if (event->u.timer.timer.id == d->soon_timer.id) {
             d->soon = false;
         }
-        htv_asker_begin(d->asker);
+        htv_asker_begin(d->asker,
+                        d->waiting_count > 0 ||
+                            ht_now_ms(d->gateway->node) < d->watched_until_ms);
     } else if (event->kind == HT_EVENT_NODE &&
                event->u.node.event == HT_NODE_DISCONNECTED &&
                htv_survey_silent(htv_asker_survey(d->asker), event->u.node.name,

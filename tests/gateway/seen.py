@@ -202,8 +202,12 @@ def health(scene):
 def dashboard(scene):
     """What the page is given, as a script gets it; each picture once."""
     a, b = pair(scene, "--dashboard", "local")
+    until("groups", lambda: b.members() == ["a@test"])
     status, _, view = call(b.gateway, "hardtack.dashboard/View", {})
     equal(status, 200)
+    # Nobody has looked before, and yet the first picture is complete.
+    contains([g["group"] for g in view["groups"]], "calculators")
+    contains([r["actor"]["name"] for r in view["by_handled"]], "hardtack.admin")
     until("both are up", lambda: {n["name"]: n["state"] for n in call(
         b.gateway, "hardtack.dashboard/View", {})[2]["nodes"]} ==
         {"a@test": "up", "b@test": "up"})
