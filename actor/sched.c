@@ -91,6 +91,9 @@ uint64_t hti_deadline(ht_node *node, uint32_t timeout_ms)
 
 /* ---- run queues --------------------------------------------------------- */
 
+/* Followers do not count against STEAL_SCAN.  A thief that gave up would sleep,
+ * and the actor behind them would wait for all their turns, each of which costs
+ * far more than to pass it here. */
 static ht_actor *queue_pop_unpinned(struct hti_sched *s)
 {
     ht_actor *a;

@@ -221,10 +221,36 @@ static void test_no_helper_is_woken_for_pinned_actors(void **state)
     assert_int_equal(host.wakes - wakes, 1); /* their own scheduler */
 }
 
+static void test_an_actor_behind_many_followers_is_stolen(void **state)
+{
+    static const ht_behavior receiver = {.handle = receive};
+    enum { MANY = 300, OTHERS = 2 };
+    ht_ref refs[MANY + OTHERS];
+
+    (void)state;
+    play(0, 0, 0);
+    for (size_t i = 0; i < MANY + OTHERS; i++) {
+        refs[i] = spawn_on(0, &receiver);
+    }
+    settle();
+    for (size_t i = 0; i < MANY + OTHERS; i++, sent++) {
+        hti_actor_find(node, refs[i].pid)->flood =
+            i < MANY ? HTI_FLOOD_FOLLOWS : HTI_FLOOD_NONE;
+        CHECK_OK(ht_cast(node, refs[i], "x", NULL, 0));
+    }
+    CHECK(hti_sched_steal(node, 1));
+    CHECK(hti_actor_find(node, refs[MANY].pid)->home == 1);
+    settle();
+    for (size_t i = 0; i < MANY + OTHERS; i++) {
+        CHECK_OK(ht_stop(node, refs[i], NULL));
+    }
+}
+
 #define T(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 CHECK_MAIN(T(test_who_only_sends_follows_and_is_not_stolen),
            T(test_followers_spread_again_for_bursts),
+           T(test_an_actor_behind_many_followers_is_stolen),
            T(test_who_has_work_of_its_own_stays),
            T(test_who_may_be_slow_by_distance_follows_on_trial),
            T(test_following_ends_after_three_slow_turns),
