@@ -4,16 +4,19 @@
  *
  *   scale COUNT [WORD]    ns for each row, or those with WORD in their name
  *
- * A row makes COUNT things, or as many as are allowed.  Then it measures how
- * long it takes to remove one, to make it again, and to use it, as far as the
- * row has these.  bench/run-scale counts instructions instead. */
+ * A row makes COUNT things, a hundredth of that if at most 1000 are allowed,
+ * and no more than are allowed.  Then it measures how long it takes to remove
+ * one, to make it again, and to use it, as far as the row has these.
+ * bench/run-scale counts instructions instead. */
 #include <ftw.h>
 #include <hardtack/kv.h>
+#include <hardtack/metrics.h>
 
 #include "actor/rights.h"
 #include "actor/runtime.h"
 #include "addons/entity/live.h"
 #include "bench/node.h"
+#include "node/admin_list.h"
 
 #if __has_include(<valgrind/callgrind.h>)
 #include <valgrind/callgrind.h>
@@ -299,6 +302,7 @@ PAIR(stream,
      (ht_stream_close(node, t->stream), HT_OK))
 PAIR(post, ask_entity("+", t->name), ask_entity("-", t->name))
 OP(type, host(t->name))
+OP(actor, HT_OK) /* each thing has one */
 OP(follow,
    ht_spawn(node,
             &(ht_actor_spec){.behavior = &follower, .arg = t->name},
@@ -368,6 +372,33 @@ static ht_err may_call(struct thing *t)
 OP(one_group,
    (must(ht_group_join(node, NULL, "g", boss), "join"),
     ht_group_leave(node, NULL, "g", boss)))
+/* Ten actors and ten groups, from that one on. */
+static ht_err pages(struct thing *t)
+{
+    Hardtack__Admin__PageRequest actors = HARDTACK__ADMIN__PAGE_REQUEST__INIT;
+    Hardtack__Admin__GroupsRequest groups =
+        HARDTACK__ADMIN__GROUPS_REQUEST__INIT;
+    Hardtack__Admin__Group last = HARDTACK__ADMIN__GROUP__INIT;
+    struct hti_arena *memory = hti_arena_new(1 << 20);
+    bool listed;
+
+    actors.after = t->actor.pid;
+    actors.limit = groups.limit = 10;
+    last.scope = t->name;
+    groups.last = &last;
+    listed = memory != NULL &&
+             hti_admin_actors(memory, node, &actors) != NULL &&
+             hti_admin_groups(memory, node, &groups) != NULL;
+    hti_arena_free(memory);
+    return listed ? HT_OK : HT_ENOMEM;
+}
+
+static void on_sample(const ht_sample *sample, void *arg)
+{
+    (void)sample, (void)arg;
+}
+
+OP(metrics, ht_metric_each(node, on_sample, NULL))
 OP(echo, echo_of(boss))
 OP(echo_far, echo_of(far))
 OP(node_down, (hti_rt_node_down(node, STRANGER, HT_ENODEDOWN), HT_OK))
@@ -407,13 +438,15 @@ static struct row {
     {"route by key among nodes", come, NULL, by_key, NULL, 4000},
     {"route by zone", join, NULL, by_zone, NULL, 0},
     {"scopes", scope, unscope, NULL, NULL, 60000},
+    {"actors and groups, and a page", scope, NULL, pages, NULL, 60000},
+    {"actors, and all metrics", actor, NULL, metrics, NULL, 0},
     {"watched groups", watch, unwatch, NULL, NULL, 0},
     {"children", child, unchild, NULL, supervisor, 0},
     {"pools", pool, unpool, NULL, NULL, 0},
     {"workers of a pool", NULL, NULL, echo, workers, 0},
     {"open calls", call, uncall, echo, NULL, 60000},
     {"open calls, and one expires", call, NULL, expire, NULL, 60000},
-    {"open calls, and metrics", call, NULL, stats, NULL, 60000},
+    {"open calls, and their gauge", call, NULL, stats, NULL, 60000},
     {"open calls, and a remote one", call, NULL, echo_far, peer, 60000},
     {"open calls, and a callee's end", call, NULL, call_down, peer, 60000},
     {"all open calls, and a node down", call, NULL, down_full, NULL, 65536},
@@ -498,7 +531,9 @@ int main(int argc, char **argv)
     }
     for (struct row *row = rows; row < rows + sizeof rows / sizeof *rows;
          row++) {
-        count = row->max != 0 && row->max < wanted ? row->max : wanted;
+        count =
+            row->max != 0 && row->max <= 1000 ? (wanted + 99) / 100 : wanted;
+        count = row->max != 0 && row->max < count ? row->max : count;
         if (argc < 3 || strstr(row->name, argv[2]) != NULL) {
             run(row);
         }
