@@ -204,9 +204,13 @@ static ht_err fill(struct hts_kv *kv, struct hts_kv_cursor *cursor, size_t cap)
 {
     ht_err err = HT_OK;
 
-    if (cursor->at == cursor->buf.len) {
+    /* A record seldom ends where a piece does.  So the rest must move to the
+     * front, or the buffer would keep most of the snapshot. */
+    if (cursor->at > 0 && cursor->buf.len - cursor->at < cap) {
+        cursor->buf.len -= cursor->at;
+        memmove(cursor->buf.data, cursor->buf.data + cursor->at,
+                cursor->buf.len);
         cursor->at = 0;
-        cursor->buf.len = 0;
     }
     /* Leases come first, because a key is refused without its lease. */
     while (err == HT_OK && cursor->leases_at < cursor->leases.len &&
