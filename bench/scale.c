@@ -239,15 +239,15 @@ static ht_err announce(const struct thing *t, bool joined)
     return hti_rt_group_remote(node, &by, joined, NULL, "g", &(uint64_t){1}, 1);
 }
 
-static ht_err ask_entity(const char *sign, const char *text)
+static ht_err ask_entity(const char *type, const char *sign, const char *text)
 {
-    char variant[32];
+    char name[32], variant[32];
     ht_reply reply;
     ht_err err;
 
+    snprintf(name, sizeof name, "%s/id", type);
     snprintf(variant, sizeof variant, "%s%s", sign, text);
-    err = ht_call_name_wait(node, NULL, "type/id", variant, NULL, 0, 60000,
-                            &reply);
+    err = ht_call_name_wait(node, NULL, name, variant, NULL, 0, 60000, &reply);
     ht_reply_fini(&reply);
     return err;
 }
@@ -256,7 +256,7 @@ static ht_err ask_entity(const char *sign, const char *text)
 static ht_err set_state(struct thing *t)
 {
     snprintf(t->name, sizeof t->name, "%u", count * POST_BYTES);
-    return ask_entity("", t->name);
+    return ask_entity("type", "", t->name);
 }
 
 #define OP(name, result)                                                       \
@@ -300,8 +300,9 @@ PAIR(call,
 PAIR(stream,
      ht_stream_open(node, &(ht_dest){.ref = boss}, "keep", NULL, 0, &t->stream),
      (ht_stream_close(node, t->stream), HT_OK))
-PAIR(post, ask_entity("+", t->name), ask_entity("-", t->name))
-OP(type, host(t->name))
+PAIR(post, ask_entity("type", "+", t->name), ask_entity("type", "-", t->name))
+/* The call proves that the type is hosted, and leaves an idle entity. */
+OP(type, (must(host(t->name), "host"), ask_entity(t->name, "", "1")))
 OP(actor, HT_OK) /* each thing has one */
 OP(follow,
    ht_spawn(node,
@@ -380,25 +381,41 @@ static ht_err pages(struct thing *t)
         HARDTACK__ADMIN__GROUPS_REQUEST__INIT;
     Hardtack__Admin__Group last = HARDTACK__ADMIN__GROUP__INIT;
     struct hti_arena *memory = hti_arena_new(1 << 20);
+    const Hardtack__Admin__ActorsReply *of_actors;
+    const Hardtack__Admin__GroupsReply *of_groups;
     bool listed;
 
-    actors.after = t->actor.pid;
+    must(memory != NULL ? HT_OK : HT_ENOMEM, "arena");
+    actors.after = t->actor.pid - 1;
     actors.limit = groups.limit = 10;
     last.scope = t->name;
     groups.last = &last;
-    listed = memory != NULL &&
-             hti_admin_actors(memory, node, &actors) != NULL &&
-             hti_admin_groups(memory, node, &groups) != NULL;
+    of_actors = hti_admin_actors(memory, node, &actors);
+    of_groups = hti_admin_groups(memory, node, &groups);
+    listed = of_actors != NULL && of_actors->n_actors > 0 &&
+             of_actors->actors[0]->pid == t->actor.pid && of_groups != NULL &&
+             of_groups->n_groups > 0 &&
+             strcmp(of_groups->groups[0]->scope, t->name) == 0;
     hti_arena_free(memory);
-    return listed ? HT_OK : HT_ENOMEM;
+    return listed ? HT_OK : HT_EFAILED;
 }
 
-static void on_sample(const ht_sample *sample, void *arg)
+static void on_sample(const ht_sample *sample, void *actors)
 {
-    (void)sample, (void)arg;
+    if (strcmp(sample->name, "hardtack_actors") == 0) {
+        *(double *)actors = sample->value;
+    }
 }
 
-OP(metrics, ht_metric_each(node, on_sample, NULL))
+static ht_err metrics(struct thing *t)
+{
+    double actors = 0;
+    ht_err err = ht_metric_each(node, on_sample, &actors);
+
+    (void)t;
+    return err == HT_OK && actors < count ? HT_EFAILED : err;
+}
+
 OP(echo, echo_of(boss))
 OP(echo_far, echo_of(far))
 OP(node_down, (hti_rt_node_down(node, STRANGER, HT_ENODEDOWN), HT_OK))
