@@ -9,6 +9,7 @@
  * one, to make it again, and to use it, as far as the row has these.
  * bench/run-scale counts instructions instead. */
 #include <ftw.h>
+#include <hardtack/entity.pb-c.h>
 #include <hardtack/kv.h>
 #include <hardtack/metrics.h>
 
@@ -26,10 +27,9 @@
 #define CALLGRIND_DUMP_STATS_AT(name)
 #endif
 
-#define ROUNDS     200
-#define STRIDE     7919   /* a prime */
-#define POST_BYTES 23     /* in a record */
-#define STRANGER   0x2002 /* the handle of a node that has nothing here */
+#define ROUNDS   200
+#define STRIDE   7919   /* a prime */
+#define STRANGER 0x2002 /* the handle of a node that has nothing here */
 
 static struct thing {
     char name[24];
@@ -61,7 +61,7 @@ static const ht_actor_spec plain = {.behavior = &behavior,
                                     .mailbox_messages_max = 1 << 20,
                                     .mailbox_bytes_max = 1 << 28};
 
-/* The variant is + or -, and a post's name; or the size of the new state. */
+/* The variant is + or -, and a post's name.  Any other changes the state. */
 static ht_err entity_handle(ht_actor *actor, const ht_msg *msg, ht_call call)
 {
     const char *what = ht_msg_variant(msg);
@@ -74,11 +74,7 @@ static ht_err entity_handle(ht_actor *actor, const ht_msg *msg, ht_call call)
     } else if (what[0] == '-') {
         err = ht_entity_unpost(actor, what + 1);
     } else {
-        Post *state = ht_entity_change(actor); /* any message with bytes */
-
-        free(state->args.data);
-        state->args.len = (size_t)atoi(what);
-        state->args.data = calloc(1, state->args.len);
+        ((Post *)ht_entity_change(actor))->id++; /* any message would do */
     }
     return err == HT_OK ? ht_reply_ok(actor, call, NULL, 0) : err;
 }
@@ -252,11 +248,22 @@ static ht_err ask_entity(const char *type, const char *sign, const char *text)
     return err;
 }
 
-/* With as many bytes as a post for each thing would have. */
-static ht_err set_state(struct thing *t)
+/* The entity remembers the answer, because the call has a key. */
+static ht_err ask_with_key(struct thing *t)
 {
-    snprintf(t->name, sizeof t->name, "%u", count * POST_BYTES);
-    return ask_entity("type", "", t->name);
+    Hardtack__Entity__CallRequest request =
+        HARDTACK__ENTITY__CALL_REQUEST__INIT;
+    ht_args args = HT_ARGS_INIT;
+    ht_reply reply;
+    ht_err err;
+
+    request.name = hte_lend("type/id");
+    request.key = t->name;
+    ht_args_message(&args, &request.base);
+    err = ht_args_call_wait(node, ht_whereis(node, HT_ENTITIES), "Call", &args,
+                            60000, &reply);
+    ht_reply_fini(&reply);
+    return err;
 }
 
 #define OP(name, result)                                                       \
@@ -301,8 +308,9 @@ PAIR(stream,
      ht_stream_open(node, &(ht_dest){.ref = boss}, "keep", NULL, 0, &t->stream),
      (ht_stream_close(node, t->stream), HT_OK))
 PAIR(post, ask_entity("type", "+", t->name), ask_entity("type", "-", t->name))
+OP(change, ask_entity("type", "", ""))
 /* The call proves that the type is hosted, and leaves an idle entity. */
-OP(type, (must(host(t->name), "host"), ask_entity(t->name, "", "1")))
+OP(type, (must(host(t->name), "host"), ask_entity(t->name, "", "")))
 OP(actor, HT_OK) /* each thing has one */
 OP(follow,
    ht_spawn(node,
@@ -472,8 +480,7 @@ static struct row {
     {"stash", stash, NULL, stash_more, NULL, 0},
     {"watches of the store", follow, NULL, put, member, 10000},
     {"posts of an entity", post, unpost, NULL, entities, HTE_POSTS_MAX},
-    {"as much state of an entity", set_state, set_state, NULL, entities,
-     HTE_POSTS_MAX},
+    {"answers of an entity", ask_with_key, NULL, change, entities, 256},
     {"types of entities, and a tick", type, NULL, tick, entities_alone, 1000},
 };
 

@@ -114,6 +114,7 @@ struct hte_entity *hte_entity_get(struct hte_shard *shard, const char *id)
 
 void hte_entity_lose(struct hte_entity *e)
 {
+    hte_piece_drop(e);
     hte_posts_free(e);
     hte_jobs_return(e, &e->done);
     hte_jobs_return(e, &e->held);

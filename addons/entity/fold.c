@@ -47,7 +47,9 @@ void hte_jobs_fold(struct hte_entity *e)
 {
     size_t count = e->done.count, at = count * sizeof(*e->folded);
 
-    if (count == 0 || count > JOBS_MAX || e->answers_bytes > BYTES_MAX) {
+    /* A piece would note that the answers are gone. */
+    if (count == 0 || count > JOBS_MAX || e->answers_bytes > BYTES_MAX ||
+        e->piece != NULL) {
         return;
     }
     e->folded = malloc(at + e->answers_bytes);
@@ -75,10 +77,9 @@ unfold(struct hte_entity *e, const struct hte_folded *from, const uint8_t *data)
         (ht_bytes){from->hash, from->keyed ? sizeof(from->hash) : 0});
     answer.of_post = from->of_post;
     answer.left_out = from->left_out;
-    job = hte_once_add(e, &answer);
+    job = hte_once_add(e, &answer, from->durable);
     if (job != NULL) {
         job->kind = (Hardtack__Hub__Kind)from->kind;
-        job->durable = from->durable;
         job->chain = from->chained ? e->chain : 0;
     }
     return job != NULL && job->letter != NULL;

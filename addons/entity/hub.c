@@ -262,6 +262,7 @@ ht_err ht_entity_start(ht_node *node, const ht_entity_config *config)
         return node != NULL ? HT_ENOMEM : HT_EINVAL;
     }
     hub->node = node;
+    hub->pieces_from = HTE_PIECES_FROM;
     hub->config = config != NULL ? *config : (ht_entity_config){0};
     err = configure(hub);
     err = err == HT_OK ? ht_spawn(node, &spec, NULL) : err;

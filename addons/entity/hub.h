@@ -35,6 +35,7 @@ typedef Hardtack__Hub__Request Request;
 typedef Hardtack__Hub__Reply Reply;
 typedef Hardtack__Hub__Verdict Verdict;
 typedef Hardtack__Hub__Answer Answer;
+typedef Hardtack__Hub__Record Stored;
 typedef Hardtack__Hub__Probe Probe;
 typedef Hardtack__Hub__Owner Owner;
 #define KIND(name)    HARDTACK__HUB__KIND__##name
@@ -50,6 +51,8 @@ typedef Hardtack__Hub__Owner Owner;
 #define HTE_ANSWER_MS  600000 /* for which an entity remembers an answer */
 #define HTE_POST_MS    30000  /* for the handler of a post or a cast */
 #define HTE_HASH_BYTES 16
+/* With fewer posts and answers, a whole record is about as cheap as a piece. */
+#define HTE_PIECES_FROM 16
 
 #define HTE_OWNER_OF(pointer, type, member)                                    \
     ((type *)(void *)((char *)(pointer)-offsetof(type, member)))
@@ -270,6 +273,7 @@ struct hte_hub {
     /* The host. */
     uint64_t last_tag, last_arrival;
     size_t jobs_bytes, answers_bytes;
+    uint32_t pieces_from;  /* HTE_PIECES_FROM; tests lower it */
     struct hte_io io;      /* of the store */
     struct hte_queue lost; /* entities that wait for their actor or storage */
     struct hte_queue slots, want_post;
@@ -430,28 +434,31 @@ void hte_front_fini(struct hte_hub *hub);
 
 /* ---- entities ----------------------------------------------------------- */
 
-/* A post or an answer, as the record has it.  Whoever changes that must call
- * hte_packed_drop(), or the next write has the old one again. */
-struct hte_packed {
-    size_t len;
-    uint8_t data[];
+/* The limit or the age by which a job that is done is forgotten (once.c). */
+enum hte_class {
+    HTE_NOT_DONE,
+    HTE_VOLATILE, /* it is not in the record */
+    HTE_OF_POST,
+    HTE_DURABLE_EMPTY, /* its answer has no data, or no longer */
+    HTE_KEYED_EMPTY,
+    HTE_DURABLE,
+    HTE_KEYED
 };
-
-static inline void hte_packed_drop(struct hte_packed **packed)
-{
-    hti_free(*packed);
-    *packed = NULL;
-}
 
 /* A request at its host, from its arrival until nobody can repeat it. */
 struct hte_job {
     struct hte_seat in_stage, in_type;
-    RB_ENTRY(hte_job) by_number, by_key, by_tag;
+    RB_ENTRY(hte_job) by_number, by_key;
+    RB_ENTRY(hte_job) by_stage; /* in tags while it runs, in ages when done */
     uint64_t arrival; /* counts the hub's jobs; 0: it is not in numbers */
     Hardtack__Hub__Kind kind;
     Answer answer; /* its data is in letter, its key in hash */
     uint8_t hash[HTE_HASH_BYTES];
-    struct hte_packed *packed; /* the answer; NULL: not yet */
+    uint64_t order; /* in which the hub's jobs were answered; 0: not yet */
+    uint32_t place; /* of the answer, in the record (piece.c); 0: none */
+    /* Under which it is in ages, and the bytes that count there. */
+    enum hte_class age_class;
+    size_t class_bytes;
     ht_trace *trace;           /* NULL: none */
     struct hte_letter *letter; /* first the call, and later the answer */
     uint64_t first, previous, revision; /* of the Request */
@@ -466,7 +473,7 @@ struct hte_job {
     bool posting; /* it is a post of the entity to itself */
     bool in_keys;
     bool stays; /* it is begun although the link of its front has ended */
-    bool keeps; /* its front's answers before it have been made durable */
+    bool keeps; /* its front's answers up to this one are or will be durable */
     struct hte_slot slot;
     /* At most one of these waits for the answer. */
     ht_call call;
@@ -479,13 +486,13 @@ struct hte_post {
     RB_ENTRY(hte_post) by_due, by_id;
     struct hte_entity *entity;
     Post *is;
-    struct hte_packed *packed; /* NULL: not yet */
-    uint64_t version;          /* it goes on when this is stored, */
-    bool unstored;             /* and waits for that apart from the others */
-    struct hte_slot slot;      /* while it is noted, and for its ask */
-    bool delayed, noted;       /* after a crash, see post.c */
-    struct hte_job *job;       /* it is under way to the entity itself, */
-    struct hte_ask *ask;       /* or to another */
+    uint32_t place;       /* in the record (piece.c) */
+    uint64_t version;     /* it goes on when this is stored, */
+    bool unstored;        /* and waits for that apart from the others */
+    struct hte_slot slot; /* while it is noted, and for its ask */
+    bool delayed, noted;  /* after a crash, see post.c */
+    struct hte_job *job;  /* it is under way to the entity itself, */
+    struct hte_ask *ask;  /* or to another */
 };
 
 #define HTE_POSTS_EACH(post, e)                                                \
@@ -505,6 +512,9 @@ struct hte_entity {
 
     /* The record.  version counts its changes in memory. */
     bool loaded, damaged, in_io;
+    bool appending;          /* writing is a piece */
+    uint32_t pieces;         /* that are stored */
+    struct hte_piece *piece; /* the next; NULL: the next write is whole */
     uint64_t version, stored_version, writing_version;
     uint64_t number, due_ms; /* of the one that is stored */
     struct hti_bytes writing;
@@ -522,10 +532,13 @@ struct hte_entity {
     RB_HEAD(hte_numbers, hte_job) numbers;
     RB_HEAD(hte_keys, hte_job) keys; /* of those that have begun */
     RB_HEAD(hte_tags, hte_job) tags; /* of those that run */
+    RB_HEAD(hte_ages, hte_job) ages; /* of those that are done */
     struct hte_folded *folded;       /* instead of them, while it is idle */
     size_t answers_bytes;
+    /* Of the classes in ages: the callers' keys, and the bytes of two. */
+    size_t keys_count, keyed_bytes, durable_bytes;
     uint64_t chain;       /* from 1; counts up when requests go back */
-    uint64_t sweep_ms;    /* wall time of the next check of all answers */
+    uint64_t sweep_ms;    /* wall time before which no answer gets too old */
     uint64_t changes;     /* that its actors have made */
     uint64_t asks_before; /* hub->last_number when the last job was begun */
     uint64_t probe_ms, probe_id;
@@ -569,6 +582,23 @@ void hte_record_step(struct hte_entity *e);
 bool hte_record_next(struct hte_hub *hub);
 uint64_t hte_record_due(const struct hte_entity *e);
 
+/* piece.c */
+void hte_add_field(struct hti_bytes *out,
+                   uint32_t field,
+                   const ProtobufCMessage *message);
+/* Follows the packing of a whole record, which has given so many places. */
+void hte_piece_begin(struct hte_entity *e, uint32_t entries, size_t bytes);
+void hte_piece_drop(struct hte_entity *e);
+/* These must follow each change of what the record has, or it is not stored. */
+void hte_piece_note_state(struct hte_entity *e);
+void hte_piece_note_post(struct hte_post *post, bool stays);
+void hte_piece_note_answer(struct hte_entity *e, struct hte_job *job);
+/* Sets *out to the changes so far, and head.  False: write it whole. */
+bool hte_piece_pack(struct hte_entity *e, Stored head, struct hti_bytes *out);
+/* What a storage has read, as one record, which the caller frees.  NULL: it is
+ * damaged, or memory is short. */
+Stored *hte_pieces_join(const ht_entity_record *records, size_t count);
+
 /* job.c */
 /* TAKEN: the answer goes to ask or, if that is NULL, to the other hub. */
 Verdict hte_job_take(struct hte_hub *hub,
@@ -604,6 +634,13 @@ void hte_index_add_key(struct hte_entity *e, struct hte_job *job);
 void hte_index_drop_key(struct hte_entity *e, struct hte_job *job);
 void hte_index_add_tag(struct hte_entity *e, struct hte_job *job);
 void hte_index_drop_tag(struct hte_entity *e, struct hte_job *job);
+/* Must follow each change of a job's stage, and of a done job's answer. */
+void hte_index_set_age(struct hte_entity *e, struct hte_job *job);
+struct hte_job *hte_job_oldest(const struct hte_entity *e,
+                               enum hte_class which);
+struct hte_job *hte_job_newest(const struct hte_entity *e,
+                               enum hte_class which);
+struct hte_job *hte_job_older(struct hte_job *job); /* of its class */
 /* The latest with that number. */
 struct hte_job *
 hte_job_find(const struct hte_entity *e, uint64_t front, uint64_t number);
@@ -611,6 +648,7 @@ hte_job_find(const struct hte_entity *e, uint64_t front, uint64_t number);
 struct hte_job *
 hte_job_from(const struct hte_entity *e, uint64_t front, uint64_t number);
 struct hte_job *hte_job_next(struct hte_job *job);
+struct hte_job *hte_job_previous(struct hte_job *job);
 /* For a job that waits: the job with the same key that has begun. */
 struct hte_job *hte_job_twin(struct hte_entity *e, struct hte_job *job);
 /* There must be one with that tag. */
@@ -618,8 +656,11 @@ struct hte_job *hte_job_running(const struct hte_entity *e, uint64_t tag);
 
 /* once.c */
 void hte_once_set_key(struct hte_job *job, const char *key);
+/* Must follow each change of a job's answer, or of whether that is durable. */
+void hte_once_changed(struct hte_entity *e, struct hte_job *job);
 /* Adds a job that is done, with this answer.  NULL without memory. */
-struct hte_job *hte_once_add(struct hte_entity *e, const Answer *answer);
+struct hte_job *
+hte_once_add(struct hte_entity *e, const Answer *answer, bool durable);
 /* Takes an answer of the record.  False without memory. */
 bool hte_once_restore(struct hte_entity *e, const Answer *answer);
 /* Forgets the answers that are old, or that the front of `by` has; may be NULL.

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* index.c - finds the jobs of an entity: by front and number, by key, and by
- * tag.  Hash tables would take too much memory for each entity. */
+/* index.c - finds the jobs of an entity: by front and number, by key, by tag,
+ * and by age.  Hash tables would take too much memory for each entity. */
 #include "addons/entity/hub.h"
 
 /* ---- by front and number ------------------------------------------------ */
@@ -56,6 +56,11 @@ struct hte_job *hte_job_next(struct hte_job *job)
     return RB_NEXT(hte_numbers, NULL, job);
 }
 
+struct hte_job *hte_job_previous(struct hte_job *job)
+{
+    return RB_PREV(hte_numbers, NULL, job);
+}
+
 struct hte_job *
 hte_job_find(const struct hte_entity *e, uint64_t front, uint64_t number)
 {
@@ -101,7 +106,7 @@ static int compare_tags(const struct hte_job *a, const struct hte_job *b)
     return hti_then(0, a->tag, b->tag);
 }
 
-HTI_TREE(hte_tags, hte_job, by_tag, compare_tags)
+HTI_TREE(hte_tags, hte_job, by_stage, compare_tags)
 
 void hte_index_add_tag(struct hte_entity *e, struct hte_job *job)
 {
@@ -118,7 +123,88 @@ struct hte_job *hte_job_running(const struct hte_entity *e, uint64_t tag)
     struct hte_job *at = RB_ROOT(&e->tags);
 
     while (at->tag != tag) {
-        at = tag < at->tag ? RB_LEFT(at, by_tag) : RB_RIGHT(at, by_tag);
+        at = tag < at->tag ? RB_LEFT(at, by_stage) : RB_RIGHT(at, by_stage);
     }
     return at;
+}
+
+/* ---- by class and age --------------------------------------------------- */
+
+/* Not by at_ms: after a move to a node whose clock is behind, the newest
+ * answers would be forgotten first. */
+static int compare_ages(const struct hte_job *a, const struct hte_job *b)
+{
+    return hti_then(hti_then(0, a->age_class, b->age_class), a->order,
+                    b->order);
+}
+
+HTI_TREE(hte_ages, hte_job, by_stage, compare_ages)
+
+static enum hte_class class_of(const struct hte_job *job)
+{
+    if (!job->durable || job->answer.of_post) {
+        return job->durable ? HTE_OF_POST : HTE_VOLATILE;
+    }
+    if (job->answer.key.len > 0) {
+        return job->class_bytes > 0 ? HTE_KEYED : HTE_KEYED_EMPTY;
+    }
+    return job->class_bytes > 0 ? HTE_DURABLE : HTE_DURABLE_EMPTY;
+}
+
+/* sign is 1, or SIZE_MAX to subtract. */
+static void count(struct hte_entity *e, const struct hte_job *job, size_t sign)
+{
+    if (job->age_class == HTE_KEYED || job->age_class == HTE_KEYED_EMPTY) {
+        e->keys_count += sign;
+        e->keyed_bytes += sign * job->class_bytes;
+    } else if (job->age_class == HTE_DURABLE) {
+        e->durable_bytes += sign * job->class_bytes;
+    }
+}
+
+void hte_index_set_age(struct hte_entity *e, struct hte_job *job)
+{
+    if (job->age_class != HTE_NOT_DONE) {
+        RB_REMOVE(hte_ages, &e->ages, job);
+        count(e, job, SIZE_MAX);
+        job->age_class = HTE_NOT_DONE;
+    }
+    if (job->in_stage.queue == &e->done) {
+        job->class_bytes = job->letter != NULL ? job->letter->data.len : 0;
+        job->age_class = class_of(job);
+        count(e, job, 1);
+        RB_INSERT(hte_ages, &e->ages, job);
+        e->sweep_ms = hte_min(e->sweep_ms, job->answer.at_ms + HTE_ANSWER_MS);
+    }
+}
+
+struct hte_job *hte_job_oldest(const struct hte_entity *e, enum hte_class which)
+{
+    struct hte_job *found = NULL;
+
+    for (struct hte_job *at = RB_ROOT(&e->ages); at != NULL;) {
+        found = at->age_class == which ? at : found;
+        at = at->age_class < which ? RB_RIGHT(at, by_stage)
+                                   : RB_LEFT(at, by_stage);
+    }
+    return found;
+}
+
+struct hte_job *hte_job_newest(const struct hte_entity *e, enum hte_class which)
+{
+    struct hte_job *found = NULL;
+
+    for (struct hte_job *at = RB_ROOT(&e->ages); at != NULL;) {
+        found = at->age_class == which ? at : found;
+        at = at->age_class > which ? RB_LEFT(at, by_stage)
+                                   : RB_RIGHT(at, by_stage);
+    }
+    return found;
+}
+
+struct hte_job *hte_job_older(struct hte_job *job)
+{
+    struct hte_job *older = RB_PREV(hte_ages, NULL, job);
+
+    return older != NULL && older->age_class == job->age_class ? older : NULL;
 }

@@ -29,6 +29,7 @@ set_stage(struct hte_entity *e, struct hte_job *job, struct hte_queue *stage)
         hte_index_add_key(e, job);
     }
     hte_seat_move(&job->in_stage, stage);
+    hte_index_set_age(e, job);
     hte_seat_move(&job->in_type,
                   stage == &e->waiting ? &e->type->waiting : NULL);
 }
@@ -263,11 +264,9 @@ static void drop_letter(struct hte_entity *e, struct hte_job *job)
 void hte_job_leave_out(struct hte_entity *e, struct hte_job *job)
 {
     drop_letter(e, job);
-    if (job->answer.data.len > 0) {
-        job->answer.left_out = true;
-        hte_packed_drop(&job->packed);
-    }
+    job->answer.left_out |= job->answer.data.len > 0;
     job->answer.data = (ProtobufCBinaryData){0};
+    hte_once_changed(e, job);
 }
 
 void hte_job_free(struct hte_entity *e, struct hte_job *job)
@@ -280,7 +279,8 @@ void hte_job_free(struct hte_entity *e, struct hte_job *job)
     hte_index_drop_number(e, job);
     hte_index_drop_key(e, job);
     set_stage(e, job, NULL);
-    hte_packed_drop(&job->packed);
+    job->durable = false;
+    hte_piece_note_answer(e, job);
     hti_free(job->trace);
     hti_free(job);
 }
@@ -363,11 +363,14 @@ static bool release(struct hte_entity *e, struct hte_job *job)
         return false;
     }
     tell(e, job, VERDICT(TAKEN));
-    set_stage(e, job, &e->done);
-    e->sweep_ms = job->durable ? 0 : e->sweep_ms;
     if (job->posting) {
         hte_job_free(e, job);
+        return true;
     }
+    if (job->answer.of_post && job->answer.data.len == 0) {
+        drop_letter(e, job); /* it may stay for long */
+    }
+    set_stage(e, job, &e->done);
     return true;
 }
 

@@ -14,12 +14,10 @@
 #include "addons/entity/hub.h"
 
 #define KEYS_MAX 256 /* of callers */
-/* Each write has the stored answers again, so the older ones lose their data.
- */
+/* The record must stay small, so the older answers lose their data. */
 #define KEYED_BYTES_MAX   ((size_t)64 << 10)
 #define DURABLE_BYTES_MAX ((size_t)1 << 20)
-/* Of the answers that an idle entity keeps in memory, and all of a node.  The
- * packed copies of small stored answers (record.c) take as much again. */
+/* Of the answers that an idle entity keeps in memory, and all of a node. */
 #define IDLE_BYTES_MAX ((size_t)256 << 10)
 #define NODE_BYTES_MAX ((size_t)64 << 20)
 
@@ -38,9 +36,15 @@ static void drop_key(struct hte_entity *e, struct hte_job *job)
     hte_index_drop_key(e, job);
     job->answer.key.len = 0;
     job->answer.of_post = false;
-    hte_packed_drop(&job->packed);
 }
 
+void hte_once_changed(struct hte_entity *e, struct hte_job *job)
+{
+    hte_index_set_age(e, job);
+    hte_piece_note_answer(e, job);
+}
+
+/* Only for an entity that collects no piece. */
 static void
 set_answer(struct hte_entity *e, struct hte_job *job, const Answer *answer)
 {
@@ -57,7 +61,8 @@ set_answer(struct hte_entity *e, struct hte_job *job, const Answer *answer)
     }
 }
 
-struct hte_job *hte_once_add(struct hte_entity *e, const Answer *answer)
+struct hte_job *
+hte_once_add(struct hte_entity *e, const Answer *answer, bool durable)
 {
     Request request = HARDTACK__HUB__REQUEST__INIT;
     struct hte_job *job;
@@ -67,8 +72,9 @@ struct hte_job *hte_once_add(struct hte_entity *e, const Answer *answer)
     job = hte_job_new(e, &request, (ht_ref){0});
     if (job != NULL) {
         set_answer(e, job, answer);
+        job->durable = durable;
         hte_seat_move(&job->in_stage, &e->done);
-        e->sweep_ms = 0;
+        hte_index_set_age(e, job);
     }
     return job;
 }
@@ -78,7 +84,7 @@ bool hte_once_restore(struct hte_entity *e, const Answer *answer)
     struct hte_job *job = hte_job_find(e, answer->front, answer->number);
 
     if (job == NULL) {
-        return hte_once_add(e, answer) != NULL;
+        return hte_once_add(e, answer, true) != NULL;
     }
     set_answer(e, job, answer);
     e->type->n.repeated++;
@@ -107,55 +113,54 @@ forget_from(struct hte_entity *e, const struct hte_job *by, uint64_t number)
     }
 }
 
-static bool can_be_found(const struct hte_job *job)
+/* A job that can no longer be found by its number either is freed. */
+static void forget_key(struct hte_entity *e, struct hte_job *job)
 {
-    return job->arrival != 0 || job->answer.key.len > 0;
-}
-
-/* *newer is the size of the newer answers of its kind. */
-static void
-trim(struct hte_entity *e, struct hte_job *job, size_t *newer, size_t max)
-{
-    if (*newer > max) {
-        hte_job_leave_out(e, job);
+    drop_key(e, job);
+    if (job->arrival == 0) {
+        hte_job_free(e, job);
+    } else {
+        hte_once_changed(e, job);
     }
-    *newer += job->letter != NULL ? job->letter->data.len : 0;
 }
 
-static void sweep_when_old(struct hte_entity *e, const struct hte_job *job)
+static void forget_old(struct hte_entity *e, uint64_t wall_ms)
 {
-    e->sweep_ms = hte_min(e->sweep_ms, job->answer.at_ms + HTE_ANSWER_MS);
-}
+    e->sweep_ms = UINT64_MAX;
+    for (enum hte_class which = HTE_VOLATILE; which <= HTE_KEYED; which++) {
+        struct hte_job *job;
 
-/* This checks all answers.  So it runs only when one has become old, or after a
- * durable answer, whose write has packed them all anyway. */
-static void sweep(struct hte_entity *e, uint64_t wall_ms)
-{
-    size_t keys = 0, keyed = 0, durable = 0;
-
-    e->sweep_ms = wall_ms + HTE_ANSWER_MS;
-    for (struct hte_seat *s = e->done.last, *next; s != NULL; s = next) {
-        struct hte_job *job = HTE_JOB(s, in_stage);
-        const Answer *answer = &job->answer;
-
-        next = s->previous;
-        if (answer->of_post) {
-            hte_job_leave_out(e, job);
-            continue;
-        }
-        if (answer->key.len > 0 && ++keys > KEYS_MAX) {
-            drop_key(e, job);
-        }
-        if (answer->at_ms + HTE_ANSWER_MS <= wall_ms || !can_be_found(job)) {
+        while (which != HTE_OF_POST &&
+               (job = hte_job_oldest(e, which)) != NULL) {
+            if (job->answer.at_ms + HTE_ANSWER_MS > wall_ms) {
+                e->sweep_ms =
+                    hte_min(e->sweep_ms, job->answer.at_ms + HTE_ANSWER_MS);
+                break;
+            }
             hte_job_free(e, job);
-            continue;
         }
-        sweep_when_old(e, job);
-        if (answer->key.len > 0) {
-            trim(e, job, &keyed, KEYED_BYTES_MAX);
-        } else if (job->durable) {
-            trim(e, job, &durable, DURABLE_BYTES_MAX);
-        }
+    }
+}
+
+static struct hte_job *oldest_keyed(const struct hte_entity *e)
+{
+    struct hte_job *a = hte_job_oldest(e, HTE_KEYED_EMPTY);
+    struct hte_job *b = hte_job_oldest(e, HTE_KEYED);
+
+    return a == NULL || (b != NULL && b->order < a->order) ? b : a;
+}
+
+/* An answer loses its data when the newer ones of its class have over max. */
+static void trim(struct hte_entity *e,
+                 enum hte_class which,
+                 const size_t *bytes,
+                 size_t max)
+{
+    struct hte_job *job;
+
+    while (*bytes > max &&
+           *bytes - (job = hte_job_oldest(e, which))->class_bytes > max) {
+        hte_job_leave_out(e, job);
     }
 }
 
@@ -168,24 +173,28 @@ void hte_once_forget(struct hte_entity *e, const struct hte_job *by)
         forget_from(e, by, by->previous + 1);
     }
     if (by == NULL || wall_ms >= e->sweep_ms) {
-        sweep(e, wall_ms);
+        forget_old(e, wall_ms);
     }
+    while (e->keys_count > KEYS_MAX) {
+        forget_key(e, oldest_keyed(e));
+    }
+    trim(e, HTE_KEYED, &e->keyed_bytes, KEYED_BYTES_MAX);
+    trim(e, HTE_DURABLE, &e->durable_bytes, DURABLE_BYTES_MAX);
 }
 
 /* What is not durable may be forgotten all together, as it is in sleep. */
 void hte_once_shrink(struct hte_entity *e)
 {
+    struct hte_job *job;
+
     if (e->waiting.count + e->running.count + e->held.count > 0 ||
         (e->answers_bytes <= IDLE_BYTES_MAX &&
          e->hub->answers_bytes <= NODE_BYTES_MAX)) {
         return;
     }
-    for (struct hte_seat *s = e->done.first, *next; s != NULL; s = next) {
-        next = s->next;
-        HTE_JOB(s, in_stage)->chain = 0;
-        if (!HTE_JOB(s, in_stage)->durable) {
-            hte_job_free(e, HTE_JOB(s, in_stage));
-        }
+    e->chain++;
+    while ((job = hte_job_oldest(e, HTE_VOLATILE)) != NULL) {
+        hte_job_free(e, job);
     }
     hte_once_forget(e, NULL);
 }
@@ -196,12 +205,8 @@ release(struct hte_entity *e, const struct hte_job *job, struct hte_job *twin)
     e->version += twin != NULL || job->revision > e->released;
     e->released = job->revision > e->released ? job->revision : e->released;
     if (twin != NULL) {
-        drop_key(e, twin);
         twin->durable = false;
-        sweep_when_old(e, twin);
-        if (!can_be_found(twin)) {
-            hte_job_free(e, twin);
-        }
+        forget_key(e, twin);
     }
 }
 
@@ -227,38 +232,37 @@ bool hte_once_answer(struct hte_entity *e,
 }
 
 /* Earlier calls of the front that have changed nothing must not be done again
- * either: they would then come after this one.  Returns true if it stops at an
- * earlier change, which has made the answers before it durable. */
-static bool keep_earlier(const struct hte_queue *stage,
-                         const struct hte_job *job)
+ * either: they would then come after this one.  With interleave some may still
+ * run; they become durable when they end. */
+static void keep_earlier(struct hte_entity *e, struct hte_job *job)
 {
-    for (struct hte_seat *s = stage->last; s != NULL; s = s->previous) {
-        struct hte_job *other = HTE_JOB(s, in_stage);
+    uint64_t front = job->answer.front;
 
-        if (other->answer.front == job->answer.front) {
-            other->durable |= other->kind <= KIND(CAST);
-            if (other->keeps) {
-                return true;
-            }
+    job->keeps = true;
+    while ((job = hte_job_previous(job)) != NULL &&
+           job->answer.front == front && !job->keeps) {
+        job->keeps = true;
+        if (job->order != 0 && !job->durable && job->kind <= KIND(CAST)) {
+            job->durable = true;
+            hte_once_changed(e, job);
         }
     }
-    return false;
 }
 
 void hte_once_remember(struct hte_entity *e, struct hte_job *job, bool changed)
 {
     job->answer.at_ms = ht_wall_ms(e->hub->node);
+    job->order = ++e->hub->last_arrival;
     if (!changed || job->posting ||
         (job->kind == KIND(POST) && job->answer.err != HT_OK)) {
         drop_key(e, job);
-        return;
-    }
-    job->durable = true;
-    e->version++;
-    if (job->previous != 0) {
-        if (!keep_earlier(&e->held, job)) {
-            (void)keep_earlier(&e->done, job);
+        job->durable = job->keeps && job->kind <= KIND(CAST);
+    } else {
+        job->durable = true;
+        e->version++;
+        if (job->previous != 0) {
+            keep_earlier(e, job);
         }
-        job->keeps = true;
     }
+    hte_piece_note_answer(e, job);
 }

@@ -147,7 +147,7 @@ static void change(struct hte_post *post, uint64_t due_ms)
     post->is->due_ms = due_ms;
     post->version = ++e->version;
     enter(post);
-    hte_packed_drop(&post->packed);
+    hte_piece_note_post(post, true);
     hte_posts_mark(e);
 }
 
@@ -180,6 +180,7 @@ bool hte_post_add(struct hte_entity *e, Post *is)
     e->last_post = is->id > e->last_post ? is->id : e->last_post;
     RB_INSERT(hte_post_ids, &e->post_ids, post);
     enter(post);
+    hte_piece_note_post(post, true);
     return true;
 }
 
@@ -210,8 +211,8 @@ static void post_free(struct hte_post *post)
     recall(post);
     RB_REMOVE(hte_post_ids, &post->entity->post_ids, post);
     RB_REMOVE(hte_posts, &post->entity->posts, post);
+    hte_piece_note_post(post, false);
     hardtack__hub__post__free_unpacked(post->is, NULL);
-    hte_packed_drop(&post->packed);
     free(post);
 }
 

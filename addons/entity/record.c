@@ -4,20 +4,17 @@
  *
  * A write whose outcome is unknown is repeated with the same bytes.  The entity
  * stays in memory until the outcome is known or the token is given up.  So no
- * other write has the same token and number, and HT_EEXIST means "done". */
+ * other write has the same token, number and piece, and HT_EEXIST means "done".
+ */
 #include "addons/entity/hub.h"
-#include "proto/pb.h"
 
 /* The store must still have room for the lease's requests. */
 #define IO_MAX        512
 #define IO_BYTES_MAX  ((size_t)16 << 20)
 #define RECORD_MAX    (((size_t)1 << 20) - 64)
-#define ANSWER_BYTES  60   /* at most, without its data */
-#define PACKED_MAX    1024 /* larger fields are not worth their memory twice */
-#define FIELD_POSTS   2    /* of a Record */
+#define ANSWER_BYTES  60 /* at most, without its data */
+#define FIELD_POSTS   2  /* of a Record */
 #define FIELD_ANSWERS 3
-
-typedef Hardtack__Hub__Record Stored;
 
 /* ---- as bytes ----------------------------------------------------------- */
 
@@ -34,21 +31,32 @@ bool hte_record_set_state(struct hte_entity *e, ProtobufCBinaryData state)
     }
     e->state.data = data;
     e->state.len = state.len;
+    hte_piece_note_state(e);
     return true;
 }
 
-/* Returns when the stage's last stored answer expires, but at least due_ms. */
-static uint64_t last_answer_ms(const struct hte_queue *stage, uint64_t due_ms)
+static uint64_t expires_ms(const struct hte_job *job, uint64_t least_ms)
 {
-    for (struct hte_seat *s = stage->first; s != NULL; s = s->next) {
-        const struct hte_job *job = HTE_JOB(s, in_stage);
+    return job != NULL && job->durable && !job->answer.of_post &&
+                   job->answer.at_ms + HTE_ANSWER_MS > least_ms
+               ? job->answer.at_ms + HTE_ANSWER_MS
+               : least_ms;
+}
 
-        if (job->durable && !job->answer.of_post &&
-            job->answer.at_ms + HTE_ANSWER_MS > due_ms) {
-            due_ms = job->answer.at_ms + HTE_ANSWER_MS;
-        }
+/* When the last stored answer expires; 0: none does.  If a clock was ahead, an
+ * old answer expires late, and holds up the others of its class. */
+static uint64_t last_answer_ms(const struct hte_entity *e)
+{
+    uint64_t last_ms = 0;
+
+    for (struct hte_seat *s = e->held.first; s != NULL; s = s->next) {
+        last_ms = expires_ms(HTE_JOB(s, in_stage), last_ms);
     }
-    return due_ms;
+    for (enum hte_class which = HTE_KEYED; which > HTE_OF_POST; which--) {
+        last_ms = expires_ms(hte_job_oldest(e, which), last_ms);
+        last_ms = expires_ms(hte_job_newest(e, which), last_ms);
+    }
+    return last_ms;
 }
 
 uint64_t hte_record_due(const struct hte_entity *e)
@@ -59,88 +67,101 @@ uint64_t hte_record_due(const struct hte_entity *e)
         return post->is->due_ms > 0 ? post->is->due_ms : 1;
     }
     /* A forgotten entity is written once more, without its answers. */
-    return e->state.len == 0
-               ? last_answer_ms(&e->held, last_answer_ms(&e->done, 0))
-               : 0;
+    return e->state.len == 0 ? last_answer_ms(e) : 0;
 }
 
-static void add_field(struct hti_bytes *out,
-                      uint32_t field,
-                      const ProtobufCMessage *message)
-{
-    uint32_t key = HTI_PB_KEY(field, HTI_PB_LEN);
-    size_t len = protobuf_c_message_get_packed_size(message);
-    uint8_t *at = hti_bytes_add(out, hti_pb_bytes_size(key, len));
+/* A whole record while it is packed. */
+struct packing {
+    struct hti_bytes *out;
+    size_t room; /* for the data of answers */
+    uint32_t places;
+};
 
-    if (at != NULL) {
-        (void)protobuf_c_message_pack(message, hti_pb_put_uint(at, key, len));
+static void add_answer(struct packing *p, struct hte_job *job)
+{
+    Answer answer = job->answer;
+
+    if (answer.data.len > p->room) {
+        answer.left_out = true;
+        answer.data.len = 0;
     }
+    p->room -= answer.data.len;
+    job->place = ++p->places;
+    hte_add_field(p->out, FIELD_ANSWERS, &answer.base);
 }
 
-/* Each write has all posts and answers again.  To pack one takes twenty times
- * as long as to copy it, so that is done only after it has changed. */
-static void add_packed(struct hti_bytes *out,
-                       uint32_t field,
-                       const ProtobufCMessage *message,
-                       struct hte_packed **packed)
+/* Merges the classes that are stored, so that the newest comes first. */
+static void add_done(struct packing *p, const struct hte_entity *e)
 {
-    size_t at = out->len, len;
+    struct hte_job *next[HTE_KEYED + 1] = {NULL};
 
-    if (*packed != NULL) {
-        hti_bytes_put(out, (*packed)->data, (*packed)->len);
-        return;
+    for (enum hte_class which = HTE_OF_POST; which <= HTE_KEYED; which++) {
+        next[which] = hte_job_newest(e, which);
     }
-    add_field(out, field, message);
-    len = out->len - at;
-    if (!out->failed && len <= PACKED_MAX &&
-        (*packed = hti_alloc(sizeof(**packed) + len)) != NULL) {
-        (*packed)->len = len;
-        memcpy((*packed)->data, out->data + at, len);
-    }
-}
+    for (;;) {
+        struct hte_job *job = NULL;
 
-/* The newest come first.  *room is for the answers' data. */
-static void
-add_answers(struct hti_bytes *out, const struct hte_queue *stage, size_t *room)
-{
-    for (struct hte_seat *s = stage->last; s != NULL; s = s->previous) {
-        struct hte_job *job = HTE_JOB(s, in_stage);
-
-        if (job->durable && job->answer.data.len <= *room) {
-            *room -= job->answer.data.len;
-            add_packed(out, FIELD_ANSWERS, &job->answer.base, &job->packed);
-        } else if (job->durable) {
-            Answer answer = job->answer;
-
-            answer.left_out = true;
-            answer.data.len = 0;
-            add_field(out, FIELD_ANSWERS, &answer.base);
+        for (size_t i = HTE_OF_POST; i <= HTE_KEYED; i++) {
+            if (next[i] != NULL &&
+                (job == NULL || next[i]->order > job->order)) {
+                job = next[i];
+            }
         }
+        if (job == NULL) {
+            return;
+        }
+        add_answer(p, job);
+        next[job->age_class] = hte_job_older(job);
     }
 }
 
-static void pack(const struct hte_entity *e, struct hti_bytes *out)
+/* The newest answers come first, and so keep their data if room is short. */
+static void pack_whole(struct hte_entity *e, const Stored *head)
 {
-    Stored stored = HARDTACK__HUB__RECORD__INIT;
+    struct packing p = {.out = &e->writing};
     struct hte_post *post;
-    size_t room;
+    uint32_t held = 0;
 
-    stored.state = e->state;
-    stored.last_post = e->last_post;
-    stored.released = e->released;
-    stored.epoch = e->type->epoch;
-    if (hti_bytes_add(out, hardtack__hub__record__get_packed_size(&stored)) !=
+    if (hti_bytes_add(p.out, hardtack__hub__record__get_packed_size(head)) !=
         NULL) {
-        (void)hardtack__hub__record__pack(&stored, out->data);
+        (void)hardtack__hub__record__pack(head, p.out->data);
     }
     HTE_POSTS_EACH (post, e) {
-        add_packed(out, FIELD_POSTS, &post->is->base, &post->packed);
+        post->place = ++p.places;
+        hte_add_field(p.out, FIELD_POSTS, &post->is->base);
     }
-    room = RECORD_MAX -
-           hte_min(out->len + ANSWER_BYTES * (e->done.count + e->held.count),
-                   RECORD_MAX);
-    add_answers(out, &e->held, &room);
-    add_answers(out, &e->done, &room);
+    p.room =
+        RECORD_MAX -
+        hte_min(p.out->len + ANSWER_BYTES * (e->done.count + e->held.count),
+                RECORD_MAX);
+    for (struct hte_seat *s = e->held.last; s != NULL; s = s->previous) {
+        if (HTE_JOB(s, in_stage)->durable) {
+            add_answer(&p, HTE_JOB(s, in_stage));
+            held++;
+        }
+    }
+    add_done(&p, e);
+    hte_piece_drop(e);
+    /* The held answers are mostly gone by the next write. */
+    if (p.places - held >= e->hub->pieces_from && !p.out->failed &&
+        e->type->spec.storage->append != NULL) {
+        hte_piece_begin(e, p.places, p.out->len);
+    }
+}
+
+static void pack(struct hte_entity *e)
+{
+    Stored head = HARDTACK__HUB__RECORD__INIT;
+
+    head.state = e->state;
+    head.last_post = e->last_post;
+    head.released = e->released;
+    head.epoch = e->type->epoch;
+    hti_bytes_fini(&e->writing);
+    e->appending = hte_piece_pack(e, head, &e->writing);
+    if (!e->appending) {
+        pack_whole(e, &head);
+    }
 }
 
 static bool take_stored(struct hte_entity *e, Stored *stored)
@@ -161,20 +182,21 @@ static bool take_stored(struct hte_entity *e, Stored *stored)
 }
 
 /* A record that cannot be read is never written over. */
-static void load(struct hte_entity *e, const ht_entity_record *record)
+static void load(struct hte_entity *e,
+                 ht_err err,
+                 const ht_entity_record *records,
+                 size_t count)
 {
-    Stored *stored = record != NULL
-                         ? hardtack__hub__record__unpack(NULL, record->data.len,
-                                                         record->data.data)
-                         : NULL;
+    Stored *stored = err == HT_OK ? hte_pieces_join(records, count) : NULL;
 
     e->loaded = e->posts_marked = true;
     e->damaged = stored == NULL || !take_stored(e, stored);
     if (e->damaged) {
         hte_storage_failed(e->type, e->id, HT_ECORRUPT);
-    } else {
-        e->number = record->number;
-        e->due_ms = record->due_ms;
+    } else if (count > 0) {
+        e->number = records->number;
+        e->pieces = (uint32_t)count - 1;
+        e->due_ms = records[count - 1].due_ms;
     }
     hardtack__hub__record__free_unpacked(stored, NULL);
 }
@@ -208,10 +230,8 @@ static bool io_ended(struct hte_entity *e, const char *what, ht_err err)
 static void
 on_read(void *arg, ht_err err, const ht_entity_record *records, size_t count)
 {
-    static const ht_entity_record none;
-
     if (io_ended(arg, "read", err == HT_ECORRUPT ? HT_OK : err)) {
-        load(arg, err != HT_OK ? NULL : count > 0 ? records : &none);
+        load(arg, err, records, count);
     }
 }
 
@@ -223,7 +243,8 @@ on_written(void *arg, ht_err err, const ht_entity_record *records, size_t count)
     (void)records;
     (void)count;
     if (io_ended(e, "write", err == HT_EEXIST ? HT_OK : err)) {
-        e->number++;
+        e->number += !e->appending;
+        e->pieces = e->appending ? e->pieces + 1 : 0;
         e->due_ms = e->writing_due_ms;
         e->stored_version = e->writing_version;
         hte_posts_stored(e);
@@ -238,8 +259,7 @@ static void write_record(struct hte_entity *e, const ht_entity_shard *right)
     const ht_entity_type *spec = &e->type->spec;
 
     if (e->writing_version == e->stored_version || e->writing.failed) {
-        hti_bytes_fini(&e->writing);
-        pack(e, &e->writing);
+        pack(e);
         e->writing_version = e->version;
         e->writing_due_ms = hte_record_due(e);
         e->writing_ms = hte_now(e->hub);
@@ -249,13 +269,16 @@ static void write_record(struct hte_entity *e, const ht_entity_shard *right)
         on_written(e, HT_ENOMEM, NULL, 0);
         return;
     }
-    spec->storage->write(spec->storage_arg, e->hub->self, right,
-                         &(ht_entity_record){e->id,
-                                             e->number + 1,
-                                             {e->writing.data, e->writing.len},
-                                             e->writing_due_ms,
-                                             e->due_ms},
-                         on_written, e);
+    (e->appending ? spec->storage->append : spec->storage->write)(
+        spec->storage_arg, e->hub->self, right,
+        &(ht_entity_record){.id = e->id,
+                            .number = e->number + !e->appending,
+                            .data = {e->writing.data, e->writing.len},
+                            .due_ms = e->writing_due_ms,
+                            .was_due_ms = e->due_ms,
+                            .pieces = e->pieces + e->appending,
+                            .appendable = e->piece != NULL},
+        on_written, e);
 }
 
 static void begin_io(struct hte_entity *e)

@@ -2,9 +2,11 @@
 /* storage_kv.c - records in the replicated store:
  *
  *   hardtack/entity-state/TYPE/ID           the due time in 8 bytes, the data
+ *   hardtack/entity-state/TYPE/ID/NUMBER/N  the same for its piece N
  *   hardtack/entity-due/TYPE/SHARD/TIME/ID  nothing: an index by due time
  *
- * A record's number is its key's version. */
+ * A record's number is its key's version.  The highest bit of its due time says
+ * that it may have pieces, so that other records need only one read. */
 #include <hardtack/args.h>
 #include <inttypes.h>
 #include <stdio.h>
@@ -13,9 +15,19 @@
 #include "addons/entity/place.h"
 #include "addons/entity/storage.h"
 #include "addons/store/kv/front.h"
+#include "addons/store/kv/limits.h"
 
 #define DUE_BYTES  8
 #define DUE_DIGITS 16
+#define APPENDABLE (UINT64_C(1) << 63)
+
+_Static_assert(HT_ENTITY_PIECES_MAX <= HTI_KV_DEL_MAX,
+               "one Del takes all pieces");
+_Static_assert(HT_ENTITY_PIECES_MAX <= HTI_KV_RANGE_MAX &&
+                   HT_ENTITY_PIECES_BYTES_MAX +
+                           HT_ENTITY_PIECES_MAX * HTE_KEY_MAX <=
+                       HTI_KV_RANGE_BYTES_MAX,
+               "one Range has all pieces");
 
 /* ---- keys and requests -------------------------------------------------- */
 
@@ -37,6 +49,17 @@ static char *state_key(char *key, const ht_entity_shard *shard, const char *id)
 {
     (void)snprintf(key, HTE_KEY_MAX, "hardtack/entity-state/%s/%s", shard->type,
                    id);
+    return key;
+}
+
+/* Turns the key of a record into that of a piece, or with piece 0 into the
+ * prefix of all its pieces. */
+static char *piece_key(char *key, uint64_t number, uint32_t piece)
+{
+    size_t at = strlen(key);
+
+    (void)snprintf(key + at, HTE_KEY_MAX - at, "/%" PRIu64 "/%.*" PRIu32,
+                   number, piece != 0 ? 4 : 0, piece);
     return key;
 }
 
@@ -85,10 +108,15 @@ struct request {
     const char *method;
     const ProtobufCMessageDescriptor *output;
     void (*finish)(const struct request *request, const void *output);
+    const char *store;
+    ht_actor *self;
     ht_entity_done_fn done;
     void *arg;
     uint64_t token, number, before_ms;
     size_t prefix; /* how many bytes all keys of the reply begin with */
+    char id[HTE_NAME_MAX + 1]; /* of a read */
+    /* The record whose pieces are read.  send_request() copies its data. */
+    ht_entity_record record;
 };
 
 static void on_reply(ht_actor *self, const ht_reply *reply, void *arg)
@@ -115,12 +143,18 @@ static void send_request(const char *store,
                          const struct request *request,
                          const ProtobufCMessage *input)
 {
-    struct request *copy = malloc(sizeof(*copy));
+    ht_bytes data = request->record.data;
+    struct request *copy = malloc(sizeof(*copy) + data.len);
     ht_err err = HT_ENOMEM;
     ht_call_id call;
 
     if (copy != NULL) {
         *copy = *request;
+        copy->store = store;
+        copy->self = self;
+        if (data.len > 0) {
+            copy->record.data.data = memcpy(copy + 1, data.data, data.len);
+        }
         err = hte_store_call(self, store, request->method, input, on_reply,
                              copy, &call);
     }
@@ -168,22 +202,74 @@ static void on_open(void *store,
     get(store, self, &request, hte_shard_key(key, shard->type, shard->number));
 }
 
+/* The value must have its due time. */
+static ht_entity_record record_of(const struct request *request,
+                                  const KeyValue *kv)
+{
+    return (ht_entity_record){
+        .id = request->id,
+        .number = kv->version,
+        .data = {kv->value.data + DUE_BYTES, kv->value.len - DUE_BYTES},
+        .due_ms = hti_get_be(kv->value.data, DUE_BYTES) & ~APPENDABLE};
+}
+
+static void finish_pieces(const struct request *request, const void *output)
+{
+    const RangeReply *page = output;
+    ht_entity_record *all = calloc(page->n_kvs + 1, sizeof(*all));
+    ht_err err = all == NULL ? HT_ENOMEM : page->more ? HT_ECORRUPT : HT_OK;
+
+    for (size_t i = 0; err == HT_OK && i < page->n_kvs; i++) {
+        const KeyValue *kv = page->kvs[i];
+
+        if (kv->value.len < DUE_BYTES) {
+            err = HT_ECORRUPT;
+            break;
+        }
+        all[i + 1] = record_of(request, kv);
+        all[i + 1].number = request->record.number;
+        all[i + 1].pieces = (uint32_t)strtoul(
+            kv->key + strnlen(kv->key, request->prefix), NULL, 10);
+    }
+    if (err == HT_OK) {
+        all[0] = request->record;
+        all[0].id = request->id;
+    }
+    request->done(request->arg, err, all, err == HT_OK ? page->n_kvs + 1 : 0);
+    free(all);
+}
+
+/* Only a later owner can write between the two reads.  The prefix has the
+ * record's number, so that no piece of another record is taken for it then. */
+static void read_pieces(struct request request, const KeyValue *kv)
+{
+    RangeRequest input = HARDTACK__KV__RANGE_REQUEST__INIT;
+    char prefix[HTE_KEY_MAX];
+
+    (void)snprintf(prefix, sizeof(prefix), "%s", kv->key);
+    input.prefix = piece_key(prefix, kv->version, 0);
+    input.limit = HT_ENTITY_PIECES_MAX;
+    request.method = "Range";
+    request.output = &hardtack__kv__range_reply__descriptor;
+    request.finish = finish_pieces;
+    request.prefix = strlen(prefix);
+    request.record = record_of(&request, kv);
+    send_request(request.store, request.self, &request, &input.base);
+}
+
 static void finish_read(const struct request *request, const void *output)
 {
     const KeyValue *kv = ((const GetReply *)output)->kv;
 
     if (kv == NULL || kv->value.len < DUE_BYTES) {
         request->done(request->arg, kv == NULL ? HT_OK : HT_ECORRUPT, NULL, 0);
-        return;
+    } else if ((hti_get_be(kv->value.data, DUE_BYTES) & APPENDABLE) != 0) {
+        read_pieces(*request, kv);
+    } else {
+        ht_entity_record record = record_of(request, kv);
+
+        request->done(request->arg, HT_OK, &record, 1);
     }
-    request->done(
-        request->arg, HT_OK,
-        &(ht_entity_record){
-            .id = kv->key + strnlen(kv->key, request->prefix),
-            .number = kv->version,
-            .data = {kv->value.data + DUE_BYTES, kv->value.len - DUE_BYTES},
-            .due_ms = hti_get_be(kv->value.data, DUE_BYTES)},
-        1);
 }
 
 static void on_read(void *store,
@@ -196,8 +282,8 @@ static void on_read(void *store,
     struct request request = {.finish = finish_read, .done = done, .arg = arg};
     char key[HTE_KEY_MAX];
 
-    request.prefix = strlen(state_key(key, shard, id)) - strlen(id);
-    get(store, self, &request, key);
+    (void)snprintf(request.id, sizeof(request.id), "%s", id);
+    get(store, self, &request, state_key(key, shard, id));
 }
 
 /* ---- write -------------------------------------------------------------- */
@@ -205,12 +291,12 @@ static void on_read(void *store,
 /* A transaction with the memory for its parts. */
 struct txn {
     TxnRequest request;
-    Condition conditions[2], *condition_list[2];
-    GetRequest gets[2];
-    PutRequest puts[3];
-    DelRequest del;
-    Op then[3], *then_list[3], otherwise[2], *otherwise_list[2];
-    char keys[4][HTE_KEY_MAX];
+    Condition conditions[3], *condition_list[3];
+    GetRequest gets[3];
+    PutRequest puts[4];
+    DelRequest dels[4];
+    Op then[4], *then_list[4], otherwise[3], *otherwise_list[3];
+    char keys[5][HTE_KEY_MAX];
 };
 
 /* If a condition does not hold, the keys of all are read, to see why. */
@@ -253,15 +339,24 @@ static void add_put(struct txn *t, char *key, ProtobufCBinaryData value)
     add_step(t, HARDTACK__KV__OP__OP_PUT)->put = put;
 }
 
+static void
+add_del(struct txn *t, char *key, Hardtack__Kv__DelRequest__WhatCase what)
+{
+    DelRequest *del = &t->dels[t->request.n_then];
+
+    hardtack__kv__del_request__init(del);
+    del->what_case = what;
+    del->key = key; /* or the prefix: a union */
+    add_step(t, HARDTACK__KV__OP__OP_DEL)->del = del;
+}
+
 static void add_index(struct txn *t,
                       const ht_entity_shard *shard,
                       const ht_entity_record *record)
 {
     if (record->was_due_ms != 0) {
-        hardtack__kv__del_request__init(&t->del);
-        t->del.what_case = HARDTACK__KV__DEL_REQUEST__WHAT_KEY;
-        t->del.key = due_key(t->keys[2], shard, record->was_due_ms, record->id);
-        add_step(t, HARDTACK__KV__OP__OP_DEL)->del = &t->del;
+        add_del(t, due_key(t->keys[2], shard, record->was_due_ms, record->id),
+                HARDTACK__KV__DEL_REQUEST__WHAT_KEY);
     }
     if (record->due_ms != 0) {
         add_put(t, due_key(t->keys[3], shard, record->due_ms, record->id),
@@ -272,6 +367,7 @@ static void add_index(struct txn *t,
 static void txn_init(struct txn *t,
                      const ht_entity_shard *shard,
                      const ht_entity_record *record,
+                     bool is_piece,
                      ProtobufCBinaryData value)
 {
     hardtack__kv__txn_request__init(&t->request);
@@ -281,8 +377,20 @@ static void txn_init(struct txn *t,
     add_condition(t, hte_shard_key(t->keys[0], shard->type, shard->number),
                   HARDTACK__KV__CONDITION__TO_REVISION, shard->token);
     add_condition(t, state_key(t->keys[1], shard, record->id),
-                  HARDTACK__KV__CONDITION__TO_VERSION, record->number - 1);
-    add_put(t, t->keys[1], value);
+                  HARDTACK__KV__CONDITION__TO_VERSION,
+                  record->number - !is_piece);
+    if (is_piece) {
+        add_condition(t,
+                      piece_key(state_key(t->keys[4], shard, record->id),
+                                record->number, record->pieces),
+                      HARDTACK__KV__CONDITION__TO_VERSION, 0);
+    } else if (record->pieces > 0) {
+        add_del(t,
+                piece_key(state_key(t->keys[4], shard, record->id),
+                          record->number - 1, 0),
+                HARDTACK__KV__DEL_REQUEST__WHAT_PREFIX);
+    }
+    add_put(t, t->keys[is_piece ? 4 : 1], value);
     if (record->due_ms != record->was_due_ms) {
         add_index(t, shard, record);
     }
@@ -312,12 +420,13 @@ static void finish_write(const struct request *request, const void *output)
                   NULL, 0);
 }
 
-static void on_write(void *store,
-                     ht_actor *self,
-                     const ht_entity_shard *shard,
-                     const ht_entity_record *record,
-                     ht_entity_done_fn done,
-                     void *arg)
+static void put_record(const char *store,
+                       ht_actor *self,
+                       const ht_entity_shard *shard,
+                       const ht_entity_record *record,
+                       bool is_piece,
+                       ht_entity_done_fn done,
+                       void *arg)
 {
     const struct request request = {.method = "Txn",
                                     .output =
@@ -334,14 +443,37 @@ static void on_write(void *store,
         done(arg, HT_ENOMEM, NULL, 0);
         return;
     }
-    hti_put_be(value, record->due_ms, DUE_BYTES);
+    hti_put_be(value,
+               (record->due_ms & ~APPENDABLE) |
+                   (record->appendable ? APPENDABLE : 0),
+               DUE_BYTES);
     if (record->data.len > 0) {
         memcpy(value + DUE_BYTES, record->data.data, record->data.len);
     }
-    txn_init(&txn, shard, record,
+    txn_init(&txn, shard, record, is_piece,
              (ProtobufCBinaryData){DUE_BYTES + record->data.len, value});
     send_request(store, self, &request, &txn.request.base);
     free(value);
+}
+
+static void on_write(void *store,
+                     ht_actor *self,
+                     const ht_entity_shard *shard,
+                     const ht_entity_record *record,
+                     ht_entity_done_fn done,
+                     void *arg)
+{
+    put_record(store, self, shard, record, false, done, arg);
+}
+
+static void on_append(void *store,
+                      ht_actor *self,
+                      const ht_entity_shard *shard,
+                      const ht_entity_record *piece,
+                      ht_entity_done_fn done,
+                      void *arg)
+{
+    put_record(store, self, shard, piece, true, done, arg);
 }
 
 /* ---- due ---------------------------------------------------------------- */
@@ -388,5 +520,8 @@ static void on_due(void *store,
     send_request(store, self, &request, &input.base);
 }
 
-const ht_entity_storage hte_kv_storage = {
-    .open = on_open, .read = on_read, .write = on_write, .due = on_due};
+const ht_entity_storage hte_kv_storage = {.open = on_open,
+                                          .read = on_read,
+                                          .write = on_write,
+                                          .due = on_due,
+                                          .append = on_append};

@@ -5,14 +5,17 @@
 #include <string.h>
 
 #include "addons/entity/storage.h"
+#include "base/bytes.h"
 #include "base/table.h"
 #include "base/tree.h"
 
 struct row {
     UT_hash_handle hh;
     RB_ENTRY(row) by_due;
-    ht_entity_record record;
-    void *data;
+    uint64_t number, due_ms;
+    ht_entity_record
+        *records; /* the record and its pieces; it owns their data */
+    size_t count, cap;
     char id[];
 };
 
@@ -30,7 +33,7 @@ struct memory {
 
 static int compare(const struct row *a, const struct row *b)
 {
-    int order = hti_then(0, a->record.due_ms, b->record.due_ms);
+    int order = hti_then(0, a->due_ms, b->due_ms);
 
     return order != 0 ? order : strcmp(a->id, b->id);
 }
@@ -42,6 +45,16 @@ void *hte_memory_new(void)
     return calloc(1, sizeof(struct memory));
 }
 
+static void row_clear(struct row *row)
+{
+    while (row->count > 0) {
+        free((void *)(uintptr_t)row->records[--row->count].data.data);
+    }
+    free(row->records);
+    row->records = NULL;
+    row->cap = 0;
+}
+
 static void shelf_free(struct shelf *shelf)
 {
     struct row *row = shelf->rows, *next;
@@ -49,7 +62,7 @@ static void shelf_free(struct shelf *shelf)
     HASH_CLEAR(hh, shelf->rows);
     for (; row != NULL; row = next) {
         next = row->hh.next;
-        free(row->data);
+        row_clear(row);
         free(row);
     }
     free(shelf);
@@ -95,7 +108,7 @@ static struct row *row_get(struct shelf *shelf, const char *id)
 
     HASH_FIND(hh, shelf->rows, id, len, row);
     if (row == NULL && (row = calloc(1, sizeof(*row) + len + 1)) != NULL) {
-        row->record.id = memcpy(row->id, id, len + 1);
+        memcpy(row->id, id, len + 1);
         HASH_ADD_KEYPTR(hh, shelf->rows, row->id, len, row);
         if (!hti_in_table(&row->hh)) {
             free(row);
@@ -137,44 +150,76 @@ static void on_read(void *storage,
         HASH_FIND_STR(shelf->rows, id, row);
     }
     done(arg, shelf != NULL ? HT_OK : HT_ENOMEM,
-         row != NULL ? &row->record : NULL, row != NULL);
+         row != NULL ? row->records : NULL, row != NULL ? row->count : 0);
 }
 
-static void
-set_record(struct shelf *shelf, struct row *row, ht_entity_record record)
+static void set_due(struct shelf *shelf, struct row *row, uint64_t due_ms)
 {
-    if (row->record.due_ms != 0) {
+    if (row->due_ms != 0) {
         RB_REMOVE(due_rows, &shelf->due, row);
     }
-    row->record = record;
-    if (record.due_ms != 0) {
+    row->due_ms = due_ms;
+    if (due_ms != 0) {
         RB_INSERT(due_rows, &shelf->due, row);
     }
 }
 
-static ht_err
-put(struct shelf *shelf, struct row *row, const ht_entity_record *record)
+/* piece 0 is the record itself. */
+static ht_err put(struct shelf *shelf,
+                  struct row *row,
+                  const ht_entity_record *record,
+                  uint32_t piece)
 {
+    ht_entity_record *records;
     void *data;
 
-    if (row != NULL && record->number <= row->record.number) {
+    if (record->number < row->number ||
+        (record->number == row->number && piece < row->count)) {
         return HT_EEXIST;
     }
-    data = row != NULL ? realloc(row->data, record->data.len + 1) : NULL;
-    if (data == NULL) {
+    if (piece != 0 && (record->number != row->number || piece != row->count)) {
+        return HT_EDENIED;
+    }
+    data = malloc(record->data.len + 1);
+    records = data == NULL ? NULL
+              : piece == 0 ? malloc(sizeof(*records))
+                           : hti_grow(row->records, &row->cap, piece + 1,
+                                      sizeof(*records));
+    if (records == NULL) {
+        free(data);
         return HT_ENOMEM;
     }
     if (record->data.len > 0) {
         memcpy(data, record->data.data, record->data.len);
     }
-    row->data = data;
-    set_record(shelf, row,
-               (ht_entity_record){row->id,
-                                  record->number,
-                                  {data, record->data.len},
-                                  record->due_ms,
-                                  0});
+    if (piece == 0) {
+        row_clear(row);
+    }
+    records[piece] = (ht_entity_record){.id = row->id,
+                                        .number = record->number,
+                                        .data = {data, record->data.len},
+                                        .due_ms = record->due_ms,
+                                        .pieces = piece};
+    row->records = records;
+    row->count = piece + 1;
+    row->number = record->number;
+    set_due(shelf, row, record->due_ms);
     return HT_OK;
+}
+
+static ht_err store(struct memory *m,
+                    const ht_entity_shard *shard,
+                    const ht_entity_record *record,
+                    uint32_t piece)
+{
+    struct shelf *shelf = shelf_get(m, shard);
+    struct row *row;
+
+    if (shelf != NULL && shard->token != shelf->token) {
+        return HT_EDENIED;
+    }
+    row = shelf != NULL ? row_get(shelf, record->id) : NULL;
+    return row != NULL ? put(shelf, row, record, piece) : HT_ENOMEM;
 }
 
 static void on_write(void *storage,
@@ -184,14 +229,19 @@ static void on_write(void *storage,
                      ht_entity_done_fn done,
                      void *arg)
 {
-    struct shelf *shelf = shelf_get(storage, shard);
-
     (void)self;
-    if (shelf == NULL || shard->token != shelf->token) {
-        done(arg, shelf == NULL ? HT_ENOMEM : HT_EDENIED, NULL, 0);
-    } else {
-        done(arg, put(shelf, row_get(shelf, record->id), record), NULL, 0);
-    }
+    done(arg, store(storage, shard, record, 0), NULL, 0);
+}
+
+static void on_append(void *storage,
+                      ht_actor *self,
+                      const ht_entity_shard *shard,
+                      const ht_entity_record *piece,
+                      ht_entity_done_fn done,
+                      void *arg)
+{
+    (void)self;
+    done(arg, store(storage, shard, piece, piece->pieces), NULL, 0);
 }
 
 static void on_due(void *storage,
@@ -212,14 +262,16 @@ static void on_due(void *storage,
         return;
     }
     for (struct row *row = RB_MIN(due_rows, &shelf->due);
-         row != NULL && row->record.due_ms < before_ms &&
-         count < HT_ENTITY_DUE_MAX;
+         row != NULL && row->due_ms < before_ms && count < HT_ENTITY_DUE_MAX;
          row = RB_NEXT(due_rows, &shelf->due, row)) {
-        due[count++] = row->record;
+        due[count++] = row->records[row->count - 1];
     }
     done(arg, HT_OK, due, count);
     free(due);
 }
 
-const ht_entity_storage hte_memory_storage = {
-    .open = on_open, .read = on_read, .write = on_write, .due = on_due};
+const ht_entity_storage hte_memory_storage = {.open = on_open,
+                                              .read = on_read,
+                                              .write = on_write,
+                                              .due = on_due,
+                                              .append = on_append};

@@ -31,7 +31,7 @@ static const char tables[] =
     "  IF getdatabaseencoding() NOT IN ('UTF8', 'SQL_ASCII') THEN"
     "    RAISE 'the database does not store UTF-8';"
     "  END IF;"
-    "  IF to_regclass('hardtack_entity') IS NULL THEN"
+    "  IF to_regclass('hardtack_piece') IS NULL THEN"
     "    PERFORM pg_advisory_xact_lock(hashtext('hardtack_entity'));"
     "    CREATE TABLE IF NOT EXISTS hardtack_shard ("
     "      type text, shard int, epoch text NOT NULL, token bigint NOT NULL,"
@@ -42,23 +42,35 @@ static const char tables[] =
     "      PRIMARY KEY (id, type));"
     "    CREATE INDEX IF NOT EXISTS hardtack_entity_due"
     "      ON hardtack_entity (type, shard, due) WHERE due > 0;"
+    "    CREATE TABLE IF NOT EXISTS hardtack_piece ("
+    "      type text COLLATE \"C\", id text COLLATE \"C\", piece bigint,"
+    "      data bytea NOT NULL, PRIMARY KEY (id, type, piece));"
     "  END IF;"
     "END $$";
 
 #define REQUESTS                                                               \
     "WITH r AS (SELECT * FROM unnest($1::text[], $2::int8[], $3::text[],"      \
-    "    $4::int8[], $5::text[], $6::int8[], $7::bytea[], $8::int8[])"         \
-    "  WITH ORDINALITY r(type, shard, epoch, token, id, number, data, due, "   \
-    "n))"
+    "    $4::int8[], $5::text[], $6::int8[], $7::bytea[], $8::int8[],"         \
+    "    $9::int8[]) WITH ORDINALITY"                                          \
+    "  r(type, shard, epoch, token, id, number, data, due, pieces, n))"
+
+/* The requests whose token is valid, which it then stays until the commit. */
+#define VALID                                                                  \
+    ", valid AS ("                                                             \
+    "  SELECT r.* FROM (TABLE r ORDER BY shard) r, LATERAL ("                  \
+    "    SELECT FROM hardtack_shard"                                           \
+    "    WHERE type = r.type AND shard = r.shard"                              \
+    "      AND epoch = r.epoch AND token = r.token FOR SHARE) fence)"
 
 enum { BYTEA = 17, INT8 = 20, TEXT = 25 };
-static const Oid types[HTP_COLUMNS] = {TEXT, INT8, TEXT,  INT8,
-                                       TEXT, INT8, BYTEA, INT8};
+static const Oid types[HTP_COLUMNS] = {TEXT, INT8,  TEXT, INT8, TEXT,
+                                       INT8, BYTEA, INT8, INT8};
 
 /* Each row of a result begins with n, the place of its request.  The rest is
- * either a record or, for a request that was refused, whether its token is
- * valid.  Rows of shards are locked in their order, against deadlocks. */
-enum { REFUSAL_FIELDS = 2, RECORD_FIELDS = 5 };
+ * either a record or, for a request that was refused, whether it was done
+ * before.  Rows of shards are locked in their order, against deadlocks.
+ * All requests of a batch have the same type, $1[1]. */
+enum { REFUSAL_FIELDS = 2, RECORD_FIELDS = 6 };
 static const struct {
     const char *name, *text;
 } statements[HTP_STATEMENTS] = {
@@ -71,18 +83,17 @@ static const struct {
          "    WHERE s.epoch = EXCLUDED.epoch AND s.token <= EXCLUDED.token"
          "  RETURNING shard)"
          "SELECT n, false FROM r WHERE shard NOT IN (TABLE done) ORDER BY n"},
-    [HTP_READ] = {"read", REQUESTS
-                  "SELECT n, e.* FROM r, LATERAL ("
-                  "  SELECT id, number, data, due FROM hardtack_entity"
-                  "  WHERE id = r.id AND type = r.type LIMIT 1) e ORDER BY n"},
+    [HTP_READ] =
+        {"read", REQUESTS
+         "SELECT n, r.id, e.number, p.data, e.due, p.piece FROM r, LATERAL ("
+         "  SELECT number, data, due FROM hardtack_entity"
+         "  WHERE id = r.id AND type = r.type LIMIT 1) e, LATERAL ("
+         "  SELECT e.data, 0::int8 AS piece UNION ALL"
+         "  SELECT data, piece FROM hardtack_piece"
+         "  WHERE id = r.id AND type = r.type) p ORDER BY n, p.piece"},
     [HTP_WRITE] =
-        {"write", REQUESTS
-         ", valid AS ("
-         "  SELECT r.* FROM (TABLE r ORDER BY shard) r, LATERAL ("
-         "    SELECT FROM hardtack_shard"
-         "    WHERE type = r.type AND shard = r.shard"
-         "      AND epoch = r.epoch AND token = r.token FOR SHARE) fence"
-         "), done AS ("
+        {"write", REQUESTS VALID
+         ", done AS ("
          "  INSERT INTO hardtack_entity AS e"
          "    (type, id, shard, number, data, due)"
          "  SELECT type, id, shard, number, data, due FROM valid ORDER BY id"
@@ -90,11 +101,32 @@ static const struct {
          "    SET shard = EXCLUDED.shard, number = EXCLUDED.number,"
          "      data = EXCLUDED.data, due = EXCLUDED.due"
          "    WHERE e.number < EXCLUDED.number"
-         "  RETURNING id)"
+         "  RETURNING id"
+         "), cleared AS ("
+         "  DELETE FROM hardtack_piece WHERE type = $1[1] AND id = ANY (ARRAY("
+         "    SELECT id FROM valid WHERE pieces > 0 AND id IN (TABLE done))))"
          "SELECT n, n IN (SELECT n FROM valid) FROM r"
          "  WHERE id NOT IN (TABLE done) ORDER BY n"},
+    /* A late copy of a request must not set the due time again.  So that is set
+     * only if the piece is new, which the insert sees also after a wait. */
+    [HTP_APPEND] =
+        {"append", REQUESTS VALID
+         ", found AS ("
+         "  SELECT v.*, e.number AS stored FROM (TABLE valid ORDER BY id) v,"
+         "    LATERAL (SELECT number FROM hardtack_entity"
+         "      WHERE id = v.id AND type = v.type FOR UPDATE) e"
+         "), done AS ("
+         "  INSERT INTO hardtack_piece (type, id, piece, data)"
+         "  SELECT type, id, pieces, data FROM found WHERE stored = number"
+         "  ON CONFLICT DO NOTHING RETURNING id"
+         "), timed AS ("
+         "  UPDATE hardtack_entity e"
+         "  SET due = (SELECT due FROM found WHERE id = e.id)"
+         "  WHERE type = $1[1] AND id = ANY (ARRAY(TABLE done)))"
+         "SELECT n, n IN (SELECT n FROM found WHERE stored >= number) FROM r"
+         "  WHERE id NOT IN (TABLE done) ORDER BY n"},
     [HTP_DUE] = {"due", REQUESTS
-                 "SELECT n, e.* FROM r, LATERAL ("
+                 "SELECT n, e.*, 0::int8 FROM r, LATERAL ("
                  "  SELECT id, number, ''::bytea, due FROM hardtack_entity"
                  "  WHERE type = r.type AND shard = r.shard"
                  "    AND due > 0 AND due < r.due"

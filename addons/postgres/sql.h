@@ -13,7 +13,14 @@
 #include <hardtack.h>
 #include <libpq-fe.h>
 
-enum htp_statement { HTP_OPEN, HTP_READ, HTP_WRITE, HTP_DUE, HTP_STATEMENTS };
+enum htp_statement {
+    HTP_OPEN,
+    HTP_READ,
+    HTP_WRITE,
+    HTP_APPEND,
+    HTP_DUE,
+    HTP_STATEMENTS
+};
 
 enum htp_column {
     HTP_TYPE,
@@ -24,10 +31,11 @@ enum htp_column {
     HTP_NUMBER,
     HTP_DATA,
     HTP_DUE_MS,
+    HTP_PIECES,
     HTP_COLUMNS
 };
 
-/* "open", "read", "write", "due". */
+/* "open", "read", "write", "append", "due". */
 const char *htp_sql_name(enum htp_statement statement);
 
 /* Connects, makes the tables if there are none, and prepares the statement.
@@ -43,9 +51,9 @@ HT_MUSTUSE ht_err htp_sql_send(PGconn *conn,
                                const ht_bytes *const *requests,
                                size_t count);
 
-/* Returns the outcome of the request with that index, and adds id, number, data
- * and due time of each of its records to records.  Call it for the requests in
- * their order; *row begins at 0. */
+/* Returns the outcome of the request with that index, and adds id, number,
+ * data, due time and pieces of each of its records to records.  Call it for the
+ * requests in their order; *row begins at 0. */
 HT_MUSTUSE ht_err htp_sql_outcome(const PGresult *result,
                                   size_t index,
                                   int *row,

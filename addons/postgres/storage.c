@@ -25,6 +25,7 @@ static size_t read_records(const ht_reply *reply, ht_entity_record *records)
         record.number = ht_read_u64(&reader);
         record.data = ht_read_bytes(&reader);
         record.due_ms = ht_read_u64(&reader);
+        record.pieces = (uint32_t)ht_read_u64(&reader);
         if (reader.err != HT_OK) {
             return count;
         }
@@ -67,6 +68,7 @@ static ht_args request_of(const ht_entity_shard *shard,
     ht_args_u64(&args, record->number);
     ht_args_bytes(&args, record->data.data, record->data.len);
     ht_args_u64(&args, record->due_ms < INT64_MAX ? record->due_ms : INT64_MAX);
+    ht_args_u64(&args, record->pieces);
     return args;
 }
 
@@ -130,6 +132,17 @@ static void write_record(void *storage,
     ask(self, HTP_WRITE, shard, record, (struct waiter){done, arg});
 }
 
+static void append_piece(void *storage,
+                         ht_actor *self,
+                         const ht_entity_shard *shard,
+                         const ht_entity_record *piece,
+                         ht_entity_done_fn done,
+                         void *arg)
+{
+    (void)storage;
+    ask(self, HTP_APPEND, shard, piece, (struct waiter){done, arg});
+}
+
 static void find_due(void *storage,
                      ht_actor *self,
                      const ht_entity_shard *shard,
@@ -149,7 +162,8 @@ ht_entity_postgres(ht_node *node, const char *conninfo, ht_entity_type *type)
     static const ht_entity_storage storage = {.open = open_shard,
                                               .read = read_record,
                                               .write = write_record,
-                                              .due = find_due};
+                                              .due = find_due,
+                                              .append = append_piece};
     ht_err err;
 
     if (node == NULL || conninfo == NULL || type == NULL ||

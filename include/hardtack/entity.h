@@ -190,15 +190,22 @@ typedef struct ht_entity_shard {
 typedef struct ht_entity_record {
     const char *id;
     /* Counts the writes of this id: each has 1 more than the one that was read
-     * or written last. */
+     * or written last.  A piece has the number of its record. */
     uint64_t number;
     ht_bytes data;   /* len 0: there is none, but the number is still kept */
     uint64_t due_ms; /* since 1970: the entity is to be woken then; 0: never */
-    uint64_t was_due_ms; /* in a write: due_ms of the record that it replaces */
+    uint64_t was_due_ms; /* in a write: the due_ms that it replaces */
+    /* These two are for a storage that has append().  In write(), pieces says
+     * how many the replaced record has.  In a piece it counts that one too. */
+    uint32_t pieces;
+    bool appendable; /* in write(): only such a record may get pieces */
 } ht_entity_record;
 
 /** The most records that due() returns. */
 #define HT_ENTITY_DUE_MAX 1000
+/** The most pieces that a record gets, and the most bytes of their data. */
+#define HT_ENTITY_PIECES_MAX       1000
+#define HT_ENTITY_PIECES_BYTES_MAX (512 * 1024)
 
 /** Called once, in a turn of self, or before the function returns; not at all
  *  if self ends first.  records are lent.  HT_EDENIED: the token is old, or of
@@ -218,7 +225,8 @@ typedef struct ht_entity_storage {
                  const ht_entity_shard *shard,
                  ht_entity_done_fn done,
                  void *done_arg);
-    /* Returns the record that was written last, or none. */
+    /* Returns the record that was written last, or none.  Its pieces follow in
+     * their order; the last one has the due_ms that counts. */
     void (*read)(void *storage,
                  ht_actor *self,
                  const ht_entity_shard *shard,
@@ -241,7 +249,17 @@ typedef struct ht_entity_storage {
                 uint64_t before_ms,
                 ht_entity_done_fn done,
                 void *done_arg);
-    uint64_t reserved[4]; /* 0 */
+    /* As write(), but adds a piece to the record with that number, and sets its
+     * due_ms.  HT_EEXIST: it has that piece, or a greater number.  The next
+     * write() removes the pieces.  May be NULL; then each write has all posts
+     * and answers of its entity again. */
+    void (*append)(void *storage,
+                   ht_actor *self,
+                   const ht_entity_shard *shard,
+                   const ht_entity_record *piece,
+                   ht_entity_done_fn done,
+                   void *done_arg);
+    uint64_t reserved[3]; /* 0 */
 } ht_entity_storage;
 
 #ifdef __cplusplus

@@ -331,7 +331,7 @@ static void test_large_answers_are_not_kept_for_long(void **state)
     CHECK(strstr(last->reason, "it was done") != NULL && count_of(0, A) == 3);
 }
 
-/* Small answers are packed once for many writes, and change after that. */
+/* They change after they were stored, which later pieces must say. */
 static void test_stored_answers_lose_their_data_and_keys(void **state)
 {
     Hardtack__Hub__Record *record;

@@ -42,7 +42,8 @@ static struct run {
 } run;
 
 static struct {
-    uint64_t answered, failed, posts, repeated, cancelled, told, signature;
+    uint64_t answered, failed, posts, repeated, cancelled, told, pieces,
+        signature;
 } total;
 
 static unsigned below(unsigned n)
@@ -240,6 +241,7 @@ static void choose_world(uint64_t seed, bool trace)
     world.type.idle_ms = below(2) ? 0 : 1 + below(500);
     world.type.interleave = below(4) == 0;
     world.type.confirm = below(4) == 0;
+    world.pieces_from = below(4) == 0 ? 0 : 1 + below(3);
     if (run.calm) {
         world.sim->way = SIM_BY_LIST; /* a node that starts dials the others */
     } else {
@@ -433,6 +435,7 @@ static bool run_seed(uint64_t seed, bool trace)
     settle();
     check_all();
     total.repeated += world_metric("repeated_total");
+    total.pieces += world.pieces;
     total.signature = sim_signature(world.sim);
     return world_free();
 }
@@ -455,9 +458,10 @@ static void test_seeds(void **state)
 static void sum_up(void)
 {
     printf("%" PRIu64 " answered, %" PRIu64 " not, %" PRIu64 " posts, %" PRIu64
-           " sent again, %" PRIu64 " cancelled, %" PRIu64 " told\n",
+           " sent again, %" PRIu64 " cancelled, %" PRIu64 " told, %" PRIu64
+           " pieces compared\n",
            total.answered, total.failed, total.posts, total.repeated,
-           total.cancelled, total.told);
+           total.cancelled, total.told, total.pieces);
 }
 
 int main(int argc, char **argv)

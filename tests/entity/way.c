@@ -32,10 +32,11 @@ struct trip {
     /* to the storage */
     ht_entity_shard shard;
     ht_entity_record record;
+    bool is_piece;
     char id[32];
     ht_entity_done_fn done;
     void *done_arg;
-    ht_entity_record *found; /* the data of the first is in out */
+    ht_entity_record *found; /* their data is in out */
     size_t found_count;
 };
 
@@ -294,10 +295,11 @@ on_found(void *arg, ht_err err, const ht_entity_record *records, size_t count)
     trip->found_count = count;
     for (size_t i = 0; i < count; i++) {
         trip->found[i] = records[i];
+        hti_bytes_put(&trip->out, records[i].data.data, records[i].data.len);
     }
-    if (count > 0) {
-        hti_bytes_put(&trip->out, records->data.data, records->data.len);
-        trip->found->data.data = trip->out.data;
+    for (size_t i = 0, at = 0; i < count; at += records[i++].data.len) {
+        trip->found[i].data.data =
+            trip->out.len > 0 ? trip->out.data + at : NULL;
     }
 }
 
@@ -308,7 +310,8 @@ static bool at_storage(struct trip *trip)
     trip->record.id = trip->id;
     trip->record.data = (ht_bytes){trip->in.data, trip->in.len};
     if (trip->record.number != 0) {
-        s->write(memory, NULL, &trip->shard, &trip->record, on_found, trip);
+        (trip->is_piece ? s->append : s->write)(memory, NULL, &trip->shard,
+                                                &trip->record, on_found, trip);
     } else if (trip->record.due_ms != 0) {
         s->due(memory, NULL, &trip->shard, trip->record.due_ms, on_found, trip);
     } else if (trip->id[0] != '\0') {
@@ -329,8 +332,76 @@ static ht_err from_storage(ht_actor *self, void *arg)
     return HT_OK;
 }
 
+static uint64_t hash_of(const ProtobufCMessage *message)
+{
+    struct hte_letter *packed = hte_letter_pack(HTE_STATE, message);
+    uint64_t hash = hti_hash_alike(packed->data.data, packed->data.len, 1);
+
+    ht_letter_free(packed);
+    return hash;
+}
+
+static uint64_t sum_of_answers(const struct hte_queue *stage)
+{
+    uint64_t sum = 0;
+
+    for (struct hte_seat *s = stage->first; s != NULL; s = s->next) {
+        const struct hte_job *job = HTE_JOB(s, in_stage);
+
+        sum += job->durable ? hash_of(&job->answer.base) : 0;
+    }
+    return sum;
+}
+
+static bool is_same(const struct hte_entity *e, const Stored *stored)
+{
+    uint64_t sum = sum_of_answers(&e->held) + sum_of_answers(&e->done);
+    const struct hte_post *post;
+
+    HTE_POSTS_EACH (post, e) {
+        sum += hash_of(&post->is->base);
+    }
+    for (size_t i = 0; i < stored->n_posts; i++) {
+        sum -= hash_of(&stored->posts[i]->base);
+    }
+    for (size_t i = 0; i < stored->n_answers; i++) {
+        sum -= hash_of(&stored->answers[i]->base);
+    }
+    return sum == 0 && stored->last_post == e->last_post &&
+           stored->released == e->released &&
+           stored->state.len == e->state.len &&
+           (e->state.len == 0 ||
+            memcmp(stored->state.data, e->state.data, e->state.len) == 0);
+}
+
+/* What is stored, and then the new piece, must give what the entity has. */
+static void check_piece(void *arg,
+                        ht_err err,
+                        const ht_entity_record *records,
+                        size_t count)
+{
+    const struct trip *trip = arg;
+    const struct hte_entity *e = trip->done_arg;
+    ht_entity_record all[HT_ENTITY_PIECES_MAX + 1];
+    Stored *stored;
+
+    if (err != HT_OK || count != trip->record.pieces ||
+        records->number != trip->record.number ||
+        e->writing_ms != hte_now(e->hub)) {
+        return; /* another owner has written, or the piece is sent again */
+    }
+    memcpy(all, records, count * sizeof(*all));
+    all[count] = trip->record;
+    stored = hte_pieces_join(all, count + 1);
+    if (stored == NULL || !is_same(e, stored)) {
+        sim_violation(world.sim, "the pieces of %s lack a change", e->id);
+    }
+    world.pieces++;
+    hardtack__hub__record__free_unpacked(stored, NULL);
+}
+
 /* The fields of record that are set say which function it is. */
-static void to_storage(void *storage,
+static void to_storage(void *is_piece,
                        ht_actor *self,
                        const ht_entity_shard *shard,
                        const ht_entity_record *record,
@@ -344,9 +415,23 @@ static void to_storage(void *storage,
                         .done = done,
                         .done_arg = arg};
 
-    (void)storage;
+    like.is_piece = is_piece != NULL;
+    if (like.is_piece) {
+        hte_memory_storage.read(memory, NULL, shard, record->id, check_piece,
+                                &like);
+    }
     (void)snprintf(like.id, sizeof(like.id), "%s", record->id);
     set_out(self, &like, record->data);
+}
+
+static void to_append(void *storage,
+                      ht_actor *self,
+                      const ht_entity_shard *shard,
+                      const ht_entity_record *piece,
+                      ht_entity_done_fn done,
+                      void *arg)
+{
+    to_storage(&storage, self, shard, piece, done, arg);
 }
 
 static void to_read(void *storage,
@@ -379,8 +464,11 @@ static void to_due(void *storage,
                &(ht_entity_record){.id = "", .due_ms = before_ms}, done, arg);
 }
 
-const ht_entity_storage way_storage = {
-    .open = to_open, .read = to_read, .write = to_storage, .due = to_due};
+const ht_entity_storage way_storage = {.open = to_open,
+                                       .read = to_read,
+                                       .write = to_storage,
+                                       .due = to_due,
+                                       .append = to_append};
 
 /* ---- for the world ------------------------------------------------------ */
 
@@ -405,17 +493,12 @@ static struct hts_kv *newest(void)
     return state;
 }
 
-uint64_t way_get(const char *key,
-                 const ProtobufCMessageDescriptor *type,
-                 size_t from,
-                 void *ret_value)
+static GetReply *get_key(const char *key)
 {
     GetRequest *get =
         MESSAGE(GetRequest, hardtack__kv__get_request, .key = hte_lend(key));
     struct hts_kv *state = newest();
-    uint64_t revision;
     ht_reader reader;
-    GetReply *reply;
 
     hts_kv_read(state, store_ms(),
                 MESSAGE(Ask, hardtack__kvlog__ask,
@@ -423,13 +506,21 @@ uint64_t way_get(const char *key,
                         .get = get));
     reader = ht_reader_reply(&(ht_reply){.data = state->answer.data + 1,
                                          .len = state->answer.len - 1});
-    reply = (GetReply *)ht_read_message(&reader,
-                                        &hardtack__kv__get_reply__descriptor);
-    revision = reply->kv != NULL ? reply->kv->revision : 0;
+    return (GetReply *)ht_read_message(&reader,
+                                       &hardtack__kv__get_reply__descriptor);
+}
+
+uint64_t way_get(const char *key,
+                 const ProtobufCMessageDescriptor *type,
+                 void *ret_value)
+{
+    GetReply *reply = get_key(key);
+    uint64_t revision = reply->kv != NULL ? reply->kv->revision : 0;
+
     *(void **)ret_value =
         revision != 0
-            ? protobuf_c_message_unpack(type, NULL, reply->kv->value.len - from,
-                                        reply->kv->value.data + from)
+            ? protobuf_c_message_unpack(type, NULL, reply->kv->value.len,
+                                        reply->kv->value.data)
             : protobuf_c_message_unpack(type, NULL, 0, NULL);
     hardtack__kv__get_reply__free_unpacked(reply, NULL);
     return revision;
@@ -457,25 +548,50 @@ static void unpack_record(void *ret_record,
                           size_t count)
 {
     (void)err;
-    *(void **)ret_record =
-        hardtack__hub__record__unpack(NULL, count > 0 ? records->data.len : 0,
-                                      count > 0 ? records->data.data : NULL);
+    *(void **)ret_record = hte_pieces_join(records, count);
+}
+
+/* The keys are those of storage_kv.c. */
+static Stored *record_in_store(const char *name)
+{
+    static ht_entity_record records[HT_ENTITY_PIECES_MAX + 1];
+    static GetReply *replies[HT_ENTITY_PIECES_MAX + 2];
+    char key[HTE_KEY_MAX];
+    int at = snprintf(key, sizeof(key), "hardtack/entity-state/%s", name);
+    uint32_t count = 0;
+    Stored *stored;
+
+    while ((replies[count] = get_key(key))->kv != NULL) {
+        ProtobufCBinaryData value = replies[count]->kv->value;
+
+        records[count] = (ht_entity_record){
+            .data = {value.data + 8, value.len - 8}, .pieces = count};
+        (void)snprintf(key + at, sizeof(key) - (size_t)at, "/%u/%04u",
+                       (unsigned)replies[0]->kv->version, ++count);
+    }
+    stored = hte_pieces_join(records, count);
+    for (uint32_t i = 0; i <= count; i++) {
+        hardtack__kv__get_reply__free_unpacked(replies[i], NULL);
+    }
+    return stored;
+}
+
+uint64_t way_bytes(void)
+{
+    return hts_kv_bytes(newest());
 }
 
 Hardtack__Hub__Record *way_record(const char *name)
 {
     const ht_entity_shard shard = {
         "diary", hte_shard_number(hte_id_of(name), world.type.shards), "", 0};
-    char key[HTE_KEY_MAX];
     void *record = NULL;
 
-    if (world.type.storage != NULL) {
-        hte_memory_storage.read(memory, NULL, &shard, hte_id_of(name),
-                                unpack_record, &record);
-    } else {
-        (void)snprintf(key, sizeof(key), "hardtack/entity-state/%s", name);
-        (void)way_get(key, &hardtack__hub__record__descriptor, 8, &record);
+    if (world.type.storage == NULL) {
+        return record_in_store(name);
     }
+    hte_memory_storage.read(memory, NULL, &shard, hte_id_of(name),
+                            unpack_record, &record);
     return record;
 }
 

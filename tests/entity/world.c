@@ -27,7 +27,12 @@ static void must(ht_err err)
 
 static void note_hub(ht_actor *self, void *ret_hub)
 {
-    *(struct hte_hub **)ret_hub = ht_state(self);
+    struct hte_hub *hub = ht_state(self);
+
+    if (world.pieces_from != 0) {
+        hub->pieces_from = world.pieces_from;
+    }
+    *(struct hte_hub **)ret_hub = hub;
 }
 
 static void start(unsigned i)
@@ -188,7 +193,7 @@ unsigned world_owner(const char *name)
     uint64_t token = way_get(
         hte_shard_key(key, "diary",
                       hte_shard_number(hte_id_of(name), world.type.shards)),
-        &hardtack__hub__owner__descriptor, 0, &owner);
+        &hardtack__hub__owner__descriptor, &owner);
     unsigned i =
         token != 0 ? (unsigned)(((Owner *)owner)->node[1] - '0') : SIM_NOBODY;
 

@@ -29,6 +29,7 @@ struct world {
     /* Of nodes that start from now on. */
     ht_entity_config config;
     ht_entity_type type;
+    uint32_t pieces_from; /* of the hub; 0: as usual */
     uint32_t mailbox_max; /* of the hub and the store; 0: as usual */
     struct {
         struct hte_hub *hub;
@@ -44,6 +45,7 @@ struct world {
     unsigned hurry;    /* percent by which the store's clock is faster */
     uint64_t leap_ms;  /* of the store's clock, which no node has noticed */
     uint64_t commands; /* of the store, without those about leases */
+    uint64_t pieces;   /* that way_storage has compared with their entity */
     bool cannot_wake;  /* diaries fail in init */
     bool cured;        /* they obey no `crash` or `refuse` */
     unsigned crashes;
@@ -101,11 +103,11 @@ extern const ht_entity_storage way_storage; /* another than the store */
 void way_new(void);
 void way_free(void);
 void way_step(void);
-/* The key's revision, 0 if there is none; its value decoded, from a byte on. */
+/* The key's revision, 0 if there is none; its value decoded. */
 uint64_t way_get(const char *key,
                  const ProtobufCMessageDescriptor *type,
-                 size_t from,
                  void *ret_value);
+uint64_t way_bytes(void); /* of all keys and values */
 /* Whether the store knows that the shard has no longer that token. */
 bool way_is_outdated(uint32_t shard, uint64_t token);
 /* What is stored of an entity; the caller frees it. */

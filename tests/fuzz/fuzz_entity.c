@@ -98,11 +98,27 @@ static void read_record(void *storage,
                         ht_entity_done_fn done,
                         void *arg)
 {
-    const ht_entity_record record = {id, now_ms, stored, 1, 0};
+    ht_entity_record records[8];
+    const char *at = stored.data;
+    size_t count = 0;
 
+    /* A byte 0xff ends the record or a piece. */
+    while (stored.len > 0 && count < 8) {
+        const char *end = memchr(at, 0xff, stored.len);
+        size_t len = end != NULL ? (size_t)(end - at) : stored.len;
+
+        records[count] = (ht_entity_record){.id = id,
+                                            .number = now_ms,
+                                            .data = {at, len},
+                                            .due_ms = 1,
+                                            .pieces = (uint32_t)count};
+        count++;
+        at += len + (end != NULL);
+        stored.len -= len + (end != NULL);
+    }
     stored.len = 0;
-    if (record.data.len > 0) {
-        done(arg, HT_OK, &record, 1);
+    if (count > 0) {
+        done(arg, HT_OK, records, count);
     } else {
         hte_memory_storage.read(storage, self, shard, id, done, arg);
     }
@@ -160,6 +176,7 @@ static void step(ht_actor *self, void *arg)
 
     (void)arg;
     hub = ht_state(self);
+    hub->pieces_from = 1;
     if (kind % 8 < 2) {
         to_hub(self, variants[kind / 8 % 9]);
     } else if (kind % 8 == 4 && kind & 16) {

@@ -53,6 +53,9 @@ static void in_turn(ht_actor *self, void *arg)
     case WRITE:
         storage->write(own, self, &shard, &record, on_done, arg);
         break;
+    case APPEND:
+        storage->append(own, self, &shard, &record, on_done, arg);
+        break;
     case DUE:
         storage->due(own, self, &shard, record.due_ms, on_done, arg);
         break;
@@ -369,6 +372,100 @@ static void test_due_returns_only_the_earliest(void **state)
     free_records(&due);
 }
 
+/* ---- pieces ------------------------------------------------------------- */
+
+struct request piece_of(ht_entity_shard shard,
+                        const char *id,
+                        uint64_t number,
+                        uint32_t piece,
+                        const char *text)
+{
+    struct request request = write_of(shard, id, number, text);
+
+    request.kind = piece != 0 ? APPEND : WRITE;
+    request.record.pieces = piece;
+    request.record.appendable = true;
+    return request;
+}
+
+static struct request replacing(struct request write, uint32_t pieces)
+{
+    write.record.pieces = pieces;
+    return write;
+}
+
+/* expected has the first letter of the record, and of each piece. */
+static void check_pieces(ht_entity_shard shard,
+                         const char *id,
+                         const char *expected,
+                         uint64_t due_ms)
+{
+    struct request read = {.kind = READ, .shard = shard, .record.id = id};
+
+    CHECK_OK(run(&read));
+    assert_int_equal(read.count, strlen(expected));
+    for (size_t i = 0; i < read.count; i++) {
+        assert_int_equal(read.records[i].pieces, i);
+        assert_memory_equal(read.records[i].data.data, expected + i, 1);
+    }
+    assert_int_equal(read.records[read.count - 1].due_ms, due_ms);
+    free_records(&read);
+}
+
+static void test_pieces_are_added_once_and_go_with_their_record(void **state)
+{
+    ht_entity_shard shard = new_shard(), other = shard, now;
+
+    (void)state;
+    other.type = OTHER_TYPE;
+    other = taken_over(other);
+    for (uint32_t i = 0; i < 2; i++) {
+        check_write(piece_of(shard, "p1", 1, i, "x"), HT_OK);
+        check_write(piece_of(other, "p", 1, i, "y"), HT_OK);
+    }
+    check_write(due_at(piece_of(shard, "p", 1, 0, "a"), 0, 5), HT_OK);
+    check_pieces(shard, "p", "a", 5);
+    check_write(due_at(piece_of(shard, "p", 1, 1, "b"), 5, 6), HT_OK);
+    check_write(due_at(piece_of(shard, "p", 1, 2, "c"), 6, 7), HT_OK);
+    check_write(due_at(piece_of(shard, "p", 1, 1, "b"), 5, 6), HT_EEXIST);
+    check_write(due_at(piece_of(shard, "p", 1, 0, "a"), 0, 5), HT_EEXIST);
+    check_pieces(shard, "p", "abc", 7);
+    check_due(shard, 7, "");
+    check_due(shard, 8, "p");
+
+    check_write(replacing(due_at(piece_of(shard, "p", 2, 0, "d"), 7, 0), 2),
+                HT_OK);
+    check_write(piece_of(shard, "p", 2, 1, "e"), HT_OK);
+    check_write(due_at(piece_of(shard, "p", 1, 2, "c"), 6, 7), HT_EEXIST);
+    check_write(replacing(piece_of(shard, "p", 2, 0, "d"), 2), HT_EEXIST);
+    check_write(piece_of(shard, "p", 3, 2, "no such record"), HT_EDENIED);
+    now = taken_over(shard);
+    check_write(piece_of(shard, "p", 2, 2, "lost"), HT_EDENIED);
+    check_pieces(now, "p", "de", 0);
+    check_due(now, UINT64_MAX, "");
+    check_pieces(now, "p1", "xx", 0);
+    check_pieces(other, "p", "yy", 0);
+}
+
+static void test_the_most_pieces_with_the_longest_id(void **state)
+{
+    static char expected[HT_ENTITY_PIECES_MAX + 2], id[251];
+    static char text[HT_ENTITY_PIECES_BYTES_MAX / HT_ENTITY_PIECES_MAX + 1];
+    ht_entity_shard shard = new_shard();
+
+    (void)state;
+    memset(id, 'p', sizeof(id) - 1);
+    for (uint32_t i = 0; i <= HT_ENTITY_PIECES_MAX; i++) {
+        expected[i] = (char)('a' + i % 26);
+        memset(text, expected[i], sizeof(text) - 1);
+        check_write(piece_of(shard, id, 1, i, text), HT_OK);
+    }
+    check_pieces(shard, id, expected, 0);
+    check_write(replacing(piece_of(shard, id, 2, 0, "z"), HT_ENTITY_PIECES_MAX),
+                HT_OK);
+    check_pieces(shard, id, "z", 0);
+}
+
 int contract_run(const char *name)
 {
     static const ht_behavior idle = {0};
@@ -383,8 +480,15 @@ int contract_run(const char *name)
         cmocka_unit_test(test_due_follows_the_writes),
         cmocka_unit_test(test_due_returns_only_the_earliest),
     };
+    const struct CMUnitTest with_append[] = {
+        cmocka_unit_test(test_pieces_are_added_once_and_go_with_their_record),
+        cmocka_unit_test(test_the_most_pieces_with_the_longest_id),
+    };
 
     CHECK_OK(
         ht_spawn(subject.node, &(ht_actor_spec){.behavior = &idle}, &user));
-    return cmocka_run_group_tests_name(name, tests, NULL, NULL);
+    return cmocka_run_group_tests_name(name, tests, NULL, NULL) +
+           (subject.storage->append != NULL
+                ? cmocka_run_group_tests_name(name, with_append, NULL, NULL)
+                : 0);
 }

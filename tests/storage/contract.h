@@ -28,7 +28,7 @@ int contract_run(const char *name);
 /* ---- for more tests of one storage -------------------------------------- */
 
 struct request {
-    enum { OPEN, READ, WRITE, DUE } kind;
+    enum { OPEN, READ, WRITE, APPEND, DUE } kind;
     ht_entity_shard shard;
     ht_entity_record record; /* READ: its id; DUE: its due_ms */
 
@@ -54,7 +54,12 @@ struct request write_of(ht_entity_shard shard,
                         const char *id,
                         uint64_t number,
                         const char *text);
-/* Writes, and checks the outcome. */
+struct request piece_of(ht_entity_shard shard,
+                        const char *id,
+                        uint64_t number,
+                        uint32_t piece,
+                        const char *text);
+/* Writes or appends, and checks the outcome. */
 void check_write(struct request request, ht_err expected);
 /* number 0: there is no record. */
 void check_read(ht_entity_shard shard,

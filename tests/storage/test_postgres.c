@@ -121,6 +121,28 @@ static void test_a_takeover_waits_for_a_write(void **state)
     PQfinish(conn);
 }
 
+/* The late copy has begun before its piece, and the next, were committed. */
+static void test_a_late_piece_leaves_the_due_time_alone(void **state)
+{
+    struct request late = piece_of(new_shard(), "raced", 1, 1, "b");
+    PGconn *conn = PQconnectdb(server.conninfo);
+
+    (void)state;
+    check_write(piece_of(late.shard, "raced", 1, 0, "a"), HT_OK);
+    sql(conn, "BEGIN; UPDATE hardtack_entity SET due = 7 WHERE id = 'raced';"
+              "INSERT INTO hardtack_piece VALUES"
+              "  ('cart', 'raced', 1, 'b'), ('cart', 'raced', 2, 'c')");
+    late.record.due_ms = 6;
+    request_begin(&late);
+    wait_for_blocked(conn, 1);
+    sql(conn, "COMMIT");
+    check_written(&late, HT_EEXIST);
+    CHECK(sql(conn,
+              "SELECT FROM hardtack_entity WHERE id = 'raced' AND due = 7") ==
+          1);
+    PQfinish(conn);
+}
+
 static void test_another_store_is_refused_until_it_is_adopted(void **state)
 {
     ht_entity_shard old = new_shard(), other = old;
@@ -188,6 +210,7 @@ static int with_server(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_a_write_during_a_takeover_is_refused),
         cmocka_unit_test(test_a_takeover_waits_for_a_write),
+        cmocka_unit_test(test_a_late_piece_leaves_the_due_time_alone),
         cmocka_unit_test(test_another_store_is_refused_until_it_is_adopted),
         cmocka_unit_test(test_a_failed_commit_is_no_success),
         cmocka_unit_test(test_the_server_crashes_and_returns),

@@ -1,0 +1,261 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* piece.c - a record with many posts and answers is not written whole each
+ * time.  Its changes are collected here, and appended to it as a piece.
+ *
+ * Each post and answer has a *place* in the record, by which later pieces
+ * replace or remove it.  The record is written whole again when its pieces have
+ * twice its size.  So a change costs the same on average, however many posts
+ * and answers there are.  A whole write is always right: without memory, and
+ * after the record was read, there is simply no piece. */
+#include "addons/entity/hub.h"
+#include "proto/pb.h"
+
+#define PIECE_COST    128 /* bytes that a storage takes beside the data */
+#define FIELD_CHANGES 8   /* of a Record */
+
+typedef Hardtack__Hub__Change Change;
+
+struct hte_piece {
+    struct hti_bytes changes;
+    size_t room;      /* bytes for this piece and the later ones */
+    uint32_t places;  /* the last that was given */
+    uint32_t entries; /* places that are in use */
+    bool new_state;
+};
+
+void hte_add_field(struct hti_bytes *out,
+                   uint32_t field,
+                   const ProtobufCMessage *message)
+{
+    uint32_t key = HTI_PB_KEY(field, HTI_PB_LEN);
+    size_t len = protobuf_c_message_get_packed_size(message);
+    uint8_t *at = hti_bytes_add(out, hti_pb_bytes_size(key, len));
+
+    if (at != NULL) {
+        (void)protobuf_c_message_pack(message, hti_pb_put_uint(at, key, len));
+    }
+}
+
+/* ---- writing ------------------------------------------------------------ */
+
+void hte_piece_drop(struct hte_entity *e)
+{
+    if (e->piece != NULL) {
+        hti_bytes_fini(&e->piece->changes);
+        free(e->piece);
+        e->piece = NULL;
+    }
+}
+
+void hte_piece_begin(struct hte_entity *e, uint32_t entries, size_t bytes)
+{
+    e->piece = malloc(sizeof(*e->piece));
+    if (e->piece != NULL) {
+        *e->piece = (struct hte_piece){
+            .room = hte_min(2 * bytes + (size_t)8 * PIECE_COST,
+                            HT_ENTITY_PIECES_BYTES_MAX),
+            .places = entries,
+            .entries = entries};
+    }
+}
+
+void hte_piece_note_state(struct hte_entity *e)
+{
+    if (e->piece != NULL) {
+        e->piece->new_state = true;
+    }
+}
+
+static void note(struct hte_entity *e, uint32_t *place, Change *change)
+{
+    struct hte_piece *piece = e->piece;
+    bool stays = change->post != NULL || change->answer != NULL;
+
+    if (piece != NULL && (stays || *place != 0)) {
+        piece->entries += (uint32_t)stays - (*place != 0);
+        change->place = *place = *place != 0 ? *place : ++piece->places;
+        hte_add_field(&piece->changes, FIELD_CHANGES, &change->base);
+        if (piece->changes.failed || piece->changes.len > piece->room) {
+            hte_piece_drop(e);
+        }
+    }
+    *place = stays ? *place : 0;
+}
+
+void hte_piece_note_post(struct hte_post *post, bool stays)
+{
+    Change change = HARDTACK__HUB__CHANGE__INIT;
+
+    change.post = stays ? post->is : NULL;
+    note(post->entity, &post->place, &change);
+}
+
+void hte_piece_note_answer(struct hte_entity *e, struct hte_job *job)
+{
+    Change change = HARDTACK__HUB__CHANGE__INIT;
+
+    change.answer = job->durable ? &job->answer : NULL;
+    note(e, &job->place, &change);
+}
+
+bool hte_piece_pack(struct hte_entity *e, Stored head, struct hti_bytes *out)
+{
+    struct hte_piece *piece = e->piece;
+    size_t len;
+    uint8_t *at;
+
+    if (piece == NULL || piece->entries < e->hub->pieces_from ||
+        e->pieces >= HT_ENTITY_PIECES_MAX) {
+        return false;
+    }
+    head.same_state = !piece->new_state;
+    head.state.len = piece->new_state ? head.state.len : 0;
+    len = hardtack__hub__record__get_packed_size(&head);
+    if (len + piece->changes.len + PIECE_COST > piece->room ||
+        (at = hti_bytes_add(&piece->changes, len)) == NULL) {
+        return false;
+    }
+    (void)hardtack__hub__record__pack(&head, at);
+    *out = piece->changes;
+    piece->changes = (struct hti_bytes){0};
+    piece->room -= out->len + PIECE_COST;
+    piece->new_state = false;
+    return true;
+}
+
+/* ---- reading ------------------------------------------------------------ */
+
+/* The posts and answers of a record, by place.  NULL: it was removed. */
+struct entries {
+    ProtobufCMessage **at;
+    size_t count, cap;
+};
+
+/* Takes entry, unless it returns false. */
+static bool put(struct entries *all, size_t place, void *entry)
+{
+    if (place == all->count + 1) {
+        void *at = hti_grow(all->at, &all->cap, place, sizeof(void *));
+
+        if (at == NULL) {
+            return false;
+        }
+        all->at = at;
+        all->at[all->count++] = NULL;
+    }
+    if (place == 0 || place > all->count) {
+        return false;
+    }
+    protobuf_c_message_free_unpacked(all->at[place - 1], NULL);
+    all->at[place - 1] = entry;
+    return true;
+}
+
+static bool take_entries(struct entries *all, Stored *from)
+{
+    for (size_t i = 0; i < from->n_posts; i++) {
+        if (!put(all, all->count + 1, from->posts[i])) {
+            return false;
+        }
+        from->posts[i] = NULL;
+    }
+    for (size_t i = 0; i < from->n_answers; i++) {
+        if (!put(all, all->count + 1, from->answers[i])) {
+            return false;
+        }
+        from->answers[i] = NULL;
+    }
+    for (size_t i = 0; i < from->n_changes; i++) {
+        Change *c = from->changes[i];
+
+        if ((c->post != NULL && c->answer != NULL) ||
+            !put(all, c->place,
+                 c->post != NULL ? (void *)c->post : c->answer)) {
+            return false;
+        }
+        c->post = NULL;
+        c->answer = NULL;
+    }
+    return true;
+}
+
+static bool take_piece(Stored *whole, struct entries *all, ht_bytes data)
+{
+    Stored *piece = hardtack__hub__record__unpack(NULL, data.len, data.data);
+    bool good = piece != NULL && take_entries(all, piece);
+
+    if (good) {
+        whole->last_post = piece->last_post;
+        whole->released = piece->released;
+        whole->epoch = piece->epoch;
+    }
+    if (good && !piece->same_state) {
+        free(whole->state.data);
+        whole->state = piece->state;
+        piece->state = (ProtobufCBinaryData){0};
+    }
+    hardtack__hub__record__free_unpacked(piece, NULL);
+    return good;
+}
+
+/* The entries after the first `old` ones come first, and the last of them at
+ * the front, because a record has its newest answers first. */
+static bool give_entries(Stored *whole, struct entries *all, size_t old)
+{
+    free(whole->posts);
+    free(whole->answers);
+    whole->posts = calloc(all->count + 1, sizeof(void *));
+    whole->answers = calloc(all->count + 1, sizeof(void *));
+    whole->n_posts = whole->n_answers = 0;
+    if (whole->posts == NULL || whole->answers == NULL) {
+        return false;
+    }
+    for (size_t i = 0, added = all->count - old; i < all->count; i++) {
+        ProtobufCMessage *entry =
+            all->at[i < added ? all->count - 1 - i : i - added];
+
+        if (entry == NULL) {
+            continue;
+        }
+        if (entry->descriptor == &hardtack__hub__post__descriptor) {
+            whole->posts[whole->n_posts++] = (Post *)entry;
+        } else {
+            whole->answers[whole->n_answers++] = (Answer *)entry;
+        }
+    }
+    all->count = 0;
+    return true;
+}
+
+static bool
+take_pieces(Stored *whole, const ht_entity_record *pieces, size_t count)
+{
+    size_t old = whole->n_posts + whole->n_answers;
+    struct entries all = {0};
+    bool good = take_entries(&all, whole);
+
+    for (size_t i = 0; good && i < count; i++) {
+        good = pieces[i].pieces == i + 1 &&
+               take_piece(whole, &all, pieces[i].data);
+    }
+    good = good && give_entries(whole, &all, old);
+    while (all.count > 0) {
+        protobuf_c_message_free_unpacked(all.at[--all.count], NULL);
+    }
+    free(all.at);
+    return good;
+}
+
+Stored *hte_pieces_join(const ht_entity_record *records, size_t count)
+{
+    Stored *whole =
+        hardtack__hub__record__unpack(NULL, count > 0 ? records->data.len : 0,
+                                      count > 0 ? records->data.data : NULL);
+
+    if (whole != NULL && count > 1 &&
+        !take_pieces(whole, records + 1, count - 1)) {
+        hardtack__hub__record__free_unpacked(whole, NULL);
+        return NULL;
+    }
+    return whole;
+}

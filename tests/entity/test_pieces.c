@@ -1,0 +1,185 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* test_pieces.c - records with many posts and answers, to which changes are
+ * appended.  way_storage compares each piece with its entity. */
+#include "tests/entity/fixture.h"
+
+#define POSTS 300
+
+static void post(unsigned i, Diary__Posting *posting)
+{
+    char name[8];
+
+    (void)snprintf(name, sizeof(name), "%u", i % POSTS);
+    posting->name = name;
+    CHECK_OK(CALL(0, DEED(.post = posting), A));
+}
+
+static void start_with_posts(const ht_entity_storage *storage)
+{
+    prepare(1);
+    world.type.storage = storage;
+    world_start();
+    for (unsigned i = 0; i < POSTS; i++) {
+        post(i, POSTING(.deed = DEED(.entry = 1), .after_ms = HOUR_MS));
+    }
+}
+
+static const struct hte_entity *entity_a(void)
+{
+    return hte_entity_find(world.nodes[0].hub->types, hte_id_of(A));
+}
+
+/* The entity wakes for posts that only its pieces have. */
+static void check_posts_outlive_the_node(void)
+{
+    outage(5000);
+    CHECK(ask_about("Where", A)->n_posts == POSTS);
+    for (unsigned i = 0; i < 20; i++) {
+        post(i, POSTING(.deed = DEED(.entry = 2), .after_ms = 20000));
+    }
+    CHECK_OK(CALL(0, DEED(.unpost = TEXT("19")), A));
+    outage(5000);
+    world_run(20000);
+    CHECK(world_metric("posts_total") == 19 && count_of(0, A) == 19);
+    CHECK(ask_about("Where", A)->n_posts == POSTS - 20);
+}
+
+static void test_few_writes_are_whole_and_the_store_stays_small(void **state)
+{
+    uint64_t number, bytes;
+
+    (void)state;
+    start_with_posts(NULL);
+    number = entity_a()->number;
+    bytes = way_bytes();
+    for (unsigned i = 0; i < 1000; i++) {
+        post(i, POSTING(.deed = DEED(.entry = 1), .after_ms = HOUR_MS));
+        CHECK(way_bytes() < bytes + 40000);
+    }
+    assert_in_range(entity_a()->number - number, 5, 20);
+    check_posts_outlive_the_node();
+}
+
+static void test_a_storage_needs_no_append(void **state)
+{
+    static ht_entity_storage storage;
+
+    (void)state;
+    storage = way_storage;
+    storage.append = NULL;
+    start_with_posts(&storage);
+    CHECK(entity_a()->number == POSTS);
+    check_posts_outlive_the_node();
+}
+
+static void test_each_step_of_posts_and_answers_is_in_a_piece(void **state)
+{
+    char key[8];
+
+    (void)state;
+    start_with_posts(&way_storage);
+    post(0, POSTING(.deed = DEED(.entry = 1), .every_ms = 1000));
+    post(1, POSTING(.deed = DEED(.entry = 1, .refuse = true), .to = TEXT(B)));
+    post(2, POSTING(.deed = DEED(.entry = 1), .to = TEXT(A), .every_ms = 1000));
+    for (unsigned i = 0; i < 400; i++) {
+        (void)snprintf(key, sizeof(key), "%u", i);
+        (void)BEGIN(0, READ, A);
+        CHECK_OK(CALL(0, DEED(.entry = 1, .ballast = 400), A, .key = key));
+    }
+    CHECK_OK(CALL(0, DEED(.unpost = TEXT("1")), A));
+    world_run(HTE_ANSWER_MS + 2000);
+    CHECK(world.pieces > 2000 && stored_answers(A) < 3);
+}
+
+static void test_a_forgotten_entity_leaves_no_pieces(void **state)
+{
+    uint64_t bytes;
+
+    (void)state;
+    start(1);
+    CHECK_OK(CALL(0, DEED(.entry = 1), A));
+    bytes = way_bytes();
+    for (unsigned i = 0; i < 50; i++) {
+        post(i, POSTING(.after_ms = HOUR_MS));
+    }
+    CHECK(entity_a()->pieces > 0);
+    outage(5000);
+    CHECK_OK(CALL(0, DEED(.forget = true), A));
+    world_run(HTE_ANSWER_MS + 2000);
+    CHECK(way_bytes() < bytes + 200 && stored_answers(A) == 0);
+}
+
+/* It has begun before a change of its front, so it must not be done after. */
+static void test_a_read_that_ends_after_a_change_is_stored(void **state)
+{
+    (void)state;
+    prepare(1);
+    world.type.interleave = true;
+    world_start();
+    (void)BEGIN(0, DEED(.wait_ms = 1000), A);
+    (void)BEGIN(0, DEED(.wait_ms = 100), A);
+    (void)BEGIN(0, DEED(.entry = 1), A);
+    (void)BEGIN(0, DEED(.wait_ms = 100), A);
+    (void)BEGIN(
+        0, DEED(.post = POSTING(.after_ms = 200, .deed = DEED(.entry = 2))), A);
+    world_run(500);
+    assert_int_equal(stored_answers(A), 4);
+}
+
+/* Their order is the same after each read, also of pieces. */
+static void test_the_oldest_answers_lose_data_and_keys(void **state)
+{
+    char key[8];
+
+    (void)state;
+    start(1);
+    for (unsigned i = 0; i < 356; i++) {
+        (void)snprintf(key, sizeof(key), "%u", i);
+        if (i == 250) {
+            outage(5000);
+        }
+        (void)CALL(0, DEED(.entry = 1, .ballast = i < 200 ? 1 : 5000), A,
+                   .key = key);
+    }
+    outage(5000);
+    for (unsigned i = 100; i < 356; i++) {
+        (void)snprintf(key, sizeof(key), "%u", i);
+        CHECK_ERR(CALL(0, DEED(.entry = 1), A, .key = key),
+                  i < 342 ? HT_EFAILED : HT_OK);
+    }
+    CHECK(count_of(0, A) == 356);
+    CHECK_OK(CALL(0, DEED(.entry = 1), A, .key = "99"));
+    CHECK(last->page.count == 357);
+}
+
+#define DATA(text) .data = {text, sizeof(text) - 1}
+
+static bool is_readable(ht_entity_record piece)
+{
+    /* A post with id 1, and an answer with number 2. */
+    const ht_entity_record all[] = {{DATA("\x12\2\x08\1\x1a\2\x10\2")}, piece};
+    Stored *stored = hte_pieces_join(all, 2);
+
+    hardtack__hub__record__free_unpacked(stored, NULL);
+    return stored != NULL;
+}
+
+static void test_damaged_pieces_are_refused(void **state)
+{
+    (void)state;
+    CHECK(is_readable((ht_entity_record){DATA("\x42\2\x08\2"), .pieces = 1}));
+    CHECK(!is_readable((ht_entity_record){DATA("\x42\2\x08\2"), .pieces = 2}));
+    CHECK(!is_readable((ht_entity_record){DATA("\x42\2\x08\0"), .pieces = 1}));
+    CHECK(!is_readable((ht_entity_record){DATA("\x42\2\x08\4"), .pieces = 1}));
+    CHECK(!is_readable(
+        (ht_entity_record){DATA("\x42\6\x08\1\x12\0\x1a\0"), .pieces = 1}));
+    CHECK(!is_readable((ht_entity_record){DATA("\x42\2\x08"), .pieces = 1}));
+}
+
+CHECK_MAIN(TEST(few_writes_are_whole_and_the_store_stays_small),
+           TEST(a_storage_needs_no_append),
+           TEST(each_step_of_posts_and_answers_is_in_a_piece),
+           TEST(a_forgotten_entity_leaves_no_pieces),
+           TEST(a_read_that_ends_after_a_change_is_stored),
+           TEST(the_oldest_answers_lose_data_and_keys),
+           cmocka_unit_test(test_damaged_pieces_are_refused))
