@@ -437,12 +437,17 @@ void hte_front_fini(struct hte_hub *hub);
 /* The limit or the age by which a job that is done is forgotten (once.c). */
 enum hte_class {
     HTE_NOT_DONE,
-    HTE_VOLATILE, /* it is not in the record */
-    HTE_OF_POST,
+    HTE_VOLATILE,      /* it is not in the record */
     HTE_DURABLE_EMPTY, /* its answer has no data, or no longer */
     HTE_KEYED_EMPTY,
     HTE_DURABLE,
-    HTE_KEYED
+    HTE_KEYED,
+    HTE_OF_POST /* it does not get old */
+};
+
+/* Where the record has a post or an answer (piece.c), and in how many bytes. */
+struct hte_place {
+    uint32_t number, bytes; /* 0: it is not there */
 };
 
 /* A request at its host, from its arrival until nobody can repeat it. */
@@ -455,7 +460,7 @@ struct hte_job {
     Answer answer; /* its data is in letter, its key in hash */
     uint8_t hash[HTE_HASH_BYTES];
     uint64_t order; /* in which the hub's jobs were answered; 0: not yet */
-    uint32_t place; /* of the answer, in the record (piece.c); 0: none */
+    struct hte_place place; /* of the answer */
     /* Under which it is in ages, and the bytes that count there. */
     enum hte_class age_class;
     size_t class_bytes;
@@ -473,7 +478,7 @@ struct hte_job {
     bool posting; /* it is a post of the entity to itself */
     bool in_keys;
     bool stays; /* it is begun although the link of its front has ended */
-    bool keeps; /* its front's answers up to this one are or will be durable */
+    bool keeps; /* its front's answers before it have been made durable */
     struct hte_slot slot;
     /* At most one of these waits for the answer. */
     ht_call call;
@@ -486,7 +491,7 @@ struct hte_post {
     RB_ENTRY(hte_post) by_due, by_id;
     struct hte_entity *entity;
     Post *is;
-    uint32_t place;       /* in the record (piece.c) */
+    struct hte_place place;
     uint64_t version;     /* it goes on when this is stored, */
     bool unstored;        /* and waits for that apart from the others */
     struct hte_slot slot; /* while it is noted, and for its ask */
@@ -583,9 +588,10 @@ bool hte_record_next(struct hte_hub *hub);
 uint64_t hte_record_due(const struct hte_entity *e);
 
 /* piece.c */
-void hte_add_field(struct hti_bytes *out,
-                   uint32_t field,
-                   const ProtobufCMessage *message);
+/* Returns how many bytes it has added. */
+uint32_t hte_add_field(struct hti_bytes *out,
+                       uint32_t field,
+                       const ProtobufCMessage *message);
 /* Follows the packing of a whole record, which has given so many places. */
 void hte_piece_begin(struct hte_entity *e, uint32_t entries, size_t bytes);
 void hte_piece_drop(struct hte_entity *e);

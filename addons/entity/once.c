@@ -83,12 +83,16 @@ bool hte_once_restore(struct hte_entity *e, const Answer *answer)
 {
     struct hte_job *job = hte_job_find(e, answer->front, answer->number);
 
-    if (job == NULL) {
-        return hte_once_add(e, answer, true) != NULL;
+    if (job != NULL) {
+        set_answer(e, job, answer);
+        e->type->n.repeated++;
+        return true;
     }
-    set_answer(e, job, answer);
-    e->type->n.repeated++;
-    return true;
+    job = hte_once_add(e, answer, true);
+    if (job != NULL && job->answer.of_post) {
+        hte_job_leave_out(e, job); /* frees its letter */
+    }
+    return job != NULL;
 }
 
 static bool front_has(const Answer *answer, const struct hte_job *by)
@@ -124,20 +128,30 @@ static void forget_key(struct hte_entity *e, struct hte_job *job)
     }
 }
 
-static void forget_old(struct hte_entity *e, uint64_t wall_ms)
+/* An answer from a clock that was far ahead would hold up all later ones of its
+ * class, until the entity refuses calls.  So it counts as given now. */
+static void renew(struct hte_entity *e, struct hte_job *job, uint64_t wall_ms)
 {
-    e->sweep_ms = UINT64_MAX;
-    for (enum hte_class which = HTE_VOLATILE; which <= HTE_KEYED; which++) {
-        struct hte_job *job;
+    job->answer.at_ms = wall_ms;
+    job->order = ++e->hub->last_arrival;
+    e->version += job->durable;
+    hte_once_changed(e, job);
+}
 
-        while (which != HTE_OF_POST &&
-               (job = hte_job_oldest(e, which)) != NULL) {
-            if (job->answer.at_ms + HTE_ANSWER_MS > wall_ms) {
-                e->sweep_ms =
-                    hte_min(e->sweep_ms, job->answer.at_ms + HTE_ANSWER_MS);
-                break;
-            }
+static void
+forget_old(struct hte_entity *e, enum hte_class which, uint64_t wall_ms)
+{
+    struct hte_job *job;
+
+    while ((job = hte_job_oldest(e, which)) != NULL) {
+        if (job->answer.at_ms > wall_ms + HTE_ANSWER_MS / 2) {
+            renew(e, job, wall_ms);
+        } else if (job->answer.at_ms + HTE_ANSWER_MS <= wall_ms) {
             hte_job_free(e, job);
+        } else {
+            e->sweep_ms =
+                hte_min(e->sweep_ms, job->answer.at_ms + HTE_ANSWER_MS);
+            return;
         }
     }
 }
@@ -173,7 +187,10 @@ void hte_once_forget(struct hte_entity *e, const struct hte_job *by)
         forget_from(e, by, by->previous + 1);
     }
     if (by == NULL || wall_ms >= e->sweep_ms) {
-        forget_old(e, wall_ms);
+        e->sweep_ms = UINT64_MAX;
+        for (enum hte_class which = HTE_VOLATILE; which <= HTE_KEYED; which++) {
+            forget_old(e, which, wall_ms);
+        }
     }
     while (e->keys_count > KEYS_MAX) {
         forget_key(e, oldest_keyed(e));
@@ -232,21 +249,24 @@ bool hte_once_answer(struct hte_entity *e,
 }
 
 /* Earlier calls of the front that have changed nothing must not be done again
- * either: they would then come after this one.  With interleave some may still
- * run; they become durable when they end. */
+ * either: they would then come after this one.  One that still runs counts as a
+ * change when it ends (job.c). */
 static void keep_earlier(struct hte_entity *e, struct hte_job *job)
 {
-    uint64_t front = job->answer.front;
+    struct hte_job *from = job, *before;
 
-    job->keeps = true;
-    while ((job = hte_job_previous(job)) != NULL &&
-           job->answer.front == front && !job->keeps) {
-        job->keeps = true;
-        if (job->order != 0 && !job->durable && job->kind <= KIND(CAST)) {
-            job->durable = true;
-            hte_once_changed(e, job);
+    while ((before = hte_job_previous(from)) != NULL &&
+           before->answer.front == job->answer.front && !before->keeps) {
+        from = before;
+    }
+    for (; from != job; from = hte_job_next(from)) {
+        from->keeps = true;
+        if (from->order != 0 && !from->durable && from->kind <= KIND(CAST)) {
+            from->durable = true;
+            hte_once_changed(e, from);
         }
     }
+    job->keeps = true;
 }
 
 void hte_once_remember(struct hte_entity *e, struct hte_job *job, bool changed)
@@ -256,13 +276,12 @@ void hte_once_remember(struct hte_entity *e, struct hte_job *job, bool changed)
     if (!changed || job->posting ||
         (job->kind == KIND(POST) && job->answer.err != HT_OK)) {
         drop_key(e, job);
-        job->durable = job->keeps && job->kind <= KIND(CAST);
-    } else {
-        job->durable = true;
-        e->version++;
-        if (job->previous != 0) {
-            keep_earlier(e, job);
-        }
+        return;
+    }
+    job->durable = true;
+    e->version++;
+    if (job->previous != 0) {
+        keep_earlier(e, job);
     }
     hte_piece_note_answer(e, job);
 }

@@ -3,37 +3,42 @@
  * time.  Its changes are collected here, and appended to it as a piece.
  *
  * Each post and answer has a *place* in the record, by which later pieces
- * replace or remove it.  The record is written whole again when its pieces have
- * twice its size.  So a change costs the same on average, however many posts
- * and answers there are.  A whole write is always right: without memory, and
- * after the record was read, there is simply no piece. */
+ * replace or remove it.  The record is written whole again when the storage has
+ * three times the bytes that it needs.  So a change costs the same on average,
+ * however many posts and answers there are.  A whole write is always right:
+ * without memory, and after the record was read, there is simply no piece. */
 #include "addons/entity/hub.h"
 #include "proto/pb.h"
 
-#define PIECE_COST    128 /* bytes that a storage takes beside the data */
-#define FIELD_CHANGES 8   /* of a Record */
+#define PIECE_COST    128  /* bytes that a storage takes beside the data */
+#define SLACK_BYTES   1024 /* so that a small record gets a few pieces too */
+#define FIELD_CHANGES 8    /* of a Record */
 
 typedef Hardtack__Hub__Change Change;
 
 struct hte_piece {
     struct hti_bytes changes;
-    size_t room;      /* bytes for this piece and the later ones */
+    /* Bytes: of the whole record, of its pieces so far, and of what still
+     * counts of these and the changes, without the state. */
+    size_t whole, appended, needed;
     uint32_t places;  /* the last that was given */
     uint32_t entries; /* places that are in use */
     bool new_state;
 };
 
-void hte_add_field(struct hti_bytes *out,
-                   uint32_t field,
-                   const ProtobufCMessage *message)
+uint32_t hte_add_field(struct hti_bytes *out,
+                       uint32_t field,
+                       const ProtobufCMessage *message)
 {
     uint32_t key = HTI_PB_KEY(field, HTI_PB_LEN);
     size_t len = protobuf_c_message_get_packed_size(message);
-    uint8_t *at = hti_bytes_add(out, hti_pb_bytes_size(key, len));
+    size_t size = hti_pb_bytes_size(key, len);
+    uint8_t *at = hti_bytes_add(out, size);
 
     if (at != NULL) {
         (void)protobuf_c_message_pack(message, hti_pb_put_uint(at, key, len));
     }
+    return (uint32_t)size;
 }
 
 /* ---- writing ------------------------------------------------------------ */
@@ -51,11 +56,10 @@ void hte_piece_begin(struct hte_entity *e, uint32_t entries, size_t bytes)
 {
     e->piece = malloc(sizeof(*e->piece));
     if (e->piece != NULL) {
-        *e->piece = (struct hte_piece){
-            .room = hte_min(2 * bytes + (size_t)8 * PIECE_COST,
-                            HT_ENTITY_PIECES_BYTES_MAX),
-            .places = entries,
-            .entries = entries};
+        *e->piece = (struct hte_piece){.whole = bytes,
+                                       .needed = bytes - e->state.len,
+                                       .places = entries,
+                                       .entries = entries};
     }
 }
 
@@ -66,20 +70,28 @@ void hte_piece_note_state(struct hte_entity *e)
     }
 }
 
-static void note(struct hte_entity *e, uint32_t *place, Change *change)
+static void note(struct hte_entity *e, struct hte_place *place, Change *change)
 {
     struct hte_piece *piece = e->piece;
     bool stays = change->post != NULL || change->answer != NULL;
+    struct hte_place old = *place;
+    uint32_t bytes;
 
-    if (piece != NULL && (stays || *place != 0)) {
-        piece->entries += (uint32_t)stays - (*place != 0);
-        change->place = *place = *place != 0 ? *place : ++piece->places;
-        hte_add_field(&piece->changes, FIELD_CHANGES, &change->base);
-        if (piece->changes.failed || piece->changes.len > piece->room) {
-            hte_piece_drop(e);
-        }
+    *place = (struct hte_place){0};
+    if (piece == NULL || (!stays && old.number == 0)) {
+        return;
     }
-    *place = stays ? *place : 0;
+    change->place = old.number != 0 ? old.number : ++piece->places;
+    bytes = hte_add_field(&piece->changes, FIELD_CHANGES, &change->base);
+    if (stays) {
+        *place = (struct hte_place){change->place, bytes};
+    }
+    piece->entries += (uint32_t)stays - (old.number != 0);
+    piece->needed = piece->needed + place->bytes - old.bytes;
+    if (piece->changes.failed ||
+        piece->changes.len > HT_ENTITY_PIECES_BYTES_MAX) {
+        hte_piece_drop(e);
+    }
 }
 
 void hte_piece_note_post(struct hte_post *post, bool stays)
@@ -101,7 +113,7 @@ void hte_piece_note_answer(struct hte_entity *e, struct hte_job *job)
 bool hte_piece_pack(struct hte_entity *e, Stored head, struct hti_bytes *out)
 {
     struct hte_piece *piece = e->piece;
-    size_t len;
+    size_t len, appended;
     uint8_t *at;
 
     if (piece == NULL || piece->entries < e->hub->pieces_from ||
@@ -111,14 +123,17 @@ bool hte_piece_pack(struct hte_entity *e, Stored head, struct hti_bytes *out)
     head.same_state = !piece->new_state;
     head.state.len = piece->new_state ? head.state.len : 0;
     len = hardtack__hub__record__get_packed_size(&head);
-    if (len + piece->changes.len + PIECE_COST > piece->room ||
+    appended = piece->appended + len + piece->changes.len + PIECE_COST;
+    if (appended > HT_ENTITY_PIECES_BYTES_MAX ||
+        piece->whole + appended >
+            3 * (piece->needed + e->state.len) + SLACK_BYTES ||
         (at = hti_bytes_add(&piece->changes, len)) == NULL) {
         return false;
     }
     (void)hardtack__hub__record__pack(&head, at);
     *out = piece->changes;
     piece->changes = (struct hti_bytes){0};
-    piece->room -= out->len + PIECE_COST;
+    piece->appended = appended;
     piece->new_state = false;
     return true;
 }

@@ -27,7 +27,9 @@ const char *hte_id_of(const char *name)
     size_t type = hte_type_len(name), len = strlen(name);
 
     return type > 0 && name[type] == '/' && len > type + 1 &&
-                   len <= HTE_NAME_MAX && hti_utf8_printable(name, len)
+                   len <= HTE_NAME_MAX &&
+                   strchr(name + type + 1, '/') == NULL &&
+                   hti_utf8_printable(name, len)
                ? name + type + 1
                : NULL;
 }

@@ -24,7 +24,8 @@ TAILQ_HEAD(hte_members, hte_member); /* ordered by name */
 
 /* The length of the type's name that text begins with; 0: there is none. */
 size_t hte_type_len(const char *text);
-/* The id in an entity's name; NULL: the name is not valid. */
+/* The id in an entity's name; NULL: the name is not valid.  An id has no slash,
+ * or the keys of one entity could be those of another (storage_kv.c). */
 const char *hte_id_of(const char *name);
 uint32_t hte_shard_number(const char *id, uint32_t shards);
 

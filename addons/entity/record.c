@@ -43,8 +43,8 @@ static uint64_t expires_ms(const struct hte_job *job, uint64_t least_ms)
                : least_ms;
 }
 
-/* When the last stored answer expires; 0: none does.  If a clock was ahead, an
- * old answer expires late, and holds up the others of its class. */
+/* When the last stored answer expires; 0: none does.  If clocks differ, the
+ * oldest of a class may expire after the newest, which waits for it. */
 static uint64_t last_answer_ms(const struct hte_entity *e)
 {
     uint64_t last_ms = 0;
@@ -52,7 +52,8 @@ static uint64_t last_answer_ms(const struct hte_entity *e)
     for (struct hte_seat *s = e->held.first; s != NULL; s = s->next) {
         last_ms = expires_ms(HTE_JOB(s, in_stage), last_ms);
     }
-    for (enum hte_class which = HTE_KEYED; which > HTE_OF_POST; which--) {
+    for (enum hte_class which = HTE_DURABLE_EMPTY; which <= HTE_KEYED;
+         which++) {
         last_ms = expires_ms(hte_job_oldest(e, which), last_ms);
         last_ms = expires_ms(hte_job_newest(e, which), last_ms);
     }
@@ -86,22 +87,23 @@ static void add_answer(struct packing *p, struct hte_job *job)
         answer.data.len = 0;
     }
     p->room -= answer.data.len;
-    job->place = ++p->places;
-    hte_add_field(p->out, FIELD_ANSWERS, &answer.base);
+    job->place = (struct hte_place){
+        ++p->places, hte_add_field(p->out, FIELD_ANSWERS, &answer.base)};
 }
 
 /* Merges the classes that are stored, so that the newest comes first. */
 static void add_done(struct packing *p, const struct hte_entity *e)
 {
-    struct hte_job *next[HTE_KEYED + 1] = {NULL};
+    struct hte_job *next[HTE_OF_POST + 1] = {NULL};
 
-    for (enum hte_class which = HTE_OF_POST; which <= HTE_KEYED; which++) {
+    for (enum hte_class which = HTE_DURABLE_EMPTY; which <= HTE_OF_POST;
+         which++) {
         next[which] = hte_job_newest(e, which);
     }
     for (;;) {
         struct hte_job *job = NULL;
 
-        for (size_t i = HTE_OF_POST; i <= HTE_KEYED; i++) {
+        for (size_t i = HTE_DURABLE_EMPTY; i <= HTE_OF_POST; i++) {
             if (next[i] != NULL &&
                 (job == NULL || next[i]->order > job->order)) {
                 job = next[i];
@@ -127,8 +129,8 @@ static void pack_whole(struct hte_entity *e, const Stored *head)
         (void)hardtack__hub__record__pack(head, p.out->data);
     }
     HTE_POSTS_EACH (post, e) {
-        post->place = ++p.places;
-        hte_add_field(p.out, FIELD_POSTS, &post->is->base);
+        post->place = (struct hte_place){
+            ++p.places, hte_add_field(p.out, FIELD_POSTS, &post->is->base)};
     }
     p.room =
         RECORD_MAX -

@@ -2,7 +2,7 @@
 /* storage_kv.c - records in the replicated store:
  *
  *   hardtack/entity-state/TYPE/ID           the due time in 8 bytes, the data
- *   hardtack/entity-state/TYPE/ID/NUMBER/N  the same for its piece N
+ *   hardtack/entity-piece/TYPE/ID/NUMBER/N  the same for its piece N
  *   hardtack/entity-due/TYPE/SHARD/TIME/ID  nothing: an index by due time
  *
  * A record's number is its key's version.  The highest bit of its due time says
@@ -45,21 +45,24 @@ char *hte_shard_key(char key[HTE_KEY_MAX], const char *type, uint32_t number)
     return hte_numbered_key(key, type, "shard", number);
 }
 
-static char *state_key(char *key, const ht_entity_shard *shard, const char *id)
+static char *state_key(char *key, const char *type, const char *id)
 {
-    (void)snprintf(key, HTE_KEY_MAX, "hardtack/entity-state/%s/%s", shard->type,
-                   id);
+    (void)snprintf(key, HTE_KEY_MAX, "hardtack/entity-state/%s/%s", type, id);
     return key;
 }
 
-/* Turns the key of a record into that of a piece, or with piece 0 into the
- * prefix of all its pieces. */
-static char *piece_key(char *key, uint64_t number, uint32_t piece)
+/* With piece 0, the prefix of that record's pieces; with number 0 too, of all
+ * that the entity has. */
+static char *piece_key(char *key,
+                       const char *type,
+                       const char *id,
+                       uint64_t number,
+                       uint32_t piece)
 {
-    size_t at = strlen(key);
-
-    (void)snprintf(key + at, HTE_KEY_MAX - at, "/%" PRIu64 "/%.*" PRIu32,
-                   number, piece != 0 ? 4 : 0, piece);
+    (void)snprintf(key, HTE_KEY_MAX,
+                   "hardtack/entity-piece/%s/%s/%.0" PRIu64 "%s%.*" PRIu32,
+                   type, id, number, number != 0 ? "/" : "", piece != 0 ? 4 : 0,
+                   piece);
     return key;
 }
 
@@ -114,7 +117,7 @@ struct request {
     void *arg;
     uint64_t token, number, before_ms;
     size_t prefix; /* how many bytes all keys of the reply begin with */
-    char id[HTE_NAME_MAX + 1]; /* of a read */
+    char type[HTE_TYPE_MAX + 1], id[HTE_NAME_MAX + 1]; /* of a read */
     /* The record whose pieces are read.  send_request() copies its data. */
     ht_entity_record record;
 };
@@ -213,12 +216,40 @@ static ht_entity_record record_of(const struct request *request,
         .due_ms = hti_get_be(kv->value.data, DUE_BYTES) & ~APPENDABLE};
 }
 
+static void finish_check(const struct request *request, const void *output)
+{
+    const KeyValue *kv = ((const GetReply *)output)->kv;
+    ht_entity_record record = request->record;
+    bool same = kv != NULL && kv->version == record.number;
+
+    record.id = request->id;
+    request->done(request->arg, same ? HT_OK : HT_EDENIED, &record, same);
+}
+
+/* A later owner may have replaced the record since it was read, which removes
+ * its pieces.  Without them it would have posts that were delivered long ago.
+ */
+static void check_record(struct request request)
+{
+    char key[HTE_KEY_MAX];
+
+    request.finish = finish_check;
+    get(request.store, request.self, &request,
+        state_key(key, request.type, request.id));
+}
+
 static void finish_pieces(const struct request *request, const void *output)
 {
     const RangeReply *page = output;
-    ht_entity_record *all = calloc(page->n_kvs + 1, sizeof(*all));
-    ht_err err = all == NULL ? HT_ENOMEM : page->more ? HT_ECORRUPT : HT_OK;
+    ht_entity_record *all;
+    ht_err err;
 
+    if (page->n_kvs == 0) {
+        check_record(*request);
+        return;
+    }
+    all = calloc(page->n_kvs + 1, sizeof(*all));
+    err = all == NULL ? HT_ENOMEM : page->more ? HT_ECORRUPT : HT_OK;
     for (size_t i = 0; err == HT_OK && i < page->n_kvs; i++) {
         const KeyValue *kv = page->kvs[i];
 
@@ -239,15 +270,14 @@ static void finish_pieces(const struct request *request, const void *output)
     free(all);
 }
 
-/* Only a later owner can write between the two reads.  The prefix has the
- * record's number, so that no piece of another record is taken for it then. */
+/* The prefix has the record's number, so that no piece of a later one is taken.
+ */
 static void read_pieces(struct request request, const KeyValue *kv)
 {
     RangeRequest input = HARDTACK__KV__RANGE_REQUEST__INIT;
     char prefix[HTE_KEY_MAX];
 
-    (void)snprintf(prefix, sizeof(prefix), "%s", kv->key);
-    input.prefix = piece_key(prefix, kv->version, 0);
+    input.prefix = piece_key(prefix, request.type, request.id, kv->version, 0);
     input.limit = HT_ENTITY_PIECES_MAX;
     request.method = "Range";
     request.output = &hardtack__kv__range_reply__descriptor;
@@ -282,8 +312,9 @@ static void on_read(void *store,
     struct request request = {.finish = finish_read, .done = done, .arg = arg};
     char key[HTE_KEY_MAX];
 
+    (void)snprintf(request.type, sizeof(request.type), "%s", shard->type);
     (void)snprintf(request.id, sizeof(request.id), "%s", id);
-    get(store, self, &request, state_key(key, shard, id));
+    get(store, self, &request, state_key(key, shard->type, id));
 }
 
 /* ---- write -------------------------------------------------------------- */
@@ -376,18 +407,17 @@ static void txn_init(struct txn *t,
     t->request.otherwise = t->otherwise_list;
     add_condition(t, hte_shard_key(t->keys[0], shard->type, shard->number),
                   HARDTACK__KV__CONDITION__TO_REVISION, shard->token);
-    add_condition(t, state_key(t->keys[1], shard, record->id),
+    add_condition(t, state_key(t->keys[1], shard->type, record->id),
                   HARDTACK__KV__CONDITION__TO_VERSION,
                   record->number - !is_piece);
     if (is_piece) {
         add_condition(t,
-                      piece_key(state_key(t->keys[4], shard, record->id),
+                      piece_key(t->keys[4], shard->type, record->id,
                                 record->number, record->pieces),
                       HARDTACK__KV__CONDITION__TO_VERSION, 0);
-    } else if (record->pieces > 0) {
-        add_del(t,
-                piece_key(state_key(t->keys[4], shard, record->id),
-                          record->number - 1, 0),
+    } else if (record->pieces > 0 || record->appendable) {
+        /* Also those of a record that somebody has deleted. */
+        add_del(t, piece_key(t->keys[4], shard->type, record->id, 0, 0),
                 HARDTACK__KV__DEL_REQUEST__WHAT_PREFIX);
     }
     add_put(t, t->keys[is_piece ? 4 : 1], value);

@@ -44,7 +44,9 @@ static const char tables[] =
     "      ON hardtack_entity (type, shard, due) WHERE due > 0;"
     "    CREATE TABLE IF NOT EXISTS hardtack_piece ("
     "      type text COLLATE \"C\", id text COLLATE \"C\", piece bigint,"
-    "      data bytea NOT NULL, PRIMARY KEY (id, type, piece));"
+    "      data bytea NOT NULL, PRIMARY KEY (id, type, piece),"
+    "      FOREIGN KEY (id, type) REFERENCES hardtack_entity ON DELETE "
+    "CASCADE);"
     "  END IF;"
     "END $$";
 

@@ -109,21 +109,72 @@ static void test_a_forgotten_entity_leaves_no_pieces(void **state)
     CHECK(way_bytes() < bytes + 200 && stored_answers(A) == 0);
 }
 
-/* It has begun before a change of its front, so it must not be done after. */
-static void test_a_read_that_ends_after_a_change_is_stored(void **state)
+static void test_a_record_that_shrinks_is_written_whole(void **state)
+{
+    uint64_t bytes;
+
+    (void)state;
+    start_with_posts(NULL);
+    bytes = way_bytes();
+    CHECK_OK(CALL(0, DEED(.entry = 1, .ballast = 200000), A));
+    CHECK(way_bytes() > bytes + 200000);
+    CHECK_OK(CALL(0, DEED(.entry = 1, .ballast = 1), A));
+    CHECK(way_bytes() <= bytes);
+}
+
+/* The former owner does not know that its lease has ended.  It has read the
+ * record, and asks for the pieces after the next owner has removed them. */
+static void test_a_record_is_not_read_without_its_pieces(void **state)
 {
     (void)state;
-    prepare(1);
-    world.type.interleave = true;
+    prepare(2);
+    world.type.idle_ms = 500;
     world_start();
-    (void)BEGIN(0, DEED(.wait_ms = 1000), A);
-    (void)BEGIN(0, DEED(.wait_ms = 100), A);
-    (void)BEGIN(0, DEED(.entry = 1), A);
-    (void)BEGIN(0, DEED(.wait_ms = 100), A);
-    (void)BEGIN(
-        0, DEED(.post = POSTING(.after_ms = 200, .deed = DEED(.entry = 2))), A);
-    world_run(500);
-    assert_int_equal(stored_answers(A), 4);
+    CHECK_OK(move(A, "n0@sim"));
+    CHECK_OK(move(B, "n1@sim"));
+    world_run(2000);
+    for (unsigned i = 0; i < 20; i++) {
+        post(i, POSTING(.after_ms = HOUR_MS));
+    }
+    world_run(3000);
+    post(20, POSTING(.deed = DEED(.entry = 1), .to = TEXT(B)));
+    world_run(3000);
+    CHECK(world_owner(A) == 0 && count_of(1, B) == 1);
+
+    world.nodes[0].cannot_list = true;
+    (void)BEGIN(0, READ, A);
+    world_run(40);
+    world.leap_ms = 1;
+    world.nodes[0].blind_ms = sim_now(world.sim) + 60000;
+    CHECK_OK(
+        CALL(1,
+             MESSAGE(Hardtack__Kv__LeaseRequest, hardtack__kv__lease_request,
+                     .lease = world.nodes[0].hub->lease.id),
+             "hardtack.kv", .method = "LeaseRevoke"));
+    CHECK_OK(CALL(1, DEED(.entry = 1), A));
+    CHECK(world_owner(A) == 1 && hte_is_sure(world.nodes[0].hub));
+    world.nodes[0].cannot_list = false;
+    world_run(2000);
+    CHECK(count_of(1, B) == 1);
+}
+
+static void test_answers_from_the_future_expire_too(void **state)
+{
+    static const char *const keys[] = {"a", "b", "c", "d", "e", "f"};
+
+    (void)state;
+    start(1);
+    world.sim->nodes[0].wall_ms += 1000 * HOUR_MS;
+    for (size_t i = 0; i < 6; i++) {
+        CHECK_OK(CALL(0, DEED(.entry = 1), A, .key = keys[i]));
+        if (i == 2) {
+            world.sim->nodes[0].wall_ms -= 1000 * HOUR_MS;
+        }
+        if (i >= 2) {
+            outage(HOUR_MS);
+        }
+    }
+    CHECK(stored_answers(A) == 1);
 }
 
 /* Their order is the same after each read, also of pieces. */
@@ -180,6 +231,8 @@ CHECK_MAIN(TEST(few_writes_are_whole_and_the_store_stays_small),
            TEST(a_storage_needs_no_append),
            TEST(each_step_of_posts_and_answers_is_in_a_piece),
            TEST(a_forgotten_entity_leaves_no_pieces),
-           TEST(a_read_that_ends_after_a_change_is_stored),
+           TEST(a_record_that_shrinks_is_written_whole),
+           TEST(a_record_is_not_read_without_its_pieces),
+           TEST(answers_from_the_future_expire_too),
            TEST(the_oldest_answers_lose_data_and_keys),
            cmocka_unit_test(test_damaged_pieces_are_refused))

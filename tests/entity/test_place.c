@@ -84,8 +84,9 @@ static void test_weights_and_leaving(void **state)
 
 static void test_names(void **state)
 {
-    static const char *const wrong[] = {"",        "cart",    "cart/",    "/a",
-                                        "ca rt/a", "cart/\n", "cart/\xff"};
+    static const char *const wrong[] = {"cart/a/b", "cart/a/", "",
+                                        "cart",     "cart/",   "/a",
+                                        "ca rt/a",  "cart/\n", "cart/\xff"};
 
     (void)state;
     assert_string_equal(hte_id_of("cart/bob@x.org:1"), "bob@x.org:1");

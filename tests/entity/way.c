@@ -557,17 +557,17 @@ static Stored *record_in_store(const char *name)
     static ht_entity_record records[HT_ENTITY_PIECES_MAX + 1];
     static GetReply *replies[HT_ENTITY_PIECES_MAX + 2];
     char key[HTE_KEY_MAX];
-    int at = snprintf(key, sizeof(key), "hardtack/entity-state/%s", name);
     uint32_t count = 0;
     Stored *stored;
 
+    (void)snprintf(key, sizeof(key), "hardtack/entity-state/%s", name);
     while ((replies[count] = get_key(key))->kv != NULL) {
         ProtobufCBinaryData value = replies[count]->kv->value;
 
         records[count] = (ht_entity_record){
             .data = {value.data + 8, value.len - 8}, .pieces = count};
-        (void)snprintf(key + at, sizeof(key) - (size_t)at, "/%u/%04u",
-                       (unsigned)replies[0]->kv->version, ++count);
+        (void)snprintf(key, sizeof(key), "hardtack/entity-piece/%s/%u/%04u",
+                       name, (unsigned)replies[0]->kv->version, ++count);
     }
     stored = hte_pieces_join(records, count);
     for (uint32_t i = 0; i <= count; i++) {
@@ -632,8 +632,11 @@ static bool is_due(const struct trip *trip)
         trip->method != NULL &&
         (trip->method->ask == HARDTACK__KVLOG__ASK__WHAT_CHANGES ||
          trip->method->command == HARDTACK__KVLOG__COMMAND__OP_KEEP_ALIVE);
+    bool is_listing = trip->method != NULL && trip->arrive != NULL &&
+                      trip->method->ask == HARDTACK__KVLOG__ASK__WHAT_RANGE;
 
     return trip->at_ms <= now_ms &&
+           (!is_listing || !world.nodes[trip->from->index].cannot_list) &&
            world.nodes[trip->from->index].stalled_ms <= now_ms &&
            (!is_news || world.nodes[trip->from->index].blind_ms <= now_ms);
 }

@@ -37,6 +37,7 @@ struct world {
         uint64_t cut_off_ms; /* from the store, until then */
         uint64_t stalled_ms; /* its requests and their answers wait */
         uint64_t blind_ms;   /* only those about its lease and changes do */
+        bool cannot_list;    /* its requests for a Range wait */
         bool doomed;         /* a handler has crashed it */
     } nodes[SIM_NODES_MAX];
 

@@ -143,6 +143,22 @@ static void test_a_late_piece_leaves_the_due_time_alone(void **state)
     PQfinish(conn);
 }
 
+static void test_a_record_that_is_deleted_takes_its_pieces(void **state)
+{
+    ht_entity_shard shard = new_shard();
+    PGconn *conn = PQconnectdb(server.conninfo);
+
+    (void)state;
+    for (int round = 0; round < 2; round++) {
+        check_write(piece_of(shard, "deleted", 1, 0, "a"), HT_OK);
+        check_write(piece_of(shard, "deleted", 1, 1, "b"), HT_OK);
+        sql(conn, "DELETE FROM hardtack_entity WHERE id = 'deleted'");
+        CHECK(sql(conn, "SELECT FROM hardtack_piece WHERE id = 'deleted'") ==
+              0);
+    }
+    PQfinish(conn);
+}
+
 static void test_another_store_is_refused_until_it_is_adopted(void **state)
 {
     ht_entity_shard old = new_shard(), other = old;
@@ -211,6 +227,7 @@ static int with_server(void)
         cmocka_unit_test(test_a_write_during_a_takeover_is_refused),
         cmocka_unit_test(test_a_takeover_waits_for_a_write),
         cmocka_unit_test(test_a_late_piece_leaves_the_due_time_alone),
+        cmocka_unit_test(test_a_record_that_is_deleted_takes_its_pieces),
         cmocka_unit_test(test_another_store_is_refused_until_it_is_adopted),
         cmocka_unit_test(test_a_failed_commit_is_no_success),
         cmocka_unit_test(test_the_server_crashes_and_returns),
