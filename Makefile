@@ -76,7 +76,7 @@ ADDON_HEADERS := base/backoff.h base/bytes.h base/clock.h base/mem.h base/node_n
 ADDON_ROOT    := $(BUILD)/for-addons
 ADDON_HEADERS += base/ip.h base/mistake.h base/policy.h base/reserved.h base/setting.h base/stream.h base/strangers.h base/term_mark.h base/tree.h node/socket.h
 # Their shared objects have copies of their own, as libhardtack exports only the public API.
-ADDON_MORE    := $(patsubst %.c,$(BUILD)/%.o,$(wildcard $(patsubst %.h,%.c,$(filter base/% node/% proto/%,$(ADDON_HEADERS)))))
+ADDON_MORE    := $(patsubst %.c,$(BUILD)/%.o,$(wildcard $(patsubst %.h,%.c,$(filter base/% node/% proto/%,$(ADDON_HEADERS)))) base/policy_rules.c)
 
 # JSON by a service's description, the picture of a cluster: for the program and
 # the gateway.

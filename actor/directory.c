@@ -140,7 +140,7 @@ void hti_dir_actor_tidy(struct hti_directory *dir, struct hti_dir_actor *actor)
         hti_dir_peer_tidy(dir, actor->peer);
     }
     HASH_DEL(dir->actors, actor);
-    free(actor->matches);
+    hti_target_set_free(actor->targets);
     free(actor);
 }
 

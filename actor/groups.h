@@ -38,6 +38,7 @@ struct hti_dir_actor {
     UT_hash_handle hh; /* by ref */
     ht_ref ref;
     bool advertised;           /* only an actor here */
+    bool targets_own;          /* it was Hardtack's own when targets was made */
     uint64_t last_change;      /* the last that it was told of */
     struct hti_dir_peer *peer; /* NULL: an actor here */
     LIST_ENTRY(hti_dir_actor) of_peer;
@@ -45,7 +46,8 @@ struct hti_dir_actor {
     LIST_HEAD(, hti_dir_member) members;
     struct hti_dir_member *first; /* the one that is in no table, or NULL */
     size_t members_count;
-    struct hti_dir_matches *matches; /* rights.c; may be NULL */
+    /* Its names and groups, for the present policy; may be NULL (rights.c). */
+    struct hti_target_set *targets;
     LIST_HEAD(, hti_dir_watch) watches;
 };
 
@@ -192,6 +194,7 @@ struct hti_directory {
     struct hti_dir_use use;    /* of the actors here */
     uint64_t changes;          /* so far */
     struct hti_policy *policy; /* NULL: the defaults alone */
+    uint64_t policies;         /* how often that has changed */
 };
 
 /* What a group is found by: scope NUL group NUL. */

@@ -30,7 +30,7 @@ static HTI_RARE bool may_name(ht_node *node,
     if (method.data != NULL && method.len < sizeof(verb)) {
         memcpy(verb, method.data, method.len);
     }
-    return hti_rt_may(node, &rights->who, HTI_SEND,
+    return hti_rt_may(node, rights, HTI_SEND,
                       &(struct hti_object){.text = text},
                       method.data != NULL ? verb : NULL);
 }

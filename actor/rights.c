@@ -3,8 +3,7 @@
  *
  * base/policy.h decides by an actor's names and groups.  Its answer is stored
  * in the actor's flags, and computed again when these change.  An actor with
- * more than a few counts the rights that they give, so that they are not
- * walked.
+ * more than a few keeps them in a set of targets, so that they are not walked.
  */
 #include <stdio.h>
 #include <stdlib.h>
@@ -13,14 +12,9 @@
 #include "actor/groups.h"
 #include "actor/rights.h"
 
-#define SENDERS        (HTI_MAY_NAMED | HTI_MAY_METHODS)
+#define SENDERS        (HTI_MAY_NAMED | HTI_MAY_ASK)
 #define FEW            3 /* names and groups that are walked */
 #define GROUP_TEXT_MAX (sizeof("group:") + HTI_NAME_BYTES_MAX)
-
-struct hti_dir_matches {
-    bool own;          /* the actor was Hardtack's own when they were counted */
-    uint32_t counts[]; /* hti_policy_count(), for the present policy */
-};
 
 typedef bool target_fn(void *arg, const struct hti_object *target);
 
@@ -63,15 +57,14 @@ static bool any_name_or_group(const struct hti_dir_actor *actor,
 
 struct counting {
     const struct hti_policy *policy;
-    uint32_t *counts;
+    struct hti_target_set *set;
 };
 
-static bool count_target(void *arg, const struct hti_object *target)
+static bool cannot_add(void *arg, const struct hti_object *target)
 {
     const struct counting *c = arg;
 
-    hti_policy_count(c->policy, target, 1, c->counts);
-    return false;
+    return !hti_target_set_change(c->set, c->policy, target, 1);
 }
 
 static bool has_many(const struct hti_dir_actor *actor)
@@ -88,19 +81,19 @@ static bool has_many(const struct hti_dir_actor *actor)
 /* Without memory, the actor's names and groups are walked. */
 static void recount(struct hti_directory *dir, struct hti_dir_actor *actor)
 {
-    struct hti_dir_matches *m = NULL;
+    struct counting c = {dir->policy, NULL};
 
     if (dir->policy != NULL && actor->peer == NULL && has_many(actor)) {
-        m = calloc(1, sizeof *m + hti_policy_counters(dir->policy) *
-                                      sizeof m->counts[0]);
+        c.set = hti_target_set_new();
+        actor->targets_own = hti_rt_is_own(dir->node, actor->ref.pid);
     }
-    if (m != NULL) {
-        m->own = hti_rt_is_own(dir->node, actor->ref.pid);
-        (void)any_name_or_group(actor, m->own, count_target,
-                                &(struct counting){dir->policy, m->counts});
+    if (c.set != NULL &&
+        any_name_or_group(actor, actor->targets_own, cannot_add, &c)) {
+        hti_target_set_free(c.set);
+        c.set = NULL;
     }
-    free(actor->matches);
-    actor->matches = m;
+    hti_target_set_free(actor->targets);
+    actor->targets = c.set;
 }
 
 /* Whether fn is true for any name or group of the actor, or for its ref if it
@@ -123,8 +116,8 @@ static bool any_target(struct hti_directory *dir,
         fn(arg, &target)) {
         return true;
     }
-    if (by_rules && actor->matches != NULL) {
-        target.counts = actor->matches->counts;
+    if (by_rules && actor->targets != NULL) {
+        target.set = actor->targets;
         return fn(arg, &target);
     }
     return any_name_or_group(actor, target.own, fn, arg);
@@ -169,9 +162,8 @@ static void target_changed(struct hti_directory *dir,
     uint32_t before = hti_actor_flags(dir->node, pid), gained;
 
     target.own = (before & HTI_ACTOR_OWN) != 0;
-    if (actor->matches != NULL && actor->matches->own == target.own) {
-        hti_policy_count(dir->policy, &target, change, actor->matches->counts);
-    } else {
+    if (actor->targets == NULL || actor->targets_own != target.own ||
+        !hti_target_set_change(actor->targets, dir->policy, &target, change)) {
         recount(dir, actor);
     }
     set_senders(dir, pid);
@@ -222,6 +214,7 @@ void hti_rt_set_policy(ht_node *node, struct hti_policy *policy)
             remote->policy_changed(node->remote_arg, old, policy);
         }
         dir->policy = policy;
+        dir->policies++;
         for (struct hti_dir_actor *a = dir->actors; a != NULL; a = a->hh.next) {
             recount(dir, a);
         }
@@ -237,6 +230,29 @@ void hti_rt_set_policy(ht_node *node, struct hti_policy *policy)
 }
 
 /* ---- asking ------------------------------------------------------------- */
+
+/* With the directory lock.  Wildcards of an earlier policy would lead to the
+ * rules of others. */
+static struct hti_principal who_of(const struct hti_directory *dir,
+                                   const struct hti_rights *rights)
+{
+    struct hti_principal who = rights->who;
+
+    who.wildcards = rights->policy == dir->policies ? rights->wildcards : NULL;
+    return who;
+}
+
+/* With the directory lock. */
+static bool may_target(const struct hti_directory *dir,
+                       const struct hti_rights *rights,
+                       enum hti_verb verb,
+                       const struct hti_object *target,
+                       const char *method)
+{
+    const struct hti_principal who = who_of(dir, rights);
+
+    return hti_may(dir->policy, &who, verb, target, method);
+}
 
 struct question {
     const struct hti_policy *policy;
@@ -259,16 +275,22 @@ static bool ask(struct hti_directory *dir,
                 uint64_t pid,
                 ht_bytes method)
 {
-    uint32_t word = hti_policy_peer(dir->policy, &rights->who);
+    const struct hti_principal who = who_of(dir, rights);
+    bool by_rules = hti_policy_names(dir->policy, &who);
     /* No rule has a longer method. */
     char text[HTI_TARGET_MAX + 1] = "";
-    struct question q = {dir->policy, &rights->who, verb,
+    struct question q = {dir->policy, &who, verb,
                          method.data != NULL ? text : NULL};
 
+    /* The flags have all that the defaults allow to send.  By its name, these
+     * would also allow an unlisted actor. */
+    if (!by_rules && verb == HTI_SEND) {
+        return false;
+    }
     if (method.data != NULL && method.len < sizeof(text)) {
         memcpy(text, method.data, method.len);
     }
-    return any_target(dir, pid, (word & HTI_MAY_NAMED) != 0, may, &q);
+    return any_target(dir, pid, by_rules, may, &q);
 }
 
 bool hti_rt_may_know(ht_node *node,
@@ -278,7 +300,7 @@ bool hti_rt_may_know(ht_node *node,
     uint32_t flags = hti_actor_flags(node, pid);
 
     return (flags & atomic_load(&rights->word)) != 0 ||
-           ((flags & HTI_MAY_METHODS) != 0 &&
+           ((flags & HTI_MAY_ASK) != 0 &&
             ask(node->directory, rights, HTI_SEND, pid, (ht_bytes){0}));
 }
 
@@ -289,8 +311,7 @@ bool hti_rt_may_find(ht_node *node,
     const struct hti_object target = {.text = name->text, .own = name->own};
 
     return (atomic_load(&rights->word) & HTI_MAY_ALL) != 0 ||
-           hti_may(node->directory->policy, &rights->who, HTI_SEND, &target,
-                   NULL);
+           may_target(node->directory, rights, HTI_SEND, &target, NULL);
 }
 
 /* With the directory lock. */
@@ -304,7 +325,7 @@ static bool may_group(ht_node *node,
     char text[GROUP_TEXT_MAX];
     const struct hti_object target = group_target(text, scope, group, own);
 
-    return hti_may(node->directory->policy, &rights->who, verb, &target, NULL);
+    return may_target(node->directory, rights, verb, &target, NULL);
 }
 
 bool hti_rt_may_see(ht_node *node,
@@ -368,7 +389,7 @@ bool hti_rights_may_stop(ht_node *node,
 }
 
 bool hti_rt_may(ht_node *node,
-                const struct hti_principal *who,
+                const struct hti_rights *rights,
                 enum hti_verb verb,
                 const struct hti_object *target,
                 const char *method)
@@ -377,7 +398,7 @@ bool hti_rt_may(ht_node *node,
     bool yes;
 
     pthread_mutex_lock(&dir->lock);
-    yes = hti_may(dir->policy, who, verb, target, method);
+    yes = may_target(dir, rights, verb, target, method);
     pthread_mutex_unlock(&dir->lock);
     return yes;
 }
@@ -387,11 +408,22 @@ void hti_rt_set_rights(ht_node *node,
                        const struct hti_principal *who)
 {
     struct hti_directory *dir = node->directory;
+    struct hti_principal matched;
 
     pthread_mutex_lock(&dir->lock);
+    hti_rights_fini(rights);
     rights->who = *who;
-    atomic_store(&rights->word, hti_policy_peer(dir->policy, who));
+    rights->wildcards = hti_policy_wildcards(dir->policy, who);
+    rights->policy = dir->policies;
+    matched = who_of(dir, rights);
+    atomic_store(&rights->word, hti_policy_peer(dir->policy, &matched));
     pthread_mutex_unlock(&dir->lock);
+}
+
+void hti_rights_fini(struct hti_rights *rights)
+{
+    free(rights->wildcards);
+    rights->wildcards = NULL;
 }
 
 bool hti_rt_is_own(ht_node *node, uint64_t pid)

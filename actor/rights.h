@@ -15,8 +15,8 @@ bool hti_rights_ask(ht_node *node,
 bool hti_rights_may_stop(ht_node *node,
                          const struct hti_rights *rights,
                          uint64_t pid);
-/* flags are the actor's.  Asks the policy only if some methods are allowed and
- * others not.  A pid that was shown does not lift such a rule. */
+/* flags are the actor's.  Asks the policy only if its rules do not fit into
+ * them.  A pid that was shown does not lift a rule about methods. */
 static inline bool hti_rights_may_send(ht_node *node,
                                        const struct hti_rights *rights,
                                        uint64_t pid,
@@ -25,7 +25,7 @@ static inline bool hti_rights_may_send(ht_node *node,
 {
     return (flags &
             atomic_load_explicit(&rights->word, memory_order_relaxed)) != 0 ||
-           ((flags & HTI_MAY_METHODS) != 0 &&
+           ((flags & HTI_MAY_ASK) != 0 &&
             hti_rights_ask(node, rights, HTI_SEND, pid, method)) ||
            (rights->was_shown != NULL &&
             (flags & (HTI_MAY_ALL | HTI_MAY_METHODS | HTI_ACTOR_OWN)) ==

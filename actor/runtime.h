@@ -430,7 +430,10 @@ void hti_rt_fd_ready(ht_node *node, void *token, int events);
 /* A peer's identity, and its rights as a word of bits (base/policy.h). */
 struct hti_rights {
     struct hti_principal who;
-    _Atomic uint32_t word; /* hti_rt_set_rights(); 0: nothing */
+    _Atomic uint32_t word; /* hti_rt_set_rights(); 0: only by asking */
+    /* hti_policy_wildcards(), and the number of the policy that they are of. */
+    uint32_t *wildcards;
+    uint64_t policy;
     /* Whether the peer was given the actor's pid, and so may send to it.  NULL:
      * that gives no right. */
     bool (*was_shown)(const struct hti_rights *rights, uint64_t pid);
@@ -441,9 +444,10 @@ void hti_rt_set_policy(ht_node *node, struct hti_policy *policy);
 void hti_rt_set_rights(ht_node *node,
                        struct hti_rights *rights,
                        const struct hti_principal *who);
+void hti_rights_fini(struct hti_rights *rights); /* does nothing if zeroed */
 /* hti_may() with the node's policy. */
 bool hti_rt_may(ht_node *node,
-                const struct hti_principal *who,
+                const struct hti_rights *rights,
                 enum hti_verb verb,
                 const struct hti_object *target,
                 const char *method);

@@ -1,361 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "base/policy.h"
-
+/* policy.c - answers questions by a finished policy. */
 #include <hardtack/actor.h>
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
 
-#include "base/tree.h"
-#include "base/utf8.h"
+#include "base/policy_internal.h"
 
-#define FIRST_BIT 10 /* the bit of HTI_MAY_NAMED */
-#define USER      "{user}"
-
-struct rule {
-    struct hti_rule as; /* a copy of the rule as it was given */
-    const char *target; /* this and the next two point into text */
-    const char *method; /* NULL: any */
-    const char *scope;  /* NULL: the default scope */
-    /* The length of its stem, with which all that it matches begins: target
-     * without * or USER at its end. */
-    size_t len;
-    bool any_rest;  /* target ends in a * */
-    bool user_rest; /* target ends in USER */
-    bool admin;     /* the target is "admin": Hardtack's own actors */
-    unsigned verbs;
-    uint32_t bit; /* the principal's; 0: clients */
-    char *text;
-    const struct rule *first; /* with the same stem */
-    /* The last rule whose stem is a shorter prefix of this one's, or NULL. */
-    const struct rule *wider;
-};
-
-/* A principal may send this method to some target. */
-struct grant {
-    const char *method;
-    uint32_t bit;
-};
-
-/* The counters of hti_policy_count(): these for each principal, and then one
- * for each grant. */
-enum { MAY_STOP, MAY_SEND_ALL, MAY_SEND_SOME, COUNTERS_EACH };
-
-struct hti_policy {
-    /* For each bit, a rule as it was given, which says whose bit it is. */
-    struct hti_rule named[HTI_NAMED_MAX];
-    unsigned named_count;
-    struct grant *grants; /* sorted */
-    size_t grants_count;
-    size_t count;
-    struct rule rules[]; /* sorted by stem, and then by method */
-};
-
-/* ---- making ------------------------------------------------------------- */
-
-static bool equal(const char *a, const char *b)
-{
-    return a == b || (a != NULL && b != NULL && strcmp(a, b) == 0);
-}
-
-/* Reads the verbs at the start of *text, and moves *text behind them. */
-static unsigned read_verbs(char **text)
-{
-    static const struct {
-        const char *word;
-        unsigned verbs;
-    } words[] = {
-        {"send", HTI_SEND},     {"join", HTI_JOIN}, {"see", HTI_SEE},
-        {"subscribe", HTI_SEE}, {"stop", HTI_STOP},
-    };
-    size_t len = strcspn(*text, " ");
-
-    for (size_t i = 0; i < sizeof(words) / sizeof(words[0]); i++) {
-        if ((*text)[len] == ' ' && strlen(words[i].word) == len &&
-            strncmp(*text, words[i].word, len) == 0) {
-            *text += len + strspn(*text + len, " ");
-            return words[i].verbs;
-        }
-    }
-    return HTI_SEND | HTI_SEE;
-}
-
-/* Reads "method=NAME" and "scope=NAME" after the target.  Returns false for
- * anything else. */
-static bool read_options(struct rule *rule, char *text)
-{
-    char *word;
-
-    while ((word = strsep(&text, " ")) != NULL) {
-        const char **into = strncmp(word, "method=", 7) == 0  ? &rule->method
-                            : strncmp(word, "scope=", 6) == 0 ? &rule->scope
-                                                              : NULL;
-
-        if (word[0] == '\0') {
-            continue;
-        }
-        if (into == NULL || *into != NULL) {
-            return false;
-        }
-        *into = strchr(word, '=') + 1;
-        if (**into == '\0') {
-            return false;
-        }
-    }
-    return true;
-}
-
-/* USER must follow a beginning that settles the kind of the target.  Otherwise
- * a user named "calculator" or "b@host:calculator" would reach that actor. */
-static bool read_user(struct rule *rule)
-{
-    const char *user = strstr(rule->target, USER);
-
-    if (user == NULL) {
-        return true;
-    }
-    rule->user_rest = true;
-    rule->len = (size_t)(user - rule->target);
-    return rule->as.claim != NULL && strcmp(user, USER) == 0 &&
-           (strchr(rule->target, '/') != NULL ||
-            strncmp(rule->target, "group:", 6) == 0);
-}
-
-static bool read_target(struct rule *rule)
-{
-    char *text = rule->text;
-    const char *star;
-    char *rest;
-
-    rule->verbs = read_verbs(&text);
-    rest = strchr(text, ' ');
-    if (rest != NULL) {
-        *rest++ = '\0';
-        if (!read_options(rule, rest)) {
-            return false;
-        }
-    }
-    rule->admin = text == rule->text && strcmp(text, "admin") == 0;
-    if (rule->admin) {
-        rule->verbs = HTI_SEND | HTI_ADMIN;
-    }
-    rule->target = text;
-    rule->len = rule->admin ? 0 : strlen(text);
-    star = strchr(text, '*');
-    rule->any_rest = star != NULL;
-    rule->len -= rule->any_rest;
-    return text[0] != '\0' && strpbrk(text, "\t\r\n") == NULL &&
-           (star == NULL || star[1] == '\0') &&
-           (rule->scope == NULL || strncmp(text, "group:", 6) == 0) &&
-           hti_utf8_valid(text, strlen(text));
-}
-
-static char *copy(const char *text)
-{
-    return text != NULL ? strdup(text) : NULL;
-}
-
-static bool is_one_principal(const struct hti_rule *rule)
-{
-    const char *given[] = {rule->role, rule->peer, rule->claim};
-    int count = 0;
-
-    for (size_t i = 0; i < 3; i++) {
-        count += given[i] != NULL;
-        if (given[i] != NULL && given[i][0] == '\0') {
-            return false;
-        }
-    }
-    return count <= 1;
-}
-
-static ht_err rule_init(struct rule *rule, const struct hti_rule *from)
-{
-    if (from->target == NULL || strlen(from->target) > HTI_TARGET_MAX ||
-        !is_one_principal(from)) {
-        return HT_ECONFIG;
-    }
-    rule->as = (struct hti_rule){copy(from->role), copy(from->peer),
-                                 copy(from->claim), copy(from->target)};
-    rule->text = copy(from->target);
-    if (rule->text == NULL || rule->as.target == NULL ||
-        (from->role != NULL && rule->as.role == NULL) ||
-        (from->peer != NULL && rule->as.peer == NULL) ||
-        (from->claim != NULL && rule->as.claim == NULL)) {
-        return HT_ENOMEM;
-    }
-    return read_target(rule) && read_user(rule) ? HT_OK : HT_ECONFIG;
-}
-
-/* The bit of the rule's principal, which all its rules share; 0: all are in
- * use. */
-static uint32_t bit_of(struct hti_policy *policy, const struct hti_rule *rule)
-{
-    for (unsigned i = 0; i < HTI_NAMED_MAX; i++) {
-        if (i == policy->named_count) {
-            policy->named[policy->named_count++] = *rule;
-        }
-        if (equal(policy->named[i].role, rule->role) &&
-            equal(policy->named[i].peer, rule->peer)) {
-            return 1u << (FIRST_BIT + i);
-        }
-    }
-    return 0;
-}
-
-static ht_err add(struct hti_policy *policy,
-                  const struct hti_rule *from,
-                  char *why,
-                  size_t why_len)
-{
-    struct rule *rule = &policy->rules[policy->count];
-    ht_err err = rule_init(rule, from);
-
-    if (err == HT_OK && (from->role != NULL || from->peer != NULL)) {
-        rule->bit = bit_of(policy, &rule->as);
-        if (rule->bit == 0) {
-            snprintf(why, why_len, "rules are for more than %d nodes and roles",
-                     HTI_NAMED_MAX);
-            err = HT_ECONFIG;
-        }
-    } else if (err == HT_ECONFIG) {
-        snprintf(why, why_len,
-                 "\"%s\": expected a role, a peer or a claim, and NAME, "
-                 "NODE:NAME, TYPE/ID or group:NAME, with * at its end or not "
-                 "at all; with a claim, the last two may end in " USER,
-                 from->target != NULL ? from->target : "");
-    }
-    policy->count++;
-    return err;
-}
-
-/* NULL, which is any method, comes first. */
-static int compare_methods(const char *a, const char *b)
-{
-    return a != NULL && b != NULL ? strcmp(a, b) : (a != NULL) - (b != NULL);
-}
-
-static int compare_rules(const void *left, const void *right)
-{
-    const struct rule *a = left, *b = right;
-    int order = memcmp(a->target, b->target, a->len < b->len ? a->len : b->len);
-
-    order = hti_then(order, a->len, b->len);
-    return order != 0 ? order : compare_methods(a->method, b->method);
-}
-
-static int compare_grants(const void *left, const void *right)
-{
-    const struct grant *a = left, *b = right;
-
-    return hti_then(strcmp(a->method, b->method), a->bit, b->bit);
-}
-
-static bool stem_begins(const struct rule *rule, const struct rule *other)
-{
-    return rule->len <= other->len &&
-           memcmp(rule->target, other->target, rule->len) == 0;
-}
-
-static void place(struct rule *rule, const struct rule *before)
-{
-    while (before != NULL && !stem_begins(before, rule)) {
-        before = before->wider;
-    }
-    if (before != NULL && before->len == rule->len) {
-        rule->first = before->first;
-        rule->wider = before->wider;
-    } else {
-        rule->first = rule;
-        rule->wider = before;
-    }
-}
-
-static void sort(struct hti_policy *policy)
-{
-    qsort(policy->rules, policy->count, sizeof(policy->rules[0]),
-          compare_rules);
-    for (size_t i = 0; i < policy->count; i++) {
-        struct rule *rule = &policy->rules[i];
-
-        place(rule, i > 0 ? rule - 1 : NULL);
-        if (rule->bit != 0 && rule->method != NULL &&
-            (rule->verbs & HTI_SEND) != 0) {
-            policy->grants[policy->grants_count++] =
-                (struct grant){rule->method, rule->bit};
-        }
-    }
-    qsort(policy->grants, policy->grants_count, sizeof(policy->grants[0]),
-          compare_grants);
-}
-
-ht_err hti_policy_new(const struct hti_rule *rules,
-                      size_t count,
-                      struct hti_policy **ret_policy,
-                      char *why,
-                      size_t why_len)
-{
-    struct hti_policy *policy = NULL;
-    ht_err err = HT_OK;
-
-    if (count > HTI_RULES_MAX) {
-        snprintf(why, why_len, "more than %d rules", HTI_RULES_MAX);
-        return HT_ECONFIG;
-    }
-    policy = calloc(1, sizeof(*policy) + count * sizeof(policy->rules[0]));
-    if (policy == NULL ||
-        (policy->grants = calloc(count + 1, sizeof(struct grant))) == NULL) {
-        err = HT_ENOMEM;
-    }
-    for (size_t i = 0; i < count && err == HT_OK; i++) {
-        err = add(policy, &rules[i], why, why_len);
-    }
-    if (err != HT_OK) {
-        hti_policy_free(policy);
-        if (err == HT_ENOMEM) {
-            snprintf(why, why_len, "out of memory");
-        }
-        return err;
-    }
-    sort(policy);
-    *ret_policy = policy;
-    return HT_OK;
-}
-
-void hti_policy_free(struct hti_policy *policy)
-{
-    for (size_t i = 0; policy != NULL && i < policy->count; i++) {
-        struct rule *rule = &policy->rules[i];
-
-        free((void *)(uintptr_t)rule->as.role);
-        free((void *)(uintptr_t)rule->as.peer);
-        free((void *)(uintptr_t)rule->as.claim);
-        free((void *)(uintptr_t)rule->as.target);
-        free(rule->text);
-    }
-    free(policy != NULL ? policy->grants : NULL);
-    free(policy);
-}
-
-bool hti_policy_equal(const struct hti_policy *a, const struct hti_policy *b)
-{
-    size_t count = a != NULL ? a->count : 0;
-
-    if (count != (b != NULL ? b->count : 0)) {
-        return false;
-    }
-    for (size_t i = 0; i < count; i++) {
-        const struct hti_rule *x = &a->rules[i].as, *y = &b->rules[i].as;
-
-        if (!equal(x->role, y->role) || !equal(x->peer, y->peer) ||
-            !equal(x->claim, y->claim) || !equal(x->target, y->target)) {
-            return false;
-        }
-    }
-    return true;
-}
-
-/* ---- the rules for a target --------------------------------------------- */
+/* ---- the patterns of a target ------------------------------------------- */
 
 static bool is_own_text(const char *text)
 {
@@ -381,183 +30,148 @@ static const char *scope_of(const struct hti_object *target)
     return equal(target->scope, HT_SCOPE_DEFAULT) ? NULL : target->scope;
 }
 
-/* A * never matches Hardtack's own actors, which a rule's author hardly
- * means.  Neither does a user's name. */
-static bool matches(const struct rule *rule,
+/* Whether a pattern that first_for() leads to matches.  A * never matches
+ * Hardtack's own actors, which a rule's author hardly means.  Neither does a
+ * user's name. */
+static bool matches(const struct pattern *pattern,
                     const struct hti_object *target,
                     const char *user)
 {
-    if (rule->admin) {
+    const char *rest = target->text + pattern->len;
+
+    if (pattern->rest == ADMIN) {
         return !is_group(target) && is_own_text(target->text);
     }
-    if (!equal(rule->scope, scope_of(target))) {
-        return false;
+    if (pattern->rest == NOTHING) {
+        return *rest == '\0';
     }
-    if (!rule->any_rest && !rule->user_rest) {
-        return strcmp(rule->target, target->text) == 0;
-    }
-    return strncmp(rule->target, target->text, rule->len) == 0 &&
-           (rule->any_rest || equal(target->text + rule->len, user)) &&
+    return (pattern->rest == ANY_REST || equal(rest, user)) &&
            !is_own_text(target->text) && (is_group(target) || !target->own);
 }
 
-/* How many rules have a stem that does not sort after text. */
-static size_t count_up_to(const struct hti_policy *policy, const char *text)
+/* The last pattern of the target's scope whose stem is a prefix of its text, or
+ * NULL.  wider leads to all others, because such a prefix is also a prefix of
+ * every stem that sorts between the two. */
+static const struct pattern *first_for(const struct hti_policy *policy,
+                                       const struct hti_object *target)
 {
-    size_t low = 0, high = policy->count;
+    const struct pattern key = {.scope = scope_of(target),
+                                .stem = target->text,
+                                .len = strlen(target->text),
+                                .rest = AFTER_ALL};
+    size_t count = policy == NULL ? 0
+                                  : count_before(&key, policy->patterns,
+                                                 policy->patterns_count,
+                                                 sizeof(key), compare_patterns);
+    const struct pattern *at = count > 0 ? &policy->patterns[count - 1] : NULL;
 
-    while (low < high) {
-        const struct rule *rule = &policy->rules[(low + high) / 2];
-
-        if (strncmp(rule->target, text, rule->len) <= 0) {
-            low = (low + high) / 2 + 1;
-        } else {
-            high = (low + high) / 2;
-        }
+    while (at != NULL && !is_prefix(at, &key)) {
+        at = at->wider;
     }
-    return low;
-}
-
-/* Of the rules from rule->first up to this one, the last whose method does not
- * sort after that.  If there is none, the last of a wider stem. */
-static const struct rule *last_up_to(const struct rule *rule,
-                                     const char *method)
-{
-    const struct rule *low = rule->first, *high = rule + 1;
-
-    while (low < high) {
-        const struct rule *middle = low + (high - low) / 2;
-
-        if (compare_methods(middle->method, method) <= 0) {
-            low = middle + 1;
-        } else {
-            high = middle;
-        }
-    }
-    return low > rule->first ? low - 1 : rule->wider;
-}
-
-/* Goes back from this rule, if that is only for another method. */
-static const struct rule *skip_others(const struct rule *rule,
-                                      const char *method)
-{
-    int order;
-
-    while (rule != NULL && rule->method != NULL && method != NULL &&
-           (order = strcmp(rule->method, method)) != 0) {
-        rule = last_up_to(rule, order > 0 ? method : NULL);
-    }
-    return rule;
-}
-
-/* These two visit the rules whose stem is a prefix of text, and that allow the
- * method (NULL: any).  Such a prefix is also a prefix of every stem that sorts
- * between the two. */
-static const struct rule *
-first_for(const struct hti_policy *policy, const char *text, const char *method)
-{
-    size_t count = policy != NULL ? count_up_to(policy, text) : 0;
-    const struct rule *rule = count > 0 ? &policy->rules[count - 1] : NULL;
-
-    while (rule != NULL && strncmp(rule->target, text, rule->len) != 0) {
-        rule = rule->wider;
-    }
-    return skip_others(rule, method);
-}
-
-static const struct rule *next_for(const struct rule *rule, const char *method)
-{
-    return skip_others(rule != rule->first ? rule - 1 : rule->wider, method);
+    return at;
 }
 
 /* ---- many targets as one ------------------------------------------------ */
 
-size_t hti_policy_counters(const struct hti_policy *policy)
+/* A set counts the rights that its targets give, so that a question is one
+ * look.  A pattern with more than FEW_RIGHTS is counted in place of these:
+ * otherwise each change, and each set, would grow with the number of roles. */
+struct counter {
+    RB_ENTRY(counter) entry;
+    uint32_t key;   /* the index of a pattern, or right_key() */
+    uint32_t count; /* never 0 */
+};
+
+struct hti_target_set {
+    RB_HEAD(counters, counter) counters;
+    uint32_t senders;
+    uint32_t senders_counts[32 - FIRST_BIT]; /* of each bit */
+};
+
+static int compare_counters(const struct counter *a, const struct counter *b)
 {
-    return (size_t)policy->named_count * COUNTERS_EACH + policy->grants_count;
+    return hti_then(0, a->key, b->key);
 }
 
-static size_t counter_of(uint32_t bit, unsigned which)
+HTI_TREE(counters, counter, entry, compare_counters)
+
+struct hti_target_set *hti_target_set_new(void)
 {
-    return ((size_t)__builtin_ctz(bit) - FIRST_BIT) * COUNTERS_EACH + which;
+    return calloc(1, sizeof(struct hti_target_set));
 }
 
-/* 0: no rule has that grant.  If several have it, the search always ends at the
- * same one. */
-static size_t counter_of_grant(const struct hti_policy *policy,
-                               uint32_t bit,
-                               const char *method)
+void hti_target_set_free(struct hti_target_set *set)
 {
-    const struct grant *grant =
-        bsearch(&(struct grant){method, bit}, policy->grants,
-                policy->grants_count, sizeof(*grant), compare_grants);
+    struct counter *counter;
 
-    return grant != NULL ? (size_t)policy->named_count * COUNTERS_EACH +
-                               (size_t)(grant - policy->grants)
-                         : 0;
+    while (set != NULL && (counter = RB_ROOT(&set->counters)) != NULL) {
+        RB_REMOVE(counters, &set->counters, counter);
+        free(counter);
+    }
+    free(set);
 }
 
-void hti_policy_count(const struct hti_policy *policy,
-                      const struct hti_object *target,
-                      int change,
-                      uint32_t *counts)
+static bool count_key(struct hti_target_set *set, uint32_t key, int change)
 {
-    for (const struct rule *rule = first_for(policy, target->text, NULL);
-         rule != NULL; rule = next_for(rule, NULL)) {
-        if (rule->bit == 0 || (rule->verbs & (HTI_SEND | HTI_STOP)) == 0 ||
-            !matches(rule, target, NULL)) {
-            continue;
+    struct counter like = {.key = key};
+    struct counter *counter = RB_FIND(counters, &set->counters, &like);
+
+    if (counter == NULL) {
+        if (change < 0 || (counter = malloc(sizeof(*counter))) == NULL) {
+            return false;
         }
-        if ((rule->verbs & HTI_STOP) != 0) { /* then it has no other verb */
-            counts[counter_of(rule->bit, MAY_STOP)] += (uint32_t)change;
-        } else if (rule->method == NULL) {
-            counts[counter_of(rule->bit, MAY_SEND_ALL)] += (uint32_t)change;
-        } else {
-            counts[counter_of(rule->bit, MAY_SEND_SOME)] += (uint32_t)change;
-            counts[counter_of_grant(policy, rule->bit, rule->method)] +=
-                (uint32_t)change;
+        *counter = like;
+        if (RB_INSERT(counters, &set->counters, counter) != NULL) {
+            abort(); /* it was not found */
         }
     }
+    counter->count += (uint32_t)change;
+    if (counter->count == 0) {
+        RB_REMOVE(counters, &set->counters, counter);
+        free(counter);
+    }
+    return true;
 }
 
-static bool counts_allow(const struct hti_policy *policy,
-                         const uint32_t *counts,
-                         uint32_t bit,
-                         enum hti_verb verb,
-                         const char *method)
+static bool count_pattern(struct hti_target_set *set,
+                          const struct hti_policy *policy,
+                          const struct pattern *pattern,
+                          int change)
 {
-    size_t grant;
+    for (uint32_t bits = pattern->senders; bits != 0; bits &= bits - 1) {
+        uint32_t *count = &set->senders_counts[__builtin_ctz(bits) - FIRST_BIT];
+        uint32_t bit = bits & -bits;
 
-    if (verb != HTI_SEND) {
-        return verb == HTI_STOP && method == NULL &&
-               counts[counter_of(bit, MAY_STOP)] > 0;
+        *count += (uint32_t)change;
+        set->senders = *count > 0 ? set->senders | bit : set->senders & ~bit;
     }
-    if (counts[counter_of(bit, MAY_SEND_ALL)] > 0) {
-        return true;
+    if (pattern->rights_count > FEW_RIGHTS) {
+        return count_key(set, (uint32_t)(pattern - policy->patterns), change);
     }
-    if (method == NULL) {
-        return counts[counter_of(bit, MAY_SEND_SOME)] > 0;
+    for (uint32_t i = 0; i < pattern->rights_count; i++) {
+        if (!count_key(set, pattern->rights[i], change)) {
+            return false;
+        }
     }
-    grant = counter_of_grant(policy, bit, method);
-    return grant != 0 && counts[grant] > 0;
+    return true;
 }
 
-static uint32_t counted_senders(const struct hti_policy *policy,
-                                const uint32_t *counts)
+bool hti_target_set_change(struct hti_target_set *set,
+                           const struct hti_policy *policy,
+                           const struct hti_object *target,
+                           int change)
 {
-    uint32_t word = 0;
-
-    for (unsigned i = 0; i < policy->named_count; i++) {
-        uint32_t bit = 1u << (FIRST_BIT + i);
-
-        word |= counts[counter_of(bit, MAY_SEND_ALL)] > 0 ? bit : 0;
-        word |=
-            counts[counter_of(bit, MAY_SEND_SOME)] > 0 ? HTI_MAY_METHODS : 0;
+    for (const struct pattern *at = first_for(policy, target); at != NULL;
+         at = at->wider) {
+        if (matches(at, target, NULL) &&
+            !count_pattern(set, policy, at, change)) {
+            return false;
+        }
     }
-    return word;
+    return true;
 }
 
-/* ---- deciding ----------------------------------------------------------- */
+/* ---- the subjects of a principal ---------------------------------------- */
 
 /* Matches a pattern in which * stands for any text.  Once a * was reached, try
  * every place where the rest may begin. */
@@ -582,44 +196,217 @@ static bool matches_name(const char *pattern, const char *name)
     return pattern[strspn(pattern, "*")] == '\0';
 }
 
-/* No rule applies to members, since whoever has the cluster's cookie can take
- * any name in it. */
-static bool applies(const struct hti_rule *rule,
-                    const struct hti_principal *who)
+static uint32_t first_wildcard(const struct hti_policy *policy)
 {
+    return (uint32_t)count_before(&(struct subject){WILDCARD, ""},
+                                  policy->subjects, policy->subjects_count,
+                                  sizeof(struct subject), compare_subjects);
+}
+
+typedef bool subject_fn(void *arg, uint32_t subject);
+
+static bool any_wildcard(const struct hti_policy *policy,
+                         const struct hti_principal *who,
+                         subject_fn *fn,
+                         void *arg)
+{
+    if (who->wildcards != NULL) {
+        const uint32_t *at = who->wildcards;
+
+        while (*at != NONE && !fn(arg, *at)) {
+            at++;
+        }
+        return *at != NONE;
+    }
+    for (uint32_t i = first_wildcard(policy);
+         i < policy->subjects_count && policy->subjects[i].kind == WILDCARD;
+         i++) {
+        if (matches_name(policy->subjects[i].name, who->name) && fn(arg, i)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool if_named(const struct hti_policy *policy,
+                     struct subject key,
+                     subject_fn *fn,
+                     void *arg)
+{
+    uint32_t subject = find_subject(policy, key);
+
+    return subject != NONE && fn(arg, subject);
+}
+
+static bool any_claim(const struct hti_policy *policy,
+                      const struct hti_principal *who,
+                      subject_fn *fn,
+                      void *arg)
+{
+    bool yes = if_named(policy, (struct subject){CLAIM, "*"}, fn, arg);
+
+    for (size_t i = 0; !yes && i < who->claims_count; i++) {
+        yes =
+            if_named(policy, (struct subject){CLAIM, who->claims[i]}, fn, arg);
+    }
+    return yes;
+}
+
+/* Whether fn is true for any subject whose rules apply to the principal.  None
+ * apply to members, since whoever has the cluster's cookie can take any name in
+ * it. */
+static bool any_subject(const struct hti_policy *policy,
+                        const struct hti_principal *who,
+                        subject_fn *fn,
+                        void *arg)
+{
+    if (policy == NULL) {
+        return false;
+    }
     switch (who->kind) {
     case HTI_ADMINISTRATOR:
     case HTI_MEMBER:
         return false;
     case HTI_CERTIFIED:
-        return rule->peer != NULL && matches_name(rule->peer, who->name);
+        return any_wildcard(policy, who, fn, arg) ||
+               if_named(policy, (struct subject){PEER, who->name}, fn, arg);
     case HTI_ROLE:
     case HTI_RACTOR:
     case HTI_ERLANG:
-        return rule->role != NULL && strcmp(rule->role, who->name) == 0;
+        return if_named(policy, role_subject(who->name), fn, arg);
     case HTI_CLIENT:
         break;
     }
-    if (rule->role != NULL || rule->peer != NULL) {
-        return false;
-    }
-    return rule->claim == NULL ||
-           (who->token != NULL && (strcmp(rule->claim, "*") == 0 ||
-                                   who->has_claim(who->token, rule->claim)));
+    return if_named(policy, (struct subject){CLAIM, ""}, fn, arg) ||
+           (who->has_token && any_claim(policy, who, fn, arg));
 }
 
-/* 0: no rule is for that node. */
-static uint32_t bits_of(const struct hti_policy *policy,
-                        const struct hti_principal *who)
+static bool is_any(void *arg, uint32_t subject)
 {
-    uint32_t word = 0;
+    (void)arg, (void)subject;
+    return true;
+}
 
-    for (unsigned i = 0; policy != NULL && i < policy->named_count; i++) {
-        if (applies(&policy->named[i], who)) {
-            word |= 1u << (FIRST_BIT + i);
+bool hti_policy_names(const struct hti_policy *policy,
+                      const struct hti_principal *who)
+{
+    return any_subject(policy, who, is_any, NULL);
+}
+
+struct list {
+    uint32_t *at; /* NULL: only count */
+    size_t count;
+};
+
+static bool append(void *arg, uint32_t subject)
+{
+    struct list *list = arg;
+
+    if (list->at != NULL) {
+        list->at[list->count] = subject;
+    }
+    list->count++;
+    return false;
+}
+
+uint32_t *hti_policy_wildcards(const struct hti_policy *policy,
+                               const struct hti_principal *who)
+{
+    struct list list = {0};
+
+    if (policy == NULL || who->kind != HTI_CERTIFIED) {
+        return NULL;
+    }
+    (void)any_wildcard(policy, who, append, &list);
+    list = (struct list){.at = calloc(list.count + 1, sizeof(*list.at))};
+    if (list.at != NULL) {
+        (void)any_wildcard(policy, who, append, &list);
+        (void)append(&list, NONE);
+    }
+    return list.at;
+}
+
+/* ---- deciding ----------------------------------------------------------- */
+
+struct question {
+    const struct hti_policy *policy;
+    const struct hti_object *target;
+    const struct pattern *first; /* first_for(), unless the target is a set */
+    const char *user, *method;
+    unsigned verb;
+};
+
+/* The first grant of the same right that does not sort before key, or NULL. */
+static const struct grant *next_grant(const struct hti_policy *policy,
+                                      const struct grant *key)
+{
+    size_t i = count_before(key, policy->grants, policy->grants_count,
+                            sizeof(*key), compare_grants);
+
+    return i < policy->grants_count &&
+                   compare_rights(&policy->grants[i], key) == 0
+               ? &policy->grants[i]
+               : NULL;
+}
+
+/* The first key in the set that is not less than this one, or NONE. */
+static uint32_t next_key(const struct hti_target_set *set, uint32_t key)
+{
+    struct counters tree = set->counters; /* RB_NFIND() takes no const */
+    const struct counter *counter =
+        RB_NFIND(counters, &tree, &(struct counter){.key = key});
+
+    return counter != NULL ? counter->key : NONE;
+}
+
+static bool is_granted_in_set(const struct hti_policy *policy,
+                              const struct hti_target_set *set,
+                              struct grant key)
+{
+    const struct grant *grant = next_grant(policy, &key);
+    uint32_t right;
+
+    if (grant == NULL) {
+        return false;
+    }
+    right = right_key(policy, (size_t)(grant - policy->grants));
+    if (next_key(set, right) == right) {
+        return true;
+    }
+    /* Both are in the order of patterns: each skips to the other's next. */
+    while (grant != NULL &&
+           (key.pattern = next_key(set, grant->pattern)) != grant->pattern) {
+        grant = key.pattern < policy->patterns_count ? next_grant(policy, &key)
+                                                     : NULL;
+    }
+    return grant != NULL;
+}
+
+static bool is_granted(const struct question *q, struct grant key)
+{
+    if (q->target->set != NULL) {
+        return is_granted_in_set(q->policy, q->target->set, key);
+    }
+    for (const struct pattern *at = q->first; at != NULL; at = at->wider) {
+        const struct grant *grant;
+
+        key.pattern = (uint32_t)(at - q->policy->patterns);
+        if (matches(at, q->target, q->user) &&
+            (grant = next_grant(q->policy, &key)) != NULL &&
+            grant->pattern == key.pattern) {
+            return true;
         }
     }
-    return word;
+    return false;
+}
+
+static bool subject_may(void *arg, uint32_t subject)
+{
+    const struct question *q = arg;
+    unsigned verb = q->method != NULL ? q->verb : q->verb | SOME_METHOD;
+
+    return is_granted(q, (struct grant){subject, 0, q->verb, NULL}) ||
+           is_granted(q, (struct grant){subject, 0, verb, q->method});
 }
 
 static bool may_by_default(const struct hti_principal *who,
@@ -649,31 +436,30 @@ bool hti_may(const struct hti_policy *policy,
              const struct hti_object *target,
              const char *method)
 {
-    if (target->counts != NULL) {
-        uint32_t bits = bits_of(policy, who);
+    struct question q = {policy, target, NULL, who->name, method, verb};
 
-        while (bits != 0 && !counts_allow(policy, target->counts, bits & -bits,
-                                          verb, method)) {
-            bits &= bits - 1;
-        }
-        return bits != 0;
+    if (target->set != NULL) {
+        return any_subject(policy, who, subject_may, &q);
     }
-    for (const struct rule *rule = first_for(policy, target->text, method);
-         rule != NULL; rule = next_for(rule, method)) {
-        if ((rule->verbs & (unsigned)verb) != 0 &&
-            matches(rule, target, who->name) && applies(&rule->as, who)) {
-            return true;
-        }
-    }
-    return may_by_default(who, verb, target) && bits_of(policy, who) == 0;
+    q.first = first_for(policy, target);
+    return (q.first != NULL && any_subject(policy, who, subject_may, &q)) ||
+           (may_by_default(who, verb, target) &&
+            !hti_policy_names(policy, who));
+}
+
+static bool add_bit(void *word, uint32_t subject)
+{
+    *(uint32_t *)word |= bit_of(subject);
+    return false;
 }
 
 uint32_t hti_policy_peer(const struct hti_policy *policy,
                          const struct hti_principal *who)
 {
-    uint32_t word = bits_of(policy, who);
+    uint32_t word = 0;
 
-    if (word != 0) {
+    if (hti_policy_names(policy, who)) {
+        (void)any_subject(policy, who, add_bit, &word);
         return word;
     }
     return who->kind <= HTI_CERTIFIED                           ? HTI_MAY_ALL
@@ -686,15 +472,12 @@ uint32_t hti_policy_senders(const struct hti_policy *policy,
 {
     uint32_t word = 0;
 
-    if (target->counts != NULL) {
-        return counted_senders(policy, target->counts);
+    if (target->set != NULL) {
+        return target->set->senders;
     }
-    for (const struct rule *rule = first_for(policy, target->text, NULL);
-         rule != NULL; rule = next_for(rule, NULL)) {
-        if (rule->bit != 0 && (rule->verbs & HTI_SEND) != 0 &&
-            matches(rule, target, NULL)) {
-            word |= rule->method != NULL ? HTI_MAY_METHODS : rule->bit;
-        }
+    for (const struct pattern *at = first_for(policy, target); at != NULL;
+         at = at->wider) {
+        word |= matches(at, target, NULL) ? at->senders : 0;
     }
     return word;
 }

@@ -45,11 +45,16 @@ enum hti_principal_kind {
 struct hti_principal {
     enum hti_principal_kind kind;
     const char *name; /* NAME@HOST, or the role; for a client: its user */
-    /* Clients only: the valid token, or NULL, and how to look up a claim in
-     * it. */
-    const void *token;
-    bool (*has_claim)(const void *token, const char *claim);
+    /* Clients only: whether it has a valid token, and the claims of that. */
+    bool has_token;
+    const char *const *claims;
+    size_t claims_count;
+    /* hti_policy_wildcards() of the policy that is asked.  NULL: each question
+     * of a certified node tries all names with a *. */
+    const uint32_t *wildcards;
 };
+
+struct hti_target_set;
 
 /* The target of an action: an actor's NAME, NODE@HOST:NAME, "ref" for an actor
  * without a name, an entity's TYPE/ID, or group:NAME. */
@@ -58,10 +63,10 @@ struct hti_object {
     const char *scope; /* a group's; NULL: the default scope */
     /* The target is one of Hardtack's own actors, whatever its name is. */
     bool own;
-    /* Not NULL: it stands for any of the targets that hti_policy_count() has
-     * counted here.  Only for HTI_SEND, and HTI_STOP without a method, of nodes
-     * that rules apply to; the defaults give it no right. */
-    const uint32_t *counts;
+    /* Not NULL: it stands for any of the targets in this set.  Only for
+     * HTI_SEND and HTI_STOP, of nodes that rules apply to; the defaults give it
+     * no right. */
+    const struct hti_target_set *set;
 };
 
 /* A rule as it is configured, for a role, a peer, or the clients with a claim.
@@ -96,33 +101,46 @@ bool hti_may(const struct hti_policy *policy,
              const struct hti_object *target,
              const char *method);
 
-/* How many counters there are for a set of targets; at first they are 0. */
-size_t hti_policy_counters(const struct hti_policy *policy);
-/* Adds the target to the set (change 1), or takes it out (-1).  A question
- * about the set then reads a few counters, however many targets and rules there
- * are. */
-void hti_policy_count(const struct hti_policy *policy,
-                      const struct hti_object *target,
-                      int change,
-                      uint32_t *counts);
+/* Whether there are rules for it, which replace its defaults. */
+bool hti_policy_names(const struct hti_policy *policy,
+                      const struct hti_principal *who);
+/* Which of the rules' names with a * a certified node has, to be given to
+ * free().  NULL: it is no such node, or there is no policy or no memory. */
+uint32_t *hti_policy_wildcards(const struct hti_policy *policy,
+                               const struct hti_principal *who);
+
+/* ---- many targets as one ------------------------------------------------ */
+
+/* A set belongs to one policy.  Its size and the time of a change do not grow
+ * with the number of principals.  NULL: no memory. */
+struct hti_target_set *hti_target_set_new(void);
+void hti_target_set_free(struct hti_target_set *set); /* NULL is fine */
+/* Adds the target (change 1), or takes out one that was added (-1).  false: no
+ * memory, and the set must be freed. */
+HT_MUSTUSE bool hti_target_set_change(struct hti_target_set *set,
+                                      const struct hti_policy *policy,
+                                      const struct hti_object *target,
+                                      int change);
 
 /* ---- the same for messages, as one AND ---------------------------------- */
 
 /* A fast form for messages.  An actor has a word of bits that says who may send
  * to it, a peer one that says what it is.  The peer may send if they share a
- * bit.  Each principal that has rules gets a bit of its own. */
+ * bit.  The first principals with rules get a bit each, as far as there are
+ * bits; hti_may() is asked for the others. */
 #define HTI_MAY_ALL    (1u << 8)
 #define HTI_MAY_RACTOR (1u << 9)
-#define HTI_NAMED_MAX  20
-#define HTI_MAY_NAMED  (((1u << HTI_NAMED_MAX) - 1) << 10)
-/* In an actor's word: there is a rule about one of its methods, so ask
- * hti_may(). */
+#define HTI_NAMED_BITS 20
+#define HTI_MAY_NAMED  (((1u << HTI_NAMED_BITS) - 1) << 10)
+/* Only in an actor's word, since a peer with one of these would need no rule:
+ * there is a rule for a principal without a bit; about one of its methods. */
+#define HTI_MAY_OTHERS  (1u << 30)
 #define HTI_MAY_METHODS (1u << 31)
+#define HTI_MAY_ASK     (HTI_MAY_OTHERS | HTI_MAY_METHODS)
 
 uint32_t hti_policy_peer(const struct hti_policy *policy,
                          const struct hti_principal *who);
-/* The HTI_MAY_NAMED bits, and HTI_MAY_METHODS, for an actor with this
- * address. */
+/* The bits of HTI_MAY_NAMED and HTI_MAY_ASK for an actor with this address. */
 uint32_t hti_policy_senders(const struct hti_policy *policy,
                             const struct hti_object *target);
 

@@ -32,7 +32,7 @@
 #define STRANGER 0x2002 /* the handle of a node that has nothing here */
 
 static struct thing {
-    char name[24];
+    char name[32];
     ht_ref actor, pool;
     ht_timer_id timer;
     ht_monitor_id monitor;
@@ -46,6 +46,7 @@ static ht_actor *self;
 static ht_ref boss; /* a supervisor, a pool, or a plain actor */
 static ht_kv *store;
 static char directory[32];
+static struct hti_rights certified;
 
 static ht_err handle(ht_actor *actor, const ht_msg *msg, ht_call call)
 {
@@ -92,8 +93,8 @@ static ht_err rules(void)
     return err;
 }
 
-/* A rule for each thing. */
-static ht_err rule_each(const char *before)
+/* Sets a rule for each thing, and names the boss. */
+static ht_err rule_each(struct hti_rule (*make)(char *name, uint32_t i))
 {
     struct hti_rule *list = calloc(count, sizeof *list);
     struct hti_policy *policy = NULL;
@@ -101,36 +102,76 @@ static ht_err rule_each(const char *before)
     ht_err err = HT_ENOMEM;
 
     for (uint32_t i = 0; list != NULL && i < count; i++) {
-        snprintf(things[i].name, sizeof things[i].name, "%s%u", before, i);
-        list[i] = (struct hti_rule){.role = "edge", .target = things[i].name};
+        list[i] = make(things[i].name, i);
     }
     if (list != NULL) {
         err = hti_policy_new(list, count, &policy, why, sizeof why);
     }
     hti_rt_set_policy(node, policy);
     free(list);
-    return err;
-}
-
-static ht_err many_rules(void)
-{
-    return rule_each("");
-}
-
-static ht_err many_methods(void)
-{
-    ht_err err = rule_each("boss method=");
-
     return err == HT_OK ? ht_register(node, "boss", boss) : err;
+}
+
+#define NAME(...) (snprintf(name, sizeof things->name, __VA_ARGS__), name)
+#define RULES(first, ...)                                                      \
+    static struct hti_rule first##_rule(char *name, uint32_t i)                \
+    {                                                                          \
+        return (struct hti_rule){__VA_ARGS__};                                 \
+    }                                                                          \
+    static ht_err first(void)                                                  \
+    {                                                                          \
+        return rule_each(first##_rule);                                        \
+    }
+
+RULES(many_rules, .role = "edge", .target = NAME("%u", i))
+RULES(many_methods, .role = "edge", .target = NAME("boss method=%u", i))
+RULES(many_roles, .role = NAME("%u", i), .target = "*")
+RULES(many_claims, .claim = NAME("%u", i), .target = "boss")
+RULES(many_peers, .peer = NAME("*@%u", i), .target = "boss")
+RULES(by_turns, .role = i % 2 ? "other" : "edge", .target = NAME("group:%u", i))
+RULES(by_eights,
+      .role = i / 8 % 2 ? "other" : "edge",
+      .target = NAME("group:%u method=%u", i / 8, i % 8))
+
+/* The boss joins the groups 1, 3, 5 and so on. */
+static ht_err odd_groups(ht_err err, uint32_t groups)
+{
+    char name[sizeof things->name];
+
+    for (uint32_t i = 0; err == HT_OK && i < groups; i++) {
+        err = ht_group_join(node, NULL, NAME("%u", 2 * i + 1), boss);
+    }
+    return err;
 }
 
 static ht_err methods_and_groups(void)
 {
-    ht_err err = many_methods();
+    return odd_groups(many_methods(), 8);
+}
 
-    for (uint32_t i = 0; err == HT_OK && i < 8; i++) {
-        err = ht_group_join(node, NULL, things[i % count].name, boss);
-    }
+static ht_err roles_and_groups(void)
+{
+    return odd_groups(many_roles(), 8);
+}
+
+static ht_err groups_of_another(void)
+{
+    return odd_groups(by_turns(), count / 2);
+}
+
+static ht_err methods_of_another(void)
+{
+    return odd_groups(by_eights(), count / 16);
+}
+
+static ht_err certified_peer(void)
+{
+    static char name[sizeof things->name];
+    ht_err err = many_peers();
+
+    hti_rt_set_rights(node, &certified,
+                      &(struct hti_principal){HTI_CERTIFIED,
+                                              .name = NAME("a@%u", count - 1)});
     return err;
 }
 
@@ -364,8 +405,8 @@ static ht_err may(struct thing *t)
 {
     const struct hti_object target = {.text = t->name};
 
-    return hti_rt_may(node, &edge.who, HTI_SEND, &target, NULL) ? HT_OK
-                                                                : HT_EDENIED;
+    return hti_rt_may(node, &edge, HTI_SEND, &target, NULL) ? HT_OK
+                                                            : HT_EDENIED;
 }
 
 static ht_err may_call(struct thing *t)
@@ -378,6 +419,50 @@ static ht_err may_call(struct thing *t)
                : HT_EDENIED;
 }
 
+/* As for a message. */
+static ht_err may_send(const struct hti_rights *rights)
+{
+    return hti_rights_may_send(node, rights, boss.pid,
+                               hti_actor_flags(node, boss.pid),
+                               (ht_bytes){"Get", 3})
+               ? HT_OK
+               : HT_EDENIED;
+}
+
+static ht_err may_role(struct thing *t)
+{
+    const struct hti_rights role = {.who = {HTI_ROLE, .name = t->name}};
+
+    return hti_rights_ask(node, &role, HTI_SEND, boss.pid, (ht_bytes){"Get", 3})
+               ? HT_OK
+               : HT_EDENIED;
+}
+
+static ht_err may_claim(struct thing *t)
+{
+    const struct hti_rights client = {
+        .who = {HTI_CLIENT, .name = "u", .has_token = true,
+                .claims = (const char *[]){t->name}, .claims_count = 1}};
+
+    return hti_rt_may(node, &client, HTI_SEND,
+                      &(struct hti_object){.text = "boss"}, "Get")
+               ? HT_OK
+               : HT_EDENIED;
+}
+
+/* No rule allows it, with whatever method. */
+static ht_err may_not(enum hti_verb verb)
+{
+    return hti_rights_ask(node, &edge, verb, boss.pid, (ht_bytes){0})
+               ? HT_EFAILED
+               : HT_OK;
+}
+
+OP(may_peer, may_send(&certified))
+OP(no_stop, may_not(HTI_STOP))
+OP(no_send, may_not(HTI_SEND))
+OP(one_name,
+   (must(ht_unregister(node, "boss"), "name"), ht_register(node, "boss", boss)))
 OP(one_group,
    (must(ht_group_join(node, NULL, "g", boss), "join"),
     ht_group_leave(node, NULL, "g", boss)))
@@ -455,6 +540,22 @@ static struct row {
     {"rules for methods, and groups", NULL, NULL, may_call, methods_and_groups,
      HTI_RULES_MAX},
     {"rules, and a group more", NULL, NULL, one_group, methods_and_groups,
+     HTI_RULES_MAX},
+    {"rules for methods, and any", NULL, NULL, no_stop, many_methods,
+     HTI_RULES_MAX},
+    {"rules for methods, and a name", NULL, NULL, one_name, many_methods,
+     HTI_RULES_MAX},
+    {"rules for claims", NULL, NULL, may_claim, many_claims, HTI_RULES_MAX},
+    {"rules for roles", NULL, NULL, may_role, many_roles, HTI_RULES_MAX},
+    {"rules for roles, and groups", NULL, NULL, may_role, roles_and_groups,
+     HTI_RULES_MAX},
+    {"rules for roles, a group more", NULL, NULL, one_group, roles_and_groups,
+     HTI_RULES_MAX},
+    {"rules for peers with a *", NULL, NULL, may_peer, certified_peer,
+     HTI_RULES_MAX},
+    {"rules for another's groups", NULL, NULL, no_send, groups_of_another,
+     HTI_RULES_MAX},
+    {"rules for another's methods", NULL, NULL, no_send, methods_of_another,
      HTI_RULES_MAX},
     {"members", join, unjoin, NULL, NULL, 0},
     {"members, and a route by key", join, unjoin, by_key, NULL, 0},
@@ -542,6 +643,7 @@ static void run(struct row *row)
     if (row->first == peer) {
         ht_node_free(other);
     }
+    hti_rights_fini(&certified);
     ht_node_free(node);
 }
 

@@ -24,6 +24,7 @@ struct hti_link *hti_link_unref(struct hti_link *link)
         assert(link->session == NULL);
         hti_announced_forget(link);
         hti_flow_forget(link);
+        hti_rights_fini(&link->rights);
         hti_erl_link_free(link->erl);
         hti_outbox_unref(link->outbox);
         pthread_mutex_destroy(&link->lock);

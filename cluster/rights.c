@@ -57,11 +57,6 @@ void hti_link_set_rights(struct hti_link *link, const struct hti_hello *peer)
     hti_rt_set_rights(link->cluster->node, &link->rights, &who);
 }
 
-static bool is_named(const struct hti_policy *policy, const struct hti_link *l)
-{
-    return (hti_policy_peer(policy, &l->rights.who) & HTI_MAY_NAMED) != 0;
-}
-
 /* Closes the links to nodes that either policy names, so that they connect
  * again with groups and announcements as the new policy allows. */
 void hti_cluster_policy_changed(void *arg,
@@ -74,7 +69,8 @@ void hti_cluster_policy_changed(void *arg,
     pthread_mutex_lock(&c->lock);
     TAILQ_FOREACH (link, &c->links, entry) {
         if (link->peer != NULL && link->rights.who.name != NULL &&
-            (is_named(before, link) || is_named(after, link))) {
+            (hti_policy_names(before, &link->rights.who) ||
+             hti_policy_names(after, &link->rights.who))) {
             atomic_store(&link->rights.word, 0);
             hti_link_close(link, HT_EDENIED);
         }
@@ -108,7 +104,7 @@ bool ht_may_administer(ht_actor *self, ht_call call, const char *what)
         return !hti_is_of_layer(&origin) && !origin.relayed;
     }
     link = origin.link;
-    if (!hti_rt_may(ht_actor_node(self), &link->rights.who, HTI_ADMIN, &target,
+    if (!hti_rt_may(ht_actor_node(self), &link->rights, HTI_ADMIN, &target,
                     what)) {
         hti_link_denied(link, "admin", what);
         return false;

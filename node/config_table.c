@@ -527,7 +527,6 @@ static const ht_setting allow[] = {
     {.name = NULL},
 };
 
-#define NAMED_TEXT HTI_TEXT_OF(HTI_NAMED_MAX)
 #define RULES_TEXT HTI_TEXT_OF(HTI_RULES_MAX)
 
 static const ht_section sections[] = {
@@ -563,6 +562,7 @@ static const ht_section sections[] = {
     {.name = "allow",
      .settings = allow,
      .size = sizeof(struct hti_allow_section),
+     .max = HTI_RULES_MAX,
      .help =
          "What certain nodes may do.  role or peer says which ones, and NAME "
          "appears only in messages.  If several sections are for the same "
@@ -573,8 +573,7 @@ static const ht_section sections[] = {
          "name or a group, except Hardtack's own.  So do Erlang nodes.  "
          "Whatever the sections say, these may also send to an actor whose pid "
          "was sent to them, unless a rule is about its methods.  All "
-         "sections together may have " NAMED_TEXT " different roles and "
-         "peers, and " RULES_TEXT " targets."},
+         "sections together may have " RULES_TEXT " targets."},
     {.name = NULL},
 };
 

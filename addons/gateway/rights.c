@@ -63,11 +63,6 @@ void gw_rules_free(struct gw_rules *rules)
     }
 }
 
-static bool has_claim(const void *token, const char *claim)
-{
-    return ht_token_claims(token, claim);
-}
-
 /* ---- when it is used ---------------------------------------------------- */
 
 /* An Erlang node has no rules, and its names include rpc:os, pg and the file
@@ -95,12 +90,13 @@ static bool rules_allow(const struct gw_client *client,
                         const char *method)
 {
     const struct gw_identity *identity = client->identity;
+    const ht_token *token = identity != NULL ? &identity->token : NULL;
     const struct hti_principal who = {
         .kind = HTI_CLIENT,
-        .name = identity != NULL ? identity->token.user : "",
-        .token = identity != NULL && !has_expired(identity) ? &identity->token
-                                                            : NULL,
-        .has_claim = has_claim};
+        .name = token != NULL ? token->user : "",
+        .has_token = token != NULL && !has_expired(identity),
+        .claims = token != NULL ? token->claims : NULL,
+        .claims_count = token != NULL ? token->claims_count : 0};
     const struct hti_object object = object_of(client->gateway->node, target);
 
     return hti_may(atomic_load(&client->gateway->rules)->policy, &who, verb,

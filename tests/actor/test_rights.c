@@ -2,12 +2,14 @@
 /* Whether a cast of a peer is let in, while names, groups and rules change: by
  * the words that are kept, against hti_may() over all that the actor is called.
  */
+#include "actor/rights.h"
 #include "tests/lib/check.h"
 #include "tests/lib/host.h"
 
 #define SEEDS  60
 #define STEPS  120
 #define ACTORS 5
+#define CROWD  HTI_NAMED_BITS
 
 static const char *const names[] = {"calc", "calm", "x", "hardtack.y"};
 static const char *const groups[] = {"room", "calc"};
@@ -23,15 +25,25 @@ static const struct hti_principal people[] = {
 };
 #define PEOPLE (sizeof(people) / sizeof(people[0]))
 
-static const struct hti_rule selectors[] = {
-    {.role = "edge"}, {.role = "ractor"}, {.peer = "a@*"}, {.peer = "*"}};
+static const struct hti_rule selectors[] = {{.role = "edge"},
+                                            {.role = "ractor"},
+                                            {.peer = "a@*"},
+                                            {.peer = "*"},
+                                            {.peer = "b@h"}};
 static const char *const targets[] = {
-    "*",          "calc",
-    "cal*",       "send ref",
-    "stop *",     "group:room",
-    "group:*",    "group:* scope=hardtack.clients",
-    "admin",      "send x method=Get",
-    "hardtack.y", "send group:calc method=Put",
+    "*",
+    "calc",
+    "cal*",
+    "send ref",
+    "stop *",
+    "group:room",
+    "stop group:room",
+    "group:*",
+    "group:* scope=hardtack.clients",
+    "admin",
+    "send x method=Get",
+    "hardtack.y",
+    "send group:calc method=Put",
 };
 
 /* What the test knows of an actor. */
@@ -55,24 +67,47 @@ static size_t pick(size_t count)
     return (size_t)(random_state >> 33) % count;
 }
 
-static void new_rules(void)
+/* Rules for nobody here, which take the bits from all but the role "ractor". */
+static size_t add_crowd(struct hti_rule *rules, size_t count)
 {
-    struct hti_rule rules[5];
-    size_t count = pick(6);
-    struct hti_policy *copy = NULL;
-    char why[200];
+    static char peers[CROWD][8];
 
     for (size_t i = 0; i < count; i++) {
+        snprintf(peers[i], sizeof peers[i], "!%u*", (unsigned)i % CROWD);
+        rules[i] = (struct hti_rule){.peer = peers[i], .target = "nothing"};
+    }
+    return count;
+}
+
+static void new_rules(void)
+{
+    struct hti_rule rules[CROWD + 5];
+    size_t first = add_crowd(rules, pick(3) == 0 ? 0 : CROWD - pick(4));
+    size_t count = first + pick(6);
+    struct hti_policy *copy = NULL;
+    bool was_named[PEOPLE];
+    char why[200];
+
+    for (size_t i = first; i < count; i++) {
         rules[i] = selectors[pick(sizeof(selectors) / sizeof(selectors[0]))];
         rules[i].target = targets[pick(sizeof(targets) / sizeof(targets[0]))];
+    }
+    for (size_t i = 0; i < PEOPLE; i++) {
+        was_named[i] = hti_policy_names(policy, &people[i]);
     }
     hti_policy_free(policy);
     policy = NULL;
     CHECK_OK(hti_policy_new(rules, count, &policy, why, sizeof why));
     CHECK_OK(hti_policy_new(rules, count, &copy, why, sizeof why));
     hti_rt_set_policy(node, copy);
-    for (size_t i = 0; i < PEOPLE; i++) { /* they have come again */
-        hti_rt_set_rights(node, &rights[i], &people[i]);
+    for (size_t i = 0; i < PEOPLE; i++) {
+        bool named = hti_policy_names(policy, &people[i]);
+
+        if (named && rights[i].who.name != NULL && pick(2) == 0) {
+            atomic_store(&rights[i].word, 0); /* its link is being closed */
+        } else if (named || was_named[i] || rights[i].who.name == NULL) {
+            hti_rt_set_rights(node, &rights[i], &people[i]);
+        }
     }
 }
 
@@ -121,6 +156,7 @@ static void toggle_group(struct known *a, size_t i)
 
 static bool asked(const struct known *a,
                   const struct hti_principal *who,
+                  enum hti_verb verb,
                   const char *method)
 {
     struct hti_object object = {.text = "ref", .own = a->own};
@@ -130,15 +166,15 @@ static bool asked(const struct known *a,
     for (size_t i = 0; i < NAMES; i++) {
         named |= a->names[i];
         object.text = names[i];
-        yes |= a->names[i] && hti_may(policy, who, HTI_SEND, &object, method);
+        yes |= a->names[i] && hti_may(policy, who, verb, &object, method);
     }
     object.text = "ref";
-    yes |= !named && !a->own && hti_may(policy, who, HTI_SEND, &object, method);
+    yes |= !named && !a->own && hti_may(policy, who, verb, &object, method);
     for (size_t i = 0; i < GROUPS; i++) {
         snprintf(text, sizeof text, "group:%s", groups[i % 2]);
         object.text = text;
         object.scope = scopes[i / 2];
-        yes |= a->groups[i] && hti_may(policy, who, HTI_SEND, &object, method);
+        yes |= a->groups[i] && hti_may(policy, who, verb, &object, method);
     }
     return yes;
 }
@@ -148,12 +184,37 @@ static bool may(const struct known *a, size_t who, const char *method)
 {
     uint32_t word = hti_policy_peer(policy, &people[who]);
 
-    if (a->local_only || word == 0) {
+    if (a->local_only) {
         return false;
     }
     return word == HTI_MAY_ALL      ? true
            : word == HTI_MAY_RACTOR ? a->told && !a->own
-                                    : asked(a, &people[who], method);
+                                    : asked(a, &people[who], HTI_SEND, method);
+}
+
+/* A link that has lost its bits with the old rules may be refused more. */
+static bool is_right(size_t who, bool got, bool wanted)
+{
+    return got == wanted || (!got && atomic_load(&rights[who].word) !=
+                                         hti_policy_peer(policy, &people[who]));
+}
+
+/* What monitors, announcements, links and stops go by. */
+static void check_signals(const struct known *a, size_t who)
+{
+    const struct hti_rights *r = &rights[who];
+    uint64_t pid = a->ref.pid;
+    bool any = may(a, who, NULL);
+
+    CHECK(is_right(who, hti_rt_may_know(node, r, pid), any));
+    CHECK(is_right(who,
+                   hti_rights_may_send(node, r, pid, hti_actor_flags(node, pid),
+                                       (ht_bytes){0}),
+                   any));
+    if (hti_policy_names(policy, &people[who])) {
+        CHECK(hti_rights_may_stop(node, r, pid) ==
+              (!a->local_only && asked(a, &people[who], HTI_STOP, NULL)));
+    }
 }
 
 static void check_all(uint64_t seed)
@@ -167,7 +228,9 @@ static void check_all(uint64_t seed)
         ht_err err =
             hti_rt_deliver_cast(node, (ht_ref){0}, &rights[who], &view);
 
-        if (err != (may(a, who, method) ? HT_OK : HT_EDENIED)) {
+        check_signals(a, who);
+        if ((err != HT_OK && err != HT_EDENIED) ||
+            !is_right(who, err == HT_OK, may(a, who, method))) {
             fail_msg("seed %llu: actor %zu, person %zu, %s: %s",
                      (unsigned long long)seed, n % ACTORS, who, method,
                      ht_errname(err));
@@ -180,6 +243,7 @@ static void run(uint64_t seed)
 {
     random_state = seed;
     memset(&host, 0, sizeof host);
+    memset(rights, 0, sizeof rights);
     node = host_new(&host);
     new_rules();
     for (size_t i = 0; i < ACTORS; i++) {
@@ -208,6 +272,9 @@ static void run(uint64_t seed)
         check_all(seed);
     }
     host_free(&host);
+    for (size_t i = 0; i < PEOPLE; i++) {
+        hti_rights_fini(&rights[i]);
+    }
     hti_policy_free(policy);
     policy = NULL;
 }
@@ -281,6 +348,45 @@ static void test_rights_are_asked_for_the_name_of_an_entity(void **state)
     host_free(&host);
 }
 
-CHECK_MAIN(cmocka_unit_test(test_rights_are_asked_for_the_name_of_an_entity),
+static bool was_shown(const struct hti_rights *to, uint64_t pid)
+{
+    (void)to, (void)pid;
+    return true;
+}
+
+/* Such rules make the actor ask for each sender. */
+static void test_rules_of_others_change_nothing(void **state)
+{
+    static const ht_behavior behavior = {.handle = on_message};
+    struct hti_rule rules[CROWD + 2] = {
+        {.role = "edge", .target = "*"},
+        {.role = "edge", .target = "x method=Get"}};
+    struct hti_rights erlang = {.was_shown = was_shown};
+    struct hti_policy *only;
+    char why[200];
+    ht_ref ref;
+    enum { EDGE = 4, RACTOR = 5 };
+
+    (void)state;
+    node = host_new(&host);
+    CHECK_OK(hti_policy_new(rules, 2 + add_crowd(rules + 2, CROWD), &only, why,
+                            sizeof why));
+    hti_rt_set_policy(node, only);
+    hti_rt_set_rights(node, &rights[EDGE], &people[EDGE]);
+    hti_rt_set_rights(node, &rights[RACTOR], &people[RACTOR]);
+    hti_rt_set_rights(node, &erlang,
+                      &(struct hti_principal){HTI_ERLANG, .name = "erlang"});
+    CHECK_OK(ht_spawn(
+        node, &(ht_actor_spec){.behavior = &behavior, .unlisted = true}, &ref));
+    CHECK_OK(hti_rt_deliver_cast(node, (ht_ref){0}, &erlang,
+                                 &(struct hti_view){.to = ref.pid}));
+    CHECK_OK(ht_register(node, "x", ref));
+    CHECK_OK(cast_to(EDGE, "x", "Put"));
+    CHECK_ERR(cast_to(RACTOR, "x", "Get"), HT_EDENIED);
+    host_free(&host);
+}
+
+CHECK_MAIN(cmocka_unit_test(test_rules_of_others_change_nothing),
+           cmocka_unit_test(test_rights_are_asked_for_the_name_of_an_entity),
            cmocka_unit_test(test_random_rules_names_and_groups),
            cmocka_unit_test(test_a_peer_is_told_names_that_it_may_send_to))

@@ -69,10 +69,7 @@ static size_t pick(size_t count)
     return (size_t)(seed >> 33) % count;
 }
 
-static bool has_claim(const void *token, const char *claim)
-{
-    return strcmp(token, claim) == 0;
-}
+static const char *const claims[] = {"a", "role=op"};
 
 static const struct hti_principal people[] = {
     {HTI_ADMINISTRATOR, .name = "a@h"},
@@ -83,7 +80,8 @@ static const struct hti_principal people[] = {
     {HTI_ROLE, .name = "a@h"},
     {HTI_RACTOR, .name = "ractor"},
     {HTI_CLIENT, .name = ""},
-    {HTI_CLIENT, .name = "u", .token = "role=op", .has_claim = has_claim},
+    {HTI_CLIENT, .name = "u", .has_token = true, .claims = claims,
+     .claims_count = 2},
 };
 #define PEOPLE (sizeof(people) / sizeof(people[0]))
 
@@ -174,7 +172,7 @@ static bool by_words(const struct hti_policy *policy, size_t who, size_t object)
 
     return (hti_policy_peer(policy, &people[who]) & HTI_MAY_NAMED & senders) !=
                0 ||
-           (senders & HTI_MAY_METHODS) != 0;
+           (senders & HTI_MAY_ASK) != 0;
 }
 
 static void check_round(const struct hti_policy *policy,
@@ -239,99 +237,207 @@ static void draw_word(char word[8], const char *end)
     strcpy(word + len, end);
 }
 
-/* The rules of a test with many, as the test itself reads them. */
-static struct {
-    char role[4], pattern[8], method[8], text[32];
-    bool stop;
-} many_rules[300];
-#define MANY (sizeof many_rules / sizeof many_rules[0])
+/* ---- many rules, for many principals ------------------------------------ */
 
-static struct hti_policy *draw_many(void)
+#define MANY 600
+#define SET  6 /* targets */
+
+/* The rules as the test itself reads them. */
+static struct many_rule {
+    enum hti_principal_kind kind;
+    char who[8], pattern[8], method[8], text[64];
+    const char *scope;
+    enum hti_verb verb;
+} many_rules[MANY];
+
+static struct one {
+    char text[16];
+    struct hti_object object;
+} ones[SET];
+
+static const char *const scopes[] = {NULL, NULL, "s", "t"};
+static const enum hti_principal_kind kinds[] = {HTI_ROLE, HTI_CERTIFIED,
+                                                HTI_CLIENT};
+
+/* One of ten times as many names. */
+static void draw_who(char who[8], size_t letters)
 {
-    struct hti_policy *policy = NULL;
-    struct hti_rule rules[MANY];
-
-    memset(many_rules, 0, sizeof many_rules);
-    for (size_t i = 0; i < MANY; i++) {
-        snprintf(many_rules[i].role, 4, "r%c", (char)('0' + pick(8)));
-        draw_word(many_rules[i].pattern, pick(4) == 0 ? "*" : "");
-        if (pick(8) != 0) {
-            draw_word(many_rules[i].method, "");
-        }
-        many_rules[i].stop = pick(8) == 0;
-        snprintf(many_rules[i].text, sizeof many_rules[i].text, "%s %.7s%s%.7s",
-                 many_rules[i].stop ? "stop" : "send", many_rules[i].pattern,
-                 many_rules[i].method[0] != '\0' ? " method=" : "",
-                 many_rules[i].method);
-        rules[i] = (struct hti_rule){.role = many_rules[i].role,
-                                     .target = many_rules[i].text};
-    }
-    CHECK_OK(hti_policy_new(rules, MANY, &policy, why, sizeof(why)));
-    return policy;
+    snprintf(who, 8, "%c%c", (char)('0' + pick(10)),
+             (char)('0' + pick(letters)));
 }
 
-static bool
-any_of_many(const char *role, bool stop, const char *name, const char *method)
+static struct hti_rule draw_one_of_many(struct many_rule *r, size_t letters)
+{
+    size_t verb = pick(3) == 0 ? pick(4) : 0;
+
+    *r = (struct many_rule){
+        .kind = kinds[pick(3)], .scope = scopes[pick(4)], .verb = verbs[verb]};
+    draw_who(r->who, letters);
+    if (r->kind == HTI_CERTIFIED && pick(8) == 0) {
+        r->who[pick(2)] = '*';
+    }
+    draw_word(r->pattern, pick(3) == 0 ? "*" : "");
+    if (pick(2) == 0) {
+        draw_word(r->method, "");
+        r->method[2] = '\0';
+    }
+    snprintf(r->text, sizeof r->text, "%s group:%.7s%s%.7s%s%.1s",
+             (const char *[]){"send", "join", "see", "stop"}[verb], r->pattern,
+             r->method[0] != '\0' ? " method=" : "", r->method,
+             r->scope != NULL ? " scope=" : "",
+             r->scope != NULL ? r->scope : "");
+    return (struct hti_rule){.role = r->kind == HTI_ROLE ? r->who : NULL,
+                             .peer = r->kind == HTI_CERTIFIED ? r->who : NULL,
+                             .claim = r->kind == HTI_CLIENT ? r->who : NULL,
+                             .target = r->text};
+}
+
+static bool is_for(const struct many_rule *r, const struct hti_principal *who)
+{
+    if (r->kind != who->kind) {
+        return false;
+    }
+    return who->kind != HTI_CLIENT
+               ? fnmatch(r->who, who->name, 0) == 0
+               : who->has_token && (strcmp(r->who, who->claims[0]) == 0 ||
+                                    strcmp(r->who, who->claims[1]) == 0);
+}
+
+static bool any_is_for(const struct hti_principal *who)
 {
     for (size_t i = 0; i < MANY; i++) {
-        if (strcmp(many_rules[i].role, role) == 0 &&
-            many_rules[i].stop == stop &&
-            fnmatch(many_rules[i].pattern, name, 0) == 0 &&
-            (method == NULL || many_rules[i].method[0] == '\0' ||
-             strcmp(many_rules[i].method, method) == 0)) {
+        if (is_for(&many_rules[i], who)) {
             return true;
         }
     }
     return false;
 }
 
-/* Asks about each name, and about the set of them, which counts has. */
-static void
-ask_many(const struct hti_policy *policy, char names[][8], uint32_t *counts)
+static bool any_of_many(const struct hti_principal *who,
+                        enum hti_verb verb,
+                        const struct one *one,
+                        const char *method)
 {
-    const struct hti_object set = {.text = "ref", .counts = counts};
-    const struct hti_principal who = {HTI_ROLE,
-                                      .name = many_rules[pick(MANY)].role};
-    bool stop = pick(4) == 0, any = false;
-    enum hti_verb verb = stop ? HTI_STOP : HTI_SEND;
-    uint32_t senders = 0;
-    char word[8];
-    const char *method = stop || pick(4) == 0 ? NULL : word;
+    for (const struct many_rule *r = many_rules; r < many_rules + MANY; r++) {
+        if (r->verb == verb && r->scope == one->object.scope &&
+            is_for(r, who) &&
+            fnmatch(r->pattern, one->text + strlen("group:"), 0) == 0 &&
+            (method == NULL || r->method[0] == '\0' ||
+             strcmp(r->method, method) == 0)) {
+            return true;
+        }
+    }
+    return false;
+}
 
-    draw_word(word, "");
-    for (size_t i = 0; i < 4; i++) {
-        const struct hti_object one = {.text = names[i]};
-        bool may = any_of_many(who.name, stop, names[i], method);
+/* Asks about each target, and about the set of them.  Returns the latter. */
+static bool ask_many(const struct hti_policy *policy,
+                     const struct hti_principal *who,
+                     const struct hti_target_set *set)
+{
+    const struct hti_object all = {.text = "ref", .set = set};
+    enum hti_verb verb = verbs[pick(3) == 0 ? pick(4) : 0];
+    bool named = any_is_for(who), any = false;
+    uint32_t senders = 0, word = hti_policy_peer(policy, who);
+    char text[8];
+    const char *method = pick(4) == 0 ? NULL : text;
 
-        CHECK(hti_may(policy, &who, verb, &one, method) == may);
-        senders |= hti_policy_senders(policy, &one);
+    draw_word(text, "");
+    text[2] = '\0';
+    CHECK(hti_policy_names(policy, who) == named);
+    for (const struct one *one = ones; one < ones + SET; one++) {
+        bool may = any_of_many(who, verb, one, method);
+
+        CHECK(hti_may(policy, who, verb, &one->object, method) ==
+              (named ? may : who->kind == HTI_CERTIFIED));
+        senders |= hti_policy_senders(policy, &one->object);
         any |= may;
     }
-    CHECK(hti_may(policy, &who, verb, &set, method) == any);
-    CHECK(hti_policy_senders(policy, &set) == senders);
+    CHECK((verb & (HTI_SEND | HTI_STOP)) == 0 ||
+          hti_may(policy, who, verb, &all, method) == any);
+    CHECK(hti_policy_senders(policy, &all) == senders);
+    if (named && verb == HTI_SEND) {
+        CHECK((word & ~HTI_MAY_NAMED) == 0);
+        CHECK((word & senders) != 0 ? any
+                                    : !any || (senders & HTI_MAY_ASK) != 0);
+    }
+    return any;
+}
+
+static bool ask_anybody(const struct hti_policy *policy,
+                        const struct hti_target_set *set,
+                        size_t letters)
+{
+    char name[8], other[8];
+    struct hti_principal who = {
+        kinds[pick(3)], .name = name, .has_token = pick(8) != 0,
+        .claims = (const char *[]){other, name}, .claims_count = 2};
+    uint32_t *wildcards;
+    bool may;
+
+    draw_who(name, letters + 1); /* some have no rule */
+    draw_who(other, letters);
+    wildcards = pick(2) == 0 ? hti_policy_wildcards(policy, &who) : NULL;
+    who.wildcards = wildcards;
+    may = ask_many(policy, &who, set);
+    free(wildcards);
+    return may;
 }
 
 static void test_each_rule_is_found_among_many(void **state)
 {
+    unsigned allowed = 0;
+
     (void)state;
     for (unsigned policies = 0; policies < 20; policies++) {
-        struct hti_policy *policy = draw_many();
-        uint32_t *counts = calloc(hti_policy_counters(policy), sizeof *counts);
-        char names[4][8];
+        size_t letters = policies % 2 == 0 ? 1 : 10;
+        struct hti_target_set *set = hti_target_set_new();
+        struct hti_policy *policy = NULL;
+        struct hti_rule rules[MANY];
 
-        for (unsigned round = 0; round < 1000; round++) {
-            const struct hti_object one = {.text = names[round % 4]};
-
-            if (round >= 4) {
-                ask_many(policy, names, counts);
-                hti_policy_count(policy, &one, -1, counts);
-            }
-            draw_word(names[round % 4], "");
-            hti_policy_count(policy, &one, 1, counts);
+        for (size_t i = 0; i < MANY; i++) {
+            rules[i] = draw_one_of_many(&many_rules[i], letters);
         }
-        free(counts);
+        CHECK_OK(hti_policy_new(rules, MANY, &policy, why, sizeof(why)));
+        for (unsigned round = 0; round < 2000; round++) {
+            struct one *one = &ones[round % SET];
+
+            if (round >= SET) {
+                allowed += ask_anybody(policy, set, letters);
+                CHECK(hti_target_set_change(set, policy, &one->object, -1));
+            }
+            draw_word(stpcpy(one->text, "group:"), "");
+            one->object = (struct hti_object){.text = one->text,
+                                              .scope = scopes[pick(4)]};
+            CHECK(hti_target_set_change(set, policy, &one->object, 1));
+        }
+        hti_target_set_free(set);
         hti_policy_free(policy);
     }
+    CHECK(allowed > 4000);
+}
+
+static void test_each_rule_may_have_its_own_role(void **state)
+{
+    static struct hti_rule rules[HTI_RULES_MAX];
+    static char names[HTI_RULES_MAX][8];
+    struct hti_policy *policy = NULL;
+
+    (void)state;
+    for (size_t i = 0; i < HTI_RULES_MAX; i++) {
+        snprintf(names[i], sizeof(names[i]), "r%zu", i);
+        rules[i] = (struct hti_rule){.role = names[i], .target = names[i]};
+    }
+    CHECK_OK(hti_policy_new(rules, HTI_RULES_MAX, &policy, why, sizeof why));
+    for (size_t i = 0; i < HTI_RULES_MAX; i++) {
+        const struct hti_principal who = {HTI_ROLE, .name = names[i]};
+        struct hti_object target = {.text = names[i]};
+
+        CHECK(hti_may(policy, &who, HTI_SEND, &target, "Get"));
+        target.text = names[(i + 1) % HTI_RULES_MAX];
+        CHECK(!hti_may(policy, &who, HTI_SEND, &target, "Get"));
+    }
+    hti_policy_free(policy);
 }
 
 static void test_what_is_no_rule(void **state)
@@ -351,8 +457,6 @@ static void test_what_is_no_rule(void **state)
         {.target = "a\tb"},
         {.target = "\xff"},
     };
-    struct hti_rule many[HTI_NAMED_MAX + 1];
-    char names[HTI_NAMED_MAX + 1][8];
     struct hti_policy *policy = NULL;
 
     (void)state;
@@ -363,20 +467,13 @@ static void test_what_is_no_rule(void **state)
             CHECK(why[0] != '\0');
         }
     }
-    for (size_t i = 0; i <= HTI_NAMED_MAX; i++) {
-        snprintf(names[i], sizeof(names[i]), "r%zu", i);
-        many[i] = (struct hti_rule){.role = names[i], .target = "a"};
-    }
-    CHECK_ERR(hti_policy_new(many, HTI_NAMED_MAX + 1, &policy, why, sizeof why),
-              HT_ECONFIG);
-    CHECK_OK(hti_policy_new(many, HTI_NAMED_MAX, &policy, why, sizeof why));
-    hti_policy_free(policy);
 }
 
 static bool user_may(const char *rule, const char *user, const char *target)
 {
-    const struct hti_principal who = {
-        .kind = HTI_CLIENT, .name = user != NULL ? user : "", .token = user};
+    const struct hti_principal who = {.kind = HTI_CLIENT,
+                                      .name = user != NULL ? user : "",
+                                      .has_token = user != NULL};
     struct hti_policy *policy = NULL;
     bool may;
 
@@ -419,4 +516,5 @@ CHECK_MAIN(cmocka_unit_test(test_a_rule_for_the_own_user),
            cmocka_unit_test(test_the_table_of_defaults),
            cmocka_unit_test(test_random_rules),
            cmocka_unit_test(test_each_rule_is_found_among_many),
+           cmocka_unit_test(test_each_rule_may_have_its_own_role),
            cmocka_unit_test(test_what_is_no_rule))
