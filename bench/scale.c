@@ -18,6 +18,8 @@
 #include "addons/entity/live.h"
 #include "bench/node.h"
 #include "node/admin_list.h"
+#include "node/config.h"
+#include "session/session_internal.h"
 
 #if __has_include(<valgrind/callgrind.h>)
 #include <valgrind/callgrind.h>
@@ -47,6 +49,7 @@ static ht_ref boss; /* a supervisor, a pool, or a plain actor */
 static ht_kv *store;
 static char directory[32];
 static struct hti_rights certified;
+static struct hti_keyring *ring;
 
 static ht_err handle(ht_actor *actor, const ht_msg *msg, ht_call call)
 {
@@ -172,6 +175,24 @@ static ht_err certified_peer(void)
     hti_rt_set_rights(node, &certified,
                       &(struct hti_principal){HTI_CERTIFIED,
                                               .name = NAME("a@%u", count - 1)});
+    return err;
+}
+
+static ht_err cookies(void)
+{
+    ht_bytes *list = calloc(count, sizeof *list);
+    ht_err err = HT_ENOMEM;
+
+    for (uint32_t i = 0; list != NULL && i < count; i++) {
+        char *name = things[i].name;
+
+        list[i].data = NAME("%u", i);
+        list[i].len = strlen(name);
+    }
+    if (list != NULL) {
+        err = hti_keyring_new(list, count, NULL, 0, "", HTI_KDF_FAST, &ring);
+    }
+    free(list);
     return err;
 }
 
@@ -458,6 +479,23 @@ static ht_err may_not(enum hti_verb verb)
                : HT_OK;
 }
 
+static ht_err find_cookie(struct thing *t)
+{
+    const struct hti_keys *keys = hti_keyring_at(ring, (size_t)(t - things));
+
+    return hti_keyring_find(ring, keys->id) == keys ? HT_OK : HT_EFAILED;
+}
+
+static ht_err wrong_proof(struct thing *t)
+{
+    const ProtobufCBinaryData mac = {HTI_MAC_BYTES, (uint8_t *)t->name};
+
+    return hti_find_prover(&(struct hti_handshake){.keys = ring}, HTI_MODE_NONE,
+                           &mac) == NULL
+               ? HT_OK
+               : HT_EFAILED;
+}
+
 OP(may_peer, may_send(&certified))
 OP(no_stop, may_not(HTI_STOP))
 OP(no_send, may_not(HTI_SEND))
@@ -557,6 +595,9 @@ static struct row {
      HTI_RULES_MAX},
     {"rules for another's methods", NULL, NULL, no_send, methods_of_another,
      HTI_RULES_MAX},
+    {"cookies", NULL, NULL, find_cookie, cookies, HTI_RULES_MAX},
+    {"cookies, and a wrong proof", NULL, NULL, wrong_proof, cookies,
+     HTI_PLAIN_COOKIES_MAX},
     {"members", join, unjoin, NULL, NULL, 0},
     {"members, and a route by key", join, unjoin, by_key, NULL, 0},
     {"route by key", join, NULL, by_key, NULL, 0},
@@ -644,6 +685,7 @@ static void run(struct row *row)
         ht_node_free(other);
     }
     hti_rights_fini(&certified);
+    ring = hti_keyring_unref(ring);
     ht_node_free(node);
 }
 

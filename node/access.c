@@ -10,68 +10,83 @@ void hti_access_free(struct hti_access *access)
 {
     if (access != NULL) {
         for (size_t i = 0; i < access->count; i++) {
-            free(access->names[i]);
-            free(access->files[i]);
+            free(access->roles[i].name);
+            free(access->roles[i].cookie_file);
         }
+        free(access->roles);
         hti_policy_free(access->policy);
         free(access);
     }
 }
 
 /* All ractor nodes have the role "ractor", and all Erlang nodes "erlang". */
-static bool is_role(const struct hti_access *access, const char *name)
+static bool is_built_in(const char *name)
 {
-    for (size_t i = 0; i < access->count; i++) {
-        if (strcmp(access->names[i], name) == 0) {
-            return false;
-        }
-    }
-    return name[0] != '\0' && strlen(name) <= HTI_ROLE_BYTES_MAX &&
-           strcmp(name, "ractor") != 0 && strcmp(name, "erlang") != 0;
+    return strcmp(name, "ractor") == 0 || strcmp(name, "erlang") == 0;
+}
+
+static ht_err wrong_name(const char *name)
+{
+    return hti_start_fail(
+        HT_ECONFIG,
+        "role \"%s\": expected a name of at most %d bytes "
+        "that is there once, and is not \"ractor\" or \"erlang\"",
+        name, HTI_ROLE_BYTES_MAX);
 }
 
 static ht_err add_role(struct hti_access *access, const ht_role *role)
 {
-    size_t i = access->count;
+    const char *name = role->name != NULL ? role->name : "";
+    struct hti_role *to = &access->roles[access->count];
 
-    if (role->name == NULL || !is_role(access, role->name)) {
-        return hti_start_fail(
-            HT_ECONFIG,
-            "role \"%s\": expected a name of at most %d bytes "
-            "that is there once, and is not \"ractor\" or \"erlang\"",
-            role->name != NULL ? role->name : "", HTI_ROLE_BYTES_MAX);
+    if (name[0] == '\0' || strlen(name) > HTI_ROLE_BYTES_MAX ||
+        is_built_in(name)) {
+        return wrong_name(name);
     }
     if (role->cookie_file == NULL) {
-        return hti_start_fail(HT_ECONFIG, "role %s has no cookie_file",
-                              role->name);
+        return hti_start_fail(HT_ECONFIG, "role %s has no cookie_file", name);
     }
-    if (i == HTI_KEYS_MAX) {
-        return hti_start_fail(HT_ECONFIG, "more than %d roles", HTI_KEYS_MAX);
-    }
-    access->names[i] = strdup(role->name);
-    access->files[i] = strdup(role->cookie_file);
+    *to = (struct hti_role){strdup(name), strdup(role->cookie_file)};
     access->count++;
-    return access->names[i] != NULL && access->files[i] != NULL ? HT_OK
-                                                                : HT_ENOMEM;
+    return to->name != NULL && to->cookie_file != NULL ? HT_OK : HT_ENOMEM;
+}
+
+static int compare_name(const void *name, const void *role)
+{
+    return strcmp(name, ((const struct hti_role *)role)->name);
+}
+
+static int compare_roles(const void *a, const void *b)
+{
+    return compare_name(((const struct hti_role *)a)->name, b);
+}
+
+static ht_err add_roles(struct hti_access *access, const ht_access *from)
+{
+    struct hti_role *roles = calloc(from->roles_count + 1, sizeof(*roles));
+    ht_err err = roles != NULL ? HT_OK : HT_ENOMEM;
+
+    access->roles = roles;
+    for (size_t i = 0; i < from->roles_count && err == HT_OK; i++) {
+        err = add_role(access, &from->roles[i]);
+    }
+    if (err != HT_OK) {
+        return err;
+    }
+    qsort(roles, access->count, sizeof(*roles), compare_roles);
+    for (size_t i = 1; i < access->count; i++) {
+        if (compare_roles(&roles[i - 1], &roles[i]) == 0) {
+            return wrong_name(roles[i].name);
+        }
+    }
+    return HT_OK;
 }
 
 static bool has_role(const struct hti_access *access, const char *name)
 {
-    return !is_role(access, name);
-}
-
-/* Whether a node can connect without its certificate.  It then has the rights
- * of the cookie, and no rule for its name applies. */
-static bool takes_less_than_tls(const struct hti_settings *settings)
-{
-    for (size_t i = 0; i < settings->listens_count; i++) {
-        if (!settings->listens[i].erlang &&
-            (settings->listens[i].encryption &
-             ~HT_ENCRYPT_BIT(HT_ENCRYPT_TLS)) != 0) {
-            return true;
-        }
-    }
-    return false;
+    return is_built_in(name) ||
+           bsearch(name, access->roles, access->count, sizeof(*access->roles),
+                   compare_name) != NULL;
 }
 
 /* Refuses a rule that can never apply to anybody.  It is a mistake, and without
@@ -94,7 +109,9 @@ static ht_err check_rule(const struct hti_settings *settings,
             "a node's name: it needs encryption = tls, or a role",
             rule->peer);
     }
-    if (rule->peer != NULL && takes_less_than_tls(settings)) {
+    /* Without its certificate, a node has the rights of the cookie. */
+    if (rule->peer != NULL &&
+        hti_settings_takes(settings, ~HT_ENCRYPT_BIT(HT_ENCRYPT_TLS))) {
         return hti_start_fail(
             HT_ECONFIG,
             "a rule is for peer %s, which could evade it: a listener also "
@@ -133,7 +150,7 @@ ht_err hti_access_new(const struct hti_settings *settings,
                       struct hti_access **ret_access)
 {
     struct hti_access *access = calloc(1, sizeof(*access));
-    ht_err err = HT_OK;
+    ht_err err;
 
     if (access == NULL) {
         return HT_ENOMEM;
@@ -144,9 +161,7 @@ ht_err hti_access_new(const struct hti_settings *settings,
         hti_access_free(access);
         return HT_EINVAL;
     }
-    for (size_t i = 0; i < from->roles_count && err == HT_OK; i++) {
-        err = add_role(access, &from->roles[i]);
-    }
+    err = add_roles(access, from);
     if (err == HT_OK) {
         err = add_rules(settings, access, from);
     }

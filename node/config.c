@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "node/config_internal.h"
 
+#include <sodium.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -284,54 +285,129 @@ static ht_err load_cookies(const char *file,
     return file != NULL ? hti_cookies_read(file, read) : HT_OK;
 }
 
-/* All cookies for Hardtack nodes, with the role that each proves. */
+/* All cookies for Hardtack nodes, with the role that each proves.  They are
+ * copied into one guarded block: a process may lock only little memory, and a
+ * block for each file would use that up. */
 struct accepted {
-    ht_bytes cookies[HTI_KEYS_MAX];
-    const char *roles[HTI_KEYS_MAX]; /* "": a member of the cluster */
+    ht_bytes *cookies;
+    const char **roles; /* "": a member of the cluster */
     size_t count;
+    char *text; /* the cookies, one after the other */
+    size_t len, room;
 };
 
-/* Refuses a cookie that also belongs to another role or to the cluster, because
- * it would not tell who the peer is. */
+static ht_err make_room(struct accepted *accepted, size_t more)
+{
+    char *text;
+
+    if (accepted->text != NULL && more <= accepted->room - accepted->len) {
+        return HT_OK;
+    }
+    accepted->room = 2 * (accepted->len + more);
+    text = sodium_malloc(accepted->room);
+    if (text == NULL) {
+        return HT_ENOMEM;
+    }
+    for (size_t i = 0, at = 0; i < accepted->count; i++) {
+        ht_bytes *cookie = &accepted->cookies[i];
+
+        cookie->data = memcpy(text + at, cookie->data, cookie->len);
+        at += cookie->len;
+    }
+    sodium_free(accepted->text);
+    accepted->text = text;
+    return HT_OK;
+}
+
 static ht_err add_cookies(struct accepted *accepted,
                           const struct hti_cookies *cookies,
                           const char *role)
 {
     for (size_t i = 0; i < cookies->count; i++) {
-        const ht_bytes *cookie = &cookies->at[i];
+        ht_bytes cookie = cookies->at[i];
+        ht_err err = make_room(accepted, cookie.len);
 
-        for (size_t k = 0; k < accepted->count; k++) {
-            if (strcmp(accepted->roles[k], role) != 0 &&
-                accepted->cookies[k].len == cookie->len &&
-                memcmp(accepted->cookies[k].data, cookie->data, cookie->len) ==
-                    0) {
-                return hti_start_fail(
-                    HT_ECONFIG, "a cookie of role %s is not its own", role);
-            }
+        if (err != HT_OK) {
+            return err;
         }
-        if (accepted->count == HTI_KEYS_MAX) {
-            return hti_start_fail(HT_ECONFIG,
-                                  "more than %d cookies, with those of roles",
-                                  HTI_KEYS_MAX);
-        }
-        accepted->cookies[accepted->count] = *cookie;
+        cookie.data =
+            memcpy(accepted->text + accepted->len, cookie.data, cookie.len);
+        accepted->len += cookie.len;
+        accepted->cookies[accepted->count] = cookie;
         accepted->roles[accepted->count++] = role;
     }
     return HT_OK;
 }
 
 static ht_err load_role(const struct hti_settings *s,
-                        const char *role,
-                        const char *file,
-                        struct hti_cookies *read,
+                        const struct hti_role *role,
                         struct accepted *accepted)
 {
-    ht_err err = hti_cookies_read(file, read);
+    struct hti_cookies read = {0};
+    ht_err err = hti_cookies_read(role->cookie_file, &read);
 
     if (err == HT_OK && !s->c.weak_cookie) {
-        err = hti_cookies_check(read, file);
+        err = hti_cookies_check(&read, role->cookie_file);
     }
-    return err == HT_OK ? add_cookies(accepted, read, role) : err;
+    if (err == HT_OK) {
+        err = add_cookies(accepted, &read, role->name);
+    }
+    hti_cookies_fini(&read);
+    return err;
+}
+
+static ht_err load_accepted(const struct hti_settings *s,
+                            const struct hti_cookies *own,
+                            const struct hti_access *access,
+                            struct accepted *accepted)
+{
+    size_t most = (access->count + 1) * HTI_COOKIES_MAX;
+    ht_err err;
+
+    accepted->cookies = calloc(most, sizeof(*accepted->cookies));
+    accepted->roles = calloc(most, sizeof(*accepted->roles));
+    if (accepted->cookies == NULL || accepted->roles == NULL) {
+        return HT_ENOMEM;
+    }
+    if (own->count == 0 && access->count > 0) {
+        return hti_start_fail(
+            HT_ECONFIG, "roles need a cookie of the cluster beside theirs");
+    }
+    err = add_cookies(accepted, own, "");
+    for (size_t i = 0; i < access->count && err == HT_OK; i++) {
+        err = load_role(s, &access->roles[i], accepted);
+    }
+    if (err == HT_OK && accepted->count > HTI_PLAIN_COOKIES_MAX &&
+        hti_settings_takes(s, HT_ENCRYPT_BIT(HT_ENCRYPT_NONE))) {
+        err = hti_start_fail(HT_ECONFIG,
+                             "more than %d cookies, with those of roles, and a "
+                             "listener without encryption",
+                             HTI_PLAIN_COOKIES_MAX);
+    }
+    return err;
+}
+
+/* Refuses a cookie that also belongs to another role or to the cluster, because
+ * it would not tell who the peer is. */
+static ht_err set_roles(struct hti_keyring *ring,
+                        const struct accepted *accepted)
+{
+    const char **roles = accepted->roles;
+
+    for (size_t i = 0; i < accepted->count; i++) {
+        hti_keyring_set_role(ring, i, roles[i]);
+    }
+    for (size_t i = 0; i < accepted->count; i++) {
+        const char *found = hti_keyring_role(
+            ring, hti_keyring_find(ring, hti_keyring_at(ring, i)->id));
+
+        if (strcmp(found, roles[i]) != 0) {
+            return hti_start_fail(HT_ECONFIG,
+                                  "a cookie of role %s is not its own",
+                                  found[0] != '\0' ? found : roles[i]);
+        }
+    }
+    return HT_OK;
 }
 
 static ht_err derive(const struct hti_settings *s,
@@ -347,11 +423,11 @@ static ht_err derive(const struct hti_settings *s,
     if (err != HT_OK) {
         return hti_start_fail(err, "deriving keys: %s", ht_strerror(err));
     }
-    for (size_t i = 0; i < accepted->count; i++) {
-        hti_keyring_set_role(*ret_keys, i, accepted->roles[i]);
+    err = set_roles(*ret_keys, accepted);
+    if (err == HT_OK) {
+        err = hti_settings_erlang_keys(s, accepted->cookies, accepted->count,
+                                       *ret_keys);
     }
-    err = hti_settings_erlang_keys(s, accepted->cookies, accepted->count,
-                                   *ret_keys);
     if (err != HT_OK) {
         *ret_keys = hti_keyring_unref(*ret_keys);
     }
@@ -363,7 +439,6 @@ ht_err hti_settings_keys(const struct hti_settings *settings,
                          struct hti_keyring **ret_keys)
 {
     struct hti_cookies read = {0}, ractor_read = {0};
-    struct hti_cookies roles[HTI_KEYS_MAX] = {{.count = 0}};
     const struct hti_cookies *cookies, *ractor;
     struct accepted accepted = {.count = 0};
     ht_err err = load_cookies(settings->c.cookie_file, &settings->cookie, &read,
@@ -377,22 +452,14 @@ ht_err hti_settings_keys(const struct hti_settings *settings,
                            &settings->ractor_cookie, &ractor_read, &ractor);
     }
     if (err == HT_OK) {
-        err = add_cookies(&accepted, cookies, "");
-    }
-    if (err == HT_OK && accepted.count == 0 && access->count > 0) {
-        err = hti_start_fail(
-            HT_ECONFIG, "roles need a cookie of the cluster beside theirs");
-    }
-    for (size_t i = 0; i < access->count && err == HT_OK; i++) {
-        err = load_role(settings, access->names[i], access->files[i], &roles[i],
-                        &accepted);
+        err = load_accepted(settings, cookies, access, &accepted);
     }
     if (err == HT_OK) {
         err = derive(settings, &accepted, ractor, ret_keys);
     }
-    for (size_t i = 0; i < access->count; i++) {
-        hti_cookies_fini(&roles[i]);
-    }
+    sodium_free(accepted.text);
+    free(accepted.cookies);
+    free(accepted.roles);
     hti_cookies_fini(&read);
     hti_cookies_fini(&ractor_read);
     return err;

@@ -42,13 +42,18 @@ struct hti_settings {
 
 /* A checked copy of an ht_access. */
 struct hti_access {
-    char *names[HTI_KEYS_MAX]; /* the roles */
-    char *files[HTI_KEYS_MAX]; /* their cookie files */
+    struct hti_role {
+        char *name, *cookie_file;
+    } * roles; /* sorted by name */
     size_t count;
     struct hti_policy *policy; /* NULL: no rules, or the runtime has it */
 };
 
 #define HTI_WHY_BYTES 256
+/* A proof does not say which cookie it is of, so all are tried.  This many are
+ * allowed if a listener lets strangers come so far, that is, without
+ * encryption. */
+#define HTI_PLAIN_COOKIES_MAX 1024
 
 /* Stores the reason of an error for ht_start_error(), and returns err.  The
  * functions below do this. */

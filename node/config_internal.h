@@ -18,6 +18,8 @@ HT_MUSTUSE ht_err hti_settings_own(struct hti_settings *s, const char **text);
 /* config_places.c */
 HT_MUSTUSE ht_err hti_settings_add_listeners(struct hti_settings *s);
 HT_MUSTUSE ht_err hti_settings_add_peers(struct hti_settings *s);
+/* Whether a listener that is not Erlang's has any such HT_ENCRYPT_BIT(). */
+bool hti_settings_takes(const struct hti_settings *s, unsigned encryption);
 
 /* config_erlang.c; the first comes after the other listeners. */
 HT_MUSTUSE ht_err hti_settings_add_erlang(struct hti_settings *s);

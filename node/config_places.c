@@ -95,6 +95,17 @@ static ht_err add_listener(struct hti_settings *s,
     return HT_OK;
 }
 
+bool hti_settings_takes(const struct hti_settings *s, unsigned encryption)
+{
+    for (size_t i = 0; i < s->listens_count; i++) {
+        if (!s->listens[i].erlang &&
+            (s->listens[i].encryption & encryption) != 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
 ht_err hti_settings_add_listeners(struct hti_settings *s)
 {
     ht_listener_config all = {.port = s->c.port};

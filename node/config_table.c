@@ -7,6 +7,7 @@
 #include "base/policy.h"
 #include "base/setting.h"
 #include "base/words.h"
+#include "node/config.h"
 #include "proto/frame.h"
 #include "session/session.h"
 
@@ -527,6 +528,7 @@ static const ht_setting allow[] = {
     {.name = NULL},
 };
 
+#define PLAIN_TEXT HTI_TEXT_OF(HTI_PLAIN_COOKIES_MAX)
 #define RULES_TEXT HTI_TEXT_OF(HTI_RULES_MAX)
 
 static const ht_section sections[] = {
@@ -556,9 +558,13 @@ static const ht_section sections[] = {
     {.name = "role",
      .settings = role,
      .size = sizeof(ht_role),
-     .max = 16,
-     .help = "Nodes that connect with another cookie, and have fewer rights: "
-             "only those that [allow] sections give to the role NAME."},
+     .max = HTI_RULES_MAX, /* one without a rule may do nothing */
+     .help =
+         "Nodes that connect with another cookie, and have fewer rights: "
+         "only those that [allow] sections give to the role NAME.  Each cookie "
+         "makes a start or a reload about 55 ms longer.  With a listener "
+         "without encryption, "
+         "there may be " PLAIN_TEXT " cookies in all."},
     {.name = "allow",
      .settings = allow,
      .size = sizeof(struct hti_allow_section),

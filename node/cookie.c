@@ -25,9 +25,9 @@ add(struct hti_cookies *cookies, const char *data, size_t len, const char *what)
     if (len == 0 || data[0] == '#') {
         return HT_OK;
     }
-    if (cookies->count == HTI_KEYS_MAX) {
+    if (cookies->count == HTI_COOKIES_MAX) {
         return hti_start_fail(HT_ECONFIG, "%s holds more than %d cookies", what,
-                              HTI_KEYS_MAX);
+                              HTI_COOKIES_MAX);
     }
     cookies->at[cookies->count].data = data;
     cookies->at[cookies->count].len = len;

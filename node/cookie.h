@@ -7,10 +7,13 @@
 #include "session/keys.h"
 
 #define HTI_COOKIE_FILE_BYTES_MAX (16 * 1024)
+/* In one file.  It takes two to change a cookie, and any stranger can make a
+ * node try each of those for ractor and Erlang. */
+#define HTI_COOKIES_MAX 16
 
 /* Kept in guarded memory, which hti_cookies_fini() wipes. */
 struct hti_cookies {
-    ht_bytes at[HTI_KEYS_MAX];
+    ht_bytes at[HTI_COOKIES_MAX];
     size_t count;
     char *text; /* NULL: none */
 };

@@ -15,27 +15,28 @@
 #define SALT_LABEL       "hardtack-salt-1"
 #define PEERCRED_LABEL   "hardtack-peercred-1"
 
-/* Everything secret, in one guarded block that is read-only once it is filled.
- * No field needs an alignment, because sodium_malloc() aligns the end of a
- * block to a page, not its start. */
-struct secrets {
-    struct hti_keys keys[HTI_KEYS_MAX];
-    uint8_t ractor[]; /* the ractor cookies, one after the other */
-};
-
-static_assert(_Alignof(struct secrets) == 1, "guarded blocks are unaligned");
+/* sodium_malloc() aligns the end of a block to a page, not its start. */
+static_assert(_Alignof(struct hti_keys) == 1, "guarded blocks are unaligned");
 static_assert(crypto_pwhash_SALTBYTES == 16, "the salt is a BLAKE2b-128");
+
+struct by_id {
+    uint8_t id[HTI_KEY_ID_BYTES];
+    const struct hti_keys *keys;
+};
 
 struct hti_keyring {
     _Atomic unsigned refs;
     bool is_public;
     size_t count;
     size_t ractor_count;
-    size_t ractor_at[HTI_KEYS_MAX + 1]; /* offsets in secrets->ractor */
-    struct secrets *secrets;
+    /* Everything secret, in one guarded block that is read-only once it is
+     * filled: the keys, and then the ractor cookies, one after the other. */
+    struct hti_keys *secrets;
+    ht_bytes *ractor;    /* point into secrets */
+    struct by_id *by_id; /* sorted */
+    char (*roles)[HTI_ROLE_BYTES_MAX + 1];
     /* Holds Erlang's cookies as they are, like those of ractor; or NULL. */
     struct hti_keyring *erlang;
-    char roles[HTI_KEYS_MAX][HTI_ROLE_BYTES_MAX + 1];
 };
 
 static void keyring_free(struct hti_keyring *ring)
@@ -45,6 +46,9 @@ static void keyring_free(struct hti_keyring *ring)
     }
     hti_keyring_unref(ring->erlang);
     sodium_free(ring->secrets); /* wipes; does nothing for NULL */
+    free(ring->ractor);
+    free(ring->by_id);
+    free(ring->roles);
     free(ring);
 }
 
@@ -111,7 +115,10 @@ static ht_err derive_cookie(struct hti_keys *ret_keys,
     return err;
 }
 
-static ht_err keyring_alloc(size_t ractor_bytes, struct hti_keyring **ret_ring)
+static ht_err keyring_alloc(size_t count,
+                            size_t ractor_count,
+                            size_t ractor_bytes,
+                            struct hti_keyring **ret_ring)
 {
     struct hti_keyring *ring;
 
@@ -123,8 +130,15 @@ static ht_err keyring_alloc(size_t ractor_bytes, struct hti_keyring **ret_ring)
         return HT_ENOMEM;
     }
     atomic_init(&ring->refs, 1);
-    ring->secrets = sodium_malloc(sizeof(*ring->secrets) + ractor_bytes);
-    if (ring->secrets == NULL) {
+    ring->count = count;
+    ring->ractor_count = ractor_count;
+    ring->secrets =
+        sodium_malloc(count * sizeof(*ring->secrets) + ractor_bytes);
+    ring->ractor = calloc(ractor_count + 1, sizeof(*ring->ractor));
+    ring->by_id = calloc(count + 1, sizeof(*ring->by_id));
+    ring->roles = calloc(count + 1, sizeof(*ring->roles));
+    if (ring->secrets == NULL || ring->ractor == NULL || ring->by_id == NULL ||
+        ring->roles == NULL) {
         keyring_free(ring);
         return HT_ENOMEM;
     }
@@ -137,9 +151,6 @@ check_cookies(const ht_bytes *cookies, size_t count, size_t *ret_bytes)
 {
     size_t bytes = 0;
 
-    if (count > HTI_KEYS_MAX) {
-        return HT_EINVAL;
-    }
     for (size_t i = 0; i < count; i++) {
         if (cookies[i].len == 0 || cookies[i].len > COOKIE_BYTES_MAX) {
             return HT_EINVAL;
@@ -150,17 +161,31 @@ check_cookies(const ht_bytes *cookies, size_t count, size_t *ret_bytes)
     return HT_OK;
 }
 
-static void
-keep_ractor(struct hti_keyring *ring, const ht_bytes *cookies, size_t count)
+static void keep_ractor(struct hti_keyring *ring, const ht_bytes *cookies)
 {
-    size_t at = 0;
+    uint8_t *at = (uint8_t *)(ring->secrets + ring->count);
 
-    for (size_t i = 0; i < count; i++) {
-        memcpy(ring->secrets->ractor + at, cookies[i].data, cookies[i].len);
+    for (size_t i = 0; i < ring->ractor_count; i++) {
+        memcpy(at, cookies[i].data, cookies[i].len);
+        ring->ractor[i] = (ht_bytes){at, cookies[i].len};
         at += cookies[i].len;
-        ring->ractor_at[i + 1] = at;
     }
-    ring->ractor_count = count;
+}
+
+/* Both begin with an id. */
+static int compare_ids(const void *a, const void *b)
+{
+    return memcmp(a, b, HTI_KEY_ID_BYTES);
+}
+
+static void keyring_finish(struct hti_keyring *ring)
+{
+    for (size_t i = 0; i < ring->count; i++) {
+        memcpy(ring->by_id[i].id, ring->secrets[i].id, HTI_KEY_ID_BYTES);
+        ring->by_id[i].keys = &ring->secrets[i];
+    }
+    qsort(ring->by_id, ring->count, sizeof(*ring->by_id), compare_ids);
+    sodium_mprotect_readonly(ring->secrets);
 }
 
 ht_err hti_keyring_new(const ht_bytes *cookies,
@@ -181,22 +206,21 @@ ht_err hti_keyring_new(const ht_bytes *cookies,
         err = check_cookies(ractor_cookies, ractor_count, &ractor_bytes);
     }
     if (err == HT_OK) {
-        err = keyring_alloc(ractor_bytes, &ring);
+        err = keyring_alloc(count, ractor_count, ractor_bytes, &ring);
     }
     if (err != HT_OK) {
         return err;
     }
     make_salt(salt, cluster == NULL ? "" : cluster);
     for (size_t i = 0; i < count && err == HT_OK; i++) {
-        err = derive_cookie(&ring->secrets->keys[i], cookies[i], salt, kdf);
+        err = derive_cookie(&ring->secrets[i], cookies[i], salt, kdf);
     }
     if (err != HT_OK) {
         keyring_free(ring);
         return err;
     }
-    ring->count = count;
-    keep_ractor(ring, ractor_cookies, ractor_count);
-    sodium_mprotect_readonly(ring->secrets);
+    keep_ractor(ring, ractor_cookies);
+    keyring_finish(ring);
     *ret_ring = ring;
     return HT_OK;
 }
@@ -205,17 +229,16 @@ ht_err hti_keyring_new_peercred(struct hti_keyring **ret_ring)
 {
     uint8_t master[HTI_KEY_BYTES];
     struct hti_keyring *ring;
-    ht_err err = keyring_alloc(0, &ring);
+    ht_err err = keyring_alloc(1, 0, 0, &ring);
 
     if (err != HT_OK) {
         return err;
     }
     crypto_generichash(master, sizeof(master), (const uint8_t *)PEERCRED_LABEL,
                        sizeof(PEERCRED_LABEL) - 1, NULL, 0);
-    derive_all(&ring->secrets->keys[0], master);
-    ring->count = 1;
+    derive_all(&ring->secrets[0], master);
     ring->is_public = true;
-    sodium_mprotect_readonly(ring->secrets);
+    keyring_finish(ring);
     *ret_ring = ring;
     return HT_OK;
 }
@@ -249,18 +272,16 @@ size_t hti_keyring_count(const struct hti_keyring *ring)
 const struct hti_keys *hti_keyring_at(const struct hti_keyring *ring, size_t i)
 {
     assert(i < ring->count);
-    return &ring->secrets->keys[i];
+    return &ring->secrets[i];
 }
 
 const struct hti_keys *hti_keyring_find(const struct hti_keyring *ring,
                                         const uint8_t id[HTI_KEY_ID_BYTES])
 {
-    for (size_t i = 0; i < ring->count; i++) {
-        if (memcmp(ring->secrets->keys[i].id, id, HTI_KEY_ID_BYTES) == 0) {
-            return &ring->secrets->keys[i];
-        }
-    }
-    return NULL;
+    const struct by_id *found =
+        bsearch(id, ring->by_id, ring->count, sizeof(*found), compare_ids);
+
+    return found != NULL ? found->keys : NULL;
 }
 
 void hti_keyring_set_role(struct hti_keyring *ring, size_t i, const char *role)
@@ -272,7 +293,7 @@ void hti_keyring_set_role(struct hti_keyring *ring, size_t i, const char *role)
 const char *hti_keyring_role(const struct hti_keyring *ring,
                              const struct hti_keys *keys)
 {
-    return ring->roles[keys - ring->secrets->keys];
+    return ring->roles[keys - ring->secrets];
 }
 
 size_t hti_keyring_ractor_count(const struct hti_keyring *ring)
@@ -282,12 +303,8 @@ size_t hti_keyring_ractor_count(const struct hti_keyring *ring)
 
 ht_bytes hti_keyring_ractor_at(const struct hti_keyring *ring, size_t i)
 {
-    ht_bytes cookie;
-
     assert(i < ring->ractor_count);
-    cookie.data = ring->secrets->ractor + ring->ractor_at[i];
-    cookie.len = ring->ractor_at[i + 1] - ring->ractor_at[i];
-    return cookie;
+    return ring->ractor[i];
 }
 
 ht_err hti_keyring_set_erlang(struct hti_keyring *ring,

@@ -18,7 +18,6 @@
 
 #define HTI_KEY_ID_BYTES   8
 #define HTI_KEY_BYTES      32
-#define HTI_KEYS_MAX       16
 
 #define HTI_ROLE_BYTES_MAX 63
 
@@ -38,7 +37,7 @@ enum hti_kdf { HTI_KDF_INTERACTIVE, HTI_KDF_FAST };
 
 /* Derives the ring for cookies[0..count).  Blocks for about 55 ms a cookie.
  * ractor cookies are stored as they are.  count and ractor_count may be 0.  The
- * caller wipes its own copies.  HT_EINVAL: too many cookies, or an empty one;
+ * caller wipes its own copies.  HT_EINVAL: an empty or too long cookie;
  * HT_ENOMEM. */
 HT_MUSTUSE ht_err hti_keyring_new(const ht_bytes *cookies,
                                   size_t count,
@@ -59,7 +58,8 @@ bool hti_keyring_is_public(const struct hti_keyring *ring);
 
 size_t hti_keyring_count(const struct hti_keyring *ring);
 const struct hti_keys *hti_keyring_at(const struct hti_keyring *ring, size_t i);
-/* Finds keys by id; NULL: the cookie is not known here. */
+/* Finds keys by id; NULL: the cookie is not known here.  If it is there twice,
+ * this always finds the same of the two. */
 const struct hti_keys *hti_keyring_find(const struct hti_keyring *ring,
                                         const uint8_t id[HTI_KEY_ID_BYTES]);
 /* Sets the role of nodes that prove cookie i; a long name is cut.  Call it

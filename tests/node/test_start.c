@@ -223,6 +223,13 @@ static void test_access(void **state)
     refused(&c, HT_ECONFIG, "there once");
     c.access.roles_count = 1;
     refused(&c, HT_ECONFIG, "a cookie of role edge is not its own");
+    write_file(path, OTHER_COOKIE "\n", 0600);
+    roles[1].name = "other";
+    c.access.roles_count = 2;
+    c.weak_cookie = true;
+    refused(&c, HT_ECONFIG, "is not its own");
+    c.weak_cookie = false;
+    c.access.roles_count = 1;
     write_file(path, "short\n", 0600);
     refused(&c, HT_ECONFIG, "cookie 1 is weak");
     roles[0].cookie_file = NULL;

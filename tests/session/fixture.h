@@ -211,7 +211,7 @@ static const struct hti_session_ops side_ops UNUSED = {
 static inline struct hti_keyring *ring_of(const char *const *cookies,
                                           const char *const *ractor)
 {
-    ht_bytes c[HTI_KEYS_MAX + 1] = {{0}}, r[HTI_KEYS_MAX + 1] = {{0}};
+    ht_bytes c[16] = {{0}}, r[16] = {{0}};
     struct hti_keyring *ring = NULL;
     size_t nc = 0, nr = 0;
 

@@ -110,20 +110,10 @@ static void test_several_cookies(void **state)
 static void test_refused_cookies(void **state)
 {
     static char huge[4097];
-    ht_bytes many[HTI_KEYS_MAX + 1];
+    ht_bytes many[2] = {{"cookie", 6}, {"", 0}};
     struct hti_keyring *ring = NULL;
 
     (void)state;
-    for (size_t i = 0; i <= HTI_KEYS_MAX; i++) {
-        many[i] = (ht_bytes){"cookie", 6};
-    }
-    CHECK_ERR(hti_keyring_new(many, HTI_KEYS_MAX + 1, NULL, 0, "x",
-                              HTI_KDF_FAST, &ring),
-              HT_EINVAL);
-    CHECK_ERR(hti_keyring_new(NULL, 0, many, HTI_KEYS_MAX + 1, "x",
-                              HTI_KDF_FAST, &ring),
-              HT_EINVAL);
-    many[1].len = 0;
     CHECK_ERR(hti_keyring_new(many, 2, NULL, 0, "x", HTI_KDF_FAST, &ring),
               HT_EINVAL);
     CHECK_ERR(hti_keyring_new(many, 1, many, 2, "x", HTI_KDF_FAST, &ring),

@@ -1,0 +1,194 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* A node with many roles or peers in its rules, and nodes that connect to it.
+ */
+#include "node/config.h"
+#include "tests/node/certs.h"
+#include "tests/node/fixture.h"
+
+#define ROLES (HTI_PLAIN_COOKIES_MAX + 1)
+
+static struct log log_ = LOG_INIT;
+static char names[ROLES][8];
+static ht_role roles[ROLES];
+static ht_rule rules[ROLES];
+static char *dir;
+
+/* A role's name is also its cookie.  Those with an even number may send to
+ * "echo". */
+static int write_roles(void **state)
+{
+    (void)state;
+    dir = temp_dir();
+    for (size_t i = 0; i < ROLES; i++) {
+        snprintf(names[i], sizeof names[i], "r%04zu", i);
+        roles[i] = (ht_role){names[i], temp_path(dir, names[i])};
+        rules[i] = (ht_rule){names[i], .target = i % 2 == 0 ? "echo" : "other"};
+        write_file(roles[i].cookie_file, names[i], 0600);
+    }
+    return 0;
+}
+
+static int remove_roles(void **state)
+{
+    (void)state;
+    for (size_t i = 0; i < ROLES; i++) {
+        unlink(roles[i].cookie_file);
+        free((void *)(uintptr_t)roles[i].cookie_file);
+    }
+    rmdir(dir);
+    free(dir);
+    log_fini(&log_);
+    return 0;
+}
+
+static ht_config hub_config(ht_encryption encryption, size_t count)
+{
+    ht_config config = node_config("hub", encryption, &log_);
+
+    config.weak_cookie = true;
+    config.access = (ht_access){roles, count, rules, count};
+    return config;
+}
+
+static ht_node *edge_start(ht_node *hub, ht_encryption encryption, size_t role)
+{
+    ht_config config = node_config(names[role], encryption, &log_);
+    char address[64];
+    ht_node *edge;
+
+    config.cookie = names[role];
+    config.weak_cookie = true;
+    edge = node_start(&config);
+    CHECK_OK(ht_connect_wait(edge, node_address(hub, address), NULL));
+    return edge;
+}
+
+static ht_err call_echo(ht_node *edge)
+{
+    ht_reply reply;
+    ht_err err = ht_call_name_wait(edge, "hub@localhost", "echo", "Echo", NULL,
+                                   0, PATIENCE_MS, &reply);
+
+    ht_reply_fini(&reply);
+    return err;
+}
+
+static void check_roles(ht_encryption encryption, size_t count)
+{
+    const size_t some[] = {
+        0, 1, HTI_NAMED_BITS, HTI_NAMED_BITS + 1, count - 2, count - 1};
+    ht_config config = hub_config(encryption, count);
+    ht_node *hub = node_start(&config);
+    struct echo echo = {0};
+
+    echo_spawn(hub, &echo);
+    for (size_t i = 0; i < sizeof some / sizeof some[0]; i++) {
+        ht_node *edge = edge_start(hub, encryption, some[i]);
+        bool may = some[i] % 2 == 0;
+
+        CHECK_ERR(call_echo(edge), may ? HT_OK : HT_EDENIED);
+        CHECK(ht_ref_is_none(ht_find(edge, "echo")) == !may);
+        ht_node_free(edge);
+    }
+    ht_node_free(hub);
+}
+
+static void test_each_role_has_its_own_rights(void **state)
+{
+    (void)state;
+    check_roles(HT_ENCRYPT_COOKIE, ROLES);
+    check_roles(HT_ENCRYPT_NONE, HTI_PLAIN_COOKIES_MAX - 1);
+}
+
+static void test_strangers_cannot_have_more_cookies_tried(void **state)
+{
+    ht_config config = hub_config(HT_ENCRYPT_NONE, HTI_PLAIN_COOKIES_MAX);
+    ht_node *hub = NULL;
+
+    (void)state;
+    CHECK_ERR(ht_node_start(&config, &hub), HT_ECONFIG);
+    CHECK(strstr(ht_start_error(), "without encryption") != NULL);
+}
+
+/* The two have no bits, and exchange their rights. */
+static void test_new_rules_hold_for_all_roles(void **state)
+{
+    enum { LOSES = 2 * HTI_NAMED_BITS, GAINS, COUNT };
+    ht_config config = hub_config(HT_ENCRYPT_COOKIE, COUNT);
+    ht_node *hub = node_start(&config), *loses, *gains;
+    ht_rule other[COUNT];
+    struct echo echo = {0};
+    ht_err err;
+
+    (void)state;
+    echo_spawn(hub, &echo);
+    loses = edge_start(hub, HT_ENCRYPT_COOKIE, LOSES);
+    gains = edge_start(hub, HT_ENCRYPT_COOKIE, GAINS);
+    CHECK_OK(call_echo(loses));
+    memcpy(other, rules, sizeof other);
+    other[LOSES].target = rules[GAINS].target;
+    other[GAINS].target = rules[LOSES].target;
+    CHECK_OK(ht_node_set_access(hub, &(ht_access){roles, COUNT, other, COUNT}));
+    WAIT_FOR((err = call_echo(loses)) == HT_EDENIED || err == HT_OK);
+    CHECK_ERR(err, HT_EDENIED);
+    WAIT_FOR(call_echo(gains) == HT_OK);
+    WAIT_FOR(!ht_ref_is_none(ht_find(gains, "echo")));
+    WAIT_FOR(ht_ref_is_none(ht_find(loses, "echo")));
+    ht_node_free(loses);
+    ht_node_free(gains);
+    ht_node_free(hub);
+}
+
+/* Its pattern comes after those that have bits, and has another place in the
+ * new rules: that of one which allows more. */
+static void test_a_peer_has_the_rights_of_its_pattern(void **state)
+{
+    enum { PEER = 20, COUNT = PEER + 2 };
+    ht_config config = node_config("hub", HT_ENCRYPT_TLS, &log_);
+    char patterns[COUNT][8], address[64];
+    struct cert_files files;
+    struct echo echo = {0};
+    ht_rule list[COUNT];
+    ht_node *hub, *peer;
+    struct ca ca;
+    ht_err err;
+
+    (void)state;
+    for (unsigned i = 0; i < COUNT; i++) {
+        snprintf(patterns[i], sizeof patterns[i], "p%02u@*", i);
+        list[i] = (ht_rule){.peer = patterns[i], .target = "echo"};
+    }
+    ca_init(&ca, "ca");
+    files =
+        make_files(dir, "n", &ca,
+                   "URI:hardtack:hub@localhost,URI:hardtack:p20@localhost", 10);
+    use_files(&config, &files);
+    config.access = (ht_access){.rules = list, .rules_count = COUNT};
+    hub = node_start(&config);
+    echo_spawn(hub, &echo);
+    config.name = "p20";
+    config.access = (ht_access){0};
+    peer = node_start(&config);
+    CHECK_OK(ht_connect_wait(peer, node_address(hub, address), NULL));
+    CHECK_OK(call_echo(peer));
+    list[PEER].target = "other";
+    CHECK_OK(ht_node_set_access(
+        hub, &(ht_access){.rules = list + 1, .rules_count = COUNT - 1}));
+    WAIT_FOR((err = call_echo(peer)) == HT_EDENIED || err == HT_OK);
+    CHECK_ERR(err, HT_EDENIED);
+    ht_node_free(peer);
+    ht_node_free(hub);
+    remove_files(&files);
+    ca_fini(&ca);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_each_role_has_its_own_rights),
+        cmocka_unit_test(test_strangers_cannot_have_more_cookies_tried),
+        cmocka_unit_test(test_a_peer_has_the_rights_of_its_pattern),
+        cmocka_unit_test(test_new_rules_hold_for_all_roles)};
+
+    return cmocka_run_group_tests(tests, write_roles, remove_roles);
+}
