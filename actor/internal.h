@@ -80,14 +80,15 @@ struct hti_sched {
     _Alignas(128) ht_node *node; /* cores fetch cache lines in pairs */
     unsigned index;
 
-    struct hti_spin lock; /* of the run queue */
-    struct hti_run_queue queue;
+    struct hti_spin lock;                  /* of the run queue */
+    struct hti_run_queue movable, staying; /* its halves: see run_queue.h */
+    uint32_t stayed;            /* actors that have entered staying */
+    _Atomic unsigned queued;    /* length; written under lock */
+    _Atomic unsigned following; /* how many of them: see follow.c */
     /* Settled actors that wait while one of their kind is in a callback that
      * has lost this scheduler: they may share data without locks. */
     struct hti_run_queue parked;
-    _Atomic bool apart;      /* there is such a callback; written under lock */
-    _Atomic unsigned queued; /* length; written under lock */
-    _Atomic unsigned following;   /* how many of them: see follow.c */
+    _Atomic bool apart; /* there is such a callback; written under lock */
     _Atomic uint64_t actor_turns; /* whether it moves on: see steal */
 
     /* its own thread only */
@@ -226,10 +227,11 @@ struct ht_actor {
     _Atomic unsigned run_state;
     _Atomic uint32_t news;            /* queued events of groups and nodes */
     STAILQ_ENTRY(ht_actor) run_entry; /* the run queue's lock */
+    uint32_t run_ticket; /* the same: hti_sched.stayed when it was queued */
     /* (lock) */
-    struct hti_relation_list relations;
-    char *stop_text;
     ht_exit_kind stop_kind;
+    char *stop_text;
+    struct hti_relation_list relations;
     /* Senders write its head; its stub begins the runner's part. */
     struct hti_mpsc mailbox;
 

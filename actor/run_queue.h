@@ -3,6 +3,9 @@
  *
  * The run queue is a FIFO under a lock that is hardly ever contended: its owner
  * pushes and pops, strangers push on an edge, thieves come when idle.
+ *
+ * Actors that stay at home wait in a list of their own, so that a thief need
+ * not pass them.  Tickets keep the order between the two lists.
  */
 #ifndef HTI_ACTOR_RUN_QUEUE_H
 #define HTI_ACTOR_RUN_QUEUE_H
@@ -16,7 +19,7 @@ void hti_wake_helper(ht_node *node);
 /* hti_schedule() from any thread, and of an actor that stays at home. */
 void hti_schedule_anywhere(ht_actor *actor);
 /* Take an actor out of the queue, to run it before its time.  False: it is not
- * near the front, or may not run now. */
+ * near the front of its list, or may not run now. */
 bool hti_queue_take(struct hti_sched *sched, ht_actor *actor);
 
 /* Under the lock.  Returns the sum. */
@@ -35,26 +38,38 @@ static inline bool hti_stays_home(const ht_actor *a)
            a->flood >= HTI_FLOOD_FOLLOWS;
 }
 
-/* Under the lock: a has entered (1) or left (-1) the queue.  Returns its
- * length. */
+/* Under the lock: a has entered (1) or left (-1) the list of those that stay.
+ * Returns the length of the queue. */
 static inline unsigned
 hti_queue_count(struct hti_sched *s, const ht_actor *a, int n)
 {
-    if (HTI_SELDOM(a->flood >= HTI_FLOOD_FOLLOWS)) {
+    if (a->flood >= HTI_FLOOD_FOLLOWS) {
         hti_queue_add(&s->following, n);
     }
     return hti_queue_add(&s->queued, n);
 }
 
-/* stays: hti_stays_home().  Returns the length after. */
+/* Under the lock.  stays: hti_stays_home().  Returns the length after. */
+static inline unsigned
+hti_queue_append(struct hti_sched *s, ht_actor *a, bool stays)
+{
+    if (stays) {
+        a->run_ticket = s->stayed++;
+        STAILQ_INSERT_TAIL(&s->staying, a, run_entry);
+        return hti_queue_count(s, a, 1);
+    }
+    a->run_ticket = s->stayed;
+    STAILQ_INSERT_TAIL(&s->movable, a, run_entry);
+    return hti_queue_add(&s->queued, 1);
+}
+
 static inline unsigned
 hti_queue_push(struct hti_sched *s, ht_actor *a, bool stays)
 {
     unsigned n;
 
     hti_spin_lock(&s->lock);
-    STAILQ_INSERT_TAIL(&s->queue, a, run_entry);
-    n = stays ? hti_queue_count(s, a, 1) : hti_queue_add(&s->queued, 1);
+    n = hti_queue_append(s, a, stays);
     hti_spin_unlock(&s->lock);
     return n;
 }
@@ -66,6 +81,33 @@ static inline bool hti_may_run(struct hti_sched *s, const ht_actor *a)
            !atomic_load_explicit(&s->apart, memory_order_relaxed);
 }
 
+/* Under the lock.  NULL: there is none. */
+static inline ht_actor *hti_queue_shift_movable(struct hti_sched *s)
+{
+    ht_actor *a = STAILQ_FIRST(&s->movable);
+
+    if (a != NULL) {
+        STAILQ_REMOVE_HEAD(&s->movable, run_entry);
+        hti_queue_add(&s->queued, -1);
+    }
+    return a;
+}
+
+/* Under the lock.  NULL: the oldest actor of the queue is none that stays. */
+static inline ht_actor *hti_queue_shift_staying(struct hti_sched *s)
+{
+    ht_actor *a = STAILQ_FIRST(&s->staying), *other = STAILQ_FIRST(&s->movable);
+
+    /* By the difference, because tickets wrap around. */
+    if (HTI_MOSTLY(a == NULL) ||
+        (other != NULL && (int32_t)(other->run_ticket - a->run_ticket) <= 0)) {
+        return NULL;
+    }
+    STAILQ_REMOVE_HEAD(&s->staying, run_entry);
+    hti_queue_count(s, a, -1);
+    return a;
+}
+
 static inline ht_actor *hti_queue_pop(struct hti_sched *s)
 {
     ht_actor *a;
@@ -74,13 +116,11 @@ static inline ht_actor *hti_queue_pop(struct hti_sched *s)
         return NULL;
     }
     hti_spin_lock(&s->lock);
-    while ((a = STAILQ_FIRST(&s->queue)) != NULL) {
-        STAILQ_REMOVE_HEAD(&s->queue, run_entry);
-        hti_queue_count(s, a, -1);
-        if (hti_may_run(s, a)) {
-            break;
-        }
+    while ((a = hti_queue_shift_staying(s)) != NULL && !hti_may_run(s, a)) {
         STAILQ_INSERT_TAIL(&s->parked, a, run_entry);
+    }
+    if (a == NULL) {
+        a = hti_queue_shift_movable(s);
     }
     hti_spin_unlock(&s->lock);
     return a;

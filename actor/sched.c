@@ -17,7 +17,6 @@
 #include "actor/timer.h"
 
 #define LAST_ITEMS 16 /* see hti_sched_end_turn() */
-#define STEAL_SCAN 16 /* slots looked at for one that is not pinned */
 #define TAKE_SCAN  64 /* slots looked at for the receiver of a flood */
 
 _Thread_local struct hti_thread hti_thread;
@@ -91,44 +90,41 @@ uint64_t hti_deadline(ht_node *node, uint32_t timeout_ms)
 
 /* ---- run queues --------------------------------------------------------- */
 
-/* Followers do not count against STEAL_SCAN.  A thief that gave up would sleep,
- * and the actor behind them would wait for all their turns, each of which costs
- * far more than to pass it here. */
-static ht_actor *queue_pop_unpinned(struct hti_sched *s)
+static ht_actor *queue_pop_movable(struct hti_sched *s)
 {
     ht_actor *a;
-    int scanned = 0;
 
     hti_spin_lock(&s->lock);
-    STAILQ_FOREACH (a, &s->queue, run_entry) {
-        if (!hti_stays_home(a)) {
-            STAILQ_REMOVE(&s->queue, a, ht_actor, run_entry);
-            hti_queue_count(s, a, -1);
-            break;
-        }
-        if (a->flood < HTI_FLOOD_FOLLOWS && ++scanned == STEAL_SCAN) {
-            a = NULL;
-            break;
-        }
-    }
+    a = hti_queue_shift_movable(s);
     hti_spin_unlock(&s->lock);
     return a;
 }
 
-bool hti_queue_take(struct hti_sched *s, ht_actor *wanted)
+static bool is_near_front(const struct hti_run_queue *list,
+                          const ht_actor *wanted)
 {
-    ht_actor *a;
-    bool taken;
+    const ht_actor *a = STAILQ_FIRST(list);
 
-    hti_spin_lock(&s->lock);
-    a = STAILQ_FIRST(&s->queue);
     for (int i = 1; i < TAKE_SCAN && a != NULL && a != wanted; i++) {
         a = STAILQ_NEXT(a, run_entry);
     }
-    taken = a == wanted && hti_may_run(s, a);
-    if (taken) {
-        STAILQ_REMOVE(&s->queue, a, ht_actor, run_entry);
+    return a == wanted;
+}
+
+/* Whether a stays cannot be asked before it is found: it may be running. */
+bool hti_queue_take(struct hti_sched *s, ht_actor *a)
+{
+    bool taken = true;
+
+    hti_spin_lock(&s->lock);
+    if (is_near_front(&s->movable, a)) {
+        STAILQ_REMOVE(&s->movable, a, ht_actor, run_entry);
+        hti_queue_add(&s->queued, -1);
+    } else if (is_near_front(&s->staying, a) && hti_may_run(s, a)) {
+        STAILQ_REMOVE(&s->staying, a, ht_actor, run_entry);
         hti_queue_count(s, a, -1);
+    } else {
+        taken = false;
     }
     hti_spin_unlock(&s->lock);
     return taken;
@@ -144,15 +140,13 @@ HTI_RARE void hti_wake(ht_node *node, unsigned sched)
 static void unpark(struct hti_sched *s)
 {
     ht_actor *a;
-    unsigned n = 0;
 
     hti_spin_lock(&s->lock);
     atomic_store_explicit(&s->apart, false, memory_order_relaxed);
-    STAILQ_FOREACH (a, &s->parked, run_entry) {
-        n++;
+    while ((a = STAILQ_FIRST(&s->parked)) != NULL) {
+        STAILQ_REMOVE_HEAD(&s->parked, run_entry);
+        hti_queue_append(s, a, true);
     }
-    STAILQ_CONCAT(&s->queue, &s->parked);
-    atomic_fetch_add(&s->queued, n);
     hti_spin_unlock(&s->lock);
     hti_wake(s->node, s->index);
 }
@@ -183,9 +177,10 @@ HTI_RARE void hti_schedule_anywhere(ht_actor *a)
     }
     /* A scheduler's thread turns after whatever it does now.  A program that
      * drives a node itself may instead go and wait for its descriptor. */
-    hti_schedule_on(
-        s, a, s == here && (!node->single_threaded || hti_thread.node == node),
-        stays);
+    hti_schedule_on(s, a,
+                    here != NULL && s == here &&
+                        (!node->single_threaded || hti_thread.node == node),
+                    stays);
 }
 
 HTI_FLAT void hti_schedule(ht_actor *a)
@@ -364,7 +359,7 @@ bool hti_sched_steal(ht_node *node, unsigned sched)
         struct hti_sched *s = &node->scheds[(sched + i) % node->scheds_count];
         ht_actor *a;
 
-        if (!is_behind(thief, s) || (a = queue_pop_unpinned(s)) == NULL) {
+        if (!is_behind(thief, s) || (a = queue_pop_movable(s)) == NULL) {
             continue;
         }
         atomic_fetch_and(&node->idle_scheds, ~bit);
@@ -415,7 +410,8 @@ ht_err hti_scheds_new(ht_node *node)
 
         s->node = node;
         s->index = i;
-        STAILQ_INIT(&s->queue);
+        STAILQ_INIT(&s->movable);
+        STAILQ_INIT(&s->staying);
         STAILQ_INIT(&s->parked);
         hti_mpsc_init(&s->back);
         s->now_ns = hti_now(node);

@@ -221,28 +221,79 @@ static void test_no_helper_is_woken_for_pinned_actors(void **state)
     assert_int_equal(host.wakes - wakes, 1); /* their own scheduler */
 }
 
-static void test_an_actor_behind_many_followers_is_stolen(void **state)
-{
-    static const ht_behavior receiver = {.handle = receive};
-    enum { MANY = 300, OTHERS = 2 };
-    ht_ref refs[MANY + OTHERS];
+enum { MANY = 300 };
+static ht_ref crowd[MANY];
+static unsigned order[MANY], ran;
 
+static ht_err note_turn(ht_actor *self, const ht_msg *msg, ht_call call)
+{
+    (void)self;
+    (void)call;
+    memcpy(&order[ran++], ht_msg_args(msg).data, sizeof order[0]);
+    return HT_OK;
+}
+
+/* They wait on scheduler 0.  The letter of each says whether it follows, is
+ * pinned, or may move. */
+static void queue_crowd(char (*kind_of)(unsigned i))
+{
+    static const ht_behavior noter = {.handle = note_turn};
+
+    play(0, 0, 0);
+    settle();
+    ran = 0;
+    for (unsigned i = 0; i < MANY; i++) {
+        ht_actor *a;
+
+        crowd[i] = spawn_on(0, &noter);
+        a = hti_actor_find(node, crowd[i].pid);
+        a->flood = kind_of(i) == 'f' ? HTI_FLOOD_FOLLOWS : HTI_FLOOD_NONE;
+        a->pinned = kind_of(i) == 'p';
+        CHECK_OK(ht_cast(node, crowd[i], "x", &i, sizeof i));
+    }
+}
+
+static void stop_crowd(void)
+{
+    settle();
+    assert_int_equal(ran, MANY);
+    assert_int_equal(node->scheds[0].following, 0);
+    for (size_t i = 0; i < MANY; i++) {
+        CHECK_OK(ht_stop(node, crowd[i], NULL));
+    }
+}
+
+static char last_two_move(unsigned i)
+{
+    return "fpm"[i < MANY - 2 ? i % 2 : 2];
+}
+
+static void test_an_actor_behind_many_that_stay_is_stolen(void **state)
+{
+    (void)state;
+    queue_crowd(last_two_move);
+    CHECK(hti_sched_steal(node, 1));
+    CHECK(hti_actor_find(node, crowd[MANY - 2].pid)->home == 1);
+    CHECK(hti_sched_steal(node, 1));
+    CHECK(!hti_sched_steal(node, 1));
+    stop_crowd();
+}
+
+static char mixed(unsigned i)
+{
+    return "mfmmpfpmmmf"[i % 11];
+}
+
+static void test_those_that_stay_and_others_run_in_order(void **state)
+{
     (void)state;
     play(0, 0, 0);
-    for (size_t i = 0; i < MANY + OTHERS; i++) {
-        refs[i] = spawn_on(0, &receiver);
-    }
     settle();
-    for (size_t i = 0; i < MANY + OTHERS; i++, sent++) {
-        hti_actor_find(node, refs[i].pid)->flood =
-            i < MANY ? HTI_FLOOD_FOLLOWS : HTI_FLOOD_NONE;
-        CHECK_OK(ht_cast(node, refs[i], "x", NULL, 0));
-    }
-    CHECK(hti_sched_steal(node, 1));
-    CHECK(hti_actor_find(node, refs[MANY].pid)->home == 1);
-    settle();
-    for (size_t i = 0; i < MANY + OTHERS; i++) {
-        CHECK_OK(ht_stop(node, refs[i], NULL));
+    node->scheds[0].stayed = UINT32_MAX - MANY / 4;
+    queue_crowd(mixed);
+    stop_crowd();
+    for (unsigned i = 0; i < MANY; i++) {
+        assert_int_equal(order[i], i);
     }
 }
 
@@ -250,7 +301,8 @@ static void test_an_actor_behind_many_followers_is_stolen(void **state)
 
 CHECK_MAIN(T(test_who_only_sends_follows_and_is_not_stolen),
            T(test_followers_spread_again_for_bursts),
-           T(test_an_actor_behind_many_followers_is_stolen),
+           T(test_an_actor_behind_many_that_stay_is_stolen),
+           T(test_those_that_stay_and_others_run_in_order),
            T(test_who_has_work_of_its_own_stays),
            T(test_who_may_be_slow_by_distance_follows_on_trial),
            T(test_following_ends_after_three_slow_turns),
