@@ -107,13 +107,20 @@ static struct hti_item *oldest_seen_message(struct hti_inbox *in)
     while ((item = shift(&in->lists[HTI_SEEN])) != NULL &&
            item->kind != HTI_ITEM_MESSAGE) {
         append(&in->lists[HTI_PASSED], item);
+        in->passed_load += load_of(item);
     }
     return item;
 }
 
 HTI_FLAT struct hti_item *hti_inbox_take(ht_actor *a)
 {
-    return leave_with(a, shift(oldest(a, hti_inbox_enter(a), HTI_AGAIN)));
+    struct hti_inbox *in = hti_inbox_enter(a);
+    struct hti_items *list = oldest(a, in, HTI_AGAIN);
+
+    if (list == &in->lists[HTI_PASSED]) {
+        in->passed_load -= load_of(list->first);
+    }
+    return leave_with(a, shift(list));
 }
 
 ht_msg *hti_inbox_take_if_message(ht_actor *a)
@@ -153,14 +160,10 @@ struct hti_item *hti_inbox_look_ahead(ht_actor *a,
 bool hti_inbox_is_drained(ht_actor *a)
 {
     struct hti_inbox *in = hti_inbox_enter(a);
-    uint64_t left = atomic_load(&a->load);
+    bool drained = atomic_load(&a->load) == in->passed_load;
 
-    for (struct hti_item *item = in->lists[HTI_PASSED].first; item != NULL;
-         item = next_of(item)) {
-        left -= load_of(item);
-    }
     hti_inbox_leave(in);
-    return left == 0;
+    return drained;
 }
 
 void hti_inbox_count(ht_actor *a, struct hti_item *item)

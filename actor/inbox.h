@@ -46,7 +46,7 @@ struct hti_inbox {
 
     struct hti_items lists[HTI_INBOX_LISTS];
     struct hti_items stash;
-    uint64_t stash_load; /* HTI_LOAD_* */
+    uint64_t stash_load, passed_load; /* HTI_LOAD_* */
 
     /* The callback that runs or waits. */
     struct hti_item *item;   /* that it handles; NULL: it is init */

@@ -292,6 +292,17 @@ static void test_a_drain_ends_receive_after_the_last_message(void **state)
                  "HT_OK got:x HT_ECANCELLED HT_OK end(drained:drained) ");
 }
 
+static void test_a_drain_forgets_passed_functions_that_have_run(void **state)
+{
+    (void)state;
+    step(&waiter, receives);
+    CHECK_OK(ht_run_in(node, waiter.ref, receives, NULL, NULL));
+    host_advance(&host, 150);
+    CHECK_OK(ht_drain(node, waiter.ref));
+    host_run(&host);
+    TRACER_CHECK(&waiter, "HT_ETIMEDOUT HT_ECANCELLED end(drained:drained) ");
+}
+
 static void test_a_link_cancels(void **state)
 {
     (void)state;
@@ -488,6 +499,7 @@ CHECK_MAIN(T(test_nothing_else_is_handled_during_a_call),
            T(test_a_kill_cancels_all_calls),
            T(test_a_stop_lets_calls_end),
            T(test_a_drain_ends_receive_after_the_last_message),
+           T(test_a_drain_forgets_passed_functions_that_have_run),
            T(test_a_link_cancels),
            T(test_a_trapped_exit_comes_afterwards),
            T(test_the_end_of_the_node_cancels),
