@@ -214,6 +214,16 @@ static const ht_metric table[] = {
      HT_COUNTER, AT(stats.taken)},
 };
 
+static void add_mailbox(const ht_actor *a, void *arg)
+{
+    struct row *row = arg;
+    uint64_t load = waiting(a);
+
+    row->mailbox_messages += HTI_LOAD_MESSAGES(load);
+    row->mailbox_bytes += HTI_LOAD_BYTES(load);
+}
+
+/* Under the lock of the metrics. */
 static void read_metrics(ht_metric_rows *rows, void *arg)
 {
     ht_node *node = arg;
@@ -222,12 +232,7 @@ static void read_metrics(ht_metric_rows *rows, void *arg)
     hti_rt_stats(node, &row.stats);
     /* A sum for the node would cost every message an addition.  And the run
      * queues lack actors that run or wait, and pools. */
-    for (uint32_t i = 1; i <= slots(node); i++) {
-        uint64_t load = waiting(hti_slot_at(node, i));
-
-        row.mailbox_messages += HTI_LOAD_MESSAGES(load);
-        row.mailbox_bytes += HTI_LOAD_BYTES(load);
-    }
+    hti_slots_each_active(node, add_mailbox, &row);
     row.groups = hti_rt_groups_count(node);
     ht_metrics_row(rows, &row, NULL);
 }

@@ -228,8 +228,8 @@ struct ht_actor {
     _Atomic uint32_t news;            /* queued events of groups and nodes */
     STAILQ_ENTRY(ht_actor) run_entry; /* the run queue's lock */
     uint32_t run_ticket; /* the same: hti_sched.stayed when it was queued */
+    _Atomic uint32_t next_active; /* see hti_slot_activate() */
     /* (lock) */
-    ht_exit_kind stop_kind;
     char *stop_text;
     struct hti_relation_list relations;
     /* Senders write its head; its stub begins the runner's part. */
@@ -252,7 +252,8 @@ struct ht_actor {
     struct hti_flight_list flights;
     struct hti_timer_place *timers;
     uint32_t timers_cap, timers_used;
-    uint32_t timers_free; /* index of the first free one */
+    uint32_t timers_free;   /* index of the first free one */
+    ht_exit_kind stop_kind; /* (lock) */
     struct hti_watch *watches;
     struct hti_answer *answers; /* open calls */
     uint32_t answers_cap;
@@ -338,6 +339,7 @@ struct ht_node {
     struct hti_run_queue free_slots;
     uint32_t senders; /* HTI_MAY_* of actors without a name */
     _Atomic uint64_t actors;
+    _Atomic uint32_t active; /* any thread: see hti_slot_activate() */
 
     /* relations (lock) */
     struct hti_relation_list *remote_ends;
@@ -420,6 +422,11 @@ void hti_sched_take_back(struct hti_sched *sched);
 void hti_schedule(ht_actor *actor);
 /* The runner lets go of a slot that has more to do. */
 void hti_schedule_again(ht_actor *actor);
+/* A slot that is not IDLE, or has a load, must be in the list of active slots:
+ * the gauges of mailboxes count no others.  The list is linked by index, and
+ * next_active is 0 outside of it.  Any thread. */
+#define HTI_ACTIVE_END UINT32_MAX
+void hti_slot_activate(ht_actor *actor);
 /* Something was pushed: have the slot's runner look.  True: it has none, and
  * the caller must schedule it. */
 static inline bool hti_actor_alert(ht_actor *a)
@@ -428,8 +435,14 @@ static inline bool hti_actor_alert(ht_actor *a)
      * next of many messages costs a load.  All of it is sequentially
      * consistent: what we pushed comes before this load, that before the
      * RUNNING that follows what we read, and that before the look. */
-    return atomic_load(&a->run_state) != HTI_RUN_QUEUED &&
-           atomic_exchange(&a->run_state, HTI_RUN_QUEUED) == HTI_RUN_IDLE;
+    if (atomic_load(&a->run_state) == HTI_RUN_QUEUED ||
+        atomic_exchange(&a->run_state, HTI_RUN_QUEUED) != HTI_RUN_IDLE) {
+        return false;
+    }
+    if (HTI_SELDOM(atomic_load(&a->next_active) == 0)) {
+        hti_slot_activate(a);
+    }
+    return true;
 }
 static inline void hti_actor_wake(ht_actor *a)
 {
@@ -497,6 +510,12 @@ static inline ht_actor *hti_actor_find(const ht_node *node, uint64_t pid)
 ht_actor *hti_slot_take(ht_node *node);
 void hti_slot_give_back(ht_actor *actor);
 void hti_slots_free(ht_node *node);
+/* Drops the slots that have come to rest from the list of active ones, and
+ * calls fn for the others.  One thread at a time, or each would miss the
+ * other's slots. */
+void hti_slots_each_active(ht_node *node,
+                           void (*fn)(const ht_actor *actor, void *arg),
+                           void *arg);
 
 /* HTI_ACTOR_* and HTI_MAY_*; 0 if it has ended. */
 uint32_t hti_actor_flags(ht_node *node, uint64_t pid);

@@ -32,6 +32,7 @@ static void node_init(ht_node *node, const struct hti_rt_config *config)
     node->host_arg = config->host_arg;
     node->host->random(node->host_arg, &node->hash_key, sizeof(node->hash_key));
     atomic_init(&node->number_next, 1);
+    atomic_init(&node->active, HTI_ACTIVE_END);
     STAILQ_INIT(&node->free_slots);
     pthread_mutex_init(&node->lock, NULL);
     pthread_mutex_init(&node->threads_lock, NULL);

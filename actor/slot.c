@@ -87,6 +87,9 @@ ht_actor *hti_slot_take(ht_node *node)
         a = slot_new(node);
     }
     pthread_mutex_unlock(&node->lock);
+    if (a != NULL) {
+        hti_slot_activate(a);
+    }
     return a;
 }
 
@@ -98,6 +101,39 @@ void hti_slot_give_back(ht_actor *a)
     pthread_mutex_lock(&node->lock);
     STAILQ_INSERT_TAIL(&node->free_slots, a, free_entry);
     pthread_mutex_unlock(&node->lock);
+}
+
+HTI_RARE void hti_slot_activate(ht_actor *a)
+{
+    uint32_t next = 0;
+
+    if (!atomic_compare_exchange_strong(&a->next_active, &next,
+                                        HTI_ACTIVE_END)) {
+        return;
+    }
+    next = atomic_load(&a->node->active);
+    do {
+        atomic_store_explicit(&a->next_active, next, memory_order_relaxed);
+    } while (!atomic_compare_exchange_weak(&a->node->active, &next, a->index));
+}
+
+void hti_slots_each_active(ht_node *node,
+                           void (*fn)(const ht_actor *actor, void *arg),
+                           void *arg)
+{
+    uint32_t next = atomic_exchange(&node->active, HTI_ACTIVE_END);
+    ht_actor *a;
+
+    while ((a = hti_slot_at(node, next)) != NULL) {
+        /* First take it out, then look: so either its next wake finds it
+         * outside, or we see that wake, or the load that it has left. */
+        next = atomic_exchange(&a->next_active, 0);
+        if (atomic_load(&a->run_state) != HTI_RUN_IDLE ||
+            atomic_load(&a->load) != 0) {
+            hti_slot_activate(a);
+            fn(a, arg);
+        }
+    }
 }
 
 void hti_slots_free(ht_node *node)
