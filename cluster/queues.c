@@ -4,6 +4,7 @@
 #include <assert.h>
 #include <string.h>
 
+#include "base/table.h"
 #include "proto/erlang.h"
 
 /* The numbers, from 1, of large frames that are sent in part.  A receiver takes
@@ -12,25 +13,29 @@
 /* A longer frame, for a peer that takes no pieces, costs no more turns. */
 #define DEBT_MAX (8 * HTI_TURN_BYTES)
 
-enum { QUEUES = 256 };
+/* So many queues may go first during one round of the others.  Without a limit,
+ * a flood of new pairs would starve those, and their empty queues would never
+ * be freed. */
+#define FAVOURED_MAX 256
+#define FIRST_BITS   6 /* of hti_pairs.bits */
 
 /* Exists only while frames wait, as most peers never have so many. */
 struct hti_pairs {
-    struct hti_queue *by_hash[QUEUES];
-    struct hti_queue *free; /* used before, chained by same */
+    struct hti_queue **by_hash; /* 1 << bits chains; they grow with count */
+    unsigned bits;
+    size_t count;
     struct hti_queue *last; /* where the last frame was added */
-    unsigned used;          /* of queue[], so far */
     struct {
         size_t elsewhere; /* its frames in the queues of pairs, and in rest */
         struct hti_queue queue;
     } senders[HTI_SENDERS];
-    struct hti_queue queue[QUEUES];
 };
 
 void hti_queues_init(struct hti_queues *queues)
 {
     memset(queues, 0, sizeof(*queues));
     queues->whole_max = UINT64_MAX;
+    queues->secret = (uint64_t)hti_hash("a", 1) << 32 | hti_hash("b", 1) | 1;
 }
 
 /* ---- one queue ---------------------------------------------------------- */
@@ -92,18 +97,43 @@ static void queue_clear(struct hti_queue *queue)
     }
 }
 
+static bool is_of_pair(const struct hti_queues *queues,
+                       const struct hti_queue *queue)
+{
+    return queue != &queues->rest && !queue->of_sender;
+}
+
+static void list_clear(struct hti_queues *queues, struct hti_queue_list *list)
+{
+    struct hti_queue *queue;
+
+    while ((queue = list->head) != NULL) {
+        list->head = queue->next;
+        queue->listed = false;
+        queue_clear(queue);
+        if (is_of_pair(queues, queue)) {
+            hti_free(queue);
+        }
+    }
+}
+
+/* Frees all queues but that of control frames. */
+static void pairs_free(struct hti_queues *queues)
+{
+    list_clear(queues, &queues->fresh);
+    list_clear(queues, &queues->turns);
+    queues->favoured = 0;
+    if (queues->pairs != NULL) {
+        hti_free(queues->pairs->by_hash);
+        hti_free(queues->pairs);
+        queues->pairs = NULL;
+    }
+}
+
 void hti_queues_fini(struct hti_queues *queues)
 {
     queue_clear(&queues->control);
-    queue_clear(&queues->rest);
-    for (unsigned i = 0; queues->pairs != NULL && i < queues->pairs->used;
-         i++) {
-        queue_clear(&queues->pairs->queue[i]);
-    }
-    for (unsigned i = 0; queues->pairs != NULL && i < HTI_SENDERS; i++) {
-        queue_clear(&queues->pairs->senders[i].queue);
-    }
-    hti_free(queues->pairs);
+    pairs_free(queues);
     hti_queues_init(queues);
 }
 
@@ -120,60 +150,101 @@ static void list_append(struct hti_queue_list *list, struct hti_queue *queue)
     list->tail = queue;
 }
 
+static struct hti_queue **chains_new(unsigned bits)
+{
+    return hti_zalloc(sizeof(struct hti_queue *) << bits);
+}
+
 static struct hti_pairs *pairs_new(void)
 {
-    struct hti_pairs *pairs = hti_alloc(sizeof(*pairs));
+    struct hti_pairs *pairs = hti_zalloc(sizeof(*pairs));
 
-    if (pairs != NULL) {
-        /* The queues themselves are set up as they are needed. */
-        memset(pairs, 0, offsetof(struct hti_pairs, queue));
+    if (pairs == NULL || (pairs->by_hash = chains_new(FIRST_BITS)) == NULL) {
+        hti_free(pairs);
+        return NULL;
     }
+    pairs->bits = FIRST_BITS;
     return pairs;
 }
 
-/* A queue for a pair that has none; NULL: all are in use. */
-static struct hti_queue *pairs_add(struct hti_pairs *pairs, uint64_t pair)
+static struct hti_queue **chain_of(const struct hti_queues *queues,
+                                   uint64_t pair)
 {
-    struct hti_queue *queue = pairs->free;
+    const struct hti_pairs *pairs = queues->pairs;
 
-    if (queue != NULL) {
-        pairs->free = queue->same;
-    } else if (pairs->used < QUEUES) {
-        queue = &pairs->queue[pairs->used++];
-    } else {
+    return &pairs->by_hash[pair * queues->secret >> (64 - pairs->bits)];
+}
+
+static void chain_add(const struct hti_queues *queues, struct hti_queue *queue)
+{
+    struct hti_queue **chain = chain_of(queues, queue->pair);
+
+    queue->same = *chain;
+    *chain = queue;
+}
+
+/* Without memory, the chains get longer. */
+static void pairs_grow(const struct hti_queues *queues)
+{
+    struct hti_pairs *pairs = queues->pairs;
+    struct hti_queue **old = pairs->by_hash, *queue;
+    struct hti_queue **chains = chains_new(pairs->bits + 1);
+
+    if (chains == NULL) {
+        return;
+    }
+    pairs->by_hash = chains;
+    for (size_t i = (size_t)1 << pairs->bits++; i-- > 0;) {
+        while ((queue = old[i]) != NULL) {
+            old[i] = queue->same;
+            chain_add(queues, queue);
+        }
+    }
+    hti_free(old);
+}
+
+/* A queue for a pair that has none; NULL: no memory. */
+static struct hti_queue *pairs_add(const struct hti_queues *queues,
+                                   uint64_t pair)
+{
+    struct hti_queue *queue = hti_alloc(sizeof(*queue));
+
+    if (queue == NULL) {
         return NULL;
     }
-    memset(queue, 0, sizeof(*queue));
-    queue->pair = pair;
-    queue->same = pairs->by_hash[pair % QUEUES];
-    pairs->by_hash[pair % QUEUES] = queue;
+    if (queues->pairs->count++ >> queues->pairs->bits != 0) {
+        pairs_grow(queues);
+    }
+    *queue = (struct hti_queue){.pair = pair};
+    chain_add(queues, queue);
     return queue;
 }
 
-static void pairs_remove(struct hti_pairs *pairs, struct hti_queue *queue)
+static void pairs_remove(const struct hti_queues *queues,
+                         struct hti_queue *queue)
 {
-    struct hti_queue **at = &pairs->by_hash[queue->pair % QUEUES];
+    struct hti_queue **at = chain_of(queues, queue->pair);
 
     while (*at != queue) {
         at = &(*at)->same;
     }
     *at = queue->same;
-    queue->same = pairs->free;
-    pairs->free = queue;
-    if (pairs->last == queue) {
-        pairs->last = NULL;
+    queues->pairs->count--;
+    if (queues->pairs->last == queue) {
+        queues->pairs->last = NULL;
     }
+    hti_free(queue);
 }
 
-static struct hti_queue *pairs_find(const struct hti_pairs *pairs,
+static struct hti_queue *pairs_find(const struct hti_queues *queues,
                                     uint64_t pair)
 {
-    struct hti_queue *queue = pairs->last;
+    struct hti_queue *queue = queues->pairs->last;
 
     if (queue != NULL && queue->pair == pair) {
         return queue;
     }
-    queue = pairs->by_hash[pair % QUEUES];
+    queue = *chain_of(queues, pair);
     while (queue != NULL && queue->pair != pair) {
         queue = queue->same;
     }
@@ -184,10 +255,10 @@ static struct hti_queue *pairs_find(const struct hti_pairs *pairs,
  * sent there: otherwise a pair could overtake itself. */
 static struct hti_queue *queue_of_pair(struct hti_queues *queues, uint64_t pair)
 {
-    struct hti_queue *queue = pairs_find(queues->pairs, pair);
+    struct hti_queue *queue = pairs_find(queues, pair);
 
     if (queue == NULL && queues->rest.head == NULL) {
-        queue = pairs_add(queues->pairs, pair);
+        queue = pairs_add(queues, pair);
     }
     queues->pairs->last = queue;
     queues->pairs->senders[pair / HTI_PAIR_SENDER].elsewhere++;
@@ -237,7 +308,10 @@ enlist(struct hti_queues *queues, const struct hti_frame *frame, bool first)
         if (!queue->listed) {
             queue->listed = true;
             queue->credit = HTI_TURN_BYTES;
-            list_append(&queues->fresh, queue);
+            queue->favoured = queues->favoured < FAVOURED_MAX;
+            queues->favoured += queue->favoured;
+            list_append(queue->favoured ? &queues->fresh : &queues->turns,
+                        queue);
         }
     }
     queues->waiting++;
@@ -279,8 +353,8 @@ static bool may_go_on(const struct hti_queues *queues,
 static void leave_lists(struct hti_queues *queues, struct hti_queue *queue)
 {
     queue->listed = false;
-    if (queue != &queues->rest && !queue->of_sender) {
-        pairs_remove(queues->pairs, queue);
+    if (is_of_pair(queues, queue)) {
+        pairs_remove(queues, queue);
     }
 }
 
@@ -304,6 +378,10 @@ static struct hti_queue *next_queue(struct hti_queues *queues)
             return queue;
         }
         list->head = queue->next;
+        if (!is_fresh) {
+            queues->favoured -= queue->favoured;
+            queue->favoured = false;
+        }
         if (queue->head == NULL && !is_fresh) {
             leave_lists(queues, queue);
             continue;
@@ -349,15 +427,6 @@ static void slice_piece(struct hti_queues *queues,
     }
 }
 
-static void all_sent(struct hti_queues *queues)
-{
-    hti_free(queues->pairs);
-    queues->pairs = NULL;
-    queues->rest.listed = false;
-    queues->fresh.head = NULL;
-    queues->turns.head = NULL;
-}
-
 /* Whether the queues have changed, so that another frame may be the next. */
 static bool is_diverted(struct hti_queues *queues, struct hti_queue *queue)
 {
@@ -380,7 +449,7 @@ static bool is_diverted(struct hti_queues *queues, struct hti_queue *queue)
     }
     count_out(queues, queue, pair);
     if (queues->waiting == 0) {
-        all_sent(queues);
+        pairs_free(queues);
     }
     return true;
 }
@@ -403,7 +472,7 @@ bool hti_queues_pop(struct hti_queues *queues, struct hti_slice *ret)
     }
     queue->credit -= (int32_t)(ret->len < DEBT_MAX ? ret->len : DEBT_MAX);
     if (queues->waiting == 0) {
-        all_sent(queues);
+        pairs_free(queues);
     }
     return true;
 }

@@ -44,9 +44,10 @@ struct hti_queue {
     uint32_t piece; /* the number of its pieces on the wire; 0: not begun */
     int32_t credit; /* bytes that it may send before the next one's turn */
     bool of_sender; /* it is for casts to many */
+    bool favoured;  /* it began in fresh, and has had no turn since */
     bool listed;    /* in fresh or turns */
     struct hti_queue *next; /* there */
-    struct hti_queue *same; /* with the same hash, or free */
+    struct hti_queue *same; /* with the same hash */
 };
 
 struct hti_queue_list {
@@ -61,9 +62,12 @@ struct hti_queues {
     bool erlang;             /* the frames are those of proto/erlang.h */
     size_t waiting;          /* frames */
     struct hti_queue control;
-    struct hti_queue rest; /* of the pairs for which no queue was free */
+    struct hti_queue
+        rest; /* of the pairs for whose queue there was no memory */
     struct hti_queue_list fresh, turns;
+    unsigned favoured;       /* queues */
     struct hti_pairs *pairs; /* NULL while nothing waits */
+    uint64_t secret; /* or a peer could choose pids whose pairs collide */
     /* Asked before a frame is sent.  True: it has taken the frame.  NULL: all
      * are sent.  It never takes a cast to many or a frame that ends a wait,
      * but may push frames before these. */

@@ -70,6 +70,48 @@ static void test_a_new_pair_goes_first(void **state)
     hti_queues_fini(&q);
 }
 
+/* Each pair has a queue of its own, so no pair's second large frame is before
+ * the first of another. */
+static void test_any_number_of_pairs_take_turns(void **state)
+{
+    enum { PAIRS = 1000 };
+    struct hti_queues q;
+    struct popped p;
+
+    (void)state;
+    hti_queues_init(&q);
+    for (uint32_t i = 0; i < 3 * PAIRS; i++) {
+        push(&q, PAIR(i / 3), i % 3, HTI_TURN_BYTES);
+    }
+    for (uint32_t i = 0; i < 2 * PAIRS; i++) {
+        CHECK(pop(&q, &p));
+        assert_int_equal(p.number, i / PAIRS);
+    }
+    push(&q, PAIR(PAIRS), 0, 10);
+    assert_int_equal(bytes_before(&q, PAIR(PAIRS)), 0);
+    hti_queues_fini(&q);
+}
+
+static void test_a_flood_of_new_pairs_starves_nobody(void **state)
+{
+    struct hti_queues q;
+    struct popped p;
+    unsigned old = 0;
+
+    (void)state;
+    hti_queues_init(&q);
+    for (uint32_t i = 0; i < 10; i++) {
+        push(&q, PAIR(0), i, HTI_TURN_BYTES);
+    }
+    for (uint32_t i = 1; i < 5000; i++) {
+        push(&q, PAIR(i), 0, 10);
+        CHECK(pop(&q, &p));
+        old += p.pair == PAIR(0);
+    }
+    assert_int_equal(old, 10);
+    hti_queues_fini(&q);
+}
+
 /* Somebody who always sends one message more, as soon as the last one is gone,
  * gets a share and not everything. */
 static void test_a_pair_is_new_only_once(void **state)
@@ -160,7 +202,41 @@ static void test_without_memory(void **state)
     CHECK(!pop(&q, &p));
 }
 
-CHECK_MAIN(cmocka_unit_test(test_a_new_pair_goes_first),
-           cmocka_unit_test(test_a_pair_is_new_only_once),
-           cmocka_unit_test(test_order_and_limits),
-           cmocka_unit_test(test_without_memory))
+static void test_pairs_stay_in_order_whichever_allocation_fails(void **state)
+{
+    enum { PAIRS = 70 }; /* the table grows once */
+
+    (void)state;
+    for (unsigned fails = 1; fails < PAIRS + 5; fails++) {
+        struct hti_frame *frames[2 * PAIRS];
+        uint32_t got[PAIRS] = {0};
+        struct hti_queues q;
+        struct popped p;
+
+        hti_queues_init(&q);
+        for (uint32_t i = 0; i < 2 * PAIRS; i++) {
+            frames[i] = hti_frame_new(4, PAIR(i % PAIRS));
+            memcpy(hti_frame_payload(frames[i]), &(uint32_t){i / PAIRS}, 4);
+        }
+        hti_alloc_fail_after(fails);
+        for (uint32_t i = 0; i < 2 * PAIRS; i++) {
+            hti_queues_push(&q, frames[i]);
+        }
+        hti_alloc_fail_after(0);
+        for (uint32_t i = 0; i < 2 * PAIRS; i++) {
+            CHECK(pop(&q, &p));
+            assert_int_equal(p.number, got[p.pair - PAIR(0)]++);
+        }
+        assert_null(q.pairs);
+    }
+}
+
+CHECK_MAIN(
+    cmocka_unit_test(test_a_flood_of_new_pairs_starves_nobody),
+
+    cmocka_unit_test(test_any_number_of_pairs_take_turns),
+    cmocka_unit_test(test_pairs_stay_in_order_whichever_allocation_fails),
+    cmocka_unit_test(test_a_new_pair_goes_first),
+    cmocka_unit_test(test_a_pair_is_new_only_once),
+    cmocka_unit_test(test_order_and_limits),
+    cmocka_unit_test(test_without_memory))
