@@ -17,8 +17,7 @@
 
 struct gw_pages {
     pthread_mutex_t lock;
-    struct gw_page *pages[GW_PAGES_MAX];
-    size_t count;
+    struct gw_page *by_path;
     unsigned loads; /* of the directory; only the thread that loads uses it */
 };
 
@@ -78,37 +77,43 @@ struct gw_pages *gw_pages_new(void)
     return pages;
 }
 
+static void drop(struct gw_pages *pages, struct gw_page *page)
+{
+    /* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): each leaves the table */
+    HASH_DEL(pages->by_path, page);
+    gw_page_unref(page);
+}
+
 void gw_pages_free(struct gw_pages *pages)
 {
+    struct gw_page *page, *next;
+
     if (pages == NULL) {
         return;
     }
-    for (size_t i = 0; i < pages->count; i++) {
-        gw_page_unref(pages->pages[i]);
+    HASH_ITER(hh, pages->by_path, page, next)
+    {
+        drop(pages, page);
     }
     pthread_mutex_destroy(&pages->lock);
     free(pages);
 }
 
-static size_t find(const struct gw_pages *pages, const char *path)
+static struct gw_page *find(const struct gw_pages *pages, const char *path)
 {
-    size_t i = 0;
+    struct gw_page *page;
 
-    while (i < pages->count && strcmp(pages->pages[i]->path, path) != 0) {
-        i++;
-    }
-    return i;
+    HASH_FIND_STR(pages->by_path, path, page);
+    return page;
 }
 
 struct gw_page *gw_pages_get(struct gw_pages *pages, const char *path)
 {
-    struct gw_page *page = NULL;
-    size_t i;
+    struct gw_page *page;
 
     pthread_mutex_lock(&pages->lock);
-    i = find(pages, path);
-    if (i < pages->count) {
-        page = pages->pages[i];
+    page = find(pages, path);
+    if (page != NULL) {
         atomic_fetch_add(&page->refs, 1);
     }
     pthread_mutex_unlock(&pages->lock);
@@ -134,30 +139,27 @@ static bool is_path(const char *path)
            strpbrk(path, "?#% \r\n") == NULL;
 }
 
-/* Takes ownership of page; NULL removes the page of that path.  The page that
- * was there before is freed. */
+/* Takes ownership of page; NULL removes the page of that path.  The caller
+ * releases *ret_old. */
 static ht_err replace(struct gw_pages *pages,
                       const char *path,
                       struct gw_page *page,
                       struct gw_page **ret_old)
 {
-    size_t i = find(pages, path);
+    struct gw_page *old = find(pages, path);
 
-    *ret_old = page;
-    if (i == pages->count) {
-        if (page == NULL) {
-            return HT_ENOENT;
+    if (page != NULL) {
+        HASH_ADD_KEYPTR(hh, pages->by_path, page->path, strlen(path), page);
+        if (!hti_in_table(&page->hh)) {
+            *ret_old = page;
+            return HT_ENOMEM;
         }
-        if (pages->count == GW_PAGES_MAX) {
-            return HT_EBUSY;
-        }
-        pages->pages[pages->count++] = page;
-        *ret_old = NULL;
-        return HT_OK;
     }
-    *ret_old = pages->pages[i];
-    pages->pages[i] = page != NULL ? page : pages->pages[--pages->count];
-    return HT_OK;
+    if (old != NULL) {
+        HASH_DEL(pages->by_path, old);
+    }
+    *ret_old = old;
+    return page != NULL || old != NULL ? HT_OK : HT_ENOENT;
 }
 
 static ht_err put(struct gw_pages *pages,
@@ -308,8 +310,6 @@ static const char *words_of(ht_err err)
         return "its name is no path of a page";
     case HT_ETOOBIG:
         return "larger than half of what may wait for a client";
-    case HT_EBUSY:
-        return "too many pages";
     default:
         return ht_strerror(err);
     }
@@ -318,13 +318,13 @@ static const char *words_of(ht_err err)
 /* A file that was deleted must not be served any longer. */
 static void remove_old(struct gw_pages *pages)
 {
-    pthread_mutex_lock(&pages->lock);
-    for (size_t i = pages->count; i-- > 0;) {
-        struct gw_page *page = pages->pages[i];
+    struct gw_page *page, *next;
 
+    pthread_mutex_lock(&pages->lock);
+    HASH_ITER(hh, pages->by_path, page, next)
+    {
         if (page->load != 0 && page->load != pages->loads) {
-            pages->pages[i] = pages->pages[--pages->count];
-            gw_page_unref(page);
+            drop(pages, page);
         }
     }
     pthread_mutex_unlock(&pages->lock);

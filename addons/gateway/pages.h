@@ -10,12 +10,13 @@
 
 #include <hardtack/base.h>
 
-#define GW_PAGES_MAX 256
+#include "base/table.h"
 
 struct gw_pages;
 
 /* The caller may read a page as long as it holds a reference. */
 struct gw_page {
+    UT_hash_handle hh; /* by path; under the lock */
     char *path;
     char *content_type;
     char etag[36]; /* with quotes */

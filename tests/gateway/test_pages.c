@@ -118,7 +118,6 @@ static void test_what_is_no_page(void **state)
     static const char *const paths[] = {"",     "a",    "/a?b",
                                         "/a b", "/%41", "/a\r\nX: y"};
     static char big[512 * 1024 + 1];
-    char path[16];
 
     (void)state;
     for (size_t i = 0; i < sizeof(paths) / sizeof(paths[0]); i++) {
@@ -133,13 +132,23 @@ static void test_what_is_no_page(void **state)
         ht_gateway_page(gate.gateway, "/a", HTML, big, sizeof(big)),
         HT_ETOOBIG);
     CHECK_OK(ht_gateway_page(gate.gateway, "/a", HTML, big, sizeof(big) - 1));
-    for (unsigned i = 1; i < 256; i++) {
+}
+
+static void test_many_pages(void **state)
+{
+    char path[16];
+
+    (void)state;
+    for (unsigned i = 0; i < 1000; i++) {
         snprintf(path, sizeof(path), "/%u", i);
         put(path, "");
     }
-    assert_int_equal(ht_gateway_page(gate.gateway, "/one", HTML, "x", 1),
-                     HT_EBUSY);
-    put("/a", "replaced");
+    put("/999", "replaced");
+    CHECK_OK(ht_gateway_page(gate.gateway, "/500", NULL, NULL, 0));
+    assert_int_equal(ask("GET /0 HTTP/1.0\r\n\r\n"), 200);
+    assert_int_equal(ask("GET /500 HTTP/1.0\r\n\r\n"), 404);
+    CHECK_OK(ht_gateway_page(gate.gateway, "/999", NULL, NULL, 0));
+    assert_int_equal(ask("GET /999 HTTP/1.0\r\n\r\n"), 404);
 }
 
 static void put_file(const char *dir, const char *name, const char *text)
@@ -216,5 +225,6 @@ CHECK_MAIN(T(test_a_page),
            T(test_replaced_and_removed),
            T(test_a_page_that_one_has),
            T(test_what_is_no_page),
+           T(test_many_pages),
            cmocka_unit_test(test_a_directory),
            T(test_no_directory))
