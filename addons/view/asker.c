@@ -177,12 +177,15 @@ ask(struct htv_asker *a, const char *name, const ProtobufCMessage *request)
 static void ask_to_look(struct htv_asker *a, const char *name)
 {
     Hardtack__Admin__LookRequest request = HARDTACK__ADMIN__LOOK_REQUEST__INIT;
+    bool is_first = strcmp(name, a->first) == 0;
 
-    request.nodes = HTI_SURVEY_LINKS_MAX;
+    /* The first node's links lead to the others.  All links of all nodes would
+     * be the square of their number. */
+    request.nodes = is_first ? HTI_SURVEY_NODES_MAX : HTI_SURVEY_LINKS_MAX;
     request.members = HTI_SURVEY_MEMBERS_MAX;
     request.actors = a->lists ? HTI_SURVEY_ACTORS_MAX : 0;
     /* All nodes have the same groups. */
-    if (a->lists && strcmp(name, a->first) == 0) {
+    if (a->lists && is_first) {
         request.groups = HTI_SURVEY_GROUPS_MAX;
     }
     ask(a, name, &request.base);

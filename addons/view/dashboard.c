@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/queue.h>
 
 #include "addons/gateway/gateway.h"
 #include "addons/gateway/pages.h"
@@ -18,11 +19,13 @@
 /* Rounds ask for actors and groups for so long after a client has asked for a
  * view. */
 #define WATCHED_MS 10000
-/* The most clients that wait for the end of a round. */
+/* The most clients that wait for the end of a round, which makes a view for
+ * each. */
 #define WAITING_MAX 256
 
 /* A client that waits. */
 struct waiting {
+    STAILQ_ENTRY(waiting) entry;
     Hardtack__Dashboard__ViewReply_Closure reply;
     void *call;
     uint64_t after;
@@ -35,7 +38,7 @@ struct dashboard {
     struct htv_asker *asker;
     bool soon; /* soon_timer is set */
     ht_timer_id timer, soon_timer;
-    struct waiting waiting[WAITING_MAX];
+    STAILQ_HEAD(, waiting) waiting;
     size_t waiting_count;
     uint64_t watched_until_ms;
     unsigned asks; /* for lists of clients, see clients.h */
@@ -54,6 +57,8 @@ static void show(struct dashboard *d, const struct waiting *to)
         ht_fail(to->call, HT_EFAILED, ht_strerror(err));
         return;
     }
+    /* A larger message would close the client. */
+    htv_view_fit(&view, d->gateway->config->queued_bytes_max);
     view.reply.interval_ms = HTI_ASKER_INTERVAL_MS;
     to->reply(&view.reply, to->call);
     htv_view_fini(&view);
@@ -65,6 +70,31 @@ static void round_soon(struct dashboard *d)
         ht_timer_start(d->self, SOON_MS, 0, NULL, &d->soon_timer) == HT_OK) {
         d->soon = true;
     }
+}
+
+static void wait_for_round(struct dashboard *d, const struct waiting *who)
+{
+    struct waiting *kept =
+        d->waiting_count < WAITING_MAX ? malloc(sizeof(*kept)) : NULL;
+
+    if (kept == NULL) {
+        ht_fail(who->call, HT_EOVERLOAD, "too many clients are waiting");
+        return;
+    }
+    *kept = *who;
+    STAILQ_INSERT_TAIL(&d->waiting, kept, entry);
+    d->waiting_count++;
+}
+
+static void forget_waiting(struct dashboard *d)
+{
+    struct waiting *who;
+
+    while ((who = STAILQ_FIRST(&d->waiting)) != NULL) {
+        STAILQ_REMOVE_HEAD(&d->waiting, entry);
+        free(who);
+    }
+    d->waiting_count = 0;
 }
 
 static void on_view(Hardtack__Dashboard__Dashboard_Service *service,
@@ -86,10 +116,8 @@ static void on_view(Hardtack__Dashboard__Dashboard_Service *service,
     }
     if (has_lists && in->after != rounds) {
         show(d, &who);
-    } else if (d->waiting_count == WAITING_MAX) {
-        ht_fail(data, HT_EOVERLOAD, "too many clients are waiting");
     } else {
-        d->waiting[d->waiting_count++] = who;
+        wait_for_round(d, &who);
     }
 }
 
@@ -109,16 +137,17 @@ static void on_clients(Hardtack__Dashboard__Dashboard_Service *service,
 static void on_round(void *arg)
 {
     struct dashboard *d = arg;
+    const struct waiting *who;
 
     /* They have come during a round without actors and groups. */
     if (d->waiting_count > 0 && !htv_asker_has_lists(d->asker)) {
         round_soon(d);
         return;
     }
-    for (size_t i = 0; i < d->waiting_count; i++) {
-        show(d, &d->waiting[i]);
+    STAILQ_FOREACH (who, &d->waiting, entry) {
+        show(d, who);
     }
-    d->waiting_count = 0;
+    forget_waiting(d);
 }
 
 static ht_err on_event(ht_actor *self, const ht_event *event)
@@ -160,6 +189,7 @@ static ht_err on_init(ht_actor *self, void *arg)
 
 static void dashboard_free(struct dashboard *d)
 {
+    forget_waiting(d);
     htv_asker_free(d->asker);
     gw_release(d->gateway);
     free(d);
@@ -191,6 +221,7 @@ static ht_err spawn(struct ht_gateway *gateway)
     if (d == NULL) {
         return HT_ENOMEM;
     }
+    STAILQ_INIT(&d->waiting);
     d->gateway = gateway;
     gw_hold(gateway);
     err = ht_spawn(gateway->node, &spec, &gateway->dashboard_ref);

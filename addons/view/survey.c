@@ -20,19 +20,54 @@ bool htv_survey_ready(const Hardtack__Admin__Node *link)
                             strcmp(link->state, "broken") == 0);
 }
 
+static size_t links_count(const Hardtack__Admin__LookReply *look)
+{
+    return look != NULL && look->nodes != NULL ? look->nodes->n_nodes : 0;
+}
+
+static int by_name(const void *a, const void *b)
+{
+    const Hardtack__Admin__Node *const *left = a, *const *right = b;
+    int order = strcmp((*left)->name, (*right)->name);
+
+    return order != 0 ? order : strcmp((*left)->address, (*right)->address);
+}
+
+/* The place of the first link that is not before this name. */
+static size_t place_of(const Hardtack__Admin__LookReply *look, const char *name)
+{
+    size_t from = 0, to = links_count(look);
+
+    while (from < to) {
+        size_t middle = from + (to - from) / 2;
+
+        if (strcmp(look->nodes->nodes[middle]->name, name) < 0) {
+            from = middle + 1;
+        } else {
+            to = middle;
+        }
+    }
+    return from;
+}
+
+/* NULL: no link of that name is at this place. */
+static const Hardtack__Admin__Node *
+link_at(const Hardtack__Admin__LookReply *look, size_t i, const char *name)
+{
+    return i < links_count(look) &&
+                   strcmp(look->nodes->nodes[i]->name, name) == 0
+               ? look->nodes->nodes[i]
+               : NULL;
+}
+
 const Hardtack__Admin__Node *
 htv_survey_link(const Hardtack__Admin__LookReply *look,
                 const Hardtack__Admin__Node *link)
 {
-    const Hardtack__Admin__Node *found = NULL;
+    const Hardtack__Admin__Node *found = NULL, *other;
 
-    for (size_t i = 0;
-         look != NULL && look->nodes != NULL && i < look->nodes->n_nodes; i++) {
-        const Hardtack__Admin__Node *other = look->nodes->nodes[i];
-
-        if (strcmp(other->name, link->name) != 0) {
-            continue;
-        }
+    for (size_t i = place_of(look, link->name);
+         (other = link_at(look, i, link->name)) != NULL; i++) {
         if (strcmp(other->address, link->address) == 0) {
             return other;
         }
@@ -101,12 +136,8 @@ static struct htv_seen *find(const struct htv_survey *survey, const char *name)
 {
     struct htv_seen *seen;
 
-    TAILQ_FOREACH (seen, &survey->nodes, entry) {
-        if (strcmp(seen->name, name) == 0) {
-            return seen;
-        }
-    }
-    return NULL;
+    HASH_FIND_STR(survey->nodes, name, seen);
+    return seen;
 }
 
 /* NULL: there are too many, or there is no memory. */
@@ -114,7 +145,7 @@ static struct htv_seen *find_or_add(struct htv_survey *survey, const char *name)
 {
     struct htv_seen *seen = find(survey, name);
 
-    if (seen != NULL || survey->nodes_count == HTI_SURVEY_NODES_MAX) {
+    if (seen != NULL || HASH_COUNT(survey->nodes) == HTI_SURVEY_NODES_MAX) {
         return seen;
     }
     seen = calloc(1, sizeof(*seen));
@@ -124,12 +155,13 @@ static struct htv_seen *find_or_add(struct htv_survey *survey, const char *name)
     seen->name = strdup(name);
     seen->via = strdup("");
     seen->reason = strdup("");
-    if (seen->name == NULL || seen->via == NULL || seen->reason == NULL) {
+    if (seen->name != NULL && seen->via != NULL && seen->reason != NULL) {
+        HASH_ADD_KEYPTR(hh, survey->nodes, seen->name, strlen(name), seen);
+    }
+    if (!hti_in_table(&seen->hh)) {
         seen_free(seen);
         return NULL;
     }
-    TAILQ_INSERT_TAIL(&survey->nodes, seen, entry);
-    survey->nodes_count++;
     return seen;
 }
 
@@ -140,7 +172,7 @@ struct htv_survey *htv_survey_new(const char *first, bool through)
     if (survey == NULL) {
         return NULL;
     }
-    TAILQ_INIT(&survey->nodes);
+    STAILQ_INIT(&survey->to_ask);
     survey->through = through;
     survey->own_name = strdup(first);
     if (survey->own_name == NULL || find_or_add(survey, first) == NULL) {
@@ -159,13 +191,15 @@ static void happened_free(struct htv_happened *event)
 
 void htv_survey_free(struct htv_survey *survey)
 {
-    struct htv_seen *seen;
+    struct htv_seen *seen, *next;
 
     if (survey == NULL) {
         return;
     }
-    while ((seen = TAILQ_FIRST(&survey->nodes)) != NULL) {
-        TAILQ_REMOVE(&survey->nodes, seen, entry);
+    HASH_ITER(hh, survey->nodes, seen, next)
+    {
+        /* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): each leaves the table */
+        HASH_DEL(survey->nodes, seen);
         seen_free(seen);
     }
     for (size_t i = 0; i < HTI_SURVEY_EVENTS_MAX; i++) {
@@ -203,26 +237,26 @@ static void happened(struct htv_survey *survey,
 
 void htv_survey_begin(struct htv_survey *survey)
 {
-    struct htv_seen *own = TAILQ_FIRST(&survey->nodes);
+    struct htv_seen *own = survey->nodes;
 
     survey->round = survey->ended + 1;
     survey->left_out = 0;
-    own->reached_round = survey->round;
+    if (own->reached_round != survey->round) {
+        own->reached_round = survey->round;
+        STAILQ_INIT(&survey->to_ask);
+        STAILQ_INSERT_TAIL(&survey->to_ask, own, to_ask);
+    }
 }
 
 const char *htv_survey_next(struct htv_survey *survey)
 {
-    struct htv_seen *seen;
+    const struct htv_seen *seen = STAILQ_FIRST(&survey->to_ask);
 
-    TAILQ_FOREACH (seen, &survey->nodes, entry) {
-        if (seen->reached_round == survey->round &&
-            seen->asked_round != survey->round && !seen->ractor &&
-            !seen->erlang) {
-            seen->asked_round = survey->round;
-            return seen->name;
-        }
+    if (seen == NULL) {
+        return NULL;
     }
-    return NULL;
+    STAILQ_REMOVE_HEAD(&survey->to_ask, to_ask);
+    return seen->name;
 }
 
 const char *htv_survey_via(const struct htv_survey *survey, const char *name)
@@ -257,6 +291,9 @@ static void reach(struct htv_survey *survey,
     peer->ractor = strcmp(link->auth, "ractor") == 0;
     peer->erlang = strcmp(link->auth, "erlang") == 0;
     set_text(&peer->via, direct && !survey->through ? "" : asker->name);
+    if (!peer->ractor && !peer->erlang) {
+        STAILQ_INSERT_TAIL(&survey->to_ask, peer, to_ask);
+    }
 }
 
 void htv_survey_looked(struct htv_survey *survey,
@@ -278,8 +315,11 @@ void htv_survey_looked(struct htv_survey *survey,
     seen->now.look = look;
     seen->now.look_ms = now.ms;
     seen->answered_round = survey->round;
-    for (size_t i = 0; look->nodes != NULL && i < look->nodes->n_nodes; i++) {
+    for (size_t i = 0; i < links_count(look); i++) {
         reach(survey, seen, look->nodes->nodes[i]);
+    }
+    if (links_count(look) > 0) {
+        qsort(look->nodes->nodes, links_count(look), sizeof(void *), by_name);
     }
 }
 
@@ -312,15 +352,15 @@ static const char *why_down(const struct htv_survey *survey,
     if (gone->reason[0] != '\0') {
         return gone->reason;
     }
-    TAILQ_FOREACH (seen, &survey->nodes, entry) {
-        const Hardtack__Admin__NodesReply *nodes =
-            seen->answered_round == survey->round ? seen->now.look->nodes
-                                                  : NULL;
+    for (seen = survey->nodes; seen != NULL; seen = seen->hh.next) {
+        const Hardtack__Admin__LookReply *look =
+            seen->answered_round == survey->round ? seen->now.look : NULL;
+        const Hardtack__Admin__Node *link;
 
-        for (size_t i = 0; nodes != NULL && i < nodes->n_nodes; i++) {
-            if (strcmp(nodes->nodes[i]->name, gone->name) == 0 &&
-                nodes->nodes[i]->last_error[0] != '\0') {
-                return nodes->nodes[i]->last_error;
+        for (size_t i = place_of(look, gone->name);
+             (link = link_at(look, i, gone->name)) != NULL; i++) {
+            if (link->last_error[0] != '\0') {
+                return link->last_error;
             }
         }
     }
@@ -386,6 +426,15 @@ static bool tells_of(const struct htv_survey *survey,
             strcmp(seen->name, peer->name) < 0);
 }
 
+/* An answer has only the first links of a node with many.  Another one has not
+ * ended just because it is missing there. */
+static bool would_list(const Hardtack__Admin__LookReply *look,
+                       const Hardtack__Admin__Node *link)
+{
+    return look->nodes == NULL || look->nodes->total <= links_count(look) ||
+           place_of(look, link->name) < links_count(look);
+}
+
 /* Reports links that are ready in one answer and not in the other. */
 static void compare_links(struct htv_survey *survey,
                           const struct htv_seen *seen,
@@ -402,6 +451,7 @@ static void compare_links(struct htv_survey *survey,
         const Hardtack__Admin__Node *other = htv_survey_link(without, link);
 
         if (htv_survey_ready(link) && !htv_survey_ready(other) &&
+            (other != NULL || would_list(without, link)) &&
             tells_of(survey, seen, link)) {
             happened(survey, now, up ? "link_up" : "link_down", seen->name,
                      link->name, !up && other != NULL ? other->last_error : "");
@@ -451,16 +501,14 @@ static void add_point(struct htv_seen *seen)
 /* Removes nodes that have been down for long, or were never reached. */
 static void forget_old(struct htv_survey *survey, struct htv_survey_now now)
 {
-    struct htv_seen *seen;
-    struct htv_seen *next;
+    struct htv_seen *seen, *next;
 
-    for (seen = TAILQ_FIRST(&survey->nodes); seen != NULL; seen = next) {
-        next = TAILQ_NEXT(seen, entry);
+    HASH_ITER(hh, survey->nodes, seen, next)
+    {
         if (seen->state == HTI_SEEN_NEW ||
             (seen->state == HTI_SEEN_DOWN &&
              now.ms - seen->since_ms > HTI_SURVEY_FORGET_MS)) {
-            TAILQ_REMOVE(&survey->nodes, seen, entry);
-            survey->nodes_count--;
+            HASH_DEL(survey->nodes, seen);
             seen_free(seen);
         }
     }
@@ -470,10 +518,10 @@ void htv_survey_end(struct htv_survey *survey, struct htv_survey_now now)
 {
     struct htv_seen *seen;
 
-    TAILQ_FOREACH (seen, &survey->nodes, entry) {
+    for (seen = survey->nodes; seen != NULL; seen = seen->hh.next) {
         settle_node(survey, seen, now);
     }
-    TAILQ_FOREACH (seen, &survey->nodes, entry) {
+    for (seen = survey->nodes; seen != NULL; seen = seen->hh.next) {
         if (seen->answered_round == survey->round &&
             seen->before.look != NULL) {
             compare_links(survey, seen, true, now);
@@ -482,6 +530,7 @@ void htv_survey_end(struct htv_survey *survey, struct htv_survey_now now)
         add_point(seen);
     }
     survey->ended = survey->round;
+    STAILQ_INIT(&survey->to_ask);
     forget_old(survey, now);
 }
 

@@ -21,8 +21,8 @@
 #include "proto/admin/admin.pb-c.h"
 
 /* Limits; what exceeds them is left out, and counted. */
-#define HTI_SURVEY_NODES_MAX   64
-#define HTI_SURVEY_LINKS_MAX   64 /* of a node */
+#define HTI_SURVEY_NODES_MAX   1000 /* a node lists no more peers at once */
+#define HTI_SURVEY_LINKS_MAX   64   /* of a node */
 #define HTI_SURVEY_GROUPS_MAX  64
 #define HTI_SURVEY_MEMBERS_MAX 8
 #define HTI_SURVEY_ACTORS_MAX  20 /* of each list */
@@ -94,6 +94,9 @@ HT_MUSTUSE ht_err htv_survey_view(const struct htv_survey *survey,
                                   const char *metrics_of,
                                   struct htv_survey_now now,
                                   struct htv_view *ret_view);
+/* Leaves out links, and if that is not enough nodes, so that its JSON has at
+ * most about so many bytes.  The first node stays. */
+void htv_view_fit(struct htv_view *view, size_t bytes);
 void htv_view_fini(struct htv_view *view);
 
 #endif /* HTI_SURVEY_H */

@@ -8,6 +8,7 @@
 #include <sys/queue.h>
 
 #include "addons/view/survey.h"
+#include "base/table.h"
 
 enum htv_seen_state {
     HTI_SEEN_NEW,    /* known by name, never reached */
@@ -24,12 +25,13 @@ struct htv_point {
 
 /* Two answers of a node give rates. */
 struct htv_answer {
-    Hardtack__Admin__LookReply *look; /* may be NULL */
+    Hardtack__Admin__LookReply *look; /* may be NULL; links by name */
     uint64_t look_ms;
 };
 
 struct htv_seen {
-    TAILQ_ENTRY(htv_seen) entry;
+    UT_hash_handle hh; /* by name */
+    STAILQ_ENTRY(htv_seen) to_ask;
     char *name;
     char *via;    /* "": directly */
     char *reason; /* of silent and down; never NULL */
@@ -38,7 +40,7 @@ struct htv_seen {
     uint64_t since_ms;
     bool ractor, erlang;
     uint64_t reached_round; /* some node was connected to it */
-    uint64_t asked_round, answered_round;
+    uint64_t answered_round;
     struct htv_answer now, before;
     struct htv_point points[HTI_SURVEY_POINTS_MAX]; /* a ring */
     uint64_t points_count;                          /* so far */
@@ -53,11 +55,11 @@ struct htv_happened {
 struct htv_survey {
     char *own_name; /* that of the first node */
     bool through;
-    uint64_t round;               /* the current or last one */
-    uint64_t ended;               /* the last that ended */
-    TAILQ_HEAD(, htv_seen) nodes; /* our own first */
-    size_t nodes_count;
-    uint64_t left_out; /* nodes of the last round */
+    uint64_t round;                 /* the current or last one */
+    uint64_t ended;                 /* the last that ended */
+    struct htv_seen *nodes;         /* our own first */
+    STAILQ_HEAD(, htv_seen) to_ask; /* in this round */
+    uint64_t left_out;              /* nodes of the last round */
     struct htv_happened events[HTI_SURVEY_EVENTS_MAX]; /* a ring */
     uint64_t events_count;                             /* so far */
 };

@@ -8,9 +8,17 @@
 #include "addons/view/survey_internal.h"
 #include "proto/arena.h"
 
-#define VIEW_BYTES_MAX  (8u << 20)
+/* The memory of a view may have so much, and more for each node. */
+#define VIEW_BYTES_MAX (8u << 20)
+#define NODE_BYTES_MAX ((size_t)128 * 1024)
 
-#define DASHBOARD(name) &hardtack__dashboard__##name##__descriptor
+/* The names of the fields in JSON: of a node and its series, of a link, and of
+ * the longest lists of groups, actors and events. */
+#define NODE_NAMES_BYTES 256
+#define LINK_NAMES_BYTES 560
+#define REST_NAMES_BYTES 32768
+
+#define DASHBOARD(name)  &hardtack__dashboard__##name##__descriptor
 
 /* ---- nodes -------------------------------------------------------------- */
 
@@ -196,7 +204,7 @@ static void add_nodes(struct hti_arena *memory,
     const struct htv_seen *seen;
 
     out->nodes_left_out = survey->left_out;
-    TAILQ_FOREACH (seen, &survey->nodes, entry) {
+    for (seen = survey->nodes; seen != NULL; seen = seen->hh.next) {
         Hardtack__Dashboard__Node *shown =
             seen->state == HTI_SEEN_NEW
                 ? NULL
@@ -215,7 +223,7 @@ static void add_nodes(struct hti_arena *memory,
 static void add_groups(Hardtack__Dashboard__ViewReply *out,
                        const struct htv_survey *survey)
 {
-    const struct htv_seen *own = TAILQ_FIRST(&survey->nodes);
+    const struct htv_seen *own = survey->nodes;
 
     if (own->now.look != NULL && own->now.look->groups != NULL) {
         const Hardtack__Admin__GroupsReply *groups = own->now.look->groups;
@@ -297,11 +305,12 @@ static void top_actors(struct hti_arena *memory,
                        Hardtack__Dashboard__Actor ***actors,
                        size_t *actors_count)
 {
-    size_t max = survey->nodes_count * HTI_SURVEY_ACTORS_MAX, count = 0;
+    size_t max = (size_t)HASH_COUNT(survey->nodes) * HTI_SURVEY_ACTORS_MAX,
+           count = 0;
     struct ranked *all = hti_arena_alloc(memory, max * sizeof(*all));
     const struct htv_seen *seen;
 
-    TAILQ_FOREACH (seen, &survey->nodes, entry) {
+    for (seen = survey->nodes; seen != NULL; seen = seen->hh.next) {
         size_t n;
         Hardtack__Admin__Actor **list = list_of(
             seen->state == HTI_SEEN_UP ? seen->now.look : NULL, handled, &n);
@@ -402,7 +411,7 @@ static void add_series(struct hti_arena *memory,
 {
     const struct htv_seen *seen;
 
-    TAILQ_FOREACH (seen, &survey->nodes, entry) {
+    for (seen = survey->nodes; seen != NULL; seen = seen->hh.next) {
         Hardtack__Dashboard__Series *shown =
             seen->points_count == 0
                 ? NULL
@@ -423,7 +432,8 @@ ht_err htv_survey_view(const struct htv_survey *survey,
                        struct htv_survey_now now,
                        struct htv_view *ret_view)
 {
-    struct hti_arena *memory = hti_arena_new(VIEW_BYTES_MAX);
+    struct hti_arena *memory = hti_arena_new(
+        VIEW_BYTES_MAX + HASH_COUNT(survey->nodes) * NODE_BYTES_MAX);
     Hardtack__Dashboard__ViewReply *out = &ret_view->reply;
 
     if (memory == NULL) {
@@ -446,6 +456,78 @@ ht_err htv_survey_view(const struct htv_survey *survey,
         return HT_ENOMEM;
     }
     return HT_OK;
+}
+
+/* ---- how much of it ----------------------------------------------------- */
+
+/* Not less than it takes as JSON, where fields that are 0 have their names too.
+ */
+static size_t json_bytes(const ProtobufCMessage *message, size_t of_names)
+{
+    return 3 * protobuf_c_message_get_packed_size(message) + of_names;
+}
+
+/* Takes from *room, if that is enough. */
+static bool fits(size_t *room, size_t bytes)
+{
+    bool enough = bytes <= *room;
+
+    *room -= enough ? bytes : 0;
+    return enough;
+}
+
+/* Each node that is shown has a series, at the same place. */
+static void fit_nodes(Hardtack__Dashboard__ViewReply *out, size_t *room)
+{
+    size_t count = out->n_nodes;
+
+    out->n_nodes = out->n_series = 0;
+    *room = fits(room, json_bytes(&out->base, REST_NAMES_BYTES)) ? *room : 0;
+    for (size_t i = 0; i < count; i++) {
+        Hardtack__Dashboard__Node node = *out->nodes[i];
+
+        node.n_links = 0;
+        if (!fits(room, json_bytes(&node.base, NODE_NAMES_BYTES) +
+                            json_bytes(&out->series[i]->base, 0)) &&
+            i > 0) {
+            break;
+        }
+        out->n_nodes = out->n_series = i + 1;
+    }
+    out->nodes_left_out += count - out->n_nodes;
+}
+
+/* The size of one more link for each node that has more than so many. */
+static size_t next_links_bytes(const Hardtack__Dashboard__ViewReply *out,
+                               size_t each)
+{
+    size_t bytes = 0;
+
+    for (size_t i = 0; i < out->n_nodes; i++) {
+        if (each < out->nodes[i]->n_links) {
+            bytes +=
+                json_bytes(&out->nodes[i]->links[each]->base, LINK_NAMES_BYTES);
+        }
+    }
+    return bytes;
+}
+
+void htv_view_fit(struct htv_view *view, size_t bytes)
+{
+    Hardtack__Dashboard__ViewReply *out = &view->reply;
+    size_t each = 0;
+
+    fit_nodes(out, &bytes);
+    while (each < HTI_SURVEY_LINKS_MAX &&
+           fits(&bytes, next_links_bytes(out, each))) {
+        each++;
+    }
+    for (size_t i = 0; i < out->n_nodes; i++) {
+        if (out->nodes[i]->n_links > each) {
+            out->links_left_out += out->nodes[i]->n_links - each;
+            out->nodes[i]->n_links = each;
+        }
+    }
 }
 
 void htv_view_fini(struct htv_view *view)

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The picture of a cluster, from answers that nobody gave. */
 #include "addons/view/survey.h"
+#include "node/admin_describe.h"
+#include "typed/json/json_pb.h"
 
 #include <math.h>
 #include <setjmp.h>
@@ -30,6 +32,7 @@ struct peer {
 };
 
 static double websockets; /* of every node */
+static size_t unlisted;   /* links that it has after those of its answer */
 
 static void
 metric_init(Hardtack__Admin__Metric *metric, const char *name, double value)
@@ -50,7 +53,7 @@ static look *answer(const char *name,
     look out = HARDTACK__ADMIN__LOOK_REPLY__INIT;
     Hardtack__Admin__StatusReply status = HARDTACK__ADMIN__STATUS_REPLY__INIT;
     Hardtack__Admin__NodesReply nodes = HARDTACK__ADMIN__NODES_REPLY__INIT;
-    Hardtack__Admin__Node links[HTI_SURVEY_NODES_MAX + 8];
+    static Hardtack__Admin__Node links[HTI_SURVEY_NODES_MAX + 8];
     Hardtack__Admin__Node *list[HTI_SURVEY_NODES_MAX + 8];
     Hardtack__Admin__Actor actor = HARDTACK__ADMIN__ACTOR__INIT;
     Hardtack__Admin__Actor *actors[] = {&actor};
@@ -92,6 +95,7 @@ static look *answer(const char *name,
     }
     nodes.nodes = list;
     nodes.n_nodes = count;
+    nodes.total = count + unlisted;
     out.status = &status;
     out.nodes = &nodes;
     out.by_handled = actors;
@@ -384,7 +388,7 @@ static void test_no_more_than_so_many(void **state)
     look_after(0);
     assert_int_equal(view.reply.n_nodes, HTI_SURVEY_NODES_MAX);
     assert_int_equal(view.reply.nodes_left_out, 9);
-    assert_int_equal(view.reply.n_events, HTI_SURVEY_NODES_MAX);
+    assert_int_equal(view.reply.n_events, HTI_SURVEY_EVENTS_MAX);
     assert_int_equal(shown("a@h")->n_links, HTI_SURVEY_LINKS_MAX);
     assert_int_equal(view.reply.series[0]->n_queued, HTI_SURVEY_POINTS_MAX);
     /* Who is away for long is forgotten, and makes room. */
@@ -398,6 +402,87 @@ static void test_no_more_than_so_many(void **state)
     look_after(0);
     assert_int_equal(view.reply.n_nodes, 1);
     assert_int_equal(view.reply.n_events, HTI_SURVEY_EVENTS_MAX);
+}
+
+static void test_a_link_after_the_end_of_a_list_has_not_ended(void **state)
+{
+    (void)state;
+    for (unsigned round = 0; round < 3; round++) {
+        htv_survey_begin(s);
+        LOOKED("a@h", 1, 0, {.name = "b@h", .state = "ready"},
+               {.name = "c@h", .state = "ready"},
+               {.name = "d@h", .state = "ready"});
+        unlisted = 1;
+        LOOKED("b@h", 1, 0, {.name = "a@h", .state = "ready"},
+               {.name = round < 2 ? "d@h" : "c@h", .state = "ready"});
+        unlisted = 0;
+        end();
+    }
+    look_after(2);
+    assert_int_equal(view.reply.n_events, 1);
+    assert_string_equal(view.reply.events[0]->kind, "link_up");
+    assert_string_equal(view.reply.events[0]->peer, "c@h");
+}
+
+static size_t json_len(void)
+{
+    Hardtack__Admin__Description service = HARDTACK__ADMIN__DESCRIPTION__INIT;
+    struct hti_arena *memory = hti_arena_new(SIZE_MAX);
+    size_t len = protobuf_c_message_get_packed_size(&view.reply.base);
+    uint8_t *bytes = malloc(len);
+    char error[JSON_PB_ERROR_MAX];
+    json_t *json;
+
+    (void)protobuf_c_message_pack(&view.reply.base, bytes);
+    assert_int_equal(
+        hti_admin_describe(memory, &hardtack__dashboard__dashboard__descriptor,
+                           &service),
+        HT_OK);
+    assert_int_equal(hti_json_pb_decode(&service,
+                                        view.reply.base.descriptor->name, bytes,
+                                        len, &json, error),
+                     HT_OK);
+    len = json_dumpb(json, NULL, 0, JSON_COMPACT);
+    json_decref(json);
+    free(bytes);
+    hti_arena_free(memory);
+    return len;
+}
+
+static void test_a_view_is_cut_to_what_a_client_takes(void **state)
+{
+    enum { NODES = 100, LINKS = NODES * HTI_SURVEY_LINKS_MAX };
+    char names[NODES][16];
+    struct peer peers[NODES];
+    const char *next;
+
+    (void)state;
+    for (size_t i = 0; i < NODES; i++) {
+        snprintf(names[i], sizeof(names[i]), i == 0 ? "a@h" : "n%zu@h", i);
+        peers[i] = (struct peer){.name = names[i], .state = "ready"};
+    }
+    htv_survey_begin(s);
+    while ((next = htv_survey_next(s)) != NULL) {
+        htv_survey_looked(s, next, answer(next, 1, 1, peers, NODES), now);
+    }
+    end();
+    look_after(0);
+    htv_view_fit(&view, 8 << 20);
+    assert_true(view.reply.n_nodes == NODES && view.reply.links_left_out == 0);
+
+    htv_view_fit(&view, 1 << 20);
+    assert_in_range(json_len(), 1 << 19, 1 << 20);
+    assert_true(view.reply.n_nodes == NODES && view.reply.nodes_left_out == 0);
+    assert_int_equal(view.reply.links_left_out,
+                     LINKS - NODES * view.reply.nodes[0]->n_links);
+
+    htv_view_fit(&view, 1 << 16);
+    assert_true(json_len() <= 1 << 16);
+    assert_in_range(view.reply.n_nodes, 2, NODES - 1);
+    assert_int_equal(view.reply.n_nodes + view.reply.nodes_left_out, NODES);
+
+    htv_view_fit(&view, 0);
+    assert_true(view.reply.n_nodes == 1 && view.reply.n_series == 1);
 }
 
 static void test_through_the_first(void **state)
@@ -470,6 +555,8 @@ int main(void)
         TEST(test_a_restart_and_a_ractor_node),
         TEST(test_links_come_and_go),
         TEST(test_no_more_than_so_many),
+        TEST(test_a_link_after_the_end_of_a_list_has_not_ended),
+        TEST(test_a_view_is_cut_to_what_a_client_takes),
         TEST(test_through_the_first),
         TEST(test_leaving_broken_busy),
         TEST(test_metrics),

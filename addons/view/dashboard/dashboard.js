@@ -476,7 +476,8 @@ async function askClients() {
 function show() {
   const nodes = view.nodes || [];
   $("main").hidden = false;
-  put($("#where"), `seen from ${view.node}` + (number(view.nodes_left_out) ? `, ${view.nodes_left_out} nodes left out` : ""));
+  put($("#where"), `seen from ${view.node}` + (number(view.nodes_left_out) ? `, ${view.nodes_left_out} nodes left out` : "") +
+    (number(view.links_left_out) ? `, ${view.links_left_out} links left out` : ""));
   showNumbers(nodes);
   showPicture(nodes);
   showEvents();
