@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "base/ip.h"
+#include "base/table.h"
 
 #define MAGIC_BYTES  5
 #define MAC_BYTES    16
@@ -29,6 +30,7 @@
 static const char magic[MAGIC_BYTES] = {'H', 'T', 'L', 'A', 'N'};
 
 struct heard {
+    UT_hash_handle hh; /* by address */
     uint64_t at_ms;
     struct sockaddr_in address; /* where the node takes connections */
 };
@@ -37,8 +39,7 @@ struct hti_lan {
     int fd;
     unsigned sent;
     uint64_t since_ms, send_at_ms;
-    size_t count;
-    struct heard nodes[NODES_MAX];
+    struct heard *nodes;
 };
 
 /* ---- packets ------------------------------------------------------------ */
@@ -126,10 +127,26 @@ static ht_err lan_new(uint64_t now_ms, struct hti_lan **ret_lan)
     return HT_OK;
 }
 
+static void drop(struct hti_lan *lan, struct heard *node)
+{
+    /* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): each leaves the table */
+    HASH_DEL(lan->nodes, node);
+    free(node);
+}
+
 void hti_lan_free(struct hti_lan *lan)
 {
-    if (lan != NULL && lan->fd >= 0) {
+    struct heard *node, *next;
+
+    if (lan == NULL) {
+        return;
+    }
+    if (lan->fd >= 0) {
         close(lan->fd);
+    }
+    HASH_ITER(hh, lan->nodes, node, next)
+    {
+        drop(lan, node);
     }
     free(lan);
 }
@@ -193,19 +210,26 @@ static void send_all(const struct hti_lan *lan, const uint8_t *packet)
 static bool
 hear(struct hti_lan *lan, const struct sockaddr_in *address, uint64_t now_ms)
 {
-    for (size_t i = 0; i < lan->count; i++) {
-        struct heard *node = &lan->nodes[i];
+    const struct sockaddr_in key = {.sin_family = AF_INET,
+                                    .sin_port = address->sin_port,
+                                    .sin_addr = address->sin_addr};
+    struct heard *node;
 
-        if (node->address.sin_addr.s_addr == address->sin_addr.s_addr &&
-            node->address.sin_port == address->sin_port) {
-            node->at_ms = now_ms;
-            return false;
-        }
-    }
-    if (lan->count == NODES_MAX) {
+    HASH_FIND(hh, lan->nodes, &key, sizeof(key), node);
+    if (node != NULL) {
+        node->at_ms = now_ms;
         return false;
     }
-    lan->nodes[lan->count++] = (struct heard){now_ms, *address};
+    if (HASH_COUNT(lan->nodes) == NODES_MAX ||
+        (node = malloc(sizeof(*node))) == NULL) {
+        return false;
+    }
+    *node = (struct heard){.at_ms = now_ms, .address = key};
+    HASH_ADD(hh, lan->nodes, address, sizeof(key), node);
+    if (!hti_in_table(&node->hh)) {
+        free(node);
+        return false;
+    }
     return true;
 }
 
@@ -237,9 +261,12 @@ static bool receive_all(struct hti_lan *lan,
 
 static void forget(struct hti_lan *lan, uint64_t now_ms)
 {
-    for (size_t i = lan->count; i-- > 0;) {
-        if (now_ms - lan->nodes[i].at_ms > FORGOTTEN_MS) {
-            lan->nodes[i] = lan->nodes[--lan->count];
+    struct heard *node, *next;
+
+    HASH_ITER(hh, lan->nodes, node, next)
+    {
+        if (now_ms - node->at_ms > FORGOTTEN_MS) {
+            drop(lan, node);
         }
     }
 }
@@ -249,14 +276,16 @@ list_nodes(const struct hti_lan *lan, uint64_t now_ms, struct hti_list *list)
 {
     ht_err err = HT_OK;
 
-    for (size_t i = 0; i < lan->count && err == HT_OK; i++) {
+    for (const struct heard *node = lan->nodes; node != NULL && err == HT_OK;
+         /* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): the table has it */
+         node = node->hh.next) {
         struct sockaddr_storage address = {0};
         char text[HTI_IP_TEXT_MAX];
 
-        memcpy(&address, &lan->nodes[i].address, sizeof(lan->nodes[i].address));
+        memcpy(&address, &node->address, sizeof(node->address));
         err = hti_list_add(list, hti_ip_format(&address, text, sizeof(text)));
     }
-    if (lan->count > 0) {
+    if (lan->nodes != NULL) {
         return err;
     }
     snprintf(list->why, sizeof(list->why), "%s",
