@@ -12,10 +12,7 @@
 #include "node/server.h"
 #include "proto/arena.h"
 
-#define PARTS_MAX  32
 #define LABELS_MAX 1024u
-/* The most settings of a section: item.given has a bit for each. */
-#define SETTINGS_MAX 64
 
 /* A section: each of those without a label, and each with a label that was
  * read. */
@@ -24,8 +21,9 @@ struct item {
     const ht_section *section;
     const char *label; /* NULL: this kind has none */
     unsigned line;     /* 0: not from the file */
-    uint64_t given;    /* bits: settings that were given */
     void *data;        /* its own struct, or that of its part */
+    bool any_given;
+    bool given[]; /* for each setting */
 };
 
 /* The arguments of an ht_config_set(), to repeat it. */
@@ -37,7 +35,7 @@ struct set {
 struct ht_config_file {
     const char *path; /* NULL: none */
     const ht_part *const *parts;
-    void *data[PARTS_MAX]; /* the structs of parts */
+    void **data; /* the structs of parts */
     STAILQ_HEAD(, item) items;
     STAILQ_HEAD(, set) sets;
     struct hti_arena *memory; /* of everything, this struct too */
@@ -74,8 +72,13 @@ static struct item *add_item(ht_config_file *file,
                              const char *label,
                              void *data)
 {
-    struct item *item = hti_arena_alloc(file->memory, sizeof(*item));
+    size_t count = 0;
+    struct item *item;
 
+    while (section->settings[count].name != NULL) {
+        count++;
+    }
+    item = hti_arena_alloc(file->memory, sizeof(*item) + count * sizeof(bool));
     if (item != NULL) {
         item->section = section;
         item->label = label;
@@ -122,31 +125,18 @@ static struct item *find_item(const ht_config_file *file,
     return found;
 }
 
-static bool is_sound(const ht_section *section)
+/* count: the parts before it. */
+static ht_err add_part(ht_config_file *file, size_t count, const ht_part *part)
 {
-    size_t count = 0;
+    void *data = hti_arena_alloc(file->memory, part->size);
 
-    while (section->settings[count].name != NULL) {
-        count++;
-    }
-    return count <= SETTINGS_MAX;
-}
-
-static ht_err add_part(ht_config_file *file, size_t i, const ht_part *part)
-{
-    if (i >= PARTS_MAX) {
-        return HT_EINVAL;
-    }
-    file->data[i] = hti_arena_alloc(file->memory, part->size);
-    if (file->data[i] == NULL) {
+    hti_arena_push(file->memory, &file->data, &count, data);
+    if (hti_arena_starved(file->memory)) {
         return HT_ENOMEM;
     }
     for (const ht_section *at = part->sections; at != NULL && at->name != NULL;
          at++) {
-        if (!is_sound(at)) {
-            return HT_EINVAL;
-        }
-        if (at->size == 0 && !add_item(file, at, NULL, file->data[i])) {
+        if (at->size == 0 && !add_item(file, at, NULL, data)) {
             return HT_ENOMEM;
         }
     }
@@ -414,7 +404,7 @@ static ht_err
 on_setting(struct parse *parse, const char *name, const char *value)
 {
     const ht_setting *setting;
-    uint64_t bit;
+    bool *given;
 
     if (parse->item == NULL) {
         return fail(parse, "setting \"%s\" comes before any [section]", name);
@@ -423,11 +413,11 @@ on_setting(struct parse *parse, const char *name, const char *value)
     if (setting == NULL) {
         return unknown_setting(parse, name);
     }
-    bit = UINT64_C(1) << (setting - parse->item->section->settings);
-    if ((parse->item->given & bit) != 0 && parse->line != 0) {
+    given = &parse->item->given[setting - parse->item->section->settings];
+    if (*given && parse->line != 0) {
         return fail(parse, "\"%s\" is given twice", name);
     }
-    parse->item->given |= bit;
+    *given = parse->item->any_given = true;
     return read_value(parse, setting, value);
 }
 
@@ -616,16 +606,15 @@ static ht_err check_required(ht_config_file *file)
 
     STAILQ_FOREACH (item, &file->items, link) {
         const ht_setting *at = item->section->settings;
-        uint64_t bit = 1;
 
         /* An empty section counts as absent, except [node], which is always
          * required. */
-        if (item->label == NULL && item->given == 0 &&
+        if (item->label == NULL && !item->any_given &&
             item->section != hti_node_part.sections) {
             continue;
         }
-        for (; at->name != NULL; at++, bit <<= 1) {
-            if (at->required && (item->given & bit) == 0) {
+        for (size_t i = 0; at->name != NULL; at++, i++) {
+            if (at->required && !item->given[i]) {
                 parse.line = item->line;
                 return fail(&parse, "[%s%s%s] needs a setting \"%s\"",
                             item->section->name, item->label ? " " : "",

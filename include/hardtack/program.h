@@ -71,7 +71,7 @@ typedef struct ht_setting {
 typedef struct ht_section {
     const char *name;
     const char *help;
-    const ht_setting *settings; /* at most 64; ends with a NULL name */
+    const ht_setting *settings; /* ends with a NULL name */
     /* 0: a section without a label, whose fields are in the part's struct.
      * Otherwise each has a struct of this size, which begins with a const char
      * *, the label. */
@@ -115,8 +115,7 @@ typedef struct ht_part {
  * and no other user may be able to change it.  Blocks.
  *
  * Returns HT_OK, HT_ECONFIG for a mistake in the file, HT_ENOENT, HT_EACCES,
- * HT_EIO, HT_ENOMEM, or HT_EINVAL for more than 31 parts or more than 64
- * settings in a section.  ht_start_error() explains the error, with file and
+ * HT_EIO or HT_ENOMEM.  ht_start_error() explains the error, with file and
  * line.
  */
 HT_API HT_MUSTUSE ht_err ht_config_load(const char *path,

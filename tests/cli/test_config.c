@@ -454,7 +454,40 @@ static void test_a_gateway(void **state)
     ht_config_free(c.file);
 }
 
-CHECK_MAIN(cmocka_unit_test(test_a_gateway),
+static void test_many_parts_and_settings(void **state)
+{
+    enum { MANY = 100 };
+    static const char text[] = "[wide]\ns35 = 1\ns99 = 7\n";
+    static const char twice[] = "[wide]\ns99 = 8\n";
+    static char names[MANY][8];
+    static ht_setting settings[MANY + 1];
+    static const ht_section sections[] = {
+        {.name = "wide", .settings = settings}, {.name = NULL}};
+    static ht_part each[MANY];
+    const ht_part *many[MANY + 1] = {NULL};
+    ht_config_file *file;
+    const uint32_t *values;
+
+    (void)state;
+    for (size_t i = 0; i < MANY; i++) {
+        snprintf(names[i], sizeof(names[i]), "s%zu", i);
+        settings[i] = (ht_setting){.name = names[i],
+                                   .type = HT_SETTING_COUNT,
+                                   .at = i * sizeof(*values)};
+        many[i] = &each[i];
+    }
+    each[MANY - 1] =
+        (ht_part){.size = MANY * sizeof(*values), .sections = sections};
+    CHECK_OK(hti_config_new("t.conf", many, &file));
+    CHECK_OK(hti_config_parse(file, text, strlen(text)));
+    values = ht_config_get(file, &each[MANY - 1]);
+    CHECK(values[35] == 1 && values[99] == 7);
+    CHECK_ERR(hti_config_parse(file, twice, strlen(twice)), HT_ECONFIG);
+    ht_config_free(file);
+}
+
+CHECK_MAIN(cmocka_unit_test(test_many_parts_and_settings),
+           cmocka_unit_test(test_a_gateway),
            cmocka_unit_test(test_who_may_reach_what),
            cmocka_unit_test(test_every_node_setting),
            cmocka_unit_test(test_every_security_setting),
