@@ -10,8 +10,6 @@
 #include "node/config_table.h"
 
 #define OPTIONS_MAX  128
-#define LIST_MAX     64 /* how often an option can be repeated */
-#define GIVEN_MAX    256
 #define OPTION_FIRST 0x500
 #define TEXTS_BYTES  16384
 
@@ -26,7 +24,7 @@ static struct {
 } sources[OPTIONS_MAX];
 static size_t options_count;
 
-static struct cli_given given[GIVEN_MAX + 1];
+static struct cli_given *given; /* never freed */
 static size_t given_count;
 
 const struct cli_given *cli_given(size_t i)
@@ -148,8 +146,8 @@ static void add_parts(const ht_part *const *parts)
 
 /* ---- parsing ------------------------------------------------------------ */
 
-/* Append to a field of type HT_SETTING_LIST. */
-static bool append(void *field, const char *text)
+/* Append to a field of type HT_SETTING_LIST, which gets at most so many. */
+static bool append(void *field, const char *text, size_t most)
 {
     const char **list;
     size_t count;
@@ -157,9 +155,9 @@ static bool append(void *field, const char *text)
     memcpy(&list, field, sizeof(list));
     memcpy(&count, (char *)field + sizeof(list), sizeof(count));
     if (count == 0) {
-        list = calloc(LIST_MAX, sizeof(*list)); /* never freed */
+        list = calloc(most, sizeof(*list)); /* never freed */
     }
-    if (count == LIST_MAX || list == NULL) {
+    if (list == NULL) {
         return false;
     }
     list[count++] = text;
@@ -173,11 +171,13 @@ static void take_option(size_t i, char *arg, struct argp_state *state)
     const ht_setting *setting = sources[i].setting;
     const char *value = arg != NULL ? arg : "yes";
     char *field = sources[i].base;
+    size_t most = (size_t)state->argc; /* no word has two of these options */
     char expected[256];
 
     if (sources[i].section != NULL) {
-        if (given_count == GIVEN_MAX) {
+        if (given == NULL && (given = calloc(most, sizeof(*given))) == NULL) {
             argp_error(state, "too many options");
+            return;
         }
         given[given_count++] =
             (struct cli_given){sources[i].section->name, setting->name, value};
@@ -187,7 +187,7 @@ static void take_option(size_t i, char *arg, struct argp_state *state)
     if (setting->type == HT_SETTING_TEXT) {
         memcpy(field, &value, sizeof(value));
     } else if (setting->type == HT_SETTING_LIST) {
-        if (!append(field, value)) {
+        if (!append(field, value, most)) {
             argp_error(state, "too many --%s", setting->name);
         }
     } else if (!hti_setting_read(setting, value, sources[i].base, expected,

@@ -5,11 +5,10 @@
 #include <hardtack/plugin.h>
 #include <stddef.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "node/own_file.h"
-
-#define PLUGINS_MAX 64
 
 /* [plugin NAME] */
 struct plugin {
@@ -18,7 +17,7 @@ struct plugin {
     const char *args; /* NULL: none */
 };
 
-static const ht_plugin *loaded[PLUGINS_MAX]; /* as they stand in the file */
+static const ht_plugin **loaded; /* as they stand in the file; never freed */
 static size_t started;
 static char error[512];
 
@@ -43,7 +42,6 @@ static const ht_section sections[] = {
     {.name = "plugin",
      .settings = settings,
      .size = sizeof(struct plugin),
-     .max = PLUGINS_MAX,
      .help = "Actors from shared objects; see hardtack-plugin(7)."},
     {.name = NULL},
 };
@@ -107,6 +105,13 @@ ht_err plugins_load(const ht_config_file *file)
     for (size_t i = 0;
          err == HT_OK && (at = ht_config_next(file, "plugin", at)) != NULL;
          i++) {
+        const ht_plugin **more = reallocarray(loaded, i + 1, sizeof(void *));
+
+        if (more == NULL) {
+            snprintf(error, sizeof(error), "%s", ht_strerror(HT_ENOMEM));
+            return HT_ENOMEM;
+        }
+        loaded = more;
         err = load_one(at, &loaded[i]);
     }
     return err;

@@ -63,6 +63,12 @@ def start_and_stop(scene):
     equal(os.path.exists(a.socket), False, "socket left behind")
 
 
+def many_plugins_and_options(scene):
+    a = scene.node("a", *["--load", scene.plugin("work")] * 100, *["--log-format", "json"] * 300)
+    a.stop()
+    equal(a.log().count('"HT-PLUGIN-STARTED"'), 100)
+
+
 def json_logs(scene):
     a = calculator(scene, "a", "--log-format", "json")
     a.stop()
@@ -1382,7 +1388,8 @@ def demo(scene):
 
 
 TABLE = [(fn.__name__, fn) for fn in (
-    start_and_stop, json_logs, sigterm_drains, second_signal_ends_at_once,
+    start_and_stop, many_plugins_and_options, json_logs,
+    sigterm_drains, second_signal_ends_at_once,
     cookies_are_rotated, config_is_reloaded, killed_and_restarted, rolling_restart, rolling_upgrade,
     witnesses_are_asked, stopped_peer_is_dead, standstill_is_no_silence, garbage_hurts_nobody_else,
     thousand_strangers, peer_that_stops_reading, busy_actor, every_command,
