@@ -13,13 +13,17 @@
 #include <hardtack/kv.h>
 #include <hardtack/metrics.h>
 
+#include "actor/internal.h"
 #include "actor/rights.h"
-#include "actor/runtime.h"
 #include "addons/entity/live.h"
+#include "addons/gateway/pages.h"
+#include "base/table.h"
 #include "bench/node.h"
+#include "cluster/queues.h"
 #include "node/admin_list.h"
 #include "node/config.h"
 #include "session/session_internal.h"
+#include "tests/lib/splitmix.h"
 
 #if __has_include(<valgrind/callgrind.h>)
 #include <valgrind/callgrind.h>
@@ -50,6 +54,8 @@ static ht_kv *store;
 static char directory[32];
 static struct hti_rights certified;
 static struct hti_keyring *ring;
+static struct gw_pages *site;
+static struct hti_queues queues;
 
 static ht_err handle(ht_actor *actor, const ht_msg *msg, ht_call call)
 {
@@ -226,6 +232,68 @@ static ht_err peer(void)
     return ht_ref_is_none(far) ? HT_ENOPROC : HT_OK;
 }
 
+static uint64_t no_time(void *arg)
+{
+    (void)arg;
+    return 1;
+}
+
+static void no_random(void *arg, void *buf, size_t len)
+{
+    (void)arg;
+    memset(buf, 1, len);
+}
+
+static void no_wake(void *arg, unsigned sched)
+{
+    (void)arg, (void)sched;
+}
+
+/* The other node has two schedulers and no threads.  A follower for each thing
+ * waits on the first. */
+static ht_err followers(void)
+{
+    static const struct hti_host_ops ops = {
+        .now_ns = no_time, .random = no_random, .wake = no_wake};
+    const struct hti_rt_config config = {
+        .name = "other@h", .scheds = 2, .local_handle = 1, .host = &ops};
+    ht_err err;
+
+    must(hti_rt_new(&config, &other), "other");
+    hti_sched_enter(other, 0);
+    for (uint32_t i = 0; i < count; i++) {
+        must(ht_spawn(other, &plain, &far), "spawn");
+        hti_actor_find(other, far.pid)->flood = HTI_FLOOD_FOLLOWS;
+        hti_actor_find(other, far.pid)->home = 0;
+        must(ht_cast(other, far, "", NULL, 0), "cast");
+    }
+    err = ht_spawn(other, &plain, &far);
+    hti_sched_leave(other);
+    return err;
+}
+
+static void followers_free(void)
+{
+    hti_rt_stop(other);
+    while (!hti_rt_is_quiet(other)) {
+        (void)hti_sched_turn(other, 0, count);
+        (void)hti_sched_turn(other, 1, count);
+    }
+    hti_rt_free(other);
+}
+
+static ht_err no_pages(void)
+{
+    site = gw_pages_new();
+    return site != NULL ? HT_OK : HT_ENOMEM;
+}
+
+static ht_err no_frames(void)
+{
+    hti_queues_init(&queues);
+    return HT_OK;
+}
+
 static ht_err member(void)
 {
     const ht_kv_config config = {
@@ -297,6 +365,50 @@ static ht_err announce(const struct thing *t, bool joined)
     return hti_rt_group_remote(node, &by, joined, NULL, "g", &(uint64_t){1}, 1);
 }
 
+/* The same node has all members, and they are all next to the key "k". */
+static ht_err collide(const struct thing *t, bool joined)
+{
+    const struct hti_announcer by = {
+        .node = STRANGER, .name = "stranger", .memberships_max = count};
+    uint64_t pid =
+        id_near_key(hti_hash_alike("k", 1, 0), (uint64_t)(t - things));
+
+    return hti_rt_group_remote(node, &by, joined, NULL, "g", &pid, 1);
+}
+
+static void nothing(ht_actor *actor, void *arg)
+{
+    (void)actor, (void)arg;
+}
+
+static ht_err put_page(struct thing *t, const char *data)
+{
+    snprintf(t->name, sizeof t->name, "/%td", t - things);
+    return gw_pages_put(site, t->name, "text/plain", data, 0);
+}
+
+/* Each frame is of a new pair. */
+static ht_err push_frame(struct thing *t)
+{
+    static uint64_t pushed;
+    struct hti_frame *frame = hti_frame_new(1, splitmix(++pushed));
+
+    (void)t;
+    must(frame != NULL ? HT_OK : HT_ENOMEM, "frame");
+    hti_queues_push(&queues, frame);
+    return HT_OK;
+}
+
+static ht_err pop_frame(struct thing *t)
+{
+    struct hti_slice slice;
+
+    (void)t;
+    must(hti_queues_pop(&queues, &slice) ? HT_OK : HT_ENOENT, "pop");
+    hti_frame_free(slice.frame);
+    return HT_OK;
+}
+
 static ht_err ask_entity(const char *type, const char *sign, const char *text)
 {
     char name[32], variant[32];
@@ -347,6 +459,8 @@ PAIR(join,
      ht_group_join(node, NULL, "g", t->actor),
      ht_group_leave(node, NULL, "g", t->actor))
 PAIR(come, announce(t, true), announce(t, false))
+PAIR(crowd, collide(t, true), collide(t, false))
+PAIR(page, put_page(t, ""), put_page(t, NULL))
 PAIR(group,
      ht_group_join(node, NULL, t->name, boss),
      ht_group_leave(node, NULL, t->name, boss))
@@ -378,6 +492,7 @@ OP(follow,
    ht_spawn(node,
             &(ht_actor_spec){.behavior = &follower, .arg = t->name},
             NULL))
+OP(function, ht_run_in(node, ht_self(self), nothing, NULL, NULL))
 OP(stash, ht_cast(node, boss, "stash", NULL, 0))
 
 /* ---- using -------------------------------------------------------------- */
@@ -547,12 +662,35 @@ static ht_err metrics(struct thing *t)
     return err == HT_OK && actors < count ? HT_EFAILED : err;
 }
 
+/* An actor behind the followers is stolen, and runs. */
+static ht_err steal(struct thing *t)
+{
+    hti_actor_find(other, far.pid)->home = 0;
+    must(ht_cast(other, far, "", t, 0), "cast");
+    return hti_sched_steal(other, 1) && hti_sched_turn(other, 1, 1).ran
+               ? HT_OK
+               : HT_EFAILED;
+}
+
+static ht_err drained(struct thing *t)
+{
+    const ht_msg *msg;
+    ht_call call;
+
+    (void)t;
+    must(ht_drain(node, ht_self(self)), "drain");
+    return ht_receive(self, HT_INFINITE, &msg, &call) == HT_ECANCELLED
+               ? HT_OK
+               : HT_EFAILED;
+}
+
 OP(echo, echo_of(boss))
 OP(echo_far, echo_of(far))
 OP(node_down, (hti_rt_node_down(node, STRANGER, HT_ENODEDOWN), HT_OK))
 OP(stats, (hti_rt_stats(node, &(struct hti_rt_stats){0}), HT_OK))
 OP(down_full, (node_down(t), echo(t), HT_OK)) /* at the limit, it is refused */
 OP(by_key, route(t->name, HT_BY_KEY, HT_NEAR_ANY))
+OP(by_that_key, route("k", HT_BY_KEY, HT_NEAR_ANY))
 OP(by_zone, route("", HT_BY_TURN, HT_NEAR_ZONE))
 OP(stash_more, stash(t) == HT_OK ? echo(t) : HT_EFAILED)
 OP(tick, ht_sleep(self, 50))
@@ -603,10 +741,16 @@ static struct row {
     {"route by key", join, NULL, by_key, NULL, 0},
     {"nodes, and a route by key", come, uncome, by_key, NULL, 4000},
     {"route by key among nodes", come, NULL, by_key, NULL, 4000},
+    {"colliding pids, and their key", crowd, uncrowd, by_that_key, NULL, 0},
+    {"route by key, colliding pids", crowd, NULL, by_that_key, NULL, 0},
     {"route by zone", join, NULL, by_zone, NULL, 0},
     {"scopes", scope, unscope, NULL, NULL, 60000},
     {"actors and groups, and a page", scope, NULL, pages, NULL, 60000},
     {"actors, and all metrics", actor, NULL, metrics, NULL, 0},
+    {"followers, and a steal", NULL, NULL, steal, followers, 0},
+    {"functions passed in a drain", function, NULL, drained, NULL, 4000},
+    {"pairs that wait for a link", push_frame, pop_frame, NULL, no_frames, 0},
+    {"pages of a gateway", page, unpage, NULL, no_pages, 0},
     {"watched groups", watch, unwatch, NULL, NULL, 0},
     {"children", child, unchild, NULL, supervisor, 0},
     {"pools", pool, unpool, NULL, NULL, 0},
@@ -683,6 +827,12 @@ static void run(struct row *row)
     }
     if (row->first == peer) {
         ht_node_free(other);
+    } else if (row->first == followers) {
+        followers_free();
+    } else if (row->first == no_pages) {
+        gw_pages_free(site);
+    } else if (row->first == no_frames) {
+        hti_queues_fini(&queues);
     }
     hti_rights_fini(&certified);
     ring = hti_keyring_unref(ring);
