@@ -8,23 +8,35 @@
 #include <sys/queue.h>
 
 #include "base/setting.h"
+#include "base/tree.h"
 #include "node/own_file.h"
 #include "node/server.h"
 #include "proto/arena.h"
 
 #define LABELS_MAX 1024u
 
-/* A section: each of those without a label, and each with a label that was
- * read. */
+/* A section.  Each kind has one without a label.  If the kind has labels, that
+ * one only begins the chain of those that were read. */
 struct item {
     STAILQ_ENTRY(item) link;
+    RB_ENTRY(item) by_name;
     const ht_section *section;
-    const char *label; /* NULL: this kind has none */
-    unsigned line;     /* 0: not from the file */
-    void *data;        /* its own struct, or that of its part */
+    const char *label;
+    struct item *next, *last; /* of its kind; last is set without a label */
+    unsigned number;          /* in that chain, from 1 */
+    unsigned line;            /* 0: not from the file */
+    void *data;               /* its own struct, or that of its part */
     bool any_given;
     bool given[]; /* for each setting */
 };
+
+/* The struct of a section with a label, by which its item is found. */
+struct labelled {
+    const struct item *item;
+    uint64_t data[]; /* aligned as all of the arena */
+};
+_Static_assert(offsetof(struct labelled, data) == sizeof(struct labelled),
+               "data follows the struct");
 
 /* The arguments of an ht_config_set(), to repeat it. */
 struct set {
@@ -37,6 +49,7 @@ struct ht_config_file {
     const ht_part *const *parts;
     void **data; /* the structs of parts */
     STAILQ_HEAD(, item) items;
+    RB_HEAD(names, item) names;
     STAILQ_HEAD(, set) sets;
     struct hti_arena *memory; /* of everything, this struct too */
 };
@@ -67,6 +80,17 @@ const ht_part *hti_config_part(const ht_config_file *file, size_t i)
     return file->parts != NULL ? file->parts[i - 1] : NULL;
 }
 
+static int compare_items(const struct item *a, const struct item *b)
+{
+    int order = hti_then(0, (uintptr_t)a->section, (uintptr_t)b->section);
+
+    return order != 0 ? order
+                      : strcmp(a->label != NULL ? a->label : "",
+                               b->label != NULL ? b->label : "");
+}
+
+HTI_TREE(names, item, by_name, compare_items)
+
 static struct item *add_item(ht_config_file *file,
                              const ht_section *section,
                              const char *label,
@@ -83,7 +107,9 @@ static struct item *add_item(ht_config_file *file,
         item->section = section;
         item->label = label;
         item->data = data;
+        item->last = item;
         STAILQ_INSERT_TAIL(&file->items, item, link);
+        RB_INSERT(names, &file->names, item);
     }
     return item;
 }
@@ -104,25 +130,15 @@ find_section(const ht_config_file *file, const char *name, size_t len)
     return NULL;
 }
 
-/* label NULL: the section without a label.  *ret_count is the number of
- * sections with that name. */
+/* label NULL: the section without a label, which is always there. */
 static struct item *find_item(const ht_config_file *file,
                               const ht_section *section,
-                              const char *label,
-                              unsigned *ret_count)
+                              const char *label)
 {
-    struct item *item, *found = NULL;
+    struct names names = file->names; /* RB_FIND() takes no const */
 
-    *ret_count = 0;
-    STAILQ_FOREACH (item, &file->items, link) {
-        if (item->section == section) {
-            ++*ret_count;
-            if (label == NULL || strcmp(item->label, label) == 0) {
-                found = item;
-            }
-        }
-    }
-    return found;
+    return RB_FIND(names, &names,
+                   (&(struct item){.section = section, .label = label}));
 }
 
 /* count: the parts before it. */
@@ -136,7 +152,7 @@ static ht_err add_part(ht_config_file *file, size_t count, const ht_part *part)
     }
     for (const ht_section *at = part->sections; at != NULL && at->name != NULL;
          at++) {
-        if (at->size == 0 && !add_item(file, at, NULL, data)) {
+        if (!add_item(file, at, NULL, data)) {
             return HT_ENOMEM;
         }
     }
@@ -188,21 +204,29 @@ const void *ht_config_get(const ht_config_file *file, const ht_part *part)
     return NULL;
 }
 
+const void *hti_config_find(const ht_config_file *file,
+                            const char *section,
+                            const char *label)
+{
+    const struct item *item =
+        find_item(file, find_section(file, section, strlen(section)), label);
+
+    return item != NULL ? item->data : NULL;
+}
+
 const void *ht_config_next(const ht_config_file *file,
                            const char *section,
                            const void *previous)
 {
+    const ht_section *kind = find_section(file, section, strlen(section));
     const struct item *item;
-    bool behind = previous == NULL;
 
-    STAILQ_FOREACH (item, &file->items, link) {
-        if (behind && item->label != NULL &&
-            strcmp(item->section->name, section) == 0) {
-            return item->data;
-        }
-        behind |= item->data == previous;
+    if (kind == NULL) {
+        return NULL;
     }
-    return NULL;
+    item = previous == NULL ? find_item(file, kind, NULL)
+                            : ((const struct labelled *)previous - 1)->item;
+    return item->next != NULL ? item->next->data : NULL;
 }
 
 /* ---- mistakes ----------------------------------------------------------- */
@@ -243,10 +267,11 @@ static ht_err no_memory(struct parse *parse)
 static void
 open_labelled(struct parse *parse, const ht_section *section, const char *label)
 {
-    unsigned count;
-    struct item *item = find_item(parse->file, section, label, &count);
+    struct item *first = find_item(parse->file, section, NULL);
+    struct item *item = find_item(parse->file, section, label);
+    unsigned count = first->last->number;
+    struct labelled *own;
     const char *copy;
-    void *data;
 
     if (item != NULL && parse->line != 0) {
         (void)fail(parse, "[%s %s] is there twice", section->name, label);
@@ -259,13 +284,17 @@ open_labelled(struct parse *parse, const ht_section *section, const char *label)
     }
     if (item == NULL) {
         copy = hti_arena_text(parse->file->memory, label);
-        data = hti_arena_alloc(parse->file->memory, section->size);
-        if (copy == NULL || data == NULL ||
-            !(item = add_item(parse->file, section, copy, data))) {
+        own =
+            hti_arena_alloc(parse->file->memory, sizeof(*own) + section->size);
+        if (copy == NULL || own == NULL ||
+            !(item = add_item(parse->file, section, copy, own->data))) {
             (void)no_memory(parse);
             return;
         }
-        memcpy(data, &copy, sizeof(copy));
+        memcpy(own->data, &copy, sizeof(copy));
+        own->item = first->last->next = item;
+        first->last = item;
+        item->number = count + 1;
         item->line = parse->line;
     }
     parse->item = item;
@@ -276,7 +305,6 @@ static void open_section(struct parse *parse, const char *text)
 {
     const ht_section *section;
     const char *label;
-    unsigned count;
     size_t len;
 
     text += strspn(text, " \t");
@@ -293,7 +321,7 @@ static void open_section(struct parse *parse, const char *text)
     } else if (*label != '\0') {
         (void)fail(parse, "[%s] takes no name", section->name);
     } else {
-        parse->item = find_item(parse->file, section, NULL, &count);
+        parse->item = find_item(parse->file, section, NULL);
         parse->item->line = parse->line != 0 ? parse->line : parse->item->line;
     }
 }
@@ -722,7 +750,6 @@ void hti_config_differences(const ht_config_file *before,
 {
     const struct item *item;
     const ht_part *part;
-    unsigned count;
 
     for (size_t i = 0; (part = hti_config_part(after, i)) != NULL; i++) {
         for (const ht_section *section = part->sections;
@@ -736,7 +763,7 @@ void hti_config_differences(const ht_config_file *before,
                 }
                 continue;
             }
-            item = find_item(after, section, NULL, &count);
+            item = find_item(after, section, NULL);
             for (; at->name != NULL; at++) {
                 if (!at->live &&
                     !hti_setting_equal(at, before->data[i], item->data)) {

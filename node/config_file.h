@@ -30,6 +30,10 @@ HT_MUSTUSE ht_err hti_config_parse(ht_config_file *file,
 /* Reads the same file again, and repeats all ht_config_set(). */
 HT_MUSTUSE ht_err hti_config_again(const ht_config_file *file,
                                    ht_config_file **ret_file);
+/* Returns the struct of [section label]; NULL: there is none. */
+const void *hti_config_find(const ht_config_file *file,
+                            const char *section,
+                            const char *label);
 /* Returns part i, or NULL if there are no more. */
 const ht_part *hti_config_part(const ht_config_file *file, size_t i);
 /* Calls fn for each setting that differs and cannot change while the node runs.

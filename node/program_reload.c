@@ -12,12 +12,16 @@ static void on_difference(void *arg, const char *section, const char *name)
 
 /* ---- peers -------------------------------------------------------------- */
 
+/* Only a section that was added, changed or renamed needs the search. */
 static bool has_peer(const ht_config_file *file,
                      const struct hti_peer_section *peer)
 {
-    const void *at = NULL;
+    const void *at = hti_config_find(file, "peer", peer->label);
 
-    while ((at = ht_config_next(file, "peer", at)) != NULL) {
+    if (at != NULL && hti_settings_equal(hti_peer_settings, at, peer)) {
+        return true;
+    }
+    for (at = NULL; (at = ht_config_next(file, "peer", at)) != NULL;) {
         if (hti_settings_equal(hti_peer_settings, at, peer)) {
             return true;
         }

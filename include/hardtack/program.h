@@ -133,7 +133,8 @@ HT_API HT_MUSTUSE ht_err ht_config_set(ht_config_file *file,
 HT_API const void *ht_config_get(const ht_config_file *file,
                                  const ht_part *part);
 /** Returns the struct of the next section [section LABEL] after previous, or of
- *  the first one if previous is NULL.  NULL: there are no more. */
+ *  the first one if previous is NULL.  previous must be what this has returned
+ *  for that file and section.  NULL: there are no more. */
 HT_API const void *ht_config_next(const ht_config_file *file,
                                   const char *section,
                                   const void *previous);

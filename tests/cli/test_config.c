@@ -486,7 +486,37 @@ static void test_many_parts_and_settings(void **state)
     ht_config_free(file);
 }
 
+/* The labels sort in another order than that of the file. */
+static void test_many_sections_keep_their_order(void **state)
+{
+    enum { MANY = 1024 };
+    static const char one_more[] = "[peer x]\n";
+    const struct hti_peer_section *peer = NULL;
+    ht_config_file *file;
+    char text[64];
+
+    (void)state;
+    CHECK_OK(hti_config_new("t.conf", NULL, &file));
+    for (unsigned i = 0; i < MANY; i++) {
+        snprintf(text, sizeof(text), "[peer %u]\n[role %u]\n", i, i);
+        CHECK_OK(hti_config_parse(file, text, strlen(text)));
+    }
+    for (unsigned i = 0; i < MANY; i++) {
+        snprintf(text, sizeof(text), "%u", i);
+        peer = ht_config_next(file, "peer", peer);
+        assert_string_equal(peer->label, text);
+        CHECK(hti_config_find(file, "peer", text) == peer);
+    }
+    CHECK(ht_config_next(file, "peer", peer) == NULL);
+    CHECK(ht_config_next(file, "node", NULL) == NULL);
+    CHECK(ht_config_next(file, "unknown", NULL) == NULL);
+    CHECK(hti_config_find(file, "peer", "x") == NULL);
+    CHECK_ERR(hti_config_parse(file, one_more, strlen(one_more)), HT_ECONFIG);
+    ht_config_free(file);
+}
+
 CHECK_MAIN(cmocka_unit_test(test_many_parts_and_settings),
+           cmocka_unit_test(test_many_sections_keep_their_order),
            cmocka_unit_test(test_a_gateway),
            cmocka_unit_test(test_who_may_reach_what),
            cmocka_unit_test(test_every_node_setting),
