@@ -228,7 +228,6 @@ struct ht_actor {
     _Atomic uint32_t news;            /* queued events of groups and nodes */
     STAILQ_ENTRY(ht_actor) run_entry; /* the run queue's lock */
     uint32_t run_ticket; /* the same: hti_sched.stayed when it was queued */
-    _Atomic uint32_t next_active; /* see hti_slot_activate() */
     /* (lock) */
     char *stop_text;
     struct hti_relation_list relations;
@@ -335,11 +334,11 @@ struct ht_node {
 
     /* actors; written under lock */
     _Atomic(struct ht_actor *) *slots; /* HTI_SLOT_CHUNKS_MAX chunks */
-    _Atomic uint32_t slots_count;      /* made so far */
+    _Atomic bool *active;         /* for each chunk: see hti_slot_activate() */
+    _Atomic uint32_t slots_count; /* made so far */
     struct hti_run_queue free_slots;
     uint32_t senders; /* HTI_MAY_* of actors without a name */
     _Atomic uint64_t actors;
-    _Atomic uint32_t active; /* any thread: see hti_slot_activate() */
 
     /* relations (lock) */
     struct hti_relation_list *remote_ends;
@@ -422,11 +421,16 @@ void hti_sched_take_back(struct hti_sched *sched);
 void hti_schedule(ht_actor *actor);
 /* The runner lets go of a slot that has more to do. */
 void hti_schedule_again(ht_actor *actor);
-/* A slot that is not IDLE, or has a load, must be in the list of active slots:
- * the gauges of mailboxes count no others.  The list is linked by index, and
- * next_active is 0 outside of it.  Any thread. */
-#define HTI_ACTIVE_END UINT32_MAX
-void hti_slot_activate(ht_actor *actor);
+/* Marks the slot's chunk.  That must follow each end of IDLE: the gauges of
+ * mailboxes look at no other chunks.  Any thread. */
+static inline void hti_slot_activate(const ht_actor *a)
+{
+    _Atomic bool *active = &a->node->active[(a->index - 1) / HTI_SLOT_CHUNK];
+
+    if (HTI_SELDOM(!atomic_load(active))) {
+        atomic_store(active, true);
+    }
+}
 /* Something was pushed: have the slot's runner look.  True: it has none, and
  * the caller must schedule it. */
 static inline bool hti_actor_alert(ht_actor *a)
@@ -439,9 +443,7 @@ static inline bool hti_actor_alert(ht_actor *a)
         atomic_exchange(&a->run_state, HTI_RUN_QUEUED) != HTI_RUN_IDLE) {
         return false;
     }
-    if (HTI_SELDOM(atomic_load(&a->next_active) == 0)) {
-        hti_slot_activate(a);
-    }
+    hti_slot_activate(a);
     return true;
 }
 static inline void hti_actor_wake(ht_actor *a)
@@ -510,9 +512,8 @@ static inline ht_actor *hti_actor_find(const ht_node *node, uint64_t pid)
 ht_actor *hti_slot_take(ht_node *node);
 void hti_slot_give_back(ht_actor *actor);
 void hti_slots_free(ht_node *node);
-/* Drops the slots that have come to rest from the list of active ones, and
- * calls fn for the others.  One thread at a time, or each would miss the
- * other's slots. */
+/* Calls fn for the slots that have a load, and unmarks the chunks that have
+ * come to rest.  One thread at a time, or each would miss the other's chunk. */
 void hti_slots_each_active(ht_node *node,
                            void (*fn)(const ht_actor *actor, void *arg),
                            void *arg);

@@ -32,7 +32,6 @@ static void node_init(ht_node *node, const struct hti_rt_config *config)
     node->host_arg = config->host_arg;
     node->host->random(node->host_arg, &node->hash_key, sizeof(node->hash_key));
     atomic_init(&node->number_next, 1);
-    atomic_init(&node->active, HTI_ACTIVE_END);
     STAILQ_INIT(&node->free_slots);
     pthread_mutex_init(&node->lock, NULL);
     pthread_mutex_init(&node->threads_lock, NULL);
@@ -66,7 +65,8 @@ ht_err hti_rt_new(const struct hti_rt_config *config, ht_node **ret_node)
     node_init(node, config);
     node->name = hti_alloc(strlen(config->name) + 1);
     node->slots = calloc(HTI_SLOT_CHUNKS_MAX, sizeof(*node->slots));
-    if (node->name == NULL || node->slots == NULL) {
+    node->active = calloc(HTI_SLOT_CHUNKS_MAX, sizeof(*node->active));
+    if (node->name == NULL || node->slots == NULL || node->active == NULL) {
         goto fail;
     }
     memcpy(node->name, config->name, strlen(config->name) + 1);

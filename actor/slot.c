@@ -51,7 +51,7 @@ static ht_actor *slot_new(ht_node *node)
     }
     a = &chunk[count % HTI_SLOT_CHUNK];
     slot_init(node, a, count + 1);
-    atomic_store_explicit(&node->slots_count, count + 1, memory_order_release);
+    atomic_store(&node->slots_count, count + 1); /* before its chunk's mark */
     return a;
 }
 
@@ -103,35 +103,34 @@ void hti_slot_give_back(ht_actor *a)
     pthread_mutex_unlock(&node->lock);
 }
 
-HTI_RARE void hti_slot_activate(ht_actor *a)
-{
-    uint32_t next = 0;
-
-    if (!atomic_compare_exchange_strong(&a->next_active, &next,
-                                        HTI_ACTIVE_END)) {
-        return;
-    }
-    next = atomic_load(&a->node->active);
-    do {
-        atomic_store_explicit(&a->next_active, next, memory_order_relaxed);
-    } while (!atomic_compare_exchange_weak(&a->node->active, &next, a->index));
-}
-
 void hti_slots_each_active(ht_node *node,
                            void (*fn)(const ht_actor *actor, void *arg),
                            void *arg)
 {
-    uint32_t next = atomic_exchange(&node->active, HTI_ACTIVE_END);
-    ht_actor *a;
+    uint32_t count = atomic_load(&node->slots_count);
 
-    while ((a = hti_slot_at(node, next)) != NULL) {
-        /* First take it out, then look: so either its next wake finds it
-         * outside, or we see that wake, or the load that it has left. */
-        next = atomic_exchange(&a->next_active, 0);
-        if (atomic_load(&a->run_state) != HTI_RUN_IDLE ||
-            atomic_load(&a->load) != 0) {
-            hti_slot_activate(a);
-            fn(a, arg);
+    for (uint32_t from = 0; from < count; from += HTI_SLOT_CHUNK) {
+        _Atomic bool *active = &node->active[from / HTI_SLOT_CHUNK];
+        bool busy = false;
+        const ht_actor *a;
+
+        if (!atomic_load(active)) {
+            continue;
+        }
+        /* First unmark, then look: so either the next wake marks it again, or
+         * we see that wake, or the load that it has left. */
+        atomic_store(active, false);
+        a = atomic_load(&node->slots[from / HTI_SLOT_CHUNK]);
+        for (uint32_t end = atomic_load(&node->slots_count), i = from;
+             i < end && i < from + HTI_SLOT_CHUNK; i++, a++) {
+            busy |= atomic_load(&a->run_state) != HTI_RUN_IDLE;
+            if (atomic_load(&a->load) != 0) {
+                busy = true;
+                fn(a, arg);
+            }
+        }
+        if (busy) {
+            atomic_store(active, true);
         }
     }
 }
@@ -141,6 +140,8 @@ void hti_slots_free(ht_node *node)
     uint32_t count =
         atomic_load_explicit(&node->slots_count, memory_order_relaxed);
 
+    free((void *)node->active);
+    node->active = NULL;
     if (node->slots == NULL) {
         return;
     }

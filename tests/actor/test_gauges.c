@@ -4,7 +4,7 @@
 
 #include "tests/actor/threads.h"
 
-enum { ACTORS = 64, ROUNDS = 100 };
+enum { ACTORS = 2 * HTI_SLOT_CHUNK, ROUNDS = 12 };
 
 static atomic_ulong held;
 
@@ -60,7 +60,7 @@ static void test_an_actor_at_rest_is_left_out_until_it_is_woken(void **state)
     }
     for (unsigned woken = 1; woken <= ACTORS; woken *= 2) {
         check(one.node, 0, 0);
-        CHECK(one.node->active == HTI_ACTIVE_END);
+        CHECK(!one.node->active[0] && !one.node->active[1]);
         for (size_t i = 0; i < woken; i++) {
             CHECK_OK(ht_cast(one.node, refs[i], "x", "ab", 2));
         }
