@@ -178,6 +178,17 @@ struct nearest {
     uint64_t distance;
 };
 
+/* A peer can choose two ids that share points.  Those have different places in
+ * their rows, so the order in which the ids came does not decide. */
+static bool wins_tie(const struct hti_keys *keys,
+                     const struct point *a,
+                     const struct point *b)
+{
+    return a->hash != b->hash
+               ? a->hash < b->hash
+               : (a - keys->points) % POINTS < (b - keys->points) % POINTS;
+}
+
 /* Each point below the child with the probe's bit is nearer than all below the
  * other. */
 static inline void search(const struct hti_keys *keys,
@@ -193,7 +204,7 @@ static inline void search(const struct hti_keys *keys,
 
         if (distance <= best->distance &&
             (distance < best->distance || best->point == NULL ||
-             p->hash < best->point->hash)) {
+             wins_tie(keys, p, best->point))) {
             *best = (struct nearest){p, distance};
         }
         p = p->child[bit] != NULL ? p->child[bit] : p->child[!bit];

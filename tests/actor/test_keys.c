@@ -90,6 +90,25 @@ static void test_ids_that_leave_most_buckets_empty(void **state)
     come_and_go();
 }
 
+static void test_ids_that_share_points_in_any_order(void **state)
+{
+    struct hti_keys *keys[2] = {hti_keys_new(IDS), hti_keys_new(IDS)};
+
+    (void)state;
+    for (unsigned i = 0; i < 2 * IDS; i++) {
+        unsigned at = i < IDS ? i : 2 * IDS - 1 - i;
+
+        (void)hti_keys_add(&keys[i / IDS], splitmix_undo(at), &entries[at]);
+    }
+    for (uint64_t key = 0; key < 1000; key++) {
+        assert_ptr_equal(hti_keys_find(keys[0], splitmix(key), 16),
+                         hti_keys_find(keys[1], splitmix(key), 16));
+    }
+    free(keys[0]);
+    free(keys[1]);
+}
+
 CHECK_MAIN(cmocka_unit_test(test_ordinary_ids),
+           cmocka_unit_test(test_ids_that_share_points_in_any_order),
            cmocka_unit_test(test_ids_that_fill_one_bucket),
            cmocka_unit_test(test_ids_that_leave_most_buckets_empty))
