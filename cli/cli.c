@@ -176,7 +176,7 @@ static void take_option(size_t i, char *arg, struct argp_state *state)
 
     if (sources[i].section != NULL) {
         if (given == NULL && (given = calloc(most, sizeof(*given))) == NULL) {
-            argp_error(state, "too many options");
+            argp_error(state, "%s", ht_strerror(HT_ENOMEM));
             return;
         }
         given[given_count++] =
@@ -188,7 +188,7 @@ static void take_option(size_t i, char *arg, struct argp_state *state)
         memcpy(field, &value, sizeof(value));
     } else if (setting->type == HT_SETTING_LIST) {
         if (!append(field, value, most)) {
-            argp_error(state, "too many --%s", setting->name);
+            argp_error(state, "%s", ht_strerror(HT_ENOMEM));
         }
     } else if (!hti_setting_read(setting, value, sources[i].base, expected,
                                  sizeof(expected))) {

@@ -3,10 +3,10 @@
  * sender and target.
  *
  * Control frames go first.  A pair that had nothing waiting goes next, once,
- * with up to HTI_TURN_BYTES; then the pairs take turns of that size.  So a
- * small message does not wait for the large ones of others, and the frames of
- * one pair stay in order.  This is the scheme of fq_codel (RFC 8290, section
- * 4).
+ * with up to HTI_TURN_BYTES (256 such pairs in a round); then the pairs take
+ * turns of that size.  So a small message does not wait for the large ones of
+ * others, and the frames of one pair stay in order.  This is the scheme of
+ * fq_codel (RFC 8290, section 4).
  *
  * A cast to many belongs to several pairs.  It waits in a queue of its sender,
  * until that sender's earlier frames are sent, and the sender's later frames

@@ -125,7 +125,7 @@ HT_API int ht_gateway_port(const ht_gateway *gateway);
  *
  * Returns HT_OK; HT_EINVAL (a path without / at its beginning, or with a
  * character that a URL encodes; no type); HT_ETOOBIG (more than half of
- * queued_bytes_max); HT_ENOENT (nothing to remove).
+ * queued_bytes_max); HT_ENOENT (nothing to remove); HT_ENOMEM.
  */
 HT_API HT_MUSTUSE ht_err ht_gateway_page(ht_gateway *gateway,
                                          const char *path,
