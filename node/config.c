@@ -387,47 +387,72 @@ static ht_err load_accepted(const struct hti_settings *s,
     return err;
 }
 
+static int compare_cookies(const ht_bytes *a, const ht_bytes *b)
+{
+    return a->len != b->len ? (a->len < b->len ? -1 : 1)
+                            : memcmp(a->data, b->data, a->len);
+}
+
+struct owned {
+    ht_bytes cookie;
+    const char *role;
+};
+
+static int compare_owned(const void *a, const void *b)
+{
+    const struct owned *x = a, *y = b;
+    int order = compare_cookies(&x->cookie, &y->cookie);
+
+    return order != 0 ? order : strcmp(x->role, y->role);
+}
+
 /* Refuses a cookie that also belongs to another role or to the cluster, because
  * it would not tell who the peer is. */
-static ht_err set_roles(struct hti_keyring *ring,
-                        const struct accepted *accepted)
+static ht_err check_owners(const struct accepted *accepted)
 {
-    const char **roles = accepted->roles;
+    struct owned *all = calloc(accepted->count + 1, sizeof(*all));
+    ht_err err = HT_OK;
 
-    for (size_t i = 0; i < accepted->count; i++) {
-        hti_keyring_set_role(ring, i, roles[i]);
+    if (all == NULL) {
+        return HT_ENOMEM;
     }
     for (size_t i = 0; i < accepted->count; i++) {
-        const char *found = hti_keyring_role(
-            ring, hti_keyring_find(ring, hti_keyring_at(ring, i)->id));
+        all[i] = (struct owned){accepted->cookies[i], accepted->roles[i]};
+    }
+    qsort(all, accepted->count, sizeof(*all), compare_owned);
+    for (size_t i = 1; i < accepted->count && err == HT_OK; i++) {
+        const struct owned *a = &all[i - 1], *b = &all[i];
 
-        if (strcmp(found, roles[i]) != 0) {
-            return hti_start_fail(HT_ECONFIG,
-                                  "a cookie of role %s is not its own",
-                                  found[0] != '\0' ? found : roles[i]);
+        if (compare_cookies(&a->cookie, &b->cookie) == 0 &&
+            strcmp(a->role, b->role) != 0) {
+            err = hti_start_fail(
+                HT_ECONFIG, "%s%s and role %s have the same cookie",
+                a->role[0] != '\0' ? "role " : "the cluster", a->role, b->role);
         }
     }
-    return HT_OK;
+    free(all);
+    return err;
 }
 
 static ht_err derive(const struct hti_settings *s,
                      const struct accepted *accepted,
                      const struct hti_cookies *ractor,
+                     const struct hti_keyring *old,
                      struct hti_keyring **ret_keys)
 {
-    ht_err err = hti_keyring_new(
-        accepted->cookies, accepted->count, ractor->at, ractor->count,
+    ht_err err = hti_keyring_renew(
+        old, accepted->cookies, accepted->count, ractor->at, ractor->count,
         s->c.cluster, s->c.fast_kdf ? HTI_KDF_FAST : HTI_KDF_INTERACTIVE,
         ret_keys);
 
     if (err != HT_OK) {
         return hti_start_fail(err, "deriving keys: %s", ht_strerror(err));
     }
-    err = set_roles(*ret_keys, accepted);
-    if (err == HT_OK) {
-        err = hti_settings_erlang_keys(s, accepted->cookies, accepted->count,
-                                       *ret_keys);
+    for (size_t i = 0; i < accepted->count; i++) {
+        hti_keyring_set_role(*ret_keys, i, accepted->roles[i]);
     }
+    err = hti_settings_erlang_keys(s, accepted->cookies, accepted->count,
+                                   *ret_keys);
     if (err != HT_OK) {
         *ret_keys = hti_keyring_unref(*ret_keys);
     }
@@ -436,6 +461,7 @@ static ht_err derive(const struct hti_settings *s,
 
 ht_err hti_settings_keys(const struct hti_settings *settings,
                          const struct hti_access *access,
+                         const struct hti_keyring *old,
                          struct hti_keyring **ret_keys)
 {
     struct hti_cookies read = {0}, ractor_read = {0};
@@ -455,7 +481,10 @@ ht_err hti_settings_keys(const struct hti_settings *settings,
         err = load_accepted(settings, cookies, access, &accepted);
     }
     if (err == HT_OK) {
-        err = derive(settings, &accepted, ractor, ret_keys);
+        err = check_owners(&accepted);
+    }
+    if (err == HT_OK) {
+        err = derive(settings, &accepted, ractor, old, ret_keys);
     }
     sodium_free(accepted.text);
     free(accepted.cookies);

@@ -79,10 +79,12 @@ HT_MUSTUSE ht_err hti_access_new(const struct hti_settings *settings,
                                  struct hti_access **ret_access);
 void hti_access_free(struct hti_access *access);
 
-/* Derives the keys of all cookies; those of roles come last.  Reads cookie
- * files, and so blocks.  Also HT_EACCES, HT_ENOENT or HT_EIO. */
+/* Derives the keys of all cookies; those of roles come last.  Those that old
+ * has are copied; it may be NULL.  Reads cookie files, and so blocks.  Also
+ * HT_EACCES, HT_ENOENT or HT_EIO. */
 HT_MUSTUSE ht_err hti_settings_keys(const struct hti_settings *settings,
                                     const struct hti_access *access,
+                                    const struct hti_keyring *old,
                                     struct hti_keyring **ret_keys);
 
 #endif /* HTI_NODE_CONFIG_H */

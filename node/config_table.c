@@ -562,9 +562,9 @@ static const ht_section sections[] = {
      .help =
          "Nodes that connect with another cookie, and have fewer rights: "
          "only those that [allow] sections give to the role NAME.  Each cookie "
-         "makes a start or a reload about 55 ms longer.  With a listener "
-         "without encryption, "
-         "there may be " PLAIN_TEXT " cookies in all."},
+         "makes a start about 55 ms longer, and a reload only if it is new.  "
+         "With a listener without encryption, there may be " PLAIN_TEXT
+         " cookies in all."},
     {.name = "allow",
      .settings = allow,
      .size = sizeof(struct hti_allow_section),

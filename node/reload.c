@@ -22,6 +22,7 @@ static ht_err read_again(struct hti_server *server,
                          struct hti_keyring **ret_keys,
                          struct hti_tls **ret_tls)
 {
+    struct hti_keyring *old = hti_cluster_keys(server->cluster);
     ht_err err = HT_OK;
 
     if (access != NULL) {
@@ -30,8 +31,9 @@ static ht_err read_again(struct hti_server *server,
     if (err == HT_OK) {
         err = hti_settings_keys(server->settings,
                                 access != NULL ? *ret_access : server->access,
-                                ret_keys);
+                                old, ret_keys);
     }
+    hti_keyring_unref(old);
     return err == HT_OK ? hti_server_read_tls(server->settings, ret_tls) : err;
 }
 
@@ -72,8 +74,8 @@ static ht_err reload(struct hti_server *server, const ht_access *access)
     if (err == HT_OK) {
         use(server, new_access, keys, tls);
         hti_log(&server->log, HT_LOG_INFO, "HT-NODE-RELOAD",
-                "node=%s cookies=%zu", server->settings->full_name,
-                hti_keyring_count(keys));
+                "node=%s cookies=%zu hashed=%zu", server->settings->full_name,
+                hti_keyring_count(keys), hti_keyring_hashed(keys));
     } else {
         hti_access_free(new_access);
         hti_log(&server->log, HT_LOG_ERROR, "HT-NODE-RELOAD",

@@ -295,7 +295,7 @@ static ht_err build(struct hti_server *server, const ht_access *access)
     ht_err err = hti_access_new(server->settings, access, &server->access);
 
     if (err == HT_OK) {
-        err = hti_settings_keys(server->settings, server->access, &keys);
+        err = hti_settings_keys(server->settings, server->access, NULL, &keys);
     }
     if (err == HT_OK) {
         err = hti_keyring_new_peercred(&server->peercred);

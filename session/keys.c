@@ -14,6 +14,7 @@
 #define COOKIE_BYTES_MAX 4096
 #define SALT_LABEL       "hardtack-salt-1"
 #define PEERCRED_LABEL   "hardtack-peercred-1"
+#define TAG_BYTES        16
 
 /* sodium_malloc() aligns the end of a block to a page, not its start. */
 static_assert(_Alignof(struct hti_keys) == 1, "guarded blocks are unaligned");
@@ -24,16 +25,25 @@ struct by_id {
     const struct hti_keys *keys;
 };
 
+/* A fast hash of a cookie, by which the next ring finds its keys.  It is as
+ * secret as the cookie, since a weak one could be guessed from it. */
+struct tag {
+    uint8_t bytes[TAG_BYTES];
+};
+
 struct hti_keyring {
     _Atomic unsigned refs;
     bool is_public;
     size_t count;
+    size_t hashed;
     size_t ractor_count;
     /* Everything secret, in one guarded block that is read-only once it is
-     * filled: the keys, and then the ractor cookies, one after the other. */
+     * filled: the keys, their tags, and then the ractor cookies. */
     struct hti_keys *secrets;
-    ht_bytes *ractor;    /* point into secrets */
-    struct by_id *by_id; /* sorted */
+    struct tag *tags;          /* points into secrets */
+    ht_bytes *ractor;          /* point into secrets */
+    struct by_id *by_id;       /* sorted */
+    const struct tag **by_tag; /* sorted */
     char (*roles)[HTI_ROLE_BYTES_MAX + 1];
     /* Holds Erlang's cookies as they are, like those of ractor; or NULL. */
     struct hti_keyring *erlang;
@@ -48,6 +58,7 @@ static void keyring_free(struct hti_keyring *ring)
     sodium_free(ring->secrets); /* wipes; does nothing for NULL */
     free(ring->ractor);
     free(ring->by_id);
+    free(ring->by_tag);
     free(ring->roles);
     free(ring);
 }
@@ -115,11 +126,49 @@ static ht_err derive_cookie(struct hti_keys *ret_keys,
     return err;
 }
 
+/* It covers all that the keys depend on, or wrong ones would be taken over. */
+static void make_tag(struct tag *ret_tag,
+                     ht_bytes cookie,
+                     const uint8_t salt[crypto_pwhash_SALTBYTES],
+                     enum hti_kdf kdf)
+{
+    uint8_t key[crypto_pwhash_SALTBYTES + 1] = {(uint8_t)kdf};
+
+    memcpy(key + 1, salt, crypto_pwhash_SALTBYTES);
+    crypto_generichash(ret_tag->bytes, TAG_BYTES, cookie.data, cookie.len, key,
+                       sizeof(key));
+}
+
+static int compare_tags(const void *a, const void *b)
+{
+    const struct tag *const *x = a, *const *y = b;
+
+    return memcmp((*x)->bytes, (*y)->bytes, TAG_BYTES);
+}
+
+/* Copies the keys of cookie i from old.  false: that does not have them. */
+static bool
+take_over(struct hti_keyring *ring, size_t i, const struct hti_keyring *old)
+{
+    const struct tag *tag = &ring->tags[i];
+    const struct tag *const *found =
+        old != NULL ? bsearch(&tag, old->by_tag, old->count,
+                              sizeof(const struct tag *), compare_tags)
+                    : NULL;
+
+    if (found != NULL) {
+        ring->secrets[i] = old->secrets[*found - old->tags];
+    }
+    return found != NULL;
+}
+
 static ht_err keyring_alloc(size_t count,
                             size_t ractor_count,
                             size_t ractor_bytes,
                             struct hti_keyring **ret_ring)
 {
+    size_t bytes =
+        count * (sizeof(struct hti_keys) + sizeof(struct tag)) + ractor_bytes;
     struct hti_keyring *ring;
 
     if (sodium_init() < 0) {
@@ -132,16 +181,17 @@ static ht_err keyring_alloc(size_t count,
     atomic_init(&ring->refs, 1);
     ring->count = count;
     ring->ractor_count = ractor_count;
-    ring->secrets =
-        sodium_malloc(count * sizeof(*ring->secrets) + ractor_bytes);
+    ring->secrets = sodium_malloc(bytes);
     ring->ractor = calloc(ractor_count + 1, sizeof(*ring->ractor));
     ring->by_id = calloc(count + 1, sizeof(*ring->by_id));
+    ring->by_tag = calloc(count + 1, sizeof(const struct tag *));
     ring->roles = calloc(count + 1, sizeof(*ring->roles));
     if (ring->secrets == NULL || ring->ractor == NULL || ring->by_id == NULL ||
-        ring->roles == NULL) {
+        ring->by_tag == NULL || ring->roles == NULL) {
         keyring_free(ring);
         return HT_ENOMEM;
     }
+    ring->tags = (struct tag *)(ring->secrets + count);
     *ret_ring = ring;
     return HT_OK;
 }
@@ -163,7 +213,7 @@ check_cookies(const ht_bytes *cookies, size_t count, size_t *ret_bytes)
 
 static void keep_ractor(struct hti_keyring *ring, const ht_bytes *cookies)
 {
-    uint8_t *at = (uint8_t *)(ring->secrets + ring->count);
+    uint8_t *at = (uint8_t *)(ring->tags + ring->count);
 
     for (size_t i = 0; i < ring->ractor_count; i++) {
         memcpy(at, cookies[i].data, cookies[i].len);
@@ -183,7 +233,9 @@ static void keyring_finish(struct hti_keyring *ring)
     for (size_t i = 0; i < ring->count; i++) {
         memcpy(ring->by_id[i].id, ring->secrets[i].id, HTI_KEY_ID_BYTES);
         ring->by_id[i].keys = &ring->secrets[i];
+        ring->by_tag[i] = &ring->tags[i];
     }
+    qsort(ring->by_tag, ring->count, sizeof(const struct tag *), compare_tags);
     qsort(ring->by_id, ring->count, sizeof(*ring->by_id), compare_ids);
     sodium_mprotect_readonly(ring->secrets);
 }
@@ -195,6 +247,19 @@ ht_err hti_keyring_new(const ht_bytes *cookies,
                        const char *cluster,
                        enum hti_kdf kdf,
                        struct hti_keyring **ret_ring)
+{
+    return hti_keyring_renew(NULL, cookies, count, ractor_cookies, ractor_count,
+                             cluster, kdf, ret_ring);
+}
+
+ht_err hti_keyring_renew(const struct hti_keyring *old,
+                         const ht_bytes *cookies,
+                         size_t count,
+                         const ht_bytes *ractor_cookies,
+                         size_t ractor_count,
+                         const char *cluster,
+                         enum hti_kdf kdf,
+                         struct hti_keyring **ret_ring)
 {
     uint8_t salt[crypto_pwhash_SALTBYTES];
     struct hti_keyring *ring = NULL;
@@ -213,7 +278,11 @@ ht_err hti_keyring_new(const ht_bytes *cookies,
     }
     make_salt(salt, cluster == NULL ? "" : cluster);
     for (size_t i = 0; i < count && err == HT_OK; i++) {
-        err = derive_cookie(&ring->secrets[i], cookies[i], salt, kdf);
+        make_tag(&ring->tags[i], cookies[i], salt, kdf);
+        if (!take_over(ring, i, old)) {
+            err = derive_cookie(&ring->secrets[i], cookies[i], salt, kdf);
+            ring->hashed++;
+        }
     }
     if (err != HT_OK) {
         keyring_free(ring);
@@ -267,6 +336,11 @@ bool hti_keyring_is_public(const struct hti_keyring *ring)
 size_t hti_keyring_count(const struct hti_keyring *ring)
 {
     return ring->count;
+}
+
+size_t hti_keyring_hashed(const struct hti_keyring *ring)
+{
+    return ring->hashed;
 }
 
 const struct hti_keys *hti_keyring_at(const struct hti_keyring *ring, size_t i)

@@ -46,6 +46,15 @@ HT_MUSTUSE ht_err hti_keyring_new(const ht_bytes *cookies,
                                   const char *cluster,
                                   enum hti_kdf kdf,
                                   struct hti_keyring **ret_ring);
+/* The same, but it copies the keys that old has already; old may be NULL. */
+HT_MUSTUSE ht_err hti_keyring_renew(const struct hti_keyring *old,
+                                    const ht_bytes *cookies,
+                                    size_t count,
+                                    const ht_bytes *ractor_cookies,
+                                    size_t ractor_count,
+                                    const char *cluster,
+                                    enum hti_kdf kdf,
+                                    struct hti_keyring **ret_ring);
 /* The ring for a Unix socket, where the kernel vouches for the peer.  It has
  * one public, constant key, so that the handshake is the same everywhere. */
 HT_MUSTUSE ht_err hti_keyring_new_peercred(struct hti_keyring **ret_ring);
@@ -57,6 +66,8 @@ struct hti_keyring *hti_keyring_unref(struct hti_keyring *ring);
 bool hti_keyring_is_public(const struct hti_keyring *ring);
 
 size_t hti_keyring_count(const struct hti_keyring *ring);
+/* How many of its cookies went through Argon2id when it was made. */
+size_t hti_keyring_hashed(const struct hti_keyring *ring);
 const struct hti_keys *hti_keyring_at(const struct hti_keyring *ring, size_t i);
 /* Finds keys by id; NULL: the cookie is not known here.  If it is there twice,
  * this always finds the same of the two. */

@@ -241,7 +241,9 @@ HT_API int ht_node_fd(ht_node *node);
 HT_API ht_err ht_node_poll(ht_node *node, uint32_t timeout_ms);
 
 /** Reads the files of cookies and certificates again, for new connections.
- *  Blocks and fails as ht_node_start().  After an error nothing has changed. */
+ *  Blocks and fails as ht_node_start(), but hashes only cookies that are new.
+ *  What it replaces holds until it ends.  After an error nothing has changed.
+ */
 HT_API ht_err ht_node_reload(ht_node *node);
 /** Does the same, and replaces roles and rules.  Copies.  Connections to nodes
  *  that the old or new rules are about are closed and made again. */

@@ -139,6 +139,34 @@ static void test_new_rules_hold_for_all_roles(void **state)
     ht_node_free(hub);
 }
 
+/* The first two roles exchange their cookies, and a third is added. */
+static void test_a_reload_hashes_only_new_cookies(void **state)
+{
+    ht_config config = hub_config(HT_ENCRYPT_COOKIE, 2);
+    ht_node *hub = node_start(&config), *edge;
+    ht_role other[] = {{names[0], roles[1].cookie_file},
+                       {names[1], roles[0].cookie_file},
+                       roles[2]};
+    struct echo echo = {0};
+
+    (void)state;
+    echo_spawn(hub, &echo);
+    CHECK_OK(ht_node_set_access(hub, &(ht_access){other, 3, rules, 3}));
+    CHECK(log_has(&log_, "cookies=4 hashed=1"));
+    CHECK_OK(ht_node_reload(hub));
+    CHECK(log_has(&log_, "cookies=4 hashed=0"));
+    for (size_t i = 0; i < 3; i++) {
+        edge = edge_start(hub, HT_ENCRYPT_COOKIE, i);
+        CHECK_ERR(call_echo(edge), i == 0 ? HT_EDENIED : HT_OK);
+        ht_node_free(edge);
+    }
+    other[2].cookie_file = other[0].cookie_file;
+    CHECK_ERR(ht_node_set_access(hub, &(ht_access){other, 3, rules, 3}),
+              HT_ECONFIG);
+    CHECK(strstr(ht_start_error(), "role r0000 and role r0002") != NULL);
+    ht_node_free(hub);
+}
+
 /* Its pattern comes after those that have bits, and has another place in the
  * new rules: that of one which allows more. */
 static void test_a_peer_has_the_rights_of_its_pattern(void **state)
@@ -187,6 +215,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_each_role_has_its_own_rights),
         cmocka_unit_test(test_strangers_cannot_have_more_cookies_tried),
+        cmocka_unit_test(test_a_reload_hashes_only_new_cookies),
         cmocka_unit_test(test_a_peer_has_the_rights_of_its_pattern),
         cmocka_unit_test(test_new_rules_hold_for_all_roles)};
 

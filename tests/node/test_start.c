@@ -222,12 +222,12 @@ static void test_access(void **state)
     c.access.roles_count = 2;
     refused(&c, HT_ECONFIG, "there once");
     c.access.roles_count = 1;
-    refused(&c, HT_ECONFIG, "a cookie of role edge is not its own");
+    refused(&c, HT_ECONFIG, "the cluster and role edge have the same cookie");
     write_file(path, OTHER_COOKIE "\n", 0600);
     roles[1].name = "other";
     c.access.roles_count = 2;
     c.weak_cookie = true;
-    refused(&c, HT_ECONFIG, "is not its own");
+    refused(&c, HT_ECONFIG, "role edge and role other have the same cookie");
     c.weak_cookie = false;
     c.access.roles_count = 1;
     write_file(path, "short\n", 0600);

@@ -107,6 +107,40 @@ static void test_several_cookies(void **state)
     CHECK(hti_keyring_unref(NULL) == NULL);
 }
 
+/* Returns how many were hashed.  The keys must be those of a fresh ring. */
+static size_t
+renew(const struct hti_keyring *old, const char *cluster, enum hti_kdf kdf)
+{
+    const ht_bytes cookies[] = {{"three", 5}, {"r", 1}, {"one", 3}};
+    struct hti_keyring *ring, *fresh;
+    size_t hashed;
+
+    CHECK_OK(hti_keyring_renew(old, cookies, 3, NULL, 0, cluster, kdf, &ring));
+    CHECK_OK(hti_keyring_new(cookies, 3, NULL, 0, cluster, kdf, &fresh));
+    for (size_t i = 0; i < 3; i++) {
+        CHECK(memcmp(hti_keyring_at(ring, i), hti_keyring_at(fresh, i),
+                     sizeof(struct hti_keys)) == 0);
+    }
+    CHECK(hti_keyring_find(ring, hti_keyring_at(old, 1)->id) == NULL);
+    hashed = hti_keyring_hashed(ring);
+    hti_keyring_unref(ring);
+    hti_keyring_unref(fresh);
+    return hashed;
+}
+
+static void test_known_cookies_are_not_hashed_again(void **state)
+{
+    static const char *const cookies[] = {"one", "two", "three", NULL};
+    static const char *const ractor[] = {"r", NULL};
+    struct hti_keyring *old = ring_of(cookies, ractor);
+
+    (void)state;
+    CHECK(renew(old, "test", HTI_KDF_FAST) == 1);
+    CHECK(renew(old, "other", HTI_KDF_FAST) == 3);
+    CHECK(renew(old, "test", HTI_KDF_INTERACTIVE) == 3);
+    hti_keyring_unref(old);
+}
+
 static void test_refused_cookies(void **state)
 {
     static char huge[4097];
@@ -205,6 +239,7 @@ CHECK_MAIN(cmocka_unit_test(test_known_answers),
            cmocka_unit_test(test_cluster_and_cookie_decide),
            cmocka_unit_test(test_no_cluster),
            cmocka_unit_test(test_several_cookies),
+           cmocka_unit_test(test_known_cookies_are_not_hashed_again),
            cmocka_unit_test(test_refused_cookies),
            cmocka_unit_test(test_peercred_is_constant),
            cmocka_unit_test(test_ring_is_read_only),
