@@ -294,6 +294,7 @@ struct accepted {
     size_t count;
     char *text; /* the cookies, one after the other */
     size_t len, room;
+    bool was_unlocked; /* text was, at some time */
 };
 
 static ht_err make_room(struct accepted *accepted, size_t more)
@@ -308,6 +309,7 @@ static ht_err make_room(struct accepted *accepted, size_t more)
     if (text == NULL) {
         return HT_ENOMEM;
     }
+    accepted->was_unlocked |= !hti_guarded_is_locked(text, accepted->room);
     for (size_t i = 0, at = 0; i < accepted->count; i++) {
         ht_bytes *cookie = &accepted->cookies[i];
 
@@ -462,6 +464,7 @@ static ht_err derive(const struct hti_settings *s,
 ht_err hti_settings_keys(const struct hti_settings *settings,
                          const struct hti_access *access,
                          const struct hti_keyring *old,
+                         struct hti_log *log,
                          struct hti_keyring **ret_keys)
 {
     struct hti_cookies read = {0}, ractor_read = {0};
@@ -485,6 +488,13 @@ ht_err hti_settings_keys(const struct hti_settings *settings,
     }
     if (err == HT_OK) {
         err = derive(settings, &accepted, ractor, old, ret_keys);
+    }
+    if (err == HT_OK &&
+        (accepted.was_unlocked || !hti_keyring_is_locked(*ret_keys))) {
+        hti_log(log, HT_LOG_WARN, "HT-NODE-MEMLOCK",
+                "node=%s cookies=%zu text=\"cookies or keys could not be "
+                "locked in memory, and may be swapped out\"",
+                settings->full_name, accepted.count);
     }
     sodium_free(accepted.text);
     free(accepted.cookies);

@@ -7,6 +7,7 @@
 
 #include <hardtack/node.h>
 
+#include "base/log.h"
 #include "base/policy.h"
 #include "node/address.h"
 #include "node/cookie.h"
@@ -80,11 +81,12 @@ HT_MUSTUSE ht_err hti_access_new(const struct hti_settings *settings,
 void hti_access_free(struct hti_access *access);
 
 /* Derives the keys of all cookies; those of roles come last.  Those that old
- * has are copied; it may be NULL.  Reads cookie files, and so blocks.  Also
- * HT_EACCES, HT_ENOENT or HT_EIO. */
+ * has are copied; it may be NULL.  Warns if memory cannot be locked.  Reads
+ * cookie files, and so blocks.  Also HT_EACCES, HT_ENOENT or HT_EIO. */
 HT_MUSTUSE ht_err hti_settings_keys(const struct hti_settings *settings,
                                     const struct hti_access *access,
                                     const struct hti_keyring *old,
+                                    struct hti_log *log,
                                     struct hti_keyring **ret_keys);
 
 #endif /* HTI_NODE_CONFIG_H */

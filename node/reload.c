@@ -31,7 +31,7 @@ static ht_err read_again(struct hti_server *server,
     if (err == HT_OK) {
         err = hti_settings_keys(server->settings,
                                 access != NULL ? *ret_access : server->access,
-                                old, ret_keys);
+                                old, &server->log, ret_keys);
     }
     hti_keyring_unref(old);
     return err == HT_OK ? hti_server_read_tls(server->settings, ret_tls) : err;

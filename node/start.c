@@ -295,7 +295,8 @@ static ht_err build(struct hti_server *server, const ht_access *access)
     ht_err err = hti_access_new(server->settings, access, &server->access);
 
     if (err == HT_OK) {
-        err = hti_settings_keys(server->settings, server->access, NULL, &keys);
+        err = hti_settings_keys(server->settings, server->access, NULL,
+                                &server->log, &keys);
     }
     if (err == HT_OK) {
         err = hti_keyring_new_peercred(&server->peercred);

@@ -34,6 +34,7 @@ struct tag {
 struct hti_keyring {
     _Atomic unsigned refs;
     bool is_public;
+    bool is_locked;
     size_t count;
     size_t hashed;
     size_t ractor_count;
@@ -162,6 +163,11 @@ take_over(struct hti_keyring *ring, size_t i, const struct hti_keyring *old)
     return found != NULL;
 }
 
+bool hti_guarded_is_locked(void *block, size_t len)
+{
+    return len == 0 || sodium_mlock(block, len) == 0;
+}
+
 static ht_err keyring_alloc(size_t count,
                             size_t ractor_count,
                             size_t ractor_bytes,
@@ -192,6 +198,7 @@ static ht_err keyring_alloc(size_t count,
         return HT_ENOMEM;
     }
     ring->tags = (struct tag *)(ring->secrets + count);
+    ring->is_locked = hti_guarded_is_locked(ring->secrets, bytes);
     *ret_ring = ring;
     return HT_OK;
 }
@@ -331,6 +338,11 @@ struct hti_keyring *hti_keyring_unref(struct hti_keyring *ring)
 bool hti_keyring_is_public(const struct hti_keyring *ring)
 {
     return ring->is_public;
+}
+
+bool hti_keyring_is_locked(const struct hti_keyring *ring)
+{
+    return ring->is_locked && (ring->erlang == NULL || ring->erlang->is_locked);
 }
 
 size_t hti_keyring_count(const struct hti_keyring *ring)

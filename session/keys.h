@@ -65,6 +65,12 @@ struct hti_keyring *hti_keyring_unref(struct hti_keyring *ring);
  * and may be used with HTI_MODE_PEERCRED only. */
 bool hti_keyring_is_public(const struct hti_keyring *ring);
 
+/* Whether a block of sodium_malloc() is safe from being swapped out.  That
+ * ignores a failure to lock it, so this locks it again. */
+bool hti_guarded_is_locked(void *block, size_t len);
+/* The same of the ring's secrets, when it was made. */
+bool hti_keyring_is_locked(const struct hti_keyring *ring);
+
 size_t hti_keyring_count(const struct hti_keyring *ring);
 /* How many of its cookies went through Argon2id when it was made. */
 size_t hti_keyring_hashed(const struct hti_keyring *ring);

@@ -1,11 +1,17 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A node with many roles or peers in its rules, and nodes that connect to it.
  */
+#include <linux/capability.h>
+#include <sys/mman.h>
+#include <sys/resource.h>
+#include <sys/syscall.h>
+
 #include "node/config.h"
 #include "tests/node/certs.h"
 #include "tests/node/fixture.h"
 
-#define ROLES (HTI_PLAIN_COOKIES_MAX + 1)
+#define ROLES        (HTI_PLAIN_COOKIES_MAX + 1)
+#define LOCKED_BYTES 65536
 
 static struct log log_ = LOG_INIT;
 static char names[ROLES][8];
@@ -167,6 +173,44 @@ static void test_a_reload_hashes_only_new_cookies(void **state)
     ht_node_free(hub);
 }
 
+/* For the rest of the process.  false: the limit has no effect, as under a
+ * sanitizer, whose mlock() does nothing. */
+static bool limit_locked_memory(void)
+{
+    static char more[2 * LOCKED_BYTES];
+    struct __user_cap_header_struct head = {_LINUX_CAPABILITY_VERSION_3, 0};
+    struct __user_cap_data_struct caps[_LINUX_CAPABILITY_U32S_3] = {{0}};
+
+    if (syscall(SYS_capget, &head, caps) == 0) {
+        caps[0].effective &= ~(1u << CAP_IPC_LOCK);
+        (void)syscall(SYS_capset, &head, caps);
+    }
+    return setrlimit(RLIMIT_MEMLOCK,
+                     &(struct rlimit){LOCKED_BYTES, LOCKED_BYTES}) == 0 &&
+           mlock(more, sizeof more) != 0;
+}
+
+static void test_keys_that_cannot_be_locked_are_logged(void **state)
+{
+    ht_config config = hub_config(HT_ENCRYPT_COOKIE, 1);
+    ht_node *hub;
+
+    (void)state;
+    if (sysconf(_SC_PAGESIZE) > 4096 || !limit_locked_memory()) {
+        skip();
+    }
+    log_fini(&log_);
+    hub = node_start(&config);
+    CHECK(!log_has(&log_, "HT-NODE-MEMLOCK"));
+    config = hub_config(HT_ENCRYPT_COOKIE, ROLES);
+    CHECK_OK(ht_node_set_access(hub, &config.access));
+    ht_node_free(hub);
+    CHECK(log_has(&log_, "HT-NODE-MEMLOCK"));
+    log_fini(&log_);
+    ht_node_free(node_start(&config));
+    CHECK(log_has(&log_, "HT-NODE-MEMLOCK"));
+}
+
 /* Its pattern comes after those that have bits, and has another place in the
  * new rules: that of one which allows more. */
 static void test_a_peer_has_the_rights_of_its_pattern(void **state)
@@ -217,7 +261,8 @@ int main(void)
         cmocka_unit_test(test_strangers_cannot_have_more_cookies_tried),
         cmocka_unit_test(test_a_reload_hashes_only_new_cookies),
         cmocka_unit_test(test_a_peer_has_the_rights_of_its_pattern),
-        cmocka_unit_test(test_new_rules_hold_for_all_roles)};
+        cmocka_unit_test(test_new_rules_hold_for_all_roles),
+        cmocka_unit_test(test_keys_that_cannot_be_locked_are_logged)};
 
     return cmocka_run_group_tests(tests, write_roles, remove_roles);
 }
