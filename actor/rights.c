@@ -211,7 +211,7 @@ void hti_rt_set_policy(ht_node *node, struct hti_policy *policy)
     } else {
         /* First take the rights of the peers whose bits get a new meaning. */
         if (remote != NULL && remote->policy_changed != NULL) {
-            remote->policy_changed(node->remote_arg, old, policy);
+            remote->policy_changed(node->remote_arg, policy);
         }
         dir->policy = policy;
         dir->policies++;
@@ -232,14 +232,27 @@ void hti_rt_set_policy(ht_node *node, struct hti_policy *policy)
 /* ---- asking ------------------------------------------------------------- */
 
 /* With the directory lock.  Wildcards of an earlier policy would lead to the
- * rules of others. */
+ * rules of others.  A peer that has kept HTI_MAY_ALL since then has none, or
+ * policy_changed() would have taken it; without a list, each question would
+ * try them all. */
 static struct hti_principal who_of(const struct hti_directory *dir,
                                    const struct hti_rights *rights)
 {
     struct hti_principal who = rights->who;
 
-    who.wildcards = rights->policy == dir->policies ? rights->wildcards : NULL;
+    if (rights->policy == dir->policies) {
+        who.wildcards = rights->wildcards;
+    } else if ((atomic_load(&rights->word) & HTI_MAY_ALL) != 0) {
+        who.wildcards = hti_no_wildcards;
+    }
     return who;
+}
+
+bool hti_rt_has_rules(ht_node *node, const struct hti_rights *rights)
+{
+    const struct hti_principal who = who_of(node->directory, rights);
+
+    return hti_policy_names(node->directory->policy, &who);
 }
 
 /* With the directory lock. */

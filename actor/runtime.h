@@ -275,12 +275,10 @@ struct hti_remote_ops {
                   unsigned count);
     /* How many messages wait for the node's actors, as far as is known here. */
     uint64_t (*load)(void *arg, uint64_t node);
-    /* The rules change; either may be NULL.  Called with the directory lock
-     * held.  It must set hti_rights.word to 0 for each peer that one of the
-     * policies names.  May be NULL itself. */
-    void (*policy_changed)(void *arg,
-                           const struct hti_policy *before,
-                           const struct hti_policy *after);
+    /* The rules are about to change; after may be NULL.  Called with the
+     * directory lock held.  It must set hti_rights.word to 0 for each peer that
+     * hti_rt_has_rules() or that after names.  May be NULL itself. */
+    void (*policy_changed)(void *arg, const struct hti_policy *after);
 };
 
 /* ---- life --------------------------------------------------------------- */
@@ -451,6 +449,8 @@ bool hti_rt_may(ht_node *node,
                 enum hti_verb verb,
                 const struct hti_object *target,
                 const char *method);
+/* Whether the node's policy names the peer.  Only from policy_changed(). */
+bool hti_rt_has_rules(ht_node *node, const struct hti_rights *rights);
 /* The next three decide what a peer is told.  Call them with the directory lock
  * held: only from hti_remote_ops and hti_snapshot_ops.
  *

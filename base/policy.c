@@ -309,6 +309,8 @@ static bool append(void *arg, uint32_t subject)
     return false;
 }
 
+const uint32_t hti_no_wildcards[1] = {NONE};
+
 uint32_t *hti_policy_wildcards(const struct hti_policy *policy,
                                const struct hti_principal *who)
 {

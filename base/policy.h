@@ -108,6 +108,8 @@ bool hti_policy_names(const struct hti_policy *policy,
  * free().  NULL: it is no such node, or there is no policy or no memory. */
 uint32_t *hti_policy_wildcards(const struct hti_policy *policy,
                                const struct hti_principal *who);
+/* The same of a node that has none of them. */
+extern const uint32_t hti_no_wildcards[1];
 
 /* ---- many targets as one ------------------------------------------------ */
 

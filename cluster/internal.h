@@ -658,9 +658,7 @@ void hti_announced_forget(struct hti_link *link);
 void hti_link_set_rights(struct hti_link *link, const struct hti_hello *peer);
 /* Counts and logs something that the policy refused. */
 void hti_link_denied(struct hti_link *link, const char *verb, const char *what);
-void hti_cluster_policy_changed(void *arg,
-                                const struct hti_policy *before,
-                                const struct hti_policy *after);
+void hti_cluster_policy_changed(void *arg, const struct hti_policy *after);
 
 /* evidence.c */
 void hti_link_saw(struct hti_link *link, ht_node_event event, ht_err reason);

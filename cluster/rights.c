@@ -59,9 +59,7 @@ void hti_link_set_rights(struct hti_link *link, const struct hti_hello *peer)
 
 /* Closes the links to nodes that either policy names, so that they connect
  * again with groups and announcements as the new policy allows. */
-void hti_cluster_policy_changed(void *arg,
-                                const struct hti_policy *before,
-                                const struct hti_policy *after)
+void hti_cluster_policy_changed(void *arg, const struct hti_policy *after)
 {
     struct hti_cluster *c = arg;
     struct hti_link *link;
@@ -69,7 +67,7 @@ void hti_cluster_policy_changed(void *arg,
     pthread_mutex_lock(&c->lock);
     TAILQ_FOREACH (link, &c->links, entry) {
         if (link->peer != NULL && link->rights.who.name != NULL &&
-            (hti_policy_names(before, &link->rights.who) ||
+            (hti_rt_has_rules(c->node, &link->rights) ||
              hti_policy_names(after, &link->rights.who))) {
             atomic_store(&link->rights.word, 0);
             hti_link_close(link, HT_EDENIED);

@@ -386,7 +386,39 @@ static void test_rules_of_others_change_nothing(void **state)
     host_free(&host);
 }
 
-CHECK_MAIN(cmocka_unit_test(test_rules_of_others_change_nothing),
+static void set_rule(struct hti_rule rule)
+{
+    struct hti_policy *only;
+    char why[200];
+
+    CHECK_OK(hti_policy_new(&rule, 1, &only, why, sizeof why));
+    hti_rt_set_policy(node, only);
+}
+
+/* Nothing here takes the peer's word, as a cluster would for the last rule.  So
+ * that rule shows whether patterns are tried. */
+static void test_no_pattern_is_tried_for_a_peer_that_stays(void **state)
+{
+    struct hti_rights peer = {0};
+
+    (void)state;
+    node = host_new(&host);
+    set_rule((struct hti_rule){.peer = "a@*", .target = "admin"});
+    hti_rt_set_rights(node, &peer,
+                      &(struct hti_principal){HTI_CERTIFIED, .name = "a@h"});
+    CHECK(hti_rt_has_rules(node, &peer));
+    hti_rt_set_rights(node, &peer,
+                      &(struct hti_principal){HTI_CERTIFIED, .name = "b@h"});
+    set_rule((struct hti_rule){.peer = "b@*", .target = "admin"});
+    CHECK(!hti_rt_has_rules(node, &peer));
+    CHECK(!hti_rt_may(node, &peer, HTI_ADMIN,
+                      &(struct hti_object){.text = "hardtack.admin"}, "Stop"));
+    hti_rights_fini(&peer);
+    host_free(&host);
+}
+
+CHECK_MAIN(cmocka_unit_test(test_no_pattern_is_tried_for_a_peer_that_stays),
+           cmocka_unit_test(test_rules_of_others_change_nothing),
            cmocka_unit_test(test_rights_are_asked_for_the_name_of_an_entity),
            cmocka_unit_test(test_random_rules_names_and_groups),
            cmocka_unit_test(test_a_peer_is_told_names_that_it_may_send_to))
