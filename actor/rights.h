@@ -15,8 +15,22 @@ bool hti_rights_ask(ht_node *node,
 bool hti_rights_may_stop(ht_node *node,
                          const struct hti_rights *rights,
                          uint64_t pid);
+
+/* Whether the peer may send because it was given the pid.  If it has rules, not
+ * where one is about a method, which the pid would lift. */
+static inline bool
+hti_rights_by_pid(const struct hti_rights *rights, uint64_t pid, uint32_t flags)
+{
+    uint32_t word = atomic_load_explicit(&rights->word, memory_order_relaxed);
+
+    return rights->was_shown != NULL &&
+           (flags & (HTI_MAY_ALL | HTI_ACTOR_OWN)) == HTI_MAY_ALL &&
+           (word == HTI_MAY_RACTOR || (flags & HTI_MAY_METHODS) == 0) &&
+           rights->was_shown(rights, pid);
+}
+
 /* flags are the actor's.  Asks the policy only if its rules do not fit into
- * them.  A pid that was shown does not lift a rule about methods. */
+ * them. */
 static inline bool hti_rights_may_send(ht_node *node,
                                        const struct hti_rights *rights,
                                        uint64_t pid,
@@ -27,10 +41,7 @@ static inline bool hti_rights_may_send(ht_node *node,
             atomic_load_explicit(&rights->word, memory_order_relaxed)) != 0 ||
            ((flags & HTI_MAY_ASK) != 0 &&
             hti_rights_ask(node, rights, HTI_SEND, pid, method)) ||
-           (rights->was_shown != NULL &&
-            (flags & (HTI_MAY_ALL | HTI_MAY_METHODS | HTI_ACTOR_OWN)) ==
-                HTI_MAY_ALL &&
-            rights->was_shown(rights, pid));
+           hti_rights_by_pid(rights, pid, flags);
 }
 
 #endif /* HTI_ACTOR_RIGHTS_H */

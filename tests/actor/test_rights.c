@@ -383,6 +383,12 @@ static void test_rules_of_others_change_nothing(void **state)
     CHECK_OK(ht_register(node, "x", ref));
     CHECK_OK(cast_to(EDGE, "x", "Put"));
     CHECK_ERR(cast_to(RACTOR, "x", "Get"), HT_EDENIED);
+    CHECK_OK(hti_rt_deliver_cast(node, (ht_ref){0}, &erlang,
+                                 &(struct hti_view){.to = ref.pid}));
+    erlang.was_shown = NULL;
+    CHECK_ERR(hti_rt_deliver_cast(node, (ht_ref){0}, &erlang,
+                                  &(struct hti_view){.to = ref.pid}),
+              HT_EDENIED);
     host_free(&host);
 }
 
