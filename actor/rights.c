@@ -209,7 +209,7 @@ void hti_rt_set_policy(ht_node *node, struct hti_policy *policy)
     if (hti_policy_equal(old, policy)) {
         old = policy;
     } else {
-        /* First take the rights of the peers whose bits get a new meaning. */
+        /* First revoke, or the bits of a peer would get a new meaning. */
         if (remote != NULL && remote->policy_changed != NULL) {
             remote->policy_changed(node->remote_arg, policy);
         }
@@ -230,6 +230,16 @@ void hti_rt_set_policy(ht_node *node, struct hti_policy *policy)
 }
 
 /* ---- asking ------------------------------------------------------------- */
+
+/* With the directory lock.  Whether policy_changed() has taken the peer's word.
+ * Until its link has ended, the new rules could give it more than either the
+ * old ones or a new link.  A role without rules that outlasts a reload counts
+ * as revoked too, but may do nothing anyway. */
+static bool is_revoked(const struct hti_directory *dir,
+                       const struct hti_rights *rights)
+{
+    return rights->policy != dir->policies && atomic_load(&rights->word) == 0;
+}
 
 /* With the directory lock.  Wildcards of an earlier policy would lead to the
  * rules of others.  A peer that has kept HTI_MAY_ALL since then has none, or
@@ -264,7 +274,8 @@ static bool may_target(const struct hti_directory *dir,
 {
     const struct hti_principal who = who_of(dir, rights);
 
-    return hti_may(dir->policy, &who, verb, target, method);
+    return !is_revoked(dir, rights) &&
+           hti_may(dir->policy, &who, verb, target, method);
 }
 
 struct question {
@@ -289,12 +300,16 @@ static bool ask(struct hti_directory *dir,
                 ht_bytes method)
 {
     const struct hti_principal who = who_of(dir, rights);
-    bool by_rules = hti_policy_names(dir->policy, &who);
+    bool by_rules;
     /* No rule has a longer method. */
     char text[HTI_TARGET_MAX + 1] = "";
     struct question q = {dir->policy, &who, verb,
                          method.data != NULL ? text : NULL};
 
+    if (is_revoked(dir, rights)) {
+        return false;
+    }
+    by_rules = hti_policy_names(dir->policy, &who);
     /* The flags have all that the defaults allow to send.  By its name, these
      * would also allow an unlisted actor. */
     if (!by_rules && verb == HTI_SEND) {

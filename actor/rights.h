@@ -17,13 +17,14 @@ bool hti_rights_may_stop(ht_node *node,
                          uint64_t pid);
 
 /* Whether the peer may send because it was given the pid.  If it has rules, not
- * where one is about a method, which the pid would lift. */
+ * where one is about a method, which the pid would lift.  An Erlang node has a
+ * bit, so word 0 means that its link is being closed. */
 static inline bool
 hti_rights_by_pid(const struct hti_rights *rights, uint64_t pid, uint32_t flags)
 {
     uint32_t word = atomic_load_explicit(&rights->word, memory_order_relaxed);
 
-    return rights->was_shown != NULL &&
+    return rights->was_shown != NULL && word != 0 &&
            (flags & (HTI_MAY_ALL | HTI_ACTOR_OWN)) == HTI_MAY_ALL &&
            (word == HTI_MAY_RACTOR || (flags & HTI_MAY_METHODS) == 0) &&
            rights->was_shown(rights, pid);

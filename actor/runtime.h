@@ -277,7 +277,9 @@ struct hti_remote_ops {
     uint64_t (*load)(void *arg, uint64_t node);
     /* The rules are about to change; after may be NULL.  Called with the
      * directory lock held.  It must set hti_rights.word to 0 for each peer that
-     * hti_rt_has_rules() or that after names.  May be NULL itself. */
+     * hti_rt_has_rules() or that after names.  Such a peer is refused
+     * everything until the next hti_rt_set_rights(); the others keep their
+     * rights.  May be NULL itself. */
     void (*policy_changed)(void *arg, const struct hti_policy *after);
 };
 
@@ -428,7 +430,8 @@ void hti_rt_fd_ready(ht_node *node, void *token, int events);
 /* A peer's identity, and its rights as a word of bits (base/policy.h). */
 struct hti_rights {
     struct hti_principal who;
-    _Atomic uint32_t word; /* hti_rt_set_rights(); 0: only by asking */
+    /* hti_rt_set_rights().  0: only by asking, or see policy_changed(). */
+    _Atomic uint32_t word;
     /* hti_policy_wildcards(), and the number of the policy that they are of. */
     uint32_t *wildcards;
     uint64_t policy;

@@ -534,8 +534,11 @@ static ht_err call_down(struct thing *t)
     return err == HT_OK ? echo_of(far) : err;
 }
 
+/* The word of those that only ask.  With 0 they would count as revoked. */
+#define ASKS HTI_MAY_NAMED
+
 static const struct hti_rights edge = {
-    .who = {.kind = HTI_ROLE, .name = "edge"}};
+    .who = {.kind = HTI_ROLE, .name = "edge"}, .word = ASKS};
 
 static ht_err may(struct thing *t)
 {
@@ -567,7 +570,8 @@ static ht_err may_send(const struct hti_rights *rights)
 
 static ht_err may_role(struct thing *t)
 {
-    const struct hti_rights role = {.who = {HTI_ROLE, .name = t->name}};
+    const struct hti_rights role = {.who = {HTI_ROLE, .name = t->name},
+                                    .word = ASKS};
 
     return hti_rights_ask(node, &role, HTI_SEND, boss.pid, (ht_bytes){"Get", 3})
                ? HT_OK
@@ -578,7 +582,8 @@ static ht_err may_claim(struct thing *t)
 {
     const struct hti_rights client = {
         .who = {HTI_CLIENT, .name = "u", .has_token = true,
-                .claims = (const char *[]){t->name}, .claims_count = 1}};
+                .claims = (const char *[]){t->name}, .claims_count = 1},
+        .word = ASKS};
 
     return hti_rt_may(node, &client, HTI_SEND,
                       &(struct hti_object){.text = "boss"}, "Get")

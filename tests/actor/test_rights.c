@@ -58,6 +58,7 @@ static ht_node *node;
 static struct hti_policy *policy; /* a copy of the node's */
 static struct known actors[ACTORS];
 static struct hti_rights rights[PEOPLE];
+static bool closing[PEOPLE]; /* new rules have taken its word */
 static uint64_t random_state;
 
 static size_t pick(size_t count)
@@ -85,7 +86,7 @@ static void new_rules(void)
     size_t first = add_crowd(rules, pick(3) == 0 ? 0 : CROWD - pick(4));
     size_t count = first + pick(6);
     struct hti_policy *copy = NULL;
-    bool was_named[PEOPLE];
+    bool was_named[PEOPLE], changed;
     char why[200];
 
     for (size_t i = first; i < count; i++) {
@@ -95,18 +96,22 @@ static void new_rules(void)
     for (size_t i = 0; i < PEOPLE; i++) {
         was_named[i] = hti_policy_names(policy, &people[i]);
     }
+    CHECK_OK(hti_policy_new(rules, count, &copy, why, sizeof why));
+    changed = !hti_policy_equal(policy, copy);
     hti_policy_free(policy);
     policy = NULL;
     CHECK_OK(hti_policy_new(rules, count, &policy, why, sizeof why));
-    CHECK_OK(hti_policy_new(rules, count, &copy, why, sizeof why));
     hti_rt_set_policy(node, copy);
     for (size_t i = 0; i < PEOPLE; i++) {
-        bool named = hti_policy_names(policy, &people[i]);
+        bool ends =
+            changed && (was_named[i] || hti_policy_names(policy, &people[i]));
 
-        if (named && rights[i].who.name != NULL && pick(2) == 0) {
-            atomic_store(&rights[i].word, 0); /* its link is being closed */
-        } else if (named || was_named[i] || rights[i].who.name == NULL) {
+        if (ends && rights[i].who.name != NULL && pick(2) == 0) {
+            atomic_store(&rights[i].word, 0);
+            closing[i] = true;
+        } else if (ends || closing[i] || rights[i].who.name == NULL) {
             hti_rt_set_rights(node, &rights[i], &people[i]);
+            closing[i] = false;
         }
     }
 }
@@ -184,19 +189,12 @@ static bool may(const struct known *a, size_t who, const char *method)
 {
     uint32_t word = hti_policy_peer(policy, &people[who]);
 
-    if (a->local_only) {
+    if (a->local_only || closing[who]) {
         return false;
     }
     return word == HTI_MAY_ALL      ? true
            : word == HTI_MAY_RACTOR ? a->told && !a->own
                                     : asked(a, &people[who], HTI_SEND, method);
-}
-
-/* A link that has lost its bits with the old rules may be refused more. */
-static bool is_right(size_t who, bool got, bool wanted)
-{
-    return got == wanted || (!got && atomic_load(&rights[who].word) !=
-                                         hti_policy_peer(policy, &people[who]));
 }
 
 /* What monitors, announcements, links and stops go by. */
@@ -206,12 +204,12 @@ static void check_signals(const struct known *a, size_t who)
     uint64_t pid = a->ref.pid;
     bool any = may(a, who, NULL);
 
-    CHECK(is_right(who, hti_rt_may_know(node, r, pid), any));
-    CHECK(is_right(who,
-                   hti_rights_may_send(node, r, pid, hti_actor_flags(node, pid),
-                                       (ht_bytes){0}),
-                   any));
-    if (hti_policy_names(policy, &people[who])) {
+    CHECK(hti_rt_may_know(node, r, pid) == any);
+    CHECK(hti_rights_may_send(node, r, pid, hti_actor_flags(node, pid),
+                              (ht_bytes){0}) == any);
+    if (closing[who]) {
+        CHECK(!hti_rights_may_stop(node, r, pid));
+    } else if (hti_policy_names(policy, &people[who])) {
         CHECK(hti_rights_may_stop(node, r, pid) ==
               (!a->local_only && asked(a, &people[who], HTI_STOP, NULL)));
     }
@@ -230,7 +228,7 @@ static void check_all(uint64_t seed)
 
         check_signals(a, who);
         if ((err != HT_OK && err != HT_EDENIED) ||
-            !is_right(who, err == HT_OK, may(a, who, method))) {
+            (err == HT_OK) != may(a, who, method)) {
             fail_msg("seed %llu: actor %zu, person %zu, %s: %s",
                      (unsigned long long)seed, n % ACTORS, who, method,
                      ht_errname(err));
@@ -423,7 +421,43 @@ static void test_no_pattern_is_tried_for_a_peer_that_stays(void **state)
     host_free(&host);
 }
 
-CHECK_MAIN(cmocka_unit_test(test_no_pattern_is_tried_for_a_peer_that_stays),
+/* The Erlang node loses its rule.  The ractor node has none, and so stays. */
+static void test_a_link_that_new_rules_close_may_do_nothing(void **state)
+{
+    static const ht_behavior behavior = {.handle = on_message};
+    struct hti_rights closed = {.was_shown = was_shown}, stays = {0};
+    ht_ref listed, unlisted;
+
+    (void)state;
+    node = host_new(&host);
+    CHECK_OK(ht_spawn(node,
+                      &(ht_actor_spec){.name = "calc", .behavior = &behavior},
+                      &listed));
+    CHECK_OK(ht_spawn(node,
+                      &(ht_actor_spec){.behavior = &behavior, .unlisted = true},
+                      &unlisted));
+    CHECK_OK(ht_register(node, "x", unlisted));
+    set_rule((struct hti_rule){.role = "erlang", .target = "x method=Get"});
+    hti_rt_set_rights(node, &closed,
+                      &(struct hti_principal){HTI_ERLANG, .name = "erlang"});
+    hti_rt_set_rights(node, &stays,
+                      &(struct hti_principal){HTI_RACTOR, .name = "ractor"});
+    atomic_store(&closed.word, 0);
+    hti_rt_set_policy(node, NULL);
+    CHECK(!hti_rights_may_stop(node, &closed, unlisted.pid));
+    CHECK(!hti_rights_may_stop(node, &closed, listed.pid));
+    CHECK(!hti_rt_may_join(node, &closed, NULL, "room"));
+    CHECK_ERR(hti_rt_deliver_cast(node, (ht_ref){0}, &closed,
+                                  &(struct hti_view){.to = unlisted.pid}),
+              HT_EDENIED);
+    CHECK(!hti_rights_may_stop(node, &stays, unlisted.pid));
+    CHECK(hti_rights_may_stop(node, &stays, listed.pid));
+    CHECK(hti_rt_may_join(node, &stays, NULL, "room"));
+    host_free(&host);
+}
+
+CHECK_MAIN(cmocka_unit_test(test_a_link_that_new_rules_close_may_do_nothing),
+           cmocka_unit_test(test_no_pattern_is_tried_for_a_peer_that_stays),
            cmocka_unit_test(test_rules_of_others_change_nothing),
            cmocka_unit_test(test_rights_are_asked_for_the_name_of_an_entity),
            cmocka_unit_test(test_random_rules_names_and_groups),
