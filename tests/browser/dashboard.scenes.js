@@ -187,6 +187,36 @@ dashboard = local
   await scene.shot(page, "dashboard-store");
 }
 
+async function large(scene) {
+  const { b } = await cluster(scene, "local");
+  const page = await scene.page(b.url("/dashboard"), { viewport: DESKTOP });
+  await live(page);
+  const lines = await page.evaluate(() => {
+    const values = Array(POINTS).fill(1);
+    for (let i = series.size; i < 1000; i++) {
+      series.set(`n${i}`, { handled_rate: values, bytes_rate: values, queued: values, clients: values });
+    }
+    showPlots();
+    return document.querySelectorAll('#plots figure[data-key="queued"] polyline').length;
+  });
+  assert.strictEqual(lines, 1000);
+}
+
+async function cannotShow(scene) {
+  const { b } = await cluster(scene, "local");
+  const page = await scene.page(b.url("/dashboard"));
+  await live(page);
+  await page.evaluate(() => {
+    const sound = showPlots;
+    showPlots = () => {
+      showPlots = sound;
+      throw new Error("no ink");
+    };
+  });
+  await scene.until("it is told", async () => /cannot show this: no ink/.test(await page.innerText("#live")));
+  await live(page);
+}
+
 async function closed(scene) {
   const { b } = await cluster(scene, "off");
   const page = await scene.page(b.url("/healthz"));
@@ -204,5 +234,7 @@ module.exports = {
   "dashboard: readable on a phone, dark and light": readable,
   "dashboard: an operator acts, a viewer looks": operates,
   "dashboard: the replicated store": store,
+  "dashboard: plots of many nodes": large,
+  "dashboard: an error is told, and it goes on": cannotShow,
   "dashboard: closed unless it is opened": closed,
 };

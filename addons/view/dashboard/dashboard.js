@@ -144,6 +144,8 @@ const count = (node, name) => metric(node, `hardtack_${name}`).value || 0;
 const rate = (node, name) => metric(node, `hardtack_${name}`).rate || 0;
 const handledRate = (node) => rate(node, "messages_handled_total");
 const ready = (link) => link.state === "ready";
+// Not Math.max(...list): each item would be an argument, and many overflow the stack.
+const highest = (list, least = 0) => list.reduce((most, value) => Math.max(most, value), least);
 const total = (list, valueOf) => list.reduce((sum, item) => sum + valueOf(item), 0);
 
 function showNumbers(nodes) {
@@ -222,9 +224,9 @@ const cut = (text, letters) => (text.length > letters ? `${text.slice(0, letters
 function frame(at, wide) {
   const xs = [...at.values()].map(([x]) => x);
   const ys = [...at.values()].map(([, y]) => y);
-  const half = Math.max(wide ? 320 : 190, ...xs.map((x) => Math.abs(x) + 60));
-  const top = Math.min(...ys) - 30;
-  return [-half, top, 2 * half, Math.max(...ys) - top + 60];
+  const half = highest(xs.map((x) => Math.abs(x) + 60), wide ? 320 : 190);
+  const top = -highest(ys.map((y) => -y)) - 30;
+  return [-half, top, 2 * half, highest(ys) - top + 60];
 }
 
 function showPicture(nodes) {
@@ -250,7 +252,7 @@ function showPicture(nodes) {
     picture.append(line);
     if (edge.ready && edge.rtt) labels.push(...labelled(room, from, to, micros(edge.rtt)));
   }
-  picture.append(...labels);
+  for (const label of labels) picture.append(label);
   for (const node of nodes) {
     const [x, y] = at.get(node.name);
     const group = svg("g", { class: `${node.state}${node.name === view.node ? " own" : ""}`, "data-node": node.name },
@@ -303,7 +305,7 @@ function showPlots() {
     timeAxis()),
   (figure, [what, , words]) => {
     const lines = [...series].map(([name, s]) => [name, s[what]]);
-    const most = Math.max(0, ...lines.flatMap(([, values]) => values));
+    const most = highest(lines.map(([, values]) => highest(values)));
     const scale = 94 / Math.max(1, most);
     put(figure.firstElementChild.lastElementChild, most ? `at most ${words(most)}` : "none");
     figure.querySelector("svg").replaceChildren(...lines.map(([name, values]) => svg("polyline", {
@@ -396,7 +398,7 @@ function storeRole(n) {
 // Only the leader knows how far behind a member is.
 function showStores(nodes) {
   const members = nodes.filter((n) => count(n, "store_info"));
-  const lag = (member) => Math.max(...members.map((n) =>
+  const lag = (member) => highest(members.map((n) =>
     metric(n, "hardtack_store_member_lag_entries", `member="${member.name}"`).value || 0));
   const took = (n, name) => micros(Math.round(1e6 * count(n, name)));
   $("#stores").hidden = members.length === 0;
@@ -476,7 +478,7 @@ async function askClients() {
 function show() {
   const nodes = view.nodes || [];
   $("main").hidden = false;
-  put($("#where"), `seen from ${view.node}` + (number(view.nodes_left_out) ? `, ${view.nodes_left_out} nodes left out` : "") +
+  put($("#where"), `seen from ${view.node}` + (number(view.nodes_left_out) ? `, at least ${view.nodes_left_out} nodes left out` : "") +
     (number(view.links_left_out) ? `, ${view.links_left_out} links left out` : ""));
   showNumbers(nodes);
   showPicture(nodes);
@@ -530,12 +532,17 @@ async function watch(mine) {
       refused(answer);
       return;
     }
-    remember(answer.payload, fresh);
     view = answer.payload;
-    fresh = false;
     patience = 500;
-    live("live", true);
-    show();
+    // An error would end this loop, and leave an old picture that is called live.
+    try {
+      remember(view, fresh);
+      show();
+      live("live", true);
+    } catch (error) {
+      live(`cannot show this: ${error.message}`, false);
+    }
+    fresh = false;
     if (!askingClients) askClients();
   }
 }
