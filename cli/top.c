@@ -116,7 +116,7 @@ static void show(struct top *top)
     if (top->once && rounds < ROUNDS_FOR_ONCE) {
         return;
     }
-    if (htv_survey_view(survey, top->json ? top->shown : 0, NULL,
+    if (htv_survey_view(survey, top->json ? top->shown : 0, NULL, SIZE_MAX,
                         htv_asker_now(top->asker), &view) != HT_OK) {
         return;
     }

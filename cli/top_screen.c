@@ -123,7 +123,8 @@ static void print_summary(const view_reply *view, FILE *out)
             " queued, %" PRIu64 " dropped\n",
             sums.handled, sums.bytes, sums.queued, sums.dropped);
     if (view->nodes_left_out > 0) {
-        fprintf(out, "%" PRIu64 " nodes are left out\n", view->nodes_left_out);
+        fprintf(out, "at least %" PRIu64 " nodes are left out\n",
+                view->nodes_left_out);
     }
 }
 

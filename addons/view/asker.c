@@ -1,10 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "addons/view/asker.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
+
+#include "proto/pb.h"
 
 #define ADMIN_NAME "hardtack.admin"
 #define LOOK       "Look"
@@ -48,67 +49,53 @@ static void go_on(struct htv_asker *a);
 
 /* ---- asking ------------------------------------------------------------- */
 
-static ProtobufCMessage *read_reply(const ht_reply *reply,
-                                    const ProtobufCMessageDescriptor *type)
+/* data: the value of a reply, a message with its length before it. */
+static void looked(const struct asked *asked, ht_bytes data)
 {
-    ht_reader reader = ht_reader_reply(reply);
-    ProtobufCMessage *message = ht_read_message(&reader, type);
+    struct hti_pb_in in = hti_pb_open(data);
+    ht_bytes packed;
 
-    if (ht_read_end(&reader) != HT_OK && message != NULL) {
-        protobuf_c_message_free_unpacked(message, NULL);
-        return NULL;
+    if (!hti_pb_len(&in, &packed)) {
+        packed = (ht_bytes){"", 0}; /* which the survey refuses */
     }
-    return message;
+    htv_survey_looked(asked->asker->survey, asked->name, packed,
+                      htv_asker_now(asked->asker));
 }
 
-/* Reads the answer of a node that was asked through another: it is inside the
- * answer of that one. */
-static ProtobufCMessage *
-read_relayed(const ht_reply *reply, char *reason, size_t reason_len)
+/* The answer of a node that was asked through another is inside the answer of
+ * that one. */
+static void looked_through(const struct asked *asked, const ht_reply *reply)
 {
-    Hardtack__Admin__CallReply *between =
-        (void *)read_reply(reply, &hardtack__admin__call_reply__descriptor);
-    ProtobufCMessage *message = NULL;
+    ht_reader reader = ht_reader_reply(reply);
+    Hardtack__Admin__CallReply *between = (void *)ht_read_message(
+        &reader, &hardtack__admin__call_reply__descriptor);
 
     if (between == NULL) {
-        return NULL;
+        looked(asked, (ht_bytes){"", 0});
+        return;
     }
     if (between->error[0] != '\0') {
-        snprintf(reason, reason_len, "%s", between->reason);
+        htv_survey_silent(asked->asker->survey, asked->name, between->reason);
     } else {
-        ht_reply inner = {.err = HT_OK,
-                          .reason = "",
-                          .data = between->data.data,
-                          .len = between->data.len};
-
-        message = read_reply(&inner, &hardtack__admin__look_reply__descriptor);
+        looked(asked, (ht_bytes){between->data.data, between->data.len});
     }
     hardtack__admin__call_reply__free_unpacked(between, NULL);
-    return message;
 }
 
 static void on_reply(ht_actor *self, const ht_reply *reply, void *arg)
 {
     struct asked *asked = arg;
     struct htv_asker *a = asked->asker;
-    ProtobufCMessage *look = NULL;
-    char reason[256] = "its answer is malformed";
 
     (void)self;
     if (reply->err != HT_OK) {
-        snprintf(reason, sizeof(reason), "%s",
-                 reply->reason[0] != '\0' ? reply->reason
-                                          : ht_strerror(reply->err));
+        htv_survey_silent(a->survey, asked->name,
+                          reply->reason[0] != '\0' ? reply->reason
+                                                   : ht_strerror(reply->err));
     } else if (asked->relayed) {
-        look = read_relayed(reply, reason, sizeof(reason));
+        looked_through(asked, reply);
     } else {
-        look = read_reply(reply, &hardtack__admin__look_reply__descriptor);
-    }
-    if (look != NULL) {
-        htv_survey_looked(a->survey, asked->name, (void *)look,
-                          htv_asker_now(a));
-    } else {
-        htv_survey_silent(a->survey, asked->name, reason);
+        looked(asked, (ht_bytes){reply->data, reply->len});
     }
     a->asked--;
     go_on(a);
@@ -177,15 +164,12 @@ ask(struct htv_asker *a, const char *name, const ProtobufCMessage *request)
 static void ask_to_look(struct htv_asker *a, const char *name)
 {
     Hardtack__Admin__LookRequest request = HARDTACK__ADMIN__LOOK_REQUEST__INIT;
-    bool is_first = strcmp(name, a->first) == 0;
 
-    /* The first node's links lead to the others.  All links of all nodes would
-     * be the square of their number. */
-    request.nodes = is_first ? HTI_SURVEY_NODES_MAX : HTI_SURVEY_LINKS_MAX;
+    request.nodes = HTI_SURVEY_LINKS_MAX;
     request.members = HTI_SURVEY_MEMBERS_MAX;
     request.actors = a->lists ? HTI_SURVEY_ACTORS_MAX : 0;
     /* All nodes have the same groups. */
-    if (a->lists && is_first) {
+    if (a->lists && strcmp(name, a->first) == 0) {
         request.groups = HTI_SURVEY_GROUPS_MAX;
     }
     ask(a, name, &request.base);
@@ -210,7 +194,8 @@ static void go_on(struct htv_asker *a)
 {
     const char *name;
 
-    while ((name = htv_survey_next(a->survey)) != NULL) {
+    while (a->asked < HTI_ASKER_CALLS_MAX &&
+           (name = htv_survey_next(a->survey)) != NULL) {
         ask_to_look(a, name);
     }
     if (a->asked == 0 && a->running) {

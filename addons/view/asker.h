@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* asker.h - asks the nodes of a cluster for a survey, in rounds.  In each round
- * every node is asked once, all at the same time, with a time-out.
+ * every node is asked once, many at the same time, with a time-out.
  *
  * It is a part of an actor, whose timer starts the rounds.
  *
@@ -14,6 +14,10 @@
 
 /* The usual time between rounds. */
 #define HTI_ASKER_INTERVAL_MS 2000
+/* Calls in progress.  A node passes on only so many calls for all its clients
+ * together (node/admin_target.c), and one survey must not take them all. */
+#define HTI_ASKER_CALLS_MAX 64
+
 struct htv_asker;
 
 /* For first and through see htv_survey_new().  on_round is called at the end of

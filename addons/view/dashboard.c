@@ -49,16 +49,17 @@ struct dashboard {
 static void show(struct dashboard *d, const struct waiting *to)
 {
     struct htv_view view;
+    /* With more than half of its queue a client counts as slow, and other
+     * messages need room, or it is closed. */
     ht_err err =
         htv_survey_view(htv_asker_survey(d->asker), to->after, to->metrics_of,
+                        d->gateway->config->queued_bytes_max / 2,
                         htv_asker_now(d->asker), &view);
 
     if (err != HT_OK) {
         ht_fail(to->call, HT_EFAILED, ht_strerror(err));
         return;
     }
-    /* A larger message would close the client. */
-    htv_view_fit(&view, d->gateway->config->queued_bytes_max);
     view.reply.interval_ms = HTI_ASKER_INTERVAL_MS;
     to->reply(&view.reply, to->call);
     htv_view_fini(&view);

@@ -3,8 +3,14 @@
 
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
-#define HANDLED "hardtack_messages_handled_total"
+#include "base/node_name.h"
+#include "base/utf8.h"
+#include "proto/sound.h"
+
+#define HANDLED        "hardtack_messages_handled_total"
+#define TEXT_BYTES_MAX 255
 
 /* ---- small things ------------------------------------------------------- */
 
@@ -78,21 +84,32 @@ htv_survey_link(const Hardtack__Admin__LookReply *look,
     return found;
 }
 
+/* A node with very many links lists only the first by name.  A link after those
+ * has not ended just because it is missing. */
+static bool would_list(const Hardtack__Admin__LookReply *look, const char *name)
+{
+    return look->nodes == NULL || look->nodes->total <= links_count(look) ||
+           place_of(look, name) < links_count(look);
+}
+
+/* Most texts are another node's word, and outlive its answer.  They are cut, or
+ * they would escape the limit of its size. */
+static char *copy_text(const char *text)
+{
+    char copy[TEXT_BYTES_MAX + 1];
+
+    hti_utf8_copy_printable(copy, sizeof(copy), text, strlen(text));
+    return strdup(copy);
+}
+
 /* Without memory the old text stays. */
 static void set_text(char **at, const char *text)
 {
-    char *copy = strdup(text);
+    char *copy = copy_text(text);
 
     if (copy != NULL) {
         free(*at);
         *at = copy;
-    }
-}
-
-static void answer_free(struct htv_answer *answer)
-{
-    if (answer->look != NULL) {
-        hardtack__admin__look_reply__free_unpacked(answer->look, NULL);
     }
 }
 
@@ -124,8 +141,8 @@ static double value_of(const Hardtack__Admin__LookReply *look, const char *name)
 
 static void seen_free(struct htv_seen *seen)
 {
-    answer_free(&seen->now);
-    answer_free(&seen->before);
+    hti_arena_free(seen->now.memory);
+    hti_arena_free(seen->before.memory);
     free(seen->name);
     free(seen->via);
     free(seen->reason);
@@ -140,15 +157,83 @@ static struct htv_seen *find(const struct htv_survey *survey, const char *name)
     return seen;
 }
 
-/* NULL: there are too many, or there is no memory. */
-static struct htv_seen *find_or_add(struct htv_survey *survey, const char *name)
+static void forget(struct htv_survey *survey, struct htv_seen *seen)
 {
-    struct htv_seen *seen = find(survey, name);
+    /* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): each leaves the table */
+    HASH_DEL(survey->nodes, seen);
+    seen_free(seen);
+}
 
-    if (seen != NULL || HASH_COUNT(survey->nodes) == HTI_SURVEY_NODES_MAX) {
-        return seen;
+bool htv_survey_near(const struct htv_survey *survey,
+                     const struct htv_seen *seen)
+{
+    return seen->via[0] == '\0' || strcmp(seen->via, survey->own_name) == 0;
+}
+
+/* NULL: it has not answered in this round. */
+static const Hardtack__Admin__LookReply *
+answer_of(const struct htv_survey *survey, const struct htv_seen *seen)
+{
+    return seen != NULL && seen->answered_round == survey->round
+               ? seen->now.look
+               : NULL;
+}
+
+/* How little right a node has to its place in the table.  A near one has most.
+ * Another has the less, the more nodes are asked through the same node. */
+static size_t doubt(const struct htv_survey *survey,
+                    const struct htv_seen *seen)
+{
+    bool gone =
+        seen->state == HTI_SEEN_DOWN && seen->reached_round != survey->round;
+    const struct htv_seen *via = find(survey, seen->via);
+
+    if (htv_survey_near(survey, seen)) {
+        return gone;
     }
-    seen = calloc(1, sizeof(*seen));
+    return via != NULL ? 2 * via->named + gone : SIZE_MAX;
+}
+
+/* In a full table, a peer of `asker` takes the place of a node with less right
+ * to it.  Otherwise a node that invents names would keep real ones out. */
+static bool make_room(struct htv_survey *survey, const struct htv_seen *asker)
+{
+    struct htv_seen *seen, *worst = NULL;
+    size_t most;
+
+    if (HASH_COUNT(survey->nodes) < HTI_SURVEY_NODES_MAX) {
+        return true;
+    }
+    for (seen = survey->nodes; seen != NULL; seen = seen->hh.next) {
+        seen->named = 0;
+    }
+    for (seen = survey->nodes; seen != NULL; seen = seen->hh.next) {
+        struct htv_seen *via = find(survey, seen->via);
+
+        if (via != NULL) {
+            via->named++;
+        }
+    }
+    most = asker == survey->nodes ? 0 : 2 * (asker->named + 1);
+    for (seen = survey->nodes; seen != NULL; seen = seen->hh.next) {
+        size_t its = doubt(survey, seen);
+
+        if (its > most) {
+            most = its;
+            worst = seen;
+        }
+    }
+    if (worst != NULL) {
+        forget(survey, worst);
+    }
+    return worst != NULL;
+}
+
+/* NULL without memory. */
+static struct htv_seen *add(struct htv_survey *survey, const char *name)
+{
+    struct htv_seen *seen = calloc(1, sizeof(*seen));
+
     if (seen == NULL) {
         return NULL;
     }
@@ -172,10 +257,9 @@ struct htv_survey *htv_survey_new(const char *first, bool through)
     if (survey == NULL) {
         return NULL;
     }
-    STAILQ_INIT(&survey->to_ask);
     survey->through = through;
     survey->own_name = strdup(first);
-    if (survey->own_name == NULL || find_or_add(survey, first) == NULL) {
+    if (survey->own_name == NULL || add(survey, first) == NULL) {
         htv_survey_free(survey);
         return NULL;
     }
@@ -198,9 +282,7 @@ void htv_survey_free(struct htv_survey *survey)
     }
     HASH_ITER(hh, survey->nodes, seen, next)
     {
-        /* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): each leaves the table */
-        HASH_DEL(survey->nodes, seen);
-        seen_free(seen);
+        forget(survey, seen);
     }
     for (size_t i = 0; i < HTI_SURVEY_EVENTS_MAX; i++) {
         happened_free(&survey->events[i]);
@@ -229,7 +311,7 @@ static void happened(struct htv_survey *survey,
         .kind = kind,
         .node = strdup(node),
         .peer = strdup(peer),
-        .reason = strdup(reason),
+        .reason = copy_text(reason),
     };
 }
 
@@ -240,23 +322,23 @@ void htv_survey_begin(struct htv_survey *survey)
     struct htv_seen *own = survey->nodes;
 
     survey->round = survey->ended + 1;
-    survey->left_out = 0;
     if (own->reached_round != survey->round) {
         own->reached_round = survey->round;
-        STAILQ_INIT(&survey->to_ask);
-        STAILQ_INSERT_TAIL(&survey->to_ask, own, to_ask);
+        own->to_ask = true;
     }
 }
 
 const char *htv_survey_next(struct htv_survey *survey)
 {
-    const struct htv_seen *seen = STAILQ_FIRST(&survey->to_ask);
+    struct htv_seen *seen;
 
-    if (seen == NULL) {
-        return NULL;
+    for (seen = survey->nodes; seen != NULL; seen = seen->hh.next) {
+        if (seen->to_ask) {
+            seen->to_ask = false;
+            return seen->name;
+        }
     }
-    STAILQ_REMOVE_HEAD(&survey->to_ask, to_ask);
-    return seen->name;
+    return NULL;
 }
 
 const char *htv_survey_via(const struct htv_survey *survey, const char *name)
@@ -266,60 +348,116 @@ const char *htv_survey_via(const struct htv_survey *survey, const char *name)
     return seen != NULL ? seen->via : "";
 }
 
-/* Notes that a peer of `asker` is connected, and how to ask it: directly if we
- * are connected to it, else through a node that we ask directly. */
-static void reach(struct htv_survey *survey,
-                  const struct htv_seen *asker,
-                  const Hardtack__Admin__Node *link)
+/* Whether its peers are asked: a call is passed on only once. */
+static bool leads_on(const struct htv_seen *seen)
 {
-    bool direct = strcmp(asker->name, survey->own_name) == 0;
-    struct htv_seen *peer;
+    return seen->via[0] == '\0';
+}
 
-    if (link->hidden || link->name[0] == '\0' || !htv_survey_ready(link)) {
-        return;
+static bool is_to_a_node(const Hardtack__Admin__Node *link)
+{
+    size_t len = strlen(link->name);
+
+    return !link->hidden && htv_survey_ready(link) && len > 0 &&
+           len <= HTI_NODE_NAME_BYTES_MAX &&
+           hti_utf8_printable(link->name, len);
+}
+
+/* Notes that the peers of `asker` are connected, and how to ask them: directly
+ * if we are connected to them, else through it. */
+static void reach_peers(struct htv_survey *survey, const struct htv_seen *asker)
+{
+    bool direct = asker == survey->nodes && !survey->through;
+    bool room = true;
+
+    for (size_t i = 0; i < links_count(asker->now.look); i++) {
+        const Hardtack__Admin__Node *link = asker->now.look->nodes->nodes[i];
+        struct htv_seen *peer;
+
+        if (!is_to_a_node(link)) {
+            continue;
+        }
+        peer = find(survey, link->name);
+        if (peer == NULL) {
+            room = room && make_room(survey, asker);
+            peer = room ? add(survey, link->name) : NULL;
+        }
+        if (peer != NULL && peer->reached_round != survey->round) {
+            peer->reached_round = survey->round;
+            peer->ractor = strcmp(link->auth, "ractor") == 0;
+            peer->erlang = strcmp(link->auth, "erlang") == 0;
+            peer->to_ask = !peer->ractor && !peer->erlang;
+            set_text(&peer->via, direct ? "" : asker->name);
+        }
     }
-    peer = find_or_add(survey, link->name);
-    if (peer == NULL) {
-        survey->left_out += direct;
-        return;
+}
+
+static bool is_text(const ProtobufCMessageDescriptor *message,
+                    const ProtobufCFieldDescriptor *field)
+{
+    (void)message;
+    return field->type == PROTOBUF_C_TYPE_STRING;
+}
+
+/* Returns why the answer is not taken, or NULL. */
+static const char *
+unpack(struct htv_answer *answer, ht_bytes packed, size_t bytes_max)
+{
+    Hardtack__Admin__LookReply *look = NULL;
+
+    if (answer->memory == NULL) {
+        return ht_strerror(HT_ENOMEM);
     }
-    if (peer->reached_round == survey->round ||
-        (!direct && asker->via[0] != '\0')) {
-        return;
+    if (packed.len <= bytes_max &&
+        hti_is_sound(&hardtack__admin__look_reply__descriptor, packed, 0,
+                     is_text)) {
+        look = hardtack__admin__look_reply__unpack(
+            hti_arena_allocator(answer->memory), packed.len, packed.data);
     }
-    peer->reached_round = survey->round;
-    peer->ractor = strcmp(link->auth, "ractor") == 0;
-    peer->erlang = strcmp(link->auth, "erlang") == 0;
-    set_text(&peer->via, direct && !survey->through ? "" : asker->name);
-    if (!peer->ractor && !peer->erlang) {
-        STAILQ_INSERT_TAIL(&survey->to_ask, peer, to_ask);
+    if (look == NULL || look->status == NULL) {
+        return "its answer is malformed or too large";
     }
+    if (links_count(look) > 0) {
+        Hardtack__Admin__NodesReply *links = look->nodes;
+
+        qsort(links->nodes, links->n_nodes, sizeof(void *), by_name);
+        links->total = MAX(links->total, links->n_nodes);
+        links->n_nodes = MIN(links->n_nodes, HTI_SURVEY_LINKS_MAX);
+    }
+    look->n_by_mailbox = MIN(look->n_by_mailbox, HTI_SURVEY_ACTORS_MAX);
+    look->n_by_handled = MIN(look->n_by_handled, HTI_SURVEY_ACTORS_MAX);
+    answer->look = look;
+    return NULL;
 }
 
 void htv_survey_looked(struct htv_survey *survey,
                        const char *name,
-                       Hardtack__Admin__LookReply *look,
+                       ht_bytes packed,
                        struct htv_survey_now now)
 {
     struct htv_seen *seen = find(survey, name);
+    struct htv_answer answer = {.look_ms = now.ms};
+    const char *refused;
+    size_t bytes_max;
 
-    if (seen == NULL || look->status == NULL) {
-        hardtack__admin__look_reply__free_unpacked(look, NULL);
+    if (seen == NULL) {
         return;
     }
-    if (seen->before.look != NULL) {
-        hardtack__admin__look_reply__free_unpacked(seen->before.look, NULL);
+    bytes_max = htv_survey_near(survey, seen) ? HTI_SURVEY_ANSWER_BYTES_MAX
+                                              : HTI_SURVEY_HEARSAY_BYTES_MAX;
+    answer.memory = hti_arena_new(bytes_max);
+    refused = unpack(&answer, packed, bytes_max);
+    if (refused != NULL) {
+        hti_arena_free(answer.memory);
+        set_text(&seen->reason, refused);
+        return;
     }
-    seen->before.look = seen->now.look;
-    seen->before.look_ms = seen->now.look_ms;
-    seen->now.look = look;
-    seen->now.look_ms = now.ms;
+    hti_arena_free(seen->before.memory);
+    seen->before = seen->now;
+    seen->now = answer;
     seen->answered_round = survey->round;
-    for (size_t i = 0; i < links_count(look); i++) {
-        reach(survey, seen, look->nodes->nodes[i]);
-    }
-    if (links_count(look) > 0) {
-        qsort(look->nodes->nodes, links_count(look), sizeof(void *), by_name);
+    if (leads_on(seen)) {
+        reach_peers(survey, seen);
     }
 }
 
@@ -353,8 +491,7 @@ static const char *why_down(const struct htv_survey *survey,
         return gone->reason;
     }
     for (seen = survey->nodes; seen != NULL; seen = seen->hh.next) {
-        const Hardtack__Admin__LookReply *look =
-            seen->answered_round == survey->round ? seen->now.look : NULL;
+        const Hardtack__Admin__LookReply *look = answer_of(survey, seen);
         const Hardtack__Admin__Node *link;
 
         for (size_t i = place_of(look, gone->name);
@@ -367,11 +504,23 @@ static const char *why_down(const struct htv_survey *survey,
     return "";
 }
 
+/* Whether the node that has led to it may just have had no room to list it. */
+static bool is_out_of_sight(const struct htv_survey *survey,
+                            const struct htv_seen *seen)
+{
+    const Hardtack__Admin__LookReply *look = answer_of(
+        survey, htv_survey_near(survey, seen) ? survey->nodes
+                                              : find(survey, seen->via));
+
+    return look != NULL && !would_list(look, seen->name);
+}
+
 static enum htv_seen_state state_of(const struct htv_survey *survey,
                                     const struct htv_seen *seen)
 {
     if (seen->reached_round != survey->round) {
-        return seen->state == HTI_SEEN_NEW ? HTI_SEEN_NEW : HTI_SEEN_DOWN;
+        return is_there(seen) && is_out_of_sight(survey, seen) ? HTI_SEEN_NEW
+                                                               : HTI_SEEN_DOWN;
     }
     if (seen->ractor || seen->erlang) {
         return seen->erlang ? HTI_SEEN_ERLANG : HTI_SEEN_RACTOR;
@@ -406,14 +555,24 @@ static void settle_node(struct htv_survey *survey,
         happened(survey, now, "down", seen->name, "", seen->reason);
     } else if (state == HTI_SEEN_SILENT) {
         happened(survey, now, "silent", seen->name, "", seen->reason);
-    } else {
+    } else if (state != HTI_SEEN_NEW) {
         happened(survey, now, was_there ? "answers" : "up", seen->name, "", "");
         set_text(&seen->reason, "");
     }
 }
 
-/* Whether to report a change of this link from this end.  If both ends have
- * answered, only the first by name reports it. */
+/* Whether a node's last two answers show a change of its link to a peer. */
+static bool sees_change(const struct htv_survey *survey,
+                        const struct htv_seen *seen,
+                        const char *peer)
+{
+    return answer_of(survey, seen) != NULL && seen->before.look != NULL &&
+           would_list(seen->now.look, peer) &&
+           would_list(seen->before.look, peer);
+}
+
+/* Whether to report a change of this link from this end.  If both ends see
+ * it, only the first by name reports it. */
 static bool tells_of(const struct htv_survey *survey,
                      const struct htv_seen *seen,
                      const Hardtack__Admin__Node *link)
@@ -421,18 +580,9 @@ static bool tells_of(const struct htv_survey *survey,
     const struct htv_seen *peer = find(survey, link->name);
 
     return !link->hidden && peer != NULL && is_there(peer) && !peer->changed &&
-           !seen->changed &&
-           (peer->answered_round != survey->round ||
+           !seen->changed && sees_change(survey, seen, peer->name) &&
+           (!sees_change(survey, peer, seen->name) ||
             strcmp(seen->name, peer->name) < 0);
-}
-
-/* An answer has only the first links of a node with many.  Another one has not
- * ended just because it is missing there. */
-static bool would_list(const Hardtack__Admin__LookReply *look,
-                       const Hardtack__Admin__Node *link)
-{
-    return look->nodes == NULL || look->nodes->total <= links_count(look) ||
-           place_of(look, link->name) < links_count(look);
 }
 
 /* Reports links that are ready in one answer and not in the other. */
@@ -451,7 +601,6 @@ static void compare_links(struct htv_survey *survey,
         const Hardtack__Admin__Node *other = htv_survey_link(without, link);
 
         if (htv_survey_ready(link) && !htv_survey_ready(other) &&
-            (other != NULL || would_list(without, link)) &&
             tells_of(survey, seen, link)) {
             happened(survey, now, up ? "link_up" : "link_down", seen->name,
                      link->name, !up && other != NULL ? other->last_error : "");
@@ -498,7 +647,7 @@ static void add_point(struct htv_seen *seen)
     point->bytes_rate = cut(bytes);
 }
 
-/* Removes nodes that have been down for long, or were never reached. */
+/* Removes nodes that have been down for long, or whose state is not known. */
 static void forget_old(struct htv_survey *survey, struct htv_survey_now now)
 {
     struct htv_seen *seen, *next;
@@ -508,10 +657,70 @@ static void forget_old(struct htv_survey *survey, struct htv_survey_now now)
         if (seen->state == HTI_SEEN_NEW ||
             (seen->state == HTI_SEEN_DOWN &&
              now.ms - seen->since_ms > HTI_SURVEY_FORGET_MS)) {
-            HASH_DEL(survey->nodes, seen);
-            seen_free(seen);
+            forget(survey, seen);
         }
     }
+}
+
+static int by_text(const void *a, const void *b)
+{
+    return strcmp(*(const char *const *)a, *(const char *const *)b);
+}
+
+/* How many peers of a node cannot be in the table, even if all nodes after the
+ * end of its list are its peers. */
+static uint64_t peers_missing(const struct htv_survey *survey,
+                              const struct htv_seen *of)
+{
+    const Hardtack__Admin__LookReply *look = of->now.look;
+    uint64_t count = MIN(look->status->nodes_ready, UINT32_MAX);
+
+    for (const struct htv_seen *seen = survey->nodes; seen != NULL && count > 0;
+         seen = seen->hh.next) {
+        count -=
+            seen != of && is_there(seen) &&
+            (!would_list(look, seen->name) ||
+             link_at(look, place_of(look, seen->name), seen->name) != NULL);
+    }
+    return count;
+}
+
+/* The nodes that answers lead to, but that have no place.  Of those after the
+ * end of a list only the number is known, and two lists may end before the same
+ * nodes, so there may be more. */
+static uint64_t count_left_out(const struct htv_survey *survey)
+{
+    struct hti_arena *memory = hti_arena_new(SIZE_MAX);
+    char **names = NULL;
+    size_t count = 0;
+    uint64_t distinct = 0, most = 0;
+    const struct htv_seen *seen;
+
+    for (seen = survey->nodes; seen != NULL; seen = seen->hh.next) {
+        const Hardtack__Admin__LookReply *look =
+            leads_on(seen) ? answer_of(survey, seen) : NULL;
+
+        if (links_count(look) > 0 && look->nodes->total > links_count(look)) {
+            uint64_t missing = peers_missing(survey, seen);
+
+            most = MAX(most, missing);
+        }
+        for (size_t i = 0; memory != NULL && i < links_count(look); i++) {
+            Hardtack__Admin__Node *link = look->nodes->nodes[i];
+
+            if (is_to_a_node(link) && find(survey, link->name) == NULL) {
+                (void)hti_arena_push(memory, &names, &count, link->name);
+            }
+        }
+    }
+    if (count > 0) {
+        qsort(names, count, sizeof(*names), by_text);
+    }
+    for (size_t i = 0; i < count; i++) {
+        distinct += i == 0 || strcmp(names[i - 1], names[i]) != 0;
+    }
+    hti_arena_free(memory);
+    return MAX(distinct, most);
 }
 
 void htv_survey_end(struct htv_survey *survey, struct htv_survey_now now)
@@ -528,10 +737,11 @@ void htv_survey_end(struct htv_survey *survey, struct htv_survey_now now)
             compare_links(survey, seen, false, now);
         }
         add_point(seen);
+        seen->to_ask = false;
     }
     survey->ended = survey->round;
-    STAILQ_INIT(&survey->to_ask);
     forget_old(survey, now);
+    survey->left_out = count_left_out(survey);
 }
 
 uint64_t htv_survey_rounds(const struct htv_survey *survey)

@@ -20,14 +20,21 @@
 #include "addons/view/dashboard.pb-c.h"
 #include "proto/admin/admin.pb-c.h"
 
-/* Limits; what exceeds them is left out, and counted. */
-#define HTI_SURVEY_NODES_MAX   1000 /* a node lists no more peers at once */
-#define HTI_SURVEY_LINKS_MAX   64   /* of a node */
-#define HTI_SURVEY_GROUPS_MAX  64
-#define HTI_SURVEY_MEMBERS_MAX 8
-#define HTI_SURVEY_ACTORS_MAX  20 /* of each list */
-#define HTI_SURVEY_EVENTS_MAX  100
-#define HTI_SURVEY_POINTS_MAX  300
+/* Each node is asked for all its links, so in a mesh the work of a round is the
+ * square of the number of nodes. */
+#define HTI_SURVEY_NODES_MAX 256
+/* Of a node: one to each other node, and some that are hidden or not ready. */
+#define HTI_SURVEY_LINKS_MAX (HTI_SURVEY_NODES_MAX + 64)
+/* The memory of an answer.  A node that the first is not connected to gets
+ * less: one peer can invent hundreds of those, and answer for them all. */
+#define HTI_SURVEY_ANSWER_BYTES_MAX  ((size_t)4 << 20)
+#define HTI_SURVEY_HEARSAY_BYTES_MAX ((size_t)512 << 10)
+
+#define HTI_SURVEY_GROUPS_MAX        64
+#define HTI_SURVEY_MEMBERS_MAX       8
+#define HTI_SURVEY_ACTORS_MAX        20 /* of each list */
+#define HTI_SURVEY_EVENTS_MAX        100
+#define HTI_SURVEY_POINTS_MAX        300
 /* How long a node that is down is shown. */
 #define HTI_SURVEY_FORGET_MS 600000
 
@@ -44,15 +51,16 @@ struct htv_survey *htv_survey_new(const char *first, bool through);
 void htv_survey_free(struct htv_survey *survey); /* does nothing for NULL */
 
 void htv_survey_begin(struct htv_survey *survey);
-/* The next node to ask in this round, valid until the round ends; NULL: none at
- * present. */
+/* The next node to ask in this round, valid until another node answers or the
+ * round ends; NULL: none at present. */
 const char *htv_survey_next(struct htv_survey *survey);
 /* The node through which to ask this one; "": ask it directly. */
 const char *htv_survey_via(const struct htv_survey *survey, const char *name);
-/* A node has answered.  Takes ownership of look. */
+/* A node has answered with a packed LookReply.  If that is malformed or too
+ * large, the node is silent. */
 void htv_survey_looked(struct htv_survey *survey,
                        const char *name,
-                       Hardtack__Admin__LookReply *look,
+                       ht_bytes packed,
                        struct htv_survey_now now);
 /* A node did not answer, or our link to it was lost.  Returns false if the
  * survey does not have that node. */
@@ -83,8 +91,10 @@ htv_metric(Hardtack__Admin__Metric *const *metrics,
 /* The result of the last round, with the events and points since the round
  * `after` (0: all of them).  metrics_of: the node whose metrics are all wanted;
  * of other nodes only those that are not 0.  NULL: all metrics of all nodes.
- * ret_view points into the survey, so use it before the next round.  Fails with
- * HT_ENOMEM. */
+ * bytes: the most that it may take as JSON or as protobuf; what does not fit is
+ * left out, except the name and state of the first node.
+ * ret_view points into the survey, so use it before the next answer.  Fails
+ * with HT_ENOMEM. */
 struct htv_view {
     Hardtack__Dashboard__ViewReply reply;
     void *memory;
@@ -92,11 +102,9 @@ struct htv_view {
 HT_MUSTUSE ht_err htv_survey_view(const struct htv_survey *survey,
                                   uint64_t after,
                                   const char *metrics_of,
+                                  size_t bytes,
                                   struct htv_survey_now now,
                                   struct htv_view *ret_view);
-/* Leaves out links, and if that is not enough nodes, so that its JSON has at
- * most about so many bytes.  The first node stays. */
-void htv_view_fit(struct htv_view *view, size_t bytes);
 void htv_view_fini(struct htv_view *view);
 
 #endif /* HTI_SURVEY_H */

@@ -5,13 +5,13 @@
 #define HTI_SURVEY_INTERNAL_H
 
 #include <stdbool.h>
-#include <sys/queue.h>
 
 #include "addons/view/survey.h"
 #include "base/table.h"
+#include "proto/arena.h"
 
 enum htv_seen_state {
-    HTI_SEEN_NEW,    /* known by name, never reached */
+    HTI_SEEN_NEW,    /* its state is not known */
     HTI_SEEN_UP,     /* answers */
     HTI_SEEN_SILENT, /* connected, but does not answer */
     HTI_SEEN_RACTOR, /* connected, but has no administration */
@@ -26,12 +26,12 @@ struct htv_point {
 /* Two answers of a node give rates. */
 struct htv_answer {
     Hardtack__Admin__LookReply *look; /* may be NULL; links by name */
+    struct hti_arena *memory;         /* of look */
     uint64_t look_ms;
 };
 
 struct htv_seen {
     UT_hash_handle hh; /* by name */
-    STAILQ_ENTRY(htv_seen) to_ask;
     char *name;
     char *via;    /* "": directly */
     char *reason; /* of silent and down; never NULL */
@@ -39,6 +39,8 @@ struct htv_seen {
     bool changed; /* state has changed in the last round */
     uint64_t since_ms;
     bool ractor, erlang;
+    bool to_ask;  /* in this round */
+    size_t named; /* nodes that are asked through it; see make_room() */
     uint64_t reached_round; /* some node was connected to it */
     uint64_t answered_round;
     struct htv_answer now, before;
@@ -55,11 +57,10 @@ struct htv_happened {
 struct htv_survey {
     char *own_name; /* that of the first node */
     bool through;
-    uint64_t round;                 /* the current or last one */
-    uint64_t ended;                 /* the last that ended */
-    struct htv_seen *nodes;         /* our own first */
-    STAILQ_HEAD(, htv_seen) to_ask; /* in this round */
-    uint64_t left_out;              /* nodes of the last round */
+    uint64_t round;         /* the current or last one */
+    uint64_t ended;         /* the last that ended */
+    struct htv_seen *nodes; /* our own first */
+    uint64_t left_out;      /* nodes of the last round, at least */
     struct htv_happened events[HTI_SURVEY_EVENTS_MAX]; /* a ring */
     uint64_t events_count;                             /* so far */
 };
@@ -72,5 +73,9 @@ const Hardtack__Admin__Node *
 htv_survey_link(const Hardtack__Admin__LookReply *look,
                 const Hardtack__Admin__Node *link);
 bool htv_survey_ready(const Hardtack__Admin__Node *link);
+/* Whether it is the first node or was connected to it, and so is more than a
+ * name that another node has told. */
+bool htv_survey_near(const struct htv_survey *survey,
+                     const struct htv_seen *seen);
 
 #endif /* HTI_SURVEY_INTERNAL_H */

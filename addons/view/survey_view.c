@@ -1,24 +1,56 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* survey_view.c - the picture that is shown.  Texts are lent by the survey; the
- * messages and lists live in the view's own memory. */
+ * messages and lists live in the view's own memory.
+ *
+ * Each part takes its size from the room that is left, and is left out if that
+ * is not enough.  So parts are added in the order of their worth; see
+ * add_all(). */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "addons/view/survey_internal.h"
-#include "proto/arena.h"
+#include "addons/view/view_size.h"
 
-/* The memory of a view may have so much, and more for each node. */
-#define VIEW_BYTES_MAX (8u << 20)
-#define NODE_BYTES_MAX ((size_t)128 * 1024)
+/* A node of the survey, and what is shown of it. */
+struct place {
+    const struct htv_seen *seen;
+    bool shown;
+    Hardtack__Dashboard__Node node;
+    Hardtack__Dashboard__Series series;
+};
 
-/* The names of the fields in JSON: of a node and its series, of a link, and of
- * the longest lists of groups, actors and events. */
-#define NODE_NAMES_BYTES 256
-#define LINK_NAMES_BYTES 560
-#define REST_NAMES_BYTES 32768
+/* A view while it is made. */
+struct making {
+    const struct htv_survey *survey;
+    struct hti_arena *memory;
+    Hardtack__Dashboard__ViewReply *out;
+    size_t room;          /* bytes */
+    struct place *places; /* in the survey's order */
+    size_t count;
+};
 
-#define DASHBOARD(name)  &hardtack__dashboard__##name##__descriptor
+static bool take(struct making *m, size_t bytes)
+{
+    bool enough = bytes <= m->room;
+
+    m->room -= enough ? bytes : 0;
+    return enough;
+}
+
+/* Appends a copy of item to a repeated field, if there is room. */
+static void
+put(struct making *m, void *list, size_t *count, const ProtobufCMessage *item)
+{
+    void *copy = take(m, htv_message_bytes(item))
+                     ? hti_arena_add(m->memory, list, count, item->descriptor)
+                     : NULL;
+
+    if (copy != NULL) {
+        memcpy(copy, item, item->descriptor->sizeof_message);
+    }
+}
 
 /* ---- nodes -------------------------------------------------------------- */
 
@@ -77,46 +109,66 @@ static void fill_link(Hardtack__Dashboard__Link *out,
         rate(in->received_frames, old->received_frames, ms);
 }
 
-static void add_links(struct hti_arena *memory,
-                      Hardtack__Dashboard__Node *out,
-                      const struct htv_seen *seen)
+static void
+add_link(struct making *m, struct place *to, Hardtack__Admin__Node *link)
 {
-    const Hardtack__Admin__NodesReply *nodes = seen->now.look->nodes;
-    size_t count = nodes != NULL ? nodes->n_nodes : 0;
-    uint64_t ms = seen->now.look_ms - seen->before.look_ms;
+    Hardtack__Dashboard__Link shown = HARDTACK__DASHBOARD__LINK__INIT;
+    const struct htv_seen *seen = to->seen;
+    char state[HTV_STATE_BYTES];
 
-    for (size_t i = 0; i < count && out->n_links < HTI_SURVEY_LINKS_MAX; i++) {
-        Hardtack__Admin__Node *link = nodes->nodes[i];
-        Hardtack__Dashboard__Link *shown =
-            link->hidden ? NULL
-                         : hti_arena_add(memory, &out->links, &out->n_links,
-                                         DASHBOARD(link));
+    shown.condition = hti_arena_text(m->memory, htv_link_state(link, state));
+    fill_link(&shown, link, htv_survey_link(seen->before.look, link),
+              seen->now.look_ms - seen->before.look_ms);
+    put(m, &to->node.links, &to->node.n_links, &shown.base);
+}
 
-        if (shown != NULL) {
-            char state[HTV_STATE_BYTES];
+/* The first link of each node, then the second, and so on, so that one node
+ * with many does not take all the room.  It ends when a turn has added none. */
+static void add_links(struct making *m)
+{
+    for (size_t i = 0; i < HTI_SURVEY_LINKS_MAX; i++) {
+        size_t room = m->room;
+        bool tried = false;
 
-            shown->condition =
-                hti_arena_text(memory, htv_link_state(link, state));
-            fill_link(shown, link, htv_survey_link(seen->before.look, link),
-                      ms);
+        for (struct place *at = m->places; at < m->places + m->count; at++) {
+            const Hardtack__Admin__NodesReply *links =
+                at->shown && at->seen->state == HTI_SEEN_UP
+                    ? at->seen->now.look->nodes
+                    : NULL;
+
+            if (links != NULL && i < links->n_nodes &&
+                !links->nodes[i]->hidden) {
+                add_link(m, at, links->nodes[i]);
+                tried = true;
+            }
+        }
+        if (tried && m->room == room) {
+            return;
         }
     }
 }
 
-/* Finds the same metric in the node's previous answer.  Nodes keep their order,
- * so look at the same place first. */
+static int by_name_and_labels(const void *a, const void *b)
+{
+    const Hardtack__Admin__Metric *const *left = a, *const *right = b;
+    int order = strcmp((*left)->name, (*right)->name);
+
+    return order != 0 ? order : strcmp((*left)->labels, (*right)->labels);
+}
+
+/* Finds the same metric in the node's previous answer, in which they are
+ * sorted. */
 static const Hardtack__Admin__Metric *
 metric_before(const Hardtack__Admin__StatusReply *before,
-              const Hardtack__Admin__Metric *now,
-              size_t place)
+              const Hardtack__Admin__Metric *now)
 {
-    if (place < before->n_metrics &&
-        strcmp(before->metrics[place]->name, now->name) == 0 &&
-        strcmp(before->metrics[place]->labels, now->labels) == 0) {
-        return before->metrics[place];
-    }
-    return htv_metric(before->metrics, before->n_metrics, now->name,
-                      now->labels);
+    Hardtack__Admin__Metric **found =
+        before->n_metrics == 0
+            ? NULL
+            : bsearch(&now, before->metrics, before->n_metrics, sizeof(void *),
+                      by_name_and_labels);
+
+    return found != NULL ? *found : NULL;
 }
 
 /* Another node's word: no count is larger, and JSON has no infinity. */
@@ -157,7 +209,7 @@ static void add_metrics(struct hti_arena *memory,
             shown->help = (char *)protobuf_c_empty_string;
         }
         if (metric->counter && before != NULL) {
-            old = metric_before(before->status, metric, i);
+            old = metric_before(before->status, metric);
         }
         shown->rate = old != NULL ? htv_rate(metric->value, old->value, ms) : 0;
     }
@@ -174,63 +226,177 @@ static void add_look(struct hti_arena *memory,
     out->uptime_ms = status->uptime_ms;
     out->incarnation = status->incarnation;
     out->pid = status->pid;
-    add_links(memory, out, seen);
     add_metrics(memory, out, seen,
                 metrics_of == NULL || strcmp(metrics_of, seen->name) == 0);
 }
 
-static void fill_node(struct hti_arena *memory,
-                      Hardtack__Dashboard__Node *out,
-                      const struct htv_seen *seen,
-                      const char *metrics_of,
-                      struct htv_survey_now now)
+/* ---- series ------------------------------------------------------------- */
+
+/* age: 0 is the newest. */
+static const struct htv_point *point_of(const struct htv_seen *seen, size_t age)
 {
-    out->name = seen->name;
-    out->state = (char *)state_word(seen->state);
-    out->reason = seen->reason;
-    out->via = seen->via;
-    out->since_ms = now.ms - seen->since_ms;
-    if (seen->state == HTI_SEEN_UP) {
-        add_look(memory, out, seen, metrics_of);
+    return &seen->points[(seen->points_count - 1 - age) %
+                         HTI_SURVEY_POINTS_MAX];
+}
+
+/* Without a point of that age, 0. */
+static size_t point_bytes(const struct htv_seen *seen, size_t age)
+{
+    const struct htv_point *point =
+        age < seen->points_count ? point_of(seen, age) : NULL;
+
+    return point == NULL ? 0
+                         : htv_number_bytes(point->handled_rate) +
+                               htv_number_bytes(point->bytes_rate) +
+                               htv_number_bytes(point->queued) +
+                               htv_number_bytes(point->clients);
+}
+
+static void fill_series(struct hti_arena *memory,
+                        Hardtack__Dashboard__Series *out,
+                        const struct htv_seen *seen,
+                        size_t count)
+{
+    uint32_t *values = hti_arena_alloc(memory, 4 * count * sizeof(*values));
+
+    if (values == NULL) {
+        return;
+    }
+    out->n_handled_rate = out->n_bytes_rate = out->n_queued = out->n_clients =
+        count;
+    out->handled_rate = values;
+    out->bytes_rate = values + count;
+    out->queued = values + 2 * count;
+    out->clients = values + 3 * count;
+    for (size_t i = 0; i < count; i++) {
+        const struct htv_point *point = point_of(seen, count - 1 - i);
+
+        out->handled_rate[i] = point->handled_rate;
+        out->bytes_rate[i] = point->bytes_rate;
+        out->queued[i] = point->queued;
+        out->clients[i] = point->clients;
     }
 }
 
-static void add_nodes(struct hti_arena *memory,
-                      Hardtack__Dashboard__ViewReply *out,
-                      const struct htv_survey *survey,
+/* The newest points of the last rounds, the same number for all nodes.  Half of
+ * the room stays for the links. */
+static void add_points(struct making *m, uint64_t rounds)
+{
+    const struct place *end = m->places + m->count;
+    size_t keep = m->room / 2, count;
+
+    for (count = 0; count < MIN(rounds, HTI_SURVEY_POINTS_MAX); count++) {
+        size_t bytes = 0;
+
+        for (const struct place *at = m->places; at < end; at++) {
+            bytes += at->shown ? point_bytes(at->seen, count) : 0;
+        }
+        if (bytes > m->room - keep) {
+            break;
+        }
+        m->room -= bytes;
+    }
+    for (struct place *at = m->places; at < end; at++) {
+        if (at->shown) {
+            fill_series(m->memory, &at->series, at->seen,
+                        MIN(count, at->seen->points_count));
+        }
+    }
+}
+
+/* ---- which nodes -------------------------------------------------------- */
+
+enum kind { FIRST, IN_TROUBLE, NEAR, FAR };
+
+static bool is_of_kind(const struct htv_survey *survey,
+                       const struct htv_seen *seen,
+                       enum kind kind)
+{
+    if (kind == FIRST) {
+        return seen == survey->nodes;
+    }
+    if (kind == IN_TROUBLE) {
+        return seen->state == HTI_SEEN_DOWN || seen->state == HTI_SEEN_SILENT;
+    }
+    return htv_survey_near(survey, seen) == (kind == NEAR);
+}
+
+static bool take_node(struct making *m, const struct place *at)
+{
+    return take(m, htv_message_bytes(&at->node.base) +
+                       htv_message_bytes(&at->series.base));
+}
+
+/* A node comes with its metrics or not at all: without them it would seem idle.
+ * Only the first is shown in any case. */
+static void add_nodes(struct making *m,
+                      enum kind kind,
                       const char *metrics_of,
                       struct htv_survey_now now)
 {
-    const struct htv_seen *seen;
+    for (struct place *at = m->places; at < m->places + m->count; at++) {
+        const struct htv_seen *seen = at->seen;
+        Hardtack__Dashboard__Node bare = HARDTACK__DASHBOARD__NODE__INIT;
 
-    out->nodes_left_out = survey->left_out;
-    for (seen = survey->nodes; seen != NULL; seen = seen->hh.next) {
-        Hardtack__Dashboard__Node *shown =
-            seen->state == HTI_SEEN_NEW
-                ? NULL
-                : hti_arena_add(memory, &out->nodes, &out->n_nodes,
-                                DASHBOARD(node));
-
-        if (shown != NULL) {
-            fill_node(memory, shown, seen, metrics_of, now);
+        if (at->shown || !is_of_kind(m->survey, seen, kind)) {
+            continue;
+        }
+        hardtack__dashboard__series__init(&at->series);
+        bare.name = at->series.node = seen->name;
+        bare.state = (char *)state_word(seen->state);
+        bare.reason = seen->reason;
+        bare.via = seen->via;
+        bare.since_ms = now.ms - seen->since_ms;
+        at->node = bare;
+        if (seen->state == HTI_SEEN_UP) {
+            add_look(m->memory, &at->node, seen, metrics_of);
+        }
+        at->shown = take_node(m, at);
+        if (!at->shown && kind == FIRST) {
+            at->node = bare;
+            at->shown = true;
+            m->room = take_node(m, at) ? m->room : 0;
         }
     }
+}
+
+/* Lists the nodes that have found room, and counts what has not. */
+static void list_nodes(struct making *m)
+{
+    Hardtack__Dashboard__ViewReply *out = m->out;
+
+    for (struct place *at = m->places; at < m->places + m->count; at++) {
+        if (!at->shown) {
+            continue;
+        }
+        (void)hti_arena_push(m->memory, &out->nodes, &out->n_nodes, &at->node);
+        (void)hti_arena_push(m->memory, &out->series, &out->n_series,
+                             &at->series);
+        if (at->seen->state == HTI_SEEN_UP) {
+            uint64_t links = MIN(at->seen->now.look->status->nodes, UINT32_MAX);
+
+            out->links_left_out += links - MIN(links, at->node.n_links);
+        }
+    }
+    out->nodes_left_out = m->survey->left_out + m->count - out->n_nodes;
 }
 
 /* ---- groups ------------------------------------------------------------- */
 
 /* Groups are the same everywhere: those that our own node sees. */
-static void add_groups(Hardtack__Dashboard__ViewReply *out,
-                       const struct htv_survey *survey)
+static void add_groups(struct making *m)
 {
-    const struct htv_seen *own = survey->nodes;
+    const struct htv_seen *own = m->survey->nodes;
 
     if (own->now.look != NULL && own->now.look->groups != NULL) {
         const Hardtack__Admin__GroupsReply *groups = own->now.look->groups;
 
-        out->groups_total = groups->total;
-        out->groups = groups->groups;
-        out->n_groups = groups->n_groups;
+        m->out->groups_total = groups->total;
+        for (size_t i = 0; i < MIN(groups->n_groups, HTI_SURVEY_GROUPS_MAX);
+             i++) {
+            put(m, &m->out->groups, &m->out->n_groups,
+                &groups->groups[i]->base);
+        }
     }
 }
 
@@ -290,46 +456,36 @@ static double rate_of(const struct ranked *ranked)
     return 0;
 }
 
-static void fill_actor(Hardtack__Dashboard__Actor *out,
-                       const struct ranked *ranked)
-{
-    out->node = ranked->seen->name;
-    out->actor = ranked->actor;
-    out->handled_rate = rate_of(ranked);
-}
-
 /* The first of all nodes together. */
-static void top_actors(struct hti_arena *memory,
-                       const struct htv_survey *survey,
+static void top_actors(struct making *m,
                        bool handled,
                        Hardtack__Dashboard__Actor ***actors,
                        size_t *actors_count)
 {
-    size_t max = (size_t)HASH_COUNT(survey->nodes) * HTI_SURVEY_ACTORS_MAX,
+    size_t max = (size_t)HASH_COUNT(m->survey->nodes) * HTI_SURVEY_ACTORS_MAX,
            count = 0;
-    struct ranked *all = hti_arena_alloc(memory, max * sizeof(*all));
+    struct ranked *all = hti_arena_alloc(m->memory, max * sizeof(*all));
     const struct htv_seen *seen;
 
-    for (seen = survey->nodes; seen != NULL; seen = seen->hh.next) {
+    for (seen = m->survey->nodes; seen != NULL; seen = seen->hh.next) {
         size_t n;
         Hardtack__Admin__Actor **list = list_of(
             seen->state == HTI_SEEN_UP ? seen->now.look : NULL, handled, &n);
 
-        for (size_t i = 0; all != NULL && i < n && count < max; i++) {
+        for (size_t i = 0; all != NULL && i < n; i++) {
             all[count++] = (struct ranked){seen, list[i]};
         }
     }
     if (count > 0) {
         qsort(all, count, sizeof(*all), handled ? by_handled : by_mailbox);
     }
-    count = count < HTI_SURVEY_ACTORS_MAX ? count : HTI_SURVEY_ACTORS_MAX;
-    for (size_t i = 0; i < count; i++) {
-        Hardtack__Dashboard__Actor *shown =
-            hti_arena_add(memory, actors, actors_count, DASHBOARD(actor));
+    for (size_t i = 0; i < MIN(count, HTI_SURVEY_ACTORS_MAX); i++) {
+        Hardtack__Dashboard__Actor shown = HARDTACK__DASHBOARD__ACTOR__INIT;
 
-        if (shown != NULL) {
-            fill_actor(shown, &all[i]);
-        }
+        shown.node = all[i].seen->name;
+        shown.actor = all[i].actor;
+        shown.handled_rate = rate_of(&all[i]);
+        put(m, actors, actors_count, &shown.base);
     }
 }
 
@@ -340,194 +496,113 @@ static char *or_empty(char *text)
     return text != NULL ? text : (char *)protobuf_c_empty_string;
 }
 
-static void add_events(struct hti_arena *memory,
-                       Hardtack__Dashboard__ViewReply *out,
-                       const struct htv_survey *survey,
-                       uint64_t after)
+static void add_events(struct making *m, uint64_t after)
 {
-    uint64_t kept = survey->events_count < HTI_SURVEY_EVENTS_MAX
-                        ? survey->events_count
-                        : HTI_SURVEY_EVENTS_MAX;
+    uint64_t count = m->survey->events_count;
 
-    for (uint64_t i = survey->events_count - kept; i < survey->events_count;
+    for (uint64_t i = count - MIN(count, HTI_SURVEY_EVENTS_MAX); i < count;
          i++) {
         const struct htv_happened *event =
-            &survey->events[i % HTI_SURVEY_EVENTS_MAX];
-        Hardtack__Dashboard__Event *shown =
-            event->round <= after
-                ? NULL
-                : hti_arena_add(memory, &out->events, &out->n_events,
-                                DASHBOARD(event));
+            &m->survey->events[i % HTI_SURVEY_EVENTS_MAX];
+        Hardtack__Dashboard__Event shown = HARDTACK__DASHBOARD__EVENT__INIT;
 
-        if (shown == NULL) {
+        if (event->round <= after) {
             continue;
         }
-        shown->number = event->number;
-        shown->at_ms = event->at_ms;
-        shown->kind = (char *)event->kind;
-        shown->node = or_empty(event->node);
-        shown->peer = or_empty(event->peer);
-        shown->reason = or_empty(event->reason);
-    }
-}
-
-static void fill_series(struct hti_arena *memory,
-                        Hardtack__Dashboard__Series *out,
-                        const struct htv_seen *seen,
-                        uint64_t rounds)
-{
-    uint64_t kept = seen->points_count < HTI_SURVEY_POINTS_MAX
-                        ? seen->points_count
-                        : HTI_SURVEY_POINTS_MAX;
-    size_t count = (size_t)(rounds < kept ? rounds : kept);
-    uint32_t *values = hti_arena_alloc(memory, 4 * count * sizeof(*values));
-
-    out->node = seen->name;
-    if (values == NULL) {
-        return;
-    }
-    out->n_handled_rate = out->n_bytes_rate = out->n_queued = out->n_clients =
-        count;
-    out->handled_rate = values;
-    out->bytes_rate = values + count;
-    out->queued = values + 2 * count;
-    out->clients = values + 3 * count;
-    for (size_t i = 0; i < count; i++) {
-        const struct htv_point *point =
-            &seen->points[(seen->points_count - count + i) %
-                          HTI_SURVEY_POINTS_MAX];
-
-        out->handled_rate[i] = point->handled_rate;
-        out->bytes_rate[i] = point->bytes_rate;
-        out->queued[i] = point->queued;
-        out->clients[i] = point->clients;
-    }
-}
-
-static void add_series(struct hti_arena *memory,
-                       Hardtack__Dashboard__ViewReply *out,
-                       const struct htv_survey *survey,
-                       uint64_t after)
-{
-    const struct htv_seen *seen;
-
-    for (seen = survey->nodes; seen != NULL; seen = seen->hh.next) {
-        Hardtack__Dashboard__Series *shown =
-            seen->points_count == 0
-                ? NULL
-                : hti_arena_add(memory, &out->series, &out->n_series,
-                                DASHBOARD(series));
-
-        if (shown != NULL) {
-            fill_series(memory, shown, seen, survey->ended - after);
-        }
+        shown.number = event->number;
+        shown.at_ms = event->at_ms;
+        shown.kind = (char *)event->kind;
+        shown.node = or_empty(event->node);
+        shown.peer = or_empty(event->peer);
+        shown.reason = or_empty(event->reason);
+        put(m, &m->out->events, &m->out->n_events, &shown.base);
     }
 }
 
 /* ---- all of it ---------------------------------------------------------- */
 
+static void add_head(struct making *m, struct htv_survey_now now)
+{
+    Hardtack__Dashboard__ViewReply *out = m->out, largest;
+
+    hardtack__dashboard__view_reply__init(out);
+    out->tick = m->survey->ended;
+    out->now_ms = now.unix_ms;
+    out->node = m->survey->own_name;
+    /* Room for the numbers that are set later. */
+    largest = *out;
+    largest.interval_ms = UINT32_MAX;
+    largest.groups_total = largest.nodes_left_out = largest.links_left_out =
+        UINT64_MAX;
+    m->room -= MIN(m->room, htv_message_bytes(&largest.base));
+}
+
+static void find_places(struct making *m)
+{
+    const struct htv_seen *seen = m->survey->nodes;
+
+    m->places =
+        hti_arena_alloc(m->memory, HASH_COUNT(seen) * sizeof(*m->places));
+    for (; m->places != NULL && seen != NULL; seen = seen->hh.next) {
+        if (seen->state != HTI_SEEN_NEW) {
+            m->places[m->count++].seen = seen;
+        }
+    }
+}
+
+static void add_all(struct making *m,
+                    uint64_t after,
+                    const char *metrics_of,
+                    struct htv_survey_now now)
+{
+    Hardtack__Dashboard__ViewReply *out = m->out;
+    size_t kept;
+
+    add_head(m, now);
+    add_nodes(m, FIRST, metrics_of, now);
+    /* Bad news comes first, but gets only half of the room: a peer can invent
+     * it. */
+    kept = m->room / 2;
+    m->room -= kept;
+    add_nodes(m, IN_TROUBLE, metrics_of, now);
+    add_events(m, after);
+    m->room += kept;
+    add_groups(m);
+    add_nodes(m, NEAR, metrics_of, now);
+    add_nodes(m, FAR, metrics_of, now);
+    top_actors(m, false, &out->by_mailbox, &out->n_by_mailbox);
+    top_actors(m, true, &out->by_handled, &out->n_by_handled);
+    add_points(m, m->survey->ended - after);
+    add_links(m);
+    list_nodes(m);
+}
+
 ht_err htv_survey_view(const struct htv_survey *survey,
                        uint64_t after,
                        const char *metrics_of,
+                       size_t bytes,
                        struct htv_survey_now now,
                        struct htv_view *ret_view)
 {
-    struct hti_arena *memory = hti_arena_new(
-        VIEW_BYTES_MAX + HASH_COUNT(survey->nodes) * NODE_BYTES_MAX);
-    Hardtack__Dashboard__ViewReply *out = &ret_view->reply;
+    /* The answers have a limit, and so what is made of them. */
+    struct making m = {.survey = survey,
+                       .memory = hti_arena_new(SIZE_MAX),
+                       .out = &ret_view->reply,
+                       .room = bytes};
 
-    if (memory == NULL) {
+    if (m.memory == NULL) {
         return HT_ENOMEM;
     }
-    after = after <= survey->ended ? after : 0;
-    hardtack__dashboard__view_reply__init(out);
-    out->tick = survey->ended;
-    out->now_ms = now.unix_ms;
-    out->node = survey->own_name;
-    add_nodes(memory, out, survey, metrics_of, now);
-    add_groups(out, survey);
-    top_actors(memory, survey, false, &out->by_mailbox, &out->n_by_mailbox);
-    top_actors(memory, survey, true, &out->by_handled, &out->n_by_handled);
-    add_events(memory, out, survey, after);
-    add_series(memory, out, survey, after);
-    ret_view->memory = memory;
-    if (hti_arena_starved(memory)) {
+    find_places(&m);
+    if (m.places != NULL) {
+        add_all(&m, after <= survey->ended ? after : 0, metrics_of, now);
+    }
+    ret_view->memory = m.memory;
+    if (hti_arena_starved(m.memory)) {
         htv_view_fini(ret_view);
         return HT_ENOMEM;
     }
     return HT_OK;
-}
-
-/* ---- how much of it ----------------------------------------------------- */
-
-/* Not less than it takes as JSON, where fields that are 0 have their names too.
- */
-static size_t json_bytes(const ProtobufCMessage *message, size_t of_names)
-{
-    return 3 * protobuf_c_message_get_packed_size(message) + of_names;
-}
-
-/* Takes from *room, if that is enough. */
-static bool fits(size_t *room, size_t bytes)
-{
-    bool enough = bytes <= *room;
-
-    *room -= enough ? bytes : 0;
-    return enough;
-}
-
-/* Each node that is shown has a series, at the same place. */
-static void fit_nodes(Hardtack__Dashboard__ViewReply *out, size_t *room)
-{
-    size_t count = out->n_nodes;
-
-    out->n_nodes = out->n_series = 0;
-    *room = fits(room, json_bytes(&out->base, REST_NAMES_BYTES)) ? *room : 0;
-    for (size_t i = 0; i < count; i++) {
-        Hardtack__Dashboard__Node node = *out->nodes[i];
-
-        node.n_links = 0;
-        if (!fits(room, json_bytes(&node.base, NODE_NAMES_BYTES) +
-                            json_bytes(&out->series[i]->base, 0)) &&
-            i > 0) {
-            break;
-        }
-        out->n_nodes = out->n_series = i + 1;
-    }
-    out->nodes_left_out += count - out->n_nodes;
-}
-
-/* The size of one more link for each node that has more than so many. */
-static size_t next_links_bytes(const Hardtack__Dashboard__ViewReply *out,
-                               size_t each)
-{
-    size_t bytes = 0;
-
-    for (size_t i = 0; i < out->n_nodes; i++) {
-        if (each < out->nodes[i]->n_links) {
-            bytes +=
-                json_bytes(&out->nodes[i]->links[each]->base, LINK_NAMES_BYTES);
-        }
-    }
-    return bytes;
-}
-
-void htv_view_fit(struct htv_view *view, size_t bytes)
-{
-    Hardtack__Dashboard__ViewReply *out = &view->reply;
-    size_t each = 0;
-
-    fit_nodes(out, &bytes);
-    while (each < HTI_SURVEY_LINKS_MAX &&
-           fits(&bytes, next_links_bytes(out, each))) {
-        each++;
-    }
-    for (size_t i = 0; i < out->n_nodes; i++) {
-        if (out->nodes[i]->n_links > each) {
-            out->links_left_out += out->nodes[i]->n_links - each;
-            out->nodes[i]->n_links = each;
-        }
-    }
 }
 
 void htv_view_fini(struct htv_view *view)

@@ -9,6 +9,11 @@
 #include <string.h>
 
 #include "addons/view/survey.h"
+#include "node/admin_describe.h"
+#include "typed/json/json_pb.h"
+
+/* Enough for the first node, which is shown in any case. */
+#define BYTES_MIN 700
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -41,7 +46,6 @@ static void answer(struct htv_survey *survey,
     unsigned kind = take(in) % 4;
     size_t len = take(in);
     const uint8_t *at = in->data;
-    Hardtack__Admin__LookReply *look;
 
     len = len < in->size ? len : in->size;
     in->data += len;
@@ -50,26 +54,52 @@ static void answer(struct htv_survey *survey,
         (void)htv_survey_silent(survey, name, "silent");
         return;
     }
-    look = hardtack__admin__look_reply__unpack(NULL, len, at);
-    if (look != NULL) {
-        htv_survey_looked(survey, name, look, now);
+    htv_survey_looked(survey, name, (ht_bytes){at, len}, now);
+}
+
+static size_t json_bytes(const ProtobufCMessage *message)
+{
+    static Hardtack__Admin__Description service =
+        HARDTACK__ADMIN__DESCRIPTION__INIT;
+    static struct hti_arena *memory;
+    size_t len = protobuf_c_message_get_packed_size(message), json_len;
+    uint8_t *packed = malloc(len);
+    char error[JSON_PB_ERROR_MAX];
+    json_t *json;
+
+    if (memory == NULL) {
+        memory = hti_arena_new(SIZE_MAX);
+        require(hti_admin_describe(memory,
+                                   &hardtack__dashboard__dashboard__descriptor,
+                                   &service) == HT_OK);
     }
+    (void)protobuf_c_message_pack(message, packed);
+    require(hti_json_pb_decode(&service, message->descriptor->name, packed, len,
+                               &json, error) == HT_OK);
+    json_len = json_dumpb(json, NULL, 0, JSON_COMPACT);
+    json_decref(json);
+    free(packed);
+    return json_len;
 }
 
 static void check(const struct htv_survey *survey,
                   uint64_t after,
+                  size_t bytes,
+                  bool is_last,
                   struct htv_survey_now now)
 {
     struct htv_view view;
 
-    require(htv_survey_view(survey, after, "a", now, &view) == HT_OK);
+    require(htv_survey_view(survey, after, "a", bytes, now, &view) == HT_OK);
     require(view.reply.n_nodes <= HTI_SURVEY_NODES_MAX);
     require(view.reply.n_events <= HTI_SURVEY_EVENTS_MAX);
     require(view.reply.n_by_handled <= HTI_SURVEY_ACTORS_MAX);
     for (size_t i = 0; i < view.reply.n_nodes; i++) {
         require(view.reply.nodes[i]->n_links <= HTI_SURVEY_LINKS_MAX);
     }
-    require(protobuf_c_message_get_packed_size(&view.reply.base) > 0);
+    require(protobuf_c_message_get_packed_size(&view.reply.base) <= bytes);
+    /* JSON for each round would take most of the time. */
+    require(!is_last || json_bytes(&view.reply.base) <= bytes);
     htv_view_fini(&view);
 }
 
@@ -89,7 +119,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         }
         now.ms += 100 * (uint64_t)take(&in) * take(&in);
         htv_survey_end(survey, now);
-        check(survey, htv_survey_rounds(survey) / 2, now);
+        check(survey, htv_survey_rounds(survey) / 2,
+              BYTES_MIN + now.ms / 100 % 4096, in.size == 0, now);
     }
     htv_survey_free(survey);
     return 0;

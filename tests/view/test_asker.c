@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Rounds with and without actors and groups, on a node that asks itself. */
+/* Rounds on a node that asks itself. */
 #include "addons/view/asker.h"
+#include "node/admin_answer.h"
 #include "tests/lib/check.h"
 
 static ht_node *node;
@@ -15,7 +16,7 @@ static void on_round(void *arg)
 
 static ht_err on_init(ht_actor *self, void *arg)
 {
-    asker = htv_asker_new(self, ht_node_name(node), false, on_round, arg);
+    asker = htv_asker_new(self, ht_node_name(node), true, on_round, arg);
     return ht_group_join(node, NULL, "g", ht_self(self));
 }
 
@@ -38,7 +39,7 @@ static void check_round(ht_ref ref, bool lists, bool lists_meanwhile)
         CHECK_OK(ht_node_poll(node, 10));
     }
     CHECK(had_lists == lists_meanwhile && htv_asker_has_lists(asker) == lists);
-    CHECK_OK(htv_survey_view(htv_asker_survey(asker), 0, NULL,
+    CHECK_OK(htv_survey_view(htv_asker_survey(asker), 0, NULL, SIZE_MAX,
                              htv_asker_now(asker), &view));
     CHECK((view.reply.n_groups > 0) == lists);
     CHECK((view.reply.n_by_handled > 0) == lists);
@@ -47,15 +48,22 @@ static void check_round(ht_ref ref, bool lists, bool lists_meanwhile)
     htv_view_fini(&view);
 }
 
-static void test_history_goes_on_without_lists(void **state)
+static ht_ref start(void)
 {
     static const ht_behavior behavior = {.init = on_init, .handle = on_message};
     const ht_config config = {.name = "a", .single_threaded = true};
     ht_ref ref;
 
-    (void)state;
     CHECK_OK(ht_node_start(&config, &node));
     CHECK_OK(ht_spawn(node, &(ht_actor_spec){.behavior = &behavior}, &ref));
+    return ref;
+}
+
+static void test_history_goes_on_without_lists(void **state)
+{
+    ht_ref ref = start();
+
+    (void)state;
     check_round(ref, false, false);
     check_round(ref, true, false);
     check_round(ref, true, true);
@@ -64,4 +72,66 @@ static void test_history_goes_on_without_lists(void **state)
     htv_asker_free(asker);
 }
 
-CHECK_MAIN(cmocka_unit_test(test_history_goes_on_without_lists))
+enum { PEERS = 200 };
+static size_t held_count;
+
+/* An administration with many peers, which holds the calls that it is to pass
+ * on. */
+static ht_err on_admin(ht_actor *self, const ht_msg *msg, ht_call call)
+{
+    Hardtack__Admin__LookReply look = HARDTACK__ADMIN__LOOK_REPLY__INIT;
+    Hardtack__Admin__StatusReply status = HARDTACK__ADMIN__STATUS_REPLY__INIT;
+    Hardtack__Admin__NodesReply nodes = HARDTACK__ADMIN__NODES_REPLY__INIT;
+    static Hardtack__Admin__Node links[PEERS];
+    Hardtack__Admin__Node *list[PEERS];
+    char names[PEERS][16];
+
+    if (strcmp(ht_msg_variant(msg), "Call") == 0) {
+        held_count++;
+        return HT_OK;
+    }
+    for (int i = 0; i < PEERS; i++) {
+        snprintf(names[i], sizeof(names[i]), "n%d@h", i);
+        hardtack__admin__node__init(&links[i]);
+        links[i].name = names[i];
+        links[i].state = (char *)"ready";
+        list[i] = &links[i];
+    }
+    nodes.nodes = list;
+    nodes.n_nodes = PEERS;
+    look.status = &status;
+    look.nodes = &nodes;
+    hti_admin_send(self, call, &look);
+    return HT_OK;
+}
+
+static void test_only_so_many_calls_are_in_progress(void **state)
+{
+    static const ht_behavior admin = {.handle = on_admin};
+    ht_ref ref = start(), fake;
+
+    (void)state;
+    CHECK_OK(ht_stop(node, ht_find(node, "hardtack.admin"), "it is replaced"));
+    while (!ht_ref_is_none(ht_find(node, "hardtack.admin"))) {
+        CHECK_OK(ht_node_poll(node, 10));
+    }
+    CHECK_OK(ht_spawn(
+        node, &(ht_actor_spec){.name = "hardtack.admin", .behavior = &admin},
+        &fake));
+    has_ended = false;
+    CHECK_OK(ht_cast(node, ref, "brief", NULL, 0));
+    for (int i = 0; i < 20 || held_count < HTI_ASKER_CALLS_MAX; i++) {
+        CHECK_OK(ht_node_poll(node, 0));
+    }
+    CHECK(held_count == HTI_ASKER_CALLS_MAX);
+    /* Each that ends, here by its time-out, makes way for another. */
+    while (held_count < 2 * HTI_ASKER_CALLS_MAX) {
+        CHECK_OK(ht_node_poll(node, 10));
+    }
+    CHECK(!has_ended);
+    ht_node_free(node);
+    htv_asker_free(asker);
+}
+
+CHECK_MAIN(cmocka_unit_test(test_history_goes_on_without_lists),
+           cmocka_unit_test(test_only_so_many_calls_are_in_progress))

@@ -11,10 +11,10 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include <cmocka.h>
 
-typedef Hardtack__Admin__LookReply look;
 typedef Hardtack__Dashboard__Node node;
 
 static struct htv_survey *s;
@@ -31,8 +31,17 @@ struct peer {
     uint32_t busy_ms;
 };
 
+enum {
+    NODES = HTI_SURVEY_NODES_MAX,
+    LINKS = HTI_SURVEY_LINKS_MAX,
+    CROWD = 1500,
+    DEFAULT_BYTES = 512 * 1024
+};
+
 static double websockets; /* of every node */
-static size_t unlisted;   /* links that it has after those of its answer */
+static size_t unlisted; /* ready links that it has after those of its answer */
+static size_t more_metrics; /* that it has after the usual four */
+static const char *version; /* of every node */
 
 static void
 metric_init(Hardtack__Admin__Metric *metric, const char *name, double value)
@@ -43,26 +52,24 @@ metric_init(Hardtack__Admin__Metric *metric, const char *name, double value)
     metric->value = value;
 }
 
-/* As the network would bring it: packed and unpacked. */
-static look *answer(const char *name,
-                    uint64_t incarnation,
-                    uint64_t handled,
-                    const struct peer *peers,
-                    size_t count)
+static void answer(const char *name,
+                   uint64_t incarnation,
+                   uint64_t handled,
+                   const struct peer *peers,
+                   size_t count)
 {
-    look out = HARDTACK__ADMIN__LOOK_REPLY__INIT;
+    Hardtack__Admin__LookReply out = HARDTACK__ADMIN__LOOK_REPLY__INIT;
     Hardtack__Admin__StatusReply status = HARDTACK__ADMIN__STATUS_REPLY__INIT;
     Hardtack__Admin__NodesReply nodes = HARDTACK__ADMIN__NODES_REPLY__INIT;
-    static Hardtack__Admin__Node links[HTI_SURVEY_NODES_MAX + 8];
-    Hardtack__Admin__Node *list[HTI_SURVEY_NODES_MAX + 8];
+    static Hardtack__Admin__Node links[CROWD];
+    Hardtack__Admin__Node *list[CROWD];
     Hardtack__Admin__Actor actor = HARDTACK__ADMIN__ACTOR__INIT;
     Hardtack__Admin__Actor *actors[] = {&actor};
-    Hardtack__Admin__Metric metrics[4];
-    Hardtack__Admin__Metric *counted[] = {&metrics[0], &metrics[1], &metrics[2],
-                                          &metrics[3]};
+    Hardtack__Admin__Metric metrics[5];
+    Hardtack__Admin__Metric **counted =
+        calloc(4 + more_metrics, sizeof(void *));
     char ref[64];
     uint8_t *bytes;
-    look *copy;
     size_t len;
 
     status.name = (char *)name;
@@ -74,7 +81,12 @@ static look *answer(const char *name,
     metric_init(&metrics[2], "hardtack_timers", 0);
     status.metrics = counted;
     metric_init(&metrics[3], "odd", NAN);
-    status.n_metrics = 4;
+    metric_init(&metrics[4], "other_things_of_a_node_total", 123456);
+    for (; status.n_metrics < 4 + more_metrics; status.n_metrics++) {
+        counted[status.n_metrics] = &metrics[MIN(status.n_metrics, 4)];
+    }
+    status.version = (char *)version;
+    status.nodes = status.nodes_ready = unlisted;
     snprintf(ref, sizeof(ref), "<%s.1.5>", name);
     actor.ref = ref;
     actor.handled = handled;
@@ -92,6 +104,9 @@ static look *answer(const char *name,
             links[i].last_error = (char *)peers[i].last_error;
         }
         list[i] = &links[i];
+        status.nodes += !peers[i].hidden;
+        status.nodes_ready +=
+            !peers[i].hidden && strcmp(peers[i].state, "ready") == 0;
     }
     nodes.nodes = list;
     nodes.n_nodes = count;
@@ -104,19 +119,39 @@ static look *answer(const char *name,
     bytes = malloc(len);
     assert_non_null(bytes);
     hardtack__admin__look_reply__pack(&out, bytes);
-    copy = hardtack__admin__look_reply__unpack(NULL, len, bytes);
+    htv_survey_looked(s, name, (ht_bytes){bytes, len}, now);
     free(bytes);
-    return copy;
+    free(counted);
 }
 
 #define LOOKED(name, incarnation, handled, ...)                                \
     do {                                                                       \
         const struct peer peers_[] = {__VA_ARGS__};                            \
-        htv_survey_looked(s, name,                                             \
-                          answer(name, incarnation, handled, peers_,           \
-                                 sizeof(peers_) / sizeof(peers_[0])),          \
-                          now);                                                \
+        answer(name, incarnation, handled, peers_,                             \
+               sizeof(peers_) / sizeof(peers_[0]));                            \
     } while (0)
+
+/* Peers named <letter>0000@h and so on, valid until the next call. */
+static struct peer *crowd(char letter)
+{
+    static char names[CROWD][16];
+    static struct peer peers[CROWD];
+
+    for (int i = 0; i < CROWD; i++) {
+        snprintf(names[i], sizeof(names[i]), "%c%04d@h", letter, i);
+        peers[i] = (struct peer){.name = names[i], .state = "ready"};
+    }
+    return peers;
+}
+
+/* As an honest node answers: with the first of its links. */
+static void
+answer_first(const char *name, const struct peer *peers, size_t count)
+{
+    unlisted = count - MIN(count, LINKS);
+    answer(name, 1, 1, peers, count - unlisted);
+    unlisted = 0;
+}
 
 static void asks(const char *name, const char *via)
 {
@@ -141,10 +176,16 @@ static void end(void)
 
 /* ---- what is shown ------------------------------------------------------ */
 
-static void look_after(uint64_t after)
+static void look_within(uint64_t after, size_t bytes)
 {
     htv_view_fini(&view);
-    assert_int_equal(htv_survey_view(s, after, "a@h", now, &view), HT_OK);
+    assert_int_equal(htv_survey_view(s, after, "a@h", bytes, now, &view),
+                     HT_OK);
+}
+
+static void look_after(uint64_t after)
+{
+    look_within(after, SIZE_MAX);
 }
 
 static const node *shown(const char *name)
@@ -188,6 +229,9 @@ static int set_up(void **state)
     (void)state;
     now = (struct htv_survey_now){.ms = 1000, .unix_ms = 5000000};
     memset(&view, 0, sizeof(view));
+    more_metrics = 0;
+    websockets = 0;
+    version = "0.1.0";
     s = htv_survey_new("a@h", false);
     return s == NULL;
 }
@@ -367,19 +411,14 @@ static void test_links_come_and_go(void **state)
 
 static void test_no_more_than_so_many(void **state)
 {
-    char names[HTI_SURVEY_NODES_MAX + 8][16];
-    struct peer peers[HTI_SURVEY_NODES_MAX + 8];
-    size_t count = sizeof(peers) / sizeof(peers[0]), asked = 0;
+    const struct peer *peers = crowd('n');
+    size_t asked = 0;
 
     (void)state;
-    for (size_t i = 0; i < count; i++) {
-        snprintf(names[i], sizeof(names[i]), "n%zu@h", i);
-        peers[i] = (struct peer){.name = names[i], .state = "ready"};
-    }
     for (uint64_t round = 0; round < HTI_SURVEY_POINTS_MAX + 5; round++) {
         htv_survey_begin(s);
         asks("a@h", "");
-        htv_survey_looked(s, "a@h", answer("a@h", 1, round, peers, count), now);
+        answer_first("a@h", peers, CROWD);
         for (asked = 0; htv_survey_next(s) != NULL; asked++) {
         }
         end();
@@ -387,7 +426,8 @@ static void test_no_more_than_so_many(void **state)
     assert_int_equal(asked, HTI_SURVEY_NODES_MAX - 1);
     look_after(0);
     assert_int_equal(view.reply.n_nodes, HTI_SURVEY_NODES_MAX);
-    assert_int_equal(view.reply.nodes_left_out, 9);
+    assert_int_equal(view.reply.nodes_left_out, 1 + CROWD - NODES);
+    assert_int_equal(view.reply.links_left_out, CROWD - LINKS);
     assert_int_equal(view.reply.n_events, HTI_SURVEY_EVENTS_MAX);
     assert_int_equal(shown("a@h")->n_links, HTI_SURVEY_LINKS_MAX);
     assert_int_equal(view.reply.series[0]->n_queued, HTI_SURVEY_POINTS_MAX);
@@ -424,6 +464,188 @@ static void test_a_link_after_the_end_of_a_list_has_not_ended(void **state)
     assert_string_equal(view.reply.events[0]->peer, "c@h");
 }
 
+/* Those that are still to be asked answer, with a link to that node.  */
+static void leaves_answer(const char *hub)
+{
+    const char *next;
+
+    while ((next = htv_survey_next(s)) != NULL) {
+        LOOKED(next, 1, 1, {.name = hub, .state = "ready"});
+    }
+}
+
+/* We are a leaf of the hub z. */
+static void star_round(const struct peer *leaves, size_t count)
+{
+    htv_survey_begin(s);
+    asks("a@h", "");
+    LOOKED("a@h", 1, 1, {.name = "z@h", .state = "ready"});
+    asks("z@h", "");
+    answer_first("z@h", leaves, count);
+    leaves_answer("z@h");
+    end();
+}
+
+static void test_a_star_seen_from_a_leaf(void **state)
+{
+    struct peer *leaves = crowd('n');
+
+    (void)state;
+    leaves[0].name = "a@h";
+    star_round(leaves, NODES - 1);
+    look_after(0);
+    assert_int_equal(view.reply.n_nodes, NODES);
+    assert_int_equal(view.reply.nodes_left_out + view.reply.links_left_out, 0);
+    star_round(leaves, 1000);
+    look_after(1);
+    assert_int_equal(view.reply.n_events, 0);
+    assert_int_equal(view.reply.nodes_left_out, 1001 - NODES);
+}
+
+static void test_a_node_after_the_end_of_a_list_is_not_down(void **state)
+{
+    struct peer *leaves = crowd('n');
+
+    (void)state;
+    for (size_t i = 0; i < LINKS; i++) {
+        leaves[i].state = "waiting";
+    }
+    star_round(leaves + 1, LINKS);
+    look_after(0);
+    is(leaves[LINKS].name, "up");
+    star_round(leaves, LINKS + 1);
+    look_after(1);
+    assert_null(shown(leaves[LINKS].name));
+    assert_int_equal(view.reply.n_events, 0);
+    assert_int_equal(view.reply.nodes_left_out, 1);
+}
+
+/* All are linked to all, except n0001 to the node `cut`. */
+static void mesh_round(int count, int cut)
+{
+    const struct peer *all = crowd('n');
+    const char *next;
+
+    htv_survey_begin(s);
+    while ((next = htv_survey_next(s)) != NULL) {
+        int me = (int)strtol(next + 1, NULL, 10); /* a is 0 */
+        struct peer peers[NODES];
+        size_t n = 0;
+
+        for (int i = 0; i < count; i++) {
+            bool is_cut = (me == 1 && i == cut) || (me == cut && i == 1);
+
+            peers[n] = (struct peer){.name = i == 0 ? "a@h" : all[i].name,
+                                     .state = is_cut ? "waiting" : "ready"};
+            n += i != me;
+        }
+        answer_first(next, peers, n);
+    }
+    end();
+}
+
+static void test_a_link_of_a_mesh_is_cut(void **state)
+{
+    (void)state;
+    mesh_round(NODES, -1);
+    mesh_round(NODES, NODES - 1);
+    look_after(1);
+    assert_int_equal(view.reply.n_events, 1);
+    last_event("link_down", "n0001@h", "");
+    assert_int_equal(view.reply.nodes_left_out + view.reply.links_left_out, 0);
+}
+
+static void test_the_end_that_lists_a_link_reports_it(void **state)
+{
+    (void)state;
+    for (unsigned round = 0; round < 2; round++) {
+        htv_survey_begin(s);
+        LOOKED("a@h", 1, 0, {.name = "b@h", .state = "ready"},
+               {.name = "c@h", .state = "ready"});
+        unlisted = 1;
+        LOOKED("b@h", 1, 0, {.name = "a@h", .state = "ready"});
+        unlisted = 0;
+        LOOKED("c@h", 1, 0, {.name = "a@h", .state = "ready"},
+               {.name = "b@h", .state = round == 0 ? "ready" : "waiting"});
+        end();
+    }
+    look_after(1);
+    assert_int_equal(view.reply.n_events, 1);
+    last_event("link_down", "c@h", "");
+}
+
+static size_t asked_through(const char *via)
+{
+    size_t count = 0;
+
+    for (size_t i = 0; i < view.reply.n_nodes; i++) {
+        count += strcmp(view.reply.nodes[i]->via, via) == 0;
+    }
+    return count;
+}
+
+/* b invents other names in each round, and answers first.  Then d joins us, and
+ * then 100 join c. */
+static void test_invented_names_keep_nobody_out(void **state)
+{
+    (void)state;
+    for (int round = 0; round < 4; round++) {
+        htv_survey_begin(s);
+        asks("a@h", "");
+        LOOKED("a@h", 1, 0, {.name = "b@h", .state = "ready"},
+               {.name = "c@h", .state = "ready"},
+               {.name = "d@h", .state = round > 0 ? "ready" : "waiting"});
+        answer("b@h", 1, 0, crowd((char)('i' + round)), 1000);
+        answer("c@h", 1, 0, crowd('r'), round > 1 ? 100 : 0);
+        while (htv_survey_next(s) != NULL) {
+        }
+        end();
+        look_after(0);
+        assert_int_equal(view.reply.n_nodes, NODES);
+        assert_int_equal(shown("b@h")->n_links, LINKS);
+        assert_true((shown("d@h") != NULL) == (round > 0));
+        assert_int_equal(asked_through("c@h"), round > 1 ? 100 : 0);
+    }
+}
+
+static void test_two_hubs_share_the_table(void **state)
+{
+    (void)state;
+    for (int round = 0; round < 2; round++) {
+        htv_survey_begin(s);
+        LOOKED("a@h", 1, 0, {.name = "b@h", .state = "ready"},
+               {.name = "c@h", .state = "ready"});
+        answer("b@h", 1, 0, crowd('m'), 200);
+        answer("c@h", 1, 0, crowd('n'), 200);
+        end();
+    }
+    look_after(1);
+    assert_int_equal(view.reply.n_events, 0); /* none takes another's place */
+    assert_in_range(asked_through("c@h"), (NODES - 3) / 2, (NODES - 2) / 2);
+    assert_int_equal(view.reply.nodes_left_out, 403 - NODES);
+}
+
+static void test_an_answer_has_a_limit(void **state)
+{
+    (void)state;
+    more_metrics = 1000;
+    a_round(1, 0);
+    look_after(0);
+    is("c@h", "up");
+    /* They take less than the limit packed, but not in memory. */
+    more_metrics = HTI_SURVEY_HEARSAY_BYTES_MAX / 100;
+    a_round(1, 0);
+    look_after(0);
+    is("b@h", "up");
+    last_event("silent", "c@h", "its answer is malformed or too large");
+    htv_survey_begin(s);
+    more_metrics = HTI_SURVEY_ANSWER_BYTES_MAX / 100;
+    LOOKED("a@h", 1, 0, {.name = "b@h", .state = "ready"});
+    end();
+    look_after(0);
+    is("a@h", "silent");
+}
+
 static size_t json_len(void)
 {
     Hardtack__Admin__Description service = HARDTACK__ADMIN__DESCRIPTION__INIT;
@@ -449,40 +671,73 @@ static size_t json_len(void)
     return len;
 }
 
-static void test_a_view_is_cut_to_what_a_client_takes(void **state)
+static void test_links_are_left_out_before_nodes(void **state)
 {
-    enum { NODES = 100, LINKS = NODES * HTI_SURVEY_LINKS_MAX };
-    char names[NODES][16];
-    struct peer peers[NODES];
-    const char *next;
+    size_t links = 0;
 
     (void)state;
+    more_metrics = 12; /* as many are not 0 on a plain node */
+    mesh_round(NODES, -1);
+    look_within(0, DEFAULT_BYTES);
+    assert_in_range(json_len(), DEFAULT_BYTES * 9 / 10, DEFAULT_BYTES);
+    assert_int_equal(view.reply.n_nodes, NODES);
     for (size_t i = 0; i < NODES; i++) {
-        snprintf(names[i], sizeof(names[i]), i == 0 ? "a@h" : "n%zu@h", i);
-        peers[i] = (struct peer){.name = names[i], .state = "ready"};
+        links += view.reply.nodes[i]->n_links;
+        assert_int_equal(view.reply.series[i]->n_queued, 1);
     }
+    assert_int_equal(links + view.reply.links_left_out, NODES * (NODES - 1));
+}
+
+static void test_a_view_is_no_larger_than_it_may_be(void **state)
+{
+    const struct peer *leaves = crowd('"');
+
+    (void)state;
+    version = "\1\2\3\4\5\6\7\\\\\\\\";
+    websockets = 4e9 / 3;
+    for (int round = 0; round < HTI_SURVEY_POINTS_MAX; round++) {
+        star_round(leaves, 100);
+    }
+    for (size_t bytes = 1000; bytes < 2 * DEFAULT_BYTES; bytes += bytes / 2) {
+        look_within(0, bytes);
+        assert_in_range(json_len(), 0, bytes);
+        assert_int_equal(view.reply.n_nodes + view.reply.nodes_left_out, 102);
+    }
+    look_within(0, 0);
+    assert_true(view.reply.n_nodes == 1 && view.reply.n_series == 1);
+}
+
+static void test_nodes_in_trouble_are_left_out_last(void **state)
+{
+    const struct peer *leaves = crowd('n');
+
+    (void)state;
+    star_round(leaves, 200);
     htv_survey_begin(s);
-    while ((next = htv_survey_next(s)) != NULL) {
-        htv_survey_looked(s, next, answer(next, 1, 1, peers, NODES), now);
+    LOOKED("a@h", 1, 1, {.name = "z@h", .state = "ready"});
+    answer("z@h", 1, 1, leaves, 199);
+    for (size_t i = 0; i < 198; i++) {
+        LOOKED(leaves[i].name, 1, 1, {.name = "z@h", .state = "ready"});
     }
     end();
-    look_after(0);
-    htv_view_fit(&view, 8 << 20);
-    assert_true(view.reply.n_nodes == NODES && view.reply.links_left_out == 0);
+    look_within(1, 8192);
+    assert_true(view.reply.nodes_left_out > 150);
+    is("n0198@h", "silent");
+    is("n0199@h", "down");
+    last_event("down", "n0199@h", "");
+}
 
-    htv_view_fit(&view, 1 << 20);
-    assert_in_range(json_len(), 1 << 19, 1 << 20);
-    assert_true(view.reply.n_nodes == NODES && view.reply.nodes_left_out == 0);
-    assert_int_equal(view.reply.links_left_out,
-                     LINKS - NODES * view.reply.nodes[0]->n_links);
-
-    htv_view_fit(&view, 1 << 16);
-    assert_true(json_len() <= 1 << 16);
-    assert_in_range(view.reply.n_nodes, 2, NODES - 1);
-    assert_int_equal(view.reply.n_nodes + view.reply.nodes_left_out, NODES);
-
-    htv_view_fit(&view, 0);
-    assert_true(view.reply.n_nodes == 1 && view.reply.n_series == 1);
+static void test_invented_trouble_leaves_room_for_peers(void **state)
+{
+    (void)state;
+    htv_survey_begin(s);
+    LOOKED("a@h", 1, 1, {.name = "b@h", .state = "ready"},
+           {.name = "c@h", .state = "ready"});
+    answer("b@h", 1, 1, crowd('i'), LINKS);
+    LOOKED("c@h", 1, 1, {.name = "a@h", .state = "ready"});
+    end();
+    look_within(0, 8192);
+    is("c@h", "up");
 }
 
 static void test_through_the_first(void **state)
@@ -556,7 +811,17 @@ int main(void)
         TEST(test_links_come_and_go),
         TEST(test_no_more_than_so_many),
         TEST(test_a_link_after_the_end_of_a_list_has_not_ended),
-        TEST(test_a_view_is_cut_to_what_a_client_takes),
+        TEST(test_a_star_seen_from_a_leaf),
+        TEST(test_a_node_after_the_end_of_a_list_is_not_down),
+        TEST(test_a_link_of_a_mesh_is_cut),
+        TEST(test_the_end_that_lists_a_link_reports_it),
+        TEST(test_invented_names_keep_nobody_out),
+        TEST(test_two_hubs_share_the_table),
+        TEST(test_an_answer_has_a_limit),
+        TEST(test_links_are_left_out_before_nodes),
+        TEST(test_a_view_is_no_larger_than_it_may_be),
+        TEST(test_nodes_in_trouble_are_left_out_last),
+        TEST(test_invented_trouble_leaves_room_for_peers),
         TEST(test_through_the_first),
         TEST(test_leaving_broken_busy),
         TEST(test_metrics),

@@ -1,0 +1,92 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* view_size.c - counts the bytes of JSON.  Protobuf takes no more, because the
+ * name of a field is longer than its tag and length, except for fields of a
+ * newer version, which only protobuf passes on. */
+#include "addons/view/view_size.h"
+
+#include <string.h>
+
+#define QUOTES_BYTES 2
+#define TAG_BYTES    5
+
+size_t htv_number_bytes(uint64_t number)
+{
+    size_t bytes = sizeof("0,") - 1;
+
+    for (; number >= 10; number /= 10) {
+        bytes++;
+    }
+    return bytes;
+}
+
+static size_t real_bytes(double real)
+{
+    return real > 0 && real < 1e15 && real == (double)(uint64_t)real
+               ? htv_number_bytes((uint64_t)real) + strlen(".0")
+           : real == 0 ? strlen("-0.0,")
+                       : strlen("-1.2345678901234567e-308,");
+}
+
+static size_t text_bytes(const char *text)
+{
+    size_t bytes = QUOTES_BYTES + 1;
+
+    for (; text != NULL && *text != '\0'; text++) {
+        bytes += (unsigned char)*text < ' '      ? strlen("\\u001F")
+                 : *text == '"' || *text == '\\' ? 2
+                                                 : 1;
+    }
+    return bytes;
+}
+
+static size_t value_bytes(ProtobufCType type, const void *values, size_t i)
+{
+    if (type == PROTOBUF_C_TYPE_UINT32) {
+        return htv_number_bytes(((const uint32_t *)values)[i]);
+    }
+    if (type == PROTOBUF_C_TYPE_UINT64) {
+        return QUOTES_BYTES + htv_number_bytes(((const uint64_t *)values)[i]);
+    }
+    if (type == PROTOBUF_C_TYPE_DOUBLE) {
+        return real_bytes(((const double *)values)[i]);
+    }
+    if (type == PROTOBUF_C_TYPE_BOOL) {
+        return strlen("false,");
+    }
+    if (type == PROTOBUF_C_TYPE_STRING) {
+        return text_bytes(((char *const *)values)[i]);
+    }
+    if (type == PROTOBUF_C_TYPE_MESSAGE) {
+        const ProtobufCMessage *inner = ((ProtobufCMessage *const *)values)[i];
+
+        return inner != NULL ? htv_message_bytes(inner) : 0;
+    }
+    return UINT32_MAX; /* it fits nowhere, which the tests of views show */
+}
+
+size_t htv_message_bytes(const ProtobufCMessage *message)
+{
+    const ProtobufCMessageDescriptor *type = message->descriptor;
+    const char *base = (const char *)message;
+    size_t bytes = strlen("{},");
+
+    for (unsigned f = 0; f < type->n_fields; f++) {
+        const ProtobufCFieldDescriptor *field = &type->fields[f];
+        const void *values = base + field->offset;
+        size_t count = 1;
+
+        bytes += QUOTES_BYTES + strlen(field->name) + strlen(":");
+        if (field->label == PROTOBUF_C_LABEL_REPEATED) {
+            memcpy(&count, base + field->quantifier_offset, sizeof(count));
+            memcpy(&values, base + field->offset, sizeof(values));
+            bytes += strlen("[],");
+        }
+        for (size_t i = 0; i < count; i++) {
+            bytes += value_bytes(field->type, values, i);
+        }
+    }
+    for (unsigned i = 0; i < message->n_unknown_fields; i++) {
+        bytes += TAG_BYTES + message->unknown_fields[i].len;
+    }
+    return bytes;
+}
