@@ -3,6 +3,8 @@
 
 #include <stdlib.h>
 
+#include "actor/lend.h"
+
 #define KEPT_MAX 2048 /* free ones, of all schedulers together */
 
 static HTI_RARE struct hti_fiber *fiber_new(struct hti_sched *s,
@@ -45,9 +47,8 @@ static struct hti_fiber *take_free(struct hti_sched *s)
     return f;
 }
 
-HTI_FLAT struct hti_fiber *hti_fiber_take(ht_actor *a, void (*fn)(void *fiber))
+static struct hti_fiber *take_from_pools(ht_node *node, void (*fn)(void *fiber))
 {
-    ht_node *node = a->node;
     struct hti_sched *s =
         hti_thread.node == node ? hti_thread.sched : node->scheds;
     struct hti_fiber *f = take_free(s);
@@ -58,13 +59,10 @@ HTI_FLAT struct hti_fiber *hti_fiber_take(ht_actor *a, void (*fn)(void *fiber))
     for (unsigned i = 0; f == NULL && i < node->scheds_count; i++) {
         f = take_free(&node->scheds[i]);
     }
-    if (f != NULL) {
-        f->actor = a;
-    }
     return f;
 }
 
-void hti_fiber_give_back(struct hti_fiber *f)
+static void give_to_pool(struct hti_fiber *f)
 {
     struct hti_sched *s = f->pool;
     bool keep;
@@ -82,11 +80,53 @@ void hti_fiber_give_back(struct hti_fiber *f)
     }
 }
 
-void hti_fibers_free(struct hti_sched *s)
+/* Where this thread keeps one free fiber, which saves each callback two locks.
+ * NULL: it is not one of the node's. */
+static struct hti_fiber **own_place(const ht_node *node)
+{
+    struct hti_worker *w = hti_thread.worker;
+
+    return w != NULL && w->node == node ? &w->fiber : NULL;
+}
+
+HTI_FLAT struct hti_fiber *hti_fiber_take(ht_actor *a, void (*fn)(void *fiber))
+{
+    struct hti_fiber **own = own_place(a->node), *f;
+
+    if (own != NULL && *own != NULL) {
+        f = *own;
+        *own = NULL;
+    } else if ((f = take_from_pools(a->node, fn)) == NULL) {
+        return NULL;
+    }
+    f->actor = a;
+    return f;
+}
+
+void hti_fiber_give_back(struct hti_fiber *f)
+{
+    struct hti_fiber **own = own_place(f->actor->node);
+
+    if (own != NULL && *own == NULL) {
+        *own = f;
+    } else {
+        give_to_pool(f);
+    }
+}
+
+void hti_fibers_free(ht_node *node)
 {
     struct hti_fiber *f;
 
-    while ((f = take_free(s)) != NULL) {
-        fiber_free(f);
+    for (unsigned i = 0; node->workers != NULL && i < node->workers_count;
+         i++) {
+        if (node->workers[i].fiber != NULL) {
+            fiber_free(node->workers[i].fiber);
+        }
+    }
+    for (unsigned i = 0; node->scheds != NULL && i < node->scheds_count; i++) {
+        while ((f = take_free(&node->scheds[i])) != NULL) {
+            fiber_free(f);
+        }
     }
 }

@@ -3,7 +3,7 @@
  *
  * An actor has a stack only while one of its callbacks runs or waits.  To map
  * one takes longer than a hundred messages, so each scheduler keeps those that
- * were made for it.  Thread: any. */
+ * were made for it, and each of the node's threads keeps one.  Thread: any. */
 #ifndef HTI_ACTOR_FIBER_H
 #define HTI_ACTOR_FIBER_H
 
@@ -25,6 +25,6 @@ struct hti_fiber {
  * has too many, or no memory. */
 struct hti_fiber *hti_fiber_take(ht_actor *actor, void (*fn)(void *fiber));
 void hti_fiber_give_back(struct hti_fiber *fiber);
-void hti_fibers_free(struct hti_sched *sched);
+void hti_fibers_free(ht_node *node);
 
 #endif /* HTI_ACTOR_FIBER_H */

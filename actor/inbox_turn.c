@@ -73,7 +73,9 @@ static inline bool after_switch(struct hti_inbox *in)
         return true;
     }
     if (hti_inbox_wait(in) != NULL) {
-        in->fiber->trace = hti_thread.trace;
+        if (HTI_SELDOM(hti_thread.trace.hops != 0)) {
+            in->fiber->trace = hti_thread.trace;
+        }
         return false;
     }
     hti_fiber_give_back(in->fiber);

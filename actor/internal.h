@@ -431,6 +431,16 @@ static inline void hti_slot_activate(const ht_actor *a)
         atomic_store(active, true);
     }
 }
+/* As hti_actor_alert(), but it always writes the state.  So it also publishes
+ * a release store before it, which then needs no fence of its own. */
+static inline bool hti_actor_alert_now(ht_actor *a)
+{
+    if (atomic_exchange(&a->run_state, HTI_RUN_QUEUED) != HTI_RUN_IDLE) {
+        return false;
+    }
+    hti_slot_activate(a);
+    return true;
+}
 /* Something was pushed: have the slot's runner look.  True: it has none, and
  * the caller must schedule it. */
 static inline bool hti_actor_alert(ht_actor *a)
@@ -439,12 +449,8 @@ static inline bool hti_actor_alert(ht_actor *a)
      * next of many messages costs a load.  All of it is sequentially
      * consistent: what we pushed comes before this load, that before the
      * RUNNING that follows what we read, and that before the look. */
-    if (atomic_load(&a->run_state) == HTI_RUN_QUEUED ||
-        atomic_exchange(&a->run_state, HTI_RUN_QUEUED) != HTI_RUN_IDLE) {
-        return false;
-    }
-    hti_slot_activate(a);
-    return true;
+    return atomic_load(&a->run_state) != HTI_RUN_QUEUED &&
+           hti_actor_alert_now(a);
 }
 static inline void hti_actor_wake(ht_actor *a)
 {

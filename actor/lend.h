@@ -39,6 +39,7 @@ struct hti_worker {
     const ht_actor *actor; /* whose callback runs */
     const char *what;      /* its message */
     ht_node *node;
+    struct hti_fiber *fiber; /* a free one that only this thread takes */
 
     _Atomic bool used;
     /* node->hand */

@@ -421,6 +421,7 @@ ht_err hti_scheds_new(ht_node *node)
 
 void hti_scheds_free(ht_node *node)
 {
+    hti_fibers_free(node);
     hti_workers_free(node);
     if (node->scheds == NULL) {
         return;
@@ -429,7 +430,6 @@ void hti_scheds_free(ht_node *node)
         struct hti_sched *s = &node->scheds[i];
         struct hti_alarm *alarm;
 
-        hti_fibers_free(s);
         hti_sched_take_back(s);
         while ((alarm = hti_alarm_due(s, UINT64_MAX)) != NULL) {
             assert(!alarm->is_timer);

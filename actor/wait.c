@@ -204,8 +204,10 @@ void hti_wait_signal(struct hti_wait *wait)
         return;
     }
     /* The wait may be gone after this, but a slot never is. */
-    atomic_store(&wait->signalled, true);
-    hti_actor_wake(a);
+    atomic_store_explicit(&wait->signalled, true, memory_order_release);
+    if (hti_actor_alert_now(a)) {
+        hti_schedule(a);
+    }
 }
 
 /* It suspends even if the wait has ended already, so that a callback with a

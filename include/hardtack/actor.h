@@ -492,7 +492,7 @@ HT_API bool ht_may_administer(ht_actor *self, ht_call call, const char *what);
  *                  ht_stop() only pauses and ht_receive() end like this, and
  *                  calls are completed.  A kill, the failure of a linked actor
  *                  and the end of the node cancel calls, too.
- *   HT_EOVERLOAD   16,384 callbacks of the node had a stack when this began.
+ *   HT_EOVERLOAD   the node's 16,384 stacks were taken when this began.
  *
  * A callback may go on in another thread.  So hold no lock while you wait.  And
  * in a function that waits, use no thread-local variable, not even errno,
