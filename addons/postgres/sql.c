@@ -64,6 +64,19 @@ static const char tables[] =
     "    WHERE type = r.type AND shard = r.shard"                              \
     "      AND epoch = r.epoch AND token = r.token FOR SHARE) fence)"
 
+#define WRITTEN                                                                \
+    ", done AS ("                                                              \
+    "  INSERT INTO hardtack_entity AS e (type, id, shard, number, data, due)"  \
+    "  SELECT type, id, shard, number, data, due FROM valid ORDER BY id"       \
+    "  ON CONFLICT (id, type) DO UPDATE"                                       \
+    "    SET shard = EXCLUDED.shard, number = EXCLUDED.number,"                \
+    "      data = EXCLUDED.data, due = EXCLUDED.due"                           \
+    "    WHERE e.number < EXCLUDED.number"                                     \
+    "  RETURNING id)"
+#define UNWRITTEN                                                              \
+    "SELECT n, n IN (SELECT n FROM valid) FROM r"                              \
+    "  WHERE id NOT IN (TABLE done) ORDER BY n"
+
 enum { BYTEA = 17, INT8 = 20, TEXT = 25 };
 static const Oid types[HTP_COLUMNS] = {TEXT, INT8,  TEXT, INT8, TEXT,
                                        INT8, BYTEA, INT8, INT8};
@@ -93,22 +106,12 @@ static const struct {
          "  SELECT e.data, 0::int8 AS piece UNION ALL"
          "  SELECT data, piece FROM hardtack_piece"
          "  WHERE id = r.id AND type = r.type) p ORDER BY n, p.piece"},
-    [HTP_WRITE] =
-        {"write", REQUESTS VALID
-         ", done AS ("
-         "  INSERT INTO hardtack_entity AS e"
-         "    (type, id, shard, number, data, due)"
-         "  SELECT type, id, shard, number, data, due FROM valid ORDER BY id"
-         "  ON CONFLICT (id, type) DO UPDATE"
-         "    SET shard = EXCLUDED.shard, number = EXCLUDED.number,"
-         "      data = EXCLUDED.data, due = EXCLUDED.due"
-         "    WHERE e.number < EXCLUDED.number"
-         "  RETURNING id"
-         "), cleared AS ("
-         "  DELETE FROM hardtack_piece WHERE type = $1[1] AND id = ANY (ARRAY("
-         "    SELECT id FROM valid WHERE pieces > 0 AND id IN (TABLE done))))"
-         "SELECT n, n IN (SELECT n FROM valid) FROM r"
-         "  WHERE id NOT IN (TABLE done) ORDER BY n"},
+    [HTP_WRITE] = {"write", REQUESTS VALID WRITTEN UNWRITTEN},
+    /* Apart, so that other writes do not pay for the delete. */
+    [HTP_REPLACE] =
+        {"replace", REQUESTS VALID WRITTEN
+         ", cleared AS (DELETE FROM hardtack_piece"
+         "  WHERE type = $1[1] AND id = ANY (ARRAY(TABLE done)))" UNWRITTEN},
     /* A late copy of a request must not set the due time again.  So that is set
      * only if the piece is new, which the insert sees also after a wait. */
     [HTP_APPEND] =

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* sql.h - the tables, and one statement for each function of a storage.
+/* sql.h - the tables, and the statements for the functions of a storage.
  *
  * A statement does a batch of requests.  A request is an argument block
  * (hardtack/args.h) with the values of enum htp_column.  Numbers have 8 bytes
@@ -17,6 +17,7 @@ enum htp_statement {
     HTP_OPEN,
     HTP_READ,
     HTP_WRITE,
+    HTP_REPLACE, /* a write to a record that has pieces */
     HTP_APPEND,
     HTP_DUE,
     HTP_STATEMENTS
@@ -35,7 +36,7 @@ enum htp_column {
     HTP_COLUMNS
 };
 
-/* "open", "read", "write", "append", "due". */
+/* "open", "read", "write", "replace", "append", "due". */
 const char *htp_sql_name(enum htp_statement statement);
 
 /* Connects, makes the tables if there are none, and prepares the statement.

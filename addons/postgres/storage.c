@@ -129,7 +129,8 @@ static void write_record(void *storage,
                          void *arg)
 {
     (void)storage;
-    ask(self, HTP_WRITE, shard, record, (struct waiter){done, arg});
+    ask(self, record->pieces > 0 ? HTP_REPLACE : HTP_WRITE, shard, record,
+        (struct waiter){done, arg});
 }
 
 static void append_piece(void *storage,

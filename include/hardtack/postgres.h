@@ -21,7 +21,7 @@ extern "C" {
  * Keep the entities of a type in PostgreSQL: sets its storage.  The type must
  * have its name.  conninfo is a connection string or URI of libpq, and is
  * copied.  Creates the tables hardtack_shard, hardtack_entity and
- * hardtack_piece if they do not exist.  The node then has up to five
+ * hardtack_piece if they do not exist.  The node then has up to six
  * connections for the type until it ends, and makes lost ones again.
  *
  * For ordinary threads.  Blocks until the server has answered.  HT_ENOCONN: it
