@@ -46,7 +46,7 @@ struct hti_dir_actor {
     LIST_HEAD(, hti_dir_member) members;
     struct hti_dir_member *first; /* the one that is in no table, or NULL */
     size_t members_count;
-    /* Its names and groups, for the present policy; may be NULL (rights.c). */
+    /* rights.c counts here what its names and groups allow; may be NULL. */
     struct hti_target_set *targets;
     LIST_HEAD(, hti_dir_watch) watches;
 };

@@ -211,7 +211,7 @@ static inline void search(const struct hti_keys *keys,
     }
 }
 
-/* Of those that are not empty. */
+/* Returns the nearest bucket that is not empty. */
 static size_t nearest_bucket(const struct hti_keys *keys, uint64_t probe)
 {
     size_t buckets = (size_t)1 << keys->bits, i = 1;

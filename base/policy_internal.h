@@ -40,7 +40,7 @@ struct pattern {
      * match.  AFTER_ALL is only for a search. */
     enum { NOTHING, ANY_REST, USER_REST, ADMIN, AFTER_ALL } rest;
     uint32_t senders; /* hti_policy_senders() */
-    /* Its rights to send and stop, by right_key(); some, if there are more. */
+    /* rights has its first rights to send and stop, by right_key(). */
     uint32_t rights_count, rights[FEW_RIGHTS];
     /* The last one before it, of its scope, whose stem is a prefix of its own;
      * or NULL. */

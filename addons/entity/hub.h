@@ -540,7 +540,7 @@ struct hte_entity {
     RB_HEAD(hte_ages, hte_job) ages; /* of those that are done */
     struct hte_folded *folded;       /* instead of them, while it is idle */
     size_t answers_bytes;
-    /* Of the classes in ages: the callers' keys, and the bytes of two. */
+    /* These count the jobs in ages, for the limits of once.c. */
     size_t keys_count, keyed_bytes, durable_bytes;
     uint64_t chain;       /* from 1; counts up when requests go back */
     uint64_t sweep_ms;    /* wall time before which no answer gets too old */

@@ -17,7 +17,7 @@
 /* The record must stay small, so the older answers lose their data. */
 #define KEYED_BYTES_MAX   ((size_t)64 << 10)
 #define DURABLE_BYTES_MAX ((size_t)1 << 20)
-/* Of the answers that an idle entity keeps in memory, and all of a node. */
+/* These limit the answers in memory: of an idle entity, and of a node. */
 #define IDLE_BYTES_MAX ((size_t)256 << 10)
 #define NODE_BYTES_MAX ((size_t)64 << 20)
 

@@ -23,7 +23,7 @@
 /* Each node is asked for all its links, so in a mesh the work of a round is the
  * square of the number of nodes. */
 #define HTI_SURVEY_NODES_MAX 256
-/* Of a node: one to each other node, and some that are hidden or not ready. */
+/* A node has a link to each other node, and some hidden or unready ones. */
 #define HTI_SURVEY_LINKS_MAX (HTI_SURVEY_NODES_MAX + 64)
 /* The memory of an answer.  A node that the first is not connected to gets
  * less: one peer can invent hundreds of those, and answer for them all. */
