@@ -249,6 +249,56 @@ HT_API void ht_config_free(ht_config_file *file);
  */
 HT_API HT_MUSTUSE ht_err ht_run(ht_config_file *file);
 
+/* ---- run without signals ------------------------------------------------ */
+
+/**
+ * A node and its components, for a program that handles signals itself, such as
+ * the interpreter of another language.  The functions below are the steps of
+ * ht_run().  Any thread may call them, but no actor, and only one thread at a
+ * time for each ht_program.  A process may have several.
+ */
+typedef struct hti_program ht_program;
+
+/**
+ * Starts a node and the components that were passed to ht_config_load(), as
+ * ht_run() does, and returns without waiting for peers.  It installs no signal
+ * handler, and the node's threads block the signals that ht_node_start()
+ * describes.  The log goes to stderr.  `file` must stay valid until
+ * ht_program_stop().  If it returns an error, ht_start_error() explains why.
+ */
+HT_API HT_MUSTUSE ht_err ht_program_start(ht_config_file *file,
+                                          ht_program **ret_program);
+/**
+ * Returns the program's node, which is valid until ht_program_stop().  Any
+ * thread may call this function at any time.
+ */
+HT_API ht_node *ht_program_node(const ht_program *program);
+/**
+ * Returns whether the node has tried to reach each of its peers, and all
+ * components can work.  Five seconds after the start, it is enough that no
+ * component reports a fault.  It does not block, so call it at intervals.
+ */
+HT_API bool ht_program_is_ready(ht_program *program);
+/**
+ * Reports that the program is ready: in the log, to the service manager, and as
+ * the settings port_file and ready_fd ask.  In a subprocess it tells the
+ * parent.  Call it when your actors have been started.  A second call does
+ * nothing.  Returns HT_OK, or HT_EIO if the port file cannot be written.
+ */
+HT_API HT_MUSTUSE ht_err ht_program_announce(ht_program *program);
+/**
+ * Reads the configuration file again, as ht_run() does after SIGHUP.  If the
+ * file has a mistake, nothing changes, and the error is logged and returned.
+ */
+HT_API ht_err ht_program_reload(ht_program *program);
+/**
+ * Lets the node leave its cluster and drain, as ht_run() does after SIGTERM.
+ * It then stops the components, and frees the node and `program`.  It blocks
+ * until every actor has ended, which takes longer than the setting `drain` only
+ * if a handler hangs.  Does nothing for NULL.
+ */
+HT_API void ht_program_stop(ht_program *program);
+
 #ifdef __cplusplus
 }
 #endif

@@ -21,6 +21,8 @@
  * node. */
 #define READY_MS      5000
 #define READY_POLL_MS 10
+/* The room for what the parts add to the line for ready_fd. */
+#define READY_TEXT_BYTES 200
 /* Whoever asks /readyz does so at least this often. */
 #define WATCHED_MS 60000
 
@@ -63,8 +65,9 @@ static void forget(const char *variable)
 }
 
 /* Starts the node, with the admin socket as an additional listener. */
-static ht_err start_node(struct hti_program *program, const ht_config *from)
+static ht_err start_node(struct hti_program *program)
 {
+    const ht_config *from = program->config;
     char address[sizeof(program->socket) + 5];
     ht_listener_config *listeners =
         calloc(from->listeners_count + 1, sizeof(*listeners));
@@ -89,7 +92,10 @@ static ht_err start_node(struct hti_program *program, const ht_config *from)
     config.log_arg = program->logger;
     /* The logger filters by level, so that SIGHUP can change it. */
     config.log_level = HT_LOG_DEBUG;
-    hti_program_signal_set(&caught);
+    (void)sigemptyset(&caught);
+    if (program->signals != NULL) {
+        hti_program_signal_set(&caught);
+    }
     err = hti_node_start(&config, &caught, &program->node);
     free(listeners);
     forget(config.cookie_env);
@@ -124,64 +130,101 @@ ht_err hti_program_start_parts(struct hti_program *program, size_t count)
     return err;
 }
 
-/* ---- signals ------------------------------------------------------------ */
+static ht_err start_all(struct hti_program *program)
+{
+    ht_err err = start_node(program);
 
-static void on_hup(struct hti_program *program, bool ready)
+    if (err == HT_OK) {
+        err = hti_program_start_parts(program, SIZE_MAX);
+    }
+    if (err == HT_OK) {
+        program->ready_by_ms = ht_now_ms(program->node) + READY_MS;
+    }
+    return err;
+}
+
+/* ---- while it runs ------------------------------------------------------ */
+
+ht_node *ht_program_node(const ht_program *program)
+{
+    return program->node;
+}
+
+ht_err ht_program_reload(ht_program *program)
 {
     struct timespec now;
     char lines[80];
+    ht_err err;
 
     (void)clock_gettime(CLOCK_MONOTONIC, &now);
     (void)snprintf(
         lines, sizeof(lines), "RELOADING=1\nMONOTONIC_USEC=%" PRIu64 "\n",
         (uint64_t)now.tv_sec * 1000000 + (uint64_t)now.tv_nsec / 1000);
     hti_program_notify(program, lines);
-    hti_program_reload(program);
-    if (ready) {
+    err = hti_program_reload(program);
+    if (program->announced) {
         hti_program_notify(program, "READY=1\n");
     }
+    return err;
 }
 
 /* A node that has waited for READY_MS counts as ready, unless one of its parts
  * has failed.  The reason is logged once. */
-static bool has_no_fault(const struct hti_program *program, bool *logged)
+static bool has_no_fault(struct hti_program *program)
 {
     char why[300];
     bool failed =
         hti_server_fault(hti_server_of(program->node), NULL, why, sizeof(why));
 
-    if (failed && !*logged) {
+    if (failed && !program->fault_logged) {
         hti_program_log(program, HT_LOG_ERROR, "HT-NODE-UNREADY", "text=\"%s\"",
                         why);
-        *logged = true;
+        program->fault_logged = true;
     }
     return !failed;
+}
+
+bool ht_program_is_ready(ht_program *program)
+{
+    char text[READY_TEXT_BYTES];
+
+    return hti_program_is_ready(program, text, sizeof(text)) ||
+           (ht_now_ms(program->node) > program->ready_by_ms &&
+            has_no_fault(program));
+}
+
+ht_err ht_program_announce(ht_program *program)
+{
+    char text[READY_TEXT_BYTES];
+    ht_err err;
+
+    if (program->announced) {
+        return HT_OK;
+    }
+    (void)hti_program_is_ready(program, text, sizeof(text));
+    err = hti_program_tell_ready(program, text);
+    program->announced = err == HT_OK;
+    return err;
 }
 
 /* Runs until SIGTERM or SIGINT. */
 static ht_err run(struct hti_program *program)
 {
-    uint64_t end_ms = ht_now_ms(program->node) + READY_MS;
-    bool ready = false, logged = false;
     int number = -1;
-    char text[200];
 
     hti_program_keep_signals();
     while (number != SIGTERM && number != SIGINT) {
-        if (!ready && (hti_program_is_ready(program, text, sizeof(text)) ||
-                       (ht_now_ms(program->node) > end_ms &&
-                        has_no_fault(program, &logged)))) {
-            ht_err err = hti_program_tell_ready(program, text);
+        if (!program->announced && ht_program_is_ready(program)) {
+            ht_err err = ht_program_announce(program);
 
             if (err != HT_OK) {
                 return err;
             }
-            ready = true;
         }
-        number = hti_program_next_signal(program,
-                                         ready ? HT_INFINITE : READY_POLL_MS);
+        number = hti_program_next_signal(
+            program, program->announced ? HT_INFINITE : READY_POLL_MS);
         if (number == SIGHUP) {
-            on_hup(program, ready);
+            (void)ht_program_reload(program);
         }
     }
     hti_program_log(program, HT_LOG_INFO, "HT-NODE-STOPPING", "signal=%s",
@@ -304,13 +347,10 @@ static void take_all_descriptors(void)
     }
 }
 
-static ht_err live(struct hti_program *program, const ht_config *config)
+static ht_err live(struct hti_program *program)
 {
-    ht_err err = start_node(program, config);
+    ht_err err = start_all(program);
 
-    if (err == HT_OK) {
-        err = hti_program_start_parts(program, SIZE_MAX);
-    }
     if (err == HT_OK) {
         err = run(program);
     }
@@ -336,17 +376,16 @@ static uint32_t drain_ms_of(const ht_config *config)
     return config->drain_ms;
 }
 
-static ht_err live_with_signals(struct hti_program *program,
-                                const ht_config *config,
-                                void (*last)(void))
+static ht_err live_with_signals(struct hti_program *program, void (*last)(void))
 {
-    ht_err err = hti_program_catch_signals(program, drain_ms_of(config));
+    ht_err err =
+        hti_program_catch_signals(program, drain_ms_of(program->config));
 
     if (err != HT_OK) {
         return err;
     }
     hti_program_report_crashes(program);
-    err = live(program, config);
+    err = live(program);
     hti_logger_flush(program->logger);
     if (last != NULL) {
         last();
@@ -356,44 +395,103 @@ static ht_err live_with_signals(struct hti_program *program,
     return err;
 }
 
-ht_err hti_program_run(ht_config_file *file, void (*last)(void))
+/* Prepares everything but the node.  Call program_fini() even if it fails. */
+static ht_err program_init(struct hti_program *program, ht_config_file *file)
 {
-    struct hti_program program = {.file = file};
-    const ht_config *config;
     size_t parts = 0;
     int code;
-    ht_err err = ht_config_node(file, &config);
+    ht_err err = ht_config_node(file, &program->config);
 
     if (err != HT_OK) {
         return err;
     }
-    program.at = ht_config_get(file, &hti_node_part);
+    program->file = file;
+    program->at = ht_config_get(file, &hti_node_part);
     while (hti_config_part(file, parts) != NULL) {
         parts++;
     }
-    err = hti_program_check_fd(&program);
+    err = hti_program_check_fd(program);
     if (err != HT_OK) {
         return err;
     }
-    code = hti_logger(&program.logger);
+    code = hti_logger(&program->logger);
     if (code != 0) {
         return hti_start_fail(HT_EIO, "cannot make a thread for the log: %s",
                               hti_thread_error(code));
     }
-    program.states = calloc(parts + 1, sizeof(*program.states));
-    if (program.states == NULL) {
+    program->states = calloc(parts + 1, sizeof(*program->states));
+    if (program->states == NULL) {
         return does_not_start("the node", "", HT_ENOMEM);
     }
-    hti_logger_set(program.logger, program.at);
-    hti_program_warn(&program);
+    hti_logger_set(program->logger, program->at);
+    hti_program_warn(program);
     take_all_descriptors();
-    err = live_with_signals(&program, config, last);
-    ht_config_free(program.again);
-    free(program.states);
+    return HT_OK;
+}
+
+static void program_fini(struct hti_program *program)
+{
+    ht_config_free(program->again);
+    free(program->states);
+}
+
+ht_err hti_program_run(ht_config_file *file, void (*last)(void))
+{
+    struct hti_program program = {0};
+    ht_err err = program_init(&program, file);
+
+    if (err == HT_OK) {
+        err = live_with_signals(&program, last);
+    }
+    program_fini(&program);
     return err;
 }
 
 ht_err ht_run(ht_config_file *file)
 {
     return hti_program_run(file, NULL);
+}
+
+static void program_free(struct hti_program *program)
+{
+    if (program->states != NULL) {
+        hti_logger_flush(program->logger);
+    }
+    program_fini(program);
+    free(program);
+}
+
+ht_err ht_program_start(ht_config_file *file, ht_program **ret_program)
+{
+    struct hti_program *program;
+    ht_err err;
+
+    if (file == NULL || ret_program == NULL) {
+        return hti_start_fail(HT_EINVAL, "no configuration");
+    }
+    program = calloc(1, sizeof(*program));
+    if (program == NULL) {
+        return does_not_start("the node", "", HT_ENOMEM);
+    }
+    err = program_init(program, file);
+    if (err == HT_OK) {
+        err = start_all(program);
+    }
+    if (err != HT_OK) {
+        end(program);
+        program_free(program);
+        return err;
+    }
+    *ret_program = program;
+    return HT_OK;
+}
+
+void ht_program_stop(ht_program *program)
+{
+    if (program != NULL) {
+        hti_program_log(program, HT_LOG_INFO, "HT-NODE-STOPPING", "signal=%s",
+                        "none");
+        drain_and_end(program);
+        program_free(program);
+    }
 }

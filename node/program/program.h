@@ -23,6 +23,7 @@ struct hti_program {
     ht_config_file *file;
     /* The configuration of the latest reload, or NULL. */
     ht_config_file *again;
+    const ht_config *config;        /* the node's, as it was at the start */
     const struct hti_node_file *at; /* the node's settings in file */
     struct hti_logger *logger;
     ht_node *node;
@@ -31,7 +32,10 @@ struct hti_program {
     size_t started;
     char socket[300];        /* the path of the admin socket; "": none */
     _Atomic bool has_socket; /* the node has bound it; any thread reads this */
-    struct hti_signals *signals;
+    struct hti_signals *signals; /* NULL after ht_program_start() */
+    uint64_t ready_by_ms; /* after this time it waits no longer for its peers */
+    bool announced;       /* it has reported that it is ready */
+    bool fault_logged;    /* it has logged why it is not ready */
 };
 
 /* Implements ht_run().  last, which may be NULL, is called when the node has
@@ -97,6 +101,6 @@ void hti_program_notify(const struct hti_program *program, const char *lines);
 void hti_program_warn(const struct hti_program *program);
 /* Reads the configuration again, and applies what can change while the node
  * runs.  If the file is invalid, the error is logged and nothing changes. */
-void hti_program_reload(struct hti_program *program);
+ht_err hti_program_reload(struct hti_program *program);
 
 #endif /* HTI_NODE_PROGRAM_PROGRAM_H */

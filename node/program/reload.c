@@ -100,7 +100,7 @@ void hti_program_warn(const struct hti_program *program)
     }
 }
 
-void hti_program_reload(struct hti_program *program)
+ht_err hti_program_reload(struct hti_program *program)
 {
     const ht_config *config;
     ht_config_file *after;
@@ -115,12 +115,13 @@ void hti_program_reload(struct hti_program *program)
     if (err != HT_OK) {
         hti_program_log(program, HT_LOG_ERROR, "HT-NODE-RELOAD-FAILED",
                         "text=\"%s\"", ht_start_error());
-        return;
+        return err;
     }
     /* The node has logged the reason. */
-    if (ht_node_set_access(program->node, &config->access) != HT_OK) {
+    err = ht_node_set_access(program->node, &config->access);
+    if (err != HT_OK) {
         ht_config_free(after);
-        return;
+        return err;
     }
     reload_parts(program, after);
     hti_config_differences(program->file, after, on_difference, program);
@@ -130,4 +131,5 @@ void hti_program_reload(struct hti_program *program)
     program->again = program->file = after;
     hti_program_warn(program);
     hti_program_log(program, HT_LOG_INFO, "HT-NODE-RELOADED", "%s", "");
+    return HT_OK;
 }
