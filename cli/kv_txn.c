@@ -12,8 +12,8 @@
 #include "cli/kv.h"
 #include "cli/out.h"
 #include "cli/pb_json.h"
-#include "node/admin/describe.h"
 #include "node/os/text_file.h"
+#include "typed/describe.h"
 #include "typed/json/json_load.h"
 #include "typed/json/json_pb.h"
 

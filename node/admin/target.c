@@ -9,8 +9,8 @@
 #include "actor/registry/directory.h"
 #include "actor/runtime.h"
 #include "node/admin/admin.h"
-#include "node/admin/describe.h"
 #include "node/admin/trace.h"
+#include "typed/describe.h"
 #include "typed/erlang/term_message.h"
 
 #define RELAYS_MAX 1024 /* calls for clients that are under way */

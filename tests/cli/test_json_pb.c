@@ -5,7 +5,7 @@
 #include <math.h>
 
 #include "every.pb-c.h"
-#include "node/admin/describe.h"
+#include "typed/describe.h"
 #include "typed/json/base64.h"
 #include "typed/json/json_pb.h"
 

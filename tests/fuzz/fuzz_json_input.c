@@ -7,8 +7,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "node/admin/describe.h"
 #include "tests/fuzz/known.pb-c.h"
+#include "typed/describe.h"
 #include "typed/json/json_load.h"
 #include "typed/json/json_pb.h"
 

@@ -7,7 +7,7 @@
  */
 #include <stdlib.h>
 
-#include "node/admin/describe.h"
+#include "typed/describe.h"
 #include "typed/json/json_pb.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

@@ -9,7 +9,7 @@
 #include <string.h>
 
 #include "addons/view/survey.h"
-#include "node/admin/describe.h"
+#include "typed/describe.h"
 #include "typed/json/json_pb.h"
 
 /* Enough for the first node, which is shown in any case. */

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The picture of a cluster, from answers that nobody gave. */
 #include "addons/view/survey.h"
-#include "node/admin/describe.h"
+#include "typed/describe.h"
 #include "typed/json/json_pb.h"
 
 #include <math.h>

@@ -5,8 +5,8 @@
  * of types that it was not compiled with.
  *
  * Thread: any. */
-#ifndef HTI_NODE_ADMIN_DESCRIBE_H
-#define HTI_NODE_ADMIN_DESCRIBE_H
+#ifndef HTI_TYPED_DESCRIBE_H
+#define HTI_TYPED_DESCRIBE_H
 
 #include <hardtack/base.h>
 
@@ -21,4 +21,4 @@ HT_MUSTUSE ht_err hti_admin_describe(struct hti_arena *memory,
                                      const ProtobufCServiceDescriptor *service,
                                      Hardtack__Admin__Description *description);
 
-#endif /* HTI_NODE_ADMIN_DESCRIBE_H */
+#endif /* HTI_TYPED_DESCRIBE_H */

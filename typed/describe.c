@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "node/admin/describe.h"
+#include "typed/describe.h"
 
 #include <string.h>
 
