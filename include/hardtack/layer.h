@@ -190,6 +190,132 @@ HT_API ht_err ht_entities_leave_wait(ht_node *node, uint32_t timeout_ms);
 #define HT_CALLS_SKIPPED_HELP                                                  \
     "Calls that were not begun because nobody waited any more."
 
+/* ---- subprocesses ------------------------------------------------------- */
+
+/**
+ * Returns whether this process is a subprocess, which runs actors as a part of
+ * its parent's node.  Any thread may call this function.
+ */
+HT_API bool ht_is_subprocess(const ht_node *node);
+
+/**
+ * The channels on which a library in the parent and the same library in a
+ * subprocess exchange records.  The records of all channels and the messages of
+ * the subprocess's actors form one ordered stream.
+ */
+typedef enum ht_channel {
+    HT_CHANNEL_ENTITIES,
+    HT_CHANNEL_TEST,
+    HT_CHANNELS = 8
+} ht_channel;
+
+/** What has happened to a process.  A subprocess gets only HT_PROCESS_RECORD.
+ */
+typedef enum ht_process_event_kind {
+    /* A record of ht_process_send() has arrived on the channel. */
+    HT_PROCESS_RECORD,
+    /* A process has been started.  It gets no work until it is promoted. */
+    HT_PROCESS_STARTED,
+    /* The process is ready, and is about to be promoted.  ht_process_hold()
+     * delays that. */
+    HT_PROCESS_READY,
+    /* The process has got its names and groups, and gets all new work of its
+     * subprocess. */
+    HT_PROCESS_PROMOTED,
+    /* The process is to finish its work, because another has just been promoted
+     * or the subprocess stops.  ht_process_hold() delays its end. */
+    HT_PROCESS_RETIRED,
+    /* The process is gone, and all its records have been reported.  This event
+     * can follow any other. */
+    HT_PROCESS_ENDED
+} ht_process_event_kind;
+
+/** An event of a process.  Its pointers are valid only during the callback. */
+typedef struct ht_process_event {
+    ht_process_event_kind kind;
+    /* The process, by a number that the node never uses again.  In a
+     * subprocess it is 0, which stands for the parent. */
+    uint64_t process;
+    /* The name of the subprocess, which is the same for all its processes. */
+    const char *subprocess;
+    /* The bytes of a record, which are not aligned.  The parent must check
+     * them, since the subprocess may have damaged its own memory. */
+    ht_bytes record;
+    /* The remaining members describe HT_PROCESS_ENDED.  why.kind is
+     * HT_EXIT_FAILED after a crash, and why.text is then the reason. */
+    ht_exit why;
+    /* Another process of the subprocess runs already, or will be started. */
+    bool restarts;
+    /* The process has reported its crash.  Without a report, as after SIGKILL,
+     * nothing is known about the cause. */
+    bool has_report;
+    /* From the report: the actor whose callback was running, or none, and the
+     * ht_layer_msg.tag of the message that it was handling, or 0. */
+    ht_ref actor;
+    uint64_t tag;
+} ht_process_event;
+
+/**
+ * Receives the events of processes.  It runs on any thread, for one event at a
+ * time, with locks held.  It must not block.  It may send letters, casts and
+ * records and call the ht_process_*() functions, except ht_process_listen().
+ */
+typedef void (*ht_process_fn)(void *arg, const ht_process_event *event);
+
+/**
+ * Makes `fn` the listener of a channel.  It gets the channel's records, and the
+ * other events of all processes from now on.  Records for a channel without a
+ * listener are dropped.  Passing NULL removes the listener, which is not
+ * running when the call returns.  Any thread may call this function.
+ */
+HT_API void ht_process_listen(ht_node *node,
+                              ht_channel channel,
+                              ht_process_fn fn,
+                              void *arg);
+/**
+ * Sends a record, which consists of the `count` parts in a row, to the listener
+ * of the channel in another process.  `process` is 0 in a subprocess.  The
+ * parts are copied.  As with letters, the sender must limit how many records
+ * are under way.
+ *
+ * Returns HT_ECLOSED if the process is gone, HT_ETOOBIG above 1 GiB, or
+ * HT_ENOMEM.  Any thread may call this function.
+ */
+HT_API ht_err ht_process_send(ht_node *node,
+                              uint64_t process,
+                              ht_channel channel,
+                              const ht_bytes *parts,
+                              size_t count);
+/**
+ * These two convert a ref that is written into a record, and a ref that was
+ * read from a record.  Any thread may call them.
+ */
+HT_API ht_ref ht_process_ref_out(ht_node *node, ht_ref ref);
+HT_API ht_ref ht_process_ref_in(ht_node *node, ht_ref ref);
+/**
+ * In the parent, delays the promotion of a ready process, or the end of a
+ * retired process, until ht_process_release() has been called as often.  Call
+ * it at the latest in the listener, for HT_PROCESS_READY or HT_PROCESS_RETIRED.
+ * The time limit of the upgrade still applies.
+ *
+ * This function and the next three do nothing if the process is gone.  Any
+ * thread may call them.
+ */
+HT_API void ht_process_hold(ht_node *node, uint64_t process);
+/** Undoes one call of ht_process_hold(). */
+HT_API void ht_process_release(ht_node *node, uint64_t process);
+/**
+ * In the parent, reports that the code before this process could not read what
+ * is stored from now on, so that an upgrade must not be rolled back.  Call it
+ * before the process is promoted.
+ */
+HT_API void ht_process_forbid_rollback(ht_node *node, uint64_t process);
+/**
+ * In the parent, has a process killed, for example because its record is
+ * invalid.  `why` is copied, and becomes the reason.
+ */
+HT_API void ht_process_fail(ht_node *node, uint64_t process, const char *why);
+
 /* ---- what a simulation replaces ----------------------------------------- */
 
 /**

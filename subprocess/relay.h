@@ -1,0 +1,92 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* relay.h - the parent's side of subprocesses.  It makes the actors of a
+ * subprocess appear as actors of the parent's node.
+ *
+ * A *lineage* stands for one configured subprocess, through all its restarts
+ * and upgrades.  A *relay* stands for one process of a lineage, and exchanges
+ * records with it.  This layer does no I/O and knows nothing of signals or
+ * files; node/relay/attach.h connects a relay to a socket.
+ *
+ * The life of a relay:
+ *
+ *   1. It is attached.  The process can call and send, but its names and groups
+ *      are held back.
+ *   2. The process says that it is ready, and ops->ready() is called.
+ *   3. hti_relay_promote() gives it the names and groups.  The first start, a
+ *      restart and an upgrade are all the same in this.  If the lineage has a
+ *      promoted process already, that one retires.
+ *   4. A retired process finishes its work, and ops->drained() is called.
+ *   5. hti_relay_end() reports that the process is gone, in whichever step.
+ *
+ * Thread: any.  Lifetime: end all relays of a lineage before it is freed, and
+ * free all lineages before the runtime.  The terminate callback of an actor is
+ * early enough for both. */
+#ifndef HTI_SUBPROCESS_RELAY_H
+#define HTI_SUBPROCESS_RELAY_H
+
+#include "actor/runtime.h"
+
+struct hti_lineage;
+struct hti_relay;
+
+/* What a relay reports to the code that supervises the process.  The functions
+ * run on any thread, with locks held.  They may call hti_relay_send(),
+ * ht_letter_send(), ht_cast() and the log, but no other function of this
+ * header.  None of them is called after hti_relay_end() has returned. */
+struct hti_relay_ops {
+    /* The process has called hti_uplink_ready(). */
+    void (*ready)(void *arg);
+    /* The process has its names and groups.  may_roll_back is false if an
+     * add-on has stored something that earlier code cannot read. */
+    void (*promoted)(void *arg, bool may_roll_back);
+    /* The process has retired, has no open call and no unhandled message, and
+     * no add-on needs it.  It can be told to stop. */
+    void (*drained)(void *arg);
+    /* A record of hti_uplink_send().  Its bytes are not checked or aligned. */
+    void (*record)(void *arg, uint32_t kind, ht_bytes data);
+    /* No more records will be handled.  err is HT_ECLOSED if the process has
+     * closed the connection, which it does when it ends.  With any other error,
+     * the process must be killed, and why says what it has done wrong. */
+    void (*broken)(void *arg, ht_err err, const char *why);
+};
+
+/* How a process has ended. */
+struct hti_relay_end {
+    /* The exit of its remaining actors: HT_EXIT_FAILED with the reason after a
+     * crash, and otherwise HT_EXIT_SHUTDOWN. */
+    ht_exit why;
+    /* Another process of the lineage will follow.  If this process had the
+     * names, messages to them wait until the next promotion. */
+    bool restarts;
+    /* The process has written a crash report, from which the next three come.
+     * Each is 0 if the report does not have it. */
+    bool has_report;
+    uint64_t pid;  /* the actor whose callback was running */
+    uint64_t call; /* hti_uplink_call_of() that actor */
+    uint64_t tag;  /* ht_layer_msg.tag of the message that it was handling */
+};
+
+/* Creates the lineage of the subprocess with this name.  Fails with
+ * HT_ENOMEM. */
+HT_MUSTUSE ht_err hti_lineage_new(ht_node *node,
+                                  const char *name,
+                                  struct hti_lineage **ret_lineage);
+/* Frees a lineage.  Calls that still wait for a restart get HT_ENOPROC.  Does
+ * nothing for NULL. */
+void hti_lineage_free(struct hti_lineage *lineage);
+
+/* Promotes a process that is ready.  ops->promoted() follows when the add-ons
+ * have agreed, which may be before this function returns. */
+void hti_relay_promote(struct hti_relay *relay);
+/* Retires a process without a successor, so that ops->drained() will be called.
+ * It keeps its names until it ends. */
+void hti_relay_retire(struct hti_relay *relay);
+/* Sends a record to hti_uplink_ops.record(), in order with all other records.
+ * Fails with HT_ECLOSED, HT_ETOOBIG or HT_ENOMEM. */
+ht_err hti_relay_send(struct hti_relay *relay, uint32_t kind, ht_bytes data);
+/* Reports that the process has ended.  The function first handles the records
+ * that are still in the socket, then closes the socket, ends the process's
+ * actors and open calls, and frees the relay. */
+void hti_relay_end(struct hti_relay *relay, const struct hti_relay_end *end);
+
+#endif /* HTI_SUBPROCESS_RELAY_H */
