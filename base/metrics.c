@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "base/bytes.h"
+#include "base/histogram.h"
 #include "base/table.h"
 
 struct hti_metrics_source {
@@ -20,15 +21,17 @@ struct hti_metrics_source {
 };
 
 struct value {
-    const ht_metric *metric;
+    ht_metric metric;
     char *labels;
     double value;
+    ht_histogram *histogram; /* NULL unless the metric is a histogram */
 };
 
 struct ht_metric_rows {
     const struct hti_metrics_source *source; /* the one being read */
     struct value *values;
     size_t count, cap;
+    bool histograms; /* either histograms are read, or all other metrics */
     bool failed;
 };
 
@@ -142,6 +145,12 @@ static bool in_seconds(const ht_metric *metric)
     return metric->kind == HT_SECONDS || metric->kind == HT_SECONDS_TOTAL;
 }
 
+static bool is_wanted(const ht_metric_rows *rows, const ht_metric *metric)
+{
+    return rows->histograms == (metric->kind == HT_HISTOGRAM ||
+                                metric->kind == HT_HISTOGRAM_SECONDS);
+}
+
 static double read_value(const ht_metric *metric, const void *row)
 {
     const _Atomic uint64_t *at = (const void *)((const char *)row + metric->at);
@@ -165,6 +174,38 @@ static char *join(const char *labels, const char *more)
     return text;
 }
 
+static void free_value(struct value *value)
+{
+    free(value->labels);
+    free(value->histogram);
+}
+
+/* Appends the value that a metric has in a row.  rows must have room for it. */
+static void add_value(ht_metric_rows *rows,
+                      const ht_metric *metric,
+                      const void *row,
+                      const char *labels)
+{
+    struct value value = {.metric = *metric,
+                          .labels = join(labels, metric->labels)};
+
+    if (rows->histograms) {
+        value.histogram = calloc(1, sizeof(*value.histogram));
+    }
+    if (value.labels == NULL || (rows->histograms && value.histogram == NULL)) {
+        free_value(&value);
+        rows->failed = true;
+        return;
+    }
+    if (rows->histograms) {
+        hti_histogram_merge(value.histogram,
+                            (const void *)((const char *)row + metric->at));
+    } else {
+        value.value = read_value(metric, row);
+    }
+    rows->values[rows->count++] = value;
+}
+
 void ht_metrics_row(ht_metric_rows *rows,
                     const void *row,
                     const char *const *labels)
@@ -174,15 +215,41 @@ void ht_metrics_row(ht_metric_rows *rows,
 
     rows->failed |= text == NULL || !make_room(rows, source->count);
     for (size_t i = 0; !rows->failed && i < source->count; i++) {
-        struct value *value = &rows->values[rows->count];
-
-        value->metric = &source->table[i];
-        value->value = read_value(value->metric, row);
-        value->labels = join(text, value->metric->labels);
-        rows->failed = value->labels == NULL;
-        rows->count += !rows->failed;
+        if (is_wanted(rows, &source->table[i])) {
+            add_value(rows, &source->table[i], row, text);
+        }
     }
     free(text);
+}
+
+void hti_metrics_put(ht_metric_rows *rows, const ht_sample *sample)
+{
+    const ht_metric metric = {.name = sample->name,
+                              .help = sample->help,
+                              .kind = sample->counter ? HT_COUNTER : HT_GAUGE};
+    const uint64_t zero = 0;
+
+    rows->failed |= !make_room(rows, 1);
+    if (!rows->failed && !rows->histograms) {
+        add_value(rows, &metric, &zero, sample->labels);
+        if (!rows->failed) {
+            rows->values[rows->count - 1].value = sample->value;
+        }
+    }
+}
+
+void hti_metrics_put_histogram(ht_metric_rows *rows,
+                               const ht_histogram_sample *sample)
+{
+    const ht_metric metric = {
+        .name = sample->name,
+        .help = sample->help,
+        .kind = sample->divisor == 1 ? HT_HISTOGRAM : HT_HISTOGRAM_SECONDS};
+
+    rows->failed |= !make_room(rows, 1);
+    if (!rows->failed && rows->histograms) {
+        add_value(rows, &metric, &sample->histogram, sample->labels);
+    }
 }
 
 /* ---- reading ------------------------------------------------------------ */
@@ -190,14 +257,16 @@ void ht_metrics_row(ht_metric_rows *rows,
 static int compare(const void *a, const void *b)
 {
     const struct value *left = a, *right = b;
-    int order = strcmp(left->metric->name, right->metric->name);
+    int order = strcmp(left->metric.name, right->metric.name);
 
     return order != 0 ? order : strcmp(left->labels, right->labels);
 }
 
 static void add_up(struct value *sum, const struct value *value)
 {
-    if (sum->metric->kind != HT_FLAG && sum->metric->kind != HT_SECONDS) {
+    if (sum->histogram != NULL) {
+        hti_histogram_merge(sum->histogram, value->histogram);
+    } else if (sum->metric.kind != HT_FLAG && sum->metric.kind != HT_SECONDS) {
         sum->value += value->value;
     } else if (value->value > sum->value) {
         sum->value = value->value;
@@ -218,12 +287,22 @@ static void settle(ht_metric_rows *rows)
 
         if (kept > 0 && compare(&rows->values[kept - 1], value) == 0) {
             add_up(&rows->values[kept - 1], value);
-            free(value->labels);
+            free_value(value);
         } else {
             rows->values[kept++] = *value;
         }
     }
     rows->count = kept;
+}
+
+static bool has_wanted(const ht_metric_rows *rows)
+{
+    for (size_t i = 0; i < rows->source->count; i++) {
+        if (is_wanted(rows, &rows->source->table[i])) {
+            return true;
+        }
+    }
+    return rows->source->table == NULL;
 }
 
 static void read_all(struct hti_metrics *metrics, ht_metric_rows *rows)
@@ -233,6 +312,9 @@ static void read_all(struct hti_metrics *metrics, ht_metric_rows *rows)
     pthread_mutex_lock(&metrics->lock);
     for (source = metrics->sources; source != NULL; source = source->hh.next) {
         rows->source = source;
+        if (!has_wanted(rows)) {
+            continue;
+        }
         if (source->read != NULL) {
             source->read(rows, source->arg);
         } else {
@@ -252,7 +334,7 @@ ht_err hti_metrics_each(struct hti_metrics *metrics,
     settle(&rows);
     for (size_t i = 0; i < rows.count; i++) {
         const struct value *value = &rows.values[i];
-        const ht_metric *metric = value->metric;
+        const ht_metric *metric = &value->metric;
 
         if (!rows.failed) {
             fn(&(ht_sample){.name = metric->name,
@@ -264,6 +346,43 @@ ht_err hti_metrics_each(struct hti_metrics *metrics,
                arg);
         }
         free(value->labels);
+    }
+    free(rows.values);
+    return rows.failed ? HT_ENOMEM : HT_OK;
+}
+
+static ht_histogram_sample histogram_sample(const struct value *value)
+{
+    const ht_metric *metric = &value->metric;
+    ht_histogram_sample sample = {
+        .name = metric->name,
+        .labels = value->labels,
+        .help = metric->help,
+        .divisor = metric->kind == HT_HISTOGRAM_SECONDS ? 1000000 : 1,
+        .histogram = *value->histogram};
+
+    for (size_t i = 0; i < HT_HISTOGRAM_BUCKETS; i++) {
+        sample.count += sample.histogram.buckets[i];
+    }
+    return sample;
+}
+
+ht_err hti_metrics_each_histogram(struct hti_metrics *metrics,
+                                  void (*fn)(const ht_histogram_sample *sample,
+                                             void *arg),
+                                  void *arg)
+{
+    ht_metric_rows rows = {.histograms = true};
+
+    read_all(metrics, &rows);
+    settle(&rows);
+    for (size_t i = 0; i < rows.count; i++) {
+        if (!rows.failed) {
+            ht_histogram_sample sample = histogram_sample(&rows.values[i]);
+
+            fn(&sample, arg);
+        }
+        free_value(&rows.values[i]);
     }
     free(rows.values);
     return rows.failed ? HT_ENOMEM : HT_OK;

@@ -18,8 +18,8 @@ struct hti_metrics {
 
 void hti_metrics_init(struct hti_metrics *metrics);
 void hti_metrics_fini(struct hti_metrics *metrics);
-/* These implement ht_metrics_add(), ht_metrics_remove() and
- * ht_metric_each(). */
+/* These implement ht_metrics_add(), ht_metrics_remove(), ht_metric_each() and
+ * ht_histogram_each(). */
 HT_MUSTUSE ht_err hti_metrics_add(struct hti_metrics *metrics,
                                   const ht_metric *table,
                                   size_t count,
@@ -30,5 +30,16 @@ HT_MUSTUSE ht_err hti_metrics_each(struct hti_metrics *metrics,
                                    void (*fn)(const ht_sample *sample,
                                               void *arg),
                                    void *arg);
+HT_MUSTUSE ht_err hti_metrics_each_histogram(
+    struct hti_metrics *metrics,
+    void (*fn)(const ht_histogram_sample *sample, void *arg),
+    void *arg);
+
+/* These report samples that were read from another registry.  Call them from an
+ * ht_metrics_read_fn that was registered without a table.  A sample's name and
+ * help must live as long as the registry, and the rest is copied. */
+void hti_metrics_put(ht_metric_rows *rows, const ht_sample *sample);
+void hti_metrics_put_histogram(ht_metric_rows *rows,
+                               const ht_histogram_sample *sample);
 
 #endif /* HTI_BASE_METRICS_H */

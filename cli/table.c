@@ -104,7 +104,8 @@ void table_metric(struct table *table,
     snprintf(text, sizeof(text), labels[0] != '\0' ? "%s{%s}" : "%s%s", name,
              labels);
     table_text(table, text);
-    snprintf(text, sizeof(text), "%.15g", value);
+    snprintf(text, sizeof(text),
+             strstr(labels, "quantile=") != NULL ? "%.3g" : "%.15g", value);
     table_text(table, text);
 }
 

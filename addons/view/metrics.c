@@ -25,6 +25,7 @@ struct line {
     const char *help;
     bool counter;
     double value;
+    ht_histogram_sample *histogram; /* NULL unless it is one; owned */
 };
 
 struct lines {
@@ -95,8 +96,9 @@ static bool is_taken(const struct hti_bytes *out, size_t first, size_t name)
     return false;
 }
 
-/* A label whose name is taken gets underscores after it. */
-static void put_labels(struct hti_bytes *out, const char *at)
+/* A label whose name is taken gets underscores after it.  The buckets of a
+ * histogram have the label "le". */
+static void put_labels(struct hti_bytes *out, const char *at, bool of_histogram)
 {
     size_t first = out->len;
 
@@ -109,6 +111,9 @@ static void put_labels(struct hti_bytes *out, const char *at)
         }
         hti_bytes_put(out, ",", 1);
         put_name(out, at, len, false);
+        if (of_histogram && len == 2 && memcmp(at, "le", 2) == 0) {
+            hti_bytes_put(out, "_", 1);
+        }
         while (!out->failed && is_taken(out, first, name)) {
             hti_bytes_put(out, "_", 1);
         }
@@ -117,9 +122,11 @@ static void put_labels(struct hti_bytes *out, const char *at)
     }
 }
 
-static void add_line(const ht_sample *sample, void *arg)
+/* Takes ownership of histogram, which may be NULL. */
+static void add_line(struct lines *lines,
+                     const ht_sample *sample,
+                     ht_histogram_sample *histogram)
 {
-    struct lines *lines = arg;
     struct line *all =
         hti_grow(lines->all, &lines->cap, lines->count + 1, sizeof(*all));
     struct hti_bytes text = {0};
@@ -127,7 +134,7 @@ static void add_line(const ht_sample *sample, void *arg)
 
     put_name(&text, sample->name, strlen(sample->name), true);
     hti_bytes_put(&text, "", 1);
-    put_labels(&text, sample->labels);
+    put_labels(&text, sample->labels, histogram != NULL);
     hti_bytes_put(&text, "", 1);
     name = all != NULL && !text.failed ? malloc(text.len) : NULL;
     lines->all = all != NULL ? all : lines->all;
@@ -138,9 +145,34 @@ static void add_line(const ht_sample *sample, void *arg)
                                             .labels = name + strlen(name) + 1,
                                             .help = sample->help,
                                             .counter = sample->counter,
-                                            .value = sample->value};
+                                            .value = sample->value,
+                                            .histogram = histogram};
+    } else {
+        free(histogram);
     }
     hti_bytes_fini(&text);
+}
+
+static void add_sample(const ht_sample *sample, void *arg)
+{
+    add_line(arg, sample, NULL);
+}
+
+static void add_histogram(const ht_histogram_sample *sample, void *arg)
+{
+    struct lines *lines = arg;
+    ht_histogram_sample *copy = malloc(sizeof(*copy));
+
+    if (copy == NULL) {
+        lines->failed = true;
+        return;
+    }
+    *copy = *sample;
+    add_line(lines,
+             &(ht_sample){.name = sample->name,
+                          .labels = sample->labels,
+                          .help = sample->help},
+             copy);
 }
 
 /* ---- the text ----------------------------------------------------------- */
@@ -158,7 +190,6 @@ static void print_number(FILE *out, double value)
     if (millionths % 1000000 != 0) {
         fprintf(out, ".%06" PRIu64, millionths % 1000000);
     }
-    fputc('\n', out);
 }
 
 static void print_family(FILE *out, const struct line *line)
@@ -171,7 +202,50 @@ static void print_family(FILE *out, const struct line *line)
         fputc(*at == '\n' ? 'n' : *at, out);
     }
     fprintf(out, "\n# TYPE %s %s\n", line->name,
-            line->counter ? "counter" : "gauge");
+            line->histogram != NULL ? "histogram"
+            : line->counter         ? "counter"
+                                    : "gauge");
+}
+
+static void print_value(FILE *out,
+                        const struct line *line,
+                        const char *suffix,
+                        double value)
+{
+    if (line->labels[0] != '\0') {
+        fprintf(out, "%s%s{%s} ", line->name, suffix, line->labels + 1);
+    } else {
+        fprintf(out, "%s%s ", line->name, suffix);
+    }
+    print_number(out, value);
+    fputc('\n', out);
+}
+
+/* Prints the sum of count histograms that have the same name and labels. */
+static void print_histogram(FILE *out, const struct line *lines, size_t count)
+{
+    double divisor = (double)lines->histogram->divisor, sum = 0;
+    bool labelled = lines->labels[0] != '\0';
+    uint64_t below = 0;
+
+    for (unsigned bucket = 0; bucket < HT_HISTOGRAM_BUCKETS; bucket++) {
+        for (size_t i = 0; i < count; i++) {
+            below += lines[i].histogram->histogram.buckets[bucket];
+        }
+        fprintf(out, "%s_bucket{%s%sle=\"", lines->name,
+                lines->labels + labelled, labelled ? "," : "");
+        if (bucket < HT_HISTOGRAM_BUCKETS - 1) {
+            print_number(out, (double)(1u << bucket) / divisor);
+        } else {
+            fputs("+Inf", out);
+        }
+        fprintf(out, "\"} %" PRIu64 "\n", below);
+    }
+    for (size_t i = 0; i < count; i++) {
+        sum += (double)lines[i].histogram->histogram.sum;
+    }
+    print_value(out, lines, "_sum", sum / divisor);
+    print_value(out, lines, "_count", (double)below);
 }
 
 static int compare(const void *a, const void *b)
@@ -179,28 +253,35 @@ static int compare(const void *a, const void *b)
     const struct line *left = a, *right = b;
     int order = strcmp(left->name, right->name);
 
+    if (order == 0) {
+        order = (left->histogram != NULL) - (right->histogram != NULL);
+    }
     return order != 0 ? order : strcmp(left->labels, right->labels);
 }
 
-/* Lines that have become equal by their repair are shown as their sum. */
+/* Lines that have become equal by their repair are shown as their sum.  A name
+ * has only one type, so a histogram is left out if another metric has its
+ * name. */
 static void print_lines(FILE *out, const struct line *all, size_t count)
 {
+    const struct line *family = NULL;
+
     for (size_t i = 0; i < count;) {
         const struct line *line = &all[i];
         double value = 0;
 
-        if (i == 0 || strcmp(all[i - 1].name, line->name) != 0) {
+        if (family == NULL || strcmp(family->name, line->name) != 0) {
+            family = line;
             print_family(out, line);
         }
         for (; i < count && compare(&all[i], line) == 0; i++) {
             value += all[i].value;
         }
-        if (line->labels[0] != '\0') {
-            fprintf(out, "%s{%s} ", line->name, line->labels + 1);
-        } else {
-            fprintf(out, "%s ", line->name);
+        if (line->histogram == NULL) {
+            print_value(out, line, "", value);
+        } else if (family->histogram != NULL) {
+            print_histogram(out, line, (size_t)(&all[i] - line));
         }
-        print_number(out, value);
     }
 }
 
@@ -214,13 +295,16 @@ char *htv_metrics_text(ht_node *node, size_t *ret_len)
     if (out == NULL) {
         return NULL;
     }
-    failed = ht_metric_each(node, add_line, &lines) != HT_OK || lines.failed;
+    failed = ht_metric_each(node, add_sample, &lines) != HT_OK ||
+             ht_histogram_each(node, add_histogram, &lines) != HT_OK ||
+             lines.failed;
     if (!failed && lines.count > 0) {
         qsort(lines.all, lines.count, sizeof(*lines.all), compare);
         print_lines(out, lines.all, lines.count);
     }
     for (size_t i = 0; i < lines.count; i++) {
         free(lines.all[i].name);
+        free(lines.all[i].histogram);
     }
     free(lines.all);
     failed = failed || ferror(out) != 0;

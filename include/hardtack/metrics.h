@@ -17,6 +17,15 @@
  * The values are read from a *row*: a struct that has a uint64_t for each
  * metric of the table.  Rows are read only when somebody asks for the metrics.
  *
+ * A histogram is an ht_histogram in the row, and has a line in the table too:
+ *
+ *   {"shop_checkout_seconds", "How long checkouts take.",
+ *    HT_HISTOGRAM_SECONDS, offsetof(struct shop, checkouts), NULL},
+ *
+ *   uint64_t began = ht_now_us(node);
+ *   checkout();
+ *   ht_histogram_add(&shop.checkouts, ht_now_us(node) - began);
+ *
  * The endpoint /metrics repairs text that Prometheus would refuse.  A character
  * that is not allowed in a name becomes "_", a byte that is not UTF-8 becomes
  * "?", and help texts and label values are escaped.
@@ -31,7 +40,7 @@
 extern "C" {
 #endif
 
-/** The type of a metric, which decides how its uint64_t is interpreted. */
+/** The type of a metric, which decides how its value is interpreted. */
 typedef enum ht_metric_kind {
     /* A value that only grows.  Its name should end in "_total". */
     HT_COUNTER = 1,
@@ -43,7 +52,33 @@ typedef enum ht_metric_kind {
     HT_SECONDS,
     /* A counter that is stored in microseconds and shown in seconds. */
     HT_SECONDS_TOTAL,
+    /* An ht_histogram of sizes or counts. */
+    HT_HISTOGRAM,
+    /* An ht_histogram of durations, which are added in microseconds and shown
+     * in seconds. */
+    HT_HISTOGRAM_SECONDS,
 } ht_metric_kind;
+
+/** The number of buckets of every histogram. */
+#define HT_HISTOGRAM_BUCKETS 32
+
+/**
+ * Counts values by their size, so that percentiles can be estimated.  A
+ * histogram that is filled with zeros is empty.  All histograms have the same
+ * buckets, so those of several threads and nodes can be added up.
+ */
+typedef struct ht_histogram {
+    /* Bucket i counts the values of at most 2 to the power of i that no earlier
+     * bucket counts.  The last bucket counts all larger values. */
+    uint64_t buckets[HT_HISTOGRAM_BUCKETS];
+    /* The sum of all values. */
+    uint64_t sum;
+} ht_histogram;
+
+/** Counts one value.  Several threads may add to one histogram at a time. */
+HT_API void ht_histogram_add(ht_histogram *histogram, uint64_t value);
+/** Returns the time of ht_now_ms() in microseconds, for measuring durations. */
+HT_API uint64_t ht_now_us(ht_node *node);
 
 /** Describes one metric in a table for ht_metrics_add(). */
 typedef struct ht_metric {
@@ -52,8 +87,8 @@ typedef struct ht_metric {
     /* A one-line description of the metric. */
     const char *help;
     ht_metric_kind kind;
-    /* The offset of the metric's uint64_t within the struct that holds the
-     * values. */
+    /* The offset of the metric's uint64_t or ht_histogram within the struct
+     * that holds the values. */
     size_t at;
     /* Constant labels in Prometheus's syntax, such as "reason=\"full\"", or
      * NULL. */
@@ -130,12 +165,42 @@ typedef struct ht_sample {
 } ht_sample;
 /**
  * Calls fn for every current value of the node's metrics, sorted by name and
- * labels.  fn runs in the calling thread, with no lock held.  A sample's name
- * and help live as long as the node, and its labels until fn returns.  Returns
- * HT_ENOMEM, without calling fn, if memory runs out.
+ * labels.  Histograms are left to ht_histogram_each().  fn runs in the calling
+ * thread, with no lock held.  A sample's name and help live as long as the
+ * node, and its labels until fn returns.  Returns HT_ENOMEM, without calling
+ * fn, if memory runs out.
  */
 HT_API HT_MUSTUSE ht_err ht_metric_each(
     ht_node *node, void (*fn)(const ht_sample *sample, void *arg), void *arg);
+
+/** The current state of one histogram with one set of labels. */
+typedef struct ht_histogram_sample {
+    const char *name;
+    /* The labels in Prometheus's syntax, without braces, or "" for no
+     * labels. */
+    const char *labels;
+    const char *help;
+    /* How many units of the histogram's values make one unit of the name: a
+     * million for HT_HISTOGRAM_SECONDS, and otherwise 1. */
+    uint64_t divisor;
+    /* The number of values, which is the sum of the buckets. */
+    uint64_t count;
+    ht_histogram histogram;
+} ht_histogram_sample;
+/** Calls fn for every histogram of the node, by the rules of
+ * ht_metric_each(). */
+HT_API HT_MUSTUSE ht_err
+ht_histogram_each(ht_node *node,
+                  void (*fn)(const ht_histogram_sample *sample, void *arg),
+                  void *arg);
+/**
+ * Estimates the value below which the given fraction of all values lies, such
+ * as 0.99, in the unit that the name states.  Like Prometheus, it assumes that
+ * the values are spread evenly within a bucket.  Returns 0 for an empty
+ * histogram.
+ */
+HT_API double ht_histogram_quantile(const ht_histogram_sample *sample,
+                                    double fraction);
 
 #ifdef __cplusplus
 }

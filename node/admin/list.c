@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "node/admin/list.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -76,6 +77,48 @@ static void add_metric(const ht_sample *sample, void *arg)
     }
 }
 
+/* A histogram is shown as the number of its values and three of its
+ * percentiles, which cover the time since the node's start. */
+static void add_histogram(const ht_histogram_sample *histogram, void *arg)
+{
+    static const struct {
+        const char *label;
+        double fraction;
+    } quantiles[] = {{"0.5", 0.5}, {"0.9", 0.9}, {"0.99", 0.99}};
+    ht_sample sample = {.name = histogram->name, .help = histogram->help};
+    char *text;
+
+    for (size_t i = 0; i < sizeof(quantiles) / sizeof(quantiles[0]); i++) {
+        if (asprintf(&text, "%s%squantile=\"%s\"", histogram->labels,
+                     histogram->labels[0] != '\0' ? "," : "",
+                     quantiles[i].label) >= 0) {
+            sample.labels = text;
+            sample.value =
+                ht_histogram_quantile(histogram, quantiles[i].fraction);
+            add_metric(&sample, arg);
+            free(text);
+        }
+    }
+    if (asprintf(&text, "%s_count", histogram->name) >= 0) {
+        add_metric(&(ht_sample){.name = text,
+                                .labels = histogram->labels,
+                                .help = histogram->help,
+                                .counter = true,
+                                .value = (double)histogram->count},
+                   arg);
+        free(text);
+    }
+}
+
+static int compare_metrics(const void *a, const void *b)
+{
+    const Hardtack__Admin__Metric *left = *(Hardtack__Admin__Metric *const *)a;
+    const Hardtack__Admin__Metric *right = *(Hardtack__Admin__Metric *const *)b;
+    int order = strcmp(left->name, right->name);
+
+    return order != 0 ? order : strcmp(left->labels, right->labels);
+}
+
 Hardtack__Admin__StatusReply *hti_admin_status(struct hti_arena *memory,
                                                ht_node *node,
                                                uint64_t started_ms,
@@ -95,7 +138,14 @@ Hardtack__Admin__StatusReply *hti_admin_status(struct hti_arena *memory,
     out->uptime_ms = ht_now_ms(node) - started_ms;
     out->pid = (uint64_t)getpid();
     ht_peer_each(node, count_node, out);
-    return ht_metric_each(node, add_metric, &walk) == HT_OK ? out : NULL;
+    if (ht_metric_each(node, add_metric, &walk) != HT_OK ||
+        ht_histogram_each(node, add_histogram, &walk) != HT_OK ||
+        hti_arena_starved(memory)) {
+        return NULL;
+    }
+    qsort(out->metrics, out->n_metrics, sizeof(Hardtack__Admin__Metric *),
+          compare_metrics);
+    return out;
 }
 
 /* ---- nodes -------------------------------------------------------------- */

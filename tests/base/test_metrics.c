@@ -36,6 +36,59 @@ static void shows(struct hti_metrics *metrics, const char *wanted)
     assert_string_equal(text, wanted);
 }
 
+static void keep_histogram(const ht_histogram_sample *sample, void *arg)
+{
+    assert_string_equal(sample->name, "shop_checkout_seconds");
+    *(ht_histogram_sample *)arg = *sample;
+}
+
+static void test_histograms_add_up(void **state)
+{
+    static const ht_metric timed[] = {
+        {"shop_checkout_seconds", "Checkouts.", HT_HISTOGRAM_SECONDS, 0, NULL}};
+    static const uint64_t values[] = {
+        0, 1, 2, 3, 4, 5, 1u << 30, (1u << 30) + 1, 1ull << 60};
+    static const uint64_t buckets[HT_HISTOGRAM_BUCKETS] = {2, 1,        2,
+                                                           1, [30] = 1, 2};
+    ht_histogram parts[2] = {0};
+    ht_histogram_sample sample = {0};
+    struct hti_metrics metrics;
+    uint64_t sum = 0;
+
+    (void)state;
+    hti_metrics_init(&metrics);
+    CHECK_OK(hti_metrics_add(&metrics, timed, 1, NULL, &parts[0]));
+    CHECK_OK(hti_metrics_add(&metrics, timed, 1, NULL, &parts[1]));
+    for (size_t i = 0; i < 9; i++) {
+        ht_histogram_add(&parts[i % 2], values[i]);
+        sum += values[i];
+    }
+    shows(&metrics, "");
+    CHECK_OK(hti_metrics_each_histogram(&metrics, keep_histogram, &sample));
+    assert_memory_equal(sample.histogram.buckets, buckets, sizeof(buckets));
+    CHECK(sample.count == 9 && sample.histogram.sum == sum);
+    CHECK(sample.divisor == 1000000);
+    hti_metrics_fini(&metrics);
+}
+
+static void test_quantiles(void **state)
+{
+    ht_histogram_sample sample = {.divisor = 1};
+
+    (void)state;
+    CHECK(ht_histogram_quantile(&sample, 0.5) == 0);
+    for (; sample.count < 1024; sample.count++) {
+        ht_histogram_add(&sample.histogram, sample.count + 1);
+    }
+    CHECK(ht_histogram_quantile(&sample, 0.5) == 512);
+    CHECK(ht_histogram_quantile(&sample, 0.75) == 768);
+    CHECK(ht_histogram_quantile(&sample, 7) == 1024);
+    CHECK(ht_histogram_quantile(&sample, -1) == 0);
+    ht_histogram_add(&sample.histogram, 1ull << 40);
+    sample.count++;
+    CHECK(ht_histogram_quantile(&sample, 1) == 1 << 30);
+}
+
 static void test_two_sources_are_one(void **state)
 {
     struct shop a = {3, 1, 2500000}, b = {4, 0, 500000};
@@ -84,5 +137,7 @@ static void test_rows_have_labels(void **state)
     hti_metrics_fini(&metrics);
 }
 
-CHECK_MAIN(cmocka_unit_test(test_two_sources_are_one),
+CHECK_MAIN(cmocka_unit_test(test_histograms_add_up),
+           cmocka_unit_test(test_quantiles),
+           cmocka_unit_test(test_two_sources_are_one),
            cmocka_unit_test(test_rows_have_labels))

@@ -42,7 +42,10 @@ def families(text):
             match = re.match(r'([a-z0-9_]+)(\{(?:[a-z]+="(?:[^"\\\n]|\\.)*",?)+\})?'
                              r' (-?[0-9.]+)$', line)
             equal(bool(match), True, line)
-            equal(list(types)[-1], match.group(1), "not under its family")
+            family = match.group(1)
+            if types[list(types)[-1]] == "histogram":
+                family = re.sub(r"_(bucket|sum|count)$", "", family)
+            equal(list(types)[-1], family, "not under its family")
             key = match.group(1) + (match.group(2) or "")
             equal(key in seen, False, key + " comes twice")
             seen.add(key)
@@ -147,7 +150,8 @@ def exported(scene):
     s = with_store(scene, hosts=True)
     until("it hosts", lambda: "hardtack_entity_storage_lost" in scrape(s))
     s.sees(scene.node("a", "--connect", s.address()))
-    return set(families(scrape(s)))
+    types = families(scrape(s))
+    return set(types) | {name + "_bucket" for name in types if types[name] == "histogram"}
 
 
 def grafana(scene):

@@ -19,6 +19,16 @@ static const ht_metric table[] = {
     {"3d_prints", "Prints.", HT_GAUGE, 0, "my_user=\"again\",__name__=\"x"},
 };
 
+static ht_histogram sizes = {.buckets = {[2] = 3, [31] = 1}, .sum = 77};
+
+/* The last has the name of a gauge. */
+static const ht_metric histograms[] = {
+    {"shop.order_bytes", "Sizes.", HT_HISTOGRAM, 0, "le=\"mine\""},
+    {"shop-order_bytes", "Sizes.", HT_HISTOGRAM, 0, "le=\"mine\""},
+    {"shop_wait_seconds", "Waits.", HT_HISTOGRAM_SECONDS, 0, NULL},
+    {"shop_carts", "Carts.", HT_HISTOGRAM, 0, NULL},
+};
+
 static void read_rows(ht_metric_rows *rows, void *arg)
 {
     ht_metrics_row(rows, arg,
@@ -34,6 +44,7 @@ static char *text_of_a_node(void)
 
     CHECK_OK(ht_node_start(&config, &node));
     CHECK_OK(ht_metrics_add(node, table, 4, read_rows, (void *)&one));
+    CHECK_OK(ht_metrics_add(node, histograms, 4, NULL, &sizes));
     text = htv_metrics_text(node, &len);
     CHECK(text != NULL && len == strlen(text));
     ht_node_free(node);
@@ -49,6 +60,13 @@ static void test_texts_are_repaired(void **state)
         "\nshop_orders_total{" USER "} 1\n",
         "\nshop_carts{" USER ",kind=\"big\",note=\"a\\\\b\"} 2\n",
         "\n_3d_prints{" USER ",my_user_=\"again\",__name___=\"x\"} 1\n",
+        "\n# TYPE shop_order_bytes histogram\n",
+        "\nshop_order_bytes_bucket{le_=\"mine\",le=\"2\"} 0\n",
+        "\nshop_order_bytes_bucket{le_=\"mine\",le=\"4\"} 6\n",
+        "\nshop_order_bytes_bucket{le_=\"mine\",le=\"+Inf\"} 8\n",
+        "\nshop_order_bytes_count{le_=\"mine\"} 8\n",
+        "\nshop_wait_seconds_bucket{le=\"0.000004\"} 3\n",
+        "\nshop_wait_seconds_sum 0.000077\n",
     };
     char *text = text_of_a_node();
 
