@@ -28,7 +28,7 @@ ADDON_MORE    := $(patsubst %.c,$(BUILD)/%.o,$(wildcard $(patsubst %.h,%.c,$(fil
 JSON_OBJS := $(call objects_of,typed/json addons/view)
 
 # The gateway is a library of its own.
-GW_DEPS := jansson zlib
+GW_DEPS := jansson zlib jose libnghttp2
 GW_LIBS  = $(shell $(PKG_CONFIG) --libs $(GW_DEPS) 2>/dev/null) -lhttp_parser
 GW_OBJS := $(call objects_of,addons/gateway) $(JSON_OBJS) $(PB_GW:.c=.o)
 GW_MORE := $(ADDON_MORE) $(BUILD)/proto/admin/admin.pb-c.o

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # The test programs, the sanitizers and the long suites.
 
-.PHONY: tests test check asan tsan fuzz cuts stress sick stacks soak interop compat symbols
+.PHONY: tests test check asan tsan fuzz fuzz-libraries cuts stress sick stacks soak interop compat symbols
 
 TEST_LIB  := $(patsubst %.c,$(BUILD)/%.o,$(wildcard tests/lib/*.c))
 # The long simulations and the models have one thread: the thread sanitizer would take minutes to find no race.
@@ -34,6 +34,9 @@ tsan: ## the tests under the thread sanitizer
 
 fuzz: ## a fixed number of runs of every fuzzer
 	$(Q)scripts/fuzz
+
+fuzz-libraries:
+	@echo $(GW_LIBS) $(CLI_LIBS) $(LIBS)
 
 stress: $(BUILD)/tests/node/test_stress ## threads and actors of two nodes use the API at random
 	$(Q)HT_STRESS=1000 $<
