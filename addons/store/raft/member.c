@@ -359,6 +359,7 @@ ht_err hts_member_open(ht_raft *raft)
         .trailing_entries = raft->config.trailing_entries,
         .piece_bytes = 256u << 10,
         .seed = (unsigned)ht_random(raft->node),
+        .commit_us = &raft->commit_us,
     };
     ht_err err = load_store(raft, &boot);
 

@@ -55,6 +55,8 @@ struct ht_raft {
     bool alive;   /* the actor is running */
     bool closing; /* do not restart the actor */
     ht_raft_status status;
+
+    ht_histogram commit_us; /* any thread may read it */
 };
 
 extern const ht_behavior hts_member_behavior;

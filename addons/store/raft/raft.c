@@ -366,6 +366,11 @@ static bool in_turn(const ht_raft *raft)
            raft->core != NULL;
 }
 
+const ht_histogram *hts_raft_commit_durations(const ht_raft *raft)
+{
+    return &raft->commit_us;
+}
+
 void ht_raft_status_get(ht_raft *raft, ht_raft_status *ret_status)
 {
     /* The callbacks of a member that ends run when its runner is gone. */

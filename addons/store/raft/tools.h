@@ -5,6 +5,7 @@
 #ifndef HTI_RAFT_TOOLS_H
 #define HTI_RAFT_TOOLS_H
 
+#include <hardtack/metrics.h>
 #include <hardtack/raft.h>
 
 #include "addons/store/raft/disk/store.h"
@@ -28,5 +29,9 @@ bool hts_raft_group_valid(const char *group);
 HT_MUSTUSE ht_err hts_raft_draw(ht_node *node,
                                 bool group,
                                 struct hts_meta *ret_who);
+
+/* Returns the histogram of a member's commits, in microseconds.  Any thread may
+ * read it for as long as raft lives. */
+const ht_histogram *hts_raft_commit_durations(const ht_raft *raft);
 
 #endif /* HTI_RAFT_TOOLS_H */

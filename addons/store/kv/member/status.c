@@ -8,6 +8,7 @@
 
 #include "addons/store/kv/member/member.h"
 #include "addons/store/kv/request/client.h"
+#include "addons/store/raft/tools.h"
 
 #define LENGTH(array) (sizeof(array) / sizeof((array)[0]))
 
@@ -240,6 +241,21 @@ static void read_raft(ht_metric_rows *rows, void *arg)
         (const char *[]){"store", hts_kv_store_label(member->store), NULL});
 }
 
+static const ht_metric commit_table[] = {
+    {"hardtack_store_commit_duration_seconds",
+     "From a proposal to its answer, on the leader.", HT_HISTOGRAM_SECONDS, 0,
+     NULL},
+};
+
+static void read_commits(ht_metric_rows *rows, void *arg)
+{
+    const struct hts_kv_member *member = arg;
+
+    ht_metrics_row(
+        rows, hts_raft_commit_durations(member->shown),
+        (const char *[]){"store", hts_kv_store_label(member->store), NULL});
+}
+
 /* ---- metrics of all members, as the leader sees them --------------------- */
 
 static const ht_metric lag_table[] = {
@@ -278,6 +294,9 @@ ht_err hts_kv_member_show_metrics(struct hts_kv_member *member,
     if (err == HT_OK) {
         err = ht_metrics_add(node, raft_table, LENGTH(raft_table), read_raft,
                              member);
+    }
+    if (err == HT_OK) {
+        err = ht_metrics_add(node, commit_table, 1, read_commits, member);
     }
     return err == HT_OK ? ht_metrics_add(node, lag_table, 1, read_lags, member)
                         : err;

@@ -43,6 +43,9 @@ static void answer(struct hts_core *core,
         core->stats.commits++;
         core->stats.commit_us += us;
         core->stats.commit_us_bucket[bucket]++;
+        if (core->config.commit_us != NULL) {
+            ht_histogram_add(core->config.commit_us, us);
+        }
     }
     core->pending_bytes -= proposal->bytes;
     hts_entry_unref(proposal->entry);

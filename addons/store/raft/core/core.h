@@ -22,6 +22,7 @@
 #ifndef HTI_RAFT_CORE_CORE_H
 #define HTI_RAFT_CORE_CORE_H
 
+#include <hardtack/metrics.h>
 #include <hardtack/raft.h>
 
 #include "addons/store/raft/disk/store.h"
@@ -63,6 +64,7 @@ struct hts_core_config {
     uint32_t trailing_entries;
     uint32_t piece_bytes; /* size of the pieces in which snapshots are sent */
     unsigned seed;
+    ht_histogram *commit_us; /* counts the durations of commits; may be NULL */
 };
 
 /* On success takes ownership of what boot contains.  Copies the strings of
