@@ -257,3 +257,16 @@ ht_err ht_metric_each(ht_node *node,
 {
     return hti_metrics_each(&node->metrics, fn, arg);
 }
+
+ht_err ht_histogram_each(ht_node *node,
+                         void (*fn)(const ht_histogram_sample *sample,
+                                    void *arg),
+                         void *arg)
+{
+    return hti_metrics_each_histogram(&node->metrics, fn, arg);
+}
+
+uint64_t ht_now_us(ht_node *node)
+{
+    return hti_now(node) / 1000;
+}
