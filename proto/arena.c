@@ -196,7 +196,7 @@ void *hti_arena_message(struct hti_arena *arena,
     void *message = hti_arena_alloc(arena, type->sizeof_message);
 
     if (message != NULL) {
-        protobuf_c_message_init(type, message);
+        hti_message_init(type, message);
     }
     return message;
 }

@@ -16,6 +16,7 @@
 #include <stddef.h>
 
 #include <protobuf-c/protobuf-c.h>
+#include <string.h>
 
 struct hti_arena;
 
@@ -30,6 +31,30 @@ ProtobufCAllocator *hti_arena_allocator(struct hti_arena *arena);
 bool hti_arena_starved(const struct hti_arena *arena);
 
 /* ---- structs and messages that are built by hand ------------------------ */
+
+/* Works like protobuf_c_message_init(), but also for a type that was made at
+ * run time.  Such a type has no message_init, because that function is not told
+ * its type.  Only its strings may have a default value. */
+static inline void hti_message_init(const ProtobufCMessageDescriptor *type,
+                                    void *message)
+{
+    if (type->message_init != NULL) {
+        type->message_init(message);
+        return;
+    }
+    memset(message, 0, type->sizeof_message);
+    ((ProtobufCMessage *)message)->descriptor = type;
+    for (unsigned i = 0; i < type->n_fields; i++) {
+        const ProtobufCFieldDescriptor *field = &type->fields[i];
+
+        if (field->type == PROTOBUF_C_TYPE_STRING &&
+            field->label != PROTOBUF_C_LABEL_REPEATED &&
+            (field->flags & PROTOBUF_C_FIELD_FLAG_ONEOF) == 0) {
+            memcpy((char *)message + field->offset, &field->default_value,
+                   sizeof(field->default_value));
+        }
+    }
+}
 
 /* These return NULL if there is no memory or budget.  hti_arena_starved() is
  * true from then on, and can be checked once, at the end. */

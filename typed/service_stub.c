@@ -17,6 +17,7 @@
 #include "actor/sched/wait.h"
 #include "base/error_message.h"
 #include "base/mem.h"
+#include "proto/arena.h"
 #include "typed/service_codec.h"
 
 /* What holds for the next call only. */
@@ -183,7 +184,7 @@ static void cast(const struct request *r)
     ht_err err = hti_dest_cast(r->pending.node, &r->to, r->variant,
                                (ht_bytes){r->args.data, r->args.len});
 
-    protobuf_c_message_init(r->pending.output, &none);
+    hti_message_init(r->pending.output, &none);
     note(err, "", NULL);
     run_closure(&r->pending, err == HT_OK ? &none : NULL);
 }
