@@ -403,6 +403,15 @@ HT_API uint32_t ht_node_time_left(const ht_node *node);
  * callback, and do not use the node in any thread afterwards.
  */
 HT_API void ht_node_free(ht_node *node);
+/**
+ * Closes the listeners, the connections and the lock of the store's directory
+ * that a child of fork() has inherited from all nodes of its parent.  Call it
+ * in the child, unless that calls exec() soon.  Otherwise peers notice the
+ * parent's death late, and a new node finds the port and the directory taken.
+ * The parent is not affected.  The child must neither use nor free the
+ * inherited nodes.
+ */
+HT_API void ht_node_forked(void);
 
 /**
  * Returns a file descriptor with which your own event loop can drive a

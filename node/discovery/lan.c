@@ -14,6 +14,7 @@
 
 #include "base/ip.h"
 #include "base/table.h"
+#include "node/os/socket.h"
 
 #define MAGIC_BYTES  5
 #define MAC_BYTES    16
@@ -111,7 +112,8 @@ static ht_err lan_new(uint64_t now_ms, struct hti_lan **ret_lan)
         return HT_ENOMEM;
     }
     lan->since_ms = lan->send_at_ms = now_ms;
-    lan->fd = socket(AF_INET, SOCK_DGRAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+    lan->fd = hti_fd_mark(
+        socket(AF_INET, SOCK_DGRAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
     /* All nodes of a machine have the same port, and each gets each packet. */
     if (lan->fd < 0 ||
         setsockopt(lan->fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on)) != 0 ||

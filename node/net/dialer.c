@@ -12,6 +12,7 @@
 #include "node/discovery/lan.h"
 #include "node/net/conn.h"
 #include "node/net/epmd.h"
+#include "node/os/socket.h"
 
 /* The longest time until names are looked up again, and what needs no name
  * server. */
@@ -242,8 +243,8 @@ dial_address(struct hti_dialer *d, const void *address, socklen_t len)
 {
     int rc;
 
-    d->fd = socket(((const struct sockaddr *)address)->sa_family,
-                   SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+    d->fd = hti_fd_mark(socket(((const struct sockaddr *)address)->sa_family,
+                               SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
     if (d->fd < 0) {
         address_failed(d, HT_ENOCONN, strerror(errno));
         return;

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "base/bytes.h"
+#include "node/os/socket.h"
 
 #define AGAIN_MS 1000
 
@@ -153,7 +154,8 @@ static bool dial(struct hti_epmd *e)
     };
 
     e->answer = (struct hti_epmd_answer){.len = 0};
-    e->fd = socket(AF_INET, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+    e->fd = hti_fd_mark(
+        socket(AF_INET, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
     if (e->fd < 0 || (connect(e->fd, (const void *)&here, sizeof here) < 0 &&
                       errno != EINPROGRESS)) {
         return false;

@@ -108,7 +108,8 @@ static ht_err open_unix(struct hti_listener *l)
     if (err != HT_OK) {
         return err;
     }
-    l->fd = socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+    l->fd = hti_fd_mark(
+        socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
     if (l->fd < 0) {
         return fail(l);
     }

@@ -1,13 +1,77 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "node/os/socket.h"
 
+#include <dirent.h>
 #include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
 #include <linux/tcp.h>
 #include <netinet/in.h>
+#include <signal.h>
+#include <stdlib.h>
 #include <string.h>
+#include <sys/resource.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 
 #include "base/ip.h"
+
+/* The mark is the signal that the descriptor would raise if it had O_ASYNC,
+ * which none of ours has.  Because the kernel keeps the mark, there is no list
+ * that a fork could find locked or outdated, and the copies of this file in the
+ * add-ons need no shared state. */
+#define MARK_SIGNAL (SIGRTMAX - 7)
+
+int hti_fd_mark(int fd)
+{
+    if (fd >= 0) {
+        (void)fcntl(fd, F_SETSIG, MARK_SIGNAL);
+    }
+    return fd;
+}
+
+static void close_if_marked(int fd)
+{
+    if (fcntl(fd, F_GETSIG) == MARK_SIGNAL) {
+        (void)close(fd);
+    }
+}
+
+/* Returns false if /proc is not mounted.  opendir() would allocate memory. */
+static bool close_listed(void)
+{
+    int list = open("/proc/self/fd", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    struct dirent entries[16];
+    long len;
+
+    if (list < 0) {
+        return false;
+    }
+    while ((len = syscall(SYS_getdents64, list, entries, sizeof(entries))) >
+           0) {
+        const struct dirent *entry;
+
+        for (long at = 0; at < len; at += entry->d_reclen) {
+            entry = (const void *)((const char *)entries + at);
+            if (entry->d_name[0] != '.') {
+                close_if_marked((int)strtol(entry->d_name, NULL, 10));
+            }
+        }
+    }
+    (void)close(list);
+    return true;
+}
+
+void hti_fd_close_marked(void)
+{
+    struct rlimit limit;
+
+    if (!close_listed() && getrlimit(RLIMIT_NOFILE, &limit) == 0) {
+        for (int fd = 0; fd < INT_MAX && (rlim_t)fd < limit.rlim_cur; fd++) {
+            close_if_marked(fd);
+        }
+    }
+}
 
 static int listen_on(const char *ip, int port, int only_v6, bool shared)
 {
@@ -34,7 +98,7 @@ static int listen_on(const char *ip, int port, int only_v6, bool shared)
     }
     if (bind(fd, (struct sockaddr *)&address, len) == 0 &&
         listen(fd, SOMAXCONN) == 0) {
-        return fd;
+        return hti_fd_mark(fd);
     }
     saved = errno;
     (void)close(fd);
@@ -93,7 +157,7 @@ int hti_accept(int fd, struct sockaddr_storage *ret_peer)
         accepted = accept4(fd, (struct sockaddr *)ret_peer, &len,
                            SOCK_NONBLOCK | SOCK_CLOEXEC);
     } while (accepted < 0 && is_gone(errno));
-    return accepted;
+    return hti_fd_mark(accepted);
 }
 
 ssize_t hti_send(int fd, struct iovec *iov, unsigned count)

@@ -12,6 +12,12 @@
 #include <sys/types.h>
 #include <sys/uio.h>
 
+/* Marks a descriptor that a forked child must not keep, and returns it.  fd may
+ * be -1.  ht_node_forked() closes the marked descriptors. */
+int hti_fd_mark(int fd);
+/* Closes every marked descriptor of the process.  It is async-signal-safe. */
+void hti_fd_close_marked(void);
+
 /* Listens on a TCP port.  If ip is NULL, it listens on all IPv4 and IPv6
  * addresses.  If port is 0, the system chooses a free port.  With shared, other
  * sockets of this user may listen on the port too.  Returns the socket and its

@@ -20,6 +20,7 @@
 #include "base/bytes.h"
 #include "base/error_message.h"
 #include "base/utf8.h"
+#include "node/os/socket.h"
 
 struct directory {
     int fd;
@@ -315,7 +316,8 @@ static int make_directories(const char *path)
  * members of one process. */
 static int lock_directory(struct directory *dir)
 {
-    dir->lock = openat(dir->fd, "lock", O_RDWR | O_CREAT | O_CLOEXEC, 0600);
+    dir->lock = hti_fd_mark(
+        openat(dir->fd, "lock", O_RDWR | O_CREAT | O_CLOEXEC, 0600));
     if (dir->lock < 0) {
         return -errno;
     }
