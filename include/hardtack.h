@@ -9,6 +9,7 @@
 #include <hardtack/actor.h>
 #include <hardtack/args.h>
 #include <hardtack/call.h>
+#include <hardtack/message.h>
 #include <hardtack/metrics.h>
 #include <hardtack/node.h>
 #include <hardtack/pool.h>

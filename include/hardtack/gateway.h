@@ -223,6 +223,38 @@ HT_API void ht_gateway_drain(ht_gateway *gateway, uint32_t spread_ms);
 HT_API void ht_gateway_free(ht_gateway *gateway);
 
 /**
+ * Converts a protobuf-c message to JSON, exactly as a gateway writes that
+ * message in an answer by default.  Pass a pointer to the generated struct, or
+ * to its member `base`.  Free *ret_text with free().  Any thread may call this
+ * function, and it needs no node.  The test library contains it too.
+ *
+ *   HT_EINVAL   `message` is no message, or its code was generated with
+ *               optimize_for = CODE_SIZE.
+ *   HT_EARGS    A string is not UTF-8, or messages are nested more than 32
+ *               levels deep.
+ *   HT_ETOOBIG  The message's type refers to more than 512 types.
+ *   HT_ENOMEM   Memory has run out.
+ */
+HT_API HT_MUSTUSE ht_err ht_message_json(const void *message, char **ret_text);
+/**
+ * Sends a protobuf-c message to all clients that have subscribed to `group`, at
+ * every gateway of the cluster.  Each client gets it in the form that it has
+ * chosen, which is protobuf, JSON or canonical JSON, together with `method`.
+ * All arguments are copied.  Any thread may call this function, and it does not
+ * block.  The node need not run a gateway.  The test library contains the
+ * function too.
+ *
+ * The message is a cast to the group in HT_GATEWAY_SCOPE, so HT_OK does not say
+ * that anybody has subscribed or has received it.  Returns HT_EINVAL unless
+ * group and method have 1 to 255 bytes of UTF-8, and otherwise fails as
+ * ht_message_json() does.
+ */
+HT_API ht_err ht_gateway_publish(ht_node *node,
+                                 const char *group,
+                                 const char *method,
+                                 const void *message);
+
+/**
  * A component for ht_run() (see hardtack/program.h) that runs a web gateway.
  * It reads the sections [gateway] and [clients NAME] of the configuration file.
  * It starts no gateway unless a port is set.

@@ -158,7 +158,7 @@ hti_json_load(const char *text, size_t len, size_t flags, json_error_t *error)
 char *hti_json_dump(const json_t *value)
 {
     static const char end[] = NUL_ESCAPE "\"";
-    char *text = json_dumps(value, JSON_COMPACT);
+    char *text = json_dumps(value, JSON_COMPACT | JSON_ENCODE_ANY);
     char *to = text;
 
     if (text == NULL || strstr(text, end) == NULL) {

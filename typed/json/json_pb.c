@@ -6,10 +6,12 @@
 
 #include <stdarg.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "base/utf8.h"
 #include "proto/pb.h"
+#include "typed/map_entry.h"
 
 ht_err hti_json_pb_fail(struct json_pb *ctx, const char *format, ...)
 {
@@ -69,6 +71,47 @@ const ENUM *hti_json_pb_enum(struct json_pb *ctx, const char *name)
     }
     (void)hti_json_pb_fail(ctx, "the service does not describe enum %s", name);
     return NULL;
+}
+
+const MESSAGE *hti_json_pb_map(const DESCRIPTION *description,
+                               const MESSAGE *message,
+                               const FIELD *field)
+{
+    if (!field->repeated || field->type != HARDTACK__ADMIN__TYPE__MESSAGE ||
+        !hti_is_map_entry_name(message->name, field->name, field->type_name)) {
+        return NULL;
+    }
+    for (size_t i = 0; i < description->n_messages; i++) {
+        const MESSAGE *entry = description->messages[i];
+
+        if (strcmp(entry->name, field->type_name) == 0 &&
+            entry->n_fields == 2 &&
+            strcmp(entry->fields[0]->name, "key") == 0 &&
+            strcmp(entry->fields[1]->name, "value") == 0) {
+            return entry;
+        }
+    }
+    return NULL;
+}
+
+char *hti_json_pb_name(const FIELD *field)
+{
+    char *name = malloc(strlen(field->name) + 1), *to = name;
+    bool capital = false;
+
+    if (name == NULL) {
+        return NULL;
+    }
+    for (const char *at = field->name; *at != '\0'; at++) {
+        bool lower = *at >= 'a' && *at <= 'z';
+
+        if (*at != '_') {
+            *to++ = (char)(capital && lower ? *at - 'a' + 'A' : *at);
+        }
+        capital = *at == '_';
+    }
+    *to = '\0';
+    return name;
 }
 
 uint32_t hti_json_pb_wire(Hardtack__Admin__Type type)

@@ -70,4 +70,25 @@ hti_json_pb_decode(const Hardtack__Admin__Description *description,
                    json_t **ret_value,
                    char error[JSON_PB_ERROR_MAX]);
 
+/* Works as hti_json_pb_encode(), but always reads a Struct or a Value by
+ * protobuf's mapping. */
+HT_MUSTUSE ht_err
+hti_json_pb_encode_canonical(const Hardtack__Admin__Description *description,
+                             const char *type_name,
+                             const json_t *value,
+                             uint8_t **ret_data,
+                             size_t *ret_len,
+                             char error[JSON_PB_ERROR_MAX]);
+/* Decodes a message to protobuf's canonical JSON.  The value is no object if
+ * the type is a well-known type such as Timestamp.  An Any is written as an
+ * ordinary message.  Returns HT_EARGS also for a value that the mapping cannot
+ * express.  See json_real.h for writing the value as text. */
+HT_MUSTUSE ht_err
+hti_json_pb_decode_canonical(const Hardtack__Admin__Description *description,
+                             const char *type_name,
+                             const uint8_t *data,
+                             size_t len,
+                             json_t **ret_value,
+                             char error[JSON_PB_ERROR_MAX]);
+
 #endif /* JSON_PB_H */

@@ -9,8 +9,10 @@
 #include <string.h>
 
 #include "base/bytes.h"
+#include "base/utf8.h"
 #include "proto/pb.h"
 #include "typed/json/base64.h"
+#include "typed/json/json_real.h"
 
 static ht_err get_message(struct json_pb *ctx,
                           const MESSAGE *message,
@@ -81,6 +83,10 @@ enum_json(struct json_pb *ctx, const FIELD *field, int32_t number)
 {
     const ENUM *type = hti_json_pb_enum(ctx, field->type_name);
 
+    if (ctx->canonical &&
+        strcmp(field->type_name, KNOWN_PACKAGE "NullValue") == 0) {
+        return json_null();
+    }
     for (size_t i = 0; type != NULL && i < type->n_values; i++) {
         if (type->values[i]->number == number) {
             return json_string(type->values[i]->name);
@@ -89,13 +95,13 @@ enum_json(struct json_pb *ctx, const FIELD *field, int32_t number)
     return type == NULL ? NULL : json_integer(number);
 }
 
-static json_t *float_json(uint64_t bits)
+static json_t *float_json(const struct json_pb *ctx, uint64_t bits)
 {
     uint32_t narrow = (uint32_t)bits;
     float v;
 
     memcpy(&v, &narrow, sizeof(v));
-    return real_json((double)v);
+    return real_json(ctx->canonical ? hti_json_widen(v) : (double)v);
 }
 
 static json_t *double_json(uint64_t bits)
@@ -142,7 +148,7 @@ static json_t *value_json(struct json_pb *ctx,
     case HARDTACK__ADMIN__TYPE__FIXED64:
         return unsigned_json(bits);
     case HARDTACK__ADMIN__TYPE__FLOAT:
-        return float_json(bits);
+        return float_json(ctx, bits);
     case HARDTACK__ADMIN__TYPE__DOUBLE:
         return double_json(bits);
     case HARDTACK__ADMIN__TYPE__BOOL:
@@ -151,7 +157,7 @@ static json_t *value_json(struct json_pb *ctx,
         return enum_json(ctx, field, (int32_t)(uint32_t)bits);
     case HARDTACK__ADMIN__TYPE__STRING:
         value = json_stringn(bytes.len > 0 ? bytes.data : "", bytes.len);
-        if (value == NULL) {
+        if (value == NULL && !hti_utf8_valid(bytes.data, bytes.len)) {
             (void)hti_json_pb_fail(ctx, "a string that is not UTF-8");
         }
         return value;
@@ -269,21 +275,24 @@ static ht_err get_field(struct json_pb *ctx,
     return err;
 }
 
-/* The value of a field that is not in the message: zero, or nothing if it is a
- * message or in a oneof. */
+json_t *hti_json_pb_default(struct json_pb *ctx, const FIELD *field)
+{
+    return field->repeated ? json_array()
+                           : value_json(ctx, field, 0, (ht_bytes){NULL, 0});
+}
+
+/* Gives a field its default, unless it is a message or in a oneof.  The
+ * canonical form has no defaults, and needs only the arrays to append to. */
 static ht_err
 set_default(struct json_pb *ctx, const FIELD *field, json_t *object)
 {
     json_t *value;
 
-    if (field->repeated) {
-        value = json_array();
-    } else if (field->oneof != 0 ||
-               field->type == HARDTACK__ADMIN__TYPE__MESSAGE) {
+    if (!field->repeated && (ctx->canonical || field->oneof != 0 ||
+                             field->type == HARDTACK__ADMIN__TYPE__MESSAGE)) {
         return HT_OK;
-    } else {
-        value = value_json(ctx, field, 0, (ht_bytes){NULL, 0});
     }
+    value = hti_json_pb_default(ctx, field);
     if (value == NULL) {
         return failed(ctx);
     }
@@ -311,6 +320,13 @@ static ht_err get_message(struct json_pb *ctx,
     while (err == HT_OK && in.p != in.end) {
         err = get_field(ctx, message, &in, object);
     }
+    if (err == HT_OK && ctx->canonical) {
+        json_t *fields = object;
+
+        object = hti_json_pb_canonical(ctx, message, fields);
+        err = object != NULL ? HT_OK : failed(ctx);
+        json_decref(fields);
+    }
     ctx->depth--;
     if (err != HT_OK) {
         json_decref(object);
@@ -318,6 +334,19 @@ static ht_err get_message(struct json_pb *ctx,
     }
     *ret_value = object;
     return HT_OK;
+}
+
+static ht_err decode(struct json_pb *ctx,
+                     const char *type_name,
+                     ht_bytes bytes,
+                     json_t **ret_value)
+{
+    const MESSAGE *message;
+
+    ctx->error[0] = '\0';
+    message = hti_json_pb_message(ctx, type_name);
+    return message != NULL ? get_message(ctx, message, bytes, ret_value)
+                           : HT_EARGS;
 }
 
 ht_err hti_json_pb_decode(const Hardtack__Admin__Description *description,
@@ -328,12 +357,20 @@ ht_err hti_json_pb_decode(const Hardtack__Admin__Description *description,
                           char error[JSON_PB_ERROR_MAX])
 {
     struct json_pb ctx = {.description = description, .error = error};
-    const MESSAGE *message;
 
-    error[0] = '\0';
-    message = hti_json_pb_message(&ctx, type_name);
-    if (message == NULL) {
-        return HT_EARGS;
-    }
-    return get_message(&ctx, message, (ht_bytes){data, len}, ret_value);
+    return decode(&ctx, type_name, (ht_bytes){data, len}, ret_value);
+}
+
+ht_err
+hti_json_pb_decode_canonical(const Hardtack__Admin__Description *description,
+                             const char *type_name,
+                             const uint8_t *data,
+                             size_t len,
+                             json_t **ret_value,
+                             char error[JSON_PB_ERROR_MAX])
+{
+    struct json_pb ctx = {
+        .description = description, .canonical = true, .error = error};
+
+    return decode(&ctx, type_name, (ht_bytes){data, len}, ret_value);
 }

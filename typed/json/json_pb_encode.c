@@ -569,22 +569,20 @@ static ht_err put_message(struct json_pb *ctx,
     return put_known(ctx, message, known, value, out);
 }
 
-ht_err hti_json_pb_encode(const Hardtack__Admin__Description *description,
-                          const char *type_name,
-                          const json_t *value,
-                          uint8_t **ret_data,
-                          size_t *ret_len,
-                          char error[JSON_PB_ERROR_MAX])
+static ht_err encode(struct json_pb *ctx,
+                     const char *type_name,
+                     const json_t *value,
+                     uint8_t **ret_data,
+                     size_t *ret_len)
 {
-    struct json_pb ctx = {.description = description, .error = error};
     struct hti_bytes out = {0};
     const MESSAGE *message;
     ht_err err = HT_EARGS;
 
-    error[0] = '\0';
-    message = hti_json_pb_message(&ctx, type_name);
+    ctx->error[0] = '\0';
+    message = hti_json_pb_message(ctx, type_name);
     if (message != NULL) {
-        err = put_message(&ctx, message, value, &out);
+        err = put_message(ctx, message, value, &out);
     }
     hti_bytes_put(&out, "", 0); /* so that data is not NULL */
     if (err == HT_OK && out.failed) {
@@ -597,4 +595,30 @@ ht_err hti_json_pb_encode(const Hardtack__Admin__Description *description,
     *ret_data = out.data;
     *ret_len = out.len;
     return HT_OK;
+}
+
+ht_err hti_json_pb_encode(const Hardtack__Admin__Description *description,
+                          const char *type_name,
+                          const json_t *value,
+                          uint8_t **ret_data,
+                          size_t *ret_len,
+                          char error[JSON_PB_ERROR_MAX])
+{
+    struct json_pb ctx = {.description = description, .error = error};
+
+    return encode(&ctx, type_name, value, ret_data, ret_len);
+}
+
+ht_err
+hti_json_pb_encode_canonical(const Hardtack__Admin__Description *description,
+                             const char *type_name,
+                             const json_t *value,
+                             uint8_t **ret_data,
+                             size_t *ret_len,
+                             char error[JSON_PB_ERROR_MAX])
+{
+    struct json_pb ctx = {
+        .description = description, .forms = JSON_PB_MAPPING, .error = error};
+
+    return encode(&ctx, type_name, value, ret_data, ret_len);
 }

@@ -14,6 +14,11 @@
 
 #define KNOWN_PACKAGE "google.protobuf."
 
+/* The limits that timestamp.proto and duration.proto state. */
+#define FIRST_SECOND         (-62135596800LL) /* 0001-01-01T00:00:00Z */
+#define LAST_SECOND          253402300799LL   /* 9999-12-31T23:59:59Z */
+#define DURATION_SECONDS_MAX 315576000000LL
+
 /* Which forms of a message the encoder takes at the moment. */
 enum json_pb_forms {
     JSON_PB_BOTH,
@@ -27,6 +32,7 @@ struct json_pb {
     char path[128]; /* "lines[2].amount", cut if long */
     unsigned depth;
     enum json_pb_forms forms;
+    bool canonical; /* the decoder writes protobuf's JSON mapping */
     char *error;
 };
 
@@ -42,6 +48,25 @@ void hti_json_pb_leave(struct json_pb *ctx, size_t mark);
 /* NULL and an error if the description lacks it. */
 const MESSAGE *hti_json_pb_message(struct json_pb *ctx, const char *name);
 const ENUM *hti_json_pb_enum(struct json_pb *ctx, const char *name);
+
+/* Returns the type of a map's entries, or NULL if the field is no map. */
+const MESSAGE *hti_json_pb_map(const DESCRIPTION *description,
+                               const MESSAGE *message,
+                               const FIELD *field);
+/* Returns the field's name in lowerCamelCase, which the caller frees, or NULL
+ * if memory is short. */
+char *hti_json_pb_name(const FIELD *field);
+
+/* These two return a new value.  They return NULL with an error in ctx, or
+ * without one if memory is short.
+ *
+ * The first gives the value of a field that is not on the wire
+ * (json_pb_decode.c).  The second gives the canonical form of a message, from
+ * an object with the fields that were on the wire (json_pb_canonical.c). */
+json_t *hti_json_pb_default(struct json_pb *ctx, const FIELD *field);
+json_t *hti_json_pb_canonical(struct json_pb *ctx,
+                              const MESSAGE *message,
+                              json_t *fields);
 
 /* HTI_PB_* of proto/pb.h */
 uint32_t hti_json_pb_wire(Hardtack__Admin__Type type);

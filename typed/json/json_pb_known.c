@@ -12,11 +12,6 @@
 #include "base/bytes.h"
 #include "typed/json/json_load.h"
 
-/* The limits that timestamp.proto and duration.proto state. */
-#define FIRST_SECOND         (-62135596800LL) /* 0001-01-01T00:00:00Z */
-#define LAST_SECOND          253402300799LL   /* 9999-12-31T23:59:59Z */
-#define DURATION_SECONDS_MAX 315576000000LL
-
 /* ---- times -------------------------------------------------------------- */
 
 static bool is_digit(char c)

@@ -1,0 +1,42 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* publish.c - lets an actor send a protobuf message to the subscribers of a
+ * group.  It uses nothing else of the gateway, because the test library
+ * contains it too, and because the subscribers may be on other nodes. */
+#include <hardtack/gateway.h>
+#include <string.h>
+
+#include "base/utf8.h"
+#include "typed/json/publication.h"
+
+#define NAME_MAX_BYTES 255
+
+static bool is_name(const char *text)
+{
+    size_t len = text != NULL ? strnlen(text, NAME_MAX_BYTES + 1) : 0;
+
+    return len > 0 && len <= NAME_MAX_BYTES && hti_utf8_valid(text, len);
+}
+
+ht_err ht_message_json(const void *message, char **ret_text)
+{
+    return ret_text != NULL ? hti_publication_json(message, ret_text)
+                            : HT_EINVAL;
+}
+
+ht_err ht_gateway_publish(ht_node *node,
+                          const char *group,
+                          const char *method,
+                          const void *message)
+{
+    ht_args args = HT_ARGS_INIT;
+    ht_err err = node != NULL && is_name(group) && is_name(method)
+                     ? hti_publication_put(&args, method, message, NULL)
+                     : HT_EINVAL;
+
+    if (err == HT_OK) {
+        (void)ht_group_cast(node, HT_GATEWAY_SCOPE, group, "HtDeliver",
+                            args.data, args.len);
+    }
+    ht_args_fini(&args);
+    return err;
+}

@@ -1,0 +1,94 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "typed/json/json_real.h"
+
+#include <float.h>
+#include <locale.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define NUMBER_SIZE 32
+
+/* The text is written and read in the same locale, so any locale will do. */
+double hti_json_widen(float number)
+{
+    char text[NUMBER_SIZE];
+
+    for (int digits = FLT_DIG; digits <= FLT_DECIMAL_DIG; digits++) {
+        double wide;
+
+        (void)snprintf(text, sizeof(text), "%.*g", digits, (double)number);
+        wide = strtod(text, NULL);
+        /* Some parsers refuse a float that is larger than FLT_MAX, even if it
+         * would be rounded to that. */
+        if (wide >= -(double)FLT_MAX && wide <= (double)FLT_MAX &&
+            (float)wide == number) {
+            return wide;
+        }
+    }
+    return (double)number;
+}
+
+/* Copies the real number of len characters at `from` to `to`, which is not
+ * after it.  Returns the length of the copy, which is at most len. */
+static size_t put_real(char *to, const char *from, size_t len)
+{
+    double number = strtod(from, NULL);
+    char text[NUMBER_SIZE];
+
+    /* Many parsers would read "-0" as the integer 0. */
+    for (int digits = DBL_DIG;
+         digits < DBL_DECIMAL_DIG && (number != 0 || *from != '-'); digits++) {
+        int n = snprintf(text, sizeof(text), "%.*g", digits, number);
+
+        if ((size_t)n <= len && strtod(text, NULL) == number) {
+            memcpy(to, text, (size_t)n);
+            return (size_t)n;
+        }
+    }
+    memmove(to, from, len);
+    return len;
+}
+
+/* Returns the length of the string, the number or the other character that
+ * begins at `at`. */
+static size_t token_len(const char *at)
+{
+    size_t len = 1;
+
+    if (*at != '"') {
+        return *at == '-' || (*at >= '0' && *at <= '9')
+                   ? strspn(at, "0123456789+-.e")
+                   : 1;
+    }
+    while (at[len] != '"') {
+        len += at[len] == '\\' ? 2 : 1;
+    }
+    return len + 1;
+}
+
+size_t hti_json_shorten(char *text)
+{
+    locale_t plain = newlocale(LC_ALL_MASK, "C", (locale_t)0), before;
+    char *to = text;
+
+    if (plain == (locale_t)0) {
+        return strlen(text);
+    }
+    before = uselocale(plain);
+    for (const char *at = text; *at != '\0';) {
+        size_t len = token_len(at);
+
+        if (*at != '"' && memchr(at, '.', len) != NULL) {
+            to += put_real(to, at, len);
+        } else {
+            memmove(to, at, len);
+            to += len;
+        }
+        at += len;
+    }
+    *to = '\0';
+    (void)uselocale(before);
+    freelocale(plain);
+    return (size_t)(to - text);
+}

@@ -1,0 +1,184 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "typed/json/publication.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "typed/describe.h"
+#include "typed/json/delimited.h"
+#include "typed/json/json_pb.h"
+
+/* The number of the field of a Delivery that holds the canonical JSON.  The
+ * field travels as an unknown field, because declaring it would change a public
+ * struct.  The gateways of earlier releases skip it. */
+#define CANONICAL_FIELD 7
+
+/* A packed message, and the description of its type. */
+struct described {
+    struct hti_arena *memory;
+    Hardtack__Admin__Description types;
+    const char *type;
+    ProtobufCBinaryData packed;
+};
+
+/* Code that was generated for size has no names. */
+static bool has_names(const Hardtack__Admin__Description *types)
+{
+    bool good = true;
+
+    for (size_t i = 0; i < types->n_messages; i++) {
+        good = good && types->messages[i]->name != NULL;
+    }
+    for (size_t i = 0; i < types->n_enums; i++) {
+        good = good && types->enums[i]->name != NULL;
+    }
+    return good;
+}
+
+/* Free ret->memory after an error too. */
+static ht_err describe(const ProtobufCMessage *message, struct described *ret)
+{
+    ProtobufCMethodDescriptor method = {.name = ""};
+    const ProtobufCServiceDescriptor service = {
+        .name = "", .n_methods = 1, .methods = &method};
+    ht_err err;
+
+    *ret = (struct described){.types = HARDTACK__ADMIN__DESCRIPTION__INIT};
+    if (message == NULL || message->descriptor == NULL ||
+        message->descriptor->magic != PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC ||
+        message->descriptor->name == NULL) {
+        return HT_EINVAL;
+    }
+    method.input = method.output = message->descriptor;
+    ret->type = message->descriptor->name;
+    ret->memory = hti_arena_new(SIZE_MAX);
+    err = ret->memory != NULL
+              ? hti_admin_describe(ret->memory, &service, &ret->types)
+              : HT_ENOMEM;
+    if (err != HT_OK || !has_names(&ret->types)) {
+        return err != HT_OK ? err : HT_EINVAL;
+    }
+    ret->packed.data = hti_arena_alloc(
+        ret->memory, protobuf_c_message_get_packed_size(message) + 1);
+    if (ret->packed.data == NULL) {
+        return HT_ENOMEM;
+    }
+    ret->packed.len = protobuf_c_message_pack(message, ret->packed.data);
+    return HT_OK;
+}
+
+/* json_dumps() can return a text that lacks a key if one allocation fails, so
+ * this writes into a buffer of the right size. */
+static char *dump(const json_t *value)
+{
+    const size_t flags = JSON_COMPACT | JSON_ENCODE_ANY;
+    size_t len = json_dumpb(value, NULL, 0, flags);
+    char *text = len > 0 ? calloc(1, len + 1) : NULL;
+
+    if (text != NULL && json_dumpb(value, text, len, flags) != len) {
+        free(text);
+        return NULL;
+    }
+    return text;
+}
+
+static ht_err
+write_json(const struct described *in, bool canonical, char **ret_text)
+{
+    char error[JSON_PB_ERROR_MAX];
+    json_t *value = NULL;
+    char *text;
+    ht_err err = (canonical ? hti_json_pb_decode_canonical
+                            : hti_json_pb_decode)(
+        &in->types, in->type, in->packed.data, in->packed.len, &value, error);
+
+    if (err != HT_OK) {
+        return err;
+    }
+    text = dump(value);
+    json_decref(value);
+    if (text == NULL) {
+        return HT_ENOMEM;
+    }
+    *ret_text = text;
+    return HT_OK;
+}
+
+ht_err hti_publication_json(const ProtobufCMessage *message, char **ret_text)
+{
+    struct described in;
+    ht_err err = describe(message, &in);
+
+    if (err == HT_OK) {
+        err = write_json(&in, false, ret_text);
+    }
+    hti_arena_free(in.memory);
+    return err;
+}
+
+/* Leaves the field empty if the message has no canonical form, as with a
+ * Timestamp that is out of range.  All clients then get the default form. */
+static ht_err write_canonical(const struct described *in,
+                              ProtobufCMessageUnknownField *field)
+{
+    char *text = NULL;
+    ht_err err = write_json(in, true, &text);
+
+    if (err == HT_OK && !hti_delimited_encode((uint8_t *)text, strlen(text),
+                                              &field->data, &field->len)) {
+        err = HT_ENOMEM;
+    }
+    free(text);
+    return err == HT_EARGS ? HT_OK : err;
+}
+
+ht_err hti_publication_put(ht_args *args,
+                           const char *method,
+                           const ProtobufCMessage *message,
+                           const char *json)
+{
+    Hardtack__Client__Delivery out = HARDTACK__CLIENT__DELIVERY__INIT;
+    ProtobufCMessageUnknownField canonical = {
+        .tag = CANONICAL_FIELD,
+        .wire_type = PROTOBUF_C_WIRE_TYPE_LENGTH_PREFIXED};
+    struct described in;
+    char *text = NULL;
+    ht_err err = describe(message, &in);
+
+    if (err == HT_OK && json == NULL) {
+        err = write_json(&in, false, &text);
+    }
+    if (err == HT_OK) {
+        err = write_canonical(&in, &canonical);
+    }
+    if (err == HT_OK) {
+        out.method = (char *)method;
+        out.has_message = true;
+        out.message = in.packed;
+        out.json = json != NULL ? (char *)json : text;
+        out.base.unknown_fields = &canonical;
+        out.base.n_unknown_fields = canonical.data != NULL;
+        ht_args_message(args, &out.base);
+        err = args->err;
+    }
+    free(canonical.data);
+    free(text);
+    hti_arena_free(in.memory);
+    return err;
+}
+
+json_t *hti_publication_canonical(const Hardtack__Client__Delivery *delivery)
+{
+    for (unsigned i = 0; i < delivery->base.n_unknown_fields; i++) {
+        const ProtobufCMessageUnknownField *field =
+            &delivery->base.unknown_fields[i];
+        ht_bytes text;
+
+        if (field->tag == CANONICAL_FIELD &&
+            field->wire_type == PROTOBUF_C_WIRE_TYPE_LENGTH_PREFIXED &&
+            hti_delimited_decode((ht_bytes){field->data, field->len}, &text)) {
+            return json_loadb(text.data, text.len, JSON_DECODE_ANY, NULL);
+        }
+    }
+    return NULL;
+}

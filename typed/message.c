@@ -1,0 +1,528 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* message.c - merges protobuf-c messages, and removes their fields.
+ *
+ * A merge works on the structs.  It would be shorter to pack both messages and
+ * unpack them as one, but protobuf-c's parser does not merge as protobuf does:
+ * it replaces a message in a oneof, and does not know maps.
+ *
+ * Every step leaves its message in a state that protobuf-c can free.  So a
+ * merge builds its result in a new message, and drops that after an error. */
+#include <hardtack/message.h>
+
+#include <protobuf-c/protobuf-c.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "proto/pb.h"
+#include "typed/map_entry.h"
+
+typedef ProtobufCFieldDescriptor Field;
+
+static ht_err
+merge(ProtobufCMessage *into, const ProtobufCMessage *from, unsigned depth);
+
+/* ---- the members of a struct -------------------------------------------- */
+
+static void *member(const ProtobufCMessage *message, const Field *field)
+{
+    return (char *)message + field->offset;
+}
+
+/* This is the count of a repeated field, the case of a oneof, or the flag
+ * has_NAME of an optional field. */
+static void *quantifier(const ProtobufCMessage *message, const Field *field)
+{
+    return (char *)message + field->quantifier_offset;
+}
+
+static size_t value_size(const Field *field)
+{
+    switch (field->type) {
+    case PROTOBUF_C_TYPE_INT32:
+    case PROTOBUF_C_TYPE_SINT32:
+    case PROTOBUF_C_TYPE_SFIXED32:
+    case PROTOBUF_C_TYPE_UINT32:
+    case PROTOBUF_C_TYPE_FIXED32:
+    case PROTOBUF_C_TYPE_FLOAT:
+    case PROTOBUF_C_TYPE_ENUM:
+    case PROTOBUF_C_TYPE_BOOL:
+        return sizeof(uint32_t);
+    case PROTOBUF_C_TYPE_INT64:
+    case PROTOBUF_C_TYPE_SINT64:
+    case PROTOBUF_C_TYPE_SFIXED64:
+    case PROTOBUF_C_TYPE_UINT64:
+    case PROTOBUF_C_TYPE_FIXED64:
+    case PROTOBUF_C_TYPE_DOUBLE:
+        return sizeof(uint64_t);
+    case PROTOBUF_C_TYPE_BYTES:
+        return sizeof(ProtobufCBinaryData);
+    case PROTOBUF_C_TYPE_STRING:
+    case PROTOBUF_C_TYPE_MESSAGE:
+        break;
+    }
+    return sizeof(void *);
+}
+
+static bool is_pointer(const Field *field)
+{
+    return field->type == PROTOBUF_C_TYPE_STRING ||
+           field->type == PROTOBUF_C_TYPE_MESSAGE;
+}
+
+static bool is_in_oneof(const Field *field)
+{
+    return (field->flags & PROTOBUF_C_FIELD_FLAG_ONEOF) != 0;
+}
+
+static bool has_flag(const Field *field)
+{
+    return field->label == PROTOBUF_C_LABEL_OPTIONAL && !is_in_oneof(field) &&
+           !is_pointer(field);
+}
+
+/* Returns the field of the same oneof that is set, or NULL. */
+static const Field *chosen(const ProtobufCMessage *message, const Field *field)
+{
+    return protobuf_c_message_descriptor_get_field(
+        message->descriptor, *(uint32_t *)quantifier(message, field));
+}
+
+static bool is_zero(const Field *field, const void *value)
+{
+    static const uint64_t zero;
+
+    if (field->type == PROTOBUF_C_TYPE_STRING) {
+        return **(char *const *)value == '\0';
+    }
+    if (field->type == PROTOBUF_C_TYPE_BYTES) {
+        return ((const ProtobufCBinaryData *)value)->len == 0;
+    }
+    return memcmp(value, &zero, value_size(field)) == 0;
+}
+
+/* Returns whether a field that is not repeated is set. */
+static bool is_set(const ProtobufCMessage *message, const Field *field)
+{
+    const void *value = member(message, field);
+
+    if (is_in_oneof(field) && chosen(message, field) != field) {
+        return false;
+    }
+    if (is_pointer(field) && *(void *const *)value == NULL) {
+        return false;
+    }
+    if (is_in_oneof(field) || field->label == PROTOBUF_C_LABEL_REQUIRED) {
+        return true;
+    }
+    if (field->label == PROTOBUF_C_LABEL_NONE) {
+        return !is_zero(field, value);
+    }
+    return has_flag(field) ? *(protobuf_c_boolean *)quantifier(message, field)
+                           : *(void *const *)value != field->default_value;
+}
+
+static bool is_message(const ProtobufCMessage *message)
+{
+    return message != NULL && message->descriptor != NULL &&
+           message->descriptor->magic == PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC;
+}
+
+/* ---- removing ----------------------------------------------------------- */
+
+/* A default value belongs to the generated code, and must not be freed. */
+static void free_value(const Field *field, void *value)
+{
+    const ProtobufCBinaryData *bytes = value, *standard = field->default_value;
+
+    if (field->type == PROTOBUF_C_TYPE_MESSAGE) {
+        protobuf_c_message_free_unpacked(*(ProtobufCMessage **)value, NULL);
+    } else if (field->type == PROTOBUF_C_TYPE_STRING &&
+               *(char **)value != field->default_value) {
+        free(*(char **)value);
+    } else if (field->type == PROTOBUF_C_TYPE_BYTES &&
+               (standard == NULL || bytes->data != standard->data)) {
+        free(bytes->data);
+    }
+}
+
+/* Gives a field that is not repeated the value that it has in a new message.
+ * This does not use message_init, which a descriptor that was made at run time
+ * lacks. */
+static void set_default(ProtobufCMessage *message, const Field *field)
+{
+    const ProtobufCEnumDescriptor *type = field->descriptor;
+    void *value = member(message, field);
+
+    memset(value, 0, value_size(field));
+    if (is_in_oneof(field)) {
+        return;
+    }
+    if (is_pointer(field)) {
+        *(const void **)value = field->default_value;
+    } else if (field->default_value != NULL) {
+        memcpy(value, field->default_value, value_size(field));
+    } else if (field->type == PROTOBUF_C_TYPE_ENUM && type->n_values > 0 &&
+               protobuf_c_enum_descriptor_get_value(type, 0) == NULL) {
+        *(int *)value = type->values[0].value;
+    }
+}
+
+static void reset_repeated(ProtobufCMessage *message, const Field *field)
+{
+    char **items = member(message, field);
+    size_t *count = quantifier(message, field);
+
+    for (size_t i = 0; i < *count; i++) {
+        free_value(field, *items + i * value_size(field));
+    }
+    free(*items);
+    *items = NULL;
+    *count = 0;
+}
+
+/* For a field of a oneof, this resets the whole oneof. */
+static void reset(ProtobufCMessage *message, const Field *field)
+{
+    if (field->label == PROTOBUF_C_LABEL_REPEATED) {
+        reset_repeated(message, field);
+        return;
+    }
+    if (is_in_oneof(field) && (field = chosen(message, field)) == NULL) {
+        return;
+    }
+    free_value(field, member(message, field));
+    set_default(message, field);
+    if (is_in_oneof(field) || has_flag(field)) {
+        *(uint32_t *)quantifier(message, field) = 0;
+    }
+}
+
+static void reset_all(ProtobufCMessage *message)
+{
+    for (unsigned i = 0; i < message->descriptor->n_fields; i++) {
+        reset(message, &message->descriptor->fields[i]);
+    }
+    for (unsigned i = 0; i < message->n_unknown_fields; i++) {
+        free(message->unknown_fields[i].data);
+    }
+    free(message->unknown_fields);
+    message->unknown_fields = NULL;
+    message->n_unknown_fields = 0;
+}
+
+static ht_err
+remove_element(ProtobufCMessage *message, const Field *field, size_t index)
+{
+    size_t *count = quantifier(message, field), size = value_size(field);
+    char *item;
+
+    if (index >= *count) {
+        return HT_ENOENT;
+    }
+    item = *(char **)member(message, field) + index * size;
+    free_value(field, item);
+    --*count;
+    memmove(item, item + size, (*count - index) * size);
+    return HT_OK;
+}
+
+ht_err ht_message_remove(void *message, const void *field, size_t index)
+{
+    ProtobufCMessage *base = message;
+
+    if (!is_message(base)) {
+        return HT_EINVAL;
+    }
+    if (field == NULL && index == HT_ALL) {
+        reset_all(base);
+        return HT_OK;
+    }
+    for (unsigned i = 0; i < base->descriptor->n_fields; i++) {
+        const Field *found = &base->descriptor->fields[i];
+
+        if (member(base, found) != field) {
+            continue;
+        }
+        if (index == HT_ALL) {
+            reset(base, found);
+            return HT_OK;
+        }
+        return found->label == PROTOBUF_C_LABEL_REPEATED
+                   ? remove_element(base, found, index)
+                   : HT_EINVAL;
+    }
+    return HT_EINVAL;
+}
+
+/* ---- copying ------------------------------------------------------------ */
+
+static ProtobufCMessage *message_new(const ProtobufCMessageDescriptor *type)
+{
+    ProtobufCMessage *message = calloc(1, type->sizeof_message);
+
+    if (message == NULL) {
+        return NULL;
+    }
+    message->descriptor = type;
+    for (unsigned i = 0; i < type->n_fields; i++) {
+        if (type->fields[i].label != PROTOBUF_C_LABEL_REPEATED) {
+            set_default(message, &type->fields[i]);
+        }
+    }
+    return message;
+}
+
+/* A message that is NULL is copied as an empty one, as protobuf-c packs it. */
+static ht_err copy_message(const ProtobufCMessageDescriptor *type,
+                           const ProtobufCMessage *from,
+                           unsigned depth,
+                           ProtobufCMessage **ret_copy)
+{
+    ProtobufCMessage *copy = message_new(type);
+    ht_err err = copy == NULL   ? HT_ENOMEM
+                 : from != NULL ? merge(copy, from, depth)
+                                : HT_OK;
+
+    if (err != HT_OK) {
+        protobuf_c_message_free_unpacked(copy, NULL);
+        return err;
+    }
+    *ret_copy = copy;
+    return HT_OK;
+}
+
+static ht_err copy_bytes(const uint8_t *data, size_t len, uint8_t **ret_copy)
+{
+    *ret_copy = NULL;
+    if (len == 0) {
+        return HT_OK;
+    }
+    *ret_copy = malloc(len);
+    if (*ret_copy == NULL) {
+        return HT_ENOMEM;
+    }
+    memcpy(*ret_copy, data, len);
+    return HT_OK;
+}
+
+/* Overwrites the value at `to`.  After an error, `to` holds nothing that has
+ * to be freed. */
+static ht_err
+copy_value(const Field *field, void *to, const void *from, unsigned depth)
+{
+    memset(to, 0, value_size(field));
+    if (field->type == PROTOBUF_C_TYPE_MESSAGE) {
+        return copy_message(field->descriptor, *(ProtobufCMessage *const *)from,
+                            depth + 1, to);
+    }
+    if (field->type == PROTOBUF_C_TYPE_STRING) {
+        const char *text = *(char *const *)from;
+
+        *(char **)to = strdup(text != NULL ? text : "");
+        return *(char **)to != NULL ? HT_OK : HT_ENOMEM;
+    }
+    memcpy(to, from, value_size(field));
+    if (field->type == PROTOBUF_C_TYPE_BYTES) {
+        ProtobufCBinaryData *bytes = to;
+
+        return copy_bytes(bytes->data, bytes->len, &bytes->data);
+    }
+    return HT_OK;
+}
+
+/* ---- maps --------------------------------------------------------------- */
+
+static bool is_map(const ProtobufCMessage *message, const Field *field)
+{
+    const ProtobufCMessageDescriptor *entry = field->descriptor;
+
+    return field->type == PROTOBUF_C_TYPE_MESSAGE && entry->n_fields == 2 &&
+           hti_is_map_entry_name(message->descriptor->name, field->name,
+                                 entry->name) &&
+           strcmp(entry->fields[0].name, "key") == 0 &&
+           strcmp(entry->fields[1].name, "value") == 0 &&
+           entry->fields[0].type < PROTOBUF_C_TYPE_BYTES;
+}
+
+static int compare_keys(const ProtobufCMessage *a, const ProtobufCMessage *b)
+{
+    const Field *key = &a->descriptor->fields[0];
+    const void *x = member(a, key), *y = member(b, key);
+
+    if (key->type == PROTOBUF_C_TYPE_STRING) {
+        const char *s = *(char *const *)x, *t = *(char *const *)y;
+
+        return strcmp(s != NULL ? s : "", t != NULL ? t : "");
+    }
+    if (key->type == PROTOBUF_C_TYPE_BOOL) {
+        return (*(const protobuf_c_boolean *)x != 0) -
+               (*(const protobuf_c_boolean *)y != 0);
+    }
+    return memcmp(x, y, value_size(key));
+}
+
+/* Orders pointers into an array of entries by key, and then by position. */
+static int compare_places(const void *a, const void *b)
+{
+    ProtobufCMessage **x = *(ProtobufCMessage * *const *)a;
+    ProtobufCMessage **y = *(ProtobufCMessage * *const *)b;
+    int order = compare_keys(*x, *y);
+
+    return order != 0 ? order : (x > y) - (x < y);
+}
+
+/* Of the entries that have the same key, the last takes the place of the first,
+ * and the others are removed.  Sorting finds them, so that a large map does not
+ * take quadratic time. */
+static ht_err keep_last_values(ProtobufCMessage **entries, size_t *count)
+{
+    ProtobufCMessage ***places = calloc(*count, sizeof(*places)), **first;
+    size_t kept = 0;
+
+    if (places == NULL) {
+        return HT_ENOMEM;
+    }
+    for (size_t i = 0; i < *count; i++) {
+        places[i] = &entries[i];
+    }
+    qsort(places, *count, sizeof(*places), compare_places);
+    first = places[0];
+    for (size_t i = 1; i < *count; i++) {
+        if (compare_keys(*first, *places[i]) != 0) {
+            first = places[i];
+            continue;
+        }
+        protobuf_c_message_free_unpacked(*first, NULL);
+        *first = *places[i];
+        *places[i] = NULL;
+    }
+    free(places);
+    for (size_t i = 0; i < *count; i++) {
+        if (entries[i] != NULL) {
+            entries[kept++] = entries[i];
+        }
+    }
+    *count = kept;
+    return HT_OK;
+}
+
+/* ---- merging ------------------------------------------------------------ */
+
+static ht_err merge_repeated(ProtobufCMessage *into,
+                             const ProtobufCMessage *from,
+                             const Field *field,
+                             unsigned depth)
+{
+    size_t *count = quantifier(into, field), size = value_size(field);
+    size_t more = *(size_t *)quantifier(from, field);
+    const char *source = *(char **)member(from, field);
+    void *items;
+
+    if (more == 0) {
+        return HT_OK;
+    }
+    items = reallocarray(*(void **)member(into, field), *count + more, size);
+    if (items == NULL) {
+        return HT_ENOMEM;
+    }
+    *(void **)member(into, field) = items;
+    for (size_t i = 0; i < more; i++, ++*count) {
+        ht_err err = copy_value(field, (char *)items + *count * size,
+                                source + i * size, depth);
+
+        if (err != HT_OK) {
+            return err;
+        }
+    }
+    return is_map(into, field) ? keep_last_values(items, count) : HT_OK;
+}
+
+static ht_err merge_single(ProtobufCMessage *into,
+                           const ProtobufCMessage *from,
+                           const Field *field,
+                           unsigned depth)
+{
+    if (!is_set(from, field)) {
+        return HT_OK;
+    }
+    if (field->type == PROTOBUF_C_TYPE_MESSAGE && is_set(into, field)) {
+        return merge(*(ProtobufCMessage **)member(into, field),
+                     *(ProtobufCMessage **)member(from, field), depth + 1);
+    }
+    reset(into, field);
+    if (is_in_oneof(field) || has_flag(field)) {
+        *(uint32_t *)quantifier(into, field) = has_flag(field) ? 1 : field->id;
+    }
+    return copy_value(field, member(into, field), member(from, field), depth);
+}
+
+static ht_err merge_unknown(ProtobufCMessage *into,
+                            const ProtobufCMessage *from)
+{
+    ProtobufCMessageUnknownField *fields;
+
+    if (from->n_unknown_fields == 0) {
+        return HT_OK;
+    }
+    fields =
+        reallocarray(into->unknown_fields,
+                     (size_t)into->n_unknown_fields + from->n_unknown_fields,
+                     sizeof(*fields));
+    if (fields == NULL) {
+        return HT_ENOMEM;
+    }
+    into->unknown_fields = fields;
+    for (unsigned i = 0; i < from->n_unknown_fields; i++) {
+        ProtobufCMessageUnknownField *copy = &fields[into->n_unknown_fields];
+
+        *copy = from->unknown_fields[i];
+        if (copy_bytes(copy->data, copy->len, &copy->data) != HT_OK) {
+            return HT_ENOMEM;
+        }
+        into->n_unknown_fields++;
+    }
+    return HT_OK;
+}
+
+static ht_err
+merge(ProtobufCMessage *into, const ProtobufCMessage *from, unsigned depth)
+{
+    const ProtobufCMessageDescriptor *type = into->descriptor;
+    ht_err err = HT_OK;
+
+    /* Code that was generated for size has no names to recognise maps by. */
+    if (from->descriptor != type || type->name == NULL) {
+        return HT_EINVAL;
+    }
+    if (depth >= HTI_PB_DEPTH_MAX) {
+        return HT_ETOOBIG;
+    }
+    for (unsigned i = 0; err == HT_OK && i < type->n_fields; i++) {
+        const Field *field = &type->fields[i];
+
+        err = field->label == PROTOBUF_C_LABEL_REPEATED
+                  ? merge_repeated(into, from, field, depth)
+                  : merge_single(into, from, field, depth);
+    }
+    return err != HT_OK ? err : merge_unknown(into, from);
+}
+
+ht_err ht_message_merge(void *into, const void *from)
+{
+    ProtobufCMessage *base = into, *merged = NULL;
+    ht_err err = is_message(into) && is_message(from)
+                     ? copy_message(base->descriptor, base, 0, &merged)
+                     : HT_EINVAL;
+
+    if (err == HT_OK) {
+        err = merge(merged, from, 0);
+    }
+    if (err != HT_OK) {
+        protobuf_c_message_free_unpacked(merged, NULL);
+        return err;
+    }
+    reset_all(base);
+    memcpy(base, merged, merged->descriptor->sizeof_message);
+    free(merged);
+    return HT_OK;
+}
