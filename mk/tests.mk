@@ -27,10 +27,10 @@ check: lint ## everything that a change must pass, short of the long suites
 	$(Q)$(MAKE) --no-print-directory asan tsan
 
 asan: ## the tests under address, leak and undefined sanitizers
-	$(Q)$(MAKE) --no-print-directory test BUILD=build/asan CFLAGS="-O1 -g -fno-omit-frame-pointer" SAN="-fsanitize=address,undefined -fno-sanitize-recover=all"
+	$(Q)$(MAKE) --no-print-directory test BUILD=build/asan CFLAGS="-O1 -g1 -fno-omit-frame-pointer" SAN="-fsanitize=address,undefined -fno-sanitize-recover=all"
 
 tsan: ## the tests under the thread sanitizer
-	$(Q)$(MAKE) --no-print-directory test BUILD=build/tsan CFLAGS="-O1 -g" SAN="-fsanitize=thread"
+	$(Q)$(MAKE) --no-print-directory test BUILD=build/tsan CFLAGS="-O1 -g1" SAN="-fsanitize=thread"
 
 fuzz: ## a fixed number of runs of every fuzzer
 	$(Q)scripts/fuzz
