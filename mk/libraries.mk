@@ -26,12 +26,14 @@ ADDON_MORE    := $(patsubst %.c,$(BUILD)/%.o,$(wildcard $(patsubst %.h,%.c,$(fil
 # JSON by a service's description, the picture of a cluster: for the program and
 # the gateway.
 JSON_OBJS := $(call objects_of,typed/json addons/view)
+# What typed/json needs of the core's private parts.
+JSON_MORE := $(BUILD)/typed/describe.o $(BUILD)/proto/admin/admin.pb-c.o
 
 # The gateway is a library of its own.
 GW_DEPS := jansson zlib jose libnghttp2
 GW_LIBS  = $(shell $(PKG_CONFIG) --libs $(GW_DEPS) 2>/dev/null) -lhttp_parser
 GW_OBJS := $(call objects_of,addons/gateway) $(JSON_OBJS) $(PB_GW:.c=.o)
-GW_MORE := $(ADDON_MORE) $(BUILD)/proto/admin/admin.pb-c.o
+GW_MORE := $(ADDON_MORE) $(JSON_MORE)
 GW_A    := $(BUILD)/libhardtack-gateway.a
 GW_SO   := $(BUILD)/libhardtack-gateway.so.$(VERSION)
 
@@ -40,7 +42,7 @@ RAFT_DEPS := zlib jansson
 RAFT_LIBS  = $(shell $(PKG_CONFIG) --libs $(RAFT_DEPS) 2>/dev/null)
 RAFT_LIB  := $(FETCHED)/lib/libraft.o
 RAFT_OBJS := $(call objects_of,addons/store) $(PB_RAFT:.c=.o) $(PB_KV:.c=.o) \
-             $(BUILD)/typed/json/base64.o $(BUILD)/typed/json/message_json.o
+             $(call objects_of,typed/json)
 RAFT_A    := $(BUILD)/libhardtack-raft.a
 RAFT_SO   := $(BUILD)/libhardtack-raft.so.$(VERSION)
 
@@ -86,17 +88,17 @@ endef
 
 $(eval $(call library,hardtack,$(LIB_OBJS),,$$(LIBS)))
 $(eval $(call library,hardtack-gateway,$(GW_OBJS),$(GW_MORE) $(LIB_SO),$$(BESIDE) $$(GW_LIBS) $$(LIBS)))
-$(eval $(call library,hardtack-raft,$(RAFT_OBJS) $(RAFT_LIB),$(ADDON_MORE) $(LIB_SO),$$(BESIDE) $$(RAFT_LIBS) $$(LIBS)))
+$(eval $(call library,hardtack-raft,$(RAFT_OBJS) $(RAFT_LIB),$(ADDON_MORE) $(JSON_MORE) $(LIB_SO),$$(BESIDE) $$(RAFT_LIBS) $$(LIBS)))
 $(eval $(call library,hardtack-entity,$(ENTITY_OBJS),$(ENTITY_MORE) $(RAFT_SO) $(LIB_SO),$$(BESIDE) $$(LIBS)))
 $(eval $(call library,hardtack-postgres,$(PG_OBJS),$(LIB_SO),$$(BESIDE) $$(PG_LIBS)))
 
 # One object, so that a program gets all of it or nothing, and no half from a shared library.
-$(TEST_A): $(SIM_OBJS) $(ENTITY_OBJS) $(RAFT_OBJS) $(RAFT_LIB) $(LIB_OBJS)
+$(TEST_A): $(SIM_OBJS) $(ENTITY_OBJS) $(RAFT_OBJS) $(RAFT_LIB) $(LIB_OBJS) $(BUILD)/addons/gateway/publish.o
 	$(Q)$(CROSS)ld -r -o $(@:.a=.o) $^ && $(CROSS)objcopy --wildcard --keep-global-symbol='ht_*' $(@:.a=.o)
 	$(Q)rm -f $@ && $(AR) rcs $@ $(@:.a=.o) && rm $(@:.a=.o)
 
 $(RAFT_LIB):
-	$(Q)scripts/setup-raft
+	$(Q)FETCHED=$(FETCHED) scripts/setup-raft
 
 # Only the store's sources, and those that look inside of it, include libraft's header.
 $(call objects_of,addons/store sim) $(patsubst %.c,$(BUILD)/%.o,$(wildcard bench/*.c tests/*/*.c)): | $(RAFT_LIB)
