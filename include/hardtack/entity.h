@@ -24,8 +24,8 @@
  *   HT_EEXPIRED   No node could take the call in time.  It had no effect.
  *   HT_ETIMEDOUT  No answer came in time.  The call may have taken effect.
  *   HT_EFAILED    The reply's reason says why, for example "deadlock: cart/a
- *                 waits for stock/7 waits for cart/a".  If the reason is "two
- *                 nodes went down while they had this call", the call may have
+ *                 waits for stock/7 waits for cart/a".  If the reason says that
+ *                 nodes went down while they had the call, the call may have
  *                 taken effect.
  *
  * A queued call is skipped if its caller has stopped waiting.  A running
@@ -159,7 +159,13 @@ typedef struct ht_entity_type {
      * if the clock can stand still, as in a suspended virtual machine, where
      * the node might otherwise answer from an outdated state. */
     bool confirm;
-    uint64_t reserved[4]; /* must be zero */
+    /* If this is not 0, a call or cast is never sent to another host after its
+     * host has died with it, so a call that crashes its host ends one node at
+     * most.  All calls that the dead host had fail with HT_EFAILED, and may
+     * have taken effect.  The caller's node must run release 0.3.0 or later,
+     * but need not host the type.  Posts are not affected. */
+    uint64_t no_failover;
+    uint64_t reserved[3]; /* must be zero */
 } ht_entity_type;
 
 /**
@@ -374,6 +380,8 @@ typedef struct ht_entity_record {
 
 /** The maximum number of records that ht_entity_storage.due may return. */
 #define HT_ENTITY_DUE_MAX 1000
+/** The maximum number of ids that ht_entity_storage.list is asked for. */
+#define HT_ENTITY_LIST_MAX 1000
 /**
  * The maximum number of pieces (small updates) that ht_entity_storage.append
  * adds to the stored record of one entity, and the maximum total size of their
@@ -493,7 +501,21 @@ typedef struct ht_entity_storage {
                   const char *type,
                   ht_entity_done_fn done,
                   void *done_arg);
-    uint64_t reserved[2]; /* must be zero */
+    /* Returns the ids of the type's records that are greater than `after`, in
+     * the order of strcmp().  It returns `limit` ids, or fewer if no more
+     * exist.  limit is at most HT_ENTITY_LIST_MAX, and `after` is "" for the
+     * first page.  Only the field id of each result is used.
+     *
+     * list may be NULL.  `hardtack entities ids` and the dashboard then say
+     * that the storage cannot list its entities. */
+    void (*list)(void *storage,
+                 ht_actor *self,
+                 const char *type,
+                 const char *after,
+                 uint32_t limit,
+                 ht_entity_done_fn done,
+                 void *done_arg);
+    uint64_t reserved[1]; /* must be zero */
 } ht_entity_storage;
 
 #ifdef __cplusplus

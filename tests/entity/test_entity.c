@@ -553,7 +553,46 @@ static void test_a_call_takes_down_two_nodes_at_most(void **state)
     CHECK(world.crashes == 2 && count_of(0, A) == 0);
 }
 
+/* The caller's node has left, so it learns the choice from the store. */
+static void test_without_failover_a_call_takes_down_one_node(void **state)
+{
+    struct world_call *poison;
+    unsigned owner;
+
+    (void)state;
+    prepare(4);
+    world.type.no_failover = true;
+    world_start();
+    while (!world_leave(0)) {
+        world_run(1);
+    }
+    poison = BEGIN(0, DEED(.crash = true), A, .timeout_ms = 60000);
+    world_run(500);
+    CHECK_OK(CALL(0, DEED(.entry = 1), A, .timeout_ms = 60000));
+    CHECK_ERR(end_of(poison), HT_EFAILED);
+    CHECK(world.crashes == 1 && strstr(poison->reason, "no_failover") != NULL);
+
+    /* A host that hangs keeps its link for longer than its lease. */
+    owner = world_owner(A);
+    BEGIN(0, DEED(.entry = 2, .wait_ms = 1000), A, .timeout_ms = 60000);
+    world_run(100);
+    sim_freeze(world.sim, owner, 5000);
+    CHECK_ERR(end_of(last), HT_EFAILED);
+    CHECK(world.entries[2].begun == 1);
+
+    /* A handover is no death. */
+    world_run(10000);
+    owner = world_owner(A);
+    BEGIN(0, DEED(.entry = 3, .wait_ms = 200), A);
+    BEGIN(0, DEED(.entry = 4), A);
+    while (!world_leave(owner)) {
+        world_run(1);
+    }
+    CHECK_OK(end_of(last));
+}
+
 CHECK_MAIN(TEST(alone_needs_no_store),
+           TEST(without_failover_a_call_takes_down_one_node),
            TEST(wrong_calls_are_refused),
            TEST(waking_and_sleeping_write_nothing),
            TEST(interleave),

@@ -337,6 +337,8 @@ static void send_away(struct hte_pending_call *pending, uint64_t now_ms)
     ht_err err = call_owner(pending);
 
     if (err == HT_OK) {
+        pending->no_failover |= pending->call_queue->shard->type->no_failover &&
+                                pending->message.kind <= KIND(CAST);
         count_sent(pending, now_ms);
     } else if (err == HT_ETOOBIG) {
         finish(pending, err, hte_text(""));
@@ -355,6 +357,10 @@ static void send_pending(struct hte_pending_call *pending)
     if (now_ms >= pending->caller.deadline_ms ||
         (!call_queue->shard->here && !watch(pending))) {
         give_up(pending);
+    } else if (pending->no_failover && pending->downs > 0) {
+        finish(pending, HT_ENODEDOWN,
+               hte_text("a node went down while it had this call, and the type "
+                        "has no_failover"));
     } else if (pending->downs >= DOWNS_MAX) {
         finish(pending, HT_ENODEDOWN,
                hte_text("two nodes went down while they had this call"));
@@ -374,16 +380,25 @@ static void send_pending(struct hte_pending_call *pending)
     }
 }
 
+/* A host's lease may end before its link does, if it hangs or its machine has
+ * stopped.  That counts only for the calls that must not reach a second
+ * host. */
+static bool was_at_dead_host(const struct hte_pending_call *pending)
+{
+    return pending->cut_off ||
+           (pending->no_failover && pending->flight.id != 0);
+}
+
 static void follow_owner(struct hte_call_queue *call_queue)
 {
     bool down = hte_shard_was_orphan(call_queue->shard);
 
-    rewind_call_queue(call_queue, false);
     for (struct hte_queue_node *s = call_queue->pending_calls.first; s != NULL;
          s = s->next) {
-        PENDING(s)->downs += down && PENDING(s)->cut_off;
+        PENDING(s)->downs += down && was_at_dead_host(PENDING(s));
         PENDING(s)->cut_off = false;
     }
+    rewind_call_queue(call_queue, false);
     call_queue->token = call_queue->shard->token;
     hte_timer_clear(call_queue->manager, &call_queue->pause);
     hti_backoff_init(&call_queue->pauses, PAUSE_MIN_MS, PAUSE_MAX_MS);

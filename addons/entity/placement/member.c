@@ -187,6 +187,7 @@ static void put_member(struct hte_type *type, ht_kv_txn *txn)
     is.weight = manager->config.weight;
     is.leaving = is_leaving(type);
     is.takes_detours = true;
+    is.no_failover = type->spec.no_failover != 0;
     put_storage(type, txn);
     ht_kv_txn_if(txn, hte_member_key(key, type, ht_node_name(manager->node)),
                  old != NULL ? old->revision : 0);

@@ -180,13 +180,19 @@ take_member(struct hte_type *type, const char *node, const ht_kv_event *event)
                                  .version = is->version,
                                  .weight = is->weight,
                                  .leaving = is->leaving,
-                                 .takes_detours = is->takes_detours};
+                                 .takes_detours = is->takes_detours,
+                                 .no_failover = is->no_failover,
+                                 .inspects = is->inspects};
         memcpy(m->name, node, size);
         member_insert(type, m);
     }
     if (old != NULL) {
         TAILQ_REMOVE(&type->members, old, link);
         free(old);
+    }
+    type->no_failover = false;
+    TAILQ_FOREACH (m, &type->members, link) {
+        type->no_failover |= m->no_failover;
     }
     type->members_ms = hte_now(type->manager);
     hardtack__hub__member__free_unpacked(is, NULL);

@@ -232,6 +232,7 @@ struct hte_type {
     struct hte_members members;
     uint64_t members_ms; /* when they last changed */
     bool placed;         /* the shards' wishes are up to date */
+    bool no_failover;    /* a member has set ht_entity_type.no_failover */
 
     /* The following fields are used if this node hosts the type. */
     bool hosted;
@@ -419,6 +420,9 @@ struct hte_pending_call {
     /* An earlier attempt may have been carried out. */
     bool maybe_done;
     bool cut_off; /* the link to its host has ended */
+    /* The type had no_failover when the call was sent.  The type's own flag may
+     * disappear together with the host. */
+    bool no_failover;
     /* The front watches the caller's call for a cancel.  That watch may outlive
      * the pending call, so whichever of the two ends last frees the memory. */
     bool watched;
