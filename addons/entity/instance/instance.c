@@ -18,6 +18,7 @@
 #include "base/table.h"
 #include "base/tree.h"
 #include "base/utf8.h"
+#include "proto/arena.h"
 
 #define KEPT_MAX      1024
 #define REASON_MAX    100 /* bytes of the reason why the actor has ended */
@@ -202,7 +203,7 @@ static bool set_state(struct instance *instance, ProtobufCBinaryData packed)
         return false;
     }
     if (packed.len == 0) {
-        protobuf_c_message_init(type, state);
+        hti_message_init(type, state);
     }
     protobuf_c_message_free_unpacked(instance->state, NULL);
     instance->state = state;
