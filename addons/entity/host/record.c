@@ -277,6 +277,8 @@ static void try_later(struct hte_entity *e, const char *what, ht_err err)
 
 static void count_written(struct hte_entity *e)
 {
+    uint64_t took_us = ht_now_us(e->manager->node) - e->writing_us;
+
     e->number += !e->appending;
     e->pieces = e->appending ? e->pieces + 1 : 0;
     e->due_ms = e->writing_due_ms;
@@ -285,7 +287,8 @@ static void count_written(struct hte_entity *e)
     e->refusals = 0;
     hte_posts_stored(e);
     e->type->n.changes++;
-    e->type->n.kept_us += (hte_now(e->manager) - e->writing_ms) * 1000;
+    e->type->n.kept_us += took_us;
+    ht_histogram_add(&e->type->n.write_us, took_us);
     hti_bytes_fini(&e->writing);
 }
 
@@ -383,7 +386,7 @@ static void write_record(struct hte_entity *e)
         pack(e);
         e->writing_version = e->version;
         e->writing_due_ms = hte_record_due(e);
-        e->writing_ms = hte_now(e->manager);
+        e->writing_us = ht_now_us(e->manager->node);
     }
     e->type->io->bytes += e->writing.len;
     if (e->writing.failed) {

@@ -15,6 +15,7 @@
 #include <hardtack/entity.h>
 #include <hardtack/entity.pb-c.h>
 #include <hardtack/layer.h>
+#include <hardtack/metrics.h>
 #include <hardtack/node.h>
 #include <hardtack/trace.h>
 #include <stdatomic.h>
@@ -197,6 +198,7 @@ struct hte_counters {
         posts_due, posts_late_us, posts_failed, posts_set_aside,
         refused_waiting, refused_awake, refused_answers, refused_storage,
         storage_lost, storage_wrong, moves[HTE_REASONS_COUNT];
+    ht_histogram write_us;
 };
 
 /* Whether this node can use a type's storage (host/health.c). */
@@ -589,7 +591,7 @@ struct hte_entity {
     /* The number and the due time of the stored record. */
     uint64_t number, due_ms;
     struct hti_bytes writing;
-    uint64_t writing_due_ms, writing_ms, io_retry_ms;
+    uint64_t writing_due_ms, writing_us, io_retry_ms;
     ProtobufCBinaryData state;
     uint64_t last_post, released;
     RB_HEAD(hte_posts, hte_post) posts;
