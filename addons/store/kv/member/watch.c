@@ -22,6 +22,7 @@
 #include "addons/store/kv/request/limits.h"
 #include "addons/store/kv/state/changes.h"
 #include "typed/json/message_json.h"
+#include "typed/json/publication.h"
 
 #define RETRY_MS 1000u
 /* How long watchers are told in one turn.  Raft uses the same actor, and must
@@ -59,29 +60,25 @@ static ht_err cast_typed(struct hts_kv_member *member,
     return ht_args_cast(ht_actor_node(member->self), ref, method, &args);
 }
 
-/* Packs the events as client.proto defines: one field for clients that speak
- * protobuf, another for those that speak JSON. */
+/* Sends the events in all the forms that a gateway's client can ask for.  Their
+ * default JSON differs from that of an answer: it has null for an absent
+ * message. */
 static ht_err
 cast_client(struct hts_kv_member *member, ht_ref ref, const Events *events)
 {
-    Hardtack__Client__Delivery delivery = HARDTACK__CLIENT__DELIVERY__INIT;
-    size_t len = hardtack__kv__events__get_packed_size(events);
-    uint8_t *packed = malloc(len + 1);
     json_t *object = hti_message_json(&events->base, true);
     char *json = object != NULL ? json_dumps(object, JSON_COMPACT) : NULL;
-    ht_err err = HT_ENOMEM;
+    ht_args args = HT_ARGS_INIT;
+    ht_err err = json != NULL ? hti_publication_put(&args, "KvEvents",
+                                                    &events->base, json)
+                              : HT_ENOMEM;
 
-    if (packed != NULL && json != NULL) {
-        (void)hardtack__kv__events__pack(events, packed);
-        delivery.method = (char *)(uintptr_t) "KvEvents";
-        delivery.has_message = true;
-        delivery.message.data = packed;
-        delivery.message.len = len;
-        delivery.json = json;
-        err = cast_typed(member, ref, "HtDeliver", &delivery.base);
+    if (err == HT_OK) {
+        err =
+            ht_args_cast(ht_actor_node(member->self), ref, "HtDeliver", &args);
     }
+    ht_args_fini(&args);
     json_decref(object);
-    free(packed);
     free(json);
     return err;
 }
