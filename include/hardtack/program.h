@@ -269,6 +269,13 @@ typedef struct hti_program ht_program;
 HT_API HT_MUSTUSE ht_err ht_program_start(ht_config_file *file,
                                           ht_program **ret_program);
 /**
+ * Gives the log lines of all programs of this process to `log` instead of
+ * writing them to stderr.  The setting `level` still applies, and the argument
+ * `arg` of the function is NULL.  NULL restores stderr.  Any thread may call
+ * it.
+ */
+HT_API void ht_program_set_log(ht_log_fn log);
+/**
  * Returns the program's node, which is valid until ht_program_stop().  Any
  * thread may call this function at any time.
  */

@@ -190,21 +190,27 @@ static size_t tell_lost(char *buf, size_t len, size_t lost, void *arg)
     return format_now(arg, buf, len, HT_LOG_WARN, "HT-LOG-LOST", text);
 }
 
+static struct hti_logger process_logger;
+
+void ht_program_set_log(ht_log_fn log)
+{
+    atomic_store(&process_logger.sink, log);
+}
+
 int hti_logger(struct hti_logger **ret_logger)
 {
     static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
-    static struct hti_logger logger;
     static bool runs;
     int code = 0;
 
     (void)pthread_mutex_lock(&lock);
     if (!runs) {
-        code = hti_log_queue_start(&logger.queue, STDERR_FILENO, tell_lost,
-                                   &logger);
+        code = hti_log_queue_start(&process_logger.queue, STDERR_FILENO,
+                                   tell_lost, &process_logger);
         runs = code == 0;
     }
     (void)pthread_mutex_unlock(&lock);
-    *ret_logger = &logger;
+    *ret_logger = &process_logger;
     return code;
 }
 
@@ -228,10 +234,15 @@ void hti_logger_write(ht_log_level level,
                       void *arg)
 {
     struct hti_logger *logger = arg;
+    ht_log_fn sink = atomic_load(&logger->sink);
     char line[LINE_BYTES];
 
     if ((unsigned)level <
         atomic_load_explicit(&logger->level, memory_order_relaxed)) {
+        return;
+    }
+    if (sink != NULL) {
+        sink(level, id, text, NULL);
         return;
     }
     hti_log_queue_put(&logger->queue, line,

@@ -16,6 +16,7 @@
 struct hti_logger {
     _Atomic unsigned level;  /* an ht_log_level */
     _Atomic unsigned format; /* HTI_LOG_TEXT or HTI_LOG_JSON */
+    _Atomic(ht_log_fn) sink; /* of ht_program_set_log(); NULL: the queue */
     struct hti_log_queue queue;
 };
 
