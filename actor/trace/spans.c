@@ -4,6 +4,7 @@
 #include "actor/trace/spans.h"
 
 #include <sodium.h>
+#include <stdlib.h>
 
 #include "actor/trace/trace.h"
 
@@ -21,6 +22,23 @@ static ht_span *pop(struct hti_span_list *list)
     return span;
 }
 
+void hti_span_free(ht_span *span)
+{
+    if (span == NULL) {
+        return;
+    }
+    if (span->state != NULL) {
+        hti_trace_state_release(span->state);
+    }
+    while (span->attributes != NULL) {
+        struct hti_span_attribute *first = span->attributes;
+
+        span->attributes = first->next;
+        free(first);
+    }
+    hti_free(span);
+}
+
 void hti_spans_init(struct hti_spans *spans)
 {
     pthread_mutex_init(&spans->lock, NULL);
@@ -32,7 +50,7 @@ void hti_spans_fini(struct hti_spans *spans)
 {
     STAILQ_CONCAT(&spans->queued, &spans->kept);
     while (!STAILQ_EMPTY(&spans->queued)) {
-        hti_free(pop(&spans->queued));
+        hti_span_free(pop(&spans->queued));
     }
     pthread_mutex_destroy(&spans->lock);
 }
@@ -106,6 +124,8 @@ static void keep_copy(struct hti_spans *spans, const ht_span *span)
         return;
     }
     *copy = *span;
+    copy->state = NULL;
+    copy->attributes = NULL;
     pthread_mutex_lock(&spans->lock);
     STAILQ_INSERT_TAIL(&spans->kept, copy, entry);
     if (spans->kept_count < HTI_SPANS_KEPT_MAX) {
@@ -154,7 +174,7 @@ void hti_spans_add(ht_span *span)
     /* The id in the line of a slow call shall be found in the collector. */
     if (spans->config.one_in == 0 || !(slow || sampled) ||
         !enqueue(spans, span)) {
-        hti_free(span);
+        hti_span_free(span);
     }
 }
 

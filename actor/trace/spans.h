@@ -13,14 +13,17 @@
 #include <sys/queue.h>
 
 #include "actor/registry/directory.h"
+#include "actor/trace/state.h"
 #include "base/log.h"
 
 /* In ht_trace.flags: each node keeps the spans, also if its tracing is off. */
-#define HTI_TRACE_KEPT       0x80
+#define HTI_TRACE_KEPT          0x80
 
-#define HTI_SPANS_QUEUED_MAX 16384 /* then new ones are dropped */
-#define HTI_SPANS_KEPT_MAX   1000  /* then the oldest is forgotten */
-#define HTI_SPAN_TEXT_BYTES  64
+#define HTI_SPANS_QUEUED_MAX    16384 /* then new ones are dropped */
+#define HTI_SPANS_KEPT_MAX      1000  /* then the oldest is forgotten */
+#define HTI_SPAN_TEXT_BYTES     64
+#define HTI_SPAN_VALUE_BYTES    512
+#define HTI_SPAN_ATTRIBUTES_MAX 32
 
 /* The numbers are OpenTelemetry's. */
 enum hti_span_kind {
@@ -32,16 +35,28 @@ enum hti_span_kind {
     HTI_SPAN_CAST = 5,   /* the handler of a cast */
 };
 
+/* An attribute from ht_span_set_text() or _number().  The texts are printable
+ * UTF-8, and a number is kept as its digits. */
+struct hti_span_attribute {
+    struct hti_span_attribute *next;
+    bool is_number;
+    char key[HTI_SPAN_TEXT_BYTES];
+    char value[];
+};
+
 struct ht_span {
     STAILQ_ENTRY(ht_span) entry;
     ht_node *node;
     ht_trace parent; /* its span_id is zero if this is a root */
     ht_trace context;
+    struct hti_trace_state *state; /* the tracestate that it holds, or NULL */
+    struct hti_span_attribute *attributes; /* a list that it owns */
     /* If this is false, the span only carries its parent's context, and the
      * fields below are not set. */
     bool timed;
     bool stream; /* A stream may last long, so it is never logged as slow. */
     enum hti_span_kind kind;
+    ht_span_kind exported_kind; /* kind, unless ht_span_set_kind() changes it */
     ht_err result;
     uint64_t begin_ns, end_ns; /* by the node's clock */
     ht_ref to;                 /* the actor that gets the message, or none */
@@ -82,8 +97,9 @@ HT_MUSTUSE ht_err hti_spans_configure(ht_node *node,
 /* Takes a timed span that has ended. */
 void hti_spans_add(ht_span *span);
 /* Removes and returns the oldest queued span, or NULL.  The caller frees it
- * with hti_free(). */
+ * with hti_span_free(). */
 ht_span *hti_spans_take(ht_node *node);
+void hti_span_free(ht_span *span); /* does nothing for NULL */
 /* Copies the kept spans of a trace, and returns their number. */
 size_t hti_spans_copy_kept(ht_node *node,
                            const uint8_t trace_id[16],

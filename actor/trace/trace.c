@@ -130,10 +130,13 @@ span_new(ht_node *node, const ht_trace *parent, enum hti_span_kind kind)
     span->node = node;
     span->parent = parent != NULL ? *parent : (ht_trace){0};
     span->context = parent != NULL ? *parent : trace_new(node);
+    span->state = hti_trace_state_hold(&span->context);
+    span->attributes = NULL;
     span->timed = kind != HTI_SPAN_NONE && is_needed(span, kind);
     if (span->timed) {
         hti_put_be(span->context.span_id, next_id(node) | 1, 8);
         span->kind = kind;
+        span->exported_kind = (ht_span_kind)kind;
         span->stream = false;
         span->to = (ht_ref){0};
         span->actor[0] = span->to_node[0] = '\0';
@@ -145,7 +148,7 @@ span_new(ht_node *node, const ht_trace *parent, enum hti_span_kind kind)
 void hti_span_end(ht_span *span, ht_err result)
 {
     if (span == NULL || !span->timed) {
-        hti_free(span);
+        hti_span_free(span);
         return;
     }
     span->result = result;

@@ -4,30 +4,16 @@
  * node is a Hardtack node or a node of the Rust crate ractor_cluster. */
 #include <stdio.h>
 
+#include "actor/trace/state.h"
 #include "base/bytes.h"
 #include "cluster/route/route.h"
 
-_Static_assert(sizeof(ht_trace) == 26 && _Alignof(ht_trace) == 1,
-               "a trace travels as it is in memory");
-
-/* A collector would refuse all spans that are sent with one whose id is zero.
- */
-static const ht_trace *trace_of(const struct hti_link *link, ht_bytes bytes)
-{
-    const ht_trace *trace = bytes.data;
-
-    return bytes.len >= sizeof(ht_trace) && link->hardtack &&
-                   (hti_get_le(trace->trace_id, 8) |
-                    hti_get_le(trace->trace_id + 8, 8)) != 0
-               ? trace
-               : NULL;
-}
-
 /* The sender and names are Hardtack extensions: they are ignored in a ractor
- * node's messages. */
+ * node's messages.  The view may point to trace_room. */
 static void view_of(struct hti_link *link,
                     const struct hti_wire_cast *m,
                     struct hti_buf *owner,
+                    ht_trace *trace_room,
                     struct hti_view *ret)
 {
     ret->variant = m->variant;
@@ -40,7 +26,9 @@ static void view_of(struct hti_link *link,
     ret->owner = owner;
     ret->above = hti_flow_above(link);
     ret->via = 0;
-    ret->trace = trace_of(link, m->trace);
+    ret->trace = m->trace.len > 0 && link->hardtack
+                     ? hti_trace_decode(m->trace, trace_room)
+                     : NULL;
 }
 
 static ht_ref sender_of(const struct hti_link *link, uint64_t from)
@@ -123,9 +111,10 @@ static void on_cast(struct hti_link *link,
                     struct hti_buf *owner)
 {
     struct hti_view view;
+    ht_trace trace;
     ht_err err;
 
-    view_of(link, m, owner, &view);
+    view_of(link, m, owner, &trace, &view);
     view.via = link->via;
     if (m->to_many.len > 0 && hti_has_flow(link)) {
         on_cast_to_many(link, &view, m->to_many);
@@ -158,9 +147,10 @@ static void on_call(struct hti_link *link,
     const struct hti_remote_ops *ops = &hti_cluster_remote_ops;
     struct hti_origin origin = {.demand = link->hardtack ? m->demand : 0};
     struct hti_view view;
+    ht_trace trace;
     ht_err err;
 
-    view_of(link, &m->m, owner, &view);
+    view_of(link, &m->m, owner, &trace, &view);
     origin.caller = sender_of(link, view.from);
     origin.node = link->handle;
     origin.link = hti_link_ref(link);

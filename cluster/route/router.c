@@ -9,12 +9,14 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "actor/trace/state.h"
 #include "base/bytes.h"
 #include "base/utf8.h"
 #include "cluster/erlang/erlang.h"
 #include "cluster/route/route.h"
 
-/* The keys, lengths, sender and trace of a cast take less than this. */
+/* The keys, lengths, sender and trace of a cast take less than this, not
+ * counting a tracestate. */
 #define CAST_HEAD_BYTES 96
 
 /* The queue of the outbox in which a frame waits.  A sender's frames to one
@@ -59,9 +61,11 @@ is_stopped(const struct hti_route *route, uint64_t to, ht_bytes to_name)
     return true;
 }
 
-/* Copies those fields of a message that the peer supports. */
+/* Copies those fields of a message that the peer supports.  The result may
+ * point to trace_room. */
 static inline ht_err fill(const struct hti_route *route,
                           const struct hti_view *view,
+                          uint8_t trace_room[HTI_TRACE_ENCODED_MAX],
                           struct hti_wire_cast *ret)
 {
     if (view->args.len > route->payload_max ||
@@ -81,7 +85,8 @@ static inline ht_err fill(const struct hti_route *route,
         ret->from = view->from;
         ret->to_name = view->to_name;
         if (view->trace != NULL) {
-            ret->trace = (ht_bytes){view->trace, sizeof(ht_trace)};
+            ret->trace = (ht_bytes){trace_room,
+                                    hti_trace_encode(view->trace, trace_room)};
         }
         return HT_OK;
     }
@@ -126,13 +131,14 @@ static ht_err on_cast(void *arg, uint64_t node, const struct hti_view *view)
 {
     struct hti_cluster *c = arg;
     struct hti_wire_cast cast;
+    uint8_t trace[HTI_TRACE_ENCODED_MAX];
     struct hti_route route;
     ht_err err = hti_slots_route(&c->slots, node, &route);
 
     if (err != HT_OK) {
         return err;
     }
-    err = fill(&route, view, &cast);
+    err = fill(&route, view, trace, &cast);
     if (err == HT_OK) {
         err = push_cast(&route, view, &cast);
     }
@@ -150,6 +156,7 @@ static size_t push_many(const struct hti_route *route,
     uint8_t *pids = hti_alloc(to_count * HTI_PID_BYTES);
     struct hti_frame *frame = NULL;
     struct hti_wire_cast cast;
+    uint8_t trace[HTI_TRACE_ENCODED_MAX];
     size_t n = 0;
 
     for (size_t i = 0; pids != NULL && i < to_count; i++) {
@@ -157,7 +164,7 @@ static size_t push_many(const struct hti_route *route,
             hti_put_le(pids + n++ * HTI_PID_BYTES, to[i].pid, HTI_PID_BYTES);
         }
     }
-    if (n > 0 && fill(route, view, &cast) == HT_OK) {
+    if (n > 0 && fill(route, view, trace, &cast) == HT_OK) {
         cast.to_many = (ht_bytes){pids, n * HTI_PID_BYTES};
         frame = hti_frame_cast(&cast, hti_pair(view->from, 0));
     }
@@ -175,7 +182,10 @@ static size_t targets_max(const struct hti_route *route,
                           const struct hti_view *view)
 {
     uint64_t used = CAST_HEAD_BYTES + view->variant.len + view->args.len +
-                    view->metadata.len;
+                    view->metadata.len +
+                    (view->trace != NULL && hti_trace_has_state(view->trace)
+                         ? HT_TRACESTATE_BYTES
+                         : 0);
     uint64_t fit = hti_has_flow(route->link) && used < route->payload_max
                        ? (route->payload_max - used) / HTI_PID_BYTES
                        : 0;
@@ -218,9 +228,10 @@ static ht_err push_call(const struct hti_route *route,
                         uint32_t timeout_ms)
 {
     struct hti_wire_call call = {.tag = tag};
+    uint8_t trace[HTI_TRACE_ENCODED_MAX];
     enum hti_room room =
         view->args.len <= HTI_SMALL_BYTES ? HTI_ROOM_CALL : HTI_ROOM_LARGE;
-    ht_err err = fill(route, view, &call.m);
+    ht_err err = fill(route, view, trace, &call.m);
 
     if (err != HT_OK) {
         return err;

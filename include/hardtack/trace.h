@@ -67,6 +67,26 @@ HT_API ht_err ht_trace_parse(const char *text, ht_trace *ret_trace);
 HT_API char *ht_trace_format(const ht_trace *trace,
                              char text[HT_TRACEPARENT_BYTES]);
 
+/** The size of a buffer for the value of a tracestate header, with its NUL. */
+#define HT_TRACESTATE_BYTES 513
+/**
+ * Writes a trace's W3C tracestate to the buffer `text`, or writes "" if it has
+ * none.  Returns text.  Send it as the header tracestate wherever you send the
+ * header traceparent.
+ */
+HT_API char *ht_trace_state(const ht_trace *trace,
+                            char text[HT_TRACESTATE_BYTES]);
+/**
+ * Gives *trace the value of a W3C tracestate header, which is copied.  NULL and
+ * "" remove the tracestate.  Earlier copies of *trace keep theirs; pass trace
+ * to ht_trace_set() so that your next messages carry the new one.  A text that
+ * is too long loses whole members.
+ *
+ * Returns HT_EINVAL if *trace is empty or the text is malformed, and HT_ENOMEM
+ * if there is no room for the text.  After an error, *trace is unchanged.
+ */
+HT_API ht_err ht_trace_set_state(ht_trace *trace, const char *text);
+
 /** A span: a named and timed unit of work within a trace. */
 typedef struct ht_span ht_span;
 
@@ -84,6 +104,36 @@ HT_API ht_span *ht_span_begin(ht_node *node, const char *name);
  * span, its parent becomes current again.  Does nothing for NULL.
  */
 HT_API void ht_span_end(ht_span *span, ht_err result);
+
+/** The role of a span, as OpenTelemetry defines it. */
+typedef enum ht_span_kind {
+    /* Work within the program.  This is the default. */
+    HT_SPAN_INTERNAL = 1,
+    /* Handling a request from another program, until its answer. */
+    HT_SPAN_SERVER,
+    /* Waiting for the answer of another program, such as a database. */
+    HT_SPAN_CLIENT,
+    /* Sending a message that has no answer. */
+    HT_SPAN_PRODUCER,
+    /* Handling a message that has no answer. */
+    HT_SPAN_CONSUMER,
+} ht_span_kind;
+
+/** Returns whether a span is sampled and its node has a collector.  If not, you
+ * can save the work of computing its attributes.  Returns false for NULL. */
+HT_API bool ht_span_is_exported(const ht_span *span);
+/** Sets the kind with which a span is exported.  Only one thread at a time may
+ * change a span.  Does nothing for NULL. */
+HT_API void ht_span_set_kind(ht_span *span, ht_span_kind kind);
+/**
+ * Sets an attribute of a span.  The key is copied and cut to 63 bytes, and the
+ * value is copied and cut to 511 bytes.  A span keeps its first 32 keys.  Only
+ * one thread at a time may change a span.  Does nothing if an argument is NULL,
+ * if the span is not exported, or if memory runs out.
+ */
+HT_API void ht_span_set_text(ht_span *span, const char *key, const char *value);
+/** Works like ht_span_set_text(), for a value that is an integer. */
+HT_API void ht_span_set_number(ht_span *span, const char *key, int64_t value);
 
 #ifdef __cplusplus
 }

@@ -1,0 +1,239 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "actor/trace/state.h"
+
+#include <pthread.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/queue.h>
+
+#include "base/bytes.h"
+#include "base/table.h"
+#include "base/tracestate.h"
+
+/* How many different texts one trace can have in the table. */
+#define SLOTS (HTI_TRACE_STATE_BITS >> 1)
+
+_Static_assert(sizeof(ht_trace) == 26 && _Alignof(ht_trace) == 1,
+               "a trace travels as it is in memory");
+
+struct key {
+    uint8_t trace_id[16];
+    uint8_t bits; /* of ht_trace.flags */
+};
+
+struct hti_trace_state {
+    UT_hash_handle hh;
+    TAILQ_ENTRY(hti_trace_state) entry; /* in table.idle, if it has no holder */
+    size_t holders;
+    struct key key;
+    char text[];
+};
+
+static struct {
+    pthread_mutex_t lock;
+    struct hti_trace_state *all;
+    TAILQ_HEAD(, hti_trace_state) idle; /* the least recently used first */
+    size_t idle_count;
+} table = {.lock = PTHREAD_MUTEX_INITIALIZER,
+           .idle = TAILQ_HEAD_INITIALIZER(table.idle)};
+
+/* ---- the table, under its lock ------------------------------------------ */
+
+static struct key key_of(const ht_trace *trace, unsigned flags)
+{
+    struct key key = {.bits = flags & HTI_TRACE_STATE_BITS};
+
+    memcpy(key.trace_id, trace->trace_id, sizeof key.trace_id);
+    return key;
+}
+
+static struct hti_trace_state *find(struct key key)
+{
+    struct hti_trace_state *state;
+
+    HASH_FIND(hh, table.all, &key, sizeof key, state);
+    return state;
+}
+
+static void leave_idle(struct hti_trace_state *state)
+{
+    TAILQ_REMOVE(&table.idle, state, entry);
+    table.idle_count--;
+}
+
+static void forget(struct hti_trace_state *state)
+{
+    leave_idle(state);
+    /* NOLINTNEXTLINE(clang-analyzer-core.NullDereference): it is in there */
+    HASH_DEL(table.all, state);
+    free(state);
+}
+
+static void enter_idle(struct hti_trace_state *state)
+{
+    if (table.idle_count == HTI_TRACE_STATES_IDLE_MAX) {
+        forget(TAILQ_FIRST(&table.idle));
+    }
+    TAILQ_INSERT_TAIL(&table.idle, state, entry);
+    table.idle_count++;
+}
+
+static bool add(struct key key, const char *text)
+{
+    size_t size = strlen(text) + 1;
+    struct hti_trace_state *state = malloc(sizeof *state + size);
+
+    if (state == NULL) {
+        return false;
+    }
+    *state = (struct hti_trace_state){.key = key};
+    memcpy(state->text, text, size);
+    HASH_ADD(hh, table.all, key, sizeof key, state);
+    if (!hti_in_table(&state->hh)) {
+        free(state);
+        return false;
+    }
+    enter_idle(state);
+    return true;
+}
+
+/* Finds or adds a text of a trace, and returns its bits, or 0 if there is no
+ * room.  The search begins at a slot that depends on the text, so that a slot
+ * whose text was forgotten is rarely given to another text. */
+static uint8_t intern(const ht_trace *trace, const char *text)
+{
+    uint64_t first = hti_hash_alike(text, strlen(text), 0) % SLOTS;
+    struct hti_trace_state *unheld = NULL;
+    struct key key;
+
+    for (unsigned i = 0; i < SLOTS; i++) {
+        struct hti_trace_state *state;
+
+        key = key_of(trace, (unsigned)((first + i) % SLOTS + 1) << 1);
+        state = find(key);
+        if (state == NULL) {
+            return add(key, text) ? key.bits : 0;
+        }
+        if (strcmp(state->text, text) == 0) {
+            if (state->holders == 0) {
+                leave_idle(state);
+                enter_idle(state);
+            }
+            return key.bits;
+        }
+        unheld = unheld == NULL && state->holders == 0 ? state : unheld;
+    }
+    if (unheld == NULL) {
+        return 0;
+    }
+    key = unheld->key;
+    forget(unheld);
+    return add(key, text) ? key.bits : 0;
+}
+
+/* ---- holding ------------------------------------------------------------ */
+
+struct hti_trace_state *hti_trace_state_hold(const ht_trace *trace)
+{
+    struct hti_trace_state *state;
+
+    if (!hti_trace_has_state(trace)) {
+        return NULL;
+    }
+    pthread_mutex_lock(&table.lock);
+    state = find(key_of(trace, trace->flags));
+    if (state != NULL && state->holders++ == 0) {
+        leave_idle(state);
+    }
+    pthread_mutex_unlock(&table.lock);
+    return state;
+}
+
+void hti_trace_state_release(struct hti_trace_state *state)
+{
+    pthread_mutex_lock(&table.lock);
+    if (--state->holders == 0) {
+        enter_idle(state);
+    }
+    pthread_mutex_unlock(&table.lock);
+}
+
+const char *hti_trace_state_text(const struct hti_trace_state *state)
+{
+    return state->text;
+}
+
+/* ---- reading and setting ------------------------------------------------ */
+
+char *ht_trace_state(const ht_trace *trace, char text[HT_TRACESTATE_BYTES])
+{
+    struct hti_trace_state *state =
+        trace->hops != 0 ? hti_trace_state_hold(trace) : NULL;
+
+    text[0] = '\0';
+    if (state != NULL) {
+        memcpy(text, state->text, strlen(state->text) + 1);
+        hti_trace_state_release(state);
+    }
+    return text;
+}
+
+static ht_err set_state(ht_trace *trace, const char *text, size_t len)
+{
+    char clean[HT_TRACESTATE_BYTES];
+    uint8_t bits = 0;
+
+    if (!hti_tracestate_read(text, len, clean)) {
+        return HT_EINVAL;
+    }
+    if (clean[0] != '\0') {
+        pthread_mutex_lock(&table.lock);
+        bits = intern(trace, clean);
+        pthread_mutex_unlock(&table.lock);
+        if (bits == 0) {
+            return HT_ENOMEM;
+        }
+    }
+    trace->flags = (uint8_t)(trace->flags & ~HTI_TRACE_STATE_BITS) | bits;
+    return HT_OK;
+}
+
+ht_err ht_trace_set_state(ht_trace *trace, const char *text)
+{
+    if (trace == NULL || trace->hops == 0) {
+        return HT_EINVAL;
+    }
+    return text != NULL ? set_state(trace, text, strlen(text))
+                        : set_state(trace, "", 0);
+}
+
+/* ---- between processes -------------------------------------------------- */
+
+size_t hti_trace_encode(const ht_trace *trace,
+                        uint8_t out[HTI_TRACE_ENCODED_MAX])
+{
+    memcpy(out, trace, sizeof *trace);
+    out[offsetof(ht_trace, flags)] &= (uint8_t)~HTI_TRACE_STATE_BITS;
+    return sizeof *trace +
+           strlen(ht_trace_state(trace, (char *)out + sizeof *trace));
+}
+
+const ht_trace *hti_trace_decode(ht_bytes bytes, ht_trace *room)
+{
+    const ht_trace *trace = bytes.data;
+
+    /* A collector would refuse all spans that are sent together with one whose
+     * trace id is zero. */
+    if (bytes.len < sizeof *trace ||
+        (hti_get_le(trace->trace_id, 8) | hti_get_le(trace->trace_id + 8, 8)) ==
+            0) {
+        return NULL;
+    }
+    if (bytes.len == sizeof *trace && !hti_trace_has_state(trace)) {
+        return trace;
+    }
+    *room = *trace;
+    room->flags &= (uint8_t)~HTI_TRACE_STATE_BITS;
+    (void)set_state(room, (const char *)(trace + 1), bytes.len - sizeof *trace);
+    return room;
+}
