@@ -293,8 +293,10 @@ typedef struct ht_config {
      * HT_NEAR_ZONE (actor.h) prefers actors in the same zone. */
     const char *zone;
 
-    /* The URL of an OTLP collector, such as "http://localhost:4318".  Tracing
-     * is on if this member or slow_call_ms is set. */
+    /* The URL of an OTLP collector, such as "http://localhost:4318".  NULL
+     * selects $OTEL_EXPORTER_OTLP_ENDPOINT; docs/tracing.md lists the variables
+     * that stand in for the members trace_*.  Tracing is on if there is a
+     * collector or slow_call_ms is set. */
     const char *trace_collector;
     /* The service name under which the collector shows this node's spans. */
     const char *trace_service;
@@ -334,7 +336,19 @@ typedef struct ht_config {
      * thread that calls ht_node_start().  Otherwise they block nearly all
      * signals; see ht_node_start(). */
     bool inherit_signal_mask;
-    uint64_t reserved[5]; /* must be zero */
+
+    /* A secret file with HTTP headers for the collector of traces, one
+     * "Name: value" on each line. */
+    const char *trace_headers_file;
+    /* A PEM file with the authorities that may sign the collector's
+     * certificate.  NULL selects those of the system. */
+    const char *trace_ca;
+    /* Attributes that describe this node to the collector, such as
+     * "service.version=1.4,deployment.environment.name=test". */
+    const char *trace_resource;
+    /* The time limit of one request to the collector.  0 means 10 seconds. */
+    uint32_t trace_timeout_ms;
+    uint64_t reserved[1]; /* must be zero */
 } ht_config;
 
 /* ---- start and end ------------------------------------------------------ */
