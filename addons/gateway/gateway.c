@@ -23,6 +23,7 @@
 #include "addons/gateway/metrics.h"
 #include "addons/gateway/net/conn.h"
 #include "addons/gateway/net/tls.h"
+#include "addons/gateway/script.h"
 #include "addons/gateway/settings.h"
 #include "base/error_message.h"
 
@@ -143,7 +144,8 @@ static ht_err build(struct ht_gateway *g,
         return err;
     }
     g->pages = gw_pages_new();
-    if (g->pages == NULL || make_places(g) != HT_OK || make_rates(g) != HT_OK) {
+    if (g->pages == NULL || gw_script_serve(g->pages) != HT_OK ||
+        make_places(g) != HT_OK || make_rates(g) != HT_OK) {
         return HT_ENOMEM;
     }
     err = gw_names_new(config, ht_node_name(g->node), &g->names, why, len);

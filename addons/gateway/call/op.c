@@ -182,13 +182,15 @@ static bool step(struct gw_client *client, struct gw_op *op)
 {
     char reason[GW_REASON_MAX] = "";
     bool behind = gw_op_is_behind_parked(op);
-    ht_err err = client->asking || behind ? HT_OK : gw_op_find(op, reason);
+    ht_err err = op->cancelled              ? HT_ECANCELLED
+                 : client->asking || behind ? HT_OK
+                                            : gw_op_find(op, reason);
 
     if (client->asking) {
         return false;
     }
     TAILQ_REMOVE(&client->waiting, op, entry);
-    if (behind || op->hostless) {
+    if (!op->cancelled && (behind || op->hostless)) {
         err = gw_op_park(op, reason);
         if (err == HT_OK) {
             return true;
@@ -221,6 +223,38 @@ void gw_ops_pump(struct gw_client *client)
         /* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): each leaves the queue */
     } while (op != NULL && step(client, op));
     client->pumping = false;
+}
+
+static struct gw_op *find(const struct gw_ops *ops, const char *msg_id)
+{
+    struct gw_op *op;
+
+    TAILQ_FOREACH (op, ops, entry) {
+        if (op->stream == NULL && strcmp(op->in.msg_id, msg_id) == 0) {
+            break;
+        }
+    }
+    return op;
+}
+
+void gw_op_cancel(struct gw_client *client, const char *msg_id)
+{
+    struct gw_op *op = find(&client->called, msg_id);
+
+    if (op != NULL) {
+        TAILQ_REMOVE(&client->called, op, entry);
+        client->ops_count--;
+        gw_op_fail(op, HT_ECANCELLED, "");
+        (void)ht_call_cancel(client->self, op->call); /* this frees op */
+        return;
+    }
+    op = find(&client->waiting, msg_id);
+    op = op != NULL ? op : find(&client->parked, msg_id);
+    if (op != NULL) {
+        /* It ends in its turn, because a description may be on its way. */
+        op->cancelled = true;
+        gw_ops_unpark(client);
+    }
 }
 
 void gw_op_start(struct gw_client *client, struct gw_message *in, bool http)

@@ -21,7 +21,7 @@
 #include "addons/gateway/client/messages.h"
 
 struct gw_op {
-    TAILQ_ENTRY(gw_op) entry; /* in client->waiting or client->parked */
+    TAILQ_ENTRY(gw_op) entry; /* in client->waiting, ->parked or ->called */
     struct gw_client *client;
     struct gw_message in;
     ht_target target; /* points into in */
@@ -36,10 +36,12 @@ struct gw_op {
     ht_span *span;
     ht_trace trace; /* with that span */
     ht_err result;
-    bool noted;   /* its msg_id was noted in client->dedupe */
-    bool called;  /* the call was sent, so it may have been done */
-    bool flowed;  /* its stream has had an item, so it was done */
-    bool by_name; /* the target is a name on another node; ref is none */
+    bool noted;      /* its msg_id was noted in client->dedupe */
+    bool called;     /* the call was sent, so it may have been done */
+    ht_call_id call; /* of an op in client->called */
+    bool cancelled;  /* the client has cancelled it before it was sent */
+    bool flowed;     /* its stream has had an item, so it was done */
+    bool by_name;    /* the target is a name on another node; ref is none */
     /* The target is an entity.  ref is then a host of its type, which is only
      * asked for the description. */
     bool entity;
@@ -62,6 +64,10 @@ void gw_op_start(struct gw_client *client, struct gw_message *in, bool http);
 void gw_op_free(struct gw_op *op); /* any thread, unless it is a stream */
 /* Answers and frees an op that is not a plain call in progress. */
 void gw_op_end(struct gw_op *op, ht_err err, const char *reason);
+/* Ends the op with this msg_id, unless it is a stream, and answers it with
+ * HT_ECANCELLED.  An unknown msg_id is ignored, because the answer may be on
+ * its way. */
+void gw_op_cancel(struct gw_client *client, const char *msg_id);
 /* Sends the waiting ops, until one must wait for an answer. */
 void gw_ops_pump(struct gw_client *client);
 /* The client ends: frees the waiting ops. */

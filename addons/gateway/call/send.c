@@ -162,6 +162,7 @@ static void on_reply(ht_actor *self, const ht_reply *reply, void *arg)
     ht_err err = reply->err;
 
     (void)self;
+    TAILQ_REMOVE(&op->client->called, op, entry);
     op->client->ops_count--;
     if (err != HT_OK) {
         gw_op_fail(op, err, reply->reason);
@@ -310,6 +311,8 @@ static ht_err call(struct gw_op *op, ht_bytes args)
     gw_count(client->loop, GW_CALLS, 1);
     op->called = err == HT_OK;
     if (id.id != 0) {
+        op->call = id;
+        TAILQ_INSERT_TAIL(&client->called, op, entry);
         (void)ht_call_set_drop(client->self, id, drop);
     }
     return err;

@@ -10,6 +10,7 @@
 #include "addons/gateway/call/op.h"
 #include "addons/gateway/client/login.h"
 #include "addons/gateway/client/rights.h"
+#include "addons/gateway/client/session.h"
 #include "addons/gateway/http/ws.h"
 #include "addons/gateway/net/conn.h"
 #include "addons/gateway/net/state.h"
@@ -159,6 +160,7 @@ gw_client_new(struct gw_loop *loop, struct gw_conn *conn, const char *address)
     gw_queue_init(&client->queue);
     TAILQ_INIT(&client->waiting);
     TAILQ_INIT(&client->parked);
+    TAILQ_INIT(&client->called);
     TAILQ_INIT(&client->streams_held);
     snprintf(client->address, sizeof(client->address), "%s", address);
     gw_hold(loop->gateway);
@@ -317,7 +319,8 @@ bool gw_client_is_within_rate(struct gw_client *client, bool is_response)
         gw_client_tell(client,
                        &(struct gw_message){.type = GW_TYPE(NOTICE),
                                             .code = ht_errname(HT_EBUSY),
-                                            .reason = GW_TOO_MANY});
+                                            .reason = GW_TOO_MANY,
+                                            .taken = gw_session_taken(client)});
     }
     return false;
 }

@@ -95,6 +95,7 @@ struct gw_client {
     /* The client's calls and casts (call/op.h). */
     TAILQ_HEAD(gw_ops, gw_op) waiting; /* in order; the first is being sent */
     struct gw_ops parked;   /* in order; they wait for a host of their entity */
+    struct gw_ops called;   /* sent and not answered; streams are not here */
     ht_timer_id park_timer; /* 0: not set */
     unsigned ops_count;     /* waiting, or called and not answered */
     /* the first waiting op has requested the description of its target */

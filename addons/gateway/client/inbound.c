@@ -5,6 +5,7 @@
 #include "addons/gateway/call/op.h"
 #include "addons/gateway/client/login.h"
 #include "addons/gateway/client/rights.h"
+#include "addons/gateway/client/session.h"
 #include "addons/gateway/net/state.h"
 
 /* ---- groups ------------------------------------------------------------- */
@@ -91,8 +92,12 @@ static bool login(struct gw_client *client, const struct gw_message *in)
 
 static void on_login(struct gw_client *client, struct gw_message *in)
 {
-    if (login(client, in)) {
-        gw_send_ok(client, in);
+    if (login(client, in) && in->msg_id[0] != '\0') {
+        gw_send(client, &(struct gw_message){
+                            .type = GW_TYPE(OK),
+                            .to = in->from,
+                            .msg_id = in->msg_id,
+                            .expires_ms = gw_session_expires_ms(client)});
     }
 }
 
@@ -134,6 +139,12 @@ static void on_op(struct gw_client *client, struct gw_message *in)
     gw_op_start(client, in, false);
 }
 
+static void on_cancel(struct gw_client *client, struct gw_message *in)
+{
+    gw_stream_steer(client, in);
+    gw_op_cancel(client, in->msg_id);
+}
+
 static void on_answer(struct gw_client *client, struct gw_message *in)
 {
     gw_asked_answer(client, in);
@@ -172,7 +183,7 @@ void gw_inbound(struct gw_client *client, ht_bytes data)
         [GW_TYPE(ACK)] = on_ack,
         [GW_TYPE(PING)] = on_ping,
         [GW_TYPE(MORE)] = gw_stream_steer,
-        [GW_TYPE(CANCEL)] = gw_stream_steer,
+        [GW_TYPE(CANCEL)] = on_cancel,
         [GW_TYPE(REPLY)] = on_answer,
         [GW_TYPE(ERROR)] = on_answer,
     };

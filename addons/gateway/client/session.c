@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <time.h>
 
 #include "addons/gateway/client/login.h"
 #include "addons/gateway/client/rights.h"
@@ -194,9 +195,33 @@ void gw_session_detach(struct gw_client *client,
 
 /* ---- the welcome -------------------------------------------------------- */
 
+uint64_t gw_session_taken(const struct gw_client *client)
+{
+    return client->messages_in -
+           (client->session != NULL ? client->session->read_before : 0);
+}
+
+uint64_t gw_session_expires_ms(const struct gw_client *client)
+{
+    /* A later end would not fit into a number of JavaScript. */
+    const uint64_t last_s = UINT64_C(1) << 40;
+    uint64_t end_s, now_ms;
+    struct timespec now;
+
+    if (client->identity == NULL) {
+        return 0;
+    }
+    end_s = client->identity->token.expires_s;
+    end_s = end_s < last_s ? end_s : last_s;
+    (void)clock_gettime(CLOCK_REALTIME, &now);
+    now_ms = (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
+    return end_s * 1000 > now_ms ? end_s * 1000 - now_ms : 1;
+}
+
 static void
 welcome(struct gw_client *client, bool resumed, const char *not_resumed)
 {
+    const ht_gateway_config *config = client->gateway->config;
     struct gw_session *s = client->session;
     char token[TOKEN_BYTES], hex[2 * GW_SECRET_BYTES + 1];
 
@@ -211,7 +236,13 @@ welcome(struct gw_client *client, bool resumed, const char *not_resumed)
                                .resumed = resumed,
                                .not_resumed = not_resumed,
                                .received = gw_queue_before_next(&client->queue),
-                               .grace_ms = client->gateway->config->grace_ms,
+                               .grace_ms = config->grace_ms,
+                               .taken = gw_session_taken(client),
+                               .rate = config->messages_per_second_max,
+                               .burst = config->messages_burst_max,
+                               .calls = config->calls_max,
+                               .expires_ms = gw_session_expires_ms(client),
+                               .message_bytes = config->message_bytes_max,
                            });
     sodium_memzero(token, sizeof(token));
     sodium_memzero(hex, sizeof(hex));
@@ -227,6 +258,7 @@ static void begin(struct gw_client *client, const char *not_resumed)
         gw_client_close(client, GW_CLOSE_INTERNAL, "out of memory");
         return;
     }
+    client->session->read_before = client->messages_in;
     welcome(client, false, not_resumed);
 }
 

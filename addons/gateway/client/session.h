@@ -45,6 +45,9 @@ struct gw_session {
     struct hti_unauthenticated_conn unauthenticated;
     struct gw_client *client;
     uint8_t secret[GW_SECRET_BYTES];
+    /* The client's messages_in when the session began.  The difference is the
+     * field `taken`. */
+    uint64_t read_before;
     uint64_t deadline_ms;   /* while detached */
     _Atomic uint64_t bytes; /* its part of gateway->away_bytes */
     bool detached;
@@ -76,6 +79,15 @@ HT_MUSTUSE ht_err gw_session_resume(struct gw_client *client,
 /* The client has received that many numbered messages.  HT_EINVAL: more than
  * were sent, or it has not said hello. */
 HT_MUSTUSE ht_err gw_session_ack(struct gw_client *client, uint64_t received);
+
+/* Returns the number of the client's messages that the gateway has read since
+ * the session began, or since the connection began if there is no session.
+ * After a resume, the client sends exactly the later messages again. */
+uint64_t gw_session_taken(const struct gw_client *client);
+/* Returns how much longer the client's token is valid, which is at least 1, or
+ * 0 if it has no token.  It is a duration, because the client's clock may be
+ * wrong. */
+uint64_t gw_session_expires_ms(const struct gw_client *client);
 
 /* Call it in the client's turn, when the connection from address was lost.  The
  * session then waits for the client.  The limits on connections, in total and

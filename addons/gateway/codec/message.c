@@ -61,6 +61,12 @@ static const struct field fields[] = {
     [27] = {"key", TEXT, AT(key), GW_NAME_MAX, 0},
     [28] = {"traceparent", TEXT, AT(traceparent), GW_NAME_MAX, 0},
     [29] = {"demand", NUMBER, AT(demand), INT64_MAX, 0},
+    [30] = {"taken", NUMBER, AT(taken), 0, GW_TYPE(WELCOME)},
+    [31] = {"rate", NUMBER, AT(rate), 0, 0},
+    [32] = {"burst", NUMBER, AT(burst), 0, 0},
+    [33] = {"calls", NUMBER, AT(calls), 0, 0},
+    [34] = {"expires_ms", NUMBER, AT(expires_ms), 0, 0},
+    [35] = {"message_bytes", NUMBER, AT(message_bytes), 0, 0},
 };
 #define FIELDS_END (sizeof(fields) / sizeof(fields[0]))
 

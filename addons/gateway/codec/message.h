@@ -77,6 +77,12 @@ struct gw_message {
     uint64_t limit;
     struct gw_texts joined;
     struct gw_texts left;
+    uint64_t taken;
+    uint64_t rate;
+    uint64_t burst;
+    uint64_t calls;
+    uint64_t expires_ms;
+    uint64_t message_bytes;
 
     /* The memory that the fields of a message point to after it was read. */
     json_t *root;

@@ -3,23 +3,11 @@
 
 #include <stddef.h>
 
-/* Lets the assembler include the file, because C17 cannot. */
-#define FILE_OF(name, suffix)                                                  \
-    __asm__(".section .rodata\n"                                               \
-            ".hidden gw_" #name "_" #suffix "\n"                               \
-            ".global gw_" #name "_" #suffix "\n"                               \
-            ".hidden gw_" #name "_" #suffix "_end\n"                           \
-            ".global gw_" #name "_" #suffix "_end\n"                           \
-            "gw_" #name "_" #suffix ":\n"                                      \
-            ".incbin \"addons/view/dashboard/" #name "." #suffix "\"\n"        \
-            "gw_" #name "_" #suffix "_end:\n"                                  \
-            ".byte 0\n"                                                        \
-            ".previous\n");                                                    \
-    extern const char gw_##name##_##suffix[], gw_##name##_##suffix##_end[]
+#include "addons/gateway/codec/embed.h"
 
-FILE_OF(dashboard, html);
-FILE_OF(dashboard, css);
-FILE_OF(dashboard, js);
+GW_EMBED(gw_dashboard_html, "addons/view/dashboard/dashboard.html");
+GW_EMBED(gw_dashboard_css, "addons/view/dashboard/dashboard.css");
+GW_EMBED(gw_dashboard_js, "addons/view/dashboard/dashboard.js");
 
 const struct gw_dashboard_file gw_dashboard_files[] = {
     {"/dashboard", "text/html; charset=utf-8", gw_dashboard_html,

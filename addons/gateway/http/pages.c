@@ -18,6 +18,7 @@
 struct gw_pages {
     pthread_mutex_t lock;
     struct gw_page *by_path;
+    struct gw_page *fallback; /* NULL: none */
     unsigned loads; /* of the directory; only the thread that loads uses it */
 };
 
@@ -95,6 +96,7 @@ void gw_pages_free(struct gw_pages *pages)
     {
         drop(pages, page);
     }
+    gw_page_unref(pages->fallback);
     pthread_mutex_destroy(&pages->lock);
     free(pages);
 }
@@ -113,6 +115,10 @@ struct gw_page *gw_pages_get(struct gw_pages *pages, const char *path)
 
     pthread_mutex_lock(&pages->lock);
     page = find(pages, path);
+    if (page == NULL && pages->fallback != NULL &&
+        strcmp(path, pages->fallback->path) == 0) {
+        page = pages->fallback;
+    }
     if (page != NULL) {
         atomic_fetch_add(&page->refs, 1);
     }
@@ -197,6 +203,16 @@ ht_err gw_pages_put(struct gw_pages *pages,
                     size_t len)
 {
     return put(pages, path, content_type, data, len, 0);
+}
+
+ht_err gw_pages_set_fallback(struct gw_pages *pages,
+                             const char *path,
+                             const char *content_type,
+                             const void *data,
+                             size_t len)
+{
+    pages->fallback = page_new(path, content_type, data, len);
+    return pages->fallback != NULL ? HT_OK : HT_ENOMEM;
 }
 
 /* ---- a directory -------------------------------------------------------- */

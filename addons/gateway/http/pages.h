@@ -37,6 +37,14 @@ HT_MUSTUSE ht_err gw_pages_put(struct gw_pages *pages,
                                const char *content_type,
                                const void *data,
                                size_t len);
+/* Sets the page that is served at path while no other page has that path.  Call
+ * it at most once, before other threads use the table.  Fails with HT_ENOMEM.
+ */
+HT_MUSTUSE ht_err gw_pages_set_fallback(struct gw_pages *pages,
+                                        const char *path,
+                                        const char *content_type,
+                                        const void *data,
+                                        size_t len);
 /* Adds each file of a directory as /NAME, and index.html also as /.
  * Subdirectories are skipped.  It removes the pages of files that an earlier
  * load found and that are gone now.  A file of unknown type is an error, whose

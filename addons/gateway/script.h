@@ -1,0 +1,13 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* script.h - the JavaScript client, bindings/js/hardtack.js, which is compiled
+ * into the gateway's library. */
+#ifndef GW_SCRIPT_H
+#define GW_SCRIPT_H
+
+#include "addons/gateway/http/pages.h"
+
+/* Serves the client as /hardtack.js, unless the user has a page of that name.
+ * Call it once, before the gateway accepts clients.  Fails with HT_ENOMEM. */
+HT_MUSTUSE ht_err gw_script_serve(struct gw_pages *pages);
+
+#endif /* GW_SCRIPT_H */
