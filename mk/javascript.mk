@@ -4,3 +4,7 @@
 # The gateway embeds the client, and ccache does not see that it has changed.
 $(BUILD)/addons/gateway/script.o: bindings/js/hardtack.js
 $(BUILD)/addons/gateway/script.o: export CCACHE_DISABLE = 1
+
+.PHONY: javascript-types
+javascript-types: ## write the .d.ts files of bindings/js from its JSDoc comments
+	$(Q)scripts/javascript-types

@@ -72,6 +72,7 @@ struct gw_client {
     ht_ref ref;
     char name[32]; /* "client-<hex>", a registered name; "" for HTTP */
     enum gw_encoding encoding;
+    bool canonical; /* It has asked for protobuf's canonical JSON. */
     enum gw_transport transport;
     struct gw_conn *conn; /* NULL in the state DETACHED */
     /* NULL if the client has not said hello; it then ends with its

@@ -110,7 +110,7 @@ static void on_hello(struct gw_client *client, struct gw_message *in)
     }
     err = in->type == GW_TYPE(HELLO)
               ? gw_session_hello(client)
-              : gw_session_resume(client, in->resume, in->received);
+              : gw_session_resume(client, in->resume, in->msg_id, in->received);
     if (err != HT_OK) {
         gw_send_error(client, in, err,
                       err == HT_EINVAL ? "hello was said already" : "");

@@ -15,6 +15,8 @@
 #include "base/table.h"
 
 #define ATTACH_TIMEOUT_MS 5000
+/* A resume can be repeated if its msg_id has at least so many bytes. */
+#define RESUME_ID_MIN 16
 #define TOKEN_BYTES                                                            \
     (sizeof(((struct gw_client *)0)->name) + 1 + 2 * GW_SECRET_BYTES + 1)
 
@@ -24,6 +26,9 @@ struct gw_handover {
     UT_hash_handle hh; /* by id */
     uint8_t id[GW_SECRET_BYTES];
     uint8_t secret[GW_SECRET_BYTES]; /* the one that the session must have */
+    /* A hash of that secret and the resume's msg_id; zero if the resume cannot
+     * be repeated. */
+    uint8_t resume[GW_SECRET_BYTES];
     uint64_t received;
     enum gw_encoding encoding;
     struct gw_conn *conn;
@@ -323,6 +328,7 @@ static const char *parse_token(struct gw_client *client,
 
 ht_err gw_session_resume(struct gw_client *client,
                          const char *token,
+                         const char *msg_id,
                          uint64_t received)
 {
     struct gw_handover *t;
@@ -341,6 +347,11 @@ ht_err gw_session_resume(struct gw_client *client,
         free(t);
         begin(client, why);
         return HT_OK;
+    }
+    if (strlen(msg_id) >= RESUME_ID_MIN) {
+        (void)crypto_generichash(t->resume, sizeof(t->resume),
+                                 (const uint8_t *)msg_id, strlen(msg_id),
+                                 t->secret, sizeof(t->secret));
     }
     t->received = received;
     /* The connection's input is being handled at this moment, so move the
@@ -426,6 +437,19 @@ void gw_session_move(struct gw_client *client)
 
 /* ---- being asked -------------------------------------------------------- */
 
+/* Whether the handover has the session's secret, or repeats the resume whose
+ * welcome may have been lost. */
+static bool is_rightful(const struct gw_client *client,
+                        const struct gw_handover *t)
+{
+    const struct gw_session *s = client->session;
+
+    return sodium_memcmp(s->secret, t->secret, sizeof(s->secret)) == 0 ||
+           (client->messages_in == s->read_at_resume &&
+            !sodium_is_zero(t->resume, sizeof(t->resume)) &&
+            sodium_memcmp(s->last_resume, t->resume, sizeof(t->resume)) == 0);
+}
+
 /* The reason why the session may not be resumed; NULL: it may. */
 static const char *refusal(struct gw_client *client,
                            const struct gw_handover *t)
@@ -435,8 +459,7 @@ static const char *refusal(struct gw_client *client,
 
     if (s == NULL || client->closing ||
         atomic_load(&s->unauthenticated.evicted) || s->moving ||
-        s->wanted != NULL ||
-        sodium_memcmp(s->secret, t->secret, sizeof(s->secret)) != 0) {
+        s->wanted != NULL || !is_rightful(client, t)) {
         return "no such session here";
     }
     if (t->encoding != client->encoding) {
@@ -474,6 +497,8 @@ static void take_over(struct gw_client *client, struct gw_handover *t)
 
     t->conn = NULL;
     memcpy(client->address, t->address, sizeof(client->address));
+    memcpy(client->session->last_resume, t->resume, sizeof(t->resume));
+    client->session->read_at_resume = client->messages_in;
     client->introduced = false;
     if (t->identity != NULL) {
         gw_identity_free(client->identity);

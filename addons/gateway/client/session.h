@@ -18,6 +18,11 @@
  * resumed.  So a stolen token is useless as soon as the rightful client has
  * resumed.
  *
+ * The welcome itself may be lost, and the client then knows only the old token.
+ * So if its message "resume" had a long msg_id, it may repeat that message,
+ * until the gateway reads anything else from it.  A thief of the token does not
+ * know the msg_id.
+ *
  * Thread: the scheduler thread that serves the client. */
 #ifndef GW_CLIENT_SESSION_H
 #define GW_CLIENT_SESSION_H
@@ -45,6 +50,10 @@ struct gw_session {
     struct hti_unauthenticated_conn unauthenticated;
     struct gw_client *client;
     uint8_t secret[GW_SECRET_BYTES];
+    /* A hash of the secret and the msg_id of the last resume, and the client's
+     * messages_in at that time. */
+    uint8_t last_resume[GW_SECRET_BYTES];
+    uint64_t read_at_resume;
     /* The client's messages_in when the session began.  The difference is the
      * field `taken`. */
     uint64_t read_before;
@@ -75,6 +84,7 @@ HT_MUSTUSE ht_err gw_session_hello(struct gw_client *client);
  * one. */
 HT_MUSTUSE ht_err gw_session_resume(struct gw_client *client,
                                     const char *token,
+                                    const char *msg_id,
                                     uint64_t received);
 /* The client has received that many numbered messages.  HT_EINVAL: more than
  * were sent, or it has not said hello. */

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "addons/gateway/codec/message.h"
 
-#include <hardtack/token.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -44,7 +43,7 @@ static const struct field fields[] = {
     [10] = {"timeout_ms", NUMBER, AT(timeout_ms), UINT32_MAX - 1, 0},
     [11] = {"all", BOOL, AT(all), 1, 0},
     [12] = {"members", BOOL, AT(members), 1, 0},
-    [13] = {"token", TEXT, AT(token), HT_TOKEN_TEXT_MAX, 0},
+    [13] = {"token", TEXT, AT(token), GW_TOKEN_MAX, 0},
     [14] = {"resume", TEXT, AT(resume), GW_NAME_MAX, 0},
     [15] = {"received", NUMBER, AT(received), INT64_MAX, GW_TYPE(WELCOME)},
     [16] = {"code", TEXT, AT(code), 0, 0},
@@ -67,6 +66,7 @@ static const struct field fields[] = {
     [33] = {"calls", NUMBER, AT(calls), 0, 0},
     [34] = {"expires_ms", NUMBER, AT(expires_ms), 0, 0},
     [35] = {"message_bytes", NUMBER, AT(message_bytes), 0, 0},
+    [36] = {"tracestate", TEXT, AT(tracestate), 1024, 0},
 };
 #define FIELDS_END (sizeof(fields) / sizeof(fields[0]))
 

@@ -20,6 +20,7 @@
 #define GW_TO_MAX     600
 #define GW_NAME_MAX   255 /* for method and label */
 #define GW_MSG_ID_MAX 128
+#define GW_TOKEN_MAX  16384 /* a JWT is longer than Hardtack's own tokens */
 /* The size of a buffer for the reason of an error. */
 #define GW_REASON_MAX 256
 
@@ -61,6 +62,7 @@ struct gw_message {
     uint64_t demand;
     const char *key;
     const char *traceparent;
+    const char *tracestate;
     bool all;
     bool members;
     const char *token;
