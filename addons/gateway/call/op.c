@@ -53,7 +53,7 @@ void gw_op_end(struct gw_op *op, ht_err err, const char *reason)
  * the gateway, between the nodes of entities, and what the store tells actors.
  * A client that could use them could close another client's connection, or tell
  * an actor that it holds a global name. */
-static bool is_reserved(const char *method)
+bool gw_method_is_reserved(const char *method)
 {
     static const char *const beginnings[] = {
         "gateway.", "HtGlobal", "KvEvents",  "HtDeliver", "HtAsk",
@@ -107,7 +107,7 @@ static ht_err check(struct gw_op *op, char reason[GW_REASON_MAX])
         return gw_fail(reason, HT_EARGS,
                        "\"key\" is for a member of a group, or an entity");
     }
-    if (is_reserved(op->in.method)) {
+    if (gw_method_is_reserved(op->in.method)) {
         return gw_fail(reason, HT_EDENIED, "%s is not for clients",
                        op->in.method);
     }

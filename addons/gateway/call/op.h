@@ -68,6 +68,8 @@ void gw_op_end(struct gw_op *op, ht_err err, const char *reason);
  * HT_ECANCELLED.  An unknown msg_id is ignored, because the answer may be on
  * its way. */
 void gw_op_cancel(struct gw_client *client, const char *msg_id);
+/* Whether only actors may use the method, so that no rule allows it. */
+bool gw_method_is_reserved(const char *method);
 /* Sends the waiting ops, until one must wait for an answer. */
 void gw_ops_pump(struct gw_client *client);
 /* The client ends: frees the waiting ops. */
@@ -77,6 +79,8 @@ void gw_ops_end(struct gw_client *client);
 
 /* Whether the target is TYPE/ID, and no actor has that name. */
 bool gw_is_entity(ht_node *node, const ht_target *target);
+/* Returns a host of the type of the entity TYPE/ID, or none. */
+ht_ref gw_find_host(ht_node *node, const char *entity);
 /* Finds op's target and the description of its service.  If client->asking is
  * set afterwards, the description has been requested, and its arrival will call
  * gw_ops_pump().  If op->hostless is set, the op cannot be sent yet. */
