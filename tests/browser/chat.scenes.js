@@ -10,7 +10,7 @@ const EXAMPLE = path.join(__dirname, "..", "..", "examples", "chat");
 const PASSWORD = "correct horse";
 
 class Chat {
-  constructor(scene) { this.scene = scene; this.nodes = {}; }
+  constructor(scene, announces) { this.scene = scene; this.announces = announces; this.nodes = {}; }
 
   async start(names) {
     const { scene } = this;
@@ -33,7 +33,7 @@ class Chat {
       ...(others.length ? [] : ["--kv-bootstrap"]), ...others.flatMap((other) => ["--connect", other.address()]));
     await node.sees(...others);
     this.nodes[name] = node;
-    node.run("call", "chat-operator", "Gateway", JSON.stringify({ address: `localhost:${node.gateway}` }));
+    if (this.announces) node.run("call", "chat-operator", "Gateway", JSON.stringify({ address: `localhost:${node.gateway}` }));
     if (others.length) others[0].run("raft", "add", node.full);
   }
 
@@ -63,8 +63,8 @@ async function hears(scene, page, wanted) {
   assert.deepStrictEqual(await texts(page), wanted);
 }
 
-async function started(scene, names = ["a", "b", "c"]) {
-  const chat = new Chat(scene);
+async function started(scene, names = ["a", "b", "c"], announces = true) {
+  const chat = new Chat(scene, announces);
   await chat.start(names);
   return chat;
 }
@@ -150,7 +150,8 @@ const resumed = async (node) => Number(/sessions_resumed_total\{result="resumed"
   await (await fetch(node.url("/metrics"))).text())[1]);
 
 async function cutAndResumed(scene) {
-  const chat = await started(scene, ["a", "b"]);
+  // A page that knew another gateway would go there after a second.
+  const chat = await started(scene, ["a", "b"], false);
   const wire = await cable(scene, chat.nodes.a.gateway);
   const alice = await chat.page("alice", "a", {}, `http://localhost:${wire.port}/`);
   const bob = await chat.page("bob", "b");

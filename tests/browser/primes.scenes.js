@@ -17,12 +17,10 @@ async function primes(scene) {
   assert.ok(JSON.parse(a.run("call", "primes", "Tested", "{}")).value < 5000);
 
   const few = await page.evaluate(async () => {
-    const { stream } = await import("/stream.js");
-    const socket = new WebSocket(`ws://${location.host}/ws`);
+    const ht = (await import("/hardtack.js")).connect();
     const got = [];
-    await new Promise((resolve) => { socket.onopen = resolve; });
-    for await (const prime of stream(socket, { to: "primes", method: "List", payload: { below: 10 } }, 1)) got.push(prime.value);
-    await stream(socket, { to: "primes", method: "Lost" }).next().catch((error) => got.push(error.code));
+    for await (const prime of ht.stream("primes", "List", { below: 10 }, { window: 1 })) got.push(prime.value);
+    await ht.stream("primes", "Lost").next().catch((error) => got.push(error.code));
     return got.join();
   });
   assert.strictEqual(few, "2,3,5,7,HT_ENOVARIANT");

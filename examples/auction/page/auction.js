@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Shows the rooms and the player's purse.
-import { Connection } from "./connection.js";
+import { connect } from "/hardtack.js";
 
 const LOTS = {
   galley: ["A barrel of hardtack, hardly bitten", "The cook's copper kettle", "Forty limes", "A cheese that has been round the Horn"],
@@ -12,13 +12,12 @@ const LOOK_MS = 1000;
 
 const $ = (selector, parent = document) => parent.querySelector(selector);
 const titleOf = (room, lot = 0) => LOTS[room]?.[lot % LOTS[room].length] ?? `Lot ${lot + 1} of ${room}`;
-const complain = (error) => { $("#error").textContent = error.message; };
-const groups = new Map();
-let connection, player;
+const complain = (error) => { $("#error").textContent = error.reason; };
+let ht, player;
 
 // Looks at an entity whenever it says that it has changed.  It also looks at intervals, because
 // that message can be lost with a node.
-function follow(type, id, section, show) {
+async function follow(type, id, section, show) {
   let busy = false;
   let again = false;
   async function look() {
@@ -26,17 +25,16 @@ function follow(type, id, section, show) {
     if (busy) return;
     busy = true;
     const late = setTimeout(() => showHome(section, `${type}/${id} does not answer yet`, true), LOOK_MS);
-    await connection.call(`${type}/${id}`, "Look").then((state) => {
+    await ht.call(`${type}/${id}`, "Look").then((state) => {
       show(state);
       showHome(section, `${type}/${id} lives on ${state.node}`, false);
-    }, complain);
+    }, (error) => showHome(section, `${type}/${id} does not answer: ${error.reason}`, true));
     clearTimeout(late);
     busy = false;
     if (again) look();
   }
-  groups.set(`group:${type}-${id}`, look);
   setInterval(look, LOOK_MS);
-  look();
+  for await (const _ of ht.subscribe(`group:${type}-${id}`)) look();
 }
 
 function showHome(section, text, late) {
@@ -46,7 +44,7 @@ function showHome(section, text, late) {
 
 function bid(offer) {
   $("#error").textContent = "";
-  connection.call(`purse/${player}`, "Bid", offer).catch(complain);
+  ht.call(`purse/${player}`, "Bid", offer).catch(complain);
 }
 
 function showRoom(section, room, { lot = 0, knocks = 0, best, sold }) {
@@ -76,13 +74,15 @@ function enter(name) {
   player = sessionStorage.player = name;
   const ports = new URLSearchParams(location.search).get("ports")?.match(/\d+/g) ?? [];
   const hosts = new Set([location.host, ...ports.map((port) => `${location.hostname}:${port}`)]);
-  connection = new Connection([...hosts], groups, (text) => { $("#status").textContent = text; });
+  // The deadline leaves time for another node to take over the entities of one that has died.
+  ht = connect([...hosts].map((host) => `${location.protocol}//${host}`), { timeout: 30000 });
+  ht.onstatus = ({ state, node }) => { $("#status").textContent = state === "online" ? `connected to ${node}` : "looking for a node"; };
   for (const room of Object.keys(LOTS)) {
     const section = $("#rooms").appendChild($("template").content.firstElementChild.cloneNode(true));
     section.id = room;
-    follow("room", room, section, (sale) => showRoom(section, room, sale));
+    follow("room", room, section, (sale) => showRoom(section, room, sale)).catch(complain);
   }
-  follow("purse", player, $("#purse"), showPurse);
+  follow("purse", player, $("#purse"), showPurse).catch(complain);
   $("form").hidden = true;
   $("main").hidden = false;
 }

@@ -1,28 +1,25 @@
 // SPDX-License-Identifier: Apache-2.0
-// A connection to the chat that outlives its WebSockets and the nodes that they lead to.
+// What the chat does, on top of the gateway's client.
 //
 //   const chat = new Chat({ places: ["host:port"], token, user });
 //   chat.on("message", (m, old) => ...)   somebody spoke; old: before we came
-//   chat.on("state", (state, words) => ...)   "connecting", "online", "waiting", "out"
+//   chat.on("state", (state, words) => ...)   "connecting", "online", "out"
 //   chat.on("attached"), ("missed", { gap }), ("people", count, people), ("failed", key, reason)
 //   chat.say("normal", "hello"), chat.say("@bob", "psst")
 //
 // Each message is given once, whatever happens to connections and nodes.  What is said is sent again, with the same
 // key, until there is an answer; the chat ignores it if it has it already.
+import { connect } from "/hardtack.js";
 
-const PROTOCOL = "hardtack.json.v1";
-const COUNTED = new Set(["call", "reply", "ok", "error", "message", "members"]);
-const QUIET_MS = 25000; // without a sound the connection is asked, then given up
+const urlOf = (place) => `${location.protocol}//${place}/`;
 
 export class Chat {
   constructor({ places, token, user }) {
-    Object.assign(this, { places, token, user, place: places[0], last: "0", guild: "" });
+    Object.assign(this, { places, token, user, last: "0", guild: "" });
     this.handlers = {};
     this.outbox = new Map(); // key -> what is being said
-    this.calls = new Map(); // msg_id -> { resolve, reject }
     this.number = 0;
-    this.tries = 0;
-    this.session = null; // of the gateway: { resume, place, received }
+    this.session = null; // of the gateway: { attached }
     this.stamp = Math.random().toString(36).slice(2, 10);
   }
 
@@ -31,174 +28,75 @@ export class Chat {
 
   state(name, words = "") { this.now = name; this.emit("state", name, words); }
 
-  // ---- the socket
+  // ---- being there
 
   connect() {
-    clearTimeout(this.timer);
-    this.state("connecting", this.tries ? "reconnecting" : "connecting");
-    const scheme = location.protocol === "https:" ? "wss" : "ws";
-    const socket = this.socket = new WebSocket(`${scheme}://${this.place}/`, PROTOCOL);
-    const mine = (fn) => (event) => { if (this.socket === socket) fn(event); };
-    // A node that is gone may not even refuse.
-    this.timer = setTimeout(() => { if (socket.readyState === WebSocket.CONNECTING) socket.close(); }, 4000);
-    socket.onopen = mine(() => this.opened());
-    socket.onmessage = mine((event) => this.receive(JSON.parse(event.data)));
-    socket.onclose = mine((event) => this.closed(event));
+    this.state("connecting");
+    this.ht = connect(this.places.map(urlOf), { token: this.token });
+    this.ht.onstatus = (status) => this.changed(status);
+    this.ht.handle("Message", (m) => {
+      this.last = m.id;
+      this.give(m, false);
+    });
+    this.ht.handle("Missed", (missed) => {
+      for (const m of missed.messages) this.give(m, true);
+      this.last = missed.last;
+      this.emit("missed", missed);
+    });
+    this.ht.handle("Online", ({ gateways, count, people }) => {
+      this.places = [...new Set([this.place, ...gateways, ...this.places])].slice(0, 64);
+      this.ht.urls = this.places.map(urlOf);
+      this.emit("people", count, people);
+    });
+    this.ht.handle("Kicked", ({ reason }) => this.out(reason));
   }
 
-  opened() {
-    const { session } = this;
-    this.watch();
-    if (session && session.place === this.place) {
-      this.send({ type: "resume", resume: session.resume, received: session.received, token: this.token });
-    } else {
-      this.session = null;
-      this.send({ type: "hello", token: this.token });
-    }
-  }
-
-  // Half-open connections say nothing, and do not close either.
-  watch() {
-    clearTimeout(this.timer);
-    this.timer = setTimeout(() => {
-      this.send({ type: "ping" });
-      this.timer = setTimeout(() => this.drop(), 5000);
-    }, QUIET_MS);
-  }
-
-  drop() {
-    const socket = this.socket;
-    this.socket = null;
-    socket?.close();
-    this.closed({ code: 1006 });
-  }
-
-  closed({ code }) {
-    clearTimeout(this.timer);
-    this.attachedAt = null;
+  changed({ state, url, resumed, error }) {
     if (this.now === "out") return;
-    if (code === 4001) { this.out("another tab of this browser took over"); return; }
-    this.tries++;
-    // The same node first: it may still hold our session.  Then the others, in turn.
-    if (this.tries > 2) {
-      const at = this.places.indexOf(this.place);
-      this.place = this.places[(at + 1) % this.places.length];
+    if (state === "closed") this.out(error.reason);
+    else if (error?.code === "HT_EAUTH") this.out("log in again: " + error.reason);
+    else if (state !== "online") this.state("connecting");
+    else {
+      this.place = new URL(url).host;
+      if (!resumed) this.attach(this.session = { attached: false });
+      else if (this.session.attached) this.online();
     }
-    const wait = Math.min(100 * 2 ** Math.min(this.tries, 6), 4000) * (0.5 + Math.random());
-    this.state("waiting", "reconnecting");
-    this.timer = setTimeout(() => this.connect(), this.tries === 1 ? 50 : wait);
+  }
+
+  // The chat's actor sends to a session only after this call.
+  async attach(session) {
+    if (session !== this.session) return;
+    try {
+      const { user } = await this.ht.call("chat", "Attach", { last: this.last, guild: this.guild });
+      if (session !== this.session) return;
+      this.user = user;
+      session.attached = true;
+      this.online();
+      this.emit("attached");
+    } catch (e) {
+      if (session !== this.session) return;
+      if (e.code === "HT_EAUTH" || e.code === "HT_EDENIED") this.out(e.reason);
+      else setTimeout(() => this.attach(session), 300 + 300 * Math.random());
+    }
+  }
+
+  online() {
+    this.state("online", this.place);
+    for (const what of this.outbox.values()) if (!what.failed) this.sendOne(what);
   }
 
   out(why) {
-    this.state("out", why);
-    clearTimeout(this.timer);
-    const socket = this.socket;
-    this.socket = null;
-    socket?.close();
-    this.failCalls("left");
-  }
-
-  send(message) {
-    if (this.socket?.readyState === WebSocket.OPEN) this.socket.send(JSON.stringify(message));
-  }
-
-  // ---- messages
-
-  receive(m) {
-    this.watch();
-    if (COUNTED.has(m.type) && this.session && ++this.session.received % 20 === 0) {
-      this.send({ type: "ack", received: this.session.received });
-    }
-    switch (m.type) {
-      case "welcome": return this.welcome(m);
-      case "reply": return this.settle(m.msg_id, (call) => call.resolve(m.payload));
-      case "error": return this.settle(m.msg_id, (call) => call.reject(m));
-      case "message": return this.heard(m.method, m.payload);
-      case "drain": this.move(); return undefined;
-      case "notice":
-        if (m.code === "HT_EAUTH" || m.code === "HT_EEXPIRED") this.out("log in again: " + m.reason);
-        return undefined;
-      default: return undefined;
-    }
-  }
-
-  // This node is going.
-  move() {
-    const at = this.places.indexOf(this.place);
-    this.place = this.places[(at + 1) % this.places.length];
     this.session = null;
-    this.drop();
+    this.state("out", why);
+    this.ht.close();
   }
 
-  welcome(m) {
-    this.session = { resume: m.resume, place: this.place, received: m.resumed ? this.session?.received ?? 0 : 0 };
-    if (m.resumed && this.attached) {
-      this.tries = 0;
-      this.state("online", this.place);
-      this.sendOutbox();
-      return;
-    }
-    this.failCalls("lost");
-    this.attach();
-  }
-
-  settle(id, fn) {
-    const call = this.calls.get(id);
-    if (call) { this.calls.delete(id); fn(call); }
-  }
-
-  failCalls(why) {
-    const calls = [...this.calls.values()];
-    this.calls.clear();
-    for (const call of calls) call.reject({ code: "LOST", reason: why });
-  }
-
-  call(method, payload) {
-    const msg_id = `${this.stamp}-${++this.number}`;
-    return new Promise((resolve, reject) => {
-      this.calls.set(msg_id, { resolve, reject });
-      this.send({ to: "chat", method, payload, msg_id });
-    });
-  }
-
-  async attach() {
-    const { socket } = this;
-    try {
-      const { user } = await this.call("Attach", { last: this.last, guild: this.guild });
-      if (this.socket !== socket) return;
-      this.user = user;
-      this.attached = true;
-      this.tries = 0;
-      this.state("online", this.place);
-      this.emit("attached");
-      this.sendOutbox();
-    } catch (e) {
-      if (this.socket !== socket || e.code === "LOST") return;
-      if (e.code === "HT_EAUTH" || e.code === "HT_EDENIED") this.out(e.reason);
-      else setTimeout(() => { if (this.socket === socket) this.attach(); }, 300 + 300 * Math.random());
-    }
-  }
+  // After a Kicked.
+  comeBack() { this.connect(); }
 
   async joinGuild(guild) {
-    await this.call("JoinGuild", { guild });
+    await this.ht.call("chat", "JoinGuild", { guild });
     this.guild = guild;
-  }
-
-  heard(method, p) {
-    if (method === "Message") {
-      this.last = p.id;
-      this.give(p, false);
-    } else if (method === "Missed") {
-      for (const m of p.messages) this.give(m, true);
-      this.last = p.last;
-      this.emit("missed", p);
-    } else if (method === "Online") {
-      const others = p.gateways.filter((place) => place !== this.place);
-      this.places = [this.place, ...others, ...this.places.filter((place) => place !== this.place && !others.includes(place))].slice(0, 64);
-      this.emit("people", p.count, p.people);
-    } else if (method === "Kicked") {
-      this.out(p.reason);
-    }
   }
 
   give(m, old) {
@@ -222,28 +120,21 @@ export class Chat {
     if (what) this.sendOne(what);
   }
 
-  // After a Kicked.
-  comeBack() {
-    this.tries = 0;
-    this.session = null;
-    this.connect();
-  }
-
+  // The client must not repeat this call in a new session, because Attach has to come first there.
   async sendOne(what) {
-    if (this.now !== "online") return; // when it is
+    const { session } = this;
     what.failed = false;
+    if (this.now !== "online" || what.sentIn === session) return; // online() sends it
+    what.sentIn = session;
     try {
-      await this.call("Say", { channel: what.channel, text: what.text, key: what.key });
+      await this.ht.call("chat", "Say", { channel: what.channel, text: what.text, key: what.key });
       this.outbox.delete(what.key);
     } catch (e) {
-      if (e.code === "LOST" || !this.outbox.has(what.key)) return; // again when we are back
+      if (what.sentIn === session) what.sentIn = null;
+      if (this.now !== "online" || session !== this.session || !this.outbox.has(what.key)) return;
       what.failed = true;
       this.emit("failed", what.key, e.reason);
     }
-  }
-
-  sendOutbox() {
-    for (const what of this.outbox.values()) if (!what.failed) this.sendOne(what);
   }
 }
 

@@ -227,7 +227,7 @@ function drawPeople(count, people) {
 
 // ---- being there
 
-const WORDS = { connecting: "connecting…", waiting: "reconnecting…", out: "left" };
+const WORDS = { connecting: "connecting…", out: "left" };
 
 function onState(state, words) {
   $("status").textContent = state === "online" ? "online" : WORDS[state];

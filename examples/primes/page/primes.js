@@ -1,19 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 // Asks for two hundred million primes, and takes a hundred for each click.
-import { stream } from "./stream.js";
+import { connect } from "/hardtack.js";
 
 const list = document.querySelector("#primes");
 const button = document.querySelector("button");
-const socket = new WebSocket(`${location.origin.replace("http", "ws")}/ws`);
+let shown = 0;
 
-socket.onopen = async () => {
-  let shown = 0;
-  try {
-    for await (const prime of stream(socket, { to: "primes", method: "List", payload: { below: 2 ** 32 - 1 } })) {
-      list.append(`${prime.value} `);
-      if (++shown % 100 === 0) await new Promise((resolve) => { button.onclick = resolve; });
-    }
-  } catch (error) {
-    button.replaceWith(`The stream has ended: ${error.message}`);
+try {
+  for await (const prime of connect().stream("primes", "List", { below: 2 ** 32 - 1 })) {
+    list.append(`${prime.value} `);
+    if (++shown % 100 === 0) await new Promise((resolve) => { button.onclick = resolve; });
   }
-};
+} catch (error) {
+  button.replaceWith(`The stream has ended: ${error.reason}`);
+}
