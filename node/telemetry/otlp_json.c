@@ -53,14 +53,24 @@ static void put_comma(struct hti_bytes *out)
     }
 }
 
+/* JSON has the 64-bit numbers of protobuf as strings, so all values are. */
+static void put_pair(struct hti_bytes *out,
+                     const char *key,
+                     const char *type,
+                     const char *value)
+{
+    put_comma(out);
+    put_text(out, "{\"key\":", key);
+    put_text(out, ",\"value\":{", type);
+    put_text(out, ":", value);
+    put(out, "}}");
+}
+
 static void
 put_attribute(struct hti_bytes *out, const char *key, const char *value)
 {
     if (value[0] != '\0') {
-        put_comma(out);
-        put_text(out, "{\"key\":", key);
-        put_text(out, ",\"value\":{\"stringValue\":", value);
-        put(out, "}}");
+        put_pair(out, key, "stringValue", value);
     }
 }
 
@@ -76,14 +86,44 @@ static void put_name(struct hti_bytes *out, const ht_span *span)
     put_text(out, ",\"name\":", name);
 }
 
+/* An RPC's service is the actor's name or the entity's type.  OpenTelemetry has
+ * renamed rpc.system to rpc.system.name, and collectors may know either. */
+static void put_rpc_attributes(struct hti_bytes *out, const ht_span *span)
+{
+    const char *at = strchr(span->to_node, '@');
+    char service[HTI_SPAN_TEXT_BYTES];
+
+    (void)hti_utf8_copy(service, sizeof service, span->actor,
+                        strcspn(span->actor, "/"));
+    put_attribute(out, "rpc.system", "hardtack");
+    put_attribute(out, "rpc.method", span->method);
+    put_attribute(out, "hardtack.actor", span->actor);
+    put_attribute(out, "hardtack.node", span->to_node);
+    put_attribute(out, "rpc.system.name", "hardtack");
+    put_attribute(out, "rpc.service", service);
+    put_attribute(out, "server.address", at != NULL ? at + 1 : "");
+    if (span->kind != HTI_SPAN_CAST) {
+        put_attribute(out, "rpc.response.status_code",
+                      ht_errname(span->result));
+    }
+}
+
 static void put_attributes(struct hti_bytes *out, const ht_span *span)
 {
+    bool lacks_error = span->result != HT_OK;
+
     put(out, ",\"attributes\":[");
     if (span->kind != HTI_SPAN_OWN) {
-        put_attribute(out, "rpc.system", "hardtack");
-        put_attribute(out, "rpc.method", span->method);
-        put_attribute(out, "hardtack.actor", span->actor);
-        put_attribute(out, "hardtack.node", span->to_node);
+        put_rpc_attributes(out, span);
+    }
+    for (const struct hti_span_attribute *a = span->attributes; a != NULL;
+         a = a->next) {
+        put_pair(out, a->key, a->is_number ? "intValue" : "stringValue",
+                 a->value);
+        lacks_error = lacks_error && strcmp(a->key, "error.type") != 0;
+    }
+    if (lacks_error) {
+        put_attribute(out, "error.type", ht_errname(span->result));
     }
     put(out, "]");
 }
@@ -101,11 +141,15 @@ put_span(struct hti_bytes *out, const ht_span *span, uint64_t offset)
         put_id(out, ",\"parentSpanId\":", span->parent.span_id,
                sizeof context->span_id);
     }
+    if (span->state != NULL) {
+        put_text(out, ",\"traceState\":", hti_trace_state_text(span->state));
+    }
     put_name(out, span);
     snprintf(numbers, sizeof numbers,
              ",\"kind\":%d,\"startTimeUnixNano\":\"%llu\","
              "\"endTimeUnixNano\":\"%llu\"",
-             (int)span->kind, (unsigned long long)span->begin_ns + offset,
+             (int)span->exported_kind,
+             (unsigned long long)span->begin_ns + offset,
              (unsigned long long)span->end_ns + offset);
     put(out, numbers);
     put_attributes(out, span);
@@ -117,8 +161,9 @@ put_span(struct hti_bytes *out, const ht_span *span, uint64_t offset)
     put(out, "}");
 }
 
-unsigned
-hti_otlp_take_batch(ht_node *node, const char *service, struct hti_bytes *out)
+unsigned hti_otlp_take_batch(ht_node *node,
+                             const struct hti_pairs *resource,
+                             struct hti_bytes *out)
 {
     uint64_t offset = hti_wall_offset_ns(node);
     unsigned count = 0;
@@ -127,15 +172,16 @@ hti_otlp_take_batch(ht_node *node, const char *service, struct hti_bytes *out)
     out->len = 0;
     out->failed = false;
     put(out, "{\"resourceSpans\":[{\"resource\":{\"attributes\":[");
-    put_attribute(out, "service.name", service);
-    put_attribute(out, "service.instance.id", ht_node_name(node));
+    for (size_t i = 0; i < resource->count; i++) {
+        put_attribute(out, resource->at[i].key, resource->at[i].value);
+    }
     put(out, "]},\"scopeSpans\":[{\"scope\":{\"name\":\"hardtack\","
              "\"version\":\"" HT_VERSION "\"},\"spans\":[");
     for (;
          count < HTI_OTLP_BATCH_SPANS && (span = hti_spans_take(node)) != NULL;
          count++) {
         put_span(out, span, offset);
-        hti_free(span);
+        hti_span_free(span);
     }
     put(out, "]}]}]}");
     return count;

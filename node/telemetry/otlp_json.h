@@ -9,13 +9,14 @@
 #include <hardtack.h>
 
 #include "base/bytes.h"
+#include "node/telemetry/otlp_pairs.h"
 
 #define HTI_OTLP_BATCH_SPANS 512
 
 /* Takes up to a batch of the node's queued spans, and replaces the content of
- * out by their request.  Returns their number, also if out has failed.  service
- * must be printable UTF-8. */
-unsigned
-hti_otlp_take_batch(ht_node *node, const char *service, struct hti_bytes *out);
+ * out by their request.  Returns their number, also if out has failed. */
+unsigned hti_otlp_take_batch(ht_node *node,
+                             const struct hti_pairs *resource,
+                             struct hti_bytes *out);
 
 #endif /* HTI_NODE_TELEMETRY_OTLP_JSON_H */

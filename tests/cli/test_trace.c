@@ -314,7 +314,11 @@ static void keep_span(json_t *span, unsigned node)
 static unsigned export_batch(unsigned node)
 {
     struct hti_bytes body = {0};
-    unsigned count = hti_otlp_take_batch(ht_sim_node(sim, node), "a\"b", &body);
+    const struct hti_pairs own = {
+        {{(char *)"service.name", (char *)"a\"b"},
+         {(char *)"service.instance.id", (char *)names[node]}},
+        2};
+    unsigned count = hti_otlp_take_batch(ht_sim_node(sim, node), &own, &body);
     json_t *json = json_loadb((const char *)body.data, body.len,
                               JSON_REJECT_DUPLICATES, NULL);
     json_t *resource, *spans;
