@@ -96,8 +96,10 @@ static const ht_setting node[] = {
      NODE(US, spin_us),
      .standard = 50,
      .max = 1000000,
-     .help = "How long an idle thread polls before it sleeps.  More reduces "
-             "latency and uses more CPU."},
+     .help =
+         "The longest that an idle thread polls before it sleeps.  It "
+         "polls only while its pauses are mostly well below this time.  More "
+         "reduces latency and uses more CPU."},
     {.name = "admin_socket",
      PROGRAM(TEXT, admin_socket),
      .value = "PATH | none",
