@@ -17,7 +17,8 @@ FUZZERS   := $(patsubst tests/fuzz/%.c,build/fuzz/%,$(wildcard tests/fuzz/fuzz_*
 tests: all $(TESTS) $(EX_TESTS) $(CXX_TESTS) $(SH_TESTS) $(TOOLS) $(addprefix $(BUILD)/bench/,link local mesh gateway scale) ## build the tests
 	@:
 
-test: setup ## install what is needed, build, run the tests
+test: ## install what is needed, build, run the tests
+	$(Q)scripts/setup --tests
 	$(Q)$(MAKE) --no-print-directory -j$$(nproc) tests
 	$(Q)scripts/run-tests $(BUILD) $(patsubst $(BUILD)/%,%,$(TESTS) $(EX_TESTS) $(CXX_TESTS) $(SH_TESTS))
 
