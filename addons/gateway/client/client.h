@@ -37,11 +37,12 @@
 #include "addons/gateway/codec/queue.h"
 #include "base/tree.h"
 
-struct gw_conn;     /* net/conn.h */
-struct gw_dedupe;   /* call/dedupe.h */
-struct gw_identity; /* login.h */
-struct gw_loop;     /* net/loop.h */
-struct gw_session;  /* session.h */
+struct gw_conn;       /* net/conn.h */
+struct gw_dedupe;     /* call/dedupe.h */
+struct gw_identity;   /* login.h */
+struct gw_login_wait; /* login.h */
+struct gw_loop;       /* net/loop.h */
+struct gw_session;    /* session.h */
 
 enum gw_transport {
     GW_HTTP,      /* one request at a time */
@@ -78,8 +79,9 @@ struct gw_client {
     /* NULL if the client has not said hello; it then ends with its
      * connection. */
     struct gw_session *session;
-    struct gw_identity *identity; /* NULL: not logged in */
-    struct gw_queue queue;        /* the numbered messages */
+    struct gw_identity *identity;     /* NULL: not logged in */
+    struct gw_login_wait *login_wait; /* NULL: no login waits for a key */
+    struct gw_queue queue;            /* the numbered messages */
     /* gw_client_close() was called: the session has ended. */
     bool closing;
     /* its identity has been logged; see gw_client_introduce() */

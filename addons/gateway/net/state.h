@@ -18,6 +18,7 @@
 #include "addons/gateway/client/session.h"
 #include "addons/gateway/net/loop.h"
 
+struct gw_issuers; /* token/issuer.h */
 struct gw_keys;    /* client/login.h */
 struct gw_names;   /* http/hosts.h */
 struct gw_pages;   /* http/pages.h */
@@ -37,6 +38,7 @@ struct ht_gateway {
     ht_gateway_config *config; /* our copy, with all defaults, without lists */
     _Atomic(struct gw_rules *) rules;
     struct gw_keys *keys;
+    struct gw_issuers *issuers;
     struct gw_names *names;
     struct gw_pages *pages;
     struct gw_proxies *proxies;                  /* NULL: none is trusted */
