@@ -56,11 +56,19 @@ static const struct kind kinds[] = {
                        "TIME",
                        "a time such as 50us or 1ms",
                        NULL},
+    [HT_SETTING_MS_OR_OFF] =
+        {{{"ms", 1}, {"s", 1000}, {"m", 60000}, {"h", 3600000}},
+         3600000000u,
+         "off",
+         "TIME",
+         "a time with its unit, such as 500ms, 5s or 2m",
+         NULL},
 };
 
 static bool is_number(ht_setting_type type)
 {
-    return type >= HT_SETTING_PORT && type <= HT_SETTING_US;
+    return (type >= HT_SETTING_PORT && type <= HT_SETTING_US) ||
+           type == HT_SETTING_MS_OR_OFF;
 }
 
 static uint64_t min_of(const ht_setting *setting)
@@ -127,6 +135,7 @@ static size_t size_of(ht_setting_type type)
     case HT_SETTING_COUNT:
     case HT_SETTING_BYTES:
     case HT_SETTING_MS:
+    case HT_SETTING_MS_OR_OFF:
     case HT_SETTING_US:
     case HT_SETTING_MODE:
     case HT_SETTING_WORD:

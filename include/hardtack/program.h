@@ -65,6 +65,9 @@ typedef enum ht_setting_type {
      * The keyword at position n of that list, counted from 1, sets the bit 1 <<
      * n. */
     HT_SETTING_WORDS,
+    /* A duration as for HT_SETTING_MS, or "off", which is stored as
+     * HT_INFINITE. */
+    HT_SETTING_MS_OR_OFF,
 } ht_setting_type;
 
 /** Describes one setting of a configuration file.  The parser, the range checks
