@@ -308,6 +308,14 @@ HT_API ht_err ht_program_reload(ht_program *program);
  * if a handler hangs.  Does nothing for NULL.
  */
 HT_API void ht_program_stop(ht_program *program);
+/**
+ * Runs a started program to its end as ht_run() does: it handles the signals,
+ * reports when the program is ready, and after SIGTERM or SIGINT stops it as
+ * ht_program_stop() does.  Use it instead of ht_run() to start actors in
+ * between.  `program` is stopped and freed even if an error is returned, which
+ * ht_start_error() explains.
+ */
+HT_API HT_MUSTUSE ht_err ht_program_run(ht_program *program);
 
 #ifdef __cplusplus
 }

@@ -495,3 +495,24 @@ void ht_program_stop(ht_program *program)
         program_free(program);
     }
 }
+
+ht_err ht_program_run(ht_program *program)
+{
+    ht_err err =
+        program != NULL
+            ? hti_program_catch_signals(program, drain_ms_of(program->config))
+            : hti_start_fail(HT_EINVAL, "no program");
+
+    if (program == NULL || err != HT_OK) {
+        ht_program_stop(program);
+        return err;
+    }
+    hti_program_report_crashes(program);
+    err = run(program);
+    drain_and_end(program);
+    hti_logger_flush(program->logger);
+    hti_program_report_crashes(NULL);
+    hti_program_release_signals(program);
+    program_free(program);
+    return err;
+}
