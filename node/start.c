@@ -271,14 +271,15 @@ static ht_err make_loops_or_say(struct hti_server *server)
 static ht_err start_tracing(struct hti_server *server)
 {
     const ht_config *c = &server->settings->c;
+    bool exports =
+        !hti_server_is_simulated(server) && hti_otlp_is_wanted(server->node, c);
     const struct hti_trace_config config = {
-        .one_in = c->trace_collector != NULL ? c->trace_one_in : 0,
+        .one_in = exports || c->trace_collector != NULL ? c->trace_one_in : 0,
         .slow_ms = c->slow_call_ms,
         .format_ref = ht_ref_format};
     ht_err err = hti_spans_configure(server->node, &config);
 
-    return err == HT_OK && c->trace_collector != NULL &&
-                   !hti_server_is_simulated(server)
+    return err == HT_OK && exports
                ? hti_otlp_start(server->node, c, &server->otlp)
                : err;
 }
