@@ -453,17 +453,10 @@ static void loop_look(struct hti_loop *loop)
     poll_descriptors(loop);
 }
 
-/* Waking a sleeping thread takes longer than handling a message, so poll for a
- * short time first.  But not after heartbeats, which nothing follows.  Returns
- * true if something came. */
-static bool loop_spin(struct hti_loop *loop, uint64_t deadline_ns)
+/* Polls until end, but not beyond the deadline.  Returns true if something
+ * came. */
+static bool loop_spin(struct hti_loop *loop, uint64_t end, uint64_t deadline_ns)
 {
-    uint64_t end;
-
-    if (loop->spin_ns == 0 || !loop->expects) {
-        return false;
-    }
-    end = hti_clock_ns() + loop->spin_ns;
     if (deadline_ns < end) {
         end = deadline_ns;
     }
@@ -476,8 +469,37 @@ static bool loop_spin(struct hti_loop *loop, uint64_t deadline_ns)
             return true;
         }
     } while (hti_clock_ns() < end);
-    loop->expects = false;
     return false;
+}
+
+/* Waits for the next work.  Waking a sleeping thread takes longer than handling
+ * a message, so the loop polls first if it expects work soon.  It never does
+ * after heartbeats, which nothing follows. */
+static void loop_pause(struct hti_loop *loop, uint64_t deadline_ns)
+{
+    uint64_t began;
+
+    if (loop->spin_ns == 0 || !loop->expects) {
+        loop_sleep(loop, deadline_ns);
+        return;
+    }
+    began = hti_clock_ns();
+    if (hti_pause_should_poll(&loop->pauses) &&
+        loop_spin(loop, began + loop->spin_ns, deadline_ns)) {
+        /* A poll that takes nearly all of its time costs more than it saves. */
+        hti_pause_ended(&loop->pauses,
+                        hti_clock_ns() - began > loop->spin_ns * 3 / 5
+                            ? HTI_PAUSE_LONG
+                            : HTI_PAUSE_POLLED);
+        return;
+    }
+    loop->expects = false;
+    loop_sleep(loop, deadline_ns);
+    /* A sleep makes a pause longer, by the time that waking takes. */
+    hti_pause_ended(&loop->pauses,
+                    hti_clock_ns() - began > loop->spin_ns * 4 / 5
+                        ? HTI_PAUSE_LONG
+                        : HTI_PAUSE_SHORT);
 }
 
 /* A busy scheduler may have an actor to steal after every round.  This loop's
@@ -533,9 +555,8 @@ bool hti_loop_serve(struct hti_loop *loop)
         outcome = loop_round(loop, TURN_BUDGET, &deadline_ns);
         if (outcome == LEFT) {
             poll_descriptors(loop);
-        } else if (outcome == DONE && !loop_steal(loop) &&
-                   !loop_spin(loop, deadline_ns)) {
-            loop_sleep(loop, deadline_ns);
+        } else if (outcome == DONE && !loop_steal(loop)) {
+            loop_pause(loop, deadline_ns);
         }
     }
     hti_sched_leave(loop->node);

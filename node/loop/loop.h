@@ -17,11 +17,12 @@
  *                  however many messages the turn has sent.
  *   5 descriptors  If work is left, the loop checks the descriptors without
  *                  waiting.  Otherwise it tries to steal a runnable actor from
- *                  another loop, spins for as long as the setting spin_us
- *                  allows, and then sleeps until a descriptor is ready,
- *                  the timerfd fires or another thread wakes it.  While it
- *                  spins, it mostly reads the descriptors that were active
- *                  last, which saves an epoll_wait().
+ *                  another loop.  If it expects a short pause (pause.h), it
+ *                  spins for as long as the setting spin_us allows.  Then it
+ *                  sleeps until a descriptor is ready, the timerfd fires or
+ *                  another thread wakes it.  While it spins, it mostly reads
+ *                  the descriptors that were active last, which saves an
+ *                  epoll_wait().
  *
  * hti_loop.state says whether the loop must be woken by a system call:
  *
@@ -50,6 +51,7 @@
 
 #include "actor/runtime.h"
 #include "base/mpsc.h"
+#include "node/loop/pause.h"
 #include "node/loop/timer.h"
 #include "node/tls/sink.h"
 
@@ -126,6 +128,7 @@ struct hti_loop {
     uint8_t *read_buf;
     struct hti_sink cipher;
     uint64_t spin_ns;
+    struct hti_pauses pauses;
 };
 
 /* Fails with HT_ENOMEM or HT_EIO.  Call hti_loop_fini() even after a

@@ -1,0 +1,64 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* A loop polls in the pauses that are short, and sleeps in the others. */
+#include "node/loop/pause.h"
+#include "tests/lib/check.h"
+
+#define ROUNDS 1000
+
+struct polls {
+    unsigned found, missed;
+};
+
+/* Repeats a pattern of pauses: s is short, L is long, and w is short only if
+ * the loop polls. */
+static struct polls play(struct hti_pauses *pauses, const char *pattern)
+{
+    struct polls polls = {0};
+
+    for (unsigned round = 0; round < ROUNDS; round++) {
+        for (const char *at = pattern; *at != '\0'; at++) {
+            bool polls_now = hti_pause_should_poll(pauses);
+
+            polls.found += polls_now && *at != 'L';
+            polls.missed += polls_now && *at == 'L';
+            hti_pause_ended(pauses, polls_now && *at != 'L' ? HTI_PAUSE_POLLED
+                                    : *at == 's'            ? HTI_PAUSE_SHORT
+                                                            : HTI_PAUSE_LONG);
+        }
+    }
+    return polls;
+}
+
+static void test_long_pauses_are_slept(void **state)
+{
+    struct hti_pauses pauses = {0};
+
+    (void)state;
+    CHECK(play(&pauses, "L").missed < ROUNDS / 20);
+}
+
+static void test_only_the_answer_is_polled_for(void **state)
+{
+    struct hti_pauses pauses = {0};
+    struct polls polls = play(&pauses, "sL");
+
+    (void)state;
+    CHECK(polls.found == ROUNDS && polls.missed < ROUNDS / 20);
+}
+
+static void test_polling_resumes(void **state)
+{
+    static const char *const busy[] = {"s", "w"};
+
+    (void)state;
+    for (size_t i = 0; i < 2; i++) {
+        struct hti_pauses pauses = {0};
+
+        (void)play(&pauses, "L");
+        CHECK(play(&pauses, busy[i]).found > ROUNDS * 9 / 10);
+    }
+}
+
+CHECK_MAIN(cmocka_unit_test(test_long_pauses_are_slept),
+           cmocka_unit_test(test_only_the_answer_is_polled_for),
+           cmocka_unit_test(test_polling_resumes))
