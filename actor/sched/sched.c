@@ -10,7 +10,9 @@
  *
  * Waking a thread costs more than handling a message.  So a scheduler is woken
  * only when its empty queue gets an actor, and an idle scheduler is woken to
- * help only when at least two actors wait in one queue. */
+ * help only when at least two actors wait in one queue.  Actors that a
+ * connection has made runnable get that help only once their callbacks turn out
+ * to be slow, because quick ones are better off on the connection's core. */
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>
@@ -22,6 +24,12 @@
 
 #define LAST_ITEMS 16 /* see hti_sched_end_turn() */
 #define TAKE_SCAN  64 /* how far hti_queue_take() searches a run queue */
+
+/* A turn is quick if it takes at most QUICK_NS, and QUICK_ITEM_NS for each
+ * item. Moving an item and its answer between cores costs about as much. */
+#define QUICK_NS      UINT64_C(20000)
+#define QUICK_ITEM_NS UINT64_C(1000)
+#define EAGER_TURNS   64
 
 _Thread_local struct hti_thread hti_thread;
 
@@ -148,6 +156,11 @@ HTI_RARE void hti_wake_helper(ht_node *node)
 {
     uint64_t idle = atomic_load(&node->idle_scheds);
 
+    if (hti_thread.node == node && !hti_thread.in_turn &&
+        hti_thread.eager_turns == 0) {
+        hti_thread.help_withheld = true;
+        return;
+    }
     while (idle != 0) {
         uint64_t bit = idle & (~idle + 1);
 
@@ -228,10 +241,44 @@ static void fire_deadlines(struct hti_sched *s)
     }
 }
 
+/* Runs the actors for which no helper was woken.  It reads the clock after 1,
+ * 3, 7 and so on items, and wakes helpers as soon as the turn is not quick. */
+static unsigned run_without_help(struct hti_sched *s, unsigned budget)
+{
+    unsigned handled = 0;
+
+    hti_thread.help_withheld = false;
+    for (unsigned slice = 1; slice < budget / 2; slice *= 2) {
+        unsigned queued;
+
+        handled += hti_run_actors(s, slice);
+        queued = atomic_load(&s->queued);
+        if (queued == 0 || hti_thread.end_turn) {
+            break;
+        }
+        if (hti_now(s->node) - s->now_ns > QUICK_NS + handled * QUICK_ITEM_NS) {
+            hti_thread.eager_turns = EAGER_TURNS;
+            for (unsigned i = 1; i < queued && i < s->node->scheds_count; i++) {
+                hti_wake_helper(s->node);
+            }
+            break;
+        }
+    }
+    return handled;
+}
+
 static void run_actors(struct hti_sched *s, unsigned budget)
 {
-    unsigned handled = hti_run_actors(s, budget);
+    unsigned handled = 0;
 
+    if (hti_thread.help_withheld) {
+        handled = run_without_help(s, budget);
+    } else if (hti_thread.eager_turns > 0 && atomic_load(&s->queued) > 1) {
+        hti_thread.eager_turns--;
+    }
+    if (handled < budget) {
+        handled += hti_run_actors(s, budget - handled);
+    }
     if (hti_thread.last_items != 0) {
         hti_thread.end_turn = false;
         handled += hti_run_actors(s, hti_thread.last_items);

@@ -29,8 +29,11 @@ struct hti_thread {
     bool in_turn;
     bool end_turn; /* End the turn after this callback: hti_sched_end_turn(). */
     uint8_t last_items; /* how many items other actors may handle after that */
-    bool apart;      /* The scheduler is lost, and settled actors are parked. */
-    ht_actor *actor; /* the actor whose callback runs, or NULL */
+    bool apart; /* The scheduler is lost, and settled actors are parked. */
+    bool
+        help_withheld; /* No other scheduler was woken for the queued actors. */
+    uint8_t eager_turns; /* For so many turns, help is not withheld. */
+    ht_actor *actor;     /* the actor whose callback runs, or NULL */
     /* Set during a turn if the scheduler can be handed off (handoff.h). */
     struct hti_worker *worker;
     /* affinity.c judges the running actor's turn by the next three fields. */
