@@ -2,20 +2,22 @@
 /* link.c - actors on two nodes in two processes over loopback.
  *
  *   link rpc SIZE SECONDS ENC WAIT CALLERS   p50 p99 in us, calls/s
- *   link cast SIZE SECONDS ENC               messages/s, every one counted,
- *                                            its number and its end checked
- *   link beside SIZE SECONDS ENC WORK        a call of 64 B alone, and beside
- *                                            casts of SIZE that fill the link
- *                                            to an actor that works WORK us for
- *                                            each: ratio of their p50, p50
- *                                            and p99 in us, casts/s, and their
- *                                            share of the rate without calls
- *   link connect COUNT ENC                   dial until ready: p50 in us
- *   link memory PEERS ENC                    resident bytes a connected peer
+ *   link paced RATE SECONDS ENC              RATE calls of 64 B a second, at
+ * even intervals: the processor time of both nodes in % of a core, and p50 link
+ * cast SIZE SECONDS ENC               messages/s, every one counted, its number
+ * and its end checked link beside SIZE SECONDS ENC WORK        a call of 64 B
+ * beside casts of SIZE that fill the link to an actor that works WORK us for
+ * each: p50 and p99 in us, casts/s, and their share of the rate alone link
+ * connect COUNT ENC                   dial until ready: p50 in us link memory
+ * PEERS ENC                    resident bytes a connected peer
  *
- * ENC: none, cookie.  WAIT: spin (poll before sleeping, long enough to stay
- * awake), block (never poll), one (never poll, both on one processor).
+ * ENC: none, cookie, or unix for a Unix socket.  WAIT: default, spin (poll
+ * before sleeping, long enough to stay awake), block (never poll), or one
+ * (never poll, both on one processor).  The last three pin each node to a
+ * processor.  Schedulers, timeouts and mailboxes are the defaults, unless the
+ * variable SCHEDULERS has a number.
  */
+#include <signal.h>
 #include <stdatomic.h>
 
 #include "bench/node.h"
@@ -71,17 +73,11 @@ static ht_err server_handle(ht_actor *self, const ht_msg *msg, ht_call call)
 static void serve(ht_node *node)
 {
     static const ht_behavior behavior = {.handle = server_handle};
-    ht_actor_spec spec = {.behavior = &behavior,
-                          .name = "server",
-                          .mailbox_messages_max = UINT32_MAX,
-                          .mailbox_bytes_max = UINT32_MAX};
+    ht_actor_spec spec = {.behavior = &behavior, .name = "server"};
     ht_ref ref;
 
     must(ht_spawn(node, &spec, &ref), "spawn");
     spec.name = "sink";
-    if (work_us > 0) {
-        spec.mailbox_messages_max = spec.mailbox_bytes_max = 0;
-    }
     must(ht_spawn(node, &spec, &ref), "spawn");
 }
 
@@ -92,6 +88,7 @@ static struct {
     uint8_t *payload;
     size_t size;
     uint64_t start, end;
+    bool paced; /* otherwise each call follows the answer to the last */
     uint32_t *samples;
     _Atomic size_t count;
     _Atomic int running;
@@ -114,18 +111,17 @@ static void rpc_done(ht_actor *self, const ht_reply *reply, void *arg)
             rpc.samples[i] = (uint32_t)(t - sent);
         }
     }
-    if (t < rpc.end) {
+    if (t < rpc.end && !rpc.paced) {
         rpc_next(self);
-    } else {
+    } else if (!rpc.paced) {
         atomic_fetch_sub(&rpc.running, 1);
     }
 }
 
 static void rpc_next(ht_actor *self)
 {
-    ht_err err =
-        ht_call_async(self, rpc.to, "echo", rpc.payload, rpc.size, HT_INFINITE,
-                      rpc_done, (void *)(uintptr_t)now_ns(), NULL);
+    ht_err err = ht_call_async(self, rpc.to, "echo", rpc.payload, rpc.size, 0,
+                               rpc_done, (void *)(uintptr_t)now_ns(), NULL);
 
     if (err != HT_OK) {
         atomic_fetch_add(&rpc.failed, 1);
@@ -206,6 +202,82 @@ static int run_rpc(size_t size, double seconds, int callers)
     printf("p50_us=%.2f p99_us=%.2f calls_s=%.0f\n", us[0], us[1], calls_s);
     ht_node_free(node);
     server_stop(&server);
+    free(rpc.payload);
+    return 0;
+}
+
+/* ---- at a modest rate --------------------------------------------------- */
+
+static ht_err on_beats(ht_actor *self, int fd, int events, void *arg)
+{
+    char beats[64];
+
+    (void)events;
+    (void)arg;
+    for (ssize_t n = read(fd, beats, sizeof(beats));
+         n > 0 && now_ns() < rpc.end; n--) {
+        rpc_next(self);
+    }
+    return HT_OK;
+}
+
+static ht_err paced_init(ht_actor *self, void *arg)
+{
+    return ht_watch(self, *(int *)arg, HT_READ, on_beats, NULL);
+}
+
+static double cpu_seconds(pid_t pid)
+{
+    struct timespec used = {0};
+    clockid_t clock;
+
+    if (clock_getcpuclockid(pid, &clock) == 0) {
+        clock_gettime(clock, &used);
+    }
+    return (double)used.tv_sec + (double)used.tv_nsec / 1e9;
+}
+
+static int run_paced(uint64_t rate, double seconds)
+{
+    static const ht_behavior behavior = {.init = paced_init,
+                                         .handle = rpc_handle};
+    struct server server;
+    ht_node *node;
+    double used;
+    int beats[2];
+    pid_t drummer;
+
+    must(pipe(beats) == 0 ? HT_OK : HT_EIO, "pipe");
+    drummer = fork();
+    if (drummer == 0) {
+        close(beats[0]);
+        beat(beats[1], rate);
+        _exit(0);
+    }
+    server = server_start(serve, server_cpu);
+    node = client_of(&server);
+    rpc.to = ht_find(node, "server");
+    rpc_payload(64);
+    rpc.samples = calloc(SAMPLES_MAX, sizeof(*rpc.samples));
+    rpc.paced = true;
+    rpc.start = now_ns() + 200000000u;
+    rpc.end = rpc.start + (uint64_t)(seconds * 1e9);
+    must(ht_spawn(node, &(ht_actor_spec){.behavior = &behavior, .arg = beats},
+                  NULL),
+         "spawn");
+    usleep(200000);
+    used = -cpu_seconds(getpid()) - cpu_seconds(server.pid);
+    usleep((useconds_t)(seconds * 1e6));
+    used += cpu_seconds(getpid()) + cpu_seconds(server.pid);
+    must(rpc.failed == 0 ? HT_OK : HT_EFAILED, "call");
+    ht_node_free(node);
+    server_stop(&server);
+    kill(drummer, SIGKILL);
+    waitpid(drummer, NULL, 0);
+    printf("percent=%.1f p50_us=%.2f calls_s=%.0f\n", 100 * used / seconds,
+           percentile(rpc.samples, rpc.count, 0.5),
+           (double)rpc.count / seconds);
+    free(rpc.samples);
     free(rpc.payload);
     return 0;
 }
@@ -295,8 +367,15 @@ static bool all_received(ht_node *node)
     /* A call of an ordinary thread has no order with the casts: ask until all
      * are there. */
     do {
-        must(ht_call_wait(node, stream.to, "count", NULL, 0, 60000, &reply),
-             "count");
+        ht_err err =
+            ht_call_wait(node, stream.to, "count", NULL, 0, 60000, &reply);
+
+        if (err == HT_EBUSY || err == HT_EOVERLOAD) {
+            ht_reply_fini(&reply);
+            usleep(100);
+            continue;
+        }
+        must(err, "count");
         memcpy(&got, reply.data, sizeof(got));
         ht_reply_fini(&reply);
     } while (got < stream.sent && now_ns() < stream.end + 60000000000u);
@@ -349,7 +428,6 @@ static double stream_rate(void)
 static int run_beside(size_t size, double seconds)
 {
     ht_node *node;
-    double alone[2];
     double beside[2];
     double calls_s, casts_s, casts_alone;
     struct server server = server_start(serve, server_cpu);
@@ -358,9 +436,6 @@ static int run_beside(size_t size, double seconds)
     rpc.to = ht_find(node, "server");
     stream.to = ht_find(node, "sink");
     rpc_payload(64);
-    if (!measure_calls(node, seconds, 1, alone, &calls_s)) {
-        return 1;
-    }
     stream_start(node, size, 2 * seconds + 0.5);
     usleep(100000);
     (void)stream_rate();
@@ -374,10 +449,8 @@ static int run_beside(size_t size, double seconds)
     if (!all_received(node)) {
         return 1;
     }
-    printf(
-        "times_idle=%.2f p50_us=%.2f p99_us=%.2f casts_s=%.0f of_alone=%.2f\n",
-        beside[0] / alone[0], beside[0], beside[1], casts_s,
-        casts_s / casts_alone);
+    printf("p50_us=%.2f p99_us=%.2f casts_s=%.0f of_alone=%.2f\n", beside[0],
+           beside[1], casts_s, casts_s / casts_alone);
     ht_node_free(node);
     server_stop(&server);
     free(rpc.payload);
@@ -442,25 +515,36 @@ static int run_memory(size_t count)
 static int usage(void)
 {
     fprintf(stderr,
-            "usage: link rpc SIZE SECONDS none|cookie block|spin|one CALLERS\n"
-            "       link cast SIZE SECONDS none|cookie\n"
-            "       link beside SIZE SECONDS none|cookie WORK_US\n"
+            "usage: link rpc SIZE SECONDS ENC default|block|spin|one CALLERS\n"
+            "       link paced RATE SECONDS ENC\n"
+            "       link cast SIZE SECONDS ENC\n"
+            "       link beside SIZE SECONDS ENC WORK_US\n"
             "       link connect COUNT none|cookie\n"
-            "       link memory PEERS none|cookie\n");
+            "       link memory PEERS none|cookie\n"
+            "ENC is none, cookie or unix.\n");
     return 2;
 }
 
 int main(int argc, char **argv)
 {
+    const char *count = getenv("SCHEDULERS");
+
+    schedulers = count != NULL ? (unsigned)atoi(count) : 0;
+    spin_us = 0;
+    if (argc == 5 && strcmp(argv[1], "paced") == 0 && set_encryption(argv[4]) &&
+        atol(argv[2]) > 1) {
+        return run_paced((uint64_t)atol(argv[2]), atof(argv[3]));
+    }
     if (argc == 7 && strcmp(argv[1], "rpc") == 0 && set_encryption(argv[4])) {
-        spin_us = strcmp(argv[5], "spin") == 0 ? 1000 : HT_INFINITE;
-        server_cpu = strcmp(argv[5], "one") == 0 ? 0 : 1;
-        pin(0);
+        if (strcmp(argv[5], "default") != 0) {
+            spin_us = strcmp(argv[5], "spin") == 0 ? 1000 : HT_INFINITE;
+            server_cpu = strcmp(argv[5], "one") == 0 ? 0 : 1;
+            pin(0);
+        }
         return run_rpc((size_t)atol(argv[2]), atof(argv[3]), atoi(argv[6]));
     }
     if (argc == 5 && strcmp(argv[1], "cast") == 0 && set_encryption(argv[4]) &&
         atol(argv[2]) > (long)sizeof(uint64_t)) {
-        spin_us = 0;
         return run_cast((size_t)atol(argv[2]), atof(argv[3]));
     }
     if (argc == 6 && strcmp(argv[1], "beside") == 0 &&

@@ -8,6 +8,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/resource.h>
+#include <sys/timerfd.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -54,6 +55,22 @@ static inline double cpu_ns(void)
               1e3 * (double)(r.ru_utime.tv_usec + r.ru_stime.tv_usec);
     }
     return ns;
+}
+
+/* Writes a byte to fd at even intervals, until nobody reads them.  The timers
+ * of actors have only milliseconds, in Erlang too, so a process of its own
+ * paces the contestants' calls. */
+static inline void beat(int fd, uint64_t per_second)
+{
+    const struct timespec every = {.tv_nsec = (long)(1000000000u / per_second)};
+    int timer = timerfd_create(CLOCK_MONOTONIC, 0);
+    uint64_t beats;
+
+    timerfd_settime(timer, 0, &(struct itimerspec){every, every}, NULL);
+    while (read(timer, &beats, sizeof(beats)) > 0 &&
+           write(fd, "........", beats < 8 ? beats : 8) > 0) {
+    }
+    close(timer);
 }
 
 /* Resident bytes of a process. */

@@ -13,6 +13,8 @@
 static ht_encryption encryption = HT_ENCRYPT_NONE;
 static bool transitive;
 static uint32_t spin_us = HT_INFINITE;
+static unsigned schedulers = 1; /* of a server and its client; 0: the default */
+static char unix_socket[64];    /* the server's address; "": it uses TCP */
 
 static inline void must(ht_err err, const char *what)
 {
@@ -39,6 +41,13 @@ static inline ht_node *start(const char *name, int port, unsigned threads)
                         .pending_max = 4096,
                         .pending_per_address_max = 4096};
 
+    if (unix_socket[0] != '\0' && port != 0) {
+        config.port = 0;
+        config.listeners = &(ht_listener_config){.address = unix_socket};
+        config.listeners_count = 1;
+        must(ht_node_start(&config, &node), name);
+        return node;
+    }
     must(ht_node_start(&config, &node), name);
     return node;
 }
@@ -48,7 +57,9 @@ static inline void connect_to(ht_node *node, int port)
     char address[32];
 
     snprintf(address, sizeof(address), "127.0.0.1:%d", port);
-    must(ht_connect_wait(node, address, NULL), "connect");
+    must(ht_connect_wait(node, unix_socket[0] != '\0' ? unix_socket : address,
+                         NULL),
+         "connect");
 }
 
 /* A node in another process. */
@@ -73,7 +84,7 @@ static inline struct server server_start(void (*fill)(ht_node *node), int cpu)
         if (cpu >= 0) {
             pin(cpu);
         }
-        node = start("server", HT_PORT_ANY, 1);
+        node = start("server", HT_PORT_ANY, schedulers);
         fill(node);
         server.port = ht_node_port(node);
         (void)!write(up[1], &server.port, sizeof(server.port));
@@ -91,7 +102,7 @@ static inline struct server server_start(void (*fill)(ht_node *node), int cpu)
 
 static inline ht_node *client_of(const struct server *server)
 {
-    ht_node *node = start("client", 0, 1);
+    ht_node *node = start("client", 0, schedulers);
 
     connect_to(node, server->port);
     return node;
@@ -105,6 +116,11 @@ static inline void server_stop(const struct server *server)
 
 static inline bool set_encryption(const char *name)
 {
+    if (strcmp(name, "unix") == 0) {
+        snprintf(unix_socket, sizeof(unix_socket),
+                 "unix:/tmp/hardtack-bench-%ld", (long)getpid());
+        return true;
+    }
     encryption =
         strcmp(name, "cookie") == 0 ? HT_ENCRYPT_COOKIE : HT_ENCRYPT_NONE;
     return encryption == HT_ENCRYPT_COOKIE || strcmp(name, "none") == 0;

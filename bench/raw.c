@@ -6,7 +6,10 @@
  *                                         (apart; spinning; on one CPU)
  *   raw many SIZE SECONDS COUNT           that many in flight: calls/s
  *   raw cast SIZE SECONDS                 one way: messages/s, counted
- *   raw connect COUNT                     connect and one byte back: p50 in us
+ *   raw beside SIZE SECONDS               rpc of 64 B beside a cast of SIZE,
+ * each on its own socket: p50 p99 in us raw beat RATE RATE bytes a second to
+ * standard output raw connect COUNT                     connect and one byte
+ * back: p50 in us
  */
 #include <arpa/inet.h>
 #include <errno.h>
@@ -340,6 +343,16 @@ static void cast(size_t size, double seconds)
     free(buf);
 }
 
+static void beside(size_t size, double seconds)
+{
+    if (fork() == 0) {
+        close(STDOUT_FILENO);
+        cast(size, seconds + 0.2);
+        _exit(0);
+    }
+    rpc(64, seconds, "block");
+}
+
 static void connects(size_t count)
 {
     struct sockaddr_in address;
@@ -379,13 +392,18 @@ int main(int argc, char **argv)
         many((size_t)atol(argv[2]), atof(argv[3]), (size_t)atol(argv[4]));
     } else if (argc == 4 && strcmp(argv[1], "cast") == 0) {
         cast((size_t)atol(argv[2]), atof(argv[3]));
+    } else if (argc == 4 && strcmp(argv[1], "beside") == 0) {
+        beside((size_t)atol(argv[2]), atof(argv[3]));
+    } else if (argc == 3 && strcmp(argv[1], "beat") == 0 && atol(argv[2]) > 1) {
+        beat(STDOUT_FILENO, (uint64_t)atol(argv[2]));
     } else if (argc == 3 && strcmp(argv[1], "connect") == 0) {
         connects((size_t)atol(argv[2]));
     } else {
         fprintf(
             stderr,
             "usage: raw rpc SIZE SECONDS block|spin|one | many SIZE SECONDS "
-            "COUNT | cast SIZE SECONDS | connect COUNT\n");
+            "COUNT | cast SIZE SECONDS | beside SIZE SECONDS | beat RATE | "
+            "connect COUNT\n");
         return 2;
     }
     return 0;

@@ -1,13 +1,13 @@
 %% SPDX-License-Identifier: Apache-2.0
 %% The same workloads as link.c on Erlang/OTP, for the same run.
 %%   server: erl ... -s hbench server
-%%   client: erl ... -s hbench client SERVER rpc|cast|beside|connect SIZE SECONDS|COUNT
+%%   client: erl ... -s hbench client SERVER rpc|paced|cast|beside|connect SIZE SECONDS|COUNT
 %% and as mesh.c:
 %%           ... -s hbench client SERVER join|group COUNT SECONDS
 %% and those of local.c, in the client alone:
 %%           ... -s hbench client SERVER pingpong|ring|fanin|call|idle|cancel|demonitor N SECONDS
 -module(hbench).
--export([server/0, client/1, sink/0, members/1, seen/1, delivered/0]).
+-export([server/0, client/1, sink/0, members/1, seen/1, delivered/0, cpu_ns/0]).
 
 server() ->
     register(server, spawn(fun() -> server_loop(0) end)),
@@ -18,7 +18,7 @@ server_loop(N) ->
         {data, _} -> server_loop(N + 1);
         {count, From} -> From ! {count, N}, server_loop(N);
         reset -> server_loop(0);
-        {'$gen_call', From, {echo, X}} -> gen_server:reply(From, X), server_loop(N);
+        {echo, From, X} -> From ! {echoed, X}, server_loop(N);
         stop -> halt(0)
     end.
 
@@ -41,6 +41,18 @@ run(rpc, Server, Size, Seconds) ->
     io:format("p50_us=~.2f p99_us=~.2f calls_s=~w~n",
               [lists:nth(N div 2 + 1, Sorted) / 1000,
                lists:nth(N * 99 div 100 + 1, Sorted) / 1000, N div Seconds]);
+run(paced, Server, Rate, Seconds) ->
+    true = net_kernel:connect_node(Server),
+    Beats = open_port({spawn_executable, os:getenv("RAW")},
+                      [{args, ["beat", integer_to_list(Rate)]}, binary, in]),
+    X = binary:copy(<<0>>, 64),
+    Used = fun() -> cpu_ns() + erpc:call(Server, hbench, cpu_ns, []) end,
+    erlang:send_after(200, self(), stop),
+    paced_loop(Beats, {server, Server}, X, 0),
+    Before = Used(),
+    erlang:send_after(Seconds * 1000, self(), stop),
+    N = paced_loop(Beats, {server, Server}, X, 0),
+    io:format("percent=~.1f calls_s=~w~n", [(Used() - Before) / Seconds / 1.0e7, N div Seconds]);
 run(cast, Server, Size, Seconds) ->
     true = net_kernel:connect_node(Server),
     X = binary:copy(<<0>>, Size),
@@ -164,9 +176,25 @@ ring_first(Next, Owner, End, N) ->
 ring_loop(Next) ->
     receive {token, Hops, X} -> Next ! {token, Hops + 1, X}, ring_loop(Next) end.
 
+paced_loop(Beats, To, X, N) ->
+    receive
+        {Beats, {data, Bytes}} ->
+            [To ! {echo, self(), X} || <<_>> <= Bytes],
+            paced_loop(Beats, To, X, N);
+        {echoed, X} -> paced_loop(Beats, To, X, N + 1);
+        stop -> N
+    end.
+
+%% The processor time of this node, of user and system, by its threads.
+cpu_ns() ->
+    lists:sum([binary_to_integer(hd(binary:split(Text, <<" ">>)))
+               || File <- filelib:wildcard("/proc/self/task/*/schedstat"),
+                  {ok, Text} <- [file:read_file(File)]]).
+
 rpc_loop(To, X, Start, End, Acc) ->
     T0 = erlang:monotonic_time(nanosecond),
-    X = gen_server:call(To, {echo, X}),
+    To ! {echo, self(), X},
+    receive {echoed, X} -> ok after 5000 -> halt(1) end,
     T1 = erlang:monotonic_time(nanosecond),
     if T1 div 1000 >= End -> Acc;
        T0 div 1000 >= Start -> rpc_loop(To, X, Start, End, [T1 - T0 | Acc]);
