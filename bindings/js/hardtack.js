@@ -526,7 +526,8 @@ class Connection {
       this.#cutAt = now();
       // A gateway that closes each connection right after its welcome must not get a storm of them.
       const hasWorked = now() - this.#onlineAt > SAME_GATEWAY_MS || this.session?.received !== this.#receivedAtWelcome;
-      if (hasWorked) this.#outage = { stayUntil: now() + SAME_GATEWAY_MS, stays: 0, moves: 0, refusals: 0 };
+      if (hasWorked) this.#outage = { stayUntil: 0, stays: 0, moves: 0, refusals: 0 };
+      this.#outage.stayUntil = now() + SAME_GATEWAY_MS;
     }
     this.#retry(new HardtackError("HT_ENOCONN", `${this.status.url}: ${why}`));
   }
@@ -1045,7 +1046,10 @@ export class Client {
     } else if (message.type === "message" && !message.to?.startsWith("group:")) {
       guarded(() => this.#handlers.get(message.method ?? "")?.(message.payload, { method: message.method ?? "", from: message.from ?? "" }));
     } else if (!request) {
-      for (const reader of this.#readersOf(message.type === "message" ? message.to : message.from)) this.#receiveOfGroup(reader, message);
+      const group = message.type === "message" ? message.to : message.from;
+      for (const reader of [...this.#subscriptions]) {
+        if (message.msg_id ? reader.id === message.msg_id : reader.message.to === group) this.#receiveOfGroup(reader, message);
+      }
     } else if (message.type === "item") {
       request.flowing = request.maybeDone = true;
       request.inbox?.push(message.payload);
@@ -1094,14 +1098,14 @@ export class Client {
     } else if (type === "members" && request.message.members) {
       if (request.flowing) this.#deliver(request, { gap: false, joined, left });
       else if (request.id) request.early.push({ gap: false, joined, left });
-    } else if (type === "ok" && msg_id === request.id) {
+    } else if (type === "ok") {
       Object.assign(request, { id: "", flowing: true, tries: 0, wasUnauthorized: false, deadline: Infinity });
       for (const event of [{ gap: true }, ...request.early.splice(0)]) this.#deliver(request, event);
-    } else if (type === "error" && msg_id === request.id) {
+    } else if (type === "error" && msg_id) {
       // A subscription waits for a connection without limit, but not for a gateway that refuses it.
       request.deadline = Math.min(request.deadline, now() + this.#timeout);
       this.#failed(request, new HardtackError(code, reason));
-    } else if (type === "error" && !msg_id && request.flowing) {
+    } else if (type === "error" && request.flowing) {
       // After these errors the subscription has ended, and a new one succeeds or is refused in the usual way.
       if (["HT_ENOPROC", "HT_EAUTH", "HT_EDENIED"].includes(code) || request.message.members) this.#subscribeAgain(request);
       else this.#deliver(request, { gap: true });
