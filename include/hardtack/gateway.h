@@ -50,6 +50,41 @@ typedef struct ht_gateway_rule {
 } ht_gateway_rule;
 
 /**
+ * An issuer of JSON Web Tokens, such as an OpenID provider, whose tokens the
+ * gateway accepts as logins.  The fields correspond to the settings of
+ * [issuer NAME] in hardtack.conf(5), and docs/logins.md explains them.  Zero
+ * selects the default.  Strings and arrays are copied.
+ */
+typedef struct ht_gateway_issuer {
+    /* The issuer's name in messages.  NULL selects its URL. */
+    const char *name;
+    /* The claim "iss" of its tokens.  Unless keys_file or keys_url is set, the
+     * keys are found at this URL by OpenID Connect Discovery. */
+    const char *url;
+    /* The claim "aud" of a token must contain one of these.  At least one is
+     * required. */
+    const char *const *audiences;
+    size_t audiences_count;
+    /* A file with the issuer's public keys, as JWKS or PEM. */
+    const char *keys_file;
+    /* The URL of the issuer's JWKS. */
+    const char *keys_url;
+    /* A PEM file with the authorities that may sign the certificate of the
+     * issuer's web server.  NULL selects those of the system. */
+    const char *ca;
+    /* The claim that names the user.  NULL selects "sub". */
+    const char *user_claim;
+    /* A text that is put before the user and each claim.  If a gateway has
+     * several issuers, each needs one. */
+    const char *prefix;
+    /* How often the keys are read again. */
+    uint32_t refresh_ms;
+    /* How long before its claim "nbf" a token is accepted. */
+    uint32_t clock_skew_ms;
+    uint64_t reserved[8]; /* must be zero */
+} ht_gateway_issuer;
+
+/**
  * Who may see the dashboard, which consists of the page /dashboard and the
  * actor "hardtack.dashboard".  A client whose login token also gives access to
  * the actor "hardtack.operator" can make changes there.
@@ -149,7 +184,10 @@ typedef struct ht_gateway_config {
      * from the header Forwarded or X-Forwarded-For. */
     const char *const *trusted_proxies;
     size_t trusted_proxies_count;
-    uint64_t reserved[14]; /* must be zero */
+    /* The issuers of JSON Web Tokens that are accepted, at most 16. */
+    const ht_gateway_issuer *issuers;
+    size_t issuers_count;
+    uint64_t reserved[12]; /* must be zero */
 } ht_gateway_config;
 
 /**
@@ -200,7 +238,8 @@ HT_API HT_MUSTUSE ht_err ht_gateway_page(ht_gateway *gateway,
  * Makes the gateway read its files again: the keys for login tokens, the TLS
  * certificate, and the directory of static pages.  After an error, the old keys
  * and certificate stay in use, but any pages that were read before the error
- * are served with their new contents.
+ * are served with their new contents.  The keys of issuers are read again in
+ * the background.
  */
 HT_API ht_err ht_gateway_reload(ht_gateway *gateway);
 /**
@@ -256,8 +295,8 @@ HT_API ht_err ht_gateway_publish(ht_node *node,
 
 /**
  * A component for ht_run() (see hardtack/program.h) that runs a web gateway.
- * It reads the sections [gateway] and [clients NAME] of the configuration file.
- * It starts no gateway unless a port is set.
+ * It reads the sections [gateway], [clients NAME] and [issuer NAME] of the
+ * configuration file.  It starts no gateway unless a port is set.
  */
 extern HT_API const ht_part ht_gateway_part;
 
