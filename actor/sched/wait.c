@@ -165,6 +165,11 @@ bool hti_may_wait(const ht_node *node)
            hti_inbox_wait(hti_inbox_of(a)) == NULL;
 }
 
+bool ht_may_wait(const ht_node *node)
+{
+    return hti_may_wait(node);
+}
+
 HTI_FLAT ht_err hti_wait_init(struct hti_wait *wait,
                               ht_node *node,
                               const char *what)

@@ -52,20 +52,6 @@ static char *this_node(void)
     return (char *)ht_node_name(ht_actor_node(ht_current()));
 }
 
-/* NULL: there is no memory. */
-static Auction__Offer *copy_of(const Auction__Offer *offer)
-{
-    uint8_t *bytes = malloc(auction__offer__get_packed_size(offer) + 1);
-    Auction__Offer *copy = NULL;
-
-    if (bytes != NULL) {
-        copy = auction__offer__unpack(NULL, auction__offer__pack(offer, bytes),
-                                      bytes);
-    }
-    free(bytes);
-    return copy;
-}
-
 /* ---- a purse ------------------------------------------------------------ */
 
 static void purse_look(Auction__Purse_Service *service,
@@ -123,21 +109,15 @@ static void purse_win(Auction__Purse_Service *service,
                       Hardtack__Empty_Closure reply,
                       void *call)
 {
-    Auction__Holdings *purse = change("purse");
-    Auction__Offer **won =
-        reallocarray(purse->won, purse->n_won + 1, sizeof(Auction__Offer *));
+    Auction__Holdings more = AUCTION__HOLDINGS__INIT;
 
     (void)service;
-    if (won != NULL) {
-        purse->won = won;
-        won[purse->n_won] = copy_of(offer);
-    }
-    if (won == NULL || won[purse->n_won] == NULL) {
+    more.won = (Auction__Offer **)&offer;
+    more.n_won = 1;
+    if (ht_message_merge(change("purse"), &more) == HT_OK)
+        reply(&done, call);
+    else
         ht_fail(call, HT_EOVERLOAD, NULL); /* the post comes again */
-        return;
-    }
-    purse->n_won++;
-    reply(&done, call);
 }
 
 /* ---- a room ------------------------------------------------------------- */
@@ -173,18 +153,16 @@ static ht_err refund(const Auction__Offer *offer)
 
 static ht_err accept_offer(Auction__Sale *sale, const Auction__Offer *offer)
 {
-    Auction__Offer *copy = copy_of(offer);
-    ht_err err = copy != NULL ? wind_clock() : HT_ENOMEM;
+    Auction__Sale better = AUCTION__SALE__INIT;
+    ht_err err = wind_clock();
 
     if (err == HT_OK) {
         err = refund(sale->best);
     }
-    auction__offer__free_unpacked(err == HT_OK ? sale->best : copy, NULL);
-    if (err == HT_OK) {
-        sale->best = copy;
-        sale->knocks = 0;
-    }
-    return err;
+    better.best = (Auction__Offer *)offer;
+    sale->knocks = 0;
+    ht_message_remove(sale, &sale->best, HT_ALL);
+    return err != HT_OK ? err : ht_message_merge(sale, &better);
 }
 
 static ht_err sell(Auction__Sale *sale)
@@ -201,7 +179,7 @@ static ht_err sell(Auction__Sale *sale)
     return err;
 }
 
-/* After an error the post comes again. */
+/* After an error the changes are discarded, and the post comes again. */
 static void answer_post(ht_err err, Hardtack__Empty_Closure reply, void *call)
 {
     if (err == HT_OK) {

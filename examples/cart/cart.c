@@ -16,7 +16,6 @@
 
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 
 #include "shop.pb-c.h"
 
@@ -25,30 +24,19 @@
 static const ht_entity_message expire = {
     .name = "expire", .method = "Expire", .after_ms = 86400000};
 
-static bool append(Shop__Items *cart, const char *name)
-{
-    char **names = realloc(cart->names, (cart->n_names + 1) * sizeof(*names));
-
-    if (names == NULL)
-        return false;
-    cart->names = names;
-    names[cart->n_names] = strdup(name);
-    if (names[cart->n_names] == NULL)
-        return false;
-    cart->n_names++;
-    return true;
-}
-
 static void cart_add(Shop__Cart_Service *service,
                      const Shop__Item *item,
                      Shop__Items_Closure reply,
                      void *call)
 {
     Shop__Items *cart = ht_entity_change(ht_current());
+    Shop__Items more = SHOP__ITEMS__INIT;
 
     (void)service;
+    more.names = (char **)&item->name;
+    more.n_names = 1;
     if (ht_entity_post(ht_current(), &expire) == HT_OK &&
-        append(cart, item->name))
+        ht_message_merge(cart, &more) == HT_OK)
         reply(cart, call); /* it leaves when the cart is stored */
     else
         ht_fail(call, HT_EOVERLOAD, "no room");

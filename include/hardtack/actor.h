@@ -457,6 +457,15 @@ HT_API ht_err ht_stop(ht_node *node, ht_ref ref, const char *text);
  * errors as ht_stop().
  */
 HT_API ht_err ht_kill(ht_node *node, ht_ref ref);
+/**
+ * Ends self with HT_EXIT_FAILED as soon as its current callback has returned.
+ * Unlike returning an error, this works in every callback, and gives monitors
+ * and the log (HT-ACTOR-FAILED) a text as the reason.  An entity loses the
+ * changes and answers that it has not stored yet, and the call that it was
+ * handling fails with HT_EFAILED and the text.  Returns HT_ENOPROC in the
+ * terminate callback.
+ */
+HT_API ht_err ht_actor_fail(ht_actor *self, const char *text);
 /** Asks an actor to end after it has handled all messages that are in its
  * mailbox.  Does not wait.  Returns the same errors as ht_stop(). */
 HT_API ht_err ht_drain(ht_node *node, ht_ref ref);
@@ -730,6 +739,12 @@ HT_API bool ht_may_administer(ht_actor *self, ht_call call, const char *what);
  * waits, because the compiler may cache their addresses across the wait.
  * Access them from a separate function that is not inlined. */
 
+/**
+ * Returns whether the caller may use the blocking functions of a node.  That is
+ * true of an actor of that node with ht_actor_spec.waits, and of an ordinary
+ * thread unless the node is single-threaded.
+ */
+HT_API bool ht_may_wait(const ht_node *node);
 /**
  * Suspends the calling actor, which must have ht_actor_spec.waits set.  `ms` is
  * the length of the pause in milliseconds; HT_INFINITE means no limit, and 0

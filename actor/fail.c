@@ -1,0 +1,33 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* fail.c - ends an actor as failed from any of its callbacks, also from one
+ * that cannot return an error.  The bindings of languages that have exceptions
+ * need that. */
+#include <hardtack/layer.h>
+
+#include "actor/lifecycle/lifecycle.h"
+#include "actor/state/state.h"
+
+static ht_err keep_nothing(ht_actor *self)
+{
+    (void)self;
+    return HT_OK;
+}
+
+ht_err ht_actor_fail(ht_actor *self, const char *text)
+{
+    char ref[256];
+
+    if (self == NULL || self != ht_current() || text == NULL) {
+        return HT_EINVAL;
+    }
+    ht_node_log(self->node, HT_LOG_ERROR, "HT-ACTOR-FAILED", "actor=%s text=%s",
+                ht_ref_format(self->node, ht_self(self), ref, sizeof(ref)),
+                text);
+    /* A layer must not keep what a failed callback has half done.  Replacing
+     * its hook spares every other callback a test. */
+    if (self->layer != NULL) {
+        self->layer->after = keep_nothing;
+    }
+    return hti_actor_control(self->node, self->self_pid, HTI_CONTROL_STOP,
+                             HT_EXIT_FAILED, text);
+}

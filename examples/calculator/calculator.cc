@@ -1,0 +1,26 @@
+// SPDX-License-Identifier: Apache-2.0
+// calculator.cc - a server whose actor is an object of a C++ class.
+#include <hardtack.hpp>
+
+#include "calculator.pb-c.h"
+
+struct Calculator {
+    void div(const Calc__Operands &in, ht::reply<Calc__Result> reply)
+    {
+        if (in.b == 0)
+            throw ht::error(HT_EARGS, "division by zero");
+        Calc__Result out = CALC__RESULT__INIT;
+        out.value = in.a / in.b;
+        reply(out);
+    }
+};
+
+int main()
+{
+    Calc__Calculator_Service service = {CALC__CALCULATOR__BASE_INIT};
+    service.div = ht::method<&Calculator::div>;
+    ht::node node("calculator.conf");
+    // The object lives as long as the actor.
+    node.spawn<Calculator>("calculator", service);
+    node.run();
+}
