@@ -310,8 +310,9 @@ static int encode(struct message *in)
     char error[JSON_PB_ERROR_MAX] = "";
     uint8_t *data = NULL, *block = NULL;
     size_t len = 0, block_len = 0;
-    ht_err err = hti_json_pb_encode(in->description, method->input, in->json,
-                                    &data, &len, error);
+    ht_err err =
+        (in->canonical ? hti_json_pb_encode_canonical : hti_json_pb_encode)(
+            in->description, method->input, in->json, &data, &len, error);
 
     if (err != HT_OK) {
         return cli_fail("the arguments of %s do not fit %s: %s", method->name,
@@ -491,11 +492,21 @@ static int run_send(void *arg)
         .name = "scope", CLI_OPTION(TEXT, message, scope), .value = "SCOPE",   \
         .help = "The scope of group:GROUP."                                    \
     }
+#define CANONICAL                                                              \
+    {                                                                          \
+        .name = "canonical", CLI_OPTION(BOOL, message, canonical),             \
+        .help =                                                                \
+            "Print the answer in protobuf's canonical JSON: with names in "    \
+            "lowerCamelCase, without default values, and with maps as "        \
+            "objects."                                                         \
+    }
+
 static const ht_setting call_options[] = {
     {.name = "stream",
      CLI_OPTION(BOOL, message, stream),
      .help = "The method answers with a stream: print each message in a line "
              "as it comes, and wait up to --timeout for each."},
+    CANONICAL,
     RAW_TEXT_SCOPE,
     {.name = NULL}};
 static const ht_setting trace_options[] = {
@@ -503,6 +514,7 @@ static const ht_setting trace_options[] = {
      CLI_OPTION(MS, message, wait_ms),
      .otherwise = "100ms",
      .help = "How long to wait after the answer for work that goes on."},
+    CANONICAL,
     RAW_TEXT_SCOPE,
     {.name = NULL}};
 static const ht_setting cast_options[] = {

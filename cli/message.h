@@ -16,7 +16,7 @@ struct message {
     const char *raw, *term; /* NULL: not given */
     const char *const *texts;
     size_t texts_count;
-    bool all, stream;
+    bool all, stream, canonical;
     uint32_t wait_ms;
 
     bool cast;

@@ -45,9 +45,10 @@ static int decode(const struct message *in, ht_bytes data, json_t **ret_reply)
         return decode_plain(in, data, ret_reply);
     }
     return hti_delimited_decode(data, &bytes) &&
-                   hti_json_pb_decode(in->description, in->typed->output,
-                                      bytes.data, bytes.len, ret_reply,
-                                      error) == HT_OK
+                   (in->canonical ? hti_json_pb_decode_canonical
+                                  : hti_json_pb_decode)(
+                       in->description, in->typed->output, bytes.data,
+                       bytes.len, ret_reply, error) == HT_OK
                ? EXIT_OK
                : cli_fail("the answer of %s is no %s: %s", in->name,
                           in->typed->output, error);
@@ -60,6 +61,15 @@ static int say_error(const struct message *in, ht_err err, const char *reason)
 
     return cli_fail("%s of %s: %s%s%s", in->method, in->name, text,
                     more ? ": " : "", more ? reason : "");
+}
+
+/* Frees value. */
+static int print_json(const struct message *in, json_t *value, bool one_line)
+{
+    if (in->canonical) {
+        return pb_json_print_canonical(value, one_line);
+    }
+    return one_line ? pb_json_print_line(value) : pb_json_print(value);
 }
 
 /* Frees text. */
@@ -100,13 +110,13 @@ static int print(struct message *in,
         if (reply != NULL) {
             (void)json_object_set_new(out, "reply", reply);
         }
-        code = pb_json_print(out);
+        code = print_json(in, out, false);
     } else if (error[0] != '\0') {
         code = say_error(in, cli_err_named(error), reason);
-    } else if (json_is_string(reply)) {
+    } else if (in->typed == NULL && json_is_string(reply)) {
         say_line(reply);
     } else if (reply != NULL) {
-        code = pb_json_print(reply);
+        code = print_json(in, reply, false);
     }
     return error[0] != '\0' || traced != EXIT_OK ? EXIT_FAILED : code;
 }
@@ -162,8 +172,8 @@ static int print_item(const struct message *in, const ht_reply *reply)
     if (code != EXIT_OK) {
         return code;
     }
-    if (!json_is_string(value) || in->cli.client.json) {
-        return pb_json_print_line(value);
+    if (in->typed != NULL || !json_is_string(value) || in->cli.client.json) {
+        return print_json(in, value, true);
     }
     say_line(value);
     return say_now() ? EXIT_OK : EXIT_FAILED;

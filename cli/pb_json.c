@@ -6,6 +6,7 @@
 
 #include "cli/cli.h"
 #include "cli/out.h"
+#include "typed/json/json_real.h"
 #include "typed/json/message_json.h"
 
 json_t *pb_json(const ProtobufCMessage *message)
@@ -31,7 +32,7 @@ void pb_json_unknown(json_t *objects, const char *const *names)
     }
 }
 
-static int print(json_t *value, size_t flags)
+static int print(json_t *value, size_t flags, bool shorten)
 {
     char *text =
         value != NULL ? json_dumps(value, flags | JSON_ENCODE_ANY) : NULL;
@@ -40,7 +41,7 @@ static int print(json_t *value, size_t flags)
     if (text == NULL) {
         return cli_fail("the answer cannot be printed as JSON");
     }
-    say_value(text, strlen(text));
+    say_value(text, shorten ? hti_json_shorten(text) : strlen(text));
     say("\n");
     free(text);
     return EXIT_OK;
@@ -48,12 +49,19 @@ static int print(json_t *value, size_t flags)
 
 int pb_json_print(json_t *value)
 {
-    return print(value, JSON_INDENT(2));
+    return print(value, JSON_INDENT(2), false);
 }
 
 int pb_json_print_line(json_t *value)
 {
-    int code = print(value, JSON_COMPACT);
+    int code = print(value, JSON_COMPACT, false);
+
+    return say_now() ? code : EXIT_FAILED;
+}
+
+int pb_json_print_canonical(json_t *value, bool one_line)
+{
+    int code = print(value, one_line ? JSON_COMPACT : JSON_INDENT(2), true);
 
     return say_now() ? code : EXIT_FAILED;
 }

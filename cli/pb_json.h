@@ -7,6 +7,7 @@
 
 #include <jansson.h>
 #include <protobuf-c/protobuf-c.h>
+#include <stdbool.h>
 #include <stdint.h>
 
 /* Returns NULL if there is no memory, or a string is not UTF-8. */
@@ -21,5 +22,8 @@ void pb_json_unknown(json_t *objects, const char *const *names);
 int pb_json_print(json_t *value);
 /* Print value in a single line, free it, and flush.  Returns an exit code. */
 int pb_json_print_line(json_t *value);
+/* Works as one of these two, but writes each number with no more digits than it
+ * needs. */
+int pb_json_print_canonical(json_t *value, bool one_line);
 
 #endif /* CLI_PB_JSON_H */

@@ -91,4 +91,15 @@ hti_json_pb_decode_canonical(const Hardtack__Admin__Description *description,
                              json_t **ret_value,
                              char error[JSON_PB_ERROR_MAX]);
 
+/* Returns the type of a map's entries, or NULL if the field is no map. */
+const Hardtack__Admin__MessageType *
+hti_json_pb_map(const Hardtack__Admin__Description *description,
+                const Hardtack__Admin__MessageType *message,
+                const Hardtack__Admin__Field *field);
+/* Returns the field's name in lowerCamelCase, which the caller frees, or NULL
+ * if memory is short. */
+char *hti_json_pb_name(const Hardtack__Admin__Field *field);
+/* Returns whether a message type has a canonical form of its own. */
+bool hti_json_pb_is_known(const char *type_name);
+
 #endif /* JSON_PB_H */

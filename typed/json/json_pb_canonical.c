@@ -20,8 +20,8 @@ static json_t *refuse(struct json_pb *ctx, const char *why)
     return NULL;
 }
 
-/* Returns a new reference to the value of a message's field, or to its default
- * if the message lacks it.  The default is under its key in `object`. */
+/* Returns a new reference to the value that `object` has under `key`, or the
+ * field's default if it has none. */
 static json_t *value_or_default(struct json_pb *ctx,
                                 const FIELD *field,
                                 const json_t *object,
@@ -236,7 +236,7 @@ json_t *hti_json_pb_canonical(struct json_pb *ctx,
 {
     const char *name;
 
-    if (hti_json_pb_known(message->name) == NULL) {
+    if (!hti_json_pb_is_known(message->name)) {
         return ordinary(ctx, message, fields);
     }
     name = message->name + strlen(KNOWN_PACKAGE);

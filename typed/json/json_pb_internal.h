@@ -49,14 +49,6 @@ void hti_json_pb_leave(struct json_pb *ctx, size_t mark);
 const MESSAGE *hti_json_pb_message(struct json_pb *ctx, const char *name);
 const ENUM *hti_json_pb_enum(struct json_pb *ctx, const char *name);
 
-/* Returns the type of a map's entries, or NULL if the field is no map. */
-const MESSAGE *hti_json_pb_map(const DESCRIPTION *description,
-                               const MESSAGE *message,
-                               const FIELD *field);
-/* Returns the field's name in lowerCamelCase, which the caller frees, or NULL
- * if memory is short. */
-char *hti_json_pb_name(const FIELD *field);
-
 /* These two return a new value.  They return NULL with an error in ctx, or
  * without one if memory is short.
  *

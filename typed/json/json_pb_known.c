@@ -241,3 +241,8 @@ const struct json_pb_known *hti_json_pb_known(const char *type_name)
     }
     return NULL;
 }
+
+bool hti_json_pb_is_known(const char *type_name)
+{
+    return hti_json_pb_known(type_name) != NULL;
+}

@@ -11,6 +11,7 @@
 #include "addons/gateway/http/http_api.h"
 #include "addons/gateway/net/state.h"
 #include "base/utf8.h"
+#include "typed/json/json_real.h"
 
 char *gw_repaired(const char *text)
 {
@@ -35,6 +36,9 @@ ht_err gw_encode(const struct gw_client *client,
 
     out.reason = reason;
     err = gw_message_write(client->encoding, &out, &data, &len);
+    if (err == HT_OK && client->canonical && client->encoding != GW_PB) {
+        len = hti_json_shorten(data);
+    }
     if (err == HT_OK) {
         frame = gw_frame_new(client->encoding, data, len);
     }
@@ -207,7 +211,9 @@ static void http_payload(struct gw_client *client, const struct gw_message *out)
                          : NULL;
     json_decref(value);
     if (text != NULL) {
-        gw_http_reply(client, 200, "application/json", text, strlen(text));
+        gw_http_reply(client, 200, "application/json", text,
+                      client->canonical ? hti_json_shorten(text)
+                                        : strlen(text));
     } else {
         gw_http_fail(client, HT_ENOMEM, "");
     }

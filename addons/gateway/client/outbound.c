@@ -84,7 +84,8 @@ static ht_err on_call(struct gw_client *client, const ht_msg *msg, ht_call call)
         refuse(client, asked, HT_EOVERLOAD, "out of memory");
         return HT_OK;
     }
-    out = gw_delivery_message(&delivery, client->encoding == GW_PB);
+    out = gw_delivery_message(&delivery, client->encoding == GW_PB,
+                              client->canonical);
     out.type = GW_TYPE(CALL);
     out.to = client->name;
     out.msg_id = asked->name;
@@ -206,7 +207,8 @@ ht_err gw_outbound(struct gw_client *client, const ht_msg *msg, ht_call call)
     if (gw_delivery_read(&delivery, client->loop->node, msg) != HT_OK) {
         return HT_EARGS;
     }
-    out = gw_delivery_message(&delivery, client->encoding == GW_PB);
+    out = gw_delivery_message(&delivery, client->encoding == GW_PB,
+                              client->canonical);
     out.to = client->name;
     gw_send(client, &out);
     gw_delivery_fini(&delivery);

@@ -61,15 +61,22 @@ HTI_TREE(gw_subs, gw_sub, of_client, compare)
 
 /* ---- fanning out -------------------------------------------------------- */
 
-/* A message, encoded once for each format that is needed. */
+/* A message, encoded once for each format that is needed.  Each encoding has
+ * two formats: with the default JSON, and with canonical JSON. */
+#define FORMATS ((size_t)2 * GW_ENCODINGS)
 struct fan {
-    struct gw_frame *frames[GW_ENCODINGS];
-    bool tried[GW_ENCODINGS];
+    struct gw_frame *frames[FORMATS];
+    bool tried[FORMATS];
 };
+
+static size_t format_of(const struct gw_client *client)
+{
+    return 2 * (size_t)client->encoding + client->canonical;
+}
 
 static void fan_fini(struct fan *fan)
 {
-    for (size_t i = 0; i < GW_ENCODINGS; i++) {
+    for (size_t i = 0; i < FORMATS; i++) {
         gw_frame_unref(fan->frames[i]);
     }
 }
@@ -78,14 +85,14 @@ static void fan_send(struct fan *fan,
                      struct gw_client *client,
                      const struct gw_message *message)
 {
-    enum gw_encoding encoding = client->encoding;
+    size_t format = format_of(client);
 
-    if (!fan->tried[encoding]) {
-        fan->tried[encoding] = true;
-        (void)!gw_encode(client, message, &fan->frames[encoding]);
+    if (!fan->tried[format]) {
+        fan->tried[format] = true;
+        (void)!gw_encode(client, message, &fan->frames[format]);
     }
-    if (fan->frames[encoding] != NULL) {
-        gw_client_send_frame(client, fan->frames[encoding]);
+    if (fan->frames[format] != NULL) {
+        gw_client_send_frame(client, fan->frames[format]);
     } else {
         gw_send(client, message); /* tells the client that it missed one */
     }
@@ -108,7 +115,7 @@ static ht_err fanout_handle(ht_actor *self, const ht_msg *msg, ht_call call)
     struct gw_subscriptions *fanout = ht_state(self);
     struct fan fan = {.frames = {NULL}};
     struct gw_delivery delivery;
-    struct gw_message json, pb;
+    struct gw_message out[FORMATS];
     struct gw_sub *sub, *next;
 
     if (call.id != 0) {
@@ -122,13 +129,17 @@ static ht_err fanout_handle(ht_actor *self, const ht_msg *msg, ht_call call)
     }
     gw_count(fanout->loop, GW_BROADCASTS, 1);
     end_rights(fanout);
-    json = gw_delivery_message(&delivery, false);
-    pb = gw_delivery_message(&delivery, true);
-    json.to = pb.to = fanout->target;
     for (sub = LIST_FIRST(&fanout->subs); sub != NULL; sub = next) {
+        struct gw_client *client = sub->client;
+        size_t format = format_of(client);
+
         next = LIST_NEXT(sub, of_fanout);
-        fan_send(&fan, sub->client,
-                 sub->client->encoding == GW_PB ? &pb : &json);
+        if (!fan.tried[format]) {
+            out[format] = gw_delivery_message(
+                &delivery, client->encoding == GW_PB, client->canonical);
+            out[format].to = fanout->target;
+        }
+        fan_send(&fan, client, &out[format]);
     }
     fan_fini(&fan);
     gw_delivery_fini(&delivery);

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "typed/json/json_load.h"
+#include "typed/json/publication.h"
 
 ht_err
 gw_delivery_read(struct gw_delivery *delivery, ht_node *node, const ht_msg *msg)
@@ -39,8 +40,9 @@ void gw_delivery_fini(struct gw_delivery *delivery)
 {
     hardtack__client__delivery__free_unpacked(delivery->said, NULL);
     json_decref(delivery->json);
+    json_decref(delivery->canonical);
     delivery->said = NULL;
-    delivery->json = NULL;
+    delivery->json = delivery->canonical = NULL;
 }
 
 static void set_said(const struct gw_delivery *delivery,
@@ -67,8 +69,18 @@ static void set_said(const struct gw_delivery *delivery,
     }
 }
 
-struct gw_message gw_delivery_message(const struct gw_delivery *delivery,
-                                      bool protobuf)
+static void set_canonical(struct gw_delivery *delivery, struct gw_message *out)
+{
+    if (delivery->canonical == NULL) {
+        delivery->canonical = hti_publication_canonical(delivery->said);
+    }
+    if (delivery->canonical != NULL) {
+        out->json = delivery->canonical;
+    }
+}
+
+struct gw_message
+gw_delivery_message(struct gw_delivery *delivery, bool protobuf, bool canonical)
 {
     const Hardtack__Client__Delivery *said = delivery->said;
     struct gw_message out = {.type = GW_TYPE(MESSAGE),
@@ -78,6 +90,9 @@ struct gw_message gw_delivery_message(const struct gw_delivery *delivery,
         out.from = said->from != NULL ? said->from : out.from;
         out.method = said->method;
         set_said(delivery, protobuf, &out);
+        if (canonical && out.payload == GW_PAYLOAD_JSON) {
+            set_canonical(delivery, &out);
+        }
         return out;
     }
     out.method = ht_msg_variant(delivery->msg);

@@ -21,8 +21,9 @@
 struct gw_delivery {
     const ht_msg *msg;                /* borrowed */
     Hardtack__Client__Delivery *said; /* NULL if msg is passed on unchanged */
-    json_t *json;     /* the JSON in said; NULL if it is absent or invalid */
-    char sender[256]; /* the sender's ref, or "" if it is unknown */
+    json_t *json;      /* the JSON in said; NULL if it is absent or invalid */
+    json_t *canonical; /* NULL until a client needs it, or if said has none */
+    char sender[256];  /* the sender's ref, or "" if it is unknown */
 };
 
 /* Decodes msg into delivery.  Returns HT_EARGS if the arguments are not a
@@ -33,9 +34,11 @@ HT_MUSTUSE ht_err gw_delivery_read(struct gw_delivery *delivery,
 void gw_delivery_fini(struct gw_delivery *delivery);
 
 /* Makes a MESSAGE for clients that use protobuf, or for those that use JSON.
- * It points into delivery. */
-struct gw_message gw_delivery_message(const struct gw_delivery *delivery,
-                                      bool protobuf);
+ * It points into delivery.  If canonical is true, a JSON payload is in the
+ * canonical form, provided that the sender has supplied that form. */
+struct gw_message gw_delivery_message(struct gw_delivery *delivery,
+                                      bool protobuf,
+                                      bool canonical);
 
 /* Adds a Delivery with the method and payload of a client's message to args.
  * Returns args->err, or HT_ENOMEM. */
