@@ -108,6 +108,8 @@ ht_err gw_config_copy(const ht_gateway_config *config,
     }
     copy->rules = NULL;
     copy->rules_count = 0;
+    copy->issuers = NULL;
+    copy->issuers_count = 0;
     if (err != HT_OK) {
         gw_config_free(copy);
         return err;

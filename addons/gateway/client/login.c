@@ -8,6 +8,10 @@
 
 #include "addons/gateway/net/state.h"
 
+/* A login that waits looks at its issuer this often.  The issuer's thread thus
+ * needs no list of the clients that wait. */
+#define POLL_MS 50
+
 struct gw_keys {
     pthread_mutex_t lock;
     ht_token_keys *keys; /* NULL: no token is valid */
@@ -88,67 +92,164 @@ bool gw_identity_same_user(const struct gw_identity *a,
     return strcmp(a->token.user, b->token.user) == 0;
 }
 
+static bool has_key(const struct gw_identity *identity, struct gw_keys *keys)
+{
+    bool has;
+
+    if (identity->signer.issuer != NULL) {
+        return gw_signer_is_current(&identity->signer);
+    }
+    (void)pthread_mutex_lock(&keys->lock);
+    has = gw_token_keys_have(keys->keys, identity->key_id);
+    (void)pthread_mutex_unlock(&keys->lock);
+    return has;
+}
+
 void gw_identity_review(struct gw_identity *identity, struct gw_keys *keys)
 {
-    (void)pthread_mutex_lock(&keys->lock);
-    if (!gw_token_keys_have(keys->keys, identity->key_id)) {
+    if (!has_key(identity, keys)) {
         identity->token.expires_s = 0;
     }
-    (void)pthread_mutex_unlock(&keys->lock);
     identity->ended = gw_now_s() >= identity->token.expires_s;
 }
 
-static ht_err open_token(struct gw_keys *keys,
-                         const char *text,
-                         struct gw_identity **ret_identity)
+static ht_err open_own_token(struct gw_keys *keys,
+                             const char *text,
+                             struct gw_identity *identity,
+                             const char **ret_reason)
 {
-    struct gw_identity *identity = calloc(1, sizeof(*identity));
     size_t len = strlen(text);
     ht_err err;
 
-    if (identity == NULL) {
-        return HT_ENOMEM;
-    }
     (void)pthread_mutex_lock(&keys->lock);
     err = ht_token_open(keys->keys, text, len, gw_now_s(), &identity->token);
     (void)pthread_mutex_unlock(&keys->lock);
-    if (err != HT_OK) {
-        free(identity);
-        return err;
+    if (err == HT_OK) {
+        gw_token_key_id(text, len, identity->key_id);
     }
-    gw_token_key_id(text, len, identity->key_id);
-    *ret_identity = identity;
-    return HT_OK;
+    *ret_reason = err == HT_EEXPIRED            ? "the token has expired"
+                  : err == HT_ENOMEM            ? "out of memory"
+                  : ht_token_error()[0] != '\0' ? ht_token_error()
+                                                : "the token is not valid here";
+    return err;
 }
 
-/* The user of a client cannot change, because another user must not be able to
- * resume its session.  A newer token of the same user replaces the first. */
-ht_err
-gw_login(struct gw_client *client, const char *token, const char **ret_reason)
-{
-    struct gw_identity *identity = NULL;
-    ht_err err = open_token(client->gateway->keys, token, &identity);
+/* ---- waiting for an issuer's new key ------------------------------------ */
 
-    if (err == HT_OK && client->identity != NULL &&
+static bool start_timer(struct gw_client *client)
+{
+    ht_timer_id timer;
+
+    return ht_timer_start(client->self, POLL_MS, 0, &client->login_wait,
+                          &timer) == HT_OK;
+}
+
+static bool begin_wait(struct gw_client *client,
+                       const struct gw_signer *signer,
+                       void (*resume)(struct gw_client *, struct gw_message *))
+{
+    struct gw_login_wait *wait = client->login_wait;
+
+    if (wait != NULL) {
+        wait->signer = *signer; /* The deadline stays. */
+        return true;
+    }
+    wait = malloc(sizeof(*wait));
+    if (wait == NULL || !start_timer(client)) {
+        free(wait);
+        return false;
+    }
+    *wait = (struct gw_login_wait){
+        .signer = *signer,
+        .deadline_ms = ht_now_ms(client->gateway->node) + GW_LOGIN_WAIT_MS,
+        .resume = resume};
+    client->login_wait = wait;
+    return true;
+}
+
+void gw_login_wait_free(struct gw_login_wait *wait)
+{
+    if (wait != NULL) {
+        gw_message_fini(&wait->in);
+        free(wait);
+    }
+}
+
+void gw_login_poll(struct gw_client *client)
+{
+    struct gw_login_wait *wait = client->login_wait;
+
+    if (gw_signer_has_fetched(&wait->signer) ||
+        ht_now_ms(client->gateway->node) >= wait->deadline_ms ||
+        !start_timer(client)) {
+        client->login_wait = NULL;
+        wait->resume(client, &wait->in);
+        gw_login_wait_free(wait);
+    }
+}
+
+/* ---- logging in --------------------------------------------------------- */
+
+/* Takes ownership of identity.  The user of a client cannot change, because
+ * another user must not be able to resume its session.  A newer token of the
+ * same user replaces the first. */
+static ht_err adopt(struct gw_client *client,
+                    struct gw_identity *identity,
+                    const char **ret_reason)
+{
+    if (client->identity != NULL &&
         !gw_identity_same_user(identity, client->identity)) {
         gw_identity_free(identity);
         *ret_reason = "this client has logged in as another user";
-        err = HT_EDENIED;
-    } else if (err == HT_OK) {
-        gw_identity_free(client->identity);
-        client->identity = identity;
-        gw_client_proof(client, true);
-    } else if (err == HT_EEXPIRED) {
-        *ret_reason = "the token has expired";
-        err = HT_EAUTH;
-    } else if (err == HT_ENOMEM) {
+        return HT_EDENIED;
+    }
+    gw_identity_free(client->identity);
+    client->identity = identity;
+    gw_client_proof(client, true);
+    return HT_OK;
+}
+
+ht_err gw_login_or_wait(struct gw_client *client,
+                        const char *token,
+                        void (*resume)(struct gw_client *, struct gw_message *),
+                        const char **ret_reason)
+{
+    const struct ht_gateway *gateway = client->gateway;
+    struct gw_identity opened = {.ended = false}, *identity = NULL;
+    const char *reason = "";
+    ht_err err = gw_looks_like_jwt(token)
+                     ? gw_issuers_open(gateway->issuers, token, gw_now_s(),
+                                       resume != NULL, &opened.token,
+                                       &opened.signer, &reason)
+                     : open_own_token(gateway->keys, token, &opened, &reason);
+
+    if (opened.signer.awaited != 0 &&
+        begin_wait(client, &opened.signer, resume)) {
+        return GW_LOGIN_WAITS;
+    }
+    if (err == HT_OK && (identity = malloc(sizeof(*identity))) == NULL) {
+        ht_token_fini(&opened.token);
         *ret_reason = "out of memory";
+        err = HT_ENOMEM;
+    } else if (err == HT_OK) {
+        *identity = opened;
+        err = adopt(client, identity, ret_reason);
     } else {
-        *ret_reason = ht_token_error()[0] != '\0'
-                          ? ht_token_error()
-                          : "the token is not valid here";
+        *ret_reason = reason;
+    }
+    /* A token that is only out of date does not count against its sender. */
+    if (err == HT_EAUTH) {
+        if (gw_looks_like_jwt(token)) {
+            gw_client_log_refusal(client, reason);
+        }
         gw_client_proof(client, false);
     }
     gw_count(client->loop, err == HT_OK ? GW_LOGINS : GW_LOGINS_FAILED, 1);
-    return err;
+    return err == HT_EEXPIRED ? HT_EAUTH : err;
+}
+
+ht_err
+gw_login(struct gw_client *client, const char *token, const char **ret_reason)
+{
+    return gw_login_or_wait(client, token, NULL, ret_reason);
 }

@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* login.h - establishes the identity of a web client from the encrypted login
- * token that it shows to the gateway.  This module also holds the keys that
- * decrypt and verify such tokens.  The keys may be replaced when the running
- * gateway reloads its key file.
+/* login.h - establishes the identity of a web client from the token that it
+ * shows to the gateway, which is one of the gateway's own encrypted tokens or a
+ * JSON Web Token (token/issuer.h).  This module also holds the keys that
+ * decrypt and verify the gateway's own tokens.  The keys may be replaced when
+ * the running gateway reloads its key file.
  *
  * Any thread may use the keys.  An identity may be used only on the scheduler
  * thread that serves its client. */
@@ -10,6 +11,8 @@
 #define GW_CLIENT_LOGIN_H
 
 #include "addons/gateway/client/client.h"
+#include "addons/gateway/codec/message.h"
+#include "addons/gateway/token/issuer.h"
 #include "addons/gateway/token/token_keys.h"
 
 struct gw_keys;
@@ -25,6 +28,7 @@ void gw_keys_free(struct gw_keys *keys);
 struct gw_identity {
     ht_token token;
     uint8_t key_id[GW_TOKEN_ID_BYTES]; /* of the key that sealed the token */
+    struct gw_signer signer; /* of a JSON Web Token, in place of key_id */
     /* The token has expired, and its rights with it: see rights.h. */
     bool ended;
 };
@@ -40,11 +44,44 @@ void gw_identity_review(struct gw_identity *identity, struct gw_keys *keys);
 
 /* Checks the token that a client shows, and sets the client's identity.
  * Returns HT_EAUTH if the token is invalid or has expired, and HT_EDENIED if
- * the client is already logged in as another user.  After an error, *ret_reason
- * is valid until this thread opens another token. */
+ * the client is already logged in as another user.  Returns HT_EBUSY if the
+ * keys of the token's issuer are out of reach.  After an error, *ret_reason is
+ * valid until this thread opens another token. */
 HT_MUSTUSE ht_err gw_login(struct gw_client *client,
                            const char *token,
                            const char **ret_reason);
+
+/* ---- waiting for an issuer's new key ------------------------------------ */
+
+/* How long a login waits at most for the keys of its issuer. */
+#define GW_LOGIN_WAIT_MS 6000
+/* gw_login_or_wait() returns this, and gw_login() never does. */
+#define GW_LOGIN_WAITS HT_ETIMEDOUT
+
+/* A client has one of these for all of its logins that wait. */
+struct gw_login_wait {
+    struct gw_signer signer;
+    uint64_t deadline_ms;
+    void (*resume)(struct gw_client *client, struct gw_message *in);
+    /* The caller may move the message that has the token here.  It is passed to
+     * resume, and freed afterwards. */
+    struct gw_message in;
+};
+
+/* Works like gw_login(), unless the token may be signed by a key that its
+ * issuer has just added.  Then it has the keys fetched, and returns
+ * GW_LOGIN_WAITS. When the fetch has ended or has taken too long, resume is
+ * called once in the client's turn, and should call gw_login().  If a login of
+ * the client waits already, its resume stands for both.  Call it in the
+ * client's turn. */
+HT_MUSTUSE ht_err gw_login_or_wait(struct gw_client *client,
+                                   const char *token,
+                                   void (*resume)(struct gw_client *client,
+                                                  struct gw_message *in),
+                                   const char **ret_reason);
+/* Call it when the timer fires whose argument is &client->login_wait. */
+void gw_login_poll(struct gw_client *client);
+void gw_login_wait_free(struct gw_login_wait *wait); /* does nothing for NULL */
 
 /* Seconds since 1970. */
 uint64_t gw_now_s(void);

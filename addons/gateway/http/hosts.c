@@ -239,16 +239,13 @@ static bool is_same_host(const struct host *a, const struct host *b)
     return strcmp(a->name, b->name) == 0 && a->port == b->port;
 }
 
-bool gw_names_allow(const struct gw_names *names,
+bool gw_names_trust(const struct gw_names *names,
                     const char *origin_text,
                     const char *host_text)
 {
     struct origin origin;
     struct host host;
 
-    if (names->origins.any) {
-        return true;
-    }
     if (!read_origin(origin_text, &origin)) {
         return false; /* "null": a page without an origin */
     }
@@ -265,6 +262,13 @@ bool gw_names_allow(const struct gw_names *names,
         host.port = usual_port(origin.scheme);
     }
     return is_same_host(&host, &origin.host);
+}
+
+bool gw_names_allow(const struct gw_names *names,
+                    const char *origin,
+                    const char *host)
+{
+    return names->origins.any || gw_names_trust(names, origin, host);
 }
 
 bool gw_host_is_local(const char *text)

@@ -37,6 +37,11 @@ bool gw_names_allow(const struct gw_names *names,
                     const char *origin,
                     const char *host);
 
+/* Works like gw_names_allow(), but "*" in the configuration does not count. */
+bool gw_names_trust(const struct gw_names *names,
+                    const char *origin,
+                    const char *host);
+
 /* Whether the host is "localhost" or an address.  An attacker cannot have a web
  * page under such a name. */
 bool gw_host_is_local(const char *host);

@@ -9,6 +9,7 @@
 
 #include "addons/gateway/client/login.h"
 #include "addons/gateway/http/caller.h"
+#include "addons/gateway/http/cookie.h"
 #include "addons/gateway/http/pages.h"
 #include "addons/gateway/net/state.h"
 
@@ -61,10 +62,11 @@ void gw_http_begin_answer(struct gw_conn *c)
     }
 }
 
-void gw_http_put_head(struct gw_conn *c,
-                      unsigned status,
-                      const char *content_type,
-                      const char *headers)
+/* Writes the head without its end, so that further headers can follow. */
+static void put_head_lines(struct gw_conn *c,
+                           unsigned status,
+                           const char *content_type,
+                           const char *headers)
 {
     static const char cors[] =
         "Vary: Origin\r\n"
@@ -72,18 +74,21 @@ void gw_http_put_head(struct gw_conn *c,
         "Access-Control-Allow-Origin: ";
     const char *origin = c->http->origin;
     char head[2048];
-    int n =
-        snprintf(head, sizeof(head),
-                 "%s%u %s\r\n"
-                 "Date: %s\r\n"
-                 "Content-Type: %s\r\n"
-                 "X-Content-Type-Options: nosniff\r\n"
-                 "%s%s%s%s%s%s\r\n",
-                 c->http->begun ? "" : BEGINNING, status,
-                 http_status_str((enum http_status)status), date_of(c->loop),
-                 content_type, connection_header(c), status_headers(status),
-                 origin != NULL ? cors : "", origin != NULL ? origin : "",
-                 origin != NULL ? "\r\n" : "", headers);
+    int n = snprintf(head, sizeof(head),
+                     "%s%u %s\r\n"
+                     "Date: %s\r\n"
+                     "Content-Type: %s\r\n"
+                     "X-Content-Type-Options: nosniff\r\n"
+                     "%s%s%s%s%s%s%s",
+                     c->http->begun ? "" : BEGINNING, status,
+                     http_status_str((enum http_status)status),
+                     date_of(c->loop), content_type, connection_header(c),
+                     status_headers(status), origin != NULL ? cors : "",
+                     origin != NULL ? origin : "", origin != NULL ? "\r\n" : "",
+                     origin != NULL && gw_cookie_is_allowed(c)
+                         ? "Access-Control-Allow-Credentials: true\r\n"
+                         : "",
+                     headers);
 
     if (n < 0 || (size_t)n >= sizeof(head)) {
         gw_conn_lose(c);
@@ -92,21 +97,37 @@ void gw_http_put_head(struct gw_conn *c,
     }
 }
 
+void gw_http_put_head(struct gw_conn *c,
+                      unsigned status,
+                      const char *content_type,
+                      const char *headers)
+{
+    put_head_lines(c, status, content_type, headers);
+    gw_conn_put_bytes(c, "\r\n", 2);
+}
+
 /* ---- whole answers ------------------------------------------------------ */
 
 /* len is the value of Content-Length, even if no body is sent. */
 static void put_answer(struct gw_conn *c,
                        unsigned status,
+                       const char *cache_control,
                        const char *headers,
                        const char *content_type,
                        const void *body,
                        size_t len)
 {
-    char more[768];
+    char more[96];
 
-    (void)snprintf(more, sizeof(more), "Content-Length: %zu\r\n%s", len,
-                   headers);
-    gw_http_put_head(c, status, content_type, more);
+    /* The caller's headers may be long, and most answers have none. */
+    (void)snprintf(more, sizeof(more),
+                   "Content-Length: %zu\r\nCache-Control: %s\r\n%s", len,
+                   cache_control, headers[0] == '\0' ? "\r\n" : "");
+    put_head_lines(c, status, content_type, more);
+    if (headers[0] != '\0') {
+        gw_conn_put_bytes(c, headers, strlen(headers));
+        gw_conn_put_bytes(c, "\r\n", 2);
+    }
     if (body != NULL && len > 0 && !c->head) {
         gw_conn_put_bytes(c, body, len);
     }
@@ -127,11 +148,7 @@ void gw_http_answer(struct gw_conn *c,
                     const void *body,
                     size_t len)
 {
-    char more[512];
-
-    (void)snprintf(more, sizeof(more), "Cache-Control: no-store\r\n%s",
-                   headers);
-    put_answer(c, status, more, content_type, body, len);
+    put_answer(c, status, "no-store", headers, content_type, body, len);
 }
 
 /* If somebody manages to put a script into a page, the browser does not run it.
@@ -160,11 +177,10 @@ void gw_http_answer_page(struct gw_conn *c, const struct gw_page *page)
            gw_http_header_has(c->http, name, weak) ||
            gw_http_header_has(c->http, name, "*");
     snprintf(headers, sizeof(headers),
-             "Cache-Control: no-cache\r\n"
              "ETag: %s\r\n"
              "Content-Security-Policy: " PAGE_POLICY "\r\n"
              "Referrer-Policy: no-referrer\r\n",
              page->etag);
-    put_answer(c, same ? 304 : 200, headers, page->content_type,
+    put_answer(c, same ? 304 : 200, "no-cache", headers, page->content_type,
                same ? NULL : page->data, page->len);
 }

@@ -10,6 +10,7 @@
 #include "addons/gateway/client/login.h"
 #include "addons/gateway/client/rights.h"
 #include "addons/gateway/http/caller.h"
+#include "addons/gateway/http/cookie.h"
 #include "addons/gateway/http/hosts.h"
 #include "addons/gateway/http/http.h"
 #include "addons/gateway/http/pages.h"
@@ -53,7 +54,7 @@ void gw_api_refuse(struct gw_conn *c, unsigned status)
                                  : "not an HTTP request that we understand");
 }
 
-static unsigned status_of(ht_err err)
+unsigned gw_http_status_of(ht_err err)
 {
     static const struct {
         ht_err err;
@@ -95,7 +96,7 @@ void gw_http_reply(struct gw_client *client,
 
 void gw_http_fail(struct gw_client *client, ht_err err, const char *reason)
 {
-    unsigned status = status_of(err);
+    unsigned status = gw_http_status_of(err);
 
     if (is_waiting(client)) {
         gw_api_error(client->conn, status,
@@ -144,17 +145,25 @@ static const char *token_of(const struct gw_http *h)
     return gw_http_is(scheme, "Bearer") ? value + strspn(value, " ") : NULL;
 }
 
-/* HTTP has no session here, so every request must contain its token. */
-static bool login(struct gw_conn *c)
+static void resume_request(struct gw_client *client, struct gw_message *in);
+
+/* HTTP has no session here, so every request must contain its token.  Returns
+ * false if the request was refused, or if it waits for its issuer's keys. */
+static bool login(struct gw_conn *c, bool may_wait)
 {
     const char *token = token_of(c->http), *reason = "";
-    ht_err err;
+    char *from_cookie = token == NULL ? gw_cookie_token(c) : NULL;
+    ht_err err = HT_OK;
 
     gw_identity_free(c->client->identity);
     c->client->identity = NULL;
-    err = token != NULL ? gw_login(c->client, token, &reason) : HT_OK;
-    if (err != HT_OK) {
-        gw_api_error(c, status_of(err), "", err, reason);
+    if (token != NULL || from_cookie != NULL) {
+        err = gw_login_or_wait(c->client, token != NULL ? token : from_cookie,
+                               may_wait ? resume_request : NULL, &reason);
+    }
+    free(from_cookie);
+    if (err != HT_OK && err != GW_LOGIN_WAITS) {
+        gw_http_fail(c->client, err, reason);
     }
     return err == HT_OK;
 }
@@ -200,6 +209,31 @@ add_idempotency_key(const struct gw_conn *c, const char *to, json_t *message)
            json_object_set_new(message, "key", json_string(key)) == 0;
 }
 
+/* A tracestate may be spread over several headers, but a second traceparent
+ * makes both invalid. */
+static void start_op(struct gw_conn *c, struct gw_message *in)
+{
+    const struct gw_http *h = c->http;
+    struct hti_bytes state = {0};
+    const char *line;
+
+    in->traceparent = gw_http_header(h, "traceparent");
+    if (in->traceparent != NULL) {
+        for (unsigned n = 0;
+             (line = gw_http_header_nth(h, "tracestate", n)) != NULL; n++) {
+            hti_bytes_put(&state, ",", 1);
+            hti_bytes_put(&state, line, strlen(line));
+        }
+        hti_bytes_put(&state, "", 1);
+        in->tracestate = state.failed ? "" : (const char *)state.data;
+        if (gw_http_header_nth(h, "traceparent", 1) != NULL) {
+            in->traceparent = "";
+        }
+    }
+    gw_op_start(c->client, in, true);
+    hti_bytes_fini(&state);
+}
+
 /* rest is <target>/<method>.  A plain actor needs no method. */
 static void call_or_cast(struct gw_conn *c, const char *type, char *rest)
 {
@@ -238,8 +272,7 @@ static void call_or_cast(struct gw_conn *c, const char *type, char *rest)
     err = gw_message_from_http(message, (ht_bytes){h->body.data, h->body.len},
                                &in, reason);
     if (err == HT_OK) {
-        in.traceparent = gw_http_header(h, "traceparent");
-        gw_op_start(c->client, &in, true);
+        start_op(c, &in);
     } else {
         gw_count(c->loop, GW_BAD_MESSAGES, 1);
         gw_http_fail(c->client, err, reason);
@@ -247,15 +280,23 @@ static void call_or_cast(struct gw_conn *c, const char *type, char *rest)
     gw_message_fini(&in);
 }
 
+/* The path is decoded in a copy, because the op's span shows it as it came. */
+static void on_op(struct gw_conn *c, const char *type, const char *rest)
+{
+    char copy[GW_HTTP_HEAD_BYTES_MAX];
+
+    call_or_cast(c, type, memcpy(copy, rest, strlen(rest) + 1));
+}
+
 static void on_call(struct gw_conn *c, char *rest)
 {
     c->http->is_call = true;
-    call_or_cast(c, "call", rest);
+    on_op(c, "call", rest);
 }
 
 static void on_cast(struct gw_conn *c, char *rest)
 {
-    call_or_cast(c, "cast", rest);
+    on_op(c, "cast", rest);
 }
 
 /* ---- events ------------------------------------------------------------- */
@@ -297,6 +338,45 @@ static void on_events(struct gw_conn *c, char *rest)
     gw_conn_enter(c, GW_PHASE_STREAM,
                   ht_now_ms(c->gateway->node) +
                       c->gateway->config->idle_ms / 2);
+}
+
+static bool may_set_cookie(struct gw_conn *c)
+{
+    if (!gw_cookie_is_allowed(c)) {
+        gw_api_error(c, 403, "", HT_EDENIED,
+                     "the cookie is only for the gateway's own pages, and for "
+                     "origins that the setting `origins` lists by name");
+        return false;
+    }
+    return true;
+}
+
+static void on_events_login(struct gw_conn *c, char *rest)
+{
+    const struct gw_identity *identity = c->client->identity;
+    uint64_t now_s = gw_now_s();
+
+    (void)rest;
+    if (!may_set_cookie(c)) {
+        return;
+    }
+    if (identity == NULL) {
+        gw_http_fail(c->client, HT_EAUTH,
+                     "the header Authorization must have a token");
+    } else if (rate_is_fine(c)) {
+        gw_cookie_answer(c, token_of(c->http),
+                         identity->token.expires_s > now_s
+                             ? identity->token.expires_s - now_s
+                             : 0);
+    }
+}
+
+static void on_events_logout(struct gw_conn *c, char *rest)
+{
+    (void)rest;
+    if (may_set_cookie(c)) {
+        gw_cookie_answer(c, "", 0);
+    }
 }
 
 /* ---- watching the gateway ----------------------------------------------- */
@@ -397,6 +477,8 @@ static const struct route *find(const char *path, size_t *ret_len)
         {"/call/", on_call, true, false},
         {"/cast/", on_cast, true, false},
         {"/events", on_events, false, false},
+        {"/events/login", on_events_login, true, false},
+        {"/events/logout", on_events_logout, true, false},
         {"/healthz", on_health, false, true},
         {"/readyz", on_ready, false, true},
         {"/metrics", on_metrics, false, true},
@@ -429,24 +511,13 @@ static void preflight(struct gw_conn *c)
                    TEXT_TYPE, NULL, 0);
 }
 
-void gw_api_request(struct gw_conn *c)
+static void dispatch(struct gw_conn *c)
 {
     struct gw_http *h = c->http;
     unsigned method = h->parser.method;
     const struct route *route;
     size_t len;
 
-    gw_caller_identify(c);
-    if (!is_for_us(c)) {
-        return;
-    }
-    if (method == HTTP_OPTIONS) {
-        preflight(c);
-        return;
-    }
-    if (!login(c)) {
-        return;
-    }
     route = find(h->path, &len);
     if (!route->watches && !gw_caller_enter(c)) {
         gw_api_error(c, 503, "Retry-After: 5\r\n", HT_EBUSY,
@@ -458,5 +529,26 @@ void gw_api_request(struct gw_conn *c)
                      HT_EUNSUPPORTED, "wrong method");
     } else {
         route->handle(c, h->path + len);
+    }
+}
+
+static void resume_request(struct gw_client *client, struct gw_message *in)
+{
+    (void)in;
+    if (is_waiting(client) && login(client->conn, false)) {
+        dispatch(client->conn);
+    }
+}
+
+void gw_api_request(struct gw_conn *c)
+{
+    gw_caller_identify(c);
+    if (!is_for_us(c)) {
+        return;
+    }
+    if (c->http->parser.method == HTTP_OPTIONS) {
+        preflight(c);
+    } else if (login(c, true)) {
+        dispatch(c);
     }
 }

@@ -43,4 +43,7 @@ void gw_http_reply(struct gw_client *client,
                    size_t len);
 void gw_http_fail(struct gw_client *client, ht_err err, const char *reason);
 
+/* The HTTP status with which a call fails that has this error. */
+unsigned gw_http_status_of(ht_err err);
+
 #endif /* GW_HTTP_HTTP_API_H */

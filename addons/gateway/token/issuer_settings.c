@@ -1,0 +1,177 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "addons/gateway/token/issuer_settings.h"
+
+#include <stdio.h>
+
+#include "base/reserved.h"
+#include "base/setting.h"
+#include "base/utf8.h"
+
+#define PREFIX_MAX 64
+#define ISSUER(kind, field)                                                    \
+    .type = HT_SETTING_##kind, .at = offsetof(ht_gateway_issuer, field)
+
+const ht_setting gw_issuer_settings[] = {
+    {.name = "url",
+     ISSUER(TEXT, url),
+     .value = "URL",
+     .example = "https://login.example.org/realms/shop",
+     .required = true,
+     .help = "The issuer, exactly as the claim iss of its tokens has it.  Its "
+             "keys are found there by OpenID Connect Discovery."},
+    {.name = "audience",
+     ISSUER(LIST, audiences),
+     .example = "shop-api",
+     .required = true,
+     .help = "The claim aud of a token must contain one of these."},
+    {.name = "keys_file",
+     ISSUER(TEXT, keys_file),
+     .value = "FILE",
+     .otherwise = "discovery",
+     .example = "/etc/hardtack/issuer.jwks",
+     .help =
+         "The issuer's public keys, as JWKS or PEM, in place of discovery."},
+    {.name = "keys_url",
+     ISSUER(TEXT, keys_url),
+     .value = "URL",
+     .otherwise = "discovery",
+     .example = "https://login.example.org/jwks",
+     .help = "The URL of the issuer's JWKS, in place of discovery.  Use http "
+             "only on a network that you trust."},
+    {.name = "ca",
+     ISSUER(TEXT, ca),
+     .value = "FILE",
+     .otherwise = "those of the system",
+     .example = "/etc/hardtack/tls/issuer-ca.pem",
+     .help = "The authorities (PEM) that may sign the certificate of the "
+             "issuer's web server."},
+    {.name = "user_claim",
+     ISSUER(TEXT, user_claim),
+     .value = "NAME",
+     .standard_text = "sub",
+     .help = "The claim that names the user.  Choose one that users cannot "
+             "change.  The claim email counts only with email_verified."},
+    {.name = "prefix",
+     ISSUER(TEXT, prefix),
+     .otherwise = "none",
+     .example = "staff-",
+     .help =
+         "A text that is put before the user and each claim of this issuer. "
+         " If there are several issuers, each needs one."},
+    {.name = "refresh",
+     ISSUER(MS, refresh_ms),
+     .standard = 300000,
+     .min = 1000,
+     .help =
+         "How often the keys are read again.  They are also read at SIGHUP, "
+         "and when a token names an unknown key."},
+    {.name = "clock_skew",
+     ISSUER(MS, clock_skew_ms),
+     .standard = 10000,
+     .max = 600000,
+     .help = "How long before its claim nbf a token is accepted, because the "
+             "issuer's clock may be ahead."},
+    {.name = NULL},
+};
+
+static bool has_audiences(const ht_gateway_issuer *issuer)
+{
+    for (size_t i = 0; i < issuer->audiences_count; i++) {
+        if (issuer->audiences == NULL || issuer->audiences[i] == NULL ||
+            issuer->audiences[i][0] == '\0') {
+            return false;
+        }
+    }
+    return issuer->audiences_count > 0;
+}
+
+static bool is_prefix(const char *text)
+{
+    return strlen(text) <= PREFIX_MAX && strpbrk(text, "/%=") == NULL &&
+           hti_utf8_printable(text, strlen(text));
+}
+
+/* If one prefix began with another, an issuer could choose a subject or a claim
+ * that looks like one of the other issuer.  Equal prefixes say that this is
+ * meant. */
+static bool are_apart(const char *a, const char *b)
+{
+    size_t len_a = a != NULL ? strlen(a) : 0, len_b = b != NULL ? strlen(b) : 0;
+
+    return len_a > 0 && len_b > 0 &&
+           (len_a == len_b ||
+            strncmp(a, b, len_a < len_b ? len_a : len_b) != 0);
+}
+
+static const char *check(const ht_gateway_issuer *all, size_t index)
+{
+    const ht_gateway_issuer *issuer = &all[index];
+
+    if (issuer->url == NULL || issuer->url[0] == '\0' ||
+        !has_audiences(issuer)) {
+        return "it needs a url and an audience";
+    }
+    if (issuer->prefix != NULL && !is_prefix(issuer->prefix)) {
+        return "prefix must be printable, have at most 64 bytes, and lack /, % "
+               "and =";
+    }
+    for (size_t i = 0; i < index; i++) {
+        if (strcmp(all[i].url, issuer->url) == 0) {
+            return "another issuer has the same url";
+        }
+        if (!are_apart(all[i].prefix, issuer->prefix)) {
+            return "each of several issuers needs a prefix, which must not be "
+                   "the beginning of a longer one";
+        }
+    }
+    return NULL;
+}
+
+static void copy_texts(struct hti_arena *memory, ht_gateway_issuer *issuer)
+{
+    const char **texts[] = {&issuer->name,      &issuer->url,
+                            &issuer->keys_file, &issuer->keys_url,
+                            &issuer->ca,        &issuer->user_claim,
+                            &issuer->prefix};
+    const char **audiences =
+        hti_arena_alloc(memory, issuer->audiences_count * sizeof(*audiences));
+
+    for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++) {
+        *texts[i] =
+            *texts[i] != NULL ? hti_arena_text(memory, *texts[i]) : NULL;
+    }
+    for (size_t i = 0; audiences != NULL && i < issuer->audiences_count; i++) {
+        audiences[i] = hti_arena_text(memory, issuer->audiences[i]);
+    }
+    issuer->audiences = audiences;
+}
+
+ht_err gw_issuer_settings_copy(struct hti_arena *memory,
+                               const ht_gateway_issuer *all,
+                               size_t index,
+                               ht_gateway_issuer *ret_copy,
+                               char *why,
+                               size_t why_len)
+{
+    ht_gateway_issuer copy = all[index];
+    const char *wrong =
+        HTI_ASKS_MORE(&copy) ? "it is of a newer library" : check(all, index);
+    ht_err err;
+
+    if (wrong != NULL) {
+        (void)snprintf(why, why_len, "%s", wrong);
+        return HTI_ASKS_MORE(&copy) ? HT_EINVAL : HT_ECONFIG;
+    }
+    err = hti_settings_fill(gw_issuer_settings, &copy, sizeof(copy), why,
+                            why_len);
+    if (err != HT_OK) {
+        return err;
+    }
+    copy.name = copy.name != NULL ? copy.name : copy.url;
+    copy_texts(memory, &copy);
+    if (hti_arena_starved(memory) || copy.audiences == NULL) {
+        return HT_ENOMEM;
+    }
+    *ret_copy = copy;
+    return HT_OK;
+}
