@@ -187,7 +187,12 @@ typedef struct ht_gateway_config {
     /* The issuers of JSON Web Tokens that are accepted, at most 16. */
     const ht_gateway_issuer *issuers;
     size_t issuers_count;
-    uint64_t reserved[12]; /* must be zero */
+    /* The targets of gRPC calls whose metadata names none.  Each entry is
+     * SERVICE=TARGET, such as "shop.Cart=cart/{user}".  The access rules apply
+     * to these targets too. */
+    const char *const *grpc_services;
+    size_t grpc_services_count;
+    uint64_t reserved[10]; /* must be zero */
 } ht_gateway_config;
 
 /**
