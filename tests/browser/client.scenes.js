@@ -34,7 +34,7 @@ async function tour(scene) {
     "--kv-directory", scene.path("kv"), "--kv-bootstrap");
   const a = await start("a", "", "--connect", back.address());
   const b = await start("b", "", "--connect", back.address());
-  await Promise.all([a.sees(back, b), b.sees(back, a)]);
+  await Promise.all([a.sees(back), b.sees(back)]);
   const folder = await pages(scene, "tour.js", (text) => text.replace("wss://a.example.org", a.url("")).replace("wss://b.example.org", b.url("")));
   const front = await start("front", `pages = ${folder}`);
 
@@ -54,7 +54,7 @@ async function tour(scene) {
   assert.deepStrictEqual([logged.length, logged[24], await page.title()], [26, "97", "online"]);
   // The call must not block this process, which has to answer the page's dialog.
   const asked = await new Promise((resolve, reject) => execFile(scene.program,
-    ["call", "--node", `unix:${back.socket}`, "lab", "Ask", JSON.stringify({ client: client, method: "Confirm", json: '{"price": 12}' })],
+    ["call", "--node", `unix:${back.socket}`, "lab", "Ask", JSON.stringify({ node: a.full, client, method: "Confirm", json: '{"price": 12}' })],
     { env: scene.env }, (error, out) => error ? reject(error) : resolve(out)));
   assert.deepStrictEqual(JSON.parse(JSON.parse(asked).value), { ok: true });
 
@@ -70,18 +70,28 @@ async function tour(scene) {
 async function hiddenTab(scene) {
   const a = await scene.node("a", "--load", scene.plugin("calculator"), "--gateway-port", "any", "--gateway-public", "calculator");
   const page = await scene.page(a.url("/healthz"));
-  const pongs = [];
-  page.on("websocket", (socket) => socket.on("framereceived", ({ payload }) => payload.includes("pong") && pongs.push(payload)));
   await page.clock.install();
   await page.evaluate(async () => {
-    window.states = [];
-    window.ht = (await import("/hardtack.js")).connect();
+    Object.assign(window, { states: [], pings: 0, pongs: 0 });
+    class Counting extends WebSocket {
+      constructor(...args) {
+        super(...args);
+        this.addEventListener("message", ({ data }) => { window.pongs += data.includes("pong"); });
+      }
+
+      send(data) {
+        window.pings += data.includes("ping");
+        super.send(data);
+      }
+    }
+    window.ht = (await import("/hardtack.js")).connect(undefined, { WebSocket: Counting });
     window.ht.onstatus = ({ state }) => window.states.push(state);
     await window.ht.call("calculator", "Add", {});
   });
   await scene.until("three pings are answered", async () => {
-    await page.clock.fastForward(60000);
-    return pongs.length >= 3;
+    const [pings, pongs] = await page.evaluate(() => [window.pings, window.pongs]);
+    if (pings === pongs) await page.clock.fastForward(60000);
+    return pongs >= 3;
   });
   assert.deepStrictEqual(await page.evaluate(() => window.states), ["connecting", "online"]);
 }

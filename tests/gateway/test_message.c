@@ -371,7 +371,7 @@ static void test_what_a_client_is_told_in_json(void **state)
     out.received = 3;
     writes(&out, "{\"type\":\"welcome\",\"resume\":\"r\",\"received\":3,"
                  "\"client\":\"client-1\",\"resumed\":false,"
-                 "\"grace_ms\":0}");
+                 "\"grace_ms\":0,\"taken\":0}");
 }
 
 static void test_what_a_client_is_told_in_protobuf(void **state)
@@ -441,6 +441,13 @@ static void test_the_table_is_the_schema(void **state)
         .key = "key",
         .demand = 1,
         .traceparent = "traceparent",
+        .taken = 30,
+        .rate = 31,
+        .burst = 32,
+        .calls = 33,
+        .expires_ms = 34,
+        .message_bytes = 35,
+        .tracestate = "tracestate",
     };
     Hardtack__Gateway__Message *in;
     json_t *object;

@@ -82,14 +82,14 @@ export class Bench extends Scene {
     this.run("token", "key", "-o", this.key);
   }
 
-  /** Starts a node with a gateway.  `settings` are lines of [gateway].  `lab` is "all", "plain" for no entities, or "none". */
-  async gateway(name = "a", { settings = "", open = "*, group:*", lab = "all", peer, store = false } = {}) {
-    const plugin = (file, args = "") => `[plugin ${path.basename(file)}]\npath = ${path.join(this.build, file)}_plugin.so\n${args}\n`;
+  /** Starts a node with a gateway.  `settings` are lines of [gateway].  A node with a `peer` uses the actors of that peer. */
+  async gateway(name = "a", { settings = "", open = "*, group:*", peer, store = false } = {}) {
+    const plugin = (file) => `[plugin ${path.basename(file)}]\npath = ${path.join(this.build, file)}_plugin.so\n`;
     const config = this.path(`${name}.conf`);
     fs.writeFileSync(config, `[security]\ncookie_file = ${this.cookie}\n` +
       `[gateway]\naddress = 127.0.0.1\nport = any\ntoken_key_file = ${this.key}\ncall_timeout = 1m\n${open && `public = ${open}`}\n${settings}\n` +
-      "[clients users]\nclaim = role=user\ntargets = *, group:*\n" + (lab === "all" && !store ? "[entities]\nalone = yes\n" : "") +
-      (lab === "none" ? "" : plugin("tests/javascript/lab", `args = ${lab}`) + plugin("examples/primes/primes") +
+      "[clients users]\nclaim = role=user\ntargets = *, group:*\n" + (!peer && !store ? "[entities]\nalone = yes\n" : "") +
+      (peer ? "" : plugin("tests/javascript/lab") + plugin("examples/primes/primes") +
         plugin("examples/calculator/calculator") + plugin("tests/system/gateway")), { mode: 0o600 });
     const node = await this.node(name, "--config", config, ...(peer ? ["--connect", peer.address()] : []),
       ...(store ? ["--kv-directory", this.path(`${name}.kv`), "--kv-bootstrap"] : []));

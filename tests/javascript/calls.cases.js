@@ -89,7 +89,7 @@ export default {
 
   async "table: the actor's node dies during a call"(bench) {
     const back = await bench.gateway("back");
-    const ht = bench.client(await bench.gateway("front", { lab: "none", peer: back }));
+    const ht = bench.client(await bench.gateway("front", { peer: back }));
     const call = failure(ht.call("lab", "Hang"));
     await hanging(ht, 1);
     await back.kill();

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { failure, hanging, next, online, range, times, until } from "./bench.js";
 
 const GAP = { gap: true };
-const ask = (caller, client, method, json = "{}") => caller.call("lab", "Ask", { client: client.status.client, method, json });
+const ask = (caller, client, method, json = "{}") => caller.call("lab", "Ask", { node: client.status.node, client: client.status.client, method, json });
 
 export default {
   async "stream: all items arrive in order, also across cuts"(bench) {

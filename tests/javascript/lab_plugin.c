@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* lab_plugin - the entity type "device" and the actor "lab" of lab.proto, which
- * the tests of the JavaScript client call.  With the argument "plain", it hosts
- * no entities. */
+ * the tests of the JavaScript client call. */
 #include <hardtack/client.pb-c.h>
 #include <hardtack/entity.h>
 #include <hardtack/gateway.h>
@@ -229,17 +228,19 @@ static void lab_ask(Lab__Lab_Service *service,
                     void *call)
 {
     Hardtack__Client__Delivery out = HARDTACK__CLIENT__DELIVERY__INIT;
-    ht_ref client = ht_find(ht_actor_node(ht_current()), in->client);
     ht_args args = HT_ARGS_INIT;
 
     (void)service, (void)reply;
     out.method = in->method;
     out.json = in->json;
     ht_args_message(&args, &out.base);
-    if (ht_args_call_async(ht_current(), client, "HtAsk", &args, 30000,
-                           on_answer, call) != HT_OK) {
+    if (args.err != HT_OK ||
+        ht_call_name_async(ht_current(), in->node, in->client, "HtAsk",
+                           args.data, args.len, 30000, on_answer, call,
+                           NULL) != HT_OK) {
         ht_fail(call, HT_EFAILED, "the client cannot be called");
     }
+    ht_args_fini(&args);
 }
 
 /* ---- the plugin --------------------------------------------------------- */
@@ -260,12 +261,11 @@ static ht_err start(ht_node *node, const char *args)
     ht_err err =
         ht_spawn(node, &(ht_actor_spec){.name = "lab", .behavior = &lab}, &ref);
 
+    (void)args;
     if (err == HT_OK) {
         err = ht_group_join(node, NULL, "labs", ref);
     }
-    return err != HT_OK || (args != NULL && strcmp(args, "plain") == 0)
-               ? err
-               : ht_entity_host(node, &type);
+    return err != HT_OK ? err : ht_entity_host(node, &type);
 }
 
 HT_PLUGIN = {HT_PLUGIN_ABI, "lab", start, NULL};

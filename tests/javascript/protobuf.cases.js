@@ -53,7 +53,7 @@ export default {
     await lab.publish({ times: 1 });
     assert.equal(fromBinary(CountsSchema, (await next(events)).payload).count, 1);
     ht.handle("Confirm", ({ price }) => `${price} is fine`);
-    assert.equal((await lab.ask({ client: ht.status.client, method: "Confirm", json: '{"price": 3}' })).value, "3 is fine");
+    assert.equal((await lab.ask({ node: ht.status.node, client: ht.status.client, method: "Confirm", json: '{"price": 3}' })).value, "3 is fine");
     assert.deepEqual(await ht.call("calculator", "Div", { a: 1, b: 2 }), { value: 0.5 });
   },
 

@@ -10,7 +10,7 @@ const sessions = (ht) => ht.statuses.filter((status) => status.resumed === false
 /** Starts a node with the actors, and two gateways in front of it. */
 async function cluster(bench) {
   const back = await bench.gateway("back");
-  return [back, ...await Promise.all(["a", "b"].map((name) => bench.gateway(name, { lab: "none", peer: back, settings: FAST })))];
+  return [back, ...await Promise.all(["a", "b"].map((name) => bench.gateway(name, { peer: back, settings: FAST })))];
 }
 
 export default {
@@ -138,7 +138,7 @@ export default {
 
   async "failover: calls to an entity are applied once, with cuts and kill -9"(bench) {
     const back = await bench.gateway("back", { store: true });
-    const [a, b] = await Promise.all(["a", "b"].map((name) => bench.gateway(name, { lab: "none", peer: back, settings: FAST })));
+    const [a, b] = await Promise.all(["a", "b"].map((name) => bench.gateway(name, { peer: back, settings: FAST })));
     const cable = await bench.cable(a);
     cable.budgets = () => [6000, Infinity];
     const ht = bench.client([cable, b]);
