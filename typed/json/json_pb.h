@@ -19,7 +19,7 @@
  *   oneof               at most one of its fields
  *
  * The conversion from JSON also accepts protobuf's JSON mapping, which
- * protobuf's own libraries write:
+ * protobuf's own libraries and hti_json_pb_decode_canonical() write:
  *
  *   names               lowerCamelCase
  *   numbers             in quotes, or with an exponent

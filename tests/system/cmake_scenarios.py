@@ -1,0 +1,89 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Builds the programs of docs/cpp.md outside the checkout, in both ways that CMake offers, and runs them."""
+import os
+import re
+import shlex
+import shutil
+import subprocess
+from pathlib import Path
+
+from harness import Failed, Skipped, contains, equal
+from manual_scenarios import follow
+
+TOP = Path(__file__).resolve().parents[2]
+SOURCES = TOP / "tests/system/cmake"
+BUILD_LIMIT_S = 1500
+
+
+def run(scene, *command, cwd=None, fails=False):
+    done = subprocess.run(list(map(str, command)), cwd=cwd or scene.dir, env=scene.env, stdout=subprocess.PIPE,
+                          stderr=subprocess.STDOUT, text=True, timeout=BUILD_LIMIT_S, check=False)
+    if (done.returncode != 0) != fails:
+        raise Failed(f"{shlex.join(done.args)}: status {done.returncode}\n{done.stdout}")
+    return done.stdout
+
+
+def needs(*programs):
+    for program in programs:
+        if not shutil.which(program):
+            raise Skipped("needs " + program)
+
+
+def the_manual(scene):
+    needs("cmake", "c++")
+    follow(scene, "docs/cpp.md")
+
+
+def every_installed_target(scene):
+    """The tree is installed as the Debian packages have it, and then moved."""
+    needs("cmake", "c++")
+    run(scene, "make", "-s", "-o", "installed", "install", "BUILD=" + scene.build, "DESTDIR=" + scene.path("staged"),
+        "PREFIX=/usr", "LIBDIR=/usr/lib/" + run(scene, "cc", "-print-multiarch").strip(), cwd=TOP)
+    os.rename(scene.path("staged/usr"), scene.path("moved here"))
+    configure = ["cmake", "-S", SOURCES, "-DCMAKE_PREFIX_PATH=" + scene.path("moved here"), "-B", "build"]
+    run(scene, *configure)
+    run(scene, "cmake", "--build", "build", "-j2")
+    contains(run(scene, "ctest", "--output-on-failure", cwd=scene.path("build")), "0 tests failed out of 3")
+
+    os.chmod(scene.path("build/libplugin.so"), 0o700)
+    equal("libhardtack" in run(scene, "readelf", "-d", "build/libplugin.so"), False, "the plugin links the library")
+    node = scene.node("a", "--load", scene.path("build/libplugin.so"))
+    equal(node.run("call", "notes", "Put", '{"text": "hello"}').json(), {"text": "hello"})
+    contains(node.run("call", "notes", "Put", code=1).err, "the note is empty")
+    node.stop()
+    contains(run(scene, *configure, "-DWANTED=99", fails=True), 'compatible with requested version "99"')
+    contains(run(scene, *configure, "-DWANTED=0.3;COMPONENTS;pigeon", fails=True), 'no component "pigeon"')
+
+
+def fetch_content(scene):
+    """The repository has the files of the work tree, so that changes are tested before they are committed."""
+    needs("cmake", "c++", "git")
+    if not (TOP / ".git").exists():
+        raise Skipped("needs a git checkout")
+    for name in run(scene, "git", "-c", "safe.directory=*", "ls-files", "-co", "--exclude-standard", cwd=TOP).splitlines():
+        if (TOP / name).is_file():
+            Path(scene.dir, "repository", name).parent.mkdir(parents=True, exist_ok=True)
+            shutil.copy(TOP / name, scene.path("repository/" + name))
+    for command in (["init"], ["add", "."], ["commit", "-m", "test"]):
+        run(scene, "git", "-c", "user.name=test", "-c", "user.email=test@example.org", *command,
+            cwd=scene.path("repository"))
+
+    project = Path(shutil.copytree(TOP / "examples/calculator", scene.path("project")))
+    lines = re.search(r"^include\(FetchContent\).*?(?=^```)", (TOP / "docs/cpp.md").read_text(encoding="utf-8"),
+                      re.MULTILINE | re.DOTALL)[0]
+    lists = (project / "CMakeLists.txt").read_text(encoding="utf-8")
+    scene.write(project / "CMakeLists.txt", re.sub(r"find_package.*\n", lines, lists))
+    run(scene, "cmake", "-S", project, "-B", "build", "-DHARDTACK_URL=file://" + scene.path("repository"),
+        *(["-GNinja"] if shutil.which("ninja") else []))
+    run(scene, "cmake", "--build", "build", "--target", "divide")
+
+    node = scene.node("a", "--load", scene.plugin("calculator"))
+    equal(run(scene, "build/divide", node.address(), 9, 2), "4.5\n")
+    node.stop()
+    built = {path.name.split(".")[0] for path in Path(scene.path("build/_deps/hardtack-build")).rglob("lib*")}
+    equal(built, {"libhardtack"}, "what was built")
+    equal(run(scene, "git", "status", "--porcelain", "--ignored", cwd=scene.path("build/_deps/hardtack-src")), "",
+          "what was written into the sources")
+
+
+TABLE = [("cmake_" + fn.__name__, fn) for fn in (fetch_content, the_manual, every_installed_target)]
