@@ -133,6 +133,7 @@ struct hti_sched {
 struct hti_flight_table {
     _Atomic(struct hti_flight *) *chunks; /* HTI_FLIGHT_CHUNKS_MAX */
     _Atomic unsigned count;               /* records made so far */
+    struct ht_histogram *durations;       /* see call/duration.h */
 };
 
 /* ---- actors ------------------------------------------------------------- */
