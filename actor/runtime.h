@@ -706,6 +706,9 @@ const ht_behavior *hti_actor_behavior(const ht_actor *self);
  * which is NULL outside a handler.  ht_serve() replaces that pointer for a
  * while. */
 const ht_msg **hti_actor_served(ht_actor *self);
+/* Returns the ht_layer_msg.tag of the ht_layer_handle() that the actor is
+ * inside, or 0.  A signal handler on the actor's thread may call it. */
+uint64_t hti_layer_tag_of(const ht_actor *actor);
 /* Returns the service of an actor's behaviour, or NULL if it has none or the
  * actor has ended. */
 const struct ProtobufCService *hti_rt_actor_service(ht_node *node,

@@ -64,6 +64,9 @@ struct hti_relay_end {
     uint64_t pid;  /* the actor whose callback was running */
     uint64_t call; /* hti_uplink_call_of() that actor */
     uint64_t tag;  /* ht_layer_msg.tag of the message that it was handling */
+    const char *label; /* that actor's label or name; may be NULL */
+    /* It has crashed on probation, and the code before it returns. */
+    bool rolled_back;
 };
 
 /* Creates the lineage of the subprocess with this name.  Fails with

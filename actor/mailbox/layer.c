@@ -88,8 +88,10 @@ static ht_err handle_traced(ht_actor *self, const ht_msg *msg, ht_call call)
 
 ht_err ht_layer_handle(ht_actor *self, const ht_layer_msg *msg)
 {
-    const ht_msg inner = {
-        .from = msg->from, .variant = msg->variant, .args = msg->args};
+    const ht_msg inner = {.item = {.pid = msg->tag, .kind = HTI_ITEM_LETTER},
+                          .from = msg->from,
+                          .variant = msg->variant,
+                          .args = msg->args};
     ht_call call = {0};
     ht_err err;
 
@@ -120,6 +122,15 @@ ht_err ht_layer_handle(ht_actor *self, const ht_layer_msg *msg)
     }
     hti_answer_shrink(self);
     return HT_OK;
+}
+
+/* The message of ht_layer_handle() is in no mailbox, so its item is free to
+ * carry the tag. */
+uint64_t hti_layer_tag_of(const ht_actor *actor)
+{
+    const ht_msg *msg = actor->served;
+
+    return msg != NULL && msg->item.kind == HTI_ITEM_LETTER ? msg->item.pid : 0;
 }
 
 bool ht_is_waiting(const ht_actor *self)

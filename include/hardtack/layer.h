@@ -8,6 +8,7 @@
 #define HARDTACK_LAYER_H
 
 #include <hardtack/actor.h>
+#include <hardtack/args.h>
 
 #ifdef __cplusplus
 extern "C" {
@@ -253,6 +254,10 @@ typedef struct ht_process_event {
      * ht_layer_msg.tag of the message that it was handling, or 0. */
     ht_ref actor;
     uint64_t tag;
+    /* From the report: that actor's ht_layer_set_label() or name, or "". */
+    const char *label;
+    /* The process has crashed on probation, and the code before it returns. */
+    bool rolled_back;
 } ht_process_event;
 
 /**
@@ -315,6 +320,35 @@ HT_API void ht_process_forbid_rollback(ht_node *node, uint64_t process);
  * invalid.  `why` is copied, and becomes the reason.
  */
 HT_API void ht_process_fail(ht_node *node, uint64_t process, const char *why);
+/**
+ * Adds the description of a service to `out`, as one argument of bytes, so that
+ * a subprocess can send it to its parent.  An error is kept in out->err.  Any
+ * thread may call this function.
+ */
+HT_API void ht_service_pack(ht_args *out,
+                            const struct ProtobufCService *service);
+/**
+ * In the parent, turns the bytes of ht_service_pack() into a value for
+ * ht_behavior.service, with which the actor is described to the command line
+ * and the gateway.  The value has no descriptor, so the actor must not call
+ * ht_serve().  It is valid as long as the node.  Returns NULL if the bytes are
+ * invalid or memory runs out.  Any thread may call this function.
+ */
+HT_API const struct ProtobufCService *ht_service_unpack(ht_node *node,
+                                                        ht_bytes packed);
+
+/* ---- the names of actors ------------------------------------------------ */
+
+/**
+ * Calls fn in the calling thread for every name of a local actor, and for every
+ * name that another node has announced.  node_name is the NAME@HOST of the
+ * actor's node.  Both strings are valid until fn returns.  A lock is held
+ * meanwhile, so fn must not call any function on the node.
+ */
+HT_API void
+ht_name_each(ht_node *node,
+             void (*fn)(const char *node_name, const char *name, void *arg),
+             void *arg);
 
 /* ---- what a simulation replaces ----------------------------------------- */
 
