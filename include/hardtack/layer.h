@@ -123,6 +123,19 @@ HT_API void ht_letter_send(ht_node *node,
                            ht_err (*run)(ht_actor *self, void *letter),
                            void (*drop)(void *letter));
 
+/**
+ * Holds back the messages of self, or lets them through again.  It is for an
+ * actor that passes its messages to another thread, and must not take them
+ * faster than that thread works.
+ *
+ * While `on` is true, messages, events and functions of ht_run_in() wait in
+ * their order and count against the limits of the mailbox.  Letters, replies,
+ * cancels (ht_call_watch()) and requests to stop still arrive.  ht_drain() and
+ * ht_node_drain() wait for the messages that are held.  Returns HT_EINVAL if
+ * self has ht_actor_spec.waits set.
+ */
+HT_API ht_err ht_hold(ht_actor *self, bool on);
+
 /* ---- traces ------------------------------------------------------------- */
 
 /**
