@@ -29,9 +29,9 @@ static uint64_t waiting(const ht_actor *a)
 
 bool hti_rt_actor_next(ht_node *node, ht_actor_info *info)
 {
-    const ht_actor *a;
+    const ht_actor *a = hti_slot_of(node, info->ref.pid);
 
-    for (uint32_t i = (uint32_t)info->ref.pid + 1;
+    for (uint32_t i = a != NULL ? a->index + 1 : 1;
          (a = hti_slot_at(node, i)) != NULL; i++) {
         uint64_t pid = atomic_load_explicit(&a->pid, memory_order_acquire);
 

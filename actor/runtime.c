@@ -33,6 +33,8 @@ static void node_init(ht_node *node, const struct hti_rt_config *config)
     node->host_arg = config->host_arg;
     node->host->random(node->host_arg, &node->hash_key, sizeof(node->hash_key));
     atomic_init(&node->number_next, 1);
+    node->first_index = 1;
+    pthread_mutex_init(&node->listeners_lock, NULL);
     STAILQ_INIT(&node->free_slots);
     pthread_mutex_init(&node->lock, NULL);
     pthread_mutex_init(&node->threads_lock, NULL);
@@ -181,6 +183,16 @@ static void bounce_all(ht_node *node)
     }
 }
 
+static void forget_kin(ht_node *node)
+{
+    const struct hti_parent_ops *ops = atomic_exchange(&node->parent_ops, NULL);
+
+    if (ops != NULL) {
+        ops->free(node->parent_arg);
+    }
+    node->subprocess = NULL;
+}
+
 void hti_rt_free(ht_node *node)
 {
     if (node == NULL) {
@@ -193,6 +205,7 @@ void hti_rt_free(ht_node *node)
     if (node->slots != NULL) {
         bounce_all(node);
     }
+    forget_kin(node);
     hti_directory_free(node->directory);
     hti_scheds_free(node);
     hti_flights_free(node);
@@ -207,6 +220,7 @@ void hti_rt_free(ht_node *node)
     pthread_mutex_destroy(&node->handoff_lock);
     pthread_mutex_destroy(&node->threads_lock);
     pthread_mutex_destroy(&node->quotas_lock);
+    pthread_mutex_destroy(&node->listeners_lock);
     pthread_mutex_destroy(&node->lock);
     hti_free(node);
 }
@@ -227,6 +241,9 @@ ht_err hti_rt_ref_out(ht_node *node, ht_ref ref, uint8_t ret_instance[16])
         return HT_EINVAL;
     }
     if (ref.node == node->local_handle) {
+        if (node->subprocess != NULL) {
+            node->subprocess->expose(node->remote_arg, ref.pid);
+        }
         memcpy(ret_instance, node->instance, sizeof(node->instance));
         return HT_OK;
     }
@@ -243,7 +260,7 @@ ht_err hti_rt_ref_in(ht_node *node,
     uint64_t handle;
 
     if (memcmp(instance, node->instance, sizeof(node->instance)) == 0) {
-        *ret_ref = (ht_ref){.node = node->local_handle, .pid = pid};
+        *ret_ref = hti_kin_ref(node, pid);
         return HT_OK;
     }
     if (node->remote == NULL) {

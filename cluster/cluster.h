@@ -188,6 +188,11 @@ void hti_cluster_leave(struct hti_cluster *cluster,
                        uint32_t within_ms,
                        const char *why);
 
+/* Works like ht_may_administer() for a call that has not been answered. */
+bool hti_cluster_may_administer(ht_node *node,
+                                const struct hti_origin *origin,
+                                const char *what);
+
 /* The kinds of events in the history of a peer, which `hardtack why` shows. */
 enum hti_history_kind {
     HTI_HISTORY_UP = 1,  /* the link is up */

@@ -9,6 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "actor/state/kin.h"
 #include "cluster/dial/dial.h"
 #include "cluster/route/route.h"
 
@@ -137,7 +138,14 @@ void ht_peer_each(ht_node *node,
     struct hti_link *link;
     ht_peer_info info;
     uint64_t now_ms;
+    void *uplink;
+    const struct hti_subprocess_ops *subprocess =
+        hti_rt_subprocess(node, &uplink);
 
+    if (subprocess != NULL) {
+        subprocess->peer_each(uplink, fn, arg);
+        return;
+    }
     if (c == NULL) {
         return;
     }
@@ -221,9 +229,12 @@ static void add_link(const ht_peer_info *info, void *arg)
     }
 }
 
+/* The parent reports the links of a subprocess. */
 static void read_links(ht_metric_rows *rows, void *arg)
 {
-    ht_peer_each(arg, add_link, rows);
+    if (!ht_is_subprocess(arg)) {
+        ht_peer_each(arg, add_link, rows);
+    }
 }
 
 static void add_protection(const ht_peer_info *info, void *arg)
@@ -241,7 +252,9 @@ static void add_protection(const ht_peer_info *info, void *arg)
 
 static void read_protection(ht_metric_rows *rows, void *arg)
 {
-    ht_peer_each(arg, add_protection, rows);
+    if (!ht_is_subprocess(arg)) {
+        ht_peer_each(arg, add_protection, rows);
+    }
 }
 
 static const ht_metric company_table[] = {

@@ -367,10 +367,18 @@ ht_err hti_proxy_start(const struct hti_errand *e,
     return err == HT_ECLOSED ? HT_ECANCELLED : err;
 }
 
-bool hti_rt_is_relaying(ht_node *node)
+const struct hti_how *hti_proxy_how(ht_node *node)
 {
     const ht_actor *self = hti_caller(node);
 
-    return self != NULL && (self->flags & HTI_ACTOR_PROXY) != 0 &&
-           ((const struct hti_proxy *)self->state)->how.relayed;
+    return self != NULL && (self->flags & HTI_ACTOR_PROXY) != 0
+               ? &((const struct hti_proxy *)self->state)->how
+               : NULL;
+}
+
+bool hti_rt_is_relaying(ht_node *node)
+{
+    const struct hti_how *how = hti_proxy_how(node);
+
+    return how != NULL ? how->relayed : hti_kin_is_relaying;
 }

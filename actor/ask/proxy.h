@@ -97,6 +97,9 @@ struct hti_proxy {
 ht_err hti_proxy_start(const struct hti_errand *errand,
                        const struct hti_msg_call *call,
                        ht_ref *ret_ref);
+/* Returns on whose behalf the proxy calls that this thread runs, or NULL if it
+ * runs none. */
+const struct hti_how *hti_proxy_how(ht_node *node);
 /* Makes the first attempt of a leg. */
 void hti_leg_begin(struct hti_proxy *proxy, struct hti_leg *leg);
 /* Reports the outcome to the circuit breaker, at most once.  A failure is not

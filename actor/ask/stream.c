@@ -158,6 +158,12 @@ static ht_err on_piece(ht_actor *self, void *letter)
     struct hti_proxy *c = self->state;
     struct hti_piece *p = letter;
 
+    if (self->role == HTI_ROLE_STAND_IN) {
+        hti_parent_ops_of(self->node)
+            ->item(self, p->tag, (ht_bytes){p->data, p->len});
+        ht_letter_free(p);
+        return HT_OK;
+    }
     /* The call may have ended since, and its record be another actor's. */
     if (!hti_flight_is_of(hti_flight_find(self->node, p->tag), p->tag, self)) {
         ht_letter_free(p);

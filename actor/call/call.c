@@ -19,6 +19,12 @@ HTI_FLAT ht_err hti_call_post(ht_node *node,
     ht_err err =
         msg != NULL ? hti_mailbox_send(node, view->to, msg) : HT_ENOMEM;
 
+    if (HTI_MOSTLY(err == HT_OK)) {
+        return HT_OK;
+    }
+    if (err == HT_ENOPROC) {
+        err = hti_mailbox_resend(node, view->to, view->to_name, msg);
+    }
     if (err != HT_OK) {
         ht_msg_free(msg);
     }

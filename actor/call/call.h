@@ -167,6 +167,10 @@ struct hti_flight_what {
     ht_reply_fn on_reply;
     void *arg;
     struct hti_wait *wait; /* NULL: on_reply */
+    /* For a call that a thread makes on behalf of a subprocess: the stand-in
+     * that runs on_reply, and the function of ht_call_set_drop(). */
+    uint64_t stand_in;
+    void (*drop)(void *arg);
 };
 
 struct hti_flight {

@@ -306,6 +306,7 @@ void hti_cancel_record_signal(ht_node *node,
                               const struct hti_signal *s)
 {
     bool cancels = s->kind == HTI_SIGNAL_CANCEL;
+    const struct hti_parent_ops *parent = hti_parent_ops_of(node);
     struct hti_cancel_record *i;
 
     lock(node);
@@ -320,8 +321,12 @@ void hti_cancel_record_signal(ht_node *node,
     }
     if (i != NULL && (cancels || (i->blocked && i->demand > 0))) {
         unlock_and_tell(i);
-    } else {
-        unlock(node);
+        return;
+    }
+    unlock(node);
+    /* The call may be open in a subprocess. */
+    if (parent != NULL && i == NULL && peer != node->local_handle) {
+        parent->call_changed(node->parent_arg, peer, s);
     }
 }
 

@@ -238,12 +238,13 @@ ht_err hti_flight_open(ht_node *node,
                           (uint64_t)generation << 32 |
                               (what->how != NULL ? what->how->demand : 0),
                           memory_order_relaxed);
-    atomic_store_explicit(&f->caller, self != NULL ? self->self_pid : 0,
+    atomic_store_explicit(&f->caller,
+                          self != NULL ? self->self_pid : what->stand_in,
                           memory_order_relaxed);
     f->wait = what->wait;
     f->on_reply = what->on_reply;
     f->arg = what->arg;
-    f->drop = NULL;
+    f->drop = what->drop;
     f->cancelled = false;
     f->listed = self != NULL;
     f->reply = (ht_reply){.reason = ""};

@@ -50,15 +50,18 @@ static void drop_all(ht_actor *a, const ht_exit *why)
     hti_mailbox_bounce(a);
 }
 
-static void release_slot(ht_actor *a)
+static void release_slot(ht_actor *a, const ht_exit *why)
 {
     ht_node *node = a->node;
 
-    a->self_pid = 0;
     a->lifecycle = HTI_LIFECYCLE_FREE;
     a->state = NULL;
     a->behavior = NULL;
-    hti_slot_give_back(a);
+    if (node->subprocess == NULL ||
+        !node->subprocess->ended(node->remote_arg, a, why)) {
+        a->self_pid = 0;
+        hti_slot_give_back(a);
+    }
     atomic_fetch_sub(&node->actors, 1);
 }
 
@@ -84,8 +87,8 @@ void hti_actor_end(ht_actor *a, const ht_exit *why)
     }
     drop_all(a, why);
     hti_relation_end_all(a, why);
+    release_slot(a, why);
     hti_free(text);
-    release_slot(a);
 }
 
 void hti_actor_abandon(ht_actor *a, ht_err err)
@@ -107,16 +110,23 @@ void hti_actor_abandon(ht_actor *a, ht_err err)
             false);
     }
     hti_relation_end_all(a, &why);
-    release_slot(a);
+    release_slot(a, &why);
 }
 
 /* ---- stop, kill, drain -------------------------------------------------- */
 
-ht_err hti_actor_control(ht_node *node,
-                         uint64_t pid,
-                         uint32_t control,
-                         ht_exit_kind kind,
-                         const char *text)
+/* A stand-in ends when its actor has ended, or when the node stops. */
+static bool is_passed_on(ht_node *node, uint64_t pid)
+{
+    return hti_pid_process(pid) != 0 && hti_parent_ops_of(node) != NULL &&
+           !atomic_load(&node->stopping) && hti_actor_find(node, pid) != NULL;
+}
+
+static ht_err control_here(ht_node *node,
+                           uint64_t pid,
+                           uint32_t control,
+                           ht_exit_kind kind,
+                           const char *text)
 {
     ht_actor *a = hti_slot_of(node, pid);
     size_t len = text != NULL ? strlen(text) : 0;
@@ -150,6 +160,21 @@ ht_err hti_actor_control(ht_node *node,
     return err;
 }
 
+ht_err hti_actor_control(ht_node *node,
+                         uint64_t pid,
+                         uint32_t control,
+                         ht_exit_kind kind,
+                         const char *text)
+{
+    if (!is_passed_on(node, pid)) {
+        return control_here(node, pid, control, kind, text);
+    }
+    hti_parent_ops_of(node)->control(
+        node->parent_arg, pid, control,
+        &(ht_exit){kind, text != NULL ? text : ""});
+    return HT_OK;
+}
+
 void hti_actor_obey(ht_actor *a)
 {
     uint32_t control = atomic_load(&a->control);
@@ -165,7 +190,8 @@ void hti_actor_obey(ht_actor *a)
         why.kind = a->stop_kind;
         why.text = a->stop_text != NULL ? a->stop_text : "";
         pthread_mutex_unlock(&a->node->lock);
-    } else if (HTI_LOAD_MESSAGES(atomic_load(&a->load)) == 0) {
+    } else if (HTI_LOAD_MESSAGES(atomic_load(&a->load)) == 0 &&
+               a->role != HTI_ROLE_STAND_IN) {
         why = (ht_exit){.kind = HT_EXIT_DRAINED, .text = "drained"};
     } else {
         return;
@@ -220,6 +246,9 @@ bool ht_is_alive(ht_node *node, ht_ref ref)
     }
     if (ref.node == node->local_handle) {
         return hti_actor_find(node, ref.pid) != NULL;
+    }
+    if (node->subprocess != NULL && ref.node == HTI_KIN_HANDLE) {
+        return node->subprocess->is_alive(node->remote_arg, ref);
     }
     return node->remote != NULL &&
            node->remote->node_state(node->remote_arg, ref.node) == HT_OK;

@@ -14,6 +14,14 @@ ht_err hti_spawn_flagged(ht_node *node,
                          uint32_t flags,
                          ht_ref *ret_ref);
 
+/* Spawns a stand-in (state/kin.h), even if the node refuses new actors.  It
+ * gets pid, or a pid of this process if that is 0.  spec has no name, no link
+ * and no init.  Fails with HT_ECLOSED or HT_ENOMEM. */
+ht_err hti_spawn_stand_in(ht_node *node,
+                          const ht_actor_spec *spec,
+                          uint64_t pid,
+                          ht_ref *ret_ref);
+
 /* Runs init for an actor that an ordinary thread has spawned and waits for.
  * (run) */
 void hti_spawn_finish(ht_actor *actor);

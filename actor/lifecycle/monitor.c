@@ -54,6 +54,7 @@ static bool adopt(ht_node *node, const struct hti_relation_key *key)
 static ht_err
 relate(ht_node *node, const struct hti_relation_key *key, bool *ret_new)
 {
+    const ht_actor *self = hti_caller(node);
     enum hti_relation_kind kind = key->kind;
     ht_err state = state_of(node, key->target);
     struct hti_relation *r = hti_relation_new(node, key);
@@ -63,6 +64,13 @@ relate(ht_node *node, const struct hti_relation_key *key, bool *ret_new)
         return HT_ENOMEM;
     }
     pthread_mutex_lock(&node->lock);
+    /* A stand-in is not run by this thread, and so may have ended. */
+    if ((self == NULL || self->self_pid != key->watcher.pid) &&
+        hti_actor_find(node, key->watcher.pid) == NULL) {
+        pthread_mutex_unlock(&node->lock);
+        hti_relation_free(node, r);
+        return HT_ENOPROC;
+    }
     if (state == HT_OK && hti_is_local(node, key->target) &&
         hti_actor_find(node, key->target.pid) == NULL) {
         state = HT_ENOPROC;
@@ -98,8 +106,12 @@ static ht_err relate_and_tell(ht_node *node, const struct hti_relation_key *key)
     bool is_new;
     ht_err err = relate(node, key, &is_new);
 
-    if (err != HT_OK || !is_new || hti_is_local(node, key->target)) {
+    if (err != HT_OK || !is_new) {
         return err;
+    }
+    if (hti_is_local(node, key->target)) {
+        hti_relation_tell_kin(node, key, true);
+        return HT_OK;
     }
     err = node->remote->signal(node->remote_arg, key->target.node, &signal);
     if (err == HT_ENOCONN || err == HT_ENOPROC) {
@@ -110,6 +122,11 @@ static ht_err relate_and_tell(ht_node *node, const struct hti_relation_key *key)
         (void)hti_relation_remove(node, key, false);
     }
     return err;
+}
+
+ht_err hti_relate_stand_in(ht_node *node, const struct hti_relation_key *key)
+{
+    return relate_and_tell(node, key);
 }
 
 static ht_err unrelate(ht_node *node, const struct hti_relation_key *key)

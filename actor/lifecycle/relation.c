@@ -326,6 +326,19 @@ static void tell_removed(ht_node *node, const struct hti_relation *r)
     }
 }
 
+void hti_relation_tell_kin(ht_node *node,
+                           const struct hti_relation_key *key,
+                           bool linked)
+{
+    const struct hti_parent_ops *ops = hti_parent_ops_of(node);
+
+    if (ops != NULL && key->kind == HTI_RELATION_LINK &&
+        hti_is_local(node, key->target) &&
+        hti_pid_process(key->target.pid) != 0) {
+        ops->linked(node->parent_arg, key->watcher, key->target.pid, linked);
+    }
+}
+
 bool hti_relation_remove(ht_node *node,
                          const struct hti_relation_key *key,
                          bool tell)
@@ -343,6 +356,7 @@ bool hti_relation_remove(ht_node *node,
     pthread_mutex_unlock(&node->lock);
     /* One that has fired is freed when it arrives. */
     if (r != NULL && !fired) {
+        hti_relation_tell_kin(node, key, false);
         if (tell) {
             tell_removed(node, r);
         }

@@ -12,6 +12,7 @@
 #include <string.h>
 
 #include "actor/lifecycle/slot.h"
+#include "actor/registry/directory.h"
 #include "actor/state/state.h"
 
 #define SLOT_TRIES 4 /* free slots looked at before a new one is made */
@@ -20,6 +21,7 @@ static void slot_init(ht_node *node, ht_actor *a, uint32_t index)
 {
     a->node = node;
     a->index = index;
+    a->generation = node->first_generation;
     a->lifecycle = HTI_LIFECYCLE_FREE;
     atomic_init(&a->run_state, HTI_RUN_RUNNING);
     hti_mpsc_init(&a->mailbox);
@@ -36,7 +38,7 @@ static ht_actor *slot_new(ht_node *node)
     struct ht_actor *chunk;
     ht_actor *a;
 
-    if (chunk_index == HTI_SLOT_CHUNKS_MAX) {
+    if (count == HTI_INDEX_MAX) {
         return NULL;
     }
     chunk =
@@ -137,11 +139,86 @@ void hti_slots_each_active(ht_node *node,
     }
 }
 
+/* ---- stand-ins ---------------------------------------------------------- */
+
+struct stand_in_chunk {
+    _Atomic(ht_actor *) slots[HTI_SLOT_CHUNK];
+};
+
+/* The slots of one process's stand-ins, by the index in their pids. */
+struct hti_stand_ins {
+    uint32_t chunks_used; /* (lock) all later chunks are NULL */
+    _Atomic(struct stand_in_chunk *) chunks[HTI_SLOT_CHUNKS_MAX];
+};
+
+ht_actor *hti_slot_of_stand_in(const ht_node *node, uint64_t pid)
+{
+    uint32_t index = (uint32_t)pid & HTI_INDEX_MAX;
+    const struct hti_stand_ins *table = node->stand_ins[hti_pid_process(pid)];
+    const struct stand_in_chunk *chunk =
+        table != NULL ? table->chunks[index / HTI_SLOT_CHUNK] : NULL;
+
+    return chunk != NULL ? chunk->slots[index % HTI_SLOT_CHUNK] : NULL;
+}
+
+bool hti_slot_lend(ht_actor *a, uint64_t pid)
+{
+    uint32_t index = (uint32_t)pid & HTI_INDEX_MAX, at = index / HTI_SLOT_CHUNK;
+    struct hti_stand_ins *table = a->node->stand_ins[hti_pid_process(pid)];
+    struct stand_in_chunk *chunk;
+
+    if (table == NULL) {
+        table = calloc(1, sizeof(*table));
+        a->node->stand_ins[hti_pid_process(pid)] = table;
+    }
+    if (table == NULL) {
+        return false;
+    }
+    chunk = table->chunks[at];
+    if (chunk == NULL) {
+        chunk = calloc(1, sizeof(*chunk));
+        table->chunks[at] = chunk;
+    }
+    if (chunk == NULL) {
+        return false;
+    }
+    table->chunks_used = at < table->chunks_used ? table->chunks_used : at + 1;
+    chunk->slots[index % HTI_SLOT_CHUNK] = a;
+    return true;
+}
+
+static void stand_ins_free(struct hti_stand_ins *table)
+{
+    for (uint32_t i = 0; table != NULL && i < table->chunks_used; i++) {
+        free(table->chunks[i]);
+    }
+    free(table);
+}
+
+HTI_RARE uint64_t hti_successor_of(ht_node *node, uint64_t pid, ht_bytes name)
+{
+    const struct hti_parent_ops *ops = hti_parent_ops_of(node);
+    uint64_t next;
+
+    if (ops == NULL) {
+        return 0;
+    }
+    next = name.data != NULL
+               ? hti_directory_find(node->directory, name.data, name.len)
+               : ops->successor(node->parent_arg, pid);
+    return next != pid ? next : 0;
+}
+
+/* ---- the end, and flags ------------------------------------------------- */
+
 void hti_slots_free(ht_node *node)
 {
     uint32_t count =
         atomic_load_explicit(&node->slots_count, memory_order_relaxed);
 
+    for (unsigned i = 0; i < HTI_PROCESSES_MAX; i++) {
+        stand_ins_free(node->stand_ins[i]);
+    }
     free((void *)node->active);
     node->active = NULL;
     if (node->slots == NULL) {

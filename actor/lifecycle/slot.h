@@ -28,10 +28,20 @@ static inline ht_actor *hti_slot_at(const ht_node *node, uint32_t index)
     return &chunk[index % HTI_SLOT_CHUNK];
 }
 
+/* Returns the slot of the latest stand-in (state/kin.h) whose pid had the same
+ * low half, or NULL if there has been none. */
+__attribute__((cold, pure)) ht_actor *hti_slot_of_stand_in(const ht_node *node,
+                                                           uint64_t pid);
+/* Makes hti_slot_of() find this slot for the pid of a subprocess.  node->lock
+ * must be held.  Returns false if memory is short. */
+bool hti_slot_lend(ht_actor *actor, uint64_t pid);
+
 /* Returns the slot of a pid, whichever actor lives in it now. */
 static inline ht_actor *hti_slot_of(const ht_node *node, uint64_t pid)
 {
-    return hti_slot_at(node, (uint32_t)pid);
+    ht_actor *a = hti_slot_at(node, (uint32_t)pid - node->first_index + 1);
+
+    return HTI_MOSTLY(a != NULL) ? a : hti_slot_of_stand_in(node, pid);
 }
 
 /* Returns the actor with this pid, or NULL if it has ended or is ending. */
@@ -45,6 +55,12 @@ static inline ht_actor *hti_actor_find(const ht_node *node, uint64_t pid)
     }
     return a;
 }
+
+/* Returns who gets a message that was refused with HT_ENOPROC by the actor pid,
+ * because an upgrade or a restart has just replaced that actor.  name is the
+ * name that the message was sent to, if any.  Returns 0 if there is nobody.  It
+ * may take the directory lock. */
+uint64_t hti_successor_of(ht_node *node, uint64_t pid, ht_bytes name);
 
 /* Marks the slot's chunk as active.  Call it whenever a slot leaves the state
  * IDLE, because the mailbox gauges read only active chunks. */

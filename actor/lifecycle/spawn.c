@@ -35,12 +35,14 @@ static bool is_for_pool(const ht_node *node)
     return hti_caller(node) != NULL && hti_caller(node)->behavior == &ht_pool;
 }
 
-/* Makes the actor addressable.  Returns false if the node refuses new
- * actors. */
-static bool publish(ht_actor *a, uint32_t flags)
+/* Makes the actor addressable, by the pid of a subprocess if lent is not 0.
+ * Returns false if the node refuses new actors. */
+static bool publish(ht_actor *a, uint32_t flags, uint64_t lent)
 {
     ht_node *node = a->node;
-    uint64_t pid = (uint64_t)a->generation << 32 | a->index;
+    uint64_t pid = lent != 0 ? lent
+                             : (uint64_t)a->generation << 32 |
+                                   (node->first_index - 1 + a->index);
     bool ok;
 
     pthread_mutex_lock(&node->lock);
@@ -48,7 +50,9 @@ static bool publish(ht_actor *a, uint32_t flags)
     ok = (flags & HTI_ACTOR_REAPER) != 0 ||
          (!atomic_load_explicit(&node->stopping, memory_order_relaxed) &&
           (!atomic_load_explicit(&node->refusing, memory_order_relaxed) ||
-           is_for_pool(node) || (flags & HTI_ACTOR_PROXY) != 0));
+           is_for_pool(node) || (flags & HTI_ACTOR_PROXY) != 0 ||
+           a->role == HTI_ROLE_STAND_IN));
+    ok = ok && (lent == 0 || hti_slot_lend(a, lent));
     if (ok) {
         a->self_pid = pid;
         a->lifecycle = HTI_LIFECYCLE_STARTING;
@@ -105,9 +109,18 @@ static const char *why_invalid_scheduler(const ht_node *node,
                : NULL;
 }
 
+static uint32_t flags_of(const ht_actor_spec *spec)
+{
+    return (spec->local_only ? HTI_ACTOR_LOCAL_ONLY : 0) |
+           (spec->unlisted ? HTI_ACTOR_UNLISTED : 0) |
+           (spec->system ? HTI_ACTOR_SYSTEM : 0);
+}
+
+/* stand_in is NULL, or points to the pid of hti_spawn_stand_in(). */
 static ht_err actor_new(ht_node *node,
                         const ht_actor_spec *spec,
                         uint32_t flags,
+                        const uint64_t *stand_in,
                         ht_actor **ret_actor)
 {
     ht_actor *a = hti_slot_take(node);
@@ -117,6 +130,10 @@ static ht_err actor_new(ht_node *node,
         return HT_ENOMEM;
     }
     a->behavior = spec->behavior;
+    a->role = stand_in != NULL             ? HTI_ROLE_STAND_IN
+              : spec->behavior == &ht_pool ? HTI_ROLE_POOL
+                                           : HTI_ROLE_PLAIN;
+    atomic_store_explicit(&a->exposure, 0, memory_order_relaxed);
     a->state = spec->arg;
     a->trap_exit = spec->trap_exit;
     a->parent = spec->link ? hti_caller(node)->self_pid : 0;
@@ -138,7 +155,7 @@ static ht_err actor_new(ht_node *node,
     atomic_store_explicit(&a->home, choose_home(node, spec),
                           memory_order_relaxed);
     err = hti_inbox_start(a, spec);
-    if (err != HT_OK || !publish(a, flags)) {
+    if (err != HT_OK || !publish(a, flags, stand_in != NULL ? *stand_in : 0)) {
         hti_inbox_end(a);
         hti_slot_give_back(a);
         hti_actor_let_go(a);
@@ -302,10 +319,7 @@ ht_err hti_spawn_flagged(ht_node *node,
         hti_invalid(node, "ht_actor_spec", why_invalid(node, spec)) != HT_OK) {
         return HT_EINVAL;
     }
-    flags |= spec->local_only ? HTI_ACTOR_LOCAL_ONLY : 0;
-    flags |= spec->unlisted ? HTI_ACTOR_UNLISTED : 0;
-    flags |= spec->system ? HTI_ACTOR_SYSTEM : 0;
-    err = actor_new(node, spec, flags, &a);
+    err = actor_new(node, spec, flags | flags_of(spec), NULL, &a);
     if (err != HT_OK) {
         return err;
     }
@@ -325,6 +339,22 @@ ht_err hti_spawn_flagged(ht_node *node,
                                                            : init_there(a);
     if (err == HT_OK && ret_ref != NULL) {
         *ret_ref = (ht_ref){.node = node->local_handle, .pid = pid};
+    }
+    return err;
+}
+
+ht_err hti_spawn_stand_in(ht_node *node,
+                          const ht_actor_spec *spec,
+                          uint64_t pid,
+                          ht_ref *ret_ref)
+{
+    ht_actor *a;
+    ht_err err = actor_new(node, spec, flags_of(spec), &pid, &a);
+
+    if (err == HT_OK) {
+        *ret_ref = ht_self(a);
+        a->lifecycle = HTI_LIFECYCLE_ALIVE;
+        hti_actor_let_go(a);
     }
     return err;
 }

@@ -94,6 +94,14 @@ HTI_FLAT ht_err hti_mailbox_send(ht_node *node, uint64_t pid, ht_msg *msg)
     return a == NULL ? HT_ENOPROC : hti_mailbox_put(a, pid, msg);
 }
 
+HTI_RARE ht_err hti_mailbox_resend(ht_node *node,
+                                   uint64_t pid,
+                                   ht_bytes name,
+                                   ht_msg *msg)
+{
+    return hti_mailbox_send(node, hti_successor_of(node, pid, name), msg);
+}
+
 HTI_RARE ht_err hti_overflow(ht_actor *a,
                              uint64_t pid,
                              struct hti_item *item,

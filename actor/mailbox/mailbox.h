@@ -266,6 +266,10 @@ void hti_mailbox_limit(ht_actor *actor, uint32_t messages, uint32_t bytes);
 /* Queues msg for the actor, and takes ownership of it on success.  Fails with
  * HT_EBUSY if the mailbox is full, and with HT_ENOPROC. */
 ht_err hti_mailbox_send(ht_node *node, uint64_t pid, ht_msg *msg);
+/* Works like hti_mailbox_send() after that has failed with HT_ENOPROC, and
+ * sends to hti_successor_of() the actor. */
+ht_err
+hti_mailbox_resend(ht_node *node, uint64_t pid, ht_bytes name, ht_msg *msg);
 /* Works like hti_mailbox_send() for an actor that was just looked up.  If the
  * actor has ended since, msg is bounced later, and the result is HT_OK. */
 ht_err hti_mailbox_put(ht_actor *actor, uint64_t pid, ht_msg *msg);

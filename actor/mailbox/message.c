@@ -179,7 +179,21 @@ ht_msg *hti_msg_build(const struct hti_view *view,
     return msg;
 }
 
-static inline ht_err send_or_free(ht_node *node, uint64_t pid, ht_msg *msg)
+/* Deals with a message that was refused with err. */
+static HTI_RARE ht_err resend_or_free(
+    ht_node *node, uint64_t pid, ht_bytes name, ht_msg *msg, ht_err err)
+{
+    if (err == HT_ENOPROC) {
+        err = hti_mailbox_resend(node, pid, name, msg);
+    }
+    if (err != HT_OK) {
+        ht_msg_free(msg);
+    }
+    return err;
+}
+
+static inline ht_err
+send_or_free(ht_node *node, uint64_t pid, ht_bytes name, ht_msg *msg)
 {
     ht_actor *a = hti_actor_find(node, pid);
     ht_err err;
@@ -187,17 +201,16 @@ static inline ht_err send_or_free(ht_node *node, uint64_t pid, ht_msg *msg)
     msg->from = hti_sender(node);
     err =
         a != NULL ? hti_put(a, pid, &msg->item, msg->bytes, NULL) : HT_ENOPROC;
-    if (HTI_SELDOM(err != HT_OK)) {
-        ht_msg_free(msg);
-    }
-    return err;
+    return HTI_MOSTLY(err == HT_OK) ? err
+                                    : resend_or_free(node, pid, name, msg, err);
 }
 
 ht_err hti_cast_local(ht_node *node, const struct hti_view *view)
 {
     ht_msg *msg = hti_msg_build(view, (ht_ref){0}, NULL);
 
-    return msg != NULL ? send_or_free(node, view->to, msg) : HT_ENOMEM;
+    return msg != NULL ? send_or_free(node, view->to, view->to_name, msg)
+                       : HT_ENOMEM;
 }
 
 /* Builds the usual kind of cast, which has a short ASCII method name and small
@@ -250,7 +263,7 @@ static HTI_FLAT HTI_RARE ht_err cast_small(ht_node *node,
 
     to.node = node->local_handle; /* as it was, without keeping it */
     return HTI_MOSTLY(msg != NULL)
-               ? send_or_free(node, to.pid, msg)
+               ? send_or_free(node, to.pid, (ht_bytes){0}, msg)
                : cast_by_view(node, to, variant, args, args_len);
 }
 

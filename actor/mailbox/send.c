@@ -82,6 +82,9 @@ ht_err ht_send(ht_node *node, ht_ref to, ht_msg **msg)
     if (hti_is_local(node, to)) {
         m->from = hti_sender(node);
         err = hti_mailbox_send(node, to.pid, m);
+        if (err == HT_ENOPROC) {
+            err = hti_mailbox_resend(node, to.pid, (ht_bytes){0}, m);
+        }
         if (err == HT_OK) {
             *msg = NULL;
         }
@@ -121,8 +124,8 @@ ht_err hti_view_of_name(ht_node *node,
     if (node_name == NULL || strcmp(node_name, node->name) == 0) {
         bool is_entity;
 
-        ret_view->node = node->local_handle;
         ret_view->to = hti_receiver_of(node, ret_view->to_name, &is_entity);
+        ret_view->node = hti_kin_ref(node, ret_view->to).node;
         return ret_view->to != 0 ? HT_OK : HT_ENOPROC;
     }
     if (node->remote != NULL) {

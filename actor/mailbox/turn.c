@@ -162,6 +162,10 @@ static HTI_RARE ht_err run_other(ht_actor *a, struct hti_item *item)
     case HTI_ITEM_LETTER:
         return hti_letter_of(item)->run(a, hti_letter_of(item) + 1);
     case HTI_ITEM_MESSAGE:
+        if (a->role == HTI_ROLE_STAND_IN) {
+            hti_parent_ops_of(a->node)->take(a, hti_msg_of(item));
+            break;
+        }
         return hti_worker_pool_take(a,
                                     HTI_CONTAINER(item, struct ht_msg, item));
     case HTI_ITEM_REPLY:
@@ -263,8 +267,9 @@ static void handle_item(ht_actor *a, struct hti_item *item, struct turns *turns)
         return;
     }
     hti_thread.actor = a;
-    /* A pool passes its messages on; its workers handle and count them. */
-    if (HTI_SELDOM(item->kind != HTI_ITEM_MESSAGE || a->behavior == &ht_pool)) {
+    /* A pool or a stand-in passes its messages on, and sees to their count. */
+    if (HTI_SELDOM(item->kind != HTI_ITEM_MESSAGE ||
+                   a->role != HTI_ROLE_PLAIN)) {
         err = run_item(a, item);
     } else if (item->general) {
         discharge(a, item);

@@ -9,7 +9,7 @@
 #include <string.h>
 
 #include "actor/lifecycle/slot.h"
-#include "actor/registry/groups.h"
+#include "actor/registry/kin.h"
 #include "actor/state/state.h"
 #include "base/utf8.h"
 
@@ -204,6 +204,11 @@ static void tell_name(const struct hti_directory *dir,
     if (name->told && dir->node->remote != NULL) {
         dir->node->remote->named(dir->node->remote_arg, &told);
     }
+    if (!name->private) {
+        hti_dir_tell_kin(dir, &(struct hti_dir_news){.ref = name->actor->ref,
+                                                     .name = name->text,
+                                                     .has = pid != 0});
+    }
 }
 
 static void name_free(struct hti_directory *dir, struct hti_dir_name *name)
@@ -257,6 +262,21 @@ static void publish(struct hti_directory *dir, struct hti_dir_name *name)
     tell_name(dir, name, pid);
 }
 
+/* Returns the actor of another process of this node that has the name, if this
+ * process is a subprocess.  Otherwise returns 0. */
+static uint64_t
+find_among_kin(struct hti_directory *dir, const void *name, size_t len)
+{
+    char text[HTI_NAME_BYTES_MAX + 1];
+
+    if (dir->node->subprocess == NULL || *(const char *)name == '\0') {
+        return 0;
+    }
+    memcpy(text, name, len);
+    text[len] = '\0';
+    return hti_dir_pid_on(dir, HTI_KIN_HANDLE, text);
+}
+
 static ht_err register_locked(struct hti_directory *dir,
                               uint64_t pid,
                               const void *text,
@@ -267,7 +287,8 @@ static ht_err register_locked(struct hti_directory *dir,
     struct hti_dir_actor *actor;
     struct hti_dir_name *name;
 
-    if (name_find(dir, text, len) != NULL) {
+    if (name_find(dir, text, len) != NULL ||
+        find_among_kin(dir, text, len) != 0) {
         return HT_EEXIST;
     }
     /* If the actor ends after this check, hti_directory_actor_ended(), which
@@ -307,17 +328,73 @@ ht_err hti_directory_register(struct hti_directory *dir,
     return err;
 }
 
+uint64_t hti_dir_holder(struct hti_directory *dir, const char *name)
+{
+    const struct hti_dir_name *found = name_find(dir, name, strlen(name));
+
+    return found != NULL ? found->actor->ref.pid : 0;
+}
+
+static ht_err
+name_move(struct hti_directory *dir, struct hti_dir_name *name, uint64_t pid)
+{
+    struct hti_dir_actor *before = name->actor, *actor;
+
+    if (hti_actor_find(dir->node, pid) == NULL) {
+        return HT_ENOPROC;
+    }
+    actor = hti_dir_actor_get(dir, (ht_ref){before->ref.node, pid}, NULL);
+    if (actor == NULL) {
+        return HT_ENOMEM;
+    }
+    if (!is_listed(dir, pid)) {
+        tell_name(dir, name, 0);
+    }
+    dir->told_names -= name->told;
+    TAILQ_REMOVE(&before->names, name, of_actor);
+    TAILQ_INSERT_TAIL(&actor->names, name, of_actor);
+    name->actor = actor;
+    publish(dir, name);
+    /* The former holder keeps the rights that the name gave, so that a peer
+     * that has just looked it up is not refused. */
+    hti_dir_actor_tidy(dir, before);
+    return HT_OK;
+}
+
+ht_err hti_dir_give(struct hti_directory *dir, uint64_t pid, const char *name)
+{
+    struct hti_dir_name *found = name_find(dir, name, strlen(name));
+
+    hti_dir_note_name(dir, name);
+    return found != NULL ? name_move(dir, found, pid)
+                         : register_locked(dir, pid, name, strlen(name), false);
+}
+
+ht_err hti_dir_revoke(struct hti_directory *dir, const char *text)
+{
+    struct hti_dir_name *name = name_find(dir, text, strlen(text));
+    struct hti_dir_actor *actor;
+
+    if (name == NULL) {
+        return HT_ENOENT;
+    }
+    actor = name->actor;
+    name_free(dir, name);
+    hti_dir_named(dir, actor, text, -1);
+    hti_dir_actor_tidy(dir, actor);
+    return HT_OK;
+}
+
 static uint64_t find(struct hti_directory *dir, const void *name, size_t len)
 {
     struct hti_dir_name *found = NULL;
-    uint64_t pid = 0;
+    uint64_t pid;
     unsigned hash = hti_hash(name, len);
 
     pthread_mutex_lock(&dir->lock);
     HASH_FIND_BYHASHVALUE(hh, dir->names, name, len, hash, found);
-    if (found != NULL) {
-        pid = found->actor->ref.pid;
-    }
+    pid =
+        found != NULL ? found->actor->ref.pid : find_among_kin(dir, name, len);
     pthread_mutex_unlock(&dir->lock);
     return pid;
 }
@@ -404,6 +481,10 @@ const char *hti_directory_name(struct hti_directory *dir,
 
 ht_err ht_register(ht_node *node, const char *name, ht_ref ref)
 {
+    if (node->subprocess != NULL && ref.node == HTI_KIN_HANDLE &&
+        ref.pid != 0) {
+        return hti_dir_name_for_kin(node->directory, name, ref.pid);
+    }
     if (ref.node != hti_rt_local_handle(node) || ref.pid == 0) {
         return HT_EINVAL;
     }
@@ -413,23 +494,17 @@ ht_err ht_register(ht_node *node, const char *name, ht_ref ref)
 ht_err ht_unregister(ht_node *node, const char *text)
 {
     struct hti_directory *dir = node->directory;
-    struct hti_dir_name *name = NULL;
-    int len = hti_name_len(text);
+    ht_err err;
 
-    if (len <= 0) {
+    if (hti_name_len(text) <= 0) {
         return HT_EINVAL;
     }
     pthread_mutex_lock(&dir->lock);
-    name = name_find(dir, text, (size_t)len);
-    if (name != NULL) {
-        struct hti_dir_actor *actor = name->actor;
-
-        name_free(dir, name);
-        hti_dir_named(dir, actor, text, -1);
-        hti_dir_actor_tidy(dir, actor);
-    }
+    err = hti_dir_revoke(dir, text);
     pthread_mutex_unlock(&dir->lock);
-    return name != NULL ? HT_OK : HT_ENOENT;
+    return err != HT_OK && node->subprocess != NULL
+               ? hti_dir_name_for_kin(dir, text, 0)
+               : err;
 }
 
 ht_ref ht_whereis(ht_node *node, const char *name)
@@ -440,10 +515,7 @@ ht_ref ht_whereis(ht_node *node, const char *name)
         ref.pid = hti_directory_find(node->directory, name,
                                      strnlen(name, HTI_NAME_BYTES_MAX + 1));
     }
-    if (ref.pid != 0) {
-        ref.node = hti_rt_local_handle(node);
-    }
-    return ref;
+    return ref.pid != 0 ? hti_kin_ref(node, ref.pid) : ref;
 }
 
 /* ---- ends --------------------------------------------------------------- */

@@ -277,6 +277,9 @@ void hti_rt_node_event(ht_node *node, const ht_event *event)
         size += (texts[i] != NULL ? strlen(texts[i]) : 0) + 1;
     }
     pthread_mutex_lock(&dir->lock);
+    if (hti_parent_ops_of(node) != NULL) {
+        hti_parent_ops_of(node)->node_event(node->parent_arg, event);
+    }
     topic = topic_find(dir, &nodes);
     if (topic != NULL) {
         news = news_new(event, 0, size);

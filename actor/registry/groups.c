@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "actor/lifecycle/slot.h"
+#include "actor/registry/kin.h"
 #include "actor/state/state.h"
 
 /* ---- keys --------------------------------------------------------------- */
@@ -235,6 +236,7 @@ static bool share_enter(struct hti_directory *dir, struct hti_dir_member *m)
     share->count++;
     m->share = share;
     hti_dir_index(&share->keys, m);
+    hti_dir_tell_kin_member(dir, m, true);
     hti_dir_reseat(m->key.group, share, peer->name);
     return true;
 }
@@ -265,14 +267,16 @@ static void share_leave(struct hti_directory *dir, struct hti_dir_member *m)
 
 /* Counts and indexes a local member.  Call it after m has entered the group's
  * arrays and its actor was advertised. */
-static void local_enter(struct hti_directory *dir, struct hti_dir_member *m)
+static void
+local_enter(struct hti_directory *dir, struct hti_dir_member *m, bool known)
 {
     struct hti_dir_group *group = m->key.group;
 
     dir->use.groups += group->ends[HTI_RANK_HERE] == 1;
-    m->known = m->actor->advertised;
+    m->known = known;
     group->known_count += m->known;
     hti_dir_index(&group->keys[m->known], m);
+    hti_dir_tell_kin_member(dir, m, true);
     hti_dir_reseat(group, NULL, dir->node->name);
 }
 
@@ -379,6 +383,7 @@ static void member_remove(struct hti_directory *dir,
 {
     struct hti_dir_group *group = m->key.group;
 
+    hti_dir_tell_kin_member(dir, m, false);
     member_unlist(dir, m);
     LIST_REMOVE(m, of_actor);
     m->actor->members_count--;
@@ -418,15 +423,19 @@ static void tell_peers(struct hti_directory *dir,
     }
 }
 
-static ht_err
-join_local(struct hti_directory *dir, const struct hti_dir_key *key, ht_ref ref)
+/* An actor of another process is advertised by the parent, as known says. */
+static ht_err join_local(struct hti_directory *dir,
+                         const struct hti_dir_key *key,
+                         ht_ref ref,
+                         bool known)
 {
+    bool is_here = hti_is_local(dir->node, ref);
     struct hti_dir_change change = SLIST_HEAD_INITIALIZER(change);
     struct hti_dir_group *group;
     struct hti_dir_actor *actor;
     ht_err err = HT_ENOMEM;
 
-    if (hti_actor_find(dir->node, ref.pid) == NULL) {
+    if (is_here && hti_actor_find(dir->node, ref.pid) == NULL) {
         return HT_ENOPROC;
     }
     group = group_get(dir, key);
@@ -439,7 +448,8 @@ join_local(struct hti_directory *dir, const struct hti_dir_key *key, ht_ref ref)
         if (err == HT_OK && !SLIST_EMPTY(&change)) {
             hti_dir_grouped(dir, actor, group, 1);
             hti_dir_advertise(dir, actor);
-            local_enter(dir, SLIST_FIRST(&change));
+            local_enter(dir, SLIST_FIRST(&change),
+                        is_here ? actor->advertised : known);
             tell_peers(dir, group, true, actor);
             hti_dir_tell_watchers(dir, group, true, &change);
         }
@@ -447,34 +457,6 @@ join_local(struct hti_directory *dir, const struct hti_dir_key *key, ht_ref ref)
     }
     group_tidy(dir, group);
     return err;
-}
-
-/* Call fn for an actor here, with the lock. */
-static ht_err with_local(ht_node *node,
-                         const char *scope,
-                         const char *group,
-                         ht_ref ref,
-                         ht_err (*fn)(struct hti_directory *dir,
-                                      const struct hti_dir_key *key,
-                                      ht_ref ref))
-{
-    struct hti_directory *dir = node->directory;
-    struct hti_dir_key key;
-    ht_err err = hti_dir_key_make(&key, scope, group);
-
-    if (err != HT_OK || ref.node != hti_rt_local_handle(node)) {
-        return HT_EINVAL;
-    }
-    pthread_mutex_lock(&dir->lock);
-    err = fn(dir, &key, ref);
-    pthread_mutex_unlock(&dir->lock);
-    return err;
-}
-
-ht_err
-ht_group_join(ht_node *node, const char *scope, const char *group, ht_ref ref)
-{
-    return with_local(node, scope, group, ref, join_local);
 }
 
 static ht_err leave_local(struct hti_directory *dir,
@@ -501,10 +483,45 @@ static ht_err leave_local(struct hti_directory *dir,
     return HT_OK;
 }
 
+ht_err hti_dir_set_member(struct hti_directory *dir,
+                          const struct hti_dir_news *news)
+{
+    struct hti_dir_key key;
+
+    if (hti_dir_key_make(&key, news->scope, news->name) != HT_OK) {
+        return HT_EINVAL;
+    }
+    return news->has ? join_local(dir, &key, news->ref, news->known)
+                     : leave_local(dir, &key, news->ref);
+}
+
+static ht_err set_member(
+    ht_node *node, const char *scope, const char *group, ht_ref ref, bool has)
+{
+    const struct hti_dir_news news = {
+        .ref = ref, .scope = scope, .name = group, .has = has, .known = true};
+    ht_err err;
+
+    if (!hti_is_local(node, ref) &&
+        (node->subprocess == NULL || ref.node != HTI_KIN_HANDLE)) {
+        return HT_EINVAL;
+    }
+    pthread_mutex_lock(&node->directory->lock);
+    err = hti_dir_set_member(node->directory, &news);
+    pthread_mutex_unlock(&node->directory->lock);
+    return err;
+}
+
+ht_err
+ht_group_join(ht_node *node, const char *scope, const char *group, ht_ref ref)
+{
+    return set_member(node, scope, group, ref, true);
+}
+
 ht_err
 ht_group_leave(ht_node *node, const char *scope, const char *group, ht_ref ref)
 {
-    return with_local(node, scope, group, ref, leave_local);
+    return set_member(node, scope, group, ref, false);
 }
 
 void hti_dir_leave_all(struct hti_directory *dir, struct hti_dir_actor *actor)
@@ -664,6 +681,7 @@ void hti_rt_node_leaves(ht_node *node, uint64_t peer_node)
     HASH_FIND(hh, dir->peers, &peer_node, sizeof peer_node, peer);
     if (peer != NULL && !peer->leaving) {
         peer->leaving = true;
+        hti_dir_tell_kin_peer(dir, peer);
         hti_dir_names_last(peer);
         update_ranks(peer);
     }
@@ -679,6 +697,7 @@ void hti_rt_node_reach(ht_node *node, uint64_t peer_node, enum hti_reach reach)
     HASH_FIND(hh, dir->peers, &peer_node, sizeof peer_node, peer);
     if (peer != NULL && peer->reach != reach) {
         peer->reach = reach;
+        hti_dir_tell_kin_peer(dir, peer);
         update_ranks(peer);
     }
     pthread_mutex_unlock(&dir->lock);

@@ -215,6 +215,8 @@ struct hti_directory {
     /* An actor here or on another node has had a name with a slash.  Until
      * then, the address of an entity need not be looked up as a name. */
     _Atomic bool has_slashes;
+    /* A subprocess is applying a change that its parent has reported. */
+    bool copying;
 };
 
 static inline bool hti_dir_has_slashes(struct hti_directory *dir)

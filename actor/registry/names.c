@@ -8,7 +8,7 @@
 #include <string.h>
 
 #include "actor/mailbox/mailbox.h"
-#include "actor/registry/groups.h"
+#include "actor/registry/kin.h"
 
 /* ---- records ------------------------------------------------------------ */
 
@@ -101,8 +101,19 @@ void hti_dir_names_last(struct hti_dir_peer *peer)
     }
 }
 
+static void
+tell_kin(struct hti_directory *dir, const struct hti_dir_place *place, bool has)
+{
+    hti_dir_tell_kin(
+        dir, &(struct hti_dir_news){.ref = {place->peer->node, place->pid},
+                                    .peer = place->peer,
+                                    .name = place->known->text,
+                                    .has = has});
+}
+
 static void place_free(struct hti_directory *dir, struct hti_dir_place *place)
 {
+    tell_kin(dir, place, false);
     LIST_REMOVE(place, of_known);
     LIST_REMOVE(place, of_peer);
     place->peer->places_count--;
@@ -137,6 +148,7 @@ static ht_err place_set(struct hti_directory *dir,
         return peer->places_count < HTI_NAMES_MAX ? HT_ENOMEM : HT_ETOOBIG;
     }
     place->pid = pid;
+    tell_kin(dir, place, true);
     return HT_OK;
 }
 
@@ -155,17 +167,14 @@ static void place_drop(struct hti_directory *dir,
 
 /* ---- what other nodes announce ------------------------------------------ */
 
-ht_err hti_rt_name_remote(ht_node *node,
-                          const struct hti_announcer *by,
-                          const char *name,
-                          uint64_t pid)
+ht_err hti_dir_name_remote(struct hti_directory *dir,
+                           const struct hti_announcer *by,
+                           const char *name,
+                           uint64_t pid)
 {
-    struct hti_directory *dir = node->directory;
-    struct hti_dir_peer *peer;
+    struct hti_dir_peer *peer = hti_dir_peer_get(dir, by);
     ht_err err = HT_ENOMEM;
 
-    pthread_mutex_lock(&dir->lock);
-    peer = hti_dir_peer_get(dir, by);
     if (peer != NULL) {
         if (pid != 0) {
             err = place_set(dir, peer, name, pid);
@@ -175,6 +184,19 @@ ht_err hti_rt_name_remote(ht_node *node,
         }
         hti_dir_peer_tidy(dir, peer);
     }
+    return err;
+}
+
+ht_err hti_rt_name_remote(ht_node *node,
+                          const struct hti_announcer *by,
+                          const char *name,
+                          uint64_t pid)
+{
+    struct hti_directory *dir = node->directory;
+    ht_err err;
+
+    pthread_mutex_lock(&dir->lock);
+    err = hti_dir_name_remote(dir, by, name, pid);
     pthread_mutex_unlock(&dir->lock);
     return err;
 }
@@ -189,8 +211,8 @@ void hti_dir_forget_names(struct hti_directory *dir, struct hti_dir_peer *peer)
 
 /* ---- finding ------------------------------------------------------------ */
 
-static uint64_t
-pid_on(struct hti_directory *dir, uint64_t peer, const char *name)
+uint64_t
+hti_dir_pid_on(struct hti_directory *dir, uint64_t peer, const char *name)
 {
     const struct hti_dir_known *known = known_find(dir, name);
     const struct hti_dir_place *place =
@@ -213,9 +235,9 @@ uint64_t hti_rt_name_on(ht_node *node, uint64_t peer, ht_bytes name)
     }
     memcpy(text, name.data, name.len);
     pthread_mutex_lock(&dir->lock);
-    pid = pid_on(dir, peer, text);
+    pid = hti_dir_pid_on(dir, peer, text);
     if (pid == 0 && hti_has_slash(name)) {
-        pid = pid_on(dir, peer, HT_ENTITIES);
+        pid = hti_dir_pid_on(dir, peer, HT_ENTITIES);
     }
     pthread_mutex_unlock(&dir->lock);
     return pid;

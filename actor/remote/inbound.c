@@ -122,11 +122,11 @@ static ht_ref source_of(ht_ref from, const struct hti_view *view)
     return from.pid != 0 ? from : (ht_ref){view->node, 0};
 }
 
-static ht_err deliver(ht_node *node,
-                      ht_ref from,
-                      const struct hti_rights *rights,
-                      const struct hti_view *view,
-                      const struct hti_msg_call *call)
+static ht_err deliver_once(ht_node *node,
+                           ht_ref from,
+                           const struct hti_rights *rights,
+                           const struct hti_view *view,
+                           const struct hti_msg_call *call)
 {
     ht_actor *a = NULL;
     uint64_t pid = 0;
@@ -145,6 +145,33 @@ static ht_err deliver(ht_node *node,
         ht_msg_free(msg);
     }
     return err == HT_EBUSY ? HT_EOVERLOAD : err;
+}
+
+static HTI_RARE ht_err deliver_to_successor(ht_node *node,
+                                            ht_ref from,
+                                            const struct hti_rights *rights,
+                                            const struct hti_view *view,
+                                            const struct hti_msg_call *call)
+{
+    struct hti_view next = *view;
+
+    next.to = hti_successor_of(node, view->to_name.data != NULL ? 0 : view->to,
+                               view->to_name);
+    return next.to != 0 ? deliver_once(node, from, rights, &next, call)
+                        : HT_ENOPROC;
+}
+
+static ht_err deliver(ht_node *node,
+                      ht_ref from,
+                      const struct hti_rights *rights,
+                      const struct hti_view *view,
+                      const struct hti_msg_call *call)
+{
+    ht_err err = deliver_once(node, from, rights, view, call);
+
+    return HTI_MOSTLY(err != HT_ENOPROC)
+               ? err
+               : deliver_to_successor(node, from, rights, view, call);
 }
 
 HTI_FLAT ht_err hti_rt_deliver_cast(ht_node *node,
@@ -232,6 +259,9 @@ void hti_rt_deliver_casts(ht_node *node,
             continue;
         }
         err = made == HT_OK ? share(node, rights, view, &s) : made;
+        if (err == HT_ENOPROC) {
+            err = deliver_to_successor(node, from, rights, view, NULL);
+        }
         if (err != HT_OK) {
             refused(arg, view, err);
         }

@@ -59,6 +59,8 @@ static ht_err attach(ht_node *node,
     pthread_mutex_unlock(&node->lock);
     if (!attached) {
         hti_relation_free(node, r);
+    } else if (may_stop) {
+        hti_relation_tell_kin(node, key, true);
     }
     return err;
 }
@@ -170,6 +172,9 @@ void hti_rt_node_down(ht_node *node, uint64_t peer, ht_err err)
 
     /* First, so that an actor that is told of an end finds the others gone. */
     hti_directory_node_down(node->directory, peer);
+    if (hti_parent_ops_of(node) != NULL) {
+        hti_parent_ops_of(node)->node_down(node->parent_arg, peer);
+    }
     hti_flights_fail(node, peer, HT_ENODEDOWN);
     hti_cancel_records_notify(node, peer);
     batch = hti_relations_lock(node, &why);

@@ -31,6 +31,7 @@
 #include <sys/queue.h>
 
 #include "actor/runtime.h"
+#include "actor/state/kin.h"
 #include "actor/trace/spans.h"
 #include "base/deadline_heap.h"
 #include "base/metrics.h"
@@ -64,6 +65,7 @@ struct hti_item;
 struct hti_pool;
 struct hti_relation;
 struct hti_spawn_wait;
+struct hti_stand_ins;
 struct hti_ties;
 struct hti_timer;
 struct hti_watch;
@@ -176,6 +178,13 @@ enum hti_affinity {
     HTI_AFFINITY_TRUSTED = HTI_AFFINITY_SURE + 15,
 };
 
+/* What happens to a message that leaves an actor's mailbox. */
+enum hti_role {
+    HTI_ROLE_PLAIN,    /* the actor handles it */
+    HTI_ROLE_POOL,     /* a worker of the pool does */
+    HTI_ROLE_STAND_IN, /* an actor of a subprocess does: see kin.h */
+};
+
 /* The requests of hti_actor_control(). */
 #define HTI_CONTROL_STOP  1u
 #define HTI_CONTROL_KILL  2u
@@ -265,6 +274,10 @@ struct ht_actor {
     enum hti_lifecycle lifecycle;
     bool trap_exit;
     bool has_inbox; /* the actor uses the slot's inbox */
+    uint8_t role;   /* enum hti_role */
+    /* In a subprocess: what the parent knows of the actor.  It is 0 at first,
+     * and belongs to the hooks of kin.h. */
+    _Atomic uint8_t exposure;
     uint64_t taken; /* popped, but not yet subtracted from load */
     /* When taken has one of these bits, it is subtracted at once. */
     uint64_t taken_due;
@@ -328,6 +341,13 @@ struct ht_node {
     const struct hti_foreign_ops *foreign; /* NULL: no Erlang nodes */
     void *slots_above[HTI_SLOT_COUNT];
     uint64_t hash_key;
+    /* The low half of the pid of the first slot, and the generation with which
+     * a slot begins.  They are 1 and 0, except in a subprocess. */
+    uint32_t first_index, first_generation;
+    const struct hti_subprocess_ops *subprocess; /* NULL: it is none */
+    /* These are set with the first subprocess: see hti_parent_ops_of(). */
+    _Atomic(const struct hti_parent_ops *) parent_ops;
+    void *parent_arg;
 
     struct hti_directory *directory;
     struct hti_pool *pool;
@@ -366,6 +386,15 @@ struct ht_node {
     struct hti_run_queue free_slots;
     uint32_t senders; /* HTI_MAY_* of actors without a name */
     _Atomic uint64_t actors;
+    /* The slots of stand-ins, for each process: see hti_slot_of_stand_in(). */
+    _Atomic(struct hti_stand_ins *) stand_ins[HTI_PROCESSES_MAX];
+
+    /* The listeners of ht_process_listen().  They run with the lock held. */
+    pthread_mutex_t listeners_lock;
+    struct {
+        ht_process_fn fn;
+        void *arg;
+    } listeners[HT_CHANNELS];
 
     /* relations (lock) */
     struct hti_relation_list *remote_ends;
@@ -400,6 +429,12 @@ struct ht_node {
 static inline bool hti_is_local(const ht_node *node, ht_ref ref)
 {
     return ref.node == node->local_handle;
+}
+
+/* Returns the hooks of a node that has had a subprocess, or NULL. */
+static inline const struct hti_parent_ops *hti_parent_ops_of(ht_node *node)
+{
+    return atomic_load_explicit(&node->parent_ops, memory_order_acquire);
 }
 
 /* Reads the host's monotonic clock, in nanoseconds. */

@@ -566,6 +566,9 @@ static ht_err pool_init(ht_actor *self, void *arg)
     self->trap_exit = true;
     /* The gateway and `hardtack call` ask the pool for its methods. */
     atomic_store(&self->service, spec->worker.behavior->service);
+    if (self->node->subprocess != NULL) {
+        self->node->subprocess->service_changed(self->node->remote_arg, self);
+    }
     err = pool_open(self, self->state);
     if (err != HT_OK) {
         pool_terminate(self, NULL);

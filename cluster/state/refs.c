@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "actor/state/kin.h"
 #include "base/error_message.h"
 #include "cluster/state/state.h"
 
@@ -21,8 +22,14 @@ static void find_who(ht_node *node, uint64_t handle, struct who *ret)
 {
     struct hti_cluster *c = hti_rt_slot(node, HTI_SLOT_CLUSTER);
     const struct hti_node_slot *slot;
+    void *arg;
+    const struct hti_subprocess_ops *subprocess = hti_rt_subprocess(node, &arg);
 
     memset(ret, 0, sizeof *ret);
+    if (subprocess != NULL) {
+        subprocess->ref_node_name(arg, handle, ret->name, sizeof ret->name);
+        return;
+    }
     if (handle == hti_rt_local_handle(node)) {
         snprintf(ret->name, sizeof ret->name, "%s", hti_rt_name(node));
         ret->incarnation = c == NULL ? 0 : c->config.incarnation;
@@ -43,7 +50,13 @@ static void find_who(ht_node *node, uint64_t handle, struct who *ret)
 const char *ht_ref_format(ht_node *node, ht_ref ref, char *buf, size_t buf_len)
 {
     struct who who;
+    void *arg;
+    const struct hti_subprocess_ops *subprocess = hti_rt_subprocess(node, &arg);
 
+    if (subprocess != NULL) {
+        subprocess->ref_format(arg, ref, buf, buf_len);
+        return buf;
+    }
     find_who(node, ref.node, &who);
     snprintf(buf, buf_len, "<%s.%" PRIu64 ".%" PRIu64 ">",
              who.name[0] != '\0' ? who.name : "?", who.incarnation, ref.pid);
@@ -136,6 +149,8 @@ ht_err ht_ref_parse(ht_node *node, const char *text, ht_ref *ret_ref)
     uint64_t local = c == NULL ? 0 : c->config.incarnation;
     uint64_t handle = 0, pid = 0;
     struct who who;
+    void *arg;
+    const struct hti_subprocess_ops *subprocess = hti_rt_subprocess(node, &arg);
     ht_err err;
 
     if (text == NULL) {
@@ -144,6 +159,9 @@ ht_err ht_ref_parse(ht_node *node, const char *text, ht_ref *ret_ref)
     err = parse_parts(text, &who, &pid);
     if (err != HT_OK) {
         return err;
+    }
+    if (subprocess != NULL) {
+        return subprocess->ref_parse(arg, text, ret_ref);
     }
     if (strcmp(who.name, hti_rt_name(node)) == 0) {
         handle = who.incarnation == local ? hti_rt_local_handle(node) : 0;

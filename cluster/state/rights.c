@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "actor/state/kin.h"
 #include "cluster/state/state.h"
 
 #define CLIENT_MARK 16 /* digits */
@@ -89,22 +90,24 @@ void hti_link_denied(struct hti_link *link, const char *verb, const char *what)
                             kind_text(&link->rights.who), verb, what);
 }
 
-bool ht_may_administer(ht_actor *self, ht_call call, const char *what)
+bool hti_cluster_may_administer(ht_node *node,
+                                const struct hti_origin *origin,
+                                const char *what)
 {
     const struct hti_object target = {.text = HTI_SYSTEM_PREFIX "admin"};
-    struct hti_origin origin;
     struct hti_link *link;
+    void *arg;
+    const struct hti_subprocess_ops *subprocess = hti_rt_subprocess(node, &arg);
 
-    if (hti_rt_call_origin(self, call, &origin) != HT_OK) {
-        return false;
-    }
-    if (origin.node == 0) {
+    if (origin->node == 0) {
         /* These may come from anybody. */
-        return !hti_is_of_layer(&origin) && !origin.relayed;
+        return !hti_is_of_layer(origin) && !origin->relayed;
     }
-    link = origin.link;
-    if (!hti_rt_may(ht_actor_node(self), &link->rights, HTI_ADMIN, &target,
-                    what)) {
+    if (subprocess != NULL) {
+        return subprocess->may_administer(arg, origin, what);
+    }
+    link = origin->link;
+    if (!hti_rt_may(node, &link->rights, HTI_ADMIN, &target, what)) {
         hti_link_denied(link, "admin", what);
         return false;
     }
@@ -112,4 +115,12 @@ bool ht_may_administer(ht_actor *self, ht_call call, const char *what)
             "name=\"%s\" as=%s what=\"%s\"", link->name,
             kind_text(&link->rights.who), what);
     return true;
+}
+
+bool ht_may_administer(ht_actor *self, ht_call call, const char *what)
+{
+    struct hti_origin origin;
+
+    return hti_rt_call_origin(self, call, &origin) == HT_OK &&
+           hti_cluster_may_administer(ht_actor_node(self), &origin, what);
 }
