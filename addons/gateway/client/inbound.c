@@ -6,6 +6,7 @@
 #include "addons/gateway/client/login.h"
 #include "addons/gateway/client/rights.h"
 #include "addons/gateway/client/session.h"
+#include "addons/gateway/net/conn.h"
 #include "addons/gateway/net/state.h"
 
 /* ---- groups ------------------------------------------------------------- */
@@ -74,13 +75,27 @@ static void on_unsubscribe(struct gw_client *client, struct gw_message *in)
 
 /* ---- sessions ----------------------------------------------------------- */
 
-/* Returns true if there was no token, or a valid one. */
-static bool login(struct gw_client *client, const struct gw_message *in)
+static void resume_login(struct gw_client *client, struct gw_message *in);
+
+/* Returns true if there was no token, or a valid one.  If the token's key must
+ * be fetched first, the message waits, and so do all messages after it. */
+static bool login(struct gw_client *client, struct gw_message *in)
 {
     const char *reason = "";
     ht_err err =
-        in->token[0] != '\0' ? gw_login(client, in->token, &reason) : HT_OK;
+        in->token[0] != '\0'
+            ? gw_login_or_wait(client, in->token,
+                               client->login_wait == NULL ? resume_login : NULL,
+                               &reason)
+            : HT_OK;
 
+    if (err == GW_LOGIN_WAITS) {
+        client->login_wait->in = *in;
+        in->root = NULL;
+        in->bytes = NULL;
+        client->conn->paused = true;
+        return false;
+    }
     if (err != HT_OK) {
         gw_send_error(client, in, err, reason);
         return false;
@@ -114,6 +129,26 @@ static void on_hello(struct gw_client *client, struct gw_message *in)
     if (err != HT_OK) {
         gw_send_error(client, in, err,
                       err == HT_EINVAL ? "hello was said already" : "");
+    }
+}
+
+static void resume_login(struct gw_client *client, struct gw_message *in)
+{
+    const char *reason = "";
+    ht_err err;
+
+    if (client->conn == NULL || client->conn->lost || client->closing) {
+        return;
+    }
+    client->conn->paused = false;
+    err = gw_login(client, in->token, &reason);
+    in->token = "";
+    if (err != HT_OK) {
+        gw_send_error(client, in, err, reason);
+    } else if (in->type == GW_TYPE(LOGIN)) {
+        on_login(client, in);
+    } else {
+        on_hello(client, in);
     }
 }
 
