@@ -3,7 +3,7 @@
 
 .PHONY: setup demo demo-kv chat auction jobs elixir erlang docs site debian13 arm64 bench format lint deb image
 
-FILES = $(shell git ls-files '*.[ch]' '*.cc')
+FILES = $(shell git ls-files '*.[ch]' '*.cc' '*.hpp')
 
 # The first build takes minutes, so a demonstration shows how far it is.
 BUILD_ALL = $(Q)$(MAKE) --no-print-directory -j$$(nproc) all PROGRESS=1
