@@ -232,10 +232,13 @@ static ht_err primes_start(ht_node *node, const char *args)
                                       .service = &fronts.base};
     const ht_actor_spec spec = {
         .name = "primes", .behavior = &front, .waits = true};
-    ht_err err = ht_spawn(
-        node, &(ht_actor_spec){.name = WORKER, .behavior = &worker}, NULL);
+    /* This lets gRPC tools, such as grpcurl, see that List is a stream. */
+    ht_err err = ht_service_declare_stream(&primes__primes__descriptor, "List");
 
     (void)args;
+    if (!err)
+        err = ht_spawn(
+            node, &(ht_actor_spec){.name = WORKER, .behavior = &worker}, NULL);
     return err ? err : ht_spawn(node, &spec, NULL);
 }
 

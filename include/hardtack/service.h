@@ -82,6 +82,18 @@ HT_API ht_call ht_service_call(void *closure_data);
  */
 HT_API HT_MUSTUSE ht_err
 ht_service_more(ht_call call, const struct ProtobufCMessage *message);
+/**
+ * Declares that a method of a service returns a stream, which the code that
+ * protoc generates does not record.  Streams work without this declaration.  It
+ * serves gRPC clients: the gateway's reflection then shows the method as a
+ * stream, and its first message may take longer than an ordinary answer.
+ *
+ * Call this function from any thread, before you spawn the service's actors.
+ * The declaration holds until the process ends, and may be repeated.  Returns
+ * HT_ENOVARIANT if the service has no such method, HT_EINVAL or HT_ENOMEM.
+ */
+HT_API HT_MUSTUSE ht_err ht_service_declare_stream(
+    const struct ProtobufCServiceDescriptor *service, const char *method);
 /** Returns the sender of the request that the running service method is
  * handling, or an all-zero ref if the sender is not known. */
 HT_API ht_ref ht_service_from(void);

@@ -1,0 +1,57 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "typed/service_streams.h"
+
+#include <stdatomic.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include <hardtack/service.h>
+#include <protobuf-c/protobuf-c.h>
+
+/* The names are copies, because the plugin that has declared them may be
+ * unloaded.  Entries are only added, so readers need no lock. */
+struct declared {
+    struct declared *next;
+    const char *method; /* it follows the service's name */
+    char service[];
+};
+
+static _Atomic(struct declared *) all;
+
+bool hti_service_is_stream(const char *service, const char *method)
+{
+    for (const struct declared *d = atomic_load(&all); d != NULL; d = d->next) {
+        if (strcmp(d->method, method) == 0 &&
+            strcmp(d->service, service) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+ht_err ht_service_declare_stream(const ProtobufCServiceDescriptor *service,
+                                 const char *method)
+{
+    struct declared *d;
+
+    if (service == NULL || service->name == NULL || method == NULL) {
+        return HT_EINVAL;
+    }
+    if (protobuf_c_service_descriptor_get_method_by_name(service, method) ==
+        NULL) {
+        return HT_ENOVARIANT;
+    }
+    if (hti_service_is_stream(service->name, method)) {
+        return HT_OK;
+    }
+    d = malloc(sizeof(*d) + strlen(service->name) + strlen(method) + 2);
+    if (d == NULL) {
+        return HT_ENOMEM;
+    }
+    d->method = memcpy(stpcpy(d->service, service->name) + 1, method,
+                       strlen(method) + 1);
+    d->next = atomic_load(&all);
+    while (!atomic_compare_exchange_weak(&all, &d->next, d)) {
+    }
+    return HT_OK;
+}
