@@ -16,6 +16,7 @@
 #include "addons/gateway/client/login.h"
 #include "addons/gateway/client/rights.h"
 #include "addons/gateway/dashboard/dashboard.h"
+#include "addons/gateway/grpc/routes.h"
 #include "addons/gateway/http/caller.h"
 #include "addons/gateway/http/forwarded.h"
 #include "addons/gateway/http/hosts.h"
@@ -151,6 +152,9 @@ static ht_err build(struct ht_gateway *g,
     err = gw_names_new(config, ht_node_name(g->node), &g->names, why, len);
     if (err == HT_OK) {
         err = trust_proxies(g, config, why, len);
+    }
+    if (err == HT_OK) {
+        err = gw_routes_new(config, &g->routes, why, len);
     }
     if (err == HT_OK) {
         struct gw_rules *rules = NULL;
@@ -391,6 +395,7 @@ void ht_gateway_free(ht_gateway *g)
     gw_rates_free(g->user_rates);
     gw_rates_free(g->address_rates);
     gw_names_free(g->names);
+    gw_routes_free(g->routes);
     gw_rules_free(atomic_load(&g->rules));
     gw_keys_free(g->keys);
     SSL_CTX_free(g->tls);

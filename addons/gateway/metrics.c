@@ -14,9 +14,17 @@
 #define GAUGE(id, name, labels, help)                                          \
     {"hardtack_gateway_" name, help, HT_GAUGE,                                 \
      offsetof(struct gw_loop, gauges[id]), labels},
+#define DURATION(transport)                                                    \
+    {                                                                          \
+        "hardtack_gateway_request_duration_seconds",                           \
+            "How long the calls and casts of clients took, without streams.",  \
+            HT_HISTOGRAM_SECONDS, offsetof(struct gw_loop, transport##_us),    \
+            "transport=\"" #transport "\""                                     \
+    }
 
-static const ht_metric table[] = {GW_COUNTER_LIST(COUNTER)
-                                      GW_GAUGE_LIST(GAUGE)};
+static const ht_metric table[] = {
+    DURATION(http), DURATION(websocket), DURATION(grpc),
+    GW_COUNTER_LIST(COUNTER) GW_GAUGE_LIST(GAUGE)};
 
 static const ht_metric info_table[] = {
     {"hardtack_gateway_info", "The gateway; always 1.", HT_FLAG, 0, NULL},

@@ -48,7 +48,7 @@ const ht_setting gw_config_settings[] = {
      .example = "8080",
      .option = "gateway-port",
      .required = true,
-     .help = "The port for WebSocket and HTTP clients."},
+     .help = "The port for WebSocket, HTTP and gRPC clients."},
     {.name = "certificate",
      GATEWAY(TEXT, certificate),
      .value = "FILE",
@@ -80,6 +80,15 @@ const ht_setting gw_config_settings[] = {
              "allows only calls and casts, \"subscribe \" only subscriptions.  "
              "A * at the end stands for any text, except for names that begin "
              "with \"hardtack.\"."},
+    {.name = "grpc_services",
+     GATEWAY(LIST, grpc_services),
+     .otherwise = "none",
+     .example = "shop.Cart=cart/{user}",
+     .option = "gateway-grpc",
+     .help = "The targets of gRPC calls without the metadata hardtack-target, "
+             "each as SERVICE=TARGET.  At the end of a target, {user} stands "
+             "for the token's user.  The caller still needs a rule that allows "
+             "the target."},
     {.name = "origins",
      GATEWAY(LIST, origins),
      .otherwise = "no others",

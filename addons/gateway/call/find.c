@@ -8,18 +8,14 @@
  * typed (protobuf) service, its description is requested once from the
  * administration service of the node on which the actor runs. */
 #include <hardtack/entity.h>
-#include <hardtack/term.h>
 #include <stdio.h>
 #include <string.h>
 
 #include "addons/gateway/call/op.h"
 #include "addons/gateway/net/loop.h"
 
-/* The administration service (proto/admin/admin.proto), which "hardtack call"
- * uses too, and how long another node may take to answer. */
-#define ADMIN    "hardtack.admin"
-#define DESCRIBE "Describe"
-#define ASK_MS   2000
+/* How long another node may take to describe a service. */
+#define ASK_MS 2000
 
 bool gw_is_entity(ht_node *node, const ht_target *target)
 {
@@ -55,26 +51,22 @@ static ht_err find_actor(struct gw_op *op, char reason[GW_REASON_MAX])
                          op->target.name);
 }
 
-static void find_host(struct gw_op *op)
+ht_ref gw_find_host(ht_node *node, const char *entity)
 {
     char host[sizeof(HT_ENTITY_HOST) + GW_TO_MAX];
 
     snprintf(host, sizeof(host), HT_ENTITY_HOST "%.*s",
-             (int)strcspn(op->in.to, "/"), op->in.to);
-    op->ref = ht_find(op->client->loop->node, host);
+             (int)strcspn(entity, "/"), entity);
+    return ht_find(node, host);
+}
+
+static void find_host(struct gw_op *op)
+{
+    op->ref = gw_find_host(op->client->loop->node, op->in.to);
     op->hostless = ht_ref_is_none(op->ref) && gw_op_is_typed(op);
 }
 
 /* ---- what it understands ------------------------------------------------ */
-
-static ht_err error_of(const Hardtack__Admin__Description *description)
-{
-    const char *name = description->error;
-
-    return strcmp(name, ht_errname(HT_ENOPROC)) == 0   ? HT_ENOPROC
-           : strcmp(name, ht_errname(HT_EDENIED)) == 0 ? HT_EDENIED
-                                                       : HT_ENOCONN;
-}
 
 /* Another host of an entity's type may have another version of the service. */
 static bool is_about_ref(const struct gw_op *op,
@@ -94,37 +86,12 @@ static bool is_about_ref(const struct gw_op *op,
  * actor.  Other errors say nothing about it. */
 static ht_err understand(struct gw_op *op, const ht_reply *reply)
 {
-    Hardtack__Admin__Description *description = NULL;
-    ht_reader reader = ht_reader_reply(reply);
-    ht_err err = reply->err;
+    ht_err err = gw_service_read(reply, &op->service);
 
-    if (err == HT_OK) {
-        description = (void *)ht_read_message(
-            &reader, &hardtack__admin__description__descriptor);
-        err = ht_read_end(&reader) != HT_OK     ? HT_EPROTO
-              : description->error[0] != '\0'   ? error_of(description)
-              : description->service[0] == '\0' ? HT_EUNSUPPORTED
-                                                : HT_OK;
-    } else if (err == HT_ENOPROC || err == HT_ENOVARIANT) {
-        /* A node without this administration, such as a ractor node, cannot
-         * describe services. */
-        err = HT_EUNSUPPORTED;
-    }
-    if (err != HT_OK) {
-        hardtack__admin__description__free_unpacked(description, NULL);
-        description = NULL;
-    }
-    if (err != HT_OK && err != HT_EUNSUPPORTED) {
-        return err;
-    }
-    op->service = gw_service_new(description);
-    if (op->service == NULL) {
-        return HT_ENOMEM;
-    }
-    if (is_about_ref(op, description)) {
+    if (err == HT_OK && is_about_ref(op, op->service->description)) {
         gw_services_add(&op->client->loop->services, op->ref, op->service);
     }
-    return HT_OK;
+    return err;
 }
 
 static void on_answer(ht_actor *self, const ht_reply *reply, void *arg)
@@ -143,7 +110,6 @@ static ht_err ask(struct gw_op *op)
     struct gw_client *client = op->client;
     Hardtack__Admin__Target target = HARDTACK__ADMIN__TARGET__INIT;
     const char *node_name = op->target.node;
-    ht_args args = HT_ARGS_INIT;
     ht_err err;
 
     if (op->entity) {
@@ -157,17 +123,9 @@ static ht_err ask(struct gw_op *op)
         target.pid = op->ref.pid;
         node_name = ht_ref_node_name(client->loop->node, op->ref);
     }
-    /* The client has not chosen these. */
-    (void)ht_atom_reserve(client->loop->node, ADMIN, HT_ATOM_PROGRAM);
-    (void)ht_atom_reserve(client->loop->node, DESCRIBE, HT_ATOM_PROGRAM);
-    ht_args_message(&args, &target.base);
-    err = args.err;
-    if (err == HT_OK) {
-        err = ht_call_name_async(
-            client->self, node_name, ADMIN, DESCRIBE, args.data, args.len,
-            op->entity ? 2 * ASK_MS : ASK_MS, on_answer, client, NULL);
-    }
-    ht_args_fini(&args);
+    err = gw_service_ask(client->self, node_name, &target,
+                         op->entity ? 2 * ASK_MS : ASK_MS, on_answer, client,
+                         NULL);
     client->asking = err == HT_OK;
     return err;
 }

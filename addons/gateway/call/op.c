@@ -9,6 +9,7 @@
 #include "addons/gateway/call/dedupe.h"
 #include "addons/gateway/call/op.h"
 #include "addons/gateway/client/rights.h"
+#include "addons/gateway/grpc/rpc.h"
 #include "addons/gateway/net/state.h"
 
 void gw_op_free(struct gw_op *op)
@@ -36,9 +37,22 @@ void gw_ops_end(struct gw_client *client)
     gw_dedupe_free(client->dedupe);
 }
 
+void gw_op_leave(struct gw_op *op)
+{
+    struct gw_loop *loop = op->client->loop;
+
+    op->client->ops_count--;
+    if (op->begun_us != 0) {
+        ht_histogram_add(op->grpc_service != NULL ? &loop->grpc_us
+                         : op->http               ? &loop->http_us
+                                                  : &loop->websocket_us,
+                         ht_now_us(loop->node) - op->begun_us);
+    }
+}
+
 void gw_op_end(struct gw_op *op, ht_err err, const char *reason)
 {
-    op->client->ops_count--;
+    gw_op_leave(op);
     if (err == HT_OK) {
         gw_op_ok(op);
     } else {
@@ -170,8 +184,10 @@ static void begin_span(struct gw_op *op)
     (void)ht_trace_parse(op->in.traceparent, &op->trace);
     op->in.traceparent = ""; /* that of a header is only lent */
     (void)ht_trace_set(&op->trace);
-    op->span = ht_span_begin(op->client->loop->node,
-                             op->http ? "gateway HTTP" : "gateway WebSocket");
+    op->span =
+        ht_span_begin(op->client->loop->node, op->rpc != NULL ? "gateway gRPC"
+                                              : op->http      ? "gateway HTTP"
+                                                         : "gateway WebSocket");
     op->trace = ht_trace_set(NULL);
 }
 
@@ -198,6 +214,9 @@ static bool step(struct gw_client *client, struct gw_op *op)
     }
     if (op->where.id != 0) {
         (void)ht_call_cancel(client->self, op->where);
+    }
+    if (op->rpc != NULL) {
+        (void)gw_rpc_enter(op->rpc);
     }
     if (err == HT_OK) {
         (void)ht_trace_set(&op->trace);
@@ -237,15 +256,34 @@ static struct gw_op *find(const struct gw_ops *ops, const char *msg_id)
     return op;
 }
 
+static void cancel_call(struct gw_op *op, ht_err err)
+{
+    struct gw_client *client = op->client;
+
+    TAILQ_REMOVE(&client->called, op, entry);
+    gw_op_leave(op);
+    gw_op_fail(op, err, "");
+    (void)ht_call_cancel(client->self, op->call); /* this frees op */
+}
+
+void gw_op_abandon(struct gw_op *op, ht_err err)
+{
+    op->rpc = NULL;
+    if (!op->called) {
+        op->cancelled = true; /* it ends in its turn */
+    } else if (op->stream != NULL) {
+        gw_op_end(op, err, "");
+    } else {
+        cancel_call(op, err);
+    }
+}
+
 void gw_op_cancel(struct gw_client *client, const char *msg_id)
 {
     struct gw_op *op = find(&client->called, msg_id);
 
     if (op != NULL) {
-        TAILQ_REMOVE(&client->called, op, entry);
-        client->ops_count--;
-        gw_op_fail(op, HT_ECANCELLED, "");
-        (void)ht_call_cancel(client->self, op->call); /* this frees op */
+        cancel_call(op, HT_ECANCELLED);
         return;
     }
     op = find(&client->waiting, msg_id);
@@ -257,26 +295,38 @@ void gw_op_cancel(struct gw_client *client, const char *msg_id)
     }
 }
 
-void gw_op_start(struct gw_client *client, struct gw_message *in, bool http)
+/* Takes ownership of what in points to.  Returns NULL without memory. */
+static struct gw_op *
+op_new(struct gw_client *client, struct gw_message *in, bool http)
 {
     struct gw_op *op = calloc(1, sizeof(*op));
+
+    if (op != NULL) {
+        op->client = client;
+        op->in = *in;
+        in->root = NULL;
+        in->bytes = NULL;
+        op->http = http;
+    }
+    return op;
+}
+
+static void start(struct gw_op *op)
+{
+    struct gw_client *client = op->client;
     char reason[GW_REASON_MAX] = "";
     ht_err err = HT_OK;
 
-    if (op == NULL) {
-        gw_client_close(client, GW_CLOSE_INTERNAL, "out of memory");
-        return;
-    }
-    op->client = client;
-    op->in = *in;
-    in->root = NULL;
-    in->bytes = NULL;
-    op->http = http;
     client->ops_count++;
     if (was_seen(op, &err)) {
         client->ops_count--;
         gw_op_free(op);
         return;
+    }
+    /* Streams, and the dashboard's calls that wait for news, last as long as
+     * they like. */
+    if (op->in.demand == 0 && strcmp(op->in.to, GW_DASHBOARD_NAME) != 0) {
+        op->begun_us = ht_now_us(client->loop->node);
     }
     begin_span(op);
     if (err == HT_OK) {
@@ -294,4 +344,32 @@ void gw_op_start(struct gw_client *client, struct gw_message *in, bool http)
     }
     TAILQ_INSERT_TAIL(&client->waiting, op, entry);
     gw_ops_pump(client);
+}
+
+void gw_op_start(struct gw_client *client, struct gw_message *in, bool http)
+{
+    struct gw_op *op = op_new(client, in, http);
+
+    if (op != NULL) {
+        start(op);
+    } else {
+        gw_client_close(client, GW_CLOSE_INTERNAL, "out of memory");
+    }
+}
+
+void gw_op_start_grpc(struct gw_client *client,
+                      struct gw_message *in,
+                      struct gw_rpc *rpc,
+                      const char *service)
+{
+    struct gw_op *op = op_new(client, in, true);
+
+    if (op == NULL) {
+        gw_rpc_fail(rpc, HT_ENOMEM, "");
+        return;
+    }
+    op->grpc_service = service;
+    op->rpc = rpc;
+    rpc->state = op;
+    start(op);
 }

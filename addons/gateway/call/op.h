@@ -20,6 +20,8 @@
 #include "addons/gateway/call/services.h"
 #include "addons/gateway/client/messages.h"
 
+struct gw_rpc; /* grpc/rpc.h */
+
 struct gw_op {
     TAILQ_ENTRY(gw_op) entry; /* in client->waiting, ->parked or ->called */
     struct gw_client *client;
@@ -31,17 +33,21 @@ struct gw_op {
      * form. */
     const char *address;
     char *completed; /* NODE@HOST:NAME, or NULL */
-    bool http;
+    bool http; /* it came by HTTP or gRPC, and not in a session's message */
+    /* The service that a gRPC client has named; NULL for other clients. */
+    const char *grpc_service;
+    struct gw_rpc *rpc; /* its gRPC call; NULL: none, or that is over */
     /* lasts until the op is freed; NULL if the op is not traced */
     ht_span *span;
     ht_trace trace; /* with that span */
     ht_err result;
-    bool noted;      /* its msg_id was noted in client->dedupe */
-    bool called;     /* the call was sent, so it may have been done */
-    ht_call_id call; /* of an op in client->called */
-    bool cancelled;  /* the client has cancelled it before it was sent */
-    bool flowed;     /* its stream has had an item, so it was done */
-    bool by_name;    /* the target is a name on another node; ref is none */
+    uint64_t begun_us; /* 0: its duration is not measured */
+    bool noted;        /* its msg_id was noted in client->dedupe */
+    bool called;       /* the call was sent, so it may have been done */
+    ht_call_id call;   /* of an op in client->called */
+    bool cancelled;    /* the client has cancelled it before it was sent */
+    bool flowed;       /* its stream has had an item, so it was done */
+    bool by_name;      /* the target is a name on another node; ref is none */
     /* The target is an entity.  ref is then a host of its type, which is only
      * asked for the description. */
     bool entity;
@@ -61,7 +67,18 @@ struct gw_op {
 /* Starts a CALL or CAST, and takes ownership of what in points to.  The result
  * is sent to the client. */
 void gw_op_start(struct gw_client *client, struct gw_message *in, bool http);
+/* Works as gw_op_start() for a gRPC call, and sets rpc->state to the op.
+ * service must lie in the memory of in. */
+void gw_op_start_grpc(struct gw_client *client,
+                      struct gw_message *in,
+                      struct gw_rpc *rpc,
+                      const char *service);
+/* The op's gRPC call is over, for the reason err.  Cancels the op. */
+void gw_op_abandon(struct gw_op *op, ht_err err);
 void gw_op_free(struct gw_op *op); /* any thread, unless it is a stream */
+/* Stops counting an op as in progress, and records its duration.  Call it once,
+ * before the op is answered. */
+void gw_op_leave(struct gw_op *op);
 /* Answers and frees an op that is not a plain call in progress. */
 void gw_op_end(struct gw_op *op, ht_err err, const char *reason);
 /* Ends the op with this msg_id, unless it is a stream, and answers it with
@@ -119,6 +136,8 @@ void gw_stream_free(struct gw_stream *stream);
 /* Sends op's call.  After HT_OK, the stream answers the client and frees op
  * when it ends. */
 HT_MUSTUSE ht_err gw_stream_open(struct gw_op *op, ht_dest to, ht_bytes args);
+/* Reads the next item if the client can take it.  This may end the op. */
+void gw_stream_go_on(struct gw_stream *stream);
 /* Handles MORE and CANCEL. */
 void gw_stream_steer(struct gw_client *client, struct gw_message *in);
 /* Lets streams go on that have waited for the connection. */

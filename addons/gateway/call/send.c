@@ -36,8 +36,9 @@
 
 bool gw_op_is_typed(const struct gw_op *op)
 {
-    return op->in.method[0] != '\0' && (op->in.payload == GW_PAYLOAD_JSON ||
-                                        op->in.payload == GW_PAYLOAD_NONE);
+    return op->in.method[0] != '\0' &&
+           (op->in.payload == GW_PAYLOAD_JSON ||
+            op->in.payload == GW_PAYLOAD_NONE || op->grpc_service != NULL);
 }
 
 /* ---- arguments ---------------------------------------------------------- */
@@ -104,6 +105,39 @@ put_typed(struct gw_op *op, ht_args *args, char reason[GW_REASON_MAX])
                : put_described(op, args, reason);
 }
 
+/* A gRPC request does not say whether it expects one answer or a stream, and
+ * the description may not know either.  So every call to an actor is opened as
+ * a stream, in which an ordinary answer is the only item. */
+static ht_err
+put_grpc(struct gw_op *op, ht_args *args, char reason[GW_REASON_MAX])
+{
+    const Hardtack__Admin__Description *service =
+        op->service != NULL ? op->service->description : NULL;
+    ht_err err = HT_OK;
+
+    if (service != NULL && strcmp(service->service, op->grpc_service) != 0) {
+        return gw_fail(reason, HT_ENOVARIANT, "%.100s is a %.60s, not a %.60s",
+                       op->in.to, service->service, op->grpc_service);
+    }
+    if (service != NULL &&
+        (op->method = gw_service_method(op->service, op->in.method)) == NULL) {
+        return gw_fail(reason, HT_ENOVARIANT, "%s has no method \"%.100s\"",
+                       service->service, op->in.method);
+    }
+    if (op->method != NULL && strcmp(op->method->output, NONE_TYPE) == 0) {
+        op->in.type = GW_TYPE(CAST);
+    } else if (!op->entity) {
+        op->in.demand = UINT64_MAX; /* HTTP/2 controls the flow */
+        op->begun_us =
+            op->method != NULL && op->method->streams ? 0 : op->begun_us;
+        err = gw_stream_new(op, reason);
+    }
+    return err != HT_OK || (op->method != NULL &&
+                            strcmp(op->method->input, NONE_TYPE) == 0)
+               ? err
+               : put_message(args, op->in.data);
+}
+
 static ht_err
 put_args(struct gw_op *op, ht_args *args, char reason[GW_REASON_MAX])
 {
@@ -114,7 +148,8 @@ put_args(struct gw_op *op, ht_args *args, char reason[GW_REASON_MAX])
     case GW_PAYLOAD_JSON:
         return put_typed(op, args, reason);
     case GW_PAYLOAD_MESSAGE:
-        return put_message(args, in->data);
+        return op->grpc_service != NULL ? put_grpc(op, args, reason)
+                                        : put_message(args, in->data);
     case GW_PAYLOAD_TEXT:
         ht_args_strn(args, in->data.data, in->data.len);
         return args->err;
@@ -163,7 +198,7 @@ static void on_reply(ht_actor *self, const ht_reply *reply, void *arg)
 
     (void)self;
     TAILQ_REMOVE(&op->client->called, op, entry);
-    op->client->ops_count--;
+    gw_op_leave(op);
     if (err != HT_OK) {
         gw_op_fail(op, err, reply->reason);
         return;
@@ -219,7 +254,9 @@ static const char *node_of(const struct gw_op *op)
 uint32_t gw_op_timeout_ms(const struct gw_op *op)
 {
     uint32_t max = op->client->gateway->config->call_timeout_ms;
-    uint64_t asked = op->in.timeout_ms != 0 ? op->in.timeout_ms : CALL_MS;
+    uint64_t asked = op->in.timeout_ms != 0     ? op->in.timeout_ms
+                     : op->grpc_service != NULL ? max
+                                                : CALL_MS;
 
     if (op->deadline_ms != 0) {
         uint64_t now_ms = ht_now_ms(op->client->loop->node);

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "addons/gateway/call/services.h"
 
+#include <hardtack/term.h>
 #include <sodium.h>
 #include <stdatomic.h>
 #include <stdlib.h>
@@ -10,6 +11,10 @@
 #include "base/table.h"
 
 #define HASH_BYTES 32
+/* The administration service (proto/admin/admin.proto), which "hardtack call"
+ * uses too. */
+#define ADMIN    "hardtack.admin"
+#define DESCRIBE "Describe"
 
 /* A description, and all the actors that have it. */
 struct gw_services_kind {
@@ -60,6 +65,70 @@ gw_service_method(const struct gw_service *service, const char *name)
         }
     }
     return NULL;
+}
+
+/* ---- asking for a description -------------------------------------------- */
+
+ht_err gw_service_ask(ht_actor *self,
+                      const char *node_name,
+                      const Hardtack__Admin__Target *target,
+                      uint32_t timeout_ms,
+                      ht_reply_fn on_reply,
+                      void *arg,
+                      ht_call_id *ret_call)
+{
+    ht_args args = HT_ARGS_INIT;
+    ht_err err;
+
+    /* The client has not chosen these. */
+    (void)ht_atom_reserve(ht_actor_node(self), ADMIN, HT_ATOM_PROGRAM);
+    (void)ht_atom_reserve(ht_actor_node(self), DESCRIBE, HT_ATOM_PROGRAM);
+    ht_args_message(&args, &target->base);
+    err = args.err;
+    if (err == HT_OK) {
+        err = ht_call_name_async(self, node_name, ADMIN, DESCRIBE, args.data,
+                                 args.len, timeout_ms, on_reply, arg, ret_call);
+    }
+    ht_args_fini(&args);
+    return err;
+}
+
+static ht_err error_of(const Hardtack__Admin__Description *description)
+{
+    const char *name = description->error;
+
+    return strcmp(name, ht_errname(HT_ENOPROC)) == 0   ? HT_ENOPROC
+           : strcmp(name, ht_errname(HT_EDENIED)) == 0 ? HT_EDENIED
+                                                       : HT_ENOCONN;
+}
+
+ht_err gw_service_read(const ht_reply *reply, struct gw_service **ret_service)
+{
+    Hardtack__Admin__Description *description = NULL;
+    ht_reader reader = ht_reader_reply(reply);
+    ht_err err = reply->err;
+
+    if (err == HT_OK) {
+        description = (void *)ht_read_message(
+            &reader, &hardtack__admin__description__descriptor);
+        err = ht_read_end(&reader) != HT_OK     ? HT_EPROTO
+              : description->error[0] != '\0'   ? error_of(description)
+              : description->service[0] == '\0' ? HT_EUNSUPPORTED
+                                                : HT_OK;
+    } else if (err == HT_ENOPROC || err == HT_ENOVARIANT) {
+        /* A node without this administration, such as a ractor node, cannot
+         * describe services. */
+        err = HT_EUNSUPPORTED;
+    }
+    if (err != HT_OK) {
+        hardtack__admin__description__free_unpacked(description, NULL);
+        description = NULL;
+    }
+    if (err != HT_OK && err != HT_EUNSUPPORTED) {
+        return err;
+    }
+    *ret_service = gw_service_new(description);
+    return *ret_service != NULL ? HT_OK : HT_ENOMEM;
 }
 
 /* ---- those that are known ------------------------------------------------ */

@@ -31,6 +31,20 @@ void gw_service_unref(struct gw_service *service); /* does nothing for NULL */
 const Hardtack__Admin__Method *
 gw_service_method(const struct gw_service *service, const char *name);
 
+/* Asks the administration service of a node to describe target.  It works as
+ * ht_call_name_async(), and on_reply passes its reply to gw_service_read(). */
+HT_MUSTUSE ht_err gw_service_ask(ht_actor *self,
+                                 const char *node_name,
+                                 const Hardtack__Admin__Target *target,
+                                 uint32_t timeout_ms,
+                                 ht_reply_fn on_reply,
+                                 void *arg,
+                                 ht_call_id *ret_call);
+/* Makes a service from that reply; the caller owns the reference.  HT_ENOPROC
+ * means that there is no such actor.  Other errors say nothing about it. */
+HT_MUSTUSE ht_err gw_service_read(const ht_reply *reply,
+                                  struct gw_service **ret_service);
+
 /* A zeroed struct is an empty cache. */
 struct gw_services {
     /* Both have the oldest first. */

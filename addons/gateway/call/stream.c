@@ -15,6 +15,7 @@
 
 #include "addons/gateway/call/op.h"
 #include "addons/gateway/client/rights.h"
+#include "addons/gateway/grpc/rpc.h"
 #include "addons/gateway/net/state.h"
 #include "base/table.h"
 
@@ -45,7 +46,7 @@ ht_err gw_stream_new(struct gw_op *op, char reason[GW_REASON_MAX])
 {
     struct gw_stream *s;
 
-    if (op->http || op->entity) {
+    if ((op->http && op->rpc == NULL) || op->entity) {
         return gw_fail(reason, HT_EARGS,
                        op->http ? "a stream needs a WebSocket"
                                 : "an entity has no streams");
@@ -104,6 +105,16 @@ static bool has_room(const struct gw_client *client)
 
 static void on_item(ht_actor *self, const ht_reply *reply, void *arg);
 
+/* A gRPC call that is no declared stream is probably an ordinary call, so the
+ * limit of those applies until it has answered. */
+static uint32_t patience_ms(const struct gw_op *op)
+{
+    return op->rpc != NULL && !op->flowed &&
+                   (op->method == NULL || !op->method->streams)
+               ? op->client->gateway->config->call_timeout_ms
+               : HT_INFINITE;
+}
+
 static ht_err read_next(struct gw_stream *s)
 {
     struct gw_client *client = s->op->client;
@@ -111,15 +122,15 @@ static ht_err read_next(struct gw_stream *s)
     if (s->stream.id == 0 || s->read.id != 0 || s->sent >= s->op->in.demand) {
         return HT_OK;
     }
-    if (!has_room(client)) {
-        set_held(s, true);
+    if (s->op->rpc != NULL ? !gw_rpc_has_room(s->op->rpc) : !has_room(client)) {
+        set_held(s, s->op->rpc == NULL);
         return HT_OK;
     }
-    return ht_stream_next_async(client->self, s->stream, HT_INFINITE, on_item,
-                                s, &s->read);
+    return ht_stream_next_async(client->self, s->stream, patience_ms(s->op),
+                                on_item, s, &s->read);
 }
 
-static void go_on(struct gw_stream *s)
+void gw_stream_go_on(struct gw_stream *s)
 {
     ht_err err =
         s->cancelled && s->stream.id != 0 ? HT_ECANCELLED : read_next(s);
@@ -137,12 +148,16 @@ send_item(const struct gw_op *op, ht_bytes data, char reason[GW_REASON_MAX])
                              .to = op->in.from,
                              .from = op->in.to,
                              .msg_id = op->in.msg_id};
-    ht_err err =
-        gw_may(op->client, HTI_SEND, op->address, op->in.method, reason);
+    struct gw_client *client =
+        op->rpc != NULL ? gw_rpc_enter(op->rpc) : op->client;
+    ht_err err = gw_may(client, HTI_SEND, op->address, op->in.method, reason);
     struct gw_frame *frame = NULL;
 
     if (err == HT_OK) {
         err = gw_op_read_reply(op, data, &out, reason);
+    }
+    if (err == HT_OK && op->rpc != NULL) {
+        return gw_rpc_op_item(op, out.data, reason);
     }
     if (err == HT_OK) {
         err = gw_encode(op->client, &out, &frame);
@@ -170,6 +185,9 @@ static void on_item(ht_actor *self, const ht_reply *reply, void *arg)
         gw_op_end(s->op, err == HT_ECLOSED ? HT_OK : err, reply->reason);
         return;
     }
+    if (s->op->flowed) {
+        s->op->begun_us = 0; /* a gRPC call has turned out to be a stream */
+    }
     s->op->flowed = true;
     err = send_item(s->op, (ht_bytes){reply->data, reply->len}, reason);
     if (err != HT_OK) {
@@ -177,7 +195,7 @@ static void on_item(ht_actor *self, const ht_reply *reply, void *arg)
         return;
     }
     s->sent++;
-    go_on(s);
+    gw_stream_go_on(s);
 }
 
 ht_err gw_stream_open(struct gw_op *op, ht_dest to, ht_bytes args)
@@ -206,7 +224,7 @@ void gw_stream_steer(struct gw_client *client, struct gw_message *in)
     if (in->demand > s->op->in.demand) {
         s->op->in.demand = in->demand;
     }
-    go_on(s);
+    gw_stream_go_on(s);
 }
 
 void gw_streams_resume(struct gw_client *client)
@@ -216,6 +234,6 @@ void gw_streams_resume(struct gw_client *client)
     while ((s = TAILQ_FIRST(&client->streams_held)) != NULL &&
            has_room(client)) {
         set_held(s, false);
-        go_on(s);
+        gw_stream_go_on(s);
     }
 }

@@ -8,6 +8,7 @@
 
 #include "addons/gateway/call/dedupe.h"
 #include "addons/gateway/call/op.h"
+#include "addons/gateway/grpc/rpc.h"
 #include "addons/gateway/http/http_api.h"
 #include "addons/gateway/net/state.h"
 #include "base/utf8.h"
@@ -154,7 +155,11 @@ void gw_op_ok(struct gw_op *op)
 {
     struct gw_message out = answer_to(&op->in, GW_TYPE(OK));
 
-    if (op->http) {
+    if (op->grpc_service != NULL) {
+        /* A cast is answered with hardtack.None, which has no fields. */
+        gw_rpc_op_end(op, op->stream == NULL ? &(ht_bytes){0} : NULL, HT_OK,
+                      "");
+    } else if (op->http) {
         gw_http_reply(op->client, 202, "application/json", "{}", 2);
     } else if (op->in.msg_id[0] != '\0') {
         answer(op, &out);
@@ -189,7 +194,9 @@ void gw_op_fail(struct gw_op *op, ht_err err, const char *reason)
         gw_dedupe_forget(op->client->dedupe, op->in.msg_id);
         op->noted = false;
     }
-    if (op->http) {
+    if (op->grpc_service != NULL) {
+        gw_rpc_op_end(op, NULL, err, reason);
+    } else if (op->http) {
         gw_http_fail(op->client, err, reason);
     } else {
         answer(op, &out);
@@ -222,6 +229,10 @@ static void http_payload(struct gw_client *client, const struct gw_message *out)
 
 void gw_op_reply(struct gw_op *op, struct gw_message *out)
 {
+    if (op->grpc_service != NULL) {
+        gw_rpc_op_end(op, &out->data, HT_OK, "");
+        return;
+    }
     if (op->http) {
         http_payload(op->client, out);
         return;

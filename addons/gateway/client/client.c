@@ -11,6 +11,7 @@
 #include "addons/gateway/client/login.h"
 #include "addons/gateway/client/rights.h"
 #include "addons/gateway/client/session.h"
+#include "addons/gateway/grpc/rpc.h"
 #include "addons/gateway/http/ws.h"
 #include "addons/gateway/net/conn.h"
 #include "addons/gateway/net/state.h"
@@ -61,7 +62,8 @@ static ht_err handle(ht_actor *self, const ht_msg *msg, ht_call call)
         /* nothing to do: the caller settles the connection after every turn */
     } else if (is(msg, GW_ATTACH)) {
         gw_session_attach(client, msg, call);
-    } else if (client->transport == GW_HTTP || client->closing) {
+    } else if (client->transport == GW_HTTP || client->transport == GW_GRPC ||
+               client->closing) {
         err = HT_ENOVARIANT;
     } else {
         err = gw_outbound(client, msg, call);
@@ -77,6 +79,10 @@ static ht_err on_event(ht_actor *self, const ht_event *event)
         event->u.timer.arg == &client->parked) {
         client->park_timer.id = 0;
         gw_ops_unpark(client);
+    } else if (event->kind == HT_EVENT_TIMER && client->transport == GW_GRPC) {
+        if (client->conn != NULL) {
+            gw_h2_on_timer(client->conn->h2);
+        }
     } else if (event->kind == HT_EVENT_TIMER) { /* for the token's end */
         client->rights_timer.id = 0;
         gw_rights_review(client);
@@ -120,6 +126,9 @@ static void terminate(ht_actor *self, const ht_exit *why)
     struct gw_client *client = ht_state(self);
     struct gw_conn *conn = client->conn;
 
+    if (conn != NULL && conn->h2 != NULL) {
+        gw_h2_stop(conn->h2, GW_RPC_STOPS);
+    }
     gw_ops_end(client);
     gw_asked_end(client);
     gw_subscriptions_leave_all(client);
@@ -202,6 +211,9 @@ static void lost(struct gw_client *client)
 {
     struct gw_conn *conn = client->conn;
 
+    if (conn->h2 != NULL) {
+        gw_h2_stop(conn->h2, "");
+    }
     gw_conn_detach(conn);
     if (client->session != NULL && !client->closing) {
         gw_session_detach(client, conn->address);
@@ -383,7 +395,8 @@ void gw_client_tell(struct gw_client *client, const struct gw_message *message)
 {
     struct gw_frame *frame = NULL;
 
-    if (client->conn != NULL && client->transport != GW_HTTP) {
+    if (client->conn != NULL && client->transport != GW_HTTP &&
+        client->transport != GW_GRPC) {
         (void)!gw_encode(client, message, &frame);
         gw_conn_put(client->conn, frame);
     }

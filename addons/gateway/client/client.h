@@ -48,6 +48,7 @@ enum gw_transport {
     GW_HTTP,      /* one request at a time */
     GW_WEBSOCKET, /* after the upgrade */
     GW_EVENTS,    /* server-sent events: only to the client */
+    GW_GRPC,      /* many calls at a time, by HTTP/2 */
 };
 
 /* The close codes of RFC 6455, and the gateway's code 4001. */
@@ -79,7 +80,8 @@ struct gw_client {
     /* NULL if the client has not said hello; it then ends with its
      * connection. */
     struct gw_session *session;
-    struct gw_identity *identity;     /* NULL: not logged in */
+    /* NULL: not logged in.  With gRPC it is borrowed; see grpc/rpc.h. */
+    struct gw_identity *identity;
     struct gw_login_wait *login_wait; /* NULL: no login waits for a key */
     struct gw_queue queue;            /* the numbered messages */
     /* gw_client_close() was called: the session has ended. */

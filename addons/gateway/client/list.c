@@ -25,7 +25,9 @@ static const char *encoding_of(const struct gw_client *client)
     static const char *const names[GW_ENCODINGS] = {
         [GW_JSON] = "json", [GW_PB] = "pb", [GW_SSE] = "sse"};
 
-    return client->transport == GW_HTTP ? "http" : names[client->encoding];
+    return client->transport == GW_HTTP   ? "http"
+           : client->transport == GW_GRPC ? "grpc"
+                                          : names[client->encoding];
 }
 
 /* row then points into client. */

@@ -9,6 +9,7 @@
 #include <hardtack/term.h>
 
 #include "addons/gateway/client/login.h"
+#include "addons/gateway/grpc/rpc.h"
 #include "addons/gateway/net/conn.h"
 #include "addons/gateway/net/state.h"
 
@@ -18,6 +19,16 @@
 #define LOOK_MS 60000
 
 /* ---- the rules ---------------------------------------------------------- */
+
+/* Notes the target of a rule, which is written as in struct hti_rule. */
+static void note_target(struct gw_rules *rules, const char *rule)
+{
+    if (strncmp(rule, "send ", 5) == 0) {
+        rule += 4 + strspn(rule + 4, " ");
+    }
+    hti_bytes_put(&rules->targets, rule, strcspn(rule, " "));
+    hti_bytes_put(&rules->targets, "", 1);
+}
 
 ht_err gw_rules_new(const ht_gateway_config *config,
                     struct gw_rules **ret_rules,
@@ -42,9 +53,13 @@ ht_err gw_rules_new(const ht_gateway_config *config,
         }
         err = hti_policy_new(list, count, &rules->policy, why, why_len);
     }
+    for (size_t i = 0; err == HT_OK && i < count; i++) {
+        note_target(rules, list[i].target);
+        err = rules->targets.failed ? HT_ENOMEM : HT_OK;
+    }
     free(list);
     if (err != HT_OK) {
-        free(rules);
+        gw_rules_free(rules);
         return err;
     }
     *ret_rules = rules;
@@ -57,6 +72,7 @@ void gw_rules_free(struct gw_rules *rules)
         struct gw_rules *older = rules->older;
 
         hti_policy_free(rules->policy);
+        hti_bytes_fini(&rules->targets);
         free(rules);
         rules = older;
     }
@@ -84,23 +100,113 @@ static bool has_expired(const struct gw_identity *identity)
     return identity != NULL && gw_now_s() >= identity->token.expires_s;
 }
 
-static bool rules_allow(const struct gw_client *client,
-                        enum hti_verb verb,
-                        const char *target,
-                        const char *method)
+struct gw_rights {
+    const struct ht_gateway *gateway;
+    struct hti_principal who;
+    bool local; /* as in struct gw_conn */
+};
+
+static struct gw_rights rights_of(const struct gw_client *client)
 {
     const struct gw_identity *identity = client->identity;
     const ht_token *token = identity != NULL ? &identity->token : NULL;
-    const struct hti_principal who = {
-        .kind = HTI_CLIENT,
-        .name = token != NULL ? token->user : "",
-        .has_token = token != NULL && !has_expired(identity),
-        .claims = token != NULL ? token->claims : NULL,
-        .claims_count = token != NULL ? token->claims_count : 0};
-    const struct hti_object object = object_of(client->gateway->node, target);
 
-    return hti_may(atomic_load(&client->gateway->rules)->policy, &who, verb,
-                   &object, method);
+    return (struct gw_rights){
+        .gateway = client->gateway,
+        .who = {.kind = HTI_CLIENT,
+                .name = token != NULL ? token->user : "",
+                .has_token = token != NULL && !has_expired(identity),
+                .claims = token != NULL ? token->claims : NULL,
+                .claims_count = token != NULL ? token->claims_count : 0},
+        .local = client->conn != NULL && client->conn->local};
+}
+
+static bool allow(const struct gw_rights *rights,
+                  enum hti_verb verb,
+                  const char *target,
+                  const char *method)
+{
+    const struct ht_gateway *gateway = rights->gateway;
+    const struct hti_object object = object_of(gateway->node, target);
+
+    /* The configuration may allow the dashboard to everybody on this machine,
+     * without a rule. */
+    return hti_may(atomic_load(&gateway->rules)->policy, &rights->who, verb,
+                   &object, method) ||
+           (verb == HTI_SEND && strcmp(target, GW_DASHBOARD_NAME) == 0 &&
+            gateway->config->dashboard == HT_DASHBOARD_LOCAL && rights->local);
+}
+
+bool gw_rights_allow(const struct gw_rights *rights,
+                     const char *target,
+                     const char *method)
+{
+    return allow(rights, HTI_SEND, target, method);
+}
+
+bool gw_allows(const struct gw_client *client,
+               const char *target,
+               const char *method)
+{
+    const struct gw_rights rights = rights_of(client);
+
+    return allow(&rights, HTI_SEND, target, method);
+}
+
+/* The copy is one block: the struct, the array of claims, and the texts. */
+struct gw_rights *gw_rights_copy(const struct gw_client *client)
+{
+    const struct gw_rights rights = rights_of(client);
+    size_t count = rights.who.claims_count;
+    size_t size = sizeof(rights) + strlen(rights.who.name) + 1;
+    struct gw_rights *copy;
+    const char **claims;
+    char *text;
+
+    for (size_t i = 0; i < count; i++) {
+        size += sizeof(*claims) + strlen(rights.who.claims[i]) + 1;
+    }
+    copy = malloc(size);
+    if (copy == NULL) {
+        return NULL;
+    }
+    *copy = rights;
+    copy->who.claims = claims = (void *)(copy + 1);
+    text = (char *)(claims + count);
+    for (size_t i = 0; i < count; i++) {
+        claims[i] = text;
+        text = stpcpy(text, rights.who.claims[i]) + 1;
+    }
+    copy->who.name = memcpy(text, rights.who.name, strlen(rights.who.name) + 1);
+    return copy;
+}
+
+void gw_rights_free(struct gw_rights *rights)
+{
+    free(rights);
+}
+
+bool gw_target_for_user(const struct gw_client *client,
+                        const char *pattern,
+                        char ret_target[GW_TO_MAX + 1])
+{
+    static const char mark[] = "{user}";
+    size_t len = strlen(pattern);
+    const char *user = "";
+
+    if (len >= strlen(mark) &&
+        strcmp(pattern + len - strlen(mark), mark) == 0) {
+        if (client->identity == NULL) {
+            return false;
+        }
+        user = client->identity->token.user;
+        len -= strlen(mark);
+    }
+    if (len + strlen(user) > GW_TO_MAX) {
+        return false;
+    }
+    memcpy(mempcpy(ret_target, pattern, len), user, strlen(user) + 1);
+    return true;
 }
 
 void gw_reserve_method(const struct gw_client *client,
@@ -114,8 +220,7 @@ void gw_reserve_method(const struct gw_client *client,
     if (ht_atom_reserve(node, method,
                         is_user ? HT_ATOM_USER : HT_ATOM_STRANGER) ==
             HT_EBUSY &&
-        !rules_allow(client, HTI_SEND, target, "") &&
-        rules_allow(client, HTI_SEND, target, method)) {
+        !gw_allows(client, target, "") && gw_allows(client, target, method)) {
         (void)ht_atom_reserve(node, method, HT_ATOM_PROGRAM);
     }
 }
@@ -146,19 +251,13 @@ ht_err gw_may(struct gw_client *client,
               const char *method,
               char reason[GW_REASON_MAX])
 {
-    const struct ht_gateway *gateway = client->gateway;
-    const struct gw_identity *identity = client->identity;
+    const struct gw_rights rights = rights_of(client);
 
-    /* The configuration may allow the dashboard to everybody on this machine,
-     * without a rule. */
-    if (rules_allow(client, verb, target, method) ||
-        (verb == HTI_SEND && strcmp(target, GW_DASHBOARD_NAME) == 0 &&
-         gateway->config->dashboard == HT_DASHBOARD_LOCAL &&
-         client->conn != NULL && client->conn->local)) {
+    if (allow(&rights, verb, target, method)) {
         return HT_OK;
     }
     gw_count(client->loop, GW_DENIED, 1);
-    return refuse(identity, target, method, reason);
+    return refuse(client->identity, target, method, reason);
 }
 
 /* ---- while it goes on --------------------------------------------------- */
@@ -232,6 +331,9 @@ void gw_rights_review(struct gw_client *client)
 
     if (client->identity != NULL) {
         gw_identity_review(client->identity, client->gateway->keys);
+    }
+    if (client->conn != NULL && client->conn->h2 != NULL) {
+        gw_rpc_review_logins(client->conn->h2);
     }
     if (!has_something(client) || client->closing) {
         return;

@@ -13,12 +13,16 @@
 #define GW_CLIENT_RIGHTS_H
 
 #include "addons/gateway/client/client.h"
+#include "base/bytes.h"
 #include "base/policy.h"
 
 /* The rules of who may access what.  A reload keeps the older ones until the
  * gateway ends, because some loop may still be reading them. */
 struct gw_rules {
     struct hti_policy *policy;
+    /* The targets of the rules, without verb and method.  Each ends with a
+     * NUL. */
+    struct hti_bytes targets;
     struct gw_rules *older;
 };
 /* Builds the rules from config.  After an error, why has the error message. */
@@ -36,6 +40,27 @@ HT_MUSTUSE ht_err gw_may(struct gw_client *client,
                          const char *target,
                          const char *method,
                          char reason[GW_REASON_MAX]);
+
+/* Whether gw_may() would let the client send.  No refusal is counted. */
+bool gw_allows(const struct gw_client *client,
+               const char *target,
+               const char *method);
+/* Copies a target, and replaces a {user} at its end by the client's user.
+ * Returns false if the client has no user for that, or the result is too
+ * long. */
+bool gw_target_for_user(const struct gw_client *client,
+                        const char *pattern,
+                        char ret_target[GW_TO_MAX + 1]);
+
+/* A copy of what decides a client's rights at one moment, for checks that are
+ * made a little later.  gw_rights_copy() returns NULL without memory, and
+ * gw_rights_allow() works as gw_allows(). */
+struct gw_rights;
+struct gw_rights *gw_rights_copy(const struct gw_client *client);
+void gw_rights_free(struct gw_rights *rights); /* does nothing for NULL */
+bool gw_rights_allow(const struct gw_rights *rights,
+                     const char *target,
+                     const char *method);
 
 /* Reserves an atom for method, because an Erlang node may receive the name and
  * never frees atoms.  The atom counts against the budget of the clients with a

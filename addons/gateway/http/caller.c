@@ -70,6 +70,26 @@ void gw_caller_identify(struct gw_conn *c)
     c->client->introduced = false;
 }
 
+unsigned gw_caller_check_names(struct gw_conn *c, const char **ret_reason)
+{
+    const struct gw_names *names = c->gateway->names;
+    const char *host = gw_http_host(c->http);
+    const char *origin = gw_http_header(c->http, "Origin");
+
+    if (!gw_names_has(names, host)) {
+        gw_count(c->loop, GW_REFUSED_NAME, 1);
+        *ret_reason = "this gateway does not know the host that was asked for "
+                      "as a name of its own: see the setting `names`";
+        return 421;
+    }
+    if (origin != NULL && !gw_names_allow(names, origin, host)) {
+        gw_count(c->loop, GW_REFUSED_ORIGIN, 1);
+        *ret_reason = "origin is not allowed";
+        return 403;
+    }
+    return 0;
+}
+
 /* ---- its place ---------------------------------------------------------- */
 
 bool gw_caller_enter(struct gw_conn *c)
@@ -112,7 +132,7 @@ void gw_caller_evict(struct hti_unauthenticated_conn *unauthenticated)
 /* An address stands for one client only if the gateway knows its proxies, and
  * they name their clients.  Otherwise all users behind a proxy would share one
  * limit. */
-bool gw_caller_is_within_rate(struct gw_conn *c)
+static bool take_from_rate(struct gw_conn *c)
 {
     const struct ht_gateway *gateway = c->gateway;
     const struct gw_identity *identity = c->client->identity;
@@ -130,4 +150,14 @@ bool gw_caller_is_within_rate(struct gw_conn *c)
     }
     return gw_bucket_take(&c->bucket, gateway->config->messages_per_second_max,
                           gateway->config->messages_burst_max, c->heard_ms);
+}
+
+bool gw_caller_is_within_rate(struct gw_conn *c)
+{
+    if (take_from_rate(c)) {
+        return true;
+    }
+    gw_client_log_refusal(c->client, "too many requests");
+    gw_count(c->loop, GW_RATE_LIMITED, 1);
+    return false;
 }

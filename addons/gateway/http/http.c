@@ -545,3 +545,15 @@ char *gw_http_query(const struct gw_http *h, const char *name)
     }
     return NULL;
 }
+
+const char *gw_http_bearer(const struct gw_http *h)
+{
+    const char *value = gw_http_header(h, "Authorization");
+    ht_bytes scheme;
+
+    if (value == NULL) {
+        return NULL;
+    }
+    (void)gw_http_item(&value, " ", &scheme);
+    return gw_http_is(scheme, "Bearer") ? value + strspn(value, " ") : NULL;
+}

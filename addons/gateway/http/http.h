@@ -68,6 +68,9 @@ gw_http_header_nth(const struct gw_http *http, const char *name, unsigned n);
 /* The host that the client asked for: from the URL, or else from the header
  * Host; NULL: none. */
 const char *gw_http_host(const struct gw_http *http);
+/* The token in the header Authorization, or NULL.  Schemes other than Bearer,
+ * such as a Basic login, are meant for a proxy in front of the gateway. */
+const char *gw_http_bearer(const struct gw_http *http);
 /* Takes the next item from a list, without spaces around it.  Returns the
  * character of ends that ended it, or NUL at the end of the list. */
 char gw_http_item(const char **list, const char *ends, ht_bytes *ret_item);

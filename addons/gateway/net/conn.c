@@ -7,9 +7,11 @@
 #include <poll.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 #include <unistd.h>
 
 #include "addons/gateway/client/client.h"
+#include "addons/gateway/grpc/http2.h"
 #include "addons/gateway/http/caller.h"
 #include "addons/gateway/http/http.h"
 #include "addons/gateway/http/ws.h"
@@ -51,6 +53,7 @@ void gw_conn_free(struct gw_conn *c)
     hti_stream_fini(&c->out);
     gw_http_free(c->http);
     gw_ws_free(c->ws);
+    gw_h2_free(c->h2);
     free(c->held);
     SSL_free(c->tls);
     (void)close(c->fd);
@@ -93,6 +96,9 @@ void gw_conn_give_way(struct gw_conn *c)
     if (c->ws != NULL) {
         gw_ws_close(c, GW_CLOSE_LATER, "too many connections");
     }
+    if (c->h2 != NULL) {
+        gw_h2_stop(c->h2, "too many connections");
+    }
     gw_conn_flush(c);
     c->lost = true;
     gw_count(c->loop, GW_CLOSED_CROWDED, 1);
@@ -115,6 +121,7 @@ static bool may_take(const struct gw_conn *c)
                                     c->gateway->config->queued_bytes_max;
     case GW_PHASE_MESSAGES:
     case GW_PHASE_STREAM:
+    case GW_PHASE_CALLS:
     case GW_PHASE_CLOSING:
         return true;
     }
@@ -231,11 +238,48 @@ static void hold(struct gw_conn *c, const uint8_t *data, size_t len)
     c->held_len = len;
 }
 
+/* The first bytes of a connection tell HTTP/2 from HTTP/1, and may arrive one
+ * by one.  Once they have decided, the chosen parser gets them all. */
+static size_t feed_first(struct gw_conn *c, const uint8_t *data, size_t len)
+{
+    static const uint8_t beginning[] = GW_H2_BEGINNING;
+    size_t had = c->preface;
+    size_t n = MIN(len, sizeof(beginning) - 1 - had);
+    bool agrees = memcmp(data, beginning + had, n) == 0;
+
+    if (agrees && had + n < sizeof(beginning) - 1) {
+        c->preface = (uint8_t)(had + n);
+        return len;
+    }
+    if (agrees || gw_tls_is_http2(c)) {
+        gw_h2_start(c);
+        if (c->h2 != NULL) {
+            (void)gw_h2_feed(c->h2, beginning, had);
+            (void)gw_h2_feed(c->h2, data, len);
+        }
+        return len;
+    }
+    if (had > 0) {
+        (void)gw_http_feed(c, beginning, had);
+    }
+    return c->phase == GW_PHASE_REQUEST && !c->finishing
+               ? gw_http_feed(c, data, len)
+               : len;
+}
+
 static size_t feed(struct gw_conn *c, uint8_t *data, size_t len)
 {
-    return c->ws != NULL                  ? gw_ws_feed(c, data, len)
-           : c->phase == GW_PHASE_REQUEST ? gw_http_feed(c, data, len)
-                                          : len;
+    if (c->ws != NULL) {
+        return gw_ws_feed(c, data, len);
+    }
+    if (c->phase == GW_PHASE_CALLS) {
+        return gw_h2_feed(c->h2, data, len);
+    }
+    if (c->phase != GW_PHASE_REQUEST) {
+        return len;
+    }
+    return c->asked || c->http != NULL ? gw_http_feed(c, data, len)
+                                       : feed_first(c, data, len);
 }
 
 static void input(struct gw_conn *c, uint8_t *data, size_t len)
@@ -368,6 +412,9 @@ void gw_conn_settle(struct gw_conn *c)
 
     c->kicked = false;
     go_on(c);
+    if (c->h2 != NULL && !c->lost) {
+        gw_h2_settle(c->h2);
+    }
     if (c->lost) {
         return;
     }
@@ -469,6 +516,9 @@ void gw_conn_late(struct gw_conn *c, uint64_t now_ms)
         /* An empty comment.  If the client is gone, TCP will notice. */
         gw_conn_put_bytes(c, ":\n\n", 3);
         gw_conn_set_deadline(c, now_ms + idle_ms / 2);
+        return;
+    case GW_PHASE_CALLS:
+        gw_h2_late(c->h2, now_ms);
         return;
     case GW_PHASE_ANSWER: /* calls have their own time-out */
         gw_conn_set_deadline(c, UINT64_MAX);

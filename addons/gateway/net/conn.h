@@ -8,6 +8,7 @@
  *             connection returns to REQUEST.
  *   STREAM    It carries server-sent events, after the request GET /events.
  *   MESSAGES  It carries WebSocket messages, after an upgrade request.
+ *   CALLS     It carries gRPC calls by HTTP/2, from its first bytes on.
  *   CLOSING   gw_conn_finish() was called, in any phase.  The connection ends
  *             when all output is written and the peer has closed its side, or
  *             when a deadline passes.
@@ -37,6 +38,7 @@
 #include "addons/gateway/net/limits.h"
 #include "base/stream.h"
 
+struct gw_h2;
 struct gw_http;
 struct gw_ws;
 
@@ -45,6 +47,7 @@ enum gw_phase {
     GW_PHASE_ANSWER,   /* a request is being handled; nothing is read */
     GW_PHASE_MESSAGES, /* WebSocket */
     GW_PHASE_STREAM,   /* server-sent events; input is ignored */
+    GW_PHASE_CALLS,    /* HTTP/2 */
     GW_PHASE_CLOSING,  /* writing what is queued; input is ignored */
 };
 
@@ -56,6 +59,7 @@ struct gw_conn {
     struct gw_client *client; /* NULL: in a handover */
     SSL *tls;                 /* NULL: plaintext */
     struct gw_http *http;     /* NULL: no request is in progress */
+    struct gw_h2 *h2;         /* NULL: not HTTP/2 */
     struct gw_ws *ws;         /* NULL: HTTP */
 
     struct hti_stream out;
@@ -77,6 +81,8 @@ struct gw_conn {
     int fd;
     uint8_t phase;    /* enum gw_phase */
     uint8_t watching; /* HT_READ and HT_WRITE */
+    /* How many of its first bytes agree with HTTP/2's preface so far. */
+    uint8_t preface;
     bool dirty;
     bool blocked;   /* the socket accepts no more at present */
     bool lost;      /* the connection has ended */

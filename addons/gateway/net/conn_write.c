@@ -11,6 +11,7 @@
 
 #include "addons/gateway/client/client.h"
 #include "addons/gateway/codec/frame.h"
+#include "addons/gateway/grpc/http2.h"
 #include "addons/gateway/http/deflate.h"
 #include "addons/gateway/http/ws.h"
 #include "addons/gateway/net/loop.h"
@@ -144,6 +145,9 @@ static void write_all(struct gw_conn *c)
         unsigned count;
         ssize_t n;
 
+        if (c->h2 != NULL) {
+            gw_h2_take(c->h2);
+        }
         take_messages(c);
         count = hti_stream_peek(&c->out, iov, IOVECS_MAX);
         if (count == 0 || c->lost) {

@@ -39,6 +39,9 @@
       "Connections closed by the gateway.")                                    \
     X(GW_CLOSED_RATE, "connections_closed_total", "reason=\"rate\"",           \
       "Connections closed by the gateway.")                                    \
+    X(GW_CLOSED_FLOOD, "connections_closed_total", "reason=\"flood\"",         \
+      "Connections closed by the gateway.")                                    \
+    X(GW_GRPC_REQUESTS, "grpc_requests_total", NULL, "gRPC requests handled.") \
     X(GW_HTTP_REQUESTS, "http_requests_total", NULL, "HTTP requests handled.") \
     X(GW_MESSAGES_IN, "messages_received_total", NULL,                         \
       "WebSocket messages from clients.")                                      \

@@ -19,6 +19,7 @@
 #include "addons/gateway/client/rights.h"
 #include "addons/gateway/client/session.h"
 #include "addons/gateway/client/subscriptions.h"
+#include "addons/gateway/grpc/http2.h"
 #include "addons/gateway/http/deflate.h"
 #include "addons/gateway/http/forwarded.h"
 #include "addons/gateway/http/ws.h"
@@ -166,6 +167,9 @@ static void send_away(struct gw_conn *conn, uint64_t now_ms)
         if (conn->phase == GW_PHASE_REQUEST && conn->http == NULL) {
             gw_conn_finish(conn);
         }
+    } else if (conn->h2 != NULL) {
+        conn->away_ms = now_ms + GO_MS;
+        gw_h2_drain(conn->h2);
     } else if (!conn->told) {
         conn->told = true;
         conn->away_ms = now_ms + GO_MS;

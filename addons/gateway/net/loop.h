@@ -14,6 +14,8 @@
 #ifndef GW_NET_LOOP_H
 #define GW_NET_LOOP_H
 
+#include <hardtack/metrics.h>
+
 #include "addons/gateway/call/services.h"
 #include "addons/gateway/client/client.h"
 #include "addons/gateway/client/subscriptions.h"
@@ -59,6 +61,8 @@ struct gw_loop {
 
     _Atomic uint64_t counters[GW_COUNTERS];
     _Atomic int64_t gauges[GW_GAUGES];
+    /* The durations of calls and casts, by their transport. */
+    ht_histogram http_us, websocket_us, grpc_us;
 };
 
 /* Opens the listening socket.  If *port is 0, the system chooses one, which is

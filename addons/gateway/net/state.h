@@ -24,6 +24,7 @@ struct gw_names;   /* http/hosts.h */
 struct gw_pages;   /* http/pages.h */
 struct gw_proxies; /* http/forwarded.h */
 struct gw_rates;   /* net/limits.h */
+struct gw_routes;  /* grpc/routes.h */
 struct gw_rules;   /* client/rights.h */
 
 /* The registered names of the actors in dashboard/. */
@@ -41,6 +42,7 @@ struct ht_gateway {
     struct gw_issuers *issuers;
     struct gw_names *names;
     struct gw_pages *pages;
+    struct gw_routes *routes;
     struct gw_proxies *proxies;                  /* NULL: none is trusted */
     struct gw_rates *user_rates, *address_rates; /* of HTTP requests */
     struct gw_loop *loops;

@@ -3,6 +3,7 @@
 
 #include <openssl/err.h>
 #include <stdint.h>
+#include <string.h>
 
 #include "addons/gateway/net/loop.h"
 #include "node/os/tls_files.h"
@@ -10,9 +11,9 @@
 /* An incomplete record, and some records without data. */
 #define BYTES_WITHOUT_DATA_MAX (24 * 1024)
 
-/* The gateway speaks HTTP/1.1 and WebSocket; the handshake fails for a client
- * that supports only h2. */
-static const uint8_t alpn[] = {8, 'h', 't', 't', 'p', '/', '1', '.', '1'};
+/* The gateway serves only gRPC by HTTP/2.  So it prefers HTTP/1.1, which
+ * browsers and curl offer beside h2, while gRPC's clients offer only h2. */
+static const uint8_t alpn[] = "\x08http/1.1\x02h2";
 
 static int choose_alpn(SSL *ssl,
                        const unsigned char **out,
@@ -25,7 +26,7 @@ static int choose_alpn(SSL *ssl,
 
     (void)ssl;
     (void)arg;
-    if (SSL_select_next_proto(&chosen, out_len, alpn, sizeof(alpn), in,
+    if (SSL_select_next_proto(&chosen, out_len, alpn, sizeof(alpn) - 1, in,
                               in_len) != OPENSSL_NPN_NEGOTIATED) {
         return SSL_TLSEXT_ERR_ALERT_FATAL;
     }
@@ -119,6 +120,17 @@ SSL *gw_tls_new(SSL_CTX *context, int fd)
 bool gw_tls_is_shaking(const struct gw_conn *c)
 {
     return c->tls != NULL && !SSL_is_init_finished(c->tls);
+}
+
+bool gw_tls_is_http2(const struct gw_conn *c)
+{
+    const unsigned char *name = NULL;
+    unsigned len = 0;
+
+    if (c->tls != NULL) {
+        SSL_get0_alpn_selected(c->tls, &name, &len);
+    }
+    return len == 2 && memcmp(name, "h2", 2) == 0;
 }
 
 static enum gw_tls_result result(struct gw_conn *c, int rc)

@@ -31,6 +31,8 @@ enum gw_tls_result {
 /* Whether the handshake is in progress.  It continues with each read, whatever
  * the socket is ready for. */
 bool gw_tls_is_shaking(const struct gw_conn *conn);
+/* Whether the handshake has chosen HTTP/2. */
+bool gw_tls_is_http2(const struct gw_conn *conn);
 /* Returns the number of bytes; 0: none now; -1: the connection ended or failed.
  * Leaves no decrypted data in OpenSSL, because the socket would not report
  * it. */

@@ -1,0 +1,381 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "addons/gateway/call/reach.h"
+
+#include <hardtack/entity.h>
+#include <hardtack/layer.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "addons/gateway/call/op.h"
+#include "addons/gateway/client/login.h"
+#include "addons/gateway/client/rights.h"
+#include "addons/gateway/net/state.h"
+#include "base/bytes.h"
+
+/* How many descriptions are requested at a time, and how long all of them may
+ * take together. */
+#define QUESTIONS_MAX 16
+#define ALL_MS        3000
+
+/* A request for the description of one entry. */
+struct question {
+    struct gw_reach *reach;
+    size_t entry;
+    ht_ref ref;      /* none: the target was asked for by its name */
+    ht_call_id call; /* 0: this place is free */
+};
+
+struct gw_reach {
+    struct gw_client *client;
+    /* A copy of the client's token, because a connection may carry the requests
+     * of other users before the descriptions arrive. */
+    struct gw_rights *rights;
+    void (*on_done)(void *arg);
+    void *arg;
+    struct gw_reached *entries;
+    size_t count, cap;
+    size_t next; /* the first entry that was not examined yet */
+    uint64_t deadline_ms;
+    struct question questions[QUESTIONS_MAX];
+    bool starved, complete;
+};
+
+/* ---- the targets that the rules name or match --------------------------- */
+
+/* A lock of the node may be held, so this function must not use the node. */
+static void add(struct gw_reach *r, const char *target, bool any_id)
+{
+    struct gw_reached *entries;
+
+    if (r->count == GW_REACH_MAX) {
+        return;
+    }
+    for (size_t i = 0; i < r->count; i++) {
+        if (strcmp(r->entries[i].target, target) == 0) {
+            r->entries[i].any_id |= any_id;
+            return;
+        }
+    }
+    entries = hti_grow(r->entries, &r->cap, r->count + 1, sizeof(*entries));
+    if (entries == NULL) {
+        r->starved = true;
+        return;
+    }
+    r->entries = entries;
+    entries[r->count] =
+        (struct gw_reached){.target = strdup(target), .any_id = any_id};
+    if (entries[r->count].target == NULL) {
+        r->starved = true;
+    } else {
+        r->count++;
+    }
+}
+
+/* The beginnings of the targets that the client's rules with a * match. */
+struct stems {
+    struct gw_reach *reach;
+    struct hti_bytes texts; /* each ends with a NUL */
+};
+
+static bool begins_with(const char *text, const char *beginning)
+{
+    return strncmp(text, beginning, strlen(beginning)) == 0;
+}
+
+/* A rule such as "*" also matches NODE@HOST:NAME, but that form is listed only
+ * for a rule that asks for it.  Otherwise each actor would appear twice. */
+static bool has_stem(const struct stems *stems, const char *text, bool of_node)
+{
+    for (size_t at = 0; at < stems->texts.len;) {
+        const char *stem = (const char *)stems->texts.data + at;
+
+        if (begins_with(text, stem) &&
+            (!of_node || strchr(stem, '@') != NULL)) {
+            return true;
+        }
+        at += strlen(stem) + 1;
+    }
+    return false;
+}
+
+static void add_name(const char *node_name, const char *name, void *arg)
+{
+    struct stems *stems = arg;
+    bool is_type = begins_with(name, HT_ENTITY_HOST);
+    char text[GW_TO_MAX + 1];
+
+    if (is_type) {
+        snprintf(text, sizeof(text), "%s/", name + strlen(HT_ENTITY_HOST));
+        if (has_stem(stems, text, false)) {
+            add(stems->reach, text, true);
+        }
+    } else if (begins_with(name, HTI_SYSTEM_PREFIX) ||
+               begins_with(name, "client-")) {
+        /* No * matches a system actor.  Web clients are no services, and are so
+         * many that they would fill the list. */
+    } else if (has_stem(stems, name, false)) {
+        add(stems->reach, name, false);
+    } else {
+        snprintf(text, sizeof(text), "%s:%s", node_name, name);
+        if (has_stem(stems, text, true)) {
+            add(stems->reach, text, false);
+        }
+    }
+}
+
+static void add_group(const char *scope,
+                      const char *group,
+                      const ht_ref *refs,
+                      size_t count,
+                      void *arg)
+{
+    struct stems *stems = arg;
+    char text[GW_TO_MAX + 1];
+
+    (void)refs;
+    if (count > 0 && strcmp(scope, HT_SCOPE_DEFAULT) == 0) {
+        snprintf(text, sizeof(text), "group:%s", group);
+        if (has_stem(stems, text, false)) {
+            add(stems->reach, text, false);
+        }
+    }
+}
+
+static void add_rule(struct stems *stems, const char *pattern)
+{
+    struct gw_client *client = stems->reach->client;
+    char text[GW_TO_MAX + 1];
+    size_t len;
+    bool any;
+
+    if (!gw_target_for_user(client, pattern, text)) {
+        return;
+    }
+    len = strlen(pattern);
+    any = len > 0 && pattern[len - 1] == '*';
+    /* The text of a rule with a * is one of the targets that it matches. */
+    if (!gw_allows(client, text, NULL)) {
+        return;
+    }
+    if (any) {
+        text[len - 1] = '\0';
+        hti_bytes_put(&stems->texts, text, len);
+    }
+    if (!any || (strchr(text, '/') != NULL && !begins_with(text, "group:"))) {
+        add(stems->reach, text, any);
+    }
+}
+
+static void add_targets_of_rules(struct gw_reach *r)
+{
+    const struct gw_rules *rules = atomic_load(&r->client->gateway->rules);
+    ht_node *node = r->client->loop->node;
+    struct stems stems = {.reach = r};
+
+    for (size_t at = 0; at < rules->targets.len;) {
+        const char *pattern = (const char *)rules->targets.data + at;
+
+        add_rule(&stems, pattern);
+        at += strlen(pattern) + 1;
+    }
+    r->starved |= stems.texts.failed;
+    if (stems.texts.len > 0) {
+        ht_name_each(node, add_name, &stems);
+        ht_group_each(node, add_group, &stems);
+    }
+    hti_bytes_fini(&stems.texts);
+}
+
+/* ---- their descriptions ------------------------------------------------- */
+
+static bool examine(struct gw_reach *r);
+
+static void on_description(ht_actor *self, const ht_reply *reply, void *arg)
+{
+    struct question *q = arg;
+    struct gw_reach *r = q->reach;
+    struct gw_service **service = &r->entries[q->entry].service;
+
+    (void)self;
+    q->call.id = 0;
+    if (gw_service_read(reply, service) == HT_OK && !ht_ref_is_none(q->ref)) {
+        gw_services_add(&r->client->loop->services, q->ref, *service);
+    }
+    if (examine(r)) {
+        r->on_done(r->arg);
+    }
+}
+
+/* Takes an entry's description from the cache, or requests it. */
+static void describe(struct gw_reach *r, struct question *q, uint32_t left_ms)
+{
+    struct gw_reached *entry = &r->entries[q->entry];
+    struct gw_loop *loop = r->client->loop;
+    Hardtack__Admin__Target asked = HARDTACK__ADMIN__TARGET__INIT;
+    ht_target target = {.kind = HT_TARGET_NAME};
+    const char *node_name = NULL;
+
+    q->ref = (ht_ref){0};
+    if (entry->any_id) {
+        q->ref = gw_find_host(loop->node, entry->target);
+    } else if (ht_target_resolve(loop->node, &target, entry->target) == NULL) {
+        q->ref = gw_is_entity(loop->node, &target)
+                     ? gw_find_host(loop->node, entry->target)
+                     : ht_target_find(loop->node, &target);
+    }
+    if (!ht_ref_is_none(q->ref)) {
+        entry->service = gw_services_find(&loop->services, q->ref);
+        asked.pid = q->ref.pid;
+        node_name = ht_ref_node_name(loop->node, q->ref);
+    } else if (target.kind == HT_TARGET_NODE) { /* its name is not announced */
+        asked.name = (char *)target.name;
+        node_name = asked.node = target.node;
+    }
+    if (entry->service == NULL && node_name != NULL && left_ms > 0 &&
+        gw_service_ask(r->client->self, node_name, &asked, left_ms,
+                       on_description, q, &q->call) != HT_OK) {
+        q->call.id = 0;
+    }
+}
+
+static void entry_fini(struct gw_reached *entry)
+{
+    gw_service_unref(entry->service);
+    free(entry->allowed);
+    free(entry->target);
+}
+
+/* Notes which methods the client may call.  Returns false if there is none. */
+static bool allow_methods(const struct gw_reach *r, struct gw_reached *entry)
+{
+    const Hardtack__Admin__Description *description =
+        entry->service != NULL ? entry->service->description : NULL;
+    bool any = false;
+
+    if (description != NULL) {
+        entry->allowed = calloc(description->n_methods + 1, sizeof(bool));
+    }
+    for (size_t i = 0; entry->allowed != NULL && i < description->n_methods;
+         i++) {
+        const char *method = description->methods[i]->name;
+
+        entry->allowed[i] = !gw_method_is_reserved(method) &&
+                            gw_rights_allow(r->rights, entry->target, method);
+        any |= entry->allowed[i];
+    }
+    return any;
+}
+
+static int by_target(const void *a, const void *b)
+{
+    return strcmp(((const struct gw_reached *)a)->target,
+                  ((const struct gw_reached *)b)->target);
+}
+
+static void complete(struct gw_reach *r)
+{
+    size_t kept = 0;
+
+    for (size_t i = 0; i < r->count; i++) {
+        if (allow_methods(r, &r->entries[i])) {
+            r->entries[kept++] = r->entries[i];
+        } else {
+            entry_fini(&r->entries[i]);
+        }
+    }
+    r->count = kept;
+    if (kept > 0) {
+        qsort(r->entries, kept, sizeof(*r->entries), by_target);
+    }
+    r->complete = true;
+}
+
+/* Goes on with the next entries.  Returns whether the list is complete. */
+static bool examine(struct gw_reach *r)
+{
+    uint64_t now_ms = ht_now_ms(r->client->loop->node);
+    uint32_t left_ms =
+        now_ms < r->deadline_ms ? (uint32_t)(r->deadline_ms - now_ms) : 0;
+    bool waits = false;
+
+    for (struct question *q = r->questions; q < r->questions + QUESTIONS_MAX;
+         q++) {
+        while (q->call.id == 0 && r->next < r->count) {
+            q->reach = r;
+            q->entry = r->next++;
+            /* A silent node must leave some time for the other nodes. */
+            describe(r, q, left_ms < ALL_MS / 2 ? left_ms : ALL_MS / 2);
+        }
+        waits |= q->call.id != 0;
+    }
+    if (!waits) {
+        complete(r);
+    }
+    return !waits;
+}
+
+/* ---- the list ----------------------------------------------------------- */
+
+struct gw_reach *gw_reach_new(struct gw_client *client,
+                              const char *const *extra,
+                              size_t extra_count,
+                              void (*on_done)(void *arg),
+                              void *arg)
+{
+    struct gw_reach *r = calloc(1, sizeof(*r));
+
+    if (r == NULL) {
+        return NULL;
+    }
+    r->client = client;
+    r->rights = gw_rights_copy(client);
+    r->on_done = on_done;
+    r->arg = arg;
+    r->deadline_ms = ht_now_ms(client->loop->node) + ALL_MS;
+    for (size_t i = 0; i < extra_count; i++) {
+        if (gw_allows(client, extra[i], NULL)) {
+            add(r, extra[i], false);
+        }
+    }
+    if (gw_allows(client, GW_DASHBOARD_NAME, NULL)) { /* it may need no rule */
+        add(r, GW_DASHBOARD_NAME, false);
+    }
+    add_targets_of_rules(r);
+    if (r->starved || r->rights == NULL) {
+        gw_reach_free(r);
+        return NULL;
+    }
+    (void)examine(r);
+    return r;
+}
+
+void gw_reach_free(struct gw_reach *r)
+{
+    if (r == NULL) {
+        return;
+    }
+    for (size_t i = 0; i < QUESTIONS_MAX; i++) {
+        if (r->questions[i].call.id != 0) {
+            (void)ht_call_cancel(r->client->self, r->questions[i].call);
+        }
+    }
+    for (size_t i = 0; i < r->count; i++) {
+        entry_fini(&r->entries[i]);
+    }
+    free(r->entries);
+    gw_rights_free(r->rights);
+    free(r);
+}
+
+bool gw_reach_is_complete(const struct gw_reach *r)
+{
+    return r->complete;
+}
+
+const struct gw_reached *gw_reach_entries(const struct gw_reach *r,
+                                          size_t *ret_count)
+{
+    *ret_count = r->count;
+    return r->entries;
+}

@@ -1,0 +1,289 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "addons/gateway/grpc/frames.h"
+
+#include <nghttp2/nghttp2.h>
+#include <sys/param.h>
+
+#include "addons/gateway/grpc/rpc.h"
+#include "addons/gateway/http/http.h"
+#include "addons/gateway/net/state.h"
+
+#define CONTINUATIONS_MAX 8
+/* RFC 9113, 6.5.2: what each field counts beyond its name and value. */
+#define FIELD_OVERHEAD 32
+/* A call with too many headers is refused.  But a few bytes can stand for a
+ * large field again and again, so at this size the connection is closed. */
+#define HEAD_FLOOD_BYTES (4 * GW_HTTP_HEAD_BYTES_MAX)
+/* How much a client may send before the gateway has read it. */
+#define WINDOW_BYTES (1024 * 1024)
+
+static struct gw_rpc *rpc_of(const struct gw_h2 *h2, int32_t id)
+{
+    return nghttp2_session_get_stream_user_data(h2->session, id);
+}
+
+/* A callback returns this function's result.  text is NULL or a limit. */
+static int check(struct gw_h2 *h2, const char *text)
+{
+    if (text == NULL) {
+        return 0;
+    }
+    h2->flood = text;
+    return NGHTTP2_ERR_CALLBACK_FAILURE;
+}
+
+static int count(struct gw_h2 *h2, enum gw_flood kind)
+{
+    return check(h2, gw_floods_count(&h2->floods, kind, h2->conn->heard_ms));
+}
+
+/* ---- receiving ----------------------------------------------------------- */
+
+static int
+on_begin_frame(nghttp2_session *session, const nghttp2_frame_hd *hd, void *arg)
+{
+    struct gw_h2 *h2 = arg;
+
+    (void)session;
+    if (hd->type == NGHTTP2_CONTINUATION) {
+        return check(h2, ++h2->continuations > CONTINUATIONS_MAX
+                             ? "too_many_continuations"
+                             : NULL);
+    }
+    h2->continuations = 0;
+    h2->head_ms = 0;
+    switch (hd->type) {
+    case NGHTTP2_DATA:
+        return hd->length > 0 ? 0 : count(h2, GW_FLOOD_FRAMES);
+    case NGHTTP2_RST_STREAM:
+        return count(h2, GW_FLOOD_RESETS);
+    case NGHTTP2_PING:
+        return count(h2, GW_FLOOD_PINGS);
+    case NGHTTP2_SETTINGS:
+        return count(h2, GW_FLOOD_SETTINGS);
+    default:
+        return count(h2, GW_FLOOD_FRAMES);
+    }
+}
+
+static bool is_request(const nghttp2_frame *frame)
+{
+    return frame->hd.type == NGHTTP2_HEADERS &&
+           frame->headers.cat == NGHTTP2_HCAT_REQUEST;
+}
+
+static int on_begin_headers(nghttp2_session *session,
+                            const nghttp2_frame *frame,
+                            void *arg)
+{
+    struct gw_h2 *h2 = arg;
+    struct gw_rpc *rpc;
+
+    h2->head_bytes = 0;
+    h2->head_ms = h2->conn->heard_ms;
+    if (!is_request(frame)) {
+        return 0;
+    }
+    h2->conn->http->head_len = 0;
+    h2->conn->http->headers_count = 0;
+    h2->conn->http->refused = 0;
+    /* A call needs its HEADERS, and may need an empty DATA and a window. */
+    gw_floods_allow(&h2->floods, GW_FLOOD_FRAMES, 3);
+    rpc = gw_rpc_new(h2, frame->hd.stream_id);
+    return rpc != NULL
+               ? nghttp2_session_set_stream_user_data(session, rpc->id, rpc)
+               : NGHTTP2_ERR_TEMPORAL_CALLBACK_FAILURE;
+}
+
+/* The fields are stored as those of HTTP/1 are, so that the same code finds the
+ * caller's address.  nghttp2 has checked them, and ends each with a NUL. */
+static int on_header(nghttp2_session *session,
+                     const nghttp2_frame *frame,
+                     const uint8_t *name,
+                     size_t name_len,
+                     const uint8_t *value,
+                     size_t value_len,
+                     uint8_t flags,
+                     void *arg)
+{
+    struct gw_h2 *h2 = arg;
+    struct gw_http *h = h2->conn->http;
+    size_t len = name_len + value_len + 2;
+    char *head = NULL;
+
+    (void)session;
+    (void)flags;
+    h2->head_bytes += name_len + value_len + FIELD_OVERHEAD;
+    if (!is_request(frame) || h->refused != 0) {
+        return check(h2, h2->head_bytes > HEAD_FLOOD_BYTES ? "too_many_headers"
+                                                           : NULL);
+    }
+    if (h2->head_bytes <= GW_HTTP_HEAD_BYTES_MAX &&
+        h->headers_count < GW_HTTP_HEADERS_MAX) {
+        head = hti_grow(h->head, &h->head_cap, h->head_len + len, 1);
+    }
+    if (head == NULL) {
+        h->refused = 431;
+        return 0;
+    }
+    memcpy(mempcpy(head + h->head_len, name, name_len + 1), value,
+           value_len + 1);
+    h->head = head;
+    h->head_len += len;
+    h->headers_count++;
+    return 0;
+}
+
+static int on_data(nghttp2_session *session,
+                   uint8_t flags,
+                   int32_t id,
+                   const uint8_t *data,
+                   size_t len,
+                   void *arg)
+{
+    struct gw_h2 *h2 = arg;
+    struct gw_rpc *rpc = rpc_of(h2, id);
+
+    (void)session;
+    (void)flags;
+    h2->data_ms = h2->conn->heard_ms;
+    if (rpc != NULL) {
+        gw_rpc_receive(rpc, (ht_bytes){data, len});
+    }
+    return 0;
+}
+
+static int
+on_frame(nghttp2_session *session, const nghttp2_frame *frame, void *arg)
+{
+    struct gw_h2 *h2 = arg;
+    uint8_t type = frame->hd.type;
+    struct gw_rpc *rpc = type == NGHTTP2_HEADERS || type == NGHTTP2_DATA
+                             ? rpc_of(h2, frame->hd.stream_id)
+                             : NULL;
+
+    (void)session;
+    h2->head_ms = 0;
+    h2->conn->asked = true;
+    if (rpc != NULL && is_request(frame)) {
+        gw_rpc_begin(rpc);
+    }
+    if (rpc != NULL && (frame->hd.flags & NGHTTP2_FLAG_END_STREAM) != 0) {
+        gw_rpc_receive_end(rpc);
+    }
+    /* The client has seen the first GOAWAY, so no call is on its way. */
+    if (type == NGHTTP2_PING && (frame->hd.flags & NGHTTP2_FLAG_ACK) != 0 &&
+        h2->stage == GW_H2_WARNED &&
+        memcmp(frame->ping.opaque_data, GW_H2_DRAIN_PING, 8) == 0) {
+        gw_h2_drain(h2);
+    }
+    return 0;
+}
+
+/* nghttp2 answers such a frame with a reset, or ends the connection. */
+static int on_invalid_frame(nghttp2_session *session,
+                            const nghttp2_frame *frame,
+                            int error,
+                            void *arg)
+{
+    struct gw_h2 *h2 = arg;
+
+    (void)session;
+    (void)frame;
+    (void)error;
+    h2->head_ms = 0;
+    return count(h2, GW_FLOOD_RESETS);
+}
+
+/* ---- sending ------------------------------------------------------------- */
+
+static int
+on_sent(nghttp2_session *session, const nghttp2_frame *frame, void *arg)
+{
+    struct gw_h2 *h2 = arg;
+    int32_t id = frame->hd.stream_id;
+
+    if (frame->hd.type == NGHTTP2_GOAWAY &&
+        frame->goaway.error_code != NGHTTP2_NO_ERROR) {
+        gw_count(h2->conn->loop, GW_CLOSED_PROTOCOL, 1);
+    }
+    if (frame->hd.type != NGHTTP2_HEADERS && frame->hd.type != NGHTTP2_DATA) {
+        return 0;
+    }
+    gw_floods_allow(&h2->floods, GW_FLOOD_PINGS, 1);
+    gw_floods_allow(&h2->floods, GW_FLOOD_SETTINGS, 1);
+    gw_floods_allow(&h2->floods, GW_FLOOD_FRAMES, 2);
+    if (frame->hd.type == NGHTTP2_DATA && rpc_of(h2, id) != NULL) {
+        gw_rpc_write(rpc_of(h2, id));
+    }
+    /* RFC 9113, 8.1: the answer is complete, so the client need not send the
+     * rest of its request.  Without a reset the stream would stay open. */
+    if ((frame->hd.flags & NGHTTP2_FLAG_END_STREAM) != 0 &&
+        nghttp2_session_get_stream_remote_close(session, id) == 0) {
+        return nghttp2_submit_rst_stream(session, NGHTTP2_FLAG_NONE, id,
+                                         NGHTTP2_NO_ERROR);
+    }
+    return 0;
+}
+
+static int
+on_closed(nghttp2_session *session, int32_t id, uint32_t error, void *arg)
+{
+    struct gw_rpc *rpc = rpc_of(arg, id);
+
+    (void)session;
+    (void)error;
+    if (rpc != NULL) {
+        gw_rpc_closed(rpc);
+    }
+    return 0;
+}
+
+/* ---- the session --------------------------------------------------------- */
+
+static bool submit_settings(struct gw_h2 *h2)
+{
+    const ht_gateway_config *config = h2->conn->gateway->config;
+    const nghttp2_settings_entry settings[] = {
+        {NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS, config->calls_max},
+        {NGHTTP2_SETTINGS_MAX_HEADER_LIST_SIZE, GW_HTTP_HEAD_BYTES_MAX},
+        {NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE, WINDOW_BYTES},
+    };
+
+    return nghttp2_submit_settings(h2->session, NGHTTP2_FLAG_NONE, settings,
+                                   sizeof(settings) / sizeof(settings[0])) ==
+               0 &&
+           nghttp2_session_set_local_window_size(h2->session, NGHTTP2_FLAG_NONE,
+                                                 0, WINDOW_BYTES) == 0;
+}
+
+bool gw_h2_open_session(struct gw_h2 *h2)
+{
+    nghttp2_session_callbacks *c = NULL;
+    nghttp2_option *option = NULL;
+    bool good = nghttp2_session_callbacks_new(&c) == 0 &&
+                nghttp2_option_new(&option) == 0;
+
+    if (good) {
+        nghttp2_session_callbacks_set_on_begin_frame_callback(c,
+                                                              on_begin_frame);
+        nghttp2_session_callbacks_set_on_begin_headers_callback(
+            c, on_begin_headers);
+        nghttp2_session_callbacks_set_on_header_callback(c, on_header);
+        nghttp2_session_callbacks_set_on_data_chunk_recv_callback(c, on_data);
+        nghttp2_session_callbacks_set_on_frame_recv_callback(c, on_frame);
+        nghttp2_session_callbacks_set_on_invalid_frame_recv_callback(
+            c, on_invalid_frame);
+        nghttp2_session_callbacks_set_on_frame_send_callback(c, on_sent);
+        nghttp2_session_callbacks_set_on_stream_close_callback(c, on_closed);
+        nghttp2_option_set_no_closed_streams(option, 1);
+        /* The library's own limit would close an honest client that cancels
+         * more than 33 calls a second.  floods.h has ours. */
+        nghttp2_option_set_stream_reset_rate_limit(option, UINT32_MAX,
+                                                   UINT32_MAX);
+        good = nghttp2_session_server_new2(&h2->session, c, h2, option) == 0;
+    }
+    nghttp2_option_del(option);
+    nghttp2_session_callbacks_del(c);
+    return good && submit_settings(h2);
+}

@@ -1,0 +1,318 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "addons/gateway/grpc/http2.h"
+
+#include <nghttp2/nghttp2.h>
+#include <stdlib.h>
+#include <sys/param.h>
+
+#include "addons/gateway/grpc/frames.h"
+#include "addons/gateway/grpc/rpc.h"
+#include "addons/gateway/http/http.h"
+#include "addons/gateway/net/state.h"
+
+/* The most frames, beyond those of calls, that may wait for a client that does
+ * not read. */
+#define FRAMES_QUEUED_MAX 2000
+
+/* ---- writing ------------------------------------------------------------- */
+
+void gw_h2_take(struct gw_h2 *h2)
+{
+    struct gw_conn *c = h2->conn;
+    const uint8_t *data;
+    ssize_t n = 1;
+
+    if (h2->busy || h2->broken || c->phase != GW_PHASE_CALLS) {
+        return;
+    }
+    h2->busy = true;
+    while (n > 0 && hti_stream_unwritten(&c->out) < GW_BATCH_BYTES) {
+        n = nghttp2_session_mem_send(h2->session, &data);
+        if (n > 0 && hti_stream_append(&c->out, data, (size_t)n) != HT_OK) {
+            n = -1;
+        }
+    }
+    h2->busy = false;
+    if (n < 0) {
+        h2->broken = c->lost = true;
+    } else if (n == 0 && nghttp2_session_want_read(h2->session) == 0 &&
+               nghttp2_session_want_write(h2->session) == 0) {
+        c->finishing = true;
+    }
+}
+
+void gw_h2_send(struct gw_h2 *h2)
+{
+    if (!h2->busy) { /* otherwise gw_h2_feed() or gw_h2_take() is running */
+        gw_loop_dirty(h2->conn->loop, h2->conn);
+    }
+}
+
+/* Closes the connection at once.  The GOAWAY is written by hand, because
+ * nghttp2 must not be used after it has reported a fatal error. */
+static void break_off(struct gw_h2 *h2, uint32_t code, const char *text)
+{
+    uint8_t frame[17] = {[3] = NGHTTP2_GOAWAY};
+
+    hti_put_be(frame, 8 + strlen(text), 3);
+    hti_put_be(frame + 9,
+               (uint32_t)nghttp2_session_get_last_proc_stream_id(h2->session),
+               4);
+    hti_put_be(frame + 13, code, 4);
+    h2->broken = true;
+    gw_conn_put_bytes(h2->conn, frame, sizeof(frame));
+    gw_conn_put_bytes(h2->conn, text, strlen(text));
+    gw_conn_finish(h2->conn);
+    gw_h2_attend(h2);
+}
+
+/* ---- time ---------------------------------------------------------------- */
+
+/* The client must complete its preface and each block of headers in the time
+ * that a request of HTTP/1 has. */
+static void set_deadline(struct gw_h2 *h2)
+{
+    struct gw_conn *c = h2->conn;
+    const ht_gateway_config *config = c->gateway->config;
+
+    if (c->asked && !c->finishing) {
+        gw_conn_set_deadline(c, h2->head_ms != 0
+                                    ? h2->head_ms + config->handshake_timeout_ms
+                                    : c->heard_ms + config->idle_ms / 2);
+    }
+}
+
+void gw_h2_late(struct gw_h2 *h2, uint64_t now_ms)
+{
+    struct gw_conn *c = h2->conn;
+    uint32_t idle_ms = c->gateway->config->idle_ms;
+
+    if (!c->asked || h2->head_ms != 0) {
+        gw_count(c->loop, GW_REFUSED_HANDSHAKE, 1);
+        break_off(h2, NGHTTP2_PROTOCOL_ERROR, "timeout");
+    } else if (now_ms - c->heard_ms >= idle_ms) {
+        gw_count(c->loop, GW_CLOSED_IDLE, 1);
+        break_off(h2, NGHTTP2_NO_ERROR, "idle");
+    } else {
+        /* A client that waits for an answer has no reason to send, so ask
+         * whether it is still there. */
+        if (!TAILQ_EMPTY(&h2->open)) {
+            (void)nghttp2_submit_ping(h2->session, NGHTTP2_FLAG_NONE, NULL);
+            gw_h2_send(h2);
+        }
+        gw_conn_set_deadline(c, c->heard_ms + idle_ms);
+    }
+}
+
+void gw_h2_wake(struct gw_h2 *h2, uint64_t at_ms)
+{
+    struct gw_client *client = h2->conn->client;
+    uint64_t now_ms;
+
+    if (at_ms == UINT64_MAX || (h2->timer.id != 0 && h2->timer_ms <= at_ms)) {
+        return;
+    }
+    if (h2->timer.id != 0) {
+        (void)ht_timer_cancel(client->self, h2->timer);
+        h2->timer.id = 0;
+    }
+    now_ms = ht_now_ms(client->loop->node);
+    h2->timer_ms = MIN(MAX(at_ms, now_ms + 1), now_ms + INT32_MAX);
+    if (ht_timer_start(client->self, (uint32_t)(h2->timer_ms - now_ms), 0, h2,
+                       &h2->timer) != HT_OK) {
+        gw_conn_lose(h2->conn);
+    }
+}
+
+void gw_h2_on_timer(struct gw_h2 *h2)
+{
+    h2->timer.id = 0;
+    h2->attention = true;
+}
+
+/* ---- reading ------------------------------------------------------------- */
+
+static void check_result(struct gw_h2 *h2, ssize_t result)
+{
+    struct gw_conn *c = h2->conn;
+    size_t queued_max =
+        FRAMES_QUEUED_MAX + 2 * (size_t)c->gateway->config->calls_max;
+
+    if (h2->flood == NULL &&
+        (result == NGHTTP2_ERR_FLOODED ||
+         nghttp2_session_get_outbound_queue_size(h2->session) > queued_max)) {
+        h2->flood = "too_many_unread_frames";
+    }
+    if (h2->flood == NULL && result == NGHTTP2_ERR_TOO_MANY_CONTINUATIONS) {
+        h2->flood = "too_many_continuations";
+    }
+    if (h2->flood != NULL) {
+        gw_count(c->loop, GW_CLOSED_FLOOD, 1);
+        gw_client_log_refusal(c->client, h2->flood);
+        break_off(h2, NGHTTP2_ENHANCE_YOUR_CALM, h2->flood);
+    } else if (result < 0) {
+        gw_count(c->loop, GW_CLOSED_PROTOCOL, 1);
+        break_off(h2,
+                  result == NGHTTP2_ERR_BAD_CLIENT_MAGIC
+                      ? NGHTTP2_PROTOCOL_ERROR
+                      : NGHTTP2_INTERNAL_ERROR,
+                  nghttp2_strerror((int)result));
+    }
+}
+
+size_t gw_h2_feed(struct gw_h2 *h2, const uint8_t *data, size_t len)
+{
+    ssize_t result;
+
+    if (h2->broken) {
+        return len;
+    }
+    h2->busy = true;
+    result = nghttp2_session_mem_recv(h2->session, data, len);
+    h2->busy = false;
+    check_result(h2, result);
+    if (!h2->broken) {
+        set_deadline(h2);
+        if (nghttp2_session_want_write(h2->session) != 0 ||
+            nghttp2_session_want_read(h2->session) == 0) {
+            gw_h2_send(h2);
+        }
+    }
+    return len;
+}
+
+/* ---- the calls ----------------------------------------------------------- */
+
+void gw_h2_attend(struct gw_h2 *h2)
+{
+    h2->attention = true;
+    if (!h2->conn->feeding) { /* otherwise gw_h2_settle() follows anyway */
+        gw_conn_kick(h2->conn);
+    }
+}
+
+static void free_closed(struct gw_h2 *h2)
+{
+    struct gw_rpc *rpc;
+
+    while ((rpc = TAILQ_FIRST(&h2->closed)) != NULL) {
+        TAILQ_REMOVE(&h2->closed, rpc, entry);
+        gw_rpc_free(rpc);
+    }
+}
+
+void gw_h2_settle(struct gw_h2 *h2)
+{
+    struct gw_conn *c = h2->conn;
+    struct gw_rpc *rpc;
+    uint64_t now_ms;
+
+    if (c->phase == GW_PHASE_CLOSING) {
+        gw_h2_stop(h2, "");
+        return;
+    }
+    free_closed(h2);
+    if (!h2->attention) {
+        return;
+    }
+    now_ms = ht_now_ms(c->loop->node);
+    h2->attention = false;
+    h2->busy = true; /* writing could close streams, and so change the list */
+    TAILQ_FOREACH (rpc, &h2->open, entry) {
+        gw_rpc_attend(rpc, now_ms);
+    }
+    h2->busy = false;
+    gw_h2_send(h2);
+}
+
+/* ---- lifecycle ----------------------------------------------------------- */
+
+void gw_h2_start(struct gw_conn *c)
+{
+    struct gw_h2 *h2 = calloc(1, sizeof(*h2));
+
+    gw_conn_enter(c, GW_PHASE_CALLS, c->deadline_ms);
+    c->http = calloc(1, sizeof(*c->http));
+    if (h2 != NULL) {
+        h2->conn = c;
+        TAILQ_INIT(&h2->open);
+        TAILQ_INIT(&h2->closed);
+        gw_floods_init(&h2->floods, c->heard_ms);
+    }
+    if (h2 == NULL || c->http == NULL || !gw_h2_open_session(h2)) {
+        gw_h2_free(h2);
+        c->lost = true;
+        return;
+    }
+    c->h2 = h2;
+    c->client->transport = GW_GRPC;
+    gw_h2_take(h2); /* the settings must precede even break_off() */
+    gw_h2_send(h2);
+}
+
+static void say_last_goaway(struct gw_h2 *h2)
+{
+    if (h2->stage != GW_H2_LEAVING && !h2->broken) {
+        (void)nghttp2_submit_goaway(
+            h2->session, NGHTTP2_FLAG_NONE,
+            nghttp2_session_get_last_proc_stream_id(h2->session),
+            NGHTTP2_NO_ERROR, NULL, 0);
+    }
+    h2->stage = GW_H2_LEAVING;
+}
+
+/* RFC 9113, 6.8: the first GOAWAY only stops the client from beginning calls.
+ * The second follows after a round trip, so that it refuses no call that was
+ * already on its way. */
+void gw_h2_drain(struct gw_h2 *h2)
+{
+    if (h2->broken || h2->stage == GW_H2_LEAVING) {
+        return;
+    }
+    if (h2->stage == GW_H2_SERVING) {
+        h2->stage = GW_H2_WARNED;
+        (void)nghttp2_submit_shutdown_notice(h2->session);
+        /* nghttp2 would send the ping before a GOAWAY that still waits. */
+        gw_h2_take(h2);
+        if (!h2->broken && nghttp2_session_want_write(h2->session) == 0) {
+            (void)nghttp2_submit_ping(h2->session, NGHTTP2_FLAG_NONE,
+                                      (const uint8_t *)GW_H2_DRAIN_PING);
+        }
+    } else {
+        say_last_goaway(h2);
+    }
+    gw_h2_attend(h2);
+    gw_h2_send(h2);
+}
+
+void gw_h2_stop(struct gw_h2 *h2, const char *reason)
+{
+    struct gw_client *client = h2->conn->client;
+    struct gw_rpc *rpc;
+
+    h2->busy = true;
+    TAILQ_FOREACH (rpc, &h2->open, entry) {
+        gw_rpc_fail(rpc, HT_ECLOSED, reason);
+    }
+    h2->busy = false;
+    say_last_goaway(h2);
+    if (!h2->conn->lost && h2->conn->phase == GW_PHASE_CALLS) {
+        gw_conn_flush(h2->conn);
+    }
+    h2->broken = true;
+    TAILQ_CONCAT(&h2->closed, &h2->open, entry);
+    free_closed(h2);
+    gw_rpc_forget_login(h2);
+    if (h2->timer.id != 0) {
+        (void)ht_timer_cancel(client->self, h2->timer);
+        h2->timer.id = 0;
+    }
+}
+
+void gw_h2_free(struct gw_h2 *h2)
+{
+    if (h2 != NULL) {
+        nghttp2_session_del(h2->session);
+        free(h2);
+    }
+}

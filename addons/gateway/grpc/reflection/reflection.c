@@ -1,0 +1,240 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* reflection.c - implements gRPC's reflection service, by which tools such as
+ * grpcurl learn the services and messages of a server.  Its versions v1 and
+ * v1alpha have the same messages.
+ *
+ * The answers come from a schema (schema.h) of exactly those methods that the
+ * caller may call.  Everything else is reported as not found. */
+#include <stdlib.h>
+
+#include "addons/gateway/call/reach.h"
+#include "addons/gateway/grpc/own_services.h"
+#include "addons/gateway/grpc/reflection/schema.h"
+#include "addons/gateway/grpc/rpc.h"
+#include "addons/gateway/net/loop.h"
+
+/* A call may stay open for long, while rights and actors change.  So its schema
+ * is built again after this time. */
+#define SCHEMA_MS 10000
+
+/* The numbers of the fields in reflection.proto. */
+enum {
+    REQUEST_HOST = 1,
+    REQUEST_FILE = 3,
+    REQUEST_SYMBOL = 4,
+    REQUEST_EXTENSION = 5,
+    REQUEST_EXTENSIONS = 6,
+    REQUEST_SERVICES = 7,
+};
+enum {
+    RESPONSE_HOST = 1,
+    RESPONSE_REQUEST = 2,
+    RESPONSE_FILES = 4,
+    RESPONSE_EXTENSIONS = 5,
+    RESPONSE_SERVICES = 6,
+    RESPONSE_ERROR = 7,
+};
+
+struct reflection {
+    struct gw_reach *reach;   /* it owns the descriptions in schema */
+    struct gw_schema *schema; /* NULL until reach is complete */
+    uint64_t made_ms;
+};
+
+static void forget(struct reflection *r)
+{
+    gw_schema_free(r->schema);
+    gw_reach_free(r->reach);
+    *r = (struct reflection){0};
+}
+
+/* ---- the schema ---------------------------------------------------------- */
+
+static void on_reach(void *arg)
+{
+    struct gw_rpc *rpc = arg;
+
+    rpc->paused = false;
+    gw_rpc_read(rpc);
+}
+
+static ht_err build(struct reflection *r, const char *target)
+{
+    size_t count;
+    const struct gw_reached *entries = gw_reach_entries(r->reach, &count);
+
+    r->schema = gw_schema_new();
+    if (r->schema == NULL) {
+        return HT_ENOMEM;
+    }
+    for (unsigned i = 0; i < GW_OWN_SERVICES; i++) {
+        const Hardtack__Admin__Description *own =
+            gw_own_description(r->schema->memory, i);
+
+        if (hti_arena_starved(r->schema->memory)) {
+            return HT_ENOMEM;
+        }
+        gw_schema_add(r->schema, own, NULL);
+    }
+    /* If targets have different versions of a type, the caller means that of
+     * the target which it has named. */
+    for (int pass = 0; pass < 2; pass++) {
+        for (size_t i = 0; i < count; i++) {
+            if ((strcmp(entries[i].target, target) == 0) == (pass == 0)) {
+                gw_schema_add(r->schema, entries[i].service->description,
+                              entries[i].allowed);
+            }
+        }
+    }
+    return gw_schema_arrange(r->schema) ? HT_OK : HT_ETOOBIG;
+}
+
+/* Makes the schema, or pauses the call until its descriptions have arrived. */
+static ht_err prepare(struct gw_rpc *rpc, struct reflection *r)
+{
+    const char *target = gw_rpc_text(rpc, GW_RPC_TARGET);
+    uint64_t now_ms = ht_now_ms(rpc->h2->conn->loop->node);
+
+    if (r->schema != NULL && now_ms < r->made_ms + SCHEMA_MS) {
+        return HT_OK;
+    }
+    if (r->schema != NULL || r->reach == NULL) {
+        forget(r);
+        r->reach = gw_reach_new(gw_rpc_enter(rpc), &target, target[0] != '\0',
+                                on_reach, rpc);
+    }
+    if (r->reach == NULL) {
+        return HT_ENOMEM;
+    }
+    r->made_ms = now_ms;
+    rpc->paused = !gw_reach_is_complete(r->reach);
+    return rpc->paused ? HT_OK : build(r, target);
+}
+
+/* ---- answers ------------------------------------------------------------- */
+
+static void
+put_error(struct hti_bytes *out, enum gw_grpc_status status, const char *text)
+{
+    struct hti_bytes error = {0};
+
+    gw_pb_put_number(&error, 1, status);
+    gw_pb_put_text(&error, 2, text);
+    gw_pb_put_message(out, RESPONSE_ERROR, &error);
+}
+
+static void put_file(struct hti_bytes *out,
+                     const struct gw_schema *schema,
+                     struct gw_proto_file *file)
+{
+    struct hti_bytes files = {0};
+
+    if (file == NULL) {
+        put_error(out, GW_GRPC_NOT_FOUND,
+                  "no service that you may call has this name");
+        return;
+    }
+    gw_schema_write(schema, file, 1, &files);
+    gw_pb_put_message(out, RESPONSE_FILES, &files);
+}
+
+static void put_services(struct hti_bytes *out, const struct gw_schema *schema)
+{
+    struct hti_bytes list = {0};
+
+    for (const struct gw_symbol *s = schema->symbols; s != NULL;
+         s = s->hh.next) {
+        struct hti_bytes service = {0};
+
+        if (s->methods_count > 0) {
+            gw_pb_put_text(&service, 1, s->name);
+            gw_pb_put_message(&list, 1, &service);
+        }
+    }
+    gw_pb_put_message(out, RESPONSE_SERVICES, &list);
+}
+
+/* protobuf-c has no extensions, so the list of a known type is empty. */
+static void put_extensions(struct hti_bytes *out,
+                           const struct gw_schema *schema,
+                           ht_bytes type)
+{
+    struct hti_bytes list = {0};
+
+    if (gw_schema_symbol(schema, type) == NULL) {
+        put_file(out, schema, NULL);
+        return;
+    }
+    gw_pb_put_bytes(&list, 1, type);
+    gw_pb_put_message(out, RESPONSE_EXTENSIONS, &list);
+}
+
+static void
+answer(struct gw_rpc *rpc, const struct gw_schema *schema, ht_bytes request)
+{
+    struct hti_bytes out = {0};
+    ht_bytes host, name;
+    uint32_t kind;
+
+    if (!gw_pb_find(request, REQUEST_HOST, REQUEST_HOST, &kind, &host) ||
+        !gw_pb_find(request, REQUEST_FILE, REQUEST_SERVICES, &kind, &name)) {
+        gw_rpc_fail(rpc, HT_EPROTO, "this is no ServerReflectionRequest");
+        return;
+    }
+    gw_pb_put_bytes(&out, RESPONSE_HOST, host);
+    gw_pb_put_bytes(&out, RESPONSE_REQUEST, request);
+    if (kind == REQUEST_FILE) {
+        put_file(&out, schema, gw_schema_file(schema, name));
+    } else if (kind == REQUEST_SYMBOL) {
+        put_file(&out, schema, gw_schema_file_of(schema, name));
+    } else if (kind == REQUEST_EXTENSION) {
+        put_file(&out, schema, NULL);
+    } else if (kind == REQUEST_EXTENSIONS) {
+        put_extensions(&out, schema, name);
+    } else if (kind == REQUEST_SERVICES) {
+        put_services(&out, schema);
+    } else {
+        put_error(&out, GW_GRPC_INVALID_ARGUMENT, "the request asks nothing");
+    }
+    (void)gw_rpc_send(rpc, &out);
+}
+
+/* ---- the handler --------------------------------------------------------- */
+
+static void on_message(struct gw_rpc *rpc, ht_bytes request)
+{
+    struct reflection *r =
+        rpc->state != NULL ? rpc->state : calloc(1, sizeof(*r));
+    ht_err err = r != NULL ? prepare(rpc, r) : HT_ENOMEM;
+
+    rpc->state = r;
+    if (err != HT_OK) {
+        gw_rpc_fail(rpc, err,
+                    err == HT_ETOOBIG ? "the services have too many types"
+                                      : "");
+    } else if (!rpc->paused) {
+        answer(rpc, r->schema, request);
+    }
+}
+
+static void attend(struct gw_rpc *rpc, uint64_t now_ms)
+{
+    (void)now_ms;
+    gw_rpc_read(rpc);
+    /* Tools keep this call open while they run, which would hold up a drain. */
+    if (rpc->h2->stage == GW_H2_LEAVING && !rpc->paused) {
+        gw_rpc_fail(rpc, HT_ECLOSED, GW_RPC_STOPS);
+    }
+}
+
+static void stop(struct gw_rpc *rpc, ht_err err)
+{
+    (void)err;
+    forget(rpc->state);
+    free(rpc->state);
+}
+
+const struct gw_rpc_handler gw_reflection_handler = {.message = on_message,
+                                                     .attend = attend,
+                                                     .stop = stop,
+                                                     .takes_stream = true};

@@ -1,0 +1,289 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* respond.c - sends the answer of a gRPC call: its headers, its messages as far
+ * as the client's flow-control window allows, and then its status. */
+#include <nghttp2/nghttp2.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/param.h>
+
+#include "addons/gateway/grpc/rpc.h"
+#include "addons/gateway/net/state.h"
+
+/* A stream's next message is fetched when less than this waits to be sent. */
+#define ROOM_BYTES GW_BATCH_BYTES
+/* The answers of all calls of a connection may take this many times the setting
+ * queued_bytes.  That setting is made for one answer at a time. */
+#define UNSENT_FACTOR 16
+
+struct fields {
+    nghttp2_nv at[6];
+    size_t count;
+    char status[12];
+    char text[GW_GRPC_TEXT_MAX];
+};
+
+/* nghttp2 copies the value when the fields are submitted. */
+static void add(struct fields *fields, const char *name, const char *value)
+{
+    fields->at[fields->count++] =
+        (nghttp2_nv){(uint8_t *)(uintptr_t)name, (uint8_t *)(uintptr_t)value,
+                     strlen(name), strlen(value), NGHTTP2_NV_FLAG_NO_COPY_NAME};
+}
+
+static void add_head(struct fields *fields)
+{
+    add(fields, ":status", "200");
+    add(fields, "content-type", "application/grpc");
+    add(fields, "grpc-accept-encoding", GW_GRPC_CODINGS);
+}
+
+static void add_status(struct fields *fields, const struct gw_rpc *rpc)
+{
+    if (rpc->status == GW_GRPC_OK) {
+        add(fields, "grpc-status", "0");
+        return;
+    }
+    snprintf(fields->status, sizeof(fields->status), "%u", rpc->status);
+    gw_grpc_encode_text(rpc->reason != NULL ? rpc->reason
+                                            : ht_strerror(rpc->err),
+                        fields->text);
+    add(fields, "grpc-status", fields->status);
+    add(fields, "grpc-message", fields->text);
+    add(fields, "hardtack-error", ht_errname(rpc->err));
+}
+
+static size_t unsent(const struct gw_rpc *rpc)
+{
+    return rpc->out.len - rpc->out_at;
+}
+
+static void count_unsent(const struct gw_rpc *rpc, int64_t change)
+{
+    rpc->h2->unsent += (size_t)change;
+    gw_gauge(rpc->h2->conn->loop, GW_QUEUED_BYTES, change);
+}
+
+void gw_rpc_drop_output(struct gw_rpc *rpc)
+{
+    count_unsent(rpc, -(int64_t)unsent(rpc));
+    hti_bytes_fini(&rpc->out);
+    rpc->out_at = 0;
+}
+
+/* ---- what nghttp2 fetches ------------------------------------------------ */
+
+static ssize_t read_output(nghttp2_session *session,
+                           int32_t id,
+                           uint8_t *buf,
+                           size_t len,
+                           uint32_t *flags,
+                           nghttp2_data_source *source,
+                           void *arg)
+{
+    struct gw_rpc *rpc = source->ptr;
+
+    (void)session;
+    (void)id;
+    (void)arg;
+    len = MIN(len, unsent(rpc));
+    if (len > 0) {
+        memcpy(buf, rpc->out.data + rpc->out_at, len);
+        rpc->out_at += len;
+        count_unsent(rpc, -(int64_t)len);
+    }
+    if (rpc->wants_room && unsent(rpc) < ROOM_BYTES) {
+        rpc->wants_room = false;
+        gw_h2_attend(rpc->h2);
+    }
+    if (unsent(rpc) > 0) {
+        return (ssize_t)len;
+    }
+    gw_rpc_drop_output(rpc);
+    rpc->sending = false;
+    *flags = NGHTTP2_DATA_FLAG_EOF;
+    if (rpc->http_status == 0) {
+        *flags |= NGHTTP2_DATA_FLAG_NO_END_STREAM;
+    }
+    return (ssize_t)len;
+}
+
+static void check(const struct gw_rpc *rpc, int result)
+{
+    if (result < 0) {
+        gw_conn_lose(rpc->h2->conn);
+    }
+}
+
+static void
+submit_head(struct gw_rpc *rpc, const struct fields *head, bool ends)
+{
+    rpc->answering = true;
+    check(rpc, nghttp2_submit_headers(
+                   rpc->h2->session,
+                   ends ? NGHTTP2_FLAG_END_STREAM : NGHTTP2_FLAG_NONE, rpc->id,
+                   NULL, head->at, head->count, NULL));
+}
+
+/* ---- messages ------------------------------------------------------------ */
+
+static bool is_writable(const struct gw_rpc *rpc)
+{
+    return !rpc->closed && !rpc->h2->broken;
+}
+
+/* The body is submitted anew whenever there is output, instead of once for the
+ * whole answer.  nghttp2 does not look at a body while the client's window is
+ * closed, so a status behind it would wait for a window that it does not
+ * need. */
+void gw_rpc_write(struct gw_rpc *rpc)
+{
+    const nghttp2_data_provider body = {{.ptr = rpc}, read_output};
+    struct fields trailers;
+
+    if (rpc->sending || !is_writable(rpc)) {
+        return;
+    }
+    if (unsent(rpc) > 0) {
+        rpc->sending = true;
+        check(rpc,
+              nghttp2_submit_data(rpc->h2->session, NGHTTP2_FLAG_END_STREAM,
+                                  rpc->id, &body));
+    } else if (rpc->stage == GW_RPC_FINISHED && rpc->http_status == 0) {
+        trailers.count = 0;
+        add_status(&trailers, rpc);
+        check(rpc, nghttp2_submit_trailer(rpc->h2->session, rpc->id,
+                                          trailers.at, trailers.count));
+    }
+}
+
+ht_err
+gw_rpc_put(struct gw_rpc *rpc, ht_bytes message, char reason[GW_REASON_MAX])
+{
+    size_t max = rpc->h2->conn->gateway->config->queued_bytes_max;
+    struct fields head;
+    uint8_t *at;
+
+    if (!is_writable(rpc)) {
+        return HT_OK; /* the call is about to be stopped */
+    }
+    if (rpc->h2->unsent / UNSENT_FACTOR >= max) {
+        return gw_fail(reason, HT_ETOOBIG,
+                       "the call was answered, but too many answers wait for "
+                       "this connection; see the setting queued_bytes");
+    }
+    if (rpc->out_at > 0) { /* little is left, or the handler would wait */
+        rpc->out.len = unsent(rpc);
+        memmove(rpc->out.data, rpc->out.data + rpc->out_at, rpc->out.len);
+        rpc->out_at = 0;
+    }
+    at = hti_bytes_add(&rpc->out, GW_GRPC_PREFIX_BYTES + message.len);
+    if (at == NULL) {
+        return HT_ENOMEM;
+    }
+    at[0] = 0; /* a server is free not to compress */
+    hti_put_be(at + 1, message.len, 4);
+    if (message.len > 0) {
+        memcpy(at + GW_GRPC_PREFIX_BYTES, message.data, message.len);
+    }
+    count_unsent(rpc, (int64_t)(GW_GRPC_PREFIX_BYTES + message.len));
+    if (!rpc->answering) {
+        head.count = 0;
+        add_head(&head);
+        submit_head(rpc, &head, false);
+    }
+    gw_rpc_write(rpc);
+    return HT_OK;
+}
+
+bool gw_rpc_send(struct gw_rpc *rpc, struct hti_bytes *message)
+{
+    char reason[GW_REASON_MAX] = "";
+    ht_err err =
+        message->failed
+            ? HT_ENOMEM
+            : gw_rpc_put(rpc, (ht_bytes){message->data, message->len}, reason);
+
+    hti_bytes_fini(message);
+    if (err != HT_OK) {
+        gw_rpc_fail(rpc, err, reason);
+    }
+    gw_h2_send(rpc->h2);
+    return err == HT_OK;
+}
+
+bool gw_rpc_has_room(struct gw_rpc *rpc)
+{
+    rpc->wants_room = unsent(rpc) >= ROOM_BYTES;
+    return !rpc->wants_room;
+}
+
+/* ---- the end ------------------------------------------------------------- */
+
+/* A client that does not speak gRPC would take the status 200 for success. */
+static void answer_plainly(struct gw_rpc *rpc)
+{
+    static const char text[] =
+        "This port serves gRPC by HTTP/2, with POST and the content type "
+        "application/grpc.  Use HTTP/1.1 for everything else.\n";
+    struct fields head = {.count = 0};
+
+    snprintf(head.status, sizeof(head.status), "%u", rpc->http_status);
+    add(&head, ":status", head.status);
+    add(&head, "content-type", "text/plain");
+    if (rpc->http_status == 405) {
+        add(&head, "allow", "POST");
+    }
+    if (!rpc->is_head) {
+        hti_bytes_put(&rpc->out, text, sizeof(text) - 1);
+        count_unsent(rpc, (int64_t)rpc->out.len);
+    }
+    submit_head(rpc, &head, rpc->out.len == 0);
+    gw_rpc_write(rpc);
+}
+
+void gw_rpc_finish(struct gw_rpc *rpc,
+                   enum gw_grpc_status status,
+                   ht_err err,
+                   const char *reason)
+{
+    struct fields only;
+
+    if (rpc->stage == GW_RPC_FINISHED) {
+        return;
+    }
+    rpc->status = status;
+    rpc->err = err;
+    rpc->reason = reason[0] != '\0' ? strndup(reason, GW_GRPC_TEXT_MAX) : NULL;
+    gw_rpc_stop(rpc, err);
+    if (!is_writable(rpc)) {
+        return;
+    }
+    if (rpc->http_status != 0) {
+        answer_plainly(rpc);
+    } else if (rpc->answering) {
+        gw_rpc_write(rpc);
+    } else { /* "Trailers-Only", after which a client may retry the call */
+        only.count = 0;
+        add_head(&only);
+        add_status(&only, rpc);
+        submit_head(rpc, &only, true);
+    }
+    gw_h2_send(rpc->h2);
+}
+
+void gw_rpc_fail(struct gw_rpc *rpc, ht_err err, const char *reason)
+{
+    gw_rpc_finish(rpc, gw_grpc_status_of(err), err, reason);
+}
+
+void gw_rpc_reset(struct gw_rpc *rpc, ht_err err)
+{
+    gw_rpc_stop(rpc, err);
+    if (is_writable(rpc)) {
+        rpc->closed = true;
+        gw_rpc_drop_output(rpc);
+        (void)nghttp2_submit_rst_stream(rpc->h2->session, NGHTTP2_FLAG_NONE,
+                                        rpc->id, NGHTTP2_CANCEL);
+        gw_h2_send(rpc->h2);
+    }
+}
