@@ -14,6 +14,7 @@
 
 #include "addons/gateway/net/loop.h"
 #include "addons/gateway/net/state.h"
+#include "addons/gateway/token/issuer_settings.h"
 #include "base/setting.h"
 
 #define KIB 1024u
@@ -63,7 +64,7 @@ const ht_setting gw_config_settings[] = {
     {.name = "token_key_file",
      GATEWAY(TEXT, token_key_file),
      .value = "FILE",
-     .otherwise = "no token is valid",
+     .otherwise = "only tokens of an [issuer] are valid",
      .example = "/etc/hardtack/token.key",
      .option = "token-key-file",
      .help = "The key for login tokens.  All gateways and the issuer of the "
@@ -237,6 +238,13 @@ static const ht_section sections[] = {
      .help = "What clients with a certain login token may reach.  A client has "
              "the rights of all sections that are for it.  NAME appears only "
              "in messages."},
+    {.name = "issuer",
+     .settings = gw_issuer_settings,
+     .size = sizeof(ht_gateway_issuer),
+     .max = GW_ISSUERS_MAX,
+     .help = "An OpenID provider, or another issuer of JSON Web Tokens, whose "
+             "tokens the gateway accepts as logins; see docs/logins.md.  NAME "
+             "appears only in messages."},
     {HTI_SECTION_ALIAS("allow", "claim", "clients")},
     {.name = NULL},
 };
@@ -278,13 +286,20 @@ static void drop_rules(const ht_gateway_config *config)
 static ht_err start(ht_node *node, const ht_config_file *file, void **ret_part)
 {
     ht_gateway_config config;
+    ht_gateway_issuer issuers[GW_ISSUERS_MAX];
+    const ht_gateway_issuer *issuer = NULL;
     ht_gateway *gateway = NULL;
     ht_err err = whole(file, &config);
 
     if (err != HT_OK) {
         return err;
     }
-    if (config.port != 0 || config.rules_count > 0) {
+    config.issuers = issuers;
+    while ((issuer = ht_config_next(file, "issuer", issuer)) != NULL) {
+        issuers[config.issuers_count++] = *issuer;
+    }
+    if (config.port != 0 || config.rules_count > 0 ||
+        config.issuers_count > 0) {
         err = ht_gateway_start(node, &config, &gateway);
     }
     drop_rules(&config);
