@@ -134,6 +134,16 @@ static ht_err make_rates(struct ht_gateway *g)
                                                              : HT_ENOMEM;
 }
 
+/* Makes every client check again which rights it has. */
+static void review_clients(void *gateway)
+{
+    struct ht_gateway *g = gateway;
+
+    for (unsigned i = 0; i < g->loops_count; i++) {
+        gw_loop_review(&g->loops[i]);
+    }
+}
+
 static ht_err build(struct ht_gateway *g,
                     const ht_gateway_config *config,
                     char *why,
@@ -166,6 +176,10 @@ static ht_err build(struct ht_gateway *g,
         err = gw_keys_load(g->config->token_key_file, &g->keys, why, len);
     }
     if (err == HT_OK) {
+        err = gw_issuers_new(g->node, config->issuers, config->issuers_count,
+                             &g->issuers, why, len);
+    }
+    if (err == HT_OK) {
         err = load_pages(g, why, len);
     }
     if (err == HT_OK) {
@@ -173,6 +187,9 @@ static ht_err build(struct ht_gateway *g,
     }
     if (err == HT_OK) {
         err = open_loops(g, why, len);
+    }
+    if (err == HT_OK) {
+        err = gw_issuers_start(g->issuers, review_clients, g);
     }
     if (err == HT_OK) {
         err = gw_metrics_start(g);
@@ -272,6 +289,7 @@ ht_err ht_gateway_reload(ht_gateway *gateway)
     if (gateway == NULL) {
         return HT_EINVAL;
     }
+    gw_issuers_refresh(gateway->issuers);
     err =
         gw_keys_load(gateway->config->token_key_file, &keys, why, sizeof(why));
     if (err == HT_OK && gateway->config->certificate != NULL) {
@@ -296,9 +314,7 @@ ht_err ht_gateway_reload(ht_gateway *gateway)
     gateway->tls = tls;
     pthread_mutex_unlock(&gateway->tls_lock);
     SSL_CTX_free(old);
-    for (unsigned i = 0; i < gateway->loops_count; i++) {
-        gw_loop_review(&gateway->loops[i]);
-    }
+    review_clients(gateway);
     return HT_OK;
 }
 
@@ -322,9 +338,7 @@ ht_err ht_gateway_set_rules(ht_gateway *gateway,
     while (
         !atomic_compare_exchange_weak(&gateway->rules, &rules->older, rules)) {
     }
-    for (unsigned i = 0; i < gateway->loops_count; i++) {
-        gw_loop_review(&gateway->loops[i]);
-    }
+    review_clients(gateway);
     return HT_OK;
 }
 
@@ -372,6 +386,7 @@ void ht_gateway_free(ht_gateway *g)
         return;
     }
     atomic_store(&g->stopping, true);
+    gw_issuers_stop(g->issuers);
     for (unsigned i = 0; i < g->loops_count; i++) {
         if (g->loops[i].gateway != NULL) {
             gw_loop_stop(&g->loops[i]);
@@ -398,6 +413,7 @@ void ht_gateway_free(ht_gateway *g)
     gw_routes_free(g->routes);
     gw_rules_free(atomic_load(&g->rules));
     gw_keys_free(g->keys);
+    gw_issuers_free(g->issuers);
     SSL_CTX_free(g->tls);
     gw_config_free(g->config);
     pthread_mutex_destroy(&g->lock);

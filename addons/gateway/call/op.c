@@ -8,13 +8,14 @@
 
 #include "addons/gateway/call/dedupe.h"
 #include "addons/gateway/call/op.h"
+#include "addons/gateway/call/span.h"
 #include "addons/gateway/client/rights.h"
 #include "addons/gateway/grpc/rpc.h"
 #include "addons/gateway/net/state.h"
 
 void gw_op_free(struct gw_op *op)
 {
-    ht_span_end(op->span, op->result);
+    gw_span_end(op);
     if (op->stream != NULL) {
         gw_stream_free(op->stream);
     }
@@ -172,25 +173,6 @@ static bool was_seen(struct gw_op *op, ht_err *ret_err)
     return true;
 }
 
-/* ---- its trace ---------------------------------------------------------- */
-
-/* A traceparent that is not valid is ignored, as W3C asks.  The dashboard's
- * calls, which wait for news, are not traced. */
-static void begin_span(struct gw_op *op)
-{
-    if (strcmp(op->in.to, GW_DASHBOARD_NAME) == 0) {
-        return;
-    }
-    (void)ht_trace_parse(op->in.traceparent, &op->trace);
-    op->in.traceparent = ""; /* that of a header is only lent */
-    (void)ht_trace_set(&op->trace);
-    op->span =
-        ht_span_begin(op->client->loop->node, op->rpc != NULL ? "gateway gRPC"
-                                              : op->http      ? "gateway HTTP"
-                                                         : "gateway WebSocket");
-    op->trace = ht_trace_set(NULL);
-}
-
 /* ---- in order ----------------------------------------------------------- */
 
 /* Returns false if the op must wait for an answer. */
@@ -328,7 +310,7 @@ static void start(struct gw_op *op)
     if (op->in.demand == 0 && strcmp(op->in.to, GW_DASHBOARD_NAME) != 0) {
         op->begun_us = ht_now_us(client->loop->node);
     }
-    begin_span(op);
+    gw_span_begin(op);
     if (err == HT_OK) {
         err = check(op, reason);
     }

@@ -79,6 +79,9 @@ static ht_err on_event(ht_actor *self, const ht_event *event)
         event->u.timer.arg == &client->parked) {
         client->park_timer.id = 0;
         gw_ops_unpark(client);
+    } else if (event->kind == HT_EVENT_TIMER &&
+               event->u.timer.arg == &client->login_wait) {
+        gw_login_poll(client);
     } else if (event->kind == HT_EVENT_TIMER && client->transport == GW_GRPC) {
         if (client->conn != NULL) {
             gw_h2_on_timer(client->conn->h2);
@@ -117,6 +120,7 @@ static void client_free(struct gw_client *client)
     gw_queue_fini(&client->queue);
     gw_client_measure(client);
     gw_identity_free(client->identity);
+    gw_login_wait_free(client->login_wait);
     gw_release(client->gateway);
     free(client);
 }
