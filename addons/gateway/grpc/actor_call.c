@@ -103,6 +103,7 @@ static ht_err make_message(struct gw_rpc *rpc,
                             .timeout_ms = timeout_of(rpc),
                             .key = key,
                             .traceparent = gw_rpc_text(rpc, GW_RPC_TRACEPARENT),
+                            .tracestate = gw_rpc_text(rpc, GW_RPC_TRACESTATE),
                             .bytes = rpc->texts.data};
     return HT_OK;
 }

@@ -49,6 +49,7 @@ void gw_rpc_logout(struct gw_rpc *rpc)
 {
     login_unref(rpc->h2, rpc->login);
     rpc->login = NULL;
+    free(rpc->token);
 }
 
 void gw_rpc_forget_login(struct gw_h2 *h2)
@@ -107,6 +108,20 @@ static bool is_known(const struct gw_h2 *h2, const char *token, size_t len)
            gw_now_s() < login->identity->token.expires_s;
 }
 
+/* The issuer's keys were fetched, or that has taken too long. */
+static void on_keys(struct gw_client *client, struct gw_message *in)
+{
+    struct gw_rpc *rpc;
+
+    (void)in;
+    if (client->conn != NULL) {
+        TAILQ_FOREACH (rpc, &client->conn->h2->open, entry) {
+            rpc->has_waited = rpc->token != NULL;
+        }
+        gw_h2_attend(client->conn->h2);
+    }
+}
+
 static ht_err
 log_in(struct gw_rpc *rpc, const char *token, const char **ret_reason)
 {
@@ -118,7 +133,10 @@ log_in(struct gw_rpc *rpc, const char *token, const char **ret_reason)
 
     if (!is_known(h2, token, len)) {
         login = malloc(sizeof(*login) + len);
-        err = login != NULL ? gw_login(client, token, ret_reason) : HT_ENOMEM;
+        err = login == NULL ? HT_ENOMEM
+              : rpc->has_waited
+                  ? gw_login(client, token, ret_reason)
+                  : gw_login_or_wait(client, token, on_keys, ret_reason);
         if (err != HT_OK) {
             free(login);
             return err;
@@ -266,6 +284,13 @@ static void admit(struct gw_rpc *rpc, const char *token)
     const char *reason = "";
     ht_err err = token != NULL ? log_in(rpc, token, &reason) : HT_OK;
 
+    if (err == GW_LOGIN_WAITS) {
+        rpc->token = strdup(token);
+        if (rpc->token == NULL) {
+            gw_rpc_fail(rpc, HT_ENOMEM, "");
+        }
+        return;
+    }
     if (err != HT_OK) {
         gw_rpc_fail(rpc, err, reason);
         return;
@@ -274,6 +299,12 @@ static void admit(struct gw_rpc *rpc, const char *token)
     if (rpc->handler->watches || is_within_limits(rpc)) {
         rpc->stage = GW_RPC_OPEN;
     }
+}
+
+void gw_rpc_admit_again(struct gw_rpc *rpc)
+{
+    admit(rpc, rpc->token);
+    gw_rpc_read(rpc);
 }
 
 static ht_err read_head(struct gw_rpc *rpc, char reason[GW_REASON_MAX])
@@ -325,6 +356,7 @@ void gw_rpc_begin(struct gw_rpc *rpc)
         } else {
             gw_rpc_fail(rpc, err, reason);
         }
+        c->http->host = NULL; /* the next headers take its place */
     }
     gw_rpc_read(rpc);
 }

@@ -125,6 +125,8 @@ void gw_rpc_attend(struct gw_rpc *rpc, uint64_t now_ms)
 {
     if (now_ms >= rpc->deadline_ms) {
         expire(rpc);
+    } else if (rpc->stage == GW_RPC_NEW && rpc->has_waited) {
+        gw_rpc_admit_again(rpc);
     } else if (now_ms < patience_ms(rpc)) {
         if (rpc->stage == GW_RPC_OPEN && rpc->handler->attend != NULL) {
             rpc->handler->attend(rpc, now_ms);

@@ -73,6 +73,10 @@ struct gw_rpc {
     uint8_t address[HTI_ADDRESS_KEY_BYTES];
     char address_text[64];
     bool local, names_no_client;
+    /* A token that is signed by an unknown key waits here while the keys of its
+     * issuer are fetched.  The call stays NEW until then. */
+    char *token;
+    bool has_waited;
 
     /* The request. */
     struct hti_bytes texts;         /* each ends with a NUL */
@@ -124,6 +128,8 @@ void gw_rpc_stop(struct gw_rpc *rpc, ht_err err);
 
 /* Reads the headers in conn->http, and admits or refuses the call. */
 void gw_rpc_begin(struct gw_rpc *rpc);
+/* Admits or refuses a call whose token has waited. */
+void gw_rpc_admit_again(struct gw_rpc *rpc);
 /* Returns one of the call's texts; "" means that it is missing. */
 const char *gw_rpc_text(const struct gw_rpc *rpc, enum gw_rpc_text which);
 /* Makes the call's caller the one whom the client's rights refer to, until the
