@@ -124,13 +124,6 @@ static void add_name(const char *node_name, const char *name, void *arg)
     }
 }
 
-static void add_actor(const ht_actor_info *info, void *stems)
-{
-    if (info->name[0] != '\0') {
-        add_name("", info->name, stems);
-    }
-}
-
 static void add_group(const char *scope,
                       const char *group,
                       const ht_ref *refs,
@@ -188,7 +181,7 @@ static void add_targets_of_rules(struct gw_reach *r)
     }
     r->starved |= stems.texts.failed;
     if (stems.texts.len > 0) {
-        ht_actor_each(node, add_actor, &stems);
+        ht_name_each(node, add_name, &stems);
         ht_group_each(node, add_group, &stems);
     }
     hti_bytes_fini(&stems.texts);
