@@ -272,6 +272,14 @@ static ProtobufCMessage *message_new(const ProtobufCMessageDescriptor *type)
     return message;
 }
 
+static void message_free(ProtobufCMessage *message)
+{
+    if (message != NULL) {
+        reset_all(message);
+        free(message);
+    }
+}
+
 /* A message that is NULL is copied as an empty one, as protobuf-c packs it. */
 static ht_err copy_message(const ProtobufCMessageDescriptor *type,
                            const ProtobufCMessage *from,
@@ -284,7 +292,7 @@ static ht_err copy_message(const ProtobufCMessageDescriptor *type,
                                 : HT_OK;
 
     if (err != HT_OK) {
-        protobuf_c_message_free_unpacked(copy, NULL);
+        message_free(copy);
         return err;
     }
     *ret_copy = copy;
@@ -518,7 +526,7 @@ ht_err ht_message_merge(void *into, const void *from)
         err = merge(merged, from, 0);
     }
     if (err != HT_OK) {
-        protobuf_c_message_free_unpacked(merged, NULL);
+        message_free(merged);
         return err;
     }
     reset_all(base);
