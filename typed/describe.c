@@ -57,6 +57,7 @@ static void describe_field(struct types *types,
     out->type = (Hardtack__Admin__Type)(field->type + 1);
     out->repeated = field->label == PROTOBUF_C_LABEL_REPEATED;
     out->required = field->label == PROTOBUF_C_LABEL_REQUIRED;
+    out->optional = field->label == PROTOBUF_C_LABEL_OPTIONAL;
     out->packed = (field->flags & PROTOBUF_C_FIELD_FLAG_PACKED) != 0;
     /* The fields of a oneof share the place of its case. */
     out->oneof = (field->flags & PROTOBUF_C_FIELD_FLAG_ONEOF) != 0

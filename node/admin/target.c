@@ -12,6 +12,7 @@
 #include "node/admin/trace.h"
 #include "typed/describe.h"
 #include "typed/erlang/term_message.h"
+#include "typed/service_streams.h"
 
 #define RELAYS_MAX 1024 /* calls for clients that are under way */
 /* How long another node may take to describe its actor. */
@@ -482,6 +483,10 @@ static ht_err describe_here(const struct hti_asked *asked, ht_ref ref)
                      : HT_OK;
 
     if (err == HT_OK) {
+        for (size_t i = 0; i < out.n_methods; i++) {
+            out.methods[i]->streams =
+                hti_service_is_stream(out.service, out.methods[i]->name);
+        }
         out.ref = ref_text(asked, ref);
         hti_admin_answer(asked, &out);
     }
