@@ -165,6 +165,13 @@ void hti_spans_add(ht_span *span)
         hti_span_name_actor(span);
         hti_span_name_node(span);
     }
+    if (span->node->subprocess != NULL) {
+        if (slow || sampled || (span->context.flags & HTI_TRACE_KEPT) != 0) {
+            span->node->subprocess->span(span->node->remote_arg, span);
+        }
+        hti_free(span);
+        return;
+    }
     if (slow) {
         log_slow(spans, span);
     }
