@@ -159,6 +159,19 @@ struct hti_item *hti_inbox_look_ahead(ht_actor *a,
     return leave_with(a, NULL);
 }
 
+/* The news of a cancel is a letter too.  An item for an earlier actor of this
+ * slot is taken so that it is bounced. */
+static bool passes_hold(const ht_actor *a, struct hti_item *item)
+{
+    return item->kind == HTI_ITEM_LETTER || item->kind == HTI_ITEM_REPLY ||
+           item->pid != a->self_pid;
+}
+
+HTI_RARE struct hti_item *hti_inbox_take_unheld(ht_actor *a)
+{
+    return hti_inbox_look_ahead(a, passes_hold);
+}
+
 bool hti_inbox_is_drained(ht_actor *a)
 {
     struct hti_inbox *in = hti_inbox_enter(a);
@@ -264,6 +277,21 @@ static ht_err attach(ht_actor *a)
     return a->has_inbox ? HT_OK : HT_ENOMEM;
 }
 
+/* Gives an inbox to the actor whose callback is running, if it has none. */
+static ht_err attach_in_turn(ht_actor *self)
+{
+    if (self->has_inbox) {
+        return HT_OK;
+    }
+    if (attach(self) != HT_OK) {
+        return HT_ENOMEM;
+    }
+    /* The turn that runs does not look into the inbox. */
+    hti_inbox_of(self)->idle = false;
+    hti_sched_end_turn();
+    return HT_OK;
+}
+
 ht_err hti_inbox_start(ht_actor *a, const ht_actor_spec *spec)
 {
     if (!spec->waits && spec->when_full == HT_REFUSE &&
@@ -306,7 +334,26 @@ void hti_inbox_end(ht_actor *a)
     while ((item = hti_inbox_take(a)) != NULL) {
         hti_item_bounce(a->node, item);
     }
-    in->waits = a->has_inbox = false;
+    in->waits = in->held = a->has_inbox = false;
+}
+
+/* ---- holding ------------------------------------------------------------ */
+
+/* An actor that waits is refused, because its waits leave letters and replies
+ * in HTI_SEEN, where hti_inbox_take_unheld() does not look. */
+ht_err ht_hold(ht_actor *self, bool on)
+{
+    if (!hti_is_current(self) ||
+        (self->has_inbox && hti_inbox_of(self)->waits)) {
+        return HT_EINVAL;
+    }
+    if (on && attach_in_turn(self) != HT_OK) {
+        return HT_ENOMEM;
+    }
+    if (self->has_inbox) {
+        hti_inbox_of(self)->held = on;
+    }
+    return HT_OK;
 }
 
 /* ---- the stash ---------------------------------------------------------- */
@@ -349,15 +396,7 @@ ht_err ht_stash(ht_actor *self, const ht_msg *msg, ht_call call)
         (msg->call != NULL) != (call.id != 0) || hti_layer_answers(self)) {
         return HT_EINVAL;
     }
-    if (!self->has_inbox) {
-        if (attach(self) != HT_OK) {
-            return HT_ENOMEM;
-        }
-        /* The turn that runs does not look into the inbox. */
-        hti_inbox_of(self)->idle = false;
-        hti_sched_end_turn();
-    }
-    return stash(self, msg, call);
+    return attach_in_turn(self) == HT_OK ? stash(self, msg, call) : HT_ENOMEM;
 }
 
 void ht_unstash(ht_actor *self)

@@ -8,6 +8,8 @@
  *
  * - An actor that waits in a callback, or handles batches, must look ahead.
  * - An actor that has put messages aside (the stash) must put them back.
+ * - An actor that holds its messages (ht_hold()) must take letters and replies
+ *   from behind them.
  * - With HT_DROP_OLDEST, senders must remove messages from a full mailbox.
  *
  * For such an actor, items move from the mailbox into the inbox, where they
@@ -49,6 +51,7 @@ struct hti_inbox {
     /* With HT_DROP_OLDEST it guards the lists and the tail of the mailbox. */
     struct hti_spin lock;
     bool waits; /* ht_actor_spec.waits */
+    bool held;  /* ht_hold() */
     bool idle;  /* its last turn has found nothing more to do */
     _Atomic(ht_mailbox_full) when_full; /* reset under the lock */
 
@@ -118,6 +121,8 @@ void hti_inbox_end(ht_actor *actor);
  * return NULL if there is none. */
 struct hti_item *hti_inbox_take(ht_actor *actor);
 ht_msg *hti_inbox_take_message(ht_actor *actor);
+/* Replaces hti_inbox_take() while the actor holds its messages. */
+struct hti_item *hti_inbox_take_unheld(ht_actor *actor);
 /* Removes and returns the oldest item if it is a message.  Otherwise returns
  * NULL. */
 ht_msg *hti_inbox_take_if_message(ht_actor *actor);

@@ -136,7 +136,9 @@ static bool begin_next(ht_actor *a, struct hti_inbox *in)
     if (atomic_load(&a->control) != 0) {
         hti_actor_obey(a);
     }
-    while (a->has_inbox && (item = hti_inbox_take(a)) != NULL) {
+    while (a->has_inbox &&
+           (item = HTI_SELDOM(in->held) ? hti_inbox_take_unheld(a)
+                                        : hti_inbox_take(a)) != NULL) {
         if (item->pid == a->self_pid) {
             hti_inbox_count(a, item);
             begin(a, in, item);
