@@ -1,0 +1,68 @@
+# SPDX-License-Identifier: Apache-2.0
+"""`python -m hardtack proto MODULE` prints the .proto file of a module's actors and entities."""
+
+import argparse
+import asyncio
+import contextlib
+import dataclasses
+import importlib
+import os
+import sys
+from collections.abc import Coroutine
+from typing import Any
+from unittest import mock
+
+from . import blocking, schema
+from .actors import Served
+from .proto import proto_file
+
+
+class _Started(BaseException):
+    """The module has begun its program, so all its classes are defined."""
+
+
+def _refuse(what: object = None, **_: object) -> None:
+    if isinstance(what, Coroutine):
+        what.close()
+    raise _Started(dict(sys.modules))
+
+
+def _load(name: str) -> dict[str, Any]:
+    """Imports a module, but stops it where it would start its program."""
+    with mock.patch.object(asyncio, "run", _refuse), mock.patch.object(blocking.Node, "start", _refuse):
+        try:
+            with contextlib.redirect_stdout(sys.stderr):
+                return vars(importlib.import_module(name))
+        except _Started as started:
+            module = sys.modules[name] = started.args[0][name]  # Hints are resolved through sys.modules.
+            return dict(vars(module))
+
+
+def _is_message(cls: type) -> bool:
+    try:
+        return dataclasses.is_dataclass(cls) and not issubclass(cls, Served) and bool(schema.dataclass_type(cls))
+    except (TypeError, NameError):
+        return False
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(prog="python -m hardtack")
+    proto = parser.add_subparsers(dest="command", required=True).add_parser("proto", help=__doc__)
+    proto.add_argument("module", help="a module's name, or the path of its file")
+    name = parser.parse_args().module
+    if name.endswith(".py"):
+        folder, name = os.path.split(name.removesuffix(".py"))
+        sys.path.insert(0, folder)
+    try:
+        own = [value for value in _load(name).values() if isinstance(value, type) and value.__module__ == name]
+    except ModuleNotFoundError as error:
+        sys.exit(f"hardtack: {error}")
+    served = [cls for cls in own if issubclass(cls, Served) and cls._hardtack_descriptor is None]
+    if not served:
+        sys.exit(f"hardtack: {name} defines no Actor or Entity whose service comes from type hints")
+    package = schema.full_name(served[0]).rpartition(".")[0]
+    print(proto_file(package, served, filter(_is_message, own)), end="")
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,227 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The base classes of a program's actors and entities."""
+
+import contextlib
+import copy
+import dataclasses
+import re
+import types
+import typing
+from collections.abc import Callable
+from typing import TYPE_CHECKING, Any, ClassVar, Self, TypeVar
+
+from . import _native, described, schema, service
+from .link import Effect, Seconds, check_name, current, milliseconds, publication
+from .schema import MessageType, Ref
+
+if TYPE_CHECKING:
+    from .node import Node
+    from .runner import Runner
+
+F = TypeVar("F", bound=Callable[..., Any])
+POST_BYTES_MAX = 64 * 1024 - 16  # the library's limit includes two lengths
+
+
+def cast(function: F) -> F:
+    """Marks a method of an Actor that has no answer.  Its sender does not wait for it."""
+    function._hardtack_cast = True  # type: ignore[attr-defined]
+    return function
+
+
+class Shape:
+    """The protobuf form of a class: its service and, for an entity, its state."""
+
+    def __init__(self, cls: type["Served"]) -> None:
+        descriptor = cls._hardtack_descriptor
+        self.service = service.of_hints(cls) if descriptor is None else described.of_protobuf_class(descriptor, cls)
+        self.state = schema.EMPTY
+        self.defaults: dict[str, Any] = {}
+        if type(cls.concurrency) is not int or cls.concurrency < 1:
+            raise TypeError(f"{cls.__name__}.concurrency must be a positive int, not {cls.concurrency!r}")
+        if issubclass(cls, Entity):
+            self._check_entity(cls)
+            self._define_state(cls)
+
+    def _check_entity(self, cls: type["Entity"]) -> None:
+        if cls.concurrency != 1:
+            raise TypeError(f"{cls.__name__} is an entity, so it cannot set concurrency")
+        for method in self.service.methods:
+            where = f"{cls.__name__}.{method.attribute}"
+            # The library would count such a cast as done before Python has run it.
+            if method.is_cast:
+                raise TypeError(f"{where}: an entity has no cast methods, but callers may cast to all its methods")
+            if method.is_stream:
+                raise TypeError(f"{where}: an entity cannot answer with a stream")
+
+    def _define_state(self, cls: type["Entity"]) -> None:
+        attributes = []
+        for name, hint in typing.get_type_hints(cls, include_extras=True).items():
+            if name.startswith("_") or ClassVar in (hint, typing.get_origin(hint)):
+                continue
+            if hasattr(Entity, name):
+                raise TypeError(f"{cls.__name__}: {name} cannot be stored, because hardtack.Entity uses that name")
+            default = getattr(cls, "__dataclass_fields__", {}).get(name) or getattr(cls, name, schema.NO_DEFAULT)
+            default = schema.default_of(default) if isinstance(default, dataclasses.Field) else default
+            attributes.append((name, hint, default))
+            if default is not schema.NO_DEFAULT:
+                self.defaults[name] = default
+        state = MessageType(schema.full_name(cls) + "State", Entity, types.SimpleNamespace)
+        self.state = schema.define(state, attributes, cls.__name__)
+        _native.encode(state.native, self.defaults)  # fails if a default has the wrong type
+
+    def load(self, entity: "Entity", data: bytes) -> None:
+        """Sets the stored attributes.  Each entity gets its own copy of a default."""
+        stored = vars(_native.decode(self.state.native, data, True))
+        vars(entity).pop("_hardtack_unknown", None)
+        vars(entity).update(copy.deepcopy({n: v for n, v in self.defaults.items() if n not in stored}), **stored)
+
+    def save(self, entity: "Entity") -> bytes:
+        return _native.encode(self.state.native, entity, True)
+
+
+def shape_of(cls: type["Served"]) -> Shape:
+    if "_hardtack_shape" not in vars(cls):
+        cls._hardtack_shape = Shape(cls)
+    return cls._hardtack_shape
+
+
+class _NodeAttribute:
+    """Unlike a property, it lets __init__ assign `self.node`."""
+
+    def __get__(self, served: "Served | None", owner: type) -> "Node":
+        return typing.cast("Node", self if served is None else served._runner().link.face())
+
+
+class Served:
+    """What actors and entities have in common.  Their public methods form a service."""
+
+    _hardtack_base: ClassVar[bool] = True
+    _hardtack_descriptor: ClassVar[Any] = None
+    _hardtack_shape: ClassVar[Shape]
+    _hardtack_runner: Any = None
+
+    concurrency: ClassVar[int] = 1  # how many messages an actor handles at a time
+    node = _NodeAttribute()  # the node on which it runs
+
+    def __init_subclass__(cls, *, service: Any = None, **kwargs: Any) -> None:
+        super().__init_subclass__(**kwargs)
+        if service is not None:
+            cls._hardtack_descriptor = service
+        if "_hardtack_base" not in vars(cls):
+            # A hint may name a class that is defined later.  It is then checked at the first use.
+            with contextlib.suppress(NameError):
+                shape_of(cls)
+
+    def _runner(self) -> "Runner":
+        if self._hardtack_runner is None:
+            raise RuntimeError(f"this {type(self).__name__} does not run on a node")
+        return typing.cast("Runner", self._hardtack_runner)
+
+
+class Actor(Served):
+    """The base of an actor, which `node.spawn()` starts.
+
+    With `service=`, a descriptor that protoc has generated, its methods take and return protobuf's classes.
+    """
+
+    _hardtack_base = True
+
+    @property
+    def ref(self) -> Ref:
+        """The actor's address."""
+        return self._runner().ref
+
+    def on_start(self) -> Any:
+        """Runs before the first message, and may be async.  An exception ends the actor."""
+
+    def on_stop(self) -> Any:
+        """Runs when the actor has ended and its handlers have returned, and may be async."""
+
+    def stop(self, reason: str = "") -> None:
+        """Ends the actor as soon as its running handlers have answered."""
+        self._runner().stop(reason)
+
+    def publish(self, group: str, message: Any) -> None:
+        """Sends a dataclass or a protobuf message to all who have subscribed to the group."""
+        self._runner().link.publish(group, message)
+
+
+class Entity(Served):
+    """The base of an entity, which `node.host()` runs.  Its annotated attributes are its stored state.
+
+    The class takes the keywords `name` (of the type; the default is the class's name in lower case), `version`,
+    `shards` and `idle` (seconds until it sleeps), which mean the same as in C, and `service` as for an Actor.
+    """
+
+    _hardtack_base = True
+    _hardtack_name: ClassVar[str] = ""
+    _hardtack_options: ClassVar[tuple[int, int, int]] = (0, 0, 0)
+
+    def __init_subclass__(
+        cls, *, name: str | None = None, version: int = 0, shards: int = 0, idle: Seconds = 0, **kwargs: Any
+    ) -> None:
+        cls._hardtack_name = cls.__name__.lower() if name is None else name
+        if not re.fullmatch(r"[A-Za-z0-9._-]{1,64}", cls._hardtack_name):
+            raise ValueError(f"the type's name {cls._hardtack_name!r} must be 1 to 64 letters, digits, '.', '_' or '-'")
+        if not 0 <= version < 2**32 or not 0 <= shards <= 4096:
+            raise ValueError(f"{cls.__name__}: version must not be negative, and shards is at most 4096")
+        cls._hardtack_options = (version, shards, min(milliseconds(idle, "idle"), 2**32 - 1))
+        super().__init_subclass__(**kwargs)
+
+    def __new__(cls, *args: Any, **kwargs: Any) -> Self:
+        entity = super().__new__(cls)
+        shape_of(cls).load(entity, b"")
+        return entity
+
+    @property
+    def id(self) -> str:
+        """The entity's id, such as "lamp" for "device/lamp"."""
+        return self._runner().id
+
+    def _effects(self) -> list[Effect]:
+        call, runner = current.get(), self._runner()
+        if call is None or call.runner is not runner or call.effects is None:
+            raise RuntimeError("only a handler of the entity that has not answered yet may do this")
+        return call.effects
+
+    def post(
+        self,
+        method: Callable[..., Any],
+        /,
+        *args: Any,
+        after: Seconds = 0,
+        every: Seconds = 0,
+        name: str = "",
+        **fields: Any,
+    ) -> None:
+        """Stores a call with this call's changes, and makes it later, once.
+
+        `method` is one of this entity, or of `node.entity(cls, id)`.  The post replaces one of the same `name`.
+        """
+        if getattr(method, "__self__", None) is self:
+            to, target = "", shape_of(type(self)).service.method(method.__name__)
+        elif hasattr(method, "_hardtack_post"):
+            to, target = method._hardtack_post()
+        else:
+            raise TypeError(f"post() needs a method of this entity or of node.entity(), not {method!r}")
+        data, every_ms = target.encode_request(args, fields), milliseconds(every, "every")
+        if len(data) > POST_BYTES_MAX:
+            raise ValueError(f"the arguments of the post to {target.name} have more than 64 KiB")
+        if 0 < every_ms < 1000:
+            raise ValueError("every must be at least one second")
+        after_ms = milliseconds(after, "after")
+        name = name and check_name(name, "a post's name")
+        self._effects().append((_native.POST, target.request.native, data, to, target.name, name, after_ms, every_ms))
+
+    def unpost(self, name: str) -> None:
+        """Cancels the post of that name, if there is one."""
+        self._effects().append((_native.UNPOST, None, b"", "", "", check_name(name, "a post's name"), 0, 0))
+
+    def forget(self) -> None:
+        """Resets the state to the defaults, and cancels all posts."""
+        self._effects().append((_native.FORGET, None, b"", "", "", "", 0, 0))
+        shape_of(type(self)).load(self, b"")
+
+    def publish(self, group: str, message: Any) -> None:
+        """Sends a dataclass or a protobuf message to the group's subscribers when this call's changes are stored."""
+        self._effects().append(publication(group, message))

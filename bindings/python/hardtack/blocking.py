@@ -1,0 +1,261 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A node for programs without asyncio.  It has the methods of hardtack.Node, without `await`.
+
+The node's event loop runs in a thread of its own.  Any thread may use the node, and Ctrl-C interrupts a wait.
+Handlers that are not async run in a pool of threads, so they may block and make calls.
+"""
+
+import asyncio
+import contextlib
+import os
+import threading
+from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Iterator
+from concurrent.futures import CancelledError, ThreadPoolExecutor
+from typing import Any, Self, TypeVar
+
+from . import errors, node, proxy, store
+from .actors import Actor, Entity
+from .link import Seconds
+from .schema import Ref
+
+T = TypeVar("T")
+THREADS_MAX = 64  # handlers that run at the same time
+
+
+class _Loop:
+    """An event loop in a thread."""
+
+    def __init__(self) -> None:
+        self.loop, self.pid = asyncio.new_event_loop(), os.getpid()
+        self.thread = threading.Thread(target=self.loop.run_forever, name="hardtack-loop", daemon=True)
+        self.lock = threading.RLock()  # orders new work before the end of the loop
+        self.closed = False
+        self.thread.start()
+
+    def wait(self, function: Callable[..., Awaitable[T]], /, *args: Any, **kwargs: Any) -> T:
+        async def run() -> T:
+            return await function(*args, **kwargs)
+
+        if self.pid != os.getpid():
+            raise errors.Closed("the node belongs to the parent of this process")
+        if threading.current_thread() is self.thread:
+            raise RuntimeError("an async handler would block its own loop; it must await the methods of self.node")
+        with self.lock:
+            if self.closed:
+                raise errors.Closed("the node is closed")
+            future = asyncio.run_coroutine_threadsafe(run(), self.loop)
+        try:
+            return future.result()
+        except CancelledError:
+            raise errors.Closed("the node is closed") from None
+        finally:
+            future.cancel()
+
+    def call(self, function: Callable[..., T], /, *args: Any, **kwargs: Any) -> T:
+        async def run() -> T:
+            return function(*args, **kwargs)
+
+        return function(*args, **kwargs) if threading.current_thread() is self.thread else self.wait(run)
+
+    def iterate(self, items: AsyncIterator[T]) -> Iterator[T]:
+        try:
+            while True:
+                try:
+                    yield self.wait(anext, items)
+                except StopAsyncIteration:
+                    return
+        finally:
+            # A generator that is still running has been cancelled, and closes itself.
+            with contextlib.suppress(errors.Closed, RuntimeError):
+                self.wait(getattr(items, "aclose"))  # noqa: B009
+
+    def close(self) -> None:
+        async def finish() -> None:
+            tasks = asyncio.all_tasks() - {asyncio.current_task()}
+            for task in tasks:
+                task.cancel()
+            if tasks:
+                await asyncio.wait(tasks, timeout=node.LAST_TASKS_WAIT)
+            await self.loop.shutdown_asyncgens()
+            self.loop.call_soon(self.loop.stop)
+
+        with self.lock:
+            if self.closed:
+                return
+            self.closed = True
+            asyncio.run_coroutine_threadsafe(finish(), self.loop)
+        self.thread.join()
+        self.loop.close()
+
+
+class Method:
+    """One method of a proxy."""
+
+    def __init__(self, loop: _Loop, method: proxy.Method) -> None:
+        self._loop, self._method, self._hardtack_post = loop, method, method._hardtack_post
+
+    def __call__(self, /, *args: Any, **fields: Any) -> Any:
+        return self._loop.wait(self._method, *args, **fields)
+
+    def cast(self, /, *args: Any, **fields: Any) -> None:
+        self._loop.wait(self._method.cast, *args, **fields)
+
+    def stream(self, /, *args: Any, **fields: Any) -> Iterator[Any]:
+        return self._loop.iterate(self._method.stream(*args, **fields))
+
+
+class Proxy:
+    """Stands for an actor, an entity or a group.  Each attribute is one of its methods."""
+
+    def __init__(self, loop: _Loop, inner: proxy.Proxy) -> None:
+        self._loop, self._inner = loop, inner
+
+    def __repr__(self) -> str:
+        return repr(self._inner)
+
+    def __getattr__(self, name: str) -> Method:
+        if name.startswith("_"):
+            raise AttributeError(name)
+        return Method(self._loop, getattr(self._inner, name))
+
+
+class Store:
+    """The blocking form of hardtack.Store."""
+
+    def __init__(self, loop: _Loop, inner: store.Store) -> None:
+        self._loop, self._inner = loop, inner
+
+    def get(self, key: str) -> bytes | None:
+        return self._loop.wait(self._inner.get, key)
+
+    def entry(self, key: str) -> store.Entry | None:
+        return self._loop.wait(self._inner.entry, key)
+
+    def entries(self, prefix: str = "") -> Iterator[store.Entry]:
+        return self._loop.iterate(self._inner.entries(prefix))
+
+    def put(self, key: str, value: bytes | str, *, ttl: Seconds = 0) -> int:
+        return self._loop.wait(self._inner.put, key, value, ttl=ttl)
+
+    def swap(
+        self, key: str, expected: bytes | str | store.Entry | None, value: bytes | str | None, *, ttl: Seconds = 0
+    ) -> bool:
+        return self._loop.wait(self._inner.swap, key, expected, value, ttl=ttl)
+
+    def delete(self, key: str) -> bool:
+        return self._loop.wait(self._inner.delete, key)
+
+    def watch(
+        self, key: str | None = None, *, prefix: str | None = None, after: int | None = None
+    ) -> Iterator[store.Change]:
+        return self._loop.iterate(self._inner.watch(key, prefix=prefix, after=after))
+
+
+class Node:
+    """The blocking form of hardtack.Node.  Open it with `with`."""
+
+    def __init__(self, config: str | os.PathLike[str] | None = None, /, **keywords: Any) -> None:
+        self._node = node.Node(config, **keywords)
+        self._started: _Loop | None = None
+
+    @property
+    def _loop(self) -> _Loop:
+        if self._started is None:
+            raise errors.Closed("the node is not open; use `with` or start()")
+        return self._started
+
+    @property
+    def name(self) -> str:
+        return self._node.name
+
+    @property
+    def port(self) -> int:
+        return self._node.port
+
+    @property
+    def erlang_port(self) -> int:
+        return self._node.erlang_port
+
+    @property
+    def store(self) -> Store:
+        return Store(self._loop, self._node.store)
+
+    def start(self) -> Self:
+        if self._started is not None:
+            raise RuntimeError("a node can be started only once")
+        loop = self._started = _Loop()
+        try:
+            link = loop.wait(self._node.start)._link
+        except BaseException:
+            loop.close()
+            raise
+        link.threads = ThreadPoolExecutor(THREADS_MAX, "hardtack-handler")
+        link.face = lambda: self._node if threading.current_thread() is loop.thread else self
+        return self
+
+    def close(self) -> None:
+        loop = self._started
+        if loop is not None and not loop.closed and loop.pid == os.getpid():
+            with contextlib.suppress(errors.Closed):  # Another thread may be closing it too.
+                loop.wait(self._node.close)
+            loop.close()
+            if self._node._link.threads is not None:
+                self._node._link.threads.shutdown(wait=False)
+
+    def __enter__(self) -> Self:
+        return self.start()
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
+
+    def serve(self) -> None:
+        inner, call_soon = self._node, self._loop.loop.call_soon_threadsafe
+        with node.catching_signals(lambda: call_soon(inner._begin_close), lambda: call_soon(inner._reload_quietly)):
+            with contextlib.suppress(errors.Closed):
+                self._loop.wait(inner.serve)
+            self.close()
+
+    def ready(self) -> None:
+        self._loop.wait(self._node.ready)
+
+    def reload(self) -> None:
+        self._loop.call(self._node.reload)
+
+    def connect(self, address: str, *, timeout: Seconds | None = None) -> None:
+        self._loop.wait(self._node.connect, address, timeout=timeout)
+
+    def spawn(self, actor: Actor, *, name: str | None = None, groups: Iterable[str] = (), mailbox: int = 0) -> Ref:
+        return self._loop.call(self._node.spawn, actor, name=name, groups=groups, mailbox=mailbox)
+
+    def host(self, cls: type[Entity]) -> None:
+        self._loop.call(self._node.host, cls)
+
+    def actor(self, target: str | Ref, service: Any = None, **options: Any) -> Proxy:
+        return Proxy(self._loop, self._node.actor(target, service, **options))
+
+    def entity(self, cls: type[Entity] | str, id: str, **options: Any) -> Proxy:
+        return Proxy(self._loop, self._node.entity(cls, id, **options))
+
+    def group(self, name: str, service: Any = None, **options: Any) -> Proxy:
+        return Proxy(self._loop, self._node.group(name, service, **options))
+
+    def members(self, group: str) -> list[Ref]:
+        return self._node.members(group)
+
+    def join(self, group: str, ref: Ref) -> None:
+        self._node.join(group, ref)
+
+    def leave(self, group: str, ref: Ref) -> None:
+        self._node.leave(group, ref)
+
+    def monitor(self, target: str | Ref) -> node.Exit:
+        return self._loop.wait(self._node.monitor, target)
+
+    def stop(self, target: str | Ref, reason: str = "") -> None:
+        self._node.stop(target, reason)
+
+    def publish(self, group: str, message: Any) -> None:
+        self._node.publish(group, message)
+
+    def subscribe(self, group: str, cls: Any = None) -> Iterator[Any]:
+        return self._loop.iterate(self._node.subscribe(group, cls))

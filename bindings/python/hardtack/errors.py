@@ -1,0 +1,286 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The exceptions of the package, and their way from a handler to its caller.
+
+Only a code and a short text travel between nodes.  Nothing is pickled.
+"""
+
+import re
+from typing import Any, ClassVar
+
+from . import _native
+
+REASON_BYTES = 512  # the library cuts a longer reason
+# A Python handler's reason is "KeyError: 'power' (py@one #17)".
+PYTHON_REASON = re.compile(r"(\w+)(?:: (.*))? \((\S+@\S+) #\d+\)", re.DOTALL)
+
+_by_code: dict[int, type["Error"]] = {}
+_by_name: dict[str, type["Error"]] = {}  # the program's own classes
+
+
+class Error(Exception):
+    """The base of all errors of Hardtack, and of those that a program defines.
+
+    If a handler raises a subclass of the program's own, the caller gets its
+    class of the same name, provided that it has defined one.
+    """
+
+    code: ClassVar[str] = "HT_EFAILED"  # the name of the error in C
+    reason: str = ""  # the text that the other side has sent
+    _received = False
+
+    def __init_subclass__(cls, **kwargs: Any) -> None:
+        super().__init_subclass__(**kwargs)
+        if cls.__module__ == __name__:
+            _by_code[_native.ERRORS[cls.code][0]] = cls
+        else:
+            _by_name[cls.__name__] = cls
+
+
+class NoMemory(Error):
+    """A node has run out of memory."""
+
+    code = "HT_ENOMEM"
+
+
+class Invalid(Error):
+    """The library refuses an argument."""
+
+    code = "HT_EINVAL"
+
+
+class Busy(Error):
+    """A mailbox or a send queue is full.  The message was not sent."""
+
+    code = "HT_EBUSY"
+
+
+class Timeout(Error, TimeoutError):
+    """No answer came in time.  The call may have taken effect."""
+
+    code = "HT_ETIMEDOUT"
+
+
+class Exists(Error):
+    """The name is taken."""
+
+    code = "HT_EEXIST"
+
+
+class NotFound(Error):
+    """Something that was named does not exist."""
+
+    code = "HT_ENOENT"
+
+
+class NoAccess(Error):
+    """A file's permissions refuse the access."""
+
+    code = "HT_EACCES"
+
+
+class AddressInUse(Error):
+    """The address to listen on is in use."""
+
+    code = "HT_EADDRINUSE"
+
+
+class InputOutput(Error):
+    """Input or output has failed."""
+
+    code = "HT_EIO"
+
+
+class Closed(Error):
+    """The node is not open."""
+
+    code = "HT_ECLOSED"
+
+
+class NoActor(Error):
+    """The actor does not exist, or has ended."""
+
+    code = "HT_ENOPROC"
+
+
+class NotConnected(Error):
+    """The actor's node is not connected.  The message was not sent."""
+
+    code = "HT_ENOCONN"
+
+
+class NodeDown(Error):
+    """The actor's node was lost.  The call may have taken effect."""
+
+    code = "HT_ENODEDOWN"
+
+
+class BadProtocol(Error):
+    """A peer has broken the protocol."""
+
+    code = "HT_EPROTO"
+
+
+class AuthenticationFailed(Error):
+    """The peer has another cookie or an untrusted certificate."""
+
+    code = "HT_EAUTH"
+
+
+class NoMethod(Error, AttributeError):
+    """The actor has no such method."""
+
+    code = "HT_ENOVARIANT"
+
+
+class BadArguments(Error):
+    """The arguments do not fit the method."""
+
+    code = "HT_EARGS"
+
+
+class Overloaded(Error):
+    """The actor is overloaded.  The call had no effect."""
+
+    code = "HT_EOVERLOAD"
+
+
+class Failed(Error):
+    """The handler has failed."""
+
+    code = "HT_EFAILED"
+
+
+class Expired(Error):
+    """The request expired before it was handled."""
+
+    code = "HT_EEXPIRED"
+
+
+class Cancelled(Error):
+    """Something other than the caller's task has cancelled the call."""
+
+    code = "HT_ECANCELLED"
+
+
+class Denied(Error):
+    """The caller lacks the right."""
+
+    code = "HT_EDENIED"
+
+
+class TooBig(Error):
+    """A message or a state is too large."""
+
+    code = "HT_ETOOBIG"
+
+
+class BadConfiguration(Error):
+    """A setting is wrong."""
+
+    code = "HT_ECONFIG"
+
+
+class TlsFailed(Error):
+    """TLS has failed."""
+
+    code = "HT_ETLS"
+
+
+class Unresolved(Error):
+    """A host name does not resolve."""
+
+    code = "HT_ERESOLVE"
+
+
+class Duplicate(Error):
+    """Another connection to that node was kept."""
+
+    code = "HT_EDUPLICATE"
+
+
+class SameNode(Error):
+    """The address is that of this node."""
+
+    code = "HT_ESELF"
+
+
+class WrongNode(Error):
+    """The peer is not the node that was dialled."""
+
+    code = "HT_ENAME"
+
+
+class Unsupported(Error):
+    """The peer or this build does not support the request."""
+
+    code = "HT_EUNSUPPORTED"
+
+
+class BreakerOpen(Error):
+    """A circuit breaker is open."""
+
+    code = "HT_EBREAKER"
+
+
+class DiskFull(Error):
+    """A disk is full."""
+
+    code = "HT_ENOSPC"
+
+
+class NotLeader(Error):
+    """The member does not lead its group."""
+
+    code = "HT_ENOTLEADER"
+
+
+class OutcomeUnknown(Error):
+    """The request may or may not have taken effect."""
+
+    code = "HT_EUNKNOWN"
+
+
+class Corrupt(Error):
+    """Stored data is damaged."""
+
+    code = "HT_ECORRUPT"
+
+
+def number(cls: type[Error]) -> int:
+    """Returns the value that the class's error has in C."""
+    return _native.ERRORS.get(cls.code, _native.ERRORS[Error.code])[0]
+
+
+def from_code(code: int, data: bytes, context: str = "") -> Error:
+    """Makes the exception for an error of the library or of another actor."""
+    reason = data.decode(errors="replace")
+    raised = PYTHON_REASON.fullmatch(reason)
+    if raised and raised[1] in _by_name:
+        # The class's own __init__ may want arguments that did not travel.
+        error = Exception.__new__(_by_name[raised[1]])
+        error.args = (raised[2],) if raised[2] else ()
+    else:
+        cls = _by_code.get(code, Failed)
+        text = reason or _native.ERRORS[cls.code][1]
+        error = cls(f"{context}: {text}" if context else text)
+    error.reason, error._received = reason, True
+    return error
+
+
+def from_failure(failure: _native.Failure, context: str = "") -> Error:
+    return from_code(failure.args[0], failure.args[1], context)
+
+
+def to_code(error: BaseException, origin: str) -> tuple[int, str]:
+    """Returns the code and the reason with which a handler's exception fails its call."""
+    # An error that the handler has only let through keeps no code: "Busy" would
+    # tell the caller that nothing was done.
+    own = isinstance(error, Error) and not (error._received and type(error).__module__ == __name__)
+    try:
+        text = str(error)
+    except Exception:  # noqa: BLE001
+        text = "(it cannot be printed)"
+    head = f"{type(error).__name__}: {text}" if text else type(error).__name__
+    tail = f" ({origin})"
+    cut = head.replace("\0", "?").encode(errors="replace")[: REASON_BYTES - 1 - len(tail.encode())]
+    return number(type(error) if own and isinstance(error, Error) else Failed), cut.decode(errors="ignore") + tail

@@ -1,0 +1,238 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Connects one asyncio loop with one running node: requests go down, and events come up.
+
+Only the loop's thread may use a link, unless a comment says otherwise.
+"""
+
+import asyncio
+import collections
+import contextlib
+import contextvars
+import dataclasses
+import datetime
+import itertools
+import math
+import time
+from collections.abc import Callable, Iterator
+from concurrent.futures import Executor
+from typing import TYPE_CHECKING, Any, TypeAlias
+
+from . import _native, described, errors, schema
+from .service import MethodType, ServiceType
+
+if TYPE_CHECKING:
+    from .runner import Runner
+
+Seconds: TypeAlias = float | datetime.timedelta
+Effect: TypeAlias = "_native._Effect"
+Result: TypeAlias = tuple[int, bytes]  # an ht_err, and the reply or the reason
+INFINITE = 2**32 - 1
+CLOSED: Result = (errors.number(errors.Closed), b"the node is closed")
+REPLY, MESSAGE = _native.REPLY, _native.MESSAGE
+
+
+class Call:
+    """A message that a Python actor has received, until it is finished."""
+
+    __slots__ = ("cancelled", "data", "deadline", "effects", "id", "method", "pid", "runner", "task", "trace")
+
+    def __init__(
+        self, runner: "Runner", id: int, method: MethodType, data: bytes, left_ms: int, trace: bytes | None
+    ) -> None:
+        self.runner, self.id, self.method, self.data, self.trace = runner, id, method, data, trace
+        self.pid = runner.pid  # the actor that makes the handler's calls
+        self.deadline = None if left_ms == INFINITE else time.monotonic() + left_ms / 1000
+        self.effects: list[Effect] | None = None  # of an entity, while its handler runs
+        self.task: asyncio.Task[Any] | None = None  # set when the handler has begun
+        self.cancelled = False
+
+
+# The message that the running code handles.  Tasks that a handler starts inherit it.
+current: contextvars.ContextVar[Call | None] = contextvars.ContextVar("hardtack_call", default=None)
+
+
+def milliseconds(value: Seconds, what: str) -> int:
+    seconds = value.total_seconds() if isinstance(value, datetime.timedelta) else value
+    if not isinstance(seconds, int | float):
+        raise TypeError(f"{what} must be a number of seconds or a timedelta, not {type(value).__name__}")
+    if not 0 <= seconds < 1e12:
+        raise ValueError(f"{what} must be a time from 0 on, not {value!r}")
+    return math.ceil(round(seconds * 1000, 6))
+
+
+def timeout_ms(timeout: Seconds | None) -> int:
+    """None is 0, which selects the library's default, and math.inf is no limit."""
+    if timeout is None or timeout == math.inf:
+        return 0 if timeout is None else INFINITE
+    return min(max(milliseconds(timeout, "timeout"), 1), INFINITE - 1)
+
+
+def check_name(name: str, what: str) -> str:
+    if not isinstance(name, str):
+        raise TypeError(f"{what} must be a str, not {type(name).__name__}")
+    if not 1 <= len(name.encode()) <= 255 or "\0" in name:
+        raise ValueError(f"{what} must have 1 to 255 bytes and no NUL: {name[:80]!r}")
+    return name
+
+
+def publication(group: str, message: Any) -> Effect:
+    if dataclasses.is_dataclass(message) and not isinstance(message, type):
+        form = schema.dataclass_type(type(message))
+        data = _native.encode(form.native, message)
+    elif hasattr(message, "SerializeToString"):
+        form, data = described.protobuf_type(message.DESCRIPTOR), message.SerializeToString()
+    else:
+        raise TypeError(f"publish() needs a dataclass or a protobuf message, not {type(message).__name__}")
+    return (_native.PUBLISH, form.native, data, check_name(group, "a group"), type(message).__name__, "", 0, 0)
+
+
+@contextlib.contextmanager
+def translated(context: str = "") -> Iterator[None]:
+    """Turns the extension's exception into the public one."""
+    try:
+        yield
+    except _native.Failure as failure:
+        raise errors.from_failure(failure, context) from None
+
+
+class Link:
+    def __init__(self, path: str | None, settings: tuple[tuple[str, str, str], ...], stuck_ms: int) -> None:
+        self.loop = asyncio.get_running_loop()
+        with translated():
+            self.bridge, self._bell, self.name, self.port, self.erlang_port = _native.start(path, settings, stuck_ms)
+        self.face: Callable[[], Any] = lambda: None  # returns the Node that handlers see
+        self.threads: Executor | None = None  # runs the handlers that are not async
+        self.runners: dict[int, Runner] = {}  # by pid
+        self.wakers: dict[int, Callable[[int, str, bytes], Runner]] = {}  # by the number of an entity type
+        self.hosted: set[str] = set()  # the entity types, until the node has announced itself
+        self.tasks: set[asyncio.Task[Any]] = set()  # the loop keeps only weak references
+        self.services: dict[bytes, ServiceType] = {}  # descriptions, by the actor that has given them
+        self.describing: dict[bytes | str, asyncio.Task[ServiceType]] = {}
+        self.tracebacks: collections.OrderedDict[str, str] = collections.OrderedDict()  # by reason
+        self.failures = itertools.count(1)
+        self.stopped = asyncio.Event()
+        self._futures: dict[int, asyncio.Future[Result]] = {}
+        self._tokens = itertools.count(1)
+        self._events: collections.deque[_native._Event] = collections.deque()
+        # Handlers must not see the context variables of whoever has opened the node.
+        contextvars.Context().run(self.loop.add_reader, self._bell, self._take)
+
+    # ---- events --------------------------------------------------------------
+
+    def _take(self) -> None:
+        events = self._events
+        try:
+            events.extend(_native.take(self.bridge))
+        except _native.Failure:
+            return  # This is a child of fork(), and the events are its parent's.
+        try:
+            while events:
+                kind, pid, id, code, data, left_ms, trace = events.popleft()
+                if kind == REPLY:
+                    future = self._futures.pop(id, None)
+                    if future is not None and not future.done():
+                        future.set_result((code, data))
+                elif kind == MESSAGE:
+                    self.runners[pid].receive(id, code, data, left_ms, trace)
+                else:
+                    self._take_rare(kind, pid, id, code, data)
+        finally:
+            if events:  # Ctrl-C has interrupted a handler.
+                self.loop.call_soon(self._take)
+
+    def _take_rare(self, kind: int, pid: int, id: int, code: int, data: bytes) -> None:
+        if kind == _native.WAKE:
+            self.runners[pid] = self.wakers[id](pid, data[:code].decode(errors="replace"), data[code:])
+        elif kind == _native.CANCEL:
+            self.runners[pid].cancel(id, data)
+        elif kind == _native.WRITABLE:
+            self.runners[pid].writable(id)
+        elif kind == _native.END:
+            self.runners.pop(pid).end(drained=code == _native.EXIT_DRAINED)
+        elif kind == _native.STOPPED:
+            self.loop.remove_reader(self._bell)
+            _native.join(self.bridge)
+            for future in self._futures.values():
+                if not future.done():
+                    future.set_result(CLOSED)
+            self._futures.clear()
+            self.stopped.set()
+
+    def start_task(self, coroutine: Any, context: contextvars.Context | None = None) -> asyncio.Task[Any]:
+        """The coroutine must remove its task from `tasks`, which is cheaper than a callback."""
+        task = self.loop.create_task(coroutine, context=context)
+        if not task.done():
+            self.tasks.add(task)
+        return task
+
+    # ---- requests ------------------------------------------------------------
+
+    def expect(self) -> tuple[int, asyncio.Future[Result]]:
+        """Returns a new token, and the future that its event REPLY will complete."""
+        token = next(self._tokens)
+        future = self._futures[token] = self.loop.create_future()
+        return token, future
+
+    def forget(self, token: int) -> None:
+        self._futures.pop(token, None)
+
+    async def ask(
+        self,
+        verb: int,
+        to: "_native.Destination",
+        method: MethodType | None,
+        data: bytes = b"",
+        ms: int = 0,
+        stream: int = 0,
+    ) -> Result:
+        """Makes a request in the name of the actor whose handler is running.  Cancelling the task cancels it."""
+        if asyncio.get_running_loop() is not self.loop:
+            raise RuntimeError("the node was opened in another event loop; threads can use hardtack.blocking.Node")
+        pid, trace, call = 0, None, current.get()
+        if call is not None:
+            trace = call.trace
+            if verb <= _native.CAST and call.runner.link is self and not call.runner.ended:
+                pid = call.pid
+            if call.deadline is not None and ms != INFINITE:
+                left = max(1, math.ceil((call.deadline - time.monotonic()) * 1000))
+                ms = min(ms, left) if ms else left
+        name, request, reply = (method.name, method.request.native, method.reply.native) if method else ("", None, None)
+        token = next(self._tokens)
+        try:
+            _native.ask(self.bridge, to, name, request, reply, data, ms, trace, verb, pid, token, stream)
+        except _native.Failure as failure:
+            return failure.args[0], failure.args[1]
+        future: asyncio.Future[Result] = self.loop.create_future()
+        self._futures[token] = future
+        try:
+            return await future
+        except BaseException:
+            self.forget(token)
+            with contextlib.suppress(_native.Failure):
+                _native.cancel(self.bridge, pid, token)
+            raise
+
+    def destination(
+        self,
+        target: str | schema.Ref | None,
+        group: str | None = None,
+        key: bytes | None = None,
+        tries: int = 1,
+        retry: int = 0,
+    ) -> "_native.Destination":
+        """Any thread may call it."""
+        name, ref = (None, target) if isinstance(target, schema.Ref) else (target, schema.Ref(b"", 0))
+        try:
+            return _native.destination(self.bridge, name, group, ref.instance, ref.pid, key, tries, retry)
+        except _native.Failure as failure:
+            raise errors.from_failure(failure, str(target or group)) from None
+
+    def publish(self, group: str, message: Any) -> None:
+        """Any thread may call it."""
+        with translated(f"publishing to {group}"):
+            _native.publish(self.bridge, publication(group, message))
+
+    def announce(self) -> None:
+        self.hosted.clear()
+        with translated():
+            _native.announce(self.bridge)

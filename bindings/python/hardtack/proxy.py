@@ -1,0 +1,233 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Proxies, whose attributes are the methods of another actor."""
+
+import asyncio
+import contextlib
+import contextvars
+import functools
+import time
+from collections.abc import AsyncIterator
+from typing import Any
+
+from . import _native, described, errors, service
+from .actors import Actor
+from .link import INFINITE, Link, current, translated
+from .schema import Ref
+from .service import MethodType, ServiceType
+
+TRACEBACK_ACTOR, TRACEBACK_MS = "hardtack.python", 200
+SERVICES_MAX = 4096  # actors whose descriptions a node remembers
+CAST_MS, CAST_PAUSE_MAX = 5000, 0.02  # how long a cast waits for room, and its longest pause in seconds
+BUSY, END_OF_STREAM = errors.number(errors.Busy), errors.number(errors.Closed)
+CALL = _native.CALL
+
+
+class Tracebacks(Actor):
+    """The actor hardtack.python.  It gives a failure's traceback to callers that may administer the node."""
+
+    def traceback(self, reason: str) -> str:
+        return self._runner().link.tracebacks.get(reason, "")
+
+
+@functools.cache
+def _method(cls: type, name: str) -> MethodType:
+    return service.of_hints(cls).method(name)
+
+
+async def failure(link: Link, code: int, data: bytes, context: str) -> errors.Error:
+    """Makes the exception of a failed call.  If a Python handler has raised it, its traceback is a note."""
+    error = errors.from_code(code, data, context)
+    raised = errors.PYTHON_REASON.fullmatch(error.reason)
+    if raised:
+        method = _method(Tracebacks, "Traceback")
+        with contextlib.suppress(errors.Error, ValueError):
+            to = link.destination(f"{raised[3]}:{TRACEBACK_ACTOR}")
+            code, data = await link.ask(CALL, to, method, method.encode_request((error.reason,), {}), TRACEBACK_MS)
+            if not code and (text := method.decode_reply(data)):
+                error.add_note(f"\nOn {raised[3]}:\n{text.rstrip()}")
+    return error
+
+
+class Target:
+    """Where a proxy's messages go, and which service is there."""
+
+    def __init__(
+        self,
+        link: Link,
+        to: "_native.Destination",
+        label: str,
+        fixed: ServiceType | None,
+        ms: int,
+        *,
+        by_name: bool = False,
+        group: str | None = None,
+    ) -> None:
+        self.link, self.to, self.label, self.fixed, self.ms, self.by_name = link, to, label, fixed, ms, by_name
+        self.group = group  # if it is set, each message goes to all members
+        self.entity_type = label.partition("/")[0] if by_name and "/" in label else None
+        self._latest: ServiceType | None = None
+
+    def locate(self) -> bytes:
+        try:
+            return _native.locate(self.link.bridge, self.to)
+        except _native.Failure as failure:
+            raise errors.from_failure(failure, self.label) from None
+
+    async def service(self, key: bytes) -> ServiceType:
+        """Returns the service of the actor that locate() has found, which is asked only once."""
+        link = self.link
+        found = link.services.get(key) if key else self._latest
+        if found is None:
+            # Calls share one question, and go on in their order.
+            asked = key or self.label
+            if asked not in link.describing:
+                link.describing[asked] = task = link.loop.create_task(
+                    self._describe(key), context=contextvars.Context()
+                )
+                task.add_done_callback(lambda task: (link.describing.pop(asked), task.cancelled() or task.exception()))
+            try:
+                async with asyncio.timeout(self.ms / 1000 if 0 < self.ms < INFINITE else None):
+                    found = await asyncio.shield(link.describing[asked])
+            except TimeoutError:
+                raise errors.Timeout(f"{self.label} was not described in time") from None
+        self._latest = found
+        return found
+
+    async def _describe(self, key: bytes) -> ServiceType:
+        link, method = self.link, _method(described.Admin, "Describe")
+        if self.by_name and not self.label.startswith("group:"):
+            node, colon, name = self.label.rpartition(":")
+            target = {"node": node, "name": name} if "@" in node and colon and not key else {"name": self.label}
+        elif key:
+            with translated(self.label):
+                target = {"ref": _native.format_ref(link.bridge, self.to)}
+        else:
+            raise errors.NoActor(f"{self.label} has no actor")
+        code, data = await link.ask(CALL, link.destination("hardtack.admin"), method, method.encode_request((), target))
+        description = method.decode_reply(data) if not code else None
+        if description is None or description.error:
+            if description is not None:
+                name = "HT_ENOPROC" if description.error == "HT_ENOENT" else description.error
+                code, data = _native.ERRORS.get(name, (0,))[0], description.reason.encode()
+            raise errors.from_code(code, data, self.label)
+        if not description.service:
+            raise errors.Unsupported(f"{self.label} does not describe a service; pass its descriptor as service=")
+        found = described.of_description(description)
+        if key:
+            link.services[key] = found
+            if len(link.services) > SERVICES_MAX:
+                del link.services[next(iter(link.services))]
+        return found
+
+    def members(self) -> list["Target"]:
+        with translated(self.label):
+            refs = [Ref(*row) for row in _native.members(self.link.bridge, self.group or "")]
+        return [Target(self.link, self.link.destination(ref), repr(ref), self.fixed, self.ms) for ref in refs]
+
+
+class Method:
+    """One method of a proxy.  Await its call, or use cast() or stream()."""
+
+    def __init__(self, target: Target, name: str) -> None:
+        self._target, self._name = target, name
+        self._type = target.fixed.method(name) if target.fixed else None
+        self._key = b""  # the actor that has described _type
+
+    def __repr__(self) -> str:
+        return f"<method {self._name} of {self._target.label}>"
+
+    async def _find(self) -> MethodType:
+        target = self._target
+        if target.entity_type in target.link.hosted:
+            target.link.announce()  # In a subprocess, the type would otherwise wait for serve().
+        if target.fixed is None:
+            key = target.locate()
+            if key != self._key or self._type is None:
+                self._type, self._key = (await target.service(key)).method(self._name), key
+        assert self._type is not None
+        return self._type
+
+    def _of_members(self) -> list["Method"]:
+        return [Method(member, self._name) for member in self._target.members()]
+
+    async def __call__(self, /, *args: Any, **fields: Any) -> Any:
+        """Calls the method and returns its result."""
+        target = self._target
+        if target.group is not None:
+            return await asyncio.gather(*(m(*args, **fields) for m in self._of_members()), return_exceptions=True)
+        method = await self._find()
+        if method.is_cast:
+            return await self.cast(*args, **fields)
+        if method.is_stream:
+            raise TypeError(f"{method.name} answers with a stream; use {self._name}.stream()")
+        code, data = await target.link.ask(CALL, target.to, method, method.encode_request(args, fields), target.ms)
+        if code:
+            raise await failure(target.link, code, data, f"{method.name} of {target.label}")
+        return method.decode_reply(data)
+
+    async def cast(self, /, *args: Any, **fields: Any) -> None:
+        """Sends the message, and returns when it is on its way.  It waits for room in a full mailbox."""
+        target = self._target
+        if target.group is not None:
+            for result in await asyncio.gather(
+                *(m.cast(*args, **fields) for m in self._of_members()), return_exceptions=True
+            ):
+                if isinstance(result, BaseException) and not isinstance(result, errors.NoActor | errors.NotConnected):
+                    raise result
+            return
+        method = await self._find()
+        if not method.is_cast and target.entity_type is None:
+            raise TypeError(f"{method.name} of {target.label} has an answer, so it must be called")
+        data, pause = method.encode_request(args, fields), 0.001
+        end = time.monotonic() + (target.ms or CAST_MS) / 1000
+        while True:
+            code, reason = await target.link.ask(_native.CAST, target.to, method, data)
+            if code != BUSY or time.monotonic() > end:
+                break
+            await asyncio.sleep(pause)
+            pause = min(2 * pause, CAST_PAUSE_MAX)
+        if code:
+            raise errors.from_code(code, reason, f"{method.name} of {target.label}")
+
+    async def stream(self, /, *args: Any, **fields: Any) -> AsyncIterator[Any]:
+        """Calls a method that answers with a stream.  Leaving the loop cancels the call."""
+        target, method = self._target, await self._find()
+        link, context, call = target.link, f"{method.name} of {target.label}", current.get()
+        if method.is_cast or target.group is not None:
+            raise TypeError(f"{context} has no stream")
+        data, types = method.encode_request(args, fields), (method.request.native, method.reply.native)
+        with translated(context):
+            ms, trace = target.ms % INFINITE, call.trace if call else None
+            stream = _native.stream_open(link.bridge, target.to, method.name, *types, data, ms, trace)
+        try:
+            while True:
+                code, data = await link.ask(_native.NEXT, target.to, method, stream=stream)
+                if code == END_OF_STREAM and not data:
+                    return
+                if code:
+                    raise await failure(link, code, data, context)
+                yield method.decode_reply(data)
+        finally:
+            with contextlib.suppress(_native.Failure):
+                _native.stream_close(link.bridge, stream)
+
+    def _hardtack_post(self) -> tuple[str, MethodType]:
+        if self._target.entity_type is None or self._target.fixed is None or self._type is None:
+            raise TypeError(f"post() needs a method of an entity whose class or service is given, not {self!r}")
+        return self._target.label, self._type
+
+
+class Proxy:
+    """Stands for an actor, an entity or a group.  Each attribute is one of its methods."""
+
+    def __init__(self, target: Target) -> None:
+        self._target = target
+
+    def __repr__(self) -> str:
+        return f"<proxy of {self._target.label}>"
+
+    def __getattr__(self, name: str) -> Method:
+        if name.startswith("_"):
+            raise AttributeError(name)
+        method = vars(self)[name] = Method(self._target, name)
+        return method

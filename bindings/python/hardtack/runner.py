@@ -1,0 +1,337 @@
+# SPDX-License-Identifier: Apache-2.0
+# ruff: noqa: BLE001
+"""Runs the handlers of one actor or awake entity on the node's loop."""
+
+import asyncio
+import collections
+import contextlib
+import contextvars
+import inspect
+import logging
+import traceback
+from collections.abc import AsyncGenerator, Callable
+from typing import Any
+
+from . import _native, errors
+from .actors import Actor, Entity, Served, shape_of
+from .link import Call, Effect, Link, current
+from .schema import Ref
+
+log = logging.getLogger("hardtack")
+TRACEBACKS_MAX, TRACEBACK_CHARACTERS_MAX = 100, 16384
+BUSY, GONE, SINGLE = (errors.number(cls) for cls in (errors.Busy, errors.NotFound, errors.Unsupported))
+_END = object()
+
+
+class Runner:
+    """Takes the actor's messages in order, and finishes each exactly once."""
+
+    def __init__(self, link: Link, served: Served, pid: int, label: str) -> None:
+        self.link, self.served, self.pid, self.label = link, served, pid, label
+        self.ref, self.id = Ref(b"", pid), ""
+        self.methods = shape_of(type(served)).service.methods
+        self.ended = False
+        self._room = served.concurrency  # how many more handlers may begin
+        self._waiting: collections.deque[Call] = collections.deque()
+        self._calls: dict[int, Call] = {}  # by id; casts have none
+        self._running: set[Call] = set()  # in a task
+        self._writable: dict[int, asyncio.Event] = {}  # by the id of a stream's call
+        self._stop_reason: str | None = None
+        self._hook: asyncio.Task[None] | None = None
+        self._pumping = False
+        served._hardtack_runner = self
+
+    # ---- events --------------------------------------------------------------
+
+    def receive(self, id: int, method: int, data: bytes, left_ms: int, trace: bytes | None) -> None:
+        call = Call(self, id, self.methods[method], data, left_ms, trace)
+        if id:
+            self._calls[id] = call
+        self._waiting.append(call)
+        self._pump()
+
+    def cancel(self, id: int, state: bytes) -> None:
+        call = self._calls.get(id)
+        if call is not None:
+            self._cancel(call)
+
+    def _cancel(self, call: Call) -> None:
+        if not call.cancelled and call.task is not None:
+            call.task.cancel()
+        call.cancelled = True
+
+    def writable(self, id: int) -> None:
+        if id in self._writable:
+            self._writable[id].set()
+
+    def end(self, *, drained: bool) -> None:
+        """An actor that was drained has only passed its casts to Python, so they are still handled."""
+        self.ended = True
+        for call in (*self._waiting, *self._running):
+            if call.id or not drained:
+                self._cancel(call)
+        if self._hook is not None:
+            self._hook.cancel()
+        self._stop_reason = None
+        self._pump()
+        if isinstance(self.served, Actor) and type(self.served).on_stop is not Actor.on_stop:
+            self.link.start_task(self._run_on_stop(self.served))
+
+    # ---- start and stop ------------------------------------------------------
+
+    def start(self, actor: Actor) -> None:
+        if type(actor).on_start is not Actor.on_start:
+            self._room = 0
+            self._hook = self.link.start_task(self._run_on_start(actor), contextvars.Context())
+
+    async def _run_hook(self, hook: Callable[[], Any]) -> str | None:
+        """Returns the reason if the hook has failed."""
+        try:
+            result = hook() if inspect.iscoroutinefunction(hook) else await self._run_plain(hook)
+            if inspect.isawaitable(result):
+                await result
+        except Exception as error:
+            return self._report(error, hook.__name__)[1]
+        finally:
+            self.link.tasks.discard(asyncio.current_task())
+        return None
+
+    async def _run_on_start(self, actor: Actor) -> None:
+        try:
+            self._stop_reason = await self._run_hook(actor.on_start) or self._stop_reason
+        finally:
+            self._room, self._hook = actor.concurrency, None
+            self._pump()
+
+    async def _run_on_stop(self, actor: Actor) -> None:
+        while busy := [task for task in (self._hook, *(call.task for call in self._running)) if task]:
+            await asyncio.wait(busy)
+        await self._run_hook(actor.on_stop)
+
+    def stop(self, reason: str) -> None:
+        """Any thread may call it."""
+        self._stop_reason = reason.replace("\0", "?")
+        self.link.loop.call_soon_threadsafe(self._pump)
+
+    # ---- handlers ------------------------------------------------------------
+
+    def _pump(self) -> None:
+        if self._pumping:
+            return
+        self._pumping = True
+        try:
+            while self._room and self._waiting and self._stop_reason is None:
+                call = self._waiting.popleft()
+                if call.cancelled:
+                    self._finish(call, _native.ONLY_RELEASE)
+                elif call.method.is_async or call.method.is_stream or self.link.threads:
+                    self._room -= 1
+                    self._running.add(call)
+                    self.link.start_task(self._run_stream(call) if call.method.is_stream else self._run_task(call))
+                else:
+                    contextvars.Context().run(self._run_inline, call)
+        finally:
+            self._pumping = False
+        if self._stop_reason is not None and self._room == self.served.concurrency and not self.ended:
+            with contextlib.suppress(_native.Failure):
+                _native.stop_self(self.link.bridge, self.pid, self._stop_reason)
+
+    def _begin(self, call: Call) -> None:
+        current.set(call)
+
+    def _run_inline(self, call: Call) -> None:
+        try:
+            self._begin(call)
+            self._succeed(call, call.method.encode_reply(call.method.invoke(self.served, call.data)))
+        except BaseException as error:
+            self._fail(call, error, _native.ANSWER)
+
+    async def _run_task(self, call: Call) -> None:
+        call.task, method = asyncio.current_task(), call.method
+        try:
+            if call.cancelled:
+                raise asyncio.CancelledError
+            self._begin(call)
+            if method.is_async:
+                value = await method.invoke(self.served, call.data)
+            else:
+                value = await self._run_plain(method.invoke, self.served, call.data)
+            self._succeed(call, method.encode_reply(value))
+        except BaseException as error:
+            self._fail(call, error, _native.ANSWER)
+        finally:
+            self._leave(call)
+            self._make_room()
+
+    async def _run_plain(self, function: Callable[..., Any], *args: Any) -> Any:
+        """Runs a function that is not async.  A thread cannot be cancelled, so a cancel waits for it."""
+        if self.link.threads is None:
+            return function(*args)
+        future = self.link.loop.run_in_executor(self.link.threads, contextvars.copy_context().run, function, *args)
+        try:
+            return await asyncio.shield(future)
+        except asyncio.CancelledError:
+            await asyncio.gather(future, return_exceptions=True)
+            raise
+
+    def _leave(self, call: Call) -> None:
+        self._running.discard(call)
+        self.link.tasks.discard(call.task)
+        call.task = None
+
+    def _make_room(self) -> None:
+        self._room += 1
+        if self._waiting or self._stop_reason is not None:
+            # The next handler must not inherit the context variables of this one.
+            contextvars.Context().run(self._pump)
+
+    # ---- streams -------------------------------------------------------------
+
+    async def _items(self, call: Call) -> AsyncGenerator[Any, None]:
+        generator = call.method.invoke(self.served, call.data)
+        try:
+            while (item := await self._run_plain(next, generator, _END)) is not _END:
+                yield item
+        finally:
+            await self._run_plain(generator.close)
+
+    async def _run_stream(self, call: Call) -> None:
+        """A stream begins in its turn, and then no longer holds its actor."""
+        call.task, method = asyncio.current_task(), call.method
+        self._send(call, _native.ONLY_RELEASE)
+        self.link.loop.call_soon(self._make_room)
+        self._writable[call.id] = asyncio.Event()
+        try:
+            if call.cancelled:
+                raise asyncio.CancelledError
+            self._begin(call)
+            items = method.invoke(self.served, call.data) if method.is_async else self._items(call)
+            async with contextlib.aclosing(items):
+                async for item in items:
+                    await self._write(call, method.encode_reply(item))
+            self._finish(call, _native.ONLY_ANSWER)
+        except BaseException as error:
+            self._fail(call, error, _native.ONLY_ANSWER)
+        finally:
+            del self._writable[call.id]
+            self._leave(call)
+
+    async def _write(self, call: Call, data: bytes) -> None:
+        code, room = BUSY, self._writable[call.id]
+        while code == BUSY:
+            room.clear()
+            token, future = self.link.expect()
+            try:
+                _native.more(self.link.bridge, self.pid, call.id, token, data)
+                code, _ = await future
+            except _native.Failure:
+                code = GONE
+            finally:
+                self.link.forget(token)
+            if code == BUSY:
+                await room.wait()
+        if code == GONE:
+            call.cancelled = True
+            raise asyncio.CancelledError
+        if code == SINGLE:
+            raise errors.BadArguments(f"{call.method.name} answers with a stream, but the caller expects one answer")
+        if code:
+            raise errors.from_code(code, b"", f"a message of {call.method.name}")
+
+    # ---- answers -------------------------------------------------------------
+
+    def _send(
+        self,
+        call: Call,
+        kind: int,
+        code: int = 0,
+        reply: "_native.MessageType | None" = None,
+        data: bytes = b"",
+        effects: tuple[Effect, ...] = (),
+    ) -> None:
+        try:
+            _native.finish(self.link.bridge, self.pid, call.id, kind, code, reply, data, effects)
+        except _native.Failure:
+            self.ended = True  # The node is closed, and has failed the call.
+
+    def _finish(self, call: Call, *how: Any) -> None:
+        self._send(call, *how)
+        self._calls.pop(call.id, None)
+        call.deadline, call.data = None, b""  # A task that the handler leaves behind has no deadline.
+
+    def _succeed(self, call: Call, data: bytes) -> None:
+        self._finish(call, _native.ANSWER, 0, call.method.reply.native, data)
+
+    def _fail(self, call: Call, error: BaseException, kind: int) -> None:
+        if call.cancelled and isinstance(error, asyncio.CancelledError):
+            code, reason = errors.number(errors.Cancelled), ""
+        else:
+            code, reason = self._report(error, call.method.attribute)
+        self._finish(call, kind, code, None, reason.encode())
+        if isinstance(error, KeyboardInterrupt | SystemExit | GeneratorExit):
+            raise error
+
+    def _report(self, error: BaseException, attribute: str) -> tuple[int, str]:
+        """Logs an exception, and keeps its traceback for the caller."""
+        code, reason = errors.to_code(error, f"{self.link.name} #{next(self.link.failures)}")
+        frames = error.__traceback__
+        while frames and frames.tb_next and frames.tb_frame.f_globals.get("__package__") == __package__:
+            frames = frames.tb_next
+        # The program's own kinds of error are answers, and no faults.
+        level = logging.INFO if isinstance(error, errors.Error) and not error._received else logging.ERROR
+        log.log(level, "%s of %s has failed: %s", attribute, self.label, reason, exc_info=(type(error), error, frames))
+        text = "".join(traceback.format_exception(type(error), error, frames))
+        half = TRACEBACK_CHARACTERS_MAX // 2
+        text = text if len(text) <= 2 * half else f"{text[:half]}\n...\n{text[-half:]}"
+        self.link.tracebacks[reason] = text.replace("\0", "?").encode(errors="replace").decode()
+        if len(self.link.tracebacks) > TRACEBACKS_MAX:
+            self.link.tracebacks.popitem(last=False)
+        return code, reason
+
+
+class EntityRunner(Runner):
+    """Sends an entity's changes with its answer, and takes them back if the call fails."""
+
+    def __init__(self, link: Link, cls: type[Entity], pid: int, id: str, state: bytes) -> None:
+        self.entity, self._shape = object.__new__(cls), shape_of(cls)
+        super().__init__(link, self.entity, pid, f"{cls._hardtack_name}/{id}")
+        self.id = id
+        self._stored = state  # what the node has
+        self._loaded = self._constructed = False
+
+    def cancel(self, id: int, state: bytes) -> None:
+        """The node ignores an answer that was on its way, so the state is loaded again."""
+        super().cancel(id, state)
+        self._stored, self._loaded = state, False
+
+    def _begin(self, call: Call) -> None:
+        """The program's code runs only here, so that its exceptions fail a call."""
+        current.set(call)
+        if not self._constructed:
+            self._shape.load(self.entity, self._stored)
+            type(self.entity).__init__(self.entity)
+            self._constructed = True  # What __init__ has done to the stored attributes does not count.
+        if not self._loaded:
+            self._shape.load(self.entity, self._stored)
+            # With the defaults filled in, a call that only reads changes nothing.
+            self._stored, self._loaded = self._shape.save(self.entity), True
+        call.effects = []
+
+    def _succeed(self, call: Call, data: bytes) -> None:
+        if call.cancelled:
+            raise asyncio.CancelledError
+        state, effects, before = self._shape.save(self.entity), call.effects or [], self._stored
+        if any(effect[0] == _native.FORGET for effect in effects):
+            before = self._shape.save(Entity.__new__(type(self.entity)))
+        if state != before:
+            effects.append((_native.STATE, self._shape.state.native, state, "", "", "", 0, 0))
+        self._finish(call, _native.ANSWER, 0, call.method.reply.native, data, tuple(effects))
+        self._stored = state
+
+    def _finish(self, call: Call, *how: Any) -> None:
+        super()._finish(call, *how)
+        call.effects, call.pid = None, 0  # What the handler leaves behind is no part of the entity's next call.
+
+    def _fail(self, call: Call, error: BaseException, kind: int) -> None:
+        self._loaded = False
+        super()._fail(call, error, kind)

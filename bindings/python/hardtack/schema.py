@@ -1,0 +1,320 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Turns type hints into protobuf types, which the extension converts."""
+
+import dataclasses
+import enum
+import itertools
+import pathlib
+import re
+import sys
+import threading
+import types
+import typing
+import zlib
+from collections.abc import Callable, Iterable, Mapping
+from typing import Annotated, Any
+
+from . import _native
+
+# These are in the order of protobuf-c's ProtobufCType and ProtobufCLabel.
+KINDS = (
+    *("int32", "sint32", "sfixed32", "int64", "sint64", "sfixed64", "uint32", "fixed32", "uint64", "fixed64"),
+    *("float", "double", "bool", "enum", "string", "bytes", "message"),
+)
+LABELS = ("required", "optional", "repeated")
+SCALARS = {int: "int64", float: "double", bool: "bool", str: "string", bytes: "bytes"}
+
+FIRST_HASHED, HASHED_END, NUMBER_MAX = 20000, 2**28, 2**29 - 1
+MARKER_SUFFIX = "_is_empty"  # see htpy_field.marker in native/types.h
+BOX_SUFFIX = "Box"  # ends the name of a message that only wraps a nested list, dict or None
+NO_DEFAULT: Any = dataclasses.MISSING
+
+
+@dataclasses.dataclass(frozen=True)
+class Field:
+    """Sets a field's number, as in `Annotated[int, hardtack.Field(3)]`."""
+
+    number: int
+
+    def __post_init__(self) -> None:
+        if type(self.number) is not int or not 1 <= self.number <= NUMBER_MAX or 19000 <= self.number <= 19999:
+            raise ValueError(f"a field's number is 1 to {NUMBER_MAX}, except 19000 to 19999, not {self.number!r}")
+
+
+@dataclasses.dataclass(frozen=True)
+class _Kind:
+    name: str
+
+
+int32 = Annotated[int, _Kind("int32")]
+uint32 = Annotated[int, _Kind("uint32")]
+uint64 = Annotated[int, _Kind("uint64")]
+float32 = Annotated[float, _Kind("float")]
+
+
+@dataclasses.dataclass(frozen=True)
+class Ref:
+    """The address of one actor.  It is valid on every node, and may be sent in a message."""
+
+    instance: Annotated[bytes, Field(1)]  # identifies one run of the actor's node
+    pid: Annotated[uint64, Field(2)]
+
+    def __repr__(self) -> str:
+        return f"<Ref {self.instance[:4].hex()}.{self.pid}>"
+
+
+class EnumType:
+    def __init__(self, name: str, names: Mapping[int, str], values: dict[int, Any], numbers: dict[Any, int]) -> None:
+        self.name, self.names = name, names
+        self.native = _native.enum_type(name, tuple(sorted(names.items())), values, numbers)
+
+
+@dataclasses.dataclass
+class FieldType:
+    name: str
+    number: int
+    kind: str
+    label: str = "optional"
+    flags: int = 0
+    inner: "MessageType | EnumType | None" = None
+    oneof: int = 0  # fields with the same value exclude each other; 0: none
+
+
+class MessageType:
+    """A protobuf message.  Its values are dicts, unless it has a factory or is a box."""
+
+    def __init__(
+        self, name: str, cls: type | None = None, factory: Callable[..., Any] | None = None, *, is_box: bool = False
+    ) -> None:
+        self.name = name
+        self.fields: list[FieldType] = []
+        self.native = _native.message_type(name, cls, factory, is_box)
+
+    def define(self, fields: Iterable[FieldType]) -> "MessageType":
+        self.fields = list(fields)
+        ordered = sorted(self.fields, key=lambda field: field.number)
+        for one, other in itertools.pairwise(ordered):
+            if one.number == other.number:
+                raise TypeError(
+                    f"{self.name}: {one.name} and {other.name} both have the number {one.number}; "
+                    "give one of them another with Annotated[..., hardtack.Field(n)]"
+                )
+        markers = {f.name.removesuffix(MARKER_SUFFIX): i for i, f in enumerate(ordered) if f.flags & _native.MARKER}
+        oneofs: dict[int, int] = {}
+        rows = tuple(
+            (
+                sys.intern(f.name),
+                f.number,
+                KINDS.index(f.kind),
+                LABELS.index(f.label),
+                f.flags,
+                oneofs.setdefault(f.oneof, i) if f.oneof else -1,
+                markers.get(f.name, -1),
+                f.inner.native if f.inner else None,
+            )
+            for i, f in enumerate(ordered)
+        )
+        _native.define(self.native, rows)
+        return self
+
+
+EMPTY = MessageType("hardtack.Empty").define([])
+NONE = MessageType("hardtack.None").define([])
+
+_lock = threading.RLock()
+_known: dict[type, MessageType | EnumType] = {}  # dataclasses and enums
+
+
+def number_of(name: str) -> int:
+    """A number comes from the name, so that the order of attributes means nothing."""
+    return FIRST_HASHED + zlib.crc32(name.encode()) % (HASHED_END - FIRST_HASHED)
+
+
+def camel_case(name: str) -> str:
+    return "".join(word[:1].upper() + word[1:] for word in name.split("_"))
+
+
+def full_name(cls: type) -> str:
+    """The package is the class's module.  For a script it is the name that an import would give it."""
+    if cls is Ref:
+        return "hardtack.Ref"
+    module = cls.__module__
+    if module in ("__main__", "__mp_main__"):
+        main = sys.modules.get(module)
+        spec = getattr(main, "__spec__", None)
+        module = spec.name if spec else pathlib.Path(getattr(main, "__file__", "main")).stem
+    return re.sub(r"[^A-Za-z0-9_.]|(?<![^.])(?=\d)", "_", f"{module}.{cls.__name__}")
+
+
+def reachable(roots: Iterable[MessageType]) -> list[MessageType | EnumType]:
+    """Lists the types and all types of their fields, each once."""
+    found: list[MessageType | EnumType] = list(dict.fromkeys(roots))
+    for message in found:
+        for field in message.fields if isinstance(message, MessageType) else ():
+            if field.inner and field.inner not in found:
+                found.append(field.inner)
+    return found
+
+
+def default_of(field: "dataclasses.Field[Any]") -> Any:
+    return field.default if field.default_factory is dataclasses.MISSING else field.default_factory()
+
+
+def _unwrap(hint: Any) -> tuple[Any, bool, list[Any]]:
+    """Returns a hint without Annotated and `| None`, whether it allows None, and its annotations."""
+    notes: list[Any] = []
+    nullable = False
+    while True:
+        origin, args = typing.get_origin(hint), typing.get_args(hint)
+        if origin is Annotated:
+            hint, notes = args[0], [*args[1:], *notes]
+        elif origin in (typing.Union, types.UnionType) and len(args) == 2 and type(None) in args:
+            hint, nullable = args[args[0] is type(None)], True
+        elif isinstance(hint, typing.NewType):
+            hint = hint.__supertype__
+        elif type(hint).__name__ == "TypeAliasType":
+            hint = hint.__value__
+        else:
+            return hint, nullable, notes
+
+
+def _is_dataclass(hint: Any) -> bool:
+    return isinstance(hint, type) and dataclasses.is_dataclass(hint)
+
+
+def _enum_type(cls: type[enum.Enum]) -> EnumType:
+    """A member's number is its value if all values are small integers, and otherwise comes from its name."""
+    numbered = all(type(member.value) is int and -(2**31) <= member.value < 2**31 for member in cls)
+    values = {(member.value if numbered else number_of(member.name)): member for member in cls}
+    if not values or len(values) != len(cls):
+        raise TypeError(f"the enum {cls.__name__} is empty, or two of its names have the same number")
+    names = {number: member.name for number, member in values.items()}
+    return EnumType(full_name(cls), names, values, {member: number for number, member in values.items()})
+
+
+def _factory(cls: type) -> Callable[..., Any]:
+    late = {field.name for field in dataclasses.fields(cls) if not field.init}
+
+    def construct(**fields: Any) -> Any:
+        made = cls(**{name: value for name, value in fields.items() if name not in late})
+        for name in late & fields.keys():
+            object.__setattr__(made, name, fields[name])
+        return made
+
+    return construct if late else cls
+
+
+def _dataclass_type(cls: type) -> MessageType:
+    fields = dataclasses.fields(cls)
+    hints = typing.get_type_hints(cls, localns={cls.__name__: cls}, include_extras=True)
+    message = _known[cls] = MessageType(full_name(cls), cls, _factory(cls))  # it may contain itself
+    return _define(message, [(f.name, hints[f.name], default_of(f)) for f in fields], cls.__name__)
+
+
+def _single(owner: str, name: str, hint: Any, where: str, *, boxes_none: bool) -> FieldType:
+    """Makes a field that holds one value.  Protobuf cannot nest lists and maps, so they get a box."""
+    bare, nullable, notes = _unwrap(hint)
+    if typing.get_origin(bare) in (list, dict) or (nullable and boxes_none):
+        box = MessageType(f"{owner}.{camel_case(name)}{BOX_SUFFIX}", is_box=True)
+        content = _field(box.name, "value", hint if boxes_none else bare, where)
+        return FieldType(name, 0, "message", inner=box.define([dataclasses.replace(content, number=1)]))
+    if _is_dataclass(bare):
+        return FieldType(name, 0, "message", inner=_known.get(bare) or _dataclass_type(bare))
+    if isinstance(bare, type) and issubclass(bare, enum.Enum) and not issubclass(bare, enum.Flag):
+        return FieldType(name, 0, "enum", inner=_known.get(bare) or _known.setdefault(bare, _enum_type(bare)))
+    if isinstance(bare, type) and bare in SCALARS:
+        return FieldType(name, 0, next((note.name for note in notes if isinstance(note, _Kind)), SCALARS[bare]))
+    raise TypeError(
+        f"{where} has the unsupported type hint {getattr(bare, '__name__', bare) if isinstance(bare, type) else bare}; "
+        "use int, float, bool, str, bytes, an enum, a dataclass, list[X], dict[K, V] or X | None"
+    )
+
+
+def _map_entry(owner: str, name: str, key_hint: Any, value_hint: Any, where: str) -> MessageType:
+    entry = MessageType(f"{owner}.{camel_case(name)}Entry")
+    key = _single(owner, name, key_hint, where, boxes_none=True)
+    if key.kind in ("float", "double", "bytes", "enum", "message"):
+        raise TypeError(f"{where} has a dict whose keys are {key_hint}; they must be str, int or bool")
+    value = _single(owner, name, value_hint, where, boxes_none=True)
+    return entry.define(
+        [dataclasses.replace(key, name="key", number=1), dataclasses.replace(value, name="value", number=2)]
+    )
+
+
+def _field(owner: str, name: str, hint: Any, where: str) -> FieldType:
+    bare, nullable, notes = _unwrap(hint)
+    origin, args = typing.get_origin(bare), typing.get_args(bare)
+    if not name.isascii():
+        raise TypeError(f"{where}: protobuf allows only ASCII in a field's name")
+    if origin in (list, dict) and len(args) != (1 if origin is list else 2):
+        raise TypeError(f"{where} has the unsupported type hint {bare}; write list[X] or dict[K, V]")
+    if origin is list and not nullable:
+        field = _single(owner, name, args[0], where, boxes_none=True)
+        field.label = "repeated"
+        field.flags = 0 if field.kind in ("string", "bytes", "message") else _native.PACKED
+    elif origin is dict and not nullable:
+        field = FieldType(name, 0, "message", "repeated", _native.MAP, _map_entry(owner, name, args[0], args[1], where))
+    else:
+        field = _single(owner, name, hint, where, boxes_none=False)
+    field.number = next((note.number for note in reversed(notes) if isinstance(note, Field)), number_of(name))
+    if nullable:
+        # As in proto3, a oneof of its own tells other languages that the field may be absent.
+        field.flags |= _native.NULLABLE
+        field.oneof = field.number if field.kind != "message" else 0
+    return field
+
+
+def _define(
+    message: MessageType, attributes: Iterable[tuple[str, Any, Any]], where: str, *, requires: bool = False
+) -> MessageType:
+    fields = []
+    for name, hint, default in attributes:
+        field = _field(message.name, name, hint, f"{where}: {name}")
+        nullable, repeated = bool(field.flags & _native.NULLABLE), field.label == "repeated"
+        fields.append(field)
+        if default is not NO_DEFAULT:
+            field.flags |= _native.DEFAULTED
+            if (default is not None) if nullable else (repeated and default):
+                marker = name + MARKER_SUFFIX
+                fields.append(FieldType(marker, number_of(marker), "bool", flags=_native.MARKER))
+        elif requires and not nullable and not repeated:
+            field.label = "required"
+    return message.define(fields)
+
+
+def _atomically(build: Callable[[], MessageType]) -> MessageType:
+    """Forgets the dataclasses that a failed build has begun, because they may lack their fields."""
+    with _lock:
+        before = set(_known)
+        try:
+            return build()
+        except BaseException:
+            for cls in _known.keys() - before:
+                del _known[cls]
+            raise
+
+
+def define(
+    message: MessageType, attributes: Iterable[tuple[str, Any, Any]], where: str, *, requires: bool = False
+) -> MessageType:
+    """Gives a message a field for each name, hint and default.
+
+    `where` names their owner in an error.  With `requires`, a field without a default is required.
+    """
+    return _atomically(lambda: _define(message, attributes, where, requires=requires))
+
+
+def dataclass_type(cls: type) -> MessageType:
+    with _lock:
+        known = _known.get(cls)
+        return known if isinstance(known, MessageType) else _atomically(lambda: _dataclass_type(cls))
+
+
+def result_type(name: str, hint: Any, where: str) -> MessageType:
+    """A result that is no dataclass is the field `value` of a message with this name."""
+    bare, nullable, _ = _unwrap(hint)
+    if bare is None or bare is type(None):
+        return EMPTY
+    if _is_dataclass(bare) and not nullable:
+        return dataclass_type(bare)
+    return define(MessageType(name, is_box=True), [("value", hint, NO_DEFAULT)], f"the result of {where}")

@@ -1,0 +1,138 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Describes a service and its methods, and reads one from the type hints of a class."""
+
+import inspect
+import typing
+from collections import abc
+from collections.abc import Callable, Iterable, Iterator
+from typing import Any
+
+from . import _native, schema
+from .errors import NoMethod
+from .schema import EMPTY, NONE, MessageType
+
+HOOKS = ("on_start", "on_stop")
+STREAMS = (abc.AsyncIterator, abc.AsyncGenerator, abc.AsyncIterable, abc.Iterator, abc.Generator, abc.Iterable)
+
+
+class MethodType:
+    """A method whose request and reply are dicts.  The subclasses have other forms."""
+
+    def __init__(self, name: str, request: MessageType, reply: MessageType) -> None:
+        self.name, self.request, self.reply = name, request, reply
+        self.is_cast = reply.name == NONE.name
+        self.is_stream = False  # a description does not say it
+        # A method that a Python class implements also has these.
+        self.attribute = ""
+        self.is_async = False
+
+    def implement(self, attribute: str, function: Callable[..., Any]) -> None:
+        inner = inspect.unwrap(function)
+        self.attribute = attribute
+        self.is_stream = inspect.isasyncgenfunction(inner) or inspect.isgeneratorfunction(inner)
+        self.is_async = any(inspect.iscoroutinefunction(f) or inspect.isasyncgenfunction(f) for f in (function, inner))
+
+    def encode_request(self, args: tuple[Any, ...], fields: dict[str, Any]) -> bytes:
+        if args:
+            if len(args) > 1 or not isinstance(args[0], dict):
+                raise TypeError(f"{self.name} takes its fields as keywords, or in one dict")
+            fields = {**args[0], **fields}
+        return _native.encode(self.request.native, fields)
+
+    def decode_reply(self, data: bytes) -> Any:
+        return _native.decode(self.reply.native, data)
+
+    def invoke(self, handler: object, data: bytes) -> Any:
+        return getattr(handler, self.attribute)(**_native.decode(self.request.native, data))
+
+    def encode_reply(self, value: Any) -> bytes:
+        if self.reply is EMPTY or self.reply is NONE:
+            if value is not None:
+                raise TypeError(f"{self.attribute} has returned a {type(value).__name__}, but declares no result")
+            return b""
+        return _native.encode(self.reply.native, value)
+
+
+class HintedMethod(MethodType):
+    """A method whose parameters are the request's fields, and whose result is a plain value."""
+
+    def __init__(self, service: str, cls: type, attribute: str, function: Callable[..., Any]) -> None:
+        name, where = schema.camel_case(attribute), f"{cls.__name__}.{attribute}"
+        hints = typing.get_type_hints(function, include_extras=True)
+        parameters = list(inspect.signature(function).parameters.values())[1:]
+        for p in parameters:
+            if p.kind not in (p.POSITIONAL_OR_KEYWORD, p.KEYWORD_ONLY):
+                raise TypeError(f"{where}: the parameter {p} cannot be a field, because it has no keyword")
+            if p.name not in hints:
+                raise TypeError(f"{where}: the parameter {p.name} has no type hint")
+        fields = [(p.name, hints[p.name], schema.NO_DEFAULT if p.default is p.empty else p.default) for p in parameters]
+        request = schema.define(MessageType(f"{service}{name}Request"), fields, where, requires=True)
+        super().__init__(name, request, EMPTY)
+        self.implement(attribute, function)
+        self.positional = [p.name for p in parameters if p.kind is p.POSITIONAL_OR_KEYWORD]
+        self.needed = {p.name for p in parameters if p.default is p.empty}
+        self.reply = schema.result_type(f"{service}{name}Reply", self._result(hints.get("return"), where), where)
+        if getattr(function, "_hardtack_cast", False):
+            if self.reply is not EMPTY or self.is_stream:
+                raise TypeError(f"{where} is a cast, so it must return None")
+            self.reply, self.is_cast = NONE, True
+
+    def _result(self, hint: Any, where: str) -> Any:
+        if not self.is_stream:
+            return hint
+        if typing.get_origin(hint) not in STREAMS or not typing.get_args(hint):
+            raise TypeError(f"{where} yields, so its result must be AsyncIterator[X] or Iterator[X], not {hint}")
+        return typing.get_args(hint)[0]
+
+    def encode_request(self, args: tuple[Any, ...], fields: dict[str, Any]) -> bytes:
+        if args:
+            if len(args) > len(self.positional):
+                raise TypeError(f"{self.attribute} takes {len(self.positional)} arguments, not {len(args)}")
+            given = len(args) + len(fields)
+            named, fields = fields, dict(zip(self.positional, args, strict=False), **fields)
+            if len(fields) != given:
+                twice = next(name for name in self.positional if name in named)
+                raise TypeError(f"{self.attribute} got two values for {twice}")
+        data = _native.encode(self.request.native, fields)
+        if not fields.keys() >= self.needed:
+            raise TypeError(f"{self.attribute} needs the argument {min(self.needed - fields.keys())}")
+        return data
+
+    def decode_reply(self, data: bytes) -> Any:
+        return None if self.reply is EMPTY else _native.decode(self.reply.native, data)
+
+
+class ServiceType:
+    def __init__(self, name: str, methods: Iterable[MethodType]) -> None:
+        self.name = name
+        self.methods = sorted(methods, key=lambda method: method.name)  # the extension needs this order
+        self._by_name = {method.name: method for method in self.methods}
+
+    def method(self, name: str) -> MethodType:
+        """Finds AddItem by that name and as add_item."""
+        found = self._by_name.get(name) or self._by_name.get(schema.camel_case(name))
+        if found is None:
+            raise NoMethod(f"{self.name} has no method {name!r}; it has {', '.join(self._by_name) or 'none'}")
+        return found
+
+    def types(self) -> list[MessageType | schema.EnumType]:
+        return schema.reachable(type for method in self.methods for type in (method.request, method.reply))
+
+
+def public_functions(cls: type) -> Iterator[tuple[str, Callable[..., Any]]]:
+    """Lists the methods that a class or its bases add to Actor or Entity."""
+    seen = set(HOOKS)
+    for base in cls.__mro__:
+        for name, value in vars(base).items() if "_hardtack_base" not in vars(base) else ():
+            if name not in seen and not name.startswith("_") and inspect.isfunction(value):
+                yield name, value
+            seen.add(name)
+
+
+def of_hints(cls: type) -> ServiceType:
+    name = schema.full_name(cls)
+    service = ServiceType(name, (HintedMethod(name, cls, *public) for public in public_functions(cls)))
+    for kind, names in ("methods", [m.name for m in service.methods]), ("types", [t.name for t in service.types()]):
+        for twice in (name for name in names if names.count(name) > 1):
+            raise TypeError(f"{cls.__name__} has two {kind} that are both called {twice} in protobuf")
+    return service

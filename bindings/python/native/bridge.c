@@ -1,0 +1,497 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* bridge.c - starts, drains and stops a node for Python, and notices when
+ * Python's loop hangs. */
+#include "bindings/python/native/bridge.h"
+
+#include <hardtack/gateway.h>
+#include <time.h>
+#ifndef HTPY_NO_STORE
+#include <hardtack/entity.h>
+#include <hardtack/kv.h>
+#endif
+
+#include "base/setting.h"
+#include "base/thread.h"
+#include "node/config/table.h"
+
+#define BRIDGE_CAPSULE "hardtack.Bridge"
+#define LOOKS          10   /* at the queue, before the loop counts as stuck */
+#define LAST_CASTS_MS  2000 /* the least time for casts at the node's end */
+
+/* Returns a call's result, which it computes without the GIL. */
+#define UNLOCKED(result, call)                                                 \
+    do {                                                                       \
+        PyThreadState *saved_ = PyEval_SaveThread();                           \
+        (result) = (call);                                                     \
+        PyEval_RestoreThread(saved_);                                          \
+    } while (0)
+
+unsigned htpy_forks;
+PyObject *htpy_failure;
+
+PyObject *htpy_fail(ht_err err, const char *text)
+{
+    PyObject *value = Py_BuildValue("iy", (int)err, text);
+
+    if (value != NULL) {
+        PyErr_SetObject(htpy_failure, value);
+        Py_DECREF(value);
+    }
+    return NULL;
+}
+
+/* ---- using the node ----------------------------------------------------- */
+
+/* A child of fork() must not touch the bridge: its locks may be held, and its
+ * eventfd is the parent's. */
+int htpy_to_bridge(PyObject *capsule, void *ret_bridge)
+{
+    struct htpy_bridge *bridge = PyCapsule_GetPointer(capsule, BRIDGE_CAPSULE);
+
+    if (bridge != NULL && bridge->forks != htpy_forks) {
+        htpy_fail(HT_ECLOSED, "the node belongs to the parent of this process");
+        return 0;
+    }
+    *(struct htpy_bridge **)ret_bridge = bridge;
+    return bridge != NULL;
+}
+
+ht_node *htpy_enter(struct htpy_bridge *bridge)
+{
+    (void)pthread_rwlock_rdlock(&bridge->use);
+    if (bridge->node == NULL) {
+        htpy_leave(bridge);
+        htpy_fail(HT_ECLOSED, "the node is closed");
+        return NULL;
+    }
+    return bridge->node;
+}
+
+void htpy_leave(struct htpy_bridge *bridge)
+{
+    (void)pthread_rwlock_unlock(&bridge->use);
+}
+
+PyObject *htpy_send(struct htpy_bridge *bridge,
+                    uint64_t pid,
+                    void *letter,
+                    ht_err (*run)(ht_actor *self, void *letter),
+                    void (*drop)(void *letter))
+{
+    ht_node *node = htpy_enter(bridge);
+
+    if (node == NULL) {
+        ht_letter_free(letter);
+        return NULL;
+    }
+    ht_letter_send(
+        node, pid != 0 ? (ht_ref){bridge->outside.node, pid} : bridge->outside,
+        letter, run, drop);
+    htpy_leave(bridge);
+    Py_RETURN_NONE;
+}
+
+PyObject *htpy_take(PyObject *module, PyObject *args)
+{
+    struct htpy_bridge *bridge;
+
+    (void)module;
+    return PyArg_ParseTuple(args, "O&", htpy_to_bridge, &bridge)
+               ? htpy_queue_take(&bridge->queue)
+               : NULL;
+}
+
+/* ---- the actor `outside` ------------------------------------------------ */
+
+/* A node whose loop hangs would keep its links and its shards unnoticed. */
+static void look_at_queue(ht_node *node, struct htpy_bridge *bridge)
+{
+    bool was_stuck = bridge->unread_ms >= bridge->stuck_ms;
+    uint64_t takes;
+
+    if (htpy_queue_count(&bridge->queue, &takes) == 0 ||
+        takes != bridge->takes) {
+        bridge->takes = takes;
+        bridge->unread_ms = 0;
+        if (was_stuck) {
+            ht_node_set_fault(node, "python", NULL);
+        }
+    } else if (!was_stuck && (bridge->unread_ms += bridge->stuck_ms / LOOKS +
+                                                   1) >= bridge->stuck_ms) {
+        ht_node_set_fault(node, "python", "its event loop hangs");
+        ht_node_log(node, HT_LOG_ERROR, "HT-PYTHON-STUCK", "unread_ms=%u",
+                    bridge->stuck_ms);
+    }
+}
+
+static ht_err outside_init(ht_actor *self, void *bridge)
+{
+    uint32_t ms = ((struct htpy_bridge *)bridge)->stuck_ms / LOOKS + 1;
+    struct htpy_actor *actor = calloc(1, sizeof(*actor));
+    ht_timer_id timer;
+    ht_err err =
+        actor != NULL ? ht_timer_start(self, ms, ms, NULL, &timer) : HT_ENOMEM;
+
+    if (err != HT_OK) {
+        free(actor);
+        return err;
+    }
+    actor->bridge = bridge;
+    ht_set_state(self, actor);
+    return HT_OK;
+}
+
+static ht_err outside_event(ht_actor *self, const ht_event *event)
+{
+    struct htpy_actor *actor = ht_state(self);
+
+    if (event->kind == HT_EVENT_TIMER) {
+        look_at_queue(ht_actor_node(self), actor->bridge);
+    } else if (event->kind == HT_EVENT_DOWN) {
+        htpy_on_down(actor, event);
+    }
+    return HT_OK;
+}
+
+static void outside_end(ht_actor *self, const ht_exit *why)
+{
+    (void)why;
+    htpy_end_requests(ht_state(self));
+    free(ht_state(self));
+}
+
+/* ---- Python as a part of the program ------------------------------------ */
+
+/* The callback `start` of a part has no argument of ours. */
+static _Thread_local struct htpy_bridge *starting;
+
+static ht_err part_start(ht_node *node, const ht_config_file *file, void **ret)
+{
+    static const ht_behavior outside = {.init = outside_init,
+                                        .on_event = outside_event,
+                                        .terminate = outside_end};
+
+    (void)file;
+    *ret = starting;
+    starting->node = node;
+    return ht_spawn(
+        node,
+        &(ht_actor_spec){.behavior = &outside, .arg = starting, .system = true},
+        &starting->outside);
+}
+
+static void await_casts(struct htpy_bridge *bridge, uint32_t least_ms)
+{
+    uint64_t least_end_ms = ht_now_ms(bridge->node) + least_ms;
+
+    while (atomic_load(&bridge->casts) > 0 &&
+           !atomic_load(&bridge->abandoned) &&
+           (ht_node_time_left(bridge->node) > 0 ||
+            ht_now_ms(bridge->node) < least_end_ms)) {
+        (void)nanosleep(&(struct timespec){.tv_nsec = 2000000}, NULL);
+    }
+}
+
+/* This runs while the store still works, which the handlers may need. */
+static void part_drain(void **bridge)
+{
+    await_casts(*bridge, 0);
+}
+
+static void part_stop(void *arg)
+{
+    struct htpy_bridge *bridge = arg;
+
+    await_casts(bridge, LAST_CASTS_MS);
+    (void)pthread_rwlock_wrlock(&bridge->use);
+    bridge->node = NULL;
+    (void)pthread_rwlock_unlock(&bridge->use);
+}
+
+static const ht_part python_part = {.name = "Python",
+                                    .start = part_start,
+                                    .drain = part_drain,
+                                    .stop = part_stop};
+
+/* They stop in the reverse order.  Python's part is the last, so that no other
+ * part has stopped while Python can still use the program. */
+static const ht_part *const parts[] = {
+#ifndef HTPY_NO_STORE
+    &ht_kv_part, &ht_entity_part,
+#endif
+    &ht_gateway_part, &python_part, NULL};
+
+/* ---- settings ----------------------------------------------------------- */
+
+static bool list_settings(PyObject *list, const ht_part *part)
+{
+    for (const ht_section *section = part->sections;
+         section != NULL && section->name != NULL; section++) {
+        for (const ht_setting *s = section->settings;
+             !hti_section_is_alias(section) && s->name != NULL; s++) {
+            PyObject *row =
+                Py_BuildValue("sOss", section->name,
+                              section->size != 0 ? Py_True : Py_False, s->name,
+                              s->type == HT_SETTING_MS   ? "ms"
+                              : s->type == HT_SETTING_US ? "us"
+                                                         : "");
+            bool ok = row != NULL && PyList_Append(list, row) == 0;
+
+            Py_XDECREF(row);
+            if (!ok) {
+                return false;
+            }
+        }
+    }
+    return true;
+}
+
+PyObject *htpy_settings(PyObject *module, PyObject *args)
+{
+    PyObject *list = PyList_New(0);
+    bool ok = list != NULL && list_settings(list, &hti_node_part);
+
+    (void)module, (void)args;
+    for (size_t i = 0; ok && parts[i] != NULL; i++) {
+        ok = list_settings(list, parts[i]);
+    }
+    if (!ok) {
+        Py_CLEAR(list);
+    }
+    return list;
+}
+
+static PyObject *fail_to_start(ht_err err)
+{
+    return htpy_fail(err, ht_start_error());
+}
+
+static bool
+configure(struct htpy_bridge *bridge, const char *path, PyObject *rows)
+{
+    ht_err err = ht_config_load(path, parts, &bridge->file);
+
+    for (Py_ssize_t i = 0; err == HT_OK && i < PyTuple_Size(rows); i++) {
+        const char *section, *name, *value;
+
+        if (!PyArg_ParseTuple(PyTuple_GetItem(rows, i), "sss", &section, &name,
+                              &value)) {
+            return false;
+        }
+        err = ht_config_set(bridge->file, section, name, value);
+    }
+    return err == HT_OK || fail_to_start(err) != NULL;
+}
+
+/* ---- start and end ------------------------------------------------------ */
+
+/* The bridge of a node that still runs is left to its threads. */
+static void bridge_free(PyObject *capsule)
+{
+    struct htpy_bridge *bridge = PyCapsule_GetPointer(capsule, BRIDGE_CAPSULE);
+
+    if (bridge->forks == htpy_forks &&
+        (bridge->program == NULL || bridge->joined)) {
+        htpy_free_services(bridge);
+        ht_config_free(bridge->file);
+        htpy_queue_fini(&bridge->queue);
+        (void)pthread_rwlock_destroy(&bridge->use);
+        free(bridge);
+    }
+}
+
+static PyObject *bridge_new(struct htpy_bridge **ret_bridge)
+{
+    struct htpy_bridge *bridge = calloc(1, sizeof(*bridge));
+    PyObject *capsule = NULL;
+
+    if (bridge == NULL) {
+        return PyErr_NoMemory();
+    }
+    bridge->forks = htpy_forks;
+    (void)pthread_rwlock_init(&bridge->use, NULL);
+    if (!htpy_queue_init(&bridge->queue)) {
+        PyErr_SetFromErrno(PyExc_OSError);
+    } else {
+        capsule = PyCapsule_New(bridge, BRIDGE_CAPSULE, bridge_free);
+    }
+    if (capsule == NULL) {
+        htpy_queue_fini(&bridge->queue);
+        free(bridge);
+        return NULL;
+    }
+    *ret_bridge = bridge;
+    return capsule;
+}
+
+PyObject *htpy_start(PyObject *module, PyObject *args)
+{
+    struct htpy_bridge *bridge = NULL;
+    PyObject *rows, *capsule;
+    const char *path;
+    unsigned stuck_ms;
+    ht_err err;
+
+    (void)module;
+    if (!PyArg_ParseTuple(args, "zO!I", &path, &PyTuple_Type, &rows,
+                          &stuck_ms) ||
+        (capsule = bridge_new(&bridge)) == NULL || bridge == NULL) {
+        return NULL;
+    }
+    bridge->stuck_ms = stuck_ms;
+    if (!configure(bridge, path, rows)) {
+        Py_DECREF(capsule);
+        return NULL;
+    }
+    starting = bridge;
+    UNLOCKED(err, ht_program_start(bridge->file, &bridge->program));
+    if (err != HT_OK) {
+        fail_to_start(err);
+        Py_DECREF(capsule);
+        return NULL;
+    }
+    return Py_BuildValue("Nisii", capsule, bridge->queue.bell,
+                         ht_node_name(bridge->node), ht_node_port(bridge->node),
+                         ht_node_erlang_port(bridge->node));
+}
+
+/* Returns the bridge if its program is not being
+ * stopped.  Otherwise it sets an exception and returns NULL. */
+static struct htpy_bridge *enter_program(PyObject *args)
+{
+    struct htpy_bridge *bridge;
+
+    if (!PyArg_ParseTuple(args, "O&", htpy_to_bridge, &bridge)) {
+        return NULL;
+    }
+    if (bridge->stopping) {
+        htpy_fail(HT_ECLOSED, "the node is closed");
+        return NULL;
+    }
+    return bridge;
+}
+
+/* These three keep the GIL, so that only one thread uses the program. */
+PyObject *htpy_is_ready(PyObject *module, PyObject *args)
+{
+    const struct htpy_bridge *bridge = enter_program(args);
+
+    (void)module;
+    return bridge != NULL
+               ? PyBool_FromLong(ht_program_is_ready(bridge->program))
+               : NULL;
+}
+
+static PyObject *run_step(PyObject *args, ht_err (*step)(ht_program *program))
+{
+    const struct htpy_bridge *bridge = enter_program(args);
+    ht_err err;
+
+    if (bridge == NULL) {
+        return NULL;
+    }
+    err = step(bridge->program);
+    return err == HT_OK ? Py_NewRef(Py_None) : fail_to_start(err);
+}
+
+PyObject *htpy_announce(PyObject *module, PyObject *args)
+{
+    (void)module;
+    return run_step(args, ht_program_announce);
+}
+
+PyObject *htpy_reload(PyObject *module, PyObject *args)
+{
+    (void)module;
+    return run_step(args, ht_program_reload);
+}
+
+/* It leaves the bridge before it takes the GIL again, because the thread that
+ * has the GIL may be waiting for the node's end. */
+static ht_err connect_and_leave(struct htpy_bridge *bridge,
+                                const char *address,
+                                uint32_t timeout_ms)
+{
+    ht_err err = ht_connect_wait(bridge->node, address,
+                                 &(ht_connect_opts){.timeout_ms = timeout_ms});
+
+    htpy_leave(bridge);
+    return err;
+}
+
+PyObject *htpy_connect(PyObject *module, PyObject *args)
+{
+    struct htpy_bridge *bridge;
+    const char *address;
+    unsigned timeout_ms;
+    ht_err err;
+
+    (void)module;
+    if (!PyArg_ParseTuple(args, "O&sI", htpy_to_bridge, &bridge, &address,
+                          &timeout_ms) ||
+        htpy_enter(bridge) == NULL) {
+        return NULL;
+    }
+    UNLOCKED(err, connect_and_leave(bridge, address, timeout_ms));
+    return err == HT_OK ? Py_NewRef(Py_None) : fail_to_start(err);
+}
+
+PyObject *htpy_abandon(PyObject *module, PyObject *args)
+{
+    struct htpy_bridge *bridge;
+
+    (void)module;
+    if (!PyArg_ParseTuple(args, "O&", htpy_to_bridge, &bridge)) {
+        return NULL;
+    }
+    atomic_store(&bridge->abandoned, true);
+    Py_RETURN_NONE;
+}
+
+/* Draining needs Python's answers, so it has a thread of its own. */
+static void *stop_program(void *arg)
+{
+    struct htpy_bridge *bridge = arg;
+
+    ht_program_stop(bridge->program);
+    htpy_queue_push(
+        &bridge->queue,
+        htpy_event_new((struct htpy_event){.kind = HTPY_STOPPED}, NULL, 0));
+    return NULL;
+}
+
+PyObject *htpy_stop(PyObject *module, PyObject *args)
+{
+    struct htpy_bridge *bridge;
+
+    (void)module;
+    if (!PyArg_ParseTuple(args, "O&", htpy_to_bridge, &bridge)) {
+        return NULL;
+    }
+    if (!bridge->stopping) {
+        int code =
+            hti_thread_start(&bridge->stopper, NULL, stop_program, bridge);
+
+        if (code != 0) {
+            return htpy_fail(HT_EIO, hti_thread_error(code));
+        }
+        bridge->stopping = true;
+    }
+    Py_RETURN_NONE;
+}
+
+/* It keeps the GIL, so that two threads cannot both join. */
+PyObject *htpy_join(PyObject *module, PyObject *args)
+{
+    struct htpy_bridge *bridge;
+
+    (void)module;
+    if (!PyArg_ParseTuple(args, "O&", htpy_to_bridge, &bridge)) {
+        return NULL;
+    }
+    if (bridge->stopping && !bridge->joined) {
+        (void)pthread_join(bridge->stopper, NULL);
+        bridge->joined = true;
+    }
+    Py_RETURN_NONE;
+}

@@ -1,0 +1,507 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* callee.c - the callbacks of Python's actors and entities.  ht_serve() decodes
+ * each message, and the actor passes it to Python as an event.  Python sends
+ * one letter for each message when it has finished it.
+ *
+ * For an entity, that letter has the answer, the new state, the posts and the
+ * publications.  They are applied in one callback, and so stored together. */
+#include "bindings/python/native/bridge.h"
+
+#include <hardtack/entity.h>
+#include <hardtack/gateway.h>
+
+#include "proto/pb.h"
+#include "typed/service_codec.h"
+
+#ifdef HTPY_NO_STORE
+#define ht_entity_id(self)    ((const char *)NULL)
+#define ht_entity_state(self) NULL
+#endif
+
+/* What an entity's handler has asked for, in the letter that finishes it.  The
+ * three texts and the message follow this struct. */
+struct effect {
+    enum htpy_effect_kind kind;
+    const struct htpy_type *type; /* of the message; NULL: there is none */
+    uint64_t after_ms, every_ms;
+    size_t size; /* up to the next effect */
+    const char *name, *to, *method;
+    ht_bytes message;
+};
+
+/* The letter that finishes a message.  Its effects and its data follow it. */
+struct finish {
+    ht_call call;
+    ht_err err;
+    enum htpy_finish_kind kind;
+    const struct htpy_type *output;
+    ht_bytes data; /* the reply, or the reason with a NUL after it */
+    size_t effects;
+};
+
+/* ---- from the node to Python -------------------------------------------- */
+
+static struct htpy_event *with_message(struct htpy_event model,
+                                       const char *prefix,
+                                       const ProtobufCMessage *message)
+{
+    size_t at = strlen(prefix);
+    struct htpy_event *event = htpy_event_new(
+        model, NULL,
+        at + (message != NULL ? protobuf_c_message_get_packed_size(message)
+                              : 0));
+
+    if (event != NULL) {
+        memcpy(event + 1, prefix, at);
+        if (message != NULL) {
+            protobuf_c_message_pack(message, (uint8_t *)(event + 1) + at);
+        }
+    }
+    return event;
+}
+
+/* Python may already have sent a change for the cancelled call, which will be
+ * ignored.  So an entity gets its valid state back. */
+static void on_change(ht_actor *self, ht_call call, ht_err state, void *arg)
+{
+    struct htpy_actor *actor = ht_state(self);
+    struct htpy_event *event =
+        with_message((struct htpy_event){.kind = state == HT_OK ? HTPY_WRITABLE
+                                                                : HTPY_CANCEL,
+                                         .pid = ht_self(self).pid,
+                                         .id = call.id},
+                     "", ht_entity_state(self));
+
+    (void)arg;
+    if (state != HT_OK && actor->open_call == call.id) {
+        actor->open_call = 0;
+    }
+    if (event == NULL) {
+        (void)ht_stop(ht_actor_node(self), ht_self(self), "out of memory");
+    }
+    htpy_queue_push(&actor->bridge->queue, event);
+}
+
+static void
+count_message(ht_actor *self, struct htpy_actor *actor, ht_call call)
+{
+    if (call.id == 0) {
+        actor->casts++;
+        atomic_fetch_add(&actor->bridge->casts, 1);
+    }
+    if (++actor->unfinished >= actor->service->unfinished_max &&
+        ht_hold(self, true) != HT_OK) {
+        (void)ht_stop(ht_actor_node(self), ht_self(self), "out of memory");
+    }
+}
+
+void htpy_invoke(ProtobufCService *base,
+                 unsigned method,
+                 const ProtobufCMessage *input,
+                 ProtobufCClosure closure,
+                 void *token)
+{
+    ht_actor *self = ht_current();
+    struct htpy_actor *actor = ht_state(self);
+    ht_call call = ht_service_call(token);
+    struct htpy_event *event;
+
+    (void)base, (void)closure;
+    if (atomic_load(&actor->bridge->abandoned)) {
+        ht_fail(token, HT_EOVERLOAD, "the Python program is ending");
+        return;
+    }
+    if (actor->service->for_administrators &&
+        !ht_may_administer(self, call, "read a traceback")) {
+        ht_fail(token, HT_EDENIED, "only for callers that may administer");
+        return;
+    }
+    event = with_message(
+        (struct htpy_event){
+            .kind = HTPY_MESSAGE,
+            .pid = ht_self(self).pid,
+            .id = call.id,
+            .code = (int)method,
+            .left_ms = call.id != 0 ? ht_call_left_ms(self, call) : HT_INFINITE,
+            .trace = ht_trace_current()},
+        "", input);
+    if (event == NULL || (call.id != 0 && ht_call_watch(self, call, on_change,
+                                                        NULL, NULL) != HT_OK)) {
+        free(event);
+        ht_fail(token, HT_EOVERLOAD, "out of memory");
+        return;
+    }
+    actor->open_call = call.id;
+    count_message(self, actor, call);
+    htpy_queue_push(&actor->bridge->queue, event);
+}
+
+static ht_err on_init(ht_actor *self, void *arg)
+{
+    const struct htpy_service *service = arg;
+    struct htpy_actor *actor = calloc(1, sizeof(*actor));
+    const char *id = ht_entity_id(self);
+
+    if (actor == NULL) {
+        return HT_ENOMEM;
+    }
+    *actor = (struct htpy_actor){.bridge = service->bridge, .service = service};
+    if (id != NULL) {
+        struct htpy_event *event =
+            with_message((struct htpy_event){.kind = HTPY_WAKE,
+                                             .pid = ht_self(self).pid,
+                                             .id = service->number,
+                                             .code = (int)strlen(id)},
+                         id, ht_entity_state(self));
+
+        if (event == NULL) {
+            free(actor);
+            return HT_ENOMEM;
+        }
+        htpy_queue_push(&service->bridge->queue, event);
+    }
+    ht_set_state(self, actor);
+    return HT_OK;
+}
+
+static void on_end(ht_actor *self, const ht_exit *why)
+{
+    struct htpy_actor *actor = ht_state(self);
+
+    htpy_queue_push(&actor->bridge->queue,
+                    htpy_event_new((struct htpy_event){.kind = HTPY_END,
+                                                       .pid = ht_self(self).pid,
+                                                       .code = (int)why->kind},
+                                   NULL, 0));
+    htpy_end_requests(actor);
+    atomic_fetch_sub(&actor->bridge->casts, actor->casts);
+    ht_letter_free(actor->publications);
+    free(actor);
+}
+
+const ht_behavior htpy_behavior = {
+    .init = on_init, .handle = ht_serve, .terminate = on_end};
+
+/* ---- effects ------------------------------------------------------------ */
+
+#define EACH_EFFECT(e, f)                                                      \
+    for (const struct effect *e = htpy_at((f), sizeof(*(f)));                  \
+         (const void *)e != htpy_at((f), sizeof(*(f)) + (f)->effects);         \
+         e = htpy_at(e, e->size))
+
+static ProtobufCMessage *unpack(const struct htpy_type *type, ht_bytes bytes)
+{
+    return protobuf_c_message_unpack(&type->pb, NULL, bytes.len, bytes.data);
+}
+
+static ht_err publish(ht_node *node, const struct effect *e)
+{
+    ProtobufCMessage *message = unpack(e->type, e->message);
+    ht_err err = message != NULL
+                     ? ht_gateway_publish(node, e->to, e->method, message)
+                     : HT_ENOMEM;
+
+    protobuf_c_message_free_unpacked(message, NULL);
+    return err;
+}
+
+#ifndef HTPY_NO_STORE
+static void on_kept(ht_actor *self, void *letter)
+{
+    struct htpy_actor *actor = ht_state(self);
+    const struct finish *f = letter;
+
+    EACH_EFFECT(e, f)
+    {
+        ht_err err =
+            e->kind == HTPY_PUBLISH ? publish(ht_actor_node(self), e) : HT_OK;
+
+        if (err != HT_OK) {
+            ht_node_log(ht_actor_node(self), HT_LOG_WARN,
+                        "HT-PYTHON-UNPUBLISHED", "group=%s method=%s err=%s",
+                        e->to, e->method, ht_errname(err));
+        }
+    }
+    actor->publications = NULL;
+    ht_letter_free(letter);
+}
+
+/* The entity keeps its struct, and gets the contents of `next`. */
+static void swap_state(ProtobufCMessage *state, ProtobufCMessage *next)
+{
+    unsigned char *a = (void *)state, *b = (void *)next;
+
+    for (size_t i = next->descriptor->sizeof_message; i-- > 0;) {
+        unsigned char byte = a[i];
+
+        a[i] = b[i];
+        b[i] = byte;
+    }
+}
+
+static ht_err apply_effect(ht_actor *self, const struct effect *e)
+{
+    ProtobufCMessage *message;
+    ht_err err = HT_OK;
+
+    if (e->kind == HTPY_FORGET) {
+        ht_entity_forget(self);
+    } else if (e->kind == HTPY_UNPOST) {
+        (void)ht_entity_unpost(self, e->name);
+    } else if (e->kind != HTPY_PUBLISH) {
+        message = unpack(e->type, e->message);
+        if (message == NULL) {
+            return HT_ENOMEM;
+        }
+        if (e->kind == HTPY_STATE) {
+            swap_state(ht_entity_change(self), message);
+        } else {
+            err = ht_entity_post(
+                self, &(ht_entity_message){
+                          .name = e->name[0] != '\0' ? e->name : NULL,
+                          .to = e->to[0] != '\0' ? e->to : NULL,
+                          .method = e->method,
+                          .args = message,
+                          .after_ms = e->after_ms,
+                          .every_ms = e->every_ms});
+        }
+        protobuf_c_message_free_unpacked(message, NULL);
+    }
+    return err;
+}
+
+/* If an effect fails, the actor ends without an answer.  That discards the
+ * earlier effects, and fails the call with the reason of the end. */
+static bool apply_effects(ht_actor *self, struct finish *f)
+{
+    struct htpy_actor *actor = ht_state(self);
+    bool publishes = false;
+    ht_err err = HT_OK;
+
+    EACH_EFFECT(e, f)
+    {
+        err = err == HT_OK ? apply_effect(self, e) : err;
+        publishes |= e->kind == HTPY_PUBLISH;
+    }
+    if (err == HT_OK && publishes &&
+        (err = ht_entity_kept(self, on_kept, f)) == HT_OK) {
+        actor->publications = f;
+    }
+    if (err != HT_OK) {
+        (void)ht_stop(ht_actor_node(self), ht_self(self),
+                      err == HT_EBUSY    ? "post: too many posts are pending"
+                      : err == HT_ENOMEM ? "out of memory"
+                      : err == HT_ETOOBIG
+                          ? "post: the arguments are too large"
+                          : "post: its name, receiver or time is invalid");
+    }
+    return err == HT_OK;
+}
+#else
+#define apply_effects(self, f) true
+#endif
+
+/* ---- from Python to the node -------------------------------------------- */
+
+static void answer(ht_actor *self, const struct finish *f)
+{
+    void *token = (void *)(uintptr_t)f->call.id;
+    ProtobufCMessage *reply;
+
+    if (f->err != HT_OK) {
+        ht_fail(token, f->err, f->data.data);
+    } else if (f->output == NULL) {
+        (void)ht_reply_ok(self, f->call, NULL, 0); /* the end of a stream */
+    } else {
+        /* This also converts the reply for an Erlang caller. */
+        reply = unpack(f->output, f->data);
+        hti_service_answer(reply, token);
+        protobuf_c_message_free_unpacked(reply, NULL);
+    }
+}
+
+static ht_err run_finish(ht_actor *self, void *letter)
+{
+    struct htpy_actor *actor = ht_state(self);
+    struct finish *f = letter;
+
+    if (f->kind != HTPY_ONLY_ANSWER &&
+        actor->unfinished-- == actor->service->unfinished_max) {
+        (void)ht_hold(self, false);
+    }
+    if (f->call.id == 0) {
+        actor->casts--;
+        atomic_fetch_sub(&actor->bridge->casts, 1);
+    } else if (f->kind != HTPY_ONLY_RELEASE &&
+               (ht_entity_id(self) == NULL ||
+                (actor->open_call == f->call.id && apply_effects(self, f)))) {
+        answer(self, f);
+    }
+    if (actor->publications != f) {
+        ht_letter_free(f);
+    }
+    return HT_OK;
+}
+
+static const char *put_text(char **at, const char *text)
+{
+    const char *copy = *at;
+
+    *at = stpcpy(*at, text) + 1;
+    return copy;
+}
+
+/* Reads an effect, whose texts and message stay in Python's objects. */
+static bool parse_effect(PyObject *row, struct effect *e)
+{
+    unsigned long long after_ms, every_ms;
+    const char *data;
+    Py_ssize_t len;
+    int kind;
+
+    if (!PyArg_ParseTuple(row, "iO&y#sssKK", &kind, htpy_to_type_or_null,
+                          &e->type, &data, &len, &e->to, &e->method, &e->name,
+                          &after_ms, &every_ms)) {
+        return false;
+    }
+    e->kind = (enum htpy_effect_kind)kind;
+    e->after_ms = after_ms;
+    e->every_ms = every_ms;
+    e->message = (ht_bytes){data, (size_t)len};
+    e->size = (sizeof(*e) + strlen(e->name) + strlen(e->to) +
+               strlen(e->method) + 3 + e->message.len + 7) /
+              8 * 8;
+    return true;
+}
+
+static void copy_effect(struct effect *e)
+{
+    char *at = (char *)(e + 1);
+
+    e->name = put_text(&at, e->name);
+    e->to = put_text(&at, e->to);
+    e->method = put_text(&at, e->method);
+    e->message.data = memcpy(at, e->message.data, e->message.len);
+}
+
+/* Returns a letter with copies of all that model and rows refer to. */
+static struct finish *finish_new(struct finish model, PyObject *rows)
+{
+    struct finish *f;
+    struct effect e;
+    char *at;
+
+    for (Py_ssize_t i = 0; i < PyTuple_Size(rows); i++) {
+        if (!parse_effect(PyTuple_GetItem(rows, i), &e)) {
+            return NULL;
+        }
+        model.effects += e.size;
+    }
+    f = ht_letter_new(sizeof(*f) + model.effects + model.data.len + 1);
+    if (f == NULL) {
+        PyErr_NoMemory();
+        return NULL;
+    }
+    *f = model;
+    at = (char *)(f + 1);
+    for (Py_ssize_t i = 0;
+         i < PyTuple_Size(rows) && parse_effect(PyTuple_GetItem(rows, i), &e);
+         i++, at += e.size) {
+        copy_effect(memcpy(at, &e, sizeof(e)));
+    }
+    f->data.data = memcpy(at, model.data.data, model.data.len);
+    at[model.data.len] = '\0';
+    return f;
+}
+
+PyObject *htpy_finish(PyObject *module, PyObject *args)
+{
+    struct htpy_bridge *bridge;
+    unsigned long long pid, call;
+    struct finish model = {0}, *f;
+    const char *data;
+    Py_ssize_t len;
+    PyObject *rows;
+    int kind, err;
+
+    (void)module;
+    if (!PyArg_ParseTuple(args, "O&KKiiO&y#O!", htpy_to_bridge, &bridge, &pid,
+                          &call, &kind, &err, htpy_to_type_or_null,
+                          &model.output, &data, &len, &PyTuple_Type, &rows)) {
+        return NULL;
+    }
+    model.call.id = call;
+    model.kind = (enum htpy_finish_kind)kind;
+    model.err = (ht_err)err;
+    model.data = (ht_bytes){data, (size_t)len};
+    f = finish_new(model, rows);
+    return f != NULL ? htpy_send(bridge, pid, f, run_finish, ht_letter_free)
+                     : NULL;
+}
+
+PyObject *htpy_publish(PyObject *module, PyObject *args)
+{
+    struct htpy_bridge *bridge;
+    struct effect e;
+    PyObject *row;
+    ht_err err;
+
+    (void)module;
+    if (!PyArg_ParseTuple(args, "O&O", htpy_to_bridge, &bridge, &row) ||
+        !parse_effect(row, &e) || htpy_enter(bridge) == NULL) {
+        return NULL;
+    }
+    err = e.type != NULL ? publish(bridge->node, &e) : HT_EINVAL;
+    htpy_leave(bridge);
+    return err == HT_OK ? Py_NewRef(Py_None) : htpy_fail(err, "");
+}
+
+/* ---- streams ------------------------------------------------------------ */
+
+/* The letter with one message of a stream, which gets the event REPLY. */
+struct more {
+    uint64_t token;
+    ht_call call;
+    size_t len;
+    uint8_t data[];
+};
+
+static ht_err run_more(ht_actor *self, void *letter)
+{
+    const struct htpy_actor *actor = ht_state(self);
+    struct more *m = letter;
+    struct htpy_event *event =
+        htpy_event_new((struct htpy_event){.kind = HTPY_REPLY,
+                                           .id = m->token,
+                                           .code = ht_reply_more(
+                                               self, m->call, m->data, m->len)},
+                       NULL, 0);
+
+    htpy_queue_push(&actor->bridge->queue, event);
+    ht_letter_free(m);
+    return event != NULL ? HT_OK : HT_ENOMEM;
+}
+
+PyObject *htpy_more(PyObject *module, PyObject *args)
+{
+    struct htpy_bridge *bridge;
+    unsigned long long pid, call, token;
+    const char *data;
+    struct more *m;
+    Py_ssize_t len;
+    size_t size;
+
+    (void)module;
+    if (!PyArg_ParseTuple(args, "O&KKKy#", htpy_to_bridge, &bridge, &pid, &call,
+                          &token, &data, &len)) {
+        return NULL;
+    }
+    size = hti_pb_varint_size((size_t)len) + (size_t)len;
+    m = ht_letter_new(sizeof(*m) + size);
+    if (m == NULL) {
+        return PyErr_NoMemory();
+    }
+    *m = (struct more){token, {call}, size};
+    memcpy(hti_pb_put_varint(m->data, (size_t)len), data, (size_t)len);
+    return htpy_send(bridge, pid, m, run_more, ht_letter_free);
+}

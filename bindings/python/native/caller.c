@@ -1,0 +1,671 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* caller.c - sends Python's calls, casts and other requests.  A request is a
+ * letter to the actor in whose name it is made, so that the order of one
+ * sender, monitors and the entities' detection of deadlocks work as in C.
+ * Each request has a token, and gets one event REPLY unless it is cancelled. */
+#include "bindings/python/native/bridge.h"
+
+#include <hardtack/entity.h>
+
+#include "actor/ask/dest.h"
+#include "actor/runtime.h"
+#include "base/bytes.h"
+#include "base/table.h"
+#include "base/term_mark.h"
+#include "proto/pb.h"
+#include "typed/service_codec.h"
+
+#define DEST_CAPSULE "hardtack.Destination"
+#define HEAD_MAX     18 /* bytes of the two lengths before a request */
+
+/* A request whose result has not come yet. */
+struct htpy_pending {
+    /* This reports the result if there is no memory for another event. */
+    struct htpy_event spare;
+    UT_hash_handle hh, by_monitor;
+    const ProtobufCMessageDescriptor *output;
+    ht_call_id call;
+    ht_monitor_id monitor;
+};
+
+/* The letter of a request.  data is the method, a NUL and the arguments. */
+struct request {
+    struct htpy_bridge *bridge;
+    enum htpy_verb verb;
+    uint64_t token;
+    ht_stream stream;
+    ht_trace trace;
+    const ProtobufCMessageDescriptor *output;
+    ht_dest *to; /* a copy that the letter owns */
+    ht_bytes args;
+    char data[];
+};
+
+/* ---- refs and destinations ---------------------------------------------- */
+
+/* Python's form of a ref is the same on all nodes. */
+struct far_ref {
+    const char *instance;
+    Py_ssize_t len;
+    unsigned long long pid;
+};
+
+static ht_ref ref_in(ht_node *node, struct far_ref far)
+{
+    ht_ref ref = {0};
+
+    if (far.len == 16) {
+        (void)hti_rt_ref_in(node, (const uint8_t *)far.instance, far.pid, &ref);
+    }
+    return ref;
+}
+
+PyObject *htpy_ref_out(ht_node *node, ht_ref ref)
+{
+    uint8_t instance[16] = {0};
+
+    (void)hti_rt_ref_out(node, ref, instance);
+    return Py_BuildValue("y#K", instance, (Py_ssize_t)sizeof(instance),
+                         (unsigned long long)ref.pid);
+}
+
+static void dest_free(PyObject *capsule)
+{
+    hti_dest_free(PyCapsule_GetPointer(capsule, DEST_CAPSULE));
+}
+
+static int to_dest(PyObject *capsule, void *ret_dest)
+{
+    *(ht_dest **)ret_dest = PyCapsule_GetPointer(capsule, DEST_CAPSULE);
+    return *(ht_dest **)ret_dest != NULL;
+}
+
+static const char *aim(ht_dest *to, ht_target *target, const char *text)
+{
+    const char *mistake = ht_target_parse(target, text);
+
+    if (mistake == NULL && target->kind == HT_TARGET_GROUP) {
+        to->group = target->name;
+    } else if (mistake == NULL) {
+        to->name = target->name;
+        to->node = target->kind == HT_TARGET_NODE ? target->node : NULL;
+    }
+    return mistake;
+}
+
+PyObject *htpy_destination(PyObject *module, PyObject *args)
+{
+    const char *text, *key, *mistake;
+    struct htpy_bridge *bridge;
+    ht_dest to = {0}, *copy;
+    struct far_ref far;
+    ht_target target;
+    Py_ssize_t key_len;
+    PyObject *capsule;
+
+    (void)module;
+    if (!PyArg_ParseTuple(args, "O&zzy#Kz#II", htpy_to_bridge, &bridge, &text,
+                          &to.group, &far.instance, &far.len, &far.pid, &key,
+                          &key_len, &to.tries, &to.retry) ||
+        htpy_enter(bridge) == NULL) {
+        return NULL;
+    }
+    to.ref = ref_in(bridge->node, far);
+    htpy_leave(bridge);
+    if (text != NULL && (mistake = aim(&to, &target, text)) != NULL) {
+        return PyErr_Format(PyExc_ValueError, "'%s' %s", text, mistake);
+    }
+    if (key != NULL) {
+        to.route =
+            (ht_route){.by = HT_BY_KEY, .key = key, .key_len = (size_t)key_len};
+    }
+    copy = hti_dest_copy(&to);
+    capsule = copy != NULL ? PyCapsule_New(copy, DEST_CAPSULE, dest_free)
+                           : PyErr_NoMemory();
+    if (capsule == NULL) {
+        hti_dest_free(copy);
+    }
+    return capsule;
+}
+
+/* Returns an actor that has the service of the destination, or a zero ref. */
+static ht_ref locate(ht_node *node, const ht_dest *to)
+{
+    const char *slash = to->name != NULL ? strchr(to->name, '/') : NULL;
+    ht_ref ref = to->ref;
+    char text[600];
+
+    if (to->group != NULL) {
+        (void)ht_group_members(node, NULL, to->group, &ref, 1);
+    } else if (slash != NULL) {
+        (void)snprintf(text, sizeof(text), HT_ENTITY_HOST "%.*s",
+                       (int)(slash - to->name), to->name);
+        ref = ht_find(node, text);
+    } else if (to->node != NULL) {
+        (void)snprintf(text, sizeof(text), "%s:%s", to->node, to->name);
+        ref = ht_find(node, text);
+    } else if (to->name != NULL) {
+        ref = ht_find(node, to->name);
+    }
+    return ref;
+}
+
+PyObject *htpy_locate(PyObject *module, PyObject *args)
+{
+    struct htpy_bridge *bridge;
+    const ht_dest *to;
+    ht_ref ref;
+
+    (void)module;
+    if (!PyArg_ParseTuple(args, "O&O&", htpy_to_bridge, &bridge, to_dest,
+                          &to) ||
+        htpy_enter(bridge) == NULL) {
+        return NULL;
+    }
+    ref = locate(bridge->node, to);
+    htpy_leave(bridge);
+    return PyBytes_FromStringAndSize((const char *)&ref,
+                                     ht_ref_is_none(ref) ? 0 : sizeof(ref));
+}
+
+PyObject *htpy_format_ref(PyObject *module, PyObject *args)
+{
+    struct htpy_bridge *bridge;
+    const ht_dest *to;
+    char text[300];
+
+    (void)module;
+    if (!PyArg_ParseTuple(args, "O&O&", htpy_to_bridge, &bridge, to_dest,
+                          &to) ||
+        htpy_enter(bridge) == NULL) {
+        return NULL;
+    }
+    (void)ht_ref_format(bridge->node, locate(bridge->node, to), text,
+                        sizeof(text));
+    htpy_leave(bridge);
+    return PyUnicode_FromString(text);
+}
+
+/* ---- results ------------------------------------------------------------ */
+
+/* Removes the length before a reply. */
+static ht_err unwrap(ht_bytes *data)
+{
+    struct hti_pb_in in = hti_pb_open(*data);
+
+    return data->len == 0 || hti_pb_len(&in, data) ? HT_OK : HT_EPROTO;
+}
+
+static struct htpy_event *
+from_term(ht_node *node, const struct htpy_pending *pending, ht_bytes term)
+{
+    struct htpy_event *event;
+    ProtobufCMessage *message;
+
+    if (hti_unpack_reply(node, pending->output, term, &message) != HT_OK) {
+        event = htpy_event_new(pending->spare, NULL, 0);
+        if (event != NULL) {
+            event->code = HT_EPROTO;
+        }
+        return event;
+    }
+    event = htpy_event_new(pending->spare, NULL,
+                           protobuf_c_message_get_packed_size(message));
+    if (event != NULL) {
+        protobuf_c_message_pack(message, (uint8_t *)(event + 1));
+    }
+    protobuf_c_message_free_unpacked(message, NULL);
+    return event;
+}
+
+static void forget(struct htpy_actor *actor, struct htpy_pending *pending)
+{
+    if (pending->monitor.id != 0) {
+        HASH_DELETE(by_monitor, actor->monitors, pending);
+    }
+    HASH_DEL(actor->pending, pending);
+}
+
+/* Ends a request with the event, which is NULL if memory was short. */
+static void conclude(struct htpy_actor *actor,
+                     struct htpy_pending *pending,
+                     struct htpy_event *event)
+{
+    forget(actor, pending);
+    if (event != NULL) {
+        free(pending);
+    } else {
+        event = &pending->spare;
+        event->code = HT_ENOMEM;
+    }
+    htpy_queue_push(&actor->bridge->queue, event);
+}
+
+static void conclude_with(struct htpy_actor *actor,
+                          struct htpy_pending *pending,
+                          int code,
+                          ht_bytes data)
+{
+    pending->spare.code = code;
+    conclude(actor, pending,
+             htpy_event_new(pending->spare, data.data, data.len));
+}
+
+static ht_bytes text_bytes(const char *text)
+{
+    return (ht_bytes){text, strlen(text)};
+}
+
+static void on_reply(ht_actor *self, const ht_reply *reply, void *arg)
+{
+    struct htpy_pending *pending = arg;
+    ht_bytes data = {reply->data, reply->len};
+    ht_err err = reply->err;
+
+    if (err == HT_OK && pending->output != NULL && hti_is_term(data)) {
+        conclude(ht_state(self), pending,
+                 from_term(ht_actor_node(self), pending, data));
+        return;
+    }
+    err = err == HT_OK ? unwrap(&data) : err;
+    conclude_with(ht_state(self), pending, err,
+                  err == HT_OK ? data : text_bytes(reply->reason));
+}
+
+/* The result is the name of the kind of exit, a space, and the reason. */
+void htpy_on_down(struct htpy_actor *actor, const ht_event *event)
+{
+    const ht_exit *why = &event->u.down.why;
+    struct htpy_pending *pending;
+    char text[600];
+
+    HASH_FIND(by_monitor, actor->monitors, &event->u.down.monitor,
+              sizeof(ht_monitor_id), pending);
+    if (pending != NULL) {
+        (void)snprintf(text, sizeof(text), "%s %s", ht_exit_name(why->kind),
+                       why->text);
+        conclude_with(actor, pending, HT_OK, text_bytes(text));
+    }
+}
+
+void htpy_end_requests(struct htpy_actor *actor)
+{
+    struct htpy_pending *pending, *next;
+
+    HASH_ITER(hh, actor->pending, pending, next)
+    {
+        conclude_with(actor, pending,
+                      actor->service != NULL ? HT_ECANCELLED : HT_ECLOSED,
+                      text_bytes(actor->service != NULL
+                                     ? "the actor that made the call has ended"
+                                     : "the node is closed"));
+    }
+}
+
+/* ---- requests ----------------------------------------------------------- */
+
+static void refuse(const struct request *r, ht_err err)
+{
+    htpy_queue_push(&r->bridge->queue,
+                    htpy_event_new((struct htpy_event){.kind = HTPY_REPLY,
+                                                       .id = r->token,
+                                                       .code = err},
+                                   NULL, 0));
+}
+
+static ht_err
+monitor(ht_actor *self, const ht_dest *to, struct htpy_pending *pending)
+{
+    struct htpy_actor *actor = ht_state(self);
+    ht_err err =
+        ht_monitor(self, locate(ht_actor_node(self), to), &pending->monitor);
+
+    if (err != HT_OK) {
+        return err;
+    }
+    HASH_ADD(by_monitor, actor->monitors, monitor, sizeof(ht_monitor_id),
+             pending);
+    if (!hti_in_table(&pending->by_monitor)) {
+        (void)ht_demonitor(self, pending->monitor);
+        pending->monitor.id = 0;
+        return HT_ENOMEM;
+    }
+    return HT_OK;
+}
+
+static bool is_nowhere(const ht_dest *to)
+{
+    return to->name == NULL && to->group == NULL && ht_ref_is_none(to->ref);
+}
+
+static ht_err
+begin(ht_actor *self, const struct request *r, struct htpy_pending *pending)
+{
+    if (r->verb == HTPY_MONITOR) {
+        return monitor(self, r->to, pending);
+    }
+    if (r->verb == HTPY_NEXT) {
+        return ht_stream_next_async(self, r->stream, HT_INFINITE, on_reply,
+                                    pending, &pending->call);
+    }
+    return is_nowhere(r->to)
+               ? HT_ENOPROC
+               : ht_ask_async(self, r->to, r->data, r->args.data, r->args.len,
+                              on_reply, pending, &pending->call);
+}
+
+static void open_request(ht_actor *self, const struct request *r)
+{
+    struct htpy_actor *actor = ht_state(self);
+    struct htpy_pending *pending = calloc(1, sizeof(*pending));
+    ht_err err;
+
+    if (pending != NULL) {
+        pending->spare =
+            (struct htpy_event){.kind = HTPY_REPLY, .id = r->token};
+        pending->output = r->output;
+        HASH_ADD(hh, actor->pending, spare.id, sizeof(uint64_t), pending);
+    }
+    if (pending == NULL || !hti_in_table(&pending->hh)) {
+        free(pending);
+        refuse(r, HT_ENOMEM);
+    } else if ((err = begin(self, r, pending)) != HT_OK) {
+        conclude_with(actor, pending, err, text_bytes(""));
+    }
+}
+
+static ht_err run_request(ht_actor *self, void *letter)
+{
+    struct request *r = letter;
+
+    if (r->trace.hops != 0) {
+        (void)ht_trace_set(&r->trace);
+    }
+    if (r->verb == HTPY_CAST) {
+        refuse(r, hti_dest_cast(ht_actor_node(self), r->to, r->data, r->args));
+    } else {
+        open_request(self, r);
+    }
+    hti_dest_free(r->to);
+    ht_letter_free(r);
+    return HT_OK;
+}
+
+static void drop_request(void *letter)
+{
+    struct request *r = letter;
+
+    refuse(r, HT_ECANCELLED);
+    hti_dest_free(r->to);
+    ht_letter_free(r);
+}
+
+/* Writes a request as the only argument of a message; see service_codec.h. */
+static ht_bytes
+put_argument(uint8_t *at, const struct htpy_type *type, ht_bytes message)
+{
+    size_t inner = hti_pb_varint_size(message.len) + message.len;
+
+    if (type == NULL || hti_is_none(&type->pb)) {
+        return (ht_bytes){at, 0};
+    }
+    hti_put_be(at, inner, 8);
+    memcpy(hti_pb_put_varint(at + 8, message.len), message.data, message.len);
+    return (ht_bytes){at, 8 + inner};
+}
+
+/* The arguments that ask() and stream_open() share. */
+#define ASKED_FORMAT "O&O&sO&O&y#Iz#"
+#define ASKED(a)                                                               \
+    htpy_to_bridge, &(a).bridge, to_dest, &(a).to, &(a).method,                \
+        htpy_to_type_or_null, &(a).input, htpy_to_type_or_null, &(a).output,   \
+        &(a).data, &(a).len, &(a).timeout_ms, &(a).trace, &(a).trace_len
+struct asked {
+    struct htpy_bridge *bridge;
+    const ht_dest *to;
+    const struct htpy_type *input, *output;
+    const char *method, *data, *trace;
+    Py_ssize_t len, trace_len;
+    unsigned timeout_ms;
+};
+
+/* Returns NULL without memory. */
+static struct request *request_new(const struct asked *a)
+{
+    size_t size = strlen(a->method) + 1;
+    struct request *r =
+        ht_letter_new(sizeof(*r) + size + HEAD_MAX + (size_t)a->len);
+    ht_dest *to = r != NULL ? hti_dest_copy(a->to) : NULL;
+
+    if (to == NULL) {
+        ht_letter_free(r);
+        return NULL;
+    }
+    *r = (struct request){.bridge = a->bridge,
+                          .output = a->output != NULL ? &a->output->pb : NULL,
+                          .to = to};
+    to->timeout_ms = a->timeout_ms;
+    to->input = a->input != NULL ? &a->input->pb : NULL;
+    if (a->trace_len == sizeof(r->trace)) {
+        memcpy(&r->trace, a->trace, sizeof(r->trace));
+    }
+    memcpy(r->data, a->method, size);
+    r->args = put_argument((uint8_t *)r->data + size, a->input,
+                           (ht_bytes){a->data, (size_t)a->len});
+    return r;
+}
+
+PyObject *htpy_ask(PyObject *module, PyObject *args)
+{
+    unsigned long long pid, token, stream;
+    struct request *r;
+    struct asked a;
+    PyObject *none;
+    ht_dest *to;
+    int verb;
+
+    (void)module;
+    if (!PyArg_ParseTuple(args, ASKED_FORMAT "iKKK", ASKED(a), &verb, &pid,
+                          &token, &stream)) {
+        return NULL;
+    }
+    r = request_new(&a);
+    if (r == NULL) {
+        return PyErr_NoMemory();
+    }
+    r->verb = (enum htpy_verb)verb;
+    r->token = token;
+    r->stream.id = stream;
+    to = r->to;
+    none = htpy_send(a.bridge, pid, r, run_request, drop_request);
+    if (none == NULL) {
+        hti_dest_free(to);
+    }
+    return none;
+}
+
+static ht_err run_cancel(ht_actor *self, void *token)
+{
+    struct htpy_actor *actor = ht_state(self);
+    struct htpy_pending *pending;
+
+    HASH_FIND(hh, actor->pending, token, sizeof(uint64_t), pending);
+    if (pending != NULL) {
+        (void)(pending->monitor.id != 0 ? ht_demonitor(self, pending->monitor)
+                                        : ht_call_cancel(self, pending->call));
+        forget(actor, pending);
+        free(pending);
+    }
+    ht_letter_free(token);
+    return HT_OK;
+}
+
+PyObject *htpy_cancel(PyObject *module, PyObject *args)
+{
+    struct htpy_bridge *bridge;
+    unsigned long long pid, token;
+    uint64_t *letter;
+
+    (void)module;
+    if (!PyArg_ParseTuple(args, "O&KK", htpy_to_bridge, &bridge, &pid,
+                          &token)) {
+        return NULL;
+    }
+    letter = ht_letter_new(sizeof(*letter));
+    if (letter == NULL) {
+        return PyErr_NoMemory();
+    }
+    *letter = token;
+    return htpy_send(bridge, pid, letter, run_cancel, ht_letter_free);
+}
+
+/* ---- streams ------------------------------------------------------------ */
+
+PyObject *htpy_stream_open(PyObject *module, PyObject *args)
+{
+    ht_stream stream = {0};
+    struct request *r;
+    struct asked a;
+    ht_err err = HT_ENOMEM;
+
+    (void)module;
+    if (!PyArg_ParseTuple(args, ASKED_FORMAT, ASKED(a)) ||
+        htpy_enter(a.bridge) == NULL) {
+        return NULL;
+    }
+    r = request_new(&a);
+    if (r != NULL) {
+        (void)ht_trace_set(&r->trace);
+        err = is_nowhere(r->to)
+                  ? HT_ENOPROC
+                  : ht_stream_open(a.bridge->node, r->to, r->data, r->args.data,
+                                   r->args.len, &stream);
+        (void)ht_trace_set(NULL);
+        hti_dest_free(r->to);
+        ht_letter_free(r);
+    }
+    htpy_leave(a.bridge);
+    return err == HT_OK ? PyLong_FromUnsignedLongLong(stream.id)
+                        : htpy_fail(err, "");
+}
+
+PyObject *htpy_stream_close(PyObject *module, PyObject *args)
+{
+    struct htpy_bridge *bridge;
+    unsigned long long id;
+
+    (void)module;
+    if (!PyArg_ParseTuple(args, "O&K", htpy_to_bridge, &bridge, &id) ||
+        htpy_enter(bridge) == NULL) {
+        return NULL;
+    }
+    ht_stream_close(bridge->node, (ht_stream){id});
+    htpy_leave(bridge);
+    Py_RETURN_NONE;
+}
+
+/* ---- other actors and groups -------------------------------------------- */
+
+PyObject *htpy_stop_actor(PyObject *module, PyObject *args)
+{
+    struct htpy_bridge *bridge;
+    const char *reason;
+    const ht_dest *to;
+    ht_err err;
+
+    (void)module;
+    if (!PyArg_ParseTuple(args, "O&O&s", htpy_to_bridge, &bridge, to_dest, &to,
+                          &reason) ||
+        htpy_enter(bridge) == NULL) {
+        return NULL;
+    }
+    err = ht_stop(bridge->node, locate(bridge->node, to), reason);
+    htpy_leave(bridge);
+    return err == HT_OK || err == HT_ENOPROC ? Py_NewRef(Py_None)
+                                             : htpy_fail(err, "");
+}
+
+static ht_err run_stop(ht_actor *self, void *reason)
+{
+    (void)ht_stop(ht_actor_node(self), ht_self(self), reason);
+    ht_letter_free(reason);
+    return HT_OK;
+}
+
+/* It is a letter, so that it does not overtake the actor's last answer. */
+PyObject *htpy_stop_self(PyObject *module, PyObject *args)
+{
+    struct htpy_bridge *bridge;
+    unsigned long long pid;
+    const char *reason;
+    char *letter;
+
+    (void)module;
+    if (!PyArg_ParseTuple(args, "O&Ks", htpy_to_bridge, &bridge, &pid,
+                          &reason)) {
+        return NULL;
+    }
+    letter = ht_letter_new(strlen(reason) + 1);
+    if (letter == NULL) {
+        return PyErr_NoMemory();
+    }
+    memcpy(letter, reason, strlen(reason) + 1);
+    return htpy_send(bridge, pid, letter, run_stop, ht_letter_free);
+}
+
+PyObject *htpy_membership(PyObject *module, PyObject *args)
+{
+    struct htpy_bridge *bridge;
+    const char *scope, *group;
+    struct far_ref far;
+    ht_ref ref;
+    ht_err err;
+    int joins;
+
+    (void)module;
+    if (!PyArg_ParseTuple(args, "O&zsy#Kp", htpy_to_bridge, &bridge, &scope,
+                          &group, &far.instance, &far.len, &far.pid, &joins) ||
+        htpy_enter(bridge) == NULL) {
+        return NULL;
+    }
+    ref = ref_in(bridge->node, far);
+    err = joins ? ht_group_join(bridge->node, scope, group, ref)
+                : ht_group_leave(bridge->node, scope, group, ref);
+    htpy_leave(bridge);
+    return err == HT_OK ? Py_NewRef(Py_None) : htpy_fail(err, "");
+}
+
+static PyObject *list_members(ht_node *node, const char *group)
+{
+    size_t room = ht_group_members(node, NULL, group, NULL, 0) + 16, count;
+    ht_ref *refs = calloc(room, sizeof(*refs));
+    PyObject *list = refs != NULL ? PyList_New(0) : PyErr_NoMemory();
+
+    count = list != NULL ? ht_group_members(node, NULL, group, refs, room) : 0;
+    for (size_t i = 0; list != NULL && i < count && i < room; i++) {
+        PyObject *ref = htpy_ref_out(node, refs[i]);
+
+        if (ref == NULL || PyList_Append(list, ref) != 0) {
+            Py_CLEAR(list);
+        }
+        Py_XDECREF(ref);
+    }
+    free(refs);
+    return list;
+}
+
+PyObject *htpy_members(PyObject *module, PyObject *args)
+{
+    struct htpy_bridge *bridge;
+    const char *group;
+    PyObject *list;
+
+    (void)module;
+    if (!PyArg_ParseTuple(args, "O&s", htpy_to_bridge, &bridge, &group) ||
+        htpy_enter(bridge) == NULL) {
+        return NULL;
+    }
+    list = list_members(bridge->node, group);
+    htpy_leave(bridge);
+    return list;
+}

@@ -1,0 +1,297 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* decode.c - converts the bytes of a protobuf message to a Python value.
+ * protobuf-c parses the bytes, after the same checks as for a service in C.
+ * The functions return NULL when they have set an exception. */
+#include "bindings/python/native/types.h"
+
+#include "proto/arena.h"
+#include "proto/validate.h"
+
+/* A message may take this much memory: a base, and more for each byte. */
+#define MEMORY_BASE     ((size_t)1 << 20)
+#define MEMORY_PER_BYTE ((size_t)1024)
+
+struct decoder {
+    struct hti_arena *arena;
+    bool keeps_unknown;
+};
+
+static PyObject *
+to_value(struct decoder *d, struct htpy_type *type, const ProtobufCMessage *m);
+
+/* ---- single values ------------------------------------------------------ */
+
+/* A number that the enum lacks stays a number. */
+static PyObject *get_enum(const struct htpy_enum *type, int32_t value)
+{
+    PyObject *number = PyLong_FromLong(value);
+    PyObject *member =
+        number != NULL ? PyDict_GetItem(type->values, number) : NULL;
+
+    if (member == NULL) {
+        return number;
+    }
+    Py_DECREF(number);
+    return Py_NewRef(member);
+}
+
+/* An absent message is read as an empty one. */
+static PyObject *
+get_message(struct decoder *d, struct htpy_type *type, const void *message)
+{
+    PyObject *value;
+
+    if (message == NULL &&
+        (message = hti_arena_message(d->arena, &type->pb)) == NULL) {
+        return PyErr_NoMemory();
+    }
+    if (Py_EnterRecursiveCall(" in a message") != 0) {
+        return NULL;
+    }
+    value = to_value(d, type, message);
+    Py_LeaveRecursiveCall();
+    return value;
+}
+
+static PyObject *
+get(struct decoder *d, const htpy_descriptor *field, const void *place)
+{
+    const ProtobufCBinaryData *bytes = place;
+    char *const *text = place;
+
+    switch (field->type) {
+    case PROTOBUF_C_TYPE_INT32:
+    case PROTOBUF_C_TYPE_SINT32:
+    case PROTOBUF_C_TYPE_SFIXED32:
+        return PyLong_FromLong(*(const int32_t *)place);
+    case PROTOBUF_C_TYPE_INT64:
+    case PROTOBUF_C_TYPE_SINT64:
+    case PROTOBUF_C_TYPE_SFIXED64:
+        return PyLong_FromLongLong(*(const int64_t *)place);
+    case PROTOBUF_C_TYPE_UINT32:
+    case PROTOBUF_C_TYPE_FIXED32:
+        return PyLong_FromUnsignedLong(*(const uint32_t *)place);
+    case PROTOBUF_C_TYPE_UINT64:
+    case PROTOBUF_C_TYPE_FIXED64:
+        return PyLong_FromUnsignedLongLong(*(const uint64_t *)place);
+    case PROTOBUF_C_TYPE_FLOAT:
+        return PyFloat_FromDouble(*(const float *)place);
+    case PROTOBUF_C_TYPE_DOUBLE:
+        return PyFloat_FromDouble(*(const double *)place);
+    case PROTOBUF_C_TYPE_BOOL:
+        return PyBool_FromLong(*(const protobuf_c_boolean *)place);
+    case PROTOBUF_C_TYPE_ENUM:
+        return get_enum(field->descriptor, *(const int32_t *)place);
+    case PROTOBUF_C_TYPE_STRING:
+        return PyUnicode_FromString(*text != NULL ? *text : "");
+    case PROTOBUF_C_TYPE_BYTES:
+        return PyBytes_FromStringAndSize((const char *)bytes->data,
+                                         (Py_ssize_t)bytes->len);
+    case PROTOBUF_C_TYPE_MESSAGE:
+        break;
+    }
+    return get_message(d, htpy_inner(field), *(void *const *)place);
+}
+
+/* ---- fields ------------------------------------------------------------- */
+
+static bool is_present(const htpy_descriptor *field, const void *message)
+{
+    const void *quantifier = htpy_at(message, field->quantifier_offset);
+
+    if (field->label == PROTOBUF_C_LABEL_REPEATED) {
+        return *(const size_t *)quantifier > 0;
+    }
+    if ((field->flags & PROTOBUF_C_FIELD_FLAG_ONEOF) != 0) {
+        return *(const uint32_t *)quantifier == field->id;
+    }
+    if (field->quantifier_offset != 0) {
+        return *(const protobuf_c_boolean *)quantifier != 0;
+    }
+    return field->label == PROTOBUF_C_LABEL_REQUIRED ||
+           *(void **)htpy_at(message, field->offset) != NULL;
+}
+
+static PyObject *
+get_list(struct decoder *d, const htpy_descriptor *field, const void *message)
+{
+    size_t count = *(size_t *)htpy_at(message, field->quantifier_offset);
+    const void *array = *(void **)htpy_at(message, field->offset);
+    PyObject *list = PyList_New(0);
+
+    for (size_t i = 0; list != NULL && i < count; i++) {
+        PyObject *item = get(d, field, htpy_at(array, i * htpy_width(field)));
+
+        if (item == NULL || PyList_Append(list, item) != 0) {
+            Py_CLEAR(list);
+        }
+        Py_XDECREF(item);
+    }
+    return list;
+}
+
+static PyObject *
+get_map(struct decoder *d, const htpy_descriptor *field, const void *message)
+{
+    size_t count = *(size_t *)htpy_at(message, field->quantifier_offset);
+    void *const *entries = *(void **)htpy_at(message, field->offset);
+    const htpy_descriptor *pair = htpy_inner(field)->pb.fields;
+    PyObject *dict = PyDict_New();
+
+    for (size_t i = 0; dict != NULL && i < count; i++) {
+        PyObject *key = get(d, &pair[0], htpy_at(entries[i], pair[0].offset));
+        PyObject *value =
+            key != NULL ? get(d, &pair[1], htpy_at(entries[i], pair[1].offset))
+                        : NULL;
+
+        if (value == NULL || PyDict_SetItem(dict, key, value) != 0) {
+            Py_CLEAR(dict);
+        }
+        Py_XDECREF(key);
+        Py_XDECREF(value);
+    }
+    return dict;
+}
+
+static PyObject *get_field(struct decoder *d,
+                           const struct htpy_type *type,
+                           unsigned i,
+                           const void *message)
+{
+    const htpy_descriptor *field = &type->pb.fields[i];
+    unsigned flags = type->fields[i].flags;
+
+    if (field->label == PROTOBUF_C_LABEL_REPEATED) {
+        return flags & HTPY_MAP ? get_map(d, field, message)
+                                : get_list(d, field, message);
+    }
+    /* The place of an absent field of a oneof may hold another field. */
+    if (!is_present(field, message) &&
+        (flags & HTPY_NULLABLE ||
+         (field->flags & PROTOBUF_C_FIELD_FLAG_ONEOF) != 0)) {
+        Py_RETURN_NONE;
+    }
+    return get(d, field, htpy_at(message, field->offset));
+}
+
+static bool
+is_left_out(const struct htpy_type *type, unsigned i, const void *message)
+{
+    const struct htpy_field *field = &type->fields[i];
+
+    return field->flags & HTPY_MARKER ||
+           (field->flags & HTPY_DEFAULTED &&
+            !is_present(&type->pb.fields[i], message) &&
+            (field->marker == NULL ||
+             !*(protobuf_c_boolean *)htpy_at(message, field->marker->offset)));
+}
+
+/* ---- messages ----------------------------------------------------------- */
+
+static PyObject *
+to_dict(struct decoder *d, const struct htpy_type *type, const void *message)
+{
+    PyObject *dict = PyDict_New();
+
+    for (unsigned i = 0; dict != NULL && i < type->pb.n_fields; i++) {
+        if (!is_left_out(type, i, message)) {
+            PyObject *value = get_field(d, type, i, message);
+
+            if (value == NULL ||
+                PyDict_SetItem(dict, type->fields[i].name, value) != 0) {
+                Py_CLEAR(dict);
+            }
+            Py_XDECREF(value);
+        }
+    }
+    return dict;
+}
+
+/* The generic setter also works for a frozen dataclass.  An object with
+ * __slots__ has no room for the attribute, and loses the fields. */
+static bool keep_unknown(const ProtobufCMessage *message, PyObject *object)
+{
+    ProtobufCMessage rest = *message;
+    PyObject *name = PyUnicode_InternFromString(HTPY_UNKNOWN), *bytes = NULL;
+
+    rest.descriptor = &htpy_opaque;
+    if (name != NULL) {
+        bytes = PyBytes_FromStringAndSize(
+            NULL, (Py_ssize_t)protobuf_c_message_get_packed_size(&rest));
+    }
+    if (bytes != NULL) {
+        protobuf_c_message_pack(&rest, (uint8_t *)PyBytes_AsString(bytes));
+        if (PyObject_GenericSetAttr(object, name, bytes) != 0 &&
+            PyErr_ExceptionMatches(PyExc_AttributeError)) {
+            PyErr_Clear();
+        }
+    }
+    Py_XDECREF(name);
+    Py_XDECREF(bytes);
+    return !PyErr_Occurred();
+}
+
+static PyObject *
+to_value(struct decoder *d, struct htpy_type *type, const ProtobufCMessage *m)
+{
+    PyObject *dict, *none, *object;
+
+    if (type->is_box && type->pb.n_fields == 1) {
+        return get_field(d, type, 0, m);
+    }
+    dict = to_dict(d, type, m);
+    if (dict == NULL || type->factory == NULL) {
+        return dict;
+    }
+    none = PyTuple_New(0);
+    object = none != NULL ? PyObject_Call(type->factory, none, dict) : NULL;
+    Py_XDECREF(none);
+    Py_DECREF(dict);
+    if (object != NULL && d->keeps_unknown && m->n_unknown_fields > 0) {
+        type->has_unknown = true;
+        if (!keep_unknown(m, object)) {
+            Py_CLEAR(object);
+        }
+    }
+    return object;
+}
+
+static bool is_text(const ProtobufCMessageDescriptor *message,
+                    const ProtobufCFieldDescriptor *field)
+{
+    (void)message;
+    return field->type == PROTOBUF_C_TYPE_STRING;
+}
+
+PyObject *htpy_decode(PyObject *module, PyObject *args)
+{
+    const ProtobufCMessage *message = NULL;
+    struct htpy_type *type;
+    struct decoder d;
+    const char *data;
+    Py_ssize_t len;
+    PyObject *value;
+    int keeps_unknown = 0;
+
+    (void)module;
+    if (!PyArg_ParseTuple(args, "O&y#|p", htpy_to_type, &type, &data, &len,
+                          &keeps_unknown)) {
+        return NULL;
+    }
+    d.keeps_unknown = keeps_unknown != 0;
+    d.arena = hti_arena_new(MEMORY_BASE + MEMORY_PER_BYTE * (size_t)len);
+    if (d.arena == NULL) {
+        return PyErr_NoMemory();
+    }
+    if (hti_pb_validate(&type->pb, (ht_bytes){data, (size_t)len}, 0, is_text)) {
+        message =
+            protobuf_c_message_unpack(&type->pb, hti_arena_allocator(d.arena),
+                                      (size_t)len, (const uint8_t *)data);
+    }
+    value = message != NULL
+                ? to_value(&d, type, message)
+                : PyErr_Format(PyExc_ValueError, "the bytes are not a valid %s",
+                               type->pb.name);
+    hti_arena_free(d.arena);
+    return value;
+}

@@ -1,0 +1,485 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* encode.c - converts a Python value to the bytes of a protobuf message.  It
+ * builds protobuf-c's struct in an arena, and lets protobuf-c pack it.
+ *
+ * A property or an __index__() may change any container while it is read.  So
+ * the code works on copies of lists and dicts, and copies each string at once.
+ * The functions return false or NULL when they have set an exception. */
+#include "bindings/python/native/types.h"
+
+#include "proto/arena.h"
+
+#define DEPTH_MAX  64 /* of messages within messages */
+#define MEMORY_MAX ((size_t)4 << 30)
+
+struct encoder {
+    struct hti_arena *arena;
+    unsigned depth;
+    bool keeps_unknown;
+};
+
+/* The field that is being converted, for the text of an error. */
+struct site {
+    const struct htpy_type *type;
+    const htpy_descriptor *field;
+};
+
+static ProtobufCMessage *
+build(struct encoder *e, const struct htpy_type *type, PyObject *value);
+
+static void *allocate(const struct encoder *e, size_t size)
+{
+    void *memory = hti_arena_alloc(e->arena, size);
+
+    if (memory == NULL) {
+        PyErr_NoMemory();
+    }
+    return memory;
+}
+
+static bool refuse(struct site at, const char *wanted, PyObject *value)
+{
+    PyObject *got = PyType_GetName(Py_TYPE(value));
+
+    if (got != NULL) {
+        PyErr_Format(PyExc_TypeError, "the field %s of %s must be %s, not %U",
+                     at.field->name, at.type->pb.name, wanted, got);
+        Py_DECREF(got);
+    }
+    return false;
+}
+
+static bool complain(struct site at, PyObject *exception, const char *what)
+{
+    PyErr_Clear();
+    PyErr_Format(exception, "the field %s of %s %s", at.field->name,
+                 at.type->pb.name, what);
+    return false;
+}
+
+/* ---- single values ------------------------------------------------------ */
+
+static bool is_unsigned(ProtobufCType type)
+{
+    return type >= PROTOBUF_C_TYPE_UINT32 && type <= PROTOBUF_C_TYPE_FIXED64;
+}
+
+static bool put_integer(struct site at, void *place, PyObject *value)
+{
+    bool is_wide = htpy_width(at.field) == 8, fits;
+    PyObject *number;
+    uint64_t bits;
+
+    if (!PyIndex_Check(value)) {
+        return refuse(at, "int", value);
+    }
+    number = PyNumber_Index(value);
+    if (number == NULL) {
+        return false;
+    }
+    if (is_unsigned(at.field->type)) {
+        bits = PyLong_AsUnsignedLongLong(number);
+        fits = is_wide || bits <= UINT32_MAX;
+    } else {
+        bits = (uint64_t)PyLong_AsLongLong(number);
+        fits = is_wide || (int64_t)bits == (int32_t)bits;
+    }
+    Py_DECREF(number);
+    if (!fits || PyErr_Occurred()) {
+        return complain(at, PyExc_OverflowError, "is out of its range");
+    }
+    if (is_wide) {
+        *(uint64_t *)place = bits;
+    } else {
+        *(uint32_t *)place = (uint32_t)bits;
+    }
+    return true;
+}
+
+static bool put_float(struct site at, void *place, PyObject *value)
+{
+    double number = PyFloat_AsDouble(value);
+
+    if (PyErr_Occurred()) {
+        if (PyErr_ExceptionMatches(PyExc_OverflowError)) {
+            return complain(at, PyExc_OverflowError, "is out of its range");
+        }
+        if (!PyErr_ExceptionMatches(PyExc_TypeError)) {
+            return false;
+        }
+        PyErr_Clear();
+        return refuse(at, "float", value);
+    }
+    if (at.field->type == PROTOBUF_C_TYPE_DOUBLE) {
+        *(double *)place = number;
+    } else {
+        *(float *)place = (float)number;
+    }
+    return true;
+}
+
+/* A plain number is accepted too, because newer code may have stored it. */
+static bool put_enum(struct site at, void *place, PyObject *value)
+{
+    const struct htpy_enum *type = at.field->descriptor;
+    PyObject *number = PyDict_GetItem(type->numbers, value);
+
+    if (number != NULL || PyLong_CheckExact(value)) {
+        return put_integer(at, place, number != NULL ? number : value);
+    }
+    PyErr_Format(PyExc_ValueError, "the field %s of %s must be a %s, not %R",
+                 at.field->name, at.type->pb.name, type->pb.name, value);
+    return false;
+}
+
+static bool
+put_text(const struct encoder *e, struct site at, char **place, PyObject *value)
+{
+    const char *text;
+    Py_ssize_t len;
+
+    if (!PyUnicode_Check(value)) {
+        return refuse(at, "str", value);
+    }
+    text = PyUnicode_AsUTF8AndSize(value, &len);
+    if (text == NULL) {
+        return complain(at, PyExc_ValueError, "cannot be written as UTF-8");
+    }
+    /* protobuf-c would drop the rest of the string. */
+    if (strlen(text) != (size_t)len) {
+        return complain(at, PyExc_ValueError, "contains a NUL; use bytes");
+    }
+    *place = hti_arena_copy(e->arena, text, (size_t)len);
+    return *place != NULL || PyErr_NoMemory() != NULL;
+}
+
+static bool put_bytes(const struct encoder *e,
+                      struct site at,
+                      ProtobufCBinaryData *place,
+                      PyObject *value)
+{
+    PyObject *bytes;
+
+    if (!PyObject_CheckBuffer(value)) {
+        return refuse(at, "bytes", value);
+    }
+    bytes = PyBytes_FromObject(value);
+    if (bytes == NULL) {
+        return false;
+    }
+    place->len = (size_t)PyBytes_Size(bytes);
+    place->data = (uint8_t *)hti_arena_copy(e->arena, PyBytes_AsString(bytes),
+                                            place->len);
+    Py_DECREF(bytes);
+    return place->data != NULL || PyErr_NoMemory() != NULL;
+}
+
+static bool accepts(const struct htpy_type *type, PyObject *value)
+{
+    return type->is_box || PyDict_Check(value) ||
+           (type->class != NULL && PyType_Check(type->class) &&
+            PyObject_TypeCheck(value, (PyTypeObject *)type->class));
+}
+
+static bool
+put_message(struct encoder *e, struct site at, void **place, PyObject *value)
+{
+    const struct htpy_type *inner = htpy_inner(at.field);
+
+    if (!accepts(inner, value)) {
+        return refuse(at, inner->class != NULL ? inner->pb.short_name : "dict",
+                      value);
+    }
+    *place = build(e, inner, value);
+    return *place != NULL;
+}
+
+static bool put(struct encoder *e, struct site at, void *place, PyObject *value)
+{
+    ProtobufCType type = at.field->type;
+
+    if (type == PROTOBUF_C_TYPE_DOUBLE || type == PROTOBUF_C_TYPE_FLOAT) {
+        return put_float(at, place, value);
+    }
+    if (type == PROTOBUF_C_TYPE_BOOL) {
+        *(protobuf_c_boolean *)place = value == Py_True;
+        return PyBool_Check(value) || refuse(at, "bool", value);
+    }
+    return type == PROTOBUF_C_TYPE_STRING    ? put_text(e, at, place, value)
+           : type == PROTOBUF_C_TYPE_BYTES   ? put_bytes(e, at, place, value)
+           : type == PROTOBUF_C_TYPE_MESSAGE ? put_message(e, at, place, value)
+           : type == PROTOBUF_C_TYPE_ENUM    ? put_enum(at, place, value)
+                                             : put_integer(at, place, value);
+}
+
+/* ---- fields ------------------------------------------------------------- */
+
+static ProtobufCMessage *message_new(const struct encoder *e,
+                                     const struct htpy_type *type)
+{
+    ProtobufCMessage *m = hti_arena_message(e->arena, &type->pb);
+
+    if (m == NULL) {
+        PyErr_NoMemory();
+    }
+    return m;
+}
+
+static bool
+put_single(struct encoder *e, struct site at, void *message, PyObject *value)
+{
+    const htpy_descriptor *f = at.field;
+    uint32_t *quantifier = htpy_at(message, f->quantifier_offset);
+
+    if ((f->flags & PROTOBUF_C_FIELD_FLAG_ONEOF) != 0) {
+        if (*quantifier != 0) {
+            return complain(at, PyExc_ValueError,
+                            "excludes another field that is given");
+        }
+        *quantifier = f->id;
+    } else if (f->quantifier_offset != 0) {
+        *quantifier = 1;
+    }
+    return put(e, at, htpy_at(message, f->offset), value);
+}
+
+static bool
+put_entry(struct encoder *e, struct site at, void **place, PyObject *pair)
+{
+    const struct htpy_type *entry = htpy_inner(at.field);
+    bool ok = (*place = message_new(e, entry)) != NULL;
+
+    e->depth++;
+    for (unsigned i = 0; ok && i < 2; i++) {
+        ok = put_single(e, (struct site){entry, &entry->pb.fields[i]}, *place,
+                        PyTuple_GetItem(pair, i));
+    }
+    e->depth--;
+    return ok;
+}
+
+static bool put_repeated(struct encoder *e,
+                         struct site at,
+                         bool is_map,
+                         void *message,
+                         PyObject *value)
+{
+    size_t width = htpy_width(at.field), count;
+    PyObject *items;
+    char *array;
+    bool ok;
+
+    if (is_map ? !PyDict_Check(value)
+               : !PyList_Check(value) && !PyTuple_Check(value)) {
+        return refuse(at, is_map ? "dict" : "list", value);
+    }
+    items = is_map ? PyDict_Items(value) : PySequence_List(value);
+    if (items == NULL) {
+        return false;
+    }
+    count = (size_t)PyList_Size(items);
+    array = allocate(e, count * width);
+    ok = array != NULL;
+    for (size_t i = 0; ok && i < count; i++) {
+        PyObject *item = PyList_GetItem(items, (Py_ssize_t)i);
+
+        ok = is_map ? put_entry(e, at, htpy_at(array, i * width), item)
+                    : put(e, at, array + i * width, item);
+    }
+    Py_DECREF(items);
+    *(size_t *)htpy_at(message, at.field->quantifier_offset) = count;
+    *(void **)htpy_at(message, at.field->offset) = array;
+    return ok;
+}
+
+static void mark_empty(const struct htpy_field *field, void *message)
+{
+    if (field->marker != NULL) {
+        *(uint32_t *)htpy_at(message, field->marker->quantifier_offset) = 1;
+        *(protobuf_c_boolean *)htpy_at(message, field->marker->offset) = 1;
+    }
+}
+
+/* value is NULL if the field is not given. */
+static bool put_field(struct encoder *e,
+                      const struct htpy_type *type,
+                      unsigned i,
+                      void *message,
+                      PyObject *value)
+{
+    const struct htpy_field *field = &type->fields[i];
+    struct site at = {type, &type->pb.fields[i]};
+
+    if (value == NULL ||
+        (value == Py_None && field->flags & (HTPY_NULLABLE | HTPY_LENIENT))) {
+        if (value != NULL && field->flags & HTPY_NULLABLE) {
+            mark_empty(field, message);
+        }
+        return at.field->label != PROTOBUF_C_LABEL_REQUIRED ||
+               complain(at, PyExc_TypeError, "is missing");
+    }
+    if (at.field->label != PROTOBUF_C_LABEL_REPEATED) {
+        return put_single(e, at, message, value);
+    }
+    if (!put_repeated(e, at, field->flags & HTPY_MAP, message, value)) {
+        return false;
+    }
+    if (*(size_t *)htpy_at(message, at.field->quantifier_offset) == 0) {
+        mark_empty(field, message);
+    }
+    return true;
+}
+
+/* ---- messages ----------------------------------------------------------- */
+
+static bool has_field(const struct htpy_type *type, PyObject *name)
+{
+    for (unsigned i = 0; PyUnicode_Check(name) && i < type->pb.n_fields; i++) {
+        if (PyUnicode_Compare(name, type->fields[i].name) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool check_keys(const struct htpy_type *type, PyObject *dict)
+{
+    PyObject *key, *value;
+
+    for (Py_ssize_t at = 0; PyDict_Next(dict, &at, &key, &value);) {
+        if (!has_field(type, key)) {
+            Py_INCREF(key);
+            PyErr_Format(PyExc_TypeError, "%s has no field %R", type->pb.name,
+                         key);
+            Py_DECREF(key);
+            return false;
+        }
+    }
+    return true;
+}
+
+static bool fill_from_dict(struct encoder *e,
+                           const struct htpy_type *type,
+                           void *message,
+                           PyObject *dict)
+{
+    Py_ssize_t known = 0;
+    bool ok;
+
+    /* A misspelt name must be reported before the field that it leaves out. */
+    for (unsigned i = 0; i < type->pb.n_fields; i++) {
+        known += PyDict_GetItem(dict, type->fields[i].name) != NULL;
+    }
+    ok = known == PyDict_Size(dict) || check_keys(type, dict);
+    for (unsigned i = 0; ok && i < type->pb.n_fields; i++) {
+        PyObject *value =
+            Py_XNewRef(PyDict_GetItem(dict, type->fields[i].name));
+
+        ok = put_field(e, type, i, message, value);
+        Py_XDECREF(value);
+    }
+    return ok;
+}
+
+static void
+put_unknown(const struct encoder *e, ProtobufCMessage *m, PyObject *object)
+{
+    PyObject *bytes = PyObject_GetAttrString(object, HTPY_UNKNOWN);
+    const ProtobufCMessage *rest =
+        bytes != NULL && PyBytes_Check(bytes)
+            ? protobuf_c_message_unpack(&htpy_opaque,
+                                        hti_arena_allocator(e->arena),
+                                        (size_t)PyBytes_Size(bytes),
+                                        (uint8_t *)PyBytes_AsString(bytes))
+            : NULL;
+
+    if (rest != NULL) {
+        m->n_unknown_fields = rest->n_unknown_fields;
+        m->unknown_fields = rest->unknown_fields;
+    }
+    PyErr_Clear();
+    Py_XDECREF(bytes);
+}
+
+static bool fill_from_object(struct encoder *e,
+                             const struct htpy_type *type,
+                             ProtobufCMessage *message,
+                             PyObject *object)
+{
+    bool ok = true;
+
+    for (unsigned i = 0; ok && i < type->pb.n_fields; i++) {
+        if ((type->fields[i].flags & HTPY_MARKER) == 0) {
+            PyObject *value = PyObject_GetAttr(object, type->fields[i].name);
+
+            ok = value != NULL && put_field(e, type, i, message, value);
+            Py_XDECREF(value);
+        }
+    }
+    if (ok && e->keeps_unknown && type->has_unknown) {
+        put_unknown(e, message, object);
+    }
+    return ok;
+}
+
+static ProtobufCMessage *
+build(struct encoder *e, const struct htpy_type *type, PyObject *value)
+{
+    ProtobufCMessage *message;
+    bool ok;
+
+    if (e->depth >= DEPTH_MAX) {
+        PyErr_Format(PyExc_ValueError,
+                     "a %s is nested more than %d deep, or contains itself",
+                     type->pb.name, DEPTH_MAX);
+        return NULL;
+    }
+    message = message_new(e, type);
+    e->depth++;
+    ok = message != NULL &&
+         (type->is_box && type->pb.n_fields == 1
+              ? put_field(e, type, 0, message, value)
+          : PyDict_Check(value) ? fill_from_dict(e, type, message, value)
+                                : fill_from_object(e, type, message, value));
+    e->depth--;
+    return ok ? message : NULL;
+}
+
+static PyObject *pack(const ProtobufCMessage *message)
+{
+    PyObject *bytes = PyBytes_FromStringAndSize(
+        NULL, (Py_ssize_t)protobuf_c_message_get_packed_size(message));
+
+    if (bytes != NULL) {
+        protobuf_c_message_pack(message, (uint8_t *)PyBytes_AsString(bytes));
+    }
+    return bytes;
+}
+
+PyObject *htpy_encode(PyObject *module, PyObject *args)
+{
+    struct encoder e = {0};
+    struct htpy_type *type;
+    const ProtobufCMessage *message;
+    PyObject *value, *bytes;
+    int keeps_unknown = 0;
+
+    (void)module;
+    if (!PyArg_ParseTuple(args, "O&O|p", htpy_to_type, &type, &value,
+                          &keeps_unknown)) {
+        return NULL;
+    }
+    if (!accepts(type, value)) {
+        return PyErr_Format(PyExc_TypeError, "expected a %s, not %R",
+                            type->pb.name, Py_TYPE(value));
+    }
+    e.keeps_unknown = keeps_unknown != 0;
+    e.arena = hti_arena_new(MEMORY_MAX);
+    if (e.arena == NULL) {
+        return PyErr_NoMemory();
+    }
+    message = build(&e, type, value);
+    bytes = message != NULL ? pack(message) : NULL;
+    hti_arena_free(e.arena);
+    return bytes;
+}

@@ -1,0 +1,126 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* module.c - the module hardtack._native, and what belongs to the whole
+ * process: the queue of log lines, and the handling of fork(). */
+#include "bindings/python/native/bridge.h"
+
+/* More log lines are dropped while Python does not read them. */
+#define LOG_LINES_MAX 4096
+
+static struct htpy_queue log_queue = {.bell = -1};
+static _Atomic uint64_t lines_lost;
+
+/* ---- the log ------------------------------------------------------------ */
+
+static void
+on_log(ht_log_level level, const char *id, const char *text, void *arg)
+{
+    struct htpy_event *event = NULL;
+    uint64_t takes;
+    size_t len = strlen(id) + 1 + strlen(text);
+
+    (void)arg;
+    if (htpy_queue_count(&log_queue, &takes) < LOG_LINES_MAX) {
+        event = htpy_event_new(
+            (struct htpy_event){.kind = HTPY_LOG, .code = (int)level}, NULL,
+            len + 1);
+    }
+    if (event == NULL) {
+        atomic_fetch_add(&lines_lost, 1);
+        return;
+    }
+    (void)snprintf((char *)(event + 1), len + 1, "%s %s", id, text);
+    event->len = len;
+    event->id = atomic_exchange(&lines_lost, 0);
+    htpy_queue_push(&log_queue, event);
+}
+
+PyObject *htpy_log_open(PyObject *module, PyObject *args)
+{
+    (void)module, (void)args;
+    if (log_queue.bell < 0 && !htpy_queue_init(&log_queue)) {
+        return PyErr_SetFromErrno(PyExc_OSError);
+    }
+    ht_program_set_log(on_log);
+    return PyLong_FromLong(log_queue.bell);
+}
+
+PyObject *htpy_log_take(PyObject *module, PyObject *args)
+{
+    (void)module, (void)args;
+    return log_queue.bell >= 0 ? htpy_queue_take(&log_queue) : PyList_New(0);
+}
+
+/* ---- fork --------------------------------------------------------------- */
+
+/* This also runs if an extension forks without telling Python. */
+static void in_child(void)
+{
+    htpy_forks++;
+    ht_node_forked();
+    if (log_queue.bell >= 0) {
+        (void)close(log_queue.bell);
+        log_queue.bell = -1;
+    }
+}
+
+/* ---- the module --------------------------------------------------------- */
+
+#define FUNCTION(name) {#name, htpy_##name, METH_VARARGS, NULL},
+static PyMethodDef functions[] = {
+    FUNCTION(message_type) FUNCTION(define) FUNCTION(enum_type) FUNCTION(encode)
+        FUNCTION(decode) HTPY_FUNCTIONS(FUNCTION){NULL, NULL, 0, NULL}};
+
+static bool add_constants(PyObject *module)
+{
+    static const struct {
+        const char *name;
+        int value;
+    } constants[] = {
+#define CONSTANT(name)    {#name, HTPY_##name},
+#define FLAG(name, value) CONSTANT(name)
+        HTPY_FLAGS(FLAG) HTPY_KINDS(CONSTANT) HTPY_VERBS(CONSTANT)
+            HTPY_FINISHES(CONSTANT)
+                HTPY_EFFECTS(CONSTANT){"EXIT_DRAINED", HT_EXIT_DRAINED},
+    };
+
+    for (size_t i = 0; i < sizeof(constants) / sizeof(constants[0]); i++) {
+        if (PyModule_AddIntConstant(module, constants[i].name,
+                                    constants[i].value) != 0) {
+            return false;
+        }
+    }
+    return PyModule_AddStringConstant(module, "VERSION", ht_version()) == 0;
+}
+
+static bool add_errors(PyObject *module)
+{
+#define ERROR_FORMAT(name, value, text) "s(is)"
+#define ERROR_ROW(name, value, text)    , #name, value, text
+    PyObject *errors =
+        Py_BuildValue("{" HT_ERR_LIST(ERROR_FORMAT) "}" HT_ERR_LIST(ERROR_ROW));
+    bool ok = PyModule_AddObjectRef(module, "ERRORS", errors) == 0;
+
+    Py_XDECREF(errors);
+    htpy_failure =
+        ok ? PyErr_NewException("hardtack._native.Failure", NULL, NULL) : NULL;
+    return PyModule_AddObjectRef(module, "Failure", htpy_failure) == 0;
+}
+
+PyMODINIT_FUNC PyInit__native(void);
+PyMODINIT_FUNC PyInit__native(void)
+{
+    static struct PyModuleDef definition = {.m_base = PyModuleDef_HEAD_INIT,
+                                            .m_name = "hardtack._native",
+                                            .m_size = -1,
+                                            .m_methods = functions};
+    PyObject *module = PyModule_Create(&definition);
+
+    if (module != NULL && (!add_constants(module) || !add_errors(module))) {
+        Py_CLEAR(module);
+    }
+    if (module != NULL && pthread_atfork(NULL, NULL, in_child) != 0) {
+        Py_DECREF(module);
+        return PyErr_NoMemory();
+    }
+    return module;
+}

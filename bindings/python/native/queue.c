@@ -1,0 +1,108 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* queue.c - implements the queue of events from a node's threads to Python. */
+#include "bindings/python/native/queue.h"
+
+#include <sys/eventfd.h>
+
+bool htpy_queue_init(struct htpy_queue *queue)
+{
+    *queue =
+        (struct htpy_queue){.bell = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)};
+    (void)pthread_mutex_init(&queue->lock, NULL);
+    STAILQ_INIT(&queue->events);
+    return queue->bell >= 0;
+}
+
+void htpy_queue_fini(struct htpy_queue *queue)
+{
+    struct htpy_event *event = STAILQ_FIRST(&queue->events), *next;
+
+    for (; event != NULL; event = next) {
+        next = STAILQ_NEXT(event, link);
+        free(event);
+    }
+    (void)close(queue->bell);
+    (void)pthread_mutex_destroy(&queue->lock);
+}
+
+struct htpy_event *
+htpy_event_new(struct htpy_event model, const void *data, size_t len)
+{
+    struct htpy_event *event = malloc(sizeof(*event) + len);
+
+    if (event != NULL) {
+        *event = model;
+        event->len = len;
+        if (data != NULL) {
+            memcpy(event + 1, data, len);
+        }
+    }
+    return event;
+}
+
+void htpy_queue_push(struct htpy_queue *queue, struct htpy_event *event)
+{
+    bool was_empty;
+
+    if (event == NULL) {
+        return;
+    }
+    (void)pthread_mutex_lock(&queue->lock);
+    was_empty = queue->count++ == 0;
+    STAILQ_INSERT_TAIL(&queue->events, event, link);
+    (void)pthread_mutex_unlock(&queue->lock);
+    if (was_empty) {
+        (void)eventfd_write(queue->bell, 1);
+    }
+}
+
+size_t htpy_queue_count(struct htpy_queue *queue, uint64_t *ret_takes)
+{
+    size_t count;
+
+    (void)pthread_mutex_lock(&queue->lock);
+    count = queue->count;
+    *ret_takes = queue->takes;
+    (void)pthread_mutex_unlock(&queue->lock);
+    return count;
+}
+
+static PyObject *to_tuple(const struct htpy_event *e)
+{
+    return Py_BuildValue("iKKiy#Iy#", (int)e->kind, (unsigned long long)e->pid,
+                         (unsigned long long)e->id, e->code,
+                         (const char *)(e + 1), (Py_ssize_t)e->len,
+                         (unsigned)e->left_ms,
+                         e->trace.hops != 0 ? (const char *)&e->trace : NULL,
+                         (Py_ssize_t)sizeof(e->trace));
+}
+
+PyObject *htpy_queue_take(struct htpy_queue *queue)
+{
+    PyObject *list = PyList_New(0);
+    struct htpy_event *event, *next;
+    eventfd_t rings;
+
+    if (list == NULL) {
+        return NULL;
+    }
+    /* The bell is silenced first, so that a later event rings it again. */
+    (void)eventfd_read(queue->bell, &rings);
+    (void)pthread_mutex_lock(&queue->lock);
+    event = STAILQ_FIRST(&queue->events);
+    STAILQ_INIT(&queue->events);
+    queue->count = 0;
+    queue->takes++;
+    (void)pthread_mutex_unlock(&queue->lock);
+    for (; event != NULL; event = next) {
+        PyObject *tuple = list != NULL ? to_tuple(event) : NULL;
+
+        if (tuple == NULL || PyList_Append(list, tuple) != 0) {
+            Py_CLEAR(list);
+        }
+        Py_XDECREF(tuple);
+        next = STAILQ_NEXT(event, link);
+        free(event);
+    }
+    return list;
+}

@@ -1,0 +1,91 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* types.h - protobuf-c descriptors that are made at run time, and the
+ * conversion between Python's values and messages of these types.  It knows
+ * nothing of nodes.
+ *
+ * Thread: one that holds the GIL.  The node's threads may read a descriptor.
+ * Lifetime: a type is never freed, because those threads may still use it. */
+#ifndef HTPY_TYPES_H
+#define HTPY_TYPES_H
+
+#define Py_LIMITED_API 0x030b0000
+#define PY_SSIZE_T_CLEAN
+#include <Python.h>
+
+#include <protobuf-c/protobuf-c.h>
+#include <stdbool.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+typedef ProtobufCFieldDescriptor htpy_descriptor;
+
+/* The flags of a field.  The module exports them without the prefix. */
+#define HTPY_FLAGS(X)                                                          \
+    X(NULLABLE, 1)  /* An absent field is None. */                             \
+    X(DEFAULTED, 2) /* An absent field is left out, so a default applies. */   \
+    X(LENIENT, 4)   /* None may be given for an absent field. */               \
+    X(MAP, 8)       /* The repeated entries are a dict. */                     \
+    X(PACKED, 16)   /* The repeated numbers are packed. */                     \
+    X(MARKER, 32)   /* The field is another field's htpy_field.marker. */
+enum {
+#define HTPY_FLAG(name, value) HTPY_##name = (value),
+    HTPY_FLAGS(HTPY_FLAG)
+#undef HTPY_FLAG
+};
+
+struct htpy_field {
+    PyObject *name;
+    unsigned flags;
+    /* Protobuf cannot tell an empty list or None from an absent field, which
+     * would get its default.  This bool field says that the value is empty.  It
+     * is NULL if the default is empty too. */
+    const htpy_descriptor *marker;
+};
+
+struct htpy_type {
+    ProtobufCMessageDescriptor pb;
+    struct htpy_field *fields; /* in the order of pb.fields */
+    PyObject *class;           /* of the objects that are accepted, or NULL */
+    PyObject *factory;         /* takes the fields; NULL: a value is a dict */
+    bool is_box;               /* a value is that of the only field */
+    bool has_unknown;          /* some value has had unknown fields */
+};
+
+struct htpy_enum {
+    ProtobufCEnumDescriptor pb;
+    PyObject *values;  /* a dict from numbers to Python's values */
+    PyObject *numbers; /* a dict from Python's values to numbers */
+};
+
+/* The attribute in which an object keeps the bytes of its unknown fields. */
+#define HTPY_UNKNOWN "_hardtack_unknown"
+/* A type without fields.  It converts unknown fields to bytes and back. */
+extern const ProtobufCMessageDescriptor htpy_opaque;
+
+static inline void *htpy_at(const void *base, size_t offset)
+{
+    return (char *)(uintptr_t)base + offset;
+}
+
+static inline struct htpy_type *htpy_inner(const htpy_descriptor *field)
+{
+    return htpy_at(field->descriptor, 0);
+}
+
+/* Returns the size of one value of the field in a message's struct. */
+size_t htpy_width(const htpy_descriptor *field);
+
+/* These are converters for "O&".  They write a struct htpy_type *. */
+int htpy_to_type(PyObject *capsule, void *ret_type);
+int htpy_to_type_or_null(PyObject *capsule, void *ret_type);
+
+/* _native.pyi describes the functions of the module. */
+PyObject *htpy_message_type(PyObject *module, PyObject *args);
+PyObject *htpy_define(PyObject *module, PyObject *args);
+PyObject *htpy_enum_type(PyObject *module, PyObject *args);
+PyObject *htpy_encode(PyObject *module, PyObject *args);
+PyObject *htpy_decode(PyObject *module, PyObject *args);
+
+#endif /* HTPY_TYPES_H */

@@ -1,0 +1,236 @@
+# SPDX-License-Identifier: Apache-2.0
+# ruff: noqa: RUF012, S102
+"""Entities and the store, on two nodes of one process."""
+
+import asyncio
+import dataclasses
+import datetime
+from dataclasses import dataclass
+
+import hardtack
+from harness import PATIENCE, Case, Pair, folder, until
+
+GATE = {}  # an asyncio.Event for each entity that waits
+
+
+@dataclass
+class Added:
+    name: str
+
+
+class Cart(hardtack.Entity, idle=0.05, shards=4):
+    items: list[str] = []
+    limit: int = 3
+    gifts: list[str] = ["card"]
+    ticks: int = 0
+
+    def add_item(self, name: str, count: int = 1) -> list[str]:
+        self.items += [name] * count
+        self.post(self.tick, after=datetime.timedelta(hours=1), name=name)
+        self.publish("carts", Added(name))
+        if len(self.items) > self.limit:
+            raise ValueError("the cart is full")
+        return self.items
+
+    def show(self) -> list[str]:
+        return [*self.items, *self.gifts, str(self.ticks)]
+
+    def drop_gifts(self) -> None:
+        self.gifts.clear()
+
+    def spoil(self) -> None:
+        self.items.append(7)
+
+    def grow(self, size: int) -> None:
+        self.items.append("x" * size)
+
+    def tick(self, by: int = 1) -> None:
+        self.ticks += by
+
+    def tick_later(self, other: str) -> None:
+        self.post(self.tick, 100, name="replaced", after=3600)
+        self.post(self.tick, by=1, name="replaced", after=0.01)
+        self.post(self.tick, 1000, name="withdrawn")
+        self.unpost("withdrawn")
+        self.post(self.node.entity(Cart, other).tick, 5)
+
+    def flood(self) -> None:
+        self.ticks += 1
+        for _ in range(1001):
+            self.post(self.tick, after=3600)
+
+    def empty(self) -> None:
+        self.forget()
+
+    async def visit(self, other: str) -> None:
+        await self.node.entity(Cart, other).visit(self.id)
+
+    async def add_slowly(self, name: str, stubborn: bool) -> None:
+        self.items.append(name)
+        try:
+            await GATE.setdefault(self.id, asyncio.Event()).wait()
+        except asyncio.CancelledError:
+            if not stubborn:
+                raise
+
+
+class Entities(Pair):
+    @classmethod
+    def server_settings(cls):
+        return {"kv": {"directory": folder(), "bootstrap": True}}
+
+    @classmethod
+    async def prepare(cls):
+        cls.server.host(Cart)
+        await cls.server.entity(Cart, "first", timeout=PATIENCE).show()
+
+    def cart(self, id):
+        return self.client.entity(Cart, id, timeout=PATIENCE)
+
+    async def where(self, id):
+        return await self.client.actor("hardtack.entities").Where(name=f"cart/{id}")
+
+    async def sleeps(self, id):
+        await until(lambda: id not in [runner.id for runner in self.server._link.runners.values()])
+
+    async def test_the_state_outlives_a_sleep(self):
+        self.assertEqual(await self.cart("a").add_item("rum", 2), ["rum", "rum"])
+        await self.cart("a").drop_gifts()
+        await self.sleeps("a")
+        self.assertEqual(await self.client.actor("cart/a").Show(), {"value": ["rum", "rum", "0"]})
+        self.assertEqual(await self.cart("untouched").show(), ["card", "0"])
+        self.assertEqual((Cart.items, Cart.gifts), ([], ["card"]))
+
+    async def test_an_exception_takes_back_changes_posts_and_publications(self):
+        news = self.server.subscribe("carts", Added)
+        first = asyncio.ensure_future(anext(news))
+        await asyncio.sleep(0)
+        await self.cart("b").add_item("rum")
+        with self.assertRaisesRegex(hardtack.Failed, "the cart is full"):
+            await self.cart("b").add_item("tea", 5)
+        self.assertEqual(await self.cart("b").add_item("cod"), ["rum", "cod"])
+        self.assertEqual([await first, await anext(news)], [Added("rum"), Added("cod")])
+        self.assertEqual(sorted(post["name"] for post in (await self.where("b"))["posts"]), ["cod", "rum"])
+        await news.aclose()
+
+    async def test_a_change_that_cannot_be_stored_is_taken_back(self):
+        for call, error, text in [
+            (self.cart("c").spoil(), hardtack.Failed, "field items .* must be str, not int"),
+            (self.cart("c").grow(1 << 20), hardtack.TooBig, "768 KiB"),
+            (self.cart("c").flood(), hardtack.Failed, "too many posts"),
+        ]:
+            with self.assertRaisesRegex(error, text):
+                await call
+            self.assertEqual((await self.cart("c").show(), (await self.where("c"))["posts"]), (["card", "0"], []))
+
+    async def test_a_cancelled_call_changes_nothing(self):
+        for id, stubborn in ("d", False), ("e", True):
+            task = asyncio.create_task(self.cart(id).add_slowly("rum", stubborn))
+            await until(lambda id=id: id in GATE)
+            task.cancel()
+            self.assertEqual(await self.cart(id).add_item("tea"), ["tea"])
+
+    async def test_an_answer_that_meets_its_cancel_leaves_one_truth(self):
+        for n in range(30):
+            GATE.pop("race", None)
+            task = asyncio.create_task(self.cart("race").add_slowly(str(n), True))
+            await until(lambda: "race" in GATE)
+            task.cancel()
+            for _ in range(n):
+                await asyncio.sleep(0)
+            GATE["race"].set()
+            awake = await self.cart("race").show()
+        await self.sleeps("race")
+        self.assertEqual(await self.cart("race").show(), awake)
+
+    async def test_posts(self):
+        await self.cart("f").tick_later("g")
+
+        async def have_come():
+            return [(await self.cart(id).show())[-1] for id in "fg"] == ["1", "5"]
+
+        await until(have_come)
+
+    async def test_a_cast_is_stored_too(self):
+        for _ in range(20):
+            await self.cart("h").tick.cast()
+        self.assertEqual(await self.cart("h").show(), ["card", "20"])
+
+    async def test_forget(self):
+        await self.cart("i").add_item("rum")
+        await self.cart("i").empty()
+        await self.sleeps("i")
+        self.assertEqual((await self.cart("i").show(), (await self.where("i"))["posts"]), (["card", "0"], []))
+
+    async def test_a_cycle_is_reported_by_name(self):
+        with self.assertRaisesRegex(hardtack.Failed, "deadlock: cart/[xy] waits for cart/[xy] waits for"):
+            await self.cart("x").visit("y")
+
+    async def test_mistakes_are_named(self):
+        with self.assertRaisesRegex(hardtack.NoActor, "shelf"):
+            await self.client.entity("shelf", "1").Show()
+        with self.assertRaisesRegex(ValueError, "an id"):
+            self.client.entity(Cart, "")
+        with self.assertRaisesRegex(hardtack.Exists, "cart"):
+            self.server.host(Cart)
+        with self.assertRaisesRegex(RuntimeError, "does not run on a node"):
+            Cart().add_item("rum")
+
+    async def test_the_store(self):
+        store = self.client.store
+        self.assertIsNone(await store.get("s/a"))
+        revision = await store.put("s/a", "one")
+        entry = await store.entry("s/a")
+        self.assertEqual(entry, hardtack.Entry("s/a", b"one", revision))
+        swaps = [("s/a", None, "x"), ("s/a", "two", "x"), ("s/a", entry, b"\0"), ("s/a", entry, "x"), ("s/b", None, "")]
+        self.assertEqual([await store.swap(*swap) for swap in swaps], [False, False, True, False, True])
+        self.assertEqual([(e.key, e.value) async for e in store.entries("s/")], [("s/a", b"\0"), ("s/b", b"")])
+        self.assertEqual([await store.delete("s/a"), await store.delete("s/a")], [True, False])
+        await store.put("s/c", "brief", ttl=0.01)
+        changes = store.watch(prefix="s/", after=revision)
+        self.assertEqual(
+            [dataclasses.astuple(await anext(changes))[:3] for _ in range(5)],
+            [
+                ("put", "s/a", b"\0"),
+                ("put", "s/b", b""),
+                ("del", "s/a", None),
+                ("put", "s/c", b"brief"),
+                ("expired", "s/c", None),
+            ],
+        )
+        await changes.aclose()
+        with self.assertRaisesRegex(TypeError, "value"):
+            await store.put("s/a", 1)
+        with self.assertRaisesRegex(hardtack.BadArguments, "key"):
+            await store.get("")
+
+
+class Versions(Case):
+    async def test_other_versions_of_a_class_read_and_keep_the_state(self):
+        def version(state, line):
+            """Makes an entity class that has these attributes, and a dataclass with those fields."""
+            line = dataclasses.make_dataclass("Line", line)
+
+            def run(self, code: str) -> str:
+                exec(code, {"self": self, "Line": line})
+                return repr([getattr(self, name) for name in sorted([*state, "lines"])])
+
+            hints = {**{name: type(value) for name, value in state.items()}, "lines": list[line]}
+            return type("Order", (hardtack.Entity,), {"__annotations__": hints, **state, "run": run}, shards=1)
+
+        kv = {"directory": folder(), "bootstrap": True}
+        new = version({"a": 0, "b": "", "c": 0.0}, [("x", int), ("y", int)])
+        reordered = version({"d": "fresh", "b": "", "a": 0}, [("y", int)])
+        for cls, code, expected in [
+            (
+                new,
+                "self.a, self.b, self.c, self.lines = 1, 'two', 3.0, [Line(4, 5)]",
+                "[1, 'two', 3.0, [Line(x=4, y=5)]]",
+            ),
+            (reordered, "self.a += 10; self.lines[0].y += 10", "[11, 'two', 'fresh', [Line(y=15)]]"),
+            (new, "", "[11, 'two', 3.0, [Line(x=4, y=15)]]"),
+        ]:
+            node = await self.node(name="versions", kv=kv)
+            node.host(cls)
+            self.assertEqual(await node.entity(cls, "1", timeout=PATIENCE).run(code), expected)
+            await node.close()
