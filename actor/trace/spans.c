@@ -169,7 +169,7 @@ void hti_spans_add(ht_span *span)
         if (slow || sampled || (span->context.flags & HTI_TRACE_KEPT) != 0) {
             span->node->subprocess->span(span->node->remote_arg, span);
         }
-        hti_free(span);
+        hti_span_free(span);
         return;
     }
     if (slow) {

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* test_trace_state.c - the tracestate of a trace, and the attributes of a span.
  */
-#include "actor/trace/spans.h"
-#include "base/bytes.h"
+#include "actor/trace/span_bytes.h"
 #include "tests/lib/check.h"
 #include "tests/lib/host.h"
 
@@ -100,6 +99,7 @@ static void test_span(void **state)
     static struct host host;
     struct hti_rt_config config = host_config(&host, "a@test");
     ht_node *node;
+    struct hti_bytes bytes = {0};
     ht_span *span;
 
     (void)state;
@@ -122,6 +122,21 @@ static void test_span(void **state)
     ht_span_set_number(span, "rows", -7);
     ht_span_end(span, HT_OK);
     span = hti_spans_take(node);
+
+    /* It is checked after its way from a subprocess to the parent. */
+    hti_span_encode(span, &bytes);
+    for (size_t len = 0; len <= bytes.len; len++) {
+        ht_span *copy;
+
+        if (hti_span_decode(node, (ht_bytes){bytes.data, len}, &copy) ==
+            HT_OK) {
+            hti_span_free(span);
+            span = copy;
+        }
+    }
+    hti_bytes_fini(&bytes);
+    assert_string_equal(span->method, "query");
+    assert_string_equal(hti_trace_state_text(span->state), "a=held");
     assert_int_equal(span->exported_kind, HT_SPAN_CLIENT);
     assert_true(span->attributes->is_number);
     assert_string_equal(span->attributes->value, "-7");
