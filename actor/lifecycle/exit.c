@@ -122,11 +122,11 @@ static bool is_passed_on(ht_node *node, uint64_t pid)
            !atomic_load(&node->stopping) && hti_actor_find(node, pid) != NULL;
 }
 
-static ht_err control_here(ht_node *node,
-                           uint64_t pid,
-                           uint32_t control,
-                           ht_exit_kind kind,
-                           const char *text)
+ht_err hti_actor_control_here(ht_node *node,
+                              uint64_t pid,
+                              uint32_t control,
+                              ht_exit_kind kind,
+                              const char *text)
 {
     ht_actor *a = hti_slot_of(node, pid);
     size_t len = text != NULL ? strlen(text) : 0;
@@ -167,7 +167,7 @@ ht_err hti_actor_control(ht_node *node,
                          const char *text)
 {
     if (!is_passed_on(node, pid)) {
-        return control_here(node, pid, control, kind, text);
+        return hti_actor_control_here(node, pid, control, kind, text);
     }
     hti_parent_ops_of(node)->control(
         node->parent_arg, pid, control,

@@ -16,10 +16,12 @@ ht_err hti_spawn_flagged(ht_node *node,
 
 /* Spawns a stand-in (state/kin.h), even if the node refuses new actors.  It
  * gets pid, or a pid of this process if that is 0.  spec has no name, no link
- * and no init.  Fails with HT_ECLOSED or HT_ENOMEM. */
+ * and no init.  born runs on this thread, before the first turn.  Fails with
+ * HT_ECLOSED or HT_ENOMEM. */
 ht_err hti_spawn_stand_in(ht_node *node,
                           const ht_actor_spec *spec,
                           uint64_t pid,
+                          void (*born)(ht_actor *self),
                           ht_ref *ret_ref);
 
 /* Runs init for an actor that an ordinary thread has spawned and waits for.
@@ -31,6 +33,13 @@ void hti_actor_obey(ht_actor *actor);
 void hti_actor_end(ht_actor *actor, const ht_exit *why);
 /* Ends an actor whose init has failed or could not run.  (run) */
 void hti_actor_abandon(ht_actor *actor, ht_err err);
+/* Returns the HTI_CONTROL_* bit that a request to end with this kind needs. */
+static inline uint32_t hti_control_of(ht_exit_kind kind)
+{
+    return kind == HT_EXIT_KILLED    ? HTI_CONTROL_KILL
+           : kind == HT_EXIT_DRAINED ? HTI_CONTROL_DRAIN
+                                     : HTI_CONTROL_STOP;
+}
 /* Asks an actor to end.  control has HTI_CONTROL_* bits, and text is copied.
  * Fails with HT_ENOPROC if the actor has ended. */
 ht_err hti_actor_control(ht_node *node,
@@ -38,5 +47,12 @@ ht_err hti_actor_control(ht_node *node,
                          uint32_t control,
                          ht_exit_kind kind,
                          const char *text);
+/* Works like hti_actor_control(), but ends a stand-in itself instead of the
+ * actor that it stands for. */
+ht_err hti_actor_control_here(ht_node *node,
+                              uint64_t pid,
+                              uint32_t control,
+                              ht_exit_kind kind,
+                              const char *text);
 
 #endif /* HTI_ACTOR_LIFECYCLE_LIFECYCLE_H */

@@ -346,6 +346,7 @@ ht_err hti_spawn_flagged(ht_node *node,
 ht_err hti_spawn_stand_in(ht_node *node,
                           const ht_actor_spec *spec,
                           uint64_t pid,
+                          void (*born)(ht_actor *self),
                           ht_ref *ret_ref)
 {
     ht_actor *a;
@@ -353,6 +354,7 @@ ht_err hti_spawn_stand_in(ht_node *node,
 
     if (err == HT_OK) {
         *ret_ref = ht_self(a);
+        born(a);
         a->lifecycle = HTI_LIFECYCLE_ALIVE;
         hti_actor_let_go(a);
     }

@@ -92,9 +92,7 @@ static ht_err stop(ht_node *node,
                    uint64_t pid,
                    const ht_exit *why)
 {
-    uint32_t control = why->kind == HT_EXIT_KILLED    ? HTI_CONTROL_KILL
-                       : why->kind == HT_EXIT_DRAINED ? HTI_CONTROL_DRAIN
-                                                      : HTI_CONTROL_STOP;
+    uint32_t control = hti_control_of(why->kind);
 
     if (hti_actor_find(node, pid) == NULL) {
         return HT_ENOPROC;

@@ -1,0 +1,356 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* pipe.c - reads and writes the sockets between a parent and its subprocess
+ * (pipe.h).
+ *
+ * The sockets are blocking, and a call that must not block says so itself.  So
+ * nothing that the other process does to its end can make a loop wait. */
+#include "node/relay/pipe.h"
+
+#include <errno.h>
+#include <poll.h>
+#include <stdlib.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#include "base/clock.h"
+#include "base/container.h"
+
+#define STACK_READ_BYTES 16384
+/* A loop writes at most this often before it turns to its other work. */
+#define WRITES_MAX 8
+/* With a larger buffer in the kernel, a large message needs fewer wakes. */
+#define SEND_BUFFER_BYTES (1 << 20)
+
+/* A task, of which at most one run is queued at a time. */
+struct errand {
+    struct hti_task task;
+    _Atomic bool posted;
+};
+
+struct hti_pipe {
+    _Atomic unsigned refs; /* of its owner, and of each queued errand */
+    struct hti_server *server;
+    struct hti_loop *home;
+    int fd;
+    struct hti_io io;
+    struct errand write, watch;
+    /* One thread at a time reads, and one writes.  wire changes under both
+     * locks, which are taken in this order. */
+    pthread_mutex_t reading, writing;
+    struct hti_wire *wire; /* NULL: the pipe is closed */
+    _Atomic bool blocked;  /* bytes wait until the socket takes more */
+    _Atomic bool silent;   /* nothing more will be read */
+};
+
+static void release(struct hti_pipe *pipe)
+{
+    close(pipe->fd);
+    pthread_mutex_destroy(&pipe->reading);
+    pthread_mutex_destroy(&pipe->writing);
+    free(pipe);
+}
+
+static void unref(struct hti_pipe *pipe)
+{
+    if (--pipe->refs == 0) {
+        struct hti_server *server = pipe->server;
+
+        release(pipe);
+        hti_server_leave(server);
+    }
+}
+
+static void
+post(struct hti_pipe *pipe, struct errand *errand, struct hti_loop *loop)
+{
+    if (!atomic_exchange(&errand->posted, true)) {
+        pipe->refs++;
+        hti_loop_post(loop, &errand->task);
+    }
+}
+
+/* ---- writing ------------------------------------------------------------ */
+
+enum written { WRITTEN_ALL, WRITTEN_SOME, WRITTEN_BLOCKED };
+
+/* If the other process is gone, the bytes are dropped.  The reader finds the
+ * end of the connection, after the last records of that process. */
+static enum written write_some(int fd, struct hti_wire *wire, int flags)
+{
+    for (unsigned i = 0; i < WRITES_MAX; i++) {
+        ht_bytes bytes = hti_wire_peek(wire);
+        ssize_t n;
+
+        if (bytes.len == 0) {
+            return WRITTEN_ALL;
+        }
+        n = send(fd, bytes.data, bytes.len, flags | MSG_NOSIGNAL);
+        if (n >= 0) {
+            hti_wire_written(wire, (size_t)n);
+        } else if (errno == EPIPE || errno == ECONNRESET || errno == EBADF ||
+                   errno == ENOTSOCK) {
+            hti_wire_written(wire, bytes.len);
+        } else if (errno != EINTR) {
+            return WRITTEN_BLOCKED;
+        }
+    }
+    return WRITTEN_SOME;
+}
+
+static void on_wake(void *arg)
+{
+    struct hti_pipe *pipe = arg;
+    int here = hti_sched_current(pipe->server->node);
+
+    post(pipe, &pipe->write,
+         here >= 0 ? &pipe->server->loops[here] : pipe->home);
+}
+
+static enum written write_now(struct hti_pipe *pipe)
+{
+    enum written written = WRITTEN_ALL;
+    bool blocked;
+
+    pthread_mutex_lock(&pipe->writing);
+    if (pipe->wire != NULL) {
+        written = write_some(pipe->fd, pipe->wire, MSG_DONTWAIT);
+        blocked = written == WRITTEN_BLOCKED;
+        if (blocked != pipe->blocked) {
+            pipe->blocked = blocked;
+            post(pipe, &pipe->watch, pipe->home);
+        }
+        if (written == WRITTEN_SOME) {
+            on_wake(pipe);
+        }
+    }
+    pthread_mutex_unlock(&pipe->writing);
+    return written;
+}
+
+static void run_write(struct hti_task *task)
+{
+    struct hti_pipe *pipe = HTI_CONTAINER(task, struct hti_pipe, write.task);
+
+    pipe->write.posted = false;
+    (void)write_now(pipe);
+    unref(pipe);
+}
+
+void hti_pipe_flush(struct hti_pipe *pipe, uint32_t timeout_ms)
+{
+    uint64_t end_ms = hti_clock_ns() / 1000000 + timeout_ms;
+    struct pollfd fd = {.fd = pipe->fd, .events = POLLOUT};
+
+    while (write_now(pipe) != WRITTEN_ALL &&
+           hti_clock_ns() / 1000000 < end_ms) {
+        (void)poll(&fd, 1, 10);
+    }
+}
+
+/* ---- reading ------------------------------------------------------------ */
+
+/* Returns how many bytes the wire has got: 0 if none have arrived, and -1 if it
+ * will get no more. */
+static ssize_t
+read_some(int fd, struct hti_wire *wire, void *room, size_t size, int flags)
+{
+    ssize_t n;
+
+    do {
+        n = recv(fd, room, size, flags);
+    } while (n < 0 && errno == EINTR);
+    if (n < 0 && errno == EAGAIN) {
+        return 0;
+    }
+    if (n <= 0) {
+        hti_wire_break(wire, HT_ECLOSED, "it has closed its connection");
+        return -1;
+    }
+    return hti_wire_receive(wire, (ht_bytes){room, (size_t)n}) ? n : -1;
+}
+
+/* Only the home loop may call this. */
+static void watch(struct hti_pipe *pipe)
+{
+    int events = HT_READ | (pipe->blocked ? HT_WRITE : 0);
+
+    pthread_mutex_lock(&pipe->reading);
+    if (pipe->wire == NULL || pipe->silent) {
+        hti_io_fini(&pipe->io);
+    } else if (hti_io_set(&pipe->io, events) != HT_OK) {
+        hti_wire_break(pipe->wire, HT_EIO, "its connection cannot be watched");
+    }
+    pthread_mutex_unlock(&pipe->reading);
+}
+
+static void on_ready(struct hti_io *io, int events)
+{
+    struct hti_pipe *pipe = HTI_CONTAINER(io, struct hti_pipe, io);
+    ssize_t n = 0;
+
+    if ((events & HT_WRITE) != 0) {
+        (void)write_now(pipe);
+    }
+    pthread_mutex_lock(&pipe->reading);
+    if ((events & HT_READ) != 0 && pipe->wire != NULL) {
+        n = read_some(pipe->fd, pipe->wire, pipe->home->read_buf,
+                      HTI_LOOP_READ_BYTES, MSG_DONTWAIT);
+    }
+    pthread_mutex_unlock(&pipe->reading);
+    if (n > 0) {
+        hti_io_expect_more(io);
+    } else if (n < 0) {
+        pipe->silent = true;
+        watch(pipe);
+    }
+}
+
+static void run_watch(struct hti_task *task)
+{
+    struct hti_pipe *pipe = HTI_CONTAINER(task, struct hti_pipe, watch.task);
+
+    pipe->watch.posted = false;
+    watch(pipe);
+    unref(pipe);
+}
+
+/* ---- lifecycle ---------------------------------------------------------- */
+
+struct hti_pipe *hti_pipe_new(struct hti_server *server, int fd)
+{
+    const int size = SEND_BUFFER_BYTES;
+    struct hti_pipe *pipe = calloc(1, sizeof(*pipe));
+
+    if (pipe == NULL) {
+        return NULL;
+    }
+    (void)setsockopt(fd, SOL_SOCKET, SO_SNDBUF, &size, sizeof(size));
+    pipe->refs = 1;
+    pipe->server = server;
+    pipe->fd = fd;
+    pipe->write.task.run = run_write;
+    pipe->watch.task.run = run_watch;
+    pthread_mutex_init(&pipe->reading, NULL);
+    pthread_mutex_init(&pipe->writing, NULL);
+    return pipe;
+}
+
+void hti_pipe_start(struct hti_pipe *pipe,
+                    struct hti_wire *wire,
+                    struct hti_loop *home)
+{
+    pipe->wire = wire;
+    pipe->home = home;
+    hti_io_init(&pipe->io, home, pipe->fd, on_ready);
+    hti_wire_carry(wire, on_wake, pipe);
+    post(pipe, &pipe->watch, home);
+}
+
+/* After the shutdown, a process that has inherited the other end cannot keep
+ * the reading going.  The node counts the pipe as a connection until it is
+ * freed, so that its loops do not stop before. */
+void hti_pipe_close(struct hti_pipe *pipe)
+{
+    uint8_t room[STACK_READ_BYTES];
+
+    if (pipe == NULL || pipe->home == NULL) {
+        hti_pipe_free(pipe);
+        return;
+    }
+    hti_server_enter(pipe->server);
+    pthread_mutex_lock(&pipe->reading);
+    (void)shutdown(pipe->fd, SHUT_RDWR);
+    while (read_some(pipe->fd, pipe->wire, room, sizeof(room), MSG_DONTWAIT) >
+           0) {
+    }
+    hti_wire_carry(pipe->wire, NULL, NULL);
+    pthread_mutex_lock(&pipe->writing);
+    pipe->wire = NULL;
+    pthread_mutex_unlock(&pipe->writing);
+    pthread_mutex_unlock(&pipe->reading);
+    post(pipe, &pipe->watch, pipe->home);
+    unref(pipe);
+}
+
+void hti_pipe_free(struct hti_pipe *pipe)
+{
+    if (pipe != NULL) {
+        hti_io_fini(&pipe->io);
+        release(pipe);
+    }
+}
+
+/* ---- blocking ----------------------------------------------------------- */
+
+bool hti_pipe_read_exactly(int fd, void *into, size_t len)
+{
+    for (size_t at = 0; at < len;) {
+        ssize_t n = recv(fd, (char *)into + at, len - at, 0);
+
+        if (n == 0 || (n < 0 && errno != EINTR)) {
+            return false;
+        }
+        at += n > 0 ? (size_t)n : 0;
+    }
+    return true;
+}
+
+bool hti_pipe_exchange(int fd, struct hti_wire *wire)
+{
+    uint8_t room[STACK_READ_BYTES / 4];
+
+    while (write_some(fd, wire, 0) == WRITTEN_SOME) {
+    }
+    return read_some(fd, wire, room, sizeof(room), 0) >= 0;
+}
+
+/* A message of one byte, with room for a descriptor. */
+struct envelope {
+    char byte;
+    struct iovec iov;
+    _Alignas(struct cmsghdr) char control[CMSG_SPACE(sizeof(int))];
+    struct msghdr header;
+};
+
+static void envelope_init(struct envelope *e)
+{
+    *e = (struct envelope){.iov = {&e->byte, 1},
+                           .header = {.msg_iov = &e->iov,
+                                      .msg_iovlen = 1,
+                                      .msg_control = e->control,
+                                      .msg_controllen = sizeof(e->control)}};
+}
+
+bool hti_pipe_send_fd(int fd, int passed)
+{
+    struct envelope e;
+    struct cmsghdr *control;
+
+    envelope_init(&e);
+    control = CMSG_FIRSTHDR(&e.header);
+    control->cmsg_level = SOL_SOCKET;
+    control->cmsg_type = SCM_RIGHTS;
+    control->cmsg_len = CMSG_LEN(sizeof(passed));
+    memcpy(CMSG_DATA(control), &passed, sizeof(passed));
+    /* The process may have ended already, which the reader will report. */
+    return sendmsg(fd, &e.header, MSG_DONTWAIT | MSG_NOSIGNAL) == 1 ||
+           errno == EPIPE;
+}
+
+int hti_pipe_receive_fd(int fd)
+{
+    struct envelope e;
+    const struct cmsghdr *control;
+    int passed = -1;
+    ssize_t n;
+
+    envelope_init(&e);
+    do {
+        n = recvmsg(fd, &e.header, MSG_CMSG_CLOEXEC);
+    } while (n < 0 && errno == EINTR);
+    control = n == 1 ? CMSG_FIRSTHDR(&e.header) : NULL;
+    if (control != NULL && control->cmsg_type == SCM_RIGHTS) {
+        memcpy(&passed, CMSG_DATA(control), sizeof(passed));
+    }
+    return passed;
+}

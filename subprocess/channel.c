@@ -1,0 +1,138 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* channel.c - implements the functions of hardtack/layer.h by which a library
+ * in the parent and the same library in a subprocess work together. */
+#include <stdlib.h>
+
+#include "subprocess/inside/state.h"
+#include "subprocess/parent/state.h"
+
+void ht_process_listen(ht_node *node,
+                       ht_channel channel,
+                       ht_process_fn fn,
+                       void *arg)
+{
+    if ((unsigned)channel < HT_CHANNELS) {
+        pthread_mutex_lock(&node->listeners_lock);
+        node->listeners[channel].fn = fn;
+        node->listeners[channel].arg = arg;
+        pthread_mutex_unlock(&node->listeners_lock);
+    }
+}
+
+/* Returns a reference to the relay of a process, or NULL if it is gone. */
+static struct hti_relay *relay_of(ht_node *node, uint64_t process)
+{
+    struct hti_family *family;
+    struct hti_relay *relay;
+
+    if (hti_parent_ops_of(node) == NULL) {
+        return NULL;
+    }
+    family = node->parent_arg;
+    pthread_mutex_lock(&family->lock);
+    relay = hti_family_find(family, process);
+    if (relay != NULL) {
+        (void)hti_relay_ref(relay);
+    }
+    pthread_mutex_unlock(&family->lock);
+    return relay;
+}
+
+ht_err ht_process_send(ht_node *node,
+                       uint64_t process,
+                       ht_channel channel,
+                       const ht_bytes *parts,
+                       size_t count)
+{
+    const struct hti_record record = {.kind = HTI_RECORD_CHANNEL,
+                                      .code = channel};
+    struct hti_relay *relay;
+    ht_err err;
+
+    if ((unsigned)channel >= HT_CHANNELS) {
+        return HT_EINVAL;
+    }
+    if (ht_is_subprocess(node)) {
+        return hti_wire_send_pieces(hti_uplink_wire(node->remote_arg), &record,
+                                    parts, count);
+    }
+    relay = relay_of(node, process);
+    if (relay == NULL) {
+        return HT_ECLOSED;
+    }
+    err = hti_wire_send_pieces(&relay->wire, &record, parts, count);
+    hti_relay_unref(relay);
+    return err;
+}
+
+ht_ref ht_process_ref_out(ht_node *node, ht_ref ref)
+{
+    return ht_is_subprocess(node) ? hti_ref_up(node->remote_arg, ref) : ref;
+}
+
+ht_ref ht_process_ref_in(ht_node *node, ht_ref ref)
+{
+    return ht_is_subprocess(node) ? hti_ref_down(node->remote_arg, ref) : ref;
+}
+
+static void change_holds(ht_node *node, uint64_t process, int change)
+{
+    struct hti_relay *relay = relay_of(node, process);
+
+    if (relay != NULL) {
+        relay->holds += change;
+        hti_relay_poke(relay);
+        hti_relay_unref(relay);
+    }
+}
+
+void ht_process_hold(ht_node *node, uint64_t process)
+{
+    change_holds(node, process, 1);
+}
+
+void ht_process_release(ht_node *node, uint64_t process)
+{
+    change_holds(node, process, -1);
+}
+
+void ht_process_forbid_rollback(ht_node *node, uint64_t process)
+{
+    struct hti_relay *relay = relay_of(node, process);
+
+    if (relay != NULL) {
+        relay->forbids_rollback = true;
+        hti_relay_unref(relay);
+    }
+}
+
+void ht_process_fail(ht_node *node, uint64_t process, const char *why)
+{
+    struct hti_relay *relay = relay_of(node, process);
+
+    if (relay != NULL) {
+        hti_wire_break(&relay->wire, HT_EPROTO, why != NULL ? why : "");
+        hti_relay_unref(relay);
+    }
+}
+
+void ht_service_pack(ht_args *out, const struct ProtobufCService *service)
+{
+    size_t len = 0;
+    void *packed = hti_service_pack(service, &len);
+
+    if (packed != NULL) {
+        ht_args_bytes(out, packed, len);
+    } else if (out->err == HT_OK) {
+        out->err = HT_EINVAL;
+    }
+    free(packed);
+}
+
+const struct ProtobufCService *ht_service_unpack(ht_node *node, ht_bytes packed)
+{
+    struct hti_family *family =
+        ht_is_subprocess(node) ? NULL : hti_family_get(node);
+
+    return family != NULL ? hti_family_service(family, packed) : NULL;
+}

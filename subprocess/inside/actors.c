@@ -1,0 +1,168 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* actors.c - tells the parent of the subprocess's actors.
+ *
+ * An actor is *exposed*, which gives it a stand-in, just before its pid first
+ * leaves the process.  The records are one ordered stream, so the stand-in
+ * exists before anybody outside can know the pid.  Actors that work only within
+ * the process cost the parent nothing. */
+#include <protobuf-c/protobuf-c.h>
+#include <stdlib.h>
+
+#include "actor/lifecycle/slot.h"
+#include "actor/mailbox/inbox.h"
+#include "subprocess/inside/state.h"
+
+/* The values of ht_actor.exposure.  They change under the lock `exposing`. */
+enum exposure {
+    HIDDEN,
+    EXPOSED,
+    ENDED, /* the slot is not free until the parent releases it */
+};
+
+/* Returns the number of a service, or 0 if it cannot be described.  The lock
+ * must be held. */
+static uint64_t number_of(struct hti_uplink *uplink,
+                          const struct ProtobufCService *service)
+{
+    struct hti_record record = {.kind = HTI_RECORD_SERVICE,
+                                .id = uplink->services_count + 1};
+    const void **types;
+    void *packed;
+
+    for (size_t i = 0; i < uplink->services_count; i++) {
+        if (uplink->services[i] == service->descriptor) {
+            return i + 1;
+        }
+    }
+    types = realloc(uplink->services, record.id * sizeof(*types));
+    if (types == NULL) {
+        return 0;
+    }
+    uplink->services = types;
+    record.data.data = packed = hti_service_pack(service, &record.data.len);
+    types[uplink->services_count++] = service->descriptor;
+    (void)hti_wire_send(&uplink->wire, &record);
+    free(packed);
+    return record.id;
+}
+
+/* The lock must be held. */
+static void tell_service(struct hti_uplink *uplink, ht_actor *a, uint64_t pid)
+{
+    const struct ProtobufCService *service = a->service;
+    uint64_t id = service != NULL ? number_of(uplink, service) : 0;
+
+    if (id != 0) {
+        (void)hti_wire_send(&uplink->wire,
+                            &(struct hti_record){.kind = HTI_RECORD_SERVES,
+                                                 .pid = pid,
+                                                 .id = id});
+    }
+}
+
+static uint16_t flags_of(const ht_actor *a)
+{
+    const struct hti_inbox *inbox = hti_inbox_of(a);
+    uint32_t flags = a->flags;
+
+    return (
+        uint16_t)(((flags & HTI_ACTOR_LOCAL_ONLY) != 0 ? HTI_IS_LOCAL_ONLY
+                                                       : 0) |
+                  ((flags & HTI_ACTOR_UNLISTED) != 0 ? HTI_IS_UNLISTED : 0) |
+                  ((flags & HTI_ACTOR_SYSTEM) != 0 ? HTI_IS_SYSTEM : 0) |
+                  (inbox != NULL && inbox->when_full != HT_REFUSE
+                       ? HTI_IS_DROPPING
+                       : 0));
+}
+
+/* An actor is not found by its pid while its terminate runs. */
+static bool is_living(const ht_actor *a, uint64_t pid)
+{
+    return a->pid == pid || (a == hti_thread.actor && a->self_pid == pid);
+}
+
+void hti_uplink_expose(void *arg, uint64_t pid)
+{
+    struct hti_uplink *uplink = arg;
+    ht_actor *a = hti_slot_of(uplink->node, pid);
+
+    if (a == NULL || a->exposure != HIDDEN) {
+        return;
+    }
+    pthread_mutex_lock(&uplink->exposing);
+    if (is_living(a, pid) && a->exposure == HIDDEN) {
+        (void)hti_wire_send(&uplink->wire,
+                            &(struct hti_record){.kind = HTI_RECORD_EXPOSE,
+                                                 .flags = flags_of(a),
+                                                 .pid = pid,
+                                                 .number = a->messages_max,
+                                                 .demand = a->bytes_max});
+        tell_service(uplink, a, pid);
+        a->exposure = EXPOSED;
+    }
+    pthread_mutex_unlock(&uplink->exposing);
+}
+
+ht_ref hti_ref_up(struct hti_uplink *uplink, ht_ref ref)
+{
+    if (hti_is_local(uplink->node, ref)) {
+        hti_uplink_expose(uplink, ref.pid);
+    }
+    return (ht_ref){hti_handle_up(uplink, ref.node), ref.pid};
+}
+
+void hti_uplink_service_changed(void *arg, ht_actor *actor)
+{
+    struct hti_uplink *uplink = arg;
+
+    pthread_mutex_lock(&uplink->exposing);
+    if (actor->exposure == EXPOSED) {
+        tell_service(uplink, actor, actor->self_pid);
+    }
+    pthread_mutex_unlock(&uplink->exposing);
+}
+
+bool hti_uplink_ended(void *arg, ht_actor *actor, const ht_exit *why)
+{
+    struct hti_uplink *uplink = arg;
+    const struct hti_record record = {.kind = HTI_RECORD_ENDED,
+                                      .pid = actor->self_pid,
+                                      .code = why->kind,
+                                      .text = hti_text_part(why->text)};
+    bool was_exposed;
+
+    pthread_mutex_lock(&uplink->exposing);
+    was_exposed = actor->exposure == EXPOSED;
+    if (was_exposed) {
+        actor->self_pid = 0;
+        actor->exposure = ENDED;
+        (void)hti_wire_send(&uplink->wire, &record);
+    }
+    pthread_mutex_unlock(&uplink->exposing);
+    return was_exposed;
+}
+
+/* If the node stops, a stand-in ends before its actor, whose slot then stays
+ * taken. */
+void hti_uplink_release(struct hti_uplink *uplink, uint64_t pid)
+{
+    ht_actor *a = hti_slot_of(uplink->node, pid);
+    uint8_t ended = ENDED;
+
+    if (a != NULL &&
+        atomic_compare_exchange_strong(&a->exposure, &ended, HIDDEN)) {
+        hti_slot_give_back(a);
+    }
+}
+
+void hti_uplink_listed(void *arg, const struct hti_dir_news *news)
+{
+    struct hti_uplink *uplink = arg;
+    const struct hti_record record = {.kind = HTI_RECORD_LISTED,
+                                      .flags = news->has ? HTI_HAS : 0,
+                                      .to = hti_ref_up(uplink, news->ref),
+                                      .text = hti_text_part(news->scope),
+                                      .name = hti_text_part(news->name)};
+
+    (void)hti_wire_send(&uplink->wire, &record);
+}

@@ -1,0 +1,229 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* inbound.c - carries out the records that a subprocess gets from its parent,
+ * by the functions with which the cluster layer delivers what other nodes send.
+ *
+ * The parent has checked the sender's rights, and has counted each message
+ * against its target's mailbox.  So nothing is refused here. */
+#include "subprocess/inside/state.h"
+
+/* ---- messages ----------------------------------------------------------- */
+
+static ht_err deliver_call(struct hti_uplink *uplink,
+                           const struct hti_record *r,
+                           const struct hti_view *view,
+                           ht_ref from)
+{
+    struct hti_passed_call *call = hti_alloc(sizeof(*call));
+    struct hti_origin origin = hti_record_origin(r);
+    ht_err err;
+
+    if (call == NULL) {
+        return HT_ENOMEM;
+    }
+    origin.caller = from;
+    origin.node = hti_handle_down(uplink, r->to.node);
+    origin.link = call;
+    origin.to = r->pid;
+    /* The end of a caller must not cancel the call that its terminate made. */
+    origin.tag = origin.lasting ? 0 : r->tag;
+    *call = (struct hti_passed_call){
+        uplink, r->id, uplink->downs[origin.node % HTI_HANDLES_MAX]};
+    err = hti_rt_deliver_call(uplink->node, &origin, &uplink->rights, view,
+                              r->number);
+    if (err != HT_OK) {
+        hti_free(call);
+    }
+    return err;
+}
+
+static void on_message(struct hti_uplink *uplink, const struct hti_record *r)
+{
+    ht_ref from =
+        r->from.pid != 0 ? hti_ref_down(uplink, r->from) : (ht_ref){0};
+    struct hti_view view = hti_record_view(r);
+    ht_err err;
+
+    view.node = r->from.node != 0 ? hti_handle_down(uplink, r->from.node)
+                                  : HTI_KIN_HANDLE;
+    view.to = r->to.pid;
+    view.above = &uplink->above;
+    view.via = hti_via_of(view.to);
+    err = r->kind == HTI_RECORD_CALL
+              ? deliver_call(uplink, r, &view, from)
+              : hti_rt_deliver_cast(uplink->node, from, &uplink->rights, &view);
+    if (err == HT_OK) {
+        return;
+    }
+    hti_uplink_remote_ops.count(uplink, view.via, HTI_CAST_ENDED, 1);
+    if (r->kind == HTI_RECORD_CALL) {
+        const struct hti_record reply = hti_reply_record(
+            r->id, err == HT_ENOMEM ? HT_EOVERLOAD : err, "", (ht_bytes){0});
+
+        (void)hti_wire_send(&uplink->wire, &reply);
+    }
+}
+
+static void on_reply(ht_node *node, const struct hti_record *r)
+{
+    struct hti_flight *flight = hti_flight_pending(node, r->id);
+
+    if (flight != NULL && hti_flight_claim(flight, r->id)) {
+        (void)hti_flight_finish(flight, (ht_err)r->code, r->text, r->data,
+                                NULL);
+    }
+}
+
+/* The call may have been cancelled while it waited in the parent. */
+static void on_item(struct hti_uplink *uplink, const struct hti_record *r)
+{
+    const struct hti_flight *flight = hti_flight_pending(uplink->node, r->id);
+
+    if (flight == NULL || hti_rt_deliver_item(uplink->node, r->id, flight->peer,
+                                              r->data) != HT_OK) {
+        (void)hti_uplink_remote_ops.signal(
+            uplink, HTI_KIN_HANDLE,
+            &(struct hti_signal){.kind = HTI_SIGNAL_CANCEL, .id = r->id});
+    }
+}
+
+/* ---- the directory ------------------------------------------------------ */
+
+static void on_peer(ht_node *node, const struct hti_record *r)
+{
+    if ((r->flags & HTI_PEER_LEAVING) != 0) {
+        hti_rt_node_leaves(node, r->to.node);
+    }
+    hti_rt_node_reach(node, r->to.node, (enum hti_reach)r->code);
+}
+
+/* The parent has applied the limits of each peer, and reports a member once. */
+static ht_err list_remote(ht_node *node, const struct hti_record *r)
+{
+    bool has = (r->flags & HTI_HAS) != 0;
+    const struct hti_announcer by = {
+        .node = r->to.node,
+        .name = hti_part_text(r->data),
+        .limited = (r->flags & HTI_PEER_LIMITED) != 0,
+        .in_zone = (r->flags & HTI_PEER_IN_ZONE) != 0,
+        .counts_joins = true,
+        .memberships_max = SIZE_MAX};
+    ht_err err =
+        r->text.data != NULL
+            ? hti_rt_group_remote(node, &by, has, r->text.data, r->name.data,
+                                  &r->to.pid, 1)
+            : hti_rt_name_remote(node, &by, r->name.data, has ? r->to.pid : 0);
+
+    on_peer(node, r);
+    return err;
+}
+
+static ht_err list_kin(ht_node *node, const struct hti_record *r)
+{
+    struct hti_directory *dir = node->directory;
+    const struct hti_announcer by = {.node = HTI_KIN_HANDLE,
+                                     .name = node->name};
+    const struct hti_dir_news news = {.ref = {HTI_KIN_HANDLE, r->to.pid},
+                                      .scope = r->text.data,
+                                      .name = r->name.data,
+                                      .has = (r->flags & HTI_HAS) != 0,
+                                      .known = (r->flags & HTI_KNOWN) != 0};
+    ht_err err;
+
+    pthread_mutex_lock(&dir->lock);
+    dir->copying = true;
+    err = news.scope != NULL ? hti_dir_set_member(dir, &news)
+                             : hti_dir_name_remote(dir, &by, news.name,
+                                                   news.has ? news.ref.pid : 0);
+    dir->copying = false;
+    pthread_mutex_unlock(&dir->lock);
+    return err;
+}
+
+/* The stand-ins report what becomes of calls, monitors and links, each in its
+ * place behind the node's last messages. */
+static void on_node_down(struct hti_uplink *uplink, uint64_t peer)
+{
+    hti_uplink_forget_node(uplink, peer);
+    hti_cancel_records_notify(uplink->node, peer);
+}
+
+static void on_node_event(ht_node *node, const struct hti_record *r)
+{
+    hti_rt_node_event(node,
+                      &(ht_event){.kind = HT_EVENT_NODE,
+                                  .u.node = {.event = (ht_node_event)r->number,
+                                             .name = r->name.data,
+                                             .address = r->data.data,
+                                             .reason = (ht_err)r->code,
+                                             .text = r->text.data}});
+}
+
+static void on_news(struct hti_uplink *uplink, const struct hti_record *r)
+{
+    switch (r->kind) {
+    case HTI_RECORD_PEER:
+        on_peer(uplink->node, r);
+        break;
+    case HTI_RECORD_NODE_DOWN:
+        on_node_down(uplink, r->to.node);
+        break;
+    case HTI_RECORD_NODE_EVENT:
+        on_node_event(uplink->node, r);
+        break;
+    case HTI_RECORD_FULL:
+    case HTI_RECORD_WRITABLE:
+        hti_uplink_set_full(uplink, r->to, r->kind == HTI_RECORD_FULL);
+        break;
+    case HTI_RECORD_RELEASE:
+        hti_uplink_release(uplink, r->pid);
+        break;
+    case HTI_RECORD_SYNCED:
+        uplink->synced = true;
+        break;
+    default:
+        break;
+    }
+}
+
+const char *hti_uplink_handle(void *arg, const struct hti_record *r)
+{
+    struct hti_uplink *uplink = arg;
+    ht_node *node = uplink->node;
+    struct hti_signal signal;
+
+    switch (r->kind) {
+    case HTI_RECORD_CAST:
+    case HTI_RECORD_CALL:
+        on_message(uplink, r);
+        break;
+    case HTI_RECORD_REPLY:
+        on_reply(node, r);
+        break;
+    case HTI_RECORD_ITEM:
+        on_item(uplink, r);
+        break;
+    case HTI_RECORD_SIGNAL:
+        signal = hti_record_signal(r);
+        (void)hti_rt_signal(node, hti_handle_down(uplink, r->from.node),
+                            &uplink->rights, &signal);
+        break;
+    case HTI_RECORD_LISTED:
+        if ((hti_is_local(node, r->to) ? list_kin(node, r)
+                                       : list_remote(node, r)) == HT_ENOMEM) {
+            return "there is no memory for the cluster's names and groups";
+        }
+        break;
+    case HTI_RECORD_CHANNEL:
+        hti_channel_tell(node, r->code,
+                         &(ht_process_event){.kind = HT_PROCESS_RECORD,
+                                             .subprocess = uplink->name,
+                                             .record = r->data});
+        break;
+    case HTI_RECORD_OWN:
+        uplink->config.ops->record(uplink->config.arg, r->code, r->data);
+        break;
+    default:
+        on_news(uplink, r);
+    }
+    return NULL;
+}

@@ -1,0 +1,380 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* outbound.c - turns what the actors of a subprocess send to other processes
+ * and other nodes into records.  It implements struct hti_remote_ops. */
+#include <stdlib.h>
+
+#include "actor/ask/proxy.h"
+#include "subprocess/inside/state.h"
+#include "typed/erlang/term_pb.h"
+#include "typed/service_codec.h"
+
+#define TARGETS_MAX 512 /* of one record */
+
+/* No actor has this pid, whose index is 0. */
+#define AWAITED (UINT64_C(1) << 32)
+
+/* An actor for which the parent has asked for a pause. */
+struct hti_full {
+    UT_hash_handle hh;
+    ht_ref ref; /* as in the parent */
+};
+
+/* ---- flow control ------------------------------------------------------- */
+
+static bool is_full(struct hti_uplink *uplink, ht_ref to, ht_bytes name)
+{
+    const struct hti_full *full;
+
+    if (!uplink->has_full) {
+        return false;
+    }
+    if (to.pid == 0 && name.data != NULL) {
+        to.pid = hti_rt_name_on(uplink->node, to.node, name);
+    }
+    to.node = hti_handle_up(uplink, to.node);
+    pthread_mutex_lock(&uplink->lock);
+    HASH_FIND(hh, uplink->full, &to, sizeof(to), full);
+    pthread_mutex_unlock(&uplink->lock);
+    return full != NULL;
+}
+
+/* Without memory there is no pause, and the parent's limits apply. */
+void hti_uplink_set_full(struct hti_uplink *uplink, ht_ref ref, bool full)
+{
+    struct hti_full *entry;
+
+    pthread_mutex_lock(&uplink->lock);
+    HASH_FIND(hh, uplink->full, &ref, sizeof(ref), entry);
+    if (entry != NULL && !full) {
+        HASH_DEL(uplink->full, entry);
+        free(entry);
+    } else if (entry == NULL && full &&
+               (entry = calloc(1, sizeof(*entry))) != NULL) {
+        entry->ref = ref;
+        HASH_ADD(hh, uplink->full, ref, sizeof(ref), entry);
+        if (!hti_in_table(&entry->hh)) {
+            free(entry);
+        }
+    }
+    uplink->has_full = uplink->full != NULL;
+    pthread_mutex_unlock(&uplink->lock);
+    if (!full) {
+        hti_rt_writable(uplink->node,
+                        (ht_ref){hti_handle_down(uplink, ref.node), ref.pid});
+    }
+}
+
+void hti_uplink_forget_full(struct hti_uplink *uplink)
+{
+    struct hti_full *entry = uplink->full, *next;
+
+    HASH_CLEAR(hh, uplink->full);
+    for (; entry != NULL; entry = next) {
+        next = entry->hh.next;
+        free(entry);
+    }
+}
+
+static ht_err on_notify_writable(void *arg, uint64_t from, ht_ref ref)
+{
+    struct hti_uplink *uplink = arg;
+
+    (void)from;
+    if (is_full(uplink, ref, (ht_bytes){0})) {
+        return HT_EBUSY;
+    }
+    if (uplink->wire.waiting <= HTI_WIRE_BYTES_BUSY / 2) {
+        hti_rt_writable(uplink->node, (ht_ref){ref.node, 0});
+        return HT_OK;
+    }
+    /* All nodes share the one connection.  Its queue is noted as a full actor
+     * with the pid AWAITED, so that the uplink knows whose senders to wake. */
+    hti_uplink_set_full(
+        uplink, (ht_ref){hti_handle_up(uplink, ref.node), AWAITED}, true);
+    hti_wire_await(&uplink->wire);
+    return HT_OK;
+}
+
+void hti_uplink_writable(void *arg)
+{
+    struct hti_uplink *uplink = arg;
+    ht_ref ref;
+
+    do {
+        const struct hti_full *entry;
+
+        pthread_mutex_lock(&uplink->lock);
+        entry = uplink->full;
+        while (entry != NULL && entry->ref.pid != AWAITED) {
+            entry = entry->hh.next;
+        }
+        ref = entry != NULL ? entry->ref : (ht_ref){0};
+        pthread_mutex_unlock(&uplink->lock);
+        if (ref.node != 0) {
+            hti_uplink_set_full(uplink, ref, false);
+            hti_rt_writable(uplink->node,
+                            (ht_ref){hti_handle_down(uplink, ref.node), 0});
+        }
+    } while (ref.node != 0);
+}
+
+static ht_err send_up(struct hti_uplink *uplink,
+                      const struct hti_record *record)
+{
+    ht_err err = hti_wire_send(&uplink->wire, record);
+
+    return err == HT_ECLOSED ? HT_ENOCONN : err;
+}
+
+static ht_err admit(struct hti_uplink *uplink, uint64_t node)
+{
+    return uplink->wire.waiting > HTI_WIRE_BYTES_BUSY
+               ? HT_EBUSY
+               : hti_uplink_node_state(uplink, node);
+}
+
+/* ---- casts and calls ---------------------------------------------------- */
+
+/* The parent has no descriptors, so a typed request for an Erlang process is
+ * converted here, as cluster/erlang/out.c does it. */
+static ht_err send_as_term(struct hti_uplink *uplink,
+                           struct hti_record record,
+                           const struct hti_view *view)
+{
+    char method[HTI_TERM_NAME_SIZE] = "", snake[HTI_TERM_NAME_SIZE];
+    ht_term args = HT_TERM_INIT;
+    ht_err err;
+
+    if (view->variant.len >= sizeof(method)) {
+        return HT_EINVAL;
+    }
+    memcpy(method, view->variant.data, view->variant.len);
+    hti_argument_as_term(&args, uplink->node, view->input, view->args);
+    record.text = hti_text_part(hti_snake_case(method, snake));
+    record.data = (ht_bytes){args.data, args.len};
+    err = args.err == HT_OK ? send_up(uplink, &record) : args.err;
+    ht_term_fini(&args);
+    return err;
+}
+
+static ht_err send_message(struct hti_uplink *uplink,
+                           struct hti_record *record,
+                           uint64_t node,
+                           const struct hti_view *view)
+{
+    hti_uplink_expose(uplink, view->from);
+    record->pid = view->from;
+    record->to.node = hti_handle_up(uplink, node);
+    record->text = view->variant;
+    record->data = view->args;
+    record->metadata = view->metadata;
+    record->trace = (ht_bytes){view->trace, sizeof(ht_trace)};
+    return view->input != NULL && hti_rt_is_erlang(uplink->node, node)
+               ? send_as_term(uplink, *record, view)
+               : send_up(uplink, record);
+}
+
+static ht_err send_to_one(struct hti_uplink *uplink,
+                          struct hti_record *record,
+                          uint64_t node,
+                          const struct hti_view *view)
+{
+    ht_err err = is_full(uplink, (ht_ref){node, view->to}, view->to_name)
+                     ? HT_EBUSY
+                     : admit(uplink, node);
+
+    record->to.pid = view->to;
+    record->name = view->to_name;
+    return err == HT_OK ? send_message(uplink, record, node, view) : err;
+}
+
+static ht_err on_cast(void *arg, uint64_t node, const struct hti_view *view)
+{
+    return send_to_one(arg, &(struct hti_record){.kind = HTI_RECORD_CAST}, node,
+                       view);
+}
+
+static size_t on_cast_many(void *arg,
+                           const struct hti_view *view,
+                           const ht_ref *to,
+                           size_t count)
+{
+    struct hti_uplink *uplink = arg;
+    uint64_t pids[TARGETS_MAX];
+    size_t accepted = 0, at = 0;
+
+    while (at < count && admit(uplink, to->node) == HT_OK) {
+        struct hti_record record = {.kind = HTI_RECORD_CAST,
+                                    .flags = HTI_TO_MANY};
+        size_t n = 0;
+
+        for (; at < count && n < TARGETS_MAX; at++) {
+            if (!is_full(uplink, to[at], (ht_bytes){0})) {
+                pids[n++] = to[at].pid;
+            }
+        }
+        record.name = (ht_bytes){pids, n * sizeof(pids[0])};
+        if (n > 0 && send_message(uplink, &record, to->node, view) == HT_OK) {
+            accepted += n;
+        }
+    }
+    return accepted;
+}
+
+static ht_err on_call(void *arg,
+                      uint64_t node,
+                      const struct hti_view *view,
+                      uint64_t tag,
+                      uint32_t timeout_ms)
+{
+    struct hti_uplink *uplink = arg;
+    const struct hti_how *how = hti_proxy_how(uplink->node);
+    const ht_actor *self = hti_caller(uplink->node);
+    struct hti_record record = {
+        .kind = HTI_RECORD_CALL,
+        .from = {uplink->node->local_handle, view->from},
+        .id = tag,
+        .number = timeout_ms,
+        .demand = view->demand,
+        .code = view->forwards};
+
+    if (how != NULL && how->relayed) {
+        record.from = hti_ref_up(uplink, how->from);
+        record.flags = HTI_AS_RELAYED | (how->term ? HTI_AS_TERM : 0);
+    } else if (self != NULL && self->lifecycle == HTI_LIFECYCLE_ENDING) {
+        record.flags = HTI_AS_LASTING;
+    }
+    return send_to_one(uplink, &record, node, view);
+}
+
+/* ---- answers and signals ------------------------------------------------ */
+
+static void on_reply(void *arg,
+                     const struct hti_origin *origin,
+                     ht_err err,
+                     const char *reason,
+                     const void *data,
+                     size_t len)
+{
+    struct hti_passed_call *call = origin->link;
+    const struct hti_record record =
+        hti_reply_record(call->id, err, reason, (ht_bytes){data, len});
+
+    (void)send_up(arg, &record);
+    hti_free(call);
+}
+
+static ht_err
+on_reply_more(void *arg, const struct hti_origin *origin, ht_bytes data)
+{
+    const struct hti_passed_call *call = origin->link;
+    ht_err err = admit(arg, HTI_KIN_HANDLE);
+
+    return err == HT_OK
+               ? send_up(arg, &(struct hti_record){.kind = HTI_RECORD_ITEM,
+                                                   .id = call->id,
+                                                   .data = data})
+               : err;
+}
+
+static bool is_gone(const struct hti_origin *origin)
+{
+    const struct hti_passed_call *call = origin->link;
+
+    return call->downs != call->uplink->downs[origin->node % HTI_HANDLES_MAX];
+}
+
+/* The end of an actor needs no signals, because its stand-in ends too. */
+static ht_err on_signal(void *arg, uint64_t node, const struct hti_signal *s)
+{
+    struct hti_uplink *uplink = arg;
+    const struct hti_record record = hti_signal_record(
+        s, uplink->node->local_handle, hti_handle_up(uplink, node));
+    ht_err err =
+        s->kind == HTI_SIGNAL_STOP ? hti_uplink_node_state(arg, node) : HT_OK;
+
+    if (s->kind == HTI_SIGNAL_DOWN || s->kind == HTI_SIGNAL_EXIT ||
+        err != HT_OK) {
+        return err;
+    }
+    hti_uplink_expose(uplink, s->from);
+    return send_up(uplink, &record);
+}
+
+static void
+on_count(void *arg, uint32_t via, enum hti_cast_fate fate, unsigned count)
+{
+    (void)fate;
+    (void)send_up(arg, &(struct hti_record){.kind = HTI_RECORD_TAKEN,
+                                            .code = via,
+                                            .number = count});
+}
+
+static uint64_t on_load(void *arg, uint64_t node)
+{
+    const struct hti_uplink *uplink = arg;
+
+    return hti_rt_calls_to(uplink->node, node);
+}
+
+/* ---- what the stand-ins do instead -------------------------------------- */
+
+static void on_advertise(void *arg, uint64_t pid, const char *name)
+{
+    (void)arg, (void)pid, (void)name;
+}
+
+static void on_withdraw(void *arg, uint64_t pid, bool grouped)
+{
+    (void)arg, (void)pid, (void)grouped;
+}
+
+static void on_named(void *arg, const struct hti_told_name *name)
+{
+    (void)arg, (void)name;
+}
+
+static void on_grouped(void *arg,
+                       bool joined,
+                       const char *scope,
+                       const char *group,
+                       uint64_t pid,
+                       const char *name)
+{
+    (void)arg, (void)joined, (void)scope, (void)group, (void)pid, (void)name;
+}
+
+static void on_full(void *arg, uint64_t node, uint64_t pid)
+{
+    (void)arg, (void)node, (void)pid;
+}
+
+static void on_writable(void *arg, uint64_t node, uint64_t pid, uint64_t bytes)
+{
+    (void)arg, (void)node, (void)pid, (void)bytes;
+}
+
+const struct hti_remote_ops hti_uplink_remote_ops = {
+    .cast = on_cast,
+    .cast_many = on_cast_many,
+    .call = on_call,
+    .reply = on_reply,
+    .reply_more = on_reply_more,
+    .each_node = hti_uplink_each_node,
+    .is_gone = is_gone,
+    .find_node = hti_uplink_find_node,
+    .name_node = hti_uplink_name_node,
+    .node_state = hti_uplink_node_state,
+    .node_instance = hti_uplink_node_instance,
+    .node_of_instance = hti_uplink_node_of_instance,
+    .signal = on_signal,
+    .advertise = on_advertise,
+    .withdraw = on_withdraw,
+    .named = on_named,
+    .grouped = on_grouped,
+    .notify_writable = on_notify_writable,
+    .full = on_full,
+    .writable = on_writable,
+    .count = on_count,
+    .load = on_load,
+};

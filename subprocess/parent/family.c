@@ -1,0 +1,182 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* family.c - keeps what all subprocesses of a node share, and implements the
+ * runtime's hooks that must find the right process: stops, links, cancels, and
+ * the successors of replaced actors. */
+#include <stdlib.h>
+
+#include "subprocess/parent/state.h"
+
+/* Beyond this, the oldest pid stops standing for its successor. */
+#define ALIASES_MAX (1u << 18)
+
+/* The pid of an actor that an upgrade has replaced, and the name that it had.
+ */
+struct hti_alias {
+    UT_hash_handle hh;
+    uint64_t pid;
+    char name[];
+};
+
+struct hti_relay *hti_family_find(struct hti_family *family, uint64_t id)
+{
+    struct hti_relay *relay = LIST_FIRST(&family->relays);
+
+    while (relay != NULL && relay->id != id) {
+        relay = LIST_NEXT(relay, entry);
+    }
+    return relay;
+}
+
+/* ---- signals ------------------------------------------------------------ */
+
+/* Sends a signal to the process of its target, ahead of the messages that are
+ * still in the stand-in's mailbox. */
+static void signal_owner(struct hti_family *family,
+                         uint64_t from_node,
+                         const struct hti_signal *signal)
+{
+    const struct hti_record record =
+        hti_signal_record(signal, from_node, family->node->local_handle);
+    struct hti_relay *relay;
+
+    pthread_mutex_lock(&family->lock);
+    LIST_FOREACH (relay, &family->relays, entry) {
+        if (hti_relay_owns(relay, signal->to)) {
+            (void)hti_wire_send(&relay->wire, &record);
+        }
+    }
+    pthread_mutex_unlock(&family->lock);
+}
+
+static void
+on_control(void *arg, uint64_t pid, uint32_t bits, const ht_exit *why)
+{
+    struct hti_family *family = arg;
+
+    if (bits == HTI_CONTROL_DRAIN) {
+        hti_stand_in_drain(family->node, pid);
+        return;
+    }
+    signal_owner(
+        family, family->node->local_handle,
+        &(struct hti_signal){.kind = HTI_SIGNAL_STOP, .to = pid, .why = *why});
+}
+
+static void on_linked(void *arg, ht_ref other, uint64_t pid, bool linked)
+{
+    signal_owner(arg, other.node,
+                 &(struct hti_signal){.kind = linked ? HTI_SIGNAL_LINK
+                                                     : HTI_SIGNAL_UNLINK,
+                                      .from = other.pid,
+                                      .to = pid});
+}
+
+/* A call keeps its caller's tag in the subprocess.  It may have been forwarded,
+ * so the signal goes to each process that has any open call. */
+static void
+on_call_changed(void *arg, uint64_t peer, const struct hti_signal *s)
+{
+    struct hti_family *family = arg;
+    const uint64_t here = family->node->local_handle;
+    const struct hti_record record =
+        hti_signal_record(s, peer != 0 ? peer : here, here);
+    struct hti_relay *relay;
+
+    pthread_mutex_lock(&family->lock);
+    LIST_FOREACH (relay, &family->relays, entry) {
+        if (relay->open_count > 0) {
+            (void)hti_wire_send(&relay->wire, &record);
+        }
+    }
+    pthread_mutex_unlock(&family->lock);
+}
+
+/* ---- successors --------------------------------------------------------- */
+
+static void forget_oldest_alias(struct hti_family *family)
+{
+    struct hti_alias *oldest = family->aliases;
+
+    HASH_DEL(family->aliases, oldest);
+    free(oldest);
+}
+
+void hti_family_alias(struct hti_family *family, uint64_t pid, const char *name)
+{
+    size_t size = strlen(name) + 1;
+    struct hti_alias *alias;
+
+    pthread_mutex_lock(&family->lock);
+    HASH_FIND(hh, family->aliases, &pid, sizeof(pid), alias);
+    if (alias == NULL && (alias = malloc(sizeof(*alias) + size)) != NULL) {
+        alias->pid = pid;
+        memcpy(alias->name, name, size);
+        HASH_ADD(hh, family->aliases, pid, sizeof(pid), alias);
+        if (!hti_in_table(&alias->hh)) {
+            free(alias);
+        }
+    }
+    if (HASH_COUNT(family->aliases) > ALIASES_MAX) {
+        forget_oldest_alias(family);
+    }
+    pthread_mutex_unlock(&family->lock);
+}
+
+static uint64_t on_successor(void *arg, uint64_t pid)
+{
+    struct hti_family *family = arg;
+    char name[HTI_NAME_BYTES_MAX + 1] = "";
+    const struct hti_alias *alias;
+
+    pthread_mutex_lock(&family->lock);
+    HASH_FIND(hh, family->aliases, &pid, sizeof(pid), alias);
+    if (alias != NULL) {
+        memcpy(name, alias->name, strlen(alias->name) + 1);
+    }
+    pthread_mutex_unlock(&family->lock);
+    return hti_directory_find(family->node->directory, name, strlen(name));
+}
+
+/* ---- lifecycle ---------------------------------------------------------- */
+
+static void family_free(void *arg)
+{
+    struct hti_family *family = arg;
+
+    while (family->aliases != NULL) {
+        forget_oldest_alias(family);
+    }
+    hti_family_services_free(family);
+    pthread_mutex_destroy(&family->lock);
+    free(family);
+}
+
+static const struct hti_parent_ops parent_ops = {
+    .listed = hti_mirror_listed,
+    .peer_changed = hti_mirror_peer_changed,
+    .node_down = hti_mirror_node_down,
+    .node_event = hti_mirror_node_event,
+    .take = hti_stand_in_take,
+    .item = hti_made_item,
+    .control = on_control,
+    .linked = on_linked,
+    .call_changed = on_call_changed,
+    .successor = on_successor,
+    .free = family_free,
+};
+
+struct hti_family *hti_family_get(ht_node *node)
+{
+    struct hti_family *family;
+
+    pthread_mutex_lock(&node->lock);
+    family = node->parent_arg;
+    if (family == NULL && (family = calloc(1, sizeof(*family))) != NULL) {
+        family->node = node;
+        pthread_mutex_init(&family->lock, NULL);
+        node->parent_arg = family;
+        node->parent_ops = &parent_ops;
+    }
+    pthread_mutex_unlock(&node->lock);
+    return family;
+}

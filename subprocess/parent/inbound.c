@@ -1,0 +1,487 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* inbound.c - checks the records of a subprocess, and carries them out in the
+ * order in which they arrive.
+ *
+ * The subprocess has the node's rights, but it may have damaged its own memory.
+ * So nothing in a record is trusted.  A record that no healthy process sends
+ * ends the process, and one that is only late, such as a signal of an actor
+ * whose stand-in has ended with the node, is ignored. */
+#include <stdlib.h>
+
+#include "actor/lifecycle/lifecycle.h"
+#include "actor/lifecycle/relation.h"
+#include "base/utf8.h"
+#include "subprocess/parent/state.h"
+
+#define STAND_INS_MAX (1u << 21) /* of one process */
+#define SERVICES_MAX  65536
+#define RELATIONS_MAX                                                          \
+    (1u << 22)          /* of the node, before a process gets no more */
+#define REASON_MAX 4096 /* the bytes of an exit's text that are kept */
+/* An actor that drops messages makes room itself, so its stand-in refuses them
+ * only if the process does not read. */
+#define DROPPING_MESSAGES (1u << 18)
+#define DROPPING_BYTES    (UINT32_C(64) << 20)
+
+#define NOT_ITS_PID       "it has used a pid that is not its own"
+
+static struct hti_stand_in *stand_in_of(const struct hti_relay *relay,
+                                        uint64_t pid)
+{
+    struct hti_stand_in *s = hti_stand_in_at(relay, pid);
+
+    return s != NULL && s->pid == pid && !s->ended ? s : NULL;
+}
+
+/* ---- actors ------------------------------------------------------------- */
+
+static const char *on_expose(struct hti_relay *relay,
+                             const struct hti_record *r)
+{
+    bool drops = (r->flags & HTI_IS_DROPPING) != 0;
+    const ht_actor_spec spec = {
+        .local_only = (r->flags & HTI_IS_LOCAL_ONLY) != 0,
+        .unlisted = (r->flags & HTI_IS_UNLISTED) != 0,
+        .system = (r->flags & HTI_IS_SYSTEM) != 0,
+        .mailbox_messages_max = drops ? DROPPING_MESSAGES : r->number,
+        .mailbox_bytes_max = drops ? DROPPING_BYTES : r->demand};
+    ht_ref ref;
+    ht_err err;
+
+    if (!hti_relay_owns(relay, r->pid) ||
+        hti_stand_in_at(relay, r->pid) != NULL) {
+        return NOT_ITS_PID;
+    }
+    if (HASH_COUNT(relay->stand_ins) >= STAND_INS_MAX) {
+        return "too many of its actors are known outside of it";
+    }
+    if (relay->last_generation < r->pid >> 32) {
+        relay->last_generation = (uint32_t)(r->pid >> 32);
+    }
+    err = hti_stand_in_start(relay->lineage, relay, &spec, NULL, r->pid, &ref);
+    return err == HT_OK || relay->node->stopping
+               ? NULL
+               : "there is no memory for its actors";
+}
+
+/* A description that cannot be kept leaves its actors without one. */
+static const char *on_service(struct hti_relay *relay,
+                              const struct hti_record *r)
+{
+    size_t count = relay->services_count + 1;
+    const struct ProtobufCService **services =
+        r->id == count && count <= SERVICES_MAX
+            ? realloc(relay->services, count * sizeof(void *))
+            : NULL;
+
+    if (services == NULL) {
+        return "its services cannot be kept";
+    }
+    services[count - 1] = hti_family_service(relay->lineage->family, r->data);
+    relay->services = services;
+    relay->services_count = count;
+    return NULL;
+}
+
+static const char *on_serves(struct hti_relay *relay,
+                             const struct hti_record *r)
+{
+    struct hti_stand_in *s = stand_in_of(relay, r->pid);
+
+    if (r->id - 1 >= relay->services_count) {
+        return "it has named a service that it has not described";
+    }
+    if (s != NULL) {
+        s->service = relay->services[r->id - 1];
+        s->actor->service = s->service;
+    }
+    return NULL;
+}
+
+/* Returns the exit of a record, whose text is made valid in room. */
+static ht_exit exit_of(const struct hti_record *r, char room[REASON_MAX])
+{
+    (void)hti_utf8_copy(room, REASON_MAX, hti_part_text(r->text), r->text.len);
+    return (ht_exit){r->code <= HT_EXIT_NOCONNECTION ? (ht_exit_kind)r->code
+                                                     : HT_EXIT_FAILED,
+                     room};
+}
+
+/* Those who watch the actor learn of its end after its last message. */
+static void on_ended(struct hti_relay *relay, const struct hti_record *r)
+{
+    struct hti_stand_in *s = stand_in_of(relay, r->pid);
+    char text[REASON_MAX];
+    const ht_exit why = exit_of(r, text);
+
+    if (s != NULL && !hti_lane_delay_end(relay, r)) {
+        s->ended = true;
+        hti_stand_in_end(relay->node, s->pid, &why);
+    }
+}
+
+static void on_taken(struct hti_relay *relay, const struct hti_record *r)
+{
+    struct hti_stand_in *s = hti_stand_in_at(relay, r->code);
+
+    if (s != NULL && hti_via_of(s->pid) == r->code) {
+        hti_stand_in_taken(s, r->number);
+    }
+}
+
+/* ---- messages ----------------------------------------------------------- */
+
+static ht_err cast(struct hti_relay *relay, const struct hti_record *r)
+{
+    ht_node *node = relay->node;
+    struct hti_view view = hti_record_view(r);
+    ht_msg *msg;
+    ht_err err;
+
+    view.node = r->to.node;
+    view.to = r->to.pid;
+    view.to_name = r->name;
+    view.from = r->pid;
+    if (!hti_is_local(node, r->to)) {
+        err = node->remote != NULL
+                  ? node->remote->cast(node->remote_arg, view.node, &view)
+                  : HT_ENOCONN;
+        node->dropped += err != HT_OK && err != HT_EBUSY;
+        return err;
+    }
+    msg = hti_msg_build(
+        &view, r->pid != 0 ? (ht_ref){node->local_handle, r->pid} : (ht_ref){0},
+        NULL);
+    err = msg != NULL ? hti_lane_put(relay, r, msg) : HT_ENOMEM;
+    if (err != HT_OK) {
+        ht_msg_free(msg);
+    }
+    return err;
+}
+
+/* A cast to a group is lost for the members that have no room, as it is without
+ * a subprocess.  Returns false if each target must be handled by itself. */
+static bool cast_at_once(struct hti_relay *relay, const struct hti_record *r)
+{
+    ht_node *node = relay->node;
+    size_t count = r->name.len / sizeof(uint64_t);
+    struct hti_view view = hti_record_view(r);
+    ht_ref *refs = !hti_is_local(node, r->to) && node->remote != NULL &&
+                           relay->lanes_bytes == 0 && count > 0
+                       ? malloc(count * sizeof(*refs))
+                       : NULL;
+    bool ascend = true;
+
+    for (size_t i = 0; refs != NULL && i < count; i++) {
+        refs[i].node = r->to.node;
+        memcpy(&refs[i].pid, (const uint64_t *)r->name.data + i,
+               sizeof(uint64_t));
+        ascend = ascend && (i == 0 || refs[i - 1].pid < refs[i].pid);
+    }
+    /* A peer ends the link for pids that are out of order. */
+    if (refs == NULL || !ascend) {
+        free(refs);
+        return false;
+    }
+    view.from = r->pid;
+    (void)node->remote->cast_many(node->remote_arg, &view, refs, count);
+    free(refs);
+    return true;
+}
+
+static void cast_to_many(struct hti_relay *relay, const struct hti_record *r)
+{
+    struct hti_record one = *r;
+
+    if (cast_at_once(relay, r)) {
+        return;
+    }
+    one.flags = 0;
+    one.name = (ht_bytes){0};
+    for (size_t at = 0; at + sizeof(uint64_t) <= r->name.len;
+         at += sizeof(uint64_t)) {
+        memcpy(&one.to.pid, (const char *)r->name.data + at, sizeof(uint64_t));
+        hti_lane_pass(relay, one.to, &one);
+    }
+}
+
+static bool is_text(ht_bytes part, size_t max)
+{
+    return part.len <= max && hti_utf8_valid_short(part.data, part.len) &&
+           strlen(hti_part_text(part)) == part.len;
+}
+
+/* A collector would refuse all spans that are sent with one whose id is zero.
+ */
+static bool is_trace(ht_bytes part)
+{
+    static const uint8_t zero[sizeof(((ht_trace *)0)->trace_id)];
+
+    return part.len == sizeof(ht_trace) &&
+           memcmp(part.data, zero, sizeof(zero)) != 0;
+}
+
+static const char *on_message(struct hti_relay *relay,
+                              const struct hti_record *received)
+{
+    struct hti_record r = *received;
+    bool is_many = r.kind == HTI_RECORD_CAST && (r.flags & HTI_TO_MANY) != 0;
+
+    if ((r.pid != 0 && !hti_relay_owns(relay, r.pid)) ||
+        (r.from.pid != 0 && (r.flags & HTI_AS_RELAYED) == 0 &&
+         !ht_ref_equal(r.from, (ht_ref){relay->node->local_handle, r.pid}))) {
+        return NOT_ITS_PID;
+    }
+    if (!is_text(r.text, HTI_VARIANT_BYTES_MAX) || r.to.node == 0 ||
+        r.demand > HTI_WINDOW_MAX) {
+        return "it has sent an invalid message";
+    }
+    r.trace = is_trace(r.trace) ? r.trace : (ht_bytes){0};
+    if (is_many) {
+        cast_to_many(relay, &r);
+        return NULL;
+    }
+    /* No actor has such a name, and a peer would end the link for it. */
+    if (r.name.data != NULL && !is_text(r.name, HTI_VARIANT_BYTES_MAX)) {
+        r.name = (ht_bytes){"?", 1};
+    }
+    hti_lane_pass(relay, hti_lane_of(relay, &r), &r);
+    return NULL;
+}
+
+/* An answer stays behind the callee's casts to the caller. */
+static void on_answer(struct hti_relay *relay, const struct hti_record *r)
+{
+    struct hti_origin origin;
+
+    if (r->kind == HTI_RECORD_REPLY && relay->lanes == NULL) {
+        hti_open_reply(relay, r);
+    } else if (hti_open_find(relay, r->id, &origin)) {
+        hti_lane_pass(relay,
+                      origin.caller.pid != 0 ? origin.caller
+                                             : (ht_ref){origin.node, 0},
+                      r);
+    }
+}
+
+/* ---- signals ------------------------------------------------------------ */
+
+static void stop(struct hti_relay *relay, const struct hti_record *r)
+{
+    ht_node *node = relay->node;
+    char text[REASON_MAX];
+    const ht_exit why = exit_of(r, text);
+
+    if (hti_is_local(node, r->to)) {
+        (void)hti_actor_control(node, r->to.pid, hti_control_of(why.kind),
+                                why.kind, why.text);
+    } else if (node->remote != NULL) {
+        (void)node->remote->signal(node->remote_arg, r->to.node,
+                                   &(struct hti_signal){.kind = HTI_SIGNAL_STOP,
+                                                        .to = r->to.pid,
+                                                        .why = why});
+    }
+}
+
+/* A monitor or link that cannot be made is answered as if its target had
+ * ended. */
+static void relate(struct hti_relay *relay, const struct hti_relation_key *key)
+{
+    ht_node *node = relay->node;
+    ht_err err = HT_EBUSY;
+    struct hti_record answer;
+
+    if (node->relations < RELATIONS_MAX) {
+        err = hti_relate_stand_in(node, key);
+    }
+    if (err == HT_OK) {
+        return;
+    }
+    answer = hti_signal_record(
+        &(struct hti_signal){.kind = key->kind == HTI_RELATION_LINK
+                                         ? HTI_SIGNAL_EXIT
+                                         : HTI_SIGNAL_DOWN,
+                             .from = key->target.pid,
+                             .to = key->watcher.pid,
+                             .id = key->id,
+                             .why = {HT_EXIT_NOPROC, ht_strerror(err)}},
+        key->target.node, node->local_handle);
+    (void)hti_wire_send(&relay->wire, &answer);
+}
+
+static const char *on_relation(struct hti_relay *relay,
+                               const struct hti_record *r)
+{
+    bool is_link =
+        r->number == HTI_SIGNAL_LINK || r->number == HTI_SIGNAL_UNLINK;
+    const struct hti_relation_key key = {
+        is_link ? HTI_RELATION_LINK : HTI_RELATION_MONITOR,
+        {relay->node->local_handle, r->from.pid},
+        r->to,
+        is_link ? 0 : r->id};
+
+    if (!hti_relay_owns(relay, key.watcher.pid) ||
+        ht_ref_equal(key.watcher, key.target)) {
+        return NOT_ITS_PID;
+    }
+    if (r->number == HTI_SIGNAL_LINK || r->number == HTI_SIGNAL_MONITOR) {
+        relate(relay, &key);
+    } else {
+        (void)hti_relation_remove(relay->node, &key, true);
+    }
+    return NULL;
+}
+
+static const char *on_signal(struct hti_relay *relay,
+                             const struct hti_record *r)
+{
+    const struct hti_signal signal = hti_record_signal(r);
+
+    if (r->to.node == 0 || r->demand > 2 * HTI_PART_BYTES_MAX / 4096) {
+        return "it has sent an invalid signal";
+    }
+    switch (r->number) {
+    case HTI_SIGNAL_CANCEL:
+    case HTI_SIGNAL_DEMAND:
+        hti_made_signal(relay, &signal);
+        return NULL;
+    case HTI_SIGNAL_STOP:
+        if (r->code == HT_EXIT_DRAINED) {
+            hti_lane_pass(relay, r->to, r);
+        } else {
+            stop(relay, r);
+        }
+        return NULL;
+    case HTI_SIGNAL_MONITOR:
+    case HTI_SIGNAL_DEMONITOR:
+    case HTI_SIGNAL_LINK:
+    case HTI_SIGNAL_UNLINK:
+        return on_relation(relay, r);
+    default:
+        return "it has sent an invalid signal";
+    }
+}
+
+/* ---- other records ------------------------------------------------------ */
+
+static void copy_text(char *to, size_t size, const void *span, size_t offset)
+{
+    const char *text = (const char *)span + offset - HTI_SPAN_SKIPPED;
+
+    hti_utf8_copy_printable(to, size, text, strnlen(text, size - 1));
+}
+
+static const char *on_span(struct hti_relay *relay, const struct hti_record *r)
+{
+    const uint8_t *bytes = r->data.data;
+    ht_span *span;
+
+    if (r->data.len != HTI_SPAN_BYTES) {
+        return "it has sent an invalid span";
+    }
+    span = hti_alloc(sizeof(*span));
+    if (span == NULL) {
+        return NULL;
+    }
+    memcpy((char *)span + HTI_SPAN_SKIPPED, bytes, HTI_SPAN_BYTES);
+    span->node = relay->node;
+    span->timed = true;
+    span->stream = bytes[offsetof(ht_span, stream) - HTI_SPAN_SKIPPED] != 0;
+    span->to = r->to;
+    if (span->kind != HTI_SPAN_SERVER && span->kind != HTI_SPAN_CLIENT &&
+        span->kind != HTI_SPAN_CAST) {
+        span->kind = HTI_SPAN_OWN;
+    }
+    copy_text(span->actor, sizeof(span->actor), bytes,
+              offsetof(ht_span, actor));
+    copy_text(span->method, sizeof(span->method), bytes,
+              offsetof(ht_span, method));
+    copy_text(span->to_node, sizeof(span->to_node), bytes,
+              offsetof(ht_span, to_node));
+    hti_spans_add(span);
+    return NULL;
+}
+
+static const char *on_channel(struct hti_relay *relay,
+                              const struct hti_record *r)
+{
+    if (r->code >= HT_CHANNELS) {
+        return "it has used a channel that does not exist";
+    }
+    hti_channel_tell(relay->node, r->code,
+                     &(ht_process_event){.kind = HT_PROCESS_RECORD,
+                                         .process = relay->id,
+                                         .subprocess = relay->lineage->name,
+                                         .record = r->data});
+    return NULL;
+}
+
+ht_err hti_relay_carry_out(struct hti_relay *relay,
+                           const struct hti_record *record,
+                           bool waited)
+{
+    switch (record->kind) {
+    case HTI_RECORD_CAST:
+        return cast(relay, record);
+    case HTI_RECORD_CALL:
+        return hti_made_call(relay, record, waited);
+    case HTI_RECORD_ITEM:
+        return hti_open_item(relay, record);
+    case HTI_RECORD_REPLY:
+        hti_open_reply(relay, record);
+        break;
+    case HTI_RECORD_SIGNAL:
+        stop(relay, record);
+        break;
+    default:
+        on_ended(relay, record);
+    }
+    return HT_OK;
+}
+
+const char *hti_relay_handle(void *arg, const struct hti_record *record)
+{
+    struct hti_relay *relay = arg;
+    const struct hti_relay_config *config = &relay->config;
+
+    switch (record->kind) {
+    case HTI_RECORD_CAST:
+    case HTI_RECORD_CALL:
+        return on_message(relay, record);
+    case HTI_RECORD_REPLY:
+    case HTI_RECORD_ITEM:
+        on_answer(relay, record);
+        return NULL;
+    case HTI_RECORD_TAKEN:
+        on_taken(relay, record);
+        return NULL;
+    case HTI_RECORD_SIGNAL:
+        return on_signal(relay, record);
+    case HTI_RECORD_EXPOSE:
+        return on_expose(relay, record);
+    case HTI_RECORD_SERVICE:
+        return on_service(relay, record);
+    case HTI_RECORD_SERVES:
+        return on_serves(relay, record);
+    case HTI_RECORD_ENDED:
+        on_ended(relay, record);
+        return NULL;
+    case HTI_RECORD_LISTED:
+        return hti_names_listed(relay, record);
+    case HTI_RECORD_SPAN:
+        return on_span(relay, record);
+    case HTI_RECORD_CHANNEL:
+        return on_channel(relay, record);
+    case HTI_RECORD_OWN:
+        config->ops->record(config->arg, record->code, record->data);
+        return NULL;
+    case HTI_RECORD_READY:
+        if (!relay->said_ready) {
+            relay->said_ready = true;
+            config->ops->ready(config->arg);
+        }
+        return NULL;
+    default:
+        return "it has sent a record that only a parent sends";
+    }
+}

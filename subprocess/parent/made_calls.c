@@ -1,0 +1,241 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* made_calls.c - makes the calls of a subprocess's actors and threads.
+ *
+ * The thread that reads the record makes the call, so that it keeps its place
+ * among the process's other messages.  The answer goes to the mailbox of the
+ * caller's stand-in, so that it keeps its place among the callee's.  The
+ * subprocess watches the deadline, and cancels the call when it has passed. */
+#include "actor/trace/trace.h"
+#include "subprocess/parent/state.h"
+
+#define MADE_CALLS_MAX (1u << 20)
+
+struct hti_made_call {
+    UT_hash_handle hh;
+    uint64_t id;  /* the tag in the subprocess */
+    uint64_t tag; /* the tag here */
+    struct hti_relay *relay;
+    bool answered;
+};
+
+static void answer(struct hti_relay *relay, uint64_t id, const ht_reply *reply)
+{
+    const struct hti_record record = hti_reply_record(
+        id, reply->err, reply->reason, (ht_bytes){reply->data, reply->len});
+
+    (void)hti_wire_send(&relay->wire, &record);
+}
+
+static void on_reply(ht_actor *self, const ht_reply *reply, void *arg)
+{
+    struct hti_made_call *call = arg;
+
+    (void)self;
+    call->answered = true;
+    answer(call->relay, call->id, reply);
+}
+
+/* The runtime reuses the call's record only after this, so the record belongs
+ * to the call as long as the table's lock is held. */
+static void forget(void *arg)
+{
+    struct hti_made_call *call = arg;
+    struct hti_relay *relay = call->relay;
+
+    pthread_mutex_lock(&relay->calls_lock);
+    HASH_DEL(relay->made_calls, call);
+    pthread_mutex_unlock(&relay->calls_lock);
+    if (!call->answered) {
+        answer(relay, call->id,
+               &(ht_reply){.err = HT_ECANCELLED, .reason = ""});
+    }
+    hti_free(call);
+    hti_relay_unref(relay);
+}
+
+/* Returns NULL if memory is short, if there are too many calls, or if the
+ * process has used the id twice. */
+static struct hti_made_call *remember(struct hti_relay *relay, uint64_t id)
+{
+    struct hti_made_call *call = hti_zalloc(sizeof(*call)), *same;
+    bool added = false;
+
+    pthread_mutex_lock(&relay->calls_lock);
+    HASH_FIND(hh, relay->made_calls, &id, sizeof(id), same);
+    if (call != NULL && same == NULL &&
+        HASH_COUNT(relay->made_calls) < MADE_CALLS_MAX) {
+        call->id = id;
+        HASH_ADD(hh, relay->made_calls, id, sizeof(id), call);
+        added = hti_in_table(&call->hh);
+    }
+    pthread_mutex_unlock(&relay->calls_lock);
+    if (!added) {
+        hti_free(call);
+        return NULL;
+    }
+    call->relay = hti_relay_ref(relay);
+    return call;
+}
+
+static ht_err send_call(struct hti_relay *relay,
+                        const struct hti_record *record,
+                        struct hti_view *view,
+                        uint64_t tag)
+{
+    ht_node *node = relay->node;
+    struct hti_msg_call call = {.origin = hti_record_origin(record),
+                                .deadline_ns =
+                                    hti_deadline(node, record->number)};
+    ht_msg *msg;
+    ht_err err;
+
+    if (view->node != node->local_handle) {
+        view->from = record->pid;
+        view->demand = call.origin.demand;
+        view->forwards = call.origin.forwards;
+        hti_kin_is_relaying = call.origin.relayed;
+        err = node->remote != NULL
+                  ? node->remote->call(node->remote_arg, view->node, view, tag,
+                                       record->number)
+                  : HT_ENOCONN;
+        hti_kin_is_relaying = false;
+        return err;
+    }
+    call.origin.caller = record->from.pid != 0 ? record->from : (ht_ref){0};
+    call.origin.to = view->to;
+    call.origin.tag = tag;
+    msg = hti_msg_build(view, call.origin.caller, &call);
+    err = msg != NULL ? hti_lane_put(relay, record, msg) : HT_ENOMEM;
+    if (err != HT_OK) {
+        ht_msg_free(msg);
+    }
+    return err;
+}
+
+/* A forwarded call outlives the actor that has forwarded it. */
+static uint64_t receiver_of(const struct hti_relay *relay,
+                            const struct hti_record *record)
+{
+    const struct hti_stand_in *s = hti_stand_in_at(relay, record->pid);
+
+    return s != NULL && s->pid == record->pid && !s->ended &&
+                   (record->flags & HTI_AS_RELAYED) == 0
+               ? s->pid
+               : relay->agent.pid;
+}
+
+static ht_err make(struct hti_relay *relay, const struct hti_record *record)
+{
+    ht_node *node = relay->node;
+    struct hti_view view = hti_record_view(record);
+    const struct hti_how how = {.demand = record->demand};
+    bool is_local = record->to.node == node->local_handle;
+    struct hti_flight_what what = {
+        .to = {is_local ? 0 : record->to.node, record->to.pid},
+        .how = &how,
+        .on_reply = on_reply,
+        .stand_in = receiver_of(relay, record),
+        .drop = forget};
+    struct hti_made_call *call = remember(relay, record->id);
+    struct hti_flight *flight;
+    uint64_t tag;
+    ht_err err;
+
+    if (call == NULL) {
+        return HT_EBUSY;
+    }
+    what.arg = call;
+    /* The end of the callee's node could end the call before its tag is read.
+     */
+    pthread_mutex_lock(&relay->calls_lock);
+    err = hti_flight_open(node, NULL, &what, &flight);
+    if (err != HT_OK) {
+        pthread_mutex_unlock(&relay->calls_lock);
+        call->answered = true;
+        forget(call);
+        return err;
+    }
+    tag = call->tag = hti_flight_tag(flight);
+    pthread_mutex_unlock(&relay->calls_lock);
+    view.node = record->to.node;
+    view.to = record->to.pid;
+    view.to_name = record->name;
+    err = send_call(relay, record, &view, tag);
+    if (err == HT_OK || !hti_flight_claim(flight, tag)) {
+        return HT_OK;
+    }
+    call->answered = true;
+    hti_flight_release(flight);
+    return err;
+}
+
+/* The caller has been told that its call was sent, so a full mailbox or link is
+ * the callee's refusal. */
+ht_err hti_made_call(struct hti_relay *relay,
+                     const struct hti_record *record,
+                     bool may_wait)
+{
+    ht_err err = make(relay, record);
+
+    if (err == HT_OK || (err == HT_EBUSY && may_wait)) {
+        return err;
+    }
+    answer(relay, record->id,
+           &(ht_reply){.err = err == HT_EBUSY     ? HT_EOVERLOAD
+                              : err == HT_ENOCONN ? HT_ENODEDOWN
+                                                  : err,
+                       .reason = ""});
+    return HT_OK;
+}
+
+/* The table's lock must be held. */
+static void cancel(ht_node *node, const struct hti_made_call *call)
+{
+    struct hti_flight *flight = hti_flight_pending(node, call->tag);
+
+    if (flight != NULL) {
+        hti_flight_abort(flight, call->tag, HT_ECANCELLED);
+    }
+}
+
+void hti_made_signal(struct hti_relay *relay, const struct hti_signal *signal)
+{
+    const struct hti_made_call *call;
+
+    pthread_mutex_lock(&relay->calls_lock);
+    HASH_FIND(hh, relay->made_calls, &signal->id, sizeof(signal->id), call);
+    if (call != NULL && signal->kind == HTI_SIGNAL_CANCEL) {
+        cancel(relay->node, call);
+    } else if (call != NULL) {
+        hti_flight_demand(relay->node, call->tag, signal->demand);
+    }
+    pthread_mutex_unlock(&relay->calls_lock);
+}
+
+/* The call may have ended since the message was queued.  Only self releases the
+ * records of its calls, so one that is still its own stays so. */
+void hti_made_item(ht_actor *self, uint64_t tag, ht_bytes data)
+{
+    const struct hti_flight *flight = hti_flight_find(self->node, tag);
+    const struct hti_made_call *call;
+
+    if ((flight->state & 3) == HTI_FLIGHT_FREE ||
+        flight->caller != self->self_pid || hti_flight_tag(flight) != tag) {
+        return;
+    }
+    call = flight->arg;
+    (void)hti_wire_send(&call->relay->wire,
+                        &(struct hti_record){.kind = HTI_RECORD_ITEM,
+                                             .id = call->id,
+                                             .data = data});
+}
+
+void hti_made_end(struct hti_relay *relay)
+{
+    pthread_mutex_lock(&relay->calls_lock);
+    for (const struct hti_made_call *call = relay->made_calls; call != NULL;
+         call = call->hh.next) {
+        cancel(relay->node, call);
+    }
+    pthread_mutex_unlock(&relay->calls_lock);
+}

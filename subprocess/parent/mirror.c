@@ -1,0 +1,116 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* mirror.c - copies the parent's directory of names and groups, and its news of
+ * other nodes, to each subprocess.  Lookups and routing in a subprocess then
+ * need no message.
+ *
+ * The records are written under the directory lock, and pass no mailbox.  So a
+ * process learns of a name before any message that was sent after the name was
+ * registered. */
+#include "subprocess/parent/state.h"
+
+static uint16_t flags_of(const struct hti_dir_peer *peer)
+{
+    return (uint16_t)((peer->limited ? HTI_PEER_LIMITED : 0) |
+                      (peer->in_zone ? HTI_PEER_IN_ZONE : 0) |
+                      (peer->leaving ? HTI_PEER_LEAVING : 0));
+}
+
+/* A process knows its own actors.  It is not told of its predecessors' either,
+ * or it could not register their names. */
+static bool is_hidden(struct hti_relay *relay, const struct hti_dir_news *news)
+{
+    const struct hti_stand_in *holder;
+
+    if (news->peer != NULL) {
+        return false;
+    }
+    holder = news->has ? hti_stand_in_listed(relay->node, news->ref.pid) : NULL;
+    return hti_relay_owns(relay, news->ref.pid) ||
+           (holder != NULL && holder->lineage == relay->lineage &&
+            (holder->relay == NULL || holder->relay->id < relay->id));
+}
+
+static void tell(void *arg, const struct hti_dir_news *news)
+{
+    struct hti_relay *relay = arg;
+    struct hti_record record = {.kind = HTI_RECORD_LISTED,
+                                .flags =
+                                    (uint16_t)((news->has ? HTI_HAS : 0) |
+                                               (news->known ? HTI_KNOWN : 0)),
+                                .to = news->ref,
+                                .text = hti_text_part(news->scope),
+                                .name = hti_text_part(news->name)};
+
+    if (is_hidden(relay, news)) {
+        return;
+    }
+    if (news->peer != NULL) {
+        record.flags |= flags_of(news->peer);
+        record.code = news->peer->reach;
+        record.data = hti_text_part(news->peer->name);
+    }
+    (void)hti_wire_send(&relay->wire, &record);
+}
+
+void hti_mirror_join(struct hti_relay *relay)
+{
+    struct hti_family *family = relay->lineage->family;
+    struct hti_directory *dir = relay->node->directory;
+
+    pthread_mutex_lock(&dir->lock);
+    hti_dir_each(dir, tell, relay);
+    (void)hti_wire_send(&relay->wire,
+                        &(struct hti_record){.kind = HTI_RECORD_SYNCED});
+    pthread_mutex_lock(&family->lock);
+    LIST_INSERT_HEAD(&family->relays, relay, entry);
+    pthread_mutex_unlock(&family->lock);
+    pthread_mutex_unlock(&dir->lock);
+}
+
+void hti_mirror_listed(void *arg, const struct hti_dir_news *news)
+{
+    struct hti_family *family = arg;
+    struct hti_relay *relay;
+
+    pthread_mutex_lock(&family->lock);
+    LIST_FOREACH (relay, &family->relays, entry) {
+        tell(relay, news);
+    }
+    pthread_mutex_unlock(&family->lock);
+}
+
+static void tell_all(struct hti_family *family, const struct hti_record *record)
+{
+    struct hti_relay *relay;
+
+    pthread_mutex_lock(&family->lock);
+    LIST_FOREACH (relay, &family->relays, entry) {
+        (void)hti_wire_send(&relay->wire, record);
+    }
+    pthread_mutex_unlock(&family->lock);
+}
+
+void hti_mirror_peer_changed(void *family, const struct hti_dir_peer *peer)
+{
+    tell_all(family, &(struct hti_record){.kind = HTI_RECORD_PEER,
+                                          .flags = flags_of(peer),
+                                          .code = peer->reach,
+                                          .to.node = peer->node});
+}
+
+void hti_mirror_node_down(void *family, uint64_t peer)
+{
+    tell_all(family, &(struct hti_record){.kind = HTI_RECORD_NODE_DOWN,
+                                          .to.node = peer});
+}
+
+void hti_mirror_node_event(void *family, const ht_event *event)
+{
+    tell_all(family,
+             &(struct hti_record){.kind = HTI_RECORD_NODE_EVENT,
+                                  .number = event->u.node.event,
+                                  .code = (uint32_t)event->u.node.reason,
+                                  .name = hti_text_part(event->u.node.name),
+                                  .data = hti_text_part(event->u.node.address),
+                                  .text = hti_text_part(event->u.node.text)});
+}

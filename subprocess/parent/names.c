@@ -1,0 +1,306 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* names.c - gives the stand-ins of a process their names and groups, and moves
+ * the names when the process is replaced or has crashed.
+ *
+ * A name always has exactly one holder.  After a crash, that is a *keeper*: a
+ * stand-in without a process, in which messages wait for the restart. */
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "actor/lifecycle/slot.h"
+#include "subprocess/parent/state.h"
+
+/* What a process may register before its promotion. */
+#define HELD_BACK_MAX (HTI_NAMES_MAX + HTI_MEMBERSHIPS_MAX)
+
+/* ---- with the directory lock -------------------------------------------- */
+
+/* The heir must wait before the first message can find it by the name, and the
+ * old pid must have its alias before it refuses a message. */
+static ht_err move_name(struct hti_stand_in *from,
+                        uint64_t heir,
+                        const char *name,
+                        bool is_alias)
+{
+    ht_node *node = from->actor->node;
+    ht_err err;
+
+    hti_stand_in_precede(from, heir);
+    if (is_alias) {
+        hti_family_alias(from->lineage->family, from->pid, name);
+    }
+    err = hti_dir_give(node->directory, heir, name);
+    hti_stand_in_close(from);
+    return err;
+}
+
+static ht_err take_name(struct hti_relay *relay, uint64_t pid, const char *name)
+{
+    struct hti_directory *dir = relay->node->directory;
+    uint64_t holder = hti_dir_holder(dir, name);
+    struct hti_stand_in *before = hti_stand_in_listed(relay->node, holder);
+
+    if (holder == pid) {
+        return HT_OK;
+    }
+    if (before != NULL && before->lineage == relay->lineage &&
+        before->relay != relay) {
+        return move_name(before, pid, name, true);
+    }
+    /* A holder that is ending has not got as far as its names. */
+    return hti_actor_find(relay->node, holder) == NULL
+               ? hti_dir_give(dir, pid, name)
+               : HT_EEXIST;
+}
+
+/* The process has told its actor that the request has succeeded.  If it is the
+ * actor's own name or group, the actor is ended.  For an actor of another
+ * process, the process's copy of the directory is corrected. */
+static void
+refuse(struct hti_relay *relay, const struct hti_dir_news *news, ht_err err)
+{
+    const uint64_t here = relay->node->local_handle;
+    char text[2 * HTI_NAME_BYTES_MAX];
+    struct hti_record record = {.kind = HTI_RECORD_LISTED,
+                                .to = news->ref,
+                                .text = hti_text_part(news->scope),
+                                .name = hti_text_part(news->name)};
+
+    if (hti_relay_owns(relay, news->ref.pid)) {
+        (void)snprintf(text, sizeof(text), "cannot get the %s \"%s\": %s",
+                       news->scope != NULL ? "group" : "name", news->name,
+                       err == HT_EEXIST ? "another process has taken it"
+                                        : ht_strerror(err));
+        record = hti_signal_record(
+            &(struct hti_signal){.kind = HTI_SIGNAL_STOP,
+                                 .to = news->ref.pid,
+                                 .why = {HT_EXIT_FAILED, text}},
+            here, here);
+    } else if (err == HT_EEXIST) {
+        record.to.pid = hti_dir_holder(relay->node->directory, news->name);
+        record.flags = HTI_HAS;
+    }
+    (void)hti_wire_send(&relay->wire, &record);
+}
+
+static void apply(struct hti_relay *relay, const struct hti_dir_news *news)
+{
+    struct hti_directory *dir = relay->node->directory;
+    ht_err err = HT_OK;
+
+    if (news->scope != NULL) {
+        err = hti_dir_set_member(dir, news);
+    } else if (news->has) {
+        err = take_name(relay, news->ref.pid, news->name);
+    } else if (hti_dir_holder(dir, news->name) == news->ref.pid) {
+        (void)hti_dir_revoke(dir, news->name);
+    }
+    if (err != HT_OK && news->has) {
+        refuse(relay, news, err);
+    }
+}
+
+/* ---- before the promotion ----------------------------------------------- */
+
+static bool hold_back(struct hti_stand_in *s, const struct hti_dir_news *news)
+{
+    size_t name_size = strlen(news->name) + 1;
+    size_t scope_size = news->scope != NULL ? strlen(news->scope) + 1 : 0;
+    struct hti_held_back *entry =
+        s->relay->held_back < HELD_BACK_MAX
+            ? malloc(sizeof(*entry) + name_size + scope_size)
+            : NULL;
+
+    if (entry == NULL) {
+        return false;
+    }
+    memcpy(entry->name, news->name, name_size);
+    entry->scope = news->scope != NULL ? memcpy(entry->name + name_size,
+                                                news->scope, scope_size)
+                                       : NULL;
+    STAILQ_INSERT_TAIL(&s->held_back, entry, entry);
+    s->relay->held_back++;
+    return true;
+}
+
+static void forget(struct hti_stand_in *s, struct hti_held_back *entry)
+{
+    STAILQ_REMOVE(&s->held_back, entry, hti_held_back, entry);
+    s->relay->held_back--;
+    free(entry);
+}
+
+static void take_back(struct hti_stand_in *s, const struct hti_dir_news *news)
+{
+    struct hti_held_back *entry;
+
+    STAILQ_FOREACH (entry, &s->held_back, entry) {
+        if (strcmp(entry->name, news->name) == 0 &&
+            (entry->scope == NULL || news->scope == NULL
+                 ? entry->scope == news->scope
+                 : strcmp(entry->scope, news->scope) == 0)) {
+            forget(s, entry);
+            return;
+        }
+    }
+}
+
+void hti_names_forget(struct hti_stand_in *s)
+{
+    while (!STAILQ_EMPTY(&s->held_back)) {
+        /* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): each leaves the list */
+        forget(s, STAILQ_FIRST(&s->held_back));
+    }
+}
+
+static bool is_valid(const struct hti_dir_news *news)
+{
+    return news->scope != NULL
+               ? hti_name_len(news->scope) >= 0 && hti_name_len(news->name) >= 0
+               : hti_name_len(news->name) > 0 && hti_name_is_shared(news->name);
+}
+
+const char *hti_names_listed(struct hti_relay *relay,
+                             const struct hti_record *record)
+{
+    struct hti_directory *dir = relay->node->directory;
+    const struct hti_dir_news news = {
+        .ref = {relay->node->local_handle, record->to.pid},
+        .scope = record->text.data,
+        .name = record->name.data,
+        .has = (record->flags & HTI_HAS) != 0};
+    bool is_own = hti_relay_owns(relay, news.ref.pid);
+    struct hti_stand_in *s = hti_stand_in_at(relay, news.ref.pid);
+
+    if (!is_valid(&news) || news.ref.pid == 0) {
+        return "it has sent an invalid name";
+    }
+    if (is_own && (s == NULL || s->pid != news.ref.pid)) {
+        return NULL; /* the node is stopping */
+    }
+    if (is_own && relay->phase < HTI_RELAY_PROMOTED) {
+        if (!news.has) {
+            take_back(s, &news);
+        }
+        return !news.has || hold_back(s, &news) ? NULL
+                                                : "it has too many names";
+    }
+    pthread_mutex_lock(&dir->lock);
+    if (!is_own || !relay->replaced || !news.has) {
+        apply(relay, &news);
+    }
+    pthread_mutex_unlock(&dir->lock);
+    return NULL;
+}
+
+/* ---- the promotion ------------------------------------------------------ */
+
+static struct hti_dir_actor *entry_of(ht_node *node, uint64_t pid)
+{
+    return hti_dir_actor_find(node->directory,
+                              (ht_ref){node->local_handle, pid});
+}
+
+static void leave_groups(ht_node *node, uint64_t pid)
+{
+    const struct hti_dir_actor *actor;
+
+    while ((actor = entry_of(node, pid)) != NULL &&
+           !LIST_EMPTY(&actor->members)) {
+        const struct hti_dir_group *group =
+            LIST_FIRST(&actor->members)->key.group;
+
+        (void)hti_dir_set_member(node->directory,
+                                 &(struct hti_dir_news){.ref = actor->ref,
+                                                        .scope = group->key,
+                                                        .name = group->group});
+    }
+}
+
+/* The old members leave last, so that no group is empty for a moment. */
+void hti_names_promote(struct hti_relay *relay, struct hti_relay *before)
+{
+    ht_node *node = relay->node;
+    struct hti_directory *dir = node->directory;
+    const struct hti_held_back *entry;
+    struct hti_dir_actor *actor, *next;
+
+    pthread_mutex_lock(&dir->lock);
+    for (struct hti_stand_in *s = relay->stand_ins; s != NULL; s = s->hh.next) {
+        STAILQ_FOREACH (entry, &s->held_back, entry) {
+            apply(relay,
+                  &(struct hti_dir_news){.ref = {node->local_handle, s->pid},
+                                         .scope = entry->scope,
+                                         .name = entry->name,
+                                         .has = true});
+        }
+        hti_names_forget(s);
+    }
+    if (before != NULL) {
+        before->replaced = true;
+        HASH_ITER(hh, dir->actors, actor, next)
+        {
+            if (actor->peer == NULL && hti_relay_owns(before, actor->ref.pid)) {
+                leave_groups(node, actor->ref.pid);
+            }
+        }
+    }
+    pthread_mutex_unlock(&dir->lock);
+    hti_names_dismiss(relay->lineage);
+}
+
+/* ---- keepers ------------------------------------------------------------ */
+
+/* Moves all names of a stand-in to a new keeper.  The directory lock must be
+ * held. */
+static void keep(struct hti_stand_in *s)
+{
+    struct hti_lineage *lineage = s->lineage;
+    ht_node *node = lineage->family->node;
+    ht_ref *keepers = realloc(lineage->keepers,
+                              (lineage->keepers_count + 1) * sizeof(*keepers));
+    const struct hti_dir_actor *actor;
+    ht_ref keeper;
+
+    if (keepers == NULL) {
+        return;
+    }
+    lineage->keepers = keepers;
+    if (hti_stand_in_start(lineage, NULL, &s->spec, s->service, 0, &keeper) !=
+        HT_OK) {
+        return;
+    }
+    keepers[lineage->keepers_count++] = keeper;
+    while ((actor = entry_of(node, s->pid)) != NULL &&
+           !TAILQ_EMPTY(&actor->names) &&
+           move_name(s, keeper.pid, TAILQ_FIRST(&actor->names)->text, false) ==
+               HT_OK) {
+    }
+}
+
+void hti_names_keep(struct hti_relay *relay)
+{
+    struct hti_directory *dir = relay->node->directory;
+
+    pthread_mutex_lock(&dir->lock);
+    for (struct hti_stand_in *s = relay->stand_ins; s != NULL; s = s->hh.next) {
+        const struct hti_dir_actor *actor = entry_of(relay->node, s->pid);
+
+        if (actor != NULL && !TAILQ_EMPTY(&actor->names)) {
+            keep(s);
+        }
+    }
+    pthread_mutex_unlock(&dir->lock);
+}
+
+void hti_names_dismiss(struct hti_lineage *lineage)
+{
+    for (size_t i = 0; i < lineage->keepers_count; i++) {
+        hti_stand_in_end(
+            lineage->family->node, lineage->keepers[i].pid,
+            &(ht_exit){HT_EXIT_SHUTDOWN, "the restart of its process is over"});
+    }
+    free(lineage->keepers);
+    lineage->keepers = NULL;
+    lineage->keepers_count = 0;
+}

@@ -1,0 +1,261 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* open_calls.c - passes messages to a subprocess, and keeps the origins of its
+ * open calls until it has answered them.
+ *
+ * The calls belong to the process, not to a stand-in, because an actor may
+ * forward a call and end.  The id of a call is `generation << 32 | index + 1`,
+ * where index is its place in the table. */
+#include <stdlib.h>
+
+#include "actor/trace/trace.h"
+#include "subprocess/parent/state.h"
+
+#define OPEN_CALLS_MAX (1u << 20)
+#define OPEN_CALLS_MIN 64
+
+struct hti_open_call {
+    struct hti_origin origin;
+    uint64_t deadline_ns;
+    uint32_t generation;
+    uint32_t next_free; /* an index + 1, or 0 */
+    bool open;
+};
+
+/* ---- the table; its lock must be held ----------------------------------- */
+
+static bool grow(struct hti_relay *relay)
+{
+    uint32_t cap = relay->open_cap != 0 ? 2 * relay->open_cap : OPEN_CALLS_MIN;
+    struct hti_open_call *calls =
+        cap <= OPEN_CALLS_MAX ? realloc(relay->open_calls, cap * sizeof(*calls))
+                              : NULL;
+
+    if (calls == NULL) {
+        return false;
+    }
+    for (uint32_t i = relay->open_cap; i < cap; i++) {
+        calls[i] = (struct hti_open_call){.next_free = i + 1 < cap ? i + 2 : 0};
+    }
+    relay->open_free = relay->open_cap + 1;
+    relay->open_calls = calls;
+    relay->open_cap = cap;
+    return true;
+}
+
+static uint64_t id_of(const struct hti_relay *relay,
+                      const struct hti_open_call *call)
+{
+    return (uint64_t)call->generation << 32 |
+           (uint32_t)(call - relay->open_calls + 1);
+}
+
+static struct hti_open_call *find(const struct hti_relay *relay, uint64_t id)
+{
+    uint32_t index = (uint32_t)id - 1;
+
+    return index < relay->open_cap && relay->open_calls[index].open &&
+                   relay->open_calls[index].generation == id >> 32
+               ? &relay->open_calls[index]
+               : NULL;
+}
+
+static struct hti_open_call *add(struct hti_relay *relay,
+                                 const struct hti_msg_call *made)
+{
+    struct hti_open_call *call;
+
+    if (relay->open_free == 0 && !grow(relay)) {
+        return NULL;
+    }
+    call = &relay->open_calls[relay->open_free - 1];
+    relay->open_free = call->next_free;
+    *call = (struct hti_open_call){.origin = made->origin,
+                                   .deadline_ns = made->deadline_ns,
+                                   .generation = call->generation + 1,
+                                   .open = true};
+    relay->open_count++;
+    return call;
+}
+
+static void drop(struct hti_relay *relay, struct hti_open_call *call)
+{
+    call->open = false;
+    call->next_free = relay->open_free;
+    relay->open_free = (uint32_t)(call - relay->open_calls + 1);
+    relay->open_count--;
+}
+
+/* ---- to the process ----------------------------------------------------- */
+
+static void cancel(struct hti_relay *relay, const struct hti_origin *origin)
+{
+    const uint64_t here = relay->node->local_handle;
+    const struct hti_record record = hti_signal_record(
+        &(struct hti_signal){
+            .kind = HTI_SIGNAL_CANCEL, .to = origin->to, .id = origin->tag},
+        origin->node != 0 ? origin->node : here, here);
+
+    (void)hti_wire_send(&relay->wire, &record);
+}
+
+static void describe_call(struct hti_record *record, const struct hti_origin *o)
+{
+    record->kind = HTI_RECORD_CALL;
+    record->flags = (uint16_t)((o->term ? HTI_AS_TERM : 0) |
+                               (o->relayed ? HTI_AS_RELAYED : 0) |
+                               (o->lasting ? HTI_AS_LASTING : 0) |
+                               (o->endless ? HTI_AS_ENDLESS : 0));
+    record->code = o->forwards;
+    record->demand = o->demand;
+    record->to.node = o->node != 0 ? o->node : record->to.node;
+    record->pid = o->to;
+    record->tag = o->tag;
+}
+
+/* The call is counted before the caller is checked, so a cancel is either seen
+ * here or sent to the process.  The lock keeps the origin's link alive. */
+static ht_err pass_call(struct hti_relay *relay,
+                        struct hti_record *record,
+                        const struct hti_msg_call *made)
+{
+    ht_node *node = relay->node;
+    struct hti_open_call *call = add(relay, made);
+    ht_err err;
+
+    if (call == NULL) {
+        return HT_EOVERLOAD;
+    }
+    describe_call(record, &made->origin);
+    record->id = id_of(relay, call);
+    record->number = hti_ms_until(node, made->deadline_ns);
+    if (record->number == 0 || !hti_origin_waits(node, &made->origin)) {
+        node->calls_skipped++;
+        err = record->number == 0 ? hti_expired(&made->origin) : HT_ECANCELLED;
+    } else {
+        err = hti_wire_send(&relay->wire, record);
+    }
+    if (err != HT_OK) {
+        drop(relay, call);
+    } else if (made->origin.node != 0 && node->remote->is_gone(&made->origin)) {
+        cancel(relay, &made->origin); /* the news may have overtaken the call */
+    }
+    return err;
+}
+
+ht_err hti_open_pass(struct hti_relay *relay, uint64_t pid, const ht_msg *msg)
+{
+    struct hti_record record = {
+        .kind = HTI_RECORD_CAST,
+        .from = msg->from,
+        .to = {relay->node->local_handle, pid},
+        .text = hti_text_part(msg->variant),
+        .data = msg->args,
+        .metadata = msg->metadata,
+        .trace = {hti_msg_trace(msg), sizeof(ht_trace)}};
+    ht_err err;
+
+    if (msg->call == NULL) {
+        err = hti_wire_send(&relay->wire, &record);
+    } else {
+        pthread_mutex_lock(&relay->calls_lock);
+        err = relay->calls_closed ? HT_ECLOSED
+                                  : pass_call(relay, &record, msg->call);
+        pthread_mutex_unlock(&relay->calls_lock);
+    }
+    return err == HT_ECLOSED ? HT_ENOPROC : err;
+}
+
+/* ---- from the process --------------------------------------------------- */
+
+bool hti_open_find(struct hti_relay *relay,
+                   uint64_t id,
+                   struct hti_origin *ret_origin)
+{
+    const struct hti_open_call *call;
+
+    pthread_mutex_lock(&relay->calls_lock);
+    call = find(relay, id);
+    if (call != NULL) {
+        *ret_origin = call->origin;
+    }
+    pthread_mutex_unlock(&relay->calls_lock);
+    return call != NULL;
+}
+
+/* Removes an open call, and copies it.  Returns false if there is none. */
+static bool
+take(struct hti_relay *relay, uint64_t id, struct hti_open_call *ret)
+{
+    struct hti_open_call *call;
+
+    pthread_mutex_lock(&relay->calls_lock);
+    call = find(relay, id);
+    if (call != NULL) {
+        *ret = *call;
+        drop(relay, call);
+    }
+    pthread_mutex_unlock(&relay->calls_lock);
+    return call != NULL;
+}
+
+void hti_open_reply(struct hti_relay *relay, const struct hti_record *record)
+{
+    ht_err err = (ht_err)record->code;
+    struct hti_open_call call;
+
+    if (!take(relay, record->id, &call)) {
+        return;
+    }
+    if (err == HT_EEXPIRED &&
+        hti_ms_until(relay->node, call.deadline_ns) == 0) {
+        err = hti_expired(&call.origin);
+    } else if (err != HT_OK && !hti_is_callee_error(err)) {
+        err = HT_EFAILED;
+    }
+    hti_origin_answer(relay->node, &call.origin, err,
+                      hti_part_text(record->text),
+                      err == HT_OK ? record->data : (ht_bytes){0});
+}
+
+/* Only a holder of the relay's lock closes calls, so the origin stays valid. */
+ht_err hti_open_item(struct hti_relay *relay, const struct hti_record *record)
+{
+    ht_node *node = relay->node;
+    struct hti_origin origin;
+    ht_err err;
+
+    if (!hti_open_find(relay, record->id, &origin) || origin.demand == 0) {
+        return HT_OK;
+    }
+    err =
+        origin.node == 0
+            ? hti_rt_deliver_item(node, origin.tag, 0, record->data)
+            : node->remote->reply_more(node->remote_arg, &origin, record->data);
+    if (err != HT_OK && err != HT_EBUSY) {
+        const struct hti_record reply = hti_reply_record(
+            record->id, err == HT_ETOOBIG ? err : HT_ECANCELLED, "",
+            (ht_bytes){0});
+
+        cancel(relay, &origin);
+        hti_open_reply(relay, &reply);
+    }
+    return err;
+}
+
+void hti_open_end(struct hti_relay *relay, const struct hti_relay_end *end)
+{
+    struct hti_open_call call;
+
+    pthread_mutex_lock(&relay->calls_lock);
+    relay->calls_closed = true;
+    pthread_mutex_unlock(&relay->calls_lock);
+    for (uint32_t i = 0; i < relay->open_cap; i++) {
+        uint64_t id = id_of(relay, &relay->open_calls[i]);
+
+        if (take(relay, id, &call)) {
+            hti_origin_answer(relay->node, &call.origin,
+                              id == end->call ? HT_EFAILED : HT_ENOPROC,
+                              end->why.text, (ht_bytes){0});
+        }
+    }
+}

@@ -1,0 +1,106 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* services.c - keeps the descriptions of the protobuf services that actors of
+ * subprocesses implement, so that the parent can describe those actors to
+ * clients.
+ *
+ * A description is kept once for each content, and as long as the node, because
+ * any thread may read an actor's service without a lock. */
+#include <stdlib.h>
+
+#include "actor/lifecycle/slot.h"
+#include "subprocess/parent/state.h"
+#include "typed/describe.h"
+
+#define SERVICES_BYTES_MAX ((size_t)64 << 20)
+/* Messages in a description nest four deep, so only its size needs a limit. */
+#define UNPACKED_BYTES_MAX ((size_t)16 << 20)
+
+struct hti_described {
+    ProtobufCService service; /* all zero, which no real service is */
+    UT_hash_handle hh;
+    size_t len;
+    uint8_t packed[];
+};
+
+static bool is_description(ht_bytes packed)
+{
+    struct hti_arena *memory = hti_arena_new(UNPACKED_BYTES_MAX);
+    bool is =
+        memory != NULL && packed.len > 0 && packed.len < UNPACKED_BYTES_MAX &&
+        protobuf_c_message_unpack(&hardtack__admin__description__descriptor,
+                                  hti_arena_allocator(memory), packed.len,
+                                  packed.data) != NULL;
+
+    hti_arena_free(memory);
+    return is;
+}
+
+/* The family's lock must be held. */
+static struct hti_described *add(struct hti_family *family, ht_bytes packed)
+{
+    size_t size = sizeof(struct hti_described) + packed.len;
+    struct hti_described *entry =
+        family->services_bytes + size <= SERVICES_BYTES_MAX ? calloc(1, size)
+                                                            : NULL;
+
+    if (entry == NULL) {
+        return NULL;
+    }
+    entry->len = packed.len;
+    memcpy(entry->packed, packed.data, packed.len);
+    HASH_ADD_KEYPTR(hh, family->services, entry->packed, entry->len, entry);
+    if (!hti_in_table(&entry->hh)) {
+        free(entry);
+        return NULL;
+    }
+    family->services_bytes += size;
+    return entry;
+}
+
+const struct ProtobufCService *hti_family_service(struct hti_family *family,
+                                                  ht_bytes packed)
+{
+    struct hti_described *entry;
+
+    if (!is_description(packed)) {
+        return NULL;
+    }
+    pthread_mutex_lock(&family->lock);
+    HASH_FIND(hh, family->services, packed.data, packed.len, entry);
+    if (entry == NULL) {
+        entry = add(family, packed);
+    }
+    pthread_mutex_unlock(&family->lock);
+    return entry != NULL ? &entry->service : NULL;
+}
+
+void hti_family_services_free(struct hti_family *family)
+{
+    struct hti_described *entry = family->services, *next;
+
+    HASH_CLEAR(hh, family->services);
+    for (; entry != NULL; entry = next) {
+        next = entry->hh.next;
+        free(entry);
+    }
+}
+
+ht_bytes hti_relayed_description(ht_node *node, ht_ref ref)
+{
+    const ProtobufCService *service;
+    const struct hti_described *entry;
+
+    if (!hti_is_local(node, ref)) {
+        return (ht_bytes){0};
+    }
+    service = hti_rt_actor_service(node, ref.pid);
+    if (service == NULL) {
+        service = hti_rt_actor_service(
+            node, hti_successor_of(node, ref.pid, (ht_bytes){0}));
+    }
+    if (service == NULL || service->descriptor != NULL) {
+        return (ht_bytes){0};
+    }
+    entry = (const struct hti_described *)(const void *)service;
+    return (ht_bytes){entry->packed, entry->len};
+}

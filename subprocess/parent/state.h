@@ -1,0 +1,323 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* state.h - the structs of a parent, and the functions that the files of
+ * subprocess/parent share.  subprocess/README.md explains the design.
+ *
+ * Locks are taken in this order:
+ *
+ *   1. hti_lineage.lock, while names move from one process to another
+ *   2. the lock `receiving` of hti_relay.wire, called the relay's lock
+ *   3. the node's listeners_lock, or hti_relay.calls_lock
+ *   4. the locks of the runtime and the cluster
+ *   5. hti_family.lock
+ *   6. the lock of a wire's queue
+ *
+ * A comment in parentheses names the lock that guards a member. */
+#ifndef HTI_SUBPROCESS_PARENT_STATE_H
+#define HTI_SUBPROCESS_PARENT_STATE_H
+
+#include "actor/call/cancel.h"
+#include "actor/registry/kin.h"
+#include "subprocess/parent/carrier.h"
+#include "subprocess/wire/message.h"
+
+struct hti_alias;
+struct hti_described;
+struct hti_handover;
+struct hti_lane;
+struct hti_last_word;
+struct hti_made_call;
+struct hti_open_call;
+
+/* All subprocesses of a node.  It lives as long as the runtime. */
+struct hti_family {
+    ht_node *node;
+    pthread_mutex_t lock; /* guards all that follows */
+    /* The relays that have not ended, which are told of changes. */
+    LIST_HEAD(, hti_relay) relays;
+    struct {
+        bool taken; /* until the relay and all its stand-ins are gone */
+        uint32_t first_generation;
+    } numbers[HTI_PROCESSES_MAX];
+    uint64_t next_id;
+    unsigned last_number;
+    struct hti_alias *aliases;
+    struct hti_described *services;
+    size_t services_bytes;
+};
+
+struct hti_lineage {
+    _Atomic unsigned refs; /* of its owner, its relays and its stand-ins */
+    struct hti_family *family;
+    pthread_mutex_t lock; /* guards the next three */
+    /* The process that has the names, or NULL. */
+    struct hti_relay *current;
+    /* The stand-ins that keep names while there is no such process. */
+    ht_ref *keepers;
+    size_t keepers_count;
+    char name[];
+};
+
+enum hti_relay_phase {
+    HTI_RELAY_STARTING,
+    HTI_RELAY_PREPARING, /* the add-ons may delay its promotion */
+    HTI_RELAY_PROMOTED,
+    HTI_RELAY_RETIRED,
+    HTI_RELAY_DRAINED,
+    HTI_RELAY_ENDED,
+};
+
+struct hti_relay {
+    _Atomic unsigned refs; /* of its owner, stand-ins and calls */
+    ht_node *node;
+    struct hti_lineage *lineage;
+    uint64_t id;     /* grows with each process of the node */
+    unsigned number; /* in its pids */
+    uint32_t first_generation;
+    struct hti_wire wire, questions;
+    struct hti_relay_config config;
+    /* A stand-in for the process as a whole.  It runs hti_relay_step(), and
+     * gets the answers that belong to no other stand-in. */
+    ht_ref agent;
+    LIST_ENTRY(hti_relay) entry; /* (family) */
+
+    _Atomic bool poked; /* a letter to the agent is under way */
+    _Atomic bool wants_promotion, wants_retirement, forbids_rollback;
+    _Atomic int holds;
+
+    /* (relay) */
+    enum hti_relay_phase phase;
+    bool said_ready, told_broken;
+    uint64_t retired_ms;
+    uint32_t last_generation;
+    struct hti_stand_in *stand_ins; /* by index */
+    size_t held_back;               /* names and groups, on all stand-ins */
+    const struct ProtobufCService **services;
+    size_t services_count;
+    struct hti_lane *lanes;
+    size_t lanes_bytes;
+    uint32_t pause_ms; /* until the lanes are tried again */
+
+    /* A later process has its names.  (directory) */
+    bool replaced;
+
+    pthread_mutex_t calls_lock;       /* guards the rest */
+    struct hti_open_call *open_calls; /* an array; the process must answer */
+    uint32_t open_cap, open_free;
+    _Atomic uint32_t open_count;
+    bool calls_closed;
+    struct hti_made_call *made_calls; /* a table; the process has made them */
+};
+
+/* A name or a group that an actor gets when its process is promoted. */
+struct hti_held_back {
+    STAILQ_ENTRY(hti_held_back) entry;
+    const char *scope; /* NULL: it is a name */
+    char name[];
+};
+
+/* Messages that wait, linked by their items. */
+struct hti_messages {
+    ht_msg *first, *last;
+    uint64_t load; /* HTI_LOAD_* */
+};
+
+/* The state of a stand-in, which is one of three things: the stand-in of an
+ * actor, the agent of a relay, or a keeper of names, which has no relay.  It is
+ * freed when the stand-in ends.  So it may be used by the stand-in itself,
+ * under the relay's lock while it is in the relay's table, and under the
+ * directory lock while it has a name or a group. */
+struct hti_stand_in {
+    struct hti_lineage *lineage;
+    struct hti_relay *relay;
+    ht_actor *actor; /* its slot */
+    uint64_t pid;
+    ht_actor_spec spec;
+    /* The load of the messages that the process has got and not taken. */
+    _Atomic uint64_t passed;
+    /* How many earlier holders of its names still have messages.  It holds its
+     * own messages meanwhile. */
+    _Atomic unsigned waits;
+
+    /* (relay) */
+    UT_hash_handle hh;
+    uint32_t index;
+    const struct ProtobufCService *service;
+    bool ended; /* its actor has, or its process */
+    STAILQ_HEAD(, hti_held_back) held_back;
+
+    /* Only the stand-in itself uses these. */
+    struct hti_messages held;
+    SLIST_HEAD(, hti_handover) handovers;
+    struct hti_last_word *last_word; /* not NULL: it is about to end */
+    bool has_timer;
+};
+
+/* Whether a pid is in the range of the relay's process. */
+static inline bool hti_relay_owns(const struct hti_relay *relay, uint64_t pid)
+{
+    return hti_pid_process(pid) == relay->number &&
+           (pid & HTI_INDEX_MAX) != 0 && pid >> 32 >= relay->first_generation;
+}
+
+/* ---- family.c ----------------------------------------------------------- */
+
+/* Returns the node's family, and creates it if necessary.  Returns NULL if
+ * memory is short. */
+struct hti_family *hti_family_get(ht_node *node);
+/* Returns the relay of a process that has not ended, or NULL.  The family's
+ * lock must be held. */
+struct hti_relay *hti_family_find(struct hti_family *family, uint64_t id);
+/* Lets pid stand for whoever has the name. */
+void hti_family_alias(struct hti_family *family,
+                      uint64_t pid,
+                      const char *name);
+
+/* ---- services.c --------------------------------------------------------- */
+
+/* Works like ht_service_unpack(). */
+const struct ProtobufCService *hti_family_service(struct hti_family *family,
+                                                  ht_bytes packed);
+void hti_family_services_free(struct hti_family *family);
+
+/* ---- mirror.c ----------------------------------------------------------- */
+
+/* Sends the directory to a new process, and enters its relay in the family's
+ * list, so that it gets all later changes. */
+void hti_mirror_join(struct hti_relay *relay);
+/* These are the hooks of struct hti_parent_ops. */
+void hti_mirror_listed(void *family, const struct hti_dir_news *news);
+void hti_mirror_peer_changed(void *family, const struct hti_dir_peer *peer);
+void hti_mirror_node_down(void *family, uint64_t peer);
+void hti_mirror_node_event(void *family, const ht_event *event);
+
+/* ---- relay.c ------------------------------------------------------------ */
+
+struct hti_relay *hti_relay_ref(struct hti_relay *relay);
+void hti_relay_unref(struct hti_relay *relay);
+struct hti_lineage *hti_lineage_ref(struct hti_lineage *lineage);
+void hti_lineage_unref(struct hti_lineage *lineage);
+/* Has the agent call hti_relay_step() soon.  Any locks may be held, except that
+ * of a wire's queue. */
+void hti_relay_poke(struct hti_relay *relay);
+/* Does what is due.  Returns the milliseconds until it must be called again, or
+ * 0 if it need not be. */
+uint32_t hti_relay_step(struct hti_relay *relay);
+
+/* ---- stand_in.c --------------------------------------------------------- */
+
+/* Spawns a stand-in.  relay is NULL for a keeper, and pid is 0 for a keeper or
+ * an agent.  spec has its flags and the limits of its mailbox.  The stand-in of
+ * an actor enters the relay's table, whose lock must be held. */
+ht_err hti_stand_in_start(struct hti_lineage *lineage,
+                          struct hti_relay *relay,
+                          const ht_actor_spec *spec,
+                          const struct ProtobufCService *service,
+                          uint64_t pid,
+                          ht_ref *ret_ref);
+/* Returns the stand-in that has the index of pid, or NULL.  The relay's lock
+ * must be held. */
+struct hti_stand_in *hti_stand_in_at(const struct hti_relay *relay,
+                                     uint64_t pid);
+/* Returns the state of an actor that has a name or a group, or NULL if it is no
+ * stand-in.  The directory lock must be held. */
+struct hti_stand_in *hti_stand_in_listed(ht_node *node, uint64_t pid);
+/* The process has taken count messages.  The relay's lock must be held. */
+void hti_stand_in_taken(struct hti_stand_in *stand_in, uint64_t count);
+/* Makes heir hold its messages until stand_in has passed on its own and they
+ * were taken.  If stand_in ends before that, heir gets the messages that it
+ * holds.  The directory lock must be held, and heir must not end meanwhile. */
+void hti_stand_in_precede(struct hti_stand_in *stand_in, uint64_t heir);
+/* Makes a stand-in whose names have moved refuse messages, so that their
+ * senders turn to hti_successor_of() it. */
+void hti_stand_in_close(struct hti_stand_in *stand_in);
+/* Ends a stand-in after the items that are in its mailbox. */
+void hti_stand_in_end(ht_node *node, uint64_t pid, const ht_exit *why);
+/* Has the process drain an actor after the messages in its stand-in's
+ * mailbox. */
+void hti_stand_in_drain(ht_node *node, uint64_t pid);
+/* The letter that makes an agent call hti_relay_step(). */
+ht_err hti_stand_in_poked(ht_actor *agent, void *letter);
+/* This is hti_parent_ops.take(). */
+void hti_stand_in_take(ht_actor *self, ht_msg *msg);
+
+/* ---- names.c; the relay's lock must be held ----------------------------- */
+
+/* Handles HTI_RECORD_LISTED. */
+const char *hti_names_listed(struct hti_relay *relay,
+                             const struct hti_record *record);
+void hti_names_forget(struct hti_stand_in *stand_in);
+/* Gives a process its names and groups, and takes them from the process before.
+ * The lineage's lock must be held too. */
+void hti_names_promote(struct hti_relay *relay, struct hti_relay *before);
+/* Moves the names of a process that has ended to keepers.  The lineage's lock
+ * must be held too. */
+void hti_names_keep(struct hti_relay *relay);
+/* Ends the keepers.  It needs only the lineage's lock. */
+void hti_names_dismiss(struct hti_lineage *lineage);
+
+/* ---- open_calls.c: calls that the process must answer ------------------- */
+
+/* Sends a message to the actor of a stand-in.  Returns HT_OK, or the error with
+ * which the caller must bounce the message. */
+ht_err hti_open_pass(struct hti_relay *relay, uint64_t pid, const ht_msg *msg);
+/* Copies the origin of an open call.  Returns false if there is no such call.
+ */
+bool hti_open_find(struct hti_relay *relay,
+                   uint64_t id,
+                   struct hti_origin *ret_origin);
+/* These handle HTI_RECORD_REPLY and HTI_RECORD_ITEM.  The second returns
+ * HT_EBUSY if it must be tried again. */
+void hti_open_reply(struct hti_relay *relay, const struct hti_record *record);
+ht_err hti_open_item(struct hti_relay *relay, const struct hti_record *record);
+/* Answers all open calls of a process that has ended. */
+void hti_open_end(struct hti_relay *relay, const struct hti_relay_end *end);
+
+/* ---- made_calls.c: calls that the process has made ---------------------- */
+
+/* Makes the call of a record.  Returns HT_EBUSY if it must be tried again. */
+ht_err hti_made_call(struct hti_relay *relay,
+                     const struct hti_record *record,
+                     bool may_wait);
+/* Handles a signal that cancels a call or gives it demand. */
+void hti_made_signal(struct hti_relay *relay, const struct hti_signal *signal);
+/* This is hti_parent_ops.item(). */
+void hti_made_item(ht_actor *self, uint64_t tag, ht_bytes data);
+/* Cancels all calls of a process that has ended. */
+void hti_made_end(struct hti_relay *relay);
+
+/* ---- lanes.c; the relay's lock must be held ----------------------------- */
+
+/* Carries out a record that goes to the actor `to`, now or when that has room.
+ * Records for one actor keep their order. */
+void hti_lane_pass(struct hti_relay *relay,
+                   ht_ref to,
+                   const struct hti_record *record);
+/* Queues HTI_RECORD_ENDED behind a record of that actor, and returns false if
+ * none waits. */
+bool hti_lane_delay_end(struct hti_relay *relay,
+                        const struct hti_record *record);
+/* Returns the actor that a cast or a call is for.  Its pid is 0 if the name is
+ * not known. */
+ht_ref hti_lane_of(struct hti_relay *relay, const struct hti_record *record);
+/* Puts a message of the process into a local mailbox, even a full one, and then
+ * tells the process to pause.  It takes ownership of msg on success. */
+ht_err hti_lane_put(struct hti_relay *relay,
+                    const struct hti_record *record,
+                    ht_msg *msg);
+/* Tries the records that wait.  Returns whether any has gone. */
+bool hti_lanes_retry(struct hti_relay *relay);
+/* Drops the records that wait. */
+void hti_lanes_end(struct hti_relay *relay);
+
+/* ---- inbound.c and questions.c ------------------------------------------ */
+
+/* Carries out a record whose turn has come.  Returns HT_EBUSY if it must be
+ * tried again.  waited says that it comes out of a lane. */
+ht_err hti_relay_carry_out(struct hti_relay *relay,
+                           const struct hti_record *record,
+                           bool waited);
+/* These are hti_wire_ops.handle() of the two wires. */
+const char *hti_relay_handle(void *relay, const struct hti_record *record);
+const char *hti_relay_question(void *relay, const struct hti_record *question);
+
+#endif /* HTI_SUBPROCESS_PARENT_STATE_H */
