@@ -39,7 +39,7 @@ static ht_err wrong_name(const char *name)
 static ht_err add_role(struct hti_access *access, const ht_role *role)
 {
     const char *name = role->name != NULL ? role->name : "";
-    struct hti_role *to = &access->roles[access->count];
+    struct hti_access_role *to = &access->roles[access->count];
 
     if (name[0] == '\0' || strlen(name) > HTI_ROLE_BYTES_MAX ||
         is_built_in(name)) {
@@ -48,24 +48,25 @@ static ht_err add_role(struct hti_access *access, const ht_role *role)
     if (role->cookie_file == NULL) {
         return hti_start_fail(HT_ECONFIG, "role %s has no cookie_file", name);
     }
-    *to = (struct hti_role){strdup(name), strdup(role->cookie_file)};
+    *to = (struct hti_access_role){strdup(name), strdup(role->cookie_file)};
     access->count++;
     return to->name != NULL && to->cookie_file != NULL ? HT_OK : HT_ENOMEM;
 }
 
 static int compare_name(const void *name, const void *role)
 {
-    return strcmp(name, ((const struct hti_role *)role)->name);
+    return strcmp(name, ((const struct hti_access_role *)role)->name);
 }
 
 static int compare_roles(const void *a, const void *b)
 {
-    return compare_name(((const struct hti_role *)a)->name, b);
+    return compare_name(((const struct hti_access_role *)a)->name, b);
 }
 
 static ht_err add_roles(struct hti_access *access, const ht_access *from)
 {
-    struct hti_role *roles = calloc(from->roles_count + 1, sizeof(*roles));
+    struct hti_access_role *roles =
+        calloc(from->roles_count + 1, sizeof(*roles));
     ht_err err = roles != NULL ? HT_OK : HT_ENOMEM;
 
     access->roles = roles;

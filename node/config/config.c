@@ -359,7 +359,7 @@ static ht_err add_cookies(struct accepted *accepted,
 }
 
 static ht_err load_role(const struct hti_settings *s,
-                        const struct hti_role *role,
+                        const struct hti_access_role *role,
                         struct accepted *accepted)
 {
     struct hti_cookies read = {0};

@@ -48,7 +48,7 @@ struct hti_settings {
 
 /* A checked copy of an ht_access. */
 struct hti_access {
-    struct hti_role {
+    struct hti_access_role {
         char *name, *cookie_file;
     } * roles; /* sorted by name */
     size_t count;
