@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # The five libraries, and the library for tests.
 
-LAYERS   := base actor proto typed session cluster node
+LAYERS   := base actor proto typed session cluster subprocess node
 LIB_OBJS := $(filter-out $(call objects_of,typed/json),$(call objects_of,$(LAYERS))) $(PB_LIB:.c=.o)
 LIB_A    := $(BUILD)/libhardtack.a
 LIB_SO   := $(BUILD)/libhardtack.so.$(VERSION)
