@@ -48,7 +48,8 @@ RAFT_SO   := $(BUILD)/libhardtack-raft.so.$(VERSION)
 
 # So are entities, which use the store.
 ENTITY_OBJS := $(call objects_of,addons/entity) $(PB_ENTITY:.c=.o)
-ENTITY_MORE := $(ADDON_MORE) $(filter $(addprefix $(BUILD)/addons/store/kv/,request/client.o request/error.o client/%_lease.o client/sync.o),$(RAFT_OBJS))
+ENTITY_MORE := $(ADDON_MORE) $(filter $(addprefix $(BUILD)/addons/store/kv/,request/client.o request/error.o client/%_lease.o client/sync.o),$(RAFT_OBJS)) \
+               $(BUILD)/typed/json/base64.o $(BUILD)/typed/json/message_json.o
 ENTITY_A    := $(BUILD)/libhardtack-entity.a
 ENTITY_SO   := $(BUILD)/libhardtack-entity.so.$(VERSION)
 
@@ -89,7 +90,7 @@ endef
 $(eval $(call library,hardtack,$(LIB_OBJS),,$$(LIBS)))
 $(eval $(call library,hardtack-gateway,$(GW_OBJS),$(GW_MORE) $(LIB_SO),$$(BESIDE) $$(GW_LIBS) $$(LIBS)))
 $(eval $(call library,hardtack-raft,$(RAFT_OBJS) $(RAFT_LIB),$(ADDON_MORE) $(JSON_MORE) $(LIB_SO),$$(BESIDE) $$(RAFT_LIBS) $$(LIBS)))
-$(eval $(call library,hardtack-entity,$(ENTITY_OBJS),$(ENTITY_MORE) $(RAFT_SO) $(LIB_SO),$$(BESIDE) $$(LIBS)))
+$(eval $(call library,hardtack-entity,$(ENTITY_OBJS),$(ENTITY_MORE) $(RAFT_SO) $(LIB_SO),$$(BESIDE) $$(RAFT_LIBS) $$(LIBS)))
 $(eval $(call library,hardtack-postgres,$(PG_OBJS),$(LIB_SO),$$(BESIDE) $$(PG_LIBS)))
 
 # One object, so that a program gets all of it or nothing, and no half from a shared library.

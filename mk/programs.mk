@@ -26,7 +26,7 @@ $(filter $(BUILD)/examples/cart/% $(BUILD)/examples/tutorial/%,$(EX_BINS)): $(EN
 $(BUILD)/examples/rust-peer/call_rust $(BUILD)/examples/elixir/dealer_plugin.so $(BUILD)/examples/elixir/proxy_plugin.so: $(BUILD)/examples/calculator/calculator.pb-c.o
 
 $(BUILD)/examples/chat/%_plugin.so: PLUGIN_LIBS = $(shell $(PKG_CONFIG) --libs jansson libsodium)
-$(BUILD)/tests/system/entity_plugin.so: $(PG_A)
+$(BUILD)/tests/system/entity_plugin.so $(BUILD)/tests/system/fragile_plugin.so: $(PG_A)
 
 # Without the library: the program that loads them exports it.
 $(PLUGINS): $(BUILD)/%.so: $(BUILD)/%.o $$(call folder_protos,$$(dir $$*))
