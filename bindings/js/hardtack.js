@@ -925,7 +925,8 @@ export class Client {
     request.deadlineTimer.set(ms, () => {
       if (request.endless && request.id) return;
       const cause = this.status.error ?? (request.id ? undefined : request.lastError);
-      const why = cause?.message ?? (request.id ? "" : "it has waited for the gateway's limits on calls and their rate");
+      const held = this.status.state === "online" ? "it has waited for the gateway's limits" : `the client is ${this.status.state}`;
+      const why = cause?.message ?? (request.id ? "" : held);
       this.#end(request, new HardtackError("HT_ETIMEDOUT", `${request.message.to} has not answered in ${ms} ms${why && ` (${why})`}`, { cause }));
     });
   }

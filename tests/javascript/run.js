@@ -7,9 +7,12 @@ import { Bench } from "./bench.js";
 
 const AT_ONCE = 6;
 const LIMIT_MS = 240000;
+/** A build with sanitizers runs only these cases by default, because the others add no C code. */
+const SANITIZED = ["protocol:", "resume: cuts", "deadline: a call ends"];
 const [build, ...words] = process.argv.slice(2);
 const sanitized = /__[at]san_init/.test(fs.readFileSync(`${build}/bin/hardtack`, "latin1"));
-const files = fs.readdirSync(new URL(".", import.meta.url)).filter((file) => file.endsWith(".cases.js") && !(sanitized && file === "package.cases.js"));
+if (sanitized && words.length === 0) words.push(...SANITIZED);
+const files = fs.readdirSync(new URL(".", import.meta.url)).filter((file) => file.endsWith(".cases.js"));
 const tables = await Promise.all(files.map((file) => import(`./${file}`)));
 const cases = tables.flatMap((table) => Object.entries(table.default)).filter(([name]) => words.length === 0 || words.some((word) => name.includes(word)));
 let passed = 0;
