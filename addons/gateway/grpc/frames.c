@@ -276,7 +276,6 @@ bool gw_h2_open_session(struct gw_h2 *h2)
             c, on_invalid_frame);
         nghttp2_session_callbacks_set_on_frame_send_callback(c, on_sent);
         nghttp2_session_callbacks_set_on_stream_close_callback(c, on_closed);
-        nghttp2_option_set_no_closed_streams(option, 1);
         /* The library's own limit would close an honest client that cancels
          * more than 33 calls a second.  floods.h has ours. */
         nghttp2_option_set_stream_reset_rate_limit(option, UINT32_MAX,
