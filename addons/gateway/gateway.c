@@ -6,6 +6,7 @@
 #include "addons/gateway/net/state.h"
 
 #include <assert.h>
+#include <hardtack/layer.h>
 #include <sodium.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -225,6 +226,10 @@ ht_err ht_gateway_start(ht_node *node,
                                   ? "a handler cannot wait for it"
                                   : "a required argument is missing");
         return HT_EINVAL;
+    }
+    if (ht_is_subprocess(node)) {
+        return fail(node, HT_EUNSUPPORTED,
+                    "a subprocess cannot run a gateway; its parent can");
     }
     if (sodium_init() < 0) {
         return fail(node, HT_EIO, "libsodium does not start");

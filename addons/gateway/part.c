@@ -7,6 +7,7 @@
 #include "addons/gateway/settings.h"
 
 #include <hardtack/gateway.h>
+#include <hardtack/layer.h>
 #include <stddef.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -289,8 +290,12 @@ static ht_err start(ht_node *node, const ht_config_file *file, void **ret_part)
     ht_gateway_issuer issuers[GW_ISSUERS_MAX];
     const ht_gateway_issuer *issuer = NULL;
     ht_gateway *gateway = NULL;
-    ht_err err = whole(file, &config);
+    ht_err err;
 
+    if (ht_is_subprocess(node)) {
+        return HT_OK; /* its parent has the gateway */
+    }
+    err = whole(file, &config);
     if (err != HT_OK) {
         return err;
     }
