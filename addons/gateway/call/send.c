@@ -63,8 +63,10 @@ put_described(struct gw_op *op, ht_args *args, char reason[GW_REASON_MAX])
                                                       : json_object();
     uint8_t *data = NULL;
     size_t len = 0;
-    ht_err err = hti_json_pb_encode(op->service->description, op->method->input,
-                                    value, &data, &len, reason);
+    ht_err err = (op->client->canonical ? hti_json_pb_encode_canonical
+                                        : hti_json_pb_encode)(
+        op->service->description, op->method->input, value, &data, &len,
+        reason);
 
     json_decref(value);
     if (err == HT_OK) {
@@ -184,8 +186,10 @@ ht_err gw_op_read_reply(const struct gw_op *op,
     if (is_message) {
         return HT_OK;
     }
-    err = hti_json_pb_decode(op->service->description, op->method->output,
-                             out->data.data, out->data.len, &out->json, reason);
+    err = (op->client->canonical ? hti_json_pb_decode_canonical
+                                 : hti_json_pb_decode)(
+        op->service->description, op->method->output, out->data.data,
+        out->data.len, &out->json, reason);
     return err == HT_EARGS ? HT_EPROTO : err;
 }
 

@@ -42,6 +42,7 @@ struct gw_dedupe;     /* call/dedupe.h */
 struct gw_identity;   /* login.h */
 struct gw_login_wait; /* login.h */
 struct gw_loop;       /* net/loop.h */
+struct gw_reach;      /* call/reach.h */
 struct gw_session;    /* session.h */
 
 enum gw_transport {
@@ -118,6 +119,8 @@ struct gw_client {
 
     RB_HEAD(gw_subs, gw_sub) subs; /* subscriptions.h */
     unsigned subs_count;
+
+    struct gw_reach *reach; /* for /openapi.json; NULL: it is not being made */
 
     char *watched;            /* the store that sends it changes; NULL: none */
     ht_timer_id rights_timer; /* 0: not set */
