@@ -52,6 +52,14 @@ static inline void hti_mpsc_push(struct hti_mpsc *q, struct hti_mpsc_node *n)
     atomic_store_explicit(&prev->next, n, memory_order_release);
 }
 
+/* Returns whether n is the node that was pushed last, and has not been removed.
+ * Any thread may call it. */
+static inline bool hti_mpsc_is_last(struct hti_mpsc *q,
+                                    const struct hti_mpsc_node *n)
+{
+    return atomic_load_explicit(&q->head, memory_order_relaxed) == n;
+}
+
 /* Returns the first node without removing it, or NULL if the queue is empty or
  * a push is half done.  Only the consumer may call it. */
 static inline struct hti_mpsc_node *hti_mpsc_first(struct hti_mpsc *q)

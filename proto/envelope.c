@@ -337,6 +337,9 @@ network_field(struct hti_pb_in *in, uint32_t key, struct hti_envelope *e)
         choose(e, HTI_ENVELOPE_FRAGMENT);
         return hti_pb_len(in, &body) && decode_fragment(body, &e->u.fragment);
     default:
+        if (key >> 3 == HTI_RUN_KEY >> 3) {
+            return key == HTI_RUN_KEY && hti_pb_len(in, &body);
+        }
         return skip_unknown(in, key, known, true, NETWORK_DEPTH);
     }
 }
@@ -350,9 +353,15 @@ hti_envelope_decode(const void *data, size_t len, struct hti_envelope *ret)
     /* clear the whole union, not only its first member */
     memset(ret, 0, sizeof *ret);
     while (in.p != in.end) {
+        const uint8_t *field = in.p;
+
         if (!hti_pb_key(&in, &key) || !network_field(&in, key, ret)) {
             memset(ret, 0, sizeof *ret);
             return HT_EPROTO;
+        }
+        if (key == HTI_RUN_KEY && ret->kind == HTI_ENVELOPE_CAST &&
+            ret->run.len == 0) {
+            ret->run = (ht_bytes){field, (size_t)(in.end - field)};
         }
     }
     return HT_OK;
@@ -378,14 +387,21 @@ static struct sizes wrap(size_t message)
     return s;
 }
 
-static struct hti_frame *
-begin(const struct sizes *s, uint32_t key, uint64_t pair, uint8_t **ret_p)
+/* The frame has room for so many more bytes. */
+static struct hti_frame *begin(const struct sizes *s,
+                               uint32_t key,
+                               uint64_t pair,
+                               size_t room,
+                               uint8_t **ret_p)
 {
-    struct hti_frame *frame = hti_frame_new(s->network, pair);
+    struct hti_frame *frame = hti_frame_new(s->network + room, pair);
 
     if (frame != NULL) {
         uint8_t *p = hti_frame_payload(frame);
 
+        if (room > 0) {
+            hti_frame_set_len(frame, s->network);
+        }
         p = hti_pb_put_uint(p, NETWORK_NODE, s->node);
         *ret_p = hti_pb_put_uint(p, key, s->message);
     }
@@ -454,14 +470,20 @@ static inline uint8_t *put_tail(uint8_t *p, const struct hti_wire_cast *m)
     return put_optional(p, MESSAGE_TO_NAME, m->to_name);
 }
 
-struct hti_frame *hti_frame_cast(const struct hti_wire_cast *cast,
-                                 uint64_t pair)
+static inline struct sizes cast_sizes(const struct hti_wire_cast *cast)
 {
-    struct sizes s =
-        wrap(message_size(cast) + bytes_size(CAST_VARIANT, cast->variant) +
-             bytes_size(CAST_TO_MANY, cast->to_many));
+    return wrap(message_size(cast) + bytes_size(CAST_VARIANT, cast->variant) +
+                bytes_size(CAST_TO_MANY, cast->to_many));
+}
+
+static inline __attribute__((always_inline)) struct hti_frame *
+encode_cast(const struct hti_wire_cast *cast,
+            const struct sizes *s,
+            uint64_t pair,
+            size_t room)
+{
     uint8_t *p;
-    struct hti_frame *frame = begin(&s, NODE_CAST, pair, &p);
+    struct hti_frame *frame = begin(s, NODE_CAST, pair, room, &p);
 
     if (frame == NULL) {
         return NULL;
@@ -473,6 +495,28 @@ struct hti_frame *hti_frame_cast(const struct hti_wire_cast *cast,
     p = put_bytes(p, MESSAGE_TRACE, cast->trace);
     end(frame, p);
     return frame;
+}
+
+struct hti_frame *hti_frame_cast(const struct hti_wire_cast *cast,
+                                 uint64_t pair)
+{
+    struct sizes s = cast_sizes(cast);
+
+    return encode_cast(cast, &s, pair, 0);
+}
+
+struct hti_frame *hti_frame_cast_with_room(const struct hti_wire_cast *cast,
+                                           uint64_t pair,
+                                           size_t room,
+                                           size_t len_max,
+                                           size_t *ret_capacity)
+{
+    struct sizes s = cast_sizes(cast);
+    size_t len = HTI_FRAME_HEAD + s.network;
+
+    room = len >= len_max ? 0 : room < len_max - len ? room : len_max - len;
+    *ret_capacity = len + room;
+    return encode_cast(cast, &s, pair, room);
 }
 
 static struct sizes call_sizes(const struct hti_wire_call *call)
@@ -493,7 +537,7 @@ struct hti_frame *hti_frame_call(const struct hti_wire_call *call,
 {
     struct sizes s = call_sizes(call);
     uint8_t *p;
-    struct hti_frame *frame = begin(&s, NODE_CALL, pair, &p);
+    struct hti_frame *frame = begin(&s, NODE_CALL, pair, 0, &p);
 
     if (frame == NULL) {
         return NULL;
@@ -522,7 +566,7 @@ struct hti_frame *hti_frame_reply(const struct hti_wire_reply *reply,
              bytes_size(REPLY_REASON, reply->reason) +
              uint_size(REPLY_MORE, reply->more));
     uint8_t *p;
-    struct hti_frame *frame = begin(&s, NODE_REPLY, pair, &p);
+    struct hti_frame *frame = begin(&s, NODE_REPLY, pair, 0, &p);
 
     if (frame == NULL) {
         return NULL;

@@ -15,6 +15,7 @@
 #define HTI_PROTO_ENVELOPE_H
 
 #include "proto/frame.h"
+#include "proto/pb.h"
 
 enum hti_envelope_kind {
     HTI_ENVELOPE_EMPTY,    /* no known field: ignored */
@@ -89,6 +90,7 @@ struct hti_wire_fragment {
 struct hti_envelope {
     enum hti_envelope_kind kind;
     ht_bytes body; /* AUTH, CONTROL, EXT: the encoded sub-message */
+    ht_bytes run;  /* CAST: the further casts, for hti_run_next() */
     union {
         struct hti_wire_cast cast;
         struct hti_wire_call call;
@@ -114,6 +116,47 @@ struct hti_frame *hti_frame_call(const struct hti_wire_call *call,
                                  uint64_t pair);
 struct hti_frame *hti_frame_reply(const struct hti_wire_reply *reply,
                                   uint64_t pair);
+
+/* ---- runs of casts ------------------------------------------------------ */
+
+/* The field NetworkMessage.run, with the arguments of one further cast. */
+#define HTI_RUN_KEY HTI_PB_KEY(1002, HTI_PB_LEN)
+
+/* Works like hti_frame_cast(), but leaves room bytes for further casts, or less
+ * if the frame would then be longer than len_max.  *ret_capacity is the length
+ * to which the frame may grow. */
+struct hti_frame *hti_frame_cast_with_room(const struct hti_wire_cast *cast,
+                                           uint64_t pair,
+                                           size_t room,
+                                           size_t len_max,
+                                           size_t *ret_capacity);
+
+static inline size_t hti_run_item_size(ht_bytes what)
+{
+    return hti_pb_bytes_size(HTI_RUN_KEY, what.len);
+}
+
+/* Appends a cast to a frame that has room for it. */
+static inline void hti_run_add(struct hti_frame *frame, ht_bytes what)
+{
+    uint8_t *end =
+        hti_pb_put_bytes(frame->bytes + frame->len, HTI_RUN_KEY, what);
+
+    frame->joined++;
+    hti_frame_set_len(frame, (size_t)(end - hti_frame_payload(frame)));
+}
+
+/* Reads the arguments of the next cast from hti_envelope.run.  Returns false at
+ * the end of the run. */
+static inline bool hti_run_next(struct hti_pb_in *run, ht_bytes *ret_what)
+{
+    uint32_t key;
+
+    return run->p != run->end && hti_pb_key(run, &key) && key == HTI_RUN_KEY &&
+           hti_pb_len(run, ret_what);
+}
+
+/* ---- fragments ---------------------------------------------------------- */
 
 /* Writes the head of a fragment's frame: the eight bytes of length and all that
  * precedes the piece's data.  total is 0 in all pieces but the first. */

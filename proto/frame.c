@@ -36,6 +36,8 @@ struct hti_frame *hti_frame_new(size_t payload_len, uint64_t pair)
     frame->pair = pair;
     frame->to = 0;
     frame->targets = 0;
+    frame->joined = 0;
+    frame->grows = false;
     frame->is_paced = false;
     frame->ends_wait = false;
     hti_frame_set_len(frame, payload_len);

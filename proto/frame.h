@@ -36,15 +36,17 @@ struct hti_frame {
     uint64_t to;
     uint32_t len;     /* length of bytes[], with the head */
     uint16_t targets; /* of a cast to many; 0: it is none */
-    bool is_paced;    /* it counts against its pair: cluster/outbox/pace.h */
-    bool ends_wait;   /* a reply or an exit: a full mailbox must get it */
+    uint8_t joined;   /* casts after the first: cluster/outbox/run.h */
+    bool grows : 1;   /* casts may join it until it leaves the outbox's queue */
+    bool is_paced : 1;  /* it counts against its pair: cluster/outbox/pace.h */
+    bool ends_wait : 1; /* a reply or an exit: a full mailbox must get it */
     uint8_t bytes[];
 };
 
 /* Makes a frame with room for payload_len bytes, and fills in its head.
  * Returns NULL without memory. */
 struct hti_frame *hti_frame_new(size_t payload_len, uint64_t pair);
-/* The length may not exceed that of hti_frame_new(). */
+/* The length may not exceed the one that was given to hti_frame_new(). */
 void hti_frame_set_len(struct hti_frame *frame, size_t payload_len);
 static inline void hti_frame_free(struct hti_frame *frame)
 {

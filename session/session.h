@@ -55,6 +55,7 @@ enum hti_capability {
     HTI_CAP_FLOW = 1 << 3,    /* full mailboxes stop their senders */
     HTI_CAP_MEMBERS = 1 << 4, /* Leave, Health, Ask and Tell */
     HTI_CAP_DENIALS = 1 << 5, /* reports a failed authentication */
+    HTI_CAP_RUNS = 1 << 6,    /* several casts in one frame */
 };
 enum hti_hello_flag {
     HTI_HELLO_HIDDEN = 1 << 0, /* a client: do not announce or redial it */

@@ -14,9 +14,10 @@
 /* After so many turns a millisecond has passed.  Otherwise an actor that keeps
  * sending to itself would stop the clock. */
 #define TURNS_IN_A_MS 1024
-#define OLDER_LACKS   (HTI_CAP_MEMBERS | HTI_CAP_STREAM | HTI_CAP_FLOW)
-#define PATIENCE_MS   3600000
-#define NS_IN_A_MS    1000000u
+#define OLDER_LACKS                                                            \
+    (HTI_CAP_MEMBERS | HTI_CAP_STREAM | HTI_CAP_FLOW | HTI_CAP_RUNS)
+#define PATIENCE_MS 3600000
+#define NS_IN_A_MS  1000000u
 
 /* ---- turns and waits ---------------------------------------------------- */
 

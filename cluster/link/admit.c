@@ -455,6 +455,9 @@ static ht_err attach(struct hti_cluster *c,
     slot->left_at = 0;
     link->has_role = hello->role[0] != '\0';
     link->capabilities = hello->capabilities & ~c->config.lacks;
+    route.has_runs =
+        link->hardtack && (link->capabilities & HTI_CAP_RUNS) != 0 &&
+        (hello->frame_max == 0 || hello->frame_max >= HTI_RUN_BYTES_MAX);
     if (link->hardtack) {
         peer->member = peer->member || !link->has_role;
     }

@@ -85,6 +85,9 @@ int hti_link_peek(struct hti_link *link, struct iovec *iov, unsigned max)
 
     end = end < out->at + batch ? end : out->at + batch;
     hti_outbox_sort_early(link->outbox, link->window.shared_ms != 0);
+    atomic_store_explicit(&link->pace.bytes,
+                          hti_window_pace_bytes(&link->window),
+                          memory_order_relaxed);
     while (out->end < end && hti_outbox_pop(link->outbox, &slice)) {
         hti_window_note(&link->window, slice.frame, link->now_ms);
         if (slice.is_last) {

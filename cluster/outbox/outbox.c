@@ -50,6 +50,8 @@ struct hti_outbox {
     _Atomic uint64_t widened; /* by hti_outbox_widen() */
     void (*on_busy)(void *arg);
     void *arg;
+    _Atomic uint64_t last_pair; /* of the last cast that could begin a run */
+    struct hti_run run;
 
     /* Used by the loop only. */
     /* written by the loop, read by any */
@@ -172,9 +174,14 @@ static inline uint64_t most(const struct hti_outbox *outbox, enum hti_room room)
            load(&outbox->widened);
 }
 
+static uint64_t extra_credit_of(const struct hti_frame *frame)
+{
+    return frame->targets * TARGET_BYTES + frame->joined * HTI_RUN_CAST_BYTES;
+}
+
 static uint64_t credit_of(const struct hti_frame *frame)
 {
-    return frame->len + frame->targets * TARGET_BYTES;
+    return frame->len + extra_credit_of(frame);
 }
 
 /* Takes *frame or fails.  state is the word before charge was added to it; on
@@ -232,6 +239,87 @@ ht_err hti_outbox_push(struct hti_outbox *outbox,
     if (err == HT_OK) {
         hti_outbox_leave(outbox);
     }
+    return err;
+}
+
+/* Appends the cast to the run, if that is possible.  The loop need not be
+ * woken, since it has yet to pop the run's frame.  The run's lock must be held.
+ */
+static inline bool join(struct hti_outbox *outbox,
+                        const struct hti_wire_cast *cast,
+                        _Atomic uint64_t *paced,
+                        size_t len)
+{
+    struct hti_frame *frame = outbox->run.frame;
+    uint64_t state = load(&outbox->state);
+
+    if (frame == NULL || !hti_mpsc_is_last(&outbox->queue, &frame->node) ||
+        frame->is_paced != (paced != NULL) || (state & CLOSED) != 0 ||
+        (state & BYTES_MASK) + len > load(&outbox->cast_bytes_max) ||
+        !hti_run_takes(&outbox->run, cast)) {
+        return false;
+    }
+    atomic_fetch_add_explicit(&outbox->state, len, memory_order_relaxed);
+    if (paced != NULL) {
+        atomic_fetch_add(paced, len);
+    }
+    hti_run_add(frame, cast->what);
+    return true;
+}
+
+/* Queues and takes ownership of the frame of a cast, which may be NULL. */
+static ht_err push_cast(struct hti_outbox *outbox,
+                        struct hti_frame *frame,
+                        uint64_t to,
+                        _Atomic uint64_t *paced,
+                        size_t *ret_len)
+{
+    ht_err err;
+
+    if (frame == NULL) {
+        return HT_ENOMEM;
+    }
+    *ret_len = frame->len;
+    frame->to = to;
+    frame->is_paced = paced != NULL;
+    if (paced != NULL) {
+        atomic_fetch_add(paced, *ret_len);
+    }
+    err = hti_outbox_push_inside(outbox, &frame, HTI_ROOM_CAST);
+    if (err != HT_OK && paced != NULL) {
+        atomic_fetch_sub(paced, *ret_len);
+    }
+    hti_frame_free(frame);
+    return err;
+}
+
+ht_err hti_outbox_cast_inside(struct hti_outbox *outbox,
+                              const struct hti_wire_cast *cast,
+                              uint64_t pair,
+                              uint64_t to,
+                              _Atomic uint64_t *paced,
+                              size_t *ret_len)
+{
+    struct hti_run *run = &outbox->run;
+    size_t len = hti_run_item_size(cast->what) + HTI_RUN_CAST_BYTES;
+    ht_err err = HT_OK;
+
+    if (load(&outbox->last_pair) != pair) {
+        atomic_store_explicit(&outbox->last_pair, pair, memory_order_relaxed);
+        return push_cast(outbox, hti_frame_cast(cast, pair), to, paced,
+                         ret_len);
+    }
+    hti_spin_lock(&run->lock);
+    if (join(outbox, cast, paced, len)) {
+        *ret_len = len;
+    } else {
+        err = push_cast(outbox, hti_run_begin(run, cast, pair), to, paced,
+                        ret_len);
+    }
+    if (err != HT_OK) {
+        hti_run_end(run);
+    }
+    hti_spin_unlock(&run->lock);
     return err;
 }
 
@@ -342,6 +430,16 @@ static void finish_names(struct hti_outbox *outbox, struct hti_frame *frame)
     frame->pair = HTI_PAIR_CONTROL;
 }
 
+/* Ends the frame's growth, so that its length can be read. */
+static void finish_run(struct hti_outbox *outbox, const struct hti_frame *frame)
+{
+    hti_spin_lock(&outbox->run.lock);
+    if (outbox->run.frame == frame) {
+        hti_run_end(&outbox->run);
+    }
+    hti_spin_unlock(&outbox->run.lock);
+}
+
 /* Only the loop writes these counters. */
 static void count(_Atomic uint64_t *counter, uint64_t n)
 {
@@ -359,6 +457,8 @@ static inline struct hti_frame *next_frame(struct hti_outbox *outbox)
         count(&outbox->popped, 1);
         if (frame->pair == HTI_PAIR_NAMES) {
             finish_names(outbox, frame);
+        } else if (frame->grows) {
+            finish_run(outbox, frame);
         }
     }
     return frame;
@@ -368,7 +468,8 @@ static inline struct hti_frame *next_frame(struct hti_outbox *outbox)
 static bool divert(void *arg, struct hti_frame *frame)
 {
     struct hti_outbox *outbox = arg;
-    uint32_t len = frame->len;
+    /* The owner never takes a cast to many. */
+    uint64_t len = credit_of(frame);
 
     if (!outbox->divert(outbox->arg, frame)) {
         return false;
@@ -402,7 +503,8 @@ void hti_outbox_widen(struct hti_outbox *outbox, uint64_t bytes)
 
 void hti_outbox_return(struct hti_outbox *outbox, struct hti_frame *frame)
 {
-    atomic_fetch_add_explicit(&outbox->state, frame->len, memory_order_relaxed);
+    atomic_fetch_add_explicit(&outbox->state, credit_of(frame),
+                              memory_order_relaxed);
     hti_queues_push_first(&outbox->queues, frame);
 }
 
@@ -475,8 +577,8 @@ bool hti_outbox_pop(struct hti_outbox *outbox, struct hti_slice *ret)
     if (ret->head_len > 0) {
         charge_piece(outbox, ret, len);
     }
-    if (ret->frame->targets != 0 && ret->is_last) {
-        atomic_fetch_sub(&outbox->state, ret->frame->targets * TARGET_BYTES);
+    if (extra_credit_of(ret->frame) != 0 && ret->is_last) {
+        atomic_fetch_sub(&outbox->state, extra_credit_of(ret->frame));
     }
     outbox->kept += len;
     count(&outbox->popped_bytes, len);

@@ -15,6 +15,7 @@
 #define HTI_CLUSTER_OUTBOX_OUTBOX_H
 
 #include "cluster/outbox/queues.h"
+#include "cluster/outbox/run.h"
 
 /* The loop should write once this much is queued.  It is enough for a few
  * writes, and small enough to stay in the processor's cache. */
@@ -65,6 +66,17 @@ void hti_outbox_enter(struct hti_outbox *outbox);
 ht_err hti_outbox_push_inside(struct hti_outbox *outbox,
                               struct hti_frame **frame,
                               enum hti_room room);
+/* Queues a cast to one actor, in a run (run.h) if it follows a cast of the same
+ * pair.  hti_run_may_have() must be true of it.  Its frame gets the given `to`.
+ * If `paced` is not NULL, the frame is paced, and the queued bytes are added to
+ * that counter.  *ret_len is their number.  Fails as hti_outbox_push() does, or
+ * with HT_ENOMEM. */
+ht_err hti_outbox_cast_inside(struct hti_outbox *outbox,
+                              const struct hti_wire_cast *cast,
+                              uint64_t pair,
+                              uint64_t to,
+                              _Atomic uint64_t *paced,
+                              size_t *ret_len);
 void hti_outbox_leave(struct hti_outbox *outbox);
 /* After this returns no push succeeds and on_busy is not running.  It waits for
  * callers that are inside, so do not call it from on_busy.  Frames in the queue

@@ -5,9 +5,10 @@
  * again.  pace.h has the details. */
 #include "cluster/outbox/pace.h"
 
-static bool may_go_on(const struct hti_paced *paced)
+static bool may_go_on(const struct hti_pace *pace,
+                      const struct hti_paced *paced)
 {
-    return hti_paced_bytes(paced) <= HTI_PACE_BYTES / 2;
+    return hti_paced_bytes(paced) <= hti_pace_limit(pace) / 2;
 }
 
 /* The loop takes the lock after it has popped: so either the sender sees here
@@ -23,7 +24,7 @@ bool hti_pace_await(struct hti_pace *pace, uint64_t pair, uint64_t to)
         atomic_store(&paced->pair, pair);
         paced->to = to;
     }
-    waits = atomic_load(&paced->pair) == pair && !may_go_on(paced);
+    waits = atomic_load(&paced->pair) == pair && !may_go_on(pace, paced);
     if (waits) {
         pace->awaited |= bit;
     }
@@ -37,7 +38,8 @@ uint64_t hti_pace_next(struct hti_pace *pace)
 
     hti_spin_lock(&pace->lock);
     for (unsigned i = 0; pace->awaited >> i != 0 && to == 0; i++) {
-        if ((pace->awaited >> i & 1) != 0 && may_go_on(&pace->places[i])) {
+        if ((pace->awaited >> i & 1) != 0 &&
+            may_go_on(pace, &pace->places[i])) {
             pace->awaited &= ~(1u << i);
             to = pace->places[i].to;
         }

@@ -19,7 +19,7 @@
 #define HTI_CLUSTER_OUTBOX_PACE_H
 
 #include "base/spin.h"
-#include "proto/frame.h"
+#include "cluster/outbox/run.h"
 
 /* With the last frame, this fills the largest batch (window.c). */
 #define HTI_PACE_BYTES (UINT64_C(250) * 1024)
@@ -34,7 +34,8 @@ struct hti_paced {
 /* Begins as all zero. */
 struct hti_pace {
     struct hti_spin lock;
-    unsigned awaited; /* a bit for each place whose sender waits */
+    _Atomic uint64_t bytes; /* if not 0, it replaces HTI_PACE_BYTES */
+    unsigned awaited;       /* a bit for each place whose sender waits */
     struct hti_paced places[HTI_PACE_PAIRS];
 };
 
@@ -58,6 +59,14 @@ static inline uint64_t hti_paced_bytes(const struct hti_paced *paced)
     return atomic_load(&paced->pushed) - popped;
 }
 
+/* Returns how many bytes of one pair may wait. */
+static inline uint64_t hti_pace_limit(const struct hti_pace *pace)
+{
+    uint64_t bytes = atomic_load_explicit(&pace->bytes, memory_order_relaxed);
+
+    return bytes != 0 && bytes < HTI_PACE_BYTES ? bytes : HTI_PACE_BYTES;
+}
+
 /* Starts to pace the pair, if its place is free.  Returns true if too many of
  * its bytes wait.  hti_pace_next() then returns its target once the sender may
  * continue. */
@@ -76,7 +85,8 @@ static inline void hti_pace_popped(struct hti_pace *pace,
         frame->is_paced = false;
         atomic_store_explicit(
             popped,
-            atomic_load_explicit(popped, memory_order_relaxed) + frame->len,
+            atomic_load_explicit(popped, memory_order_relaxed) + frame->len +
+                frame->joined * HTI_RUN_CAST_BYTES,
             memory_order_release);
     }
 }

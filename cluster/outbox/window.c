@@ -23,11 +23,31 @@
 #define ACK_STEP (UINT64_C(60) * 1024)
 /* With only two batches, the two sides would often wait for each other. */
 #define SLACK_BYTES (UINT64_C(48) * 1024)
-#define STEPS_MAX   4
-#define SECOND_NS   UINT64_C(1000000000)
+/* What is written at once beside a flood of small casts. */
+#define FLOODED_BATCH_BYTES (UINT64_C(24) * 1024)
+#define STEPS_MAX           4
+#define SECOND_NS           UINT64_C(1000000000)
+
+static bool is_flooded(const struct hti_window *window)
+{
+    return window->shared_ms != 0 && window->is_flood;
+}
+
+static uint64_t flooded_size(const struct hti_window *window)
+{
+    return 2 * FLOODED_BATCH_BYTES + window->more_if_flooded;
+}
+
+uint64_t hti_window_pace_bytes(const struct hti_window *window)
+{
+    return is_flooded(window) ? flooded_size(window) : 0;
+}
 
 static uint64_t size_of(const struct hti_window *window)
 {
+    if (is_flooded(window)) {
+        return flooded_size(window);
+    }
     if (window->shared_ms != 0) {
         return HTI_WINDOW_BYTES_MIN + window->more_if_shared;
     }
@@ -54,11 +74,17 @@ static uint64_t in_steps(uint64_t bytes, uint64_t step)
 
 uint64_t hti_window_ack_bytes(const struct hti_window *window)
 {
+    if (is_flooded(window)) {
+        return FLOODED_BATCH_BYTES * 7 / 8;
+    }
     return in_steps(size_of(window) / 2, ACK_STEP);
 }
 
 uint64_t hti_window_batch_bytes(const struct hti_window *window)
 {
+    if (is_flooded(window)) {
+        return FLOODED_BATCH_BYTES;
+    }
     return in_steps(window->shared_ms != 0 ? window->batch : UINT64_MAX,
                     SEGMENT_BYTES);
 }
@@ -90,8 +116,8 @@ static void add_rate(struct hti_window *window, uint64_t rate, uint64_t trip_ns)
         window->more = 2 * bytes_in(window, trip_ns);
         window->extra_if_small = bytes_in(window, SMALL_BATCHES_NS);
         window->batch = bytes_in(window, BATCH_NS);
-        window->more_if_shared =
-            SLACK_BYTES + 2 * bytes_in(window, window->rtt_ns);
+        window->more_if_flooded = 2 * bytes_in(window, window->rtt_ns);
+        window->more_if_shared = SLACK_BYTES + window->more_if_flooded;
         if (2 * window->batch > HTI_WINDOW_BYTES_MIN) {
             window->more_if_shared += 2 * window->batch - HTI_WINDOW_BYTES_MIN;
         }

@@ -106,13 +106,25 @@ on_cast_to_many(struct hti_link *link, struct hti_view *view, ht_bytes pids)
                          &link->rights, view, pids, cast_refused, link);
 }
 
+static inline void deliver_cast(struct hti_link *link,
+                                const struct hti_view *view)
+{
+    ht_err err = hti_rt_deliver_cast(
+        link->cluster->node, sender_of(link, view->from), &link->rights, view);
+
+    if (err != HT_OK) {
+        cast_refused(link, view, err);
+    }
+}
+
+/* run has the arguments of further casts that are otherwise equal to m. */
 static void on_cast(struct hti_link *link,
                     const struct hti_wire_cast *m,
+                    ht_bytes run,
                     struct hti_buf *owner)
 {
     struct hti_view view;
     ht_trace trace;
-    ht_err err;
 
     view_of(link, m, owner, &trace, &view);
     view.via = link->via;
@@ -120,10 +132,13 @@ static void on_cast(struct hti_link *link,
         on_cast_to_many(link, &view, m->to_many);
         return;
     }
-    err = hti_rt_deliver_cast(link->cluster->node, sender_of(link, view.from),
-                              &link->rights, &view);
-    if (err != HT_OK) {
-        cast_refused(link, &view, err);
+    deliver_cast(link, &view);
+    if (run.len > 0 && (link->capabilities & HTI_CAP_RUNS) != 0) {
+        struct hti_pb_in rest = hti_pb_open(run);
+
+        while (hti_run_next(&rest, &view.args)) {
+            deliver_cast(link, &view);
+        }
     }
 }
 
@@ -218,7 +233,7 @@ void hti_inbound_message(void *arg,
     }
     switch (envelope->kind) {
     case HTI_ENVELOPE_CAST:
-        on_cast(link, &envelope->u.cast, owner);
+        on_cast(link, &envelope->u.cast, envelope->run, owner);
         break;
     case HTI_ENVELOPE_CALL:
         on_call(link, &envelope->u.call, owner);

@@ -33,6 +33,12 @@ uint64_t hti_pair(uint64_t from, uint64_t to)
 
 /* ---- casts and calls ---------------------------------------------------- */
 
+/* Returns the value for hti_frame.to. */
+static uint64_t mailbox_of(const struct hti_view *view)
+{
+    return view->to_name.data != NULL ? HTI_TO_NAME : view->to;
+}
+
 /* A message for the mailbox of view's target. */
 static ht_err push_to(const struct hti_route *route,
                       const struct hti_view *view,
@@ -40,7 +46,7 @@ static ht_err push_to(const struct hti_route *route,
                       enum hti_room room)
 {
     if (frame != NULL) {
-        frame->to = view->to_name.data != NULL ? HTI_TO_NAME : view->to;
+        frame->to = mailbox_of(view);
     }
     return hti_route_push_inside(route, frame, room);
 }
@@ -94,6 +100,26 @@ static inline ht_err fill(const struct hti_route *route,
                                                         : HT_OK;
 }
 
+static ht_err push_small_cast(const struct hti_route *route,
+                              const struct hti_view *view,
+                              const struct hti_wire_cast *cast,
+                              uint64_t pair,
+                              struct hti_paced *paced)
+{
+    size_t len = 0;
+    ht_err err =
+        hti_outbox_cast_inside(route->outbox, cast, pair, mailbox_of(view),
+                               paced != NULL ? &paced->pushed : NULL, &len);
+
+    if (err == HT_OK) {
+        count(&route->link->casts_accepted, 1);
+        if (hti_outbox_has_batch(route->outbox, len)) {
+            hti_sched_end_turn();
+        }
+    }
+    return err;
+}
+
 static ht_err push_cast(const struct hti_route *route,
                         const struct hti_view *view,
                         const struct hti_wire_cast *cast)
@@ -104,9 +130,13 @@ static ht_err push_cast(const struct hti_route *route,
     uint32_t len = 0;
     ht_err err;
 
-    if (paced != NULL && hti_paced_bytes(paced) >= HTI_PACE_BYTES) {
+    if (paced != NULL &&
+        hti_paced_bytes(paced) >= hti_pace_limit(&route->link->pace)) {
         count(&route->link->pace_refused, 1);
         return HT_EBUSY;
+    }
+    if (route->has_runs && hti_run_may_have(cast)) {
+        return push_small_cast(route, view, cast, pair, paced);
     }
     if (!route->erlang) {
         frame = hti_frame_cast(cast, pair);

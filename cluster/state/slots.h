@@ -46,6 +46,7 @@ struct hti_route {
     struct hti_link *link;     /* valid while in the outbox */
     uint64_t payload_max;
     bool hardtack, erlang;
+    bool has_runs; /* casts may share a frame; see outbox/run.h */
     /* Some actors of the node have full mailboxes; see route/flow.c. */
     bool has_full;
 };

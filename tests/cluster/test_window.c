@@ -150,7 +150,29 @@ static void test_batches_are_smaller_while_the_link_is_shared(void **state)
     assert_int_equal(hti_window_batch_bytes(&w), whole);
 }
 
-CHECK_MAIN(cmocka_unit_test(test_batches_are_smaller_while_the_link_is_shared),
+static void test_a_flood_of_small_casts_shrinks_the_window(void **state)
+{
+    const struct hti_frame run = {.pair = 1, .len = 4000, .joined = 50};
+    struct hti_window w = {0};
+
+    (void)state;
+    hti_window_note(&w, &run, 100);
+    note(&w, 2, 64, 100); /* after a few casts */
+    assert_int_equal(hti_window_room(&w, 0), HTI_WINDOW_BYTES_MIN);
+    for (int i = 0; i < 3; i++) {
+        hti_window_note(&w, &run, 100);
+    }
+    assert_int_equal(hti_window_pace_bytes(&w), 0);
+    note(&w, 2, 64, 100);
+    CHECK(hti_window_room(&w, 0) < HTI_WINDOW_BYTES_MIN / 2);
+    CHECK(hti_window_ack_bytes(&w) <= hti_window_batch_bytes(&w));
+    assert_int_equal(hti_window_pace_bytes(&w), hti_window_room(&w, 0));
+    hti_window_acked(&w, UINT64_C(2000000000), 0, 0);
+    assert_int_equal(hti_window_room(&w, 0), HTI_WINDOW_BYTES_MIN);
+}
+
+CHECK_MAIN(cmocka_unit_test(test_a_flood_of_small_casts_shrinks_the_window),
+           cmocka_unit_test(test_batches_are_smaller_while_the_link_is_shared),
            cmocka_unit_test(test_full_rate_with_little_on_its_way),
            cmocka_unit_test(test_follows_the_peer),
            cmocka_unit_test(test_pauses_do_not_count))
