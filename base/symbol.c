@@ -7,6 +7,7 @@
 #include <fcntl.h>
 #include <link.h>
 #include <stdbool.h>
+#include <string.h>
 #include <unistd.h>
 
 #define SYMBOLS_AT_ONCE 128
@@ -17,11 +18,34 @@ struct search {
     const char *path; /* NULL: no loaded file has the address */
 };
 
+static void set_file(struct hti_symbol *symbol, const char *name, size_t len)
+{
+    len = len < sizeof(symbol->file) ? len : sizeof(symbol->file) - 1;
+    memcpy(symbol->file, name, len);
+    symbol->file[len] = '\0';
+}
+
+/* A plugin is loaded from a copy in memory, as /proc/PID/fd/N.  That is a link
+ * to "/memfd:NAME (deleted)", and NAME is the path of the original. */
+static void name_original(struct hti_symbol *symbol)
+{
+    static const char before[] = "/memfd:", after[] = " (deleted)";
+    const size_t around = sizeof(before) - 1 + sizeof(after) - 1;
+    char link[sizeof(symbol->file) + sizeof(before) + sizeof(after)];
+    ssize_t len = readlink(symbol->file, link, sizeof(link));
+
+    if (len > (ssize_t)around &&
+        memcmp(link, before, sizeof(before) - 1) == 0) {
+        set_file(symbol, link + sizeof(before) - 1, (size_t)len - around);
+    }
+}
+
 static int find_file(struct dl_phdr_info *info, size_t size, void *arg)
 {
     struct search *search = arg;
     uintptr_t offset = search->address - info->dlpi_addr;
     bool is_program = info->dlpi_name[0] == '\0';
+    const char *name = is_program ? program_invocation_name : info->dlpi_name;
 
     (void)size;
     for (unsigned i = 0; i < info->dlpi_phnum; i++) {
@@ -30,8 +54,7 @@ static int find_file(struct dl_phdr_info *info, size_t size, void *arg)
         if (segment->p_type == PT_LOAD &&
             offset - segment->p_vaddr < segment->p_memsz) {
             search->path = is_program ? "/proc/self/exe" : info->dlpi_name;
-            search->found->file =
-                is_program ? program_invocation_name : info->dlpi_name;
+            set_file(search->found, name, strlen(name));
             search->found->offset = offset;
             return 1;
         }
@@ -105,8 +128,9 @@ void hti_symbol_find(uintptr_t address, struct hti_symbol *ret_symbol)
     struct search search = {.address = address, .found = ret_symbol};
     int fd;
 
-    *ret_symbol = (struct hti_symbol){.file = "", .offset = address};
+    *ret_symbol = (struct hti_symbol){.offset = address};
     (void)dl_iterate_phdr(find_file, &search);
+    name_original(ret_symbol);
     fd = search.path != NULL ? open(search.path, O_RDONLY | O_CLOEXEC) : -1;
     if (fd >= 0) {
         read_name(fd, ret_symbol);

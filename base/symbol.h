@@ -12,7 +12,7 @@
 #include <stdint.h>
 
 struct hti_symbol {
-    const char *file;   /* valid while the file is loaded; "": not known */
+    char file[256];     /* "": not known */
     uintptr_t offset;   /* the address in that file, as addr2line takes it */
     char function[200]; /* "": not known, as in a stripped file */
 };

@@ -314,7 +314,7 @@ print_help(const struct command *const *tables, const char *program, FILE *out)
     fprintf(out, "usage: %s COMMAND [OPTION...] [ARGUMENT...]\n\n", program);
     for (; *tables != NULL; tables++) {
         for (const struct command *at = *tables; at->name != NULL; at++) {
-            fprintf(out, "  %-11s %.*s\n", at->name, sentence(at->help),
+            fprintf(out, "  %-12s %.*s\n", at->name, sentence(at->help),
                     at->help);
         }
     }
@@ -393,10 +393,19 @@ static int choose(const struct command *const *tables, int argc, char **argv)
                : run(command, argc - 1, argv + 1);
 }
 
-const struct command *const cli_commands[] = {
-    start_commands, cookie_commands, cert_commands,     token_commands,
-    look_commands,  why_commands,    top_commands,      message_commands,
-    kv_commands,    raft_commands,   entities_commands, NULL};
+const struct command *const cli_commands[] = {start_commands,
+                                              cookie_commands,
+                                              cert_commands,
+                                              token_commands,
+                                              look_commands,
+                                              why_commands,
+                                              top_commands,
+                                              message_commands,
+                                              kv_commands,
+                                              raft_commands,
+                                              entities_commands,
+                                              subprocess_commands,
+                                              NULL};
 
 int cli_run(int argc, char **argv)
 {

@@ -77,7 +77,7 @@ extern const struct command *const cli_commands[];
 extern const struct command start_commands[], cookie_commands[],
     cert_commands[], token_commands[], look_commands[], top_commands[],
     message_commands[], kv_commands[], raft_commands[], why_commands[],
-    entities_commands[];
+    entities_commands[], subprocess_commands[];
 
 /* Print "hardtack: " and a message to stderr, escaped as by say(). */
 void cli_error(const char *format, ...) __attribute__((format(printf, 1, 2)));

@@ -356,18 +356,61 @@ int client_admin_stream(struct client *client,
                                    ht_strerror(err));
 }
 
-static ProtobufCMessage *read_relayed(const Hardtack__Admin__CallReply *answer,
-                                      const char *method)
+static ht_err read_relayed(const Hardtack__Admin__CallReply *answer,
+                           const struct client_method *to,
+                           ProtobufCMessage **ret_out)
 {
     const ProtobufCMethodDescriptor *descriptor =
-        protobuf_c_service_descriptor_get_method_by_name(
-            &hardtack__admin__admin__descriptor, method);
+        protobuf_c_service_descriptor_get_method_by_name(to->service,
+                                                         to->method);
     ht_reply reply = {.err = cli_err_named(answer->error),
                       .data = answer->data.data,
                       .len = answer->data.len};
     ht_reader reader = ht_reader_reply(&reply);
 
-    return ht_read_message(&reader, descriptor->output);
+    *ret_out = ht_read_message(&reader, descriptor->output);
+    return *ret_out != NULL     ? HT_OK
+           : reply.err != HT_OK ? reply.err
+                                : HT_EPROTO;
+}
+
+ht_err client_call_of(struct client *client,
+                      const char *node,
+                      const struct client_method *to,
+                      const ProtobufCMessage *request,
+                      uint32_t timeout_ms,
+                      ProtobufCMessage **ret_out,
+                      char reason[CLIENT_REASON_MAX])
+{
+    static const struct client_method relay = {
+        ADMIN_NAME, &hardtack__admin__admin__descriptor, "Call"};
+    Hardtack__Admin__CallRequest call = HARDTACK__ADMIN__CALL_REQUEST__INIT;
+    Hardtack__Admin__Target target = HARDTACK__ADMIN__TARGET__INIT;
+    ProtobufCMessage *message = NULL;
+    ht_args args = HT_ARGS_INIT;
+    ht_err err;
+
+    ht_args_message(&args, request);
+    target.node = (char *)node;
+    target.name = (char *)to->actor;
+    call.target = &target;
+    call.variant = (char *)to->method;
+    call.args = (ProtobufCBinaryData){args.len, args.data};
+    call.timeout_ms = timeout_ms;
+    err = client_call(client, &relay, &call.base, timeout_ms + 1000, &message,
+                      reason);
+    if (err == HT_OK) {
+        const Hardtack__Admin__CallReply *answer = (const void *)message;
+
+        err = read_relayed(answer, to, ret_out);
+        (void)hti_utf8_copy(reason, CLIENT_REASON_MAX, answer->reason,
+                            SIZE_MAX);
+    } else if (reason[0] == '\0') {
+        snprintf(reason, CLIENT_REASON_MAX, "%s", ht_strerror(err));
+    }
+    ht_args_fini(&args);
+    protobuf_c_message_free_unpacked(message, NULL);
+    return err;
 }
 
 ProtobufCMessage *client_admin_of(struct client *client,
@@ -376,34 +419,12 @@ ProtobufCMessage *client_admin_of(struct client *client,
                                   const ProtobufCMessage *request,
                                   char reason[CLIENT_REASON_MAX])
 {
-    static const struct client_method relay = {
-        ADMIN_NAME, &hardtack__admin__admin__descriptor, "Call"};
-    Hardtack__Admin__CallRequest call = HARDTACK__ADMIN__CALL_REQUEST__INIT;
-    Hardtack__Admin__Target target = HARDTACK__ADMIN__TARGET__INIT;
-    ProtobufCMessage *message = NULL, *out = NULL;
-    ht_args args = HT_ARGS_INIT;
-    ht_err err;
+    const struct client_method to = {
+        ADMIN_NAME, &hardtack__admin__admin__descriptor, method};
+    ProtobufCMessage *out = NULL;
 
-    ht_args_message(&args, request);
-    target.node = (char *)node;
-    target.name = (char *)ADMIN_NAME;
-    call.target = &target;
-    call.variant = (char *)method;
-    call.args = (ProtobufCBinaryData){args.len, args.data};
-    call.timeout_ms = client->timeout_ms;
-    err = client_call(client, &relay, &call.base, client->timeout_ms + 1000,
-                      &message, reason);
-    if (err == HT_OK) {
-        const Hardtack__Admin__CallReply *answer = (const void *)message;
-
-        out = read_relayed(answer, method);
-        (void)hti_utf8_copy(reason, CLIENT_REASON_MAX, answer->reason,
-                            SIZE_MAX);
-    } else if (reason[0] == '\0') {
-        snprintf(reason, CLIENT_REASON_MAX, "%s", ht_strerror(err));
-    }
-    ht_args_fini(&args);
-    protobuf_c_message_free_unpacked(message, NULL);
+    (void)client_call_of(client, node, &to, request, client->timeout_ms, &out,
+                         reason);
     return out;
 }
 

@@ -73,6 +73,15 @@ int client_admin_stream(struct client *client,
                         const char *method,
                         const ProtobufCMessage *request,
                         ht_stream *ret_stream);
+/* Works as client_call() for an actor of any node.  The node that the program
+ * is connected to relays the call. */
+ht_err client_call_of(struct client *client,
+                      const char *node,
+                      const struct client_method *to,
+                      const ProtobufCMessage *request,
+                      uint32_t timeout_ms,
+                      ProtobufCMessage **ret_out,
+                      char reason[CLIENT_REASON_MAX]);
 /* Calls hardtack.admin on any node, relayed by the node that the program is
  * connected to.  The caller frees the answer with
  * protobuf_c_message_free_unpacked().  After an error, it returns NULL and

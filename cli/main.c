@@ -13,6 +13,9 @@
 
 #include "cli/cli.h"
 #include "cli/out.h"
+#include "cli/plugins.h"
+#include "node/subprocess/child/child.h"
+#include "node/subprocess/spawn.h"
 
 /* Open the standard descriptors that are closed.  Otherwise the next file or
  * socket would get such a number, and our messages would be written to it. They
@@ -47,6 +50,11 @@ int main(int argc, char **argv)
     fill_descriptors();
     /* Nobody else may write to files that we create. */
     (void)umask(umask(022) | 022);
+    hti_spawn_use_own_program();
+    if (argc > 1 && strcmp(argv[1], HTI_RUN_PLUGIN) == 0 &&
+        hti_child_is_due()) {
+        return plugins_run_isolated();
+    }
     (void)atexit(say_end); /* argp calls exit() */
     /* argp's default is 64. */
     argp_err_exit_status = EXIT_USAGE;

@@ -1,14 +1,22 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cli/plugins.h"
 
+#include <ctype.h>
 #include <dlfcn.h>
+#include <hardtack/layer.h>
 #include <hardtack/plugin.h>
+#include <hardtack/subprocess.h>
 #include <stddef.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
-#include "node/os/trusted_file.h"
+#include "cli/cli.h"
+#include "node/program/program.h"
+#include "node/subprocess/child/child.h"
+#include "node/subprocess/child/tell.h"
+#include "node/subprocess/code.h"
 
 /* [plugin NAME] */
 struct plugin {
@@ -17,8 +25,14 @@ struct plugin {
     const char *args; /* NULL: none */
 };
 
-static const ht_plugin **loaded; /* as they stand in the file; never freed */
-static size_t started;
+struct loaded {
+    struct plugin section;
+    struct hti_code code;
+    const ht_plugin *plugin;
+};
+
+static struct loaded *loaded; /* as they stand in the file; never freed */
+static size_t loaded_count, started;
 static char error[512];
 
 static const ht_setting settings[] = {
@@ -46,34 +60,43 @@ static const ht_section sections[] = {
     {.name = NULL},
 };
 
-static ht_err load_one(const struct plugin *plugin,
-                       const ht_plugin **ret_plugin)
+/* The descriptor stays open, because dlopen() knows an object by its path, and
+ * would take the next file with this number for the same object.  The path has
+ * our pid rather than "self", so that a debugger can open it too. */
+static void *open_object(const char *path, const struct hti_code *code)
 {
-    char path[4096], why[400];
-    const ht_plugin *found;
+    char copy[64];
+    const char *message;
     void *handle;
-    ht_err err;
 
-    /* Without a slash, dlopen() would search the library path instead of
-     * looking where the user is. */
-    snprintf(path, sizeof(path), "%s%s",
-             strchr(plugin->path, '/') == NULL ? "./" : "", plugin->path);
-    err = hti_trusted_file_check(path, HTI_TRUSTED_FILE, why, sizeof(why));
-    if (err != HT_OK) {
-        snprintf(error, sizeof(error), "cannot load the plugin %s", why);
-        return err;
+    snprintf(copy, sizeof(copy), "/proc/%ld/fd/%d", (long)getpid(), code->fd);
+    handle =
+        dlopen(code->not_kept == NULL ? copy : path, RTLD_NOW | RTLD_LOCAL);
+    if (handle != NULL) {
+        return handle;
     }
-    handle = dlopen(path, RTLD_NOW | RTLD_LOCAL);
-    if (handle == NULL) {
-        const char *message_text = dlerror();
+    message = dlerror();
+    if (strncmp(message, copy, strlen(copy)) == 0 &&
+        message[strlen(copy)] == ':') {
+        message += strlen(copy) + 2;
+    }
+    snprintf(error, sizeof(error), "cannot load the plugin %s: %s%s", path,
+             message,
+             strstr(message, "undefined symbol: ht_") == NULL
+                 ? ""
+                 : "; it was built for another release.  If that is the "
+                   "first one (f5beb42), compile it again with -include "
+                   "hardtack/compat.h");
+    return NULL;
+}
 
-        snprintf(error, sizeof(error), "cannot load the plugin %s: %s%s",
-                 plugin->path, message_text,
-                 strstr(message_text, "undefined symbol: ht_") == NULL
-                     ? ""
-                     : "; it was built for another release.  If that is the "
-                       "first one (f5beb42), compile it again with -include "
-                       "hardtack/compat.h");
+static ht_err load(const char *path, struct loaded *one)
+{
+    const struct plugin *plugin = &one->section;
+    void *handle = open_object(path, &one->code);
+    const ht_plugin *found;
+
+    if (handle == NULL) {
         return HT_ECONFIG;
     }
     found = dlsym(handle, "ht_plugin_main");
@@ -92,7 +115,7 @@ static ht_err load_one(const struct plugin *plugin,
                  "the plugin %s has no name or no start function",
                  plugin->path);
     } else {
-        *ret_plugin = found;
+        one->plugin = found;
         return HT_OK;
     }
     (void)dlclose(handle);
@@ -104,43 +127,78 @@ const char *plugins_error(void)
     return error;
 }
 
+/* Returns room for one more plugin, or NULL. */
+static struct loaded *add(const struct plugin *section)
+{
+    struct loaded *more = reallocarray(loaded, loaded_count + 1, sizeof(*more));
+
+    if (more == NULL) {
+        snprintf(error, sizeof(error), "%s", ht_strerror(HT_ENOMEM));
+        return NULL;
+    }
+    loaded = more;
+    loaded[loaded_count] = (struct loaded){.section = *section};
+    return &loaded[loaded_count++];
+}
+
+/* A file that is named twice is loaded once, so both share its variables. */
+static ht_err read_and_load(struct loaded *one)
+{
+    char path[4096], why[HTI_CODE_WHY_BYTES];
+    ht_err err;
+
+    /* Without a slash, dlopen() would search the library path instead of
+     * looking where the user is. */
+    snprintf(path, sizeof(path), "%s%s",
+             strchr(one->section.path, '/') == NULL ? "./" : "",
+             one->section.path);
+    err = hti_code_read(path, true, &one->code, why);
+    if (err != HT_OK) {
+        snprintf(error, sizeof(error), "cannot load the plugin %s", why);
+        return err;
+    }
+    for (const struct loaded *other = loaded; other < one; other++) {
+        if (hti_stamp_equal(&other->code.stamp, &one->code.stamp)) {
+            (void)close(one->code.fd);
+            one->code = other->code;
+        }
+    }
+    return load(path, one);
+}
+
 ht_err plugins_load(const ht_config_file *file)
 {
     const struct plugin *at = NULL;
     ht_err err = HT_OK;
 
-    for (size_t i = 0;
-         err == HT_OK && (at = ht_config_next(file, "plugin", at)) != NULL;
-         i++) {
-        const ht_plugin **more = reallocarray(loaded, i + 1, sizeof(void *));
+    while (err == HT_OK && (at = ht_config_next(file, "plugin", at)) != NULL) {
+        struct loaded *one = add(at);
 
-        if (more == NULL) {
-            snprintf(error, sizeof(error), "%s", ht_strerror(HT_ENOMEM));
-            return HT_ENOMEM;
-        }
-        loaded = more;
-        err = load_one(at, &loaded[i]);
+        err = one != NULL ? read_and_load(one) : HT_ENOMEM;
     }
     return err;
 }
 
 static ht_err start(ht_node *node, const ht_config_file *file, void **ret_part)
 {
-    const struct plugin *at = NULL;
-
+    (void)file;
     (void)ret_part;
-    while ((at = ht_config_next(file, "plugin", at)) != NULL) {
-        const ht_plugin *plugin = loaded[started];
-        ht_err err = plugin->start(node, at->args != NULL ? at->args : "");
+    for (; started < loaded_count; started++) {
+        const struct loaded *one = &loaded[started];
+        const struct plugin *at = &one->section;
+        ht_err err = one->plugin->start(node, at->args != NULL ? at->args : "");
 
         if (err != HT_OK) {
-            snprintf(error, sizeof(error), "%s (%s): %s", plugin->name,
+            snprintf(error, sizeof(error), "%s (%s): %s", one->plugin->name,
                      at->path, ht_strerror(err));
             return err;
         }
-        started++;
+        if (one->code.not_kept != NULL && !ht_is_subprocess(node)) {
+            ht_node_log(node, HT_LOG_WARN, "HT-PLUGIN-NOT-COPIED",
+                        "path=\"%s\" why=\"%s\"", at->path, one->code.not_kept);
+        }
         ht_node_log(node, HT_LOG_INFO, "HT-PLUGIN-STARTED",
-                    "plugin=%s path=\"%s\"", plugin->name, at->path);
+                    "plugin=%s path=\"%s\"", one->plugin->name, at->path);
     }
     return HT_OK;
 }
@@ -148,7 +206,7 @@ static ht_err start(ht_node *node, const ht_config_file *file, void **ret_part)
 void plugins_stop(void)
 {
     while (started > 0) {
-        const ht_plugin *plugin = loaded[--started];
+        const ht_plugin *plugin = loaded[--started].plugin;
 
         if (plugin->stop != NULL) {
             plugin->stop();
@@ -162,3 +220,93 @@ const ht_part plugins_part = {
     .start = start,
     .start_error = plugins_error,
 };
+
+/* ---- in subprocesses ---------------------------------------------------- */
+
+/* Writes "subprocess shop" for /usr/lib/shop.so, or "subprocess shop-2" if a
+ * section of that name runs something already. */
+static void
+name_section(const ht_config_file *file, const char *path, char section[96])
+{
+    const char *slash = strrchr(path, '/');
+    const char *base = slash != NULL ? slash + 1 : path;
+    const char *suffix = strstr(base, ".so");
+    const ht_subprocess_spec *taken;
+    char name[56], label[72];
+    unsigned number = 1;
+
+    snprintf(name, sizeof(name), "%.*s",
+             (int)(suffix != NULL && suffix > base ? (size_t)(suffix - base)
+                                                   : strlen(base)),
+             base);
+    for (char *at = name; *at != '\0'; at++) {
+        *at =
+            isalnum((unsigned char)*at) || *at == '.' || *at == '-' ? *at : '_';
+    }
+    snprintf(label, sizeof(label), "%s", name);
+    while ((taken = hti_config_find(file, "subprocess", label)) != NULL &&
+           (taken->plugin != NULL || taken->program != NULL)) {
+        snprintf(label, sizeof(label), "%s-%u", name, ++number);
+    }
+    snprintf(section, 96, "subprocess %s", label);
+}
+
+ht_err plugins_isolate(ht_config_file *file, const char *const *more)
+{
+    const struct plugin *at = NULL;
+    char section[96];
+    ht_err err = HT_OK;
+
+    while (err == HT_OK && (at = ht_config_next(file, "plugin", at)) != NULL &&
+           at->path != NULL) {
+        name_section(file, at->path, section);
+        err = ht_config_set(file, section, "plugin", at->path);
+        if (err == HT_OK && at->args != NULL) {
+            err = ht_config_set(file, section, "args", at->args);
+        }
+        for (size_t i = 0; err == HT_OK && more[i] != NULL; i += 2) {
+            if (more[i + 1] != NULL) {
+                err = ht_config_set(file, section, more[i], more[i + 1]);
+            }
+        }
+    }
+    return err;
+}
+
+/* The plugin is loaded after the node has joined its parent, so that a crash in
+ * one of its constructors is reported. */
+static ht_err
+start_isolated(ht_node *node, const ht_config_file *file, void **ret_part)
+{
+    const struct hti_child *child = hti_server_of(node)->child;
+    struct loaded *one =
+        add(&(struct plugin){.path = child->texts[HTI_BIRTH_PLUGIN],
+                             .args = child->texts[HTI_BIRTH_ARGS]});
+    ht_err err;
+
+    if (one == NULL) {
+        return HT_ENOMEM;
+    }
+    one->code.fd = HTI_FD_CODE;
+    one->code.not_kept = child->birth.plugin_is_kept != 0 ? NULL : "";
+    err = load(one->section.path, one);
+    err = err == HT_OK ? start(node, file, ret_part) : err;
+    if (err != HT_OK) {
+        hti_tell_failed(error);
+    }
+    return err;
+}
+
+int plugins_run_isolated(void)
+{
+    static const ht_part part = {.name = "a plugin", .start = start_isolated};
+    static const ht_part *const parts[] = {&part, NULL};
+    ht_config_file *file = NULL;
+    ht_err err = ht_config_load(NULL, parts, &file);
+
+    /* The parent's name replaces this one. */
+    err = err == HT_OK ? ht_config_set(file, "node", "name", "plugin") : err;
+    err = err == HT_OK ? hti_program_run(file, plugins_stop) : err;
+    ht_config_free(file);
+    return err == HT_OK ? EXIT_OK : EXIT_FAILED;
+}

@@ -6,6 +6,7 @@
 #include <hardtack/entity.h>
 #include <hardtack/gateway.h>
 #include <hardtack/kv.h>
+#include <hardtack/subprocess.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -25,13 +26,16 @@ static struct start {
     size_t connect_count;
     const char *const *load;
     size_t load_count;
+    bool isolate, watch;
+    const char *watchdog, *memory, *probation;
 } given;
 
 /* The store and entities come before the plugins, which may use them; the
  * gateway comes after them, so that its first clients find the plugins' actors.
  */
-static const ht_part *const parts[] = {&ht_kv_part, &ht_entity_part,
-                                       &plugins_part, &ht_gateway_part, NULL};
+static const ht_part *const parts[] = {&ht_kv_part,      &ht_entity_part,
+                                       &plugins_part,    &ht_subprocess_part,
+                                       &ht_gateway_part, NULL};
 
 /* ---- the configuration -------------------------------------------------- */
 
@@ -84,6 +88,30 @@ static ht_err add_sections(const struct start *in, ht_config_file *file)
     return err;
 }
 
+static bool isolates(const struct start *in)
+{
+    return in->isolate || in->watch;
+}
+
+static ht_err isolate(const struct start *in, ht_config_file *file)
+{
+    return plugins_isolate(
+        file, (const char *[]){"watchdog", in->watchdog, "memory", in->memory,
+                               "probation", in->probation, "watch",
+                               in->watch ? "yes" : NULL, NULL});
+}
+
+static int check(void *arg)
+{
+    const struct start *in = arg;
+
+    return !isolates(in) && (in->watchdog != NULL || in->memory != NULL ||
+                             in->probation != NULL)
+               ? cli_usage(
+                     "--watchdog, --memory and --probation need --isolate")
+               : EXIT_OK;
+}
+
 static ht_err configure(const struct start *in, ht_config_file *file)
 {
     const struct cli_given *option;
@@ -95,6 +123,9 @@ static ht_err configure(const struct start *in, ht_config_file *file)
     }
     if (err == HT_OK) {
         err = add_sections(in, file);
+    }
+    if (err == HT_OK && isolates(in)) {
+        err = isolate(in, file);
     }
     return err == HT_OK ? ht_config_node(file, &node) : err;
 }
@@ -112,7 +143,7 @@ static int run(void *arg)
         code = cli_fail("%s; options give settings, too: `hardtack start "
                         "--help`",
                         ht_start_error());
-    } else if (plugins_load(file) != HT_OK) {
+    } else if (!isolates(in) && plugins_load(file) != HT_OK) {
         code = cli_fail("%s", plugins_error());
     } else {
         err = hti_program_run(file, plugins_stop);
@@ -142,6 +173,27 @@ static const ht_setting options[] = {
      CLI_OPTION(LIST, start, load),
      .value = "PATH[:ARGS]",
      .help = "Actors from a shared object (repeat for more)."},
+    {.name = "isolate",
+     CLI_OPTION(BOOL, start, isolate),
+     .help = "Run each plugin in a subprocess, named after its file, so that "
+             "its crash does not end the node."},
+    {.name = "watch",
+     CLI_OPTION(BOOL, start, watch),
+     .help = "As --isolate, and upgrade a plugin whenever its file changes."},
+    {.name = "watchdog",
+     CLI_OPTION(TEXT, start, watchdog),
+     .value = "TIME",
+     .help = "With --isolate: the longest time that one callback may run, or "
+             "off."},
+    {.name = "memory",
+     CLI_OPTION(TEXT, start, memory),
+     .value = "SIZE",
+     .help = "With --isolate: the limit of each subprocess's resident memory."},
+    {.name = "probation",
+     CLI_OPTION(TEXT, start, probation),
+     .value = "TIME",
+     .help = "With --isolate: how long after an upgrade a crash causes a "
+             "rollback, or off."},
     {.name = NULL}};
 
 const struct command start_commands[] = {
@@ -149,7 +201,8 @@ const struct command start_commands[] = {
      .help =
          "Run a node, until SIGTERM.  SIGTERM and SIGINT drain the node; a "
          "second one ends it at once.  SIGHUP reads cookies, certificates, "
-         "rights, log settings and peers again.  A mistake in the file is "
+         "rights, log settings, peers and subprocesses again.  A mistake in "
+         "the file is "
          "logged, and changes nothing."
          "\vThe log goes to standard error.  The node is ready when it logs "
          "HT-NODE-READY.\n\n"
@@ -159,6 +212,7 @@ const struct command start_commands[] = {
          ".  Options override the file.  Most settings are "
          "options, too.",
      .run = run,
+     .check = check,
      .in = &given,
      .options = options,
      .parts = parts},

@@ -61,6 +61,9 @@ static ht_err reload(struct hti_server *server, const ht_access *access)
     if (hti_server_is_simulated(server)) {
         return HT_EUNSUPPORTED;
     }
+    if (server->child != NULL) {
+        return HT_OK; /* the parent has the node's cookies and rights */
+    }
     pthread_mutex_lock(&server->reload_lock);
     err = read_again(server, access, &new_access, &keys, &tls);
     if (err == HT_OK) {

@@ -15,6 +15,7 @@
 #include "node/net/epmd.h"
 #include "node/net/listener.h"
 #include "node/run.h"
+#include "subprocess/uplink.h"
 
 /* How long after a Leave new work may still come, beside the time that two
  * messages take: whoever has just chosen one of our actors sends to it. */
@@ -51,6 +52,7 @@ ht_err ht_node_run(ht_node *node)
     if (ht_current() != NULL) {
         return HT_EINVAL;
     }
+    hti_uplink_ready(node);
     if (server->settings->c.single_threaded) {
         (void)hti_server_wait(server, is_stopped, server, HT_INFINITE);
     }
@@ -141,7 +143,9 @@ ht_err ht_entities_leave_wait(ht_node *node, uint32_t timeout_ms)
     if (node == NULL || (ht_current() != NULL && !hti_may_wait(node))) {
         return HT_EINVAL;
     }
-    if (ht_ref_is_none(ht_whereis(node, HT_ENTITIES))) {
+    /* A subprocess would find its parent's entities, which must stay. */
+    if (ht_is_subprocess(node) ||
+        ht_ref_is_none(ht_whereis(node, HT_ENTITIES))) {
         return HT_ENOENT;
     }
     return hti_server_wait(hti_server_of(node), have_left, node, timeout_ms);
@@ -212,6 +216,9 @@ ht_err ht_node_poll(ht_node *node, uint32_t timeout_ms)
     if (hti_server_is_simulated(server)) {
         (void)hti_server_wait(server, never, NULL, timeout_ms != 0 ? 1 : 0);
         return HT_OK;
+    }
+    if (server->child != NULL) {
+        hti_uplink_ready(node);
     }
     hti_loop_poll(&server->loops[0], timeout_ms == HT_INFINITE
                                          ? UINT64_MAX

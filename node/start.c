@@ -23,6 +23,8 @@
 #include "node/platform.h"
 #include "node/run.h"
 #include "node/start.h"
+#include "node/subprocess/child/child.h"
+#include "node/subprocess/child/tell.h"
 #include "node/telemetry/metrics.h"
 #include "node/telemetry/otlp.h"
 
@@ -322,7 +324,8 @@ static ht_err build(struct hti_server *server, const ht_access *access)
         err = hti_server_show_metrics(server->node);
     }
     if (err == HT_OK) {
-        err = start_tracing(server);
+        err = server->child != NULL ? hti_child_join(server->child, server)
+                                    : start_tracing(server);
     }
     hti_keyring_unref(keys);
     return err;
@@ -372,7 +375,7 @@ static ht_err go(struct hti_server *server)
     if (err == HT_OK && s->c.single_threaded) {
         hti_sched_enter(server->node, 0);
     }
-    if (err == HT_OK && !s->c.hidden) {
+    if (err == HT_OK && !s->c.hidden && server->child == NULL) {
         err = hti_admin_start(server->node);
     }
     if (err == HT_OK) {
@@ -423,6 +426,7 @@ static void wind_down(struct hti_server *server)
     if (server->cluster == NULL) {
         return;
     }
+    hti_child_leave(server->child);
     atomic_store(&server->linger_until_ns, linger_until_ns(server));
     hti_cluster_stop(server->cluster);
     for (unsigned i = 0; i < server->settings->scheds; i++) {
@@ -452,6 +456,7 @@ static void server_free(struct hti_server *server)
     if (server->node != NULL) {
         hti_rt_stop_pool(server->node);
     }
+    hti_child_stop(server->child);
     hti_loop_threads_stop(&server->threads);
     hti_otlp_stop(server->otlp);
     /* Free it before the loops, because its threads may still be inside a
@@ -466,11 +471,13 @@ static void server_free(struct hti_server *server)
     }
     /* The runtime tells the cluster of the last messages that it drops. */
     hti_rt_free(server->node);
+    hti_child_close(server->child);
     hti_cluster_free(server->cluster);
     for (unsigned i = 0; server->loops != NULL && i < server->settings->scheds;
          i++) {
         hti_loop_fini(&server->loops[i]);
     }
+    hti_child_free(server->child);
     hti_unauthenticated_fini(&server->unauthenticated);
     hti_tls_unref(server->tls);
     hti_keyring_unref(server->peercred);
@@ -530,6 +537,7 @@ ht_err hti_node_start(const ht_config *config,
 {
     struct hti_settings *settings = NULL;
     struct hti_server *server = NULL;
+    struct hti_child *child = NULL;
     ht_err err;
 
     if (config == NULL || ret_node == NULL) {
@@ -539,9 +547,16 @@ ht_err hti_node_start(const ht_config *config,
         return hti_start_fail(HT_EIO, "no source of random numbers");
     }
     (void)hti_start_fail(HT_OK, "%s", "");
-    err = hti_settings_new(config, &settings);
+    err = hti_child_meet(config, &child);
+    config = child != NULL ? &child->config : config;
+    if (err == HT_OK) {
+        err = hti_settings_new(config, &settings);
+    }
     if (err == HT_OK) {
         err = server_new(settings, &server);
+    }
+    if (server != NULL) {
+        server->child = child;
     }
     if (err == HT_OK) {
         server->unblocked = *unblocked;
@@ -555,7 +570,11 @@ ht_err hti_node_start(const ht_config *config,
             (void)hti_start_fail(err, "%s", ht_strerror(err));
         }
         log_failure(config, err);
+        if (child != NULL) {
+            hti_tell_failed(ht_start_error());
+        }
         if (server == NULL) {
+            hti_child_free(child);
             hti_settings_free(settings);
         }
         server_free(server);

@@ -32,9 +32,11 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/syscall.h>
+#include <time.h>
 #include <unistd.h>
 
 #include "actor/registry/directory.h"
+#include "actor/registry/groups.h"
 #include "actor/sched/handoff.h"
 #include "base/utf8.h"
 
@@ -42,6 +44,7 @@
 #define BARRIER          8
 #define BARRIER_REGISTER 16
 
+#define LOCK_TRIES       200  /* of a millisecond each */
 #define SLOW_MS          1000 /* a callback is slow after this time */
 
 ht_err hti_workers_new(ht_node *node)
@@ -226,24 +229,71 @@ static const char *name_of(ht_node *node,
     return buf;
 }
 
+/* A thread may have crashed while it held the directory's lock, so the report
+ * of a crash waits only briefly for that lock. */
+static bool can_look_up_names(ht_node *node)
+{
+    for (unsigned i = 0; i < LOCK_TRIES; i++) {
+        if (pthread_mutex_trylock(&node->directory->lock) == 0) {
+            pthread_mutex_unlock(&node->directory->lock);
+            return true;
+        }
+        (void)nanosleep(&(struct timespec){.tv_nsec = 1000000}, NULL);
+    }
+    return false;
+}
+
+static const char *message_of(const ht_actor *a)
+{
+    const struct hti_worker *w = hti_thread.worker;
+
+    if (w == NULL) { /* the node is single-threaded */
+        return a->served != NULL ? ht_msg_variant(a->served) : "";
+    }
+    /* Only init runs inside the callback of another actor. */
+    return w->actor == a ? w->what : "(init)";
+}
+
 const char *hti_sched_running(char *actor, size_t actor_len)
 {
     const ht_actor *a = hti_thread.actor;
-    const struct hti_worker *w = hti_thread.worker;
     const struct hti_job_owner *owner = hti_thread.job_for;
     char buf[HTI_NAME_BYTES_MAX + 1];
     const char *name = "", *message = "";
 
     if (a != NULL) {
-        name = name_of(a->node, a->self_pid, label_of(a), buf);
-        /* Only init runs inside the callback of another actor. */
-        message = w == NULL ? "" : w->actor == a ? w->what : "(init)";
+        name = label_of(a);
+        if (name[0] == '\0' && can_look_up_names(a->node)) {
+            name = name_of(a->node, a->self_pid, "", buf);
+        }
+        message = message_of(a);
     } else if (owner != NULL) {
-        name = name_of(owner->node, owner->pid, "", buf);
+        if (can_look_up_names(owner->node)) {
+            name = name_of(owner->node, owner->pid, "", buf);
+        }
         message = "(job)";
     }
     (void)hti_utf8_copy(actor, actor_len, name, SIZE_MAX);
     return message;
+}
+
+bool hti_sched_callback(ht_node *node, unsigned index, struct hti_callback *ret)
+{
+    struct hti_worker *w;
+    uint32_t word;
+
+    if (index >= node->workers_count) {
+        return false;
+    }
+    w = &node->workers[index];
+    word = atomic_load_explicit(&w->word, memory_order_relaxed);
+    *ret = (struct hti_callback){.number = word / HTI_CALLBACK};
+    if ((word & HTI_CALLBACK) != 0) {
+        pthread_mutex_lock(&node->handoff_lock);
+        ret->thread = w->thread;
+        pthread_mutex_unlock(&node->handoff_lock);
+    }
+    return true;
 }
 
 /* Asks the thread to check in, and returns whether its callback still runs.  If

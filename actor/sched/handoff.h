@@ -58,6 +58,18 @@ struct hti_worker {
     uint64_t untold_ms; /* the duration that is still to be logged, or 0 */
 };
 
+/* What one of the threads that run schedulers is doing. */
+struct hti_callback {
+    long thread;     /* the thread's id, or 0 if it runs no callback */
+    uint32_t number; /* stays the same for as long as one callback runs */
+};
+
+/* Looks at the thread with this index, from any thread.  Returns false if the
+ * index is beyond the last thread. */
+bool hti_sched_callback(ht_node *node,
+                        unsigned index,
+                        struct hti_callback *ret);
+
 /* If the watchdog has asked, finds out whether this thread has lost its
  * scheduler, and ends the turn. */
 void hti_worker_check(struct hti_worker *worker);

@@ -108,11 +108,11 @@ static ht_err check_open(int fd,
     return HT_OK;
 }
 
-static ht_err open_trusted(const char *path,
-                           enum hti_trusted_kind kind,
-                           int *ret_fd,
-                           char *why,
-                           size_t why_len)
+ht_err hti_trusted_file_open(const char *path,
+                             enum hti_trusted_kind kind,
+                             int *ret_fd,
+                             char *why,
+                             size_t why_len)
 {
     /* O_NONBLOCK, because opening a pipe would block until somebody writes to
      * it. */
@@ -137,7 +137,7 @@ ht_err hti_trusted_file_check(const char *path,
                               size_t why_len)
 {
     int fd = -1;
-    ht_err err = open_trusted(path, kind, &fd, why, why_len);
+    ht_err err = hti_trusted_file_open(path, kind, &fd, why, why_len);
 
     if (err == HT_OK) {
         (void)close(fd);
@@ -197,7 +197,7 @@ ht_err hti_trusted_file_read(const char *path,
                              size_t why_len)
 {
     int fd = -1;
-    ht_err err = open_trusted(path, kind, &fd, why, why_len);
+    ht_err err = hti_trusted_file_open(path, kind, &fd, why, why_len);
 
     if (err == HT_OK) {
         err = read_all(fd, HTI_TRUSTED_PIPE_MS, path, buf, max, ret_len, why,

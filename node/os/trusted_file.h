@@ -37,6 +37,12 @@ HT_MUSTUSE ht_err hti_trusted_file_check(const char *path,
                                          enum hti_trusted_kind kind,
                                          char *why,
                                          size_t why_len);
+/* Checks the file in the same way, and returns it open for reading. */
+HT_MUSTUSE ht_err hti_trusted_file_open(const char *path,
+                                        enum hti_trusted_kind kind,
+                                        int *ret_fd,
+                                        char *why,
+                                        size_t why_len);
 /* Checks the file, and reads all of it into buf.  Returns HT_ECONFIG if it is
  * larger than max.  Use node/os/text_file.h for text. */
 HT_MUSTUSE ht_err hti_trusted_file_read(const char *path,

@@ -15,6 +15,8 @@
 #include "node/run.h"
 #include "node/server/server.h"
 #include "node/start.h"
+#include "node/subprocess/child/child.h"
+#include "node/subprocess/child/tell.h"
 
 /* The node is reported as ready after this time even without its peers, because
  * they may be down, or the store's other members may be waiting for this
@@ -99,6 +101,9 @@ static ht_err start_node(struct hti_program *program)
     err = hti_node_start(&config, &caught, &program->node);
     free(listeners);
     forget(config.cookie_env);
+    if (err == HT_OK && program->is_subprocess) {
+        ht_program_set_log(hti_tell_log);
+    }
     if (err == HT_OK) {
         atomic_store(&program->has_socket, program->socket[0] != '\0');
         hti_server_of(program->node)->unready_in_minority =
@@ -139,6 +144,8 @@ static ht_err start_all(struct hti_program *program)
     }
     if (err == HT_OK) {
         program->ready_by_ms = ht_now_ms(program->node) + READY_MS;
+    } else if (program->node != NULL && program->is_subprocess) {
+        hti_tell_failed(ht_start_error());
     }
     return err;
 }
@@ -327,9 +334,7 @@ static void drain_and_end(struct hti_program *program)
 {
     drain(program);
     end(program);
-    if (program->at->port_file != NULL) {
-        (void)unlink(program->at->port_file);
-    }
+    hti_program_remove_port_file(program);
     hti_program_log(program, HT_LOG_INFO, "HT-NODE-STOPPED", "%s", "");
 }
 
@@ -406,6 +411,7 @@ static ht_err program_init(struct hti_program *program, ht_config_file *file)
         return err;
     }
     program->file = file;
+    program->is_subprocess = hti_child_is_due();
     program->at = ht_config_get(file, &hti_node_part);
     while (hti_config_part(file, parts) != NULL) {
         parts++;

@@ -34,8 +34,11 @@ struct hti_program {
     _Atomic bool has_socket; /* the node has bound it; any thread reads this */
     struct hti_signals *signals; /* NULL after ht_program_start() */
     uint64_t ready_by_ms; /* after this time it waits no longer for its peers */
-    bool announced;       /* it has reported that it is ready */
-    bool fault_logged;    /* it has logged why it is not ready */
+    /* It leaves the admin socket, the port file, ready_fd and the service
+     * manager to its parent. */
+    bool is_subprocess;
+    bool announced;    /* it has reported that it is ready */
+    bool fault_logged; /* it has logged why it is not ready */
 };
 
 /* Implements ht_run().  last, which may be NULL, is called when the node has
@@ -93,6 +96,7 @@ bool hti_program_is_ready(const struct hti_program *program,
  * manager. */
 HT_MUSTUSE ht_err hti_program_tell_ready(struct hti_program *program,
                                          const char *text);
+void hti_program_remove_port_file(const struct hti_program *program);
 /* Sends one or more lines NAME=VALUE to the service manager, if there is one;
  * see sd_notify(3). */
 void hti_program_notify(const struct hti_program *program, const char *lines);

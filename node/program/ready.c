@@ -18,6 +18,7 @@
 #include "node/os/admin_socket.h"
 #include "node/program/program.h"
 #include "node/server/server.h"
+#include "subprocess/uplink.h"
 
 /* ---- the admin socket --------------------------------------------------- */
 
@@ -41,6 +42,9 @@ void hti_program_choose_socket(struct hti_program *program)
     const char *asked = program->at->admin_socket;
     const char *why;
 
+    if (program->is_subprocess) {
+        return;
+    }
     if (asked != NULL) {
         if (strcmp(asked, "none") != 0) {
             (void)hti_absolute(asked, program->socket, sizeof(program->socket));
@@ -124,13 +128,20 @@ static ht_err write_port_file(const struct hti_program *program)
     return err;
 }
 
+void hti_program_remove_port_file(const struct hti_program *program)
+{
+    if (program->at->port_file != NULL && !program->is_subprocess) {
+        (void)unlink(program->at->port_file);
+    }
+}
+
 /* A descriptor that is closed now would be reused for something else; 2 is the
  * log. */
 ht_err hti_program_check_fd(const struct hti_program *program)
 {
     int fd = (int)program->at->ready_fd;
 
-    return fd == 0 ||
+    return fd == 0 || program->is_subprocess ||
                    (fd != STDERR_FILENO && fcntl(fd, F_SETFD, FD_CLOEXEC) == 0)
                ? HT_OK
                : hti_start_fail(HT_ECONFIG,
@@ -196,8 +207,13 @@ void hti_program_notify(const struct hti_program *program, const char *lines)
 
 ht_err hti_program_tell_ready(struct hti_program *program, const char *text)
 {
-    ht_err err = write_port_file(program);
+    ht_err err;
 
+    if (program->is_subprocess) {
+        hti_uplink_ready(program->node);
+        return HT_OK;
+    }
+    err = write_port_file(program);
     if (err != HT_OK) {
         return err;
     }

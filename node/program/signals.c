@@ -93,9 +93,7 @@ static _Noreturn void abort_stop(const struct hti_program *program,
 {
     hti_program_log(program, HT_LOG_WARN, "HT-NODE-ABORTED", "text=\"%s\"",
                     why);
-    if (program->at->port_file != NULL) {
-        (void)unlink(program->at->port_file);
-    }
+    hti_program_remove_port_file(program);
     if (atomic_load(&program->has_socket)) {
         (void)unlink(program->socket);
     }

@@ -97,6 +97,9 @@ ht_connect(ht_node *node, const char *address, const ht_connect_opts *opts)
     struct hti_target target;
     ht_err err;
 
+    if (server->child != NULL) {
+        return HT_OK; /* the parent has the node's links */
+    }
     opts = opts == NULL ? &none : opts;
     err = make_target(server, address, opts, &target);
     if (err != HT_OK) {
@@ -121,6 +124,9 @@ ht_connect_wait(ht_node *node, const char *address, const ht_connect_opts *opts)
         return HT_EINVAL;
     }
     (void)hti_start_fail(HT_OK, "%s", "");
+    if (server->child != NULL) {
+        return HT_OK;
+    }
     opts = opts == NULL ? &none : opts;
     err = make_target(server, address, opts, &target);
     if (err != HT_OK) {
@@ -151,5 +157,7 @@ ht_err ht_disconnect(ht_node *node, const char *peer)
     if (peer == NULL) {
         return HT_EINVAL;
     }
-    return hti_cluster_disconnect(hti_server_of(node)->cluster, peer);
+    return hti_server_of(node)->child != NULL
+               ? HT_OK
+               : hti_cluster_disconnect(hti_server_of(node)->cluster, peer);
 }

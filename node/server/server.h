@@ -22,6 +22,7 @@
 #include "node/loop/threads.h"
 #include "node/tls/tls.h"
 
+struct hti_child;
 struct hti_conn;
 struct hti_dialer;
 struct hti_fault;
@@ -84,7 +85,8 @@ struct hti_server {
     struct hti_epmd *epmd; /* its registration, or NULL */
     struct hti_keyring *peercred;
     struct hti_resolver *resolver;
-    struct hti_otlp *otlp; /* NULL: there is no collector */
+    struct hti_otlp *otlp;   /* NULL: there is no collector */
+    struct hti_child *child; /* NULL unless this process is a subprocess */
     struct hti_unauthenticated unauthenticated;
 
     /* Protects tls, lan, faults and log limits; used with changed. */

@@ -8,6 +8,7 @@
 
 #include <hardtack/args.h>
 #include <hardtack/kv.h>
+#include <hardtack/layer.h>
 
 #include "addons/store/kv/front/front.h"
 #include "addons/store/kv/state/state.h"
@@ -84,6 +85,9 @@ static ht_err start(ht_node *node, const ht_config_file *file, void **ret_part)
     ht_err err = HT_OK;
     ht_ref front;
 
+    if (ht_is_subprocess(node)) {
+        return HT_OK; /* it uses its parent's front */
+    }
     if (config->directory != NULL) {
         err = ht_kv_start(node, config, &kv);
     }

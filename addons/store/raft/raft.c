@@ -231,6 +231,11 @@ ht_err hts_raft_start(ht_node *node,
         hts_raft_set_error("", "a required argument is missing");
         return HT_EINVAL;
     }
+    if (ht_is_subprocess(node)) {
+        hts_raft_set_error("",
+                           "a subprocess cannot run a member; its parent can");
+        return HT_EUNSUPPORTED;
+    }
     raft = calloc(1, sizeof(*raft));
     if (raft == NULL) {
         return HT_ENOMEM;

@@ -1,0 +1,21 @@
+# SPDX-License-Identifier: Apache-2.0
+# What the scenarios of subprocesses run, beside the plugins that mk/programs.mk finds.
+
+.PHONY: restarts
+
+FAULTY := $(BUILD)/tests/system/faulty
+
+tests: $(FAULTY)_program $(addprefix $(BUILD)/tests/system/,origin_plugin.so throwing_plugin.so)
+
+$(FAULTY)_program: $(FAULTY)_program.o $(FAULTY)_plugin.o $(ENTITY_A) $(GW_A) $(RAFT_A) $(LIB_A)
+	$(Q)$(CC) $(SAN) $(LDFLAGS) -o $@ $(LINKED) $(LIBS)
+
+$(BUILD)/tests/system/origin_plugin.so: $(FAULTY)_plugin.o
+	$(Q)$(CC) -shared $(SAN) $(LDFLAGS) $(BESIDE) -o $@ $<
+
+$(BUILD)/tests/system/throwing_plugin.so: tests/system/throwing_plugin.cc | $(PB_ALL)
+	$(Q)mkdir -p $(@D) && $(CXX) -std=c++17 -Wall -Wextra -shared -fPIC $(CPPFLAGS_ALL) $(SAN) $(CFLAGS) -MD -MP -o $@ $<
+
+restarts: all ## 1,000 restarts and 100 upgrades of a subprocess: no descriptor leaks and no call fails
+	$(Q)RESTARTS=1000 python3 tests/system/run.py --build $(BUILD) --suite subprocess restarts_leak_nothing
+	$(Q)UPGRADES=100 python3 tests/system/run.py --build $(BUILD) --suite upgrade upgrades_under_load

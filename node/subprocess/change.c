@@ -1,0 +1,480 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* change.c - replaces the code of a subprocess.  A subprocess has at most one
+ * change at a time, which goes through these stages:
+ *
+ *   reads         A blocking job copies and checks the file.  A rollback has
+ *                 its version already, and skips this.
+ *   starts        A candidate runs the new version beside the serving process.
+ *                 If it ends before it is promoted, nothing has changed.
+ *   on probation  The candidate serves, and the process before it drains.  Only
+ *                 an upgrade has this stage.
+ *   rolls back    The new version has crashed, and the one before restarts.
+ *
+ * Every way out leads through finish(), so no failure can block the next
+ * change. */
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/utf8.h"
+#include "node/subprocess/manager.h"
+
+/* Each process that still drains holds its memory, so upgrades in quick
+ * succession must not pile them up. */
+#define DRAINING_MAX 8
+/* A watched file is read when it has not changed for this long. */
+#define SETTLED_MS 200
+
+/* The blocking job.  It may outlive its change. */
+struct hti_reading {
+    struct hti_subprocess *sub; /* NULL: the change was cancelled */
+    struct hti_version *version;
+    ht_err err;
+    char why[HTI_CODE_WHY_BYTES];
+};
+
+static const struct hti_log *log_of(const struct hti_subprocess *sub)
+{
+    return &sub->manager->server->log;
+}
+
+static const char *hash_of(const struct hti_version *version)
+{
+    return version != NULL ? version->hash : "";
+}
+
+void hti_version_unref(struct hti_version *version)
+{
+    if (version != NULL && --version->refs == 0) {
+        if (version->code.fd >= 0) {
+            (void)close(version->code.fd);
+        }
+        free(version->spec);
+        free(version);
+    }
+}
+
+/* ---- the end of a change ------------------------------------------------ */
+
+static void finish(struct hti_subprocess *sub,
+                   ht_err err,
+                   const char *why,
+                   const struct hti_crash *crash)
+{
+    struct hti_change *change = &sub->change;
+    char text[sizeof(change->request->why)];
+
+    hti_subprocesses_answer(sub, change, err, why, hash_of(sub->present),
+                            crash);
+    if (change->request != NULL) {
+        (void)hti_utf8_format(text, sizeof(text), "%s: %s", sub->name, why);
+        change->request->ref = sub->handle;
+        hti_request_finish(change->request, err, err != HT_OK ? text : "");
+    }
+    if (change->reading != NULL) {
+        change->reading->sub = NULL;
+    }
+    hti_version_unref(change->earlier);
+    memset(change, 0, sizeof(*change));
+    if (sub->present == NULL) {
+        hti_subprocess_stop(sub, why);
+    }
+}
+
+/* The new code has not served. */
+static void fail(struct hti_subprocess *sub,
+                 ht_err err,
+                 const char *why,
+                 const struct hti_crash *crash)
+{
+    if (sub->change.kind == HTI_CHANGE_UPGRADE ||
+        sub->change.kind == HTI_CHANGE_ROLLBACK) {
+        sub->counts.upgrades_failed++;
+        hti_log(log_of(sub), HT_LOG_ERROR, "HT-SUBPROCESS-UPGRADE-FAILED",
+                "name=%s code=%.*s why=\"%s\"", sub->name, HTI_HASH_SHOWN,
+                hash_of(sub->present), why);
+    }
+    finish(sub, err, why, crash);
+}
+
+void hti_change_cancel(struct hti_subprocess *sub, const char *why)
+{
+    if (sub->candidate != NULL) {
+        hti_process_dismiss(sub->candidate);
+        sub->candidate = NULL;
+    }
+    if (sub->change.stage != HTI_CHANGE_NONE) {
+        finish(sub, HT_ECLOSED, why, NULL);
+    }
+}
+
+void hti_change_not_started(struct hti_subprocess *sub,
+                            const struct hti_crash *crash)
+{
+    char why[sizeof(crash->why) + 64];
+    bool is_plain = crash->has_failed || crash->cause == HTI_CAUSE_PROTOCOL ||
+                    crash->cause == HTI_CAUSE_START;
+
+    (void)snprintf(why, sizeof(why), "%s%s",
+                   is_plain ? "" : "before it was ready, it ended with ",
+                   is_plain ? crash->detail : crash->why);
+    fail(sub, HT_EFAILED, why, crash);
+}
+
+/* ---- probation ---------------------------------------------------------- */
+
+bool hti_change_would_roll_back(const struct hti_process *process)
+{
+    const struct hti_subprocess *sub = process->of;
+
+    return process == sub->serving &&
+           sub->change.stage == HTI_CHANGE_ON_PROBATION &&
+           sub->change.no_rollback == NULL;
+}
+
+void hti_change_crashed(struct hti_subprocess *sub,
+                        const struct hti_crash *crash)
+{
+    struct hti_change *change = &sub->change;
+    char why[sizeof(crash->why) + 200];
+
+    if (change->stage != HTI_CHANGE_ON_PROBATION) {
+        return;
+    }
+    if (change->no_rollback != NULL) {
+        (void)snprintf(why, sizeof(why),
+                       "the new code crashed with %s; it stays, because %s",
+                       crash->why, change->no_rollback);
+        fail(sub, HT_EFAILED, why, crash);
+        return;
+    }
+    hti_version_unref(sub->present);
+    sub->present = sub->before;
+    sub->before = change->earlier;
+    change->earlier = NULL;
+    change->stage = HTI_CHANGE_ROLLS_BACK;
+    change->crash = *crash;
+    sub->restart_at_ms = 0;
+    sub->counts.rollbacks++;
+    hti_log(log_of(sub), HT_LOG_ERROR, "HT-SUBPROCESS-ROLLED-BACK",
+            "name=%s code=%.*s why=\"%s\"", sub->name, HTI_HASH_SHOWN,
+            sub->present->hash, crash->why);
+}
+
+void hti_change_restarted(struct hti_subprocess *sub)
+{
+    const struct hti_crash *crash = &sub->change.crash;
+    char why[sizeof(crash->why) + 200];
+
+    if (sub->change.stage == HTI_CHANGE_ROLLS_BACK) {
+        (void)snprintf(why, sizeof(why),
+                       "the new code crashed with %s, and was rolled back%s",
+                       crash->why,
+                       sub->serving != NULL
+                           ? ""
+                           : "; but the code before does not start either");
+        finish(sub, HT_EFAILED, why, crash);
+    }
+}
+
+/* ---- the promotion ------------------------------------------------------ */
+
+/* The actor does nothing.  Its end stops the subprocess. */
+static ht_err spawn_handle(struct hti_subprocess *sub)
+{
+    static const ht_behavior behavior = {.handle = NULL};
+    const ht_actor_spec spec = {.behavior = &behavior, .system = true};
+    ht_monitor_id monitor;
+    ht_err err = ht_spawn(sub->manager->node, &spec, &sub->handle);
+
+    return err == HT_OK ? ht_monitor(sub->manager->self, sub->handle, &monitor)
+                        : err;
+}
+
+static void started(struct hti_subprocess *sub)
+{
+    ht_err err = sub->of_file ? HT_OK : spawn_handle(sub);
+
+    hti_log(log_of(sub), HT_LOG_INFO, "HT-SUBPROCESS-STARTED",
+            "name=%s pid=%ld code=%.*s path=\"%s\"", sub->name,
+            (long)sub->serving->spawned.pid, HTI_HASH_SHOWN, sub->present->hash,
+            hti_spec_path(sub->present->spec));
+    finish(sub, err, ht_strerror(err), NULL);
+    if (err != HT_OK) {
+        hti_subprocess_stop(sub, "");
+    }
+}
+
+/* Makes `version` the present one, and chooses what a rollback returns to.  An
+ * upgrade to the same code, as after a change of a library, keeps the version
+ * before it. */
+static void replace_present(struct hti_subprocess *sub,
+                            struct hti_version *version,
+                            bool may_roll_back)
+{
+    struct hti_change *change = &sub->change;
+    struct hti_version *old = sub->present;
+    bool is_same = strcmp(old->hash, version->hash) == 0 &&
+                   hti_spec_runs_alike(old->spec, version->spec);
+    bool is_lost =
+        old->code.not_kept != NULL && strcmp(old->hash, version->hash) != 0 &&
+        strcmp(hti_spec_path(old->spec), hti_spec_path(version->spec)) == 0;
+
+    sub->present = version;
+    change->no_rollback =
+        !may_roll_back ? "the code before could not read its entities' state"
+        : is_same      ? "the file is the same as before"
+        : is_lost      ? "the node has no copy of the code before"
+                       : NULL;
+    if (!is_same || !may_roll_back) {
+        change->earlier = sub->before;
+        sub->before = change->no_rollback == NULL ? old : NULL;
+    }
+    if (change->no_rollback != NULL) {
+        hti_version_unref(old);
+    }
+}
+
+void hti_change_promoted(struct hti_process *candidate, bool may_roll_back)
+{
+    struct hti_subprocess *sub = candidate->of;
+    struct hti_change *change = &sub->change;
+    const ht_subprocess_spec *spec = sub->spec;
+
+    candidate->version->refs++;
+    if (change->kind == HTI_CHANGE_START) {
+        sub->present = candidate->version;
+        started(sub);
+        return;
+    }
+    replace_present(sub, candidate->version, may_roll_back);
+    hti_backoff_init(&sub->backoff, sub->backoff.min_ms, sub->backoff.max_ms);
+    if (change->kind == HTI_CHANGE_ROLLBACK) {
+        sub->counts.rollbacks++;
+        hti_log(log_of(sub), HT_LOG_WARN, "HT-SUBPROCESS-ROLLED-BACK",
+                "name=%s code=%.*s why=\"an administrator has asked for it\"",
+                sub->name, HTI_HASH_SHOWN, sub->present->hash);
+        finish(sub, HT_OK, "", NULL);
+        return;
+    }
+    sub->counts.upgrades++;
+    hti_log(log_of(sub), HT_LOG_INFO, "HT-SUBPROCESS-UPGRADED",
+            "name=%s code=%.*s before=%.*s pid=%ld", sub->name, HTI_HASH_SHOWN,
+            sub->present->hash, HTI_HASH_SHOWN, change->was,
+            (long)candidate->spawned.pid);
+    change->stage = HTI_CHANGE_ON_PROBATION;
+    change->probation_ms = spec->probation_ms;
+    if (spec->watch || spec->probation_ms == HT_INFINITE) {
+        finish(sub, HT_OK, "", NULL);
+    }
+}
+
+/* ---- the beginning ------------------------------------------------------ */
+
+static void start_candidate(struct hti_subprocess *sub,
+                            struct hti_version *version)
+{
+    struct hti_change *change = &sub->change;
+    char why[128];
+    ht_err err;
+
+    if (change->expected[0] != '\0' &&
+        strcmp(change->expected, version->hash) != 0) {
+        (void)snprintf(why, sizeof(why), "the code is %.*s, and not %.*s",
+                       HTI_HASH_SHOWN, version->hash, HTI_HASH_SHOWN,
+                       change->expected);
+        fail(sub, HT_ECONFIG, why, NULL);
+        return;
+    }
+    change->stage = HTI_CHANGE_STARTS;
+    err = hti_process_start(sub, version, &sub->candidate);
+    if (err != HT_OK) {
+        fail(sub, err, ht_start_error(), NULL);
+    }
+}
+
+static void read_file(void *arg)
+{
+    struct hti_reading *reading = arg;
+    struct hti_version *version = reading->version;
+
+    reading->err = hti_code_read(hti_spec_path(version->spec),
+                                 version->spec->plugin != NULL, &version->code,
+                                 reading->why);
+    if (reading->err == HT_OK) {
+        hti_code_hash(&version->code, version->hash);
+    }
+}
+
+static void reading_free(void *arg)
+{
+    struct hti_reading *reading = arg;
+
+    if (reading != NULL) {
+        hti_version_unref(reading->version);
+        free(reading);
+    }
+}
+
+static void use_reading(struct hti_subprocess *sub, struct hti_reading *reading)
+{
+    const struct hti_version *version = reading->version;
+
+    sub->change.reading = NULL;
+    if (reading->err != HT_OK) {
+        fail(sub, reading->err, reading->why, NULL);
+    } else if (sub->change.kind == HTI_CHANGE_CHECK) {
+        hti_subprocesses_answer(sub, &sub->change, HT_OK, "", version->hash,
+                                NULL);
+        sub->change.call.id = 0;
+        finish(sub, HT_OK, "", NULL);
+    } else {
+        if (version->code.not_kept != NULL && version->spec->plugin != NULL) {
+            hti_log(log_of(sub), HT_LOG_WARN, "HT-PLUGIN-NOT-COPIED",
+                    "path=\"%s\" why=\"%s\"", version->spec->plugin,
+                    version->code.not_kept);
+        }
+        start_candidate(sub, reading->version);
+    }
+}
+
+static void on_read(ht_actor *self, void *arg)
+{
+    struct hti_reading *reading = arg;
+
+    if (reading->sub != NULL) {
+        use_reading(reading->sub, reading);
+    }
+    reading_free(reading);
+    hti_manager_advance(ht_state(self));
+}
+
+static struct hti_reading *reading_new(struct hti_subprocess *sub)
+{
+    struct hti_reading *reading = calloc(1, sizeof(*reading));
+    struct hti_version *version = malloc(sizeof(*version));
+    ht_subprocess_spec *spec = hti_spec_copy(sub->spec);
+
+    if (reading == NULL || version == NULL || spec == NULL) {
+        free(reading);
+        free(version);
+        free(spec);
+        return NULL;
+    }
+    *version = (struct hti_version){.refs = 1, .spec = spec, .code.fd = -1};
+    reading->sub = sub;
+    reading->version = version;
+    return reading;
+}
+
+static void begin_reading(struct hti_subprocess *sub)
+{
+    struct hti_reading *reading = reading_new(sub);
+    ht_err err = reading == NULL ? HT_ENOMEM
+                                 : ht_block(sub->manager->self, read_file,
+                                            on_read, reading_free, reading);
+
+    if (sub->change.kind != HTI_CHANGE_CHECK) {
+        sub->spec_is_new = false;
+        sub->read_stamp = hti_stamp_of(hti_spec_path(sub->spec));
+    }
+    if (err == HT_OK) {
+        sub->change.reading = reading;
+    } else {
+        reading_free(reading);
+        fail(sub, err, ht_strerror(err), NULL);
+    }
+}
+
+/* Returns why no change can begin now, or NULL. */
+static const char *why_busy(const struct hti_subprocess *sub)
+{
+    if (hti_manager_node_ends(sub->manager)) {
+        return "the node stops";
+    }
+    if (sub->change.stage != HTI_CHANGE_NONE) {
+        return sub->change.stage == HTI_CHANGE_ON_PROBATION
+                   ? "the last upgrade is still on probation"
+                   : "another upgrade is under way";
+    }
+    return hti_subprocess_draining(sub) >= DRAINING_MAX
+               ? "too many processes of earlier upgrades still finish their "
+                 "work"
+               : NULL;
+}
+
+void hti_change_begin(struct hti_subprocess *sub,
+                      enum hti_change_kind kind,
+                      const char *expected,
+                      ht_call call,
+                      struct hti_request *request)
+{
+    struct hti_change change = {.stage = HTI_CHANGE_READS,
+                                .kind = kind,
+                                .call = call,
+                                .request = request};
+    const char *busy;
+
+    if (kind == HTI_CHANGE_ROLLBACK && sub->before != NULL &&
+        sub->change.stage == HTI_CHANGE_ON_PROBATION) {
+        finish(sub, HT_ECANCELLED, "an administrator rolls it back", NULL);
+    }
+    hti_utf8_copy_printable(change.expected, sizeof(change.expected), expected,
+                            strlen(expected));
+    (void)snprintf(change.was, sizeof(change.was), "%s", hash_of(sub->present));
+    busy = kind != HTI_CHANGE_START ? why_busy(sub) : NULL;
+    if (busy != NULL || (kind == HTI_CHANGE_ROLLBACK && sub->before == NULL)) {
+        hti_subprocesses_answer(
+            sub, &change, busy != NULL ? HT_EBUSY : HT_ENOENT,
+            busy != NULL ? busy : "there is no code to return to", change.was,
+            NULL);
+        return;
+    }
+    sub->change = change;
+    if (kind == HTI_CHANGE_ROLLBACK) {
+        start_candidate(sub, sub->before);
+    } else {
+        begin_reading(sub);
+    }
+}
+
+/* ---- time --------------------------------------------------------------- */
+
+/* A build may remove the file first, and then write it in many steps. */
+static bool file_is_new(struct hti_subprocess *sub, uint64_t passed_ms)
+{
+    struct hti_stamp stamp = hti_stamp_of(hti_spec_path(sub->spec));
+
+    sub->unchanged_ms = hti_stamp_equal(&stamp, &sub->seen_stamp)
+                            ? sub->unchanged_ms + passed_ms
+                            : 0;
+    sub->seen_stamp = stamp;
+    return stamp.size != 0 && sub->unchanged_ms >= SETTLED_MS &&
+           !hti_stamp_equal(&stamp, &sub->read_stamp);
+}
+
+/* A process that is about to crash has not passed its probation. */
+static void count_probation(struct hti_subprocess *sub, uint64_t passed_ms)
+{
+    if (sub->change.probation_ms > passed_ms) {
+        sub->change.probation_ms -= passed_ms;
+    } else if (sub->serving == NULL ||
+               (sub->serving->dying_ms == 0 && !sub->serving->is_killed)) {
+        finish(sub, HT_OK, "", NULL);
+    }
+}
+
+void hti_change_tick(struct hti_subprocess *sub, uint64_t passed_ms)
+{
+    bool is_due =
+        (sub->spec->watch && file_is_new(sub, passed_ms)) || sub->spec_is_new;
+
+    if (hti_manager_node_ends(sub->manager)) {
+        hti_change_cancel(sub, "the node stops");
+    } else if (sub->change.stage == HTI_CHANGE_ON_PROBATION) {
+        count_probation(sub, passed_ms);
+    } else if (is_due && why_busy(sub) == NULL) {
+        hti_change_begin(sub, HTI_CHANGE_UPGRADE, "", (ht_call){0}, NULL);
+    }
+}

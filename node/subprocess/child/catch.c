@@ -1,0 +1,257 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "node/subprocess/child/catch.h"
+
+#include <dlfcn.h>
+#include <pthread.h>
+#include <signal.h>
+#include <stdatomic.h>
+#include <string.h>
+#include <sys/syscall.h>
+#include <ucontext.h>
+#include <unistd.h>
+
+#if __has_include(<execinfo.h>)
+#include <execinfo.h>
+#else
+#define backtrace(frames, count) ((void)(frames), 0)
+#endif
+
+#define FRAMES_MAX 32
+/* The frames of this file's functions are among the first of a backtrace. */
+#define OWN_FRAMES_MAX 6
+#define REPORT_S       5
+#define COUNT(array)   (sizeof(array) / sizeof((array)[0]))
+
+static const int faults[] = {SIGSEGV, SIGBUS, SIGFPE, SIGILL, SIGABRT, SIGTRAP};
+
+static _Atomic(const struct hti_crash_sink *) the_sink;
+static struct sigaction actions_before[COUNT(faults)];
+static _Atomic pid_t owner;
+static _Atomic long crashed_thread; /* 0: none has crashed */
+static _Atomic int crash_signal;
+
+const char *hti_signal_name(int number)
+{
+#define NAMED(signal) [signal] = #signal
+    static const char *const names[] = {
+        NAMED(SIGHUP),  NAMED(SIGINT),  NAMED(SIGQUIT), NAMED(SIGILL),
+        NAMED(SIGTRAP), NAMED(SIGABRT), NAMED(SIGBUS),  NAMED(SIGFPE),
+        NAMED(SIGKILL), NAMED(SIGUSR1), NAMED(SIGSEGV), NAMED(SIGUSR2),
+        NAMED(SIGPIPE), NAMED(SIGALRM), NAMED(SIGTERM), NAMED(SIGXCPU),
+        NAMED(SIGXFSZ), NAMED(SIGPROF), NAMED(SIGIO),   NAMED(SIGSYS)};
+
+    return (size_t)number < COUNT(names) && names[number] != NULL
+               ? names[number]
+               : "a signal";
+}
+
+/* ---- the registers ------------------------------------------------------ */
+
+#if defined(__x86_64__)
+static uintptr_t program_counter(const ucontext_t *context)
+{
+    return (uintptr_t)context->uc_mcontext.gregs[REG_RIP];
+}
+
+/* Changes the registers as if the called function had returned. */
+static void undo_call(ucontext_t *context)
+{
+    greg_t *registers = context->uc_mcontext.gregs;
+
+    registers[REG_RIP] = *(const greg_t *)registers[REG_RSP] - 1;
+    registers[REG_RSP] += (greg_t)sizeof(greg_t);
+}
+#elif defined(__aarch64__)
+static uintptr_t program_counter(const ucontext_t *context)
+{
+    return context->uc_mcontext.pc;
+}
+
+static void undo_call(ucontext_t *context)
+{
+    context->uc_mcontext.pc = context->uc_mcontext.regs[30] - 4;
+}
+#else
+static uintptr_t program_counter(const ucontext_t *context)
+{
+    (void)context;
+    return UINTPTR_MAX;
+}
+
+static void undo_call(ucontext_t *context)
+{
+    (void)context;
+}
+#endif
+
+/* ---- the report --------------------------------------------------------- */
+
+/* Reports the frames from the one whose address is `from`. */
+static void report_frames(const struct hti_crash_sink *sink, uintptr_t from)
+{
+    void *frames[FRAMES_MAX];
+    int count = backtrace(frames, FRAMES_MAX), first = 0;
+
+    for (int i = 0; i < count && i < OWN_FRAMES_MAX; i++) {
+        first = first == 0 && (uintptr_t)frames[i] == from ? i : first;
+    }
+    for (int i = first; i < count; i++) {
+        struct hti_symbol symbol;
+
+        /* A return address may lie behind the end of its function. */
+        hti_symbol_find((uintptr_t)frames[i] - (i > first), &symbol);
+        sink->frame(i - first, &symbol);
+    }
+    if (sink->end != NULL) {
+        sink->end();
+    }
+}
+
+/* After a call through a bad pointer, the unwinder would find no code at the
+ * program counter.  So the backtrace then begins at the caller. */
+static void report_fault(const struct hti_crash_sink *sink,
+                         const siginfo_t *info,
+                         ucontext_t *context)
+{
+    const void *address = info->si_addr;
+    const mcontext_t registers = context->uc_mcontext;
+    bool has_address = info->si_code > 0;
+
+    sink->begin(info->si_signo, has_address ? &address : NULL);
+    if (info->si_signo == SIGSEGV && has_address &&
+        (uintptr_t)address == program_counter(context)) {
+        undo_call(context);
+    }
+    report_frames(sink, program_counter(context));
+    context->uc_mcontext = registers;
+}
+
+/* Returns whether this is the first report.  Another thread than the first
+ * never returns, because the first one ends the process. */
+static bool is_first(void)
+{
+    long thread = syscall(SYS_gettid), first = 0;
+
+    if (atomic_compare_exchange_strong(&crashed_thread, &first, thread)) {
+        return true;
+    }
+    while (first != thread) {
+        (void)pause();
+    }
+    return false;
+}
+
+void hti_crashes_report_exit(void)
+{
+    const struct hti_crash_sink *sink = the_sink;
+
+    if (sink != NULL && getpid() == owner && is_first()) {
+        sink->begin(0, NULL);
+        report_frames(sink, (uintptr_t)__builtin_return_address(0));
+    }
+}
+
+/* ---- the handlers ------------------------------------------------------- */
+
+static void unblock(int number)
+{
+    sigset_t set;
+
+    (void)sigemptyset(&set);
+    (void)sigaddset(&set, number);
+    (void)pthread_sigmask(SIG_UNBLOCK, &set, NULL);
+}
+
+static _Noreturn void die(int number)
+{
+    (void)signal(number, SIG_DFL);
+    unblock(number);
+    (void)raise(number);
+    /* The first process of a container ignores the signals that it raises. */
+    _exit(128 + number);
+}
+
+static void on_alarm(int number)
+{
+    (void)number;
+    die(crash_signal);
+}
+
+/* A sanitizer's handler prints its own report, and does not return. */
+static void run_sanitizer(int number, siginfo_t *info, void *context)
+{
+    for (size_t i = 0; i < COUNT(faults); i++) {
+        const struct sigaction *before = &actions_before[i];
+
+        if (faults[i] == number && before->sa_handler != SIG_DFL &&
+            (before->sa_flags & SA_SIGINFO) != 0) {
+            before->sa_sigaction(number, info, context);
+        }
+    }
+}
+
+static void on_fault(int number, siginfo_t *info, void *context)
+{
+    const struct hti_crash_sink *sink = the_sink;
+
+    if (sink == NULL || getpid() != owner) {
+        die(number);
+    }
+    if (!is_first()) {
+        die(crash_signal != 0 ? crash_signal : number);
+    }
+    crash_signal = number;
+    (void)signal(SIGALRM, on_alarm);
+    unblock(SIGALRM);
+    (void)alarm(REPORT_S);
+    report_fault(sink, info, context);
+    (void)alarm(0);
+    run_sanitizer(number, info, context);
+    die(number);
+}
+
+/* The calling thread starts the program's code, but was not made by
+ * hti_thread_start().  So it needs a stack for signals too. */
+static void set_signal_stack(bool on)
+{
+    static char room[64 * 1024];
+    stack_t now;
+
+    if (sigaltstack(NULL, &now) != 0) {
+        return;
+    }
+    if (on && (now.ss_flags & SS_DISABLE) != 0) {
+        (void)sigaltstack(&(stack_t){.ss_sp = room, .ss_size = sizeof(room)},
+                          NULL);
+    } else if (!on && now.ss_sp == room) {
+        (void)sigaltstack(&(stack_t){.ss_flags = SS_DISABLE}, NULL);
+    }
+}
+
+void hti_crashes_catch(const struct hti_crash_sink *sink)
+{
+    const struct sigaction ours = {.sa_sigaction = on_fault,
+                                   .sa_flags = SA_SIGINFO | SA_ONSTACK};
+    bool replaces =
+        sink != NULL && sink->with_sanitizers &&
+        dlsym(RTLD_DEFAULT, "__sanitizer_set_death_callback") != NULL;
+    void *frame;
+
+    /* The first backtrace loads a library, which a handler must not do. */
+    (void)backtrace(&frame, 1);
+    set_signal_stack(sink != NULL);
+    owner = getpid();
+    the_sink = sink;
+    for (size_t i = 0; i < COUNT(faults); i++) {
+        struct sigaction now;
+
+        (void)sigaction(faults[i], NULL, &now);
+        if (now.sa_sigaction == on_fault) {
+            if (sink == NULL) {
+                (void)sigaction(faults[i], &actions_before[i], NULL);
+            }
+        } else if (sink != NULL && (now.sa_handler == SIG_DFL || replaces)) {
+            (void)sigaction(faults[i], &ours, &actions_before[i]);
+        }
+    }
+}

@@ -1,0 +1,232 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "node/subprocess/child/child.h"
+
+#include <fcntl.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/prctl.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "node/os/socket.h"
+#include "node/relay/join.h"
+#include "node/subprocess/child/guard.h"
+#include "node/subprocess/child/tell.h"
+
+#define FLUSH_MS 2000
+
+bool hti_child_is_due(void)
+{
+    return getenv(HTI_PARENT_FD_VARIABLE) != NULL;
+}
+
+/* ---- the process -------------------------------------------------------- */
+
+static bool is_of_type(int fd, mode_t type)
+{
+    struct stat st;
+
+    return fstat(fd, &st) == 0 && (st.st_mode & S_IFMT) == type;
+}
+
+/* Programs that this one starts must not take themselves for the subprocess. */
+static ht_err take_descriptors(void)
+{
+    const char *value = getenv(HTI_PARENT_FD_VARIABLE);
+    bool are_there = value != NULL && strtol(value, NULL, 10) == HTI_FD_LINK &&
+                     is_of_type(HTI_FD_LINK, S_IFSOCK) &&
+                     is_of_type(HTI_FD_REPORTS, S_IFIFO);
+
+    (void)unsetenv(HTI_PARENT_FD_VARIABLE);
+    if (!are_there) {
+        return hti_start_fail(HT_ECONFIG,
+                              "%s is set, but descriptors %d to %d are not "
+                              "those of a parent node; a wrapper must leave "
+                              "them open",
+                              HTI_PARENT_FD_VARIABLE, HTI_FD_LINK, HTI_FD_CODE);
+    }
+    for (int fd = HTI_FD_LINK; fd < HTI_FD_END; fd++) {
+        (void)fcntl(fd, F_SETFD, FD_CLOEXEC);
+    }
+    (void)hti_fd_mark(HTI_FD_LINK);
+    return HT_OK;
+}
+
+/* When the machine runs out of memory, the kernel should end this process
+ * rather than its parent.  Without privileges the score can only be raised. */
+static void raise_oom_score(void)
+{
+    int fd = open("/proc/self/oom_score_adj", O_WRONLY | O_CLOEXEC);
+
+    if (fd >= 0) {
+        (void)!write(fd, "1000", 4);
+        (void)close(fd);
+    }
+}
+
+/* ---- the configuration -------------------------------------------------- */
+
+static bool read_birth(struct hti_child *child, ht_bytes bytes)
+{
+    const char *at = bytes.data, *end = at + bytes.len;
+
+    if (bytes.len <= sizeof(child->birth) || end[-1] != '\0') {
+        return false;
+    }
+    memcpy(&child->birth, at, sizeof(child->birth));
+    if (child->birth.size < sizeof(child->birth) ||
+        child->birth.size >= bytes.len) {
+        return false;
+    }
+    at += child->birth.size;
+    for (size_t i = 0; i < HTI_BIRTH_TEXTS; i++) {
+        child->texts[i] = at < end ? at : "";
+        at += at < end ? strlen(at) + 1 : 0;
+    }
+    return true;
+}
+
+/* The program chooses its threads and its limits.  What it leaves open is as in
+ * the parent, and so is everything that other nodes can see. */
+static void make_config(struct hti_child *child, const ht_config *given)
+{
+#define EITHER(member)                                                         \
+    .member = given->member != 0 ? given->member : birth->member
+    const struct hti_birth *birth = &child->birth;
+    const char *zone = child->texts[HTI_BIRTH_ZONE];
+    char *at;
+
+    (void)snprintf(child->name, sizeof(child->name), "%s",
+                   child->parent->node_name);
+    at = strchr(child->name, '@');
+    if (at != NULL) {
+        *at = '\0';
+    }
+    child->config = (ht_config){
+        .name = child->name,
+        .hostname = at != NULL ? at + 1 : NULL,
+        .zone = zone[0] != '\0' ? zone : NULL,
+        .single_threaded = given->single_threaded,
+        .inherit_signal_mask = given->inherit_signal_mask,
+        .threads = given->threads != 0 || given->single_threaded
+                       ? given->threads
+                       : birth->threads,
+        EITHER(pool_threads),
+        EITHER(spin_us),
+        EITHER(mailbox_messages_max),
+        EITHER(mailbox_bytes_max),
+        EITHER(outbox_bytes_max),
+        EITHER(calls_max),
+        .drain_ms = birth->drain_ms,
+        .frame_bytes_max = birth->frame_bytes_max,
+        .message_bytes_max = birth->message_bytes_max,
+        .log = hti_tell_log,
+        .log_level = HT_LOG_DEBUG, /* hti_tell_log() applies the level */
+    };
+}
+
+static ht_err meet(struct hti_child *child, const ht_config *given)
+{
+    ht_err err = hti_parent_meet(HTI_FD_LINK, &child->parent);
+
+    if (err == HT_OK && !read_birth(child, child->parent->settings)) {
+        err = HT_EPROTO;
+    }
+    if (err != HT_OK) {
+        return hti_start_fail(err, "cannot join the parent node: %s",
+                              err == HT_EPROTO
+                                  ? "its release of Hardtack does not fit ours"
+                                  : ht_strerror(err));
+    }
+    /* The kernel has named the process after the descriptor that it ran. */
+    (void)prctl(PR_SET_NAME, child->parent->subprocess);
+    hti_tell_set_log_level(child->birth.log_level);
+    make_config(child, given);
+    return HT_OK;
+}
+
+ht_err hti_child_meet(const ht_config *given, struct hti_child **ret_child)
+{
+    static atomic_flag is_taken = ATOMIC_FLAG_INIT;
+    struct hti_child *child;
+    ht_err err;
+
+    *ret_child = NULL;
+    if (!hti_child_is_due() || atomic_flag_test_and_set(&is_taken)) {
+        return HT_OK;
+    }
+    err = take_descriptors();
+    if (err != HT_OK) {
+        return err;
+    }
+    hti_tell_joined();
+    raise_oom_score();
+    child = calloc(1, sizeof(*child));
+    err = child != NULL ? meet(child, given) : HT_ENOMEM;
+    if (err != HT_OK) {
+        hti_tell_failed(ht_start_error());
+        hti_child_free(child);
+        return err;
+    }
+    *ret_child = child;
+    return HT_OK;
+}
+
+/* ---- the node ----------------------------------------------------------- */
+
+static void on_record(void *arg, uint32_t kind, ht_bytes data)
+{
+    (void)arg;
+    if (kind == HTI_RECORD_LOG_LEVEL && data.len == 1) {
+        hti_tell_set_log_level(*(const uint8_t *)data.data);
+    }
+}
+
+static void on_lost(void *arg)
+{
+    (void)arg;
+    hti_tell_failed("its connection to the node was closed");
+    _exit(EXIT_FAILURE);
+}
+
+ht_err hti_child_join(struct hti_child *child, struct hti_server *server)
+{
+    static const struct hti_uplink_ops ops = {.record = on_record,
+                                              .lost = on_lost};
+    ht_err err = hti_guard_start(server, &child->birth, &child->guard);
+
+    return err == HT_OK ? hti_parent_join(child->parent, server, &ops, child)
+                        : err;
+}
+
+void hti_child_leave(struct hti_child *child)
+{
+    if (child != NULL) {
+        hti_parent_flush(child->parent, FLUSH_MS);
+    }
+}
+
+void hti_child_stop(struct hti_child *child)
+{
+    if (child != NULL) {
+        hti_guard_stop(child->guard);
+    }
+}
+
+void hti_child_close(struct hti_child *child)
+{
+    if (child != NULL) {
+        hti_parent_free(child->parent);
+        child->parent = NULL;
+    }
+}
+
+void hti_child_free(struct hti_child *child)
+{
+    if (child != NULL) {
+        hti_child_close(child);
+        hti_guard_free(child->guard);
+        free(child);
+    }
+}

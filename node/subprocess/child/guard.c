@@ -1,0 +1,241 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* guard.c - ends a subprocess whose callback runs too long or whose memory
+ * grows too large.
+ *
+ * The guard adds up the time between its own looks, and counts at most a few
+ * periods for each.  So a callback is not blamed for the time in which the
+ * whole process was stopped or the machine slept. */
+#include "node/subprocess/child/guard.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+
+#include "actor/sched/handoff.h"
+#include "base/clock.h"
+#include "base/container.h"
+#include "base/thread.h"
+#include "node/subprocess/child/status.h"
+#include "node/subprocess/child/tell.h"
+
+#define LOOK_MS     50
+#define LOOK_MS_MAX (4 * LOOK_MS)
+/* Above the memory limit, a second look comes this soon. */
+#define RECHECK_MS 10
+#define BEAT_MS    250
+#define METRICS_MS 1000
+
+struct seen {
+    struct hti_callback callback;
+    uint64_t ran_ms;
+};
+
+struct hti_guard {
+    struct hti_server *server;
+    const struct hti_birth *birth;
+    pthread_t threads[2];
+    unsigned threads_count;
+    pthread_mutex_t lock;
+    pthread_cond_t ended;
+    bool ends; /* under the lock */
+
+    /* A single-threaded node does not publish its callbacks.  The guard posts a
+     * task to its loop instead, and sees how long that waits. */
+    struct hti_task probe;
+    _Atomic bool probe_waits;
+    long driver; /* the thread that has started the node */
+
+    uint64_t looked_ms;
+    struct seen seen[]; /* one for each thread that runs callbacks */
+};
+
+/* Returns false when the threads must end. */
+static bool rest(struct hti_guard *guard, uint32_t ms)
+{
+    struct timespec end = hti_cond_end(ms);
+    bool ends;
+
+    pthread_mutex_lock(&guard->lock);
+    while (!guard->ends && pthread_cond_timedwait(&guard->ended, &guard->lock,
+                                                  &end) != ETIMEDOUT) {
+    }
+    ends = guard->ends;
+    pthread_mutex_unlock(&guard->lock);
+    return !ends;
+}
+
+/* ---- looking ------------------------------------------------------------ */
+
+static void on_probe(struct hti_task *task)
+{
+    HTI_CONTAINER(task, struct hti_guard, probe)->probe_waits = false;
+}
+
+static struct seen *look_at_driver(struct hti_guard *guard, uint64_t passed_ms)
+{
+    struct seen *seen = &guard->seen[0];
+
+    if (atomic_exchange(&guard->probe_waits, true)) {
+        seen->ran_ms += passed_ms;
+    } else {
+        *seen = (struct seen){.callback = {.thread = guard->driver}};
+        hti_loop_post(&guard->server->loops[0], &guard->probe);
+    }
+    return seen;
+}
+
+/* Returns the thread whose callback has run longest.  Its ran_ms is 0 unless
+ * the same callback was running at the last look too. */
+static struct seen *look(struct hti_guard *guard)
+{
+    uint64_t now_ms = hti_clock_ns() / 1000000;
+    uint64_t passed_ms = now_ms - guard->looked_ms;
+    struct seen *longest = &guard->seen[0];
+    struct hti_callback now;
+
+    passed_ms = passed_ms < LOOK_MS_MAX ? passed_ms : LOOK_MS_MAX;
+    guard->looked_ms = now_ms;
+    if (guard->server->settings->c.single_threaded) {
+        return look_at_driver(guard, passed_ms);
+    }
+    for (unsigned i = 0; hti_sched_callback(guard->server->node, i, &now);
+         i++) {
+        struct seen *seen = &guard->seen[i];
+        bool is_same = now.thread != 0 && now.number == seen->callback.number;
+
+        *seen = (struct seen){now, is_same ? seen->ran_ms + passed_ms : 0};
+        longest = seen->ran_ms > longest->ran_ms ? seen : longest;
+    }
+    return longest;
+}
+
+/* The guilty thread gets the signal, so that the backtrace shows what it does.
+ * If a handler of the program swallows it, the parent kills the process. */
+static void end_process(enum hti_cause cause, const struct seen *guilty)
+{
+    hti_tell_cause(cause, guilty->ran_ms != 0);
+    if (guilty->ran_ms != 0) {
+        (void)syscall(SYS_tgkill, getpid(), guilty->callback.thread, SIGABRT);
+    } else {
+        (void)kill(getpid(), SIGKILL);
+    }
+}
+
+/* Returns false once the process has been told to end. */
+static bool check(struct hti_guard *guard)
+{
+    const struct hti_birth *birth = guard->birth;
+    struct seen *longest = look(guard);
+    bool is_late = birth->watchdog_ms != HT_INFINITE &&
+                   longest->ran_ms >= birth->watchdog_ms;
+    bool is_large = birth->memory_bytes != 0 &&
+                    hti_status_resident_bytes(getpid()) > birth->memory_bytes;
+
+    if (!is_late && !is_large) {
+        return true;
+    }
+    if (hti_status_has_debugger(getpid())) {
+        longest->ran_ms = 0;
+        return true;
+    }
+    if (longest->ran_ms == 0 && rest(guard, RECHECK_MS)) {
+        longest = look(guard);
+    }
+    end_process(is_late ? HTI_CAUSE_WATCHDOG : HTI_CAUSE_MEMORY, longest);
+    return false;
+}
+
+/* ---- the threads -------------------------------------------------------- */
+
+/* The lifeline ends this process with its parent, unless a child of the
+ * parent's fork() has inherited the other end. */
+static void beat(struct hti_guard *guard)
+{
+    if (kill((pid_t)guard->birth->parent_pid, 0) != 0 && errno == ESRCH) {
+        (void)kill(0, SIGKILL);
+    }
+    hti_tell_beat(guard->server->node);
+}
+
+static void *guard_main(void *arg)
+{
+    struct hti_guard *guard = arg;
+    uint32_t beat_ms = guard->birth->heartbeat_ms;
+    uint64_t beaten_ms = 0;
+
+    pthread_setname_np(pthread_self(), "ht-guard");
+    beat_ms = beat_ms < BEAT_MS ? beat_ms : BEAT_MS;
+    while (rest(guard, LOOK_MS) && check(guard)) {
+        if (guard->looked_ms - beaten_ms >= beat_ms) {
+            beaten_ms = guard->looked_ms;
+            beat(guard);
+        }
+    }
+    return NULL;
+}
+
+static void *metrics_main(void *arg)
+{
+    struct hti_guard *guard = arg;
+
+    pthread_setname_np(pthread_self(), "ht-metrics");
+    for (uint32_t ms = BEAT_MS; rest(guard, ms); ms = METRICS_MS) {
+        hti_tell_metrics(guard->server->node);
+    }
+    return NULL;
+}
+
+ht_err hti_guard_start(struct hti_server *server,
+                       const struct hti_birth *birth,
+                       struct hti_guard **ret_guard)
+{
+    static void *(*const mains[])(void *) = {guard_main, metrics_main};
+    struct hti_guard *guard =
+        calloc(1, sizeof(*guard) + HTI_THREADS_MAX(server->settings->scheds) *
+                                       sizeof(guard->seen[0]));
+
+    if (guard == NULL) {
+        return HT_ENOMEM;
+    }
+    guard->server = server;
+    guard->birth = birth;
+    guard->probe.run = on_probe;
+    guard->driver = syscall(SYS_gettid);
+    pthread_mutex_init(&guard->lock, NULL);
+    hti_cond_init(&guard->ended);
+    *ret_guard = guard;
+    for (size_t i = 0; i < sizeof(mains) / sizeof(mains[0]); i++) {
+        int code = hti_thread_start(&guard->threads[i], NULL, mains[i], guard);
+
+        if (code != 0) {
+            return hti_start_fail(HT_EIO, "cannot make a thread: %s",
+                                  hti_thread_error(code));
+        }
+        guard->threads_count++;
+    }
+    return HT_OK;
+}
+
+void hti_guard_stop(struct hti_guard *guard)
+{
+    if (guard == NULL) {
+        return;
+    }
+    pthread_mutex_lock(&guard->lock);
+    guard->ends = true;
+    pthread_cond_broadcast(&guard->ended);
+    pthread_mutex_unlock(&guard->lock);
+    while (guard->threads_count > 0) {
+        pthread_join(guard->threads[--guard->threads_count], NULL);
+    }
+}
+
+void hti_guard_free(struct hti_guard *guard)
+{
+    if (guard != NULL) {
+        pthread_cond_destroy(&guard->ended);
+        pthread_mutex_destroy(&guard->lock);
+        free(guard);
+    }
+}

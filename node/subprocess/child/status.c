@@ -1,0 +1,41 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "node/subprocess/child/status.h"
+
+#include <fcntl.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+/* Returns the number after `before` in a file of the process.  It allocates
+ * nothing, because a callback that hangs may hold a lock of malloc(). */
+static uint64_t number_in(pid_t pid, const char *file, const char *before)
+{
+    char path[64], text[4096] = "";
+    const char *found;
+    int fd;
+
+    (void)snprintf(path, sizeof(path), "/proc/%ld/%s", (long)pid, file);
+    fd = open(path, O_RDONLY | O_CLOEXEC);
+    if (fd < 0) {
+        return 0;
+    }
+    found = read(fd, text, sizeof(text) - 1) > 0 ? strstr(text, before) : NULL;
+    (void)close(fd);
+    return found != NULL ? strtoull(found + strlen(before), NULL, 10) : 0;
+}
+
+uint64_t hti_status_resident_bytes(pid_t pid)
+{
+    return number_in(pid, "statm", " ") * (uint64_t)sysconf(_SC_PAGESIZE);
+}
+
+bool hti_status_has_debugger(pid_t pid)
+{
+    return number_in(pid, "status", "\nTracerPid:") != 0;
+}
+
+bool hti_status_dumps_core(pid_t pid)
+{
+    return number_in(pid, "status", "\nCoreDumping:") != 0;
+}

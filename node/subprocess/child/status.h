@@ -1,0 +1,15 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* status.h - reads the state of a process from /proc.  Each function returns 0
+ * or false if the state cannot be read.  Thread: any. */
+#ifndef HTI_NODE_SUBPROCESS_CHILD_STATUS_H
+#define HTI_NODE_SUBPROCESS_CHILD_STATUS_H
+
+#include <stdbool.h>
+#include <stdint.h>
+#include <sys/types.h>
+
+uint64_t hti_status_resident_bytes(pid_t pid);
+bool hti_status_has_debugger(pid_t pid);
+bool hti_status_dumps_core(pid_t pid);
+
+#endif /* HTI_NODE_SUBPROCESS_CHILD_STATUS_H */

@@ -1,0 +1,159 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "node/subprocess/crash.h"
+
+#include <inttypes.h>
+#include <signal.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/setting.h"
+#include "base/utf8.h"
+#include "node/subprocess/child/catch.h"
+
+#define COPY(to, from)                                                         \
+    hti_utf8_copy_printable(to, sizeof(to), from, strlen(from))
+
+const char *hti_cause_name(enum hti_cause cause)
+{
+    static const char *const names[] = {
+        [HTI_CAUSE_SIGNAL] = "signal",     [HTI_CAUSE_WATCHDOG] = "watchdog",
+        [HTI_CAUSE_MEMORY] = "memory",     [HTI_CAUSE_EXCEPTION] = "exception",
+        [HTI_CAUSE_EXIT] = "exit",         [HTI_CAUSE_SILENCE] = "silence",
+        [HTI_CAUSE_PROTOCOL] = "protocol", [HTI_CAUSE_START] = "start"};
+
+    return names[cause];
+}
+
+const char *hti_time_text(uint32_t ms, char buf[32])
+{
+    return hti_setting_print(&(ht_setting){.type = HT_SETTING_MS}, ms, buf, 32);
+}
+
+void hti_crash_set_cause(struct hti_crash *crash,
+                         enum hti_cause cause,
+                         const char *detail)
+{
+    if (crash->cause == HTI_CAUSE_SIGNAL && !crash->has_report) {
+        crash->cause = cause;
+        COPY(crash->detail, detail);
+    }
+}
+
+/* The frames inside of these functions say nothing about the bug, and would use
+ * up the room. */
+static void take_frame(struct hti_crash *crash, const struct hti_report *report)
+{
+    const char *function = report->texts[0];
+    const char *slash = strrchr(report->texts[1], '/');
+    bool throws =
+        hti_word("__cxa_throw __cxa_rethrow", function, strlen(function)) != 0;
+    char text[300];
+    size_t len;
+
+    if (throws && crash->cause == HTI_CAUSE_SIGNAL &&
+        strncmp(crash->backtrace, "abort ", 6) == 0) {
+        crash->cause = HTI_CAUSE_EXCEPTION;
+    }
+    if (throws || hti_word("abort exit", function, strlen(function)) != 0) {
+        crash->backtrace[0] = '\0';
+    }
+    len = strlen(crash->backtrace);
+    (void)snprintf(text, sizeof(text), "%s%.160s (%.80s+0x%" PRIx64 ")",
+                   len > 0 ? " < " : "", function[0] != '\0' ? function : "?",
+                   slash != NULL ? slash + 1 : report->texts[1],
+                   report->numbers[0]);
+    if (len + strlen(text) < sizeof(crash->backtrace)) {
+        hti_utf8_copy_printable(crash->backtrace + len,
+                                sizeof(crash->backtrace) - len, text,
+                                strlen(text));
+    }
+}
+
+void hti_crash_take(struct hti_crash *crash, const struct hti_report *report)
+{
+    uint64_t first = report->numbers[0];
+
+    if (report->kind == HTI_REPORT_FAILED && !crash->has_failed &&
+        crash->cause == HTI_CAUSE_SIGNAL) {
+        crash->has_failed = true;
+        COPY(crash->detail, report->texts[0]);
+    } else if (report->kind == HTI_REPORT_CAUSE &&
+               (first == HTI_CAUSE_WATCHDOG || first == HTI_CAUSE_MEMORY)) {
+        hti_crash_set_cause(crash, (enum hti_cause)first, "");
+    } else if (report->kind == HTI_REPORT_CRASH && !crash->has_report) {
+        crash->has_report = true;
+        memcpy(crash->numbers, report->numbers, sizeof(crash->numbers));
+        COPY(crash->actor, report->texts[0]);
+        COPY(crash->method, report->texts[1]);
+    } else if (report->kind == HTI_REPORT_FRAME && crash->has_report) {
+        take_frame(crash, report);
+    }
+}
+
+static void explain_cause(struct hti_crash *crash,
+                          const ht_subprocess_spec *spec)
+{
+    char limit[32];
+
+    if (crash->cause == HTI_CAUSE_WATCHDOG) {
+        (void)snprintf(crash->detail, sizeof(crash->detail),
+                       "a callback ran for longer than %s",
+                       hti_time_text(spec->watchdog_ms, limit));
+    } else if (crash->cause == HTI_CAUSE_MEMORY) {
+        (void)snprintf(
+            crash->detail, sizeof(crash->detail),
+            "it used more than %s of memory",
+            hti_setting_print(&(ht_setting){.type = HT_SETTING_BYTES64},
+                              spec->memory_bytes, limit, sizeof(limit)));
+    } else if (crash->cause == HTI_CAUSE_EXCEPTION) {
+        COPY(crash->detail, "an uncaught exception");
+    }
+}
+
+static void describe(struct hti_crash *crash)
+{
+    bool has_detail = crash->detail[0] != '\0';
+    char how[32];
+
+    if (crash->signal != 0) {
+        COPY(how, hti_signal_name(crash->signal));
+    } else {
+        (void)snprintf(how, sizeof(how), "exit status %d", crash->status);
+    }
+    (void)hti_utf8_format(
+        crash->why, sizeof(crash->why), "%s%s%s%s%s%s%s%s", how,
+        has_detail ? " (" : "", crash->detail, has_detail ? ")" : "",
+        crash->actor[0] != '\0' ? " in " : "", crash->actor,
+        crash->method[0] != '\0' ? ", method " : "", crash->method);
+}
+
+/* The report counts for more than the exit status, because a sanitizer exits
+ * after a fault, and a process that hangs in its report is killed. */
+void hti_crash_judge(struct hti_crash *crash,
+                     const ht_subprocess_spec *spec,
+                     int signal,
+                     int status)
+{
+    uint64_t reported = crash->numbers[HTI_CRASH_SIGNAL];
+
+    crash->signal = reported != 0 && reported < NSIG ? (int)reported : signal;
+    crash->status = crash->signal == 0 ? status : 0;
+    if (crash->cause == HTI_CAUSE_SIGNAL &&
+        (crash->signal == 0 || (crash->has_report && reported == 0))) {
+        crash->cause = HTI_CAUSE_EXIT;
+    }
+    if (crash->numbers[HTI_CRASH_HAS_ADDRESS] != 0) {
+        (void)snprintf(crash->address, sizeof(crash->address), "0x%" PRIx64,
+                       crash->numbers[HTI_CRASH_ADDRESS]);
+    }
+    explain_cause(crash, spec);
+    describe(crash);
+}
+
+/* Callbacks for other things have names in parentheses, such as "(init)". */
+bool hti_crash_blames_message(const struct hti_crash *crash)
+{
+    return crash->numbers[HTI_CRASH_IS_ENTITY] != 0 ||
+           crash->numbers[HTI_CRASH_CALL] != 0 ||
+           (crash->numbers[HTI_CRASH_PID] != 0 && crash->method[0] != '(');
+}

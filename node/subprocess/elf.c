@@ -1,0 +1,147 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "node/subprocess/elf.h"
+
+#include <link.h>
+#include <stdbool.h>
+#include <string.h>
+#include <unistd.h>
+
+#define SEGMENTS_MAX 64
+#define ENTRIES_MAX  4096 /* of the dynamic section */
+
+#define OUR_CLASS    (sizeof(void *) == 8 ? ELFCLASS64 : ELFCLASS32)
+#define OUR_ORDER                                                              \
+    (__BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__ ? ELFDATA2LSB : ELFDATA2MSB)
+#if defined(__x86_64__)
+#define IS_OUR_MACHINE(machine) ((machine) == EM_X86_64)
+#elif defined(__aarch64__)
+#define IS_OUR_MACHINE(machine) ((machine) == EM_AARCH64)
+#else
+#define IS_OUR_MACHINE(machine)                                                \
+    ((machine) != EM_NONE) /* the loader decides                               \
+                            */
+#endif
+
+struct file {
+    int fd;
+    uint64_t size;
+    ElfW(Phdr) segments[SEGMENTS_MAX];
+    unsigned count;
+};
+
+static bool has(const struct file *file, uint64_t at, uint64_t len)
+{
+    return at <= file->size && len <= file->size - at;
+}
+
+static bool read_at(const struct file *file, uint64_t at, void *buf, size_t len)
+{
+    return has(file, at, len) &&
+           pread(file->fd, buf, len, (off_t)at) == (ssize_t)len;
+}
+
+/* Converts an address to a position in the file.  Returns the file's size if no
+ * segment has the address. */
+static uint64_t position_of(const struct file *file, uint64_t address)
+{
+    for (unsigned i = 0; i < file->count; i++) {
+        const ElfW(Phdr) *segment = &file->segments[i];
+
+        if (segment->p_type == PT_LOAD && address >= segment->p_vaddr &&
+            address - segment->p_vaddr < segment->p_filesz) {
+            return segment->p_offset + (address - segment->p_vaddr);
+        }
+    }
+    return file->size;
+}
+
+static bool read_entry(const struct file *file,
+                       const ElfW(Phdr) * dynamic,
+                       unsigned index,
+                       ElfW(Dyn) * ret)
+{
+    return index < ENTRIES_MAX && index < dynamic->p_filesz / sizeof(*ret) &&
+           read_at(file, dynamic->p_offset + index * sizeof(*ret), ret,
+                   sizeof(*ret)) &&
+           ret->d_tag != DT_NULL;
+}
+
+static bool names_origin(const struct file *file, uint64_t texts, uint64_t at)
+{
+    char text[4096] = "";
+
+    return has(file, texts, at) &&
+           pread(file->fd, text, sizeof(text) - 1, (off_t)(texts + at)) > 0 &&
+           (strstr(text, "$ORIGIN") != NULL ||
+            strstr(text, "${ORIGIN}") != NULL);
+}
+
+static bool uses_origin(const struct file *file, const ElfW(Phdr) * dynamic)
+{
+    uint64_t texts = file->size;
+    ElfW(Dyn) entry;
+
+    for (unsigned i = 0; read_entry(file, dynamic, i, &entry); i++) {
+        if (entry.d_tag == DT_STRTAB) {
+            texts = position_of(file, entry.d_un.d_ptr);
+        }
+    }
+    for (unsigned i = 0; read_entry(file, dynamic, i, &entry); i++) {
+        if ((entry.d_tag == DT_NEEDED || entry.d_tag == DT_RPATH ||
+             entry.d_tag == DT_RUNPATH) &&
+            names_origin(file, texts, entry.d_un.d_val)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static enum hti_elf check_segments(const struct file *file)
+{
+    const ElfW(Phdr) *dynamic = NULL;
+
+    for (unsigned i = 0; i < file->count; i++) {
+        const ElfW(Phdr) *segment = &file->segments[i];
+
+        if (segment->p_filesz != 0 &&
+            !has(file, segment->p_offset, segment->p_filesz)) {
+            return HTI_ELF_TRUNCATED;
+        }
+        dynamic = segment->p_type == PT_DYNAMIC ? segment : dynamic;
+    }
+    return dynamic != NULL && uses_origin(file, dynamic) ? HTI_ELF_ORIGIN
+                                                         : HTI_ELF_WHOLE;
+}
+
+enum hti_elf hti_elf_check(int fd, uint64_t size)
+{
+    struct file file = {.fd = fd, .size = size};
+    ElfW(Ehdr) head = {0};
+    ssize_t len = pread(fd, &head, sizeof(head), 0);
+
+    if (memcmp(head.e_ident, "#!", 2) == 0) {
+        return HTI_ELF_SCRIPT;
+    }
+    if (memcmp(head.e_ident, ELFMAG, SELFMAG) != 0) {
+        return size == 0 ? HTI_ELF_TRUNCATED : HTI_ELF_OTHER;
+    }
+    if (len != (ssize_t)sizeof(head)) {
+        return HTI_ELF_TRUNCATED;
+    }
+    if (head.e_ident[EI_CLASS] != OUR_CLASS ||
+        head.e_ident[EI_DATA] != OUR_ORDER || !IS_OUR_MACHINE(head.e_machine)) {
+        return HTI_ELF_FOREIGN;
+    }
+    if ((head.e_type != ET_DYN && head.e_type != ET_EXEC) ||
+        head.e_phentsize != sizeof(ElfW(Phdr)) || head.e_phnum > SEGMENTS_MAX) {
+        return HTI_ELF_OTHER;
+    }
+    /* A linker writes the table of sections at the very end of the file. */
+    file.count = head.e_phnum;
+    if (!has(&file, head.e_shoff, (uint64_t)head.e_shnum * head.e_shentsize) ||
+        !read_at(&file, head.e_phoff, file.segments,
+                 file.count * sizeof(ElfW(Phdr)))) {
+        return HTI_ELF_TRUNCATED;
+    }
+    return check_segments(&file);
+}

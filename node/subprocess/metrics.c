@@ -1,0 +1,207 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* metrics.c - shows how the subprocesses fare, and shows the metrics that each
+ * serving process sends once a second as the node's own.  All have the label
+ * `subprocess`. */
+#include <math.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/bytes.h"
+#include "base/metrics.h"
+#include "base/table.h"
+#include "node/subprocess/manager.h"
+
+/* The most bytes of one process's metrics, and of all names and help texts. */
+#define SAMPLES_BYTES_MAX (4u << 20)
+#define TEXTS_BYTES_MAX   (4u << 20)
+
+#define AT(field)         offsetof(struct hti_subprocess_counts, field), NULL
+
+static const ht_metric table[] = {
+    {"hardtack_subprocess_up", "Whether a process of the subprocess serves.",
+     HT_FLAG, AT(up)},
+    {"hardtack_subprocess_crashes_total", "Processes that have crashed.",
+     HT_COUNTER, AT(crashes)},
+    {"hardtack_subprocess_restarts_total", "Starts after a crash.", HT_COUNTER,
+     AT(restarts)},
+    {"hardtack_subprocess_upgrades_total",
+     "Times that new code has taken over.", HT_COUNTER, AT(upgrades)},
+    {"hardtack_subprocess_upgrades_failed_total",
+     "Upgrades that failed without a rollback, as when the code did not start.",
+     HT_COUNTER, AT(upgrades_failed)},
+    {"hardtack_subprocess_rollbacks_total",
+     "Returns to the code before, after a crash on probation or by command.",
+     HT_COUNTER, AT(rollbacks)},
+};
+
+/* The reports of one round, as they were encoded. */
+struct hti_samples {
+    struct hti_bytes reports;
+};
+
+/* ---- names and help texts ----------------------------------------------- */
+
+struct text {
+    UT_hash_handle hh;
+    char text[];
+};
+
+/* Returns a copy that is never freed, or NULL.  A reader of metrics may use a
+ * name for as long as the node lives, which is longer than the manager does. */
+static const char *keep_text(const char *text)
+{
+    static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
+    static struct text *texts;
+    static size_t bytes;
+    size_t len = strlen(text);
+    struct text *kept;
+
+    pthread_mutex_lock(&lock);
+    HASH_FIND(hh, texts, text, len, kept);
+    if (kept == NULL && bytes < TEXTS_BYTES_MAX &&
+        (kept = malloc(sizeof(*kept) + len + 1)) != NULL) {
+        memcpy(kept->text, text, len + 1);
+        bytes += sizeof(*kept) + len;
+        HASH_ADD_KEYPTR(hh, texts, kept->text, len, kept);
+        if (!hti_in_table(&kept->hh)) {
+            free(kept);
+            kept = NULL;
+        }
+    }
+    pthread_mutex_unlock(&lock);
+    return kept != NULL ? kept->text : NULL;
+}
+
+/* ---- taking ------------------------------------------------------------- */
+
+void hti_samples_free(struct hti_samples *samples)
+{
+    if (samples != NULL) {
+        hti_bytes_fini(&samples->reports);
+        free(samples);
+    }
+}
+
+void hti_samples_show(struct hti_subprocess *sub, struct hti_samples *samples)
+{
+    struct hti_samples *old;
+
+    pthread_mutex_lock(&sub->manager->lock);
+    old = sub->samples;
+    sub->samples = samples;
+    pthread_mutex_unlock(&sub->manager->lock);
+    hti_samples_free(old);
+}
+
+void hti_samples_take(struct hti_process *process,
+                      const struct hti_report *report)
+{
+    struct hti_samples *samples = process->arriving;
+    char buf[HTI_REPORT_BYTES_MAX];
+
+    if (report->kind == HTI_REPORT_SAMPLES_END) {
+        process->arriving = NULL;
+        if (report->numbers[0] != 0 && process == process->of->serving) {
+            hti_samples_show(process->of, samples);
+        } else {
+            hti_samples_free(samples);
+        }
+    } else if (report->kind == HTI_REPORT_SAMPLE ||
+               report->kind == HTI_REPORT_HISTOGRAM) {
+        if (samples == NULL) {
+            process->arriving = samples = calloc(1, sizeof(*samples));
+        }
+        if (samples != NULL && samples->reports.len < SAMPLES_BYTES_MAX) {
+            hti_bytes_put(&samples->reports, buf,
+                          hti_report_write(report, buf));
+        }
+    }
+}
+
+/* ---- showing ------------------------------------------------------------ */
+
+static void put_report(ht_metric_rows *rows,
+                       const char *subprocess,
+                       const struct hti_report *report)
+{
+    char labels[HTI_REPORT_BYTES_MAX + 100];
+    ht_sample sample = {.name = keep_text(report->texts[0]),
+                        .labels = labels,
+                        .help = keep_text(report->texts[2]),
+                        .counter = report->numbers[0] != 0};
+    ht_histogram_sample histogram = {
+        .name = sample.name,
+        .labels = labels,
+        .help = sample.help,
+        .divisor = report->numbers[HT_HISTOGRAM_BUCKETS + 1],
+        .histogram.sum = report->numbers[HT_HISTOGRAM_BUCKETS]};
+
+    if (sample.name == NULL || sample.help == NULL) {
+        return;
+    }
+    (void)snprintf(labels, sizeof(labels), "subprocess=\"%s\"%s%s", subprocess,
+                   report->texts[1][0] != '\0' ? "," : "", report->texts[1]);
+    if (report->kind == HTI_REPORT_SAMPLE) {
+        sample.value = hti_f64_of_bits(report->numbers[1]);
+        sample.value = isfinite(sample.value) ? sample.value : 0;
+        hti_metrics_put(rows, &sample);
+    } else {
+        memcpy(histogram.histogram.buckets, report->numbers,
+               sizeof(histogram.histogram.buckets));
+        hti_metrics_put_histogram(rows, &histogram);
+    }
+}
+
+static void put_samples(ht_metric_rows *rows, const struct hti_subprocess *sub)
+{
+    const struct hti_bytes *reports = &sub->samples->reports;
+    struct hti_report report;
+    int used = 1;
+
+    for (size_t at = 0; at < reports->len && used > 0; at += (size_t)used) {
+        used = hti_report_read((const char *)reports->data + at,
+                               reports->len - at, &report);
+        if (used > 0) {
+            put_report(rows, sub->name, &report);
+        }
+    }
+}
+
+static void read_samples(ht_metric_rows *rows, void *arg)
+{
+    struct hti_manager *manager = arg;
+    const struct hti_subprocess *sub;
+
+    pthread_mutex_lock(&manager->lock);
+    TAILQ_FOREACH (sub, &manager->subprocesses, link) {
+        if (sub->samples != NULL) {
+            put_samples(rows, sub);
+        }
+    }
+    pthread_mutex_unlock(&manager->lock);
+}
+
+static void read_counts(ht_metric_rows *rows, void *arg)
+{
+    struct hti_manager *manager = arg;
+    const struct hti_subprocess *sub;
+
+    pthread_mutex_lock(&manager->lock);
+    TAILQ_FOREACH (sub, &manager->subprocesses, link) {
+        ht_metrics_row(rows, &sub->counts,
+                       (const char *[]){"subprocess", sub->name, NULL});
+    }
+    pthread_mutex_unlock(&manager->lock);
+}
+
+ht_err hti_manager_show_metrics(struct hti_manager *manager)
+{
+    ht_err err =
+        ht_metrics_add(manager->node, table, sizeof(table) / sizeof(table[0]),
+                       read_counts, manager);
+
+    return err == HT_OK
+               ? ht_metrics_add(manager->node, NULL, 0, read_samples, manager)
+               : err;
+}

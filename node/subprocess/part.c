@@ -1,0 +1,339 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* part.c - implements hardtack/subprocess.h: it checks a spec or a section
+ * [subprocess NAME], and hands it to the manager.  The functions that take a
+ * manager run in its callbacks, and the others in the program's thread. */
+#include <hardtack/layer.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "actor/sched/wait.h"
+#include "base/reserved.h"
+#include "base/setting.h"
+#include "node/config/file.h"
+#include "node/subprocess/manager.h"
+
+/* Of the time that a node has for its end, this much is left when its
+ * subprocesses are killed. */
+#define AFTERWARDS_MS 500
+
+#define AT(field)     .at = offsetof(ht_subprocess_spec, field), .live = true
+
+static const ht_setting settings[] = {
+    {.name = "plugin",
+     .type = HT_SETTING_TEXT,
+     AT(plugin),
+     .value = "FILE",
+     .example = "/usr/lib/shop/shop.so",
+     .help = "The shared object to run.  Either this or program is required."},
+    {.name = "program",
+     .type = HT_SETTING_TEXT,
+     AT(program),
+     .value = "FILE",
+     .example = "/usr/bin/shop",
+     .help = "The program or script to run.  A name without a slash is looked "
+             "up in PATH."},
+    {.name = "args",
+     .type = HT_SETTING_TEXT,
+     AT(args),
+     .otherwise = "nothing",
+     .example = "anything",
+     .help = "The argument of a plugin's start function, or the arguments of "
+             "a program.  Spaces separate those, except between quotes."},
+    {.name = "watchdog",
+     .type = HT_SETTING_MS_OR_OFF,
+     AT(watchdog_ms),
+     .standard = 30000,
+     .min = 100,
+     .help = "The longest time that one callback may run before the "
+             "subprocess is ended and restarted."},
+    {.name = "memory",
+     .type = HT_SETTING_BYTES64,
+     AT(memory_bytes),
+     .min = 16u << 20,
+     .otherwise = "no limit",
+     .example = "1GiB",
+     .help =
+         "The resident memory at which the subprocess is ended and "
+         "restarted.  In a container, keep it below the container's limit."},
+    {.name = "probation",
+     .type = HT_SETTING_MS_OR_OFF,
+     AT(probation_ms),
+     .standard = 5000,
+     .help = "New code that crashes within this time after an upgrade is "
+             "rolled back."},
+    {.name = "watch",
+     .type = HT_SETTING_BOOL,
+     AT(watch),
+     .help = "Upgrade without probation whenever the file has changed.  This "
+             "is meant for development."},
+    {.name = NULL},
+};
+
+static const ht_section sections[] = {
+    {.name = "subprocess",
+     .settings = settings,
+     .size = sizeof(ht_subprocess_spec),
+     .max = HTI_SUBPROCESSES_MAX,
+     .help = "A plugin or a program that runs in a process of its own, so that "
+             "its crash does not end the node.  A reload starts the subprocess "
+             "of a new section, stops that of a removed one, and upgrades that "
+             "of a changed one."},
+    {.name = NULL},
+};
+
+/* ---- specs -------------------------------------------------------------- */
+
+static bool is_name(const char *name)
+{
+    size_t len = strspn(name, "abcdefghijklmnopqrstuvwxyz0123456789._-"
+                              "ABCDEFGHIJKLMNOPQRSTUVWXYZ");
+
+    return len > 0 && name[len] == '\0' && len <= 64;
+}
+
+/* The path is made absolute, because the program may change its directory.
+ * Links stay in it, so an upgrade follows a link that was changed. */
+static ht_err complete_path(const ht_subprocess_spec *spec, char buf[PATH_MAX])
+{
+    const char *path = hti_spec_path(spec);
+    char directory[PATH_MAX] = "";
+
+    if (spec->program != NULL && strchr(path, '/') == NULL) {
+        return hti_find_program(path, buf, PATH_MAX)
+                   ? HT_OK
+                   : hti_start_fail(HT_ENOENT,
+                                    "%s: there is no program %s in PATH; a "
+                                    "file in this directory is ./%s",
+                                    spec->name, path, path);
+    }
+    if (path[0] != '/' && getcwd(directory, sizeof(directory)) == NULL) {
+        directory[0] = '\0';
+    }
+    return snprintf(buf, PATH_MAX, "%s%s%s", directory,
+                    directory[0] != '\0' ? "/" : "", path) < PATH_MAX
+               ? HT_OK
+               : hti_start_fail(HT_ECONFIG, "%s: the path is too long",
+                                spec->name);
+}
+
+/* Makes a checked copy with all defaults filled in. */
+static ht_err complete(const ht_subprocess_spec *given,
+                       ht_subprocess_spec **ret_spec)
+{
+    ht_subprocess_spec spec = *given;
+    char path[PATH_MAX], why[300];
+    ht_err err;
+
+    if (spec.name == NULL || !is_name(spec.name)) {
+        return hti_start_fail(HT_ECONFIG,
+                              "\"%.80s\" is not a name of 1 to 64 letters, "
+                              "digits, '.', '_' or '-'",
+                              spec.name != NULL ? spec.name : "");
+    }
+    if ((spec.plugin == NULL) == (spec.program == NULL)) {
+        return hti_start_fail(HT_ECONFIG, "%s: set either plugin or program",
+                              spec.name);
+    }
+    if (hti_settings_fill(settings, &spec, sizeof(spec), why, sizeof(why)) !=
+        HT_OK) {
+        return hti_start_fail(HT_ECONFIG, "%s: %s", spec.name, why);
+    }
+    err = complete_path(&spec, path);
+    if (err != HT_OK) {
+        return err;
+    }
+    *(spec.plugin != NULL ? &spec.plugin : &spec.program) = path;
+    spec.args = spec.args != NULL ? spec.args : "";
+    *ret_spec = hti_spec_copy(&spec);
+    return *ret_spec != NULL
+               ? HT_OK
+               : hti_start_fail(HT_ENOMEM, "%s", ht_strerror(HT_ENOMEM));
+}
+
+static ht_err check_node(ht_node *node)
+{
+    const struct hti_server *server = hti_server_of(node);
+
+    if (ht_current() != NULL && !hti_may_wait(node)) {
+        return hti_start_fail(HT_EINVAL, "a handler cannot wait for it");
+    }
+    return server == NULL || hti_server_is_simulated(server) ||
+                   ht_is_subprocess(node)
+               ? hti_start_fail(HT_EUNSUPPORTED,
+                                "neither a simulated node nor a subprocess can "
+                                "have subprocesses")
+               : HT_OK;
+}
+
+ht_err ht_subprocess_start(ht_node *node,
+                           const ht_subprocess_spec *spec,
+                           ht_ref *ret_ref)
+{
+    struct hti_request request = {.of_file = false};
+    ht_err err;
+
+    if (node == NULL || spec == NULL || HTI_ASKS_MORE(spec)) {
+        return hti_start_fail(HT_EINVAL,
+                              "the spec is missing, or is of a newer library");
+    }
+    err = check_node(node);
+    if (err == HT_OK) {
+        err = complete(spec, &request.spec);
+    }
+    return err == HT_OK
+               ? hti_manager_ask(node, hti_subprocess_add, &request, ret_ref)
+               : err;
+}
+
+/* ---- the configuration file, in the manager ----------------------------- */
+
+static void set_log_level(struct hti_manager *manager, ht_log_level level)
+{
+    const uint8_t byte = (uint8_t)level;
+    struct hti_subprocess *sub;
+    struct hti_process *process;
+
+    if (level == manager->log_level) {
+        return;
+    }
+    manager->log_level = level;
+    TAILQ_FOREACH (sub, &manager->subprocesses, link) {
+        LIST_FOREACH (process, &sub->processes, link) {
+            (void)hti_relay_send(process->relay, HTI_RECORD_LOG_LEVEL,
+                                 (ht_bytes){&byte, 1});
+        }
+    }
+}
+
+static void apply_section(struct hti_manager *manager,
+                          struct hti_request *request)
+{
+    struct hti_subprocess *sub = hti_manager_find(manager, request->spec->name);
+    ht_subprocess_spec *old;
+
+    set_log_level(manager, request->log_level);
+    if (sub == NULL || !sub->of_file) {
+        hti_subprocess_add(manager, request);
+        return;
+    }
+    old = sub->spec;
+    sub->spec_is_new |= !hti_spec_runs_alike(old, request->spec);
+    sub->spec = request->spec;
+    request->spec = old;
+    hti_request_finish(request, HT_OK, "");
+}
+
+/* The caller waits, so the file stays valid. */
+static void stop_removed(struct hti_manager *manager,
+                         struct hti_request *request)
+{
+    struct hti_subprocess *sub;
+
+    set_log_level(manager, request->log_level);
+    TAILQ_FOREACH (sub, &manager->subprocesses, link) {
+        if (sub->of_file &&
+            hti_config_find(request->file, "subprocess", sub->name) == NULL) {
+            hti_subprocess_stop(sub, "its section was removed");
+        }
+    }
+    hti_request_finish(request, HT_OK, "");
+}
+
+static void stop_all(struct hti_manager *manager, struct hti_request *request)
+{
+    struct hti_subprocess *sub;
+
+    manager->stopping = request;
+    TAILQ_FOREACH (sub, &manager->subprocesses, link) {
+        hti_subprocess_stop(sub, "the node stops");
+    }
+}
+
+/* ---- the part ----------------------------------------------------------- */
+
+static bool has_manager(ht_node *node)
+{
+    return !ht_ref_is_none(ht_whereis(node, HTI_SUBPROCESSES_NAME));
+}
+
+static ht_log_level log_level_of(const ht_config_file *file)
+{
+    const struct hti_node_file *at = ht_config_get(file, &hti_node_part);
+
+    return at->node.log_level != 0 ? at->node.log_level : HT_LOG_INFO;
+}
+
+static ht_err
+apply(ht_node *node, const ht_config_file *file, const ht_subprocess_spec *at)
+{
+    struct hti_request request = {.of_file = true,
+                                  .log_level = log_level_of(file)};
+    ht_err err = check_node(node);
+
+    if (err == HT_OK) {
+        err = complete(at, &request.spec);
+    }
+    return err == HT_OK ? hti_manager_ask(node, apply_section, &request, NULL)
+                        : err;
+}
+
+/* The subprocesses have served while the node drained, and get what is left of
+ * the time for the node's end. */
+static void stop(void *node)
+{
+    const struct hti_server *server = hti_server_of(node);
+    uint64_t end_ms = atomic_load(&server->end_ms);
+    const struct hti_request request = {
+        .end_ms = end_ms > AFTERWARDS_MS
+                      ? end_ms - AFTERWARDS_MS
+                      : ht_now_ms(node) + server->settings->c.drain_ms};
+
+    if (has_manager(node)) {
+        (void)hti_manager_ask(node, stop_all, &request, NULL);
+    }
+}
+
+/* They start one after the other, so each can rely on those before it. */
+static ht_err start(ht_node *node, const ht_config_file *file, void **ret_part)
+{
+    const ht_subprocess_spec *at = NULL;
+    ht_err err = HT_OK;
+
+    if (ht_is_subprocess(node)) {
+        return HT_OK;
+    }
+    *ret_part = node;
+    while (err == HT_OK &&
+           (at = ht_config_next(file, "subprocess", at)) != NULL) {
+        err = apply(node, file, at);
+    }
+    return err;
+}
+
+static void reload(void *node, const ht_config_file *file)
+{
+    const struct hti_request request = {.file = file,
+                                        .log_level = log_level_of(file)};
+    const ht_subprocess_spec *at = NULL;
+
+    if (has_manager(node)) {
+        (void)hti_manager_ask(node, stop_removed, &request, NULL);
+    }
+    while ((at = ht_config_next(file, "subprocess", at)) != NULL) {
+        if (apply(node, file, at) != HT_OK) {
+            ht_node_log(node, HT_LOG_ERROR, "HT-SUBPROCESS-RELOAD-FAILED",
+                        "name=%s text=\"%s\"", at->name, ht_start_error());
+        }
+    }
+}
+
+const ht_part ht_subprocess_part = {
+    .name = "a subprocess",
+    .sections = sections,
+    .start = start,
+    .start_error = ht_start_error,
+    .reload = reload,
+    .stop = stop,
+};

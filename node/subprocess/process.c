@@ -1,0 +1,585 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* process.c - follows one process of a subprocess from its start to its end.
+ *
+ * A process is judged only when its pidfd is readable and its reports have been
+ * read to their end.  Nothing that it writes is trusted. */
+#include <errno.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#include "base/bytes.h"
+#include "base/utf8.h"
+#include "node/os/socket.h"
+#include "node/relay/attach.h"
+#include "node/subprocess/child/status.h"
+#include "node/subprocess/manager.h"
+
+/* A process that has begun to end is killed if it takes longer than this. */
+#define DYING_MS   2000
+#define READ_BYTES 32768
+/* At the end, the pipe is read at most this often.  That is more than it holds,
+ * but a process that has left the group could write for ever. */
+#define LAST_READS 64
+
+static const ht_config *config_of(const struct hti_process *process)
+{
+    return &process->of->manager->server->settings->c;
+}
+
+static void kill_now(struct hti_process *process)
+{
+    process->is_killed = true;
+    hti_spawned_signal(&process->spawned, SIGKILL);
+}
+
+static void
+kill_for(struct hti_process *process, enum hti_cause cause, const char *detail)
+{
+    hti_crash_set_cause(&process->crash, cause, detail);
+    kill_now(process);
+}
+
+static void begin_dying(struct hti_process *process)
+{
+    process->dying_ms += process->dying_ms == 0;
+}
+
+/* A wrapper script would end at once, and leave the node no time to drain. */
+static void signal_node(const struct hti_process *process, int number)
+{
+    if (process->joined != 0 && process->joined != process->spawned.pid &&
+        getpgid(process->joined) == process->spawned.pid) {
+        (void)kill(process->joined, number);
+    } else {
+        hti_spawned_signal(&process->spawned, number);
+    }
+}
+
+void hti_process_stop(struct hti_process *process)
+{
+    if (process->state != HTI_PROCESS_STOPS) {
+        process->waited_ms =
+            process->state == HTI_PROCESS_DRAINS ? process->waited_ms : 0;
+        process->state = HTI_PROCESS_STOPS;
+        signal_node(process, SIGTERM);
+    }
+}
+
+void hti_process_dismiss(struct hti_process *process)
+{
+    if (!process->is_killed) {
+        process->is_dismissed = !process->crash.has_report;
+        kill_now(process);
+    }
+}
+
+/* ---- reports ------------------------------------------------------------ */
+
+static void log_line(const struct hti_process *process,
+                     const struct hti_report *report)
+{
+    const struct hti_log *log = &process->of->manager->server->log;
+    const char *name = process->of->name;
+    uint64_t level = report->numbers[0];
+    char id[64], text[2200];
+    size_t len;
+
+    if (level < (uint64_t)log->level || level > HT_LOG_ERROR) {
+        return;
+    }
+    hti_utf8_copy_printable(id, sizeof(id), report->texts[0],
+                            strcspn(report->texts[0], " "));
+    hti_utf8_copy_printable(text, sizeof(text) - sizeof(process->of->name) - 16,
+                            report->texts[1], strlen(report->texts[1]));
+    len = strlen(text);
+    (void)snprintf(text + len, sizeof(text) - len, "%ssubprocess=%s",
+                   len > 0 ? " " : "", name);
+    log->fn((ht_log_level)level, id, text, log->arg);
+}
+
+static void take_report(struct hti_process *process,
+                        const struct hti_report *report)
+{
+    uint64_t first = report->numbers[0];
+
+    if (report->kind == HTI_REPORT_JOINED && process->joined == 0) {
+        bool is_ours = first > 0 && first <= INT_MAX &&
+                       getpgid((pid_t)first) == process->spawned.pid;
+
+        process->joined = is_ours ? (pid_t)first : process->spawned.pid;
+    } else if (report->kind == HTI_REPORT_BEAT) {
+        process->silent_ms = 0;
+        hti_utf8_copy_printable(process->fault, sizeof(process->fault),
+                                report->texts[0], strlen(report->texts[0]));
+    } else if (report->kind == HTI_REPORT_LOG) {
+        process->silent_ms = 0; /* it may have crowded out the heartbeat */
+        log_line(process, report);
+    } else if (report->kind == HTI_REPORT_CAUSE ||
+               report->kind == HTI_REPORT_CRASH ||
+               report->kind == HTI_REPORT_FAILED) {
+        begin_dying(process);
+    }
+    hti_crash_take(&process->crash, report);
+    hti_samples_take(process, report);
+}
+
+static void stop_reading(struct hti_process *process)
+{
+    if (process->spawned.reports >= 0) {
+        (void)!ht_watch(process->of->manager->self, process->spawned.reports, 0,
+                        NULL, NULL);
+        (void)close(process->spawned.reports);
+        process->spawned.reports = -1;
+    }
+}
+
+/* Returns whether it has read something. */
+static bool read_reports(struct hti_process *process)
+{
+    char buf[HTI_REPORT_BYTES_MAX + READ_BYTES];
+    size_t at = 0, len = process->unread_len;
+    ssize_t got = process->spawned.reports >= 0
+                      ? read(process->spawned.reports, buf + len, READ_BYTES)
+                      : 0;
+    struct hti_report report;
+    int used;
+
+    if (got <= 0) {
+        if (got == 0) {
+            stop_reading(process);
+        }
+        return false;
+    }
+    memcpy(buf, process->unread, len);
+    len += (size_t)got;
+    while ((used = hti_report_read(buf + at, len - at, &report)) > 0) {
+        take_report(process, &report);
+        at += (size_t)used;
+    }
+    if (used < 0) {
+        stop_reading(process);
+        kill_for(process, HTI_CAUSE_PROTOCOL,
+                 "it has written garbage to its descriptor 4");
+        return false;
+    }
+    process->unread_len = len - at;
+    memcpy(process->unread, buf + at, len - at);
+    return true;
+}
+
+static ht_err on_reports(ht_actor *self, int fd, int events, void *process)
+{
+    (void)self;
+    (void)fd;
+    (void)events;
+    (void)read_reports(process);
+    return HT_OK;
+}
+
+/* ---- the relay ---------------------------------------------------------- */
+
+/* The callbacks leave bits rather than letters, so that hti_process_end() can
+ * learn at once of everything that happened before the end. */
+static void post(struct hti_process *process, unsigned news)
+{
+    (void)atomic_fetch_or(&process->news, news);
+    hti_manager_wake(process->of->manager);
+}
+
+static void on_ready(void *process)
+{
+    post(process, HTI_NEWS_READY);
+}
+
+static void on_promoted(void *process, bool may_roll_back)
+{
+    post(process,
+         HTI_NEWS_PROMOTED | (may_roll_back ? 0 : HTI_NEWS_NO_ROLLBACK));
+}
+
+static void on_drained(void *process)
+{
+    post(process, HTI_NEWS_DRAINED);
+}
+
+static void on_record(void *process, uint32_t kind, ht_bytes data)
+{
+    (void)process;
+    (void)kind;
+    (void)data;
+}
+
+static void on_broken(void *arg, ht_err err, const char *why)
+{
+    struct hti_process *process = arg;
+
+    if (err != HT_ECLOSED && process->broken[0] == '\0') {
+        hti_utf8_copy_printable(process->broken, sizeof(process->broken), why,
+                                strlen(why));
+    }
+    post(process, err == HT_ECLOSED ? HTI_NEWS_CLOSED : HTI_NEWS_BROKEN);
+}
+
+void hti_process_take_news(struct hti_process *process)
+{
+    unsigned news = atomic_exchange(&process->news, 0);
+
+    if ((news & HTI_NEWS_READY) != 0 && process->state == HTI_PROCESS_STARTS) {
+        process->state = HTI_PROCESS_IS_READY;
+    }
+    if ((news & HTI_NEWS_PROMOTED) != 0) {
+        hti_subprocess_promoted(process, (news & HTI_NEWS_NO_ROLLBACK) == 0);
+    }
+    if (process->relay == NULL) {
+        return; /* it has ended */
+    }
+    if ((news & HTI_NEWS_DRAINED) != 0) {
+        hti_process_stop(process);
+    }
+    if ((news & HTI_NEWS_BROKEN) != 0) {
+        kill_for(process, HTI_CAUSE_PROTOCOL, process->broken);
+    }
+    if ((news & HTI_NEWS_CLOSED) != 0 && process->state != HTI_PROCESS_STOPS) {
+        begin_dying(process);
+    }
+}
+
+/* ---- limits ------------------------------------------------------------- */
+
+static pid_t pid_of(const struct hti_process *process)
+{
+    return process->joined != 0 ? process->joined : process->spawned.pid;
+}
+
+/* The process enforces its limit itself, so that it can name the guilty
+ * callback.  It gets the time between two looks for that. */
+static bool is_far_too_large(struct hti_process *process)
+{
+    uint64_t limit = process->version->spec->memory_bytes;
+    bool was_large = process->was_large;
+
+    process->was_large = limit != 0 && hti_status_resident_bytes(
+                                           pid_of(process)) > limit + limit / 4;
+    return was_large && process->was_large;
+}
+
+/* SIGABRT makes the process report where its main thread hangs. */
+static void give_up_start(struct hti_process *process)
+{
+    char time[32], text[200];
+
+    (void)snprintf(text, sizeof(text), "it %s within %s%s",
+                   process->joined == 0 ? "did not start a node"
+                   : process->state == HTI_PROCESS_STARTS
+                       ? "did not become ready"
+                       : "could not take over its entities",
+                   hti_time_text(config_of(process)->drain_ms, time),
+                   process->joined == 0 ? "; a program needs Hardtack 0.3.0 or "
+                                          "later"
+                                        : "");
+    hti_crash_set_cause(&process->crash, HTI_CAUSE_START, text);
+    if (process->joined != 0 && process->state == HTI_PROCESS_STARTS) {
+        signal_node(process, SIGABRT);
+        begin_dying(process);
+    } else {
+        kill_now(process);
+    }
+}
+
+static void give_up_drain(struct hti_process *process)
+{
+    hti_log(&process->of->manager->server->log, HT_LOG_WARN,
+            "HT-SUBPROCESS-KILLED",
+            "name=%s pid=%ld text=\"it did not finish its work within drain\"",
+            process->of->name, (long)pid_of(process));
+    hti_process_dismiss(process);
+}
+
+static void give_up_silent(struct hti_process *process)
+{
+    char time[32], text[64];
+
+    (void)snprintf(text, sizeof(text), "it gave no sign of life for %s",
+                   hti_time_text(config_of(process)->silence_ms, time));
+    kill_for(process, HTI_CAUSE_SILENCE, text);
+}
+
+static void give_up_dying(struct hti_process *process)
+{
+    if (!hti_status_dumps_core(pid_of(process))) {
+        if (!process->crash.has_failed) {
+            hti_crash_set_cause(&process->crash, HTI_CAUSE_PROTOCOL,
+                                "it has closed its connection to the node");
+        }
+        kill_now(process);
+    }
+}
+
+static void give_up_large(struct hti_process *process)
+{
+    kill_for(process, HTI_CAUSE_MEMORY, "");
+}
+
+/* Returns what must be done about a limit that the process has exceeded, or
+ * NULL. */
+static void (*find_remedy(struct hti_process *process))(struct hti_process *)
+{
+    const struct hti_request *stopping = process->of->manager->stopping;
+    const ht_config *config = config_of(process);
+    bool is_late = process->waited_ms >= config->drain_ms;
+
+    if (stopping != NULL &&
+        ht_now_ms(process->of->manager->node) >= stopping->end_ms) {
+        return give_up_drain;
+    }
+    if (is_far_too_large(process)) {
+        return process->crash.has_report ? give_up_dying : give_up_large;
+    }
+    if (process->dying_ms != 0) {
+        return process->dying_ms > DYING_MS ? give_up_dying : NULL;
+    }
+    if (is_late && process->state != HTI_PROCESS_SERVES) {
+        return process->state < HTI_PROCESS_SERVES ? give_up_start
+                                                   : give_up_drain;
+    }
+    /* A process that stops has no heartbeat once its node is freed. */
+    return process->silent_ms >= config->silence_ms &&
+                   process->state != HTI_PROCESS_STOPS
+               ? give_up_silent
+               : NULL;
+}
+
+void hti_process_tick(struct hti_process *process, uint64_t passed_ms)
+{
+    void (*remedy)(struct hti_process *);
+
+    if (process->is_killed) {
+        return;
+    }
+    process->waited_ms += passed_ms;
+    process->silent_ms += process->joined != 0 ? passed_ms : 0;
+    process->dying_ms += process->dying_ms != 0 ? passed_ms : 0;
+    remedy = find_remedy(process);
+    if (remedy != NULL && process->of->manager->stopping == NULL &&
+        hti_status_has_debugger(pid_of(process))) {
+        process->waited_ms = process->silent_ms = 0;
+        process->dying_ms = process->dying_ms != 0;
+    } else if (remedy != NULL) {
+        remedy(process);
+    }
+}
+
+/* ---- the end ------------------------------------------------------------ */
+
+static bool has_crashed(const struct hti_process *process)
+{
+    const struct hti_crash *crash = &process->crash;
+
+    return !process->is_dismissed &&
+           (process->state != HTI_PROCESS_STOPS || crash->has_report ||
+            (crash->signal != SIGTERM &&
+             (crash->signal != 0 || crash->status != 0)));
+}
+
+static void end_relay(struct hti_process *process, bool crashed)
+{
+    const struct hti_crash *crash = &process->crash;
+    char reason[sizeof(crash->why) + 100] = "";
+    struct hti_relay_end end = {
+        .why = {crashed ? HT_EXIT_FAILED : HT_EXIT_SHUTDOWN, reason},
+        .restarts = !process->of->stops,
+        .has_report = crash->has_report,
+        .pid = crash->numbers[HTI_CRASH_PID],
+        .call = crash->numbers[HTI_CRASH_CALL],
+        .tag = crash->numbers[HTI_CRASH_TAG],
+        .label = crash->actor,
+        .rolled_back = crashed && hti_change_would_roll_back(process)};
+
+    if (crashed) {
+        (void)snprintf(reason, sizeof(reason), "%s crashed with %s",
+                       process->of->name, crash->why);
+    }
+    hti_relay_end(process->relay, &end);
+    process->relay = NULL;
+}
+
+static void process_free(struct hti_process *process)
+{
+    hti_samples_free(process->arriving);
+    hti_version_unref(process->version);
+    free(process);
+}
+
+void hti_process_end(struct hti_process *process)
+{
+    struct hti_manager *manager = process->of->manager;
+    struct hti_crash *crash = &process->crash;
+    int signal, status;
+    bool crashed;
+
+    hti_process_take_news(process);
+    crash->pid = (uint64_t)pid_of(process);
+    hti_spawned_reap(&process->spawned, &signal, &status);
+    for (unsigned i = 0; i < LAST_READS && read_reports(process); i++) {
+    }
+    stop_reading(process);
+    (void)!ht_watch(manager->self, process->spawned.pid_fd, 0, NULL, NULL);
+    hti_spawned_close(&process->spawned);
+    process->spawned = (struct hti_spawned){process->spawned.pid, -1, -1, -1};
+
+    crash->at_ms = ht_wall_ms(manager->node);
+    memcpy(crash->code, process->version->hash, sizeof(crash->code));
+    hti_crash_judge(crash, process->version->spec, signal, status);
+    crashed = has_crashed(process);
+    end_relay(process, crashed);
+    hti_process_take_news(process); /* it may just have been promoted */
+    LIST_REMOVE(process, link);
+    hti_subprocess_ended(process, crashed);
+    process_free(process);
+}
+
+static ht_err on_ended(ht_actor *self, int fd, int events, void *process)
+{
+    (void)fd;
+    (void)events;
+    hti_process_end(process);
+    hti_manager_advance(ht_state(self));
+    return HT_OK;
+}
+
+/* ---- the start ---------------------------------------------------------- */
+
+static void write_birth(const struct hti_process *process,
+                        struct hti_bytes *out)
+{
+    const ht_config *c = config_of(process);
+    const ht_subprocess_spec *spec = process->version->spec;
+    const struct hti_birth birth = {
+        .size = sizeof(birth),
+        .parent_pid = (uint32_t)getpid(),
+        .memory_bytes = spec->memory_bytes,
+        .watchdog_ms = spec->watchdog_ms,
+        .plugin_is_kept = process->version->code.not_kept == NULL,
+        .log_level = process->of->manager->log_level,
+        .threads = c->threads,
+        .pool_threads = c->pool_threads,
+        .spin_us = c->spin_us != 0 ? c->spin_us : HT_INFINITE,
+        .heartbeat_ms = c->heartbeat_ms,
+        .drain_ms = c->drain_ms,
+        .mailbox_messages_max = c->mailbox_messages_max,
+        .mailbox_bytes_max = c->mailbox_bytes_max,
+        .outbox_bytes_max = c->outbox_bytes_max,
+        .calls_max = c->calls_max,
+        .frame_bytes_max = c->frame_bytes_max,
+        .message_bytes_max = c->message_bytes_max};
+    const char *const texts[HTI_BIRTH_TEXTS] = {
+        [HTI_BIRTH_PLUGIN] = spec->plugin != NULL ? spec->plugin : "",
+        [HTI_BIRTH_ARGS] = spec->args,
+        [HTI_BIRTH_ZONE] = c->zone != NULL ? c->zone : ""};
+
+    hti_bytes_put(out, &birth, sizeof(birth));
+    for (size_t i = 0; i < HTI_BIRTH_TEXTS; i++) {
+        hti_bytes_put(out, texts[i], strlen(texts[i]) + 1);
+    }
+}
+
+/* Takes over fd. */
+static ht_err attach(struct hti_process *process, int fd)
+{
+    static const struct hti_relay_ops ops = {.ready = on_ready,
+                                             .promoted = on_promoted,
+                                             .drained = on_drained,
+                                             .record = on_record,
+                                             .broken = on_broken};
+    struct hti_bytes birth = {0};
+    ht_err err = HT_ENOMEM;
+
+    write_birth(process, &birth);
+    if (birth.failed) {
+        (void)close(fd);
+    } else {
+        err = hti_relay_attach(process->of->lineage, fd,
+                               (ht_bytes){birth.data, birth.len}, &ops, process,
+                               &process->relay);
+    }
+    hti_bytes_fini(&birth);
+    return err == HT_OK ? HT_OK
+                        : hti_start_fail(err, "%s",
+                                         err == HT_EBUSY
+                                             ? "the node has too many processes"
+                                             : ht_strerror(err));
+}
+
+static ht_err spawn(struct hti_process *process)
+{
+    int link[2];
+    ht_err err;
+
+    if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, link) != 0) {
+        return hti_start_fail(HT_EIO, "cannot make a socket: %s",
+                              strerror(errno));
+    }
+    err = attach(process, hti_fd_mark(link[0]));
+    if (err == HT_OK) {
+        err =
+            hti_spawn(process->version->spec, &process->version->code, link[1],
+                      config_of(process)->cookie_env, &process->spawned);
+    }
+    (void)close(link[1]);
+    return err;
+}
+
+static ht_err watch(struct hti_process *process)
+{
+    ht_actor *self = process->of->manager->self;
+    int signal, status;
+    ht_err err =
+        ht_watch(self, process->spawned.reports, HT_READ, on_reports, process);
+
+    if (err == HT_OK) {
+        err =
+            ht_watch(self, process->spawned.pid_fd, HT_READ, on_ended, process);
+    }
+    if (err != HT_OK) {
+        stop_reading(process);
+        hti_spawned_reap(&process->spawned, &signal, &status);
+        hti_spawned_close(&process->spawned);
+        return hti_start_fail(err, "cannot watch the process: %s",
+                              ht_strerror(err));
+    }
+    return HT_OK;
+}
+
+ht_err hti_process_start(struct hti_subprocess *sub,
+                         struct hti_version *version,
+                         struct hti_process **ret_process)
+{
+    struct hti_process *process = calloc(1, sizeof(*process));
+    ht_err err;
+
+    if (process == NULL) {
+        return hti_start_fail(HT_ENOMEM, "%s", ht_strerror(HT_ENOMEM));
+    }
+    process->of = sub;
+    process->version = version;
+    process->started_ms = ht_now_ms(sub->manager->node);
+    version->refs++;
+    err = spawn(process);
+    if (err == HT_OK) {
+        err = watch(process);
+    }
+    if (err != HT_OK) {
+        if (process->relay != NULL) {
+            end_relay(process, false);
+        }
+        process_free(process);
+        return err;
+    }
+    LIST_INSERT_HEAD(&sub->processes, process, link);
+    *ret_process = process;
+    return HT_OK;
+}

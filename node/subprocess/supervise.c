@@ -1,0 +1,346 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* supervise.c - keeps one process of a subprocess serving: it promotes the
+ * processes that are ready, and restarts after a crash.
+ *
+ * A restart and an upgrade can be under way together, because a fix is most
+ * needed while the old code keeps crashing.  But only one process at a time
+ * awaits its promotion, so the last one that is promoted is the one that should
+ * serve. */
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/utf8.h"
+#include "node/subprocess/child/catch.h"
+#include "node/subprocess/manager.h"
+
+#define PAUSE_MS_MAX 5000
+/* A crash that a message has caused says nothing about the next start, and a
+ * long pause would let one bad client stall all others.  With its random part,
+ * this pause stays below 100 ms. */
+#define PAUSE_AFTER_MESSAGE_MS_MAX 64
+/* The node is not ready if no process has served for this long. */
+#define DOWN_MS_MAX 10000
+
+static uint64_t now_ms(const struct hti_subprocess *sub)
+{
+    return ht_now_ms(sub->manager->node);
+}
+
+unsigned hti_subprocess_draining(const struct hti_subprocess *sub)
+{
+    const struct hti_process *process;
+    unsigned count = 0;
+
+    LIST_FOREACH (process, &sub->processes, link) {
+        count += process->state > HTI_PROCESS_SERVES;
+    }
+    return count;
+}
+
+/* ---- crashes and restarts ----------------------------------------------- */
+
+static uint32_t plan_restart(struct hti_subprocess *sub,
+                             struct hti_backoff *backoff)
+{
+    uint32_t pause_ms =
+        hti_backoff_next(backoff, now_ms(sub), ht_random(sub->manager->node));
+    ht_timer_id timer;
+
+    sub->restart_at_ms = now_ms(sub) + pause_ms;
+    if (pause_ms != 0) { /* without the timer, a tick begins the restart */
+        (void)!ht_timer_start(sub->manager->self, pause_ms, 0, NULL, &timer);
+    }
+    return pause_ms;
+}
+
+static void restart(struct hti_subprocess *sub)
+{
+    sub->counts.restarts++;
+    if (hti_process_start(sub, sub->present, &sub->restarting) != HT_OK) {
+        hti_log(&sub->manager->server->log, HT_LOG_ERROR,
+                "HT-SUBPROCESS-RESTART-FAILED",
+                "name=%s restart_ms=%" PRIu32 " text=\"%s\"", sub->name,
+                plan_restart(sub, &sub->backoff), ht_start_error());
+        hti_change_restarted(sub);
+    }
+}
+
+static void keep_crash(struct hti_subprocess *sub,
+                       const struct hti_crash *crash)
+{
+    struct hti_crash *copy = sub->crashes[HTI_CRASHES_KEPT - 1];
+
+    sub->counts.crashes++;
+    copy = copy != NULL ? copy : malloc(sizeof(*copy));
+    if (copy != NULL) {
+        *copy = *crash;
+        for (size_t i = HTI_CRASHES_KEPT - 1; i > 0; i--) {
+            sub->crashes[i] = sub->crashes[i - 1];
+        }
+        sub->crashes[0] = copy;
+    }
+}
+
+static void log_crash(const struct hti_subprocess *sub,
+                      const struct hti_crash *crash,
+                      const char *restart_ms)
+{
+    hti_log(&sub->manager->server->log, HT_LOG_ERROR, "HT-SUBPROCESS-CRASHED",
+            "name=%s pid=%" PRIu64 " signal=%s address=%s actor=%s method=%s "
+            "restart_ms=%s cause=%s status=%d code=%.*s text=\"%s\" "
+            "backtrace=\"%s\"",
+            sub->name, crash->pid,
+            crash->signal != 0 ? hti_signal_name(crash->signal) : "none",
+            crash->address, crash->actor, crash->method, restart_ms,
+            hti_cause_name(crash->cause), crash->status, HTI_HASH_SHOWN,
+            crash->code, crash->detail, crash->backtrace);
+}
+
+static void set_serving(struct hti_subprocess *sub, struct hti_process *process)
+{
+    sub->serving = process;
+    sub->counts.up = process != NULL;
+    if (process == NULL) {
+        hti_samples_show(sub, NULL);
+    }
+}
+
+void hti_subprocess_ended(struct hti_process *process, bool has_crashed)
+{
+    struct hti_subprocess *sub = process->of;
+    const struct hti_crash *crash = &process->crash;
+    bool served = process == sub->serving,
+         restarted = process == sub->restarting;
+    bool was_candidate = process == sub->candidate;
+    char restart_ms[16] = "none";
+
+    if (served) {
+        set_serving(sub, NULL);
+    }
+    sub->restarting = restarted ? NULL : sub->restarting;
+    sub->candidate = was_candidate ? NULL : sub->candidate;
+    if (has_crashed && (served || restarted) && !sub->stops) {
+        (void)snprintf(
+            restart_ms, sizeof(restart_ms), "%" PRIu32,
+            plan_restart(sub, served && hti_crash_blames_message(crash)
+                                  ? &sub->backoff_after_message
+                                  : &sub->backoff));
+    }
+    /* New code that was refused, or has said why it fails, has not crashed. */
+    if (has_crashed &&
+        !(was_candidate &&
+          (crash->has_failed || crash->cause == HTI_CAUSE_PROTOCOL))) {
+        keep_crash(sub, crash);
+        log_crash(sub, crash, restart_ms);
+    }
+    if (was_candidate) {
+        hti_change_not_started(sub, crash);
+    } else if (served && has_crashed) {
+        hti_change_crashed(sub, crash);
+    } else if (restarted) {
+        hti_change_restarted(sub);
+    }
+}
+
+/* ---- promotions --------------------------------------------------------- */
+
+static void begin_drain(struct hti_process *process)
+{
+    if (process != NULL && process->state == HTI_PROCESS_SERVES) {
+        process->state = HTI_PROCESS_DRAINS;
+        process->waited_ms = 0;
+    }
+}
+
+void hti_subprocess_promoted(struct hti_process *process, bool may_roll_back)
+{
+    struct hti_subprocess *sub = process->of;
+
+    begin_drain(sub->serving);
+    set_serving(sub, process);
+    if (process->state < HTI_PROCESS_SERVES) {
+        process->state = HTI_PROCESS_SERVES;
+    }
+    if (process == sub->candidate) {
+        sub->candidate = NULL;
+        hti_change_promoted(process, may_roll_back);
+    } else if (process == sub->restarting) {
+        sub->restarting = NULL;
+        hti_log(&sub->manager->server->log, HT_LOG_INFO,
+                "HT-SUBPROCESS-RESTARTED", "name=%s pid=%ld code=%.*s",
+                sub->name, (long)process->spawned.pid, HTI_HASH_SHOWN,
+                process->version->hash);
+        hti_change_restarted(sub);
+    }
+}
+
+static void promote_if_ready(struct hti_process *process)
+{
+    if (process != NULL && process->state == HTI_PROCESS_IS_READY &&
+        !process->is_killed) {
+        process->state = HTI_PROCESS_AWAITS_PROMOTION;
+        hti_relay_promote(process->relay);
+    }
+}
+
+void hti_subprocess_advance(struct hti_subprocess *sub)
+{
+    struct hti_process *process;
+
+    LIST_FOREACH (process, &sub->processes, link) {
+        hti_process_take_news(process);
+    }
+    if (sub->stops) {
+        return;
+    }
+    if (sub->candidate != NULL && sub->candidate->state != HTI_PROCESS_STARTS) {
+        if (sub->restarting != NULL) {
+            hti_process_dismiss(sub->restarting);
+        } else {
+            promote_if_ready(sub->candidate);
+        }
+    } else if (sub->serving == NULL && sub->restarting == NULL &&
+               sub->present != NULL && now_ms(sub) >= sub->restart_at_ms) {
+        restart(sub);
+    } else {
+        promote_if_ready(sub->restarting);
+    }
+}
+
+/* ---- readiness ---------------------------------------------------------- */
+
+static void set_fault(struct hti_subprocess *sub, const char *fault)
+{
+    char part[sizeof(sub->name) + 16];
+
+    if (strcmp(fault, sub->fault) != 0) {
+        (void)snprintf(sub->fault, sizeof(sub->fault), "%s", fault);
+        (void)snprintf(part, sizeof(part), "subprocess %s", sub->name);
+        ht_node_set_fault(sub->manager->node, part,
+                          fault[0] != '\0' ? fault : NULL);
+    }
+}
+
+static void report_fault(struct hti_subprocess *sub)
+{
+    char fault[sizeof(sub->fault)] = "";
+
+    if (sub->serving != NULL && sub->serving->fault[0] != '\0') {
+        (void)hti_utf8_format(fault, sizeof(fault), "the subprocess %s: %s",
+                              sub->name, sub->serving->fault);
+    } else if (sub->down_ms >= DOWN_MS_MAX) {
+        (void)hti_utf8_format(fault, sizeof(fault),
+                              "the subprocess %s does not start again",
+                              sub->name);
+    }
+    set_fault(sub, fault);
+}
+
+void hti_subprocess_tick(struct hti_subprocess *sub, uint64_t passed_ms)
+{
+    struct hti_process *process;
+
+    LIST_FOREACH (process, &sub->processes, link) {
+        hti_process_tick(process, passed_ms);
+    }
+    if (!sub->stops) {
+        sub->down_ms = sub->serving == NULL && sub->present != NULL
+                           ? sub->down_ms + passed_ms
+                           : 0;
+        report_fault(sub);
+        hti_change_tick(sub, passed_ms);
+    }
+}
+
+/* ---- the beginning and the end ------------------------------------------ */
+
+static ht_err may_add(struct hti_manager *manager, const char *name)
+{
+    const struct hti_subprocess *sub;
+    unsigned count = 0;
+
+    TAILQ_FOREACH (sub, &manager->subprocesses, link) {
+        count += !sub->stops;
+    }
+    if (hti_manager_find(manager, name) != NULL) {
+        return hti_start_fail(HT_EEXIST, "%s: the name is taken", name);
+    }
+    return count < HTI_SUBPROCESSES_MAX
+               ? HT_OK
+               : hti_start_fail(HT_EBUSY, "%s: the node has %d subprocesses",
+                                name, HTI_SUBPROCESSES_MAX);
+}
+
+void hti_subprocess_add(struct hti_manager *manager,
+                        struct hti_request *request)
+{
+    ht_err err = may_add(manager, request->spec->name);
+    struct hti_subprocess *sub;
+
+    if (err != HT_OK) {
+        hti_request_finish(request, err, ht_start_error());
+        return;
+    }
+    sub = calloc(1, sizeof(*sub));
+    if (sub == NULL || hti_lineage_new(manager->node, request->spec->name,
+                                       &sub->lineage) != HT_OK) {
+        free(sub);
+        hti_request_finish(request, HT_ENOMEM, ht_strerror(HT_ENOMEM));
+        return;
+    }
+    sub->manager = manager;
+    sub->spec = request->spec;
+    request->spec = NULL;
+    sub->of_file = request->of_file;
+    (void)snprintf(sub->name, sizeof(sub->name), "%s", sub->spec->name);
+    LIST_INIT(&sub->processes);
+    hti_backoff_init(&sub->backoff, 1, PAUSE_MS_MAX);
+    hti_backoff_init(&sub->backoff_after_message, 1,
+                     PAUSE_AFTER_MESSAGE_MS_MAX);
+    pthread_mutex_lock(&manager->lock);
+    TAILQ_INSERT_TAIL(&manager->subprocesses, sub, link);
+    pthread_mutex_unlock(&manager->lock);
+    hti_change_begin(sub, HTI_CHANGE_START, "", (ht_call){0}, request);
+}
+
+void hti_subprocess_stop(struct hti_subprocess *sub, const char *why)
+{
+    if (sub->stops) {
+        return;
+    }
+    sub->stops = true;
+    set_fault(sub, "");
+    hti_change_cancel(sub, why);
+    if (sub->restarting != NULL) {
+        hti_process_dismiss(sub->restarting);
+    }
+    if (sub->serving != NULL && sub->serving->state == HTI_PROCESS_SERVES &&
+        sub->serving->relay != NULL) {
+        begin_drain(sub->serving);
+        hti_relay_retire(sub->serving->relay);
+    }
+}
+
+void hti_subprocess_free(struct hti_subprocess *sub)
+{
+    struct hti_manager *manager = sub->manager;
+
+    pthread_mutex_lock(&manager->lock);
+    TAILQ_REMOVE(&manager->subprocesses, sub, link);
+    pthread_mutex_unlock(&manager->lock);
+    if (sub->present != NULL) {
+        hti_log(&manager->server->log, HT_LOG_INFO, "HT-SUBPROCESS-STOPPED",
+                "name=%s", sub->name);
+    }
+    hti_lineage_free(sub->lineage);
+    hti_version_unref(sub->present);
+    hti_version_unref(sub->before);
+    hti_samples_free(sub->samples);
+    for (size_t i = 0; i < HTI_CRASHES_KEPT; i++) {
+        free(sub->crashes[i]);
+    }
+    free(sub->spec);
+    free(sub);
+}

@@ -1,0 +1,281 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Upgrades and rollbacks of subprocesses.
+
+UPGRADES sets the number of upgrades under load.
+"""
+import os
+import signal
+
+from harness import contains, equal, until
+from subprocess_harness import (NO_CORE, built, call, code, configure, descriptors, failure, in_background, install,
+                                is_gone, load_report, load_section, outcome, put, running, shop, start, when)
+
+AT_ONCE = "plugin = shop.so\nprobation = off"
+LONG_PROBATION = "plugin = shop.so\nprobation = 50s"
+
+
+def nothing_was_lost(node):
+    load_report(node, "Pause")
+    report = until("the load has ended", lambda: (r := load_report(node)) and r["open"] + r["unseen"] == 0 and r)
+    equal((report["failed"], report["misplaced"]), (0, 0), "failed calls, and casts out of order")
+    node.scene.note = f"{report['answered']} calls"
+
+
+def more_answers(node):
+    before = load_report(node)["answered"]
+    until("calls are answered", lambda: load_report(node)["answered"] > before)
+
+
+def upgrades_under_load(scene):
+    node = start(scene, settings=AT_ONCE, more=load_section(scene))
+    before = 0
+    for i in range(int(os.environ.get("UPGRADES", "6"))):
+        version = 2 + i % 8
+        wanted = install(scene, version)
+        more_answers(node)
+        contains(node.run("upgrade", "shop").out, " to " + wanted[:8])
+        equal((call(node, "Get"), running(node)["code"]), (str(version), wanted), "the version and the code")
+        before = descriptors(node.process.pid) if i == 1 else before
+    nothing_was_lost(node)
+    until("the descriptors are as before", lambda: descriptors(node.process.pid) <= before)
+    equal(shop(node)["crashes"], 0, "crashes")
+    node.stop()
+
+
+def bad_code_changes_nothing(scene):
+    node = start(scene, "--drain", "4s", settings=AT_ONCE, more=load_section(scene))
+    pid, whole = shop(node)["pid"], code(scene)
+    for data, why in ((b"garbage" * 99, "is not a shared object"), (whole[:-1], "is truncated"),
+                      (code(scene, source=scene.plugin("abi")), "was built for plugin interface 99"),
+                      (code(scene, source=scene.plugin("empty")), "exports no ht_plugin_main"),
+                      (whole.replace(b"ht_spawn\0", b"ht_spaxn\0"), "undefined symbol: ht_spaxn"),
+                      (code(scene, 2, "fail"), "access refused"),
+                      (code(scene, 2, "crash"), "it ended with SIGSEGV\nhardtack: backtrace: write_to_nowhere")):
+        put(scene, data)
+        contains(node.run("upgrade", "shop", code=1).err, why)
+    install(scene, 2, "hang")
+    upgrade = in_background(node, "upgrade", "shop")
+    node.logged("faulty loops")
+    contains(node.run("upgrade", "shop", code=1).err, "another upgrade is under way")
+    said = outcome(upgrade)[0]
+    contains(said, "it did not become ready within 4s")
+    contains(said, "loop (shop.so")
+    os.unlink(scene.path("shop.so"))
+    contains(node.run("upgrade", "shop", code=1).err, "No such file")
+    contains(node.run("rollback", "shop", code=1).err, "there is no code to return to")
+    contains(node.run("upgrade", "shoe", code=1).err, 'has no subprocess "shoe"')
+    equal((call(node, "Get"), running(node)["pid"]), ("1", pid), "the version and the process")
+    nothing_was_lost(node)
+    install(scene, 3)
+    node.run("upgrade", "shop")
+    equal(call(node, "Get"), "3")
+
+
+def a_restart_uses_the_copy(scene):
+    node = start(scene)
+    put(scene, b"garbage")
+    failure(node, "Null")
+    equal(call(node, "Get"), "1")
+
+
+def a_crash_on_probation_is_rolled_back(scene):
+    first = install(scene)
+    node = start(scene, settings=LONG_PROBATION)
+    install(scene, 2, "late")
+    upgrade = in_background(node, "upgrade", "shop")
+    when(node, "the probation", lambda row: row["state"] == "probation")
+    contains(failure(node, "Get"), "SIGABRT")
+    said, status = outcome(upgrade)
+    equal(status, 1, "the status of the upgrade")
+    contains(said, "the new code crashed with SIGABRT in faulty, method Get, and was rolled back")
+    contains(node.log(), f'HT-SUBPROCESS-ROLLED-BACK name=shop code={first[:8]} why="SIGABRT in faulty, method Get"')
+    equal((call(node, "Get"), running(node)["code"], shop(node)["before"]), ("1", first, ""))
+    equal(node.metric("hardtack_subprocess_rollbacks_total"), 1)
+
+
+def a_crash_after_the_probation_is_not(scene):
+    node = start(scene, settings="plugin = shop.so\nprobation = 200ms")
+    install(scene, 2)
+    equal(node.run("upgrade", "shop", "--json").json()["nodes"][0]["result"], "upgraded")
+    failure(node, "Null")
+    equal(call(node, "Get"), "2")
+    node.run("upgrade", "shop")  # the same file again must not displace version 1
+    contains(node.run("rollback", "shop").out, "a@test: rolled back shop from ")
+    equal(call(node, "Get"), "1")
+
+
+def a_rollback_ends_the_probation(scene):
+    node = start(scene, settings=LONG_PROBATION)
+    install(scene, 2)
+    upgrade = in_background(node, "upgrade", "shop")
+    when(node, "the probation", lambda row: row["state"] == "probation")
+    node.run("rollback", "shop")
+    equal((outcome(upgrade)[1], call(node, "Get")), (1, "1"), "the upgrade's status, and the version")
+
+
+def a_fix_ends_a_loop_of_crashes(scene):
+    node = start(scene, settings=AT_ONCE)
+    scene.write("closed", "")
+    failure(node, "Null")
+    when(node, "restarts have failed", lambda row: row["restarts"] >= 3)
+    put(scene, code(scene, 2).replace(b"closed\0", b"absent\0"))
+    node.run("upgrade", "shop")
+    equal(call(node, "Get"), "2")
+
+
+def upgraded_with_an_open_call(node):
+    old = shop(node)["pid"]
+    held = in_background(node, "call", "--raw", "00", "faulty", "Hold")
+    node.logged("faulty holds")
+    install(node.scene, 2)
+    node.run("upgrade", "shop")
+    return old, held
+
+
+def the_old_process_crashes_while_it_drains(scene):
+    node = start(scene, settings=AT_ONCE)
+    old, held = upgraded_with_an_open_call(node)
+    new = shop(node)
+    equal(new["draining"], 1, "processes that drain")
+    os.kill(old, signal.SIGSEGV)
+    equal(outcome(held)[1], 1, "the status of the open call")
+    equal((running(node)["pid"], shop(node)["restarts"], call(node, "Get")), (new["pid"], 0, "2"))
+
+
+def drain_bounds_the_old_process(scene):
+    node = start(scene, "--drain", "3s", settings=AT_ONCE)
+    old, held = upgraded_with_an_open_call(node)
+    equal(outcome(held)[1], 1, "the status of the open call")
+    equal((running(node)["crashes"], is_gone(old)), (0, True), "crashes, and whether the old process is gone")
+    contains(node.log(), f"HT-SUBPROCESS-KILLED name=shop pid={old}")
+
+
+def sigterm_during_an_upgrade(mode, state):
+    def scenario(scene):
+        node = start(scene, settings=LONG_PROBATION)
+        install(scene, 2, mode)
+        upgrade = in_background(node, "upgrade", "shop")
+        pid = when(node, state, lambda row: row["state"] == state)["pid"]
+        node.stop()
+        equal((outcome(upgrade)[1], is_gone(pid)), (1, True), "the upgrade's status, and whether it is gone")
+    return scenario
+
+
+def watch_follows_the_file(scene):
+    install(scene)
+    node = scene.node("a", "--watch", "--load", "shop.so", prefix=NO_CORE)
+    put(scene, code(scene, 2)[:5000])
+    node.logged("is truncated")
+    os.unlink(scene.path("shop.so"))
+    install(scene, 2)
+    until("version 2 answers", lambda: call(node, "Get") == "2")
+    equal(running(node)["upgrades"], 1, "upgrades")
+
+
+def a_reload_follows_the_sections(scene):
+    node = start(scene, settings="")
+
+    def reload(settings):
+        count = node.log().count("HT-NODE-RELOADED")
+        configure(scene, settings=settings)
+        node.signal(signal.SIGHUP)
+        until("the reload", lambda: node.log().count("HT-NODE-RELOADED") > count)
+    equal(node.run("subprocesses", "--json").json(), {"subprocesses": []})
+    reload("plugin = none.so")
+    contains(node.log(), "HT-SUBPROCESS-RELOAD-FAILED")
+    reload(AT_ONCE)
+    pid = running(node)["pid"]
+    install(scene, 2)
+    reload(AT_ONCE)
+    equal((call(node, "Get"), running(node)["pid"]), ("1", pid), "after a reload without a change")
+    install(scene, 3, name="other.so")
+    reload("plugin = other.so\nprobation = off")
+    until("version 3 answers", lambda: call(node, "Get") == "3")
+    reload("")
+    node.logged("HT-SUBPROCESS-STOPPED")
+    contains(failure(node, "Get"), "no ")
+    equal("HT-NODE-RELOAD-RESTART" in node.log(), False, "a change needs a restart")
+
+
+def a_program_is_kept_by_its_descriptor(scene):
+    def replace(version):
+        put(scene, code(scene, version, source=built(scene, "faulty_program")), "new")
+        os.rename(scene.path("new"), scene.path("shop"))
+    replace(1)
+    node = start(scene, settings="program = ./shop\nargs = run\nprobation = off", more=load_section(scene))
+    more_answers(node)
+    replace(2)
+    node.run("upgrade", "shop")
+    equal(call(node, "Get"), "2")
+    node.run("rollback", "shop")
+    equal(call(node, "Get"), "1")
+    nothing_was_lost(node)
+    equal(running(node)["crashes"], 0, "crashes")
+
+
+def a_script_is_not_rolled_back(scene):
+    """The shell does not exec, so the node is its child."""
+    def write(version):
+        install(scene, version)
+        scene.write("new", f"#!/bin/sh\n# {version}\n{scene.program} start --no-config --name x --load shop.so\nexit $?\n", 0o700)
+        os.rename(scene.path("new"), scene.path("shop"))
+    write(1)
+    node = start(scene, settings="program = ./shop\nprobation = 50s")
+    write(2)
+    upgrade = in_background(node, "upgrade", "shop")
+    when(node, "the probation", lambda row: row["state"] == "probation")
+    node.logged("faulty stops")
+    contains(failure(node, "Null"), "SIGSEGV in faulty, method Null")
+    contains(outcome(upgrade)[0], "it stays, because the node has no copy of the code before")
+    equal(call(node, "Get"), "2")
+
+
+def all_nodes(scene):
+    def member(name, args, *more):
+        install(scene, name=name + ".so")
+        return start(scene, *more, name=name, settings=f"plugin = {name}.so\nargs = {args}\nprobation = 100ms")
+
+    def everywhere(version, mode="works"):
+        for node in nodes:
+            install(scene, version, mode, node.name + ".so")
+
+    def versions():
+        return "".join(call(node, "Get", node.full + ":faulty") for node in nodes)
+    a = member("a", "plain")
+    nodes = [a, member("b", "picky", "--connect", a.address())]
+    bare = start(scene, "--connect", a.address(), name="c", settings="")
+    a.sees(nodes[1], bare)
+    install(scene, 2, name="a.so")
+    contains(a.run("upgrade", "shop", "--all", code=1).err, "on b@test\nhardtack: no node was changed")
+    everywhere(2, "picky")
+    result = a.run("upgrade", "shop", "--all", "--json", code=1)
+    equal([(row["node"], row["result"]) for row in result.json()["nodes"]],
+          [("c@test", "skipped"), ("a@test", "upgraded"), ("b@test", "failed"), ("a@test", "rolled back")])
+    equal(versions(), "11")
+    everywhere(3)
+    contains(a.run("upgrade", "shop", "--all").out, "c@test: skipped")
+    equal(versions(), "33")
+    contains(a.run("subprocesses", "--all").out, "b@test")
+    a.run("rollback", "shop", "--all")
+    equal(versions(), "11")
+
+
+def only_an_administrator_may_upgrade(scene):
+    guest = scene.path("guest")
+    scene.run("cookie", "-o", guest)
+    node = start(scene, more=f"[role guest]\ncookie_file = {guest}\n"
+                 "[allow guests]\nrole = guest\ntargets = hardtack.subprocesses\n")
+    for command in ("upgrade", "rollback"):
+        result = scene.run(command, "shop", "-t", "30s", "--node", node.address(), "--cookie-file", guest, code=1)
+        contains(result.err, "only an administrator")
+    equal(shop(node)["upgrades"], 0, "upgrades")
+
+
+TABLE = [(fn.__name__, fn) for fn in (
+    upgrades_under_load, bad_code_changes_nothing, a_restart_uses_the_copy, a_crash_on_probation_is_rolled_back,
+    a_crash_after_the_probation_is_not, a_rollback_ends_the_probation, a_fix_ends_a_loop_of_crashes,
+    the_old_process_crashes_while_it_drains, drain_bounds_the_old_process, watch_follows_the_file,
+    a_reload_follows_the_sections, a_program_is_kept_by_its_descriptor, a_script_is_not_rolled_back, all_nodes,
+    only_an_administrator_may_upgrade)
+] + [("sigterm_while_new_code_starts", sigterm_during_an_upgrade("hang", "upgrading")),
+     ("sigterm_on_probation", sigterm_during_an_upgrade("works", "probation"))]
