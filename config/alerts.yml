@@ -65,3 +65,22 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has another storage than the entities {{ $labels.type }} are in"
           description: "It takes no shards. HT-ENTITY-HOST in its log names both storages."
+      - alert: HardtackSubprocessCrashes
+        expr: increase(hardtack_subprocess_crashes_total[10m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "the subprocess {{ $labels.subprocess }} on {{ $labels.instance }} has crashed"
+          description: "`hardtack subprocesses {{ $labels.subprocess }}` shows the signal, the actor and the backtrace."
+      - alert: HardtackSubprocessDown
+        expr: hardtack_subprocess_up == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "the subprocess {{ $labels.subprocess }} on {{ $labels.instance }} does not start again"
+          description: "`hardtack subprocesses {{ $labels.subprocess }}` shows why."
+      - alert: HardtackSubprocessRolledBack
+        expr: increase(hardtack_subprocess_rollbacks_total[1h]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "the subprocess {{ $labels.subprocess }} on {{ $labels.instance }} was rolled back"
+          description: "Its file still has the bad code, which a restart of the node would run."

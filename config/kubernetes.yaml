@@ -41,6 +41,13 @@ data:
     # For a store on the pods' volumes, see "Kubernetes" in docs/clustering.md.
     #[kv]
     #directory = /var/lib/hardtack/kv
+
+    # Your code, so that its crash does not end the pod; see docs/bugs.md.  At
+    # the container's limit, Kubernetes may kill all its processes.  So the limit
+    # must hold the node and twice this memory, for an upgrade.
+    #[subprocess shop]
+    #plugin = /usr/lib/shop/shop.so
+    #memory = 128MiB
 ---
 apiVersion: apps/v1
 kind: StatefulSet

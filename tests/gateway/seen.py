@@ -69,7 +69,8 @@ directory = %s
 bootstrap = yes
 [gateway]
 dashboard = local
-%s""" % (scene.make_cookie(), scene.path("kv"), "[entities]\n" if hosts else ""))
+%s""" % (scene.make_cookie(), scene.path("kv"),
+       "[entities]\n[subprocess sums]\nplugin = %s\n" % scene.plugin("calculator") if hosts else ""))
     load = ["--load", scene.plugin("entity")] if hosts else []
     s = scene.node("s", "--gateway-port", "any", *load, config=config)
     s.run("kv", "put", "motd", "Ahoy")
@@ -146,7 +147,7 @@ def metrics(scene):
 
 
 def exported(scene):
-    """The names of all metrics of a node that has a store, entities, a gateway, a link."""
+    """The names of all metrics of a node that has a store, entities, a subprocess, a gateway, a link."""
     s = with_store(scene, hosts=True)
     until("it hosts", lambda: "hardtack_entity_storage_lost" in scrape(s))
     s.sees(scene.node("a", "--connect", s.address()))
