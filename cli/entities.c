@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* entities.c - implements the command `hardtack entities`.  It shows which
- * nodes run entities (actors that the cluster places and wakes on demand), and
- * moves shards, which are groups of entities, between nodes. */
+ * nodes run entities (actors that the cluster places and wakes on demand),
+ * lists entities and shows their states, and moves shards, which are groups of
+ * entities, between nodes. */
 #include <hardtack/entity.pb-c.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -18,6 +19,9 @@ static struct entities {
     struct cli cli;
     const char *shard; /* text, because counts in settings begin at 1 */
     bool automatic;
+    const char *after;
+    uint32_t limit;
+    bool all;
 } given;
 
 /* Calls a method, and prints its answer by print() or as JSON. */
@@ -260,6 +264,119 @@ static int run_again(void *in)
     return ask_about(in, "Again");
 }
 
+/* ---- inspecting --------------------------------------------------------- */
+
+#define IDS_USUAL 100
+#define IDS_PAGE  500
+
+/* The caller frees *ret_reply. */
+static int inspect(struct client *client,
+                   const char *method,
+                   const ProtobufCMessage *request,
+                   void *ret_reply)
+{
+    const struct client_method to = {
+        HT_ENTITIES, &hardtack__entity__inspection__descriptor, method};
+    char reason[CLIENT_REASON_MAX];
+    ht_err err = client_call(client, &to, request, client->timeout_ms,
+                             ret_reply, reason);
+
+    if (err == HT_ENOVARIANT) {
+        return cli_fail("%s cannot inspect entities; ask a node of release "
+                        "0.3.0 or later",
+                        client->peer);
+    }
+    return err == HT_OK ? EXIT_OK
+                        : cli_fail("%s of %s: %s%s%s", method, client->peer,
+                                   ht_strerror(err),
+                                   reason[0] != '\0' ? ": " : "", reason);
+}
+
+/* The ids of the pages that have arrived. */
+struct listing {
+    json_t *ids; /* NULL: they are printed at once */
+    uint64_t left;
+    bool more;
+    char last[256];
+};
+
+static int list_page(struct entities *in, struct listing *listing)
+{
+    Hardtack__Entity__IdsRequest request = HARDTACK__ENTITY__IDS_REQUEST__INIT;
+    Hardtack__Entity__IdsReply *reply = NULL;
+    int code;
+
+    request.type = (char *)in->cli.arguments[0];
+    request.after = listing->last;
+    request.limit =
+        listing->left < IDS_PAGE ? (uint32_t)listing->left : IDS_PAGE;
+    code = inspect(&in->cli.client, "Ids", &request.base, &reply);
+    listing->more = code == EXIT_OK && reply->more && reply->n_ids > 0;
+    for (size_t i = 0; code == EXIT_OK && i < reply->n_ids; i++) {
+        if (listing->ids != NULL) {
+            (void)json_array_append_new(listing->ids,
+                                        json_string(reply->ids[i]));
+        } else {
+            say("%s\n", reply->ids[i]);
+        }
+        listing->left -= listing->left > 0;
+        (void)snprintf(listing->last, sizeof(listing->last), "%s",
+                       reply->ids[i]);
+    }
+    hardtack__entity__ids_reply__free_unpacked(reply, NULL);
+    return code;
+}
+
+static int run_ids(void *arg)
+{
+    struct entities *in = arg;
+    struct listing listing = {.ids = in->cli.client.json ? json_array() : NULL,
+                              .left = in->all          ? UINT64_MAX
+                                      : in->limit != 0 ? in->limit
+                                                       : IDS_USUAL};
+    int code;
+
+    (void)snprintf(listing.last, sizeof(listing.last), "%s",
+                   in->after != NULL ? in->after : "");
+    do {
+        code = list_page(in, &listing);
+    } while (listing.more && listing.left > 0);
+    if (code == EXIT_OK && in->cli.client.json) {
+        code = pb_json_print(
+            json_pack("{sOsb}", "ids", listing.ids, "more", listing.more));
+    } else if (listing.more) {
+        (void)fflush(stdout);
+        (void)fprintf(stderr,
+                      "There are more; give the last id to --after, or use "
+                      "--all.\n");
+    }
+    json_decref(listing.ids);
+    return code;
+}
+
+static int run_state(void *arg)
+{
+    Hardtack__Entity__StateRequest request =
+        HARDTACK__ENTITY__STATE_REQUEST__INIT;
+    Hardtack__Entity__StateReply *reply = NULL;
+    struct cli *in = arg;
+    json_t *state;
+    int code;
+
+    request.name = (char *)in->arguments[0];
+    code = inspect(&in->client, "State", &request.base, &reply);
+    if (code == EXIT_OK && !reply->stored) {
+        code = cli_fail("%s has no stored state", request.name);
+    } else if (code == EXIT_OK) {
+        state = json_loads(reply->json, JSON_ALLOW_NUL, NULL);
+        code = state != NULL ? pb_json_print(state)
+                             : cli_fail("%s has sent a state that is not JSON",
+                                        reply->node);
+    }
+    hardtack__entity__state_reply__free_unpacked(reply, NULL);
+    return code;
+}
+
 /* ---- moving ------------------------------------------------------------- */
 
 static int check_move(void *arg)
@@ -301,6 +418,21 @@ static const ht_setting move_options[] = {
      .help = "Let the cluster place it again."},
     {.name = NULL}};
 
+static const ht_setting ids_options[] = {
+    {.name = "after",
+     CLI_OPTION(TEXT, entities, after),
+     .value = "ID",
+     .help = "Begin after this id."},
+    {.name = "limit",
+     CLI_OPTION(COUNT, entities, limit),
+     .standard = IDS_USUAL,
+     .max = UINT32_MAX,
+     .help = "List at most so many ids."},
+    {.name = "all",
+     CLI_OPTION(BOOL, entities, all),
+     .help = "List all ids, however many there are."},
+    {.name = NULL}};
+
 #define ASKS .in = &given, .timeout_ms = 5000
 
 static const struct command commands[] = {
@@ -315,6 +447,23 @@ static const struct command commands[] = {
      .help =
          "Show where an entity lives and why, and its posts.  It is not woken.",
      .run = run_where,
+     ASKS,
+     .arguments = "TYPE/ID",
+     .least = 1,
+     .most = 1},
+    {.name = "ids",
+     .help = "List the ids of a type's stored entities, in order.  This is for "
+             "administrators.",
+     .run = run_ids,
+     ASKS,
+     .arguments = "TYPE",
+     .least = 1,
+     .most = 1,
+     .options = ids_options},
+    {.name = "state",
+     .help = "Show the stored state of an entity as JSON.  It is not woken.  "
+             "This is for administrators.",
+     .run = run_state,
      ASKS,
      .arguments = "TYPE/ID",
      .least = 1,
@@ -340,7 +489,8 @@ static const struct command commands[] = {
 
 const struct command entities_commands[] = {
     {.name = "entities",
-     .help = "Show where entities live, and move them.",
+     .help =
+         "List entities, show their states and where they live, and move them.",
      .commands = commands,
      .first_is_default = true},
     {.name = NULL}};

@@ -8,6 +8,8 @@
 
 #include <hardtack/metrics.h>
 
+#include "addons/entity/agent/agent.h"
+#include "addons/entity/isolation/isolation.h"
 #include "addons/entity/settings.h"
 #include "base/invalid.h"
 #include "base/setting.h"
@@ -115,11 +117,17 @@ static ht_err on_init(ht_actor *self, void *arg)
     ht_err err = hte_shard_map_init(manager);
 
     manager->self = self;
+    manager->ref = ht_self(self);
     manager->layer.after = after;
     manager->due_timer.fire = on_due;
     manager->id = ht_random(manager->node) | 1;
     ht_set_layer(self, &manager->layer);
-    return err == HT_OK ? hte_lease_init(manager) : err;
+    err = err == HT_OK ? hte_lease_init(manager) : err;
+    if (err == HT_OK) {
+        ht_process_listen(manager->node, HT_CHANNEL_ENTITIES,
+                          hte_isolation_listen, manager);
+    }
+    return err;
 }
 
 static void manager_free(struct hte_manager *manager)
@@ -138,15 +146,18 @@ static void on_terminate(ht_actor *self, const ht_exit *why)
 
     (void)why;
     ht_set_layer(self, NULL);
+    ht_process_listen(manager->node, HT_CHANNEL_ENTITIES, NULL, NULL);
     manager->lease.ops->lost(manager);
     while (manager->lost.count > 0) {
         hte_entity_free(
             HTI_CONTAINER(manager->lost.first, struct hte_entity, in_shard));
     }
+    hte_isolation_fini(manager);
     hte_front_fini(manager);
     hte_routes_fini(manager);
     hte_relay_fini(manager);
     hte_storage_fini(manager);
+    hte_inspect_fini(manager);
     hte_serve_early(manager, true);
     ht_metrics_remove(manager->node, manager);
     manager_free(manager);
@@ -195,10 +206,9 @@ static ht_err configure(struct hte_manager *manager)
     return HT_OK;
 }
 
-ht_err ht_entity_start(ht_node *node, const ht_entity_config *config)
+static ht_err start_manager(ht_node *node, const ht_entity_config *config)
 {
-    struct hte_manager *manager =
-        node != NULL ? calloc(1, sizeof(*manager)) : NULL;
+    struct hte_manager *manager = calloc(1, sizeof(*manager));
     const ht_actor_spec spec = {.name = HT_ENTITIES,
                                 .behavior = &behavior,
                                 .arg = manager,
@@ -207,9 +217,10 @@ ht_err ht_entity_start(ht_node *node, const ht_entity_config *config)
     ht_err err;
 
     if (manager == NULL) {
-        return node != NULL ? HT_ENOMEM : HT_EINVAL;
+        return HT_ENOMEM;
     }
     manager->node = node;
+    manager->process_ops = &hte_real_processes;
     manager->pieces_from = HTE_PIECES_FROM;
     manager->config = config != NULL ? *config : (ht_entity_config){0};
     err = configure(manager);
@@ -220,31 +231,25 @@ ht_err ht_entity_start(ht_node *node, const ht_entity_config *config)
     return err;
 }
 
+/* A subprocess uses the manager and the settings of its parent. */
+ht_err ht_entity_start(ht_node *node, const ht_entity_config *config)
+{
+    if (node == NULL) {
+        return HT_EINVAL;
+    }
+    if (!ht_is_subprocess(node)) {
+        return start_manager(node, config);
+    }
+    return ht_ref_is_none(ht_whereis(node, HT_ENTITIES))
+               ? HT_ENOENT
+               : hte_agent_start(node, &hte_real_agent);
+}
+
 /* A letter to the manager. */
 struct hosting {
     ht_entity_type spec;
     char name[HTE_TYPE_MAX + 1];
 };
-
-static void fill_in(struct hte_manager *manager, ht_entity_type *spec)
-{
-    spec->shards = spec->shards != 0 ? spec->shards : 256;
-    spec->idle_ms = spec->idle_ms != 0 ? spec->idle_ms : 60000;
-    spec->awake_max = spec->awake_max != 0 ? spec->awake_max : 100000;
-    spec->waiting_max = spec->waiting_max != 0 ? spec->waiting_max : 1024;
-    spec->confirm = spec->confirm && !manager->config.alone;
-    if (spec->storage == NULL) {
-        spec->storage =
-            manager->config.alone ? &hte_memory_storage : &hte_kv_storage;
-        spec->storage_arg =
-            manager->config.alone ? manager->memory : manager->store;
-    }
-}
-
-static void on_type_timer(struct hte_timer *timer)
-{
-    hte_type_mark(HTI_CONTAINER(timer, struct hte_type, timer));
-}
 
 static ht_err on_hosting(ht_actor *self, void *letter)
 {
@@ -252,67 +257,14 @@ static ht_err on_hosting(ht_actor *self, void *letter)
     struct hte_manager *manager = ht_state(self);
     struct hte_type *type = hte_type_get(manager, hosting->name);
 
-    if (type != NULL && hte_type_show(type) == HT_OK) {
-        type->spec = hosting->spec;
-        type->spec.actor.name = type->name;
-        type->io = type->spec.storage == NULL ? &manager->io : &type->custom_io;
-        fill_in(manager, &type->spec);
-        hte_manager_use(manager);
-        type->timer.fire = on_type_timer;
-        if (!manager->hosts) {
-            hte_clock_init(manager);
-        }
-        type->hosted = manager->hosts = manager->marked_shards = true;
-        hte_shards_mark(type);
-        hte_health_start(type);
-    } else {
+    if (type == NULL || type->hosted ||
+        hte_type_host(type, &hosting->spec,
+                      hte_abilities_of(hosting->spec.storage)) != HT_OK) {
         ht_node_log(manager->node, HT_LOG_ERROR, "HT-ENTITY-NOT-HOSTED",
                     "type=%s", hosting->name);
     }
     ht_letter_free(hosting);
     return HT_OK;
-}
-
-static ht_err refuse(ht_actor *self, const ht_msg *msg, ht_call call)
-{
-    (void)self;
-    (void)msg;
-    (void)call;
-    return HT_ENOVARIANT;
-}
-
-static void free_state(ht_actor *self, const ht_exit *why)
-{
-    (void)why;
-    free(ht_state(self));
-}
-
-/* Starts the actor HT_ENTITY_HOST of a type. */
-static ht_err describe(ht_node *node, const ht_actor_spec *entity)
-{
-    char name[sizeof(HT_ENTITY_HOST) + HTE_TYPE_MAX];
-    ht_behavior *describing = malloc(sizeof(*describing));
-    ht_ref ref;
-    ht_err err;
-
-    if (describing == NULL) {
-        return HT_ENOMEM;
-    }
-    *describing = (ht_behavior){.handle = refuse,
-                                .terminate = free_state,
-                                .service = entity->behavior->service};
-    (void)snprintf(name, sizeof(name), HT_ENTITY_HOST "%s", entity->name);
-    err = ht_spawn(node,
-                   &(ht_actor_spec){
-                       .name = name, .behavior = describing, .arg = describing},
-                   &ref);
-    if (err != HT_OK) {
-        free(describing);
-    } else {
-        /* Without the group it is still found by its name. */
-        (void)!ht_group_join(node, HT_ENTITIES, entity->name, ref);
-    }
-    return err;
 }
 
 static const char *why_invalid_storage(const ht_entity_storage *s)
@@ -361,7 +313,7 @@ static const char *why_invalid(const ht_entity_type *type)
 ht_err ht_entity_host(ht_node *node, const ht_entity_type *type)
 {
     struct hosting *hosting;
-    ht_ref manager;
+    ht_ref manager, describer;
     ht_err err;
 
     if (node == NULL ||
@@ -372,8 +324,17 @@ ht_err ht_entity_host(ht_node *node, const ht_entity_type *type)
     if (ht_ref_is_none(manager)) {
         return HT_ENOENT;
     }
+    if (ht_is_subprocess(node)) {
+        err = hte_agent_start(node, &hte_real_agent);
+        return err == HT_OK || err == HT_EEXIST
+                   ? hte_agent_host(node, &hte_real_agent, type)
+                   : err;
+    }
     hosting = ht_letter_new(sizeof(*hosting));
-    err = hosting != NULL ? describe(node, &type->actor) : HT_ENOMEM;
+    err = hosting != NULL
+              ? hte_type_describe(node, type->actor.name,
+                                  type->actor.behavior->service, &describer)
+              : HT_ENOMEM;
     if (err != HT_OK) {
         ht_letter_free(hosting);
         return err;
@@ -387,5 +348,8 @@ ht_err ht_entity_host(ht_node *node, const ht_entity_type *type)
 
 ht_err ht_entity_leave(ht_node *node, uint32_t timeout_ms)
 {
-    return ht_entities_leave_wait(node, timeout_ms != 0 ? timeout_ms : 5000);
+    timeout_ms = timeout_ms != 0 ? timeout_ms : 5000;
+    return node != NULL && ht_is_subprocess(node)
+               ? hte_agent_leave(node, &hte_real_agent, timeout_ms)
+               : ht_entities_leave_wait(node, timeout_ms);
 }

@@ -32,4 +32,20 @@ ht_err hte_serve(struct hte_manager *manager, const ht_msg *msg, ht_call call);
  * is current or their time is up.  If fail is true, all of them fail. */
 void hte_serve_early(struct hte_manager *manager, bool fail);
 
+/* ---- inspect.c ----------------------------------------------------------- */
+
+/* These two functions answer a method of the service Inspection.  may_forward
+ * is false if another node has passed the request on. */
+void hte_inspect_ids(struct hte_manager *manager,
+                     const Hardtack__Entity__IdsRequest *request,
+                     ht_call call,
+                     bool may_forward);
+void hte_inspect_state(struct hte_manager *manager,
+                       const Hardtack__Entity__StateRequest *request,
+                       ht_call call,
+                       bool may_forward);
+/* Answers HT_ENTITIES_BUSY. */
+void hte_inspect_busy(const struct hte_manager *manager, ht_call call);
+void hte_inspect_fini(struct hte_manager *manager);
+
 #endif /* HTE_ENTITY_MANAGER_H */

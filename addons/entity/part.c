@@ -4,6 +4,7 @@
  * [entities] of the configuration file, and starts the node's entity manager
  * with those settings. */
 #include <hardtack/entity.h>
+#include <hardtack/layer.h>
 
 #include "addons/entity/settings.h"
 
@@ -19,6 +20,10 @@ static const ht_section sections[] = {
 static ht_err start(ht_node *node, const ht_config_file *file, void **ret_part)
 {
     (void)ret_part;
+    /* The parent's settings apply, and the parent need not use entities. */
+    if (ht_is_subprocess(node)) {
+        return HT_OK;
+    }
     return ht_entity_start(node, ht_config_get(file, &ht_entity_part));
 }
 

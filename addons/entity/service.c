@@ -127,6 +127,34 @@ static void do_move(struct hte_manager *manager,
                        (void *)(uintptr_t)caller->call.id, NULL);
 }
 
+static void do_ids(struct hte_manager *manager,
+                   const void *input,
+                   struct hte_caller *caller)
+{
+    hte_inspect_ids(manager, input, caller->call, true);
+}
+
+static void do_ids_here(struct hte_manager *manager,
+                        const void *input,
+                        struct hte_caller *caller)
+{
+    hte_inspect_ids(manager, input, caller->call, false);
+}
+
+static void do_state(struct hte_manager *manager,
+                     const void *input,
+                     struct hte_caller *caller)
+{
+    hte_inspect_state(manager, input, caller->call, true);
+}
+
+static void do_state_here(struct hte_manager *manager,
+                          const void *input,
+                          struct hte_caller *caller)
+{
+    hte_inspect_state(manager, input, caller->call, false);
+}
+
 static void do_request(struct hte_manager *manager,
                        const void *input,
                        struct hte_caller *caller)
@@ -203,6 +231,14 @@ static const struct method {
      ADMINISTRATION, true},
     {"Again", &hardtack__entity__where_request__descriptor, do_again,
      ADMINISTRATION, false},
+    {"Ids", &hardtack__entity__ids_request__descriptor, do_ids, ADMINISTRATION,
+     true},
+    {HTE_IDS, &hardtack__entity__ids_request__descriptor, do_ids_here,
+     ADMINISTRATION, true},
+    {"State", &hardtack__entity__state_request__descriptor, do_state,
+     ADMINISTRATION, true},
+    {HTE_STATE_OF, &hardtack__entity__state_request__descriptor, do_state_here,
+     ADMINISTRATION, true},
 };
 
 /* A request of a tool that has arrived before this node has read the shard
@@ -325,6 +361,11 @@ ht_err hte_serve(struct hte_manager *manager, const ht_msg *msg, ht_call call)
             (methods[i].kind == CAST) == (call.id == 0)) {
             return run(manager, &methods[i], msg, &caller);
         }
+    }
+    if (strcmp(ht_msg_variant(msg), HT_ENTITIES_BUSY) == 0 &&
+        ht_may_administer(manager->self, call, HT_ENTITIES_BUSY)) {
+        hte_inspect_busy(manager, call);
+        return HT_OK;
     }
     return leave(manager, msg, call);
 }

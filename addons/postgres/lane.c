@@ -72,7 +72,7 @@ static void acquit(struct htp_client *client, const struct htp_request *request)
 static struct htp_lane *lane_for(struct htp_client *client,
                                  const struct htp_request *request)
 {
-    if (request->statement == HTP_CHECK) {
+    if (request->statement >= HTP_CHECK) {
         return &client->lanes[HTP_DUE];
     }
     if (request->since_ms < client->suspects_until_ms &&

@@ -27,8 +27,8 @@
 #define HTP_QUEUE_BYTES_MAX (64u << 20)
 #define HTP_SUSPECTS        4096
 
-/* The lane of a statement has that statement's number, but checks share the
- * lane of HTP_DUE: neither waits for a row, and both are rare. */
+/* The lane of a statement has that statement's number, but checks and lists
+ * share the lane of HTP_DUE: none of them waits for a row, and all are rare. */
 enum { HTP_ALONE = HTP_CHECK, HTP_LANES };
 
 struct htp_request {

@@ -127,6 +127,14 @@ static const struct {
     [HTP_CHECK] = {"check", REQUESTS VALID WRITTEN
                    "SELECT n, id, 'done', $10, 0::int8, ''::bytea, 0::int8,"
                    "  0::int8 FROM r ORDER BY n"},
+    /* A request has the last id of the page before, and the limit as its
+     * number. */
+    [HTP_LIST] =
+        {"list", REQUESTS
+         "SELECT n, r.id, 'done', e.*, 0::int8 FROM r LEFT JOIN LATERAL ("
+         "  SELECT id, number, ''::bytea, due FROM hardtack_entity"
+         "  WHERE type = r.type AND id > r.id"
+         "  ORDER BY id LIMIT r.number) e ON true ORDER BY n, e.id"},
 };
 
 const char *htp_sql_name(enum htp_statement statement)

@@ -22,6 +22,7 @@ enum htp_statement {
     HTP_APPEND,
     HTP_DUE,
     HTP_CHECK,
+    HTP_LIST,
     HTP_STATEMENTS
 };
 
@@ -38,7 +39,7 @@ enum htp_column {
     HTP_COLUMNS
 };
 
-/* "open", "read", "write", "replace", "append", "due", "check". */
+/* "open", "read", "write", "replace", "append", "due", "check", "list". */
 const char *htp_sql_name(enum htp_statement statement);
 
 /* Begins a transaction, as htp_session_send() does.  The statement does nothing

@@ -170,6 +170,20 @@ static void check_tables(void *storage,
         &(ht_entity_record){.id = ""}, (struct waiter){done, arg});
 }
 
+static void list_ids(void *storage,
+                     ht_actor *self,
+                     const char *type,
+                     const char *after,
+                     uint32_t limit,
+                     ht_entity_done_fn done,
+                     void *arg)
+{
+    (void)storage;
+    ask(self, HTP_LIST, &(ht_entity_shard){.type = type, .epoch = ""},
+        &(ht_entity_record){.id = after, .number = limit},
+        (struct waiter){done, arg});
+}
+
 ht_err
 ht_entity_postgres(ht_node *node, const char *conninfo, ht_entity_type *type)
 {
@@ -178,7 +192,8 @@ ht_entity_postgres(ht_node *node, const char *conninfo, ht_entity_type *type)
                                               .write = write_record,
                                               .due = find_due,
                                               .append = append_piece,
-                                              .check = check_tables};
+                                              .check = check_tables,
+                                              .list = list_ids};
     ht_err err;
 
     if (node == NULL || conninfo == NULL || type == NULL ||

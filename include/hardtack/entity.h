@@ -66,6 +66,13 @@ struct ht_entity_storage;
  * in the scope (namespace of groups) HT_ENTITIES.
  */
 #define HT_ENTITY_HOST "hardtack.entity."
+/**
+ * The method with which a node's administration asks the actor HT_ENTITIES for
+ * the node's busiest entities.  Applications do not need it.  The reply is a
+ * block of arguments, with four for each entity: its name, the pid of its actor
+ * or 0, the calls that wait, and the calls that it has begun.
+ */
+#define HT_ENTITIES_BUSY "HtBusy"
 
 /* ---- setting up a node -------------------------------------------------- */
 
@@ -97,6 +104,9 @@ typedef struct ht_entity_config {
  * not wait for the store to become available.  config may be NULL.  Returns
  * HT_EEXIST if it was already called for this node, and HT_ECLOSED if the node
  * is stopping.
+ *
+ * In a subprocess, config is ignored, because the parent's settings apply.  The
+ * function returns HT_ENOENT there if the parent has not called it.
  */
 HT_API HT_MUSTUSE ht_err ht_entity_start(ht_node *node,
                                          const ht_entity_config *config);
@@ -179,6 +189,10 @@ typedef struct ht_entity_type {
  * is the same database that already holds the type's entities.  Otherwise the
  * node logs the reason and reports that it is not ready.
  *
+ * In a subprocess, only the entities' actors and the type's storage run in
+ * that process, and the parent keeps their states.  If the parent refuses the
+ * type, it ends the process with the reason; see docs/entities.md.
+ *
  * Returns HT_ENOENT if ht_entity_start() was not called, HT_EEXIST if the node
  * already hosts the type, and HT_ECLOSED if the node is stopping.
  */
@@ -188,7 +202,8 @@ HT_API HT_MUSTUSE ht_err ht_entity_host(ht_node *node,
  * Hands all of this node's entities over to other nodes without losing a call,
  * and stops taking new entities.  If no other node can run an entity, that
  * entity stays unloaded until such a node is available.  ht_node_drain() and
- * ht_run() do this automatically.
+ * ht_run() do this automatically.  In a subprocess, the function hands over
+ * only the types that this subprocess hosts.
  *
  * Blocks for at most timeout_ms; 0 means 5000.  Returns HT_ETIMEDOUT if
  * entities are still left, and the handover then continues in the background.

@@ -347,6 +347,16 @@ static void add_actor(const ht_actor_info *info, void *arg)
     out->dropped = info->dropped;
 }
 
+size_t hti_admin_page_max(const Hardtack__Admin__PageRequest *request)
+{
+    return at_most(request->limit, PAGE_MAX);
+}
+
+size_t hti_admin_top_max(const Hardtack__Admin__LookRequest *request)
+{
+    return request->actors > 0 ? at_most(request->actors, ACTORS_MAX) : 0;
+}
+
 Hardtack__Admin__ActorsReply *
 hti_admin_actors(struct hti_arena *memory,
                  ht_node *node,
@@ -364,7 +374,7 @@ hti_admin_actors(struct hti_arena *memory,
     }
     hti_rt_stats(node, &stats);
     out->total = stats.actors;
-    for (size_t left = at_most(request->limit, PAGE_MAX);
+    for (size_t left = hti_admin_page_max(request);
          left > 0 && hti_rt_actor_next(node, &info); left--) {
         hti_rt_actor_describe(
             node, info, add_actor,
@@ -482,7 +492,7 @@ hti_admin_look(struct hti_arena *memory,
         out->groups = hti_admin_groups(memory, node, &groups);
     }
     if (request->actors > 0) {
-        add_tops(memory, node, out, at_most(request->actors, ACTORS_MAX));
+        add_tops(memory, node, out, hti_admin_top_max(request));
     }
     return out->status != NULL ? out : NULL;
 }

@@ -39,5 +39,8 @@ hti_admin_look(struct hti_arena *memory,
                ht_node *node,
                uint64_t started_ms,
                const Hardtack__Admin__LookRequest *request);
+/* These two functions return how many actors a list in the reply may have. */
+size_t hti_admin_page_max(const Hardtack__Admin__PageRequest *request);
+size_t hti_admin_top_max(const Hardtack__Admin__LookRequest *request);
 
 #endif /* HTI_NODE_ADMIN_LIST_H */

@@ -127,7 +127,9 @@ static ht_err begin_wait(ht_actor *self, const Deed *deed, void *call)
 
 static ht_err go_on(ht_actor *self, const Deed *deed, void *call)
 {
-    if (deed->crash && !world.cured) {
+    if (deed->crash && !world.cured && world.isolated) {
+        processes_crash_in(self);
+    } else if (deed->crash && !world.cured) {
         world.nodes[way_node_of(self)->index].doomed = true;
     } else if (deed->wait_ms != 0) {
         return begin_wait(self, deed, call);

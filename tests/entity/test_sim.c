@@ -13,13 +13,14 @@
 
 #include "tests/entity/world.h"
 
-#define DIARIES    6
-#define OPS_MAX    WORLD_ENTRIES
-#define FAULTS_MS  24000
-#define DAY_MS     UINT64_C(86400000)
-#define TODAY_MS   (20000 * DAY_MS)
-#define FIRST_SEED 2 /* of `make test`; it has the whole store */
-#define LAST_SEED  5 /* it is calm */
+#define DIARIES       6
+#define OPS_MAX       WORLD_ENTRIES
+#define FAULTS_MS     24000
+#define DAY_MS        UINT64_C(86400000)
+#define TODAY_MS      (20000 * DAY_MS)
+#define FIRST_SEED    2 /* of `make test`; it has the whole store */
+#define LAST_SEED     5 /* it is calm */
+#define ISOLATED_SEED 9 /* and the next one, which is calm */
 
 static char names[DIARIES][8] = {"diary/a", "diary/b", "diary/c",
                                  "diary/d", "diary/e", "diary/f"};
@@ -49,7 +50,7 @@ static struct run {
 
 static struct {
     uint64_t answered, failed, posts, repeated, cancelled, told, pieces,
-        signature;
+        process_crashes, upgrades, signature;
 } total;
 
 static unsigned below(unsigned n)
@@ -282,6 +283,12 @@ static void choose_world(uint64_t seed, bool trace)
         world.stale_reads = below(3) == 0 ? 1 + below(200) : 0;
         run.stale = world.stale_reads > 0 && world.type.storage != NULL;
     }
+    /* Seeds 6 to 10, 16 to 20 and so on run the diaries in subprocesses. */
+    if ((seed + 9) % 10 >= 5) {
+        world.isolated = true;
+        world.record_faults = 1 + below(30);
+        world.kills_convict = !run.calm;
+    }
     for (unsigned i = 0; i < sim_nodes(world.sim); i++) {
         world.sim->nodes[i].wall_ms = TODAY_MS;
     }
@@ -326,6 +333,7 @@ static bool is_busy(void)
     for (unsigned i = 0; i < sim_nodes(world.sim); i++) {
         busy = busy || run.leaving[i] || world_node(i) == NULL ||
                world.nodes[i].manager == NULL ||
+               world.nodes[i].manager->types == NULL ||
                world.nodes[i].manager->types->busy.count > 0 ||
                world.nodes[i].manager->call_queues != NULL ||
                world.nodes[i].manager->types->polled.count > 0;
@@ -339,6 +347,7 @@ static void settle(void)
     unsigned seconds = 0;
 
     world.mishaps = world.silences = world.false_exists = world.stale_reads = 0;
+    world.record_faults = 0;
     /* A post that was made by a clock that was ahead is due only then. */
     for (unsigned i = 0; i < sim_nodes(world.sim); i++) {
         world.sim->nodes[i].wall_ms = TODAY_MS + DAY_MS;
@@ -477,6 +486,11 @@ static bool run_seed(uint64_t seed, bool trace)
     check_all();
     total.repeated += world_metric("repeated_total");
     total.pieces += world.pieces;
+    total.process_crashes += world.process_crashes;
+    total.upgrades += world.upgrades;
+    if (world.failure[0] != '\0' && strstr(world.failure, "storage") == NULL) {
+        sim_violation(world.sim, "a process is killed: %s", world.failure);
+    }
     total.signature = sim_signature(world.sim);
     return world_free();
 }
@@ -494,15 +508,19 @@ static void test_seeds(void **state)
     signature = total.signature;
     CHECK(run_seed(LAST_SEED, false));
     CHECK(total.signature == signature);
+    CHECK(run_seed(ISOLATED_SEED, false) && run_seed(ISOLATED_SEED + 1, false));
+    CHECK(total.process_crashes > 0 && total.upgrades > 0);
 }
 
 static void sum_up(void)
 {
     printf("%" PRIu64 " answered, %" PRIu64 " not, %" PRIu64 " posts, %" PRIu64
            " sent again, %" PRIu64 " cancelled, %" PRIu64 " told, %" PRIu64
-           " pieces compared\n",
+           " pieces compared, %" PRIu64 " crashes of subprocesses, %" PRIu64
+           " upgrades\n",
            total.answered, total.failed, total.posts, total.repeated,
-           total.cancelled, total.told, total.pieces);
+           total.cancelled, total.told, total.pieces, total.process_crashes,
+           total.upgrades);
 }
 
 int main(int argc, char **argv)

@@ -494,7 +494,8 @@ static void to_storage(void *is_piece,
                         .done_arg = arg};
 
     like.is_piece = is_piece != NULL;
-    if (like.is_piece) {
+    /* In a subprocess, the entity has gone on since it made the piece. */
+    if (like.is_piece && !world.isolated) {
         like.type = hte_type_find(ht_state(self), shard->type);
         hte_memory_storage.read(memory, NULL, shard, record->id, check_piece,
                                 &like);

@@ -32,6 +32,9 @@ static void note_hub(ht_actor *self, void *ret_manager)
     if (world.pieces_from != 0) {
         manager->pieces_from = world.pieces_from;
     }
+    if (world.isolated) {
+        manager->process_ops = &processes_ops;
+    }
     *(struct hte_manager **)ret_manager = manager;
 }
 
@@ -57,7 +60,10 @@ static void start(unsigned i)
     must(ht_run_in(node, ht_whereis(node, HT_ENTITIES), note_hub, NULL,
                    &world.nodes[i].manager));
     world.nodes[i].manager_ref = ht_whereis(node, HT_ENTITIES);
-    must(ht_entity_host(node, &world.type));
+    processes_reset(i);
+    if (!world.isolated) {
+        must(ht_entity_host(node, &world.type));
+    }
     if (world.mailbox_max != 0) {
         hti_actor_find(node, ht_whereis(node, HT_ENTITIES).pid)->messages_max =
             world.mailbox_max;
@@ -147,6 +153,10 @@ void world_run(uint64_t for_ms)
                 world.crashes++;
                 sim_net_drop_node(world.sim, i, true); /* as the kernel does */
                 sim_crash(world.sim, i);
+            }
+            if (world.isolated && world_node(i) != NULL &&
+                world.nodes[i].manager != NULL) {
+                processes_step(i);
             }
         }
         way_step();
@@ -242,11 +252,21 @@ static void read_page(struct world_call *call, ht_bytes data)
     diary__page__free_unpacked(page, NULL);
 }
 
-static void read_reply(struct world_call *call, const ht_reply *reply)
+static const ProtobufCMethodDescriptor *method_named(const char *name)
 {
     const ProtobufCMethodDescriptor *method =
         protobuf_c_service_descriptor_get_method_by_name(
-            &hardtack__entity__entities__descriptor, call->method);
+            &hardtack__entity__entities__descriptor, name);
+
+    return method != NULL
+               ? method
+               : protobuf_c_service_descriptor_get_method_by_name(
+                     &hardtack__entity__inspection__descriptor, name);
+}
+
+static void read_reply(struct world_call *call, const ht_reply *reply)
+{
+    const ProtobufCMethodDescriptor *method = method_named(call->method);
     ht_reader reader = ht_reader_reply(reply);
     void *output =
         method != NULL ? ht_read_message(&reader, method->output) : NULL;

@@ -10,6 +10,7 @@
 #ifndef TESTS_ENTITY_WORLD_H
 #define TESTS_ENTITY_WORLD_H
 
+#include "addons/entity/agent/wire.h"
 #include "addons/entity/manager.h"
 #include "tests/entity/diary.pb-c.h"
 #include "tests/sim/sim_internal.h"
@@ -42,6 +43,7 @@ struct world {
         bool storage_hangs;     /* or never answers them */
         const char *identity;   /* of its way_storage; NULL: the usual one */
         bool doomed;            /* a handler has crashed it */
+        bool upgrade_due;       /* its subprocess gets the same code again */
     } nodes[SIM_NODES_MAX];
 
     unsigned delay_ms; /* of each way to the store and back, at most */
@@ -68,6 +70,17 @@ struct world {
         unsigned begun, told;
     } entries[WORLD_ENTRIES];
     unsigned unwanted; /* waits after which no time was left */
+
+    /* The diaries run in a subprocess, and `crash` ends only that. */
+    bool isolated;
+    /* Of 1000 records: those at which the process crashes or is upgraded. */
+    unsigned record_faults;
+    bool kills_convict; /* such a crash may hit the trial of a suspect */
+    bool no_reports;    /* a `crash` leaves no report */
+    bool blames_others; /* or one that names a plain actor */
+    unsigned processes, process_crashes, upgrades, rollbacks_forbidden;
+    unsigned drains_cut; /* old processes that the manager held for too long */
+    char failure[512];   /* why the manager has last had a process killed */
 };
 extern struct world world;
 
@@ -130,6 +143,22 @@ Hardtack__Hub__Record *way_record(const char *name);
 void way_put_record(const char *name, const ProtobufCMessage *record);
 Book *way_book(const char *name);
 struct sim_node *way_node_of(const ht_actor *self);
+
+/* processes.c */
+struct world_code {
+    uint32_t version;
+    bool lacks_diary, has_journal; /* its types */
+    bool on_probation; /* a `crash` is rolled back, and the world is cured */
+};
+extern const struct hte_process_ops processes_ops;
+void processes_reset(unsigned i);
+void processes_step(unsigned i);
+void processes_upgrade(unsigned i, struct world_code code);
+/* Kills the node's process, and starts the next one after that time. */
+void processes_kill(unsigned i, uint64_t for_ms);
+void processes_crash_in(ht_actor *self);
+/* Passes a record to the manager, as if the node's process had sent it. */
+void processes_send(unsigned i, ht_bytes record);
 
 /* diary.c */
 extern const ht_behavior diary_behavior;

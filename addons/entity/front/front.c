@@ -303,6 +303,10 @@ static void send_here(struct hte_pending_call *pending, uint64_t now_ms)
 {
     Reply reply = HARDTACK__HUB__REPLY__INIT;
 
+    if (hte_type_is_gone(pending->call_queue->shard->type)) {
+        finish(pending, HT_ENOPROC, hte_text(HTE_GONE_TEXT));
+        return;
+    }
     reply.verdict =
         hte_request_take(pending->call_queue->manager, &pending->message,
                          pending->caller.from, NULL, pending);

@@ -6,6 +6,7 @@
  * entity's data with all changes that the entity's actor has made.  So that
  * actor may end at any time, and its successor starts from the copy. */
 #include "addons/entity/host/host.h"
+#include "addons/entity/isolation/isolation.h"
 #include "addons/entity/placement/placement.h"
 #include "base/utf8.h"
 
@@ -99,8 +100,13 @@ static struct hte_entity *entity_new(struct hte_shard *shard, const char *id)
     STAILQ_INIT(&e->kept);
     hti_backoff_init(&e->failures, FAILURE_MIN_MS, FAILURE_MAX_MS);
     memcpy(e->id, id, len + 1);
+    if (e->type->isolation != NULL && !hte_isolated_new(e)) {
+        free(e);
+        return NULL;
+    }
     HASH_ADD_KEYPTR(hh, e->type->entities, e->id, len, e);
     if (!hti_in_table(&e->hh)) {
+        hte_isolated_free(e);
         free(e);
         return NULL;
     }
@@ -130,7 +136,11 @@ void hte_entity_lose(struct hte_entity *e)
     hte_requests_return(e, &e->running);
     hte_requests_return(e, &e->waiting);
     hte_slot_leave(e->manager, &e->slot);
-    (void)ht_kill(e->manager->node, e->actor);
+    if (e->isolated != NULL) {
+        hte_isolated_kill(e);
+    } else {
+        (void)ht_kill(e->manager->node, e->actor);
+    }
     hte_timer_clear(e->manager, &e->timer);
     hte_timer_clear(e->manager, &e->pause);
     hte_queue_move(&e->activity, NULL);
@@ -172,6 +182,7 @@ void hte_entity_free(struct hte_entity *e)
     hte_queue_move(&e->in_shard, NULL);
     hte_queue_move(&e->marked, NULL);
     hte_letters_free(STAILQ_FIRST(&e->kept));
+    hte_isolated_free(e);
     free(e->state.data);
     free(e->compacted);
     ht_letter_free(e->failure);
@@ -215,16 +226,31 @@ static void take_change(struct hte_entity *e, struct hte_letter *letter)
     ht_letter_free(letter);
 }
 
+void hte_entity_pause(struct hte_entity *e, const char *reason)
+{
+    ht_letter_free(e->failure);
+    e->failure = hte_letter_new(HTE_ANSWER, 0, "", hte_text(reason));
+    (void)hti_backoff_next(&e->failures, hte_now(e->manager),
+                           ht_random(e->manager->node));
+    if (e->isolated != NULL) {
+        e->isolated->generation = e->type->isolation->subprocess->generation;
+    }
+}
+
+void hte_entity_forgive(struct hte_entity *e)
+{
+    ht_letter_free(e->failure);
+    e->failure = NULL;
+    hti_backoff_init(&e->failures, FAILURE_MIN_MS, FAILURE_MAX_MS);
+}
+
 static void set_failure(struct hte_entity *e, ht_bytes reason)
 {
     char name[HTE_KEY_MAX], text[256];
 
     (void)hti_utf8_format(text, sizeof(text), "the entity cannot wake: %.*s",
                           (int)reason.len, (const char *)reason.data);
-    ht_letter_free(e->failure);
-    e->failure = hte_letter_new(HTE_ANSWER, 0, "", hte_text(text));
-    (void)hti_backoff_next(&e->failures, hte_now(e->manager),
-                           ht_random(e->manager->node));
+    hte_entity_pause(e, text);
     e->type->n.wakes_failed++;
     ht_node_log(e->manager->node, HT_LOG_WARN, "HT-ENTITY-NOT-WOKEN",
                 "entity=%s text=%s", hte_entity_name(e, name), text);
@@ -251,21 +277,24 @@ static void end_running(struct hte_entity *e, const struct hte_letter *end)
     }
 }
 
-static void take_end(struct hte_entity *e, struct hte_letter *letter)
+void hte_entity_ended(struct hte_entity *e)
 {
     e->actor = (ht_ref){0};
     e->stopping = e->actor_waits = false;
     e->type->n.awake--;
     hte_letters_free(STAILQ_FIRST(&e->kept));
     STAILQ_INIT(&e->kept);
-    end_running(e, letter);
-    ht_letter_free(letter);
+    if (e->isolated != NULL) {
+        hte_isolated_ended(e);
+    }
 }
 
 static void take(struct hte_entity *e, struct hte_letter *letter)
 {
     if (letter->kind >= HTE_ENDED) {
-        take_end(e, letter);
+        hte_entity_ended(e);
+        end_running(e, letter);
+        ht_letter_free(letter);
     } else if (e->shard == NULL || letter->kind == HTE_WAITING) {
         e->actor_waits = letter->number != 0;
         ht_letter_free(letter);
@@ -282,17 +311,20 @@ static void take(struct hte_entity *e, struct hte_letter *letter)
     }
 }
 
-static ht_err on_letters(ht_actor *self, void *first)
+void hte_entity_take(struct hte_entity *e, struct hte_letter *first)
 {
-    struct hte_letter *letter = first, *next;
-    struct hte_entity *e = letter->entity;
-
-    (void)self;
-    for (; letter != NULL; letter = next) {
+    for (struct hte_letter *letter = first, *next; letter != NULL;
+         letter = next) {
         next = STAILQ_NEXT(letter, link);
         take(e, letter);
     }
     hte_entity_mark(e);
+}
+
+static ht_err on_letters(ht_actor *self, void *first)
+{
+    (void)self;
+    hte_entity_take(((struct hte_letter *)first)->entity, first);
     return HT_OK;
 }
 
@@ -330,10 +362,26 @@ static struct hte_letter *first_letters(const struct hte_entity *e)
     return first;
 }
 
-bool hte_entity_wake(struct hte_entity *e)
+/* Takes ownership of the letters in any case. */
+static bool start_actor(struct hte_entity *e, struct hte_letter *letters)
 {
     const struct hte_instance_spec spec = {
         &e->type->spec, e->id, e->shard->held, e->last_post, e, on_letters};
+    bool started = false;
+
+    if (e->isolated != NULL) {
+        started = hte_isolated_wake(e, letters);
+    } else if (hte_instance_start(e->manager->self, &spec, &e->actor) ==
+               HT_OK) {
+        hte_instance_send(e->manager->node, e->actor, letters);
+        return true;
+    }
+    hte_letters_free(letters);
+    return started;
+}
+
+bool hte_entity_wake(struct hte_entity *e)
+{
     struct hte_letter *letters;
 
     e->woken_ms = hte_now(e->manager);
@@ -343,15 +391,34 @@ bool hte_entity_wake(struct hte_entity *e)
     ht_letter_free(e->failure);
     e->failure = NULL;
     letters = first_letters(e);
-    if (letters == NULL ||
-        hte_instance_start(e->manager->self, &spec, &e->actor) != HT_OK) {
-        hte_letters_free(letters);
+    if (letters == NULL || !start_actor(e, letters)) {
         return false;
     }
     e->type->n.awake++;
     e->type->n.wakes++;
-    hte_instance_send(e->manager->node, e->actor, letters);
     return true;
+}
+
+void hte_entity_send(struct hte_entity *e, struct hte_letter *letter)
+{
+    if (e->isolated != NULL) {
+        hte_isolated_send(e, letter);
+        ht_letter_free(letter);
+    } else {
+        hte_instance_send(e->manager->node, e->actor, letter);
+    }
+}
+
+/* Without memory for the letter, a later step tries again. */
+void hte_entity_stop(struct hte_entity *e)
+{
+    struct hte_letter *letter =
+        e->stopping ? NULL : hte_letter_new(HTE_SLEEP, 0, "", (ht_bytes){0});
+
+    if (letter != NULL) {
+        e->stopping = true;
+        hte_entity_send(e, letter);
+    }
 }
 
 /* ---- steps --------------------------------------------------------------- */
@@ -364,7 +431,7 @@ static void return_kept(struct hte_entity *e)
            letter->number <= e->stored_version && hte_is_sure(e->manager)) {
         STAILQ_REMOVE_HEAD(&e->kept, link);
         STAILQ_NEXT(letter, link) = NULL;
-        hte_instance_send(e->manager->node, e->actor, letter);
+        hte_entity_send(e, letter);
     }
 }
 
@@ -407,7 +474,7 @@ static void set_activity(struct hte_entity *e)
                                          ? &type->polled
                                          : &type->busy);
     } else if (e->actor_waits) {
-        hte_queue_move(&e->activity, NULL);
+        hte_queue_move(&e->activity, &type->engaged);
     } else if (e->activity.queue != &type->idle &&
                e->activity.queue != &type->sleepy) {
         e->idle_ms = hte_now(e->manager);
@@ -420,8 +487,7 @@ static void fall_asleep(struct hte_entity *e)
     struct hte_shard *shard = e->shard;
 
     if (!ht_ref_is_none(e->actor)) {
-        e->stopping =
-            e->stopping || hte_instance_stop(e->manager->node, e->actor);
+        hte_entity_stop(e);
         return;
     }
     if (e->due_ms != 0 && e->due_ms < shard->horizon_ms) {
@@ -448,6 +514,9 @@ void hte_entity_step(struct hte_entity *e)
         return_kept(e);
         hte_requests_step(e);
         hte_dedupe_shrink(e);
+    }
+    if (e->isolated != NULL) {
+        hte_gate_step_entity(e);
     }
     hte_record_step(e);
     set_activity(e);

@@ -25,7 +25,7 @@
 #define QUIET_MS     10000 /* between two log lines of one kind */
 
 /* The identities of the store, and of a storage that has no check(). */
-#define STORE   "store"
+#define STORE   HTE_STORE_IDENTITY
 #define UNNAMED "unnamed"
 
 /* ---- failures ------------------------------------------------------------ */
@@ -77,6 +77,11 @@ static bool may_be_same(const char *a, const char *b)
     return strcmp(a, b) == 0 ||
            (strcmp(a, STORE) != 0 && strcmp(b, STORE) != 0 &&
             (strcmp(a, UNNAMED) == 0 || strcmp(b, UNNAMED) == 0));
+}
+
+bool hte_health_may_be_same(const struct hte_type *type, const char *identity)
+{
+    return may_be_same(type->health.identity, identity);
 }
 
 static bool is_wrong(const struct hte_type *type)
@@ -172,7 +177,7 @@ static void
 on_checked(void *arg, ht_err err, const ht_entity_record *records, size_t count)
 {
     struct hte_type *type = arg;
-    bool named = type->spec.storage->check != NULL;
+    bool named = type->abilities.check;
     const char *identity = !named ? UNNAMED : count > 0 ? records->id : NULL;
 
     if (err != HT_OK && (named || err != HT_EDENIED)) {
@@ -187,7 +192,18 @@ on_checked(void *arg, ht_err err, const ht_entity_record *records, size_t count)
     }
 }
 
-/* A node is not drained while it has a request open. */
+/* A storage without check() shows by a listing that it can be reached. */
+static void check(struct hte_type *type)
+{
+    const ht_entity_shard any = {type->name, 0, type->epoch_text, 0};
+
+    hte_type_request(type, type->abilities.check ? HTE_DO_CHECK : HTE_DO_LIST,
+                     &any, &(ht_entity_record){.id = "", .due_ms = 1},
+                     on_checked, type);
+}
+
+/* A node is not drained while it has a request open.  The storage of a type
+ * that is withdrawn has gone with the type's code. */
 static void on_round(struct hte_timer *timer)
 {
     struct hte_type *type = HTI_CONTAINER(timer, struct hte_type, health.timer);
@@ -197,16 +213,21 @@ static void on_round(struct hte_timer *timer)
         return;
     }
     hte_timer_set(type->manager, timer, ROUND_MS);
+    if (type->code == HTE_CODE_WITHDRAWN) {
+        health->rounds = 0;
+        hte_health_step(type);
+        return;
+    }
     health->rounds += health->rounds < LOST_ROUNDS;
     hte_health_step(type);
     if (health->rounds >= CHECK_ROUNDS || health->state == HTE_UNCHECKED) {
-        hte_storage_check(type, on_checked, type);
+        check(type);
     }
 }
 
 void hte_health_start(struct hte_type *type)
 {
-    if (type->io == &type->custom_io) {
+    if (type->abilities.own) {
         type->health.timer.fire = on_round;
         on_round(&type->health.timer);
     } else {

@@ -16,6 +16,20 @@
 #include "addons/entity/state/state.h"
 #include "addons/entity/storage/storage.h"
 
+/* ---- type.c -------------------------------------------------------------- */
+
+/* Makes this node a host of the type, or gives a hosted type new settings.
+ * abilities describes the storage that the program has given. */
+HT_MUSTUSE ht_err hte_type_host(struct hte_type *type,
+                                const ht_entity_type *spec,
+                                struct hte_abilities abilities);
+/* Starts the actor HT_ENTITY_HOST of a type.  service may be NULL.  Any thread
+ * may call this function. */
+HT_MUSTUSE ht_err hte_type_describe(ht_node *node,
+                                    const char *type,
+                                    const ProtobufCService *service,
+                                    ht_ref *ret_ref);
+
 /* ---- entity.c ------------------------------------------------------------ */
 
 struct hte_entity *hte_entity_find(const struct hte_type *type, const char *id);
@@ -28,6 +42,20 @@ void hte_entity_step(struct hte_entity *e);
 /* Starts the entity's actor.  If it returns false, e->failure has the reason,
  * or is NULL if the host lacked memory or could not spawn the actor. */
 bool hte_entity_wake(struct hte_entity *e);
+/* Sends one letter to the entity's actor, and takes ownership of it. */
+void hte_entity_send(struct hte_entity *e, struct hte_letter *letter);
+/* Applies a list of letters from the entity's actor, and takes ownership of
+ * them. */
+void hte_entity_take(struct hte_entity *e, struct hte_letter *first);
+/* Tells the entity's actor to end, unless it has been told. */
+void hte_entity_stop(struct hte_entity *e);
+/* Forgets the entity's actor, which has ended. */
+void hte_entity_ended(struct hte_entity *e);
+/* Makes the entity answer with this reason for a while, without waking.  The
+ * pause grows if that happens again. */
+void hte_entity_pause(struct hte_entity *e, const char *reason);
+/* Ends the pause, and forgets its length. */
+void hte_entity_forgive(struct hte_entity *e);
 /* Removes the entity from its shard, kills its actor, and returns its requests
  * to their fronts.  The entity is then *lost*. A later step frees it, once its
  * actor and its request to the storage have ended. */
@@ -134,6 +162,9 @@ void hte_requests_step(struct hte_entity *e);
 /* Frees all requests of one stage, and tells their fronts to send them
  * again. */
 void hte_requests_return(struct hte_entity *e, struct hte_queue *stage);
+/* Puts the running requests of an isolated entity back before those that wait,
+ * so that they run again. */
+void hte_requests_rewind(struct hte_entity *e);
 /* Fails the requests whose changes are in a write that the storage has
  * refused. */
 void hte_requests_refuse(struct hte_entity *e, bool full, const char *why);
@@ -172,7 +203,7 @@ struct hte_request *hte_request_previous(struct hte_request *request);
  * idempotency key and has already begun. */
 struct hte_request *hte_request_twin(struct hte_entity *e,
                                      struct hte_request *request);
-/* Returns the running request with this tag, which must exist. */
+/* Returns the running request with this tag. */
 struct hte_request *hte_request_running(const struct hte_entity *e,
                                         uint64_t tag);
 
@@ -291,24 +322,21 @@ void hte_clock_look(struct hte_manager *manager);
 
 /* ---- storage_request.c --------------------------------------------------- */
 
-/* The operation of a request to the storage. */
-enum hte_storage_op {
-    HTE_DO_OPEN, /* it needs no record */
-    HTE_DO_READ, /* the record has the id */
-    HTE_DO_WRITE,
-    HTE_DO_APPEND,
-    HTE_DO_LIST /* what is due before the record's due_ms */
-};
-/* These two functions call the type's storage.  done is called exactly once,
- * with HT_ETIMEDOUT if the storage has not answered within HTE_STORAGE_MS. */
+/* These two functions carry out a request in the process that has the type's
+ * code.  The first one passes the token with which this node holds the shard.
+ * done is called exactly once, with HT_ETIMEDOUT if the storage has not
+ * answered within HTE_STORAGE_MS. */
 void hte_storage_request(const struct hte_shard *shard,
-                         enum hte_storage_op kind,
+                         enum hte_storage_op op,
                          const ht_entity_record *record,
                          ht_entity_done_fn done,
                          void *arg);
-void hte_storage_check(const struct hte_type *type,
-                       ht_entity_done_fn done,
-                       void *arg);
+void hte_type_request(const struct hte_type *type,
+                      enum hte_storage_op op,
+                      const ht_entity_shard *shard,
+                      const ht_entity_record *record,
+                      ht_entity_done_fn done,
+                      void *arg);
 void hte_storage_tick(struct hte_manager *manager);
 void hte_storage_fini(struct hte_manager *manager);
 
@@ -321,6 +349,9 @@ void hte_health_step(struct hte_type *type);
 /* Returns whether this node should write the identity of its storage to the
  * type's key `storage`. */
 bool hte_health_must_name(const struct hte_type *type);
+/* Returns whether a storage with this identity may be the one that this node
+ * uses for the type. */
+bool hte_health_may_be_same(const struct hte_type *type, const char *identity);
 /* Counts and logs a request to the storage that has failed. */
 void hte_storage_failed(struct hte_type *type, const char *what, ht_err err);
 /* Counts and logs a write that is given up, or a record whose format is too

@@ -138,7 +138,7 @@ struct hte_request *hte_request_running(const struct hte_entity *e,
 {
     struct hte_request *at = RB_ROOT(&e->tags);
 
-    while (at->tag != tag) {
+    while (at != NULL && at->tag != tag) {
         at = tag < at->tag ? RB_LEFT(at, by_stage) : RB_RIGHT(at, by_stage);
     }
     return at;

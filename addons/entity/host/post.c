@@ -203,6 +203,8 @@ bool hte_post_add(struct hte_entity *e, Post *is)
     }
     *post = (struct hte_post){.entity = e, .is = is, .version = e->version};
     e->last_post = is->id > e->last_post ? is->id : e->last_post;
+    e->posts_count++;
+    e->posts_bytes += is->args.len;
     RB_INSERT(hte_post_ids, &e->post_ids, post);
     enter(post);
     hte_piece_note_post(post, true);
@@ -262,6 +264,8 @@ static void recall(struct hte_post *post)
 static void post_free(struct hte_post *post)
 {
     recall(post);
+    post->entity->posts_count--;
+    post->entity->posts_bytes -= post->is->args.len;
     RB_REMOVE(hte_post_ids, &post->entity->post_ids, post);
     RB_REMOVE(hte_posts, &post->entity->posts, post);
     hte_piece_note_post(post, false);
@@ -286,7 +290,7 @@ static void post_end(struct hte_post *post)
         hte_letter_new(HTE_UNPOST, post->is->id, "", (ht_bytes){0});
 
     if (letter != NULL) {
-        hte_instance_send(e->manager->node, e->actor, letter);
+        hte_entity_send(e, letter);
     }
     e->version++;
     post_free(post);
@@ -457,13 +461,17 @@ static void succeeded(struct hte_post *post, uint64_t wall_ms)
 void hte_post_answered(struct hte_post *post, ht_err err, ht_bytes reason)
 {
     uint64_t wall_ms = hte_wall(post->entity->manager);
+    bool paused =
+        post->entity->isolated != NULL && post->entity->failure != NULL;
 
     hte_post_returned(post);
     post->noted = post->delayed = false;
-    if (err ==
-        HT_ENODEDOWN) { /* the front has seen two nodes go down with it */
+    /* HT_ENODEDOWN says that two nodes have gone down with the post, or that it
+     * has crashed a subprocess.  In the pause after that crash, the post is
+     * refused without being run, which does not clear it. */
+    if (err == HT_ENODEDOWN) {
         post->is->begun += 2;
-    } else if (err == HT_OK || is_to_self(post)) {
+    } else if (err == HT_OK || (is_to_self(post) && !paused)) {
         post->is->begun = 0;
     }
     if (err == HT_OK || (err == HT_ENOPROC && post->is->releasing)) {

@@ -163,7 +163,7 @@ static void pack_whole(struct hte_entity *e, const Stored *head)
     hte_piece_drop(e);
     /* The held answers are mostly gone by the next write. */
     if (p.places - held >= e->manager->pieces_from && !p.out->failed &&
-        e->type->spec.storage->append != NULL) {
+        e->type->abilities.append) {
         hte_piece_begin(e, p.places, p.out->len);
     }
 }

@@ -10,6 +10,7 @@
  * send it again, so that it is not handled twice (dedupe.c). */
 #include "addons/entity/front/front.h"
 #include "addons/entity/host/host.h"
+#include "addons/entity/isolation/isolation.h"
 #include "addons/entity/placement/placement.h"
 
 /* The limit for the memory of all requests that wait on a node. */
@@ -38,6 +39,9 @@ static void set_stage(struct hte_entity *e,
         hte_index_add_tag(e, request);
         hte_index_add_key(e, request);
     }
+    if (request->strikes > 0 && stage != &e->running && stage != &e->waiting) {
+        hte_gate_acquit(e, request);
+    }
     hte_queue_move(&request->in_stage, stage);
     hte_index_set_age(e, request);
     hte_queue_move(&request->in_type,
@@ -45,19 +49,6 @@ static void set_stage(struct hte_entity *e,
 }
 
 /* ---- arriving ------------------------------------------------------------ */
-
-/* With a service, the method says whether its handler answers. */
-static bool is_cast(const struct hte_type *type, const Request *message)
-{
-    const ProtobufCService *service = type->spec.actor.behavior->service;
-    const ProtobufCMethodDescriptor *method =
-        service != NULL ? protobuf_c_service_descriptor_get_method_by_name(
-                              service->descriptor, message->method)
-                        : NULL;
-
-    return method != NULL ? strcmp(method->output->name, "hardtack.None") == 0
-                          : message->kind == KIND(CAST);
-}
 
 /* Idle entities keep letters and requests, which must not grow for a rare
  * trace. */
@@ -94,7 +85,8 @@ hte_request_new(struct hte_entity *e, const Request *message, ht_ref from)
         return NULL;
     }
     letter->call.from = from;
-    letter->call.cast = is_cast(e->type, message);
+    letter->call.cast = hte_is_cast(&e->type->spec, message->method,
+                                    message->kind == KIND(CAST));
     *request = (struct hte_request){
         .kind = message->kind,
         .answer = HARDTACK__HUB__ANSWER__INIT,
@@ -267,8 +259,13 @@ void hte_request_cancel(struct hte_manager *manager,
         return;
     }
     request->deadline_ms = 0;
-    if (request->in_stage.queue == &e->running &&
-        (!e->type->spec.interleave || request->answer.key.len == 0)) {
+    if (request->in_stage.queue != &e->running ||
+        (e->type->spec.interleave && request->answer.key.len > 0)) {
+        return;
+    }
+    if (e->isolated != NULL) {
+        hte_isolated_cancel(e, request->tag);
+    } else {
         ht_layer_cancel(manager->node, e->actor, request->tag);
     }
 }
@@ -326,6 +323,22 @@ void hte_requests_return(struct hte_entity *e, struct hte_queue *stage)
         give_back(e, HTE_REQUEST_OF(stage->first, in_stage));
     }
     e->chain++;
+}
+
+void hte_requests_rewind(struct hte_entity *e)
+{
+    size_t later = e->running.count > 0 ? e->waiting.count : 0;
+
+    while (e->running.count > 0) {
+        struct hte_request *request =
+            HTE_REQUEST_OF(e->running.first, in_stage);
+
+        hte_index_drop_key(e, request);
+        set_stage(e, request, &e->waiting);
+    }
+    while (later-- > 0) {
+        hte_queue_move(hte_queue_pop(&e->waiting), &e->waiting);
+    }
 }
 
 /* Calls that have only read are left to be done again.  So are calls whose
@@ -463,7 +476,6 @@ run(struct hte_entity *e, struct hte_request *request, uint64_t now_ms)
     request->tag = ++e->manager->last_tag << 1 |
                    (request->kind == KIND(POST) ? HTE_TAG_POST : 0);
     request->changes = e->changes;
-    request->letter = NULL;
     letter->number = request->tag;
     letter->call.timeout_ms =
         (uint32_t)hte_min(ms > RUN_MIN_MS ? ms : RUN_MIN_MS, HT_INFINITE);
@@ -472,9 +484,17 @@ run(struct hte_entity *e, struct hte_request *request, uint64_t now_ms)
     e->number_before = e->manager->last_number;
     e->probe_ms = now_ms;
     e->probes = 0;
+    e->handled++;
     e->type->n.calls++;
     set_stage(e, request, &e->running);
-    hte_instance_send(e->manager->node, e->actor, letter);
+    if (e->isolated != NULL) {
+        /* The request keeps its letter, to run again after a crash. */
+        request->claimed = false;
+        hte_isolated_send(e, letter);
+    } else {
+        request->letter = NULL;
+        hte_instance_send(e->manager->node, e->actor, letter);
+    }
 }
 
 /* The entity remembers too many answers.  So its waiting calls and casts go
@@ -559,6 +579,31 @@ static bool return_orphans(struct hte_entity *e,
     return true;
 }
 
+/* Has the entity's actor handle the request, and wakes the entity for that.
+ * Returns false if the request must go on waiting. */
+static bool
+deliver(struct hte_entity *e, struct hte_request *request, uint64_t now_ms)
+{
+    if (e->isolated != NULL && hte_type_is_gone(e->type)) {
+        hte_request_answer(e, request, HT_ENOPROC, hte_text(HTE_GONE_TEXT));
+        return true;
+    }
+    if (e->isolated == NULL || !hte_gate_is_paused(e)) {
+        if (e->isolated != NULL && !hte_gate_admits(e, request)) {
+            return false;
+        }
+        if (!ht_ref_is_none(e->actor) || hte_entity_wake(e)) {
+            run(e, request, now_ms);
+            return true;
+        }
+    }
+    if (e->failure == NULL) {
+        return false;
+    }
+    hte_request_answer(e, request, HT_EFAILED, hte_bytes(e->failure->data));
+    return true;
+}
+
 /* Begins or answers a waiting request.  Returns false if the request must go on
  * waiting. */
 static bool begin(struct hte_entity *e, struct hte_request *request)
@@ -590,12 +635,8 @@ static bool begin(struct hte_entity *e, struct hte_request *request)
                 e->answers_bytes > ANSWERS_BYTES_MAX) &&
                !request->posting) {
         make_room(e, request);
-    } else if (!ht_ref_is_none(e->actor) || hte_entity_wake(e)) {
-        run(e, request, now_ms);
-    } else if (e->failure != NULL) {
-        hte_request_answer(e, request, HT_EFAILED, hte_bytes(e->failure->data));
     } else {
-        return false;
+        return deliver(e, request, now_ms);
     }
     return true;
 }

@@ -6,6 +6,7 @@
  * HT_ETIMEDOUT.  The request's memory stays allocated until the backend
  * answers, and that late answer is ignored. */
 #include "addons/entity/host/host.h"
+#include "addons/entity/isolation/isolation.h"
 #include "addons/entity/placement/placement.h"
 
 /* With so many answers missing, further requests wait for theirs. */
@@ -32,21 +33,6 @@ on_done(void *arg, ht_err err, const ht_entity_record *records, size_t count)
     hti_free(request);
 }
 
-/* A storage without check() shows by a listing that it can be reached. */
-static void check(const struct hte_type *type, struct request *request)
-{
-    const ht_entity_type *spec = &type->spec;
-    const ht_entity_shard any = {type->name, 0, type->epoch_text, 0};
-
-    if (spec->storage->check != NULL) {
-        spec->storage->check(spec->storage_arg, type->manager->self, type->name,
-                             on_done, request);
-    } else {
-        spec->storage->due(spec->storage_arg, type->manager->self, &any, 1,
-                           on_done, request);
-    }
-}
-
 static struct request *
 request_new(struct hte_manager *manager, ht_entity_done_fn done, void *arg)
 {
@@ -63,50 +49,38 @@ request_new(struct hte_manager *manager, ht_entity_done_fn done, void *arg)
     return request;
 }
 
-void hte_storage_check(const struct hte_type *type,
-                       ht_entity_done_fn done,
-                       void *arg)
+void hte_type_request(const struct hte_type *type,
+                      enum hte_storage_op op,
+                      const ht_entity_shard *shard,
+                      const ht_entity_record *record,
+                      ht_entity_done_fn done,
+                      void *arg)
 {
     struct request *request = request_new(type->manager, done, arg);
-
-    if (request != NULL) {
-        check(type, request);
-    }
-}
-
-void hte_storage_request(const struct hte_shard *shard,
-                         enum hte_storage_op kind,
-                         const ht_entity_record *record,
-                         ht_entity_done_fn done,
-                         void *arg)
-{
-    const ht_entity_storage *storage = shard->type->spec.storage;
-    void *storage_arg = shard->type->spec.storage_arg;
-    ht_actor *self = shard->type->manager->self;
-    ht_entity_shard right = hte_shard_right(shard);
-    struct request *request = request_new(shard->type->manager, done, arg);
 
     if (request == NULL) {
         return;
     }
-    switch (kind) {
-    case HTE_DO_OPEN:
-        storage->open(storage_arg, self, &right, on_done, request);
-        break;
-    case HTE_DO_READ:
-        storage->read(storage_arg, self, &right, record->id, on_done, request);
-        break;
-    case HTE_DO_WRITE:
-        storage->write(storage_arg, self, &right, record, on_done, request);
-        break;
-    case HTE_DO_APPEND:
-        storage->append(storage_arg, self, &right, record, on_done, request);
-        break;
-    case HTE_DO_LIST:
-        storage->due(storage_arg, self, &right, record->due_ms, on_done,
-                     request);
-        break;
+    if (type->isolation != NULL && (type->abilities.own || op == HTE_DO_JSON)) {
+        hte_process_ask(hte_process_of(type), op, shard, record, on_done,
+                        request);
+    } else {
+        hte_storage_call(&type->spec, type->manager->self, op, shard, record,
+                         on_done, request);
     }
+}
+
+void hte_storage_request(const struct hte_shard *shard,
+                         enum hte_storage_op op,
+                         const ht_entity_record *record,
+                         ht_entity_done_fn done,
+                         void *arg)
+{
+    static const ht_entity_record none = {.id = ""};
+    ht_entity_shard right = hte_shard_right(shard);
+
+    hte_type_request(shard->type, op, &right, record != NULL ? record : &none,
+                     done, arg);
 }
 
 void hte_storage_tick(struct hte_manager *manager)

@@ -20,9 +20,7 @@
 #include "base/utf8.h"
 #include "proto/arena.h"
 
-#define KEPT_MAX      1024
 #define REASON_MAX    100 /* bytes of the reason why the actor has ended */
-#define POST_ARGS_MAX ((size_t)64 * 1024)
 #define POST_GROWTH   40 /* bytes that the manager may add to a packed Post */
 
 /* What the actor must know of a post that the manager has. */
@@ -421,16 +419,6 @@ void hte_instance_send(ht_node *node, ht_ref instance, struct hte_letter *first)
     ht_letter_send(node, instance, first, on_letters, hte_letters_free);
 }
 
-bool hte_instance_stop(ht_node *node, ht_ref instance)
-{
-    struct hte_letter *letter = hte_letter_new(HTE_SLEEP, 0, "", (ht_bytes){0});
-
-    if (letter != NULL) {
-        hte_instance_send(node, instance, letter);
-    }
-    return letter != NULL;
-}
-
 /* ---- lifecycle ----------------------------------------------------------- */
 
 /* This runs within the manager's callback, so the program's init is called
@@ -595,7 +583,7 @@ ht_entity_kept(ht_actor *self, void (*fn)(ht_actor *self, void *arg), void *arg)
     if (instance == NULL || fn == NULL) {
         return HT_EINVAL;
     }
-    if (instance->kept_count == KEPT_MAX) {
+    if (instance->kept_count == HTE_KEPT_MAX) {
         return HT_EBUSY;
     }
     letter = hte_letter_new(HTE_KEPT, 0, "", (ht_bytes){0});
@@ -700,7 +688,7 @@ ht_err ht_entity_post(ht_actor *self, const ht_entity_message *message)
         return HT_EBUSY;
     }
     ht_args_message(&args, message->args != NULL ? message->args : &empty.base);
-    err = args.len > POST_ARGS_MAX ? HT_ETOOBIG : args.err;
+    err = args.len > HTE_POST_ARGS_MAX ? HT_ETOOBIG : args.err;
     if (err == HT_OK) {
         add_post(self, message, &args);
     }

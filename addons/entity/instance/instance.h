@@ -25,6 +25,8 @@ typedef Hardtack__Hub__Post Post;
 
 #define HTE_BODY_MAX  ((size_t)768 * 1024) /* the packed state and posts */
 #define HTE_POSTS_MAX 1000
+#define HTE_POST_ARGS_MAX ((size_t)64 * 1024)
+#define HTE_KEPT_MAX 1024 /* the calls of ht_entity_kept() that may wait */
 #define HTE_TAG_POST  1u /* this bit of a call's tag is set for a post */
 
 /* The first four kinds travel in both directions.  HTE_CALL and HTE_SLEEP go to
@@ -101,6 +103,10 @@ struct hte_letter *hte_letter_pack(enum hte_letter_kind kind,
 void hte_letters_free(void *first);
 /* Returns why m cannot be posted, or NULL if it is valid. */
 const char *hte_message_why_invalid(const ht_entity_message *m);
+/* Returns whether the handler of the method gives no answer.  A type's service
+ * decides that.  Without a service, the result is as_cast, which says how the
+ * message was sent. */
+bool hte_is_cast(const ht_entity_type *type, const char *method, bool as_cast);
 
 static inline ht_bytes hte_bytes(ProtobufCBinaryData data)
 {
@@ -140,8 +146,5 @@ HT_MUSTUSE ht_err hte_instance_start(ht_actor *manager,
 void hte_instance_send(ht_node *node,
                        ht_ref instance,
                        struct hte_letter *first);
-/* Makes the actor end after the letters that were already sent.  Returns false
- * without memory. */
-bool hte_instance_stop(ht_node *node, ht_ref instance);
 
 #endif /* HTE_ENTITY_INSTANCE_INSTANCE_H */

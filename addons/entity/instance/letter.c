@@ -58,6 +58,18 @@ void hte_letters_free(void *first)
     }
 }
 
+bool hte_is_cast(const ht_entity_type *type, const char *method, bool as_cast)
+{
+    const ProtobufCService *service = type->actor.behavior->service;
+    const ProtobufCMethodDescriptor *found =
+        service != NULL ? protobuf_c_service_descriptor_get_method_by_name(
+                              service->descriptor, method)
+                        : NULL;
+
+    return found != NULL ? strcmp(found->output->name, "hardtack.None") == 0
+                         : as_cast;
+}
+
 static bool is_word(const char *text)
 {
     return strlen(text) <= HTE_NAME_MAX && hti_utf8_valid(text, strlen(text));

@@ -157,9 +157,10 @@ static void put_layout(struct hte_type *type, ht_kv_txn *txn)
     hte_put(type->manager, txn, key, &is.base, 0);
 }
 
-static bool is_leaving(const struct hte_type *type)
+bool hte_member_is_leaving(const struct hte_type *type)
 {
-    return type->manager->presence != HTE_STAYING || hte_lacks_storage(type);
+    return type->manager->presence != HTE_STAYING || hte_lacks_storage(type) ||
+           (type->code != HTE_CODE_READY && !type->manager->config.alone);
 }
 
 /* A node may join only if the type's key `storage` has not changed since the
@@ -185,8 +186,8 @@ static void put_member(struct hte_type *type, ht_kv_txn *txn)
 
     is.version = type->spec.version;
     is.weight = manager->config.weight;
-    is.leaving = is_leaving(type);
-    is.takes_detours = true;
+    is.leaving = hte_member_is_leaving(type);
+    is.takes_detours = is.inspects = true;
     is.no_failover = type->spec.no_failover != 0;
     put_storage(type, txn);
     ht_kv_txn_if(txn, hte_member_key(key, type, ht_node_name(manager->node)),
@@ -216,7 +217,10 @@ static bool is_registered(const struct hte_type *type)
         hte_member_find(type, ht_node_name(manager->node));
 
     return type->exists && m != NULL && m->lease == manager->lease.id &&
-           (manager->config.alone || m->leaving == is_leaving(type)) &&
+           (manager->config.alone ||
+            m->leaving == hte_member_is_leaving(type)) &&
+           m->version == type->spec.version &&
+           m->no_failover == (type->spec.no_failover != 0) &&
            !hte_health_must_name(type);
 }
 

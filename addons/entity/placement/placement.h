@@ -52,6 +52,8 @@ void hte_members_leave(struct hte_manager *manager);
 /* Returns whether the type's keys or shards need another step even if no event
  * arrives. */
 bool hte_member_has_work(const struct hte_type *type);
+/* Returns whether this node wants to be rid of the type's shards. */
+bool hte_member_is_leaving(const struct hte_type *type);
 char *hte_member_key(char key[HTE_KEY_MAX],
                      const struct hte_type *type,
                      const char *node);

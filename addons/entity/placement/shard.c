@@ -189,8 +189,7 @@ static enum hte_reason reason_of(const struct hte_shard *shard)
     if (is_for_us(shard)) {
         return HTE_RENEWED;
     }
-    if (shard->type->manager->presence != HTE_STAYING ||
-        hte_lacks_storage(shard->type)) {
+    if (hte_member_is_leaving(shard->type)) {
         return HTE_LEFT;
     }
     return shard->pinned != NULL &&
@@ -294,6 +293,10 @@ static bool should_close(const struct hte_shard *shard, uint64_t now_ms)
     if (shard->state == HTE_AWAY || shard->state == HTE_CLOSING ||
         is_for_us(shard)) {
         return false;
+    }
+    if (type->code != HTE_CODE_READY &&
+        (shard->wish != NULL || type->code == HTE_CODE_WITHDRAWN)) {
+        return true;
     }
     if (type->manager->presence == HTE_STAYING) {
         return shard->wish != NULL && now_ms >= type->members_ms + STABLE_MS;

@@ -375,6 +375,7 @@ static void type_free(struct hte_type *type)
         }
     }
     free(type->shards);
+    free(type->isolation);
     free(type);
 }
 

@@ -26,6 +26,7 @@
 #include "addons/entity/inner.pb-c.h"
 #include "addons/entity/state/place.h"
 #include "addons/entity/state/queue.h"
+#include "addons/entity/storage/storage.h"
 #include "addons/store/kv/client/local_lease.h"
 #include "addons/store/kv/client/sync.h"
 #include "base/backoff.h"
@@ -46,12 +47,14 @@ typedef Hardtack__Hub__Owner Owner;
 #define VERDICT(name) HARDTACK__HUB__VERDICT__##name
 
 /* The names of the messages that the managers of two nodes exchange. */
-#define HTE_REQUEST "HtRequest"
-#define HTE_PROBE   "HtProbe"
-#define HTE_CANCEL  "HtCancel"
-#define HTE_RELAY   "HtRelay"
+#define HTE_REQUEST  "HtRequest"
+#define HTE_PROBE    "HtProbe"
+#define HTE_CANCEL   "HtCancel"
+#define HTE_RELAY    "HtRelay"
+#define HTE_IDS      "HtIds"
+#define HTE_STATE_OF "HtState"
 
-#define HTE_TICK_MS 50
+#define HTE_TICK_MS  50
 /* The pause before a failed request to the store or a storage is repeated. */
 #define HTE_RETRY_MS 200
 /* How long an entity remembers an answer. */
@@ -144,6 +147,9 @@ struct hte_shard {
     char *pinned;
     uint32_t version;
     uint64_t version_revision;
+    /* The token under which this node has raised the version for an upgrade
+     * (isolation/version.c). */
+    uint64_t raised_token;
     /* The member that should own the shard; NULL if no member can. */
     const struct hte_member *wish;
     /* This node's call queues for the entities of the shard. */
@@ -239,6 +245,11 @@ struct hte_type {
     /* The following fields are used if this node hosts the type. */
     bool hosted;
     ht_entity_type spec;
+    struct hte_abilities abilities;
+    /* NULL unless the type's code runs in a subprocess.  isolation/offer.c
+     * describes the conditions of that code. */
+    struct hte_isolation *isolation;
+    enum hte_code { HTE_CODE_READY, HTE_CODE_ABSENT, HTE_CODE_WITHDRAWN } code;
     struct hte_io *io, custom_io;
     /* A write of the type's layout or of this node's member key is in
      * progress. */
@@ -254,6 +265,8 @@ struct hte_type {
     uint64_t compacted_ms;
     /* The entities whose actors are ending. */
     struct hte_queue sleepy;
+    /* The entities that stay awake because their actors wait for something. */
+    struct hte_queue engaged;
     /* A busy entity waits for an event.  A polled entity also takes a step at
      * each tick while the lease is valid. */
     struct hte_queue busy, polled;
@@ -282,6 +295,7 @@ struct hte_manager {
     ht_layer layer;
     ht_node *node;
     ht_actor *self;
+    ht_ref ref; /* of self; any thread may read it */
     ht_entity_config config;
     char store[65];
     struct hte_clock clock;
@@ -289,8 +303,9 @@ struct hte_manager {
     ht_timer_id tick; /* 0: nobody has used entities here */
     /* The requests of tools that wait for the shard map. */
     struct hte_queue early;
-    struct hte_type *types; /* by name */
-    bool hosts;             /* at least one type is hosted here */
+    struct hte_queue questions; /* the inspections in progress */
+    struct hte_type *types;     /* by name */
+    bool hosts;                 /* at least one type is hosted here */
     /* Steps and ticks look only at these types.  A tick removes each type that
      * has nothing to do. */
     struct hte_queue marked_types;
@@ -348,6 +363,12 @@ struct hte_manager {
      * and when the next batch begins. */
     uint64_t behind_ms, batch_left, batch_ms;
 
+    /* The subprocesses (isolation/). */
+    const struct hte_process_ops *process_ops;
+    LIST_HEAD(, hte_subprocess) subprocesses;
+    struct hte_process *processes; /* by number */
+    uint64_t last_ticket;
+
     /* The objects that take their next step after the present callback. */
     struct hte_queue marked_call_queues, marked_entities, marked_ios;
     bool marked_shards, marked_front, marked_due;
@@ -370,6 +391,14 @@ static inline bool hte_is_sure(const struct hte_manager *manager)
 {
     return manager->config.alone || hts_kv_local_lease_holds(&manager->lease);
 }
+
+/* Returns whether nothing will ever run the type's entities, unless new code
+ * brings the type back.  A node of a cluster hands them over instead. */
+static inline bool hte_type_is_gone(const struct hte_type *type)
+{
+    return type->code == HTE_CODE_WITHDRAWN && type->manager->config.alone;
+}
+#define HTE_GONE_TEXT  "the code of this node no longer has this type of entity"
 
 #define HTE_TYPE(link) HTI_CONTAINER(link, struct hte_type, marked)
 
@@ -521,6 +550,11 @@ struct hte_request {
     bool stays;
     /* The answers to earlier requests of its front have been made durable. */
     bool keeps;
+    /* In a subprocess: an answer to the request has been seen, how many crashes
+     * it has run into, and for how many of those it is a suspect
+     * (isolation/crash.c). */
+    bool claimed;
+    uint8_t crashes, strikes;
     struct hte_slot slot;
     /* The answer goes to at most one of these three. */
     ht_call call;
@@ -596,6 +630,8 @@ struct hte_entity {
     uint64_t last_post, released;
     RB_HEAD(hte_posts, hte_post) posts;
     RB_HEAD(hte_post_ids, hte_post) post_ids;
+    /* The number of posts, and the bytes of their arguments. */
+    size_t posts_count, posts_bytes;
     bool posts_marked;
     /* The times of the posts may come from a clock that was ahead. */
     bool replan;
@@ -629,14 +665,16 @@ struct hte_entity {
     uint64_t probe_ms, probe_id;
 
     ht_ref actor;
+    struct hte_isolated *isolated; /* NULL unless type->isolation is set */
     bool stopping, actor_waits;
     uint8_t probes; /* how often the pause between them has doubled */
     uint64_t woken_ms;
+    uint64_t handled; /* the requests that it has begun since it was loaded */
     /* The letters of ht_entity_kept().  The number of each is the version that
      * must be stored before it goes back to the actor. */
     struct hte_letters kept;
-    /* Says why the entity could not wake.  Calls get this answer until the
-     * pause in `failures` has ended. */
+    /* Says why the entity could not wake, or how it has crashed its subprocess.
+     * Calls get this answer until the pause in `failures` has ended. */
     struct hte_letter *failure;
     struct hti_backoff failures;
     char id[];

@@ -576,8 +576,50 @@ static void on_due(void *store,
     send_request(store, self, &request, &input.base);
 }
 
+/* ---- list ---------------------------------------------------------------- */
+
+static void finish_list(const struct request *request, const void *output)
+{
+    const RangeReply *page = output;
+    ht_entity_record *found = calloc(page->n_kvs + 1, sizeof(*found));
+
+    for (size_t i = 0; found != NULL && i < page->n_kvs; i++) {
+        const char *key = page->kvs[i]->key;
+
+        found[i].id = key + strnlen(key, request->prefix);
+    }
+    request->done(request->arg, found != NULL ? HT_OK : HT_ENOMEM, found,
+                  found != NULL ? page->n_kvs : 0);
+    free(found);
+}
+
+static void on_list(void *store,
+                    ht_actor *self,
+                    const char *type,
+                    const char *after,
+                    uint32_t limit,
+                    ht_entity_done_fn done,
+                    void *arg)
+{
+    struct request request = {.method = "Range",
+                              .output = &hardtack__kv__range_reply__descriptor,
+                              .finish = finish_list,
+                              .done = done,
+                              .arg = arg};
+    RangeRequest input = HARDTACK__KV__RANGE_REQUEST__INIT;
+    char prefix[HTE_KEY_MAX], last[HTE_KEY_MAX];
+
+    input.prefix = state_key(prefix, type, "");
+    input.after = state_key(last, type, after);
+    input.limit = limit;
+    input.keys_only = true;
+    request.prefix = strlen(prefix);
+    send_request(store, self, &request, &input.base);
+}
+
 const ht_entity_storage hte_kv_storage = {.open = on_open,
                                           .read = on_read,
                                           .write = on_write,
                                           .due = on_due,
-                                          .append = on_append};
+                                          .append = on_append,
+                                          .list = on_list};

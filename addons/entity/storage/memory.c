@@ -273,8 +273,77 @@ static void on_due(void *storage,
     free(due);
 }
 
+/* The smallest ids that were found so far.  There is room for twice the limit,
+ * so that they need to be sorted only now and then. */
+struct page {
+    ht_entity_record *records;
+    size_t count, limit;
+    const char *after, *before; /* before is NULL until the page is full */
+};
+
+static int compare_ids(const void *a, const void *b)
+{
+    return strcmp(((const ht_entity_record *)a)->id,
+                  ((const ht_entity_record *)b)->id);
+}
+
+static void page_trim(struct page *page)
+{
+    qsort(page->records, page->count, sizeof(*page->records), compare_ids);
+    if (page->count > page->limit) {
+        page->before = page->records[page->limit].id;
+        page->count = page->limit;
+    }
+}
+
+static void page_add(struct page *page, const struct shelf *shelf)
+{
+    for (const struct row *row = shelf->rows; row != NULL; row = row->hh.next) {
+        if (row->count > 0 && strcmp(row->id, page->after) > 0 &&
+            (page->before == NULL || strcmp(row->id, page->before) < 0)) {
+            page->records[page->count++] = (ht_entity_record){.id = row->id};
+        }
+        if (page->count > 2 * page->limit) {
+            page_trim(page);
+        }
+    }
+}
+
+static void on_list(void *storage,
+                    ht_actor *self,
+                    const char *type,
+                    const char *after,
+                    uint32_t limit,
+                    ht_entity_done_fn done,
+                    void *arg)
+{
+    struct page page = {
+        .records = calloc(2 * (size_t)limit + 1, sizeof(ht_entity_record)),
+        .limit = limit,
+        .after = after};
+    char prefix[HTE_KEY_MAX];
+    size_t len =
+        (size_t)snprintf(prefix, sizeof(prefix), HTE_PREFIX "%s/", type);
+
+    (void)self;
+    if (page.records == NULL) {
+        done(arg, HT_ENOMEM, NULL, 0);
+        return;
+    }
+    for (const struct shelf *shelf = ((struct memory *)storage)->shelves;
+         shelf != NULL; shelf = shelf->hh.next) {
+        if (strncmp(shelf->key, prefix, len) == 0) {
+            page_add(&page, shelf);
+        }
+    }
+    page_trim(&page);
+    done(arg, HT_OK, page.records, page.count);
+    free(page.records);
+}
+
 const ht_entity_storage hte_memory_storage = {.open = on_open,
                                               .read = on_read,
                                               .write = on_write,
                                               .due = on_due,
-                                              .append = on_append};
+                                              .append = on_append,
+                                              .list = on_list};

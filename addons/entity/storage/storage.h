@@ -20,6 +20,47 @@ void hte_memory_free(void *memory);
  * argument.  A fencing token is valid while it equals the revision of the
  * shard's key. */
 extern const ht_entity_storage hte_kv_storage;
+/* What the key `storage` of a type says if its entities are in the store. */
+#define HTE_STORE_IDENTITY "store"
+
+/* What a type's storage is, and which of the optional functions it has. */
+struct hte_abilities {
+    bool own; /* the program has brought it */
+    bool append, check, list;
+};
+
+static inline struct hte_abilities
+hte_abilities_of(const ht_entity_storage *storage)
+{
+    return storage == NULL
+               ? (struct hte_abilities){0}
+               : (struct hte_abilities){true, storage->append != NULL,
+                                        storage->check != NULL,
+                                        storage->list != NULL};
+}
+
+/* The operation of a request.  The comments say which fields of the request's
+ * record it uses. */
+enum hte_storage_op {
+    HTE_DO_OPEN, /* none */
+    HTE_DO_READ, /* the id */
+    HTE_DO_WRITE,
+    HTE_DO_APPEND,
+    HTE_DO_LIST,  /* lists what is due before due_ms */
+    HTE_DO_CHECK, /* none */
+    HTE_DO_IDS,   /* lists `number` ids after the id */
+    /* Converts the packed state in data.  The result has the JSON text as its
+     * data, and the name of the state's type as its id. */
+    HTE_DO_JSON
+};
+/* Carries out a request with the code of the type, as a callback of self. */
+void hte_storage_call(const ht_entity_type *type,
+                      ht_actor *self,
+                      enum hte_storage_op op,
+                      const ht_entity_shard *shard,
+                      const ht_entity_record *record,
+                      ht_entity_done_fn done,
+                      void *arg);
 
 #define HTE_KEY_MAX 512
 /* The prefix of the keys that make up the shard map. */

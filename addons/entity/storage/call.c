@@ -1,0 +1,90 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* call.c - carries out a request that needs the code of an entity's type: it
+ * calls a function of the type's storage, or converts a state to JSON.  The
+ * entity manager uses it, and so does its agent in a subprocess. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "addons/entity/storage/storage.h"
+#include "typed/json/message_json.h"
+
+static void convert(const ProtobufCMessageDescriptor *type,
+                    ht_bytes packed,
+                    ht_entity_done_fn done,
+                    void *arg)
+{
+    ProtobufCMessage *state =
+        type != NULL
+            ? protobuf_c_message_unpack(type, NULL, packed.len, packed.data)
+            : NULL;
+    json_t *value = state != NULL  ? hti_message_json(state, true)
+                    : type == NULL ? json_object()
+                                   : NULL;
+    char *text = value != NULL ? json_dumps(value, JSON_COMPACT) : NULL;
+
+    if (text != NULL) {
+        done(arg, HT_OK,
+             &(ht_entity_record){.id = type != NULL ? type->name : "",
+                                 .data = {text, strlen(text)}},
+             1);
+    } else {
+        done(arg, HT_ECORRUPT, NULL, 0);
+    }
+    free(text);
+    json_decref(value);
+    protobuf_c_message_free_unpacked(state, NULL);
+}
+
+/* An upgrade may remove an optional function while a request for it is being
+ * prepared. */
+static bool lacks(const ht_entity_storage *storage, enum hte_storage_op op)
+{
+    return storage == NULL ||
+           (op == HTE_DO_APPEND && storage->append == NULL) ||
+           (op == HTE_DO_CHECK && storage->check == NULL) ||
+           (op == HTE_DO_IDS && storage->list == NULL);
+}
+
+void hte_storage_call(const ht_entity_type *type,
+                      ht_actor *self,
+                      enum hte_storage_op op,
+                      const ht_entity_shard *shard,
+                      const ht_entity_record *record,
+                      ht_entity_done_fn done,
+                      void *arg)
+{
+    const ht_entity_storage *storage = type->storage;
+
+    if (op != HTE_DO_JSON && lacks(storage, op)) {
+        /* After HT_EARGS, the host writes the record whole. */
+        done(arg, op == HTE_DO_APPEND ? HT_EARGS : HT_EUNSUPPORTED, NULL, 0);
+        return;
+    }
+    switch (op) {
+    case HTE_DO_OPEN:
+        storage->open(type->storage_arg, self, shard, done, arg);
+        break;
+    case HTE_DO_READ:
+        storage->read(type->storage_arg, self, shard, record->id, done, arg);
+        break;
+    case HTE_DO_WRITE:
+        storage->write(type->storage_arg, self, shard, record, done, arg);
+        break;
+    case HTE_DO_APPEND:
+        storage->append(type->storage_arg, self, shard, record, done, arg);
+        break;
+    case HTE_DO_LIST:
+        storage->due(type->storage_arg, self, shard, record->due_ms, done, arg);
+        break;
+    case HTE_DO_CHECK:
+        storage->check(type->storage_arg, self, shard->type, done, arg);
+        break;
+    case HTE_DO_IDS:
+        storage->list(type->storage_arg, self, shard->type, record->id,
+                      (uint32_t)record->number, done, arg);
+        break;
+    case HTE_DO_JSON:
+        convert(type->state, record->data, done, arg);
+        break;
+    }
+}

@@ -1,0 +1,116 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The service Inspection, which lists entities and shows their states. */
+#include "tests/entity/fixture.h"
+
+static ht_err list(unsigned node, const char *after, uint32_t limit)
+{
+    return CALL(node,
+                MESSAGE(Hardtack__Entity__IdsRequest,
+                        hardtack__entity__ids_request, .type = TEXT("diary"),
+                        .after = TEXT(after), .limit = limit),
+                HT_ENTITIES, .method = "Ids");
+}
+
+static ht_err show(unsigned node, const char *name)
+{
+    return CALL(node,
+                MESSAGE(Hardtack__Entity__StateRequest,
+                        hardtack__entity__state_request, .name = TEXT(name)),
+                HT_ENTITIES, .method = "State");
+}
+
+static void check_pages(void)
+{
+    static char names[40][16];
+    const Hardtack__Entity__IdsReply *page = NULL;
+    uint32_t seen = 0;
+
+    for (uint32_t i = 0; i < 40; i++) {
+        (void)snprintf(names[i], sizeof(names[i]), "diary/%02u", i * 7 % 40);
+        CHECK_OK(CALL(0, DEED(.entry = 1), names[i]));
+    }
+    CHECK_OK(CALL(0, READ, "diary/only-read"));
+    do {
+        CHECK_OK(list(0, page != NULL ? page->ids[page->n_ids - 1] : "", 4));
+        page = last->output;
+        CHECK(page->n_ids == 4);
+        for (size_t i = 0; i < page->n_ids; i++) {
+            CHECK(strtoul(page->ids[i], NULL, 10) == seen++);
+        }
+    } while (page->more);
+    CHECK(seen == 40);
+}
+
+static void test_the_store_lists_page_by_page(void **state)
+{
+    (void)state;
+    world_new_whole(&(struct sim_options){.seed = 1, .nodes = 3});
+    calls_count = 0;
+    world_start();
+    check_pages();
+}
+
+static void test_the_memory_lists_page_by_page(void **state)
+{
+    (void)state;
+    prepare(1);
+    world.config.alone = true;
+    world_start();
+    check_pages();
+}
+
+/* The record has pieces, and the entity is stuck in a call that changes it. */
+static void test_the_state_is_the_stored_one(void **state)
+{
+    const Hardtack__Entity__StateReply *reply;
+
+    (void)state;
+    prepare(2);
+    world.pieces_from = 1;
+    world.type.storage = &way_storage;
+    world_start();
+    CHECK_OK(
+        CALL(0, DEED(.post = POSTING(.deed = READ, .after_ms = HOUR_MS)), A));
+    CHECK_OK(CALL(0, DEED(.entry = 7), A));
+    CHECK_OK(CALL(0, DEED(.entry = 8), A));
+    BEGIN(0, DEED(.entry = 9, .wait_ms = 4000), A);
+    world_run(100);
+    CHECK_OK(show(1 - world_owner(A), A));
+    reply = last->output;
+    CHECK(world.pieces > 0 && reply->stored);
+    CHECK(strcmp(reply->json, "{\"entries\":[7,8],\"ballast\":\"\"}") == 0);
+    CHECK(strcmp(reply->message_type, "diary.Book") == 0);
+    CHECK_OK(show(0, B));
+    reply = last->output;
+    CHECK(!reply->stored && world_metric("wakes_total") == 1);
+    CHECK_ERR(list(0, "", 0), HT_EFAILED);
+    CHECK(strstr(last->reason, "cannot list") != NULL);
+}
+
+/* Hosts of release 0.2.0 do not have the flag. */
+static void test_old_hosts_are_not_asked(void **state)
+{
+    struct hte_member *member;
+
+    (void)state;
+    start(2);
+    CHECK_OK(CALL(0, DEED(.entry = 1), A));
+    TAILQ_FOREACH (member, &world.nodes[0].manager->types->members, link) {
+        member->inspects = false;
+    }
+    CHECK_ERR(show(0, A), HT_EFAILED);
+    CHECK(strstr(last->reason, "0.3.0") != NULL);
+    CHECK_OK(list(0, "", 0));
+    CHECK(((const Hardtack__Entity__IdsReply *)last->output)->n_ids == 1);
+    member = hte_member_find(world.nodes[0].manager->types,
+                             world.sim->nodes[1 - world_owner(A)].name);
+    member->inspects = true;
+    CHECK_OK(show(0, A));
+    CHECK(strcmp(((const Hardtack__Entity__StateReply *)last->output)->node,
+                 member->name) == 0);
+}
+
+CHECK_MAIN(TEST(the_store_lists_page_by_page),
+           TEST(the_memory_lists_page_by_page),
+           TEST(the_state_is_the_stored_one),
+           TEST(old_hosts_are_not_asked))
