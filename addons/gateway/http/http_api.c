@@ -108,21 +108,11 @@ void gw_http_fail(struct gw_client *client, ht_err err, const char *reason)
 
 static bool is_for_us(struct gw_conn *c)
 {
-    const struct gw_names *names = c->gateway->names;
-    const char *host = gw_http_host(c->http);
-    const char *origin = gw_http_header(c->http, "Origin");
+    const char *origin = gw_http_header(c->http, "Origin"), *reason;
+    unsigned status = gw_caller_check_names(c, &reason);
 
-    if (!gw_names_has(names, host)) {
-        gw_count(c->loop, GW_REFUSED_NAME, 1);
-        gw_api_error(
-            c, 421, "", HT_EDENIED,
-            "this gateway does not know the host that was asked for as a "
-            "name of its own: see the setting `names`");
-        return false;
-    }
-    if (origin != NULL && !gw_names_allow(names, origin, host)) {
-        gw_count(c->loop, GW_REFUSED_ORIGIN, 1);
-        gw_api_error(c, 403, "", HT_EDENIED, "origin is not allowed");
+    if (status != 0) {
+        gw_api_error(c, status, "", HT_EDENIED, reason);
         return false;
     }
     if (origin != NULL && strlen(origin) < ORIGIN_MAX) {
@@ -131,27 +121,13 @@ static bool is_for_us(struct gw_conn *c)
     return true;
 }
 
-/* NULL: the request has no token.  Other schemes, such as a Basic login, are
- * meant for a proxy in front of the gateway. */
-static const char *token_of(const struct gw_http *h)
-{
-    const char *value = gw_http_header(h, "Authorization");
-    ht_bytes scheme;
-
-    if (value == NULL) {
-        return NULL;
-    }
-    (void)gw_http_item(&value, " ", &scheme);
-    return gw_http_is(scheme, "Bearer") ? value + strspn(value, " ") : NULL;
-}
-
 static void resume_request(struct gw_client *client, struct gw_message *in);
 
 /* HTTP has no session here, so every request must contain its token.  Returns
  * false if the request was refused, or if it waits for its issuer's keys. */
 static bool login(struct gw_conn *c, bool may_wait)
 {
-    const char *token = token_of(c->http), *reason = "";
+    const char *token = gw_http_bearer(c->http), *reason = "";
     char *from_cookie = token == NULL ? gw_cookie_token(c) : NULL;
     ht_err err = HT_OK;
 
@@ -173,8 +149,6 @@ static bool rate_is_fine(struct gw_conn *c)
     if (gw_caller_is_within_rate(c)) {
         return true;
     }
-    gw_client_log_refusal(c->client, "too many requests");
-    gw_count(c->loop, GW_RATE_LIMITED, 1);
     gw_api_error(c, 429, "Retry-After: 1\r\n", HT_EBUSY, "too many requests");
     return false;
 }
