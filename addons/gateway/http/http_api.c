@@ -7,6 +7,7 @@
 #include <strings.h>
 
 #include "addons/gateway/call/op.h"
+#include "addons/gateway/call/openapi.h"
 #include "addons/gateway/client/login.h"
 #include "addons/gateway/client/rights.h"
 #include "addons/gateway/http/caller.h"
@@ -151,6 +152,17 @@ static bool rate_is_fine(struct gw_conn *c)
     }
     gw_api_error(c, 429, "Retry-After: 1\r\n", HT_EBUSY, "too many requests");
     return false;
+}
+
+/* The parameter json=canonical selects protobuf's canonical JSON for a request,
+ * or for a WebSocket and its session.  Other values are ignored, because the
+ * URLs of a page may use that name for a purpose of their own. */
+static void choose_json(struct gw_conn *c)
+{
+    char *form = gw_http_query(c->http, "json");
+
+    c->client->canonical = form != NULL && strcmp(form, "canonical") == 0;
+    free(form);
 }
 
 /* ---- calls -------------------------------------------------------------- */
@@ -423,6 +435,20 @@ static void on_page(struct gw_conn *c, char *rest)
     gw_page_unref(found);
 }
 
+/* A page of the application's own with this name takes precedence. */
+static void on_openapi(struct gw_conn *c, char *rest)
+{
+    struct gw_page *own = gw_pages_get(c->gateway->pages, c->http->path);
+
+    (void)rest;
+    if (own != NULL) {
+        gw_http_answer_page(c, own);
+    } else if (rate_is_fine(c)) {
+        gw_openapi_answer(c->client);
+    }
+    gw_page_unref(own);
+}
+
 static void on_socket(struct gw_conn *c, char *rest)
 {
     if (c->http->parser.upgrade != 0) {
@@ -456,6 +482,7 @@ static const struct route *find(const char *path, size_t *ret_len)
         {"/healthz", on_health, false, true},
         {"/readyz", on_ready, false, true},
         {"/metrics", on_metrics, false, true},
+        {"/openapi.json", on_openapi, false, false},
         {"/ws", on_socket, false, false},
         {"/", on_socket, false, false},
         {"", on_page, false, false},
@@ -502,6 +529,7 @@ static void dispatch(struct gw_conn *c)
                      route->post ? "Allow: POST\r\n" : "Allow: GET, HEAD\r\n",
                      HT_EUNSUPPORTED, "wrong method");
     } else {
+        choose_json(c);
         route->handle(c, h->path + len);
     }
 }

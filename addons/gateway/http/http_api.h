@@ -10,6 +10,7 @@
  *                                events
  *   GET  /healthz, /readyz       report the node's health and readiness
  *   GET  /metrics                returns the node's metrics
+ *   GET  /openapi.json           describes the calls that the client may make
  *   GET  any other path          returns a page added by ht_gateway_page()
  *
  * A request from a web page of another origin is answered only if the gateway's
