@@ -150,6 +150,7 @@ static void resume_login(struct gw_client *client, struct gw_message *in)
     } else {
         on_hello(client, in);
     }
+    client->talked = true;
 }
 
 static void on_ack(struct gw_client *client, struct gw_message *in)
@@ -236,6 +237,7 @@ void gw_inbound(struct gw_client *client, ht_bytes data)
     } else {
         gw_send_error(client, &in, HT_EBUSY, GW_TOO_MANY);
     }
-    client->talked = client->talked || within;
+    /* A resume that waits for its token's key is still the first message. */
+    client->talked = client->talked || (within && client->login_wait == NULL);
     gw_message_fini(&in);
 }
