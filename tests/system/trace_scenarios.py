@@ -78,10 +78,10 @@ def trace_clients(scene):
                              traceparent="00-%s-%s-01" % ("3" * 32, parent))
     below = [("Add", 3), ("calculator/Add", 2)]
     until("three traces", lambda: len({span["spanId"] for span in collector.spans()}) == 9)
-    equal(collector.chain("1" * 32, parent), [("gateway HTTP", 1)] + below)
-    equal(collector.chain("3" * 32, parent), [("gateway WebSocket", 1)] + below)
+    equal(collector.chain("1" * 32, parent), [("gateway HTTP", 2)] + below)
+    equal(collector.chain("3" * 32, parent), [("gateway WebSocket", 2)] + below)
     (new,) = {span["traceId"] for span in collector.spans()} - {"1" * 32, "3" * 32}
-    equal(collector.chain(new), [("gateway HTTP", 1)] + below)
+    equal(collector.chain(new), [("gateway HTTP", 2)] + below)
     b.stop()
 
 
@@ -99,7 +99,7 @@ def trace_bad_collector(scene):
         a.start("--load", scene.plugin("calculator"), "--trace-collector", "http://%s:%d" % silent.getsockname())
         a.run("call", "calculator", "Add")
         a.stop()
-    for url in ("https://x", "http://", "http:///x", "x:4318"):
+    for url in ("ftp://x", "http://a:b@x", "http://", "http:///x", "x:4318"):
         contains(scene.run(*a.command("--trace-collector", url)[1:], code=1).err, "collector must be")
 
 

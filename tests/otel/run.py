@@ -1,0 +1,62 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: Apache-2.0
+"""Exports spans to the real OpenTelemetry Collector, with TLS and a bearer token.
+
+usage: run.py BUILD COLLECTOR
+
+`make otel` builds the collector from main.go, and runs this.
+"""
+import json
+import os
+import socket
+import subprocess
+import sys
+
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../system"))
+from harness import equal, until  # noqa: E402
+from otel_scenarios import attributes, check_conventions, includes, started  # noqa: E402
+from run import run_one  # noqa: E402
+from web_certificate import certificate  # noqa: E402
+
+
+def real_collector(scene):
+    tls, out = certificate(scene, "collector"), scene.write("spans.json", "")
+    with socket.create_server(("127.0.0.1", 0)) as free:
+        address = "%s:%d" % free.getsockname()
+    config = scene.write("collector.yaml", json.dumps({
+        "extensions": {"bearertokenauth": {"token": "s3cr3t-t0ken"}},
+        "receivers": {"otlp": {"protocols": {"http": {
+            "endpoint": address, "tls": {"cert_file": tls[0], "key_file": tls[1]},
+            "auth": {"authenticator": "bearertokenauth"}}}}},
+        "exporters": {"file": {"path": out, "flush_interval": "50ms"}},
+        "service": {"extensions": ["bearertokenauth"], "telemetry": {"metrics": {"level": "none"}},
+                    "pipelines": {"traces": {"receivers": ["otlp"], "exporters": ["file"]}}}}))
+    collector = subprocess.Popen([sys.argv[2], "--config", config], stderr=subprocess.PIPE, text=True)
+    scene.cleanups += [collector.kill, collector.wait]
+    lines = []
+    while "Everything is ready" not in "".join(lines):
+        lines.append(collector.stderr.readline())
+        equal(lines[-1] != "", True, "the collector starts: " + "".join(lines))
+
+    def bodies():
+        with open(out, encoding="utf-8") as file:
+            return [json.loads(line) for line in file if line.endswith("\n")]
+
+    variables = {"EXPORTER_OTLP_ENDPOINT": "https://" + address, "EXPORTER_OTLP_CERTIFICATE": tls[0],
+                 "SERVICE_NAME": "shop", "RESOURCE_ATTRIBUTES": "service.version=1.4"}
+    wrong = started(scene, "wrong", {**variables, "EXPORTER_OTLP_HEADERS": "authorization=Bearer%20wrong-t0ken"})
+    wrong.run("call", "calculator", "Add")
+    wrong.logged("status=401")
+    equal(("wrong-t0ken" in wrong.log(), bodies()), (False, []))
+    right = started(scene, "right", {**variables, "EXPORTER_OTLP_HEADERS": "authorization=Bearer%20s3cr3t-t0ken"})
+    right.run("call", "calculator", "Add")
+    includes(attributes(until("a span", bodies)[0]["resourceSpans"][0]["resource"]),
+             {"service.name": "shop", "service.version": "1.4", "service.instance.id": "right@test"})
+    check_conventions(scene, ["--trace-collector", "https://" + address, "--trace-ca", tls[0], "--trace-headers-file",
+                              scene.write("headers", "Authorization: Bearer s3cr3t-t0ken\n")], bodies)
+
+
+if __name__ == "__main__":
+    word, text = run_one("real_collector", real_collector, sys.argv[1])
+    print(text.rstrip())
+    sys.exit(word != "ok")
