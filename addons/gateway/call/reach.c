@@ -167,6 +167,20 @@ static void add_rule(struct stems *stems, const char *pattern)
     }
 }
 
+/* The rules for other clients must stay out, even if this client may reach
+ * their targets, because they would reveal the ids that they name. */
+static bool has_claim(const struct gw_client *client, const char *claim)
+{
+    const ht_token *token =
+        client->identity != NULL ? &client->identity->token : NULL;
+    bool has = claim[0] == '\0' || (token != NULL && strcmp(claim, "*") == 0);
+
+    for (size_t i = 0; !has && token != NULL && i < token->claims_count; i++) {
+        has = strcmp(token->claims[i], claim) == 0;
+    }
+    return has;
+}
+
 static void add_targets_of_rules(struct gw_reach *r)
 {
     const struct gw_rules *rules = atomic_load(&r->client->gateway->rules);
@@ -174,10 +188,13 @@ static void add_targets_of_rules(struct gw_reach *r)
     struct stems stems = {.reach = r};
 
     for (size_t at = 0; at < rules->targets.len;) {
-        const char *pattern = (const char *)rules->targets.data + at;
+        const char *claim = (const char *)rules->targets.data + at;
+        const char *pattern = claim + strlen(claim) + 1;
 
-        add_rule(&stems, pattern);
-        at += strlen(pattern) + 1;
+        if (has_claim(r->client, claim)) {
+            add_rule(&stems, pattern);
+        }
+        at += strlen(claim) + strlen(pattern) + 2;
     }
     r->starved |= stems.texts.failed;
     if (stems.texts.len > 0) {

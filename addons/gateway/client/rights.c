@@ -20,13 +20,16 @@
 
 /* ---- the rules ---------------------------------------------------------- */
 
-/* Notes the target of a rule, which is written as in struct hti_rule. */
-static void note_target(struct gw_rules *rules, const char *rule)
+static void note_target(struct gw_rules *rules, const struct hti_rule *rule)
 {
-    if (strncmp(rule, "send ", 5) == 0) {
-        rule += 4 + strspn(rule + 4, " ");
+    const char *claim = rule->claim != NULL ? rule->claim : "";
+    const char *target = rule->target;
+
+    if (strncmp(target, "send ", 5) == 0) {
+        target += 4 + strspn(target + 4, " ");
     }
-    hti_bytes_put(&rules->targets, rule, strcspn(rule, " "));
+    hti_bytes_put(&rules->targets, claim, strlen(claim) + 1);
+    hti_bytes_put(&rules->targets, target, strcspn(target, " "));
     hti_bytes_put(&rules->targets, "", 1);
 }
 
@@ -54,7 +57,7 @@ ht_err gw_rules_new(const ht_gateway_config *config,
         err = hti_policy_new(list, count, &rules->policy, why, why_len);
     }
     for (size_t i = 0; err == HT_OK && i < count; i++) {
-        note_target(rules, list[i].target);
+        note_target(rules, &list[i]);
         err = rules->targets.failed ? HT_ENOMEM : HT_OK;
     }
     free(list);

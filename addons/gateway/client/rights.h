@@ -20,8 +20,8 @@
  * gateway ends, because some loop may still be reading them. */
 struct gw_rules {
     struct hti_policy *policy;
-    /* The targets of the rules, without verb and method.  Each ends with a
-     * NUL. */
+    /* For each rule its claim, which is "" for a public rule, and then its
+     * target without verb and method.  Each text ends with a NUL. */
     struct hti_bytes targets;
     struct gw_rules *older;
 };

@@ -216,14 +216,17 @@ on_sent(nghttp2_session *session, const nghttp2_frame *frame, void *arg)
     if (frame->hd.type == NGHTTP2_DATA && rpc_of(h2, id) != NULL) {
         gw_rpc_write(rpc_of(h2, id));
     }
+    if ((frame->hd.flags & NGHTTP2_FLAG_END_STREAM) == 0) {
+        return 0;
+    }
+    /* Some clients reset every stream after its answer. */
+    gw_floods_allow(&h2->floods, GW_FLOOD_RESETS, 1);
     /* RFC 9113, 8.1: the answer is complete, so the client need not send the
      * rest of its request.  Without a reset the stream would stay open. */
-    if ((frame->hd.flags & NGHTTP2_FLAG_END_STREAM) != 0 &&
-        nghttp2_session_get_stream_remote_close(session, id) == 0) {
-        return nghttp2_submit_rst_stream(session, NGHTTP2_FLAG_NONE, id,
-                                         NGHTTP2_NO_ERROR);
-    }
-    return 0;
+    return nghttp2_session_get_stream_remote_close(session, id) == 0
+               ? nghttp2_submit_rst_stream(session, NGHTTP2_FLAG_NONE, id,
+                                           NGHTTP2_NO_ERROR)
+               : 0;
 }
 
 static int
