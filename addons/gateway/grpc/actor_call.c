@@ -120,6 +120,7 @@ static void on_message(struct gw_rpc *rpc, ht_bytes message)
         return;
     }
     service = gw_rpc_text(rpc, GW_RPC_SERVICE);
+    rpc->authority = gw_rpc_text(rpc, GW_RPC_AUTHORITY);
     rpc->texts = (struct hti_bytes){0};
     gw_op_start_grpc(gw_rpc_enter(rpc), &in, rpc, service);
     gw_message_fini(&in);

@@ -245,6 +245,7 @@ static ht_err read_metadata(struct gw_rpc *rpc,
     keep_header(rpc, GW_RPC_IDEMPOTENCY_KEY, h, "idempotency-key");
     keep_header(rpc, GW_RPC_TRACEPARENT, h, "traceparent");
     keep_header(rpc, GW_RPC_TRACESTATE, h, "tracestate");
+    keep_header(rpc, GW_RPC_AUTHORITY, h, ":authority");
     if (rpc->texts.failed) {
         return HT_ENOMEM;
     }

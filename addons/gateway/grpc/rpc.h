@@ -57,6 +57,7 @@ enum gw_rpc_text {
     GW_RPC_IDEMPOTENCY_KEY,
     GW_RPC_TRACEPARENT,
     GW_RPC_TRACESTATE,
+    GW_RPC_AUTHORITY,
     GW_RPC_TEXTS,
 };
 
@@ -81,6 +82,7 @@ struct gw_rpc {
     /* The request. */
     struct hti_bytes texts;         /* each ends with a NUL */
     uint32_t text_at[GW_RPC_TEXTS]; /* offsets in texts */
+    const char *authority; /* for the span; valid while the op starts */
     enum gw_grpc_coding coding;
     struct hti_bytes in; /* received, and not given to the handler yet */
     bool ended;          /* the client has sent all of it */
