@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "addons/gateway/call/op.h"
+#include "addons/gateway/call/openapi.h"
 #include "addons/gateway/client/login.h"
 #include "addons/gateway/client/rights.h"
 #include "addons/gateway/client/session.h"
@@ -134,6 +135,7 @@ static void terminate(ht_actor *self, const ht_exit *why)
         gw_h2_stop(conn->h2, GW_RPC_STOPS);
     }
     gw_ops_end(client);
+    gw_openapi_end(client);
     gw_asked_end(client);
     gw_subscriptions_leave_all(client);
     free(client->watched);
