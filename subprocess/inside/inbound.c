@@ -40,7 +40,8 @@ static void on_message(struct hti_uplink *uplink, const struct hti_record *r)
 {
     ht_ref from =
         r->from.pid != 0 ? hti_ref_down(uplink, r->from) : (ht_ref){0};
-    struct hti_view view = hti_record_view(r);
+    ht_trace trace_room;
+    struct hti_view view = hti_record_view(r, &trace_room);
     ht_err err;
 
     view.node = r->from.node != 0 ? hti_handle_down(uplink, r->from.node)

@@ -162,16 +162,21 @@ static ht_err send_message(struct hti_uplink *uplink,
                            uint64_t node,
                            const struct hti_view *view)
 {
+    uint8_t trace[HTI_TRACE_ENCODED_MAX];
+    ht_err err;
+
     hti_uplink_expose(uplink, view->from);
     record->pid = view->from;
     record->to.node = hti_handle_up(uplink, node);
     record->text = view->variant;
     record->data = view->args;
     record->metadata = view->metadata;
-    record->trace = (ht_bytes){view->trace, sizeof(ht_trace)};
-    return view->input != NULL && hti_rt_is_erlang(uplink->node, node)
-               ? send_as_term(uplink, *record, view)
-               : send_up(uplink, record);
+    record->trace = hti_trace_part(view->trace, trace);
+    err = view->input != NULL && hti_rt_is_erlang(uplink->node, node)
+              ? send_as_term(uplink, *record, view)
+              : send_up(uplink, record);
+    record->trace = (ht_bytes){0};
+    return err;
 }
 
 static ht_err send_to_one(struct hti_uplink *uplink,

@@ -11,16 +11,19 @@
 static void on_span(void *arg, const ht_span *span)
 {
     struct hti_uplink *uplink = arg;
-    const struct hti_record record = {
+    struct hti_record record = {
         .kind = HTI_RECORD_SPAN,
-        .to = {hti_handle_up(uplink, span->to.node), span->to.pid},
-        .data = {(const char *)span + HTI_SPAN_SKIPPED, HTI_SPAN_BYTES}};
+        .to = {hti_handle_up(uplink, span->to.node), span->to.pid}};
+    struct hti_bytes bytes = {0};
 
-    if (uplink->wire.waiting > HTI_WIRE_BYTES_BUSY) {
+    hti_span_encode(span, &bytes);
+    record.data = (ht_bytes){bytes.data, bytes.len};
+    if (bytes.failed || uplink->wire.waiting > HTI_WIRE_BYTES_BUSY) {
         uplink->node->spans.dropped++;
     } else {
         (void)hti_wire_send(&uplink->wire, &record);
     }
+    hti_bytes_fini(&bytes);
 }
 
 static const struct hti_subprocess_ops subprocess_ops = {

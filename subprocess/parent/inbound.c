@@ -134,7 +134,8 @@ static void on_taken(struct hti_relay *relay, const struct hti_record *r)
 static ht_err cast(struct hti_relay *relay, const struct hti_record *r)
 {
     ht_node *node = relay->node;
-    struct hti_view view = hti_record_view(r);
+    ht_trace trace_room;
+    struct hti_view view = hti_record_view(r, &trace_room);
     ht_msg *msg;
     ht_err err;
 
@@ -165,7 +166,8 @@ static bool cast_at_once(struct hti_relay *relay, const struct hti_record *r)
 {
     ht_node *node = relay->node;
     size_t count = r->name.len / sizeof(uint64_t);
-    struct hti_view view = hti_record_view(r);
+    ht_trace trace_room;
+    struct hti_view view = hti_record_view(r, &trace_room);
     ht_ref *refs = !hti_is_local(node, r->to) && node->remote != NULL &&
                            relay->lanes_bytes == 0 && count > 0
                        ? malloc(count * sizeof(*refs))
@@ -211,16 +213,6 @@ static bool is_text(ht_bytes part, size_t max)
            strlen(hti_part_text(part)) == part.len;
 }
 
-/* A collector would refuse all spans that are sent with one whose id is zero.
- */
-static bool is_trace(ht_bytes part)
-{
-    static const uint8_t zero[sizeof(((ht_trace *)0)->trace_id)];
-
-    return part.len == sizeof(ht_trace) &&
-           memcmp(part.data, zero, sizeof(zero)) != 0;
-}
-
 static const char *on_message(struct hti_relay *relay,
                               const struct hti_record *received)
 {
@@ -236,7 +228,6 @@ static const char *on_message(struct hti_relay *relay,
         r.demand > HTI_WINDOW_MAX) {
         return "it has sent an invalid message";
     }
-    r.trace = is_trace(r.trace) ? r.trace : (ht_bytes){0};
     if (is_many) {
         cast_to_many(relay, &r);
         return NULL;
@@ -364,40 +355,15 @@ static const char *on_signal(struct hti_relay *relay,
 
 /* ---- other records ------------------------------------------------------ */
 
-static void copy_text(char *to, size_t size, const void *span, size_t offset)
-{
-    const char *text = (const char *)span + offset - HTI_SPAN_SKIPPED;
-
-    hti_utf8_copy_printable(to, size, text, strnlen(text, size - 1));
-}
-
 static const char *on_span(struct hti_relay *relay, const struct hti_record *r)
 {
-    const uint8_t *bytes = r->data.data;
     ht_span *span;
+    ht_err err = hti_span_decode(relay->node, r->data, &span);
 
-    if (r->data.len != HTI_SPAN_BYTES) {
-        return "it has sent an invalid span";
+    if (err != HT_OK) {
+        return err == HT_EPROTO ? "it has sent an invalid span" : NULL;
     }
-    span = hti_alloc(sizeof(*span));
-    if (span == NULL) {
-        return NULL;
-    }
-    memcpy((char *)span + HTI_SPAN_SKIPPED, bytes, HTI_SPAN_BYTES);
-    span->node = relay->node;
-    span->timed = true;
-    span->stream = bytes[offsetof(ht_span, stream) - HTI_SPAN_SKIPPED] != 0;
     span->to = r->to;
-    if (span->kind != HTI_SPAN_SERVER && span->kind != HTI_SPAN_CLIENT &&
-        span->kind != HTI_SPAN_CAST) {
-        span->kind = HTI_SPAN_OWN;
-    }
-    copy_text(span->actor, sizeof(span->actor), bytes,
-              offsetof(ht_span, actor));
-    copy_text(span->method, sizeof(span->method), bytes,
-              offsetof(ht_span, method));
-    copy_text(span->to_node, sizeof(span->to_node), bytes,
-              offsetof(ht_span, to_node));
     hti_spans_add(span);
     return NULL;
 }

@@ -127,7 +127,8 @@ static uint64_t receiver_of(const struct hti_relay *relay,
 static ht_err make(struct hti_relay *relay, const struct hti_record *record)
 {
     ht_node *node = relay->node;
-    struct hti_view view = hti_record_view(record);
+    ht_trace trace_room;
+    struct hti_view view = hti_record_view(record, &trace_room);
     const struct hti_how how = {.demand = record->demand};
     bool is_local = record->to.node == node->local_handle;
     struct hti_flight_what what = {

@@ -144,14 +144,15 @@ static ht_err pass_call(struct hti_relay *relay,
 
 ht_err hti_open_pass(struct hti_relay *relay, uint64_t pid, const ht_msg *msg)
 {
-    struct hti_record record = {
-        .kind = HTI_RECORD_CAST,
-        .from = msg->from,
-        .to = {relay->node->local_handle, pid},
-        .text = hti_text_part(msg->variant),
-        .data = msg->args,
-        .metadata = msg->metadata,
-        .trace = {hti_msg_trace(msg), sizeof(ht_trace)}};
+    uint8_t trace[HTI_TRACE_ENCODED_MAX];
+    struct hti_record record = {.kind = HTI_RECORD_CAST,
+                                .from = msg->from,
+                                .to = {relay->node->local_handle, pid},
+                                .text = hti_text_part(msg->variant),
+                                .data = msg->args,
+                                .metadata = msg->metadata,
+                                .trace =
+                                    hti_trace_part(hti_msg_trace(msg), trace)};
     ht_err err;
 
     if (msg->call == NULL) {

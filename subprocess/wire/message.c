@@ -10,14 +10,16 @@
 
 #define DESCRIPTION_BYTES_MAX ((size_t)16 << 20)
 
-struct hti_view hti_record_view(const struct hti_record *record)
+struct hti_view hti_record_view(const struct hti_record *record,
+                                ht_trace *trace_room)
 {
     return (struct hti_view){
         .variant = {hti_part_text(record->text), record->text.len},
         .args = {hti_part_text(record->data), record->data.len},
         .metadata = record->metadata,
-        .trace =
-            record->trace.len == sizeof(ht_trace) ? record->trace.data : NULL};
+        .trace = record->trace.len > 0
+                     ? hti_trace_decode(record->trace, trace_room)
+                     : NULL};
 }
 
 struct hti_origin hti_record_origin(const struct hti_record *record)

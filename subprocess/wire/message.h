@@ -6,16 +6,20 @@
 #ifndef HTI_SUBPROCESS_WIRE_MESSAGE_H
 #define HTI_SUBPROCESS_WIRE_MESSAGE_H
 
-#include "actor/trace/spans.h"
+#include "actor/trace/span_bytes.h"
 #include "subprocess/wire/record.h"
 
-/* The part of an ht_span that travels. */
-#define HTI_SPAN_SKIPPED offsetof(ht_span, parent)
-#define HTI_SPAN_BYTES   (sizeof(ht_span) - HTI_SPAN_SKIPPED)
-
 /* Returns the method, the arguments, the metadata and the trace of a cast or a
- * call. */
-struct hti_view hti_record_view(const struct hti_record *record);
+ * call.  The view may point to trace_room. */
+struct hti_view hti_record_view(const struct hti_record *record,
+                                ht_trace *trace_room);
+/* Returns a record's part for a trace, which may be NULL. */
+static inline ht_bytes hti_trace_part(const ht_trace *trace,
+                                      uint8_t room[HTI_TRACE_ENCODED_MAX])
+{
+    return trace != NULL ? (ht_bytes){room, hti_trace_encode(trace, room)}
+                         : (ht_bytes){0};
+}
 /* Returns the origin of a call, without its caller, node, link, to and tag. */
 struct hti_origin hti_record_origin(const struct hti_record *record);
 struct hti_signal hti_record_signal(const struct hti_record *record);

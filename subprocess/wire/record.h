@@ -86,7 +86,7 @@ enum hti_record_kind {
     /* Down: an ht_node_event number about the node name, with the address data,
      * the error code and text. */
     HTI_RECORD_NODE_EVENT,
-    /* Up: data is a finished ht_span, from its member parent on. */
+    /* Up: data is a finished span, from hti_span_encode(). */
     HTI_RECORD_SPAN,
 
     /* The questions have a connection of their own.  Each is answered by an
