@@ -31,6 +31,9 @@ bool hti_rt_actor_next(ht_node *node, ht_actor_info *info)
 {
     const ht_actor *a = hti_slot_of(node, info->ref.pid);
 
+    if (a == NULL && info->ref.pid != 0) {
+        return false;
+    }
     for (uint32_t i = a != NULL ? a->index + 1 : 1;
          (a = hti_slot_at(node, i)) != NULL; i++) {
         uint64_t pid = atomic_load_explicit(&a->pid, memory_order_acquire);

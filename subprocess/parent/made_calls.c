@@ -90,7 +90,8 @@ static ht_err send_call(struct hti_relay *relay,
     ht_err err;
 
     if (view->node != node->local_handle) {
-        view->from = record->pid;
+        view->from =
+            hti_is_local(node, record->from) ? record->from.pid : record->pid;
         view->demand = call.origin.demand;
         view->forwards = call.origin.forwards;
         hti_kin_is_relaying = call.origin.relayed;

@@ -1,0 +1,186 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* fuzz_records.c - a subprocess sends its parent any records and questions, and
+ * any bytes, while others call its actors and while it is promoted, replaced
+ * and ended.  The parent must go on and keep its link to another node.  When
+ * the processes have gone, it has nothing left of them.
+ *
+ * Input: steps of eight bytes: what to do, and the members of a record. */
+#include <stdlib.h>
+
+#include "actor/call/call.h"
+#include "subprocess/parent/state.h"
+#include "tests/lib/pipe_process.h"
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+
+static struct pipe_world *w;
+static struct pipe_node *parent, *remote;
+static struct hti_lineage *lineage;
+static struct pipe_process *process, *before;
+static ht_ref near, far; /* actors of the parent and of the other node */
+static const uint8_t zeros[8192];
+
+static void require(bool condition)
+{
+    if (!condition) {
+        abort();
+    }
+}
+
+static void ignore(ht_actor *self, const ht_reply *reply, void *arg)
+{
+    (void)self, (void)reply, (void)arg;
+}
+
+/* It answers half of the calls, and calls the subprocess in turn. */
+static ht_err serve(ht_actor *self, const ht_msg *msg, ht_call call)
+{
+    ht_stream stream;
+
+    if (strcmp(ht_msg_variant(msg), "go") != 0) {
+        return ht_msg_args(msg).len % 2 == 0 ? ht_reply_ok(self, call, "", 0)
+                                             : HT_OK;
+    }
+    (void)!ht_ask_async(self, &(ht_dest){.name = "x", .timeout_ms = 50}, "m",
+                        NULL, 0, ignore, NULL, NULL);
+    (void)!ht_stream_open(
+        ht_actor_node(self),
+        &(ht_dest){.name = "y", .timeout_ms = 50, .window = 2}, "m", NULL, 0,
+        &stream);
+    return HT_OK;
+}
+
+static uint64_t pid_of(uint8_t x)
+{
+    const uint64_t pids[] = {0, near.pid, far.pid, UINT64_MAX};
+
+    return x % 8 < 4 ? (uint64_t)process->relay->number << 24 | (1u + x % 4)
+                     : pids[x % 4];
+}
+
+static ht_ref ref_of(uint8_t x)
+{
+    const uint64_t nodes[] = {near.node, near.node, far.node, x / 32u};
+
+    return (ht_ref){nodes[x / 8 % 4], pid_of(x)};
+}
+
+static ht_bytes part_of(unsigned x)
+{
+    static const ht_bytes parts[] = {{NULL, 0},      {"x", 1},
+                                     {"y", 1},       {"far", 3},
+                                     {"\xff/\0", 3}, {zeros, sizeof(ht_trace)},
+                                     {zeros, 8192},  {zeros, HTI_SPAN_BYTES}};
+
+    return parts[x % 8];
+}
+
+static void send_record(const uint8_t *x)
+{
+    const struct hti_record record = {
+        .kind = (uint16_t)(x[1] % HTI_RECORD_KINDS),
+        .flags = x[2] % 32,
+        .code = x[2] < 128 ? x[2] / 32u : hti_via_of(pid_of(x[3])),
+        .number = x[7] < 224 ? x[7] % 16u : HT_INFINITE,
+        .demand = x[7] / 16u % 4,
+        .from = x[3] < 128 ? (ht_ref){near.node, pid_of(x[3])} : ref_of(x[3]),
+        .to = ref_of(x[4]),
+        .pid = pid_of(x[3]),
+        .id = (uint64_t)(x[0] / 64u) << 32 | x[6] / 64u,
+        .text = part_of(x[5]),
+        .name = part_of(x[5] / 8u),
+        .data = part_of(x[6]),
+        .trace = part_of(x[6] / 8u)};
+    static uint8_t bytes[5 * sizeof(zeros)];
+
+    hti_record_write(bytes, &record, NULL, 0);
+    (void)hti_wire_receive(
+        record.kind > HTI_RECORD_ANSWER ? hti_relay_questions(process->relay)
+                                        : hti_relay_wire(process->relay),
+        (ht_bytes){bytes, hti_record_size(&record, NULL, 0)});
+}
+
+static void end(struct pipe_process **p)
+{
+    if (*p != NULL) {
+        pipe_process_crash(
+            *p, &(struct hti_relay_end){.why = {HT_EXIT_FAILED, "crash"},
+                                        .restarts = true,
+                                        .call = UINT64_C(1) << 32 | 1});
+        *p = NULL;
+    }
+}
+
+static void replace(bool crashes)
+{
+    end(&before);
+    before = process;
+    if (crashes) {
+        end(&before);
+    }
+    process = pipe_process_start(parent, lineage);
+}
+
+static void step(const uint8_t *x, size_t left)
+{
+    if (x[0] % 16 < 11) {
+        send_record(x);
+    } else if (x[0] % 16 == 11) {
+        hti_relay_promote(process->relay);
+        pipe_run(w, x[1] % 64u);
+    } else if (x[0] % 16 == 12) {
+        (void)!ht_cast(parent->node, x[1] % 2 ? near : far, "go", NULL, 0);
+        pipe_settle(w);
+    } else if (x[0] % 16 == 13) {
+        pipe_stall(parent, remote, x[1] % 2);
+    } else if (x[0] % 16 == 14) {
+        (void)hti_wire_receive(hti_relay_wire(process->relay),
+                               (ht_bytes){x + 1, left - 1});
+    }
+    if (x[0] % 16 == 15 || hti_relay_wire(process->relay)->err != HT_OK) {
+        replace(x[1] % 2);
+    }
+}
+
+static struct pipe_node *start(const char *name)
+{
+    static const ht_behavior behavior = {.handle = serve};
+    const ht_actor_spec spec = {
+        .name = name, .behavior = &behavior, .mailbox_messages_max = 2};
+    struct pipe_node *n =
+        pipe_start(w, name, &(struct pipe_opts){.outbox_bytes_max = 32 * 1024});
+
+    require(ht_spawn(n->node, &spec, NULL) == HT_OK);
+    return n;
+}
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+{
+    ht_actor_info info = {0};
+
+    w = pipe_new(1);
+    parent = start("near");
+    remote = start("far");
+    require(pipe_connect(remote, "near:1", NULL, true, NULL, NULL) == HT_OK);
+    pipe_settle(w);
+    near = ht_find(parent->node, "near");
+    far = ht_find(parent->node, "far");
+    require(hti_lineage_new(parent->node, "shop", &lineage) == HT_OK);
+    process = pipe_process_start(parent, lineage);
+    for (; size >= 8; data += 8, size -= 8) {
+        step(data, size);
+    }
+    end(&before);
+    end(&process);
+    hti_lineage_free(lineage);
+    pipe_stall(parent, remote, false);
+    pipe_run(w, 100);
+    require(ht_is_alive(parent->node, far) &&
+            hti_flights_pending(parent->node) == 0);
+    while (hti_rt_actor_next(parent->node, &info)) {
+        require(hti_actor_find(parent->node, info.ref.pid)->role !=
+                HTI_ROLE_STAND_IN);
+    }
+    pipe_free(w);
+    return 0;
+}

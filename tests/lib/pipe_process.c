@@ -1,0 +1,229 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* pipe_process.c - see pipe_process.h. */
+#include "tests/lib/pipe_process.h"
+
+#include <stdlib.h>
+
+#include "tests/lib/splitmix.h"
+
+#define BUDGET 256
+
+static struct pipe_process *processes;
+
+static void require(bool condition)
+{
+    if (!condition) {
+        abort();
+    }
+}
+
+/* ---- the host ----------------------------------------------------------- */
+
+static uint64_t now_ns(void *arg)
+{
+    const struct pipe_process *p = arg;
+
+    return hti_rt_now_ns(p->parent->node);
+}
+
+static void random_bytes(void *arg, void *buf, size_t len)
+{
+    struct pipe_process *p = arg;
+
+    for (size_t i = 0; i < len; i++) {
+        ((uint8_t *)buf)[i] = (uint8_t)splitmix(++p->random);
+    }
+}
+
+static void wake(void *arg, unsigned sched)
+{
+    (void)arg, (void)sched;
+}
+
+static ht_node *runtime_new(struct pipe_process *p)
+{
+    static const struct hti_host_ops host = {.now_ns = now_ns,
+                                             .random = random_bytes,
+                                             .wake = wake,
+                                             .pool_inline = true};
+    struct hti_rt_config config = {.name = "unnamed@process",
+                                   .scheds = 1,
+                                   .single_threaded = true,
+                                   .local_handle = HTI_LOCAL_HANDLE,
+                                   .host = &host,
+                                   .host_arg = p};
+    ht_node *node;
+
+    hti_log_init(&config.log, NULL, NULL, HT_LOG_ERROR);
+    require(hti_rt_new(&config, &node) == HT_OK);
+    return node;
+}
+
+/* ---- what the two sides report ------------------------------------------ */
+
+static void on_ready(void *p)
+{
+    ((struct pipe_process *)p)->ready = true;
+}
+
+static void on_promoted(void *arg, bool may_roll_back)
+{
+    struct pipe_process *p = arg;
+
+    p->promoted = true;
+    p->may_roll_back = may_roll_back;
+}
+
+static void on_drained(void *p)
+{
+    ((struct pipe_process *)p)->drained = true;
+}
+
+static void on_record(void *p, uint32_t kind, ht_bytes data)
+{
+    (void)p, (void)kind, (void)data;
+}
+
+static void on_broken(void *p, ht_err err, const char *why)
+{
+    (void)why;
+    ((struct pipe_process *)p)->broken = err;
+}
+
+static void nothing(void *p)
+{
+    (void)p;
+}
+
+/* ---- bytes -------------------------------------------------------------- */
+
+static bool move(struct hti_wire *from, struct hti_wire *to, size_t max)
+{
+    ht_bytes bytes = hti_wire_peek(from);
+
+    bytes.len = bytes.len < max ? bytes.len : max;
+    (void)hti_wire_receive(to, bytes);
+    hti_wire_written(from, bytes.len);
+    return bytes.len > 0;
+}
+
+static bool ask(void *arg, struct hti_wire *questions)
+{
+    const struct pipe_process *p = arg;
+
+    return p->relay != NULL &&
+           move(questions, hti_relay_questions(p->relay), SIZE_MAX) &&
+           move(hti_relay_questions(p->relay), questions, SIZE_MAX);
+}
+
+bool pipe_process_up(struct pipe_process *p, size_t max)
+{
+    return move(hti_uplink_wire(p->uplink), hti_relay_wire(p->relay), max);
+}
+
+bool pipe_process_down(struct pipe_process *p, size_t max)
+{
+    return move(hti_relay_wire(p->relay), hti_uplink_wire(p->uplink), max);
+}
+
+bool pipe_process_turn(struct pipe_process *p, unsigned budget)
+{
+    struct hti_turn turn = hti_sched_turn(p->node, 0, budget);
+
+    return turn.ran || turn.more;
+}
+
+void pipe_process_settle(struct pipe_world *world)
+{
+    for (bool busy = true; busy;) {
+        busy = false;
+        pipe_settle(world);
+        for (struct pipe_process *p = processes; p != NULL; p = p->next) {
+            if (!p->stalled) {
+                busy |= pipe_process_down(p, SIZE_MAX);
+                busy |= pipe_process_turn(p, BUDGET);
+                busy |= pipe_process_up(p, SIZE_MAX);
+            }
+        }
+    }
+}
+
+void pipe_process_run(struct pipe_world *world, uint64_t ms)
+{
+    pipe_process_settle(world);
+    for (uint64_t i = 0; i < ms; i++) {
+        pipe_run(world, 1);
+        pipe_process_settle(world);
+    }
+}
+
+/* ---- lifecycle ---------------------------------------------------------- */
+
+static void join(struct pipe_process *p)
+{
+    static const struct hti_uplink_ops ops = {on_record, nothing};
+    const struct hti_uplink_config config = {&ops, p, ask, p};
+    struct hti_wire *wire = hti_relay_wire(p->relay);
+    ht_bytes bytes = hti_wire_peek(wire);
+    struct hti_record greeting;
+
+    require(hti_record_read(bytes.data, &greeting));
+    require(hti_uplink_new(p->node, &greeting, &config, &p->uplink) == HT_OK);
+    hti_wire_written(wire, hti_record_measure(bytes.data));
+    while (pipe_process_down(p, SIZE_MAX)) {
+    }
+    require(hti_uplink_is_synced(p->uplink));
+}
+
+struct pipe_process *pipe_process_start(struct pipe_node *parent,
+                                        struct hti_lineage *lineage)
+{
+    static const struct hti_relay_ops ops = {on_ready, on_promoted, on_drained,
+                                             on_record, on_broken};
+    struct pipe_process *p = calloc(1, sizeof(*p));
+    const struct hti_relay_config config = {
+        .ops = &ops, .arg = p, .finish = nothing};
+
+    require(p != NULL);
+    p->parent = parent;
+    p->random = ht_random(parent->node);
+    p->node = runtime_new(p);
+    require(hti_relay_new(lineage, &config, &p->relay) == HT_OK);
+    join(p);
+    p->next = processes;
+    processes = p;
+    return p;
+}
+
+void pipe_process_promote(struct pipe_process *p)
+{
+    hti_uplink_ready(p->node);
+    pipe_process_settle(p->parent->world);
+    require(p->ready);
+    hti_relay_promote(p->relay);
+    pipe_process_settle(p->parent->world);
+}
+
+void pipe_process_crash(struct pipe_process *p, const struct hti_relay_end *end)
+{
+    struct pipe_process **at = &processes;
+
+    while (*at != p) {
+        at = &(*at)->next;
+    }
+    *at = p->next;
+    hti_relay_end(p->relay, end);
+    p->relay = NULL;
+    hti_rt_free(p->node);
+    hti_uplink_free(p->uplink);
+    free(p);
+}
+
+void pipe_process_stop(struct pipe_process *p)
+{
+    hti_rt_stop(p->node);
+    while (pipe_process_turn(p, BUDGET) || pipe_process_up(p, SIZE_MAX)) {
+    }
+    pipe_process_crash(p,
+                       &(struct hti_relay_end){.why = {HT_EXIT_SHUTDOWN, ""}});
+}

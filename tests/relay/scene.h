@@ -1,0 +1,71 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* scene.h - a parent with two subprocesses and a second node, all in memory,
+ * and actors that write down what happens to them. */
+#ifndef TESTS_RELAY_SCENE_H
+#define TESTS_RELAY_SCENE_H
+
+#include "tests/lib/check.h"
+#include "tests/lib/pipe_process.h"
+
+/* Where an actor can live. */
+enum place { PARENT, SHOP, BANK, REMOTE, PLACES };
+
+extern struct scene {
+    struct pipe_world *world;
+    struct pipe_node *parent, *remote;
+    struct hti_lineage *lineages[PLACES];
+    struct pipe_process *processes[PLACES];
+} scene;
+
+/* An actor that writes down messages, answers and events.  Its methods:
+ *
+ *   Echo  answers with its arguments
+ *   Keep  leaves the call open, and watches it
+ *   Fail  fails
+ *   Count streams the numbers from 0 to 99
+ *   Pass  forwards the call to the actor "end" as Keep, and stops */
+struct witness {
+    ht_node *node;
+    ht_ref ref;
+    char log[8192];
+    ht_ref sender; /* of the latest message */
+    ht_call kept;
+    uint32_t left_ms; /* of the latest call */
+    ht_trace trace;   /* of the latest message */
+    unsigned count;   /* of messages, or of the stream so far */
+};
+
+void scene_start(uint64_t seed);
+/* It also checks that nothing of the processes is left in the parent. */
+void scene_stop(void);
+ht_node *node_at(enum place place);
+void settle(void);
+void run(uint64_t ms);
+
+/* These spawn a witness.  The first then lets the others learn of it. */
+ht_ref witness_at(struct witness *w, enum place place, const char *name);
+void witness_in(struct witness *w, ht_node *node, ht_actor_spec spec);
+/* Returns the witness's ref as it arrives in another process in a payload. */
+ht_ref ref_for(ht_node *node, const struct witness *w);
+/* Runs a statement in a callback of the witness, in which `self` is defined. */
+#define AS(w, statement)                                                       \
+    do {                                                                       \
+        ht_actor *self = witness_enter(w);                                     \
+        statement;                                                             \
+        witness_leave(self);                                                   \
+    } while (0)
+ht_actor *witness_enter(const struct witness *w);
+void witness_leave(ht_actor *self);
+/* Writes the answer to the log of the caller. */
+void note_reply(ht_actor *self, const ht_reply *reply, void *arg);
+/* Makes a call, and does not wait for anything. */
+ht_call_id
+call(struct witness *from, ht_ref to, const char *method, uint32_t ms);
+/* Compares the log with want, and clears it. */
+#define SAW(w, want)                                                           \
+    do {                                                                       \
+        assert_string_equal((w)->log, want);                                   \
+        (w)->log[0] = '\0';                                                    \
+    } while (0)
+
+#endif /* TESTS_RELAY_SCENE_H */

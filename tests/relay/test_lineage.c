@@ -1,0 +1,264 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* test_lineage.c - what crashes, restarts and upgrades of a subprocess do to
+ * its actors, their names and their callers, and what add-ons are told. */
+#include "actor/lifecycle/slot.h"
+#include "tests/relay/scene.h"
+
+static struct witness a, b, old, new;
+
+static const struct hti_relay_end segfault = {
+    .why = {HT_EXIT_FAILED, "SIGSEGV"}, .restarts = true};
+
+static int start(void **state)
+{
+    (void)state;
+    scene_start(1);
+    return 0;
+}
+
+static int stop(void **state)
+{
+    (void)state;
+    scene_stop();
+    return 0;
+}
+
+/* Starts the next process of the shop, with an actor of that name. */
+static struct pipe_process *start_next(struct witness *w, const char *name)
+{
+    struct pipe_process *p =
+        pipe_process_start(scene.parent, scene.lineages[SHOP]);
+
+    witness_in(w, p->node, (ht_actor_spec){.name = name});
+    scene.processes[SHOP] = p;
+    return p;
+}
+
+static void test_only_the_guilty_call_fails(void **state)
+{
+    struct hti_relay_end end = segfault;
+    ht_monitor_id monitor;
+    ht_actor *callee;
+
+    (void)state;
+    (void)witness_at(&old, SHOP, "x");
+    (void)witness_at(&a, REMOTE, NULL);
+    (void)witness_at(&b, BANK, NULL);
+    AS(&b, CHECK_OK(ht_monitor(self, ht_find(b.node, "x"), &monitor)));
+    (void)call(&b, ht_find(b.node, "x"), "Keep", 1000);
+    settle();
+    (void)call(&a, ht_find(a.node, "x"), "Keep", 1000);
+    settle();
+    callee = hti_actor_find(old.node, old.ref.pid);
+    callee->serving = (uint32_t)old.kept.id;
+    end.call = hti_uplink_call_of(callee);
+    callee->serving = 0;
+    pipe_process_crash(scene.processes[SHOP], &end);
+    scene.processes[SHOP] = NULL;
+    run(2);
+    SAW(&a, "HT_EFAILED(SIGSEGV) ");
+    SAW(&b, "HT_ENOPROC(SIGSEGV) down:failed(SIGSEGV) ");
+}
+
+static void test_messages_wait_for_the_restart(void **state)
+{
+    ht_node *parent = node_at(PARENT);
+    ht_ref crashed;
+
+    (void)state;
+    witness_in(&old, node_at(SHOP),
+               (ht_actor_spec){.name = "x", .mailbox_messages_max = 3});
+    (void)witness_at(&b, SHOP, "gone");
+    (void)witness_at(&a, REMOTE, NULL);
+    crashed = ht_whereis(parent, "x");
+    pipe_process_crash(scene.processes[SHOP], &segfault);
+    CHECK_OK(ht_cast_name(parent, NULL, "x", "One", NULL, 0));
+    run(2);
+    CHECK_ERR(ht_cast(parent, crashed, "Lost", NULL, 0), HT_ENOPROC);
+    (void)call(&a, ht_find(a.node, "x"), "Two", 1000);
+    (void)call(&a, ht_find(a.node, "gone"), "Echo", 1000);
+    settle();
+    CHECK_OK(ht_cast_name(parent, NULL, "x", "Three", NULL, 0));
+    CHECK_ERR(ht_cast_name(parent, NULL, "x", "Four", NULL, 0), HT_EBUSY);
+    pipe_process_promote(start_next(&new, "x"));
+    run(3);
+    SAW(&new, "One Two Three ");
+    CHECK(strstr(a.log, "HT_OK(hi) ") != NULL);
+    CHECK(strstr(a.log, "HT_ENOPROC") != NULL);
+    CHECK(ht_ref_is_none(ht_find(a.node, "gone")));
+}
+
+static void test_a_crash_cancels_the_calls_of_the_process(void **state)
+{
+    (void)state;
+    (void)witness_at(&old, SHOP, NULL);
+    (void)witness_at(&a, REMOTE, "a");
+    (void)call(&old, ht_find(old.node, "a"), "Keep", HT_INFINITE);
+    settle();
+    pipe_process_crash(scene.processes[SHOP], &segfault);
+    scene.processes[SHOP] = NULL;
+    settle();
+    SAW(&a, "Keep kept:HT_ECANCELLED ");
+}
+
+static void test_an_upgrade_keeps_order_calls_and_refs(void **state)
+{
+    struct pipe_process *before = scene.processes[SHOP], *next;
+    ht_monitor_id monitor;
+    ht_ref kept;
+
+    (void)state;
+    CHECK_OK(
+        ht_group_join(before->node, NULL, "g", witness_at(&old, SHOP, "x")));
+    (void)witness_at(&a, REMOTE, NULL);
+    kept = ht_find(a.node, "x");
+    AS(&a, CHECK_OK(ht_monitor(self, kept, &monitor)));
+    (void)call(&a, kept, "Keep", HT_INFINITE);
+    next = start_next(&new, "x");
+    CHECK_OK(ht_group_join(next->node, NULL, "g", new.ref));
+    settle();
+    CHECK(ht_ref_equal(ht_find(a.node, "x"), kept));
+    assert_int_equal(ht_group_members(a.node, NULL, "g", NULL, 0), 1);
+
+    before->stalled = true;
+    AS(&a, CHECK_OK(ht_cast(a.node, kept, "One", NULL, 0)));
+    pipe_process_promote(next);
+    AS(&a, CHECK_OK(ht_cast(a.node, kept, "Two", NULL, 0)));
+    run(5);
+    SAW(&new, "");
+    assert_int_equal(ht_find(a.node, "x").pid, new.ref.pid);
+    assert_int_equal(ht_find(a.node, "group:g").pid, new.ref.pid);
+    before->stalled = false;
+    run(100);
+    SAW(&old, "Keep One ");
+    SAW(&new, "Two ");
+    CHECK(ht_ref_equal(ht_whereis(old.node, "x"), old.ref));
+
+    CHECK(!before->drained);
+    AS(&old, CHECK_OK(ht_reply_ok(self, old.kept, "old", 3)));
+    run(10);
+    CHECK(before->drained);
+    pipe_process_stop(before);
+    settle();
+    (void)call(&a, kept, "Echo", 1000);
+    settle();
+    SAW(&a, "HT_OK(old) down:shutdown(node is stopping) HT_OK(hi) ");
+}
+
+static void test_code_that_does_not_start_changes_nothing(void **state)
+{
+    struct pipe_process *before = scene.processes[SHOP];
+
+    (void)state;
+    (void)witness_at(&old, SHOP, "x");
+    (void)start_next(&new, "x");
+    settle();
+    pipe_process_crash(scene.processes[SHOP], &segfault);
+    scene.processes[SHOP] = before;
+    run(60);
+    assert_int_equal(ht_find(node_at(REMOTE), "x").pid, old.ref.pid);
+    CHECK(!before->drained);
+}
+
+static void test_the_later_holder_of_a_name_is_ended(void **state)
+{
+    (void)state;
+    witness_in(&a, node_at(SHOP), (ht_actor_spec){.name = "x"});
+    witness_in(&b, node_at(BANK), (ht_actor_spec){.name = "x"});
+    CHECK(pipe_process_up(scene.processes[SHOP], SIZE_MAX));
+    settle();
+    CHECK(ht_is_alive(a.node, a.ref) && !ht_is_alive(b.node, b.ref));
+    assert_int_equal(ht_whereis(b.node, "x").pid, a.ref.pid);
+}
+
+static void test_no_pid_comes_twice(void **state)
+{
+    ht_ref first;
+
+    (void)state;
+    first = witness_at(&old, SHOP, "x");
+    for (unsigned i = 0; i < 2 * HTI_PROCESSES_MAX; i++) {
+        pipe_process_crash(scene.processes[SHOP], &segfault);
+        pipe_process_promote(start_next(&new, "x"));
+        run(2);
+        CHECK(new.ref.pid != first.pid);
+        assert_int_equal(ht_whereis(node_at(PARENT), "x").pid, new.ref.pid);
+    }
+}
+
+static void test_a_bad_record_breaks_only_its_process(void **state)
+{
+    ht_node *parent = node_at(PARENT);
+    const struct hti_record forged = {.kind = HTI_RECORD_CAST,
+                                      .pid = witness_at(&b, BANK, "b").pid,
+                                      .to = witness_at(&a, PARENT, NULL),
+                                      .text = {"Forged", 6}};
+
+    (void)state;
+    CHECK_OK(
+        hti_wire_send(hti_uplink_wire(scene.processes[SHOP]->uplink), &forged));
+    CHECK_OK(ht_cast_name(parent, NULL, "b", "One", NULL, 0));
+    settle();
+    CHECK_ERR(scene.processes[SHOP]->broken, HT_EPROTO);
+    SAW(&a, "");
+    SAW(&b, "One ");
+}
+
+static char events[256];
+static uint64_t held;
+
+static void listen_to(void *node, const ht_process_event *e)
+{
+    static const char *const names[] = {"record",   "started", "ready",
+                                        "promoted", "retired", "ended"};
+
+    (void)snprintf(events + strlen(events), sizeof(events) - strlen(events),
+                   "%s%.*s ", names[e->kind], (int)e->record.len,
+                   e->record.len > 0 ? (const char *)e->record.data : "");
+    if (e->kind == HT_PROCESS_READY || e->kind == HT_PROCESS_RETIRED) {
+        held = e->process;
+        ht_process_hold(node, held);
+    }
+}
+
+static void test_an_add_on_delays_promotion_and_end(void **state)
+{
+    struct pipe_process *before = scene.processes[SHOP], *next;
+    ht_node *parent = node_at(PARENT);
+    const ht_bytes parts[] = {{":a", 2}, {"b", 1}};
+
+    (void)state;
+    ht_process_listen(parent, HT_CHANNEL_TEST, listen_to, parent);
+    next = start_next(&new, "x");
+    ht_process_listen(next->node, HT_CHANNEL_TEST, listen_to, next->node);
+    CHECK_OK(ht_process_send(next->node, 0, HT_CHANNEL_TEST, parts, 2));
+    pipe_process_promote(next);
+    CHECK_OK(ht_process_send(parent, held, HT_CHANNEL_TEST, parts, 1));
+    settle();
+    CHECK(!next->promoted);
+    ht_process_forbid_rollback(parent, held);
+    ht_process_release(parent, held);
+    run(100);
+    CHECK(next->promoted && !next->may_roll_back && !before->drained);
+    ht_process_release(parent, held);
+    settle();
+    CHECK(before->drained);
+    pipe_process_stop(before);
+    CHECK_ERR(ht_process_send(parent, held, HT_CHANNEL_TEST, parts, 1),
+              HT_ECLOSED);
+    assert_string_equal(
+        events, "started record:ab ready record:a promoted retired ended ");
+    ht_process_listen(parent, HT_CHANNEL_TEST, NULL, NULL);
+}
+
+#define CASE(test) cmocka_unit_test_setup_teardown(test, start, stop)
+
+CHECK_MAIN(CASE(test_only_the_guilty_call_fails),
+           CASE(test_messages_wait_for_the_restart),
+           CASE(test_a_crash_cancels_the_calls_of_the_process),
+           CASE(test_an_upgrade_keeps_order_calls_and_refs),
+           CASE(test_code_that_does_not_start_changes_nothing),
+           CASE(test_the_later_holder_of_a_name_is_ended),
+           CASE(test_no_pid_comes_twice),
+           CASE(test_a_bad_record_breaks_only_its_process),
+           CASE(test_an_add_on_delays_promotion_and_end))
