@@ -350,7 +350,7 @@ static void on_events_login(struct gw_conn *c, char *rest)
         gw_http_fail(c->client, HT_EAUTH,
                      "the header Authorization must have a token");
     } else if (rate_is_fine(c)) {
-        gw_cookie_answer(c, token_of(c->http),
+        gw_cookie_answer(c, gw_http_bearer(c->http),
                          identity->token.expires_s > now_s
                              ? identity->token.expires_s - now_s
                              : 0);
