@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "addons/gateway/grpc/rpc.h"
 #include "addons/gateway/http/http.h"
 #include "addons/gateway/http/http_api.h"
 #include "addons/gateway/net/state.h"
@@ -21,7 +22,7 @@ static void set_server(ht_span *span, const char *authority, bool tls)
     const char *port;
     bool v6;
 
-    if (authority == NULL) {
+    if (authority == NULL || authority[0] == '\0') {
         return;
     }
     v6 = authority[0] == '[';
@@ -78,6 +79,15 @@ static void describe_websocket(const struct gw_op *op)
     ht_span_set_text(op->span, "network.protocol.name", "websocket");
 }
 
+static void describe_grpc(const struct gw_op *op, const struct gw_conn *c)
+{
+    ht_span_set_text(op->span, "rpc.system", "grpc");
+    ht_span_set_text(op->span, "rpc.system.name", "grpc");
+    ht_span_set_text(op->span, "rpc.service", op->grpc_service);
+    ht_span_set_text(op->span, "rpc.method", op->in.method);
+    set_server(op->span, op->rpc->authority, c->tls != NULL);
+}
+
 /* The client's address is IP:PORT, [IP]:PORT, or only an IP. */
 static void set_client(ht_span *span, const char *address)
 {
@@ -99,11 +109,24 @@ static void describe(const struct gw_op *op)
     ht_span_set_kind(op->span, HT_SPAN_SERVER);
     ht_span_set_text(op->span, "hardtack.actor", op->in.to);
     set_client(op->span, op->client->address);
-    if (op->http && c != NULL && c->http != NULL) {
+    if (op->grpc_service != NULL) {
+        describe_grpc(op, c);
+    } else if (op->http) {
         describe_http(op, c);
-    } else if (!op->http) {
+    } else {
         describe_websocket(op);
     }
+}
+
+static const char *name_of(const struct gw_op *op, char buf[TEXT_BYTES])
+{
+    if (op->grpc_service == NULL) {
+        return op->http ? "gateway HTTP" : "gateway WebSocket";
+    }
+    (void)hti_utf8_copy(buf, TEXT_BYTES / 2, op->grpc_service, SIZE_MAX);
+    (void)hti_utf8_copy(stpcpy(buf + strlen(buf), "/"), TEXT_BYTES / 2,
+                        op->in.method, SIZE_MAX);
+    return buf;
 }
 
 /* As W3C asks, a traceparent that is not valid is ignored together with its
@@ -112,6 +135,7 @@ static void describe(const struct gw_op *op)
 void gw_span_begin(struct gw_op *op)
 {
     const char *parent = op->in.traceparent, *state = op->in.tracestate;
+    char name[TEXT_BYTES];
 
     op->in.traceparent = op->in.tracestate = "";
     if (strcmp(op->in.to, GW_DASHBOARD_NAME) == 0) {
@@ -121,8 +145,7 @@ void gw_span_begin(struct gw_op *op)
         (void)ht_trace_set_state(&op->trace, state);
     }
     (void)ht_trace_set(&op->trace);
-    op->span = ht_span_begin(op->client->loop->node,
-                             op->http ? "gateway HTTP" : "gateway WebSocket");
+    op->span = ht_span_begin(op->client->loop->node, name_of(op, name));
     op->trace = ht_trace_set(NULL);
     if (op->span != NULL && ht_span_is_exported(op->span)) {
         describe(op);
@@ -143,6 +166,40 @@ static bool end_http(const struct gw_op *op)
     return status >= 500;
 }
 
+/* Returns whether the span has failed, as the conventions for gRPC define it
+ * for a server. */
+static bool end_grpc(const struct gw_op *op)
+{
+    static const struct {
+        const char *name;
+        bool failed;
+    } statuses[] = {
+        [GW_GRPC_OK] = {"OK", false},
+        [GW_GRPC_CANCELLED] = {"CANCELLED", false},
+        [GW_GRPC_UNKNOWN] = {"UNKNOWN", true},
+        [GW_GRPC_INVALID_ARGUMENT] = {"INVALID_ARGUMENT", false},
+        [GW_GRPC_DEADLINE_EXCEEDED] = {"DEADLINE_EXCEEDED", true},
+        [GW_GRPC_NOT_FOUND] = {"NOT_FOUND", false},
+        [GW_GRPC_ALREADY_EXISTS] = {"ALREADY_EXISTS", false},
+        [GW_GRPC_PERMISSION_DENIED] = {"PERMISSION_DENIED", false},
+        [GW_GRPC_RESOURCE_EXHAUSTED] = {"RESOURCE_EXHAUSTED", false},
+        [GW_GRPC_UNIMPLEMENTED] = {"UNIMPLEMENTED", true},
+        [GW_GRPC_INTERNAL] = {"INTERNAL", true},
+        [GW_GRPC_UNAVAILABLE] = {"UNAVAILABLE", true},
+        [GW_GRPC_DATA_LOSS] = {"DATA_LOSS", true},
+        [GW_GRPC_UNAUTHENTICATED] = {"UNAUTHENTICATED", false},
+    };
+    enum gw_grpc_status status = gw_grpc_status_of(op->result);
+
+    ht_span_set_number(op->span, "rpc.grpc.status_code", status);
+    ht_span_set_text(op->span, "rpc.response.status_code",
+                     statuses[status].name);
+    if (statuses[status].failed) {
+        ht_span_set_text(op->span, "error.type", statuses[status].name);
+    }
+    return statuses[status].failed;
+}
+
 void gw_span_end(struct gw_op *op)
 {
     bool failed = true;
@@ -151,7 +208,9 @@ void gw_span_end(struct gw_op *op)
         return;
     }
     ht_span_set_text(op->span, "hardtack.result", ht_errname(op->result));
-    if (op->http) {
+    if (op->grpc_service != NULL) {
+        failed = end_grpc(op);
+    } else if (op->http) {
         failed = end_http(op);
     } else {
         ht_span_set_text(op->span, "rpc.response.status_code",
