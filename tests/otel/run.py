@@ -13,16 +13,16 @@ import subprocess
 import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../system"))
-from harness import equal, until  # noqa: E402
-from otel_scenarios import attributes, check_conventions, includes, started  # noqa: E402
-from run import run_one  # noqa: E402
-from web_certificate import certificate  # noqa: E402
+from harness import equal, until
+from otel_scenarios import attributes, check_conventions, includes, started
+from run import run_one
+from web_certificate import certificate
 
 
 def real_collector(scene):
     tls, out = certificate(scene, "collector"), scene.write("spans.json", "")
     with socket.create_server(("127.0.0.1", 0)) as free:
-        address = "%s:%d" % free.getsockname()
+        address = f"127.0.0.1:{free.getsockname()[1]}"
     config = scene.write("collector.yaml", json.dumps({
         "extensions": {"bearertokenauth": {"token": "s3cr3t-t0ken"}},
         "receivers": {"otlp": {"protocols": {"http": {

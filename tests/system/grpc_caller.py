@@ -23,7 +23,7 @@ with grpc.insecure_channel(address, [("grpc.enable_http_proxy", 0)]) as channel:
 
 def grpc_call(node, method, metadata):
     """Sends an empty message.  Returns the name of the status, followed by its message."""
-    arguments = json.dumps(["127.0.0.1:%d" % node.gateway, method, metadata, LIMIT_S // 2])
+    arguments = json.dumps([f"127.0.0.1:{node.gateway}", method, metadata, LIMIT_S // 2])
     result = subprocess.run(["/usr/bin/python3", "-c", PROGRAM, arguments], capture_output=True, text=True, check=False)
     if result.returncode == 77:
         raise Skipped("no grpcio")

@@ -16,9 +16,10 @@ from login_provider import Provider
 from web_certificate import certificate
 
 sys.path.append(os.path.join(HERE, "../gateway"))
-from client import WebSocket, request  # noqa: E402
+from client import WebSocket, request
 
 ANYBODY = "[clients all]\nclaim = *\ntargets = recorder, tally/{user}, group:of-{user}\n"
+GROUPS = [f"{i:036}" for i in range(200)]  # as many as Entra puts into a token
 DISCOVERY = "/.well-known/openid-configuration"
 
 
@@ -168,7 +169,7 @@ def login_rules(scene):
     provider = Provider(scene, "rsa-1")
     host = Hosts(scene, size=1).nodes[1]
     claims = ["realm_access.roles=admin", "https://example.org/roles=admin", "scp=write", "role=a=b", "level=3",
-              "staff=true", "groups=%036d" % 199]
+              "staff=true", "groups=" + GROUPS[-1]]
     g = gateway(scene, issuer(provider) + ANYBODY + "".join(
         f"[clients c{i}]\nclaim = {claim}\ntargets = t{i}\n" for i, claim in enumerate(claims)),
         "--connect", host.address(), "--load", scene.plugin("entity") + ":none")
@@ -184,11 +185,11 @@ def login_rules(scene):
         token = provider.forge(**members)
         return [i for i in range(len(claims)) if call(g, token, f"t{i}")[0] == 404]
     equal(granted(realm_access={"roles": ["x", "admin"]}, scp="read  write", role="a=b", level=3, staff=True,
-                  groups=["%036d" % i for i in range(200)], **{"https://example.org/roles": ["admin"]}),
+                  groups=GROUPS, **{"https://example.org/roles": ["admin"]}),
           list(range(len(claims))))
     equal(granted(scp="*", level="3 4", staff="*", x={"scp": "write"}, groups="*",
                   **{"realm_access.roles": "admin", "role=a": "b", "https://example": {"org/roles": "admin"}}), [])
-    subscriber(g, provider.forge(groups=["%036d" % i for i in range(200)])).close()
+    subscriber(g, provider.forge(groups=GROUPS)).close()
     g.stop()
 
 
@@ -273,7 +274,7 @@ def login_event_source(scene):
         connection.close()
         return answer
 
-    token = provider.forge(groups=["%036d" % i for i in range(200)])
+    token = provider.forge(groups=GROUPS)
     answer = send("POST", "/events/login", Authorization="Bearer " + token, Origin="https://app.test")
     equal((answer.status, answer.getheader("Access-Control-Allow-Credentials")), (200, "true"))
     lines = answer.headers.get_all("Set-Cookie")

@@ -246,6 +246,15 @@ static void add_pem(struct gw_jwks *set, jose_cfg_t *cfg, ht_bytes text)
     BIO_free(in);
 }
 
+static void set_free(struct gw_jwks *set)
+{
+    for (size_t i = 0; i < set->count; i++) {
+        json_decref(set->at[i].jwk);
+        json_decref(set->at[i].given);
+    }
+    free(set);
+}
+
 struct gw_jwks *gw_jwks_parse(ht_bytes text, const char **ret_why)
 {
     struct gw_jwks *set = calloc(1, sizeof(*set));
@@ -274,7 +283,7 @@ struct gw_jwks *gw_jwks_parse(ht_bytes text, const char **ret_why)
                    ? "it has more than 64 keys"
                    : "it has no public key for signatures, as JWKS or PEM: RSA "
                      "of 2048 to 8192 bits, P-256, P-384, P-521 or Ed25519";
-    gw_jwks_unref(set);
+    set_free(set);
     return NULL;
 }
 
@@ -289,11 +298,7 @@ struct gw_jwks *gw_jwks_ref(struct gw_jwks *set)
 void gw_jwks_unref(struct gw_jwks *set)
 {
     if (set != NULL && --set->refs == 0) {
-        for (size_t i = 0; i < set->count; i++) {
-            json_decref(set->at[i].jwk);
-            json_decref(set->at[i].given);
-        }
-        free(set);
+        set_free(set);
     }
 }
 
