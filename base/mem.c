@@ -169,6 +169,22 @@ static void cache_free(void *arg)
     free(c);
 }
 
+/* A child of fork() may start a node of its own.  So no other thread may be
+ * inside of a depot during the fork. */
+static void depots_lock(void)
+{
+    for (uint32_t class = 0; class < HTI_CLASSES; class ++) {
+        pthread_mutex_lock(&depots[class].lock);
+    }
+}
+
+static void depots_unlock(void)
+{
+    for (uint32_t class = 0; class < HTI_CLASSES; class ++) {
+        pthread_mutex_unlock(&depots[class].lock);
+    }
+}
+
 static void depots_init(void)
 {
     for (uint32_t class = 0; class < HTI_CLASSES; class ++) {
@@ -177,6 +193,7 @@ static void depots_init(void)
     if (pthread_key_create(&cache_key, cache_free) != 0) {
         abort();
     }
+    (void)pthread_atfork(depots_lock, depots_unlock, depots_unlock);
 }
 
 /* Returns NULL without memory; the caller then works without a cache. */
