@@ -2,7 +2,7 @@
 # The Python package, its wheel and its tests.  PYTHON chooses the interpreter whose
 # headers are used, and HARDTACK_STORE=no leaves out the store and entities.
 
-.PHONY: python wheel
+.PHONY: python wheel test-python-install bench-python
 
 PYTHON     ?= python3
 PY_INCLUDE  = $(shell $(PYTHON) -c 'import sysconfig; print(sysconfig.get_path("include"))')
@@ -31,3 +31,26 @@ $(PY_NATIVE): $(PY_OBJS) $(PY_LINKS) bindings/python/native/exports.map
 	$(Q)$(PY_LINK) $(LIBS)
 
 tests: python
+
+# The wheel has the objects of this build, except the one that uses libipsec-mb.  That library
+# would be more than half of the wheel.
+WHEEL      := $(BUILD)/wheel
+WHEEL_LIBS  = $(filter-out -lIPSec_MB,$(LIBS))
+
+$(WHEEL)/aes.o: node/tls/aes.c | $(PB_ALL)
+	$(Q)mkdir -p $(@D) && $(CC) $(BASE) -UHTI_WITH_IPSEC_MB -c $< -o $@
+
+$(WHEEL)/_native.abi3.so: $(WHEEL)/aes.o $(PY_OBJS) $(PY_LINKS)
+	$(Q)$(PY_LINK) $(WHEEL_LIBS)
+
+$(WHEEL)/hardtack: $(WHEEL)/aes.o $(filter-out %/node/tls/aes.o,$(sort $(CLI_OBJS) $(GW_OBJS) $(ENTITY_OBJS) $(RAFT_OBJS) $(LIB_OBJS))) $(RAFT_LIB)
+	$(Q)$(CC) $(LDFLAGS) -rdynamic -Wl,--dynamic-list=node/libhardtack.list -o $@ $^ $(CLI_LIBS) $(GW_LIBS) $(WHEEL_LIBS)
+
+wheel: $(WHEEL)/_native.abi3.so $(WHEEL)/hardtack ## a wheel that needs no compiler and no system package
+	$(Q)FETCHED=$(FETCHED) PYTHON=$(PYTHON) scripts/wheel $(WHEEL)
+
+test-python-install: wheel python $(CLI_BIN) ## install the wheel, and the package from git, outside of the checkout
+	$(Q)HT_BUILD=$(BUILD) FETCHED=$(abspath $(FETCHED)) $(PYTHON) tests/python/run.py test_install
+
+bench-python: python $(CLI_BIN) $(BUILD)/bench/python_peer $(BUILD)/examples/calculator/calculator_plugin.so ## measure Python beside C, grpc.aio and Ray
+	$(Q)bench/run-python --build $(BUILD)

@@ -21,7 +21,7 @@ HERE = pathlib.Path(__file__).resolve().parent
 ROOT = HERE.parent.parent
 BUILD = pathlib.Path(os.environ.get("HT_BUILD", ROOT / "build/debug")).resolve()
 CLI = str(BUILD / "bin/hardtack")
-PATIENCE = 60  # seconds; no test depends on being faster
+PATIENCE = int(os.environ.get("HT_PATIENCE", "60"))  # seconds; no test depends on being faster
 
 _folder = tempfile.TemporaryDirectory(prefix="ht-python-")
 FOLDER = pathlib.Path(_folder.name)

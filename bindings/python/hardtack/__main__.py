@@ -7,6 +7,7 @@ import contextlib
 import dataclasses
 import importlib
 import os
+import signal
 import sys
 from collections.abc import Coroutine
 from typing import Any
@@ -43,6 +44,14 @@ def _is_message(cls: type) -> bool:
         return dataclasses.is_dataclass(cls) and not issubclass(cls, Served) and bool(schema.dataclass_type(cls))
     except (TypeError, NameError):
         return False
+
+
+def program() -> None:
+    """The command `hardtack` of the wheel, which contains the program."""
+    path = os.path.join(os.path.dirname(__file__), "bin", "hardtack")
+    for number in signal.SIGPIPE, signal.SIGXFSZ:  # Python ignores these, and the program would inherit that.
+        signal.signal(number, signal.SIG_DFL)
+    os.execv(path, [path, *sys.argv[1:]])
 
 
 def main() -> None:

@@ -149,13 +149,13 @@ def publish(bridge: Bridge, effect: _Effect, /) -> None: ...
 def service(
     bridge: Bridge,
     name: str,
-    methods: tuple[tuple[str, MessageType, MessageType], ...],
+    methods: tuple[tuple[str, MessageType, MessageType, bool], ...],
     number: int,
     unfinished_max: int,
     for_administrators: bool,
     /,
 ) -> Service:
-    """The methods are sorted by name.  The event WAKE has the number."""
+    """The methods are sorted by name, and say whether they stream.  The event WAKE has the number."""
 
 def spawn(bridge: Bridge, service: Service, name: str | None, mailbox: int, /) -> tuple[bytes, int]: ...
 def host(

@@ -10,7 +10,7 @@ import contextlib
 import os
 import threading
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Iterator
-from concurrent.futures import CancelledError, ThreadPoolExecutor
+from concurrent.futures import ThreadPoolExecutor
 from typing import Any, Self, TypeVar
 
 from . import errors, node, proxy, store
@@ -20,6 +20,7 @@ from .schema import Ref
 
 T = TypeVar("T")
 THREADS_MAX = 64  # handlers that run at the same time
+SIGNAL_PAUSE = 0.2  # seconds
 
 
 class _Loop:
@@ -27,29 +28,53 @@ class _Loop:
 
     def __init__(self) -> None:
         self.loop, self.pid = asyncio.new_event_loop(), os.getpid()
-        self.thread = threading.Thread(target=self.loop.run_forever, name="hardtack-loop", daemon=True)
+        self.thread = threading.Thread(target=self._run, name="hardtack-loop", daemon=True)
         self.lock = threading.RLock()  # orders new work before the end of the loop
         self.closed = False
         self.thread.start()
 
+    def _run(self) -> None:
+        while True:
+            # As in any thread, a handler's sys.exit() does not end the program.  Its call has failed.
+            with contextlib.suppress(SystemExit, KeyboardInterrupt):
+                self.loop.run_forever()
+                return
+
     def wait(self, function: Callable[..., Awaitable[T]], /, *args: Any, **kwargs: Any) -> T:
+        """Runs a coroutine function in the loop.  If Ctrl-C interrupts the wait at any point, it is cancelled."""
+        tasks: list[asyncio.Task[T]] = []
+        done = threading.Lock()
+
         async def run() -> T:
             return await function(*args, **kwargs)
+
+        def begin() -> None:
+            tasks.append(self.loop.create_task(run()))
+            tasks[0].add_done_callback(lambda task: (task.cancelled() or task.exception(), done.release()))
 
         if self.pid != os.getpid():
             raise errors.Closed("the node belongs to the parent of this process")
         if threading.current_thread() is self.thread:
             raise RuntimeError("an async handler would block its own loop; it must await the methods of self.node")
+        done.acquire()
+        try:
+            self._soon(begin)
+            # A signal that another thread has received does not interrupt the wait.
+            while not done.acquire(timeout=SIGNAL_PAUSE) and self.thread.is_alive():
+                pass
+        except BaseException:
+            with contextlib.suppress(errors.Closed):
+                self._soon(lambda: [task.cancel() for task in tasks])
+            raise
+        if not tasks or not tasks[0].done() or tasks[0].cancelled():
+            raise errors.Closed("the node is closed")
+        return tasks[0].result()
+
+    def _soon(self, callback: Callable[[], object]) -> None:
         with self.lock:
             if self.closed:
                 raise errors.Closed("the node is closed")
-            future = asyncio.run_coroutine_threadsafe(run(), self.loop)
-        try:
-            return future.result()
-        except CancelledError:
-            raise errors.Closed("the node is closed") from None
-        finally:
-            future.cancel()
+            self.loop.call_soon_threadsafe(callback)
 
     def call(self, function: Callable[..., T], /, *args: Any, **kwargs: Any) -> T:
         async def run() -> T:
@@ -209,10 +234,9 @@ class Node:
         self.close()
 
     def serve(self) -> None:
-        inner, call_soon = self._node, self._loop.loop.call_soon_threadsafe
-        with node.catching_signals(lambda: call_soon(inner._begin_close), lambda: call_soon(inner._reload_quietly)):
+        with node.catching_signals(self._node._begin_close, self._node._reload_quietly):
             with contextlib.suppress(errors.Closed):
-                self._loop.wait(inner.serve)
+                self._loop.wait(self._node.serve)
             self.close()
 
     def ready(self) -> None:

@@ -167,6 +167,12 @@ class Link:
 
     # ---- requests ------------------------------------------------------------
 
+    def check_loop(self) -> None:
+        with translated():
+            if asyncio._get_running_loop() is not self.loop:
+                _native.members(self.bridge, "")  # fails first if the node is closed, or belongs to a parent process
+                raise RuntimeError("the node was opened in another event loop; threads can use hardtack.blocking.Node")
+
     def expect(self) -> tuple[int, asyncio.Future[Result]]:
         """Returns a new token, and the future that its event REPLY will complete."""
         token = next(self._tokens)
@@ -187,7 +193,7 @@ class Link:
     ) -> Result:
         """Makes a request in the name of the actor whose handler is running.  Cancelling the task cancels it."""
         if asyncio.get_running_loop() is not self.loop:
-            raise RuntimeError("the node was opened in another event loop; threads can use hardtack.blocking.Node")
+            self.check_loop()
         pid, trace, call = 0, None, current.get()
         if call is not None:
             trace = call.trace

@@ -119,7 +119,9 @@ class Node:
         self._path = None if config is None else os.path.abspath(config)
         self._settings = tuple(settings.rows(keywords))
         if config is None and not any(row[:2] == ("node", "name") for row in self._settings):
-            self._settings += (("node", "name", f"python-{os.getpid()}-{os.urandom(2).hex()}"),)
+            # This is a script, which must not take the default socket from a node of this machine.
+            name = f"python-{os.getpid()}-{os.urandom(2).hex()}"
+            self._settings = (("node", "name", name), ("node", "admin_socket", "none"), *self._settings)
         self._opened: Link | None = None
         self._closing = False
         self._services: dict[type, _native.Service] = {}
@@ -184,8 +186,7 @@ class Node:
 
     async def serve(self) -> None:
         """Runs until SIGTERM, Ctrl-C or close(), and returns when the node has drained.  SIGHUP reloads."""
-        call_soon = self._link.loop.call_soon_threadsafe
-        with catching_signals(lambda: call_soon(self._begin_close), lambda: call_soon(self._reload_quietly)):
+        with catching_signals(self._begin_close, self._reload_quietly):
             with contextlib.suppress(errors.Closed):
                 await self.ready()
             try:
@@ -218,6 +219,12 @@ class Node:
         link = self._opened
         if link not in _open or link is None:
             return
+        if link.loop.is_closed():
+            _abandon(link)
+            _native.join(link.bridge)
+            _open.discard(link)
+            return
+        link.check_loop()
         try:
             self._begin_close()
             await link.stopped.wait()
@@ -244,11 +251,10 @@ class Node:
 
     def _service(self, cls: type[Served]) -> "_native.Service":
         link = self._link
-        if asyncio._get_running_loop() is not link.loop:
-            raise RuntimeError("only the node's event loop may start actors; threads can use hardtack.blocking.Node")
+        link.check_loop()
         if cls not in self._services:
             service = shape_of(cls).service
-            methods = tuple((m.name, m.request.native, m.reply.native) for m in service.methods)
+            methods = tuple((m.name, m.request.native, m.reply.native, m.is_stream) for m in service.methods)
             most = max(UNFINISHED_MAX, cls.concurrency)
             self._services[cls] = _native.service(link.bridge, service.name, methods, id(cls), most, cls is Tracebacks)
         return self._services[cls]

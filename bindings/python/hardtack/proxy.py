@@ -78,6 +78,7 @@ class Target:
         link = self.link
         found = link.services.get(key) if key else self._latest
         if found is None:
+            link.check_loop()
             # Calls share one question, and go on in their order.
             asked = key or self.label
             if asked not in link.describing:

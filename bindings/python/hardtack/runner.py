@@ -23,6 +23,10 @@ BUSY, GONE, SINGLE = (errors.number(cls) for cls in (errors.Busy, errors.NotFoun
 _END = object()
 
 
+def _raise(error: BaseException) -> None:
+    raise error
+
+
 class Runner:
     """Takes the actor's messages in order, and finishes each exactly once."""
 
@@ -181,7 +185,7 @@ class Runner:
 
     def _make_room(self) -> None:
         self._room += 1
-        if self._waiting or self._stop_reason is not None:
+        if (self._waiting or self._stop_reason is not None) and not self.link.loop.is_closed():
             # The next handler must not inherit the context variables of this one.
             contextvars.Context().run(self._pump)
 
@@ -263,13 +267,15 @@ class Runner:
         self._finish(call, _native.ANSWER, 0, call.method.reply.native, data)
 
     def _fail(self, call: Call, error: BaseException, kind: int) -> None:
+        if isinstance(error, GeneratorExit):  # The loop is gone, and the task is being destroyed.
+            raise error
         if call.cancelled and isinstance(error, asyncio.CancelledError):
             code, reason = errors.number(errors.Cancelled), ""
         else:
             code, reason = self._report(error, call.method.attribute)
         self._finish(call, kind, code, None, reason.encode())
-        if isinstance(error, KeyboardInterrupt | SystemExit | GeneratorExit):
-            raise error
+        if isinstance(error, KeyboardInterrupt | SystemExit):
+            self.link.loop.call_soon(_raise, error)  # This ends asyncio.run(), and so drains the node.
 
     def _report(self, error: BaseException, attribute: str) -> tuple[int, str]:
         """Logs an exception, and keeps its traceback for the caller."""

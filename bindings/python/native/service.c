@@ -14,21 +14,28 @@ define_methods(struct htpy_service *service, PyObject *rows, unsigned count)
     ProtobufCMethodDescriptor *methods = (void *)(service + 1);
     unsigned *by_name = (void *)(methods + count);
 
+    service->descriptor.magic = PROTOBUF_C__SERVICE_DESCRIPTOR_MAGIC;
+    service->descriptor.methods = methods;
+    service->descriptor.method_indices_by_name = by_name;
     for (unsigned i = 0; i < count; i++) {
         struct htpy_type *input, *output;
+        int is_stream;
 
-        if (!PyArg_ParseTuple(PyTuple_GetItem(rows, i), "sO&O&",
+        if (!PyArg_ParseTuple(PyTuple_GetItem(rows, i), "sO&O&p",
                               &methods[i].name, htpy_to_type, &input,
-                              htpy_to_type, &output)) {
+                              htpy_to_type, &output, &is_stream)) {
             return false;
         }
         methods[i].input = &input->pb;
         methods[i].output = &output->pb;
         by_name[i] = i;
+        service->descriptor.n_methods = i + 1;
+        if (is_stream && ht_service_declare_stream(&service->descriptor,
+                                                   methods[i].name) != HT_OK) {
+            PyErr_NoMemory();
+            return false;
+        }
     }
-    service->descriptor.n_methods = count;
-    service->descriptor.methods = methods;
-    service->descriptor.method_indices_by_name = by_name;
     return true;
 }
 
@@ -63,7 +70,6 @@ PyObject *htpy_service(PyObject *module, PyObject *args)
         free(service);
         return NULL;
     }
-    service->descriptor.magic = PROTOBUF_C__SERVICE_DESCRIPTOR_MAGIC;
     service->descriptor.short_name = service->descriptor.name;
     service->descriptor.c_name = service->descriptor.package = "";
     service->base = (ProtobufCService){&service->descriptor, htpy_invoke, NULL};

@@ -1,0 +1,53 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Builds the Python package with `make`, which needs what scripts/setup installs.
+
+It honours CFLAGS, and HARDTACK_STORE=no leaves out the store and entities.
+"""
+
+import os
+import pathlib
+import re
+import shutil
+import subprocess
+import sys
+
+import setuptools
+from setuptools.command.build_ext import build_ext
+
+PACKAGE = pathlib.Path("bindings/python/hardtack")
+BUILD = pathlib.Path("build/pip")
+NATIVE = "_native.abi3.so"
+
+
+class BuildWithMake(build_ext):
+    def build_extension(self, ext: setuptools.Extension) -> None:
+        built = PACKAGE / NATIVE  # scripts/wheel puts it there
+        if not built.exists():
+            built = BUILD / ("python-no-store" if os.environ.get("HARDTACK_STORE") == "no" else "python")
+            built /= f"hardtack/{NATIVE}"
+            jobs, flags = len(os.sched_getaffinity(0)), os.environ.get("CFLAGS", "-O2")
+            settings = [f"BUILD={BUILD}", f"PYTHON={sys.executable}", f"CFLAGS={flags}"]
+            if subprocess.run(["make", f"-j{jobs}", *settings, str(built)], check=False).returncode != 0:
+                sys.exit("hardtack: the build has failed.  scripts/setup installs the compiler and the libraries.")
+        target = pathlib.Path(self.get_ext_fullpath(ext.name))
+        target.parent.mkdir(parents=True, exist_ok=True)
+        shutil.copy(built, target)
+
+
+BUILD.mkdir(parents=True, exist_ok=True)
+has_program = (PACKAGE / "bin/hardtack").exists()
+setuptools.setup(
+    version=re.findall(r"^VERSION *:= *(\S+)", pathlib.Path("Makefile").read_text(), re.MULTILINE)[0],
+    packages=["hardtack"],
+    package_dir={"hardtack": str(PACKAGE)},
+    package_data={"hardtack": ["py.typed", "*.pyi", "bin/hardtack"]},
+    include_package_data=False,
+    entry_points={"console_scripts": ["hardtack = hardtack.__main__:program"] if has_program else []},
+    ext_modules=[setuptools.Extension("hardtack._native", [], py_limited_api=True)],
+    cmdclass={"build_ext": BuildWithMake},
+    options={
+        "bdist_wheel": {"py_limited_api": "cp311"},
+        "build": {"build_base": str(BUILD / "setuptools")},
+        "egg_info": {"egg_base": str(BUILD)},
+    },
+)

@@ -1,0 +1,110 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Runs the programs of docs/python.md as they are printed.  Only the port 4697 is replaced by a free one."""
+
+import os
+import re
+import shlex
+import signal
+import subprocess
+import sys
+
+from harness import BUILD, CLI, ROOT, Case, folder, run, until
+
+PAGE = (ROOT / "docs/python.md").read_text()
+PROGRAMS = dict(re.findall(r"```python\n# (\w+\.py)\n(.*?)```", PAGE, re.DOTALL))
+
+
+class Manual(Case):
+    def setUp(self):
+        self.work = folder()
+        subprocess.run([CLI, "cookie", "-o", self.work / "cookie"], check=True, stdout=subprocess.DEVNULL)
+        self.options = {
+            "cwd": self.work,
+            "env": {
+                **os.environ,
+                "PYTHONPATH": str(BUILD / "python"),
+                "PYTHONUNBUFFERED": "1",
+                # The default administration socket must be the test's own.
+                "XDG_RUNTIME_DIR": str(self.work),
+                "TMPDIR": str(self.work),
+                "HARDTACK_NODE": f"unix:{self.work}/hardtack.sock",
+            },
+        }
+
+    def write(self, name, port=""):
+        text = PROGRAMS[name].replace("port=4697", 'port="any", port_file="port"').replace("4697", port)
+        (self.work / name).write_text(text)
+        return name
+
+    async def python(self, *args, python=sys.executable):
+        status, output = await run(python, *args, **self.options)
+        self.assertEqual(status, 0, output)
+        return output
+
+    async def port(self):
+        return (await until(lambda: (self.work / "port").exists() and (self.work / "port").read_text())).strip()
+
+    async def end(self, process):
+        process.send_signal(signal.SIGINT)
+        self.assertEqual(await process.wait(), 0)
+
+    def test_every_program_is_run(self):
+        self.assertEqual(len(PROGRAMS), PAGE.count("```python"))
+        self.assertEqual(set(PROGRAMS), {"counter.py", "ask.py", "motd.py", "workers.py", "fleet.py", "typed.py"})
+
+    async def test_the_counter_and_its_callers(self):
+        counter = await self.process(sys.executable, self.write("counter.py"), **self.options)
+        self.assertEqual(await self.line(counter), "2")
+        port = await self.port()
+        command = shlex.split(re.search(r"^\$ hardtack (.*)", PAGE, re.MULTILINE)[1])
+        self.assertIn('"7"', (await run(CLI, *command, **self.options))[1])
+        self.assertEqual(await self.python(self.write("ask.py", port)), "{'value': 10}\n")
+        self.assertEqual(await self.python(self.write("motd.py", port)), "b'Ahoy'\nTrue\nput b'Avast'\ndel None\n")
+        await self.end(counter)
+        counter = await self.process(sys.executable, "counter.py", **self.options)
+        self.assertEqual(await self.line(counter), "12")
+
+    async def test_workers(self):
+        expected = "record something first\n3.0\n[2.0, 6.0]\n{'value': 3.0}\n"
+        self.assertEqual(await self.python(self.write("workers.py")), expected)
+        self.assertIn("rpc Record(", await self.python("-m", "hardtack", "proto", "workers"))
+
+    async def test_the_fleet(self):
+        await self.process(
+            *(
+                CLI,
+                "start",
+                "--no-config",
+                "--name",
+                "b",
+                "--cookie-file",
+                "cookie",
+                "--port",
+                "any",
+                "--port-file",
+                "port",
+            ),
+            *("--kv-directory", "data", "--kv-bootstrap", "--load", BUILD / "examples/calculator/calculator_plugin.so"),
+            stderr=subprocess.DEVNULL,
+            **self.options,
+        )
+        configuration = re.search(r"```ini\n(\[security\].*?)```", PAGE, re.DOTALL)[1]
+        (self.work / "fleet.conf").write_text(configuration.replace("4697", await self.port()))
+        fleet = await self.process(sys.executable, self.write("fleet.py"), stderr=subprocess.DEVNULL, **self.options)
+        self.assertEqual(await self.line(fleet), "{'value': 2.5}")
+        command = shlex.split(re.search(r"# hardtack (call device.*)", PROGRAMS["fleet.py"])[1])
+        self.assertRegex(
+            (await run(CLI, *command, **self.options))[1], '"on"|Offline: lamp'
+        )  # It is silent after 10 s.
+        self.assertIn("message Changed {", await self.python("-m", "hardtack", "proto", "fleet"))
+        await self.end(fleet)
+
+    async def test_protobufs_classes(self):
+        # Debian's package python3-protobuf serves only Debian's interpreter.
+        for python in sys.executable, "/usr/bin/python3":
+            if os.path.exists(python) and (await run(python, "-c", "import google.protobuf"))[0] == 0:
+                break
+        else:
+            self.skipTest("protobuf for Python is not installed")
+        await run("protoc", f"-I{ROOT}/examples/calculator", "--python_out=.", "calculator.proto", **self.options)
+        self.assertEqual(await self.python(self.write("typed.py"), python=python), "3.0\n")
