@@ -65,11 +65,13 @@ static const ht_section sections[] = {
  * our pid rather than "self", so that a debugger can open it too. */
 static void *open_object(const char *path, const struct hti_code *code)
 {
-    char copy[64];
+    char pid[24] = "", copy[64];
     const char *message;
     void *handle;
 
-    snprintf(copy, sizeof(copy), "/proc/%ld/fd/%d", (long)getpid(), code->fd);
+    /* getpid() would be wrong if /proc is that of another namespace. */
+    (void)!readlink("/proc/self", pid, sizeof(pid) - 1);
+    snprintf(copy, sizeof(copy), "/proc/%s/fd/%d", pid, code->fd);
     handle =
         dlopen(code->not_kept == NULL ? copy : path, RTLD_NOW | RTLD_LOCAL);
     if (handle != NULL) {
@@ -156,6 +158,9 @@ static ht_err read_and_load(struct loaded *one)
     if (err != HT_OK) {
         snprintf(error, sizeof(error), "cannot load the plugin %s", why);
         return err;
+    }
+    if (one->code.calls_dladdr) {
+        one->code.not_kept = "it may look for its own path with dladdr()";
     }
     for (const struct loaded *other = loaded; other < one; other++) {
         if (hti_stamp_equal(&other->code.stamp, &one->code.stamp)) {

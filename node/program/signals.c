@@ -19,6 +19,7 @@
 #include "base/clock.h"
 #include "base/thread.h"
 #include "node/server/server.h"
+#include "node/subprocess/manager.h"
 
 /* The steps of a stop may use up all of drain, and freeing takes a moment. */
 #define GRACE_MS 1000
@@ -153,6 +154,7 @@ static void *watch(void *arg)
             abort_stop(s->program,
                        "a second signal: not waiting for the drain");
         } else if (number != SIGHUP && first_ms == NEVER) {
+            hti_subprocesses_interrupt(true);
             first_ms = now_ms();
             end_ms = first_ms + s->drain_ms + GRACE_MS;
         }
@@ -248,6 +250,7 @@ void hti_program_release_signals(struct hti_program *program)
                    -1);
     }
     pthread_join(s->thread, NULL);
+    hti_subprocesses_interrupt(false);
     signals_free(s);
     program->signals = NULL;
 }

@@ -206,6 +206,19 @@ static void started(struct hti_subprocess *sub)
     }
 }
 
+/* Returns whether the new code is where the old one would be run from.  A
+ * program's file can be written in place while no process runs it. */
+static bool is_overwritten(const struct hti_version *old,
+                           const struct hti_version *new)
+{
+    if (old->code.not_kept != NULL) {
+        return strcmp(hti_spec_path(old->spec), hti_spec_path(new->spec)) == 0;
+    }
+    return old->spec->program != NULL &&
+           old->code.stamp.device == new->code.stamp.device &&
+           old->code.stamp.inode == new->code.stamp.inode;
+}
+
 /* Makes `version` the present one, and chooses what a rollback returns to.  An
  * upgrade to the same code, as after a change of a library, keeps the version
  * before it. */
@@ -218,8 +231,7 @@ static void replace_present(struct hti_subprocess *sub,
     bool is_same = strcmp(old->hash, version->hash) == 0 &&
                    hti_spec_runs_alike(old->spec, version->spec);
     bool is_lost =
-        old->code.not_kept != NULL && strcmp(old->hash, version->hash) != 0 &&
-        strcmp(hti_spec_path(old->spec), hti_spec_path(version->spec)) == 0;
+        strcmp(old->hash, version->hash) != 0 && is_overwritten(old, version);
 
     sub->present = version;
     change->no_rollback =
@@ -264,7 +276,7 @@ void hti_change_promoted(struct hti_process *candidate, bool may_roll_back)
             sub->present->hash, HTI_HASH_SHOWN, change->was,
             (long)candidate->spawned.pid);
     change->stage = HTI_CHANGE_ON_PROBATION;
-    change->probation_ms = spec->probation_ms;
+    change->left_ms = spec->probation_ms;
     if (spec->watch || spec->probation_ms == HT_INFINITE) {
         finish(sub, HT_OK, "", NULL);
     }
@@ -381,6 +393,7 @@ static void begin_reading(struct hti_subprocess *sub)
     }
     if (err == HT_OK) {
         sub->change.reading = reading;
+        sub->change.left_ms = sub->manager->server->settings->c.drain_ms;
     } else {
         reading_free(reading);
         fail(sub, err, ht_strerror(err), NULL);
@@ -455,10 +468,12 @@ static bool file_is_new(struct hti_subprocess *sub, uint64_t passed_ms)
 }
 
 /* A process that is about to crash has not passed its probation. */
-static void count_probation(struct hti_subprocess *sub, uint64_t passed_ms)
+static void count_down(struct hti_subprocess *sub, uint64_t passed_ms)
 {
-    if (sub->change.probation_ms > passed_ms) {
-        sub->change.probation_ms -= passed_ms;
+    if (sub->change.left_ms > passed_ms) {
+        sub->change.left_ms -= passed_ms;
+    } else if (sub->change.stage == HTI_CHANGE_READS) {
+        fail(sub, HT_EFAILED, "the file could not be read within drain", NULL);
     } else if (sub->serving == NULL ||
                (sub->serving->dying_ms == 0 && !sub->serving->is_killed)) {
         finish(sub, HT_OK, "", NULL);
@@ -472,8 +487,9 @@ void hti_change_tick(struct hti_subprocess *sub, uint64_t passed_ms)
 
     if (hti_manager_node_ends(sub->manager)) {
         hti_change_cancel(sub, "the node stops");
-    } else if (sub->change.stage == HTI_CHANGE_ON_PROBATION) {
-        count_probation(sub, passed_ms);
+    } else if (sub->change.stage == HTI_CHANGE_READS ||
+               sub->change.stage == HTI_CHANGE_ON_PROBATION) {
+        count_down(sub, passed_ms);
     } else if (is_due && why_busy(sub) == NULL) {
         hti_change_begin(sub, HTI_CHANGE_UPGRADE, "", (ht_call){0}, NULL);
     }

@@ -72,6 +72,7 @@ check(const char *path, bool is_plugin, struct hti_code *code, char *why)
     if (!is_plugin && access(path, X_OK) != 0) {
         return refuse(path, "may not be executed; chmod +x", why);
     }
+    code->calls_dladdr = kind == HTI_ELF_DLADDR;
     if (kind == HTI_ELF_SCRIPT) {
         code->not_kept = "it is a script";
     } else if (is_plugin && kind == HTI_ELF_ORIGIN) {

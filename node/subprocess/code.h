@@ -26,6 +26,7 @@ struct hti_code {
     /* NULL if fd is what runs.  Otherwise the path must be used, and this is a
      * sentence that says why. */
     const char *not_kept;
+    bool calls_dladdr;      /* which would tell it the path of the copy */
     struct hti_stamp stamp; /* of the file when it was read */
 };
 

@@ -76,24 +76,47 @@ static bool names_origin(const struct file *file, uint64_t texts, uint64_t at)
             strstr(text, "${ORIGIN}") != NULL);
 }
 
-static bool uses_origin(const struct file *file, const ElfW(Phdr) * dynamic)
+/* The pieces overlap, so that no name is cut in two. */
+static bool names_dladdr(const struct file *file, uint64_t texts, uint64_t len)
 {
-    uint64_t texts = file->size;
+    static const char name[] = "\0dladdr";
+    char piece[4096];
+
+    for (uint64_t at = 0; has(file, texts, len) && at < len;
+         at += sizeof(piece) - sizeof(name)) {
+        size_t count =
+            len - at < sizeof(piece) ? (size_t)(len - at) : sizeof(piece);
+
+        if (read_at(file, texts + at, piece, count) &&
+            memmem(piece, count, name, sizeof(name) - 1) != NULL) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static enum hti_elf check_dynamic(const struct file *file,
+                                  const ElfW(Phdr) * dynamic)
+{
+    uint64_t texts = file->size, texts_len = 0;
     ElfW(Dyn) entry;
 
     for (unsigned i = 0; read_entry(file, dynamic, i, &entry); i++) {
         if (entry.d_tag == DT_STRTAB) {
             texts = position_of(file, entry.d_un.d_ptr);
+        } else if (entry.d_tag == DT_STRSZ) {
+            texts_len = entry.d_un.d_val;
         }
     }
     for (unsigned i = 0; read_entry(file, dynamic, i, &entry); i++) {
         if ((entry.d_tag == DT_NEEDED || entry.d_tag == DT_RPATH ||
              entry.d_tag == DT_RUNPATH) &&
             names_origin(file, texts, entry.d_un.d_val)) {
-            return true;
+            return HTI_ELF_ORIGIN;
         }
     }
-    return false;
+    return names_dladdr(file, texts, texts_len) ? HTI_ELF_DLADDR
+                                                : HTI_ELF_WHOLE;
 }
 
 static enum hti_elf check_segments(const struct file *file)
@@ -109,8 +132,7 @@ static enum hti_elf check_segments(const struct file *file)
         }
         dynamic = segment->p_type == PT_DYNAMIC ? segment : dynamic;
     }
-    return dynamic != NULL && uses_origin(file, dynamic) ? HTI_ELF_ORIGIN
-                                                         : HTI_ELF_WHOLE;
+    return dynamic != NULL ? check_dynamic(file, dynamic) : HTI_ELF_WHOLE;
 }
 
 enum hti_elf hti_elf_check(int fd, uint64_t size)

@@ -13,6 +13,7 @@
 enum hti_elf {
     HTI_ELF_WHOLE,
     HTI_ELF_ORIGIN,    /* whole, and it finds its libraries by $ORIGIN */
+    HTI_ELF_DLADDR,    /* whole, and it may ask the loader for its own path */
     HTI_ELF_SCRIPT,    /* it begins with #! */
     HTI_ELF_FOREIGN,   /* it is for another kind of processor */
     HTI_ELF_TRUNCATED, /* its headers describe more bytes than it has */

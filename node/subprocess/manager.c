@@ -68,9 +68,16 @@ struct hti_subprocess *hti_manager_find(struct hti_manager *manager,
     return NULL;
 }
 
+static _Atomic bool is_interrupted;
+
+void hti_subprocesses_interrupt(bool interrupted)
+{
+    is_interrupted = interrupted;
+}
+
 bool hti_manager_node_ends(const struct hti_manager *manager)
 {
-    return atomic_load(&manager->server->end_ms) != 0 ||
+    return is_interrupted || atomic_load(&manager->server->end_ms) != 0 ||
            atomic_load(&manager->server->closing);
 }
 

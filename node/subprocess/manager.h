@@ -129,7 +129,7 @@ struct hti_change {
     struct hti_version *earlier;
     /* Why a crash on probation cannot be undone, or NULL if it can. */
     const char *no_rollback;
-    uint64_t probation_ms;  /* what is left of it */
+    uint64_t left_ms;       /* of the time for reading, or of the probation */
     struct hti_crash crash; /* for HTI_CHANGE_ROLLS_BACK */
 };
 
@@ -199,6 +199,9 @@ void hti_manager_advance(struct hti_manager *manager);
 struct hti_subprocess *hti_manager_find(struct hti_manager *manager,
                                         const char *name);
 bool hti_manager_node_ends(const struct hti_manager *manager);
+/* Says that the program has been told to stop, so that a thread that waits for
+ * the start of a subprocess returns soon.  Thread: any. */
+void hti_subprocesses_interrupt(bool interrupted);
 
 /* Copies a spec with its texts into one block for free().  Returns NULL if
  * memory runs out.  Thread: any. */

@@ -111,6 +111,9 @@ static ht_err complete_path(const ht_subprocess_spec *spec, char buf[PATH_MAX])
     if (path[0] != '/' && getcwd(directory, sizeof(directory)) == NULL) {
         directory[0] = '\0';
     }
+    if (directory[0] != '\0' && strncmp(path, "./", 2) == 0) {
+        path += 2;
+    }
     return snprintf(buf, PATH_MAX, "%s%s%s", directory,
                     directory[0] != '\0' ? "/" : "", path) < PATH_MAX
                ? HT_OK

@@ -220,6 +220,11 @@ static void set_fault(struct hti_subprocess *sub, const char *fault)
         (void)snprintf(part, sizeof(part), "subprocess %s", sub->name);
         ht_node_set_fault(sub->manager->node, part,
                           fault[0] != '\0' ? fault : NULL);
+        if (fault[0] != '\0') {
+            hti_log(&sub->manager->server->log, HT_LOG_ERROR,
+                    "HT-SUBPROCESS-UNREADY", "name=%s text=\"%s\"", sub->name,
+                    fault);
+        }
     }
 }
 

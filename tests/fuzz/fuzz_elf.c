@@ -21,7 +21,8 @@ static void check(int fd, size_t size)
     ElfW(Ehdr) head;
     ElfW(Phdr) segment;
 
-    if (kind != HTI_ELF_WHOLE && kind != HTI_ELF_ORIGIN) {
+    if (kind != HTI_ELF_WHOLE && kind != HTI_ELF_ORIGIN &&
+        kind != HTI_ELF_DLADDR) {
         return;
     }
     if (pread(fd, &head, sizeof(head), 0) != sizeof(head)) {

@@ -7,10 +7,11 @@ import os
 import shutil
 import signal
 import subprocess
+import time
 import urllib.error
 import urllib.request
 
-from harness import LIMIT_S, Failed, Skipped, contains, equal, until
+from harness import LIMIT_S, Failed, Node, Skipped, contains, equal, until
 from subprocess_harness import (NO_CORE, built, call, code, configure, descriptors, failure, in_background, install,
                                 is_gone, is_sanitized, outcome, put, refused_start, running, shop, start, when)
 
@@ -151,6 +152,8 @@ def it_gets_nothing_of_its_parent(scene):
         names = [entry.split(b"=")[0] for entry in environment.read().split(b"\0")]
     equal((b"SECRET" in names, b"NOTIFY_SOCKET" in names), (False, False), "variables of the parent")
     equal(os.getpgid(pid), pid, "its process group")
+    with open(f"/proc/{pid}/oom_score_adj", encoding="utf-8") as score:
+        equal(score.read(), "1000\n", "its score for the kernel's choice of a victim")
     os.kill(pid, signal.SIGHUP)
     equal((call(node, "Get"), shop(node)["pid"]), ("1", pid), "after SIGHUP")
 
@@ -172,6 +175,31 @@ def sigterm_during_a_loop(scene):
     node.stop()
     contains(node.log(), "HT-SUBPROCESS-KILLED")
     equal(is_gone(pid), True, "it is gone")
+
+
+def sigterm_while_it_starts(scene):
+    install(scene, mode="hang")
+    node = Node(scene, "a")
+    scene.nodes.append(node)
+    with open(node.log_path, "wb") as log:
+        node.process = subprocess.Popen(node.command("--drain", "10m", "--isolate", "--load", "shop.so"), cwd=scene.dir,
+                                        stdin=subprocess.DEVNULL, stdout=log, stderr=log, env=scene.env)
+    node.logged("faulty loops")
+    node.signal(signal.SIGTERM)
+    equal(node.wait(), 1, "the exit status")
+    contains(node.log(), "a subprocess does not start: shop: the node stops")
+
+
+def a_stopped_parent_blames_nobody(scene):
+    """As when the machine sleeps: both stand still for longer than all limits."""
+    node = start(scene, settings="plugin = shop.so\nwatchdog = 1s", more="[limits]\nheartbeat = 100ms\nsilence = 2s\n")
+    pid = shop(node)["pid"]
+    for process in (node.process.pid, pid):
+        os.kill(process, signal.SIGSTOP)
+    time.sleep(2.2)
+    for process in (node.process.pid, pid):
+        os.kill(process, signal.SIGCONT)
+    equal((call(node, "Get"), shop(node)["pid"]), ("1", pid), "the answer and the process")
 
 
 def restarts_leak_nothing(scene):
@@ -197,9 +225,9 @@ def restarts_leak_nothing(scene):
 def readiness(node):
     try:
         with urllib.request.urlopen(f"http://127.0.0.1:{node.gateway}/readyz", timeout=LIMIT_S) as answer:
-            return answer.read().decode()
+            return answer.status
     except urllib.error.HTTPError as error:
-        return error.read().decode()
+        return error.code
 
 
 def logs_metrics_and_faults_are_the_nodes(scene):
@@ -214,12 +242,13 @@ def logs_metrics_and_faults_are_the_nodes(scene):
     call(node, "Log")
     node.logged("event=FAULTY-DETAIL n=1 subprocess=shop")
     call(node, "Fault")
-    until("/readyz tells the fault", lambda: "the subprocess shop: it feels ill" in readiness(node))
+    node.logged('event=HT-SUBPROCESS-UNREADY name=shop text="the subprocess shop: it feels ill"')
+    equal(readiness(node), 503, "the status of /readyz")
     wanted = ("faulty_gets_total", 'subprocess="shop"', 1)
     until("the metric is shown", lambda: wanted in [(m["name"], m["labels"], m["value"])
                                                     for m in node.run("status", "--json").json()["metrics"]])
     failure(node, "Null")
-    until("the fault has ended with its process", lambda: "ill" not in readiness(node))
+    until("the fault has ended with its process", lambda: readiness(node) == 200)
 
 
 def it_never_gives_up(scene):
@@ -315,6 +344,7 @@ TABLE = [(fn.__name__, fn) for fn in (
     poison_calls, an_uncaught_exception, a_sanitizer_still_reports, the_watchdog_ends_a_loop, the_memory_limit,
     closed_descriptors, a_stopped_subprocess_is_replaced, a_debugger_is_left_alone, it_ends_with_its_parent,
     its_children_end_with_it, it_gets_nothing_of_its_parent, sigterm_stops_it, sigterm_during_a_loop,
+    sigterm_while_it_starts, a_stopped_parent_blames_nobody,
     restarts_leak_nothing, logs_metrics_and_faults_are_the_nodes, it_never_gives_up, bad_files_at_the_start,
     cp_does_not_harm_a_plugin, a_plugin_with_origin_is_not_copied, programs_that_are_no_nodes,
     the_functions_of_the_library)

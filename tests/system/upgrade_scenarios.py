@@ -5,10 +5,11 @@ UPGRADES sets the number of upgrades under load.
 """
 import os
 import signal
+import sys
 
-from harness import contains, equal, until
+from harness import Skipped, contains, equal, until
 from subprocess_harness import (NO_CORE, built, call, code, configure, descriptors, failure, in_background, install,
-                                is_gone, load_report, load_section, outcome, put, running, shop, start, when)
+                                is_gone, is_sanitized, load_report, load_section, outcome, put, running, shop, start, when)
 
 AT_ONCE = "plugin = shop.so\nprobation = off"
 LONG_PROBATION = "plugin = shop.so\nprobation = 50s"
@@ -230,6 +231,53 @@ def a_script_is_not_rolled_back(scene):
     equal(call(node, "Get"), "2")
 
 
+PYTHON_PROGRAM = """#!{python}
+import asyncio, ctypes, hardtack
+
+class Shop(hardtack.Actor):
+    async def version(self) -> int:
+        return {version}
+
+    async def crash(self) -> None:
+        ctypes.string_at(8)
+
+async def main():
+    async with hardtack.Node(name="own") as node:
+        node.spawn(Shop(), name="shop")
+        await node.serve()
+
+asyncio.run(main())
+"""
+
+
+def a_python_program(settings):
+    def scenario(scene):
+        package = os.path.join(scene.build, "python")
+        if is_sanitized(scene) or not os.path.exists(package + "/hardtack/_native.abi3.so"):
+            raise Skipped("this build has no Python package that loads without a sanitizer")
+        scene.env.update(PYTHONPATH=package, PYTHONDONTWRITEBYTECODE="1")
+
+        def write(version):
+            scene.write("shop.py", PYTHON_PROGRAM.format(python=sys.executable, version=version), 0o700)
+
+        def answers(version):
+            equal(str(node.run("call", "shop", "Version", "{}").json()["value"]), version, "the version")
+        write(1)
+        node = start(scene, settings=settings + "\nprobation = off")
+        node.run("call", "shop", "Crash", "{}", code=1)
+        answers("1")
+        equal(shop(node)["latest"][0]["signal"], "SIGSEGV")
+        write("1 +")
+        contains(node.run("upgrade", "shop", code=1).err, "it ended with exit status 1")
+        write(2)
+        node.run("upgrade", "shop")
+        answers("2")
+        equal(running(node)["crashes"], 2, "crashes")
+        node.stop()
+        equal(node.log().count("HT-SUBPROCESS-CRASHED"), 2, "crashes")
+    return scenario
+
+
 def all_nodes(scene):
     def member(name, args, *more):
         install(scene, name=name + ".so")
@@ -277,5 +325,7 @@ TABLE = [(fn.__name__, fn) for fn in (
     the_old_process_crashes_while_it_drains, drain_bounds_the_old_process, watch_follows_the_file,
     a_reload_follows_the_sections, a_program_is_kept_by_its_descriptor, a_script_is_not_rolled_back, all_nodes,
     only_an_administrator_may_upgrade)
-] + [("sigterm_while_new_code_starts", sigterm_during_an_upgrade("hang", "upgrading")),
+] + [("a_python_script", a_python_program("program = ./shop.py")),
+     ("a_python_interpreter", a_python_program(f"program = {sys.executable}\nargs = shop.py")),
+     ("sigterm_while_new_code_starts", sigterm_during_an_upgrade("hang", "upgrading")),
      ("sigterm_on_probation", sigterm_during_an_upgrade("works", "probation"))]

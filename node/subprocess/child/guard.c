@@ -46,6 +46,7 @@ struct hti_guard {
     _Atomic bool probe_waits;
     long driver; /* the thread that has started the node */
 
+    bool knows_parent; /* a wrapper may have made a namespace of pids */
     uint64_t looked_ms;
     struct seen seen[]; /* one for each thread that runs callbacks */
 };
@@ -77,9 +78,10 @@ static struct seen *look_at_driver(struct hti_guard *guard, uint64_t passed_ms)
     struct seen *seen = &guard->seen[0];
 
     if (atomic_exchange(&guard->probe_waits, true)) {
-        seen->ran_ms += passed_ms;
+        /* Before its first round, the program is still starting. */
+        seen->ran_ms += seen->callback.number > 1 ? passed_ms : 0;
     } else {
-        *seen = (struct seen){.callback = {.thread = guard->driver}};
+        *seen = (struct seen){{guard->driver, seen->callback.number + 1}, 0};
         hti_loop_post(&guard->server->loops[0], &guard->probe);
     }
     return seen;
@@ -148,11 +150,16 @@ static bool check(struct hti_guard *guard)
 
 /* ---- the threads -------------------------------------------------------- */
 
+static bool parent_lives(const struct hti_guard *guard)
+{
+    return kill((pid_t)guard->birth->parent_pid, 0) == 0 || errno != ESRCH;
+}
+
 /* The lifeline ends this process with its parent, unless a child of the
  * parent's fork() has inherited the other end. */
 static void beat(struct hti_guard *guard)
 {
-    if (kill((pid_t)guard->birth->parent_pid, 0) != 0 && errno == ESRCH) {
+    if (guard->knows_parent && !parent_lives(guard)) {
         (void)kill(0, SIGKILL);
     }
     hti_tell_beat(guard->server->node);
@@ -200,6 +207,7 @@ ht_err hti_guard_start(struct hti_server *server,
     }
     guard->server = server;
     guard->birth = birth;
+    guard->knows_parent = parent_lives(guard);
     guard->probe.run = on_probe;
     guard->driver = syscall(SYS_gettid);
     pthread_mutex_init(&guard->lock, NULL);
