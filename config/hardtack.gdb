@@ -24,10 +24,10 @@ class Switch(gdb.unwinder.Unwinder):
 
     def __init__(self):
         super().__init__("hardtack")
-        self.saved = None
+        self.saved = self.innermost = None
 
     def __call__(self, frame):
-        if self.saved is None or frame.level() != 0:
+        if self.saved is None or int(frame.read_register("sp")) != self.innermost:
             return None
         names = SAVED[frame.architecture().name()]
         pc = frame.read_register("pc")
@@ -64,11 +64,15 @@ class Waiting(gdb.Command):
     def show(self, actor, inbox):
         print("actor %d, in %s:" % (int(actor["self_pid"]), inbox["item_name"].string() if inbox["item_name"] else "(init)"))
         words = gdb.lookup_type("unsigned long").pointer()
+        self.switch.innermost = int(gdb.newest_frame().read_register("sp"))
         self.switch.saved = inbox["fiber"]["stack"]["own"]["pointer"].cast(words)
         try:
             gdb.invalidate_cached_frames()
+            frame = gdb.newest_frame()
+            while frame.type() == gdb.INLINE_FRAME:
+                frame = frame.older()
             lines = gdb.execute("backtrace", to_string=True).splitlines()
-            print("\n".join(line for line in lines if not line.startswith("#0 ")))
+            print("\n".join(lines[frame.level() + 1:]))
         finally:
             self.switch.saved = None
             gdb.invalidate_cached_frames()

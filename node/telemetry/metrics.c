@@ -125,11 +125,14 @@ ht_err hti_server_show_metrics(ht_node *node)
     ht_err err = hti_rt_show_metrics(node);
 
     if (err == HT_OK) {
-        err = hti_cluster_show_metrics(node);
-    }
-    if (err == HT_OK) {
         err = ht_metrics_add(node, process_table, COUNT(process_table),
                              read_process, node);
+    }
+    if (hti_server_of(node)->child != NULL) {
+        return err; /* the rest describes the node, which the parent shows */
+    }
+    if (err == HT_OK) {
+        err = hti_cluster_show_metrics(node);
     }
     if (err == HT_OK) {
         err = ht_metrics_add(node, node_table, COUNT(node_table), read_node,

@@ -110,14 +110,14 @@ def a_debugger_is_left_alone(scene):
     node.logged("faulty naps")
     # The breakpoint holds a callback for longer than both limits.
     caller = f"shell {scene.program} cast --node unix:{node.socket} --raw 00 faulty Log"
-    gdb = subprocess.run(["gdb", "-batch", "-nx", "-p", str(pid), "-ex", "break log_much", "-ex", caller,
-                          "-ex", "continue", "-ex", "shell sleep 1.5", "-ex", "backtrace 2",
-                          "-x", GDB_COMMANDS, "-ex", "hardtack-waiting"],
+    gdb = subprocess.run(["gdb", "-batch", "-nx", "-p", str(pid), "-x", GDB_COMMANDS, "-ex", "hardtack-waiting",
+                          "-ex", "break log_much", "-ex", caller,
+                          "-ex", "continue", "-ex", "shell sleep 1.5", "-ex", "backtrace 2"],
                          capture_output=True, text=True, timeout=LIMIT_S, env=scene.env, check=False)
     if "ptrace:" in gdb.stderr:
         raise Skipped("this user may not attach a debugger")
     contains(gdb.stdout, "in handle")
-    if "Python" not in gdb.stderr or "not supported" not in gdb.stderr:
+    if "not supported in this copy of GDB" not in gdb.stderr:
         contains((gdb.stdout + gdb.stderr).split("in Nap:")[-1], "in ht_sleep")
     equal((call(node, "Get"), shop(node)["pid"]), ("1", pid), "the answer and the process")
 
@@ -247,6 +247,7 @@ def logs_metrics_and_faults_are_the_nodes(scene):
     wanted = ("faulty_gets_total", 'subprocess="shop"', 1)
     until("the metric is shown", lambda: wanted in [(m["name"], m["labels"], m["value"])
                                                     for m in node.run("status", "--json").json()["metrics"]])
+    equal(node.run("status").out.count("hardtack_node_info"), 1, "nodes in the metrics")
     failure(node, "Null")
     until("the fault has ended with its process", lambda: readiness(node) == 200)
 
