@@ -105,7 +105,7 @@ $(RAFT_LIB):
 $(call objects_of,addons/store sim) $(patsubst %.c,$(BUILD)/%.o,$(wildcard bench/*.c tests/*/*.c)): | $(RAFT_LIB)
 
 # Built into it; ccache does not see that they changed.
-$(BUILD)/addons/gateway/dashboard/dashboard_files.o: $(wildcard addons/view/dashboard/*)
+$(BUILD)/addons/gateway/dashboard/dashboard_files.o: $(wildcard addons/view/dashboard/*) bindings/js/hardtack.js
 $(BUILD)/addons/gateway/dashboard/dashboard_files.o: export CCACHE_DISABLE = 1
 
 $(BUILD)/addons/%.o: ROOT = -I$(ADDON_ROOT)
