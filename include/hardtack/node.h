@@ -348,6 +348,11 @@ typedef struct ht_config {
     const char *trace_resource;
     /* The time limit of one request to the collector.  0 means 10 seconds. */
     uint32_t trace_timeout_ms;
+
+    /* If true, links to subprocesses and over Unix sockets always use their
+     * socket.  Otherwise two processes of one user exchange their messages
+     * through shared memory, if both can. */
+    bool no_shared_memory;
     uint64_t reserved[1]; /* must be zero */
 } ht_config;
 
