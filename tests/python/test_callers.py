@@ -36,8 +36,8 @@ class Callers(Pair):
         cls.server.host(Cart)
         cls.server.spawn(Clerk(), name="clerk")
         await cls.server.ready()
-        with open(cls.ready) as ready:
-            cls.gateway = re.search(r"gateway=(\d+)", ready.readline())[1]
+        cls.gateway = int(re.search(rb"gateway=(\d+)", os.read(cls.ready, 1000))[1])
+        os.close(cls.ready)
 
     async def cli(self, *args):
         return await run(

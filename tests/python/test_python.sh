@@ -20,4 +20,4 @@ if [ -n "$asan" ]; then
     LD_PRELOAD=$asan ASAN_OPTIONS=detect_leaks=0 PYTHONMALLOC=malloc exec "$python" "$here/run.py" $names
 fi
 # shellcheck disable=SC2086
-exec "${PYTHON:-python3}" "$here/run.py" $names test_processes test_callers test_manual
+exec "${PYTHON:-python3}" "$here/run.py" $names test_processes test_callers test_manual test_subprocess

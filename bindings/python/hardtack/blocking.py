@@ -50,7 +50,12 @@ class _Loop:
 
         def begin() -> None:
             tasks.append(self.loop.create_task(run()))
-            tasks[0].add_done_callback(lambda task: (task.cancelled() or task.exception(), done.release()))
+            tasks[0].add_done_callback(end)
+
+        def end(task: asyncio.Task[T]) -> None:
+            if not task.cancelled():
+                task.exception()  # Otherwise asyncio would log it if the waiter has gone.
+            done.release()
 
         if self.pid != os.getpid():
             raise errors.Closed("the node belongs to the parent of this process")

@@ -17,7 +17,7 @@ from typing import Annotated, Any, Self
 from . import _native, described, errors, logs, schema, settings
 from .actors import Actor, Entity, Served, cast, shape_of
 from .link import INFINITE, Link, Seconds, check_name, timeout_ms, translated
-from .proxy import TRACEBACK_ACTOR, Proxy, Target, Tracebacks
+from .proxy import TRACEBACK_ACTOR, Proxy, Target, Tracebacks, traceback_group
 from .runner import EntityRunner, Runner
 from .schema import Field, Ref
 from .service import ServiceType
@@ -27,6 +27,7 @@ UNFINISHED_MAX = 64  # messages that an actor takes out of its mailbox before it
 READY_WAIT, READY_PAUSE = 6.0, 0.005  # seconds
 LAST_TASKS_WAIT = 2.0  # seconds for cancelled handlers and on_stop() when the node has ended
 SUBSCRIBERS = "hardtack.clients"  # HT_GATEWAY_SCOPE
+PARENT_VARIABLE = "HARDTACK_PARENT_FD"
 RETRY_LOST = 1  # HT_RETRY_LOST
 
 _open: set[Link] = set()
@@ -153,15 +154,17 @@ class Node:
         """Starts the node, and waits a few seconds at most until it has tried its peers and its store works."""
         if self._opened is not None:
             raise RuntimeError("a node can be started only once")
+        is_subprocess = PARENT_VARIABLE in os.environ
         logs.start()
         try:
             link = self._opened = Link(self._path, self._settings, timeout_ms(self.stuck_after))
         finally:
+            os.environ.pop(PARENT_VARIABLE, None)  # The library has removed it, but Python has a copy.
             logs.flush()
         link.face = lambda: self
         _open.add(link)
         try:
-            self.spawn(Tracebacks(), name=TRACEBACK_ACTOR)
+            self.spawn(Tracebacks(), name=TRACEBACK_ACTOR, groups=[traceback_group(link.name)] if is_subprocess else [])
             await self._wait_until_ready(READY_WAIT)
         except BaseException:
             await self.close()

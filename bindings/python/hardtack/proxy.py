@@ -34,16 +34,27 @@ def _method(cls: type, name: str) -> MethodType:
     return service.of_hints(cls).method(name)
 
 
+def traceback_group(node: str) -> str:
+    """Other nodes do not see the name hardtack.python of a subprocess, so that actor joins this group."""
+    return f"{TRACEBACK_ACTOR}.{node}"[:255]
+
+
+async def _traceback(link: Link, node: str, reason: str) -> str:
+    method = _method(Tracebacks, "Traceback")
+    request = method.encode_request((reason,), {})
+    with translated():
+        refs = [Ref(*row) for row in _native.members(link.bridge, traceback_group(node))]
+    keepers: list[str | Ref] = [*refs, f"{node}:{TRACEBACK_ACTOR}"]
+    answers = await asyncio.gather(*(link.ask(CALL, link.destination(k), method, request, TRACEBACK_MS) for k in keepers))
+    return max((method.decode_reply(data) for code, data in answers if not code), default="")
+
+
 async def failure(link: Link, code: int, data: bytes, context: str) -> errors.Error:
     """Makes the exception of a failed call.  If a Python handler has raised it, its traceback is a note."""
     error = errors.from_code(code, data, context)
-    raised = errors.PYTHON_REASON.fullmatch(error.reason)
-    if raised:
-        method = _method(Tracebacks, "Traceback")
+    if raised := errors.PYTHON_REASON.fullmatch(error.reason):
         with contextlib.suppress(errors.Error, ValueError):
-            to = link.destination(f"{raised[3]}:{TRACEBACK_ACTOR}")
-            code, data = await link.ask(CALL, to, method, method.encode_request((error.reason,), {}), TRACEBACK_MS)
-            if not code and (text := method.decode_reply(data)):
+            if text := await _traceback(link, raised[3], error.reason):
                 error.add_note(f"\nOn {raised[3]}:\n{text.rstrip()}")
     return error
 

@@ -4,6 +4,7 @@
 #include "bindings/python/native/bridge.h"
 
 #include <hardtack/gateway.h>
+#include <hardtack/subprocess.h>
 #include <time.h>
 #ifndef HTPY_NO_STORE
 #include <hardtack/entity.h>
@@ -217,9 +218,9 @@ static const ht_part python_part = {.name = "Python",
  * part has stopped while Python can still use the program. */
 static const ht_part *const parts[] = {
 #ifndef HTPY_NO_STORE
-    &ht_kv_part, &ht_entity_part,
+    &ht_kv_part,         &ht_entity_part,
 #endif
-    &ht_gateway_part, &python_part, NULL};
+    &ht_subprocess_part, &ht_gateway_part, &python_part, NULL};
 
 /* ---- settings ----------------------------------------------------------- */
 
