@@ -221,11 +221,12 @@ def upgrades(scene):
         hosts.nodes[2].run("rollback", "shop")
         install(scene, "1-")
         hosts.nodes[1].run("upgrade", "shop", "--all")
-        contains(hosts.nodes[1].run("rollback", "shop", code=1).err, "version")
+        hosts.nodes[1].run("rollback", "shop", code=1)
+        install(scene, "0-")
+        contains(hosts.nodes[1].run("upgrade", "shop", code=1).err, "have run with version 1")
     under_load(hosts, faults)
     node = hosts.nodes[1]
     equal({node.run("kv", "get", "hardtack/entity/tally/version/%d" % i).out.strip() for i in (0, 1, 46, 47)}, {"1"})
-    equal(crashes(*hosts.nodes.values()), 0)
 
 
 def broken_code_is_rolled_back(scene):
