@@ -11,7 +11,7 @@ from entity_harness import HERE, Hosts, Load, Postgres, run_load, total
 from harness import LIMIT_S, Skipped, contains, equal, until
 
 sys.path.append(os.path.join(HERE, "../gateway"))
-from client import request  # noqa: E402
+from client import request
 
 ENTITIES = 16
 CRASHED = "HT-SUBPROCESS-CRASHED"
@@ -27,9 +27,9 @@ def install(scene, variant="0-"):
     return scene.path("shop.so")
 
 
-def section(scene, args):
-    return "[subprocess shop]\nplugin = %s\nprobation = 300ms\n%s" % (
-        scene.path("shop.so"), "args = %s\n" % args if args else "")
+def section(scene, args="", probation="300ms"):
+    return f"[subprocess shop]\nplugin = {scene.path('shop.so')}\nprobation = {probation}\n" + (
+        f"args = {args}\n" if args else "")
 
 
 class Shops(Hosts):
@@ -37,7 +37,7 @@ class Shops(Hosts):
 
     def __init__(self, scene, args="", probation="300ms", **kwargs):
         install(scene)
-        super().__init__(scene, settings=section(scene, args).replace("300ms", probation), **kwargs)
+        super().__init__(scene, settings=section(scene, args, probation), **kwargs)
 
     def arguments(self, index):
         return super(Hosts, self).arguments(index) + ["--entities-lease", "10s"]
@@ -76,18 +76,18 @@ def under_load(hosts, faults, caller=None):
     faults(caller, load)
     load.more()
     report = load.stop()
-    equal(report["first_fault"], "", "%(failed)d failed and %(wrong)d wrong calls, the first" % report)
+    equal(report["first_fault"], "", f"{report['failed']} failed and {report['wrong']} wrong calls, the first")
     equal(total(caller, "tally/n", ENTITIES), report["added"], "the sum of the counts")
     until("all posts arrive", lambda: total(caller, "tally/+n", ENTITIES) >= report["added"])
     equal(total(caller, "tally/+n", ENTITIES), report["added"], "the sum of the posts")
     equal(tokens(hosts.nodes[1]), before, "the shards' tokens")
-    hosts.scene.note += "%d calls, the longest %.2f s" % (report["calls"], report["max_us"] / 1e6)
+    hosts.scene.note += f"{report['calls']} calls, the longest {report['max_us'] / 1e6:.2f} s"
 
 
 def poison(hosts, kinds):
     def faults(caller, load):
         for i, what in enumerate(kinds):
-            name, before = "tally/poisoned%d" % i, crashes(*hosts.nodes.values())
+            name, before = f"tally/poisoned{i}", crashes(*hosts.nodes.values())
             equal(do(caller, name), 1)
             reason = do(caller, name, code=1, what=what)
             contains(reason, "shop")
@@ -226,11 +226,11 @@ def upgrades(scene):
         contains(hosts.nodes[1].run("upgrade", "shop", code=1).err, "have run with version 1")
     under_load(hosts, faults)
     node = hosts.nodes[1]
-    equal({node.run("kv", "get", "hardtack/entity/tally/version/%d" % i).out.strip() for i in (0, 1, 46, 47)}, {"1"})
+    equal({node.run("kv", "get", f"hardtack/entity/tally/version/{i}").out.strip() for i in (0, 1, 46, 47)}, {"1"})
 
 
 def broken_code_is_rolled_back(scene):
-    hosts = Shops(scene, size=1, probation="%ds" % LIMIT_S)
+    hosts = Shops(scene, size=1, probation=f"{LIMIT_S}s")
 
     def faults(caller, load):
         install(scene, "0b")
@@ -241,7 +241,7 @@ def broken_code_is_rolled_back(scene):
 
 def types_come_and_go(scene):
     install(scene)
-    config = scene.write("a.conf", "[security]\ncookie_file = %s\n%s" % (scene.make_cookie(), section(scene, "")))
+    config = scene.write("a.conf", f"[security]\ncookie_file = {scene.make_cookie()}\n{section(scene)}")
     a = scene.node("a", "--entities-alone", config=config)
     equal(do(a, "tally/a"), 1)
     install(scene, "0n")
@@ -258,7 +258,7 @@ def types_come_and_go(scene):
 def check_inspection(node, host):
     run_load(node, "tally/n", 620, "Add", callers=64, calls=620)
     do(node, "tally/é ")
-    wanted = sorted(["n%d" % i for i in range(620)]) + ["é "]
+    wanted = sorted([f"n{i}" for i in range(620)]) + ["é "]
     equal(node.run("entities", "ids", "tally", "--all").out.splitlines(), wanted)
     page = node.run("entities", "ids", "tally")
     equal(page.out.splitlines(), wanted[:100])

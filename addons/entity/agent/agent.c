@@ -90,9 +90,8 @@ static const struct hosted *find_type(const struct agent *agent,
 
 /* ---- the actors of entities ---------------------------------------------- */
 
-static void awake_free(struct agent *agent, struct awake *awake)
+static void awake_free(struct awake *awake)
 {
-    HASH_DEL(agent->awake, awake);
     hte_letters_free(STAILQ_FIRST(&awake->kept));
     free(awake);
 }
@@ -116,7 +115,8 @@ static ht_err on_letters(ht_actor *self, void *first)
     }
     tell_manager(agent, &out);
     if (ended) {
-        awake_free(agent, awake);
+        HASH_DEL(agent->awake, awake);
+        awake_free(awake);
     }
     return HT_OK;
 }
@@ -355,14 +355,17 @@ static void on_terminate(ht_actor *self, const ht_exit *why)
 {
     struct agent *agent = ht_state(self);
     struct hosted *type = agent->types, *next;
+    struct awake *awake = agent->awake;
 
     (void)why;
     if (agent->spec.ops == &hte_real_processes) {
         ht_process_listen(agent->node, HT_CHANNEL_ENTITIES, NULL, NULL);
     }
-    while (agent->awake != NULL) {
-        (void)ht_kill(agent->node, agent->awake->actor);
-        awake_free(agent, agent->awake);
+    HASH_CLEAR(hh, agent->awake);
+    for (struct awake *after; awake != NULL; awake = after) {
+        after = awake->hh.next;
+        (void)ht_kill(agent->node, awake->actor);
+        awake_free(awake);
     }
     for (struct request *r = LIST_FIRST(&agent->requests), *after; r != NULL;
          r = after) {
@@ -407,7 +410,8 @@ static ht_err on_hosted(ht_actor *self, void *letter)
 static struct hti_bytes offer_of(const ht_entity_type *type)
 {
     const ProtobufCService *service = type->actor.behavior->service;
-    struct hte_wire_offer offer = {.spec = *type, .storage = hte_abilities_of(type->storage)};
+    struct hte_wire_offer offer = {.spec = *type,
+                                   .storage = hte_abilities_of(type->storage)};
     struct hti_bytes out = hte_wire_begin(HTE_WIRE_OFFER);
     ht_args description = HT_REPLY_INIT;
 

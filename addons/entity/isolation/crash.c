@@ -46,14 +46,18 @@ struct verdict {
 
 /* ---- finding the guilty request ------------------------------------------ */
 
+/* An earlier actor of the entity may still be ending under the same label.  The
+ * manager may not have heard of the present actor's pid yet. */
 static bool is_blamed(const struct hte_entity *e, const ht_process_event *ended)
 {
     char name[HTE_KEY_MAX];
 
-    return e->running.count > 0 &&
-           (ended->tag != 0
-                ? hte_request_running(e, ended->tag) != NULL
-                : strcmp(hte_entity_name(e, name), ended->label) == 0);
+    if (e->running.count == 0) {
+        return false;
+    }
+    return e->actor.pid != 0 && ended->actor.pid != 0
+               ? e->actor.pid == ended->actor.pid
+               : strcmp(hte_entity_name(e, name), ended->label) == 0;
 }
 
 /* A report without a tag comes from a callback such as init or a timer's.  That
@@ -64,17 +68,15 @@ static struct verdict read_report(const struct hte_process *process,
     for (const struct hte_isolated *isolated = process->awake; isolated != NULL;
          isolated = isolated->hh.next) {
         const struct hte_entity *e = isolated->entity;
+        struct verdict verdict = {.strikes = STRIKES_MAX};
 
-        if (!is_blamed(e, ended)) {
-            continue;
+        if (is_blamed(e, ended)) {
+            verdict.guilty = e->running.count == 1
+                                 ? REQUEST(e->running.first)
+                                 : hte_request_running(e, ended->tag);
+            verdict.suspect = verdict.guilty == NULL ? e : NULL;
+            return verdict;
         }
-        if (ended->tag != 0) {
-            return (struct verdict){.guilty =
-                                        hte_request_running(e, ended->tag)};
-        }
-        return e->running.count == 1
-                   ? (struct verdict){.guilty = REQUEST(e->running.first)}
-                   : (struct verdict){.suspect = e, .strikes = STRIKES_MAX};
     }
     return (struct verdict){0};
 }

@@ -190,7 +190,6 @@ static void process_free(struct hte_process *process, bool tell)
 {
     hte_asks_free(process, tell);
     hte_offers_free(process);
-    HASH_DEL(process->manager->processes, process);
     free(process);
 }
 
@@ -206,13 +205,18 @@ static void end(struct hte_process *process, const ht_process_event *event)
     if (!event->restarts) {
         hte_offers_withdraw(process);
     }
+    HASH_DEL(process->manager->processes, process);
     process_free(process, true);
 }
 
 void hte_isolation_fini(struct hte_manager *manager)
 {
-    while (manager->processes != NULL) {
-        process_free(manager->processes, false);
+    struct hte_process *process = manager->processes;
+
+    HASH_CLEAR(hh, manager->processes);
+    for (struct hte_process *next; process != NULL; process = next) {
+        next = process->hh.next;
+        process_free(process, false);
     }
     for (struct hte_subprocess *s = LIST_FIRST(&manager->subprocesses), *next;
          s != NULL; s = next) {
@@ -262,7 +266,8 @@ static void take_event(struct hte_process *process,
     switch (event->kind) {
     case HT_PROCESS_RECORD:
         if (!process->failed && !take_record(process, event->record)) {
-            hte_process_fail(process, "it sent an invalid record about entities");
+            hte_process_fail(process,
+                             "it sent an invalid record about entities");
         }
         return;
     case HT_PROCESS_STARTED:
@@ -313,9 +318,9 @@ static ht_process_event *copy_event(const ht_process_event *event)
 {
     const char *why = event->why.text != NULL ? event->why.text : "";
     const char *label = event->label != NULL ? event->label : "";
-    ht_process_event *copy = ht_letter_new(
-        sizeof(*copy) + event->record.len + strlen(event->subprocess) +
-        strlen(why) + strlen(label) + 3);
+    ht_process_event *copy = ht_letter_new(sizeof(*copy) + event->record.len +
+                                           strlen(event->subprocess) +
+                                           strlen(why) + strlen(label) + 3);
     char *at;
 
     if (copy == NULL) {

@@ -32,11 +32,14 @@ struct hte_abilities {
 static inline struct hte_abilities
 hte_abilities_of(const ht_entity_storage *storage)
 {
-    return storage == NULL
-               ? (struct hte_abilities){0}
-               : (struct hte_abilities){true, storage->append != NULL,
-                                        storage->check != NULL,
-                                        storage->list != NULL};
+    struct hte_abilities abilities = {.own = storage != NULL};
+
+    if (storage != NULL) {
+        abilities.append = storage->append != NULL;
+        abilities.check = storage->check != NULL;
+        abilities.list = storage->list != NULL;
+    }
+    return abilities;
 }
 
 /* The operation of a request.  The comments say which fields of the request's
