@@ -10,6 +10,7 @@
 #include "actor/runtime.h"
 #include "node/admin/admin.h"
 #include "node/admin/trace.h"
+#include "subprocess/parent/carrier.h"
 #include "typed/describe.h"
 #include "typed/erlang/term_message.h"
 #include "typed/service_streams.h"
@@ -478,10 +479,22 @@ static ht_err describe_here(const struct hti_asked *asked, ht_ref ref)
     Hardtack__Admin__Description out = HARDTACK__ADMIN__DESCRIPTION__INIT;
     const ProtobufCServiceDescriptor *service =
         ht_service_descriptor(asked->admin->node, ref);
+    ht_bytes packed = hti_relayed_description(asked->admin->node, ref);
     ht_err err = service != NULL
                      ? hti_admin_describe(asked->memory, service, &out)
                      : HT_OK;
 
+    /* The service of an actor in a subprocess is known only by these bytes. */
+    if (packed.data != NULL) {
+        const Hardtack__Admin__Description *relayed =
+            hardtack__admin__description__unpack(
+                hti_arena_allocator(asked->memory), packed.len, packed.data);
+
+        if (relayed == NULL) {
+            return HT_ENOMEM;
+        }
+        out = *relayed;
+    }
     if (err == HT_OK) {
         for (size_t i = 0; i < out.n_methods; i++) {
             out.methods[i]->streams =
