@@ -23,8 +23,8 @@ std::atomic<int> objects;
 void expect(const std::string &got, const std::string &wanted, int line)
 {
     if (got != wanted) {
-        std::printf("not ok: line %d: \"%s\", expected \"%s\"\n", line,
-                    got.c_str(), wanted.c_str());
+        std::fprintf(stderr, "not ok: line %d: \"%s\", expected \"%s\"\n", line,
+                     got.c_str(), wanted.c_str());
         failures++;
     }
 }
@@ -145,9 +145,10 @@ void Counter::later(ht_actor *self, const std::string &what)
     const Order nothing = order("");
 
     if (what == "timer" || what == "event") {
-        ht::check(ht_timer_start(
-            self, 1, 0, const_cast<char *>(what == "event" ? "break" : ""),
-            nullptr));
+        const char *arg = what == "event" ? "break" : "";
+        ht_timer_id timer;
+
+        ht::check(ht_timer_start(self, 1, 0, const_cast<char *>(arg), &timer));
     } else if (what == "job") {
         ht::check(ht_block(self, ht::guard<throws<void *>>,
                            ht::guard<&Counter::on_job>, nullptr, nullptr));
@@ -301,9 +302,9 @@ void test_methods(ht::node &node, bool waits)
     const int next = std::stoi(add("other")) + 1;
 
     EXPECT(add(ref, "call"),
-           waits ? std::to_string(next)
-                 : "HT_EINVAL: this actor or thread cannot wait for an answer" +
-                       std::string());
+           waits
+               ? std::to_string(next)
+               : "HT_EFAILED: this actor or thread cannot wait for an answer");
 }
 
 void test_ends(ht::node &node, bool waits)
@@ -328,7 +329,7 @@ void test_ends(ht::node &node, bool waits)
         } else if (what == "break" || what == "number") {
             EXPECT(add(ref, what.c_str()), "HT_EFAILED: " + text);
         } else {
-            EXPECT(add(ref, what.c_str()).substr(0, 10), "HT_ENOPROC");
+            EXPECT(add(ref, what.c_str()).substr(0, 10), "HT_EFAILED");
         }
         EXPECT(what + " " + watcher.wait(),
                what + " failed: " + (what == "watch" ? "denied" : text));
@@ -434,6 +435,7 @@ int main()
 {
     ht_config config = {};
 
+    alarm(600); /* An actor that fails to end must not hang the test. */
     config.name = "a";
     config.cookie = "a cookie for this test";
     config.weak_cookie = config.fast_kdf = true;
