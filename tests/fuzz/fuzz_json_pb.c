@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* fuzz_json_pb.c - any bytes are a message or an error; a message as JSON can
- * be encoded again, and is then the same JSON.
+ * be encoded again, and is then the same JSON.  So can its canonical JSON,
+ * even after it was written as text.
  *
  * Input: a byte that chooses the type (those of the administration service),
  * the message.
@@ -9,6 +10,7 @@
 
 #include "typed/describe.h"
 #include "typed/json/json_pb.h"
+#include "typed/json/json_real.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -32,6 +34,30 @@ static const Hardtack__Admin__Description *description(void)
                                    &described) == HT_OK);
     }
     return &described;
+}
+
+static void check_canonical(const char *name, const uint8_t *data, size_t size)
+{
+    const Hardtack__Admin__Description *types = description();
+    char error[JSON_PB_ERROR_MAX], *text;
+    json_t *once = NULL, *read, *again = NULL;
+    uint8_t *bytes = NULL;
+    size_t len = 0;
+
+    require(hti_json_pb_decode_canonical(types, name, data, size, &once,
+                                         error) == HT_OK);
+    text = json_dumps(once, JSON_COMPACT);
+    read = json_loadb(text, hti_json_shorten(text), JSON_ALLOW_NUL, NULL);
+    require(hti_json_pb_encode_canonical(types, name, read, &bytes, &len,
+                                         error) == HT_OK);
+    require(hti_json_pb_decode_canonical(types, name, bytes, len, &again,
+                                         error) == HT_OK);
+    require(json_equal(once, again));
+    free(bytes);
+    free(text);
+    json_decref(once);
+    json_decref(read);
+    json_decref(again);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
@@ -58,6 +84,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     require(hti_json_pb_decode(types, name, bytes, len, &again, error) ==
             HT_OK);
     require(json_equal(once, again));
+    check_canonical(name, data + 1, size - 1);
     free(bytes);
     json_decref(once);
     json_decref(again);
