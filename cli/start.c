@@ -95,6 +95,15 @@ static bool isolates(const struct start *in)
 
 static ht_err isolate(const struct start *in, ht_config_file *file)
 {
+    const ht_subprocess_spec *at = NULL;
+    char section[128];
+
+    while (in->watch && (at = ht_config_next(file, "subprocess", at)) != NULL) {
+        snprintf(section, sizeof(section), "subprocess %s", at->name);
+        if (ht_config_set(file, section, "watch", "yes") != HT_OK) {
+            return HT_ECONFIG;
+        }
+    }
     return plugins_isolate(
         file, (const char *[]){"watchdog", in->watchdog, "memory", in->memory,
                                "probation", in->probation, "watch",
@@ -179,7 +188,8 @@ static const ht_setting options[] = {
              "its crash does not end the node."},
     {.name = "watch",
      CLI_OPTION(BOOL, start, watch),
-     .help = "As --isolate, and upgrade a plugin whenever its file changes."},
+     .help = "As --isolate, and upgrade each subprocess whenever its file "
+             "changes."},
     {.name = "watchdog",
      CLI_OPTION(TEXT, start, watchdog),
      .value = "TIME",

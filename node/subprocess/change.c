@@ -200,6 +200,11 @@ static void started(struct hti_subprocess *sub)
             "name=%s pid=%ld code=%.*s path=\"%s\"", sub->name,
             (long)sub->serving->spawned.pid, HTI_HASH_SHOWN, sub->present->hash,
             hti_spec_path(sub->present->spec));
+    /* An actor that was ended while it waited could never stop the subprocess.
+     */
+    if (atomic_load(&sub->change.request->refs) == 1) {
+        err = HT_ECANCELLED;
+    }
     finish(sub, err, ht_strerror(err), NULL);
     if (err != HT_OK) {
         hti_subprocess_stop(sub, "");
@@ -393,7 +398,7 @@ static void begin_reading(struct hti_subprocess *sub)
     }
     if (err == HT_OK) {
         sub->change.reading = reading;
-        sub->change.left_ms = sub->manager->server->settings->c.drain_ms;
+        sub->change.left_ms = HTI_READING_MS;
     } else {
         reading_free(reading);
         fail(sub, err, ht_strerror(err), NULL);
@@ -473,7 +478,8 @@ static void count_down(struct hti_subprocess *sub, uint64_t passed_ms)
     if (sub->change.left_ms > passed_ms) {
         sub->change.left_ms -= passed_ms;
     } else if (sub->change.stage == HTI_CHANGE_READS) {
-        fail(sub, HT_EFAILED, "the file could not be read within drain", NULL);
+        fail(sub, HT_EFAILED, "the file could not be read within a minute",
+             NULL);
     } else if (sub->serving == NULL ||
                (sub->serving->dying_ms == 0 && !sub->serving->is_killed)) {
         finish(sub, HT_OK, "", NULL);

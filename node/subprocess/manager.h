@@ -26,7 +26,9 @@
 
 #define HTI_SUBPROCESSES_NAME "hardtack.subprocesses"
 #define HTI_SUBPROCESSES_MAX  64
-#define HTI_CRASHES_KEPT      10
+/* The time for reading and hashing a file. */
+#define HTI_READING_MS   60000
+#define HTI_CRASHES_KEPT 10
 /* A log line shows so many characters of a hash. */
 #define HTI_HASH_SHOWN 8
 

@@ -507,11 +507,14 @@ static ht_err attach(struct hti_process *process, int fd)
                                &process->relay);
     }
     hti_bytes_fini(&birth);
-    return err == HT_OK ? HT_OK
-                        : hti_start_fail(err, "%s",
-                                         err == HT_EBUSY
-                                             ? "the node has too many processes"
-                                             : ht_strerror(err));
+    return err == HT_OK
+               ? HT_OK
+               : hti_start_fail(
+                     err, "%s",
+                     err == HT_EBUSY ? "the node has too many processes"
+                     : err == HT_EIO
+                         ? "cannot make a socket; are too many files open?"
+                         : ht_strerror(err));
 }
 
 static ht_err spawn(struct hti_process *process)

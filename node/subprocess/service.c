@@ -11,10 +11,6 @@
 #include "node/subprocess/manager.h"
 #include "proto/admin/admin.pb-c.h"
 
-/* What an upgrade needs beyond its time limits, such as for reading the file.
- */
-#define SPARE_MS 10000
-
 /* The message borrows the texts. */
 static void fill_crash(Hardtack__Admin__Crash *out,
                        const struct hti_crash *crash)
@@ -104,7 +100,7 @@ static void fill_subprocess(struct hti_arena *memory,
     /* The new code starts, is on probation, and the code before starts. */
     out->change_ms = 2 * (uint64_t)sub->manager->server->settings->c.drain_ms +
                      (probation_ms != HT_INFINITE ? probation_ms : 0) +
-                     SPARE_MS;
+                     HTI_READING_MS;
     if (sub->serving != NULL) {
         fill_process(out, sub->serving);
     }

@@ -339,6 +339,9 @@ void hti_subprocess_free(struct hti_subprocess *sub)
         hti_log(&manager->server->log, HT_LOG_INFO, "HT-SUBPROCESS-STOPPED",
                 "name=%s", sub->name);
     }
+    if (!ht_ref_is_none(sub->handle)) {
+        (void)ht_stop(manager->node, sub->handle, NULL);
+    }
     hti_lineage_free(sub->lineage);
     hti_version_unref(sub->present);
     hti_version_unref(sub->before);

@@ -142,6 +142,20 @@ static void close_link(void)
     loop();
 }
 
+static void stand_still(int number)
+{
+    (void)number;
+    while (goes_on) {
+        (void)pause();
+    }
+}
+
+/* After this, SIGPROF makes a thread hang wherever it is. */
+static void arm_freeze(void)
+{
+    (void)signal(SIGPROF, stand_still);
+}
+
 static void log_much(void)
 {
     ht_node *node = ht_actor_node(ht_current());
@@ -181,6 +195,7 @@ static const struct {
     {"Log", log_much},
     {"Last", log_and_crash},
     {"Fault", set_fault},
+    {"Arm", arm_freeze},
 };
 
 /* ---- the actors --------------------------------------------------------- */

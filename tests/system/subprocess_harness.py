@@ -46,12 +46,16 @@ def configure(scene, name="a", settings="plugin = shop.so", more=""):
                        + (f"[subprocess shop]\n{settings}\n" if settings else "") + more)
 
 
+def expect_faults(scene):
+    """A sanitizer's report of the plugin's bugs would count as a failure of the scenario."""
+    for options in ("ASAN_OPTIONS", "TSAN_OPTIONS"):
+        scene.env[options] = os.environ.get(options, "") + ":handle_segv=0:handle_sigfpe=0:report_signal_unsafe=0"
+
+
 def start(scene, *args, name="a", settings="plugin = shop.so", more=""):
     if not os.path.exists(scene.path("shop.so")):
         install(scene)
-    # A sanitizer's report of the plugin's bugs would count as a failure of the scenario.
-    for options in ("ASAN_OPTIONS", "TSAN_OPTIONS"):
-        scene.env[options] = os.environ.get(options, "") + ":handle_segv=0:handle_sigfpe=0:report_signal_unsafe=0"
+    expect_faults(scene)
     return scene.node(name, *args, config=configure(scene, name, settings, more), prefix=NO_CORE)
 
 

@@ -3,6 +3,7 @@
 
 RESTARTS sets the number of restarts in the search for leaked descriptors.
 """
+import contextlib
 import os
 import shutil
 import signal
@@ -12,8 +13,8 @@ import urllib.error
 import urllib.request
 
 from harness import LIMIT_S, Failed, Node, Skipped, contains, equal, until
-from subprocess_harness import (NO_CORE, built, call, code, configure, descriptors, failure, in_background, install,
-                                is_gone, is_sanitized, outcome, put, refused_start, running, shop, start, when)
+from subprocess_harness import (NO_CORE, built, call, code, configure, descriptors, expect_faults, failure,
+                                in_background, install, is_gone, is_sanitized, outcome, put, refused_start, running, shop, start, when)
 
 GDB_COMMANDS = os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../config/hardtack.gdb")
 
@@ -99,6 +100,19 @@ def a_stopped_subprocess_is_replaced(scene):
     node.logged("cause=silence")
     until("a new process answers", lambda: node.run("call", "--raw", "00", "faulty", "Get", code=None).code == 0)
     equal(is_gone(pid), True, "the stopped process is gone")
+
+
+def a_loop_that_hangs_outside_of_callbacks(scene):
+    node = start(scene, more="[limits]\nheartbeat = 100ms\nsilence = 2s\n")
+    pid = shop(node)["pid"]
+    call(node, "Arm")
+    # A signal for a thread's id goes to that thread, since it does not block it.
+    for thread in os.listdir(f"/proc/{pid}/task"):
+        with contextlib.suppress(OSError), open(f"/proc/{pid}/task/{thread}/comm", encoding="utf-8") as name:
+            if name.read().startswith("ht-loop"):
+                os.kill(int(thread), signal.SIGPROF)
+    node.logged("cause=silence")
+    equal(call(node, "Get"), "1")
 
 
 def a_debugger_is_left_alone(scene):
@@ -280,6 +294,7 @@ def bad_files_at_the_start(scene):
 
 def cp_does_not_harm_a_plugin(scene):
     install(scene)
+    expect_faults(scene)
     node = scene.node("a", "--load", "shop.so", prefix=NO_CORE)
     put(scene, b"garbage")
     equal(call(node, "Get"), "1")
@@ -322,7 +337,7 @@ def programs_that_are_no_nodes(scene):
                           ("program = shop", "there is no program shop in PATH"),
                           ("args = x", "set either plugin or program"),
                           ("plugin = x\nwatchdog = never", "or off")):
-        result = scene.run("start", "--name", "a", "--drain", "500ms", "--socket", "none",
+        result = scene.run("start", "--name", "a", "--drain", "500ms" if "500ms" in why else "50s", "--socket", "none",
                            "--config", configure(scene, settings=settings), code=1)
         contains(result.err, why)
 
@@ -345,7 +360,7 @@ TABLE = [(fn.__name__, fn) for fn in (
     poison_calls, an_uncaught_exception, a_sanitizer_still_reports, the_watchdog_ends_a_loop, the_memory_limit,
     closed_descriptors, a_stopped_subprocess_is_replaced, a_debugger_is_left_alone, it_ends_with_its_parent,
     its_children_end_with_it, it_gets_nothing_of_its_parent, sigterm_stops_it, sigterm_during_a_loop,
-    sigterm_while_it_starts, a_stopped_parent_blames_nobody,
+    a_loop_that_hangs_outside_of_callbacks, sigterm_while_it_starts, a_stopped_parent_blames_nobody,
     restarts_leak_nothing, logs_metrics_and_faults_are_the_nodes, it_never_gives_up, bad_files_at_the_start,
     cp_does_not_harm_a_plugin, a_plugin_with_origin_is_not_copied, programs_that_are_no_nodes,
     the_functions_of_the_library)

@@ -11,6 +11,9 @@ from harness import Skipped, contains, equal, until
 from subprocess_harness import (NO_CORE, built, call, code, configure, descriptors, failure, in_background, install,
                                 is_gone, is_sanitized, load_report, load_section, outcome, put, running, shop, start, when)
 
+sys.path.append(os.path.join(os.path.dirname(os.path.abspath(__file__)), "../gateway"))
+from client import WebSocket
+
 AT_ONCE = "plugin = shop.so\nprobation = off"
 LONG_PROBATION = "plugin = shop.so\nprobation = 50s"
 
@@ -41,6 +44,20 @@ def upgrades_under_load(scene):
     until("the descriptors are as before", lambda: descriptors(node.process.pid) <= before)
     equal(shop(node)["crashes"], 0, "crashes")
     node.stop()
+
+
+def a_web_client_stays(scene):
+    node = start(scene, "--gateway-port", "any", "--gateway-public", "calculator",
+                 settings=f"plugin = {scene.plugin('calculator')}\nprobation = off")
+    socket = WebSocket(node.gateway)
+    for _ in range(3):
+        upgrade = in_background(node, "upgrade", "shop")
+        done = False
+        while not done:
+            done = upgrade.poll() is not None
+            equal(socket.ask(to="calculator", payload="1 + 1")["type"], "reply")
+        equal(outcome(upgrade)[1], 0, "the status of the upgrade")
+    socket.close()
 
 
 def bad_code_changes_nothing(scene):
@@ -320,7 +337,7 @@ def only_an_administrator_may_upgrade(scene):
 
 
 TABLE = [(fn.__name__, fn) for fn in (
-    upgrades_under_load, bad_code_changes_nothing, a_restart_uses_the_copy, a_crash_on_probation_is_rolled_back,
+    upgrades_under_load, a_web_client_stays, bad_code_changes_nothing, a_restart_uses_the_copy, a_crash_on_probation_is_rolled_back,
     a_crash_after_the_probation_is_not, a_rollback_ends_the_probation, a_fix_ends_a_loop_of_crashes,
     the_old_process_crashes_while_it_drains, drain_bounds_the_old_process, watch_follows_the_file,
     a_reload_follows_the_sections, a_program_is_kept_by_its_descriptor, a_script_is_not_rolled_back, all_nodes,

@@ -40,11 +40,12 @@ struct hti_guard {
     pthread_cond_t ended;
     bool ends; /* under the lock */
 
-    /* A single-threaded node does not publish its callbacks.  The guard posts a
-     * task to its loop instead, and sees how long that waits. */
+    /* A task that shows whether a loop runs.  For a single-threaded node, which
+     * does not publish its callbacks, the watchdog limits how long it waits. */
     struct hti_task probe;
     _Atomic bool probe_waits;
-    long driver; /* the thread that has started the node */
+    unsigned probed; /* the loop that got it last */
+    long driver;     /* the thread that has started the node */
 
     bool knows_parent; /* a wrapper may have made a namespace of pids */
     uint64_t looked_ms;
@@ -150,6 +151,19 @@ static bool check(struct hti_guard *guard)
 
 /* ---- the threads -------------------------------------------------------- */
 
+/* A slow callback loses its loop to another thread.  So a loop that stands
+ * still hangs outside of callbacks, as it may after memory was damaged.  The
+ * missing heartbeat then makes the parent kill the process. */
+static bool loops_run(struct hti_guard *guard)
+{
+    if (atomic_exchange(&guard->probe_waits, true)) {
+        return false;
+    }
+    guard->probed = (guard->probed + 1) % guard->server->settings->scheds;
+    hti_loop_post(&guard->server->loops[guard->probed], &guard->probe);
+    return true;
+}
+
 static bool parent_lives(const struct hti_guard *guard)
 {
     return kill((pid_t)guard->birth->parent_pid, 0) == 0 || errno != ESRCH;
@@ -162,7 +176,9 @@ static void beat(struct hti_guard *guard)
     if (guard->knows_parent && !parent_lives(guard)) {
         (void)kill(0, SIGKILL);
     }
-    hti_tell_beat(guard->server->node);
+    if (guard->server->settings->c.single_threaded || loops_run(guard)) {
+        hti_tell_beat(guard->server->node);
+    }
 }
 
 static void *guard_main(void *arg)
