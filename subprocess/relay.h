@@ -9,8 +9,8 @@
  *
  * The life of a relay:
  *
- *   1. It is attached.  The process can call and send, but its names and groups
- *      are held back.
+ *   1. It is attached.  The process can call and send.  If an earlier process
+ *      has or had the names, its names and groups are held back.
  *   2. The process says that it is ready, and ops->ready() is called.
  *   3. hti_relay_promote() gives it the names and groups.  The first start, a
  *      restart and an upgrade are all the same in this.  If the lineage has a

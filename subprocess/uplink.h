@@ -28,9 +28,9 @@ void hti_uplink_ready(ht_node *node);
  * it.  Fails with HT_EBUSY while the parent is far behind with reading, and
  * with HT_ECLOSED, HT_ETOOBIG or HT_ENOMEM. */
 ht_err hti_uplink_send(ht_node *node, uint32_t kind, ht_bytes data);
-/* Returns the parent's number of the call whose handler the actor is running,
- * or 0 if that is no call from outside the process.  A signal handler may call
- * this function on the thread that runs the actor. */
+/* Returns the number by which the parent knows the call whose handler the actor
+ * is running, or 0 if that is no call from outside the process.  A signal
+ * handler may call this function on the thread that runs the actor. */
 uint64_t hti_uplink_call_of(const ht_actor *actor);
 
 #endif /* HTI_SUBPROCESS_UPLINK_H */

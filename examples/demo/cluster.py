@@ -124,6 +124,7 @@ class Cluster:
     """The folder of the nodes, their processes, and the program."""
 
     def __init__(self, build, run=""):
+        self.options = []
         self.build = os.path.abspath(build)
         self.program = [*shlex.split(run), os.path.join(self.build, "bin", "hardtack")]
         self.dir = tempfile.mkdtemp(prefix="hardtack-demo-")
@@ -173,7 +174,7 @@ class Cluster:
             *self.program, "start", *(() if "--config" in args else ("--no-config",)),
             "--name", name, "--hostname", "demo",
             "--cookie-file", "cookie", "--socket", name + ".sock",
-            "--port", port, "--ready-fd", ready_fd, "--redial-max", "200ms", *args])
+            "--port", port, "--ready-fd", ready_fd, "--redial-max", "200ms", *self.options, *args])
 
     def launch(self, name, command):
         """The same for any program: command(port, ready_fd) is its command line."""
@@ -245,8 +246,10 @@ def main(story, description):
     parser.add_argument("--build", default="build/debug")
     parser.add_argument("--run", default="", metavar="COMMAND",
                         help="what to start the program with, like qemu-aarch64")
+    parser.add_argument("--isolate", action="store_true", help="run each plugin in a subprocess")
     args = parser.parse_args()
     cluster = Cluster(args.build, args.run)
+    cluster.options = ["--isolate"] if args.isolate else []
     began = time.monotonic()
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
     try:

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "actor/ask/proxy.h"
+#include "actor/lifecycle/slot.h"
 #include "subprocess/inside/state.h"
 #include "typed/erlang/term_pb.h"
 #include "typed/service_codec.h"
@@ -262,9 +263,13 @@ static void on_reply(void *arg,
                      size_t len)
 {
     struct hti_passed_call *call = origin->link;
-    const struct hti_record record =
+    struct hti_record record =
         hti_reply_record(call->id, err, reason, (ht_bytes){data, len});
 
+    if ((err == HT_EFAILED || err == HT_ENOPROC) &&
+        hti_actor_find(call->uplink->node, origin->to) == NULL) {
+        record.flags = HTI_AFTER_END;
+    }
     (void)send_up(arg, &record);
     hti_free(call);
 }

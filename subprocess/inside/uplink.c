@@ -181,16 +181,23 @@ ht_err hti_uplink_send(ht_node *node, uint32_t kind, ht_bytes data)
                                                     .data = data});
 }
 
+/* A handler may crash after its answer, which has not left the process then. So
+ * the message is asked if the call is no longer open. */
 uint64_t hti_uplink_call_of(const ht_actor *actor)
 {
-    const struct hti_answer *answer;
+    const struct hti_origin *origin = NULL;
 
-    if (actor == NULL || !ht_is_subprocess(actor->node) ||
-        actor->serving - 1 >= actor->answers_cap) {
+    if (actor == NULL || !ht_is_subprocess(actor->node)) {
         return 0;
     }
-    answer = &actor->answers[actor->serving - 1];
-    return answer->open && answer->origin.node != 0
-               ? ((const struct hti_passed_call *)answer->origin.link)->id
+    if (actor->serving - 1 < actor->answers_cap) {
+        origin = &actor->answers[actor->serving - 1].origin;
+    } else if (actor->served != NULL && actor->served->call != NULL) {
+        origin = &actor->served->call->origin;
+    }
+    return origin != NULL && origin->node != 0
+               ? hti_call_mark(
+                     hti_handle_up(actor->node->remote_arg, origin->node),
+                     origin)
                : 0;
 }

@@ -178,7 +178,7 @@ const char *hti_names_listed(struct hti_relay *relay,
     if (is_own && (s == NULL || s->pid != news.ref.pid)) {
         return NULL; /* the node is stopping */
     }
-    if (is_own && relay->phase < HTI_RELAY_PROMOTED) {
+    if (is_own && relay->follows && relay->phase < HTI_RELAY_PROMOTED) {
         if (!news.has) {
             take_back(s, &news);
         }

@@ -8,10 +8,12 @@
 #include <stdlib.h>
 
 #include "actor/trace/trace.h"
+#include "base/utf8.h"
 #include "subprocess/parent/state.h"
 
-#define OPEN_CALLS_MAX (1u << 20)
-#define OPEN_CALLS_MIN 64
+#define OPEN_CALLS_MAX  (1u << 20)
+#define OPEN_CALLS_MIN  64
+#define LATE_REASON_MAX 1024
 
 struct hti_open_call {
     struct hti_origin origin;
@@ -19,6 +21,14 @@ struct hti_open_call {
     uint32_t generation;
     uint32_t next_free; /* an index + 1, or 0 */
     bool open;
+    bool is_late; /* it has a struct hti_late_reply */
+};
+
+struct hti_late_reply {
+    struct hti_late_reply *next;
+    uint64_t id;
+    ht_err err;
+    char reason[];
 };
 
 /* ---- the table; its lock must be held ----------------------------------- */
@@ -199,12 +209,56 @@ take(struct hti_relay *relay, uint64_t id, struct hti_open_call *ret)
     return call != NULL;
 }
 
+/* A caller that is told that the callee has ended must not find it alive.  For
+ * an Erlang caller, that decides between an error and an exit.  So such an
+ * answer waits for the end of the stand-in.  Returns false if it need not wait.
+ */
+static bool delay(struct hti_relay *relay, const struct hti_record *record)
+{
+    size_t size = strnlen(hti_part_text(record->text), LATE_REASON_MAX) + 1;
+    struct hti_late_reply *late = NULL;
+    struct hti_stand_in *s = NULL;
+    struct hti_open_call *call;
+
+    pthread_mutex_lock(&relay->calls_lock);
+    call = find(relay, record->id);
+    if (call != NULL && !call->is_late) {
+        s = hti_stand_in_at(relay, call->origin.to);
+    }
+    if (s != NULL && s->pid == call->origin.to &&
+        (late = malloc(sizeof(*late) + size)) != NULL) {
+        call->is_late = true;
+        *late = (struct hti_late_reply){s->late_replies, record->id,
+                                        (ht_err)record->code};
+        (void)hti_utf8_copy(late->reason, size, hti_part_text(record->text),
+                            record->text.len);
+        s->late_replies = late;
+    }
+    pthread_mutex_unlock(&relay->calls_lock);
+    return late != NULL;
+}
+
+void hti_open_reply_late(struct hti_stand_in *s)
+{
+    struct hti_late_reply *late;
+
+    while ((late = s->late_replies) != NULL) {
+        const struct hti_record record =
+            hti_reply_record(late->id, late->err, late->reason, (ht_bytes){0});
+
+        s->late_replies = late->next;
+        hti_open_reply(s->relay, &record);
+        free(late);
+    }
+}
+
 void hti_open_reply(struct hti_relay *relay, const struct hti_record *record)
 {
     ht_err err = (ht_err)record->code;
     struct hti_open_call call;
 
-    if (!take(relay, record->id, &call)) {
+    if (((record->flags & HTI_AFTER_END) != 0 && delay(relay, record)) ||
+        !take(relay, record->id, &call)) {
         return;
     }
     if (err == HT_EEXPIRED &&
@@ -254,8 +308,13 @@ void hti_open_end(struct hti_relay *relay, const struct hti_relay_end *end)
         uint64_t id = id_of(relay, &relay->open_calls[i]);
 
         if (take(relay, id, &call)) {
+            uint64_t mark =
+                hti_call_mark(call.origin.node != 0 ? call.origin.node
+                                                    : relay->node->local_handle,
+                              &call.origin);
+
             hti_origin_answer(relay->node, &call.origin,
-                              id == end->call ? HT_EFAILED : HT_ENOPROC,
+                              mark == end->call ? HT_EFAILED : HT_ENOPROC,
                               end->why.text, (ht_bytes){0});
         }
     }

@@ -298,6 +298,9 @@ ht_err hti_relay_new(struct hti_lineage *lineage,
         hti_relay_unref(relay);
         return err;
     }
+    pthread_mutex_lock(&lineage->lock);
+    relay->follows = lineage->current != NULL || lineage->keepers_count > 0;
+    pthread_mutex_unlock(&lineage->lock);
     say_hello(relay);
     hti_mirror_join(relay);
     announce(relay, (ht_process_event){.kind = HT_PROCESS_STARTED});

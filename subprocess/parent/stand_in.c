@@ -410,6 +410,7 @@ static void leave_table(struct hti_stand_in *s)
     pthread_mutex_lock(&relay->wire.receiving);
     hti_stand_in_taken(s, UINT64_MAX);
     if (hti_relay_owns(relay, s->pid)) {
+        hti_open_reply_late(s);
         hti_names_forget(s);
         HASH_DEL(relay->stand_ins, s);
         (void)hti_wire_send(

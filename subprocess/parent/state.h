@@ -24,6 +24,7 @@ struct hti_alias;
 struct hti_described;
 struct hti_handover;
 struct hti_lane;
+struct hti_late_reply;
 struct hti_last_word;
 struct hti_made_call;
 struct hti_open_call;
@@ -79,6 +80,9 @@ struct hti_relay {
      * gets the answers that belong to no other stand-in. */
     ht_ref agent;
     LIST_ENTRY(hti_relay) entry; /* (family) */
+
+    /* An earlier process has the names, or had them until it crashed. */
+    bool follows;
 
     _Atomic bool poked; /* a letter to the agent is under way */
     _Atomic bool wants_promotion, wants_retirement, forbids_rollback;
@@ -144,6 +148,7 @@ struct hti_stand_in {
     const struct ProtobufCService *service;
     bool ended; /* its actor has, or its process */
     STAILQ_HEAD(, hti_held_back) held_back;
+    struct hti_late_reply *late_replies; /* they follow its end */
 
     /* Only the stand-in itself uses these. */
     struct hti_messages held;
@@ -269,6 +274,8 @@ bool hti_open_find(struct hti_relay *relay,
  * HT_EBUSY if it must be tried again. */
 void hti_open_reply(struct hti_relay *relay, const struct hti_record *record);
 ht_err hti_open_item(struct hti_relay *relay, const struct hti_record *record);
+/* Gives the answers that have waited for the end of a stand-in. */
+void hti_open_reply_late(struct hti_stand_in *stand_in);
 /* Answers all open calls of a process that has ended. */
 void hti_open_end(struct hti_relay *relay, const struct hti_relay_end *end);
 

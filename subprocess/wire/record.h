@@ -124,6 +124,8 @@ enum hti_record_kind {
 #define HTI_AS_LASTING 4u
 #define HTI_AS_ENDLESS 8u
 #define HTI_TO_MANY    16u
+/* The flag of a reply that is an error because its callee has ended. */
+#define HTI_AFTER_END 1u
 /* The flags of HTI_RECORD_LISTED and of peers. */
 #define HTI_HAS          1u
 #define HTI_KNOWN        2u
@@ -173,6 +175,18 @@ static inline const char *hti_part_text(ht_bytes part)
 static inline uint32_t hti_via_of(uint64_t pid)
 {
     return (uint32_t)(pid >> 32) << 24 | ((uint32_t)pid & 0xffffff);
+}
+
+/* Returns the number by which a crash report names a call, which is never 0.
+ * Both processes can compute it, even after the call was answered.  node is the
+ * parent's handle of the caller's node. */
+static inline uint64_t hti_call_mark(uint64_t node,
+                                     const struct hti_origin *origin)
+{
+    return ((origin->lasting ? 0 : origin->tag) << 1 ^
+            node * UINT64_C(0x9e3779b97f4a7c15) ^
+            origin->to * UINT64_C(0xc2b2ae3d27d4eb4f)) |
+           1;
 }
 
 /* Returns how many bytes a record takes if the count pieces follow its data.

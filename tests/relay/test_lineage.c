@@ -60,6 +60,37 @@ static void test_only_the_guilty_call_fails(void **state)
     SAW(&b, "HT_ENOPROC(SIGSEGV) down:failed(SIGSEGV) ");
 }
 
+static uint64_t blamed;
+
+static ht_err answer_and_crash(ht_actor *self, const ht_msg *msg, ht_call call)
+{
+    (void)msg;
+    CHECK_OK(ht_reply_ok(self, call, NULL, 0));
+    blamed = hti_uplink_call_of(self);
+    return HT_OK;
+}
+
+static void
+test_a_call_whose_answer_is_lost_in_its_crash_is_guilty(void **state)
+{
+    static const ht_behavior behavior = {.handle = answer_and_crash};
+    struct pipe_process *p = scene.processes[SHOP];
+    struct hti_relay_end end = segfault;
+
+    (void)state;
+    CHECK_OK(ht_spawn(
+        p->node, &(ht_actor_spec){.behavior = &behavior, .name = "x"}, NULL));
+    (void)witness_at(&a, PARENT, NULL);
+    (void)call(&a, ht_find(a.node, "x"), "Poison", 1000);
+    pipe_settle(scene.world);
+    CHECK(pipe_process_down(p, SIZE_MAX) && pipe_process_turn(p, 1));
+    end.call = blamed;
+    pipe_process_crash(p, &end);
+    scene.processes[SHOP] = NULL;
+    settle();
+    SAW(&a, "HT_EFAILED(SIGSEGV) ");
+}
+
 static void test_messages_wait_for_the_restart(void **state)
 {
     ht_node *parent = node_at(PARENT);
@@ -254,6 +285,7 @@ static void test_an_add_on_delays_promotion_and_end(void **state)
 #define CASE(test) cmocka_unit_test_setup_teardown(test, start, stop)
 
 CHECK_MAIN(CASE(test_only_the_guilty_call_fails),
+           CASE(test_a_call_whose_answer_is_lost_in_its_crash_is_guilty),
            CASE(test_messages_wait_for_the_restart),
            CASE(test_a_crash_cancels_the_calls_of_the_process),
            CASE(test_an_upgrade_keeps_order_calls_and_refs),

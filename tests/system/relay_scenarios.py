@@ -1,0 +1,182 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Actors in subprocesses, as the command line, web clients and other nodes see them.
+
+Some scenarios of the chat and of Erlang nodes are played again with --isolate.  If HT_ISOLATE_ALL is set, all that
+apply are.
+"""
+import functools
+import http.client
+import importlib.util
+import json
+import os
+import shutil
+import subprocess
+import sys
+
+from harness import LIMIT_S, Skipped, contains, equal, until
+from subprocess_harness import call, load_report
+
+ROOT = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..")
+RUST = os.path.join(ROOT, "build/interop-target/release/rust-peer")
+ADD = '{"a": 1, "b": 2}'
+
+
+def isolated(scene, name, plugin, *args):
+    return scene.node(name, "--isolate", "--probation", "off", "--load", plugin, *args)
+
+
+def post(node, path, body):
+    web = http.client.HTTPConnection("127.0.0.1", node.gateway, timeout=LIMIT_S)
+    try:
+        web.request("POST", path, body, {"Content-Type": "application/json"})
+        answer = web.getresponse()
+        return answer.status, json.loads(answer.read())
+    finally:
+        web.close()
+
+
+def the_command_line_sees_ordinary_actors(scene):
+    a = isolated(scene, "a", scene.plugin("calculator"), "--load", scene.plugin("primes"))
+    b = scene.node("b", "--connect", a.address())
+    b.sees(a)
+    for node, target in ((a, "calculator"), (b, "a@test:calculator"), (b, "group:calculators")):
+        equal(node.run("call", target, "Add", ADD).json()["value"], 3)
+    contains(a.run("actors").out, "calculator")
+    equal(b.members(), [a.full])
+    traced = b.run("trace", "calculator", "Add", ADD)
+    contains([line for line in (traced.out + traced.err).splitlines() if a.full in line][-1], "Add")
+
+
+def a_web_client_calls_and_is_refused(scene):
+    config = scene.write("a.conf", f"[security]\ncookie_file = {scene.make_cookie()}\n"
+                         "[gateway]\nport = any\npublic = send calculator method=Add\n")
+    a = scene.node("a", "--isolate", "--probation", "off", "--load", scene.plugin("calculator"), config=config)
+    for _ in range(2):
+        status, body = post(a, "/call/calculator/Add", ADD)
+        equal((status, body["value"]), (200, 3))
+        equal(post(a, "/call/calculator/Sub", ADD)[0], 401)
+        a.run("upgrade", "calculator_plugin" if "calculator_plugin" in a.run("subprocesses").out else "calculator")
+
+
+def the_store_from_a_subprocess(scene):
+    a = isolated(scene, "a", scene.plugin("relay"), "--kv-directory", "store", "--kv-bootstrap")
+    b = isolated(scene, "b", scene.plugin("relay") + ":caller", "--connect", a.address())
+    b.sees(a)
+    equal(call(a, "Store", "clerk"), "done")
+    contains(a.run("kv", "get", "from").out, "inside")
+    a.run("kv", "put", "watched/x", "1")
+    until("the watch has seen the key", lambda: b"watched/x".hex() in a.run("call", "--raw", "00", "clerk", "Watched").out)
+    equal(call(b, "boss", "clerk"), "done")
+    until("the singleton runs", lambda: b.run("call", "--raw", "00", "clerk", "only", code=None).code == 0)
+    equal(call(a, "Admin", "clerk"), "done")
+    b.stop()
+    a.stop()
+
+
+def a_flood_between_subprocesses_of_two_nodes(scene):
+    a = isolated(scene, "a", scene.plugin("relay"))
+    b = isolated(scene, "b", scene.plugin("relay") + ":caller", "--connect", a.address())
+    b.sees(a)
+    equal(call(b, "Flood", "clerk"), "done")
+
+
+def numbered_casts_from_a_subprocess_across_upgrades(scene):
+    shutil.copy(scene.plugin("faulty"), scene.path("shop.so"))
+    shutil.copy(scene.plugin("faulty"), scene.path("sender.so"))
+    a = isolated(scene, "a", scene.path("shop.so"), "--load", scene.path("sender.so") + ":load")
+    for _ in range(3):
+        before = load_report(a)["answered"]
+        until("more calls are answered", lambda least=before + 20: load_report(a)["answered"] > least)
+        a.run("upgrade", "shop")
+    load_report(a, "Pause")
+    report = until("all is answered", lambda: (r := load_report(a)) and r["open"] == r["unseen"] == 0 and r)
+    equal((report["failed"], report["misplaced"]), (0, 0))
+
+
+def a_node_of_an_earlier_release_calls(scene):
+    program = os.environ.get("HARDTACK_OLD_PROGRAM", "")
+    if not os.path.exists(program):
+        raise Skipped("HARDTACK_OLD_PROGRAM does not name a hardtack of release 0.2.0")
+    shutil.copy(scene.plugin("calculator"), scene.path("shop.so"))
+    a = isolated(scene, "a", scene.path("shop.so"))
+    scene.program, ours = program, scene.program
+    old = scene.node("old", "--connect", a.address())
+    old.sees(a)
+    for _ in range(2):
+        scene.program = program
+        equal(old.run("call", "group:calculators", "Add", ADD).json()["value"], 3)
+        equal(old.run("call", "a@test:calculator", "Add", ADD).json()["value"], 3)
+        scene.program = ours
+        a.run("upgrade", "shop")
+
+
+def example(scene, *command):
+    result = subprocess.run([sys.executable, os.path.join(ROOT, "examples", command[0], "run"), *command[1:],
+                             "--build", scene.build, "--isolate"], capture_output=True, text=True, check=False,
+                            timeout=5 * LIMIT_S)
+    equal(result.returncode, 0, "the exit status after " + result.stdout + result.stderr)
+
+
+def the_example_elixir(scene):
+    """A ractor node takes part if it is built."""
+    if shutil.which("elixir") is None:
+        raise Skipped("elixir is not installed")
+    example(scene, "elixir", "elixir")
+
+
+def a_ractor_node_calls(scene):
+    if not os.path.exists(RUST):
+        raise Skipped("examples/rust-peer is not built; tests/interop/build-peers builds it")
+    scene.run("cookie", "-o", "ractor-cookie")
+    config = scene.write("a.conf", f"[security]\ncookie_file = {scene.make_cookie()}\nractor_cookie_file = ractor-cookie\n"
+                         "[listen rust]\naddress = 127.0.0.1\nport = any\nencryption = none\nprotocol = any\n")
+    a = scene.node("a", "--isolate", "--load", scene.plugin("calculator"), config=config, port=None)
+    with open(scene.path("rust.log"), "w+", encoding="utf-8") as log:
+        rust = subprocess.Popen([RUST, "ractor-cookie", "0", a.address()], cwd=scene.dir, stdout=log, stderr=log)
+        scene.cleanups.append(lambda: (rust.kill(), rust.wait()))
+        until("Rust has called the calculator", lambda: log.seek(0) == 0 and "10 + 5 is 15" in log.read())
+
+
+def the_example_auction(scene):
+    config = scene.write("a.conf", f"[security]\ncookie_file = {scene.make_cookie()}\n[gateway]\nport = any\n"
+                         "public = send room/* method=Look, send purse/*\n")
+    a = scene.node("a", "--isolate", "--kv-directory", "store", "--kv-bootstrap", "--load",
+                   os.path.join(scene.build, "examples/auction/auction_plugin.so"), config=config)
+    until("the room is open", lambda: post(a, "/call/room/main/Look", "{}")[0] == 200)
+    lot = post(a, "/call/room/main/Look", "{}")[1].get("lot", 0)
+    equal(post(a, "/call/purse/alice/Bid", json.dumps({"room": "main", "lot": lot, "coins": 5}))[0], 200)
+    until("the room has the bid", lambda: "alice" in str(post(a, "/call/room/main/Look", "{}")[1]))
+
+
+@functools.cache
+def table_of(folder, name):
+    sys.path.append(os.path.join(ROOT, "tests", folder))
+    spec = importlib.util.spec_from_file_location(f"{folder}_{name}", os.path.join(ROOT, "tests", folder, name + ".py"))
+    module = importlib.util.module_from_spec(spec)
+    spec.loader.exec_module(module)
+    return dict(module.TABLE)
+
+
+def again(folder, file, name):
+    def play(scene):
+        if folder == "erlang" and shutil.which("erl") is None:
+            raise Skipped("erl is not installed")
+        start = scene.node
+        scene.node = lambda node, *args, **more: start(node, "--isolate", *args, **more)
+        table_of(folder, file)[name](scene)
+    return f"isolated-{folder}-{name}", play
+
+
+CHAT = ["talk"]
+ERLANG = ["calls_from_erl", "erl_watches_actors", "actors_watch_erl", "groups_are_one"]
+if os.environ.get("HT_ISOLATE_ALL"):
+    CHAT += ["guilds", "private", "second-login", "passwords", "strangers", "rates", "operator", "node-dies"]
+    ERLANG += ["calls_from_c", "terms_come_back_the_same", "large_messages_and_order", "erpc_in_both_directions",
+               "calls_that_pass_a_third_node", "the_command_line", "erl_is_started_again", "a_hidden_node_has_groups",
+               "rules_confine_erl", "entities", "hostile_addresses_and_signals"]
+
+TABLE = [(fn.__name__, fn) for fn in (
+    the_command_line_sees_ordinary_actors, a_web_client_calls_and_is_refused, the_store_from_a_subprocess,
+    a_flood_between_subprocesses_of_two_nodes, numbered_casts_from_a_subprocess_across_upgrades,
+    a_node_of_an_earlier_release_calls, a_ractor_node_calls, the_example_elixir, the_example_auction)]
+TABLE += [again("chat", "scenes", name) for name in CHAT] + [again("erlang", "run", name) for name in ERLANG]
