@@ -62,6 +62,10 @@ static void in_turn(ht_actor *self, void *arg)
     case CHECK:
         storage->check(own, self, shard.type, on_done, arg);
         break;
+    case LIST:
+        storage->list(own, self, shard.type, record.id, (uint32_t)record.number,
+                      on_done, arg);
+        break;
     }
 }
 
@@ -486,6 +490,41 @@ static void test_a_check_names_the_same_identity_each_time(void **state)
     free_records(&second);
 }
 
+/* expected has the ids, each followed by a space. */
+static void check_list(const char *after, uint32_t limit, const char *expected)
+{
+    struct request list = {.kind = LIST,
+                           .shard = {.type = TYPE},
+                           .record = {.id = after, .number = limit}};
+    char ids[256] = "";
+
+    CHECK_OK(run(&list));
+    for (size_t i = 0; i < list.count; i++) {
+        (void)snprintf(ids + strlen(ids), sizeof(ids) - strlen(ids), "%s ",
+                       list.records[i].id);
+    }
+    assert_string_equal(ids, expected);
+    free_records(&list);
+}
+
+/* The ids begin with the greatest character, so they follow those of the other
+ * tests. */
+#define LAST "\xf4\x8f\xbf\xbd"
+
+static void test_ids_are_listed_in_the_order_of_their_bytes(void **state)
+{
+    ht_entity_shard one = new_shard(), two = new_shard();
+
+    (void)state;
+    check_write(write_of(one, LAST "b", 1, "x"), HT_OK);
+    check_write(write_of(two, LAST "\xc3\xa4", 1, "x"), HT_OK);
+    check_write(write_of(two, LAST "a", 1, "x"), HT_OK);
+    check_write(write_of(one, LAST "Z", 1, ""), HT_OK);
+    check_list(LAST, 2, LAST "Z " LAST "a ");
+    check_list(LAST "a", 3, LAST "b " LAST "\xc3\xa4 ");
+    check_list(LAST "\xc3\xa4", HT_ENTITY_LIST_MAX, "");
+}
+
 void contract_begin(void)
 {
     static const ht_behavior idle = {0};
@@ -514,9 +553,15 @@ int contract_run(const char *name)
     const struct CMUnitTest with_check[] = {
         cmocka_unit_test(test_a_check_names_the_same_identity_each_time),
     };
+    const struct CMUnitTest with_list[] = {
+        cmocka_unit_test(test_ids_are_listed_in_the_order_of_their_bytes),
+    };
 
     contract_begin();
     return cmocka_run_group_tests_name(name, tests, NULL, NULL) +
+           (subject.storage->list != NULL
+                ? cmocka_run_group_tests_name(name, with_list, NULL, NULL)
+                : 0) +
            (subject.storage->check != NULL
                 ? cmocka_run_group_tests_name(name, with_check, NULL, NULL)
                 : 0) +

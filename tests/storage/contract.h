@@ -32,7 +32,7 @@ int contract_run(const char *name);
 void contract_begin(void);
 
 struct request {
-    enum { OPEN, READ, WRITE, APPEND, DUE, CHECK } kind;
+    enum { OPEN, READ, WRITE, APPEND, DUE, CHECK, LIST } kind;
     ht_entity_shard shard;
     ht_entity_record record; /* READ: its id; DUE: its due_ms */
 

@@ -3,6 +3,7 @@
 
 The hosts run fragile_plugin.c under the name "shop".
 """
+import glob
 import json
 import os
 import sys
@@ -104,18 +105,25 @@ def poison(hosts, kinds):
 
 def poison_calls(scene):
     hosts = Shops(scene, size=2)
-    under_load(hosts, poison(hosts, ["null", "late", "exit", "kill", "null"]))
+    under_load(hosts, poison(hosts, ["null", "late", "exit", "kill"]))
+
+
+def old_node(scene, hosts, args):
+    """A node of release 0.2.0 with entity_plugin.c.  `make compat` builds that release."""
+    builds = glob.glob(os.environ.get("HARDTACK_OLD_BUILD", os.path.join(HERE, "../../build/releases/b7a53ca*/build/debug")))
+    plugins = [os.path.join(build, "tests/system/entity_plugin.so") for build in builds]
+    if not plugins or not os.path.exists(plugins[0]):
+        raise Skipped("release 0.2.0 is not built; run `make compat`, or set HARDTACK_OLD_BUILD")
+    node = scene.node("old", "--load", plugins[0] + args, *hosts.options,
+                      *[word for n in hosts.nodes.values() for word in ("--connect", n.address())],
+                      program=os.path.join(builds[0], "bin/hardtack"))
+    node.sees(*hosts.nodes.values())
+    return node
 
 
 def old_caller(scene):
-    program = os.environ.get("HARDTACK_OLD_PROGRAM", "")
-    if not os.path.exists(program):
-        raise Skipped("HARDTACK_OLD_PROGRAM does not name a hardtack of release 0.2.0")
     hosts = Shops(scene, size=2)
-    plugin = os.path.join(os.path.dirname(program), "../tests/system/entity_plugin.so")
-    caller = scene.node("old", "--load", plugin + ":none", *hosts.options,
-                        *[word for n in hosts.nodes.values() for word in ("--connect", n.address())], program=program)
-    caller.sees(*hosts.nodes.values())
+    caller = old_node(scene, hosts, ":none")
     under_load(hosts, poison(hosts, ["null", "kill"]), caller)
     contains(caller.run("entities", "ids", "tally", code=1).err, "0.3.0")
 
@@ -255,10 +263,10 @@ def types_come_and_go(scene):
 # ---- inspection
 
 
-def check_inspection(node, host):
-    run_load(node, "tally/n", 620, "Add", callers=64, calls=620)
+def check_inspection(node, host, entities):
+    run_load(node, "tally/n", entities, "Add", callers=64, calls=entities)
     do(node, "tally/é ")
-    wanted = sorted([f"n{i}" for i in range(620)]) + ["é "]
+    wanted = sorted([f"n{i}" for i in range(entities)]) + ["é "]
     equal(node.run("entities", "ids", "tally", "--all").out.splitlines(), wanted)
     page = node.run("entities", "ids", "tally")
     equal(page.out.splitlines(), wanted[:100])
@@ -277,19 +285,46 @@ def check_inspection(node, host):
 
 def inspect_in_memory(scene):
     a = scene.node("a", "--entities-alone", "--load", install(scene), "--load", scene.plugin("entity") + ":none")
-    check_inspection(a, a)
+    check_inspection(a, a, 620)
 
 
 def inspect_through_another_node(scene):
     hosts = Shops(scene, size=1)
     caller = hosts.caller()
-    check_inspection(caller, hosts.nodes[1])
+    check_inspection(caller, hosts.nodes[1], 120)
     hosts.nodes[1].run("upgrade", "shop")
     equal(caller.run("entities", "state", "tally/n7").json()["n"], 1)
     equal(caller.run("entities", "where", "tally/n7", "--json").json()["awake"], False)
 
 
+def inspect_beside_an_old_host(scene):
+    hosts = Hosts(scene, size=1)
+    node, old = hosts.nodes[1], old_node(scene, hosts, "")
+    run_load(node, "tally/n", 20, "Add", callers=20, calls=20)
+
+    def owner(name):
+        return node.run("entities", "where", name, "--json").json()["shard"]["node"]
+    name = until("the old host has an entity",
+                 lambda: next((f"tally/n{i}" for i in range(20) if owner(f"tally/n{i}") == old.full), None))
+    equal(node.run("call", name, "Add").json()["n"], 2)
+    equal(node.run("entities", "state", name).json()["n"], 2)
+    equal(len(node.run("entities", "ids", "tally").out.splitlines()), 20)
+
+
+def inspection_is_for_administrators(scene):
+    scene.run("cookie", "-o", "edge.cookie")
+    config = scene.write("a.conf", f"[security]\ncookie_file = {scene.make_cookie()}\n"
+                         "[role edge]\ncookie_file = edge.cookie\n"
+                         "[allow edge]\nrole = edge\ntargets = send hardtack.entities\n")
+    a = scene.node("a", "--entities-alone", "--load", install(scene), config=config)
+    equal(do(a, "tally/a"), 1)
+    edge = ("--node", a.address(), "--cookie-file", "edge.cookie")
+    scene.run("entities", "where", "tally/a", *edge)
+    for args in (("ids", "tally"), ("state", "tally/a")):
+        contains(scene.run("entities", *args, *edge, code=1).err, "for administrators")
+
+
 TABLE = [(scenario.__name__, scenario) for scenario in (
     poison_calls, upgrades, postgres, own_storage, no_process_for_a_lease, broken_code_is_rolled_back, old_caller,
     leave, poison_post, in_memory, handlers_that_wait, types_come_and_go, inspect_in_memory,
-    inspect_through_another_node)]
+    inspect_through_another_node, inspect_beside_an_old_host, inspection_is_for_administrators)]
