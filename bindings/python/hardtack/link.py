@@ -47,6 +47,32 @@ class Call:
         self.cancelled = False
 
 
+class Answer(asyncio.Future[Result]):
+    """The result of a request, which exactly one task awaits.
+
+    An ordinary future resumes its task in the next round of the loop, which costs a system call and more time than all
+    the rest that the package does for a call.  This one resumes it at once.
+    """
+
+    _waiter: tuple[Callable[[Any], object], contextvars.Context] | None = None
+
+    def add_done_callback(self, fn: Callable[[Any], object], /, *, context: contextvars.Context | None = None) -> None:
+        self._waiter = fn, contextvars.copy_context() if context is None else context
+
+    def cancel(self, msg: Any = None) -> bool:
+        cancelled = super().cancel(msg)
+        if cancelled and self._waiter is not None:
+            self.get_loop().call_soon(self._waiter[0], self, context=self._waiter[1])
+        return cancelled
+
+    def deliver(self, result: Result) -> None:
+        """No task may be running."""
+        if not self.done():
+            self.set_result(result)
+            if self._waiter is not None:
+                self._waiter[1].run(self._waiter[0], self)
+
+
 # The message that the running code handles.  Tasks that a handler starts inherit it.
 current: contextvars.ContextVar[Call | None] = contextvars.ContextVar("hardtack_call", default=None)
 
@@ -111,7 +137,7 @@ class Link:
         self.tracebacks: collections.OrderedDict[str, str] = collections.OrderedDict()  # by reason
         self.failures = itertools.count(1)
         self.stopped = asyncio.Event()
-        self._futures: dict[int, asyncio.Future[Result]] = {}
+        self._futures: dict[int, Answer] = {}
         self._tokens = itertools.count(1)
         self._events: collections.deque[_native._Event] = collections.deque()
         # Handlers must not see the context variables of whoever has opened the node.
@@ -130,8 +156,8 @@ class Link:
                 kind, pid, id, code, data, left_ms, trace = events.popleft()
                 if kind == REPLY:
                     future = self._futures.pop(id, None)
-                    if future is not None and not future.done():
-                        future.set_result((code, data))
+                    if future is not None:
+                        future.deliver((code, data))
                 elif kind == MESSAGE:
                     self.runners[pid].receive(id, code, data, left_ms, trace)
                 else:
@@ -152,11 +178,9 @@ class Link:
         elif kind == _native.STOPPED:
             self.loop.remove_reader(self._bell)
             _native.join(self.bridge)
-            for future in self._futures.values():
-                if not future.done():
-                    future.set_result(CLOSED)
-            self._futures.clear()
             self.stopped.set()
+            while self._futures:
+                self._futures.popitem()[1].deliver(CLOSED)
 
     def start_task(self, coroutine: Any, context: contextvars.Context | None = None) -> asyncio.Task[Any]:
         """The coroutine must remove its task from `tasks`, which is cheaper than a callback."""
@@ -173,10 +197,10 @@ class Link:
                 _native.members(self.bridge, "")  # fails first if the node is closed, or belongs to a parent process
                 raise RuntimeError("the node was opened in another event loop; threads can use hardtack.blocking.Node")
 
-    def expect(self) -> tuple[int, asyncio.Future[Result]]:
+    def expect(self) -> tuple[int, Answer]:
         """Returns a new token, and the future that its event REPLY will complete."""
         token = next(self._tokens)
-        future = self._futures[token] = self.loop.create_future()
+        future = self._futures[token] = Answer(loop=self.loop)
         return token, future
 
     def forget(self, token: int) -> None:
@@ -208,8 +232,7 @@ class Link:
             _native.ask(self.bridge, to, name, request, reply, data, ms, trace, verb, pid, token, stream)
         except _native.Failure as failure:
             return failure.args[0], failure.args[1]
-        future: asyncio.Future[Result] = self.loop.create_future()
-        self._futures[token] = future
+        future = self._futures[token] = Answer(loop=self.loop)
         try:
             return await future
         except BaseException:

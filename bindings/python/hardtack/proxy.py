@@ -45,7 +45,9 @@ async def _traceback(link: Link, node: str, reason: str) -> str:
     with translated():
         refs = [Ref(*row) for row in _native.members(link.bridge, traceback_group(node))]
     keepers: list[str | Ref] = [*refs, f"{node}:{TRACEBACK_ACTOR}"]
-    answers = await asyncio.gather(*(link.ask(CALL, link.destination(k), method, request, TRACEBACK_MS) for k in keepers))
+    answers = await asyncio.gather(
+        *(link.ask(CALL, link.destination(k), method, request, TRACEBACK_MS) for k in keepers)
+    )
     return max((method.decode_reply(data) for code, data in answers if not code), default="")
 
 
@@ -167,7 +169,9 @@ class Method:
         target = self._target
         if target.group is not None:
             return await asyncio.gather(*(m(*args, **fields) for m in self._of_members()), return_exceptions=True)
-        method = await self._find()
+        method = self._type
+        if method is None or target.link.hosted or (target.fixed is None and target.locate() != self._key):
+            method = await self._find()
         if method.is_cast:
             return await self.cast(*args, **fields)
         if method.is_stream:
