@@ -29,6 +29,7 @@
 
 #include "base/bytes.h"
 #include "base/table.h"
+#include "cluster/route/flow.h"
 #include "cluster/route/route.h"
 
 #define FULL_MAX 65536u /* actors of one peer */
@@ -203,6 +204,24 @@ unsigned hti_flow_full_actors(struct hti_link *link)
     count = HASH_COUNT(link->full);
     pthread_mutex_unlock(&link->gate);
     return count;
+}
+
+bool hti_flow_has_aside(struct hti_cluster *cluster)
+{
+    struct hti_link *link;
+    bool has = false;
+
+    if (cluster == NULL) {
+        return false;
+    }
+    pthread_mutex_lock(&cluster->lock);
+    TAILQ_FOREACH (link, &cluster->links, entry) {
+        pthread_mutex_lock(&link->gate);
+        has |= link->aside_bytes != 0 || atomic_load(&link->returning);
+        pthread_mutex_unlock(&link->gate);
+    }
+    pthread_mutex_unlock(&cluster->lock);
+    return has;
 }
 
 static void answer_call(struct hti_link *link, const struct hti_wire_call *call)
@@ -400,6 +419,7 @@ static void go_on(struct hti_link *link, uint64_t pid)
     }
     HASH_DEL(link->full, full);
     is_last = link->full == NULL;
+    atomic_store(&link->returning, true);
     newest = take_aside(link, full);
     pthread_mutex_unlock(&link->gate);
     if (is_last) {
@@ -409,6 +429,7 @@ static void go_on(struct hti_link *link, uint64_t pid)
     hti_outbox_enter(link->outbox);
     put_back(link, newest);
     hti_outbox_leave(link->outbox);
+    atomic_store(&link->returning, false);
     free(full);
     hti_rt_writable(link->cluster->node, (ht_ref){link->handle, pid});
 }

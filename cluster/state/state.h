@@ -267,8 +267,9 @@ struct hti_link {
     pthread_mutex_t gate;
     ht_err close_why;                /* the reason for closing it */
     struct hti_announced *announced; /* a ractor node's actors */
-    struct hti_full *full; /* the peer's actors whose mailboxes are full */
-    uint64_t aside_bytes;  /* of frames that wait for them */
+    struct hti_full *full;  /* the peer's actors whose mailboxes are full */
+    uint64_t aside_bytes;   /* of frames that wait for them */
+    _Atomic bool returning; /* such frames are on their way to the outbox */
 
     /* Under the cluster's lock. */
     TAILQ_ENTRY(hti_link) entry;      /* cluster->links */
