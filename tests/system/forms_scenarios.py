@@ -170,6 +170,18 @@ def a_silent_node(scene, b):
     return name
 
 
+def from_a_subprocess(scene):
+    node = gateway(scene, "h", "public = forms, subscribe group:news\n"
+                               f"[subprocess forms]\nplugin = {scene.path('forms.so')}\n")
+    until("the subprocess is described", lambda: "/call/forms/Publish" in request(node, "/openapi.json")[1], pause=0.2)
+    subscriber = WebSocket(node.gateway, "/ws?json=canonical")
+    equal(subscriber.ask(type="subscribe", to="group:news", msg_id="s")["type"], "ok")
+    equal(request(node, "/call/forms/Publish?timeout_ms=30000", body='{"data": "CAc="}')[0], 200)
+    equal(subscriber.get()["payload"], {"anInt32": 7})
+    subscriber.close()
+    node.stop()
+
+
 def forms_against_protobuf_and_a_validator(scene):
     python = python_with_protobuf()
     run(scene, str(TOP / "scripts/python-tools"))
@@ -182,6 +194,7 @@ def forms_against_protobuf_and_a_validator(scene):
         os.environ.get("JSON_COUNT", "100"), scene.program, a.socket)
     a_watch_after_a_resume(scene, a)
     names += [two_versions_of_a_type(scene, b), a_silent_node(scene, b)]
+    from_a_subprocess(scene)
     run(scene, str(TOP / "build/python-tools/bin/python"), SOURCES + "/openapi.py", "calls.json", *names)
     a.stop()
     b.stop()
