@@ -72,8 +72,9 @@ async def caller(address: str, actor: str) -> None:
 
 async def await_casts(address: str, count: str) -> None:
     async with hardtack.Node(**NODE, peers=[address]) as node:
-        while await node.actor("adder", Adder, timeout=60, tries=100).count() < int(count):
-            await asyncio.sleep(0.05)
+        async with asyncio.timeout(30):
+            while await node.actor("adder", Adder, timeout=30, tries=100).count() < int(count):
+                await asyncio.sleep(0.05)
 
 
 async def grpc_server() -> None:

@@ -440,6 +440,21 @@ class Ends(Pair):
         self.assertEqual((await call, probe.seen), (-1, list(range(-1, 200))))
         self.assertIn((await down).kind, ("shutdown", "noconnection"))
 
+    async def test_a_drain_sends_the_casts_that_wait_for_a_full_mailbox(self):
+        class Sink(Probe):
+            @hardtack.cast
+            async def take(self, data: bytes) -> None:
+                await self.note(0)
+
+        node, sink = await self.node(peers=[address(self.server)]), Sink()
+        proxy = node.actor(self.server.spawn(sink, mailbox=10), Sink, timeout=0.001)
+        results = await asyncio.gather(*(proxy.take.cast(bytes(4000)) for _ in range(1500)), return_exceptions=True)
+        closing = asyncio.create_task(node.close())
+        await asyncio.wait([closing], timeout=0.2)  # Without the wait for these casts, it would end meanwhile.
+        sink.gate.set()
+        await closing
+        await until(lambda: len(sink.seen) == results.count(None))
+
 
 class Nodes(Case):
     async def test_the_log_goes_to_logging(self):
