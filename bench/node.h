@@ -11,7 +11,7 @@
 #include "bench/measure.h"
 
 static ht_encryption encryption = HT_ENCRYPT_NONE;
-static bool transitive;
+static bool transitive, no_shared_memory;
 static uint32_t spin_us = HT_INFINITE;
 static unsigned schedulers = 1; /* of a server and its client; 0: the default */
 static char unix_socket[64];    /* the server's address; "": it uses TCP */
@@ -38,6 +38,7 @@ static inline ht_node *start(const char *name, int port, unsigned threads)
                         .threads = threads,
                         .spin_us = spin_us,
                         .transitive = transitive,
+                        .no_shared_memory = no_shared_memory,
                         .pending_max = 4096,
                         .pending_per_address_max = 4096};
 
@@ -116,7 +117,8 @@ static inline void server_stop(const struct server *server)
 
 static inline bool set_encryption(const char *name)
 {
-    if (strcmp(name, "unix") == 0) {
+    no_shared_memory = strcmp(name, "socket") == 0;
+    if (no_shared_memory || strcmp(name, "unix") == 0) {
         snprintf(unix_socket, sizeof(unix_socket),
                  "unix:/tmp/hardtack-bench-%ld", (long)getpid());
         return true;

@@ -100,6 +100,12 @@ static const ht_setting node[] = {
          "The longest that an idle thread polls before it sleeps.  It "
          "polls only while its pauses are mostly well below this time.  More "
          "reduces latency and uses more CPU."},
+    {.name = "no_shared_memory",
+     NODE(BOOL, no_shared_memory),
+     .help =
+         "Always send through the socket to subprocesses and to nodes on "
+         "Unix sockets.  Otherwise two processes of one user exchange their "
+         "messages through shared memory, 2 MiB for each link."},
     {.name = "admin_socket",
      PROGRAM(TEXT, admin_socket),
      .value = "PATH | none",

@@ -28,6 +28,8 @@
 /* While the loop spins, most checks read only the hot descriptors.  One in this
  * many yields the core and checks all descriptors. */
 #define LOOKS_INTERVAL 16
+/* A look into shared memory is so cheap that one check has this many. */
+#define MEMORY_LOOKS 32
 /* The most tasks from other threads that one round runs. */
 #define TASKS_MAX 1024
 
@@ -179,12 +181,67 @@ static void io_forget_hot(const struct hti_io *io)
     }
 }
 
+void hti_io_poll(struct hti_io *io,
+                 bool (*has_input)(struct hti_io *io, bool sleeps))
+{
+    if (!io->is_polled) {
+        io_forget_hot(io);
+        io->has_input = has_input;
+        io->is_polled = true;
+        TAILQ_INSERT_TAIL(&io->loop->polled, io, polled_entry);
+        io->loop->polled_count++;
+        (void)has_input(io, false); /* the sender need not wake this loop */
+    }
+}
+
+static void io_end_polling(struct hti_io *io)
+{
+    if (io->is_polled) {
+        io->is_polled = false;
+        TAILQ_REMOVE(&io->loop->polled, io, polled_entry);
+        io->loop->polled_count--;
+    }
+}
+
+/* Handles the input that has arrived in memory.  The list is rotated, because
+ * ready() may remove any entry. */
+static void poll_memory(struct hti_loop *loop)
+{
+    struct hti_io *io;
+
+    for (unsigned n = loop->polled_count;
+         n > 0 && (io = TAILQ_FIRST(&loop->polled)) != NULL; n--) {
+        TAILQ_REMOVE(&loop->polled, io, polled_entry);
+        TAILQ_INSERT_TAIL(&loop->polled, io, polled_entry);
+        if ((io->events & HT_READ) != 0 && io->has_input(io, false)) {
+            loop->activity++;
+            io->ready(io, HT_READ | HTI_IO_POLLED);
+        }
+    }
+}
+
+/* Asks for a wake for all further input in memory.  Returns false if there is
+ * input already. */
+static bool leave_memory(struct hti_loop *loop)
+{
+    struct hti_io *io;
+
+    while ((io = TAILQ_FIRST(&loop->polled)) != NULL) {
+        if (io->has_input(io, true) && (io->events & HT_READ) != 0) {
+            return false;
+        }
+        io_end_polling(io);
+    }
+    return true;
+}
+
 void hti_io_fini(struct hti_io *io)
 {
     if (io->loop == NULL) {
         return;
     }
     io_forget_hot(io);
+    io_end_polling(io);
     (void)io_set(io, 0, 0);
     io->loop = NULL;
 }
@@ -327,6 +384,7 @@ static uint64_t ms_to_ns(uint64_t ms)
  * readable would keep it there for ever. */
 static void poll_descriptors(struct hti_loop *loop)
 {
+    poll_memory(loop);
     event_base_loop(loop->base, EVLOOP_ONCE | EVLOOP_NONBLOCK);
 }
 
@@ -407,7 +465,7 @@ static bool try_sleep(struct hti_loop *loop)
 
     /* A half-finished push does not count as empty, and the wake for it may
      * have been handled already. */
-    if (!hti_mpsc_is_empty(&loop->inbox)) {
+    if (!hti_mpsc_is_empty(&loop->inbox) || !leave_memory(loop)) {
         return false;
     }
     return atomic_compare_exchange_strong_explicit(
@@ -446,8 +504,15 @@ static void loop_look(struct hti_loop *loop)
 {
     if (++loop->looks % LOOKS_INTERVAL == 0) {
         sched_yield();
-    } else if (loop->hot[0] != NULL) {
-        try_hot(loop);
+    } else if (loop->hot[0] != NULL || loop->polled_count > 0) {
+        for (unsigned i = 0;
+             i < MEMORY_LOOKS && loop->activity == 0 && loop->polled_count > 0;
+             i++) {
+            poll_memory(loop);
+        }
+        if (loop->activity == 0) {
+            try_hot(loop);
+        }
         return;
     }
     poll_descriptors(loop);
@@ -660,6 +725,7 @@ ht_err hti_loop_init(struct hti_loop *loop,
     loop->armed_ns = UINT64_MAX;
     loop->wake_fd = loop->timer_fd = loop->outer_fd = -1;
     TAILQ_INIT(&loop->works);
+    TAILQ_INIT(&loop->polled);
     hti_mpsc_init(&loop->inbox);
     atomic_init(&loop->state, single_threaded ? STATE_SLEEPING : STATE_RUNNING);
 

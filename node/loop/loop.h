@@ -66,7 +66,14 @@ struct hti_io {
     int fd;
     int events; /* HT_READ and HT_WRITE; 0: not watched */
     void (*ready)(struct hti_io *io, int events);
+    /* These are for input that arrives in memory; see hti_io_poll(). */
+    bool (*has_input)(struct hti_io *io, bool sleeps);
+    bool is_polled;
+    TAILQ_ENTRY(hti_io) polled_entry;
 };
+
+/* ready() gets this bit with HT_READ if the descriptor was not asked. */
+#define HTI_IO_POLLED 0x100
 
 /* A function to run on the loop, posted from any thread.  Do not change or free
  * it before it has run. */
@@ -121,7 +128,9 @@ struct hti_loop {
     bool slept;   /* now_ms is from before the sleep */
     unsigned activity; /* descriptors, tasks and work handled in this round */
     struct hti_io *hot[HTI_LOOP_HOT]; /* the latest ones with data, or NULL */
-    unsigned looks;                   /* checks while polling */
+    TAILQ_HEAD(, hti_io) polled;      /* see hti_io_poll() */
+    unsigned polled_count;
+    unsigned looks; /* checks while polling */
     struct hti_works works;
     unsigned works_count;
     struct hti_timers timers;
@@ -175,6 +184,12 @@ HT_MUSTUSE ht_err hti_io_set(struct hti_io *io, int events);
 /* Something was read, and more is likely to come soon.  From now on ready() may
  * be called when there is nothing to read. */
 void hti_io_expect_more(struct hti_io *io);
+/* This is for input that arrives in shared memory, while the descriptor only
+ * wakes the loop.  Until the loop next sleeps, it asks has_input() whenever it
+ * checks its descriptors.  Before it sleeps, it asks a last time with `sleeps`
+ * set, and further input must then make the descriptor readable. */
+void hti_io_poll(struct hti_io *io,
+                 bool (*has_input)(struct hti_io *io, bool sleeps));
 /* Does nothing if zeroed.  May be called inside ready(). */
 void hti_io_fini(struct hti_io *io);
 

@@ -147,6 +147,7 @@ static void conn_free(struct hti_conn *conn)
     struct hti_server *server = conn->server;
 
     hti_stream_fini(&conn->left);
+    hti_shared_socket_free(conn->shared);
     hti_tls_conn_free(conn->tls);
     free(conn->server_name);
     free(conn->host);
@@ -364,6 +365,9 @@ void hti_conn_opened(struct hti_conn *conn)
     }
     if (hti_link_conn_is_open(conn->link_conn)) {
         conn->was_open = true;
+        if (conn->shared != NULL) {
+            hti_shared_socket_offer(conn->shared);
+        }
         hti_unauthenticated_remove(&conn->server->unauthenticated,
                                    &conn->unauthenticated);
     } else {
@@ -401,8 +405,28 @@ void hti_conn_make_link(struct hti_conn *conn, enum hti_session_mode mode)
         hti_conn_close(conn, err, ht_strerror(err));
         return;
     }
+    /* The visits of the command line are too short to gain from it. */
+    if (conn->is_unix && mode != HTI_MODE_PEERCRED && !conn->erlang &&
+        !conn->server->settings->c.no_shared_memory) {
+        conn->shared = hti_shared_socket_new(conn->fd, !conn->initiator);
+    }
     conn->state = HTI_CONN_LINKED;
     tick(conn);
+}
+
+static bool ring_has_input(struct hti_io *io, bool sleeps)
+{
+    const struct hti_conn *conn = HTI_CONTAINER(io, struct hti_conn, io);
+
+    return hti_shared_socket_poll(conn->shared, sleeps);
+}
+
+/* After a read or a write, more input is likely to come soon. */
+static void poll_ring(struct hti_conn *conn)
+{
+    if (conn->state == HTI_CONN_LINKED && hti_conn_reads_ring(conn)) {
+        hti_io_poll(&conn->io, ring_has_input);
+    }
 }
 
 /* ---- on the loop -------------------------------------------------------- */
@@ -428,12 +452,20 @@ static void on_work(struct hti_work *work)
     }
     conn->trickles = 0;
     conn->gathers = false;
+    conn->waits_for_ring = false;
+    poll_ring(conn);
     interest = hti_link_conn_may_read(conn->link_conn) ? HT_READ : 0;
     switch (conn->hung_up ? HTI_FLUSH_DONE : hti_conn_flush(conn)) {
     case HTI_FLUSH_DONE:
         break;
     case HTI_FLUSH_BLOCKED:
-        interest |= HT_WRITE;
+        conn->waits_for_ring =
+            conn->shared != NULL && hti_shared_socket_writes_ring(conn->shared);
+        if (!conn->waits_for_ring) {
+            interest |= HT_WRITE;
+        } else if (hti_shared_socket_await_room(conn->shared)) {
+            hti_loop_defer(conn->loop, &conn->work);
+        }
         break;
     case HTI_FLUSH_MORE:
         hti_loop_defer(conn->loop, &conn->work);
@@ -455,6 +487,7 @@ static void read_link(struct hti_conn *conn)
     if (!conn->gathers && hti_link_conn_may_read(conn->link_conn)) {
         hti_conn_read(conn);
     }
+    poll_ring(conn);
     if (conn->state == HTI_CONN_LINKED &&
         !hti_link_conn_may_read(conn->link_conn)) {
         hti_loop_defer(conn->loop, &conn->work); /* stops watching */
@@ -478,10 +511,11 @@ static void on_ready(struct hti_io *io, int events)
         }
         break;
     case HTI_CONN_LINKED:
-        if (events & HT_WRITE) {
+        if ((events & HT_WRITE) != 0 || conn->waits_for_ring) {
             hti_loop_defer(conn->loop, &conn->work);
         }
         if (events & HT_READ) {
+            conn->is_polled = (events & HTI_IO_POLLED) != 0;
             read_link(conn);
         }
         break;

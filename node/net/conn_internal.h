@@ -7,6 +7,7 @@
 
 #include "base/stream.h"
 #include "node/net/conn.h"
+#include "node/os/shared_socket.h"
 
 enum hti_conn_state {
     HTI_CONN_NEW,    /* not yet on its loop */
@@ -43,6 +44,9 @@ struct hti_conn {
     /* the loop of its link, if it must move there; otherwise NULL */
     struct hti_loop *move_to;
     int fd;
+    struct hti_shared_socket *shared; /* NULL: the socket is used directly */
+    bool is_polled; /* this read does not follow a report of the descriptor */
+    bool waits_for_ring; /* the last write has found the ring full */
     struct hti_link_conn *link_conn;
     bool was_open, close_asked, awake;
     uint64_t trickle_ms;
@@ -83,6 +87,11 @@ void hti_conn_make_link(struct hti_conn *conn, enum hti_session_mode mode);
  * socket, what it sent before is still read, and the connection ends after
  * that.  For any other cause, the connection is closed at once. */
 void hti_conn_write_failed(struct hti_conn *conn);
+
+static inline bool hti_conn_reads_ring(const struct hti_conn *conn)
+{
+    return conn->shared != NULL && hti_shared_socket_reads_ring(conn->shared);
+}
 
 /* conn_begin.c */
 /* Call it in the state SNIFF, when the socket is readable. */

@@ -27,6 +27,19 @@ static bool still_on(struct hti_conn *conn)
     return conn->state == HTI_CONN_LINKED && !conn->close_asked;
 }
 
+static ssize_t receive(struct hti_conn *conn, struct iovec *iov, unsigned count)
+{
+    if (conn->shared != NULL) {
+        bool is_readable = !conn->is_polled;
+
+        conn->is_polled = true;
+        return hti_shared_socket_read(conn->shared, iov, count, is_readable);
+    }
+    /* Usually there is one chunk, for which recv() is cheaper. */
+    return count == 1 ? recv(conn->fd, iov->iov_base, iov->iov_len, 0)
+                      : readv(conn->fd, iov, (int)count);
+}
+
 static void stream_ended(struct hti_conn *conn, ssize_t n)
 {
     if (n == 0) {
@@ -44,6 +57,9 @@ static void expect_more(struct hti_conn *conn, ssize_t got)
 {
     struct hti_loop *loop = conn->loop;
 
+    if (hti_conn_reads_ring(conn)) {
+        return; /* the loop polls the ring instead */
+    }
     hti_io_expect_more(&conn->io);
     if (!conn->erlang || !conn->was_open || got > TRICKLE_BYTES) {
         return;
@@ -72,12 +88,12 @@ static void read_plain(struct hti_conn *conn)
         size_t got, direct;
         ssize_t n;
 
-        if (target > 0) {
-            n = readv(conn->fd, iov, 2);
-        } else {
+        /* A further read from a ring costs little, and lets the rest of a large
+         * frame go directly to its place. */
+        if (target == 0 && !hti_conn_reads_ring(conn)) {
             iov[1].iov_len = HTI_LOOP_READ_BYTES;
-            n = recv(conn->fd, loop->read_buf, HTI_LOOP_READ_BYTES, 0);
         }
+        n = target > 0 ? receive(conn, iov, 2) : receive(conn, &iov[1], 1);
         if (n <= 0) {
             stream_ended(conn, n);
             return;
@@ -168,7 +184,8 @@ static void read_tls(struct hti_conn *conn)
         return;
     }
     for (size_t total = 0; total < hti_conn_share(conn, HTI_CONN_READ_MAX);) {
-        ssize_t n = recv(conn->fd, loop->read_buf, HTI_LOOP_BATCH_BYTES, 0);
+        ssize_t n = receive(
+            conn, &(struct iovec){loop->read_buf, HTI_LOOP_BATCH_BYTES}, 1);
 
         if (n <= 0) {
             stream_ended(conn, n);

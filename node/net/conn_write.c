@@ -20,6 +20,14 @@
 /* The most chunks of memory that are written at once. */
 #define IOVECS_MAX 64
 
+static ssize_t
+send_bytes(const struct hti_conn *conn, struct iovec *iov, unsigned count)
+{
+    return conn->shared != NULL
+               ? hti_shared_socket_write(conn->shared, iov, count)
+               : hti_send(conn->fd, iov, count);
+}
+
 /* ---- plain -------------------------------------------------------------- */
 
 static size_t total_of(const struct iovec *iov, unsigned count)
@@ -58,7 +66,7 @@ static enum hti_flush flush_plain(struct hti_conn *conn)
             return count == 0 ? HTI_FLUSH_DONE : HTI_FLUSH_FAILED;
         }
         len = total_of(iov, (unsigned)count);
-        n = hti_send(conn->fd, iov, (unsigned)count);
+        n = send_bytes(conn, iov, (unsigned)count);
         if (n < 0) {
             return errno == EAGAIN ? HTI_FLUSH_BLOCKED : HTI_FLUSH_FAILED;
         }
@@ -83,7 +91,7 @@ static enum hti_flush send_left(struct hti_conn *conn)
     struct hti_stream *left = &conn->left;
     struct iovec iov[IOVECS_MAX];
     unsigned count = hti_stream_peek(left, iov, IOVECS_MAX);
-    ssize_t n = count > 0 ? hti_send(conn->fd, iov, count) : 0;
+    ssize_t n = count > 0 ? send_bytes(conn, iov, count) : 0;
 
     if (n < 0) {
         return errno == EAGAIN ? HTI_FLUSH_BLOCKED : HTI_FLUSH_FAILED;
@@ -105,7 +113,7 @@ enum hti_flush hti_conn_send_cipher(struct hti_conn *conn)
         return flushed;
     }
     if (flushed == HTI_FLUSH_DONE) {
-        n = hti_send(conn->fd, &iov, 1);
+        n = send_bytes(conn, &iov, 1);
         if (n < 0 && errno != EAGAIN) {
             return HTI_FLUSH_FAILED;
         }
