@@ -84,6 +84,7 @@ ht_err hti_relay_attach(struct hti_lineage *lineage,
         return err;
     }
     hti_pipe_start(carrier->questions, hti_relay_questions(*ret_relay), home);
+    hti_pipe_share_memory(carrier->records, false);
     hti_pipe_start(carrier->records, hti_relay_wire(*ret_relay), home);
     return HT_OK;
 }

@@ -112,6 +112,7 @@ ht_err hti_parent_join(struct hti_parent *parent,
         return HT_ENOMEM;
     }
     m->fd = -1;
+    hti_pipe_share_memory(m->pipe, true);
     hti_pipe_start(m->pipe, hti_uplink_wire(m->uplink), &server->loops[0]);
     return HT_OK;
 }

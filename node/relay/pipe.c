@@ -14,12 +14,15 @@
 
 #include "base/clock.h"
 #include "base/container.h"
+#include "node/os/shared_socket.h"
 
 #define STACK_READ_BYTES 16384
 /* A loop writes at most this often before it turns to its other work. */
 #define WRITES_MAX 8
 /* With a larger buffer in the kernel, a large message needs fewer wakes. */
 #define SEND_BUFFER_BYTES (1 << 20)
+
+#define DAMAGED           "it has damaged the memory that it shares with this process"
 
 /* A task, of which at most one run is queued at a time. */
 struct errand {
@@ -32,18 +35,22 @@ struct hti_pipe {
     struct hti_server *server;
     struct hti_loop *home;
     int fd;
+    struct hti_shared_socket *shared; /* NULL: the socket is used directly */
     struct hti_io io;
+    bool reads_ring; /* only the home loop uses this */
     struct errand write, watch;
     /* One thread at a time reads, and one writes.  wire changes under both
      * locks, which are taken in this order. */
     pthread_mutex_t reading, writing;
-    struct hti_wire *wire; /* NULL: the pipe is closed */
-    _Atomic bool blocked;  /* bytes wait until the socket takes more */
-    _Atomic bool silent;   /* nothing more will be read */
+    struct hti_wire *wire;  /* NULL: the pipe is closed */
+    _Atomic bool blocked;   /* bytes wait until the socket takes more */
+    _Atomic bool ring_full; /* bytes wait until the ring takes more */
+    _Atomic bool silent;    /* nothing more will be read */
 };
 
 static void release(struct hti_pipe *pipe)
 {
+    hti_shared_socket_free(pipe->shared);
     close(pipe->fd);
     pthread_mutex_destroy(&pipe->reading);
     pthread_mutex_destroy(&pipe->writing);
@@ -75,7 +82,10 @@ enum written { WRITTEN_ALL, WRITTEN_SOME, WRITTEN_BLOCKED };
 
 /* If the other process is gone, the bytes are dropped.  The reader finds the
  * end of the connection, after the last records of that process. */
-static enum written write_some(int fd, struct hti_wire *wire, int flags)
+static enum written write_some(int fd,
+                               struct hti_shared_socket *shared,
+                               struct hti_wire *wire,
+                               int flags)
 {
     for (unsigned i = 0; i < WRITES_MAX; i++) {
         ht_bytes bytes = hti_wire_peek(wire);
@@ -84,11 +94,19 @@ static enum written write_some(int fd, struct hti_wire *wire, int flags)
         if (bytes.len == 0) {
             return WRITTEN_ALL;
         }
-        n = send(fd, bytes.data, bytes.len, flags | MSG_NOSIGNAL);
+        n = shared != NULL
+                ? hti_shared_socket_write(
+                      shared,
+                      &(struct iovec){(void *)(uintptr_t)bytes.data, bytes.len},
+                      1)
+                : send(fd, bytes.data, bytes.len, flags | MSG_NOSIGNAL);
         if (n >= 0) {
             hti_wire_written(wire, (size_t)n);
         } else if (errno == EPIPE || errno == ECONNRESET || errno == EBADF ||
                    errno == ENOTSOCK) {
+            hti_wire_written(wire, bytes.len);
+        } else if (errno == EPROTO) {
+            hti_wire_break(wire, HT_EPROTO, DAMAGED);
             hti_wire_written(wire, bytes.len);
         } else if (errno != EINTR) {
             return WRITTEN_BLOCKED;
@@ -113,8 +131,13 @@ static enum written write_now(struct hti_pipe *pipe)
 
     pthread_mutex_lock(&pipe->writing);
     if (pipe->wire != NULL) {
-        written = write_some(pipe->fd, pipe->wire, MSG_DONTWAIT);
-        blocked = written == WRITTEN_BLOCKED;
+        written = write_some(pipe->fd, pipe->shared, pipe->wire, MSG_DONTWAIT);
+        pipe->ring_full = written == WRITTEN_BLOCKED && pipe->shared != NULL &&
+                          hti_shared_socket_writes_ring(pipe->shared);
+        if (pipe->ring_full && hti_shared_socket_await_room(pipe->shared)) {
+            written = WRITTEN_SOME;
+        }
+        blocked = written == WRITTEN_BLOCKED && !pipe->ring_full;
         if (blocked != pipe->blocked) {
             pipe->blocked = blocked;
             post(pipe, &pipe->watch, pipe->home);
@@ -127,11 +150,28 @@ static enum written write_now(struct hti_pipe *pipe)
     return written;
 }
 
+static bool ring_has_input(struct hti_io *io, bool sleeps)
+{
+    struct hti_pipe *pipe = HTI_CONTAINER(io, struct hti_pipe, io);
+    bool has_input;
+
+    pthread_mutex_lock(&pipe->reading);
+    has_input =
+        pipe->wire != NULL && hti_shared_socket_poll(pipe->shared, sleeps);
+    pthread_mutex_unlock(&pipe->reading);
+    return has_input;
+}
+
 static void run_write(struct hti_task *task)
 {
     struct hti_pipe *pipe = HTI_CONTAINER(task, struct hti_pipe, write.task);
 
     pipe->write.posted = false;
+    if (hti_loop_is_current(pipe->home) && pipe->reads_ring &&
+        pipe->io.loop != NULL) {
+        hti_io_poll(&pipe->io,
+                    ring_has_input); /* an answer is likely to come */
+    }
     (void)write_now(pipe);
     unref(pipe);
 }
@@ -139,34 +179,55 @@ static void run_write(struct hti_task *task)
 void hti_pipe_flush(struct hti_pipe *pipe, uint32_t timeout_ms)
 {
     uint64_t end_ms = hti_clock_ns() / 1000000 + timeout_ms;
-    struct pollfd fd = {.fd = pipe->fd, .events = POLLOUT};
 
     while (write_now(pipe) != WRITTEN_ALL &&
            hti_clock_ns() / 1000000 < end_ms) {
-        (void)poll(&fd, 1, 10);
+        struct pollfd fd = {.fd = pipe->fd, .events = POLLOUT};
+
+        (void)poll(&fd, pipe->ring_full ? 0 : 1, 1);
     }
 }
 
 /* ---- reading ------------------------------------------------------------ */
 
-/* Returns how many bytes the wire has got: 0 if none have arrived, and -1 if it
- * will get no more. */
-static ssize_t
-read_some(int fd, struct hti_wire *wire, void *room, size_t size, int flags)
+/* Passes the result n of a read to the wire.  Returns how many bytes the wire
+ * has got: 0 if none have arrived, and -1 if it will get no more. */
+static ssize_t pass_on(struct hti_wire *wire, const void *room, ssize_t n)
 {
-    ssize_t n;
-
-    do {
-        n = recv(fd, room, size, flags);
-    } while (n < 0 && errno == EINTR);
     if (n < 0 && errno == EAGAIN) {
         return 0;
+    }
+    if (n < 0 && errno == EPROTO) {
+        hti_wire_break(wire, HT_EPROTO, DAMAGED);
+        return -1;
     }
     if (n <= 0) {
         hti_wire_break(wire, HT_ECLOSED, "it has closed its connection");
         return -1;
     }
     return hti_wire_receive(wire, (ht_bytes){room, (size_t)n}) ? n : -1;
+}
+
+static ssize_t receive(int fd, void *room, size_t size, int flags)
+{
+    ssize_t n;
+
+    do {
+        n = recv(fd, room, size, flags);
+    } while (n < 0 && errno == EINTR);
+    return n;
+}
+
+/* Returns as pass_on() does.  The lock `reading` must be held. */
+static ssize_t
+read_some(struct hti_pipe *pipe, void *room, size_t size, bool is_readable)
+{
+    return pass_on(pipe->wire, room,
+                   pipe->shared != NULL
+                       ? hti_shared_socket_read(pipe->shared,
+                                                &(struct iovec){room, size}, 1,
+                                                is_readable)
+                       : receive(pipe->fd, room, size, MSG_DONTWAIT));
 }
 
 /* Only the home loop may call this. */
@@ -193,11 +254,18 @@ static void on_ready(struct hti_io *io, int events)
     }
     pthread_mutex_lock(&pipe->reading);
     if ((events & HT_READ) != 0 && pipe->wire != NULL) {
-        n = read_some(pipe->fd, pipe->wire, pipe->home->read_buf,
-                      HTI_LOOP_READ_BYTES, MSG_DONTWAIT);
+        n = read_some(pipe, pipe->home->read_buf, HTI_LOOP_READ_BYTES,
+                      (events & HTI_IO_POLLED) == 0);
+        pipe->reads_ring =
+            pipe->shared != NULL && hti_shared_socket_reads_ring(pipe->shared);
     }
     pthread_mutex_unlock(&pipe->reading);
-    if (n > 0) {
+    if (pipe->ring_full && (events & HTI_IO_POLLED) == 0) {
+        (void)write_now(pipe);
+    }
+    if (n >= 0 && pipe->reads_ring) {
+        hti_io_poll(io, ring_has_input);
+    } else if (n > 0) {
         hti_io_expect_more(io);
     } else if (n < 0) {
         pipe->silent = true;
@@ -235,6 +303,16 @@ struct hti_pipe *hti_pipe_new(struct hti_server *server, int fd)
     return pipe;
 }
 
+void hti_pipe_share_memory(struct hti_pipe *pipe, bool offers)
+{
+    if (!pipe->server->settings->c.no_shared_memory) {
+        pipe->shared = hti_shared_socket_new(pipe->fd, offers);
+    }
+    if (pipe->shared != NULL) {
+        hti_shared_socket_offer(pipe->shared);
+    }
+}
+
 void hti_pipe_start(struct hti_pipe *pipe,
                     struct hti_wire *wire,
                     struct hti_loop *home)
@@ -260,8 +338,7 @@ void hti_pipe_close(struct hti_pipe *pipe)
     hti_server_enter(pipe->server);
     pthread_mutex_lock(&pipe->reading);
     (void)shutdown(pipe->fd, SHUT_RDWR);
-    while (read_some(pipe->fd, pipe->wire, room, sizeof(room), MSG_DONTWAIT) >
-           0) {
+    while (read_some(pipe, room, sizeof(room), true) > 0) {
     }
     hti_wire_carry(pipe->wire, NULL, NULL);
     pthread_mutex_lock(&pipe->writing);
@@ -299,9 +376,9 @@ bool hti_pipe_exchange(int fd, struct hti_wire *wire)
 {
     uint8_t room[STACK_READ_BYTES / 4];
 
-    while (write_some(fd, wire, 0) == WRITTEN_SOME) {
+    while (write_some(fd, NULL, wire, 0) == WRITTEN_SOME) {
     }
-    return read_some(fd, wire, room, sizeof(room), 0) >= 0;
+    return pass_on(wire, room, receive(fd, room, sizeof(room), 0)) >= 0;
 }
 
 /* A message of one byte, with room for a descriptor. */

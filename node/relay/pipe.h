@@ -19,6 +19,11 @@ struct hti_pipe;
 /* Creates a pipe, which owns fd on success.  Returns NULL if memory is short.
  */
 struct hti_pipe *hti_pipe_new(struct hti_server *server, int fd);
+/* Lets the bytes go through shared memory (node/os/shared_socket.h), if the
+ * other process does the same.  Call it before hti_pipe_start().  The
+ * subprocess offers the memory, because its first reads would miss the parent's
+ * offer. */
+void hti_pipe_share_memory(struct hti_pipe *pipe, bool offers);
 /* Begins to carry the wire, with home as the loop that reads. */
 void hti_pipe_start(struct hti_pipe *pipe,
                     struct hti_wire *wire,
