@@ -107,7 +107,7 @@ class RayAdder:
 async def ray_caller(rounds: str) -> None:
     if [name for _, name in socket.if_nameindex()] != ["lo"]:
         sys.exit("Ray runs only in a network namespace that has nothing but loopback")
-    os.environ["RAY_USAGE_STATS_ENABLED"] = "0"
+    os.environ.update(RAY_USAGE_STATS_ENABLED="0", HOME=os.getcwd())  # Ray writes a file into HOME.
     ray: Any = importlib.import_module("ray")
     ray.init(
         address="local",

@@ -383,6 +383,18 @@ class Ends(Pair):
         self.assertEqual((await self.client.monitor(probe.ref)).kind, "noproc")
         await until(lambda: probe.seen == ["start", "stop"])
 
+    async def test_an_actor_ends_while_it_starts(self):
+        class Slow(Probe):
+            async def on_start(self):
+                await self.gate.wait()
+
+            def on_stop(self):
+                self.seen.append("stop")
+
+        probe = Slow()
+        self.server.stop(self.server.spawn(probe))
+        await until(lambda: probe.seen == ["stop"])
+
     async def test_a_failed_start_ends_the_actor(self):
         class Broken(Probe):
             async def on_start(self):

@@ -257,7 +257,8 @@ def from_code(code: int, data: bytes, context: str = "") -> Error:
     raised = PYTHON_REASON.fullmatch(reason)
     if raised and raised[1] in _by_name:
         # The class's own __init__ may want arguments that did not travel.
-        error = Exception.__new__(_by_name[raised[1]])
+        cls = _by_name[raised[1]]
+        error = cls.__new__(cls)
         error.args = (raised[2],) if raised[2] else ()
     else:
         cls = _by_code.get(code, Failed)

@@ -20,6 +20,7 @@ from .schema import Ref
 log = logging.getLogger("hardtack")
 TRACEBACKS_MAX, TRACEBACK_CHARACTERS_MAX = 100, 16384
 BUSY, GONE, SINGLE = (errors.number(cls) for cls in (errors.Busy, errors.NotFound, errors.Unsupported))
+STOP_PAUSE = 0.01  # seconds between two looks whether the handlers of an ended actor have returned
 _END = object()
 
 
@@ -41,7 +42,7 @@ class Runner:
         self._running: set[Call] = set()  # in a task
         self._writable: dict[int, asyncio.Event] = {}  # by the id of a stream's call
         self._stop_reason: str | None = None
-        self._hook: asyncio.Task[None] | None = None
+        self._hook: asyncio.Task[str | None] | None = None
         self._pumping = False
         served._hardtack_runner = self
 
@@ -79,14 +80,26 @@ class Runner:
         self._stop_reason = None
         self._pump()
         if isinstance(self.served, Actor) and type(self.served).on_stop is not Actor.on_stop:
-            self.link.start_task(self._run_on_stop(self.served))
+            self._start_hook(self._run_on_stop(self.served))
 
     # ---- start and stop ------------------------------------------------------
 
     def start(self, actor: Actor) -> None:
         if type(actor).on_start is not Actor.on_start:
             self._room = 0
-            self._hook = self.link.start_task(self._run_on_start(actor), contextvars.Context())
+            self._hook = self._start_hook(self._run_hook(actor.on_start))
+            self._hook.add_done_callback(self._started)
+
+    def _started(self, hook: asyncio.Task[str | None]) -> None:
+        if not hook.cancelled() and not self.ended:
+            self._stop_reason = hook.result() or self._stop_reason
+        self._room, self._hook = self.served.concurrency, None
+        self._pump()
+
+    def _start_hook(self, coroutine: Any) -> asyncio.Task[Any]:
+        task = self.link.start_task(coroutine, contextvars.Context())
+        task.add_done_callback(self.link.tasks.discard)
+        return task
 
     async def _run_hook(self, hook: Callable[[], Any]) -> str | None:
         """Returns the reason if the hook has failed."""
@@ -96,20 +109,11 @@ class Runner:
                 await result
         except Exception as error:
             return self._report(error, hook.__name__)[1]
-        finally:
-            self.link.tasks.discard(asyncio.current_task())
         return None
 
-    async def _run_on_start(self, actor: Actor) -> None:
-        try:
-            self._stop_reason = await self._run_hook(actor.on_start) or self._stop_reason
-        finally:
-            self._room, self._hook = actor.concurrency, None
-            self._pump()
-
     async def _run_on_stop(self, actor: Actor) -> None:
-        while busy := [task for task in (self._hook, *(call.task for call in self._running)) if task]:
-            await asyncio.wait(busy)
+        while self._hook or self._running:
+            await asyncio.sleep(STOP_PAUSE)
         await self._run_hook(actor.on_stop)
 
     def stop(self, reason: str) -> None:
