@@ -6,7 +6,16 @@ import threading
 import urllib.request
 
 import grpc
-from grpc_harness import Client, Code, bearer, certificate, counted, fails, plugin, start
+from grpc_harness import (
+    Client,
+    Code,
+    bearer,
+    certificate,
+    counted,
+    fails,
+    plugin,
+    start,
+)
 from harness import LIMIT_S, Failed, contains, equal, until
 
 TARGET = "hardtack-target"

@@ -5,7 +5,16 @@ import os
 import subprocess
 
 from google.protobuf import descriptor_pb2, message_factory
-from grpc_harness import HERE, ROOT, Client, bearer, compile_protos, plugin, pool_of, start
+from grpc_harness import (
+    HERE,
+    ROOT,
+    Client,
+    bearer,
+    compile_protos,
+    plugin,
+    pool_of,
+    start,
+)
 from harness import LIMIT_S, Skipped, equal, until
 
 GRPC_PROTOS = "/usr/share/grpc-proto"

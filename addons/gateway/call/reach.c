@@ -270,9 +270,10 @@ static bool allow_methods(const struct gw_reach *r, struct gw_reached *entry)
         entry->service != NULL ? entry->service->description : NULL;
     bool any = false;
 
-    if (description != NULL) {
-        entry->allowed = calloc(description->n_methods + 1, sizeof(bool));
+    if (description == NULL) {
+        return false;
     }
+    entry->allowed = calloc(description->n_methods + 1, sizeof(bool));
     for (size_t i = 0; entry->allowed != NULL && i < description->n_methods;
          i++) {
         const char *method = description->methods[i]->name;

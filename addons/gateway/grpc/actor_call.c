@@ -157,8 +157,10 @@ ht_err gw_rpc_op_item(const struct gw_op *op,
 
     /* Most answers have one message, and their end follows at once.  Waiting
      * for it saves a write here and a read at the client.  The timer's turn
-     * sends the message if the end does not come. */
-    if (is_first && (op->method == NULL || !op->method->streams)) {
+     * sends the message if the end does not come.  After a large message, the
+     * end is read only when the message has been sent. */
+    if (is_first && gw_rpc_has_room(rpc) &&
+        (op->method == NULL || !op->method->streams)) {
         rpc->due_ms = ht_now_ms(op->client->loop->node) + 2;
         gw_h2_wake(rpc->h2, rpc->due_ms);
     } else {

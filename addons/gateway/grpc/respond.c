@@ -43,7 +43,7 @@ static void add_status(struct fields *fields, const struct gw_rpc *rpc)
         add(fields, "grpc-status", "0");
         return;
     }
-    snprintf(fields->status, sizeof(fields->status), "%u", rpc->status);
+    snprintf(fields->status, sizeof(fields->status), "%d", (int)rpc->status);
     gw_grpc_encode_text(rpc->reason != NULL ? rpc->reason
                                             : ht_strerror(rpc->err),
                         fields->text);
