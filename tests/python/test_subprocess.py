@@ -1,0 +1,110 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A Python program as the subprocess of a node in C: crashes, restarts and `hardtack upgrade`."""
+
+import asyncio
+import os
+import subprocess
+import sys
+
+import hardtack
+from harness import BUILD, CLI, COOKIE, PATIENCE, Case, folder, run, until
+
+PROGRAM = """
+import asyncio, ctypes, os, hardtack
+from collections.abc import Iterator
+
+class Tally(hardtack.Entity):
+    seen: list[int] = []
+
+    async def add(self, n: int) -> list[int]:
+        self.seen.append(n)
+        await asyncio.sleep(0.001)
+        return self.seen
+
+    def crash(self) -> None:
+        self.seen.clear()
+        ctypes.string_at(0)
+
+class Clerk(hardtack.Actor):
+    async def version(self) -> int:
+        await asyncio.sleep(0.001)
+        return VERSION
+
+    def count(self) -> Iterator[int]:
+        yield from range(3)
+
+    async def stored(self) -> bytes:
+        await self.node.store.put("k", "v")
+        return await self.node.store.get("k")
+
+    def fail(self) -> None:
+        raise KeyError("power")
+
+async def main():
+    async with hardtack.Node(name="ignored") as node:
+        node.host(Tally)
+        node.spawn(Clerk(), name="clerk", groups=["clerks"])
+        await node.entity(Tally, "own", timeout=60).add(0)
+        await node.serve()
+
+asyncio.run(main())
+"""
+CONFIGURATION = """
+[listen here]
+address = 127.0.0.1
+port = any
+[subprocess py]
+program = {python}
+args = program.py
+probation = off
+"""
+
+
+class Subprocess(Case):
+    async def test_restarts_and_upgrades(self):
+        work = folder()
+        (work / "program.py").write_text("VERSION = 1" + PROGRAM)
+        (work / "conf").touch(0o600)
+        (work / "conf").write_text(CONFIGURATION.format(python=sys.executable))
+        log = self.enterContext((work / "log").open("w"))
+        await self.process(
+            *("sh", "-c", 'ulimit -c 0 && exec "$@"', "sh", CLI, "start", "-c", "conf", "--name", "parent"),
+            *("--cookie-file", COOKIE, "--socket", work / "socket", "--port-file", "port", "--threads", "1"),
+            *("--kv-directory", "data", "--kv-bootstrap"),
+            cwd=work,
+            env={**os.environ, "PYTHONPATH": str(BUILD / "python")},
+            stdout=subprocess.DEVNULL,
+            stderr=log,
+        )
+        port = await until(lambda: (work / "port").exists() and (work / "port").read_text().strip())
+        node = await self.node(peers=[f"127.0.0.1:{port}"])
+        await until(lambda: node.members("clerks"))
+        clerk, tally = node.actor("clerk", timeout=PATIENCE), node.entity("tally", "t", timeout=PATIENCE)
+        self.assertEqual([item["value"] async for item in clerk.Count.stream()], [0, 1, 2])
+        self.assertEqual(await clerk.Stored(), {"value": b"v"})
+
+        async def has_traceback():
+            error = (await asyncio.gather(clerk.Fail(), return_exceptions=True))[0]
+            return "in fail\n" in "".join(getattr(error, "__notes__", ()))
+
+        await until(has_traceback)
+
+        await tally.Add(n=0)
+        with self.assertRaisesRegex(hardtack.Error, "SIGSEGV"):
+            await node.entity("tally", "poison", timeout=PATIENCE).Crash()
+        self.assertEqual(await tally.Add(n=1), {"value": [0, 1]})
+        self.assertEqual(await clerk.Version(), {"value": 1})
+
+        (work / "program.py").write_text("VERSION = 2" + PROGRAM)
+        environment = {**os.environ, "HARDTACK_NODE": f"unix:{work}/socket"}
+        upgrade, count = asyncio.create_task(run(CLI, "upgrade", "py", env=environment)), 2
+        while not upgrade.done():
+            await asyncio.gather(tally.Add(n=count), clerk.Version())
+            count += 1
+        self.assertEqual(upgrade.result()[0], 0, upgrade.result()[1])
+        self.assertEqual(await tally.Add(n=count), {"value": list(range(count + 1))})
+        self.assertEqual(await clerk.Version(), {"value": 2})
+
+        (work / "program.py").write_text("this is no Python")
+        self.assertNotEqual((await run(CLI, "upgrade", "py", env=environment))[0], 0)
+        self.assertEqual(await clerk.Version(), {"value": 2})
