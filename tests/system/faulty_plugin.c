@@ -60,7 +60,7 @@ static UNCHECKED void free_twice(void)
 
     leaked = malloc(24);
     release(leaked);
-    release(leaked);
+    release(leaked); /* NOLINT(clang-analyzer-unix.Malloc): this is the bug */
 }
 
 static UNCHECKED int recurse(volatile const char *outer)

@@ -13,8 +13,27 @@ import urllib.error
 import urllib.request
 
 from harness import LIMIT_S, Failed, Node, Skipped, contains, equal, until
-from subprocess_harness import (NO_CORE, built, call, code, configure, descriptors, expect_faults, failure,
-                                in_background, install, is_gone, is_sanitized, outcome, put, refused_start, running, shop, start, when)
+from subprocess_harness import (
+    NO_CORE,
+    built,
+    call,
+    code,
+    configure,
+    descriptors,
+    expect_faults,
+    failure,
+    in_background,
+    install,
+    is_gone,
+    is_sanitized,
+    outcome,
+    put,
+    refused_start,
+    running,
+    shop,
+    start,
+    when,
+)
 
 GDB_COMMANDS = os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../config/hardtack.gdb")
 

@@ -8,8 +8,27 @@ import signal
 import sys
 
 from harness import Skipped, contains, equal, until
-from subprocess_harness import (NO_CORE, built, call, code, configure, descriptors, failure, in_background, install,
-                                is_gone, is_sanitized, load_report, load_section, outcome, put, running, shop, start, when)
+from subprocess_harness import (
+    NO_CORE,
+    built,
+    call,
+    code,
+    configure,
+    descriptors,
+    failure,
+    in_background,
+    install,
+    is_gone,
+    is_sanitized,
+    load_report,
+    load_section,
+    outcome,
+    put,
+    running,
+    shop,
+    start,
+    when,
+)
 
 sys.path.append(os.path.join(os.path.dirname(os.path.abspath(__file__)), "../gateway"))
 from client import WebSocket

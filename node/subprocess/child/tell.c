@@ -11,6 +11,7 @@
 
 #include "actor/sched/sched.h"
 #include "base/bytes.h"
+#include "base/setting.h"
 #include "node/server/server.h"
 #include "node/subprocess/child/catch.h"
 #include "subprocess/uplink.h"
@@ -136,7 +137,14 @@ static bool tell_line(ht_log_level level, const char *id, const char *text)
                 false);
 }
 
-/* Lines such as HT-NODE-START would be taken for news of the node itself. */
+/* These lines would be taken for news of the node itself. */
+static bool is_about_node(const char *id)
+{
+    return hti_word("HT-NODE-START HT-NODE-STOPPING HT-NODE-DRAINED "
+                    "HT-NODE-STOPPED HT-NODE-RELOADED",
+                    id, strlen(id)) != 0;
+}
+
 void hti_tell_log(ht_log_level level,
                   const char *id,
                   const char *text,
@@ -146,7 +154,7 @@ void hti_tell_log(ht_log_level level,
 
     (void)arg;
     if ((unsigned)level >= log_level &&
-        (level > HT_LOG_INFO || strncmp(id, "HT-NODE-", 8) != 0) &&
+        (level > HT_LOG_INFO || !is_about_node(id)) &&
         !tell_line(level, id, text)) {
         lines_lost++;
     }
