@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "actor/sched/wait.h"
+#include "cluster/route/flow.h"
 #include "node/net/epmd.h"
 #include "node/net/listener.h"
 #include "node/run.h"
@@ -168,8 +169,9 @@ static bool is_drained(void *arg)
     struct hti_server *server = arg;
 
     return ht_now_ms(server->node) >= atomic_load(&server->settled_ms) &&
-           hti_rt_is_idle(server->node) && atomic_load(&server->unsent) == 0 &&
-           hti_rt_is_idle(server->node);
+           hti_rt_is_idle(server->node) &&
+           !hti_flow_has_aside(server->cluster) &&
+           atomic_load(&server->unsent) == 0 && hti_rt_is_idle(server->node);
 }
 
 ht_err ht_node_drain(ht_node *node, uint32_t timeout_ms)
