@@ -191,11 +191,15 @@ const char *
 gw_http_header_nth(const struct gw_http *h, const char *name, unsigned n)
 {
     const char *at = h->head + h->headers;
+    size_t len = strlen(name);
 
+    if ((h->absent & gw_http_name_bit(name, len)) != 0) {
+        return NULL;
+    }
     for (unsigned i = 0; i < h->headers_count; i++) {
         const char *value = at + strlen(at) + 1;
 
-        if (strcasecmp(at, name) == 0 && n-- == 0) {
+        if (value == at + len + 1 && strcasecmp(at, name) == 0 && n-- == 0) {
             return value;
         }
         at = value + strlen(value) + 1;
