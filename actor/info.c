@@ -5,6 +5,7 @@
 #include <stdarg.h>
 
 #include "actor/call/call.h"
+#include "actor/call/duration.h"
 #include "actor/registry/directory.h"
 #include "actor/sched/blocking.h"
 #include "actor/sched/handoff.h"
@@ -251,6 +252,9 @@ ht_err hti_rt_show_metrics(ht_node *node)
     ht_err err = ht_metrics_add(node, table, sizeof(table) / sizeof(table[0]),
                                 read_metrics, node);
 
+    if (err == HT_OK) {
+        err = hti_call_durations_show(node);
+    }
     return err == HT_OK ? hti_workers_show_metrics(node) : err;
 }
 

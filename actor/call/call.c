@@ -84,6 +84,14 @@ timeout_of(ht_node *node, uint32_t timeout_ms, const struct hti_how *how)
     return how != NULL ? timeout_ms : hti_call_timeout(node, timeout_ms, 100);
 }
 
+/* Hardtack's own calls, streams and calls that are only a way to wait would
+ * hide the durations of the program's calls. */
+static bool is_timed(const ht_actor *self, const struct hti_how *how)
+{
+    return (self == NULL || (self->flags & HTI_ACTOR_SYSTEM) == 0) &&
+           (how == NULL || (how->demand == 0 && !how->untraced));
+}
+
 /* Make a call for self, or if that is NULL for this thread. */
 static ht_err begin(ht_node *node,
                     ht_actor *self,
@@ -94,6 +102,7 @@ static ht_err begin(ht_node *node,
 {
     bool local = view->node == node->local_handle;
     struct hti_flight *f;
+    uint64_t now;
     ht_err err;
 
     if (view->node == 0) {
@@ -106,7 +115,11 @@ static ht_err begin(ht_node *node,
         return HT_ETIMEDOUT;
     }
     what->to = (ht_ref){local ? 0 : view->node, view->to};
-    what->deadline_ns = hti_deadline(node, timeout_ms);
+    now = hti_now(node);
+    what->began_ns = is_timed(self, what->how) ? now : UINT64_MAX;
+    what->deadline_ns = timeout_ms != HT_INFINITE
+                            ? now + (uint64_t)timeout_ms * 1000000
+                            : UINT64_MAX;
     err = hti_flight_open(node, self, what, &f);
     if (err != HT_OK) {
         return err;
@@ -241,6 +254,7 @@ static void wait_answer(struct hti_flight *f, uint32_t ms, ht_reply *ret_reply)
 
     if (err != HT_OK) {
         if (hti_flight_give_up(f)) {
+            hti_flight_note_end(f);
             ret_reply->err = err;
             return;
         }

@@ -163,6 +163,7 @@ enum hti_flight_phase {
 struct hti_flight_what {
     ht_ref to;                 /* node 0: local; pid 0: by name */
     const struct hti_how *how; /* may be NULL */
+    uint64_t began_ns;         /* see struct hti_flight */
     uint64_t deadline_ns;
     ht_reply_fn on_reply;
     void *arg;
@@ -199,7 +200,11 @@ struct hti_flight {
     bool cancelled;
     ht_span *span; /* NULL: it is in no trace, or the span has ended */
 
-    ht_reply reply; /* written by the thread that claimed it */
+    uint64_t began_ns; /* UINT64_MAX: its duration is not counted */
+
+    /* written by the thread that claimed it */
+    ht_reply reply;
+    uint64_t ended_ns; /* 0: it has ended without a result */
 
     struct hti_flight *next_free;
 };
@@ -242,6 +247,13 @@ bool hti_flight_finish(struct hti_flight *flight,
                        ht_bytes reason,
                        ht_bytes data,
                        struct hti_buf *owner);
+/* Notes the time at which a claimed call has got its result. */
+static inline void hti_flight_note_end(struct hti_flight *flight)
+{
+    if (flight->began_ns != UINT64_MAX) {
+        flight->ended_ns = hti_now(flight->node);
+    }
+}
 /* Ends the caller's span, when the caller has got its answer. */
 static inline void hti_flight_end_span(struct hti_flight *flight, ht_err result)
 {

@@ -23,6 +23,7 @@
  * 8 bits for the table, 32 for the generation, and 24 for the record's index in
  * the table. */
 #include "actor/call/cancel.h"
+#include "actor/call/duration.h"
 #include "actor/lifecycle/ties.h"
 #include "actor/sched/handoff.h"
 #include "actor/trace/trace.h"
@@ -244,6 +245,8 @@ ht_err hti_flight_open(ht_node *node,
     f->wait = what->wait;
     f->on_reply = what->on_reply;
     f->arg = what->arg;
+    f->began_ns = what->began_ns;
+    f->ended_ns = 0;
     f->drop = what->drop;
     f->cancelled = false;
     f->listed = self != NULL;
@@ -304,6 +307,9 @@ void hti_flight_release(struct hti_flight *f)
     held = hti_hold();
     here = hti_here(node);
     count_used(node, here, -1);
+    if (f->ended_ns != 0) {
+        hti_call_duration_add(node, here, f->ended_ns - f->began_ns);
+    }
     atomic_store_explicit(&f->state,
                           state_of((uint32_t)(state >> 2), HTI_FLIGHT_FREE),
                           memory_order_release);
@@ -416,6 +422,7 @@ bool hti_flight_finish(struct hti_flight *f,
 {
     bool whole = set_result(&f->reply, reason, data, owner);
 
+    hti_flight_note_end(f);
     f->reply.err = whole ? err : HT_ENOMEM;
     if (f->wait != NULL) {
         hti_wait_signal(f->wait);
@@ -629,7 +636,9 @@ ht_err hti_flights_new(ht_node *node)
         }
         node->flights[i].chunks =
             calloc(HTI_FLIGHT_CHUNKS_MAX, sizeof(*node->flights[i].chunks));
-        if (node->flights[i].chunks == NULL) {
+        node->flights[i].durations = calloc(1, sizeof(ht_histogram));
+        if (node->flights[i].chunks == NULL ||
+            node->flights[i].durations == NULL) {
             return HT_ENOMEM;
         }
     }
@@ -642,6 +651,8 @@ void hti_flights_free(ht_node *node)
         struct hti_flight_table *t = &node->flights[i];
         uint32_t count = atomic_load_explicit(&t->count, memory_order_relaxed);
 
+        free(t->durations);
+        t->durations = NULL;
         if (t->chunks == NULL) {
             continue;
         }
