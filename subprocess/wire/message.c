@@ -7,6 +7,7 @@
 
 #include "actor/state/state.h"
 #include "typed/describe.h"
+#include "typed/service_streams.h"
 
 #define DESCRIPTION_BYTES_MAX ((size_t)16 << 20)
 
@@ -93,6 +94,10 @@ void *hti_service_pack(const struct ProtobufCService *service, size_t *ret_len)
     if (memory != NULL && service->descriptor != NULL &&
         service->descriptor->name != NULL &&
         hti_admin_describe(memory, service->descriptor, &out) == HT_OK) {
+        for (size_t i = 0; i < out.n_methods; i++) {
+            out.methods[i]->streams =
+                hti_service_is_stream(out.service, out.methods[i]->name);
+        }
         packed = malloc(protobuf_c_message_get_packed_size(&out.base) + 1);
     }
     if (packed != NULL) {

@@ -70,7 +70,7 @@ static ht_bytes part_of(unsigned x)
     static const ht_bytes parts[] = {{NULL, 0},      {"x", 1},
                                      {"y", 1},       {"far", 3},
                                      {"\xff/\0", 3}, {zeros, sizeof(ht_trace)},
-                                     {zeros, 8192},  {zeros, HTI_SPAN_BYTES}};
+                                     {zeros, 8192},  {zeros, 512}};
 
     return parts[x % 8];
 }
