@@ -497,7 +497,7 @@ static ht_err describe_here(const struct hti_asked *asked, ht_ref ref)
     }
     if (err == HT_OK) {
         for (size_t i = 0; i < out.n_methods; i++) {
-            out.methods[i]->streams =
+            out.methods[i]->streams |=
                 hti_service_is_stream(out.service, out.methods[i]->name);
         }
         out.ref = ref_text(asked, ref);
