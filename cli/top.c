@@ -46,7 +46,7 @@ static struct top {
     struct htv_asker *asker;
     uint64_t shown; /* the round that was printed last */
     int wake;       /* an eventfd: it is over */
-    _Atomic bool by_mailbox;
+    _Atomic bool by_mailbox, system;
     _Atomic unsigned node, page; /* as in struct top_screen */
     _Atomic bool lost;
     _Atomic int code;
@@ -59,6 +59,7 @@ static void draw(const struct top *top, const Hardtack__Dashboard__ViewReply *v)
 {
     struct top_screen screen = {.colours = true,
                                 .by_mailbox = top->by_mailbox,
+                                .system = top->system,
                                 .node = top->node,
                                 .page = top->page};
     struct winsize size = {0};
@@ -87,7 +88,8 @@ static void draw(const struct top *top, const Hardtack__Dashboard__ViewReply *v)
 
 static void print_once(struct top *top, const Hardtack__Dashboard__ViewReply *v)
 {
-    struct top_screen screen = {.by_mailbox = top->by_mailbox};
+    /* Scripts read this output, so it lists all actors. */
+    struct top_screen screen = {.by_mailbox = top->by_mailbox, .system = true};
 
     if (top->json) {
         top->code = pb_json_print(pb_json(&v->base));
@@ -223,6 +225,8 @@ static bool on_key(struct top *top)
     if (key == 'm' || key == 'h') {
         top->by_mailbox = key == 'm';
         top->node = 0;
+    } else if (key == 'a') {
+        top->system = !top->system;
     } else if (key == 'n') {
         top->node++;
         top->page = 0;
@@ -381,8 +385,9 @@ const struct command top_commands[] = {
      .help = "Show a node and its peers, live.  With --json it prints one line "
              "for each snapshot."
              "\vKeys: q ends; m and h list actors by mailbox and by messages "
-             "handled; n shows all metrics of the next node, and space more of "
-             "them.",
+             "handled; a shows or hides system actors, which --once "
+             "always lists; n shows all metrics of the next node, and space "
+             "more of them.",
      .run = run,
      .in = &given,
      .arguments = "[ADDRESS]",

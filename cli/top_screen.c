@@ -224,19 +224,34 @@ static void print_links(const view_reply *view, FILE *out)
     table_fini(&table);
 }
 
-static void print_actors(const view_reply *view, bool by_mailbox, FILE *out)
+static Hardtack__Dashboard__Actor **actors_of(const struct top_screen *screen,
+                                              const view_reply *view,
+                                              size_t *ret_count)
 {
-    size_t count = by_mailbox ? view->n_by_mailbox : view->n_by_handled;
+    if (screen->by_mailbox) {
+        *ret_count =
+            screen->system ? view->n_by_mailbox : view->n_program_by_mailbox;
+        return screen->system ? view->by_mailbox : view->program_by_mailbox;
+    }
+    *ret_count =
+        screen->system ? view->n_by_handled : view->n_program_by_handled;
+    return screen->system ? view->by_handled : view->program_by_handled;
+}
+
+static void
+print_actors(const struct top_screen *screen, const view_reply *view, FILE *out)
+{
+    size_t count;
+    Hardtack__Dashboard__Actor **rows = actors_of(screen, view, &count);
     struct table table;
 
-    table_init(&table, by_mailbox
+    table_init(&table, screen->by_mailbox
                            ? "BY MAILBOX|NODE|>QUEUED|>BYTES|>MESSAGES|>A "
                              "SECOND|>DROPPED"
                            : "BY MESSAGES|NODE|>QUEUED|>BYTES|>MESSAGES|>A "
                              "SECOND|>DROPPED");
     for (size_t i = 0; i < count; i++) {
-        const Hardtack__Dashboard__Actor *row =
-            by_mailbox ? view->by_mailbox[i] : view->by_handled[i];
+        const Hardtack__Dashboard__Actor *row = rows[i];
         const Hardtack__Admin__Actor *actor = row->actor;
 
         table_text(&table, actor->name[0] != '\0' ? actor->name : actor->ref);
@@ -490,7 +505,7 @@ static void print_part(int which,
         print_events(view, out);
         break;
     default:
-        print_actors(view, screen->by_mailbox, out);
+        print_actors(screen, view, out);
         break;
     }
 }
@@ -516,13 +531,14 @@ static unsigned share_of(int which, unsigned rows)
 static void
 print_keys(const struct top_screen *screen, unsigned used, FILE *out)
 {
-    char keys[120];
+    char keys[160];
 
     (void)snprintf(keys, sizeof(keys),
-                   "q quit   %s   n a node's metrics, space more   > and ... "
-                   "are cut",
+                   "q quit   %s   a %s system actors   n a node's metrics, "
+                   "space more   > and ... are cut",
                    screen->by_mailbox ? "h actors by messages"
-                                      : "m actors by mailbox");
+                                      : "m actors by mailbox",
+                   screen->system ? "hide" : "show");
     for (; used + 1 < screen->rows; used++) {
         fputc('\n', out);
     }

@@ -13,6 +13,7 @@ struct top_screen {
     unsigned rows, columns; /* the size of the screen; 0 means no limit */
     bool colours;
     bool by_mailbox; /* sort actors by mailbox size, not by handled messages */
+    bool system;     /* also list system actors */
     unsigned node;   /* whose metrics are shown, from 1; 0: the cluster */
     unsigned page;   /* the page of that node's metrics */
 };

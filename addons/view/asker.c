@@ -168,6 +168,7 @@ static void ask_to_look(struct htv_asker *a, const char *name)
     request.nodes = HTI_SURVEY_LINKS_MAX;
     request.members = HTI_SURVEY_MEMBERS_MAX;
     request.actors = a->lists ? HTI_SURVEY_ACTORS_MAX : 0;
+    request.beyond_system = true;
     /* All nodes have the same groups. */
     if (a->lists && strcmp(name, a->first) == 0) {
         request.groups = HTI_SURVEY_GROUPS_MAX;

@@ -484,8 +484,8 @@ unpack(struct htv_answer *answer, ht_bytes packed, size_t bytes_max)
         links->total = MAX(links->total, links->n_nodes);
         links->n_nodes = MIN(links->n_nodes, HTI_SURVEY_LINKS_MAX);
     }
-    look->n_by_mailbox = MIN(look->n_by_mailbox, HTI_SURVEY_ACTORS_MAX);
-    look->n_by_handled = MIN(look->n_by_handled, HTI_SURVEY_ACTORS_MAX);
+    look->n_by_mailbox = MIN(look->n_by_mailbox, HTI_SURVEY_ROWS_MAX);
+    look->n_by_handled = MIN(look->n_by_handled, HTI_SURVEY_ROWS_MAX);
     answer->look = look;
     return NULL;
 }

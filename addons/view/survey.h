@@ -50,6 +50,10 @@
  */
 #define HTI_SURVEY_FORGET_MS 600000
 
+/* A node's list has the first of all its actors, and then as many more as it
+ * takes to have HTI_SURVEY_ACTORS_MAX that are no system actors. */
+#define HTI_SURVEY_ROWS_MAX ((size_t)2 * HTI_SURVEY_ACTORS_MAX)
+
 struct htv_survey;
 
 /* The time in milliseconds: of ht_now_ms(), and since 1970. */

@@ -15,6 +15,7 @@
 
 #include "addons/view/survey_internal.h"
 #include "addons/view/view_size.h"
+#include "base/policy.h"
 
 /* A node of the survey, and what is shown of it. */
 struct place {
@@ -460,13 +461,28 @@ static double rate_of(const struct ranked *ranked)
     return 0;
 }
 
-/* The first of all nodes together. */
+/* Nodes before 0.3 do not mark their system actors.  Most of those can be told
+ * by name: a web client's actor is called "client-" and 16 hexadecimal digits.
+ */
+static bool is_system(const Hardtack__Admin__Actor *actor)
+{
+    static const char client[] = "client-";
+    const char *name = actor->name;
+
+    return actor->system ||
+           strncmp(name, HTI_SYSTEM_PREFIX, strlen(HTI_SYSTEM_PREFIX)) == 0 ||
+           (strncmp(name, client, strlen(client)) == 0 &&
+            strspn(name + strlen(client), "0123456789abcdef") == 16);
+}
+
+/* The first of all nodes together, with or without system actors. */
 static void top_actors(struct making *m,
                        bool handled,
+                       bool system,
                        Hardtack__Dashboard__Actor ***actors,
                        size_t *actors_count)
 {
-    size_t max = (size_t)HASH_COUNT(m->survey->nodes) * HTI_SURVEY_ACTORS_MAX,
+    size_t max = (size_t)HASH_COUNT(m->survey->nodes) * HTI_SURVEY_ROWS_MAX,
            count = 0;
     struct ranked *all = hti_arena_alloc(m->memory, max * sizeof(*all));
     const struct htv_seen *seen;
@@ -477,7 +493,9 @@ static void top_actors(struct making *m,
             seen->state == HTI_SEEN_UP ? seen->now.look : NULL, handled, &n);
 
         for (size_t i = 0; all != NULL && i < n; i++) {
-            all[count++] = (struct ranked){seen, list[i]};
+            if (system || !is_system(list[i])) {
+                all[count++] = (struct ranked){seen, list[i]};
+            }
         }
     }
     if (count > 0) {
@@ -574,8 +592,12 @@ static void add_all(struct making *m,
     add_groups(m);
     add_nodes(m, NEAR, metrics_of, now);
     add_nodes(m, FAR, metrics_of, now);
-    top_actors(m, false, &out->by_mailbox, &out->n_by_mailbox);
-    top_actors(m, true, &out->by_handled, &out->n_by_handled);
+    top_actors(m, false, true, &out->by_mailbox, &out->n_by_mailbox);
+    top_actors(m, true, true, &out->by_handled, &out->n_by_handled);
+    top_actors(m, false, false, &out->program_by_mailbox,
+               &out->n_program_by_mailbox);
+    top_actors(m, true, false, &out->program_by_handled,
+               &out->n_program_by_handled);
     add_points(m, m->survey->ended - after);
     add_links(m);
     list_nodes(m);

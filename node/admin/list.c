@@ -343,6 +343,7 @@ static void add_actor(const ht_actor_info *info, void *arg)
     out->pid = info->ref.pid;
     out->mailbox_messages = info->mailbox_messages;
     out->mailbox_bytes = info->mailbox_bytes;
+    out->system = hti_rt_is_system(to->node, info->ref.pid);
     out->handled = info->handled;
     out->dropped = info->dropped;
 }
@@ -354,7 +355,9 @@ size_t hti_admin_page_max(const Hardtack__Admin__PageRequest *request)
 
 size_t hti_admin_top_max(const Hardtack__Admin__LookRequest *request)
 {
-    return request->actors > 0 ? at_most(request->actors, ACTORS_MAX) : 0;
+    size_t max = request->actors > 0 ? at_most(request->actors, ACTORS_MAX) : 0;
+
+    return request->beyond_system ? 2 * max : max;
 }
 
 Hardtack__Admin__ActorsReply *
@@ -411,29 +414,70 @@ top_keep(struct top *top, uint64_t amount, const ht_actor_info *info)
     top->list[at] = (struct ranked){amount, *info};
 }
 
-static void top_add(const struct top *top, struct actors *to)
+static bool top_has(const struct top *top, uint64_t pid)
 {
     for (size_t i = 0; i < top->count; i++) {
-        hti_rt_actor_describe(to->node, top->list[i].info, add_actor, to);
+        if (top->list[i].info.ref.pid == pid) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* One list of a LookReply: the first of all actors, and the first of those that
+ * are no system actors; see LookRequest.beyond_system. */
+struct ranking {
+    struct top all, ordinary;
+};
+
+static void rank(struct ranking *ranking,
+                 uint64_t amount,
+                 const ht_actor_info *info,
+                 bool ordinary)
+{
+    top_keep(&ranking->all, amount, info);
+    if (ordinary) {
+        top_keep(&ranking->ordinary, amount, info);
+    }
+}
+
+static void ranking_add(const struct ranking *ranking, struct actors *to)
+{
+    const struct top *all = &ranking->all, *ordinary = &ranking->ordinary;
+
+    for (size_t i = 0; i < all->count; i++) {
+        hti_rt_actor_describe(to->node, all->list[i].info, add_actor, to);
+    }
+    for (size_t i = 0; i < ordinary->count; i++) {
+        const ht_actor_info *info = &ordinary->list[i].info;
+
+        if (!top_has(all, info->ref.pid)) {
+            hti_rt_actor_describe(to->node, *info, add_actor, to);
+        }
     }
 }
 
 static void add_tops(struct hti_arena *memory,
                      ht_node *node,
                      Hardtack__Admin__LookReply *out,
-                     size_t max)
+                     const Hardtack__Admin__LookRequest *request)
 {
-    struct top by_mailbox = {.max = max}, by_handled = {.max = max};
+    size_t max = at_most(request->actors, ACTORS_MAX);
+    struct ranking by_mailbox = {.all.max = max, .ordinary.max = max};
+    struct ranking by_handled = {.all.max = max, .ordinary.max = max};
     ht_actor_info info = {0};
 
     while (hti_rt_actor_next(node, &info)) {
-        top_keep(&by_mailbox, info.mailbox_messages, &info);
-        top_keep(&by_handled, info.handled, &info);
+        bool ordinary =
+            request->beyond_system && !hti_rt_is_system(node, info.ref.pid);
+
+        rank(&by_mailbox, info.mailbox_messages, &info, ordinary);
+        rank(&by_handled, info.handled, &info, ordinary);
     }
-    top_add(&by_mailbox, &(struct actors){memory, node, &out->by_mailbox,
-                                          &out->n_by_mailbox});
-    top_add(&by_handled, &(struct actors){memory, node, &out->by_handled,
-                                          &out->n_by_handled});
+    ranking_add(&by_mailbox, &(struct actors){memory, node, &out->by_mailbox,
+                                              &out->n_by_mailbox});
+    ranking_add(&by_handled, &(struct actors){memory, node, &out->by_handled,
+                                              &out->n_by_handled});
 }
 
 static void add_lost(const char *name, uint64_t ago_ms, void *arg)
@@ -492,7 +536,7 @@ hti_admin_look(struct hti_arena *memory,
         out->groups = hti_admin_groups(memory, node, &groups);
     }
     if (request->actors > 0) {
-        add_tops(memory, node, out, hti_admin_top_max(request));
+        add_tops(memory, node, out, request);
     }
     return out->status != NULL ? out : NULL;
 }

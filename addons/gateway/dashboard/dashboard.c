@@ -9,6 +9,7 @@
 #include "addons/gateway/client/list.h"
 #include "addons/gateway/dashboard/dashboard_files.h"
 #include "addons/gateway/dashboard/operator.h"
+#include "addons/gateway/dashboard/relay.h"
 #include "addons/gateway/http/pages.h"
 #include "addons/gateway/net/state.h"
 #include "addons/view/asker.h"
@@ -22,6 +23,8 @@
 /* The most clients that wait for the end of a round, which makes a view for
  * each. */
 #define WAITING_MAX 256
+/* How long a node may take to list its subprocesses. */
+#define SUBPROCESSES_MS 3000
 
 /* A client that waits. */
 struct waiting {
@@ -42,6 +45,7 @@ struct dashboard {
     size_t waiting_count;
     uint64_t watched_until_ms;
     unsigned asks; /* for lists of clients, see addons/gateway/client/list.h */
+    unsigned relays; /* see relay.h */
 };
 
 /* ---- showing ------------------------------------------------------------ */
@@ -131,6 +135,29 @@ static void on_clients(Hardtack__Dashboard__Dashboard_Service *service,
 
     (void)service;
     gw_clients_relay(&d->asks, in->node, false, reply, data);
+}
+
+static void on_subprocesses(Hardtack__Dashboard__Dashboard_Service *service,
+                            const Hardtack__Dashboard__SubprocessesOf *in,
+                            Hardtack__Admin__SubprocessesReply_Closure reply,
+                            void *data)
+{
+    static const struct gw_relayed list = {
+        .actor = "hardtack.subprocesses",
+        .method = "List",
+        .answer = &hardtack__admin__subprocesses_reply__descriptor,
+        .timeout_ms = SUBPROCESSES_MS,
+        .missing = "that node has no subprocess"};
+    const Hardtack__Admin__SubprocessRequest all =
+        HARDTACK__ADMIN__SUBPROCESS_REQUEST__INIT;
+    struct dashboard *d = ht_state(ht_current());
+    const char *node =
+        in->node[0] != '\0' ? in->node : ht_node_name(d->gateway->node);
+
+    (void)service;
+    gw_relay(&d->relays, &list, node,
+             htv_survey_via(htv_asker_survey(d->asker), node), &all.base,
+             (ProtobufCClosure)reply, data);
 }
 
 /* ---- rounds ------------------------------------------------------------- */

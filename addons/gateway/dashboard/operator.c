@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "addons/gateway/client/list.h"
+#include "addons/gateway/dashboard/relay.h"
 #include "addons/gateway/net/state.h"
 #include "addons/view/dashboard.pb-c.h"
 #include "base/utf8.h"
@@ -15,11 +16,15 @@
 /* A dial takes up to five seconds. */
 #define ACTION_MS   8000
 #define ACTIONS_MAX 64
+/* The storage of an entity type may take 16 seconds. */
+#define INSPECT_MS  20000
+#define NO_ENTITIES "no connected node runs entities"
 
 struct control {
     struct ht_gateway *gateway;
     unsigned actions; /* in progress */
     unsigned asks; /* for lists of clients, see addons/gateway/client/list.h */
+    unsigned relays; /* see relay.h */
 };
 
 /* A call to the administration of a node. */
@@ -217,6 +222,50 @@ static void on_clients(Hardtack__Dashboard__Operator_Service *service,
 
     (void)service;
     gw_clients_relay(&control->asks, in->node, true, reply, call);
+}
+
+/* ---- entities ------------------------------------------------------------ */
+
+static void inspect(const struct gw_relayed *what,
+                    const ProtobufCMessage *request,
+                    ProtobufCClosure reply,
+                    void *call)
+{
+    struct control *control = ht_state(ht_current());
+
+    gw_relay(&control->relays, what, NULL, "", request, reply, call);
+}
+
+static void on_ids(Hardtack__Dashboard__Operator_Service *service,
+                   const Hardtack__Entity__IdsRequest *in,
+                   Hardtack__Entity__IdsReply_Closure reply,
+                   void *call)
+{
+    static const struct gw_relayed ids = {
+        .actor = HT_ENTITIES,
+        .method = "Ids",
+        .answer = &hardtack__entity__ids_reply__descriptor,
+        .timeout_ms = INSPECT_MS,
+        .missing = NO_ENTITIES};
+
+    (void)service;
+    inspect(&ids, &in->base, (ProtobufCClosure)reply, call);
+}
+
+static void on_state(Hardtack__Dashboard__Operator_Service *service,
+                     const Hardtack__Entity__StateRequest *in,
+                     Hardtack__Entity__StateReply_Closure reply,
+                     void *call)
+{
+    static const struct gw_relayed state = {
+        .actor = HT_ENTITIES,
+        .method = "State",
+        .answer = &hardtack__entity__state_reply__descriptor,
+        .timeout_ms = INSPECT_MS,
+        .missing = NO_ENTITIES};
+
+    (void)service;
+    inspect(&state, &in->base, (ProtobufCClosure)reply, call);
 }
 
 /* ---- lifecycle ----------------------------------------------------------- */

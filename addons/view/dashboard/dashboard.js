@@ -1,12 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 // The dashboard: asks the actor hardtack.dashboard for one view after the other, over
-// a WebSocket of this gateway, and draws it.
+// a WebSocket of this gateway, and draws it.  The files dashboard-*.js have the parts that make
+// requests of their own.
 "use strict";
 
 const $ = (selector) => document.querySelector(selector);
 const POINTS = 300;
 const COLOURS = 8;
-const TOKEN = "hardtack.token";
+// The modules dashboard-*.js.  start() loads them.
+let page, callForm, inspector, crashes;
 
 // ---- numbers in words
 
@@ -34,6 +36,8 @@ function micros(value) {
   if (v < 1000) return `${v} µs`;
   return v < 1e6 ? `${(v / 1000).toFixed(v < 10000 ? 2 : 1)} ms` : `${(v / 1e6).toFixed(1)} s`;
 }
+
+const seconds = (value) => (value ? micros(Math.round(1e6 * value)) : "–");
 
 function lasting(ms) {
   const s = Math.floor(number(ms) / 1000);
@@ -78,20 +82,23 @@ function put(node, text) {
   if (node.textContent !== text) node.textContent = text;
 }
 
-// A cell is text, or [text, class, title], or a function that makes a button for
+// A cell is text, or [text, class, title, link], or a function that makes a button for
 // operators; it is called once for each row.
 function table(id, items, keyOf, cellsOf) {
   const columns = document.querySelectorAll(`#${id} th`);
   keyed($(`#${id} tbody`), items, keyOf, () => element("tr"), (row, item) => {
     cellsOf(item).forEach((cell, i) => {
-      const [text, kind, title] = Array.isArray(cell) ? cell : [cell, "", ""];
+      const [text, kind, title, href] = Array.isArray(cell) ? cell : [cell, "", ""];
       const td = row.children[i] || row.appendChild(element("td", { "data-column": columns[i].textContent }));
       if (typeof text === "function") {
         if (!td.childNodes.length) td.append(text());
         td.hidden = !operator;
         return;
       }
-      put(td, text);
+      if (!href && td.firstElementChild) td.replaceChildren();
+      if (href && !td.firstElementChild) td.replaceChildren(element("a"));
+      if (href) td.firstElementChild.setAttribute("href", href);
+      put(td.firstElementChild || td, text);
       if (td.className !== (kind || "")) td.className = kind || "";
       if ((td.title || "") !== (title || "")) td.title = title || "";
     });
@@ -106,6 +113,8 @@ function table(id, items, keyOf, cellsOf) {
 // ---- what is shown
 
 let view = null;
+let route = null;
+let login = 0; // counts the changes of the token
 let clients = null; // of the node that is chosen
 let askingClients = false;
 let operator = false;
@@ -118,7 +127,9 @@ function colourOf(name) {
 
 function remember(reply, fresh) {
   for (const node of reply.nodes || []) node.links = (node.links || []).map((l) => ({ ...l.end, ...l, peer: l.end.name }));
-  for (const list of ["by_mailbox", "by_handled"]) reply[list] = (reply[list] || []).map((a) => ({ ...a.actor, ...a }));
+  for (const list of ["by_mailbox", "by_handled", "program_by_mailbox", "program_by_handled"]) {
+    reply[list] = (reply[list] || []).map((a) => ({ ...a.actor, ...a }));
+  }
   if (fresh) {
     series.clear();
     events.length = 0;
@@ -148,23 +159,52 @@ const ready = (link) => link.state === "ready";
 const highest = (list, least = 0) => list.reduce((most, value) => Math.max(most, value), least);
 const total = (list, valueOf) => list.reduce((sum, item) => sum + valueOf(item), 0);
 
+// A histogram comes as a metric for each percentile, whose last label is `quantile`.
+const CALLS = "hardtack_call_duration_seconds";
+const REQUESTS = "hardtack_gateway_request_duration_seconds";
+const COMMITS = "hardtack_store_commit_duration_seconds";
+const WRITES = "hardtack_entity_write_duration_seconds";
+const DURATIONS = new Map([[CALLS, "calls"], [REQUESTS, "gateway requests"], [COMMITS, "store commits"], [WRITES, "entity writes"]]);
+
+// The highest such percentile of a node, among the histograms whose other labels end like this.
+const percentile = (node, name, part, labels = "") => highest((node.metrics || [])
+  .filter((m) => m.name === name && (m.labels || "").endsWith(`${labels}quantile="${part}"`)).map((m) => m.value || 0));
+
+// Each number is [label, value, the view that has its details, class].
 function showNumbers(nodes) {
   const up = nodes.filter((n) => n.state !== "down");
   const links = nodes.flatMap(linksOf);
+  const crashed = total(nodes, crashCount);
   const items = [
-    ["nodes up", up.length < nodes.length ? `${up.length} of ${nodes.length}` : up.length, up.length < nodes.length],
-    ["links ready", edges(nodes).filter((e) => e.ready).length, false], // each has two ends
-    ["actors", short(total(nodes, (n) => count(n, "actors"))), false],
-    ["messages/s", short(Math.round(total(nodes, handledRate))), false],
-    ["between nodes", bytes(total(links, (l) => l.sent_bytes_rate || 0)) + "/s", false],
-    ["queued", short(total(nodes, (n) => count(n, "mailbox_messages"))), false],
-    ["dropped", short(total(nodes, (n) => count(n, "messages_dropped_total"))), false],
-    ["clients", short(total(nodes, (n) => count(n, "gateway_websockets"))), false],
+    ["nodes up", up.length < nodes.length ? `${up.length} of ${nodes.length}` : up.length, "nodes", up.length < nodes.length ? "bad" : ""],
+    ["links ready", edges(nodes).filter((e) => e.ready).length, "nodes", "minor"], // each has two ends
+    ["actors", short(total(nodes, (n) => count(n, "actors"))), "actors"],
+    ["messages/s", short(Math.round(total(nodes, handledRate))), "actors"],
+    ["calls, 99th", seconds(highest(nodes.map((n) => percentile(n, CALLS, "0.99")))), "latency"],
+    ["between nodes", bytes(total(links, (l) => l.sent_bytes_rate || 0)) + "/s", "nodes", "minor"],
+    ["queued", short(total(nodes, (n) => count(n, "mailbox_messages"))), "actors"],
+    ["dropped", short(total(nodes, (n) => count(n, "messages_dropped_total"))), "nodes"],
+    ["clients", short(total(nodes, (n) => count(n, "gateway_websockets"))), "clients"],
+    ["crashes", short(crashed), "subprocesses", crashed ? "bad" : ""],
   ];
-  keyed($("#numbers"), items, (i) => i[0], (i) => element("div", {}, element("b"), element("span", {}, i[0])), (div, i) => {
-    put(div.firstElementChild, String(i[1]));
-    div.className = i[2] ? "bad" : "";
-  });
+  keyed($("#numbers"), items, (i) => i[0],
+    (i) => element("a", { href: page.address(i[2]) }, element("b"), element("span", {}, i[0])), (a, i) => {
+      put(a.firstElementChild, String(i[1]));
+      a.className = i[3] || "";
+    });
+}
+
+// A row for each histogram of seconds that has counted something, including those of the program.
+function showLatency(nodes) {
+  const rank = (name) => [...DURATIONS.keys(), name].indexOf(name);
+  const rows = nodes.flatMap((n) => (n.metrics || []).filter((m) => m.name.endsWith("_seconds_count") && m.value)
+    .map((m) => ({ n, m, name: m.name.slice(0, -"_count".length), labels: m.labels || "" })));
+  rows.sort((a, b) => rank(a.name) - rank(b.name) || a.name.localeCompare(b.name) || a.labels.localeCompare(b.labels));
+  table("latency", rows, ({ n, name, labels }) => `${name} ${labels} ${n.name}`, ({ n, m, name, labels }) => [
+    [(DURATIONS.get(name) || name) + (labels && `: ${labels.replaceAll('"', "")}`), "long", name], [n.name, "weak"],
+    [short(m.value), "n"], [short(Math.round(m.rate || 0)), "n"],
+    ...["0.5", "0.9", "0.99"].map((part) => [seconds(metric(n, name, `${labels}${labels && ","}quantile="${part}"`).value), "n"]),
+  ]);
 }
 
 // The lines between nodes.  Both ends of a link report it, so join what they say.
@@ -319,6 +359,20 @@ const STATES = { up: "good", silent: "warn", ractor: "", erlang: "", down: "bad"
 
 const hasGateway = (node) => count(node, "gateway_info") > 0;
 
+const subprocessMetrics = (node, name = "") => (node.metrics || []).filter((m) => m.name.startsWith(`hardtack_subprocess_${name}`));
+const crashCount = (node) => total(subprocessMetrics(node, "crashes_total"), (m) => m.value || 0);
+const labelValue = (labels) => /="(.*?)"/.exec(labels || "")?.[1] ?? "";
+
+function subprocessCell(node) {
+  const words = [...new Set(subprocessMetrics(node).map((m) => labelValue(m.labels)))].map((name) => {
+    const value = (what) => subprocessMetrics(node, what).find((m) => labelValue(m.labels) === name)?.value || 0;
+    const crashed = value("crashes_total");
+    const notes = [value("up") ? "" : "down", crashed ? `${crashed} ${crashed > 1 ? "crashes" : "crash"}` : ""].filter(Boolean);
+    return name + (notes.length ? ` (${notes.join(", ")})` : "");
+  }).join(", ");
+  return words && [words, crashCount(node) ? "long bad" : "long", words, page.address("subprocesses", { node: node.name })];
+}
+
 function showNodes(nodes) {
   table("nodes", nodes, (n) => n.name, (n) => {
     const asked = n.state === "up";
@@ -333,7 +387,7 @@ function showNodes(nodes) {
       [asked ? short(dropped) : "", dropped ? "n warn" : "n"], [asked ? short(count(n, "calls_in_flight")) : "", "n"],
       [g ? short(count(n, "gateway_websockets")) + (away ? ` + ${short(away)} away` : "") : "", "n"],
       [g ? bytes(count(n, "gateway_queued_bytes")) : "", "n"],
-      [n.version || "", "weak"],
+      asked ? subprocessCell(n) : "", [n.version || "", "weak"],
     ];
   });
 }
@@ -369,13 +423,61 @@ function actorName(a) {
   return a.name || [...groups.slice(0, 2), a.ref].join(" ");
 }
 
+// The type of an entity's row; "" for an actor.
+function entityType(a, types) {
+  const [type, id] = (a.name || "").split("/");
+  return id !== undefined && types.includes(type) ? type : "";
+}
+
+// A name leads to the entity's state if the user may see that, and otherwise to the form that calls it.
+function nameCell(a, types) {
+  const type = entityType(a, types);
+  const href = type && operator ? page.address("entities", { type, id: a.name.slice(type.length + 1) })
+    : a.name && !a.system && page.address("call", { target: a.name });
+  return [actorName(a), a.name ? "long" : "long weak", `${a.ref} on ${a.node}`, href];
+}
+
+const actorKey = (a) => `${a.node} ${a.ref} ${a.name}`;
+const handledCells = (a) => [[short(a.handled), "n"], [short(Math.round(a.handled_rate || 0)), "n"], [short(a.mailbox_messages), "n"]];
+
 function showActors(id, actors, cells) {
-  table(id, actors, (a) => a.ref, (a) => [
-    [actorName(a), a.name ? "long" : "long weak", a.ref], [a.node, "weak"], ...cells(a),
-    () => (a.name.startsWith("hardtack.") ? ""
+  const types = entityTypes();
+  table(id, actors, actorKey, (a) => [
+    nameCell(a, types), [a.node, "weak"], ...cells(a),
+    () => (a.system || (a.name || "").startsWith("hardtack.") || entityType(a, types) ? ""
       : act("stop", `Stop the actor ${actorName(a)} of ${a.node}?`, "Stop", { node: a.node, ref: a.ref })),
   ]);
   $(`#${id} thead .operator`).hidden = !operator;
+}
+
+// Those with waiting messages come first, and then those that are busy at present.
+function showBusiest() {
+  const types = entityTypes();
+  const actors = [...new Map([...view.program_by_mailbox, ...view.program_by_handled].map((a) => [actorKey(a), a])).values()];
+  actors.sort((a, b) => number(b.mailbox_messages) - number(a.mailbox_messages) || number(b.handled_rate) - number(a.handled_rate));
+  table("busiest", actors.slice(0, 5), actorKey, (a) => [nameCell(a, types), ...handledCells(a)]);
+}
+
+let loadingSubprocesses = false;
+
+async function showSubprocesses(nodes) {
+  if (loadingSubprocesses) return;
+  loadingSubprocesses = true;
+  const only = route.query.get("node");
+  const { subprocesses, errors } =
+    await crashes.load(only ? [only] : nodes.filter((n) => subprocessMetrics(n).length).map((n) => n.name));
+  loadingSubprocesses = false;
+  $("#subprocesses .head a").hidden = !only;
+  page.tell($("#subprocesses .note"), errors.join("\n"), "bad");
+  table("subprocesses", subprocesses, (s) => `${s.node} ${s.name}`, (s) => [
+    [s.name, "", s.path], [s.node, "weak"], [s.state, { running: "good", restarting: "bad" }[s.state] || "warn"],
+    [number(s.pid) ? String(s.pid) : "–", "n"], [lasting(s.uptime_ms), "n"],
+    [bytes(s.memory) + (number(s.memory_max) ? ` of ${bytes(s.memory_max)}` : ""), "n"],
+    [short(s.crashes), number(s.crashes) ? "n bad" : "n"], [short(s.upgrades), "n"],
+    [short(s.rollbacks), number(s.rollbacks) ? "n warn" : "n"], [(s.code || "").slice(0, 12), "weak", s.code],
+  ]);
+  if (errors.length) $("#subprocesses .none").hidden = true;
+  crashes.show(subprocesses);
 }
 
 function showGroups(groups, all) {
@@ -401,41 +503,54 @@ function showStores(nodes) {
   const lag = (member) => highest(members.map((n) =>
     metric(n, "hardtack_store_member_lag_entries", `member="${member.name}"`).value || 0));
   const took = (n, name) => micros(Math.round(1e6 * count(n, name)));
-  $("#stores").hidden = members.length === 0;
   table("stores", members, (n) => n.name, (n) => [
     n.name, storeRole(n), [short(count(n, "store_term")), "n"], [String(count(n, "store_commit_index")), "n"],
     [String(count(n, "store_applied_index")), "n"], [short(lag(n)), "n"], [short(count(n, "store_keys")), "n"],
     [bytes(count(n, "store_bytes")), "n"], [short(Math.round(rate(n, "store_writes_total"))), "n"],
-    [took(n, "store_commit_seconds"), "n"], [took(n, "store_commit_p99_seconds"), "n"],
+    [took(n, "store_commit_seconds"), "n"], [seconds(percentile(n, COMMITS, "0.5")), "n"],
+    [seconds(percentile(n, COMMITS, "0.99") || count(n, "store_commit_p99_seconds")), "n"],
     [short(Math.round(rate(n, "store_fsyncs_total"))), "n"], [took(n, "store_fsync_seconds"), "n"],
   ]);
 }
 
+const typeOf = (m) => m.name.startsWith("hardtack_entity_") && m.value && /\btype="([^"]*)"/.exec(m.labels)?.[1];
+const entityTypes = () => [...new Set((view.nodes || []).flatMap((n) => (n.metrics || []).map(typeOf)))].filter(Boolean).sort();
+
 // A row for each type on each node that has counted something of it.
 function showEntities(nodes) {
-  const typeOf = (m) => m.name.startsWith("hardtack_entity_") && m.value && /\btype="([^"]*)"/.exec(m.labels)?.[1];
   const rows = nodes.flatMap((n) => [...new Set((n.metrics || []).map(typeOf))].filter(Boolean).map((type) => ({ n, type })));
   rows.sort((a, b) => a.type.localeCompare(b.type));
-  $("#entities").hidden = rows.length === 0;
   table("entities", rows, ({ n, type }) => `${type} ${n.name}`, ({ n, type }) => {
     const cell = (name, field, kind = "n") => {
       const sum = total(n.metrics.filter((m) => m.name === `hardtack_entity_${name}` && typeOf(m) === type), (m) => m[field] || 0);
       return [short(Math.round(sum)), sum ? kind : "n"];
     };
     return [
-      type, n.name, cell("shards", "value"), cell("awake", "value"), cell("calls_total", "rate"), cell("changes_total", "rate"),
+      [type, "", "", operator && page.address("entities", { type })], n.name, cell("shards", "value"), cell("awake", "value"),
+      cell("calls_total", "rate"), cell("changes_total", "rate"),
+      ...["0.5", "0.99"].map((part) => [seconds(percentile(n, WRITES, part, `type="${type}",`)), "n"]),
       cell("wakes_total", "rate"), cell("moves_total", "value"), cell("posts_due", "value"),
       cell("posts_failed_total", "value", "n warn"), cell("refused_total", "value", "n warn"),
     ];
   });
 }
 
+// Offers nodes in a select, and chooses the one that the URL names, or else the gateway's own.
+function chooseNode(select, nodes) {
+  const chosen = route.query.get("node") || view.node;
+  keyed(select, [...new Set([...nodes.map((n) => n.name), chosen])], (name) => name, (name) => element("option", {}, name), () => {});
+  if (select.value !== chosen) select.value = chosen;
+}
+
 // All metrics of the chosen node.  The next view is requested with its name.
 function showMetrics(nodes) {
-  keyed($("#metrics select"), nodes.filter((n) => n.state === "up"), (n) => n.name,
-    (n) => element("option", {}, n.name), () => {});
+  chooseNode($("#metrics select"), nodes.filter((n) => n.state === "up"));
   const node = nodes.find((n) => n.name === $("#metrics select").value);
-  table("metrics", (node && node.metrics) || [], (m) => `${m.name} ${m.labels}`, (m) => [
+  const filter = route.query.get("filter") || "";
+  if (document.activeElement !== $("#metrics input")) $("#metrics input").value = filter;
+  const matches = (m) => `${m.name} ${m.labels || ""}`.toLowerCase().includes(filter.trim().toLowerCase());
+  put($("#metrics .none"), node?.state === "up" ? "No metric matches." : "That node is not up.");
+  table("metrics", ((node && node.metrics) || []).filter(matches), (m) => `${m.name} ${m.labels}`, (m) => [
     [m.name + (m.labels ? ` {${m.labels}}` : ""), "", m.help], [String(m.value || 0), "n"],
     [m.counter ? short(m.rate) : "", "n"], [m.help || "", "weak long"],
   ]);
@@ -444,8 +559,7 @@ function showMetrics(nodes) {
 // The newest clients of a node.  Only operators see who they are.
 function showClients(nodes) {
   const gateways = nodes.filter((n) => n.state === "up" && hasGateway(n));
-  $("#clients").hidden = gateways.length === 0;
-  keyed($("#clients select"), gateways, (n) => n.name, (n) => element("option", {}, n.name), () => {});
+  chooseNode($("#clients select"), gateways);
   const list = (clients && clients.clients) || [];
   const all = number(clients && clients.total);
   put($("#clients form span"), clients && clients.reason ? clients.reason
@@ -464,40 +578,63 @@ function showClients(nodes) {
 async function askClients() {
   const node = $("#clients select").value;
   const mine = socket;
-  if (!node || !mine) return;
+  if (!node || !mine || route.name !== "clients") return;
   askingClients = true;
   const answer = await ask(operator ? "hardtack.operator" : "hardtack.dashboard", "Clients", { node });
   if (socket !== mine) return;
   askingClients = false;
-  if ($("#clients select").value !== node) return; // another is asked already
+  if (!view || route.name !== "clients" || $("#clients select").value !== node) return; // another is asked already
   clients = answer.type === "reply" ? answer.payload : { reason: answer.reason };
   (clients.clients || []).forEach((c, i) => { c.key = c.name || `http ${i}`; });
   showClients(view.nodes || []);
 }
 
+const context = () => ({ route, operator, login, types: entityTypes() });
+
+// What each view of the page draws.
+const VIEWS = {
+  overview(nodes) {
+    showNumbers(nodes);
+    showBusiest();
+    showEvents();
+    showPlots();
+    showPicture(nodes);
+  },
+  nodes(nodes) {
+    showNodes(nodes);
+    showLinks(nodes);
+    showEvents();
+    $("#connect").hidden = !operator;
+    keyed($("#connect select"), nodes.filter((n) => n.state === "up"), (n) => n.name,
+      (n) => element("option", {}, n.name), () => {});
+  },
+  actors() {
+    const system = $("#system input").checked = route.query.has("system");
+    showActors("handled", system ? view.by_handled : view.program_by_handled, handledCells);
+    showActors("mailboxes", system ? view.by_mailbox : view.program_by_mailbox, (a) => [[short(a.mailbox_messages), "n"],
+      [bytes(a.mailbox_bytes), "n"], [short(a.dropped), number(a.dropped) ? "n warn" : "n"]]);
+    showGroups(view.groups || [], number(view.groups_total));
+  },
+  entities(nodes) {
+    showEntities(nodes);
+    inspector.show(context());
+  },
+  subprocesses: showSubprocesses,
+  store: showStores,
+  clients: showClients,
+  latency: showLatency,
+  metrics: showMetrics,
+  // The form changes its address while the user types, which causes no navigation.
+  call: () => callForm.show({ ...context(), route: page.currentRoute() }),
+  unknown() {},
+};
+
 function show() {
-  const nodes = view.nodes || [];
-  $("main").hidden = false;
+  lock(false);
   put($("#where"), `seen from ${view.node}` + (number(view.nodes_left_out) ? `, at least ${view.nodes_left_out} nodes left out` : "") +
     (number(view.links_left_out) ? `, ${view.links_left_out} links left out` : ""));
-  showNumbers(nodes);
-  showPicture(nodes);
-  showEvents();
-  showPlots();
-  showNodes(nodes);
-  showLinks(nodes);
-  showClients(nodes);
-  showStores(nodes);
-  showEntities(nodes);
-  showMetrics(nodes);
-  showActors("mailboxes", view.by_mailbox, (a) => [[short(a.mailbox_messages), "n"], [bytes(a.mailbox_bytes), "n"],
-    [short(a.dropped), number(a.dropped) ? "n warn" : "n"]]);
-  showActors("handled", view.by_handled, (a) => [[short(a.handled), "n"], [short(Math.round(a.handled_rate || 0)), "n"],
-    [short(a.mailbox_messages), "n"]]);
-  showGroups(view.groups || [], number(view.groups_total));
-  $("#connect").hidden = !operator;
-  keyed($("#connect select"), nodes.filter((n) => n.state === "up"), (n) => n.name,
-    (n) => element("option", {}, n.name), () => {});
+  $("#where").title = $("#where").textContent;
+  VIEWS[route.name](view.nodes || []);
 }
 
 // ---- asking
@@ -509,6 +646,7 @@ let notTaken = ""; // why the last token was not
 const waiting = new Map(); // msg_id -> function of the answer
 
 function live(words, on) {
+  document.body.classList.toggle("stale", !on);
   put($("#live"), words);
   $("#live").className = on ? "" : "off";
 }
@@ -526,7 +664,7 @@ async function watch(mine) {
   let fresh = true;
   while (socket === mine) {
     const answer = await ask("hardtack.dashboard", "View", {
-      after: fresh ? 0 : number(view.tick), metrics_of: $("#metrics select").value });
+      after: fresh ? 0 : number(view.tick), metrics_of: route.name === "metrics" ? $("#metrics select").value : "" });
     if (socket !== mine) return;
     if (answer.type !== "reply") {
       refused(answer);
@@ -547,11 +685,18 @@ async function watch(mine) {
   }
 }
 
+// Hides the cluster from a user who may not see it.
+function lock(locked) {
+  $("main").hidden = $("nav").hidden = locked;
+  $("#locked").hidden = !locked;
+  if (locked) view = null;
+}
+
 function refused(answer) {
   if (["HT_EAUTH", "HT_EDENIED", "HT_EEXPIRED"].includes(answer.code)) {
     live("not logged in", false);
-    $("main").hidden = true;
-    logIn(sessionStorage.getItem(TOKEN) ? answer.reason : notTaken);
+    lock(true);
+    logIn(sessionStorage.getItem(page.TOKEN) ? answer.reason : notTaken);
     return;
   }
   live(answer.reason || answer.code, false);
@@ -559,8 +704,9 @@ function refused(answer) {
 }
 
 async function opened(mine) {
-  const token = sessionStorage.getItem(TOKEN);
+  const token = sessionStorage.getItem(page.TOKEN);
   operator = false;
+  view = null;
   clients = null;
   askingClients = false;
   if (token) {
@@ -569,14 +715,14 @@ async function opened(mine) {
     mine.send(JSON.stringify({ type: "login", token, msg_id }));
     const got = await answer;
     if (got.type === "error") {
-      sessionStorage.removeItem(TOKEN);
+      sessionStorage.removeItem(page.TOKEN);
       notTaken = `The token is not taken: ${got.reason}.`;
       logIn(notTaken);
     } else {
       operator = (await ask("hardtack.operator", "May", {})).type === "reply";
     }
   }
-  put($("#login"), sessionStorage.getItem(TOKEN) ? "Log out" : "Log in");
+  put($("#login"), sessionStorage.getItem(page.TOKEN) ? "Log out" : "Log in");
   watch(mine);
 }
 
@@ -604,7 +750,9 @@ function connect() {
   };
 }
 
+// The token has changed.
 function reconnect() {
+  login++;
   const old = socket;
   socket = null;
   if (old) old.close();
@@ -650,24 +798,33 @@ $("#token").addEventListener("close", () => {
   const token = $("#token input").value.trim();
   notTaken = "";
   if ($("#token").returnValue === "ok" && token) {
-    sessionStorage.setItem(TOKEN, token);
+    sessionStorage.setItem(page.TOKEN, token);
     reconnect();
   }
 });
 
 $("#login").addEventListener("click", () => {
-  if (sessionStorage.getItem(TOKEN)) {
-    sessionStorage.removeItem(TOKEN);
+  if (sessionStorage.getItem(page.TOKEN)) {
+    sessionStorage.removeItem(page.TOKEN);
     reconnect();
   } else {
     logIn("");
   }
 });
 
-$("#clients select").addEventListener("change", () => {
-  clients = null;
-  showClients(view.nodes || []);
-  askClients();
+$("#clients select").addEventListener("change", (event) => {
+  location.hash = page.address("clients", { node: event.target.value });
+});
+
+$("#system input").addEventListener("change", (event) => {
+  location.hash = page.address("actors", { system: event.target.checked ? "1" : "" });
+});
+
+$("#metrics form").addEventListener("submit", (event) => event.preventDefault());
+$("#metrics form").addEventListener("input", (event) => {
+  const to = page.address("metrics", { node: $("#metrics select").value, filter: $("#metrics input").value });
+  if (event.target === $("#metrics select")) location.hash = to;
+  else location.replace(to); // typing must not fill the history
 });
 
 $("#connect").addEventListener("submit", async (event) => {
@@ -680,4 +837,39 @@ $("#connect").addEventListener("submit", async (event) => {
   }
 });
 
-connect();
+// ---- navigating
+
+function navigate() {
+  const before = route;
+  route = page.currentRoute();
+  const tabs = [...document.querySelectorAll("nav a")];
+  const tab = tabs.find((a) => a.getAttribute("href") === page.address(route.name));
+  if (!tab) route.name = "unknown";
+  for (const a of tabs) a.ariaCurrent = a === tab ? "page" : null;
+  for (const part of document.querySelectorAll("[data-views]")) {
+    part.classList.toggle("away", !part.dataset.views.split(" ").includes(route.name));
+  }
+  document.body.dataset.view = route.name;
+  document.title = tab ? `${tab.textContent} · Hardtack` : "Hardtack";
+  if (route.name !== before?.name) {
+    inspector.leave();
+    callForm.leave();
+    scrollTo(0, 0);
+    // The link that has led here may have gone with its view.
+    if (before && !document.activeElement.closest("header")) $("main").focus({ preventScroll: true });
+  }
+  clients = null;
+  if (!view) return;
+  show();
+  askClients();
+}
+
+async function start() {
+  [page, callForm, inspector, crashes] =
+    await Promise.all(["page", "call", "entities", "crashes"].map((name) => import(`./dashboard-${name}.js`)));
+  addEventListener("hashchange", navigate);
+  navigate();
+  connect();
+}
+
+start().catch((error) => live(`cannot load the page: ${error.message}`, false));
