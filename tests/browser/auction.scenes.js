@@ -38,7 +38,7 @@ const bid = (scene, page, room) => scene.until("the bid is taken", () => page.$e
 async function sale(scene) {
   const said = await start(scene);
   const url = /http:\S+/.exec(said)[0];
-  const dashboard = await scene.page(new URL("/dashboard", url).href);
+  const dashboard = await scene.page(new URL("/dashboard#/entities", url).href);
   const anne = await enter(scene, url, "Anne");
   const jack = await enter(scene, url, "Jack", { viewport: { width: 380, height: 700 }, colorScheme: "dark" });
   await shows(dashboard, "#entities tr", /purse.*gamma@demo/);

@@ -4,7 +4,7 @@
 const assert = require("node:assert");
 const fs = require("node:fs");
 
-const DESKTOP = { width: 1280, height: 900 };
+const DESKTOP = { width: 1280, height: 800 };
 const PHONE = { width: 390, height: 844 };
 
 async function cluster(scene, who, ...more) {
@@ -24,6 +24,7 @@ const state = (page, name) => page.$eval("#picture svg", (svg, node) => {
   return group ? group.getAttribute("class").split(" ")[0] : "";
 }, name);
 const shows = (scene, page, name, wanted) => scene.until(`${name} is ${wanted}`, async () => (await state(page, name)) === wanted);
+const go = (page, view) => page.click(`nav a[href="#/${view}"]`);
 const live = (page) => page.waitForSelector("#live:not(.off)");
 
 async function appearsAndDies(scene) {
@@ -32,19 +33,25 @@ async function appearsAndDies(scene) {
   await live(page);
   await shows(scene, page, "a@test", "up");
   await shows(scene, page, "b@test", "up");
-  await has(scene, page, "links", /^b@test a@test ready .* cookie/);
+  await go(page, "actors");
   await has(scene, page, "groups", /^calculators 1 <a@test/);
+  await go(page, "nodes");
+  await has(scene, page, "links", /^b@test a@test ready .* cookie/);
 
   const c = await scene.node("c", "--connect", b.address());
-  await shows(scene, page, "c@test", "up");
   await has(scene, page, "links", /^c@test b@test ready/);
+  await go(page, "overview");
+  await shows(scene, page, "c@test", "up");
   await scene.until("its event", async () => /c@test is up/.test(await page.innerText("#happened")));
   await scene.shot(page, "dashboard-up");
 
   await c.kill();
   await shows(scene, page, "c@test", "down");
   await scene.until("why it is down", async () => /c@test is down \S+/.test((await page.innerText("#happened")).replace(/\s+/g, " ")));
+  await go(page, "nodes");
   await has(scene, page, "nodes", /^c@test down: \S+/);
+  await go(page, "overview");
+  await page.waitForSelector("#numbers");
   assert.match(await page.innerText("#numbers"), /2 of 3\s+nodes up\s+1\s+links ready/);
   await scene.shot(page, "dashboard-down");
 
@@ -55,7 +62,7 @@ async function appearsAndDies(scene) {
 async function beyond(scene) {
   const { a, b } = await cluster(scene, "local");
   await scene.node("d", "--connect", a.address(), "--gateway-port", "any");
-  const page = await scene.page(b.url("/dashboard"));
+  const page = await scene.page(b.url("/dashboard#/nodes"));
   await has(scene, page, "nodes", /^d@test \(through a@test\) up .* 0 0 B/);
 }
 
@@ -68,10 +75,11 @@ async function flows(scene) {
     const ws = new WebSocket(location.origin.replace("http", "ws"), "hardtack.json.v1");
     ws.onopen = () => setInterval(() => ws.send('{"to":"calculator","payload":"1 + 1"}'), 20);
   });
-  await has(scene, page, "handled", /^calculator a@test \d+ [1-9]\d* /);
+  await has(scene, page, "busiest", /^calculator \d+ [1-9]\d* /);
   await scene.until("clients counted", async () => /\b2\s+clients/.test(await page.innerText("#numbers")));
   await scene.until("a plot that rises", () => page.$eval('#plots figure[data-key="handled_rate"]',
     (figure) => /at most [1-9]/.test(figure.innerText) && figure.querySelectorAll("polyline").length === 2));
+  await go(page, "nodes");
   await has(scene, page, "links", /^b@test a@test ready \d+ s cookie [\d.]+ (µs|ms) /);
   await scene.shot(page, "dashboard-busy");
 }
@@ -82,6 +90,7 @@ async function readable(scene) {
     for (const colorScheme of ["light", "dark"]) {
       const page = await scene.page(b.url("/dashboard"), { viewport, colorScheme });
       await shows(scene, page, "a@test", "up");
+      await go(page, "clients");
       await has(scene, page, "clients", /^client-[0-9a-f]+ json \d+ s /);
       const [wide, dark] = await page.evaluate(() => [document.documentElement.scrollWidth > innerWidth,
         getComputedStyle(document.body).backgroundColor]);
@@ -135,8 +144,11 @@ async function operates(scene) {
   assert.strictEqual(await page.isVisible("main"), false);
   await logIn(page, token("viewer"));
   await shows(scene, page, "a@test", "up");
+  await go(page, "nodes");
+  await page.waitForSelector("#links tbody tr");
   assert.strictEqual(await page.isVisible("#connect"), false);
   assert.strictEqual(await page.isVisible("#links td button"), false);
+  await go(page, "clients");
   await has(scene, page, "clients", /^client-[0-9a-f]+ json /);
   const refused = await page.evaluate(() => ask("hardtack.operator", "Disconnect", { node: "b@test", peer: "a@test" }));
   assert.strictEqual(refused.code, "HT_EDENIED");
@@ -144,17 +156,18 @@ async function operates(scene) {
   await page.click("#login"); // out
   await page.waitForSelector("#token[open]");
   await logIn(page, token("operator"));
-  await page.waitForSelector("#connect");
   await has(scene, page, "clients", /^client-[0-9a-f]+ operator \S+:\d+ json /);
+  await go(page, "nodes");
+  await page.waitForSelector("#connect");
   await scene.shot(page, "dashboard-operator");
   const link = '#links tr[data-key^="b@test a@test"] button';
   await press(page, link, "cancel");
   await press(page, link, "ok");
-  await shows(scene, page, "a@test", "down");
+  await has(scene, page, "nodes", /^a@test down/);
   await page.selectOption("#connect select", "b@test");
   await page.fill("#connect input", a.address());
   await press(page, "#connect button", "ok");
-  await shows(scene, page, "a@test", "up");
+  await has(scene, page, "nodes", /^a@test up/);
   await page.fill("#connect input", "127.0.0.1:1");
   await press(page, "#connect button", "ok");
   await scene.until("why it failed", async () => /refused/i.test(await page.innerText("#said")));
@@ -179,10 +192,11 @@ bootstrap = yes
 dashboard = local
 `);
   const s = await scene.node("s", "--config", scene.path("s.conf"), "--gateway-port", "any");
-  const page = await scene.page(s.url("/dashboard"), { viewport: DESKTOP });
+  const page = await scene.page(s.url("/dashboard#/store"), { viewport: DESKTOP });
   await has(scene, page, "stores", /^s@test leader \d+ \d+ \d+ 0 0 /);
   scene.run("kv", "put", "--node", "unix:" + s.socket, "motd", "Ahoy");
   await has(scene, page, "stores", /^s@test leader \d+ \d+ \d+ 0 1 /);
+  await go(page, "metrics");
   await has(scene, page, "metrics", /^hardtack_store_keys 1 Keys\.$/);
   await scene.shot(page, "dashboard-store");
 }

@@ -12,11 +12,12 @@
 #define GW_DASHBOARD_RELAY_H
 
 #include <hardtack.h>
+#include <protobuf-c/protobuf-c.h>
 
 /* The most requests that one actor relays at a time, else HT_EOVERLOAD. */
 #define GW_RELAYS_MAX 64
 
-/* Its texts are constants, except those in gw_relay()'s parameters. */
+/* A method of one of those services.  It must outlive the requests. */
 struct gw_relayed {
     const char *actor, *method;
     const ProtobufCMessageDescriptor *answer;

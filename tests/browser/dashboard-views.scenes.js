@@ -1,0 +1,206 @@
+// SPDX-License-Identifier: Apache-2.0
+// The dashboard's navigation and layout, its form for calls, the inspection of entities, and crash reports.
+"use strict";
+const assert = require("node:assert");
+const fs = require("node:fs");
+const path = require("node:path");
+
+const DESKTOP = { width: 1280, height: 800 };
+const PHONE = { width: 390, height: 844 };
+const ODD_ID = "<img src=x> 100% a?b&c=d#e+é";
+const DEVICES = 52; // a page and a little more
+
+const text = async (page, selector) => (await page.innerText(selector)).replace(/\s+/g, " ");
+const reads = (scene, page, selector, what) => scene.until(`${what} in ${selector}`, async () => what.test(await text(page, selector)));
+const go = (page, fragment) => page.evaluate((to) => new Promise((resolve) => {
+  addEventListener("hashchange", resolve, { once: true });
+  location.hash = to;
+}), fragment);
+
+// The gateway's node, "front", hosts no entities.  The subprocess is on a node that it reaches only through "back".
+async function cluster(scene) {
+  scene.run("token", "key", "-o", scene.path("key"));
+  fs.writeFileSync(scene.path("front.conf"), `[security]
+cookie_file = ${scene.cookie}
+[gateway]
+token_key_file = ${scene.path("key")}
+dashboard = token
+[clients viewers]
+claim = role=viewer
+targets = hardtack.dashboard, calculator method=Div
+[clients operators]
+claim = role=operator
+targets = hardtack.dashboard, hardtack.operator, *
+`, { mode: 0o600 });
+  const back = await scene.node("back", "--load", path.join(scene.build, "tests/javascript/lab_plugin.so"),
+    "--load", scene.plugin("calculator"), "--load", scene.plugin("primes"), "--kv-directory", scene.path("kv"), "--kv-bootstrap");
+  const front = await scene.node("front", "--config", scene.path("front.conf"), "--connect", back.address(), "--gateway-port", "any");
+  const far = await scene.node("far", "--connect", back.address(), "--isolate", "--load", scene.plugin("faulty"));
+  await back.sees(front, far);
+  const token = (role) => scene.run("token", "issue", "--key", scene.path("key"), "--user", role, "--claim", `role=${role}`).trim();
+  const tokens = { viewer: token("viewer"), operator: token("operator") };
+  const post = (role, name, body) => fetch(front.url(`/call/${name}`).replace("localhost", "127.0.0.1"),
+    { method: "POST", headers: { Authorization: `Bearer ${tokens[role]}` }, body: JSON.stringify(body) });
+  const visit = async (role, fragment, options = { viewport: DESKTOP }) => {
+    const page = await scene.page(front.url(`/dashboard${fragment}`), options);
+    await page.waitForSelector("#token[open]");
+    await page.fill("#token input", tokens[role]);
+    await page.press("#token input", "Enter");
+    await page.waitForSelector("main");
+    return page;
+  };
+  const report = async (id) => (await post("operator", `device/${encodeURIComponent(id)}/Report`, { key: "note", value: "<b>on</b>" })).ok;
+  await scene.until("the entities have a host", () => report(ODD_ID));
+  await Promise.all(Array.from({ length: DEVICES - 1 }, async (_, i) => assert.ok(await report(`lamp-${10 + i}`))));
+  for (let i = 0; i < 5; i++) assert.ok(await report(ODD_ID));
+  assert.throws(() => far.run("call", "faulty", "Null", "[]"), /SIGSEGV/);
+  return { front, post, visit };
+}
+
+async function navigates(scene, page) {
+  await reads(scene, page, "#busiest", /device\/<img src=x> 100%/);
+  await page.focus('nav a[href="#/actors"]');
+  await page.keyboard.press("Enter");
+  await reads(scene, page, "#handled", /device\/lamp-/);
+  assert.doesNotMatch(await text(page, "#handled tbody"), /hardtack\.|client-|<front@/);
+  assert.strictEqual(await page.isVisible("#numbers"), false);
+  await page.check("#system input");
+  await reads(scene, page, "#handled", /hardtack\./);
+  await page.reload();
+  await reads(scene, page, "#handled", /hardtack\./);
+  assert.deepStrictEqual([await page.title(), await text(page, "nav [aria-current]")], ["Actors · Hardtack", "Actors"]);
+  await page.goBack();
+  await page.waitForSelector("#system input:not(:checked)");
+  await page.goBack();
+  await page.waitForSelector("#numbers");
+  await page.goForward();
+  await page.waitForSelector("#handled");
+  await go(page, "#/%zz?%");
+  await page.waitForSelector("#unknown");
+
+  await go(page, "#/metrics?node=back@test&filter=store_keys");
+  await reads(scene, page, "#metrics tbody", /^hardtack_store_keys \d+/);
+  await go(page, "#/latency");
+  for (const what of ["gateway requests", "store commits", "entity writes"]) {
+    await reads(scene, page, "#latency", new RegExp(`${what}[^@]*@test \\S+ \\S+( [\\d.]+ [µm]?s){3}`));
+  }
+}
+
+async function inspects(scene, page, viewer, post) {
+  await go(page, "#/entities");
+  await page.waitForSelector("#next");
+  assert.strictEqual(await page.locator("#ids li").count(), 50);
+  await page.click("#next");
+  await reads(scene, page, "#ids ul", /^lamp-59 lamp-60$/);
+  assert.strictEqual(await page.isVisible("#next"), false);
+  await page.click("#first");
+  await page.getByRole("link", { name: ODD_ID }).click();
+  await page.reload();
+  await reads(scene, page, "#state pre", /"value": "<b>on<\/b>"/);
+  assert.strictEqual(await page.textContent("#state h2"), `device/${ODD_ID}`);
+  assert.strictEqual(await page.locator("main img, #state b").count(), 0);
+  await page.fill("#ids input", "nobody");
+  await page.press("#ids input", "Enter");
+  await reads(scene, page, "#state", /never been changed/);
+  await go(page, "#/entities?type=nothing");
+  await reads(scene, page, "#ids .note.bad", /no node has this type/);
+
+  await go(viewer, "#/entities?type=device&id=lamp-10");
+  await viewer.waitForSelector("#inspect-denied");
+  assert.strictEqual((await post("viewer", "hardtack.operator/State", { name: "device/lamp-10" })).status, 403);
+  assert.strictEqual((await post("viewer", "hardtack.operator/Ids", { type: "device" })).status, 403);
+}
+
+async function send(scene, page, request, expected) {
+  await page.fill("#request", request);
+  await page.press("#request", "Control+Enter");
+  await reads(scene, page, "#answer", expected);
+}
+
+async function calls(scene, page, viewer) {
+  await go(page, "#/call");
+  await page.fill("#target", "device/kettle");
+  await page.selectOption("#method", "Desire");
+  assert.deepStrictEqual(JSON.parse(await page.inputValue("#request")), { values: [{ key: "", value: "" }] });
+  await send(scene, page, '{"values": {"power": "<i>on"}}', /Answered .*"value": "<i>on"/);
+  await send(scene, page, '{"colour": 1}', /HT_EARGS.*colour/);
+  await send(scene, page, '{"values"', /not JSON/);
+  await page.reload();
+  await scene.until("the same method", async () => (await page.inputValue("#method")) === "Desire");
+  await page.selectOption("#method", "Touch");
+  await send(scene, page, "{}", /cast was accepted/);
+  await go(page, "#/call?target=lab&method=Count");
+  await send(scene, page, '{"wide": 9223372036854775807}', /"count": 1/);
+  await go(page, "#/call?target=lab&method=Hang");
+  await send(scene, page, "{}", /Waiting/);
+  await page.click("#cancel");
+  await reads(scene, page, "#answer", /HT_ECANCELLED/);
+  await go(page, "#/call?target=primes&method=List");
+  await page.selectOption("#method-kind", "stream");
+  await send(scene, page, '{"below": 10}', /ended with 4 items/);
+
+  await go(viewer, "#/call?target=calculator");
+  await reads(scene, viewer, "#method", /^Div another method…$/);
+  assert.deepStrictEqual(JSON.parse(await viewer.inputValue("#request")), { a: 0, b: 0 });
+  await send(scene, viewer, '{"a": 10, "b": 4}', /"value": 2.5/);
+  await go(viewer, "#/call?target=calculator&method=Add");
+  await send(scene, viewer, '{"a": 10, "b": 4}', /HT_EDENIED/);
+}
+
+// A type that contains itself, and a oneof, must give a request that the gateway accepts.
+async function makesSkeletons(page) {
+  assert.deepStrictEqual(await page.evaluate(async () => {
+    const { skeleton } = await import("./dashboard-methods.js");
+    const tree = { $ref: "#/components/schemas/Tree" };
+    const properties = { left: tree, more: { type: "array", items: tree }, a: { type: "string", format: "int64" }, b: { type: "boolean" } };
+    return skeleton({ schemas: { Tree: { type: "object", properties, dependentSchemas: { a: { properties: { b: false } } } } } }, tree);
+  }), { more: [], a: "0" });
+}
+
+async function showsCrashes(scene, viewer) {
+  await go(viewer, "#/nodes");
+  await viewer.click('#nodes tr[data-key="far@test"] a:has-text("(1 crash)")');
+  await reads(scene, viewer, "#subprocesses tbody", /^faulty\S* far@test running /);
+  await reads(scene, viewer, "#crashes dl", /signal SIGSEGV address 0x0 actor or entity faulty method Null/);
+  assert.match(await viewer.innerText("#crashes pre"), /^write_to_nowhere \(.*\)$/m);
+  await go(viewer, "#/subprocesses?node=front@test");
+  await reads(scene, viewer, "#subprocesses", /front@test: that node has no subprocess/);
+}
+
+async function fits(scene, page) {
+  const views = {
+    overview: "#busiest td", nodes: "#links td", actors: "#handled td", subprocesses: "#crashes li", store: "#stores td",
+    [`entities?type=device&id=${encodeURIComponent(ODD_ID)}`]: "#state pre", clients: "#clients td", latency: "#latency td",
+    metrics: "#metrics td", "call?target=device/lamp&method=Desire": "#request-type",
+  };
+  for (const [view, filled] of Object.entries(views)) {
+    await go(page, `#/${view}`);
+    await page.waitForSelector(filled);
+    for (const [screen, viewport, colorScheme] of [["desktop", DESKTOP, "light"], ["phone", PHONE, "dark"]]) {
+      await page.setViewportSize(viewport);
+      await page.emulateMedia({ colorScheme });
+      const [sideways, height] = await page.evaluate(() => [
+        [document.documentElement, ...document.querySelectorAll(".wide, pre, ol, nav")].some((e) => e.scrollWidth > e.clientWidth),
+        document.documentElement.scrollHeight]);
+      if (view !== "metrics") await scene.shot(page, `dashboard-${view.split("?")[0]}-${screen}`);
+      assert.strictEqual(sideways, false, `${view} scrolls sideways on the ${screen}`);
+      if (view === "overview") assert.strictEqual(height, viewport.height, `the overview does not fit on the ${screen}`);
+    }
+  }
+}
+
+// One cluster serves all steps, because its start takes most of the time.
+async function tour(scene) {
+  const { front, post, visit } = await cluster(scene);
+  const [page, viewer] = await Promise.all([visit("operator", ""), visit("viewer", "")]);
+  await navigates(scene, page);
+  await inspects(scene, page, viewer, post);
+  await calls(scene, page, viewer);
+  await makesSkeletons(page);
+  await showsCrashes(scene, viewer);
+  await fits(scene, page);
+  await front.kill();
+  await reads(scene, page, "#live", /connection lost/);
+}
+
+module.exports = { "dashboard: views, calls, entities, crashes": tour };
