@@ -136,8 +136,11 @@ async function calls(scene, page, viewer) {
   await page.click("#cancel");
   await reads(scene, page, "#answer", /HT_ECANCELLED/);
   await go(page, "#/call?target=primes&method=List");
-  await page.selectOption("#method-kind", "stream");
+  await reads(scene, page, "#method", /List \(stream\)/);
   await send(scene, page, '{"below": 10}', /ended with 4 items/);
+  await page.fill("#target", "calculator");
+  await page.selectOption("#method", { label: "another method…" });
+  await send(scene, page, '"6 * 7"', /Answered .* 42/);
 
   await go(viewer, "#/call?target=calculator");
   await reads(scene, viewer, "#method", /^Div another method…$/);

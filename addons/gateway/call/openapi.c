@@ -11,6 +11,7 @@
 
 #define JSON_TYPE "application/json"
 #define NONE_TYPE "hardtack.None"
+#define STREAMS   "x-streams"
 #define GROUP     "group:"
 /* Each byte of a target and of a method may need three in a path. */
 #define PATH_SIZE (3 * (GW_TO_MAX + GW_NAME_MAX) + 32)
@@ -187,8 +188,7 @@ static json_t *operations_of(struct gw_schemas *schemas,
         const Hardtack__Admin__Method *method =
             schemas->description->methods[i];
 
-        /* An HTTP request cannot read a stream. */
-        if (entry->allowed[i] && !method->streams) {
+        if (entry->allowed[i]) {
             schemas->failed |=
                 json_object_set_new(operations, method->name,
                                     operation_of(schemas, entry, method)) != 0;
@@ -218,6 +218,21 @@ static bool conflicts(const struct document *doc, json_t *named)
     return false;
 }
 
+/* An HTTP request cannot read a stream, so such a method is not among the
+ * paths.  It stands in an extension, for clients with a WebSocket such as the
+ * dashboard.  Returns NULL without memory. */
+static json_t *paths_for(struct document *doc,
+                         const Hardtack__Admin__Method *method)
+{
+    if (!method->streams) {
+        return doc->paths;
+    }
+    if (json_object_get(doc->root, STREAMS) == NULL) {
+        (void)json_object_set_new(doc->root, STREAMS, json_object());
+    }
+    return json_object_get(doc->root, STREAMS);
+}
+
 static bool add_paths(struct document *doc,
                       const struct gw_reached *entry,
                       const json_t *operations)
@@ -236,7 +251,7 @@ static bool add_paths(struct document *doc,
                 json_object_set_new(
                     operation, "operationId",
                     operation_id(doc, entry->target, method->name)) == 0 &&
-                json_object_set_new(doc->paths, path,
+                json_object_set_new(paths_for(doc, method), path,
                                     json_pack("{s:O}", "post", operation)) == 0;
         }
     }

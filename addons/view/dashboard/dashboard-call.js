@@ -19,6 +19,7 @@ const kindField = find("#method-kind", HTMLSelectElement);
 const requestField = find("#request", HTMLTextAreaElement);
 const cancelButton = find("#cancel", HTMLButtonElement);
 const formNote = find("#call .note", HTMLElement);
+const answerTitle = find("#answer h2", HTMLElement);
 const answerNote = find("#answer .note", HTMLElement);
 const answerText = find("#answer pre", HTMLElement);
 const loadCatalog = latestOnly();
@@ -53,7 +54,7 @@ function showRequest() {
 function showMethods(wanted) {
   const methods = methodsOf(catalog, target());
   const known = methods.some((method) => method.name === wanted);
-  methodField.replaceChildren(...methods.map(({ name, kind }) => new Option(kind === "cast" ? `${name} (cast)` : name, name)),
+  methodField.replaceChildren(...methods.map(({ name, kind }) => new Option(kind === "call" ? name : `${name} (${kind})`, name)),
     new Option("another method…", OTHER));
   methodField.value = known ? wanted : wanted || methods.length === 0 ? OTHER : methods[0].name;
   nameField.value = known ? "" : wanted;
@@ -90,6 +91,7 @@ export function show({ route, login }) {
     running = null;
     cancelButton.hidden = true;
     answerText.textContent = "";
+    answerTitle.textContent = "Answer";
     tell(answerNote, "The answer appears here.");
   }
   if (login !== catalogLogin) {
@@ -168,6 +170,7 @@ async function send() {
   const mine = running = new AbortController();
   let client;
   answerText.textContent = "";
+  answerTitle.textContent = `Answer of ${target()} ${methodName()}`;
   cancelButton.hidden = false;
   tell(answerNote, "Waiting for the answer…");
   try {

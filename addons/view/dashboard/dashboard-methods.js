@@ -21,9 +21,11 @@ const LEFT_OUT = /^google\.protobuf\.Any\b/;
 export function readCatalog(document) {
   /** @type {Catalog["targets"]} */
   const targets = new Map();
-  for (const [path, { post }] of Object.entries(document.paths ?? {})) {
-    const [, kind, encoded, name] = /^\/(call|cast)\/(.+)\/([^/]+)$/.exec(path) ?? [];
-    if (!kind) continue;
+  const streams = document["x-streams"] ?? {};
+  for (const [path, { post }] of Object.entries({ ...document.paths, ...streams })) {
+    const [, verb, encoded, name] = /^\/(call|cast)\/(.+)\/([^/]+)$/.exec(path) ?? [];
+    if (!verb) continue;
+    const kind = path in streams ? "stream" : verb;
     const target = decodeURIComponent(encoded);
     const method = { name: decodeURIComponent(name), kind, schema: post.requestBody?.content["application/json"].schema };
     targets.set(target, [...targets.get(target) ?? [], method]);

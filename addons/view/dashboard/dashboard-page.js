@@ -20,7 +20,7 @@ const SHOWN_MAX = 200000;
 
 /** @returns {Route} */
 export function currentRoute() {
-  const [, name = "", query = ""] = /^#\/([^?]*)\??(.*)$/s.exec(location.hash) ?? [];
+  const [, name = "", query = ""] = /^#\/?([^?]*)\??(.*)$/s.exec(location.hash) ?? [];
   return { name: name || "overview", query: new URLSearchParams(query) };
 }
 

@@ -180,7 +180,7 @@ function showNumbers(nodes) {
     ["links ready", edges(nodes).filter((e) => e.ready).length, "nodes", "minor"], // each has two ends
     ["actors", short(total(nodes, (n) => count(n, "actors"))), "actors"],
     ["messages/s", short(Math.round(total(nodes, handledRate))), "actors"],
-    ["calls, 99th", seconds(highest(nodes.map((n) => percentile(n, CALLS, "0.99")))), "latency"],
+    ["calls, 99th", seconds(highest(nodes.map((n) => percentile(n, CALLS, "0.99") || percentile(n, REQUESTS, "0.99")))), "latency"],
     ["between nodes", bytes(total(links, (l) => l.sent_bytes_rate || 0)) + "/s", "nodes", "minor"],
     ["queued", short(total(nodes, (n) => count(n, "mailbox_messages"))), "actors"],
     ["dropped", short(total(nodes, (n) => count(n, "messages_dropped_total"))), "nodes"],
@@ -332,7 +332,7 @@ function timeAxis() {
 }
 
 const PLOTS = [
-  ["handled_rate", "messages/s", short], ["bytes_rate", "bytes/s between nodes", bytes],
+  ["handled_rate", "messages/s", short], ["bytes_rate", "link bytes/s", bytes],
   ["queued", "messages queued", short], ["clients", "clients", short],
 ];
 
@@ -578,7 +578,7 @@ function showClients(nodes) {
 async function askClients() {
   const node = $("#clients select").value;
   const mine = socket;
-  if (!node || !mine || route.name !== "clients") return;
+  if (!node || mine?.readyState !== WebSocket.OPEN || route.name !== "clients") return;
   askingClients = true;
   const answer = await ask(operator ? "hardtack.operator" : "hardtack.dashboard", "Clients", { node });
   if (socket !== mine) return;
@@ -633,7 +633,7 @@ function show() {
   lock(false);
   put($("#where"), `seen from ${view.node}` + (number(view.nodes_left_out) ? `, at least ${view.nodes_left_out} nodes left out` : "") +
     (number(view.links_left_out) ? `, ${view.links_left_out} links left out` : ""));
-  $("#where").title = $("#where").textContent;
+  $("#where").className = number(view.nodes_left_out) + number(view.links_left_out) ? "partial" : "";
   VIEWS[route.name](view.nodes || []);
 }
 
