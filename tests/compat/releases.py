@@ -31,7 +31,7 @@ RELEASES = (BASELINE,  # 0.2.0
 # What the parts need of a release.  A variable that its Makefile lacks is empty.
 NEEDED = """
 compared: $(CLI_BIN) $(LIB_SO) $(GW_SO) $(RAFT_SO) $(ENTITY_SO) $(PG_SO) $(PG_A) $(TEST_A) \\
-    $(filter %/calculator_plugin.so %/primes_plugin.so,$(PLUGINS)) \\
+    $(filter %/calculator_plugin.so %/primes_plugin.so %/entity_plugin.so,$(PLUGINS)) \\
     $(filter %/client %/server %/counter %/cart,$(EX_BINS))
 """
 

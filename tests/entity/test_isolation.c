@@ -97,6 +97,26 @@ static void test_suspects_are_repeated_one_at_a_time(void **state)
     CHECK(world.process_crashes == 2 && world.entries[30].begun == 2);
 }
 
+/* Each poison call arrives while the process restarts after the one before. */
+static void test_a_series_of_poison_calls_starves_nobody(void **state)
+{
+    static char names[20][16];
+    struct world_call *innocent;
+
+    (void)state;
+    prepare_isolated(1);
+    world.config.alone = true;
+    world_start();
+    for (uint32_t i = 0; i < 20; i++) {
+        innocent = BEGIN(0, DEED(.entry = 1, .wait_ms = 20), A);
+        for (uint32_t k = 0; k < 3; k++) {
+            (void)snprintf(names[i], sizeof(names[i]), "diary/%u-%u", i, k);
+            CHECK_ERR(CALL(0, POISON, names[i]), HT_EFAILED);
+        }
+        CHECK(innocent->ended && innocent->page.count == i + 1);
+    }
+}
+
 static void test_a_suspect_may_call_other_entities(void **state)
 {
     (void)state;
@@ -371,6 +391,7 @@ static void test_an_upgrade_to_another_storage_is_refused(void **state)
 CHECK_MAIN(TEST(only_the_guilty_call_fails),
            TEST(the_guilty_entity_pauses_until_an_upgrade),
            TEST(suspects_are_repeated_one_at_a_time),
+           TEST(a_series_of_poison_calls_starves_nobody),
            TEST(a_suspect_may_call_other_entities),
            TEST(a_poison_timer_is_set_aside),
            TEST(a_poison_post_is_set_aside),

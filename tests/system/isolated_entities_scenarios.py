@@ -182,6 +182,18 @@ def handlers_that_wait(scene):
     equal(count(a, "tally/a"), 1)
 
 
+def whole_program(scene):
+    """The example calls ht_entity_start() itself."""
+    config = scene.write("a.conf", f"[security]\ncookie_file = {scene.make_cookie()}\n"
+                         f"[subprocess shop]\nprogram = {scene.build}/examples/cart/cart\nprobation = 100ms\n")
+    a = scene.node("a", "--entities-alone", config=config)
+    a.run("call", "cart/al", "Add", '{"name": "biscuit"}')
+    a.run("upgrade", "shop")
+    contains(a.run("call", "cart/al", "List").out, "biscuit")
+    contains(a.run("entities", "state", "cart/al").out, "biscuit")
+    a.stop()
+
+
 def poison_post(scene):
     a = alone(scene)
     do(a, "tally/a", what="post", to="tally/b", inner={"what": "null"})
@@ -326,5 +338,5 @@ def inspection_is_for_administrators(scene):
 
 TABLE = [(scenario.__name__, scenario) for scenario in (
     poison_calls, upgrades, postgres, own_storage, no_process_for_a_lease, broken_code_is_rolled_back, old_caller,
-    leave, poison_post, in_memory, handlers_that_wait, types_come_and_go, inspect_in_memory,
+    leave, poison_post, in_memory, handlers_that_wait, whole_program, types_come_and_go, inspect_in_memory,
     inspect_through_another_node, inspect_beside_an_old_host, inspection_is_for_administrators)]

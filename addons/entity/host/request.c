@@ -39,8 +39,8 @@ static void set_stage(struct hte_entity *e,
         hte_index_add_tag(e, request);
         hte_index_add_key(e, request);
     }
-    if (request->strikes > 0 && stage != &e->running && stage != &e->waiting) {
-        hte_gate_acquit(e, request);
+    if (request->senior && stage != &e->running && stage != &e->waiting) {
+        hte_gate_dismiss(e, request);
     }
     hte_queue_move(&request->in_stage, stage);
     hte_index_set_age(e, request);

@@ -25,10 +25,9 @@
  * limit of a post is lower, because a post that fails is sent again. */
 #define CRASHES_MAX      64
 #define POST_CRASHES_MAX 8
-/* For this long, only suspects begin. */
-#define QUIET_MS 1000
 /* The next suspect begins beside a slow one after its share of TRIALS_MS, which
- * is below the usual timeout of a call, but after QUIET_MS at the latest. */
+ * is below the usual timeout of a call, but after HTE_SUSPECTS_MS at the
+ * latest. */
 #define TRIALS_MS     3000
 
 #define REQUEST(link) HTE_REQUEST_OF(link, in_stage)
@@ -155,6 +154,24 @@ static void judge_entity(struct hte_entity *e,
     hte_entity_mark(e);
 }
 
+static void make_seniors(struct hte_subprocess *subprocess)
+{
+    for (const struct hte_type *type = subprocess->manager->types; type != NULL;
+         type = type->hh.next) {
+        if (type->isolation == NULL ||
+            type->isolation->subprocess != subprocess) {
+            continue;
+        }
+        for (struct hte_queue_node *s = type->waiting.first; s != NULL;
+             s = s->next) {
+            struct hte_request *request = HTE_REQUEST_OF(s, in_type);
+
+            subprocess->seniors += !request->senior;
+            request->senior = true;
+        }
+    }
+}
+
 void hte_crash_judge(struct hte_process *process, const ht_process_event *ended)
 {
     const struct verdict verdict = find_verdict(process, ended);
@@ -164,13 +181,16 @@ void hte_crash_judge(struct hte_process *process, const ht_process_event *ended)
     while (process->awake != NULL) {
         judge_entity(process->awake->entity, &verdict, reason);
     }
-    hte_crash_begin_trials(process->subprocess);
+    if (verdict.crashed) {
+        make_seniors(process->subprocess);
+        hte_crash_begin_trials(process->subprocess);
+    }
 }
 
 void hte_crash_begin_trials(struct hte_subprocess *subprocess)
 {
     subprocess->trial = NULL;
     subprocess->trial_ms =
-        hte_min(QUIET_MS, TRIALS_MS / (subprocess->suspects + 1));
-    subprocess->quiet_until_ms = hte_now(subprocess->manager) + QUIET_MS;
+        hte_min(HTE_SUSPECTS_MS, TRIALS_MS / (subprocess->suspects + 1));
+    subprocess->since_ms = hte_now(subprocess->manager);
 }

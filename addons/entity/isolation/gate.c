@@ -9,7 +9,10 @@
  *     the new process.
  *   - Suspects are being repeated (crash.c).  They run one at a time, and for a
  *     short while nothing else runs, so that a second crash points to one of
- *     them. */
+ *     them.
+ *   - The request has arrived after a crash, and those from before it, the
+ *     seniors, have not ended yet.  Otherwise a client that keeps sending
+ *     poison would crash each new process before any senior is answered. */
 #include "addons/entity/host/host.h"
 #include "addons/entity/isolation/isolation.h"
 
@@ -57,16 +60,29 @@ static bool old_actor_admits(struct hte_entity *e)
            now_ms >= isolated->delay_ms;
 }
 
+static bool is_time_of_suspects(const struct hte_subprocess *subprocess)
+{
+    return subprocess->suspects > 0 &&
+           hte_now(subprocess->manager) <
+               subprocess->since_ms + HTE_SUSPECTS_MS;
+}
+
+static bool is_time_of_seniors(const struct hte_subprocess *subprocess)
+{
+    return subprocess->seniors > 0 &&
+           hte_now(subprocess->manager) < subprocess->since_ms + HTE_SENIORS_MS;
+}
+
 /* The calls that the present suspect makes are a part of its trial. */
-static bool trials_admit(struct hte_entity *e,
-                         const struct hte_request *request)
+static bool has_turn(struct hte_entity *e, const struct hte_request *request)
 {
     struct hte_subprocess *subprocess = e->type->isolation->subprocess;
     const struct hte_request *trial = subprocess->trial;
     uint64_t now_ms = hte_now(e->manager);
 
     if (request->strikes == 0) {
-        return now_ms >= subprocess->quiet_until_ms ||
+        return (!is_time_of_suspects(subprocess) &&
+                (request->senior || !is_time_of_seniors(subprocess))) ||
                (trial != NULL && ht_ref_equal(request->letter->call.from,
                                               subprocess->trial_entity->actor));
     }
@@ -99,8 +115,8 @@ static bool admits(struct hte_entity *e, const struct hte_request *request)
         return old_actor_admits(e);
     }
     return hte_process_of(e->type) != NULL && hte_version_fits(e->shard) &&
-           (e->type->isolation->subprocess->suspects == 0 ||
-            trials_admit(e, request));
+           (e->type->isolation->subprocess->seniors == 0 ||
+            has_turn(e, request));
 }
 
 bool hte_gate_admits(struct hte_entity *e, const struct hte_request *request)
@@ -124,8 +140,7 @@ bool hte_gate_admits(struct hte_entity *e, const struct hte_request *request)
 bool hte_gate_step(struct hte_subprocess *subprocess)
 {
     uint64_t now_ms = hte_now(subprocess->manager);
-    bool quiet = subprocess->current != NULL && subprocess->suspects > 0 &&
-                 now_ms < subprocess->quiet_until_ms;
+    bool quiet = subprocess->current != NULL && is_time_of_suspects(subprocess);
 
     if (subprocess->accused.count > 0 &&
         (subprocess->trial == NULL || now_ms >= subprocess->trial_until_ms)) {
@@ -138,14 +153,19 @@ bool hte_gate_step(struct hte_subprocess *subprocess)
            subprocess->accused.count + subprocess->delayed.count > 0;
 }
 
-void hte_gate_acquit(struct hte_entity *e, struct hte_request *request)
+void hte_gate_dismiss(struct hte_entity *e, struct hte_request *request)
 {
     struct hte_subprocess *subprocess = e->type->isolation->subprocess;
+    bool was_suspect = request->strikes > 0;
 
+    request->senior = false;
     request->strikes = 0;
-    subprocess->suspects--;
+    subprocess->seniors--;
+    subprocess->suspects -= was_suspect;
     if (subprocess->trial == request) {
         subprocess->trial = NULL;
     }
-    (void)hte_gate_step(subprocess);
+    if (was_suspect || subprocess->seniors == 0) {
+        (void)hte_gate_step(subprocess);
+    }
 }

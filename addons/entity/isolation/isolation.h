@@ -15,6 +15,11 @@
 #include "addons/entity/state/state.h"
 #include "addons/entity/storage/storage.h"
 
+/* After a restart, for this long only suspects begin, and for this long only
+ * seniors, as long as there are any. */
+#define HTE_SUSPECTS_MS 1000
+#define HTE_SENIORS_MS  200
+
 struct hte_subprocess {
     LIST_ENTRY(hte_subprocess) link;
     struct hte_manager *manager;
@@ -28,17 +33,18 @@ struct hte_subprocess {
     /* The entities that could not begin a request: those whose request is a
      * suspect, and all others (gate.c). */
     struct hte_queue accused, delayed;
-    /* A *suspect* is a request that was running when a process died without a
-     * report.  This counts the suspects that have not ended yet. */
-    size_t suspects;
+    /* A *senior* is a request that was here when a process crashed.  It is also
+     * a *suspect* if it was running, and the process left no report.  These
+     * count the ones that have not ended yet. */
+    size_t seniors, suspects;
     /* The suspect that is being repeated, and its entity; NULL if none is. */
     const struct hte_request *trial;
     const struct hte_entity *trial_entity;
     /* How long a suspect runs before the next one may begin, and when that time
      * is over for the present suspect. */
     uint64_t trial_ms, trial_until_ms;
-    /* While there are suspects, other requests wait until this time. */
-    uint64_t quiet_until_ms;
+    /* When the present process was promoted, or when one has crashed. */
+    uint64_t since_ms;
     char name[];
 };
 
@@ -71,9 +77,9 @@ struct hte_process {
     bool leaving;
     /* The storages of its offers that have not told their identity yet. */
     size_t unchecked;
-    struct hte_offer *offers;     /* by name */
-    struct hte_isolated *awake;   /* by handle */
-    struct hte_ask *asks; /* by ticket (storage.c) */
+    struct hte_offer *offers;   /* by name */
+    struct hte_isolated *awake; /* by handle */
+    struct hte_ask *asks;       /* by ticket (storage.c) */
 };
 
 /* The part of a type that exists only if its code runs in a subprocess. */
@@ -198,8 +204,8 @@ void hte_gate_step_entity(struct hte_entity *e);
 /* Marks the entities that may be able to go on.  Returns whether any wait for
  * the passing of time. */
 bool hte_gate_step(struct hte_subprocess *subprocess);
-/* Call this when a suspect is answered, or leaves this node. */
-void hte_gate_acquit(struct hte_entity *e, struct hte_request *request);
+/* Call this when a senior request is answered, or leaves this node. */
+void hte_gate_dismiss(struct hte_entity *e, struct hte_request *request);
 
 /* ---- crash.c ------------------------------------------------------------- */
 
@@ -207,7 +213,7 @@ void hte_gate_acquit(struct hte_entity *e, struct hte_request *request);
  * fails or waits to be repeated. */
 void hte_crash_judge(struct hte_process *process,
                      const ht_process_event *ended);
-/* Gives the suspects of a new process some time for themselves. */
+/* Gives the seniors and suspects of a new process some time for themselves. */
 void hte_crash_begin_trials(struct hte_subprocess *subprocess);
 
 /* ---- storage.c ----------------------------------------------------------- */

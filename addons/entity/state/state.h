@@ -555,6 +555,8 @@ struct hte_request {
      * (isolation/crash.c). */
     bool claimed;
     uint8_t crashes, strikes;
+    /* It was here when the subprocess crashed, so it goes before later ones. */
+    bool senior;
     struct hte_slot slot;
     /* The answer goes to at most one of these three. */
     ht_call call;
