@@ -24,6 +24,11 @@
 
 #define DAMAGED           "it has damaged the memory that it shares with this process"
 
+/* After so many writes in a row by other loops, the reading moves to one of
+ * them. The answers then arrive on the loop that passes them on, which saves
+ * waking a thread for each. */
+#define AWAY_WRITES 16
+
 /* A task, of which at most one run is queued at a time. */
 struct errand {
     struct hti_task task;
@@ -33,7 +38,10 @@ struct errand {
 struct hti_pipe {
     _Atomic unsigned refs; /* of its owner, and of each queued errand */
     struct hti_server *server;
-    struct hti_loop *home;
+    /* The loop that reads, which alone changes this, and the loop that should.
+     */
+    _Atomic(struct hti_loop *) home, next_home;
+    _Atomic unsigned away; /* the writes in a row by other loops than home */
     int fd;
     struct hti_shared_socket *shared; /* NULL: the socket is used directly */
     struct hti_io io;
@@ -162,6 +170,18 @@ static bool ring_has_input(struct hti_io *io, bool sleeps)
     return has_input;
 }
 
+static void follow_writer(struct hti_pipe *pipe)
+{
+    int here = hti_sched_current(pipe->server->node);
+
+    if (here < 0 || &pipe->server->loops[here] == pipe->home) {
+        pipe->away = 0;
+    } else if (++pipe->away % AWAY_WRITES == 0) {
+        pipe->next_home = &pipe->server->loops[here];
+        post(pipe, &pipe->watch, pipe->home);
+    }
+}
+
 static void run_write(struct hti_task *task)
 {
     struct hti_pipe *pipe = HTI_CONTAINER(task, struct hti_pipe, write.task);
@@ -173,6 +193,7 @@ static void run_write(struct hti_task *task)
                     ring_has_input); /* an answer is likely to come */
     }
     (void)write_now(pipe);
+    follow_writer(pipe);
     unref(pipe);
 }
 
@@ -254,7 +275,7 @@ static void on_ready(struct hti_io *io, int events)
     }
     pthread_mutex_lock(&pipe->reading);
     if ((events & HT_READ) != 0 && pipe->wire != NULL) {
-        n = read_some(pipe, pipe->home->read_buf, HTI_LOOP_READ_BYTES,
+        n = read_some(pipe, io->loop->read_buf, HTI_LOOP_READ_BYTES,
                       (events & HTI_IO_POLLED) == 0);
         pipe->reads_ring =
             pipe->shared != NULL && hti_shared_socket_reads_ring(pipe->shared);
@@ -273,12 +294,34 @@ static void on_ready(struct hti_io *io, int events)
     }
 }
 
+/* Only the home loop may call this.  It must not use the pipe's io afterwards.
+ */
+static void move(struct hti_pipe *pipe, struct hti_loop *to)
+{
+    hti_io_fini(&pipe->io);
+    hti_io_init(&pipe->io, to, pipe->fd, on_ready);
+    pipe->home = to;
+    post(pipe, &pipe->watch, to);
+}
+
 static void run_watch(struct hti_task *task)
 {
     struct hti_pipe *pipe = HTI_CONTAINER(task, struct hti_pipe, watch.task);
+    struct hti_loop *next;
 
     pipe->watch.posted = false;
-    watch(pipe);
+    if (!hti_loop_is_current(pipe->home)) {
+        post(pipe, &pipe->watch, pipe->home); /* it has moved meanwhile */
+    } else if ((next = atomic_exchange(&pipe->next_home, NULL)) != NULL &&
+               pipe->io.loop != NULL) {
+        move(pipe, next);
+    } else {
+        watch(pipe);
+        /* The sender does not wake a reader that was polling before a move. */
+        if (pipe->io.loop != NULL && pipe->reads_ring) {
+            hti_io_poll(&pipe->io, ring_has_input);
+        }
+    }
     unref(pipe);
 }
 

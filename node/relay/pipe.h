@@ -3,9 +3,10 @@
  * socket.  All reading and writing between a parent and its subprocess is in
  * pipe.c.
  *
- * A pipe is read by one event loop, its home.  It is written by the loop on
- * which a record was sent, at the end of that loop's round.  So one system call
- * writes the records of a whole round, and sending wakes no other thread.
+ * A pipe is read by one event loop, its home, which follows the loop that
+ * writes.  It is written by the loop on which a record was sent, at the end of
+ * that loop's round.  So one system call writes the records of a whole round,
+ * and sending wakes no other thread.
  *
  * Thread: any. */
 #ifndef HTI_NODE_RELAY_PIPE_H

@@ -97,6 +97,7 @@ static void forget_oldest_alias(struct hti_family *family)
 {
     struct hti_alias *oldest = family->aliases;
 
+    /* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): each leaves the table */
     HASH_DEL(family->aliases, oldest);
     free(oldest);
 }

@@ -456,6 +456,7 @@ ht_err hti_stand_in_start(struct hti_lineage *lineage,
                           ht_ref *ret_ref)
 {
     struct hti_stand_in *s = calloc(1, sizeof(*s));
+    bool is_listed = relay != NULL && pid != 0;
     ht_err err = HT_ENOMEM;
 
     if (s == NULL) {
@@ -470,13 +471,13 @@ ht_err hti_stand_in_start(struct hti_lineage *lineage,
     s->spec.trap_exit = true;
     s->index = (uint32_t)pid & HTI_INDEX_MAX;
     STAILQ_INIT(&s->held_back);
-    if (pid != 0) {
+    if (is_listed) {
         HASH_ADD(hh, relay->stand_ins, index, sizeof(s->index), s);
     }
-    if (pid == 0 || hti_in_table(&s->hh)) {
+    if (!is_listed || hti_in_table(&s->hh)) {
         err = hti_spawn_stand_in(lineage->family->node, &s->spec, pid, born,
                                  ret_ref);
-        if (err != HT_OK && pid != 0) {
+        if (err != HT_OK && is_listed) {
             HASH_DEL(relay->stand_ins, s);
         }
     }

@@ -9,14 +9,14 @@
 
 #include "actor/call/call.h"
 #include "subprocess/parent/state.h"
-#include "tests/lib/pipe_process.h"
+#include "tests/lib/pipe.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 static struct pipe_world *w;
 static struct pipe_node *parent, *remote;
 static struct hti_lineage *lineage;
-static struct pipe_process *process, *before;
+static struct hti_relay *process, *before;
 static ht_ref near, far; /* actors of the parent and of the other node */
 static const uint8_t zeros[8192];
 
@@ -54,7 +54,7 @@ static uint64_t pid_of(uint8_t x)
 {
     const uint64_t pids[] = {0, near.pid, far.pid, UINT64_MAX};
 
-    return x % 8 < 4 ? (uint64_t)process->relay->number << 24 | (1u + x % 4)
+    return x % 8 < 4 ? (uint64_t)process->number << 24 | (1u + x % 4)
                      : pids[x % 4];
 }
 
@@ -95,18 +95,50 @@ static void send_record(const uint8_t *x)
 
     hti_record_write(bytes, &record, NULL, 0);
     (void)hti_wire_receive(
-        record.kind > HTI_RECORD_ANSWER ? hti_relay_questions(process->relay)
-                                        : hti_relay_wire(process->relay),
+        record.kind > HTI_RECORD_ANSWER ? hti_relay_questions(process)
+                                        : hti_relay_wire(process),
         (ht_bytes){bytes, hti_record_size(&record, NULL, 0)});
 }
 
-static void end(struct pipe_process **p)
+static void nothing(void *arg)
+{
+    (void)arg;
+}
+
+static void on_promoted(void *arg, bool may_roll_back)
+{
+    (void)arg, (void)may_roll_back;
+}
+
+static void on_record(void *arg, uint32_t kind, ht_bytes data)
+{
+    (void)arg, (void)kind, (void)data;
+}
+
+static void on_broken(void *arg, ht_err err, const char *why)
+{
+    (void)arg;
+    require(err != HT_OK && why[0] != '\0');
+}
+
+static struct hti_relay *attach(void)
+{
+    static const struct hti_relay_ops ops = {nothing, on_promoted, nothing,
+                                             on_record, on_broken};
+    const struct hti_relay_config config = {.ops = &ops, .finish = nothing};
+    struct hti_relay *relay;
+
+    require(hti_relay_new(lineage, &config, &relay) == HT_OK);
+    return relay;
+}
+
+static void end(struct hti_relay **p)
 {
     if (*p != NULL) {
-        pipe_process_crash(
-            *p, &(struct hti_relay_end){.why = {HT_EXIT_FAILED, "crash"},
-                                        .restarts = true,
-                                        .call = UINT64_C(1) << 32 | 1});
+        hti_relay_end(*p,
+                      &(struct hti_relay_end){.why = {HT_EXIT_FAILED, "crash"},
+                                              .restarts = true,
+                                              .call = 1});
         *p = NULL;
     }
 }
@@ -118,7 +150,7 @@ static void replace(bool crashes)
     if (crashes) {
         end(&before);
     }
-    process = pipe_process_start(parent, lineage);
+    process = attach();
 }
 
 static void step(const uint8_t *x, size_t left)
@@ -126,7 +158,7 @@ static void step(const uint8_t *x, size_t left)
     if (x[0] % 16 < 11) {
         send_record(x);
     } else if (x[0] % 16 == 11) {
-        hti_relay_promote(process->relay);
+        hti_relay_promote(process);
         pipe_run(w, x[1] % 64u);
     } else if (x[0] % 16 == 12) {
         (void)!ht_cast(parent->node, x[1] % 2 ? near : far, "go", NULL, 0);
@@ -134,10 +166,10 @@ static void step(const uint8_t *x, size_t left)
     } else if (x[0] % 16 == 13) {
         pipe_stall(parent, remote, x[1] % 2);
     } else if (x[0] % 16 == 14) {
-        (void)hti_wire_receive(hti_relay_wire(process->relay),
+        (void)hti_wire_receive(hti_relay_wire(process),
                                (ht_bytes){x + 1, left - 1});
     }
-    if (x[0] % 16 == 15 || hti_relay_wire(process->relay)->err != HT_OK) {
+    if (x[0] % 16 == 15 || hti_relay_wire(process)->err != HT_OK) {
         replace(x[1] % 2);
     }
 }
@@ -166,7 +198,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     near = ht_find(parent->node, "near");
     far = ht_find(parent->node, "far");
     require(hti_lineage_new(parent->node, "shop", &lineage) == HT_OK);
-    process = pipe_process_start(parent, lineage);
+    process = attach();
     for (; size >= 8; data += 8, size -= 8) {
         step(data, size);
     }
