@@ -204,7 +204,7 @@ bool hte_post_add(struct hte_entity *e, Post *is)
     *post = (struct hte_post){.entity = e, .is = is, .version = e->version};
     e->last_post = is->id > e->last_post ? is->id : e->last_post;
     e->posts_count++;
-    e->posts_bytes += is->args.len;
+    e->posts_bytes += (uint32_t)is->args.len;
     RB_INSERT(hte_post_ids, &e->post_ids, post);
     enter(post);
     hte_piece_note_post(post, true);
@@ -265,7 +265,7 @@ static void post_free(struct hte_post *post)
 {
     recall(post);
     post->entity->posts_count--;
-    post->entity->posts_bytes -= post->is->args.len;
+    post->entity->posts_bytes -= (uint32_t)post->is->args.len;
     RB_REMOVE(hte_post_ids, &post->entity->post_ids, post);
     RB_REMOVE(hte_posts, &post->entity->posts, post);
     hte_piece_note_post(post, false);

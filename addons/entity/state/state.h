@@ -633,7 +633,7 @@ struct hte_entity {
     RB_HEAD(hte_posts, hte_post) posts;
     RB_HEAD(hte_post_ids, hte_post) post_ids;
     /* The number of posts, and the bytes of their arguments. */
-    size_t posts_count, posts_bytes;
+    uint32_t posts_count, posts_bytes;
     bool posts_marked;
     /* The times of the posts may come from a clock that was ahead. */
     bool replan;
