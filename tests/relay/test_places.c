@@ -3,6 +3,8 @@
  * its two actors in each pair of places: the parent, two subprocesses and
  * another node.  The pairs without a subprocess show that the expected result
  * is that of an ordinary actor. */
+#include <hardtack/pool.h>
+
 #include "actor/trace/spans.h"
 #include "tests/relay/scene.h"
 
@@ -353,7 +355,78 @@ static void test_other_nodes_cannot_reach_a_local_only_actor(void **state)
     scene_stop();
 }
 
+static unsigned taken;
+
+static ht_err take_one(ht_actor *self, const ht_msg *msg, ht_call call)
+{
+    (void)msg;
+    taken++;
+    return ht_reply_ok(self, call, NULL, 0);
+}
+
+static ht_err take_batch(ht_actor *self,
+                         const ht_msg *const *msgs,
+                         const ht_call *calls,
+                         size_t count)
+{
+    for (size_t i = 0; i < count; i++) {
+        CHECK_OK(take_one(self, msgs[i], calls[i]));
+    }
+    return HT_OK;
+}
+
+static ht_err take_slowly(ht_actor *self, const ht_msg *msg, ht_call call)
+{
+    ht_err err = ht_sleep(self, 1);
+
+    return err == HT_OK ? take_one(self, msg, call) : err;
+}
+
+static void add_backlog(const ht_actor_info *info, void *sum)
+{
+    *(uint64_t *)sum += info->mailbox_messages + info->mailbox_bytes;
+}
+
+/* If a kind of actor did not report its messages as taken, its stand-in would
+ * fill up for good. */
+static void test_each_kind_of_actor_frees_its_mailbox(void **state)
+{
+    static const ht_behavior plain = {.handle = take_one},
+                             batching = {.handle_batch = take_batch},
+                             slow = {.handle = take_slowly};
+    static ht_pool_spec pool = {.worker.behavior = &plain};
+    const ht_actor_spec specs[] = {{.behavior = &ht_pool, .arg = &pool},
+                                   {.behavior = &batching},
+                                   {.behavior = &slow, .waits = true},
+                                   {.behavior = &plain,
+                                    .when_full = HT_DROP_OLDEST,
+                                    .mailbox_messages_max = 2}};
+
+    (void)state;
+    for (size_t i = 0; i < sizeof(specs) / sizeof(specs[0]); i++) {
+        ht_actor_spec spec = specs[i];
+        uint64_t backlog = 0;
+
+        scene_start(1);
+        taken = 0;
+        spec.name = "x";
+        CHECK_OK(ht_spawn(node_at(SHOP), &spec, NULL));
+        (void)witness_at(&a, PARENT, NULL);
+        for (unsigned n = 0; n < 9; n++) {
+            CHECK_OK(ht_cast_name(a.node, NULL, "x", "N", "abcdefghi", n));
+        }
+        (void)call(&a, ht_find(a.node, "x"), "N", 1000);
+        run(30);
+        SAW(&a, "HT_OK() ");
+        assert_int_equal(taken, spec.when_full == HT_REFUSE ? 10 : 2);
+        ht_actor_each(a.node, add_backlog, &backlog);
+        assert_int_equal(backlog, 0);
+        scene_stop();
+    }
+}
+
 CHECK_MAIN(
+    cmocka_unit_test(test_each_kind_of_actor_frees_its_mailbox),
     cmocka_unit_test(test_a_call_is_answered_and_names_its_caller),
     cmocka_unit_test(test_a_name_is_found_and_reached),
     cmocka_unit_test(test_casts_the_answer_and_the_end_keep_their_order),
