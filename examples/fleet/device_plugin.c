@@ -1,0 +1,107 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* device - each thermometer of the fleet is an entity; see README.md. */
+#include <hardtack.h>
+#include <hardtack/entity.h>
+#include <hardtack/gateway.h>
+#include <hardtack/plugin.h>
+#include <math.h>
+#include <stdio.h>
+
+#include "fleet.pb-c.h"
+
+#define RECENT_MAX  60
+#define NAME_BYTES  512
+#define CELSIUS_MAX 10000
+
+/* This runs when the change is stored, so no page shows what may be lost. */
+static void publish(ht_actor *self, void *arg)
+{
+    (void)arg;
+    (void)ht_gateway_publish(ht_actor_node(self), "fleet", "Shadow",
+                             ht_entity_state(self));
+}
+
+static ht_err remember(ht_actor *self, double celsius)
+{
+    Fleet__Shadow *shadow = ht_entity_change(self);
+    Fleet__Shadow patch = FLEET__SHADOW__INIT;
+    ht_err err;
+
+    patch.id = (char *)ht_entity_id(self);
+    patch.node = (char *)ht_node_name(ht_actor_node(self));
+    patch.count = shadow->count + 1;
+    patch.recent = &celsius; /* A merge appends to a repeated field. */
+    patch.n_recent = 1;
+    err = ht_message_merge(shadow, &patch);
+    if (err == HT_OK && shadow->n_recent > RECENT_MAX) {
+        err = ht_message_remove(shadow, &shadow->recent, 0);
+    }
+    return err;
+}
+
+/* The post is stored in the same write as the state, and has its effect once.
+ * So the analyst gets every reading, whichever node dies. */
+static ht_err tell_analyst(ht_actor *self, const Fleet__Reading *reading)
+{
+    char analyst[NAME_BYTES];
+
+    snprintf(analyst, sizeof(analyst), "analyst/%s", ht_entity_id(self));
+    return ht_entity_post(self, &(ht_entity_message){.to = analyst,
+                                                     .method = "Analyse",
+                                                     .args = &reading->base});
+}
+
+static void device_report(Fleet__Device_Service *service,
+                          const Fleet__Reading *reading,
+                          Hardtack__Empty_Closure reply,
+                          void *call)
+{
+    static const Hardtack__Empty done = HARDTACK__EMPTY__INIT;
+    ht_actor *self = ht_current();
+    ht_err err;
+
+    (void)service;
+    if (isnan(reading->celsius) || fabs(reading->celsius) > CELSIUS_MAX) {
+        ht_fail(call, HT_EARGS, "that is no temperature");
+        return;
+    }
+    err = tell_analyst(self, reading);
+    if (err == HT_OK) {
+        err = remember(self, reading->celsius);
+    }
+    if (err == HT_OK) {
+        err = ht_entity_kept(self, publish, NULL);
+    }
+    if (err == HT_OK) {
+        reply(&done, call);
+    } else {
+        /* This code makes the entity drop the call's changes and posts. */
+        ht_fail(call, HT_ECANCELLED, ht_strerror(err));
+    }
+}
+
+static void device_look(Fleet__Device_Service *service,
+                        const Hardtack__Empty *nothing,
+                        Fleet__Shadow_Closure reply,
+                        void *call)
+{
+    (void)service;
+    (void)nothing;
+    reply(ht_entity_state(ht_current()), call);
+}
+
+static const Fleet__Device_Service devices = FLEET__DEVICE__INIT(device_);
+static const ht_behavior behavior = {.handle = ht_serve,
+                                     .service = &devices.base};
+
+static ht_err start(ht_node *node, const char *args)
+{
+    const ht_entity_type type = {
+        .actor = {.name = "device", .behavior = &behavior},
+        .state = &fleet__shadow__descriptor};
+
+    (void)args;
+    return ht_entity_host(node, &type);
+}
+
+HT_PLUGIN = {HT_PLUGIN_ABI, "device", start, NULL};

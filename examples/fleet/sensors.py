@@ -1,0 +1,40 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Plays the ship's thermometers until SIGTERM, and then prints what they have reported, as JSON.
+
+usage: sensors.py HOST:PORT...
+
+No call is repeated here, and one that fails ends the program with an error.
+"""
+import asyncio
+import json
+import random
+import signal
+import sys
+
+import hardtack
+
+USUAL_CELSIUS = {"galley": 31, "cabin": 21, "hold": 12, "engine": 78, "icebox": -18, "deck": 16}
+
+
+async def measure(node: hardtack.Node, name: str, stopping: asyncio.Event) -> dict[str, float]:
+    device = node.entity("device", name, timeout=60)
+    count, total = 0, 0.0
+    while not stopping.is_set():
+        spike = 6 if random.random() < 0.02 else 0
+        celsius = round(random.gauss(USUAL_CELSIUS[name], 0.5) + spike, 1)
+        await device.Report(celsius=celsius)
+        count, total = count + 1, total + celsius
+        await asyncio.sleep(0.25)
+    return {"count": count, "mean": total / count}
+
+
+async def main() -> None:
+    stopping = asyncio.Event()
+    asyncio.get_running_loop().add_signal_handler(signal.SIGTERM, stopping.set)
+    async with hardtack.Node(peers=sys.argv[1:], cookie_file="cookie") as node:
+        reported = await asyncio.gather(*(measure(node, name, stopping) for name in USUAL_CELSIUS))
+    print(json.dumps(dict(zip(USUAL_CELSIUS, reported, strict=True))))
+
+
+if __name__ == "__main__":
+    asyncio.run(main())
