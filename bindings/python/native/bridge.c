@@ -89,7 +89,7 @@ PyObject *htpy_send(struct htpy_bridge *bridge,
         node, pid != 0 ? (ht_ref){bridge->outside.node, pid} : bridge->outside,
         letter, run, drop);
     htpy_leave(bridge);
-    Py_RETURN_NONE;
+    return Py_NewRef(Py_None);
 }
 
 PyObject *htpy_take(PyObject *module, PyObject *args)
@@ -446,7 +446,7 @@ PyObject *htpy_abandon(PyObject *module, PyObject *args)
         return NULL;
     }
     atomic_store(&bridge->abandoned, true);
-    Py_RETURN_NONE;
+    return Py_NewRef(Py_None);
 }
 
 /* Draining needs Python's answers, so it has a thread of its own. */
@@ -478,7 +478,7 @@ PyObject *htpy_stop(PyObject *module, PyObject *args)
         }
         bridge->stopping = true;
     }
-    Py_RETURN_NONE;
+    return Py_NewRef(Py_None);
 }
 
 /* It keeps the GIL, so that two threads cannot both join. */
@@ -494,5 +494,5 @@ PyObject *htpy_join(PyObject *module, PyObject *args)
         (void)pthread_join(bridge->stopper, NULL);
         bridge->joined = true;
     }
-    Py_RETURN_NONE;
+    return Py_NewRef(Py_None);
 }

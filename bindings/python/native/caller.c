@@ -561,7 +561,7 @@ PyObject *htpy_stream_close(PyObject *module, PyObject *args)
     }
     ht_stream_close(bridge->node, (ht_stream){id});
     htpy_leave(bridge);
-    Py_RETURN_NONE;
+    return Py_NewRef(Py_None);
 }
 
 /* ---- other actors and groups -------------------------------------------- */
@@ -639,9 +639,13 @@ static PyObject *list_members(ht_node *node, const char *group)
 {
     size_t room = ht_group_members(node, NULL, group, NULL, 0) + 16, count;
     ht_ref *refs = calloc(room, sizeof(*refs));
-    PyObject *list = refs != NULL ? PyList_New(0) : PyErr_NoMemory();
+    PyObject *list;
 
-    count = list != NULL ? ht_group_members(node, NULL, group, refs, room) : 0;
+    if (refs == NULL) {
+        return PyErr_NoMemory();
+    }
+    list = PyList_New(0);
+    count = ht_group_members(node, NULL, group, refs, room);
     for (size_t i = 0; list != NULL && i < count && i < room; i++) {
         PyObject *ref = htpy_ref_out(node, refs[i]);
 

@@ -169,7 +169,7 @@ static PyObject *get_field(struct decoder *d,
     if (!is_present(field, message) &&
         (flags & HTPY_NULLABLE ||
          (field->flags & PROTOBUF_C_FIELD_FLAG_ONEOF) != 0)) {
-        Py_RETURN_NONE;
+        return Py_NewRef(Py_None);
     }
     return get(d, field, htpy_at(message, field->offset));
 }

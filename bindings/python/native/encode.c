@@ -122,8 +122,9 @@ static bool put_float(struct site at, void *place, PyObject *value)
 static bool put_enum(struct site at, void *place, PyObject *value)
 {
     const struct htpy_enum *type = at.field->descriptor;
-    PyObject *number = PyDict_GetItem(type->numbers, value);
+    PyObject *number = PyDict_GetItemWithError(type->numbers, value);
 
+    PyErr_Clear(); /* A value that cannot be hashed is no member either. */
     if (number != NULL || PyLong_CheckExact(value)) {
         return put_integer(at, place, number != NULL ? number : value);
     }

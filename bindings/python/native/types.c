@@ -224,7 +224,7 @@ PyObject *htpy_define(PyObject *module, PyObject *args)
     type->pb.fields_sorted_by_name = t.by_name;
     type->pb.n_fields = type->pb.n_field_ranges = t.count;
     type->pb.sizeof_message += t.count * sizeof(struct place);
-    Py_RETURN_NONE;
+    return Py_NewRef(Py_None);
 }
 
 /* ---- enums -------------------------------------------------------------- */
