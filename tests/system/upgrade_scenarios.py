@@ -187,6 +187,19 @@ def drain_bounds_the_old_process(scene):
     contains(node.log(), f"HT-SUBPROCESS-KILLED name=shop pid={old}")
 
 
+def old_processes_do_not_pile_up(scene):
+    node = start(scene, "--drain", "10m", settings=AT_ONCE)
+    first = shop(node)["pid"]
+    for count in range(1, 9):
+        in_background(node, "call", "--raw", "00", "faulty", "Hold")
+        until("the call is held", lambda count=count: node.log().count("faulty holds") == count)
+        node.run("upgrade", "shop")
+    contains(node.run("upgrade", "shop", code=1).err, "too many processes of earlier upgrades")
+    os.kill(first, signal.SIGKILL)
+    when(node, "one has gone", lambda row: row["draining"] == 7)
+    node.run("upgrade", "shop")
+
+
 def sigterm_during_an_upgrade(mode, state):
     def scenario(scene):
         node = start(scene, settings=LONG_PROBATION)
@@ -360,7 +373,7 @@ TABLE = [(fn.__name__, fn) for fn in (
     a_crash_after_the_probation_is_not, a_rollback_ends_the_probation, a_fix_ends_a_loop_of_crashes,
     the_old_process_crashes_while_it_drains, drain_bounds_the_old_process, watch_follows_the_file,
     a_reload_follows_the_sections, a_program_is_kept_by_its_descriptor, a_script_is_not_rolled_back, all_nodes,
-    only_an_administrator_may_upgrade)
+    old_processes_do_not_pile_up, only_an_administrator_may_upgrade)
 ] + [("a_python_script", a_python_program("program = ./shop.py")),
      ("a_python_interpreter", a_python_program(f"program = {sys.executable}\nargs = shop.py")),
      ("sigterm_while_new_code_starts", sigterm_during_an_upgrade("hang", "upgrading")),
