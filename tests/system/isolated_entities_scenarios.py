@@ -10,6 +10,7 @@ import sys
 
 from entity_harness import HERE, Hosts, Load, Postgres, run_load, total
 from harness import LIMIT_S, Skipped, contains, equal, until
+from subprocess_harness import expect_faults
 
 sys.path.append(os.path.join(HERE, "../gateway"))
 from client import request
@@ -20,6 +21,7 @@ CRASHED = "HT-SUBPROCESS-CRASHED"
 
 def install(scene, variant="0-"):
     """Writes shop.so; fragile_plugin.c explains the variants."""
+    expect_faults(scene)
     with open(scene.plugin("fragile"), "rb") as file:
         code = file.read().replace(b"fragile-variant:0-", b"fragile-variant:" + variant.encode())
     with open(scene.path("shop.so"), "wb") as file:
