@@ -150,10 +150,13 @@ void hti_crash_judge(struct hti_crash *crash,
     describe(crash);
 }
 
-/* Callbacks for other things have names in parentheses, such as "(init)". */
+/* Callbacks for other things have names in parentheses, such as "(init)".
+ * SIGKILL leaves no report, but a message may be its cause too, for example by
+ * provoking the kernel's OOM killer. */
 bool hti_crash_blames_message(const struct hti_crash *crash)
 {
-    return crash->numbers[HTI_CRASH_IS_ENTITY] != 0 ||
+    return (!crash->has_report && crash->signal == SIGKILL) ||
+           crash->numbers[HTI_CRASH_IS_ENTITY] != 0 ||
            crash->numbers[HTI_CRASH_CALL] != 0 ||
            (crash->numbers[HTI_CRASH_PID] != 0 && crash->method[0] != '(');
 }

@@ -42,7 +42,7 @@ void hti_crash_judge(struct hti_crash *crash,
                      const ht_subprocess_spec *spec,
                      int signal,
                      int status);
-/* Returns whether the process crashed while it handled a message. */
+/* Returns whether a message may have made the process crash. */
 bool hti_crash_blames_message(const struct hti_crash *crash);
 
 const char *hti_cause_name(enum hti_cause cause);
