@@ -401,6 +401,12 @@ def top_in_a_terminal(scene):
         lines = re.sub(r"\033\[\d*m", "", screen[0].split("\033[H\033[J")[-1])
         lines = lines.split("\r\n")
         equal(len(lines) <= 20 and max(map(len, lines)) <= 70, True, lines)
+        fcntl.ioctl(slave, termios.TIOCSWINSZ, struct.pack("HHHH", 50, 120, 0, 0))
+        until("no system actors", lambda: shows("a all actors") and
+              not shows("hardtack.admin"))
+        os.write(master, b"a")
+        until("system actors", lambda: shows("a no system", "hardtack.admin"))
+        fcntl.ioctl(slave, termios.TIOCSWINSZ, struct.pack("HHHH", 20, 70, 0, 0))
         os.write(master, b"m")
         until("the other list", lambda: shows("BY MAILBOX"))
         os.write(master, b"n")
