@@ -30,7 +30,7 @@ class Analyst(hardtack.Entity):
     outliers: int = 0
 
     def analyse(self, celsius: Annotated[float, hardtack.Field(1)] = 0.0) -> None:
-        """Takes a Reading of fleet.proto, so the parameter has that message's field number."""
+        """Takes a Reading of fleet.proto: the parameter has its field's number, and a default, since C omits a 0."""
         distance = celsius - self.mean
         if self.count >= LEARNING and abs(distance) > SIGMAS * self.look().deviation:
             self.outliers += 1
