@@ -5,6 +5,7 @@
 #include <hardtack/layer.h>
 
 #include "actor/lifecycle/lifecycle.h"
+#include "actor/registry/directory.h"
 #include "actor/state/state.h"
 
 static ht_err keep_nothing(ht_actor *self)
@@ -15,14 +16,15 @@ static ht_err keep_nothing(ht_actor *self)
 
 ht_err ht_actor_fail(ht_actor *self, const char *text)
 {
-    char ref[256];
+    char name[HTI_NAME_BYTES_MAX + 1];
 
     if (self == NULL || self != ht_current() || text == NULL) {
         return HT_EINVAL;
     }
-    ht_node_log(self->node, HT_LOG_ERROR, "HT-ACTOR-FAILED", "actor=%s text=%s",
-                ht_ref_format(self->node, ht_self(self), ref, sizeof(ref)),
-                text);
+    ht_node_log(self->node, HT_LOG_ERROR, "HT-ACTOR-FAILED",
+                "actor=\"%s\" pid=%llu text=\"%s\"",
+                hti_directory_name(self->node->directory, self->self_pid, name),
+                (unsigned long long)self->self_pid, text);
     /* A layer must not keep what a failed callback has half done.  Replacing
      * its hook spares every other callback a test. */
     if (self->layer != NULL) {

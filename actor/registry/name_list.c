@@ -13,7 +13,7 @@ void ht_name_each(ht_node *node,
                   void *arg)
 {
     struct hti_directory *dir = node->directory;
-    const char *here = ht_node_name(node);
+    const char *here = hti_rt_name(node);
     const struct hti_dir_place *place;
 
     pthread_mutex_lock(&dir->lock);
