@@ -534,11 +534,11 @@ print_keys(const struct top_screen *screen, unsigned used, FILE *out)
     char keys[160];
 
     (void)snprintf(keys, sizeof(keys),
-                   "q quit   %s   a %s system actors   n a node's metrics, "
-                   "space more   > and ... are cut",
+                   "q quit   %s   n a node's metrics, space more   a %s   > "
+                   "and ... are cut",
                    screen->by_mailbox ? "h actors by messages"
                                       : "m actors by mailbox",
-                   screen->system ? "hide" : "show");
+                   screen->system ? "no system actors" : "all actors");
     for (; used + 1 < screen->rows; used++) {
         fputc('\n', out);
     }

@@ -206,4 +206,17 @@ async function tour(scene) {
   await reads(scene, page, "#live", /connection lost/);
 }
 
-module.exports = { "dashboard: views, calls, entities, crashes": tour };
+// The administration's actor has handled more than the calculator, and takes the only place in the list.
+async function looksBeyondSystemActors(scene) {
+  const a = await scene.node("a", "--load", scene.plugin("calculator"));
+  a.run("call", "calculator", "Div", '{"a": 1, "b": 1}');
+  const look = (more) => JSON.parse(a.run("call", "a@test:hardtack.admin", "Look", JSON.stringify({ actors: 1, ...more })))
+    .by_handled.map((actor) => [actor.name, Boolean(actor.system)]);
+  assert.deepStrictEqual(look({}), [["hardtack.admin", true]]);
+  assert.deepStrictEqual(look({ beyond_system: true }), [["hardtack.admin", true], ["calculator", false]]);
+}
+
+module.exports = {
+  "dashboard: views, calls, entities, crashes": tour,
+  "dashboard: system actors crowd out no others": looksBeyondSystemActors,
+};

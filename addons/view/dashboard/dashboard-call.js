@@ -37,6 +37,8 @@ let running = null;
 
 // ---- choosing
 
+/** @param {string} name */
+const isOrdinary = (name) => !name.startsWith("hardtack.");
 const target = () => targetField.value.trim();
 const described = () => methodsOf(catalog, target()).find((method) => method.name === methodField.value);
 const methodName = () => described()?.name ?? nameField.value.trim();
@@ -50,6 +52,12 @@ function showRequest() {
   if (text !== offered) requestField.value = offered = text;
 }
 
+function whyNoMethods() {
+  if (target()) return "This target does not exist, has no description, or has no method that you may call.  You can still name a method.";
+  if ([...catalog.targets.keys()].some(isOrdinary)) return "";
+  return `The gateway's rules allow you no typed service.${sessionStorage.getItem(TOKEN) ? "" : "  A login may allow more."}`;
+}
+
 /** @param {string} wanted The method to select; "" selects the first. */
 function showMethods(wanted) {
   const methods = methodsOf(catalog, target());
@@ -58,15 +66,14 @@ function showMethods(wanted) {
     new Option("another method…", OTHER));
   methodField.value = known ? wanted : wanted || methods.length === 0 ? OTHER : methods[0].name;
   nameField.value = known ? "" : wanted;
-  tell(formNote, noCatalog || (catalog.targets.size === 0 ? "The gateway's rules allow you no method of a typed service."
-    : target() && methods.length === 0 ? "You may call no described method of this target.  You can still name a method." : ""));
+  tell(formNote, noCatalog || (methods.length ? "" : whyNoMethods()));
   showRequest();
 }
 
 function showTargets() {
   const names = [...catalog.targets.keys()].map((name) => (name.endsWith(ANY_ID) ? name.slice(0, -ANY_ID.length) : name));
   find("#targets", HTMLElement).replaceChildren(...names.map((name) => new Option("", name)));
-  find("#offers", HTMLElement).replaceChildren(...names.filter((name) => !name.startsWith("hardtack.")).slice(0, 12).map((name) =>
+  find("#offers", HTMLElement).replaceChildren(...names.filter(isOrdinary).slice(0, 12).map((name) =>
     Object.assign(document.createElement("a"), { href: address("call", { target: name }), textContent: name })));
 }
 

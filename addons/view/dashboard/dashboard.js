@@ -476,8 +476,8 @@ async function showSubprocesses(nodes) {
     [short(s.crashes), number(s.crashes) ? "n bad" : "n"], [short(s.upgrades), "n"],
     [short(s.rollbacks), number(s.rollbacks) ? "n warn" : "n"], [(s.code || "").slice(0, 12), "weak", s.code],
   ]);
-  if (errors.length) $("#subprocesses .none").hidden = true;
   crashes.show(subprocesses);
+  if (errors.length) $("#subprocesses .none").hidden = $("#crashes .none").hidden = true;
 }
 
 function showGroups(groups, all) {
