@@ -53,6 +53,8 @@ targets = hardtack.dashboard, hardtack.operator, *
   await scene.until("the entities have a host", () => report(ODD_ID));
   await Promise.all(Array.from({ length: DEVICES - 1 }, async (_, i) => assert.ok(await report(`lamp-${10 + i}`))));
   for (let i = 0; i < 5; i++) assert.ok(await report(ODD_ID));
+  // The durations of calls count only those that the program makes, whether they succeed or not.
+  await post("operator", "lab/Ask", { node: back.full, client: "calculator", method: "Nothing", json: "{}" });
   assert.throws(() => far.run("call", "faulty", "Null", "[]"), /SIGSEGV/);
   return { front, post, visit };
 }
@@ -81,7 +83,7 @@ async function navigates(scene, page) {
   await go(page, "#/metrics?node=back@test&filter=store_keys");
   await reads(scene, page, "#metrics tbody", /^hardtack_store_keys \d+/);
   await go(page, "#/latency");
-  for (const what of ["gateway requests", "store commits", "entity writes"]) {
+  for (const what of ["calls", "gateway requests", "store commits", "entity writes"]) {
     await reads(scene, page, "#latency", new RegExp(`${what}[^@]*@test \\S+ \\S+( [\\d.]+ [µm]?s){3}`));
   }
 }
