@@ -1,18 +1,25 @@
 # SPDX-License-Identifier: Apache-2.0
 """Calls by grpcio, beginning with the cases of gRPC's interop-test-descriptions.md that apply."""
 import queue
+import re
 import signal
 import threading
 import urllib.request
 
 import grpc
 from grpc_harness import (
+    DATA,
+    END_STREAM,
+    HEADERS,
     Client,
     Code,
+    Raw,
     bearer,
     certificate,
     counted,
     fails,
+    frame,
+    message,
     plugin,
     start,
 )
@@ -154,6 +161,18 @@ def each_call_has_its_own_rights(scene):
     node.stop()
 
 
+def the_log_names_each_operator(scene):
+    """The headers of two users' calls arrive before either request, as they may from a proxy."""
+    node = start(scene, dashboard="token", more="[clients operators]\nclaim = *\ntargets = hardtack.operator\n")
+    raw = Raw(node)
+    heads = [raw.head("/hardtack.dashboard.Operator/May", {TARGET: "hardtack.operator", "authorization": bearer(scene, user)})
+             for user in ("ada", "bob")]
+    raw.send(b"".join(heads + [frame(DATA, END_STREAM, stream, message()) for stream in (1, 3)]))
+    equal([raw.expect(HEADERS, END_STREAM)["grpc-status"] for _ in heads], ["0", "0"])
+    node.stop()
+    equal(re.findall(r'HT-GATEWAY-OPERATOR-CLIENT .* user="(\w+)"', node.log()), ["ada", "bob"])
+
+
 def the_rate_is_that_of_http(scene):
     node = start(scene, messages_per_second=1, messages_burst=3)
     client = Client(node)
@@ -233,5 +252,5 @@ def a_wrong_setting_is_refused(scene):
 TABLE = [("interoperability", interoperability(False)), ("interoperability_by_tls", interoperability(True))] + [
     (scenario.__name__, scenario) for scenario in (
         client_streams_are_refused, errors_have_their_statuses, deadlines_and_cancels_reach_the_actor,
-        a_call_without_a_deadline_is_limited, each_call_has_its_own_rights, the_rate_is_that_of_http,
-        other_nodes_groups_and_their_health, a_drain_loses_no_call, a_wrong_setting_is_refused)]
+        a_call_without_a_deadline_is_limited, each_call_has_its_own_rights, the_log_names_each_operator,
+        the_rate_is_that_of_http, other_nodes_groups_and_their_health, a_drain_loses_no_call, a_wrong_setting_is_refused)]

@@ -350,6 +350,8 @@ void gw_op_start_grpc(struct gw_client *client,
         gw_rpc_fail(rpc, HT_ENOMEM, "");
         return;
     }
+    /* The connection's previous call may have been another user's. */
+    client->introduced = false;
     op->grpc_service = service;
     op->rpc = rpc;
     rpc->state = op;
