@@ -32,7 +32,7 @@ all: ## build library, program and examples
 
 # Each file uses the variables of those before it.
 include mk/flags.mk mk/libraries.mk mk/programs.mk mk/tests.mk mk/tasks.mk
-include $(wildcard mk/python.mk mk/javascript.mk mk/grpc.mk mk/cpp.mk mk/subprocess.mk mk/telemetry.mk mk/demos.mk)
+include mk/subprocess.mk mk/cpp.mk mk/python.mk mk/javascript.mk mk/grpc.mk mk/telemetry.mk mk/demos.mk
 
 all: $(ARCHIVES) $(TEST_A) $(SHARED) $(CLI_BIN) $(EX_BINS) $(PLUGINS)
 	@:
