@@ -1,0 +1,35 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The functions of text.h must give the same results as snprintf(). */
+#include <stdio.h>
+
+#include "base/text.h"
+#include "tests/lib/check.h"
+
+static void test_numbers(void **state)
+{
+    char digits[HTI_DECIMAL_BYTES];
+
+    (void)state;
+    assert_string_equal(hti_decimal(digits, 0), "0");
+    assert_string_equal(hti_decimal(digits, 9), "9");
+    assert_string_equal(hti_decimal(digits, 1200), "1200");
+    assert_string_equal(hti_decimal(digits, UINT64_MAX),
+                        "18446744073709551615");
+}
+
+static void test_a_text_is_cut_to_its_room(void **state)
+{
+    char got[16], want[16];
+
+    (void)state;
+    for (size_t room = 1; room <= sizeof(got); room++) {
+        memset(got, '#', sizeof(got));
+        memset(want, '#', sizeof(want));
+        assert_int_equal(HTI_CONCAT(got, room, "one", "", "%s", "/three"),
+                         snprintf(want, room, "%s", "one%s/three"));
+        assert_memory_equal(got, want, sizeof(got));
+    }
+}
+
+CHECK_MAIN(cmocka_unit_test(test_numbers),
+           cmocka_unit_test(test_a_text_is_cut_to_its_room))
