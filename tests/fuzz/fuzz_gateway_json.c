@@ -17,9 +17,12 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     check_message(&in, err, error);
     gw_message_fini(&in);
     error[0] = '\0';
-    err = gw_message_from_http(
-        json_pack("{s:s, s:s}", "to", "actor", "method", "Method"), bytes, &in,
-        error);
+    err =
+        gw_message_from_http(&(struct gw_http_message){.to = "actor",
+                                                       .method = "Method",
+                                                       .options = json_object(),
+                                                       .body = bytes},
+                             &in, error);
     check_message(&in, err, error);
     gw_message_fini(&in);
     return 0;

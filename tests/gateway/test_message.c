@@ -294,8 +294,11 @@ static ht_err http(const char *to, const char *method, const char *body)
 {
     error[0] = '\0';
     return gw_message_from_http(
-        json_pack("{s:s, s:s}", "to", to, "method", method),
-        (ht_bytes){body, strlen(body)}, &m, error);
+        &(struct gw_http_message){.to = to,
+                                  .method = method,
+                                  .options = json_object(),
+                                  .body = {body, strlen(body)}},
+        &m, error);
 }
 
 static void test_a_request_is_a_message(void **state)
@@ -318,7 +321,8 @@ static void test_a_request_is_a_message(void **state)
     gw_message_fini(&m);
     CHECK_ERR(http("c", "M", "{"), HT_EARGS);
     gw_message_fini(&m);
-    CHECK_ERR(gw_message_from_http(NULL, (ht_bytes){NULL, 0}, &m, error),
+    CHECK_ERR(gw_message_from_http(&(struct gw_http_message){.options = NULL},
+                                   &m, error),
               HT_ENOMEM);
     gw_message_fini(&m);
 }

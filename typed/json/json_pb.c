@@ -5,10 +5,10 @@
 #include "typed/json/json_pb_internal.h"
 
 #include <stdarg.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/text.h"
 #include "base/utf8.h"
 #include "proto/pb.h"
 #include "typed/map_entry.h"
@@ -35,12 +35,13 @@ size_t hti_json_pb_enter(struct json_pb *ctx, const char *name, long index)
 {
     size_t mark = strlen(ctx->path);
     size_t left = sizeof(ctx->path) - mark;
+    char digits[HTI_DECIMAL_BYTES];
 
     if (index >= 0) {
-        (void)snprintf(ctx->path + mark, left, "[%ld]", index);
+        (void)HTI_CONCAT(ctx->path + mark, left, "[",
+                         hti_decimal(digits, (uint64_t)index), "]");
     } else {
-        (void)snprintf(ctx->path + mark, left, "%s%s", mark > 0 ? "." : "",
-                       name);
+        (void)HTI_CONCAT(ctx->path + mark, left, mark > 0 ? "." : "", name);
     }
     return mark;
 }

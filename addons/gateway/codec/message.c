@@ -369,27 +369,50 @@ read_object(json_t *object, struct gw_message *m, char reason[GW_REASON_MAX])
     return finish(m, reason);
 }
 
-ht_err gw_message_from_http(json_t *request,
-                            ht_bytes body,
+/* Copies the target and the method into m->bytes.  Returns false without
+ * memory. */
+static bool set_target(const struct gw_http_message *request,
+                       struct gw_message *m,
+                       char reason[GW_REASON_MAX])
+{
+    size_t to_len = strlen(request->to), method_len = strlen(request->method);
+
+    m->bytes = malloc(to_len + 1 + method_len + 1);
+    if (m->bytes == NULL) {
+        return false;
+    }
+    set_text(field_named("to"), memcpy(m->bytes, request->to, to_len + 1),
+             to_len, m, reason);
+    set_text(field_named("method"),
+             memcpy(m->bytes + to_len + 1, request->method, method_len + 1),
+             method_len, m, reason);
+    return true;
+}
+
+ht_err gw_message_from_http(const struct gw_http_message *request,
                             struct gw_message *ret_message,
                             char reason[GW_REASON_MAX])
 {
-    json_t *payload = NULL;
-    ht_err err = request != NULL ? HT_OK : HT_ENOMEM;
+    json_t *options = request->options, *payload = NULL;
+    ht_err err = options != NULL ? HT_OK : HT_ENOMEM;
 
     begin(ret_message);
-    if (err == HT_OK && body.len > 0) {
-        err = parse(body, JSON_DECODE_ANY, &payload, reason);
+    ret_message->type = request->type;
+    if (err == HT_OK && request->body.len > 0) {
+        err = parse(request->body, JSON_DECODE_ANY, &payload, reason);
         if (err == HT_OK &&
-            json_object_set_new(request, "payload", payload) != 0) {
+            json_object_set_new_nocheck(options, "payload", payload) != 0) {
             err = HT_ENOMEM;
         }
     }
+    if (err == HT_OK && !set_target(request, ret_message, reason)) {
+        err = HT_ENOMEM;
+    }
     if (err != HT_OK) {
-        json_decref(request);
+        json_decref(options);
         return err;
     }
-    return read_object(request, ret_message, reason);
+    return read_object(options, ret_message, reason);
 }
 
 /* ---- protobuf ----------------------------------------------------------- */

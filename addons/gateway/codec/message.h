@@ -100,12 +100,19 @@ HT_MUSTUSE ht_err gw_message_read(enum gw_encoding encoding,
                                   ht_bytes data,
                                   struct gw_message *ret_message,
                                   char reason[GW_REASON_MAX]);
+/* The parts of an HTTP request that make up a call or a cast. */
+struct gw_http_message {
+    Hardtack__Gateway__Type type;
+    const char *to;
+    const char *method;
+    json_t *options; /* an object with "key", "timeout_ms" or "all" */
+    ht_bytes body;   /* the payload, which is a JSON value or empty */
+};
+
 /* Reads a message from an HTTP request, with the rules of gw_message_read().
- * request is an object with all fields except the payload.  body is the
- * payload, which is a JSON value or empty.  The function takes ownership of
- * request, and returns HT_ENOMEM if it is NULL. */
-HT_MUSTUSE ht_err gw_message_from_http(json_t *request,
-                                       ht_bytes body,
+ * The function takes ownership of request->options, and returns HT_ENOMEM if
+ * that is NULL.  It copies the other parts. */
+HT_MUSTUSE ht_err gw_message_from_http(const struct gw_http_message *request,
                                        struct gw_message *ret_message,
                                        char reason[GW_REASON_MAX]);
 void gw_message_fini(struct gw_message *message);

@@ -54,8 +54,11 @@ static bool read_address(struct host *host, int family)
 {
     uint8_t address[16];
 
+    /* inet_pton() accepts only one spelling of an IPv4 address, so only IPv6
+     * needs the slow inet_ntop(). */
     return inet_pton(family, host->name, address) == 1 &&
-           inet_ntop(family, address, host->name, sizeof(host->name)) != NULL;
+           (family == AF_INET ||
+            inet_ntop(family, address, host->name, sizeof(host->name)) != NULL);
 }
 
 static bool read_name(struct host *host)

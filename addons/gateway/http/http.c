@@ -96,18 +96,25 @@ static int head_add(struct gw_http *h, const char *data, size_t len)
  * else, and no line continues the one before. */
 static bool lines_are_fine(struct gw_http *h, const char *end)
 {
-    for (; h->lines < end; h->lines++) {
-        char c = *h->lines;
+    const char *at = h->lines;
+    char last = h->last;
+
+    for (; at < end; last = *at++) {
+        char c = *at;
         bool control = (unsigned char)c < ' ' || c == 0x7f;
 
-        if ((c == '\n') != (h->last == '\r') ||
-            (h->last == '\n' && (c == ' ' || c == '\t')) ||
-            (control && c != '\r' && c != '\n' && c != '\t')) {
-            return false;
+        if (!control && (unsigned char)last >= ' ') {
+            continue; /* Most characters are in the middle of a line. */
         }
-        h->last = c;
+        if ((c == '\n') != (last == '\r') ||
+            (last == '\n' && (c == ' ' || c == '\t')) ||
+            (control && c != '\r' && c != '\n' && c != '\t')) {
+            break;
+        }
     }
-    return true;
+    h->lines = at;
+    h->last = last;
+    return at >= end;
 }
 
 /* A token as defined in RFC 9110, 5.6.2. */
@@ -366,6 +373,20 @@ static unsigned check_head(const struct gw_http *h, size_t body_max)
                : 0;
 }
 
+static void note_absent_names(struct gw_http *h)
+{
+    const char *at = h->head + h->headers;
+
+    h->absent = UINT64_MAX;
+    for (unsigned i = 0; i < h->headers_count; i++) {
+        size_t len = strlen(at);
+
+        h->absent &= ~gw_http_name_bit(at, len);
+        at += len + 1;
+        at += strlen(at) + 1;
+    }
+}
+
 static int on_headers_complete(http_parser *parser)
 {
     struct gw_conn *c = conn_of(parser);
@@ -382,6 +403,7 @@ static int on_headers_complete(http_parser *parser)
         h->headers = (uint32_t)h->head_len;
     }
     h->head_done = true;
+    note_absent_names(h);
     split_target(h);
     h->query = strchr(h->path, '?');
     if (h->query != NULL) {

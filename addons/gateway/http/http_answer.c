@@ -12,6 +12,7 @@
 #include "addons/gateway/http/cookie.h"
 #include "addons/gateway/http/pages.h"
 #include "addons/gateway/net/state.h"
+#include "base/text.h"
 
 #define BEGINNING "HTTP/1.1 "
 
@@ -73,27 +74,24 @@ static void put_head_lines(struct gw_conn *c,
         "Access-Control-Expose-Headers: Retry-After, WWW-Authenticate, ETag\r\n"
         "Access-Control-Allow-Origin: ";
     const char *origin = c->http->origin;
-    char head[2048];
-    int n = snprintf(head, sizeof(head),
-                     "%s%u %s\r\n"
-                     "Date: %s\r\n"
-                     "Content-Type: %s\r\n"
-                     "X-Content-Type-Options: nosniff\r\n"
-                     "%s%s%s%s%s%s%s",
-                     c->http->begun ? "" : BEGINNING, status,
-                     http_status_str((enum http_status)status),
-                     date_of(c->loop), content_type, connection_header(c),
-                     status_headers(status), origin != NULL ? cors : "",
-                     origin != NULL ? origin : "", origin != NULL ? "\r\n" : "",
-                     origin != NULL && gw_cookie_is_allowed(c)
-                         ? "Access-Control-Allow-Credentials: true\r\n"
-                         : "",
-                     headers);
+    char head[2048], digits[HTI_DECIMAL_BYTES];
+    size_t len = HTI_CONCAT(
+        head, sizeof(head), c->http->begun ? "" : BEGINNING,
+        hti_decimal(digits, status), " ",
+        http_status_str((enum http_status)status),
+        "\r\nDate: ", date_of(c->loop), "\r\nContent-Type: ", content_type,
+        "\r\nX-Content-Type-Options: nosniff\r\n", connection_header(c),
+        status_headers(status), origin != NULL ? cors : "",
+        origin != NULL ? origin : "", origin != NULL ? "\r\n" : "",
+        origin != NULL && gw_cookie_is_allowed(c)
+            ? "Access-Control-Allow-Credentials: true\r\n"
+            : "",
+        headers);
 
-    if (n < 0 || (size_t)n >= sizeof(head)) {
+    if (len >= sizeof(head)) {
         gw_conn_lose(c);
     } else {
-        gw_conn_put_bytes(c, head, (size_t)n);
+        gw_conn_put_bytes(c, head, len);
     }
 }
 
@@ -117,12 +115,13 @@ static void put_answer(struct gw_conn *c,
                        const void *body,
                        size_t len)
 {
-    char more[96];
+    char more[96], digits[HTI_DECIMAL_BYTES];
 
     /* The caller's headers may be long, and most answers have none. */
-    (void)snprintf(more, sizeof(more),
-                   "Content-Length: %zu\r\nCache-Control: %s\r\n%s", len,
-                   cache_control, headers[0] == '\0' ? "\r\n" : "");
+    (void)HTI_CONCAT(more, sizeof(more),
+                     "Content-Length: ", hti_decimal(digits, len),
+                     "\r\nCache-Control: ", cache_control,
+                     headers[0] == '\0' ? "\r\n\r\n" : "\r\n");
     put_head_lines(c, status, content_type, more);
     if (headers[0] != '\0') {
         gw_conn_put_bytes(c, headers, strlen(headers));

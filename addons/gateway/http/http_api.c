@@ -221,13 +221,14 @@ static void start_op(struct gw_conn *c, struct gw_message *in)
 }
 
 /* rest is <target>/<method>.  A plain actor needs no method. */
-static void call_or_cast(struct gw_conn *c, const char *type, char *rest)
+static void
+call_or_cast(struct gw_conn *c, Hardtack__Gateway__Type type, char *rest)
 {
     struct gw_http *h = c->http;
     char *method = strrchr(rest, '/'); /* the last part */
     char reason[GW_REASON_MAX] = "";
     struct gw_message in;
-    json_t *message;
+    json_t *options;
     char *key;
     ht_err err;
 
@@ -243,20 +244,24 @@ static void call_or_cast(struct gw_conn *c, const char *type, char *rest)
         return;
     }
     key = gw_http_query(h, "key");
-    message = json_pack("{s:s, s:s, s:s, s:s*}", "type", type, "to", rest,
-                        "method", method != NULL ? method : "", "key", key);
+    options = key != NULL ? json_pack("{s:s}", "key", key) : json_object();
     free(key);
-    if (!add_parameter(h, "timeout_ms", message) ||
-        !add_parameter(h, "all", message) ||
-        !add_idempotency_key(c, rest, message)) {
-        json_decref(message);
+    if (!add_parameter(h, "timeout_ms", options) ||
+        !add_parameter(h, "all", options) ||
+        !add_idempotency_key(c, rest, options)) {
+        json_decref(options);
         gw_api_error(c, 400, "", HT_EARGS,
                      "timeout_ms is a number, all is true or false, and "
                      "Idempotency-Key is UTF-8");
         return;
     }
-    err = gw_message_from_http(message, (ht_bytes){h->body.data, h->body.len},
-                               &in, reason);
+    err = gw_message_from_http(
+        &(struct gw_http_message){.type = type,
+                                  .to = rest,
+                                  .method = method != NULL ? method : "",
+                                  .options = options,
+                                  .body = {h->body.data, h->body.len}},
+        &in, reason);
     if (err == HT_OK) {
         start_op(c, &in);
     } else {
@@ -267,7 +272,8 @@ static void call_or_cast(struct gw_conn *c, const char *type, char *rest)
 }
 
 /* The path is decoded in a copy, because the op's span shows it as it came. */
-static void on_op(struct gw_conn *c, const char *type, const char *rest)
+static void
+on_op(struct gw_conn *c, Hardtack__Gateway__Type type, const char *rest)
 {
     char copy[GW_HTTP_HEAD_BYTES_MAX];
 
@@ -277,12 +283,12 @@ static void on_op(struct gw_conn *c, const char *type, const char *rest)
 static void on_call(struct gw_conn *c, char *rest)
 {
     c->http->is_call = true;
-    on_op(c, "call", rest);
+    on_op(c, GW_TYPE(CALL), rest);
 }
 
 static void on_cast(struct gw_conn *c, char *rest)
 {
-    on_op(c, "cast", rest);
+    on_op(c, GW_TYPE(CAST), rest);
 }
 
 /* ---- events ------------------------------------------------------------- */
