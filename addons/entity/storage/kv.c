@@ -28,6 +28,7 @@
 #include "addons/store/kv/request/client.h"
 #include "addons/store/kv/request/error.h"
 #include "addons/store/kv/request/limits.h"
+#include "base/text.h"
 
 #define DUE_BYTES  8
 #define DUE_DIGITS 16
@@ -48,7 +49,10 @@ char *hte_numbered_key(char key[HTE_KEY_MAX],
                        const char *what,
                        uint32_t number)
 {
-    (void)snprintf(key, HTE_KEY_MAX, HTE_PREFIX "%s/%s/%u", type, what, number);
+    char digits[HTI_DECIMAL_BYTES];
+
+    (void)HTI_CONCAT(key, HTE_KEY_MAX, HTE_PREFIX, type, "/", what, "/",
+                     hti_decimal(digits, number));
     return key;
 }
 
@@ -65,7 +69,7 @@ char *hte_storage_key(char key[HTE_KEY_MAX], const char *type)
 
 static char *state_key(char *key, const char *type, const char *id)
 {
-    (void)snprintf(key, HTE_KEY_MAX, "hardtack/entity-state/%s/%s", type, id);
+    (void)HTI_CONCAT(key, HTE_KEY_MAX, "hardtack/entity-state/", type, "/", id);
     return key;
 }
 

@@ -17,6 +17,7 @@
 #include "addons/store/kv/member/member.h"
 #include "addons/store/kv/request/limits.h"
 #include "base/backoff.h"
+#include "base/text.h"
 #include "base/utf8.h"
 
 #define PENDING_BYTES_MAX ((size_t)64 * 1024 * 1024)
@@ -151,8 +152,9 @@ static void wait_and_again(struct hts_kv_pending_call *pending)
 
 static void set_leader(struct hts_kv_front *front, const char *name, size_t len)
 {
-    (void)snprintf(front->leader, sizeof(front->leader), "%.*s", (int)len,
-                   name);
+    len = len < sizeof(front->leader) ? len : sizeof(front->leader) - 1;
+    memcpy(front->leader, name, len);
+    front->leader[len] = '\0';
 }
 
 /* Picks a member of the group, in turn; "" if none is known. */
@@ -172,9 +174,9 @@ static void choose(struct hts_kv_pending_call *pending)
     bool first = pending->to[0] == '\0';
 
     if (!pending->anywhere && front->leader[0] != '\0') {
-        (void)snprintf(pending->to, sizeof(pending->to), "%s", front->leader);
+        (void)HTI_CONCAT(pending->to, sizeof(pending->to), front->leader);
     } else if (front->member && (first || strcmp(pending->to, local) != 0)) {
-        (void)snprintf(pending->to, sizeof(pending->to), "%s", local);
+        (void)HTI_CONCAT(pending->to, sizeof(pending->to), local);
     } else {
         /* Our own member knows no leader: it may be cut off, or not be added
          * yet. */

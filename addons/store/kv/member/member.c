@@ -32,9 +32,10 @@ struct asked {
     union {
         void *message;
         const Ask *ask;
-        const Command *command;
+        Command *command;
     };
-    struct hts_kv_booking booking; /* of a write that was proposed */
+    struct hts_kv_booking booking;  /* of a write that was proposed */
+    struct hts_kv_decoded *decoded; /* of that write, if it was kept */
 };
 
 /* ---- answers ------------------------------------------------------------- */
@@ -177,6 +178,7 @@ static void on_done(void *arg, ht_err err, ht_bytes result, uint64_t index)
 
     (void)index;
     hts_kv_room_release(&asked->member->room, &asked->booking);
+    hts_kv_decoded_remove(&asked->member->decoded, asked->decoded);
     if (err == HT_OK) {
         (void)ht_reply_ok(asked->member->self, asked->call, result.data,
                           result.len);
@@ -219,15 +221,16 @@ static bool do_write(struct asked *asked, ht_bytes bytes)
                           &asked->booking)) {
         return false;
     }
-    err = hts_kv_member_propose(member, bytes, on_done, asked);
+    asked->command->time_ms = hts_kv_member_now(member);
+    err = hts_kv_member_propose(member, bytes, asked->command->time_ms, on_done,
+                                asked);
     if (err != HT_OK) {
         hts_kv_room_release(&member->room, &asked->booking);
         return refuse_err(member, err);
     }
-    /* Raft has a copy of the command.  Free the decoded one, which can be many
-     * times as large. */
-    hti_arena_free(asked->arena);
-    asked->arena = NULL;
+    asked->decoded = hts_kv_decoded_add(
+        &member->decoded, &asked->arena, asked->command,
+        (ht_bytes){member->kv->answer.data, member->kv->answer.len});
     member->numbers.writes++;
     return true;
 }
@@ -401,7 +404,10 @@ static ht_err apply(void *machine,
 {
     struct hts_kv_member *member = machine;
     uint64_t before = member->kv->revision;
-    ht_err err = hts_kv_apply(member->kv, command, ret_result);
+    const Command *decoded = hts_kv_decoded_find(&member->decoded, command);
+    ht_err err = decoded != NULL
+                     ? hts_kv_apply_decoded(member->kv, decoded, ret_result)
+                     : hts_kv_apply(member->kv, command, ret_result);
 
     (void)time_ms; /* this is a wall clock's time, see clock.h */
     if (err == HT_EPROTO && member->self != NULL) {
@@ -537,6 +543,7 @@ ht_err hts_kv_member_init(struct hts_kv_member *member,
                  .leases_max = config->leases_max},
         .watchers_max = config->watchers_max,
     };
+    hts_kv_decoded_init(&member->decoded);
     hts_kv_watchers_init(&member->watchers);
     (void)snprintf(member->store, sizeof(member->store), "%s", config->store);
     if (member->kv == NULL) {

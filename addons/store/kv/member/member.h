@@ -19,6 +19,7 @@
 #include <sys/queue.h>
 
 #include "addons/store/kv/member/clock.h"
+#include "addons/store/kv/member/decoded.h"
 #include "addons/store/kv/member/room.h"
 #include "addons/store/kv/member/watchers.h"
 #include "addons/store/kv/state/state.h"
@@ -46,6 +47,7 @@ struct hts_kv_member {
     bool leads;
     bool of_group; /* false: the state belongs to no group */
     struct hts_kv_clock clock;
+    struct hts_kv_decoded_list decoded;
     struct hts_kv_watchers watchers;
     size_t watchers_max;
     ht_timer_id watch_timer; /* 0: none */
@@ -93,10 +95,12 @@ void hts_kv_watch_event(struct hts_kv_member *member, const ht_event *event);
 
 /* propose.c: the store's time, as far as this member knows it. */
 uint64_t hts_kv_member_now(const struct hts_kv_member *member);
-/* Proposes a packed Command, and adds the time to it.  Otherwise as
- * ht_raft_propose(). */
+/* Proposes a packed Command, and sets its time to now_ms, which is the value of
+ * hts_kv_member_now().  On success, member->kv->answer has the bytes that were
+ * proposed.  Otherwise as ht_raft_propose(). */
 HT_MUSTUSE ht_err hts_kv_member_propose(struct hts_kv_member *member,
                                         ht_bytes command,
+                                        uint64_t now_ms,
                                         ht_raft_done_fn done,
                                         void *arg);
 /* Restarts a timer.  Without memory *timer becomes 0, and the next command

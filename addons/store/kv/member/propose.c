@@ -35,6 +35,7 @@ uint64_t hts_kv_member_now(const struct hts_kv_member *member)
 
 ht_err hts_kv_member_propose(struct hts_kv_member *member,
                              ht_bytes bytes,
+                             uint64_t now_ms,
                              ht_raft_done_fn done,
                              void *arg)
 {
@@ -49,11 +50,10 @@ ht_err hts_kv_member_propose(struct hts_kv_member *member,
     memcpy(at, bytes.data, bytes.len);
     /* The last occurrence of a field counts, so the time is ours whatever bytes
      * contains. */
-    at = hti_pb_put_uint(at + bytes.len, HTI_PB_KEY(1, HTI_PB_VARINT),
-                         hts_kv_member_now(member));
-    return ht_raft_propose(member->raft,
-                           (ht_bytes){buf->data, (size_t)(at - buf->data)},
-                           done, arg);
+    at = hti_pb_put_uint(at + bytes.len, HTI_PB_KEY(1, HTI_PB_VARINT), now_ms);
+    buf->len = (size_t)(at - buf->data);
+    return ht_raft_propose(member->raft, (ht_bytes){buf->data, buf->len}, done,
+                           arg);
 }
 
 /* A revision above all that the old group may have used since the backup, if it
@@ -134,7 +134,7 @@ void hts_kv_member_due(struct hts_kv_member *member)
     }
     member->ticking =
         hts_kv_member_propose(member, (ht_bytes){tick, make_tick(member, tick)},
-                              on_ticked, member) == HT_OK;
+                              now, on_ticked, member) == HT_OK;
     if (!member->ticking) {
         /* Raft's queue is full, or this member does not lead any more. */
         member->due_ms = now + 1000;

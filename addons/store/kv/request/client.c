@@ -5,9 +5,10 @@
  * value out of a reply. */
 #include "addons/store/kv/request/client.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+
+#include "base/text.h"
 
 const char *hts_kv_store_label(const char *store)
 {
@@ -18,8 +19,8 @@ void hts_kv_front_name(const char *store, char ret[80])
 {
     const char *label = hts_kv_store_label(store);
 
-    (void)snprintf(ret, 80, "hardtack.kv%s%s", label[0] != '\0' ? "." : "",
-                   label);
+    (void)HTI_CONCAT(ret, 80, "hardtack.kv", label[0] != '\0' ? "." : "",
+                     label);
 }
 
 ht_err hts_kv_value_copy(const KeyValue *kv, ht_kv_value *ret_value)

@@ -409,19 +409,10 @@ do_once(struct hts_kv_turn *turn, const Command *command, ht_bytes *ret_answer)
 }
 
 static ht_err
-apply(struct hts_kv_turn *turn, ht_bytes bytes, ht_bytes *ret_answer)
+apply(struct hts_kv_turn *turn, const Command *command, ht_bytes *ret_answer)
 {
-    Command *command;
     ht_err err;
 
-    if (bytes.len > HTI_KV_COMMAND_MAX) {
-        return HT_EPROTO;
-    }
-    command = hardtack__kvlog__command__unpack(turn->allocator, bytes.len,
-                                               bytes.data);
-    if (command == NULL) {
-        return hti_arena_starved(turn->arena) ? HT_ENOMEM : HT_EPROTO;
-    }
     if (command->op_case == HARDTACK__KVLOG__COMMAND__OP__NOT_SET) {
         /* From a later version.  Skipping it would make this member's state
          * differ. */
@@ -438,7 +429,37 @@ apply(struct hts_kv_turn *turn, ht_bytes bytes, ht_bytes *ret_answer)
                : err;
 }
 
+static ht_err
+decode_and_apply(struct hts_kv_turn *turn, ht_bytes bytes, ht_bytes *ret_answer)
+{
+    const Command *command;
+
+    if (bytes.len > HTI_KV_COMMAND_MAX) {
+        return HT_EPROTO;
+    }
+    command = hardtack__kvlog__command__unpack(turn->allocator, bytes.len,
+                                               bytes.data);
+    if (command == NULL) {
+        return hti_arena_starved(turn->arena) ? HT_ENOMEM : HT_EPROTO;
+    }
+    return apply(turn, command, ret_answer);
+}
+
 ht_err hts_kv_apply(struct hts_kv *kv, ht_bytes command, ht_bytes *ret_answer)
+{
+    struct hts_kv_turn turn;
+    ht_err err = hts_kv_turn_begin(&turn, kv);
+
+    if (err == HT_OK) {
+        err = decode_and_apply(&turn, command, ret_answer);
+        hts_kv_turn_end(&turn);
+    }
+    return err;
+}
+
+ht_err hts_kv_apply_decoded(struct hts_kv *kv,
+                            const Command *command,
+                            ht_bytes *ret_answer)
 {
     struct hts_kv_turn turn;
     ht_err err = hts_kv_turn_begin(&turn, kv);

@@ -55,6 +55,11 @@ void hts_kv_free(struct hts_kv *kv);
 HT_MUSTUSE ht_err hts_kv_apply(struct hts_kv *kv,
                                ht_bytes command,
                                ht_bytes *ret_answer);
+/* Works like hts_kv_apply(), for a command that was decoded from at most
+ * HTI_KV_COMMAND_MAX bytes. */
+HT_MUSTUSE ht_err hts_kv_apply_decoded(struct hts_kv *kv,
+                                       const Command *command,
+                                       ht_bytes *ret_answer);
 
 /* Whether the store knows the command's request id, so that applying it would
  * only answer. */

@@ -292,8 +292,10 @@ static void submit(void *arg, struct hts_job *job)
 
     (void)pthread_mutex_lock(&queue->lock);
     STAILQ_INSERT_TAIL(&queue->jobs, job, link);
-    (void)pthread_cond_signal(&queue->more);
     (void)pthread_mutex_unlock(&queue->lock);
+    /* If the lock were still held, the thread would wake only to wait for it.
+     */
+    (void)pthread_cond_signal(&queue->more);
 }
 
 static ht_err
