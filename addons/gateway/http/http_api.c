@@ -477,7 +477,9 @@ struct route {
     bool watches;
 };
 
-static const struct route *find(const char *path, size_t *ret_len)
+/* A page may have the path of a route that is only for POST, unless that route
+ * is a prefix. */
+static const struct route *find(const char *path, bool post, size_t *ret_len)
 {
     static const struct route routes[] = {
         {"/call/", on_call, true, false},
@@ -500,7 +502,7 @@ static const struct route *find(const char *path, size_t *ret_len)
         bool prefix = len == 0 || (len > 1 && route->path[len - 1] == '/');
 
         if (prefix ? strncmp(path, route->path, len) == 0
-                   : strcmp(path, route->path) == 0) {
+                   : strcmp(path, route->path) == 0 && (post || !route->post)) {
             return route;
         }
     }
@@ -525,7 +527,7 @@ static void dispatch(struct gw_conn *c)
     const struct route *route;
     size_t len;
 
-    route = find(h->path, &len);
+    route = find(h->path, method == HTTP_POST, &len);
     if (!route->watches && !gw_caller_enter(c)) {
         gw_api_error(c, 503, "Retry-After: 5\r\n", HT_EBUSY,
                      "too many connections");
