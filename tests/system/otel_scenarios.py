@@ -178,6 +178,19 @@ def otel_state_of_subprocesses(scene):
           [(2, "a=1"), (2, "a=1"), (3, "a=1")])
 
 
+def otel_state_of_isolated_entities(scene):
+    """The entity's handler, whose span has only the method's name, runs in a subprocess."""
+    collector = Collector(scene)
+    scene.env["OTEL_EXPORTER_OTLP_ENDPOINT"] = collector.url
+    a = scene.node("a", "--gateway-port", "any", "--gateway-public", "tally/*", "--entities-alone", "--isolate",
+                   "--load", scene.plugin("entity"))
+    equal(request(a.gateway, "POST", "/call/tally/alice/Add", None,
+                  {"traceparent": traceparent("1"), "tracestate": "a=1"})[0], 200)
+    until("the handler's span", lambda: "Add" in [span["name"] for span in spans_of(collector.bodies(), "1")])
+    a.stop()
+    equal({span.get("traceState") for span in spans_of(collector.bodies(), "1")}, {"a=1"})
+
+
 def otel_variables(scene):
     """A setting wins over the variable for traces, and that over the general one."""
     tls = certificate(scene, "collector")
@@ -249,5 +262,5 @@ def otel_bad_collectors(scene):
 
 
 TABLE = [(scenario.__name__, scenario) for scenario in (
-    otel_conventions, otel_grpc, otel_state_of_entities, otel_state_of_subprocesses, otel_variables,
-    otel_bad_collectors)]
+    otel_conventions, otel_grpc, otel_state_of_entities, otel_state_of_subprocesses,
+    otel_state_of_isolated_entities, otel_variables, otel_bad_collectors)]

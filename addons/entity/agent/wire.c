@@ -93,8 +93,13 @@ void hte_put_record(struct hti_bytes *out, const ht_entity_record *record)
     hte_put_number(out, record->appendable);
 }
 
+static ht_trace *trace_of(const struct hte_letter *letter)
+{
+    return (ht_trace *)(letter->data.data + letter->data.len);
+}
+
 /* The trace of a call stands behind the letter's data, and travels as a part of
- * it. */
+ * it.  Its tracestate is kept by the process, and so must be sent as text. */
 void hte_put_letter(struct hti_bytes *out, const struct hte_letter *letter)
 {
     bool is_call = letter->kind == HTE_CALL;
@@ -113,6 +118,11 @@ void hte_put_letter(struct hti_bytes *out, const struct hte_letter *letter)
         hte_put_number(out, letter->call.grace_ms);
         hte_put_number(out, letter->call.cast);
         hte_put_number(out, letter->call.traced);
+    }
+    if (trace > 0) {
+        char state[HT_TRACESTATE_BYTES];
+
+        hte_put_text(out, ht_trace_state(trace_of(letter), state));
     }
 }
 
@@ -251,7 +261,12 @@ static void get_call(struct hte_wire_reader *in, struct hte_letter *letter)
     if (letter->call.traced && letter->data.len < sizeof(ht_trace)) {
         in->failed = true;
     } else if (letter->call.traced) {
+        const char *state = hte_get_text(in, HT_TRACESTATE_BYTES - 1);
+
         letter->data.len -= sizeof(ht_trace);
+        if (ht_trace_set_state(trace_of(letter), state) != HT_OK) {
+            (void)ht_trace_set_state(trace_of(letter), NULL);
+        }
     }
 }
 
