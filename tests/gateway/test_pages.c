@@ -64,6 +64,10 @@ static void test_a_page(void **state)
     assert_int_equal(ask("GET /hello" END), 404);
     assert_int_equal(ask("GET /HELLO.html" END), 404);
     assert_int_equal(ask("GET /x/../hello.html" END), 404);
+    /* The gateway has this path too, but only for POST. */
+    put("/events/login", "<form>");
+    assert_int_equal(ask("GET /events/login" END), 200);
+    assert_string_equal(body(), "<form>");
 }
 
 /* A socket is still served where a page is. */
