@@ -107,6 +107,8 @@ static void explain_cause(struct hti_crash *crash,
                               spec->memory_bytes, limit, sizeof(limit)));
     } else if (crash->cause == HTI_CAUSE_EXCEPTION) {
         COPY(crash->detail, "an uncaught exception");
+    } else if (crash->cause == HTI_CAUSE_EXIT && crash->signal == SIGKILL) {
+        COPY(crash->detail, "it called exit(), which did not finish");
     }
 }
 

@@ -49,7 +49,8 @@ def configure(scene, name="a", settings="plugin = shop.so", more=""):
 def expect_faults(scene):
     """A sanitizer's report of the plugin's bugs would count as a failure of the scenario."""
     for options in ("ASAN_OPTIONS", "TSAN_OPTIONS"):
-        scene.env[options] = os.environ.get(options, "") + ":handle_segv=0:handle_sigfpe=0:report_signal_unsafe=0"
+        scene.env[options] = os.environ.get(options, "") + ":handle_segv=0:handle_sigfpe=0"
+    scene.env["TSAN_OPTIONS"] += ":report_signal_unsafe=0:atexit_sleep_ms=0"
 
 
 def start(scene, *args, name="a", settings="plugin = shop.so", more=""):

@@ -17,8 +17,8 @@
 #endif
 
 #define FRAMES_MAX 32
-/* The frames of this file's functions are among the first of a backtrace. */
-#define OWN_FRAMES_MAX 6
+/* A backtrace begins with frames of this file, and perhaps of a sanitizer. */
+#define OWN_FRAMES_MAX 10
 #define REPORT_S       5
 #define COUNT(array)   (sizeof(array) / sizeof((array)[0]))
 
