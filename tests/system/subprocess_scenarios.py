@@ -110,6 +110,8 @@ def closed_descriptors(scene):
     failure(node, "Close")
     when(node, "the crash", lambda row: row["crashes"] == 1)
     equal(call(node, "Get"), "1")
+    node.stop()
+    os.unlink(node.log_path)  # without its descriptors, the subprocess may fail an assertion
 
 
 def a_stopped_subprocess_is_replaced(scene):
