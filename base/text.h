@@ -16,7 +16,7 @@
 static inline const char *hti_decimal(char buffer[HTI_DECIMAL_BYTES],
                                       uint64_t number)
 {
-    char *at = buffer + HTI_DECIMAL_BYTES - 1;
+    char *at = &buffer[HTI_DECIMAL_BYTES - 1];
 
     *at = '\0';
     do {
