@@ -123,7 +123,8 @@ void cluster_start(struct cluster *c, size_t count)
     snprintf(c->directory, sizeof(c->directory), "/tmp/hardtack-kv-XXXXXX");
     CHECK(mkdtemp(c->directory) != NULL);
     for (size_t i = 0; i < count; i++) {
-        snprintf(c->members[i].name, sizeof(c->members[i].name), "n%zu", i);
+        snprintf(c->members[i].name, sizeof(c->members[i].name), "n%u",
+                 (unsigned)i);
         c->members[i].node = start_node(c, c->members[i].name, 0);
         c->members[i].port = ht_node_port(c->members[i].node);
         dial(c, c->members[i].node);
