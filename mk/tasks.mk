@@ -62,6 +62,7 @@ bench: ## measure, beside the raw ceiling of the same run
 	$(Q)bench/run --build $(BUILD)
 	$(Q)bench/run-kv --build $(BUILD)
 	$(Q)bench/run-entities --build $(BUILD)
+	-$(Q)bench/run-servers --build $(BUILD)
 	$(Q)bench/run-erlang --build $(BUILD)
 
 format: ## rewrite the sources in place
