@@ -286,6 +286,10 @@ static int inspect(struct client *client,
                         "0.3.0 or later",
                         client->peer);
     }
+    /* The usual text of this error is about a message that is malformed. */
+    if (err == HT_EARGS && reason[0] != '\0') {
+        return cli_fail("%s: %s", client->peer, reason);
+    }
     return err == HT_OK ? EXIT_OK
                         : cli_fail("%s of %s: %s%s%s", method, client->peer,
                                    ht_strerror(err),
