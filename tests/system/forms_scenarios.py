@@ -106,7 +106,9 @@ def gateway(scene, name, settings, *args):
 
 
 def everything(scene, b):
-    node = gateway(scene, "f", "public = *\n", "--connect", b.address())
+    """The reader may reach the entity that another claim's rule names, but must not learn its id."""
+    node = gateway(scene, "f", "public = *\ntoken_key_file = token.key\n[clients boss]\nclaim = boss\ntargets = form/boss\n",
+                   "--connect", b.address())
     paths = paths_of("forms", "odd%20%7Bname%7D", "group:formers", "form/{id}")
     name = document(scene, node, "everything.json", paths)
     can_be_called(node, [path for path in paths if path.endswith(("/Time", "/Tell"))])
