@@ -465,6 +465,10 @@ static void on_work(struct hti_work *work)
             interest |= HT_WRITE;
         } else if (hti_shared_socket_await_room(conn->shared)) {
             hti_loop_defer(conn->loop, &conn->work);
+        } else if (interest == 0) {
+            /* The wake makes the socket readable, which nobody would notice. */
+            hti_timer_set(&conn->loop->timers, &conn->timer,
+                          conn->loop->now_ms + 1);
         }
         break;
     case HTI_FLUSH_MORE:
@@ -536,8 +540,8 @@ static void on_timer(struct hti_loop_timer *timer, uint64_t now_ms)
 
     (void)now_ms;
     if (conn->state == HTI_CONN_LINKED) {
-        if (conn->gathers) {
-            hti_loop_defer(conn->loop, &conn->work); /* watches again */
+        if (conn->gathers || conn->waits_for_ring) {
+            hti_loop_defer(conn->loop, &conn->work); /* tries again */
         }
         tick(conn);
         return;

@@ -231,7 +231,80 @@ static void test_damage_ends_only_the_connection(void **state)
     link_two_nodes(HT_ENCRYPT_NONE, false, true);
 }
 
-CHECK_MAIN(cmocka_unit_test(test_any_order_of_steps),
+static ht_err sleep_for_ever(ht_actor *self, const ht_msg *msg, ht_call call)
+{
+    (void)msg, (void)call;
+    return ht_sleep(self, HT_INFINITE);
+}
+
+static bool poll_both(ht_node *a, ht_node *b)
+{
+    (void)ht_node_poll(a, 0);
+    (void)ht_node_poll(b, 0);
+    return true;
+}
+
+/* A node stops reading from a peer that has put too much into full mailboxes.
+ * It then does not see the wakes that tell of room in its own ring. */
+static void test_a_node_that_does_not_read_still_writes(void **state)
+{
+    static const ht_behavior stuck = {.handle = sleep_for_ever};
+    static const char bytes[3 * HTI_RING_BYTES / 2];
+    char dir[] = "/tmp/ht-ring-XXXXXX", address[64], name[16];
+    struct log log = LOG_INIT;
+    ht_config ca = node_config("a", HT_ENCRYPT_NONE, &log),
+              cb = node_config("b", HT_ENCRYPT_NONE, &log);
+    struct echo echo = {0};
+    ht_node *a, *b;
+
+    (void)state;
+    CHECK(mkdtemp(dir) != NULL);
+    snprintf(address, sizeof(address), "unix:%s/b", dir);
+    ca.port = cb.port = 0;
+    ca.threads = cb.threads = 0;
+    ca.single_threaded = cb.single_threaded = true;
+    /* Otherwise b would wait for acknowledgements before its ring is full. */
+    ca.resume = cb.resume = HT_RESUME_NO;
+    ca.outbox_bytes_max = 64 * HTI_RING_BYTES;
+    cb.outbox_bytes_max = 2 * HTI_RING_BYTES;
+    cb.listeners = &(ht_listener_config){.address = address};
+    cb.listeners_count = 1;
+    b = node_start(&cb);
+    a = node_start(&ca);
+    (void)echo_spawn(a, &echo);
+    CHECK_OK(ht_connect(a, address, NULL));
+    WAIT_FOR(poll_both(a, b) && ready_peers(a) == 1 && ready_peers(b) == 1);
+    for (unsigned i = 0; i < 16; i++) {
+        const ht_actor_spec spec = {.name = name,
+                                    .behavior = &stuck,
+                                    .waits = true,
+                                    .mailbox_messages_max = 1};
+
+        snprintf(name, sizeof(name), "stuck%u", i);
+        CHECK_OK(ht_spawn(b, &spec, NULL));
+        CHECK_OK(ht_cast_name(b, NULL, name, "Sleep", NULL, 0));
+        WAIT_FOR(poll_both(a, b) &&
+                 ht_cast_name(b, NULL, name, "Fill", NULL, 0) == HT_OK);
+        CHECK_OK(ht_cast_name(a, "b@localhost", name, "Overfill", bytes,
+                              sizeof(bytes)));
+    }
+    for (unsigned i = 0; i < 1000; i++) {
+        poll_both(a, b);
+    }
+    CHECK_OK(
+        ht_cast_name(b, "a@localhost", "echo", "Large", bytes, sizeof(bytes)));
+    for (unsigned i = 0; i < 100; i++) {
+        (void)ht_node_poll(b, 0);
+    }
+    WAIT_FOR(poll_both(a, b) && echo.bytes == sizeof(bytes));
+    ht_node_free(a);
+    ht_node_free(b);
+    rmdir(dir);
+    log_fini(&log);
+}
+
+CHECK_MAIN(cmocka_unit_test(test_a_node_that_does_not_read_still_writes),
+           cmocka_unit_test(test_any_order_of_steps),
            cmocka_unit_test(test_memory_that_can_shrink_is_refused),
            cmocka_unit_test(test_nodes_choose_it_by_themselves),
            cmocka_unit_test(test_a_node_that_refuses_keeps_the_socket),
