@@ -4,11 +4,12 @@
  *
  *   mirror    answers with its arguments
  *   measure   for the method "CALLERS MS", keeps so many calls to mirror under
- * way for so long, and answers with what it has measured clerk     uses the
- * store and the node as the method says; see clerk()
+ *             way for so long, and answers with what it has measured
+ *   clerk     uses the store and the node as the method says; see clerk()
  *
  * With the argument "mirror", the plugin has only that actor, and with "caller"
- * only the other two. */
+ * only the other two.  With "leases", its global names have a lease that
+ * outlasts any test. */
 #include <hardtack/kv.h>
 #include <hardtack/plugin.h>
 
@@ -166,6 +167,18 @@ static ht_err use_store(ht_actor *self)
     return err == HT_OK ? ht_singleton_start(node, &only) : err;
 }
 
+/* Takes the global name "chief", and answers with the fencing token. */
+static ht_err take_global(ht_actor *self, ht_call call)
+{
+    uint64_t token = 0;
+    char text[24];
+    ht_err err =
+        ht_register_global(ht_actor_node(self), "chief", ht_self(self), &token);
+
+    (void)snprintf(text, sizeof(text), "%llu", (unsigned long long)token);
+    return say(self, call, err, text);
+}
+
 static ht_err call_global(ht_node *node, const char *name)
 {
     ht_reply reply = {.reason = ""};
@@ -237,6 +250,9 @@ static ht_err clerk(ht_actor *self, const ht_msg *msg, ht_call call)
     if (strcmp(method, "Recover") == 0) {
         return recover(self, call);
     }
+    if (strcmp(method, "Take") == 0) {
+        return take_global(self, call);
+    }
     if (strcmp(method, "Watched") == 0) {
         return say(self, call, HT_OK, watched);
     }
@@ -271,6 +287,12 @@ static ht_err start(ht_node *node, const char *args)
     size_t count = strcmp(args, "caller") == 0 ? 2 : 3;
     ht_err err = HT_OK;
 
+    if (strcmp(args, "leases") == 0) {
+        const ht_actor_spec only = {.behavior = &behaviors[2], .name = "only"};
+
+        err = ht_global_start(node, &(ht_global_config){.lease_ms = 3600000});
+        err = err == HT_OK ? ht_singleton_start(node, &only) : err;
+    }
     for (size_t i = strcmp(args, "mirror") == 0 ? 2 : 0;
          i < count && err == HT_OK; i++) {
         err = ht_spawn(node, &specs[i], NULL);

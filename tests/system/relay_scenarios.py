@@ -14,7 +14,7 @@ import subprocess
 import sys
 
 from harness import LIMIT_S, Skipped, contains, equal, until
-from subprocess_harness import call, load_report
+from subprocess_harness import NO_CORE, call, expect_faults, failure, load_report, running
 
 ROOT = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..")
 RUST = os.path.join(ROOT, "build/interop-target/release/rust-peer")
@@ -69,6 +69,31 @@ def the_store_from_a_subprocess(scene):
     equal(call(b, "boss", "clerk"), "done")
     until("the singleton runs", lambda: b.run("call", "--raw", "00", "clerk", "only", code=None).code == 0)
     equal(call(a, "Admin", "clerk"), "done")
+    b.stop()
+    a.stop()
+
+
+def global_names_outlast_neither_a_crash_nor_an_upgrade(scene):
+    def the_singleton_runs():
+        until("the singleton runs", lambda: a.run("call", "--raw", "00", "clerk", "only", code=None).code == 0)
+
+    expect_faults(scene)
+    shutil.copy(scene.plugin("relay"), scene.path("shop.so"))
+    a = scene.node("a", "--isolate", "--probation", "off", "--load", scene.path("shop.so") + ":leases",
+                   "--kv-directory", "store", "--kv-bootstrap", prefix=NO_CORE)
+    the_singleton_runs()
+    tokens = [int(call(a, "Take", "clerk"))]
+    for end_the_process in (lambda: failure(a, "Crash", "mirror"), lambda: a.run("upgrade", "shop")):
+        end_the_process()
+        running(a)
+        the_singleton_runs()
+        tokens.append(int(call(a, "Take", "clerk")))
+    equal(tokens, sorted(set(tokens)), "the fencing tokens")
+
+    # A holder that lives keeps its name, although it is in another process.
+    b = isolated(scene, "b", scene.plugin("relay") + ":caller", "--connect", a.address())
+    b.sees(a)
+    contains(failure(b, "Take", "clerk"), "HT_EEXIST")
     b.stop()
     a.stop()
 
@@ -177,6 +202,7 @@ if os.environ.get("HT_ISOLATE_ALL"):
 
 TABLE = [(fn.__name__, fn) for fn in (
     the_command_line_sees_ordinary_actors, a_web_client_calls_and_is_refused, the_store_from_a_subprocess,
+    global_names_outlast_neither_a_crash_nor_an_upgrade,
     a_flood_between_subprocesses_of_two_nodes, numbered_casts_from_a_subprocess_across_upgrades,
     a_node_of_an_earlier_release_calls, a_ractor_node_calls, the_example_elixir, the_example_auction)]
 TABLE += [again("chat", "scenes", name) for name in CHAT] + [again("erlang", "run", name) for name in ERLANG]

@@ -2,10 +2,15 @@
 /* names.c - claims, releases and finds global names, which are actor names that
  * are unique in the cluster.  Each name is a key in the key-value store.  The
  * key is bound to the lease of the node that has claimed the name, so it
- * disappears when that lease ends. */
+ * disappears when that lease ends.
+ *
+ * Each subprocess has a lease of its own, which outlasts a crash.  So a
+ * subprocess treats a name as free if its holder was an actor of the same node
+ * and has ended. */
 #include "addons/store/kv/client/names.h"
 
 #include <hardtack/args.h>
+#include <hardtack/layer.h>
 #include <hardtack/service.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -260,6 +265,62 @@ static void drop(struct name *name)
 
 /* ---- claiming ------------------------------------------------------------ */
 
+static void claim(struct name *name);
+
+static bool
+read_actor(struct names *names, ProtobufCBinaryData bytes, ht_ref *ret_ref)
+{
+    ht_reader reader = ht_reader_block(bytes.data, bytes.len);
+
+    *ret_ref = ht_read_ref(&reader, names->node);
+    return ht_read_end(&reader) == HT_OK;
+}
+
+/* Returns whether a process of this node has ended without releasing the name.
+ * The node's name in the record would not tell, since another node may have had
+ * that name.  The ref has the node's instance id. */
+static bool is_abandoned(struct names *names, const NameRecord *record)
+{
+    ht_node *node = names->node;
+    ht_ref ref;
+
+    return ht_is_subprocess(node) && read_actor(names, record->actor, &ref) &&
+           strcmp(ht_ref_node_name(node, ref), ht_node_name(node)) == 0 &&
+           !ht_is_alive(node, ref);
+}
+
+static void on_cleared(const SwapReply *reply, void *arg)
+{
+    struct name *name = arg;
+    const char *error_message = "no_lease: it was lost meanwhile";
+    ht_err err = reply == NULL ? ht_stub_error(&error_message) : HT_EFAILED;
+
+    if (reply != NULL && name->state == NAME_CLAIMING) {
+        claim(name);
+    } else {
+        refuse(name, err, error_message);
+        forget(name);
+    }
+}
+
+/* Deletes the key of an abandoned name, and then claims the name again.  If the
+ * key were only overwritten, it would keep its fencing token. */
+static void clear(struct name *name, const KeyValue *kv)
+{
+    SwapRequest request = HARDTACK__KV__SWAP_REQUEST__INIT;
+    char key[300];
+
+    key_of(name->text, key);
+    request.key = key;
+    request.expected_case =
+        HARDTACK__KV__SWAP_REQUEST__EXPECTED_EXPECT_REVISION;
+    request.expect_revision = kv->revision;
+    request.data_case = HARDTACK__KV__SWAP_REQUEST__DATA_REMOVE;
+    request.remove = true;
+    hardtack__kv__store__compare_and_swap(ht_stub_service(name->names->store),
+                                          &request, on_cleared, name);
+}
+
 static void tell(struct names *names, const struct name *name)
 {
     ht_args args = HT_ARGS_INIT;
@@ -283,11 +344,16 @@ static void on_holder(struct name *name, const KeyValue *kv)
     if (record != NULL) {
         reply.node = record->node;
     }
-    answer(name, &reply);
+    if (record != NULL && name->state == NAME_CLAIMING &&
+        is_abandoned(name->names, record)) {
+        clear(name, kv);
+    } else {
+        answer(name, &reply);
+        forget(name);
+    }
     if (record != NULL) {
         hardtack__kv__name_record__free_unpacked(record, NULL);
     }
-    forget(name);
 }
 
 /* Whether, after this error, the claim may have been done nevertheless. */
@@ -445,15 +511,6 @@ static const struct hts_kv_local_lease_ops lease_ops = {
 
 /* ---- the service --------------------------------------------------------- */
 
-static bool
-read_actor(struct names *names, ProtobufCBinaryData bytes, ht_ref *ret_ref)
-{
-    ht_reader reader = ht_reader_block(bytes.data, bytes.len);
-
-    *ret_ref = ht_read_ref(&reader, names->node);
-    return ht_read_end(&reader) == HT_OK;
-}
-
 static void on_claim(Names *service,
                      const ClaimRequest *in,
                      Hardtack__Kv__ClaimReply_Closure closure,
@@ -538,7 +595,7 @@ static void on_found(const GetReply *reply, void *arg)
         record = hardtack__kv__name_record__unpack(NULL, reply->kv->value.len,
                                                    reply->kv->value.data);
     }
-    if (record != NULL) {
+    if (record != NULL && !is_abandoned(names, record)) {
         found.found = true;
         found.actor = record->actor;
         found.node = record->node;
