@@ -1,40 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* test_places.c - actors behave alike wherever they live.  Each case runs with
- * its two actors in each pair of places: the parent, two subprocesses and
- * another node.  The pairs without a subprocess show that the expected result
- * is that of an ordinary actor. */
+/* test_places.c - actors behave alike wherever they live.  These are their main
+ * behaviours, and test_places_edges.c has the rarer ones. */
 #include <hardtack/pool.h>
 
 #include "actor/trace/spans.h"
-#include "tests/relay/scene.h"
-
-static struct witness a, b, c;
-static enum place place_a, place_b;
-static ht_ref to_b, to_a; /* as a and b see each other */
-
-static void everywhere(void (*test)(void))
-{
-    for (place_a = 0; place_a < PLACES; place_a++) {
-        for (place_b = 0; place_b < PLACES; place_b++) {
-            scene_start(1);
-            (void)witness_at(&a, place_a, NULL);
-            (void)witness_at(&b, place_b, "b");
-            to_b = ref_for(a.node, &b);
-            to_a = ref_for(b.node, &a);
-            test();
-            scene_stop();
-        }
-    }
-}
-
-#define EVERYWHERE(name)                                                       \
-    static void name(void);                                                    \
-    static void test_##name(void **state)                                      \
-    {                                                                          \
-        (void)state;                                                           \
-        everywhere(name);                                                      \
-    }                                                                          \
-    static void name(void)
+#include "tests/relay/places.h"
 
 EVERYWHERE(a_call_is_answered_and_names_its_caller)
 {
