@@ -9,7 +9,7 @@ import logging
 import math
 import threading
 from collections.abc import AsyncIterator, Iterator
-from dataclasses import dataclass
+from dataclasses import InitVar, dataclass
 
 import hardtack
 from hardtack import link
@@ -519,6 +519,82 @@ class Nodes(Case):
         with self.assertRaisesRegex(hardtack.Failed, "KeyError") as raised:
             await edge.actor(f"{server.name}:probe", Probe).fail("key")
         self.assertFalse(hasattr(raised.exception, "__notes__"))
+
+    def test_unusual_exceptions_fail_only_their_call(self):
+        @dataclass(frozen=True)
+        class Odd(hardtack.Actor):
+            def first(self, values: list[int]) -> int:
+                return next(iter(values))
+
+            async def leave(self) -> None:
+                raise GeneratorExit
+
+            def end(self) -> None:
+                self.stop("half of \ud800")
+
+        with hardtack.blocking.Node(**settings()) as node:
+            odd = node.actor(node.spawn(Odd()), Odd, timeout=PATIENCE)
+            self.assertRaisesRegex(hardtack.Failed, "StopIteration", odd.first, [])
+            self.assertRaisesRegex(hardtack.Failed, "GeneratorExit", odd.leave)
+            self.assertEqual((odd.first([7]), odd.end()), (7, None))
+            self.assertRaises(hardtack.NoActor, odd.first, [7])
+
+    def test_leaving_a_blocking_stream_does_not_wait_for_the_loop(self):
+        left, closed, waited = threading.Event(), threading.Event(), []
+
+        class Endless(hardtack.Actor):
+            def ones(self) -> Iterator[int]:
+                try:
+                    while True:
+                        yield 1
+                finally:
+                    closed.set()
+
+        with hardtack.blocking.Node(**settings()) as node:
+            for _ in node.actor(node.spawn(Endless()), Endless).ones.stream():
+                node._loop.loop.call_soon_threadsafe(lambda: waited.append(left.wait(PATIENCE)))
+                break
+            left.set()
+            self.assertEqual((closed.wait(PATIENCE), waited), (True, [True]))
+
+    async def test_a_cancelled_start_ends_the_actor(self):
+        class Unready(Probe):
+            async def on_start(self):
+                raise asyncio.CancelledError
+
+        node = await self.node()
+        with self.assertRaises(hardtack.NoActor):
+            await node.actor(node.spawn(Unready()), Unready, timeout=PATIENCE).add(1, 2)
+
+    async def test_a_drain_does_not_wait_for_an_unread_subscription(self):
+        @dataclass
+        class Tick:
+            n: int
+
+        node = await self.node(drain="1h")
+        ticks = node.subscribe("ticks", Tick)
+        first = asyncio.ensure_future(anext(ticks))
+        await asyncio.sleep(0)
+        for n in range(100):
+            node.publish("ticks", Tick(n))
+        self.assertEqual(await first, Tick(0))
+        await node.close()
+        with self.assertRaises(hardtack.Closed):
+            [tick async for tick in ticks]
+
+    async def test_values_that_would_not_come_back_are_refused(self):
+        @dataclass
+        class Salted:
+            salt: InitVar[str]
+
+        @dataclass
+        class Narrow:
+            value: hardtack.float32
+
+        node = await self.node()
+        self.assertRaisesRegex(TypeError, "Salted cannot be made .* 'salt'", node.publish, "all", Salted("x"))
+        self.assertRaisesRegex(OverflowError, "field value", node.publish, "all", Narrow(1e300))
+        node.publish("all", Narrow(-math.inf))
 
     def test_a_blocking_node(self):
         class Worker(hardtack.Actor):

@@ -5,6 +5,7 @@
 import asyncio
 import dataclasses
 import datetime
+import uuid
 from dataclasses import dataclass
 
 import hardtack
@@ -74,6 +75,27 @@ class Cart(hardtack.Entity, idle=0.05, shards=4):
                 raise
 
 
+@dataclass
+class Wrapped(Added):
+    paper: str
+
+
+class Ticket(hardtack.Entity, idle=0.05, shards=1):
+    code: str = dataclasses.field(default_factory=lambda: uuid.uuid4().hex)
+    gifts: list[Added] = dataclasses.field(default_factory=list)
+
+    def show(self) -> str:
+        return self.code
+
+    def wrap(self) -> None:
+        self.gifts.append(Wrapped("rum", "red"))
+
+    def tear(self, again: bool) -> str:
+        self.forget()
+        self.gifts += [Added("stub")] * again
+        return self.code
+
+
 class Entities(Pair):
     @classmethod
     def server_settings(cls):
@@ -82,6 +104,7 @@ class Entities(Pair):
     @classmethod
     async def prepare(cls):
         cls.server.host(Cart)
+        cls.server.host(Ticket)
         await cls.server.entity(Cart, "first", timeout=PATIENCE).show()
 
     def cart(self, id):
@@ -122,6 +145,21 @@ class Entities(Pair):
             with self.assertRaisesRegex(error, text):
                 await call
             self.assertEqual((await self.cart("c").show(), (await self.where("c"))["posts"]), (["card", "0"], []))
+
+    async def test_each_entity_keeps_its_own_result_of_a_default_factory(self):
+        one, other = (self.server.entity(Ticket, id, timeout=PATIENCE) for id in ("t1", "t2"))
+        first, forgotten = await one.show(), await other.show()
+        await other.tear(False)
+        second = await other.show()
+        await asyncio.gather(self.sleeps("t1"), self.sleeps("t2"))
+        self.assertEqual((await one.show(), await other.show()), (first, second))
+        third = await one.tear(True)
+        await self.sleeps("t1")
+        self.assertEqual((await one.show(), len({first, forgotten, second, third})), (third, 4))
+
+    async def test_a_subclass_that_would_lose_fields_is_not_stored(self):
+        with self.assertRaisesRegex(hardtack.Failed, "field gifts .* subclass that has further fields"):
+            await self.server.entity(Ticket, "t3", timeout=PATIENCE).wrap()
 
     async def test_a_cancelled_call_changes_nothing(self):
         for id, stubborn in ("d", False), ("e", True):

@@ -36,6 +36,7 @@ class Shape:
         self.service = service.of_hints(cls) if descriptor is None else described.of_protobuf_class(descriptor, cls)
         self.state = schema.EMPTY
         self.defaults: dict[str, Any] = {}
+        self.factories: dict[str, Callable[[], Any]] = {}  # of the defaults that have a default_factory
         if type(cls.concurrency) is not int or cls.concurrency < 1:
             raise TypeError(f"{cls.__name__}.concurrency must be a positive int, not {cls.concurrency!r}")
         if issubclass(cls, Entity):
@@ -61,6 +62,8 @@ class Shape:
             if hasattr(Entity, name):
                 raise TypeError(f"{cls.__name__}: {name} cannot be stored, because hardtack.Entity uses that name")
             default = getattr(cls, "__dataclass_fields__", {}).get(name) or getattr(cls, name, schema.NO_DEFAULT)
+            if isinstance(default, dataclasses.Field) and default.default_factory is not dataclasses.MISSING:
+                self.factories[name] = default.default_factory
             default = schema.default_of(default) if isinstance(default, dataclasses.Field) else default
             attributes.append((name, hint, default))
             if default is not schema.NO_DEFAULT:
@@ -69,11 +72,17 @@ class Shape:
         self.state = schema.define(state, attributes, cls.__name__)
         _native.encode(state.native, self.defaults)  # fails if a default has the wrong type
 
-    def load(self, entity: "Entity", data: bytes) -> None:
-        """Sets the stored attributes.  Each entity gets its own copy of a default."""
+    def load(self, entity: "Entity", data: bytes) -> bool:
+        """Sets the stored attributes, and returns whether another load would give the same values.
+
+        Each entity gets its own copy of a default, or its own result of a default_factory.
+        """
         stored = vars(_native.decode(self.state.native, data, True))
         vars(entity).pop("_hardtack_unknown", None)
-        vars(entity).update(copy.deepcopy({n: v for n, v in self.defaults.items() if n not in stored}), **stored)
+        made = {name: factory() for name, factory in self.factories.items() if name not in stored}
+        copied = copy.deepcopy({n: v for n, v in self.defaults.items() if n not in stored and n not in made})
+        vars(entity).update(copied | made | stored)
+        return all(value == self.defaults[name] for name, value in made.items())
 
     def save(self, entity: "Entity") -> bytes:
         return _native.encode(self.state.native, entity, True)
@@ -219,8 +228,10 @@ class Entity(Served):
 
     def forget(self) -> None:
         """Resets the state to the defaults, and cancels all posts."""
-        self._effects().append((_native.FORGET, None, b"", "", "", "", 0, 0))
-        shape_of(type(self)).load(self, b"")
+        effects, shape = self._effects(), shape_of(type(self))
+        shape.load(self, b"")
+        # With these bytes the runner sees whether the handler changes the state again.
+        effects.append((_native.FORGET, None, shape.save(self), "", "", "", 0, 0))
 
     def publish(self, group: str, message: Any) -> None:
         """Sends a dataclass or a protobuf message to the group's subscribers when this call's changes are stored."""

@@ -95,9 +95,19 @@ class _Loop:
                 except StopAsyncIteration:
                     return
         finally:
+            # This may run as a finalizer, which must not wait: Python ignores a Ctrl-C there, and the
+            # garbage collector may have interrupted a thread that holds a lock which the loop needs.
+            if self.pid == os.getpid():
+                with contextlib.suppress(errors.Closed):
+                    self._soon(lambda: self._close_items(items))
+
+    def _close_items(self, items: Any) -> None:
+        async def close() -> None:
             # A generator that is still running has been cancelled, and closes itself.
-            with contextlib.suppress(errors.Closed, RuntimeError):
-                self.wait(getattr(items, "aclose"))  # noqa: B009
+            with contextlib.suppress(RuntimeError):
+                await items.aclose()
+
+        self.loop.create_task(close())
 
     def close(self) -> None:
         async def finish() -> None:

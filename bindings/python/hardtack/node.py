@@ -126,6 +126,7 @@ class Node:
         self._opened: Link | None = None
         self._closing = False
         self._services: dict[type, _native.Service] = {}
+        self._subscribers: set[Ref] = set()
 
     @property
     def _link(self) -> Link:
@@ -211,6 +212,9 @@ class Node:
 
     def _begin_close(self) -> None:
         self._closing = True
+        for ref in list(self._subscribers):  # The drain must not wait for a loop that nobody reads.
+            with contextlib.suppress(errors.Closed):
+                self.stop(ref)
         with translated():
             _native.stop(self._link.bridge)
 
@@ -409,6 +413,7 @@ class Node:
             decode = cls.FromString
         subscriber = _Subscriber()
         ref = self.spawn(subscriber)
+        self._subscribers.add(ref)
         try:
             self._membership(SUBSCRIBERS, group, ref, joins=True)
             while (item := await subscriber.queue.get()) is not None:
@@ -418,5 +423,6 @@ class Node:
                     yield decode(item[1])
             raise errors.Closed(f"the subscription to {group} has ended with the node")
         finally:
+            self._subscribers.discard(ref)
             with contextlib.suppress(errors.Closed):
                 self.stop(ref)

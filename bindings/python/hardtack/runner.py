@@ -28,6 +28,14 @@ def _raise(error: BaseException) -> None:
     raise error
 
 
+def _in_thread(function: Callable[..., Any], *args: Any) -> Any:
+    """A future refuses StopIteration, and would then never be done.  A coroutine converts it in the same way."""
+    try:
+        return function(*args)
+    except StopIteration as error:
+        raise RuntimeError("the handler raised StopIteration") from error
+
+
 class Runner:
     """Takes the actor's messages in order, and finishes each exactly once."""
 
@@ -44,7 +52,7 @@ class Runner:
         self._stop_reason: str | None = None
         self._hook: asyncio.Task[str | None] | None = None
         self._pumping = False
-        served._hardtack_runner = self
+        object.__setattr__(served, "_hardtack_runner", self)  # The class may be a frozen dataclass.
 
     # ---- events --------------------------------------------------------------
 
@@ -91,8 +99,8 @@ class Runner:
             self._hook.add_done_callback(self._started)
 
     def _started(self, hook: asyncio.Task[str | None]) -> None:
-        if not hook.cancelled() and not self.ended:
-            self._stop_reason = hook.result() or self._stop_reason
+        if not self.ended:
+            self._stop_reason = "on_start was cancelled" if hook.cancelled() else hook.result() or self._stop_reason
         self._room, self._hook = self.served.concurrency, None
         self._pump()
 
@@ -118,7 +126,7 @@ class Runner:
 
     def stop(self, reason: str) -> None:
         """Any thread may call it."""
-        self._stop_reason = reason.replace("\0", "?")
+        self._stop_reason = reason.replace("\0", "?").encode(errors="replace").decode()
         self.link.loop.call_soon_threadsafe(self._pump)
 
     # ---- handlers ------------------------------------------------------------
@@ -175,7 +183,8 @@ class Runner:
         """Runs a function that is not async.  A thread cannot be cancelled, so a cancel waits for it."""
         if self.link.threads is None:
             return function(*args)
-        future = self.link.loop.run_in_executor(self.link.threads, contextvars.copy_context().run, function, *args)
+        context = contextvars.copy_context()
+        future = self.link.loop.run_in_executor(self.link.threads, context.run, _in_thread, function, *args)
         try:
             return await asyncio.shield(future)
         except asyncio.CancelledError:
@@ -271,8 +280,8 @@ class Runner:
         self._finish(call, _native.ANSWER, 0, call.method.reply.native, data)
 
     def _fail(self, call: Call, error: BaseException, kind: int) -> None:
-        if isinstance(error, GeneratorExit):  # The loop is gone, and the task is being destroyed.
-            raise error
+        if isinstance(error, GeneratorExit) and (self.ended or not self.link.loop.is_running()):
+            raise error  # The task is being destroyed.
         if call.cancelled and isinstance(error, asyncio.CancelledError):
             code, reason = errors.number(errors.Cancelled), ""
         else:
@@ -322,21 +331,23 @@ class EntityRunner(Runner):
             type(self.entity).__init__(self.entity)
             self._constructed = True  # What __init__ has done to the stored attributes does not count.
         if not self._loaded:
-            self._shape.load(self.entity, self._stored)
-            # With the defaults filled in, a call that only reads changes nothing.
-            self._stored, self._loaded = self._shape.save(self.entity), True
+            # With the defaults filled in, a call that only reads changes nothing.  But a default that the
+            # next load would not repeat, such as a random id, must be stored before an answer shows it.
+            if self._shape.load(self.entity, self._stored):
+                self._stored = self._shape.save(self.entity)
+            self._loaded = True
         call.effects = []
 
     def _succeed(self, call: Call, data: bytes) -> None:
         if call.cancelled:
             raise asyncio.CancelledError
-        state, effects, before = self._shape.save(self.entity), call.effects or [], self._stored
-        if any(effect[0] == _native.FORGET for effect in effects):
-            before = self._shape.save(Entity.__new__(type(self.entity)))
-        if state != before:
+        state, effects = self._shape.save(self.entity), call.effects or []
+        resets = [effect[2] for effect in effects if effect[0] == _native.FORGET]
+        is_forgotten = bool(resets) and state == resets[-1]
+        if not is_forgotten and (resets or state != self._stored):
             effects.append((_native.STATE, self._shape.state.native, state, "", "", "", 0, 0))
         self._finish(call, _native.ANSWER, 0, call.method.reply.native, data, tuple(effects))
-        self._stored = state
+        self._stored, self._loaded = (b"", False) if is_forgotten else (state, self._loaded)
 
     def _finish(self, call: Call, *how: Any) -> None:
         super()._finish(call, *how)

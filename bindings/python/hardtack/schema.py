@@ -3,6 +3,7 @@
 
 import dataclasses
 import enum
+import inspect
 import itertools
 import pathlib
 import re
@@ -194,6 +195,11 @@ def _enum_type(cls: type[enum.Enum]) -> EnumType:
 
 def _factory(cls: type) -> Callable[..., Any]:
     late = {field.name for field in dataclasses.fields(cls) if not field.init}
+    try:
+        inspect.signature(cls).bind(**{field.name: None for field in dataclasses.fields(cls) if field.init})
+    except TypeError as error:
+        # Its values could be sent and stored, but never be read again.
+        raise TypeError(f"the dataclass {cls.__name__} cannot be made from its fields: {error}") from None
 
     def construct(**fields: Any) -> Any:
         made = cls(**{name: value for name, value in fields.items() if name not in late})

@@ -7,6 +7,8 @@
  * The functions return false or NULL when they have set an exception. */
 #include "bindings/python/native/types.h"
 
+#include <math.h>
+
 #include "proto/arena.h"
 
 #define DEPTH_MAX  64 /* of messages within messages */
@@ -114,6 +116,9 @@ static bool put_float(struct site at, void *place, PyObject *value)
         *(double *)place = number;
     } else {
         *(float *)place = (float)number;
+        if (isinf(*(float *)place) && !isinf(number)) {
+            return complain(at, PyExc_OverflowError, "is out of its range");
+        }
     }
     return true;
 }
@@ -182,6 +187,26 @@ static bool accepts(const struct htpy_type *type, PyObject *value)
             PyObject_TypeCheck(value, (PyTypeObject *)type->class));
 }
 
+static Py_ssize_t count_dataclass_fields(PyObject *class)
+{
+    PyObject *fields = PyObject_GetAttrString(class, "__dataclass_fields__");
+    Py_ssize_t count = fields != NULL ? PyObject_Size(fields) : 0;
+
+    Py_XDECREF(fields);
+    PyErr_Clear();
+    return count;
+}
+
+/* Returns whether the value is of a subclass that has further fields.  A state
+ * would lose them when it is loaded again. */
+static bool has_more_fields(const struct htpy_type *type, PyObject *value)
+{
+    PyObject *class = (PyObject *)Py_TYPE(value);
+
+    return type->class != NULL && class != type->class &&
+           count_dataclass_fields(class) > count_dataclass_fields(type->class);
+}
+
 static bool
 put_message(struct encoder *e, struct site at, void **place, PyObject *value)
 {
@@ -190,6 +215,10 @@ put_message(struct encoder *e, struct site at, void **place, PyObject *value)
     if (!accepts(inner, value)) {
         return refuse(at, inner->class != NULL ? inner->pb.short_name : "dict",
                       value);
+    }
+    if (e->keeps_unknown && has_more_fields(inner, value)) {
+        return complain(at, PyExc_TypeError,
+                        "cannot store a subclass that has further fields");
     }
     *place = build(e, inner, value);
     return *place != NULL;
