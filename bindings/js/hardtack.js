@@ -79,6 +79,7 @@ const ACK_EVERY = 32;
 const UNCONFIRMED_MAX = 256;
 const WAITING_MAX = 16384;
 const EVENTS_MAX = 1024;
+const DEPTH_MAX = 1000;
 
 /** Every error of this client. */
 export class HardtackError extends Error {
@@ -103,8 +104,16 @@ export class HardtackError extends Error {
 // ---- helpers
 
 const now = () => performance.now();
-/** @param {unknown} error */
-const reasonOf = (error) => error instanceof HardtackError ? error.reason : error instanceof Error ? error.message : String(error);
+
+/** A program may throw any value, also one that cannot become a string. @param {unknown} error */
+function reasonOf(error) {
+  try {
+    return String(error instanceof HardtackError ? error.reason : error instanceof Error ? error.message : error);
+  } catch {
+    return "(it cannot be printed)";
+  }
+}
+
 /** Returns a pause that doubles with each try, with jitter. @param {number} tries */
 const pause = (tries, max = 2000) => Math.min(50 * 2 ** tries, max) * (0.75 + Math.random() / 2);
 
@@ -283,6 +292,10 @@ function jsonValue(name, value) {
   return value instanceof Map ? Object.fromEntries(value) : value instanceof Set ? [...value] : value;
 }
 
+/** The gateway cannot parse JSON of any depth, so its error would name no call. @param {unknown} value @returns {boolean} */
+const isTooDeep = (value, depth = 1) =>
+  typeof value === "object" && value !== null && (depth > DEPTH_MAX || Object.values(value).some((inner) => isTooDeep(inner, depth + 1)));
+
 /** Checks a payload and copies it, so that the program may change its object while the call waits. @param {any} payload */
 function copyPayload(payload) {
   if (payload === undefined || payload === null) return undefined;
@@ -297,6 +310,7 @@ function copyPayload(payload) {
     throw wrong(`the payload cannot be written as JSON: ${reasonOf(error)}`, error);
   }
   if (kindOf(copy) !== "object") throw wrong(`the payload must be an object, a string or a Uint8Array, not ${kindOf(copy)}`);
+  if (isTooDeep(copy)) throw wrong(`the payload is nested more than ${DEPTH_MAX} deep`);
   return copy;
 }
 

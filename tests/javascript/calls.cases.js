@@ -147,6 +147,7 @@ export default {
     const ht = bench.client(node);
     const loop = {};
     loop.self = loop;
+    const deep = JSON.parse(`${'{"a":'.repeat(1001)}1${"}".repeat(1001)}`);
     for (const [code, reason, run] of [
       ["HT_EARGS", /the target must be a string, not 7/, () => ht.call(7, "Look")],
       ["HT_EARGS", /"to" is missing/, () => ht.call("", "Look")],
@@ -154,6 +155,8 @@ export default {
       ["HT_EARGS", /the payload must be .* not 5/, () => ht.call("lab", "Count", 5)],
       ["HT_EARGS", /the payload must be .* not an array/, () => ht.call("lab", "Count", [])],
       ["HT_EARGS", /circular/, () => ht.call("lab", "Count", loop)],
+      ["HT_EARGS", /nested more than 1000 deep/, () => ht.call("lab", "Count", deep)],
+      ["HT_ECANCELLED", /cannot be printed/, () => ht.call("lab", "Look", {}, { signal: AbortSignal.abort(Object.create(null)) })],
       ["HT_EARGS", /"code" is a promise/, () => ht.call("lab", "Count", { code: Promise.resolve() })],
       ["HT_EARGS", /"code" contains a NUL/, () => ht.call("lab", "Count", { code: "\0" })],
       ["HT_EARGS", /"code" contains .* surrogate/, () => ht.call("lab", "Count", { code: "🍪".slice(1) })],
