@@ -538,6 +538,11 @@ static HTI_RARE void resume_trace(struct hti_flight *f)
 void hti_flight_run(ht_actor *self, struct hti_flight *f)
 {
     unlist(f);
+    /* An answer from another node is handled on its link's loop.  If the next
+     * call is made there too, no other thread has to be woken for it. */
+    if (atomic_load_explicit(&f->peer, memory_order_relaxed) != 0) {
+        hti_actor_move_in(self);
+    }
     if (HTI_SELDOM(f->span != NULL)) {
         resume_trace(f);
     }

@@ -194,15 +194,19 @@ HTI_FLAT void hti_schedule(ht_actor *a)
     hti_schedule_inline(a);
 }
 
-HTI_FLAT void hti_schedule_again(ht_actor *a)
+void hti_actor_move_in(ht_actor *a)
 {
-    /* A busy actor makes the scheduler where it runs its home.  Otherwise the
-     * senders that are bound to it would gather on another scheduler, and keep
-     * it busy from there for ever. */
     if (hti_thread.node == a->node && !hti_stays_home(a) &&
         atomic_load(&a->home) != hti_thread.sched->index) {
         atomic_store(&a->home, hti_thread.sched->index);
     }
+}
+
+HTI_FLAT void hti_schedule_again(ht_actor *a)
+{
+    /* Otherwise the senders that are bound to a busy actor would gather on
+     * another scheduler, and keep it busy from there for ever. */
+    hti_actor_move_in(a);
     atomic_exchange(&a->run_state, HTI_RUN_QUEUED);
     hti_schedule_inline(a);
 }

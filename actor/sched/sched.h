@@ -76,6 +76,9 @@ void hti_sched_take_back(struct hti_sched *sched);
 
 /* Puts a slot that is QUEUED and has no runner into a run queue. */
 void hti_schedule(ht_actor *actor);
+/* Makes the scheduler on which the actor runs its home, if it may move.  (run)
+ */
+void hti_actor_move_in(ht_actor *actor);
 /* Gives up a slot that has more to do, and queues it again.  (run) */
 void hti_schedule_again(ht_actor *actor);
 
