@@ -9,7 +9,7 @@
  *
  * With the argument "mirror", the plugin has only that actor, and with "caller"
  * only the other two.  With "leases", its global names have a lease that
- * outlasts any test. */
+ * outlasts any test.  With "rival", it has only a clerk of that name. */
 #include <hardtack/kv.h>
 #include <hardtack/plugin.h>
 
@@ -287,6 +287,12 @@ static ht_err start(ht_node *node, const char *args)
     size_t count = strcmp(args, "caller") == 0 ? 2 : 3;
     ht_err err = HT_OK;
 
+    if (strcmp(args, "rival") == 0) {
+        ht_actor_spec rival = specs[1];
+
+        rival.name = args;
+        return ht_spawn(node, &rival, NULL);
+    }
     if (strcmp(args, "leases") == 0) {
         const ht_actor_spec only = {.behavior = &behaviors[2], .name = "only"};
 

@@ -14,7 +14,14 @@ import subprocess
 import sys
 
 from harness import LIMIT_S, Skipped, contains, equal, until
-from subprocess_harness import NO_CORE, call, expect_faults, failure, load_report, running
+from subprocess_harness import (
+    NO_CORE,
+    call,
+    expect_faults,
+    failure,
+    load_report,
+    running,
+)
 
 ROOT = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..")
 RUST = os.path.join(ROOT, "build/interop-target/release/rust-peer")
@@ -80,7 +87,7 @@ def global_names_outlast_neither_a_crash_nor_an_upgrade(scene):
     expect_faults(scene)
     shutil.copy(scene.plugin("relay"), scene.path("shop.so"))
     a = scene.node("a", "--isolate", "--probation", "off", "--load", scene.path("shop.so") + ":leases",
-                   "--kv-directory", "store", "--kv-bootstrap", prefix=NO_CORE)
+                   "--load", scene.plugin("relay") + ":rival", "--kv-directory", "store", "--kv-bootstrap", prefix=NO_CORE)
     the_singleton_runs()
     tokens = [int(call(a, "Take", "clerk"))]
     for end_the_process in (lambda: failure(a, "Crash", "mirror"), lambda: a.run("upgrade", "shop")):
@@ -90,7 +97,8 @@ def global_names_outlast_neither_a_crash_nor_an_upgrade(scene):
         tokens.append(int(call(a, "Take", "clerk")))
     equal(tokens, sorted(set(tokens)), "the fencing tokens")
 
-    # A holder that lives keeps its name, although it is in another process.
+    # A holder that lives keeps its name, against other processes of its node too.
+    contains(failure(a, "Take", "rival"), "HT_EEXIST")
     b = isolated(scene, "b", scene.plugin("relay") + ":caller", "--connect", a.address())
     b.sees(a)
     contains(failure(b, "Take", "clerk"), "HT_EEXIST")
