@@ -344,6 +344,17 @@ network_field(struct hti_pb_in *in, uint32_t key, struct hti_envelope *e)
     }
 }
 
+/* Skips the casts of a run that are well formed, faster than field by field. */
+static void skip_run(struct hti_pb_in *in)
+{
+    struct hti_pb_in rest = *in;
+    ht_bytes what;
+
+    while (hti_run_next(&rest, &what)) {
+        in->p = rest.p;
+    }
+}
+
 __attribute__((flatten)) ht_err
 hti_envelope_decode(const void *data, size_t len, struct hti_envelope *ret)
 {
@@ -362,6 +373,7 @@ hti_envelope_decode(const void *data, size_t len, struct hti_envelope *ret)
         if (key == HTI_RUN_KEY && ret->kind == HTI_ENVELOPE_CAST &&
             ret->run.len == 0) {
             ret->run = (ht_bytes){field, (size_t)(in.end - field)};
+            skip_run(&in);
         }
     }
     return HT_OK;

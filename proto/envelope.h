@@ -150,10 +150,13 @@ static inline void hti_run_add(struct hti_frame *frame, ht_bytes what)
  * the end of the run. */
 static inline bool hti_run_next(struct hti_pb_in *run, ht_bytes *ret_what)
 {
-    uint32_t key;
-
-    return run->p != run->end && hti_pb_key(run, &key) && key == HTI_RUN_KEY &&
-           hti_pb_len(run, ret_what);
+    /* The key takes two bytes. */
+    if (run->end - run->p < 2 || run->p[0] != (uint8_t)(HTI_RUN_KEY | 0x80) ||
+        run->p[1] != HTI_RUN_KEY >> 7) {
+        return false;
+    }
+    run->p += 2;
+    return hti_pb_len(run, ret_what);
 }
 
 /* ---- fragments ---------------------------------------------------------- */

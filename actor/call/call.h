@@ -204,6 +204,7 @@ struct hti_flight {
 
     /* written by the thread that claimed it */
     ht_reply reply;
+    int ended_on;      /* the scheduler of that thread, or -1 */
     uint64_t ended_ns; /* 0: it has ended without a result */
 
     struct hti_flight *next_free;

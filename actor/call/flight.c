@@ -25,6 +25,7 @@
 #include "actor/call/cancel.h"
 #include "actor/call/duration.h"
 #include "actor/lifecycle/ties.h"
+#include "actor/sched/fd_watch.h"
 #include "actor/sched/handoff.h"
 #include "actor/trace/trace.h"
 
@@ -423,6 +424,8 @@ bool hti_flight_finish(struct hti_flight *f,
     bool whole = set_result(&f->reply, reason, data, owner);
 
     hti_flight_note_end(f);
+    f->ended_on =
+        hti_thread.node == f->node ? (int)hti_thread.sched->index : -1;
     f->reply.err = whole ? err : HT_ENOMEM;
     if (f->wait != NULL) {
         hti_wait_signal(f->wait);
@@ -542,6 +545,9 @@ void hti_flight_run(ht_actor *self, struct hti_flight *f)
      * call is made there too, no other thread has to be woken for it. */
     if (atomic_load_explicit(&f->peer, memory_order_relaxed) != 0) {
         hti_actor_move_in(self);
+        if (HTI_SELDOM(self->watches != NULL) && f->ended_on >= 0) {
+            hti_watch_note_answer(self, (unsigned)f->ended_on);
+        }
     }
     if (HTI_SELDOM(f->span != NULL)) {
         resume_trace(f);

@@ -4,7 +4,11 @@
  * A descriptor is registered with one event loop.  So an actor that watches
  * descriptors is pinned to the scheduler on which it began to watch the first.
  * It runs nowhere else, and only that scheduler's thread touches its
- * watches. */
+ * watches.
+ *
+ * If the answers to its calls keep arriving on another loop, each call wakes
+ * two threads more than necessary.  So an actor with a single descriptor moves
+ * to that loop, and returns when it has to share the loop with other actors. */
 #include <assert.h>
 
 #include "actor/mailbox/mailbox.h"
@@ -12,6 +16,11 @@
 #include "actor/sched/handoff.h"
 #include "base/error_message.h"
 #include "base/table.h"
+
+/* An actor moves after so many answers, or crowded turns, in a row. */
+#define MOVE_AFTER 32
+/* After it has returned, it stays for so many more answers. */
+#define STAY_FOR 4096
 
 struct hti_watch {
     struct hti_item item; /* kind HTI_ITEM_WATCH; first */
@@ -27,6 +36,9 @@ struct hti_watch {
     bool queued;  /* the item is in the mailbox, or its callback runs */
     bool paused;  /* and nobody looks at fd until it has been handled */
     bool removed; /* freed when it is no longer queued */
+    unsigned began_on, answers_on; /* schedulers */
+    int answers;                   /* in a row on answers_on */
+    unsigned crowded; /* turns in a row in which another actor waited */
 };
 
 static struct hti_watch *watch_find(ht_actor *self, int fd)
@@ -80,6 +92,7 @@ static ht_err watch_add(ht_actor *self,
     w->item.kind = HTI_ITEM_WATCH;
     w->node = self->node;
     w->pid = self->self_pid;
+    w->began_on = here->index;
     w->fd = fd;
     w->events = events;
     w->on_ready = on_ready;
@@ -121,6 +134,7 @@ static ht_err watch(ht_actor *self,
     }
     err = host_watch(w, here->index, events);
     if (err == HT_OK) {
+        atomic_store_explicit(&self->home, here->index, memory_order_relaxed);
         w->paused = false;
         w->events = events;
         w->on_ready = on_ready;
@@ -164,14 +178,57 @@ void hti_rt_fd_ready(ht_node *node, void *token, int events)
     }
 }
 
+void hti_watch_note_answer(ht_actor *self, unsigned sched)
+{
+    struct hti_watch *w = self->watches;
+
+    w->answers = sched == w->answers_on || w->answers < 0
+                     ? w->answers + (w->answers < MOVE_AFTER)
+                     : 0;
+    w->answers_on = sched;
+}
+
+/* Returns the scheduler that should watch the descriptor. */
+static unsigned best_sched(const ht_actor *self,
+                           struct hti_watch *w,
+                           const struct hti_sched *here)
+{
+    if (self->settled || HASH_COUNT(self->watches) != 1) {
+        return here->index;
+    }
+    w->crowded = atomic_load(&here->queued) != 0 ? w->crowded + 1 : 0;
+    if (here->index != w->began_on && w->crowded >= MOVE_AFTER) {
+        w->answers = -STAY_FOR;
+        return w->began_on;
+    }
+    return w->answers == MOVE_AFTER ? w->answers_on : here->index;
+}
+
+/* Takes the descriptor from this loop.  The item then runs on the actor's new
+ * scheduler, where watch_again() finds the watch paused. */
+static void move(ht_actor *self,
+                 struct hti_watch *w,
+                 const struct hti_sched *here,
+                 unsigned to)
+{
+    (void)w->node->host->watch(w->node->host_arg, here->index, w->fd, 0, NULL,
+                               &w->host_watch);
+    atomic_store_explicit(&self->home, to, memory_order_relaxed);
+    w->paused = w->queued = true;
+    w->crowded = 0;
+    (void)hti_post(w->node, w->pid, &w->item);
+    hti_sched_end_turn();
+}
+
 /* Another thread may have run the loop during the callback, and seen bytes that
  * the callback has read since.  Forget that, or the next callback would block
  * in read().  If the descriptor is still ready, the loop says so again. */
-static HTI_AFTER_WAIT ht_err watch_again(struct hti_watch *w)
+static HTI_AFTER_WAIT ht_err watch_again(ht_actor *self, struct hti_watch *w)
 {
     struct hti_use use;
     struct hti_sched *here = hti_use(w->node, &use);
     ht_err err = HT_OK;
+    unsigned best;
 
     w->queued = false;
     w->ready = 0;
@@ -179,7 +236,10 @@ static HTI_AFTER_WAIT ht_err watch_again(struct hti_watch *w)
         hti_free(w);
     } else if (w->paused) {
         w->paused = false;
+        atomic_store_explicit(&self->home, here->index, memory_order_relaxed);
         err = host_watch(w, here->index, w->events);
+    } else if ((best = best_sched(self, w, here)) != here->index) {
+        move(self, w, here, best);
     }
     hti_unuse(&use);
     return err;
@@ -197,7 +257,7 @@ ht_err hti_watch_run(ht_actor *self, struct hti_watch *w)
     if (events != 0) {
         err = w->on_ready(self, w->fd, events, w->arg);
     }
-    again = watch_again(w);
+    again = watch_again(self, w);
     return err != HT_OK ? err : again;
 }
 

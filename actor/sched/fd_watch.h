@@ -9,6 +9,9 @@
 /* Handles the item: calls the program's function for the descriptor.  An error
  * must end the actor.  (run) */
 ht_err hti_watch_run(ht_actor *self, struct hti_watch *watch);
+/* Notes the scheduler on which an answer from another node has arrived for an
+ * actor that watches descriptors.  (run) */
+void hti_watch_note_answer(ht_actor *self, unsigned sched);
 /* Releases an item that no actor will handle. */
 void hti_watch_bounce(struct hti_watch *watch);
 /* Stops watching all descriptors of an actor that is ending.  (run) */

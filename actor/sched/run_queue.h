@@ -162,7 +162,8 @@ hti_schedule_on(struct hti_sched *s, ht_actor *a, bool awake, bool stays)
         if (!awake || hti_is_asked()) {
             hti_wake(s->node, s->index);
         }
-    } else if (!stays && atomic_load(&s->node->idle_scheds) != 0 &&
+    } else if (!stays && !(awake && hti_thread.help_withheld) &&
+               atomic_load(&s->node->idle_scheds) != 0 &&
                n >= 2 + atomic_load(&s->bound)) {
         hti_wake_helper(s->node);
     }

@@ -249,9 +249,10 @@ static void fire_deadlines(struct hti_sched *s)
  * 3, 7 and so on items, and wakes helpers as soon as the turn is not quick. */
 static unsigned run_without_help(struct hti_sched *s, unsigned budget)
 {
+    bool was_slow = hti_thread.was_slow;
     unsigned handled = 0;
 
-    hti_thread.help_withheld = false;
+    hti_thread.help_withheld = hti_thread.was_slow = false;
     for (unsigned slice = 1; slice < budget / 2; slice *= 2) {
         unsigned queued;
 
@@ -261,7 +262,9 @@ static unsigned run_without_help(struct hti_sched *s, unsigned budget)
             break;
         }
         if (hti_now(s->node) - s->now_ns > QUICK_NS + handled * QUICK_ITEM_NS) {
-            hti_thread.eager_turns = EAGER_TURNS;
+            /* A single slow turn may only have been interrupted. */
+            hti_thread.was_slow = true;
+            hti_thread.eager_turns = was_slow ? EAGER_TURNS : 0;
             for (unsigned i = 1; i < queued && i < s->node->scheds_count; i++) {
                 hti_wake_helper(s->node);
             }

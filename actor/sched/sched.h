@@ -32,6 +32,7 @@ struct hti_thread {
     bool apart; /* The scheduler is lost, and settled actors are parked. */
     bool
         help_withheld; /* No other scheduler was woken for the queued actors. */
+    bool was_slow;     /* The last turn without help was not quick. */
     uint8_t eager_turns; /* For so many turns, help is not withheld. */
     ht_actor *actor;     /* the actor whose callback runs, or NULL */
     /* Set during a turn if the scheduler can be handed off (handoff.h). */

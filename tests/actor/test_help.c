@@ -53,8 +53,9 @@ static void test_only_slow_callbacks_get_help(void **state)
                           &actors[i]));
     }
     assert_int_equal(burst(300), ACTORS);
-    /* The first slow callback shows it, and the next burst gets help at once.
-     */
+    /* The first slow callback shows it.  After two slow turns, a burst gets
+     * help at once. */
+    assert_int_equal(burst(100000), 1);
     assert_int_equal(burst(100000), 1);
     assert_int_equal(burst(100000), 0);
     while (burst(300) != ACTORS) {

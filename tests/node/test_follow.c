@@ -1,0 +1,106 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Actors that watch a descriptor follow the answers to their calls to another
+ * loop, part again when they are busy, and miss no byte on the way. */
+#include <fcntl.h>
+
+#include "actor/sched/sched.h"
+#include "tests/node/fixture.h"
+
+#define ROUNDS 200
+
+struct reader {
+    int fds[2];
+    ht_ref ref;
+    _Atomic unsigned sched;
+    _Atomic unsigned long reads, answers;
+    _Atomic bool calls;
+};
+
+static void on_answer(ht_actor *self, const ht_reply *reply, void *arg)
+{
+    (void)self;
+    CHECK_OK(reply->err);
+    ((struct reader *)arg)->answers++;
+}
+
+static ht_err on_byte(ht_actor *self, int fd, int events, void *arg)
+{
+    struct reader *r = arg;
+    bool calls = r->calls;
+    char byte;
+
+    CHECK(events == HT_READ && read(fd, &byte, 1) == 1);
+    r->sched = hti_thread.sched->index;
+    r->reads++;
+    return calls ? ht_call_name_async(self, "b@localhost", "echo", "Echo", "x",
+                                      1, 0, on_answer, r, NULL)
+                 : HT_OK;
+}
+
+static ht_err init(ht_actor *self, void *arg)
+{
+    struct reader *r = arg;
+
+    r->sched = hti_thread.sched->index;
+    return ht_watch(self, r->fds[0], HT_READ, on_byte, r);
+}
+
+static void await(const _Atomic unsigned long *count, unsigned long wanted)
+{
+    for (uint64_t end = clock_ms() + 60000; *count < wanted; sched_yield()) {
+        CHECK(clock_ms() < end);
+    }
+}
+
+static void test_watchers_gather_and_part(void **state)
+{
+    static const ht_behavior behavior = {.init = init};
+    static const char burst[ROUNDS];
+    struct log log = LOG_INIT;
+    ht_config ca = node_config("a", HT_ENCRYPT_NONE, &log),
+              cb = node_config("b", HT_ENCRYPT_NONE, &log);
+    struct reader readers[2] = {{.calls = true}, {.calls = true}};
+    struct echo echo = {0};
+    unsigned long reads = ROUNDS;
+    ht_node *a, *b;
+    char address[64];
+
+    (void)state;
+    ca.threads = 2;
+    a = node_start(&ca);
+    b = node_start(&cb);
+    (void)echo_spawn(b, &echo);
+    for (int i = 0; i < 2; i++) {
+        CHECK(pipe2(readers[i].fds, O_NONBLOCK) == 0);
+        CHECK_OK(ht_spawn(
+            a, &(ht_actor_spec){.behavior = &behavior, .arg = &readers[i]},
+            &readers[i].ref));
+    }
+    CHECK(readers[0].sched != readers[1].sched);
+    CHECK_OK(ht_connect_wait(a, node_address(b, address), NULL));
+    for (unsigned round = 0; round < 2 * ROUNDS; round++) {
+        CHECK(write(readers[round % 2].fds[1], "x", 1) == 1);
+        await(&readers[round % 2].answers, round / 2 + 1);
+    }
+    CHECK(readers[0].sched == readers[1].sched);
+
+    readers[0].calls = readers[1].calls = false;
+    for (unsigned tries = 0; readers[0].sched == readers[1].sched; tries++) {
+        CHECK(tries < 1000);
+        reads += sizeof(burst);
+        for (int i = 0; i < 2; i++) {
+            CHECK(write(readers[i].fds[1], burst, sizeof(burst)) ==
+                  sizeof(burst));
+        }
+        await(&readers[0].reads, reads);
+        await(&readers[1].reads, reads);
+    }
+    ht_node_free(a);
+    ht_node_free(b);
+    for (int i = 0; i < 4; i++) {
+        close(readers[i / 2].fds[i % 2]);
+    }
+    log_fini(&log);
+}
+
+CHECK_MAIN(cmocka_unit_test(test_watchers_gather_and_part))
