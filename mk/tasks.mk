@@ -58,12 +58,14 @@ arm64: ## cross build for arm64 and `make demo` with qemu, in a fresh Debian 12 
 	$(Q)scripts/in-debian bookworm+arm64 make demo stacks CROSS=aarch64-linux-gnu-
 
 bench: ## measure, beside the raw ceiling of the same run
-	$(Q)$(MAKE) --no-print-directory -j$$(nproc) all $(BENCH_BINS)
+	$(Q)$(MAKE) --no-print-directory -j$$(nproc) tests $(BENCH_BINS)
 	$(Q)bench/run --build $(BUILD)
 	$(Q)bench/run-kv --build $(BUILD)
 	$(Q)bench/run-entities --build $(BUILD)
 	-$(Q)bench/run-servers --build $(BUILD)
 	$(Q)bench/run-erlang --build $(BUILD)
+	-$(Q)bench/run-subprocess --build $(BUILD)
+	-$(Q)bench/run-grpc --build $(BUILD)
 
 format: ## rewrite the sources in place
 	$(Q)clang-format -i $(FILES)

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Entities whose code runs in a subprocess: crashes, suspects and upgrades. */
+#include "addons/entity/isolation/isolation.h"
 #include "tests/entity/fixture.h"
 
 #include "addons/entity/agent/wire.h"
@@ -234,6 +235,22 @@ static void test_an_invalid_record_ends_the_process(void **state)
     ht_letter_free(answer);
 }
 
+static void test_a_flood_of_records_ends_the_process(void **state)
+{
+    struct hti_bytes record = hte_wire_begin(HTE_WIRE_LEAVE);
+
+    (void)state;
+    start_isolated(1);
+    CHECK_OK(CALL(0, DEED(.entry = 1), A));
+    world_run(100);
+    assert_int_equal(world.nodes[0].manager->event_bytes, 0);
+    world.nodes[0].manager->event_bytes = HTE_EVENT_BYTES_MAX + 1;
+    processes_send(0, (ht_bytes){record.data, record.len});
+    world_run(100);
+    CHECK(strstr(world.failure, "faster than") != NULL);
+    hti_bytes_fini(&record);
+}
+
 /* ---- what works as without isolation ------------------------------------- */
 
 static void test_kept_cancels_and_deadlocks(void **state)
@@ -400,6 +417,7 @@ CHECK_MAIN(TEST(only_the_guilty_call_fails),
            TEST(the_old_code_gets_the_call_after_a_rollback),
            TEST(a_node_without_a_process_leaves_and_returns),
            TEST(an_invalid_record_ends_the_process),
+           TEST(a_flood_of_records_ends_the_process),
            TEST(kept_cancels_and_deadlocks),
            TEST(an_upgrade_lets_a_running_call_finish),
            TEST(an_interleaved_call_may_wait_for_a_later_one),

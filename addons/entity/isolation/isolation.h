@@ -129,6 +129,8 @@ struct hte_isolated {
 /* The listener for the events of processes; arg is the manager.  Any thread may
  * call it. */
 void hte_isolation_listen(void *arg, const ht_process_event *event);
+/* While so many bytes of events wait, a further record ends its process. */
+#define HTE_EVENT_BYTES_MAX ((size_t)512 << 20)
 /* Frees all processes.  The entities must be freed already. */
 void hte_isolation_fini(struct hte_manager *manager);
 /* Makes the subprocess take a step soon. */

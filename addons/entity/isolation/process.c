@@ -289,12 +289,19 @@ static void take_event(struct hte_process *process,
     subprocess_step(subprocess);
 }
 
+/* Returns what an event counts for while it waits. */
+static size_t bytes_of(const ht_process_event *event)
+{
+    return 2 * sizeof(*event) + event->record.len;
+}
+
 static ht_err on_event(ht_actor *self, void *letter)
 {
     struct hte_manager *manager = ht_state(self);
     const ht_process_event *event = letter;
     struct hte_process *process = process_get(manager, event);
 
+    manager->event_bytes -= bytes_of(event);
     if (process != NULL) {
         take_event(process, event);
     } else {
@@ -340,9 +347,18 @@ static ht_process_event *copy_event(const ht_process_event *event)
 
 void hte_isolation_listen(void *arg, const ht_process_event *event)
 {
-    const struct hte_manager *manager = arg;
-    ht_process_event *copy = copy_event(event);
+    struct hte_manager *manager = arg;
+    ht_process_event *copy;
 
+    /* All later records of that process are dropped too, since it is killed. */
+    if (event->kind == HT_PROCESS_RECORD &&
+        manager->event_bytes > HTE_EVENT_BYTES_MAX) {
+        manager->process_ops->fail(
+            manager->node, event->process,
+            "it sends records about entities faster than they are handled");
+        return;
+    }
+    copy = copy_event(event);
     if (copy == NULL) {
         manager->process_ops->fail(manager->node, event->process,
                                    ht_strerror(HT_ENOMEM));
@@ -351,5 +367,6 @@ void hte_isolation_listen(void *arg, const ht_process_event *event)
     if (event->kind == HT_PROCESS_READY || event->kind == HT_PROCESS_RETIRED) {
         manager->process_ops->hold(manager->node, event->process);
     }
+    manager->event_bytes += bytes_of(copy);
     ht_letter_send(manager->node, manager->ref, copy, on_event, ht_letter_free);
 }

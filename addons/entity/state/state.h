@@ -365,6 +365,7 @@ struct hte_manager {
 
     /* The subprocesses (isolation/). */
     const struct hte_process_ops *process_ops;
+    _Atomic size_t event_bytes; /* of the processes' events that wait */
     LIST_HEAD(, hte_subprocess) subprocesses;
     struct hte_process *processes; /* by number */
     uint64_t last_ticket;
