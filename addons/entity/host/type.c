@@ -29,7 +29,9 @@ static void on_timer(struct hte_timer *timer)
     hte_type_mark(HTI_CONTAINER(timer, struct hte_type, timer));
 }
 
-ht_err hte_type_host(struct hte_type *type, const ht_entity_type *spec, struct hte_abilities abilities)
+ht_err hte_type_host(struct hte_type *type,
+                     const ht_entity_type *spec,
+                     struct hte_abilities abilities)
 {
     struct hte_manager *manager = type->manager;
     bool is_new = !type->hosted;

@@ -20,8 +20,8 @@
 #include "base/utf8.h"
 #include "proto/arena.h"
 
-#define REASON_MAX    100 /* bytes of the reason why the actor has ended */
-#define POST_GROWTH   40 /* bytes that the manager may add to a packed Post */
+#define REASON_MAX  100 /* bytes of the reason why the actor has ended */
+#define POST_GROWTH 40  /* bytes that the manager may add to a packed Post */
 
 /* What the actor must know of a post that the manager has. */
 struct posted {

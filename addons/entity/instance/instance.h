@@ -23,11 +23,11 @@
 
 typedef Hardtack__Hub__Post Post;
 
-#define HTE_BODY_MAX  ((size_t)768 * 1024) /* the packed state and posts */
-#define HTE_POSTS_MAX 1000
+#define HTE_BODY_MAX      ((size_t)768 * 1024) /* the packed state and posts */
+#define HTE_POSTS_MAX     1000
 #define HTE_POST_ARGS_MAX ((size_t)64 * 1024)
-#define HTE_KEPT_MAX 1024 /* the calls of ht_entity_kept() that may wait */
-#define HTE_TAG_POST  1u /* this bit of a call's tag is set for a post */
+#define HTE_KEPT_MAX      1024 /* the calls of ht_entity_kept() that may wait */
+#define HTE_TAG_POST      1u   /* this bit of a call's tag is set for a post */
 
 /* The first four kinds travel in both directions.  HTE_CALL and HTE_SLEEP go to
  * the actor, and the rest to the manager.  The comments name the fields of

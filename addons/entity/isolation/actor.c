@@ -153,12 +153,12 @@ struct outcome {
 static bool is_new_post(const Post *post, uint64_t id)
 {
     Post made = HARDTACK__HUB__POST__INIT;
-    const ht_entity_message message = {
-        .name = post->name,
-        .to = post->to[0] != '\0' ? post->to : NULL,
-        .method = post->method,
-        .after_ms = post->due_ms / 4,
-        .every_ms = post->every_ms};
+    const ht_entity_message message = {.name = post->name,
+                                       .to = post->to[0] != '\0' ? post->to
+                                                                 : NULL,
+                                       .method = post->method,
+                                       .after_ms = post->due_ms / 4,
+                                       .every_ms = post->every_ms};
 
     made.id = post->id;
     made.name = post->name;

@@ -121,9 +121,9 @@ static bool check(const struct hte_offer *offer)
         return true;
     }
     isolation = type->isolation;
-    if (isolation == NULL || (isolation->subprocess != process->subprocess &&
-                              (type->code != HTE_CODE_WITHDRAWN ||
-                               isolation->offer != NULL))) {
+    if (isolation == NULL ||
+        (isolation->subprocess != process->subprocess &&
+         (type->code != HTE_CODE_WITHDRAWN || isolation->offer != NULL))) {
         hte_process_fail(
             process, "the type %s is hosted by %s already", type->name,
             isolation != NULL ? isolation->subprocess->name : "the node");
@@ -390,7 +390,8 @@ bool hte_offer_take(struct hte_process *process, struct hte_wire_reader *in)
 void hte_offers_withdraw(const struct hte_process *process)
 {
     const struct hte_subprocess *subprocess = process->subprocess;
-    bool is_last = subprocess->current == NULL || subprocess->current == process;
+    bool is_last =
+        subprocess->current == NULL || subprocess->current == process;
 
     for (struct hte_type *type = process->manager->types; type != NULL;
          type = type->hh.next) {

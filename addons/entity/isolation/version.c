@@ -65,9 +65,9 @@ static void put_version(struct hte_shard *shard, ht_kv_txn *txn)
     ht_kv_txn_if(txn,
                  hte_numbered_key(key, type->name, "version", shard->number),
                  shard->version_revision);
-    ht_kv_txn_put(txn, key, text,
-                  (size_t)snprintf(text, sizeof(text), "%u", type->spec.version),
-                  NULL);
+    ht_kv_txn_put(
+        txn, key, text,
+        (size_t)snprintf(text, sizeof(text), "%u", type->spec.version), NULL);
 }
 
 /* The next write waits until the shard map shows this one. */

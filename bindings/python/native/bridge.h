@@ -120,11 +120,26 @@ void htpy_free_services(struct htpy_bridge *bridge);
     X(settings)                                                                \
     X(start)                                                                   \
     X(take)                                                                    \
-    X(is_ready) X(announce) X(reload) X(connect) X(abandon) X(stop) X(join)    \
-        X(destination) X(locate) X(format_ref) X(members) X(ask) X(cancel)     \
-            X(stream_open) X(stream_close) X(stop_actor) X(stop_self)          \
-                X(membership) X(publish) X(service) X(spawn) X(host) X(finish) \
-                    X(more) X(log_open) X(log_take)
+    X(is_ready)                                                                \
+    X(announce)                                                                \
+    X(reload)                                                                  \
+    X(connect)                                                                 \
+    X(abandon)                                                                 \
+    X(stop)                                                                    \
+    X(join)                                                                    \
+    X(destination)                                                             \
+    X(locate)                                                                  \
+    X(format_ref)                                                              \
+    X(members)                                                                 \
+    X(ask)                                                                     \
+    X(cancel)                                                                  \
+    X(stream_open)                                                             \
+    X(stream_close)                                                            \
+    X(stop_actor)                                                              \
+    X(stop_self)                                                               \
+    X(membership)                                                              \
+    X(publish)                                                                 \
+    X(service) X(spawn) X(host) X(finish) X(more) X(log_open) X(log_take)
 #define HTPY_DECLARE(name)                                                     \
     PyObject *htpy_##name(PyObject *module, PyObject *args);
 HTPY_FUNCTIONS(HTPY_DECLARE)
