@@ -529,6 +529,7 @@ void hti_dir_leave_all(struct hti_directory *dir, struct hti_dir_actor *actor)
     while (!LIST_EMPTY(&actor->members)) {
         struct hti_dir_change change = SLIST_HEAD_INITIALIZER(change);
         struct hti_dir_member *m = LIST_FIRST(&actor->members);
+        /* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): each leaves the list */
         struct hti_dir_group *group = m->key.group;
 
         member_remove(dir, m, &change);

@@ -114,9 +114,7 @@ static bool fail(struct hti_http_client *c, const char *what, const char *cause)
 
 static bool fail_errno(struct hti_http_client *c, const char *what, int code)
 {
-    char text[100];
-
-    return fail(c, what, strerror_r(code, text, sizeof text));
+    return fail(c, what, strerror(code));
 }
 
 /* Returns the time until the deadline or the end of the grace, up to a day. */

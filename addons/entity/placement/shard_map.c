@@ -192,6 +192,7 @@ take_member(struct hte_type *type, const char *node, const ht_kv_event *event)
     }
     type->no_failover = false;
     TAILQ_FOREACH (m, &type->members, link) {
+        /* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): old has left the list */
         type->no_failover |= m->no_failover;
     }
     type->members_ms = hte_now(type->manager);
