@@ -12,7 +12,7 @@ static inline bool same(ht_bytes a, ht_bytes b)
 /* These fields are also sent if they are present but empty. */
 static inline bool same_optional(ht_bytes a, ht_bytes b)
 {
-    return (a.data == NULL) == (b.data == NULL) && same(a, b);
+    return a.data != NULL && b.data != NULL ? same(a, b) : a.data == b.data;
 }
 
 bool hti_run_takes(struct hti_run *run, const struct hti_wire_cast *cast)
