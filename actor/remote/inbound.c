@@ -111,8 +111,7 @@ put(ht_actor *a, uint64_t pid, const struct hti_view *view, ht_msg *msg)
     }
     err = hti_mailbox_take(a, pid, msg, &full);
     if (err == HT_OK && full) {
-        /* NOLINTNEXTLINE(clang-analyzer-core.NullDereference): a was admitted
-         */
+        /* NOLINTNEXTLINE(clang-analyzer-core.NullDereference): admitted */
         charge(a->node, view, pid, bytes);
     }
     return err;
