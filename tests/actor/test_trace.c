@@ -166,7 +166,7 @@ static size_t take_spans(void)
         if (count < HTI_SPANS_KEPT_MAX) {
             spans[count] = *span;
         }
-        hti_free(span);
+        hti_span_free(span);
     }
     return count;
 }

@@ -112,7 +112,8 @@ static ht_err handle(ht_actor *self, const ht_msg *msg, ht_call call)
 
 static void collect_spans(ht_node *node)
 {
-    for (ht_span *span; (span = hti_spans_take(node)) != NULL; hti_free(span)) {
+    for (ht_span *span; (span = hti_spans_take(node)) != NULL;
+         hti_span_free(span)) {
         const uint8_t *trace = span->context.trace_id;
         struct request *r;
 

@@ -184,7 +184,7 @@ static void check_spans(bool whole)
             /* A slow call is sent even if it is not sampled. */
             if (i == CLIENT && span->context.flags == 0 &&
                 span->end_ns - span->begin_ns > 50000000) {
-                hti_free(span);
+                hti_span_free(span);
                 continue;
             }
             HT_SIM_CHECK(sim,
@@ -199,7 +199,7 @@ static void check_spans(bool whole)
     }
     while ((span = STAILQ_FIRST(&all)) != NULL) {
         STAILQ_REMOVE_HEAD(&all, entry);
-        hti_free(span);
+        hti_span_free(span);
     }
 }
 

@@ -157,8 +157,9 @@ void gw_op_ok(struct gw_op *op)
 
     if (op->grpc_service != NULL) {
         /* A cast is answered with hardtack.None, which has no fields. */
-        gw_rpc_op_end(op, op->stream == NULL ? &(ht_bytes){0} : NULL, HT_OK,
-                      "");
+        const ht_bytes none = {0};
+
+        gw_rpc_op_end(op, op->stream == NULL ? &none : NULL, HT_OK, "");
     } else if (op->http) {
         gw_http_reply(op->client, 202, "application/json", "{}", 2);
     } else if (op->in.msg_id[0] != '\0') {
