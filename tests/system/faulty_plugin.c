@@ -61,6 +61,8 @@ static UNCHECKED void free_twice(void)
     leaked = malloc(24);
     release(leaked);
     release(leaked); /* NOLINT(clang-analyzer-unix.Malloc): this is the bug */
+    leaked =
+        NULL; /* A tail call would leave this function out of the backtrace. */
 }
 
 static UNCHECKED int recurse(volatile const char *outer)

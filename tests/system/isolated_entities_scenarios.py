@@ -110,15 +110,19 @@ def poison_calls(scene):
     under_load(hosts, poison(hosts, ["null", "late", "exit", "kill"]))
 
 
-def old_node(scene, hosts, args):
-    """A node of release 0.2.0 with entity_plugin.c.  `make compat` builds that release."""
+def old_build():
+    """The build folder of release 0.2.0, which `make compat` makes."""
     builds = glob.glob(os.environ.get("HARDTACK_OLD_BUILD", os.path.join(HERE, "../../build/releases/b7a53ca*/build/debug")))
-    plugins = [os.path.join(build, "tests/system/entity_plugin.so") for build in builds]
-    if not plugins or not os.path.exists(plugins[0]):
+    if not builds or not os.path.exists(os.path.join(builds[0], "tests/system/entity_plugin.so")):
         raise Skipped("release 0.2.0 is not built; run `make compat`, or set HARDTACK_OLD_BUILD")
-    node = scene.node("old", "--load", plugins[0] + args, *hosts.options,
+    return os.path.abspath(builds[0])
+
+
+def old_node(scene, hosts, args):
+    """A node of release 0.2.0 with entity_plugin.c."""
+    node = scene.node("old", "--load", os.path.join(old_build(), "tests/system/entity_plugin.so") + args, *hosts.options,
                       *[word for n in hosts.nodes.values() for word in ("--connect", n.address())],
-                      program=os.path.join(builds[0], "bin/hardtack"))
+                      program=os.path.join(old_build(), "bin/hardtack"))
     node.sees(*hosts.nodes.values())
     return node
 

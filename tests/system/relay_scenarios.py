@@ -14,6 +14,7 @@ import subprocess
 import sys
 
 from harness import LIMIT_S, Skipped, contains, equal, until
+from isolated_entities_scenarios import old_build
 from subprocess_harness import (
     NO_CORE,
     call,
@@ -127,9 +128,7 @@ def numbered_casts_from_a_subprocess_across_upgrades(scene):
 
 
 def a_node_of_an_earlier_release_calls(scene):
-    program = os.environ.get("HARDTACK_OLD_PROGRAM", "")
-    if not os.path.exists(program):
-        raise Skipped("HARDTACK_OLD_PROGRAM does not name a hardtack of release 0.2.0")
+    program = os.path.join(old_build(), "bin/hardtack")
     shutil.copy(scene.plugin("calculator"), scene.path("shop.so"))
     a = isolated(scene, "a", scene.path("shop.so"))
     scene.program, ours = program, scene.program

@@ -153,7 +153,7 @@ def a_debugger_is_left_alone(scene):
         raise Skipped("this user may not attach a debugger")
     contains(gdb.stdout, "in handle")
     if "not supported in this copy of GDB" not in gdb.stderr:
-        contains((gdb.stdout + gdb.stderr).split("in Nap:")[-1], "in ht_sleep")
+        contains((gdb.stdout + gdb.stderr).split("in Nap:")[-1], " ht_sleep (")
     equal((call(node, "Get"), shop(node)["pid"]), ("1", pid), "the answer and the process")
 
 
