@@ -62,11 +62,12 @@ static inline double cpu_ns(void)
  * paces the contestants' calls. */
 static inline void beat(int fd, uint64_t per_second)
 {
-    const struct timespec every = {.tv_nsec = (long)(1000000000u / per_second)};
+    const struct timespec every = {0, (long)(1000000000u / per_second)};
+    const struct itimerspec when = {every, every};
     int timer = timerfd_create(CLOCK_MONOTONIC, 0);
     uint64_t beats;
 
-    timerfd_settime(timer, 0, &(struct itimerspec){every, every}, NULL);
+    timerfd_settime(timer, 0, &when, NULL);
     while (read(timer, &beats, sizeof(beats)) > 0 &&
            write(fd, "........", beats < 8 ? beats : 8) > 0) {
     }
