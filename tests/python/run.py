@@ -7,6 +7,7 @@ usage: HT_BUILD=build/debug run.py NAME...      a name is test_actors, or test_a
 
 import os
 import pathlib
+import signal
 import sys
 import unittest
 
@@ -15,6 +16,8 @@ os.environ["PYTHONDONTWRITEBYTECODE"] = "1"
 sys.path.insert(1, str(pathlib.Path(os.environ.get("HT_BUILD", "build/debug")).resolve() / "python"))
 
 if __name__ == "__main__":
+    # A shell's background job ignores Ctrl-C, and the programs under test would inherit that.
+    signal.signal(signal.SIGINT, signal.default_int_handler)
     suite = unittest.defaultTestLoader.loadTestsFromNames(sys.argv[1:])
     result = unittest.TextTestRunner(sys.stdout, verbosity=2).run(suite)
     failed, skipped = len(result.failures) + len(result.errors), len(result.skipped)
