@@ -23,12 +23,13 @@ struct hti_uplink {
     _Atomic uint64_t above;   /* see hti_view.above; nothing reads it */
     _Atomic bool synced, said_ready;
 
-    /* It is held while the parent is told of an actor, and guards services. */
+    /* This lock guards services, and is held while the parent is told of an
+     * actor. */
     pthread_mutex_t exposing;
     const void **services; /* the descriptors that were sent */
     size_t services_count;
 
-    /* It is held from a question until its answer has been used. */
+    /* This lock is held from a question until its answer has been used. */
     pthread_mutex_t asking;
     struct hti_wire questions;
     uint8_t *answer; /* the bytes of the latest, or NULL */

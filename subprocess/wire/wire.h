@@ -41,7 +41,7 @@ struct hti_wire {
     const struct hti_wire_ops *ops;
     void *arg;
 
-    /* It is held while records are handled, and guards partial. */
+    /* This lock guards partial, and is held while records are handled. */
     pthread_mutex_t receiving;
     struct hti_wire_buffer partial; /* the beginning of the next record */
 

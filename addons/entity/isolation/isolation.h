@@ -73,7 +73,7 @@ struct hte_process {
     } stage;
     /* The manager has had it killed, and ignores its records. */
     bool failed;
-    /* Its program waits in ht_entity_leave(). */
+    /* The process's program is waiting in ht_entity_leave(). */
     bool leaving;
     /* The storages of its offers that have not told their identity yet. */
     size_t unchecked;

@@ -69,7 +69,8 @@ struct gw_rpc {
     const struct gw_rpc_handler *handler;
     void *state; /* the handler's */
 
-    /* Who calls.  gw_rpc_enter() copies these to the connection. */
+    /* These identify the caller.  gw_rpc_enter() copies them to the
+     * connection. */
     struct gw_rpc_login *login; /* NULL: the call has no token */
     uint8_t address[HTI_ADDRESS_KEY_BYTES];
     char address_text[64];

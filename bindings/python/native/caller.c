@@ -592,7 +592,8 @@ static ht_err run_stop(ht_actor *self, void *reason)
     return HT_OK;
 }
 
-/* It is a letter, so that it does not overtake the actor's last answer. */
+/* Sends the stop as a letter, so that it does not overtake the actor's last
+ * answer. */
 PyObject *htpy_stop_self(PyObject *module, PyObject *args)
 {
     struct htpy_bridge *bridge;
