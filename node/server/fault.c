@@ -46,9 +46,13 @@ static struct hti_fault *find(const struct hti_server *server, const char *part)
 void ht_node_set_fault(ht_node *node, const char *part, const char *why)
 {
     struct hti_server *server = hti_server_of(node);
-    struct hti_fault *new = why != NULL ? fault_new(part, why) : NULL;
-    struct hti_fault *old;
+    struct hti_fault *new, *old;
 
+    /* A bare runtime, as in the fuzzers, has no readiness to report. */
+    if (server == NULL) {
+        return;
+    }
+    new = why != NULL ? fault_new(part, why) : NULL;
     pthread_mutex_lock(&server->lock);
     old = find(server, part);
     if (old != NULL) {
