@@ -23,6 +23,8 @@ struct hti_uplink_ops {
 /* Tells the parent that the program has started its actors.  Only the first
  * call has an effect. */
 void hti_uplink_ready(ht_node *node);
+/* Returns whether hti_uplink_ready() has been called. */
+bool hti_uplink_is_ready(const ht_node *node);
 /* Sends a record to hti_relay_ops.record(), in order with all other records.
  * It takes only an innermost lock and never logs, so a log function may call
  * it.  Fails with HT_EBUSY while the parent is far behind with reading, and

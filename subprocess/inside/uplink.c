@@ -166,6 +166,13 @@ void hti_uplink_ready(ht_node *node)
     }
 }
 
+bool hti_uplink_is_ready(const ht_node *node)
+{
+    const struct hti_uplink *uplink = node->remote_arg;
+
+    return ht_is_subprocess(node) && uplink->said_ready;
+}
+
 ht_err hti_uplink_send(ht_node *node, uint32_t kind, ht_bytes data)
 {
     struct hti_uplink *uplink = node->remote_arg;

@@ -339,9 +339,12 @@ def a_program(mode):
         crashes_as(node, "faulty", "Null", "SIGSEGV", "signal", "write_to_nowhere (faulty_program+0x")
         if mode == "poll":
             crashes_as(node, "faulty", "Loop", "SIGABRT (a callback ran for longer than 1s)", "watchdog", "loop (")
+            # This call reaches the new process before its guard has looked for the first time.
+            failure(node, "Null")
+            contains(failure(node, "Loop"), "a callback ran for longer than 1s")
         equal([name for name in ("own", "own.port") if os.path.exists(scene.path(name))], [], "its own files")
         node.stop()
-        equal(node.log().count("HT-SUBPROCESS-CRASHED"), 2 if mode == "poll" else 1, "crashes")
+        equal(node.log().count("HT-SUBPROCESS-CRASHED"), 4 if mode == "poll" else 1, "crashes")
     return scenario
 
 

@@ -18,6 +18,7 @@
 #include "base/thread.h"
 #include "node/subprocess/child/status.h"
 #include "node/subprocess/child/tell.h"
+#include "subprocess/uplink.h"
 
 #define LOOK_MS     50
 #define LOOK_MS_MAX (4 * LOOK_MS)
@@ -79,10 +80,11 @@ static struct seen *look_at_driver(struct hti_guard *guard, uint64_t passed_ms)
     struct seen *seen = &guard->seen[0];
 
     if (atomic_exchange(&guard->probe_waits, true)) {
-        /* Before its first round, the program is still starting. */
-        seen->ran_ms += seen->callback.number > 1 ? passed_ms : 0;
+        /* Until the program is ready, the parent limits its start. */
+        seen->ran_ms +=
+            hti_uplink_is_ready(guard->server->node) ? passed_ms : 0;
     } else {
-        *seen = (struct seen){{guard->driver, seen->callback.number + 1}, 0};
+        *seen = (struct seen){.callback.thread = guard->driver};
         hti_loop_post(&guard->server->loops[0], &guard->probe);
     }
     return seen;
