@@ -67,7 +67,8 @@ def upgrades_under_load(scene):
 
 def a_web_client_stays(scene):
     node = start(scene, "--gateway-port", "any", "--gateway-public", "calculator",
-                 settings=f"plugin = {scene.plugin('calculator')}\nprobation = off")
+                 settings=f"plugin = {scene.plugin('calculator')}\nprobation = off",
+                 more="[gateway]\nmessages_per_second = 1000000\nmessages_burst = 1000000\n")
     socket = WebSocket(node.gateway)
     for _ in range(3):
         upgrade = in_background(node, "upgrade", "shop")
