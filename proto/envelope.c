@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "base/bytes.h"
+#include "base/copy.h"
 #include "base/utf8.h"
 #include "proto/pb.h"
 
@@ -447,6 +448,17 @@ static uint8_t *put_bytes(uint8_t *p, uint32_t key, ht_bytes v)
     return v.len > 0 ? hti_pb_put_bytes(p, key, v) : p;
 }
 
+/* Works like put_bytes(), for a field that may be large. */
+static inline uint8_t *put_payload(uint8_t *p, uint32_t key, ht_bytes v)
+{
+    if (v.len == 0) {
+        return p;
+    }
+    p = hti_pb_put_uint(p, key, v.len);
+    hti_copy(p, v.data, v.len);
+    return p + v.len;
+}
+
 /* A field with explicit presence: it is encoded if data is not NULL. */
 static size_t optional_size(uint32_t key, ht_bytes v)
 {
@@ -472,7 +484,7 @@ message_size(const struct hti_wire_cast *m)
 static inline uint8_t *put_head(uint8_t *p, const struct hti_wire_cast *m)
 {
     p = put_uint(p, MESSAGE_TO, m->to);
-    return put_bytes(p, MESSAGE_WHAT, m->what);
+    return put_payload(p, MESSAGE_WHAT, m->what);
 }
 
 static inline uint8_t *put_tail(uint8_t *p, const struct hti_wire_cast *m)
@@ -482,7 +494,8 @@ static inline uint8_t *put_tail(uint8_t *p, const struct hti_wire_cast *m)
     return put_optional(p, MESSAGE_TO_NAME, m->to_name);
 }
 
-static inline struct sizes cast_sizes(const struct hti_wire_cast *cast)
+static inline __attribute__((always_inline)) struct sizes
+cast_sizes(const struct hti_wire_cast *cast)
 {
     return wrap(message_size(cast) + bytes_size(CAST_VARIANT, cast->variant) +
                 bytes_size(CAST_TO_MANY, cast->to_many));
@@ -585,7 +598,7 @@ struct hti_frame *hti_frame_reply(const struct hti_wire_reply *reply,
     }
     p = put_uint(p, REPLY_TO, reply->to);
     p = put_uint(p, REPLY_TAG, reply->tag);
-    p = put_bytes(p, REPLY_WHAT, reply->what);
+    p = put_payload(p, REPLY_WHAT, reply->what);
     p = put_uint(p, REPLY_ERROR, reply->error);
     p = put_bytes(p, REPLY_REASON, reply->reason);
     p = put_uint(p, REPLY_MORE, reply->more);

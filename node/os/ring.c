@@ -7,11 +7,14 @@
  * other's store, and no wake is lost. */
 #include "node/os/ring.h"
 
-#include <string.h>
+#include "base/clock.h"
+#include "base/copy.h"
 
 /* The position is published after so many bytes, so that the other side can
  * work on a large message while its rest is copied. */
 #define STEP_BYTES (UINT32_C(32) * 1024)
+/* One of so many large copies tries the way that has been slower. */
+#define TRIAL_INTERVAL 32
 
 static struct hti_ring_side *own_side(const struct hti_ring_end *end)
 {
@@ -33,6 +36,30 @@ static uint32_t available(const struct hti_ring_end *end,
 static size_t least(size_t a, size_t b)
 {
     return a < b ? a : b;
+}
+
+/* An ordinary store must first take its cache line back from the reader's core.
+ * That is quick if the two cores share a cache.  If they do not, stores that
+ * bypass the cache are more than twice as fast.  The cores change while a link
+ * lasts, so the writer times its large copies, and uses the faster way. */
+static void
+copy_in(struct hti_ring_end *end, uint8_t *to, const uint8_t *from, size_t len)
+{
+    bool bypasses_cache = end->cost[1] < end->cost[0];
+    uint64_t began_ns, took;
+    uint32_t *cost;
+
+    if (len < HTI_COPY_LARGE_BYTES) {
+        memcpy(to, from, len);
+        return;
+    }
+    bypasses_cache ^= ++end->large_copies % TRIAL_INTERVAL == 0;
+    cost = &end->cost[bypasses_cache];
+    began_ns = hti_clock_ns();
+    hti_copy_large(to, from, len, bypasses_cache);
+    took = (hti_clock_ns() - began_ns) * 1024 / len;
+    /* A copy that was interrupted must not count in full. */
+    *cost = (uint32_t)((3 * (uint64_t)*cost + least(took, 2 * *cost + 16)) / 4);
 }
 
 ssize_t
@@ -62,8 +89,11 @@ hti_ring_copy(struct hti_ring_end *end, const struct iovec *iov, unsigned count)
                                 least(HTI_RING_BYTES - at, STEP_BYTES));
             uint8_t *chunk = (uint8_t *)iov[i].iov_base + done;
 
-            memcpy(end->writes ? end->ring->bytes + at : chunk,
-                   end->writes ? chunk : end->ring->bytes + at, n);
+            if (end->writes) {
+                copy_in(end, end->ring->bytes + at, chunk, n);
+            } else {
+                hti_copy(chunk, end->ring->bytes + at, n);
+            }
             done += n;
             left -= n;
             end->position += n;
