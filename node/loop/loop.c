@@ -537,6 +537,26 @@ static bool loop_spin(struct hti_loop *loop, uint64_t end, uint64_t deadline_ns)
     return false;
 }
 
+/* Notes the end of a pause.  The pause is long if it has taken more than so
+ * many fifths of the time for polling.  A busy loop has more to lose by
+ * sleeping, so half of the work before the pause is allowed in addition. */
+static void end_pause(struct hti_loop *loop,
+                      uint64_t began_ns,
+                      unsigned fifths,
+                      enum hti_pause if_short)
+{
+    uint64_t now_ns = hti_clock_ns(), pause_ns = now_ns - began_ns;
+    uint64_t worked_ns =
+        loop->busy_since_ns != 0 ? began_ns - loop->busy_since_ns : 0;
+    uint64_t limit_ns =
+        loop->spin_ns * fifths / 5 +
+        (worked_ns < loop->spin_ns ? worked_ns : loop->spin_ns) / 2;
+
+    loop->busy_since_ns = pause_ns < 2 * loop->spin_ns ? now_ns : 0;
+    hti_pause_ended(&loop->pauses,
+                    pause_ns > limit_ns ? HTI_PAUSE_LONG : if_short);
+}
+
 /* Waits for the next work.  Waking a sleeping thread takes longer than handling
  * a message, so the loop polls first if it expects work soon.  It never does
  * after heartbeats, which nothing follows. */
@@ -545,6 +565,7 @@ static void loop_pause(struct hti_loop *loop, uint64_t deadline_ns)
     uint64_t began;
 
     if (loop->spin_ns == 0 || !loop->expects) {
+        loop->busy_since_ns = 0;
         loop_sleep(loop, deadline_ns);
         return;
     }
@@ -552,19 +573,13 @@ static void loop_pause(struct hti_loop *loop, uint64_t deadline_ns)
     if (hti_pause_should_poll(&loop->pauses) &&
         loop_spin(loop, began + loop->spin_ns, deadline_ns)) {
         /* A poll that takes nearly all of its time costs more than it saves. */
-        hti_pause_ended(&loop->pauses,
-                        hti_clock_ns() - began > loop->spin_ns * 3 / 5
-                            ? HTI_PAUSE_LONG
-                            : HTI_PAUSE_POLLED);
+        end_pause(loop, began, 3, HTI_PAUSE_POLLED);
         return;
     }
     loop->expects = false;
     loop_sleep(loop, deadline_ns);
     /* A sleep makes a pause longer, by the time that waking takes. */
-    hti_pause_ended(&loop->pauses,
-                    hti_clock_ns() - began > loop->spin_ns * 4 / 5
-                        ? HTI_PAUSE_LONG
-                        : HTI_PAUSE_SHORT);
+    end_pause(loop, began, 4, HTI_PAUSE_SHORT);
 }
 
 /* A busy scheduler may have an actor to steal after every round.  This loop's

@@ -138,6 +138,8 @@ struct hti_loop {
     struct hti_sink cipher;
     uint64_t spin_ns;
     struct hti_pauses pauses;
+    uint64_t
+        busy_since_ns; /* the end of the last pause; 0 after an idle time */
 };
 
 /* Fails with HT_ENOMEM or HT_EIO.  Call hti_loop_fini() even after a
