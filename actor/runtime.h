@@ -44,6 +44,10 @@
 struct hti_host_ops {
     /* Monotonic clock, nanoseconds.  Any thread. */
     uint64_t (*now_ns)(void *arg);
+    /* Works like now_ns, but costs less.  It may be a microsecond behind, and
+     * while the host delivers messages, it may return when they arrived.  If it
+     * is NULL, the runtime uses now_ns instead. */
+    uint64_t (*recent_ns)(void);
     /* Returns the milliseconds since 1970.  Any thread may call it.  If it is
      * NULL, the runtime uses now_ns instead. */
     uint64_t (*wall_ms)(void *arg);

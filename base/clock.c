@@ -4,7 +4,9 @@
 #include "base/clock.h"
 
 /* pthread_condattr_setclock() does not take HTI_CLOCK. */
-#define COND_CLOCK CLOCK_MONOTONIC
+#define COND_CLOCK   CLOCK_MONOTONIC
+
+#define RECENT_TICKS 1000
 
 uint64_t hti_clock_ns(void)
 {
@@ -12,6 +14,41 @@ uint64_t hti_clock_ns(void)
 
     (void)clock_gettime(HTI_CLOCK, &now);
     return (uint64_t)now.tv_sec * 1000000000u + (uint64_t)now.tv_nsec;
+}
+
+static _Thread_local struct {
+    uint64_t ticks, ns; /* of the last reading */
+    enum { RUNS, STOPS_AT_NEXT_READING, STANDS } state;
+} recent;
+
+/* The processor's time stamp counter, which runs at 1 GHz or more, only tells
+ * whether the last reading is recent.  So it needs no calibration, and if it
+ * jumps, the clock is simply read again. */
+static bool is_stale(void)
+{
+#if defined(__x86_64__)
+    uint64_t ticks = __builtin_ia32_rdtsc();
+
+    if (ticks - recent.ticks < RECENT_TICKS) {
+        return false;
+    }
+    recent.ticks = ticks;
+#endif
+    return true;
+}
+
+uint64_t hti_clock_recent_ns(void)
+{
+    if (recent.state != STANDS && is_stale()) {
+        recent.ns = hti_clock_ns();
+    }
+    recent.state = recent.state == RUNS ? RUNS : STANDS;
+    return recent.ns;
+}
+
+void hti_clock_stop_recent(bool stops)
+{
+    recent.state = stops ? STOPS_AT_NEXT_READING : RUNS;
 }
 
 void hti_cond_init(pthread_cond_t *cond)

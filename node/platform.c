@@ -149,6 +149,7 @@ static uint64_t host_wall_ms(void *arg)
 
 const struct hti_host_ops hti_server_host_ops = {
     .now_ns = host_now_ns,
+    .recent_ns = hti_clock_recent_ns,
     .wall_ms = host_wall_ms,
     .random = host_random,
     .wake = host_wake,

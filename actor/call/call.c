@@ -115,7 +115,7 @@ static ht_err begin(ht_node *node,
         return HT_ETIMEDOUT;
     }
     what->to = (ht_ref){local ? 0 : view->node, view->to};
-    now = hti_now(node);
+    now = hti_recent(node);
     what->began_ns = is_timed(self, what->how) ? now : UINT64_MAX;
     what->deadline_ns = timeout_ms != HT_INFINITE
                             ? now + (uint64_t)timeout_ms * 1000000

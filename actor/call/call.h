@@ -252,7 +252,7 @@ bool hti_flight_finish(struct hti_flight *flight,
 static inline void hti_flight_note_end(struct hti_flight *flight)
 {
     if (flight->began_ns != UINT64_MAX) {
-        flight->ended_ns = hti_now(flight->node);
+        flight->ended_ns = hti_recent(flight->node);
     }
 }
 /* Ends the caller's span, when the caller has got its answer. */

@@ -309,7 +309,10 @@ void hti_flight_release(struct hti_flight *f)
     here = hti_here(node);
     count_used(node, here, -1);
     if (f->ended_ns != 0) {
-        hti_call_duration_add(node, here, f->ended_ns - f->began_ns);
+        /* Another thread's reading of the clock may be slightly older. */
+        hti_call_duration_add(
+            node, here,
+            f->ended_ns > f->began_ns ? f->ended_ns - f->began_ns : 0);
     }
     atomic_store_explicit(&f->state,
                           state_of((uint32_t)(state >> 2), HTI_FLIGHT_FREE),

@@ -453,7 +453,7 @@ static ht_err is_late(ht_actor *a, const struct hti_msg_call *call)
 {
     /* Read the clock: handlers of this turn may have taken long. */
     if (call->deadline_ns != UINT64_MAX &&
-        call->deadline_ns <= hti_now(a->node)) {
+        call->deadline_ns <= hti_recent(a->node)) {
         atomic_fetch_add(&a->node->calls_skipped, 1);
         return hti_expired(&call->origin);
     }

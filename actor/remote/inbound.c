@@ -189,11 +189,13 @@ HTI_FLAT ht_err hti_rt_deliver_call(ht_node *node,
                                     const struct hti_view *view,
                                     uint32_t timeout_ms)
 {
-    struct hti_msg_call call = {.origin = *origin,
-                                .deadline_ns = hti_deadline(node, timeout_ms)};
+    struct hti_msg_call call = {.origin = *origin, .deadline_ns = UINT64_MAX};
     struct hti_view adopted;
     ht_trace trace;
 
+    if (timeout_ms != HT_INFINITE) {
+        call.deadline_ns = hti_recent(node) + (uint64_t)timeout_ms * 1000000;
+    }
     if (node->spans.on && view->trace == NULL) {
         adopted = *view;
         hti_trace_adopt(node, &adopted, &trace);

@@ -439,6 +439,13 @@ static inline const struct hti_parent_ops *hti_parent_ops_of(ht_node *node)
 
 /* Reads the host's monotonic clock, in nanoseconds. */
 uint64_t hti_now(ht_node *node);
+/* Reads the host's cheaper clock, which may be slightly behind hti_now().  It
+ * is for the readings that every call needs. */
+static inline uint64_t hti_recent(ht_node *node)
+{
+    return node->host->recent_ns != NULL ? node->host->recent_ns()
+                                         : hti_now(node);
+}
 /* Returns the time timeout_ms from now, in nanoseconds, or UINT64_MAX if
  * timeout_ms is HT_INFINITE. */
 uint64_t hti_deadline(ht_node *node, uint32_t timeout_ms);

@@ -9,6 +9,8 @@
 #include <sys/socket.h>
 #include <sys/uio.h>
 
+#include "base/clock.h"
+
 /* When the rest of a large frame is read, this many bytes after it are read in
  * the same call.  That is enough for small frames; a second large frame is
  * better read directly to its place than copied. */
@@ -29,6 +31,7 @@ static bool still_on(struct hti_conn *conn)
 
 static ssize_t receive(struct hti_conn *conn, struct iovec *iov, unsigned count)
 {
+    hti_clock_stop_recent(true);
     if (conn->shared != NULL) {
         bool is_readable = !conn->is_polled;
 
@@ -213,4 +216,5 @@ void hti_conn_read(struct hti_conn *conn)
     } else {
         read_plain(conn);
     }
+    hti_clock_stop_recent(false);
 }
