@@ -12,6 +12,8 @@
 #ifndef HTI_CLUSTER_OUTBOX_RUN_H
 #define HTI_CLUSTER_OUTBOX_RUN_H
 
+#include <string.h>
+
 #include "base/spin.h"
 #include "proto/envelope.h"
 
@@ -42,10 +44,54 @@ static inline bool hti_run_may_have(const struct hti_wire_cast *cast)
                HTI_RUN_BYTES_MAX / 2;
 }
 
+static inline bool hti_run_same(ht_bytes a, ht_bytes b)
+{
+    const uint8_t *x = a.data, *y = b.data;
+
+    if (a.len != b.len) {
+        return false;
+    }
+    /* For a short name, a call of memcmp() costs more than this loop. */
+    if (a.len > 8) {
+        return memcmp(x, y, a.len) == 0;
+    }
+    for (size_t i = 0; i < a.len; i++) {
+        if (x[i] != y[i]) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* These fields are also sent if they are present but empty. */
+static inline bool hti_run_same_optional(ht_bytes a, ht_bytes b)
+{
+    return a.data != NULL && b.data != NULL ? hti_run_same(a, b)
+                                            : a.data == b.data;
+}
+
 /* Call the following functions with the lock held. */
 
 /* Returns whether the cast belongs to the run and fits into its frame. */
-bool hti_run_takes(struct hti_run *run, const struct hti_wire_cast *cast);
+static inline bool hti_run_takes(struct hti_run *run,
+                                 const struct hti_wire_cast *cast)
+{
+    const struct hti_wire_cast *first = &run->first;
+
+    if (cast->to != first->to || cast->from != first->from ||
+        !hti_run_same(cast->variant, first->variant) ||
+        !hti_run_same_optional(cast->to_name, first->to_name) ||
+        !hti_run_same_optional(cast->metadata, first->metadata)) {
+        return false;
+    }
+    if (run->frame->len + hti_run_item_size(cast->what) > run->capacity ||
+        run->frame->joined == UINT8_MAX) {
+        run->next_capacity = 2 * (size_t)run->frame->len;
+        return false;
+    }
+    return true;
+}
+
 /* Makes the frame of a new run, which ends the previous run.  Returns NULL
  * without memory.  If the frame is not queued, call hti_run_end(). */
 struct hti_frame *hti_run_begin(struct hti_run *run,
