@@ -2,12 +2,15 @@
 /* gateway.c - many WebSocket clients of one node, in two processes over
  * loopback.
  *
- *   gateway load CLIENTS   idle: resident bytes a client, and the kernel's (all
- *                          that its slabs grew by, halved: both ends are
- *                          here); broadcasts one after the other, and many at
- * once: frames/s, and the gateway's processor time a frame; all dropped and all
- * resumed: seconds, lost, doubled gateway raw CLIENTS    the ceiling: a loop
- * that sends the same frame over as many sockets
+ *   gateway load CLIENTS   measures
+ *                          - an idle client's resident bytes, and the kernel's,
+ *                            which is half of what its slabs have grown by;
+ *                          - frames a second and processor time for a frame, in
+ *                            broadcasts one at a time and many at once;
+ *                          - the seconds until all dropped clients have
+ *                            resumed, and the lost and doubled messages.
+ *   gateway raw CLIENTS    measures the ceiling: a loop that sends the same
+ *                          frame over as many sockets.
  *
  * The node has one scheduler.  Two processes hold CLIENTS descriptors each.
  */
@@ -208,6 +211,7 @@ static void on_welcome(struct client *c, char *text)
     }
     if (strstr(text, "\"resumed\":false") != NULL) {
         report.not_resumed += c->welcomes > 1;
+        done += c->welcomes > 1; /* the missed messages will not come */
         c->received = 0;
     }
 }
@@ -579,6 +583,8 @@ static int run_load(size_t count)
                              .port = HT_PORT_ANY,
                              .connections_max = 1u << 20,
                              .connections_per_address_max = 1u << 20,
+                             /* These clients acknowledge nothing. */
+                             .resume_bytes_total_max = 1u << 30,
                              .public_targets = public,
                              .public_targets_count = 1};
     double one_s, one_cpu, burst_s, burst_cpu, resumed;
