@@ -1,12 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* gateway_tls.c - what an idle WebSocket over TLS costs a node, beside what
- * OpenSSL alone takes for a connection.
+/* gateway_tls.c - measures the resident bytes that an idle WebSocket over TLS
+ * costs a node.  The clients are another process.
  *
- *   gateway_tls CLIENTS CERTIFICATE KEY   bytes_client: resident, of the node
- *                                         openssl_bytes: of one SSL object and
- *                                         all that it holds, after a handshake
- *
- * The clients are another process.
+ *   gateway_tls CLIENTS CERTIFICATE KEY
  */
 #include <arpa/inet.h>
 #include <errno.h>
@@ -29,121 +25,6 @@ static void die(const char *what)
 {
     fprintf(stderr, "gateway_tls: %s: %s\n", what, strerror(errno));
     exit(1);
-}
-
-/* ---- OpenSSL alone ------------------------------------------------------ */
-
-/* What the server's side of a connection holds, while it is counted. */
-static bool counting;
-static long held;
-
-struct block {
-    size_t size;
-    size_t counted;
-};
-
-static void *count_malloc(size_t size, const char *file, int line)
-{
-    struct block *block = malloc(sizeof(*block) + size);
-
-    (void)file;
-    (void)line;
-    if (block == NULL) {
-        return NULL;
-    }
-    *block = (struct block){.size = size, .counted = counting};
-    held += counting ? (long)size : 0;
-    return block + 1;
-}
-
-static void count_free(void *at, const char *file, int line)
-{
-    struct block *block = (struct block *)at - 1;
-
-    (void)file;
-    (void)line;
-    if (at != NULL) {
-        held -= block->counted ? (long)block->size : 0;
-        free(block);
-    }
-}
-
-static void *count_realloc(void *at, size_t size, const char *file, int line)
-{
-    void *grown = count_malloc(size, file, line);
-
-    if (grown != NULL && at != NULL) {
-        size_t old = ((struct block *)at - 1)->size;
-
-        memcpy(grown, at, old < size ? old : size);
-        count_free(at, file, line);
-    }
-    return grown;
-}
-
-static void step(SSL *ssl, bool counted)
-{
-    char byte;
-
-    counting = counted;
-    if (SSL_do_handshake(ssl) == 1) {
-        (void)SSL_read(ssl, &byte, 1);
-    }
-    counting = false;
-}
-
-static SSL_CTX *server_context(const char *certificate, const char *key)
-{
-    SSL_CTX *context = SSL_CTX_new(TLS_server_method());
-
-    if (context == NULL ||
-        SSL_CTX_use_certificate_chain_file(context, certificate) != 1 ||
-        SSL_CTX_use_PrivateKey_file(context, key, SSL_FILETYPE_PEM) != 1) {
-        fprintf(stderr, "gateway_tls: %s, %s: no certificate\n", certificate,
-                key);
-        exit(1);
-    }
-    (void)SSL_CTX_set_mode(context, SSL_MODE_RELEASE_BUFFERS);
-    (void)SSL_CTX_set_session_cache_mode(context, SSL_SESS_CACHE_OFF);
-    return context;
-}
-
-/* The second handshake is counted: the first fills what all share. */
-static long openssl_bytes(const char *certificate, const char *key)
-{
-    SSL_CTX *here = server_context(certificate, key);
-    SSL_CTX *there = SSL_CTX_new(TLS_client_method());
-
-    for (int i = 0; i < 2; i++) {
-        BIO *a = NULL, *b = NULL;
-        SSL *client = SSL_new(there), *server;
-
-        counting = true;
-        server = SSL_new(here);
-        counting = false;
-        if (client == NULL || server == NULL ||
-            BIO_new_bio_pair(&a, 65536, &b, 65536) != 1) {
-            die("SSL_new");
-        }
-        SSL_set_bio(server, a, a);
-        SSL_set_bio(client, b, b);
-        SSL_set_accept_state(server);
-        SSL_set_connect_state(client);
-        for (int turn = 0; turn < 4; turn++) {
-            step(client, false);
-            step(server, true);
-        }
-        if (!SSL_is_init_finished(server)) {
-            die("handshake");
-        }
-        if (i == 1) {
-            break; /* held is what this one has */
-        }
-        SSL_free(server);
-        SSL_free(client);
-        held = 0;
-    }
-    return held;
 }
 
 /* ---- the clients -------------------------------------------------------- */
@@ -279,11 +160,6 @@ int main(int argc, char **argv)
     struct rlimit limit;
     pid_t pid;
 
-    if (argc == 4 && strcmp(argv[1], "alone") == 0) {
-        CRYPTO_set_mem_functions(count_malloc, count_realloc, count_free);
-        printf("openssl_bytes=%ld\n", openssl_bytes(argv[2], argv[3]));
-        return 0;
-    }
     if (count == 0) {
         fprintf(stderr, "usage: gateway_tls CLIENTS CERTIFICATE KEY\n");
         return 2;
@@ -301,16 +177,8 @@ int main(int argc, char **argv)
         run_clients(count, down[0], up[1]);
     }
     close(up[1]);
-    printf("bytes_client=%ld ",
+    printf("bytes_client=%ld\n",
            node_bytes(count, argv[2], argv[3], down[1], up[0]));
-    (void)fflush(stdout);
-    (void)waitpid(pid, NULL, 0);
-    /* In a process of its own: the functions that count stay for good. */
-    pid = fork();
-    if (pid == 0) {
-        execl("/proc/self/exe", argv[0], "alone", argv[2], argv[3], NULL);
-        _exit(1);
-    }
     (void)waitpid(pid, NULL, 0);
     return 0;
 }

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* local.c - actors of one node, on as many schedulers as there are cores, or
- * as SCHEDULERS in the environment says.
+ * as SCHEDULERS in the environment says.  OTEL_EXPORTER_OTLP_ENDPOINT turns
+ * tracing on, and TRACE_ONE_IN is its sampling rate.
  *
  *   local pingpong SECONDS         two actors, one message: ns a round trip
  *   local ring SECONDS TOKENS      a thousand actors in a ring: ns a hop
@@ -57,7 +58,11 @@ static void must(ht_err err, const char *what)
 
 static void start_node(unsigned schedulers)
 {
-    const ht_config config = {.name = "local", .threads = schedulers};
+    const char *one_in = getenv("TRACE_ONE_IN");
+    const ht_config config = {.name = "local",
+                              .threads = schedulers,
+                              .trace_one_in =
+                                  one_in != NULL ? (uint32_t)atoi(one_in) : 0};
 
     must(ht_node_start(&config, &node), "start");
 }
