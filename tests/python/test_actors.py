@@ -445,6 +445,8 @@ class Ends(Pair):
         await until(lambda: probe.inside)
         for n in range(200):
             await proxy.note.cast(n)
+        # The answer comes after the casts have left the client.
+        await self.client.actor(f"{node.name}:hardtack.python", timeout=PATIENCE).Traceback(reason="")
         down, closing = asyncio.create_task(self.client.monitor(probe.ref)), asyncio.create_task(node.close())
         await asyncio.sleep(0)
         probe.gate.set()
@@ -484,6 +486,8 @@ class Nodes(Case):
                     reported.set()
 
         def hang_here():
+            reported.clear()
+            node.stop(node.spawn(Probe()))  # The news of its end stays unread.
             self.assertTrue(reported.wait(PATIENCE))
 
         logging.getLogger("hardtack").addHandler(catch := Catch())
@@ -491,8 +495,6 @@ class Nodes(Case):
         node = hardtack.Node(**settings())
         node.stuck_after = 0.1
         async with node:
-            node.stop(node.spawn(Probe()))  # The news of its end stays unread.
-            reported.clear()
             hang_here()
         self.assertIn("in hang_here", catch.text)
 

@@ -166,6 +166,27 @@ class Programs(Case):
             "end\n",
         )
 
+    async def test_a_handler_that_waits_for_the_node_does_not_hold_up_the_exit(self):
+        await self.ends_quietly(
+            """
+            import threading
+
+            began = threading.Event()
+
+            class Watcher(hardtack.Actor):
+                @hardtack.cast
+                def watch(self) -> None:
+                    began.set()
+                    self.node.monitor(self.ref)
+
+            import logging; logging.disable()
+            node = hardtack.blocking.Node(**SETTINGS).start()
+            node.actor(node.spawn(Watcher()), Watcher).watch.cast()
+            print(began.wait())
+            """,
+            "True\n",
+        )
+
     async def test_ctrl_c_interrupts_and_cancels_a_blocking_call(self):
         await self.ends_quietly(
             """
@@ -195,10 +216,15 @@ class Programs(Case):
                         sleeper.exit()
                     except hardtack.Failed:
                         print(sleeper.was_cancelled())
-                signal.signal(signal.SIGALRM, lambda *_: os.kill(os.getpid(), signal.SIGTERM))
-                signal.signal(signal.SIGTERM, signal.SIG_IGN)
-                signal.setitimer(signal.ITIMER_REAL, 0.01, 0.01)
-                node._node._begin_close = lambda end=node._node._begin_close: (signal.alarm(0), end())
+
+                def terminate_once_it_serves(*_):
+                    if callable(signal.getsignal(signal.SIGTERM)):
+                        os.kill(os.getpid(), signal.SIGTERM)
+                    else:
+                        signal.setitimer(signal.ITIMER_REAL, 0.01)
+
+                signal.signal(signal.SIGALRM, terminate_once_it_serves)
+                signal.setitimer(signal.ITIMER_REAL, 0.01)
                 node.serve()
                 print("served")
             """,

@@ -20,7 +20,12 @@ from .schema import Ref
 
 T = TypeVar("T")
 THREADS_MAX = 64  # handlers that run at the same time
-SIGNAL_PAUSE = 0.2  # seconds
+HANDLER_THREAD = "hardtack-handler"
+
+
+def _holds_up_the_exit() -> bool:
+    """Python waits for the threads of handlers before atexit closes the nodes, so those must not wait for a node."""
+    return getattr(threading, "_SHUTTING_DOWN", False) and threading.current_thread().name.startswith(HANDLER_THREAD)
 
 
 class _Loop:
@@ -64,9 +69,9 @@ class _Loop:
         done.acquire()
         try:
             self._soon(begin)
-            # A signal that another thread has received does not interrupt the wait.
-            while not done.acquire(timeout=SIGNAL_PAUSE) and self.thread.is_alive():
-                pass
+            while not done.acquire(timeout=node.SIGNAL_PAUSE) and self.thread.is_alive():
+                if _holds_up_the_exit():
+                    raise errors.Closed("the node is closed, because the program ends")
         except BaseException:
             with contextlib.suppress(errors.Closed):
                 self._soon(lambda: [task.cancel() for task in tasks])
@@ -229,7 +234,7 @@ class Node:
         except BaseException:
             loop.close()
             raise
-        link.threads = ThreadPoolExecutor(THREADS_MAX, "hardtack-handler")
+        link.threads = ThreadPoolExecutor(THREADS_MAX, HANDLER_THREAD)
         link.face = lambda: self._node if threading.current_thread() is loop.thread else self
         return self
 

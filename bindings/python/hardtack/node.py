@@ -26,6 +26,7 @@ from .store import Store
 UNFINISHED_MAX = 64  # messages that an actor takes out of its mailbox before it has finished them
 READY_WAIT, READY_PAUSE = 6.0, 0.005  # seconds
 LAST_TASKS_WAIT = 2.0  # seconds for cancelled handlers and on_stop() when the node has ended
+SIGNAL_PAUSE = 0.2  # seconds; a signal that another thread receives does not interrupt a wait
 SUBSCRIBERS = "hardtack.clients"  # HT_GATEWAY_SCOPE
 PARENT_VARIABLE = "HARDTACK_PARENT_FD"
 RETRY_LOST = 1  # HT_RETRY_LOST
@@ -194,7 +195,10 @@ class Node:
             with contextlib.suppress(errors.Closed):
                 await self.ready()
             try:
-                await self._link.stopped.wait()
+                while not self._link.stopped.is_set():
+                    with contextlib.suppress(TimeoutError):
+                        async with asyncio.timeout(SIGNAL_PAUSE):
+                            await self._link.stopped.wait()
             except asyncio.CancelledError:
                 if self._closing:  # This is a second Ctrl-C.
                     _abandon(self._link)

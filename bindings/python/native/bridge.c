@@ -481,7 +481,9 @@ PyObject *htpy_stop(PyObject *module, PyObject *args)
     return Py_NewRef(Py_None);
 }
 
-/* It keeps the GIL, so that two threads cannot both join. */
+/* It keeps the GIL, so that two threads cannot both join.  The joined thread
+ * waits for everybody between htpy_enter() and htpy_leave().  So they must not
+ * give up the GIL there, as a finalizer of the garbage collector could. */
 PyObject *htpy_join(PyObject *module, PyObject *args)
 {
     struct htpy_bridge *bridge;

@@ -664,13 +664,18 @@ PyObject *htpy_members(PyObject *module, PyObject *args)
     struct htpy_bridge *bridge;
     const char *group;
     PyObject *list;
+    int collects;
 
     (void)module;
     if (!PyArg_ParseTuple(args, "O&s", htpy_to_bridge, &bridge, &group) ||
         htpy_enter(bridge) == NULL) {
         return NULL;
     }
+    collects = PyGC_Disable(); /* see htpy_join() */
     list = list_members(bridge->node, group);
     htpy_leave(bridge);
+    if (collects) {
+        (void)PyGC_Enable();
+    }
     return list;
 }

@@ -111,6 +111,7 @@ PyObject *htpy_spawn(PyObject *module, PyObject *args)
     PyObject *result;
     ht_ref ref;
     ht_err err;
+    int collects;
 
     (void)module;
     if (!PyArg_ParseTuple(args, "O&O&zI", htpy_to_bridge, &bridge, to_spec,
@@ -119,9 +120,13 @@ PyObject *htpy_spawn(PyObject *module, PyObject *args)
         return NULL;
     }
     err = ht_spawn(bridge->node, &spec, &ref);
+    collects = PyGC_Disable(); /* see htpy_join() */
     result =
         err == HT_OK ? htpy_ref_out(bridge->node, ref) : htpy_fail(err, "");
     htpy_leave(bridge);
+    if (collects) {
+        (void)PyGC_Enable();
+    }
     return result;
 }
 
