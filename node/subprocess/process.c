@@ -363,6 +363,11 @@ void hti_process_tick(struct hti_process *process, uint64_t passed_ms)
     process->waited_ms += passed_ms;
     process->silent_ms += process->joined != 0 ? passed_ms : 0;
     process->dying_ms += process->dying_ms != 0 ? passed_ms : 0;
+    /* A process needs time for a heartbeat after its debugger has left. */
+    if (process->silent_ms >= config_of(process)->silence_ms / 2 &&
+        hti_status_has_debugger(pid_of(process))) {
+        process->silent_ms = 0;
+    }
     remedy = find_remedy(process);
     if (remedy != NULL && process->of->manager->stopping == NULL &&
         hti_status_has_debugger(pid_of(process))) {
