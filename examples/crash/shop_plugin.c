@@ -92,7 +92,7 @@ static void cart_print(Crash__Cart_Service *service,
                        Crash__Count_Closure reply,
                        void *call)
 {
-    static const struct timespec printing = {.tv_nsec = 5000000};
+    static const struct timespec printing = {.tv_nsec = 10000000};
     Crash__Count pages = CRASH__COUNT__INIT;
 
     (void)service;

@@ -157,6 +157,7 @@ export default {
     const ht = bench.client([a, b], { ping: 100 });
     await online(ht);
     a.process.kill("SIGSTOP");
+    await until("it has stopped", () => /\) T /.test(fs.readFileSync(`/proc/${a.process.pid}/stat`, "utf8")));
     await ht.call("lab", "Look", {}, { idempotent: true });
     assert.equal(ht.status.node, b.full);
   },

@@ -41,8 +41,10 @@ static ht_err init(ht_actor *self, void *arg)
 {
     struct reader *r = arg;
 
-    r->sched = hti_thread.sched->index;
-    return ht_watch(self, r->fds[0], HT_READ, on_byte, r);
+    /* An idle scheduler may have stolen the new actor. */
+    return hti_thread.sched->index == r->sched
+               ? ht_watch(self, r->fds[0], HT_READ, on_byte, r)
+               : HT_EBUSY;
 }
 
 static void await(const _Atomic unsigned long *count, unsigned long wanted)
@@ -59,7 +61,8 @@ static void test_watchers_gather_and_part(void **state)
     struct log log = LOG_INIT;
     ht_config ca = node_config("a", HT_ENCRYPT_NONE, &log),
               cb = node_config("b", HT_ENCRYPT_NONE, &log);
-    struct reader readers[2] = {{.calls = true}, {.calls = true}};
+    struct reader readers[2] = {{.sched = 1, .calls = true},
+                                {.sched = 0, .calls = true}};
     struct echo echo = {0};
     unsigned long reads = ROUNDS;
     ht_node *a, *b;
@@ -71,12 +74,13 @@ static void test_watchers_gather_and_part(void **state)
     b = node_start(&cb);
     (void)echo_spawn(b, &echo);
     for (int i = 0; i < 2; i++) {
+        const ht_actor_spec spec = {.behavior = &behavior, .arg = &readers[i]};
+
         CHECK(pipe2(readers[i].fds, O_NONBLOCK) == 0);
-        CHECK_OK(ht_spawn(
-            a, &(ht_actor_spec){.behavior = &behavior, .arg = &readers[i]},
-            &readers[i].ref));
+        for (int n = 0; ht_spawn(a, &spec, &readers[i].ref) != HT_OK; n++) {
+            CHECK(n < 1000);
+        }
     }
-    CHECK(readers[0].sched != readers[1].sched);
     CHECK_OK(ht_connect_wait(a, node_address(b, address), NULL));
     for (unsigned round = 0; round < 2 * ROUNDS; round++) {
         CHECK(write(readers[round % 2].fds[1], "x", 1) == 1);

@@ -110,7 +110,8 @@ static ht_err run_parent(const char *path)
         (void)call(node, "Get", true);
         err = ht_stop_wait(node, ref, NULL, 50000);
     }
-    while (err == HT_OK && !ht_ref_is_none(ht_whereis(node, "faulty"))) {
+    while (err == HT_OK && (!ht_ref_is_none(ht_whereis(node, "faulty")) ||
+                            !ht_ref_is_none(ht_whereis(node, "patient")))) {
         (void)call(node, "Get", false);
     }
     if (err == HT_OK) {

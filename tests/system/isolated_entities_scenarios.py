@@ -97,8 +97,9 @@ def poison(hosts, kinds):
             if what == "null":
                 contains(reason, name + ", method Act")
             equal(count(caller, name), 1, "the count after the poison call")
-            # Without a report, the call is a suspect, and is tried once more.
-            equal(crashes(*hosts.nodes.values()) - before in ((2, 3) if what == "kill" else (1,)), True, what)
+            until("the crash is logged", lambda n=before + (what == "kill"): crashes(*hosts.nodes.values()) > n)
+            # Without a report, the call is a suspect, and is tried again.  If trials overlap, it gets up to five.
+            equal(crashes(*hosts.nodes.values()) - before in (range(2, 7) if what == "kill" else (1,)), True, what)
     return faults
 
 
@@ -172,6 +173,7 @@ def in_memory(scene):
     do(a, "tally/e", what="post", inner={}, after_ms=3600000)
     until("the post arrives", lambda: count(a, "tally/e") == 3)
     contains(a.run("call", "tally/stillborn", "Get", code=1).err, "tally/stillborn")
+    a.logged(CRASHED)
     equal(crashes(a), 1)
     equal([count(a, "tally/" + name) for name in ("a", "b", "e", "ported")], [3, 1, 3, 1])
     equal(do(a, "tally/e", what="forget"), 0)
@@ -205,6 +207,7 @@ def poison_post(scene):
     do(a, "tally/a", what="post", to="tally/b", inner={"what": "null"})
     a.logged("HT-ENTITY-POST-SET-ASIDE")
     equal(a.run("entities", "where", "tally/a", "--json").json()["posts"][0]["set_aside"], True)
+    until("both crashes are logged", lambda: crashes(a) >= 2)
     equal((crashes(a), count(a, "tally/b")), (2, 0))
 
 
@@ -312,7 +315,7 @@ def inspect_through_another_node(scene):
     check_inspection(caller, hosts.nodes[1], 120)
     hosts.nodes[1].run("upgrade", "shop")
     equal(caller.run("entities", "state", "tally/n7").json()["n"], 1)
-    equal(caller.run("entities", "where", "tally/n7", "--json").json()["awake"], False)
+    until("it sleeps", lambda: not caller.run("entities", "where", "tally/n7", "--json").json()["awake"])
 
 
 def inspect_beside_an_old_host(scene):

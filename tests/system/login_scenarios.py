@@ -217,8 +217,8 @@ def login_unknown_keys(scene):
         g.signal(signal.SIGHUP)
         until("the failure is logged", lambda n=number: g.log().count("HT-GATEWAY-ISSUER") > n)
         equal(call(g, tokens[-1]), (200, ""), "a call after a bad answer")
-        provider.do("override", "/jwks", None)
         recoveries = g.log().count("HT-GATEWAY-KEYS")
+        provider.do("override", "/jwks", None)
         g.signal(signal.SIGHUP)
         until("the recovery is logged", lambda n=recoveries: g.log().count("HT-GATEWAY-KEYS") > n)
 

@@ -83,7 +83,8 @@ def percentiles_in_prometheus(scene):
     until("each percentile has a value", all_have_values, pause=0.2)
     until("each request is counted once", lambda: query(
         "sum(hardtack_gateway_request_duration_seconds_count)") == [len(requests)])
-    equal(query("hardtack_entity_write_duration_seconds_count - hardtack_entity_changes_total != 0"), [])
+    until("each write is timed once", lambda: set(query(
+        "hardtack_entity_write_duration_seconds_count - hardtack_entity_changes_total")) == {0})
     contains(node.run("status").out, 'hardtack_store_commit_duration_seconds{quantile="0.99"}')
     node.stop()
 

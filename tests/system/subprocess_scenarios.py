@@ -49,7 +49,7 @@ def crashes_as(node, actor, method, why, cause, function):
     if function is not None:
         contains(said, f"handler failed: shop crashed with {why} in {actor}, method {method}")
         contains(crash["backtrace"], function)
-        contains(node.log(), f"actor={actor} method={method} restart_ms=")
+        node.logged(f"actor={actor} method={method} restart_ms=")
     return crash
 
 
@@ -67,7 +67,7 @@ def poison_calls(scene):
     if not is_sanitized(scene):
         crashes_as(node, "faulty", "Heap", "SIGABRT", "signal", "free_twice")
     crashes_as(node, "faulty", "Last", "SIGSEGV", "signal", "write_to_nowhere")
-    contains(node.log(), 'event=FAULTY-SAYS words="two\\nlines" subprocess=shop\n')
+    node.logged('event=FAULTY-SAYS words="two\\nlines" subprocess=shop\n')
     equal(len(shop(node)["latest"]), 10, "the crashes that are kept")
     contains(node.run("subprocesses", "shop").out, "SIGSEGV in faulty, method Last\n    write_to_nowhere (shop.so+0x")
     equal(node.metric("hardtack_subprocess_crashes_total"), shop(node)["crashes"])
@@ -181,7 +181,11 @@ def it_gets_nothing_of_its_parent(scene):
     pid = shop(node)["pid"]
 
     def files(process):
-        return {os.readlink(f"/proc/{process}/fd/{fd}") for fd in os.listdir(f"/proc/{process}/fd")}
+        found = set()
+        for fd in os.listdir(f"/proc/{process}/fd"):
+            with contextlib.suppress(FileNotFoundError):
+                found.add(os.readlink(f"/proc/{process}/fd/{fd}"))
+        return found
     equal([f for f in files(pid) & files(node.process.pid) if f.startswith("socket:")], [], "shared sockets")
     with open(f"/proc/{pid}/environ", "rb") as environment:
         names = [entry.split(b"=")[0] for entry in environment.read().split(b"\0")]
@@ -326,7 +330,7 @@ def cp_does_not_harm_a_plugin(scene):
 
 def a_plugin_with_origin_is_not_copied(scene):
     node = start(scene, settings="plugin = " + built(scene, "origin_plugin.so"))
-    contains(node.log(), "it finds its libraries by $ORIGIN")
+    node.logged("it finds its libraries by $ORIGIN")
     equal(call(node, "Get"), "1")
 
 

@@ -126,7 +126,7 @@ def a_crash_on_probation_is_rolled_back(scene):
     said, status = outcome(upgrade)
     equal(status, 1, "the status of the upgrade")
     contains(said, "the new code crashed with SIGABRT in faulty, method Get, and was rolled back")
-    contains(node.log(), f'HT-SUBPROCESS-ROLLED-BACK name=shop code={first[:8]} why="SIGABRT in faulty, method Get"')
+    node.logged(f'HT-SUBPROCESS-ROLLED-BACK name=shop code={first[:8]} why="SIGABRT in faulty, method Get"')
     equal((call(node, "Get"), running(node)["code"], shop(node)["before"]), ("1", first, ""))
     equal(node.metric("hardtack_subprocess_rollbacks_total"), 1)
 
@@ -185,7 +185,7 @@ def drain_bounds_the_old_process(scene):
     old, held = upgraded_with_an_open_call(node)
     equal(outcome(held)[1], 1, "the status of the open call")
     equal((running(node)["crashes"], is_gone(old)), (0, True), "crashes, and whether the old process is gone")
-    contains(node.log(), f"HT-SUBPROCESS-KILLED name=shop pid={old}")
+    node.logged(f"HT-SUBPROCESS-KILLED name=shop pid={old}")
 
 
 def old_processes_do_not_pile_up(scene):
@@ -233,7 +233,7 @@ def a_reload_follows_the_sections(scene):
         until("the reload", lambda: node.log().count("HT-NODE-RELOADED") > count)
     equal(node.run("subprocesses", "--json").json(), {"subprocesses": []})
     reload("plugin = none.so")
-    contains(node.log(), "HT-SUBPROCESS-RELOAD-FAILED")
+    node.logged("HT-SUBPROCESS-RELOAD-FAILED")
     reload(AT_ONCE)
     pid = running(node)["pid"]
     install(scene, 2)
