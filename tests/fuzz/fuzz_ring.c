@@ -56,8 +56,12 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     static struct hti_ring ring;
     /* Both the ring's end and the wrap of the positions are near. */
     const uint32_t start = UINT32_MAX - 700;
-    struct hti_ring_end ends[2] = {{&ring, true, start, start},
-                                   {&ring, false, start, start}};
+    struct hti_ring_end ends[2] = {
+        {.ring = &ring,
+         .writes = true,
+         .position = start,
+         .peer_position = start},
+        {.ring = &ring, .position = start, .peer_position = start}};
     struct hti_ring_side *sides[2] = {&ring.writer, &ring.reader};
     bool is_whole = true;
 
