@@ -38,7 +38,8 @@ struct hti_watch {
     bool removed; /* freed when it is no longer queued */
     unsigned began_on, answers_on; /* schedulers */
     int answers;                   /* in a row on answers_on */
-    unsigned crowded; /* turns in a row in which another actor waited */
+    unsigned crowded; /* turns in a row that were shared with another actor */
+    bool was_behind;  /* another actor was queued when fd became ready */
 };
 
 static struct hti_watch *watch_find(ht_actor *self, int fd)
@@ -168,7 +169,11 @@ void hti_rt_fd_ready(ht_node *node, void *token, int events)
 
     w->ready |= events;
     if (!w->queued) {
+        int here = hti_sched_current(node);
+
         w->queued = true;
+        w->was_behind =
+            here >= 0 && atomic_load(&node->scheds[here].queued) != 0;
         (void)hti_post(node, w->pid, &w->item);
     } else if (!w->paused) {
         /* Readiness is reported again and again until the actor has run, which
@@ -196,7 +201,8 @@ static unsigned best_sched(const ht_actor *self,
     if (self->settled || HASH_COUNT(self->watches) != 1) {
         return here->index;
     }
-    w->crowded = atomic_load(&here->queued) != 0 ? w->crowded + 1 : 0;
+    w->crowded =
+        w->was_behind || atomic_load(&here->queued) != 0 ? w->crowded + 1 : 0;
     if (here->index != w->began_on && w->crowded >= MOVE_AFTER) {
         w->answers = -STAY_FOR;
         return w->began_on;

@@ -13,7 +13,7 @@ struct reader {
     ht_ref ref;
     _Atomic unsigned sched;
     _Atomic unsigned long reads, answers;
-    _Atomic bool calls;
+    _Atomic bool calls, refills;
 };
 
 static void on_answer(ht_actor *self, const ht_reply *reply, void *arg)
@@ -31,6 +31,9 @@ static ht_err on_byte(ht_actor *self, int fd, int events, void *arg)
 
     CHECK(events == HT_READ && read(fd, &byte, 1) == 1);
     r->sched = hti_thread.sched->index;
+    if (r->refills) {
+        CHECK(write(r->fds[1], &byte, 1) == 1);
+    }
     r->reads++;
     return calls ? ht_call_name_async(self, "b@localhost", "echo", "Echo", "x",
                                       1, 0, on_answer, r, NULL)
@@ -57,14 +60,12 @@ static void await(const _Atomic unsigned long *count, unsigned long wanted)
 static void test_watchers_gather_and_part(void **state)
 {
     static const ht_behavior behavior = {.init = init};
-    static const char burst[ROUNDS];
     struct log log = LOG_INIT;
     ht_config ca = node_config("a", HT_ENCRYPT_NONE, &log),
               cb = node_config("b", HT_ENCRYPT_NONE, &log);
     struct reader readers[2] = {{.sched = 1, .calls = true},
                                 {.sched = 0, .calls = true}};
     struct echo echo = {0};
-    unsigned long reads = ROUNDS;
     ht_node *a, *b;
     char address[64];
 
@@ -88,16 +89,18 @@ static void test_watchers_gather_and_part(void **state)
     }
     CHECK(readers[0].sched == readers[1].sched);
 
-    readers[0].calls = readers[1].calls = false;
-    for (unsigned tries = 0; readers[0].sched == readers[1].sched; tries++) {
-        CHECK(tries < 1000);
-        reads += sizeof(burst);
-        for (int i = 0; i < 2; i++) {
-            CHECK(write(readers[i].fds[1], burst, sizeof(burst)) ==
-                  sizeof(burst));
-        }
-        await(&readers[0].reads, reads);
-        await(&readers[1].reads, reads);
+    /* Each reader puts its byte back, so both are always ready. */
+    for (int i = 0; i < 2; i++) {
+        readers[i].calls = false;
+        readers[i].refills = true;
+        CHECK(write(readers[i].fds[1], "x", 1) == 1);
+    }
+    for (uint64_t end = clock_ms() + 60000;
+         readers[0].sched == readers[1].sched; sched_yield()) {
+        CHECK(clock_ms() < end);
+    }
+    for (int i = 0; i < 2; i++) {
+        await(&readers[i].reads, readers[i].reads + ROUNDS);
     }
     ht_node_free(a);
     ht_node_free(b);
