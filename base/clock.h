@@ -16,9 +16,9 @@
  * a lease's holder could believe that less time has passed than really has. */
 #define HTI_CLOCK CLOCK_BOOTTIME
 uint64_t hti_clock_ns(void);
-/* Returns a reading of that clock which is less than a microsecond old.  A
- * thread that asks very often pays a third as much as for hti_clock_ns().  The
- * result may be lower than what another thread has got before. */
+/* Returns a reading of that clock which is less than a microsecond old.  For a
+ * thread that asks very often, it costs less than hti_clock_ns().  The result
+ * may be lower than what another thread has got before. */
 uint64_t hti_clock_recent_ns(void);
 /* With true, hti_clock_recent_ns() keeps returning its next result in this
  * thread, until this function is called again.  So all messages of one read

@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* copy.h - copies the payloads of large messages faster than memcpy().
  *
- * On x86-64, glibc before 2.39 copies large blocks with `rep movsb`.  On AMD's
- * Zen 3 and 4, that instruction takes up to 30 times as long for some
- * alignments.  These functions use vector instructions instead.  On other
- * architectures they call memcpy(). */
+ * On x86-64, the glibc of Debian 12 copies large blocks with `rep movsb`.  On
+ * AMD's Zen 3, the speed of that instruction depends greatly on the alignment.
+ * These functions use vector instructions instead.  On other architectures they
+ * call memcpy(). */
 #ifndef HTI_BASE_COPY_H
 #define HTI_BASE_COPY_H
 

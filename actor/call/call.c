@@ -117,9 +117,7 @@ static ht_err begin(ht_node *node,
     what->to = (ht_ref){local ? 0 : view->node, view->to};
     now = hti_recent(node);
     what->began_ns = is_timed(self, what->how) ? now : UINT64_MAX;
-    what->deadline_ns = timeout_ms != HT_INFINITE
-                            ? now + (uint64_t)timeout_ms * 1000000
-                            : UINT64_MAX;
+    what->deadline_ns = hti_deadline_after(now, timeout_ms);
     err = hti_flight_open(node, self, what, &f);
     if (err != HT_OK) {
         return err;

@@ -194,7 +194,7 @@ HTI_FLAT ht_err hti_rt_deliver_call(ht_node *node,
     ht_trace trace;
 
     if (timeout_ms != HT_INFINITE) {
-        call.deadline_ns = hti_recent(node) + (uint64_t)timeout_ms * 1000000;
+        call.deadline_ns = hti_deadline_after(hti_recent(node), timeout_ms);
     }
     if (node->spans.on && view->trace == NULL) {
         adopted = *view;

@@ -14,7 +14,7 @@ uint64_t hti_deadline(ht_node *node, uint32_t timeout_ms)
     if (timeout_ms == HT_INFINITE) {
         return UINT64_MAX;
     }
-    return hti_now(node) + (uint64_t)timeout_ms * 1000000;
+    return hti_deadline_after(hti_now(node), timeout_ms);
 }
 
 void hti_rt_set_slot(ht_node *node, enum hti_slot slot, void *value)

@@ -446,8 +446,14 @@ static inline uint64_t hti_recent(ht_node *node)
     return node->host->recent_ns != NULL ? node->host->recent_ns()
                                          : hti_now(node);
 }
-/* Returns the time timeout_ms from now, in nanoseconds, or UINT64_MAX if
+/* Returns the time timeout_ms after from_ns, in nanoseconds, or UINT64_MAX if
  * timeout_ms is HT_INFINITE. */
+static inline uint64_t hti_deadline_after(uint64_t from_ns, uint32_t timeout_ms)
+{
+    return timeout_ms != HT_INFINITE ? from_ns + (uint64_t)timeout_ms * 1000000
+                                     : UINT64_MAX;
+}
+/* Works like hti_deadline_after(), from now. */
 uint64_t hti_deadline(ht_node *node, uint32_t timeout_ms);
 
 #endif /* HTI_ACTOR_STATE_STATE_H */

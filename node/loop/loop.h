@@ -138,8 +138,8 @@ struct hti_loop {
     struct hti_sink cipher;
     uint64_t spin_ns;
     struct hti_pauses pauses;
-    uint64_t
-        busy_since_ns; /* the end of the last pause; 0 after an idle time */
+    /* When the last pause ended.  It is 0 if the loop was idle for long. */
+    uint64_t busy_since_ns;
 };
 
 /* Fails with HT_ENOMEM or HT_EIO.  Call hti_loop_fini() even after a
