@@ -14,7 +14,7 @@ COPY --from=build /src/build/deb/hardtack_*.deb /tmp/
 RUN groupadd --system --gid 4697 hardtack && \
     useradd --system --uid 4697 --gid 4697 --home-dir /var/lib/hardtack hardtack && \
     apt-get update && \
-    apt-get install -y --no-install-recommends systemd-standalone-sysusers ca-certificates && \
+    apt-get install -y --no-install-recommends systemd-standalone-sysusers ca-certificates libpq5 && \
     apt-get install -y --no-install-recommends /tmp/hardtack_*.deb && \
     install -d -o hardtack -g hardtack -m 700 /run/hardtack /var/lib/hardtack && \
     rm -rf /tmp/*.deb /var/lib/apt/lists/*

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Builds the Python package with `make`, which needs what scripts/setup installs.
 
-It honours CFLAGS, and HARDTACK_STORE=no leaves out the store and entities.
+It honours CFLAGS, and HARDTACK_STORE=no leaves out the store, entities and the command.
 """
 
 import os
@@ -16,26 +16,32 @@ from setuptools.command.build_ext import build_ext
 
 PACKAGE = pathlib.Path("bindings/python/hardtack")
 BUILD = pathlib.Path("build/pip")
-NATIVE = "_native.abi3.so"
+NATIVE, PROGRAM = "_native.abi3.so", "bin/hardtack"
+HAS_STORE = os.environ.get("HARDTACK_STORE") != "no"  # The program needs the store.
 
 
 class BuildWithMake(build_ext):
     def build_extension(self, ext: setuptools.Extension) -> None:
-        built = PACKAGE / NATIVE  # scripts/wheel puts it there
-        if not built.exists():
-            built = BUILD / ("python-no-store" if os.environ.get("HARDTACK_STORE") == "no" else "python")
-            built /= f"hardtack/{NATIVE}"
+        built = {NATIVE: PACKAGE / NATIVE}  # scripts/wheel puts it there, and the program too
+        if not built[NATIVE].exists():
+            built[NATIVE] = BUILD / ("python" if HAS_STORE else "python-no-store") / "hardtack" / NATIVE
+            if HAS_STORE:
+                built[PROGRAM] = BUILD / PROGRAM
             jobs, flags = len(os.sched_getaffinity(0)), os.environ.get("CFLAGS", "-O2")
             settings = [f"BUILD={BUILD}", f"PYTHON={sys.executable}", f"CFLAGS={flags}"]
-            if subprocess.run(["make", f"-j{jobs}", *settings, str(built)], check=False).returncode != 0:
+            if subprocess.run(["make", f"-j{jobs}", *settings, *built.values()], check=False).returncode != 0:
                 sys.exit("hardtack: the build has failed.  scripts/setup installs the compiler and the libraries.")
-        target = pathlib.Path(self.get_ext_fullpath(ext.name))
-        target.parent.mkdir(parents=True, exist_ok=True)
-        shutil.copy(built, target)
+        package = pathlib.Path(self.get_ext_fullpath(ext.name)).parent
+        for name, path in built.items():
+            (package / name).parent.mkdir(parents=True, exist_ok=True)
+            shutil.copy(path, package / name)
+        if self.editable_mode and PROGRAM in built:
+            (PACKAGE / PROGRAM).parent.mkdir(exist_ok=True)
+            shutil.copy(built[PROGRAM], PACKAGE / PROGRAM)
 
 
 BUILD.mkdir(parents=True, exist_ok=True)
-has_program = (PACKAGE / "bin/hardtack").exists()
+has_program = HAS_STORE or (PACKAGE / PROGRAM).exists()
 setuptools.setup(
     version=re.findall(r"^VERSION *:= *(\S+)", pathlib.Path("Makefile").read_text(), re.MULTILINE)[0],
     packages=["hardtack"],

@@ -4,6 +4,7 @@
  * need that. */
 #include <hardtack/layer.h>
 
+#include "actor/inspect/inspect.h"
 #include "actor/lifecycle/lifecycle.h"
 #include "actor/registry/directory.h"
 #include "actor/state/state.h"
@@ -16,14 +17,15 @@ static ht_err keep_nothing(ht_actor *self)
 
 ht_err ht_actor_fail(ht_actor *self, const char *text)
 {
-    char name[HTI_NAME_BYTES_MAX + 1];
+    char name[HTI_NAME_BYTES_MAX + 1], title[HTI_NAME_BYTES_MAX + 1];
 
     if (self == NULL || self != ht_current() || text == NULL) {
         return HT_EINVAL;
     }
+    (void)hti_directory_name(self->node->directory, self->self_pid, name);
     ht_node_log(self->node, HT_LOG_ERROR, "HT-ACTOR-FAILED",
                 "actor=\"%s\" pid=%llu text=\"%s\"",
-                hti_directory_name(self->node->directory, self->self_pid, name),
+                hti_actor_title(self->node, self->self_pid, name, title),
                 (unsigned long long)self->self_pid, text);
     /* A layer must not keep what a failed callback has half done.  Replacing
      * its hook spares every other callback a test. */

@@ -13,7 +13,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "cli/cli.h"
+#include "cli/shell/cli.h"
 
 /* Without close_range(), only the descriptors below this are closed. */
 #define USUAL_DESCRIPTORS 1024

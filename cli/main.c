@@ -11,9 +11,9 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "cli/cli.h"
-#include "cli/out.h"
 #include "cli/plugins.h"
+#include "cli/shell/cli.h"
+#include "cli/shell/out.h"
 #include "node/subprocess/child/child.h"
 #include "node/subprocess/spawn.h"
 
@@ -63,5 +63,5 @@ int main(int argc, char **argv)
         say("hardtack %s\n", ht_version());
         return EXIT_OK;
     }
-    return cli_run(argc, argv);
+    return cli_run(cli_commands, argc, argv);
 }

@@ -12,8 +12,8 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "base/setting.h"
-#include "cli/cli.h"
+#include "base/report/setting.h"
+#include "cli/shell/cli.h"
 #include "node/program/program.h"
 #include "node/subprocess/child/child.h"
 #include "node/subprocess/child/tell.h"
@@ -156,7 +156,7 @@ static ht_err read_and_load(struct loaded *one)
     snprintf(path, sizeof(path), "%s%s",
              strchr(one->section.path, '/') == NULL ? "./" : "",
              one->section.path);
-    err = hti_code_read(path, true, &one->code, why);
+    err = hti_code_read(path, HTI_CODE_PLUGIN, &one->code, why);
     if (err != HT_OK) {
         snprintf(error, sizeof(error), "cannot load the plugin %s", why);
         return err;

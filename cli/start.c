@@ -6,14 +6,15 @@
 #include <hardtack/entity.h>
 #include <hardtack/gateway.h>
 #include <hardtack/kv.h>
+#include <hardtack/postgres.h>
 #include <hardtack/subprocess.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
-#include "cli/cli.h"
 #include "cli/plugins.h"
+#include "cli/shell/cli.h"
 #include "node/program/program.h"
 
 #define SYSTEM_CONFIG "/etc/hardtack/hardtack.conf"
@@ -33,9 +34,10 @@ static struct start {
 /* The store and entities come before the plugins, which may use them; the
  * gateway comes after them, so that its first clients find the plugins' actors.
  */
-static const ht_part *const parts[] = {&ht_kv_part,      &ht_entity_part,
-                                       &plugins_part,    &ht_subprocess_part,
-                                       &ht_gateway_part, NULL};
+static const ht_part *const parts[] = {
+    &ht_kv_part,   &ht_entity_part,     &ht_postgres_part,
+    &plugins_part, &ht_subprocess_part, &ht_gateway_part,
+    NULL};
 
 /* ---- the configuration -------------------------------------------------- */
 

@@ -29,7 +29,7 @@
 #include <sys/uio.h>
 
 #include "actor/runtime.h"
-#include "base/node_name.h"
+#include "base/text/node_name.h"
 #include "session/session.h"
 
 struct hti_cluster;

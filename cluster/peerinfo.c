@@ -3,12 +3,14 @@
  * ht_peer_each(), which lists them, and the metrics about the traffic with each
  * of them. */
 #include <errno.h>
+#include <hardtack/follow.h>
 #include <hardtack/metrics.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "actor/registry/directory.h"
 #include "actor/state/kin.h"
 #include "cluster/dial/dial.h"
 #include "cluster/route/route.h"
@@ -162,6 +164,11 @@ void ht_peer_each(ht_node *node,
         }
     }
     hti_cluster_unlock(c);
+}
+
+ht_err ht_nodes_follow(ht_actor *self)
+{
+    return hti_directory_follow_nodes(self, ht_peer_each);
 }
 
 /* ---- metrics of links --------------------------------------------------- */

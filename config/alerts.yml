@@ -65,6 +65,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has another storage than the entities {{ $labels.type }} are in"
           description: "It takes no shards. HT-ENTITY-HOST in its log names both storages."
+      # After a restart or a move, the new host may need an hour to come across the post.
+      - alert: HardtackEntityPostsStuck
+        expr: max without (instance) (max_over_time(hardtack_entity_posts_stuck[65m])) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "posts of the entities {{ $labels.type }} keep failing, or are set aside"
+          description: "`hardtack entities posts {{ $labels.type }} --failing` lists them with their errors."
       - alert: HardtackSubprocessCrashes
         expr: increase(hardtack_subprocess_crashes_total[10m]) > 0
         labels: {severity: warning}

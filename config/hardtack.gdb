@@ -7,7 +7,7 @@ python
 import gdb
 import gdb.unwinder
 
-# What hti_stack_switch() of base/stack.c leaves on a stack, word by word.
+# What hti_stack_switch() of base/os/stack.c leaves on a stack, word by word.
 SAVED = {
     "i386:x86-64": "r12 r13 r14 r15 rbx rbp pc".split(),
     "aarch64": ["x%d" % n for n in range(19, 30)] + ["pc"] + [None] * 8,

@@ -9,6 +9,9 @@
 #include <hardtack/actor.h>
 #include <hardtack/args.h>
 #include <hardtack/call.h>
+#include <hardtack/follow.h>
+#include <hardtack/inspect.h>
+#include <hardtack/kind.h>
 #include <hardtack/message.h>
 #include <hardtack/metrics.h>
 #include <hardtack/node.h>
@@ -17,5 +20,6 @@
 #include <hardtack/service.h>
 #include <hardtack/term.h>
 #include <hardtack/trace.h>
+#include <hardtack/wait.h>
 
 #endif /* HARDTACK_H */

@@ -13,6 +13,7 @@
 #define HARDTACK_HPP
 
 #include <hardtack.h>
+#include <hardtack/carry.h>
 #include <hardtack/entity.h>
 #include <hardtack/hardtack.pb-c.h>
 
@@ -22,6 +23,8 @@
 #include <forward_list>
 #include <memory>
 #include <mutex>
+#include <optional>
+#include <sstream>
 #include <stdexcept>
 #include <string>
 #include <tuple>
@@ -421,12 +424,30 @@ template <auto F> inline constexpr auto guard = detail::guard_of<F>(F);
 
 /* ---- starting actors ---------------------------------------------------- */
 
+/**
+ * A class with the member `static constexpr ht::carried carried{"door", 1}`
+ * keeps its state in an upgrade, as carry.h describes.  The old process calls
+ * its member `void save(ht_args &) const`.  The new process uses its
+ * constructor (const ht_saved &, ht_reader &), whose exception fails the
+ * upgrade.
+ */
+struct carried {
+    const char *kind;
+    uint32_t version;
+};
+
 namespace detail
 {
 
+/* A launch owns itself until its actor starts, because an upgrade can postpone
+ * that until after ht_spawn() has returned. */
+struct launch_base {
+    std::shared_ptr<launch_base> itself;
+};
+
 /* Carries the constructor's arguments to init, and its exception back.  It is
  * shared, because ht_spawn() returns early if the constructor waits. */
-template <class... Args> struct launch {
+template <class... Args> struct launch : launch_base {
     std::tuple<Args...> args;
     std::exception_ptr failure;
 };
@@ -434,7 +455,8 @@ template <class... Args> struct launch {
 template <class T, class... Args>
 ht_err init_launched(ht_actor *actor, void *arg)
 {
-    const auto mine = *static_cast<std::shared_ptr<launch<Args...>> *>(arg);
+    const auto mine = std::static_pointer_cast<launch<Args...>>(
+        std::exchange(static_cast<launch_base *>(arg)->itself, nullptr));
     const auto make = [](Args &&...args) -> holder * {
         return new holder_of<T>(std::forward<Args>(args)...);
     };
@@ -479,9 +501,87 @@ template <class T>
 inline constexpr bool has_on_event<T, std::void_t<decltype(&T::on_event)>> =
     true;
 
+template <class T, class = void> inline constexpr bool has_show = false;
+template <class T>
+inline constexpr bool
+    has_show<T,
+             std::void_t<decltype(std::declval<const T &>().show(
+                 std::declval<std::ostream &>()))>> = true;
+
+/* Looking at an actor must not end it.  It has no object while its constructor
+ * waits. */
+template <class T> void show(ht_actor *actor, FILE *out) noexcept
+{
+    try {
+        std::ostringstream text;
+
+        if (ht_state(actor) != nullptr) {
+            std::as_const(self<T>()).show(text);
+        }
+        std::fputs(text.str().c_str(), out);
+    } catch (...) {
+        std::fprintf(out, "show() has thrown: %s", caught().text);
+    }
+}
+
+template <class T, class = void> inline constexpr bool is_carried = false;
+template <class T>
+inline constexpr bool is_carried<
+    T,
+    std::enable_if_t<std::is_same_v<decltype(T::carried), const carried>>> =
+    true;
+
+/* An actor that cannot be saved goes on. */
+template <class T> ht_err save(ht_actor *actor, ht_args *out) noexcept
+{
+    try {
+        std::as_const(self<T>()).save(*out);
+        return out->err;
+    } catch (...) {
+        const caught e;
+
+        ht_node_log(ht_actor_node(actor), HT_LOG_WARN, "CXX-EXCEPTION",
+                    "err=%s text=%s", ht_errname(e.code), e.text);
+        return e.code;
+    }
+}
+
+template <class T, bool Launched>
+ht_err restore(ht_actor *actor, const ht_saved *saved, ht_reader *in)
+{
+    if constexpr (Launched) {
+        const auto unused =
+            std::move(static_cast<launch_base *>(ht_state(actor))->itself);
+    }
+    ht_set_state(actor, nullptr);
+    std::unique_ptr<holder> made = std::make_unique<holder_of<T>>(*saved, *in);
+
+    if (in->err == HT_OK) {
+        ht_set_state(actor, made.release());
+    }
+    return in->err;
+}
+
+template <class T, bool Launched> const ht_behavior_more *with_carry()
+{
+    static const ht_carry carry = {T::carried.kind,
+                                   T::carried.version,
+                                   save<T>,
+                                   guard<restore<T, Launched>>,
+                                   {}};
+    static const ht_behavior_more more = [] {
+        ht_behavior_more made = {};
+
+        made.carry = &carry;
+        return made;
+    }();
+
+    return &more;
+}
+
 /* A behavior must outlive its actors, and nothing tells when the last of them
  * has ended.  So each different service is copied once, and is never freed. */
-template <class T, auto Init, class Service>
+template <class T, auto Init, bool Launched, class Service>
 const ht_behavior *behavior_with(const Service &service)
 {
     struct entry {
@@ -510,6 +610,12 @@ const ht_behavior *behavior_with(const Service &service)
             return HT_OK;
         };
     }
+    if constexpr (has_show<T>) {
+        made.behavior.show = show<T>;
+    }
+    if constexpr (is_carried<T>) {
+        made.behavior.more = with_carry<T, Launched>();
+    }
     return &made.behavior;
 }
 
@@ -517,17 +623,18 @@ const ht_behavior *behavior_with(const Service &service)
 
 /**
  * Returns the behavior of an actor whose state is an object of the class T, for
- * a supervisor, a pool or an entity.  The service is copied, and the result is
- * valid for ever.
+ * a supervisor, a pool, a kind or an entity.  The service is copied, and the
+ * result is valid for ever.
  *
  * Each start of the actor constructs a new T: by its default constructor, or
  * else from the `void *` ht_actor_spec.arg.  The actor's end destroys it.  If T
  * has a public member on_event(const ht_event &), that gets the actor's events.
+ * A member show(std::ostream &) const describes it for `hardtack inspect`.
  */
 template <class T, class Service>
 const ht_behavior *behavior(const Service &service)
 {
-    return detail::behavior_with<T, detail::init<T>>(service);
+    return detail::behavior_with<T, detail::init<T>, false>(service);
 }
 
 /**
@@ -543,14 +650,17 @@ spawn(ht_node *node, ht_actor_spec spec, const Service &service, Args &&...args)
 {
     using launch = detail::launch<std::decay_t<Args>...>;
     auto shared = std::make_shared<launch>(
-        launch{std::tuple<std::decay_t<Args>...>(std::forward<Args>(args)...),
+        launch{{},
+               std::tuple<std::decay_t<Args>...>(std::forward<Args>(args)...),
                nullptr});
     ht_ref ref;
 
     spec.behavior = detail::behavior_with<
-        T, detail::init_launched<T, std::decay_t<Args>...>>(service);
-    spec.arg = &shared;
+        T, detail::init_launched<T, std::decay_t<Args>...>, true>(service);
+    spec.arg = static_cast<detail::launch_base *>(shared.get());
+    shared->itself = shared;
     if (const ht_err err = ht_spawn(node, &spec, &ref)) {
+        shared->itself = nullptr;
         if (shared->failure) {
             std::rethrow_exception(shared->failure);
         }
@@ -570,6 +680,23 @@ spawn(ht_node *node, const char *name, const Service &service, Args &&...args)
 
     spec.name = name;
     return ht::spawn<T>(node, spec, service, std::forward<Args>(args)...);
+}
+
+/**
+ * Offers a kind as ht_kind_add() does.  Each of its actors has an object of the
+ * class T, as with ht::behavior(), whose constructor can read ht::spawn_args().
+ * An exception of the constructor is the error of the spawn.  `spec` may set
+ * the further options.
+ */
+template <class T, class Service>
+void offer(ht_node *node,
+           const char *name,
+           const Service &service,
+           ht_kind_spec spec = {})
+{
+    spec.name = name;
+    spec.actor.behavior = behavior<T>(service);
+    check(ht_kind_add(node, &spec));
 }
 
 /* ---- the node ----------------------------------------------------------- */
@@ -616,6 +743,12 @@ class node
     template <class T, class... Args> ht_ref spawn(Args &&...args)
     {
         return ht::spawn<T>(running(), std::forward<Args>(args)...);
+    }
+    /** Works as ht::offer(), and takes its arguments after the node. */
+    template <class T, class Service>
+    void offer(const char *name, const Service &service, ht_kind_spec spec = {})
+    {
+        ht::offer<T>(running(), name, service, spec);
     }
     /** Runs the entities of a type with objects of the class T, as
      * ht_entity_host() does.  `type` may set the further options. */
@@ -708,6 +841,50 @@ using client_function = void (*)(ProtobufCService *,
                                  const In *,
                                  void (*)(const Out *, void *),
                                  void *);
+
+/* Owns the encoded arguments of a message. */
+struct arguments : ht_args {
+    arguments() : ht_args()
+    {
+    }
+    template <class In> explicit arguments(const In &in) : arguments()
+    {
+        if (!std::is_same_v<In, Hardtack__None>) {
+            ht_args_message(this, &in.base);
+        }
+        check(err);
+    }
+    arguments(const arguments &) = delete;
+    arguments &operator=(const arguments &) = delete;
+    ~arguments()
+    {
+        ht_args_fini(this);
+    }
+};
+
+inline void note_method(ProtobufCService *service,
+                        unsigned index,
+                        const ProtobufCMessage *,
+                        ProtobufCClosure,
+                        void *found) noexcept
+{
+    *static_cast<const ProtobufCMethodDescriptor **>(found) =
+        &service->descriptor->methods[index];
+}
+
+/* The generated function tells a service which method it stands for. */
+template <class In, class Out>
+const ProtobufCMethodDescriptor &
+method_in(const ProtobufCServiceDescriptor &service,
+          client_function<In, Out> method,
+          const In &in)
+{
+    ProtobufCService probe = {&service, note_method, nullptr};
+    const ProtobufCMethodDescriptor *found = nullptr;
+
+    method(&probe, &in, nullptr, &found);
+    return *found;
+}
 
 } // namespace detail
 
@@ -845,24 +1022,13 @@ template <class Out> class stream
            const In &in)
         : node_(node)
     {
-        /* The generated function tells a service which method it stands for. */
-        ProtobufCService probe = {&service, note_method, nullptr};
-        const ProtobufCMethodDescriptor *found = nullptr;
-        ht_args args = HT_ARGS_INIT;
+        const auto &found = detail::method_in(service, method, in);
+        const detail::arguments args(in);
 
-        method(&probe, &in, nullptr, &found);
-        type_ = found->output;
-        to.input = found->input;
-        if (!std::is_same_v<In, Hardtack__None>) {
-            ht_args_message(&args, &in.base);
-        }
-        const ht_err err = args.err != HT_OK
-                               ? args.err
-                               : ht_stream_open(node, &to, found->name,
-                                                args.data, args.len, &stream_);
-
-        ht_args_fini(&args);
-        check(err);
+        type_ = found.output;
+        to.input = found.input;
+        check(ht_stream_open(node, &to, found.name, args.data, args.len,
+                             &stream_));
     }
     stream(stream &&other) noexcept
         : node_(other.node_), type_(other.type_),
@@ -914,20 +1080,142 @@ template <class Out> class stream
     }
 
   private:
-    static void note_method(ProtobufCService *service,
-                            unsigned index,
-                            const ProtobufCMessage *,
-                            ProtobufCClosure,
-                            void *found) noexcept
-    {
-        *static_cast<const ProtobufCMethodDescriptor **>(found) =
-            &service->descriptor->methods[index];
-    }
-
     ht_node *node_;
     const ProtobufCMessageDescriptor *type_ = nullptr;
     ht_stream stream_ = {};
 };
+
+/* ---- sequential code ---------------------------------------------------- */
+
+/** Sends a cast, given as its generated client function, and waits for room as
+ * ht_cast_wait() does. */
+template <class In>
+void cast_wait(ht_node *node,
+               dest to,
+               const ProtobufCServiceDescriptor &service,
+               detail::client_function<In, Hardtack__None> method,
+               const In &in)
+{
+    const auto &found = detail::method_in(service, method, in);
+    const detail::arguments args(in);
+
+    to.input = found.input;
+    check(ht_cast_wait(node, &to, found.name, args.data, args.len));
+}
+
+/** Takes the next message or event of the running actor, as ht_receive_any()
+ * does.  Returns nothing after the timeout. */
+inline std::optional<ht_received> receive(uint32_t timeout_ms = HT_INFINITE)
+{
+    ht_received got = {};
+    const ht_err err = ht_receive_any(ht_current(), timeout_ms, &got);
+
+    if (err == HT_ETIMEDOUT) {
+        return std::nullopt;
+    }
+    check(err);
+    return got;
+}
+
+/** Runs body(ht_actor *self) as a new actor that may wait, and blocks until it
+ * has ended, as ht_act_wait() does.  The body's exception ends that actor
+ * abnormally, and is thrown again here. */
+template <class Body> void act(ht_node *node, Body body)
+{
+    struct job {
+        Body &body;
+        std::exception_ptr failure;
+    } mine = {body, nullptr};
+    const auto run = [](ht_actor *actor, void *arg) noexcept {
+        try {
+            static_cast<job *>(arg)->body(actor);
+            return HT_OK;
+        } catch (...) {
+            static_cast<job *>(arg)->failure = std::current_exception();
+            return detail::caught().code;
+        }
+    };
+    const ht_err err = ht_act_wait(node, run, &mine);
+
+    if (mine.failure) {
+        std::rethrow_exception(mine.failure);
+    }
+    check(err);
+}
+
+/* ---- actors on other nodes ---------------------------------------------- */
+
+/** An ht_remote_spec that owns its arguments, which are one protobuf message.
+ * Set its other members, and pass it to ht::spawn_on() or to a supervisor. */
+class remote : public ht_remote_spec
+{
+  public:
+    remote(const char *of_kind) : ht_remote_spec()
+    {
+        kind = of_kind;
+    }
+    template <class In>
+    remote(const char *of_kind, const In &in) : remote(of_kind)
+    {
+        owned_ = std::make_shared<const detail::arguments>(in);
+        args = owned_->data;
+        args_len = owned_->len;
+    }
+
+  private:
+    std::shared_ptr<const detail::arguments> owned_;
+};
+
+/** Starts an actor on a node that offers its kind, as ht_spawn_on_wait()
+ * does. */
+inline ht_ref spawn_on(ht_node *node, const remote &spec)
+{
+    ht_ref ref = {};
+
+    if (const ht_err err = ht_spawn_on_wait(node, &spec, &ref)) {
+        throw error(err, ht_spawn_error());
+    }
+    return ref;
+}
+
+/** Returns the message with which the running actor was spawned as a kind.
+ * Throws HT_EARGS if its arguments are no message of this type. */
+template <class In>
+message<In> spawn_args(const ProtobufCMessageDescriptor &type)
+{
+    check(ht_current() != nullptr && type.sizeof_message == sizeof(In)
+              ? HT_OK
+              : HT_EINVAL);
+    const ht_bytes args = ht_spawn_args(ht_current());
+    ht_reader reader = ht_reader_block(args.data, args.len);
+    message<In> in(reinterpret_cast<In *>(ht_read_message(&reader, &type)));
+
+    if (ht_read_end(&reader) != HT_OK) {
+        throw error(HT_EARGS,
+                    std::string("the arguments must be a ") + type.name);
+    }
+    return in;
+}
+
+/* ---- looking inside ----------------------------------------------------- */
+
+/** Gives the running actor a label, as ht_set_label() does. */
+inline void set_label(const std::string &label)
+{
+    check(ht_set_label(ht_current(), label.c_str()));
+}
+
+/** Describes an actor of any node, as ht_inspect_wait() does. */
+inline std::string inspect(ht_node *node, const dest &actor)
+{
+    ht_reply got = {};
+    const std::unique_ptr<ht_reply, void (*)(ht_reply *)> owner(&got,
+                                                                ht_reply_fini);
+    const ht_err err = ht_inspect_wait(node, &actor, &got);
+
+    check(err, got.reason);
+    return std::string(static_cast<const char *>(got.data), got.len);
+}
 
 } // namespace ht
 

@@ -10,3 +10,8 @@ CLASSES_LINKS := $(BUILD)/tests/message/classes.pb-c.o $(ENTITY_A) $(RAFT_A) $(L
 $(BUILD)/tests/message/test_classes: $(CLASSES_LINKS)
 $(BUILD)/tests/message/test_classes: private LIB_A := $(CLASSES_LINKS) $(RAFT_LIBS)
 $(BUILD)/tests/message/test_classes: private override CFLAGS += -O0 -Wshadow -Wconversion $(if $(WERROR),-Werror)
+
+# tests/python/test_upgrades.py runs this program.
+tests: $(BUILD)/tests/message/carried_program
+$(BUILD)/tests/message/carried_program: tests/message/carried_program.cc $(CLASSES_LINKS) | $(PB_ALL)
+	$(Q)$(CXX) -std=c++17 -Wall -Wextra $(CPPFLAGS_ALL) $(SAN) $(CFLAGS) -O0 $(LDFLAGS) -MD -MP -o $@ $< $(CLASSES_LINKS) $(RAFT_LIBS) $(LIBS)

@@ -10,7 +10,7 @@ tests: $(LEDGER_PROGRAMS)
 
 $(addprefix $(LEDGER)/,shop_plugin.o clerk.o): $(LEDGER)/ledger.pb-c.c
 
-$(LEDGER)/shop_plugin.so: $(addprefix $(LEDGER)/,shop_plugin.o clerk.o ledger.pb-c.o) $(PG_A)
+$(LEDGER)/shop_plugin.so: $(addprefix $(LEDGER)/,shop_plugin.o clerk.o ledger.pb-c.o)
 	$(Q)$(CC) -shared $(SAN) $(LDFLAGS) -o $@ $(LINKED)
 
 $(LEDGER)/client: $(addprefix $(LEDGER)/,client.o clerk.o ledger.pb-c.o) $(ENTITY_A) $(RAFT_A) $(LIB_A)

@@ -14,9 +14,9 @@ TUNE := $(shell $(CC) -mstringop-strategy=libcall -fsyntax-only -xc /dev/null 2>
 # gcc 12 joins two stores into one by way of the stack, and that load must wait for them.
 TUNE += -fno-tree-slp-vectorize
 PG_CFLAGS := $(patsubst -I%,-isystem %,$(shell $(PKG_CONFIG) --cflags libpq 2>/dev/null))
+DEPS_CFLAGS := $(shell $(PKG_CONFIG) --cflags $(DEPS) $(CLI_DEPS) 2>/dev/null)
 CPPFLAGS_ALL = -D_GNU_SOURCE -DHT_VERSION='"$(VERSION)"' -Iinclude $(ROOT) \
-        -isystem $(BUILD) -isystem $(FETCHED)/include $(if $(IPSEC_MB),-DHTI_WITH_IPSEC_MB) $(shell $(PKG_CONFIG) --cflags $(DEPS) $(CLI_DEPS) 2>/dev/null) \
-        $(PG_CFLAGS)
+        -isystem $(BUILD) -isystem $(FETCHED)/include $(if $(IPSEC_MB),-DHTI_WITH_IPSEC_MB) $(DEPS_CFLAGS) $(PG_CFLAGS)
 BASE  = -std=c17 -fPIC $(TLS_MODEL) $(TUNE) -fno-plt -fvisibility=hidden -pthread -MD -MP $(CPPFLAGS_ALL) \
         $(SAN) $(CPPFLAGS) $(CFLAGS)
 LIBS  = $(shell $(PKG_CONFIG) --libs $(DEPS) 2>/dev/null) $(if $(IPSEC_MB),-lIPSec_MB) -pthread -lm -lresolv
@@ -32,9 +32,9 @@ objects_of = $(sort $(patsubst %.c,$(BUILD)/%.o,$(wildcard $(addsuffix /*.c,$(fi
 folder_protos  = $(patsubst %.proto,$(BUILD)/%.pb-c.o,$(wildcard $(1)*.proto))
 folder_sources = $(patsubst %.c,$(BUILD)/%.o,$(filter-out $(1)test_%,$(wildcard $(1)*.c)))
 
-PB_LIB   := $(BUILD)/proto/hardtack_wire.pb-c.c $(BUILD)/proto/admin/admin.pb-c.c $(BUILD)/hardtack/hardtack.pb-c.c \
-            $(BUILD)/hardtack/client.pb-c.c $(BUILD)/hardtack/entity.pb-c.c
-PB_EX    := $(patsubst %.proto,$(BUILD)/%.pb-c.c,$(wildcard examples/*/*.proto bench/*.proto tests/*/*.proto))
+PB_LIB   := $(BUILD)/proto/hardtack_wire.pb-c.c $(BUILD)/proto/admin/admin.pb-c.c $(BUILD)/proto/admin/inspect.pb-c.c \
+            $(BUILD)/hardtack/hardtack.pb-c.c $(BUILD)/hardtack/client.pb-c.c $(BUILD)/hardtack/entity.pb-c.c
+PB_EX    := $(patsubst %.proto,$(BUILD)/%.pb-c.c,$(wildcard examples/*/*.proto bench/*.proto tests/*/*.proto tests/system/plugins/*.proto))
 PB_GW    := $(BUILD)/addons/gateway/gateway.pb-c.c $(BUILD)/addons/view/dashboard.pb-c.c
 PB_KV    := $(BUILD)/hardtack/kv.pb-c.c $(BUILD)/addons/store/kv/command.pb-c.c $(BUILD)/addons/store/kv/ask.pb-c.c
 PB_RAFT  := $(BUILD)/hardtack/raft.pb-c.c

@@ -7,25 +7,25 @@ LIB_A    := $(BUILD)/libhardtack.a
 LIB_SO   := $(BUILD)/libhardtack.so.$(VERSION)
 
 # Thread-local variables are read without a call.  For that they lie in a room of
-# which dlopen() has little: they must be few and small (base/error_message.h).
+# which dlopen() has little: they must be few and small (base/os/error_message.h).
 $(LIB_OBJS): TLS_MODEL = -ftls-model=initial-exec
 
-# Inlined across files, a thread-local address could be kept across a wait (base/stack.h).
+# Inlined across files, a thread-local address could be kept across a wait (base/os/stack.h).
 BASE += -fno-lto
 # A switch of stacks would break a shadow stack.  Without this mark the loader makes none.
-$(BUILD)/base/stack.o: BASE += -fcf-protection=none
+$(BUILD)/base/os/stack.o: BASE += -fcf-protection=none
 
 # libcurl and libjose are loaded at their first use (node/os/shared_library.h), so the build needs only their headers.
 $(call objects_of,node/http): BASE += $(patsubst -I%,-isystem %,$(shell $(PKG_CONFIG) --cflags libcurl 2>/dev/null))
 $(call objects_of,addons/gateway/token): BASE += $(patsubst -I%,-isystem %,$(shell $(PKG_CONFIG) --cflags jose 2>/dev/null))
 
 # What add-ons may include beside include/ and each other: a wrong include does not build.
-ADDON_HEADERS := base/backoff.h base/bytes.h base/clock.h base/container.h base/mem.h base/node_name.h base/table.h base/utf8.h base/error_message.h node/os/trusted_file.h node/os/tls_files.h proto/arena.h \
-                 proto/pb.h proto/validate.h typed/field.h typed/negative_zero.h $(wildcard typed/json/*.h)
-ADDON_HEADERS += base/ip.h base/invalid.h base/policy.h base/reserved.h base/setting.h base/stream.h base/unauthenticated.h base/term_mark.h base/text.h base/thread.h base/tree.h \
-                 base/user_text.h node/os/machine.h node/os/socket.h node/os/text_file.h node/os/shared_library.h $(wildcard node/http/*.h)
+ADDON_HEADERS := base/data/backoff.h base/data/bytes.h base/os/clock.h base/data/container.h base/data/mem.h base/text/node_name.h base/data/table.h base/text/utf8.h base/os/error_message.h node/os/trusted_file.h node/os/tls_files.h proto/arena.h \
+                 proto/pb.h proto/validate.h typed/describe.h typed/field.h typed/negative_zero.h $(wildcard typed/json/*.h)
+ADDON_HEADERS += base/text/ip.h base/report/invalid.h base/access/policy.h base/report/reserved.h base/report/setting.h base/data/stream.h base/access/unauthenticated.h base/text/term_mark.h base/text/text.h base/os/thread.h base/data/tree.h \
+                 base/text/user_text.h node/os/machine.h node/os/socket.h node/os/text_file.h node/os/shared_library.h $(wildcard node/http/*.h)
 # Their shared objects have copies of their own, as libhardtack exports only the public API.
-ADDON_MORE    := $(patsubst %.c,$(BUILD)/%.o,$(wildcard $(patsubst %.h,%.c,$(filter base/% node/% proto/% typed/negative_zero.h,$(ADDON_HEADERS)))) base/policy_rules.c)
+ADDON_MORE    := $(patsubst %.c,$(BUILD)/%.o,$(wildcard $(patsubst %.h,%.c,$(filter base/% node/% proto/% typed/negative_zero.h,$(ADDON_HEADERS)))) base/access/policy_rules.c)
 
 # JSON by a service's description, the picture of a cluster: for the program and
 # the gateway.
@@ -37,7 +37,7 @@ JSON_MORE := $(BUILD)/typed/describe.o $(BUILD)/proto/admin/admin.pb-c.o
 GW_DEPS := jansson zlib libnghttp2
 GW_LIBS  = $(shell $(PKG_CONFIG) --libs $(GW_DEPS) 2>/dev/null) -lhttp_parser
 GW_OBJS := $(call objects_of,addons/gateway) $(JSON_OBJS) $(PB_GW:.c=.o)
-GW_MORE := $(ADDON_MORE) $(JSON_MORE)
+GW_MORE := $(ADDON_MORE) $(JSON_MORE) $(BUILD)/proto/admin/inspect.pb-c.o
 GW_A    := $(BUILD)/libhardtack-gateway.a
 GW_SO   := $(BUILD)/libhardtack-gateway.so.$(VERSION)
 
@@ -52,14 +52,15 @@ RAFT_SO   := $(BUILD)/libhardtack-raft.so.$(VERSION)
 
 # So are entities, which use the store.
 ENTITY_OBJS := $(call objects_of,addons/entity) $(PB_ENTITY:.c=.o)
-ENTITY_MORE := $(ADDON_MORE) $(filter $(addprefix $(BUILD)/addons/store/kv/,request/client.o request/error.o client/%_lease.o client/sync.o),$(RAFT_OBJS)) \
+ENTITY_MORE := $(ADDON_MORE) $(JSON_MORE) $(filter $(addprefix $(BUILD)/addons/store/kv/,request/client.o request/error.o client/%_lease.o client/sync.o),$(RAFT_OBJS)) \
                $(BUILD)/typed/json/base64.o $(BUILD)/typed/json/message_json.o
 ENTITY_A    := $(BUILD)/libhardtack-entity.a
 ENTITY_SO   := $(BUILD)/libhardtack-entity.so.$(VERSION)
 
-# So is their storage in PostgreSQL, since nothing else needs libpq.
-PG_LIBS    = $(shell $(PKG_CONFIG) --libs libpq libssl 2>/dev/null)
+# So is their storage in PostgreSQL.  It loads libpq at its first use, so only the tests link that.
+PG_LIBS    = $(shell $(PKG_CONFIG) --libs libpq 2>/dev/null)
 PG_OBJS   := $(call objects_of,addons/postgres)
+PG_MORE   := $(ADDON_MORE) $(JSON_MORE) $(call objects_of,typed/json) $(BUILD)/addons/entity/form/stamp.o
 PG_A      := $(BUILD)/libhardtack-postgres.a
 PG_SO     := $(BUILD)/libhardtack-postgres.so.$(VERSION)
 
@@ -73,7 +74,7 @@ SIM      := $(SIM_OBJS) $(patsubst %.c,$(BUILD)/%.o,$(wildcard tests/sim/sim*.c)
 ARCHIVES := $(PG_A) $(ENTITY_A) $(GW_A) $(RAFT_A) $(LIB_A)
 SHARED   := $(ARCHIVES:.a=.so.$(VERSION))
 # What a program links: the objects and archives that it depends on, and their libraries.
-LINKED    = $(filter %.o,$^) $(filter $^,$(ARCHIVES)) $(if $(filter $(PG_A),$^),$(PG_LIBS)) \
+LINKED    = $(filter %.o,$^) $(filter $^,$(ARCHIVES)) \
             $(if $(filter $(GW_A),$^),$(GW_LIBS)) $(if $(filter $(RAFT_A),$^),$(RAFT_LIBS))
 
 # An add-on finds the libraries that it needs beside itself, wherever they are installed.
@@ -95,7 +96,7 @@ $(eval $(call library,hardtack,$(LIB_OBJS),,$$(LIBS)))
 $(eval $(call library,hardtack-gateway,$(GW_OBJS),$(GW_MORE) $(LIB_SO),$$(BESIDE) $$(GW_LIBS) $$(LIBS)))
 $(eval $(call library,hardtack-raft,$(RAFT_OBJS) $(RAFT_LIB),$(ADDON_MORE) $(JSON_MORE) $(LIB_SO),$$(BESIDE) $$(RAFT_LIBS) $$(LIBS)))
 $(eval $(call library,hardtack-entity,$(ENTITY_OBJS),$(ENTITY_MORE) $(RAFT_SO) $(LIB_SO),$$(BESIDE) $$(RAFT_LIBS) $$(LIBS)))
-$(eval $(call library,hardtack-postgres,$(PG_OBJS),$(LIB_SO),$$(BESIDE) $$(PG_LIBS)))
+$(eval $(call library,hardtack-postgres,$(PG_OBJS),$(PG_MORE) $(ENTITY_SO) $(LIB_SO),$$(BESIDE) $$(RAFT_LIBS) $$(LIBS)))
 
 # One object, so that a program gets all of it or nothing, and no half from a shared library.
 $(TEST_A): $(SIM_OBJS) $(ENTITY_OBJS) $(RAFT_OBJS) $(RAFT_LIB) $(LIB_OBJS) $(BUILD)/addons/gateway/publish.o

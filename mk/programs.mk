@@ -1,18 +1,17 @@
 # SPDX-License-Identifier: Apache-2.0
 # The program `hardtack`, the examples, plugins and benchmarks.
 
-CLI_SRCS := $(wildcard cli/*.c)
-CLI_OBJS := $(CLI_SRCS:%.c=$(BUILD)/%.o) $(JSON_OBJS) $(PB_KV:.c=.o)
+CLI_OBJS := $(call objects_of,cli) $(JSON_OBJS) $(PB_KV:.c=.o)
 CLI_BIN  := $(BUILD)/bin/hardtack
 
 # One program a file in examples/*/; shared objects are *_plugin.c, and tests test_*.c.
 EX_SRCS    := $(filter-out %_plugin.c $(wildcard examples/*/test_*.c),$(wildcard examples/*/*.c))
 EX_BINS    := $(EX_SRCS:%.c=$(BUILD)/%)
-PLUGINS    := $(patsubst %.c,$(BUILD)/%.so,$(wildcard examples/*/*_plugin.c tests/system/*_plugin.c))
+PLUGINS    := $(patsubst %.c,$(BUILD)/%.so,$(wildcard examples/*/*_plugin.c tests/system/plugins/*_plugin.c))
 BENCH_BINS := $(patsubst %.c,$(BUILD)/%,$(wildcard bench/*.c))
 
-# The program exports the libraries to its plugins: all but that for PostgreSQL, needed here or not.
-$(CLI_BIN): $(sort $(CLI_OBJS) $(GW_OBJS) $(ENTITY_OBJS) $(RAFT_OBJS) $(LIB_OBJS)) $(RAFT_LIB) node/libhardtack.list
+# The program exports the libraries to its plugins, needed here or not.
+$(CLI_BIN): $(sort $(CLI_OBJS) $(GW_OBJS) $(PG_OBJS) $(ENTITY_OBJS) $(RAFT_OBJS) $(LIB_OBJS)) $(RAFT_LIB) node/libhardtack.list
 	$(Q)mkdir -p $(@D) && $(CC) $(SAN) $(LDFLAGS) -rdynamic -Wl,--dynamic-list=node/libhardtack.list \
 		-o $@ $(filter %.o,$^) $(CLI_LIBS) $(GW_LIBS) $(LIBS)
 
@@ -26,7 +25,7 @@ $(filter $(BUILD)/examples/cart/% $(BUILD)/examples/tutorial/%,$(EX_BINS)): $(EN
 $(BUILD)/examples/rust-peer/call_rust $(BUILD)/examples/elixir/dealer_plugin.so $(BUILD)/examples/elixir/proxy_plugin.so: $(BUILD)/examples/calculator/calculator.pb-c.o
 
 $(BUILD)/examples/chat/%_plugin.so: PLUGIN_LIBS = $(shell $(PKG_CONFIG) --libs jansson libsodium)
-$(BUILD)/tests/system/entity_plugin.so $(BUILD)/tests/system/fragile_plugin.so: $(PG_A)
+$(BUILD)/tests/system/plugins/entity_plugin.so $(BUILD)/tests/system/plugins/fragile_plugin.so: $(PG_A)
 
 # Without the library: the program that loads them exports it.
 $(PLUGINS): $(BUILD)/%.so: $(BUILD)/%.o $$(call folder_protos,$$(dir $$*))

@@ -12,7 +12,7 @@ PY_SOURCES := $(wildcard $(addprefix bindings/python/hardtack/,*.py *.pyi py.typ
 PY_OBJS    := $(patsubst bindings/python/native/%.c,$(PY_BUILD)/native/%.o,$(wildcard bindings/python/native/*.c))
 PY_NATIVE  := $(PY_BUILD)/hardtack/_native.abi3.so
 PY_FILES   := $(PY_SOURCES:bindings/python/%=$(PY_BUILD)/%)
-PY_LINKS   := $(if $(PY_NO_STORE),,$(ENTITY_A) $(RAFT_A)) $(GW_A) $(LIB_A)
+PY_LINKS   := $(if $(PY_NO_STORE),,$(PG_A) $(ENTITY_A) $(RAFT_A)) $(GW_A) $(LIB_A)
 
 python: $(PY_NATIVE) $(PY_FILES) ## the Python package, for PYTHONPATH=build/debug/python
 	@:
@@ -47,7 +47,7 @@ $(WHEEL)/aes.o: node/tls/aes.c | $(PB_ALL)
 $(WHEEL)/_native.abi3.so: $(WHEEL_OBJS) $(PY_OBJS) $(PY_LINKS)
 	$(Q)$(PY_LINK) $(WHEEL_LIBS)
 
-$(WHEEL)/hardtack: $(WHEEL_OBJS) $(filter-out %/node/tls/aes.o %/node/os/shared_library.o,$(sort $(CLI_OBJS) $(GW_OBJS) $(ENTITY_OBJS) $(RAFT_OBJS) $(LIB_OBJS))) $(RAFT_LIB)
+$(WHEEL)/hardtack: $(WHEEL_OBJS) $(filter-out %/node/tls/aes.o %/node/os/shared_library.o,$(sort $(CLI_OBJS) $(GW_OBJS) $(PG_OBJS) $(ENTITY_OBJS) $(RAFT_OBJS) $(LIB_OBJS))) $(RAFT_LIB)
 	$(Q)$(CC) $(LDFLAGS) -rdynamic -Wl,--dynamic-list=node/libhardtack.list -o $@ $^ $(CLI_LIBS) $(GW_LIBS) $(WHEEL_LIBS)
 
 wheel: $(WHEEL)/_native.abi3.so $(WHEEL)/hardtack ## a wheel that needs no compiler and no system package

@@ -1,25 +1,28 @@
 # SPDX-License-Identifier: Apache-2.0
 # What the scenarios of subprocesses run, beside the plugins that mk/programs.mk finds.
 
-.PHONY: restarts
+.PHONY: restarts doors
 
-FAULTY := $(BUILD)/tests/system/faulty
+FAULTY := $(BUILD)/tests/system/plugins/faulty
 
-tests: $(FAULTY)_program $(addprefix $(BUILD)/tests/system/,classes_program origin_plugin.so throwing_plugin.so)
+tests: $(FAULTY)_program $(addprefix $(BUILD)/tests/system/plugins/,classes_program origin_plugin.so throwing_plugin.so)
 
 $(FAULTY)_program: $(FAULTY)_program.o $(FAULTY)_plugin.o $(ENTITY_A) $(GW_A) $(RAFT_A) $(LIB_A)
 	$(Q)$(CC) $(SAN) $(LDFLAGS) -o $@ $(LINKED) $(LIBS)
 
 # Optimising the templates would take longer than the scenario runs.
-$(BUILD)/tests/system/classes_program: tests/system/classes_program.cc $(FAULTY)_plugin.o $(ENTITY_A) $(RAFT_A) $(LIB_A) | $(PB_ALL)
+$(BUILD)/tests/system/plugins/classes_program: tests/system/plugins/classes_program.cc $(FAULTY)_plugin.o $(ENTITY_A) $(RAFT_A) $(LIB_A) | $(PB_ALL)
 	$(Q)$(CXX) -std=c++17 -Wall -Wextra $(CPPFLAGS_ALL) $(SAN) $(CFLAGS) -O0 $(LDFLAGS) -MD -MP -o $@ $< $(filter %.o %.a,$^) $(RAFT_LIBS) $(LIBS)
 
-$(BUILD)/tests/system/origin_plugin.so: $(FAULTY)_plugin.o
+$(BUILD)/tests/system/plugins/origin_plugin.so: $(FAULTY)_plugin.o
 	$(Q)$(CC) -shared $(SAN) $(LDFLAGS) $(BESIDE) -o $@ $<
 
-$(BUILD)/tests/system/throwing_plugin.so: tests/system/throwing_plugin.cc | $(PB_ALL)
+$(BUILD)/tests/system/plugins/throwing_plugin.so: tests/system/plugins/throwing_plugin.cc | $(PB_ALL)
 	$(Q)mkdir -p $(@D) && $(CXX) -std=c++17 -Wall -Wextra -shared -fPIC $(CPPFLAGS_ALL) $(SAN) $(CFLAGS) -MD -MP -o $@ $<
 
 restarts: all ## 1,000 restarts and 100 upgrades of a subprocess: no descriptor leaks and no call fails
 	$(Q)RESTARTS=1000 python3 tests/system/run.py --build $(BUILD) --suite subprocess restarts_leak_nothing
 	$(Q)UPGRADES=100 python3 tests/system/run.py --build $(BUILD) --suite upgrade upgrades_under_load
+
+doors: $(CLI_BIN) $(BUILD)/tests/system/plugins/carry_plugin.so ## 100 upgrades of a server with 200 busy connections: no connection, state or call is lost
+	$(Q)UPGRADES=100 CONNECTIONS=200 python3 tests/system/run.py --build $(BUILD) --suite carry nothing_is_lost_under_load

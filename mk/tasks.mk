@@ -34,7 +34,7 @@ jobs: setup ## a job runner on three nodes: one is killed, one drained, and no j
 elixir: ## install what is needed, build, show Elixir, C and Rust in one group
 	$(Q)scripts/setup --elixir
 	$(BUILD_ALL)
-	$(Q)tests/interop/build-peers examples/rust-peer || [ $$? -eq 77 ]
+	$(Q)tests/interop/build-peers rust-peer || [ $$? -eq 77 ]
 	$(Q)examples/elixir/run elixir --build $(BUILD)
 
 erlang: ## the same with Erlang and C alone
@@ -63,12 +63,13 @@ newest: ## build and test with the newest libraries of conda-forge (needs microm
 bench: ## measure, beside the raw ceiling of the same run
 	$(Q)$(MAKE) --no-print-directory -j$$(nproc) tests $(BENCH_BINS)
 	$(Q)bench/run --build $(BUILD)
+	$(Q)bench/run-distance --build $(BUILD)
 	$(Q)bench/run-kv --build $(BUILD)
 	$(Q)bench/run-entities --build $(BUILD)
-	-$(Q)bench/run-servers --build $(BUILD)
+	$(Q)bench/run-servers --build $(BUILD)
 	$(Q)bench/run-erlang --build $(BUILD)
-	-$(Q)bench/run-subprocess --build $(BUILD)
-	-$(Q)bench/run-grpc --build $(BUILD)
+	$(Q)bench/run-subprocess --build $(BUILD)
+	$(Q)bench/run-grpc --build $(BUILD)
 
 format: ## rewrite the sources in place
 	$(Q)clang-format -i $(FILES)

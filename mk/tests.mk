@@ -4,13 +4,19 @@
 .PHONY: tests test check asan tsan fuzz fuzz-libraries cuts stress sick stacks soak interop compat symbols
 
 TEST_LIB  := $(patsubst %.c,$(BUILD)/%.o,$(wildcard tests/lib/*.c))
-# The long simulations and the models have one thread: the thread sanitizer would take minutes to find no race.
-ONE_THREAD := %_sim.c %model.c examples/% $(patsubst %,tests/sim/test_%.c,mesh raft kv store store_restore store_relay ownership failover abandoned)
-TEST_SRCS := $(filter-out $(if $(findstring thread,$(SAN)),$(ONE_THREAD)),$(wildcard tests/*/test_*.c examples/*/test_*.c))
+# These tests have one thread, and the thread sanitizer would take minutes to find no race.  In the
+# folders that are named whole, a test that starts threads has "threads" in its name, or is listed in THREADS.
+ONE_THREAD := %_sim.c %model.c examples/% $(addprefix tests/,$(addsuffix /%,calls cli cluster entity proto session sim)) \
+              $(patsubst %,tests/%.c,$(addprefix actor/test_,groups keys remote rights route) base/test_policy \
+              base/test_stream gateway/test_dedupe gateway/test_faults kv/test_sync view/test_survey)
+THREADS    := $(wildcard tests/*/test_*threads.c) tests/cluster/test_outbox.c tests/session/test_keys.c tests/sim/test_mixture.c
+# These scripts use nothing that a sanitizer has built.
+NO_BUILD   := $(patsubst %,tests/system/test_%.sh,porcupine setup setup_raft)
+TEST_SRCS := $(sort $(THREADS) $(filter-out $(if $(findstring thread,$(SAN)),$(ONE_THREAD)),$(wildcard tests/*/test_*.c examples/*/test_*.c)))
 TESTS     := $(patsubst %.c,$(BUILD)/%,$(filter tests/%,$(TEST_SRCS)))
 EX_TESTS  := $(patsubst %.c,$(BUILD)/%,$(filter examples/%,$(TEST_SRCS)))
 CXX_TESTS := $(patsubst %.cc,$(BUILD)/%,$(wildcard tests/*/test_*.cc))
-SH_TESTS  := $(patsubst %.sh,$(BUILD)/%,$(wildcard tests/*/test_*.sh))
+SH_TESTS  := $(patsubst %.sh,$(BUILD)/%,$(filter-out $(if $(SAN),$(NO_BUILD)),$(wildcard tests/*/test_*.sh)))
 TOOLS     := $(patsubst %.c,$(BUILD)/%,$(wildcard tests/interop/cpeer.c tests/system/peer_*.c))
 FUZZERS   := $(patsubst tests/fuzz/%.c,build/fuzz/%,$(wildcard tests/fuzz/fuzz_*.c))
 
@@ -27,11 +33,14 @@ check: lint ## everything that a change must pass, short of the long suites
 	$(Q)$(MAKE) --no-print-directory symbols
 	$(Q)$(MAKE) --no-print-directory asan tsan
 
+# With GOAL=tests, these two only build.
+GOAL ?= test
+
 asan: ## the tests under address, leak and undefined sanitizers
-	$(Q)$(MAKE) --no-print-directory test BUILD=build/asan CFLAGS="-O1 -g1 -fno-omit-frame-pointer" SAN="-fsanitize=address,undefined -fno-sanitize-recover=all"
+	$(Q)$(MAKE) --no-print-directory $(GOAL) BUILD=build/asan CFLAGS="-O1 -g1 -fno-omit-frame-pointer" SAN="-fsanitize=address,undefined -fno-sanitize-recover=all"
 
 tsan: ## the tests under the thread sanitizer
-	$(Q)$(MAKE) --no-print-directory test BUILD=build/tsan CFLAGS="-O1 -g1" SAN="-fsanitize=thread"
+	$(Q)$(MAKE) --no-print-directory $(GOAL) BUILD=build/tsan CFLAGS="-O1 -g1" SAN="-fsanitize=thread"
 
 fuzz: ## a fixed number of runs of every fuzzer
 	$(Q)scripts/fuzz
@@ -68,10 +77,13 @@ symbols: $(ARCHIVES) $(TEST_A) $(SHARED) $(CLI_BIN) ## only ht_ symbols are expo
 	$(Q)! nm -D --defined-only $(SHARED) | awk 'NF == 3 && $$2 != "A" {print $$3}' | sed 's/@.*//' | grep -v '^ht_'
 	$(Q)! nm -g --defined-only $(LIB_A) | awk 'NF == 3 {print $$3}' | grep -v -e '^hti\?_' -e '^hardtack__'
 	$(Q)! nm -g --defined-only $(GW_A) | awk 'NF == 3 {print $$3}' | grep -v -e '^ht[isv]\?_' -e '^gw_' -e '^hardtack__'
-	$(Q)! nm -g --defined-only $(RAFT_A) | awk 'NF == 3 {print $$3}' | grep -v -e '^ht[isv]\?_' -e '^hardtack__' -e '^raft_'
+	$(Q)! nm -g --defined-only $(RAFT_A) | awk 'NF == 3 {print $$3}' | grep -v -e '^ht[ipsv]\?_' -e '^hardtack__' -e '^raft_'
 	$(Q)! nm -g --defined-only $(ENTITY_A) $(PG_A) | awk 'NF == 3 {print $$3}' | grep -v -e '^ht[ep]\?_' -e '^hardtack__'
 	$(Q)! nm -g --defined-only $(TEST_A) | awk 'NF == 3 {print $$3}' | grep -v '^ht_'
 	$(Q)! nm -D --undefined-only $(SHARED) | awk '{print $$2}' | grep -e '^hti_' -e '^gw_' -e '^raft_'
+
+# Optimising a test would take longer than it runs.  The simulations and the models run for long.
+$(addsuffix .o,$(filter-out %_sim %model $(BUILD)/tests/sim/%,$(TESTS))): private override CFLAGS += -O0
 
 # Its test gets what a user has: the public headers, and the test library.
 $(EX_TESTS:=.o): private ROOT =
@@ -89,7 +101,8 @@ $(filter $(BUILD)/tests/cli/%,$(TESTS)): $(filter-out %/main.o,$(CLI_OBJS))
 $(filter $(BUILD)/tests/cli/% $(BUILD)/tests/gateway/% $(BUILD)/tests/view/%,$(TESTS)): $(GW_A)
 
 $(filter $(BUILD)/tests/cli/% $(BUILD)/tests/raft/% $(BUILD)/tests/kv/%,$(TESTS)): $(RAFT_A)
-$(filter $(BUILD)/tests/cli/%,$(TESTS)): $(ENTITY_A) $(RAFT_A)
+$(filter $(BUILD)/tests/cli/%,$(TESTS)): $(PG_A) $(ENTITY_A) $(RAFT_A)
+$(filter $(BUILD)/tests/storage/%,$(TESTS)): private CLI_LIBS += $(PG_LIBS)
 $(filter $(BUILD)/tests/storage/%,$(TESTS)): $(PG_A) $(ENTITY_A) $(RAFT_A) $(BUILD)/tests/kv/cluster.o
 
 $(filter $(BUILD)/tests/sim/% $(BUILD)/tests/entity/%,$(TESTS)): $(SIM)
@@ -110,7 +123,7 @@ $(SH_TESTS): $(BUILD)/%: %.sh
 	$(Q)mkdir -p $(@D) && ln -sf $(abspath $<) $@
 
 # What the fuzzers link beside the library: the program without its main(), the add-ons, and nodes in memory.
-$(BUILD)/libextra.a: $(sort $(filter-out %/main.o,$(CLI_OBJS)) $(GW_OBJS) $(RAFT_OBJS) $(ENTITY_OBJS)) $(RAFT_LIB) \
+$(BUILD)/libextra.a: $(sort $(filter-out %/main.o,$(CLI_OBJS)) $(GW_OBJS) $(RAFT_OBJS) $(ENTITY_OBJS) $(PG_OBJS)) $(RAFT_LIB) \
                      $(patsubst %.c,$(BUILD)/%.o,$(wildcard $(addprefix tests/lib/,erl.c pipe*.c probe.c))) \
                      $(call folder_protos,tests/fuzz/) $(BUILD)/tests/typed/term.pb-c.o
 	$(Q)rm -f $@ && $(AR) rcs $@ $^

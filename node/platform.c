@@ -12,7 +12,7 @@
 #include <sodium.h>
 #include <stdlib.h>
 
-#include "base/clock.h"
+#include "base/os/clock.h"
 #include "node/net/dialer.h"
 
 /* ---- each round of a loop ----------------------------------------------- */
@@ -140,11 +140,8 @@ static ht_err host_watch(
 
 static uint64_t host_wall_ms(void *arg)
 {
-    struct timespec now;
-
     (void)arg;
-    (void)clock_gettime(CLOCK_REALTIME, &now);
-    return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
+    return hti_wall_ms();
 }
 
 const struct hti_host_ops hti_server_host_ops = {

@@ -8,12 +8,11 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/eventfd.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "actor/trace/spans.h"
-#include "base/clock.h"
-#include "base/thread.h"
+#include "base/os/clock.h"
+#include "base/os/thread.h"
 #include "node/admin/admin.h"
 #include "node/discovery/lan.h"
 #include "node/net/conn.h"
@@ -40,11 +39,8 @@ static uint64_t next_incarnation(void)
 {
     static _Atomic uint64_t last;
     uint64_t before = atomic_load(&last);
-    struct timespec ts;
-    uint64_t now;
+    uint64_t now = hti_read_clock_ns(CLOCK_REALTIME) / 1000;
 
-    clock_gettime(CLOCK_REALTIME, &ts);
-    now = (uint64_t)ts.tv_sec * 1000000u + (uint64_t)ts.tv_nsec / 1000u;
     do {
         if (now <= before) {
             now = before + 1;
@@ -334,6 +330,7 @@ static ht_err build(struct hti_server *server, const ht_access *access)
         err = hti_server_show_metrics(server->node);
     }
     if (err == HT_OK) {
+        hti_inspector_offer(server->node);
         err = server->child != NULL ? hti_child_join(server->child, server)
                                     : start_tracing(server);
     }

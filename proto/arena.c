@@ -9,7 +9,10 @@
 #include <string.h>
 #include <sys/queue.h>
 
-#define CHUNK_BYTES ((size_t)4096)
+#include "base/data/mem.h"
+
+/* With its heads, a chunk fits into hti_alloc()'s class of 4 KiB. */
+#define CHUNK_BYTES ((size_t)4064)
 /* from this size on, a block is allocated on its own */
 #define LARGE_BYTES ((size_t)2048)
 /* the alignment that protobuf-c's structs need */
@@ -61,7 +64,7 @@ static void *alloc_small(struct hti_arena *arena, size_t size)
     uint64_t *block;
 
     if (words > arena->room) {
-        struct chunk *chunk = malloc(sizeof *chunk + CHUNK_BYTES);
+        struct chunk *chunk = hti_alloc(sizeof *chunk + CHUNK_BYTES);
 
         if (chunk == NULL) {
             arena->starved = true;
@@ -146,7 +149,7 @@ void hti_arena_free(struct hti_arena *arena)
     }
     while ((chunk = SLIST_FIRST(&arena->chunks)) != NULL) {
         SLIST_REMOVE_HEAD(&arena->chunks, next);
-        free(chunk);
+        hti_free(chunk);
     }
     while ((large = LIST_FIRST(&arena->larges)) != NULL) {
         LIST_REMOVE(large, link);

@@ -11,7 +11,7 @@
 
 #include <sodium.h>
 
-#include "base/bytes.h"
+#include "base/data/bytes.h"
 #include "proto/arena.h"
 #include "proto/pb.h"
 #include "proto/validate.h"

@@ -8,9 +8,8 @@
 #include <assert.h>
 #include <string.h>
 
-#include "base/bytes.h"
-#include "base/copy.h"
-#include "base/utf8.h"
+#include "base/data/bytes.h"
+#include "base/text/utf8.h"
 #include "proto/pb.h"
 
 /* The keys (field number and wire type) of hardtack_wire.proto. */
@@ -35,6 +34,7 @@ enum {
 
     CAST_VARIANT = HTI_PB_KEY(3, HTI_PB_LEN),
     CAST_TO_MANY = HTI_PB_KEY(1002, HTI_PB_LEN),
+    CAST_TO_LISTS = HTI_PB_KEY(1003, HTI_PB_LEN),
     CALL_TAG = HTI_PB_KEY(3, HTI_PB_VARINT),
     CALL_TIMEOUT = HTI_PB_KEY(4, HTI_PB_VARINT),
     CALL_VARIANT = HTI_PB_KEY(5, HTI_PB_LEN),
@@ -138,6 +138,9 @@ cast_field(struct hti_pb_in *in, uint32_t key, struct hti_wire_cast *ret)
     }
     if (key >> 3 == CAST_TO_MANY >> 3) {
         return key == CAST_TO_MANY && hti_pb_len(in, &ret->to_many);
+    }
+    if (key >> 3 == CAST_TO_LISTS >> 3) {
+        return key == CAST_TO_LISTS && hti_pb_len(in, &ret->to_lists);
     }
     return message_field(in, key, known, ret);
 }
@@ -458,7 +461,7 @@ static inline uint8_t *put_payload(uint8_t *p, uint32_t key, ht_bytes v)
         return p;
     }
     p = hti_pb_put_uint(p, key, v.len);
-    hti_copy(p, v.data, v.len);
+    memcpy(p, v.data, v.len);
     return p + v.len;
 }
 
@@ -501,7 +504,8 @@ static inline __attribute__((always_inline)) struct sizes
 cast_sizes(const struct hti_wire_cast *cast)
 {
     return wrap(message_size(cast) + bytes_size(CAST_VARIANT, cast->variant) +
-                bytes_size(CAST_TO_MANY, cast->to_many));
+                bytes_size(CAST_TO_MANY, cast->to_many) +
+                bytes_size(CAST_TO_LISTS, cast->to_lists));
 }
 
 static inline __attribute__((always_inline)) struct hti_frame *
@@ -520,6 +524,7 @@ encode_cast(const struct hti_wire_cast *cast,
     p = put_bytes(p, CAST_VARIANT, cast->variant);
     p = put_tail(p, cast);
     p = put_bytes(p, CAST_TO_MANY, cast->to_many);
+    p = put_bytes(p, CAST_TO_LISTS, cast->to_lists);
     p = put_bytes(p, MESSAGE_TRACE, cast->trace);
     end(frame, p);
     return frame;

@@ -59,7 +59,8 @@ struct hti_wire_cast {
     ht_bytes metadata;
     uint64_t from;
     ht_bytes to_name;
-    ht_bytes to_many; /* only in a Cast: pids, little-endian */
+    ht_bytes to_many;  /* only in a Cast: pids, little-endian */
+    ht_bytes to_lists; /* only in a Cast: see cluster/route/lists.h */
     ht_bytes trace;
 };
 

@@ -6,18 +6,14 @@
 
 #include <assert.h>
 #include <string.h>
+#include <sys/param.h>
 
-#include "base/bytes.h"
+#include "base/data/bytes.h"
 #include "proto/pb.h"
 
 /* The first buffer for a payload that arrives in parts.  A peer that announces
  * a great length, and sends nothing, costs no more than this. */
 #define GATHER_FIRST HTI_WHOLE_BYTES
-
-static size_t min_size(size_t a, size_t b)
-{
-    return a < b ? a : b;
-}
 
 /* ---- frames to send ----------------------------------------------------- */
 
@@ -40,6 +36,7 @@ struct hti_frame *hti_frame_new(size_t payload_len, uint64_t pair)
     frame->grows = false;
     frame->is_paced = false;
     frame->ends_wait = false;
+    frame->is_listed = false;
     hti_frame_set_len(frame, payload_len);
     return frame;
 }
@@ -121,7 +118,7 @@ static ht_err grow(struct hti_reader *reader, size_t arriving)
                   ? want
                   : 2 * (reader->have + arriving);
     }
-    buf = hti_buf_new(min_size(cap, want));
+    buf = hti_buf_new(MIN(cap, want));
     if (buf == NULL) {
         return HT_ENOMEM;
     }
@@ -148,7 +145,7 @@ static int gather(struct hti_reader *reader,
 {
     while (*len > 0) {
         size_t missing = (size_t)reader->want - reader->have;
-        size_t n = min_size(*len, missing);
+        size_t n = MIN(*len, missing);
 
         if (is_full(reader)) {
             ht_err err = grow(reader, n);
@@ -157,7 +154,7 @@ static int gather(struct hti_reader *reader,
                 return err;
             }
         }
-        n = min_size(n, reader->buf->cap - reader->have);
+        n = MIN(n, reader->buf->cap - reader->have);
         memcpy(reader->buf->data + reader->have, *data, n);
         reader->have += n;
         *data += n;
@@ -173,7 +170,7 @@ static int gather(struct hti_reader *reader,
 static bool
 take_head(struct hti_reader *reader, const uint8_t **data, size_t *len)
 {
-    size_t n = min_size(reader->width - reader->head_len, *len);
+    size_t n = MIN(reader->width - reader->head_len, *len);
 
     /* The usual case, by one load. */
     if (reader->head_len == 0 && *len >= HTI_FRAME_HEAD) {

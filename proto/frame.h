@@ -11,8 +11,8 @@
 
 #include <hardtack/base.h>
 
-#include "base/mem.h"
-#include "base/mpsc.h"
+#include "base/data/mem.h"
+#include "base/data/mpsc.h"
 
 #define HTI_FRAME_HEAD          8
 #define HTI_FRAME_BYTES_MAX     (16u * 1024 * 1024) /* ractor's default limit */
@@ -46,6 +46,7 @@ struct hti_frame {
     bool grows : 1;   /* casts may join it until it leaves the outbox's queue */
     bool is_paced : 1;  /* it counts against its pair: cluster/outbox/pace.h */
     bool ends_wait : 1; /* a reply or an exit: a full mailbox must get it */
+    bool is_listed : 1; /* a cast to many, by cluster/route/lists.h */
     uint8_t bytes[];
 };
 

@@ -5,7 +5,7 @@
  * second, slower walk names the field for which a message was refused. */
 #include "proto/validate.h"
 
-#include "base/utf8.h"
+#include "base/text/utf8.h"
 #include "proto/pb.h"
 
 static bool has_nul(const ProtobufCFieldDescriptor *field, ht_bytes value)
@@ -37,8 +37,11 @@ static bool is_field_valid(const ProtobufCMessageDescriptor *message,
     if (field->type == PROTOBUF_C_TYPE_MESSAGE) {
         return hti_pb_validate(field->descriptor, value, depth + 1, is_text);
     }
-    return !is_text(message, field) ||
-           (hti_utf8_valid(value.data, value.len) && !has_nul(field, value));
+    if (is_text != NULL ? !is_text(message, field)
+                        : field->type != PROTOBUF_C_TYPE_STRING) {
+        return true;
+    }
+    return hti_utf8_valid(value.data, value.len) && !has_nul(field, value);
 }
 
 bool hti_pb_validate(const ProtobufCMessageDescriptor *message,

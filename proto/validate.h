@@ -22,7 +22,8 @@ typedef bool (*hti_is_text_fn)(const ProtobufCMessageDescriptor *message,
                                const ProtobufCFieldDescriptor *field);
 
 /* Returns whether the bytes pass the checks.  depth is the number of messages
- * that enclose this message. */
+ * that enclose this message.  If is_text is NULL, the fields of the type string
+ * are text. */
 bool hti_pb_validate(const ProtobufCMessageDescriptor *message,
                      ht_bytes bytes,
                      unsigned depth,

@@ -23,7 +23,7 @@
 #include <assert.h>
 #include <string.h>
 
-#include "base/log.h"
+#include "base/report/log.h"
 #include "session/session_internal.h"
 
 #define CASE(what) HARDTACK__WIRE__AUTHENTICATION_MESSAGE__MSG_##what

@@ -69,7 +69,7 @@ static uint64_t fine_us(const struct hti_session *s)
 }
 
 /* The timestamp is the session's age, which does not reveal our clock. */
-ht_err hti_heartbeat_ask(struct hti_session *s, uint64_t now_ms)
+ht_err hti_session_ping(struct hti_session *s, uint64_t now_ms)
 {
     Hardtack__Wire__ControlMessage m = HARDTACK__WIRE__CONTROL_MESSAGE__INIT;
     Hardtack__Wire__Ping ping = HARDTACK__WIRE__PING__INIT;
@@ -144,7 +144,7 @@ ht_err hti_heartbeat_tick(struct hti_session *s,
             hti_session_peer_label(s, label), now_ms - s->received_ms);
     }
     if (now_ms >= hb->next_ping_ms) {
-        err = hti_heartbeat_ask(s, now_ms);
+        err = hti_session_ping(s, now_ms);
         hb->next_ping_ms = next_ping_after(s, now_ms);
     }
     if (err == HT_OK) {

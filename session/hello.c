@@ -8,13 +8,14 @@
  * node authenticates itself with a MAC that covers both Hellos. */
 #include <string.h>
 
-#include "base/log.h"
-#include "base/utf8.h"
+#include "base/report/log.h"
+#include "base/text/utf8.h"
 #include "session/session_internal.h"
 
 #define CAPABILITIES                                                           \
     (HTI_CAP_EXTENSIONS | HTI_CAP_FRAGMENTS | HTI_CAP_STREAM | HTI_CAP_FLOW |  \
-     HTI_CAP_MEMBERS | HTI_CAP_DENIALS | HTI_CAP_RUNS | HTI_CAP_NAMESAKES)
+     HTI_CAP_MEMBERS | HTI_CAP_DENIALS | HTI_CAP_RUNS | HTI_CAP_NAMESAKES |    \
+     HTI_CAP_USERS | HTI_CAP_LISTS)
 
 /* ---- ours --------------------------------------------------------------- */
 

@@ -24,7 +24,7 @@
  * belong to one link. */
 #include <string.h>
 
-#include "base/bytes.h"
+#include "base/data/bytes.h"
 #include "session/session_internal.h"
 
 bool hti_session_resumes(const struct hti_session *s)

@@ -11,8 +11,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/log.h"
-#include "base/utf8.h"
+#include "base/report/log.h"
+#include "base/text/utf8.h"
 #include "session/erlang/internal.h"
 
 #define DEFAULT_HANDSHAKE_MS 5000
@@ -235,7 +235,7 @@ ht_err hti_session_open(struct hti_session *s, uint64_t now_ms)
     }
     /* Such a peer sends no Ready.  But it sends its actors and groups before it
      * reads on, so its first Pong stands for Ready. */
-    return s->peer.is_delimited ? hti_heartbeat_ask(s, now_ms) : HT_OK;
+    return s->peer.is_delimited ? hti_session_ping(s, now_ms) : HT_OK;
 }
 
 void hti_session_peer_ready(struct hti_session *s)

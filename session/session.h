@@ -57,6 +57,8 @@ enum hti_capability {
     HTI_CAP_DENIALS = 1 << 5,   /* reports a failed authentication */
     HTI_CAP_RUNS = 1 << 6,      /* several casts in one frame */
     HTI_CAP_NAMESAKES = 1 << 7, /* is told if a newer node has its name */
+    HTI_CAP_USERS = 1 << 8,     /* knows metadata that names a gateway's user */
+    HTI_CAP_LISTS = 1 << 9,     /* keeps lists of targets for casts */
 };
 enum hti_hello_flag {
     HTI_HELLO_HIDDEN = 1 << 0, /* a client: do not announce or redial it */
@@ -307,6 +309,8 @@ void hti_session_heard(struct hti_session *session, uint64_t now_ms);
 HT_MUSTUSE ht_err hti_session_tick(struct hti_session *session,
                                    uint64_t now_ms,
                                    uint64_t *ret_deadline_ms);
+/* Sends a ping now.  The session must be open. */
+HT_MUSTUSE ht_err hti_session_ping(struct hti_session *s, uint64_t now_ms);
 /* Notes that the owner has queued this node's names and groups, followed by
  * Ready. */
 void hti_session_synced(struct hti_session *session);

@@ -246,8 +246,6 @@ void hti_prove_ractor(const struct hti_keyring *ring,
 /* ---- heartbeat.c -------------------------------------------------------- */
 
 void hti_heartbeat_start(struct hti_session *s, uint64_t now_ms);
-/* Sends a ping now. */
-ht_err hti_heartbeat_ask(struct hti_session *s, uint64_t now_ms);
 /* Sends a ping if one is due.  HT_ETIMEDOUT: the peer is dead. */
 ht_err hti_heartbeat_tick(struct hti_session *s,
                           uint64_t now_ms,

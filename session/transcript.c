@@ -24,7 +24,7 @@
 #include <assert.h>
 #include <string.h>
 
-#include "base/bytes.h"
+#include "base/data/bytes.h"
 #include "session/session_internal.h"
 
 #define LABEL "hardtack-transcript-1"

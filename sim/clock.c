@@ -5,6 +5,7 @@
 #include <sodium.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "sim/net.h"
 
@@ -136,11 +137,6 @@ static void run_events(struct sim *sim)
 
 /* ---- time --------------------------------------------------------------- */
 
-static uint64_t earlier(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
-
 static bool runs(const struct sim_node *n)
 {
     return n->node != NULL && !sim_is_frozen(n->sim, n->index);
@@ -176,8 +172,8 @@ static uint64_t next_ms(struct sim *sim)
         const struct sim_node *n = &sim->nodes[i];
 
         if (n->node != NULL) {
-            next = earlier(next, runs(n) ? earlier(n->tick_ms, n->timer_ms)
-                                         : n->frozen_ms);
+            next = MIN(next,
+                       runs(n) ? MIN(n->tick_ms, n->timer_ms) : n->frozen_ms);
         }
     }
     return next;
@@ -186,9 +182,10 @@ static uint64_t next_ms(struct sim *sim)
 static uint64_t next_us(struct sim *sim)
 {
     const struct sim_event *first = RB_MIN(sim_events, &sim->events);
+    uint64_t ms = next_ms(sim);
 
-    return earlier(earlier(next_ms(sim), UINT64_MAX / 1000) * 1000,
-                   first != NULL ? first->at_us : UINT64_MAX);
+    return MIN(MIN(ms, UINT64_MAX / 1000) * 1000,
+               first != NULL ? first->at_us : UINT64_MAX);
 }
 
 /* Time never goes back, although a deadline may be in the past, and a wait
@@ -205,7 +202,7 @@ static void tick(struct sim_node *n)
 
     n->tick_ms = UINT64_MAX;
     at_ms = hti_cluster_tick(n->cluster, n->sim->now_ms);
-    n->tick_ms = earlier(at_ms, n->tick_ms);
+    n->tick_ms = MIN(at_ms, n->tick_ms);
 }
 
 /* Does what is due now. */
@@ -228,18 +225,17 @@ bool sim_until(struct sim *sim,
                void *arg,
                uint64_t within_ms)
 {
-    uint64_t end_us =
-        sim->now_us + earlier(within_ms, UINT64_MAX / 4000) * 1000;
+    uint64_t end_us = sim->now_us + MIN(within_ms, UINT64_MAX / 4000) * 1000;
 
     settle(sim);
     while (is == NULL || !is(arg)) {
         uint64_t at_us;
 
         if (is != NULL) {
-            settle(sim); /* it may have sent something */
+            settle(sim); /* is() may have sent something */
         }
         at_us = next_us(sim);
-        advance(sim, earlier(at_us, end_us));
+        advance(sim, MIN(at_us, end_us));
         if (at_us > end_us) {
             return is != NULL && is(arg);
         }

@@ -10,7 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/reserved.h"
+#include "base/report/reserved.h"
 #include "node/admin/admin.h"
 #include "node/config/config.h"
 
@@ -28,6 +28,18 @@ static struct hti_program *program_of(const struct sim_node *n)
     return &((ht_sim *)n->sim)->programs[n->index];
 }
 
+static ht_err list_members(const ht_sim_config *config, ht_config_file *file)
+{
+    char list[MEMBERS_MAX * sizeof(",n0@sim")];
+    int len = 0;
+
+    for (unsigned i = 0; i < config->members; i++) {
+        len += snprintf(list + len, sizeof(list) - (size_t)len, "%sn%u@sim",
+                        i > 0 ? "," : "", i);
+    }
+    return ht_config_set(file, "kv", "members", list);
+}
+
 static ht_err
 fill_file(const ht_sim_config *config, unsigned node, ht_config_file *file)
 {
@@ -41,7 +53,9 @@ fill_file(const ht_sim_config *config, unsigned node, ht_config_file *file)
         err = ht_config_set(file, "kv", "directory", SIM_STORE_DIRECTORY);
     }
     if (err == HT_OK && node < config->members) {
-        err = ht_config_set(file, "kv", "bootstrap", node == 0 ? "yes" : "no");
+        err = config->self_forming ? list_members(config, file)
+                                   : ht_config_set(file, "kv", "bootstrap",
+                                                   node == 0 ? "yes" : "no");
     }
     return err == HT_OK && config->configure != NULL
                ? config->configure(file, node, config->arg)
@@ -208,6 +222,19 @@ ht_err ht_sim_add_members(ht_sim *sim, const char *group)
 
 /* ---- lifecycle ---------------------------------------------------------- */
 
+static bool has_formed(void *arg)
+{
+    ht_sim *sim = arg;
+    bool has = true;
+
+    for (unsigned i = 0; has && i < sim->config.members; i++) {
+        char text[8] = "";
+
+        has = ht_kv_part.ready(sim->programs[i].states[1], text, sizeof(text));
+    }
+    return has;
+}
+
 /* Members are added only once: later, the test may have removed some. */
 static ht_err form(ht_sim *sim)
 {
@@ -221,6 +248,11 @@ static ht_err form(ht_sim *sim)
     }
     sim->is_formed = true;
     kv = ht_config_get(sim->programs[0].file, &ht_kv_part);
+    if (kv->members_count > 0) {
+        return sim_until(&sim->sim, has_formed, sim, FORM_MS)
+                   ? HT_OK
+                   : hti_start_fail(HT_ETIMEDOUT, "the store does not form");
+    }
     return ht_sim_add_members(sim, kv->store);
 }
 

@@ -7,8 +7,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
-#include "base/table.h"
+#include "base/data/table.h"
 
 #define SECTOR      512u
 #define CHANGES_MAX 256
@@ -17,6 +18,7 @@
 struct data {
     uint8_t *bytes;
     size_t len;
+    size_t cap;
 };
 
 struct write {
@@ -30,6 +32,7 @@ struct write {
 struct inode {
     /* Its names now, its names on the disk, and its descriptors. */
     unsigned refs;
+    struct sim_disk_counts *counts; /* of its disk */
     struct data now;
     struct data durable;
     struct write *writes; /* not synced, oldest first */
@@ -62,6 +65,8 @@ struct sim_disk {
     bool fail_sync;
     bool forget; /* then */
     bool forgot;
+    uint64_t room;
+    struct sim_disk_counts counts;
 };
 
 static uint64_t draw(struct sim_disk *disk)
@@ -91,11 +96,18 @@ static void forget(struct inode *inode)
     inode->tail = &inode->writes;
 }
 
+static void count_freed(const struct inode *inode, uint64_t bytes)
+{
+    inode->counts->freed_bytes += bytes;
+    inode->counts->freed_bytes_max = MAX(inode->counts->freed_bytes_max, bytes);
+}
+
 static void unref(struct inode *inode)
 {
     if (inode == NULL || --inode->refs > 0) {
         return;
     }
+    count_freed(inode, inode->now.len);
     forget(inode);
     free(inode->now.bytes);
     free(inode->durable.bytes);
@@ -113,9 +125,12 @@ static struct inode *ref(struct inode *inode)
 static void
 put(struct data *data, uint64_t at, const uint8_t *bytes, size_t len)
 {
-    if (at + len > data->len) {
-        data->bytes = realloc(data->bytes, at + len);
+    if (at + len > data->cap) {
+        data->cap = MAX(at + len, 2 * data->cap);
+        data->bytes = realloc(data->bytes, data->cap);
         require(data->bytes != NULL, "no memory");
+    }
+    if (at + len > data->len) {
         memset(data->bytes + data->len, 0, at + len - data->len);
         data->len = at + len;
     }
@@ -227,6 +242,7 @@ static int op_open(void *arg, const char *name, int how)
         require(inode != NULL, "no memory");
         inode->tail = &inode->writes;
         inode->refs = 1;
+        inode->counts = &disk->counts;
         rename_to(disk, name, inode);
         unref(inode);
         at = find(disk->now, name);
@@ -293,18 +309,24 @@ op_pwrite(void *arg, int fd, const void *buf, size_t len, uint64_t at)
     *inode->tail = write;
     inode->tail = &write->next;
     put(&inode->now, at, buf, len);
+    disk->counts.written_bytes += len;
     return 0;
 }
 
 static void settle(struct inode *inode)
 {
+    uint64_t bytes = 0;
+
     while (inode->writes != NULL) {
         struct write *write = inode->writes;
 
         put(&inode->durable, write->at, write->bytes, write->len);
+        bytes += write->len;
         inode->writes = write->next;
         free(write);
     }
+    inode->counts->synced_bytes_max =
+        MAX(inode->counts->synced_bytes_max, bytes);
     inode->tail = &inode->writes;
 }
 
@@ -391,6 +413,41 @@ static int op_list(void *arg,
     return 0;
 }
 
+static int op_shorten(void *arg, int fd, uint64_t by_bytes)
+{
+    struct sim_disk *disk = arg;
+    struct inode *inode = disk->fds[fd];
+
+    if (!alive(disk)) {
+        return -EIO;
+    }
+    for (struct name *at = disk->now; at != NULL; at = at->hh.next) {
+        if (at->inode == inode) {
+            return -EINVAL;
+        }
+    }
+    for (int i = 0; i < FDS_MAX; i++) {
+        if (i != fd && disk->fds[i] == inode) {
+            return -EINVAL;
+        }
+    }
+    if (inode->now.len <= by_bytes) {
+        return -EINVAL;
+    }
+    settle(inode);
+    inode->now.len -= by_bytes;
+    inode->durable.len = MIN(inode->durable.len, inode->now.len);
+    count_freed(inode, by_bytes);
+    return 0;
+}
+
+static uint64_t op_room(void *arg)
+{
+    const struct sim_disk *disk = arg;
+
+    return disk->full ? 0 : disk->room;
+}
+
 static const struct hts_disk_ops operations = {.open = op_open,
                                                .close = op_close,
                                                .pread = op_pread,
@@ -399,7 +456,9 @@ static const struct hts_disk_ops operations = {.open = op_open,
                                                .rename = op_rename,
                                                .unlink = op_unlink,
                                                .sync_dir = op_sync_dir,
-                                               .list = op_list};
+                                               .list = op_list,
+                                               .shorten = op_shorten,
+                                               .room = op_room};
 
 /* ---- lifecycle and faults ----------------------------------------------- */
 
@@ -409,6 +468,7 @@ struct sim_disk *sim_disk_new(uint64_t seed)
 
     require(disk != NULL, "no memory");
     disk->random = seed * 0x9e3779b97f4a7c15u + 1;
+    disk->room = UINT64_MAX;
     return disk;
 }
 
@@ -438,6 +498,16 @@ struct hts_disk sim_disk_files(struct sim_disk *disk)
 void **sim_disk_owner(struct sim_disk *disk)
 {
     return &disk->owner;
+}
+
+const struct sim_disk_counts *sim_disk_counts(const struct sim_disk *disk)
+{
+    return &disk->counts;
+}
+
+void sim_disk_set_room(struct sim_disk *disk, uint64_t bytes)
+{
+    disk->room = bytes;
 }
 
 void sim_disk_close_all(struct sim_disk *disk)
@@ -545,11 +615,4 @@ bool sim_disk_flip(struct sim_disk *disk,
     inode->now.bytes[at] ^= (uint8_t)(1u << (bit & 7));
     inode->durable.bytes[at] ^= (uint8_t)(1u << (bit & 7));
     return true;
-}
-
-uint64_t sim_disk_size(struct sim_disk *disk, const char *prefix)
-{
-    struct inode *inode = by_prefix(disk, prefix);
-
-    return inode != NULL ? inode->now.len : 0;
 }

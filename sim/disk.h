@@ -16,6 +16,16 @@ struct hts_disk sim_disk_files(struct sim_disk *disk);
 /* Returns a place in which the disk's owner may store a pointer. */
 void **sim_disk_owner(struct sim_disk *disk);
 
+struct sim_disk_counts {
+    uint64_t written_bytes;
+    uint64_t synced_bytes_max; /* the most that one sync had to write */
+    uint64_t freed_bytes;
+    uint64_t freed_bytes_max; /* the most that one operation has freed */
+};
+const struct sim_disk_counts *sim_disk_counts(const struct sim_disk *disk);
+/* Sets the free space that the disk reports.  Writes do not depend on it. */
+void sim_disk_set_room(struct sim_disk *disk, uint64_t bytes);
+
 /* Simulates a power failure.  Some of the unsynced sectors survive, and so do
  * the first few unsynced changes to file names. */
 void sim_disk_crash(struct sim_disk *disk);
@@ -42,7 +52,6 @@ bool sim_disk_flip(struct sim_disk *disk,
                    const char *prefix,
                    uint64_t at,
                    uint8_t bit);
-uint64_t sim_disk_size(struct sim_disk *disk, const char *prefix);
 /* Deletes everything: a new disk. */
 void sim_disk_wipe(struct sim_disk *disk);
 

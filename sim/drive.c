@@ -7,7 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/mpsc.h"
+#include "base/data/mpsc.h"
 
 /* How long the log waits for room, or for its next file. */
 #define AGAIN_US 20000

@@ -100,6 +100,20 @@ static const struct hti_link_io end_io = {
     .cert_matches = end_cert_matches,
 };
 
+static uint64_t relay_rtt_ns(void *io_arg)
+{
+    (void)io_arg;
+    return 20000;
+}
+
+static const struct hti_link_io relayed_io = {
+    .wake = end_wake,
+    .read = end_read,
+    .close = end_close,
+    .cert_matches = end_cert_matches,
+    .rtt_ns = relay_rtt_ns,
+};
+
 static struct sim_end *other(struct sim_end *end)
 {
     return &end->conn->end[end == &end->conn->end[0]];
@@ -111,7 +125,8 @@ put(struct sim *sim, struct sim_end *to, const uint8_t *data, size_t len)
 {
     struct sim_chunk *last = TAILQ_LAST(&to->in, sim_chunks);
     struct sim_chunk *chunk = sim_need(malloc(sizeof(*chunk) + len));
-    uint64_t at = sim->now_ms + 1 + sim_below(sim, sim->latency_ms);
+    uint64_t at =
+        sim->now_ms + sim->distance_ms + 1 + sim_below(sim, sim->latency_ms);
 
     /* TCP sends a lost packet again, and waits twice as long each time. */
     for (uint64_t wait_ms = 200;
@@ -263,7 +278,8 @@ static bool make_end(struct sim *sim, struct sim_end *end, uint64_t dial_id)
             sim->mode == HTI_MODE_COOKIE ? hti_keyring_at(sim->keys, 0) : NULL,
         .exporter = end->conn->exporter,
     };
-    ht_err err = hti_cluster_link(n->cluster, &params, &end_io, end,
+    ht_err err = hti_cluster_link(n->cluster, &params,
+                                  sim->is_relayed ? &relayed_io : &end_io, end,
                                   sim->now_ms, &end->link_conn);
 
     if (err != HT_OK) {

@@ -117,8 +117,12 @@ struct sim {
     TAILQ_HEAD(, sim_conn) conns;
     TAILQ_HEAD(, sim_dial) dials;
     uint64_t next_conn;
-    unsigned cuts;       /* of connections that still carried bytes */
-    unsigned latency_ms; /* at most */
+    unsigned cuts;        /* of connections that still carried bytes */
+    unsigned latency_ms;  /* at most */
+    unsigned distance_ms; /* bytes take so much longer each way */
+    /* A relay beside each node ends its connections, so the kernel reports the
+     * round trip of loopback. */
+    bool is_relayed;
     enum hti_session_mode mode;
     struct hti_keyring *keys;
 };

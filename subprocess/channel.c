@@ -106,6 +106,25 @@ void ht_process_forbid_rollback(ht_node *node, uint64_t process)
     }
 }
 
+void ht_process_warn(ht_node *node, uint64_t process, const char *line)
+{
+    struct hti_relay *relay = relay_of(node, process);
+
+    if (relay != NULL) {
+        size_t used = strlen(relay->warnings);
+
+        if (line != NULL && used + strlen(line) + 1 < HTI_WARNINGS_BYTES) {
+            (void)stpcpy(stpcpy(relay->warnings + used, line), "\n");
+        }
+        hti_relay_unref(relay);
+    }
+}
+
+const char *hti_relay_warnings(const struct hti_relay *relay)
+{
+    return relay->warnings;
+}
+
 void ht_process_fail(ht_node *node, uint64_t process, const char *why)
 {
     struct hti_relay *relay = relay_of(node, process);

@@ -5,7 +5,7 @@
  * A *lineage* stands for one configured subprocess, through all its restarts
  * and upgrades.  A *relay* stands for one process of a lineage, and exchanges
  * records with it.  This layer does no I/O and knows nothing of signals or
- * files; node/relay/attach.h connects a relay to a socket.
+ * files; node/subprocess/transport/attach.h connects a relay to a socket.
  *
  * The life of a relay:
  *
@@ -42,8 +42,6 @@ struct hti_relay_ops {
     /* The process has retired, has no open call and no unhandled message, and
      * no add-on needs it.  It can be told to stop. */
     void (*drained)(void *arg);
-    /* A record of hti_uplink_send().  Its bytes are not checked or aligned. */
-    void (*record)(void *arg, uint32_t kind, ht_bytes data);
     /* No more records will be handled.  err is HT_ECLOSED if the process has
      * closed the connection, which it does when it ends.  With any other error,
      * the process must be killed, and why says what it has done wrong. */
@@ -67,6 +65,16 @@ struct hti_relay_end {
     const char *label; /* that actor's label or name; may be NULL */
     /* It has crashed on probation, and the code before it returns. */
     bool rolled_back;
+    /* It has crashed on probation, even if its code stays.  The next process
+     * gets the carried actors as they were before the upgrade. */
+    bool on_probation;
+};
+
+/* What the latest promotion has carried over (hardtack/carry.h). */
+struct hti_carry_report {
+    size_t actors, descriptors;
+    size_t left;   /* carried actors that have no successor, if that is known */
+    char why[160]; /* one of them has none; "" if all have one */
 };
 
 /* Creates the lineage of the subprocess with this name.  Fails with
@@ -78,9 +86,24 @@ HT_MUSTUSE ht_err hti_lineage_new(ht_node *node,
  * nothing for NULL. */
 void hti_lineage_free(struct hti_lineage *lineage);
 
+/* Gets the report of the latest promotion. */
+void hti_lineage_carried(struct hti_lineage *lineage,
+                         struct hti_carry_report *ret_report);
+/* Drops the states and descriptors that are kept for a rollback.  Call it when
+ * the probation, or the restart after a crash in it, is over. */
+void hti_lineage_unload(struct hti_lineage *lineage);
+
+#define HTI_WARNINGS_BYTES 2048
+/* Returns the lines of ht_process_warn() for a process that was promoted. */
+const char *hti_relay_warnings(const struct hti_relay *relay);
+
 /* Promotes a process that is ready.  ops->promoted() follows when the add-ons
- * have agreed, which may be before this function returns. */
+ * have agreed and the carried actors are restored, which may be before this
+ * function returns.  If an actor cannot be restored, ops->broken() follows. */
 void hti_relay_promote(struct hti_relay *relay);
+/* Works like hti_relay_promote(), but does without the actors that cannot be
+ * restored.  It is for a rollback, which must not depend on the bad code. */
+void hti_relay_fall_back(struct hti_relay *relay);
 /* Retires a process without a successor, so that ops->drained() will be called.
  * It keeps its names until it ends. */
 void hti_relay_retire(struct hti_relay *relay);

@@ -2,7 +2,7 @@
 /* uplink.h - the subprocess's side of the connection to its parent.  The uplink
  * takes the place of the cluster layer: whatever the runtime sends to an actor
  * of another process becomes a record for the parent.  It does no I/O;
- * node/relay/join.h connects it to a socket.
+ * node/subprocess/transport/join.h connects it to a socket.
  *
  * Thread: any.  Lifetime: that of the node.  On a node that is no subprocess,
  * the functions do nothing; ht_is_subprocess() tells which kind a node is. */
@@ -25,11 +25,6 @@ struct hti_uplink_ops {
 void hti_uplink_ready(ht_node *node);
 /* Returns whether hti_uplink_ready() has been called. */
 bool hti_uplink_is_ready(const ht_node *node);
-/* Sends a record to hti_relay_ops.record(), in order with all other records.
- * It takes only an innermost lock and never logs, so a log function may call
- * it.  Fails with HT_EBUSY while the parent is far behind with reading, and
- * with HT_ECLOSED, HT_ETOOBIG or HT_ENOMEM. */
-ht_err hti_uplink_send(ht_node *node, uint32_t kind, ht_bytes data);
 /* Returns the number by which the parent knows the call whose handler the actor
  * is running, or 0 if that is no call from outside the process.  A signal
  * handler may call this function on the thread that runs the actor. */

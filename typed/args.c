@@ -15,8 +15,8 @@
 
 #include <protobuf-c/protobuf-c.h>
 
-#include "base/bytes.h"
-#include "base/utf8.h"
+#include "base/data/bytes.h"
+#include "base/text/utf8.h"
 #include "proto/pb.h"
 #include "typed/erlang/args_term.h"
 #include "typed/negative_zero.h"

@@ -15,13 +15,6 @@
 #define BUDGET_BASE     ((size_t)64 * 1024)
 #define BUDGET_PER_BYTE ((size_t)64)
 
-static bool is_text(const ProtobufCMessageDescriptor *message,
-                    const ProtobufCFieldDescriptor *field)
-{
-    (void)message;
-    return field->type == PROTOBUF_C_TYPE_STRING;
-}
-
 struct budget {
     size_t left;
     bool starved;
@@ -60,7 +53,7 @@ ht_err hti_message_decode(const ProtobufCMessageDescriptor *desc,
     ProtobufCMessage *m;
 
     if (bytes.len > (SIZE_MAX - BUDGET_BASE) / BUDGET_PER_BYTE ||
-        !hti_pb_validate(desc, bytes, 0, is_text)) {
+        !hti_pb_validate(desc, bytes, 0, NULL)) {
         return HT_EARGS;
     }
     budget.left = BUDGET_BASE + BUDGET_PER_BYTE * bytes.len;

@@ -6,9 +6,9 @@
  * The functions accept two encodings, and detect which one they are given.  One
  * is the binary encoding that args.c writes and describes.  The other is Erlang
  * terms, which Erlang and Elixir nodes send. */
-#include "base/bytes.h"
-#include "base/term_mark.h"
-#include "base/utf8.h"
+#include "base/data/bytes.h"
+#include "base/text/term_mark.h"
+#include "base/text/utf8.h"
 #include "typed/args_message.h"
 #include "typed/erlang/args_term.h"
 

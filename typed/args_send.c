@@ -6,8 +6,8 @@
 #include <hardtack.h>
 
 #include "actor/runtime.h"
-#include "base/bytes.h"
-#include "base/term_mark.h"
+#include "base/data/bytes.h"
+#include "base/text/term_mark.h"
 #include "typed/erlang/args_term.h"
 
 /* A ref on the wire: the instance of its node, and its pid. */

@@ -11,6 +11,7 @@ struct types {
     struct hti_arena *memory;
     void **messages, **enums;
     size_t messages_count, enums_count;
+    bool with_meanings;
 };
 
 static void add_type(struct hti_arena *memory,
@@ -51,12 +52,17 @@ static void describe_field(struct types *types,
 
         out->type_name = (char *)inner->name;
         add_type(types->memory, &types->enums, &types->enums_count, inner);
+    } else if (types->with_meanings &&
+               (field->flags & HTI_FIELD_HAS_MEANING) != 0) {
+        out->type_name = (char *)field->descriptor;
     }
     out->name = (char *)field->name;
     out->number = field->id;
     out->type = (Hardtack__Admin__Type)(field->type + 1);
     out->repeated = field->label == PROTOBUF_C_LABEL_REPEATED;
-    out->required = field->label == PROTOBUF_C_LABEL_REQUIRED;
+    /* protobuf-c loads a state that lacks a required field with a default. */
+    out->required = field->label == PROTOBUF_C_LABEL_REQUIRED &&
+                    (!types->with_meanings || field->default_value == NULL);
     out->optional = field->label == PROTOBUF_C_LABEL_OPTIONAL;
     out->packed = (field->flags & PROTOBUF_C_FIELD_FLAG_PACKED) != 0;
     /* The fields of a oneof share the place of its case. */
@@ -143,27 +149,74 @@ static void describe_method(struct types *types,
     }
 }
 
+static void describe_service(struct types *types,
+                             const ProtobufCServiceDescriptor *service,
+                             Hardtack__Admin__Description *description)
+{
+    description->service = (char *)service->name;
+    for (unsigned i = 0; i < service->n_methods; i++) {
+        describe_method(types, &service->methods[i], description);
+    }
+}
+
+static ht_err describe_types(struct types *types,
+                             Hardtack__Admin__Description *description)
+{
+    /* The list grows meanwhile, by the types of fields. */
+    for (size_t i = 0; i < types->messages_count && i < TYPES_MAX; i++) {
+        describe_message(types, types->messages[i], description);
+    }
+    for (size_t i = 0; i < types->enums_count && i < TYPES_MAX; i++) {
+        describe_enum(types->memory, types->enums[i], description);
+    }
+    if (hti_arena_starved(types->memory)) {
+        return HT_ENOMEM;
+    }
+    return types->messages_count > TYPES_MAX || types->enums_count > TYPES_MAX
+               ? HT_ETOOBIG
+               : HT_OK;
+}
+
 ht_err hti_admin_describe(struct hti_arena *memory,
                           const ProtobufCServiceDescriptor *service,
                           Hardtack__Admin__Description *description)
 {
     struct types types = {.memory = memory};
 
-    description->service = (char *)service->name;
-    for (unsigned i = 0; i < service->n_methods; i++) {
-        describe_method(&types, &service->methods[i], description);
+    describe_service(&types, service, description);
+    return describe_types(&types, description);
+}
+
+static bool has_names(const Hardtack__Admin__Description *description)
+{
+    bool has = description->service != NULL;
+
+    for (size_t i = 0; i < description->n_messages; i++) {
+        has = has && description->messages[i]->name != NULL;
     }
-    /* The list grows meanwhile, by the types of fields. */
-    for (size_t i = 0; i < types.messages_count && i < TYPES_MAX; i++) {
-        describe_message(&types, types.messages[i], description);
+    for (size_t i = 0; i < description->n_enums; i++) {
+        has = has && description->enums[i]->name != NULL;
     }
-    for (size_t i = 0; i < types.enums_count && i < TYPES_MAX; i++) {
-        describe_enum(memory, types.enums[i], description);
+    return has;
+}
+
+ht_err hti_admin_describe_stored(struct hti_arena *memory,
+                                 const ProtobufCServiceDescriptor *service,
+                                 const ProtobufCMessageDescriptor *const *roots,
+                                 size_t count,
+                                 Hardtack__Admin__Description *description)
+{
+    struct types types = {.memory = memory, .with_meanings = true};
+    ht_err err;
+
+    for (size_t i = 0; i < count; i++) {
+        if (roots[i] != NULL) {
+            add_message(&types, roots[i]);
+        }
     }
-    if (hti_arena_starved(memory)) {
-        return HT_ENOMEM;
+    if (service != NULL) {
+        describe_service(&types, service, description);
     }
-    return types.messages_count > TYPES_MAX || types.enums_count > TYPES_MAX
-               ? HT_ETOOBIG
-               : HT_OK;
+    err = describe_types(&types, description);
+    return err == HT_OK && !has_names(description) ? HT_EUNSUPPORTED : err;
 }

@@ -20,5 +20,18 @@
 HT_MUSTUSE ht_err hti_admin_describe(struct hti_arena *memory,
                                      const ProtobufCServiceDescriptor *service,
                                      Hardtack__Admin__Description *description);
+/* Works like hti_admin_describe(), but also adds the count messages in roots,
+ * and keeps the meanings of scalar fields.  The service and each root may be
+ * NULL.  Returns HT_EUNSUPPORTED if a type was generated without names. */
+HT_MUSTUSE ht_err
+hti_admin_describe_stored(struct hti_arena *memory,
+                          const ProtobufCServiceDescriptor *service,
+                          const ProtobufCMessageDescriptor *const *roots,
+                          size_t count,
+                          Hardtack__Admin__Description *description);
+
+/* If a scalar field has this flag, its `descriptor` is a text that says what
+ * the field means, such as "Decimal".  Only Python's types set it. */
+#define HTI_FIELD_HAS_MEANING (1u << 30)
 
 #endif /* HTI_TYPED_DESCRIBE_H */

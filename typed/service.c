@@ -16,7 +16,7 @@
 
 #include "actor/remote/erlang.h"
 #include "actor/sched/wait.h"
-#include "base/term_mark.h"
+#include "base/text/term_mark.h"
 #include "typed/erlang/term_pb.h"
 #include "typed/service_codec.h"
 

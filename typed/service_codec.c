@@ -8,8 +8,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/bytes.h"
-#include "base/term_mark.h"
+#include "base/data/bytes.h"
+#include "base/text/term_mark.h"
 #include "proto/pb.h"
 #include "typed/args_message.h"
 #include "typed/erlang/term_pb.h"

@@ -15,8 +15,8 @@
 
 #include "actor/ask/dest.h"
 #include "actor/sched/wait.h"
-#include "base/error_message.h"
-#include "base/mem.h"
+#include "base/data/mem.h"
+#include "base/os/error_message.h"
 #include "proto/arena.h"
 #include "typed/service_codec.h"
 

@@ -6,7 +6,12 @@
 
 #include "actor/call/cancel.h"
 #include "actor/registry/groups.h"
-#include "base/invalid.h"
+#include "base/access/target.h"
+#include "base/data/trailing.h"
+#include "base/report/invalid.h"
+
+#define PAUSE_MS     20
+#define PAUSE_MAX_MS 2000
 
 /* ---- circuit breakers --------------------------------------------------- */
 
@@ -110,11 +115,15 @@ void hti_breaker_abandon(ht_breaker *b)
 static const char *why_invalid_target(const ht_dest *d)
 {
     int targets = !ht_ref_is_none(d->ref) + (d->refs != NULL) +
-                  (d->name != NULL) + (d->group != NULL);
+                  (d->name != NULL) + (d->group != NULL) + (d->global != NULL);
 
     if (targets != 1) {
-        return targets == 0 ? "ref is none, and refs, name and group are NULL"
-                            : "set only one of ref, refs, name and group";
+        return targets == 0
+                   ? "ref is none, and refs, name, group and global are NULL"
+                   : "set only one of ref, refs, name, group and global";
+    }
+    if (d->global != NULL && (d->all || d->global[0] == '\0')) {
+        return d->all ? "all does not go with global" : "global is empty";
     }
     if (d->name == NULL) {
         return d->node != NULL ? "node needs a name" : NULL;
@@ -150,25 +159,12 @@ ht_err hti_dest_check(ht_node *node, const ht_dest *d)
 
 /* ---- copies ------------------------------------------------------------- */
 
-static size_t text_size(const char *text)
-{
-    return text != NULL ? strlen(text) + 1 : 0;
-}
-
-static const void *put(char **at, const void *data, size_t len)
-{
-    if (data == NULL) {
-        return NULL;
-    }
-    *at += len;
-    return memcpy(*at - len, data, len);
-}
-
 size_t hti_dest_size(const ht_dest *d)
 {
     return sizeof(*d) + d->refs_count * sizeof(ht_ref) + d->route.key_len +
-           text_size(d->name) + text_size(d->node) + text_size(d->group) +
-           text_size(d->scope);
+           hti_trailing_size(d->name) + hti_trailing_size(d->node) +
+           hti_trailing_size(d->group) + hti_trailing_size(d->scope) +
+           hti_trailing_size(d->global);
 }
 
 ht_dest *hti_dest_copy(const ht_dest *d)
@@ -181,12 +177,13 @@ ht_dest *hti_dest_copy(const ht_dest *d)
     }
     *copy = *d;
     at = (char *)(copy + 1);
-    copy->refs = put(&at, d->refs, d->refs_count * sizeof(ht_ref));
-    copy->route.key = put(&at, d->route.key, d->route.key_len);
-    copy->name = put(&at, d->name, text_size(d->name));
-    copy->node = put(&at, d->node, text_size(d->node));
-    copy->group = put(&at, d->group, text_size(d->group));
-    copy->scope = put(&at, d->scope, text_size(d->scope));
+    copy->refs = hti_trailing_put(&at, d->refs, d->refs_count * sizeof(ht_ref));
+    copy->route.key = hti_trailing_put(&at, d->route.key, d->route.key_len);
+    copy->name = hti_trailing_text(&at, d->name);
+    copy->node = hti_trailing_text(&at, d->node);
+    copy->group = hti_trailing_text(&at, d->group);
+    copy->scope = hti_trailing_text(&at, d->scope);
+    copy->global = hti_trailing_text(&at, d->global);
     if (d->breaker != NULL) {
         atomic_fetch_add(&d->breaker->refs, 1);
     }
@@ -217,9 +214,11 @@ aim_by_name(ht_node *node, const ht_dest *d, struct hti_view *view)
     struct hti_view found;
     ht_err err = hti_view_of_name(node, d->node, d->name, "", NULL, 0, &found);
 
-    /* An actor of any node comes before an entity of the same name. */
+    /* An actor of any node, or with a global name, comes before an entity. */
     if (err == HT_OK && d->node == NULL &&
-        hti_dir_has_slashes(node->directory) && hti_has_slash(found.to_name) &&
+        (hti_dir_has_slashes(node->directory) ||
+         hti_target_global(d->name) != NULL) &&
+        hti_has_slash(found.to_name) &&
         aim_at(ht_find(node, d->name), view) == HT_OK) {
         return HT_OK;
     }
@@ -262,11 +261,20 @@ ht_err hti_dest_aim(ht_node *node,
     if (d->group != NULL) {
         return aim_at_member(node, d, tried, view);
     }
+    if (d->global != NULL) {
+        return aim_at(hti_dir_find_global(node->directory, d->global), view);
+    }
     if (d->refs != NULL && d->refs_count > 0) {
         return aim_at(
             d->refs[tried != NULL ? tried->count++ % d->refs_count : 0], view);
     }
     return aim_at(d->ref, view);
+}
+
+void hti_dest_backoff(const ht_dest *d, struct hti_backoff *ret_backoff)
+{
+    hti_backoff_init(ret_backoff, d->pause_ms != 0 ? d->pause_ms : PAUSE_MS,
+                     d->pause_max_ms != 0 ? d->pause_max_ms : PAUSE_MAX_MS);
 }
 
 ht_err hti_dest_cast(ht_node *node,

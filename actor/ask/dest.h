@@ -8,6 +8,7 @@
 
 #include "actor/registry/route.h"
 #include "actor/runtime.h"
+#include "base/data/backoff.h"
 
 /* Checks a destination.  If it is invalid, logs the reason and returns
  * HT_EINVAL. */
@@ -25,6 +26,8 @@ ht_err hti_dest_aim(ht_node *node,
                     const ht_dest *dest,
                     struct hti_tried *tried,
                     struct hti_view *view);
+/* Prepares the pauses between the destination's attempts. */
+void hti_dest_backoff(const ht_dest *dest, struct hti_backoff *ret_backoff);
 /* Casts to a destination, with a single attempt. dest->all is allowed only for
  * a group. */
 ht_err hti_dest_cast(ht_node *node,

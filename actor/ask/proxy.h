@@ -17,9 +17,9 @@
 #define HTI_ACTOR_ASK_PROXY_H
 
 #include "actor/ask/dest.h"
-#include "actor/ask/quota.h"
+#include "actor/ask/window.h"
 #include "actor/call/cancel.h"
-#include "base/backoff.h"
+#include "base/data/backoff.h"
 
 /* The reason of an HT_EOVERLOAD that ends a stream.  It is no refusal: the call
  * was handled, and another try would do that again. */
@@ -83,8 +83,8 @@ struct hti_proxy {
 
     /* stream.c */
     STAILQ_HEAD(, hti_piece) pieces;
+    struct hti_stream_window window;
     bool flowing;    /* a message has come */
-    uint32_t owed;   /* demand that the writer has not been given back yet */
     uint64_t reader; /* the tag of the latest ht_stream_next_*() */
     bool ended;      /* the stream has ended; end holds its result */
     ht_reply end;

@@ -5,14 +5,15 @@
  * that holds too much. */
 #include "actor/ask/quota.h"
 
-#include "actor/call/call.h"
+#include "actor/call/cancel.h"
 #include "actor/mailbox/inbox.h"
-#include "base/table.h"
+#include "base/data/table.h"
 
 struct hti_quota {
     UT_hash_handle hh; /* by holder.id */
     struct hti_holder holder;
-    size_t bytes; /* of its proxies; under node->quotas_lock */
+    size_t bytes;          /* of its proxies; under node->quotas_lock */
+    size_t reserved_bytes; /* by their windows; under the same lock */
     _Atomic size_t unread_bytes;
 };
 
@@ -199,4 +200,45 @@ void hti_quota_keep(ht_node *node, struct hti_quota *a, size_t bytes)
 void hti_quota_drop(ht_node *node, struct hti_quota *a, size_t bytes)
 {
     hti_quota_keep(node, a, 0 - bytes);
+}
+
+/* ---- windows ------------------------------------------------------------ */
+
+/* A holder leaves a multiple of its own bytes free, so later streams can grow
+ * too.  Each stream of the program counts as a holder. */
+size_t hti_quota_reserve(ht_node *node,
+                         struct hti_quota *a,
+                         size_t held,
+                         size_t wanted)
+{
+    enum hti_caller_class caller_class =
+        a != NULL ? a->holder.caller_class : HTI_FOR_PROGRAM;
+    size_t weight = a != NULL ? classes[caller_class].weight : 2;
+    size_t used, bytes;
+
+    pthread_mutex_lock(&node->quotas_lock);
+    used = node->reserved_bytes[caller_class] +
+           weight * (a != NULL ? a->reserved_bytes : held);
+    bytes = used < HTI_RESERVED_BYTES_MAX
+                ? (HTI_RESERVED_BYTES_MAX - used) / (1 + weight)
+                : 0;
+    bytes =
+        (bytes < wanted ? bytes : wanted) / HTI_DEMAND_BYTES * HTI_DEMAND_BYTES;
+    node->reserved_bytes[caller_class] += bytes;
+    if (a != NULL) {
+        a->reserved_bytes += bytes;
+    }
+    pthread_mutex_unlock(&node->quotas_lock);
+    return bytes;
+}
+
+void hti_quota_release(ht_node *node, struct hti_quota *a, size_t bytes)
+{
+    pthread_mutex_lock(&node->quotas_lock);
+    node->reserved_bytes[a != NULL ? a->holder.caller_class
+                                   : HTI_FOR_PROGRAM] -= bytes;
+    if (a != NULL) {
+        a->reserved_bytes -= bytes;
+    }
+    pthread_mutex_unlock(&node->quotas_lock);
 }

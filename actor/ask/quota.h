@@ -23,6 +23,8 @@
  * class.  It is needed because a window limits only one stream, and peers and
  * web clients choose how many streams they open. */
 #define HTI_UNREAD_BYTES_MAX ((size_t)256 << 20)
+/* The limit on what the windows of each caller class may grow by together. */
+#define HTI_RESERVED_BYTES_MAX (HTI_UNREAD_BYTES_MAX / 2)
 
 struct hti_holder {
     enum hti_caller_class caller_class;
@@ -52,5 +54,14 @@ bool hti_quota_may_keep(const ht_node *node, const struct hti_quota *quota);
 /* These add to the quota's count of unread bytes, and subtract from it. */
 void hti_quota_keep(ht_node *node, struct hti_quota *quota, size_t bytes);
 void hti_quota_drop(ht_node *node, struct hti_quota *quota, size_t bytes);
+
+/* Reserves room for a stream's window to grow by up to `wanted` bytes.  held is
+ * what that stream has reserved before.  Returns the reserved bytes, which are
+ * a multiple of HTI_DEMAND_BYTES, and may be 0. */
+size_t hti_quota_reserve(ht_node *node,
+                         struct hti_quota *quota,
+                         size_t held,
+                         size_t wanted);
+void hti_quota_release(ht_node *node, struct hti_quota *quota, size_t bytes);
 
 #endif /* HTI_ACTOR_ASK_QUOTA_H */

@@ -5,10 +5,11 @@
  * A proxy, a short-lived actor that works for the caller, buffers the messages
  * until the program reads them.  If the call was forwarded, it buffers them
  * until they are relayed to the original caller.  It then grants the writer new
- * demand, which is the permission to send more.  The stream's window, its limit
- * on unread messages, is checked when a message arrives, so it also limits a
- * writer that ignores the demand. */
+ * demand, which is the permission to send more.  The stream's window
+ * (window.h), its limit on unread messages, is checked when a message arrives,
+ * so it also limits a writer that ignores the demand. */
 #include "actor/ask/proxy.h"
+#include "base/data/bytes.h"
 
 /* A message of a stream; a letter to the proxy. */
 struct hti_piece {
@@ -31,8 +32,7 @@ static ht_err give_reader(const struct hti_proxy *c, const ht_reply *reply)
     if (f == NULL || !hti_flight_claim(f, c->reader)) {
         return HT_EBUSY;
     }
-    return hti_flight_finish(f, reply->err,
-                             (ht_bytes){reply->reason, strlen(reply->reason)},
+    return hti_flight_finish(f, reply->err, hti_bytes_of(reply->reason),
                              (ht_bytes){reply->data, reply->len}, NULL)
                ? HT_OK
                : HT_ENOMEM;
@@ -44,7 +44,7 @@ static void drop_first(struct hti_proxy *c)
 
     STAILQ_REMOVE_HEAD(&c->pieces, entry);
     hti_quota_drop(c->self->node, c->quota, sizeof(*p) + p->len);
-    c->owed += hti_demand_of(p->len);
+    hti_stream_window_read(&c->window, p->len);
     ht_letter_free(p);
 }
 
@@ -98,11 +98,13 @@ void hti_pieces_pump(struct hti_proxy *c)
 
     if (err != HT_OK && err != HT_EBUSY) {
         hti_proxy_finish(c, &(ht_reply){.err = err, .reason = ""});
-    } else if (!c->ended && c->owed >= (c->how.demand + 1) / 2) {
-        hti_flight_demand(c->self->node, c->leg.call.id, c->owed);
-        c->owed = 0;
-    } else if (c->ended && err == HT_OK &&
-               (c->call.id != 0 || give_end(c) != HT_EBUSY)) {
+    } else if (!c->ended) {
+        uint32_t demand = hti_stream_window_grant(&c->window);
+
+        if (demand > 0) {
+            hti_flight_demand(c->self->node, c->leg.call.id, demand);
+        }
+    } else if (err == HT_OK && (c->call.id != 0 || give_end(c) != HT_EBUSY)) {
         hti_proxy_finish(c, &c->end);
     }
 }
@@ -149,6 +151,7 @@ void hti_pieces_fini(struct hti_proxy *c)
         drop_first(c);
     }
     drop_end(c);
+    hti_stream_window_fini(&c->window);
 }
 
 /* ---- arriving ----------------------------------------------------------- */
@@ -169,6 +172,9 @@ static ht_err on_piece(ht_actor *self, void *letter)
         ht_letter_free(p);
         return HT_OK;
     }
+    if (!c->flowing) {
+        hti_stream_window_flows(&c->window);
+    }
     c->flowing = true;
     hti_proxy_count(c, false);
     if (!hti_quota_may_keep(self->node, c->quota)) {
@@ -178,6 +184,10 @@ static ht_err on_piece(ht_actor *self, void *letter)
         return HT_OK;
     }
     hti_quota_keep(self->node, c->quota, sizeof(*p) + p->len);
+    /* The reader of a relay counts as waiting if it has taken everything. */
+    c->window.has_waited |=
+        STAILQ_EMPTY(&c->pieces) &&
+        (c->call.id != 0 || hti_flight_pending(self->node, c->reader) != NULL);
     STAILQ_INSERT_TAIL(&c->pieces, p, entry);
     hti_pieces_pump(c);
     return HT_OK;

@@ -196,6 +196,7 @@ struct hti_flight {
 
     /* (run) of the caller */
     LIST_ENTRY(hti_flight) entry;
+    ht_reply_fn wrapped; /* free for an on_reply that wraps the program's */
     bool listed;
     bool cancelled;
     ht_span *span; /* NULL: it is in no trace, or the span has ended */
@@ -211,14 +212,20 @@ struct hti_flight {
     struct hti_flight *next_free;
 };
 
-/* Returns whether a call has reached no mailbox, although sending it succeeded.
- * reply must be the very argument of the call's ht_reply_fn. */
-static inline bool hti_reply_is_refusal(const ht_reply *reply)
+/* reply must be the very argument of the call's ht_reply_fn. */
+static inline const struct hti_flight *hti_flight_of(const ht_reply *reply)
 {
     const char *flight =
         (const char *)reply - offsetof(struct hti_flight, reply);
 
-    return ((const struct hti_flight *)(const void *)flight)->refused;
+    return (const struct hti_flight *)(const void *)flight;
+}
+
+/* Returns whether a call has reached no mailbox, although sending it succeeded.
+ * reply is as for hti_flight_of(). */
+static inline bool hti_reply_is_refusal(const ht_reply *reply)
+{
+    return hti_flight_of(reply)->refused;
 }
 
 ht_err hti_flights_new(ht_node *node);

@@ -8,7 +8,7 @@
 #include <stdlib.h>
 
 #include "actor/lifecycle/ties.h"
-#include "base/table.h"
+#include "base/data/table.h"
 
 #define CANCEL_SETS 2048
 #define CANCEL_WAYS 8  /* one cache line */

@@ -23,12 +23,13 @@
 
 #include "actor/call/call.h"
 
-#define HTI_WINDOW_MAX 65536u
+#define HTI_WINDOW_MAX   65536u
+#define HTI_DEMAND_BYTES 4096
 
 /* How much of a stream's window a message takes.  Part of the protocol. */
 static inline uint32_t hti_demand_of(size_t len)
 {
-    return 1 + (uint32_t)(len / 4096);
+    return 1 + (uint32_t)(len / HTI_DEMAND_BYTES);
 }
 
 ht_err hti_cancel_records_new(ht_node *node);

@@ -6,7 +6,7 @@
 #define HTI_ACTOR_CALL_DURATION_H
 
 #include "actor/state/state.h"
-#include "base/histogram.h"
+#include "base/report/histogram.h"
 
 /* The buckets count microseconds, rounded up.  The sum has nanoseconds, since a
  * local call takes less than a microsecond.  here is the scheduler that the

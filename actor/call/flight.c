@@ -28,6 +28,7 @@
 #include "actor/sched/fd_watch.h"
 #include "actor/sched/handoff.h"
 #include "actor/trace/trace.h"
+#include "base/data/bytes.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -412,7 +413,7 @@ void ht_reply_fini(ht_reply *reply)
 void hti_reply_copy(ht_reply *ret_copy, const ht_reply *reply)
 {
     *ret_copy = (ht_reply){.err = reply->err, .reason = ""};
-    if (!set_result(ret_copy, (ht_bytes){reply->reason, strlen(reply->reason)},
+    if (!set_result(ret_copy, hti_bytes_of(reply->reason),
                     (ht_bytes){reply->data, reply->len}, NULL)) {
         ret_copy->err = HT_ENOMEM;
     }
@@ -611,7 +612,7 @@ size_t hti_flights_pending(ht_node *node)
     return n;
 }
 
-/* Returns the calls that it has claimed, the oldest first. */
+/* Claims the calls to the peer, and returns them, the oldest first. */
 static struct hti_flight *claim_all(struct hti_ties *ties, uint64_t peer)
 {
     struct hti_flight *f, *next, *claimed = NULL;

@@ -54,6 +54,8 @@ ht_err hti_actor_control(ht_node *node,
                          uint32_t control,
                          ht_exit_kind kind,
                          const char *text);
+/* Works like ht_stop() for an actor of any node, with any reason. */
+ht_err hti_actor_stop(ht_node *node, ht_ref ref, const ht_exit *why);
 /* Works like hti_actor_control(), but ends a stand-in itself instead of the
  * actor that it stands for. */
 ht_err hti_actor_control_here(ht_node *node,

@@ -66,6 +66,7 @@ relate(ht_node *node, const struct hti_relation_key *key, bool *ret_new)
     pthread_mutex_lock(&node->lock);
     /* A stand-in is not run by this thread, and so may have ended. */
     if ((self == NULL || self->self_pid != key->watcher.pid) &&
+        !hti_relation_is_of_wait(kind, key->id) &&
         hti_actor_find(node, key->watcher.pid) == NULL) {
         pthread_mutex_unlock(&node->lock);
         hti_relation_free(node, r);
@@ -163,10 +164,8 @@ ht_err hti_relation_await_room(ht_node *node,
         }
         err = err == HT_EBUSY ? HT_OK : err;
     }
-    if (err != HT_OK) {
-        (void)hti_relation_remove(node, key, false);
-    }
-    return err;
+    /* A wait whose relation has fired meanwhile must get its signal. */
+    return err == HT_OK || hti_relation_remove(node, key, false) ? err : HT_OK;
 }
 
 /* ---- public ------------------------------------------------------------- */

@@ -17,8 +17,10 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "actor/lifecycle/birth.h"
 #include "actor/lifecycle/lifecycle.h"
 #include "actor/lifecycle/ties.h"
+#include "actor/sched/wait.h"
 
 #define BUCKETS_MIN 1024
 /* Monitors and links that all peers, and one peer, may have here. */
@@ -241,7 +243,9 @@ void hti_relation_attach(ht_node *node, struct hti_relation *r)
     }
     enter_key(node, r);
     enter_peer(r);
-    list_end(node, &r->ends[0]);
+    if (!hti_relation_is_of_wait(r->kind, r->id)) {
+        list_end(node, &r->ends[0]);
+    }
     /* If it has fired already, the target has ended. */
     if (!r->fired) {
         list_end(node, &r->ends[1]);
@@ -434,7 +438,8 @@ void hti_relation_sever(struct hti_relation_batch *batch,
     }
     hti_relation_fire(r, batch->why->kind);
     r->text = reason(batch);
-    if (!hti_is_local(node, r->ends[0].ref)) {
+    if (!hti_is_local(node, r->ends[0].ref) ||
+        hti_relation_is_of_wait(r->kind, r->id)) {
         detach(r);
     }
     r->next = batch->fired;
@@ -452,11 +457,12 @@ static void tell_fired(ht_node *node, struct hti_relation *r)
                                 .id = r->id,
                                 .why = {r->why, text_of(r)}};
 
-    if (hti_is_local(node, r->ends[0].ref)) {
+    if (hti_relation_is_of_wait(r->kind, r->id)) {
+        hti_wait_signal((struct hti_wait *)(uintptr_t)r->id);
+    } else if (hti_is_local(node, r->ends[0].ref)) {
         (void)hti_post(node, signal.to, &r->item);
         return;
-    }
-    if (r->kind == HTI_RELATION_WRITABLE) {
+    } else if (r->kind == HTI_RELATION_WRITABLE) {
         node->remote->writable(node->remote_arg, watcher, r->from.pid,
                                r->above);
     } else {
@@ -646,8 +652,30 @@ void hti_relation_bounce(ht_node *node, struct hti_relation *r)
 
 bool hti_relation_is_fatal(const ht_actor *self, const struct hti_relation *r)
 {
-    return r->kind == HTI_RELATION_LINK && !self->trap_exit &&
-           r->why != HT_EXIT_NORMAL && r->why != HT_EXIT_DRAINED;
+    const struct hti_kind_birth *birth = self->birth;
+
+    if (r->kind != HTI_RELATION_LINK) {
+        return false;
+    }
+    return (!self->trap_exit && r->why != HT_EXIT_NORMAL &&
+            r->why != HT_EXIT_DRAINED) ||
+           (birth != NULL && birth->supervised &&
+            ht_ref_equal(r->from, birth->spawner));
+}
+
+/* Returns the kind of exit with which a fatal relation ends self.  A supervisor
+ * takes HT_EXIT_NOCONNECTION for the loss of its child's node, and does not
+ * count that.  So a child that ends with an actor of a third node has failed.
+ */
+static ht_exit_kind fatal_kind(const ht_actor *self,
+                               const struct hti_relation *r)
+{
+    const struct hti_kind_birth *birth = self->birth;
+
+    return r->why == HT_EXIT_NOCONNECTION && birth != NULL &&
+                   birth->supervised && !ht_ref_equal(r->from, birth->spawner)
+               ? HT_EXIT_FAILED
+               : r->why;
 }
 
 static ht_err deliver(ht_actor *self, const struct hti_relation *r)
@@ -662,10 +690,11 @@ static ht_err deliver(ht_actor *self, const struct hti_relation *r)
         event.u.down.why = why;
         break;
     case HTI_RELATION_LINK:
+        if (hti_relation_is_fatal(self, r)) {
+            hti_actor_end(self, &(ht_exit){fatal_kind(self, r), why.text});
+            return HT_OK;
+        }
         if (!self->trap_exit) {
-            if (hti_relation_is_fatal(self, r)) {
-                hti_actor_end(self, &why);
-            }
             return HT_OK;
         }
         event.kind = HT_EVENT_EXIT;
@@ -692,8 +721,8 @@ void hti_relation_cancel_wait(ht_actor *self, struct hti_relation *r)
 {
     if (arrive(self->node, r)) {
         (void)hti_actor_control(self->node, self->self_pid,
-                                HTI_CONTROL_STOP | HTI_CONTROL_CANCEL, r->why,
-                                text_of(r));
+                                HTI_CONTROL_STOP | HTI_CONTROL_CANCEL,
+                                fatal_kind(self, r), text_of(r));
     }
     hti_relation_free(self->node, r);
 }

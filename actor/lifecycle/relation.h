@@ -32,6 +32,25 @@ struct hti_relation_key {
     uint64_t id; /* of a monitor, given by the watcher's node; or see above */
 };
 
+/* Returns the key of an HTI_RELATION_WRITABLE that signals a wait
+ * (sched/wait.h) instead of sending an event.  The watcher is the running
+ * actor, or has the pid 0 for a thread, and the relation is in no list of the
+ * watcher.  If hti_relation_remove() does not find it, it signals the wait. */
+static inline struct hti_relation_key
+hti_relation_key_of_wait(const ht_node *node, void *wait, ht_ref target)
+{
+    return (struct hti_relation_key){HTI_RELATION_WRITABLE,
+                                     {node->local_handle, hti_sender(node).pid},
+                                     target,
+                                     (uintptr_t)wait};
+}
+
+static inline bool hti_relation_is_of_wait(enum hti_relation_kind kind,
+                                           uint64_t id)
+{
+    return kind == HTI_RELATION_WRITABLE && id > HTI_WRITABLE_OF_PAUSE;
+}
+
 struct hti_relation_end {
     LIST_ENTRY(hti_relation_end) entry; /* of the actor, or of a bucket */
     struct hti_relation *relation;
@@ -96,7 +115,7 @@ bool hti_relation_remove(ht_node *node,
 void hti_relation_end(ht_node *node,
                       const struct hti_relation_key *key,
                       const ht_exit *why);
-/* Implements ht_notify_writable() for the running actor. */
+/* Implements ht_notify_writable() for the running actor, or for a wait. */
 ht_err hti_relation_await_room(ht_node *node,
                                const struct hti_relation_key *key);
 /* Creates a monitor or link of a stand-in (state/kin.h), which another thread

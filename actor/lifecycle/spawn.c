@@ -7,6 +7,9 @@
  * thread waits meanwhile, which costs two thread switches; it need not wait if
  * there is no init.  The actor accepts messages before init runs, and handles
  * them after init has returned. */
+#include <hardtack/carry.h>
+
+#include "actor/lifecycle/birth.h"
 #include "actor/lifecycle/lifecycle.h"
 #include "actor/lifecycle/relation.h"
 #include "actor/mailbox/inbox.h"
@@ -14,8 +17,8 @@
 #include "actor/sched/handoff.h"
 #include "actor/sched/wait.h"
 #include "actor/trace/trace.h"
-#include "base/invalid.h"
-#include "base/latch.h"
+#include "base/os/latch.h"
+#include "base/report/invalid.h"
 
 struct hti_spawn_wait {
     struct hti_latch done;
@@ -57,6 +60,7 @@ static bool publish(ht_actor *a, uint32_t flags, uint64_t lent)
         a->self_pid = pid;
         a->sender = hti_sender_of_actor(node, pid);
         a->lifecycle = HTI_LIFECYCLE_STARTING;
+        a->was_linked = false;
         atomic_fetch_add(&node->actors, 1);
         if ((flags & HTI_ACTOR_LOCAL_ONLY) == 0) {
             flags |= HTI_MAY_ALL;
@@ -167,6 +171,20 @@ static ht_err actor_new(ht_node *node,
     return HT_OK;
 }
 
+/* In an upgrade, a carried actor may get a behavior without init. */
+static HTI_RARE ht_err tell_if_carried(ht_actor *a)
+{
+    ht_node *node = a->node;
+    char name[HTI_NAME_BYTES_MAX + 1];
+
+    if (a->behavior->more->carry == NULL || node->subprocess == NULL) {
+        return HT_OK;
+    }
+    (void)hti_directory_name(node->directory, a->self_pid, name);
+    return node->subprocess->carried(node->remote_arg, a,
+                                     name[0] != '\0' ? name : NULL);
+}
+
 static ht_err run_init(ht_actor *a)
 {
     ht_actor *outer = hti_thread.actor;
@@ -175,7 +193,10 @@ static ht_err run_init(ht_actor *a)
     if (atomic_load(&a->node->stopping) &&
         (atomic_load(&a->flags) & HTI_ACTOR_REAPER) == 0) {
         err = HT_ECLOSED;
-    } else if (a->behavior->init != NULL) {
+    } else if (a->behavior->more != NULL) {
+        err = tell_if_carried(a);
+    }
+    if (err == HT_OK && a->behavior->init != NULL) {
         struct hti_worker *worker =
             outer == NULL ? hti_handoff_allow(a, "(init)") : NULL;
         /* An actor outlives the request that has spawned it. */
@@ -275,8 +296,14 @@ static ht_err link_parent(ht_actor *a)
 
 static const char *why_invalid_behavior(const ht_behavior *b)
 {
-    if (HTI_ASKS_MORE(b)) {
+    const ht_carry *carry = b->more != NULL ? b->more->carry : NULL;
+
+    if (b->more != NULL && HTI_ASKS_MORE(b->more)) {
         return "behavior was not zeroed, or is for a newer library";
+    }
+    if (carry != NULL && (HTI_ASKS_MORE(carry) || carry->kind == NULL ||
+                          carry->save == NULL || carry->restore == NULL)) {
+        return "carry needs kind, save and restore, and must be zeroed";
     }
     if (b->handle_batch != NULL) {
         return b->handle != NULL ? "behavior has both handle and handle_batch"
@@ -308,6 +335,30 @@ static const char *why_invalid(const ht_node *node, const ht_actor_spec *spec)
                            : why_invalid_scheduler(node, spec->scheduler);
 }
 
+ht_err hti_spec_check(ht_node *node, const ht_actor_spec *spec)
+{
+    return hti_invalid(node, "ht_actor_spec", why_invalid(node, spec));
+}
+
+/* Gives a new actor its name and its link, or ends it. */
+static ht_err introduce(ht_actor *a, const ht_actor_spec *spec)
+{
+    ht_err err = HT_OK;
+
+    if (spec->name != NULL) {
+        err =
+            hti_directory_register(a->node->directory, a->self_pid, spec->name);
+    }
+    if (err == HT_OK && spec->link) {
+        err = link_parent(a);
+    }
+    if (err != HT_OK) {
+        hti_actor_abandon(a, err);
+        hti_actor_let_go(a);
+    }
+    return err;
+}
+
 ht_err hti_spawn_flagged(ht_node *node,
                          const ht_actor_spec *spec,
                          uint32_t flags,
@@ -317,8 +368,7 @@ ht_err hti_spawn_flagged(ht_node *node,
     uint64_t pid;
     ht_err err;
 
-    if (node == NULL ||
-        hti_invalid(node, "ht_actor_spec", why_invalid(node, spec)) != HT_OK) {
+    if (node == NULL || hti_spec_check(node, spec) != HT_OK) {
         return HT_EINVAL;
     }
     err = actor_new(node, spec, flags | flags_of(spec), NULL, &a);
@@ -326,21 +376,51 @@ ht_err hti_spawn_flagged(ht_node *node,
         return err;
     }
     pid = a->self_pid;
-    if (spec->name != NULL) {
-        err = hti_directory_register(node->directory, pid, spec->name);
-    }
-    if (err == HT_OK && spec->link) {
-        err = link_parent(a);
-    }
+    err = introduce(a, spec);
     if (err != HT_OK) {
-        hti_actor_abandon(a, err);
-        hti_actor_let_go(a);
         return err;
     }
     err = spec->behavior->init == NULL || can_init_here(a) ? init_here(a)
                                                            : init_there(a);
     if (err == HT_OK && ret_ref != NULL) {
         *ret_ref = (ht_ref){.node = node->local_handle, .pid = pid};
+    }
+    return err;
+}
+
+/* Only an actor sets its label, so this runs as one of its callbacks. */
+static void label_with_kind(ht_actor *a)
+{
+    ht_actor *outer = hti_thread.actor;
+
+    hti_thread.actor = a;
+    (void)ht_set_label(a, a->birth->kind);
+    hti_thread.actor = outer;
+}
+
+ht_err hti_spawn_held(ht_node *node,
+                      const ht_actor_spec *spec,
+                      struct hti_kind_birth *birth,
+                      ht_actor **ret_actor)
+{
+    ht_actor *a;
+    ht_err err = actor_new(node, spec, flags_of(spec), NULL, &a);
+
+    if (err != HT_OK) {
+        birth->end(birth);
+        return err;
+    }
+    a->birth = birth;
+    err = introduce(a, spec);
+    if (err != HT_OK) {
+        return err;
+    }
+    label_with_kind(a);
+    err = run_init(a);
+    if (err == HT_OK) {
+        *ret_actor = a;
+    } else {
+        hti_actor_let_go(a);
     }
     return err;
 }
@@ -398,6 +478,9 @@ const ht_msg **hti_actor_served(ht_actor *self)
 void ht_set_state(ht_actor *self, void *state)
 {
     self->state = state;
+    if (self->has_inbox) {
+        hti_inbox_of(self)->has_state = true;
+    }
 }
 
 void ht_trap_exit(ht_actor *self, bool trap)

@@ -7,6 +7,9 @@
 
 #include <stdlib.h>
 
+#include "actor/inspect/inspect.h"
+#include "actor/lifecycle/relation.h"
+
 #define AHEAD_MAX 1024 /* items that are looked at in one go */
 
 /* ---- lists -------------------------------------------------------------- */
@@ -125,6 +128,17 @@ HTI_FLAT struct hti_item *hti_inbox_take(ht_actor *a)
     return leave_with(a, shift(list));
 }
 
+struct hti_item *hti_inbox_take_seen(ht_actor *a)
+{
+    struct hti_inbox *in = hti_inbox_enter(a);
+    struct hti_item *item = shift(&in->lists[HTI_AGAIN]);
+
+    if (item == NULL && (item = shift(&in->lists[HTI_PASSED])) != NULL) {
+        in->passed_load -= load_of(item);
+    }
+    return leave_with(a, item != NULL ? item : shift(&in->lists[HTI_SEEN]));
+}
+
 ht_msg *hti_inbox_take_if_message(ht_actor *a)
 {
     struct hti_items *list = oldest(a, hti_inbox_enter(a), HTI_AGAIN);
@@ -168,9 +182,15 @@ void hti_inbox_look_again(ht_actor *a)
 }
 
 /* The news of a cancel is a letter too.  An item for an earlier actor of this
- * slot is taken so that it is bounced. */
+ * slot is taken so that it is bounced.  An actor that was spawned as a kind
+ * must not outlive its spawner or its supervisor because it holds. */
 static bool passes_hold(const ht_actor *a, struct hti_item *item)
 {
+    if (item->kind == HTI_ITEM_SIGNAL && a->birth != NULL &&
+        hti_relation_is_fatal(a,
+                              HTI_CONTAINER(item, struct hti_relation, item))) {
+        return true;
+    }
     return item->kind == HTI_ITEM_LETTER || item->kind == HTI_ITEM_REPLY ||
            item->pid != a->self_pid;
 }
@@ -201,15 +221,29 @@ bool hti_inbox_is_drained(ht_actor *a)
     return drained;
 }
 
-void hti_inbox_count(ht_actor *a, struct hti_item *item)
+static inline void count_remote(ht_node *node, struct hti_item *item)
 {
-    ht_node *node = a->node;
-
-    hti_count_handled(a);
     if (item->kind == HTI_ITEM_MESSAGE && hti_msg_of(item)->via != 0 &&
         node->remote != NULL) {
         node->remote->count(node->remote_arg, hti_msg_of(item)->via,
                             HTI_CAST_HANDLED, 1);
+    }
+}
+
+/* If this were inlined, every message would pay for saving registers. */
+static HTI_RARE void count_tapped(ht_actor *a, struct hti_item *item)
+{
+    hti_tap_item(a, item);
+    count_remote(a->node, item);
+}
+
+void hti_inbox_count(ht_actor *a, struct hti_item *item)
+{
+    hti_count_handled(a);
+    if (hti_is_tapped(a)) {
+        count_tapped(a, item);
+    } else {
+        count_remote(a->node, item);
     }
 }
 
@@ -353,9 +387,10 @@ void hti_inbox_end(ht_actor *a)
     while ((item = hti_inbox_take(a)) != NULL) {
         hti_item_bounce(a->node, item);
     }
+    in->filter = NULL;
     in->pause = NULL; /* hti_timer_end() has stopped it */
     in->jam = (struct hti_jam){0};
-    in->waits = in->held = a->has_inbox = false;
+    in->waits = in->held = in->has_state = a->has_inbox = false;
 }
 
 /* ---- holding ------------------------------------------------------------ */

@@ -11,6 +11,7 @@
  * - An actor that holds its messages (ht_hold()) must take letters and replies
  *   from behind them.
  * - An actor that pauses (pause.h) must find the end of its pause.
+ * - An actor with a filter (filter.h) must take what the filter chooses.
  * - With HT_DROP_OLDEST, senders must remove messages from a full mailbox.
  *
  * For such an actor, items move from the mailbox into the inbox, where they
@@ -28,6 +29,7 @@
 #include "actor/mailbox/mailbox.h"
 #include "actor/sched/fiber.h"
 
+struct hti_filter;
 struct hti_timer;
 struct hti_wait;
 
@@ -52,14 +54,17 @@ enum hti_inbox_list {
 struct hti_inbox {
     /* With HT_DROP_OLDEST it guards the lists and the tail of the mailbox. */
     struct hti_spin lock;
-    bool waits; /* ht_actor_spec.waits */
-    bool held;  /* ht_hold() */
-    bool idle;  /* its last turn has found nothing more to do */
+    bool waits;     /* ht_actor_spec.waits */
+    bool held;      /* ht_hold() */
+    bool has_state; /* the actor has called ht_set_state() */
+    bool idle;      /* its last turn has found nothing more to do */
     _Atomic(ht_mailbox_full) when_full; /* reset under the lock */
 
     struct hti_items lists[HTI_INBOX_LISTS];
     struct hti_items stash;
     uint64_t stash_load, passed_load; /* HTI_LOAD_* */
+
+    struct hti_filter *filter; /* see filter.h; may be NULL */
 
     struct hti_timer *pause; /* ends the actor's pause; NULL: it has none */
     ht_ref paused_for;
@@ -83,6 +88,13 @@ struct hti_inbox {
     /* NULL: it does not wait.  It is cleared under the lock, because other
      * threads read what it points to. */
     _Atomic(struct hti_wait *) wait;
+
+    /* The event that ht_receive_any() has returned; its kind is 0 if there is
+     * none.  It may point into one of the next two. */
+    ht_event event;
+    struct hti_event_item *event_item;
+    struct hti_buf *event_text;
+    ht_event *catcher; /* If it is set, it gets events instead of on_event. */
 };
 
 static inline struct hti_inbox *hti_inbox_of(const ht_actor *actor)
@@ -135,6 +147,8 @@ void hti_inbox_end(ht_actor *actor);
  * return NULL if there is none. */
 struct hti_item *hti_inbox_take(ht_actor *actor);
 ht_msg *hti_inbox_take_message(ht_actor *actor);
+/* Works like hti_inbox_take(), but only among the items that were seen. */
+struct hti_item *hti_inbox_take_seen(ht_actor *actor);
 /* Replaces hti_inbox_take() while the actor holds its messages. */
 struct hti_item *hti_inbox_take_unheld(ht_actor *actor);
 /* Removes and returns the oldest item if it is a message.  Otherwise returns
@@ -170,6 +184,17 @@ void hti_inbox_count(ht_actor *actor, struct hti_item *item);
  * may call it. */
 ht_mailbox_full
 hti_inbox_overflow(ht_actor *actor, uint64_t pid, uint64_t bytes);
+
+/* ---- receive.c ---------------------------------------------------------- */
+
+/* Releases what hti_inbox.event points to, and clears that event. */
+void hti_inbox_release_event(struct hti_inbox *inbox);
+static inline void hti_inbox_forget_event(struct hti_inbox *inbox)
+{
+    if (HTI_SELDOM(inbox->event.kind != 0)) {
+        hti_inbox_release_event(inbox);
+    }
+}
 
 /* ---- batch.c ------------------------------------------------------------ */
 

@@ -7,7 +7,9 @@
  * another thread.  So the callback's own stack cannot keep track of the current
  * thread and scheduler.  This file does that bookkeeping on the thread's stack,
  * before and after each part of the callback. */
+#include "actor/inspect/inspect.h"
 #include "actor/lifecycle/lifecycle.h"
+#include "actor/mailbox/filter.h"
 #include "actor/mailbox/pause.h"
 #include "actor/sched/fiber.h"
 #include "actor/sched/handoff.h"
@@ -88,6 +90,7 @@ static inline bool after_switch(struct hti_inbox *in)
         ht_msg_free(in->received);
         in->received = NULL;
     }
+    hti_inbox_forget_event(in);
     return true;
 }
 
@@ -129,6 +132,15 @@ static void finish(ht_actor *a, const struct hti_inbox *in)
 
 static struct hti_item *take(ht_actor *a, const struct hti_inbox *in)
 {
+    if (HTI_SELDOM(in->filter != NULL)) {
+        /* The filter may remove itself. */
+        /* cppcheck-suppress nullPointerRedundantCheck */
+        struct hti_item *item = in->filter->take(a, in->filter);
+
+        if (in->filter != NULL) {
+            return item;
+        }
+    }
     if (HTI_SELDOM(in->pause != NULL)) {
         return hti_pause_take(a);
     }
@@ -165,7 +177,13 @@ static bool find_work(ht_actor *a, struct hti_inbox *in)
     if (atomic_load(&a->run_state) != HTI_RUN_RUNNING) {
         atomic_exchange(&a->run_state, HTI_RUN_RUNNING);
     }
-    return hti_inbox_wait(in) != NULL ? hti_wait_poll(a) : begin_next(a, in);
+    if (hti_inbox_wait(in) == NULL) {
+        return begin_next(a, in);
+    }
+    if (HTI_SELDOM(atomic_load(&a->control) & HTI_CONTROL_LOOK)) {
+        hti_inspection_serve(a);
+    }
+    return hti_wait_poll(a);
 }
 
 HTI_FLAT bool hti_inbox_step_begin(ht_actor *a)

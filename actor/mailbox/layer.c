@@ -2,21 +2,27 @@
 /* layer.c - implements layers (hardtack/layer.h), which are hooks with which a
  * library intercepts the callbacks and replies of an actor.  The library
  * libhardtack-entity is built on them. */
+#include <stdlib.h>
+
 #include "actor/call/cancel.h"
+#include "actor/inspect/inspect.h"
 #include "actor/mailbox/inbox.h"
 #include "actor/sched/handoff.h"
 #include "actor/sched/timer.h"
 #include "actor/trace/trace.h"
-#include "base/term_mark.h"
+#include "base/text/term_mark.h"
 
 /* The watchdog may read the label and the name of the message while a handoff
- * is allowed.  So they change only while the thread holds its scheduler. */
+ * is allowed.  So they change only while the thread holds its scheduler.  Other
+ * threads read the label under node->lock. */
 void ht_set_layer(ht_actor *self, ht_layer *layer)
 {
     struct hti_worker *held = hti_hold();
 
+    pthread_mutex_lock(&self->node->lock);
     self->layer = layer;
     self->label = NULL;
+    pthread_mutex_unlock(&self->node->lock);
     hti_release(held);
 }
 
@@ -24,7 +30,9 @@ void ht_layer_set_label(ht_actor *self, const char *label)
 {
     struct hti_worker *held = hti_hold();
 
+    pthread_mutex_lock(&self->node->lock);
     self->label = label;
+    pthread_mutex_unlock(&self->node->lock);
     hti_release(held);
 }
 
@@ -86,12 +94,13 @@ static ht_err handle_traced(ht_actor *self, const ht_msg *msg, ht_call call)
     return err;
 }
 
-ht_err ht_layer_handle(ht_actor *self, const ht_layer_msg *msg)
+static ht_err deliver(ht_actor *self, const ht_layer_msg *msg, ht_bytes user)
 {
     const ht_msg inner = {.item = {.pid = msg->tag, .kind = HTI_ITEM_LETTER},
                           .from = msg->from,
                           .variant = msg->variant,
-                          .args = msg->args};
+                          .args = msg->args,
+                          .metadata = user};
     ht_call call = {0};
     ht_err err;
 
@@ -104,6 +113,9 @@ ht_err ht_layer_handle(ht_actor *self, const ht_layer_msg *msg)
     if (err == HT_ECANCELLED) {
         atomic_fetch_add(&self->node->calls_skipped, 1);
     } else if (err == HT_OK) {
+        if (hti_is_tapped(self)) {
+            hti_tap_note(self, &inner, !msg->cast);
+        }
         name_message(self, msg->variant);
         err = hti_trace_current() != NULL ? handle_traced(self, &inner, call)
                                           : handle(self, &inner, call);
@@ -122,6 +134,18 @@ ht_err ht_layer_handle(ht_actor *self, const ht_layer_msg *msg)
     }
     hti_answer_shrink(self);
     return HT_OK;
+}
+
+/* The message takes the thread's user, or the handler would send for it. */
+ht_err ht_layer_handle(ht_actor *self, const ht_layer_msg *msg)
+{
+    ht_bytes user = hti_thread.user;
+    ht_err err;
+
+    hti_thread.user = (ht_bytes){0};
+    err = deliver(self, msg, user);
+    free((void *)(uintptr_t)user.data);
+    return err;
 }
 
 /* The message of ht_layer_handle() is in no mailbox, so its item is free to
@@ -186,6 +210,16 @@ uint64_t ht_wall_ms(ht_node *node)
 {
     return node->host->wall_ms != NULL ? node->host->wall_ms(node->host_arg)
                                        : ht_now_ms(node);
+}
+
+void ht_entities_set_clock(ht_node *node, uint64_t offset_ms)
+{
+    atomic_store(&node->entities_offset_ms, offset_ms);
+}
+
+uint64_t ht_entities_clock(ht_node *node)
+{
+    return atomic_load(&node->entities_offset_ms);
 }
 
 uint64_t ht_random(ht_node *node)

@@ -12,11 +12,15 @@
  * item carries the id (pid) of the actor that it is meant for, and an item with
  * an old pid is rejected when it is taken out. */
 #include "actor/call/call.h"
+#include "actor/inspect/inspect.h"
 #include "actor/lifecycle/relation.h"
 #include "actor/mailbox/inbox.h"
 #include "actor/mailbox/put.h"
 #include "actor/sched/fd_watch.h"
 #include "actor/sched/timer.h"
+#include "base/data/bytes.h"
+
+_Thread_local bool hti_sender_waits;
 
 /* ---- items -------------------------------------------------------------- */
 
@@ -122,7 +126,14 @@ HTI_RARE ht_err hti_overflow(ht_actor *a,
         hti_push(a, pid, item);
     } else {
         hti_uncharge(a, HTI_LOAD_MESSAGE + bytes);
-        hti_count_dropped(a);
+        if (!hti_sender_waits) {
+            hti_count_dropped(a);
+        }
+        if (item->kind == HTI_ITEM_MESSAGE && hti_msg_of(item)->call == NULL) {
+            hti_refusals_add(a->node, 1, (ht_ref){a->node->local_handle, pid},
+                             (ht_bytes){0},
+                             hti_bytes_of(hti_msg_of(item)->variant));
+        }
         hti_affinity_count(a,
                            HTI_AFFINITY_MESSAGES); /* it would have sent more */
         return HT_EBUSY;

@@ -303,17 +303,16 @@ static inline void hti_mailbox_discharge(ht_actor *actor, uint64_t load)
  * end the pool.  It is defined in supervise/worker_pool.c, and mk/modules lists
  * it as an exception.  (run) */
 ht_err hti_worker_pool_take(ht_actor *pool, ht_msg *msg);
+/* While this is set, a message that a mailbox refuses is not counted as
+ * dropped, because this thread's sender will wait and send it again. */
+extern _Thread_local bool hti_sender_waits;
 /* Count a message that the actor does not handle. */
 void hti_count_dropped(ht_actor *actor);
 /* Bounce all that is queued. (run) */
 void hti_mailbox_bounce(ht_actor *actor);
-/* Have on_event() handle an event, if the actor has one. (run) */
-static inline ht_err hti_actor_event(ht_actor *self, const ht_event *event)
-{
-    return self->behavior->on_event != NULL
-               ? self->behavior->on_event(self, event)
-               : HT_OK;
-}
+/* Passes an event to on_event(), or to ht_receive_any() if that has asked for
+ * it.  (run) */
+ht_err hti_actor_event(ht_actor *self, const ht_event *event);
 static inline void hti_count_handled(ht_actor *a)
 {
     atomic_store_explicit(

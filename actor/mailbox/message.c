@@ -7,9 +7,10 @@
 #include "actor/call/cancel.h"
 #include "actor/mailbox/put.h"
 #include "actor/trace/trace.h"
-#include "base/mem_cache.h"
-#include "base/term_mark.h"
-#include "base/utf8.h"
+#include "base/data/mem_cache.h"
+#include "base/text/term_mark.h"
+#include "base/text/user_mark.h"
+#include "base/text/utf8.h"
 
 /* Method names are short, and calling memcpy() would cost more than copying
  * them inline.  Two overlapping words cover every length from one word to
@@ -68,7 +69,8 @@ ht_err hti_view_of(ht_ref to,
     /* Member by member: gcc would clear the whole struct first, by a call. */
     ret_view->variant = (ht_bytes){variant, len};
     ret_view->args = (ht_bytes){args, args_len};
-    ret_view->metadata = ret_view->to_name = (ht_bytes){0};
+    ret_view->metadata = hti_thread.user;
+    ret_view->to_name = (ht_bytes){0};
     ret_view->node = to.node;
     ret_view->to = to.pid;
     ret_view->from = ret_view->via = 0;
@@ -275,8 +277,8 @@ ht_err ht_cast(ht_node *node,
                size_t args_len)
 {
     if (node == NULL || !hti_is_local(node, to) ||
-        hti_trace_current() != NULL || variant == NULL ||
-        args_len > HTI_SMALL_MAX) {
+        hti_trace_current() != NULL || hti_thread.user.len != 0 ||
+        variant == NULL || args_len > HTI_SMALL_MAX) {
         return cast_by_view(node, to, variant, args, args_len);
     }
     if (HTI_SELDOM(args == NULL)) {
@@ -359,6 +361,10 @@ ht_err ht_msg_set_metadata(ht_msg *msg, const void *data, size_t len)
     if (len > HTI_MESSAGE_BYTES_MAX) {
         return HT_ETOOBIG;
     }
+    /* A key that a client has chosen must not pass for its user. */
+    if (hti_user_of((ht_bytes){data, len}) != NULL) {
+        return HT_EINVAL;
+    }
     block = hti_buf_new(len);
     if (block == NULL) {
         return HT_ENOMEM;
@@ -396,7 +402,7 @@ ht_bytes ht_msg_args(const ht_msg *msg)
 
 ht_bytes ht_msg_metadata(const ht_msg *msg)
 {
-    return msg->metadata;
+    return hti_without_user(msg->metadata);
 }
 
 ht_ref ht_msg_from(const ht_msg *msg)

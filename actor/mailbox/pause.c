@@ -167,10 +167,9 @@ static ht_err put(ht_node *node, uint64_t pid, ht_msg *msg, bool *ret_full)
 
 /* These two set *ret_full to the target if it is full. */
 static ht_err
-cast_local(ht_actor *self, const struct hti_view *view, ht_ref *ret_full)
+cast_local(ht_node *node, const struct hti_view *view, ht_ref *ret_full)
 {
-    ht_node *node = self->node;
-    ht_msg *msg = hti_msg_build(view, ht_self(self), NULL);
+    ht_msg *msg = hti_msg_build(view, hti_sender(node), NULL);
     uint64_t pid = view->to;
     bool full = false;
     ht_err err = msg != NULL ? put(node, pid, msg, &full) : HT_ENOMEM;
@@ -191,8 +190,12 @@ cast_local(ht_actor *self, const struct hti_view *view, ht_ref *ret_full)
 static ht_err
 cast_remote(ht_node *node, struct hti_view *view, ht_ref *ret_full)
 {
-    ht_err err = hti_cast_view(node, view);
+    bool waits = hti_sender_waits;
+    ht_err err;
 
+    hti_sender_waits = true; /* only the second try can be a refusal */
+    err = hti_cast_view(node, view);
+    hti_sender_waits = waits;
     if (err != HT_EBUSY) {
         return err;
     }
@@ -204,13 +207,17 @@ cast_remote(ht_node *node, struct hti_view *view, ht_ref *ret_full)
     return hti_cast_view(node, view);
 }
 
+ht_err hti_cast_above(ht_node *node, struct hti_view *view, ht_ref *ret_full)
+{
+    return view->node == node->local_handle ? cast_local(node, view, ret_full)
+                                            : cast_remote(node, view, ret_full);
+}
+
 ht_err
 hti_cast_or_pause(ht_actor *self, struct hti_view *view, uint32_t timeout_ms)
 {
     ht_ref full = {0};
-    ht_err err = view->node == self->node->local_handle
-                     ? cast_local(self, view, &full)
-                     : cast_remote(self->node, view, &full);
+    ht_err err = hti_cast_above(self->node, view, &full);
 
     if (full.node != 0) {
         start(self, full, timeout_ms);

@@ -14,9 +14,11 @@
 
 #include "actor/mailbox/inbox.h"
 
-/* Sends a cast of self, and pauses self if the target or its link is full.
- * Fails as ht_cast(), but with HT_EBUSY only if they are far above their
- * limits. */
+/* Sends a cast even if the target or its link is full, and then sets *ret_full
+ * to the target.  Fails as ht_cast(), but with HT_EBUSY only if they are far
+ * above their limits.  Any thread may call it. */
+ht_err hti_cast_above(ht_node *node, struct hti_view *view, ht_ref *ret_full);
+/* Works like hti_cast_above(), and pauses self if the target was full. */
 ht_err
 hti_cast_or_pause(ht_actor *self, struct hti_view *view, uint32_t timeout_ms);
 /* Returns whether an item for the actor is one that ends its pause. */

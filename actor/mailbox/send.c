@@ -4,12 +4,15 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "actor/inspect/inspect.h"
 #include "actor/mailbox/mailbox.h"
 #include "actor/registry/directory.h"
 #include "actor/trace/trace.h"
 
 static ht_err cast_remote(ht_node *node, struct hti_view *view)
 {
+    ht_err err;
+
     if (view->node == 0) {
         return HT_ENOPROC;
     }
@@ -17,7 +20,12 @@ static ht_err cast_remote(ht_node *node, struct hti_view *view)
         return HT_ENOCONN;
     }
     view->from = hti_sender(node).pid;
-    return node->remote->cast(node->remote_arg, view->node, view);
+    err = node->remote->cast(node->remote_arg, view->node, view);
+    if (HTI_SELDOM(err == HT_EBUSY)) {
+        hti_refusals_add(node, 1, (ht_ref){view->node, view->to}, view->to_name,
+                         view->variant);
+    }
+    return err;
 }
 
 ht_err hti_cast_view(ht_node *node, struct hti_view *view)
@@ -48,6 +56,24 @@ static size_t sort_first_node(ht_ref *refs, size_t count)
     return n;
 }
 
+/* The actors are all on one other node. */
+static size_t cast_many_remote(ht_node *node,
+                               struct hti_view *view,
+                               const ht_ref *to,
+                               size_t count)
+{
+    ht_ref whom = {to->node, count == 1 ? to->pid : 0};
+    size_t accepted;
+
+    view->to = 0;
+    accepted = node->remote->cast_many(node->remote_arg, view, to, count);
+    if (HTI_SELDOM(accepted < count)) {
+        hti_refusals_add(node, count - accepted, whom, (ht_bytes){0},
+                         view->variant);
+    }
+    return accepted;
+}
+
 size_t
 hti_cast_many(ht_node *node, struct hti_view *view, ht_ref *to, size_t count)
 {
@@ -61,9 +87,7 @@ hti_cast_many(ht_node *node, struct hti_view *view, ht_ref *to, size_t count)
             accepted += hti_cast_local(node, view) == HT_OK;
         } else if (node->remote != NULL) {
             n = sort_first_node(to + at, count - at);
-            view->to = 0;
-            accepted +=
-                node->remote->cast_many(node->remote_arg, view, to + at, n);
+            accepted += cast_many_remote(node, view, to + at, n);
         }
     }
     return accepted;

@@ -3,6 +3,7 @@
  * turn takes items out of the mailbox, up to a limit, and runs the callback for
  * each. */
 #include "actor/call/call.h"
+#include "actor/inspect/inspect.h"
 #include "actor/lifecycle/lifecycle.h"
 #include "actor/lifecycle/relation.h"
 #include "actor/mailbox/inbox.h"
@@ -11,7 +12,7 @@
 #include "actor/sched/run_queue.h"
 #include "actor/sched/timer.h"
 #include "actor/trace/trace.h"
-#include "base/mem_cache.h"
+#include "base/data/mem_cache.h"
 
 /* What was popped is subtracted from the load before it is more than the limits
  * divided by this, and at the end of the turn. */
@@ -294,15 +295,28 @@ static inline void obey(ht_actor *a)
     }
 }
 
+/* A tap is a control bit, so an actor without one pays nothing for it. */
+static HTI_RARE struct hti_item *obey_and_pop(ht_actor *a)
+{
+    struct hti_item *item;
+
+    hti_actor_obey(a);
+    item = hti_mailbox_pop(a);
+    if (item != NULL && hti_is_tapped(a)) {
+        hti_tap_item(a, item);
+    }
+    return item;
+}
+
 static unsigned handle_mailbox(ht_actor *a, unsigned limit, struct turns *turns)
 {
     unsigned n = 0;
 
     while (HTI_MOSTLY(!hti_thread.end_turn)) {
-        struct hti_item *item;
+        struct hti_item *item = HTI_SELDOM(atomic_load(&a->control) != 0)
+                                    ? obey_and_pop(a)
+                                    : hti_mailbox_pop(a);
 
-        obey(a);
-        item = hti_mailbox_pop(a);
         if (HTI_SELDOM(item == NULL)) {
             break;
         }

@@ -11,7 +11,8 @@
 #include "actor/lifecycle/slot.h"
 #include "actor/registry/kin.h"
 #include "actor/state/state.h"
-#include "base/utf8.h"
+#include "base/data/bytes.h"
+#include "base/text/utf8.h"
 
 ht_err hti_directory_new(ht_node *node, struct hti_directory **ret_directory)
 {
@@ -249,8 +250,7 @@ static void publish(struct hti_directory *dir, struct hti_dir_name *name)
 {
     uint64_t pid = name->actor->ref.pid;
 
-    if (strncmp(name->text, HTI_SYSTEM_PREFIX, strlen(HTI_SYSTEM_PREFIX)) ==
-        0) {
+    if (hti_begins(name->text, HTI_SYSTEM_PREFIX)) {
         hti_actor_change_flags(dir->node, pid, HTI_MAY_RACTOR,
                                HTI_ACTOR_SYSTEM);
     }
@@ -456,6 +456,27 @@ uint64_t hti_directory_find_child(struct hti_directory *dir,
     struct private_name key;
 
     return private_make(&key, owner, id) ? find(dir, key.bytes, key.len) : 0;
+}
+
+void hti_directory_child_id(struct hti_directory *dir,
+                            uint64_t pid,
+                            char buf[HTI_NAME_BYTES_MAX + 1])
+{
+    const size_t at = 1 + sizeof(uint64_t); /* see private_make() */
+    const struct hti_dir_actor *actor;
+    const struct hti_dir_name *name;
+
+    buf[0] = '\0';
+    pthread_mutex_lock(&dir->lock);
+    actor = hti_dir_actor_find(dir, (ht_ref){dir->node->local_handle, pid});
+    name = actor != NULL ? TAILQ_FIRST(&actor->names) : NULL;
+    for (; name != NULL; name = TAILQ_NEXT(name, of_actor)) {
+        if (name->private) {
+            memcpy(buf, name->text + at, name->len - at);
+            buf[name->len - at] = '\0';
+        }
+    }
+    pthread_mutex_unlock(&dir->lock);
 }
 
 /* ---- reading ------------------------------------------------------------ */

@@ -60,11 +60,24 @@ ht_err hti_directory_register_child(struct hti_directory *directory,
 uint64_t hti_directory_find_child(struct hti_directory *directory,
                                   uint64_t owner,
                                   const char *id);
+/* Writes the id of a supervisor's child, or "" for another actor. */
+void hti_directory_child_id(struct hti_directory *directory,
+                            uint64_t pid,
+                            char buf[HTI_NAME_BYTES_MAX + 1]);
 
 /* An actor here is ending, and takes no more messages: it loses its names, and
  * leaves its groups. */
 void hti_directory_actor_ended(struct hti_directory *directory, uint64_t pid);
 /* The link to a node is gone: forget its actors and their names. */
 void hti_directory_node_down(struct hti_directory *directory, uint64_t node);
+
+/* Implements ht_nodes_follow().  peer_each is ht_peer_each(), which a higher
+ * layer defines.  It is called with the directory's lock held.  With NULL, the
+ * present peers are not reported. */
+ht_err hti_directory_follow_nodes(
+    ht_actor *self,
+    void (*peer_each)(ht_node *node,
+                      void (*fn)(const ht_peer_info *info, void *arg),
+                      void *arg));
 
 #endif /* HTI_ACTOR_REGISTRY_DIRECTORY_H */

@@ -5,13 +5,15 @@
  * Some texts can be read in two ways.  If an actor has the whole text as its
  * name, the text means that actor.  Only otherwise are these forms tried:
  *
- * - TYPE/ID means an entity, an actor that is addressed by its type and id.
- * - NODE:NAME is short for NODE@HOST:NAME, the actor NAME on that node. */
+ * - NODE:NAME is short for NODE@HOST:NAME, the actor NAME on that node.
+ * - :NAME is the actor NAME on this node.
+ * - global:NAME is the holder of a global name.
+ * - TYPE/ID means an entity, an actor that is addressed by its type and id. */
 #include <string.h>
 
 #include "actor/mailbox/mailbox.h"
 #include "actor/registry/groups.h"
-#include "base/target.h"
+#include "base/access/target.h"
 
 /* The search for the node that is called NODE, on whichever host. */
 struct search {
@@ -35,16 +37,22 @@ static void consider(const char *node_name, void *arg)
     }
 }
 
-/* Turns NODE:NAME into NODE@HOST:NAME if just one node is called NODE.  Nodes
- * with restricted rights are not considered, because one of them could choose
- * its name so that it gets the messages for an actor that is restarting. */
+/* Turns NODE:NAME into NODE@HOST:NAME if just one node is called NODE, or if
+ * NODE is empty.  Nodes with restricted rights are not considered, because one
+ * of them could choose its name so that it gets the messages for an actor that
+ * is restarting. */
 static void complete_node(ht_node *node, ht_target *target, const char *colon)
 {
     struct search search = {.name = target->name,
                             .len = (size_t)(colon - target->name)};
+    bool is_here = search.len == 0;
 
+    if (is_here) {
+        search.name = node->name;
+        search.len = strcspn(node->name, "@");
+    }
     consider(node->name, &search);
-    if (node->remote != NULL && node->remote->each_node != NULL) {
+    if (!is_here && node->remote != NULL && node->remote->each_node != NULL) {
         node->remote->each_node(node->remote_arg, consider, &search);
     }
     if (search.found == 1) {
@@ -66,6 +74,39 @@ static const char *colon_of_short_form(const ht_target *target)
                : NULL;
 }
 
+/* A holder that has lost the name is still listed while the link to its node is
+ * broken, and for a moment after it has given the name up.  Nothing is sent
+ * while it cannot be told from its successor. */
+ht_ref hti_dir_find_global(struct hti_directory *dir, const char *name)
+{
+    const struct hti_dir_group *group;
+    struct hti_dir_key key;
+    ht_ref ref = {0, 0};
+
+    if (name == NULL ||
+        hti_dir_key_make(&key, HT_GLOBAL_SCOPE, name) != HT_OK) {
+        return ref;
+    }
+    pthread_mutex_lock(&dir->lock);
+    group = hti_dir_group_find(dir, &key);
+    if (group != NULL &&
+        (group->count == 1 || group->ends[HTI_RANK_FAR] == 1)) {
+        ref = group->refs[0];
+    }
+    pthread_mutex_unlock(&dir->lock);
+    return ref;
+}
+
+/* Whether the target is global:NAME, that name has a holder, and no actor has
+ * the whole text as its name. */
+static bool means_global(ht_node *node, const ht_target *target)
+{
+    return target->kind == HT_TARGET_NAME &&
+           !ht_ref_is_none(hti_dir_find_global(
+               node->directory, hti_target_global(target->name))) &&
+           ht_ref_is_none(ht_target_find(node, target));
+}
+
 ht_ref ht_target_find(ht_node *node, const ht_target *target)
 {
     ht_ref ref = {0, 0};
@@ -73,6 +114,10 @@ ht_ref ht_target_find(ht_node *node, const ht_target *target)
     if (target->kind == HT_TARGET_GROUP) {
         (void)!ht_group_pick(node, NULL, target->name, true, &ref);
         return ref;
+    }
+    if (target->kind == HT_TARGET_GLOBAL) {
+        return hti_dir_find_global(node->directory,
+                                   hti_target_global(target->name));
     }
     if (target->kind == HT_TARGET_NODE &&
         strcmp(target->node, node->name) != 0) {
@@ -106,6 +151,9 @@ ht_target_resolve(ht_node *node, ht_target *ret_target, const char *text)
     colon = colon_of_short_form(&target);
     if (colon != NULL && ht_ref_is_none(ht_target_find(node, &target))) {
         complete_node(node, &target, colon);
+    }
+    if (means_global(node, &target)) {
+        target.kind = HT_TARGET_GLOBAL;
     }
     wrong = hti_target_check_slash(&target);
     if (wrong != NULL && target.kind != HT_TARGET_GROUP &&

@@ -116,16 +116,13 @@ static struct hti_dir_group *skip_to(struct hti_directory *dir,
                 strcmp(group->group, name) < 0 ? name : BEHIND_ALL);
 }
 
-void hti_rt_groups(ht_node *node,
-                   const struct hti_group_range *range,
-                   hti_group_fn fn,
-                   void *arg)
+void hti_dir_groups(struct hti_directory *dir,
+                    const struct hti_group_range *range,
+                    hti_group_fn fn,
+                    void *arg)
 {
-    struct hti_directory *dir = node->directory;
-    struct hti_dir_group *group;
+    struct hti_dir_group *group = range_first(dir, range);
 
-    pthread_mutex_lock(&dir->lock);
-    group = range_first(dir, range);
     while (is_in(group, range->scope)) {
         if (range->name != NULL && strcmp(group->group, range->name) != 0) {
             group = skip_to(dir, group, range->name);
@@ -136,7 +133,16 @@ void hti_rt_groups(ht_node *node,
             break;
         }
     }
-    pthread_mutex_unlock(&dir->lock);
+}
+
+void hti_rt_groups(ht_node *node,
+                   const struct hti_group_range *range,
+                   hti_group_fn fn,
+                   void *arg)
+{
+    pthread_mutex_lock(&node->directory->lock);
+    hti_dir_groups(node->directory, range, fn, arg);
+    pthread_mutex_unlock(&node->directory->lock);
 }
 
 size_t hti_rt_groups_count(ht_node *node)

@@ -1,11 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* group_watch.c - notifies the actors that watch a group when members join or
  * leave, and the actors that watch nodes when a node comes or goes. */
+#include <hardtack/follow.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "actor/mailbox/mailbox.h"
 #include "actor/registry/groups.h"
+#include "base/data/bytes.h"
 
 /* ractor's names for all scopes and all groups. */
 #define WORLD_SCOPE "__world_scope__"
@@ -264,37 +266,132 @@ static const char *put(char **at, const char *text)
     return begin;
 }
 
-void hti_rt_node_event(ht_node *node, const ht_event *event)
+static struct news *news_of_node(const ht_event *event)
 {
-    struct hti_directory *dir = node->directory;
     const char *const texts[] = {event->u.node.name, event->u.node.address,
                                  event->u.node.text};
-    const struct hti_dir_topic *topic;
-    struct news *news = NULL;
+    struct news *news;
     size_t size = 0;
 
     for (size_t i = 0; i < 3; i++) {
         size += (texts[i] != NULL ? strlen(texts[i]) : 0) + 1;
     }
-    pthread_mutex_lock(&dir->lock);
-    if (hti_parent_ops_of(node) != NULL) {
-        hti_parent_ops_of(node)->node_event(node->parent_arg, event);
-    }
-    topic = topic_find(dir, &nodes);
-    if (topic != NULL) {
-        news = news_new(event, 0, size);
-    }
+    news = news_new(event, 0, size);
     if (news != NULL) {
         char *at = (char *)news->members;
 
         news->event.u.node.name = put(&at, texts[0]);
         news->event.u.node.address = put(&at, texts[1]);
         news->event.u.node.text = put(&at, texts[2]);
+    }
+    return news;
+}
+
+void hti_rt_node_event(ht_node *node, const ht_event *event)
+{
+    struct hti_directory *dir = node->directory;
+    const struct hti_dir_topic *topic;
+    struct news *news;
+
+    pthread_mutex_lock(&dir->lock);
+    if (hti_parent_ops_of(node) != NULL) {
+        hti_parent_ops_of(node)->node_event(node->parent_arg, event);
+    }
+    topic = topic_find(dir, &nodes);
+    news = topic != NULL ? news_of_node(event) : NULL;
+    if (news != NULL) {
         dir->changes++;
         topic_tell(dir, topic, news);
         news_unref(news);
     }
     pthread_mutex_unlock(&dir->lock);
+}
+
+/* ---- what is there now -------------------------------------------------- */
+
+/* The first events of a watch.  They are collected and posted under the same
+ * hold of the lock in which the watch begins, so no change passes them. */
+struct present {
+    struct hti_bytes list; /* of pointers to news */
+};
+
+static void present_add(struct present *present, struct news *news)
+{
+    void *pointer = news;
+
+    if (news != NULL && !present->list.failed) {
+        hti_bytes_put(&present->list, (void *)&pointer, sizeof(pointer));
+    }
+    if (news == NULL || present->list.failed) {
+        present->list.failed = true;
+        news_unref(news);
+    }
+}
+
+/* Posts the events if they are complete and err is HT_OK, and frees them. */
+static void present_end(struct present *present, ht_actor *self, ht_err err)
+{
+    for (size_t at = 0; at < present->list.len; at += sizeof(void *)) {
+        void *news;
+
+        memcpy((void *)&news, present->list.data + at, sizeof(news));
+        if (err == HT_OK) {
+            news_post(self->node, self->self_pid, news);
+        }
+        news_unref(news);
+    }
+    hti_bytes_fini(&present->list);
+}
+
+static bool add_group(const char *scope,
+                      const char *name,
+                      const ht_ref *refs,
+                      size_t count,
+                      void *present)
+{
+    const ht_event event = {.kind = HT_EVENT_GROUP,
+                            .u.group = {.joined = true, .count = count}};
+    struct news *news =
+        news_new(&event, count, strlen(scope) + strlen(name) + 2);
+
+    if (news != NULL) {
+        char *at = (char *)(news->members + count);
+
+        news->event.u.group.refs =
+            memcpy(news->members, refs, count * sizeof(*refs));
+        news->event.u.group.scope = put(&at, scope);
+        news->event.u.group.group = put(&at, name);
+    }
+    present_add(present, news);
+    return news != NULL;
+}
+
+static void
+add_node(struct present *present, const ht_peer_info *peer, ht_node_event what)
+{
+    const ht_event event = {.kind = HT_EVENT_NODE,
+                            .u.node = {.event = what,
+                                       .name = peer->name,
+                                       .address = peer->address,
+                                       .hidden = peer->hidden}};
+
+    present_add(present, news_of_node(&event));
+}
+
+static void add_peer(const ht_peer_info *peer, void *present)
+{
+    bool is_broken = strcmp(peer->state, "broken") == 0;
+
+    if (!is_broken && strcmp(peer->state, "ready") != 0) {
+        return;
+    }
+    add_node(present, peer, HT_NODE_READY);
+    if (peer->leaving) {
+        add_node(present, peer, HT_NODE_LEAVING);
+    }
+    if (is_broken) {
+        add_node(present, peer, HT_NODE_BROKEN);
+    }
 }
 
 /* ---- watching ----------------------------------------------------------- */
@@ -339,15 +436,17 @@ static ht_err watch_add(struct hti_directory *dir,
     return HT_OK;
 }
 
+/* Returns NULL if the name stands for all scopes or groups. */
+static const char *unless_all(const char *name, const char *all)
+{
+    return name != NULL && strcmp(name, all) != 0 ? name : NULL;
+}
+
 static bool
 pattern_read(struct pattern *pattern, const char *scope, const char *group)
 {
-    if (scope != NULL && strcmp(scope, WORLD_SCOPE) == 0) {
-        scope = NULL;
-    }
-    if (group != NULL && strcmp(group, WORLD_GROUP) == 0) {
-        group = NULL;
-    }
+    scope = unless_all(scope, WORLD_SCOPE);
+    group = unless_all(group, WORLD_GROUP);
     if ((scope != NULL && hti_name_len(scope) < 0) ||
         (group != NULL && hti_name_len(group) < 0)) {
         return false;
@@ -356,24 +455,26 @@ pattern_read(struct pattern *pattern, const char *scope, const char *group)
     return true;
 }
 
-static ht_err watch_begin(ht_actor *self, const struct pattern *pattern)
+/* Begins a watch with the events in present, which it frees.  The directory
+ * lock must be held. */
+static ht_err watch_begin(ht_actor *self,
+                          const struct pattern *pattern,
+                          struct present *present)
 {
-    ht_node *node = self->node;
-    struct hti_directory *dir = node->directory;
+    struct hti_directory *dir = self->node->directory;
     struct hti_dir_actor *actor;
-    ht_err err = HT_ENOPROC;
+    ht_err err = HT_ENOMEM;
 
-    pthread_mutex_lock(&dir->lock);
     /* An actor that ends can watch nothing: the watch would never be removed.
      */
-    if (hti_actor_find(node, self->self_pid) != NULL) {
-        actor = hti_dir_actor_get(dir, ht_self(self), NULL);
-        err = actor != NULL ? watch_add(dir, actor, pattern) : HT_ENOMEM;
-        if (actor != NULL) {
-            hti_dir_actor_tidy(dir, actor);
-        }
+    if (hti_actor_find(self->node, self->self_pid) == NULL) {
+        err = HT_ENOPROC;
+    } else if (!present->list.failed &&
+               (actor = hti_dir_actor_get(dir, ht_self(self), NULL)) != NULL) {
+        err = watch_add(dir, actor, pattern);
+        hti_dir_actor_tidy(dir, actor);
     }
-    pthread_mutex_unlock(&dir->lock);
+    present_end(present, self, err);
     return err;
 }
 
@@ -398,18 +499,41 @@ static ht_err watch_end(ht_actor *self, const struct pattern *pattern)
     return watch != NULL ? HT_OK : HT_ENOENT;
 }
 
-ht_err ht_group_monitor(ht_actor *self, const char *scope, const char *group)
+static ht_err
+watch_groups(ht_actor *self, const char *scope, const char *group, bool follows)
 {
+    const struct hti_group_range range = {
+        .scope = unless_all(scope, WORLD_SCOPE),
+        .name = unless_all(group, WORLD_GROUP)};
+    struct present present = {0};
+    struct hti_directory *dir;
     struct pattern pattern;
-    ht_err err = hti_is_current(self) && pattern_read(&pattern, scope, group)
-                     ? watch_begin(self, &pattern)
-                     : HT_EINVAL;
+    ht_err err;
 
-    if (err == HT_OK && self->node->foreign != NULL && scope != NULL &&
-        strcmp(scope, WORLD_SCOPE) != 0) {
+    if (!hti_is_current(self) || !pattern_read(&pattern, scope, group)) {
+        return HT_EINVAL;
+    }
+    dir = self->node->directory;
+    pthread_mutex_lock(&dir->lock);
+    if (follows) {
+        hti_dir_groups(dir, &range, add_group, &present);
+    }
+    err = watch_begin(self, &pattern, &present);
+    pthread_mutex_unlock(&dir->lock);
+    if (err == HT_OK && self->node->foreign != NULL && range.scope != NULL) {
         self->node->foreign->watched(self->node->remote_arg, scope);
     }
     return err;
+}
+
+ht_err ht_group_monitor(ht_actor *self, const char *scope, const char *group)
+{
+    return watch_groups(self, scope, group, false);
+}
+
+ht_err ht_group_follow(ht_actor *self, const char *scope, const char *group)
+{
+    return watch_groups(self, scope, group, true);
 }
 
 ht_err ht_group_demonitor(ht_actor *self, const char *scope, const char *group)
@@ -421,13 +545,34 @@ ht_err ht_group_demonitor(ht_actor *self, const char *scope, const char *group)
                : HT_EINVAL;
 }
 
+ht_err hti_directory_follow_nodes(
+    ht_actor *self,
+    void (*peer_each)(ht_node *node,
+                      void (*fn)(const ht_peer_info *info, void *arg),
+                      void *arg))
+{
+    struct present present = {0};
+    ht_err err;
+
+    if (!hti_is_current(self)) {
+        return HT_EINVAL;
+    }
+    pthread_mutex_lock(&self->node->directory->lock);
+    if (peer_each != NULL) {
+        peer_each(self->node, add_peer, &present);
+    }
+    err = watch_begin(self, &nodes, &present);
+    pthread_mutex_unlock(&self->node->directory->lock);
+    return err;
+}
+
 ht_err ht_monitor_nodes(ht_actor *self, bool on)
 {
     if (!hti_is_current(self)) {
         return HT_EINVAL;
     }
     if (on) {
-        return watch_begin(self, &nodes);
+        return hti_directory_follow_nodes(self, NULL);
     }
     (void)watch_end(self, &nodes);
     return HT_OK;

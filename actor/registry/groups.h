@@ -32,8 +32,8 @@
 
 #include "actor/registry/directory.h"
 #include "actor/registry/key_hash.h"
-#include "base/table.h"
-#include "base/tree.h"
+#include "base/data/table.h"
+#include "base/data/tree.h"
 
 struct hti_dir_name {
     UT_hash_handle hh; /* by text */
@@ -273,6 +273,12 @@ ht_ref hti_dir_find_remote(struct hti_directory *dir,
  * after setting peer->leaving. */
 void hti_dir_names_last(struct hti_dir_peer *peer);
 
+/* find.c */
+
+/* Returns the holder of a global name, or none.  name may be NULL.  The
+ * function takes the lock itself. */
+ht_ref hti_dir_find_global(struct hti_directory *dir, const char *name);
+
 /* rights.c */
 
 /* An actor here has got (change 1) or lost (-1) a public name or a group, which
@@ -319,6 +325,11 @@ void hti_dir_order_remove(struct hti_directory *dir,
 struct hti_dir_group *hti_dir_scope_first(struct hti_directory *dir,
                                           const char *scope);
 struct hti_dir_group *hti_dir_scope_next(struct hti_dir_group *group);
+/* Works like hti_rt_groups(). */
+void hti_dir_groups(struct hti_directory *dir,
+                    const struct hti_group_range *range,
+                    hti_group_fn fn,
+                    void *arg);
 
 /* route.c */
 

@@ -4,17 +4,14 @@
 #include "actor/registry/kin.h"
 
 #include "actor/state/state.h"
-
-static bool begins_with(const char *text, const char *prefix)
-{
-    return strncmp(text, prefix, strlen(prefix)) == 0;
-}
+#include "base/data/bytes.h"
 
 bool hti_name_is_shared(const char *name)
 {
-    return !begins_with(name, HTI_SYSTEM_PREFIX) ||
-           begins_with(name, HTI_SYSTEM_PREFIX "kv") ||
-           begins_with(name, HTI_SYSTEM_PREFIX "entity.") ||
+    return !hti_begins(name, HTI_SYSTEM_PREFIX) ||
+           hti_begins(name, HTI_SYSTEM_PREFIX "kv") ||
+           hti_begins(name, HTI_SYSTEM_PREFIX "entity.") ||
+           hti_begins(name, HTI_SYSTEM_PREFIX "kind.") ||
            strcmp(name, HT_ENTITIES) == 0 ||
            strcmp(name, HTI_SYSTEM_PREFIX "admin") == 0;
 }
@@ -109,7 +106,7 @@ hti_dir_name_for_kin(struct hti_directory *dir, const char *name, uint64_t pid)
     uint64_t holder;
     ht_err err;
 
-    if (hti_name_len(name) <= 0 || begins_with(name, HTI_SYSTEM_PREFIX)) {
+    if (hti_name_len(name) <= 0 || hti_begins(name, HTI_SYSTEM_PREFIX)) {
         return pid != 0 ? HT_EINVAL : HT_ENOENT;
     }
     pthread_mutex_lock(&dir->lock);

@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* rights.c - checks what other nodes may do to local actors.
  *
- * The access rules (base/policy.h) grant rights by an actor's names and process
- * groups.  The decision is cached in the actor's flags, and computed again when
- * its names or groups change.  An actor with more than a few names and groups
- * keeps them in a struct hti_target_set, so that a check need not visit each of
- * them. */
+ * The access rules (base/access/policy.h) grant rights by an actor's names and
+ * process groups.  The decision is cached in the actor's flags, and computed
+ * again when its names or groups change.  An actor with more than a few names
+ * and groups keeps them in a struct hti_target_set, so that a check need not
+ * visit each of them. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

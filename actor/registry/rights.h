@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* rights.h - checks whether a peer may send to a local actor or stop it.  The
- * rules are those of base/policy.h. */
+ * rules are those of base/access/policy.h. */
 #ifndef HTI_ACTOR_REGISTRY_RIGHTS_H
 #define HTI_ACTOR_REGISTRY_RIGHTS_H
 

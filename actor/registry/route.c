@@ -14,7 +14,7 @@
 #include "actor/registry/groups.h"
 #include "actor/registry/route.h"
 #include "actor/state/state.h"
-#include "base/invalid.h"
+#include "base/report/invalid.h"
 
 #define LOAD_UNIT 256 /* a message that waits for one actor */
 #define SAMPLE    64  /* members among which a further try chooses */

@@ -11,6 +11,7 @@
 #include "actor/call/call.h"
 #include "actor/registry/groups.h"
 #include "actor/state/state.h"
+#include "base/data/bytes.h"
 
 #define MISFIT_LINES_MAX 5 /* in a second */
 
@@ -120,7 +121,8 @@ bool hti_rt_is_client(ht_node *node, uint64_t pid)
     char name[HTI_NAME_BYTES_MAX + 1];
 
     return (hti_actor_flags(node, pid) & both) == both &&
-           hti_directory_name(node->directory, pid, name)[0] == '\0';
+           (hti_directory_name(node->directory, pid, name)[0] == '\0' ||
+            hti_begins(name, "client-"));
 }
 
 bool hti_rt_is_entity_kind(ht_node *node, ht_bytes name)

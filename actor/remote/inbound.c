@@ -8,7 +8,7 @@
 #include "actor/registry/directory.h"
 #include "actor/registry/rights.h"
 #include "actor/trace/trace.h"
-#include "base/bytes.h"
+#include "base/data/bytes.h"
 
 /* ---- casts and calls ---------------------------------------------------- */
 
@@ -82,7 +82,9 @@ static inline ht_err admit(ht_node *node,
     if (a == NULL) {
         return unknown(node, rights, view);
     }
-    /* If the flags are already the slot's next actor's, nobody gets it. */
+    /* If the actor has just ended, this may check the flags of the next actor
+     * in its slot.  That does no harm, since no actor gets a message for the
+     * old pid. */
     if (!may_send(node, rights, view, pid, a, is_entity)) {
         return HT_EDENIED;
     }

@@ -55,6 +55,7 @@ static ht_err attach(ht_node *node,
     } else if (hti_relation_find(node, key) == NULL) {
         hti_relation_attach(node, r);
         attached = true;
+        hti_slot_of(node, pid)->was_linked |= may_stop;
     }
     pthread_mutex_unlock(&node->lock);
     if (!attached) {

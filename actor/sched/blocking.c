@@ -10,7 +10,7 @@
 
 #include "actor/mailbox/mailbox.h"
 #include "actor/trace/trace.h"
-#include "base/thread.h"
+#include "base/os/thread.h"
 
 #define THREADS_MAX 1024
 

@@ -14,8 +14,8 @@
 #include "actor/mailbox/mailbox.h"
 #include "actor/sched/fd_watch.h"
 #include "actor/sched/handoff.h"
-#include "base/error_message.h"
-#include "base/table.h"
+#include "base/data/table.h"
+#include "base/os/error_message.h"
 
 /* An actor moves after so many answers, or crowded turns, in a row. */
 #define MOVE_AFTER 32

@@ -13,7 +13,7 @@
 #define HTI_ACTOR_SCHED_FIBER_H
 
 #include "actor/state/state.h"
-#include "base/stack.h"
+#include "base/os/stack.h"
 
 /* A stack takes two mappings, and Linux allows a process 65,530. */
 #define HTI_FIBERS_MAX 16384

@@ -35,10 +35,11 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "actor/inspect/inspect.h"
 #include "actor/registry/directory.h"
 #include "actor/registry/groups.h"
 #include "actor/sched/handoff.h"
-#include "base/utf8.h"
+#include "base/text/utf8.h"
 
 /* MEMBARRIER_CMD_*_PRIVATE_EXPEDITED; not every system has the header. */
 #define BARRIER          8
@@ -229,6 +230,21 @@ static const char *name_of(ht_node *node,
     return buf;
 }
 
+/* Works like name_of(), but includes the text of ht_set_label().  The metrics
+ * do without that, because two actors may have the same. */
+static const char *title_of(ht_node *node,
+                            uint64_t pid,
+                            const char *label,
+                            char buf[HTI_NAME_BYTES_MAX + 1])
+{
+    char name[HTI_NAME_BYTES_MAX + 1];
+
+    (void)hti_directory_name(node->directory, pid, name);
+    return label[0] == '\0' && hti_actor_title(node, pid, name, buf)[0] != '\0'
+               ? buf
+               : name_of(node, pid, label, buf);
+}
+
 /* A thread may have crashed while it held the directory's lock, so the report
  * of a crash waits only briefly for that lock. */
 static bool can_look_up_names(ht_node *node)
@@ -264,12 +280,12 @@ const char *hti_sched_running(char *actor, size_t actor_len)
     if (a != NULL) {
         name = label_of(a);
         if (name[0] == '\0' && can_look_up_names(a->node)) {
-            name = name_of(a->node, a->self_pid, "", buf);
+            name = title_of(a->node, a->self_pid, "", buf);
         }
         message = message_of(a);
     } else if (owner != NULL) {
         if (can_look_up_names(owner->node)) {
-            name = name_of(owner->node, owner->pid, "", buf);
+            name = title_of(owner->node, owner->pid, "", buf);
         }
         message = "(job)";
     }
@@ -436,7 +452,7 @@ void hti_sched_tell_slow(ht_node *node)
         if (ms != 0) {
             hti_log(&node->log, HT_LOG_WARN, "HT-ACTOR-SLOW",
                     "actor=\"%s\" message=\"%s\" ms=%llu thread=%ld",
-                    name_of(node, slow.pid, slow.label, name), slow.message,
+                    title_of(node, slow.pid, slow.label, name), slow.message,
                     (unsigned long long)ms, slow.thread);
         }
     }

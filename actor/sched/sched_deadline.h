@@ -2,7 +2,7 @@
 /* sched_deadline.h - the deadlines that a scheduler watches: those of timers,
  * and those of calls in flight.
  *
- * Each scheduler has a heap of deadlines (base/deadline_heap.h).  Only the
+ * Each scheduler has a heap of deadlines (base/data/deadline_heap.h).  Only the
  * thread that runs the scheduler may call these functions.  Another thread that
  * wants a deadline removed pushes it to the queue hti_sched.back. */
 #ifndef HTI_ACTOR_SCHED_SCHED_DEADLINE_H

@@ -9,6 +9,7 @@
  * the queue hti_sched.back, so that the right thread removes it from the heap.
  * A stopped timer is discarded when it leaves the mailbox, so no event arrives
  * after ht_timer_cancel(). */
+#include <hardtack/carry.h>
 #include <string.h>
 
 #include "actor/call/call.h"
@@ -83,6 +84,11 @@ static struct hti_timer *timer_find(const ht_actor *a, uint64_t id)
     return t != NULL && t->id == id ? t : NULL;
 }
 
+const struct hti_timer *hti_timer_at(const ht_actor *self, uint32_t index)
+{
+    return self->timers[index].timer;
+}
+
 bool hti_timer_any(const ht_actor *self)
 {
     return self->timers_used > (self->expiry != NULL ? 1u : 0u);
@@ -120,7 +126,7 @@ ht_err hti_timer_new(ht_actor *self,
     atomic_init(&t->refs, 2);
     t->node = self->node;
     t->pid = self->self_pid;
-    t->deadline_ns = deadline_ns;
+    atomic_init(&t->deadline_ns, deadline_ns);
     t->interval_ns = interval_ns;
     hti_sched_arm(hti_use(self->node, &use), &t->deadline, deadline_ns);
     hti_unuse(&use);
@@ -284,6 +290,17 @@ ht_err ht_send_after(ht_actor *self,
         ret_timer->id = t->id;
     }
     return HT_OK;
+}
+
+uint32_t ht_timer_left_ms(ht_actor *self, ht_timer_id timer)
+{
+    const struct hti_timer *t =
+        hti_is_current(self) ? timer_find(self, timer.id) : NULL;
+
+    if (t == NULL || t->for_answers) {
+        return HT_INFINITE;
+    }
+    return t->queued ? 0 : hti_ms_until(self->node, t->deadline_ns);
 }
 
 ht_err ht_timer_cancel(ht_actor *self, ht_timer_id timer)

@@ -17,8 +17,8 @@ struct hti_timer {
     ht_node *node;
     uint64_t pid;
     uint64_t id; /* a number << 32 | its index in the table + 1 */
-    uint64_t
-        deadline_ns; /* once armed, only the deadline's scheduler uses it */
+    /* Once it is armed, only the deadline's scheduler writes this. */
+    _Atomic uint64_t deadline_ns;
     uint64_t interval_ns;
     void *arg;
     bool for_answers; /* calls hti_answer_expire() */
@@ -33,6 +33,8 @@ ht_err hti_timer_new(ht_actor *self,
 void hti_timer_stop(ht_actor *self, struct hti_timer *timer); /* (run) */
 /* Stops all timers of an actor that ends.  (run) */
 void hti_timer_end(ht_actor *self);
+/* Returns the timer at an index below self->timers_cap, or NULL.  (run) */
+const struct hti_timer *hti_timer_at(const ht_actor *self, uint32_t index);
 /* Returns whether the actor has started a timer that has not ended.  (run) */
 bool hti_timer_any(const ht_actor *self);
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* wait.c - lets a thread or an actor's callback wait for an event (wait.h), and
- * implements ht_sleep() and ht_receive().
+ * implements ht_sleep().
  *
  * An actor whose callback waits is woken and scheduled like any other actor.
  * When it is scheduled, the runtime only checks whether the wait has ended, and
@@ -16,7 +16,7 @@
 #include "actor/registry/directory.h"
 #include "actor/sched/fiber.h"
 #include "actor/sched/timer.h"
-#include "base/utf8.h"
+#include "base/text/utf8.h"
 
 /* ---- the runner --------------------------------------------------------- */
 
@@ -54,7 +54,8 @@ static bool is_urgent(const ht_actor *a, struct hti_item *item)
                hti_timer_is_silent(timer_of(item));
     }
     if (item->kind == HTI_ITEM_SIGNAL) {
-        return relation_of(item)->kind == HTI_RELATION_LINK && !a->trap_exit;
+        return hti_relation_is_fatal(a, relation_of(item)) ||
+               (relation_of(item)->kind == HTI_RELATION_LINK && !a->trap_exit);
     }
     return hti_cancel_record_is_silent(item);
 }
@@ -92,8 +93,19 @@ handle_urgent(ht_actor *a, struct hti_wait *wait, struct hti_item *item)
     }
 }
 
+/* Returns whether there was something for the actor to receive. */
+static bool take(ht_actor *a, struct hti_inbox *in, struct hti_wait *wait)
+{
+    if (wait->kind == HTI_WAIT_ITEM) {
+        wait->item = hti_inbox_take_seen(a);
+        return wait->item != NULL;
+    }
+    in->received = hti_inbox_take_message(a);
+    return in->received != NULL;
+}
+
 /* HT_EBUSY: the wait goes on. */
-static ht_err result_of(ht_actor *a, const struct hti_wait *wait)
+static ht_err result_of(ht_actor *a, struct hti_wait *wait)
 {
     struct hti_inbox *in = hti_inbox_of(a);
 
@@ -103,13 +115,14 @@ static ht_err result_of(ht_actor *a, const struct hti_wait *wait)
     if (is_cancelled(a, wait->kind)) {
         return HT_ECANCELLED;
     }
-    if (wait->kind == HTI_WAIT_MESSAGE && in->pause == NULL) {
-        in->received = hti_inbox_take_message(a);
-        if (in->received != NULL) {
+    if (wait->kind >= HTI_WAIT_MESSAGE && in->pause == NULL) {
+        if (take(a, in, wait)) {
             return HT_OK;
         }
+        /* An event that came just before the drain may not be seen yet. */
         if ((atomic_load(&a->control) & HTI_CONTROL_DRAIN) != 0 &&
-            hti_inbox_is_drained(a)) {
+            hti_inbox_is_drained(a) &&
+            (wait->kind == HTI_WAIT_MESSAGE || !hti_inbox_has_new(a))) {
             return HT_ECANCELLED;
         }
     }
@@ -172,14 +185,29 @@ bool ht_may_wait(const ht_node *node)
     return hti_may_wait(node);
 }
 
+ht_err hti_wait_check(const ht_node *node)
+{
+    const ht_actor *a = hti_thread.actor;
+
+    if (!hti_may_wait(node)) {
+        return HT_EINVAL;
+    }
+    if (a != NULL && is_cancelled(a, HTI_WAIT_ANSWER)) {
+        hti_inbox_of(a)->cancelled = true;
+        return HT_ECANCELLED;
+    }
+    return HT_OK;
+}
+
 HTI_FLAT ht_err hti_wait_init(struct hti_wait *wait,
                               ht_node *node,
                               const char *what)
 {
     ht_actor *a = hti_thread.actor;
+    ht_err err = hti_wait_check(node);
 
-    if (!hti_may_wait(node)) {
-        return HT_EINVAL;
+    if (err != HT_OK) {
+        return err;
     }
     wait->actor = a;
     wait->what = what;
@@ -189,10 +217,6 @@ HTI_FLAT ht_err hti_wait_init(struct hti_wait *wait,
         wait->node = node;
         hti_latch_init(&wait->latch);
         return HT_OK;
-    }
-    if (is_cancelled(a, HTI_WAIT_ANSWER)) {
-        hti_inbox_of(a)->cancelled = true;
-        return HT_ECANCELLED;
     }
     return hti_inbox_of(a)->fiber != NULL ? HT_OK : HT_EOVERLOAD;
 }
@@ -221,8 +245,9 @@ void hti_wait_signal(struct hti_wait *wait)
 
 /* Suspends the callback even if the wait has ended already, so that a callback
  * that waits in a loop lets other actors run. */
-static inline ht_err
-suspend(struct hti_wait *wait, enum hti_wait_kind kind, uint64_t deadline_ns)
+ht_err hti_wait_until(struct hti_wait *wait,
+                      enum hti_wait_kind kind,
+                      uint64_t deadline_ns)
 {
     struct hti_inbox *in = hti_inbox_of(wait->actor);
 
@@ -237,18 +262,14 @@ suspend(struct hti_wait *wait, enum hti_wait_kind kind, uint64_t deadline_ns)
     return hti_stack_suspend(in->fiber->stack);
 }
 
-static uint64_t deadline_of(const ht_actor *a, uint32_t ms)
-{
-    return ms != 0 ? hti_deadline(a->node, ms) : 0;
-}
-
 ht_err hti_wait_for(struct hti_wait *wait, enum hti_wait_kind kind, uint32_t ms)
 {
     if (wait->actor == NULL) {
         return hti_block_on(wait->node, &wait->latch, ms) ? HT_OK
                                                           : HT_ETIMEDOUT;
     }
-    return suspend(wait, kind, deadline_of(wait->actor, ms));
+    return hti_wait_until(wait, kind,
+                          ms != 0 ? hti_deadline(wait->actor->node, ms) : 0);
 }
 
 ht_err hti_pause(ht_node *node, uint32_t ms, const char *what)
@@ -270,55 +291,6 @@ ht_err ht_sleep(ht_actor *self, uint32_t ms)
 {
     return hti_is_current(self) ? hti_pause(self->node, ms, "time to pass")
                                 : HT_EINVAL;
-}
-
-/* Calls that are late are answered, and do not end the wait. */
-static ht_err receive(struct hti_wait *wait, uint32_t ms, ht_call *ret_call)
-{
-    ht_actor *a = wait->actor;
-    struct hti_inbox *in = hti_inbox_of(a);
-    uint64_t deadline_ns = deadline_of(a, ms);
-
-    if (in->received != NULL) {
-        a->serving = 0;
-        a->served = a->served != in->received ? a->served : NULL;
-    }
-    do {
-        ht_err err;
-
-        ht_msg_free(in->received);
-        in->received = NULL;
-        err = suspend(wait, HTI_WAIT_MESSAGE, deadline_ns);
-        if (err != HT_OK) {
-            return err;
-        }
-        hti_inbox_count(a, &in->received->item);
-    } while (!hti_msg_open(a, in->received, ret_call));
-    hti_answer_keep(a, *ret_call);
-    a->serving = (uint32_t)ret_call->id;
-    return HT_OK;
-}
-
-ht_err ht_receive(ht_actor *self,
-                  uint32_t timeout_ms,
-                  const ht_msg **ret_msg,
-                  ht_call *ret_call)
-{
-    struct hti_wait wait;
-    ht_err err;
-
-    if (!hti_is_current(self) || hti_layer_answers(self) || ret_msg == NULL ||
-        ret_call == NULL) {
-        return HT_EINVAL;
-    }
-    err = hti_wait_init(&wait, self->node, "a message");
-    if (err == HT_OK) {
-        err = receive(&wait, timeout_ms, ret_call);
-    }
-    if (err == HT_OK) {
-        *ret_msg = hti_inbox_of(self)->received;
-    }
-    return err;
 }
 
 /* ---- seen from other threads -------------------------------------------- */

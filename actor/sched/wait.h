@@ -14,7 +14,7 @@
  * already about to signal, call hti_wait_for() again with HTI_WAIT_BRIEF, a
  * kind of wait that nothing cancels.
  *
- * A callback may resume on another thread: see base/stack.h.  No lock may be
+ * A callback may resume on another thread: see base/os/stack.h.  No lock may be
  * held during a wait. */
 #ifndef HTI_ACTOR_SCHED_WAIT_H
 #define HTI_ACTOR_SCHED_WAIT_H
@@ -22,8 +22,8 @@
 #include <stdatomic.h>
 
 #include "actor/runtime.h"
-#include "base/latch.h"
-#include "base/stack.h"
+#include "base/os/latch.h"
+#include "base/os/stack.h"
 
 /* Says what cancels the wait of an actor.  Each kind adds to the kind before
  * it. */
@@ -31,7 +31,10 @@ enum hti_wait_kind {
     HTI_WAIT_BRIEF,  /* nothing: another thread is about to signal */
     HTI_WAIT_ANSWER, /* a kill, the failure of a linked actor, the node's end */
     HTI_WAIT_PAUSE,  /* also ht_stop() */
-    HTI_WAIT_MESSAGE, /* also ht_drain(), once no message is left */
+    /* The next two also end when the actor has something to receive, and are
+     * cancelled by ht_drain() once nothing is left. */
+    HTI_WAIT_MESSAGE, /* takes a message into hti_inbox.received */
+    HTI_WAIT_ITEM,    /* takes any item into hti_wait.item */
 };
 
 struct hti_wait {
@@ -40,6 +43,7 @@ struct hti_wait {
      * after hti_wait_init(); what is then "" or the name of the callee. */
     const char *what;
     const struct hti_view *call;
+    struct hti_item *item; /* the result of HTI_WAIT_ITEM */
 
     /* private */
     enum hti_wait_kind kind;
@@ -55,6 +59,10 @@ struct hti_wait {
  * and was spawned with ht_actor_spec.waits. */
 bool hti_may_wait(const ht_node *node);
 
+/* Fails as hti_wait_init() does with HT_EINVAL and HT_ECANCELLED.  It is for a
+ * function that waits only at times, so that a loop around it ends with its
+ * actor, and a mistake does not show only under load. */
+HT_MUSTUSE ht_err hti_wait_check(const ht_node *node);
 /* Prepares a wait.  Fails with HT_EINVAL if the caller may not wait,
  * HT_EOVERLOAD if its callback has got no stack, and HT_ECANCELLED if its actor
  * must end now. */
@@ -71,6 +79,11 @@ void hti_wait_signal(struct hti_wait *wait);
  * HT_ETIMEDOUT, HT_ECANCELLED or HT_ENOMEM, and may then be called again. */
 ht_err
 hti_wait_for(struct hti_wait *wait, enum hti_wait_kind kind, uint32_t ms);
+/* Works like hti_wait_for() for an actor, until a time of hti_now().  With 0,
+ * the callback only lets other actors run. */
+ht_err hti_wait_until(struct hti_wait *wait,
+                      enum hti_wait_kind kind,
+                      uint64_t deadline_ns);
 
 /* Blocks this thread until an actor of the node opens the latch, or ms have
  * passed.  On a simulated node, it runs the simulation meanwhile. */

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* invalid.c - logs why a function has refused a struct with HT_EINVAL
- * (base/invalid.h). */
+ * (base/report/invalid.h). */
 #include <hardtack/layer.h>
 
 #include "actor/state/state.h"

@@ -33,10 +33,10 @@
 #include "actor/runtime.h"
 #include "actor/state/kin.h"
 #include "actor/trace/spans.h"
-#include "base/deadline_heap.h"
-#include "base/metrics.h"
-#include "base/mpsc.h"
-#include "base/spin.h"
+#include "base/data/deadline_heap.h"
+#include "base/data/mpsc.h"
+#include "base/os/spin.h"
+#include "base/report/metrics.h"
 
 /* These tune the path of a message.  The compiler inlines everything that an
  * HTI_FLAT function calls, except HTI_RARE functions, which would only use up
@@ -62,7 +62,9 @@ struct hti_fiber;
 struct hti_flight;
 struct hti_inbox;
 struct hti_item;
+struct hti_kind_birth;
 struct hti_pool;
+struct hti_probes;
 struct hti_relation;
 struct hti_spawn_wait;
 struct hti_stand_ins;
@@ -194,9 +196,13 @@ enum hti_role {
 /* The runner notes in these how far a drain has come: see lifecycle/exit.c. */
 #define HTI_CONTROL_MARK_SENT 16u
 #define HTI_CONTROL_MARK_SEEN 32u
+/* The next three do not end the actor.  The runner clears them. */
+#define HTI_CONTROL_LOOK  64u  /* an inspection waits: see inspect/inspect.h */
+#define HTI_CONTROL_TAP   128u /* a tap records the actor's messages */
+#define HTI_CONTROL_CARRY 256u /* see hti_subprocess_ops.summoned() */
 
-/* Flags of an actor, beside those of base/policy.h (HTI_MAY_*), which say who
- * may send to it. */
+/* Flags of an actor, beside those of base/access/policy.h (HTI_MAY_*), which
+ * say who may send to it. */
 #define HTI_ACTOR_ADVERTISED 1u /* peers know of it */
 #define HTI_ACTOR_UNLISTED   2u /* its names are never announced */
 #define HTI_ACTOR_LOCAL_ONLY 4u /* other nodes may not send to it */
@@ -266,6 +272,8 @@ struct ht_actor {
      * lock guards it. */
     uint32_t run_ticket;
     bool busy; /* (run) see hti_actor_set_busy() */
+    /* (lock) An actor of another node or process has linked itself to it. */
+    bool was_linked;
     /* (lock) */
     char *stop_text;
     struct hti_relation_list relations;
@@ -289,7 +297,10 @@ struct ht_actor {
     _Atomic uint64_t handled; /* written by the runner only */
     const ht_msg *served;     /* the message being handled, or NULL */
     /* A cast uses nothing from here on, which begins another cache line. */
-    struct hti_spawn_wait *spawn_wait;
+    union {
+        struct hti_spawn_wait *spawn_wait; /* only before init */
+        struct hti_kind_birth *birth; /* see lifecycle/birth.h; may be NULL */
+    };
     uint64_t parent; /* the pid that it was linked to by its spawn, or 0 */
     _Atomic(const struct ProtobufCService *) service; /* behavior's */
     struct hti_flight_list flights;
@@ -312,7 +323,8 @@ struct ht_actor {
     _Atomic(struct hti_inbox *) inbox; /* NULL: none was needed yet */
     union {
         STAILQ_ENTRY(ht_actor) free_entry; /* (lock) while the slot is free */
-        /* (run) While the actor has a layer: see ht_layer_set_label(). */
+        /* While the actor has a layer: see ht_layer_set_label().  The runner
+         * writes it and `layer` under lock. */
         const char *label;
     };
     uint32_t jobs;    /* jobs of ht_block() whose done has not run */
@@ -350,6 +362,9 @@ struct ht_node {
      * a slot begins.  They are 1 and 0, except in a subprocess. */
     uint32_t first_index, first_generation;
     const struct hti_subprocess_ops *subprocess; /* NULL: it is none */
+    /* In a subprocess: 0 if its parent is of release 0.3.0, and otherwise 1. */
+    uint32_t parent_level;
+    _Atomic uint64_t entities_offset_ms; /* of ht_entities_set_clock() */
     /* These are set with the first subprocess: see hti_parent_ops_of(). */
     _Atomic(const struct hti_parent_ops *) parent_ops;
     void *parent_arg;
@@ -357,6 +372,10 @@ struct ht_node {
     struct hti_directory *directory;
     struct hti_pool *pool;
     struct hti_sched *scheds;
+    struct hti_probes *probes; /* labels, inspections and taps */
+    /* In a subprocess, an actor with this behavior is spawned for each call
+     * that the parent makes to the process as a whole.  It may be NULL. */
+    const ht_behavior *inspector;
 
     /* Threads that run schedulers, and who has which: see sched/handoff.c. */
     struct hti_worker *workers;
@@ -381,7 +400,7 @@ struct ht_node {
     pthread_mutex_t lock;
     _Atomic bool stopping;              /* written under lock */
     _Atomic bool refusing;              /* no new actors */
-    struct hti_log_limit invalid_limit; /* (lock) see base/invalid.h */
+    struct hti_log_limit invalid_limit; /* (lock) see base/report/invalid.h */
     struct hti_log_limit misfits;       /* (lock) see remote/erlang.h */
 
     /* actors; written under lock */
@@ -421,6 +440,7 @@ struct ht_node {
     struct hti_cancel_records *cancel_records;
     pthread_mutex_t quotas_lock;
     struct hti_quota *quotas[HTI_CALLER_CLASSES];
+    size_t reserved_bytes[HTI_CALLER_CLASSES]; /* under quotas_lock */
     _Atomic size_t proxy_bytes;
     /* Messages of streams and gathered answers that proxies keep. */
     _Atomic size_t unread_bytes[HTI_CALLER_CLASSES];

@@ -8,11 +8,11 @@
 
 #include "actor/lifecycle/lifecycle.h"
 #include "actor/state/state.h"
+#include "actor/supervise/deputy.h"
 
 static void stop(ht_node *node, ht_ref ref)
 {
-    hti_actor_control(node, ref.pid, HTI_CONTROL_STOP, HT_EXIT_SHUTDOWN,
-                      "its supervisor ended");
+    hti_supervised_stop(node, ref, "its supervisor ended");
 }
 
 struct reaper {

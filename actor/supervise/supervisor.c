@@ -9,10 +9,13 @@
  * first, and waits for each to end.  After that it starts the marked children
  * from the first to the last.
  *
- * A child that has failed restarts after a pause (base/backoff.h).  A
+ * A child that has failed restarts after a pause (base/data/backoff.h).  A
  * supervisor may have a restart limit, called its intensity.  If more than that
  * many children end by themselves within period_ms, the supervisor gives up and
  * ends.  A helper actor (reaper.h) then stops its children in order.
+ *
+ * A child that may run on another node is represented by a local deputy
+ * (deputy.h), which the supervisor treats like any other child.
  *
  * A request to add or remove a child runs inside the supervisor actor, like one
  * of its callbacks, so the supervisor's state needs no lock. */
@@ -24,10 +27,12 @@
 #include "actor/call/call.h"
 #include "actor/lifecycle/lifecycle.h"
 #include "actor/registry/directory.h"
+#include "actor/supervise/deputy.h"
+#include "actor/supervise/kind.h"
 #include "actor/supervise/reaper.h"
-#include "base/backoff.h"
-#include "base/invalid.h"
-#include "base/table.h"
+#include "base/data/backoff.h"
+#include "base/data/table.h"
+#include "base/report/invalid.h"
 
 #define INTENSITY_MAX     65536
 #define PAUSE_MIN_MS      1
@@ -49,7 +54,8 @@ struct child {
     UT_hash_handle by_ref; /* while it runs */
     TAILQ_ENTRY(child) due[QUEUES];
     bool queued[QUEUES];
-    ht_actor_spec actor; /* its name is in id[] */
+    ht_actor_spec actor;    /* its name is in id[] */
+    ht_remote_spec *remote; /* NULL: it is a local child */
     ht_restart restart;
     uint32_t shutdown_ms;
     ht_ref ref;            /* none: it does not run */
@@ -86,7 +92,18 @@ struct supervisor {
 
 static const char *id_of(const ht_child_spec *spec)
 {
-    return spec->id != NULL ? spec->id : spec->actor.name;
+    if (spec->id != NULL) {
+        return spec->id;
+    }
+    return spec->remote != NULL ? spec->remote->name : spec->actor.name;
+}
+
+static void child_free(struct child *child)
+{
+    if (child != NULL) {
+        free(child->remote);
+        free(child);
+    }
 }
 
 static struct child *child_new(const ht_child_spec *spec)
@@ -96,7 +113,10 @@ static struct child *child_new(const ht_child_spec *spec)
     size_t name_size = name != NULL ? strlen(name) + 1 : 0;
     struct child *child = calloc(1, sizeof *child + id_size + name_size);
 
-    if (child == NULL) {
+    if (child == NULL ||
+        (spec->remote != NULL &&
+         (child->remote = hti_remote_spec_copy(spec->remote)) == NULL)) {
+        child_free(child);
         return NULL;
     }
     memcpy(child->id, id, id_size);
@@ -185,7 +205,7 @@ static void child_answer(struct child *child, ht_err err)
 static void child_drop(void *child)
 {
     child_answer(child, HT_ENOPROC);
-    free(child);
+    child_free(child);
 }
 
 /* Ends the pause before a restart, whether or not its time has passed. */
@@ -207,7 +227,7 @@ static void child_forget(struct supervisor *sup, struct child *child)
         set_queued(sup, child, q, false);
     }
     HASH_DEL(sup->children, child);
-    free(child);
+    child_free(child);
 }
 
 /* A child that could not be found at its end would never start again. */
@@ -224,8 +244,11 @@ static ht_err child_track(struct supervisor *sup, struct child *child)
 static ht_err child_start(struct supervisor *sup, struct child *child)
 {
     ht_node *node = ht_actor_node(sup->self);
-    ht_err err =
-        hti_spawn_flagged(node, &child->actor, HTI_ACTOR_CHILD, &child->ref);
+    ht_err err = child->remote != NULL
+                     ? hti_deputy_start(node, child->id, child->remote,
+                                        sup->period_ms, &child->ref)
+                     : hti_spawn_flagged(node, &child->actor, HTI_ACTOR_CHILD,
+                                         &child->ref);
 
     if (err == HT_OK) {
         err = child_track(sup, child);
@@ -322,9 +345,8 @@ static void stop_begin(struct supervisor *sup, struct child *child)
     ht_node *node = ht_actor_node(sup->self);
 
     sup->stopping = child;
-    /* HT_ENOPROC: it has ended by itself, and its exit will come. */
-    hti_actor_control(node, child->ref.pid, HTI_CONTROL_STOP, HT_EXIT_SHUTDOWN,
-                      "stopped by its supervisor");
+    /* If it has ended by itself, its exit will come. */
+    hti_supervised_stop(node, child->ref, "stopped by its supervisor");
     if (child->shutdown_ms != HT_INFINITE &&
         ht_timer_start(sup->self, child->shutdown_ms, 0, NULL, &sup->timer) !=
             HT_OK) {
@@ -417,6 +439,8 @@ static ht_err
 child_ended(struct supervisor *sup, struct child *child, const ht_exit *why)
 {
     bool asked = child->stop_due || child->forget;
+    /* One node may have run more children than the intensity allows. */
+    bool is_lost = child->remote != NULL && why->kind == HT_EXIT_NOCONNECTION;
     ht_err err;
 
     HASH_DELETE(by_ref, sup->running, child);
@@ -434,7 +458,7 @@ child_ended(struct supervisor *sup, struct child *child, const ht_exit *why)
          (child->restart == HT_TRANSIENT && is_abnormal(why->kind)))) {
         log_child(sup, HT_LOG_WARN, "HT-SUPERVISOR-RESTART", child,
                   ht_exit_name(why->kind), why->text);
-        if (!end_allowed(sup)) {
+        if (!is_lost && !end_allowed(sup)) {
             log_child(sup, HT_LOG_ERROR, "HT-SUPERVISOR-GIVE-UP", child,
                       "reason", "too many restarts");
             return HT_EFAILED;
@@ -499,7 +523,7 @@ static void on_add(ht_actor *self, void *arg)
 
     if (err != HT_OK) {
         child_answer(child, err);
-        free(child);
+        child_free(child);
         return;
     }
     child->added = true;
@@ -585,7 +609,7 @@ static ht_err request(ht_node *node,
     }
     if (err != HT_OK) {
         child_answer(child, err);
-        free(child);
+        child_free(child);
     }
     return waiter != NULL ? waiter_wait(waiter) : err;
 }
@@ -597,8 +621,15 @@ static const char *why_invalid_child(const ht_child_spec *spec)
     if (problem != NULL) {
         return problem;
     }
-    if (spec->actor.behavior == NULL) {
-        return "actor.behavior is NULL";
+    if (spec->remote != NULL) {
+        problem = spec->actor.behavior != NULL || spec->actor.name != NULL
+                      ? "set only one of actor and remote"
+                      : hti_why_no_remote_spec(spec->remote);
+    } else if (spec->actor.behavior == NULL) {
+        problem = "actor.behavior is NULL";
+    }
+    if (problem != NULL) {
+        return problem;
     }
     if (hti_name_len(id_of(spec)) <= 0 ||
         (spec->actor.name != NULL && hti_name_len(spec->actor.name) <= 0)) {
@@ -639,7 +670,10 @@ ht_ref ht_supervisor_child(ht_node *node, ht_ref supervisor, const char *id)
             ? hti_directory_find_child(node->directory, supervisor.pid, id)
             : 0;
 
-    return pid != 0 ? (ht_ref){supervisor.node, pid} : (ht_ref){0, 0};
+    if (pid == 0) {
+        return (ht_ref){0, 0};
+    }
+    return hti_supervised_real(node, (ht_ref){supervisor.node, pid});
 }
 
 /* ---- lifecycle ---------------------------------------------------------- */
@@ -720,7 +754,7 @@ static ht_err sup_init(ht_actor *self, void *arg)
 
         err = child != NULL ? child_enter(sup, child) : HT_ENOMEM;
         if (err != HT_OK) {
-            free(child);
+            child_free(child);
             break;
         }
         err = child_start(sup, child);

@@ -23,9 +23,9 @@
 #include "actor/lifecycle/lifecycle.h"
 #include "actor/registry/directory.h"
 #include "actor/supervise/reaper.h"
-#include "base/backoff.h"
-#include "base/invalid.h"
-#include "base/table.h"
+#include "base/data/backoff.h"
+#include "base/data/table.h"
+#include "base/report/invalid.h"
 
 #define IDLE_MS_DEFAULT 60000
 #define PAUSE_MIN_MS    1

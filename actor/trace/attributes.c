@@ -6,7 +6,7 @@
 #include <stdlib.h>
 
 #include "actor/state/state.h"
-#include "base/utf8.h"
+#include "base/text/utf8.h"
 
 bool ht_span_is_exported(const ht_span *span)
 {

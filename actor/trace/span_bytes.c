@@ -5,8 +5,8 @@
 
 #include <stdlib.h>
 
-#include "base/mem.h"
-#include "base/utf8.h"
+#include "base/data/mem.h"
+#include "base/text/utf8.h"
 
 #define NUMBER "n"
 #define TEXT   "t"

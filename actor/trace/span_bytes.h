@@ -9,7 +9,7 @@
 #define HTI_ACTOR_TRACE_SPAN_BYTES_H
 
 #include "actor/trace/spans.h"
-#include "base/bytes.h"
+#include "base/data/bytes.h"
 
 /* Appends a timed span to out, with its tracestate and its attributes. */
 void hti_span_encode(const ht_span *span, struct hti_bytes *out);

@@ -14,7 +14,7 @@
 
 #include "actor/registry/directory.h"
 #include "actor/trace/state.h"
-#include "base/log.h"
+#include "base/report/log.h"
 
 /* In ht_trace.flags: each node keeps the spans, also if its tracing is off. */
 #define HTI_TRACE_KEPT          0x80

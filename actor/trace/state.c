@@ -6,9 +6,9 @@
 #include <string.h>
 #include <sys/queue.h>
 
-#include "base/bytes.h"
-#include "base/table.h"
-#include "base/tracestate.h"
+#include "base/data/bytes.h"
+#include "base/data/table.h"
+#include "base/text/tracestate.h"
 
 /* How many different texts one trace can have in the table. */
 #define SLOTS (HTI_TRACE_STATE_BITS >> 1)

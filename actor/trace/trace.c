@@ -4,9 +4,9 @@
 #include "actor/trace/trace.h"
 
 #include "actor/registry/directory.h"
-#include "base/bytes.h"
-#include "base/table.h"
-#include "base/utf8.h"
+#include "base/data/bytes.h"
+#include "base/data/table.h"
+#include "base/text/utf8.h"
 
 /* ---- the current trace -------------------------------------------------- */
 

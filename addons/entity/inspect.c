@@ -6,9 +6,10 @@
  * Both methods read the storage directly.  So they wake no entity, do not wait
  * behind its calls, and show only what is durable.  Only a host of the type has
  * its storage and its protobuf types, so other nodes pass a request on. */
-#include "addons/entity/isolation/isolation.h"
+#include "addons/entity/data/data.h"
 #include "addons/entity/manager.h"
-#include "base/utf8.h"
+#include "addons/entity/subprocess/parent/isolation.h"
+#include "base/text/utf8.h"
 
 #define QUESTIONS_MAX 64
 #define IDS_USUAL     100
@@ -315,10 +316,15 @@ on_read(void *arg, ht_err err, const ht_entity_record *records, size_t count)
         return;
     }
     q->stored = count > 0;
-    hte_type_request(
-        q->type, HTE_DO_JSON, &(ht_entity_shard){.type = q->type->name},
-        &(ht_entity_record){.id = "", .data = hte_bytes(stored->state)},
-        on_json, q);
+    if (hte_state_is_outdated(q->type, hte_bytes(stored->state), text)) {
+        refuse(q->manager, q->call, HT_EFAILED, "%s", text);
+        question_free(q);
+    } else {
+        hte_type_request(
+            q->type, HTE_DO_JSON, &(ht_entity_shard){.type = q->type->name},
+            &(ht_entity_record){.id = "", .data = hte_bytes(stored->state)},
+            on_json, q);
+    }
     hardtack__hub__record__free_unpacked(stored, NULL);
 }
 

@@ -8,12 +8,16 @@
 
 #include <hardtack/metrics.h>
 
-#include "addons/entity/agent/agent.h"
-#include "addons/entity/isolation/isolation.h"
+#include "addons/entity/data/data.h"
+#include "addons/entity/data/review.h"
+#include "addons/entity/host/advance.h"
+#include "addons/entity/host/assigned.h"
 #include "addons/entity/settings.h"
 #include "addons/entity/state/tally.h"
-#include "base/invalid.h"
-#include "base/setting.h"
+#include "addons/entity/subprocess/agent/agent.h"
+#include "addons/entity/subprocess/parent/isolation.h"
+#include "base/report/invalid.h"
+#include "base/report/setting.h"
 
 /* ---- the actor ----------------------------------------------------------- */
 
@@ -42,7 +46,7 @@ static bool step(struct hte_manager *manager)
         manager->marked_due = false;
         hte_due_step(manager);
     } else {
-        return false;
+        return manager->clock.advancing.id != 0 && hte_advance_step(manager);
     }
     return true;
 }
@@ -60,7 +64,7 @@ static ht_err after(ht_actor *self)
     return HT_OK;
 }
 
-/* Returns whether it needs the next tick. */
+/* Returns whether the type needs the next tick. */
 static bool tick_type(struct hte_type *type)
 {
     bool entities = hte_entities_tick(type), due = hte_due_tick_type(type);
@@ -156,9 +160,12 @@ static void on_terminate(ht_actor *self, const ht_exit *why)
     hte_isolation_fini(manager);
     hte_front_fini(manager);
     hte_routes_fini(manager);
-    hte_relay_fini(manager);
+    hte_detour_fini(manager);
     hte_storage_fini(manager);
     hte_inspect_fini(manager);
+    hte_scans_fini(manager);
+    hte_batches_fini(manager);
+    hte_polls_fini(manager);
     hte_serve_early(manager, true);
     hte_tallies_fini(manager);
     ht_metrics_remove(manager->node, manager);
@@ -201,6 +208,8 @@ static ht_err configure(struct hte_manager *manager)
         return HT_EINVAL;
     }
     (void)snprintf(manager->store, sizeof(manager->store), "%s", config->store);
+    (void)snprintf(manager->changes, sizeof(manager->changes), "%s",
+                   config->changes);
     if (config->alone) {
         manager->memory = hte_memory_new();
         return manager->memory != NULL ? HT_OK : HT_ENOMEM;
@@ -264,21 +273,11 @@ static ht_err on_hosting(ht_actor *self, void *letter)
                       hte_abilities_of(hosting->spec.storage)) != HT_OK) {
         ht_node_log(manager->node, HT_LOG_ERROR, "HT-ENTITY-NOT-HOSTED",
                     "type=%s", hosting->name);
+    } else {
+        hte_review_adopt(type, hte_form_new(&type->spec), false);
     }
     ht_letter_free(hosting);
     return HT_OK;
-}
-
-static const char *why_invalid_storage(const ht_entity_storage *s)
-{
-    if (s == NULL) {
-        return NULL;
-    }
-    if (s->open == NULL || s->read == NULL || s->write == NULL ||
-        s->due == NULL) {
-        return "storage needs open, read, write and due";
-    }
-    return HTI_ASKS_MORE(s) ? "storage " HTI_NOT_ZEROED : NULL;
 }
 
 static const char *why_invalid_actor(const ht_actor_spec *a)
@@ -293,8 +292,24 @@ static const char *why_invalid_actor(const ht_actor_spec *a)
         a->behavior->handle_batch != NULL) {
         return "link, scheduler, when_full and handle_batch must be 0";
     }
-    return HTI_ASKS_MORE(a) || HTI_ASKS_MORE(a->behavior)
+    return HTI_ASKS_MORE(a) || (a->behavior->more != NULL &&
+                                HTI_ASKS_MORE(a->behavior->more))
                ? "actor or its behavior " HTI_NOT_ZEROED
+               : NULL;
+}
+
+static const char *why_invalid_migration(const ht_entity_type *type)
+{
+    const ht_entity_migration *m = type->migration;
+
+    if (HTI_ASKS_MORE(m)) {
+        return "migration " HTI_NOT_ZEROED;
+    }
+    if (m->old == NULL || m->run == NULL || type->state == NULL) {
+        return "a migration needs old and run, and a type with a state";
+    }
+    return m->to == 0 || m->to > type->version
+               ? "migration->to must be from 1 to the type's version"
                : NULL;
 }
 
@@ -309,7 +324,10 @@ static const char *why_invalid(const ht_entity_type *type)
         return "shards is above " HTI_TEXT_OF(HTE_SHARDS_MAX);
     }
     invalid = why_invalid_actor(&type->actor);
-    return invalid != NULL ? invalid : why_invalid_storage(type->storage);
+    if (invalid == NULL && type->migration != NULL) {
+        invalid = why_invalid_migration(type);
+    }
+    return invalid != NULL ? invalid : hte_why_invalid_storage(type->storage);
 }
 
 /* Messages to an entity's name wait in the manager, and not in the mailbox of
@@ -373,6 +391,10 @@ ht_err ht_entity_host(ht_node *node, const ht_entity_type *type)
     if (node == NULL ||
         hti_invalid(node, "ht_entity_type", why_invalid(type)) != HT_OK) {
         return HT_EINVAL;
+    }
+    if (type->storage != NULL && hte_is_assigned(node, type->actor.name)) {
+        return hti_invalid(node, "ht_entity_type",
+                           "the type " HTE_ASSIGNED_TEXT);
     }
     spec = *type;
     if (spec.waiting_max == 0) {

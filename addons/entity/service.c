@@ -2,6 +2,8 @@
 /* service.c - dispatches the messages that the entity manager receives: calls
  * and casts to entities, requests from the managers of other nodes, and the
  * methods of the service in hardtack/entity.proto. */
+#include "addons/entity/data/data.h"
+#include "addons/entity/host/advance.h"
 #include "addons/entity/manager.h"
 #include "addons/store/kv/request/client.h"
 
@@ -25,6 +27,13 @@ static void do_shards(struct hte_manager *manager,
     hte_reply_shards(manager, name, caller->call);
 }
 
+static char *user_of_message(const struct hte_manager *manager)
+{
+    const char *user = ht_current_user(manager->self);
+
+    return hte_lend(user != NULL ? user : "");
+}
+
 static void call_entity(struct hte_manager *manager,
                         const Hardtack__Entity__CallRequest *call,
                         uint32_t age_ms,
@@ -42,6 +51,7 @@ static void call_entity(struct hte_manager *manager,
     request.args = call->args;
     request.key = call->key;
     request.age_ms = age_ms;
+    request.user = user_of_message(manager);
     caller->wrapped = true;
     (void)hte_pending_new(manager, &request, caller);
 }
@@ -94,6 +104,25 @@ static void do_again(struct hte_manager *manager,
                      struct hte_caller *caller)
 {
     call_host(manager, KIND(REVIVE), input, caller);
+}
+
+static void do_unpost(struct hte_manager *manager,
+                      const void *input,
+                      struct hte_caller *caller)
+{
+    const Hardtack__Entity__UnpostRequest *unpost = input;
+    const struct hte_type *type = hte_type_find(manager, unpost->name);
+    Request request = HARDTACK__HUB__REQUEST__INIT;
+    char why[HTE_KEY_MAX];
+
+    if (type != NULL && !hte_data_is_served(type, why)) {
+        (void)ht_reply_error(manager->self, caller->call, HT_EFAILED, why);
+        return;
+    }
+    request.kind = KIND(UNPOST);
+    request.name = unpost->name;
+    request.post = unpost->number;
+    (void)hte_pending_new(manager, &request, caller);
 }
 
 static void on_pinned(ht_actor *self, ht_err err, uint64_t revision, void *arg)
@@ -180,6 +209,56 @@ static void do_state_here(struct hte_manager *manager,
     hte_inspect_state(manager, input, caller->call, false);
 }
 
+static void do_scan(struct hte_manager *manager,
+                    const void *input,
+                    struct hte_caller *caller)
+{
+    hte_data_scan(manager, input, caller->call, true);
+}
+
+static void do_scan_here(struct hte_manager *manager,
+                         const void *input,
+                         struct hte_caller *caller)
+{
+    hte_data_scan(manager, input, caller->call, false);
+}
+
+static void do_write(struct hte_manager *manager,
+                     const void *input,
+                     struct hte_caller *caller)
+{
+    hte_data_write(manager, input, caller->call, true);
+}
+
+static void do_write_here(struct hte_manager *manager,
+                          const void *input,
+                          struct hte_caller *caller)
+{
+    hte_data_write(manager, input, caller->call, false);
+}
+
+static void do_pause(struct hte_manager *manager,
+                     const void *input,
+                     struct hte_caller *caller)
+{
+    hte_data_pause(manager, input, caller->call);
+}
+
+static void do_settled(struct hte_manager *manager,
+                       const void *input,
+                       struct hte_caller *caller)
+{
+    hte_pause_report(manager, input, caller->call);
+}
+
+static void do_advance(struct hte_manager *manager,
+                       const void *input,
+                       struct hte_caller *caller)
+{
+    hte_advance_begin(manager, ((const Hardtack__Hub__Advance *)input)->ms,
+                      caller->call);
+}
+
 static void do_request(struct hte_manager *manager,
                        const void *input,
                        struct hte_caller *caller)
@@ -188,14 +267,14 @@ static void do_request(struct hte_manager *manager,
     ht_reader from = ht_reader_block(request->from.data, request->from.len);
     Reply reply = HARDTACK__HUB__REPLY__INIT;
 
-    if ((unsigned)request->kind > KIND(REVIVE) || request->front == 0 ||
+    if ((unsigned)request->kind > KIND(UNPOST) || request->front == 0 ||
         request->front == manager->id) {
         (void)ht_reply_error(manager->self, caller->call, HT_EDENIED,
                              "no hub sends such a request");
         return;
     }
     reply.verdict =
-        hte_relay_admits(manager, request)
+        hte_detour_admits(manager, request)
             ? hte_request_take(manager, request,
                                ht_read_ref(&from, manager->node), caller, NULL)
             : VERDICT(AGAIN);
@@ -227,14 +306,14 @@ static void do_probe(struct hte_manager *manager,
     hte_deadlock_probe(manager, input);
 }
 
-static void do_relay(struct hte_manager *manager,
-                     const void *input,
-                     struct hte_caller *caller)
+static void do_detour(struct hte_manager *manager,
+                      const void *input,
+                      struct hte_caller *caller)
 {
     if (caller->call.id != 0) {
-        hte_relay_call(manager, input, caller->call);
+        hte_detour_call(manager, input, caller->call);
     } else if (!ht_ref_is_none(caller->from)) {
-        hte_relay_cast(manager, input);
+        hte_detour_cast(manager, input);
     }
 }
 
@@ -250,8 +329,10 @@ static const struct method {
     {HTE_REQUEST, &hardtack__hub__request__descriptor, do_request, CALL, false},
     {HTE_CANCEL, &hardtack__hub__request__descriptor, do_cancel, CAST, false},
     {HTE_PROBE, &hardtack__hub__probe__descriptor, do_probe, CAST, false},
-    {HTE_RELAY, &hardtack__hub__relay__descriptor, do_relay, CALL, false},
-    {HTE_RELAY, &hardtack__hub__relay__descriptor, do_relay, CAST, false},
+    {HTE_RELAY, &hardtack__hub__relay__descriptor, do_detour, CALL, false},
+    {HTE_RELAY, &hardtack__hub__relay__descriptor, do_detour, CAST, false},
+    {HTE_ADVANCE, &hardtack__hub__advance__descriptor, do_advance,
+     ADMINISTRATION, false},
     {"Call", &hardtack__entity__call_request__descriptor, do_call, CALL, false},
     {"Repeat", &hardtack__entity__repeat_request__descriptor, do_repeat, CALL,
      false},
@@ -270,6 +351,20 @@ static const struct method {
     {"State", &hardtack__entity__state_request__descriptor, do_state,
      ADMINISTRATION, true},
     {HTE_STATE_OF, &hardtack__entity__state_request__descriptor, do_state_here,
+     ADMINISTRATION, true},
+    {"Write", &hardtack__entity__write_request__descriptor, do_write,
+     ADMINISTRATION, true},
+    {HTE_WRITE, &hardtack__entity__write_request__descriptor, do_write_here,
+     ADMINISTRATION, true},
+    {"Pause", &hardtack__entity__pause_request__descriptor, do_pause,
+     ADMINISTRATION, true},
+    {HTE_SETTLED, &hardtack__entity__pause_request__descriptor, do_settled,
+     ADMINISTRATION, true},
+    {"Unpost", &hardtack__entity__unpost_request__descriptor, do_unpost,
+     ADMINISTRATION, true},
+    {"Scan", &hardtack__entity__scan_request__descriptor, do_scan,
+     ADMINISTRATION, true},
+    {HTE_SCAN, &hardtack__entity__scan_request__descriptor, do_scan_here,
      ADMINISTRATION, true},
 };
 
@@ -354,12 +449,20 @@ static void to_entity(struct hte_manager *manager,
                       const struct hte_caller *caller)
 {
     Request request = HARDTACK__HUB__REQUEST__INIT;
+    bool is_offer =
+        caller->call.id != 0 &&
+        hti_bytes_equal(ht_msg_metadata(msg), hti_bytes_of(HT_ENTITIES_CAST));
 
-    request.kind = caller->call.id != 0 ? KIND(CALL) : KIND(CAST);
+    request.kind = caller->call.id != 0 && !is_offer ? KIND(CALL) : KIND(CAST);
     request.name = hte_lend(ht_msg_name(msg));
     request.method = hte_lend(ht_msg_variant(msg));
     request.args = hte_binary(ht_msg_args(msg));
-    (void)hte_pending_new(manager, &request, caller);
+    request.user = user_of_message(manager);
+    if (is_offer) {
+        hte_front_offer(manager, &request, caller);
+    } else {
+        (void)hte_pending_new(manager, &request, caller);
+    }
 }
 
 /* Only this node's own front for the store is believed. */

@@ -7,7 +7,7 @@
 
 #include "addons/store/kv/request/client.h"
 #include "addons/store/kv/request/limits.h"
-#include "base/setting.h"
+#include "base/report/setting.h"
 
 #define FIELD(kind, field)                                                     \
     .type = HT_SETTING_##kind, .at = offsetof(ht_entity_config, field)
@@ -46,5 +46,13 @@ const ht_setting hte_settings[] = {
      .max = 500000,
      .help =
          "How many calls to entities this node keeps until they are answered."},
+    {.name = "changes",
+     .option = "entities-changes",
+     FIELD(TEXT, changes),
+     .words = "check strict warn",
+     .standard_text = "check",
+     .help = "Which new code of a type the node refuses: with check, code that "
+             "would misread a stored state; with strict, also code that it "
+             "would warn of; with warn, none."},
     {HTI_END_OF_OWN_SECTION},
 };

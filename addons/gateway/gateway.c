@@ -11,23 +11,26 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 #include <time.h>
 
 #include "addons/gateway/client/list.h"
 #include "addons/gateway/client/login.h"
 #include "addons/gateway/client/rights.h"
 #include "addons/gateway/dashboard/dashboard.h"
+#include "addons/gateway/first_bytes.h"
 #include "addons/gateway/grpc/routes.h"
 #include "addons/gateway/http/caller.h"
-#include "addons/gateway/http/forwarded.h"
+#include "addons/gateway/http/deflate.h"
 #include "addons/gateway/http/hosts.h"
 #include "addons/gateway/http/pages.h"
 #include "addons/gateway/metrics.h"
 #include "addons/gateway/net/conn.h"
+#include "addons/gateway/net/forwarded.h"
 #include "addons/gateway/net/tls.h"
 #include "addons/gateway/script.h"
 #include "addons/gateway/settings.h"
-#include "base/error_message.h"
+#include "base/os/error_message.h"
 
 #define SPREAD_MS_DEFAULT 5000
 
@@ -87,8 +90,7 @@ static ht_err make_places(struct ht_gateway *g)
 {
     const ht_gateway_config *config = g->config;
     size_t room = hti_descriptors_before(HTI_KEPT_FROM_CLIENTS) / 4 * 3;
-    size_t max =
-        config->connections_max < room ? config->connections_max : room;
+    size_t max = MIN(config->connections_max, room);
     ht_err err = hti_unauthenticated_init(&g->visitors, max > 0 ? max : 1,
                                           config->connections_per_address_max,
                                           gw_conn_evict);
@@ -239,6 +241,7 @@ ht_err ht_gateway_start(ht_node *node,
         return fail(node, HT_ENOMEM, "");
     }
     g->node = node;
+    g->first_protocol = &gw_first_bytes_protocol;
     pthread_mutex_init(&g->lock, NULL);
     pthread_mutex_init(&g->tls_lock, NULL);
     pthread_cond_init(&g->ended, NULL);
@@ -424,6 +427,7 @@ void ht_gateway_free(ht_gateway *g)
     wait_for_actors(g);
     gw_metrics_stop(g);
     for (unsigned i = 0; i < g->loops_count; i++) {
+        gw_deflate_free(g->loops[i].deflate);
         gw_loop_fini(&g->loops[i]);
     }
     free(g->loops);

@@ -16,7 +16,7 @@
 #include "addons/gateway/net/loop.h"
 #include "addons/gateway/net/state.h"
 #include "addons/gateway/token/issuer_settings.h"
-#include "base/setting.h"
+#include "base/report/setting.h"
 
 #define KIB 1024u
 #define MIB (1024u * KIB)
@@ -197,6 +197,11 @@ const ht_setting gw_config_settings[] = {
      GATEWAY(BOOL, prefer_http2),
      .help = "Choose HTTP/2 if a client offers both it and HTTP/1.1 in the TLS "
              "handshake.  gRPC clients that use Go's net/http need this."},
+    {.name = "needs_entities",
+     GATEWAY(BOOL, needs_entities),
+     .option = "gateway-needs-entities",
+     .help = "Answer /readyz with 503 while this node cannot use the store of "
+             "the entities, even before it has met one of their hosts."},
     {.name = "deflate",
      GATEWAY(BOOL, deflate),
      .help = "Compress messages (permessage-deflate)."},
@@ -323,7 +328,7 @@ static bool ready(void *part, char *text, size_t len)
     return true;
 }
 
-/* If something is wrong it is logged, and stays unchanged. */
+/* A setting that is wrong is logged, and keeps its old value. */
 static void reload(void *part, const ht_config_file *file)
 {
     ht_gateway_config config;

@@ -5,7 +5,7 @@
 #include <hardtack/gateway.h>
 #include <string.h>
 
-#include "base/utf8.h"
+#include "base/text/utf8.h"
 #include "typed/json/publication.h"
 
 #define NAME_MAX_BYTES 255

@@ -5,9 +5,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/ip.h"
-#include "base/reserved.h"
-#include "base/setting.h"
+#include "base/report/reserved.h"
+#include "base/report/setting.h"
+#include "base/text/ip.h"
 
 static ht_err check(ht_gateway_config *c, char *why, size_t why_len)
 {

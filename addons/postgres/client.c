@@ -1,24 +1,19 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* client.c - implements the actor that reads and writes the entities of one
  * type in PostgreSQL.  This file starts the actor, and passes each call that
- * the actor receives to a lane, which is a queue of requests with its own
- * database connection (lane.h). */
+ * the actor receives to a batcher, which is a queue of requests with its own
+ * database connection (batches.h). */
 #include "addons/postgres/client.h"
 
 #include <errno.h>
 #include <hardtack/metrics.h>
-#include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "addons/postgres/lane.h"
-#include "addons/postgres/login.h"
+#include "addons/postgres/batches.h"
 
-#define PREFIX "hardtack.postgres."
-/* The start has this time beside that for the login.  It may have to wait for
- * another node that makes the tables. */
-#define START_MS      20000
+#define PREFIX        "hardtack.postgres."
 #define START_LOCK_MS 4000
 
 #define AT(field)     offsetof(struct htp_client, field)
@@ -48,18 +43,26 @@ static ht_err handle(ht_actor *self, const ht_msg *msg, ht_call call)
     }
     for (enum htp_statement i = 0; i < HTP_STATEMENTS; i++) {
         if (strcmp(ht_msg_variant(msg), htp_sql_name(i)) == 0) {
-            htp_lanes_add(ht_state(self), i, ht_msg_args(msg), call);
+            htp_batchers_add(ht_state(self), i, ht_msg_args(msg), call);
             return HT_OK;
         }
     }
     return HT_ENOVARIANT;
 }
 
+void htp_client_set_copier(struct htp_client *client, struct htp_copier *copier)
+{
+    if (client->copier != NULL) {
+        client->copier->drop(client->copier);
+    }
+    client->copier = copier;
+}
+
 static ht_err on_event(ht_actor *self, const ht_event *event)
 {
     (void)self;
     if (event->kind == HT_EVENT_TIMER) {
-        htp_lane_on_timer(event->u.timer.arg);
+        htp_batcher_on_timer(event->u.timer.arg);
     }
     return HT_OK;
 }
@@ -69,7 +72,7 @@ static ht_err init(ht_actor *self, void *arg)
     struct htp_client *client = arg;
 
     client->self = self;
-    htp_lanes_init(client);
+    htp_batchers_init(client);
     return ht_metrics_add(ht_actor_node(self), metrics,
                           sizeof(metrics) / sizeof(metrics[0]), NULL, client);
 }
@@ -79,7 +82,8 @@ static void terminate(ht_actor *self, const ht_exit *why)
     struct htp_client *client = ht_state(self);
 
     (void)why;
-    htp_lanes_fini(client);
+    htp_batchers_fini(client);
+    htp_client_set_copier(client, NULL);
     ht_metrics_remove(ht_actor_node(self), client);
     free(client);
 }
@@ -87,7 +91,8 @@ static void terminate(ht_actor *self, const ht_exit *why)
 static ht_err spawn(ht_node *node,
                     const char *type,
                     const char *conninfo,
-                    const char *identity)
+                    const char *identity,
+                    bool json)
 {
     static const ht_behavior behavior = {.init = init,
                                          .handle = handle,
@@ -112,6 +117,7 @@ static ht_err spawn(ht_node *node,
     snprintf(name, sizeof(name), PREFIX "%s", type);
     snprintf(client->type, sizeof(client->type), "%s", type);
     snprintf(client->identity, sizeof(client->identity), "%s", identity);
+    client->json = json;
     memcpy(client->conninfo, conninfo, strlen(conninfo) + 1);
     err = ht_spawn(node, &spec, NULL);
     if (err != HT_OK) {
@@ -122,45 +128,34 @@ static ht_err spawn(ht_node *node,
 
 /* ---- for the storage ----------------------------------------------------- */
 
-/* Waits for the first dial, and logs its failure. */
-static ht_err
-await_dial(ht_node *node, const char *type, struct htp_dial *dial, int left_ms)
-{
-    const struct htp_session *session;
-
-    while ((session = htp_dial_session(dial)) == NULL) {
-        if (!htp_await(htp_dial_fd(dial), POLLIN, &left_ms)) {
-            htp_log_failure(node, type, HT_ETIMEDOUT, HTP_SLOW_DIAL_TEXT);
-            return HT_ENOCONN;
-        }
-    }
-    if (session->err != HT_OK) {
-        htp_log_failure(node, type, session->err, session->why);
-    }
-    return session->err == HT_ETIMEDOUT ? HT_ENOCONN : session->err;
-}
-
-ht_err htp_client_start(ht_node *node, const char *type, const char *conninfo)
+ht_err htp_client_start(ht_node *node,
+                        const char *type,
+                        const char *conninfo,
+                        bool json,
+                        char why[HTP_WHY_BYTES])
 {
     struct htp_dial *dial = NULL;
-    ht_err err;
+    const char *cause = NULL;
+    ht_err err = strlen(type) <= HTP_TYPE_MAX
+                     ? htp_dial_start(conninfo, "", START_LOCK_MS, json, &dial)
+                     : HT_EINVAL;
 
-    if (strlen(type) > HTP_TYPE_MAX) {
-        return HT_EINVAL;
-    }
-    err = htp_dial_start(conninfo, "", START_LOCK_MS, &dial);
     if (err == HT_EIO) {
-        htp_log_failure(node, type, err, htp_dial_error(errno));
-        return HT_ENOCONN;
+        cause = htp_dial_error(errno);
     }
     if (err == HT_OK) {
-        err = await_dial(node, type, dial, START_MS + htp_login_ms(conninfo));
+        err = htp_dial_wait(dial, &cause);
     }
     if (err == HT_OK) {
-        err = spawn(node, type, conninfo, htp_dial_site(dial)->identity);
+        err = spawn(node, type, conninfo, htp_dial_site(dial)->identity, json);
     }
+    if (cause != NULL) {
+        htp_log_failure(node, type, err, cause);
+    }
+    (void)snprintf(why, HTP_WHY_BYTES, "%s",
+                   cause != NULL ? cause : ht_strerror(err));
     htp_dial_free(dial);
-    return err;
+    return err == HT_EIO || err == HT_ETIMEDOUT ? HT_ENOCONN : err;
 }
 
 ht_ref htp_client_find(ht_node *node, const char *type)

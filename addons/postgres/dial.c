@@ -5,6 +5,7 @@
 #include "addons/postgres/dial.h"
 
 #include <errno.h>
+#include <poll.h>
 #include <pthread.h>
 #include <signal.h>
 #include <stdatomic.h>
@@ -14,18 +15,29 @@
 #include <sys/eventfd.h>
 #include <unistd.h>
 
-#include "addons/postgres/login.h"
+#include "addons/postgres/connection/login.h"
 #include "addons/postgres/sql.h"
+
+/* The start has this time beside that for the login.  It may have to wait for
+ * another node that makes the tables. */
+#define START_MS 20000
 
 struct htp_dial {
     atomic_uint refs; /* one for the owner, and one for the thread */
     atomic_bool ended;
     int fd;
+    htp_prepare_fn prepare;
     /* These belong to the thread until it sets ended. */
     struct htp_session session;
     struct htp_site site;
-    char expected[HTP_IDENTITY_BYTES];
-    char conninfo[];
+    const char *conninfo; /* it lies after arg */
+    _Alignas(max_align_t) char arg[];
+};
+
+/* What a dial expects of the tables of entities. */
+struct expected {
+    char identity[HTP_IDENTITY_BYTES];
+    bool json;
 };
 
 void htp_dial_free(struct htp_dial *dial)
@@ -38,10 +50,11 @@ void htp_dial_free(struct htp_dial *dial)
 }
 
 /* The server checks columns and rights also for a batch without requests. */
-static ht_err try_statements(struct htp_session *session, const char *identity)
+static ht_err
+try_statements(struct htp_session *session, const char *identity, bool json)
 {
     for (enum htp_statement i = 0; i < HTP_STATEMENTS; i++) {
-        htp_sql_send(session, i, identity, NULL, 0);
+        htp_sql_send(session, i, identity, json, NULL, 0);
         if (htp_session_wait(session) != HT_OK) {
             break;
         }
@@ -49,25 +62,27 @@ static ht_err try_statements(struct htp_session *session, const char *identity)
     return session->err;
 }
 
-static ht_err make_ready(struct htp_dial *dial)
+static ht_err prepare_entities(struct htp_session *session,
+                               const void *arg,
+                               struct htp_site *ret_site)
 {
-    struct htp_session *session = &dial->session;
-    bool first = dial->expected[0] == '\0';
-    ht_err err = htp_login(session, dial->conninfo);
+    const struct expected *expected = arg;
+    bool first = expected->identity[0] == '\0';
+    ht_err err = first ? htp_tables_make(session) : HT_OK;
 
-    if (err == HT_OK && first) {
-        err = htp_tables_make(session);
-    }
     if (err == HT_OK) {
-        err = htp_tables_inspect(session, dial->expected, &dial->site);
+        err = htp_tables_inspect(session, expected->identity, ret_site);
+    }
+    if (err == HT_OK && first && expected->json) {
+        err = htp_tables_make_copies(session);
     }
     if (err != HT_OK) {
         return err;
     }
     if (first) {
-        return try_statements(session, dial->site.identity);
+        return try_statements(session, ret_site->identity, expected->json);
     }
-    return dial->site.pooled ? HT_OK : htp_session_settle(session);
+    return ret_site->pooled ? HT_OK : htp_session_settle(session);
 }
 
 static void *dial_main(void *arg)
@@ -76,7 +91,10 @@ static void *dial_main(void *arg)
     ht_err err;
 
     (void)pthread_setname_np(pthread_self(), "ht-postgres");
-    err = make_ready(dial);
+    err = htp_login(&dial->session, dial->conninfo);
+    if (err == HT_OK) {
+        err = dial->prepare(&dial->session, dial->arg, &dial->site);
+    }
     if (err == HT_EARGS || err == HT_EFAILED || err == HT_ENOSPC) {
         dial->session.err = HT_ECONFIG;
     } else if (err == HT_EUNKNOWN) {
@@ -90,7 +108,7 @@ static void *dial_main(void *arg)
 
 /* The thread takes none of the program's signals, but a crash in it must still
  * reach the program's handler.  Plugins link this library alone, so it cannot
- * use base/thread.h.  Returns 0 or an errno. */
+ * use base/os/thread.h.  Returns 0 or an errno. */
 static int start_thread(struct htp_dial *dial)
 {
     static const int faults[] = {SIGSEGV, SIGBUS,  SIGFPE, SIGILL,
@@ -115,19 +133,36 @@ static int start_thread(struct htp_dial *dial)
 ht_err htp_dial_start(const char *conninfo,
                       const char *identity,
                       unsigned lock_ms,
+                      bool json,
                       struct htp_dial **ret_dial)
 {
+    struct expected expected = {.json = json};
+
+    (void)snprintf(expected.identity, sizeof(expected.identity), "%s",
+                   identity);
+    return htp_dial_start_with(conninfo, lock_ms, prepare_entities,
+                               (ht_bytes){&expected, sizeof(expected)},
+                               ret_dial);
+}
+
+ht_err htp_dial_start_with(const char *conninfo,
+                           unsigned lock_ms,
+                           htp_prepare_fn prepare,
+                           ht_bytes arg,
+                           struct htp_dial **ret_dial)
+{
     size_t size = strlen(conninfo) + 1;
-    struct htp_dial *dial = calloc(1, sizeof(*dial) + size);
+    struct htp_dial *dial = calloc(1, sizeof(*dial) + arg.len + size);
     int rc;
 
     if (dial == NULL) {
         return HT_ENOMEM;
     }
     dial->refs = 2;
+    dial->prepare = prepare;
     dial->session.lock_ms = lock_ms;
-    (void)snprintf(dial->expected, sizeof(dial->expected), "%s", identity);
-    memcpy(dial->conninfo, conninfo, size);
+    memcpy(dial->arg, arg.data, arg.len);
+    dial->conninfo = memcpy(dial->arg + arg.len, conninfo, size);
     dial->fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
     rc = dial->fd >= 0 ? start_thread(dial) : errno;
     if (rc != 0) {
@@ -140,6 +175,22 @@ ht_err htp_dial_start(const char *conninfo,
     }
     *ret_dial = dial;
     return HT_OK;
+}
+
+ht_err htp_dial_wait(struct htp_dial *dial, const char **ret_why)
+{
+    int left_ms = START_MS + htp_login_ms(dial->conninfo);
+
+    while (!dial->ended) {
+        if (!htp_await(dial->fd, POLLIN, &left_ms)) {
+            *ret_why = HTP_SLOW_DIAL_TEXT;
+            return HT_ETIMEDOUT;
+        }
+    }
+    if (dial->session.err != HT_OK) {
+        *ret_why = dial->session.why;
+    }
+    return dial->session.err;
 }
 
 const char *htp_dial_error(int code)

@@ -13,7 +13,7 @@
 #ifndef HTP_DIAL_H
 #define HTP_DIAL_H
 
-#include "addons/postgres/session.h"
+#include "addons/postgres/connection/session.h"
 #include "addons/postgres/tables.h"
 
 /* The owner logs this text when it stops waiting for a dial. */
@@ -25,12 +25,27 @@ struct htp_dial;
 
 /* Begins to connect to the tables with that identity.  An empty identity is for
  * a node's start: it takes any tables, makes them if there are none, and tries
- * every statement.  Copies both texts.  HT_ENOMEM; HT_EIO: the process can have
- * no more threads or descriptors, and errno says which. */
+ * every statement, with the table of JSON copies if json is set.  Copies both
+ * texts.  HT_ENOMEM; HT_EIO: the process can have no more threads or
+ * descriptors, and errno says which. */
 HT_MUSTUSE ht_err htp_dial_start(const char *conninfo,
                                  const char *identity,
                                  unsigned lock_ms,
+                                 bool json,
                                  struct htp_dial **ret_dial);
+/* Runs in the thread after the login, and returns session->err. */
+typedef ht_err (*htp_prepare_fn)(struct htp_session *session,
+                                 const void *arg,
+                                 struct htp_site *ret_site);
+/* Works like htp_dial_start() for other tables.  prepare gets a copy of arg. */
+HT_MUSTUSE ht_err htp_dial_start_with(const char *conninfo,
+                                      unsigned lock_ms,
+                                      htp_prepare_fn prepare,
+                                      ht_bytes arg,
+                                      struct htp_dial **ret_dial);
+/* Blocks until a node's first dial has ended, and returns its session's err or
+ * HT_ETIMEDOUT.  After a failure, *ret_why lives as long as the dial. */
+HT_MUSTUSE ht_err htp_dial_wait(struct htp_dial *dial, const char **ret_why);
 /* Returns a text for operators that explains the errno after htp_dial_start()
  * has failed with HT_EIO. */
 const char *htp_dial_error(int code);

@@ -10,7 +10,7 @@
 #include <string.h>
 
 #include "addons/postgres/tables.h"
-#include "base/error_message.h"
+#include "base/os/error_message.h"
 
 #define DUE_MAX HTI_TEXT_OF(HT_ENTITY_DUE_MAX)
 #define FORMAT  HTI_TEXT_OF(HTP_FORMAT)
@@ -18,15 +18,18 @@
 /* The requests, or none if this is not the place for them.  That can change
  * under an open connection: by a switchover, by a reload of the server's
  * settings, or because a pooler has another server process for us. */
-#define REQUESTS                                                               \
+#define REQUESTS_WITH(array, column)                                           \
     "WITH r AS (SELECT * FROM unnest($1::text[], $2::int8[], $3::text[],"      \
     "    $4::int8[], $5::text[], $6::int8[], $7::bytea[], $8::int8[],"         \
-    "    $9::int8[]) WITH ORDINALITY"                                          \
-    "  r(type, shard, epoch, token, id, number, data, due, pieces, n)"         \
+    "    $9::int8[]" array ") WITH ORDINALITY"                                 \
+    "  r(type, shard, epoch, token, id, number, data, due, pieces" column      \
+    ", n)"                                                                     \
     "  WHERE EXISTS (SELECT FROM " HTP_LABEL                                   \
     "      AND epoch = $10::text AND token <= " FORMAT ")"                     \
     "    AND current_setting('transaction_read_only') = 'off'"                 \
     "    AND current_setting('synchronous_commit') <> 'off')"
+#define REQUESTS      REQUESTS_WITH("", "")
+#define JSON_REQUESTS REQUESTS_WITH(", $11::text[]", ", json")
 
 /* The requests whose token is valid, which it then stays until the commit.  The
  * lock is written to the server's log.  So the commit waits for the standby
@@ -64,6 +67,55 @@
     "    WHERE e.number < EXCLUDED.number"                                     \
     "  RETURNING id)"
 
+#define CLEARED                                                                \
+    ", cleared AS (DELETE FROM hardtack_piece"                                 \
+    "  WHERE type = $1[1] AND id = ANY (ARRAY(TABLE done)))"
+
+/* A late copy of a request must not set the due time again.  So that is set
+ * only if the piece is new, which the insert sees also after a wait. */
+#define APPENDED                                                               \
+    ", found AS ("                                                             \
+    "  SELECT v.*, e.number AS stored,"                                        \
+    "    v.pieces <= " LAST_PIECE " + 1 AS follows FROM valid v,"              \
+    "    LATERAL (SELECT number FROM hardtack_entity"                          \
+    "      WHERE id = v.id AND type = v.type FOR UPDATE) e"                    \
+    "), done AS ("                                                             \
+    "  INSERT INTO hardtack_piece (type, id, piece, data)"                     \
+    "  SELECT type, id, pieces, data FROM found"                               \
+    "  WHERE stored = number AND follows"                                      \
+    "  ON CONFLICT DO NOTHING RETURNING id"                                    \
+    "), timed AS ("                                                            \
+    "  UPDATE hardtack_entity e"                                               \
+    "  SET due = (SELECT due FROM found WHERE id = e.id)"                      \
+    "  WHERE type = $1[1] AND id = ANY (ARRAY(TABLE done)))"
+
+/* The ids of the requests that are done, and have this value as their JSON. */
+#define DONE_WITH(json)                                                        \
+    "ARRAY(SELECT id FROM r WHERE json = '" json "' AND id IN (TABLE done))"
+
+/* Writes the JSON copies of the requests that are done.  The record's lock
+ * protects its copy too, so the copy needs no comparison of its own. */
+#define COPIED(piece)                                                          \
+    ", copied AS ("                                                            \
+    "  INSERT INTO hardtack_state (type, id, number, piece, state)"            \
+    "  SELECT type, id, number, " piece ","                                    \
+    "    nullif(json, '" HTP_JSON_NULL "')::jsonb FROM r"                      \
+    "  WHERE json NOT IN ('" HTP_JSON_NONE "', '" HTP_JSON_SAME "')"           \
+    "    AND id IN (TABLE done)"                                               \
+    "  ON CONFLICT (type, id) DO UPDATE SET number = EXCLUDED.number,"         \
+    "    piece = EXCLUDED.piece, state = EXCLUDED.state"                       \
+    "), dropped AS (DELETE FROM hardtack_state"                                \
+    "  WHERE type = $1[1] AND id = ANY (" DONE_WITH(HTP_JSON_NONE) "))"
+
+/* A piece without a state keeps a copy current, and leaves a stale one stale.
+ */
+#define ADVANCED                                                               \
+    ", advanced AS (UPDATE hardtack_state s SET piece = piece + 1"             \
+    "  WHERE type = $1[1] AND id = ANY (" DONE_WITH(                           \
+        HTP_JSON_SAME) ")"                                                     \
+                       "    AND (number, piece + 1) ="                         \
+                       "      (SELECT number, pieces FROM r WHERE id = s.id))"
+
 /* Ends a statement that writes.  known has the requests that were done before,
  * unless they are done now.  The rows come in the order of r without a sort,
  * which would slow down every write; another order would fail the batch. */
@@ -71,6 +123,8 @@
     "SELECT n, id, CASE WHEN id IN (TABLE done) THEN 'done'"                   \
     "  WHEN n IN (SELECT n FROM " known ") THEN 'exists' ELSE 'denied' END"    \
     "  FROM r"
+#define APPEND_OUTCOMES                                                        \
+    OUTCOMES("found WHERE stored > number OR (stored = number AND follows)")
 
 /* A restore of a dump makes the tables anew, empties them, or at least inserts
  * the label again.  A restore of the files, and a failover, lead to a server
@@ -79,9 +133,14 @@
     "(SELECT concat_ws(' ', xmin, pg_relation_filenode('hardtack_entity'),"    \
     "  extract(epoch FROM pg_postmaster_start_time())) FROM " HTP_LABEL ")"
 
+#define NAMES                                                                  \
+    "SELECT n, id, 'done', name, 0::int8, ''::bytea, 0::int8,"                 \
+    "  0::int8 FROM r, (VALUES (1, $10), (2, " GENERATION "))"                 \
+    "  names(place, name) ORDER BY n, place"
+
 enum { BYTEA = 17, INT8 = 20, TEXT = 25 };
 static const Oid types[HTP_COLUMNS] = {TEXT, INT8,  TEXT, INT8, TEXT,
-                                       INT8, BYTEA, INT8, INT8};
+                                       INT8, BYTEA, INT8, INT8, TEXT};
 
 /* A result has at least one row for each request.  A row names its request by
  * n, the place in the batch, and by its id, and then gives the outcome.  In a
@@ -94,9 +153,11 @@ static const Oid types[HTP_COLUMNS] = {TEXT, INT8,  TEXT, INT8, TEXT,
 enum { FIELD_N, FIELD_ID, FIELD_OUTCOME, FIELD_RECORD, FIELDS_WITH_RECORD = 8 };
 static const struct {
     const char *name, *text;
+    const char *with_json; /* NULL: it is the same */
 } statements[HTP_STATEMENTS] = {
     [HTP_OPEN] =
-        {"open", REQUESTS
+        {"open",
+         REQUESTS
          ", done AS ("
          "  INSERT INTO hardtack_shard AS s (type, shard, epoch, token)"
          "  SELECT type, shard, epoch, token FROM r ORDER BY shard"
@@ -104,64 +165,53 @@ static const struct {
          "    WHERE s.epoch = EXCLUDED.epoch AND s.token <= EXCLUDED.token"
          "  RETURNING shard)"
          "SELECT n, id, CASE WHEN shard IN (TABLE done) THEN 'done'"
-         "  ELSE 'denied' END FROM r ORDER BY n"},
+         "  ELSE 'denied' END FROM r ORDER BY n",
+         NULL},
     [HTP_READ] =
-        {"read", REQUESTS
+        {"read",
+         REQUESTS
          "SELECT n, r.id, 'done', e.id, e.number, p.data, e.due, p.piece"
          "  FROM r LEFT JOIN LATERAL ("
          "    SELECT id, number, data, due FROM hardtack_entity"
          "    WHERE id = r.id AND type = r.type LIMIT 1) e ON true, LATERAL ("
          "  SELECT e.data, 0::int8 AS piece UNION ALL"
          "  SELECT data, piece FROM hardtack_piece"
-         "  WHERE id = e.id AND type = r.type) p ORDER BY n, p.piece"},
-    [HTP_WRITE] = {"write", REQUESTS VALID WRITTEN OUTCOMES("fitting")},
+         "  WHERE id = e.id AND type = r.type) p ORDER BY n, p.piece",
+         NULL},
+    [HTP_WRITE] = {"write", REQUESTS VALID WRITTEN OUTCOMES("fitting"),
+                   JSON_REQUESTS VALID WRITTEN COPIED("0") OUTCOMES("fitting")},
     /* Apart, so that other writes do not pay for the delete. */
-    [HTP_REPLACE] =
-        {"replace", REQUESTS VALID WRITTEN
-         ", cleared AS (DELETE FROM hardtack_piece"
-         "  WHERE type = $1[1] AND id = ANY (ARRAY(TABLE done)))" OUTCOMES(
-             "fitting")},
-    /* A late copy of a request must not set the due time again.  So that is set
-     * only if the piece is new, which the insert sees also after a wait. */
-    [HTP_APPEND] =
-        {"append", REQUESTS VALID
-         ", found AS ("
-         "  SELECT v.*, e.number AS stored,"
-         "    v.pieces <= " LAST_PIECE " + 1 AS follows FROM valid v,"
-         "    LATERAL (SELECT number FROM hardtack_entity"
-         "      WHERE id = v.id AND type = v.type FOR UPDATE) e"
-         "), done AS ("
-         "  INSERT INTO hardtack_piece (type, id, piece, data)"
-         "  SELECT type, id, pieces, data FROM found"
-         "  WHERE stored = number AND follows"
-         "  ON CONFLICT DO NOTHING RETURNING id"
-         "), timed AS ("
-         "  UPDATE hardtack_entity e"
-         "  SET due = (SELECT due FROM found WHERE id = e.id)"
-         "  WHERE type = $1[1] AND id = ANY (ARRAY(TABLE done)))" OUTCOMES(
-             "found WHERE stored > number OR (stored = number AND follows)")},
+    [HTP_REPLACE] = {"replace",
+                     REQUESTS VALID WRITTEN CLEARED OUTCOMES("fitting"),
+                     JSON_REQUESTS VALID WRITTEN CLEARED COPIED("0")
+                         OUTCOMES("fitting")},
+    [HTP_APPEND] = {"append", REQUESTS VALID APPENDED APPEND_OUTCOMES,
+                    JSON_REQUESTS VALID APPENDED COPIED("pieces")
+                        ADVANCED APPEND_OUTCOMES},
     [HTP_DUE] =
-        {"due", REQUESTS
+        {"due",
+         REQUESTS
          "SELECT n, r.id, 'done', e.*, 0::int8 FROM r LEFT JOIN LATERAL ("
          "  SELECT id, number, ''::bytea, due FROM hardtack_entity"
          "  WHERE type = r.type AND shard = r.shard"
          "    AND due > 0 AND due < r.due"
-         "  ORDER BY due LIMIT " DUE_MAX ") e ON true ORDER BY n, e.due"},
+         "  ORDER BY due LIMIT " DUE_MAX ") e ON true ORDER BY n, e.due",
+         NULL},
     /* This needs all that a write needs, but has no token that is valid.  So it
      * neither locks nor writes a row.  It returns the identity, and then the
      * generation. */
-    [HTP_CHECK] = {"check", REQUESTS VALID WRITTEN
-                   "SELECT n, id, 'done', name, 0::int8, ''::bytea, 0::int8,"
-                   "  0::int8 FROM r, (VALUES (1, $10), (2, " GENERATION "))"
-                   "  names(place, name) ORDER BY n, place"},
+    [HTP_CHECK] = {"check", REQUESTS VALID WRITTEN NAMES,
+                   JSON_REQUESTS VALID WRITTEN COPIED("0") NAMES},
     /* A request has the last id of the page before, and the limit as its
      * number. */
     [HTP_LIST] =
-        {"list", REQUESTS
+        {"list",
+         REQUESTS
          "SELECT n, r.id, 'done', e.*, 0::int8 FROM r LEFT JOIN LATERAL ("
          "  SELECT id, number, ''::bytea, due FROM hardtack_entity"
          "  WHERE type = r.type AND id > r.id"
-         "  ORDER BY id LIMIT r.number) e ON true ORDER BY n, e.id"},
+         "  ORDER BY id LIMIT r.number) e ON true ORDER BY n, e.id",
+         NULL},
 };
 
 const char *htp_sql_name(enum htp_statement statement)
@@ -216,12 +266,15 @@ static size_t size_of_arrays(const ht_bytes *const *requests, size_t count)
 void htp_sql_send(struct htp_session *session,
                   enum htp_statement statement,
                   const char *identity,
+                  bool json,
                   const ht_bytes *const *requests,
                   size_t count)
 {
-    enum { BINARY = 1, PARAMETERS = HTP_COLUMNS + 1 };
+    /* The identity stands before the JSON, which only some statements take. */
+    enum { BINARY = 1, IDENTITY = HTP_JSON, PARAMETERS = HTP_COLUMNS + 1 };
+    const char *with_json = json ? statements[statement].with_json : NULL;
     char *arrays = malloc(size_of_arrays(requests, count)), *at = arrays;
-    const char *values[PARAMETERS] = {[HTP_COLUMNS] = identity};
+    const char *values[PARAMETERS] = {[IDENTITY] = identity};
     int lengths[PARAMETERS] = {0}, formats[PARAMETERS] = {0};
 
     if (arrays == NULL) {
@@ -230,18 +283,22 @@ void htp_sql_send(struct htp_session *session,
         return;
     }
     for (size_t column = 0; column < HTP_COLUMNS; column++) {
-        values[column] = at;
+        size_t i = column + (column >= IDENTITY);
+
+        values[i] = at;
         at = put_array(at, requests, count, column);
-        lengths[column] = (int)(at - values[column]);
-        formats[column] = BINARY;
+        lengths[i] = (int)(at - values[i]);
+        formats[i] = BINARY;
     }
-    htp_session_send(session,
-                     &(struct htp_query){.text = statements[statement].text,
-                                         .number = statement + 1,
-                                         .count = PARAMETERS,
-                                         .values = values,
-                                         .lengths = lengths,
-                                         .formats = formats});
+    htp_session_send(
+        session, &(struct htp_query){.text = with_json != NULL
+                                                 ? with_json
+                                                 : statements[statement].text,
+                                     .number = statement + 1,
+                                     .count = PARAMETERS - (with_json == NULL),
+                                     .values = values,
+                                     .lengths = lengths,
+                                     .formats = formats});
     free(arrays);
 }
 

@@ -12,7 +12,7 @@
 #ifndef HTP_SQL_H
 #define HTP_SQL_H
 
-#include "addons/postgres/session.h"
+#include "addons/postgres/connection/session.h"
 
 enum htp_statement {
     HTP_OPEN,
@@ -36,18 +36,32 @@ enum htp_column {
     HTP_DATA,
     HTP_DUE_MS,
     HTP_PIECES,
+    /* The actor adds this value to a request.  It is the JSON text of the
+     * record's state, or one of the three texts below. */
+    HTP_JSON,
     HTP_COLUMNS
 };
+
+#define HTP_JSON_NONE ""  /* the state is empty, and gets no row */
+#define HTP_JSON_SAME "=" /* the piece leaves the state as it is */
+#define HTP_JSON_NULL "?" /* the state cannot be converted */
+
+static inline bool htp_sql_writes(enum htp_statement statement)
+{
+    return statement == HTP_WRITE || statement == HTP_REPLACE ||
+           statement == HTP_APPEND;
+}
 
 /* "open", "read", "write", "replace", "append", "due", "check", "list". */
 const char *htp_sql_name(enum htp_statement statement);
 
 /* Begins a transaction, as htp_session_send() does.  The statement does nothing
  * unless the tables have that identity and our format, and the server takes
- * writes. */
+ * writes.  With json, a write also keeps the JSON copies. */
 void htp_sql_send(struct htp_session *session,
                   enum htp_statement statement,
                   const char *identity,
+                  bool json,
                   const ht_bytes *const *requests,
                   size_t count);
 

@@ -5,9 +5,12 @@
  * (client.h).
  *
  * Thread: the actor that calls the functions of the interface. */
+#include "addons/postgres/storage.h"
+
 #include <hardtack/postgres.h>
 #include <stdlib.h>
 
+#include "addons/postgres/batches.h"
 #include "addons/postgres/client.h"
 #include "addons/postgres/sql.h"
 
@@ -184,25 +187,33 @@ static void list_ids(void *storage,
         (struct waiter){done, arg});
 }
 
+const ht_entity_storage htp_storage = {.open = open_shard,
+                                       .read = read_record,
+                                       .write = write_record,
+                                       .due = find_due,
+                                       .append = append_piece,
+                                       .check = check_tables,
+                                       .list = list_ids};
+
 ht_err
 ht_entity_postgres(ht_node *node, const char *conninfo, ht_entity_type *type)
 {
-    static const ht_entity_storage storage = {.open = open_shard,
-                                              .read = read_record,
-                                              .write = write_record,
-                                              .due = find_due,
-                                              .append = append_piece,
-                                              .check = check_tables,
-                                              .list = list_ids};
+    char why[HTP_WHY_BYTES];
     ht_err err;
 
     if (node == NULL || conninfo == NULL || type == NULL ||
         type->actor.name == NULL || ht_current() != NULL) {
         return HT_EINVAL;
     }
-    err = htp_client_start(node, type->actor.name, conninfo);
+    if (!ht_ref_is_none(htp_client_find(node, type->actor.name))) {
+        htp_log_failure(node, type->actor.name, HT_EEXIST,
+                        "the code names a database for the type twice, or the "
+                        "configuration gives it one too");
+        return HT_EEXIST;
+    }
+    err = htp_client_start(node, type->actor.name, conninfo, false, why);
     if (err == HT_OK) {
-        type->storage = &storage;
+        type->storage = &htp_storage;
     }
     return err;
 }

@@ -8,7 +8,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define FORMAT HTI_TEXT_OF(HTP_FORMAT)
+#define FORMAT  HTI_TEXT_OF(HTP_FORMAT)
+
+#define DIFFERS "(s.number, s.piece) IS DISTINCT FROM (e.number, e.piece)"
 
 /* A user who may not create tables can use those that exist.  The lock is for
  * nodes that start at the same time, and ends with the transaction. */
@@ -41,8 +43,28 @@ static const char make[] =
     "  VALUES (" HTP_LABEL_TYPE ", 0, 'postgres:'"
     "    || to_hex((random() * 2 ^ 52)::int8)"
     "    || to_hex((random() * 2 ^ 52)::int8), " FORMAT ")"
-    "  ON CONFLICT DO NOTHING;"
-    "END $$";
+    "  ON CONFLICT DO NOTHING;" HTP_NO_RIGHT "END $$";
+
+/* config/postgres.sql has the same definitions, and explains them.  The table
+ * has no foreign key, whose creation would wait for the running writes. */
+static const char make_copies[] =
+    "DO $$ BEGIN"
+    "  IF to_regclass('hardtack_state') IS NOT NULL"
+    "    AND to_regclass('hardtack_stale') IS NOT NULL THEN RETURN; END IF;"
+    "  PERFORM pg_advisory_xact_lock(hashtext('hardtack_entity'));"
+    "  CREATE TABLE IF NOT EXISTS hardtack_state ("
+    "    type text COLLATE \"C\", id text COLLATE \"C\","
+    "    number bigint NOT NULL, piece bigint NOT NULL, state jsonb,"
+    "    PRIMARY KEY (type, id));"
+    "  CREATE OR REPLACE VIEW hardtack_stale AS"
+    "  SELECT type, id, CASE WHEN s.number IS NULL THEN 'missing'"
+    "    WHEN " DIFFERS " THEN 'stale' ELSE 'null' END AS reason"
+    "  FROM (SELECT type, id, number, data, coalesce((SELECT max(piece)"
+    "      FROM hardtack_piece WHERE id = r.id AND type = r.type), 0) AS piece"
+    "    FROM hardtack_entity r) e FULL JOIN hardtack_state s USING (type, id)"
+    "  WHERE CASE WHEN s.number IS NULL THEN e.piece > 0"
+    "      OR substring(e.data FOR 1) = decode('0a', 'hex')"
+    "    ELSE s.state IS NULL OR " DIFFERS " END;" HTP_NO_RIGHT "END $$";
 
 enum { IDENTITY, VERSION, SERVER, PROCESS, FIELDS };
 static const char inspect[] =
@@ -53,6 +75,12 @@ static const char inspect[] =
 ht_err htp_tables_make(struct htp_session *session)
 {
     htp_session_send(session, &(struct htp_query){.text = make});
+    return htp_session_wait(session);
+}
+
+ht_err htp_tables_make_copies(struct htp_session *session)
+{
+    htp_session_send(session, &(struct htp_query){.text = make_copies});
     return htp_session_wait(session);
 }
 
@@ -87,6 +115,13 @@ static ht_err check_label(struct htp_session *session, const char *expected)
     return HT_OK;
 }
 
+/* At the login a server names its process, for requests to cancel.  A pooler
+ * has no process for us yet, and makes a number up. */
+bool htp_is_pooled(const struct htp_session *session, const char *process)
+{
+    return strtol(process, NULL, 10) != PQbackendPID(session->conn);
+}
+
 ht_err htp_tables_inspect(struct htp_session *session,
                           const char *expected,
                           struct htp_site *ret_site)
@@ -103,9 +138,6 @@ ht_err htp_tables_inspect(struct htp_session *session,
                    PQgetvalue(label, 0, IDENTITY));
     (void)snprintf(ret_site->server, sizeof(ret_site->server), "%s",
                    PQgetvalue(label, 0, SERVER));
-    /* At the login a server names its process, for requests to cancel.  A
-     * pooler has no process for us yet, and makes a number up. */
-    ret_site->pooled = strtol(PQgetvalue(label, 0, PROCESS), NULL, 10) !=
-                       PQbackendPID(session->conn);
+    ret_site->pooled = htp_is_pooled(session, PQgetvalue(label, 0, PROCESS));
     return HT_OK;
 }

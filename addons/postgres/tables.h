@@ -17,8 +17,8 @@
 #ifndef HTP_TABLES_H
 #define HTP_TABLES_H
 
-#include "addons/postgres/session.h"
-#include "base/error_message.h"
+#include "addons/postgres/connection/session.h"
+#include "base/os/error_message.h"
 
 #define HTP_FORMAT         1
 #define HTP_IDENTITY_BYTES 100
@@ -27,6 +27,12 @@
 #define HTP_LABEL_TYPE "'(tables)'"
 #define HTP_LABEL      "hardtack_shard WHERE type = " HTP_LABEL_TYPE " AND shard = 0"
 
+/* Ends a block that creates tables. */
+#define HTP_NO_RIGHT                                                           \
+    "EXCEPTION WHEN insufficient_privilege THEN"                               \
+    "  RAISE '%; let the owner of the schema run postgres.sql, which is in"    \
+    " config/ of the sources and is installed in share/hardtack/', SQLERRM;"
+
 /* Describes the server and the tables that a connection has reached. */
 struct htp_site {
     char identity[HTP_IDENTITY_BYTES];
@@ -34,9 +40,16 @@ struct htp_site {
     bool pooled;     /* a pooler is in between */
 };
 
+/* process is the text of pg_backend_pid() in a statement of that session. */
+bool htp_is_pooled(const struct htp_session *session, const char *process);
+
 /* Makes the tables if there are none, and labels those that have no label.
  * Changes nothing if they have one. */
 HT_MUSTUSE ht_err htp_tables_make(struct htp_session *session);
+
+/* Makes the table hardtack_state and the view hardtack_stale, unless they
+ * exist. */
+HT_MUSTUSE ht_err htp_tables_make_copies(struct htp_session *session);
 
 /* Reads the label.  HT_ECONFIG: there is none, the format is newer than ours,
  * or the identity is not the expected one.  An empty text expects any. */

@@ -3,8 +3,8 @@
 
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 
+#include "base/os/clock.h"
 #include "proto/pb.h"
 
 #define ADMIN_NAME "hardtack.admin"
@@ -35,13 +35,9 @@ struct asked {
 
 struct htv_survey_now htv_asker_now(const struct htv_asker *a)
 {
-    struct timespec real;
-
-    (void)clock_gettime(CLOCK_REALTIME, &real);
     return (struct htv_survey_now){
         .ms = ht_now_ms(ht_actor_node(a->self)),
-        .unix_ms =
-            (uint64_t)real.tv_sec * 1000 + (uint64_t)real.tv_nsec / 1000000,
+        .unix_ms = hti_wall_ms(),
     };
 }
 

@@ -5,8 +5,8 @@
 #include <string.h>
 #include <sys/param.h>
 
-#include "base/node_name.h"
-#include "base/utf8.h"
+#include "base/text/node_name.h"
+#include "base/text/utf8.h"
 #include "proto/validate.h"
 
 #define HANDLED        "hardtack_messages_handled_total"
@@ -128,7 +128,7 @@ htv_metric(Hardtack__Admin__Metric *const *metrics,
     return NULL;
 }
 
-/* 0 if it is missing: another version may not have this metric. */
+/* Returns 0 if the metric is missing, as it may be in another version. */
 static double value_of(const Hardtack__Admin__LookReply *look, const char *name)
 {
     const Hardtack__Admin__Metric *metric =
@@ -170,7 +170,7 @@ bool htv_survey_near(const struct htv_survey *survey,
     return seen->via[0] == '\0' || strcmp(seen->via, survey->first_name) == 0;
 }
 
-/* NULL: it has not answered in this round. */
+/* Returns NULL if the node has not answered in this round. */
 static const Hardtack__Admin__LookReply *
 answer_of(const struct htv_survey *survey, const struct htv_seen *seen)
 {
@@ -379,7 +379,8 @@ const char *htv_survey_via(const struct htv_survey *survey, const char *name)
     return seen != NULL ? seen->via : "";
 }
 
-/* Whether its peers are asked: a call is passed on only once. */
+/* Returns whether the node's peers are asked through the node.  A call is
+ * passed on only once. */
 static bool leads_on(const struct htv_seen *seen)
 {
     return seen->via[0] == '\0';
@@ -456,13 +457,6 @@ static void reach_peers(struct htv_survey *survey, const struct htv_seen *asker)
     }
 }
 
-static bool is_text(const ProtobufCMessageDescriptor *message,
-                    const ProtobufCFieldDescriptor *field)
-{
-    (void)message;
-    return field->type == PROTOBUF_C_TYPE_STRING;
-}
-
 /* Makes the node's own row of a metric include its subprocesses.  If both count
  * what passes between them, their sum would be too large. */
 static void include_subprocesses(const Hardtack__Admin__StatusReply *status,
@@ -507,7 +501,7 @@ unpack(struct htv_answer *answer, ht_bytes packed, size_t bytes_max)
     }
     if (packed.len <= bytes_max &&
         hti_pb_validate(&hardtack__admin__look_reply__descriptor, packed, 0,
-                        is_text)) {
+                        NULL)) {
         look = hardtack__admin__look_reply__unpack(
             hti_arena_allocator(answer->memory), packed.len, packed.data);
     }
@@ -662,7 +656,7 @@ static void settle_node(struct htv_survey *survey,
 
     if (has_left(survey, seen)) {
         happened(survey, now, "left", seen->name, "", "");
-        state = HTI_SEEN_NEW; /* so it is forgotten */
+        state = HTI_SEEN_NEW; /* so that the node is forgotten */
     }
     seen->changed = state != seen->state;
     if (!seen->changed) {

@@ -9,7 +9,7 @@
 #include <stdbool.h>
 
 #include "addons/view/survey.h"
-#include "base/table.h"
+#include "base/data/table.h"
 #include "proto/arena.h"
 
 enum htv_seen_state {

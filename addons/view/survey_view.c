@@ -13,9 +13,11 @@
 #include <string.h>
 #include <sys/param.h>
 
+#include "addons/view/concerns.h"
 #include "addons/view/survey_internal.h"
 #include "addons/view/view_size.h"
-#include "base/policy.h"
+#include "base/access/policy.h"
+#include "base/data/bytes.h"
 
 /* A node of the survey, and what is shown of it. */
 struct place {
@@ -226,6 +228,7 @@ static void add_look(struct hti_arena *memory,
 {
     const Hardtack__Admin__StatusReply *status = seen->now.look->status;
 
+    out->reason = status->unready;
     out->version = status->version;
     out->uptime_ms = status->uptime_ms;
     out->incarnation = status->incarnation;
@@ -441,7 +444,8 @@ list_of(const Hardtack__Admin__LookReply *look, bool handled, size_t *ret_count)
     return handled ? look->by_handled : look->by_mailbox;
 }
 
-/* What it handled since the answer before, if it was in a list of that too. */
+/* Returns the actor's rate of messages since the previous answer of its node,
+ * or 0 if that answer did not list the actor. */
 static double rate_of(const struct ranked *ranked)
 {
     const struct htv_answer *before = &ranked->seen->before;
@@ -469,9 +473,8 @@ static bool is_system(const Hardtack__Admin__Actor *actor)
     static const char client[] = "client-";
     const char *name = actor->name;
 
-    return actor->system ||
-           strncmp(name, HTI_SYSTEM_PREFIX, strlen(HTI_SYSTEM_PREFIX)) == 0 ||
-           (strncmp(name, client, strlen(client)) == 0 &&
+    return actor->system || hti_begins(name, HTI_SYSTEM_PREFIX) ||
+           (hti_begins(name, client) &&
             strspn(name + strlen(client), "0123456789abcdef") == 16);
 }
 
@@ -541,6 +544,18 @@ static void add_events(struct making *m, uint64_t after)
     }
 }
 
+static void add_concerns(struct making *m, struct htv_survey_now now)
+{
+    Hardtack__Dashboard__ViewReply *out = m->out;
+    struct htv_concerns concerns;
+
+    htv_concerns_find(m->survey, now.unix_ms, m->memory, &concerns);
+    for (size_t i = 0; i < concerns.count; i++) {
+        put(m, &out->concerns, &out->n_concerns, &concerns.all[i].base);
+    }
+    out->more_concerns = concerns.more || out->n_concerns < concerns.count;
+}
+
 /* ---- all of it ---------------------------------------------------------- */
 
 static void add_head(struct making *m, struct htv_survey_now now)
@@ -554,6 +569,7 @@ static void add_head(struct making *m, struct htv_survey_now now)
     /* Room for the numbers that are set later. */
     largest = *out;
     largest.interval_ms = UINT32_MAX;
+    largest.more_concerns = true;
     largest.groups_total = largest.nodes_left_out = largest.links_left_out =
         UINT64_MAX;
     m->room -= MIN(m->room, htv_message_bytes(&largest.base));
@@ -587,6 +603,7 @@ static void add_all(struct making *m,
     kept = m->room / 2;
     m->room -= kept;
     add_nodes(m, IN_TROUBLE, metrics_of, now);
+    add_concerns(m, now);
     add_events(m, after);
     m->room += kept;
     add_groups(m);

@@ -19,7 +19,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/utf8.h"
+#include "base/text/utf8.h"
 #include "cluster/dial/dial.h"
 
 #define HANDSHAKE_MS 5000
@@ -115,7 +115,7 @@ void hti_dial_connected(struct hti_cluster *c, struct hti_dial *dial)
         dial->on_trial = false;
         dial->failed = 0;
         waiters_done(c, dial, HT_OK, "");
-        /* One of its addresses was enough. */
+        /* A source that is dialled once needs only one of its addresses. */
         dial->unlisted = dial->unlisted || (dial->is_source && dial->once);
     }
 }
@@ -303,7 +303,7 @@ static void wait_again(struct hti_cluster *c, struct hti_dial *dial)
 
     set_state(c, dial, HTI_TARGET_WAITING);
     dial->due_ms = now_ms + pause_ms(c, dial, now_ms);
-    /* It may have another address by now. */
+    /* The peer may have another address by now, so read the list again soon. */
     if (dial->source != NULL &&
         dial->source->due_ms > now_ms + HTI_LIST_AGAIN_MS) {
         dial->source->due_ms = now_ms + HTI_LIST_AGAIN_MS;
@@ -428,7 +428,8 @@ void hti_dial_listed(struct hti_cluster *c,
     set_state(c, dial, HTI_TARGET_WAITING);
     set_last(dial, HT_OK, "");
     dial->due_ms = dial->once ? UINT64_MAX : dial->since_ms + again_ms;
-    /* The address may have been taken for that of one node. */
+    /* The address stands for a list of nodes.  Forget the single peer that the
+     * dial may have found there before. */
     dial->peer_name[0] = '\0';
     link = hti_dial_find_link(c, dial);
     if (link != NULL) {
@@ -521,7 +522,7 @@ void hti_dials_lost(struct hti_cluster *c,
             continue;
         }
         dial->mends = false;
-        /* One that is dialled once waits only while its link is broken. */
+        /* A target that is dialled once waits only while its link is broken. */
         if (dial->state != HTI_TARGET_MET &&
             (dial->state != HTI_TARGET_WAITING || !dial->once)) {
             continue;

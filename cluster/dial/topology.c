@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/utf8.h"
+#include "base/text/utf8.h"
 #include "cluster/dial/dial.h"
 
 /* The number of dialled peers that other peers told us of. */

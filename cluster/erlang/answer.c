@@ -50,7 +50,7 @@ static void read_tag(ht_bytes tag, ht_bytes node, struct caller *caller)
     is_alias = ht_term_match_atom(&r, "alias");
     caller->ref = hti_term_read_reference(&r);
     caller->op =
-        is_alias && r.err == HT_OK && hti_erl_same(caller->ref.node, node)
+        is_alias && r.err == HT_OK && hti_bytes_equal(caller->ref.node, node)
             ? HTI_ERL_ALIAS_SEND
             : HTI_ERL_SEND;
     caller->tag_len = tag.len;
@@ -204,8 +204,8 @@ static void write_answer(struct hti_link *link,
     if (caller->op == HTI_ERL_SPAWN) {
         m->ref = hti_erl_reference(link->erl->self, HTI_ERL_FOR_CAST,
                                    ++link->cluster->erl->next_number);
-        hti_erl_apply(link, m, t, hti_erl_text("gen_server"),
-                      hti_erl_text("reply"));
+        hti_erl_apply(link, m, t, hti_bytes_of("gen_server"),
+                      hti_bytes_of("reply"));
         ht_term_list(t, 2);
     } else {
         ht_term_tuple(t, caller->op != HTI_ERL_DOWN ? 2

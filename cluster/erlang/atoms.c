@@ -48,7 +48,7 @@ hti_erl_atom(struct hti_cluster *c, ht_bytes atom, enum hti_erl_budget budget)
 
 ht_err hti_erl_reserve(void *arg, const char *atom, ht_atom_source source)
 {
-    return hti_erl_atom(arg, hti_erl_text(atom), (enum hti_erl_budget)source);
+    return hti_erl_atom(arg, hti_bytes_of(atom), (enum hti_erl_budget)source);
 }
 
 ht_err hti_erl_reserve_usual(struct hti_cluster *c)

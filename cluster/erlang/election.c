@@ -58,7 +58,7 @@ bool hti_erl_may_greet(struct hti_link *link, const char *name)
           (peer == NULL || peer->hardtack || TAILQ_EMPTY(&peer->links)) &&
           !(is_under_way(c, name, false) && yields(link, link->dial));
     if (may) {
-        (void)hti_erl_name(hti_erl_text(name), link->erl->greets);
+        (void)hti_erl_name(hti_bytes_of(name), link->erl->greets);
     }
     hti_cluster_unlock(c);
     return may;
@@ -71,6 +71,6 @@ enum hti_admission hti_erl_on_name(struct hti_link *link, const char *name)
     if (crosses && strcmp(name, link->cluster->name) < 0) {
         return HTI_ADMISSION_NOT_OK;
     }
-    (void)hti_erl_name(hti_erl_text(name), link->erl->greets);
+    (void)hti_erl_name(hti_bytes_of(name), link->erl->greets);
     return crosses ? HTI_ADMISSION_OK_SIMULTANEOUS : HTI_ADMISSION_OK;
 }

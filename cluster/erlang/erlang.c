@@ -8,7 +8,7 @@
 
 #include <stdlib.h>
 
-#include "base/node_name.h"
+#include "base/text/node_name.h"
 #include "cluster/route/route.h"
 
 /* ---- names -------------------------------------------------------------- */
@@ -60,7 +60,7 @@ ht_err hti_erl_process(const struct hti_link *link,
                      room)) {
         return HT_ENOPROC;
     }
-    ret->name = hti_erl_text(room);
+    ret->name = hti_bytes_of(room);
     return HT_OK;
 }
 
@@ -147,8 +147,9 @@ static ht_err admit_part(const struct hti_link *link,
     ht_err err = hti_erl_check_id(link, part);
 
     for (size_t i = 0; i < sizeof atoms / sizeof *atoms && err == HT_OK; i++) {
-        if (atoms[i].len > 0 && !hti_erl_same(atoms[i], link->erl->self.name) &&
-            !hti_erl_same(atoms[i], link->erl->peer.name)) {
+        if (atoms[i].len > 0 &&
+            !hti_bytes_equal(atoms[i], link->erl->self.name) &&
+            !hti_bytes_equal(atoms[i], link->erl->peer.name)) {
             err = hti_erl_atom(link->cluster, atoms[i], budget);
         }
     }
@@ -290,13 +291,13 @@ static ht_err on_pid_out(void *arg, ht_ref ref, struct hti_foreign_pid *ret)
     ret->id = ref.pid;
     if (ref.node == HTI_LOCAL_HANDLE) {
         ret->creation = hti_erl_creation(c->config.incarnation);
-        return hti_erl_name(hti_erl_text(c->name), ret->node) ? HT_OK
+        return hti_erl_name(hti_bytes_of(c->name), ret->node) ? HT_OK
                                                               : HT_EINVAL;
     }
     pthread_mutex_lock(&c->lock);
     slot = hti_slots_get(&c->slots, ref.node);
     name = slot != NULL ? name_of(slot, &ret->creation) : NULL;
-    found = name != NULL && hti_erl_name(hti_erl_text(name), ret->node);
+    found = name != NULL && hti_erl_name(hti_bytes_of(name), ret->node);
     hti_cluster_unlock(c);
     return found && (ref.pid & HTI_ERL_PID_VIRTUAL) == 0 ? HT_OK : HT_EINVAL;
 }
@@ -314,7 +315,7 @@ slot_of(struct hti_cluster *c, const char *name, uint32_t creation)
         name_of(peer->slot, &present) != NULL && present == creation) {
         return peer->slot;
     }
-    hti_erl_instance((struct hti_erl_node){hti_erl_text(name), creation},
+    hti_erl_instance((struct hti_erl_node){hti_bytes_of(name), creation},
                      instance);
     slot = hti_slots_find_or_take(&c->slots, instance);
     return slot != NULL && slot->peer == NULL &&
@@ -349,7 +350,7 @@ static ht_ref on_find(void *arg, const char *node_name, const char *name)
     ht_ref ref = {hti_cluster_remote_ops.find_node(arg, node_name), 0};
 
     return on_is_erlang(arg, ref.node) &&
-                   hti_erl_use_name(arg, hti_erl_text(name), HTI_ERL_BY_PROGRAM,
+                   hti_erl_use_name(arg, hti_bytes_of(name), HTI_ERL_BY_PROGRAM,
                                     &ref.pid) == HT_OK
                ? ref
                : (ht_ref){0, 0};
@@ -422,9 +423,9 @@ void hti_erl_attach(struct hti_link *link, const struct hti_hello *hello)
     const struct hti_cluster *c = link->cluster;
     struct hti_erl_link *erl = link->erl;
 
-    erl->self.name = hti_erl_text(c->name);
+    erl->self.name = hti_bytes_of(c->name);
     erl->self.creation = hti_erl_creation(c->config.incarnation);
-    erl->peer.name = hti_erl_text(link->name);
+    erl->peer.name = hti_bytes_of(link->name);
     erl->peer.creation = (uint32_t)hello->incarnation;
     erl->flags = hello->erlang_flags;
     link->rights.was_shown = was_shown;

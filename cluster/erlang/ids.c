@@ -179,8 +179,8 @@ void hti_erl_ask_ids(struct hti_link *link)
     }
     hti_term_head(&pid, VERSION, 0, 0);
     hti_term_pid(&pid, &widest.pid);
-    hti_erl_apply(link, &m, &t, hti_erl_text("erlang"),
-                  hti_erl_text("binary_to_term"));
+    hti_erl_apply(link, &m, &t, hti_bytes_of("erlang"),
+                  hti_bytes_of("binary_to_term"));
     ht_term_format(&t, "[%b]", pid.data, pid.len);
     ht_term_nil(&t);
     hti_erl_push(link, &m, &t, HTI_PAIR_CONTROL);

@@ -106,7 +106,7 @@ static void address(struct hti_link *link,
         return;
     }
     if (hti_term_to_entity(to->name, message, d->entity)) {
-        d->view.to_name = hti_erl_text(d->entity);
+        d->view.to_name = hti_bytes_of(d->entity);
     } else {
         refuse(link, d,
                "a message to a type of entities must be {Id, Message}, where "
@@ -201,7 +201,7 @@ static void on_spawn(struct hti_link *link, const struct hti_erl_control *m)
         is_served = d.origin.tag != 0;
     }
     if (!is_served) {
-        reply.from.name = hti_erl_text("notsup");
+        reply.from.name = hti_bytes_of("notsup");
         reply.number = 0;
         hti_link_denied(link, "spawn", "a process");
     }
@@ -257,7 +257,8 @@ static ht_err on_request(struct hti_link *link, const struct hti_erl_control *m)
     const struct hti_erl_node peer = link->erl->peer;
 
     if (!hti_erl_is_of(peer, &m->from.pid) ||
-        (m->ref.node.data != NULL && !hti_erl_same(m->ref.node, peer.name))) {
+        (m->ref.node.data != NULL &&
+         !hti_bytes_equal(m->ref.node, peer.name))) {
         return HT_EPROTO;
     }
     (m->op == HTI_ERL_SPAWN ? on_spawn : hti_erl_signalled)(link, m);

@@ -9,7 +9,7 @@
  * this node is lost. */
 #include <stdio.h>
 
-#include "base/node_name.h"
+#include "base/text/node_name.h"
 #include "cluster/dial/dial.h"
 #include "cluster/erlang/erlang.h"
 
@@ -122,7 +122,7 @@ void hti_erl_ask_nodes(struct hti_link *link)
     erl->asks_nodes = true;
     erl->ask_nodes_ms = link->now_ms + ASK_NODES_MS;
     m.ref = hti_erl_reference(erl->self, HTI_ERL_FOR_NODES, link->now_ms);
-    hti_erl_apply(link, &m, &t, hti_erl_text("erlang"), hti_erl_text("nodes"));
+    hti_erl_apply(link, &m, &t, hti_bytes_of("erlang"), hti_bytes_of("nodes"));
     ht_term_nil(&t);
     ht_term_nil(&t);
     hti_erl_push(link, &m, &t, HTI_PAIR_CONTROL);

@@ -85,8 +85,8 @@ void hti_erl_apply(const struct hti_link *link,
 
     m->op = HTI_ERL_SPAWN;
     m->to = hti_erl_actor(link, 0);
-    m->module = hti_erl_text("erpc");
-    m->function = hti_erl_text(waits ? "execute_call" : "execute_cast");
+    m->module = hti_bytes_of("erpc");
+    m->function = hti_bytes_of(waits ? "execute_call" : "execute_cast");
     m->arity = waits ? 4 : 3;
     m->number = waits ? HTI_ERL_SPAWN_MONITOR : 0;
     ht_term_list(t, (size_t)m->arity);
@@ -139,7 +139,7 @@ static void write_request(struct hti_link *link,
         hti_argument_as_term(&args, link->cluster->node, view->input,
                              view->args);
         hti_term_fail(t, args.err);
-        message.variant = hti_erl_text(hti_snake_case(method, snake));
+        message.variant = hti_bytes_of(hti_snake_case(method, snake));
         message.args = (ht_bytes){args.data, args.len};
     }
     write_message(link, &message, q, t);
@@ -267,7 +267,7 @@ static void fail(struct hti_link *link,
                  const char *reason)
 {
     (void)hti_rt_complete_call(link->cluster->node, tag, link->handle, call->to,
-                               err, hti_erl_text(reason), (ht_bytes){0}, NULL);
+                               err, hti_bytes_of(reason), (ht_bytes){0}, NULL);
 }
 
 static void complete(struct hti_link *link,

@@ -10,6 +10,8 @@
 #include <assert.h>
 #include <stdlib.h>
 
+#include "base/data/bytes.h"
+
 #define DEFAULT_SCOPE "pg"
 #define VERSION       1
 #define SCOPES_MAX    65536u
@@ -226,7 +228,7 @@ static void send_monitor(struct hti_link *link,
 
 static ht_bytes erlang_name(const char *scope)
 {
-    return hti_erl_text(strcmp(scope, HT_SCOPE_DEFAULT) == 0 ? DEFAULT_SCOPE
+    return hti_bytes_of(strcmp(scope, HT_SCOPE_DEFAULT) == 0 ? DEFAULT_SCOPE
                                                              : scope);
 }
 
@@ -300,7 +302,7 @@ static const struct hti_erl_used *use(struct hti_cluster *c, const char *scope)
     if (used != NULL) {
         return strcmp(used->name, scope) == 0 ? used : NULL;
     }
-    return strncmp(scope, HTI_SYSTEM_PREFIX, strlen(HTI_SYSTEM_PREFIX)) != 0 &&
+    return !hti_begins(scope, HTI_SYSTEM_PREFIX) &&
                    HASH_COUNT(c->erl->scopes) < SCOPES_MAX
                ? used_add(c, pid, scope)
                : NULL;
@@ -336,7 +338,7 @@ static struct hti_erl_scope *scope_add(struct hti_link *link,
 /* A user may have typed the name, and a full table of atoms ends the peer. */
 static bool has_room_for(struct hti_link *link, const char *group)
 {
-    if (group[0] == ':' && hti_erl_atom(link->cluster, hti_erl_text(group + 1),
+    if (group[0] == ':' && hti_erl_atom(link->cluster, hti_bytes_of(group + 1),
                                         HTI_ERL_BY_GROUP) != HT_OK) {
         atomic_fetch_add_explicit(&link->dropped, 1, memory_order_relaxed);
         return false;
@@ -594,7 +596,7 @@ void hti_erl_pg_open(struct hti_link *link)
         hti_erl_groups_known(link); /* its pg takes no part */
     } else {
         send_monitor(
-            link, (struct hti_erl_process){.name = hti_erl_text(DEFAULT_SCOPE)},
+            link, (struct hti_erl_process){.name = hti_bytes_of(DEFAULT_SCOPE)},
             HTI_ERL_FOR_PG, 0);
     }
 }

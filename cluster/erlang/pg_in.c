@@ -6,7 +6,7 @@
  * exceeding a limit never closes the connection.  This node leaves members out
  * or ignores messages instead.  It later asks for the full list of members of
  * the affected scope (pg's namespace of groups) again. */
-#include "base/utf8.h"
+#include "base/text/utf8.h"
 #include "cluster/erlang/pg.h"
 #include "cluster/route/route.h"
 

@@ -68,7 +68,7 @@ static void push_down(struct hti_link *link,
 
     m.ref.node = link->erl->peer.name;
     if (w->name[0] != '\0') {
-        m.from.name = hti_erl_text(w->name);
+        m.from.name = hti_bytes_of(w->name);
     }
     push_exit(link, &m, why);
 }

@@ -7,8 +7,8 @@
 
 #include <string.h>
 
-#include "base/mem.h"
-#include "base/table.h"
+#include "base/data/mem.h"
+#include "base/data/table.h"
 
 struct hti_erl_entry {
     UT_hash_handle hh;

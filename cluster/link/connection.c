@@ -138,7 +138,7 @@ static ht_err write_on(struct hti_link *link, struct hti_link_conn *conn)
     conn->is_further = offset > link->from;
     conn->from = link->from = offset;
     hti_stream_seek(&link->out, offset);
-    hti_link_set_rtt(link, link->window.rtt_ns);
+    hti_link_set_rtt(link);
     hti_link_mended(link);
     hti_link_acknowledge(link, false); /* so that each side hears something */
     return HT_OK;

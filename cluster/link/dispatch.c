@@ -3,10 +3,11 @@
  * module that handles its kind.  Extension messages carry what Hardtack adds to
  * the wire protocol of the Rust crate ractor_cluster, such as requests to
  * monitor an actor. */
-#include "base/utf8.h"
+#include "base/text/utf8.h"
 #include "cluster/dial/dial.h"
 #include "cluster/health/health.h"
 #include "cluster/link/link.h"
+#include "cluster/route/lists.h"
 #include "cluster/route/route.h"
 
 static void on_signal(struct hti_link *link, const Hardtack__Wire__Signal *m)
@@ -81,6 +82,9 @@ void hti_extension_inbound(void *arg, const Hardtack__Wire__Extension *m)
         break;
     case HARDTACK__WIRE__EXTENSION__MSG_ACK:
         hti_link_acknowledged(link, m->ack);
+        break;
+    case HARDTACK__WIRE__EXTENSION__MSG_LIST:
+        link->failed = hti_lists_keep(link, m->list);
         break;
     case HARDTACK__WIRE__EXTENSION__MSG_FROM: /* belongs to a connection */
     case HARDTACK__WIRE__EXTENSION__MSG__NOT_SET:

@@ -11,6 +11,7 @@
  * - Most peers of this node fell silent together. */
 #include <stdio.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "cluster/dial/dial.h"
 #include "cluster/health/health.h"
@@ -19,16 +20,6 @@
 #define LONGER 3
 /* A timer that is so late shows a standstill, and not only a busy machine. */
 #define STANDSTILL_MS 500
-
-static uint64_t earlier(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
-
-static uint64_t later(uint64_t a, uint64_t b)
-{
-    return a > b ? a : b;
-}
 
 /* The grace if the peer's kernel has ended the connection.  Then the peer's
  * process has mostly ended too, so it is less than for silence. */
@@ -69,13 +60,13 @@ static uint64_t lost_grace_ms(const struct hti_link *link)
         strncmp(link->address, "unix:", 5) == 0) {
         return patience_ms(c);
     }
-    return earlier(3 * (uint64_t)c->config.heartbeat_ms + patience_ms(c),
-                   c->config.silence_ms);
+    return MIN(3 * (uint64_t)c->config.heartbeat_ms + patience_ms(c),
+               c->config.silence_ms);
 }
 
 static uint64_t ask_every_ms(const struct hti_cluster *c)
 {
-    return later(earlier(patience_ms(c), c->config.heartbeat_ms) / 2, 1);
+    return MAX(MIN(patience_ms(c), c->config.heartbeat_ms) / 2, 1);
 }
 
 /* ---- the health of this node -------------------------------------------- */
@@ -90,7 +81,7 @@ void hti_grace_timer_fired(struct hti_cluster *c,
     pthread_mutex_lock(&c->lock);
     /* All timers that were due tell of the same standstill. */
     c->still_from_ms =
-        due_ms < c->still_until_ms ? earlier(c->still_from_ms, due_ms) : due_ms;
+        due_ms < c->still_until_ms ? MIN(c->still_from_ms, due_ms) : due_ms;
     c->still_until_ms = now_ms;
     hti_cluster_unlock(c);
 }
@@ -122,7 +113,7 @@ void hti_grace_begin(struct hti_link *link, uint64_t now_ms)
                                 .ask_ms = now_ms + ask_every_ms(c)};
     }
     g->is_silent = link->writer != NULL;
-    g->from_ms = g->is_silent ? earlier(link->heard_ms, now_ms) : now_ms;
+    g->from_ms = g->is_silent ? MIN(link->heard_ms, now_ms) : now_ms;
     g->ms = g->is_silent ? c->config.silence_ms : lost_grace_ms(link);
     g->until_ms = g->ms == HT_INFINITE ? UINT64_MAX : g->from_ms + g->ms;
     g->reason = 0;
@@ -136,7 +127,7 @@ void hti_grace_expect(struct hti_link *link)
 
     /* Nothing is proved yet, so this must not go on for ever. */
     if (link->is_broken && until_ms - g->broken_ms <= c->config.silence_ms) {
-        g->until_ms = later(g->until_ms, until_ms);
+        g->until_ms = MAX(g->until_ms, until_ms);
     }
 }
 
@@ -173,7 +164,7 @@ static void weigh(struct hti_link *link, uint64_t now_ms)
     if (c->still_until_ms > g->from_ms) {
         seen.what = HTI_HISTORY_STOOD_STILL;
         seen.ms = c->still_until_ms - c->still_from_ms;
-        g->until_ms = later(g->from_ms + LONGER * g->ms, now_ms + g->ms);
+        g->until_ms = MAX(g->from_ms + LONGER * g->ms, now_ms + g->ms);
     } else if (g->is_silent && is_cut_off(c)) {
         seen.what = HTI_HISTORY_CUT_OFF;
         g->until_ms = g->from_ms + LONGER * g->ms;
@@ -189,6 +180,7 @@ static void weigh(struct hti_link *link, uint64_t now_ms)
 static uint64_t gives_up_ms(struct hti_link *link, uint64_t now_ms)
 {
     const struct hti_grace *g = &link->grace;
+    uint64_t vouched_ms;
 
     if (g->is_refused || hti_link_close_why(link) != HT_OK) {
         return 0;
@@ -199,8 +191,8 @@ static uint64_t gives_up_ms(struct hti_link *link, uint64_t now_ms)
     if (g->reason != HTI_HISTORY_VOUCHED) {
         return g->until_ms;
     }
-    return later(g->until_ms, earlier(hti_witnesses_vouch_until(link),
-                                      g->from_ms + LONGER * g->ms));
+    vouched_ms = hti_witnesses_vouch_until(link);
+    return MAX(g->until_ms, MIN(vouched_ms, g->from_ms + LONGER * g->ms));
 }
 
 static ht_err
@@ -214,7 +206,7 @@ explain(const struct hti_link *link, uint64_t now_ms, char ret_text[128])
     }
     snprintf(ret_text, 128, "%s for %llu ms%s",
              g->is_silent ? "it has been silent" : "no connection",
-             (unsigned long long)(later(now_ms, g->from_ms) - g->from_ms),
+             (unsigned long long)(MAX(now_ms, g->from_ms) - g->from_ms),
              hti_witnesses_vouch_until(link) > now_ms
                  ? ", though other nodes hear it"
                  : "");
@@ -257,8 +249,9 @@ static struct hti_link *next_due(struct hti_cluster *c, uint64_t now_ms)
     pthread_mutex_lock(&c->lock);
     TAILQ_FOREACH (link, &c->links, entry) {
         if (link->is_broken) {
-            next_ms = earlier(next_ms, earlier(gives_up_ms(link, now_ms),
-                                               link->grace.ask_ms));
+            uint64_t end_ms = gives_up_ms(link, now_ms);
+
+            next_ms = MIN(next_ms, MIN(end_ms, link->grace.ask_ms));
         }
         if (next_ms <= now_ms) {
             hti_link_ref(link);

@@ -7,11 +7,12 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/utf8.h"
+#include "base/text/utf8.h"
 #include "cluster/dial/dial.h"
 #include "cluster/erlang/erlang.h"
 #include "cluster/health/health.h"
 #include "cluster/link/link.h"
+#include "cluster/route/lists.h"
 #include "cluster/route/route.h"
 
 /* ---- references --------------------------------------------------------- */
@@ -25,11 +26,13 @@ struct hti_link *hti_link_unref(struct hti_link *link)
         assert(link->session == NULL);
         hti_announced_forget(link);
         hti_flow_forget(link);
+        hti_lists_forget(link);
         hti_rights_fini(&link->rights);
         hti_erl_link_free(link->erl);
         hti_outbox_unref(link->outbox);
         pthread_mutex_destroy(&link->lock);
         pthread_mutex_destroy(&link->gate);
+        pthread_mutex_destroy(&link->lists_lock);
         free(link);
     }
     return NULL;
@@ -65,6 +68,7 @@ static struct hti_link *link_new(struct hti_cluster *c,
     atomic_init(&link->refs, 1);
     pthread_mutex_init(&link->lock, NULL);
     pthread_mutex_init(&link->gate, NULL);
+    pthread_mutex_init(&link->lists_lock, NULL);
     link->cluster = c;
     link->home = params->home;
     TAILQ_INIT(&link->conns);

@@ -6,16 +6,25 @@
  * callbacks. */
 #include <assert.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "cluster/dial/dial.h"
 #include "cluster/erlang/erlang.h"
 #include "cluster/health/health.h"
 #include "cluster/link/link.h"
+#include "cluster/route/lists.h"
 #include "cluster/route/route.h"
 
 /* ---- the transport ------------------------------------------------------ */
 
 /* ---- writing ------------------------------------------------------------ */
+
+/* A ping that takes so much longer than two of the kernel's round trips has
+ * passed a relay. */
+#define RELAY_NS 600000
+/* A new link pings up to so often in a row, since one ping may meet a busy
+ * process. */
+#define FIRST_PINGS 4
 
 static void free_frame(void *frame)
 {
@@ -47,11 +56,17 @@ static ht_err take(struct hti_stream *out, const struct hti_slice *slice)
 }
 
 /* How much may be written before the peer must acknowledge something.  The last
- * bytes of a link do not wait for that. */
+ * bytes of a link wait for that only as far as the protocol demands. */
 static uint64_t room(struct hti_link *link)
 {
-    uint64_t on_the_way = link->out.end - link->peer_has, left;
+    uint64_t listed = link->listed.sent - link->listed.peer_has;
+    uint64_t on_the_way =
+                 link->out.end - link->peer_has + listed * HTI_PID_BYTES,
+             left;
 
+    if (listed >= HTI_LISTED_MAX) {
+        return 0;
+    }
     if (!link->outlives || atomic_load(&link->is_closing)) {
         return UINT32_MAX;
     }
@@ -92,6 +107,10 @@ int hti_link_peek(struct hti_link *link, struct iovec *iov, unsigned max)
         hti_window_note(&link->window, slice.frame, link->now_ms);
         if (slice.is_last) {
             hti_pace_popped(&link->pace, slice.frame);
+        }
+        if (slice.is_last && slice.frame->is_listed) {
+            hti_lists_popped(link, slice.frame);
+            end = MIN(end, out->end + room(link));
         }
         if (take(out, &slice) != HT_OK) {
             return HT_ENOMEM;
@@ -262,18 +281,18 @@ static void on_control(void *arg, const Hardtack__Wire__ControlMessage *m)
     }
 }
 
-/* The kernel knows it best: a ping also measures how busy the two processes
- * are. */
-void hti_link_set_rtt(struct hti_link *link, uint64_t ping_ns)
+/* A ping also measures how busy the two processes are, so the kernel knows the
+ * round trip better.  But if a relay ends the connection, the kernel knows only
+ * the way to that relay. */
+void hti_link_set_rtt(struct hti_link *link)
 {
     const struct hti_link_conn *writer = link->writer;
-    uint64_t *rtt_ns = &link->window.rtt_ns;
+    uint64_t rtt_ns = writer != NULL && writer->io->rtt_ns != NULL
+                          ? writer->io->rtt_ns(writer->io_arg)
+                          : link->ping_ns;
 
-    if (writer != NULL && writer->io->rtt_ns != NULL) {
-        *rtt_ns = writer->io->rtt_ns(writer->io_arg);
-    } else if (*rtt_ns == 0 || ping_ns < *rtt_ns) {
-        *rtt_ns = ping_ns;
-    }
+    link->window.rtt_ns =
+        link->ping_ns > 2 * rtt_ns + RELAY_NS ? link->ping_ns : rtt_ns;
 }
 
 static void on_rtt(void *arg, uint64_t rtt_us)
@@ -281,7 +300,13 @@ static void on_rtt(void *arg, uint64_t rtt_us)
     struct hti_link *link = arg;
 
     atomic_store_explicit(&link->rtt_us, rtt_us, memory_order_relaxed);
-    hti_link_set_rtt(link, rtt_us * 1000);
+    if (link->ping_ns == 0 || rtt_us * 1000 < link->ping_ns) {
+        link->ping_ns = rtt_us * 1000 + 1;
+    }
+    hti_link_set_rtt(link);
+    link->ping_due = link->outlives && link->window.rtt_ns == link->ping_ns &&
+                     link->ping_ns > RELAY_NS &&
+                     link->first_pings < FIRST_PINGS;
 }
 
 static void on_asked_health(void *arg, struct hti_health *ret)
@@ -375,6 +400,13 @@ static void tell_other_end(struct hti_link *link)
  * frames must go first. */
 ht_err hti_link_done(struct hti_link *link, ht_err err)
 {
+    /* Later pings may wait behind a load, which would look like distance. */
+    if (err == HT_OK &&
+        (link->ping_due || (link->sync_due && link->outlives))) {
+        link->ping_due = false;
+        link->first_pings++;
+        err = hti_session_ping(link->session, link->now_ms);
+    }
     if (err == HT_OK && link->sync_due) {
         link->sync_due = false;
         if (!hti_first_release_test(link)) {
@@ -395,10 +427,13 @@ ht_err hti_link_done(struct hti_link *link, ht_err err)
 static ht_err took(struct hti_link *link, size_t len, ht_err err)
 {
     uint64_t received = link->received + len;
+    uint64_t listed = link->listed.received - link->listed.acknowledged;
 
     atomic_store_explicit(&link->received, received, memory_order_relaxed);
     atomic_store_explicit(&link->heard_ms, link->now_ms, memory_order_relaxed);
-    if (link->outlives && received - link->acknowledged >= link->ack_bytes) {
+    if (link->outlives &&
+        received - link->acknowledged + listed * HTI_PID_BYTES >=
+            link->ack_bytes) {
         hti_link_acknowledge(link, false);
     }
     return err;

@@ -39,7 +39,8 @@ void hti_link_forget_done(struct hti_link *link);
 HT_MUSTUSE ht_err hti_link_write_first(struct hti_link *link,
                                        const void *frame,
                                        size_t len);
-void hti_link_set_rtt(struct hti_link *link, uint64_t ping_ns);
+/* Tells the window the round trip, after a ping or with a new connection. */
+void hti_link_set_rtt(struct hti_link *link);
 bool hti_link_sleep(struct hti_link *link);
 /* Detaches the link and closes its connections.  The link leaves the cluster's
  * list when its last connection has closed. */

@@ -11,6 +11,7 @@
  * both nodes continue the old link, or both start a new link. */
 #include <stdio.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "cluster/dial/dial.h"
 #include "cluster/link/link.h"
@@ -188,6 +189,8 @@ void hti_link_acknowledge(struct hti_link *link, bool last)
     ack.has_last = ack.last = last;
     hti_cast_counts_report(link, &ack);
     if (!last) {
+        ack.listed = link->listed.received;
+        ack.has_listed = ack.listed != 0;
         ack.every = wanted_ack_bytes(link);
         ack.has_every = ack.every != link->asked_ack_bytes;
     }
@@ -201,6 +204,7 @@ void hti_link_acknowledge(struct hti_link *link, bool last)
     } else if (frame != NULL &&
                hti_link_write_first(link, frame->bytes, frame->len) == HT_OK) {
         link->acknowledged = ack.received;
+        link->listed.acknowledged = ack.listed;
         link->asked_ack_bytes = ack.every;
     }
     hti_frame_free(frame);
@@ -211,7 +215,7 @@ void hti_link_acknowledged(struct hti_link *link, const Hardtack__Wire__Ack *m)
     if (!link->outlives) {
         return;
     }
-    if (m->received > link->out.end) {
+    if (m->received > link->out.end || m->listed > link->listed.sent) {
         link->failed = HT_EPROTO; /* more than we ever sent */
         return;
     }
@@ -220,10 +224,12 @@ void hti_link_acknowledged(struct hti_link *link, const Hardtack__Wire__Ack *m)
     if (m->every != 0) {
         link->ack_bytes = m->every;
     }
-    if (m->received > link->peer_has) {
-        link->peer_has = m->received;
+    if (m->received > link->peer_has || m->listed > link->listed.peer_has) {
+        link->peer_has = MAX(link->peer_has, m->received);
+        link->listed.peer_has = MAX(link->listed.peer_has, m->listed);
         hti_window_acked(&link->window, hti_rt_now_ns(link->cluster->node),
-                         m->received, link->out.at);
+                         link->peer_has + link->listed.peer_has * HTI_PID_BYTES,
+                         link->out.at + link->listed.sent * HTI_PID_BYTES);
         hti_link_forget_done(link);
         if (wanted_ack_bytes(link) != link->asked_ack_bytes) {
             hti_link_acknowledge(link, false);

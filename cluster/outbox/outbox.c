@@ -8,6 +8,7 @@
 #include <pthread.h>
 #include <sched.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "proto/control.h"
 
@@ -38,6 +39,10 @@
  * peer makes a message for each, and must have room for a whole outbox of them
  * above the limits of its mailboxes (route/flow.c). */
 #define TARGET_BYTES UINT64_C(24)
+/* A cast that refers to lists takes the credit that it would take with its
+ * pids, but only for so many of them.  So a large group takes a burst of as
+ * many casts as a group of this size. */
+#define LISTED_TARGETS_MAX 512u
 
 struct hti_outbox {
     _Atomic uint64_t state;
@@ -179,6 +184,10 @@ static inline uint64_t most(const struct hti_outbox *outbox, enum hti_room room)
 
 static uint64_t extra_credit_of(const struct hti_frame *frame)
 {
+    if (frame->is_listed) {
+        return MIN(frame->targets, LISTED_TARGETS_MAX) *
+               (HTI_PID_BYTES + TARGET_BYTES);
+    }
     return frame->targets * TARGET_BYTES + frame->joined * HTI_RUN_CAST_BYTES;
 }
 

@@ -18,7 +18,7 @@
 #ifndef HTI_CLUSTER_OUTBOX_PACE_H
 #define HTI_CLUSTER_OUTBOX_PACE_H
 
-#include "base/spin.h"
+#include "base/os/spin.h"
 #include "cluster/outbox/run.h"
 
 /* With the last frame, this fills the largest batch (window.c). */

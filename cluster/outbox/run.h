@@ -14,7 +14,7 @@
 
 #include <string.h>
 
-#include "base/spin.h"
+#include "base/os/spin.h"
 #include "proto/envelope.h"
 
 /* The largest arguments of a cast in a run. */

@@ -17,6 +17,9 @@
  * frames.  Its bytes take the peer much longer, so beside it the writes and the
  * window are smaller still.
  *
+ * A cast that refers to lists of targets (route/lists.h) counts here as if it
+ * contained their pids.
+ *
  * Only the event loop that writes to the peer uses these functions. */
 #ifndef HTI_CLUSTER_OUTBOX_WINDOW_H
 #define HTI_CLUSTER_OUTBOX_WINDOW_H

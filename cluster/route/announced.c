@@ -11,7 +11,7 @@
  * The lock link->gate guards this data. */
 #include <stdlib.h>
 
-#include "base/table.h"
+#include "base/data/table.h"
 #include "cluster/route/route.h"
 
 struct hti_announced {

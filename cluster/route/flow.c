@@ -29,9 +29,10 @@
  * protocol has no way to say that a reply was dropped. */
 #include <stdlib.h>
 
-#include "base/bytes.h"
-#include "base/table.h"
+#include "base/data/bytes.h"
+#include "base/data/table.h"
 #include "cluster/route/flow.h"
+#include "cluster/route/lists.h"
 #include "cluster/route/route.h"
 
 #define FULL_MAX 65536u /* actors of one peer */
@@ -402,6 +403,14 @@ static bool set_aside(struct hti_link *link, struct hti_frame *frame)
     return true;
 }
 
+static void send_all_anyway(struct hti_link *link, ht_bytes pids)
+{
+    for (size_t at = 0; at < pids.len; at += HTI_PID_BYTES) {
+        send_anyway(link,
+                    hti_get_le((const uint8_t *)pids.data + at, HTI_PID_BYTES));
+    }
+}
+
 /* A cast to many is sent, as its other targets must not wait.  But it must not
  * overtake what is set aside, so that is sent before it.  A copy for each full
  * target could take thousands of times the memory that was accepted. */
@@ -414,10 +423,10 @@ static void clear_way(struct hti_link *link, struct hti_frame *frame)
                             frame->len - HTI_FRAME_HEAD, &e) != HT_OK) {
         return;
     }
-    for (size_t at = 0; at < e.u.cast.to_many.len; at += HTI_PID_BYTES) {
-        send_anyway(link,
-                    hti_get_le((const uint8_t *)e.u.cast.to_many.data + at,
-                               HTI_PID_BYTES));
+    send_all_anyway(link, e.u.cast.to_many);
+    for (size_t at = 0; at < e.u.cast.to_lists.len;
+         at += HTI_LIST_NUMBER_BYTES) {
+        send_all_anyway(link, hti_lists_sent(link, e.u.cast.to_lists, at));
     }
 }
 

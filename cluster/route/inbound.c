@@ -5,7 +5,8 @@
 #include <stdio.h>
 
 #include "actor/trace/state.h"
-#include "base/bytes.h"
+#include "base/data/bytes.h"
+#include "cluster/route/lists.h"
 #include "cluster/route/route.h"
 
 /* The sender and names are Hardtack extensions: they are ignored in a ractor
@@ -75,12 +76,11 @@ static void cast_refused(void *arg, const struct hti_view *view, ht_err err)
 
 /* They must ascend.  With one actor named many times, a peer could make it work
  * for nothing, and choose the mailbox that the shared bytes count against. */
-static bool are_targets(ht_bytes pids)
+static bool are_targets(ht_bytes pids, size_t max)
 {
     uint64_t last = 0;
 
-    if (pids.len % HTI_PID_BYTES != 0 ||
-        pids.len / HTI_PID_BYTES > HTI_TARGETS_OF_CAST_MAX) {
+    if (pids.len % HTI_PID_BYTES != 0 || pids.len / HTI_PID_BYTES > max) {
         return false;
     }
     for (size_t at = 0; at < pids.len; at += HTI_PID_BYTES) {
@@ -95,15 +95,30 @@ static bool are_targets(ht_bytes pids)
     return true;
 }
 
-static void
-on_cast_to_many(struct hti_link *link, struct hti_view *view, ht_bytes pids)
+static void on_cast_to_many(struct hti_link *link,
+                            struct hti_view *view,
+                            ht_bytes pids,
+                            size_t max)
 {
-    if (!are_targets(pids) || view->to_name.data != NULL) {
+    if (!are_targets(pids, max) || view->to_name.data != NULL) {
         link->failed = HT_EPROTO;
         return;
     }
     hti_rt_deliver_casts(link->cluster->node, sender_of(link, view->from),
                          &link->rights, view, pids, cast_refused, link);
+}
+
+static void
+on_cast_to_lists(struct hti_link *link, struct hti_view *view, ht_bytes numbers)
+{
+    uint8_t *pids = NULL;
+    size_t len = 0;
+
+    link->failed = hti_lists_expand(link, numbers, &pids, &len);
+    if (link->failed == HT_OK) {
+        on_cast_to_many(link, view, (ht_bytes){pids, len}, HTI_LISTED_MAX);
+    }
+    hti_free(pids);
 }
 
 static inline void deliver_cast(struct hti_link *link,
@@ -129,7 +144,11 @@ static void on_cast(struct hti_link *link,
     view_of(link, m, owner, &trace, &view);
     view.via = link->via;
     if (m->to_many.len > 0 && hti_has_flow(link)) {
-        on_cast_to_many(link, &view, m->to_many);
+        on_cast_to_many(link, &view, m->to_many, HTI_TARGETS_OF_CAST_MAX);
+        return;
+    }
+    if (m->to_lists.len > 0 && hti_has_lists(link)) {
+        on_cast_to_lists(link, &view, m->to_lists);
         return;
     }
     deliver_cast(link, &view);

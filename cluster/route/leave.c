@@ -10,7 +10,7 @@
  * the program asks for that connection. */
 #include <string.h>
 
-#include "base/utf8.h"
+#include "base/text/utf8.h"
 #include "cluster/route/route.h"
 
 static struct hti_frame *leave_frame(uint32_t within_ms, const char *why)

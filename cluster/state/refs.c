@@ -8,7 +8,7 @@
 #include <string.h>
 
 #include "actor/state/kin.h"
-#include "base/error_message.h"
+#include "base/os/error_message.h"
 #include "cluster/state/state.h"
 
 struct who {

@@ -1,11 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* rights.c - works out the identity of a connected node and what that node may
- * do here, and logs its requests that are refused.  base/policy.h applies the
- * access rules. */
+ * do here, and logs its requests that are refused.  base/access/policy.h
+ * applies the access rules. */
+#include <hardtack/layer.h>
 #include <stdio.h>
 #include <string.h>
 
 #include "actor/state/kin.h"
+#include "cluster/state/rights.h"
 #include "cluster/state/state.h"
 
 #define CLIENT_MARK 16 /* digits */
@@ -78,6 +80,46 @@ void hti_cluster_policy_changed(void *arg, const struct hti_policy *after)
     hti_cluster_unlock(c);
 }
 
+/* Returns HTI_CLIENT if no such node is connected, or if it is hidden. */
+static enum hti_principal_kind kind_of(struct hti_cluster *c, const char *peer)
+{
+    enum hti_principal_kind kind = HTI_CLIENT;
+    struct hti_link *link;
+
+    pthread_mutex_lock(&c->lock);
+    TAILQ_FOREACH (link, &c->links, entry) {
+        if (link->peer != NULL && !link->hidden &&
+            link->rights.who.name != NULL && strcmp(link->name, peer) == 0) {
+            kind = link->rights.who.kind;
+        }
+    }
+    pthread_mutex_unlock(&c->lock);
+    return kind;
+}
+
+/* The rules are asked with rights of our own, because they must not be asked
+ * under the cluster's lock, and the link may end without it. */
+bool ht_peer_is_trusted(ht_node *node, const char *peer, const char *actor)
+{
+    const struct hti_object target = {.text = actor, .system = true};
+    struct hti_cluster *c = hti_rt_slot(node, HTI_SLOT_CLUSTER);
+    struct hti_principal who = {HTI_CLIENT, .name = peer};
+    struct hti_rights rights = {.wildcards = NULL};
+    bool is;
+
+    if (c != NULL) {
+        who.kind = kind_of(c, peer);
+    }
+    if (who.kind != HTI_CERTIFIED) {
+        return who.kind == HTI_MEMBER;
+    }
+    hti_rt_set_rights(node, &rights, &who);
+    /* No rule names this method, so only a rule for all methods fits. */
+    is = hti_rt_may(node, &rights, HTI_SEND, &target, "");
+    hti_rights_fini(&rights);
+    return is;
+}
+
 /* ---- refusals and acts -------------------------------------------------- */
 
 void hti_link_denied(struct hti_link *link, const char *verb, const char *what)
@@ -90,9 +132,10 @@ void hti_link_denied(struct hti_link *link, const char *verb, const char *what)
                             kind_text(&link->rights.who), verb, what);
 }
 
-bool hti_cluster_may_administer(ht_node *node,
-                                const struct hti_origin *origin,
-                                const char *what)
+static bool may_administer(ht_node *node,
+                           const struct hti_origin *origin,
+                           const char *what,
+                           ht_log_level level)
 {
     const struct hti_object target = {.text = HTI_SYSTEM_PREFIX "admin"};
     struct hti_link *link;
@@ -111,10 +154,25 @@ bool hti_cluster_may_administer(ht_node *node,
         hti_link_denied(link, "admin", what);
         return false;
     }
-    hti_log(hti_rt_log(link->cluster->node), HT_LOG_INFO, "HT-NODE-ADMIN",
+    hti_log(hti_rt_log(link->cluster->node), level, "HT-NODE-ADMIN",
             "name=\"%s\" as=%s what=\"%s\"", link->name,
             kind_text(&link->rights.who), what);
     return true;
+}
+
+bool hti_cluster_may_administer(ht_node *node,
+                                const struct hti_origin *origin,
+                                const char *what)
+{
+    return may_administer(node, origin, what, HT_LOG_INFO);
+}
+
+bool hti_may_administer_quietly(ht_actor *self, ht_call call, const char *what)
+{
+    struct hti_origin origin;
+
+    return hti_rt_call_origin(self, call, &origin) == HT_OK &&
+           may_administer(ht_actor_node(self), &origin, what, HT_LOG_DEBUG);
 }
 
 bool ht_may_administer(ht_actor *self, ht_call call, const char *what)

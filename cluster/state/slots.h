@@ -25,8 +25,8 @@
 #include <sys/queue.h>
 
 #include "actor/runtime.h"
-#include "base/spin.h"
-#include "base/table.h"
+#include "base/data/table.h"
+#include "base/os/spin.h"
 #include "cluster/outbox/outbox.h"
 #include "session/session.h"
 

@@ -29,8 +29,8 @@
 #include <pthread.h>
 #include <sys/queue.h>
 
-#include "base/backoff.h"
-#include "base/stream.h"
+#include "base/data/backoff.h"
+#include "base/data/stream.h"
 #include "cluster/cluster.h"
 #include "cluster/outbox/outbox.h"
 #include "cluster/outbox/pace.h"
@@ -275,6 +275,10 @@ struct hti_link {
     uint64_t aside_bytes;   /* of frames that wait for them */
     _Atomic bool returning; /* such frames are on their way to the outbox */
 
+    /* Its holder takes no other lock. */
+    pthread_mutex_t lists_lock;
+    struct hti_sent_lists *sent_lists; /* see route/lists.h */
+
     /* Under the cluster's lock. */
     TAILQ_ENTRY(hti_link) entry;      /* cluster->links */
     TAILQ_ENTRY(hti_link) peer_entry; /* peer->links, while attached */
@@ -304,6 +308,15 @@ struct hti_link {
     /* Only in the loop. */
     struct hti_stream out;
     struct hti_window window;
+    uint64_t ping_ns;     /* the shortest round trip of a ping; 0: none yet */
+    unsigned first_pings; /* sent to measure that */
+    bool ping_due;
+    struct hti_kept_list *kept_lists;
+    /* These count the targets of casts that refer to lists. */
+    struct {
+        uint64_t sent, peer_has;
+        uint64_t received, acknowledged;
+    } listed;
     bool is_held;       /* more waits until the peer acknowledges something */
     bool is_echo;       /* the accepting end of a connection to ourselves */
     bool is_backlogged; /* a ractor node is not read until it has taken more */

@@ -46,6 +46,7 @@
 #define HARDTACK_ACTOR_H
 
 #include <hardtack/base.h>
+#include <stdio.h>
 
 #ifdef __cplusplus
 extern "C" {
@@ -171,6 +172,15 @@ typedef struct ht_event {
 } ht_event;
 
 struct ProtobufCService;
+struct ht_carry;
+struct ht_remote_spec;
+
+/** Further parts of a behavior; see ht_behavior.more. */
+typedef struct ht_behavior_more {
+    /* How an upgrade carries the actor's state (carry.h), or NULL. */
+    const struct ht_carry *carry;
+    uint64_t reserved[15]; /* must be zero */
+} ht_behavior_more;
 
 /**
  * The callbacks that define an actor.  Any callback may be NULL.  An actor's
@@ -217,7 +227,12 @@ typedef struct ht_behavior {
                            size_t count);
     /* The maximum number of messages in a batch. 0 means no limit. */
     size_t batch_max;
-    uint64_t reserved[2]; /* must be zero */
+    /* Writes the actor's state as text, for `hardtack inspect` (inspect.h).  It
+     * runs between two callbacks, and also while one waits.  It must not wait,
+     * and must change nothing. */
+    void (*show)(ht_actor *self, FILE *out);
+    /* Further parts, or NULL. */
+    const ht_behavior_more *more;
 } ht_behavior;
 
 /**
@@ -364,7 +379,12 @@ typedef struct ht_child_spec {
      * child. 0 means 5000.  Neither stopping nor killing interrupts a running
      * callback. */
     uint32_t shutdown_ms;
-    uint64_t reserved[2]; /* must be zero */
+    /* If this is set, the child runs on any node that offers its kind (kind.h),
+     * and `actor` must be zero.  The child is started in the background, and
+     * failed starts are repeated.  The loss of its node does not count against
+     * the intensity. */
+    const struct ht_remote_spec *remote;
+    uint64_t reserved[1]; /* must be zero */
 } ht_child_spec;
 
 /** Describes a supervisor and its initial children. */
@@ -519,7 +539,8 @@ HT_API HT_MUSTUSE ht_err ht_cast(ht_node *node,
                                  size_t args_len);
 /**
  * Sends a cast to the actor that is registered as name on the node node_name
- * ("name@host").  If node_name is NULL, the local node is meant.
+ * ("name@host").  If node_name is NULL, the local node is meant, but the name
+ * of an entity (TYPE/ID) reaches that entity on any node.  args is copied.
  *
  * If no local actor has the name, the function returns HT_ENOPROC.  If no actor
  * on a remote node has it, that node drops the message.  Returns
@@ -762,9 +783,9 @@ HT_API HT_MUSTUSE ht_err ht_sleep(ht_actor *self, uint32_t ms);
  * actor's handle callback does not get it.  The actor must have
  * ht_actor_spec.waits set.  Waits at most timeout_ms for a message; 0 means not
  * to wait, and HT_INFINITE means no limit.  Events and replies stay queued
- * until the callback returns.
+ * until the callback returns; ht_receive_any() (wait.h) takes them too.
  *
- * *ret_msg is valid until the next ht_receive() or the end of the callback.
+ * *ret_msg is valid until the next receive or the end of the callback.
  * *ret_call identifies the call to answer, and its id is 0 for a cast.
  *
  * Returns HT_ETIMEDOUT if no message came.  Returns HT_ECANCELLED if the actor
@@ -799,6 +820,16 @@ HT_API ht_bytes ht_msg_metadata(const ht_msg *msg);
  * ractor_cluster.
  */
 HT_API ht_ref ht_msg_from(const ht_msg *msg);
+/**
+ * Returns the user for whom a gateway has sent the call or cast that self is
+ * handling.  The gateway takes the user from the client's login token.  The
+ * string is valid until the handler returns.
+ *
+ * Returns NULL if the client has no token, if the message does not come from a
+ * gateway, and outside of a handler of self.  The messages that a handler sends
+ * have no user, and neither have the posts of an entity.
+ */
+HT_API const char *ht_current_user(const ht_actor *self);
 
 /**
  * Creates a message from copies of variant (the name of the method to invoke)
@@ -912,7 +943,8 @@ HT_API HT_MUSTUSE ht_err ht_timer_start(ht_actor *self,
                                         ht_timer_id *ret_timer);
 /**
  * Sends *msg to the actor `to` as ht_send() does, but with a delay of after_ms
- * milliseconds.  The library takes the message over and sets *msg to NULL.  If
+ * milliseconds.  On success the library takes the message over and sets *msg to
+ * NULL.  After an error the caller still owns the message.  If
  * the delayed send fails, the error is not reported.  *ret_timer receives an id
  * for ht_timer_cancel(); ret_timer may be NULL.  The timer is cancelled when
  * self ends.
@@ -1007,11 +1039,15 @@ HT_API ht_ref ht_whereis(ht_node *node, const char *name);
  *
  *   NAME            The local actor with this name, or else a remote one.
  *   NODE@HOST:NAME  The actor with this name on the given node.
- *   NODE:NAME       Short for NODE@HOST:NAME.  It works if exactly one Hardtack
- *                   node is called NODE, the text has no slash, and no actor
- *                   has the whole text as its name.
+ *   NODE:NAME       Short for NODE@HOST:NAME, if exactly one Hardtack node is
+ *                   called NODE and the text has no slash.
+ *   :NAME           The actor with this name on this node.  NAME has no slash.
+ *   global:NAME     The holder of a global name; see ht_dest.global.
  *   group:NAME      A member of the group, chosen round-robin.  Local members
  *                   are preferred.
+ *
+ * Names may contain colons.  So an actor that has the whole text as its name
+ * comes before the forms NODE:NAME, :NAME and global:NAME, in this order.
  *
  * The lookup uses the names that other Hardtack nodes have announced.  A node
  * does not announce local_only or unlisted actors, nor actors that its access
@@ -1032,8 +1068,9 @@ HT_API ht_ref ht_find(ht_node *node, const char *text);
  * ht_target_find().
  *
  * The function accepts what ht_target_parse() accepts.  Because it can also
- * consult the names that this node currently knows, it accepts two more forms.
- * The short form NODE:NAME is expanded to NODE@HOST:NAME (HT_TARGET_NODE).  A
+ * consult the names that this node currently knows, it accepts more forms.
+ * NODE:NAME and :NAME are expanded to NODE@HOST:NAME (HT_TARGET_NODE), and
+ * global:NAME is an HT_TARGET_GLOBAL while its holder is known.  A
  * slash, which otherwise only separates an entity's type and id, may stand
  * anywhere in the name of a group or of an existing actor.
  *

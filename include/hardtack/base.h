@@ -126,7 +126,7 @@ static inline bool ht_ref_equal(ht_ref a, ht_ref b)
     return a.node == b.node && a.pid == b.pid;
 }
 
-/** The three forms in which the address of an actor or group can be written. */
+/** The forms in which the address of an actor or group can be written. */
 typedef enum ht_target_kind {
     /* The name of an actor or entity, such as "calculator". */
     HT_TARGET_NAME,
@@ -134,6 +134,11 @@ typedef enum ht_target_kind {
     HT_TARGET_NODE,
     /* A process group, such as "group:calculators". */
     HT_TARGET_GROUP,
+    /* The holder of a global name, such as "global:leader".  Only
+     * ht_target_resolve() returns this kind.  ht_target.name is the whole text,
+     * so code that does not know the kind cannot take it for the actor
+     * "leader". */
+    HT_TARGET_GLOBAL,
 } ht_target_kind;
 
 /** The parsed form of a textual address of an actor or group.  Configuration

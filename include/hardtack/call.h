@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* hardtack/call.h - extends the simple request and reply of actor.h.  It
- * provides calls to groups and to all nodes, retries, circuit breakers,
- * forwarding, deadlines, cancellation and streamed replies.
+ * provides destinations for casts, calls and streams, and retries, circuit
+ * breakers, forwarding, deadlines, cancellation and streamed replies.
  *
  *   ht_dest workers = {.group = "workers", .tries = 3};
  *   err = ht_ask_wait(node, &workers, "Run", job, job_len, &reply);
@@ -36,10 +36,14 @@ extern "C" {
 typedef struct ht_breaker ht_breaker;
 struct ProtobufCMessageDescriptor;
 
+/** The scope in which nodes announce their global names.  Each name is a group
+ * whose member is the holder.  Access rules can name these groups. */
+#define HT_GLOBAL_SCOPE "hardtack.global"
+
 /**
- * The destination of a call, with its timeout and retry policy.  Set exactly
- * one of the fields `ref`, `refs`, `name` and `group`.  The actor is looked up
- * again for each try.
+ * The destination of a cast, a call or a stream, with its timeout and retry
+ * policy.  Set exactly one of the fields `ref`, `refs`, `name`, `group` and
+ * `global`.  The actor is looked up again for each try.
  */
 typedef struct ht_dest {
     /* The address of a single actor. */
@@ -48,7 +52,8 @@ typedef struct ht_dest {
      * goes to the next actor in the array. */
     const ht_ref *refs;
     size_t refs_count;
-    /* The name of an actor or an entity. */
+    /* The name of an actor or an entity.  If `node` is NULL, it may also be any
+     * text that ht_find() takes, such as "b:counter". */
     const char *name;
     /* The node ("name@host") on which the actor given by `name` is registered.
      * If this field is NULL, the whole cluster is searched, as by ht_find(). */
@@ -69,8 +74,11 @@ typedef struct ht_dest {
      * an entity exists only once. */
     bool all;
 
-    /* The time limit for all tries together.  Its default and the inheritance
-     * of deadlines are as in ht_call_async(). */
+    /* The time limit for all tries together, or HT_INFINITE.  For a call, the
+     * meaning of 0 and the inheritance of deadlines are as in ht_call_async().
+     * For a stream, 0 means no limit, and a forwarded call then has only its
+     * own deadline.  For ht_cast_wait() and a forwarded cast, it limits the
+     * wait for room, and 0 means 5000. */
     uint32_t timeout_ms;
     /* The maximum number of tries. 0 means 1.  With HT_INFINITE, the call is
      * retried until the next pause would exceed the timeout. */
@@ -84,9 +92,10 @@ typedef struct ht_dest {
      * half. */
     uint32_t pause_ms, pause_max_ms;
     /* For a stream, this is the flow-control window: how many messages the
-     * answering actor may send that the caller has not read yet.  The default
-     * is 64, and the maximum is 65,536.  A large message counts as one more
-     * message for each 4 KiB. */
+     * answering actor may send that the caller has not read yet.  The maximum
+     * is 65,536.  A large message counts as one more message for each 4 KiB.
+     * With 0, the window begins at 64, and grows while it holds up the reader.
+     */
     uint32_t window;
     /* An optional circuit breaker.  It cannot be used for a broadcast call (the
      * field `all`). */
@@ -97,8 +106,31 @@ typedef struct ht_dest {
      * service.h set this field themselves.  The descriptor must outlive the
      * call. */
     const struct ProtobufCMessageDescriptor *input;
-    uint64_t reserved[3]; /* must be zero */
+    /* A global name (kv.h).  The holder's node announces the name to its peers,
+     * so a message goes straight to the holder.  It fails with HT_ENOPROC if
+     * this node has no link to that node, if that node runs a release before
+     * 0.4.0, or if the holder is unlisted.  ht_whereis_global() asks the store
+     * instead, and finds those holders too. */
+    const char *global;
+    uint64_t reserved[2]; /* must be zero */
 } ht_dest;
+
+/**
+ * Sends a cast to a destination, with one try and without waiting; see
+ * ht_cast_wait() for a cast that waits.  args is copied.  Fails as ht_cast()
+ * does, and with HT_ENOPROC if no actor is known.  Casts ignore the fields
+ * `retry`, `window` and `breaker`.
+ *
+ * With to->all, every target is tried, and those that have ended or are not
+ * connected are skipped.  The result is the first other error, or HT_ENOPROC if
+ * all targets were skipped.  The message is transmitted once for each target,
+ * so ht_group_cast() is cheaper for a large group.
+ */
+HT_API HT_MUSTUSE ht_err ht_cast_to(ht_node *node,
+                                    const ht_dest *to,
+                                    const char *variant,
+                                    const void *args,
+                                    size_t args_len);
 
 /**
  * Works like ht_call_async(), but takes its destination, timeout and retry

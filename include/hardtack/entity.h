@@ -94,7 +94,12 @@ typedef struct ht_entity_config {
     /* The maximum number of unanswered calls from this node to entities. 0
      * means 65536. */
     uint32_t calls_max;
-    uint64_t reserved[4]; /* must be zero */
+    /* Which changes of a type's state the node refuses.  "check", the default,
+     * refuses code that would misread a stored state.  "strict" also refuses
+     * the changes that are otherwise only warned of, and "warn" refuses none.
+     * docs/data.md lists the changes. */
+    const char *changes;
+    uint64_t reserved[3]; /* must be zero */
 } ht_entity_config;
 
 /**
@@ -117,6 +122,32 @@ HT_API HT_MUSTUSE ht_err ht_entity_start(ht_node *node,
  * after ht_kv_part, and before the components that call ht_entity_host().
  */
 extern HT_API const ht_part ht_entity_part;
+
+/**
+ * Converts the states that earlier versions of a type have stored.  When an
+ * entity whose state is older than `to` wakes, the top-level fields that `old`
+ * has are cut out of the state.  The rest is loaded as usual, and `run` is
+ * called before the init callback.  The result is stored at once, so each state
+ * is converted once.  An empty state is that of a new entity, and is not
+ * converted.  docs/data.md describes the steps of a migration.
+ */
+typedef struct ht_entity_migration {
+    /* The first ht_entity_type.version that has the new fields.  It must be
+     * higher than every version that has run without this migration. */
+    uint32_t to;
+    /* If true, the migration does not end when `run` returns HT_OK, but when a
+     * later callback of the entity calls ht_entity_migrated(). */
+    bool deferred;
+    /* A message with the old fields that `run` needs, under their old numbers
+     * and with their old types. */
+    const struct ProtobufCMessageDescriptor *old;
+    /* Sets the new fields of `state`, as after ht_entity_change().  `old` is
+     * valid until it returns.  After an error or ht_actor_fail(), the entity's
+     * calls fail, and its stored state stays as it was.  It may run again for
+     * the same entity if the result could not be stored. */
+    ht_err (*run)(ht_actor *self, const void *old, void *state);
+    uint64_t reserved[4]; /* must be zero */
+} ht_entity_migration;
 
 /**
  * Describes a type of entity for ht_entity_host().  Zero selects the default of
@@ -179,7 +210,9 @@ typedef struct ht_entity_type {
      * have taken effect.  The caller's node must run release 0.3.0 or later,
      * but need not host the type.  Posts are not affected. */
     uint64_t no_failover;
-    uint64_t reserved[3]; /* must be zero */
+    /* Converts the states of earlier versions, or is NULL. */
+    const ht_entity_migration *migration;
+    uint64_t reserved[2]; /* must be zero */
 } ht_entity_type;
 
 /**
@@ -191,7 +224,8 @@ typedef struct ht_entity_type {
  * The node takes over entities only while it can use the database that it is
  * configured to keep their states in (ht_entity_type.storage), and only if that
  * is the same database that already holds the type's entities.  Otherwise the
- * node logs the reason and reports that it is not ready.
+ * node logs the reason and reports that it is not ready.  It does the same if
+ * the type's code would misread the states that are stored; see docs/data.md.
  *
  * In a subprocess, only the entities' actors and the type's storage run in
  * that process, and the parent keeps their states.  If the parent refuses the
@@ -214,6 +248,79 @@ HT_API HT_MUSTUSE ht_err ht_entity_host(ht_node *node,
  * Returns HT_ENOENT if ht_entity_start() was not called.
  */
 HT_API ht_err ht_entity_leave(ht_node *node, uint32_t timeout_ms);
+
+/* ---- the clock of posts ------------------------------------------------- */
+
+/**
+ * Returns the time of day by which posts are planned, in milliseconds since
+ * 1970.  It is ht_wall_ms(), plus all that ht_entity_advance() has added.  Any
+ * thread and any callback may call this function, also in a subprocess.
+ */
+HT_API uint64_t ht_entity_now_ms(ht_node *node);
+/**
+ * For tests: moves the clock of posts forward by ms, which is at most 100
+ * years.  The clock stops at each time at which a post is due, also the next
+ * try of one that has failed, and goes on when all entities have finished their
+ * work.  So each round of a repeating post is delivered.  Timers, deadlines and
+ * the system's clocks do not move.
+ *
+ * Blocks for at most timeout_ms; 0 means 60000.  After HT_ETIMEDOUT, the clock
+ * stays where it has got to.  The other errors are:
+ *
+ *   HT_EUNSUPPORTED  ht_entity_config.alone is not set, or a type has a
+ * storage. HT_EOVERLOAD     Another call of this function is in progress.
+ *   HT_EARGS         ms is too large.
+ *   HT_ENOENT        ht_entity_start() was not called.
+ */
+HT_API HT_MUSTUSE ht_err ht_entity_advance(ht_node *node,
+                                           uint64_t ms,
+                                           uint32_t timeout_ms);
+
+/* ---- reading stored states ---------------------------------------------- */
+
+/**
+ * Reads the stored state of the entity with this name, such as "cart/alice", as
+ * a message of the type `state`.  It does not wake the entity, and does not
+ * wait for its calls.  ret_state points to a pointer to such a message, which
+ * the caller frees with protobuf_c_message_free_unpacked().
+ *
+ * The function blocks for at most timeout_ms, as ht_call_wait() does, so an
+ * actor with ht_actor_spec.waits may call it too.  Unless this node hosts the
+ * type, it needs the right to administer the type's hosts.  The errors are:
+ *
+ *   HT_ENOENT    The entity's state is empty, or was never stored.
+ *   HT_ECORRUPT  The state cannot be read.  The node logs why.
+ *   HT_EARGS     No node has ever hosted the type.
+ *   HT_ENOPROC   ht_entity_start() was not called.
+ *   HT_EFAILED   All hosts of the type run a release before 0.4.0.
+ *
+ * After HT_EEXPIRED or HT_ETIMEDOUT, no host could read the storage in time.
+ */
+HT_API HT_MUSTUSE ht_err
+ht_entity_read(ht_node *node,
+               const char *name,
+               const struct ProtobufCMessageDescriptor *state,
+               uint32_t timeout_ms,
+               void *ret_state);
+
+/** Receives one entity from ht_entity_each().  id and state are valid until it
+ * returns.  It returns false to end the listing. */
+typedef bool (*ht_entity_each_fn)(const char *id, const void *state, void *arg);
+/**
+ * Calls fn for each entity of a type whose id begins with prefix and whose
+ * stored state is not empty, in the order of the ids.  prefix may be NULL.  The
+ * entities are read in pages, so they are no snapshot, and timeout_ms applies
+ * to each page.  Otherwise it works as ht_entity_read(), and stops at the first
+ * error.  It also returns HT_EFAILED if the type's storage has no `list`.
+ */
+HT_API HT_MUSTUSE ht_err
+ht_entity_each(ht_node *node,
+               const char *type,
+               const char *prefix,
+               const struct ProtobufCMessageDescriptor *state,
+               uint32_t timeout_ms,
+               ht_entity_each_fn fn,
+               void *arg);
 
 /* ---- in a callback of an entity ----------------------------------------- */
 
@@ -259,6 +366,13 @@ HT_API const void *ht_entity_state(const ht_actor *self);
  */
 HT_API void *ht_entity_change(ht_actor *self);
 /**
+ * Ends a deferred migration (see ht_entity_migration), whose result is the
+ * entity's present state.  It runs the init callback, and begins the calls that
+ * have waited.  Call it last in a callback, and return its result from that
+ * callback.  Returns HT_EINVAL if no migration is in progress.
+ */
+HT_API HT_MUSTUSE ht_err ht_entity_migrated(ht_actor *self);
+/**
  * Stores all changes made so far to the entity's state, and then runs fn as a
  * callback of self.  Use it for an external effect that must not happen before
  * the state is durable, such as charging a card.  If the node dies before the
@@ -293,6 +407,26 @@ HT_API void ht_entity_forget(ht_actor *self);
 HT_API uint64_t ht_entity_token(const ht_actor *self);
 
 /**
+ * Lets a post (see ht_entity_post()) give up.  Zero selects the default of each
+ * field.
+ */
+typedef struct ht_entity_limits {
+    /* The post gives up when the receiver's handler has failed this often. 0
+     * means never.  A timeout, a crash or a receiver that cannot be reached is
+     * no such failure.  A repeating post must have 0. */
+    uint32_t tries;
+    /* How long the handler may take for one try. 0 means 30000, and the maximum
+     * is an hour.  A try that takes longer is repeated, and does not count. */
+    uint32_t timeout_ms;
+    /* A method of the sending entity.  A post that gives up becomes a post to
+     * this method, with the same name and request, and without limits.  From
+     * then on the receiver cannot succeed.  With NULL, the post is set aside
+     * for a human operator instead.  This field needs `tries`. */
+    const char *otherwise;
+    uint64_t reserved[4]; /* must be zero */
+} ht_entity_limits;
+
+/**
  * Describes a post: a durable message or timer that is stored together with the
  * sending entity's state.  Zero selects the default of each field.
  */
@@ -313,15 +447,17 @@ typedef struct ht_entity_message {
     /* If not 0, the message is sent repeatedly at this interval, which must be
      * at least 1000 milliseconds. */
     uint64_t every_ms;
-    uint64_t reserved[2]; /* must be zero */
+    /* When the post gives up.  With NULL, it never does. */
+    const ht_entity_limits *limits;
+    uint64_t reserved[1]; /* must be zero */
 } ht_entity_message;
 /**
  * Schedules a *post*: a durable message from the entity self to an entity.  The
  * post is copied and stored with the state of self, and is sent only after it
  * has been stored.  It is sent again, with growing pauses, until the receiver
- * answers without an error, even if nodes die.  The exception is a post during
- * whose handling nodes have crashed three times: that post is set aside for a
- * human operator to deal with.
+ * answers without an error, even if nodes die, or until it reaches
+ * message->limits.  A post during whose handling nodes have crashed three times
+ * is set aside for a human operator to deal with.
  *
  * A post changes the receiver's state exactly once: if the receiver's handler
  * changes the state and then fails, the receiver's actor ends and the change is
@@ -559,6 +695,44 @@ typedef struct ht_entity_storage {
                  void *done_arg);
     uint64_t reserved[1]; /* must be zero */
 } ht_entity_storage;
+
+/** Describes the states of a type to a storage that keeps copies of them as
+ * JSON.  Only libhardtack-postgres uses it, and the format of `types` is
+ * private. */
+typedef struct ht_entity_description {
+    ht_bytes types;
+    /* The name of the state's message.  It is "" if the type has no state, and
+     * NULL if the type's code cannot be described. */
+    const char *state;
+    /* A state below this version awaits its migration. */
+    uint32_t oldest;
+} ht_entity_description;
+
+/** A storage that a node gives to a type with ht_entity_assign(). */
+typedef struct ht_entity_assignment {
+    /* These are as in ht_entity_type, but storage must not be NULL. */
+    const ht_entity_storage *storage;
+    void *storage_arg;
+    /* This is NULL unless the storage keeps JSON copies.  It runs where the
+     * storage's functions run: before the first write, and after each upgrade.
+     * Its arguments are valid only during the call. */
+    void (*describe)(ht_node *node,
+                     const char *type,
+                     const ht_entity_description *description);
+    uint64_t reserved[4]; /* must be zero */
+} ht_entity_assignment;
+
+/**
+ * Chooses the storage of a type that this node will host, as the section
+ * [postgres LABEL] does.  The storage runs in this process, also if the type's
+ * code runs in a subprocess.  The type must leave ht_entity_type.storage NULL.
+ * The name and the struct are copied.
+ *
+ * Returns HT_ENOENT if ht_entity_start() was not called, HT_EEXIST if the type
+ * is already assigned or hosted, and HT_EINVAL in a subprocess.
+ */
+HT_API HT_MUSTUSE ht_err ht_entity_assign(
+    ht_node *node, const char *type, const ht_entity_assignment *assignment);
 
 #ifdef __cplusplus
 }

@@ -209,6 +209,10 @@ typedef struct ht_gateway_config {
     /* If true, TLS chooses HTTP/2 for a client that offers HTTP/1.1 too.  A
      * request that is no gRPC call is then told to come again by HTTP/1.1. */
     bool prefer_http2;
+    /* If true, /readyz fails from the start while the node cannot use the store
+     * of its entities.  Otherwise it does so only when a rule names entities,
+     * and the node has met a host of their type. */
+    bool needs_entities;
     uint64_t reserved[9]; /* must be zero */
 } ht_gateway_config;
 

@@ -74,7 +74,16 @@ typedef struct ht_kv_config {
     /* The file from which the store's replicas derive their shared secret.  It
      * is needed only for a store that was created before release 0.1.0. */
     const char *secret_file;
-    uint64_t reserved[7]; /* must be zero */
+    /* The names (NAME@HOST) of the nodes that keep the store.  With the same
+     * list on all of them, the store forms by itself, and replaces a member
+     * that has lost its directory.  `bootstrap` must then be false. */
+    const char *const *members;
+    size_t members_count;
+    /* The label of a section [postgres LABEL], whose database then keeps the
+     * store in place of Raft.  The program must run ht_postgres_part, and must
+     * not set directory, bootstrap or members. */
+    const char *postgres;
+    uint64_t reserved[4]; /* must be zero */
 } ht_kv_config;
 
 /**
@@ -95,15 +104,16 @@ HT_API void ht_kv_free(ht_kv *kv);
 /**
  * A component for ht_run() (see hardtack/program.h) that gives a program access
  * to the key-value store.  It reads the section [kv] of the configuration file.
- * If that section sets a data directory, the node also runs a replica of the
- * store.
+ * If that section sets a data directory or a database, the node also runs a
+ * replica of the store.
  */
 extern HT_API const ht_part ht_kv_part;
 /**
  * Returns the Raft handle of kv, this node's replica of a key-value store.  The
  * store is replicated with the Raft algorithm; pass the handle to
  * ht_raft_status_get() to learn, for example, which node is the leader.  The
- * handle is valid until ht_kv_free(kv).
+ * handle is valid until ht_kv_free(kv).  It is NULL if PostgreSQL keeps the
+ * store.
  */
 HT_API ht_raft *ht_kv_raft(ht_kv *kv);
 

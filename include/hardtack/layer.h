@@ -118,6 +118,14 @@ HT_API uint32_t ht_sender_id(uint64_t key);
  * not change ht_msg_from().
  */
 HT_API uint32_t ht_send_as(uint32_t sender);
+/**
+ * Makes `user`, which is copied, the ht_current_user() of the calls and casts
+ * that this thread sends from now on, or of its next ht_layer_handle().  NULL
+ * and "" end that, and cannot fail.  End it before the callback returns or
+ * waits, and do not send to a destination that has several tries meanwhile.
+ * Returns HT_OK or HT_ENOMEM.
+ */
+HT_API ht_err ht_send_for_user(const char *user);
 
 /* ---- letters ------------------------------------------------------------ */
 
@@ -195,6 +203,13 @@ HT_API const char *ht_msg_name(const ht_msg *msg);
 HT_API uint64_t ht_msg_deadline_ms(const ht_msg *msg);
 
 /**
+ * The metadata of a call to an entity that stands for a cast of ht_cast_wait().
+ * The receiver answers at once: with success if it has kept the cast, and with
+ * HT_EOVERLOAD if it has no room.
+ */
+#define HT_ENTITIES_CAST "hardtack.cast"
+
+/**
  * These two names coordinate the handover of entities to other nodes when a
  * node shuts down.  The handover is done by the actor that manages the node's
  * entities, which is registered as HT_ENTITIES.
@@ -214,6 +229,13 @@ HT_API uint64_t ht_msg_deadline_ms(const ht_msg *msg);
  * after timeout_ms, and HT_ENOENT if the node does not run that actor.
  */
 HT_API ht_err ht_entities_leave_wait(ht_node *node, uint32_t timeout_ms);
+/**
+ * These two keep a number for ht_entity_now_ms(): how far the clock of posts is
+ * ahead of ht_now_ms() in this process.  It is 0 until a test has advanced that
+ * clock.  Any thread may call them.
+ */
+HT_API void ht_entities_set_clock(ht_node *node, uint64_t offset_ms);
+HT_API uint64_t ht_entities_clock(ht_node *node);
 
 /**
  * The name and help text of the metric that counts skipped calls, which are
@@ -350,6 +372,12 @@ HT_API void ht_process_release(ht_node *node, uint64_t process);
  */
 HT_API void ht_process_forbid_rollback(ht_node *node, uint64_t process);
 /**
+ * In the parent, adds a line to the warnings with which an upgrade to this
+ * process is answered.  Only the add-on that delays the process's promotion
+ * with ht_process_hold() may call it.  Lines beyond 2 KiB in all are dropped.
+ */
+HT_API void ht_process_warn(ht_node *node, uint64_t process, const char *line);
+/**
  * In the parent, has a process killed, for example because its record is
  * invalid.  `why` is copied, and becomes the reason.
  */
@@ -383,6 +411,20 @@ HT_API void
 ht_name_each(ht_node *node,
              void (*fn)(const char *node_name, const char *name, void *arg),
              void *arg);
+
+/* ---- other nodes --------------------------------------------------------- */
+
+/** Returns the name of the node's cluster, which lives as long as the node. */
+HT_API const char *ht_node_cluster(const ht_node *node);
+/**
+ * Returns whether the node `peer` is connected and is a full member of the
+ * cluster, whose word counts for the local system actor named `actor`.  That is
+ * false for a hidden node, a node with a role, a ractor or Erlang node, and a
+ * node whose access rules do not let it send every method to that actor.  Any
+ * thread may call this function.
+ */
+HT_API bool
+ht_peer_is_trusted(ht_node *node, const char *peer, const char *actor);
 
 /* ---- what a simulation replaces ----------------------------------------- */
 

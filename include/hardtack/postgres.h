@@ -2,6 +2,9 @@
 /* hardtack/postgres.h - stores entities in PostgreSQL, for data that does not
  * fit into the memory of the key-value store.  Link with libhardtack-postgres.
  *
+ * The configuration file says which types are kept there, if the program lists
+ * ht_postgres_part.  Or the code of a type names the database:
+ *
  *   err = ht_entity_postgres(node, "host=db dbname=shop", &type);
  *   if (!err)
  *       err = ht_entity_host(node, &type);
@@ -17,6 +20,16 @@
 #ifdef __cplusplus
 extern "C" {
 #endif
+
+/**
+ * A component for ht_run() (see hardtack/program.h) that reads the sections
+ * [postgres LABEL] of the configuration file.  The types that such a section
+ * lists keep their states in its database, also if they run in a subprocess,
+ * and must not set ht_entity_type.storage.  The start blocks and fails as
+ * ht_entity_postgres() does.  In the array of components for ht_config_load(),
+ * list it after ht_entity_part, and before the components that host types.
+ */
+extern HT_API const ht_part ht_postgres_part;
 
 /**
  * Makes the entities of a type keep their states in PostgreSQL, by filling in
@@ -37,8 +50,9 @@ extern "C" {
  *               not answer, is read-only or refuses the login.
  *   HT_ECONFIG  The tables cannot be created or used, for example because a
  *               privilege is missing or their format is newer.  Or the database
- *               does not store UTF-8.
- *   HT_EEXIST   The function was already called for this type.
+ *               does not store UTF-8, or libpq is not installed.
+ *   HT_EEXIST   The function was already called for this type, or a section
+ *               [postgres LABEL] lists the type.
  */
 HT_API HT_MUSTUSE ht_err ht_entity_postgres(ht_node *node,
                                             const char *conninfo,

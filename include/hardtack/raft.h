@@ -158,7 +158,8 @@ typedef struct ht_raft_config {
     /* The size of each file of the Raft log. */
     uint32_t segment_bytes;
     /* A snapshot is taken when the log has grown by this many entries or by
-     * snapshot_after_bytes. */
+     * snapshot_after_bytes.  The defaults grow with the latest snapshot, as far
+     * as memory and disk have room. */
     uint32_t snapshot_after_entries;
     uint32_t snapshot_after_bytes;
     /* How many log entries are kept after a snapshot, so that slow members can

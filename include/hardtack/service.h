@@ -191,8 +191,10 @@ HT_API struct ProtobufCService *ht_stub_stream(ht_stub *stub,
  */
 HT_API struct ProtobufCService *
 ht_stub_key(ht_stub *stub, const void *key, size_t key_len);
-/** Sets the timeout of the stub's later calls. 0 means 5000, and HT_INFINITE
- * means no limit. */
+/** Sets the timeout of the stub's later calls, as ht_dest.timeout_ms does.  So
+ * 0 means 5000 for a call, or in the handler of a call the time that this call
+ * has left.  For a stream or a forwarded call, 0 sets no limit of its own.
+ * HT_INFINITE means no limit. */
 HT_API void ht_stub_set_timeout(ht_stub *stub, uint32_t timeout_ms);
 /**
  * Returns the result of a stub's call: HT_OK, the error in the reply, or the

@@ -52,7 +52,12 @@ typedef struct ht_subprocess_spec {
     uint64_t memory_bytes;
     /* If true, each change of the file is an upgrade without probation. */
     bool watch;
-    uint64_t reserved[8]; /* must be zero */
+    /* The path of a Python program, which is a zip application (.pyz) or one
+     * source file.  `program` is then the interpreter, and `args` has the
+     * script's arguments.  The node keeps a copy of the script, as it does of a
+     * plugin.  It may be NULL. */
+    const char *script;
+    uint64_t reserved[7]; /* must be zero */
 } ht_subprocess_spec;
 
 /**

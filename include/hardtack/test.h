@@ -92,7 +92,11 @@ typedef struct ht_sim_config {
      * components in `parts` are stopped. */
     void (*stop)(ht_node *node, void *arg);
     void *arg;
-    uint64_t reserved[8]; /* must be zero */
+    /* If true, the store's members get the setting `members`, so the store
+     * forms and heals itself.  Otherwise node 0 gets `bootstrap`, and the
+     * simulation adds the others once. */
+    bool self_forming;
+    uint64_t reserved[7]; /* must be zero */
 } ht_sim_config;
 
 /**

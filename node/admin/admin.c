@@ -10,6 +10,7 @@
 #include "node/admin/address.h"
 #include "node/admin/entities.h"
 #include "node/admin/list.h"
+#include "node/admin/spawner.h"
 #include "node/admin/target.h"
 #include "node/admin/trace.h"
 #include "node/server/server.h"
@@ -225,6 +226,7 @@ static const struct method {
     {"Stop", hti_admin_on_stop, true},
     {"Why", on_why, false},
     {"Spans", on_spans, false},
+    {"Spawn", hti_admin_on_spawn, true},
 };
 
 static const struct method *find_method(const char *name)
@@ -237,14 +239,24 @@ static const struct method *find_method(const char *name)
     return NULL;
 }
 
+static const ProtobufCMessageDescriptor *input_of(const struct method *method)
+{
+    const ProtobufCMethodDescriptor *found =
+        protobuf_c_service_descriptor_get_method_by_name(
+            &hardtack__admin__admin__descriptor, method->name);
+
+    if (found == NULL) {
+        found = protobuf_c_service_descriptor_get_method_by_name(
+            &hardtack__admin__spawner__descriptor, method->name);
+    }
+    return found->input;
+}
+
 static void
 run(struct hti_asked *asked, const struct method *method, const ht_msg *msg)
 {
-    const ProtobufCMethodDescriptor *descriptor =
-        protobuf_c_service_descriptor_get_method_by_name(
-            &hardtack__admin__admin__descriptor, method->name);
     ht_reader reader = ht_reader_args(msg);
-    ProtobufCMessage *in = ht_read_message(&reader, descriptor->input);
+    ProtobufCMessage *in = ht_read_message(&reader, input_of(method));
 
     asked->memory = hti_arena_new(SIZE_MAX);
     if (ht_read_end(&reader) != HT_OK || in == NULL) {
@@ -269,6 +281,9 @@ static ht_err admin_handle(ht_actor *self, const ht_msg *msg, ht_call call)
 
     if (call.id == 0) {
         return HT_OK; /* no method is a cast */
+    }
+    if (method == NULL && hti_inspector_handle(self, msg, call)) {
+        return HT_OK;
     }
     if (method == NULL) {
         (void)hti_admin_say(&asked, HT_ENOVARIANT, "no such method: %.100s",

@@ -4,7 +4,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 
-#include "base/utf8.h"
+#include "base/text/utf8.h"
 #include "proto/pb.h"
 
 /* A client refuses the whole answer if one string is not UTF-8.  But reasons

@@ -7,8 +7,9 @@
 #include <unistd.h>
 
 #include "actor/runtime.h"
-#include "base/utf8.h"
+#include "base/text/utf8.h"
 #include "cluster/cluster.h"
+#include "node/server/server.h"
 
 #define MESSAGE(name) &hardtack__admin__##name##__descriptor
 
@@ -127,9 +128,15 @@ Hardtack__Admin__StatusReply *hti_admin_status(struct hti_arena *memory,
     Hardtack__Admin__StatusReply *out =
         hti_arena_message(memory, MESSAGE(status_reply));
     struct walk walk = {.memory = memory, .out = out, .max = links_max};
+    char why[256];
 
     if (out == NULL) {
         return NULL;
+    }
+    if (hti_server_of(node) != NULL &&
+        hti_server_unready(hti_server_of(node), why, sizeof(why))) {
+        out->unready =
+            hti_arena_text(memory, why[0] != '\0' ? why : "it has a fault");
     }
     out->name = hti_arena_text(memory, ht_node_name(node));
     out->version = hti_arena_text(memory, ht_version());

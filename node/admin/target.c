@@ -8,6 +8,7 @@
 
 #include "actor/registry/directory.h"
 #include "actor/runtime.h"
+#include "base/access/target.h"
 #include "node/admin/admin.h"
 #include "node/admin/distant_type.h"
 #include "node/admin/trace.h"
@@ -108,6 +109,13 @@ static ht_err resolve(struct hti_asked *asked,
         return HT_OK;
     }
     *ret_ref = find_name(node, target);
+    if (ht_ref_is_none(*ret_ref) && target->node[0] == '\0' &&
+        hti_target_global(target->name) != NULL) {
+        return hti_admin_say(asked, HT_ENOPROC,
+                             "no actor is named \"%s\", and no connected node "
+                             "announces a holder of that global name",
+                             target->name);
+    }
     return !ht_ref_is_none(*ret_ref)
                ? HT_OK
                : hti_admin_say(asked, HT_ENOPROC,

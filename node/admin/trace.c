@@ -2,7 +2,7 @@
 #include "node/admin/trace.h"
 
 #include "actor/trace/spans.h"
-#include "base/bytes.h"
+#include "base/data/bytes.h"
 #include "node/server/server.h"
 
 #define ID_BYTES sizeof(((ht_trace *)NULL)->trace_id)

@@ -2,7 +2,7 @@
 /* access.c - checks and copies the access control settings of a node
  * (ht_access).  These are its roles, which are named classes of peers with
  * their own shared secrets, and the rules that say what a peer may reach.
- * base/policy.h defines what the rules mean. */
+ * base/access/policy.h defines what the rules mean. */
 #include <stdlib.h>
 #include <string.h>
 

@@ -5,9 +5,9 @@
 #include <string.h>
 #include <strings.h>
 
-#include "base/node_name.h"
+#include "base/text/node_name.h"
 
-#include "base/ip.h"
+#include "base/text/ip.h"
 
 ht_err hti_address_unix(const char *path,
                         struct sockaddr_un *ret_address,

@@ -9,9 +9,9 @@
 #include <unistd.h>
 
 #include "actor/runtime.h"
-#include "base/node_name.h"
-#include "base/reserved.h"
-#include "base/setting.h"
+#include "base/report/reserved.h"
+#include "base/report/setting.h"
+#include "base/text/node_name.h"
 #include "node/config/table.h"
 #include "node/os/machine.h"
 #include "node/os/tls_files.h"

@@ -11,8 +11,8 @@
 
 #include <hardtack/node.h>
 
-#include "base/log.h"
-#include "base/policy.h"
+#include "base/access/policy.h"
+#include "base/report/log.h"
 #include "node/config/address.h"
 #include "node/config/cookie.h"
 #include "node/config/error.h"

@@ -75,6 +75,7 @@ static bool split(struct hti_cookies *cookies, size_t len)
     size_t at = 0;
 
     while (at < len) {
+        /* NOLINTNEXTLINE(clang-analyzer-core.NonNullParamChecker): it is set */
         const char *end = memchr(cookies->text + at, '\n', len - at);
         size_t line =
             end == NULL ? len - at : (size_t)(end - (cookies->text + at));

@@ -4,8 +4,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/ip.h"
-#include "base/setting.h"
+#include "base/report/setting.h"
+#include "base/text/ip.h"
 #include "node/config/internal.h"
 #include "node/config/table.h"
 

@@ -5,8 +5,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/ip.h"
-#include "base/node_name.h"
+#include "base/text/ip.h"
+#include "base/text/node_name.h"
 #include "node/config/internal.h"
 
 #define EPMD_PORT 4369

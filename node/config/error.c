@@ -6,8 +6,8 @@
 
 #include <stdarg.h>
 
-#include "base/error_message.h"
-#include "base/utf8.h"
+#include "base/os/error_message.h"
+#include "base/text/utf8.h"
 
 static _Thread_local char *last_error;
 

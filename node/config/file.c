@@ -7,9 +7,9 @@
 #include <string.h>
 #include <sys/queue.h>
 
-#include "base/setting.h"
-#include "base/tree.h"
-#include "base/utf8.h"
+#include "base/data/tree.h"
+#include "base/report/setting.h"
+#include "base/text/utf8.h"
 #include "node/config/config.h"
 #include "node/config/value.h"
 #include "node/os/text_file.h"
@@ -674,13 +674,29 @@ ht_err hti_config_again(const ht_config_file *file, ht_config_file **ret_file)
 
 /* ---- the node ----------------------------------------------------------- */
 
-/* A hidden node chooses a random name if it has none. */
+static bool is_given(const struct item *item, const char *name)
+{
+    const ht_setting *settings = item->section->settings;
+
+    for (size_t i = 0; settings[i].name != NULL; i++) {
+        if (strcmp(settings[i].name, name) == 0) {
+            return item->given[i];
+        }
+    }
+    return false;
+}
+
+/* A hidden node chooses a random name if it has none.  A store needs no
+ * directory if a database keeps it. */
 static bool is_chosen(const ht_config_file *file,
                       const struct item *item,
                       const ht_setting *setting)
 {
     const ht_config *config = file->data[0];
 
+    if (strcmp(item->section->name, "kv") == 0) {
+        return is_given(item, "postgres");
+    }
     return item->section == hti_node_part.sections && config->hidden &&
            strcmp(setting->name, "name") == 0;
 }

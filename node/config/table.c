@@ -4,9 +4,9 @@
 #include <stddef.h>
 
 #include "actor/runtime.h"
-#include "base/error_message.h"
-#include "base/policy.h"
-#include "base/setting.h"
+#include "base/access/policy.h"
+#include "base/os/error_message.h"
+#include "base/report/setting.h"
 #include "node/config/config.h"
 #include "proto/frame.h"
 #include "session/session.h"

@@ -7,9 +7,10 @@
 #include <string.h>
 #include <sys/stat.h>
 
-#include "base/setting.h"
-#include "base/user_text.h"
-#include "base/utf8.h"
+#include "base/data/bytes.h"
+#include "base/report/setting.h"
+#include "base/text/user_text.h"
+#include "base/text/utf8.h"
 
 #define BLANKS " \t\r\v\f"
 
@@ -53,11 +54,6 @@ static const struct quote {
     {"\u2018", "\u2019"}, {"\u201e", "\u201c"},
 };
 
-static bool begins(const char *text, const char *with)
-{
-    return strncmp(text, with, strlen(with)) == 0;
-}
-
 static bool is_blank(char c)
 {
     return c != '\0' && strchr(BLANKS, c) != NULL;
@@ -77,7 +73,7 @@ static char *trim(char *text)
 static const struct quote *opening_quote(const char *text)
 {
     for (size_t i = 0; i < sizeof(quotes) / sizeof(*quotes); i++) {
-        if (begins(text, quotes[i].open)) {
+        if (hti_begins(text, quotes[i].open)) {
             return &quotes[i];
         }
     }
@@ -175,7 +171,8 @@ char *hti_config_label(const ht_section *section, char *label)
 
 /* ---- storing a value ---------------------------------------------------- */
 
-/* Copies a text for a message, without the USER:PASSWORD of a URL in it. */
+/* Copies a text for a message, without the USER:PASSWORD of a URL in it.  A
+ * connection string is cut where a password= begins. */
 static void hide_password(const char *text, char *shown, size_t room)
 {
     const char *slashes = strstr(text, "://");
@@ -187,6 +184,12 @@ static void hide_password(const char *text, char *shown, size_t room)
     } else {
         (void)hti_utf8_format(shown, room, "%.*s://...%s",
                               (int)(slashes - text), text, at);
+    }
+    for (char *word = shown; (word = strcasestr(word, "password")) != NULL;) {
+        word += strlen("password");
+        if (word[strspn(word, " \t")] == '=') {
+            (void)hti_utf8_format(word, room - (size_t)(word - shown), "=...");
+        }
     }
 }
 
@@ -349,7 +352,9 @@ static bool exists(const char *path)
 /* Returns the length of "unix:" or "file:" before the path in an address. */
 static size_t scheme_len(const char *text)
 {
-    return begins(text, "unix:") || begins(text, "file:") ? strlen("unix:") : 0;
+    return hti_begins(text, "unix:") || hti_begins(text, "file:")
+               ? strlen("unix:")
+               : 0;
 }
 
 static bool has_path(const char *address)
@@ -375,7 +380,7 @@ static ht_err expand(struct hti_config_value *value, char **text, size_t start)
             "only \"~/\" is replaced in a path; write the whole path, or "
             "begin it with \"./\"");
     }
-    if (!begins(path, "~/") && strcmp(path, "~") != 0) {
+    if (!hti_begins(path, "~/") && strcmp(path, "~") != 0) {
         return HT_OK;
     }
     if (home == NULL || home[0] != '/') {

@@ -14,8 +14,9 @@
  *
  * Free text is any text or list in a section that the application defines, and
  * the few settings of Hardtack itself in which a quote or a # may be part of
- * the value.  The tables declare both (base/setting.h).  If the literal reading
- * is used but is probably not what the user meant, the result has a warning.
+ * the value.  The tables declare both (base/report/setting.h).  If the literal
+ * reading is used but is probably not what the user meant, the result has a
+ * warning.
  *
  * Thread: any.  The file system is consulted only if the two readings of a path
  * differ. */

@@ -12,8 +12,8 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "base/ip.h"
-#include "base/table.h"
+#include "base/data/table.h"
+#include "base/text/ip.h"
 #include "node/os/socket.h"
 
 #define MAGIC_BYTES  5

@@ -9,8 +9,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/ip.h"
-#include "base/utf8.h"
+#include "base/text/ip.h"
+#include "base/text/utf8.h"
 #include "node/os/text_file.h"
 
 #define FILE_BYTES_MAX   (256u * 1024)

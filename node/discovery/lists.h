@@ -31,8 +31,8 @@ HT_MUSTUSE ht_err hti_list_copy(struct hti_list *to,
 bool hti_host_drop_root(char *host);
 
 /* These two functions append the addresses that they find.  The first reads the
- * text of a file, in the form HTI_TEXT_LIST of base/user_text.h, and the second
- * reads a name server's answer. */
+ * text of a file, in the form HTI_TEXT_LIST of base/text/user_text.h, and the
+ * second reads a name server's answer. */
 HT_MUSTUSE ht_err hti_list_parse(struct hti_list *list,
                                  const char *text,
                                  size_t len);

@@ -8,10 +8,10 @@
 #include <string.h>
 #include <strings.h>
 #include <sys/eventfd.h>
-#include <time.h>
 #include <unistd.h>
 
-#include "base/utf8.h"
+#include "base/os/clock.h"
+#include "base/text/utf8.h"
 #include "node/http/libcurl.h"
 
 /* The limit of all lines of a response's head together. */
@@ -39,18 +39,10 @@ struct hti_http_client {
 
 /* ---- waiting ------------------------------------------------------------ */
 
-static uint64_t now_ms(void)
-{
-    struct timespec now;
-
-    (void)clock_gettime(CLOCK_MONOTONIC, &now);
-    return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
-}
-
 /* Returns the time until the deadline or the end of the grace, up to a day. */
 static int ms_left(struct hti_http_client *c, uint64_t deadline_ms)
 {
-    uint64_t end_ms = c->end_ms, now = now_ms();
+    uint64_t end_ms = c->end_ms, now = hti_monotonic_ms();
 
     end_ms = deadline_ms < end_ms ? deadline_ms : end_ms;
     return now >= end_ms             ? 0
@@ -60,16 +52,16 @@ static int ms_left(struct hti_http_client *c, uint64_t deadline_ms)
 
 void hti_http_client_stop(struct hti_http_client *c, uint32_t grace_ms)
 {
-    c->end_ms = now_ms() + grace_ms;
+    c->end_ms = hti_monotonic_ms() + grace_ms;
     (void)eventfd_write(c->stop_fd, 1);
 }
 
 bool hti_http_client_pause(struct hti_http_client *c, uint32_t ms)
 {
     struct pollfd stop = {.fd = c->stop_fd, .events = POLLIN};
-    uint64_t deadline_ms = now_ms() + ms;
+    uint64_t deadline_ms = hti_monotonic_ms() + ms;
 
-    while (c->end_ms == UINT64_MAX && now_ms() < deadline_ms) {
+    while (c->end_ms == UINT64_MAX && hti_monotonic_ms() < deadline_ms) {
         (void)poll(&stop, 1, ms_left(c, deadline_ms));
     }
     return c->end_ms != UINT64_MAX;
@@ -309,7 +301,7 @@ static CURLcode perform(struct hti_http_client *c,
         hti_curl.multi_add_handle(c->multi, c->easy) != CURLM_OK) {
         return CURLE_OUT_OF_MEMORY;
     }
-    code = await_end(c, now_ms() + request->timeout_ms);
+    code = await_end(c, hti_monotonic_ms() + request->timeout_ms);
     (void)hti_curl.multi_remove_handle(c->multi, c->easy);
     /* Many servers close without TLS's closing message.  What they send here is
      * JSON, in which a missing end is noticed. */

@@ -7,12 +7,12 @@
  * answers in gzip.  It leaves it to its caller to follow a redirect.
  *
  * Thread: a request blocks, so each client belongs to a thread of its own that
- * runs no event loop.  Start that thread with base/thread.h, which blocks
+ * runs no event loop.  Start that thread with base/os/thread.h, which blocks
  * SIGPIPE.  Only hti_http_client_stop() may be called from other threads. */
 #ifndef HTI_NODE_HTTP_CLIENT_H
 #define HTI_NODE_HTTP_CLIENT_H
 
-#include "base/bytes.h"
+#include "base/data/bytes.h"
 #include "node/http/url.h"
 #include "node/os/tls_files.h"
 

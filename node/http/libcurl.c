@@ -8,7 +8,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "base/setting.h"
+#include "base/report/setting.h"
 #include "node/os/shared_library.h"
 
 /* This release was the first to take a certificate from memory. */

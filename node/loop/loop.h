@@ -50,7 +50,7 @@
 #include <sys/queue.h>
 
 #include "actor/runtime.h"
-#include "base/mpsc.h"
+#include "base/data/mpsc.h"
 #include "node/loop/pause.h"
 #include "node/loop/timer.h"
 #include "node/tls/sink.h"

@@ -6,8 +6,8 @@
 
 #include <errno.h>
 
-#include "base/clock.h"
-#include "base/thread.h"
+#include "base/os/clock.h"
+#include "base/os/thread.h"
 #include "node/loop/loop.h"
 
 #define LOOK_MS  10

@@ -4,7 +4,7 @@
 
 #include <assert.h>
 
-#include "base/container.h"
+#include "base/data/container.h"
 
 void hti_timer_set(struct hti_timers *timers,
                    struct hti_loop_timer *timer,

@@ -10,7 +10,7 @@
 #ifndef HTI_NODE_LOOP_TIMER_H
 #define HTI_NODE_LOOP_TIMER_H
 
-#include "base/deadline_heap.h"
+#include "base/data/deadline_heap.h"
 
 /* The owner sets fire before it first sets the timer, and leaves the rest zero.
  */

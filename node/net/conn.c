@@ -15,7 +15,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "base/clock.h"
+#include "base/os/clock.h"
 #include "node/os/socket.h"
 
 /* A node that ends waits no longer for a peer that has taken nothing since. */

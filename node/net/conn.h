@@ -16,8 +16,8 @@
  * large frame that is being received.  The number of reads in one iteration of
  * the loop is limited, so that one peer cannot starve others.  A connection
  * writes once in each iteration, in batches, from the link's stream of outgoing
- * bytes (base/stream.h).  Bytes that the socket does not accept stay in the
- * stream, and the link's queue of outgoing messages then fills up.
+ * bytes (base/data/stream.h).  Bytes that the socket does not accept stay in
+ * the stream, and the link's queue of outgoing messages then fills up.
  *
  * Any thread may call hti_conn_open() and hti_conn_evict().  Only the
  * connection's loop may call the other functions.  A closed connection is freed

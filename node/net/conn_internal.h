@@ -5,7 +5,7 @@
 #ifndef HTI_NODE_NET_CONN_INTERNAL_H
 #define HTI_NODE_NET_CONN_INTERNAL_H
 
-#include "base/stream.h"
+#include "base/data/stream.h"
 #include "node/net/conn.h"
 #include "node/os/shared_socket.h"
 

@@ -9,7 +9,7 @@
 #include <sys/socket.h>
 #include <sys/uio.h>
 
-#include "base/clock.h"
+#include "base/os/clock.h"
 
 /* When the rest of a large frame is read, this many bytes after it are read in
  * the same call.  That is enough for small frames; a second large frame is

@@ -6,9 +6,9 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "base/ip.h"
-#include "base/mem.h"
-#include "base/utf8.h"
+#include "base/data/mem.h"
+#include "base/text/ip.h"
+#include "base/text/utf8.h"
 #include "node/discovery/lan.h"
 #include "node/net/conn.h"
 #include "node/net/epmd.h"

@@ -6,7 +6,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "base/bytes.h"
+#include "base/data/bytes.h"
 #include "node/os/socket.h"
 
 #define AGAIN_MS 1000

@@ -7,15 +7,11 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 #include <unistd.h>
 
 #define NO_LIMIT UINT64_MAX
 #define CPUS_MAX 8192 /* the most that Linux can be built for */
-
-static uint64_t least(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
 
 static FILE *open_in(const char *directory, const char *name)
 {
@@ -58,18 +54,22 @@ static uint64_t whole_cpus(uint64_t quota, uint64_t period)
 /* A group has only the files of its own version. */
 static uint64_t cpus_of(const char *group)
 {
-    return least(whole_cpus(read_number(group, "cpu.max", 0),
-                            read_number(group, "cpu.max", 1)),
-                 whole_cpus(read_number(group, "cpu.cfs_quota_us", 0),
-                            read_number(group, "cpu.cfs_period_us", 0)));
+    uint64_t v2 = whole_cpus(read_number(group, "cpu.max", 0),
+                             read_number(group, "cpu.max", 1));
+    uint64_t v1 = whole_cpus(read_number(group, "cpu.cfs_quota_us", 0),
+                             read_number(group, "cpu.cfs_period_us", 0));
+
+    return MIN(v2, v1);
 }
 
 /* Above memory.high a process is not killed, but it nearly stands still. */
 static uint64_t memory_of(const char *group)
 {
-    return least(least(read_number(group, "memory.max", 0),
-                       read_number(group, "memory.high", 0)),
-                 read_number(group, "memory.limit_in_bytes", 0));
+    uint64_t max = read_number(group, "memory.max", 0);
+    uint64_t high = read_number(group, "memory.high", 0);
+    uint64_t v1 = read_number(group, "memory.limit_in_bytes", 0);
+
+    return MIN(MIN(max, high), v1);
 }
 
 /* ---- finding the group -------------------------------------------------- */
@@ -215,7 +215,9 @@ static uint64_t lowest_limit(const char *proc,
         return NO_LIMIT;
     }
     for (;;) {
-        limit = least(limit, limit_of(group.directory));
+        uint64_t own = limit_of(group.directory);
+
+        limit = MIN(limit, own);
         slash = strrchr(group.directory + group.mount_len, '/');
         if (slash == NULL) {
             return limit;
@@ -240,18 +242,19 @@ unsigned hti_machine_cpus(void)
     long cpus = sched_getaffinity(0, sizeof(mask), mask) == 0
                     ? CPU_COUNT_S(sizeof(mask), mask)
                     : sysconf(_SC_NPROCESSORS_ONLN);
+    uint64_t limit = hti_cgroup_limits("/proc/self").cpus;
 
-    return (unsigned)least(cpus > 0 ? (uint64_t)cpus : 1,
-                           hti_cgroup_limits("/proc/self").cpus);
+    return (unsigned)MIN(cpus > 0 ? (uint64_t)cpus : 1, limit);
 }
 
 uint64_t hti_machine_memory(void)
 {
     long pages = sysconf(_SC_PHYS_PAGES);
     long size = sysconf(_SC_PAGESIZE);
-    uint64_t bytes = least(
-        pages > 0 && size > 0 ? (uint64_t)pages * (uint64_t)size : NO_LIMIT,
-        hti_cgroup_limits("/proc/self").memory_bytes);
+    uint64_t limit = hti_cgroup_limits("/proc/self").memory_bytes;
+    uint64_t bytes = pages > 0 && size > 0
+                         ? MIN((uint64_t)pages * (uint64_t)size, limit)
+                         : limit;
 
     return bytes != NO_LIMIT ? bytes : 0;
 }

@@ -7,14 +7,12 @@
  * other's store, and no wake is lost. */
 #include "node/os/ring.h"
 
-#include "base/clock.h"
-#include "base/copy.h"
+#include <string.h>
+#include <sys/param.h>
 
 /* The position is published after so many bytes, so that the other side can
  * work on a large message while its rest is copied. */
 #define STEP_BYTES (UINT32_C(32) * 1024)
-/* One of so many large copies tries the way that has been slower. */
-#define TRIAL_INTERVAL 32
 
 static struct hti_ring_side *own_side(const struct hti_ring_end *end)
 {
@@ -31,35 +29,6 @@ static uint32_t available(const struct hti_ring_end *end,
                           uint32_t peer_position)
 {
     return peer_position - end->position + (end->writes ? HTI_RING_BYTES : 0);
-}
-
-static size_t least(size_t a, size_t b)
-{
-    return a < b ? a : b;
-}
-
-/* An ordinary store must first take its cache line back from the reader's core.
- * That is quick if the two cores share a cache.  If they do not, stores that
- * bypass the cache are more than twice as fast.  The cores change while a link
- * lasts, so the writer times its large copies, and uses the faster way. */
-static void
-copy_in(struct hti_ring_end *end, uint8_t *to, const uint8_t *from, size_t len)
-{
-    bool bypasses_cache = end->cost[1] < end->cost[0];
-    uint64_t began_ns, took;
-    uint32_t *cost;
-
-    if (len < HTI_COPY_LARGE_BYTES) {
-        memcpy(to, from, len);
-        return;
-    }
-    bypasses_cache ^= ++end->large_copies % TRIAL_INTERVAL == 0;
-    cost = &end->cost[bypasses_cache];
-    began_ns = hti_clock_ns();
-    hti_copy_large(to, from, len, bypasses_cache);
-    took = (hti_clock_ns() - began_ns) * 1024 / len;
-    /* A copy that was interrupted must not count in full. */
-    *cost = (uint32_t)((3 * (uint64_t)*cost + least(took, 2 * *cost + 16)) / 4);
 }
 
 ssize_t
@@ -84,15 +53,14 @@ hti_ring_copy(struct hti_ring_end *end, const struct iovec *iov, unsigned count)
     for (unsigned i = 0; i < count; i++) {
         for (size_t done = 0; done < iov[i].iov_len && left > 0;) {
             uint32_t at = end->position % HTI_RING_BYTES;
-            uint32_t n =
-                (uint32_t)least(least(iov[i].iov_len - done, left),
-                                least(HTI_RING_BYTES - at, STEP_BYTES));
+            uint32_t n = (uint32_t)MIN(MIN(iov[i].iov_len - done, left),
+                                       MIN(HTI_RING_BYTES - at, STEP_BYTES));
             uint8_t *chunk = (uint8_t *)iov[i].iov_base + done;
 
             if (end->writes) {
-                copy_in(end, end->ring->bytes + at, chunk, n);
+                memcpy(end->ring->bytes + at, chunk, n);
             } else {
-                hti_copy(chunk, end->ring->bytes + at, n);
+                memcpy(chunk, end->ring->bytes + at, n);
             }
             done += n;
             left -= n;

@@ -40,10 +40,6 @@ struct hti_ring_end {
     bool writes;
     uint32_t position;
     uint32_t peer_position; /* the last one that was read */
-    /* The writer's large copies: how many it has made, and the recent
-     * nanoseconds for a KiB through its cache [0] and past it [1]. */
-    uint32_t large_copies;
-    uint32_t cost[2];
 };
 
 /* Copies between the ring and the chunks, in the direction of that end.

@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/utf8.h"
+#include "base/text/utf8.h"
 
 /* The wheel brings its own copies under other names (scripts/wheel), so that it
  * neither gets nor replaces a library that another Python package has loaded.

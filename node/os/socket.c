@@ -14,7 +14,7 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
-#include "base/ip.h"
+#include "base/text/ip.h"
 
 /* The mark is the signal that the descriptor would raise if it had O_ASYNC,
  * which none of ours has.  Because the kernel keeps the mark, there is no list

@@ -3,7 +3,7 @@
  * files.
  *
  * All files that users edit are read here, so that they all accept the same
- * encodings and line ends.  base/user_text.h describes which of them are
+ * encodings and line ends.  base/text/user_text.h describes which of them are
  * accepted, and the text to which they are converted.  Both functions write the
  * text to the buffer `buf`, whose size is `max`, and append no NUL.  After an
  * error, the buffer `why` holds a message that begins with the file's name and
@@ -13,7 +13,7 @@
 #ifndef HTI_NODE_OS_TEXT_FILE_H
 #define HTI_NODE_OS_TEXT_FILE_H
 
-#include "base/user_text.h"
+#include "base/text/user_text.h"
 #include "node/os/trusted_file.h"
 
 /* Reads a file that controls a node, with the checks of node/os/trusted_file.h.

@@ -131,20 +131,6 @@ ht_err hti_trusted_file_open(const char *path,
     return HT_OK;
 }
 
-ht_err hti_trusted_file_check(const char *path,
-                              enum hti_trusted_kind kind,
-                              char *why,
-                              size_t why_len)
-{
-    int fd = -1;
-    ht_err err = hti_trusted_file_open(path, kind, &fd, why, why_len);
-
-    if (err == HT_OK) {
-        (void)close(fd);
-    }
-    return err;
-}
-
 /* A read() that waits for the writer of a pipe; wait_ms -1: without a limit. */
 static ssize_t read_some(int fd, int wait_ms, void *buf, size_t len)
 {

@@ -31,13 +31,9 @@ enum hti_trusted_kind {
     HTI_TRUSTED_SETTINGS,
 };
 
-/* Checks the owner and the permissions of path.  Returns HT_ENOENT, HT_EACCES
- * or HT_EIO, with a text in why that begins with the path. */
-HT_MUSTUSE ht_err hti_trusted_file_check(const char *path,
-                                         enum hti_trusted_kind kind,
-                                         char *why,
-                                         size_t why_len);
-/* Checks the file in the same way, and returns it open for reading. */
+/* Checks the owner and the permissions of path, and opens the file for reading.
+ * Returns HT_ENOENT, HT_EACCES or HT_EIO, with a text in why that begins with
+ * the path. */
 HT_MUSTUSE ht_err hti_trusted_file_open(const char *path,
                                         enum hti_trusted_kind kind,
                                         int *ret_fd,

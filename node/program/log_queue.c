@@ -7,8 +7,8 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "base/clock.h"
-#include "base/thread.h"
+#include "base/os/clock.h"
+#include "base/os/thread.h"
 
 /* As many complete lines as a pipe accepts in one piece, so that they are not
  * mixed with the output of other programs.  A longer line is written alone. */

@@ -7,9 +7,10 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "base/log.h"
-#include "base/setting.h"
-#include "base/utf8.h"
+#include "base/os/clock.h"
+#include "base/report/log.h"
+#include "base/report/setting.h"
+#include "base/text/utf8.h"
 
 #define LINE_BYTES  4096
 #define VALUE_BYTES 1024
@@ -173,13 +174,11 @@ static size_t format_now(struct hti_logger *logger,
                          const char *id,
                          const char *text)
 {
-    struct timespec now;
+    uint64_t now_ms = hti_wall_ms();
 
-    (void)clock_gettime(CLOCK_REALTIME, &now);
     return hti_logger_format(
         buf, len, atomic_load_explicit(&logger->format, memory_order_relaxed),
-        (long long)now.tv_sec, (unsigned)(now.tv_nsec / 1000000), level, id,
-        text);
+        (long long)(now_ms / 1000), (unsigned)(now_ms % 1000), level, id, text);
 }
 
 static size_t tell_lost(char *buf, size_t len, size_t lost, void *arg)

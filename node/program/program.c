@@ -10,8 +10,9 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "base/log.h"
-#include "base/thread.h"
+#include "base/os/clock.h"
+#include "base/os/thread.h"
+#include "base/report/log.h"
 #include "node/run.h"
 #include "node/server/server.h"
 #include "node/start.h"
@@ -159,14 +160,12 @@ ht_node *ht_program_node(const ht_program *program)
 
 ht_err ht_program_reload(ht_program *program)
 {
-    struct timespec now;
     char lines[80];
     ht_err err;
 
-    (void)clock_gettime(CLOCK_MONOTONIC, &now);
-    (void)snprintf(
-        lines, sizeof(lines), "RELOADING=1\nMONOTONIC_USEC=%" PRIu64 "\n",
-        (uint64_t)now.tv_sec * 1000000 + (uint64_t)now.tv_nsec / 1000);
+    (void)snprintf(lines, sizeof(lines),
+                   "RELOADING=1\nMONOTONIC_USEC=%" PRIu64 "\n",
+                   hti_read_clock_ns(CLOCK_MONOTONIC) / 1000);
     hti_program_notify(program, lines);
     err = hti_program_reload(program);
     if (program->announced) {
@@ -287,7 +286,8 @@ ht_err hti_program_drain(struct hti_program *program)
                  ht_now_ms(program->node) + time_of(program, HAND_OVER));
     hti_server_leave_cluster(server, time_of(program, HAND_OVER + FINISH + END),
                              "it is stopped");
-    /* First, because they need the store and the code of other parts. */
+    /* The entities leave first, because they need the store and the code of
+     * other parts. */
     (void)ht_entities_leave_wait(program->node,
                                  time_of(program, HAND_OVER) * 2 / 3);
     for (size_t i = program->started; i-- > 0;) {

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* reload.c - reads a node's configuration file again after SIGHUP, and applies
  * the settings that can change while the node runs. */
-#include "base/setting.h"
+#include "base/report/setting.h"
 #include "node/program/program.h"
 
 static void on_difference(void *arg, const char *section, const char *name)

@@ -6,7 +6,7 @@
 #include <stdlib.h>
 
 #include "actor/sched/wait.h"
-#include "base/invalid.h"
+#include "base/report/invalid.h"
 #include "node/server/server.h"
 
 /* A thread that waits for a result.  It may give up before the cluster answers,

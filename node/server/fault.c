@@ -7,7 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/utf8.h"
+#include "base/text/utf8.h"
 #include "node/server/server.h"
 
 struct hti_fault {
@@ -102,16 +102,21 @@ bool hti_server_fault(struct hti_server *server,
     return fault != NULL || (part == NULL && has_namesake(server, buf, len));
 }
 
+bool hti_server_unready(struct hti_server *server, char *buf, size_t len)
+{
+    return hti_server_fault(server, NULL, buf, len) ||
+           (server->unready_in_minority && sees_few(server, buf, len));
+}
+
 bool ht_node_fault(ht_node *node, const char *part, char *buf, size_t len)
 {
     struct hti_server *server = hti_server_of(node);
 
-    if (part == NULL) {
-        atomic_store(&server->watched_ms, ht_now_ms(node));
+    if (part != NULL) {
+        return hti_server_fault(server, part, buf, len);
     }
-    return hti_server_fault(server, part, buf, len) ||
-           (part == NULL && server->unready_in_minority &&
-            sees_few(server, buf, len));
+    atomic_store(&server->watched_ms, ht_now_ms(node));
+    return hti_server_unready(server, buf, len);
 }
 
 void hti_faults_free(struct hti_server *server)

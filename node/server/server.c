@@ -4,8 +4,10 @@
  * has small helpers that other modules of node/ share. */
 #include "node/server/server.h"
 
+#include <hardtack/layer.h>
 #include <stdarg.h>
-#include <time.h>
+
+#include "base/os/clock.h"
 
 #define LOG_BURST 10
 
@@ -88,17 +90,18 @@ const char *ht_node_name(const ht_node *node)
     return hti_rt_name(node);
 }
 
+const char *ht_node_cluster(const ht_node *node)
+{
+    return hti_server_of(node)->settings->c.cluster;
+}
+
 /* ht_wall_ms() is too coarse for spans, except in a simulation. */
 uint64_t hti_wall_offset_ns(ht_node *node)
 {
-    struct timespec now;
-
     if (hti_server_is_simulated(hti_server_of(node))) {
         return (ht_wall_ms(node) - ht_now_ms(node)) * 1000000;
     }
-    (void)clock_gettime(CLOCK_REALTIME, &now);
-    return (uint64_t)now.tv_sec * 1000000000 + (uint64_t)now.tv_nsec -
-           hti_rt_now_ns(node);
+    return hti_read_clock_ns(CLOCK_REALTIME) - hti_rt_now_ns(node);
 }
 
 int ht_node_port(const ht_node *node)

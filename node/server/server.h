@@ -14,7 +14,7 @@
 #ifndef HTI_NODE_SERVER_SERVER_H
 #define HTI_NODE_SERVER_SERVER_H
 
-#include "base/unauthenticated.h"
+#include "base/access/unauthenticated.h"
 #include "cluster/cluster.h"
 #include "node/config/config.h"
 #include "node/discovery/resolve.h"
@@ -176,6 +176,8 @@ bool hti_server_fault(struct hti_server *server,
                       const char *part,
                       char *buf,
                       size_t len);
+/* Answers as the readiness check does, but does not count as one. */
+bool hti_server_unready(struct hti_server *server, char *buf, size_t len);
 void hti_faults_free(struct hti_server *server);
 
 #endif /* HTI_NODE_SERVER_SERVER_H */

@@ -5,7 +5,7 @@
  * while it waits.  Any other thread waits for the node's event loops to signal
  * a condition variable. */
 #include "actor/sched/wait.h"
-#include "base/clock.h"
+#include "base/os/clock.h"
 #include "node/server/server.h"
 
 /* A waiting thread checks its condition at least this often. */

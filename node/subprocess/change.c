@@ -17,7 +17,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "base/utf8.h"
+#include "base/text/utf8.h"
 #include "node/subprocess/manager.h"
 
 /* Each process that still drains holds its memory, so upgrades in quick
@@ -44,6 +44,18 @@ static const char *hash_of(const struct hti_version *version)
     return version != NULL ? version->hash : "";
 }
 
+/* Returns whether the program is Python's interpreter, so that the code which
+ * matters is somewhere in the arguments. */
+static bool lacks_script(const ht_subprocess_spec *spec)
+{
+    const char *slash =
+        spec->program != NULL ? strrchr(spec->program, '/') : NULL;
+
+    return spec->script == NULL && slash != NULL &&
+           strncmp(slash, "/python", 7) == 0 &&
+           slash[7 + strspn(slash + 7, "0123456789.")] == '\0';
+}
+
 void hti_version_unref(struct hti_version *version)
 {
     if (version != NULL && --version->refs == 0) {
@@ -65,6 +77,9 @@ static void finish(struct hti_subprocess *sub,
     struct hti_change *change = &sub->change;
     char text[sizeof(change->request->why)];
 
+    if (sub->serving != NULL) { /* otherwise a restart may need the states */
+        hti_lineage_unload(sub->lineage);
+    }
     hti_subprocesses_answer(sub, change, err, why, hash_of(sub->present),
                             crash);
     if (change->request != NULL) {
@@ -122,6 +137,23 @@ void hti_change_not_started(struct hti_subprocess *sub,
     fail(sub, HT_EFAILED, why, crash);
 }
 
+/* Gets and logs what the latest promotion has carried. */
+static void note_carried(const struct hti_subprocess *sub,
+                         struct hti_carry_report *carried)
+{
+    hti_lineage_carried(sub->lineage, carried);
+    if (carried->actors > 0) {
+        hti_log(log_of(sub), HT_LOG_INFO, "HT-SUBPROCESS-CARRIED",
+                "name=%s actors=%zu descriptors=%zu", sub->name,
+                carried->actors, carried->descriptors);
+    }
+    if (carried->why[0] != '\0') {
+        hti_log(log_of(sub), HT_LOG_ERROR, "HT-SUBPROCESS-NOT-CARRIED",
+                "name=%s actors=%zu why=\"%s\"", sub->name, carried->left,
+                carried->why);
+    }
+}
+
 /* ---- probation ---------------------------------------------------------- */
 
 bool hti_change_would_roll_back(const struct hti_process *process)
@@ -165,9 +197,15 @@ void hti_change_crashed(struct hti_subprocess *sub,
 void hti_change_restarted(struct hti_subprocess *sub)
 {
     const struct hti_crash *crash = &sub->change.crash;
+    struct hti_carry_report carried = {0};
     char why[sizeof(crash->why) + 200];
 
+    if (sub->serving != NULL) {
+        note_carried(sub, &carried);
+    }
+    hti_lineage_unload(sub->lineage);
     if (sub->change.stage == HTI_CHANGE_ROLLS_BACK) {
+        sub->change.carried = carried;
         (void)snprintf(why, sizeof(why),
                        "the new code crashed with %s, and was rolled back%s",
                        crash->why,
@@ -219,7 +257,7 @@ static bool is_overwritten(const struct hti_version *old,
     if (old->code.not_kept != NULL) {
         return strcmp(hti_spec_path(old->spec), hti_spec_path(new->spec)) == 0;
     }
-    return old->spec->program != NULL &&
+    return old->spec->program != NULL && old->spec->script == NULL &&
            old->code.stamp.device == new->code.stamp.device &&
            old->code.stamp.inode == new->code.stamp.inode;
 }
@@ -241,9 +279,12 @@ static void replace_present(struct hti_subprocess *sub,
     sub->present = version;
     change->no_rollback =
         !may_roll_back ? "the code before could not read its entities' state"
-        : is_same      ? "the file is the same as before"
-        : is_lost      ? "the node has no copy of the code before"
-                       : NULL;
+        : is_same && lacks_script(old->spec)
+            ? "the node keeps no Python code that is named in args; use the "
+              "setting script"
+        : is_same ? "the file is the same as before"
+        : is_lost ? "the node has no copy of the code before"
+                  : NULL;
     if (!is_same || !may_roll_back) {
         change->earlier = sub->before;
         sub->before = change->no_rollback == NULL ? old : NULL;
@@ -265,6 +306,9 @@ void hti_change_promoted(struct hti_process *candidate, bool may_roll_back)
         started(sub);
         return;
     }
+    note_carried(sub, &change->carried);
+    (void)snprintf(change->warnings, sizeof(change->warnings), "%s",
+                   hti_relay_warnings(candidate->relay));
     replace_present(sub, candidate->version, may_roll_back);
     hti_backoff_init(&sub->backoff, sub->backoff.min_ms, sub->backoff.max_ms);
     if (change->kind == HTI_CHANGE_ROLLBACK) {
@@ -311,14 +355,34 @@ static void start_candidate(struct hti_subprocess *sub,
     }
 }
 
+/* The interpreter of a script is not kept, but must pass the same checks as any
+ * other program. */
+static ht_err
+read_code(const ht_subprocess_spec *spec, struct hti_code *ret_code, char *why)
+{
+    struct hti_code interpreter;
+    ht_err err;
+
+    if (spec->script == NULL) {
+        return hti_code_read(hti_spec_path(spec),
+                             spec->plugin != NULL ? HTI_CODE_PLUGIN
+                                                  : HTI_CODE_PROGRAM,
+                             ret_code, why);
+    }
+    err = hti_code_read(spec->program, HTI_CODE_PROGRAM, &interpreter, why);
+    if (err != HT_OK) {
+        return err;
+    }
+    (void)close(interpreter.fd);
+    return hti_code_read(spec->script, HTI_CODE_PYTHON, ret_code, why);
+}
+
 static void read_file(void *arg)
 {
     struct hti_reading *reading = arg;
     struct hti_version *version = reading->version;
 
-    reading->err = hti_code_read(hti_spec_path(version->spec),
-                                 version->spec->plugin != NULL, &version->code,
-                                 reading->why);
+    reading->err = read_code(version->spec, &version->code, reading->why);
     if (reading->err == HT_OK) {
         hti_code_hash(&version->code, version->hash);
     }
@@ -331,6 +395,25 @@ static void reading_free(void *arg)
     if (reading != NULL) {
         hti_version_unref(reading->version);
         free(reading);
+    }
+}
+
+static void warn_if_not_kept(const struct hti_subprocess *sub,
+                             const struct hti_version *version)
+{
+    const ht_subprocess_spec *spec = version->spec;
+    const char *why = version->code.not_kept;
+
+    if (why != NULL && spec->plugin != NULL) {
+        hti_log(log_of(sub), HT_LOG_WARN, "HT-PLUGIN-NOT-COPIED",
+                "path=\"%s\" why=\"%s\"", spec->plugin, why);
+    } else if (lacks_script(spec) || (why != NULL && spec->script != NULL)) {
+        hti_log(log_of(sub), HT_LOG_WARN, "HT-SUBPROCESS-NOT-KEPT",
+                "name=%s why=\"%s\"", sub->name,
+                spec->script != NULL
+                    ? why
+                    : "Python code in args is not kept, compared, watched or "
+                      "rolled back; name it in the setting script");
     }
 }
 
@@ -347,11 +430,7 @@ static void use_reading(struct hti_subprocess *sub, struct hti_reading *reading)
         sub->change.call.id = 0;
         finish(sub, HT_OK, "", NULL);
     } else {
-        if (version->code.not_kept != NULL && version->spec->plugin != NULL) {
-            hti_log(log_of(sub), HT_LOG_WARN, "HT-PLUGIN-NOT-COPIED",
-                    "path=\"%s\" why=\"%s\"", version->spec->plugin,
-                    version->code.not_kept);
-        }
+        warn_if_not_kept(sub, version);
         start_candidate(sub, reading->version);
     }
 }
@@ -445,8 +524,12 @@ void hti_change_begin(struct hti_subprocess *sub,
     if (busy != NULL || (kind == HTI_CHANGE_ROLLBACK && sub->before == NULL)) {
         hti_subprocesses_answer(
             sub, &change, busy != NULL ? HT_EBUSY : HT_ENOENT,
-            busy != NULL ? busy : "there is no code to return to", change.was,
-            NULL);
+            busy != NULL ? busy
+            : lacks_script(sub->spec)
+                ? "there is no code to return to; the node keeps Python code "
+                  "only with the setting script"
+                : "there is no code to return to",
+            change.was, NULL);
         return;
     }
     sub->change = change;

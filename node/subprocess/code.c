@@ -81,8 +81,22 @@ check(const char *path, bool is_plugin, struct hti_code *code, char *why)
     return HT_OK;
 }
 
+static ht_err
+check_python(const char *path, const struct hti_code *code, char *why)
+{
+    enum hti_elf kind = hti_elf_check(code->fd, code->stamp.size);
+
+    if (code->stamp.size == 0) {
+        return refuse(path, "is empty", why);
+    }
+    return kind == HTI_ELF_OTHER || kind == HTI_ELF_SCRIPT
+               ? HT_OK
+               : refuse(path, "is neither Python source nor a zip application",
+                        why);
+}
+
 /* Returns a sealed copy, or -1.  Its name is the path, which crash reports show
- * (base/symbol.c). */
+ * (base/os/symbol.c). */
 static int copy_of(const char *path, const struct hti_code *code)
 {
     size_t len = strlen(path);
@@ -108,7 +122,7 @@ static int copy_of(const char *path, const struct hti_code *code)
 
 /* A file that has not changed since its check has a copy that passes too. */
 static ht_err
-keep(const char *path, bool is_plugin, struct hti_code *code, char *why)
+keep(const char *path, bool copies, struct hti_code *code, char *why)
 {
     struct hti_stamp after;
     int copy = -1;
@@ -116,7 +130,7 @@ keep(const char *path, bool is_plugin, struct hti_code *code, char *why)
     if (code->not_kept == NULL && access("/proc/self/fd", X_OK) != 0) {
         code->not_kept = "/proc is not mounted";
     }
-    if (is_plugin && code->not_kept == NULL) {
+    if (copies && code->not_kept == NULL) {
         copy = copy_of(path, code);
         code->not_kept = copy < 0 ? "no copy in memory can be made" : NULL;
     }
@@ -131,7 +145,7 @@ keep(const char *path, bool is_plugin, struct hti_code *code, char *why)
 }
 
 ht_err hti_code_read(const char *path,
-                     bool is_plugin,
+                     enum hti_code_kind kind,
                      struct hti_code *ret_code,
                      char why[HTI_CODE_WHY_BYTES])
 {
@@ -143,9 +157,11 @@ ht_err hti_code_read(const char *path,
         return err;
     }
     code.stamp = stamp_of_open(code.fd);
-    err = check(path, is_plugin, &code, why);
+    err = kind == HTI_CODE_PYTHON
+              ? check_python(path, &code, why)
+              : check(path, kind == HTI_CODE_PLUGIN, &code, why);
     if (err == HT_OK) {
-        err = keep(path, is_plugin, &code, why);
+        err = keep(path, kind != HTI_CODE_PROGRAM, &code, why);
     }
     if (err != HT_OK) {
         (void)close(code.fd);

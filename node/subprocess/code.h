@@ -1,11 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* code.h - keeps a plugin or a program as it was when it was read, so that a
- * later change of the file does not affect it.
+/* code.h - keeps a plugin, a program or a Python script as it was when it was
+ * read, so that a later change of the file does not affect it.
  *
- * A plugin is copied into a sealed file in memory.  A program is kept by a
- * descriptor of its file, which the kernel protects from writes while the
- * program runs.  Two kinds of file must be used by their path and are therefore
- * not kept: a script, and a plugin that finds its libraries by $ORIGIN.
+ * A plugin or a Python script is copied into a sealed file in memory.  A
+ * program is kept by a descriptor of its file, which the kernel protects from
+ * writes while the program runs.  Two kinds of file must be used by their path
+ * and are therefore not kept: a program with a #! line, and a plugin that finds
+ * its libraries by $ORIGIN.
  *
  * Thread: any.  The functions block on the disk. */
 #ifndef HTI_NODE_SUBPROCESS_CODE_H
@@ -21,6 +22,8 @@ struct hti_stamp {
     uint64_t device, inode, size, changed_ns;
 };
 
+enum hti_code_kind { HTI_CODE_PLUGIN, HTI_CODE_PROGRAM, HTI_CODE_PYTHON };
+
 struct hti_code {
     int fd;
     /* NULL if fd is what runs.  Otherwise the path must be used, and this is a
@@ -34,7 +37,7 @@ struct hti_code {
  * HT_EACCES, HT_ECONFIG or HT_EIO, with a text in why that begins with the
  * path. */
 HT_MUSTUSE ht_err hti_code_read(const char *path,
-                                bool is_plugin,
+                                enum hti_code_kind kind,
                                 struct hti_code *ret_code,
                                 char why[HTI_CODE_WHY_BYTES]);
 /* Writes the SHA-256 of the code in hexadecimal. */

@@ -6,8 +6,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/setting.h"
-#include "base/utf8.h"
+#include "base/report/setting.h"
+#include "base/text/utf8.h"
 #include "node/subprocess/child/catch.h"
 
 #define COPY(to, from)                                                         \

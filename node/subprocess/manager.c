@@ -8,7 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/utf8.h"
+#include "base/text/utf8.h"
 #include "proto/admin/admin.pb-c.h"
 
 #define TICK_MS 50
@@ -22,34 +22,51 @@
 
 const char *hti_spec_path(const ht_subprocess_spec *spec)
 {
-    return spec->plugin != NULL ? spec->plugin : spec->program;
+    return spec->script != NULL   ? spec->script
+           : spec->plugin != NULL ? spec->plugin
+                                  : spec->program;
 }
 
 ht_subprocess_spec *hti_spec_copy(const ht_subprocess_spec *spec)
 {
-    const char *path = hti_spec_path(spec);
-    ht_subprocess_spec *copy = malloc(sizeof(*copy) + strlen(spec->name) +
-                                      strlen(path) + strlen(spec->args) + 3);
+    ht_subprocess_spec given = *spec, *copy;
+    const char **texts[] = {&given.name, &given.plugin, &given.program,
+                            &given.script, &given.args};
+    const size_t count = sizeof(texts) / sizeof(texts[0]);
+    size_t size = sizeof(given);
     char *at;
 
+    for (size_t i = 0; i < count; i++) {
+        size += *texts[i] != NULL ? strlen(*texts[i]) + 1 : 0;
+    }
+    copy = malloc(size);
     if (copy == NULL) {
         return NULL;
     }
-    *copy = *spec;
-    copy->name = at = (char *)(copy + 1);
-    copy->args = at = stpcpy(at, spec->name) + 1;
-    at = stpcpy(at, spec->args) + 1;
-    *(spec->plugin != NULL ? &copy->plugin : &copy->program) = at;
-    (void)stpcpy(at, path);
+    at = (char *)(copy + 1);
+    for (size_t i = 0; i < count; i++) {
+        const char *text = *texts[i];
+
+        if (text != NULL) {
+            *texts[i] = at;
+            at = stpcpy(at, text) + 1;
+        }
+    }
+    *copy = given;
     return copy;
+}
+
+static bool is_same(const char *a, const char *b)
+{
+    return a == NULL || b == NULL ? a == b : strcmp(a, b) == 0;
 }
 
 bool hti_spec_runs_alike(const ht_subprocess_spec *a,
                          const ht_subprocess_spec *b)
 {
-    return (a->plugin == NULL) == (b->plugin == NULL) &&
-           strcmp(hti_spec_path(a), hti_spec_path(b)) == 0 &&
-           strcmp(a->args, b->args) == 0 && a->watchdog_ms == b->watchdog_ms &&
+    return is_same(a->plugin, b->plugin) && is_same(a->program, b->program) &&
+           is_same(a->script, b->script) && is_same(a->args, b->args) &&
+           a->watchdog_ms == b->watchdog_ms &&
            a->memory_bytes == b->memory_bytes;
 }
 

@@ -18,7 +18,7 @@
 #ifndef HTI_NODE_SUBPROCESS_MANAGER_H
 #define HTI_NODE_SUBPROCESS_MANAGER_H
 
-#include "base/backoff.h"
+#include "base/data/backoff.h"
 #include "node/server/server.h"
 #include "node/subprocess/crash.h"
 #include "node/subprocess/spawn.h"
@@ -134,6 +134,8 @@ struct hti_change {
     const char *no_rollback;
     uint64_t left_ms;       /* of the time for reading, or of the probation */
     struct hti_crash crash; /* for HTI_CHANGE_ROLLS_BACK */
+    struct hti_carry_report carried;
+    char warnings[HTI_WARNINGS_BYTES];
 };
 
 struct hti_subprocess {
@@ -164,7 +166,7 @@ struct hti_subprocess {
     struct hti_crash *crashes[HTI_CRASHES_KEPT]; /* the newest first */
     struct hti_subprocess_counts {
         _Atomic uint64_t up, crashes, restarts, upgrades, upgrades_failed,
-            rollbacks;
+            rollbacks, last_crash_seconds;
     } counts;
     struct hti_samples *samples; /* under the manager's lock */
 };
@@ -209,6 +211,8 @@ void hti_subprocesses_interrupt(bool interrupted);
 /* Copies a spec with its texts into one block for free().  Returns NULL if
  * memory runs out.  Thread: any. */
 ht_subprocess_spec *hti_spec_copy(const ht_subprocess_spec *spec);
+/* Returns the path of the file that is a release: the script, if there is one.
+ */
 const char *hti_spec_path(const ht_subprocess_spec *spec);
 /* Returns whether a process would be started in the same way by both. */
 bool hti_spec_runs_alike(const ht_subprocess_spec *a,

@@ -7,9 +7,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/bytes.h"
-#include "base/metrics.h"
-#include "base/table.h"
+#include "base/data/bytes.h"
+#include "base/data/table.h"
+#include "base/report/metrics.h"
 #include "node/subprocess/manager.h"
 
 /* The most bytes of one process's metrics, and of all names and help texts. */
@@ -23,6 +23,9 @@ static const ht_metric table[] = {
      HT_FLAG, AT(up)},
     {"hardtack_subprocess_crashes_total", "Processes that have crashed.",
      HT_COUNTER, AT(crashes)},
+    {"hardtack_subprocess_last_crash_time_seconds",
+     "When a process last crashed, since 1970; 0 means never.", HT_GAUGE,
+     AT(last_crash_seconds)},
     {"hardtack_subprocess_restarts_total", "Starts after a crash.", HT_COUNTER,
      AT(restarts)},
     {"hardtack_subprocess_upgrades_total",

@@ -9,8 +9,8 @@
 #include <unistd.h>
 
 #include "actor/sched/wait.h"
-#include "base/reserved.h"
-#include "base/setting.h"
+#include "base/report/reserved.h"
+#include "base/report/setting.h"
 #include "node/config/file.h"
 #include "node/subprocess/directory.h"
 #include "node/subprocess/manager.h"
@@ -35,6 +35,14 @@ static const ht_setting settings[] = {
      .example = "/usr/bin/shop",
      .help = "The program or script to run.  A name without a slash is looked "
              "up in PATH."},
+    {.name = "script",
+     .type = HT_SETTING_TEXT,
+     AT(script),
+     .value = "FILE",
+     .example = "/srv/shop.pyz",
+     .help = "A Python program, as a zip application or one source file.  The "
+             "setting program then names the interpreter.  The node keeps, "
+             "compares and watches this file as it does a plugin."},
     {.name = "args",
      .type = HT_SETTING_TEXT,
      AT(args),
@@ -97,12 +105,15 @@ static bool is_name(const char *name)
 
 /* The path is made absolute, because the program may change its directory.
  * Links stay in it, so an upgrade follows a link that was changed. */
-static ht_err complete_path(const ht_subprocess_spec *spec, char buf[PATH_MAX])
+static ht_err complete_path(const ht_subprocess_spec *spec,
+                            const char **member,
+                            char buf[PATH_MAX])
 {
-    const char *path = hti_spec_path(spec);
+    const char *path = *member;
     char directory[PATH_MAX] = "";
 
-    if (spec->program != NULL && strchr(path, '/') == NULL) {
+    *member = buf;
+    if (member == &spec->program && strchr(path, '/') == NULL) {
         return hti_find_program(path, buf, PATH_MAX)
                    ? HT_OK
                    : hti_start_fail(HT_ENOENT,
@@ -128,7 +139,7 @@ static ht_err complete(const ht_subprocess_spec *given,
                        ht_subprocess_spec **ret_spec)
 {
     ht_subprocess_spec spec = *given;
-    char path[PATH_MAX], why[300];
+    char path[PATH_MAX], script[PATH_MAX], why[300];
     ht_err err;
 
     if (spec.name == NULL || !is_name(spec.name)) {
@@ -136,6 +147,12 @@ static ht_err complete(const ht_subprocess_spec *given,
                               "\"%.80s\" is not a name of 1 to 64 letters, "
                               "digits, '.', '_' or '-'",
                               spec.name != NULL ? spec.name : "");
+    }
+    if (spec.script != NULL && spec.program == NULL) {
+        return hti_start_fail(HT_ECONFIG,
+                              "%s: script needs program, the path of a Python "
+                              "that has the package hardtack",
+                              spec.name);
     }
     if ((spec.plugin == NULL) == (spec.program == NULL)) {
         return hti_start_fail(HT_ECONFIG, "%s: set either plugin or program",
@@ -145,11 +162,14 @@ static ht_err complete(const ht_subprocess_spec *given,
         HT_OK) {
         return hti_start_fail(HT_ECONFIG, "%s: %s", spec.name, why);
     }
-    err = complete_path(&spec, path);
+    err = complete_path(
+        &spec, spec.plugin != NULL ? &spec.plugin : &spec.program, path);
+    if (err == HT_OK && spec.script != NULL) {
+        err = complete_path(&spec, &spec.script, script);
+    }
     if (err != HT_OK) {
         return err;
     }
-    *(spec.plugin != NULL ? &spec.plugin : &spec.program) = path;
     spec.args = spec.args != NULL ? spec.args : "";
     *ret_spec = hti_spec_copy(&spec);
     return *ret_spec != NULL

@@ -11,12 +11,12 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "base/bytes.h"
-#include "base/utf8.h"
+#include "base/data/bytes.h"
+#include "base/text/utf8.h"
 #include "node/os/socket.h"
-#include "node/relay/attach.h"
 #include "node/subprocess/child/status.h"
 #include "node/subprocess/manager.h"
+#include "node/subprocess/transport/attach.h"
 
 /* A process that has begun to end is killed if it takes longer than this. */
 #define DYING_MS   2000
@@ -206,13 +206,6 @@ static void on_promoted(void *process, bool may_roll_back)
 static void on_drained(void *process)
 {
     post(process, HTI_NEWS_DRAINED);
-}
-
-static void on_record(void *process, uint32_t kind, ht_bytes data)
-{
-    (void)process;
-    (void)kind;
-    (void)data;
 }
 
 static void on_broken(void *arg, ht_err err, const char *why)
@@ -416,7 +409,9 @@ static void end_relay(struct hti_process *process, bool crashed)
         .call = crash->numbers[HTI_CRASH_CALL],
         .tag = crash->numbers[HTI_CRASH_TAG],
         .label = crash->actor,
-        .rolled_back = crashed && hti_change_would_roll_back(process)};
+        .rolled_back = crashed && hti_change_would_roll_back(process),
+        .on_probation = crashed && process == process->of->serving &&
+                        process->of->change.stage == HTI_CHANGE_ON_PROBATION};
 
     if (crashed) {
         (void)snprintf(reason, sizeof(reason), "%s crashed with %s",
@@ -512,7 +507,6 @@ static ht_err attach(struct hti_process *process, int fd)
     static const struct hti_relay_ops ops = {.ready = on_ready,
                                              .promoted = on_promoted,
                                              .drained = on_drained,
-                                             .record = on_record,
                                              .broken = on_broken};
     struct hti_bytes birth = {0};
     ht_err err = HT_ENOMEM;

@@ -45,6 +45,11 @@ void hti_subprocesses_answer(const struct hti_subprocess *sub,
     hti_admin_set_result(&out.error, &out.reason, err, why);
     out.code = (char *)code;
     out.before = (char *)change->was;
+    out.carried_actors = change->carried.actors;
+    out.carried_descriptors = change->carried.descriptors;
+    out.left_actors = change->carried.left;
+    out.warnings = (char *)change->warnings;
+    out.left_reason = (char *)change->carried.why;
     if (crash != NULL && crash->has_report) {
         fill_crash(&crash_out, crash);
         out.crash = &crash_out;

@@ -94,7 +94,8 @@ static ht_err choose_path(struct command *command,
 {
     char *path = command->path;
 
-    if (spec->plugin == NULL && code->not_kept == NULL) {
+    if (spec->plugin == NULL && spec->script == NULL &&
+        code->not_kept == NULL) {
         (void)snprintf(path, PATH_MAX, "/proc/self/fd/%d", HTI_FD_CODE);
     } else if (spec->plugin == NULL) {
         (void)snprintf(path, PATH_MAX, "%s", spec->program);
@@ -107,21 +108,37 @@ static ht_err choose_path(struct command *command,
     return HT_OK;
 }
 
-static ht_err make_argv(struct command *command, const ht_subprocess_spec *spec)
+/* With -P, no module of the working directory can hide one of Python's.  See
+ * bindings/python/hardtack/script.py for the rest. */
+static ht_err make_argv(struct command *command,
+                        const ht_subprocess_spec *spec,
+                        const struct hti_code *code)
 {
+    const char *const python[] = {"-P",
+                                  "-m",
+                                  "hardtack",
+                                  "run",
+                                  code->not_kept == NULL ? "6" : "-",
+                                  spec->script};
+    size_t before =
+        spec->script != NULL ? sizeof(python) / sizeof(python[0]) : 0;
     bool is_plugin = spec->plugin != NULL;
 
+    _Static_assert(HTI_FD_CODE == 6, "the command names another descriptor");
     if (asprintf(&command->words, "%s%s", is_plugin ? HTI_RUN_PLUGIN " " : "",
                  is_plugin ? spec->name : spec->args) < 0) {
         command->words = NULL;
         return HT_ENOMEM;
     }
-    command->argv = calloc(strlen(command->words) / 2 + 3, sizeof(char *));
+    command->argv =
+        calloc(strlen(command->words) / 2 + 3 + before, sizeof(char *));
     if (command->argv == NULL) {
         return HT_ENOMEM;
     }
     command->argv[0] = (char *)(is_plugin ? "hardtack" : spec->program);
-    return split(command->words, command->argv + 1);
+    memcpy((void *)(command->argv + 1), (const void *)python,
+           before * sizeof(char *));
+    return split(command->words, command->argv + 1 + before);
 }
 
 static bool sets(const char *entry, const char *variable)
@@ -328,7 +345,7 @@ ht_err hti_spawn(const ht_subprocess_spec *spec,
         err = choose_path(&command, spec, code);
     }
     if (err == HT_OK) {
-        err = make_argv(&command, spec);
+        err = make_argv(&command, spec, code);
     }
     if (err == HT_OK) {
         err = make_environment(&command, secret);

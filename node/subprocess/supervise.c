@@ -11,7 +11,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/utf8.h"
+#include "base/text/utf8.h"
 #include "node/subprocess/child/catch.h"
 #include "node/subprocess/manager.h"
 
@@ -73,6 +73,7 @@ static void keep_crash(struct hti_subprocess *sub,
     struct hti_crash *copy = sub->crashes[HTI_CRASHES_KEPT - 1];
 
     sub->counts.crashes++;
+    sub->counts.last_crash_seconds = crash->at_ms / 1000;
     copy = copy != NULL ? copy : malloc(sizeof(*copy));
     if (copy != NULL) {
         *copy = *crash;
@@ -190,7 +191,11 @@ static void promote_if_ready(struct hti_process *process)
     if (process != NULL && process->state == HTI_PROCESS_IS_READY &&
         !process->is_killed) {
         process->state = HTI_PROCESS_AWAITS_PROMOTION;
-        hti_relay_promote(process->relay);
+        if (process->of->change.kind == HTI_CHANGE_ROLLBACK) {
+            hti_relay_fall_back(process->relay);
+        } else {
+            hti_relay_promote(process->relay);
+        }
     }
 }
 

@@ -5,9 +5,9 @@
 #include <hardtack/metrics.h>
 #include <stdio.h>
 #include <sys/resource.h>
-#include <time.h>
 #include <unistd.h>
 
+#include "base/os/clock.h"
 #include "node/server/server.h"
 #include "node/telemetry/metrics.h"
 
@@ -67,12 +67,10 @@ static void read_process(ht_metric_rows *rows, void *arg)
 {
     struct process row = {.resident_bytes = resident_bytes(),
                           .open_files = open_files()};
-    struct timespec cpu = {0};
     struct rlimit files = {0};
 
     (void)arg;
-    (void)clock_gettime(CLOCK_PROCESS_CPUTIME_ID, &cpu);
-    row.cpu_us = (uint64_t)cpu.tv_sec * 1000000 + (uint64_t)cpu.tv_nsec / 1000;
+    row.cpu_us = hti_read_clock_ns(CLOCK_PROCESS_CPUTIME_ID) / 1000;
     (void)getrlimit(RLIMIT_NOFILE, &files);
     row.files_max = files.rlim_cur;
     ht_metrics_row(rows, &row, NULL);

@@ -7,9 +7,9 @@
 #include <time.h>
 
 #include "actor/runtime.h"
-#include "base/backoff.h"
-#include "base/thread.h"
-#include "base/utf8.h"
+#include "base/data/backoff.h"
+#include "base/os/thread.h"
+#include "base/text/utf8.h"
 #include "node/config/config.h"
 #include "node/telemetry/otlp_answer.h"
 #include "node/telemetry/otlp_json.h"

@@ -5,8 +5,8 @@
 #include <stdio.h>
 
 #include "actor/trace/spans.h"
-#include "base/mem.h"
-#include "base/utf8.h"
+#include "base/data/mem.h"
+#include "base/text/utf8.h"
 #include "node/server/server.h"
 
 static void put(struct hti_bytes *out, const char *json)

@@ -8,7 +8,7 @@
 
 #include <hardtack.h>
 
-#include "base/bytes.h"
+#include "base/data/bytes.h"
 #include "node/telemetry/otlp_pairs.h"
 
 #define HTI_OTLP_BATCH_SPANS 512

@@ -5,8 +5,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/setting.h"
-#include "base/utf8.h"
+#include "base/report/setting.h"
+#include "base/text/utf8.h"
 
 #define BLANKS " \t\r"
 

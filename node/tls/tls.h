@@ -25,7 +25,7 @@
 
 #include <hardtack/node.h>
 
-#include "base/unauthenticated.h"
+#include "base/access/unauthenticated.h"
 #include "node/os/tls_files.h"
 #include "node/tls/sink.h"
 #include "session/session.h"

@@ -5,7 +5,7 @@
  * this file describes the layout of every control tuple. */
 #include "proto/erlang/erlang.h"
 
-#include "base/bytes.h"
+#include "base/data/bytes.h"
 
 enum {
     VERSION = 131,

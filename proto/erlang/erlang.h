@@ -25,6 +25,7 @@
 
 #include <string.h>
 
+#include "base/data/bytes.h"
 #include "proto/erlang/term.h"
 #include "proto/frame.h"
 
@@ -122,19 +123,9 @@ size_t hti_erl_fragment_head(uint8_t *head,
                              uint64_t number,
                              size_t len);
 
-static inline ht_bytes hti_erl_text(const char *text)
-{
-    return (ht_bytes){text, strlen(text)};
-}
-
-static inline bool hti_erl_same(ht_bytes a, ht_bytes b)
-{
-    return a.len == b.len && (a.len == 0 || memcmp(a.data, b.data, a.len) == 0);
-}
-
 static inline bool hti_erl_is(ht_bytes atom, const char *text)
 {
-    return hti_erl_same(atom, hti_erl_text(text));
+    return hti_bytes_equal(atom, hti_bytes_of(text));
 }
 
 /* What the reader has not read; nothing after an error. */

@@ -8,7 +8,7 @@
  * effect is that the map with those keys is refused. */
 #include <stdlib.h>
 
-#include "base/bytes.h"
+#include "base/data/bytes.h"
 #include "proto/erlang/term.h"
 
 #define KEYS_ON_STACK 16

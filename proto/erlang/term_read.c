@@ -4,8 +4,8 @@
  * hold. */
 #include <math.h>
 
-#include "base/bytes.h"
-#include "base/utf8.h"
+#include "base/data/bytes.h"
+#include "base/text/utf8.h"
 #include "proto/erlang/term.h"
 
 /* A closure's size, arity and checksum. */

@@ -3,7 +3,7 @@
 #include <math.h>
 #include <stdlib.h>
 
-#include "base/bytes.h"
+#include "base/data/bytes.h"
 #include "proto/erlang/term.h"
 
 void ht_term_fini(ht_term *t)

@@ -11,8 +11,8 @@
 
 #include <stdlib.h>
 
-#include "base/bytes.h"
-#include "base/table.h"
+#include "base/data/bytes.h"
+#include "base/data/table.h"
 #include "session/erlang/internal.h"
 
 /* Each process of the peer may be in the middle of one message. */
@@ -64,7 +64,7 @@ enum hti_erl_purpose hti_erl_purpose(struct hti_erl_node self,
 {
     bool ours = ref->count == 3 && ref->creation == self.creation &&
                 ref->words[0] < HTI_ERL_PURPOSES &&
-                hti_erl_same(ref->node, self.name);
+                hti_bytes_equal(ref->node, self.name);
 
     *ret_number = ours ? (uint64_t)ref->words[1] << 32 | ref->words[2] : 0;
     return ours ? (enum hti_erl_purpose)ref->words[0] : HTI_ERL_FOR_NOTHING;
@@ -72,7 +72,7 @@ enum hti_erl_purpose hti_erl_purpose(struct hti_erl_node self,
 
 static struct hti_erl_node self_of(const struct hti_session *s)
 {
-    return (struct hti_erl_node){hti_erl_text(s->self->name),
+    return (struct hti_erl_node){hti_bytes_of(s->self->name),
                                  hti_erl_creation(s->self->incarnation)};
 }
 

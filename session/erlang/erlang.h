@@ -54,7 +54,8 @@ static inline struct hti_erl_process hti_erl_pid(struct hti_erl_node node,
 static inline bool hti_erl_is_of(struct hti_erl_node node,
                                  const struct hti_term_pid *pid)
 {
-    return pid->creation == node.creation && hti_erl_same(pid->node, node.name);
+    return pid->creation == node.creation &&
+           hti_bytes_equal(pid->node, node.name);
 }
 
 struct hti_term_reference hti_erl_reference(struct hti_erl_node self,

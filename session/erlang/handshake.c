@@ -33,8 +33,8 @@
 
 #include <openssl/evp.h>
 
-#include "base/bytes.h"
-#include "base/node_name.h"
+#include "base/data/bytes.h"
+#include "base/text/node_name.h"
 #include "session/erlang/erlang.h"
 #include "session/erlang/internal.h"
 
@@ -209,7 +209,7 @@ static ht_err read_name(struct hti_session *s, ht_bytes m)
     if (!s->initiator && (peer->erlang_flags & FLAG_NAME_ME) != 0) {
         name_guest(s);
     }
-    hti_erl_instance((struct hti_erl_node){hti_erl_text(peer->name),
+    hti_erl_instance((struct hti_erl_node){hti_bytes_of(peer->name),
                                            (uint32_t)peer->incarnation},
                      peer->instance);
     return HT_OK;

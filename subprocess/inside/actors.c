@@ -129,9 +129,10 @@ bool hti_uplink_ended(void *arg, ht_actor *actor, const ht_exit *why)
     const struct hti_record record = {.kind = HTI_RECORD_ENDED,
                                       .pid = actor->self_pid,
                                       .code = why->kind,
-                                      .text = hti_text_part(why->text)};
+                                      .text = hti_bytes_of(why->text)};
     bool was_exposed;
 
+    hti_carried_ended(uplink, actor->self_pid);
     pthread_mutex_lock(&uplink->exposing);
     was_exposed = actor->exposure == EXPOSED;
     if (was_exposed) {
@@ -162,8 +163,8 @@ void hti_uplink_listed(void *arg, const struct hti_dir_news *news)
     const struct hti_record record = {.kind = HTI_RECORD_LISTED,
                                       .flags = news->has ? HTI_HAS : 0,
                                       .to = hti_ref_up(uplink, news->ref),
-                                      .text = hti_text_part(news->scope),
-                                      .name = hti_text_part(news->name)};
+                                      .text = hti_bytes_of(news->scope),
+                                      .name = hti_bytes_of(news->name)};
 
     (void)hti_wire_send(&uplink->wire, &record);
 }

@@ -7,6 +7,7 @@
 #define HTI_SUBPROCESS_INSIDE_CARRIER_H
 
 #include "subprocess/uplink.h"
+#include "subprocess/wire/carry.h"
 #include "subprocess/wire/wire.h"
 
 struct hti_uplink;
@@ -19,6 +20,7 @@ struct hti_uplink_config {
      * thread may call it, but only one at a time. */
     bool (*ask)(void *carrier, struct hti_wire *questions);
     void *carrier;
+    struct hti_courier courier;
 };
 
 /* Copies the struct in the parent's first record.  Returns false if the record

@@ -4,6 +4,7 @@
  *
  * The parent has checked the sender's rights, and has counted each message
  * against its target's mailbox.  So nothing is refused here. */
+#include "actor/lifecycle/lifecycle.h"
 #include "subprocess/inside/state.h"
 
 /* ---- messages ----------------------------------------------------------- */
@@ -36,6 +37,30 @@ static ht_err deliver_call(struct hti_uplink *uplink,
     return err;
 }
 
+/* Gives a call to the process as a whole (parent/process_call.h) to a new
+ * actor, which ends when it has answered.  As a reaper, that may start while
+ * the process drains. */
+static ht_err deliver_to_process(struct hti_uplink *uplink,
+                                 const struct hti_record *r,
+                                 struct hti_view *view,
+                                 ht_ref from)
+{
+    ht_node *node = uplink->node;
+    const ht_actor_spec spec = {
+        .behavior = node->inspector, .local_only = true, .system = true};
+    ht_ref ref;
+    ht_err err = node->inspector != NULL
+                     ? hti_spawn_flagged(node, &spec, HTI_ACTOR_REAPER, &ref)
+                     : HT_ENOPROC;
+
+    if (err == HT_OK) {
+        view->to = ref.pid;
+        err = deliver_call(uplink, r, view, from);
+        (void)ht_drain(node, ref);
+    }
+    return err;
+}
+
 static void on_message(struct hti_uplink *uplink, const struct hti_record *r)
 {
     ht_ref from =
@@ -49,9 +74,12 @@ static void on_message(struct hti_uplink *uplink, const struct hti_record *r)
     view.to = r->to.pid;
     view.above = &uplink->above;
     view.via = hti_via_of(view.to);
-    err = r->kind == HTI_RECORD_CALL
-              ? deliver_call(uplink, r, &view, from)
-              : hti_rt_deliver_cast(uplink->node, from, &uplink->rights, &view);
+    if (r->kind != HTI_RECORD_CALL) {
+        err = hti_rt_deliver_cast(uplink->node, from, &uplink->rights, &view);
+    } else {
+        err = view.to != 0 ? deliver_call(uplink, r, &view, from)
+                           : deliver_to_process(uplink, r, &view, from);
+    }
     if (err == HT_OK) {
         return;
     }
@@ -181,6 +209,9 @@ static void on_news(struct hti_uplink *uplink, const struct hti_record *r)
         break;
     case HTI_RECORD_RELEASE:
         hti_uplink_release(uplink, r->pid);
+        break;
+    case HTI_RECORD_CARRY:
+        hti_carried_handle(uplink, r);
         break;
     case HTI_RECORD_SYNCED:
         uplink->synced = true;

@@ -142,7 +142,7 @@ uint64_t hti_uplink_find_node(void *uplink, const char *name)
 {
     struct facts facts;
 
-    look_up(uplink, &(struct hti_record){.name = hti_text_part(name)}, &facts);
+    look_up(uplink, &(struct hti_record){.name = hti_bytes_of(name)}, &facts);
     return facts.handle;
 }
 

@@ -165,7 +165,7 @@ static ht_err send_as_term(struct hti_uplink *uplink,
     }
     memcpy(method, view->variant.data, view->variant.len);
     hti_argument_as_term(&args, uplink->node, view->input, view->args);
-    record.text = hti_text_part(hti_snake_case(method, snake));
+    record.text = hti_bytes_of(hti_snake_case(method, snake));
     record.data = (ht_bytes){args.data, args.len};
     err = args.err == HT_OK ? send_up(uplink, &record, view->from) : args.err;
     ht_term_fini(&args);

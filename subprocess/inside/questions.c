@@ -104,10 +104,10 @@ void hti_uplink_ref_format(void *uplink, ht_ref ref, char *buf, size_t len)
 
 ht_err hti_uplink_ref_parse(void *uplink, const char *text, ht_ref *ret_ref)
 {
-    ht_err err = ask_briefly(uplink,
-                             &(struct hti_record){.kind = HTI_ASK_PARSE,
-                                                  .text = hti_text_part(text)},
-                             ret_ref);
+    ht_err err = ask_briefly(
+        uplink,
+        &(struct hti_record){.kind = HTI_ASK_PARSE, .text = hti_bytes_of(text)},
+        ret_ref);
 
     if (err == HT_OK) {
         *ret_ref = hti_ref_down(uplink, *ret_ref);
@@ -124,7 +124,7 @@ bool hti_uplink_may_administer(void *uplink,
     return ask_briefly(uplink,
                        &(struct hti_record){.kind = HTI_ASK_ADMINISTER,
                                             .id = call->id,
-                                            .text = hti_text_part(what)},
+                                            .text = hti_bytes_of(what)},
                        NULL) == HT_OK;
 }
 
@@ -213,8 +213,8 @@ static ht_ref on_find(void *uplink, const char *node_name, const char *name)
 
     (void)ask_briefly(uplink,
                       &(struct hti_record){.kind = HTI_ASK_FIND,
-                                           .text = hti_text_part(node_name),
-                                           .name = hti_text_part(name)},
+                                           .text = hti_bytes_of(node_name),
+                                           .name = hti_bytes_of(name)},
                       &ref);
     return ref;
 }
@@ -223,7 +223,7 @@ static ht_err on_reserve(void *uplink, const char *atom, ht_atom_source source)
 {
     return ask_briefly(uplink,
                        &(struct hti_record){.kind = HTI_ASK_ATOM,
-                                            .text = hti_text_part(atom),
+                                            .text = hti_bytes_of(atom),
                                             .number = source},
                        NULL);
 }
@@ -232,7 +232,7 @@ static void on_watched(void *uplink, const char *scope)
 {
     (void)ask_briefly(uplink,
                       &(struct hti_record){.kind = HTI_ASK_WATCH,
-                                           .text = hti_text_part(scope)},
+                                           .text = hti_bytes_of(scope)},
                       NULL);
 }
 

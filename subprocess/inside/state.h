@@ -3,12 +3,13 @@
  * subprocess/inside share.
  *
  * The locks of an uplink come after those of the runtime.  Only the lock of a
- * wire is taken while one of them is held. */
+ * wire is taken while one of them is held.  carried.h has an exception. */
 #ifndef HTI_SUBPROCESS_INSIDE_STATE_H
 #define HTI_SUBPROCESS_INSIDE_STATE_H
 
 #include "actor/call/cancel.h"
 #include "actor/registry/kin.h"
+#include "subprocess/inside/carried.h"
 #include "subprocess/inside/carrier.h"
 #include "subprocess/wire/message.h"
 
@@ -42,6 +43,8 @@ struct hti_uplink {
     /* For each index of a handle: how many links to its nodes have ended. */
     _Atomic uint32_t *downs;
     _Atomic uint32_t all_downs;
+
+    struct hti_carriage carriage;
 
     char name[]; /* of the subprocess */
 };

@@ -5,9 +5,6 @@
 
 #include "subprocess/inside/state.h"
 
-/* Above this, hti_uplink_send() fails with HT_EBUSY. */
-#define OWN_BYTES_BUSY (4 * HTI_WIRE_BYTES_BUSY)
-
 static void on_span(void *arg, const ht_span *span)
 {
     struct hti_uplink *uplink = arg;
@@ -32,6 +29,8 @@ static const struct hti_subprocess_ops subprocess_ops = {
     .service_changed = hti_uplink_service_changed,
     .ended = hti_uplink_ended,
     .span = on_span,
+    .carried = hti_carried_born,
+    .summoned = hti_carried_summoned,
     .is_alive = hti_uplink_is_alive,
     .ref_format = hti_uplink_ref_format,
     .ref_parse = hti_uplink_ref_parse,
@@ -121,8 +120,10 @@ ht_err hti_uplink_new(ht_node *node,
     pthread_mutex_init(&uplink->exposing, NULL);
     pthread_mutex_init(&uplink->asking, NULL);
     pthread_mutex_init(&uplink->lock, NULL);
+    hti_carriage_init(&uplink->carriage);
     hti_wire_init(&uplink->wire, &records, uplink);
     hti_wire_init(&uplink->questions, &hti_uplink_question_ops, uplink);
+    node->parent_level = greeting->number;
     take_identity(uplink, &hello);
     *ret_uplink = uplink;
     return HT_OK;
@@ -135,6 +136,7 @@ void hti_uplink_free(struct hti_uplink *uplink)
     }
     hti_uplink_forget_node(uplink, 0);
     hti_uplink_forget_full(uplink);
+    hti_carriage_fini(&uplink->carriage);
     hti_wire_fini(&uplink->wire);
     hti_wire_fini(&uplink->questions);
     pthread_mutex_destroy(&uplink->exposing);
@@ -163,7 +165,8 @@ void hti_uplink_ready(ht_node *node)
 
     if (ht_is_subprocess(node) && !atomic_exchange(&uplink->said_ready, true)) {
         (void)hti_wire_send(&uplink->wire,
-                            &(struct hti_record){.kind = HTI_RECORD_READY});
+                            &(struct hti_record){.kind = HTI_RECORD_READY,
+                                                 .number = HTI_RECORDS_LEVEL});
     }
 }
 
@@ -172,21 +175,6 @@ bool hti_uplink_is_ready(const ht_node *node)
     const struct hti_uplink *uplink = node->remote_arg;
 
     return ht_is_subprocess(node) && uplink->said_ready;
-}
-
-ht_err hti_uplink_send(ht_node *node, uint32_t kind, ht_bytes data)
-{
-    struct hti_uplink *uplink = node->remote_arg;
-
-    if (!ht_is_subprocess(node)) {
-        return HT_ECLOSED;
-    }
-    return uplink->wire.waiting > OWN_BYTES_BUSY
-               ? HT_EBUSY
-               : hti_wire_send(&uplink->wire,
-                               &(struct hti_record){.kind = HTI_RECORD_OWN,
-                                                    .code = kind,
-                                                    .data = data});
 }
 
 /* A handler may crash after its answer, which has not left the process then. So

@@ -7,6 +7,7 @@
 #define HTI_SUBPROCESS_PARENT_CARRIER_H
 
 #include "subprocess/relay.h"
+#include "subprocess/wire/carry.h"
 #include "subprocess/wire/wire.h"
 
 struct hti_relay_config {
@@ -16,6 +17,7 @@ struct hti_relay_config {
      * the wire, and then stop using both wires. */
     void (*finish)(void *carrier);
     void *carrier;
+    struct hti_courier courier; /* it is not used after finish() */
     uint64_t incarnation;
     ht_bytes settings;
 };

@@ -9,11 +9,11 @@
 /* Beyond this, the oldest pid stops standing for its successor. */
 #define ALIASES_MAX (1u << 18)
 
-/* The pid of an actor that an upgrade has replaced, and the name that it had.
- */
+/* The pid of an actor that an upgrade has replaced, and its successor if it was
+ * carried, or else the name that it had. */
 struct hti_alias {
     UT_hash_handle hh;
-    uint64_t pid;
+    uint64_t pid, heir;
     char name[];
 };
 
@@ -102,7 +102,10 @@ static void forget_oldest_alias(struct hti_family *family)
     free(oldest);
 }
 
-void hti_family_alias(struct hti_family *family, uint64_t pid, const char *name)
+static void add_alias(struct hti_family *family,
+                      uint64_t pid,
+                      uint64_t heir,
+                      const char *name)
 {
     size_t size = strlen(name) + 1;
     struct hti_alias *alias;
@@ -111,6 +114,7 @@ void hti_family_alias(struct hti_family *family, uint64_t pid, const char *name)
     HASH_FIND(hh, family->aliases, &pid, sizeof(pid), alias);
     if (alias == NULL && (alias = malloc(sizeof(*alias) + size)) != NULL) {
         alias->pid = pid;
+        alias->heir = heir;
         memcpy(alias->name, name, size);
         HASH_ADD(hh, family->aliases, pid, sizeof(pid), alias);
         if (!hti_in_table(&alias->hh)) {
@@ -123,19 +127,41 @@ void hti_family_alias(struct hti_family *family, uint64_t pid, const char *name)
     pthread_mutex_unlock(&family->lock);
 }
 
+void hti_family_alias(struct hti_family *family, uint64_t pid, const char *name)
+{
+    add_alias(family, pid, 0, name);
+}
+
+void hti_family_forward(struct hti_family *family, uint64_t pid, uint64_t heir)
+{
+    add_alias(family, pid, heir, "");
+}
+
+/* The first alias of a chain is shortened, or each upgrade would make an old
+ * ref slower.  A process that names pids which it has never used can make a
+ * cycle. */
 static uint64_t on_successor(void *arg, uint64_t pid)
 {
     struct hti_family *family = arg;
     char name[HTI_NAME_BYTES_MAX + 1] = "";
-    const struct hti_alias *alias;
+    struct hti_alias *first, *alias;
+    uint64_t heir = 0;
 
     pthread_mutex_lock(&family->lock);
-    HASH_FIND(hh, family->aliases, &pid, sizeof(pid), alias);
+    HASH_FIND(hh, family->aliases, &pid, sizeof(pid), first);
+    alias = first;
+    for (unsigned left = HASH_COUNT(family->aliases);
+         left > 0 && alias != NULL && alias->heir != 0; left--) {
+        heir = first->heir = alias->heir;
+        HASH_FIND(hh, family->aliases, &heir, sizeof(heir), alias);
+    }
     if (alias != NULL) {
         memcpy(name, alias->name, strlen(alias->name) + 1);
     }
     pthread_mutex_unlock(&family->lock);
-    return hti_directory_find(family->node->directory, name, strlen(name));
+    return name[0] != '\0'
+               ? hti_directory_find(family->node->directory, name, strlen(name))
+               : heir;
 }
 
 /* ---- lifecycle ---------------------------------------------------------- */

@@ -119,7 +119,7 @@ static ht_err send_call(struct hti_relay *relay,
     call.origin.to = view->to;
     call.origin.tag = tag;
     msg = hti_msg_build(view, call.origin.caller, &call);
-    err = msg != NULL ? hti_lane_put(relay, record, msg) : HT_ENOMEM;
+    err = msg != NULL ? hti_backlog_put(relay, record, msg) : HT_ENOMEM;
     if (err != HT_OK) {
         ht_msg_free(msg);
     }
@@ -186,16 +186,16 @@ static ht_err make(struct hti_relay *relay, const struct hti_record *record)
 }
 
 /* The caller has been told that its call was sent, so a full mailbox or link is
- * the callee's refusal.  A call in a lane may wait for the link, but not for a
- * mailbox, which would hold up the caller's messages to other actors. */
+ * the callee's refusal.  A call in a backlog may wait for the link, but not for
+ * a mailbox, which would hold up the caller's messages to other actors. */
 ht_err hti_made_call(struct hti_relay *relay,
                      const struct hti_record *record,
                      bool may_wait)
 {
     ht_err err = make(relay, record);
 
-    if (err == HT_OK ||
-        (err == HT_EBUSY && may_wait && !hti_lane_is_for_full(relay, record))) {
+    if (err == HT_OK || (err == HT_EBUSY && may_wait &&
+                         !hti_backlog_is_for_full(relay, record))) {
         return err;
     }
     fail(relay, record->id,

@@ -38,8 +38,8 @@ static void tell(void *arg, const struct hti_dir_news *news)
                                     (uint16_t)((news->has ? HTI_HAS : 0) |
                                                (news->known ? HTI_KNOWN : 0)),
                                 .to = news->ref,
-                                .text = hti_text_part(news->scope),
-                                .name = hti_text_part(news->name)};
+                                .text = hti_bytes_of(news->scope),
+                                .name = hti_bytes_of(news->name)};
 
     if (is_hidden(relay, news)) {
         return;
@@ -47,7 +47,7 @@ static void tell(void *arg, const struct hti_dir_news *news)
     if (news->peer != NULL) {
         record.flags |= flags_of(news->peer);
         record.code = news->peer->reach;
-        record.data = hti_text_part(news->peer->name);
+        record.data = hti_bytes_of(news->peer->name);
     }
     (void)hti_wire_send(&relay->wire, &record);
 }
@@ -111,7 +111,7 @@ void hti_mirror_node_event(void *family, const ht_event *event)
                          .flags = event->u.node.hidden ? HTI_PEER_HIDDEN : 0,
                          .number = event->u.node.event,
                          .code = (uint32_t)event->u.node.reason,
-                         .name = hti_text_part(event->u.node.name),
-                         .data = hti_text_part(event->u.node.address),
-                         .text = hti_text_part(event->u.node.text)});
+                         .name = hti_bytes_of(event->u.node.name),
+                         .data = hti_bytes_of(event->u.node.address),
+                         .text = hti_bytes_of(event->u.node.text)});
 }

@@ -8,6 +8,7 @@
 #include <stdlib.h>
 
 #include "actor/lifecycle/slot.h"
+#include "actor/supervise/kind_wire.h"
 #include "subprocess/parent/state.h"
 
 /* What a process may register before its promotion. */
@@ -25,7 +26,7 @@ static ht_err move_name(struct hti_stand_in *from,
     ht_node *node = from->actor->node;
     ht_err err;
 
-    hti_stand_in_precede(from, heir);
+    (void)hti_stand_in_precede(from, heir);
     if (is_alias) {
         hti_family_alias(from->lineage->family, from->pid, name);
     }
@@ -63,8 +64,8 @@ refuse(struct hti_relay *relay, const struct hti_dir_news *news, ht_err err)
     char text[2 * HTI_NAME_BYTES_MAX];
     struct hti_record record = {.kind = HTI_RECORD_LISTED,
                                 .to = news->ref,
-                                .text = hti_text_part(news->scope),
-                                .name = hti_text_part(news->name)};
+                                .text = hti_bytes_of(news->scope),
+                                .name = hti_bytes_of(news->name)};
 
     if (hti_relay_owns(relay, news->ref.pid)) {
         (void)snprintf(text, sizeof(text), "cannot get the %s \"%s\": %s",
@@ -226,6 +227,7 @@ void hti_names_promote(struct hti_relay *relay, struct hti_relay *before)
     struct hti_dir_actor *actor, *next;
 
     pthread_mutex_lock(&dir->lock);
+    hti_cargo_hand_over(relay, before);
     for (struct hti_stand_in *s = relay->stand_ins; s != NULL; s = s->hh.next) {
         STAILQ_FOREACH (entry, &s->held_back, entry) {
             apply(relay,
@@ -251,8 +253,17 @@ void hti_names_promote(struct hti_relay *relay, struct hti_relay *before)
 
 /* ---- keepers ------------------------------------------------------------ */
 
-/* Moves all names of a stand-in to a new keeper.  The directory lock must be
- * held. */
+/* A ref ends with its crashed actor, except for that of a kind.  The next
+ * process may get the first step of a spawn, and must then get the second too,
+ * or it would hold the child for a long time. */
+static ht_err
+give_keeper(struct hti_stand_in *s, uint64_t keeper, const char *name)
+{
+    return move_name(s, keeper, name, hti_begins(name, HTI_KIND_PREFIX));
+}
+
+/* Moves all names of a stand-in to a new keeper, and its pid too if a rollback
+ * will restore its actor.  The directory lock must be held. */
 static void keep(struct hti_stand_in *s)
 {
     struct hti_lineage *lineage = s->lineage;
@@ -271,9 +282,10 @@ static void keep(struct hti_stand_in *s)
         return;
     }
     keepers[lineage->keepers_count++] = keeper;
+    hti_cargo_keep(s, keeper.pid);
     while ((actor = entry_of(node, s->pid)) != NULL &&
            !TAILQ_EMPTY(&actor->names) &&
-           move_name(s, keeper.pid, TAILQ_FIRST(&actor->names)->text, false) ==
+           give_keeper(s, keeper.pid, TAILQ_FIRST(&actor->names)->text) ==
                HT_OK) {
     }
 }
@@ -286,7 +298,8 @@ void hti_names_keep(struct hti_relay *relay)
     for (struct hti_stand_in *s = relay->stand_ins; s != NULL; s = s->hh.next) {
         const struct hti_dir_actor *actor = entry_of(relay->node, s->pid);
 
-        if (actor != NULL && !TAILQ_EMPTY(&actor->names)) {
+        if ((actor != NULL && !TAILQ_EMPTY(&actor->names)) ||
+            hti_cargo_will_restore(s)) {
             keep(s);
         }
     }

@@ -8,7 +8,8 @@
 #include <stdlib.h>
 
 #include "actor/trace/trace.h"
-#include "base/utf8.h"
+#include "base/text/user_mark.h"
+#include "base/text/utf8.h"
 #include "subprocess/parent/state.h"
 
 #define OPEN_CALLS_MAX  (1u << 20)
@@ -160,13 +161,16 @@ ht_err hti_open_pass(struct hti_relay *relay, uint64_t pid, const ht_msg *msg)
     struct hti_record record = {.kind = HTI_RECORD_CAST,
                                 .from = msg->from,
                                 .to = {relay->node->local_handle, pid},
-                                .text = hti_text_part(msg->variant),
+                                .text = hti_bytes_of(msg->variant),
                                 .data = msg->args,
                                 .metadata = msg->metadata,
                                 .trace =
                                     hti_trace_part(hti_msg_trace(msg), trace)};
     ht_err err;
 
+    if (hti_user_of(msg->metadata) != NULL && relay->level == 0) {
+        record.metadata = (ht_bytes){0};
+    }
     if (msg->call == NULL) {
         err = hti_wire_send(&relay->wire, &record);
     } else {
@@ -209,6 +213,20 @@ take(struct hti_relay *relay, uint64_t id, struct hti_open_call *ret)
     }
     pthread_mutex_unlock(&relay->calls_lock);
     return call != NULL;
+}
+
+bool hti_open_take_back(struct hti_relay *relay,
+                        uint64_t id,
+                        struct hti_msg_call *ret_call)
+{
+    struct hti_open_call call;
+    bool is_open = take(relay, id, &call);
+
+    if (is_open) {
+        *ret_call = (struct hti_msg_call){.origin = call.origin,
+                                          .deadline_ns = call.deadline_ns};
+    }
+    return is_open;
 }
 
 /* A caller that is told that the callee has ended must not find it alive.  For

@@ -47,7 +47,7 @@ about_node(ht_node *node, const struct hti_record *q, struct answer *a)
         a->record.data = (ht_bytes){a->instance, INSTANCE_BYTES};
     }
     a->record.to.node = handle;
-    a->record.name = hti_text_part(a->text);
+    a->record.name = hti_bytes_of(a->text);
     a->record.flags = hti_rt_is_erlang(node, handle) ? HTI_PEER_ERLANG : 0;
     return remote->node_state(node->remote_arg, handle);
 }
@@ -118,7 +118,7 @@ about_erlang(ht_node *node, const struct hti_record *q, struct answer *a)
     }
     if (q->kind == HTI_ASK_PID_OUT) {
         err = foreign->pid_out(node->remote_arg, q->to, &a->pid);
-        a->record.name = hti_text_part(a->pid.node);
+        a->record.name = hti_bytes_of(a->pid.node);
         a->record.number = a->pid.creation;
         a->record.pid = a->pid.id;
     } else if (q->kind == HTI_ASK_NODE_IN) {
@@ -150,7 +150,7 @@ static ht_err find_answer(struct hti_relay *relay,
         return ht_is_alive(node, q->to) ? HT_OK : HT_ENOPROC;
     case HTI_ASK_FORMAT:
         a->record.text =
-            hti_text_part(ht_ref_format(node, q->to, a->text, sizeof(a->text)));
+            hti_bytes_of(ht_ref_format(node, q->to, a->text, sizeof(a->text)));
         return HT_OK;
     case HTI_ASK_PARSE:
         return ht_ref_parse(node, q->text.data, &a->record.to);
@@ -168,6 +168,9 @@ const char *hti_relay_question(void *arg, const struct hti_record *question)
 
     if (question->kind <= HTI_RECORD_ANSWER) {
         return "it has sent a record that is no question";
+    }
+    if (question->kind == HTI_RECORD_CARRY) {
+        return hti_cargo_answer(relay, question);
     }
     a.record.code = (uint32_t)find_answer(relay, question, &a);
     (void)hti_wire_send(&relay->questions, &a.record);

@@ -13,7 +13,8 @@
  * process. So it is drained no earlier than this after its retirement. */
 #define SETTLE_MS     50
 #define DRAIN_LOOK_MS 5
-#define PAUSE_MS_MAX  16 /* between two tries of the lanes */
+#define CARGO_LOOK_MS 1
+#define PAUSE_MS_MAX  16 /* between two tries of the backlogs */
 
 /* ---- lineages ----------------------------------------------------------- */
 
@@ -32,6 +33,7 @@ ht_err hti_lineage_new(ht_node *node,
     lineage->refs = 1;
     lineage->family = family;
     pthread_mutex_init(&lineage->lock, NULL);
+    pthread_mutex_init(&lineage->cargo.lock, NULL);
     memcpy(lineage->name, name, size);
     *ret_lineage = lineage;
     return HT_OK;
@@ -51,6 +53,7 @@ struct hti_lineage *hti_lineage_ref(struct hti_lineage *lineage)
 void hti_lineage_unref(struct hti_lineage *lineage)
 {
     if (--lineage->refs == 0) {
+        hti_cargo_fini(&lineage->cargo);
         pthread_mutex_destroy(&lineage->lock);
         free(lineage);
     }
@@ -97,6 +100,12 @@ void hti_relay_promote(struct hti_relay *relay)
     hti_relay_poke(relay);
 }
 
+void hti_relay_fall_back(struct hti_relay *relay)
+{
+    relay->is_fallback = true;
+    hti_relay_promote(relay);
+}
+
 void hti_relay_retire(struct hti_relay *relay)
 {
     relay->wants_retirement = true;
@@ -119,17 +128,23 @@ static void promote(struct hti_relay *relay)
 
 static bool is_drained(const struct hti_relay *relay)
 {
-    if (relay->holds > 0 || relay->lanes_bytes > 0 ||
+    if (relay->holds > 0 || relay->backlog_bytes > 0 ||
         ht_now_ms(relay->node) < relay->retired_ms + SETTLE_MS) {
         return false;
     }
     for (const struct hti_stand_in *s = relay->stand_ins; s != NULL;
          s = s->hh.next) {
-        if (s->actor->load != 0) {
+        if (s->actor->load != 0 || (s->awaits_empty && !s->ended)) {
             return false;
         }
     }
     return relay->open_count == 0;
+}
+
+static bool may_be_promoted(const struct hti_relay *relay)
+{
+    return relay->phase == HTI_RELAY_PREPARING && relay->holds <= 0 &&
+           relay->wire.err == HT_OK;
 }
 
 /* A process that asks for its retirement is not promoted any more. */
@@ -144,8 +159,7 @@ static void advance(struct hti_relay *relay)
         relay->phase = HTI_RELAY_PREPARING;
         announce(relay, (ht_process_event){.kind = HT_PROCESS_READY});
     }
-    if (relay->phase == HTI_RELAY_PREPARING && relay->holds <= 0 &&
-        relay->wire.err == HT_OK) {
+    if (may_be_promoted(relay) && hti_cargo_advance(relay)) {
         promote(relay);
     }
     if (relay->phase == HTI_RELAY_RETIRED && is_drained(relay)) {
@@ -155,14 +169,15 @@ static void advance(struct hti_relay *relay)
 }
 
 /* Returns the pause until the next try, which grows while nothing moves. */
-static uint32_t retry_lanes(struct hti_relay *relay)
+static uint32_t retry_backlogs(struct hti_relay *relay)
 {
-    if (hti_lanes_retry(relay) || relay->pause_ms == 0) {
+    if (hti_backlogs_retry(relay) || relay->pause_ms == 0) {
         relay->pause_ms = 1;
     } else if (relay->pause_ms < PAUSE_MS_MAX) {
         relay->pause_ms *= 2;
     }
-    return relay->lanes != NULL || relay->pauses != NULL ? relay->pause_ms : 0;
+    return relay->backlogs != NULL || relay->pauses != NULL ? relay->pause_ms
+                                                            : 0;
 }
 
 uint32_t hti_relay_step(struct hti_relay *relay)
@@ -177,11 +192,13 @@ uint32_t hti_relay_step(struct hti_relay *relay)
             relay->config.ops->broken(relay->config.arg, relay->wire.err,
                                       relay->wire.why);
         }
-        ms = retry_lanes(relay);
+        ms = retry_backlogs(relay);
         advance(relay);
     }
     if (ms == 0 && relay->phase == HTI_RELAY_RETIRED) {
         ms = DRAIN_LOOK_MS;
+    } else if (may_be_promoted(relay)) {
+        ms = CARGO_LOOK_MS;
     }
     pthread_mutex_unlock(&relay->wire.receiving);
     pthread_mutex_unlock(&relay->lineage->lock);
@@ -263,8 +280,9 @@ static void say_hello(struct hti_relay *relay)
         &relay->wire,
         &(struct hti_record){.kind = HTI_RECORD_HELLO,
                              .code = HTI_RECORDS_VERSION,
-                             .text = hti_text_part(node->name),
-                             .name = hti_text_part(relay->lineage->name),
+                             .number = HTI_RECORDS_LEVEL,
+                             .text = hti_bytes_of(node->name),
+                             .name = hti_bytes_of(relay->lineage->name),
                              .data = relay->config.settings,
                              .metadata = {&hello, sizeof(hello)}});
 }
@@ -359,9 +377,10 @@ static void end_locked(struct hti_relay *relay, const struct hti_relay_end *end)
 {
     struct hti_lineage *lineage = relay->lineage;
 
-    (void)hti_lanes_retry(relay);
-    hti_lanes_end(relay);
+    (void)hti_backlogs_retry(relay);
+    hti_backlogs_end(relay);
     relay->phase = HTI_RELAY_ENDED;
+    hti_cargo_end(relay, end->on_probation);
     if (lineage->current == relay) {
         lineage->current = NULL;
         if (end->restarts) {

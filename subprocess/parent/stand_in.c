@@ -92,7 +92,7 @@ static void bounce_all(ht_node *node, struct hti_messages *list)
 static bool must_hold(const struct hti_stand_in *s)
 {
     return s->relay == NULL || s->waits > 0 || s->last_word != NULL ||
-           s->relay->wire.err != HT_OK;
+           s->is_moved || s->relay->wire.err != HT_OK;
 }
 
 static void pass(ht_actor *self, ht_msg *msg)
@@ -158,6 +158,13 @@ static void drop_at_heir(void *letter)
 
 static void pass_drain(ht_actor *self);
 
+void hti_stand_in_go(struct hti_stand_in *s)
+{
+    if (atomic_exchange(&s->owes_go, false)) {
+        HTI_CARRY_SEND(&s->relay->wire, HTI_CARRY_GO, .pid = s->pid);
+    }
+}
+
 static ht_err on_inheritance(ht_actor *self, void *letter)
 {
     struct hti_handover *handover = letter;
@@ -174,6 +181,9 @@ static ht_err on_inheritance(ht_actor *self, void *letter)
         pass(self, shift(&s->held));
         hti_held_send_after(s, msg);
     }
+    if (s->waits == 0) {
+        hti_stand_in_go(s);
+    }
     pass_drain(self);
     return HT_OK;
 }
@@ -187,6 +197,35 @@ static void send_to_heir(void *letter)
                    handover, on_inheritance, drop_at_heir);
 }
 
+/* A healthy process returns no more than its actor's mailbox has held. */
+bool hti_stand_in_take_back(struct hti_relay *relay, uint64_t pid, ht_msg *msg)
+{
+    struct hti_stand_in *s = hti_stand_in_at(relay, pid);
+
+    if (s == NULL || s->pid != pid || !s->awaits_empty ||
+        HTI_LOAD_MESSAGES(s->returned.load) >
+            (uint64_t)s->actor->messages_max + HTI_EXCESS_MESSAGES_MAX ||
+        HTI_LOAD_BYTES(s->returned.load) >
+            (uint64_t)s->actor->bytes_max + HTI_EXCESS_BYTES_MAX) {
+        return false;
+    }
+    msg->item.pid = pid;
+    join(&s->returned, &(struct hti_messages){msg, msg, load_of(msg)});
+    return true;
+}
+
+/* The messages that the actor has returned are older than those that are held.
+ */
+static void take_returned(struct hti_stand_in *s, struct hti_messages *list)
+{
+    if (s->relay != NULL) {
+        pthread_mutex_lock(&s->relay->wire.receiving);
+        s->awaits_empty = false;
+        join(list, &s->returned);
+        pthread_mutex_unlock(&s->relay->wire.receiving);
+    }
+}
+
 /* The heir of the first name, which is the last in the list, gets the messages
  * that are still held. */
 static void release_heirs(ht_actor *self)
@@ -198,6 +237,7 @@ static void release_heirs(ht_actor *self)
         SLIST_REMOVE_HEAD(&s->handovers, entry);
         if (SLIST_EMPTY(&s->handovers)) {
             hti_mailbox_discharge(self, s->held.load);
+            take_returned(s, &handover->messages);
             join(&handover->messages, &s->held);
             hti_held_send_all(s);
         }
@@ -221,6 +261,7 @@ static bool is_settled(const ht_actor *self)
     const struct hti_stand_in *s = self->state;
 
     return (self->control & HTI_CONTROL_DRAIN) != 0 &&
+           (!s->awaits_empty || s->last_word != NULL) &&
            self->load - self->taken == s->held.load;
 }
 
@@ -254,17 +295,23 @@ static void settle(ht_actor *self)
     }
 }
 
+/* The first heir of a carried actor is its successor. */
 static ht_err on_handover(ht_actor *self, void *letter)
 {
+    struct hti_handover *handover = letter;
     struct hti_stand_in *s = self->state;
 
-    SLIST_INSERT_HEAD(&s->handovers, (struct hti_handover *)letter, entry);
+    SLIST_INSERT_HEAD(&s->handovers, handover, entry);
+    if (s->awaits_empty && !s->is_moved) {
+        s->is_moved = true;
+        HTI_CARRY_SEND(&s->relay->wire, HTI_CARRY_MOVED, .pid = s->pid,
+                       .id = handover->heir);
+    }
     settle(self);
     return HT_OK;
 }
 
-/* Without memory, the heir does not wait. */
-void hti_stand_in_precede(struct hti_stand_in *s, uint64_t heir)
+bool hti_stand_in_precede(struct hti_stand_in *s, uint64_t heir)
 {
     ht_node *node = s->actor->node;
     struct hti_handover *handover = ht_letter_new(sizeof(*handover));
@@ -272,12 +319,13 @@ void hti_stand_in_precede(struct hti_stand_in *s, uint64_t heir)
 
     if (handover == NULL || next == NULL) {
         ht_letter_free(handover);
-        return;
+        return false;
     }
     *handover = (struct hti_handover){.node = node, .heir = heir};
     next->waits++;
     ht_letter_send(node, (ht_ref){node->local_handle, s->pid}, handover,
                    on_handover, send_to_heir);
+    return true;
 }
 
 void hti_stand_in_close(struct hti_stand_in *s)
@@ -452,6 +500,7 @@ static void terminate(ht_actor *self, const ht_exit *why)
     hti_held_send_all(s);
     if (s->relay != NULL) {
         leave_table(s);
+        bounce_all(self->node, &s->returned);
     }
     ht_letter_free(s->last_word);
     stand_in_free(s);

@@ -7,7 +7,8 @@
  *   1. hti_lineage.lock, while names move from one process to another
  *   2. the lock `receiving` of hti_relay.wire, called the relay's lock
  *   3. the node's listeners_lock, or hti_relay.calls_lock
- *   4. the locks of the runtime and the cluster
+ *   4. the locks of the runtime and the cluster; hti_cargo.lock comes after
+ *      the directory's lock, and before the node's
  *   5. hti_family.lock
  *   6. the lock of a wire's queue
  *
@@ -17,6 +18,7 @@
 
 #include "actor/call/cancel.h"
 #include "actor/registry/kin.h"
+#include "subprocess/parent/cargo.h"
 #include "subprocess/parent/carrier.h"
 #include "subprocess/wire/message.h"
 
@@ -24,7 +26,7 @@ struct hti_alias;
 struct hti_described;
 struct hti_handover;
 struct hti_held_record;
-struct hti_lane;
+struct hti_backlog;
 struct hti_late_reply;
 struct hti_last_word;
 struct hti_made_call;
@@ -60,6 +62,7 @@ struct hti_lineage {
     /* The stand-ins that keep names while there is no such process. */
     ht_ref *keepers;
     size_t keepers_count;
+    struct hti_cargo cargo;
     char name[];
 };
 
@@ -92,20 +95,25 @@ struct hti_relay {
     _Atomic bool poked; /* a letter to the agent is under way */
     _Atomic bool wants_promotion, wants_retirement, forbids_rollback;
     _Atomic int holds;
+    char warnings[HTI_WARNINGS_BYTES]; /* written only while it is held */
+    _Atomic bool is_fallback;          /* hti_relay_fall_back() */
+    _Atomic bool carries;              /* it has spawned a carried actor */
+    _Atomic bool expects; /* actors of its start wait for their states */
 
     /* (relay) */
     enum hti_relay_phase phase;
     bool said_ready, told_broken;
+    uint32_t level; /* its HTI_RECORDS_LEVEL, once it is ready */
     uint64_t retired_ms;
     uint32_t last_generation;
     struct hti_stand_in *stand_ins; /* by index */
     size_t held_back;               /* names and groups, on all stand-ins */
     const struct ProtobufCService **services;
     size_t services_count;
-    struct hti_lane *lanes;
-    size_t lanes_bytes;
+    struct hti_backlog *backlogs;
+    size_t backlog_bytes;
     struct hti_pause *pauses;
-    uint32_t pause_ms; /* until the lanes are tried again */
+    uint32_t pause_ms; /* until the backlogs are tried again */
 
     /* A later process has its names.  (directory) */
     bool replaced;
@@ -147,6 +155,10 @@ struct hti_stand_in {
     /* How many earlier holders of its names still have messages.  It holds its
      * own messages meanwhile. */
     _Atomic unsigned waits;
+    _Atomic bool is_carried; /* its actor is, or it keeps the place of one */
+    /* The actor has a successor, and has not returned all its messages. */
+    _Atomic bool awaits_empty;
+    _Atomic bool owes_go; /* its actor is a successor that sleeps */
 
     /* (relay) */
     UT_hash_handle hh;
@@ -155,6 +167,8 @@ struct hti_stand_in {
     bool ended; /* its actor has, or its process */
     STAILQ_HEAD(, hti_held_back) held_back;
     struct hti_late_reply *late_replies; /* they follow its end */
+    struct hti_messages returned;        /* by its actor, for the successor */
+    uint32_t parcel;                     /* an index into the cargo */
 
     /* Only the stand-in itself uses these. */
     struct hti_messages held;
@@ -164,6 +178,7 @@ struct hti_stand_in {
     struct hti_last_word *last_word; /* not NULL: it is about to end */
     bool drains;                     /* a drain waits to be passed on */
     bool has_timer;
+    bool is_moved; /* its actor has been told of its successor */
 };
 
 /* Whether a pid is in the range of the relay's process. */
@@ -185,6 +200,8 @@ struct hti_relay *hti_family_find(struct hti_family *family, uint64_t id);
 void hti_family_alias(struct hti_family *family,
                       uint64_t pid,
                       const char *name);
+/* Lets pid stand for its successor, or for whom that stands for. */
+void hti_family_forward(struct hti_family *family, uint64_t pid, uint64_t heir);
 
 /* ---- services.c --------------------------------------------------------- */
 
@@ -239,8 +256,15 @@ struct hti_stand_in *hti_stand_in_listed(ht_node *node, uint64_t pid);
 void hti_stand_in_taken(struct hti_stand_in *stand_in, uint64_t count);
 /* Makes heir hold its messages until stand_in has passed on its own and they
  * were taken.  If stand_in ends before that, heir gets the messages that it
- * holds.  The directory lock must be held, and heir must not end meanwhile. */
-void hti_stand_in_precede(struct hti_stand_in *stand_in, uint64_t heir);
+ * holds.  The directory lock must be held, and heir must not end meanwhile.
+ * Returns false if memory is short, and heir does not wait. */
+bool hti_stand_in_precede(struct hti_stand_in *stand_in, uint64_t heir);
+/* Keeps a message that the actor pid returns for its successor, and takes
+ * ownership of it.  Returns false if the successor can get it directly.  The
+ * relay's lock must be held. */
+bool hti_stand_in_take_back(struct hti_relay *relay, uint64_t pid, ht_msg *msg);
+/* Wakes a restored actor, unless that has been done. */
+void hti_stand_in_go(struct hti_stand_in *stand_in);
 /* Makes a stand-in whose names have moved refuse messages, so that their
  * senders turn to hti_successor_of() it. */
 void hti_stand_in_close(struct hti_stand_in *stand_in);
@@ -291,6 +315,11 @@ ht_err hti_open_pass(struct hti_relay *relay, uint64_t pid, const ht_msg *msg);
 bool hti_open_find(struct hti_relay *relay,
                    uint64_t id,
                    struct hti_origin *ret_origin);
+/* Closes an open call without an answer, so that another actor can get it.
+ * Returns false if there is no such call. */
+bool hti_open_take_back(struct hti_relay *relay,
+                        uint64_t id,
+                        struct hti_msg_call *ret_call);
 /* These handle HTI_RECORD_REPLY and HTI_RECORD_ITEM.  The second returns
  * HT_EBUSY if it must be tried again. */
 void hti_open_reply(struct hti_relay *relay, const struct hti_record *record);
@@ -313,7 +342,7 @@ void hti_made_item(ht_actor *self, uint64_t tag, ht_bytes data);
 /* Cancels all calls of a process that has ended. */
 void hti_made_end(struct hti_relay *relay);
 
-/* ---- lanes.c; the relay's lock must be held ----------------------------- */
+/* ---- backlog.c; the relay's lock must be held --------------------------- */
 
 /* Returns the sender id of a record that has come up. */
 static inline uint32_t hti_record_sender(const struct hti_relay *relay,
@@ -324,35 +353,35 @@ static inline uint32_t hti_record_sender(const struct hti_relay *relay,
 }
 /* Carries out a record that goes to the node with that handle, now or when the
  * link has room.  The records of one sender keep their order. */
-void hti_lane_pass(struct hti_relay *relay,
-                   uint64_t node,
-                   const struct hti_record *record);
+void hti_backlog_pass(struct hti_relay *relay,
+                      uint64_t node,
+                      const struct hti_record *record);
 /* Queues HTI_RECORD_ENDED behind a record of that actor, and returns false if
  * none waits. */
-bool hti_lane_delay_end(struct hti_relay *relay,
-                        const struct hti_record *record);
+bool hti_backlog_delay_end(struct hti_relay *relay,
+                           const struct hti_record *record);
 /* Returns whether a call is for an actor of another node that is full. */
-bool hti_lane_is_for_full(struct hti_relay *relay,
-                          const struct hti_record *record);
+bool hti_backlog_is_for_full(struct hti_relay *relay,
+                             const struct hti_record *record);
 /* Tells the process to send no more to the targets of a cast to another node
  * whose mailboxes are full. */
-void hti_lane_pause_full(struct hti_relay *relay,
-                         const struct hti_record *record);
+void hti_backlog_pause_full(struct hti_relay *relay,
+                            const struct hti_record *record);
 /* Puts a message of the process into a local mailbox, even a full one, and then
  * tells the process to pause.  It takes ownership of msg on success. */
-ht_err hti_lane_put(struct hti_relay *relay,
-                    const struct hti_record *record,
-                    ht_msg *msg);
+ht_err hti_backlog_put(struct hti_relay *relay,
+                       const struct hti_record *record,
+                       ht_msg *msg);
 /* Tries the records that wait.  Returns whether any has gone. */
-bool hti_lanes_retry(struct hti_relay *relay);
+bool hti_backlogs_retry(struct hti_relay *relay);
 /* Drops the records that wait. */
-void hti_lanes_end(struct hti_relay *relay);
+void hti_backlogs_end(struct hti_relay *relay);
 
 /* ---- inbound.c and questions.c ------------------------------------------ */
 
 /* Carries out a record whose turn has come.  Returns HT_EBUSY if it must be
  * tried again; a cast to many then names only the targets that are left.
- * waited says that it comes out of a lane. */
+ * waited says that it comes out of a backlog. */
 ht_err hti_relay_carry_out(struct hti_relay *relay,
                            struct hti_record *record,
                            bool waited);

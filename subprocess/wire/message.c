@@ -57,7 +57,7 @@ hti_signal_record(const struct hti_signal *signal, uint64_t from, uint64_t to)
                                .id = signal->id,
                                .demand = signal->demand,
                                .code = signal->why.kind,
-                               .text = hti_text_part(signal->why.text)};
+                               .text = hti_bytes_of(signal->why.text)};
 }
 
 struct hti_record
@@ -66,7 +66,7 @@ hti_reply_record(uint64_t id, ht_err err, const char *reason, ht_bytes data)
     return (struct hti_record){.kind = HTI_RECORD_REPLY,
                                .id = id,
                                .code = (uint32_t)err,
-                               .text = hti_text_part(reason),
+                               .text = hti_bytes_of(reason),
                                .data = data};
 }
 

@@ -17,10 +17,13 @@
 #include <string.h>
 
 #include "actor/runtime.h"
+#include "base/data/bytes.h"
 
 /* A program may be linked with another release than its parent.  This number
  * changes if the two could then misunderstand each other. */
 #define HTI_RECORDS_VERSION 1
+/* This number grows when a release understands more.  Release 0.3.0 sends 0. */
+#define HTI_RECORDS_LEVEL 1
 
 /* The longest part of a record, which is also the longest message. */
 #define HTI_PART_BYTES_MAX (UINT32_C(1) << 30)
@@ -29,14 +32,14 @@
  * is from the parent to the subprocess, and "up" the other way. */
 enum hti_record_kind {
     /* Down, first: text is the node's name, name the subprocess's, data its
-     * settings, metadata a struct hti_greeting, and code HTI_RECORDS_VERSION.
-     */
+     * settings, metadata a struct hti_greeting, code HTI_RECORDS_VERSION, and
+     * number HTI_RECORDS_LEVEL. */
     HTI_RECORD_HELLO = 1,
     /* Down: all names and groups that existed at the start have been sent. */
     HTI_RECORD_SYNCED,
-    /* Up: the program has started. */
+    /* Up: the program has started.  number is its HTI_RECORDS_LEVEL. */
     HTI_RECORD_READY,
-    /* Both ways: data for the supervising code, of the kind code. */
+    /* Down: data from the supervising code, of the kind code. */
     HTI_RECORD_OWN,
     /* Both ways: data for the listener of the channel code. */
     HTI_RECORD_CHANNEL,
@@ -114,6 +117,9 @@ enum hti_record_kind {
     HTI_ASK_FIND,    /* the node text and name; the answer has to */
     HTI_ASK_ATOM,    /* text and the source number */
     HTI_ASK_WATCH,   /* the scope text */
+
+    /* Both ways, and as a question: a step of an upgrade (carry.h). */
+    HTI_RECORD_CARRY,
     HTI_RECORD_KINDS
 };
 
@@ -165,11 +171,6 @@ struct hti_greeting {
     uint32_t has_erlang;
     uint32_t trace_thinned; /* 0 from a parent of release 0.3.0 */
 };
-
-static inline ht_bytes hti_text_part(const char *text)
-{
-    return (ht_bytes){text, text != NULL ? strlen(text) : 0};
-}
 
 /* Returns a part of a received record as a string, or "" if it is absent. */
 static inline const char *hti_part_text(ht_bytes part)

@@ -9,7 +9,7 @@
 
 #include <stdlib.h>
 
-#include "base/utf8.h"
+#include "base/text/utf8.h"
 
 #define BUFFER_BYTES_MIN  4096
 #define BUFFER_BYTES_KEPT ((size_t)256 << 10) /* a larger one is freed */

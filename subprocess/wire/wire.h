@@ -3,8 +3,8 @@
  *
  * A wire queues the bytes of the records that are sent, and splits received
  * bytes into records.  It does no I/O: its *carrier*, which is a socket in
- * node/relay/pipe.c or a test, moves the bytes.  The carrier is woken once for
- * all records that are sent until it has written them.
+ * node/subprocess/transport/pipe.c or a test, moves the bytes.  The carrier is
+ * woken once for all records that are sent until it has written them.
  *
  * Thread: any may send.  The carrier uses one thread at a time to write, and
  * one at a time to receive. */

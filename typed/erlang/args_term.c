@@ -6,8 +6,8 @@
 
 #include "actor/remote/erlang.h"
 #include "actor/runtime.h"
-#include "base/bytes.h"
-#include "base/utf8.h"
+#include "base/data/bytes.h"
+#include "base/text/utf8.h"
 #include "typed/erlang/term_text.h"
 
 /* ---- a block as terms --------------------------------------------------- */

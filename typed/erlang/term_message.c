@@ -4,12 +4,12 @@
  * encoded arguments.
  *
  * Arguments and replies that are terms begin with a fixed 8-byte prefix
- * (base/term_mark.h).  After the prefix, a reply holds one term.  Arguments
+ * (base/text/term_mark.h).  After the prefix, a reply holds one term. Arguments
  * hold a tuple, or the empty list if the Erlang message was a single atom. */
 #include "typed/erlang/term_message.h"
 
-#include "base/term_mark.h"
-#include "base/utf8.h"
+#include "base/text/term_mark.h"
+#include "base/text/utf8.h"
 #include "typed/erlang/term_text.h"
 
 #define BOOL_BYTES 7 /* false as a small atom, and true as a large one */

@@ -4,11 +4,11 @@
  * encoded arguments.
  *
  * Arguments and replies that are Erlang terms begin with a fixed 8-byte prefix,
- * the mark (base/term_mark.h).  The bytes themselves thus show that they are
- * terms, and code that only forwards them needs no special case.  The tuples in
- * which Erlang's gen_server wraps calls and replies are not handled here, but
- * in cluster/erlang/.  Any thread may call these functions.  Those that write
- * to a parameter `out` report errors in out->err. */
+ * the mark (base/text/term_mark.h).  The bytes themselves thus show that they
+ * are terms, and code that only forwards them needs no special case.  The
+ * tuples in which Erlang's gen_server wraps calls and replies are not handled
+ * here, but in cluster/erlang/.  Any thread may call these functions.  Those
+ * that write to a parameter `out` report errors in out->err. */
 #ifndef HTI_TYPED_ERLANG_TERM_MESSAGE_H
 #define HTI_TYPED_ERLANG_TERM_MESSAGE_H
 

@@ -7,9 +7,9 @@
 #include <stdarg.h>
 #include <stdlib.h>
 
-#include "base/bytes.h"
-#include "base/user_text.h"
-#include "base/utf8.h"
+#include "base/data/bytes.h"
+#include "base/text/user_text.h"
+#include "base/text/utf8.h"
 #include "typed/erlang/term_message.h"
 
 #define DIGITS   "0123456789"

@@ -7,8 +7,8 @@
 #include <strings.h>
 
 #include "actor/runtime.h"
-#include "base/bytes.h"
-#include "base/utf8.h"
+#include "base/data/bytes.h"
+#include "base/text/utf8.h"
 #include "proto/pb.h"
 #include "proto/validate.h"
 #include "typed/args_message.h"

@@ -3,7 +3,7 @@
  * for Erlang terms, that need the actor runtime, such as those that send a term
  * or reply with a term. */
 #include "actor/runtime.h"
-#include "base/term_mark.h"
+#include "base/text/term_mark.h"
 #include "typed/erlang/term_message.h"
 
 void ht_term_ref(ht_term *t, ht_node *node, ht_ref ref)

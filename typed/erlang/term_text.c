@@ -3,7 +3,7 @@
  * to UTF-8, for error messages and the log. */
 #include "typed/erlang/term_text.h"
 
-#include "base/utf8.h"
+#include "base/text/utf8.h"
 
 #define FORMAT_SIZE 1024
 

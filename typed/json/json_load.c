@@ -10,8 +10,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/bytes.h"
-#include "base/user_text.h"
+#include "base/data/bytes.h"
+#include "base/text/user_text.h"
 #include "typed/json/json_real.h"
 
 /* The string of a wide integer ends with a NUL, which no other may contain. */

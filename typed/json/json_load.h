@@ -2,7 +2,7 @@
 /* json_load.h - parses the JSON that users and their programs write.
  *
  * The JSON library jansson refuses three things that such JSON contains: a byte
- * order mark, invisible characters between tokens (base/user_text.h), and
+ * order mark, invisible characters between tokens (base/text/user_text.h), and
  * integers that do not fit an int64_t (JavaScript writes 1e20 with all its
  * digits).  This module accepts them, but handles them only after jansson has
  * refused the text, so other JSON is parsed once.

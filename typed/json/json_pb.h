@@ -91,6 +91,26 @@ hti_json_pb_decode_canonical(const Hardtack__Admin__Description *description,
                              json_t **ret_value,
                              char error[JSON_PB_ERROR_MAX]);
 
+/* These two work as hti_json_pb_encode() and hti_json_pb_decode(), and give
+ * back the bytes of protobuf-c after a round trip.  So the encoder leaves out
+ * the zeros that protobuf-c leaves out, and the decoder gives no default to a
+ * field of proto2.  The decoder also writes a float with the digits that it
+ * needs. */
+HT_MUSTUSE ht_err
+hti_json_pb_encode_exact(const Hardtack__Admin__Description *description,
+                         const char *type_name,
+                         const json_t *value,
+                         uint8_t **ret_data,
+                         size_t *ret_len,
+                         char error[JSON_PB_ERROR_MAX]);
+HT_MUSTUSE ht_err
+hti_json_pb_decode_exact(const Hardtack__Admin__Description *description,
+                         const char *type_name,
+                         const uint8_t *data,
+                         size_t len,
+                         json_t **ret_value,
+                         char error[JSON_PB_ERROR_MAX]);
+
 /* Returns whether the message's field is a map, and `entry` the type of its
  * entries.  This is the rule of typed/field.h for a described type. */
 bool hti_json_pb_is_map(const Hardtack__Admin__MessageType *message,

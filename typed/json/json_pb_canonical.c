@@ -10,7 +10,7 @@
 #include <string.h>
 #include <time.h>
 
-#include "base/bytes.h"
+#include "base/data/bytes.h"
 
 #define NANOS_MAX 999999999
 

@@ -7,8 +7,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/bytes.h"
-#include "base/utf8.h"
+#include "base/data/bytes.h"
+#include "base/text/utf8.h"
 #include "proto/pb.h"
 #include "typed/json/base64.h"
 #include "typed/json/json_real.h"
@@ -89,7 +89,8 @@ static json_t *float_json(const struct json_pb *ctx, uint64_t bits)
     float v;
 
     memcpy(&v, &narrow, sizeof(v));
-    return hti_json_real(ctx->canonical ? hti_json_widen(v) : (double)v);
+    return hti_json_real(ctx->canonical || ctx->exact ? hti_json_widen(v)
+                                                      : (double)v);
 }
 
 static json_t *double_json(uint64_t bits)
@@ -276,8 +277,10 @@ set_default(struct json_pb *ctx, const FIELD *field, json_t *object)
 {
     json_t *value;
 
-    if (!field->repeated && (ctx->canonical || field->oneof != 0 ||
-                             field->type == HARDTACK__ADMIN__TYPE__MESSAGE)) {
+    if (!field->repeated &&
+        (ctx->canonical || field->oneof != 0 ||
+         (ctx->exact && (field->optional || field->required)) ||
+         field->type == HARDTACK__ADMIN__TYPE__MESSAGE)) {
         return HT_OK;
     }
     value = hti_json_pb_default(ctx, field);
@@ -359,6 +362,19 @@ hti_json_pb_decode_canonical(const Hardtack__Admin__Description *description,
 {
     struct json_pb ctx = {
         .description = description, .canonical = true, .error = error};
+
+    return decode(&ctx, type_name, (ht_bytes){data, len}, ret_value);
+}
+
+ht_err hti_json_pb_decode_exact(const Hardtack__Admin__Description *description,
+                                const char *type_name,
+                                const uint8_t *data,
+                                size_t len,
+                                json_t **ret_value,
+                                char error[JSON_PB_ERROR_MAX])
+{
+    struct json_pb ctx = {
+        .description = description, .exact = true, .error = error};
 
     return decode(&ctx, type_name, (ht_bytes){data, len}, ret_value);
 }

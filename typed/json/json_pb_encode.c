@@ -7,7 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/bytes.h"
+#include "base/data/bytes.h"
 #include "proto/pb.h"
 #include "typed/json/base64.h"
 #include "typed/json/json_load.h"
@@ -336,6 +336,34 @@ static ht_err put_map(struct json_pb *ctx,
     return HT_OK;
 }
 
+/* Whether protobuf-c would leave out the field whose value begins at `at`. */
+static bool
+is_implied(const FIELD *field, const struct hti_bytes *out, size_t at)
+{
+    while (at < out->len && out->data[at] == 0) {
+        at++;
+    }
+    return at == out->len && !field->optional && !field->required &&
+           field->oneof == 0 && field->type != HARDTACK__ADMIN__TYPE__MESSAGE;
+}
+
+static ht_err put_single(struct json_pb *ctx,
+                         const FIELD *field,
+                         const json_t *value,
+                         struct hti_bytes *out)
+{
+    size_t before = out->len, at;
+    ht_err err;
+
+    put_tag(out, field->number, hti_json_pb_wire(field->type));
+    at = out->len;
+    err = put_value(ctx, field, value, out);
+    if (ctx->exact && is_implied(field, out, at)) {
+        out->len = before;
+    }
+    return err;
+}
+
 static ht_err put_field(struct json_pb *ctx,
                         const FIELD *field,
                         const json_t *value,
@@ -351,8 +379,7 @@ static ht_err put_field(struct json_pb *ctx,
     } else if (field->repeated) {
         err = put_repeated(ctx, field, value, out);
     } else {
-        put_tag(out, field->number, hti_json_pb_wire(field->type));
-        err = put_value(ctx, field, value, out);
+        err = put_single(ctx, field, value, out);
     }
     hti_json_pb_leave(ctx, mark);
     return err;
@@ -620,6 +647,19 @@ hti_json_pb_encode_canonical(const Hardtack__Admin__Description *description,
 {
     struct json_pb ctx = {
         .description = description, .forms = JSON_PB_MAPPING, .error = error};
+
+    return encode(&ctx, type_name, value, ret_data, ret_len);
+}
+
+ht_err hti_json_pb_encode_exact(const Hardtack__Admin__Description *description,
+                                const char *type_name,
+                                const json_t *value,
+                                uint8_t **ret_data,
+                                size_t *ret_len,
+                                char error[JSON_PB_ERROR_MAX])
+{
+    struct json_pb ctx = {
+        .description = description, .exact = true, .error = error};
 
     return encode(&ctx, type_name, value, ret_data, ret_len);
 }

@@ -33,6 +33,7 @@ struct json_pb {
     unsigned depth;
     enum json_pb_forms forms;
     bool canonical; /* the decoder writes protobuf's JSON mapping */
+    bool exact;     /* a field is present exactly if protobuf-c would send it */
     char *error;
 };
 

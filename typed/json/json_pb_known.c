@@ -9,7 +9,7 @@
 #include <string.h>
 #include <time.h>
 
-#include "base/bytes.h"
+#include "base/data/bytes.h"
 #include "typed/json/json_load.h"
 
 /* ---- times -------------------------------------------------------------- */
@@ -231,7 +231,7 @@ static const struct json_pb_known types[] = {
 
 const struct json_pb_known *hti_json_pb_known(const char *type_name)
 {
-    if (strncmp(type_name, KNOWN_PACKAGE, strlen(KNOWN_PACKAGE)) != 0) {
+    if (!hti_begins(type_name, KNOWN_PACKAGE)) {
         return NULL;
     }
     for (size_t i = 0; i < sizeof(types) / sizeof(types[0]); i++) {

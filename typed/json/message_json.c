@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/utf8.h"
+#include "base/text/utf8.h"
 #include "typed/field.h"
 #include "typed/json/base64.h"
 #include "typed/json/json_real.h"

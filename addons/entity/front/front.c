@@ -21,7 +21,7 @@
 #include "addons/entity/front/front.h"
 #include "addons/entity/host/host.h"
 #include "addons/entity/placement/placement.h"
-#include "base/utf8.h"
+#include "base/text/utf8.h"
 
 #define BYTES_MAX    ((size_t)64 << 20)
 #define PAUSE_MIN_MS 2
@@ -137,7 +137,7 @@ static void tell(struct hte_manager *manager,
     uint32_t sender;
 
     if (caller->post != NULL) {
-        hte_post_answered(caller->post, err, data);
+        hte_post_answered(caller->post, err, data, TRIAL(UNTRIED));
         return;
     }
     /* A caller of another node does not wait for the answers of others. */
@@ -190,7 +190,7 @@ static void give_up(struct hte_pending_call *pending)
                pending->call_queue->shard->token != 0) {
         cancel_at_host(pending);
     }
-    finish(pending, HT_ETIMEDOUT, hte_text(""));
+    finish(pending, HT_ETIMEDOUT, hti_bytes_of(""));
 }
 
 static void on_cancelled(ht_actor *self, ht_call call, ht_err state, void *arg)
@@ -212,7 +212,8 @@ bool hte_pending_is_wanted(const struct hte_pending_call *pending)
                            pending->caller.call) != 0;
 }
 
-/* Returns whether it is wanted.  Without memory, the next tick tries again. */
+/* Watches the caller's call, and returns whether the answer is still wanted.
+ * If there is no memory for the watch, the next tick tries again. */
 static bool watch(struct hte_pending_call *pending)
 {
     if (pending->message.kind == KIND(CALL) && !pending->watched) {
@@ -228,7 +229,7 @@ static bool watch(struct hte_pending_call *pending)
 static void rewind_call_queue(struct hte_call_queue *call_queue, bool cut_off)
 {
     for (struct hte_queue_node *s = call_queue->pending_calls.first;
-         s != call_queue->unsent; s = s->next) {
+         s != NULL && s != call_queue->unsent; s = s->next) {
         PENDING(s)->cut_off |= cut_off;
         recall(PENDING(s));
     }
@@ -252,12 +253,17 @@ static void on_pause(struct hte_timer *timer)
 
 void hte_pending_answered(struct hte_pending_call *pending, const Reply *reply)
 {
-    if (reply->verdict == VERDICT(TAKEN)) {
+    if (reply->verdict == VERDICT(TAKEN) && pending->caller.post != NULL) {
+        hte_post_answered(pending->caller.post, (ht_err)reply->err,
+                          hte_bytes(reply->data), reply->trial);
+        hte_pending_free(pending);
+    } else if (reply->verdict == VERDICT(TAKEN)) {
         finish(pending, (ht_err)reply->err, hte_bytes(reply->data));
     } else if (reply->verdict == VERDICT(FULL) && !pending->maybe_done &&
                pending->message.kind != KIND(CAST)) {
-        finish(pending, HT_EOVERLOAD,
-               hte_text("too many calls wait, or too many entities are busy"));
+        finish(
+            pending, HT_EOVERLOAD,
+            hti_bytes_of("too many calls wait, or too many entities are busy"));
     } else {
         rewind_call_queue(pending->call_queue, reply->err == HT_ENODEDOWN);
         pause_call_queue(pending->call_queue);
@@ -288,7 +294,7 @@ static void on_reply(ht_actor *self, const ht_reply *answer, void *arg)
         hte_pending_answered(pending, reply);
         hardtack__hub__reply__free_unpacked(reply, NULL);
     } else if (answer->err == HT_ETOOBIG || answer->err == HT_EDENIED) {
-        finish(pending, answer->err, hte_text(answer->reason));
+        finish(pending, answer->err, hti_bytes_of(answer->reason));
     } else {
         rewind_call_queue(pending->call_queue, answer->err == HT_ENODEDOWN);
         pause_call_queue(pending->call_queue);
@@ -311,7 +317,7 @@ static void send_here(struct hte_pending_call *pending, uint64_t now_ms)
     Reply reply = HARDTACK__HUB__REPLY__INIT;
 
     if (hte_type_is_gone(pending->call_queue->shard->type)) {
-        finish(pending, HT_ENOPROC, hte_text(HTE_GONE_TEXT));
+        finish(pending, HT_ENOPROC, hti_bytes_of(HTE_GONE_TEXT));
         return;
     }
     reply.verdict =
@@ -352,7 +358,7 @@ static void send_away(struct hte_pending_call *pending, uint64_t now_ms)
                                 pending->message.kind <= KIND(CAST);
         count_sent(pending, now_ms);
     } else if (err == HT_ETOOBIG) {
-        finish(pending, err, hte_text(""));
+        finish(pending, err, hti_bytes_of(""));
     } else {
         pause_call_queue(pending->call_queue);
     }
@@ -380,14 +386,15 @@ static void send_pending(struct hte_pending_call *pending)
         give_up(pending);
     } else if (pending->no_failover && pending->downs > 0) {
         finish(pending, HT_ENODEDOWN,
-               hte_text("a node went down while it had this call, and the type "
-                        "has no_failover"));
+               hti_bytes_of(
+                   "a node went down while it had this call, and the type "
+                   "has no_failover"));
     } else if (pending->downs >= DOWNS_MAX) {
         finish(pending, HT_ENODEDOWN,
-               hte_text("two nodes went down while they had this call"));
+               hti_bytes_of("two nodes went down while they had this call"));
     } else if (message->repeated &&
                now_ms > pending->first_sent_ms + REPEAT_MS) {
-        finish(pending, HT_EFAILED, hte_text(HTE_FORGOTTEN_TEXT));
+        finish(pending, HT_EFAILED, hti_bytes_of(HTE_FORGOTTEN_TEXT));
     } else {
         update_age(pending, now_ms);
         message->timeout_ms = (uint32_t)hte_min(
@@ -431,7 +438,7 @@ static bool find_shard(struct hte_call_queue *call_queue)
     while (call_queue->shard == NULL && call_queue->pending_calls.count > 0 &&
            hte_type_find(call_queue->manager, call_queue->name) == NULL) {
         finish(PENDING(call_queue->pending_calls.first), HT_ENOPROC,
-               hte_text("no node has this type of entity"));
+               hti_bytes_of("no node has this type of entity"));
     }
     hte_queue_move(&call_queue->in_shard, call_queue->shard != NULL
                                               ? &call_queue->shard->call_queues
@@ -443,6 +450,7 @@ static bool may_send(const struct hte_call_queue *call_queue)
 {
     return call_queue->unsent != NULL && call_queue->token != 0 &&
            call_queue->pause.id.id == 0 &&
+           call_queue->shard->type->pause.since == 0 &&
            (call_queue->sent < CASTS_SENT_MAX ||
             PENDING(call_queue->unsent)->message.kind != KIND(CAST));
 }
@@ -501,8 +509,9 @@ static struct hte_call_queue *call_queue_get(struct hte_manager *manager,
 static struct hte_pending_call *pending_copy(const Request *message)
 {
     size_t method = strlen(message->method) + 1, key = strlen(message->key) + 1;
-    size_t size =
-        sizeof(struct hte_pending_call) + method + key + message->args.len;
+    size_t user = strlen(message->user) + 1;
+    size_t size = sizeof(struct hte_pending_call) + method + key + user +
+                  message->args.len;
     struct hte_pending_call *pending = hti_alloc(size);
 
     if (pending != NULL) {
@@ -511,7 +520,10 @@ static struct hte_pending_call *pending_copy(const Request *message)
             memcpy(pending->bytes, message->method, method);
         pending->message.key =
             memcpy(pending->bytes + method, message->key, key);
-        pending->message.args.data = (uint8_t *)pending->bytes + method + key;
+        pending->message.user =
+            memcpy(pending->bytes + method + key, message->user, user);
+        pending->message.args.data =
+            (uint8_t *)pending->bytes + method + key + user;
         if (message->args.len > 0) {
             memcpy(pending->message.args.data, message->args.data,
                    message->args.len);
@@ -627,7 +639,7 @@ struct hte_pending_call *hte_pending_new(struct hte_manager *manager,
 
     if (hte_id_of(message->name) == NULL) {
         tell(manager, caller, HT_ENOPROC,
-             hte_text("no entity can have this name"));
+             hti_bytes_of("no entity can have this name"));
         return NULL;
     }
     hte_manager_use(manager);
@@ -638,7 +650,7 @@ struct hte_pending_call *hte_pending_new(struct hte_manager *manager,
     if (pending == NULL) {
         manager->refused++;
         tell(manager, caller, HT_EOVERLOAD,
-             hte_text("this node keeps too many calls to entities"));
+             hti_bytes_of("this node keeps too many calls to entities"));
         return NULL;
     }
     pending->caller = *caller;
@@ -646,6 +658,25 @@ struct hte_pending_call *hte_pending_new(struct hte_manager *manager,
     pending->trace = ht_trace_current();
     enter(call_queue, pending);
     return pending;
+}
+
+void hte_front_offer(struct hte_manager *manager,
+                     const Request *message,
+                     const struct hte_caller *caller)
+{
+    const struct hte_caller of_cast = {.from = caller->from};
+    const struct hte_call_queue *call_queue;
+    ht_err err = HT_ENOPROC;
+
+    if (hte_id_of(message->name) != NULL) {
+        hte_manager_use(manager);
+        call_queue = call_queue_get(manager, message->name);
+        err = call_queue != NULL && has_room(call_queue, message) &&
+                      hte_pending_new(manager, message, &of_cast) != NULL
+                  ? HT_OK
+                  : HT_EOVERLOAD;
+    }
+    tell(manager, caller, err, hti_bytes_of(""));
 }
 
 /* ---- time ---------------------------------------------------------------- */
@@ -656,7 +687,10 @@ static void expire(struct hte_pending_call *pending, uint64_t now_ms)
     char why[HTE_KEY_MAX] =
         "the store has not answered, and entities are not set to be alone";
 
-    if (shard != NULL && shard->token == 0) {
+    if (shard != NULL && shard->type->pause.since != 0) {
+        (void)snprintf(why, sizeof(why), "an operator has paused %s",
+                       shard->type->name);
+    } else if (shard != NULL && shard->token == 0) {
         (void)snprintf(why, sizeof(why),
                        "shard %u of %s has had no owner for %.1f s",
                        shard->number, shard->type->name,
@@ -667,7 +701,7 @@ static void expire(struct hte_pending_call *pending, uint64_t now_ms)
                        shard->number, shard->type->name, shard->owner->node);
     }
     pending->call_queue->manager->expired++;
-    finish(pending, HT_EEXPIRED, hte_text(why));
+    finish(pending, HT_EEXPIRED, hti_bytes_of(why));
 }
 
 /* Starts the call's timer.  If the deadline is near or memory is short, the
@@ -775,7 +809,7 @@ void hte_front_fini(struct hte_manager *manager)
         next = call_queue->hh.next;
         while (call_queue->pending_calls.count > 0) {
             finish(PENDING(call_queue->pending_calls.first), HT_EFAILED,
-                   hte_text("the node stops; the call may have been done"));
+                   hti_bytes_of("the node stops; the call may have been done"));
         }
         call_queue_free(manager, call_queue);
     }

@@ -24,6 +24,11 @@
 struct hte_pending_call *hte_pending_new(struct hte_manager *manager,
                                          const Request *message,
                                          const struct hte_caller *caller);
+/* Queues a cast that has come as a call (HT_ENTITIES_CAST), and answers that
+ * call.  A refusal is not counted, because the sender tries again. */
+void hte_front_offer(struct hte_manager *manager,
+                     const Request *message,
+                     const struct hte_caller *caller);
 /* Ends the pending call without telling its caller. */
 void hte_pending_free(struct hte_pending_call *pending);
 /* Handles the host's reply.  The call either ends, or is sent again with the
@@ -72,18 +77,18 @@ void hte_route_cast(const struct hte_call_queue *call_queue,
 void hte_routes_tick(struct hte_manager *manager);
 void hte_routes_fini(struct hte_manager *manager);
 
-/* ---- relay.c ------------------------------------------------------------- */
+/* ---- detour.c ------------------------------------------------------------ */
 
 /* These two functions pass a message of another node's front on to the host
  * that it names. */
-void hte_relay_call(struct hte_manager *manager,
-                    const Hardtack__Hub__Relay *relay,
-                    ht_call call);
-void hte_relay_cast(const struct hte_manager *manager,
-                    const Hardtack__Hub__Relay *relay);
+void hte_detour_call(struct hte_manager *manager,
+                     const Hardtack__Hub__Relay *wrapped,
+                     ht_call call);
+void hte_detour_cast(const struct hte_manager *manager,
+                     const Hardtack__Hub__Relay *wrapped);
 /* Returns false if the request has come on a path that its front has since
  * abandoned. */
-bool hte_relay_admits(struct hte_manager *manager, const Request *message);
-void hte_relay_fini(struct hte_manager *manager);
+bool hte_detour_admits(struct hte_manager *manager, const Request *message);
+void hte_detour_fini(struct hte_manager *manager);
 
 #endif /* HTE_ENTITY_FRONT_FRONT_H */

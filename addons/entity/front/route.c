@@ -6,9 +6,9 @@
  * connection fails or is silent, this node tries to go through a third node.
  * It tries the other hosts of the entity type and the nodes that run the
  * replicated key-value store, and takes the first through which the host
- * answers.  That node relays the messages (relay.c) until the direct connection
- * works again.  The code calls a path a "way", and a path through a relay a
- * "detour".
+ * answers.  That node passes the messages on (detour.c) until the direct
+ * connection works again.  The code calls a path a "way", and a path through a
+ * third node a "detour".
  *
  * A change of the path must not make a request run twice.  A host recognises a
  * repeated request only while it remembers the answer, and it forgets the
@@ -17,7 +17,7 @@
  * run, each request carries a counter, the "generation", which rises with each
  * change of the path.  A host refuses the requests of an older generation.  A
  * host whose software is too old to check generations is never reached through
- * a relay. */
+ * a third node. */
 #include "addons/entity/front/front.h"
 #include "addons/entity/placement/placement.h"
 #include "addons/store/kv/request/client.h"
@@ -40,7 +40,7 @@ struct hte_route {
     uint64_t try_ms;   /* no way is tried before */
     size_t turn;       /* counts the ways that were tried */
     bool broken, trying;
-    /* The relay of the way, and of the one that is tried.  "": none. */
+    /* The third node of the way, and of the way that is tried; "": none. */
     char via[NAME_BYTES], tried[NAME_BYTES];
     char host[];
 };
@@ -87,19 +87,19 @@ static struct parcel pack(const char *host,
                           const ProtobufCMessage *message)
 {
     struct parcel direct = {host, variant, HT_ARGS_INIT};
-    struct parcel relayed = {via, HTE_RELAY, HT_ARGS_INIT};
-    Hardtack__Hub__Relay relay = HARDTACK__HUB__RELAY__INIT;
+    struct parcel parcel = {via, HTE_RELAY, HT_ARGS_INIT};
+    Hardtack__Hub__Relay wrapped = HARDTACK__HUB__RELAY__INIT;
 
     ht_args_message(&direct.args, message);
     if (via[0] == '\0' || direct.args.err != HT_OK) {
         return direct;
     }
-    relay.to = hte_lend(host);
-    relay.variant = hte_lend(variant);
-    relay.args = (ProtobufCBinaryData){direct.args.len, direct.args.data};
-    ht_args_message(&relayed.args, &relay.base);
+    wrapped.to = hte_lend(host);
+    wrapped.variant = hte_lend(variant);
+    wrapped.args = (ProtobufCBinaryData){direct.args.len, direct.args.data};
+    ht_args_message(&parcel.args, &wrapped.base);
     ht_args_fini(&direct.args);
-    return relayed;
+    return parcel;
 }
 
 /* Frees the parcel. */
@@ -249,7 +249,8 @@ static void try_way(struct hte_route *route, const char *via)
     }
 }
 
-/* The relay of the way with that number; "" for the last, the direct link. */
+/* Returns the third node of the way with that number.  The last way is the
+ * direct link, for which the result is "". */
 static const char *way_at(const struct hte_route *route, size_t number)
 {
     const struct hte_manager *manager = route->manager;

@@ -6,15 +6,52 @@
  * correction of the wall clock at once, but follows a jump only after the jump
  * has lasted for HTE_CLOCK_MS.  So a wall clock that is wrong for a moment
  * sends no post early, and leaves no wrong time in stored data. */
+#include "addons/entity/host/advance.h"
 #include "addons/entity/host/host.h"
 #include "addons/entity/placement/placement.h"
+#include "addons/entity/subprocess/parent/isolation.h"
 
 #define NOISE_MS 10 /* the two clocks are coarse, and are not read together */
 #define JUMP_MS  1000
 
+/* Returns the time that hte_wall() follows. */
+static uint64_t system_ms(const struct hte_manager *manager)
+{
+    return ht_wall_ms(manager->node) + manager->clock.lead_ms;
+}
+
+void hte_clock_tell(struct hte_process *process)
+{
+    if (process->manager->clock.lead_ms != 0) {
+        struct hti_bytes out = hte_wire_begin_optional(HTE_WIRE_CLOCK);
+
+        hti_put_u64(&out, process->manager->clock.offset_ms);
+        hte_process_send(process, &out);
+    }
+}
+
+/* Until a test advances the clock, ht_entity_now_ms() reads the system's. */
+static void move(struct hte_manager *manager, uint64_t by_ms)
+{
+    manager->clock.offset_ms += by_ms;
+    if (manager->clock.lead_ms != 0 && by_ms != 0) {
+        ht_entities_set_clock(manager->node, manager->clock.offset_ms);
+        for (struct hte_process *p = manager->processes; p != NULL;
+             p = p->hh.next) {
+            hte_clock_tell(p);
+        }
+    }
+}
+
+void hte_clock_jump(struct hte_manager *manager, uint64_t by_ms)
+{
+    manager->clock.lead_ms += by_ms;
+    move(manager, by_ms);
+}
+
 void hte_clock_init(struct hte_manager *manager)
 {
-    manager->clock.offset_ms = ht_wall_ms(manager->node) - hte_now(manager);
+    manager->clock.offset_ms = system_ms(manager) - hte_now(manager);
     manager->clock.simulated = ht_simulated_disks(manager->node) != NULL;
 }
 
@@ -49,7 +86,7 @@ log_jump(const struct hte_manager *manager, const char *state, int64_t ms)
 static void follow(struct hte_manager *manager, int64_t by_ms)
 {
     log_jump(manager, "followed", by_ms);
-    manager->clock.offset_ms += (uint64_t)by_ms;
+    move(manager, (uint64_t)by_ms);
     for (struct hte_type *type = manager->types; type != NULL;
          type = type->hh.next) {
         if (type->hosted) {
@@ -62,13 +99,13 @@ static void follow(struct hte_manager *manager, int64_t by_ms)
 void hte_clock_look(struct hte_manager *manager)
 {
     struct hte_clock *clock = &manager->clock;
-    int64_t by_ms = (int64_t)(ht_wall_ms(manager->node) - hte_wall(manager));
+    int64_t by_ms = (int64_t)(system_ms(manager) - hte_wall(manager));
 
     if (!manager->hosts) {
         return;
     }
     if (llabs(by_ms) <= JUMP_MS) {
-        clock->offset_ms += llabs(by_ms) > NOISE_MS ? (uint64_t)by_ms : 0;
+        move(manager, llabs(by_ms) > NOISE_MS ? (uint64_t)by_ms : 0);
         clock->follow_ms = 0;
     } else if ((clock->simulated && by_ms > 0) ||
                (clock->follow_ms != 0 &&
@@ -78,4 +115,11 @@ void hte_clock_look(struct hte_manager *manager)
         clock->follow_ms = hte_now(manager) + HTE_CLOCK_MS;
         log_jump(manager, "ignored", by_ms);
     }
+}
+
+uint64_t ht_entity_now_ms(ht_node *node)
+{
+    uint64_t offset_ms = ht_entities_clock(node);
+
+    return offset_ms != 0 ? ht_now_ms(node) + offset_ms : ht_wall_ms(node);
 }

@@ -17,7 +17,7 @@
 #include "addons/entity/front/front.h"
 #include "addons/entity/host/host.h"
 #include "addons/entity/placement/placement.h"
-#include "base/utf8.h"
+#include "base/text/utf8.h"
 
 #define PROBE_MS              UINT64_C(100)
 #define DOUBLINGS_MAX         10
@@ -97,7 +97,7 @@ fail(struct hte_entity *e, struct hte_request *request, const Probe *probe)
     ht_node_log(e->manager->node, HT_LOG_WARN, "HT-ENTITY-DEADLOCK", "text=%s",
                 text);
     e->type->n.deadlocks++;
-    hte_request_answer(e, request, HT_EFAILED, hte_text(text));
+    hte_request_answer(e, request, HT_EFAILED, hti_bytes_of(text));
 }
 
 /* Where the probe's entity stands in its path; n_path: nowhere. */

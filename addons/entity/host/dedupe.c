@@ -17,6 +17,11 @@
  * lower than the new node's fencing token, which is also a revision and came
  * with the release.
  *
+ * The error of a post is normally forgotten, so that the next try runs.  The
+ * error of a last try is stored under the key instead.  So a late copy of an
+ * earlier try gets that error, and cannot succeed after the sender has given
+ * up.
+ *
  * Only time that a monotonic clock has measured counts towards the age of an
  * answer.  The entity's saved record says how old its answers were when it was
  * written.  The node that wrote the record adds the time since the write.  Any
@@ -325,14 +330,16 @@ bool hte_dedupe_answer(struct hte_entity *e,
         hte_request_answer(e, request, (ht_err)twin->answer.err,
                            hte_bytes(twin->answer.data));
         request->answer.left_out = twin->answer.left_out;
+        request->trial =
+            hte_dedupe_is_final(twin) ? TRIAL(FINAL) : TRIAL(UNTRIED);
     } else if (request->answer.of_post &&
                (request->revision < e->released ||
                 request->revision < e->manager->restored)) {
         hte_request_answer(e, request, HT_EEXPIRED,
-                           hte_text("the sender may have moved"));
+                           hti_bytes_of("the sender may have moved"));
     } else if (request->age_ms != 0 && may_be_forgotten(e, request)) {
         hte_request_answer(e, request, HT_EFAILED,
-                           hte_text(HTE_FORGOTTEN_TEXT));
+                           hti_bytes_of(HTE_FORGOTTEN_TEXT));
     } else {
         return false;
     }
@@ -361,14 +368,21 @@ static void keep_earlier(struct hte_entity *e, struct hte_request *request)
     request->keeps = true;
 }
 
+static bool is_kept(const struct hte_request *request, bool changed)
+{
+    if (request->kind == KIND(POST) && request->answer.err != HT_OK) {
+        return request->keep == KEEP(ERROR) && request->trial == TRIAL(TRIED);
+    }
+    return changed || (request->keep != KEEP(CHANGE) && request->in_keys);
+}
+
 void hte_dedupe_remember(struct hte_entity *e,
                          struct hte_request *request,
                          bool changed)
 {
     request->answer.at_ms = hte_dedupe_now(e);
     request->order = ++e->manager->last_arrival;
-    if (!changed || request->posting ||
-        (request->kind == KIND(POST) && request->answer.err != HT_OK)) {
+    if (request->posting || !is_kept(request, changed)) {
         drop_key(e, request);
         return;
     }

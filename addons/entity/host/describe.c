@@ -70,7 +70,19 @@ static ht_args pack(struct hti_arena *arena, const ProtobufCMessage *reply)
     return args;
 }
 
-void hte_answer_where(struct hte_entity *e, struct hte_request *request)
+static void answer_unpost(struct hte_entity *e, struct hte_request *request)
+{
+    if (hte_post_cancel(e, request->post_id)) {
+        /* The data is an Empty after its length. */
+        hte_request_answer(e, request, HT_OK, (ht_bytes){"", 1});
+    } else {
+        hte_request_answer(
+            e, request, HT_EARGS,
+            hti_bytes_of("the entity has no post with this number"));
+    }
+}
+
+static void answer_where(struct hte_entity *e, struct hte_request *request)
 {
     Hardtack__Entity__WhereReply reply = HARDTACK__ENTITY__WHERE_REPLY__INIT;
     struct hti_arena *arena = hti_arena_new(REPLY_MEMORY_MAX);
@@ -86,6 +98,11 @@ void hte_answer_where(struct hte_entity *e, struct hte_request *request)
     hte_request_answer(e, request, args.err,
                        (ht_bytes){args.data, args.err == HT_OK ? args.len : 0});
     ht_args_fini(&args);
+}
+
+void hte_answer_where(struct hte_entity *e, struct hte_request *request)
+{
+    (request->kind == KIND(UNPOST) ? answer_unpost : answer_where)(e, request);
 }
 
 void hte_reply_shard(const struct hte_shard *shard, ht_call call)

@@ -10,6 +10,8 @@
  * own timer.  When it leaves memory, the list may therefore lack it.  So the
  * horizon is moved back to the entity's due time, which makes the node ask the
  * backend again by then. */
+#include <sys/param.h>
+
 #include "addons/entity/host/host.h"
 
 #define AHEAD_MS     60000
@@ -56,7 +58,8 @@ void hte_due_schedule(struct hte_shard *shard)
 
     unschedule(shard, NULL);
     manager->marked_due = true;
-    if (shard->state != HTE_OPEN || shard->listing != 0) {
+    if (shard->state != HTE_OPEN || shard->listing != 0 ||
+        shard->type->pause.since != 0) {
         return;
     }
     if (hte_now(manager) < shard->list_ms &&
@@ -186,7 +189,8 @@ static void list(struct hte_shard *shard, uint64_t wall_ms)
     shard->listing_all = shard->replan;
     shard->replan = false;
     shard->listing = shard->held;
-    shard->horizon_ms = wall_ms + AHEAD_MS;
+    /* Otherwise a test that advances the clock would list for every minute. */
+    shard->horizon_ms = MAX(wall_ms, type->manager->clock.goal_ms) + AHEAD_MS;
     shard->list_ms = hte_now(type->manager) + 1;
     type->io->listings++;
     hte_due_schedule(shard);

@@ -5,14 +5,15 @@
  * The entity manager, an actor that each node has once, keeps a copy of the
  * entity's data with all changes that the entity's actor has made.  So that
  * actor may end at any time, and its successor starts from the copy. */
+#include "addons/entity/data/data.h"
 #include "addons/entity/host/host.h"
-#include "addons/entity/isolation/isolation.h"
 #include "addons/entity/placement/placement.h"
-#include "base/utf8.h"
+#include "addons/entity/subprocess/parent/isolation.h"
+#include "base/text/utf8.h"
 
 #define FAILURE_MIN_MS 100
 #define FAILURE_MAX_MS 10000
-/* The pause of its posts after the storage has refused a write. */
+/* The pause of an entity's posts after the storage has refused a write. */
 #define REFUSED_MS            UINT64_C(1000)
 #define REFUSED_DOUBLINGS_MAX 5
 
@@ -129,6 +130,9 @@ struct hte_entity *hte_entity_get(struct hte_shard *shard, const char *id)
 
 void hte_entity_lose(struct hte_entity *e)
 {
+    if (e->job != NULL) {
+        hte_job_end(e, OUTCOME(AGAIN), "its owner has given it up");
+    }
     hte_piece_drop(e);
     hte_posts_free(e);
     hte_requests_return(e, &e->done);
@@ -229,7 +233,7 @@ static void take_change(struct hte_entity *e, struct hte_letter *letter)
 void hte_entity_pause(struct hte_entity *e, const char *reason)
 {
     ht_letter_free(e->failure);
-    e->failure = hte_letter_new(HTE_ANSWER, 0, "", hte_text(reason));
+    e->failure = hte_letter_new(HTE_ANSWER, 0, "", hti_bytes_of(reason));
     (void)hti_backoff_next(&e->failures, hte_now(e->manager),
                            ht_random(e->manager->node));
     if (e->isolated != NULL) {
@@ -350,8 +354,11 @@ static struct hte_letter *first_letters(const struct hte_entity *e)
     for (const struct hte_post *post = hte_post_first(e);
          post != NULL && first != NULL; post = hte_post_next(post)) {
         struct hte_letter *rest = first;
+        Post shown = *post->is;
 
-        first = hte_letter_pack(HTE_POST, &post->is->base);
+        /* An error must not count towards the size of the entity's state. */
+        shown.error = NULL;
+        first = hte_letter_pack(HTE_POST, &shown.base);
         if (first != NULL) {
             first->number = due_at_ms(e->manager, post->is);
             STAILQ_NEXT(first, link) = rest;
@@ -383,9 +390,14 @@ static bool start_actor(struct hte_entity *e, struct hte_letter *letters)
 bool hte_entity_wake(struct hte_entity *e)
 {
     struct hte_letter *letters;
+    char why[HTE_KEY_MAX];
 
     e->woken_ms = hte_now(e->manager);
     if (e->woken_ms < e->failures.until_ms) {
+        return false;
+    }
+    if (hte_state_is_foreign(e->type, hte_bytes(e->state), why)) {
+        set_failure(e, hti_bytes_of(why));
         return false;
     }
     ht_letter_free(e->failure);
@@ -441,14 +453,14 @@ static bool is_trusted(const struct hte_entity *e)
     return e->loaded && !e->doubted && !e->verifying;
 }
 
-/* Whether all that was begun is stored and answered. */
-static bool is_settled(const struct hte_entity *e)
+bool hte_entity_is_settled(const struct hte_entity *e)
 {
     return e->running.count + e->held.count == 0 &&
            e->version == e->stored_version && STAILQ_EMPTY(&e->kept);
 }
 
-/* False: it needs its timer, and there is no memory for that. */
+/* Returns false if the entity needs its timer, and there is no memory for the
+ * timer. */
 static bool set_pause(struct hte_entity *e)
 {
     bool retries = hte_record_has_work(e) && e->for_io.queue == NULL;
@@ -467,7 +479,7 @@ static bool set_pause(struct hte_entity *e)
  * is valid again, or that there is memory for an actor. */
 static bool needs_ticks(const struct hte_entity *e)
 {
-    return !hte_is_sure(e->manager) ||
+    return !hte_is_sure(e->manager) || (e->loaded && e->job != NULL) ||
            (e->loaded && e->waiting.count > 0 && ht_ref_is_none(e->actor));
 }
 
@@ -475,8 +487,8 @@ static void set_activity(struct hte_entity *e)
 {
     struct hte_type *type = e->type;
 
-    if (!is_trusted(e) || !is_settled(e) ||
-        e->waiting.count + e->posts_out > 0) {
+    if (!is_trusted(e) || !hte_entity_is_settled(e) ||
+        e->waiting.count + e->posts_out > 0 || e->job != NULL) {
         hte_queue_move(&e->activity, !set_pause(e) || needs_ticks(e)
                                          ? &type->polled
                                          : &type->busy);
@@ -489,14 +501,10 @@ static void set_activity(struct hte_entity *e)
     }
 }
 
-static void fall_asleep(struct hte_entity *e)
+void hte_entity_unload(struct hte_entity *e)
 {
     struct hte_shard *shard = e->shard;
 
-    if (!ht_ref_is_none(e->actor)) {
-        hte_entity_stop(e);
-        return;
-    }
     if (e->due_ms != 0 && e->due_ms < shard->horizon_ms) {
         shard->horizon_ms = e->due_ms;
         hte_due_schedule(shard);
@@ -504,6 +512,11 @@ static void fall_asleep(struct hte_entity *e)
     hte_entity_lose(e);
     e->manager->marked_shards |=
         shard->state == HTE_CLOSING && shard->entities.count == 0;
+}
+
+static void fall_asleep(struct hte_entity *e)
+{
+    (ht_ref_is_none(e->actor) ? hte_entity_unload : hte_entity_stop)(e);
 }
 
 void hte_entity_step(struct hte_entity *e)
@@ -522,13 +535,19 @@ void hte_entity_step(struct hte_entity *e)
         hte_requests_step(e);
         hte_dedupe_shrink(e);
     }
+    if (e->job != NULL && is_trusted(e)) {
+        hte_job_step(e);
+        if (e->shard == NULL) {
+            return;
+        }
+    }
     if (e->isolated != NULL) {
         hte_gate_step_entity(e);
     }
     hte_record_step(e);
     set_activity(e);
     if (e->activity.queue == &e->type->sleepy ||
-        (e->shard->state == HTE_CLOSING && is_settled(e))) {
+        (e->shard->state == HTE_CLOSING && hte_entity_is_settled(e))) {
         fall_asleep(e);
     }
 }

@@ -12,11 +12,15 @@
  * in the key-value store, and hands its entities over to other nodes.  It uses
  * the mark "leaving" because nodes of every release understand that mark.
  *
+ * A node whose code for the type is refused (data/review.h) does the same.
+ *
  * If the backend is the key-value store itself, it is not checked.  A node that
  * cannot reach that store loses its lease, and so its entities, anyway. */
+#include "addons/entity/data/review.h"
+#include "addons/entity/host/assigned.h"
 #include "addons/entity/host/host.h"
 #include "addons/store/kv/request/error.h"
-#include "base/utf8.h"
+#include "base/text/utf8.h"
 
 /* Time is counted in rounds, so a process that stood still loses nothing. */
 #define ROUND_MS     1000
@@ -71,7 +75,8 @@ void hte_store_answered(struct hte_type *type,
 
 /* ---- the identity -------------------------------------------------------- */
 
-/* A storage without a name may be any one but the store. */
+/* Returns whether two identities may belong to the same storage.  A storage
+ * that reports no identity may be any storage except the key-value store. */
 static bool may_be_same(const char *a, const char *b)
 {
     return strcmp(a, b) == 0 ||
@@ -108,7 +113,10 @@ static void describe(const struct hte_type *type, char *text, size_t size)
 {
     char key[HTE_KEY_MAX];
 
-    if (type->health.state == HTE_WRONG) {
+    if (type->health.state == HTE_WRONG && !is_wrong(type)) {
+        (void)hti_utf8_format(text, size, "this node's code is refused: %s",
+                              hte_refusal_of(type));
+    } else if (type->health.state == HTE_WRONG) {
         (void)hti_utf8_format(
             text, size,
             "this node keeps %s in the storage \"%s\", but its entities are in "
@@ -137,10 +145,11 @@ static void report(struct hte_type *type)
                 "HT-ENTITY-HOST", "type=%s state=%s text=%s", type->name,
                 state == HTE_USABLE ? "usable"
                 : state == HTE_LOST ? "lost"
-                                    : "wrong",
+                : is_wrong(type)    ? "wrong"
+                                    : "refused",
                 text);
     type->n.storage_lost = state == HTE_LOST;
-    type->n.storage_wrong = state == HTE_WRONG;
+    type->n.storage_wrong = state == HTE_WRONG && is_wrong(type);
 }
 
 void hte_health_step(struct hte_type *type)
@@ -148,10 +157,10 @@ void hte_health_step(struct hte_type *type)
     struct hte_health *health = &type->health;
     enum hte_health_state before = health->state;
 
-    health->state = is_wrong(type)                  ? HTE_WRONG
-                    : health->rounds >= LOST_ROUNDS ? HTE_LOST
-                    : health->identity[0] != '\0'   ? HTE_USABLE
-                                                    : HTE_UNCHECKED;
+    health->state = is_wrong(type) || hte_refusal_of(type) != NULL ? HTE_WRONG
+                    : health->rounds >= LOST_ROUNDS                ? HTE_LOST
+                    : health->identity[0] != '\0'                  ? HTE_USABLE
+                                                  : HTE_UNCHECKED;
     if (health->state == before) {
         return;
     }
@@ -231,6 +240,7 @@ static void on_round(struct hte_timer *timer)
         hte_health_step(type);
         return;
     }
+    hte_assigned_watch(type);
     health->rounds += health->rounds < LOST_ROUNDS;
     hte_health_step(type);
     /* Only a check shows a new generation, so a storage that names one is

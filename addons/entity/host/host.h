@@ -62,6 +62,11 @@ void hte_entity_forgive(struct hte_entity *e);
  * to their fronts.  The entity is then *lost*. A later step frees it, once its
  * actor and its request to the storage have ended. */
 void hte_entity_lose(struct hte_entity *e);
+/* Takes an entity out of memory whose changes are stored and whose actor has
+ * ended.  Its waiting requests go back to their fronts. */
+void hte_entity_unload(struct hte_entity *e);
+/* Returns whether all that the entity has begun is stored and answered. */
+bool hte_entity_is_settled(const struct hte_entity *e);
 /* Drops all changes that are not stored.  e becomes lost, and a new entity with
  * its id reads the record again. */
 void hte_entity_reset(struct hte_entity *e);
@@ -74,6 +79,16 @@ char *hte_entity_name(const struct hte_entity *e, char name[HTE_KEY_MAX]);
 
 /* ---- record.c ------------------------------------------------------------ */
 
+#define HTE_RECORD_MAX   (((size_t)1 << 20) - 64)
+#define HTE_ANSWER_BYTES 60 /* at most, without its data */
+#define HTE_ANSWERS_MAX  (HTE_RECORD_MAX / HTE_ANSWER_BYTES)
+
+/* Makes a packed record the write of the entity's present version, and takes
+ * ownership of it.  No other write may be in progress, and the entity must be
+ * unloaded when this one is stored. */
+void hte_record_replace(struct hte_entity *e,
+                        struct hti_bytes *record,
+                        uint64_t due_ms);
 /* Copies the packed state into the entity.  Returns false without memory. */
 bool hte_record_set_state(struct hte_entity *e, ProtobufCBinaryData state);
 /* Returns whether the entity needs a read or a write that has not begun. */
@@ -245,6 +260,12 @@ bool hte_dedupe_answer(struct hte_entity *e,
 /* Forgets the answers that are not durable, if answers take too much memory and
  * the entity has no request in progress. */
 void hte_dedupe_shrink(struct hte_entity *e);
+/* Returns whether the answer is the stored error of a post's last try. */
+static inline bool hte_dedupe_is_final(const struct hte_request *request)
+{
+    return request->durable && request->answer.of_post &&
+           request->answer.err != HT_OK;
+}
 /* Records that the request has its answer.  changed says whether the request
  * has changed the entity, which normally makes the answer durable. */
 void hte_dedupe_remember(struct hte_entity *e,
@@ -283,11 +304,16 @@ bool hte_post_add_new(struct hte_entity *e, Post *is);
  * that were made while it ignored that jump, so that they keep their delay. */
 void hte_posts_shift(struct hte_entity *e, int64_t by_ms);
 void hte_post_withdraw(struct hte_entity *e, uint64_t id);
+/* Cancels a post for an operator.  Returns false if there is no such post. */
+bool hte_post_cancel(struct hte_entity *e, uint64_t id);
 /* Removes the post's name and its repetition, so that it gets one last try. */
 void hte_post_retire(struct hte_entity *e, uint64_t id);
 /* Call the first function when the delivery of a post has ended with an answer,
  * and the second when it has ended without an answer. */
-void hte_post_answered(struct hte_post *post, ht_err err, ht_bytes reason);
+void hte_post_answered(struct hte_post *post,
+                       ht_err err,
+                       ht_bytes reason,
+                       Trial trial);
 void hte_post_returned(struct hte_post *post);
 void hte_posts_mark(struct hte_entity *e);
 /* Lets the posts go on that have waited for the write that has just
@@ -303,6 +329,21 @@ bool hte_may_post(const struct hte_manager *manager);
 void hte_slot_take(struct hte_manager *manager, struct hte_slot *slot);
 void hte_slot_leave(struct hte_manager *manager, struct hte_slot *slot);
 void hte_slots_tick(struct hte_manager *manager);
+
+/* ---- stuck.c ------------------------------------------------------------- */
+
+/* A post that has failed this often in a row is stuck.  That takes about two
+ * minutes. */
+#define HTE_STUCK_FAILURES 8
+
+static inline bool hte_post_is_stuck(const Post *is)
+{
+    return is->set_aside || is->failures >= HTE_STUCK_FAILURES;
+}
+
+/* Tells the entity's shard how many stuck posts the entity has. */
+void hte_stuck_note(struct hte_entity *e);
+void hte_stuck_clear(struct hte_shard *shard);
 
 /* ---- due.c --------------------------------------------------------------- */
 
@@ -411,7 +452,7 @@ void hte_restore_of_store(struct hte_manager *manager, uint64_t since);
 /* Answers Where from the shard map alone, because the entity's host has not
  * answered. */
 void hte_reply_shard(const struct hte_shard *shard, ht_call call);
-/* Answers a request for Where or Again at the entity's host. */
+/* Answers a request for Where, Again or Unpost at the entity's host. */
 void hte_answer_where(struct hte_entity *e, struct hte_request *request);
 
 /* Answers Shards for the type with this name, or for all types if name is

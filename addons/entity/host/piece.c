@@ -12,6 +12,7 @@
  *
  * Pieces are only an optimisation.  If memory is short, or the record has just
  * been read, the next write is a whole record. */
+#include "addons/entity/host/assigned.h"
 #include "addons/entity/host/host.h"
 #include "proto/pb.h"
 
@@ -123,6 +124,11 @@ bool hte_piece_pack(struct hte_entity *e, Stored head, struct hti_bytes *out)
 
     if (piece == NULL || piece->entries < e->manager->pieces_from ||
         e->pieces >= HT_ENTITY_PIECES_MAX) {
+        return false;
+    }
+    /* An empty state has no JSON copy.  SQL can tell that from a missing copy
+     * only in a whole record. */
+    if (e->state.len == 0 && hte_keeps_json(e->type)) {
         return false;
     }
     head.same_state = !piece->new_state;

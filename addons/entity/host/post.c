@@ -8,16 +8,22 @@
  * recognise a repetition any more (dedupe.c), and the post is removed.  Each
  * step waits until the previous step is stored.
  *
+ * A post that gives up becomes a post to its sender, which calls `otherwise`.
+ * The receiver has stored the error of the last try by then (dedupe.c), and is
+ * released only after that call.  In this order, a host of an earlier release
+ * that takes the sender over also makes the call.
+ *
  * The field due_ms of a post is the time of its next try.  While a retry makes
  * that time differ from the schedule of a repeated post, planned_ms keeps the
  * scheduled time. */
 #include <inttypes.h>
 
+#include "addons/entity/data/data.h"
 #include "addons/entity/front/front.h"
 #include "addons/entity/host/host.h"
 #include "addons/entity/placement/placement.h"
 #include "addons/entity/state/tally.h"
-#include "base/utf8.h"
+#include "base/text/utf8.h"
 
 #define POSTING_MAX  64 /* under way on a node */
 #define OUT_MAX      8  /* of one entity */
@@ -27,6 +33,7 @@
 #define PAUSE_MAX_MS 3600000
 #define BEGUN_MAX    3
 #define APART_MS     2000
+#define ERROR_MAX    100 /* bytes that a post stores of its last error */
 
 bool hte_may_post(const struct hte_manager *manager)
 {
@@ -66,6 +73,28 @@ void hte_slots_tick(struct hte_manager *manager)
 static bool is_to_self(const struct hte_post *post)
 {
     return post->is->to[0] == '\0';
+}
+
+/* Frees a string of an unpacked Post, and returns the one that takes its place.
+ * text is allocated, or is NULL for the empty string. */
+static char *replace_text(char *old, char *text)
+{
+    if (old != protobuf_c_empty_string) {
+        free(old);
+    }
+    return text != NULL ? text : hte_lend(protobuf_c_empty_string);
+}
+
+static void move_text(char **to, char **from)
+{
+    *to = replace_text(*to, *from);
+    *from = hte_lend(protobuf_c_empty_string);
+}
+
+static void forget_failures(Post *is)
+{
+    is->failures = is->tried = 0;
+    is->error = replace_text(is->error, NULL);
 }
 
 /* ---- the posts of an entity ---------------------------------------------- */
@@ -132,6 +161,10 @@ static void enter(struct hte_post *post)
     post->unstored =
         post->version > post->entity->stored_version && !post->noted;
     RB_INSERT(hte_posts, &post->entity->posts, post);
+    post->entity->posts_stuck -= post->stuck;
+    /* An operator can do nothing more for a post that is ending. */
+    post->stuck = hte_post_is_stuck(post->is) && !post->is->releasing;
+    post->entity->posts_stuck += post->stuck;
 }
 
 void hte_posts_stored(struct hte_entity *e)
@@ -194,7 +227,8 @@ bool hte_post_add(struct hte_entity *e, Post *is)
 {
     struct hte_post *post =
         is != NULL && find(e, is->id) == NULL &&
-                (is->to[0] == '\0' || hte_id_of(is->to) != NULL)
+                (is->to[0] == '\0' || hte_id_of(is->to) != NULL) &&
+                (is->gave_up_on[0] == '\0' || hte_id_of(is->gave_up_on) != NULL)
             ? malloc(sizeof(*post))
             : NULL;
 
@@ -266,6 +300,7 @@ static void post_free(struct hte_post *post)
 {
     recall(post);
     post->entity->posts_count--;
+    post->entity->posts_stuck -= post->stuck;
     post->entity->posts_bytes -= (uint32_t)post->is->args.len;
     RB_REMOVE(hte_post_ids, &post->entity->post_ids, post);
     RB_REMOVE(hte_posts, &post->entity->posts, post);
@@ -297,18 +332,35 @@ static void post_end(struct hte_post *post)
     post_free(post);
 }
 
+/* Returns whether no other entity can have the post's key. */
+static bool is_private(const struct hte_post *post)
+{
+    return is_to_self(post) && post->is->gave_up_on[0] == '\0';
+}
+
+/* Points a post that has given up at its receiver again, to release it. */
+static void turn_back(Post *is)
+{
+    if (is->gave_up_on[0] != '\0') {
+        move_text(&is->to, &is->gave_up_on);
+    }
+}
+
 static void withdraw(struct hte_post *post)
 {
     uint64_t wall_ms = hte_wall(post->entity->manager);
     Post *is = post->is;
 
-    if (is_to_self(post)) {
+    if (is_private(post)) {
         post_free(post);
     } else if (is->due_ms > wall_ms && is->failures == 0 && !is->releasing &&
-               post->pending == NULL) {
+               post->pending == NULL && !is_to_self(post)) {
         post_end(post); /* it has not been sent */
     } else {
         recall(post);
+        turn_back(is);
+        forget_failures(is);
+        post->noted = false;
         if (is->name[0] != '\0') {
             is->name[0] = '\0';
         }
@@ -328,6 +380,22 @@ void hte_post_withdraw(struct hte_entity *e, uint64_t id)
     }
 }
 
+/* Withdraws a post that the entity's actor still counts. */
+static void cancel(struct hte_post *post)
+{
+    (is_private(post) ? post_end : withdraw)(post);
+}
+
+bool hte_post_cancel(struct hte_entity *e, uint64_t id)
+{
+    struct hte_post *post = find(e, id);
+
+    if (post != NULL) {
+        cancel(post);
+    }
+    return post != NULL;
+}
+
 void hte_post_retire(struct hte_entity *e, uint64_t id)
 {
     struct hte_post *post = find(e, id);
@@ -340,14 +408,32 @@ void hte_post_retire(struct hte_entity *e, uint64_t id)
     }
 }
 
+/* The pause of a failing post may last an hour after its cause is repaired. */
+static void end_pauses(struct hte_entity *e)
+{
+    uint64_t wall_ms = hte_wall(e->manager);
+    struct hte_post *post;
+
+    RB_FOREACH(post, hte_post_ids, &e->post_ids)
+    {
+        if (post->is->failures > 0 && post->is->due_ms > wall_ms) {
+            try_at(post, wall_ms);
+        }
+    }
+}
+
 void hte_posts_revive(struct hte_entity *e)
 {
     struct hte_post *post;
 
+    end_pauses(e);
     while ((post = RB_MAX(hte_posts, &e->posts)) != NULL &&
            post->is->set_aside) {
         set_place(post, false);
         post->is->begun = 0;
+        if (post->is->tries != 0) {
+            forget_failures(post->is);
+        }
         change(post, post->is->due_ms);
     }
 }
@@ -451,20 +537,94 @@ static void report(const struct hte_post *post, ht_err err, ht_bytes reason)
               hti_hash_alike(f.method, strlen(f.method), cause), &f);
 }
 
-static void
-failed(struct hte_post *post, ht_err err, ht_bytes reason, uint64_t wall_ms)
+static void set_aside(struct hte_post *post)
 {
     struct hte_entity *e = post->entity;
+    char name[HTE_KEY_MAX];
+
+    ht_node_log(e->manager->node, HT_LOG_ERROR, "HT-ENTITY-POST-SET-ASIDE",
+                "entity=%s to=%s method=%s", hte_entity_name(e, name),
+                post->is->to, post->is->method);
+    e->type->n.posts_set_aside++;
+    set_place(post, true);
+    change(post, post->is->due_ms);
+}
+
+/* Returns whether the post has used up its tries if `more` of them fail.  It
+ * has not while an earlier release hosts one of the two types, because that
+ * host might lose the limits, or let a late copy succeed. */
+static bool runs_out(const struct hte_post *post, uint32_t more)
+{
+    const struct hte_entity *e = post->entity;
+    const Post *is = post->is;
+    const struct hte_type *target;
+    char why[HTE_KEY_MAX];
+
+    if (is->tries == 0 || (uint64_t)is->tried + more < is->tries) {
+        return false;
+    }
+    target = is_to_self(post) ? e->type : hte_type_find(e->manager, is->to);
+    return target != NULL && hte_data_is_served(target, why) &&
+           hte_data_is_served(e->type, why);
+}
+
+/* Returns whether the post gives up after a failure.  A post that is set aside
+ * needs no stored error, because nothing is done in its place. */
+static bool gives_up(const struct hte_post *post, Trial trial)
+{
+    if (post->is->releasing) {
+        return false;
+    }
+    if (!is_to_self(post) && post->is->otherwise[0] != '\0') {
+        return trial == TRIAL(FINAL);
+    }
+    return trial == TRIAL(TRIED) && runs_out(post, 0);
+}
+
+static void give_up(struct hte_post *post, uint64_t wall_ms)
+{
+    Post *is = post->is;
+
+    post->entity->type->n.posts_given_up++;
+    if (is->otherwise[0] == '\0') {
+        set_aside(post);
+        return;
+    }
+    move_text(&is->gave_up_on, &is->to);
+    move_text(&is->method, &is->otherwise);
+    is->tries = is->timeout_ms = is->begun = 0;
+    forget_failures(is);
+    change(post, wall_ms);
+}
+
+/* Without memory, the post is left with no error. */
+static void note_error(Post *is, ht_err err, ht_bytes reason)
+{
+    char text[ERROR_MAX + 1];
+
+    reason = reason.len > 0 ? reason : hti_bytes_of(ht_strerror(err));
+    (void)hti_utf8_copy(text, sizeof(text), reason.data, reason.len);
+    is->error = replace_text(is->error, strdup(text));
+}
+
+static void
+failed(struct hte_post *post, ht_err err, ht_bytes reason, Trial trial)
+{
+    uint64_t wall_ms = hte_wall(post->entity->manager);
+    struct hte_entity *e = post->entity;
     uint64_t pause_ms = pause_ms_after(post->is->failures++);
-    /* Without memory it was not sent, and send_post() still uses it. */
+    /* Without memory the post was not sent, and send_post() still uses the
+     * post. */
     bool was_last = post->is->replaced && err != HT_ENOMEM;
 
     report(post, err, reason);
     e->type->n.posts_failed++;
-    if (was_last && is_to_self(post)) {
-        post_end(post);
-    } else if (was_last && !post->is->releasing) {
-        withdraw(post);
+    note_error(post->is, err, reason);
+    post->is->tried += trial != TRIAL(UNTRIED) && post->is->tries != 0;
+    if (was_last && !post->is->releasing) {
+        cancel(post);
+    } else if (gives_up(post, trial)) {
+        give_up(post, wall_ms);
     } else {
         /* The pause is random, so that posts that have made each other fail do
          * not collide again. */
@@ -478,7 +638,8 @@ static void succeeded(struct hte_post *post, uint64_t wall_ms)
     Post *is = post->is;
 
     post->entity->type->n.posts += !is->releasing;
-    is->failures = 0;
+    forget_failures(is);
+    turn_back(is);
     is->releasing = !is->releasing && !is_to_self(post);
     if (is->releasing) {
         change(post, is->due_ms);
@@ -493,9 +654,11 @@ static void succeeded(struct hte_post *post, uint64_t wall_ms)
     }
 }
 
-void hte_post_answered(struct hte_post *post, ht_err err, ht_bytes reason)
+void hte_post_answered(struct hte_post *post,
+                       ht_err err,
+                       ht_bytes reason,
+                       Trial trial)
 {
-    uint64_t wall_ms = hte_wall(post->entity->manager);
     bool paused =
         post->entity->isolated != NULL && post->entity->failure != NULL;
 
@@ -510,9 +673,9 @@ void hte_post_answered(struct hte_post *post, ht_err err, ht_bytes reason)
         post->is->begun = 0;
     }
     if (err == HT_OK || (err == HT_ENOPROC && post->is->releasing)) {
-        succeeded(post, wall_ms);
+        succeeded(post, hte_wall(post->entity->manager));
     } else {
-        failed(post, err, reason, wall_ms);
+        failed(post, err, reason, trial);
     }
 }
 
@@ -523,12 +686,23 @@ static void send_to_self(struct hte_post *post, Request *message)
     message->timeout_ms = HT_INFINITE;
     post->request = hte_request_new(post->entity, message, (ht_ref){0});
     if (post->request == NULL) {
-        hte_post_answered(post, HT_ENOMEM, hte_text(""));
+        hte_post_answered(post, HT_ENOMEM, hti_bytes_of(""), TRIAL(UNTRIED));
         return;
     }
     post->request->post = post;
     post->request->posting = true;
     post->request->letter->call.post = post->is->id;
+}
+
+/* A try of a post with limits counts only if its answer arrives, so the sender
+ * waits for as long as the handler may take. */
+static uint64_t patience_ms(const Post *is)
+{
+    if (is->releasing || (is->tries == 0 && is->timeout_ms == 0)) {
+        return CALL_MS;
+    }
+    return (uint64_t)CALL_MS +
+           (is->timeout_ms != 0 ? is->timeout_ms : HTE_POST_MS);
 }
 
 static void send_to_other(struct hte_post *post, Request message)
@@ -545,11 +719,16 @@ static void send_to_other(struct hte_post *post, Request message)
         message.kind = KIND(RELEASE);
         message.revision = e->shard->held;
         message.args.len = 0;
+    } else if (post->is->tries != 0) {
+        message.keep = post->is->otherwise[0] != '\0' && runs_out(post, 1)
+                           ? KEEP(ERROR)
+                           : KEEP(SUCCESS);
     }
     post->pending = hte_pending_new(
         e->manager, &message,
         &(struct hte_caller){.post = post,
-                             .deadline_ms = hte_now(e->manager) + CALL_MS});
+                             .deadline_ms =
+                                 hte_now(e->manager) + patience_ms(post->is)});
 }
 
 static void send_post(struct hte_post *post, uint64_t wall_ms)
@@ -560,6 +739,7 @@ static void send_post(struct hte_post *post, uint64_t wall_ms)
     message.kind = KIND(POST);
     message.method = post->is->method;
     message.args = post->is->args;
+    message.run_ms = post->is->timeout_ms;
     if (!post->is->releasing) {
         e->type->n.posts_late_us += (wall_ms - post->is->due_ms) * 1000;
     }
@@ -586,19 +766,6 @@ static bool is_suspect(const struct hte_post *post)
            (post->is->begun > 0 ||
             (post->version == 0 && hte_shard_was_orphan(shard) &&
              post->is->due_ms <= opened_ms));
-}
-
-static void set_aside(struct hte_post *post)
-{
-    struct hte_entity *e = post->entity;
-    char name[HTE_KEY_MAX];
-
-    ht_node_log(e->manager->node, HT_LOG_ERROR, "HT-ENTITY-POST-SET-ASIDE",
-                "entity=%s to=%s method=%s", hte_entity_name(e, name),
-                post->is->to, post->is->method);
-    e->type->n.posts_set_aside++;
-    set_place(post, true);
-    change(post, post->is->due_ms);
 }
 
 /* Posts that may have crashed a node, and that were begun together, get
@@ -660,10 +827,14 @@ void hte_posts_step(struct hte_entity *e)
 {
     uint64_t wall_ms;
 
-    if (!e->posts_marked || e->damaged || e->shard->state != HTE_OPEN) {
+    if (!e->posts_marked || e->damaged || e->shard->state != HTE_OPEN ||
+        e->job != NULL || e->type->pause.since != 0) {
         return;
     }
     e->posts_marked = false;
+    if (e->replan || e->posts_stuck != e->stuck_known) {
+        hte_stuck_note(e);
+    }
     if (e->posts_ms != 0 && hte_now(e->manager) < e->posts_ms) {
         hte_timer_set(e->manager, &e->timer, e->posts_ms - hte_now(e->manager));
         return;

@@ -19,16 +19,16 @@
  *
  * A write is denied if the token is outdated, or if the backend lacks the write
  * before it.  A read of the record tells the two apart (restore.c). */
+#include "addons/entity/data/data.h"
 #include "addons/entity/host/host.h"
 #include "addons/entity/placement/placement.h"
 
 /* The store must still have room for the lease's requests. */
 #define IO_MAX        512
 #define IO_BYTES_MAX  ((size_t)16 << 20)
-#define RECORD_MAX    (((size_t)1 << 20) - 64)
-#define ANSWER_BYTES  60 /* at most, without its data */
-#define FIELD_POSTS   2  /* of a Record */
+#define FIELD_POSTS   2 /* of a Record */
 #define FIELD_ANSWERS 3
+#define RECOUNT_MS    3600000
 
 /* ---- as bytes ------------------------------------------------------------ */
 
@@ -80,9 +80,15 @@ static uint64_t last_answer_ms(const struct hte_entity *e)
 uint64_t hte_record_due(const struct hte_entity *e)
 {
     const struct hte_post *post = hte_post_earliest(e);
+    uint64_t due_ms = post != NULL ? post->is->due_ms : UINT64_MAX;
 
-    if (post != NULL) {
-        return post->is->due_ms > 0 ? post->is->due_ms : 1;
+    /* A post that is set aside is never due.  But only an owner that has loaded
+     * the entity counts that post (stuck.c). */
+    if (e->posts_stuck > 0) {
+        due_ms = hte_min(due_ms, hte_wall(e->manager) + RECOUNT_MS);
+    }
+    if (due_ms != UINT64_MAX) {
+        return due_ms > 0 ? due_ms : 1;
     }
     /* A forgotten entity is written once more, without its answers. */
     return e->state.len == 0 ? last_answer_ms(e) : 0;
@@ -153,9 +159,9 @@ static void pack_whole(struct hte_entity *e, const Stored *head)
             ++p.places, hte_add_field(p.out, FIELD_POSTS, &post->is->base)};
     }
     p.room =
-        RECORD_MAX -
-        hte_min(p.out->len + ANSWER_BYTES * (e->done.count + e->held.count),
-                RECORD_MAX);
+        HTE_RECORD_MAX -
+        hte_min(p.out->len + HTE_ANSWER_BYTES * (e->done.count + e->held.count),
+                HTE_RECORD_MAX);
     for (struct hte_queue_node *s = e->held.last; s != NULL; s = s->previous) {
         if (HTE_REQUEST_OF(s, in_stage)->durable) {
             add_answer(&p, HTE_REQUEST_OF(s, in_stage));
@@ -188,10 +194,24 @@ static void pack(struct hte_entity *e)
     }
 }
 
+void hte_record_replace(struct hte_entity *e,
+                        struct hti_bytes *record,
+                        uint64_t due_ms)
+{
+    hte_piece_drop(e);
+    hti_bytes_fini(&e->writing);
+    e->writing = *record;
+    *record = (struct hti_bytes){0};
+    e->appending = false;
+    e->writing_version = e->version;
+    e->writing_due_ms = due_ms;
+    e->writing_us = ht_now_us(e->manager->node);
+}
+
 static bool take_stored(struct hte_entity *e, Stored *stored)
 {
     bool good = stored->n_posts <= HTE_POSTS_MAX &&
-                stored->n_answers <= RECORD_MAX / ANSWER_BYTES;
+                stored->n_answers <= HTE_ANSWERS_MAX;
 
     e->last_post = stored->last_post;
     e->released = stored->epoch == e->type->epoch ? stored->released : 0;
@@ -228,8 +248,8 @@ static void try_later(struct hte_entity *e, const char *what, ht_err err)
     }
 }
 
-/* A record that cannot be read is never written over.  If memory is short, the
- * record is read again later. */
+/* A record that cannot be read is written over only by an import.  If memory is
+ * short, the record is read again later. */
 static void load(struct hte_entity *e,
                  ht_err err,
                  const ht_entity_record *records,
@@ -251,6 +271,9 @@ static void load(struct hte_entity *e,
         refuse_format(e, format);
         return;
     }
+    if (e->job != NULL) {
+        hte_job_loaded(e->job, stored);
+    }
     if (err == HT_OK && !take_stored(e, stored)) {
         err = hte_load_error();
     }
@@ -260,7 +283,7 @@ static void load(struct hte_entity *e,
     }
     if (err == HT_ENOMEM) {
         hte_shard_lose(e->shard); /* half of a record must not be used */
-    } else if (err == HT_OK && count > 0) {
+    } else if (count > 0) {
         e->number = records->number;
         e->pieces = (uint32_t)count - 1;
         e->due_ms = records[count - 1].due_ms;
@@ -407,6 +430,9 @@ static void take_refusal(struct hte_entity *e, bool full)
     }
     hte_storage_refused(e->type, e->id, why);
     hte_requests_refuse(e, full, why);
+    if (e->job != NULL) {
+        hte_job_end(e, OUTCOME(FAILED), why);
+    }
     hte_entity_reset(e);
 }
 

@@ -10,8 +10,8 @@
  * send it again, so that it is not handled twice (dedupe.c). */
 #include "addons/entity/front/front.h"
 #include "addons/entity/host/host.h"
-#include "addons/entity/isolation/isolation.h"
 #include "addons/entity/placement/placement.h"
+#include "addons/entity/subprocess/parent/isolation.h"
 
 /* The limit for the memory of all requests that wait on a node. */
 #define BYTES_MAX ((size_t)256 << 20)
@@ -68,7 +68,7 @@ static struct hte_letter *call_letter(const Request *message,
         letter->data.len = len;
         letter->call.traced = true;
     }
-    return letter;
+    return hte_letter_add_user(letter, message->user);
 }
 
 struct hte_request *
@@ -93,13 +93,18 @@ hte_request_new(struct hte_entity *e, const Request *message, ht_ref from)
         .letter = letter,
         .first = message->first,
         .previous = message->previous,
-        .revision = message->revision,
+        .revision =
+            message->kind == KIND(UNPOST) ? message->post : message->revision,
+        .run_ms = (uint32_t)hte_min(message->run_ms, HTE_POST_MS_MAX),
+        .keep = (uint8_t)(message->kind == KIND(POST) ? message->keep
+                                                      : KEEP(CHANGE)),
         .arrived_ms = now_ms,
         .age_ms = message->age_ms,
         .deadline_ms = message->timeout_ms == HT_INFINITE
                            ? UINT64_MAX
                            : now_ms + message->timeout_ms,
-        .size = sizeof(*request) + strlen(message->method) + message->args.len};
+        .size = sizeof(*request) + strlen(message->method) +
+                strlen(message->user) + message->args.len};
     if (trace.hops != 0 &&
         (request->trace = hti_alloc(sizeof(trace))) != NULL) {
         *request->trace = trace;
@@ -131,10 +136,12 @@ tell(struct hte_entity *e, struct hte_request *request, Verdict verdict)
         request->answer.err == HT_OK) {
         reply.err = HT_EFAILED;
         reply.data = hte_binary(
-            hte_text("it was done, but its answer was too large to keep"));
+            hti_bytes_of("it was done, but its answer was too large to keep"));
     } else if (verdict == VERDICT(TAKEN)) {
         reply.err = request->answer.err;
         reply.data = request->answer.data;
+        reply.trial =
+            hte_dedupe_is_final(request) ? TRIAL(FINAL) : (Trial)request->trial;
     }
     if (request->pending != NULL) {
         hte_pending_answered(request->pending, &reply);
@@ -221,7 +228,7 @@ Verdict hte_request_take(struct hte_manager *manager,
     Verdict verdict;
 
     if (shard == NULL || shard->state != HTE_OPEN ||
-        shard->held != message->token) {
+        shard->held != message->token || shard->type->pause.since != 0) {
         return VERDICT(AGAIN);
     }
     e = hte_entity_get(shard, strchr(message->name, '/') + 1);
@@ -374,7 +381,10 @@ static void refuse_stage(struct hte_entity *e,
         next = s->next;
         if (needs_write(e, request)) {
             request->answer.err = full && !in_parts ? HT_EOVERLOAD : HT_EFAILED;
-            request->answer.data = hte_binary(hte_text(why));
+            request->answer.data = hte_binary(hti_bytes_of(why));
+            request->trial = TRIAL(UNTRIED);
+            request->durable =
+                false; /* the sender of a post must not give up */
             tell(e, request, VERDICT(TAKEN));
             hte_request_free(e, request);
         }
@@ -399,6 +409,18 @@ static bool has_changed(const struct hte_entity *e,
             e->type->spec.interleave || request->kept);
 }
 
+/* Returns whether the handler of a post has failed.  A handler that has timed
+ * out or crashed may have had its outside effects, so it has not. */
+static bool is_failed_try(const struct hte_entity *e,
+                          const struct hte_request *request,
+                          const struct hte_letter *answer)
+{
+    return request->kind == KIND(POST) &&
+           request->in_stage.queue == &e->running && answer != NULL &&
+           answer->err != HT_OK && answer->err != HT_ETIMEDOUT &&
+           answer->err != HT_ENODEDOWN;
+}
+
 void hte_request_end(struct hte_entity *e,
                      struct hte_request *request,
                      struct hte_letter *letter)
@@ -406,6 +428,8 @@ void hte_request_end(struct hte_entity *e,
     bool changed = has_changed(e, request, letter);
     size_t bytes = letter != NULL ? letter->data.len : 0;
 
+    request->trial =
+        is_failed_try(e, request, letter) ? TRIAL(TRIED) : TRIAL(UNTRIED);
     drop_letter(e, request);
     request->letter = letter;
     e->answers_bytes += bytes;
@@ -420,7 +444,8 @@ void hte_request_end(struct hte_entity *e,
     set_stage(e, request, &e->held);
     if (request->post != NULL) {
         hte_post_answered(request->post, (ht_err)request->answer.err,
-                          hte_bytes(request->answer.data));
+                          hte_bytes(request->answer.data),
+                          (Trial)request->trial);
     }
     hte_dedupe_remember(e, request, changed);
     request->changed = changed;
@@ -462,7 +487,7 @@ static bool release(struct hte_entity *e, struct hte_request *request)
         return true;
     }
     if (request->answer.of_post && request->answer.data.len == 0) {
-        drop_letter(e, request); /* it may stay for long */
+        drop_letter(e, request); /* the request may stay for long */
     }
     set_stage(e, request, &e->done);
     return true;
@@ -475,6 +500,7 @@ run(struct hte_entity *e, struct hte_request *request, uint64_t now_ms)
 {
     struct hte_letter *letter = request->letter;
     uint64_t ms = request->kind == KIND(CALL) ? request->deadline_ms - now_ms
+                  : request->run_ms != 0      ? request->run_ms
                                               : HTE_POST_MS;
 
     request->tag = ++e->manager->last_tag << 1 |
@@ -509,8 +535,9 @@ static void make_room(struct hte_entity *e, struct hte_request *request)
 {
     e->type->n.refused_answers++;
     if (request->kind == KIND(POST)) {
-        hte_request_answer(e, request, HT_EOVERLOAD,
-                           hte_text("the entity remembers too many answers"));
+        hte_request_answer(
+            e, request, HT_EOVERLOAD,
+            hti_bytes_of("the entity remembers too many answers"));
         return;
     }
     for (struct hte_queue_node *s = e->waiting.first, *next; s != NULL;
@@ -589,7 +616,7 @@ static bool
 deliver(struct hte_entity *e, struct hte_request *request, uint64_t now_ms)
 {
     if (e->isolated != NULL && hte_type_is_gone(e->type)) {
-        hte_request_answer(e, request, HT_ENOPROC, hte_text(HTE_GONE_TEXT));
+        hte_request_answer(e, request, HT_ENOPROC, hti_bytes_of(HTE_GONE_TEXT));
         return true;
     }
     if (e->isolated == NULL || !hte_gate_is_paused(e)) {
@@ -624,7 +651,7 @@ static bool begin(struct hte_entity *e, struct hte_request *request)
         char text[HTE_KEY_MAX];
 
         hte_request_answer(e, request, HT_EFAILED,
-                           hte_text(hte_record_fault(e, text)));
+                           hti_bytes_of(hte_record_fault(e, text)));
     } else if (hte_dedupe_answer(e, request, twin) ||
                return_orphans(e, request)) {
         return true;
@@ -634,7 +661,7 @@ static bool begin(struct hte_entity *e, struct hte_request *request)
                (request->pending != NULL &&
                 !hte_pending_is_wanted(request->pending))) {
         e->manager->skipped += request->kind == KIND(CALL);
-        hte_request_answer(e, request, HT_ETIMEDOUT, hte_text(""));
+        hte_request_answer(e, request, HT_ETIMEDOUT, hti_bytes_of(""));
     } else if ((e->done.count >= DONE_MAX ||
                 e->answers_bytes > ANSWERS_BYTES_MAX) &&
                !request->posting) {
@@ -650,10 +677,21 @@ static bool begin(struct hte_entity *e, struct hte_request *request)
 static bool may_begin(const struct hte_entity *e)
 {
     return e->waiting.count > 0 && e->shard->state == HTE_OPEN &&
-           !e->stopping && !e->last_try && e->held.count < HELD_MAX &&
+           e->job == NULL && !e->stopping && !e->last_try &&
+           e->held.count < HELD_MAX &&
            (e->type->spec.interleave
                 ? e->running.count < RUNNING_MAX
                 : e->running.count == 0 && STAILQ_EMPTY(&e->kept));
+}
+
+/* An operator who asks why an entity is stuck, or cancels the post that hangs,
+ * must not wait behind it. */
+static bool may_overtake(const struct hte_entity *e,
+                         const struct hte_request *request)
+{
+    return request->kind == KIND(WHERE) ||
+           (request->kind == KIND(UNPOST) && e->running.count > 0 &&
+            e->shard->state == HTE_OPEN && !e->last_try);
 }
 
 void hte_requests_step(struct hte_entity *e)
@@ -667,9 +705,8 @@ void hte_requests_step(struct hte_entity *e)
     while (may_begin(e) &&
            begin(e, HTE_REQUEST_OF(e->waiting.first, in_stage))) {
     }
-    /* An operator who asks why an entity is stuck must not wait behind it. */
     if (e->waiting.count > 0 &&
-        HTE_REQUEST_OF(e->waiting.last, in_stage)->kind == KIND(WHERE) &&
+        may_overtake(e, HTE_REQUEST_OF(e->waiting.last, in_stage)) &&
         e->held.count + e->done.count < DONE_MAX) {
         hte_answer_where(e, HTE_REQUEST_OF(e->waiting.last, in_stage));
     }

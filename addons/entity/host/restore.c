@@ -17,7 +17,7 @@
  * still under way with an old token has an effect. */
 #include "addons/entity/host/host.h"
 #include "addons/entity/placement/placement.h"
-#include "base/utf8.h"
+#include "base/text/utf8.h"
 
 static void report(const struct hte_type *type, const char *cause)
 {

@@ -5,9 +5,10 @@
  * A request that the backend has not answered within HTE_STORAGE_MS ends with
  * HT_ETIMEDOUT.  The request's memory stays allocated until the backend
  * answers, and that late answer is ignored. */
+#include "addons/entity/host/assigned.h"
 #include "addons/entity/host/host.h"
-#include "addons/entity/isolation/isolation.h"
 #include "addons/entity/placement/placement.h"
+#include "addons/entity/subprocess/parent/isolation.h"
 
 /* With so many answers missing, further requests wait for theirs. */
 #define OVERDUE_MAX 65536
@@ -61,7 +62,8 @@ void hte_type_request(const struct hte_type *type,
     if (request == NULL) {
         return;
     }
-    if (type->isolation != NULL && (type->abilities.own || op == HTE_DO_JSON)) {
+    if (type->isolation != NULL &&
+        (hte_code_has_storage(type) || op == HTE_DO_JSON)) {
         hte_process_ask(hte_process_of(type), op, shard, record, on_done,
                         request);
     } else {

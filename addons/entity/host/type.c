@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* type.c - makes this node a host of a type of entity, and starts the actor
  * that describes the type's service to tools. */
+#include "addons/entity/host/assigned.h"
 #include "addons/entity/host/host.h"
 
 static void fill_in(const struct hte_manager *manager, ht_entity_type *spec)
@@ -24,6 +25,13 @@ static void use_built_in_storage(struct hte_type *type)
     type->abilities.own = false;
 }
 
+static struct hte_abilities use_assigned_storage(struct hte_type *type)
+{
+    type->spec.storage = type->assigned.storage;
+    type->spec.storage_arg = type->assigned.storage_arg;
+    return hte_abilities_of(type->spec.storage);
+}
+
 static void on_timer(struct hte_timer *timer)
 {
     hte_type_mark(HTI_CONTAINER(timer, struct hte_type, timer));
@@ -42,6 +50,9 @@ ht_err hte_type_host(struct hte_type *type,
     }
     type->spec = *spec;
     type->spec.actor.name = type->name;
+    if (type->assigned.storage != NULL) {
+        abilities = use_assigned_storage(type);
+    }
     type->io = abilities.own ? &type->custom_io : &manager->io;
     type->abilities = abilities;
     fill_in(manager, &type->spec);

@@ -14,11 +14,13 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "addons/entity/form/stamp.h"
 #include "addons/entity/storage/storage.h"
-#include "base/invalid.h"
-#include "base/table.h"
-#include "base/tree.h"
-#include "base/utf8.h"
+#include "base/data/bytes.h"
+#include "base/data/table.h"
+#include "base/data/tree.h"
+#include "base/report/invalid.h"
+#include "base/text/utf8.h"
 #include "proto/arena.h"
 
 #define REASON_MAX  220 /* bytes of the reason why the actor has ended */
@@ -47,6 +49,11 @@ struct instance {
     void *arg;
     const ProtobufCMessageDescriptor *descriptor;
     ProtobufCMessage *state;
+    uint32_t version;
+    const ht_entity_migration *migration;
+    /* While a deferred migration runs, the manager's letters wait in held. */
+    bool migrating;
+    struct hte_letters held;
     ht_ref manager, from;
     ht_err (*to_manager)(ht_actor *manager, void *letters);
     struct hte_letters changes, others; /* that the manager does not have yet */
@@ -75,7 +82,8 @@ static void abandon(struct instance *instance, ht_err err, ht_bytes reason)
         return;
     }
     (void)hti_utf8_copy(text, sizeof(text), reason.data, reason.len);
-    end = hte_letter_new(HTE_ENDED, instance->end->number, "", hte_text(text));
+    end = hte_letter_new(HTE_ENDED, instance->end->number, "",
+                         hti_bytes_of(text));
     if (end != NULL) { /* otherwise it ends without a reason */
         end->entity = instance->end->entity;
         ht_letter_free(instance->end);
@@ -86,7 +94,7 @@ static void abandon(struct instance *instance, ht_err err, ht_bytes reason)
 
 static void starve(struct instance *instance)
 {
-    abandon(instance, HT_EFAILED, hte_text(ht_strerror(HT_ENOMEM)));
+    abandon(instance, HT_EFAILED, hti_bytes_of(ht_strerror(HT_ENOMEM)));
 }
 
 static void add(struct instance *instance,
@@ -105,10 +113,10 @@ static void add(struct instance *instance,
 static void answered(ht_actor *self, uint64_t tag, const ht_reply *reply)
 {
     struct instance *instance = (struct instance *)ht_layer_of(self);
-    struct hte_letter *letter = hte_letter_new(
-        HTE_ANSWER, tag, "",
-        reply->err == HT_OK ? (ht_bytes){reply->data, reply->len}
-                            : (ht_bytes){reply->reason, strlen(reply->reason)});
+    struct hte_letter *letter =
+        hte_letter_new(HTE_ANSWER, tag, "",
+                       reply->err == HT_OK ? (ht_bytes){reply->data, reply->len}
+                                           : hti_bytes_of(reply->reason));
 
     instance->open_calls--;
     if (letter != NULL) {
@@ -118,7 +126,8 @@ static void answered(ht_actor *self, uint64_t tag, const ht_reply *reply)
     /* A handler that has timed out ends the actor.  Otherwise the rest of the
      * handler could run in the middle of the next call. */
     if (reply->err == HT_ETIMEDOUT && !instance->interleave) {
-        abandon(instance, reply->err, hte_text("the handler has not answered"));
+        abandon(instance, reply->err,
+                hti_bytes_of("the handler has not answered"));
     }
 }
 
@@ -138,8 +147,28 @@ static void check_changes(struct instance *instance)
     }
     if (instance->state_bytes + instance->posts_bytes > HTE_BODY_MAX) {
         abandon(instance, HT_ETOOBIG,
-                hte_text("state and posts have more than 768 KiB"));
+                hti_bytes_of("state and posts have more than 768 KiB"));
     }
+}
+
+static struct hte_letter *pack_state(const struct instance *instance)
+{
+    struct hte_letter *plain = hte_letter_pack(HTE_STATE, instance->state);
+    uint8_t stamp[HTE_STAMP_BYTES_MAX];
+    size_t len = plain != NULL ? plain->data.len : 0;
+    size_t more = hte_stamp_write(stamp, len, instance->version);
+    struct hte_letter *stamped;
+
+    if (plain == NULL || more == 0) {
+        return plain;
+    }
+    stamped = hte_letter_new(HTE_STATE, 0, "", (ht_bytes){NULL, len + more});
+    if (stamped != NULL) {
+        memcpy(stamped->data.data, plain->data.data, len);
+        memcpy(stamped->data.data + len, stamp, more);
+    }
+    ht_letter_free(plain);
+    return stamped;
 }
 
 static void collect(const ht_actor *self, struct instance *instance)
@@ -147,7 +176,7 @@ static void collect(const ht_actor *self, struct instance *instance)
     bool waiting = instance->kept_count > 0 || ht_is_waiting(self);
 
     if (instance->changed) {
-        struct hte_letter *letter = hte_letter_pack(HTE_STATE, instance->state);
+        struct hte_letter *letter = pack_state(instance);
 
         instance->state_bytes = letter != NULL ? letter->data.len : 0;
         add(instance, &instance->changes, letter);
@@ -177,8 +206,8 @@ static ht_err after(ht_actor *self)
 {
     struct instance *instance = (struct instance *)ht_layer_of(self);
 
-    if (instance->open_calls > 0 && !instance->interleave &&
-        !instance->urgent) {
+    if (instance->migrating || (instance->open_calls > 0 &&
+                                !instance->interleave && !instance->urgent)) {
         return instance->end->err;
     }
     collect(self, instance);
@@ -239,7 +268,9 @@ static struct posted *posted_by_name(struct instance *instance,
 /* A hash of what a repeated post sends, and how often. */
 static uint64_t content_of(const Post *post)
 {
-    uint64_t hash = hti_hash_alike(post->to, strlen(post->to), post->every_ms);
+    uint64_t hash =
+        hti_hash_alike(post->to, strlen(post->to),
+                       post->every_ms ^ (uint64_t)post->timeout_ms << 40);
 
     hash = hti_hash_alike(post->method, strlen(post->method), hash);
     return hti_hash_alike(post->args.data, post->args.len, hash);
@@ -264,7 +295,7 @@ posted_add(struct instance *instance, const Post *post, uint64_t due_ms)
         .due_ms = due_ms,
         .content =
             post->every_ms != 0 && !instance->woken ? content_of(post) : 0,
-        .to_self = post->to[0] == '\0',
+        .to_self = post->to[0] == '\0' && post->gave_up_on[0] == '\0',
         .name = memcpy(p + 1, post->name, size)};
     RB_INSERT(posted_ids, &instance->posts, p);
     if (size == 1 || RB_INSERT(posted_names, &instance->named, p) != NULL) {
@@ -334,28 +365,80 @@ static void take_post(struct instance *instance,
 }
 
 /* Ends the actor with the reason why its state could not be unpacked. */
-static ht_err refuse_state(struct instance *instance, ht_bytes packed)
+static ht_err refuse_state(struct instance *instance,
+                           const ProtobufCMessageDescriptor *type,
+                           ht_bytes packed)
 {
     char why[HTE_KEY_MAX];
-    ht_err err = hte_state_fault(instance->descriptor, packed, why);
+    ht_err err = hte_state_fault(type, packed, why);
 
-    abandon(instance, HT_EFAILED, hte_text(why));
+    abandon(instance, HT_EFAILED, hti_bytes_of(why));
     return err;
 }
 
+static ht_err run_init(ht_actor *self, struct instance *instance)
+{
+    ht_err err = instance->program->init != NULL
+                     ? instance->program->init(self, instance->arg)
+                     : HT_OK;
+
+    instance->woken = err == HT_OK;
+    return err;
+}
+
+/* Nothing is sent while `migrating` is set, so a failure stores nothing. */
+static ht_err migrate(ht_actor *self, struct instance *instance, ht_bytes cut)
+{
+    const ht_entity_migration *migration = instance->migration;
+    ProtobufCMessage *old =
+        protobuf_c_message_unpack(migration->old, NULL, cut.len, cut.data);
+    char why[REASON_MAX];
+    ht_err err;
+
+    if (old == NULL) {
+        return refuse_state(instance, migration->old, cut);
+    }
+    instance->migrating = true;
+    err = migration->run(self, old, instance->state);
+    protobuf_c_message_free_unpacked(old, NULL);
+    if (err != HT_OK) {
+        (void)snprintf(why, sizeof(why),
+                       "the migration to version %u has failed: %s",
+                       migration->to, ht_strerror(err));
+        abandon(instance, HT_EFAILED, hti_bytes_of(why));
+        return err;
+    }
+    return migration->deferred ? HT_OK : ht_entity_migrated(self);
+}
+
+/* The program sees neither the stamp, nor the fields that a migration takes. */
 static ht_err
 wake(ht_actor *self, struct instance *instance, const struct hte_letter *letter)
 {
-    ht_err err = HT_OK;
+    const ht_entity_migration *migration = instance->migration;
+    ht_bytes stored = hte_bytes(letter->data);
+    bool is_old =
+        migration != NULL && hte_stamp_is_below(stored, migration->to);
+    struct hti_bytes cut = {0}, rest = {0};
+    ht_err err;
 
-    instance->state_bytes = letter->data.len;
-    if (instance->descriptor != NULL && !set_state(instance, letter->data)) {
-        return refuse_state(instance, hte_bytes(letter->data));
+    instance->state_bytes = stored.len;
+    if (is_old || instance->version != 0) {
+        hte_stamp_split(stored, is_old ? migration->old : NULL, &cut, &rest);
+        stored = (ht_bytes){rest.data, rest.len};
     }
-    if (instance->program->init != NULL) {
-        err = instance->program->init(self, instance->arg);
+    if (cut.failed || rest.failed) {
+        err = HT_ENOMEM;
+    } else if (instance->descriptor != NULL &&
+               !set_state(instance, hte_binary(stored))) {
+        err = refuse_state(instance, instance->descriptor, stored);
+    } else if (is_old) {
+        err = migrate(self, instance, (ht_bytes){cut.data, cut.len});
+    } else {
+        err = run_init(self, instance);
     }
-    instance->woken = err == HT_OK;
+    hti_bytes_fini(&cut);
+    hti_bytes_fini(&rest);
     return err;
 }
 
@@ -373,6 +456,10 @@ static ht_err handle(ht_actor *self,
         posted_by_id(instance, letter->call.post) == NULL) {
         answered(self, letter->number, &(ht_reply){.reason = ""});
         return HT_OK;
+    }
+    if (letter->call.has_user &&
+        ht_send_for_user(hte_letter_user(letter)) != HT_OK) {
+        return HT_ENOMEM;
     }
     if (letter->call.traced) {
         (void)ht_trace_set(
@@ -416,13 +503,18 @@ take(ht_actor *self, struct instance *instance, const struct hte_letter *letter)
 
 static ht_err on_letters(ht_actor *self, void *first)
 {
+    struct instance *instance = (struct instance *)ht_layer_of(self);
     ht_err err = HT_OK;
 
-    for (const struct hte_letter *l = first; l != NULL && err == HT_OK;
-         l = STAILQ_NEXT(l, link)) {
-        err = take(self, (struct instance *)ht_layer_of(self), l);
+    for (struct hte_letter *l = first, *next; l != NULL; l = next) {
+        next = STAILQ_NEXT(l, link);
+        if (instance->migrating) {
+            STAILQ_INSERT_TAIL(&instance->held, l, link);
+        } else {
+            err = err == HT_OK ? take(self, instance, l) : err;
+            ht_letter_free(l);
+        }
     }
-    hte_letters_free(first);
     return err;
 }
 
@@ -462,6 +554,18 @@ static ht_err on_message(ht_actor *self, const ht_msg *msg, ht_call call)
     return instance->program->handle(self, msg, call);
 }
 
+/* The program's state does not exist before its init has run. */
+static void on_show(ht_actor *self, FILE *out)
+{
+    const struct instance *instance = (struct instance *)ht_layer_of(self);
+
+    if (instance->woken) {
+        instance->program->show(self, out);
+    } else {
+        fputs("(the entity is being loaded)\n", out);
+    }
+}
+
 static void instance_free(struct instance *instance)
 {
     while (!RB_EMPTY(&instance->posts)) {
@@ -469,6 +573,7 @@ static void instance_free(struct instance *instance)
     }
     hte_letters_free(STAILQ_FIRST(&instance->changes));
     hte_letters_free(STAILQ_FIRST(&instance->others));
+    hte_letters_free(STAILQ_FIRST(&instance->held));
     protobuf_c_message_free_unpacked(instance->state, NULL);
     free(instance);
 }
@@ -479,8 +584,8 @@ static void on_terminate(ht_actor *self, const ht_exit *why)
 
     if (why->kind != HT_EXIT_SHUTDOWN) {
         abandon(instance, HT_EFAILED,
-                hte_text(why->text[0] != '\0' ? why->text
-                                              : "the entity has stopped"));
+                hti_bytes_of(why->text[0] != '\0' ? why->text
+                                                  : "the entity has stopped"));
     }
     if (!instance->woken && why->kind == HT_EXIT_FAILED) {
         instance->end->kind = HTE_NOT_WOKEN;
@@ -506,6 +611,8 @@ static struct instance *instance_new(ht_ref manager,
                                       .program = type->actor.behavior,
                                       .arg = type->actor.arg,
                                       .descriptor = type->state,
+                                      .version = type->version,
+                                      .migration = type->migration,
                                       .manager = manager,
                                       .to_manager = spec->to_manager,
                                       .token = spec->token,
@@ -514,8 +621,11 @@ static struct instance *instance_new(ht_ref manager,
         instance->behavior.init = on_init;
         instance->behavior.handle = on_message;
         instance->behavior.terminate = on_terminate;
+        instance->behavior.show =
+            instance->program->show != NULL ? on_show : NULL;
         STAILQ_INIT(&instance->changes);
         STAILQ_INIT(&instance->others);
+        STAILQ_INIT(&instance->held);
         memcpy(instance->name, type->actor.name, at);
         instance->name[at - 1] = '/';
         instance->id = memcpy(instance->name + at, spec->id, size);
@@ -591,6 +701,36 @@ void *ht_entity_change(ht_actor *self)
     }
     instance->changed = true;
     return instance->state;
+}
+
+/* The result leaves before the waiting calls begin, so that it is stored also
+ * if the first of them fails, or if the actor is to sleep. */
+ht_err ht_entity_migrated(ht_actor *self)
+{
+    struct instance *instance = instance_of(self);
+    struct hte_letter *first;
+    ht_err err;
+
+    if (instance == NULL || !instance->migrating) {
+        return HT_EINVAL;
+    }
+    err = run_init(self, instance);
+    if (err != HT_OK) {
+        return err;
+    }
+    instance->migrating = false;
+    instance->changed = true;
+    first = STAILQ_FIRST(&instance->held);
+    STAILQ_INIT(&instance->held);
+    if (first == NULL) {
+        return HT_OK;
+    }
+    err = after(self);
+    if (err != HT_OK) {
+        hte_letters_free(first);
+        return err;
+    }
+    return on_letters(self, first);
 }
 
 ht_err
@@ -676,6 +816,12 @@ add_post(ht_actor *self, const ht_entity_message *m, const ht_args *args)
     post.args = (ProtobufCBinaryData){args->len, args->data};
     post.due_ms = ht_now_ms(ht_actor_node(self)) + m->after_ms + spread_ms;
     post.every_ms = m->every_ms;
+    if (m->limits != NULL) {
+        post.tries = m->limits->tries;
+        post.timeout_ms = m->limits->timeout_ms;
+        post.otherwise =
+            hte_lend(m->limits->otherwise != NULL ? m->limits->otherwise : "");
+    }
     if (old != NULL && !replace(instance, old, &post)) {
         return;
     }
@@ -688,6 +834,22 @@ add_post(ht_actor *self, const ht_entity_message *m, const ht_args *args)
     add(instance, &instance->changes, hte_letter_pack(HTE_POST, &post.base));
 }
 
+/* A wrong `otherwise` would only show after the last try has failed. */
+static const char *why_invalid(const struct instance *instance,
+                               const ht_entity_message *m)
+{
+    const ProtobufCService *service = instance->program->service;
+    const char *why = hte_message_why_invalid(m);
+
+    if (why == NULL && service != NULL && m->limits != NULL &&
+        m->limits->otherwise != NULL &&
+        protobuf_c_service_descriptor_get_method_by_name(
+            service->descriptor, m->limits->otherwise) == NULL) {
+        return "limits->otherwise is no method of the sending entity";
+    }
+    return why;
+}
+
 ht_err ht_entity_post(ht_actor *self, const ht_entity_message *message)
 {
     const Hardtack__Empty empty = HARDTACK__EMPTY__INIT;
@@ -698,7 +860,7 @@ ht_err ht_entity_post(ht_actor *self, const ht_entity_message *message)
 
     if (instance == NULL ||
         hti_invalid(ht_actor_node(self), "ht_entity_message",
-                    hte_message_why_invalid(message)) != HT_OK) {
+                    why_invalid(instance, message)) != HT_OK) {
         return HT_EINVAL;
     }
     old = posted_by_name(instance, message->name);

@@ -20,12 +20,14 @@
 
 #include "addons/entity/inner.pb-c.h"
 #include "addons/entity/state/queue.h"
+#include "base/data/bytes.h"
 
 typedef Hardtack__Hub__Post Post;
 
 #define HTE_BODY_MAX      ((size_t)768 * 1024) /* the packed state and posts */
 #define HTE_POSTS_MAX     1000
 #define HTE_POST_ARGS_MAX ((size_t)64 * 1024)
+#define HTE_POST_MS_MAX   3600000 /* the longest timeout of one try */
 #define HTE_KEPT_MAX      1024 /* the calls of ht_entity_kept() that may wait */
 #define HTE_TAG_POST      1u   /* this bit of a call's tag is set for a post */
 
@@ -78,7 +80,8 @@ struct hte_letter {
             uint64_t post; /* the id of the entity's own post; 0: none */
             uint32_t timeout_ms, grace_ms; /* as in ht_layer_msg */
             bool cast;
-            bool traced; /* an ht_trace follows the data */
+            bool traced;   /* an ht_trace follows the data */
+            bool has_user; /* a string follows those */
         } call;
         struct {
             void (*fn)(ht_actor *self, void *arg);
@@ -98,6 +101,12 @@ struct hte_letter *hte_letter_new(enum hte_letter_kind kind,
                                   ht_bytes data);
 struct hte_letter *hte_letter_pack(enum hte_letter_kind kind,
                                    const ProtobufCMessage *message);
+/* Replaces a call's letter by one that also has the user, unless that is "".
+ * Returns NULL, and frees the letter, without memory.  letter may be NULL. */
+struct hte_letter *hte_letter_add_user(struct hte_letter *letter,
+                                       const char *user);
+/* Returns the user of a call's letter, or NULL. */
+const char *hte_letter_user(const struct hte_letter *letter);
 /* Frees a letter and all letters that are linked after it.  first may be
  * NULL. */
 void hte_letters_free(void *first);
@@ -111,11 +120,6 @@ bool hte_is_cast(const ht_entity_type *type, const char *method, bool as_cast);
 static inline ht_bytes hte_bytes(ProtobufCBinaryData data)
 {
     return (ht_bytes){data.data, data.len};
-}
-
-static inline ht_bytes hte_text(const char *text)
-{
-    return (ht_bytes){text, strlen(text)};
 }
 
 /* Casts const away, because protobuf-c's structs have no const pointers, even

@@ -7,8 +7,9 @@
 
 #include "addons/entity/instance/instance.h"
 #include "addons/entity/state/place.h"
-#include "base/invalid.h"
-#include "base/utf8.h"
+#include "base/report/invalid.h"
+#include "base/report/reserved.h"
+#include "base/text/utf8.h"
 #include "typed/negative_zero.h"
 
 #define EVERY_MIN_MS 1000
@@ -56,6 +57,42 @@ struct hte_letter *hte_letter_pack(enum hte_letter_kind kind,
     return letter;
 }
 
+static size_t user_offset(const struct hte_letter *letter)
+{
+    return letter->data.len + (letter->call.traced ? sizeof(ht_trace) : 0);
+}
+
+struct hte_letter *hte_letter_add_user(struct hte_letter *letter,
+                                       const char *user)
+{
+    struct hte_letter *longer;
+    size_t at, size;
+
+    if (letter == NULL || user[0] == '\0') {
+        return letter;
+    }
+    at = user_offset(letter);
+    size = strlen(user) + 1;
+    longer = hte_letter_new(HTE_CALL, letter->number, letter->text,
+                            (ht_bytes){NULL, at + size});
+    if (longer != NULL) {
+        memcpy(longer->data.data, letter->data.data, at);
+        memcpy(longer->data.data + at, user, size);
+        longer->data.len = letter->data.len;
+        longer->call = letter->call;
+        longer->call.has_user = true;
+    }
+    ht_letter_free(letter);
+    return longer;
+}
+
+const char *hte_letter_user(const struct hte_letter *letter)
+{
+    return letter->kind == HTE_CALL && letter->call.has_user
+               ? (const char *)letter->data.data + user_offset(letter)
+               : NULL;
+}
+
 void hte_letters_free(void *first)
 {
     for (struct hte_letter *letter = first, *next; letter != NULL;
@@ -82,6 +119,27 @@ static bool is_word(const char *text)
     return strlen(text) <= HTE_NAME_MAX && hti_utf8_valid(text, strlen(text));
 }
 
+static const char *limits_why_invalid(const ht_entity_limits *limits,
+                                      bool repeats)
+{
+    if (HTI_ASKS_MORE(limits)) {
+        return "limits->reserved is not zero";
+    }
+    if (limits->tries != 0 && repeats) {
+        return "a repeating post cannot have limits->tries";
+    }
+    if (limits->timeout_ms > HTE_POST_MS_MAX) {
+        return "limits->timeout_ms is above " HTI_TEXT_OF(HTE_POST_MS_MAX);
+    }
+    if (limits->otherwise == NULL) {
+        return NULL;
+    }
+    if (limits->otherwise[0] == '\0' || !is_word(limits->otherwise)) {
+        return "limits->otherwise is empty, is too long, or is not UTF-8";
+    }
+    return limits->tries == 0 ? "limits->otherwise needs limits->tries" : NULL;
+}
+
 const char *hte_message_why_invalid(const ht_entity_message *m)
 {
     const char *invalid = HTI_WHY_INVALID(m);
@@ -101,7 +159,9 @@ const char *hte_message_why_invalid(const ht_entity_message *m)
     if (m->every_ms != 0 && m->every_ms < EVERY_MIN_MS) {
         return "every_ms is below " HTI_TEXT_OF(EVERY_MIN_MS);
     }
-    return m->every_ms >= AFTER_MAX_MS || m->after_ms >= AFTER_MAX_MS
-               ? "after_ms or every_ms is too large"
-               : NULL;
+    if (m->every_ms >= AFTER_MAX_MS || m->after_ms >= AFTER_MAX_MS) {
+        return "after_ms or every_ms is too large";
+    }
+    return m->limits != NULL ? limits_why_invalid(m->limits, m->every_ms != 0)
+                             : NULL;
 }

@@ -11,6 +11,8 @@
  *   EMPTY    It owns no shard, and waits briefly until the casts (one-way
  *            messages) that it has sent to entities are delivered.
  *   GONE     It has left. */
+#include "addons/entity/data/review.h"
+#include "addons/entity/host/assigned.h"
 #include "addons/entity/host/host.h"
 #include "addons/entity/placement/placement.h"
 #include "addons/store/kv/request/client.h"
@@ -194,7 +196,8 @@ static void put_member(struct hte_type *type, ht_kv_txn *txn)
     is.version = type->spec.version;
     is.weight = manager->config.weight;
     is.leaving = hte_member_is_leaving(type);
-    is.takes_detours = is.inspects = true;
+    is.takes_detours = is.inspects = is.serves_data = true;
+    is.keeps_json = hte_keeps_json(type);
     is.no_failover = type->spec.no_failover != 0;
     put_storage(type, txn);
     ht_kv_txn_if(txn, hte_member_key(key, type, ht_node_name(manager->node)),
@@ -240,8 +243,8 @@ static void do_register(struct hte_type *type)
         !hte_is_sure(manager)) {
         return;
     }
-    if (type->health.state == HTE_UNCHECKED && !manager->config.alone &&
-        manager->presence == HTE_STAYING) {
+    if ((type->health.state == HTE_UNCHECKED || hte_awaits_review(type)) &&
+        !manager->config.alone && manager->presence == HTE_STAYING) {
         return;
     }
     type->retry_ms = hte_now(manager) + HTE_RETRY_MS;

@@ -10,8 +10,9 @@
  *   OPENING  The key names this node, with a new token.  The node presents
  *            the token to the storage backend that has the entities' state.
  *   OPEN     The backend has accepted the token.  The node serves the shard.
- *   CLOSING  Another node should have the shard.  The state becomes AWAY when
- *            all its entities have left memory, or after 2 seconds.
+ *   CLOSING  Another node should have the shard, or its type was paused.  The
+ *            state becomes AWAY when all its entities have left memory, or
+ *            after 2 seconds.
  *
  * A shard returns to AWAY at once in these cases:
  *
@@ -26,10 +27,11 @@
 #include <assert.h>
 #include <inttypes.h>
 
+#include "addons/entity/data/data.h"
 #include "addons/entity/host/host.h"
 #include "addons/entity/placement/placement.h"
 #include "addons/entity/state/tally.h"
-#include "base/utf8.h"
+#include "base/text/utf8.h"
 
 #define STABLE_MS  2000 /* without a change of members, before shards move */
 #define CLOSE_MS   2000
@@ -93,6 +95,7 @@ void hte_shard_lose(struct hte_shard *shard)
             HTI_CONTAINER(shard->entities.first, struct hte_entity, in_shard));
     }
     hte_due_clear(shard);
+    hte_stuck_clear(shard);
     shard->state = HTE_AWAY;
     hte_shards_mark(shard->type);
     hte_due_schedule(shard);
@@ -313,9 +316,11 @@ static bool should_close(const struct hte_shard *shard, uint64_t now_ms)
 {
     const struct hte_type *type = shard->type;
 
-    if (shard->state == HTE_AWAY || shard->state == HTE_CLOSING ||
-        is_for_us(shard)) {
+    if (shard->state == HTE_AWAY || shard->state == HTE_CLOSING) {
         return false;
+    }
+    if (hte_pause_closes(shard) || is_for_us(shard)) {
+        return hte_pause_closes(shard);
     }
     if (type->code != HTE_CODE_READY &&
         (shard->wish != NULL || type->code == HTE_CODE_WITHDRAWN)) {
@@ -402,7 +407,7 @@ static bool is_calm(const struct hte_shard *shard)
         return !is_ours(shard) && (shard->token != 0 || !is_for_us(shard));
     }
     return shard->state == HTE_OPEN && is_for_us(shard) &&
-           shard->unchecked.count == 0;
+           shard->unchecked.count == 0 && !hte_pause_closes(shard);
 }
 
 static void step_all(struct hte_type *type)

@@ -15,6 +15,7 @@
  *   shard/N    An Owner, which names the node that owns the shard.  The key
  *              is deleted when that node's lease ends.  The revision of the
  *              key is the owner's fencing token.
+ *   pause      A Pause, which exists while an operator has paused the type.
  *   pin/N      The node that an operator has chosen for the shard.
  *   version/N  The highest version of the type's code that an owner of the
  *              shard has had, as text.
@@ -24,12 +25,14 @@
 #include <hardtack/metrics.h>
 #include <inttypes.h>
 
+#include "addons/entity/data/data.h"
+#include "addons/entity/data/review.h"
 #include "addons/entity/front/front.h"
 #include "addons/entity/host/host.h"
 #include "addons/entity/placement/placement.h"
 #include "addons/store/kv/request/client.h"
 #include "addons/store/kv/request/error.h"
-#include "base/utf8.h"
+#include "base/text/utf8.h"
 
 #define TYPES_MAX 1024
 /* How long a member of the store waits for a change.  Unlike with
@@ -182,7 +185,9 @@ take_member(struct hte_type *type, const char *node, const ht_kv_event *event)
                                  .leaving = is->leaving,
                                  .takes_detours = is->takes_detours,
                                  .no_failover = is->no_failover,
-                                 .inspects = is->inspects};
+                                 .inspects = is->inspects,
+                                 .serves_data = is->serves_data,
+                                 .keeps_json = is->keeps_json};
         memcpy(m->name, node, size);
         member_insert(type, m);
     }
@@ -265,6 +270,8 @@ take_key(struct hte_type *type, const char *key, const ht_kv_event *event)
         take_layout(type, event);
     } else if (strcmp(key, "storage") == 0) {
         take_storage(type, event);
+    } else if (strcmp(key, "pause") == 0) {
+        hte_pause_take(type, event);
     } else if (strncmp(key, "node/", 5) == 0) {
         take_member(type, key + 5, event);
     } else if ((shard = numbered(type, key, "pin/")) != NULL) {
@@ -377,6 +384,7 @@ static void type_free(struct hte_type *type)
             free(type->shards[i]);
         }
     }
+    hte_review_fini(type);
     free(type->shards);
     free(type->isolation);
     free(type);

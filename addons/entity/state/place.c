@@ -6,8 +6,8 @@
 
 #include <string.h>
 
-#include "base/table.h"
-#include "base/utf8.h"
+#include "base/data/table.h"
+#include "base/text/utf8.h"
 
 static bool is_type_char(char c)
 {

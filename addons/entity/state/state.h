@@ -29,21 +29,24 @@
 #include "addons/entity/storage/storage.h"
 #include "addons/store/kv/client/local_lease.h"
 #include "addons/store/kv/client/sync.h"
-#include "base/backoff.h"
-#include "base/bytes.h"
-#include "base/container.h"
-#include "base/mem.h"
-#include "base/table.h"
-#include "base/tree.h"
+#include "base/data/backoff.h"
+#include "base/data/bytes.h"
+#include "base/data/container.h"
+#include "base/data/mem.h"
+#include "base/data/table.h"
+#include "base/data/tree.h"
 
 typedef Hardtack__Hub__Request Request;
 typedef Hardtack__Hub__Reply Reply;
 typedef Hardtack__Hub__Verdict Verdict;
+typedef Hardtack__Hub__Trial Trial;
 typedef Hardtack__Hub__Answer Answer;
 typedef Hardtack__Hub__Record Stored;
 typedef Hardtack__Hub__Probe Probe;
 typedef Hardtack__Hub__Owner Owner;
 #define KIND(name)    HARDTACK__HUB__KIND__##name
+#define KEEP(name)    HARDTACK__HUB__KEEP__KEEP_##name
+#define TRIAL(name)   HARDTACK__HUB__TRIAL__##name
 #define VERDICT(name) HARDTACK__HUB__VERDICT__##name
 
 /* The names of the messages that the managers of two nodes exchange. */
@@ -51,6 +54,7 @@ typedef Hardtack__Hub__Owner Owner;
 #define HTE_PROBE    "HtProbe"
 #define HTE_CANCEL   "HtCancel"
 #define HTE_RELAY    "HtRelay"
+#define HTE_ADVANCE  "HtAdvance"
 #define HTE_IDS      "HtIds"
 #define HTE_STATE_OF "HtState"
 
@@ -150,7 +154,7 @@ struct hte_shard {
     uint32_t version;
     uint64_t version_revision;
     /* The token under which this node has raised the version for an upgrade
-     * (isolation/version.c). */
+     * (subprocess/parent/version.c). */
     uint64_t raised_token;
     /* The member that should own the shard; NULL if no member can. */
     const struct hte_member *wish;
@@ -198,14 +202,17 @@ struct hte_shard {
     uint64_t next_ms;
     bool scheduled;
     struct hte_queue_node for_due;
+    /* The entities that have stuck posts, by id (host/stuck.c). */
+    struct hte_stuck *stuck;
 };
 
 struct hte_counters {
     _Atomic uint64_t awake, shards, waiting, oldest_us, calls, repeated,
         changes, kept_us, wakes, wakes_failed, storage_failed, deadlocks, posts,
-        posts_due, posts_late_us, posts_failed, posts_set_aside,
-        refused_waiting, refused_awake, refused_answers, refused_storage,
-        storage_lost, storage_wrong, moves[HTE_REASONS_COUNT];
+        posts_due, posts_late_us, posts_failed, posts_set_aside, posts_given_up,
+        posts_stuck, stuck_failures, refused_waiting, refused_awake,
+        refused_answers, refused_storage, storage_lost, storage_wrong,
+        moves[HTE_REASONS_COUNT];
     ht_histogram write_us;
 };
 
@@ -215,7 +222,7 @@ struct hte_health {
         HTE_UNCHECKED,
         HTE_USABLE,
         HTE_LOST,
-        HTE_WRONG /* the type's entities are in another one */
+        HTE_WRONG /* they are in another one, or the code is refused */
     } state;
     char identity[HT_ENTITY_IDENTITY_MAX + 1]; /* "": not known yet */
     /* A hash of the generation that the last check has named; 0: none. */
@@ -226,6 +233,15 @@ struct hte_health {
     struct hte_timer timer;
     /* No further failure or refusal is logged before these times. */
     uint64_t failed_ms, refused_ms;
+    uint64_t json_ms; /* nor a host that keeps no JSON copies */
+};
+
+/* Mirrors a type's key `pause` (data/pause.c). */
+struct hte_pause {
+    uint64_t since;    /* the revision at which it began; 0: it is not paused */
+    uint64_t revision; /* of the key */
+    bool importing;
+    char storage[HT_ENTITY_IDENTITY_MAX + 1];
 };
 
 struct hte_type {
@@ -241,6 +257,7 @@ struct hte_type {
      * not 0. */
     char storage[HT_ENTITY_IDENTITY_MAX + 1];
     uint64_t storage_revision;
+    struct hte_pause pause;
     struct hte_members members;
     uint64_t members_ms; /* when they last changed */
     bool placed;         /* the shards' wishes are up to date */
@@ -250,8 +267,15 @@ struct hte_type {
     bool hosted;
     ht_entity_type spec;
     struct hte_abilities abilities;
-    /* NULL unless the type's code runs in a subprocess.  isolation/offer.c
-     * describes the conditions of that code. */
+    ht_entity_assignment assigned; /* zero unless the node chose the storage */
+    /* The form of the type's code, and the checks of its changes
+     * (data/review.h).  Both are NULL if the code has no form. */
+    struct hte_form *form;
+    struct hte_changes *changes;
+    /* A state below this version needs a migration that the code lacks. */
+    uint32_t oldest;
+    /* NULL unless the type's code runs in a subprocess.
+     * subprocess/parent/offer.c describes the conditions of that code. */
     struct hte_isolation *isolation;
     enum hte_code { HTE_CODE_READY, HTE_CODE_ABSENT, HTE_CODE_WITHDRAWN } code;
     struct hte_io *io, custom_io;
@@ -293,6 +317,12 @@ struct hte_clock {
     /* Tests of programs set the clock forward to skip days, so in a simulation
      * a forward jump is followed at once. */
     bool simulated;
+    /* How far ht_entity_advance() has moved this clock ahead of the wall clock.
+     */
+    uint64_t lead_ms;
+    /* While that function waits: its call, and the time to reach. */
+    ht_call advancing;
+    uint64_t goal_ms;
 };
 
 struct hte_manager {
@@ -302,15 +332,18 @@ struct hte_manager {
     ht_ref ref; /* of self; any thread may read it */
     ht_entity_config config;
     char store[65];
+    char changes[8]; /* config.changes */
     struct hte_clock clock;
     void *memory;     /* the storage of a node alone */
     ht_timer_id tick; /* 0: nobody has used entities here */
     /* The requests of tools that wait for the shard map. */
     struct hte_queue early;
     struct hte_queue questions; /* the inspections in progress */
-    struct hte_queue tallies;   /* of log lines (tally.h) */
-    struct hte_type *types;     /* by name */
-    bool hosts;                 /* at least one type is hosted here */
+    /* The calls of Scan, Write and Pause that are in progress (data/). */
+    struct hte_queue scans, batches, polls;
+    struct hte_queue tallies; /* of log lines (tally.h) */
+    struct hte_type *types;   /* by name */
+    bool hosts;               /* at least one type is hosted here */
     /* Steps and ticks look only at these types.  A tick removes each type that
      * has nothing to do. */
     struct hte_queue marked_types;
@@ -371,7 +404,7 @@ struct hte_manager {
      * and when the next batch begins. */
     uint64_t behind_ms, batch_left, batch_ms;
 
-    /* The subprocesses (isolation/). */
+    /* The subprocesses (subprocess/parent/). */
     const struct hte_process_ops *process_ops;
     _Atomic size_t event_bytes; /* of the processes' events that wait */
     LIST_HEAD(, hte_subprocess) subprocesses;
@@ -537,13 +570,20 @@ struct hte_request {
     size_t class_bytes;
     ht_trace *trace;           /* NULL: none */
     struct hte_letter *letter; /* first the call, and later the answer */
-    uint64_t first, previous, revision; /* of the Request */
+    uint64_t first, previous;  /* of the Request */
+    union {
+        uint64_t revision; /* of a POST or a RELEASE */
+        uint64_t post_id;  /* of an UNPOST */
+    };
     /* The manager that first sent the request in this generation of its route
      * (front/route.c).  It is none if that was the local manager. */
     ht_ref sender;
     uint64_t generation;
     uint64_t arrived_ms, deadline_ms;
     uint32_t age_ms; /* of the Request, at its arrival */
+    uint32_t run_ms; /* of the Request */
+    uint8_t keep;    /* of the Request */
+    uint8_t trial;   /* of its answer */
     /* The tag that the actor knows the request by, and entity->changes when it
      * began. */
     uint64_t tag, changes;
@@ -564,7 +604,7 @@ struct hte_request {
     bool keeps;
     /* In a subprocess: an answer to the request has been seen, how many crashes
      * it has run into, and for how many of those it is a suspect
-     * (isolation/crash.c). */
+     * (subprocess/parent/crash.c). */
     bool claimed;
     uint8_t crashes, strikes;
     /* It was here when the subprocess crashed, so it goes before later ones. */
@@ -594,6 +634,7 @@ struct hte_post {
     /* A post that may have crashed the previous owner is first delayed by a
      * random time.  Before it runs, the attempt is noted in the record. */
     bool delayed, noted;
+    bool stuck; /* it counts in the entity's posts_stuck */
     /* The clock's follow_ms when the post was made, which names the jump of the
      * wall clock that was being ignored then; 0: there was none. */
     uint64_t jump_ms;
@@ -650,6 +691,8 @@ struct hte_entity {
     RB_HEAD(hte_post_ids, hte_post) post_ids;
     /* The number of posts, and the bytes of their arguments. */
     uint32_t posts_count, posts_bytes;
+    /* The number of stuck posts, and how many of them the shard knows of. */
+    uint16_t posts_stuck, stuck_known;
     bool posts_marked;
     /* The times of the posts may come from a clock that was ahead. */
     bool replan;
@@ -681,6 +724,9 @@ struct hte_entity {
     /* The value of manager->last_number when the latest request began. */
     uint64_t number_before;
     uint64_t probe_ms, probe_id;
+
+    /* An import or a rewrite that has the entity to itself (data/job.c). */
+    struct hte_job *job;
 
     ht_ref actor;
     struct hte_isolated *isolated; /* NULL unless type->isolation is set */

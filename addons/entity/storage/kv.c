@@ -22,13 +22,15 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "addons/entity/state/place.h"
 #include "addons/entity/storage/storage.h"
 #include "addons/store/kv/request/client.h"
 #include "addons/store/kv/request/error.h"
 #include "addons/store/kv/request/limits.h"
-#include "base/text.h"
+#include "base/data/mem.h"
+#include "base/text/text.h"
 
 #define DUE_BYTES  8
 #define DUE_DIGITS 16
@@ -82,10 +84,14 @@ static char *piece_key(char *key,
                        uint64_t number,
                        uint32_t piece)
 {
-    (void)snprintf(key, HTE_KEY_MAX,
-                   "hardtack/entity-piece/%s/%s/%.0" PRIu64 "%s%.*" PRIu32,
-                   type, id, number, number != 0 ? "/" : "", piece != 0 ? 4 : 0,
-                   piece);
+    char number_buffer[HTI_DECIMAL_BYTES], piece_buffer[HTI_DECIMAL_BYTES];
+    const char *digits = hti_decimal(piece_buffer, piece);
+    const char *zeros = &"0000"[strnlen(digits, 4)]; /* up to four digits */
+
+    (void)HTI_CONCAT(key, HTE_KEY_MAX, "hardtack/entity-piece/", type, "/", id,
+                     "/", number != 0 ? hti_decimal(number_buffer, number) : "",
+                     number != 0 ? "/" : "", piece != 0 ? zeros : "",
+                     piece != 0 ? digits : "");
     return key;
 }
 
@@ -177,7 +183,7 @@ static void send_request(const char *store,
                          const ProtobufCMessage *input)
 {
     ht_bytes data = request->record.data;
-    struct request *copy = malloc(sizeof(*copy) + data.len);
+    struct request *copy = hti_alloc(sizeof(*copy) + data.len);
     ht_err err = HT_ENOMEM;
     ht_call_id call;
 
@@ -192,9 +198,9 @@ static void send_request(const char *store,
                              copy, &call);
     }
     if (err == HT_OK) {
-        (void)ht_call_set_drop(self, call, free);
+        (void)ht_call_set_drop(self, call, hti_free);
     } else {
-        free(copy);
+        hti_free(copy);
         request->done(request->arg, err, NULL, 0);
     }
 }
@@ -322,8 +328,16 @@ static void finish_read(const struct request *request, const void *output)
 {
     const KeyValue *kv = ((const GetReply *)output)->kv;
 
-    if (kv == NULL || kv->value.len < DUE_BYTES) {
-        request->done(request->arg, kv == NULL ? HT_OK : HT_ECORRUPT, NULL, 0);
+    if (kv == NULL) {
+        request->done(request->arg, HT_OK, NULL, 0);
+    } else if (kv->value.len < DUE_BYTES) {
+        /* An import needs the number of a damaged record to replace it.  So the
+         * value is reported as a record that nobody can unpack. */
+        request->done(request->arg, HT_OK,
+                      &(ht_entity_record){.id = request->id,
+                                          .number = kv->version,
+                                          .data = {"\xff", 1}},
+                      1);
     } else if ((hti_get_be(kv->value.data, DUE_BYTES) & APPENDABLE) != 0) {
         read_pieces(*request, kv);
     } else {
@@ -361,7 +375,7 @@ struct txn {
     char keys[7][HTE_KEY_MAX];
 };
 
-/* If a condition does not hold, the keys of all are read, to see why. */
+/* If a condition does not hold, the keys are read, to see why. */
 static void add_condition(struct txn *t,
                           char *key,
                           Hardtack__Kv__Condition__ToCase what,
@@ -462,6 +476,8 @@ static void txn_init(struct txn *t,
                   HARDTACK__KV__CONDITION__TO_REVISION, shard->token);
     add_predecessor(t, shard->type, record->id, record->number - !is_piece,
                     record->pieces - is_piece);
+    /* finish_write() looks at no further reads. */
+    t->request.n_otherwise = MIN(t->request.n_otherwise, is_piece ? 3u : 2u);
     if (!is_piece && (record->pieces > 0 || record->appendable)) {
         /* Also those of a record that somebody has deleted. */
         add_del(t, piece_key(t->keys[4], shard->type, record->id, 0, 0),

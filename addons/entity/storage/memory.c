@@ -8,9 +8,9 @@
 #include <string.h>
 
 #include "addons/entity/storage/storage.h"
-#include "base/bytes.h"
-#include "base/table.h"
-#include "base/tree.h"
+#include "base/data/bytes.h"
+#include "base/data/table.h"
+#include "base/data/tree.h"
 
 struct row {
     UT_hash_handle hh;

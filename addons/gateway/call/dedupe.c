@@ -5,7 +5,7 @@
 #include <string.h>
 #include <sys/queue.h>
 
-#include "base/table.h"
+#include "base/data/table.h"
 
 struct seen {
     UT_hash_handle hh;

@@ -13,7 +13,7 @@
 
 #include "addons/gateway/call/op.h"
 #include "addons/gateway/net/loop.h"
-#include "base/table.h"
+#include "base/data/table.h"
 
 /* How long another node may take to describe a service. */
 #define ASK_MS 2000

@@ -10,8 +10,8 @@
 #include "addons/gateway/call/op.h"
 #include "addons/gateway/call/span.h"
 #include "addons/gateway/client/rights.h"
-#include "addons/gateway/grpc/rpc.h"
 #include "addons/gateway/net/state.h"
+#include "base/data/bytes.h"
 
 void gw_op_free(struct gw_op *op)
 {
@@ -44,18 +44,24 @@ void gw_op_leave(struct gw_op *op)
 
     op->client->ops_count--;
     if (op->begun_us != 0) {
-        ht_histogram_add(op->grpc_service != NULL ? &loop->grpc_us
-                         : op->http               ? &loop->http_us
-                                                  : &loop->websocket_us,
-                         ht_now_us(loop->node) - op->begun_us);
+        void *durations = (char *)loop + op->answerer->durations;
+
+        ht_histogram_add(durations, ht_now_us(loop->node) - op->begun_us);
     }
+}
+
+void gw_op_fail(struct gw_op *op, ht_err err, const char *reason)
+{
+    op->result = err;
+    gw_count(op->client->loop, GW_CALLS_FAILED, op->in.type == GW_TYPE(CALL));
+    op->answerer->fail(op, err, reason);
 }
 
 void gw_op_end(struct gw_op *op, ht_err err, const char *reason)
 {
     gw_op_leave(op);
     if (err == HT_OK) {
-        gw_op_ok(op);
+        op->answerer->ok(op);
     } else {
         gw_op_fail(op, err, reason);
     }
@@ -71,11 +77,12 @@ void gw_op_end(struct gw_op *op, ht_err err, const char *reason)
 bool gw_method_is_reserved(const char *method)
 {
     static const char *const beginnings[] = {
-        "gateway.", "HtGlobal", "KvEvents",  "HtDeliver", "HtAsk",
-        "HtWho",    "HtClose",  "HtRequest", "HtProbe",   "HtCancel"};
+        "gateway.", "HtGlobal", "KvEvents", "HtDeliver",
+        "HtAsk",    "HtWho",    "HtClose",  "HtRequest",
+        "HtProbe",  "HtCancel", "HtRelay",  "HtAdvance"};
 
     for (size_t i = 0; i < sizeof(beginnings) / sizeof(beginnings[0]); i++) {
-        if (strncmp(method, beginnings[i], strlen(beginnings[i])) == 0) {
+        if (hti_begins(method, beginnings[i])) {
             return true;
         }
     }
@@ -127,6 +134,12 @@ static ht_err check(struct gw_op *op, char reason[GW_REASON_MAX])
                        op->in.method);
     }
     err = gw_may(client, HTI_SEND, op->address, op->in.method, reason);
+    /* gw_may() has resolved the target again.  If the name was changing hands,
+     * it may have checked an ordinary name, while the op goes to the holder. */
+    if (err == HT_OK && op->target.kind == HT_TARGET_GLOBAL &&
+        !gw_allows_holder(client, op->address, op->in.method)) {
+        err = gw_fail(reason, HT_EDENIED, "%.150s is not allowed", op->address);
+    }
     if (err == HT_OK) {
         err = gw_rights_use(client, &op->target, op->address, op->in.method,
                             reason);
@@ -141,14 +154,15 @@ static ht_err check(struct gw_op *op, char reason[GW_REASON_MAX])
 
 /* ---- was it already? ---------------------------------------------------- */
 
-/* Returns true if the client has the answer, or will get it. */
+/* Returns true if the client has the answer, or will get it.  Only messages on
+ * a WebSocket have a msg_id. */
 static bool was_seen(struct gw_op *op, ht_err *ret_err)
 {
     struct gw_client *client = op->client;
     enum gw_seen seen = GW_SEEN_NEVER;
     struct gw_frame *answer = NULL;
 
-    if (op->in.msg_id[0] == '\0' || op->http) {
+    if (op->in.msg_id[0] == '\0') {
         return false;
     }
     if (client->dedupe == NULL) {
@@ -197,8 +211,8 @@ static bool step(struct gw_client *client, struct gw_op *op)
     if (op->where.id != 0) {
         (void)ht_call_cancel(client->self, op->where);
     }
-    if (op->rpc != NULL) {
-        (void)gw_rpc_enter(op->rpc);
+    if (op->answerer->enter != NULL) {
+        op->answerer->enter(op);
     }
     if (err == HT_OK) {
         (void)ht_trace_set(&op->trace);
@@ -250,9 +264,8 @@ static void cancel_call(struct gw_op *op, ht_err err)
 
 void gw_op_abandon(struct gw_op *op, ht_err err)
 {
-    op->rpc = NULL;
     if (!op->called) {
-        op->cancelled = true; /* it ends in its turn */
+        op->cancelled = true; /* step() ends the op when it is first */
     } else if (op->stream != NULL) {
         gw_op_end(op, err, "");
     } else {
@@ -271,15 +284,16 @@ void gw_op_cancel(struct gw_client *client, const char *msg_id)
     op = find(&client->waiting, msg_id);
     op = op != NULL ? op : find(&client->parked, msg_id);
     if (op != NULL) {
-        /* It ends in its turn, because a description may be on its way. */
+        /* step() ends the op when it is first in the queue, because a
+         * description may be on its way. */
         op->cancelled = true;
         gw_ops_unpark(client);
     }
 }
 
-/* Takes ownership of what in points to.  Returns NULL without memory. */
-static struct gw_op *
-op_new(struct gw_client *client, struct gw_message *in, bool http)
+struct gw_op *gw_op_new(struct gw_client *client,
+                        struct gw_message *in,
+                        const struct gw_answerer *answerer)
 {
     struct gw_op *op = calloc(1, sizeof(*op));
 
@@ -288,12 +302,12 @@ op_new(struct gw_client *client, struct gw_message *in, bool http)
         op->in = *in;
         in->root = NULL;
         in->bytes = NULL;
-        op->http = http;
+        op->answerer = answerer;
     }
     return op;
 }
 
-static void start(struct gw_op *op)
+void gw_op_start(struct gw_op *op)
 {
     struct gw_client *client = op->client;
     char reason[GW_REASON_MAX] = "";
@@ -328,32 +342,15 @@ static void start(struct gw_op *op)
     gw_ops_pump(client);
 }
 
-void gw_op_start(struct gw_client *client, struct gw_message *in, bool http)
+void gw_op_run(struct gw_client *client,
+               struct gw_message *in,
+               const struct gw_answerer *answerer)
 {
-    struct gw_op *op = op_new(client, in, http);
+    struct gw_op *op = gw_op_new(client, in, answerer);
 
     if (op != NULL) {
-        start(op);
+        gw_op_start(op);
     } else {
         gw_client_close(client, GW_CLOSE_INTERNAL, "out of memory");
     }
-}
-
-void gw_op_start_grpc(struct gw_client *client,
-                      struct gw_message *in,
-                      struct gw_rpc *rpc,
-                      const char *service)
-{
-    struct gw_op *op = op_new(client, in, true);
-
-    if (op == NULL) {
-        gw_rpc_fail(rpc, HT_ENOMEM, "");
-        return;
-    }
-    /* The connection's previous call may have been another user's. */
-    client->introduced = false;
-    op->grpc_service = service;
-    op->rpc = rpc;
-    rpc->state = op;
-    start(op);
 }

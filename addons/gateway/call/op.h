@@ -17,6 +17,7 @@
 #ifndef GW_CALL_OP_H
 #define GW_CALL_OP_H
 
+#include "addons/gateway/call/answerer.h"
 #include "addons/gateway/call/services.h"
 #include "addons/gateway/client/messages.h"
 
@@ -25,6 +26,7 @@ struct gw_rpc; /* grpc/rpc.h */
 struct gw_op {
     TAILQ_ENTRY(gw_op) entry; /* in client->waiting, ->parked or ->called */
     struct gw_client *client;
+    const struct gw_answerer *answerer;
     struct gw_message in;
     ht_target target; /* points into in */
     /* The target against which the access rules are checked.  It is in.to,
@@ -33,7 +35,6 @@ struct gw_op {
      * form. */
     const char *address;
     char *completed; /* NODE@HOST:NAME, or NULL */
-    bool http; /* it came by HTTP or gRPC, and not in a session's message */
     /* The service that a gRPC client has named; NULL for other clients. */
     const char *grpc_service;
     struct gw_rpc *rpc; /* its gRPC call; NULL: none, or that is over */
@@ -66,21 +67,26 @@ struct gw_op {
 
 /* ---- op.c ---------------------------------------------------------------- */
 
-/* Starts a CALL or CAST, and takes ownership of what in points to.  The result
- * is sent to the client. */
-void gw_op_start(struct gw_client *client, struct gw_message *in, bool http);
-/* Works as gw_op_start() for a gRPC call, and sets rpc->state to the op.
- * service must lie in the memory of in. */
-void gw_op_start_grpc(struct gw_client *client,
-                      struct gw_message *in,
-                      struct gw_rpc *rpc,
-                      const char *service);
-/* The op's gRPC call is over, for the reason err.  Cancels the op. */
+/* Makes an op of a CALL or CAST, and takes ownership of what in points to.
+ * Returns NULL without memory. */
+struct gw_op *gw_op_new(struct gw_client *client,
+                        struct gw_message *in,
+                        const struct gw_answerer *answerer);
+/* Checks a new op and sends it.  The op is freed after its answer, which may
+ * come before this function returns. */
+void gw_op_start(struct gw_op *op);
+/* Makes an op and starts it.  Without memory, it closes the client. */
+void gw_op_run(struct gw_client *client,
+               struct gw_message *in,
+               const struct gw_answerer *answerer);
+/* Cancels an op whose caller has stopped waiting, for the reason err. */
 void gw_op_abandon(struct gw_op *op, ht_err err);
 void gw_op_free(struct gw_op *op); /* any thread, unless it is a stream */
 /* Stops counting an op as in progress, and records its duration.  Call it once,
  * before the op is answered. */
 void gw_op_leave(struct gw_op *op);
+/* Answers an op with an error, and counts that. */
+void gw_op_fail(struct gw_op *op, ht_err err, const char *reason);
 /* Answers and frees an op that is not a plain call in progress. */
 void gw_op_end(struct gw_op *op, ht_err err, const char *reason);
 /* Ends the op with this msg_id, unless it is a stream, and answers it with
@@ -140,6 +146,8 @@ void gw_stream_free(struct gw_stream *stream);
 HT_MUSTUSE ht_err gw_stream_open(struct gw_op *op, ht_dest to, ht_bytes args);
 /* Reads the next item if the client can take it.  This may end the op. */
 void gw_stream_go_on(struct gw_stream *stream);
+/* The has_room of an answerer whose items go to client->queue. */
+bool gw_stream_queue_has_room(const struct gw_op *op);
 /* Handles MORE and CANCEL. */
 void gw_stream_steer(struct gw_client *client, struct gw_message *in);
 /* Lets streams go on that have waited for the connection. */

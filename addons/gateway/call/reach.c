@@ -11,7 +11,7 @@
 #include "addons/gateway/client/login.h"
 #include "addons/gateway/client/rights.h"
 #include "addons/gateway/net/state.h"
-#include "base/bytes.h"
+#include "base/data/bytes.h"
 
 /* How many descriptions are requested at a time, and how long all of them may
  * take together. */
@@ -78,11 +78,6 @@ struct stems {
     struct hti_bytes texts; /* each ends with a NUL */
 };
 
-static bool begins_with(const char *text, const char *beginning)
-{
-    return strncmp(text, beginning, strlen(beginning)) == 0;
-}
-
 /* A rule such as "*" also matches NODE@HOST:NAME, but that form is listed only
  * for a rule that asks for it.  Otherwise each actor would appear twice. */
 static bool has_stem(const struct stems *stems, const char *text, bool of_node)
@@ -90,8 +85,7 @@ static bool has_stem(const struct stems *stems, const char *text, bool of_node)
     for (size_t at = 0; at < stems->texts.len;) {
         const char *stem = (const char *)stems->texts.data + at;
 
-        if (begins_with(text, stem) &&
-            (!of_node || strchr(stem, '@') != NULL)) {
+        if (hti_begins(text, stem) && (!of_node || strchr(stem, '@') != NULL)) {
             return true;
         }
         at += strlen(stem) + 1;
@@ -102,7 +96,7 @@ static bool has_stem(const struct stems *stems, const char *text, bool of_node)
 static void add_name(const char *node_name, const char *name, void *arg)
 {
     struct stems *stems = arg;
-    bool is_type = begins_with(name, HT_ENTITY_HOST);
+    bool is_type = hti_begins(name, HT_ENTITY_HOST);
     char text[GW_TO_MAX + 1];
 
     if (is_type) {
@@ -110,8 +104,8 @@ static void add_name(const char *node_name, const char *name, void *arg)
         if (has_stem(stems, text, false)) {
             add(stems->reach, text, true);
         }
-    } else if (begins_with(name, HTI_SYSTEM_PREFIX) ||
-               begins_with(name, "client-")) {
+    } else if (hti_begins(name, HTI_SYSTEM_PREFIX) ||
+               hti_begins(name, "client-")) {
         /* No * matches a system actor.  Web clients are no services, and are so
          * many that they would fill the list. */
     } else if (has_stem(stems, name, false)) {
@@ -162,7 +156,7 @@ static void add_rule(struct stems *stems, const char *pattern)
         text[len - 1] = '\0';
         hti_bytes_put(&stems->texts, text, len);
     }
-    if (!any || (strchr(text, '/') != NULL && !begins_with(text, "group:"))) {
+    if (!any || (strchr(text, '/') != NULL && !hti_begins(text, "group:"))) {
         add(stems->reach, text, any);
     }
 }
@@ -364,7 +358,8 @@ struct gw_reach *gw_reach_new(struct gw_client *client,
             add(r, extra[i], false);
         }
     }
-    if (gw_allows(client, GW_DASHBOARD_NAME, NULL)) { /* it may need no rule */
+    /* The dashboard may be allowed without a rule. */
+    if (gw_allows(client, GW_DASHBOARD_NAME, NULL)) {
         add(r, GW_DASHBOARD_NAME, false);
     }
     add_targets_of_rules(r);

@@ -16,6 +16,7 @@
  *   given   JSON or nothing   a block with one protobuf message, encoded from
  *                             the JSON by the schema of the actor's service */
 #include <hardtack/entity.pb-c.h>
+#include <hardtack/layer.h>
 #include <hardtack/term.h>
 #include <sodium.h>
 #include <stdlib.h>
@@ -26,7 +27,7 @@
 #include "addons/gateway/client/login.h"
 #include "addons/gateway/client/rights.h"
 #include "addons/gateway/net/state.h"
-#include "base/term_mark.h"
+#include "base/text/term_mark.h"
 #include "typed/json/delimited.h"
 #include "typed/json/json_pb.h"
 
@@ -209,13 +210,13 @@ static void on_reply(ht_actor *self, const ht_reply *reply, void *arg)
         return;
     }
     if (op->in.type == GW_TYPE(CAST)) {
-        gw_op_ok(op);
+        op->answerer->ok(op);
         return;
     }
     err =
         gw_op_read_reply(op, (ht_bytes){reply->data, reply->len}, &out, reason);
     if (err == HT_OK) {
-        gw_op_reply(op, &out);
+        op->answerer->reply(op, &out);
     } else {
         gw_op_fail(op, err, reason);
     }
@@ -292,7 +293,7 @@ static bool is_idempotent(const struct gw_op *op)
 
 /* An entity gives the first answer to whoever repeats a key.  So the key
  * includes user and method: nobody gets an answer that was meant for another
- * user, or that of a method which he may not call. */
+ * user, or the answer of a method that is forbidden to them. */
 static void make_key(const struct gw_op *op, char key[2 * KEY_BYTES + 1])
 {
     const struct gw_identity *identity = op->client->identity;
@@ -396,6 +397,24 @@ static ht_err cast(struct gw_op *op, ht_bytes args, char reason[GW_REASON_MAX])
                : ht_cast(node, op->ref, op->in.method, args.data, args.len);
 }
 
+/* A client whose token has ended may still reach public targets, but does so
+ * as nobody. */
+static ht_err
+send_for_user(struct gw_op *op, ht_bytes args, char reason[GW_REASON_MAX])
+{
+    const struct gw_identity *identity = op->client->identity;
+    bool is_valid = identity != NULL && gw_now_s() < identity->token.expires_s;
+    ht_err err = ht_send_for_user(is_valid ? identity->token.user : NULL);
+
+    if (err == HT_OK) {
+        err = op->in.type == GW_TYPE(CALL) || is_idempotent(op)
+                  ? call(op, args)
+                  : cast(op, args, reason);
+    }
+    (void)ht_send_for_user(NULL);
+    return err;
+}
+
 /* An Erlang node may have connected since the rules were asked. */
 static ht_err check_node(const struct gw_op *op, char reason[GW_REASON_MAX])
 {
@@ -418,7 +437,7 @@ ht_err gw_op_send(struct gw_op *op, char reason[GW_REASON_MAX])
     ht_bytes bytes = op->in.data;
     ht_err err = HT_OK;
 
-    /* They could hold atoms, which Erlang never frees, and pids. */
+    /* Terms could hold atoms, which Erlang never frees, and pids. */
     if (is_plain && hti_is_term(bytes)) {
         return gw_fail(reason, HT_EARGS, "a client may not send Erlang terms");
     }
@@ -430,9 +449,7 @@ ht_err gw_op_send(struct gw_op *op, char reason[GW_REASON_MAX])
     }
     if (err == HT_OK && (err = check_node(op, reason)) == HT_OK) {
         gw_reserve_method(op->client, op->address, op->in.method);
-        err = op->in.type == GW_TYPE(CALL) || is_idempotent(op)
-                  ? call(op, bytes)
-                  : cast(op, bytes, reason);
+        err = send_for_user(op, bytes, reason);
     }
     if (err == HT_ENOCONN) {
         (void)gw_fail(reason, err, "the node of %.150s is not connected",

@@ -8,7 +8,7 @@
 #include <string.h>
 #include <sys/queue.h>
 
-#include "base/table.h"
+#include "base/data/table.h"
 
 #define HASH_BYTES 32
 /* The administration service (proto/admin/admin.proto), which "hardtack call"

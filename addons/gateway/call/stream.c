@@ -15,12 +15,8 @@
 
 #include "addons/gateway/call/op.h"
 #include "addons/gateway/client/rights.h"
-#include "addons/gateway/grpc/rpc.h"
 #include "addons/gateway/net/state.h"
-#include "base/table.h"
-
-/* Small, because each call of each client may be a stream. */
-#define WINDOW 16
+#include "base/data/table.h"
 
 struct gw_stream {
     UT_hash_handle hh; /* in client->streams, by the op's msg_id */
@@ -46,10 +42,10 @@ ht_err gw_stream_new(struct gw_op *op, char reason[GW_REASON_MAX])
 {
     struct gw_stream *s;
 
-    if ((op->http && op->rpc == NULL) || op->entity) {
+    if (op->answerer->item == NULL || op->entity) {
         return gw_fail(reason, HT_EARGS,
-                       op->http ? "a stream needs a WebSocket"
-                                : "an entity has no streams");
+                       op->answerer->item == NULL ? "a stream needs a WebSocket"
+                                                  : "an entity has no streams");
     }
     s = calloc(1, sizeof(*s));
     if (s == NULL) {
@@ -103,13 +99,22 @@ static bool has_room(const struct gw_client *client)
                client->gateway->config->queued_bytes_max / 8;
 }
 
+bool gw_stream_queue_has_room(const struct gw_op *op)
+{
+    if (has_room(op->client)) {
+        return true;
+    }
+    set_held(op->stream, true);
+    return false;
+}
+
 static void on_item(ht_actor *self, const ht_reply *reply, void *arg);
 
 /* A gRPC call that is no declared stream is probably an ordinary call, so the
  * limit of those applies until it has answered. */
 static uint32_t patience_ms(const struct gw_op *op)
 {
-    return op->rpc != NULL && !op->flowed &&
+    return op->grpc_service != NULL && !op->flowed &&
                    (op->method == NULL || !op->method->streams)
                ? op->client->gateway->config->call_timeout_ms
                : HT_INFINITE;
@@ -119,11 +124,8 @@ static ht_err read_next(struct gw_stream *s)
 {
     struct gw_client *client = s->op->client;
 
-    if (s->stream.id == 0 || s->read.id != 0 || s->sent >= s->op->in.demand) {
-        return HT_OK;
-    }
-    if (s->op->rpc != NULL ? !gw_rpc_has_room(s->op->rpc) : !has_room(client)) {
-        set_held(s, s->op->rpc == NULL);
+    if (s->stream.id == 0 || s->read.id != 0 || s->sent >= s->op->in.demand ||
+        !s->op->answerer->has_room(s->op)) {
         return HT_OK;
     }
     return ht_stream_next_async(client->self, s->stream, patience_ms(s->op),
@@ -144,31 +146,19 @@ void gw_stream_go_on(struct gw_stream *s)
 static ht_err
 send_item(const struct gw_op *op, ht_bytes data, char reason[GW_REASON_MAX])
 {
-    struct gw_message out = {.type = GW_TYPE(ITEM),
-                             .to = op->in.from,
-                             .from = op->in.to,
-                             .msg_id = op->in.msg_id};
-    struct gw_client *client =
-        op->rpc != NULL ? gw_rpc_enter(op->rpc) : op->client;
-    ht_err err = gw_may(client, HTI_SEND, op->address, op->in.method, reason);
-    struct gw_frame *frame = NULL;
+    struct gw_message out = {.json = NULL};
+    ht_err err;
 
+    if (op->answerer->enter != NULL) {
+        op->answerer->enter(op);
+    }
+    err = gw_may(op->client, HTI_SEND, op->address, op->in.method, reason);
     if (err == HT_OK) {
         err = gw_op_read_reply(op, data, &out, reason);
     }
-    if (err == HT_OK && op->rpc != NULL) {
-        return gw_rpc_op_item(op, out.data, reason);
-    }
     if (err == HT_OK) {
-        err = gw_encode(op->client, &out, &frame);
+        err = op->answerer->item(op, &out, reason);
     }
-    if (err == HT_ETOOBIG) {
-        (void)gw_fail(reason, err, "an item was lost: " GW_TOO_LARGE);
-    }
-    if (err == HT_OK) {
-        gw_client_send_frame(op->client, frame);
-    }
-    gw_frame_unref(frame);
     json_decref(out.json);
     return err;
 }
@@ -203,7 +193,6 @@ ht_err gw_stream_open(struct gw_op *op, ht_dest to, ht_bytes args)
     struct gw_stream *s = op->stream;
     ht_err err = HT_ECANCELLED;
 
-    to.window = WINDOW;
     to.timeout_ms = (uint32_t)op->in.timeout_ms;
     if (!s->cancelled) {
         err = ht_stream_open(op->client->loop->node, &to, op->in.method,

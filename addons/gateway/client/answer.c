@@ -8,10 +8,9 @@
 
 #include "addons/gateway/call/dedupe.h"
 #include "addons/gateway/call/op.h"
-#include "addons/gateway/grpc/rpc.h"
-#include "addons/gateway/http/http_api.h"
+#include "addons/gateway/call/span.h"
 #include "addons/gateway/net/state.h"
-#include "base/utf8.h"
+#include "base/text/utf8.h"
 #include "typed/json/json_real.h"
 
 char *gw_repaired(const char *text)
@@ -48,7 +47,8 @@ ht_err gw_encode(const struct gw_client *client,
     if (frame == NULL) {
         return err != HT_OK ? err : HT_ENOMEM;
     }
-    /* It would close even a client that reads at once, as too slow. */
+    /* Such a frame would close even a client that reads at once, as too slow.
+     */
     if (gw_frame_cost(frame) > client->gateway->config->queued_bytes_max) {
         gw_frame_unref(frame);
         return HT_ETOOBIG;
@@ -151,18 +151,11 @@ static void answer(struct gw_op *op, const struct gw_message *out)
     gw_frame_unref(frame);
 }
 
-void gw_op_ok(struct gw_op *op)
+static void ok(struct gw_op *op)
 {
     struct gw_message out = answer_to(&op->in, GW_TYPE(OK));
 
-    if (op->grpc_service != NULL) {
-        /* A cast is answered with hardtack.None, which has no fields. */
-        const ht_bytes none = {0};
-
-        gw_rpc_op_end(op, op->stream == NULL ? &none : NULL, HT_OK, "");
-    } else if (op->http) {
-        gw_http_reply(op->client, 202, "application/json", "{}", 2);
-    } else if (op->in.msg_id[0] != '\0') {
+    if (op->in.msg_id[0] != '\0') {
         answer(op, &out);
     }
 }
@@ -176,7 +169,7 @@ static bool was_not_done(const struct gw_op *op, ht_err err)
         (op->called && (err == HT_ENOPROC || err == HT_ETOOBIG))) {
         return false;
     }
-    if (!op->called && err == HT_EEXPIRED) { /* while it was parked */
+    if (!op->called && err == HT_EEXPIRED) { /* while the op was parked */
         return true;
     }
     return err == HT_EBUSY || err == HT_ENOCONN || err == HT_ENOPROC ||
@@ -185,62 +178,81 @@ static bool was_not_done(const struct gw_op *op, ht_err err)
            err == HT_EOVERLOAD;
 }
 
-void gw_op_fail(struct gw_op *op, ht_err err, const char *reason)
+static void fail(struct gw_op *op, ht_err err, const char *reason)
 {
     struct gw_message out = error_to(&op->in, err, reason);
 
-    op->result = err;
-    gw_count(op->client->loop, GW_CALLS_FAILED, op->in.type == GW_TYPE(CALL));
     if (op->noted && was_not_done(op, err)) {
         gw_dedupe_forget(op->client->dedupe, op->in.msg_id);
         op->noted = false;
     }
-    if (op->grpc_service != NULL) {
-        gw_rpc_op_end(op, NULL, err, reason);
-    } else if (op->http) {
-        gw_http_fail(op->client, err, reason);
-    } else {
-        answer(op, &out);
-    }
+    answer(op, &out);
 }
 
-static void http_payload(struct gw_client *client, const struct gw_message *out)
+/* Completes a message that has only its payload. */
+static void address(struct gw_message *out,
+                    const struct gw_op *op,
+                    Hardtack__Gateway__Type type)
 {
-    json_t *value;
-    char *text;
-
-    if (out->payload == GW_PAYLOAD_BYTES) {
-        gw_http_reply(client, 200, "application/octet-stream", out->data.data,
-                      out->data.len);
-        return;
-    }
-    value = gw_message_payload_json(out);
-    text = value != NULL ? json_dumps(value, JSON_COMPACT | JSON_ENCODE_ANY)
-                         : NULL;
-    json_decref(value);
-    if (text != NULL) {
-        gw_http_reply(client, 200, "application/json", text,
-                      client->canonical ? hti_json_shorten(text)
-                                        : strlen(text));
-    } else {
-        gw_http_fail(client, HT_ENOMEM, "");
-    }
-    free(text);
-}
-
-void gw_op_reply(struct gw_op *op, struct gw_message *out)
-{
-    if (op->grpc_service != NULL) {
-        gw_rpc_op_end(op, &out->data, HT_OK, "");
-        return;
-    }
-    if (op->http) {
-        http_payload(op->client, out);
-        return;
-    }
-    out->type = GW_TYPE(REPLY);
+    out->type = type;
     out->to = op->in.from;
     out->from = op->in.to;
     out->msg_id = op->in.msg_id;
+}
+
+static void reply(struct gw_op *op, struct gw_message *out)
+{
+    address(out, op, GW_TYPE(REPLY));
     answer(op, out);
 }
+
+static ht_err
+item(const struct gw_op *op, struct gw_message *out, char reason[GW_REASON_MAX])
+{
+    struct gw_frame *frame = NULL;
+    ht_err err;
+
+    address(out, op, GW_TYPE(ITEM));
+    err = gw_encode(op->client, out, &frame);
+    if (err == HT_ETOOBIG) {
+        return gw_fail(reason, err, "an item was lost: " GW_TOO_LARGE);
+    }
+    if (err == HT_OK) {
+        gw_client_send_frame(op->client, frame);
+    }
+    gw_frame_unref(frame);
+    return err;
+}
+
+/* The service is the actor's name or the entity's type, as between actors. */
+static void describe_span(const struct gw_op *op)
+{
+    char service[GW_SPAN_TEXT_BYTES];
+
+    (void)hti_utf8_copy(service, sizeof(service), op->in.to,
+                        strcspn(op->in.to, "/"));
+    ht_span_set_text(op->span, "rpc.system", "hardtack");
+    ht_span_set_text(op->span, "rpc.system.name", "hardtack");
+    ht_span_set_text(op->span, "rpc.service", service);
+    ht_span_set_text(op->span, "rpc.method", op->in.method);
+    ht_span_set_text(op->span, "network.protocol.name", "websocket");
+}
+
+static bool end_span(const struct gw_op *op)
+{
+    ht_span_set_text(op->span, "rpc.response.status_code",
+                     ht_errname(op->result));
+    return op->result != HT_OK;
+}
+
+const struct gw_answerer gw_websocket_answerer = {
+    .ok = ok,
+    .reply = reply,
+    .fail = fail,
+    .item = item,
+    .has_room = gw_stream_queue_has_room,
+    .span_name = "gateway WebSocket",
+    .describe_span = describe_span,
+    .end_span = end_span,
+    .durations = offsetof(struct gw_loop, websocket_us),
+};

@@ -8,12 +8,10 @@
 #include <string.h>
 
 #include "addons/gateway/call/op.h"
-#include "addons/gateway/call/openapi.h"
+#include "addons/gateway/call/reach.h"
 #include "addons/gateway/client/login.h"
 #include "addons/gateway/client/rights.h"
 #include "addons/gateway/client/session.h"
-#include "addons/gateway/grpc/rpc.h"
-#include "addons/gateway/http/ws.h"
 #include "addons/gateway/net/conn.h"
 #include "addons/gateway/net/state.h"
 
@@ -83,9 +81,10 @@ static ht_err on_event(ht_actor *self, const ht_event *event)
     } else if (event->kind == HT_EVENT_TIMER &&
                event->u.timer.arg == &client->login_wait) {
         gw_login_poll(client);
-    } else if (event->kind == HT_EVENT_TIMER && client->transport == GW_GRPC) {
+    } else if (event->kind == HT_EVENT_TIMER &&
+               event->u.timer.arg == &client->conn) {
         if (client->conn != NULL) {
-            gw_h2_on_timer(client->conn->h2);
+            client->conn->protocol->on_timer(client->conn);
         }
     } else if (event->kind == HT_EVENT_TIMER) { /* for the token's end */
         client->rights_timer.id = 0;
@@ -95,23 +94,19 @@ static ht_err on_event(ht_actor *self, const ht_event *event)
     return gw_client_settle(client);
 }
 
-/* Sends the last message, if the connection still works. */
 static void say_goodbye(struct gw_conn *conn, const ht_exit *why)
 {
-    if (conn->lost) {
-        return;
-    }
-    if (conn->ws == NULL) {
-        /* only write what is queued */
-    } else if (conn->gateway->stopping || why->kind == HT_EXIT_SHUTDOWN) {
-        gw_ws_close(conn, GW_CLOSE_GOING_AWAY, "the server stops");
+    if (conn->gateway->stopping || why->kind == HT_EXIT_SHUTDOWN) {
+        gw_conn_close(conn, GW_CLOSE_GOING_AWAY, "the server stops");
     } else {
-        gw_ws_close(conn,
-                    why->kind == HT_EXIT_FAILED ? GW_CLOSE_INTERNAL
-                                                : GW_CLOSE_NORMAL,
-                    why->text);
+        gw_conn_close(conn,
+                      why->kind == HT_EXIT_FAILED ? GW_CLOSE_INTERNAL
+                                                  : GW_CLOSE_NORMAL,
+                      why->text);
     }
-    gw_conn_flush(conn);
+    if (!conn->lost) {
+        gw_conn_flush(conn);
+    }
 }
 
 static void client_free(struct gw_client *client)
@@ -131,16 +126,16 @@ static void terminate(ht_actor *self, const ht_exit *why)
     struct gw_client *client = ht_state(self);
     struct gw_conn *conn = client->conn;
 
-    if (conn != NULL && conn->h2 != NULL) {
-        gw_h2_stop(conn->h2, GW_RPC_STOPS);
+    /* The protocol's calls refer to ops, so they must end first. */
+    if (conn != NULL) {
+        say_goodbye(conn, why);
     }
     gw_ops_end(client);
-    gw_openapi_end(client);
+    gw_reach_free(client->reach);
     gw_asked_end(client);
     gw_subscriptions_leave_all(client);
     free(client->watched);
     if (conn != NULL) {
-        say_goodbye(conn, why);
         gw_conn_detach(conn);
         gw_conn_free(conn);
     }
@@ -217,9 +212,7 @@ static void lost(struct gw_client *client)
 {
     struct gw_conn *conn = client->conn;
 
-    if (conn->h2 != NULL) {
-        gw_h2_stop(conn->h2, "");
-    }
+    gw_conn_close(conn, GW_CLOSE_LATER, "");
     gw_conn_detach(conn);
     if (client->session != NULL && !client->closing) {
         gw_session_detach(client, conn->address);
@@ -321,7 +314,8 @@ bool gw_client_is_within_rate(struct gw_client *client, bool is_response)
 {
     struct gw_conn *conn = client->conn;
 
-    /* A message may need two: an item is acknowledged, and asks for more. */
+    /* A message may need two responses: the client acknowledges an item, and
+     * asks for more. */
     if (is_response && client->responses < 2 * client->messages_out) {
         client->responses++;
         return true;
@@ -355,18 +349,18 @@ void gw_client_message(struct gw_client *client,
     gw_count(client->loop, GW_MESSAGES_IN, 1);
     client->messages_in++;
     gw_inbound(client, (ht_bytes){data, len});
-    /* The client does not stop.  It still gets the errors that are queued. */
+    /* A client that goes on sending is closed, but still gets the errors that
+     * are queued. */
     if (conn->refused > config(client)->messages_burst_max) {
         gw_count(client->loop, GW_CLOSED_RATE, 1);
-        gw_ws_close_later(conn, GW_CLOSE_POLICY, GW_TOO_MANY);
-        gw_conn_finish_later(conn);
+        gw_conn_close_later(conn, GW_CLOSE_POLICY, GW_TOO_MANY);
     }
 }
 
 void gw_client_peer_closed(struct gw_client *client, uint16_t code)
 {
-    /* A page that is left may come back, so its session stays; a client that
-     * closes normally does not need it. */
+    /* A page that is left may come back, so its session stays.  A client that
+     * closes normally needs no session any more. */
     if (code == GW_CLOSE_NORMAL) {
         client->closing = true;
     }
@@ -413,11 +407,8 @@ void gw_client_too_slow(struct gw_client *client)
     struct gw_conn *conn = client->conn;
 
     gw_count(client->loop, GW_CLOSED_SLOW, 1);
-    if (conn->ws != NULL) {
-        gw_ws_close(conn, GW_CLOSE_LATER, "too slow");
-    } else {
-        gw_conn_finish(conn);
-    }
+    gw_conn_close(conn, GW_CLOSE_LATER, "too slow");
+    gw_conn_finish(conn);
 }
 
 static void warn_slow(struct gw_client *client)
@@ -481,8 +472,5 @@ void gw_client_close(struct gw_client *client,
         (void)ht_stop(client->loop->node, client->ref, why);
         return;
     }
-    if (client->conn->ws != NULL) {
-        gw_ws_close_later(client->conn, (uint16_t)code, why);
-    }
-    gw_conn_finish_later(client->conn);
+    gw_conn_close_later(client->conn, code, why);
 }

@@ -35,7 +35,7 @@
 
 #include "addons/gateway/codec/frame.h"
 #include "addons/gateway/codec/queue.h"
-#include "base/tree.h"
+#include "base/data/tree.h"
 
 struct gw_conn;       /* net/conn.h */
 struct gw_dedupe;     /* call/dedupe.h */

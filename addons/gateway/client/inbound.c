@@ -172,7 +172,7 @@ static void on_ping(struct gw_client *client, struct gw_message *in)
 
 static void on_op(struct gw_client *client, struct gw_message *in)
 {
-    gw_op_start(client, in, false);
+    gw_op_run(client, in, &gw_websocket_answerer);
 }
 
 static void on_cancel(struct gw_client *client, struct gw_message *in)

@@ -237,11 +237,11 @@ static void on_node(ht_actor *self, const ht_reply *reply, void *arg)
     }
 }
 
-void gw_clients_relay(unsigned *asks,
-                      const char *node,
-                      bool persons,
-                      Hardtack__Dashboard__ClientsReply_Closure reply,
-                      void *call)
+void gw_clients_forward(unsigned *asks,
+                        const char *node,
+                        bool persons,
+                        Hardtack__Dashboard__ClientsReply_Closure reply,
+                        void *call)
 {
     Hardtack__Dashboard__ClientsRequest request =
         HARDTACK__DASHBOARD__CLIENTS_REQUEST__INIT;
@@ -279,10 +279,9 @@ static ht_err on_start(ht_actor *self, void *arg)
 static ht_err on_timer(ht_actor *self, const ht_event *event)
 {
     const struct status *status = ht_state(self);
-    struct ht_gateway *gateway = status->gateway;
 
     if (event->kind == HT_EVENT_TIMER &&
-        gw_rules_need_entities(atomic_load(&gateway->rules), gateway->node)) {
+        gw_readiness_consider(status->gateway)) {
         (void)ht_timer_cancel(self, status->hosts_timer);
     }
     return HT_OK;

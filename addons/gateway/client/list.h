@@ -45,10 +45,10 @@ void gw_clients_gather(unsigned *asks,
                        void *call);
 /* Answers a call with the clients of the gateway on node, or on the local node
  * if node is "".  Call it in a turn of a service. */
-void gw_clients_relay(unsigned *asks,
-                      const char *node,
-                      bool persons,
-                      Hardtack__Dashboard__ClientsReply_Closure reply,
-                      void *call);
+void gw_clients_forward(unsigned *asks,
+                        const char *node,
+                        bool persons,
+                        Hardtack__Dashboard__ClientsReply_Closure reply,
+                        void *call);
 
 #endif /* GW_CLIENT_LIST_H */

@@ -4,9 +4,9 @@
 #include <pthread.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 
 #include "addons/gateway/net/state.h"
+#include "base/os/clock.h"
 
 /* A login that waits looks at its issuer this often.  The issuer's thread thus
  * needs no list of the clients that wait. */
@@ -19,12 +19,9 @@ struct gw_keys {
 
 uint64_t gw_now_s(void)
 {
-    struct timespec now;
-
     /* time() may lag behind this clock, and so return the second before a timer
      * that has just fired. */
-    (void)clock_gettime(CLOCK_REALTIME, &now);
-    return (uint64_t)now.tv_sec;
+    return hti_wall_ms() / 1000;
 }
 
 /* ---- keys --------------------------------------------------------------- */

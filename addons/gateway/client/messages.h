@@ -8,9 +8,8 @@
 #ifndef GW_CLIENT_MESSAGES_H
 #define GW_CLIENT_MESSAGES_H
 
+#include "addons/gateway/call/answerer.h"
 #include "addons/gateway/client/client.h"
-
-struct gw_op;
 
 /* ---- inbound.c ----------------------------------------------------------- */
 
@@ -64,10 +63,7 @@ void gw_send_about(struct gw_client *client,
                    ht_err err,
                    const char *reason);
 
-/* These three functions answer a call or cast.  gw_op_reply() fills in every
- * field of out except the payload. */
-void gw_op_ok(struct gw_op *op);
-void gw_op_fail(struct gw_op *op, ht_err err, const char *reason);
-void gw_op_reply(struct gw_op *op, struct gw_message *out);
+/* Answers the calls and casts that come as messages on a WebSocket. */
+extern const struct gw_answerer gw_websocket_answerer;
 
 #endif /* GW_CLIENT_MESSAGES_H */

@@ -10,7 +10,8 @@
 #include "addons/gateway/client/login.h"
 #include "addons/gateway/codec/delivery.h"
 #include "addons/gateway/net/state.h"
-#include "base/table.h"
+#include "base/data/bytes.h"
+#include "base/data/table.h"
 #include "typed/json/delimited.h"
 #include "typed/json/json_load.h"
 
@@ -78,6 +79,7 @@ static ht_err on_call(struct gw_client *client, const ht_msg *msg, ht_call call)
     asked->typed = strcmp(ht_msg_variant(msg), GW_ASK) == 0;
     (void)snprintf(asked->name, sizeof(asked->name), "call-%llu",
                    (unsigned long long)++client->asked_number);
+    /* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): the oldest has left it */
     HASH_ADD_STR(client->asked, name, asked);
     if (!hti_in_table(&asked->hh)) {
         gw_delivery_fini(&delivery);
@@ -113,7 +115,7 @@ reply_plain(struct gw_client *client, ht_call call, const struct gw_message *in)
     if (in->payload == GW_PAYLOAD_JSON) {
         char *json = hti_json_dump(in->json);
 
-        data = (ht_bytes){json, json != NULL ? strlen(json) : 0};
+        data = hti_bytes_of(json);
         made = json;
     } else if (in->payload == GW_PAYLOAD_MESSAGE) {
         uint8_t *block = NULL;
@@ -137,7 +139,7 @@ void gw_asked_answer(struct gw_client *client, const struct gw_message *in)
 
     HASH_FIND_STR(client->asked, in->msg_id, asked);
     if (asked == NULL) {
-        return; /* it was answered before, or had to give way */
+        return; /* the call was answered before, or was dropped */
     }
     if (in->type == GW_TYPE(ERROR)) {
         refuse(client, asked, HT_EFAILED, in->reason);

@@ -5,9 +5,11 @@
 #include <string.h>
 
 #include "addons/gateway/call/op.h"
+#include "addons/gateway/client/rights.h"
+#include "addons/gateway/net/state.h"
 #include "addons/store/kv/request/client.h"
 
-bool gw_rules_need_entities(const struct gw_rules *rules, ht_node *node)
+static bool name_entities(const struct gw_rules *rules, ht_node *node)
 {
     for (size_t at = 0; at < rules->targets.len;) {
         const char *claim = (const char *)rules->targets.data + at;
@@ -15,10 +17,19 @@ bool gw_rules_need_entities(const struct gw_rules *rules, ht_node *node)
 
         if (strchr(target, '/') != NULL &&
             !ht_ref_is_none(gw_find_host(node, target))) {
-            return ht_cast_name(node, NULL, HT_ENTITIES, HTI_KV_NEEDED, NULL,
-                                0) == HT_OK;
+            return true;
         }
         at += strlen(claim) + strlen(target) + 2;
     }
     return false;
+}
+
+bool gw_readiness_consider(struct ht_gateway *gateway)
+{
+    ht_node *node = gateway->node;
+
+    return (gateway->config->needs_entities ||
+            name_entities(atomic_load(&gateway->rules), node)) &&
+           ht_cast_name(node, NULL, HT_ENTITIES, HTI_KV_NEEDED, NULL, 0) ==
+               HT_OK;
 }

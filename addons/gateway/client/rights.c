@@ -4,15 +4,16 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 
 #include <hardtack/term.h>
+#include <sys/param.h>
 
 #include "addons/gateway/client/login.h"
-#include "addons/gateway/grpc/rpc.h"
 #include "addons/gateway/net/conn.h"
 #include "addons/gateway/net/state.h"
 #include "addons/store/kv/request/client.h"
+#include "base/data/bytes.h"
+#include "base/os/clock.h"
 
 #define STORE "hardtack.kv"
 /* Check at least this often, because the real-time clock, by which tokens
@@ -88,7 +89,7 @@ void gw_rules_need_stores(const struct gw_rules *rules, ht_node *node)
         const char *claim = (const char *)rules->targets.data + at;
         const char *target = claim + strlen(claim) + 1;
 
-        if (strncmp(target, STORE, strlen(STORE)) == 0) {
+        if (hti_begins(target, STORE)) {
             /* It fails if the node has no such actor, and so no such store. */
             (void)!ht_cast_name(node, NULL, target, HTI_KV_NEEDED, NULL, 0);
         }
@@ -98,17 +99,31 @@ void gw_rules_need_stores(const struct gw_rules *rules, ht_node *node)
 
 /* ---- when it is used ---------------------------------------------------- */
 
+/* A rule such as global:* is about actors that have such names, and must not
+ * open the holders of global names.  So the holder of global:NAME is checked as
+ * the group by which it is announced, whose text is written to room. */
+static struct hti_object holder_of(const char *text, char room[GW_TO_MAX + 1])
+{
+    (void)snprintf(room, GW_TO_MAX + 1, "group%s", strchr(text, ':'));
+    return (struct hti_object){.text = room, .scope = HT_GLOBAL_SCOPE};
+}
+
 /* An Erlang node has no rules, and its names include rpc:os, pg and the file
  * server.  So they count as system actors, which no * matches. */
-static struct hti_object object_of(ht_node *node, const char *text)
+static struct hti_object
+object_of(ht_node *node, const char *text, char room[GW_TO_MAX + 1])
 {
     struct hti_object object = {.text = text};
     ht_target target;
 
-    if (strchr(text, '@') != NULL &&
-        ht_target_resolve(node, &target, text) == NULL &&
-        target.kind == HT_TARGET_NODE) {
+    if (strchr(text, ':') == NULL ||
+        ht_target_resolve(node, &target, text) != NULL) {
+        return object;
+    }
+    if (target.kind == HT_TARGET_NODE) {
         (void)ht_peer_is_erlang(node, target.node, &object.system);
+    } else if (target.kind == HT_TARGET_GLOBAL) {
+        object = holder_of(text, room);
     }
     return object;
 }
@@ -145,7 +160,8 @@ static bool allow(const struct gw_rights *rights,
                   const char *method)
 {
     const struct ht_gateway *gateway = rights->gateway;
-    const struct hti_object object = object_of(gateway->node, target);
+    char room[GW_TO_MAX + 1];
+    const struct hti_object object = object_of(gateway->node, target, room);
 
     /* The configuration may allow the dashboard to everybody on this machine,
      * without a rule. */
@@ -169,6 +185,18 @@ bool gw_allows(const struct gw_client *client,
     const struct gw_rights rights = rights_of(client);
 
     return allow(&rights, HTI_SEND, target, method);
+}
+
+bool gw_allows_holder(const struct gw_client *client,
+                      const char *target,
+                      const char *method)
+{
+    const struct gw_rights rights = rights_of(client);
+    char room[GW_TO_MAX + 1];
+    const struct hti_object holder = holder_of(target, room);
+
+    return hti_may(atomic_load(&client->gateway->rules)->policy, &rights.who,
+                   HTI_SEND, &holder, method);
 }
 
 /* The copy is one block: the struct, the array of claims, and the texts. */
@@ -291,8 +319,7 @@ ht_err gw_rights_use(struct gw_client *client,
                      const char *method,
                      char reason[GW_REASON_MAX])
 {
-    if (strcmp(method, "Watch") != 0 ||
-        strncmp(target->name, STORE, strlen(STORE)) != 0) {
+    if (strcmp(method, "Watch") != 0 || !hti_begins(target->name, STORE)) {
         return HT_OK;
     }
     if (client->transport != GW_WEBSOCKET) {
@@ -316,14 +343,9 @@ ht_err gw_rights_use(struct gw_client *client,
 /* 0: the token has expired. */
 static uint32_t ms_left(const struct gw_identity *identity)
 {
-    struct timespec now;
-    uint64_t now_ms, end_ms = identity->token.expires_s * 1000;
+    uint64_t now_ms = hti_wall_ms(), end_ms = identity->token.expires_s * 1000;
 
-    (void)clock_gettime(CLOCK_REALTIME, &now);
-    now_ms = (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
-    return now_ms >= end_ms             ? 0
-           : end_ms - now_ms >= LOOK_MS ? LOOK_MS
-                                        : (uint32_t)(end_ms - now_ms);
+    return now_ms >= end_ms ? 0 : (uint32_t)MIN(end_ms - now_ms, LOOK_MS);
 }
 
 void gw_rights_watch(struct gw_client *client)
@@ -350,8 +372,8 @@ void gw_rights_review(struct gw_client *client)
     if (client->identity != NULL) {
         gw_identity_review(client->identity, client->gateway->keys);
     }
-    if (client->conn != NULL && client->conn->h2 != NULL) {
-        gw_rpc_review_logins(client->conn->h2);
+    if (client->conn != NULL && client->conn->protocol->review != NULL) {
+        client->conn->protocol->review(client->conn);
     }
     if (!has_something(client) || client->closing) {
         return;

@@ -13,8 +13,8 @@
 #define GW_CLIENT_RIGHTS_H
 
 #include "addons/gateway/client/client.h"
-#include "base/bytes.h"
-#include "base/policy.h"
+#include "base/access/policy.h"
+#include "base/data/bytes.h"
 
 /* The rules of who may access what.  A reload keeps the older ones until the
  * gateway ends, because some loop may still be reading them. */
@@ -47,6 +47,11 @@ HT_MUSTUSE ht_err gw_may(struct gw_client *client,
 bool gw_allows(const struct gw_client *client,
                const char *target,
                const char *method);
+/* Works as gw_allows() for a target global:NAME, and takes it for the holder of
+ * that global name even if the name has none at present. */
+bool gw_allows_holder(const struct gw_client *client,
+                      const char *target,
+                      const char *method);
 /* Copies a target, and replaces a {user} at its end by the client's user.
  * Returns false if the client has no user for that, or the result is too
  * long. */

@@ -5,14 +5,14 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
+#include <sys/param.h>
 
 #include "addons/gateway/client/login.h"
 #include "addons/gateway/client/rights.h"
-#include "addons/gateway/http/ws.h"
 #include "addons/gateway/net/conn.h"
 #include "addons/gateway/net/state.h"
-#include "base/table.h"
+#include "base/data/table.h"
+#include "base/os/clock.h"
 
 #define ATTACH_TIMEOUT_MS 5000
 /* A resume can be repeated if its msg_id has at least so many bytes. */
@@ -65,7 +65,8 @@ void gw_handovers_fini(struct gw_handovers *handovers)
     pthread_mutex_destroy(&handovers->lock);
 }
 
-/* Call it with the lock held.  NULL: it was taken, or never existed. */
+/* Call it with the lock held.  NULL: the handover was taken, or never
+ * existed. */
 static struct gw_handover *find(const struct gw_handovers *handovers,
                                 const uint8_t id[GW_SECRET_BYTES])
 {
@@ -210,16 +211,12 @@ uint64_t gw_session_expires_ms(const struct gw_client *client)
 {
     /* A later end would not fit into a number of JavaScript. */
     const uint64_t last_s = UINT64_C(1) << 40;
-    uint64_t end_s, now_ms;
-    struct timespec now;
+    uint64_t end_s, now_ms = hti_wall_ms();
 
     if (client->identity == NULL) {
         return 0;
     }
-    end_s = client->identity->token.expires_s;
-    end_s = end_s < last_s ? end_s : last_s;
-    (void)clock_gettime(CLOCK_REALTIME, &now);
-    now_ms = (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
+    end_s = MIN(client->identity->token.expires_s, last_s);
     return end_s * 1000 > now_ms ? end_s * 1000 - now_ms : 1;
 }
 
@@ -451,7 +448,7 @@ static bool is_rightful(const struct gw_client *client,
             sodium_memcmp(s->last_resume, t->resume, sizeof(t->resume)) == 0);
 }
 
-/* The reason why the session may not be resumed; NULL: it may. */
+/* Returns why the session may not be resumed, or NULL if it may be. */
 static const char *refusal(struct gw_client *client,
                            const struct gw_handover *t)
 {
@@ -486,7 +483,7 @@ static void replace(struct gw_client *client)
     if (old == NULL) {
         return;
     }
-    gw_ws_close(old, GW_CLOSE_REPLACED, "resumed by another connection");
+    gw_conn_close(old, GW_CLOSE_REPLACED, "resumed by another connection");
     gw_conn_flush(old);
     gw_conn_detach(old);
     gw_conn_free(old);

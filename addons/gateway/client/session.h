@@ -30,7 +30,7 @@
 #include <pthread.h>
 
 #include "addons/gateway/client/client.h"
-#include "base/unauthenticated.h"
+#include "base/access/unauthenticated.h"
 
 #define GW_SECRET_BYTES 16
 

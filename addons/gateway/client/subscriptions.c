@@ -10,7 +10,7 @@
 #include "addons/gateway/client/rights.h"
 #include "addons/gateway/codec/delivery.h"
 #include "addons/gateway/net/state.h"
-#include "base/table.h"
+#include "base/data/table.h"
 
 /* The mailbox of a fan-out actor, which must hold a burst of messages to its
  * group. */

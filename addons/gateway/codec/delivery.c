@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/data/bytes.h"
 #include "typed/json/json_load.h"
 #include "typed/json/publication.h"
 
@@ -62,7 +63,7 @@ static void set_said(const struct gw_delivery *delivery,
         out->json = delivery->json;
     } else if (text != NULL) {
         out->payload = GW_PAYLOAD_TEXT;
-        out->data = (ht_bytes){text, strlen(text)};
+        out->data = hti_bytes_of(text);
     } else if (said->has_data) {
         out->payload = GW_PAYLOAD_BYTES;
         out->data = (ht_bytes){said->data.data, said->data.len};

@@ -3,7 +3,7 @@
 
 #include <string.h>
 
-#include "base/mem.h"
+#include "base/data/mem.h"
 
 #define WS_HEADER_MAX 10 /* of a server's frame, which has no mask */
 #define SSE_BEFORE    "data: "

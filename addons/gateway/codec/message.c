@@ -6,7 +6,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/utf8.h"
+#include "base/data/bytes.h"
+#include "base/text/utf8.h"
 #include "proto/pb.h"
 #include "typed/json/base64.h"
 #include "typed/json/json_load.h"
@@ -683,7 +684,7 @@ static size_t room_for(const struct field *field, const struct gw_message *m)
 static uint8_t *put_text(uint8_t *to, uint32_t number, const char *text)
 {
     return hti_pb_put_bytes(to, HTI_PB_KEY(number, HTI_PB_LEN),
-                            (ht_bytes){text, strlen(text)});
+                            hti_bytes_of(text));
 }
 
 static uint8_t *put_field(uint8_t *to,
@@ -721,7 +722,7 @@ static char *write_protobuf(const struct gw_message *m, size_t *ret_len)
 {
     bool is_json = m->payload == GW_PAYLOAD_JSON;
     char *json = is_json ? hti_json_dump(m->json) : NULL;
-    ht_bytes payload = json != NULL ? (ht_bytes){json, strlen(json)} : m->data;
+    ht_bytes payload = json != NULL ? hti_bytes_of(json) : m->data;
     size_t room = payload.len;
     uint8_t *data = NULL, *end;
 

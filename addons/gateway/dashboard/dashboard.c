@@ -8,8 +8,8 @@
 
 #include "addons/gateway/client/list.h"
 #include "addons/gateway/dashboard/dashboard_files.h"
+#include "addons/gateway/dashboard/forward.h"
 #include "addons/gateway/dashboard/operator.h"
-#include "addons/gateway/dashboard/relay.h"
 #include "addons/gateway/http/pages.h"
 #include "addons/gateway/net/state.h"
 #include "addons/view/asker.h"
@@ -23,8 +23,13 @@
 /* The most clients that wait for the end of a round, which makes a view for
  * each. */
 #define WAITING_MAX 256
-/* How long a node may take to list its subprocesses. */
-#define SUBPROCESSES_MS 3000
+/* How long a node may take to list its subprocesses, or a page of its actors.
+ */
+#define LIST_MS 3000
+/* How many links, monitors and groups are listed for each actor of a page, and
+ * for a single actor. */
+#define EACH_IN_PAGE 8
+#define EACH_ALONE   32
 
 /* A client that waits. */
 struct waiting {
@@ -45,7 +50,7 @@ struct dashboard {
     size_t waiting_count;
     uint64_t watched_until_ms;
     unsigned asks; /* for lists of clients, see addons/gateway/client/list.h */
-    unsigned relays; /* see relay.h */
+    unsigned forwards; /* see forward.h */
 };
 
 /* ---- showing ------------------------------------------------------------ */
@@ -134,7 +139,24 @@ static void on_clients(Hardtack__Dashboard__Dashboard_Service *service,
     struct dashboard *d = ht_state(ht_current());
 
     (void)service;
-    gw_clients_relay(&d->asks, in->node, false, reply, data);
+    gw_clients_forward(&d->asks, in->node, false, reply, data);
+}
+
+/* A node of "" is the gateway's own. */
+static void ask_node(const char *node,
+                     const struct gw_forward_method *what,
+                     const ProtobufCMessage *request,
+                     ProtobufCClosure reply,
+                     void *call)
+{
+    struct dashboard *d = ht_state(ht_current());
+
+    if (node[0] == '\0') {
+        node = ht_node_name(d->gateway->node);
+    }
+    gw_forward(&d->forwards, what, node,
+               htv_survey_via(htv_asker_survey(d->asker), node), request, reply,
+               call);
 }
 
 static void on_subprocesses(Hardtack__Dashboard__Dashboard_Service *service,
@@ -142,22 +164,47 @@ static void on_subprocesses(Hardtack__Dashboard__Dashboard_Service *service,
                             Hardtack__Admin__SubprocessesReply_Closure reply,
                             void *data)
 {
-    static const struct gw_relayed list = {
+    static const struct gw_forward_method list = {
         .actor = "hardtack.subprocesses",
         .method = "List",
         .answer = &hardtack__admin__subprocesses_reply__descriptor,
-        .timeout_ms = SUBPROCESSES_MS,
+        .timeout_ms = LIST_MS,
         .missing = "that node has no subprocess"};
     const Hardtack__Admin__SubprocessRequest all =
         HARDTACK__ADMIN__SUBPROCESS_REQUEST__INIT;
-    struct dashboard *d = ht_state(ht_current());
-    const char *node =
-        in->node[0] != '\0' ? in->node : ht_node_name(d->gateway->node);
 
     (void)service;
-    gw_relay(&d->relays, &list, node,
-             htv_survey_via(htv_asker_survey(d->asker), node), &all.base,
-             (ProtobufCClosure)reply, data);
+    ask_node(in->node, &list, &all.base, (ProtobufCClosure)reply, data);
+}
+
+/* A viewer may see no state and no message.  So the dashboard must call only
+ * List of the inspector's methods, although it has the right to call all. */
+static void on_actors(Hardtack__Dashboard__Dashboard_Service *service,
+                      const Hardtack__Dashboard__ActorsOf *in,
+                      Hardtack__Inspect__ListReply_Closure reply,
+                      void *data)
+{
+    static const struct gw_forward_method list = {
+        .actor = GW_ADMIN_NAME,
+        .method = "List",
+        .answer = &hardtack__inspect__list_reply__descriptor,
+        .timeout_ms = LIST_MS,
+        .missing = "that node does not list its actors"};
+    Hardtack__Inspect__ListRequest request =
+        HARDTACK__INSPECT__LIST_REQUEST__INIT;
+    Hardtack__Inspect__Which only = HARDTACK__INSPECT__WHICH__INIT;
+
+    (void)service;
+    request.after = in->after;
+    request.each = EACH_IN_PAGE;
+    request.without_system = !in->system;
+    request.without_entities = true;
+    if (in->ref[0] != '\0') {
+        only.ref = in->ref;
+        request.only = &only;
+        request.each = EACH_ALONE;
+    }
+    ask_node(in->node, &list, &request.base, (ProtobufCClosure)reply, data);
 }
 
 /* ---- rounds ------------------------------------------------------------- */

@@ -12,7 +12,9 @@ GW_EMBED(gw_dashboard_page, "addons/view/dashboard/dashboard-page.js");
 GW_EMBED(gw_dashboard_call, "addons/view/dashboard/dashboard-call.js");
 GW_EMBED(gw_dashboard_methods, "addons/view/dashboard/dashboard-methods.js");
 GW_EMBED(gw_dashboard_entities, "addons/view/dashboard/dashboard-entities.js");
+GW_EMBED(gw_dashboard_posts, "addons/view/dashboard/dashboard-posts.js");
 GW_EMBED(gw_dashboard_crashes, "addons/view/dashboard/dashboard-crashes.js");
+GW_EMBED(gw_dashboard_tree, "addons/view/dashboard/dashboard-tree.js");
 /* The dashboard does not load /hardtack.js, which a user's page may replace. */
 GW_EMBED(gw_dashboard_client, "bindings/js/hardtack.js");
 
@@ -31,7 +33,9 @@ const struct gw_dashboard_file gw_dashboard_files[] = {
     SCRIPT("/dashboard-call.js", gw_dashboard_call),
     SCRIPT("/dashboard-methods.js", gw_dashboard_methods),
     SCRIPT("/dashboard-entities.js", gw_dashboard_entities),
+    SCRIPT("/dashboard-posts.js", gw_dashboard_posts),
     SCRIPT("/dashboard-crashes.js", gw_dashboard_crashes),
+    SCRIPT("/dashboard-tree.js", gw_dashboard_tree),
     SCRIPT("/dashboard-client.js", gw_dashboard_client),
     {NULL, NULL, NULL, NULL},
 };

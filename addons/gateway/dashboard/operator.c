@@ -6,10 +6,10 @@
 #include <string.h>
 
 #include "addons/gateway/client/list.h"
-#include "addons/gateway/dashboard/relay.h"
+#include "addons/gateway/dashboard/forward.h"
 #include "addons/gateway/net/state.h"
 #include "addons/view/dashboard.pb-c.h"
-#include "base/utf8.h"
+#include "base/text/utf8.h"
 #include "proto/admin/admin.pb-c.h"
 
 #define ADMIN_NAME "hardtack.admin"
@@ -24,7 +24,7 @@ struct control {
     struct ht_gateway *gateway;
     unsigned actions; /* in progress */
     unsigned asks; /* for lists of clients, see addons/gateway/client/list.h */
-    unsigned relays; /* see relay.h */
+    unsigned forwards; /* see forward.h */
 };
 
 /* A call to the administration of a node. */
@@ -221,19 +221,19 @@ static void on_clients(Hardtack__Dashboard__Operator_Service *service,
     struct control *control = ht_state(ht_current());
 
     (void)service;
-    gw_clients_relay(&control->asks, in->node, true, reply, call);
+    gw_clients_forward(&control->asks, in->node, true, reply, call);
 }
 
 /* ---- entities ------------------------------------------------------------ */
 
-static void inspect(const struct gw_relayed *what,
+static void inspect(const struct gw_forward_method *what,
                     const ProtobufCMessage *request,
                     ProtobufCClosure reply,
                     void *call)
 {
     struct control *control = ht_state(ht_current());
 
-    gw_relay(&control->relays, what, NULL, "", request, reply, call);
+    gw_forward(&control->forwards, what, NULL, "", request, reply, call);
 }
 
 static void on_ids(Hardtack__Dashboard__Operator_Service *service,
@@ -241,7 +241,7 @@ static void on_ids(Hardtack__Dashboard__Operator_Service *service,
                    Hardtack__Entity__IdsReply_Closure reply,
                    void *call)
 {
-    static const struct gw_relayed ids = {
+    static const struct gw_forward_method ids = {
         .actor = HT_ENTITIES,
         .method = "Ids",
         .answer = &hardtack__entity__ids_reply__descriptor,
@@ -257,7 +257,7 @@ static void on_state(Hardtack__Dashboard__Operator_Service *service,
                      Hardtack__Entity__StateReply_Closure reply,
                      void *call)
 {
-    static const struct gw_relayed state = {
+    static const struct gw_forward_method state = {
         .actor = HT_ENTITIES,
         .method = "State",
         .answer = &hardtack__entity__state_reply__descriptor,
@@ -266,6 +266,28 @@ static void on_state(Hardtack__Dashboard__Operator_Service *service,
 
     (void)service;
     inspect(&state, &in->base, (ProtobufCClosure)reply, call);
+}
+
+static void on_posts(Hardtack__Dashboard__Operator_Service *service,
+                     const Hardtack__Entity__ScanRequest *in,
+                     Hardtack__Entity__ScanReply_Closure reply,
+                     void *call)
+{
+    static const struct gw_forward_method scan = {
+        .actor = HT_ENTITIES,
+        .method = "Scan",
+        .answer = &hardtack__entity__scan_reply__descriptor,
+        .timeout_ms = INSPECT_MS,
+        .missing = NO_ENTITIES};
+    Hardtack__Entity__ScanRequest request =
+        HARDTACK__ENTITY__SCAN_REQUEST__INIT;
+
+    (void)service;
+    request.type = in->type;
+    request.after = in->after;
+    request.limit = in->limit;
+    request.posts = HARDTACK__ENTITY__SCAN_REQUEST__POSTS__FAILING;
+    inspect(&scan, &request.base, (ProtobufCClosure)reply, call);
 }
 
 /* ---- lifecycle ----------------------------------------------------------- */

@@ -8,9 +8,7 @@
 #include "addons/gateway/grpc/routes.h"
 #include "addons/gateway/grpc/rpc.h"
 #include "addons/gateway/net/state.h"
-#include "base/utf8.h"
-
-/* ---- the request --------------------------------------------------------- */
+#include "base/text/utf8.h"
 
 ht_err gw_rpc_target(const struct gw_rpc *rpc,
                      const char *service,
@@ -136,6 +134,25 @@ static bool waits_for_place(struct gw_rpc *rpc)
     return waits;
 }
 
+/* service must lie in the memory of in, which the op takes over. */
+static void
+start_op(struct gw_rpc *rpc, struct gw_message *in, const char *service)
+{
+    struct gw_client *client = gw_rpc_enter(rpc);
+    struct gw_op *op = gw_op_new(client, in, &gw_grpc_answerer);
+
+    if (op == NULL) {
+        gw_rpc_fail(rpc, HT_ENOMEM, "");
+        return;
+    }
+    /* The connection's previous call may have been another user's. */
+    client->introduced = false;
+    op->grpc_service = service;
+    op->rpc = rpc;
+    rpc->state = op;
+    gw_op_start(op);
+}
+
 static void on_message(struct gw_rpc *rpc, ht_bytes message)
 {
     char reason[GW_REASON_MAX] = "";
@@ -155,7 +172,7 @@ static void on_message(struct gw_rpc *rpc, ht_bytes message)
     service = gw_rpc_text(rpc, GW_RPC_SERVICE);
     rpc->authority = gw_rpc_text(rpc, GW_RPC_AUTHORITY);
     rpc->texts = (struct hti_bytes){0};
-    gw_op_start_grpc(gw_rpc_enter(rpc), &in, rpc, service);
+    start_op(rpc, &in, service);
     gw_message_fini(&in);
 }
 
@@ -175,57 +192,11 @@ static void attend(struct gw_rpc *rpc, uint64_t now_ms)
 
 static void stop(struct gw_rpc *rpc, ht_err err)
 {
-    gw_op_abandon(rpc->state, err);
+    struct gw_op *op = rpc->state;
+
+    op->rpc = NULL;
+    gw_op_abandon(op, err);
 }
 
 const struct gw_rpc_handler gw_actor_handler = {
     .message = on_message, .attend = attend, .stop = stop};
-
-/* ---- the answer ---------------------------------------------------------- */
-
-ht_err gw_rpc_op_item(const struct gw_op *op,
-                      ht_bytes message,
-                      char reason[GW_REASON_MAX])
-{
-    struct gw_rpc *rpc = op->rpc;
-    bool is_first = !rpc->answering;
-    ht_err err = gw_rpc_put(rpc, message, reason);
-
-    /* Most answers have one message, and their end follows at once.  Waiting
-     * for it saves a write here and a read at the client.  The timer's turn
-     * sends the message if the end does not come.  After a large message, the
-     * end is read only when the message has been sent. */
-    if (is_first && gw_rpc_has_room(rpc) &&
-        (op->method == NULL || !op->method->streams)) {
-        rpc->due_ms = ht_now_ms(op->client->loop->node) + 2;
-        gw_h2_wake(rpc->h2, rpc->due_ms);
-    } else {
-        gw_h2_send(rpc->h2);
-    }
-    return err;
-}
-
-void gw_rpc_op_end(struct gw_op *op,
-                   const ht_bytes *message,
-                   ht_err err,
-                   const char *reason)
-{
-    struct gw_rpc *rpc = op->rpc;
-    struct gw_h2 *h2 = op->client->conn != NULL ? op->client->conn->h2 : NULL;
-    char why[GW_REASON_MAX] = "";
-
-    if (h2 != NULL && h2->crowded) {
-        h2->crowded = false;
-        gw_h2_attend(h2);
-    }
-    if (rpc == NULL) {
-        return;
-    }
-    op->rpc = NULL;
-    rpc->state = NULL;
-    if (message != NULL) {
-        op->result = err = gw_rpc_put(rpc, *message, why);
-        reason = why;
-    }
-    gw_rpc_fail(rpc, err, reason);
-}

@@ -15,7 +15,7 @@
 #include "addons/gateway/http/hosts.h"
 #include "addons/gateway/http/http.h"
 #include "addons/gateway/net/state.h"
-#include "base/utf8.h"
+#include "base/text/utf8.h"
 
 /* How long a connection relies on its last check of a token. */
 #define LOGIN_MS 1000
@@ -280,7 +280,7 @@ static bool is_within_limits(struct gw_rpc *rpc)
 
     /* A proxy's connection carries the calls of many addresses at once, so it
      * cannot stay counted for one of them. */
-    gw_caller_leave(c);
+    gw_conn_leave_proxied(c);
     if (!has_place) {
         gw_rpc_fail(rpc, HT_EBUSY, "too many connections");
     } else if (!gw_caller_is_within_rate(c)) {

@@ -127,7 +127,7 @@ static void attend(struct gw_rpc *rpc, uint64_t now_ms)
     }
     /* A watch never ends by itself, and would hold up the drain. */
     if (leaves) {
-        gw_rpc_fail(rpc, HT_ECLOSED, GW_RPC_STOPS);
+        gw_rpc_fail(rpc, HT_ECLOSED, GW_STOPS);
     }
 }
 

@@ -16,9 +16,9 @@
 
 /* ---- writing ------------------------------------------------------------- */
 
-void gw_h2_take(struct gw_h2 *h2)
+static void take(struct gw_conn *c)
 {
-    struct gw_conn *c = h2->conn;
+    struct gw_h2 *h2 = c->h2;
     const uint8_t *data;
     ssize_t n = 1;
 
@@ -43,7 +43,7 @@ void gw_h2_take(struct gw_h2 *h2)
 
 void gw_h2_send(struct gw_h2 *h2)
 {
-    if (!h2->busy) { /* otherwise gw_h2_feed() or gw_h2_take() is running */
+    if (!h2->busy) { /* otherwise feed() or take() is running */
         gw_loop_dirty(h2->conn->loop, h2->conn);
     }
 }
@@ -82,9 +82,9 @@ static void set_deadline(struct gw_h2 *h2)
     }
 }
 
-void gw_h2_late(struct gw_h2 *h2, uint64_t now_ms)
+static void late(struct gw_conn *c, uint64_t now_ms)
 {
-    struct gw_conn *c = h2->conn;
+    struct gw_h2 *h2 = c->h2;
     uint32_t idle_ms = c->gateway->config->idle_ms;
 
     if (!c->asked || h2->head_ms != 0) {
@@ -118,16 +118,16 @@ void gw_h2_wake(struct gw_h2 *h2, uint64_t at_ms)
     }
     now_ms = ht_now_ms(client->loop->node);
     h2->timer_ms = MIN(MAX(at_ms, now_ms + 1), now_ms + INT32_MAX);
-    if (ht_timer_start(client->self, (uint32_t)(h2->timer_ms - now_ms), 0, h2,
-                       &h2->timer) != HT_OK) {
+    if (ht_timer_start(client->self, (uint32_t)(h2->timer_ms - now_ms), 0,
+                       &client->conn, &h2->timer) != HT_OK) {
         gw_conn_lose(h2->conn);
     }
 }
 
-void gw_h2_on_timer(struct gw_h2 *h2)
+static void on_timer(struct gw_conn *c)
 {
-    h2->timer.id = 0;
-    h2->attention = true;
+    c->h2->timer.id = 0;
+    c->h2->attention = true;
 }
 
 /* ---- reading ------------------------------------------------------------- */
@@ -160,11 +160,12 @@ static void check_result(struct gw_h2 *h2, ssize_t result)
     }
 }
 
-size_t gw_h2_feed(struct gw_h2 *h2, const uint8_t *data, size_t len)
+static size_t feed(struct gw_conn *c, uint8_t *data, size_t len)
 {
+    struct gw_h2 *h2 = c->h2;
     ssize_t result;
 
-    if (h2->broken) {
+    if (h2->broken || c->phase != GW_PHASE_CALLS) {
         return len;
     }
     h2->busy = true;
@@ -186,7 +187,7 @@ size_t gw_h2_feed(struct gw_h2 *h2, const uint8_t *data, size_t len)
 void gw_h2_attend(struct gw_h2 *h2)
 {
     h2->attention = true;
-    if (!h2->conn->feeding) { /* otherwise gw_h2_settle() follows anyway */
+    if (!h2->conn->feeding) { /* otherwise settle() follows anyway */
         gw_conn_kick(h2->conn);
     }
 }
@@ -201,14 +202,17 @@ static void free_closed(struct gw_h2 *h2)
     }
 }
 
-void gw_h2_settle(struct gw_h2 *h2)
+static void stop(struct gw_h2 *h2, const char *reason);
+
+/* Frees the calls that are over, and lets others go on. */
+static void settle(struct gw_conn *c)
 {
-    struct gw_conn *c = h2->conn;
+    struct gw_h2 *h2 = c->h2;
     struct gw_rpc *rpc;
     uint64_t now_ms;
 
     if (c->phase == GW_PHASE_CLOSING) {
-        gw_h2_stop(h2, "");
+        stop(h2, "");
         return;
     }
     free_closed(h2);
@@ -226,29 +230,6 @@ void gw_h2_settle(struct gw_h2 *h2)
 }
 
 /* ---- lifecycle ----------------------------------------------------------- */
-
-void gw_h2_start(struct gw_conn *c)
-{
-    struct gw_h2 *h2 = calloc(1, sizeof(*h2));
-
-    gw_conn_enter(c, GW_PHASE_CALLS, c->deadline_ms);
-    c->http = calloc(1, sizeof(*c->http));
-    if (h2 != NULL) {
-        h2->conn = c;
-        TAILQ_INIT(&h2->open);
-        TAILQ_INIT(&h2->closed);
-        gw_floods_init(&h2->floods, c->heard_ms);
-    }
-    if (h2 == NULL || c->http == NULL || !gw_h2_open_session(h2)) {
-        gw_h2_free(h2);
-        c->lost = true;
-        return;
-    }
-    c->h2 = h2;
-    c->client->transport = GW_GRPC;
-    gw_h2_take(h2); /* the settings must precede even break_off() */
-    gw_h2_send(h2);
-}
 
 static void say_last_goaway(struct gw_h2 *h2)
 {
@@ -273,7 +254,7 @@ void gw_h2_drain(struct gw_h2 *h2)
         h2->stage = GW_H2_WARNED;
         (void)nghttp2_submit_shutdown_notice(h2->session);
         /* nghttp2 would send the ping before a GOAWAY that still waits. */
-        gw_h2_take(h2);
+        take(h2->conn);
         if (!h2->broken && nghttp2_session_want_write(h2->session) == 0) {
             (void)nghttp2_submit_ping(h2->session, NGHTTP2_FLAG_NONE,
                                       (const uint8_t *)GW_H2_DRAIN_PING);
@@ -285,7 +266,15 @@ void gw_h2_drain(struct gw_h2 *h2)
     gw_h2_send(h2);
 }
 
-void gw_h2_stop(struct gw_h2 *h2, const char *reason)
+static void drain(struct gw_conn *c, uint64_t now_ms)
+{
+    c->away_ms = now_ms + GW_GO_MS;
+    gw_h2_drain(c->h2);
+}
+
+/* Cancels all calls, and queues their statuses and a GOAWAY.  It may be called
+ * again. */
+static void stop(struct gw_h2 *h2, const char *reason)
 {
     struct gw_client *client = h2->conn->client;
     struct gw_rpc *rpc;
@@ -309,10 +298,61 @@ void gw_h2_stop(struct gw_h2 *h2, const char *reason)
     }
 }
 
-void gw_h2_free(struct gw_h2 *h2)
+/* Every code but GW_CLOSE_LATER means that the client's actor ends.  The calls
+ * may then be tried at another node, whatever ended the actor. */
+static void send_close(struct gw_conn *c, enum gw_close code, const char *why)
 {
-    if (h2 != NULL) {
-        nghttp2_session_del(h2->session);
-        free(h2);
+    stop(c->h2, code == GW_CLOSE_LATER ? why : GW_STOPS);
+}
+
+static void review(struct gw_conn *c)
+{
+    gw_rpc_review_logins(c->h2);
+}
+
+static void free_part(struct gw_conn *c)
+{
+    gw_http_forget(c);
+    nghttp2_session_del(c->h2->session);
+    free(c->h2);
+}
+
+static const struct gw_protocol protocol = {
+    .feed = feed,
+    .on_timer = on_timer,
+    .settle = settle,
+    .take = take,
+    .late = late,
+    .drain = drain,
+    .review = review,
+    .forget = gw_http_forget,
+    .close = send_close,
+    .free = free_part,
+};
+
+void gw_h2_start(struct gw_conn *c)
+{
+    struct gw_h2 *h2 = calloc(1, sizeof(*h2));
+
+    if (h2 == NULL) {
+        c->lost = true;
+        return;
     }
+    gw_conn_enter(c, GW_PHASE_CALLS, c->deadline_ms);
+    h2->conn = c;
+    TAILQ_INIT(&h2->open);
+    TAILQ_INIT(&h2->closed);
+    gw_floods_init(&h2->floods, c->heard_ms);
+    c->h2 = h2;
+    c->http = calloc(1, sizeof(*c->http));
+    if (c->http == NULL || !gw_h2_open_session(h2)) {
+        free_part(c);
+        c->h2 = NULL;
+        c->lost = true;
+        return;
+    }
+    c->protocol = &protocol;
+    c->client->transport = GW_GRPC;
+    take(c); /* the settings must precede even break_off() */
+    gw_h2_send(h2);
 }

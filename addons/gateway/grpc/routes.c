@@ -88,8 +88,3 @@ const char *gw_routes_find(const struct gw_routes *routes, const char *service)
     }
     return NULL;
 }
-
-const char *gw_routes_nth(const struct gw_routes *routes, size_t n)
-{
-    return n < routes->count ? routes->all[n].target : NULL;
-}

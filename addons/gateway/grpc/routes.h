@@ -19,7 +19,5 @@ HT_MUSTUSE ht_err gw_routes_new(const ht_gateway_config *config,
 void gw_routes_free(struct gw_routes *routes); /* does nothing for NULL */
 /* Returns the target of a service, which may end in {user}, or NULL. */
 const char *gw_routes_find(const struct gw_routes *routes, const char *service);
-/* Returns the target of the nth route, from 0, or NULL after the last. */
-const char *gw_routes_nth(const struct gw_routes *routes, size_t n);
 
 #endif /* GW_GRPC_ROUTES_H */

@@ -22,12 +22,9 @@
 #ifndef GW_GRPC_RPC_H
 #define GW_GRPC_RPC_H
 
+#include "addons/gateway/call/answerer.h"
 #include "addons/gateway/grpc/http2.h"
 #include "addons/gateway/grpc/wire.h"
-
-struct gw_op;
-
-#define GW_RPC_STOPS "this node is about to stop: connect to another"
 
 /* What a call does with its request. */
 struct gw_rpc_handler {
@@ -192,15 +189,7 @@ HT_MUSTUSE ht_err gw_rpc_target(const struct gw_rpc *rpc,
                                 const char *service,
                                 char ret_target[GW_TO_MAX + 1],
                                 char reason[GW_REASON_MAX]);
-/* Sends one message of the op's answer.  It fails as gw_rpc_put() does. */
-HT_MUSTUSE ht_err gw_rpc_op_item(const struct gw_op *op,
-                                 ht_bytes message,
-                                 char reason[GW_REASON_MAX]);
-/* Finishes the op's call, after a last message unless that is NULL.  Does
- * nothing if the call is over. */
-void gw_rpc_op_end(struct gw_op *op,
-                   const ht_bytes *message,
-                   ht_err err,
-                   const char *reason);
+/* Answers the ops of those calls; see answerer.c. */
+extern const struct gw_answerer gw_grpc_answerer;
 
 #endif /* GW_GRPC_RPC_H */

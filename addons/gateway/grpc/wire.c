@@ -6,7 +6,8 @@
 #define ZLIB_CONST
 #include <zlib.h>
 
-#include "base/utf8.h"
+#include "base/data/bytes.h"
+#include "base/text/utf8.h"
 #include "proto/pb.h"
 
 /* ---- statuses ------------------------------------------------------------ */
@@ -156,7 +157,7 @@ void gw_pb_put_bytes(struct hti_bytes *out, uint32_t number, ht_bytes value)
 
 void gw_pb_put_text(struct hti_bytes *out, uint32_t number, const char *text)
 {
-    gw_pb_put_bytes(out, number, (ht_bytes){text, strlen(text)});
+    gw_pb_put_bytes(out, number, hti_bytes_of(text));
 }
 
 void gw_pb_put_message(struct hti_bytes *out,

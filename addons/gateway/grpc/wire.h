@@ -7,7 +7,7 @@
 #ifndef GW_GRPC_WIRE_H
 #define GW_GRPC_WIRE_H
 
-#include "base/bytes.h"
+#include "base/data/bytes.h"
 
 /* The status codes of gRPC that the gateway sends. */
 enum gw_grpc_status {

@@ -4,10 +4,11 @@
 #include <string.h>
 
 #include "addons/gateway/client/login.h"
-#include "addons/gateway/http/forwarded.h"
 #include "addons/gateway/http/hosts.h"
 #include "addons/gateway/http/http.h"
+#include "addons/gateway/net/forwarded.h"
 #include "addons/gateway/net/state.h"
+#include "base/data/bytes.h"
 
 /* ---- its address -------------------------------------------------------- */
 
@@ -110,13 +111,6 @@ bool gw_caller_enter(struct gw_conn *c)
     return true;
 }
 
-void gw_caller_leave(struct gw_conn *c)
-{
-    if (c->from_proxy) {
-        hti_unauthenticated_remove(&c->gateway->proxied, &c->proxied);
-    }
-}
-
 void gw_caller_evict(struct hti_unauthenticated_conn *unauthenticated)
 {
     struct gw_conn *c =
@@ -140,8 +134,8 @@ static bool take_from_rate(struct gw_conn *c)
     if (identity != NULL) {
         const char *user = identity->token.user;
 
-        return gw_rates_take(gateway->user_rates,
-                             (ht_bytes){user, strlen(user)}, c->heard_ms);
+        return gw_rates_take(gateway->user_rates, hti_bytes_of(user),
+                             c->heard_ms);
     }
     if (gateway->proxies != NULL && !c->http->names_no_client) {
         return gw_rates_take(gateway->address_rates,

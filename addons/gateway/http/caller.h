@@ -22,11 +22,9 @@ void gw_caller_identify(struct gw_conn *conn);
 /* Checks the request's host and origin (hosts.h), and counts a refusal. Returns
  * 0, or the status of HTTP with a static text in *ret_reason. */
 unsigned gw_caller_check_names(struct gw_conn *conn, const char **ret_reason);
-/* Counts the connection for the limits.  Returns false if there is no room. */
+/* Counts the connection for the limits, until gw_conn_leave_proxied().  Returns
+ * false if there is no room. */
 bool gw_caller_enter(struct gw_conn *conn);
-/* Stops counting the connection.  Call it, from any thread, when the request is
- * answered or the connection ends. */
-void gw_caller_leave(struct gw_conn *conn);
 /* The evict function of gateway->proxied. */
 void gw_caller_evict(struct hti_unauthenticated_conn *unauthenticated);
 /* Counts a call or cast against the caller's rate.  If it must be refused, it

@@ -9,6 +9,7 @@
 #include "addons/gateway/http/hosts.h"
 #include "addons/gateway/http/http.h"
 #include "addons/gateway/net/state.h"
+#include "base/data/bytes.h"
 
 #define PATH "/events"
 #define NAME "hardtack_events"
@@ -22,8 +23,7 @@ bool gw_cookie_is_allowed(const struct gw_conn *c)
     const struct gw_http *h = c->http;
     const char *origin, *site;
 
-    if (h->refused != 0 || !h->complete ||
-        strncmp(h->path, PATH, strlen(PATH)) != 0) {
+    if (h->refused != 0 || !h->complete || !hti_begins(h->path, PATH)) {
         return false;
     }
     origin = gw_http_header(h, "Origin");

@@ -11,16 +11,17 @@
 #include "addons/gateway/http/http_api.h"
 #include "addons/gateway/net/loop.h"
 #include "addons/gateway/net/state.h"
-#include "base/utf8.h"
+#include "base/text/utf8.h"
 
 /* ---- lifecycle ----------------------------------------------------------- */
 
-void gw_http_free(struct gw_http *h)
+void gw_http_forget(struct gw_conn *c)
 {
-    if (h != NULL) {
-        free(h->head);
-        hti_bytes_fini(&h->body);
-        free(h);
+    if (c->http != NULL) {
+        free(c->http->head);
+        hti_bytes_fini(&c->http->body);
+        free(c->http);
+        c->http = NULL;
     }
 }
 

@@ -20,7 +20,7 @@
 
 #include "addons/gateway/codec/message.h"
 #include "addons/gateway/net/conn.h"
-#include "base/bytes.h"
+#include "base/data/bytes.h"
 
 struct gw_page;
 
@@ -63,7 +63,8 @@ struct gw_http {
     bool begun;           /* by gw_http_begin_answer() */
 };
 
-void gw_http_free(struct gw_http *http); /* does nothing for NULL */
+/* Frees conn->http, if there is one. */
+void gw_http_forget(struct gw_conn *conn);
 /* Returns the number of bytes used.  Call it in the client's turn. */
 size_t gw_http_feed(struct gw_conn *conn, const uint8_t *data, size_t len);
 
@@ -98,6 +99,14 @@ bool gw_http_decode(char *text, bool plus);
 /* A decoded parameter of the query, for the caller to free(); NULL: it is
  * missing or malformed. */
 char *gw_http_query(const struct gw_http *http, const char *name);
+
+/* ---- protocol.c --------------------------------------------------------- */
+
+extern const struct gw_protocol gw_http_protocol, gw_events_protocol;
+/* The functions late and drain of gw_http_protocol.  A drain closes the
+ * connection between two requests. */
+void gw_http_late(struct gw_conn *conn, uint64_t now_ms);
+void gw_http_drain(struct gw_conn *conn, uint64_t now_ms);
 
 /* ---- http_answer.c ------------------------------------------------------ */
 

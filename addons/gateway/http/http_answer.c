@@ -8,11 +8,10 @@
 #include <time.h>
 
 #include "addons/gateway/client/login.h"
-#include "addons/gateway/http/caller.h"
 #include "addons/gateway/http/cookie.h"
 #include "addons/gateway/http/pages.h"
 #include "addons/gateway/net/state.h"
-#include "base/text.h"
+#include "base/text/text.h"
 
 #define BEGINNING "HTTP/1.1 "
 
@@ -130,7 +129,7 @@ static void put_answer(struct gw_conn *c,
     if (body != NULL && len > 0 && !c->head) {
         gw_conn_put_bytes(c, body, len);
     }
-    gw_caller_leave(c);
+    gw_conn_leave_proxied(c);
     gw_conn_enter(c, GW_PHASE_REQUEST,
                   ht_now_ms(c->gateway->node) + c->gateway->config->idle_ms);
     /* If no data is being read at present, nobody else would handle the data

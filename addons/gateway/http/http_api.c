@@ -7,13 +7,13 @@
 #include <strings.h>
 
 #include "addons/gateway/call/op.h"
-#include "addons/gateway/call/openapi.h"
 #include "addons/gateway/client/login.h"
 #include "addons/gateway/client/rights.h"
 #include "addons/gateway/http/caller.h"
 #include "addons/gateway/http/cookie.h"
 #include "addons/gateway/http/hosts.h"
 #include "addons/gateway/http/http.h"
+#include "addons/gateway/http/openapi.h"
 #include "addons/gateway/http/pages.h"
 #include "addons/gateway/http/ws.h"
 #include "addons/gateway/net/state.h"
@@ -216,7 +216,7 @@ static void start_op(struct gw_conn *c, struct gw_message *in)
             in->traceparent = "";
         }
     }
-    gw_op_start(c->client, in, true);
+    gw_op_run(c->client, in, &gw_http_answerer);
     hti_bytes_fini(&state);
 }
 
@@ -331,6 +331,7 @@ static void on_events(struct gw_conn *c, char *rest)
     gw_conn_enter(c, GW_PHASE_STREAM,
                   ht_now_ms(c->gateway->node) +
                       c->gateway->config->idle_ms / 2);
+    c->protocol = &gw_events_protocol;
 }
 
 static bool may_set_cookie(struct gw_conn *c)

@@ -20,6 +20,7 @@
 #ifndef GW_HTTP_HTTP_API_H
 #define GW_HTTP_HTTP_API_H
 
+#include "addons/gateway/call/answerer.h"
 #include "addons/gateway/net/conn.h"
 
 /* Handles the complete request in conn->http; the answer is sent now or
@@ -46,5 +47,8 @@ void gw_http_fail(struct gw_client *client, ht_err err, const char *reason);
 
 /* The HTTP status with which a call fails that has this error. */
 unsigned gw_http_status_of(ht_err err);
+
+/* Answers the ops of /call/ and /cast/; see answerer.c. */
+extern const struct gw_answerer gw_http_answerer;
 
 #endif /* GW_HTTP_HTTP_API_H */

@@ -12,7 +12,7 @@
 
 #include <hardtack/base.h>
 
-#include "base/table.h"
+#include "base/data/table.h"
 
 struct gw_pages;
 

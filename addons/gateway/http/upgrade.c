@@ -129,4 +129,5 @@ void gw_upgrade(struct gw_conn *c)
     gw_conn_enter(c, GW_PHASE_MESSAGES,
                   ht_now_ms(c->gateway->node) +
                       c->gateway->config->idle_ms / 2);
+    c->protocol = &gw_ws_protocol;
 }

@@ -10,7 +10,7 @@
 #include "addons/gateway/http/deflate.h"
 #include "addons/gateway/net/loop.h"
 #include "addons/gateway/net/state.h"
-#include "base/utf8.h"
+#include "base/text/utf8.h"
 
 /* The first byte of a frame has its opcode in the lower half. */
 #define FIN        0x80
@@ -43,8 +43,16 @@ void gw_ws_free(struct gw_ws *ws)
     }
 }
 
-void gw_ws_forget(struct gw_ws *ws)
+static void free_part(struct gw_conn *c)
 {
+    gw_ws_free(c->ws);
+}
+
+/* Drops the fragments of an incomplete message. */
+static void forget(struct gw_conn *c)
+{
+    struct gw_ws *ws = c->ws;
+
     hti_bytes_fini(&ws->message);
     ws->opcode = 0;
     ws->compressed = false;
@@ -52,7 +60,7 @@ void gw_ws_forget(struct gw_ws *ws)
 
 /* ---- closing ------------------------------------------------------------ */
 
-static struct gw_frame *close_frame(uint16_t code, const char *why)
+static struct gw_frame *close_frame(enum gw_close code, const char *why)
 {
     char body[GW_CONTROL_BYTES_MAX + 1]; /* the NUL is not sent */
     size_t len = 0;
@@ -64,7 +72,9 @@ static struct gw_frame *close_frame(uint16_t code, const char *why)
     return gw_frame_ws(GW_OP_CLOSE, false, body, len);
 }
 
-void gw_ws_close(struct gw_conn *c, uint16_t code, const char *why)
+/* Sends a close frame, and nothing after it.  why is cut to the allowed
+ * length. */
+static void send_close(struct gw_conn *c, enum gw_close code, const char *why)
 {
     if (c->ws->close_sent || c->lost) {
         return;
@@ -74,14 +84,14 @@ void gw_ws_close(struct gw_conn *c, uint16_t code, const char *why)
     gw_conn_finish(c);
 }
 
-void gw_ws_close_later(struct gw_conn *c, uint16_t code, const char *why)
+static void close_later(struct gw_conn *c, enum gw_close code, const char *why)
 {
     if (!c->ws->close_sent && c->ws->last == NULL) {
         c->ws->last = close_frame(code, why);
     }
 }
 
-void gw_ws_close_now(struct gw_conn *c)
+static void close_now(struct gw_conn *c)
 {
     struct gw_frame *last = c->ws->last;
 
@@ -94,12 +104,22 @@ void gw_ws_close_now(struct gw_conn *c)
     }
 }
 
-static void fail(struct gw_conn *c, uint16_t code, const char *why)
+/* The peer's close frame ends the connection.  After malformed input, that
+ * frame could not be recognised. */
+static bool await_close(struct gw_conn *c)
+{
+    if (c->ws->close_received) {
+        c->lost = true;
+    }
+    return c->ws->close_received || !c->ws->broken;
+}
+
+static void fail(struct gw_conn *c, enum gw_close code, const char *why)
 {
     gw_count(c->loop,
              code == GW_CLOSE_TOO_BIG ? GW_CLOSED_TOOBIG : GW_CLOSED_PROTOCOL,
              1);
-    gw_ws_close(c, code, why);
+    send_close(c, code, why);
 }
 
 static bool code_is_valid(unsigned code)
@@ -127,14 +147,9 @@ static void on_close(struct gw_conn *c, const uint8_t *data, size_t len)
     } else if (len > 2 && !hti_utf8_valid(data + 2, len - 2)) {
         fail(c, GW_CLOSE_NOT_UTF8, "close reason is not UTF-8");
     } else {
-        gw_ws_close(c, (uint16_t)code, "");
+        send_close(c, (enum gw_close)code, "");
     }
     gw_client_peer_closed(c->client, (uint16_t)code);
-}
-
-void gw_ws_ping(struct gw_conn *c)
-{
-    gw_conn_put(c, gw_frame_ws(GW_OP_PING, false, NULL, 0));
 }
 
 /* ---- messages ----------------------------------------------------------- */
@@ -191,7 +206,7 @@ static void end_message(struct gw_conn *c)
 
     /* The client may close this connection meanwhile. */
     c->ws->message = (struct hti_bytes){0};
-    gw_ws_forget(c->ws);
+    forget(c);
     deliver(c, opcode, compressed, message.data, message.len);
     hti_bytes_fini(&message);
 }
@@ -244,7 +259,7 @@ static bool read_head(struct gw_ws *ws)
             (len <= GW_CONTROL_BYTES_MAX && (ws->head[0] & FIN)));
 }
 
-/* The reason why a frame is invalid here; NULL: it is fine. */
+/* Returns why the present frame is invalid, or NULL if it is valid. */
 static const char *check(const struct gw_ws *ws)
 {
     uint8_t opcode = opcode_of(ws), rsv = ws->head[0] & RSV;
@@ -308,7 +323,7 @@ static void on_control(struct gw_conn *c)
     }
 }
 
-/* The next bytes of a message.  whole: it has no others. */
+/* The next bytes of a message.  whole means that they are all its bytes. */
 static void
 on_data(struct gw_conn *c, const uint8_t *data, size_t len, bool whole)
 {
@@ -370,7 +385,7 @@ static void on_payload(struct gw_conn *c, uint8_t *data, size_t len)
     }
 }
 
-size_t gw_ws_feed(struct gw_conn *c, uint8_t *data, size_t len)
+static size_t feed(struct gw_conn *c, uint8_t *data, size_t len)
 {
     struct gw_ws *ws = c->ws;
     size_t used = 0;
@@ -396,6 +411,55 @@ size_t gw_ws_feed(struct gw_conn *c, uint8_t *data, size_t len)
     }
     return ws->broken ? len : used;
 }
+
+/* ---- the table ---------------------------------------------------------- */
+
+static void take(struct gw_conn *c)
+{
+    gw_conn_take_messages(c, c->ws->deflate ? gw_deflated : NULL);
+}
+
+/* Sends a ping to a silent client, and closes a client that stays silent. */
+static void late(struct gw_conn *c, uint64_t now_ms)
+{
+    uint32_t idle_ms = c->gateway->config->idle_ms;
+
+    if (now_ms - c->heard_ms >= idle_ms) {
+        gw_count(c->loop, GW_CLOSED_IDLE, 1);
+        send_close(c, GW_CLOSE_GOING_AWAY, "idle");
+        return;
+    }
+    if (now_ms - c->heard_ms >= idle_ms / 2) {
+        gw_conn_put(c, gw_frame_ws(GW_OP_PING, false, NULL, 0));
+        gw_conn_set_deadline(c, c->heard_ms + idle_ms);
+    } else {
+        gw_conn_set_deadline(c, c->heard_ms + idle_ms / 2);
+    }
+}
+
+/* First tells the client to go elsewhere.  Closes the connection when the
+ * client has had some time for that, and waits for no answer. */
+static void drain(struct gw_conn *c, uint64_t now_ms)
+{
+    if (!c->told) {
+        gw_conn_tell_drain(c, now_ms);
+    } else if (c->client->ops_count == 0) {
+        send_close(c, GW_CLOSE_GOING_AWAY, "connect to another node");
+    }
+}
+
+const struct gw_protocol gw_ws_protocol = {
+    .feed = feed,
+    .take = take,
+    .late = late,
+    .drain = drain,
+    .forget = forget,
+    .close = send_close,
+    .close_later = close_later,
+    .close_now = close_now,
+    .await_close = await_close,
+    .free = free_part,
+};
 
 /* ---- the upgrade -------------------------------------------------------- */
 

@@ -12,7 +12,7 @@
 
 #include "addons/gateway/codec/frame.h"
 #include "addons/gateway/net/conn.h"
-#include "base/bytes.h"
+#include "base/data/bytes.h"
 
 #define GW_WS_MASK_BYTES      4
 #define GW_HTTP_WS_HEAD_BYTES (10 + GW_WS_MASK_BYTES)
@@ -41,21 +41,9 @@ struct gw_ws {
 /* NULL without memory. */
 struct gw_ws *gw_ws_new(bool deflate);
 void gw_ws_free(struct gw_ws *ws); /* does nothing for NULL */
-/* Drops the fragments of an incomplete message. */
-void gw_ws_forget(struct gw_ws *ws);
 
-/* Parses received bytes, and overwrites them.  Returns the number of bytes
- * used, which is len unless the client has paused the connection.  Call it in
- * the client's turn. */
-size_t gw_ws_feed(struct gw_conn *conn, uint8_t *data, size_t len);
-
-/* Sends a close frame, and nothing after it.  why is cut to the allowed
- * length. */
-void gw_ws_close(struct gw_conn *conn, uint16_t code, const char *why);
-/* Prepares the close frame; gw_ws_close_now() sends it. */
-void gw_ws_close_later(struct gw_conn *conn, uint16_t code, const char *why);
-void gw_ws_close_now(struct gw_conn *conn);
-void gw_ws_ping(struct gw_conn *conn);
+/* The protocol of a connection that has a struct gw_ws. */
+extern const struct gw_protocol gw_ws_protocol;
 
 /* ---- upgrade.c ---------------------------------------------------------- */
 

@@ -4,21 +4,15 @@
 #include <assert.h>
 #include <errno.h>
 #include <hardtack/layer.h>
-#include <poll.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/param.h>
 #include <unistd.h>
 
 #include "addons/gateway/client/client.h"
-#include "addons/gateway/grpc/http2.h"
-#include "addons/gateway/http/caller.h"
-#include "addons/gateway/http/http.h"
-#include "addons/gateway/http/ws.h"
 #include "addons/gateway/net/loop.h"
 #include "addons/gateway/net/state.h"
 #include "addons/gateway/net/tls.h"
-#include "base/mem.h"
+#include "base/data/mem.h"
 
 /* ---- lifecycle ----------------------------------------------------------- */
 
@@ -33,6 +27,7 @@ struct gw_conn *gw_conn_new(struct ht_gateway *gateway,
         return NULL;
     }
     c->gateway = gateway;
+    c->protocol = gateway->first_protocol;
     c->fd = fd;
     c->phase = GW_PHASE_REQUEST;
     memcpy(c->address, address, sizeof(c->address));
@@ -49,21 +44,21 @@ void gw_conn_free(struct gw_conn *c)
     }
     assert(c->client == NULL && c->watching == 0);
     hti_unauthenticated_remove(&c->gateway->visitors, &c->unauthenticated);
-    gw_caller_leave(c);
+    gw_conn_leave_proxied(c);
     hti_stream_fini(&c->out);
-    gw_http_free(c->http);
-    gw_ws_free(c->ws);
-    gw_h2_free(c->h2);
+    if (c->protocol->free != NULL) {
+        c->protocol->free(c);
+    }
     free(c->held);
     SSL_free(c->tls);
     (void)close(c->fd);
     free(c);
 }
 
-/* ---- its place ---------------------------------------------------------- */
+/* ---- the limits on connections ------------------------------------------ */
 
-/* Any thread.  If a client attaches the connection at the same time, it sees
- * the flag. */
+/* Any thread.  If a client attaches the connection at the same time,
+ * gw_conn_attach() sees the flag. */
 void gw_conn_evict(struct hti_unauthenticated_conn *unauthenticated)
 {
     struct gw_conn *c =
@@ -91,14 +86,16 @@ bool gw_conn_rise(struct gw_conn *c, enum hti_rank rank)
     return !atomic_load(&c->unauthenticated.evicted);
 }
 
+void gw_conn_leave_proxied(struct gw_conn *c)
+{
+    if (c->from_proxy) {
+        hti_unauthenticated_remove(&c->gateway->proxied, &c->proxied);
+    }
+}
+
 void gw_conn_give_way(struct gw_conn *c)
 {
-    if (c->ws != NULL) {
-        gw_ws_close(c, GW_CLOSE_LATER, "too many connections");
-    }
-    if (c->h2 != NULL) {
-        gw_h2_stop(c->h2, "too many connections");
-    }
+    gw_conn_close(c, GW_CLOSE_LATER, "too many connections");
     gw_conn_flush(c);
     c->lost = true;
     gw_count(c->loop, GW_CLOSED_CROWDED, 1);
@@ -169,7 +166,7 @@ ht_err gw_conn_attach(struct gw_conn *c, struct gw_client *client)
     }
     gw_loop_add(loop, c);
     gw_gauge(loop, GW_CONNECTIONS, 1);
-    gw_gauge(loop, GW_WEBSOCKETS, c->ws != NULL);
+    gw_gauge(loop, GW_WEBSOCKETS, client->transport == GW_WEBSOCKET);
     gw_conn_measure(c);
     return HT_OK;
 }
@@ -189,7 +186,7 @@ void gw_conn_detach(struct gw_conn *c)
     }
     gw_loop_remove(loop, c);
     gw_gauge(loop, GW_CONNECTIONS, -1);
-    gw_gauge(loop, GW_WEBSOCKETS, -(c->ws != NULL));
+    gw_gauge(loop, GW_WEBSOCKETS, -(client->transport == GW_WEBSOCKET));
     gw_gauge(loop, GW_STREAMS, -(client->transport == GW_EVENTS));
     gw_gauge(loop, GW_QUEUED_BYTES, -(int64_t)c->seen_unwritten);
     c->seen_unwritten = 0;
@@ -238,55 +235,11 @@ static void hold(struct gw_conn *c, const uint8_t *data, size_t len)
     c->held_len = len;
 }
 
-/* The first bytes of a connection tell HTTP/2 from HTTP/1, and may arrive one
- * by one.  Once they have decided, the chosen parser gets them all. */
-static size_t feed_first(struct gw_conn *c, const uint8_t *data, size_t len)
-{
-    static const uint8_t beginning[] = GW_H2_BEGINNING;
-    size_t had = c->preface;
-    size_t n = MIN(len, sizeof(beginning) - 1 - had);
-    bool agrees = memcmp(data, beginning + had, n) == 0;
-
-    if (agrees && had + n < sizeof(beginning) - 1) {
-        c->preface = (uint8_t)(had + n);
-        return len;
-    }
-    if (agrees || gw_tls_is_http2(c)) {
-        gw_h2_start(c);
-        if (c->h2 != NULL) {
-            (void)gw_h2_feed(c->h2, beginning, had);
-            (void)gw_h2_feed(c->h2, data, len);
-        }
-        return len;
-    }
-    if (had > 0) {
-        (void)gw_http_feed(c, beginning, had);
-    }
-    return c->phase == GW_PHASE_REQUEST && !c->finishing
-               ? gw_http_feed(c, data, len)
-               : len;
-}
-
-static size_t feed(struct gw_conn *c, uint8_t *data, size_t len)
-{
-    if (c->ws != NULL) {
-        return gw_ws_feed(c, data, len);
-    }
-    if (c->phase == GW_PHASE_CALLS) {
-        return gw_h2_feed(c->h2, data, len);
-    }
-    if (c->phase != GW_PHASE_REQUEST) {
-        return len;
-    }
-    return c->asked || c->http != NULL ? gw_http_feed(c, data, len)
-                                       : feed_first(c, data, len);
-}
-
 static void input(struct gw_conn *c, uint8_t *data, size_t len)
 {
     c->feeding = true;
     while (len > 0 && may_take(c)) {
-        size_t used = feed(c, data, len);
+        size_t used = c->protocol->feed(c, data, len);
 
         /* A parser that uses no bytes, without a reason, would be called for
          * ever. */
@@ -341,8 +294,9 @@ static void readable(struct gw_conn *c)
     if (n < 0) {
         c->eof = true;
         /* A client that sent a request and then closed its side still gets the
-         * answer. */
-        if (c->ws != NULL || gw_conn_unsent(c) == 0 || c->shut) {
+         * answer, unless its protocol has a closing handshake. */
+        if (c->protocol->await_close != NULL || gw_conn_unsent(c) == 0 ||
+            c->shut) {
             c->lost = true;
         } else {
             gw_conn_finish(c);
@@ -353,34 +307,6 @@ static void readable(struct gw_conn *c)
         c->heard_ms = ht_now_ms(c->gateway->node);
         gw_count(c->loop, GW_BYTES_IN, (uint64_t)n);
         input(c, c->loop->in, (size_t)n);
-    }
-}
-
-static short events_now(const struct gw_conn *c)
-{
-    struct pollfd p = {.fd = c->fd, .events = POLLRDHUP};
-
-    return poll(&p, 1, 0) == 1 ? p.revents : 0;
-}
-
-/* Input has come while a call is in progress.  If the caller has gone, its
- * client ends, and that cancels the call.  A caller that has closed its socket
- * looks like one that has closed only its own side and still reads.  The first
- * bytes of the answer tell them apart, because a closed socket resets the
- * connection.  Nothing is watched after this, so every tick looks again. */
-static void look_for_caller(struct gw_conn *c)
-{
-    if (c->phase != GW_PHASE_ANSWER || !c->http->is_call) {
-        return;
-    }
-    if (events_now(c) == POLLRDHUP) {
-        gw_http_begin_answer(c);
-        gw_conn_flush(c);
-    }
-    if (events_now(c) & (POLLERR | POLLHUP)) {
-        gw_conn_lose(c);
-    } else {
-        gw_conn_set_deadline(c, ht_now_ms(c->gateway->node) + 1);
     }
 }
 
@@ -401,7 +327,9 @@ static ht_err on_ready(ht_actor *self, int fd, int events, void *arg)
         readable(c);
     } else if (events & HT_READ) {
         c->unread = true;
-        look_for_caller(c);
+        if (c->protocol->on_unread != NULL) {
+            c->protocol->on_unread(c);
+        }
     }
     return gw_client_settle(client);
 }
@@ -412,8 +340,8 @@ void gw_conn_settle(struct gw_conn *c)
 
     c->kicked = false;
     go_on(c);
-    if (c->h2 != NULL && !c->lost) {
-        gw_h2_settle(c->h2);
+    if (c->protocol->settle != NULL && !c->lost) {
+        c->protocol->settle(c);
     }
     if (c->lost) {
         return;
@@ -445,12 +373,8 @@ void gw_conn_enter(struct gw_conn *c, enum gw_phase phase, uint64_t deadline_ms)
     if (c->phase == GW_PHASE_CLOSING) {
         return;
     }
-    if (phase != GW_PHASE_ANSWER) {
-        gw_http_free(c->http);
-        c->http = NULL;
-    }
-    if (c->ws != NULL) {
-        gw_ws_forget(c->ws);
+    if (phase != GW_PHASE_ANSWER && c->protocol->forget != NULL) {
+        c->protocol->forget(c);
     }
     c->phase = (uint8_t)phase;
     gw_conn_set_deadline(c, deadline_ms);
@@ -469,8 +393,18 @@ void gw_conn_finish(struct gw_conn *c)
     gw_loop_dirty(c->loop, c);
 }
 
-void gw_conn_finish_later(struct gw_conn *c)
+void gw_conn_close(struct gw_conn *c, enum gw_close code, const char *why)
 {
+    if (c->protocol->close != NULL) {
+        c->protocol->close(c, code, why);
+    }
+}
+
+void gw_conn_close_later(struct gw_conn *c, enum gw_close code, const char *why)
+{
+    if (c->protocol->close_later != NULL) {
+        c->protocol->close_later(c, code, why);
+    }
     if (c->phase != GW_PHASE_CLOSING) {
         c->finishing = true;
         gw_conn_set_deadline(c, ht_now_ms(c->gateway->node) + GW_LINGER_MS);
@@ -478,54 +412,20 @@ void gw_conn_finish_later(struct gw_conn *c)
     }
 }
 
-/* The client is silent: send a ping; if it still is silent later, close. */
-static void late_silence(struct gw_conn *c, uint64_t now_ms)
+void gw_conn_tell_drain(struct gw_conn *c, uint64_t now_ms)
 {
-    uint32_t idle_ms = c->gateway->config->idle_ms;
-
-    if (now_ms - c->heard_ms >= idle_ms) {
-        gw_count(c->loop, GW_CLOSED_IDLE, 1);
-        gw_ws_close(c, GW_CLOSE_GOING_AWAY, "idle");
-        return;
-    }
-    if (now_ms - c->heard_ms >= idle_ms / 2) {
-        gw_ws_ping(c);
-        gw_conn_set_deadline(c, c->heard_ms + idle_ms);
-    } else {
-        gw_conn_set_deadline(c, c->heard_ms + idle_ms / 2);
-    }
+    c->told = true;
+    c->away_ms = now_ms + GW_GO_MS;
+    gw_client_tell(c->client, &(struct gw_message){.type = GW_TYPE(DRAIN),
+                                                   .reason = GW_STOPS});
 }
 
 void gw_conn_late(struct gw_conn *c, uint64_t now_ms)
 {
-    uint32_t idle_ms = c->gateway->config->idle_ms;
-
-    if (c->finishing && (c->phase != GW_PHASE_ANSWER || c->client->closing)) {
+    if (c->phase == GW_PHASE_CLOSING ||
+        (c->finishing && (c->phase != GW_PHASE_ANSWER || c->client->closing))) {
         gw_conn_lose(c);
-        return;
-    }
-    switch ((enum gw_phase)c->phase) {
-    case GW_PHASE_REQUEST:
-        gw_count(c->loop, c->asked ? GW_CLOSED_IDLE : GW_REFUSED_HANDSHAKE, 1);
-        gw_conn_lose(c);
-        return;
-    case GW_PHASE_MESSAGES:
-        late_silence(c, now_ms);
-        return;
-    case GW_PHASE_STREAM:
-        /* An empty comment.  If the client is gone, TCP will notice. */
-        gw_conn_put_bytes(c, ":\n\n", 3);
-        gw_conn_set_deadline(c, now_ms + idle_ms / 2);
-        return;
-    case GW_PHASE_CALLS:
-        gw_h2_late(c->h2, now_ms);
-        return;
-    case GW_PHASE_ANSWER: /* calls have their own time-out */
-        gw_conn_set_deadline(c, UINT64_MAX);
-        look_for_caller(c);
-        return;
-    case GW_PHASE_CLOSING:
-        gw_conn_lose(c);
-        return;
+    } else {
+        c->protocol->late(c, now_ms);
     }
 }

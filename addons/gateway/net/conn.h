@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* conn.h - the connection of a web client to the gateway: a socket, plaintext
- * or TLS, and the state of its protocol.  A connection is in one of these
- * phases:
+ * or TLS, and the state of its protocol (protocol.h).  A connection is in one
+ * of these phases:
  *
  *   REQUEST   It waits for an HTTP request, or reads one.
  *   ANSWER    The request is being handled.  After the response, the
@@ -36,11 +36,17 @@
 
 #include "addons/gateway/client/client.h"
 #include "addons/gateway/net/limits.h"
-#include "base/stream.h"
+#include "addons/gateway/net/protocol.h"
+#include "base/data/stream.h"
 
-struct gw_h2;
-struct gw_http;
-struct gw_ws;
+struct gw_h2;   /* grpc/http2.h */
+struct gw_http; /* http/http.h */
+struct gw_ws;   /* http/ws.h */
+
+/* How long a client that was told to go elsewhere may take. */
+#define GW_GO_MS 1000
+/* The reason that such a client is given. */
+#define GW_STOPS "this node is about to stop: connect to another"
 
 enum gw_phase {
     GW_PHASE_REQUEST,  /* reading a request, or waiting for one */
@@ -58,9 +64,12 @@ struct gw_conn {
     struct gw_loop *loop;     /* NULL: in a handover */
     struct gw_client *client; /* NULL: in a handover */
     SSL *tls;                 /* NULL: plaintext */
-    struct gw_http *http;     /* NULL: no request is in progress */
-    struct gw_h2 *h2;         /* NULL: not HTTP/2 */
-    struct gw_ws *ws;         /* NULL: HTTP */
+
+    const struct gw_protocol *protocol;
+    /* Only the protocols use these. */
+    struct gw_http *http; /* NULL: no request is in progress */
+    struct gw_h2 *h2;     /* NULL: not HTTP/2 */
+    struct gw_ws *ws;     /* NULL: HTTP */
 
     struct hti_stream out;
     size_t seen_unwritten; /* at the last update of the metrics */
@@ -125,6 +134,10 @@ void gw_conn_evict(struct hti_unauthenticated_conn *unauthenticated);
 /* The client has sent or proved something.  Returns false if others need the
  * place more; the connection is then closed after this turn. */
 bool gw_conn_rise(struct gw_conn *conn, enum hti_rank rank);
+/* Stops counting the connection for the client behind a trusted proxy
+ * (http/caller.h).  Call it, from any thread, when that client's request is
+ * answered. */
+void gw_conn_leave_proxied(struct gw_conn *conn);
 /* Closes the connection in favour of others.  Call it in the client's turn. */
 void gw_conn_give_way(struct gw_conn *conn);
 
@@ -142,6 +155,11 @@ void gw_conn_detach(struct gw_conn *conn);
 void gw_conn_put(struct gw_conn *conn, struct gw_frame *frame);
 /* Queues a copy of the bytes, as gw_conn_put() queues a frame. */
 void gw_conn_put_bytes(struct gw_conn *conn, const void *data, size_t len);
+/* Moves as many of the client's numbered messages to the output as are worth a
+ * write.  Unless form is NULL, the frame that it returns is written instead. */
+void gw_conn_take_messages(struct gw_conn *conn,
+                           struct gw_frame *(*form)(struct gw_loop *loop,
+                                                    struct gw_frame *frame));
 /* Updates the metrics of what waits to be written. */
 void gw_conn_measure(struct gw_conn *conn);
 /* Writes as much as the socket accepts. */
@@ -154,9 +172,16 @@ void gw_conn_enter(struct gw_conn *conn,
 /* Reads nothing more, writes what is queued except numbered messages, and
  * closes. */
 void gw_conn_finish(struct gw_conn *conn);
+/* Calls the protocol's close, if it has one. */
+void gw_conn_close(struct gw_conn *conn, enum gw_close code, const char *why);
 /* Works as gw_conn_finish(), but also writes the numbered messages if there is
- * time. */
-void gw_conn_finish_later(struct gw_conn *conn);
+ * time.  After them, the client gets the reason if the protocol can send it. */
+void gw_conn_close_later(struct gw_conn *conn,
+                         enum gw_close code,
+                         const char *why);
+/* Sends the message that tells the client to connect elsewhere, and gives it
+ * GW_GO_MS for that. */
+void gw_conn_tell_drain(struct gw_conn *conn, uint64_t now_ms);
 /* Marks the connection as ended. */
 void gw_conn_lose(struct gw_conn *conn);
 /* Makes the client's actor run. */

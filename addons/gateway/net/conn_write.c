@@ -8,12 +8,10 @@
 #include "addons/gateway/net/conn.h"
 
 #include <errno.h>
+#include <sys/param.h>
 
 #include "addons/gateway/client/client.h"
 #include "addons/gateway/codec/frame.h"
-#include "addons/gateway/grpc/http2.h"
-#include "addons/gateway/http/deflate.h"
-#include "addons/gateway/http/ws.h"
 #include "addons/gateway/net/loop.h"
 #include "addons/gateway/net/state.h"
 #include "addons/gateway/net/tls.h"
@@ -88,22 +86,19 @@ size_t gw_conn_unsent(const struct gw_conn *c)
            (writes_messages(c) ? (size_t)c->client->queue.waiting_bytes : 0);
 }
 
-/* The frame in the form that this connection uses: compressed or not. */
-static struct gw_frame *form(struct gw_conn *c, struct gw_frame *frame)
-{
-    return c->ws != NULL && c->ws->deflate ? gw_deflated(c->loop, frame)
-                                           : frame;
-}
-
-/* Takes as many numbered messages as are worth a write. */
-static void take_messages(struct gw_conn *c)
+void gw_conn_take_messages(struct gw_conn *c,
+                           struct gw_frame *(*form)(struct gw_loop *loop,
+                                                    struct gw_frame *frame))
 {
     struct gw_frame *frame;
 
     while (writes_messages(c) &&
            hti_stream_unwritten(&c->out) < GW_BATCH_BYTES &&
            (frame = gw_queue_peek(&c->client->queue)) != NULL) {
-        if (append(c, gw_frame_ref(form(c, frame))) != HT_OK) {
+        if (form != NULL) {
+            frame = form(c->loop, frame);
+        }
+        if (append(c, gw_frame_ref(frame)) != HT_OK) {
             c->lost = true;
             return;
         }
@@ -125,7 +120,7 @@ static ssize_t write_plain(struct gw_conn *c, struct iovec *iov, unsigned count)
 
 static ssize_t write_tls(struct gw_conn *c, const struct iovec *iov)
 {
-    size_t len = iov->iov_len < GW_BATCH_BYTES ? iov->iov_len : GW_BATCH_BYTES;
+    size_t len = MIN(iov->iov_len, GW_BATCH_BYTES);
 
     switch (gw_tls_write(c, iov->iov_base, len)) {
     case GW_TLS_OK:
@@ -145,10 +140,9 @@ static void write_all(struct gw_conn *c)
         unsigned count;
         ssize_t n;
 
-        if (c->h2 != NULL) {
-            gw_h2_take(c->h2);
+        if (c->protocol->take != NULL) {
+            c->protocol->take(c);
         }
-        take_messages(c);
         count = hti_stream_peek(&c->out, iov, IOVECS_MAX);
         if (count == 0 || c->lost) {
             return;
@@ -176,12 +170,8 @@ static void shut(struct gw_conn *c)
         return;
     }
     c->shut = true;
-    if (c->ws != NULL && c->ws->close_received) {
-        c->lost = true;
+    if (c->protocol->await_close != NULL && c->protocol->await_close(c)) {
         return;
-    }
-    if (c->ws != NULL && !c->ws->broken) {
-        return; /* wait for the peer to close */
     }
     if (c->tls != NULL) {
         gw_tls_shutdown(c);
@@ -209,8 +199,8 @@ void gw_conn_flush(struct gw_conn *c)
     gw_conn_measure(c);
     if (!c->lost && !c->blocked && c->finishing &&
         c->phase != GW_PHASE_ANSWER && c->phase != GW_PHASE_CLOSING) {
-        if (c->ws != NULL) {
-            gw_ws_close_now(c);
+        if (c->protocol->close_now != NULL) {
+            c->protocol->close_now(c);
         }
         gw_conn_finish(c);
         write_all(c);

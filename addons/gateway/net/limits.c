@@ -9,7 +9,7 @@
 #include <string.h>
 #include <sys/queue.h>
 
-#include "base/table.h"
+#include "base/data/table.h"
 
 /* ---- addresses ---------------------------------------------------------- */
 

@@ -6,7 +6,7 @@
 #ifndef GW_NET_LIMITS_H
 #define GW_NET_LIMITS_H
 
-#include "base/unauthenticated.h"
+#include "base/access/unauthenticated.h"
 
 /* Whether the address, a key of hti_address_key(), belongs to this machine. */
 bool gw_address_is_loopback(const uint8_t key[HTI_ADDRESS_KEY_BYTES]);

@@ -19,10 +19,8 @@
 #include "addons/gateway/client/rights.h"
 #include "addons/gateway/client/session.h"
 #include "addons/gateway/client/subscriptions.h"
-#include "addons/gateway/grpc/http2.h"
-#include "addons/gateway/http/deflate.h"
-#include "addons/gateway/http/forwarded.h"
-#include "addons/gateway/http/ws.h"
+#include "addons/gateway/net/conn.h"
+#include "addons/gateway/net/forwarded.h"
 #include "addons/gateway/net/state.h"
 #include "addons/gateway/net/tls.h"
 #include "node/os/socket.h"
@@ -36,10 +34,8 @@
 /* Without free descriptors accept() fails at once, again and again: pause for
  * this long. */
 #define ACCEPT_PAUSE_MS 100
-/* How long a client that was told to go elsewhere may take. */
-#define GO_MS       1000
-#define TICK_MS_MIN 10
-#define TICK_MS_MAX 500
+#define TICK_MS_MIN     10
+#define TICK_MS_MAX     500
 
 /* ---- counters ----------------------------------------------------------- */
 
@@ -149,38 +145,6 @@ static void start_ticking(struct gw_loop *loop)
     }
 }
 
-static void tell(struct gw_conn *conn)
-{
-    gw_client_tell(conn->client,
-                   &(struct gw_message){
-                       .type = GW_TYPE(DRAIN),
-                       .reason = "this node is about to stop: connect to "
-                                 "another",
-                   });
-}
-
-/* First tells the client to go elsewhere, and closes the connection when it has
- * had some time for that and waits for nothing. */
-static void send_away(struct gw_conn *conn, uint64_t now_ms)
-{
-    if (conn->client->transport == GW_HTTP) {
-        if (conn->phase == GW_PHASE_REQUEST && conn->http == NULL) {
-            gw_conn_finish(conn);
-        }
-    } else if (conn->h2 != NULL) {
-        conn->away_ms = now_ms + GO_MS;
-        gw_h2_drain(conn->h2);
-    } else if (!conn->told) {
-        conn->told = true;
-        conn->away_ms = now_ms + GO_MS;
-        tell(conn);
-    } else if (conn->ws == NULL) {
-        gw_conn_finish(conn);
-    } else if (conn->client->ops_count == 0) {
-        gw_ws_close(conn, GW_CLOSE_GOING_AWAY, "connect to another node");
-    }
-}
-
 static void look_at_conn(struct gw_conn *conn, uint64_t now_ms)
 {
     if (conn->lost) {
@@ -192,7 +156,7 @@ static void look_at_conn(struct gw_conn *conn, uint64_t now_ms)
         gw_conn_late(conn, now_ms);
     }
     if (conn->away_ms != 0 && now_ms >= conn->away_ms) {
-        send_away(conn, now_ms);
+        conn->protocol->drain(conn, now_ms);
     }
 }
 
@@ -213,7 +177,7 @@ static void look_at_sessions(struct gw_loop *loop, uint64_t now_ms)
 
     TAILQ_FOREACH (s, &loop->detached, entry) {
         if (now_ms < s->deadline_ms) {
-            break; /* all have the same grace */
+            break; /* all sessions have the same grace time */
         }
         if (!s->client->closing) {
             s->client->closing = true;
@@ -333,7 +297,7 @@ static void pause_accepting(struct gw_loop *loop, int error)
     ht_node_log(loop->node, HT_LOG_ERROR, "HT-GATEWAY-ACCEPT", "text=\"%s\"",
                 strerror(error));
     if (ht_watch(loop->self, loop->listen_fd, 0, NULL, NULL) != HT_OK) {
-        return; /* accept() fails with this until descriptors are free */
+        return; /* the next accept() fails too, and this is tried again */
     }
     loop->accept_after_ms = ht_now_ms(loop->gateway->node) + ACCEPT_PAUSE_MS;
     start_ticking(loop);
@@ -522,12 +486,10 @@ bind_shared(struct gw_loop *loop, int *port, char *why, size_t why_len)
 
 static uint32_t tick_of(const ht_gateway_config *config)
 {
-    uint32_t ms = config->handshake_timeout_ms;
+    uint32_t ms = MIN(config->handshake_timeout_ms, config->grace_ms);
 
-    ms = config->idle_ms / 2 < ms ? config->idle_ms / 2 : ms;
-    ms = config->grace_ms < ms ? config->grace_ms : ms;
-    ms = ms / 4;
-    return ms < TICK_MS_MIN ? TICK_MS_MIN : ms > TICK_MS_MAX ? TICK_MS_MAX : ms;
+    ms = MIN(ms, config->idle_ms / 2) / 4;
+    return MIN(MAX(ms, TICK_MS_MIN), TICK_MS_MAX);
 }
 
 ht_err gw_loop_open(struct gw_loop *loop,
@@ -608,7 +570,6 @@ void gw_loop_fini(struct gw_loop *loop)
         return;
     }
     gw_services_fini(&loop->services);
-    gw_deflate_free(loop->deflate);
     free(loop->in);
     if (loop->listen_fd >= 0) {
         (void)close(loop->listen_fd);

@@ -55,7 +55,7 @@ struct gw_loop {
     char date[40];           /* for the header Date */
 
     uint8_t *in;                /* GW_READ_BYTES */
-    struct gw_deflate *deflate; /* NULL: not needed yet */
+    struct gw_deflate *deflate; /* NULL: not needed yet; http/deflate.h */
     struct gw_subscription_table fanouts;
     struct gw_services services;
 
@@ -77,7 +77,8 @@ HT_MUSTUSE ht_err gw_loop_open(struct gw_loop *loop,
 HT_MUSTUSE ht_err gw_loop_start(struct gw_loop *loop);
 /* Ends the manager after its clients.  Any thread. */
 void gw_loop_stop(struct gw_loop *loop);
-/* All its actors must have ended.  Does nothing if zeroed. */
+/* All its actors must have ended.  The caller frees loop->deflate.  Does
+ * nothing if the loop is zeroed. */
 void gw_loop_fini(struct gw_loop *loop);
 /* Makes the loop check the rights of all its clients.  Any thread. */
 void gw_loop_review(struct gw_loop *loop);

@@ -18,14 +18,15 @@
 #include "addons/gateway/client/session.h"
 #include "addons/gateway/net/loop.h"
 
-struct gw_issuers; /* token/issuer.h */
-struct gw_keys;    /* client/login.h */
-struct gw_names;   /* http/hosts.h */
-struct gw_pages;   /* http/pages.h */
-struct gw_proxies; /* http/forwarded.h */
-struct gw_rates;   /* net/limits.h */
-struct gw_routes;  /* grpc/routes.h */
-struct gw_rules;   /* client/rights.h */
+struct gw_issuers;  /* token/issuer.h */
+struct gw_keys;     /* client/login.h */
+struct gw_names;    /* http/hosts.h */
+struct gw_pages;    /* http/pages.h */
+struct gw_protocol; /* net/protocol.h */
+struct gw_proxies;  /* net/forwarded.h */
+struct gw_rates;    /* net/limits.h */
+struct gw_routes;   /* grpc/routes.h */
+struct gw_rules;    /* client/rights.h */
 
 /* The registered names of the actors in dashboard/. */
 #define GW_DASHBOARD_NAME "hardtack.dashboard"
@@ -45,6 +46,7 @@ struct ht_gateway {
     struct gw_routes *routes;
     struct gw_proxies *proxies;                  /* NULL: none is trusted */
     struct gw_rates *user_rates, *address_rates; /* of HTTP requests */
+    const struct gw_protocol *first_protocol;    /* of a new connection */
     struct gw_loop *loops;
     unsigned loops_count;
     int port;

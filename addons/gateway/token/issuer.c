@@ -5,13 +5,15 @@
 #include <sodium.h>
 #include <stdatomic.h>
 #include <stdlib.h>
+#include <sys/param.h>
 #include <time.h>
 
 #include "addons/gateway/token/issuer_settings.h"
 #include "addons/gateway/token/key_source.h"
-#include "base/backoff.h"
-#include "base/thread.h"
-#include "base/utf8.h"
+#include "base/data/backoff.h"
+#include "base/os/clock.h"
+#include "base/os/thread.h"
+#include "base/text/utf8.h"
 
 #define RETRY_MAX_MS    60000
 #define SETTINGS_BUDGET (1u << 20)
@@ -58,14 +60,6 @@ struct gw_issuers {
 
 /* ---- the thread --------------------------------------------------------- */
 
-static uint64_t now_ms(void)
-{
-    struct timespec now;
-
-    (void)clock_gettime(CLOCK_MONOTONIC, &now);
-    return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
-}
-
 static void tell(struct gw_issuer *issuer, bool *flag)
 {
     pthread_mutex_lock(&issuer->lock);
@@ -88,7 +82,7 @@ await_turn(struct gw_issuer *issuer, uint64_t due_ms, bool *ret_regular)
                              ? issuer->allowed_ms
                              : due_ms;
 
-        if (issuer->stopping || issuer->told || now_ms() >= at_ms) {
+        if (issuer->stopping || issuer->told || hti_monotonic_ms() >= at_ms) {
             break;
         }
         (void)pthread_cond_timedwait(
@@ -96,9 +90,9 @@ await_turn(struct gw_issuer *issuer, uint64_t due_ms, bool *ret_regular)
             &(struct timespec){(time_t)(at_ms / 1000),
                                (long)(at_ms % 1000) * 1000000});
     }
-    *ret_regular = issuer->told || now_ms() >= due_ms;
+    *ret_regular = issuer->told || hti_monotonic_ms() >= due_ms;
     if (issuer->missed) {
-        issuer->allowed_ms = now_ms() + GW_REFETCH_MS;
+        issuer->allowed_ms = hti_monotonic_ms() + GW_REFETCH_MS;
     }
     issuer->missed = issuer->told = false;
     issuer->begun++;
@@ -156,7 +150,8 @@ static void *run(void *arg)
 {
     struct gw_issuer *issuer = arg;
     uint32_t refresh_ms = issuer->settings.refresh_ms;
-    uint64_t due_ms = issuer->keys != NULL ? now_ms() + refresh_ms : 0;
+    uint64_t due_ms =
+        issuer->keys != NULL ? hti_monotonic_ms() + refresh_ms : 0;
     struct hti_backoff pauses;
     bool regular;
 
@@ -167,11 +162,11 @@ static void *run(void *arg)
         install(issuer, gw_key_source_fetch(&issuer->source, issuer->keys,
                                             regular || issuer->failing));
         if (issuer->failing) {
-            pause_ms =
-                hti_backoff_next(&pauses, now_ms(), randombytes_random());
+            pause_ms = hti_backoff_next(&pauses, hti_monotonic_ms(),
+                                        randombytes_random());
         }
         if (regular || issuer->failing) {
-            due_ms = now_ms() + (pause_ms < refresh_ms ? pause_ms : refresh_ms);
+            due_ms = hti_monotonic_ms() + MIN(pause_ms, refresh_ms);
         }
     }
     return NULL;
@@ -245,7 +240,8 @@ static void ask_for_keys(struct gw_signer *signer, bool named)
         signer->awaited = issuer->begun;
         return;
     }
-    if (!named || (!issuer->failing && now_ms() >= issuer->allowed_ms)) {
+    if (!named ||
+        (!issuer->failing && hti_monotonic_ms() >= issuer->allowed_ms)) {
         signer->awaited = issuer->begun + 1;
     }
     issuer->missed = true;

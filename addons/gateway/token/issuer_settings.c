@@ -2,10 +2,11 @@
 #include "addons/gateway/token/issuer_settings.h"
 
 #include <stdio.h>
+#include <sys/param.h>
 
-#include "base/reserved.h"
-#include "base/setting.h"
-#include "base/utf8.h"
+#include "base/report/reserved.h"
+#include "base/report/setting.h"
+#include "base/text/utf8.h"
 
 #define PREFIX_MAX 64
 #define ISSUER(kind, field)                                                    \
@@ -130,8 +131,7 @@ static bool are_apart(const char *a, const char *b)
     size_t len_a = a != NULL ? strlen(a) : 0, len_b = b != NULL ? strlen(b) : 0;
 
     return len_a > 0 && len_b > 0 &&
-           (len_a == len_b ||
-            strncmp(a, b, len_a < len_b ? len_a : len_b) != 0);
+           (len_a == len_b || strncmp(a, b, MIN(len_a, len_b)) != 0);
 }
 
 static const char *check(const ht_gateway_issuer *all, size_t index)

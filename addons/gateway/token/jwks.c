@@ -10,6 +10,7 @@
 #include <string.h>
 
 #include "addons/gateway/token/libjose.h"
+#include "base/data/bytes.h"
 
 #define BASE64URL sodium_base64_VARIANT_URLSAFE_NO_PADDING
 /* RFC 7518, 3.3, sets the minimum.  The maximum limits the time of a check. */
@@ -74,7 +75,7 @@ static bool ed25519_of(const json_t *jwk,
 {
     const char *x = text_of(jwk, "x");
 
-    return decode((ht_bytes){x, strlen(x)}, key, crypto_sign_PUBLICKEYBYTES);
+    return decode(hti_bytes_of(x), key, crypto_sign_PUBLICKEYBYTES);
 }
 
 static void ignore_error(void *misc,

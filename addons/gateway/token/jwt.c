@@ -7,8 +7,8 @@
 #include <string.h>
 #include <strings.h>
 
-#include "base/bytes.h"
-#include "base/utf8.h"
+#include "base/data/bytes.h"
+#include "base/text/utf8.h"
 
 #define BASE64URL sodium_base64_VARIANT_URLSAFE_NO_PADDING
 #define MALFORMED "the token is not a well-formed JWT"

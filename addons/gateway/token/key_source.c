@@ -6,7 +6,7 @@
 #include <strings.h>
 
 #include "addons/gateway/token/libjose.h"
-#include "base/utf8.h"
+#include "base/text/utf8.h"
 #include "node/os/text_file.h"
 
 #define REQUEST_MS    10000

@@ -27,8 +27,8 @@
 
 #include "addons/gateway/gateway.pb-c.h"
 #include "addons/gateway/token/token_keys.h"
-#include "base/error_message.h"
-#include "base/utf8.h"
+#include "base/os/error_message.h"
+#include "base/text/utf8.h"
 #include "proto/arena.h"
 
 #define VERSION 1

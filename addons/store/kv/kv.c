@@ -12,18 +12,21 @@
 #include <string.h>
 #include <time.h>
 
+#include "addons/store/kv/form/form.h"
 #include "addons/store/kv/front/front.h"
 #include "addons/store/kv/member/member.h"
 #include "addons/store/kv/part.h"
 #include "addons/store/kv/request/limits.h"
+#include "addons/store/kv/table/table.h"
 #include "addons/store/raft/budget.h"
 #include "addons/store/raft/tools.h"
-#include "base/invalid.h"
-#include "base/setting.h"
+#include "base/report/invalid.h"
+#include "base/report/setting.h"
 
 struct ht_kv {
     ht_node *node;
-    ht_raft *raft;
+    ht_raft *raft; /* NULL if the log is a table */
+    struct hts_table table;
     struct hts_kv_member member;
     ht_ref front_ref;
 };
@@ -77,9 +80,16 @@ static ht_err check_format(const char *name, ht_bytes first_block)
 static ht_err take_config(const ht_kv_config *config, ht_kv_config *ret_config)
 {
     char why[256] = "";
+    const char *conflict;
     ht_err err;
 
     *ret_config = *config;
+    conflict =
+        config->postgres != NULL ? hts_table_configure(ret_config) : NULL;
+    if (conflict != NULL) {
+        hts_raft_set_error("[kv]", conflict);
+        return HT_ECONFIG;
+    }
     err = hti_settings_fill(hts_kv_settings, ret_config, sizeof(*ret_config),
                             why, sizeof(why));
     hts_raft_set_error("", why);
@@ -112,9 +122,17 @@ ht_err ht_kv_start(ht_node *node, const ht_kv_config *from, ht_kv **ret_kv)
     kv->node = node;
     raft = raft_config(&config);
     err = hts_kv_member_init(&kv->member, &config);
-    if (err == HT_OK) {
-        err = hts_raft_start(node, &raft, &hts_kv_machine, &kv->member,
-                             check_format, &kv->raft);
+    if (err == HT_OK && config.members_count > 0) {
+        err = hts_kv_form_new(&kv->member, node, &config);
+    }
+    if (err == HT_OK && config.postgres != NULL) {
+        err = hts_table_start(&kv->table, node, &kv->member, &config);
+    } else if (err == HT_OK) {
+        err = hts_raft_start(node, &raft,
+                             kv->member.form != NULL
+                                 ? hts_kv_form_machine(kv->member.form)
+                                 : &hts_kv_machine,
+                             &kv->member, check_format, &kv->raft);
     }
     if (err == HT_OK) {
         err = hts_kv_member_show_metrics(&kv->member, node, kv->raft);
@@ -131,23 +149,28 @@ ht_err ht_kv_start(ht_node *node, const ht_kv_config *from, ht_kv **ret_kv)
     return HT_OK;
 }
 
-/* Waits until the front's name is free, so that a member can be started
- * again. */
-static void end_front(ht_kv *kv)
+/* Waits until the actor's name is free, so that a member can be started again,
+ * and until *running is false, unless that is NULL. */
+static void end_actor(ht_node *node, ht_ref actor, const atomic_bool *running)
 {
     const struct timespec pause = {.tv_nsec = 1000000};
 
-    if (ht_ref_is_none(kv->front_ref)) {
+    if (ht_ref_is_none(actor)) {
         return;
     }
-    (void)ht_stop(kv->node, kv->front_ref, "the store stops");
-    while (ht_is_alive(kv->node, kv->front_ref)) {
+    (void)ht_stop(node, actor, "the store stops");
+    while (ht_is_alive(node, actor) || (running != NULL && *running)) {
         /* The actors of a single-threaded node end only while somebody drives
          * the node. */
-        if (ht_node_poll(kv->node, 1) != HT_OK) {
+        if (ht_node_poll(node, 1) != HT_OK) {
             (void)nanosleep(&pause, NULL);
         }
     }
+}
+
+bool hts_kv_table_is_up(const ht_kv *kv)
+{
+    return kv->table.log.numbers.up;
 }
 
 void ht_kv_free(ht_kv *kv)
@@ -155,9 +178,11 @@ void ht_kv_free(ht_kv *kv)
     if (kv == NULL) {
         return;
     }
-    end_front(kv);
+    end_actor(kv->node, kv->front_ref, NULL);
+    end_actor(kv->node, kv->table.ref, &kv->table.running);
     ht_metrics_remove(kv->node, &kv->member);
     ht_raft_free(kv->raft);
+    hts_kv_form_free(kv->member.form);
     hts_kv_member_fini(&kv->member);
     free(kv);
 }

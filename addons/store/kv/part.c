@@ -9,11 +9,14 @@
 #include <hardtack/args.h>
 #include <hardtack/kv.h>
 #include <hardtack/layer.h>
+#include <string.h>
 
+#include "addons/store/kv/form/form.h"
 #include "addons/store/kv/front/front.h"
 #include "addons/store/kv/state/state.h"
 #include "addons/store/raft/settings.h"
-#include "base/setting.h"
+#include "addons/store/raft/tools.h"
+#include "base/report/setting.h"
 #include "hardtack/raft.pb-c.h"
 
 /* How long a member that ends waits for another one to lead. */
@@ -31,6 +34,24 @@ const ht_setting hts_kv_settings[] = {
      .help =
          "The store's name.  It must be the same on all members.  The store's "
          "actor is hardtack.kv, or hardtack.kv.NAME with another name."},
+    {.name = "members",
+     KV(LIST, members),
+     .value = "NODE@HOST, ...",
+     .example = "a@node1.example, b@node2.example, c@node3.example",
+     .option = "kv-members",
+     .help = "The nodes that keep the store; give all of them the same list.  "
+             "They create the store when all run with empty directories, and "
+             "they replace a member that has lost its directory.  It excludes "
+             "`bootstrap`."},
+    {.name = "postgres",
+     KV(TEXT, postgres),
+     .value = "LABEL",
+     .otherwise = "none",
+     .example = "shop",
+     .help = "Keep the store in the database of the section [postgres LABEL]; "
+             "see docs/postgres-alone.md.  The node then has no `directory` "
+             "and no `members`.  The defaults of `bytes` and `snapshot_bytes` "
+             "become 16MiB, and that of `snapshot_entries` 4096."},
     HTS_RAFT_SETTINGS(ht_kv_config),
     {.name = "bytes",
      KV(BYTES64, bytes_max),
@@ -79,6 +100,16 @@ static const ht_section sections[] = {
     {.name = NULL},
 };
 
+static bool has_database(const ht_config_file *file, const char *label)
+{
+    const char *const *at = NULL; /* a section begins with its label */
+
+    while ((at = ht_config_next(file, "postgres", at)) != NULL &&
+           strcmp(*at, label) != 0) {
+    }
+    return at != NULL;
+}
+
 /* Every node has a front for the store; a member runs only if it is
  * configured. */
 static ht_err start(ht_node *node, const ht_config_file *file, void **ret_part)
@@ -91,7 +122,12 @@ static ht_err start(ht_node *node, const ht_config_file *file, void **ret_part)
     if (ht_is_subprocess(node)) {
         return HT_OK; /* it uses its parent's front */
     }
-    if (config->directory != NULL) {
+    if (config->postgres != NULL && !has_database(file, config->postgres)) {
+        hts_raft_set_error("[kv]", "postgres must be the label of a section "
+                                   "[postgres LABEL] of this file");
+        return HT_ECONFIG;
+    }
+    if (config->directory != NULL || config->postgres != NULL) {
         err = ht_kv_start(node, config, &kv);
     }
     *ret_part = kv;
@@ -104,8 +140,11 @@ static bool ready(void *part, char *text, size_t len)
 
     (void)text;
     (void)len;
+    if (ht_kv_raft(part) == NULL) {
+        return hts_kv_table_is_up(part);
+    }
     ht_raft_status_get(ht_kv_raft(part), &status);
-    return status.failed[0] == '\0' &&
+    return status.failed[0] == '\0' && !hts_kv_form_waits(ht_kv_raft(part)) &&
            (!status.member || (status.leader[0] != '\0' &&
                                status.applied_index >= status.commit_index));
 }
@@ -144,7 +183,9 @@ static void hand_over_lead(ht_raft *raft)
  * idle. */
 static void drain(void **part)
 {
-    hand_over_lead(ht_kv_raft(*part));
+    if (ht_kv_raft(*part) != NULL) {
+        hand_over_lead(ht_kv_raft(*part));
+    }
     ht_kv_free(*part);
     *part = NULL;
 }

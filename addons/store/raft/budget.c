@@ -16,6 +16,7 @@
 #include <malloc.h>
 #include <stdbool.h>
 #include <stddef.h>
+#include <sys/param.h>
 #include <sys/resource.h>
 #include <sys/statvfs.h>
 
@@ -25,18 +26,13 @@
 #define MIB     (1024 * KIB)
 #define LOG_MAX (MIB * MIB) /* in effect no limit */
 
-static uint64_t least(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
-
 /* Returns that part of the whole, but at least 64 KiB and at most `most`. */
 static uint64_t share(uint64_t whole, unsigned parts, uint64_t most)
 {
     if (whole == 0) {
         return most;
     }
-    return whole / parts > 64 * KIB ? least(whole / parts, most) : 64 * KIB;
+    return whole / parts > 64 * KIB ? MIN(whole / parts, most) : 64 * KIB;
 }
 
 struct hts_budget hts_budget_for(uint64_t memory_bytes, uint64_t disk_bytes)
@@ -44,12 +40,12 @@ struct hts_budget hts_budget_for(uint64_t memory_bytes, uint64_t disk_bytes)
     return (struct hts_budget){
         .state_bytes = share(memory_bytes, 2, 4096 * MIB),
         .history_bytes = (uint32_t)share(memory_bytes, 32, 64 * MIB),
-        .snapshot_after_bytes = (uint32_t)least(
-            share(memory_bytes, 16, 64 * MIB), share(disk_bytes, 16, 64 * MIB)),
+        .snapshot_after_bytes = (uint32_t)MIN(share(memory_bytes, 16, 64 * MIB),
+                                              share(disk_bytes, 16, 64 * MIB)),
         .segment_bytes =
             (uint32_t)(share(disk_bytes, 48, 16 * MIB) & ~(4 * KIB - 1)),
-        .log_bytes_max = least(share(memory_bytes, 8, LOG_MAX),
-                               share(disk_bytes, 4, LOG_MAX)),
+        .log_bytes_max =
+            MIN(share(memory_bytes, 8, LOG_MAX), share(disk_bytes, 4, LOG_MAX)),
     };
 }
 

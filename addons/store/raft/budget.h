@@ -11,6 +11,9 @@
 
 #include <stdint.h>
 
+/* The default of the setting snapshot_entries. */
+#define HTI_SNAPSHOT_AFTER_ENTRIES 100000
+
 struct hts_budget {
     /* The defaults of the key-value store's settings bytes and history_bytes.
      */

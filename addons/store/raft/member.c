@@ -252,7 +252,7 @@ static ht_err receive(ht_raft *raft, const ht_msg *msg)
     }
     now = hts_member_now(raft);
     node = ht_ref_is_none(from) ? "" : ht_ref_node_name(raft->node, from);
-    if (node[0] == '\0') {
+    if (node[0] == '\0' || raft->renewal.id != 0) {
         return HT_OK;
     }
     err = hts_core_receive(raft->core, now, node, bytes, &id);
@@ -362,6 +362,9 @@ static ht_err load_store(ht_raft *raft, struct hts_boot *ret_boot)
     /* A member that has failed must not take part in its group again, only to
      * fail at the same block of its snapshot. */
     load.thorough = restarts;
+    load.renewal = raft->renewal;
+    (void)snprintf(load.node, sizeof(load.node), "%s",
+                   ht_node_name(raft->node));
     return restarts && raft->io->reload != NULL
                ? raft->io->reload(&load, patience, raft, ret_boot, &raft->store)
                : hts_store_load(&load, ret_boot, &raft->store);
@@ -379,6 +382,8 @@ ht_err hts_member_open(ht_raft *raft)
         .pending_max = raft->config.pending_max,
         .snapshot_after_entries = raft->config.snapshot_after_entries,
         .snapshot_after_bytes = raft->config.snapshot_after_bytes,
+        .entries_may_grow = raft->entries_may_grow,
+        .bytes_may_grow = raft->bytes_may_grow,
         .log_bytes_max = raft->log_bytes_max,
         .trailing_entries = raft->config.trailing_entries,
         .piece_bytes = 256u << 10,
@@ -388,6 +393,7 @@ ht_err hts_member_open(ht_raft *raft)
     ht_err err = load_store(raft, &boot);
 
     if (err == HT_OK) {
+        raft->renewal = (struct hts_meta){0};
         err = check_name(&boot, config.node);
     }
     if (err == HT_OK) {

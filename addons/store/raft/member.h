@@ -28,7 +28,8 @@ struct hts_peer {
 struct ht_raft {
     ht_node *node;
     ht_raft_config config;
-    uint64_t log_bytes_max; /* as in struct hts_core_config */
+    uint64_t log_bytes_max;                /* as in struct hts_core_config */
+    bool entries_may_grow, bytes_may_grow; /* likewise */
     char group[65];
     char name[96]; /* the actor's */
     char *directory;
@@ -51,6 +52,8 @@ struct ht_raft {
     bool flush_owed;   /* a message to self is queued */
     bool stopping;
     uint64_t status_us;
+    struct hts_meta renewal; /* as in struct hts_load */
+    bool (*is_listed)(void *machine, const char *node); /* may be NULL */
 
     pthread_mutex_t lock;
     bool alive;   /* the actor is running */

@@ -11,7 +11,7 @@
 
 #include "addons/store/raft/format/bytes.h"
 #include "addons/store/raft/tools.h"
-#include "base/error_message.h"
+#include "base/os/error_message.h"
 #include "node/os/text_file.h"
 
 #define FILE_BYTES_MIN 32u

@@ -14,9 +14,9 @@
 #include "addons/store/raft/migrate.h"
 #include "addons/store/raft/settings.h"
 #include "addons/store/raft/tools.h"
-#include "base/error_message.h"
-#include "base/reserved.h"
-#include "base/setting.h"
+#include "base/os/error_message.h"
+#include "base/report/reserved.h"
+#include "base/report/setting.h"
 
 static _Thread_local char *start_error;
 
@@ -186,7 +186,12 @@ static void fit_to_machine(ht_raft *raft)
     if (config->segment_bytes > raft->io->segment_bytes_max) {
         config->segment_bytes = raft->io->segment_bytes_max;
     }
-    if (config->snapshot_after_bytes == 0) {
+    raft->entries_may_grow = config->snapshot_after_entries == 0;
+    if (raft->entries_may_grow) {
+        config->snapshot_after_entries = HTI_SNAPSHOT_AFTER_ENTRIES;
+    }
+    raft->bytes_may_grow = config->snapshot_after_bytes == 0;
+    if (raft->bytes_may_grow) {
         config->snapshot_after_bytes = budget.snapshot_after_bytes;
     }
     /* Whatever is set, the log has room to grow during a snapshot. */
@@ -393,6 +398,25 @@ static bool in_turn(const ht_raft *raft)
     /* Check first what other threads may read. */
     return self != NULL && ht_state(self) == raft && raft->self == self &&
            raft->core != NULL;
+}
+
+struct hts_log_state hts_raft_log_state(const ht_raft *raft)
+{
+    return hts_core_log_state(raft->core);
+}
+
+void hts_raft_renew(ht_raft *raft, bool found)
+{
+    if (raft->renewal.id == 0 &&
+        hts_raft_draw(raft->node, found, &raft->renewal) == HT_OK) {
+        (void)ht_stop(raft->node, ht_self(raft->self), NULL);
+    }
+}
+
+void hts_raft_keep(ht_raft *raft,
+                   bool (*is_listed)(void *machine, const char *node))
+{
+    raft->is_listed = is_listed;
 }
 
 uint32_t hts_raft_members(const ht_raft *raft)

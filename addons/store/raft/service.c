@@ -123,6 +123,14 @@ static ht_err ask_change(ht_raft *raft,
     }
     asked->raft = raft;
     asked->call = call;
+    if (strcmp(method, "RaftRemove") == 0 && raft->is_listed != NULL &&
+        raft->is_listed(raft->machine,
+                        ((const Hardtack__Raft__NodeRequest *)in)->node)) {
+        answer_change(asked, HT_EINVAL,
+                      "it is still listed in the setting members; first take "
+                      "it out of that list on all members, and restart them");
+        return HT_OK;
+    }
     err = change(raft, method, in, asked);
     if (err == HT_ENOTLEADER) {
         err = hand_on(raft, msg, asked);

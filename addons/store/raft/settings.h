@@ -60,12 +60,15 @@
          .help = "The size of the log's files."},                              \
         {.name = "snapshot_entries",                                           \
          HTS_RAFT_SETTING(config, COUNT, snapshot_after_entries),              \
-         .standard = 100000,                                                   \
+         .otherwise =                                                          \
+             "100000, or more until the log is as large as the last snapshot", \
+         .example = "100000",                                                  \
          .help = "Take a snapshot after this number of log entries."},         \
         {.name = "snapshot_bytes",                                             \
          HTS_RAFT_SETTING(config, BYTES, snapshot_after_bytes),                \
          .otherwise = "64MiB, or a 16th of the memory or of the directory's "  \
-                      "file system if that is less",                           \
+                      "file system if that is less; more until the log is as " \
+                      "large as the last snapshot",                            \
          .example = "64MiB",                                                   \
          .help = "Take a snapshot after this much log."},                      \
     {                                                                          \

@@ -12,7 +12,7 @@
 
 #include "addons/store/raft/disk/store.h"
 #include "addons/store/raft/format/conf.h"
-#include "base/node_name.h"
+#include "base/text/node_name.h"
 
 /* The log is only read, so its file size does not matter. */
 #define FILE_BYTES (16u << 20)

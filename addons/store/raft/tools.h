@@ -8,7 +8,7 @@
 #include <hardtack/metrics.h>
 #include <hardtack/raft.h>
 
-#include "addons/store/raft/disk/store.h"
+#include "addons/store/raft/core/core.h"
 
 /* This is ht_raft_start() for a machine whose snapshots have a version.  With
  * check_format, which may be NULL, the member refuses a newer snapshot before
@@ -41,6 +41,17 @@ HT_MUSTUSE ht_err hts_raft_restore(ht_node *node,
                                    const char *name,
                                    const struct hts_disk *to,
                                    const char *node_name);
+
+/* Only the member's actor may call the next three functions. */
+struct hts_log_state hts_raft_log_state(const ht_raft *raft);
+/* Restarts the member with a new id, and DELETES its log and its snapshots.  If
+ * `found` is true, it becomes the only member of a new group.  From this call
+ * on, the old member takes no message of its group. */
+void hts_raft_renew(ht_raft *raft, bool found);
+/* Makes the service refuse to remove the members for which is_listed() is true.
+ */
+void hts_raft_keep(ht_raft *raft,
+                   bool (*is_listed)(void *machine, const char *node));
 
 /* Returns the number of members in the latest status.  Only the member's actor
  * may call this. */

@@ -8,7 +8,7 @@ const $ = (selector) => document.querySelector(selector);
 const POINTS = 300;
 const COLOURS = 8;
 // The modules dashboard-*.js.  start() loads them.
-let page, callForm, inspector, crashes;
+let page, callForm, inspector, posts, crashes, tree;
 
 // ---- numbers in words
 
@@ -169,6 +169,30 @@ const DURATIONS = new Map([[CALLS, "calls"], [REQUESTS, "gateway requests"], [CO
 // The highest such percentile of a node, among the histograms whose other labels end like this.
 const percentile = (node, name, part, labels = "") => highest((node.metrics || [])
   .filter((m) => m.name === name && (m.labels || "").endsWith(`${labels}quantile="${part}"`)).map((m) => m.value || 0));
+
+const counted = (n, one, many) => `${short(n)} ${number(n) === 1 ? one : many}`;
+
+// Returns the words of a Concern of dashboard.proto, their details, and the address that it leads to.
+function concernParts({ kind, node = "", subject = "", count: n }) {
+  if (kind === "posts") {
+    return [`${subject} has ${counted(n, "stuck post", "stuck posts")}`, "", page.address("entities", { type: subject, posts: "1" })];
+  }
+  if (kind === "crashes") {
+    return [`${subject} has crashed on ${node}`, `${counted(n, "crash", "crashes")} in all`, page.address("subprocesses", { node })];
+  }
+  return [`${node} is ${kind === "unready" ? "not ready" : kind}`, subject, page.address("nodes", { node })];
+}
+
+function showConcerns() {
+  const items = (view.concerns || []).map(concernParts);
+  if (view.more_concerns) items.push(["and more", "", page.address("nodes")]);
+  $("#concerns").hidden = items.length === 0;
+  keyed($("#concerns ul"), items.map((item, i) => [...item, i]), ([, , href, i]) => `${i} ${href}`,
+    ([, , href]) => element("li", {}, element("a", { href }), " ", element("span", { class: "weak" })), (li, [words, details]) => {
+      put(li.firstElementChild, words);
+      put(li.lastElementChild, details);
+    });
+}
 
 // Each number is [label, value, the view that has its details, class].
 function showNumbers(nodes) {
@@ -376,12 +400,13 @@ function subprocessCell(node) {
 function showNodes(nodes) {
   table("nodes", nodes, (n) => n.name, (n) => {
     const asked = n.state === "up";
+    const unready = asked && n.reason;
     const g = asked && hasGateway(n);
     const away = count(n, "gateway_sessions_detached");
     const dropped = count(n, "messages_dropped_total");
     return [
-      n.name + (asked && n.via ? ` (through ${n.via})` : ""),
-      [n.state + (n.reason && !asked ? `: ${n.reason}` : ""), STATES[n.state] + " long", n.reason],
+      [n.name + (asked && n.via ? ` (through ${n.via})` : ""), n.name === route.query.get("node") ? "chosen" : ""],
+      [(unready ? "not ready" : n.state) + (n.reason ? `: ${n.reason}` : ""), (unready ? "bad" : STATES[n.state]) + " long", n.reason],
       [asked ? lasting(n.uptime_ms) : "", "n"], [asked ? short(count(n, "actors")) : "", "n"],
       [asked ? short(Math.round(handledRate(n))) : "", "n"], [asked ? short(count(n, "mailbox_messages")) : "", "n"],
       [asked ? short(dropped) : "", dropped ? "n warn" : "n"], [asked ? short(count(n, "calls_in_flight")) : "", "n"],
@@ -525,12 +550,14 @@ function showEntities(nodes) {
       const sum = total(n.metrics.filter((m) => m.name === `hardtack_entity_${name}` && typeOf(m) === type), (m) => m[field] || 0);
       return [short(Math.round(sum)), sum ? kind : "n"];
     };
+    const withList = ([text, kind]) => [text, kind, "", operator && text !== "0" && page.address("entities", { type, posts: "1" })];
     return [
       [type, "", "", operator && page.address("entities", { type })], n.name, cell("shards", "value"), cell("awake", "value"),
       cell("calls_total", "rate"), cell("changes_total", "rate"),
       ...["0.5", "0.99"].map((part) => [seconds(percentile(n, WRITES, part, `type="${type}",`)), "n"]),
       cell("wakes_total", "rate"), cell("moves_total", "value"), cell("posts_due", "value"),
-      cell("posts_failed_total", "value", "n warn"), cell("refused_total", "value", "n warn"),
+      withList(cell("posts_failed_total", "value", "n warn")), withList(cell("posts_stuck", "value", "n bad")),
+      cell("refused_total", "value", "n warn"),
     ];
   });
 }
@@ -594,6 +621,7 @@ const context = () => ({ route, operator, login, types: entityTypes() });
 // What each view of the page draws.
 const VIEWS = {
   overview(nodes) {
+    showConcerns();
     showNumbers(nodes);
     showBusiest();
     showEvents();
@@ -615,8 +643,13 @@ const VIEWS = {
       [bytes(a.mailbox_bytes), "n"], [short(a.dropped), number(a.dropped) ? "n warn" : "n"]]);
     showGroups(view.groups || [], number(view.groups_total));
   },
+  tree(nodes) {
+    chooseNode($("#tree select"), nodes.filter((n) => n.state === "up"));
+    tree.show(context(), $("#tree select").value);
+  },
   entities(nodes) {
     showEntities(nodes);
+    posts.show(context());
     inspector.show(context());
   },
   subprocesses: showSubprocesses,
@@ -853,7 +886,9 @@ function navigate() {
   document.title = tab ? `${tab.textContent} · Hardtack` : "Hardtack";
   if (route.name !== before?.name) {
     inspector.leave();
+    posts.leave();
     callForm.leave();
+    tree.leave();
     scrollTo(0, 0);
     // The link that has led here may have gone with its view.
     if (before && !document.activeElement.closest("header")) $("main").focus({ preventScroll: true });
@@ -865,8 +900,8 @@ function navigate() {
 }
 
 async function start() {
-  [page, callForm, inspector, crashes] =
-    await Promise.all(["page", "call", "entities", "crashes"].map((name) => import(`./dashboard-${name}.js`)));
+  [page, callForm, inspector, posts, crashes, tree] =
+    await Promise.all(["page", "call", "entities", "posts", "crashes", "tree"].map((name) => import(`./dashboard-${name}.js`)));
   addEventListener("hashchange", navigate);
   navigate();
   connect();

@@ -11,7 +11,7 @@
 
 #include <stdbool.h>
 
-#include "base/symbol.h"
+#include "base/os/symbol.h"
 
 /* The functions run in a signal handler, on the thread that has crashed.  They
  * must not allocate, and together they have five seconds. */

@@ -10,9 +10,9 @@
 #include <unistd.h>
 
 #include "node/os/socket.h"
-#include "node/relay/join.h"
 #include "node/subprocess/child/guard.h"
 #include "node/subprocess/child/tell.h"
+#include "node/subprocess/transport/join.h"
 
 #define FLUSH_MS 2000
 

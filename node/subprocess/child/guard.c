@@ -13,9 +13,9 @@
 #include <unistd.h>
 
 #include "actor/sched/handoff.h"
-#include "base/clock.h"
-#include "base/container.h"
-#include "base/thread.h"
+#include "base/data/container.h"
+#include "base/os/clock.h"
+#include "base/os/thread.h"
 #include "node/subprocess/child/status.h"
 #include "node/subprocess/child/tell.h"
 #include "subprocess/uplink.h"

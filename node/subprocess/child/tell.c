@@ -10,8 +10,8 @@
 #include <unistd.h>
 
 #include "actor/sched/sched.h"
-#include "base/bytes.h"
-#include "base/setting.h"
+#include "base/data/bytes.h"
+#include "base/report/setting.h"
 #include "node/server/server.h"
 #include "node/subprocess/child/catch.h"
 #include "subprocess/uplink.h"

@@ -223,7 +223,7 @@ static void attend(struct gw_rpc *rpc, uint64_t now_ms)
     gw_rpc_read(rpc);
     /* Tools keep this call open while they run, which would hold up a drain. */
     if (rpc->h2->stage == GW_H2_LEAVING && !rpc->paused) {
-        gw_rpc_fail(rpc, HT_ECLOSED, GW_RPC_STOPS);
+        gw_rpc_fail(rpc, HT_ECLOSED, GW_STOPS);
     }
 }
 

@@ -7,6 +7,8 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
+#include "base/data/bytes.h"
+
 #define MEMORY_BYTES_MAX (16u << 20)
 /* These bound the work for a description that a peer has made up. */
 #define NAME_BYTES_MAX 255
@@ -36,11 +38,6 @@ void gw_schema_free(struct gw_schema *schema)
 
 /* ---- names --------------------------------------------------------------- */
 
-static ht_bytes bytes_of(const char *text)
-{
-    return (ht_bytes){text, strlen(text)};
-}
-
 /* The name without its last part; it is empty if there is only one part. */
 static ht_bytes scope_of(ht_bytes name)
 {
@@ -48,11 +45,6 @@ static ht_bytes scope_of(ht_bytes name)
 
     return (ht_bytes){
         name.data, dot != NULL ? (size_t)(dot - (const char *)name.data) : 0};
-}
-
-static bool equal(ht_bytes a, ht_bytes b)
-{
-    return a.len == b.len && memcmp(a.data, b.data, a.len) == 0;
 }
 
 struct gw_symbol *gw_schema_symbol(const struct gw_schema *schema,
@@ -79,10 +71,11 @@ static bool has_member(const struct gw_symbol *symbol, ht_bytes name)
     bool has = false;
 
     for (size_t i = 0; i < symbol->methods_count; i++) {
-        has |= equal(bytes_of(symbol->methods[i]->name), name);
+        has |= hti_bytes_equal(hti_bytes_of(symbol->methods[i]->name), name);
     }
     for (size_t i = 0; i < fields; i++) {
-        has |= equal(bytes_of(symbol->message->fields[i]->name), name);
+        has |= hti_bytes_equal(hti_bytes_of(symbol->message->fields[i]->name),
+                               name);
     }
     return has;
 }
@@ -134,13 +127,13 @@ add_type(struct gw_schema *schema,
 
     for (size_t i = 0; symbol == NULL && i < description->n_enums; i++) {
         if (strcmp(description->enums[i]->name, name) == 0 &&
-            (symbol = add_symbol(schema, bytes_of(name))) != NULL) {
+            (symbol = add_symbol(schema, hti_bytes_of(name))) != NULL) {
             symbol->enumeration = description->enums[i];
         }
     }
     for (size_t i = 0; symbol == NULL && i < description->n_messages; i++) {
         if (strcmp(description->messages[i]->name, name) == 0 &&
-            (symbol = add_symbol(schema, bytes_of(name))) != NULL) {
+            (symbol = add_symbol(schema, hti_bytes_of(name))) != NULL) {
             symbol->message = description->messages[i];
         }
     }
@@ -152,7 +145,7 @@ static void use(struct gw_schema *schema,
                 struct gw_symbol *user,
                 const char *name)
 {
-    struct gw_symbol *symbol = gw_schema_symbol(schema, bytes_of(name));
+    struct gw_symbol *symbol = gw_schema_symbol(schema, hti_bytes_of(name));
 
     if (symbol == NULL && name[0] != '\0' && strlen(name) <= NAME_BYTES_MAX) {
         symbol = add_type(schema, description, name);
@@ -167,7 +160,7 @@ void gw_schema_add(struct gw_schema *schema,
                    const Hardtack__Admin__Description *description,
                    const bool *allowed)
 {
-    ht_bytes name = bytes_of(description->service);
+    ht_bytes name = hti_bytes_of(description->service);
     struct gw_symbol *service = gw_schema_symbol(schema, name);
     const struct gw_symbol *last; /* new symbols follow it in the table */
 
@@ -183,7 +176,7 @@ void gw_schema_add(struct gw_schema *schema,
         Hardtack__Admin__Method *method = description->methods[i];
 
         if ((allowed == NULL || allowed[i]) &&
-            !has_member(service, bytes_of(method->name))) {
+            !has_member(service, hti_bytes_of(method->name))) {
             (void)hti_arena_push(schema->memory, &service->methods,
                                  &service->methods_count, method);
             use(schema, description, service, method->input);
@@ -241,7 +234,7 @@ static void find_parents(struct gw_schema *schema)
 
     /* The table grows meanwhile, by the messages that only enclose others. */
     for (s = schema->symbols; s != NULL; s = s->hh.next) {
-        ht_bytes scope = scope_of(bytes_of(s->name));
+        ht_bytes scope = scope_of(hti_bytes_of(s->name));
 
         if (s->methods_count == 0 && is_message(schema, scope)) {
             s->parent = gw_schema_symbol(schema, scope);
@@ -257,7 +250,7 @@ static void find_parents(struct gw_schema *schema)
 
 static ht_bytes package_of(const struct gw_symbol *symbol)
 {
-    return scope_of(bytes_of(symbol->top->name));
+    return scope_of(hti_bytes_of(symbol->top->name));
 }
 
 /* ---- files --------------------------------------------------------------- */
@@ -274,7 +267,7 @@ static bool raise_levels(struct gw_schema *schema)
             const struct gw_symbol *used = s->uses[i];
             unsigned level = used->top->level;
 
-            level += !equal(package_of(s), package_of(used));
+            level += !hti_bytes_equal(package_of(s), package_of(used));
             if (level > s->top->level && level <= LEVEL_MAX) {
                 s->top->level = level;
                 changed = true;
@@ -310,7 +303,7 @@ static const char *well_known_file(const char *name)
     };
 
     for (size_t i = 0; i < sizeof(files) / sizeof(files[0]); i++) {
-        if (strncmp(name, package, strlen(package)) == 0 &&
+        if (hti_begins(name, package) &&
             strcmp(name + strlen(package), files[i][0]) == 0) {
             return files[i][1];
         }
@@ -332,7 +325,7 @@ static struct gw_proto_file *file_for(struct gw_schema *schema,
         snprintf(name, sizeof(name), "reflected/%.*s-%u.proto",
                  (int)package.len, top->name, top->level);
     }
-    file = gw_schema_file(schema, bytes_of(name));
+    file = gw_schema_file(schema, hti_bytes_of(name));
     if (file != NULL) {
         return file;
     }

@@ -15,8 +15,8 @@
 
 #include <sys/queue.h>
 
-#include "base/bytes.h"
-#include "base/table.h"
+#include "base/data/bytes.h"
+#include "base/data/table.h"
 #include "proto/admin/admin.pb-c.h"
 #include "proto/arena.h"
 

@@ -5,7 +5,7 @@
 #include <stdlib.h>
 
 #include "addons/store/kv/client/use.h"
-#include "base/reserved.h"
+#include "base/report/reserved.h"
 #include "proto/pb.h"
 
 /* ---- steps --------------------------------------------------------------- */

@@ -24,7 +24,7 @@
 #include "addons/store/kv/client/use.h"
 #include "addons/store/kv/front/front.h"
 #include "addons/store/kv/request/check.h"
-#include "base/invalid.h"
+#include "base/report/invalid.h"
 
 #define TICK_MS 1000u
 /* While ASKING: longer than a request takes, so an idle watch has no ticks. */

@@ -10,7 +10,7 @@
 #include "addons/store/kv/client/names.h"
 #include "addons/store/kv/client/use.h"
 #include "addons/store/kv/request/messages.h"
-#include "base/invalid.h"
+#include "base/report/invalid.h"
 
 #define LEASE_MIN_MS 1000
 

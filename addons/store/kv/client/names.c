@@ -6,7 +6,11 @@
  *
  * Each subprocess has a lease of its own, which outlasts a crash.  So a
  * subprocess treats a name as free if its holder was an actor of the same node
- * and has ended. */
+ * and has ended.
+ *
+ * While an actor holds a name, it is also the member of a group with that name
+ * in HT_GLOBAL_SCOPE.  That is how peers send to it without asking the store.
+ */
 #include "addons/store/kv/client/names.h"
 
 #include <hardtack/args.h>
@@ -20,11 +24,14 @@
 #include "addons/store/kv/client/local_lease.h"
 #include "addons/store/kv/front/reach.h"
 #include "addons/store/kv/request/messages.h"
-#include "base/table.h"
-#include "base/utf8.h"
+#include "base/data/table.h"
+#include "base/text/utf8.h"
 
 #define LEASE_DEFAULT_MS 10000u
 #define NAMES_MAX        65536u
+/* Further names get no group, which leaves half of the node's groups to the
+ * program. */
+#define ANNOUNCED_MAX 32768u
 
 typedef Hardtack__Kv__Names_Service Names;
 typedef Hardtack__Kv__ClaimRequest ClaimRequest;
@@ -52,6 +59,7 @@ struct name {
     enum name_state state;
     ht_ref ref;
     ht_monitor_id monitor;
+    bool is_announced;
     uint64_t token; /* LEAVING: 0 if it is not known */
     uint64_t lease; /* the lease with which it was claimed */
     uint8_t *value; /* its value in the store */
@@ -72,6 +80,8 @@ struct names {
     struct name *in_state[NAME_STATES];
     struct name *again; /* LEAVING, and their last request has failed */
     struct hts_kv_local_lease lease; /* keeps all the names */
+    size_t announced;
+    bool has_warned; /* that a name is not announced */
     char store_name[65];
 };
 
@@ -120,8 +130,48 @@ static void set_state(struct name *name, enum name_state state)
     DL_APPEND(name->names->in_state[state], name);
 }
 
+/* Nobody sends to the runner of a singleton. */
+static bool is_of_runner(const char *text)
+{
+    const char *suffix = strrchr(text, HTI_KV_RUNNER_SUFFIX[0]);
+
+    return suffix != NULL && strcmp(suffix, HTI_KV_RUNNER_SUFFIX) == 0;
+}
+
+static void announce(struct name *name)
+{
+    struct names *names = name->names;
+    ht_err err = HT_EBUSY;
+
+    if (is_of_runner(name->text)) {
+        return;
+    }
+    if (names->announced < ANNOUNCED_MAX) {
+        err =
+            ht_group_join(names->node, HT_GLOBAL_SCOPE, name->text, name->ref);
+    }
+    name->is_announced = err == HT_OK;
+    names->announced += name->is_announced;
+    if (err != HT_OK && err != HT_ENOPROC && !names->has_warned) {
+        names->has_warned = true;
+        ht_node_log(names->node, HT_LOG_WARN, "HT-KV-UNANNOUNCED",
+                    "name=\"%s\" err=%s", name->text, ht_errname(err));
+    }
+}
+
+static void withdraw(struct name *name)
+{
+    if (name->is_announced) {
+        name->is_announced = false;
+        name->names->announced--;
+        (void)ht_group_leave(name->names->node, HT_GLOBAL_SCOPE, name->text,
+                             name->ref);
+    }
+}
+
 static void unwatch(struct name *name)
 {
+    withdraw(name);
     if (hti_in_table(&name->by_monitor)) {
         HASH_DELETE(by_monitor, name->names->watched, name);
         name->by_monitor.tbl = NULL;
@@ -394,6 +444,7 @@ static void on_claimed(const SwapReply *reply, void *arg)
         return;
     }
     set_state(name, NAME_HELD);
+    announce(name);
     done.held = true;
     done.token = name->token;
     answer(name, &done);
@@ -459,6 +510,7 @@ static void on_lost(void *arg)
 
     DL_FOREACH_SAFE(names->in_state[NAME_HELD], name, next)
     {
+        withdraw(name);
         tell(names, name);
         forget(name);
     }
@@ -617,14 +669,12 @@ static void on_reached(ht_actor *self, const ht_reply *reply, void *finding)
     answer_found(names, finding, hts_kv_reach_pick(names->node, reply));
 }
 
-/* Nobody sends to the keeper of a singleton, whose name is looked up often. */
+/* The name of a singleton's runner is looked up often. */
 static bool needs_stand_in(struct names *names, const struct finding *finding)
 {
-    const char *suffix = strrchr(finding->name, HTI_KV_KEEPER_SUFFIX[0]);
     ht_ref ref;
 
-    return finding->record != NULL &&
-           (suffix == NULL || strcmp(suffix, HTI_KV_KEEPER_SUFFIX) != 0) &&
+    return finding->record != NULL && !is_of_runner(finding->name) &&
            read_actor(names, finding->record->actor, &ref) &&
            ref.node != ht_self(names->self).node &&
            !ht_is_alive(names->node, ref);
@@ -819,7 +869,7 @@ ht_err hts_kv_names_start(ht_node *node,
         err = config != NULL ? HT_EEXIST : HT_OK;
     } else {
         err = make(node, config != NULL ? config : &usual, &ref);
-        /* Another thread has started it. */
+        /* Another thread may have started the names' actor meanwhile. */
         if (err == HT_EEXIST && config == NULL) {
             ref = ht_whereis(node, HTI_KV_NAMES);
             err = ht_ref_is_none(ref) ? HT_ECLOSED : HT_OK;

@@ -16,8 +16,9 @@
 #include "addons/store/kv/request/client.h"
 #include "addons/store/kv/request/system_keys.h"
 
-/* The keepers of a singleton compete for its name with this suffix. */
-#define HTI_KV_KEEPER_SUFFIX "#keeper"
+/* The runners of a singleton compete for the singleton's name with this suffix.
+ * The store has such names, and nodes of all releases must use the same. */
+#define HTI_KV_RUNNER_SUFFIX "#keeper"
 
 /* Sets *ret_ref to this node's actor for global names, and starts the actor if
  * necessary.  config may be NULL for the defaults.  Fails with HT_EEXIST if

@@ -2,19 +2,19 @@
 /* singleton.c - runs a singleton, which is an actor of which only one instance
  * runs in the whole cluster.
  *
- * Each node that may run the singleton has a helper actor, the *keeper*.  The
- * keepers elect one of themselves by competing for a global name, which is a
+ * Each node that may run the singleton has a helper actor, the *runner*.  The
+ * runners elect one of themselves by competing for a global name, which is a
  * name that the key-value store gives to only one actor at a time.  If the
- * singleton is called NAME, they compete for "NAME#keeper".  The keeper that
+ * singleton is called NAME, they compete for "NAME#keeper".  The runner that
  * wins starts the instance, and gives it the global name NAME.  Both names are
  * bound to the node's lease in the store, so they are lost together.
  *
- * A keeper is in one of three states:
+ * A runner is in one of three states:
  *
  *   idle      It waits until nobody has "NAME#keeper", and then claims it.
- *   claiming  It waits for the result, and is idle again if another keeper won.
+ *   claiming  It waits for the result, and is idle again if another runner won.
  *   held      It has the name, runs the instance, and restarts the instance if
- *             that ends.  If the name is lost, the keeper kills the instance
+ *             that ends.  If the name is lost, the runner kills the instance
  *             and is idle again. */
 #include <hardtack/args.h>
 #include <hardtack/kv.h>
@@ -27,29 +27,29 @@
 #include "addons/store/kv/client/names.h"
 #include "addons/store/kv/request/error.h"
 #include "addons/store/kv/request/messages.h"
-#include "base/backoff.h"
-#include "base/invalid.h"
+#include "base/data/backoff.h"
+#include "base/report/invalid.h"
 
 #define NAME_MAX_BYTES 200
-/* How often to check whether the keeper's name is free. */
+/* How often to check whether the runner's name is free. */
 #define LOOK_MS 500u
-/* Looks are made at multiples of this time, so that those of many keepers share
+/* Looks are made at multiples of this time, so that those of many runners share
  * packets and rounds of raft.  With long steps, too many would come at once for
  * the mailbox of the names' actor. */
 #define LOOK_STEP_MS 20u
-/* The timer repeats itself after this time.  So a keeper that has no memory for
+/* The timer repeats itself after this time.  So a runner that has no memory for
  * its next timer is late, but does not sleep for ever. */
 #define REST_MS      60000u
 #define PAUSE_MIN_MS 50u /* the shortest pause before a retry */
 #define PAUSE_MAX_MS 5000u
 
-struct keeper {
+struct runner {
     ht_node *node;
     ht_actor *self;
     ht_stub *names;
     ht_actor_spec spec; /* of the instance, which has no local name */
     bool asking;        /* a call to the names' actor is in progress */
-    bool held;          /* we have the keeper's name */
+    bool held;          /* we have the runner's name */
     bool refused;       /* the last claim was refused, and that was logged */
     bool stopping;      /* end when the instance has ended */
     ht_ref instance;    /* none: no instance runs */
@@ -58,43 +58,43 @@ struct keeper {
     struct hti_backoff restarts; /* pauses between restarts of the instance */
     struct hti_backoff looks;    /* pauses after the store gave no answer */
     char name[NAME_MAX_BYTES + 1];
-    char keeper_name[NAME_MAX_BYTES + 16];
+    char runner_name[NAME_MAX_BYTES + 16];
     char actor_name[NAME_MAX_BYTES + 32];
 };
 
-static void run_instance(struct keeper *keeper);
+static void run_instance(struct runner *runner);
 
 /* ---- the timer ----------------------------------------------------------- */
 
-static ht_err wake_after(struct keeper *keeper, uint32_t ms)
+static ht_err wake_after(struct runner *runner, uint32_t ms)
 {
     ht_timer_id timer;
-    ht_err err = ht_timer_start(keeper->self, ms, REST_MS, NULL, &timer);
+    ht_err err = ht_timer_start(runner->self, ms, REST_MS, NULL, &timer);
 
     if (err == HT_OK) {
-        (void)ht_timer_cancel(keeper->self, keeper->timer);
-        keeper->timer = timer;
+        (void)ht_timer_cancel(runner->self, runner->timer);
+        runner->timer = timer;
     }
     return err;
 }
 
-static ht_err back_off(struct keeper *keeper, struct hti_backoff *backoff)
+static ht_err back_off(struct runner *runner, struct hti_backoff *backoff)
 {
-    return wake_after(keeper,
-                      hti_backoff_next(backoff, ht_now_ms(keeper->node),
-                                       (uint32_t)ht_random(keeper->node)));
+    return wake_after(runner,
+                      hti_backoff_next(backoff, ht_now_ms(runner->node),
+                                       (uint32_t)ht_random(runner->node)));
 }
 
-static void look_later(struct keeper *keeper)
+static void look_later(struct runner *runner)
 {
-    uint32_t past_ms = (uint32_t)(ht_now_ms(keeper->node) % LOOK_STEP_MS);
+    uint32_t past_ms = (uint32_t)(ht_now_ms(runner->node) % LOOK_STEP_MS);
 
-    (void)wake_after(keeper, LOOK_MS - past_ms);
+    (void)wake_after(runner, LOOK_MS - past_ms);
 }
 
 /* ---- claiming ------------------------------------------------------------ */
 
-static void claim(struct keeper *keeper,
+static void claim(struct runner *runner,
                   const char *name,
                   ht_ref ref,
                   Hardtack__Kv__ClaimReply_Closure closure)
@@ -102,18 +102,18 @@ static void claim(struct keeper *keeper,
     Hardtack__Kv__ClaimRequest request = HARDTACK__KV__CLAIM_REQUEST__INIT;
     ht_args actor = HT_ARGS_INIT;
 
-    ht_args_ref(&actor, keeper->node, ref);
+    ht_args_ref(&actor, runner->node, ref);
     request.name = (char *)(uintptr_t)name;
     request.actor.data = actor.data;
     request.actor.len = actor.err == HT_OK ? actor.len : 0;
-    hardtack__kv__names__claim(ht_stub_service(keeper->names), &request,
-                               closure, keeper);
+    hardtack__kv__names__claim(ht_stub_service(runner->names), &request,
+                               closure, runner);
     ht_args_fini(&actor);
 }
 
 /* Nothing else would tell why the singleton runs nowhere.  A store without a
  * leader is logged by its members. */
-static void note_claim(struct keeper *keeper,
+static void note_claim(struct runner *runner,
                        const Hardtack__Kv__ClaimReply *reply)
 {
     const char *error_message = "";
@@ -126,57 +126,57 @@ static void note_claim(struct keeper *keeper,
     error = hts_kv_error_of(error_message);
     refused = error == HTI_KV_FULL || error == HTI_KV_DISK_FULL ||
               error == HTI_KV_OVERLOAD;
-    if (refused && !keeper->refused) {
-        ht_node_log(keeper->node, HT_LOG_WARN, "HT-KV-SINGLETON",
-                    "name=\"%s\" why=\"%s\"", keeper->name, error_message);
+    if (refused && !runner->refused) {
+        ht_node_log(runner->node, HT_LOG_WARN, "HT-KV-SINGLETON",
+                    "name=\"%s\" why=\"%s\"", runner->name, error_message);
     }
-    keeper->refused = refused;
+    runner->refused = refused;
 }
 
-static void on_keeping(const Hardtack__Kv__ClaimReply *reply, void *arg)
+static void on_elected(const Hardtack__Kv__ClaimReply *reply, void *arg)
 {
-    struct keeper *keeper = arg;
+    struct runner *runner = arg;
 
-    keeper->asking = false;
-    note_claim(keeper, reply);
+    runner->asking = false;
+    note_claim(runner, reply);
     if (reply != NULL && reply->held) {
-        keeper->held = true;
-        run_instance(keeper);
+        runner->held = true;
+        run_instance(runner);
     } else {
-        look_later(keeper);
+        look_later(runner);
     }
 }
 
 static void on_found(const Hardtack__Kv__FindReply *reply, void *arg)
 {
-    struct keeper *keeper = arg;
+    struct runner *runner = arg;
 
-    keeper->asking = false;
+    runner->asking = false;
     if (reply == NULL) {
-        (void)back_off(keeper, &keeper->looks);
+        (void)back_off(runner, &runner->looks);
     } else if (reply->found) {
-        look_later(keeper);
-    } else if (!keeper->stopping) {
-        keeper->asking = true;
-        claim(keeper, keeper->keeper_name, ht_self(keeper->self), on_keeping);
+        look_later(runner);
+    } else if (!runner->stopping) {
+        runner->asking = true;
+        claim(runner, runner->runner_name, ht_self(runner->self), on_elected);
     }
 }
 
 /* First look whether the name is free: that costs no write, as a failed claim
  * would.  A watch of the name would use up one of a member's watchers, and
  * would delay the takeover while that member hangs or is cut off. */
-static void look(struct keeper *keeper)
+static void look(struct runner *runner)
 {
     Hardtack__Kv__FindRequest request = HARDTACK__KV__FIND_REQUEST__INIT;
 
-    if (keeper->asking || keeper->stopping ||
-        !ht_ref_is_none(keeper->instance)) {
+    if (runner->asking || runner->stopping ||
+        !ht_ref_is_none(runner->instance)) {
         return;
     }
-    keeper->asking = true;
-    request.name = keeper->keeper_name;
-    hardtack__kv__names__find(ht_stub_service(keeper->names), &request,
-                              on_found, keeper);
+    runner->asking = true;
+    request.name = runner->runner_name;
+    hardtack__kv__names__find(ht_stub_service(runner->names), &request,
+                              on_found, runner);
 }
 
 static void on_released(const Hardtack__Kv__ReleaseReply *reply, void *arg)
@@ -185,135 +185,135 @@ static void on_released(const Hardtack__Kv__ReleaseReply *reply, void *arg)
     (void)arg;
 }
 
-static void release(struct keeper *keeper)
+static void release(struct runner *runner)
 {
     Hardtack__Kv__ReleaseRequest request = HARDTACK__KV__RELEASE_REQUEST__INIT;
 
-    keeper->held = false;
-    request.name = keeper->keeper_name;
-    hardtack__kv__names__release(ht_stub_service(keeper->names), &request,
-                                 on_released, keeper);
+    runner->held = false;
+    request.name = runner->runner_name;
+    hardtack__kv__names__release(ht_stub_service(runner->names), &request,
+                                 on_released, runner);
 }
 
 /* ---- the instance -------------------------------------------------------- */
 
-static void restart_later(struct keeper *keeper)
+static void restart_later(struct runner *runner)
 {
-    if (back_off(keeper, &keeper->restarts) != HT_OK) {
-        release(keeper); /* let another node try */
+    if (back_off(runner, &runner->restarts) != HT_OK) {
+        release(runner); /* let another node try */
     }
 }
 
 static void on_named(const Hardtack__Kv__ClaimReply *reply, void *arg)
 {
-    struct keeper *keeper = arg;
+    struct runner *runner = arg;
     ht_args args = HT_ARGS_INIT;
 
-    if (ht_ref_is_none(keeper->instance) || !keeper->held) {
-        return; /* it has ended meanwhile */
+    if (ht_ref_is_none(runner->instance) || !runner->held) {
+        return; /* the instance has ended, or the name is lost */
     }
-    note_claim(keeper, reply);
+    note_claim(runner, reply);
     if (reply == NULL || !reply->held) {
         /* The name belongs to somebody else, or the store does not answer.  The
          * instance must not run without its name. */
-        (void)ht_kill(keeper->node, keeper->instance);
+        (void)ht_kill(runner->node, runner->instance);
         return;
     }
-    ht_args_str(&args, keeper->name);
+    ht_args_str(&args, runner->name);
     ht_args_u64(&args, reply->token);
-    if (ht_args_cast(keeper->node, keeper->instance, "HtGlobalHeld", &args) !=
+    if (ht_args_cast(runner->node, runner->instance, "HtGlobalHeld", &args) !=
         HT_OK) {
-        (void)ht_kill(keeper->node, keeper->instance);
+        (void)ht_kill(runner->node, runner->instance);
     }
 }
 
-static void run_instance(struct keeper *keeper)
+static void run_instance(struct runner *runner)
 {
-    if (!keeper->held || keeper->stopping ||
-        !ht_ref_is_none(keeper->instance)) {
+    if (!runner->held || runner->stopping ||
+        !ht_ref_is_none(runner->instance)) {
         return;
     }
-    if (ht_spawn(keeper->node, &keeper->spec, &keeper->instance) != HT_OK) {
-        keeper->instance = (ht_ref){0, 0};
-        restart_later(keeper);
+    if (ht_spawn(runner->node, &runner->spec, &runner->instance) != HT_OK) {
+        runner->instance = (ht_ref){0, 0};
+        restart_later(runner);
         return;
     }
-    if (ht_monitor(keeper->self, keeper->instance, &keeper->monitor) != HT_OK) {
-        (void)ht_kill(keeper->node, keeper->instance);
-        keeper->instance = (ht_ref){0, 0};
-        restart_later(keeper);
+    if (ht_monitor(runner->self, runner->instance, &runner->monitor) != HT_OK) {
+        (void)ht_kill(runner->node, runner->instance);
+        runner->instance = (ht_ref){0, 0};
+        restart_later(runner);
         return;
     }
-    claim(keeper, keeper->name, keeper->instance, on_named);
+    claim(runner, runner->name, runner->instance, on_named);
 }
 
-static void on_instance_down(struct keeper *keeper)
+static void on_instance_down(struct runner *runner)
 {
-    keeper->instance = (ht_ref){0, 0};
-    keeper->monitor.id = 0;
-    if (keeper->stopping) {
-        if (keeper->held) {
-            release(keeper);
+    runner->instance = (ht_ref){0, 0};
+    runner->monitor.id = 0;
+    if (runner->stopping) {
+        if (runner->held) {
+            release(runner);
         }
-        (void)ht_stop(keeper->node, ht_self(keeper->self), NULL);
-    } else if (keeper->held) {
-        restart_later(keeper);
+        (void)ht_stop(runner->node, ht_self(runner->self), NULL);
+    } else if (runner->held) {
+        restart_later(runner);
     } else {
-        look_later(keeper);
+        look_later(runner);
     }
 }
 
-static void on_lost(struct keeper *keeper)
+static void on_lost(struct runner *runner)
 {
-    keeper->held = false;
-    if (!ht_ref_is_none(keeper->instance)) {
-        (void)ht_kill(keeper->node, keeper->instance);
+    runner->held = false;
+    if (!ht_ref_is_none(runner->instance)) {
+        (void)ht_kill(runner->node, runner->instance);
     } else {
-        look_later(keeper);
+        look_later(runner);
     }
 }
 
-static void on_stop(struct keeper *keeper)
+static void on_stop(struct runner *runner)
 {
-    keeper->stopping = true;
-    if (!ht_ref_is_none(keeper->instance)) {
-        (void)ht_stop(keeper->node, keeper->instance, "moved");
+    runner->stopping = true;
+    if (!ht_ref_is_none(runner->instance)) {
+        (void)ht_stop(runner->node, runner->instance, "moved");
     } else {
-        on_instance_down(keeper);
+        on_instance_down(runner);
     }
 }
 
-/* ---- the keeper's actor -------------------------------------------------- */
+/* ---- the runner's actor -------------------------------------------------- */
 
 static ht_err on_init(ht_actor *self, void *arg)
 {
-    struct keeper *keeper = arg;
+    struct runner *runner = arg;
     ht_ref names;
-    ht_err err = hts_kv_names_start(keeper->node, NULL, &names);
+    ht_err err = hts_kv_names_start(runner->node, NULL, &names);
 
-    ht_set_state(self, keeper);
-    keeper->self = self;
+    ht_set_state(self, runner);
+    runner->self = self;
     if (err == HT_OK) {
-        err = ht_stub_new(keeper->node, names, &hardtack__kv__names__descriptor,
-                          &keeper->names);
+        err = ht_stub_new(runner->node, names, &hardtack__kv__names__descriptor,
+                          &runner->names);
     }
     if (err == HT_OK) {
-        ht_stub_set_timeout(keeper->names, HT_INFINITE);
-        err = wake_after(keeper, 0);
+        ht_stub_set_timeout(runner->names, HT_INFINITE);
+        err = wake_after(runner, 0);
     }
     return err;
 }
 
 static ht_err handle(ht_actor *self, const ht_msg *msg, ht_call call)
 {
-    struct keeper *keeper = ht_state(self);
+    struct runner *runner = ht_state(self);
     const char *variant = ht_msg_variant(msg);
 
     (void)call;
     if (strcmp(variant, "HtGlobalLost") == 0) {
-        on_lost(keeper);
+        on_lost(runner);
     } else if (strcmp(variant, "HtSingletonStop") == 0) {
-        on_stop(keeper);
+        on_stop(runner);
     } else {
         return HT_ENOVARIANT;
     }
@@ -322,16 +322,16 @@ static ht_err handle(ht_actor *self, const ht_msg *msg, ht_call call)
 
 static ht_err on_event(ht_actor *self, const ht_event *event)
 {
-    struct keeper *keeper = ht_state(self);
+    struct runner *runner = ht_state(self);
 
     if (event->kind == HT_EVENT_DOWN &&
-        event->u.down.monitor.id == keeper->monitor.id) {
-        on_instance_down(keeper);
+        event->u.down.monitor.id == runner->monitor.id) {
+        on_instance_down(runner);
     } else if (event->kind == HT_EVENT_TIMER) {
-        if (keeper->held) {
-            run_instance(keeper);
+        if (runner->held) {
+            run_instance(runner);
         } else {
-            look(keeper);
+            look(runner);
         }
     }
     return HT_OK;
@@ -341,17 +341,17 @@ static ht_err on_event(ht_actor *self, const ht_event *event)
  * outlive it. */
 static void on_terminate(ht_actor *self, const ht_exit *why)
 {
-    struct keeper *keeper = ht_state(self);
+    struct runner *runner = ht_state(self);
 
     (void)why;
-    if (!ht_ref_is_none(keeper->instance)) {
-        (void)ht_kill(keeper->node, keeper->instance);
+    if (!ht_ref_is_none(runner->instance)) {
+        (void)ht_kill(runner->node, runner->instance);
     }
-    ht_stub_free(keeper->names);
-    free(keeper);
+    ht_stub_free(runner->names);
+    free(runner);
 }
 
-static const ht_behavior keeping = {
+static const ht_behavior runner_behavior = {
     .init = on_init,
     .handle = handle,
     .on_event = on_event,
@@ -378,35 +378,35 @@ static const char *why_invalid(const ht_actor_spec *spec)
 
 ht_err ht_singleton_start(ht_node *node, const ht_actor_spec *spec)
 {
-    ht_actor_spec keeper_spec = {
-        .behavior = &keeping, .trap_exit = true, .local_only = true};
-    struct keeper *keeper;
+    ht_actor_spec runner_spec = {
+        .behavior = &runner_behavior, .trap_exit = true, .local_only = true};
+    struct runner *runner;
     ht_err err;
 
     if (node == NULL ||
         hti_invalid(node, "ht_actor_spec", why_invalid(spec)) != HT_OK) {
         return HT_EINVAL;
     }
-    keeper = calloc(1, sizeof(*keeper));
-    if (keeper == NULL) {
+    runner = calloc(1, sizeof(*runner));
+    if (runner == NULL) {
         return HT_ENOMEM;
     }
-    keeper->node = node;
-    keeper->spec = *spec;
-    keeper->spec.name = NULL;
-    hti_backoff_init(&keeper->restarts, PAUSE_MIN_MS, PAUSE_MAX_MS);
-    hti_backoff_init(&keeper->looks, LOOK_MS, PAUSE_MAX_MS);
-    (void)snprintf(keeper->name, sizeof(keeper->name), "%s", spec->name);
-    (void)snprintf(keeper->keeper_name, sizeof(keeper->keeper_name),
-                   "%s" HTI_KV_KEEPER_SUFFIX, spec->name);
-    (void)snprintf(keeper->actor_name, sizeof(keeper->actor_name),
+    runner->node = node;
+    runner->spec = *spec;
+    runner->spec.name = NULL;
+    hti_backoff_init(&runner->restarts, PAUSE_MIN_MS, PAUSE_MAX_MS);
+    hti_backoff_init(&runner->looks, LOOK_MS, PAUSE_MAX_MS);
+    (void)snprintf(runner->name, sizeof(runner->name), "%s", spec->name);
+    (void)snprintf(runner->runner_name, sizeof(runner->runner_name),
+                   "%s" HTI_KV_RUNNER_SUFFIX, spec->name);
+    (void)snprintf(runner->actor_name, sizeof(runner->actor_name),
                    "hardtack.singleton.%s", spec->name);
-    keeper_spec.name = keeper->actor_name;
-    keeper_spec.arg = keeper;
-    err = ht_spawn(node, &keeper_spec, NULL);
+    runner_spec.name = runner->actor_name;
+    runner_spec.arg = runner;
+    err = ht_spawn(node, &runner_spec, NULL);
     if (err != HT_OK) {
-        ht_stub_free(keeper->names);
-        free(keeper);
+        ht_stub_free(runner->names);
+        free(runner);
     }
     return err;
 }

@@ -9,7 +9,7 @@
 
 #include "addons/store/kv/request/client.h"
 #include "addons/store/kv/request/limits.h"
-#include "base/table.h"
+#include "base/data/table.h"
 
 /* How long a member waits for a change before it answers.  If it hangs, the
  * front asks another one soon after. */

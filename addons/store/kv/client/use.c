@@ -7,7 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/error_message.h"
+#include "base/os/error_message.h"
 
 static _Thread_local char *reason;
 

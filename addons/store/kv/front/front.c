@@ -13,9 +13,10 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "addons/store/kv/member/member.h"
 #include "addons/store/kv/request/limits.h"
-#include "base/backoff.h"
-#include "base/utf8.h"
+#include "base/data/backoff.h"
+#include "base/text/utf8.h"
 
 #define PENDING_BYTES_MAX ((size_t)64 * 1024 * 1024)
 /* How many writes a front can send again when it is in doubt.  The store
@@ -183,6 +184,21 @@ uint8_t *hts_kv_front_message(struct hts_kv_pending_call *pending, size_t len)
 
 /* ---- the actor ----------------------------------------------------------- */
 
+/* Many nodes may share one file whose setting `members` names only a few.  The
+ * others must not attract requests, unless `raft add` has made them members. */
+static ht_err announce(struct hts_kv_front *front)
+{
+    ht_err err = HT_OK;
+
+    if (front->own != NULL && !front->announced &&
+        (!front->own->spare || front->own->group != 0)) {
+        err = ht_group_join(front->node, HTI_KV_SCOPE, front->store,
+                            ht_self(front->self));
+        front->announced = err == HT_OK;
+    }
+    return err;
+}
+
 static ht_err on_init(ht_actor *self, void *arg)
 {
     struct hts_kv_front *front = arg;
@@ -192,9 +208,8 @@ static ht_err on_init(ht_actor *self, void *arg)
 
     front->self = self;
     ht_set_state(self, front);
-    if (err == HT_OK && front->own != NULL) {
-        err = ht_group_join(front->node, HTI_KV_SCOPE, front->store,
-                            ht_self(self));
+    if (err == HT_OK) {
+        err = announce(front);
     }
     if (err == HT_OK && front->own != NULL) {
         err = ht_group_monitor(self, HTI_KV_SCOPE, front->store);
@@ -210,6 +225,7 @@ static void on_timer(struct hts_kv_front *front, void *arg)
     char node[HT_RAFT_NAME_MAX];
 
     if (arg == NULL) {
+        (void)announce(front); /* the next timer tries again */
         hts_kv_route_pick(front, node);
         hts_kv_front_visit(front, node);
         hts_kv_ready_consider(front, false);

@@ -31,7 +31,11 @@
 #include "addons/store/kv/request/error.h"
 #include "addons/store/kv/request/messages.h"
 #include "addons/store/kv/request/store_id.h"
-#include "base/backoff.h"
+#include "base/data/backoff.h"
+
+/* A call to a front.  The reply is the id of the store that the front's node
+ * has met or is a member of, as a uint64_t, or 0 if there is none. */
+#define HTI_KV_KNOWN "HtKvKnown"
 
 struct hts_kv_own;
 struct hts_kv_pending_call;
@@ -50,6 +54,7 @@ struct hts_kv_front {
     ht_node *node;
     ht_actor *self;
     struct hts_kv_own *own; /* of this node's member; NULL: it has none */
+    bool announced;         /* other fronts can find that member */
     char store[65];
     char member_name[80];
     /* The leader's node; "": not known.  Until relay_ms, it is a member that
@@ -202,6 +207,8 @@ void hts_kv_route_keep(const struct hts_kv_pending_call *pending);
 bool hts_kv_front_meet(struct hts_kv_front *front,
                        const char *node,
                        const StoreId *met);
+/* Answers HTI_KV_KNOWN. */
+void hts_kv_front_tell_known(const struct hts_kv_front *front, ht_call call);
 /* Whether this node is a member of another store than the one that the front
  * uses.  The front then refuses all requests. */
 bool hts_kv_front_is_astray(const struct hts_kv_front *front);

@@ -28,6 +28,14 @@ static StoreId wanted(const struct hts_kv_front *front)
     return store;
 }
 
+void hts_kv_front_tell_known(const struct hts_kv_front *front, ht_call call)
+{
+    ht_args reply = HT_REPLY_INIT;
+
+    ht_args_u64(&reply, wanted(front).id);
+    (void)ht_args_reply(front->self, call, &reply);
+}
+
 bool hts_kv_front_is_astray(const struct hts_kv_front *front)
 {
     uint64_t own = front->own != NULL ? front->own->id : 0;
@@ -71,6 +79,9 @@ follow(struct hts_kv_front *front, const char *node, const StoreId *met)
     }
     front->which.id = met->id;
     front->which.since = met->since;
+    if (front->own != NULL) {
+        front->own->known = met->id;
+    }
     hts_kv_ready_consider(front, false);
 }
 

@@ -14,7 +14,7 @@
 #include "addons/store/kv/front/stand_in.h"
 #include "addons/store/kv/front/system_actor.h"
 #include "addons/store/kv/request/system_keys.h"
-#include "base/policy.h"
+#include "base/access/policy.h"
 #include "proto/admin/admin.pb-c.h"
 
 /* How long a member has for its answer.  It has twice that if it may ask the

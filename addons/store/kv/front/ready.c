@@ -12,7 +12,7 @@
 #include <string.h>
 
 #include "addons/store/kv/front/front.h"
-#include "base/utf8.h"
+#include "base/text/utf8.h"
 
 #define GATEWAY   "hardtack.gateway" /* an actor that each gateway has */
 #define PROBE_MS  1000u

@@ -12,7 +12,7 @@
 
 #include "addons/store/kv/front/front.h"
 #include "addons/store/kv/member/member.h"
-#include "base/text.h"
+#include "base/text/text.h"
 
 /* How long a silent member is avoided, and how long a relay is used before the
  * front tries the direct way again. */
@@ -77,6 +77,10 @@ void hts_kv_route_choose(struct hts_kv_pending_call *pending)
     char node[HT_RAFT_NAME_MAX] = "";
 
     pending->told_by[0] = '\0';
+    if (front->own != NULL && front->own->on_table) {
+        go(pending, ht_node_name(front->node), HTI_KV_DIRECT);
+        return;
+    }
     if (!pending->anywhere && front->leader[0] != '\0') {
         go(pending, front->leader,
            pending->relays > 0 && !pending->denied &&

@@ -266,6 +266,10 @@ serve_own(struct hts_kv_front *front, const ht_msg *msg, ht_call call)
         hts_kv_ready_consider(front, true);
         return HT_OK;
     }
+    if (strcmp(variant, HTI_KV_KNOWN) == 0) {
+        hts_kv_front_tell_known(front, call);
+        return HT_OK;
+    }
     if (front->own == NULL) {
         return HT_ENOVARIANT;
     }

@@ -6,7 +6,7 @@
 #include <hardtack/call.h>
 #include <stdlib.h>
 
-#include "base/table.h"
+#include "base/data/table.h"
 
 #define STAND_INS_MAX 65536u
 

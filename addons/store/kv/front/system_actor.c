@@ -10,9 +10,9 @@
 #include <string.h>
 
 #include "addons/store/kv/request/system_keys.h"
-#include "base/bytes.h"
-#include "base/policy.h"
-#include "base/text.h"
+#include "base/access/policy.h"
+#include "base/data/bytes.h"
+#include "base/text/text.h"
 #include "proto/admin/admin.pb-c.h"
 
 struct search {
@@ -25,7 +25,7 @@ static void collect(const char *node_name, const char *name, void *arg)
     struct search *search = arg;
 
     if (strcmp(node_name, search->node) == 0 &&
-        hts_kv_begins(name, HTI_SYSTEM_PREFIX)) {
+        hti_begins(name, HTI_SYSTEM_PREFIX)) {
         hti_bytes_put(&search->found, node_name, strlen(node_name));
         hti_bytes_put(&search->found, ":", 1);
         hti_bytes_put(&search->found, name, strlen(name) + 1);
@@ -60,7 +60,7 @@ bool hts_kv_has_system_service(const ht_reply *described)
     bool has = description == NULL
                    ? described->err != HT_ENOPROC
                    : description->error[0] != '\0' ||
-                         hts_kv_begins(description->service, HTI_SYSTEM_PREFIX);
+                         hti_begins(description->service, HTI_SYSTEM_PREFIX);
 
     if (description != NULL) {
         protobuf_c_message_free_unpacked(&description->base, NULL);

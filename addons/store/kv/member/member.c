@@ -63,8 +63,8 @@ _Static_assert(HTI_KV_REFUSAL_MAX >= HT_RAFT_NAME_MAX,
 static bool name_leader(struct hts_kv_member *member)
 {
     struct hti_bytes *answer = &member->kv->answer;
-    ht_ref actor;
-    const char *leader = ht_raft_leader(member->raft, &actor);
+    const char *leader =
+        member->withdrawn ? "" : member->log_ops->leader(member->log);
 
     answer->data[0] = HTI_KV_ELSEWHERE;
     answer->len = 1 + strlen(leader);
@@ -77,9 +77,9 @@ static bool name_leader(struct hts_kv_member *member)
  * never learns of changes. */
 static bool has_store(const struct hts_kv_member *member)
 {
-    return member->of_group && !member->own.disowned &&
+    return member->of_group && !member->own.disowned && !member->withdrawn &&
            member->kv->restore == NULL && member->kv->group != 0 &&
-           member->kv->group == ht_raft_group_id(member->raft);
+           member->kv->group == member->log_ops->group_id(member->log);
 }
 
 /* Whether this member may answer for the store that the front uses, a packed
@@ -114,7 +114,8 @@ static bool refuse_err(struct hts_kv_member *member, ht_err err)
 
     switch ((int)err) {
     case HT_ENOTLEADER:
-    /* It was not done and never will be: ask the next leader. */
+    /* The request was not done and never will be, so the caller may ask the
+     * next leader. */
     case HT_ECANCELLED:
         return name_leader(member);
     case HT_EUNKNOWN:
@@ -139,13 +140,6 @@ static void asked_free(struct asked *asked)
     free(asked);
 }
 
-static bool is_text(const ProtobufCMessageDescriptor *message,
-                    const ProtobufCFieldDescriptor *field)
-{
-    (void)message;
-    return field->type == PROTOBUF_C_TYPE_STRING;
-}
-
 /* Decodes a request, which may come from anybody.  NULL: it was refused. */
 static struct asked *asked_new(struct hts_kv_member *member,
                                ht_call call,
@@ -157,7 +151,7 @@ static struct asked *asked_new(struct hts_kv_member *member,
     void *message = NULL;
 
     if (asked != NULL && arena != NULL &&
-        hti_pb_validate(type, bytes, 0, is_text)) {
+        hti_pb_validate(type, bytes, 0, NULL)) {
         message = protobuf_c_message_unpack(type, hti_arena_allocator(arena),
                                             bytes.len, bytes.data);
     }
@@ -222,7 +216,7 @@ static bool do_write(struct asked *asked, ht_bytes bytes)
     }
     /* A follower has limits of its own, and may not know yet that something
      * was deleted. */
-    if (!ht_raft_leads(member->raft)) {
+    if (!member->log_ops->leads(member->log)) {
         return name_leader(member);
     }
     if (!hts_kv_check_current(member->kv, asked->command) ||
@@ -275,7 +269,7 @@ static bool do_read(struct asked *asked)
         hts_kv_read(member->kv, hts_kv_member_now(member), ask);
         return false;
     }
-    err = ht_raft_read(member->raft, on_ready, asked);
+    err = member->log_ops->read(member->log, on_ready, asked);
     return err == HT_OK || refuse_err(member, err);
 }
 
@@ -303,14 +297,12 @@ static bool do_watch(struct asked *asked)
 
 static bool do_changes(struct asked *asked)
 {
-    ht_ref actor;
-
     if (asked->ask->changes->require_leader &&
-        ht_raft_leader(asked->member->raft, &actor)[0] == '\0') {
+        asked->member->log_ops->leader(asked->member->log)[0] == '\0') {
         return name_leader(asked->member);
     }
     if (hts_kv_wait(asked->member, asked->ask->changes, asked->call)) {
-        asked->call.id = 0; /* the watcher has it */
+        asked->call.id = 0; /* the watcher owns the call now */
     }
     return false;
 }
@@ -329,7 +321,8 @@ static bool do_status(struct asked *asked)
     return false;
 }
 
-/* It is the store that was asked for. */
+/* Confirms that this member belongs to the store that the caller has asked
+ * for. */
 static bool do_meet(struct asked *asked)
 {
     asked->member->kv->answer.data[0] = HTI_KV_DONE;
@@ -488,11 +481,14 @@ static ht_err restore(void *machine, ht_raft_restore what, ht_bytes piece)
     return err;
 }
 
-static void on_start(void *machine, ht_raft *raft, ht_actor *self)
+void hts_kv_member_start(struct hts_kv_member *member,
+                         const struct hts_kv_log_ops *log_ops,
+                         void *log,
+                         ht_actor *self)
 {
-    struct hts_kv_member *member = machine;
-
-    member->raft = raft;
+    member->log_ops = log_ops;
+    member->log = log;
+    member->node = ht_actor_node(self);
     member->self = self;
     member->leads = false;
     member->of_group = false;
@@ -501,6 +497,14 @@ static void on_start(void *machine, ht_raft *raft, ht_actor *self)
     member->watch_timer.id = 0;
     member->alone_timer.id = 0;
     member->watch_soon = false;
+}
+
+static void on_start(void *machine, ht_raft *raft, ht_actor *self)
+{
+    struct hts_kv_member *member = machine;
+
+    member->raft = raft;
+    hts_kv_member_start(member, &hts_kv_raft_log, raft, self);
 }
 
 static void on_role(void *machine, ht_raft_role role, uint64_t term)

@@ -20,6 +20,7 @@
 
 #include "addons/store/kv/member/clock.h"
 #include "addons/store/kv/member/decoded.h"
+#include "addons/store/kv/member/log.h"
 #include "addons/store/kv/member/room.h"
 #include "addons/store/kv/member/watchers.h"
 #include "addons/store/kv/request/store_id.h"
@@ -31,6 +32,8 @@
 /* Special first bytes of answers. */
 #define HTI_KV_ELSEWHERE   0xffu
 #define HTI_KV_OTHER_STORE 0xfeu
+/* The role in the status of a member whose log is a table. */
+#define HTI_KV_TABLE_ROLE "postgres"
 
 /* What the metrics show (status.c).  Other threads read it. */
 struct hts_kv_numbers {
@@ -53,15 +56,28 @@ struct hts_kv_own {
     /* The front sets this if the node is still a member of another store, so
      * that this one exists only because a directory was lost (visit.c). */
     _Atomic bool disowned;
+    _Atomic uint64_t known; /* the id of the store that the front has met */
+    bool spare; /* the setting `members` does not name this node; it is fixed */
+    /* The log is a table, so this member takes every request itself.  This is
+     * set before the front starts. */
+    bool on_table;
 };
 
 struct hts_kv_member {
     struct hts_kv_room room;
     struct hts_kv *kv;
-    ht_raft *raft;
+    const struct hts_kv_log_ops *log_ops; /* NULL before the first start */
+    void *log;
+    ht_raft *raft; /* NULL if the log is a table */
+    ht_node *node;
     ht_actor *self; /* NULL: the actor does not run */
     bool leads;
     bool of_group; /* false: the state belongs to no group */
+    /* A member with the setting `members` has a form (form/form.h), which sets
+     * the two flags. */
+    struct hts_kv_form *form;
+    bool held;      /* a new or restored group must not get its Found yet */
+    bool withdrawn; /* the directory is outdated, so nothing is served */
     struct hts_kv_clock clock;
     struct hts_kv_decoded_list decoded;
     struct hts_kv_watchers watchers;
@@ -85,6 +101,11 @@ HT_MUSTUSE ht_err hts_kv_member_init(struct hts_kv_member *member,
 void hts_kv_member_fini(struct hts_kv_member *member);
 /* The state machine for ht_raft_start(); its argument is the member. */
 extern const ht_raft_machine hts_kv_machine;
+/* A log that is no Raft group calls this instead of the machine's on_start. */
+void hts_kv_member_start(struct hts_kv_member *member,
+                         const struct hts_kv_log_ops *log_ops,
+                         void *log,
+                         ht_actor *self);
 
 /* Sends the answer that is in member->kv->answer as the reply to call. */
 void hts_kv_member_answer(struct hts_kv_member *member, ht_call call);
@@ -148,7 +169,8 @@ void hts_kv_member_status(struct hts_kv_member *member);
  * on_status(). */
 void hts_kv_member_publish(void *machine);
 /* Adds the metrics of the member and of its Raft group to the node, until
- * ht_metrics_remove() is called with this member.  Any thread may call this. */
+ * ht_metrics_remove() is called with this member.  raft is NULL if the log is
+ * a table.  Any thread may call this. */
 HT_MUSTUSE ht_err hts_kv_member_show_metrics(struct hts_kv_member *member,
                                              ht_node *node,
                                              ht_raft *raft);

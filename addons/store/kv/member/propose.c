@@ -7,12 +7,11 @@
 #include <string.h>
 
 #include "addons/store/kv/member/member.h"
+#include "addons/store/kv/member/revisions.h"
 #include "addons/store/kv/request/limits.h"
 #include "proto/pb.h"
 
 #define COMMAND(field) HARDTACK__KVLOG__COMMAND__OP_##field
-/* A clock that gives a smaller revision than this has never been set. */
-#define REVISION_OF_2004 (1ull << 50)
 
 static void on_ticked(void *arg, ht_err err, ht_bytes result, uint64_t index)
 {
@@ -54,22 +53,8 @@ ht_err hts_kv_member_propose(struct hts_kv_member *member,
      * contains. */
     at = hti_pb_put_uint(at + bytes.len, HTI_PB_KEY(1, HTI_PB_VARINT), now_ms);
     buf->len = (size_t)(at - buf->data);
-    return ht_raft_propose(member->raft, (ht_bytes){buf->data, buf->len}, done,
-                           arg);
-}
-
-/* A revision above all that the old group may have used since the backup, if it
- * made fewer than a million changes a second.  It follows the clock, so that
- * two restores of one backup get different revisions.  If the clock is far
- * behind, there is still room for four thousand million changes. */
-static uint64_t next_revisions(const struct hts_kv_member *member)
-{
-    uint64_t by_time = (ht_wall_ms(ht_raft_node(member->raft)) << 20) / 1000;
-    uint64_t revision = member->kv->revision;
-
-    return by_time > revision && by_time > REVISION_OF_2004
-               ? by_time
-               : revision + (1ull << 32);
+    return member->log_ops->propose(member->log,
+                                    (ht_bytes){buf->data, buf->len}, done, arg);
 }
 
 /* The command that is due: a tick or, in a new group, Found. */
@@ -81,9 +66,10 @@ static size_t make_tick(const struct hts_kv_member *member, uint8_t bytes[64])
 
     command.op_case = COMMAND(TICK);
     command.tick = &tick;
-    found.group = ht_raft_group_id(member->raft);
+    found.group = member->log_ops->group_id(member->log);
     if (member->kv->group != found.group) {
-        found.revision = next_revisions(member);
+        found.revision = hts_kv_revision_after(member->kv->revision,
+                                               ht_wall_ms(member->node));
         command.op_case = COMMAND(FOUND);
         command.found = &found;
     }
@@ -92,9 +78,10 @@ static size_t make_tick(const struct hts_kv_member *member, uint8_t bytes[64])
 
 static uint64_t tick_ms(const struct hts_kv_member *member)
 {
-    return member->kv->group == ht_raft_group_id(member->raft)
-               ? hts_kv_tick_ms(member->kv)
-               : 0;
+    if (member->kv->group == member->log_ops->group_id(member->log)) {
+        return hts_kv_tick_ms(member->kv);
+    }
+    return member->held ? UINT64_MAX : 0;
 }
 
 void hts_kv_member_set_timer(struct hts_kv_member *member,

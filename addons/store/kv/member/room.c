@@ -5,16 +5,12 @@
 #include "addons/store/kv/member/room.h"
 
 #include <inttypes.h>
+#include <sys/param.h>
 
 #include "addons/store/kv/request/system_keys.h"
 #include "addons/store/kv/state/growth.h"
 
 #define SMALL_KEY_BYTES 512u
-
-static uint64_t smaller(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
 
 static uint64_t reserve_of(const struct hts_kv_room *room)
 {
@@ -45,7 +41,7 @@ static bool fits(const struct hts_kv_room *room,
     /* Data can be far above the limit, if the operator has lowered it.  That
      * must not take the reserve from the system keys. */
     if (purpose >= HTI_KV_FOR_NAMES) {
-        data = smaller(data, room->bytes_max);
+        data = MIN(data, room->bytes_max);
     }
     return is_within(data + system_bytes + room->booked.bytes + more,
                      room->bytes_max, reserve_of(room) / 4 * quarters[purpose]);
@@ -93,7 +89,7 @@ static bool book_lease(const struct hts_kv_room *room,
 {
     uint64_t count = kv->leases.count + room->booked.leases;
     bool is_system = grant->request != NULL &&
-                     hts_kv_begins(grant->request->client, HTI_KV_LEASE_CLIENT);
+                     hti_begins(grant->request->client, HTI_KV_LEASE_CLIENT);
 
     booking->leases = 1;
     return count < room->leases_max + (is_system ? HTI_KV_RESERVE_LEASES : 0) ||
@@ -117,7 +113,7 @@ bool hts_kv_room_book(struct hts_kv_room *room,
     if (!accepted && !hts_kv_is_repeated(kv, command)) {
         /* A write that is huge for this store does not show that it is full. */
         if (booking.bytes > 0) {
-            room->refused_bytes = smaller(booking.bytes, room->bytes_max / 4);
+            room->refused_bytes = MIN(booking.bytes, room->bytes_max / 4);
         }
         return false;
     }

@@ -49,10 +49,13 @@ void hts_kv_member_status(struct hts_kv_member *member)
     const struct hts_kv *kv = member->kv;
     ht_raft_status raft;
 
-    ht_raft_status_get(member->raft, &raft);
+    member->log_ops->status_get(member->log, &raft);
     reply.store = raft.group;
     reply.member = raft.node;
     reply.role = (char *)(uintptr_t)role_name(raft.role);
+    if (member->own.on_table) {
+        reply.role = (char *)(uintptr_t)HTI_KV_TABLE_ROLE;
+    }
     reply.leader = raft.leader;
     reply.term = raft.term;
     reply.commit_index = raft.commit_index;
@@ -118,8 +121,7 @@ static void log_room(const struct hts_kv_member *member)
 {
     const struct hts_kv_room *room = &member->room;
 
-    ht_node_log(ht_raft_node(member->raft),
-                room->full ? HT_LOG_ERROR : HT_LOG_INFO,
+    ht_node_log(member->node, room->full ? HT_LOG_ERROR : HT_LOG_INFO,
                 room->full ? "HT-KV-FULL" : "HT-KV-ROOM",
                 "store=%s bytes=%" PRIu64 " bytes_max=%" PRIu64
                 " leases=%zu leases_max=%" PRIu64,
@@ -130,12 +132,12 @@ static void log_room(const struct hts_kv_member *member)
 static void publish_own(struct hts_kv_member *member)
 {
     const struct hts_kv *kv = member->kv;
-    uint64_t group = ht_raft_group_id(member->raft);
-    ht_ref leader;
+    uint64_t group = member->log_ops->group_id(member->log);
 
-    member->own.alone = hts_raft_members(member->raft) == 1;
+    member->own.alone =
+        member->raft != NULL && hts_raft_members(member->raft) == 1;
     member->own.group = group;
-    member->own.has_leader = ht_raft_leader(member->raft, &leader)[0] != '\0';
+    member->own.has_leader = member->log_ops->leader(member->log)[0] != '\0';
     if (kv->store != 0 && kv->restore == NULL) {
         /* The state of another group is a backup, whose revisions will jump. */
         member->own.since = kv->group == group ? kv->since : kv->revision + 1;
@@ -149,10 +151,10 @@ void hts_kv_member_publish(void *machine)
     struct hts_kv_numbers *numbers = &member->numbers;
     const struct hts_kv *kv = member->kv;
 
-    if (member->raft != NULL && hts_kv_room_update(&member->room, kv)) {
+    if (member->log_ops != NULL && hts_kv_room_update(&member->room, kv)) {
         log_room(member);
     }
-    if (member->raft != NULL) {
+    if (member->log_ops != NULL) {
         publish_own(member);
         hts_kv_watch_leader(member, member->own.has_leader);
     }
@@ -311,10 +313,11 @@ ht_err hts_kv_member_show_metrics(struct hts_kv_member *member,
     member->shown = raft;
     err = ht_metrics_add(node, store_table, LENGTH(store_table), read_store,
                          member);
-    if (err == HT_OK) {
-        err = ht_metrics_add(node, raft_table, LENGTH(raft_table), read_raft,
-                             member);
+    if (err != HT_OK || raft == NULL) {
+        return err;
     }
+    err =
+        ht_metrics_add(node, raft_table, LENGTH(raft_table), read_raft, member);
     if (err == HT_OK) {
         err = ht_metrics_add(node, commit_table, 1, read_commits, member);
     }

@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "addons/store/kv/request/limits.h"
-#include "base/utf8.h"
+#include "base/text/utf8.h"
 
 #define CASE(message, field) HARDTACK__KV__##message##__##field
 

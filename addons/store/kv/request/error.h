@@ -11,7 +11,7 @@
 #ifndef HTI_KV_REQUEST_ERROR_H
 #define HTI_KV_REQUEST_ERROR_H
 
-#include "base/bytes.h"
+#include "base/data/bytes.h"
 
 #include <protobuf-c/protobuf-c.h>
 

@@ -9,6 +9,8 @@
 #include <stdbool.h>
 #include <string.h>
 
+#include "base/data/bytes.h"
+
 /* Global names, which singletons have too. */
 #define HTI_KV_NAMES_PREFIX "hardtack/names/"
 #define HTI_KV_NAME_MAX     255u /* bytes after that prefix */
@@ -19,22 +21,17 @@
 /* Hardtack requests its leases under a client's name that begins with this. */
 #define HTI_KV_LEASE_CLIENT "hardtack/lease/"
 
-static inline bool hts_kv_begins(const char *text, const char *prefix)
-{
-    return text[0] == prefix[0] && strncmp(text, prefix, strlen(prefix)) == 0;
-}
-
 static inline bool hts_kv_is_system_key(const char *key)
 {
-    return hts_kv_begins(key, HTI_KV_NAMES_PREFIX) ||
-           hts_kv_begins(key, HTI_KV_SHARDS_PREFIX);
+    return hti_begins(key, HTI_KV_NAMES_PREFIX) ||
+           hti_begins(key, HTI_KV_SHARDS_PREFIX);
 }
 
 /* Whether the key names the owner of a shard, so that its revision is that
  * owner's fencing token.  The type's name comes first, and may be "shard". */
 static inline bool hts_kv_is_shard_key(const char *key)
 {
-    return hts_kv_begins(key, HTI_KV_SHARDS_PREFIX) &&
+    return hti_begins(key, HTI_KV_SHARDS_PREFIX) &&
            strstr(key + strlen(HTI_KV_SHARDS_PREFIX), "/shard/") != NULL;
 }
 

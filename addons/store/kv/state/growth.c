@@ -4,6 +4,8 @@
  * subtracts the memory that they would free.  growth.h has the details. */
 #include "addons/store/kv/state/growth.h"
 
+#include <sys/param.h>
+
 #include "addons/store/kv/request/check.h"
 #include "addons/store/kv/request/limits.h"
 #include "addons/store/kv/request/system_keys.h"
@@ -47,11 +49,11 @@ static int64_t bytes_put(const PutRequest *put)
 
 static enum hts_kv_purpose purpose_of(const char *key)
 {
-    if (hts_kv_begins(key, HTI_KV_SHARDS_PREFIX)) {
+    if (hti_begins(key, HTI_KV_SHARDS_PREFIX)) {
         return HTI_KV_FOR_SHARDS;
     }
-    return hts_kv_begins(key, HTI_KV_NAMES_PREFIX) ? HTI_KV_FOR_NAMES
-                                                   : HTI_KV_FOR_DATA;
+    return hti_begins(key, HTI_KV_NAMES_PREFIX) ? HTI_KV_FOR_NAMES
+                                                : HTI_KV_FOR_DATA;
 }
 
 static struct hts_kv_growth
@@ -151,16 +153,11 @@ bytes_freed(const struct hts_kv *kv, Op *const *steps, size_t count, size_t i)
     return is_named(key, steps, i) ? 0 : bytes_now(kv, key);
 }
 
-static enum hts_kv_purpose first(enum hts_kv_purpose a, enum hts_kv_purpose b)
-{
-    return a < b ? a : b;
-}
-
 static bool is_of_due_index(const Op *step)
 {
     const char *key = key_of(step);
 
-    return key != NULL && hts_kv_begins(key, HTI_KV_DUE_PREFIX);
+    return key != NULL && hti_begins(key, HTI_KV_DUE_PREFIX);
 }
 
 /* Whether the steps may be those that forget an entity.  They set a due time,
@@ -191,9 +188,10 @@ of_steps(const struct hts_kv *kv, Op *const *steps, size_t count)
 
         if (steps[i]->op_case == STEP(PUT)) {
             more += bytes_put(steps[i]->put);
+            enum hts_kv_purpose purpose = purpose_of(steps[i]->put->key);
+
             growth.bytes_if_none_left += more;
-            growth.purpose =
-                first(growth.purpose, purpose_of(steps[i]->put->key));
+            growth.purpose = MIN(growth.purpose, purpose);
         }
         growth.bytes += more;
         state_bytes += is_of_due_index(steps[i]) ? 0 : more;
@@ -204,11 +202,6 @@ of_steps(const struct hts_kv *kv, Op *const *steps, size_t count)
     return growth;
 }
 
-static int64_t larger(int64_t a, int64_t b)
-{
-    return a > b ? a : b;
-}
-
 static struct hts_kv_growth of_txn(const struct hts_kv *kv,
                                    const TxnRequest *txn)
 {
@@ -216,10 +209,9 @@ static struct hts_kv_growth of_txn(const struct hts_kv *kv,
     struct hts_kv_growth b = of_steps(kv, txn->otherwise, txn->n_otherwise);
 
     return (struct hts_kv_growth){
-        .bytes = larger(a.bytes, b.bytes),
-        .bytes_if_none_left =
-            larger(a.bytes_if_none_left, b.bytes_if_none_left),
-        .purpose = first(a.purpose, b.purpose)};
+        .bytes = MAX(a.bytes, b.bytes),
+        .bytes_if_none_left = MAX(a.bytes_if_none_left, b.bytes_if_none_left),
+        .purpose = MIN(a.purpose, b.purpose)};
 }
 
 /* A lease is not counted here, because leases have a limit of their own. */

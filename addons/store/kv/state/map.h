@@ -20,7 +20,7 @@
 
 #include <hardtack/base.h>
 
-#include "base/tree.h"
+#include "base/data/tree.h"
 
 enum hts_kv_kind { HTI_KV_PUT = 0, HTI_KV_DEL, HTI_KV_EXPIRED };
 

@@ -12,7 +12,8 @@
 
 #include "addons/store/kv/request/limits.h"
 #include "addons/store/kv/state/state.h"
-#include "base/utf8.h"
+#include "base/data/bytes.h"
+#include "base/text/utf8.h"
 #include "proto/arena.h"
 #include "proto/pb.h"
 
@@ -402,9 +403,8 @@ static ht_err take_client(struct hts_kv *kv,
 
 static struct hts_kv_version *version_of(const Hardtack__Kvlog__Item *item)
 {
-    struct hts_kv_version *version =
-        hts_kv_version_new((ht_bytes){item->key, strlen(item->key)},
-                           (ht_bytes){item->value.data, item->value.len});
+    struct hts_kv_version *version = hts_kv_version_new(
+        hti_bytes_of(item->key), (ht_bytes){item->value.data, item->value.len});
 
     if (version != NULL) {
         version->create_revision = item->create_revision;

@@ -7,7 +7,7 @@
 
 #include <string.h>
 
-#include "base/utf8.h"
+#include "base/text/utf8.h"
 
 /* The most memory for one command or read.  A command has up to 4 MiB, which
  * grow by a small factor when decoded; a transaction may return up to 128

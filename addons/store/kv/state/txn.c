@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "addons/store/kv/state/turn.h"
+#include "base/data/bytes.h"
 #include "proto/pb.h"
 
 /* ---- conditions ---------------------------------------------------------- */
@@ -69,9 +70,7 @@ static bool condition_holds(struct hts_kv *kv, const Condition *condition)
             condition, now,
             (ht_bytes){condition->value.data, condition->value.len});
     case HARDTACK__KV__CONDITION__TO_TEXT:
-        return value_holds(
-            condition, now,
-            (ht_bytes){condition->text, strlen(condition->text)});
+        return value_holds(condition, now, hti_bytes_of(condition->text));
     case HARDTACK__KV__CONDITION__TO__NOT_SET:
     case _HARDTACK__KV__CONDITION__TO__CASE_IS_INT_SIZE:
         break;

@@ -7,6 +7,7 @@
 #include "addons/store/kv/request/check.h"
 #include "addons/store/kv/request/limits.h"
 #include "addons/store/kv/state/turn.h"
+#include "base/data/bytes.h"
 
 static struct hts_kv_item *find(struct hts_kv *kv, const char *key)
 {
@@ -160,7 +161,7 @@ static bool as_expected(const struct hts_kv_item *item,
     value =
         request->expected_case ==
                 HARDTACK__KV__SWAP_REQUEST__EXPECTED_EXPECT_TEXT
-            ? (ht_bytes){request->expect_text, strlen(request->expect_text)}
+            ? hti_bytes_of(request->expect_text)
             : (ht_bytes){request->expect_value.data, request->expect_value.len};
     return hts_kv_key_compare(value.data, value.len,
                               hts_kv_version_value(item->now),

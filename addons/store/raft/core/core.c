@@ -12,7 +12,7 @@
 #include <string.h>
 
 #include "addons/store/raft/core/internal.h"
-#include "base/utf8.h"
+#include "base/text/utf8.h"
 
 /* ---- words --------------------------------------------------------------- */
 
@@ -358,7 +358,12 @@ static ht_err job_done(struct hts_core *core, struct hts_job *job)
         return log_done(core, job);
     case HTI_JOB_SPARE:
         /* Without a spare file, the log creates its next one itself. */
+        core->disk_room = job->size;
         return HT_OK;
+    case HTI_JOB_SWEEP:
+        return job->err == HT_OK
+                   ? HT_OK
+                   : hts_core_fail_job(core, job, "deleting the old log");
     case HTI_JOB_SNAP_BEGIN:
     case HTI_JOB_SNAP_WRITE:
     case HTI_JOB_SNAP_END:
@@ -383,6 +388,7 @@ hts_core_done(struct hts_core *core, struct hts_when now, struct hts_job *job)
     ht_err err = hts_core_event(core, now);
 
     if (err == HT_OK) {
+        hts_core_sweep(core, job);
         err = job_done(core, job);
     }
     hts_job_free(job);
@@ -501,6 +507,7 @@ ht_err hts_core_new(const struct hts_core_config *config,
     core->ops_arg = ops_arg;
     core->table = table;
     core->machine = machine;
+    core->disk_room = UINT64_MAX;
     STAILQ_INIT(&core->held);
     STAILQ_INIT(&core->put_off);
     init_rings(core);

@@ -61,6 +61,10 @@ struct hts_core_config {
     uint32_t pending_max;
     uint32_t snapshot_after_entries;
     uint32_t snapshot_after_bytes;
+    /* These say which of the two are defaults.  A default is exceeded until the
+     * log is as large as the latest snapshot, if memory and disk have room. */
+    bool entries_may_grow;
+    bool bytes_may_grow;
     /* As the log since the latest snapshot nears this size, appends keep step
      * with the snapshot that is being taken.  0: they never do. */
     uint64_t log_bytes_max;
@@ -146,6 +150,13 @@ const char *hts_core_leader(const struct hts_core *core, uint64_t *ret_id);
 /* Fills in all fields but fsyncs, disk_full and failed, which the owner
  * knows. */
 void hts_core_status(const struct hts_core *core, ht_raft_status *ret_status);
+
+struct hts_log_state {
+    uint64_t last_term; /* of the last entry */
+    bool has_commands;  /* there is a command among the entries in memory */
+    bool restoring;     /* the state machine is reading a snapshot */
+};
+struct hts_log_state hts_core_log_state(const struct hts_core *core);
 
 /* For the simulation's checks. */
 uint64_t hts_core_term(const struct hts_core *core);

@@ -20,8 +20,10 @@
 #define HTI_PENDING_BYTES_MAX (64u << 20)
 /* The most messages that wait for term and vote to be on disk. */
 #define HTI_HELD_MAX 1024
-/* Pieces of a snapshot sent to one member and not yet acknowledged. */
-#define HTI_PIECES_AHEAD 4
+/* Pieces of a snapshot sent to one member and not yet acknowledged: so many
+ * more than the network holds, and at most so many in all. */
+#define HTI_PIECES_AHEAD     4
+#define HTI_PIECES_AHEAD_MAX 64
 
 /* A proposal.  It holds its entry until it is submitted; then it has an index
  * and a term. */
@@ -72,9 +74,13 @@ struct hts_xfer {
     uint64_t acked;
     /* Everything up to this offset was read, or is being read. */
     uint64_t asked;
-    unsigned reading;
-    uint64_t moved_us;  /* when the member last acknowledged something */
-    uint64_t wanted_us; /* when libraft last asked for this transfer */
+    uint64_t window; /* the most bytes between acked and asked */
+    /* A round trip is being timed, until round_end is acknowledged. */
+    uint64_t round_end;
+    uint64_t round_began_us;
+    uint64_t round_least_us; /* the shortest so far */
+    uint64_t moved_us;       /* when the member last acknowledged something */
+    uint64_t wanted_us;      /* when libraft last asked for this transfer */
 };
 
 /* A snapshot that is being received from the leader. */
@@ -204,6 +210,8 @@ struct hts_core {
     bool restoring;
     uint64_t restoring_index;
     uint64_t since_bytes; /* bytes applied since the latest snapshot */
+    unsigned sweeps;    /* unfinished jobs that trim the log or delete files */
+    uint64_t disk_room; /* free bytes when the log last needed a file */
     struct hts_xfer xfers[HT_RAFT_MEMBERS_MAX];
     struct hts_intake intake;
     char intake_node[HT_RAFT_NAME_MAX];
@@ -330,6 +338,9 @@ bool hts_core_snap_puts_off(struct hts_core *core, struct hts_job *job);
 /* Removes the files of the log that the latest snapshot has made superfluous.
  */
 void hts_core_snap_make_room(struct hts_core *core);
+/* Call it for each finished job.  It goes on deleting old files, if any are
+ * left. */
+void hts_core_sweep(struct hts_core *core, const struct hts_job *done);
 ht_err hts_core_snap_done(struct hts_core *core, struct hts_job *job);
 ht_err hts_core_restore_start(struct hts_core *core, uint64_t index);
 ht_err hts_core_restore_done(struct hts_core *core, struct hts_job *job);

@@ -187,8 +187,8 @@ static ht_err append_part(struct hts_core *core,
 static void read_entries(const struct hts_wire *wire,
                          struct raft_entry *entries)
 {
-    struct hts_rbuf buf = {.data = wire->u.append.entries,
-                           .len = wire->u.append.entries_len};
+    struct hti_cursor buf = {.data = wire->u.append.entries,
+                             .len = wire->u.append.entries_len};
 
     for (uint32_t i = 0; i < wire->u.append.count; i++) {
         struct hts_wire_entry entry = {0};
@@ -435,7 +435,7 @@ static ht_err recv_timeout_now(struct hts_core *core,
         return HT_OK;
     }
     if (hts_conf_voters(&core->raft.configuration) == 1) {
-        return HT_OK; /* it starts an election at its own timeout */
+        return HT_OK; /* a sole voter starts an election by itself */
     }
     message.timeout_now.term = wire->term;
     message.timeout_now.last_log_index = wire->u.timeout_now.last_index;

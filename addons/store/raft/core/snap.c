@@ -11,6 +11,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "addons/store/raft/core/internal.h"
 
@@ -19,6 +20,10 @@
 #define RETRY_US 5000000u
 /* A large log may grow by one byte for this many bytes of snapshot written. */
 #define PACE 16
+/* What an entry takes beside its data, in memory and roughly also on disk. */
+#define ENTRY_BYTES 64
+/* The most entries that are freed in one event. */
+#define FREED_MAX 8192
 
 ht_err hts_core_conf_applied(struct hts_core *core,
                              const uint8_t *data,
@@ -40,12 +45,21 @@ ht_err hts_core_conf_applied(struct hts_core *core,
 
 /* ---- taking -------------------------------------------------------------- */
 
+/* The size of the log since the latest snapshot. */
+static uint64_t log_bytes(const struct hts_core *core)
+{
+    uint64_t entries =
+        core->applied > core->snap.index ? core->applied - core->snap.index : 0;
+
+    return core->since_bytes + entries * ENTRY_BYTES;
+}
+
 /* Whether the log has reached the last quarter of its limit. */
 static bool is_log_large(const struct hts_core *core)
 {
     uint64_t max = core->config.log_bytes_max;
 
-    return max != 0 && core->since_bytes >= max - max / 4;
+    return max != 0 && log_bytes(core) >= max - max / 4;
 }
 
 /* Submits the appends that were put off, as far as the snapshot's progress
@@ -146,27 +160,56 @@ static void begin(struct hts_core *core)
     hts_core_submit(core, job);
 }
 
+/* Whether a snapshot would cost the disk more than the log that it replaces,
+ * and the log has room to grow instead.  Half of its limit is left for the time
+ * of the snapshot.  The disk must keep room for that snapshot, twice over. */
+static bool is_early(const struct hts_core *core, uint64_t factor)
+{
+    uint64_t bytes = log_bytes(core);
+    uint64_t max = core->config.log_bytes_max;
+
+    return bytes / factor < core->snap.size &&
+           (max == 0 || bytes / factor < max / 2) &&
+           core->snap.size + bytes < core->disk_room / 2;
+}
+
 /* A snapshot that is being sent to a member is replaced later than usual, as
  * far as the log has room. */
 bool hts_core_snap_due(const struct hts_core *core)
 {
     uint64_t entries = core->applied - core->snap.index;
     uint64_t factor = hts_core_xfer_busy(core) ? 4 : 1;
+    const struct hts_core_config *config = &core->config;
+    bool early = is_early(core, factor);
 
     return core->taking_asked ||
-           entries >= factor * core->config.snapshot_after_entries ||
-           core->since_bytes >= factor * core->config.snapshot_after_bytes ||
+           (entries >= factor * config->snapshot_after_entries &&
+            !(early && config->entries_may_grow)) ||
+           (core->since_bytes >= factor * config->snapshot_after_bytes &&
+            !(early && config->bytes_may_grow)) ||
            is_log_large(core);
 }
 
 /* Whether a snapshot is likely to free space on a full disk. */
 static bool makes_room(const struct hts_core *core)
 {
-    return core->full && core->since_bytes > core->snap.size;
+    return core->full && core->sweeps == 0 &&
+           core->since_bytes > core->snap.size;
+}
+
+/* Frees the entries that libraft has dropped.  They can be millions, so each
+ * event frees only some. */
+static void trim_cache(struct hts_core *core)
+{
+    hts_cache_trim(&core->cache, MIN(core->raft.trail.offset + 1,
+                                     core->cache.first + FREED_MAX));
 }
 
 void hts_core_snap_run(struct hts_core *core)
 {
+    if (core->started) {
+        trim_cache(core);
+    }
     if (core->started && core->taking == HTI_TAKING_NONE && !core->restoring &&
         core->intake.from == 0 && core->failed == HT_OK &&
         core->applied > core->snap.index && core->conf_len > 0 &&
@@ -258,6 +301,22 @@ static void trim_files(struct hts_core *core, uint64_t index)
 
     if (job != NULL) {
         job->index = index;
+        core->sweeps++;
+        hts_core_submit(core, job);
+    }
+}
+
+/* Each step is a job of its own, so that the log's next file need not wait for
+ * more than one. */
+void hts_core_sweep(struct hts_core *core, const struct hts_job *done)
+{
+    struct hts_job *job = done->sweep ? new_job(core, HTI_JOB_SWEEP) : NULL;
+
+    if (done->kind == HTI_JOB_TRIM || done->kind == HTI_JOB_SWEEP) {
+        core->sweeps--;
+    }
+    if (job != NULL) {
+        core->sweeps++;
         hts_core_submit(core, job);
     }
 }
@@ -273,7 +332,7 @@ void hts_core_snap_make_room(struct hts_core *core)
 
 static void trim_log(struct hts_core *core)
 {
-    hts_cache_trim(&core->cache, core->raft.trail.offset + 1);
+    trim_cache(core);
     trim_files(core,
                (core->full ? core->snap.index : core->raft.trail.offset) + 1);
 }

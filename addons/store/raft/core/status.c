@@ -78,6 +78,20 @@ const struct hts_entry *hts_core_entry(const struct hts_core *core,
     return hts_cache_get(&core->cache, index);
 }
 
+struct hts_log_state hts_core_log_state(const struct hts_core *core)
+{
+    struct hts_log_state state = {
+        .last_term = hts_core_term_at(core, hts_core_index(core)),
+        .restoring = core->restoring || core->raft.snapshot.installing};
+
+    for (size_t i = 0; i < core->cache.count && !state.has_commands; i++) {
+        state.has_commands =
+            hts_cache_get(&core->cache, core->cache.first + i)->type ==
+            HTI_ENTRY_COMMAND;
+    }
+    return state;
+}
+
 bool hts_core_hears(const struct hts_core *core, uint64_t id)
 {
     for (size_t i = 0; i < HT_RAFT_MEMBERS_MAX; i++) {

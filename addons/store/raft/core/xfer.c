@@ -15,6 +15,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "addons/store/raft/core/internal.h"
 
@@ -45,7 +46,7 @@ static void read_more(struct hts_core *core, struct hts_xfer *xfer)
     uint64_t piece = core->config.piece_bytes;
 
     while (xfer->asked < xfer->size &&
-           xfer->asked - xfer->acked < HTI_PIECES_AHEAD * piece) {
+           xfer->asked - xfer->acked < xfer->window) {
         struct hts_job *job = hts_job_new(HTI_JOB_PIECE_READ);
         uint64_t left = xfer->size - xfer->asked;
 
@@ -61,14 +62,43 @@ static void read_more(struct hts_core *core, struct hts_xfer *xfer)
     }
 }
 
+/* Sends everything that is not acknowledged, with the smallest window. */
+static void send_again(struct hts_core *core, struct hts_xfer *xfer)
+{
+    xfer->asked = xfer->acked;
+    xfer->moved_us = core->now.us;
+    xfer->window = (uint64_t)HTI_PIECES_AHEAD * core->config.piece_bytes;
+    xfer->round_end = xfer->acked + 1;
+    xfer->round_began_us = core->now.us;
+    xfer->round_least_us = UINT64_MAX;
+    read_more(core, xfer);
+}
+
+/* A round trip has ended.  If it took longer than the shortest, a part of the
+ * window has waited in a queue, and the rest is what the network holds.  The
+ * new window lets only a few pieces wait, because heartbeats wait behind them.
+ */
+static void fit_window(struct hts_core *core, struct hts_xfer *xfer)
+{
+    uint64_t piece = core->config.piece_bytes;
+    uint64_t took_us = MAX(core->now.us - xfer->round_began_us, 1);
+    uint64_t travels;
+
+    xfer->round_least_us = MIN(xfer->round_least_us, took_us);
+    travels = xfer->window * xfer->round_least_us / took_us;
+    xfer->window =
+        MIN(travels + HTI_PIECES_AHEAD * piece, HTI_PIECES_AHEAD_MAX * piece);
+    read_more(core, xfer);
+    xfer->round_end = xfer->asked;
+    xfer->round_began_us = core->now.us;
+}
+
 static void begin(struct hts_core *core, struct hts_xfer *xfer)
 {
     xfer->index = core->snap.index;
     xfer->size = core->snap.size;
     xfer->acked = 0;
-    xfer->asked = 0;
-    xfer->moved_us = core->now.us;
-    read_more(core, xfer);
+    send_again(core, xfer);
 }
 
 void hts_core_xfer_want(struct hts_core *core, uint64_t id, const char *node)
@@ -138,7 +168,11 @@ void hts_core_xfer_ack(struct hts_core *core, const struct hts_wire *wire)
     if (xfer->asked < xfer->acked) {
         xfer->asked = xfer->acked;
     }
-    read_more(core, xfer);
+    if (xfer->acked >= xfer->round_end) {
+        fit_window(core, xfer);
+    } else {
+        read_more(core, xfer);
+    }
 }
 
 /* A transfer ends when libraft stops asking for it: the member has the
@@ -163,9 +197,7 @@ void hts_core_xfer_tick(struct hts_core *core)
             *xfer = (struct hts_xfer){0};
         } else if (core->now.us - xfer->moved_us > election_us &&
                    xfer->acked < xfer->size) {
-            xfer->moved_us = core->now.us;
-            xfer->asked = xfer->acked;
-            read_more(core, xfer);
+            send_again(core, xfer);
         } else if (xfer->acked == xfer->size &&
                    core->now.us - xfer->moved_us > 4 * election_us &&
                    core->now.us - xfer->wanted_us < election_us) {

@@ -8,6 +8,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
+#include <signal.h>
 #include <stdarg.h>
 #include <stdatomic.h>
 #include <stdio.h>
@@ -15,11 +16,12 @@
 #include <string.h>
 #include <sys/file.h>
 #include <sys/stat.h>
+#include <sys/statvfs.h>
 #include <unistd.h>
 
-#include "base/bytes.h"
-#include "base/error_message.h"
-#include "base/utf8.h"
+#include "base/data/bytes.h"
+#include "base/os/error_message.h"
+#include "base/text/utf8.h"
 #include "node/os/socket.h"
 
 struct directory {
@@ -278,6 +280,41 @@ static int disk_list(void *arg,
     return 0;
 }
 
+/* The kernel grants a write lease only to a file's sole user.  Should someone
+ * open the file through /proc during the lease, the process gets a signal, and
+ * SIGURG is one that does no harm. */
+static bool is_sole_user(int fd)
+{
+    return fcntl(fd, F_SETSIG, SIGURG) == 0 &&
+           fcntl(fd, F_SETLEASE, F_WRLCK) == 0 &&
+           fcntl(fd, F_SETLEASE, F_UNLCK) == 0;
+}
+
+static int disk_shorten(void *arg, int fd, uint64_t by_bytes)
+{
+    struct stat st;
+
+    if (fstat(fd, &st) != 0) {
+        return -errno;
+    }
+    if ((uint64_t)st.st_size <= by_bytes || st.st_nlink > 0 ||
+        !is_sole_user(fd)) {
+        return -EINVAL;
+    }
+    return ftruncate(fd, st.st_size - (off_t)by_bytes) == 0 ? disk_sync(arg, fd)
+                                                            : -errno;
+}
+
+static uint64_t disk_room(void *arg)
+{
+    const struct directory *dir = arg;
+    struct statvfs st;
+
+    return fstatvfs(dir->fd, &st) == 0 && st.f_blocks > 0
+               ? (uint64_t)st.f_bavail * st.f_frsize
+               : UINT64_MAX;
+}
+
 static const struct hts_disk_ops disk_ops = {
     .open = disk_open,
     .close = disk_close,
@@ -288,6 +325,8 @@ static const struct hts_disk_ops disk_ops = {
     .unlink = disk_unlink,
     .sync_dir = disk_sync_dir,
     .list = disk_list,
+    .shorten = disk_shorten,
+    .room = disk_room,
 };
 
 static int make_directories(const char *path)

@@ -33,6 +33,12 @@ struct hts_disk_ops {
     int (*list)(void *arg,
                 void (*fn)(const char *name, uint64_t size, void *fn_arg),
                 void *fn_arg);
+    /* Cuts that many bytes off the end of a deleted file, and syncs it.  It
+     * fails if the file is not longer than that, still has a name, or is open
+     * elsewhere, for example in a backup. */
+    int (*shorten)(void *arg, int fd, uint64_t by_bytes);
+    /* The free bytes of the file system; UINT64_MAX: not known. */
+    uint64_t (*room)(void *arg);
 };
 
 struct hts_disk {

@@ -345,26 +345,52 @@ ht_err hts_log_sync(struct hts_log *log)
     return HT_OK;
 }
 
-ht_err hts_log_trim(struct hts_log *log, uint64_t index)
+void hts_log_trim(struct hts_log *log, uint64_t index)
 {
     size_t gone = 0;
-    int err = 0;
 
-    /* Remove the oldest first, so that a crash leaves no gap. */
-    while (err == 0 && gone + 1 < log->files_count &&
+    while (gone + 1 < log->files_count &&
            (!log->files[gone].holds || log->files[gone].max_index < index)) {
-        char name[32];
-
-        hts_log_name(name, log->files[gone].number);
-        err = log->disk.ops->unlink(log->disk.arg, name);
-        if (err == 0) {
-            err = log->disk.ops->sync_dir(log->disk.arg);
-            gone++;
-        }
+        gone++;
     }
+    if (gone == 0) {
+        return;
+    }
+    /* From here on, trimmed_from belongs to hts_log_sweep(). */
+    if (atomic_load(&log->trimmed_to) == 0) {
+        log->trimmed_from = log->files[0].number;
+    }
+    atomic_store(&log->trimmed_to, log->files[gone].number);
     log->files_count -= gone;
     memmove(log->files, log->files + gone,
             log->files_count * sizeof(log->files[0]));
+}
+
+/* The oldest file goes first, so that a crash leaves no gap. */
+ht_err hts_log_sweep(struct hts_log *log, struct hts_trash *trash)
+{
+    const struct hts_disk *disk = &log->disk;
+    uint64_t to = atomic_load(&log->trimmed_to);
+    char name[32];
+    int err;
+
+    if (to == 0 || log->trimmed_from == to) {
+        return HT_ENOENT;
+    }
+    hts_log_name(name, log->trimmed_from);
+    if (trash != NULL) {
+        hts_trash_hold(disk, trash, name);
+    }
+    err = disk->ops->unlink(disk->arg, name);
+    if (err == 0 || err == -ENOENT) {
+        err = disk->ops->sync_dir(disk->arg);
+    }
+    if (err == 0) {
+        log->trimmed_from++;
+    } else if (trash != NULL) {
+        /* The name may come back in a crash, so the file must stay whole. */
+        hts_trash_fini(disk, trash);
+    }
     return hts_disk_err(err);
 }
 
@@ -377,6 +403,8 @@ void hts_log_free(struct hts_log *log)
 {
     if (log == NULL) {
         return;
+    }
+    while (hts_log_sweep(log, NULL) == HT_OK) {
     }
     if (log->fd >= 0) {
         log->disk.ops->close(log->disk.arg, log->fd);

@@ -20,17 +20,16 @@
  * If the last batch of records before a crash was synced and is damaged later,
  * it cannot be told from an interrupted write.
  *
- * Thread: one at a time, except for hts_log_prepare(). */
+ * Thread: one at a time, except for hts_log_prepare() and hts_log_sweep(),
+ * which a second thread may call. */
 #ifndef HTI_RAFT_DISK_LOG_H
 #define HTI_RAFT_DISK_LOG_H
 
-#include "addons/store/raft/disk/disk.h"
+#include "addons/store/raft/disk/trash.h"
 #include "addons/store/raft/format/entry.h"
 
 #define HTI_LOG_FILE_OVERHEAD 64 /* bytes of a file's head */
-/* The most bytes that a record adds to the data of its entry. */
-#define HTI_LOG_ENTRY_OVERHEAD 56
-#define HTI_LOG_ENTRY_MAX      (16u << 20)
+#define HTI_LOG_ENTRY_MAX     (16u << 20)
 
 struct hts_log;
 
@@ -68,8 +67,12 @@ HT_MUSTUSE ht_err hts_log_append(struct hts_log *log,
  * try again. */
 HT_MUSTUSE ht_err hts_log_reset(struct hts_log *log, uint64_t index);
 HT_MUSTUSE ht_err hts_log_sync(struct hts_log *log);
-/* Removes the files that contain no entry from index on. */
-HT_MUSTUSE ht_err hts_log_trim(struct hts_log *log, uint64_t index);
+/* Gives up the files that contain no entry from index on.  It does not touch
+ * the disk, because appends would wait for that. */
+void hts_log_trim(struct hts_log *log, uint64_t index);
+/* Deletes the oldest of those files, through the trash unless that is NULL.
+ * HT_ENOENT: none is left.  hts_log_free() deletes the rest. */
+HT_MUSTUSE ht_err hts_log_sweep(struct hts_log *log, struct hts_trash *trash);
 
 /* Whether the next file should be created while this one still has room.
  * Returns true once: then call hts_log_prepare(). */

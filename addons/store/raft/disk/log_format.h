@@ -56,6 +56,10 @@ struct hts_log {
     uint64_t durable;
     _Atomic int spare; /* the state of the next file: one of these */
     uint64_t fsyncs;
+    /* The files with the numbers from trimmed_from to before trimmed_to have
+     * left the list, and wait to be deleted.  0: none was trimmed yet. */
+    uint64_t trimmed_from;
+    _Atomic uint64_t trimmed_to;
 };
 
 struct hts_log_record {

@@ -8,9 +8,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "base/clock.h"
-#include "base/error_message.h"
-#include "base/thread.h"
+#include "base/os/clock.h"
+#include "base/os/error_message.h"
+#include "base/os/thread.h"
 
 #define ASK_MS 50u
 

@@ -44,12 +44,12 @@ static ht_err encode_head(const struct hts_snap_info *info,
 {
     uint8_t *start = hti_bytes_add(buf, HTI_SNAP_FIXED);
 
-    hts_put_u64(buf, info->index);
-    hts_put_u64(buf, info->term);
-    hts_put_u64(buf, info->time_ms);
-    hts_put_u64(buf, info->conf_index);
-    hts_put_u64(buf, info->group);
-    hts_put_u32(buf, info->conf_len);
+    hti_put_u64(buf, info->index);
+    hti_put_u64(buf, info->term);
+    hti_put_u64(buf, info->time_ms);
+    hti_put_u64(buf, info->conf_index);
+    hti_put_u64(buf, info->group);
+    hti_put_u32(buf, info->conf_len);
     hti_bytes_put(buf, info->conf, info->conf_len);
     if (buf->failed || start == NULL) {
         return HT_ENOMEM;
@@ -89,24 +89,36 @@ ht_err hts_snap_create(const struct hts_disk *disk,
     return err;
 }
 
+ht_err
+hts_snap_put(const struct hts_disk *disk, int fd, ht_bytes data, uint64_t at)
+{
+    int err = disk->ops->pwrite(disk->arg, fd, data.data, data.len, at);
+
+    if (err == 0 &&
+        at / HTI_SNAP_SYNC_BYTES != (at + data.len) / HTI_SNAP_SYNC_BYTES) {
+        err = disk->ops->sync(disk->arg, fd);
+    }
+    return hts_disk_err(err);
+}
+
 ht_err hts_snap_write(const struct hts_disk *disk,
                       struct hts_snap_writer *writer,
                       const void *data,
                       size_t len)
 {
     uint8_t head[8];
-    int err;
+    ht_err err;
 
     hti_put_le(head, (uint32_t)len, 4);
     hti_put_le(head + 4, hts_crc(data, len), 4);
-    err = disk->ops->pwrite(disk->arg, writer->fd, head, 8, writer->at);
-    if (err == 0) {
-        err =
-            disk->ops->pwrite(disk->arg, writer->fd, data, len, writer->at + 8);
+    err = hts_snap_put(disk, writer->fd, (ht_bytes){head, 8}, writer->at);
+    if (err == HT_OK) {
+        err = hts_snap_put(disk, writer->fd, (ht_bytes){data, len},
+                           writer->at + 8);
     }
     writer->at += 8 + len;
     writer->bytes += len;
-    return hts_disk_err(err);
+    return err;
 }
 
 ht_err hts_snap_finish(const struct hts_disk *disk,

@@ -31,10 +31,11 @@
 
 #include "addons/store/raft/disk/disk.h"
 
-#define HTI_SNAP_BLOCK_MAX (1u << 20)
-#define HTI_SNAP_CONF_MAX  (16u << 10)
-#define HTI_SNAP_WRITTEN   "snap-written"  /* being taken */
-#define HTI_SNAP_RECEIVED  "snap-received" /* being received */
+#define HTI_SNAP_BLOCK_MAX  (1u << 20)
+#define HTI_SNAP_CONF_MAX   (16u << 10)
+#define HTI_SNAP_SYNC_BYTES (4u << 20)
+#define HTI_SNAP_WRITTEN    "snap-written"  /* being taken */
+#define HTI_SNAP_RECEIVED   "snap-received" /* being received */
 
 struct hts_snap_info {
     uint64_t index;
@@ -52,6 +53,14 @@ HT_MUSTUSE ht_err hts_snap_info_copy(const struct hts_snap_info *from,
 void hts_snap_name(char name[32], uint64_t index);
 
 /* ---- writing ------------------------------------------------------------- */
+
+/* Writes a part of a snapshot's file, and syncs the file after each
+ * HTI_SNAP_SYNC_BYTES.  The log's syncs would have to wait behind one sync of
+ * the whole file. */
+HT_MUSTUSE ht_err hts_snap_put(const struct hts_disk *disk,
+                               int fd,
+                               ht_bytes data,
+                               uint64_t at);
 
 struct hts_snap_writer {
     int fd;

@@ -10,7 +10,7 @@
 
 #include "addons/store/raft/format/bytes.h"
 #include "addons/store/raft/format/conf.h"
-#include "base/utf8.h"
+#include "base/text/utf8.h"
 
 struct hts_job *hts_job_new(enum hts_job_kind kind)
 {
@@ -74,6 +74,17 @@ ht_err hts_store_conf(const struct hts_cache *cache,
  * contains an unfinished member. */
 #define CREATING "creating"
 
+static ht_err mark_creating(const struct hts_disk *disk)
+{
+    int fd = disk->ops->open(disk->arg, CREATING, HTI_DISK_CREATE);
+
+    if (fd < 0) {
+        return hts_disk_err(fd);
+    }
+    disk->ops->close(disk->arg, fd);
+    return hts_disk_err(disk->ops->sync_dir(disk->arg));
+}
+
 ht_err hts_store_create(const struct hts_disk *disk,
                         const struct hts_meta *who,
                         const char *node_name,
@@ -84,13 +95,8 @@ ht_err hts_store_create(const struct hts_disk *disk,
     struct hts_entry *entry = NULL;
     struct hts_log *log = NULL;
     size_t written = 0;
-    int fd = disk->ops->open(disk->arg, CREATING, HTI_DISK_CREATE);
-    ht_err err = fd < 0 ? hts_disk_err(fd)
-                        : hts_disk_err(disk->ops->sync_dir(disk->arg));
+    ht_err err = mark_creating(disk);
 
-    if (fd >= 0) {
-        disk->ops->close(disk->arg, fd);
-    }
     if (err == HT_OK && who->group != 0) {
         meta.term = 1;
         entry = hts_conf_first_entry(who->id, node_name);
@@ -140,7 +146,8 @@ static void look(const char *name, uint64_t size, void *arg)
     looking->other |=
         strncmp(name, "log-", 4) == 0 || strncmp(name, "snap-", 5) == 0;
     if (looking->count < 8 && strlen(name) < 32 &&
-        (strncmp(name, "log-", 4) == 0 || strncmp(name, "meta", 4) == 0)) {
+        (strncmp(name, "log-", 4) == 0 || strncmp(name, "meta", 4) == 0 ||
+         strncmp(name, "snap-", 5) == 0)) {
         (void)snprintf(looking->names[looking->count++], 32, "%s", name);
     }
 }
@@ -150,13 +157,17 @@ ht_err hts_store_exists(const struct hts_disk *disk)
     struct looking looking = {0};
     int err = disk->ops->list(disk->arg, look, &looking);
 
+    while (err == 0 && looking.creating && looking.count > 0) {
+        for (size_t i = 0; i < looking.count && err == 0; i++) {
+            err = disk->ops->unlink(disk->arg, looking.names[i]);
+        }
+        looking = (struct looking){0};
+        err = err == 0 ? disk->ops->list(disk->arg, look, &looking) : err;
+    }
     if (err != 0) {
         return hts_disk_err(err);
     }
     if (looking.creating) {
-        for (size_t i = 0; i < looking.count; i++) {
-            (void)disk->ops->unlink(disk->arg, looking.names[i]);
-        }
         return HT_ENOENT;
     }
     if (looking.meta) {
@@ -335,14 +346,32 @@ static ht_err check_snapshot(const struct hts_disk *disk,
                                     : err;
 }
 
+/* After a crash in here, the directory has the old member, none, or the new. */
+static ht_err renew(const struct hts_load *load)
+{
+    ht_err err = mark_creating(&load->disk);
+
+    if (err != HT_OK) {
+        return err;
+    }
+    err = hts_store_exists(&load->disk);
+    return err == HT_ENOENT ? hts_store_create(&load->disk, &load->renewal,
+                                               load->node, load->file_bytes)
+                            : err;
+}
+
 ht_err hts_store_load(const struct hts_load *load,
                       struct hts_boot *ret_boot,
                       struct hts_store **ret_store)
 {
     uint64_t index = 0;
     char name[32];
-    ht_err err = hts_snap_newest(&load->disk, &index);
+    ht_err err = load->renewal.id != 0 ? renew(load) : HT_OK;
 
+    if (err != HT_OK) {
+        return err;
+    }
+    err = hts_snap_newest(&load->disk, &index);
     if (err == HT_OK) {
         hts_snap_name(name, index);
         err = check_snapshot(&load->disk, name, load->check_format,
@@ -372,6 +401,7 @@ void hts_store_close(struct hts_store *store)
     if (store->received >= 0) {
         store->disk.ops->close(store->disk.arg, store->received);
     }
+    hts_trash_fini(&store->disk, &store->trash);
     store->log = NULL;
     store->writing = store->reading = false;
     store->received = -1;
@@ -409,23 +439,65 @@ static ht_err reset(struct hts_store *store, struct hts_job *job)
 
 static ht_err trim(struct hts_store *store, struct hts_job *job)
 {
-    return hts_log_trim(store->log, job->index);
+    hts_log_trim(store->log, job->index);
+    job->sweep = true;
+    return HT_OK;
 }
 
 /* ---- the files' queue ---------------------------------------------------- */
 
+/* Puts a file into the trash.  Call it just before the file is deleted. */
+static void hold(struct hts_store *store, struct hts_job *job, const char *name)
+{
+    hts_trash_hold(&store->disk, &store->trash, name);
+    job->sweep = store->trash.count > 0;
+}
+
+static void
+discard(struct hts_store *store, struct hts_job *job, const char *name)
+{
+    hold(store, job, name);
+    (void)store->disk.ops->unlink(store->disk.arg, name);
+}
+
+/* Makes the file with that name the newest snapshot, and deletes the others. */
+static ht_err
+replace_snapshot(struct hts_store *store, struct hts_job *job, const char *name)
+{
+    uint64_t index = 0;
+    char old[32];
+
+    if (hts_snap_newest(&store->disk, &index) == HT_OK && index < job->index) {
+        hts_snap_name(old, index);
+        hold(store, job, old);
+    }
+    return hts_snap_install(&store->disk, name, job->index);
+}
+
+static ht_err sweep(struct hts_store *store, struct hts_job *job)
+{
+    ht_err err = hts_trash_step(&store->disk, &store->trash)
+                     ? HT_OK
+                     : hts_log_sweep(store->log, &store->trash);
+
+    job->sweep = err == HT_OK;
+    return err == HT_ENOENT ? HT_OK : err;
+}
+
 static ht_err snap_begin(struct hts_store *store, struct hts_job *job)
 {
-    ht_err err = hts_snap_create(&store->disk, &job->info, &store->writer);
+    ht_err err;
 
+    discard(store, job, HTI_SNAP_WRITTEN); /* a crash may have left it */
+    err = hts_snap_create(&store->disk, &job->info, &store->writer);
     store->writing = err == HT_OK;
     return err;
 }
 
 static ht_err snap_abandon(struct hts_store *store, struct hts_job *job)
 {
-    (void)job;
     if (store->writing) {
+        hold(store, job, HTI_SNAP_WRITTEN);
         hts_snap_abandon(&store->disk, &store->writer);
     }
     store->writing = false;
@@ -450,10 +522,10 @@ static ht_err snap_end(struct hts_store *store, struct hts_job *job)
     store->writing = false;
     atomic_fetch_add(&store->fsyncs, 1);
     if (err == HT_OK) {
-        err = hts_snap_install(&store->disk, HTI_SNAP_WRITTEN, job->index);
+        err = replace_snapshot(store, job, HTI_SNAP_WRITTEN);
     }
     if (err != HT_OK) {
-        (void)store->disk.ops->unlink(store->disk.arg, HTI_SNAP_WRITTEN);
+        discard(store, job, HTI_SNAP_WRITTEN);
     }
     return err;
 }
@@ -490,14 +562,15 @@ static ht_err piece_write(struct hts_store *store, struct hts_job *job)
         if (store->received >= 0) {
             disk->ops->close(disk->arg, store->received);
         }
+        discard(store, job, HTI_SNAP_RECEIVED);
         store->received =
             disk->ops->open(disk->arg, HTI_SNAP_RECEIVED, HTI_DISK_CREATE);
     }
     if (store->received < 0) {
         return job->offset == 0 ? hts_disk_err(store->received) : HT_ECLOSED;
     }
-    return hts_disk_err(disk->ops->pwrite(disk->arg, store->received, job->data,
-                                          job->len, job->offset));
+    return hts_snap_put(disk, store->received, (ht_bytes){job->data, job->len},
+                        job->offset);
 }
 
 /* Syncs the received file, and checks it as it is on disk. */
@@ -554,13 +627,13 @@ static ht_err restore_next(struct hts_store *store, struct hts_job *job)
 
 static ht_err spare(struct hts_store *store, struct hts_job *job)
 {
-    (void)job;
+    job->size = store->disk.ops->room(store->disk.arg);
     return hts_log_prepare(store->log);
 }
 
 static ht_err install(struct hts_store *store, struct hts_job *job)
 {
-    return hts_snap_install(&store->disk, HTI_SNAP_RECEIVED, job->index);
+    return replace_snapshot(store, job, HTI_SNAP_RECEIVED);
 }
 
 /* ---- running jobs -------------------------------------------------------- */
@@ -573,6 +646,7 @@ static ht_err run(struct hts_store *store, struct hts_job *job)
         [HTI_JOB_RESET] = reset,
         [HTI_JOB_TRIM] = trim,
         [HTI_JOB_SPARE] = spare,
+        [HTI_JOB_SWEEP] = sweep,
         [HTI_JOB_SNAP_BEGIN] = snap_begin,
         [HTI_JOB_SNAP_WRITE] = snap_write,
         [HTI_JOB_SNAP_END] = snap_end,

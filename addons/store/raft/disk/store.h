@@ -8,8 +8,8 @@
  *
  * - The queue for the log has the writes that a commit waits for.  All jobs
  *   that wait in it share one sync (group commit).
- * - The queue for files has the work that may take long, which is snapshots
- *   and the creation of the log's next file.
+ * - The queue for files has the work that may take long, which is snapshots,
+ *   the creation of the log's next file, and the deletion of files.
  *
  * In a real node each queue has a thread.  The simulation tests run both queues
  * in simulated time. */
@@ -22,6 +22,7 @@
 #include "addons/store/raft/disk/meta.h"
 #include "addons/store/raft/disk/snap.h"
 #include "addons/store/raft/format/conf.h"
+#include "base/text/node_name.h"
 
 enum hts_job_kind {
     /* The log's queue. */
@@ -30,7 +31,8 @@ enum hts_job_kind {
     HTI_JOB_RESET,    /* index: the log continues after it */
     HTI_JOB_TRIM,     /* index: everything before it may be removed */
     /* The files' queue. */
-    HTI_JOB_SPARE,         /* the log's next file */
+    HTI_JOB_SPARE, /* the log's next file; returns the disk's room as size */
+    HTI_JOB_SWEEP, /* one step of deleting the files that are not needed */
     HTI_JOB_SNAP_BEGIN,    /* info */
     HTI_JOB_SNAP_WRITE,    /* data */
     HTI_JOB_SNAP_END,      /* index; returns size */
@@ -53,6 +55,7 @@ struct hts_job {
     size_t count;
     size_t written; /* how many of them are written */
     bool spare;     /* result: call for the log's next file */
+    bool sweep;     /* result: call for a step of deleting */
     uint64_t offset;
     uint64_t size;
     uint8_t *data; /* allocated */
@@ -83,7 +86,8 @@ struct hts_store {
     bool writing;
     struct hts_snap_reader reader;
     bool reading;
-    int received; /* descriptor of the received file; -1: none */
+    int received;           /* descriptor of the received file; -1: none */
+    struct hts_trash trash; /* belongs to the files' queue */
     _Atomic uint64_t fsyncs;
     _Atomic bool full; /* the log waits for disk space */
 };
@@ -130,6 +134,10 @@ struct hts_load {
      * checked, because the restore will read the rest anyway. */
     bool thorough;
     hts_format_fn check_format; /* may be NULL */
+    /* If renewal.id is not 0, the member's files are first deleted, and created
+     * anew by hts_store_create() with these two arguments. */
+    struct hts_meta renewal;
+    char node[HTI_NODE_NAME_BYTES_MAX + 1];
 };
 /* Checks the snapshot's data, and then does what hts_store_open() does. */
 HT_MUSTUSE ht_err hts_store_load(const struct hts_load *load,

@@ -12,11 +12,11 @@
 
 bool hts_conf_valid(const uint8_t *data, size_t len)
 {
-    struct hts_rbuf buf = {.data = data, .len = len};
+    struct hti_cursor buf = {.data = data, .len = len};
     uint64_t ids[HT_RAFT_MEMBERS_MAX];
     const char *names[HT_RAFT_MEMBERS_MAX];
-    uint8_t version = hts_get_u8(&buf);
-    uint64_t count = hts_get_u64(&buf);
+    uint8_t version = hti_get_u8(&buf);
+    uint64_t count = hti_get_u64(&buf);
     bool voter = false;
 
     if (buf.failed || version != ENCODING || count == 0 ||
@@ -27,13 +27,13 @@ bool hts_conf_valid(const uint8_t *data, size_t len)
         const uint8_t *end;
         size_t name_len;
 
-        ids[i] = hts_get_u64(&buf);
+        ids[i] = hti_get_u64(&buf);
         end = buf.failed ? NULL : memchr(data + buf.at, '\0', len - buf.at);
         if (end == NULL || ids[i] == 0) {
             return false;
         }
         name_len = (size_t)(end - (data + buf.at));
-        names[i] = (const char *)hts_get_bytes(&buf, name_len + 1);
+        names[i] = (const char *)hti_get_bytes(&buf, name_len + 1);
         if (name_len == 0 || name_len >= HT_RAFT_NAME_MAX) {
             return false;
         }
@@ -42,7 +42,7 @@ bool hts_conf_valid(const uint8_t *data, size_t len)
                 return false;
             }
         }
-        switch (hts_get_u8(&buf)) {
+        switch (hti_get_u8(&buf)) {
         case RAFT_VOTER:
             voter = true;
             break;

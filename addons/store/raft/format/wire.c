@@ -37,21 +37,22 @@ bool hts_wire_is_proven(const struct hts_wire *wire,
 
 void hts_wire_put_entry(struct hti_bytes *buf, const struct hts_entry *entry)
 {
-    hts_put_u64(buf, entry->term);
-    hts_put_u8(buf, entry->type);
-    hts_put_u32(buf, (uint32_t)entry->len);
+    hti_put_u64(buf, entry->term);
+    hti_put_u8(buf, entry->type);
+    hti_put_u32(buf, (uint32_t)entry->len);
     hti_bytes_put(buf, entry->data, entry->len);
 }
 
-bool hts_wire_next_entry(struct hts_rbuf *buf, struct hts_wire_entry *ret_entry)
+bool hts_wire_next_entry(struct hti_cursor *buf,
+                         struct hts_wire_entry *ret_entry)
 {
     struct hts_wire_entry entry = {0};
     uint32_t len;
 
-    entry.term = hts_get_u64(buf);
-    entry.type = hts_get_u8(buf);
-    len = hts_get_u32(buf);
-    entry.data.data = hts_get_bytes(buf, len);
+    entry.term = hti_get_u64(buf);
+    entry.type = hti_get_u8(buf);
+    len = hti_get_u32(buf);
+    entry.data.data = hti_get_bytes(buf, len);
     entry.data.len = len;
     if (buf->failed) {
         return false;
@@ -62,62 +63,62 @@ bool hts_wire_next_entry(struct hts_rbuf *buf, struct hts_wire_entry *ret_entry)
 
 static void put_u16(struct hti_bytes *buf, uint16_t value)
 {
-    hts_put_u8(buf, (uint8_t)value);
-    hts_put_u8(buf, (uint8_t)(value >> 8));
+    hti_put_u8(buf, (uint8_t)value);
+    hti_put_u8(buf, (uint8_t)(value >> 8));
 }
 
-static uint16_t get_u16(struct hts_rbuf *buf)
+static uint16_t get_u16(struct hti_cursor *buf)
 {
-    uint16_t low = hts_get_u8(buf);
+    uint16_t low = hti_get_u8(buf);
 
-    return (uint16_t)(low | hts_get_u8(buf) << 8);
+    return (uint16_t)(low | hti_get_u8(buf) << 8);
 }
 
 static void encode_append(struct hti_bytes *buf, const struct hts_wire *wire)
 {
-    hts_put_u64(buf, wire->u.append.prev_index);
-    hts_put_u64(buf, wire->u.append.prev_term);
-    hts_put_u64(buf, wire->u.append.commit);
-    hts_put_u32(buf, wire->u.append.count);
+    hti_put_u64(buf, wire->u.append.prev_index);
+    hti_put_u64(buf, wire->u.append.prev_term);
+    hti_put_u64(buf, wire->u.append.commit);
+    hti_put_u32(buf, wire->u.append.count);
     hti_bytes_put(buf, wire->u.append.entries, wire->u.append.entries_len);
 }
 
 static void encode_result(struct hti_bytes *buf, const struct hts_wire *wire)
 {
-    hts_put_u64(buf, wire->u.append_result.rejected);
-    hts_put_u64(buf, wire->u.append_result.last_index);
+    hti_put_u64(buf, wire->u.append_result.rejected);
+    hti_put_u64(buf, wire->u.append_result.last_index);
     put_u16(buf, wire->u.append_result.features);
     put_u16(buf, wire->u.append_result.capacity);
 }
 
 static void encode_vote(struct hti_bytes *buf, const struct hts_wire *wire)
 {
-    hts_put_u64(buf, wire->u.vote.candidate);
-    hts_put_u64(buf, wire->u.vote.last_index);
-    hts_put_u64(buf, wire->u.vote.last_term);
-    hts_put_u8(buf, wire->u.vote.disrupt);
-    hts_put_u8(buf, wire->u.vote.pre);
+    hti_put_u64(buf, wire->u.vote.candidate);
+    hti_put_u64(buf, wire->u.vote.last_index);
+    hti_put_u64(buf, wire->u.vote.last_term);
+    hti_put_u8(buf, wire->u.vote.disrupt);
+    hti_put_u8(buf, wire->u.vote.pre);
 }
 
 static void encode_piece(struct hti_bytes *buf, const struct hts_wire *wire)
 {
-    hts_put_u64(buf, wire->u.piece.index);
-    hts_put_u64(buf, wire->u.piece.size);
-    hts_put_u64(buf, wire->u.piece.offset);
+    hti_put_u64(buf, wire->u.piece.index);
+    hti_put_u64(buf, wire->u.piece.size);
+    hti_put_u64(buf, wire->u.piece.offset);
     if (wire->kind == HTI_WIRE_PIECE) {
-        hts_put_u32(buf, (uint32_t)wire->u.piece.data.len);
+        hti_put_u32(buf, (uint32_t)wire->u.piece.data.len);
         hti_bytes_put(buf, wire->u.piece.data.data, wire->u.piece.data.len);
     }
 }
 
 void hts_wire_encode(struct hti_bytes *buf, const struct hts_wire *wire)
 {
-    hts_put_u8(buf, HTI_WIRE_VERSION);
-    hts_put_u8(buf, (uint8_t)wire->kind);
-    hts_put_u64(buf, wire->group);
-    hts_put_u64(buf, wire->from);
-    hts_put_u64(buf, wire->to);
-    hts_put_u64(buf, wire->term);
+    hti_put_u8(buf, HTI_WIRE_VERSION);
+    hti_put_u8(buf, (uint8_t)wire->kind);
+    hti_put_u64(buf, wire->group);
+    hti_put_u64(buf, wire->from);
+    hti_put_u64(buf, wire->to);
+    hti_put_u64(buf, wire->term);
     hti_bytes_put(buf, wire->proof, sizeof(wire->proof));
     switch (wire->kind) {
     case HTI_WIRE_APPEND:
@@ -130,18 +131,18 @@ void hts_wire_encode(struct hti_bytes *buf, const struct hts_wire *wire)
         encode_vote(buf, wire);
         break;
     case HTI_WIRE_VOTE_RESULT:
-        hts_put_u8(buf, wire->u.vote_result.granted);
-        hts_put_u8(buf, wire->u.vote_result.pre);
+        hti_put_u8(buf, wire->u.vote_result.granted);
+        hti_put_u8(buf, wire->u.vote_result.pre);
         put_u16(buf, wire->u.vote_result.features);
         put_u16(buf, wire->u.vote_result.capacity);
         break;
     case HTI_WIRE_TIMEOUT_NOW:
-        hts_put_u64(buf, wire->u.timeout_now.last_index);
-        hts_put_u64(buf, wire->u.timeout_now.last_term);
+        hti_put_u64(buf, wire->u.timeout_now.last_index);
+        hti_put_u64(buf, wire->u.timeout_now.last_term);
         break;
     case HTI_WIRE_READ:
     case HTI_WIRE_READ_ACK:
-        hts_put_u64(buf, wire->u.read.round);
+        hti_put_u64(buf, wire->u.read.round);
         break;
     case HTI_WIRE_PIECE:
     case HTI_WIRE_PIECE_ACK:
@@ -161,8 +162,8 @@ void hts_wire_encode(struct hti_bytes *buf, const struct hts_wire *wire)
  * are valid, and a group's first entry is a configuration. */
 static bool entries_valid(const struct hts_wire *wire)
 {
-    struct hts_rbuf buf = {.data = wire->u.append.entries,
-                           .len = wire->u.append.entries_len};
+    struct hti_cursor buf = {.data = wire->u.append.entries,
+                             .len = wire->u.append.entries_len};
     uint64_t term = wire->u.append.prev_term;
 
     for (uint32_t i = 0; i < wire->u.append.count; i++) {
@@ -188,12 +189,12 @@ static bool entries_valid(const struct hts_wire *wire)
     return buf.at == buf.len;
 }
 
-static bool decode_append(struct hts_rbuf *buf, struct hts_wire *wire)
+static bool decode_append(struct hti_cursor *buf, struct hts_wire *wire)
 {
-    wire->u.append.prev_index = hts_get_u64(buf);
-    wire->u.append.prev_term = hts_get_u64(buf);
-    wire->u.append.commit = hts_get_u64(buf);
-    wire->u.append.count = hts_get_u32(buf);
+    wire->u.append.prev_index = hti_get_u64(buf);
+    wire->u.append.prev_term = hti_get_u64(buf);
+    wire->u.append.commit = hti_get_u64(buf);
+    wire->u.append.count = hti_get_u32(buf);
     if (buf->failed || wire->u.append.count > HTI_WIRE_ENTRIES_MAX ||
         wire->u.append.prev_index > HTI_NUMBER_MAX ||
         (wire->u.append.prev_index == 0) != (wire->u.append.prev_term == 0) ||
@@ -201,37 +202,37 @@ static bool decode_append(struct hts_rbuf *buf, struct hts_wire *wire)
         return false;
     }
     wire->u.append.entries_len = buf->len - buf->at;
-    wire->u.append.entries = hts_get_bytes(buf, wire->u.append.entries_len);
+    wire->u.append.entries = hti_get_bytes(buf, wire->u.append.entries_len);
     return entries_valid(wire);
 }
 
-static void decode_result(struct hts_rbuf *buf, struct hts_wire *wire)
+static void decode_result(struct hti_cursor *buf, struct hts_wire *wire)
 {
-    wire->u.append_result.rejected = hts_get_u64(buf);
-    wire->u.append_result.last_index = hts_get_u64(buf);
+    wire->u.append_result.rejected = hti_get_u64(buf);
+    wire->u.append_result.last_index = hti_get_u64(buf);
     wire->u.append_result.features = get_u16(buf);
     wire->u.append_result.capacity = get_u16(buf);
 }
 
-static void decode_vote(struct hts_rbuf *buf, struct hts_wire *wire)
+static void decode_vote(struct hti_cursor *buf, struct hts_wire *wire)
 {
-    wire->u.vote.candidate = hts_get_u64(buf);
-    wire->u.vote.last_index = hts_get_u64(buf);
-    wire->u.vote.last_term = hts_get_u64(buf);
-    wire->u.vote.disrupt = hts_get_u8(buf) != 0;
-    wire->u.vote.pre = hts_get_u8(buf) != 0;
+    wire->u.vote.candidate = hti_get_u64(buf);
+    wire->u.vote.last_index = hti_get_u64(buf);
+    wire->u.vote.last_term = hti_get_u64(buf);
+    wire->u.vote.disrupt = hti_get_u8(buf) != 0;
+    wire->u.vote.pre = hti_get_u8(buf) != 0;
 }
 
-static bool decode_piece(struct hts_rbuf *buf, struct hts_wire *wire)
+static bool decode_piece(struct hti_cursor *buf, struct hts_wire *wire)
 {
-    wire->u.piece.index = hts_get_u64(buf);
-    wire->u.piece.size = hts_get_u64(buf);
-    wire->u.piece.offset = hts_get_u64(buf);
+    wire->u.piece.index = hti_get_u64(buf);
+    wire->u.piece.size = hti_get_u64(buf);
+    wire->u.piece.offset = hti_get_u64(buf);
     if (wire->kind == HTI_WIRE_PIECE) {
-        uint32_t len = hts_get_u32(buf);
+        uint32_t len = hti_get_u32(buf);
 
         wire->u.piece.data.len = len;
-        wire->u.piece.data.data = hts_get_bytes(buf, len);
+        wire->u.piece.data.data = hti_get_bytes(buf, len);
         return !buf->failed && len > 0 && len <= HTI_WIRE_PIECE_MAX &&
                wire->u.piece.index > 0 &&
                wire->u.piece.size <= HTI_NUMBER_MAX &&
@@ -241,16 +242,16 @@ static bool decode_piece(struct hts_rbuf *buf, struct hts_wire *wire)
     return wire->u.piece.offset <= wire->u.piece.size;
 }
 
-static void take_bytes(struct hts_rbuf *buf, uint8_t *to, size_t len)
+static void take_bytes(struct hti_cursor *buf, uint8_t *to, size_t len)
 {
-    const uint8_t *from = hts_get_bytes(buf, len);
+    const uint8_t *from = hti_get_bytes(buf, len);
 
     if (from != NULL) {
         memcpy(to, from, len);
     }
 }
 
-static bool decode_body(struct hts_rbuf *buf, struct hts_wire *wire)
+static bool decode_body(struct hti_cursor *buf, struct hts_wire *wire)
 {
     switch (wire->kind) {
     case HTI_WIRE_APPEND:
@@ -263,18 +264,18 @@ static bool decode_body(struct hts_rbuf *buf, struct hts_wire *wire)
         return wire->u.vote.candidate == wire->from &&
                wire->u.vote.last_term <= wire->term;
     case HTI_WIRE_VOTE_RESULT:
-        wire->u.vote_result.granted = hts_get_u8(buf) != 0;
-        wire->u.vote_result.pre = hts_get_u8(buf) != 0;
+        wire->u.vote_result.granted = hti_get_u8(buf) != 0;
+        wire->u.vote_result.pre = hti_get_u8(buf) != 0;
         wire->u.vote_result.features = get_u16(buf);
         wire->u.vote_result.capacity = get_u16(buf);
         return true;
     case HTI_WIRE_TIMEOUT_NOW:
-        wire->u.timeout_now.last_index = hts_get_u64(buf);
-        wire->u.timeout_now.last_term = hts_get_u64(buf);
+        wire->u.timeout_now.last_index = hti_get_u64(buf);
+        wire->u.timeout_now.last_term = hti_get_u64(buf);
         return true;
     case HTI_WIRE_READ:
     case HTI_WIRE_READ_ACK:
-        wire->u.read.round = hts_get_u64(buf);
+        wire->u.read.round = hti_get_u64(buf);
         return true;
     case HTI_WIRE_PIECE:
     case HTI_WIRE_PIECE_ACK:
@@ -292,20 +293,20 @@ static bool decode_body(struct hts_rbuf *buf, struct hts_wire *wire)
 
 ht_err hts_wire_decode(ht_bytes bytes, struct hts_wire *ret_wire)
 {
-    struct hts_rbuf buf = {.data = bytes.data, .len = bytes.len};
+    struct hti_cursor buf = {.data = bytes.data, .len = bytes.len};
     struct hts_wire wire = {0};
-    uint8_t version = hts_get_u8(&buf);
-    uint8_t kind = hts_get_u8(&buf);
+    uint8_t version = hti_get_u8(&buf);
+    uint8_t kind = hti_get_u8(&buf);
 
     if (buf.failed || version != HTI_WIRE_VERSION || kind < HTI_WIRE_APPEND ||
         kind > HTI_WIRE_LEAVE) {
         return HT_EPROTO;
     }
     wire.kind = (enum hts_wire_kind)kind;
-    wire.group = hts_get_u64(&buf);
-    wire.from = hts_get_u64(&buf);
-    wire.to = hts_get_u64(&buf);
-    wire.term = hts_get_u64(&buf);
+    wire.group = hti_get_u64(&buf);
+    wire.from = hti_get_u64(&buf);
+    wire.to = hti_get_u64(&buf);
+    wire.term = hti_get_u64(&buf);
     take_bytes(&buf, wire.proof, sizeof(wire.proof));
     if (buf.failed || wire.from == 0 || wire.term > HTI_NUMBER_MAX ||
         !decode_body(&buf, &wire) || buf.failed || buf.at != buf.len) {

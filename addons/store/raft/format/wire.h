@@ -120,7 +120,7 @@ struct hts_wire_entry {
 };
 #define HTI_WIRE_ENTRY_HEAD 13
 void hts_wire_put_entry(struct hti_bytes *buf, const struct hts_entry *entry);
-bool hts_wire_next_entry(struct hts_rbuf *buf,
+bool hts_wire_next_entry(struct hti_cursor *buf,
                          struct hts_wire_entry *ret_entry);
 
 /* Appends the message to buf; check buf->failed for lack of memory. */

@@ -1,0 +1,394 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* cast.c - sends casts to a destination (ht_dest), and lets the sender wait
+ * while a target has no room.
+ *
+ * The sender itself sends each try, and sends nothing else in between, so the
+ * cast keeps its order.  It waits in the list of ht_notify_writable(), and then
+ * sends above the limits.  If it had to compete for the room instead, a sender
+ * that runs earlier could fill the mailbox again each time, and a message that
+ * needs more than half of the mailbox would be refused after every wait. */
+#include <hardtack/wait.h>
+
+#include "actor/ask/dest.h"
+#include "actor/call/call.h"
+#include "actor/lifecycle/relation.h"
+#include "actor/lifecycle/slot.h"
+#include "actor/mailbox/pause.h"
+#include "actor/registry/directory.h"
+#include "actor/sched/wait.h"
+#include "actor/trace/trace.h"
+#include "base/data/bytes.h"
+#include "base/os/error_message.h"
+
+/* Where nothing reports that there is room, the sender tries again after a
+ * pause between these two lengths. */
+#define POLL_MS     2
+#define POLL_MAX_MS 50
+
+/* ---- waiting ------------------------------------------------------------ */
+
+/* Pauses before another try, unless the deadline would pass meanwhile. */
+static ht_err pause_for(ht_node *node,
+                        const char *what,
+                        struct hti_backoff *backoff,
+                        uint64_t deadline_ns)
+{
+    uint32_t ms = hti_backoff_next(backoff, backoff->until_ms, ht_random(node));
+    struct hti_wait wait;
+    ht_err err = ms < hti_ms_until(node, deadline_ns)
+                     ? hti_wait_init(&wait, node, what)
+                     : HT_ETIMEDOUT;
+
+    if (err != HT_OK) {
+        return err;
+    }
+    err = hti_wait_for(&wait, HTI_WAIT_ANSWER, ms);
+    hti_wait_fini(&wait);
+    return err == HT_ETIMEDOUT ? HT_OK : err;
+}
+
+/* Returns the actor that has refused the cast.  Its pid is 0 if it is on
+ * another node and its name is not announced. */
+static ht_ref refuser_of(ht_node *node, const struct hti_view *view)
+{
+    ht_ref ref = {view->node, view->to};
+    const ht_actor *a;
+
+    if (!hti_is_local(node, ref)) {
+        if (ref.pid == 0) {
+            ref.pid = hti_rt_name_on(node, ref.node, view->to_name);
+        }
+        return ref;
+    }
+    a = hti_actor_find(node, ref.pid);
+    if (a == NULL || (atomic_load(&a->control) & HTI_CONTROL_DRAIN) != 0) {
+        ref.pid = hti_successor_of(node, ref.pid, view->to_name);
+    }
+    return ref;
+}
+
+/* Also returns HT_OK if the target has gone, which the next try finds out. */
+static ht_err
+await_room(ht_node *node, const struct hti_view *view, uint64_t deadline_ns)
+{
+    ht_ref full = refuser_of(node, view);
+    const struct hti_view shown = {.variant =
+                                       hti_bytes_of("room in the mailbox"),
+                                   .to_name = view->to_name,
+                                   .node = full.node,
+                                   .to = full.pid};
+    uint32_t ms = hti_ms_until(node, deadline_ns);
+    struct hti_wait wait;
+    struct hti_relation_key key;
+    ht_err err = ms != 0 ? hti_wait_init(&wait, node, "") : HT_ETIMEDOUT;
+
+    if (err != HT_OK) {
+        return err;
+    }
+    wait.call = &shown;
+    key = hti_relation_key_of_wait(node, &wait, full);
+    err = ht_ref_equal(key.watcher, full) && wait.actor != NULL
+              ? HT_EBUSY
+              : hti_relation_await_room(node, &key);
+    if (err == HT_OK) {
+        err = hti_wait_for(&wait, HTI_WAIT_ANSWER, ms);
+        if (err != HT_OK && !hti_relation_remove(node, &key, false)) {
+            /* The signal is coming at this moment. */
+            (void)hti_wait_for(&wait, HTI_WAIT_BRIEF, HT_INFINITE);
+        }
+    }
+    hti_wait_fini(&wait);
+    return err == HT_ENOPROC || err == HT_ENOCONN ? HT_OK : err;
+}
+
+/* ---- one target --------------------------------------------------------- */
+
+/* Casts for a sender that will wait if the cast is refused. */
+static HTI_AFTER_WAIT ht_err offer(ht_node *node, struct hti_view view)
+{
+    ht_err err;
+
+    view.trace = hti_trace_current();
+    hti_sender_waits = true;
+    err = hti_cast_view(node, &view);
+    hti_sender_waits = false;
+    return err;
+}
+
+static HTI_AFTER_WAIT ht_err insist(ht_node *node, struct hti_view view)
+{
+    ht_ref full;
+    ht_err err;
+
+    view.trace = hti_trace_current();
+    hti_sender_waits = true;
+    err = hti_cast_above(node, &view, &full);
+    hti_sender_waits = false;
+    return err;
+}
+
+/* Whether the cast goes to this node's manager of entities, and that knows
+ * HT_ENTITIES_CAST.  A parent of release 0.3.0 would run a real call. */
+static bool is_for_entity(ht_node *node, const struct hti_view *view)
+{
+    bool is_entity = false;
+
+    return view->to != 0 && hti_has_slash(view->to_name) &&
+           (node->subprocess == NULL || node->parent_level > 0) &&
+           hti_receiver_of(node, view->to_name, &is_entity) != 0 && is_entity;
+}
+
+/* The manager of entities empties its mailbox at once, and drops the casts that
+ * it cannot keep.  So the cast goes as a call, whose answer says whether it was
+ * kept.  Without that answer nobody knows, so the call gets ample time even
+ * near the deadline, and its timeout is not reported as that of a wait for
+ * room. */
+static HTI_AFTER_WAIT ht_err offer_to_entity(ht_node *node,
+                                             struct hti_view view,
+                                             uint64_t deadline_ns)
+{
+    const struct hti_how how = {.untraced = true, .from = hti_sender(node)};
+    uint32_t ms = hti_ms_until(node, deadline_ns);
+    ht_reply reply;
+    ht_err err;
+
+    view.metadata = hti_bytes_of(HT_ENTITIES_CAST);
+    ms = ms > HTI_CALL_MS_DEFAULT ? ms : HTI_CALL_MS_DEFAULT;
+    err = hti_call_wait(node, HT_OK, &view, ms, &how, &reply);
+    ht_reply_fini(&reply);
+    if (err == HT_ETIMEDOUT) {
+        return HT_EEXPIRED;
+    }
+    return err == HT_EOVERLOAD ? HT_EBUSY : err;
+}
+
+static ht_err
+cast_to_entity(ht_node *node, const struct hti_view *view, uint64_t deadline_ns)
+{
+    struct hti_backoff backoff;
+    ht_err err;
+
+    hti_backoff_init(&backoff, POLL_MS, POLL_MAX_MS);
+    while ((err = offer_to_entity(node, *view, deadline_ns)) == HT_EBUSY &&
+           (err = pause_for(node, "room for a cast to an entity", &backoff,
+                            deadline_ns)) == HT_OK) {
+    }
+    return err;
+}
+
+static ht_err
+cast_by(ht_node *node, const struct hti_view *view, uint64_t deadline_ns)
+{
+    struct hti_backoff backoff;
+    ht_err err;
+
+    if (is_for_entity(node, view)) {
+        return cast_to_entity(node, view, deadline_ns);
+    }
+    err = offer(node, *view);
+    if (err != HT_EBUSY) {
+        return err;
+    }
+    hti_backoff_init(&backoff, POLL_MS, POLL_MAX_MS);
+    while ((err = await_room(node, view, deadline_ns)) == HT_OK &&
+           (err = insist(node, *view)) == HT_EBUSY &&
+           (err = pause_for(node, "room above the limits", &backoff,
+                            deadline_ns)) == HT_OK) {
+    }
+    return err;
+}
+
+static bool is_absent(ht_err err)
+{
+    return err == HT_ENOPROC || err == HT_ENOCONN;
+}
+
+static ht_err cast_with_tries(ht_node *node,
+                              const ht_dest *to,
+                              struct hti_view *view,
+                              uint64_t deadline_ns)
+{
+    struct hti_tried tried = {0};
+    struct hti_backoff backoff;
+
+    hti_dest_backoff(to, &backoff);
+    for (uint32_t tries = 1;; tries++) {
+        uint64_t try_ns =
+            to->try_ms != 0 ? hti_deadline(node, to->try_ms) : deadline_ns;
+        ht_err paused, err = hti_dest_aim(node, to, &tried, view);
+
+        if (err == HT_OK) {
+            err = cast_by(node, view,
+                          try_ns < deadline_ns ? try_ns : deadline_ns);
+        }
+        if (tries >= to->tries || !(is_absent(err) || err == HT_ETIMEDOUT)) {
+            return err;
+        }
+        paused =
+            pause_for(node, "another try of a cast", &backoff, deadline_ns);
+        if (paused != HT_OK) {
+            return paused == HT_ETIMEDOUT ? err : paused;
+        }
+        atomic_fetch_add(&node->calls_retried, 1);
+    }
+}
+
+/* ---- all targets -------------------------------------------------------- */
+
+static void add_node_name(const char *name, void *names)
+{
+    hti_bytes_put(names, name, strlen(name) + 1);
+}
+
+static void list_nodes(ht_node *node, const char *name, struct hti_bytes *refs)
+{
+    struct hti_bytes names = {0};
+
+    add_node_name(node->name, &names);
+    if (node->remote != NULL) {
+        node->remote->each_node(node->remote_arg, add_node_name, &names);
+    }
+    refs->failed = names.failed;
+    for (size_t at = 0; !refs->failed && at < names.len;) {
+        const char *node_name = (const char *)names.data + at;
+        struct hti_view found;
+
+        if (hti_view_of_name(node, node_name, name, "", NULL, 0, &found) ==
+            HT_OK) {
+            hti_bytes_put(refs, &(ht_ref){found.node, found.to},
+                          sizeof(ht_ref));
+        }
+        at += strlen(node_name) + 1;
+    }
+    hti_bytes_fini(&names);
+}
+
+static bool add_members(const char *scope,
+                        const char *group,
+                        const ht_ref *members,
+                        size_t count,
+                        void *refs)
+{
+    (void)scope, (void)group;
+    hti_bytes_put(refs, members, count * sizeof(*members));
+    return false;
+}
+
+/* Lists the targets as refs.  The pid 0 stands for to->name on another node. */
+static void list_all(ht_node *node, const ht_dest *to, struct hti_bytes *refs)
+{
+    struct hti_group_range range = {.scope = to->scope, .name = to->group};
+
+    if (to->name != NULL) {
+        list_nodes(node, to->name, refs);
+    } else if (to->group != NULL) {
+        range.scope = range.scope != NULL ? range.scope : HT_SCOPE_DEFAULT;
+        hti_rt_groups(node, &range, add_members, refs);
+    } else if (to->refs == NULL) {
+        hti_bytes_put(refs, &to->ref, sizeof(ht_ref));
+    } else if (to->refs_count > 0) {
+        hti_bytes_put(refs, to->refs, to->refs_count * sizeof(ht_ref));
+    }
+}
+
+/* Combines the result so far, which begins as HT_ENOPROC, with that for one
+ * more target. */
+static ht_err combined(ht_err so_far, ht_err err)
+{
+    return !is_absent(err) && (so_far == HT_ENOPROC || so_far == HT_OK)
+               ? err
+               : so_far;
+}
+
+/* With a deadline of 0, the sender does not wait. */
+static ht_err cast_to_all(ht_node *node,
+                          const ht_dest *to,
+                          struct hti_view *view,
+                          uint64_t deadline_ns)
+{
+    struct hti_bytes list = {0};
+    ht_err result = HT_ENOPROC;
+    size_t count, refused = 0;
+    ht_ref *refs;
+
+    list_all(node, to, &list);
+    refs = (void *)list.data;
+    count = list.failed ? 0 : list.len / sizeof(*refs);
+    if (to->name != NULL) {
+        view->to_name = hti_bytes_of(to->name);
+    }
+    for (size_t i = 0; i < count; i++) {
+        ht_err err;
+
+        view->node = refs[i].node;
+        view->to = refs[i].pid;
+        err = deadline_ns != 0 ? offer(node, *view) : hti_cast_view(node, view);
+        if (err == HT_EBUSY && deadline_ns != 0) {
+            refs[refused++] = refs[i];
+        } else {
+            result = combined(result, err);
+        }
+    }
+    for (size_t i = 0; i < refused; i++) {
+        view->node = refs[i].node;
+        view->to = refs[i].pid;
+        result = combined(result, cast_by(node, view, deadline_ns));
+    }
+    result = list.failed ? HT_ENOMEM : result;
+    hti_bytes_fini(&list);
+    return result;
+}
+
+/* ---- public ------------------------------------------------------------- */
+
+static ht_err prepare(ht_node *node,
+                      const ht_dest *to,
+                      const char *variant,
+                      ht_bytes args,
+                      struct hti_view *ret_view)
+{
+    ht_err err = node != NULL ? hti_dest_check(node, to) : HT_EINVAL;
+
+    if (err == HT_OK) {
+        err = hti_view_of((ht_ref){0}, variant, args.data, args.len, ret_view);
+        ret_view->input = to->input;
+    }
+    return err;
+}
+
+ht_err ht_cast_to(ht_node *node,
+                  const ht_dest *to,
+                  const char *variant,
+                  const void *args,
+                  size_t args_len)
+{
+    struct hti_view view;
+    ht_err err = prepare(node, to, variant, (ht_bytes){args, args_len}, &view);
+
+    if (err != HT_OK) {
+        return err;
+    }
+    if (to->all) {
+        return cast_to_all(node, to, &view, 0);
+    }
+    err = hti_dest_aim(node, to, NULL, &view);
+    return err == HT_OK ? hti_cast_view(node, &view) : err;
+}
+
+ht_err ht_cast_wait(ht_node *node,
+                    const ht_dest *to,
+                    const char *variant,
+                    const void *args,
+                    size_t args_len)
+{
+    struct hti_view view;
+    uint64_t deadline_ns;
+    ht_err err = prepare(node, to, variant, (ht_bytes){args, args_len}, &view);
+
+    if (err != HT_OK || (err = hti_wait_check(node)) != HT_OK) {
+        return err;
+    }
+    deadline_ns = hti_deadline(node, hti_timeout_or_default(to->timeout_ms));
+    return to->all ? cast_to_all(node, to, &view, deadline_ns)
+                   : cast_with_tries(node, to, &view, deadline_ns);
+}

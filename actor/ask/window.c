@@ -1,0 +1,101 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* window.c - grows and shrinks the default window of a stream.  window.h
+ * explains when. */
+#include "actor/ask/window.h"
+
+#include <sys/param.h>
+
+#include "actor/call/cancel.h"
+
+/* A lap of fewer round trips grows the window, and one of more shrinks it. */
+#define GROW_TRIPS   2
+#define SHRINK_TRIPS 8
+/* What is owed is not under way, so a grown window is renewed in small steps.
+ */
+#define STEPS 8
+
+static size_t bytes_of(uint32_t demand)
+{
+    return (size_t)demand * HTI_DEMAND_BYTES;
+}
+
+void hti_stream_window_open(struct hti_stream_window *w)
+{
+    w->lap_ns = hti_rt_now_ns(w->node);
+}
+
+void hti_stream_window_flows(struct hti_stream_window *w)
+{
+    uint64_t now_ns = hti_rt_now_ns(w->node);
+
+    w->trip_ns = now_ns - w->lap_ns;
+    w->lap_size = w->size;
+    w->lap_ns = now_ns;
+}
+
+static void grow(struct hti_stream_window *w, uint32_t most)
+{
+    uint32_t more = MIN(w->size, most - w->size);
+
+    more = (uint32_t)(hti_quota_reserve(w->node, w->quota,
+                                        bytes_of(w->size - w->first),
+                                        bytes_of(more)) /
+                      HTI_DEMAND_BYTES);
+    w->size += more;
+    w->owed += more;
+}
+
+static void end_lap(struct hti_stream_window *w)
+{
+    uint64_t now_ns = hti_rt_now_ns(w->node), took_ns = now_ns - w->lap_ns;
+    uint32_t most =
+        (uint32_t)MIN(HTI_WINDOW_GROWN_MAX,
+                      HTI_WINDOW_BYTES * w->lap_read / (w->lap_bytes + 1));
+
+    w->trip_ns = MIN(w->trip_ns, took_ns);
+    w->shrinks = took_ns > SHRINK_TRIPS * w->trip_ns || w->size / 2 > most;
+    if (w->has_waited && took_ns < GROW_TRIPS * w->trip_ns && w->size < most) {
+        grow(w, most);
+    }
+    w->lap_ns = now_ns;
+    w->lap_size = w->size;
+    w->lap_is_over = false;
+    w->lap_read = 0;
+    w->lap_bytes = 0;
+    w->has_waited = false;
+}
+
+void hti_stream_window_read(struct hti_stream_window *w, size_t len)
+{
+    w->lap_is_over = w->lap_read >= w->lap_size;
+    w->owed += hti_demand_of(len);
+    w->lap_read += hti_demand_of(len);
+    w->lap_bytes += len;
+}
+
+uint32_t hti_stream_window_grant(struct hti_stream_window *w)
+{
+    uint32_t size = w->size, grant, less;
+
+    if (w->adapts && w->lap_is_over) {
+        end_lap(w);
+    }
+    if (w->size == size && w->owed < MAX((w->first + 1) / 2, size / STEPS)) {
+        return 0;
+    }
+    less = w->shrinks ? MIN(w->owed / 2, w->size - w->first) : 0;
+    if (less > 0) {
+        w->size -= less;
+        hti_quota_release(w->node, w->quota, bytes_of(less));
+    }
+    grant = w->owed - less;
+    w->owed = 0;
+    return grant;
+}
+
+void hti_stream_window_fini(struct hti_stream_window *w)
+{
+    if (w->size > w->first) {
+        hti_quota_release(w->node, w->quota, bytes_of(w->size - w->first));
+    }
+}

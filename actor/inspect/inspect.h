@@ -1,0 +1,232 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* inspect.h - lets operators look at the actors of this process.  It knows
+ * nothing of rights, protobuf or other processes; node/inspect adds those.
+ *
+ * There are three ways to look:
+ *
+ * - Any thread can read some facts *from outside*, even if the actor hangs.
+ * - An *inspection* is a request to the actor's runner, which alone may read
+ *   the state, the timers and the mailbox.  The request is a control bit, so it
+ *   overtakes the mailbox, and reaches an actor that waits.
+ * - A *tap* records the messages that an actor takes.
+ *
+ * Their data is kept beside the slots, so an actor that has no label and that
+ * nobody looks at needs no memory for them.
+ *
+ * Thread: any, unless a comment says otherwise. */
+#ifndef HTI_ACTOR_INSPECT_INSPECT_H
+#define HTI_ACTOR_INSPECT_INSPECT_H
+
+#include <hardtack/inspect.h>
+
+#include "actor/registry/directory.h"
+#include "actor/state/state.h"
+
+#define HTI_METHOD_SIZE 64 /* longer names of methods are cut */
+#define HTI_REFS_MAX    32
+
+/* The first of a number of actors. */
+struct hti_refs {
+    uint64_t total;
+    size_t count;
+    ht_ref first[HTI_REFS_MAX];
+};
+
+static inline void hti_refs_add(struct hti_refs *refs, ht_ref ref)
+{
+    refs->total++;
+    if (refs->count < HTI_REFS_MAX) {
+        refs->first[refs->count++] = ref;
+    }
+}
+
+/* These create and free node->probes. */
+ht_err hti_probes_new(ht_node *node);
+void hti_probes_free(ht_node *node);
+
+/* ---- labels and refused casts (notes.c) --------------------------------- */
+
+/* Copies the text of ht_set_label(), or "".  Returns buf. */
+const char *
+hti_actor_label(ht_node *node, uint64_t pid, char buf[HT_LABEL_MAX + 1]);
+/* Writes what the log calls an actor: "NAME", "LABEL", "NAME (LABEL)" or "".
+ * Returns buf. */
+const char *hti_actor_title(ht_node *node,
+                            uint64_t pid,
+                            const char *name,
+                            char buf[HTI_NAME_BYTES_MAX + 1]);
+
+/* The casts of one actor that were refused with HT_EBUSY. */
+struct hti_refusals {
+    uint64_t count;
+    /* These describe the last of them.  The texts may have any bytes. */
+    uint64_t at_ns;
+    ht_ref to; /* its pid is 0 if the cast went to a name or to a group */
+    char to_name[HTI_METHOD_SIZE], method[HTI_METHOD_SIZE];
+};
+
+/* Notes that count casts of the running actor, if any, were refused.  It does
+ * nothing if the actor will wait for room (hti_sender_waits). */
+void hti_refusals_add(
+    ht_node *node, size_t count, ht_ref to, ht_bytes to_name, ht_bytes method);
+/* Returns false if no cast of the actor was refused. */
+bool hti_refusals_of(ht_node *node, uint64_t pid, struct hti_refusals *ret);
+
+/* ---- from outside (outside.c) ------------------------------------------- */
+
+struct hti_outside {
+    char name[HTI_NAME_BYTES_MAX + 1]; /* hti_actor_name() */
+    char child_id[HTI_NAME_BYTES_MAX + 1];
+    uint64_t parent;
+    uint64_t mailbox_messages, mailbox_bytes, handled, dropped;
+    bool ending;
+    char waits_for[HTI_NAME_BYTES_MAX + 128];
+    char running[HTI_METHOD_SIZE]; /* "": no callback is slow */
+    uint64_t running_ms;
+};
+
+struct hti_relatives {
+    struct hti_refs links, monitors, monitored_by;
+};
+
+/* Writes the actor's first name, or else the name that its layer has given it,
+ * or "".  Returns buf. */
+const char *
+hti_actor_name(ht_node *node, uint64_t pid, char buf[HTI_NAME_BYTES_MAX + 1]);
+/* Returns whether operators must leave the actor alone. */
+bool hti_actor_is_internal(ht_node *node, uint64_t pid);
+/* Returns whether the actor has a layer, as an entity's has. */
+bool hti_actor_has_layer(ht_node *node, uint64_t pid);
+/* Returns false if the actor has ended. */
+bool hti_outside_read(ht_node *node, uint64_t pid, struct hti_outside *ret);
+void hti_relatives_read(ht_node *node, uint64_t pid, struct hti_relatives *ret);
+/* Calls fn for at most max groups of an actor, with the directory lock held.
+ * Returns the number of its groups. */
+size_t
+hti_groups_each(ht_node *node,
+                uint64_t pid,
+                size_t max,
+                void (*fn)(const char *scope, const char *group, void *arg),
+                void *arg);
+
+/* ---- inspections (inspection.c) ----------------------------------------- */
+
+#define HTI_QUEUED_METHODS 16
+#define HTI_TIMERS_SHOWN   8
+
+/* What only the runner can read. */
+struct hti_inside {
+    char suspended_in[HTI_METHOD_SIZE]; /* "": no callback waits */
+    struct {
+        char method[HTI_METHOD_SIZE];
+        uint64_t count; /* 0: this entry and those after it are unused */
+    } queued[HTI_QUEUED_METHODS];
+    uint64_t queued_others, stashed;
+    struct {
+        uint64_t left_ms, every_ms;
+    } timers[HTI_TIMERS_SHOWN];
+    uint64_t timers_total, calls_open;
+    struct hti_refs calls_made;
+    bool traps_exits;
+};
+
+/* How far an inspection has come. */
+enum hti_shown {
+    HTI_SHOWN_NOTHING,  /* the runner has not seen the request */
+    HTI_SHOWN_NO_SHOW,  /* the behavior has no show */
+    HTI_SHOWN_NO_STATE, /* init or restore waits, and has set no state */
+    HTI_SHOWN_DEFERRED, /* hti_show_finish() has not been called */
+    HTI_SHOWN_CUT,
+    HTI_SHOWN_WHOLE,
+};
+
+struct hti_inspection {
+    uint64_t pid;
+    /* The results may be read after hti_inspection_stop(). */
+    enum hti_shown shown;
+    struct hti_inside inside;
+    char *state; /* valid UTF-8, or NULL; the owner must free it */
+
+    /* private */
+    ht_node *node;
+    uint64_t tag; /* of the call that waits */
+    bool listed;
+    LIST_ENTRY(hti_inspection) entry;
+};
+
+/* Begins an inspection, which must be zero except for its pid.  on_done runs as
+ * the reply to a call of self, when the results are complete or wait_ms have
+ * passed.  Fails as ht_call_async() does.  Whatever it returns, call
+ * hti_inspection_stop() before the struct is freed. */
+ht_err hti_inspection_start(ht_actor *self,
+                            struct hti_inspection *inspection,
+                            uint32_t wait_ms,
+                            ht_reply_fn on_done,
+                            void *arg,
+                            ht_call_id *ret_call);
+/* Keeps other threads from using the struct.  It may be called again. */
+void hti_inspection_stop(struct hti_inspection *inspection);
+/* Handles HTI_CONTROL_LOOK, between two callbacks or while one waits.  (run) */
+void hti_inspection_serve(ht_actor *actor);
+
+/* An actor whose state belongs to another thread, as Python's does, calls the
+ * first function in its show.  That thread then passes the text to the second,
+ * which does nothing if nobody waits any more. */
+void hti_show_defer(ht_actor *self);
+void hti_show_finish(ht_node *node, uint64_t pid, const char *text, size_t len);
+
+/* ---- taps (tap.c) ------------------------------------------------------- */
+
+#define HTI_TAPS_MAX        16
+#define HTI_TAP_PAYLOAD_MAX 4096
+/* A tap that nobody has read for this long ends. */
+#define HTI_TAP_LEASE_MS 10000
+
+struct hti_tap_spec {
+    uint64_t pid;
+    const char *method; /* "": all */
+    bool payload;
+    uint32_t count; /* 0: no limit */
+};
+
+/* A message that a tap has recorded. */
+struct hti_tapped {
+    STAILQ_ENTRY(hti_tapped) entry;
+    uint64_t wall_ms;
+    ht_ref from;
+    bool is_call;
+    size_t bytes, payload_len;
+    char method[HTI_METHOD_SIZE];
+    uint8_t payload[];
+};
+
+struct hti_tap_news {
+    STAILQ_HEAD(hti_tapped_list, hti_tapped) messages;
+    uint64_t skipped;
+    bool over, actor_ended;
+};
+
+/* Fails with HT_ENOPROC, HT_ENOMEM, and HT_EOVERLOAD above HTI_TAPS_MAX. */
+ht_err
+hti_tap_start(ht_node *node, const struct hti_tap_spec *spec, uint64_t *ret_id);
+/* Takes what the tap has recorded, and ends the tap if it is over or close is
+ * true.  Free *ret_news with hti_tap_news_fini().  Fails with HT_ENOENT if
+ * there is no such tap. */
+ht_err hti_tap_read(ht_node *node,
+                    uint64_t id,
+                    bool close,
+                    struct hti_tap_news *ret_news);
+void hti_tap_news_fini(struct hti_tap_news *news);
+/* These record a message that the actor is about to handle, if hti_is_tapped().
+ * The second takes any item of the mailbox, and skips other kinds.  (run) */
+void hti_tap_note(ht_actor *actor, const ht_msg *msg, bool is_call);
+void hti_tap_item(ht_actor *actor, struct hti_item *item);
+
+static inline bool hti_is_tapped(const ht_actor *actor)
+{
+    return HTI_SELDOM(
+        (atomic_load_explicit(&actor->control, memory_order_relaxed) &
+         HTI_CONTROL_TAP) != 0);
+}
+
+#endif /* HTI_ACTOR_INSPECT_INSPECT_H */

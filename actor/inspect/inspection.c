@@ -1,0 +1,314 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* inspection.c - has an actor's runner describe the actor.
+ *
+ * The asking actor lists a struct hti_inspection, sets HTI_CONTROL_LOOK, and
+ * waits for the reply to a call that reaches no mailbox.  The runner fills in
+ * all listed inspections of its actor, and answers their calls.  If it does not
+ * come, the calls time out. */
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "actor/call/call.h"
+#include "actor/inspect/probes.h"
+#include "actor/lifecycle/lifecycle.h"
+#include "actor/mailbox/inbox.h"
+#include "actor/sched/handoff.h"
+#include "actor/sched/timer.h"
+#include "base/text/utf8.h"
+
+/* No more items of a mailbox are counted, so that the actor soon goes on. */
+#define ITEMS_MAX 65536
+
+/* ---- asking ------------------------------------------------------------- */
+
+static ht_err ask(const struct hti_msg_call *call, void *arg)
+{
+    struct hti_inspection *inspection = arg;
+    struct hti_probes *probes = inspection->node->probes;
+
+    pthread_mutex_lock(&probes->lock);
+    inspection->tag = call->origin.tag;
+    inspection->listed = true;
+    LIST_INSERT_HEAD(&probes->inspections, inspection, entry);
+    pthread_mutex_unlock(&probes->lock);
+    return hti_actor_control_here(inspection->node, inspection->pid,
+                                  HTI_CONTROL_LOOK, HT_EXIT_NORMAL, NULL);
+}
+
+ht_err hti_inspection_start(ht_actor *self,
+                            struct hti_inspection *inspection,
+                            uint32_t wait_ms,
+                            ht_reply_fn on_done,
+                            void *arg,
+                            ht_call_id *ret_call)
+{
+    const struct hti_how how = {
+        .untraced = true, .take = ask, .arg = inspection};
+    struct hti_view view = {.node = self->node->local_handle};
+
+    inspection->node = self->node;
+    return hti_call_async(self, &view, wait_ms, &how, on_done, arg, ret_call);
+}
+
+void hti_inspection_stop(struct hti_inspection *inspection)
+{
+    if (inspection->listed) {
+        pthread_mutex_lock(&inspection->node->probes->lock);
+        LIST_REMOVE(inspection, entry);
+        pthread_mutex_unlock(&inspection->node->probes->lock);
+        inspection->listed = false;
+    }
+}
+
+/* ---- answering ---------------------------------------------------------- */
+
+/* Returns a copy that is valid UTF-8 and has no NUL inside, or NULL. */
+static char *state_new(ht_bytes text)
+{
+    size_t len = text.len < HT_SHOW_MAX ? text.len : HT_SHOW_MAX;
+    char *state = malloc(len + 1);
+
+    for (size_t i = 0; state != NULL && i < len; i++) {
+        char c = ((const char *)text.data)[i];
+
+        state[i] = (char)(c != '\0' ? c : '?');
+    }
+    if (state != NULL) {
+        hti_utf8_repair(state, len);
+        state[len] = '\0';
+    }
+    return state;
+}
+
+/* Takes the lock, and returns an inspection of the actor that has come this
+ * far.  If there is none, it releases the lock again, and returns NULL. */
+static struct hti_inspection *
+lock_next(struct hti_probes *probes, uint64_t pid, enum hti_shown shown)
+{
+    struct hti_inspection *i;
+
+    pthread_mutex_lock(&probes->lock);
+    LIST_FOREACH (i, &probes->inspections, entry) {
+        if (i->pid == pid && i->shown == shown) {
+            return i;
+        }
+    }
+    pthread_mutex_unlock(&probes->lock);
+    return NULL;
+}
+
+/* Gives results to the inspections of an actor.  If inside is NULL, they go to
+ * those that wait for hti_show_finish().  A call is answered without the lock,
+ * because its drop may run at once if its actor has ended. */
+static void tell(ht_node *node,
+                 uint64_t pid,
+                 const struct hti_inside *inside,
+                 enum hti_shown shown,
+                 ht_bytes text)
+{
+    enum hti_shown from =
+        inside != NULL ? HTI_SHOWN_NOTHING : HTI_SHOWN_DEFERRED;
+    struct hti_inspection *i;
+
+    while ((i = lock_next(node->probes, pid, from)) != NULL) {
+        const struct hti_origin origin = {.tag = i->tag};
+
+        if (inside != NULL) {
+            i->inside = *inside;
+        }
+        i->shown = shown;
+        if (shown == HTI_SHOWN_WHOLE) {
+            i->state = state_new(text);
+            i->shown = i->state == NULL || text.len > HT_SHOW_MAX
+                           ? HTI_SHOWN_CUT
+                           : HTI_SHOWN_WHOLE;
+        }
+        pthread_mutex_unlock(&node->probes->lock);
+        if (shown != HTI_SHOWN_DEFERRED) {
+            hti_origin_answer(node, &origin, HT_OK, "", (ht_bytes){0});
+        }
+    }
+}
+
+void hti_show_finish(ht_node *node, uint64_t pid, const char *text, size_t len)
+{
+    tell(node, pid, NULL, HTI_SHOWN_WHOLE, (ht_bytes){text, len});
+}
+
+/* ---- what the runner reads ---------------------------------------------- */
+
+static void count_method(struct hti_inside *inside, const char *method)
+{
+    for (size_t i = 0; i < HTI_QUEUED_METHODS; i++) {
+        char *name = inside->queued[i].method;
+
+        if (inside->queued[i].count == 0) {
+            strncat(name, method, HTI_METHOD_SIZE - 1);
+        }
+        if (strncmp(name, method, HTI_METHOD_SIZE - 1) == 0) {
+            inside->queued[i].count++;
+            return;
+        }
+    }
+    inside->queued_others++;
+}
+
+/* Only the runner removes items, so it can follow their links.  Returns what is
+ * left of the budget. */
+static unsigned count_items(const ht_actor *a,
+                            struct hti_item *item,
+                            unsigned budget,
+                            struct hti_inside *inside)
+{
+    for (; item != NULL && budget > 0; budget--) {
+        if (item->kind == HTI_ITEM_MESSAGE && item->pid == a->self_pid) {
+            count_method(inside, hti_msg_of(item)->variant);
+        }
+        item = hti_item_of(
+            atomic_load_explicit(&item->node.next, memory_order_acquire));
+    }
+    return budget;
+}
+
+static void read_mailbox(ht_actor *a, struct hti_inside *inside)
+{
+    struct hti_inbox *in = a->has_inbox ? hti_inbox_enter(a) : NULL;
+    unsigned budget = ITEMS_MAX;
+
+    for (int list = 0; in != NULL && list < HTI_INBOX_LISTS; list++) {
+        budget = count_items(a, in->lists[list].first, budget, inside);
+    }
+    (void)count_items(a, hti_item_of(hti_mpsc_first(&a->mailbox)), budget,
+                      inside);
+    if (in != NULL) {
+        inside->stashed = HTI_LOAD_MESSAGES(in->stash_load);
+        hti_inbox_leave(in);
+    }
+}
+
+/* The runtime's own timers are left out.  The deadline of a timer that repeats
+ * belongs to its scheduler. */
+static void read_timers(const ht_actor *a,
+                        const struct hti_wait *wait,
+                        struct hti_inside *inside)
+{
+    for (uint32_t i = 0; i < a->timers_cap; i++) {
+        const struct hti_timer *t = hti_timer_at(a, i);
+        uint64_t at = inside->timers_total;
+
+        if (t == NULL || t->for_answers || (wait != NULL && t == wait->timer) ||
+            (a->has_inbox && t == hti_inbox_of(a)->pause)) {
+            continue;
+        }
+        inside->timers_total++;
+        if (at < HTI_TIMERS_SHOWN && t->interval_ns != 0) {
+            inside->timers[at].every_ms = t->interval_ns / 1000000;
+        } else if (at < HTI_TIMERS_SHOWN) {
+            inside->timers[at].left_ms = hti_ms_until(a->node, t->deadline_ns);
+        }
+    }
+}
+
+static void read_calls(const ht_actor *a, struct hti_inside *inside)
+{
+    const struct hti_flight *f;
+
+    inside->calls_open = atomic_load(&a->answers_open);
+    LIST_FOREACH (f, &a->flights, entry) {
+        uint64_t peer = atomic_load(&f->peer);
+
+        hti_refs_add(&inside->calls_made,
+                     (ht_ref){peer != 0 ? peer : a->node->local_handle,
+                              atomic_load(&f->target)});
+    }
+}
+
+/* ---- show --------------------------------------------------------------- */
+
+/* A show that runs on this thread, which it cannot leave. */
+struct showing {
+    const struct hti_inside *inside;
+    bool deferred;
+};
+static _Thread_local struct showing *showing;
+
+/* The inspections are marked at once, since the other thread may finish before
+ * show has returned. */
+void hti_show_defer(ht_actor *self)
+{
+    if (showing != NULL && !showing->deferred) {
+        showing->deferred = true;
+        tell(self->node, self->self_pid, showing->inside, HTI_SHOWN_DEFERRED,
+             (ht_bytes){0});
+    }
+}
+
+static void call_show(ht_actor *a, FILE *out)
+{
+    ht_actor *outer = hti_thread.actor;
+    struct hti_worker *worker =
+        outer == NULL ? hti_handoff_allow(a, "(show)") : NULL;
+
+    hti_thread.actor = a;
+    a->behavior->show(a, out);
+    hti_thread.actor = outer;
+    hti_handoff_end(worker);
+}
+
+/* The buffer has room for one byte too many, by which a cut is noticed, and for
+ * the NUL that fmemopen() adds. */
+static void show(ht_actor *a, const struct hti_inside *inside)
+{
+    char *text = malloc(HT_SHOW_MAX + 2);
+    FILE *out = text != NULL ? fmemopen(text, HT_SHOW_MAX + 2, "w") : NULL;
+    struct showing now = {.inside = inside};
+    long len;
+
+    if (out == NULL) {
+        tell(a->node, a->self_pid, inside, HTI_SHOWN_CUT, (ht_bytes){0});
+        free(text);
+        return;
+    }
+    (void)setvbuf(out, NULL, _IONBF, 0);
+    showing = &now;
+    call_show(a, out);
+    showing = NULL;
+    len = ftell(out);
+    (void)fclose(out);
+    if (!now.deferred) {
+        tell(a->node, a->self_pid, inside, HTI_SHOWN_WHOLE,
+             (ht_bytes){text, len > 0 ? (size_t)len : 0});
+    }
+    free(text);
+}
+
+/* Until ht_set_state(), the state is the argument of init, which show may take
+ * for something else. */
+static bool is_being_built(const struct hti_inbox *in)
+{
+    return !in->has_state && (strcmp(in->item_name, "(init)") == 0 ||
+                              strcmp(in->item_name, "(restore)") == 0);
+}
+
+HTI_RARE void hti_inspection_serve(ht_actor *a)
+{
+    const struct hti_inbox *in = a->has_inbox ? hti_inbox_of(a) : NULL;
+    const struct hti_wait *wait = in != NULL ? hti_inbox_wait(in) : NULL;
+    struct hti_inside inside = {.traps_exits = a->trap_exit};
+
+    atomic_fetch_and(&a->control, ~HTI_CONTROL_LOOK);
+    if (wait != NULL) {
+        strncat(inside.suspended_in, in->item_name, HTI_METHOD_SIZE - 1);
+    }
+    read_mailbox(a, &inside);
+    read_timers(a, wait, &inside);
+    read_calls(a, &inside);
+    if (a->behavior->show == NULL) {
+        tell(a->node, a->self_pid, &inside, HTI_SHOWN_NO_SHOW, (ht_bytes){0});
+    } else if (wait != NULL && is_being_built(in)) {
+        tell(a->node, a->self_pid, &inside, HTI_SHOWN_NO_STATE, (ht_bytes){0});
+    } else {
+        show(a, &inside);
+    }
+}

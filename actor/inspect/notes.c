@@ -1,0 +1,205 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* notes.c - keeps an actor's label, and a record of its refused casts.
+ *
+ * Only the actor writes its notes.  They belong to its slot and carry its pid,
+ * so nothing has to be done when an actor starts or ends. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "actor/inspect/probes.h"
+#include "actor/lifecycle/slot.h"
+#include "actor/mailbox/mailbox.h"
+#include "base/text/utf8.h"
+
+#define LEVELS 3
+
+struct notes {
+    struct hti_spin lock; /* guards the rest; no other lock is taken under it */
+    uint64_t pid;
+    char label[HT_LABEL_MAX + 1];
+    struct hti_refusals refusals;
+};
+
+/* ---- the tree ----------------------------------------------------------- */
+
+/* Returns *at, which first gets size zeroed bytes if it is NULL. */
+static void *fill(_Atomic(void *) *at, size_t size)
+{
+    void *there = NULL, *made = calloc(1, size);
+
+    if (made != NULL && !atomic_compare_exchange_strong(at, &there, made)) {
+        free(made);
+        return there;
+    }
+    return made;
+}
+
+/* Returns NULL if the slot has no notes, and they cannot or shall not be
+ * created. */
+static struct notes *notes_of(const ht_actor *slot, bool create)
+{
+    void *at = &slot->node->probes->notes;
+
+    for (int level = LEVELS - 1; level >= 0 && at != NULL; level--) {
+        _Atomic(void *) *below =
+            &((struct hti_notes_level *)at)
+                 ->below[slot->index >> (8 * level) & (HTI_NOTES_FANOUT - 1)];
+
+        at = atomic_load(below);
+        if (at == NULL && create) {
+            at = fill(below, level > 0 ? sizeof(struct hti_notes_level)
+                                       : sizeof(struct notes));
+        }
+    }
+    return at;
+}
+
+static void free_below(struct hti_notes_level *at, int level)
+{
+    for (size_t i = 0; at != NULL && i < HTI_NOTES_FANOUT; i++) {
+        void *below = atomic_load(&at->below[i]);
+
+        if (level > 0) {
+            free_below(below, level - 1);
+        }
+        free(below);
+    }
+}
+
+void hti_notes_free(struct hti_probes *probes)
+{
+    free_below(&probes->notes, LEVELS - 1);
+}
+
+/* Returns the locked notes of the running actor, or NULL without memory. */
+static struct notes *lock_own(const ht_actor *self)
+{
+    struct notes *notes = notes_of(self, true);
+
+    if (notes == NULL) {
+        return NULL;
+    }
+    hti_spin_lock(&notes->lock);
+    if (notes->pid != self->self_pid) {
+        notes->pid = self->self_pid;
+        notes->label[0] = '\0';
+        notes->refusals.count = 0;
+    }
+    return notes;
+}
+
+/* Returns the locked notes of an actor, or NULL if it has none.  They outlive
+ * the actor until the slot's next actor writes its own. */
+static struct notes *lock_other(ht_node *node, uint64_t pid)
+{
+    const ht_actor *slot = hti_slot_of(node, pid);
+    struct notes *notes = slot != NULL ? notes_of(slot, false) : NULL;
+
+    if (notes == NULL) {
+        return NULL;
+    }
+    hti_spin_lock(&notes->lock);
+    if (notes->pid != pid) {
+        hti_spin_unlock(&notes->lock);
+        return NULL;
+    }
+    return notes;
+}
+
+/* ---- labels ------------------------------------------------------------- */
+
+ht_err ht_set_label(ht_actor *self, const char *label)
+{
+    char text[HT_LABEL_MAX + 1] = "";
+    struct notes *notes;
+
+    if (!hti_is_current(self)) {
+        return HT_EINVAL;
+    }
+    if (label != NULL) {
+        hti_utf8_copy_printable(text, sizeof(text), label, strlen(label));
+    }
+    notes = lock_own(self);
+    if (notes == NULL) {
+        return HT_ENOMEM;
+    }
+    memcpy(notes->label, text, sizeof(text));
+    hti_spin_unlock(&notes->lock);
+    return HT_OK;
+}
+
+const char *
+hti_actor_label(ht_node *node, uint64_t pid, char buf[HT_LABEL_MAX + 1])
+{
+    struct notes *notes = lock_other(node, pid);
+
+    buf[0] = '\0';
+    if (notes != NULL) {
+        memcpy(buf, notes->label, sizeof(notes->label));
+        hti_spin_unlock(&notes->lock);
+    }
+    return buf;
+}
+
+const char *hti_actor_title(ht_node *node,
+                            uint64_t pid,
+                            const char *name,
+                            char buf[HTI_NAME_BYTES_MAX + 1])
+{
+    char label[HT_LABEL_MAX + 1];
+    bool has_both = hti_actor_label(node, pid, label)[0] != '\0' && *name != 0;
+
+    (void)hti_utf8_format(buf, HTI_NAME_BYTES_MAX + 1, "%s%s%s%s", name,
+                          has_both ? " (" : "", label, has_both ? ")" : "");
+    return buf;
+}
+
+/* ---- refused casts ------------------------------------------------------ */
+
+/* A sender may be refused millions of times a second, so the reader is the one
+ * that repairs the text. */
+static void keep(char to[HTI_METHOD_SIZE], ht_bytes text)
+{
+    size_t len = text.len < HTI_METHOD_SIZE ? text.len : HTI_METHOD_SIZE - 1;
+
+    if (text.data == NULL) {
+        len = 0;
+    } else {
+        memcpy(to, text.data, len);
+    }
+    to[len] = '\0';
+}
+
+HTI_RARE void hti_refusals_add(
+    ht_node *node, size_t count, ht_ref to, ht_bytes to_name, ht_bytes method)
+{
+    const ht_actor *self = hti_caller(node);
+    uint64_t now_ns;
+    struct notes *notes;
+
+    if (self == NULL || hti_sender_waits) {
+        return;
+    }
+    now_ns = hti_recent(node);
+    notes = lock_own(self);
+    if (notes != NULL) {
+        notes->refusals.count += count;
+        notes->refusals.at_ns = now_ns;
+        notes->refusals.to = to;
+        keep(notes->refusals.to_name, to_name);
+        keep(notes->refusals.method, method);
+        hti_spin_unlock(&notes->lock);
+    }
+}
+
+bool hti_refusals_of(ht_node *node, uint64_t pid, struct hti_refusals *ret)
+{
+    struct notes *notes = lock_other(node, pid);
+
+    if (notes == NULL) {
+        return false;
+    }
+    *ret = notes->refusals;
+    hti_spin_unlock(&notes->lock);
+    return ret->count > 0;
+}

@@ -1,0 +1,154 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* outside.c - reads the facts about an actor that need no help from its runner.
+ * They come from several locks, so they are no snapshot of a single moment. */
+#include <string.h>
+
+#include "actor/inspect/inspect.h"
+#include "actor/lifecycle/relation.h"
+#include "actor/lifecycle/slot.h"
+#include "actor/registry/groups.h"
+#include "actor/sched/handoff.h"
+#include "actor/sched/wait.h"
+#include "base/text/utf8.h"
+
+/* node->lock is held while the relations of an actor are counted. */
+#define RELATIONS_MAX 10000
+
+const char *
+hti_actor_name(ht_node *node, uint64_t pid, char buf[HTI_NAME_BYTES_MAX + 1])
+{
+    const ht_actor *a;
+
+    if (hti_directory_name(node->directory, pid, buf)[0] != '\0') {
+        return buf;
+    }
+    pthread_mutex_lock(&node->lock);
+    a = hti_actor_find(node, pid);
+    if (a != NULL && pid != 0 && a->layer != NULL && a->label != NULL) {
+        hti_utf8_copy_printable(buf, HTI_NAME_BYTES_MAX + 1, a->label,
+                                strlen(a->label));
+    }
+    pthread_mutex_unlock(&node->lock);
+    return buf;
+}
+
+bool hti_actor_is_internal(ht_node *node, uint64_t pid)
+{
+    return (hti_actor_flags(node, pid) &
+            (HTI_ACTOR_SYSTEM | HTI_ACTOR_PROXY)) != 0;
+}
+
+bool hti_actor_has_layer(ht_node *node, uint64_t pid)
+{
+    const ht_actor *a;
+    bool has;
+
+    pthread_mutex_lock(&node->lock);
+    a = hti_actor_find(node, pid);
+    has = a != NULL && pid != 0 && a->layer != NULL;
+    pthread_mutex_unlock(&node->lock);
+    return has;
+}
+
+static void read_callback(ht_node *node, uint64_t pid, struct hti_outside *ret)
+{
+    uint64_t now_ns = hti_now(node);
+
+    pthread_mutex_lock(&node->handoff_lock);
+    for (unsigned i = 0; i < node->workers_count; i++) {
+        const struct hti_worker *w = &node->workers[i];
+
+        if (w->slow.ms != 0 && w->slow.pid == pid) {
+            (void)hti_utf8_copy(ret->running, sizeof(ret->running),
+                                w->slow.message, SIZE_MAX);
+            ret->running_ms = (now_ns - w->since_ns) / 1000000;
+        }
+    }
+    pthread_mutex_unlock(&node->handoff_lock);
+}
+
+bool hti_outside_read(ht_node *node, uint64_t pid, struct hti_outside *ret)
+{
+    const ht_actor *a;
+    uint64_t load;
+
+    pthread_mutex_lock(&node->lock);
+    a = pid != 0 ? hti_actor_find(node, pid) : NULL;
+    ret->parent = a != NULL ? a->parent : 0;
+    pthread_mutex_unlock(&node->lock);
+    if (a == NULL) {
+        return false;
+    }
+    (void)hti_actor_name(node, pid, ret->name);
+    hti_directory_child_id(node->directory, pid, ret->child_id);
+    load = atomic_load(&a->load) - (a == hti_thread.actor ? a->taken : 0);
+    ret->mailbox_messages = HTI_LOAD_MESSAGES(load);
+    ret->mailbox_bytes = HTI_LOAD_BYTES(load);
+    ret->handled = atomic_load(&a->handled);
+    ret->dropped = HTI_DROPS_COUNT(atomic_load(&a->dropped));
+    ret->ending =
+        (atomic_load(&a->control) & (HTI_CONTROL_STOP | HTI_CONTROL_KILL)) != 0;
+    hti_wait_describe(a, ret->waits_for, sizeof(ret->waits_for));
+    ret->running[0] = '\0';
+    ret->running_ms = 0;
+    if (atomic_load(&a->run_state) != HTI_RUN_IDLE) {
+        read_callback(node, pid, ret);
+    }
+    return hti_actor_find(node, pid) != NULL;
+}
+
+static void add_relative(struct hti_relatives *to,
+                         const struct hti_relation_end *own)
+{
+    const struct hti_relation *r = own->relation;
+    bool watches = own == &r->ends[0];
+    ht_ref other = r->ends[watches].ref;
+
+    if (r->fired || r->cancelled) {
+        return;
+    }
+    if (r->kind == HTI_RELATION_LINK) {
+        hti_refs_add(&to->links, other);
+    } else if (r->kind == HTI_RELATION_MONITOR) {
+        hti_refs_add(watches ? &to->monitors : &to->monitored_by, other);
+    }
+}
+
+void hti_relatives_read(ht_node *node, uint64_t pid, struct hti_relatives *ret)
+{
+    const struct hti_relation_end *end;
+    const ht_actor *a;
+
+    *ret = (struct hti_relatives){0};
+    pthread_mutex_lock(&node->lock);
+    a = hti_actor_find(node, pid);
+    end = a != NULL ? LIST_FIRST(&a->relations) : NULL;
+    for (unsigned i = 0; end != NULL && i < RELATIONS_MAX; i++) {
+        add_relative(ret, end);
+        end = LIST_NEXT(end, entry);
+    }
+    pthread_mutex_unlock(&node->lock);
+}
+
+size_t
+hti_groups_each(ht_node *node,
+                uint64_t pid,
+                size_t max,
+                void (*fn)(const char *scope, const char *group, void *arg),
+                void *arg)
+{
+    struct hti_directory *dir = node->directory;
+    const struct hti_dir_actor *actor;
+    const struct hti_dir_member *m;
+    size_t total;
+
+    pthread_mutex_lock(&dir->lock);
+    actor = hti_dir_actor_find(dir, (ht_ref){node->local_handle, pid});
+    total = actor != NULL ? actor->members_count : 0;
+    m = actor != NULL ? LIST_FIRST(&actor->members) : NULL;
+    for (; m != NULL && max > 0; m = LIST_NEXT(m, of_actor), max--) {
+        fn(m->key.group->key, m->key.group->group, arg);
+    }
+    pthread_mutex_unlock(&dir->lock);
+    return total;
+}

@@ -1,0 +1,24 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "actor/inspect/probes.h"
+
+#include <stdlib.h>
+
+ht_err hti_probes_new(ht_node *node)
+{
+    node->probes = calloc(1, sizeof(*node->probes));
+    if (node->probes == NULL) {
+        return HT_ENOMEM;
+    }
+    pthread_mutex_init(&node->probes->lock, NULL);
+    return HT_OK;
+}
+
+void hti_probes_free(ht_node *node)
+{
+    if (node->probes != NULL) {
+        hti_notes_free(node->probes);
+        hti_taps_free(node->probes);
+        pthread_mutex_destroy(&node->probes->lock);
+        free(node->probes);
+    }
+}

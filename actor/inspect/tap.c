@@ -1,0 +1,228 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* tap.c - records the messages that an actor takes, for an operator who reads
+ * them from time to time.
+ *
+ * A tap never makes its actor wait for the reader: when its buffer is full, it
+ * only counts.  It needs no timer, because whoever next takes the lock frees
+ * the taps that are no longer read.  It outlives its actor, whose last messages
+ * are often the interesting ones.
+ *
+ * HTI_CONTROL_TAP is set and cleared under the lock of the probes.  The runner
+ * clears it when it finds that no tap wants its messages any more. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "actor/inspect/probes.h"
+#include "actor/lifecycle/lifecycle.h"
+#include "actor/lifecycle/slot.h"
+#include "actor/mailbox/mailbox.h"
+#include "base/text/utf8.h"
+
+/* What a tap keeps until it is read. */
+#define BUFFER_BYTES ((size_t)512 << 10)
+
+struct hti_tap {
+    uint64_t id, pid;
+    uint64_t until_ns; /* the end of its lease */
+    uint64_t left;     /* how many more messages it wants */
+    bool payload;
+    struct hti_tapped_list messages;
+    size_t bytes;
+    uint64_t skipped;
+    char method[];
+};
+
+static void free_messages(struct hti_tapped_list *messages)
+{
+    struct hti_tapped *m;
+
+    while ((m = STAILQ_FIRST(messages)) != NULL) {
+        STAILQ_REMOVE_HEAD(messages, entry);
+        free(m);
+    }
+}
+
+static void tap_free(struct hti_tap **tap)
+{
+    if (*tap != NULL) {
+        free_messages(&(*tap)->messages);
+        free(*tap);
+        *tap = NULL;
+    }
+}
+
+void hti_taps_free(struct hti_probes *probes)
+{
+    for (size_t i = 0; i < HTI_TAPS_MAX; i++) {
+        tap_free(&probes->taps[i]);
+    }
+}
+
+/* Takes the lock, and frees the taps whose lease has ended. */
+static struct hti_tap **lock_taps(ht_node *node)
+{
+    struct hti_tap **taps = node->probes->taps;
+    uint64_t now_ns = hti_recent(node);
+
+    pthread_mutex_lock(&node->probes->lock);
+    for (size_t i = 0; i < HTI_TAPS_MAX; i++) {
+        if (taps[i] != NULL && taps[i]->until_ns <= now_ns) {
+            tap_free(&taps[i]);
+        }
+    }
+    return taps;
+}
+
+/* Returns the place of a tap, or a free place if id is 0, or NULL. */
+static struct hti_tap **find(struct hti_tap **taps, uint64_t id)
+{
+    for (size_t i = 0; i < HTI_TAPS_MAX; i++) {
+        if ((taps[i] != NULL ? taps[i]->id : 0) == id) {
+            return &taps[i];
+        }
+    }
+    return NULL;
+}
+
+/* ---- the reader --------------------------------------------------------- */
+
+static struct hti_tap *tap_new(ht_node *node, const struct hti_tap_spec *spec)
+{
+    size_t size = strlen(spec->method) + 1;
+    struct hti_tap *tap = calloc(1, sizeof(*tap) + size);
+
+    if (tap != NULL) {
+        tap->id = atomic_fetch_add(&node->number_next, 1);
+        tap->pid = spec->pid;
+        tap->until_ns = hti_deadline(node, HTI_TAP_LEASE_MS);
+        tap->left = spec->count != 0 ? spec->count : UINT64_MAX;
+        tap->payload = spec->payload;
+        STAILQ_INIT(&tap->messages);
+        memcpy(tap->method, spec->method, size);
+    }
+    return tap;
+}
+
+ht_err
+hti_tap_start(ht_node *node, const struct hti_tap_spec *spec, uint64_t *ret_id)
+{
+    struct hti_tap *tap = tap_new(node, spec), **place;
+    ht_err err = HT_EOVERLOAD;
+
+    if (tap == NULL) {
+        return HT_ENOMEM;
+    }
+    place = find(lock_taps(node), 0);
+    if (place != NULL) {
+        err = hti_actor_control_here(node, spec->pid, HTI_CONTROL_TAP,
+                                     HT_EXIT_NORMAL, NULL);
+    }
+    if (place != NULL && err == HT_OK) {
+        *ret_id = tap->id;
+        *place = tap;
+        tap = NULL;
+    }
+    pthread_mutex_unlock(&node->probes->lock);
+    tap_free(&tap);
+    return err;
+}
+
+/* An actor that is found to have ended here has recorded its last message. */
+static void
+take_news(ht_node *node, struct hti_tap *tap, struct hti_tap_news *ret_news)
+{
+    STAILQ_INIT(&ret_news->messages);
+    STAILQ_CONCAT(&ret_news->messages, &tap->messages);
+    ret_news->skipped = tap->skipped;
+    ret_news->actor_ended = hti_actor_find(node, tap->pid) == NULL;
+    ret_news->over = ret_news->actor_ended || tap->left == 0;
+    tap->bytes = 0;
+    tap->skipped = 0;
+    tap->until_ns = hti_deadline(node, HTI_TAP_LEASE_MS);
+}
+
+ht_err hti_tap_read(ht_node *node,
+                    uint64_t id,
+                    bool close,
+                    struct hti_tap_news *ret_news)
+{
+    struct hti_tap **place = find(lock_taps(node), id);
+    bool found = place != NULL && *place != NULL;
+
+    if (found) {
+        take_news(node, *place, ret_news);
+        ret_news->over |= close;
+        if (ret_news->over) {
+            tap_free(place);
+        }
+    }
+    pthread_mutex_unlock(&node->probes->lock);
+    return found ? HT_OK : HT_ENOENT;
+}
+
+void hti_tap_news_fini(struct hti_tap_news *news)
+{
+    free_messages(&news->messages);
+}
+
+/* ---- the actor ---------------------------------------------------------- */
+
+/* After one message was skipped, all are until the next read, so that the
+ * reader knows where the gap is. */
+static void
+record(ht_node *node, struct hti_tap *tap, const ht_msg *msg, bool is_call)
+{
+    size_t len = !tap->payload                         ? 0
+                 : msg->args.len < HTI_TAP_PAYLOAD_MAX ? msg->args.len
+                                                       : HTI_TAP_PAYLOAD_MAX;
+    size_t size = sizeof(struct hti_tapped) + len;
+    struct hti_tapped *m =
+        tap->skipped == 0 && tap->bytes + size <= BUFFER_BYTES ? malloc(size)
+                                                               : NULL;
+
+    if (m == NULL) {
+        tap->skipped++;
+        return;
+    }
+    *m = (struct hti_tapped){.wall_ms = ht_wall_ms(node),
+                             .from = msg->from,
+                             .is_call = is_call,
+                             .bytes = msg->args.len,
+                             .payload_len = len};
+    strncat(m->method, msg->variant, sizeof(m->method) - 1);
+    if (len > 0) {
+        memcpy(m->payload, msg->args.data, len);
+    }
+    STAILQ_INSERT_TAIL(&tap->messages, m, entry);
+    tap->bytes += size;
+    tap->left--;
+}
+
+HTI_RARE void hti_tap_note(ht_actor *a, const ht_msg *msg, bool is_call)
+{
+    struct hti_tap **taps = lock_taps(a->node);
+    bool is_wanted = false;
+
+    for (size_t i = 0; i < HTI_TAPS_MAX; i++) {
+        struct hti_tap *tap = taps[i];
+
+        if (tap == NULL || tap->pid != a->self_pid || tap->left == 0) {
+            continue;
+        }
+        if (tap->method[0] == '\0' || strcmp(tap->method, msg->variant) == 0) {
+            record(a->node, tap, msg, is_call);
+        }
+        is_wanted |= tap->left > 0;
+    }
+    if (!is_wanted) {
+        atomic_fetch_and(&a->control, ~HTI_CONTROL_TAP);
+    }
+    pthread_mutex_unlock(&a->node->probes->lock);
+}
+
+HTI_RARE void hti_tap_item(ht_actor *a, struct hti_item *item)
+{
+    if (item->kind == HTI_ITEM_MESSAGE && item->pid == a->self_pid) {
+        hti_tap_note(a, hti_msg_of(item), hti_msg_of(item)->call != NULL);
+    }
+}

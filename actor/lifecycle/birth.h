@@ -1,0 +1,37 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* birth.h - what the runtime keeps about an actor that was spawned as a kind
+ * (hardtack/kind.h), and how such an actor is held after its init.
+ *
+ * Thread: the actor's runner.  Lifetime: until the actor has ended. */
+#ifndef HTI_ACTOR_LIFECYCLE_BIRTH_H
+#define HTI_ACTOR_LIFECYCLE_BIRTH_H
+
+#include "actor/state/state.h"
+
+struct hti_kind_birth {
+    const char *kind;
+    ht_bytes args;
+    ht_ref spawner; /* none: no actor of the program has spawned it */
+    /* The spawner is a supervisor's deputy (supervise/deputy.h).  The actor
+     * ends when their link reports the deputy's end, even if it traps exits. */
+    bool supervised;
+    /* If init fails, this receives the text of its ht_actor_fail(), or NULL.
+     * The spawning code frees that with hti_free(). */
+    char **ret_failure;
+    /* Frees the record.  It runs before anybody is told of the actor's end. */
+    void (*end)(struct hti_kind_birth *birth);
+};
+
+/* Spawns an actor from a callback, and runs its init at once.  The caller stays
+ * the runner of the new actor, which therefore gets no turn and cannot end
+ * until the caller passes it to hti_actor_let_go().  spec has passed
+ * hti_spec_check(), has no link, and names the caller's scheduler if any. Takes
+ * ownership of birth even after an error, and fails as ht_spawn(). */
+ht_err hti_spawn_held(ht_node *node,
+                      const ht_actor_spec *spec,
+                      struct hti_kind_birth *birth,
+                      ht_actor **ret_actor);
+/* Returns HT_EINVAL, and logs why, if ht_spawn() would refuse the spec. */
+ht_err hti_spec_check(ht_node *node, const ht_actor_spec *spec);
+
+#endif /* HTI_ACTOR_LIFECYCLE_BIRTH_H */

@@ -1,0 +1,37 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* user.c - attaches the user of a gateway's client to messages, and tells a
+ * handler the user of its message.  base/text/user_mark.h has the format. */
+#include <hardtack/layer.h>
+#include <stdlib.h>
+
+#include "actor/mailbox/mailbox.h"
+#include "actor/sched/sched.h"
+#include "base/text/user_mark.h"
+
+ht_err ht_send_for_user(const char *user)
+{
+    size_t size = user != NULL ? strlen(user) + 1 : 0;
+    char *metadata;
+
+    free((void *)(uintptr_t)hti_thread.user.data);
+    hti_thread.user = (ht_bytes){0};
+    if (size <= 1) {
+        return HT_OK;
+    }
+    metadata = malloc(sizeof(HTI_USER_MARK) + size);
+    if (metadata == NULL) {
+        return HT_ENOMEM;
+    }
+    memcpy(metadata, HTI_USER_MARK, sizeof(HTI_USER_MARK));
+    memcpy(metadata + sizeof(HTI_USER_MARK), user, size);
+    hti_thread.user.data = metadata;
+    hti_thread.user.len = sizeof(HTI_USER_MARK) + size;
+    return HT_OK;
+}
+
+const char *ht_current_user(const ht_actor *self)
+{
+    return hti_is_current(self) && self->served != NULL
+               ? hti_user_of(self->served->metadata)
+               : NULL;
+}

@@ -1,0 +1,313 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* deputy.c - the actor that stands under a supervisor for a child on any node
+ * (deputy.h). */
+#include "actor/supervise/deputy.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "actor/lifecycle/birth.h"
+#include "actor/lifecycle/lifecycle.h"
+#include "actor/lifecycle/slot.h"
+#include "actor/mailbox/mailbox.h"
+#include "actor/registry/groups.h"
+#include "actor/supervise/kind.h"
+#include "base/data/backoff.h"
+#include "base/data/bytes.h"
+#include "base/text/utf8.h"
+
+#define PAUSE_MIN_MS 1
+/* The cast of a carried child has its successor's pid, which is big-endian. */
+#define CARRIED       "Carried"
+#define CARRIED_BYTES 8
+
+struct deputy {
+    ht_remote_spec *spec;
+    /* None: it does not run.  It is written under the directory lock. */
+    ht_ref child;
+    bool is_stopping;
+    ht_err last_err; /* of the latest start; HT_OK: none has failed */
+    struct hti_backoff backoff;
+    ht_timer_id pause; /* before the next start; 0: none */
+    char id[];
+};
+
+static const ht_behavior behavior;
+
+static void end(ht_actor *self, ht_exit_kind kind, const char *text)
+{
+    (void)hti_actor_control(self->node, self->self_pid, HTI_CONTROL_STOP, kind,
+                            text);
+}
+
+static void label(ht_actor *self)
+{
+    const struct deputy *d = self->state;
+    char text[HT_LABEL_MAX + 1], on[HT_LABEL_MAX + 1];
+
+    hti_name_node(self->node, d->child.node, on, sizeof(on));
+    (void)hti_utf8_format(text, sizeof(text), "%s on %s", d->spec->kind,
+                          on[0] != '\0' ? on : "no node yet");
+    (void)ht_set_label(self, text);
+}
+
+static void set_child(ht_actor *self, ht_ref child)
+{
+    struct deputy *d = self->state;
+
+    pthread_mutex_lock(&self->node->directory->lock);
+    d->child = child;
+    pthread_mutex_unlock(&self->node->directory->lock);
+}
+
+/* If the request cannot be sent, the deputy's own end ends the child. */
+static void stop_child(ht_actor *self, const char *text)
+{
+    struct deputy *d = self->state;
+
+    d->is_stopping = true;
+    if (hti_actor_stop(self->node, d->child,
+                       &(ht_exit){HT_EXIT_SHUTDOWN, text}) != HT_OK) {
+        end(self, HT_EXIT_SHUTDOWN, text);
+    }
+}
+
+/* ---- starting ----------------------------------------------------------- */
+
+/* A node that begins to offer the kind ends the pause early. */
+static void start_failed(ht_actor *self, ht_err err, const char *reason)
+{
+    struct deputy *d = self->state;
+    uint32_t ms = hti_backoff_next(&d->backoff, ht_now_ms(self->node),
+                                   ht_random(self->node));
+
+    if (err != d->last_err) {
+        hti_log(&self->node->log, HT_LOG_WARN, "HT-SUPERVISOR-START",
+                "child=\"%s\" err=\"%s\"", d->id, reason);
+    }
+    if (d->last_err == HT_OK) {
+        (void)!ht_group_monitor(self, HT_SCOPE_KINDS, d->spec->kind);
+    }
+    d->last_err = err;
+    if (ht_timer_start(self, ms, 0, NULL, &d->pause) != HT_OK) {
+        end(self, HT_EXIT_FAILED, ht_strerror(HT_ENOMEM));
+    }
+}
+
+static void on_spawned(ht_actor *self, const ht_spawned *spawned, void *arg)
+{
+    const struct deputy *d = self->state;
+
+    (void)arg;
+    if (spawned->err != HT_OK) {
+        start_failed(self, spawned->err, spawned->reason);
+        return;
+    }
+    if (d->last_err != HT_OK) {
+        (void)ht_group_demonitor(self, HT_SCOPE_KINDS, d->spec->kind);
+    }
+    set_child(self, spawned->ref);
+    label(self);
+}
+
+static ht_err start(ht_actor *self, void *deputy)
+{
+    const struct deputy *d = deputy;
+    ht_err err = hti_spawn_supervised(self, d->spec, on_spawned);
+
+    label(self);
+    if (err != HT_OK) {
+        start_failed(self, err, ht_spawn_error());
+    }
+    return HT_OK;
+}
+
+/* ---- while the child runs ----------------------------------------------- */
+
+/* Other links are those of successors, whose upgrade may have failed.  The
+ * runtime of a subprocess gives the same reason as that of a node, although its
+ * node may well stay up. */
+static void on_link_ended(ht_actor *self, ht_ref from, const ht_exit *why)
+{
+    const struct deputy *d = self->state;
+    const ht_ref supervisor = {self->node->local_handle, self->parent};
+
+    if (!ht_ref_equal(from, d->child) && !ht_ref_equal(from, supervisor)) {
+        return;
+    }
+    if (why->kind != HT_EXIT_SHUTDOWN || d->is_stopping) {
+        end(self, why->kind, why->text);
+    } else if (hti_pid_process(from.pid) != 0 &&
+               strcmp(why->text, "node is stopping") == 0) {
+        end(self, HT_EXIT_NOCONNECTION, "its subprocess has stopped");
+    } else {
+        end(self, HT_EXIT_NOCONNECTION, why->text);
+    }
+}
+
+static ht_err on_event(ht_actor *self, const ht_event *event)
+{
+    struct deputy *d = self->state;
+
+    if (event->kind == HT_EVENT_EXIT) {
+        on_link_ended(self, event->u.exit.from, &event->u.exit.why);
+    } else if (d->pause.id != 0 &&
+               (event->kind == HT_EVENT_TIMER || event->u.group.joined)) {
+        (void)ht_timer_cancel(self, d->pause);
+        d->pause.id = 0;
+        return start(self, d);
+    }
+    return HT_OK;
+}
+
+/* The cast passes the limit of a full link, or the state would be lost. */
+void hti_deputy_tell_carried(ht_actor *self, uint64_t heir)
+{
+    uint8_t pid[CARRIED_BYTES];
+    struct hti_view view = {.variant = hti_bytes_of(CARRIED),
+                            .args = {pid, sizeof(pid)},
+                            .push = HTI_PUSH_PAST_LINK};
+
+    if (self->birth != NULL && self->birth->supervised &&
+        !hti_is_local(self->node, self->birth->spawner)) {
+        hti_put_be(pid, heir, sizeof(pid));
+        view.node = self->birth->spawner.node;
+        view.to = self->birth->spawner.pid;
+        (void)hti_cast_view(self->node, &view);
+    }
+}
+
+/* The successor has linked already.  The link is made again because it may have
+ * ended meanwhile, and its exit was ignored then. */
+static ht_err follow(ht_actor *self, uint64_t pid)
+{
+    const struct deputy *d = self->state;
+    const ht_ref heir = d->child.node == HTI_KIN_HANDLE
+                            ? hti_kin_ref(self->node, pid)
+                            : (ht_ref){d->child.node, pid};
+    ht_err err;
+
+    (void)ht_unlink(self, d->child);
+    set_child(self, heir);
+    err = ht_link(self, heir);
+    if (err != HT_OK) {
+        end(self, HT_EXIT_NOCONNECTION, ht_strerror(err));
+    } else if (d->is_stopping) {
+        stop_child(self, "stopped by its supervisor");
+    }
+    return HT_OK;
+}
+
+static ht_err handle(ht_actor *self, const ht_msg *msg, ht_call call)
+{
+    const struct deputy *d = self->state;
+    const ht_bytes args = ht_msg_args(msg);
+
+    if (strcmp(ht_msg_variant(msg), CARRIED) != 0 || call.id != 0 ||
+        ht_ref_is_none(d->child) || !ht_ref_equal(ht_msg_from(msg), d->child)) {
+        return HT_ENOVARIANT;
+    }
+    return args.len == CARRIED_BYTES
+               ? follow(self, hti_get_be(args.data, CARRIED_BYTES))
+               : HT_EARGS;
+}
+
+/* ---- seen from the supervisor ------------------------------------------- */
+
+/* Returns whether a local actor is a deputy, and if so gets its real child.  An
+ * actor that is found under the directory lock has not lost its names yet, so
+ * its terminate has not run. */
+static bool is_deputy(ht_node *node, uint64_t pid, ht_ref *ret_child)
+{
+    const ht_actor *a;
+    bool is_one;
+
+    pthread_mutex_lock(&node->directory->lock);
+    a = hti_actor_find(node, pid);
+    is_one = a != NULL && a->behavior == &behavior;
+    if (is_one) {
+        *ret_child = ((const struct deputy *)a->state)->child;
+    }
+    pthread_mutex_unlock(&node->directory->lock);
+    return is_one;
+}
+
+/* A deputy that has just ended is not mistaken for a local child. */
+ht_ref hti_supervised_real(ht_node *node, ht_ref child)
+{
+    ht_ref real = {0, 0};
+
+    return !is_deputy(node, child.pid, &real) && ht_is_alive(node, child)
+               ? child
+               : real;
+}
+
+static ht_err on_stop(ht_actor *self, void *text)
+{
+    stop_child(self, text);
+    ht_letter_free(text);
+    return HT_OK;
+}
+
+void hti_supervised_stop(ht_node *node, ht_ref child, const char *text)
+{
+    size_t size = strlen(text) + 1;
+    ht_ref real;
+    char *letter =
+        is_deputy(node, child.pid, &real) ? ht_letter_new(size) : NULL;
+
+    if (letter != NULL) {
+        ht_letter_send(node, child, memcpy(letter, text, size), on_stop,
+                       ht_letter_free);
+    } else {
+        (void)hti_actor_control(node, child.pid, HTI_CONTROL_STOP,
+                                HT_EXIT_SHUTDOWN, text);
+    }
+}
+
+/* ---- lifecycle ---------------------------------------------------------- */
+
+static void deputy_free(struct deputy *d)
+{
+    if (d != NULL) {
+        free(d->spec);
+        free(d);
+    }
+}
+
+static void terminate(ht_actor *self, const ht_exit *why)
+{
+    (void)why;
+    deputy_free(self->state);
+}
+
+static const ht_behavior behavior = {.init = start,
+                                     .handle = handle,
+                                     .on_event = on_event,
+                                     .terminate = terminate};
+
+ht_err hti_deputy_start(ht_node *node,
+                        const char *id,
+                        const ht_remote_spec *spec,
+                        uint32_t pause_max_ms,
+                        ht_ref *ret_ref)
+{
+    size_t id_size = strlen(id) + 1;
+    struct deputy *d = calloc(1, sizeof(*d) + id_size);
+    /* A deputy is not local_only, since a carried child must reach it. */
+    const ht_actor_spec actor = {
+        .behavior = &behavior, .arg = d, .link = true, .trap_exit = true};
+    ht_err err = HT_ENOMEM;
+
+    if (d != NULL && (d->spec = hti_remote_spec_copy(spec)) != NULL) {
+        d->spec->link = true;
+        d->spec->monitor = false;
+        memcpy(d->id, id, id_size);
+        hti_backoff_init(&d->backoff, PAUSE_MIN_MS, pause_max_ms);
+        err = hti_spawn_flagged(node, &actor, HTI_ACTOR_CHILD, ret_ref);
+    }
+    if (err != HT_OK) {
+        deputy_free(d);
+    }
+    return err;
+}

@@ -1,0 +1,44 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* deputy.h - a deputy is the local actor that a supervisor starts in place of a
+ * child that may run on any node (ht_child_spec.remote).
+ *
+ * The deputy spawns the real child, and repeats that until it has succeeded.
+ * From then on each ends with the other.  The deputy takes over the child's
+ * exit reason, but reports HT_EXIT_NOCONNECTION if the child's node or process
+ * has shut down, since the child has then not chosen to end.
+ *
+ * If an upgrade carries the child, the successor links to the deputy before it
+ * is restored, so it can never outlive the deputy.  When the upgrade is
+ * certain, the old child tells the deputy to follow the successor.  If that
+ * message is lost, the deputy ends with the old child, and the successor with
+ * the deputy.
+ *
+ * Thread: any, unless a comment says otherwise.  Lifetime: as long as one real
+ * child. */
+#ifndef HTI_ACTOR_SUPERVISE_DEPUTY_H
+#define HTI_ACTOR_SUPERVISE_DEPUTY_H
+
+#include <hardtack.h>
+
+/* Starts a deputy from a callback of its supervisor, and links the two.  id and
+ * spec are copied.  Fails as ht_spawn(). */
+ht_err hti_deputy_start(ht_node *node,
+                        const char *id,
+                        const ht_remote_spec *spec,
+                        uint32_t pause_max_ms,
+                        ht_ref *ret_ref);
+
+/* Tells the deputy of self, if it has one, that the actor heir of the same node
+ * has taken its place.  It is for a callback of self, in a subprocess. */
+void hti_deputy_tell_carried(ht_actor *self, uint64_t heir);
+
+/* The next two take any child of a supervisor.
+ *
+ * Asks the child to end with HT_EXIT_SHUTDOWN.  A deputy passes that on, and
+ * ends when the real child has ended. */
+void hti_supervised_stop(ht_node *node, ht_ref child, const char *text);
+/* Returns the child itself, or the real child of a deputy.  That is none while
+ * it does not run. */
+ht_ref hti_supervised_real(ht_node *node, ht_ref child);
+
+#endif /* HTI_ACTOR_SUPERVISE_DEPUTY_H */

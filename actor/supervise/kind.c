@@ -1,0 +1,544 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* kind.c - the actor "hardtack.kind.NAME", which offers a kind and starts its
+ * children.
+ *
+ * It runs a child's init, answers with the child's pid, and then *holds* the
+ * child: it stays the runner of the child's slot, so the child gets no turn.
+ * Meanwhile the spawner links to the child or monitors it, and confirms the
+ * spawn.  Only then does the child run.  So it cannot end before its spawner
+ * knows it, and it cannot live on if its spawner never learns of it.
+ *
+ * A held child is ended if the spawner aborts the spawn, if the spawner's node
+ * is lost, or if no confirmation comes for a long time. */
+#include "actor/supervise/kind.h"
+
+#include <stddef.h>
+#include <string.h>
+
+#include "actor/call/call.h"
+#include "actor/lifecycle/birth.h"
+#include "actor/lifecycle/lifecycle.h"
+#include "actor/lifecycle/slot.h"
+#include "actor/registry/kin.h"
+#include "actor/supervise/kind_wire.h"
+#include "base/data/bytes.h"
+#include "base/data/table.h"
+#include "base/report/invalid.h"
+#include "base/text/utf8.h"
+
+#define LIMIT_DEFAULT 10000
+/* The limit for the arguments of all running children of a kind. */
+#define ARGS_BYTES_MAX ((size_t)256 << 20)
+/* The mailbox takes a burst of spawns up to the default limit, and more. */
+#define MAILBOX_MESSAGES 65536
+#define MAILBOX_BYTES    (UINT32_C(16) << 20)
+/* How often the actor looks for held children that nobody will confirm. */
+#define SWEEP_MS   100
+#define REASON_MAX 384
+
+/* The last of the kind's actor and its children frees this. */
+struct kind {
+    _Atomic uint32_t refs; /* the children, and 1 while the actor lives */
+    _Atomic size_t args_bytes;
+    ht_actor_spec spec;
+    uint32_t limit;
+    struct child *held; /* by token */
+    bool has_timer;
+    struct hti_log_limit log_limit;
+    char name[];
+};
+
+struct child {
+    struct hti_kind_birth birth;
+    struct kind *kind;
+    /* These are used only while the child is held. */
+    UT_hash_handle hh;
+    uint64_t token;
+    ht_actor *actor;
+    uint64_t peer; /* the spawner's node; 0: this one */
+    uint64_t deadline_ns;
+    bool needs_link; /* of an actor of another node or process */
+    bool is_lost;    /* the last sweep has found the spawner's node gone */
+    max_align_t args[];
+};
+
+/* ---- children ----------------------------------------------------------- */
+
+static void kind_unref(struct kind *kind)
+{
+    if (atomic_fetch_sub(&kind->refs, 1) == 1) {
+        free(kind);
+    }
+}
+
+static void child_end(struct hti_kind_birth *birth)
+{
+    struct child *child = HTI_CONTAINER(birth, struct child, birth);
+
+    atomic_fetch_sub(&child->kind->args_bytes, birth->args.len);
+    kind_unref(child->kind);
+    free(child);
+}
+
+static struct child *
+child_new(ht_actor *self, const struct hti_spawn_request *request, ht_ref from)
+{
+    struct kind *kind = self->state;
+    struct child *child = malloc(sizeof(*child) + request->args.len);
+
+    if (child == NULL) {
+        return NULL;
+    }
+    *child = (struct child){
+        .birth = {.kind = kind->name,
+                  .args = {child->args, request->args.len},
+                  .supervised = (request->flags & HTI_SPAWN_SUPERVISED) != 0,
+                  .end = child_end},
+        .kind = kind,
+        .token = request->token,
+        .needs_link = (request->flags & HTI_SPAWN_LINKED) != 0 &&
+                      !hti_is_local(self->node, from)};
+    if ((request->flags & HTI_SPAWN_BY_ACTOR) != 0) {
+        child->birth.spawner = from;
+    }
+    memcpy(child->args, request->args.data, request->args.len);
+    atomic_fetch_add(&kind->args_bytes, request->args.len);
+    atomic_fetch_add(&kind->refs, 1);
+    return child;
+}
+
+static struct child *held_child(struct kind *kind, uint64_t token)
+{
+    struct child *child;
+
+    HASH_FIND(hh, kind->held, &token, sizeof(token), child);
+    return child;
+}
+
+/* Another thread may run the child from now on, and free its record. */
+static void release(struct child *child)
+{
+    if (hti_in_table(&child->hh)) {
+        /* NOLINTNEXTLINE(clang-analyzer-core.NullDereference): it is there */
+        HASH_DEL(child->kind->held, child);
+    }
+    hti_actor_let_go(child->actor);
+}
+
+static void discard(struct child *child, const char *why)
+{
+    (void)hti_actor_control(child->actor->node, child->actor->self_pid,
+                            HTI_CONTROL_STOP | HTI_CONTROL_CANCEL,
+                            HT_EXIT_KILLED, why);
+    release(child);
+}
+
+/* Discards a child whose spawner may believe that it runs. */
+static void discard_loudly(struct child *child, const char *why)
+{
+    ht_node *node = child->actor->node;
+    unsigned left_out;
+
+    if (hti_log_allow(&child->kind->log_limit, ht_now_ms(node), 5, &left_out)) {
+        hti_log(&node->log, HT_LOG_WARN, "HT-SPAWN-UNDONE",
+                "kind=\"%s\" why=\"%s\" left_out=%u", child->kind->name, why,
+                left_out);
+    }
+    discard(child, why);
+}
+
+/* ---- children that nobody confirms -------------------------------------- */
+
+/* Returns false if memory is short. */
+static bool sweep_later(ht_actor *self)
+{
+    struct kind *kind = self->state;
+    ht_timer_id timer;
+
+    kind->has_timer = kind->has_timer ||
+                      ht_timer_start(self, SWEEP_MS, 0, NULL, &timer) == HT_OK;
+    return kind->has_timer;
+}
+
+/* A node may confirm a spawn just before it goes.  That message can be behind
+ * this timer in the mailbox, so such a child is left until the next sweep. */
+static ht_err sweep(ht_actor *self, const ht_event *event)
+{
+    struct kind *kind = self->state;
+    ht_node *node = self->node;
+    uint64_t now_ns = hti_now(node);
+    struct child *child, *next;
+
+    (void)event;
+    HASH_ITER(hh, kind->held, child, next)
+    {
+        if (child->is_lost) {
+            discard_loudly(child, "the spawner's node was lost");
+        } else if (now_ns >= child->deadline_ns) {
+            discard_loudly(child, "the spawn was not confirmed");
+        } else if (child->peer != 0) {
+            child->is_lost = node->remote->node_state(node->remote_arg,
+                                                      child->peer) != HT_OK;
+        }
+    }
+    kind->has_timer = false;
+    if (kind->held != NULL) {
+        (void)sweep_later(self); /* the next spawn tries again */
+    }
+    return HT_OK;
+}
+
+/* ---- the steps of a spawn ----------------------------------------------- */
+
+static ht_err
+answer(ht_actor *self, ht_call call, ht_err err, uint64_t pid, const char *why)
+{
+    const struct hti_spawn_answer content = {err, pid, {why, strlen(why)}};
+    uint8_t bytes[HTI_SPAWNED_HEAD_BYTES + REASON_MAX];
+
+    return ht_reply_ok(self, call, bytes,
+                       hti_spawn_answer_write(bytes, &content));
+}
+
+/* The spawner tries another node after the error of a call, but not after an
+ * answer that has an error. */
+static void answer_failure(ht_actor *self,
+                           ht_call call,
+                           ht_err err,
+                           const char *name,
+                           const char *failure)
+{
+    ht_node *node = self->node;
+    char why[REASON_MAX];
+
+    if (err == HT_ECLOSED && (node->stopping || node->refusing)) {
+        (void)ht_reply_error(self, call, HT_ECANCELLED, "the node is stopping");
+        return;
+    }
+    if (err == HT_EEXIST && !ht_ref_is_none(ht_whereis(node, name))) {
+        (void)hti_utf8_format(why, sizeof(why), "the name \"%s\" is taken",
+                              name);
+    } else {
+        (void)hti_utf8_format(why, sizeof(why), "its init has failed: %s",
+                              failure != NULL ? failure : ht_strerror(err));
+    }
+    (void)answer(self, call, err, 0, why);
+}
+
+/* Returns whether the kind has room for a child, and refuses the call if it has
+ * not. */
+static bool admit(ht_actor *self, ht_call call, size_t args_len)
+{
+    const struct kind *kind = self->state;
+    char why[REASON_MAX];
+
+    if (kind->refs > kind->limit) {
+        (void)hti_utf8_format(why, sizeof(why),
+                              "it has reached its limit of %u children",
+                              kind->limit);
+        (void)ht_reply_error(self, call, HT_EOVERLOAD, why);
+        return false;
+    }
+    if (kind->args_bytes + args_len > ARGS_BYTES_MAX) {
+        (void)ht_reply_error(self, call, HT_EOVERLOAD,
+                             "the arguments of its children would exceed "
+                             "256 MiB");
+        return false;
+    }
+    return true;
+}
+
+/* Holds a child whose init has run, and tells the spawner. */
+static void hold(ht_actor *self, struct child *child, ht_call call)
+{
+    struct kind *kind = self->state;
+    uint32_t left_ms = ht_call_left_ms(self, call);
+
+    if (left_ms == 0) {
+        discard(child, "the spawner has stopped waiting");
+        return;
+    }
+    child->peer = hti_answer_find(self, call)->origin.node;
+    child->deadline_ns = hti_deadline_after(
+        hti_recent(self->node),
+        (left_ms < HTI_SPAWN_MS_MAX ? left_ms : HTI_SPAWN_MS_MAX) +
+            HTI_CONFIRM_MS);
+    HASH_ADD(hh, kind->held, token, sizeof(child->token), child);
+    if (!hti_in_table(&child->hh) || !sweep_later(self)) {
+        discard(child, ht_strerror(HT_ENOMEM));
+        (void)answer(self, call, HT_ENOMEM, 0, "");
+        return;
+    }
+    if (self->node->subprocess != NULL) {
+        self->node->subprocess->expose(self->node->remote_arg,
+                                       child->actor->self_pid);
+    }
+    (void)answer(self, call, HT_OK, child->actor->self_pid, "");
+}
+
+static void begin(ht_actor *self,
+                  const struct hti_spawn_request *request,
+                  ht_ref from,
+                  ht_call call)
+{
+    const struct kind *kind = self->state;
+    ht_actor_spec spec = kind->spec;
+    char name[HTI_NAME_BYTES_MAX + 1];
+    char *failure = NULL;
+    struct child *child;
+    ht_err err;
+
+    if (!admit(self, call, request->args.len)) {
+        return;
+    }
+    child = child_new(self, request, from);
+    if (child == NULL) {
+        (void)answer(self, call, HT_ENOMEM, 0, "");
+        return;
+    }
+    memcpy(name, request->name.data, request->name.len);
+    name[request->name.len] = '\0';
+    spec.name = name[0] != '\0' ? name : NULL;
+    child->birth.ret_failure = &failure;
+    err = hti_spawn_held(self->node, &spec, &child->birth, &child->actor);
+    if (err == HT_OK) {
+        hold(self, child, call);
+    } else {
+        answer_failure(self, call, err, spec.name, failure);
+        hti_free(failure);
+    }
+}
+
+static bool was_linked(const ht_actor *a)
+{
+    bool was;
+
+    pthread_mutex_lock(&a->node->lock);
+    was = a->was_linked;
+    pthread_mutex_unlock(&a->node->lock);
+    return was;
+}
+
+/* If the access rules have refused the spawner's link, the spawner is told that
+ * the child has ended.  That must be true. */
+static void confirm(struct child *child)
+{
+    if (child->needs_link && !was_linked(child->actor)) {
+        discard_loudly(child, "the spawner may not link to the child");
+    } else {
+        release(child);
+    }
+}
+
+static ht_err
+on_step(ht_actor *self, const ht_msg *msg, ht_call call, bool may_name)
+{
+    struct hti_spawn_request request;
+    struct child *child;
+
+    if (!hti_spawn_request_read(ht_msg_args(msg), &request) ||
+        (request.name.len > 0 && !may_name) ||
+        (request.step == HTI_SPAWN_BEGIN) != (call.id != 0)) {
+        return HT_EARGS;
+    }
+    child = held_child(self->state, request.token);
+    if (request.step == HTI_SPAWN_BEGIN) {
+        if (child != NULL) {
+            return HT_EARGS;
+        }
+        begin(self, &request, ht_msg_from(msg), call);
+    } else if (child != NULL && request.step == HTI_SPAWN_CONFIRM) {
+        confirm(child);
+    } else if (child != NULL) {
+        discard(child, "the spawner has stopped waiting");
+    }
+    return HT_OK;
+}
+
+/* ---- the actor ---------------------------------------------------------- */
+
+static ht_err handle(ht_actor *self, const ht_msg *msg, ht_call call)
+{
+    const struct kind *kind = self->state;
+    const char *method = ht_msg_variant(msg);
+    uint8_t count[HTI_KIND_COUNT_BYTES];
+
+    if (strcmp(method, HTI_KIND_SPAWN) == 0) {
+        return on_step(self, msg, call, false);
+    }
+    if (strcmp(method, HTI_KIND_SPAWN_NAMED) == 0) {
+        return on_step(self, msg, call, true);
+    }
+    if (strcmp(method, HTI_KIND_COUNT) != 0) {
+        return HT_ENOVARIANT;
+    }
+    hti_put_be(count, kind->refs - 1, 4);
+    hti_put_be(count + 4, kind->limit, 4);
+    (void)ht_reply_ok(self, call, count, sizeof(count));
+    return HT_OK;
+}
+
+static void terminate(ht_actor *self, const ht_exit *why)
+{
+    struct kind *kind = self->state;
+
+    while (kind->held != NULL) {
+        /* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): each leaves the table */
+        discard(kind->held, why->text);
+    }
+    kind_unref(kind);
+}
+
+static const ht_behavior behavior = {
+    .handle = handle, .on_event = sweep, .terminate = terminate};
+
+static const char *why_invalid(const ht_kind_spec *spec)
+{
+    const char *problem = HTI_WHY_INVALID(spec);
+
+    if (problem != NULL) {
+        return problem;
+    }
+    return spec->actor.name != NULL || spec->actor.link
+               ? "actor.name and actor.link are for the spawner to choose"
+               : hti_why_no_kind_name(spec->name);
+}
+
+static struct kind *kind_new(const ht_kind_spec *spec)
+{
+    size_t name_size = strlen(spec->name) + 1;
+    struct kind *kind = calloc(1, sizeof(*kind) + name_size);
+
+    if (kind != NULL) {
+        atomic_init(&kind->refs, 1);
+        kind->spec = spec->actor;
+        kind->limit = spec->limit != 0 ? spec->limit : LIMIT_DEFAULT;
+        memcpy(kind->name, spec->name, name_size);
+    }
+    return kind;
+}
+
+/* The actor is on the children's scheduler, since it runs their init. */
+static ht_err
+start(ht_node *node, const ht_kind_spec *spec, struct kind *kind, ht_ref *ret)
+{
+    char name[HTI_KIND_ACTOR_SIZE];
+    const ht_actor_spec actor = {.name = name,
+                                 .behavior = &behavior,
+                                 .arg = kind,
+                                 .system = true,
+                                 .local_only =
+                                     spec->local_only || spec->actor.local_only,
+                                 .mailbox_messages_max = MAILBOX_MESSAGES,
+                                 .mailbox_bytes_max = MAILBOX_BYTES,
+                                 .scheduler = spec->actor.scheduler};
+
+    hti_kind_actor_name(name, spec->name);
+    return ht_spawn(node, &actor, ret);
+}
+
+ht_err ht_kind_add(ht_node *node, const ht_kind_spec *spec)
+{
+    struct kind *kind;
+    ht_ref ref;
+    ht_err err;
+
+    if (node == NULL ||
+        hti_invalid(node, "ht_kind_spec", why_invalid(spec)) != HT_OK ||
+        hti_spec_check(node, &spec->actor) != HT_OK) {
+        return HT_EINVAL;
+    }
+    if (node->subprocess != NULL && node->parent_level == 0) {
+        return HT_EUNSUPPORTED;
+    }
+    kind = kind_new(spec);
+    err = kind != NULL ? start(node, spec, kind, &ref) : HT_ENOMEM;
+    if (err != HT_OK) {
+        free(kind);
+        return err;
+    }
+    err = ht_group_join(node, HT_SCOPE_KINDS, spec->name, ref);
+    if (err != HT_OK) {
+        (void)ht_kill(node, ref);
+    }
+    return err == HT_ENOPROC ? HT_ECLOSED : err;
+}
+
+/* Returns NULL if this process does not offer the kind.  The caller must hold
+ * the directory lock.  An actor that is found under that lock has not lost its
+ * names yet, so its terminate has not run. */
+static struct kind *find_kind(ht_node *node, const char *kind)
+{
+    char name[HTI_KIND_ACTOR_SIZE];
+    const ht_actor *a;
+
+    if (hti_why_no_kind_name(kind) != NULL) {
+        return NULL;
+    }
+    hti_kind_actor_name(name, kind);
+    a = hti_actor_find(node, hti_dir_holder(node->directory, name));
+    return a != NULL && a->behavior == &behavior ? a->state : NULL;
+}
+
+ht_err hti_kind_spec(ht_node *node, const char *kind, ht_actor_spec *ret_spec)
+{
+    const struct kind *found;
+
+    pthread_mutex_lock(&node->directory->lock);
+    found = find_kind(node, kind);
+    if (found != NULL) {
+        *ret_spec = found->spec;
+    }
+    pthread_mutex_unlock(&node->directory->lock);
+    return found != NULL ? HT_OK : HT_ENOENT;
+}
+
+/* Returns a reference to a kind, or NULL if memory is short.  A kind that this
+ * process does not offer is made for the caller alone. */
+static struct kind *kind_get(ht_node *node, const char *name)
+{
+    struct kind *kind;
+
+    pthread_mutex_lock(&node->directory->lock);
+    kind = find_kind(node, name);
+    if (kind != NULL) {
+        atomic_fetch_add(&kind->refs, 1);
+    }
+    pthread_mutex_unlock(&node->directory->lock);
+    return kind != NULL ? kind : kind_new(&(ht_kind_spec){.name = name});
+}
+
+ht_err hti_kind_adopt(ht_actor *self, const char *kind, ht_ref deputy)
+{
+    struct child *child = self->birth == NULL ? malloc(sizeof(*child)) : NULL;
+    struct kind *found = child != NULL ? kind_get(self->node, kind) : NULL;
+
+    if (found == NULL) {
+        free(child);
+        return self->birth == NULL ? HT_ENOMEM : HT_EINVAL;
+    }
+    *child = (struct child){.birth = {.kind = found->name,
+                                      .args = {"", 0},
+                                      .spawner = deputy,
+                                      .supervised = !ht_ref_is_none(deputy),
+                                      .end = child_end},
+                            .kind = found};
+    self->birth = &child->birth;
+    return child->birth.supervised ? ht_link(self, deputy) : HT_OK;
+}
+
+/* ---- inside a child ----------------------------------------------------- */
+
+ht_bytes ht_spawn_args(const ht_actor *self)
+{
+    return self->birth != NULL ? self->birth->args : (ht_bytes){"", 0};
+}
+
+ht_ref ht_spawner(const ht_actor *self)
+{
+    const ht_ref none = {0, 0};
+
+    return self->birth != NULL && !self->birth->supervised
+               ? self->birth->spawner
+               : none;
+}

@@ -1,0 +1,568 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* spawn_on.c - the spawner's side of a spawn on any node.  kind.c describes the
+ * other side.
+ *
+ * The spawner itself makes each try, and no proxy (ask/proxy.h).  It must link
+ * to the child in the very callback that gets the answer, and confirm the spawn
+ * behind that link.  Trying another node is safe after any failure, because a
+ * child that is never confirmed never runs. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "actor/call/call.h"
+#include "actor/lifecycle/slot.h"
+#include "actor/registry/directory.h"
+#include "actor/registry/route.h"
+#include "actor/supervise/kind.h"
+#include "actor/supervise/kind_wire.h"
+#include "base/data/bytes.h"
+#include "base/data/trailing.h"
+#include "base/report/invalid.h"
+#include "base/text/utf8.h"
+
+#define NODE_SIZE  256
+#define REASON_MAX 1024
+
+struct spawn {
+    ht_node *node;
+    char actor[HTI_KIND_ACTOR_SIZE]; /* the name of the kind's actor */
+    char on[NODE_SIZE];              /* "": any node */
+    const char *method;
+    bool link, monitor;
+    uint64_t token, deadline_ns;
+    uint32_t sender; /* keeps an abort behind its request */
+    struct hti_tried tried;
+    struct hti_view view; /* of the latest try */
+    bool is_open;         /* that try may have started a child */
+    ht_spawned result;
+    char *reason; /* what result.reason points to, or NULL */
+
+    /* These are for ht_spawn_on_async(). */
+    ht_spawned_fn on_spawned;
+    void *arg;
+    uint64_t tag;  /* of the call that the program can cancel */
+    unsigned refs; /* the tries whose records are not released */
+
+    size_t len;
+    uint8_t request[];
+};
+
+static _Thread_local char *last_error;
+
+/* ---- specs -------------------------------------------------------------- */
+
+const char *hti_why_no_remote_spec(const ht_remote_spec *spec)
+{
+    const char *problem = HTI_WHY_INVALID(spec);
+
+    if (problem == NULL) {
+        problem = hti_why_no_kind_name(spec->kind);
+    }
+    if (problem == NULL && spec->name != NULL) {
+        problem = hti_why_no_child_name(hti_bytes_of(spec->name));
+    }
+    if (problem != NULL) {
+        return problem;
+    }
+    if (spec->node != NULL &&
+        (hti_name_len(spec->node) <= 0 || strchr(spec->node, '@') == NULL)) {
+        return "the node must be given as NAME@HOST";
+    }
+    if (spec->args == NULL && spec->args_len > 0) {
+        return "args is NULL";
+    }
+    return spec->args_len > HTI_MESSAGE_BYTES_MAX ? "args is over 1 GiB" : NULL;
+}
+
+ht_remote_spec *hti_remote_spec_copy(const ht_remote_spec *spec)
+{
+    ht_remote_spec *copy =
+        malloc(sizeof(*copy) + hti_trailing_size(spec->kind) +
+               hti_trailing_size(spec->node) + hti_trailing_size(spec->name) +
+               spec->args_len);
+    char *at;
+
+    if (copy == NULL) {
+        return NULL;
+    }
+    *copy = *spec;
+    at = (char *)(copy + 1);
+    copy->kind = hti_trailing_text(&at, spec->kind);
+    copy->node = hti_trailing_text(&at, spec->node);
+    copy->name = hti_trailing_text(&at, spec->name);
+    copy->args = hti_trailing_put(&at, spec->args, spec->args_len);
+    return copy;
+}
+
+/* ---- errors ------------------------------------------------------------- */
+
+static HTI_AFTER_WAIT ht_err explain(ht_err err, const char *reason)
+{
+    hti_error_message_set(&last_error, reason);
+    return err;
+}
+
+const char *ht_spawn_error(void)
+{
+    return hti_error_message(last_error);
+}
+
+static const char *kind_of(const struct spawn *s)
+{
+    return s->actor + strlen(HTI_KIND_PREFIX);
+}
+
+void hti_name_node(const ht_node *node, uint64_t handle, char *buf, size_t len)
+{
+    buf[0] = '\0';
+    if (handle == node->local_handle || handle == HTI_KIN_HANDLE) {
+        (void)hti_utf8_copy(buf, len, node->name, SIZE_MAX);
+    } else if (handle != 0 && node->remote->name_node != NULL) {
+        node->remote->name_node(node->remote_arg, handle, buf, len);
+    }
+}
+
+static const char *usual_reason(const struct spawn *s, ht_err err)
+{
+    switch ((int)err) {
+    case HT_ENOPROC:
+        return s->view.node == 0 && s->on[0] == '\0'
+                   ? "no known node offers this kind"
+                   : "the node does not offer this kind; releases before "
+                     "0.4.0 offer none";
+    case HT_EUNSUPPORTED:
+        return "only Hardtack nodes offer kinds";
+    case HT_EDENIED:
+        return "the kind is local_only, or the access rules forbid it";
+    default:
+        return ht_strerror(err);
+    }
+}
+
+/* Makes an error of the latest try the result.  `given` may be empty. */
+static void fail(struct spawn *s, ht_err err, ht_bytes given)
+{
+    char chosen[NODE_SIZE], why[REASON_MAX / 2];
+    const char *on = s->on[0] != '\0' ? s->on : chosen;
+
+    if (given.len == 0) {
+        given = hti_bytes_of(usual_reason(s, err));
+    }
+    (void)hti_utf8_copy(why, sizeof(why), given.data, given.len);
+    hti_name_node(s->node, s->view.node, chosen, sizeof(chosen));
+    s->result = (ht_spawned){.err = err, .reason = ht_strerror(err)};
+    if (s->reason != NULL || (s->reason = malloc(REASON_MAX)) != NULL) {
+        (void)hti_utf8_format(s->reason, REASON_MAX,
+                              "cannot spawn \"%s\"%s%s: %s", kind_of(s),
+                              on[0] != '\0' ? " on " : "", on, why);
+        s->result.reason = s->reason;
+    }
+}
+
+/* ---- confirming and aborting -------------------------------------------- */
+
+static ht_err push_local(ht_node *node, const struct hti_view *view)
+{
+    ht_actor *a = hti_actor_find(node, view->to);
+    ht_msg *msg = a != NULL ? hti_msg_build(view, (ht_ref){0, 0}, NULL) : NULL;
+    bool is_full;
+    ht_err err;
+
+    if (msg == NULL) {
+        return a == NULL ? HT_ENOPROC : HT_ENOMEM;
+    }
+    err = hti_mailbox_take(a, view->to, msg, &is_full);
+    if (err != HT_OK) {
+        ht_msg_free(msg);
+    }
+    return err;
+}
+
+/* Ends the latest try.  The message passes the limits of mailboxes and links,
+ * because the spawns that fill those must not keep earlier ones from ending. */
+static ht_err tell(struct spawn *s, enum hti_spawn_step step)
+{
+    const struct hti_spawn_request request = {.step = step, .token = s->token};
+    uint8_t bytes[HTI_SPAWN_HEAD_BYTES];
+    struct hti_view view = {
+        .variant = hti_bytes_of(HTI_KIND_SPAWN),
+        .args = {bytes, hti_spawn_request_write(bytes, &request)},
+        .node = s->view.node,
+        .to = s->view.to,
+        .to_name = s->view.to_name};
+    ht_err err = hti_cast_view(s->node, &view);
+
+    if (err == HT_EBUSY) {
+        view.push = HTI_PUSH_PAST_LINK;
+        err = view.node == s->node->local_handle
+                  ? push_local(s->node, &view)
+                  : hti_cast_view(s->node, &view);
+    }
+    s->is_open = err != HT_OK && step == HTI_SPAWN_CONFIRM;
+    return err;
+}
+
+/* If the message is lost, the kind ends the child by itself, only later. */
+static void abort_try(struct spawn *s)
+{
+    if (s->is_open) {
+        uint32_t sender = ht_send_as(s->sender);
+
+        (void)tell(s, HTI_SPAWN_ABORT);
+        (void)ht_send_as(sender);
+    }
+}
+
+/* Ties the spawner to a held child, and lets the child run. */
+static ht_err adopt(struct spawn *s, ht_ref child)
+{
+    ht_actor *self = ht_current();
+    ht_monitor_id monitor = {0};
+    ht_err err = s->link ? ht_link(self, child) : HT_OK;
+
+    if (err == HT_OK && s->monitor) {
+        err = ht_monitor(self, child, &monitor);
+    }
+    if (err == HT_OK) {
+        err = tell(s, HTI_SPAWN_CONFIRM);
+    }
+    if (err == HT_OK) {
+        s->result = (ht_spawned){HT_OK, "", child, monitor};
+        return HT_OK;
+    }
+    if (s->link) {
+        (void)ht_unlink(self, child);
+    }
+    if (monitor.id != 0) {
+        (void)ht_demonitor(self, monitor);
+    }
+    return err;
+}
+
+/* ---- tries -------------------------------------------------------------- */
+
+static ht_err choose(struct spawn *s, ht_ref *ret_ref)
+{
+    const ht_dest kinds = {
+        .scope = HT_SCOPE_KINDS, .group = kind_of(s), .route.by = HT_BY_LOAD};
+
+    if (s->tried.count == 0) {
+        return ht_group_route(s->node, kinds.scope, kinds.group, &kinds.route,
+                              ret_ref);
+    }
+    return s->tried.count < HTI_TRIED_MAX &&
+                   hti_group_other(s->node, &kinds, &s->tried, ret_ref)
+               ? HT_OK
+               : HT_ENOENT;
+}
+
+static ht_err aim_at_node(struct spawn *s)
+{
+    ht_err err = hti_view_of_name(s->node, s->on, s->actor, s->method,
+                                  s->request, s->len, &s->view);
+
+    return err == HT_OK && hti_rt_is_erlang(s->node, s->view.node)
+               ? HT_EUNSUPPORTED
+               : err;
+}
+
+/* Prepares the next try, and returns its timeout.  Returns 0 if there is no
+ * further try; s->result then has the error. */
+static uint32_t aim(struct spawn *s)
+{
+    uint32_t ms = hti_ms_until(s->node, s->deadline_ns);
+    bool is_first = s->tried.count == 0;
+    ht_ref ref = {0, 0};
+    ht_err err = HT_ETIMEDOUT;
+
+    if (ms != 0 && s->on[0] != '\0') {
+        err = is_first ? aim_at_node(s) : HT_ENOENT;
+    } else if (ms != 0 && (err = choose(s, &ref)) == HT_OK) {
+        err = hti_view_of(ref, s->method, s->request, s->len, &s->view);
+    }
+    if (err != HT_OK) {
+        if (is_first) {
+            fail(s, err == HT_ENOENT ? HT_ENOPROC : err, (ht_bytes){0});
+        }
+        return 0;
+    }
+    s->tried.refs[s->tried.count++] = ref;
+    return ms;
+}
+
+/* A pid in the answer is one of the node that was asked, whatever that says. */
+static ht_ref ref_of(const struct spawn *s, uint64_t pid)
+{
+    uint64_t handle = s->view.node;
+
+    return handle == s->node->local_handle || handle == HTI_KIN_HANDLE
+               ? hti_kin_ref(s->node, pid)
+               : (ht_ref){handle, pid};
+}
+
+/* An actor may get its answer long after it has arrived. */
+static bool is_too_late(const struct spawn *s)
+{
+    return hti_recent(s->node) >
+           hti_deadline_after(s->deadline_ns, HTI_CONFIRM_MS / 2);
+}
+
+/* Sets the result by the end of a try.  Returns whether that is final. */
+static bool settle(struct spawn *s, const ht_reply *reply)
+{
+    struct hti_spawn_answer answer = {0};
+    ht_err err = reply->err;
+    bool is_shut = err == HT_ENOPROC || err == HT_EDENIED;
+
+    s->is_open = !is_shut && err != HT_EUNSUPPORTED && err != HT_EINVAL;
+    if (err == HT_OK &&
+        !hti_spawn_answer_read((ht_bytes){reply->data, reply->len}, &answer)) {
+        err = HT_EPROTO;
+    }
+    if (answer.err != HT_OK) {
+        s->is_open = false;
+        fail(s, answer.err, answer.reason);
+        return true;
+    }
+    if (err == HT_OK) {
+        err = is_too_late(s) ? HT_ETIMEDOUT : adopt(s, ref_of(s, answer.pid));
+    }
+    if (err != HT_OK) {
+        abort_try(s);
+        fail(s, err, hti_bytes_of(is_shut ? "" : reply->reason));
+    }
+    return err == HT_OK;
+}
+
+/* ---- lifecycle ---------------------------------------------------------- */
+
+static void spawn_free(struct spawn *s)
+{
+    free(s->reason);
+    hti_free(s);
+}
+
+static unsigned flags_of(const ht_actor *self, const ht_remote_spec *spec)
+{
+    return (spec->link ? HTI_SPAWN_LINKED : 0) |
+           (self != NULL && (self->flags & HTI_ACTOR_SYSTEM) == 0
+                ? HTI_SPAWN_BY_ACTOR
+                : 0);
+}
+
+/* Returns NULL if memory is short. */
+static struct spawn *
+spawn_new(ht_node *node, const ht_remote_spec *spec, unsigned flags)
+{
+    const struct hti_spawn_request request = {
+        .step = HTI_SPAWN_BEGIN,
+        .flags = flags | flags_of(hti_caller(node), spec),
+        .token = ht_random(node),
+        .name = hti_bytes_of(spec->name),
+        .args = {spec->args, spec->args_len}};
+    uint32_t ms = hti_call_timeout(node, spec->timeout_ms, 100);
+    struct spawn *s = hti_alloc(sizeof(*s) + HTI_SPAWN_HEAD_BYTES +
+                                request.name.len + request.args.len);
+
+    if (s == NULL) {
+        return NULL;
+    }
+    *s = (struct spawn){
+        .node = node,
+        .method = spec->name != NULL ? HTI_KIND_SPAWN_NAMED : HTI_KIND_SPAWN,
+        .link = spec->link,
+        .monitor = spec->monitor,
+        .token = request.token,
+        .deadline_ns =
+            hti_deadline(node, ms < HTI_SPAWN_MS_MAX ? ms : HTI_SPAWN_MS_MAX),
+        .sender = hti_rt_sender(node, 0)};
+    hti_kind_actor_name(s->actor, spec->kind);
+    if (spec->node != NULL) {
+        memcpy(s->on, spec->node, strlen(spec->node) + 1);
+    }
+    s->len = hti_spawn_request_write(s->request, &request);
+    return s;
+}
+
+static ht_err check(ht_node *node, const ht_remote_spec *spec)
+{
+    const char *problem =
+        node != NULL ? hti_why_no_remote_spec(spec) : "the node is NULL";
+
+    if (problem == NULL && (spec->link || spec->monitor) &&
+        hti_caller(node) == NULL) {
+        problem = "only an actor of this node can spawn with link or monitor";
+    }
+    return explain(hti_invalid(node, "ht_remote_spec", problem),
+                   problem != NULL ? problem : "");
+}
+
+/* ---- waiting ------------------------------------------------------------ */
+
+/* Returns whether the result is final. */
+static HTI_AFTER_WAIT bool settle_waited(struct spawn *s, ht_reply *reply)
+{
+    bool is_final = settle(s, reply);
+
+    ht_reply_fini(reply);
+    return is_final;
+}
+
+ht_err
+ht_spawn_on_wait(ht_node *node, const ht_remote_spec *spec, ht_ref *ret_ref)
+{
+    struct spawn *s;
+    ht_reply reply;
+    uint32_t ms;
+    ht_err err = check(node, spec);
+
+    if (err != HT_OK) {
+        return err;
+    }
+    s = spawn_new(node, spec, 0);
+    if (s == NULL) {
+        return explain(HT_ENOMEM, ht_strerror(HT_ENOMEM));
+    }
+    while ((ms = aim(s)) != 0) {
+        (void)hti_call_wait(node, HT_OK, &s->view, ms, NULL, &reply);
+        if (settle_waited(s, &reply)) {
+            break;
+        }
+    }
+    if (s->result.err == HT_OK && ret_ref != NULL) {
+        *ret_ref = s->result.ref;
+    }
+    err = explain(s->result.err, s->result.reason);
+    spawn_free(s);
+    return err;
+}
+
+/* ---- without waiting ---------------------------------------------------- */
+
+/* The program gets the id of a call that is never sent, because each try has
+ * another id.  If that call is cancelled, the spawn is aborted when its try
+ * ends. */
+
+static void drop_try(void *arg)
+{
+    struct spawn *s = arg;
+
+    if (--s->refs == 0) {
+        abort_try(s);
+        spawn_free(s);
+    }
+}
+
+static void on_reply(ht_actor *self, const ht_reply *reply, void *arg);
+
+/* Returns false if no try could be sent. */
+static bool send_try(ht_actor *self, struct spawn *s)
+{
+    ht_call_id call;
+    uint32_t ms;
+
+    while ((ms = aim(s)) != 0) {
+        ht_err err =
+            hti_call_async(self, &s->view, ms, NULL, on_reply, s, &call);
+
+        if (err == HT_OK) {
+            s->is_open = true;
+            s->refs++;
+            (void)ht_call_set_drop(self, call, drop_try);
+            return true;
+        }
+        fail(s, err, (ht_bytes){0});
+    }
+    return false;
+}
+
+static void deliver(ht_actor *self, const ht_reply *reply, void *arg)
+{
+    const struct spawn *s = reply->data;
+
+    s->on_spawned(self, &s->result, arg);
+}
+
+static void on_reply(ht_actor *self, const ht_reply *reply, void *arg)
+{
+    struct spawn *s = arg;
+    struct hti_flight *outer = hti_flight_pending(s->node, s->tag);
+
+    if (outer == NULL || (!settle(s, reply) && send_try(self, s))) {
+        return;
+    }
+    (void)hti_flight_claim(outer, s->tag);
+    outer->on_reply = deliver;
+    outer->reply.data = s;
+    hti_flight_run(self, outer);
+    hti_flight_release(outer);
+}
+
+static ht_err begin(ht_actor *self, struct spawn *s, ht_call_id *ret_call)
+{
+    const struct hti_flight_what what = {
+        .began_ns = UINT64_MAX, .deadline_ns = UINT64_MAX, .arg = s->arg};
+    struct hti_flight *outer;
+    ht_err err = hti_flight_open(s->node, self, &what, &outer);
+
+    if (err != HT_OK) {
+        return explain(err, ht_strerror(err));
+    }
+    s->tag = hti_flight_tag(outer);
+    if (!send_try(self, s)) {
+        (void)hti_flight_claim(outer, s->tag);
+        hti_flight_release(outer);
+        return explain(s->result.err, s->result.reason);
+    }
+    if (ret_call != NULL) {
+        ret_call->id = s->tag;
+    }
+    return HT_OK;
+}
+
+static ht_err spawn_async(ht_actor *self,
+                          struct spawn *s,
+                          ht_spawned_fn on_spawned,
+                          void *arg,
+                          ht_call_id *ret_call)
+{
+    ht_err err;
+
+    if (s == NULL) {
+        return explain(HT_ENOMEM, ht_strerror(HT_ENOMEM));
+    }
+    s->on_spawned = on_spawned;
+    s->arg = arg;
+    err = begin(self, s, ret_call);
+    if (err != HT_OK) {
+        spawn_free(s);
+    }
+    return err;
+}
+
+ht_err ht_spawn_on_async(ht_actor *self,
+                         const ht_remote_spec *spec,
+                         ht_spawned_fn on_spawned,
+                         void *arg,
+                         ht_call_id *ret_call)
+{
+    ht_err err;
+
+    if (!hti_is_current(self) || on_spawned == NULL) {
+        return explain(HT_EINVAL, "it needs the running actor and a callback");
+    }
+    err = check(self->node, spec);
+    return err == HT_OK ? spawn_async(self, spawn_new(self->node, spec, 0),
+                                      on_spawned, arg, ret_call)
+                        : err;
+}
+
+ht_err hti_spawn_supervised(ht_actor *self,
+                            const ht_remote_spec *spec,
+                            ht_spawned_fn on_spawned)
+{
+    unsigned flags = HTI_SPAWN_SUPERVISED | HTI_SPAWN_BY_ACTOR;
+
+    return spawn_async(self, spawn_new(self->node, spec, flags), on_spawned,
+                       NULL, NULL);
+}

@@ -1,0 +1,333 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* history.c - keeps the forms that the hosts of a type have accepted.
+ *
+ * A node that is alone has them only in memory.  Otherwise they are these keys
+ * of the store, below hardtack/entity-form/TYPE/:
+ *
+ *   HASH       A packed form.  A host writes it again when it begins to run
+ *              that code after other code, so the revisions give the order.
+ *   rewritten  The version of the last migration that was finished, as text. */
+#include <inttypes.h>
+
+#include "addons/entity/data/data.h"
+#include "addons/entity/data/review.h"
+#include "addons/entity/placement/placement.h"
+#include "addons/store/kv/request/client.h"
+
+#define PREFIX    "hardtack/entity-form/"
+#define REWRITTEN "rewritten"
+#define AGAIN_MS  1000
+
+/* ---- in memory ----------------------------------------------------------- */
+
+bool hte_form_equals(const struct hte_form *a, const struct hte_form *b)
+{
+    return a != NULL && b != NULL && hti_bytes_equal(a->packed, b->packed);
+}
+
+const struct hte_kept_form *hte_forms_find(const struct hte_forms *forms,
+                                           const struct hte_form *form)
+{
+    for (size_t i = 0; i < forms->count; i++) {
+        if (hte_form_equals(forms->all[i].form, form)) {
+            return &forms->all[i];
+        }
+    }
+    return NULL;
+}
+
+const struct hte_form *hte_forms_last(const struct hte_forms *forms)
+{
+    const struct hte_kept_form *last = NULL;
+
+    for (size_t i = 0; i < forms->count; i++) {
+        const struct hte_kept_form *one = &forms->all[i];
+
+        if (last == NULL || one->form->version > last->form->version ||
+            (one->form->version == last->form->version &&
+             one->revision > last->revision)) {
+            last = one;
+        }
+    }
+    return last != NULL ? last->form : NULL;
+}
+
+static struct hte_kept_form *oldest_of(struct hte_forms *forms)
+{
+    struct hte_kept_form *oldest = forms->all;
+
+    for (size_t i = 1; i < forms->count; i++) {
+        oldest =
+            forms->all[i].revision < oldest->revision ? &forms->all[i] : oldest;
+    }
+    return oldest;
+}
+
+/* Bytes that are no form are left out. */
+static void keep(struct hte_forms *forms, ht_bytes packed, uint64_t revision)
+{
+    struct hte_form *form = hte_form_unpack(packed);
+    const struct hte_kept_form *same = hte_forms_find(forms, form);
+    struct hte_kept_form *place;
+
+    if (form == NULL) {
+        return;
+    }
+    place = same != NULL                   ? &forms->all[same - forms->all]
+            : forms->count < HTE_FORMS_MAX ? &forms->all[forms->count++]
+                                           : oldest_of(forms);
+    hte_form_free(place->form);
+    *place = (struct hte_kept_form){form, revision};
+}
+
+static void clear(struct hte_forms *forms)
+{
+    for (size_t i = 0; i < forms->count; i++) {
+        hte_form_free(forms->all[i].form);
+    }
+    memset(forms, 0, sizeof(*forms));
+}
+
+static char *
+key_of(char key[HTE_KEY_MAX], const struct hte_type *type, const char *name)
+{
+    (void)snprintf(key, HTE_KEY_MAX, PREFIX "%s/%s", type->name, name);
+    return key;
+}
+
+static char *form_key(char key[HTE_KEY_MAX],
+                      const struct hte_type *type,
+                      const struct hte_form *form)
+{
+    char hash[17];
+
+    (void)snprintf(hash, sizeof(hash), "%016" PRIx64,
+                   hti_hash_alike(form->packed.data, form->packed.len, 0));
+    return key_of(key, type, hash);
+}
+
+/* ---- reading ------------------------------------------------------------- */
+
+static void read_page(struct hte_changes *changes, const char *after);
+
+static void take_page(struct hte_changes *changes, const RangeReply *page)
+{
+    char key[HTE_KEY_MAX], text[16];
+
+    (void)key_of(key, changes->type, REWRITTEN);
+    for (size_t i = 0; i < page->n_kvs; i++) {
+        ht_bytes value = {page->kvs[i]->value.data, page->kvs[i]->value.len};
+
+        if (strcmp(page->kvs[i]->key, key) != 0) {
+            keep(&changes->arriving, value, page->kvs[i]->revision);
+        } else if (value.len > 0 && value.len < sizeof(text)) {
+            memcpy(text, value.data, value.len);
+            text[value.len] = '\0';
+            changes->arriving.rewritten = (uint32_t)strtoul(text, NULL, 10);
+        }
+    }
+    if (page->more) {
+        read_page(changes, page->next);
+        return;
+    }
+    clear(&changes->forms);
+    changes->forms = changes->arriving;
+    memset(&changes->arriving, 0, sizeof(changes->arriving));
+    changes->read = changes->wanted;
+    hte_reviews_step(changes);
+}
+
+/* A node whose access rules hide these keys goes on with what it knows. */
+static void on_page(ht_actor *self, const ht_reply *reply, void *arg)
+{
+    struct hte_changes *changes = arg;
+    ht_reader reader = ht_reader_reply(reply);
+    RangeReply *page = (RangeReply *)ht_read_message(
+        &reader, &hardtack__kv__range_reply__descriptor);
+
+    (void)self;
+    changes->reading = false;
+    if (page != NULL) {
+        take_page(changes, page);
+    } else if (reply->err == HT_EDENIED) {
+        changes->read = changes->wanted;
+    } else {
+        hte_timer_set(changes->type->manager, &changes->timer, HTE_TICK_MS);
+    }
+    hardtack__kv__range_reply__free_unpacked(page, NULL);
+}
+
+static void read_page(struct hte_changes *changes, const char *after)
+{
+    RangeRequest request = HARDTACK__KV__RANGE_REQUEST__INIT;
+    struct hte_manager *manager = changes->type->manager;
+    char prefix[HTE_KEY_MAX];
+
+    request.prefix = key_of(prefix, changes->type, "");
+    request.after = (char *)(uintptr_t)after;
+    changes->reading =
+        hte_sees_store(manager) &&
+        hte_store_call(manager->self, manager->store, "Range", &request.base,
+                       on_page, changes, NULL) == HT_OK;
+    if (!changes->reading) {
+        hte_timer_set(manager, &changes->timer, HTE_TICK_MS);
+    }
+}
+
+/* ---- writing ------------------------------------------------------------- */
+
+static void on_stored(ht_actor *self, ht_err err, uint64_t revision, void *arg)
+{
+    struct hte_changes *changes = arg;
+
+    (void)self;
+    (void)revision;
+    changes->storing = false;
+    changes->unstored |= err != HT_OK && err != HT_EDENIED;
+    if (changes->unstored) {
+        hte_timer_set(changes->type->manager, &changes->timer, AGAIN_MS);
+    }
+}
+
+/* The history keeps room for one more form. */
+static void store(struct hte_changes *changes)
+{
+    const struct hte_type *type = changes->type;
+    const struct hte_form *form = type->form;
+    ht_kv_txn txn = HT_KV_TXN_INIT;
+    char key[HTE_KEY_MAX];
+
+    changes->unstored = false;
+    changes->storing = true;
+    if (changes->forms.count == HTE_FORMS_MAX) {
+        ht_kv_txn_del(&txn,
+                      form_key(key, type, oldest_of(&changes->forms)->form));
+    }
+    ht_kv_txn_put(&txn, form_key(key, type, form), form->packed.data,
+                  form->packed.len, NULL);
+    ht_kv_commit_async(type->manager->self, type->manager->store, &txn,
+                       on_stored, changes, NULL);
+}
+
+/* A node is not drained while it has a request open. */
+static void step(struct hte_changes *changes)
+{
+    if (changes->type->manager->presence != HTE_STAYING) {
+        return;
+    }
+    if (changes->unstored && !changes->storing && changes->type->form != NULL) {
+        store(changes);
+    }
+    if (changes->read < changes->wanted && !changes->reading) {
+        clear(&changes->arriving);
+        read_page(changes, "");
+    }
+}
+
+static void on_timer(struct hte_timer *timer)
+{
+    step(HTI_CONTAINER(timer, struct hte_changes, timer));
+}
+
+void hte_history_init(struct hte_changes *changes)
+{
+    changes->timer.fire = on_timer;
+}
+
+uint64_t hte_history_read(struct hte_changes *changes)
+{
+    if (!changes->type->manager->config.alone) {
+        changes->wanted++;
+        step(changes);
+    }
+    return changes->wanted;
+}
+
+/* The states must have passed each migration that the code no longer has. */
+static uint32_t oldest_version(const struct hte_forms *forms,
+                               const struct hte_form *form)
+{
+    uint32_t oldest = 0;
+
+    for (size_t i = 0; i <= forms->count; i++) {
+        uint32_t to = i < forms->count ? forms->all[i].form->migrates_to
+                                       : forms->rewritten;
+
+        if (to > oldest && to != form->migrates_to && to <= form->version) {
+            oldest = to;
+        }
+    }
+    return oldest;
+}
+
+void hte_history_add(struct hte_changes *changes)
+{
+    struct hte_type *type = changes->type;
+    struct hte_forms *forms = &changes->forms;
+    uint64_t latest = 0;
+
+    type->oldest = oldest_version(forms, type->form);
+    if (hte_form_equals(hte_forms_last(forms), type->form)) {
+        return;
+    }
+    for (size_t i = 0; i < forms->count; i++) {
+        latest =
+            forms->all[i].revision > latest ? forms->all[i].revision : latest;
+    }
+    keep(forms, type->form->packed, latest + 1);
+    changes->unstored = !type->manager->config.alone;
+    step(changes);
+}
+
+/* ---- the end of a migration ---------------------------------------------- */
+
+static void answer(const struct hte_manager *manager, ht_call call)
+{
+    Hardtack__Entity__WriteReply reply = HARDTACK__ENTITY__WRITE_REPLY__INIT;
+
+    hte_data_answer(manager, call, &reply.base);
+}
+
+static void
+on_finished(ht_actor *self, ht_err err, uint64_t revision, void *arg)
+{
+    ht_call *call = arg;
+
+    (void)revision;
+    if (err == HT_OK) {
+        answer(ht_state(self), *call);
+    } else {
+        hte_data_refuse(ht_state(self), *call, HT_EEXPIRED,
+                        "the end of the migration was not stored: %s",
+                        ht_strerror(err));
+    }
+}
+
+void hte_history_finish(struct hte_changes *changes, ht_call call)
+{
+    const struct hte_type *type = changes->type;
+    struct hte_manager *manager = type->manager;
+    ht_kv_txn txn = HT_KV_TXN_INIT;
+    char key[HTE_KEY_MAX], text[16];
+    ht_call *kept;
+
+    if (manager->config.alone) {
+        changes->forms.rewritten = type->form->migrates_to;
+        answer(manager, call);
+    } else if ((kept = malloc(sizeof(*kept))) == NULL) {
+        hte_data_refuse(manager, call, HT_EOVERLOAD, "memory is short");
+    } else {
+        *kept = call;
+        (void)snprintf(text, sizeof(text), "%u", type->form->migrates_to);
+        ht_kv_txn_put(&txn, key_of(key, type, REWRITTEN), text, strlen(text),
+                      NULL);
+        ht_kv_commit_async(manager->self, manager->store, &txn, on_finished,
+                           kept, free);
+    }
+}
+
+void hte_history_fini(struct hte_changes *changes)
+{
+    clear(&changes->forms);
+    clear(&changes->arriving);
+}

@@ -1,0 +1,312 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* job.c - imports or rewrites one entity on the node that owns it.
+ *
+ * While an entity has a job, it begins no request and sends no post.  The job
+ * waits until all that was begun is stored, and then hands its change to
+ * host/record.c.  So the write is fenced, repeated and verified like any other.
+ *
+ * A whole record is compared with the stored one as that is read, so the entity
+ * is loaded anew for it.  After the write, the entity's memory is outdated, and
+ * it is unloaded before it can write again. */
+#include "addons/entity/data/data.h"
+#include "addons/entity/host/host.h"
+#include "addons/entity/placement/placement.h"
+#include "addons/entity/subprocess/parent/isolation.h"
+#include "base/text/utf8.h"
+
+void hte_job_end(struct hte_entity *e,
+                 Hardtack__Entity__Outcome__Is is,
+                 const char *why)
+{
+    struct hte_job *job = e->job;
+
+    e->job = NULL;
+    hte_posts_mark(e);
+    hte_write_note(job, is, why);
+}
+
+/* An import must not push the entities that are in use out of memory. */
+static void
+finish(struct hte_entity *e, Hardtack__Entity__Outcome__Is is, const char *why)
+{
+    bool outdated = e->job->is_whole && e->job->version != 0;
+
+    hte_job_end(e, is, why);
+    if (outdated || (ht_ref_is_none(e->actor) && hte_entity_is_settled(e) &&
+                     e->waiting.count + e->posts_out == 0)) {
+        hte_entity_unload(e);
+    }
+}
+
+/* ---- a whole record ------------------------------------------------------ */
+
+static bool has_sound_posts(const Stored *stored)
+{
+    for (size_t i = 0; i < stored->n_posts; i++) {
+        const Post *post = stored->posts[i];
+
+        if (post->to[0] != '\0' && hte_id_of(post->to) == NULL) {
+            return false;
+        }
+        for (size_t k = 0; k < i; k++) {
+            if (stored->posts[k]->id == post->id) {
+                return false;
+            }
+        }
+    }
+    return true;
+}
+
+/* This is hte_record_due() for a record that is not loaded. */
+static uint64_t due_of(const Stored *stored, uint64_t wall_ms)
+{
+    uint64_t due_ms = UINT64_MAX;
+
+    for (size_t i = 0; i < stored->n_posts; i++) {
+        if (!stored->posts[i]->set_aside) {
+            due_ms = hte_min(due_ms, stored->posts[i]->due_ms);
+        }
+    }
+    if (due_ms != UINT64_MAX) {
+        return hte_min(due_ms > 0 ? due_ms : 1, INT64_MAX);
+    }
+    return stored->state.len == 0 && stored->n_answers > 0
+               ? wall_ms + HTE_ANSWER_MS
+               : 0;
+}
+
+/* Makes the job write this record. */
+static void set_record(struct hte_job *job, Stored *stored, uint64_t wall_ms)
+{
+    struct hti_bytes packed = {0};
+
+    stored->format = HTE_FORMAT;
+    if (hti_bytes_add(&packed,
+                      hardtack__hub__record__get_packed_size(stored)) != NULL) {
+        (void)hardtack__hub__record__pack(stored, packed.data);
+    }
+    job->due_ms = due_of(stored, wall_ms);
+    job->is_whole = true;
+    hti_bytes_fini(&job->data);
+    job->data = packed;
+}
+
+/* Returns why the bytes are no record that could be loaded, or NULL. */
+static const char *
+take_record(struct hte_job *job, ht_bytes data, uint64_t wall_ms)
+{
+    const ht_entity_record record = {.data = data};
+    Stored *stored;
+    bool sound;
+
+    if (hte_format_of(&record, 1) > HTE_FORMAT) {
+        return "the record has the format of a later release";
+    }
+    stored = data.len <= HTE_RECORD_MAX ? hte_pieces_join(&record, 1) : NULL;
+    sound = stored != NULL && stored->n_changes == 0 && !stored->same_state &&
+            stored->n_posts <= HTE_POSTS_MAX &&
+            stored->n_answers <= HTE_ANSWERS_MAX && has_sound_posts(stored);
+    if (sound) {
+        set_record(job, stored, wall_ms);
+    }
+    hardtack__hub__record__free_unpacked(stored, NULL);
+    return sound ? NULL : "that is not a record of an entity";
+}
+
+static bool has_bytes(const struct hte_job *job, ht_bytes bytes)
+{
+    return hti_bytes_equal((ht_bytes){job->data.data, job->data.len}, bytes);
+}
+
+void hte_job_loaded(struct hte_job *job, const Stored *stored)
+{
+    struct hte_job found = {0};
+    Stored copy;
+
+    job->compared = true;
+    if (job->is_whole && stored != NULL) {
+        copy = *stored;
+        set_record(&found, &copy, 0);
+        job->equal =
+            !found.data.failed &&
+            has_bytes(job, (ht_bytes){found.data.data, found.data.len});
+        hti_bytes_fini(&found.data);
+    }
+}
+
+static void reload(struct hte_entity *e)
+{
+    struct hte_shard *shard = e->shard;
+    struct hte_job *job = e->job;
+    struct hte_entity *next;
+
+    e->job = NULL;
+    hte_entity_unload(e);
+    next = hte_entity_get(shard, e->id);
+    if (next != NULL) {
+        next->job = job;
+    } else {
+        hte_write_note(job, OUTCOME(AGAIN), "too many entities are busy");
+    }
+}
+
+static void write_whole(struct hte_entity *e)
+{
+    struct hte_job *job = e->job;
+
+    job->version = ++e->version;
+    hte_record_replace(e, &job->data, job->due_ms);
+}
+
+static void step_record(struct hte_entity *e)
+{
+    const struct hte_job *job = e->job;
+
+    if (!ht_ref_is_none(e->actor)) {
+        hte_entity_stop(e);
+    } else if (!job->compared) {
+        reload(e);
+    } else if (job->equal) {
+        finish(e, OUTCOME(EQUAL), NULL);
+    } else if (e->number != 0 && !job->replace) {
+        finish(e, OUTCOME(DIFFERENT), NULL);
+    } else {
+        write_whole(e);
+    }
+}
+
+/* ---- a state ------------------------------------------------------------- */
+
+/* The posts and answers of a damaged record are lost. */
+static void replace_damaged(struct hte_entity *e)
+{
+    Stored stored = HARDTACK__HUB__RECORD__INIT;
+    struct hte_job *job = e->job;
+
+    stored.state = (ProtobufCBinaryData){job->data.len, job->data.data};
+    set_record(job, &stored, 0);
+    if (job->data.failed) {
+        finish(e, OUTCOME(AGAIN), ht_strerror(HT_ENOMEM));
+    } else {
+        write_whole(e);
+    }
+}
+
+static void step_state(struct hte_entity *e)
+{
+    struct hte_job *job = e->job;
+
+    if (!e->damaged &&
+        hte_state_equals(e->type, hte_bytes(e->state),
+                         (ht_bytes){job->data.data, job->data.len})) {
+        finish(e, OUTCOME(EQUAL), NULL);
+    } else if (!job->replace &&
+               (e->damaged || !hte_state_is_empty(hte_bytes(e->state)))) {
+        finish(e, OUTCOME(DIFFERENT), NULL);
+    } else if (job->data.len + e->posts_bytes > HTE_BODY_MAX) {
+        finish(e, OUTCOME(FAILED), "a state and its posts may have 768 KiB");
+    } else if (!ht_ref_is_none(e->actor)) {
+        hte_entity_stop(e);
+    } else if (e->damaged) {
+        replace_damaged(e);
+    } else if (hte_record_set_state(
+                   e, (ProtobufCBinaryData){job->data.len, job->data.data})) {
+        hte_entity_forgive(e);
+        job->version = ++e->version;
+    } else {
+        finish(e, OUTCOME(AGAIN), ht_strerror(HT_ENOMEM));
+    }
+}
+
+/* ---- a rewrite ----------------------------------------------------------- */
+
+static void fail_to_wake(struct hte_entity *e)
+{
+    char why[HTE_KEY_MAX] = "its migration has stored nothing";
+
+    if (e->failure != NULL) {
+        (void)hti_utf8_copy(why, sizeof(why),
+                            (const char *)e->failure->data.data,
+                            e->failure->data.len);
+    }
+    finish(e, e->failure != NULL ? OUTCOME(FAILED) : OUTCOME(AGAIN), why);
+}
+
+static bool has_code(const struct hte_entity *e)
+{
+    return e->isolated == NULL ||
+           (hte_process_of(e->type) != NULL && hte_version_fits(e->shard) &&
+            e->type->isolation->subprocess->seniors == 0);
+}
+
+/* Only an actor runs a migration, when it wakes.  It is told to end at once, so
+ * that its end shows when the result has arrived. */
+static void migrate(struct hte_entity *e)
+{
+    if (!ht_ref_is_none(e->actor)) {
+        hte_entity_stop(e);
+    } else if (!has_code(e)) {
+        finish(e, OUTCOME(AGAIN), "its subprocess is not ready");
+    } else if (!e->job->woken && hte_entity_wake(e)) {
+        e->job->woken = true;
+        hte_entity_stop(e);
+    } else {
+        fail_to_wake(e);
+    }
+}
+
+static void step_rewrite(struct hte_entity *e)
+{
+    char why[HTE_KEY_MAX];
+
+    if (e->damaged) {
+        finish(e, OUTCOME(FAILED), hte_record_fault(e, why));
+    } else if (e->number == 0) {
+        finish(e, OUTCOME(EQUAL), NULL);
+    } else if (hte_state_is_outdated(e->type, hte_bytes(e->state), why)) {
+        migrate(e);
+    } else if (e->job->woken) {
+        finish(e, OUTCOME(WRITTEN), NULL);
+    } else {
+        hte_piece_drop(e);
+        e->job->version = ++e->version;
+    }
+}
+
+/* ---- all ----------------------------------------------------------------- */
+
+const char *
+hte_job_fill(struct hte_job *job, const struct hte_type *type, ht_bytes data)
+{
+    if (job->what == WRITING(RECORD)) {
+        return take_record(job, data, hte_wall(type->manager));
+    }
+    if (job->what == WRITING(STATE)) {
+        return hte_state_stamp(type, data, &job->data);
+    }
+    return NULL;
+}
+
+void hte_job_step(struct hte_entity *e)
+{
+    const struct hte_job *job = e->job;
+    char why[HTE_KEY_MAX];
+
+    if (job->version != 0) {
+        if (e->stored_version >= job->version) {
+            finish(e, OUTCOME(WRITTEN), NULL);
+        }
+    } else if (!hte_entity_is_settled(e) || !hte_is_sure(e->manager)) {
+        return;
+    } else if (!hte_write_is_wanted(job)) {
+        finish(e, OUTCOME(AGAIN), "the import has waited for too long");
+    } else if (e->newer_format != 0 || (e->damaged && e->number == 0)) {
+        finish(e, OUTCOME(FAILED), hte_record_fault(e, why));
+    } else if (job->what == WRITING(RECORD)) {
+        step_record(e);
+    } else if (job->what == WRITING(STATE)) {
+        step_state(e);
+    } else {
+        step_rewrite(e);
+    }
+}

@@ -1,0 +1,291 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* pause.c - pauses a type, so that its records can be copied to another
+ * storage, and answers Data.Pause.
+ *
+ * A type is paused while the replicated store has its key `pause`.  Fronts then
+ * keep their calls, and hosts take no request and send no post.  Each owner
+ * also closes its shards, and opens them again with new fencing tokens.  A
+ * shard is *settled* when the storage has accepted a token that is newer than
+ * the pause.  No earlier write can take effect from then on, not even that of a
+ * node which is cut off and knows nothing of the pause. */
+#include "addons/entity/data/data.h"
+#include "addons/entity/front/front.h"
+#include "addons/entity/host/host.h"
+#include "addons/entity/placement/placement.h"
+#include "base/text/utf8.h"
+
+#define POLLS_MAX     64
+#define PAUSING(name) HARDTACK__ENTITY__PAUSE_REQUEST__WHAT__##name
+
+typedef Hardtack__Entity__PauseRequest PauseRequest;
+
+/* A call of Pause that waits for the store, or for the reports of hosts. */
+struct poll {
+    struct hte_queue_node link;
+    const struct hte_type *type;
+    ht_call call;
+    size_t waiting;
+    Hardtack__Entity__PauseReply reply;
+    bool settled[HTE_SHARDS_MAX];
+};
+
+/* ---- the key ------------------------------------------------------------- */
+
+static void note_change(struct hte_type *type)
+{
+    if (type->hosted) {
+        ht_node_log(type->manager->node, HT_LOG_INFO, "HT-ENTITY-PAUSE",
+                    "type=%s state=%s", type->name,
+                    type->pause.since != 0 ? "paused" : "resumed");
+    }
+    for (uint32_t i = 0; i < type->shards_count; i++) {
+        type->shards[i]->horizon_ms = 0;
+        hte_due_schedule(type->shards[i]);
+        hte_front_follow(type->shards[i]);
+    }
+    for (struct hte_entity *e = type->entities; e != NULL; e = e->hh.next) {
+        hte_posts_mark(e);
+    }
+}
+
+/* A value that cannot be read still pauses the type. */
+void hte_pause_take(struct hte_type *type, const ht_kv_event *event)
+{
+    uint64_t before = type->pause.since;
+    Hardtack__Hub__Pause *is = NULL;
+
+    type->pause = (struct hte_pause){0};
+    if (event->kind == HT_KV_PUT) {
+        type->pause.since = type->pause.revision = event->value.revision;
+        is = hardtack__hub__pause__unpack(NULL, event->value.len,
+                                          event->value.data);
+    }
+    if (is != NULL) {
+        if (is->since != 0) {
+            type->pause.since = hte_min(is->since, type->pause.revision);
+        }
+        type->pause.importing = is->importing;
+        (void)hti_utf8_copy(type->pause.storage, sizeof(type->pause.storage),
+                            is->storage, strlen(is->storage));
+    }
+    hardtack__hub__pause__free_unpacked(is, NULL);
+    if (type->pause.since != before) {
+        note_change(type);
+    }
+}
+
+/* ---- reports ------------------------------------------------------------- */
+
+void hte_pause_report(struct hte_manager *manager,
+                      const PauseRequest *request,
+                      ht_call call)
+{
+    const struct hte_type *type = hte_data_type(manager, request->type, call);
+    Hardtack__Hub__Settled reply = HARDTACK__HUB__SETTLED__INIT;
+    uint32_t numbers[HTE_SHARDS_MAX];
+
+    if (type == NULL) {
+        return;
+    }
+    reply.since = type->pause.since;
+    reply.shards = numbers;
+    for (uint32_t i = 0; i < type->shards_count; i++) {
+        if (type->shards[i]->state == HTE_OPEN &&
+            !hte_pause_closes(type->shards[i])) {
+            numbers[reply.n_shards++] = i;
+        }
+    }
+    hte_data_answer(manager, call, &reply.base);
+}
+
+static void poll_free(struct poll *poll)
+{
+    hte_queue_move(&poll->link, NULL);
+    free(poll);
+}
+
+void hte_polls_fini(struct hte_manager *manager)
+{
+    while (manager->polls.count > 0) {
+        free(HTI_CONTAINER(hte_queue_pop(&manager->polls), struct poll, link));
+    }
+}
+
+static void release(struct poll *poll)
+{
+    if (--poll->waiting == 0) {
+        hte_data_answer(poll->type->manager, poll->call, &poll->reply.base);
+        poll_free(poll);
+    }
+}
+
+static void on_report(ht_actor *self, const ht_reply *answer, void *arg)
+{
+    struct poll *poll = arg;
+    ht_reader reader = ht_reader_reply(answer);
+    Hardtack__Hub__Settled *report =
+        (void *)ht_read_message(&reader, &hardtack__hub__settled__descriptor);
+
+    (void)self;
+    for (size_t i = 0; report != NULL && report->since == poll->reply.since &&
+                       i < report->n_shards;
+         i++) {
+        uint32_t number = report->shards[i];
+
+        if (number < poll->type->shards_count && !poll->settled[number]) {
+            poll->settled[number] = true;
+            poll->reply.unsettled--;
+        }
+    }
+    hardtack__hub__settled__free_unpacked(report, NULL);
+    release(poll);
+}
+
+/* A host of an older release ignores the pause, and does not report. */
+static void ask_hosts(struct poll *poll, const PauseRequest *request)
+{
+    const struct hte_type *type = poll->type;
+    const struct hte_member *m;
+
+    if (type->pause.since != 0) {
+        poll->reply.unsettled = type->shards_count;
+        TAILQ_FOREACH (m, &type->members, link) {
+            poll->waiting +=
+                hte_data_call(type->manager, m->name, HTE_SETTLED,
+                              &request->base, on_report, poll) == HT_OK;
+        }
+    }
+    release(poll);
+}
+
+/* ---- changing the key ---------------------------------------------------- */
+
+static bool has_moved(const struct hte_type *type)
+{
+    return type->pause.storage[0] != '\0' &&
+           strcmp(type->pause.storage, type->storage) != 0;
+}
+
+/* Returns false if the request must be refused, with the reason in why. */
+static bool is_allowed(const struct hte_type *type,
+                       const PauseRequest *request,
+                       char why[HTE_KEY_MAX])
+{
+    if (request->what == PAUSING(PAUSE)) {
+        return hte_data_is_served(type, why);
+    }
+    if (request->what != PAUSING(RESUME) ||
+        (!type->pause.importing && !has_moved(type))) {
+        return true;
+    }
+    (void)snprintf(why, HTE_KEY_MAX,
+                   type->pause.importing
+                       ? "an import into %s is unfinished; repeat it"
+                       : "%s has changed its storage during the pause; import "
+                         "its whole raw export first",
+                   type->name);
+    return false;
+}
+
+/* Returns whether the key stays, and then its new value in *is. */
+static bool next_value(const struct hte_type *type,
+                       const PauseRequest *request,
+                       Hardtack__Hub__Pause *is)
+{
+    bool paused = type->pause.since != 0;
+
+    is->since = type->pause.since;
+    is->storage = hte_lend(paused && request->what != PAUSING(ALL_IMPORTED)
+                               ? type->pause.storage
+                               : type->storage);
+    is->importing = request->what == PAUSING(PAUSE)
+                        ? type->pause.importing
+                        : request->what == PAUSING(IMPORT_BEGUN);
+    return request->what == PAUSING(PAUSE) ||
+           (paused && request->what >= PAUSING(IMPORT_BEGUN));
+}
+
+static void on_written(ht_actor *self, ht_err err, uint64_t revision, void *arg)
+{
+    struct poll *poll = arg;
+
+    (void)self;
+    if (err != HT_OK) {
+        hte_data_refuse(poll->type->manager, poll->call, HT_EEXPIRED,
+                        "the store has not taken the change: %s",
+                        ht_kv_reason());
+        poll_free(poll);
+        return;
+    }
+    if (poll->reply.paused && poll->reply.since == 0) {
+        poll->reply.since = revision;
+    }
+    release(poll);
+}
+
+/* The write is made even if nothing changes, because its conditions prove that
+ * this node's shard map is up to date. */
+static void write_key(struct poll *poll, const PauseRequest *request)
+{
+    const struct hte_type *type = poll->type;
+    struct hte_manager *manager = type->manager;
+    Hardtack__Hub__Pause is = HARDTACK__HUB__PAUSE__INIT;
+    ht_kv_txn txn = HT_KV_TXN_INIT;
+    char key[HTE_KEY_MAX];
+
+    ht_kv_txn_if(&txn, hte_storage_key(key, type->name),
+                 type->storage_revision);
+    (void)snprintf(key, sizeof(key), HTE_PREFIX "%s/pause", type->name);
+    ht_kv_txn_if(&txn, key, type->pause.revision);
+    poll->reply.paused = next_value(type, request, &is);
+    if (poll->reply.paused) {
+        hte_put(manager, &txn, key, &is.base, 0);
+    } else if (manager->config.alone) {
+        hte_shard_map_take(manager,
+                           &(ht_kv_event){.kind = HT_KV_GONE, .key = key});
+    } else {
+        ht_kv_txn_del(&txn, key);
+    }
+    poll->reply.since = poll->reply.paused ? is.since : 0;
+    if (manager->config.alone) {
+        ht_kv_txn_fini(&txn);
+        on_written(manager->self, HT_OK, manager->revision, poll);
+    } else {
+        ht_kv_commit_async(manager->self, manager->store, &txn, on_written,
+                           poll, NULL);
+    }
+}
+
+void hte_data_pause(struct hte_manager *manager,
+                    const PauseRequest *request,
+                    ht_call call)
+{
+    const struct hte_type *type = hte_data_type(manager, request->type, call);
+    char why[HTE_KEY_MAX];
+    struct poll *poll;
+
+    if (type == NULL) {
+        return;
+    }
+    if ((unsigned)request->what > PAUSING(ALL_IMPORTED)) {
+        hte_data_refuse(manager, call, HT_EARGS, "`what` is not known");
+        return;
+    }
+    if (!is_allowed(type, request, why)) {
+        hte_data_refuse(manager, call, HT_EFAILED, "%s", why);
+        return;
+    }
+    poll = manager->polls.count < POLLS_MAX ? calloc(1, sizeof(*poll)) : NULL;
+    if (poll == NULL) {
+        hte_data_refuse(manager, call, HT_EOVERLOAD, "too many pauses wait");
+        return;
+    }
+    hardtack__entity__pause_reply__init(&poll->reply);
+    poll->type = type;
+    poll->call = call;
+    poll->waiting = 1;
+    poll->reply.since = type->pause.since;
+    poll->reply.paused = type->pause.since != 0;
+    hte_queue_move(&poll->link, &manager->polls);
+    (request->what == PAUSING(ASK) ? ask_hosts : write_key)(poll, request);
+}

@@ -1,0 +1,238 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* scan.c - answers Data.Scan: it turns one page of a type's records into the
+ * entries of a reply. */
+#include "addons/entity/data/data.h"
+#include "addons/entity/form/form.h"
+#include "addons/entity/host/host.h"
+#include "base/text/utf8.h"
+#include "proto/arena.h"
+
+#define LIMIT_USUAL 100
+/* A page ends with the entry that brings it over this size. */
+#define PAGE_BYTES  ((size_t)1 << 20)
+#define MEMORY_MAX  ((size_t)64 << 20)
+
+#define POSTS(name) HARDTACK__ENTITY__SCAN_REQUEST__POSTS__##name
+
+typedef Hardtack__Entity__Entry Entry;
+
+struct page {
+    const struct hte_type *type;
+    ht_call call;
+    bool raw, describe;
+    Hardtack__Entity__ScanRequest__Posts posts;
+    size_t bytes;
+    struct hti_arena *arena;
+    Hardtack__Entity__ScanReply reply;
+};
+
+static ProtobufCBinaryData copy(struct page *page, ht_bytes bytes)
+{
+    char *data =
+        hti_arena_copy(page->arena, bytes.len > 0 ? bytes.data : "", bytes.len);
+
+    return (ProtobufCBinaryData){data != NULL ? bytes.len : 0, (uint8_t *)data};
+}
+
+static ProtobufCBinaryData pack(struct page *page, const Stored *stored)
+{
+    uint8_t *data = hti_arena_alloc(
+        page->arena, hardtack__hub__record__get_packed_size(stored) + 1);
+
+    return (ProtobufCBinaryData){
+        data != NULL ? hardtack__hub__record__pack(stored, data) : 0, data};
+}
+
+static bool is_wanted(const struct page *page, const Post *is)
+{
+    return page->posts == POSTS(ALL) || hte_post_is_stuck(is) ||
+           (page->posts == POSTS(FAILING) && is->failures > 0);
+}
+
+static void add_post(struct page *page, const Post *is, Entry *entry)
+{
+    Hardtack__Entity__StoredPost *out =
+        hti_arena_add(page->arena, &entry->posts, &entry->n_posts,
+                      &hardtack__entity__stored_post__descriptor);
+    Hardtack__Entity__Post *post =
+        hti_arena_message(page->arena, &hardtack__entity__post__descriptor);
+
+    if (out == NULL || post == NULL) {
+        return;
+    }
+    post->name = hti_arena_text(page->arena, is->name);
+    post->to = hti_arena_text(page->arena, is->to);
+    post->method = hti_arena_text(page->arena, is->method);
+    post->due_ms = is->due_ms;
+    post->every_ms = is->every_ms;
+    post->failures = is->failures;
+    post->set_aside = is->set_aside;
+    out->post = post;
+    out->number = is->id;
+    out->error = hti_arena_text(page->arena, is->error);
+    out->tries = is->tries;
+    out->tried = is->tried;
+    out->ending = is->releasing;
+}
+
+static bool fill_posts(struct page *page, const Stored *stored, Entry *entry)
+{
+    for (size_t i = 0; i < stored->n_posts; i++) {
+        if (is_wanted(page, stored->posts[i])) {
+            add_post(page, stored->posts[i], entry);
+        }
+    }
+    return entry->n_posts > 0;
+}
+
+static void fill_state(struct page *page, ht_bytes state, Entry *entry)
+{
+    struct hti_bytes plain = {0};
+    char why[HTE_KEY_MAX];
+
+    if (hte_state_is_outdated(page->type, state, why)) {
+        entry->fault = hti_arena_text(page->arena, why);
+        return;
+    }
+    hte_stamp_remove(&plain, state);
+    entry->data =
+        copy(page, plain.failed ? state : (ht_bytes){plain.data, plain.len});
+    hti_bytes_fini(&plain);
+}
+
+/* Returns false if the page leaves this entity out.  An empty state cannot be
+ * told from that of an entity that was never called. */
+static bool
+fill_entry(struct page *page, const struct hte_scanned *found, Entry *entry)
+{
+    if (found->stored == NULL) {
+        entry->fault = hti_arena_text(page->arena, found->fault);
+        entry->data = page->raw ? copy(page, found->bytes) : entry->data;
+        return true;
+    }
+    if (page->posts != POSTS(NONE)) {
+        return fill_posts(page, found->stored, entry);
+    }
+    if (page->raw) {
+        entry->data = pack(page, found->stored);
+        return true;
+    }
+    fill_state(page, hte_bytes(found->stored->state), entry);
+    return found->stored->state.len > 0;
+}
+
+static bool add_entry(void *arg, const struct hte_scanned *found)
+{
+    struct page *page = arg;
+    Entry *entry =
+        hti_arena_message(page->arena, &hardtack__entity__entry__descriptor);
+
+    if (entry != NULL && fill_entry(page, found, entry)) {
+        entry->id = hti_arena_text(page->arena, found->id);
+        page->bytes += hardtack__entity__entry__get_packed_size(entry);
+        (void)hti_arena_push(page->arena, &page->reply.entries,
+                             &page->reply.n_entries, entry);
+    }
+    return page->bytes < PAGE_BYTES && !hti_arena_starved(page->arena);
+}
+
+static void refuse(const struct page *page, ht_err err)
+{
+    const struct hte_manager *manager = page->type->manager;
+
+    if (err == HT_EUNSUPPORTED) {
+        hte_data_refuse(manager, page->call, HT_EFAILED,
+                        "the storage of %s cannot list its entities, because "
+                        "it lacks the function `list`",
+                        page->type->name);
+    } else {
+        hte_data_refuse(manager, page->call, HT_EEXPIRED,
+                        "%s cannot read the storage of %s: %s",
+                        ht_node_name(manager->node), page->type->name,
+                        ht_strerror(err));
+    }
+}
+
+static void on_done(void *arg, const struct hte_scan_end *end)
+{
+    struct page *page = arg;
+    ht_err err = hti_arena_starved(page->arena) ? HT_ENOMEM : end->err;
+
+    page->reply.last = hte_lend(end->last);
+    page->reply.more = end->more;
+    page->reply.scanned = end->scanned;
+    page->reply.version = page->type->spec.version;
+    if (page->describe && page->type->form != NULL &&
+        page->type->form->state[0] != '\0') {
+        page->reply.description = hte_binary(page->type->form->types);
+        page->reply.message_type = hte_lend(page->type->form->state);
+    }
+    if (err == HT_OK) {
+        hte_data_answer(page->type->manager, page->call, &page->reply.base);
+    } else {
+        refuse(page, err);
+    }
+    hti_arena_free(page->arena);
+    free(page);
+}
+
+static bool is_id_or_empty(const struct hte_type *type, const char *text)
+{
+    char name[HTE_KEY_MAX];
+
+    (void)snprintf(name, sizeof(name), "%s/%s", type->name, text);
+    return text[0] == '\0' || hte_id_of(name) != NULL;
+}
+
+static void begin(const struct hte_type *type,
+                  const Hardtack__Entity__ScanRequest *request,
+                  ht_call call)
+{
+    struct page *page = malloc(sizeof(*page));
+    struct hti_arena *arena = hti_arena_new(MEMORY_MAX);
+    uint32_t limit = request->limit != 0 ? request->limit : LIMIT_USUAL;
+
+    if (page == NULL || arena == NULL) {
+        hte_data_refuse(type->manager, call, HT_EOVERLOAD, "memory is short");
+        hti_arena_free(arena);
+        free(page);
+        return;
+    }
+    *page = (struct page){.type = type,
+                          .call = call,
+                          .raw = request->raw,
+                          .posts = request->posts,
+                          .describe = request->describe,
+                          .arena = arena,
+                          .reply = HARDTACK__ENTITY__SCAN_REPLY__INIT};
+    hte_scan(type, &(struct hte_scan_spec){
+                       .after = request->after,
+                       .prefix = request->prefix,
+                       .id = request->id,
+                       .limit = (uint32_t)hte_min(limit, HTE_PAGE_MAX),
+                       .visit = add_entry,
+                       .done = on_done,
+                       .arg = page});
+}
+
+void hte_data_scan(struct hte_manager *manager,
+                   const Hardtack__Entity__ScanRequest *request,
+                   ht_call call,
+                   bool may_forward)
+{
+    const struct hte_type *type = hte_data_type(manager, request->type, call);
+
+    if (type == NULL) {
+        return;
+    }
+    if (strlen(request->after) > HTE_NAME_MAX ||
+        !hti_utf8_valid(request->after, strlen(request->after))) {
+        hte_data_refuse(manager, call, HT_EARGS, "`after` is not an id");
+    } else if (!is_id_or_empty(type, request->prefix) ||
+               !is_id_or_empty(type, request->id)) {
+        hte_data_refuse(manager, call, HT_EARGS, HTE_ID_RULE);
+    } else if (hte_data_is_here(type, may_forward ? HTE_SCAN : NULL,
+                                &request->base, call)) {
+        begin(type, request, call);
+    }
+}

@@ -1,0 +1,105 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* state.c - what a host must know about a packed state: whether it has the form
+ * that the type's present code reads, or can be migrated to that form. */
+#include "addons/entity/data/data.h"
+#include "addons/entity/data/review.h"
+
+bool hte_state_is_empty(ht_bytes state)
+{
+    return state.len == 0;
+}
+
+bool hte_state_is_foreign(const struct hte_type *type,
+                          ht_bytes state,
+                          char why[HTE_KEY_MAX])
+{
+    uint32_t stamp =
+        type->form != NULL && state.len > 0 ? hte_stamp_of(state) : 0;
+
+    if (stamp != 0 && stamp > type->form->version) {
+        (void)snprintf(why, HTE_KEY_MAX,
+                       "its state has version %u, and this code has version %u",
+                       stamp, type->form->version);
+        return true;
+    }
+    if (type->form != NULL && state.len > 0 && stamp < type->oldest) {
+        (void)snprintf(why, HTE_KEY_MAX,
+                       "its state has version %u, and this code reads states "
+                       "from version %u on",
+                       stamp, type->oldest);
+        return true;
+    }
+    return false;
+}
+
+bool hte_state_is_outdated(const struct hte_type *type,
+                           ht_bytes state,
+                           char why[HTE_KEY_MAX])
+{
+    if (hte_state_is_foreign(type, state, why)) {
+        return true;
+    }
+    if (!hte_form_must_migrate(type->form, state)) {
+        return false;
+    }
+    (void)snprintf(why, HTE_KEY_MAX,
+                   "its state awaits the migration to version %u; run hardtack "
+                   "entities rewrite %s",
+                   type->form->migrates_to, type->name);
+    return true;
+}
+
+const char *hte_state_stamp(const struct hte_type *type,
+                            ht_bytes state,
+                            struct hti_bytes *out)
+{
+    hte_stamp_remove(out, state);
+    hte_stamp_add(out, type->form != NULL ? type->form->version : 0);
+    return NULL;
+}
+
+bool hte_state_equals(const struct hte_type *type,
+                      ht_bytes stored,
+                      ht_bytes stamped)
+{
+    struct hti_bytes again = {0};
+    char why[HTE_KEY_MAX];
+    bool equal = !hte_state_is_outdated(type, stored, why) &&
+                 hte_state_stamp(type, stored, &again) == NULL &&
+                 !again.failed &&
+                 hti_bytes_equal((ht_bytes){again.data, again.len}, stamped);
+
+    hti_bytes_fini(&again);
+    return equal;
+}
+
+/* A host with older code could still store states that need the migration. */
+void hte_state_rewritten(struct hte_type *type,
+                         const Hardtack__Entity__WriteRequest *request,
+                         ht_call call)
+{
+    Hardtack__Entity__WriteReply reply = HARDTACK__ENTITY__WRITE_REPLY__INIT;
+    uint32_t to = type->form != NULL ? type->form->migrates_to : 0;
+    const struct hte_member *m;
+
+    if (to == 0 || type->changes == NULL) {
+        hte_data_answer(type->manager, call, &reply.base);
+        return;
+    }
+    TAILQ_FOREACH (m, &type->members, link) {
+        if (m->version < to && !m->leaving) {
+            hte_data_refuse(type->manager, call, HT_EFAILED,
+                            "%s still runs version %u of %s; upgrade it, and "
+                            "rewrite again",
+                            m->name, m->version, type->name);
+            return;
+        }
+    }
+    if (request->version < to) {
+        hte_data_refuse(type->manager, call, HT_EFAILED,
+                        "%s was upgraded meanwhile; rewrite it again",
+                        type->name);
+    } else {
+        hte_history_finish(type->changes, call);
+    }
+}

@@ -1,0 +1,312 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* write.c - answers Data.Write.  It gives each entity that this node owns a job
+ * (job.c), and passes the others to their owners, in one request for each.
+ *
+ * The writes do not pass the front, whose queues hold the calls that wait for a
+ * paused type.  They need none of its guarantees, because they can be repeated:
+ * whatever goes wrong on the way is reported as the outcome AGAIN. */
+#include "addons/entity/data/data.h"
+#include "addons/entity/host/host.h"
+#include "addons/entity/placement/placement.h"
+#include "proto/arena.h"
+
+#define BATCHES_MAX 64
+#define MEMORY_MAX  ((size_t)4 << 20)
+
+typedef Hardtack__Entity__WriteRequest WriteRequest;
+typedef Hardtack__Entity__Outcome Outcome;
+
+struct hte_batch {
+    struct hte_queue_node link;
+    struct hte_type *type;
+    ht_call call;
+    uint64_t pause; /* of the request */
+    /* The jobs and the requests to other owners that have not ended. */
+    size_t waiting;
+    struct hti_arena *arena;
+    Hardtack__Entity__WriteReply reply;
+};
+
+/* The entries of a batch that another node owns. */
+struct part {
+    struct hte_batch *batch;
+    size_t count;
+    size_t places[];
+};
+
+static void batch_free(struct hte_batch *batch)
+{
+    hte_queue_move(&batch->link, NULL);
+    hti_arena_free(batch->arena);
+    free(batch);
+}
+
+void hte_batches_fini(struct hte_manager *manager)
+{
+    while (manager->batches.count > 0) {
+        batch_free(HTI_CONTAINER(hte_queue_pop(&manager->batches),
+                                 struct hte_batch, link));
+    }
+}
+
+static void release(struct hte_batch *batch)
+{
+    if (--batch->waiting == 0) {
+        hte_data_answer(batch->type->manager, batch->call, &batch->reply.base);
+        batch_free(batch);
+    }
+}
+
+static void set_outcome(struct hte_batch *batch,
+                        size_t place,
+                        Hardtack__Entity__Outcome__Is is,
+                        const char *why)
+{
+    Outcome *outcome = batch->reply.outcomes[place];
+    char *copy = why != NULL ? hti_arena_text(batch->arena, why) : NULL;
+
+    outcome->is = is;
+    outcome->why = copy != NULL ? copy : outcome->why;
+}
+
+/* ---- the entities of this node ------------------------------------------- */
+
+void hte_write_note(struct hte_job *job,
+                    Hardtack__Entity__Outcome__Is is,
+                    const char *why)
+{
+    struct hte_batch *batch = job->batch;
+
+    set_outcome(batch, job->place, is, why);
+    hti_bytes_fini(&job->data);
+    free(job);
+    release(batch);
+}
+
+/* A write of an import must not land after the type has been resumed. */
+bool hte_write_is_wanted(const struct hte_job *job)
+{
+    const struct hte_batch *batch = job->batch;
+
+    return batch->pause == batch->type->pause.since &&
+           ht_call_left_ms(batch->type->manager->self, batch->call) != 0;
+}
+
+/* Returns why this node cannot write to the shard now, or NULL. */
+static const char *why_not_now(const struct hte_shard *shard,
+                               const WriteRequest *request)
+{
+    const struct hte_type *type = shard->type;
+
+    if (request->pause != type->pause.since) {
+        return "the type was paused or resumed meanwhile";
+    }
+    if (shard->state != HTE_OPEN || hte_pause_closes(shard)) {
+        return "its shard is not open";
+    }
+    if (request->what != WRITING(RECORD) &&
+        request->version != type->spec.version) {
+        return "its owner has another version of the type";
+    }
+    return NULL;
+}
+
+static void start_job(struct hte_batch *batch,
+                      struct hte_shard *shard,
+                      const WriteRequest *request,
+                      size_t place)
+{
+    const Hardtack__Entity__Entry *entry = request->entries[place];
+    const char *why = why_not_now(shard, request);
+    struct hte_job *job = why == NULL ? malloc(sizeof(*job)) : NULL;
+    struct hte_entity *e;
+
+    if (job == NULL) {
+        set_outcome(batch, place, OUTCOME(AGAIN), why);
+        return;
+    }
+    *job = (struct hte_job){.batch = batch,
+                            .place = place,
+                            .what = request->what,
+                            .replace = request->replace};
+    batch->waiting++;
+    why = hte_job_fill(job, batch->type, hte_bytes(entry->data));
+    if (why != NULL) {
+        hte_write_note(job, OUTCOME(FAILED), why);
+    } else if (job->data.failed ||
+               (e = hte_entity_get(shard, entry->id)) == NULL ||
+               e->job != NULL) {
+        hte_write_note(job, OUTCOME(AGAIN), "its owner is busy");
+    } else {
+        e->job = job;
+    }
+}
+
+/* ---- the entities of other nodes ----------------------------------------- */
+
+static void on_part(ht_actor *self, const ht_reply *answer, void *arg)
+{
+    const struct part *part = arg;
+    ht_reader reader = ht_reader_reply(answer);
+    Hardtack__Entity__WriteReply *reply = (void *)ht_read_message(
+        &reader, &hardtack__entity__write_reply__descriptor);
+    bool is_final = answer->err == HT_EDENIED || answer->err == HT_ETOOBIG;
+
+    (void)self;
+    for (size_t i = 0; i < part->count; i++) {
+        if (reply != NULL && reply->n_outcomes == part->count) {
+            set_outcome(part->batch, part->places[i], reply->outcomes[i]->is,
+                        reply->outcomes[i]->why);
+        } else {
+            set_outcome(part->batch, part->places[i],
+                        is_final ? OUTCOME(FAILED) : OUTCOME(AGAIN),
+                        answer->reason[0] != '\0' ? answer->reason
+                                                  : ht_strerror(answer->err));
+        }
+    }
+    hardtack__entity__write_reply__free_unpacked(reply, NULL);
+    release(part->batch);
+}
+
+/* Sends the entries whose owner is that of the entry `first`, and clears their
+ * elements of owners. */
+static void send_part(struct hte_batch *batch,
+                      const WriteRequest *request,
+                      const char **owners,
+                      size_t first)
+{
+    Hardtack__Entity__Entry *entries[HTE_PAGE_MAX];
+    WriteRequest sent = *request;
+    const char *owner = owners[first];
+    size_t places[HTE_PAGE_MAX];
+    struct part *part;
+
+    sent.entries = entries;
+    sent.n_entries = 0;
+    for (size_t i = first; i < request->n_entries; i++) {
+        if (owners[i] != NULL && strcmp(owners[i], owner) == 0) {
+            owners[i] = NULL;
+            places[sent.n_entries] = i;
+            entries[sent.n_entries++] = request->entries[i];
+        }
+    }
+    part = hti_arena_alloc(batch->arena,
+                           sizeof(*part) + sent.n_entries * sizeof(size_t));
+    if (part != NULL) {
+        *part = (struct part){batch, sent.n_entries};
+        memcpy(part->places, places, part->count * sizeof(size_t));
+        batch->waiting += hte_data_call(batch->type->manager, owner, HTE_WRITE,
+                                        &sent.base, on_part, part) == HT_OK;
+    }
+}
+
+/* ---- the batch ----------------------------------------------------------- */
+
+/* Refuses the call if it returns NULL. */
+static struct hte_batch *
+batch_new(struct hte_type *type, const WriteRequest *request, ht_call call)
+{
+    struct hte_queue *batches = &type->manager->batches;
+    struct hte_batch *batch =
+        batches->count < BATCHES_MAX ? malloc(sizeof(*batch)) : NULL;
+
+    if (batch != NULL) {
+        *batch =
+            (struct hte_batch){.type = type,
+                               .call = call,
+                               .pause = request->pause,
+                               .waiting = 1,
+                               .arena = hti_arena_new(MEMORY_MAX),
+                               .reply = HARDTACK__ENTITY__WRITE_REPLY__INIT};
+        for (size_t i = 0; batch->arena != NULL && i < request->n_entries;
+             i++) {
+            (void)hti_arena_add(batch->arena, &batch->reply.outcomes,
+                                &batch->reply.n_outcomes,
+                                &hardtack__entity__outcome__descriptor);
+        }
+        if (batch->arena != NULL && !hti_arena_starved(batch->arena)) {
+            hte_queue_move(&batch->link, batches);
+            return batch;
+        }
+        batch_free(batch);
+    }
+    hte_data_refuse(type->manager, call, HT_EOVERLOAD,
+                    "too many imports are running");
+    return NULL;
+}
+
+/* Returns the owner to which the entry must be passed, or NULL. */
+static const char *place_entry(struct hte_batch *batch,
+                               const WriteRequest *request,
+                               size_t place,
+                               bool may_forward)
+{
+    const struct hte_type *type = batch->type;
+    const char *id = request->entries[place]->id;
+    struct hte_shard *shard;
+    char name[HTE_KEY_MAX];
+
+    (void)snprintf(name, sizeof(name), "%s/%s", type->name, id);
+    if (hte_id_of(name) == NULL) {
+        set_outcome(batch, place, OUTCOME(FAILED), HTE_ID_RULE);
+        return NULL;
+    }
+    shard = hte_shard_find(type->manager, name);
+    if (shard != NULL && shard->here) {
+        start_job(batch, shard, request, place);
+        return NULL;
+    }
+    set_outcome(batch, place, OUTCOME(AGAIN), "its owner cannot be reached");
+    return may_forward && shard != NULL && shard->token != 0
+               ? shard->owner->node
+               : NULL;
+}
+
+static void
+begin(struct hte_batch *batch, const WriteRequest *request, bool may_forward)
+{
+    const char *owners[HTE_PAGE_MAX];
+
+    for (size_t i = 0; i < request->n_entries; i++) {
+        owners[i] = place_entry(batch, request, i, may_forward);
+    }
+    for (size_t i = 0; i < request->n_entries; i++) {
+        if (owners[i] != NULL) {
+            send_part(batch, request, owners, i);
+        }
+    }
+    release(batch);
+}
+
+void hte_data_write(struct hte_manager *manager,
+                    const WriteRequest *request,
+                    ht_call call,
+                    bool may_forward)
+{
+    struct hte_type *type = hte_data_type(manager, request->type, call);
+    struct hte_batch *batch;
+    char why[HTE_KEY_MAX];
+
+    if (type == NULL) {
+        return;
+    }
+    if (request->n_entries > HTE_PAGE_MAX ||
+        (unsigned)request->what > WRITING(REWRITTEN)) {
+        hte_data_refuse(manager, call, HT_EARGS,
+                        "a write has at most %d entries, and a known `what`",
+                        HTE_PAGE_MAX);
+    } else if (!hte_data_is_served(type, why)) {
+        hte_data_refuse(manager, call, HT_EFAILED, "%s", why);
+    } else if (request->what >= WRITING(REWRITE) && request->pause != 0) {
+        hte_data_refuse(manager, call, HT_EFAILED,
+                        "%s is paused, and a rewrite may wake its entities",
+                        type->name);
+    } else if (request->what == WRITING(REWRITTEN)) {
+        if (hte_data_is_here(type, may_forward ? HTE_WRITE : NULL,
+                             &request->base, call)) {
+            hte_state_rewritten(type, request, call);
+        }
+    } else if ((batch = batch_new(type, request, call)) != NULL) {
+        begin(batch, request, may_forward);
+    }
+}

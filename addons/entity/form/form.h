@@ -1,0 +1,59 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* form.h - the *form* of a type of entity: what one release of a program says
+ * about the type's state, methods, version and migration.
+ *
+ * A form is plain data, so a subprocess can send it to its parent, and a host
+ * can store it.  Its description is of the kind that typed/json converts.
+ *
+ * A form never changes, and any thread may call these functions. */
+#ifndef HTE_ENTITY_FORM_FORM_H
+#define HTE_ENTITY_FORM_FORM_H
+
+#include <hardtack/entity.h>
+
+#include "addons/entity/form/stamp.h"
+#include "proto/admin/admin.pb-c.h"
+
+#define HTE_FORM_BYTES_MAX ((size_t)512 * 1024)
+
+struct hte_form {
+    struct hti_arena *memory;
+    ht_bytes packed; /* the whole form, as a hardtack.hub.Form */
+    ht_bytes types;  /* the description, packed */
+    const Hardtack__Admin__Description *description;
+    /* The name of the state's message, or "" if the type has no state. */
+    const char *state;
+    /* The name of the message that the migration takes, or "". */
+    const char *old;
+    uint32_t version;
+    uint32_t migrates_to; /* 0: there is no migration */
+};
+
+/* Both functions return NULL without memory.  The first one also does so if the
+ * type is too large to describe or its generated code has no names, and the
+ * second if the bytes are no form. */
+struct hte_form *hte_form_new(const ht_entity_type *type);
+struct hte_form *hte_form_unpack(ht_bytes packed);
+void hte_form_free(struct hte_form *form); /* does nothing for NULL */
+
+/* Returns the message type with this name, or NULL. */
+const Hardtack__Admin__MessageType *
+hte_form_message(const struct hte_form *form, const char *name);
+
+/* Returns whether a stored state must be migrated before it has the fields that
+ * the form describes.  form may be NULL. */
+static inline bool hte_form_must_migrate(const struct hte_form *form,
+                                         ht_bytes state)
+{
+    return form != NULL && hte_stamp_is_below(state, form->migrates_to);
+}
+
+/* A subprocess sends a form as an additional field of its service's
+ * description, because a parent of release 0.3.0 ignores that field.  The first
+ * function appends the field.  The second one cuts it off *description, and
+ * returns the packed form, which is empty if there is none. */
+void hte_form_attach(struct hti_bytes *description,
+                     const struct hte_form *form);
+ht_bytes hte_form_detach(ht_bytes *description);
+
+#endif /* HTE_ENTITY_FORM_FORM_H */

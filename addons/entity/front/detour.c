@@ -1,0 +1,126 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* detour.c - lets a node reach an entity through a third node, when it cannot
+ * reach the node that runs the entity directly.  route.c chooses the path.
+ *
+ * The third node passes the caller's messages on to the entity's node.  Once
+ * the caller has changed its path, the entity's node refuses the messages that
+ * were sent on an earlier path.
+ *
+ * The third node neither stores nor repeats a message, because the caller's
+ * node does both. */
+#include "addons/entity/front/front.h"
+#include "addons/entity/host/host.h"
+
+#define FRONTS_MAX 4096
+
+/* ---- the third node ------------------------------------------------------ */
+
+/* The front must know whether the host went down while it had the request. */
+static void give_back(struct hte_manager *manager, ht_call call, ht_err err)
+{
+    Reply reply = HARDTACK__HUB__REPLY__INIT;
+
+    reply.verdict = VERDICT(AGAIN);
+    reply.err = err;
+    hte_reply(manager, call, &reply);
+}
+
+static void pass_back(ht_actor *self, const ht_reply *reply, void *arg)
+{
+    ht_call call = {(uintptr_t)arg};
+
+    if (reply->err == HT_OK) {
+        (void)ht_reply_ok(self, call, reply->data, reply->len);
+    } else if (reply->err == HT_ETOOBIG) {
+        (void)ht_reply_error(self, call, reply->err, reply->reason);
+    } else {
+        give_back(ht_state(self), call, reply->err);
+    }
+}
+
+void hte_detour_call(struct hte_manager *manager,
+                     const Hardtack__Hub__Relay *wrapped,
+                     ht_call call)
+{
+    ht_err err = strcmp(wrapped->variant, HTE_REQUEST) != 0 ? HT_EDENIED
+                 : manager->presence != HTE_STAYING         ? HT_ECLOSED
+                                                            : HT_OK;
+
+    if (err == HT_OK) {
+        err = ht_call_name_async(manager->self, wrapped->to, HT_ENTITIES,
+                                 HTE_REQUEST, wrapped->args.data,
+                                 wrapped->args.len, HT_INFINITE, pass_back,
+                                 (void *)(uintptr_t)call.id, NULL);
+    }
+    if (err != HT_OK) {
+        pass_back(manager->self, &(ht_reply){.err = err, .reason = ""},
+                  (void *)(uintptr_t)call.id);
+    }
+}
+
+void hte_detour_cast(const struct hte_manager *manager,
+                     const Hardtack__Hub__Relay *wrapped)
+{
+    if (strcmp(wrapped->variant, HTE_CANCEL) == 0 ||
+        strcmp(wrapped->variant, HTE_PROBE) == 0) {
+        (void)!ht_cast_name(manager->node, wrapped->to, HT_ENTITIES,
+                            wrapped->variant, wrapped->args.data,
+                            wrapped->args.len);
+    }
+}
+
+/* ---- the host ------------------------------------------------------------ */
+
+/* A front that has changed a way at least once. */
+struct hte_rerouted {
+    UT_hash_handle hh;
+    uint64_t front, generation;
+};
+
+/* If the table has too many fronts, the new one replaces the oldest. */
+static struct hte_rerouted *rerouted_new(struct hte_manager *manager,
+                                         uint64_t id)
+{
+    struct hte_rerouted *front = manager->rerouted;
+
+    if (HASH_COUNT(manager->rerouted) >= FRONTS_MAX) {
+        HASH_DEL(manager->rerouted, front);
+    } else if ((front = malloc(sizeof(*front))) == NULL) {
+        return NULL;
+    }
+    *front = (struct hte_rerouted){.front = id};
+    HASH_ADD(hh, manager->rerouted, front, sizeof(id), front);
+    if (!hti_in_table(&front->hh)) {
+        free(front);
+        return NULL;
+    }
+    return front;
+}
+
+bool hte_detour_admits(struct hte_manager *manager, const Request *message)
+{
+    struct hte_rerouted *front;
+
+    HASH_FIND(hh, manager->rerouted, &message->front, sizeof(message->front),
+              front);
+    if (front == NULL && message->generation == 0) {
+        return true;
+    }
+    front = front != NULL ? front : rerouted_new(manager, message->front);
+    if (front == NULL || message->generation < front->generation) {
+        return false;
+    }
+    front->generation = message->generation;
+    return true;
+}
+
+void hte_detour_fini(struct hte_manager *manager)
+{
+    struct hte_rerouted *front = manager->rerouted, *next;
+
+    HASH_CLEAR(hh, manager->rerouted);
+    for (; front != NULL; front = next) {
+        next = front->hh.next;
+        free(front);
+    }
+}

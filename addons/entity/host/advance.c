@@ -1,0 +1,190 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* advance.c - implements ht_entity_advance(), the clock for tests.
+ *
+ * Whenever all entities are at rest, the clock of posts jumps to the next time
+ * at which something is due.  One jump to the end would not do, because a
+ * repeating post is sent only once for all rounds that it has missed, and
+ * because the posts that a handler makes count from the handler's time. */
+#include "addons/entity/host/advance.h"
+
+#include "addons/entity/host/host.h"
+
+#define ADVANCE_MAX_MS (UINT64_C(100) * 366 * 86400000)
+#define TIMEOUT_MS     60000
+
+/* ---- in the manager ------------------------------------------------------ */
+
+static const char *why_not(const struct hte_manager *manager)
+{
+    if (!manager->config.alone) {
+        return "the clock can be advanced only if entities are set to be alone";
+    }
+    for (const struct hte_type *type = manager->types; type != NULL;
+         type = type->hh.next) {
+        if (type->hosted && type->spec.storage != &hte_memory_storage) {
+            return "the clock can be advanced only if all entities are kept in "
+                   "memory";
+        }
+    }
+    return NULL;
+}
+
+void hte_advance_begin(struct hte_manager *manager, uint64_t ms, ht_call call)
+{
+    const char *why = why_not(manager);
+
+    if (why != NULL) {
+        (void)ht_reply_error(manager->self, call, HT_EDENIED, why);
+    } else if (ms > ADVANCE_MAX_MS) {
+        (void)ht_reply_error(manager->self, call, HT_EARGS,
+                             "the clock advances by at most 100 years at once");
+    } else if (manager->clock.advancing.id != 0) {
+        (void)ht_reply_error(manager->self, call, HT_EOVERLOAD,
+                             "the clock is being advanced already");
+    } else {
+        if (!manager->hosts) {
+            hte_clock_init(manager);
+        }
+        hte_manager_use(manager);
+        manager->clock.advancing = call;
+        manager->clock.goal_ms = hte_wall(manager) + ms;
+    }
+}
+
+static bool is_at_rest(const struct hte_manager *manager)
+{
+    if (manager->pending_calls > 0 || manager->storage_requests.count > 0 ||
+        manager->due.count + manager->want_post.count > 0) {
+        return false;
+    }
+    for (const struct hte_type *type = manager->types; type != NULL;
+         type = type->hh.next) {
+        if (type->busy.count + type->polled.count + type->sleepy.count > 0) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* Returns when the shard must wake an entity or ask its storage again. */
+static uint64_t next_of_shard(const struct hte_shard *shard)
+{
+    const struct hte_letter *first;
+
+    if (shard == NULL || shard->state != HTE_OPEN) {
+        return 0;
+    }
+    first = STAILQ_FIRST(&shard->due);
+    return hte_min(shard->horizon_ms,
+                   first != NULL ? first->number : UINT64_MAX);
+}
+
+static uint64_t next_of_entity(const struct hte_entity *e)
+{
+    const struct hte_post *post = e->damaged ? NULL : hte_post_earliest(e);
+
+    return post != NULL ? post->is->due_ms : UINT64_MAX;
+}
+
+/* Returns the next time at which an entity of the type has work, or 0 if that
+ * is not known yet. */
+static uint64_t next_of_type(const struct hte_type *type)
+{
+    uint64_t next_ms = type->shards_count > 0 ? UINT64_MAX : 0;
+
+    for (uint32_t i = 0; i < type->shards_count; i++) {
+        next_ms = hte_min(next_ms, next_of_shard(type->shards[i]));
+    }
+    for (const struct hte_entity *e = type->entities; e != NULL;
+         e = e->hh.next) {
+        next_ms = hte_min(next_ms, next_of_entity(e));
+    }
+    return next_ms;
+}
+
+/* The timers of entities run by the monotonic clock, and so miss a jump.  This
+ * makes the entities that are due up to until_ms look at their posts. */
+static void rouse(struct hte_manager *manager, uint64_t until_ms)
+{
+    for (const struct hte_type *type = manager->types; type != NULL;
+         type = type->hh.next) {
+        for (struct hte_entity *e = type->entities; e != NULL; e = e->hh.next) {
+            if (next_of_entity(e) <= until_ms) {
+                hte_posts_mark(e);
+            }
+        }
+    }
+    manager->marked_due = true;
+}
+
+static bool finish(struct hte_manager *manager)
+{
+    /* This is an Empty after its length.  It fails if the caller has gone. */
+    (void)ht_reply_ok(manager->self, manager->clock.advancing, "", 1);
+    manager->clock.advancing.id = manager->clock.goal_ms = 0;
+    rouse(manager, UINT64_MAX - 1);
+    return true;
+}
+
+static bool give_up(struct hte_manager *manager)
+{
+    (void)ht_reply_error(manager->self, manager->clock.advancing, HT_ETIMEDOUT,
+                         "the entities have not come to rest");
+    return finish(manager);
+}
+
+bool hte_advance_step(struct hte_manager *manager)
+{
+    uint64_t next_ms = UINT64_MAX, goal_ms = manager->clock.goal_ms, wall_ms;
+
+    if (ht_call_left_ms(manager->self, manager->clock.advancing) == 0) {
+        return give_up(manager);
+    }
+    if (!is_at_rest(manager)) {
+        return false;
+    }
+    for (const struct hte_type *type = manager->types; type != NULL;
+         type = type->hh.next) {
+        if (type->hosted && !hte_type_is_gone(type)) {
+            next_ms = hte_min(next_ms, next_of_type(type));
+        }
+    }
+    wall_ms = hte_wall(manager);
+    if (next_ms <= hte_min(wall_ms, goal_ms)) {
+        /* The clock also runs by itself, and may have reached a post whose
+         * timer was set before a jump.  The next tick takes these steps. */
+        rouse(manager, wall_ms);
+        return false;
+    }
+    if (wall_ms >= goal_ms) {
+        return finish(manager);
+    }
+    hte_clock_jump(manager, hte_min(next_ms, goal_ms) - wall_ms);
+    rouse(manager, hte_wall(manager));
+    return true;
+}
+
+/* ---- hardtack/entity.h --------------------------------------------------- */
+
+ht_err ht_entity_advance(ht_node *node, uint64_t ms, uint32_t timeout_ms)
+{
+    Hardtack__Hub__Advance advance = HARDTACK__HUB__ADVANCE__INIT;
+    ht_ref manager = node != NULL ? ht_whereis(node, HT_ENTITIES) : (ht_ref){0};
+    ht_args args = HT_ARGS_INIT;
+    ht_reply reply = {0};
+    ht_err err;
+
+    if (ht_ref_is_none(manager)) {
+        return node != NULL ? HT_ENOENT : HT_EINVAL;
+    }
+    advance.ms = ms;
+    ht_args_message(&args, &advance.base);
+    err = args.err;
+    if (err == HT_OK) {
+        err = ht_call_wait(node, manager, HTE_ADVANCE, args.data, args.len,
+                           timeout_ms != 0 ? timeout_ms : TIMEOUT_MS, &reply);
+    }
+    ht_reply_fini(&reply);
+    ht_args_fini(&args);
+    return err == HT_EDENIED || err == HT_ENOVARIANT ? HT_EUNSUPPORTED : err;
+}

@@ -1,0 +1,131 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* assigned.c - implements ht_entity_assign(), and serves the storages that keep
+ * JSON copies of the states. */
+#include "addons/entity/host/assigned.h"
+
+#include "addons/entity/placement/placement.h"
+#include "base/report/invalid.h"
+
+/* The manager gets one more name for each assigned type, so that any thread can
+ * find out at once whether a type is assigned. */
+#define PREFIX    HT_ENTITIES ".assigned."
+#define REMIND_MS 600000
+
+struct assigning {
+    ht_entity_assignment is;
+    char type[HTE_TYPE_MAX + 1];
+};
+
+const char *hte_why_invalid_storage(const ht_entity_storage *s)
+{
+    if (s == NULL) {
+        return NULL;
+    }
+    if (s->open == NULL || s->read == NULL || s->write == NULL ||
+        s->due == NULL) {
+        return "storage needs open, read, write and due";
+    }
+    return HTI_ASKS_MORE(s) ? "storage " HTI_NOT_ZEROED : NULL;
+}
+
+bool hte_is_assigned(ht_node *node, const char *type)
+{
+    char name[sizeof(PREFIX) + HTE_TYPE_MAX];
+
+    (void)snprintf(name, sizeof(name), PREFIX "%s", type);
+    return !ht_ref_is_none(ht_whereis(node, name));
+}
+
+/* If the type cannot be made, its hosting fails too, and says so. */
+static ht_err on_assigning(ht_actor *self, void *letter)
+{
+    struct assigning *assigning = letter;
+    struct hte_type *type = hte_type_get(ht_state(self), assigning->type);
+
+    if (type != NULL && !type->hosted) {
+        type->assigned = assigning->is;
+    }
+    ht_letter_free(letter);
+    return HT_OK;
+}
+
+static ht_err reserve(ht_node *node, ht_ref manager, const char *type)
+{
+    char name[sizeof(PREFIX) + HTE_TYPE_MAX];
+
+    (void)snprintf(name, sizeof(name), HT_ENTITY_HOST "%s", type);
+    if (!ht_ref_is_none(ht_whereis(node, name)) ||
+        hte_is_assigned(node, type)) {
+        return HT_EEXIST;
+    }
+    (void)snprintf(name, sizeof(name), PREFIX "%s", type);
+    return ht_register(node, name, manager);
+}
+
+ht_err ht_entity_assign(ht_node *node,
+                        const char *type,
+                        const ht_entity_assignment *assignment)
+{
+    struct assigning *assigning;
+    ht_ref manager;
+    ht_err err;
+
+    if (node == NULL || type == NULL || type[0] == '\0' ||
+        type[hte_type_len(type)] != '\0' || assignment == NULL ||
+        HTI_ASKS_MORE(assignment) || assignment->storage == NULL ||
+        hte_why_invalid_storage(assignment->storage) != NULL ||
+        ht_is_subprocess(node)) {
+        return HT_EINVAL;
+    }
+    manager = ht_whereis(node, HT_ENTITIES);
+    if (ht_ref_is_none(manager)) {
+        return HT_ENOENT;
+    }
+    assigning = ht_letter_new(sizeof(*assigning));
+    err = assigning != NULL ? reserve(node, manager, type) : HT_ENOMEM;
+    if (err != HT_OK) {
+        ht_letter_free(assigning);
+        return err;
+    }
+    assigning->is = *assignment;
+    (void)snprintf(assigning->type, sizeof(assigning->type), "%s", type);
+    ht_letter_send(node, manager, assigning, on_assigning, ht_letter_free);
+    return HT_OK;
+}
+
+void hte_assigned_describe(const struct hte_type *type,
+                           const struct hte_form *form)
+{
+    ht_entity_description description = {0};
+
+    if (form != NULL) {
+        description = (ht_entity_description){.types = form->types,
+                                              .state = form->state,
+                                              .oldest = form->migrates_to};
+    }
+    if (hte_keeps_json(type)) {
+        type->assigned.describe(type->manager->node, type->name, &description);
+    }
+}
+
+/* This node's own key may still be that of its last run. */
+void hte_assigned_watch(struct hte_type *type)
+{
+    struct hte_manager *manager = type->manager;
+    const struct hte_member *m;
+
+    if (!hte_keeps_json(type) || hte_now(manager) < type->health.json_ms) {
+        return;
+    }
+    TAILQ_FOREACH (m, &type->members, link) {
+        if (!m->keeps_json && !m->leaving &&
+            strcmp(m->name, ht_node_name(manager->node)) != 0) {
+            type->health.json_ms = hte_now(manager) + REMIND_MS;
+            ht_node_log(manager->node, HT_LOG_WARN, "HT-ENTITY-STALE-JSON",
+                        "type=%s host=%s text=%s", type->name, m->name,
+                        "that host writes no JSON, so the copies of its "
+                        "entities become stale; when all hosts have json = "
+                        "yes, run hardtack entities rewrite");
+        }
+    }
+}

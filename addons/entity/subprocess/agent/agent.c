@@ -1,0 +1,515 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* agent.c - implements the agent, which runs the entities of a subprocess for
+ * the entity manager in the parent.  agent.h describes its role.
+ *
+ * The agent trusts the parent.  If it lacks the memory to pass something on,
+ * the manager would wait for ever, so it aborts the subprocess instead.  The
+ * manager then repeats the calls, as after any crash. */
+#include "addons/entity/subprocess/agent/agent.h"
+
+#include "addons/entity/form/form.h"
+#include <hardtack/args.h>
+#include <hardtack/node.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "addons/entity/state/place.h"
+#include "base/data/table.h"
+
+#define LEAVE       "Leave"
+#define LEAVERS_MAX 16
+
+const struct hte_agent_spec hte_real_agent = {.name = "hardtack.agent",
+                                              .ops = &hte_real_processes};
+
+/* A type that the program hosts.  It arrives as a letter. */
+struct hosted {
+    UT_hash_handle hh;
+    ht_entity_type spec;
+    char name[HTE_TYPE_MAX + 1];
+};
+
+/* The actor of an entity. */
+struct awake {
+    UT_hash_handle hh;
+    uint64_t handle;
+    const struct hosted *type;
+    ht_ref actor;
+    /* The letters of ht_entity_kept() have pointers, so they stay here.  The
+     * manager gets empty copies, and returns those in the same order. */
+    struct hte_letters kept;
+};
+
+/* A request that a storage has not answered yet. */
+struct request {
+    LIST_ENTRY(request) link;
+    const struct agent *agent;
+    uint64_t ticket;
+};
+
+struct agent {
+    struct hte_agent_spec spec;
+    ht_node *node;
+    ht_actor *self;
+    ht_ref ref;
+    struct hosted *types; /* by name */
+    struct awake *awake;  /* by handle */
+    LIST_HEAD(, request) requests;
+    /* The calls of ht_entity_leave() that wait for the manager. */
+    ht_call leavers[LEAVERS_MAX];
+    size_t leavers_count;
+    char *user; /* of the next record's call; NULL: none */
+};
+
+static _Noreturn void give_up(ht_node *node)
+{
+    ht_node_log(node, HT_LOG_ERROR, "HT-ENTITY-AGENT", "text=%s",
+                "memory is short, or the parent's record is not understood");
+    abort();
+}
+
+static void tell_manager(const struct agent *agent, struct hti_bytes *record)
+{
+    ht_err err =
+        hte_wire_send(agent->spec.ops, agent->node, agent->spec.parent, record);
+
+    if (err != HT_OK && err != HT_ECLOSED) {
+        give_up(agent->node);
+    }
+}
+
+static const struct hosted *find_type(const struct agent *agent,
+                                      const char *name)
+{
+    const struct hosted *type;
+
+    HASH_FIND_STR(agent->types, name, type);
+    if (type == NULL) {
+        give_up(agent->node);
+    }
+    return type;
+}
+
+/* ---- the actors of entities ---------------------------------------------- */
+
+static void awake_free(struct awake *awake)
+{
+    hte_letters_free(STAILQ_FIRST(&awake->kept));
+    free(awake);
+}
+
+static ht_err on_letters(ht_actor *self, void *first)
+{
+    struct agent *agent = ht_state(self);
+    struct awake *awake = ((struct hte_letter *)first)->entity;
+    bool ended = ((struct hte_letter *)first)->kind >= HTE_ENDED;
+    struct hti_bytes out = hte_wire_begin(HTE_WIRE_LETTERS);
+
+    hti_put_u64(&out, awake->handle);
+    for (struct hte_letter *l = first, *next; l != NULL; l = next) {
+        next = STAILQ_NEXT(l, link);
+        hte_put_letter(&out, l);
+        if (l->kind == HTE_KEPT) {
+            STAILQ_INSERT_TAIL(&awake->kept, l, link);
+        } else {
+            ht_letter_free(l);
+        }
+    }
+    tell_manager(agent, &out);
+    if (ended) {
+        HASH_DEL(agent->awake, awake);
+        awake_free(awake);
+    }
+    return HT_OK;
+}
+
+/* Adds to a letter of the manager what only this process knows. */
+static void complete(const struct agent *agent,
+                     struct awake *awake,
+                     struct hte_letter *letter)
+{
+    struct hte_letter *kept = STAILQ_FIRST(&awake->kept);
+
+    if (letter->kind == HTE_CALL) {
+        letter->call.from =
+            agent->spec.ops->ref_in(agent->node, letter->call.from);
+        letter->call.cast =
+            hte_is_cast(&awake->type->spec, letter->text, letter->call.cast);
+    } else if (letter->kind == HTE_KEPT) {
+        if (kept == NULL) {
+            give_up(agent->node);
+        }
+        STAILQ_REMOVE_HEAD(&awake->kept, link);
+        letter->kept = kept->kept;
+        ht_letter_free(kept);
+    }
+}
+
+static void pass_letters(const struct agent *agent,
+                         struct awake *awake,
+                         struct hti_cursor *in)
+{
+    struct hte_letter *first = hte_get_letters(in);
+
+    if (agent->user != NULL) {
+        first = hte_letter_add_user(first, agent->user);
+    }
+    if (first == NULL) {
+        give_up(agent->node);
+    }
+    for (struct hte_letter *l = first; l != NULL; l = STAILQ_NEXT(l, link)) {
+        complete(agent, awake, l);
+    }
+    hte_instance_send(agent->node, awake->actor, first);
+}
+
+static void
+report_not_woken(struct agent *agent, struct awake *awake, ht_err err)
+{
+    struct hte_letter *end =
+        hte_letter_new(HTE_NOT_WOKEN, 0, "", hti_bytes_of(ht_strerror(err)));
+
+    if (end == NULL) {
+        give_up(agent->node);
+    }
+    end->err = HT_EFAILED;
+    end->entity = awake;
+    (void)on_letters(agent->self, end);
+}
+
+static void wake(struct agent *agent, struct hti_cursor *in)
+{
+    struct awake *awake = calloc(1, sizeof(*awake));
+    struct hte_instance_spec spec = {.entity = awake, .to_manager = on_letters};
+    struct hti_bytes out;
+    ht_err err;
+
+    if (awake == NULL) {
+        give_up(agent->node);
+    }
+    STAILQ_INIT(&awake->kept);
+    awake->handle = hti_get_u64(in);
+    awake->type = find_type(agent, hte_get_text(in, HTE_TYPE_MAX));
+    spec.type = &awake->type->spec;
+    spec.id = hte_get_text(in, HTE_NAME_MAX);
+    spec.token = hti_get_u64(in);
+    spec.last_post = hti_get_u64(in);
+    HASH_ADD(hh, agent->awake, handle, sizeof(awake->handle), awake);
+    if (!hti_in_table(&awake->hh)) {
+        give_up(agent->node);
+    }
+    err = hte_instance_start(agent->self, &spec, &awake->actor);
+    if (err != HT_OK) {
+        report_not_woken(agent, awake, err);
+        return;
+    }
+    out = hte_wire_begin(HTE_WIRE_WOKEN);
+    hti_put_u64(&out, awake->handle);
+    hti_put_u64(&out, awake->actor.pid);
+    tell_manager(agent, &out);
+    pass_letters(agent, awake, in);
+}
+
+/* The actor may have ended while the record was on its way. */
+static void
+to_actor(const struct agent *agent, uint64_t kind, struct hti_cursor *in)
+{
+    uint64_t handle = hti_get_u64(in);
+    struct awake *awake;
+
+    HASH_FIND(hh, agent->awake, &handle, sizeof(handle), awake);
+    if (awake == NULL) {
+        return;
+    }
+    if (kind == HTE_WIRE_KILL) {
+        (void)ht_kill(agent->node, awake->actor);
+    } else if (kind == HTE_WIRE_CANCEL) {
+        ht_layer_cancel(agent->node, awake->actor, hti_get_u64(in));
+    } else {
+        pass_letters(agent, awake, in);
+    }
+}
+
+/* ---- storages ------------------------------------------------------------ */
+
+static void
+on_done(void *arg, ht_err err, const ht_entity_record *records, size_t count)
+{
+    struct request *request = arg;
+    struct hti_bytes out = hte_wire_begin(HTE_WIRE_RESULT);
+
+    count = err == HT_OK ? count : 0;
+    hti_put_u64(&out, request->ticket);
+    hti_put_u64(&out, (uint32_t)err);
+    hti_put_u64(&out, count);
+    for (size_t i = 0; i < count; i++) {
+        hte_put_record(&out, &records[i]);
+    }
+    tell_manager(request->agent, &out);
+    LIST_REMOVE(request, link);
+    free(request);
+}
+
+static void take_request(struct agent *agent, struct hti_cursor *in)
+{
+    struct request *request = malloc(sizeof(*request));
+    uint64_t ticket = hti_get_u64(in);
+    enum hte_storage_op op = (enum hte_storage_op)hti_get_u64(in);
+    ht_entity_shard shard = hte_get_shard(in);
+    ht_entity_record record = hte_get_record(in);
+
+    if (request == NULL || !hte_wire_is_whole(in)) {
+        give_up(agent->node);
+    }
+    *request = (struct request){.agent = agent, .ticket = ticket};
+    LIST_INSERT_HEAD(&agent->requests, request, link);
+    hte_storage_call(&find_type(agent, shard.type)->spec, agent->self, op,
+                     &shard, &record, on_done, request);
+}
+
+/* ---- the actor ----------------------------------------------------------- */
+
+struct delivery {
+    size_t len;
+    uint8_t bytes[];
+};
+
+static char *user_in(const struct agent *agent, struct hti_cursor *in)
+{
+    char *user;
+
+    (void)hti_get_u64(in);
+    user = strdup(hte_get_text(in, in->len));
+    if (user == NULL) {
+        give_up(agent->node);
+    }
+    return user;
+}
+
+static ht_err on_record(ht_actor *self, void *letter)
+{
+    struct agent *agent = ht_state(self);
+    const struct delivery *delivery = letter;
+    struct hti_cursor in = {.data = delivery->bytes, .len = delivery->len};
+    uint64_t kind = hti_get_u64(&in);
+    char *user = NULL;
+
+    if (kind == HTE_WIRE_USER) {
+        user = user_in(agent, &in);
+    } else if (kind == HTE_WIRE_WAKE) {
+        wake(agent, &in);
+    } else if (kind == HTE_WIRE_REQUEST) {
+        take_request(agent, &in);
+    } else if (kind == HTE_WIRE_LEAVE) {
+        while (agent->leavers_count > 0) {
+            (void)ht_reply_ok(self, agent->leavers[--agent->leavers_count],
+                              NULL, 0);
+        }
+    } else {
+        to_actor(agent, kind, &in);
+    }
+    free(agent->user);
+    agent->user = user;
+    ht_letter_free(letter);
+    return HT_OK;
+}
+
+void hte_agent_deliver(ht_node *node, ht_ref agent, ht_bytes record)
+{
+    struct hti_cursor in = {.data = record.data, .len = record.len};
+    struct delivery *delivery;
+
+    /* The answer to ht_entity_advance() could overtake a letter to the agent.
+     */
+    if (hti_get_u64(&in) == HTE_WIRE_CLOCK) {
+        (void)hti_get_u64(&in);
+        ht_entities_set_clock(node, hti_get_u64(&in));
+        return;
+    }
+    delivery = ht_letter_new(sizeof(*delivery) + record.len);
+    if (delivery == NULL) {
+        abort(); /* the caller holds locks, so this is not logged */
+    }
+    delivery->len = record.len;
+    memcpy(delivery->bytes, record.data, record.len);
+    ht_letter_send(node, agent, delivery, on_record, ht_letter_free);
+}
+
+static void on_process_event(void *arg, const ht_process_event *event)
+{
+    const struct agent *agent = arg;
+
+    if (event->kind == HT_PROCESS_RECORD) {
+        hte_agent_deliver(agent->node, agent->ref, event->record);
+    }
+}
+
+static ht_err on_message(ht_actor *self, const ht_msg *msg, ht_call call)
+{
+    struct agent *agent = ht_state(self);
+    struct hti_bytes out;
+
+    if (strcmp(ht_msg_variant(msg), LEAVE) != 0 || call.id == 0) {
+        return HT_ENOVARIANT;
+    }
+    if (agent->leavers_count == LEAVERS_MAX) {
+        (void)ht_reply_error(self, agent->leavers[--agent->leavers_count],
+                             HT_EOVERLOAD, NULL);
+    }
+    agent->leavers[agent->leavers_count++] = call;
+    out = hte_wire_begin(HTE_WIRE_LEAVE);
+    tell_manager(agent, &out);
+    return HT_OK;
+}
+
+static ht_err on_init(ht_actor *self, void *spec)
+{
+    struct agent *agent = calloc(1, sizeof(*agent));
+
+    if (agent == NULL) {
+        return HT_ENOMEM;
+    }
+    agent->spec = *(const struct hte_agent_spec *)spec;
+    agent->node = ht_actor_node(self);
+    agent->self = self;
+    agent->ref = ht_self(self);
+    ht_set_state(self, agent);
+    if (agent->spec.ops == &hte_real_processes) {
+        ht_process_listen(agent->node, HT_CHANNEL_ENTITIES, on_process_event,
+                          agent);
+    }
+    return HT_OK;
+}
+
+/* The actors of entities have copied what they need of their types. */
+static void on_terminate(ht_actor *self, const ht_exit *why)
+{
+    struct agent *agent = ht_state(self);
+    struct hosted *type = agent->types, *next;
+    struct awake *awake = agent->awake;
+
+    (void)why;
+    if (agent->spec.ops == &hte_real_processes) {
+        ht_process_listen(agent->node, HT_CHANNEL_ENTITIES, NULL, NULL);
+    }
+    HASH_CLEAR(hh, agent->awake);
+    for (struct awake *after; awake != NULL; awake = after) {
+        after = awake->hh.next;
+        (void)ht_kill(agent->node, awake->actor);
+        awake_free(awake);
+    }
+    for (struct request *r = LIST_FIRST(&agent->requests), *after; r != NULL;
+         r = after) {
+        after = LIST_NEXT(r, link);
+        free(r);
+    }
+    HASH_CLEAR(hh, agent->types);
+    for (; type != NULL; type = next) {
+        next = type->hh.next;
+        ht_letter_free(type);
+    }
+    free(agent->user);
+    free(agent);
+}
+
+/* ---- agent.h ------------------------------------------------------------- */
+
+ht_err hte_agent_start(ht_node *node, const struct hte_agent_spec *spec)
+{
+    static const ht_behavior behavior = {
+        .init = on_init, .handle = on_message, .terminate = on_terminate};
+
+    return ht_spawn(node,
+                    &(ht_actor_spec){.name = spec->name,
+                                     .behavior = &behavior,
+                                     .arg = hte_lend(spec),
+                                     .local_only = true},
+                    NULL);
+}
+
+static ht_err on_hosted(ht_actor *self, void *letter)
+{
+    struct agent *agent = ht_state(self);
+    struct hosted *type = letter;
+
+    HASH_ADD_STR(agent->types, name, type);
+    if (!hti_in_table(&type->hh)) {
+        give_up(agent->node);
+    }
+    return HT_OK;
+}
+
+static struct hti_bytes offer_of(const ht_entity_type *type)
+{
+    const ProtobufCService *service = type->actor.behavior->service;
+    struct hte_wire_offer offer = {.spec = *type,
+                                   .storage = hte_abilities_of(type->storage)};
+    struct hti_bytes out = hte_wire_begin(HTE_WIRE_OFFER);
+    struct hte_form *form =
+        service != NULL || type->state != NULL ? hte_form_new(type) : NULL;
+    ht_args description = HT_REPLY_INIT;
+    struct hti_bytes both = {0};
+
+    if (service != NULL) {
+        ht_service_pack(&description, service);
+    }
+    if (description.len > 0) {
+        hti_bytes_put(&both, description.data, description.len);
+    }
+    if (form != NULL) {
+        hte_form_attach(&both, form);
+    }
+    offer.service = (ht_bytes){both.data, both.len};
+    hti_put_u64(&out, HTE_WIRE_VERSION);
+    hte_put_offer(&out, &offer);
+    out.failed = out.failed || description.err != HT_OK || both.failed;
+    ht_args_fini(&description);
+    hti_bytes_fini(&both);
+    hte_form_free(form);
+    return out;
+}
+
+/* The agent gets one more name for each type, so that a second call for the
+ * type is refused at once.  The offer is sent from this thread, so that it
+ * reaches the parent before the program says that it is ready. */
+ht_err hte_agent_host(ht_node *node,
+                      const struct hte_agent_spec *spec,
+                      const ht_entity_type *type)
+{
+    ht_ref agent = ht_whereis(node, spec->name);
+    struct hosted *hosted = ht_letter_new(sizeof(*hosted));
+    struct hti_bytes offer = offer_of(type);
+    char name[HTE_NAME_MAX + 1];
+    ht_err err;
+
+    (void)snprintf(name, sizeof(name), "%s.%s", spec->name, type->actor.name);
+    err = hosted == NULL || offer.failed ? HT_ENOMEM
+          : ht_ref_is_none(agent)        ? HT_ECLOSED
+                                         : ht_register(node, name, agent);
+    if (err != HT_OK) {
+        ht_letter_free(hosted);
+        hti_bytes_fini(&offer);
+        return err;
+    }
+    *hosted = (struct hosted){.spec = *type};
+    (void)snprintf(hosted->name, sizeof(hosted->name), "%s", type->actor.name);
+    hosted->spec.actor.name = hosted->name;
+    ht_letter_send(node, agent, hosted, on_hosted, ht_letter_free);
+    return hte_wire_send(spec->ops, node, spec->parent, &offer);
+}
+
+ht_err hte_agent_leave(ht_node *node,
+                       const struct hte_agent_spec *spec,
+                       uint32_t timeout_ms)
+{
+    ht_ref agent = ht_whereis(node, spec->name);
+    ht_reply reply = {0};
+    ht_err err;
+
+    if (ht_ref_is_none(agent)) {
+        return HT_ENOENT;
+    }
+    err = ht_call_wait(node, agent, LEAVE, NULL, 0, timeout_ms, &reply);
+    ht_reply_fini(&reply);
+    return err;
+}

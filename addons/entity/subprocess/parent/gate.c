@@ -1,0 +1,171 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* gate.c - decides when an entity whose code runs in a subprocess may begin its
+ * next request.  The request waits in these cases:
+ *
+ *   - No process serves the type, or the shard has another version than the
+ *     code.
+ *   - The entity's actor is in a process that has been replaced.  The actor
+ *     finishes what it has begun and ends, and the request wakes the entity in
+ *     the new process.
+ *   - Suspects are being repeated (crash.c).  They run one at a time, and for a
+ *     short while nothing else runs, so that a second crash points to one of
+ *     them.
+ *   - The request has arrived after a crash, and those from before it, the
+ *     seniors, have not ended yet.  Otherwise a client that keeps sending
+ *     poison would crash each new process before any senior is answered. */
+#include "addons/entity/host/host.h"
+#include "addons/entity/subprocess/parent/isolation.h"
+
+/* A call of an entity with `interleave` may wait for a later call to the same
+ * entity.  So during an upgrade, later calls go to the old actor after all if
+ * it has not finished within this time. */
+#define INTERLEAVE_DELAY_MS 250
+
+static struct hte_entity *pop(const struct hte_queue *queue)
+{
+    return HTI_CONTAINER(hte_queue_pop(queue), struct hte_isolated, at_gate)
+        ->entity;
+}
+
+/* In a cluster, the entities of a withdrawn type end with their shards. */
+static bool is_outgoing(const struct hte_entity *e)
+{
+    const struct hte_process *process = e->isolated->process;
+
+    return process != NULL &&
+           (process != hte_process_of(e->type) || hte_type_is_gone(e->type));
+}
+
+void hte_gate_step_entity(struct hte_entity *e)
+{
+    if (!is_outgoing(e)) {
+        return;
+    }
+    if (e->running.count == 0 && STAILQ_EMPTY(&e->kept)) {
+        hte_entity_stop(e);
+    } else if (hte_now(e->manager) >= e->isolated->delay_ms) {
+        e->isolated->delay_ms = 0;
+    }
+}
+
+static bool old_actor_admits(struct hte_entity *e)
+{
+    struct hte_isolated *isolated = e->isolated;
+    uint64_t now_ms = hte_now(e->manager);
+
+    if (isolated->delay_ms == 0) {
+        isolated->delay_ms = now_ms + INTERLEAVE_DELAY_MS;
+    }
+    return isolated->interleave && e->running.count > 0 &&
+           now_ms >= isolated->delay_ms;
+}
+
+static bool is_time_of_suspects(const struct hte_subprocess *subprocess)
+{
+    return subprocess->suspects > 0 &&
+           hte_now(subprocess->manager) <
+               subprocess->since_ms + HTE_SUSPECTS_MS;
+}
+
+static bool is_time_of_seniors(const struct hte_subprocess *subprocess)
+{
+    return subprocess->seniors > 0 &&
+           hte_now(subprocess->manager) < subprocess->since_ms + HTE_SENIORS_MS;
+}
+
+/* The calls that the present suspect makes are a part of its trial. */
+static bool has_turn(struct hte_entity *e, const struct hte_request *request)
+{
+    struct hte_subprocess *subprocess = e->type->isolation->subprocess;
+    const struct hte_request *trial = subprocess->trial;
+    uint64_t now_ms = hte_now(e->manager);
+
+    if (request->strikes == 0) {
+        return (!is_time_of_suspects(subprocess) &&
+                (request->senior || !is_time_of_seniors(subprocess))) ||
+               (trial != NULL && ht_ref_equal(request->letter->call.from,
+                                              subprocess->trial_entity->actor));
+    }
+    if (trial != NULL && trial != request &&
+        now_ms < subprocess->trial_until_ms) {
+        return false;
+    }
+    subprocess->trial = request;
+    subprocess->trial_entity = e;
+    subprocess->trial_until_ms = now_ms + subprocess->trial_ms;
+    return true;
+}
+
+/* An entity that has crashed the process answers with that error for a while,
+ * unless the code has been replaced since. */
+bool hte_gate_is_paused(struct hte_entity *e)
+{
+    const struct hte_subprocess *subprocess = e->type->isolation->subprocess;
+
+    if (e->failure != NULL &&
+        e->isolated->generation != subprocess->generation) {
+        hte_entity_forgive(e);
+    }
+    return e->failure != NULL && hte_now(e->manager) < e->failures.until_ms;
+}
+
+static bool admits(struct hte_entity *e, const struct hte_request *request)
+{
+    if (is_outgoing(e)) {
+        return old_actor_admits(e);
+    }
+    return hte_process_of(e->type) != NULL && hte_version_fits(e->shard) &&
+           (e->type->isolation->subprocess->seniors == 0 ||
+            has_turn(e, request));
+}
+
+bool hte_gate_admits(struct hte_entity *e, const struct hte_request *request)
+{
+    struct hte_subprocess *subprocess = e->type->isolation->subprocess;
+
+    if (admits(e, request)) {
+        hte_queue_move(&e->isolated->at_gate, NULL);
+        return true;
+    }
+    hte_queue_move(&e->isolated->at_gate, request->strikes > 0
+                                              ? &subprocess->accused
+                                              : &subprocess->delayed);
+    if (subprocess->current != NULL) {
+        hte_subprocess_mark(subprocess);
+    }
+    return false;
+}
+
+/* Those that still cannot begin come back, and mark the subprocess again. */
+bool hte_gate_step(struct hte_subprocess *subprocess)
+{
+    uint64_t now_ms = hte_now(subprocess->manager);
+    bool quiet = subprocess->current != NULL && is_time_of_suspects(subprocess);
+
+    if (subprocess->accused.count > 0 &&
+        (subprocess->trial == NULL || now_ms >= subprocess->trial_until_ms)) {
+        hte_entity_mark(pop(&subprocess->accused));
+    }
+    while (subprocess->delayed.count > 0 && !quiet) {
+        hte_entity_mark(pop(&subprocess->delayed));
+    }
+    return subprocess->current != NULL &&
+           subprocess->accused.count + subprocess->delayed.count > 0;
+}
+
+void hte_gate_dismiss(struct hte_entity *e, struct hte_request *request)
+{
+    struct hte_subprocess *subprocess = e->type->isolation->subprocess;
+    bool was_suspect = request->strikes > 0;
+
+    request->senior = false;
+    request->strikes = 0;
+    subprocess->seniors--;
+    subprocess->suspects -= was_suspect;
+    if (subprocess->trial == request) {
+        subprocess->trial = NULL;
+    }
+    if (was_suspect || subprocess->seniors == 0) {
+        (void)hte_gate_step(subprocess);
+    }
+}

@@ -1,0 +1,552 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* offer.c - decides which process serves which type of entity.
+ *
+ * A type is hosted when the first process that offers it is promoted.  From
+ * then on it is in one of three conditions (hte_type.code):
+ *
+ *   READY      A process serves it, or has ended less than a lease ago.
+ *   ABSENT     No process has been ready for a lease.  The node hands the
+ *              shards to other hosts, if there are any, and is not ready.
+ *   WITHDRAWN  The new code lacks the type, or its subprocess has stopped.
+ *              The node gives up the shards.
+ *
+ * The next promoted process that offers the type makes it READY again. */
+#include "addons/entity/data/review.h"
+#include "addons/entity/host/assigned.h"
+#include "addons/entity/host/host.h"
+#include "addons/entity/placement/placement.h"
+#include "addons/entity/subprocess/parent/isolation.h"
+
+#define OFFERS_MAX 1024
+
+/* ---- the condition of a type --------------------------------------------- */
+
+static void report_absence(const struct hte_type *type, bool absent)
+{
+    ht_node *node = type->manager->node;
+    char part[HTE_KEY_MAX], text[HTE_KEY_MAX];
+
+    (void)snprintf(part, sizeof(part), HT_ENTITY_HOST "%s/code", type->name);
+    (void)snprintf(text, sizeof(text), "the subprocess %s, which runs %s, %s",
+                   type->isolation->subprocess->name, type->name,
+                   absent ? "is not ready" : "is back, or has stopped");
+    ht_node_set_fault(node, part, absent ? text : NULL);
+    ht_node_log(node, absent ? HT_LOG_ERROR : HT_LOG_INFO, "HT-ENTITY-HOST",
+                "type=%s state=%s text=%s", type->name,
+                absent ? "absent" : "present", text);
+}
+
+static void set_code(struct hte_type *type, enum hte_code code)
+{
+    if (type->code == code) {
+        return;
+    }
+    if (type->code == HTE_CODE_ABSENT || code == HTE_CODE_ABSENT) {
+        report_absence(type, code == HTE_CODE_ABSENT);
+    }
+    type->code = code;
+    type->retry_ms = 0;
+    type->manager->marked_shards = true;
+    hte_shards_mark(type);
+}
+
+/* Frees the describer's name at once, although the actor ends later. */
+static void stop_describer(struct hte_isolation *isolation)
+{
+    ht_node *node = isolation->type->manager->node;
+    char name[HTE_KEY_MAX];
+
+    if (!ht_ref_is_none(isolation->describer)) {
+        (void)snprintf(name, sizeof(name), HT_ENTITY_HOST "%s",
+                       isolation->type->name);
+        (void)ht_unregister(node, name);
+        (void)ht_stop(node, isolation->describer, "the type has changed");
+        isolation->describer = (ht_ref){0};
+    }
+}
+
+static void withdraw(struct hte_type *type)
+{
+    set_code(type, HTE_CODE_WITHDRAWN);
+    stop_describer(type->isolation);
+    hte_subprocess_mark(type->isolation->subprocess);
+}
+
+static void on_timer(struct hte_timer *timer)
+{
+    struct hte_isolation *isolation =
+        HTI_CONTAINER(timer, struct hte_isolation, timer);
+    struct hte_type *type = isolation->type;
+    uint64_t end_ms = isolation->lost_ms + type->manager->config.lease_ms;
+    uint64_t now_ms = hte_now(type->manager);
+
+    if (isolation->offer != NULL || type->code == HTE_CODE_WITHDRAWN) {
+        return;
+    }
+    if (now_ms < end_ms) {
+        hte_timer_set(type->manager, timer, end_ms - now_ms);
+    } else if (isolation->subprocess->current != NULL) {
+        withdraw(type);
+    } else {
+        set_code(type, HTE_CODE_ABSENT);
+    }
+}
+
+static void await_offer(struct hte_isolation *isolation)
+{
+    struct hte_manager *manager = isolation->type->manager;
+
+    isolation->offer = NULL;
+    isolation->lost_ms = hte_now(manager);
+    hte_timer_set(manager, &isolation->timer, manager->config.lease_ms);
+}
+
+/* Returns the type if this node has hosted it in a subprocess. */
+static struct hte_type *type_of(const struct hte_offer *offer)
+{
+    struct hte_type *type = hte_type_find(offer->process->manager, offer->name);
+
+    return type != NULL && type->isolation != NULL ? type : NULL;
+}
+
+/* ---- before the promotion ------------------------------------------------ */
+
+/* Has the process killed unless its type can take the place of the type that
+ * this node hosts under that name. */
+static bool check(const struct hte_offer *offer)
+{
+    struct hte_process *process = offer->process;
+    const struct hte_type *type = hte_type_find(process->manager, offer->name);
+    const struct hte_isolation *isolation;
+
+    if (type != NULL && type->assigned.storage != NULL &&
+        offer->is.storage.own) {
+        hte_process_fail(process, "the type %s " HTE_ASSIGNED_TEXT, type->name);
+        return false;
+    }
+    if (type == NULL || !type->hosted) {
+        return true;
+    }
+    isolation = type->isolation;
+    if (isolation == NULL ||
+        (isolation->subprocess != process->subprocess &&
+         (type->code != HTE_CODE_WITHDRAWN || isolation->offer != NULL))) {
+        hte_process_fail(
+            process, "the type %s is hosted by %s already", type->name,
+            isolation != NULL ? isolation->subprocess->name : "the node");
+    } else if (offer->is.spec.version < isolation->version) {
+        hte_process_fail(process,
+                         "the type %s has version %u, but its entities have "
+                         "run with version %u",
+                         type->name, offer->is.spec.version,
+                         isolation->version);
+    } else if (offer->is.storage.own != hte_code_has_storage(type)) {
+        hte_process_fail(process,
+                         "the type %s has another storage than before, which "
+                         "needs a restart of the node",
+                         type->name);
+    }
+    return !process->failed;
+}
+
+static void
+on_checked(void *arg, ht_err err, const ht_entity_record *records, size_t count)
+{
+    const struct hte_offer *offer = arg;
+    const struct hte_type *type = type_of(offer);
+
+    offer->process->unchecked--;
+    if (err != HT_OK || count == 0) {
+        hte_process_fail(offer->process, "it cannot use the storage of %s: %s",
+                         offer->name,
+                         ht_strerror(err != HT_OK ? err : HT_EINVAL));
+    } else if (!hte_health_may_be_same(type, records->id)) {
+        hte_process_fail(offer->process,
+                         "it keeps %s in the storage \"%s\", but the entities "
+                         "are in \"%s\"",
+                         offer->name, records->id, type->health.identity);
+    }
+}
+
+/* New code must not replace running code if it has another database.  After a
+ * crash there is nothing to protect, and the type's usual check follows. */
+static void check_storage(struct hte_offer *offer, const struct hte_type *type)
+{
+    if (offer->is.storage.check && type->isolation->offer != NULL &&
+        type->health.state == HTE_USABLE) {
+        offer->process->unchecked++;
+        hte_process_ask(offer->process, HTE_DO_CHECK,
+                        &(ht_entity_shard){.type = offer->name},
+                        &(ht_entity_record){.id = ""}, on_checked, offer);
+    }
+}
+
+static void adopt(struct hte_offer *offer);
+
+static void
+warn(const struct hte_process *process, const char *type, const char *text)
+{
+    ht_node_log(process->manager->node, HT_LOG_WARN, "HT-ENTITY-CHANGED",
+                "type=%s text=%s", type, text);
+    if (process->stage == HTE_PREPARING) {
+        process->manager->process_ops->warn(process->manager->node,
+                                            process->number, text);
+    }
+}
+
+static void on_reviewed(void *arg, bool is_end, const char *text)
+{
+    struct hte_offer *offer = arg;
+    struct hte_process *process = offer->process;
+
+    if (!is_end) {
+        warn(process, offer->name, text);
+        return;
+    }
+    process->unchecked--;
+    offer->is_reviewed = text == NULL;
+    if (text != NULL) {
+        hte_process_fail(process, "%s", text);
+    } else if (process->stage == HTE_PROMOTED &&
+               process->subprocess->current == process && check(offer)) {
+        adopt(offer);
+    }
+}
+
+/* Returns whether the offer must wait for a review.  A type that is new on this
+ * node is reviewed when it is hosted, since its states cannot be read before.
+ */
+static bool review(struct hte_offer *offer)
+{
+    struct hte_type *type = type_of(offer);
+
+    if (type == NULL || offer->form == NULL || offer->is_reviewed ||
+        hte_form_equals(offer->form, type->form)) {
+        return false;
+    }
+    if (type->changes != NULL && type->changes->offered.form == offer->form) {
+        return true;
+    }
+    if (hte_review_offer(type, offer->form, on_reviewed, offer)) {
+        offer->process->unchecked++;
+    } else {
+        hte_process_fail(offer->process,
+                         "other code for the type %s is being checked",
+                         type->name);
+    }
+    return true;
+}
+
+/* A type that the old code has offered late may still come. */
+static void find_dropped(struct hte_process *process)
+{
+    const struct hte_process *before = process->subprocess->current;
+    char text[HTE_KEY_MAX];
+
+    for (const struct hte_offer *old = before != NULL ? before->offers : NULL;
+         old != NULL; old = old->hh.next) {
+        const struct hte_offer *same;
+
+        HASH_FIND_STR(process->offers, old->name, same);
+        if (same != NULL || old->late) {
+            continue;
+        }
+        (void)snprintf(text, sizeof(text), "the new code lacks the type %s",
+                       old->name);
+        if (hte_changes_are(process->manager, "strict")) {
+            hte_process_fail(process, "%s, and the node has changes = strict",
+                             text);
+        } else {
+            warn(process, old->name, text);
+        }
+    }
+}
+
+void hte_offers_prepare(struct hte_process *process)
+{
+    for (struct hte_offer *offer = process->offers;
+         offer != NULL && check(offer); offer = offer->hh.next) {
+        if (type_of(offer) != NULL) {
+            check_storage(offer, type_of(offer));
+            (void)review(offer);
+        }
+    }
+    find_dropped(process);
+}
+
+/* Begins to store the offer's version, if it has grown.  Returns whether
+ * nothing is left to store. */
+static bool store_version(const struct hte_offer *offer)
+{
+    const struct hte_type *type = type_of(offer);
+    struct hte_manager *manager = offer->process->manager;
+
+    if (type == NULL || offer->is.spec.version <= type->isolation->version) {
+        return true;
+    }
+    if (type->isolation->raising != offer) {
+        type->isolation->raising = offer;
+        hte_version_changed(type->isolation);
+        manager->process_ops->forbid_rollback(manager->node,
+                                              offer->process->number);
+    }
+    return !type->isolation->storing;
+}
+
+/* Versions are stored last, when nothing else can refuse the process. */
+bool hte_offers_are_prepared(const struct hte_process *process)
+{
+    bool stored = true;
+
+    if (process->unchecked > 0 || process->failed) {
+        return false;
+    }
+    for (const struct hte_offer *offer = process->offers; offer != NULL;
+         offer = offer->hh.next) {
+        stored = store_version(offer) && stored;
+    }
+    return stored;
+}
+
+/* ---- the promotion ------------------------------------------------------- */
+
+/* The gateway remembers a description by the actor's ref, so another service
+ * needs another actor. */
+static ht_err describe(struct hte_isolation *isolation,
+                       const struct hte_offer *offer)
+{
+    if (isolation->service != offer->service) {
+        stop_describer(isolation);
+    }
+    isolation->service = offer->service;
+    return ht_ref_is_none(isolation->describer)
+               ? hte_type_describe(isolation->type->manager->node, offer->name,
+                                   offer->service, &isolation->describer)
+               : HT_OK;
+}
+
+static ht_err host(struct hte_isolation *isolation, struct hte_offer *offer)
+{
+    /* The agent, which has the service, decides which methods are casts. */
+    static const ht_behavior no_service;
+    ht_entity_type spec = offer->is.spec;
+    ht_err err = describe(isolation, offer);
+
+    if (err != HT_OK) {
+        return err;
+    }
+    spec.actor.behavior = &no_service;
+    isolation->subprocess = offer->process->subprocess;
+    isolation->offer = offer;
+    isolation->version = spec.version;
+    isolation->late = offer->late;
+    if (isolation->raising == offer) {
+        isolation->raising = NULL;
+    }
+    err = hte_type_host(isolation->type, &spec, offer->is.storage);
+    if (err == HT_OK) {
+        hte_review_adopt(
+            isolation->type,
+            offer->form != NULL ? hte_form_unpack(offer->form->packed) : NULL,
+            offer->is_reviewed);
+    }
+    return err;
+}
+
+/* The entities whose requests to the storage have failed for lack of a process
+ * need not wait for their next try. */
+static void hurry(const struct hte_queue *entities)
+{
+    for (struct hte_queue_node *s = entities->first; s != NULL; s = s->next) {
+        struct hte_entity *e = HTI_CONTAINER(s, struct hte_entity, activity);
+
+        e->io_retry_ms = 0;
+        hte_entity_mark(e);
+    }
+}
+
+static void adopt(struct hte_offer *offer)
+{
+    struct hte_type *type = hte_type_get(offer->process->manager, offer->name);
+    ht_err err = HT_ENOMEM;
+
+    if (type != NULL && type->isolation == NULL &&
+        (type->isolation = malloc(sizeof(*type->isolation))) != NULL) {
+        *type->isolation =
+            (struct hte_isolation){.type = type, .timer.fire = on_timer};
+    }
+    if (type != NULL && type->isolation != NULL) {
+        err = host(type->isolation, offer);
+    }
+    if (err == HT_OK) {
+        hte_version_changed(type->isolation);
+        set_code(type, HTE_CODE_READY);
+        hurry(&type->busy);
+        hurry(&type->polled);
+        return;
+    }
+    if (type != NULL && type->isolation != NULL && !type->hosted) {
+        stop_describer(type->isolation);
+        free(type->isolation);
+        type->isolation = NULL;
+    }
+    hte_process_fail(offer->process, "the node cannot host the type %s: %s",
+                     offer->name, ht_strerror(err));
+}
+
+/* A program that has offered a type late will probably do so again, so that
+ * type gets the time of a lease. */
+void hte_offers_adopt(struct hte_process *process)
+{
+    for (struct hte_offer *offer = process->offers;
+         offer != NULL && check(offer); offer = offer->hh.next) {
+        if (!review(offer)) {
+            adopt(offer);
+        }
+    }
+    for (struct hte_type *type = process->manager->types;
+         type != NULL && !process->failed; type = type->hh.next) {
+        struct hte_isolation *isolation = type->isolation;
+
+        if (isolation == NULL || isolation->subprocess != process->subprocess ||
+            hte_process_of(type) == process) {
+            continue;
+        }
+        if (isolation->late) {
+            await_offer(isolation);
+        } else {
+            withdraw(type);
+        }
+    }
+}
+
+/* ---- coming and going ---------------------------------------------------- */
+
+static struct hte_offer *offer_new(struct hte_process *process,
+                                   const struct hte_wire_offer *is)
+{
+    struct hte_offer *offer = calloc(1, sizeof(*offer));
+
+    if (offer == NULL) {
+        return NULL;
+    }
+    offer->process = process;
+    offer->is = *is;
+    offer->late = process->stage != HTE_STARTING;
+    (void)snprintf(offer->name, sizeof(offer->name), "%s", is->spec.actor.name);
+    offer->is.spec.actor.name = offer->name;
+    offer->is.service = (ht_bytes){0};
+    HASH_ADD_STR(process->offers, name, offer);
+    if (!hti_in_table(&offer->hh)) {
+        free(offer);
+        return NULL;
+    }
+    return offer;
+}
+
+static bool is_valid(const struct hte_process *process,
+                     const struct hte_wire_offer *is)
+{
+    const char *name = is->spec.actor.name;
+    const struct hte_offer *earlier;
+
+    HASH_FIND_STR(process->offers, name, earlier);
+    return earlier == NULL && name[0] != '\0' &&
+           name[hte_type_len(name)] == '\0' &&
+           is->spec.shards <= HTE_SHARDS_MAX &&
+           HASH_COUNT(process->offers) < OFFERS_MAX;
+}
+
+bool hte_offer_take(struct hte_process *process, struct hti_cursor *in)
+{
+    const ProtobufCService *service = NULL;
+    struct hte_wire_offer is;
+    struct hte_offer *offer;
+    ht_bytes form;
+
+    if (hti_get_u64(in) != HTE_WIRE_VERSION && !in->failed) {
+        hte_process_fail(process, "its libhardtack-entity is of a release that "
+                                  "this node does not work with");
+        return false;
+    }
+    is = hte_get_offer(in);
+    form = hte_form_detach(&is.service);
+    if (!hte_wire_is_whole(in) || !is_valid(process, &is) ||
+        (is.service.len > 0 &&
+         (service = ht_service_unpack(process->manager->node, is.service)) ==
+             NULL) ||
+        (offer = offer_new(process, &is)) == NULL) {
+        return false;
+    }
+    offer->service = service;
+    if (form.len > 0 && ((offer->form = hte_form_unpack(form)) == NULL ||
+                         offer->form->version != is.spec.version)) {
+        return false;
+    }
+    if (process->stage == HTE_PROMOTED &&
+        process->subprocess->current == process && check(offer) &&
+        !review(offer)) {
+        adopt(offer);
+    }
+    return true;
+}
+
+/* The last process of a subprocess also takes along the types that have lost
+ * their process earlier. */
+void hte_offers_withdraw(const struct hte_process *process)
+{
+    const struct hte_subprocess *subprocess = process->subprocess;
+    bool is_last =
+        subprocess->current == NULL || subprocess->current == process;
+
+    for (struct hte_type *type = process->manager->types; type != NULL;
+         type = type->hh.next) {
+        if (type->isolation != NULL &&
+            type->isolation->subprocess == subprocess &&
+            (is_last || hte_process_of(type) == process)) {
+            withdraw(type);
+        }
+    }
+}
+
+/* A node whose lease is in doubt cannot hand anything over. */
+bool hte_offers_have_left(const struct hte_process *process)
+{
+    const struct hte_manager *manager = process->manager;
+
+    for (const struct hte_offer *offer = process->offers;
+         offer != NULL && !manager->config.alone && hte_is_sure(manager);
+         offer = offer->hh.next) {
+        const struct hte_type *type = type_of(offer);
+
+        if (type != NULL && type->isolation->offer == offer &&
+            type->n.shards > 0) {
+            return false;
+        }
+    }
+    return true;
+}
+
+void hte_offers_free(struct hte_process *process)
+{
+    struct hte_offer *offer = process->offers, *next;
+
+    HASH_CLEAR(hh, process->offers);
+    for (; offer != NULL; offer = next) {
+        struct hte_type *type = type_of(offer);
+
+        if (type != NULL && type->isolation->offer == offer) {
+            await_offer(type->isolation);
+        }
+        if (type != NULL && type->isolation->raising == offer) {
+            type->isolation->raising = NULL;
+            hte_version_changed(type->isolation);
+        }
+        if (type != NULL) {
+            hte_review_cancel(type, offer);
+        }
+        next = offer->hh.next;
+        hte_form_free(offer->form);
+        free(offer);
+    }
+}

@@ -1,0 +1,110 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* storage.c - sends the requests for a storage that a subprocess has brought to
+ * that subprocess, and checks the results.
+ *
+ * If the process ends, its requests fail with an error that leaves their
+ * outcome open.  The manager then repeats them, as it does when a database has
+ * lost its connection. */
+#include "addons/entity/subprocess/parent/isolation.h"
+
+/* A read returns a record with all its pieces, and no list is longer. */
+#define RECORDS_MAX (HT_ENTITY_PIECES_MAX + 1)
+_Static_assert(HT_ENTITY_DUE_MAX <= RECORDS_MAX &&
+                   HT_ENTITY_LIST_MAX <= RECORDS_MAX,
+               "a result has room for each list");
+
+struct hte_ask {
+    UT_hash_handle hh;
+    uint64_t ticket;
+    enum hte_storage_op op;
+    ht_entity_done_fn done;
+    void *arg;
+};
+
+void hte_process_ask(struct hte_process *process,
+                     enum hte_storage_op op,
+                     const ht_entity_shard *shard,
+                     const ht_entity_record *record,
+                     ht_entity_done_fn done,
+                     void *arg)
+{
+    struct hte_ask *ask;
+    struct hti_bytes out;
+
+    if (process == NULL || process->failed) {
+        done(arg, HT_ENOCONN, NULL, 0);
+        return;
+    }
+    ask = malloc(sizeof(*ask));
+    if (ask != NULL) {
+        *ask = (struct hte_ask){.ticket = ++process->manager->last_ticket,
+                                .op = op,
+                                .done = done,
+                                .arg = arg};
+        HASH_ADD(hh, process->asks, ticket, sizeof(uint64_t), ask);
+    }
+    if (ask == NULL || !hti_in_table(&ask->hh)) {
+        free(ask);
+        done(arg, HT_ENOMEM, NULL, 0);
+        return;
+    }
+    out = hte_wire_begin(HTE_WIRE_REQUEST);
+    hti_put_u64(&out, ask->ticket);
+    hti_put_u64(&out, op);
+    hte_put_shard(&out, shard);
+    hte_put_record(&out, record);
+    hte_process_send(process, &out);
+}
+
+/* The manager makes entities of the ids that are due. */
+static bool get_records(struct hti_cursor *in,
+                        enum hte_storage_op op,
+                        ht_entity_record *records,
+                        size_t count)
+{
+    for (size_t i = 0; i < count; i++) {
+        records[i] = hte_get_record(in);
+        if (op == HTE_DO_LIST &&
+            (records[i].id[0] == '\0' || strchr(records[i].id, '/') != NULL)) {
+            return false;
+        }
+    }
+    return hte_wire_is_whole(in);
+}
+
+bool hte_result_take(struct hte_process *process, struct hti_cursor *in)
+{
+    uint64_t ticket = hti_get_u64(in);
+    ht_err err = (ht_err)(int32_t)hti_get_u64(in);
+    uint64_t count = hti_get_u64(in);
+    ht_entity_record *records = NULL;
+    struct hte_ask *ask;
+    bool valid;
+
+    HASH_FIND(hh, process->asks, &ticket, sizeof(ticket), ask);
+    valid = ask != NULL && count <= (err == HT_OK ? RECORDS_MAX : 0) &&
+            (count == 0 ||
+             (records = calloc((size_t)count, sizeof(*records))) != NULL) &&
+            get_records(in, ask->op, records, (size_t)count);
+    if (valid) {
+        HASH_DEL(process->asks, ask);
+        ask->done(ask->arg, err, records, (size_t)count);
+        free(ask);
+    }
+    free(records);
+    return valid;
+}
+
+void hte_asks_free(struct hte_process *process, bool tell)
+{
+    struct hte_ask *ask = process->asks, *next;
+
+    HASH_CLEAR(hh, process->asks);
+    for (; ask != NULL; ask = next) {
+        next = ask->hh.next;
+        if (tell) {
+            ask->done(ask->arg, HT_ENOCONN, NULL, 0);
+        }
+        free(ask);
+    }
+}

@@ -1,0 +1,141 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* answerer.c - gives the result of an op to the gRPC call that has made it, and
+ * describes that call in the span (call/answerer.h). */
+#include "addons/gateway/call/span.h"
+#include "addons/gateway/grpc/rpc.h"
+#include "addons/gateway/net/loop.h"
+
+/* ---- the answer ---------------------------------------------------------- */
+
+static void enter(const struct gw_op *op)
+{
+    if (op->rpc != NULL) {
+        (void)gw_rpc_enter(op->rpc);
+    }
+}
+
+static bool has_room(const struct gw_op *op)
+{
+    return gw_rpc_has_room(op->rpc);
+}
+
+static ht_err
+item(const struct gw_op *op, struct gw_message *out, char reason[GW_REASON_MAX])
+{
+    struct gw_rpc *rpc = op->rpc;
+    bool is_first = !rpc->answering;
+    ht_err err = gw_rpc_put(rpc, out->data, reason);
+
+    /* Most answers have one message, and their end follows at once.  Waiting
+     * for the end saves a write here and a read at the client.  The timer's
+     * turn sends the message if the end does not come.  After a large message,
+     * the end is read only when the message has been sent. */
+    if (is_first && gw_rpc_has_room(rpc) &&
+        (op->method == NULL || !op->method->streams)) {
+        rpc->due_ms = ht_now_ms(op->client->loop->node) + 2;
+        gw_h2_wake(rpc->h2, rpc->due_ms);
+    } else {
+        gw_h2_send(rpc->h2);
+    }
+    return err;
+}
+
+/* Finishes the op's call, after a last message unless that is NULL.  The call
+ * may be over already. */
+static void
+end(struct gw_op *op, const ht_bytes *message, ht_err err, const char *reason)
+{
+    struct gw_rpc *rpc = op->rpc;
+    struct gw_h2 *h2 = op->client->conn != NULL ? op->client->conn->h2 : NULL;
+    char why[GW_REASON_MAX] = "";
+
+    if (h2 != NULL && h2->crowded) {
+        h2->crowded = false;
+        gw_h2_attend(h2);
+    }
+    if (rpc == NULL) {
+        return;
+    }
+    op->rpc = NULL;
+    rpc->state = NULL;
+    if (message != NULL) {
+        op->result = err = gw_rpc_put(rpc, *message, why);
+        reason = why;
+    }
+    gw_rpc_fail(rpc, err, reason);
+}
+
+static void ok(struct gw_op *op)
+{
+    /* A cast is answered with hardtack.None, which has no fields. */
+    const ht_bytes none = {0};
+
+    end(op, op->stream == NULL ? &none : NULL, HT_OK, "");
+}
+
+static void reply(struct gw_op *op, struct gw_message *out)
+{
+    end(op, &out->data, HT_OK, "");
+}
+
+static void fail(struct gw_op *op, ht_err err, const char *reason)
+{
+    end(op, NULL, err, reason);
+}
+
+/* ---- the span ------------------------------------------------------------ */
+
+static void describe_span(const struct gw_op *op)
+{
+    ht_span_set_text(op->span, "rpc.system", "grpc");
+    ht_span_set_text(op->span, "rpc.system.name", "grpc");
+    ht_span_set_text(op->span, "rpc.service", op->grpc_service);
+    ht_span_set_text(op->span, "rpc.method", op->in.method);
+    gw_span_set_server(op->span, op->rpc->authority,
+                       op->client->conn->tls != NULL);
+}
+
+/* OpenTelemetry's conventions say which statuses are failures of a server. */
+static bool end_span(const struct gw_op *op)
+{
+    static const struct {
+        const char *name;
+        bool failed;
+    } statuses[] = {
+        [GW_GRPC_OK] = {"OK", false},
+        [GW_GRPC_CANCELLED] = {"CANCELLED", false},
+        [GW_GRPC_UNKNOWN] = {"UNKNOWN", true},
+        [GW_GRPC_INVALID_ARGUMENT] = {"INVALID_ARGUMENT", false},
+        [GW_GRPC_DEADLINE_EXCEEDED] = {"DEADLINE_EXCEEDED", true},
+        [GW_GRPC_NOT_FOUND] = {"NOT_FOUND", false},
+        [GW_GRPC_ALREADY_EXISTS] = {"ALREADY_EXISTS", false},
+        [GW_GRPC_PERMISSION_DENIED] = {"PERMISSION_DENIED", false},
+        [GW_GRPC_RESOURCE_EXHAUSTED] = {"RESOURCE_EXHAUSTED", false},
+        [GW_GRPC_UNIMPLEMENTED] = {"UNIMPLEMENTED", true},
+        [GW_GRPC_INTERNAL] = {"INTERNAL", true},
+        [GW_GRPC_UNAVAILABLE] = {"UNAVAILABLE", true},
+        [GW_GRPC_DATA_LOSS] = {"DATA_LOSS", true},
+        [GW_GRPC_UNAUTHENTICATED] = {"UNAUTHENTICATED", false},
+    };
+    enum gw_grpc_status status = gw_grpc_status_of(op->result);
+
+    ht_span_set_number(op->span, "rpc.grpc.status_code", status);
+    ht_span_set_text(op->span, "rpc.response.status_code",
+                     statuses[status].name);
+    if (statuses[status].failed) {
+        ht_span_set_text(op->span, "error.type", statuses[status].name);
+    }
+    return statuses[status].failed;
+}
+
+const struct gw_answerer gw_grpc_answerer = {
+    .enter = enter,
+    .ok = ok,
+    .reply = reply,
+    .fail = fail,
+    .item = item,
+    .has_room = has_room,
+    .describe_span = describe_span,
+    .end_span = end_span,
+    .durations = offsetof(struct gw_loop, grpc_us),
+};

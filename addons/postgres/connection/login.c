@@ -1,0 +1,246 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* login.c - reads a connection string and logs in through libpq to the first
+ * of its hosts that takes writes.  It withholds libpq's error message where
+ * that could show the password. */
+#include "addons/postgres/connection/login.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "addons/postgres/connection/hosts.h"
+
+#define CONNECT_S     5
+#define CONNECT_S_MAX 3600
+#define HOSTS_MAX     100 /* that count for the length of a login */
+
+/* What is known of a connection string before it is used. */
+struct reading {
+    long timeout_s;
+    int hosts;
+    /* libpq quotes what it cannot use, such as a host or a user that does not
+     * exist.  If the string is malformed, that may be the password. */
+    const char *invalid;
+};
+
+static bool is_uri(const char *text)
+{
+    return strncmp(text, "postgresql://", 13) == 0 ||
+           strncmp(text, "postgres://", 11) == 0;
+}
+
+/* A password ends at the first @, and libpq does not look for that behind a /.
+ * The rest of such a password is taken for the host, port or database. */
+static bool has_stray_at(const char *uri)
+{
+    const char *at = strstr(uri, "://") + 3;
+    size_t user = strcspn(at, "@/");
+
+    at += at[user] == '@' ? user + 1 : 0;
+    return memchr(at, '@', strcspn(at, "?")) != NULL;
+}
+
+static int count_of(const char *list)
+{
+    int count = 1;
+
+    for (; *list != '\0' && count < HOSTS_MAX; list++) {
+        count += *list == ',';
+    }
+    return count;
+}
+
+static void
+read_value(struct reading *reading, const char *key, const char *value)
+{
+    if (strcmp(key, "connect_timeout") == 0) {
+        long seconds = strtol(value, NULL, 10);
+
+        /* To libpq, 0 means for ever. */
+        if (seconds > 0) {
+            reading->timeout_s =
+                seconds < CONNECT_S_MAX ? seconds : CONNECT_S_MAX;
+        }
+    } else if (strcmp(key, "host") == 0 || strcmp(key, "hostaddr") == 0) {
+        reading->hosts = count_of(value);
+    }
+    if (strstr(key, "password") == NULL &&
+        (strstr(value, "password=") != NULL || strstr(value, "://") != NULL)) {
+        reading->invalid =
+            "a value has swallowed a password or a URI; look for "
+            "an empty value, or a scheme other than postgresql://";
+    }
+}
+
+static struct reading read_conninfo(const char *conninfo)
+{
+    struct reading reading = {.timeout_s = CONNECT_S, .hosts = 1};
+    PQconninfoOption *options = PQconninfoParse(conninfo, NULL);
+
+    if (options == NULL && !is_uri(conninfo) && strchr(conninfo, '=') == NULL) {
+        read_value(&reading, "dbname", conninfo);
+    } else if (options == NULL && strchr(conninfo, '@') == NULL &&
+               strcasestr(conninfo, "pas") == NULL) {
+        return reading; /* it has no password, so libpq may explain */
+    } else if (options == NULL) {
+        reading.invalid = "libpq cannot parse it; check the keywords, quote a "
+                          "value with spaces, and in a URI write % as %25";
+    } else if (is_uri(conninfo) && has_stray_at(conninfo)) {
+        reading.invalid = "it has an @ in an unusual place; in the password of "
+                          "a URI write @ as %40 and / as %2F";
+    }
+    for (const PQconninfoOption *o = options; o != NULL && o->keyword != NULL;
+         o++) {
+        if (o->val != NULL) {
+            read_value(&reading, o->keyword, o->val);
+        }
+    }
+    PQconninfoFree(options);
+    return reading;
+}
+
+int htp_login_ms(const char *conninfo)
+{
+    struct reading reading;
+
+    if (htp_libpq_load() != NULL) {
+        return 0;
+    }
+    reading = read_conninfo(conninfo);
+    return (int)reading.timeout_s * reading.hosts * 1000;
+}
+
+/* A later option overrides an earlier one.  begin is PQconnectdbParams() or
+ * PQconnectStartParams(). */
+static PGconn *connect_to(PGconn *(*begin)(const char *const *names,
+                                           const char *const *values,
+                                           int expand),
+                          const char *conninfo,
+                          const struct reading *reading,
+                          const char *attributes)
+{
+    char timeout_s[24];
+    const char *const options[][2] = {
+        {"fallback_application_name", "hardtack"},
+        {"keepalives_idle", "10"},
+        {"keepalives_interval", "2"},
+        {"tcp_user_timeout", "10000"},
+        {"dbname", conninfo},
+        {"connect_timeout", timeout_s},
+        {"client_encoding", "UTF8"},
+        {"target_session_attrs", attributes},
+        {NULL, NULL},
+    };
+    enum { COUNT = sizeof(options) / sizeof(options[0]) };
+    const char *names[COUNT], *values[COUNT];
+
+    (void)snprintf(timeout_s, sizeof(timeout_s), "%ld", reading->timeout_s);
+    for (size_t i = 0; i < COUNT; i++) {
+        names[i] = options[i][0];
+        values[i] = options[i][1];
+    }
+    return begin(names, values, true);
+}
+
+/* Returns all options of a connection, including those from the environment and
+ * from a service's file.  libpq collects them only when it begins to connect.
+ * An invalid value stops it right after that, before it opens a socket. */
+static PQconninfoOption *all_options(const char *conninfo,
+                                     const struct reading *reading)
+{
+    PGconn *conn =
+        connect_to(PQconnectStartParams, conninfo, reading, "invalid");
+    PQconninfoOption *options = PQconninfo(conn);
+
+    PQfinish(conn);
+    return options;
+}
+
+/* A standby would return old records.  libpq's target_session_attrs cannot rule
+ * it out, because it believes what the server reports at the login, and
+ * PgBouncer goes on reporting a standby after the promotion. */
+static ht_err check_writable(struct htp_session *session)
+{
+    static const struct htp_query query = {
+        .text =
+            "SELECT WHERE current_setting('transaction_read_only') = 'off'"};
+
+    htp_session_send(session, &query);
+    if (htp_session_wait(session) == HT_OK && PQntuples(session->result) != 1) {
+        return htp_session_fail(session, HT_ENOCONN, "session is read-only");
+    }
+    return session->err;
+}
+
+/* Takes the connection, which may be NULL.  After a failure, the session is
+ * closed and has the reason. */
+static ht_err try_host(struct htp_session *session, PGconn *conn)
+{
+    char why[HTP_WHY_BYTES];
+
+    if (conn == NULL) {
+        return htp_session_fail(session, HT_ENOMEM, "%s",
+                                ht_strerror(HT_ENOMEM));
+    }
+    if (PQstatus(conn) != CONNECTION_OK) {
+        (void)htp_session_fail(session, HT_ENOCONN, "%s", PQerrorMessage(conn));
+        PQfinish(conn);
+    } else if (htp_session_open(session, conn) != HT_OK ||
+               check_writable(session) != HT_OK) {
+        memcpy(why, session->why, sizeof(why));
+        (void)htp_session_fail(session, session->err,
+                               "server at \"%s\", port %s: %s", PQhost(conn),
+                               PQport(conn), why);
+        htp_session_fini(session);
+    }
+    return session->err;
+}
+
+/* The reason of a failure has the reasons of all hosts. */
+static ht_err try_hosts(struct htp_session *session,
+                        const PQconninfoOption *options,
+                        int count)
+{
+    char before[HTP_WHY_BYTES], latest[HTP_WHY_BYTES];
+
+    for (int i = 0; i < count; i++) {
+        memcpy(before, session->why, sizeof(before));
+        if (try_host(session, htp_hosts_connect(options, i)) == HT_OK) {
+            break;
+        }
+        memcpy(latest, session->why, sizeof(latest));
+        (void)htp_session_fail(session, session->err, "%s\n%s", before, latest);
+    }
+    return session->err;
+}
+
+static ht_err log_in(struct htp_session *session, const char *conninfo)
+{
+    struct reading reading = read_conninfo(conninfo);
+    PQconninfoOption *options = all_options(conninfo, &reading);
+    int count = options != NULL ? htp_hosts_count(options) : 1;
+    ht_err err = count > 1
+                     ? try_hosts(session, options, count)
+                     : try_host(session, connect_to(PQconnectdbParams, conninfo,
+                                                    &reading, "any"));
+
+    PQconninfoFree(options);
+    if (err != HT_OK && err != HT_ENOMEM && reading.invalid != NULL) {
+        return htp_session_fail(
+            session, HT_ENOCONN,
+            "the connection string seems malformed: %s (the "
+            "words of libpq may show the password, and are "
+            "left out)",
+            reading.invalid);
+    }
+    return err;
+}
+
+ht_err htp_login(struct htp_session *session, const char *conninfo)
+{
+    const char *missing = htp_libpq_load();
+
+    return missing != NULL
+               ? htp_session_fail(session, HT_ECONFIG, "%s", missing)
+               : log_in(session, conninfo);
+}

@@ -1,0 +1,183 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* part.c - defines ht_postgres_part, which reads the sections [postgres LABEL]
+ * of the configuration file, assigns the storage to the types that they list,
+ * and connects the key-value store to its log if [kv] names a section. */
+#include <hardtack/layer.h>
+#include <hardtack/postgres.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "addons/postgres/connection/section.h"
+#include "addons/postgres/copy.h"
+#include "addons/postgres/log_driver.h"
+#include "addons/postgres/storage.h"
+#include "addons/store/kv/request/client.h"
+#include "base/os/error_message.h"
+#include "base/report/setting.h"
+#include "base/text/utf8.h"
+
+#define FIELD(kind, field)                                                     \
+    .type = HT_SETTING_##kind, .at = offsetof(struct htp_section, field)
+
+static const ht_setting settings[] = {
+    {.name = "url",
+     FIELD(TEXT, url),
+     .value = "TEXT",
+     .otherwise = "what libpq's environment variables say, such as PGHOST",
+     .example = "host=db dbname=shop user=shop",
+     .help = "The connection string or URI of the database, as libpq reads "
+             "it."},
+    {.name = "password_file",
+     FIELD(TEXT, password_file),
+     .value = "FILE",
+     .otherwise = "none",
+     .example = "/etc/hardtack/postgres-password",
+     .help = "A file whose first line is the password.  It needs the "
+             "permissions of a cookie's file, and is read at the start."},
+    {.name = "password_env",
+     FIELD(TEXT, password_env),
+     .value = "NAME",
+     .otherwise = "none",
+     .example = "SHOP_PASSWORD",
+     .help = "The environment variable that holds the password."},
+    {.name = "types",
+     FIELD(LIST, types),
+     .value = "TYPES",
+     .otherwise = "none",
+     .example = "order, cart",
+     .help = "The types of entities that keep their states in this database.  "
+             "Their code must not name a storage."},
+    {.name = "json",
+     FIELD(BOOL, json),
+     .help = "Also keep a copy of each state as jsonb in the table "
+             "hardtack_state, for queries with SQL."},
+    {HTI_END_OF_OWN_SECTION},
+};
+
+static const ht_section sections[] = {
+    {.name = HTP_SECTION,
+     .settings = settings,
+     .size = sizeof(struct htp_section),
+     .help = "A PostgreSQL database; see docs/postgres.md.  It needs the "
+             "library libpq."},
+    {.name = NULL},
+};
+
+static _Thread_local char *failure;
+
+static const char *start_error(void)
+{
+    return hti_error_message(failure);
+}
+
+static ht_err fail(const struct htp_section *section,
+                   ht_err err,
+                   const char *type,
+                   const char *why)
+{
+    char text[HTI_ERROR_MESSAGE_BYTES];
+
+    (void)hti_utf8_format(text, sizeof(text), "[postgres %s]%s%.80s: %s",
+                          section->label, type != NULL ? ", type " : "",
+                          type != NULL ? type : "", why);
+    hti_error_message_set(&failure, text);
+    return err;
+}
+
+static ht_err
+assign(ht_node *node, const struct htp_section *section, const char *type)
+{
+    const ht_entity_assignment assignment = {
+        .storage = &htp_storage,
+        .describe = section->json ? htp_copy_describe : NULL};
+    ht_err err = ht_entity_assign(node, type, &assignment);
+
+    if (err == HT_EINVAL) {
+        return fail(section, HT_ECONFIG, type,
+                    "the name of a type has 1 to 64 letters, digits, '.', '_' "
+                    "or '-', and commas separate the types");
+    }
+    if (err == HT_EEXIST) {
+        return fail(section, HT_ECONFIG, type, "it is listed twice");
+    }
+    if (err == HT_ENOENT) {
+        return fail(section, HT_ECONFIG, type,
+                    "the program must list ht_entity_part before "
+                    "ht_postgres_part");
+    }
+    return err == HT_OK ? HT_OK : fail(section, err, type, ht_strerror(err));
+}
+
+/* Returns the settings of [kv] if that section's database keeps the store. */
+static const ht_kv_config *store_in(const ht_config_file *file,
+                                    const struct htp_section *section)
+{
+    const ht_kv_config *kv = ht_config_get(file, &ht_kv_part);
+
+    return kv != NULL && kv->postgres != NULL &&
+                   strcmp(kv->postgres, section->label) == 0
+               ? kv
+               : NULL;
+}
+
+/* kv is NULL unless the database keeps the store. */
+static ht_err connect_section(ht_node *node,
+                              const struct htp_section *section,
+                              const ht_kv_config *kv)
+{
+    char why[HTP_WHY_BYTES];
+    char *conninfo = htp_section_conninfo(section, why, sizeof(why));
+    ht_err err =
+        conninfo != NULL ? HT_OK : fail(section, HT_ECONFIG, NULL, why);
+
+    if (err == HT_OK && kv != NULL) {
+        err = htp_log_driver_start(node, ht_node_cluster(node),
+                                   kv->store != NULL ? kv->store : HTI_KV_STORE,
+                                   conninfo, why);
+        err = err == HT_OK ? HT_OK : fail(section, err, NULL, why);
+    }
+    for (size_t i = 0; err == HT_OK && i < section->types_count; i++) {
+        err = htp_client_start(node, section->types[i], conninfo, section->json,
+                               why);
+        if (err != HT_OK) {
+            (void)fail(section, err, section->types[i], why);
+        }
+    }
+    free(conninfo);
+    return err;
+}
+
+/* The types of all sections are checked before any table is created. */
+static ht_err start(ht_node *node, const ht_config_file *file, void **ret_part)
+{
+    const struct htp_section *at = NULL;
+    ht_err err = HT_OK;
+
+    (void)ret_part;
+    if (ht_is_subprocess(node)) {
+        return HT_OK; /* its parent holds the connections */
+    }
+    while (err == HT_OK &&
+           (at = ht_config_next(file, HTP_SECTION, at)) != NULL) {
+        if (at->json && at->types_count == 0) {
+            err = fail(at, HT_ECONFIG, NULL, "json needs the setting types");
+        }
+        for (size_t i = 0; err == HT_OK && i < at->types_count; i++) {
+            err = assign(node, at, at->types[i]);
+        }
+    }
+    while (err == HT_OK &&
+           (at = ht_config_next(file, HTP_SECTION, at)) != NULL) {
+        if (at->types_count > 0 || store_in(file, at) != NULL) {
+            err = connect_section(node, at, store_in(file, at));
+        }
+    }
+    return err;
+}
+
+const ht_part ht_postgres_part = {
+    .name = "PostgreSQL",
+    .sections = sections,
+    .start = start,
+    .start_error = start_error,
+};

@@ -1,0 +1,414 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* form.c - repeats three things for as long as a member runs: it asks the other
+ * nodes for their reports (survey.h), gets a decision (plan.h), and carries
+ * that out.  It also answers the questions of the other nodes. */
+#include "addons/store/kv/form/form.h"
+
+#include <hardtack/args.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "addons/store/kv/form/list.h"
+#include "addons/store/kv/form/survey.h"
+#include "addons/store/raft/tools.h"
+#include "hardtack/raft.pb-c.h"
+
+/* The pause between two rounds doubles while nothing changes. */
+#define PAUSE_MIN_MS     25u
+#define PAUSE_WAITING_MS 200u
+#define PAUSE_MAX_MS     1000u
+/* A text is logged when it has been true for this long, because most last only
+ * for a moment of a normal start. */
+#define LOG_AFTER_MS 1000u
+/* A node that has just started waits this long for its first dials, because
+ * those peers may know a store. */
+#define DIALS_MS    5000u
+#define FAULT_BYTES 96
+
+struct hts_kv_form {
+    struct hts_kv_survey survey; /* first */
+    ht_raft_machine machine;
+    struct hts_kv_member *member;
+    ht_node *node;
+    struct hts_kv_list list;
+    uint64_t run;
+    uint64_t digest; /* of the round before */
+    size_t rounds;
+    bool hears; /* as in the last plan; true before the first */
+    uint32_t pause_ms;
+    ht_timer_id timer;
+    ht_call creation;        /* an open call of `raft create`; id 0: none */
+    struct hts_kv_plan told; /* only its standing and its text count */
+    uint64_t log_ms;         /* when to log that text; 0: it has been logged */
+    bool has_logged; /* the log's last word is that something is wrong */
+};
+
+/* ---- this node's report -------------------------------------------------- */
+
+struct own_report {
+    Report report;
+    ht_raft_status status;
+    Seat seats[HT_RAFT_MEMBERS_MAX], *pointers[HT_RAFT_MEMBERS_MAX];
+};
+
+static const Report *describe(struct hts_kv_form *form, struct own_report *own)
+{
+    const struct hts_kv_member *member = form->member;
+    const struct hts_kv *kv = member->kv;
+    const struct hts_log_state log = hts_raft_log_state(member->raft);
+    Report *report = &own->report;
+
+    ht_raft_status_get(member->raft, &own->status);
+    hardtack__kvlog__report__init(report);
+    report->node = own->status.node;
+    report->run = form->run;
+    report->list = form->list.names;
+    report->n_list = form->list.count;
+    report->known = member->own.known != 0 ? member->own.known : form->hears;
+    report->id = own->status.id;
+    report->group = ht_raft_group_id(member->raft);
+    report->finished =
+        kv->restore == NULL && kv->group != 0 && kv->group == report->group;
+    report->since = kv->since;
+    if (!log.restoring) {
+        report->store = kv->store != 0 ? kv->store : report->group;
+        report->unused = !report->finished && !log.has_commands;
+    }
+    report->leads = own->status.role == HT_RAFT_LEADER;
+    report->last_term = log.last_term;
+    report->last_index = own->status.last_index;
+    report->seats = own->pointers;
+    for (uint32_t i = 0; i < own->status.members_count; i++) {
+        hardtack__kvlog__seat__init(&own->seats[i]);
+        own->seats[i].node = own->status.members[i].node;
+        own->seats[i].id = own->status.members[i].id;
+        own->seats[i].voter = own->status.members[i].voter;
+        own->pointers[report->n_seats++] = &own->seats[i];
+    }
+    return report;
+}
+
+static void answer_report(struct hts_kv_form *form, ht_call call)
+{
+    struct own_report own;
+    const Report *report = describe(form, &own);
+    uint8_t *bytes = malloc(hardtack__kvlog__report__get_packed_size(report));
+
+    if (bytes == NULL) {
+        (void)ht_reply_error(form->survey.self, call, HT_EOVERLOAD,
+                             "out of memory");
+        return;
+    }
+    (void)ht_reply_ok(form->survey.self, call, bytes,
+                      hardtack__kvlog__report__pack(report, bytes));
+    free(bytes);
+}
+
+/* ---- readiness and the log ----------------------------------------------- */
+
+static const char *fault_name(const char *store, char ret[FAULT_BYTES])
+{
+    (void)snprintf(ret, FAULT_BYTES, "hardtack.members.%s", store);
+    return ret;
+}
+
+bool hts_kv_form_waits(ht_raft *raft)
+{
+    char name[FAULT_BYTES], why[8];
+
+    return ht_node_fault(ht_raft_node(raft),
+                         fault_name(ht_raft_group(raft), name), why,
+                         sizeof(why));
+}
+
+static void log_standing(struct hts_kv_form *form)
+{
+    const char *store = form->member->store, *text = form->told.text;
+    enum hts_kv_standing standing = form->told.standing;
+
+    if (standing >= HTI_KV_REFUSED) {
+        ht_node_log(form->node, HT_LOG_ERROR, "HT-KV-OLD-DIRECTORY",
+                    "store=%s text=\"%s\"", store, text);
+    } else if (standing == HTI_KV_WAITING) {
+        ht_node_log(form->node, HT_LOG_WARN, "HT-KV-WAITING",
+                    "store=%s text=\"%s\"", store, text);
+    } else if (standing == HTI_KV_WARNED) {
+        ht_node_log(form->node, HT_LOG_WARN, "HT-KV-MEMBERS",
+                    "store=%s text=\"%s\"", store, text);
+    } else if (form->has_logged) {
+        ht_node_log(form->node, HT_LOG_INFO, "HT-KV-SETTLED", "store=%s",
+                    store);
+    }
+    form->has_logged = standing != HTI_KV_READY;
+    form->log_ms = 0;
+}
+
+static void take_standing(struct hts_kv_form *form,
+                          const struct hts_kv_plan *plan)
+{
+    struct hts_kv_member *member = form->member;
+    uint64_t now_ms = ht_now_ms(form->node);
+    char name[FAULT_BYTES];
+
+    if (plan->standing != form->told.standing ||
+        strcmp(plan->text, form->told.text) != 0) {
+        form->told = *plan;
+        form->log_ms = now_ms + LOG_AFTER_MS;
+        ht_node_set_fault(form->node, fault_name(member->store, name),
+                          plan->standing >= HTI_KV_WAITING ? plan->text : NULL);
+        member->withdrawn = plan->standing >= HTI_KV_REFUSED;
+        if (member->withdrawn) {
+            hts_kv_end_watches(member, "the member's directory is outdated");
+        }
+    }
+    if (form->log_ms != 0 && (now_ms >= form->log_ms || member->withdrawn)) {
+        log_standing(form);
+    }
+}
+
+/* ---- a round ------------------------------------------------------------- */
+
+static void pause_for(struct hts_kv_form *form, uint32_t ms)
+{
+    form->pause_ms = ms;
+    hts_kv_member_set_timer(form->member, &form->timer, ms);
+}
+
+/* If Raft refuses a change, or the change fails, a later round tries again. */
+static void take_step(struct hts_kv_form *form, const struct hts_kv_plan *plan)
+{
+    struct hts_kv_member *member = form->member;
+
+    member->held = plan->step != HTI_KV_FINISH;
+    switch (plan->step) {
+    case HTI_KV_STAY:
+        break;
+    case HTI_KV_CREATE:
+        ht_node_log(form->node, HT_LOG_WARN, "HT-KV-CREATED",
+                    "store=%s text=\"all members are empty, so this node "
+                    "creates a new, empty store; if there was one before, "
+                    "restore it (docs/restoring.md)\"",
+                    member->store);
+        hts_raft_renew(member->raft, true);
+        break;
+    case HTI_KV_DISCARD:
+        ht_node_log(form->node, HT_LOG_INFO, "HT-KV-BEGUN-AGAIN", "store=%s",
+                    member->store);
+        hts_raft_renew(member->raft, false);
+        break;
+    case HTI_KV_ADD:
+        (void)!ht_raft_add(member->raft, plan->node, true, NULL, NULL);
+        break;
+    case HTI_KV_REMOVE:
+        if (ht_raft_remove(member->raft, plan->node, NULL, NULL) == HT_OK) {
+            ht_node_log(form->node, HT_LOG_WARN, "HT-KV-REPLACING",
+                        "store=%s node=%s", member->store, plan->node);
+        }
+        break;
+    case HTI_KV_FINISH:
+        hts_kv_member_arm(member);
+        break;
+    }
+}
+
+static void answer_creation(struct hts_kv_form *form,
+                            const struct hts_kv_plan *plan)
+{
+    Hardtack__Empty empty = HARDTACK__EMPTY__INIT;
+    ht_args args = HT_REPLY_INIT;
+
+    if (plan->step == HTI_KV_CREATE) {
+        ht_args_message(&args, &empty.base);
+        (void)ht_args_reply(form->survey.self, form->creation, &args);
+    } else {
+        (void)ht_reply_error(form->survey.self, form->creation, HT_EFAILED,
+                             ht_raft_group_id(form->member->raft) != 0
+                                 ? "this node has a store already"
+                                 : plan->text);
+    }
+    form->creation.id = 0;
+}
+
+static void on_surveyed(struct hts_kv_survey *survey)
+{
+    struct hts_kv_form *form = (struct hts_kv_form *)survey;
+    struct own_report own;
+    struct hts_kv_view view = hts_kv_survey_view(survey, describe(form, &own));
+    uint64_t digest = hts_kv_view_digest(&view);
+    struct hts_kv_plan plan = form->told;
+    uint32_t most_ms;
+
+    view.steady = digest == form->digest;
+    view.forced = form->creation.id != 0;
+    view.round = form->rounds++;
+    form->digest = digest;
+    if (plan.standing != HTI_KV_SUPERSEDED) {
+        hts_kv_plan(&view, &plan);
+    }
+    form->hears = plan.hears;
+    if (view.forced && view.steady) {
+        answer_creation(form, &plan);
+    }
+    take_standing(form, &plan);
+    take_step(form, &plan);
+    most_ms = plan.standing == HTI_KV_WAITING || plan.step != HTI_KV_STAY
+                  ? PAUSE_WAITING_MS
+                  : PAUSE_MAX_MS;
+    pause_for(form, !view.steady                   ? PAUSE_MIN_MS
+                    : 2 * form->pause_ms < most_ms ? 2 * form->pause_ms
+                                                   : most_ms);
+}
+
+static void begin_round(struct hts_kv_form *form)
+{
+    struct own_report own;
+    const Report *report = describe(form, &own);
+
+    form->timer.id = 0;
+    if (!hts_kv_survey_start(&form->survey, report,
+                             report->group == 0 && !form->member->own.spare)) {
+        pause_for(form, PAUSE_MAX_MS);
+    }
+}
+
+/* ---- the machine --------------------------------------------------------- */
+
+static struct hts_kv_form *form_of(void *machine)
+{
+    return ((struct hts_kv_member *)machine)->form;
+}
+
+static bool is_listed(void *machine, const char *node)
+{
+    const struct hts_kv_list *list = &form_of(machine)->list;
+
+    return hts_kv_list_has(list->names, list->count, node);
+}
+
+static void on_start(void *machine, ht_raft *raft, ht_actor *self)
+{
+    struct hts_kv_form *form = form_of(machine);
+
+    hts_kv_machine.on_start(machine, raft, self);
+    hts_raft_keep(raft, is_listed);
+    form->member->held = true;
+    form->survey.self = self;
+    form->survey.patient_ms = ht_now_ms(form->node) + DIALS_MS;
+    form->run = ht_random(form->node);
+    form->hears = true;
+    form->creation.id = 0;
+    form->timer.id = 0;
+    pause_for(form, PAUSE_MIN_MS);
+}
+
+/* A decision to finish the store holds only for the term in which it was made.
+ */
+static void on_role(void *machine, ht_raft_role role, uint64_t term)
+{
+    form_of(machine)->member->held = true;
+    hts_kv_machine.on_role(machine, role, term);
+}
+
+static ht_err
+on_message(void *machine, ht_actor *self, const ht_msg *msg, ht_call call)
+{
+    struct hts_kv_form *form = form_of(machine);
+
+    if (strcmp(ht_msg_variant(msg), HTI_KV_REPORT) == 0) {
+        answer_report(form, call);
+    } else if (strcmp(ht_msg_variant(msg), "RaftCreate") != 0) {
+        return hts_kv_machine.on_message(machine, self, msg, call);
+    } else if (!ht_may_administer(self, call, "RaftCreate")) {
+        (void)ht_reply_error(self, call, HT_EDENIED,
+                             "only an administrator may do this");
+    } else if (form->creation.id != 0) {
+        (void)ht_reply_error(self, call, HT_EFAILED,
+                             "HT_EBUSY: another such command is under way");
+    } else {
+        form->creation = call;
+    }
+    return HT_OK;
+}
+
+static ht_err on_event(void *machine, ht_actor *self, const ht_event *event)
+{
+    struct hts_kv_form *form = form_of(machine);
+
+    if (event->kind == HT_EVENT_TIMER &&
+        event->u.timer.timer.id == form->timer.id) {
+        begin_round(form);
+        return HT_OK;
+    }
+    return hts_kv_machine.on_event(machine, self, event);
+}
+
+/* This runs at each heartbeat, so it restarts the rounds if a lack of memory
+ * has left them without a timer. */
+static void on_status(void *machine)
+{
+    struct hts_kv_form *form = form_of(machine);
+
+    hts_kv_machine.on_status(machine);
+    if (form->survey.self != NULL && form->timer.id == 0 &&
+        form->survey.open == 0) {
+        pause_for(form, PAUSE_MAX_MS);
+    }
+}
+
+static void on_stop(void *machine)
+{
+    hts_kv_survey_clear(&form_of(machine)->survey);
+    form_of(machine)->survey.self = NULL;
+    hts_kv_machine.on_stop(machine);
+}
+
+const ht_raft_machine *hts_kv_form_machine(const struct hts_kv_form *form)
+{
+    return &form->machine;
+}
+
+ht_err hts_kv_form_new(struct hts_kv_member *member,
+                       ht_node *node,
+                       const ht_kv_config *config)
+{
+    static const struct hts_kv_plan first = {
+        .standing = HTI_KV_WAITING, .text = "the store's member is starting"};
+    struct hts_kv_form *form = calloc(1, sizeof(*form));
+    char why[400];
+
+    if (form == NULL) {
+        return HT_ENOMEM;
+    }
+    if (hts_kv_list_init(&form->list, config, why, sizeof(why)) != HT_OK) {
+        hts_raft_set_error("", why);
+        free(form);
+        return HT_ECONFIG;
+    }
+    form->member = member;
+    form->node = node;
+    form->survey.store = member->store;
+    form->survey.on_done = on_surveyed;
+    form->machine = hts_kv_machine;
+    form->machine.on_start = on_start;
+    form->machine.on_role = on_role;
+    form->machine.on_message = on_message;
+    form->machine.on_event = on_event;
+    form->machine.on_status = on_status;
+    form->machine.on_stop = on_stop;
+    member->form = form;
+    member->own.spare = !is_listed(member, ht_node_name(node));
+    take_standing(form, &first);
+    return HT_OK;
+}
+
+void hts_kv_form_free(struct hts_kv_form *form)
+{
+    char name[FAULT_BYTES];
+
+    if (form != NULL) {
+        ht_node_set_fault(form->node, fault_name(form->member->store, name),
+                          NULL);
+        free(form);
+    }
+}

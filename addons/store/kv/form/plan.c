@@ -1,0 +1,520 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* plan.c - the rules by which a store forms and heals itself.  Each function
+ * that takes a plan is one rule, and hts_kv_plan() gives their order. */
+#include "addons/store/kv/form/plan.h"
+
+#include <stdarg.h>
+#include <string.h>
+
+#include "addons/store/kv/form/list.h"
+#include "base/text/utf8.h"
+
+#define LOST_MAJORITY "see 'A lost majority' in docs/store-operations.md"
+
+/* Returns true, so that a rule can end with it. */
+static bool __attribute__((format(printf, 3, 4)))
+say(struct hts_kv_plan *plan, enum hts_kv_standing is, const char *format, ...)
+{
+    va_list args;
+
+    plan->standing = is;
+    va_start(args, format);
+    (void)hti_utf8_format_v(plan->text, sizeof(plan->text), format, args);
+    va_end(args);
+    return true;
+}
+
+/* ---- reading reports ----------------------------------------------------- */
+
+static const Report *report_of(const struct hts_kv_view *view, const char *node)
+{
+    for (size_t i = 0; i < view->count; i++) {
+        if (strcmp(view->reports[i]->node, node) == 0) {
+            return view->reports[i];
+        }
+    }
+    return NULL;
+}
+
+static const Seat *seat_of(const Report *report, const char *node)
+{
+    for (size_t i = 0; i < report->n_seats; i++) {
+        if (strcmp(report->seats[i]->node, node) == 0) {
+            return report->seats[i];
+        }
+    }
+    return NULL;
+}
+
+static bool lists(const Report *report, const char *node)
+{
+    return hts_kv_list_has(report->list, report->n_list, node);
+}
+
+static bool same_list(const Report *a, const Report *b)
+{
+    bool same = a->n_list == b->n_list;
+
+    for (size_t i = 0; same && i < a->n_list; i++) {
+        same = strcmp(a->list[i], b->list[i]) == 0;
+    }
+    return same;
+}
+
+/* Whether the member votes in the latest configuration that `judge` has. */
+static bool votes(const Report *member, const Report *judge)
+{
+    const Seat *seat = seat_of(judge, member->node);
+
+    return seat != NULL && seat->id == member->id && seat->voter;
+}
+
+static bool log_is_newer(const Report *a, const Report *b)
+{
+    return a->last_term != b->last_term ? a->last_term > b->last_term
+                                        : a->last_index > b->last_index;
+}
+
+/* The voters of a member's configuration.  Those that have not answered, or
+ * whose member is down, are neither present nor lost. */
+struct tally {
+    size_t voters, present, lost;
+    size_t ahead; /* they are present, and would not vote for that member */
+};
+
+static struct tally tally_of(const struct hts_kv_view *view, const Report *of)
+{
+    struct tally tally = {0};
+
+    for (size_t i = 0; i < of->n_seats; i++) {
+        const Seat *seat = of->seats[i];
+        const Report *other = report_of(view, seat->node);
+
+        tally.voters += seat->voter != 0;
+        if (seat->voter && other != NULL && other->id == seat->id) {
+            tally.present++;
+            tally.ahead += log_is_newer(other, of);
+        } else if (seat->voter && other != NULL && other->id != 0) {
+            tally.lost++;
+        }
+    }
+    return tally;
+}
+
+/* Writes the named nodes that have no running member to ret, as far as they
+ * fit, and returns whether there are any. */
+static bool find_absent(const struct hts_kv_view *view, char ret[400])
+{
+    size_t len = 0;
+
+    ret[0] = '\0';
+    for (size_t i = 0; i < view->self->n_list; i++) {
+        const char *node = view->self->list[i];
+        const Report *other = report_of(view, node);
+
+        if ((other == NULL || other->id == 0) && len + strlen(node) < 396) {
+            if (len > 0) {
+                memcpy(ret + len, ", ", 2);
+                len += 2;
+            }
+            memcpy(ret + len, node, strlen(node) + 1);
+            len += strlen(node);
+        }
+    }
+    return len > 0;
+}
+
+/* Returns a named node that has answered with another list, or NULL. */
+static const Report *find_other_list(const struct hts_kv_view *view)
+{
+    for (size_t i = 0; i < view->self->n_list; i++) {
+        const Report *other = report_of(view, view->self->list[i]);
+
+        if (other != NULL && other->id != 0 && !same_list(other, view->self)) {
+            return other;
+        }
+    }
+    return NULL;
+}
+
+/* ---- an empty directory -------------------------------------------------- */
+
+/* A store is joined through its leader, so this node only waits. */
+static bool wait_to_join(const struct hts_kv_view *view,
+                         struct hts_kv_plan *plan)
+{
+    const Report *holder = NULL;
+
+    for (size_t i = 0; i < view->count; i++) {
+        const Report *other = view->reports[i];
+
+        if ((other->group != 0 || other->n_seats > 0) &&
+            (!view->forced || lists(view->self, other->node)) &&
+            (holder == NULL || other->leads)) {
+            holder = other;
+        }
+    }
+    if (holder == NULL) {
+        return false;
+    }
+    if (!holder->leads) {
+        return say(plan, HTI_KV_WAITING,
+                   "the store exists on %s, and this node waits for a leader "
+                   "to add it; if none comes, " LOST_MAJORITY,
+                   holder->node);
+    }
+    return say(plan, HTI_KV_WAITING,
+               "this node waits for the leader %s to add it%s", holder->node,
+               lists(holder, view->self->node)
+                   ? ""
+                   : ", but is not in that node's setting members");
+}
+
+static bool wait_for_named(const struct hts_kv_view *view,
+                           struct hts_kv_plan *plan)
+{
+    const Report *other = find_other_list(view);
+    char absent[400];
+
+    if (other != NULL) {
+        return say(plan, HTI_KV_WAITING,
+                   "no store is created, because the setting members differs "
+                   "between this node and %s",
+                   other->node);
+    }
+    if (view->distrusted[0] != '\0') {
+        return say(
+            plan, HTI_KV_WAITING,
+            "no store is created, because %s is hidden or restricted, or "
+            "is no Hardtack node",
+            view->distrusted);
+    }
+    return find_absent(view, absent) &&
+           say(plan, HTI_KV_WAITING, "this node waits for %s", absent);
+}
+
+static bool wait_for_restore(const struct hts_kv_view *view,
+                             struct hts_kv_plan *plan)
+{
+    /* This node's own report is the first, and may only repeat another. */
+    for (size_t i = view->count; i-- > 0;) {
+        if (view->reports[i]->known != 0) {
+            return say(plan, HTI_KV_WAITING,
+                       "all members are empty, but %s or a peer of it may know "
+                       "a store of this "
+                       "name; restore it (docs/restoring.md), or run 'hardtack "
+                       "raft create' on %s for an empty store",
+                       view->reports[i]->node, view->self->list[0]);
+        }
+    }
+    return view->silent[0] != '\0' &&
+           say(plan, HTI_KV_WAITING,
+               "this node waits for %s to say whether it knows a store of this "
+               "name; 'hardtack raft create' on %s does not wait for that",
+               view->silent, view->self->list[0]);
+}
+
+/* A named node speaks for the nodes that are connected only to it.  Those pass
+ * nothing on themselves, so no word goes in circles. */
+static bool hears_of_store(const struct hts_kv_view *view)
+{
+    bool hears = view->silent[0] != '\0';
+
+    for (size_t i = 0; i < view->count; i++) {
+        const Report *other = view->reports[i];
+
+        hears |= !lists(other, other->node) &&
+                 (other->known != 0 || other->n_seats > 0);
+    }
+    return hears;
+}
+
+static void plan_empty(const struct hts_kv_view *view, struct hts_kv_plan *plan)
+{
+    const Report *self = view->self;
+
+    if (!lists(self, self->node)) {
+        (void)say(
+            plan, HTI_KV_WARNED,
+            "the setting members does not name this node, %s, so it keeps "
+            "no copy of the store",
+            self->node);
+        return;
+    }
+    plan->hears = hears_of_store(view);
+    if (wait_to_join(view, plan) || wait_for_named(view, plan) ||
+        (!view->forced && wait_for_restore(view, plan))) {
+        return;
+    }
+    (void)say(plan, HTI_KV_WAITING,
+              "this node waits for %s to create the store", self->list[0]);
+    if (view->steady && strcmp(self->list[0], self->node) == 0) {
+        plan->step = HTI_KV_CREATE;
+    }
+}
+
+/* ---- a directory that must not be used ----------------------------------- */
+
+/* A member that has just started may not have applied the command by which its
+ * restored group has got its revisions, so its `since` tells nothing yet. */
+static bool yield_to_restored(const struct hts_kv_view *view,
+                              struct hts_kv_plan *plan)
+{
+    const Report *self = view->self;
+    bool found = false;
+
+    if (!self->finished && self->store != self->group) {
+        return false;
+    }
+    for (size_t i = 0; i < view->count; i++) {
+        const Report *other = view->reports[i];
+
+        if (other->store == self->store && other->group != self->group &&
+            other->store != other->group &&
+            (other->finished ? other->since > self->since
+                             : other->leads && other->unused) &&
+            plan->standing != HTI_KV_SUPERSEDED) {
+            found =
+                say(plan, other->finished ? HTI_KV_SUPERSEDED : HTI_KV_REFUSED,
+                    "%s has a restored copy of this store, so this member "
+                    "does not serve; to join that copy, stop this node, "
+                    "move its directory aside, and start it",
+                    other->node);
+        }
+    }
+    return found;
+}
+
+static bool yield_to_successor(const struct hts_kv_view *view,
+                               struct hts_kv_plan *plan)
+{
+    const Report *self = view->self;
+
+    for (size_t i = 0; i < view->count; i++) {
+        const Report *other = view->reports[i];
+        const Seat *seat = seat_of(other, self->node);
+
+        if (other->group == self->group && other->leads &&
+            log_is_newer(other, self) && lists(self, self->node) &&
+            (seat != NULL ? seat->id != self->id : votes(self, self))) {
+            return say(plan, HTI_KV_REFUSED,
+                       "this directory belongs to a member that was replaced "
+                       "or removed; to join again, stop this node, delete its "
+                       "directory, and start it");
+        }
+    }
+    return false;
+}
+
+static bool is_blank(const Report *report)
+{
+    return report->unused && report->store == report->group;
+}
+
+/* Whether this node's group has never held a command, and has lost so many
+ * directories that none of its members can be elected. */
+static bool is_stillborn(const struct hts_kv_view *view)
+{
+    char absent[400];
+
+    if (find_absent(view, absent)) {
+        return false;
+    }
+    for (size_t i = 0; i < view->count; i++) {
+        const Report *other = view->reports[i];
+        struct tally tally = tally_of(view, other);
+
+        /* A member without the setting does not tell its group. */
+        if (other->group == 0 && other->n_seats > 0) {
+            return false;
+        }
+        if (other->group == view->self->group &&
+            (!is_blank(other) || other->leads ||
+             tally.present + tally.lost < tally.voters ||
+             (votes(other, other) &&
+              tally.present - tally.ahead > tally.voters / 2))) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* ---- the leader ---------------------------------------------------------- */
+
+/* A new group needs all named nodes.  A restored group needs a majority of
+ * them, which the group that it replaces then lacks. */
+static bool may_finish(const struct hts_kv_view *view)
+{
+    const Report *self = view->self;
+    size_t voters = 0;
+
+    for (size_t i = 0; i < self->n_list; i++) {
+        const Report *other = report_of(view, self->list[i]);
+
+        voters += other != NULL && votes(other, self) && votes(other, other);
+    }
+    return self->store == self->group ? voters == self->n_list
+                                      : voters > self->n_list / 2;
+}
+
+static enum hts_kv_step step_for(const struct hts_kv_view *view,
+                                 const Report *other)
+{
+    const Seat *seat = seat_of(view->self, other->node);
+    struct tally tally = tally_of(view, view->self);
+
+    if (seat == NULL) {
+        /* A learner has the group already if the entry that added it was lost
+         * with an earlier leader. */
+        return other->group == 0 || (other->group == view->self->group &&
+                                     !votes(other, other))
+                   ? HTI_KV_ADD
+                   : HTI_KV_STAY;
+    }
+    if (seat->id == other->id) {
+        return seat->voter ? HTI_KV_STAY : HTI_KV_ADD;
+    }
+    return other->group == 0 && tally.present > tally.voters / 2 ? HTI_KV_REMOVE
+                                                                 : HTI_KV_STAY;
+}
+
+static void lead(const struct hts_kv_view *view, struct hts_kv_plan *plan)
+{
+    const Report *self = view->self;
+
+    if (!self->finished && may_finish(view)) {
+        plan->step = HTI_KV_FINISH;
+    }
+    for (size_t i = 0; i < self->n_list && plan->step == HTI_KV_STAY; i++) {
+        const Report *other =
+            report_of(view, self->list[(view->round + i) % self->n_list]);
+
+        if (other != NULL && lists(other, other->node)) {
+            plan->step = step_for(view, other);
+            plan->node = other->node;
+        }
+    }
+}
+
+/* ---- what a member says -------------------------------------------------- */
+
+static bool tell_other_group(const struct hts_kv_view *view,
+                             enum hts_kv_standing is,
+                             struct hts_kv_plan *plan)
+{
+    for (size_t i = 0; i < view->self->n_list; i++) {
+        const Report *other = report_of(view, view->self->list[i]);
+
+        if (other != NULL && other->group != 0 &&
+            other->group != view->self->group) {
+            return say(plan, is,
+                       "%s cannot join, because its directory belongs to "
+                       "another store or another copy of this store",
+                       other->node);
+        }
+    }
+    return false;
+}
+
+static bool tell_unfinished(const struct hts_kv_view *view,
+                            struct hts_kv_plan *plan)
+{
+    const Report *self = view->self;
+    char absent[400];
+
+    return self->unused && !self->finished &&
+           (tell_other_group(view, HTI_KV_WAITING, plan) ||
+            say(plan, HTI_KV_WAITING, "the %s vote in it%s%s",
+                is_blank(self) ? "new store waits until all members"
+                               : "restored store waits until most members",
+                find_absent(view, absent) ? "; absent: " : "", absent));
+}
+
+/* Such a member counts towards the majority, even if it is gone for good. */
+static void tell_unlisted(const Report *self, struct hts_kv_plan *plan)
+{
+    for (size_t i = 0; i < self->n_seats; i++) {
+        const Seat *seat = self->seats[i];
+
+        if (self->leads && seat->voter && !lists(self, seat->node)) {
+            (void)say(plan, HTI_KV_WARNED,
+                      "%s is a member, but the setting members does not name "
+                      "it; name it there, or run 'hardtack raft remove %s'",
+                      seat->node, seat->node);
+        }
+    }
+}
+
+static void tell(const struct hts_kv_view *view, struct hts_kv_plan *plan)
+{
+    const Report *self = view->self;
+    const Report *other = find_other_list(view);
+    struct tally tally = tally_of(view, self);
+    bool joins = lists(self, self->node) && !votes(self, self);
+
+    if (!is_blank(self) && tally.lost > 0 &&
+        tally.voters - tally.lost <= tally.voters / 2) {
+        (void)say(
+            plan, joins || !self->finished ? HTI_KV_WAITING : HTI_KV_WARNED,
+            "%zu of %zu members have lost their directories, so the store "
+            "cannot heal itself; " LOST_MAJORITY,
+            tally.lost, tally.voters);
+        return;
+    }
+    if (tell_unfinished(view, plan) ||
+        (joins && say(plan, HTI_KV_WAITING, "this node does not vote yet")) ||
+        tell_other_group(view, HTI_KV_WARNED, plan)) {
+        return;
+    }
+    if (other != NULL) {
+        (void)say(plan, HTI_KV_WARNED,
+                  "the setting members differs between this node and %s",
+                  other->node);
+    } else {
+        tell_unlisted(self, plan);
+    }
+}
+
+void hts_kv_plan(const struct hts_kv_view *view, struct hts_kv_plan *ret_plan)
+{
+    *ret_plan = (struct hts_kv_plan){.step = HTI_KV_STAY, .node = ""};
+    if (view->self->group == 0) {
+        plan_empty(view, ret_plan);
+        return;
+    }
+    if (yield_to_restored(view, ret_plan) ||
+        yield_to_successor(view, ret_plan)) {
+        return;
+    }
+    if (view->self->leads) {
+        lead(view, ret_plan);
+    } else if (view->steady && is_stillborn(view)) {
+        ret_plan->step = HTI_KV_DISCARD;
+    }
+    tell(view, ret_plan);
+}
+
+static uint64_t mix(uint64_t hash, uint64_t value)
+{
+    hash = (hash ^ value) * UINT64_C(0x9e3779b97f4a7c15);
+    return hash ^ (hash >> 29);
+}
+
+uint64_t hts_kv_view_digest(const struct hts_kv_view *view)
+{
+    uint64_t sum = 0; /* the order of the reports does not matter */
+
+    for (size_t i = 0; i < view->count; i++) {
+        const Report *report = view->reports[i];
+        uint64_t hash =
+            mix(mix(mix(1, report->run), report->id), report->group);
+
+        hash = mix(mix(hash, report->n_seats), votes(report, report));
+        if (report->unused) {
+            hash = mix(mix(hash, report->last_term), report->last_index + 1);
+        }
+        /* Nodes without a member may come and go at any rate. */
+        sum += report->id != 0 ? hash : 0;
+    }
+    return sum;
+}

@@ -1,0 +1,273 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* table.c - the actor of a member whose log lies in a table.  It makes the
+ * calls that log.c decides on, and reports the log's state to the operator. */
+#include "addons/store/kv/table/table.h"
+
+#include <hardtack/metrics.h>
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "addons/store/kv/request/client.h"
+#include "addons/store/kv/table/calls.h"
+
+#define CALL_MS               15000u /* the driver gives up before */
+#define DRIVER_MS             10u /* between two searches for a driver that starts */
+#define QUIET_MS              1000u /* between two log lines */
+#define REMIND_MS             60000u /* until a cause that lasts is logged again */
+
+#define STANDARD_BYTES        ((uint64_t)16 << 20)
+#define BYTES_MAX             ((uint64_t)64 << 20)
+#define STANDARD_SAVE_ENTRIES 4096u
+#define STANDARD_SAVE_BYTES   (16u << 20)
+
+const char *hts_table_configure(ht_kv_config *config)
+{
+    if (config->directory != NULL || config->bootstrap ||
+        config->members_count > 0) {
+        return "postgres excludes the settings directory, members and "
+               "bootstrap, because the database keeps the store";
+    }
+    if (config->bytes_max > BYTES_MAX) {
+        return "bytes may be at most 64MiB together with postgres";
+    }
+    if (config->bytes_max == 0) {
+        config->bytes_max = STANDARD_BYTES;
+    }
+    if (config->snapshot_after_entries == 0) {
+        config->snapshot_after_entries = STANDARD_SAVE_ENTRIES;
+    }
+    if (config->snapshot_after_bytes == 0) {
+        config->snapshot_after_bytes = STANDARD_SAVE_BYTES;
+    }
+    return NULL;
+}
+
+/* ---- for the operator ---------------------------------------------------- */
+
+#define AT(field) offsetof(struct hts_table_numbers, field), NULL
+
+static const ht_metric metrics[] = {
+    {"hardtack_store_postgres_up",
+     "Whether this node can use the store's log in PostgreSQL.", HT_FLAG,
+     AT(up)},
+    {"hardtack_store_postgres_applied_index",
+     "The last entry of that log that is applied.", HT_GAUGE, AT(applied)},
+    {"hardtack_store_postgres_snapshot_index",
+     "The last entry of its snapshot.", HT_GAUGE, AT(saved)},
+    {"hardtack_store_postgres_polls_total", "Statements that only read it.",
+     HT_COUNTER, AT(polls)},
+    {"hardtack_store_postgres_appends_total", "Statements that append to it.",
+     HT_COUNTER, AT(appends)},
+    {"hardtack_store_postgres_failures_total",
+     "Statements and connections for it that have failed.", HT_COUNTER,
+     AT(failures)},
+    {"hardtack_store_postgres_losses_total",
+     "Times that the database has gone back to an earlier state.", HT_COUNTER,
+     AT(losses)},
+};
+
+static void read_metrics(ht_metric_rows *rows, void *arg)
+{
+    const struct hts_table_log *log = arg;
+
+    ht_metrics_row(rows, &log->numbers,
+                   (const char *[]){
+                       "store", hts_kv_store_label(log->member->store), NULL});
+}
+
+static void name_member(const char *store, char ret[80])
+{
+    (void)snprintf(ret, 80, "hardtack.raft.%s", store);
+}
+
+static void set_fault(const struct hts_kv_member *member, const char *why)
+{
+    char name[80];
+
+    name_member(member->store, name);
+    ht_node_set_fault(member->node, name, why);
+}
+
+static void report(struct hts_table *table, bool was_up)
+{
+    const struct hts_table_log *log = &table->log;
+    const struct hts_kv_member *member = log->member;
+    bool same = strcmp(log->why, table->said) == 0;
+
+    if (table->losses != log->numbers.losses) {
+        table->losses = log->numbers.losses;
+        ht_node_log(member->node, HT_LOG_ERROR, "HT-KV-GONE-BACK",
+                    "store=%s revision=%" PRIu64, member->store, log->seen - 1);
+    }
+    if (log->numbers.up && !was_up) {
+        set_fault(member, NULL);
+        table->said[0] = '\0';
+        ht_node_log(member->node, HT_LOG_INFO, "HT-KV-POSTGRES-UP",
+                    "store=%s id=%016" PRIx64 " index=%" PRIu64, member->store,
+                    member->kv->store, (uint64_t)log->numbers.applied);
+    } else if (log->why[0] != '\0' &&
+               (table->said[0] == '\0' || log->now_ms - table->said_ms >=
+                                              (same ? REMIND_MS : QUIET_MS))) {
+        set_fault(member, log->why);
+        memcpy(table->said, log->why, sizeof(table->said));
+        table->said_ms = log->now_ms;
+        ht_node_log(member->node, HT_LOG_ERROR, "HT-KV-POSTGRES-DOWN",
+                    "store=%s text=%s", member->store, log->why);
+    }
+}
+
+/* ---- the actor ----------------------------------------------------------- */
+
+static struct hts_table *enter(ht_actor *self)
+{
+    struct hts_table *table = ht_state(self);
+
+    table->log.now_ms = ht_now_ms(ht_actor_node(self));
+    return table;
+}
+
+/* A call always begins at a timer.  So it takes all writes that have arrived,
+ * and inherits neither the deadline nor the trace of one of them. */
+static void arm(struct hts_table *table)
+{
+    const struct hts_table_log *log = &table->log;
+    uint64_t due_ms = hts_table_log_due_ms(log);
+
+    if (due_ms != UINT64_MAX &&
+        (table->timer.id == 0 || due_ms < table->timer_ms)) {
+        table->timer_ms = due_ms;
+        hts_kv_member_set_timer(log->member, &table->timer,
+                                due_ms > log->now_ms ? due_ms - log->now_ms
+                                                     : 0);
+    }
+}
+
+static void on_reply(ht_actor *self, const ht_reply *reply, void *arg)
+{
+    struct hts_table *table = enter(self);
+    bool was_up = table->log.numbers.up;
+
+    (void)arg;
+    if (reply->err == HT_OK) {
+        hts_table_log_take(&table->log, (ht_bytes){reply->data, reply->len});
+    } else {
+        hts_table_log_fail(&table->log, reply->reason[0] != '\0'
+                                            ? reply->reason
+                                            : ht_strerror(reply->err));
+    }
+    hts_kv_member_publish(table->log.member);
+    report(table, was_up);
+    arm(table);
+}
+
+static void call_driver(struct hts_table *table)
+{
+    struct hts_kv_member *member = table->log.member;
+    char name[sizeof(HTI_KV_TABLE_DRIVER) + sizeof(member->store)];
+    ht_args args = HT_ARGS_INIT;
+    const char *method;
+    ht_ref driver;
+    ht_err err;
+
+    (void)snprintf(name, sizeof(name), HTI_KV_TABLE_DRIVER "%s", member->store);
+    driver = ht_whereis(member->node, name);
+    table->has_driver |= !ht_ref_is_none(driver);
+    if (!table->has_driver) {
+        hts_kv_member_set_timer(member, &table->timer, DRIVER_MS);
+        return;
+    }
+    method = hts_table_log_next(&table->log, ht_random(member->node), &args);
+    err = ht_args_call_async(member->self, driver, method, &args, CALL_MS,
+                             on_reply, NULL);
+    if (err != HT_OK) {
+        on_reply(member->self, &(ht_reply){.err = err, .reason = ""}, NULL);
+    }
+}
+
+static ht_err handle(ht_actor *self, const ht_msg *msg, ht_call call)
+{
+    struct hts_table *table = enter(self);
+    ht_err err = HT_OK;
+
+    if (hti_begins(ht_msg_variant(msg), "Raft")) {
+        (void)ht_reply_error(self, call, HT_EFAILED,
+                             "this store is kept in PostgreSQL, and has no "
+                             "Raft group; see `hardtack kv status`");
+    } else {
+        err = hts_kv_machine.on_message(table->log.member, self, msg, call);
+    }
+    arm(table);
+    return err;
+}
+
+static ht_err on_event(ht_actor *self, const ht_event *event)
+{
+    struct hts_table *table = enter(self);
+    ht_err err = HT_OK;
+
+    if (event->kind == HT_EVENT_TIMER &&
+        event->u.timer.timer.id == table->timer.id) {
+        table->timer.id = 0;
+        call_driver(table);
+    } else {
+        err = hts_kv_machine.on_event(table->log.member, self, event);
+    }
+    arm(table);
+    return err;
+}
+
+static ht_err init(ht_actor *self, void *arg)
+{
+    struct hts_table *table = arg;
+    struct hts_kv_member *member = table->log.member;
+    ht_err err = ht_timer_start(self, 0, 0, NULL, &table->timer);
+
+    ht_set_state(self, table);
+    hts_kv_member_start(member, &hts_table_log_ops, &table->log, self);
+    if (err == HT_OK) {
+        err = ht_metrics_add(member->node, metrics,
+                             sizeof(metrics) / sizeof(metrics[0]), read_metrics,
+                             &table->log);
+    }
+    if (err == HT_OK) {
+        set_fault(member, "the store has not been read from PostgreSQL yet");
+        table->running = true;
+    }
+    return err;
+}
+
+static void terminate(ht_actor *self, const ht_exit *why)
+{
+    struct hts_table *table = enter(self);
+    struct hts_kv_member *member = table->log.member;
+
+    (void)why;
+    hts_table_log_fail(&table->log, "the member has stopped");
+    hts_kv_machine.on_stop(member);
+    ht_metrics_remove(member->node, &table->log);
+    set_fault(member, NULL);
+    table->running = false;
+}
+
+ht_err hts_table_start(struct hts_table *table,
+                       ht_node *node,
+                       struct hts_kv_member *member,
+                       const ht_kv_config *config)
+{
+    static const ht_behavior behavior = {.init = init,
+                                         .handle = handle,
+                                         .on_event = on_event,
+                                         .terminate = terminate};
+    char name[80];
+    const ht_actor_spec spec = {.name = name,
+                                .behavior = &behavior,
+                                .arg = table,
+                                .system = true,
+                                .mailbox_messages_max = 65536,
+                                .mailbox_bytes_max = 64u << 20};
+
+    name_member(member->store, name);
+    member->own.on_table = true;
+    hts_table_log_init(&table->log, member, config);
+    return ht_spawn(node, &spec, &table->ref);
+}

@@ -1,0 +1,490 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* policy.c - makes access-control decisions: whether a principal, such as a
+ * peer node or a web client, may perform an action.  It applies the default
+ * rights, or the configured access rules, which policy_rules.c has compiled
+ * into a policy. */
+#include <hardtack/actor.h>
+
+#include "base/access/policy_internal.h"
+#include "base/data/bytes.h"
+
+/* ---- the patterns of a target ------------------------------------------- */
+
+static bool is_system_text(const char *text)
+{
+    return text != NULL && (hti_begins(text, HTI_SYSTEM_PREFIX) ||
+                            strstr(text, ":" HTI_SYSTEM_PREFIX) != NULL);
+}
+
+static bool is_group(const struct hti_object *target)
+{
+    return strncmp(target->text, "group:", 6) == 0;
+}
+
+static bool is_system(const struct hti_object *target)
+{
+    return target->system || is_system_text(target->text) ||
+           is_system_text(target->scope);
+}
+
+/* NULL stands for the default scope. */
+static const char *scope_of(const struct hti_object *target)
+{
+    return equal(target->scope, HT_SCOPE_DEFAULT) ? NULL : target->scope;
+}
+
+/* Returns whether a pattern, which was found through first_for(), matches the
+ * target.  Neither a * nor a user's name matches a system actor, because the
+ * author of a rule hardly means to include those. */
+static bool matches(const struct pattern *pattern,
+                    const struct hti_object *target,
+                    const char *user)
+{
+    const char *rest = target->text + pattern->len;
+
+    if (pattern->rest == ADMIN) {
+        return !is_group(target) && is_system_text(target->text);
+    }
+    if (pattern->rest == NOTHING) {
+        return *rest == '\0';
+    }
+    return (pattern->rest == ANY_REST || equal(rest, user)) &&
+           !is_system_text(target->text) &&
+           (is_group(target) || !target->system);
+}
+
+/* The last pattern of the target's scope whose stem is a prefix of its text, or
+ * NULL.  wider leads to all others, because such a prefix is also a prefix of
+ * every stem that sorts between the two. */
+static const struct pattern *first_for(const struct hti_policy *policy,
+                                       const struct hti_object *target)
+{
+    const struct pattern key = {.scope = scope_of(target),
+                                .stem = target->text,
+                                .len = strlen(target->text),
+                                .rest = AFTER_ALL};
+    size_t count = policy == NULL ? 0
+                                  : count_before(&key, policy->patterns,
+                                                 policy->patterns_count,
+                                                 sizeof(key), compare_patterns);
+    const struct pattern *at = count > 0 ? &policy->patterns[count - 1] : NULL;
+
+    while (at != NULL && !is_prefix(at, &key)) {
+        at = at->wider;
+    }
+    return at;
+}
+
+/* ---- many targets as one ------------------------------------------------ */
+
+/* A set counts the rights that its targets give, so that a question is one
+ * look.  A pattern with more than FEW_RIGHTS is counted in place of these:
+ * otherwise each change, and each set, would grow with the number of roles. */
+struct counter {
+    RB_ENTRY(counter) entry;
+    uint32_t key;   /* the index of a pattern, or right_key() */
+    uint32_t count; /* never 0 */
+};
+
+struct hti_target_set {
+    RB_HEAD(counters, counter) counters;
+    uint32_t senders;
+    uint32_t senders_counts[32 - FIRST_BIT]; /* of each bit */
+};
+
+static int compare_counters(const struct counter *a, const struct counter *b)
+{
+    return hti_then(0, a->key, b->key);
+}
+
+HTI_TREE(counters, counter, entry, compare_counters)
+
+struct hti_target_set *hti_target_set_new(void)
+{
+    return calloc(1, sizeof(struct hti_target_set));
+}
+
+void hti_target_set_free(struct hti_target_set *set)
+{
+    struct counter *counter;
+
+    while (set != NULL && (counter = RB_ROOT(&set->counters)) != NULL) {
+        /* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): each leaves the tree */
+        RB_REMOVE(counters, &set->counters, counter);
+        free(counter);
+    }
+    free(set);
+}
+
+static bool count_key(struct hti_target_set *set, uint32_t key, int change)
+{
+    struct counter like = {.key = key};
+    struct counter *counter = RB_FIND(counters, &set->counters, &like);
+
+    if (counter == NULL) {
+        if (change < 0 || (counter = malloc(sizeof(*counter))) == NULL) {
+            return false;
+        }
+        *counter = like;
+        if (RB_INSERT(counters, &set->counters, counter) != NULL) {
+            abort(); /* it was not found */
+        }
+    }
+    counter->count += (uint32_t)change;
+    if (counter->count == 0) {
+        RB_REMOVE(counters, &set->counters, counter);
+        free(counter);
+    }
+    return true;
+}
+
+static bool count_pattern(struct hti_target_set *set,
+                          const struct hti_policy *policy,
+                          const struct pattern *pattern,
+                          int change)
+{
+    for (uint32_t bits = pattern->senders; bits != 0; bits &= bits - 1) {
+        uint32_t *count = &set->senders_counts[__builtin_ctz(bits) - FIRST_BIT];
+        uint32_t bit = bits & -bits;
+
+        *count += (uint32_t)change;
+        set->senders = *count > 0 ? set->senders | bit : set->senders & ~bit;
+    }
+    if (pattern->rights_count > FEW_RIGHTS) {
+        return count_key(set, (uint32_t)(pattern - policy->patterns), change);
+    }
+    for (uint32_t i = 0; i < pattern->rights_count; i++) {
+        if (!count_key(set, pattern->rights[i], change)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+bool hti_target_set_change(struct hti_target_set *set,
+                           const struct hti_policy *policy,
+                           const struct hti_object *target,
+                           int change)
+{
+    for (const struct pattern *at = first_for(policy, target); at != NULL;
+         at = at->wider) {
+        if (matches(at, target, NULL) &&
+            !count_pattern(set, policy, at, change)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* ---- the subjects of a principal ---------------------------------------- */
+
+/* Matches a pattern in which * stands for any text.  Once a * was reached, try
+ * every place where the rest may begin. */
+static bool matches_name(const char *pattern, const char *name)
+{
+    const char *rest = NULL, *from = NULL;
+
+    while (*name != '\0') {
+        if (*pattern == '*') {
+            rest = ++pattern;
+            from = name;
+        } else if (*pattern == *name) {
+            pattern++;
+            name++;
+        } else if (rest != NULL) {
+            pattern = rest;
+            name = ++from;
+        } else {
+            return false;
+        }
+    }
+    return pattern[strspn(pattern, "*")] == '\0';
+}
+
+static uint32_t first_wildcard(const struct hti_policy *policy)
+{
+    return (uint32_t)count_before(&(struct subject){WILDCARD, ""},
+                                  policy->subjects, policy->subjects_count,
+                                  sizeof(struct subject), compare_subjects);
+}
+
+typedef bool subject_fn(void *arg, uint32_t subject);
+
+static bool any_wildcard(const struct hti_policy *policy,
+                         const struct hti_principal *who,
+                         subject_fn *fn,
+                         void *arg)
+{
+    if (who->wildcards != NULL) {
+        const uint32_t *at = who->wildcards;
+
+        while (*at != NONE && !fn(arg, *at)) {
+            at++;
+        }
+        return *at != NONE;
+    }
+    for (uint32_t i = first_wildcard(policy);
+         i < policy->subjects_count && policy->subjects[i].kind == WILDCARD;
+         i++) {
+        if (matches_name(policy->subjects[i].name, who->name) && fn(arg, i)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool if_named(const struct hti_policy *policy,
+                     struct subject key,
+                     subject_fn *fn,
+                     void *arg)
+{
+    uint32_t subject = find_subject(policy, key);
+
+    return subject != NONE && fn(arg, subject);
+}
+
+static bool any_claim(const struct hti_policy *policy,
+                      const struct hti_principal *who,
+                      subject_fn *fn,
+                      void *arg)
+{
+    bool yes = if_named(policy, (struct subject){CLAIM, "*"}, fn, arg);
+
+    for (size_t i = 0; !yes && i < who->claims_count; i++) {
+        yes =
+            if_named(policy, (struct subject){CLAIM, who->claims[i]}, fn, arg);
+    }
+    return yes;
+}
+
+/* Whether fn is true for any subject whose rules apply to the principal.  None
+ * apply to members, since whoever has the cluster's cookie can take any name in
+ * it. */
+static bool any_subject(const struct hti_policy *policy,
+                        const struct hti_principal *who,
+                        subject_fn *fn,
+                        void *arg)
+{
+    if (policy == NULL) {
+        return false;
+    }
+    switch (who->kind) {
+    case HTI_ADMINISTRATOR:
+    case HTI_MEMBER:
+        return false;
+    case HTI_CERTIFIED:
+        return any_wildcard(policy, who, fn, arg) ||
+               if_named(policy, (struct subject){PEER, who->name}, fn, arg);
+    case HTI_ROLE:
+    case HTI_RACTOR:
+    case HTI_ERLANG:
+        return if_named(policy, role_subject(who->name), fn, arg);
+    case HTI_CLIENT:
+        break;
+    }
+    return if_named(policy, (struct subject){CLAIM, ""}, fn, arg) ||
+           (who->has_token && any_claim(policy, who, fn, arg));
+}
+
+static bool is_any(void *arg, uint32_t subject)
+{
+    (void)arg, (void)subject;
+    return true;
+}
+
+bool hti_policy_names(const struct hti_policy *policy,
+                      const struct hti_principal *who)
+{
+    return any_subject(policy, who, is_any, NULL);
+}
+
+struct list {
+    uint32_t *at; /* NULL: only count */
+    size_t count;
+};
+
+static bool append(void *arg, uint32_t subject)
+{
+    struct list *list = arg;
+
+    if (list->at != NULL) {
+        list->at[list->count] = subject;
+    }
+    list->count++;
+    return false;
+}
+
+const uint32_t hti_no_wildcards[1] = {NONE};
+
+uint32_t *hti_policy_wildcards(const struct hti_policy *policy,
+                               const struct hti_principal *who)
+{
+    struct list list = {0};
+
+    if (policy == NULL || who->kind != HTI_CERTIFIED) {
+        return NULL;
+    }
+    (void)any_wildcard(policy, who, append, &list);
+    list = (struct list){.at = calloc(list.count + 1, sizeof(*list.at))};
+    if (list.at != NULL) {
+        (void)any_wildcard(policy, who, append, &list);
+        (void)append(&list, NONE);
+    }
+    return list.at;
+}
+
+/* ---- deciding ----------------------------------------------------------- */
+
+struct question {
+    const struct hti_policy *policy;
+    const struct hti_object *target;
+    const struct pattern *first; /* first_for(), unless the target is a set */
+    const char *user, *method;
+    unsigned verb;
+};
+
+/* The first grant of the same right that does not sort before key, or NULL. */
+static const struct grant *next_grant(const struct hti_policy *policy,
+                                      const struct grant *key)
+{
+    size_t i = count_before(key, policy->grants, policy->grants_count,
+                            sizeof(*key), compare_grants);
+
+    return i < policy->grants_count &&
+                   compare_rights(&policy->grants[i], key) == 0
+               ? &policy->grants[i]
+               : NULL;
+}
+
+/* The first key in the set that is not less than this one, or NONE. */
+static uint32_t next_key(const struct hti_target_set *set, uint32_t key)
+{
+    struct counters tree = set->counters; /* RB_NFIND() takes no const */
+    const struct counter *counter =
+        RB_NFIND(counters, &tree, &(struct counter){.key = key});
+
+    return counter != NULL ? counter->key : NONE;
+}
+
+static bool is_granted_in_set(const struct hti_policy *policy,
+                              const struct hti_target_set *set,
+                              struct grant key)
+{
+    const struct grant *grant = next_grant(policy, &key);
+    uint32_t right;
+
+    if (grant == NULL) {
+        return false;
+    }
+    right = right_key(policy, (size_t)(grant - policy->grants));
+    if (next_key(set, right) == right) {
+        return true;
+    }
+    /* Both are in the order of patterns: each skips to the other's next. */
+    while (grant != NULL &&
+           (key.pattern = next_key(set, grant->pattern)) != grant->pattern) {
+        grant = key.pattern < policy->patterns_count ? next_grant(policy, &key)
+                                                     : NULL;
+    }
+    return grant != NULL;
+}
+
+static bool is_granted(const struct question *q, struct grant key)
+{
+    if (q->target->set != NULL) {
+        return is_granted_in_set(q->policy, q->target->set, key);
+    }
+    for (const struct pattern *at = q->first; at != NULL; at = at->wider) {
+        const struct grant *grant;
+
+        key.pattern = (uint32_t)(at - q->policy->patterns);
+        if (matches(at, q->target, q->user) &&
+            (grant = next_grant(q->policy, &key)) != NULL &&
+            grant->pattern == key.pattern) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool subject_may(void *arg, uint32_t subject)
+{
+    const struct question *q = arg;
+    unsigned verb = q->method != NULL ? q->verb : q->verb | SOME_METHOD;
+
+    return is_granted(q, (struct grant){subject, 0, q->verb, NULL}) ||
+           is_granted(q, (struct grant){subject, 0, verb, q->method});
+}
+
+static bool may_by_default(const struct hti_principal *who,
+                           enum hti_verb verb,
+                           const struct hti_object *target)
+{
+    switch (who->kind) {
+    case HTI_ADMINISTRATOR:
+    case HTI_MEMBER:
+        return verb != HTI_STOP || !is_system(target);
+    case HTI_CERTIFIED:
+        return verb != HTI_ADMIN && (verb != HTI_STOP || !is_system(target));
+    case HTI_RACTOR:
+    case HTI_ERLANG:
+        return verb != HTI_ADMIN && !is_system(target) &&
+               strcmp(target->text, "ref") != 0;
+    case HTI_ROLE:
+    case HTI_CLIENT:
+        break;
+    }
+    return false;
+}
+
+bool hti_may(const struct hti_policy *policy,
+             const struct hti_principal *who,
+             enum hti_verb verb,
+             const struct hti_object *target,
+             const char *method)
+{
+    struct question q = {policy, target, NULL, who->name, method, verb};
+
+    if (target->set != NULL) {
+        return any_subject(policy, who, subject_may, &q);
+    }
+    q.first = first_for(policy, target);
+    return (q.first != NULL && any_subject(policy, who, subject_may, &q)) ||
+           (may_by_default(who, verb, target) &&
+            !hti_policy_names(policy, who));
+}
+
+static bool add_bit(void *word, uint32_t subject)
+{
+    *(uint32_t *)word |= bit_of(subject);
+    return false;
+}
+
+uint32_t hti_policy_peer(const struct hti_policy *policy,
+                         const struct hti_principal *who)
+{
+    uint32_t word = 0;
+
+    if (hti_policy_names(policy, who)) {
+        (void)any_subject(policy, who, add_bit, &word);
+        return word;
+    }
+    return who->kind <= HTI_CERTIFIED                           ? HTI_MAY_ALL
+           : who->kind == HTI_RACTOR || who->kind == HTI_ERLANG ? HTI_MAY_RACTOR
+                                                                : 0;
+}
+
+uint32_t hti_policy_senders(const struct hti_policy *policy,
+                            const struct hti_object *target)
+{
+    uint32_t word = 0;
+
+    if (target->set != NULL) {
+        return target->set->senders;
+    }
+    for (const struct pattern *at = first_for(policy, target); at != NULL;
+         at = at->wider) {
+        word |= matches(at, target, NULL) ? at->senders : 0;
+    }
+    return word;
+}

@@ -1,0 +1,483 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* unauthenticated.c - counts unauthenticated connections, and chooses which to
+ * close when a limit is reached (unauthenticated.h). */
+#include "base/access/unauthenticated.h"
+
+#include <assert.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/resource.h>
+
+#include <sodium.h>
+
+#include "base/data/table.h"
+
+struct hti_unauthenticated_address {
+    UT_hash_handle hh;
+    uint8_t key[HTI_ADDRESS_KEY_BYTES];
+    struct hti_places places;
+    size_t cap; /* of places.all */
+};
+
+static bool is_address(const uint8_t key[HTI_ADDRESS_KEY_BYTES])
+{
+    return !sodium_is_zero(key, HTI_ADDRESS_KEY_BYTES);
+}
+
+/* ---- places by rank ----------------------------------------------------- */
+
+/* To move an entry to the next rank, swap it with the last or first entry of
+ * its own. */
+
+static size_t first_of(const struct hti_places *places, unsigned rank)
+{
+    size_t at = 0;
+
+    for (unsigned r = 0; r < rank; r++) {
+        at += places->counts[r];
+    }
+    return at;
+}
+
+static size_t total(const struct hti_places *places)
+{
+    return first_of(places, HTI_RANKS);
+}
+
+static void place(struct hti_places *places,
+                  struct hti_unauthenticated_conn *conn,
+                  size_t at)
+{
+    struct hti_unauthenticated_conn *other = places->all[at];
+    size_t from = conn->at[places->of_address];
+
+    places->all[from] = other;
+    other->at[places->of_address] = from;
+    places->all[at] = conn;
+    conn->at[places->of_address] = at;
+}
+
+static void move(struct hti_places *places,
+                 struct hti_unauthenticated_conn *conn,
+                 unsigned from,
+                 unsigned to)
+{
+    while (from < to) {
+        place(places, conn, first_of(places, from + 1) - 1);
+        places->counts[from]--;
+        places->counts[++from]++;
+    }
+    while (from > to) {
+        place(places, conn, first_of(places, from));
+        places->counts[from]--;
+        places->counts[--from]++;
+    }
+}
+
+/* Adds a connection as the last of its rank. */
+static void enter(struct hti_places *places,
+                  struct hti_unauthenticated_conn *conn)
+{
+    size_t at = total(places);
+
+    places->all[at] = conn;
+    conn->at[places->of_address] = at;
+    places->counts[HTI_RANK_PROVED]++;
+    move(places, conn, HTI_RANK_PROVED, conn->rank);
+}
+
+static void leave(struct hti_places *places,
+                  struct hti_unauthenticated_conn *conn)
+{
+    move(places, conn, conn->rank, HTI_RANK_PROVED);
+    place(places, conn, total(places) - 1);
+    places->counts[HTI_RANK_PROVED]--;
+}
+
+static void set_rank(struct hti_unauthenticated *table,
+                     struct hti_unauthenticated_conn *conn,
+                     enum hti_rank rank)
+{
+    move(&table->places, conn, conn->rank, rank);
+    if (conn->address != NULL) {
+        move(&conn->address->places, conn, conn->rank, rank);
+    }
+    conn->rank = rank;
+}
+
+/* Resizes the array of an address.  Returns false, and changes nothing, if
+ * memory is short. */
+static bool address_resize(struct hti_unauthenticated_address *address,
+                           size_t cap)
+{
+    struct hti_unauthenticated_conn **all = realloc(
+        address->places.all, cap * sizeof(struct hti_unauthenticated_conn *));
+
+    if (all != NULL) {
+        address->places.all = all;
+        address->cap = cap;
+    }
+    return all != NULL;
+}
+
+/* ---- leaving ------------------------------------------------------------ */
+
+/* The array shrinks, or one connection could keep the room of thousands. */
+static void address_tidy(struct hti_unauthenticated *table,
+                         struct hti_unauthenticated_address *address)
+{
+    size_t count = total(&address->places);
+
+    if (count == 0) {
+        HASH_DEL(table->addresses, address);
+        free(address->places.all);
+        free(address);
+    } else if (count < address->cap / 4) {
+        (void)address_resize(address, 2 * count);
+    }
+}
+
+static void drop(struct hti_unauthenticated *table,
+                 struct hti_unauthenticated_conn *conn)
+{
+    leave(&table->places, conn);
+    if (conn->address != NULL) {
+        leave(&conn->address->places, conn);
+        address_tidy(table, conn->address);
+        conn->address = NULL;
+    }
+    conn->listed = false;
+}
+
+/* ---- at a bound --------------------------------------------------------- */
+
+/* The rank that must give up a place, or -1 if none must.  counts includes the
+ * newcomer. */
+static int loser(const size_t counts[HTI_RANKS],
+                 size_t max,
+                 const struct hti_unauthenticated_conn *newcomer)
+{
+    size_t quiet = counts[HTI_RANK_SUSPECT] + counts[HTI_RANK_SILENT];
+    size_t heard = counts[HTI_RANK_HEARD];
+
+    if (quiet + heard + counts[HTI_RANK_PROVED] <= max) {
+        return -1;
+    }
+    if (quiet > max / 8) {
+        return counts[HTI_RANK_SUSPECT] > 0 ? HTI_RANK_SUSPECT
+                                            : HTI_RANK_SILENT;
+    }
+    if (newcomer->rank < HTI_RANK_HEARD) {
+        return -1;
+    }
+    return heard > 0 ? HTI_RANK_HEARD : HTI_RANK_PROVED;
+}
+
+static void turn_out(struct hti_unauthenticated *table,
+                     struct hti_unauthenticated_conn *chosen)
+{
+    drop(table, chosen);
+    table->evicted++;
+    atomic_store(&chosen->evicted, true);
+    table->evict(chosen);
+}
+
+/* Removes the chosen entry.  HT_EBUSY: the newcomer goes instead. */
+static ht_err give_way(struct hti_unauthenticated *table,
+                       struct hti_unauthenticated_conn *chosen,
+                       struct hti_unauthenticated_conn *newcomer)
+{
+    if (chosen->rank == newcomer->rank && newcomer->rank >= HTI_RANK_HEARD &&
+        table->lasting) {
+        chosen = newcomer;
+    }
+    if (chosen == newcomer) {
+        drop(table, chosen);
+        table->evicted++;
+        return HT_EBUSY;
+    }
+    turn_out(table, chosen);
+    return HT_OK;
+}
+
+/* Picks one of count entries of equal rank at random; 0 is the newest.  A
+ * silent newcomer is spared if there are others, because it had no time to say
+ * anything. */
+static size_t draw(size_t count,
+                   const struct hti_unauthenticated_conn *newcomer)
+{
+    size_t spared = newcomer->rank < HTI_RANK_HEARD && count > 1;
+
+    return spared + randombytes_uniform((uint32_t)(count - spared));
+}
+
+static ht_err judge_among(struct hti_unauthenticated *table,
+                          const struct hti_places *places,
+                          size_t max,
+                          struct hti_unauthenticated_conn *newcomer)
+{
+    int rank = loser(places->counts, max, newcomer);
+    size_t last;
+
+    if (rank < 0) {
+        return HT_OK;
+    }
+    last = first_of(places, (unsigned)rank + 1) - 1;
+    return give_way(table,
+                    places->all[last - draw(places->counts[rank], newcomer)],
+                    newcomer);
+}
+
+static ht_err judge(struct hti_unauthenticated *table,
+                    struct hti_unauthenticated_conn *newcomer)
+{
+    if (newcomer->address != NULL &&
+        judge_among(table, &newcomer->address->places, table->per_address_max,
+                    newcomer) != HT_OK) {
+        return HT_EOVERLOAD;
+    }
+    return judge_among(table, &table->places, table->max, newcomer);
+}
+
+/* ---- entering ----------------------------------------------------------- */
+
+static struct hti_unauthenticated_address *
+address_find(struct hti_unauthenticated *table,
+             const uint8_t key[HTI_ADDRESS_KEY_BYTES])
+{
+    struct hti_unauthenticated_address *address;
+
+    HASH_FIND(hh, table->addresses, key, HTI_ADDRESS_KEY_BYTES, address);
+    return address;
+}
+
+static ht_err address_enter(struct hti_unauthenticated *table,
+                            struct hti_unauthenticated_conn *conn,
+                            const uint8_t key[HTI_ADDRESS_KEY_BYTES])
+{
+    struct hti_unauthenticated_address *address = address_find(table, key);
+
+    if (address == NULL) {
+        address = calloc(1, sizeof(*address));
+        if (address == NULL) {
+            return HT_ENOMEM;
+        }
+        memcpy(address->key, key, HTI_ADDRESS_KEY_BYTES);
+        address->places.of_address = true;
+        HASH_ADD(hh, table->addresses, key, HTI_ADDRESS_KEY_BYTES, address);
+        if (!hti_in_table(&address->hh)) {
+            free(address);
+            return HT_ENOMEM;
+        }
+    }
+    if (total(&address->places) >= address->cap &&
+        !address_resize(address, 2 * address->cap + 1)) {
+        address_tidy(table, address);
+        return HT_ENOMEM;
+    }
+    enter(&address->places, conn);
+    conn->address = address;
+    return HT_OK;
+}
+
+/* ---- wrong proofs ------------------------------------------------------- */
+
+static bool is_over(const struct hti_offender *offender, uint64_t now_ms)
+{
+    /* Each loop has a clock of its own, so since_ms may be ahead. */
+    return offender->count == 0 ||
+           (now_ms > offender->since_ms &&
+            now_ms - offender->since_ms >= HTI_OFFENCE_PERIOD_MS);
+}
+
+/* Finds the record of an address.  If there is none, returns a free one, or the
+ * one that expires first. */
+static struct hti_offender *offender(struct hti_unauthenticated *table,
+                                     const uint8_t key[HTI_ADDRESS_KEY_BYTES],
+                                     uint64_t now_ms)
+{
+    struct hti_offender *oldest = &table->offenders[0];
+
+    for (size_t i = 0; i < HTI_OFFENDERS_MAX; i++) {
+        struct hti_offender *o = &table->offenders[i];
+
+        if (is_over(o, now_ms)) {
+            o->count = 0;
+            o->since_ms = 0;
+        } else if (memcmp(o->key, key, HTI_ADDRESS_KEY_BYTES) == 0) {
+            return o;
+        }
+        oldest = o->since_ms < oldest->since_ms ? o : oldest;
+    }
+    return oldest;
+}
+
+void hti_unauthenticated_blame(struct hti_unauthenticated *table,
+                               const uint8_t key[HTI_ADDRESS_KEY_BYTES],
+                               uint64_t now_ms)
+{
+    struct hti_offender *o;
+
+    if (!is_address(key)) {
+        return;
+    }
+    pthread_mutex_lock(&table->lock);
+    o = offender(table, key, now_ms);
+    if (o->count == 0 || memcmp(o->key, key, HTI_ADDRESS_KEY_BYTES) != 0) {
+        memcpy(o->key, key, HTI_ADDRESS_KEY_BYTES);
+        o->since_ms = now_ms;
+        o->count = 0;
+    }
+    o->count++;
+    pthread_mutex_unlock(&table->lock);
+}
+
+static bool is_suspect(struct hti_unauthenticated *table,
+                       const uint8_t key[HTI_ADDRESS_KEY_BYTES],
+                       uint64_t now_ms)
+{
+    const struct hti_offender *o = offender(table, key, now_ms);
+
+    return o->count >= HTI_OFFENCES_MAX &&
+           memcmp(o->key, key, HTI_ADDRESS_KEY_BYTES) == 0;
+}
+
+/* ---- the table ---------------------------------------------------------- */
+
+ht_err
+hti_unauthenticated_init(struct hti_unauthenticated *table,
+                         size_t max,
+                         size_t per_address_max,
+                         void (*evict)(struct hti_unauthenticated_conn *))
+{
+    memset(table, 0, sizeof(*table));
+    /* Room for an eighth more silent ones, and for a newcomer that is being
+     * judged. */
+    table->places.all =
+        calloc(max + max / 8 + 1, sizeof(struct hti_unauthenticated_conn *));
+    if (table->places.all == NULL) {
+        return HT_ENOMEM;
+    }
+    pthread_mutex_init(&table->lock, NULL);
+    table->max = max;
+    table->per_address_max = per_address_max;
+    table->evict = evict;
+    return HT_OK;
+}
+
+void hti_unauthenticated_fini(struct hti_unauthenticated *table)
+{
+    if (table->places.all != NULL) {
+        assert(total(&table->places) == 0);
+        pthread_mutex_destroy(&table->lock);
+        free(table->places.all);
+        table->places.all = NULL;
+    }
+}
+
+/* Call it with the lock held. */
+static ht_err add(struct hti_unauthenticated *table,
+                  struct hti_unauthenticated_conn *conn,
+                  const uint8_t key[HTI_ADDRESS_KEY_BYTES],
+                  enum hti_rank rank)
+{
+    conn->rank = rank;
+    if (is_address(key) && address_enter(table, conn, key) != HT_OK) {
+        return HT_ENOMEM;
+    }
+    enter(&table->places, conn);
+    conn->listed = true;
+    return judge(table, conn);
+}
+
+ht_err hti_unauthenticated_add(struct hti_unauthenticated *table,
+                               struct hti_unauthenticated_conn *conn,
+                               const uint8_t key[HTI_ADDRESS_KEY_BYTES],
+                               enum hti_rank rank,
+                               uint64_t now_ms)
+{
+    ht_err err;
+
+    memset(conn, 0, sizeof(*conn));
+    pthread_mutex_lock(&table->lock);
+    if (rank < HTI_RANK_PROVED && is_suspect(table, key, now_ms)) {
+        rank = HTI_RANK_SUSPECT;
+        table->suspect++;
+    }
+    err = add(table, conn, key, rank);
+    pthread_mutex_unlock(&table->lock);
+    return err;
+}
+
+ht_err hti_unauthenticated_rise(struct hti_unauthenticated *table,
+                                struct hti_unauthenticated_conn *conn,
+                                enum hti_rank rank)
+{
+    ht_err err = HT_OK;
+
+    pthread_mutex_lock(&table->lock);
+    /* A suspect improves its rank by a proof only, not by a valid message. */
+    if (conn->listed && conn->rank < rank &&
+        (conn->rank != HTI_RANK_SUSPECT || rank == HTI_RANK_PROVED)) {
+        set_rank(table, conn, rank);
+        err = judge(table, conn);
+    }
+    pthread_mutex_unlock(&table->lock);
+    return err;
+}
+
+void hti_unauthenticated_remove(struct hti_unauthenticated *table,
+                                struct hti_unauthenticated_conn *conn)
+{
+    pthread_mutex_lock(&table->lock);
+    if (conn->listed) {
+        drop(table, conn);
+    }
+    pthread_mutex_unlock(&table->lock);
+}
+
+bool hti_unauthenticated_shed(struct hti_unauthenticated *table)
+{
+    bool any;
+
+    pthread_mutex_lock(&table->lock);
+    any = total(&table->places) > 0;
+    if (any) {
+        size_t lowest = table->places.counts[table->places.all[0]->rank];
+
+        turn_out(table,
+                 table->places.all[randombytes_uniform((uint32_t)lowest)]);
+    }
+    pthread_mutex_unlock(&table->lock);
+    return any;
+}
+
+void hti_unauthenticated_stats(struct hti_unauthenticated *table,
+                               struct hti_unauthenticated_stats *ret)
+{
+    pthread_mutex_lock(&table->lock);
+    ret->waiting = total(&table->places);
+    ret->evicted = table->evicted;
+    ret->suspect = table->suspect;
+    pthread_mutex_unlock(&table->lock);
+}
+
+/* ---- descriptors -------------------------------------------------------- */
+
+size_t hti_descriptors_before(unsigned kept)
+{
+    struct rlimit limit;
+    size_t share;
+
+    if (getrlimit(RLIMIT_NOFILE, &limit) < 0 ||
+        limit.rlim_cur == RLIM_INFINITY) {
+        return SIZE_MAX;
+    }
+    share = (size_t)limit.rlim_cur / 4 * kept / HTI_KEPT_FROM_CLIENTS;
+    return (size_t)limit.rlim_cur - (share < kept ? share : kept);
+}
+
+bool hti_descriptor_is_kept(int fd, unsigned kept)
+{
+    return (size_t)fd >= hti_descriptors_before(kept);
+}

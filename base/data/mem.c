@@ -1,0 +1,382 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* mem.c - an allocator that caches free blocks in each thread (mem.h).
+ *
+ * A block consists of a header of 16 bytes and the caller's bytes.  A freed
+ * block goes to a list that the freeing thread keeps for its size class.  A
+ * thread that has two full batches of blocks gives one batch to the depot,
+ * which all threads share.  A thread whose list is empty takes a batch from the
+ * depot.  So the depot's lock is taken once for each batch, even if one thread
+ * always allocates and another always frees.
+ *
+ * In each size class, a thread keeps at most two batches, and the depot at most
+ * DEPOT_BYTES_MAX bytes.  Further blocks are given to free(). */
+#include "base/data/mem.h"
+
+#include <assert.h>
+#include <pthread.h>
+#include <stdbool.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/data/mem_cache.h"
+
+/* malloc refuses more, and a sanitizer's would end the program. */
+#define SIZE_BYTES_MAX ((size_t)PTRDIFF_MAX)
+
+/* Counts down to the allocation that fails; 0 and less: none fails. */
+static _Atomic long fail_after;
+_Atomic size_t hti_cached_below = HTI_SMALL_MAX + 1;
+
+static bool should_fail(void)
+{
+    if (atomic_load_explicit(&fail_after, memory_order_relaxed) <= 0) {
+        return false;
+    }
+    return atomic_fetch_sub_explicit(&fail_after, 1, memory_order_relaxed) == 1;
+}
+
+void hti_alloc_fail_after(long n)
+{
+    atomic_store_explicit(&fail_after, n, memory_order_relaxed);
+    atomic_store(&hti_cached_below, n > 0 ? 0 : HTI_SMALL_MAX + 1);
+}
+
+#if HTI_RECYCLE
+
+/* Classes of 64, 96, 128, 192, 256, ... bytes, head included. */
+#define CLASS_MIN_SHIFT 6
+#define CLASS_MAX_SHIFT 21 /* for large messages: see hti_buf_new() */
+/* A larger block is a batch by itself, and only the depot keeps it. */
+#define CLASS_THREAD_MAX (2 * (17 - CLASS_MIN_SHIFT)) /* 128 KiB */
+#define CLASS_NONE       HTI_CLASSES /* too large: use malloc directly */
+#define BATCH_BYTES      16384
+/* A thread should keep all the small blocks that a busy sender uses in one
+ * turn.  By way of the depot they would get to another core. */
+#define SMALL_BYTES_MAX 256
+#define SMALL_BATCH     256
+#define BATCH_MIN       4
+#define DEPOT_BYTES_MAX (4u * 1024 * 1024)
+
+_Static_assert(HTI_CLASSES == 2 * (CLASS_MAX_SHIFT - CLASS_MIN_SHIFT) + 1,
+               "each class has a list");
+
+struct depot {
+    pthread_mutex_t lock;
+    struct hti_block *batches;
+    unsigned count;
+};
+
+static struct depot depots[HTI_CLASSES];
+static pthread_once_t depots_once = PTHREAD_ONCE_INIT;
+static pthread_key_t cache_key;
+static struct hti_cache no_cache;
+_Thread_local struct hti_cache *hti_cache = &no_cache;
+
+static uint32_t class_of(size_t total)
+{
+    unsigned shift;
+
+    if (total <= (1u << CLASS_MIN_SHIFT)) {
+        return 0;
+    }
+    if (total > (1u << CLASS_MAX_SHIFT)) {
+        return CLASS_NONE;
+    }
+    /* 2^shift < total <= 2^(shift + 1); the middle class has
+     * 3 * 2^(shift - 1). */
+    shift = 31u - (unsigned)__builtin_clz((unsigned)total - 1);
+    if (total <= (3u << (shift - 1))) {
+        return 2 * (shift - CLASS_MIN_SHIFT) + 1;
+    }
+    return 2 * (shift - CLASS_MIN_SHIFT) + 2;
+}
+
+static size_t class_bytes(uint32_t class)
+{
+    size_t base = (size_t)1 << (CLASS_MIN_SHIFT + class / 2);
+
+    return class % 2 == 0 ? base : base + base / 2;
+}
+
+static unsigned class_batch(uint32_t class)
+{
+    size_t n = BATCH_BYTES / class_bytes(class);
+
+    if (class > CLASS_THREAD_MAX) {
+        return 1;
+    }
+    if (class_bytes(class) <= SMALL_BYTES_MAX) {
+        return SMALL_BATCH;
+    }
+    return n < BATCH_MIN ? BATCH_MIN : (unsigned)n;
+}
+
+static void free_chain(struct hti_block *block)
+{
+    while (block != NULL) {
+        struct hti_block *next = block->next;
+
+        free(block);
+        block = next;
+    }
+}
+
+/* Adds a batch to the depot, or returns it to malloc if the depot is full. */
+static void depot_put(uint32_t class, struct hti_block *batch)
+{
+    struct depot *depot = &depots[class];
+    size_t bytes = class_bytes(class) * class_batch(class);
+
+    pthread_mutex_lock(&depot->lock);
+    if (depot->count < DEPOT_BYTES_MAX / bytes) {
+        batch->next_batch = depot->batches;
+        depot->batches = batch;
+        depot->count++;
+        batch = NULL;
+    }
+    pthread_mutex_unlock(&depot->lock);
+    free_chain(batch);
+}
+
+static struct hti_block *depot_take(uint32_t class)
+{
+    struct depot *depot = &depots[class];
+    struct hti_block *batch;
+
+    pthread_mutex_lock(&depot->lock);
+    batch = depot->batches;
+    if (batch != NULL) {
+        depot->batches = batch->next_batch;
+        depot->count--;
+    }
+    pthread_mutex_unlock(&depot->lock);
+    return batch;
+}
+
+/* Runs when the thread ends.  The depot takes whole batches only; the rest goes
+ * to malloc. */
+static void cache_free(void *arg)
+{
+    struct hti_cache *c = arg;
+
+    hti_cache = &no_cache;
+    for (uint32_t class = 0; class < HTI_CLASSES; class ++) {
+        if (c->spares[class] != NULL) {
+            depot_put(class, c->spares[class]);
+        }
+        free_chain(c->lists[class].first);
+    }
+    free(c);
+}
+
+/* A child of fork() may start a node of its own.  So no other thread may be
+ * inside of a depot during the fork. */
+static void depots_lock(void)
+{
+    for (uint32_t class = 0; class < HTI_CLASSES; class ++) {
+        pthread_mutex_lock(&depots[class].lock);
+    }
+}
+
+static void depots_unlock(void)
+{
+    for (uint32_t class = 0; class < HTI_CLASSES; class ++) {
+        pthread_mutex_unlock(&depots[class].lock);
+    }
+}
+
+static void depots_init(void)
+{
+    for (uint32_t class = 0; class < HTI_CLASSES; class ++) {
+        pthread_mutex_init(&depots[class].lock, NULL);
+    }
+    if (pthread_key_create(&cache_key, cache_free) != 0) {
+        abort();
+    }
+    (void)pthread_atfork(depots_lock, depots_unlock, depots_unlock);
+}
+
+/* Returns NULL without memory; the caller then works without a cache. */
+static __attribute__((noinline)) struct hti_cache *cache_new(void)
+{
+    struct hti_cache *c;
+
+    pthread_once(&depots_once, depots_init);
+    c = calloc(1, sizeof *c);
+    if (c == NULL || pthread_setspecific(cache_key, c) != 0) {
+        free(c);
+        return NULL;
+    }
+    for (uint32_t class = 0; class <= CLASS_THREAD_MAX; class ++) {
+        c->lists[class].room = class_batch(class);
+    }
+    for (size_t size = 0; size <= HTI_SMALL_MAX; size += HTI_SMALL_STEP) {
+        c->classes[size / HTI_SMALL_STEP] =
+            (uint8_t)class_of(size + HTI_BLOCK_HEAD);
+    }
+    hti_cache = c;
+    return c;
+}
+
+static inline struct hti_cache *cache_get(void)
+{
+    return hti_cache != &no_cache ? hti_cache : cache_new();
+}
+
+static struct hti_block *block_new(size_t bytes, uint32_t class)
+{
+    struct hti_block *block = malloc(bytes);
+
+    if (block != NULL) {
+        block->class = class;
+    }
+    return block;
+}
+
+/* Returns a free block of the class, or NULL if none is cached. */
+static struct hti_block *block_reuse(uint32_t class)
+{
+    struct hti_cache *c = cache_get();
+    struct hti_block_list *list;
+
+    if (c == NULL) {
+        return NULL;
+    }
+    if (class > CLASS_THREAD_MAX) {
+        return depot_take(class);
+    }
+    list = &c->lists[class];
+    if (list->first == NULL) {
+        list->first =
+            c->spares[class] != NULL ? c->spares[class] : depot_take(class);
+        c->spares[class] = NULL;
+        if (list->first == NULL) {
+            return NULL;
+        }
+        list->room = 0;
+    }
+    return hti_block_pop(list);
+}
+
+static struct hti_block *block_take(uint32_t class)
+{
+    struct hti_block *block = block_reuse(class);
+
+    return block != NULL ? block : block_new(class_bytes(class), class);
+}
+
+static __attribute__((noinline)) void *alloc_slowly(size_t size)
+{
+    struct hti_block *block;
+    uint32_t class;
+
+    if (size > SIZE_BYTES_MAX - HTI_BLOCK_HEAD || should_fail()) {
+        return NULL;
+    }
+    class = class_of(size + HTI_BLOCK_HEAD);
+    block = class != CLASS_NONE ? block_take(class)
+                                : block_new(size + HTI_BLOCK_HEAD, CLASS_NONE);
+    return block != NULL ? hti_block_use(block) : NULL;
+}
+
+void *hti_alloc(size_t size)
+{
+    void *data = hti_cache_take(size);
+
+    return data != NULL ? data : alloc_slowly(size);
+}
+
+static __attribute__((noinline)) void free_slowly(struct hti_block *block)
+{
+    uint32_t class = block->class;
+    struct hti_cache *c = class != CLASS_NONE ? cache_get() : NULL;
+
+    assert(block->magic == HTI_BLOCK_USED);
+    block->magic = HTI_BLOCK_FREE;
+    if (c == NULL) {
+        free(block);
+        return;
+    }
+    if (class > CLASS_THREAD_MAX) {
+        block->next = NULL;
+        depot_put(class, block);
+        return;
+    }
+    if (c->lists[class].room == 0) {
+        if (c->spares[class] != NULL) {
+            depot_put(class, c->spares[class]);
+        }
+        c->spares[class] = c->lists[class].first;
+        c->lists[class] = (struct hti_block_list){.room = class_batch(class)};
+    }
+    hti_block_push(&c->lists[class], block);
+}
+
+void hti_free(void *data)
+{
+    if (data != NULL && !hti_cache_put(data)) {
+        free_slowly(hti_block_of(data));
+    }
+}
+
+#else /* let the sanitizer see every block */
+
+void *hti_alloc(size_t size)
+{
+    if (size > SIZE_BYTES_MAX || should_fail()) {
+        return NULL;
+    }
+    return malloc(size > 0 ? size : 1);
+}
+
+void hti_free(void *data)
+{
+    free(data);
+}
+
+#endif
+
+void *hti_zalloc(size_t size)
+{
+    void *data = hti_alloc(size);
+
+    if (data != NULL) {
+        memset(data, 0, size);
+    }
+    return data;
+}
+
+struct hti_buf *hti_buf_new(size_t cap)
+{
+    struct hti_buf *buf;
+
+    if (cap > SIZE_BYTES_MAX - sizeof *buf || should_fail()) {
+        return NULL;
+    }
+    /* Large buffers are recycled too.  glibc returns a large block to the
+     * system when it is freed, and the next one then costs a page fault for
+     * every 4 KiB, which takes longer than copying the data. */
+    buf = hti_alloc(sizeof *buf + cap);
+    if (buf != NULL) {
+        atomic_init(&buf->refs, 1);
+        buf->cap = cap;
+    }
+    return buf;
+}
+
+struct hti_buf *hti_buf_ref(struct hti_buf *buf)
+{
+    /* Relaxed is enough, because the caller already holds a reference. */
+    atomic_fetch_add_explicit(&buf->refs, 1, memory_order_relaxed);
+    return buf;
+}
+
+struct hti_buf *hti_buf_unref(struct hti_buf *buf)
+{
+    /* acq_rel: all holders must be done reading before the buffer is freed. */
+    if (buf != NULL &&
+        atomic_fetch_sub_explicit(&buf->refs, 1, memory_order_acq_rel) == 1) {
+        hti_free(buf);
+    }
+    return NULL;
+}

@@ -1,0 +1,203 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* stream.c - keeps the outgoing bytes of a connection in a list of chunks
+ * (stream.h). */
+#include "base/data/stream.h"
+
+#include <assert.h>
+#include <string.h>
+
+#include "base/data/mem.h"
+
+/* With the head of hti_alloc(), these fill a size class. */
+#define PIECE_BYTES_MIN (512 - 16)
+#define PIECE_BYTES_MAX (64 * 1024 - 16)
+
+struct hti_piece {
+    struct hti_piece *next;
+    uint64_t from; /* the number of its first byte */
+    const uint8_t *data;
+    size_t len;
+    size_t room; /* for more bytes after copied[len] */
+    void (*release)(void *arg);
+    void *arg;
+    uint8_t copied[];
+};
+
+/* ---- appending ---------------------------------------------------------- */
+
+static struct hti_piece *add(struct hti_stream *stream, size_t room)
+{
+    struct hti_piece *piece = hti_alloc(sizeof(*piece) + room);
+
+    if (piece == NULL) {
+        return NULL;
+    }
+    *piece = (struct hti_piece){
+        .from = stream->end, .data = piece->copied, .room = room};
+    if (stream->last == NULL) {
+        stream->first = stream->next = piece;
+    } else {
+        stream->last->next = piece;
+    }
+    stream->last = piece;
+    return piece;
+}
+
+static size_t within(size_t size)
+{
+    return size < PIECE_BYTES_MIN   ? PIECE_BYTES_MIN
+           : size > PIECE_BYTES_MAX ? PIECE_BYTES_MAX
+                                    : size;
+}
+
+/* Nothing more is copied to the last piece.  The next one is twice as large if
+ * this one was full, and half as large if most of it was not needed. */
+static void end_copying(struct hti_stream *stream, bool full)
+{
+    const struct hti_piece *piece = stream->last;
+    size_t size;
+
+    if (piece != NULL && piece->data == piece->copied) {
+        size = sizeof(*piece) + piece->len + piece->room;
+        stream->piece_bytes = within(full                    ? 2 * size + 16
+                                     : piece->len < size / 4 ? size / 2
+                                                             : size);
+    }
+}
+
+static struct hti_piece *add_room(struct hti_stream *stream, size_t len)
+{
+    size_t room;
+
+    end_copying(stream, true);
+    room = within(stream->piece_bytes) - sizeof(struct hti_piece);
+    return add(stream, room > len ? room : len);
+}
+
+ht_err
+hti_stream_append(struct hti_stream *stream, const void *data, size_t len)
+{
+    struct hti_piece *piece = stream->last;
+
+    if (len == 0) {
+        return HT_OK;
+    }
+    if (piece == NULL || piece->room < len) {
+        piece = add_room(stream, len);
+        if (piece == NULL) {
+            return HT_ENOMEM;
+        }
+    }
+    memcpy(piece->copied + piece->len, data, len);
+    piece->len += len;
+    piece->room -= len;
+    stream->end += len;
+    return HT_OK;
+}
+
+ht_err hti_stream_append_ref(struct hti_stream *stream,
+                             const void *data,
+                             size_t len,
+                             void (*release)(void *arg),
+                             void *arg)
+{
+    struct hti_piece *piece;
+
+    end_copying(stream, false);
+    piece = add(stream, 0);
+    if (piece == NULL) {
+        return HT_ENOMEM;
+    }
+    piece->data = data;
+    piece->len = len;
+    piece->release = release;
+    piece->arg = arg;
+    stream->end += len;
+    return HT_OK;
+}
+
+/* ---- writing ------------------------------------------------------------ */
+
+unsigned hti_stream_peek(const struct hti_stream *stream,
+                         struct iovec *iov,
+                         unsigned max)
+{
+    const struct hti_piece *piece = stream->next;
+    uint64_t at = stream->at;
+    unsigned n = 0;
+
+    for (; at < stream->end && n < max; piece = piece->next) {
+        size_t skip = (size_t)(at - piece->from);
+
+        if (skip < piece->len) {
+            iov[n].iov_base = (void *)(uintptr_t)(piece->data + skip);
+            iov[n].iov_len = piece->len - skip;
+            at += iov[n].iov_len;
+            n++;
+        }
+    }
+    return n;
+}
+
+static void go_to(struct hti_stream *stream, uint64_t at)
+{
+    assert(at >= stream->begin && at <= stream->end);
+    stream->at = at;
+    while (stream->next != NULL && stream->next->next != NULL &&
+           at >= stream->next->next->from) {
+        stream->next = stream->next->next;
+    }
+}
+
+void hti_stream_written(struct hti_stream *stream, size_t len)
+{
+    go_to(stream, stream->at + len);
+}
+
+void hti_stream_seek(struct hti_stream *stream, uint64_t at)
+{
+    stream->next = stream->first;
+    go_to(stream, at);
+}
+
+/* ---- forgetting --------------------------------------------------------- */
+
+static void drop_first(struct hti_stream *stream)
+{
+    struct hti_piece *piece = stream->first;
+
+    stream->first = piece->next;
+    if (stream->next == piece) {
+        stream->next = piece->next;
+    }
+    if (piece->next == NULL) {
+        end_copying(stream, false);
+        stream->last = NULL;
+    }
+    if (piece->release != NULL) {
+        piece->release(piece->arg);
+    }
+    hti_free(piece);
+}
+
+void hti_stream_forget(struct hti_stream *stream, uint64_t end)
+{
+    if (end > stream->at) {
+        end = stream->at;
+    }
+    if (end > stream->begin) {
+        stream->begin = end;
+    }
+    while (stream->first != NULL &&
+           stream->first->from + stream->first->len <= stream->begin) {
+        drop_first(stream);
+    }
+}
+
+void hti_stream_fini(struct hti_stream *stream)
+{
+    while (stream->first != NULL) {
+        drop_first(stream);
+    }
+    *stream = (struct hti_stream){0};
+}

@@ -1,0 +1,36 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* table.h - configures uthash, the hash table library, for Hardtack.  A failed
+ * allocation is reported instead of ending the process.  The hash function has
+ * a secret key, so that a peer node cannot choose names that collide.
+ *
+ * After HASH_ADD*, check hti_in_table(&entry->hh): it is false if there was no
+ * memory.  Iteration is in the order of insertion. */
+#ifndef BASE_DATA_TABLE_H
+#define BASE_DATA_TABLE_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+/* SipHash-2-4 with a random key, chosen once for the process. */
+unsigned hti_hash(const void *key, size_t len);
+/* A hash that gives equal results on all nodes.  Do not use it for tables,
+ * because an attacker can choose keys that collide. */
+uint64_t hti_hash_alike(const void *data, size_t len, uint64_t seed);
+
+#define HASH_NONFATAL_OOM 1
+#define HASH_FUNCTION(keyptr, keylen, hashv)                                   \
+    ((hashv) = hti_hash((keyptr), (keylen)))
+#include <uthash.h>
+
+static inline bool hti_in_table(const struct UT_hash_handle *hh)
+{
+    return hh->tbl != NULL;
+}
+
+/* hti_in_table() for tables that get thousands of entries at once.  It lets
+ * them grow early and in large steps: uthash waits until chains are long, and
+ * then moves all entries for each doubling. */
+bool hti_in_growing_table(const struct UT_hash_handle *hh);
+
+#endif /* BASE_DATA_TABLE_H */

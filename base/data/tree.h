@@ -1,0 +1,26 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* tree.h - provides the red-black tree macros of libbsd.  The trees allocate
+ * nothing, and an empty tree is a NULL pointer.
+ *
+ * If the tree already has an element that compares equal to a new element,
+ * RB_INSERT() inserts nothing, and returns the existing element. */
+#ifndef BASE_DATA_TREE_H
+#define BASE_DATA_TREE_H
+
+#include <bsd/sys/tree.h>
+#include <stdint.h>
+
+/* Defines the functions of a tree; a file need not use all of them. */
+#define HTI_TREE(name, type, field, compare)                                   \
+    RB_PROTOTYPE_INTERNAL(name, type, field, compare,                          \
+                          __attribute__((unused)) static)                      \
+    RB_GENERATE_INTERNAL(name, type, field, compare,                           \
+                         __attribute__((unused)) static)
+
+/* Compares a and b, unless an earlier comparison has decided. */
+static inline int hti_then(int order, uint64_t a, uint64_t b)
+{
+    return order != 0 ? order : (a > b) - (a < b);
+}
+
+#endif /* BASE_DATA_TREE_H */

@@ -1,0 +1,73 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* clock.c - reads the monotonic clock, and sets up condition variables with a
+ * timeout. */
+#include "base/os/clock.h"
+
+/* pthread_condattr_setclock() does not take HTI_CLOCK. */
+#define COND_CLOCK   CLOCK_MONOTONIC
+
+#define RECENT_TICKS 1000
+
+uint64_t hti_clock_ns(void)
+{
+    return hti_read_clock_ns(HTI_CLOCK);
+}
+
+static _Thread_local struct {
+    uint64_t ticks, ns; /* of the last reading */
+    enum { RUNS, STOPS_AT_NEXT_READING, STANDS } state;
+} recent;
+
+/* The processor's time stamp counter, which runs at 1 GHz or more, only tells
+ * whether the last reading is recent.  So it needs no calibration, and if it
+ * jumps, the clock is simply read again. */
+static bool is_stale(void)
+{
+#if defined(__x86_64__)
+    uint64_t ticks = __builtin_ia32_rdtsc();
+
+    if (ticks - recent.ticks < RECENT_TICKS) {
+        return false;
+    }
+    recent.ticks = ticks;
+#endif
+    return true;
+}
+
+uint64_t hti_clock_recent_ns(void)
+{
+    if (recent.state != STANDS && is_stale()) {
+        recent.ns = hti_clock_ns();
+    }
+    recent.state = recent.state == RUNS ? RUNS : STANDS;
+    return recent.ns;
+}
+
+void hti_clock_stop_recent(bool stops)
+{
+    recent.state = stops ? STOPS_AT_NEXT_READING : RUNS;
+}
+
+void hti_cond_init(pthread_cond_t *cond)
+{
+    pthread_condattr_t attr;
+
+    (void)pthread_condattr_init(&attr);
+    (void)pthread_condattr_setclock(&attr, COND_CLOCK);
+    (void)pthread_cond_init(cond, &attr);
+    (void)pthread_condattr_destroy(&attr);
+}
+
+struct timespec hti_cond_end(uint32_t ms)
+{
+    struct timespec end = {.tv_sec = INT32_MAX};
+
+    if (ms == HT_INFINITE) {
+        return end;
+    }
+    (void)clock_gettime(COND_CLOCK, &end);
+    end.tv_nsec += (long)(ms % 1000) * 1000000;
+    end.tv_sec += (time_t)(ms / 1000) + end.tv_nsec / 1000000000;
+    end.tv_nsec %= 1000000000;
+    return end;
+}

@@ -1,0 +1,68 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* error_message.c - allocates the error messages of each thread, and frees them
+ * when the thread ends. */
+#include "base/os/error_message.h"
+
+#include <pthread.h>
+#include <stdlib.h>
+
+#include "base/text/utf8.h"
+
+/* All texts of a thread, freed when it ends. */
+struct block {
+    struct block *next;
+    char text[HTI_ERROR_MESSAGE_BYTES];
+};
+
+static pthread_once_t once = PTHREAD_ONCE_INIT;
+static pthread_key_t key;
+static int key_error;
+
+static void free_blocks(void *first)
+{
+    struct block *block = first;
+
+    while (block != NULL) {
+        struct block *next = block->next;
+
+        free(block);
+        block = next;
+    }
+}
+
+static void make_key(void)
+{
+    key_error = pthread_key_create(&key, free_blocks);
+}
+
+static char *block_new(void)
+{
+    struct block *block;
+
+    (void)pthread_once(&once, make_key);
+    block = key_error == 0 ? malloc(sizeof(*block)) : NULL;
+    if (block == NULL) {
+        return NULL;
+    }
+    block->next = pthread_getspecific(key);
+    if (pthread_setspecific(key, block) != 0) {
+        free(block);
+        return NULL;
+    }
+    return block->text;
+}
+
+void hti_error_message_set(char **message, const char *text)
+{
+    if (*message == NULL && text[0] != '\0') {
+        *message = block_new();
+    }
+    if (*message != NULL) {
+        (void)hti_utf8_copy(*message, HTI_ERROR_MESSAGE_BYTES, text, SIZE_MAX);
+    }
+}
+
+const char *hti_error_message(const char *message)
+{
+    return message != NULL ? message : "";
+}

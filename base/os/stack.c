@@ -1,0 +1,358 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* stack.c - implements the switch between stacks that coroutines need
+ * (stack.h), and tells the sanitizers and Valgrind about the stacks.
+ *
+ * On x86-64 and arm64, a switch pushes the callee-saved registers, changes the
+ * stack pointer, and pops the registers of the other side.  On other
+ * processors, or with -DHTI_UCONTEXT, it uses the ucontext functions of the C
+ * library, which make system calls. */
+#include "base/os/stack.h"
+
+#include <signal.h>
+#include <stdbool.h>
+#include <stdint.h>
+#include <stdlib.h>
+#include <sys/mman.h>
+
+#ifndef __has_feature
+#define __has_feature(feature) 0
+#endif
+#if defined(__SANITIZE_ADDRESS__) || __has_feature(address_sanitizer)
+#include <sanitizer/asan_interface.h>
+#define WITH_ASAN(call) call
+#else
+#define WITH_ASAN(call)
+#endif
+#if defined(__SANITIZE_THREAD__) || __has_feature(thread_sanitizer)
+#include <sanitizer/tsan_interface.h>
+#define WITH_TSAN(call) call
+#else
+#define WITH_TSAN(call)
+#endif
+#if __has_include(<valgrind/valgrind.h>)
+#include <valgrind/valgrind.h>
+#define WITH_VALGRIND(call) call
+#else
+#define WITH_VALGRIND(call)
+#endif
+
+/* If the processor uses shadow stacks, the C library must do the switch,
+ * because only it switches the shadow stack too. */
+#if !((defined(__x86_64__) && !defined(__CET__)) ||                            \
+      (defined(__aarch64__) && !defined(__ARM_FEATURE_GCS_DEFAULT)))
+#define HTI_UCONTEXT 1
+#endif
+#ifdef HTI_UCONTEXT
+#include <ucontext.h>
+#endif
+
+/* A function with a large array must not reach over it. */
+#define GUARD_BYTES    HTI_STACK_BYTES
+#define MAPPED_BYTES   (GUARD_BYTES + HTI_STACK_BYTES)
+
+#define MODE_OF_CALLER UINT64_MAX
+
+/* Where one side of a switch goes on. */
+struct context {
+#ifdef HTI_UCONTEXT
+    ucontext_t saved;
+    int value;
+#else
+    void *pointer;
+#endif
+    uint64_t float_mode; /* or MODE_OF_CALLER */
+    struct hti_exceptions exceptions;
+    const void *bottom;
+    size_t size;
+    void *asan, *tsan;
+};
+
+struct hti_stack {
+    struct context own, caller;
+    void (*fn)(void *arg); /* NULL: the stack is being freed */
+    void *arg;
+    char *mapping;
+    unsigned long valgrind;
+};
+
+static void begin(struct hti_stack *stack);
+
+_Atomic hti_exceptions_fn hti_stack_exceptions;
+
+/* ---- what belongs to the code, but is kept in the thread ---------------- */
+
+#ifdef HTI_UCONTEXT
+
+/* swapcontext() keeps the mode itself. */
+static uint64_t get_float_mode(void)
+{
+    return 0;
+}
+
+static void set_float_mode(uint64_t mode)
+{
+    (void)mode;
+}
+
+#elif defined(__x86_64__)
+
+/* The lowest bits of MXCSR record events, and no function has to keep them. */
+#define MXCSR_EVENTS 0x3fu
+
+static uint64_t get_float_mode(void)
+{
+    uint32_t sse;
+    uint16_t x87;
+
+    __asm__ volatile("stmxcsr %0; fnstcw %1" : "=m"(sse), "=m"(x87));
+    return (uint64_t)x87 << 32 | (sse & ~MXCSR_EVENTS);
+}
+
+static void set_float_mode(uint64_t mode)
+{
+    uint32_t sse = (uint32_t)mode;
+    uint16_t x87 = (uint16_t)(mode >> 32);
+
+    __asm__ volatile("ldmxcsr %0; fldcw %1" : : "m"(sse), "m"(x87));
+}
+
+#else
+
+static uint64_t get_float_mode(void)
+{
+    uint64_t mode;
+
+    __asm__ volatile("mrs %0, fpcr" : "=r"(mode));
+    return mode;
+}
+
+static void set_float_mode(uint64_t mode)
+{
+    __asm__ volatile("msr fpcr, %0" : : "r"(mode));
+}
+
+#endif
+
+/* This is done before a switch, so that the switch stays a tail call. */
+static inline void exchange_state(struct context *from,
+                                  const struct context *to)
+{
+    hti_exceptions_fn get =
+        atomic_load_explicit(&hti_stack_exceptions, memory_order_acquire);
+
+    from->float_mode = get_float_mode();
+    if (to->float_mode != from->float_mode &&
+        to->float_mode != MODE_OF_CALLER) {
+        set_float_mode(to->float_mode);
+    }
+    if (get != NULL) {
+        struct hti_exceptions *of_thread = get();
+
+        from->exceptions = *of_thread;
+        *of_thread = to->exceptions;
+    }
+}
+
+/* ---- the switch --------------------------------------------------------- */
+
+#ifdef HTI_UCONTEXT
+
+/* makecontext() passes only arguments of the size of an int. */
+static void begin_by_halves(unsigned high, unsigned low)
+{
+    begin((struct hti_stack *)(uintptr_t)((uint64_t)high << 32 | low));
+}
+
+static void prepare(struct hti_stack *stack)
+{
+    (void)getcontext(&stack->own.saved);
+    stack->own.saved.uc_stack = (stack_t){.ss_sp = stack->mapping + GUARD_BYTES,
+                                          .ss_size = HTI_STACK_BYTES};
+    makecontext(&stack->own.saved, (void (*)(void))begin_by_halves, 2,
+                (unsigned)((uint64_t)(uintptr_t)stack >> 32),
+                (unsigned)(uintptr_t)stack);
+}
+
+/* A context has a signal mask, which may be that of another thread. */
+#define SWITCH(from, to, given)                                                \
+    ((to)->value = (given),                                                    \
+     (void)pthread_sigmask(SIG_BLOCK, NULL, &(to)->saved.uc_sigmask),          \
+     (void)swapcontext(&(from)->saved, &(to)->saved), (from)->value)
+
+#else
+
+/* The other side's switch returns value. */
+int hti_stack_switch(void **ret_pointer, void *pointer, int value);
+/* The first switch to a stack returns here.  It calls the function in the first
+ * saved register with the second one.  Debuggers stop at it. */
+void hti_stack_enter(void);
+
+#define SWITCH(from, to, given)                                                \
+    hti_stack_switch(&(from)->pointer, (to)->pointer, given)
+
+#define FUNCTION(name, code)                                                   \
+    __asm__(".pushsection .text\n.p2align 4\n.globl " name "\n.hidden " name   \
+            "\n.type " name ", %function\n" name ":\n" code ".size " name      \
+            ", . - " name "\n.popsection\n")
+
+#ifdef __x86_64__
+
+enum { FRAME_WORDS = 7, FRAME_RETURN = 6 };
+
+/* The processor would predict a `ret` wrongly every time. */
+FUNCTION("hti_stack_switch",
+         "push %rbp; push %rbx; push %r15; push %r14; push %r13; push %r12\n"
+         "mov %rsp, (%rdi)\n"
+         "mov %rsi, %rsp\n"
+         "pop %r12; pop %r13; pop %r14; pop %r15; pop %rbx; pop %rbp\n"
+         "mov %edx, %eax; pop %rcx; jmp *%rcx\n");
+FUNCTION("hti_stack_enter",
+         ".cfi_startproc; .cfi_undefined rip\n"
+         "mov %r13, %rdi; call *%r12; ud2\n"
+         ".cfi_endproc\n");
+
+#else
+
+enum { FRAME_WORDS = 20, FRAME_RETURN = 11 };
+
+/* clang-format off */
+#define REGISTERS(op)                                                          \
+    op " x19, x20, [sp, 0];"   op " x21, x22, [sp, 16];"                       \
+    op " x23, x24, [sp, 32];"  op " x25, x26, [sp, 48];"                       \
+    op " x27, x28, [sp, 64];"  op " x29, x30, [sp, 80];"                       \
+    op " d8, d9, [sp, 96];"    op " d10, d11, [sp, 112];"                      \
+    op " d12, d13, [sp, 128];" op " d14, d15, [sp, 144]\n"
+
+FUNCTION("hti_stack_switch",
+         "hint 34\n" /* bti c */
+         "sub sp, sp, 160\n"
+         REGISTERS("stp")
+         "mov x3, sp; str x3, [x0]\n"
+         "mov sp, x1\n"
+         REGISTERS("ldp")
+         "add sp, sp, 160; mov w0, w2; ret\n");
+/* clang-format on */
+FUNCTION("hti_stack_enter",
+         ".cfi_startproc; .cfi_undefined x30\n"
+         "mov x0, x20; blr x19; brk 0\n"
+         ".cfi_endproc\n");
+
+#endif
+
+/* Write what a switch would have saved.  Two words stay free above it, so that
+ * the stack pointer is aligned, and always inside of the stack. */
+static void prepare(struct hti_stack *stack)
+{
+    uintptr_t *top = (void *)(stack->mapping + MAPPED_BYTES);
+    uintptr_t *frame = top - 2 - FRAME_WORDS;
+
+    frame[0] = (uintptr_t)begin;
+    frame[1] = (uintptr_t)stack;
+    frame[FRAME_RETURN] = (uintptr_t)hti_stack_enter;
+    stack->own.pointer = frame;
+}
+
+#endif
+
+void hti_stack_run(struct hti_stack *stack, int value)
+{
+    exchange_state(&stack->caller, &stack->own);
+    WITH_ASAN(__sanitizer_start_switch_fiber(
+        &stack->caller.asan, stack->own.bottom, stack->own.size));
+    WITH_TSAN(stack->caller.tsan = __tsan_get_current_fiber());
+    WITH_TSAN(__tsan_switch_to_fiber(stack->own.tsan, 0));
+    (void)SWITCH(&stack->caller, &stack->own, value);
+    WITH_ASAN(__sanitizer_finish_switch_fiber(stack->caller.asan, NULL, NULL));
+}
+
+static inline int switch_back(struct hti_stack *stack)
+{
+    int value;
+
+    WITH_ASAN(__sanitizer_start_switch_fiber(
+        stack->fn != NULL ? &stack->own.asan : NULL, stack->caller.bottom,
+        stack->caller.size));
+    WITH_TSAN(__tsan_switch_to_fiber(stack->caller.tsan, 0));
+    value = SWITCH(&stack->own, &stack->caller, 0);
+    WITH_ASAN(__sanitizer_finish_switch_fiber(
+        stack->own.asan, &stack->caller.bottom, &stack->caller.size));
+    return value;
+}
+
+int hti_stack_suspend(struct hti_stack *stack)
+{
+    exchange_state(&stack->own, &stack->caller);
+    return switch_back(stack);
+}
+
+void hti_stack_rest(struct hti_stack *stack)
+{
+    exchange_state(&stack->own, &stack->caller);
+    stack->own.float_mode = MODE_OF_CALLER;
+    (void)switch_back(stack);
+}
+
+static void begin(struct hti_stack *stack)
+{
+    WITH_ASAN(__sanitizer_finish_switch_fiber(NULL, &stack->caller.bottom,
+                                              &stack->caller.size));
+    for (;;) {
+        if (stack->fn != NULL) {
+            stack->fn(stack->arg);
+        }
+        hti_stack_rest(stack);
+    }
+}
+
+/* ---- lifecycle ---------------------------------------------------------- */
+
+static char *map(void)
+{
+    char *at =
+        mmap(NULL, MAPPED_BYTES, PROT_NONE,
+             MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE | MAP_STACK, -1, 0);
+
+    if (at == MAP_FAILED) {
+        return NULL;
+    }
+    if (mprotect(at + GUARD_BYTES, HTI_STACK_BYTES, PROT_READ | PROT_WRITE)) {
+        (void)munmap(at, MAPPED_BYTES);
+        return NULL;
+    }
+    return at;
+}
+
+struct hti_stack *hti_stack_new(void (*fn)(void *arg), void *arg)
+{
+    struct hti_stack *stack = malloc(sizeof(*stack));
+    char *at = stack != NULL ? map() : NULL;
+
+    if (at == NULL) {
+        free(stack);
+        return NULL;
+    }
+    *stack = (struct hti_stack){.own = {.float_mode = MODE_OF_CALLER,
+                                        .bottom = at + GUARD_BYTES,
+                                        .size = HTI_STACK_BYTES},
+                                .fn = fn,
+                                .arg = arg,
+                                .mapping = at};
+    WITH_TSAN(stack->own.tsan = __tsan_create_fiber(0));
+    WITH_VALGRIND(stack->valgrind = VALGRIND_STACK_REGISTER(
+                      at + GUARD_BYTES, at + MAPPED_BYTES - 1));
+    prepare(stack);
+    return stack;
+}
+
+void hti_stack_free(struct hti_stack *stack)
+{
+    /* The sanitizer frees its part at the last switch from a stack. */
+    WITH_ASAN(stack->fn = NULL);
+    WITH_ASAN(hti_stack_run(stack, 0));
+    WITH_ASAN(
+        __asan_unpoison_memory_region(stack->own.bottom, stack->own.size));
+    WITH_TSAN(__tsan_destroy_fiber(stack->own.tsan));
+    WITH_VALGRIND(VALGRIND_STACK_DEREGISTER(stack->valgrind));
+    (void)munmap(stack->mapping, MAPPED_BYTES);
+    free(stack);
+}

@@ -1,0 +1,249 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* log.c - formats log lines, escapes their values, and limits their rate. */
+#include "base/report/log.h"
+
+#include <assert.h>
+#include <limits.h>
+#include <poll.h>
+#include <pthread.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/text/print.h"
+#include "base/text/utf8.h"
+
+#define LINE_BYTES_MAX  2048
+#define VALUE_BYTES_MAX 800
+
+const char *hti_log_level_name(ht_log_level level)
+{
+    static const char *const names[] = {"?", "debug", "info", "warn", "error"};
+
+    return names[level >= HT_LOG_DEBUG && level <= HT_LOG_ERROR ? level : 0];
+}
+
+/* Call it with the lock held.  A pipe that is writable takes PIPE_BUF bytes
+ * without blocking. */
+static bool write_stderr(const char *text, size_t len)
+{
+    struct pollfd room = {.fd = STDERR_FILENO, .events = POLLOUT};
+
+    return poll(&room, 1, 0) == 1 && (room.revents & POLLOUT) != 0 &&
+           write(STDERR_FILENO, text, len) >= 0;
+}
+
+/* Used if the program gave no log function.  If nobody reads stderr, lines are
+ * dropped rather than block, and the next line that can be written says how
+ * many. */
+static void
+log_stderr(ht_log_level level, const char *id, const char *text, void *arg)
+{
+    static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
+    static unsigned lost;
+    char line[LINE_BYTES_MAX + 128];
+    char gap[48] = "";
+    int len;
+
+    (void)arg;
+    pthread_mutex_lock(&lock);
+    if (lost > 0) {
+        snprintf(gap, sizeof gap, "hardtack: %u lines were lost\n", lost);
+    }
+    len = snprintf(line, sizeof line, "%shardtack: %s: %s %s\n", gap,
+                   hti_log_level_name(level), id, text);
+    if (len >= (int)sizeof line) {
+        len = sizeof line;
+        line[len - 1] = '\n';
+    }
+    lost = len > 0 && write_stderr(line, (size_t)len) ? 0 : lost + 1;
+    pthread_mutex_unlock(&lock);
+}
+
+static_assert(LINE_BYTES_MAX + 128 <= PIPE_BUF, "a line must not block");
+
+void hti_log_init(struct hti_log *log,
+                  ht_log_fn fn,
+                  void *arg,
+                  ht_log_level level)
+{
+    log->fn = fn != NULL ? fn : log_stderr;
+    log->arg = arg;
+    log->level = level != 0 ? level : fn != NULL ? HT_LOG_INFO : HT_LOG_WARN;
+}
+
+/* ---- quotes ------------------------------------------------------------- */
+
+/* Escapes as hti_escape() does, and also the characters that would end the
+ * quotes. */
+static size_t
+quote_one(char out[4], const char *s, size_t len, size_t *ret_used)
+{
+    if (s[0] != '"' && s[0] != '\\') {
+        return hti_escape(out, s, len, ret_used);
+    }
+    out[0] = '\\';
+    out[1] = s[0];
+    *ret_used = 1;
+    return 2;
+}
+
+const char *hti_quote(char *buf, size_t buf_len, const void *s, size_t len)
+{
+    const char *p = s;
+    /* The last place where a mark for a cut text fits. */
+    size_t at = 0, cut = 1;
+
+    /* There must be room for the quotes, that mark and the NUL. */
+    if (buf_len < 6) {
+        if (buf_len > 0) {
+            buf[0] = '\0';
+        }
+        return buf;
+    }
+    buf[at++] = '"';
+    while (len > 0) {
+        char out[4];
+        size_t used, n = quote_one(out, p, len, &used);
+
+        if (at + 3 + 2 <= buf_len) {
+            cut = at;
+        }
+        if (at + n + 2 > buf_len) {
+            memcpy(buf + cut, "...", 3);
+            at = cut + 3;
+            break;
+        }
+        memcpy(buf + at, out, n);
+        at += n;
+        p += used;
+        len -= used;
+    }
+    buf[at++] = '"';
+    buf[at] = '\0';
+    return buf;
+}
+
+/* ---- a line ------------------------------------------------------------- */
+
+struct line {
+    char text[LINE_BYTES_MAX];
+    size_t len;
+    bool in_quotes; /* the format's text has an open quote here */
+};
+
+static void copy(struct line *line, const char *text, size_t len)
+{
+    size_t room = sizeof(line->text) - 1 - line->len;
+
+    memcpy(line->text + line->len, text, len < room ? len : room);
+    line->len += len < room ? len : room;
+}
+
+static void put(void *arg, const char *text, size_t len)
+{
+    struct line *line = arg;
+
+    for (size_t i = 0; i < len; i++) {
+        line->in_quotes ^= text[i] == '"';
+    }
+    copy(line, text, len);
+}
+
+/* Whether text can follow "key=" without quotes. */
+static bool is_word(const char *text, size_t len)
+{
+    for (size_t i = 0; i < len; i++) {
+        if (text[i] <= ' ' || text[i] >= 0x7f ||
+            strchr("\"\\=", text[i]) != NULL) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static void put_value(void *arg, const char *text, size_t len)
+{
+    struct line *line = arg;
+    size_t without = line->in_quotes || is_word(text, len) ? 1 : 0;
+    char quoted[VALUE_BYTES_MAX];
+
+    (void)hti_quote(quoted, sizeof(quoted), text, len);
+    copy(line, quoted + without, strlen(quoted) - 2 * without);
+}
+
+void hti_log_left_out(const struct hti_log *log,
+                      ht_log_level level,
+                      const char *id,
+                      unsigned left_out,
+                      const char *format,
+                      va_list args)
+{
+    struct line line = {.len = 0};
+    struct hti_printer printer = {put, put_value, &line};
+    char more[32];
+
+    if (level < log->level) {
+        return;
+    }
+    hti_print_v(&printer, format, args);
+    if (left_out > 0) {
+        (void)snprintf(more, sizeof(more), " left_out=%u", left_out);
+        copy(&line, more, strlen(more));
+    }
+    line.text[line.len] = '\0';
+    if (line.len == sizeof(line.text) - 1) {
+        size_t kept = hti_utf8_copy(line.text, sizeof(line.text) - 3, line.text,
+                                    SIZE_MAX);
+
+        memcpy(line.text + kept, "...", sizeof("..."));
+    }
+    log->fn(level, id, line.text, log->arg);
+}
+
+void hti_log_v(const struct hti_log *log,
+               ht_log_level level,
+               const char *id,
+               const char *format,
+               va_list args)
+{
+    hti_log_left_out(log, level, id, 0, format, args);
+}
+
+void hti_log(const struct hti_log *log,
+             ht_log_level level,
+             const char *id,
+             const char *format,
+             ...)
+{
+    va_list args;
+
+    va_start(args, format);
+    hti_log_v(log, level, id, format, args);
+    va_end(args);
+}
+
+/* ---- a limit ------------------------------------------------------------ */
+
+bool hti_log_allow(struct hti_log_limit *limit,
+                   uint64_t now_ms,
+                   unsigned burst,
+                   unsigned *ret_suppressed)
+{
+    unsigned suppressed = 0;
+
+    if (limit->count == 0 ||
+        now_ms - limit->period_start_ms >= HTI_LOG_PERIOD_MS) {
+        suppressed = limit->suppressed;
+        limit->period_start_ms = now_ms;
+        limit->count = 0;
+        limit->suppressed = 0;
+    }
+    if (limit->count >= burst) {
+        limit->suppressed++;
+        return false;
+    }
+    limit->count++;
+    *ret_suppressed = suppressed;
+    return true;
+}

@@ -1,0 +1,76 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* log.h - writes structured log lines.  Each kind of line has an id that does
+ * not change, followed by text that consists of key=value pairs.
+ *
+ * Library code returns errors and does not log them; whoever handles an error
+ * logs it once.
+ *
+ * The text is given as a printf format that contains the keys, such as
+ * "peer=%s text=\"%s\"".  The argument of a %s always stays a single value.  If
+ * the format has quotes around the %s, the argument is escaped; otherwise it is
+ * also quoted if necessary.  So text from outside cannot add pairs or lines to
+ * the log.
+ *
+ * Thread: any.  Lifetime: a log must outlive everything that writes to it. */
+#ifndef BASE_REPORT_LOG_H
+#define BASE_REPORT_LOG_H
+
+#include <hardtack/node.h>
+#include <stdarg.h>
+
+struct hti_log {
+    ht_log_fn fn; /* never NULL */
+    void *arg;
+    ht_log_level level;
+};
+
+/* Initialises a log.  If fn is NULL, lines are written to stderr, as long as
+ * that does not block.  A level of 0 means info if fn is set, and warn
+ * otherwise. */
+void hti_log_init(struct hti_log *log,
+                  ht_log_fn fn,
+                  void *arg,
+                  ht_log_level level);
+
+const char *hti_log_level_name(ht_log_level level); /* "warn" */
+
+void hti_log(const struct hti_log *log,
+             ht_log_level level,
+             const char *id,
+             const char *format,
+             ...) __attribute__((format(printf, 4, 5)));
+void hti_log_v(const struct hti_log *log,
+               ht_log_level level,
+               const char *id,
+               const char *format,
+               va_list args) __attribute__((format(printf, 4, 0)));
+
+/* Works like hti_log_v(), and appends " left_out=N" unless left_out is 0.
+ * hti_log_allow() provides that number. */
+void hti_log_left_out(const struct hti_log *log,
+                      ht_log_level level,
+                      const char *id,
+                      unsigned left_out,
+                      const char *format,
+                      va_list args) __attribute__((format(printf, 5, 0)));
+
+/* Writes s as a quoted and escaped string, cut to fit: "..." with \xNN for what
+ * is neither printable ASCII nor valid UTF-8.  Use it for messages outside the
+ * log; the log quotes by itself.  Returns buf. */
+const char *hti_quote(char *buf, size_t buf_len, const void *s, size_t len);
+
+/* Limits a log line that a peer can cause: at most burst lines (1 or more) in
+ * HTI_LOG_PERIOD_MS.  The first line of a new period says how many were left
+ * out. */
+#define HTI_LOG_PERIOD_MS 1000
+struct hti_log_limit {
+    uint64_t period_start_ms;
+    unsigned count;
+    unsigned suppressed;
+};
+bool hti_log_allow(struct hti_log_limit *limit,
+                   uint64_t now_ms,
+                   unsigned burst,
+                   unsigned *ret_suppressed);
+
+#endif /* BASE_REPORT_LOG_H */

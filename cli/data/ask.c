@@ -1,0 +1,152 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* ask.c - calls the service Data for the commands of data.h, and shows their
+ * progress.  A command may run for minutes, so it outlasts the loss of a host
+ * by asking again. */
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "base/os/clock.h"
+#include "cli/data/data.h"
+
+/* A node gives up its request to another after 16 seconds. */
+#define CALL_MS     20000
+#define WAIT_MS     50
+#define PROGRESS_MS 200
+
+struct data_given data_given;
+
+static uint64_t
+    shown_ms; /* when the progress was written; 0: it is not there */
+
+void data_progress(uint64_t count, const char *what)
+{
+    uint64_t now_ms = hti_monotonic_ms();
+
+    if ((shown_ms == 0 || now_ms >= shown_ms + PROGRESS_MS) &&
+        isatty(STDERR_FILENO)) {
+        (void)fprintf(stderr, "\r%" PRIu64 " %s\033[K", count, what);
+        shown_ms = now_ms;
+    }
+}
+
+void data_progress_end(void)
+{
+    if (shown_ms != 0) {
+        (void)fputs("\r\033[K", stderr);
+        shown_ms = 0;
+    }
+}
+
+void data_wait(void)
+{
+    (void)nanosleep(&(struct timespec){.tv_nsec = WAIT_MS * 1000000L}, NULL);
+}
+
+const char *data_split(const char *name, char type[256])
+{
+    const char *slash = strchr(name, '/');
+
+    (void)snprintf(type, 256, "%.*s", (int)strcspn(name, "/"), name);
+    return slash != NULL ? slash + 1 : NULL;
+}
+
+int data_ask(struct client *client,
+             const char *method,
+             const ProtobufCMessage *request,
+             void *ret_reply)
+{
+    const struct client_method to = {
+        HT_ENTITIES, &hardtack__entity__data__descriptor, method};
+    uint64_t until_ms = hti_monotonic_ms() + client->timeout_ms;
+    char reason[CLIENT_REASON_MAX];
+    ht_err err;
+
+    while ((err = client_call(client, &to, request, CALL_MS, ret_reply,
+                              reason)) != HT_OK &&
+           (err == HT_EEXPIRED || err == HT_EOVERLOAD || err == HT_ETIMEDOUT) &&
+           hti_monotonic_ms() < until_ms) {
+        data_wait();
+    }
+    if (err == HT_OK) {
+        return EXIT_OK;
+    }
+    data_progress_end();
+    if (err == HT_ENOVARIANT) {
+        return cli_fail(
+            "%s cannot do this; ask a node of release 0.4.0 or later",
+            client->peer);
+    }
+    return cli_fail("%s: %s", client->peer,
+                    reason[0] != '\0' ? reason : ht_strerror(err));
+}
+
+int data_ask_pause(struct client *client,
+                   const char *type,
+                   Hardtack__Entity__PauseRequest__What what,
+                   Hardtack__Entity__PauseReply *ret_reply)
+{
+    Hardtack__Entity__PauseRequest request =
+        HARDTACK__ENTITY__PAUSE_REQUEST__INIT;
+    Hardtack__Entity__PauseReply *reply = NULL;
+    int code;
+
+    request.type = (char *)type;
+    request.what = what;
+    code = data_ask(client, "Pause", &request.base, &reply);
+    hardtack__entity__pause_reply__init(ret_reply);
+    if (code == EXIT_OK) {
+        ret_reply->paused = reply->paused;
+        ret_reply->unsettled = reply->unsettled;
+        ret_reply->since = reply->since;
+    }
+    hardtack__entity__pause_reply__free_unpacked(reply, NULL);
+    return code;
+}
+
+int data_each_page(struct client *client,
+                   Hardtack__Entity__ScanRequest request,
+                   int (*fn)(const Hardtack__Entity__ScanReply *page,
+                             void *arg),
+                   void *arg)
+{
+    char after[256] = "";
+    bool more = true;
+    int code = EXIT_OK;
+
+    request.after = after;
+    request.limit = DATA_PAGE;
+    while (code == EXIT_OK && more) {
+        Hardtack__Entity__ScanReply *page = NULL;
+
+        code = data_ask(client, "Scan", &request.base, &page);
+        if (code == EXIT_OK) {
+            more = page->more;
+            (void)snprintf(after, sizeof(after), "%s", page->last);
+            code = fn(page, arg);
+        }
+        hardtack__entity__scan_reply__free_unpacked(page, NULL);
+    }
+    data_progress_end();
+    return code;
+}
+
+Hardtack__Admin__Description *
+data_description(const char *type, const Hardtack__Entity__ScanReply *page)
+{
+    Hardtack__Admin__Description *description =
+        page->message_type[0] != '\0'
+            ? hardtack__admin__description__unpack(NULL, page->description.len,
+                                                   page->description.data)
+            : NULL;
+
+    if (description == NULL) {
+        data_progress_end();
+        cli_error("%s has no state, or runs in a subprocess of release 0.3.0, "
+                  "which does not describe it; use a raw export",
+                  type);
+    }
+    return description;
+}

@@ -1,0 +1,246 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* export.c - implements `hardtack entities export`, which prints the lines that
+ * line.h describes. */
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "cli/data/data.h"
+#include "cli/shell/out.h"
+#include "typed/json/base64.h"
+#include "typed/json/json_pb.h"
+#include "typed/json/json_real.h"
+
+typedef Hardtack__Entity__Entry Entry;
+
+struct exporting {
+    const struct data_given *in;
+    char type[256];
+    /* --where is field=value; field is "" without that option. */
+    char field[256];
+    const char *value;
+    json_t *wanted; /* an object with that field and value */
+    uint64_t scanned, count, faults;
+};
+
+const ht_setting data_export_options[] = {
+    {.name = "prefix",
+     CLI_OPTION(TEXT, data_given, prefix),
+     .value = "TEXT",
+     .help = "Export only the ids that begin with this text."},
+    {.name = "where",
+     CLI_OPTION(TEXT, data_given, where),
+     .value = "FIELD=VALUE",
+     .help = "Export only the states in which a top-level field has this "
+             "value.  All states are read."},
+    {.name = "raw",
+     CLI_OPTION(BOOL, data_given, raw),
+     .help = "Export whole records in base64, with their posts and remembered "
+             "answers."},
+    {.name = NULL}};
+
+int data_check_export(void *given)
+{
+    const struct data_given *in = given;
+    char type[256];
+    const char *id = data_split(in->cli.arguments[0], type);
+
+    if (id != NULL && (id[0] == '\0' || in->prefix != NULL)) {
+        return cli_usage(
+            "give either TYPE/ID, or TYPE with or without --prefix");
+    }
+    if (in->where != NULL && (in->where[0] == '=' || !strchr(in->where, '='))) {
+        return cli_usage("--where needs FIELD=VALUE");
+    }
+    return in->where != NULL && in->raw
+               ? cli_usage("--where does not go with --raw")
+               : EXIT_OK;
+}
+
+/* Frees the line.  Unlike pb_json_print_line(), it does not flush. */
+static int print(json_t *line)
+{
+    char *text = line != NULL ? json_dumps(line, JSON_COMPACT) : NULL;
+
+    json_decref(line);
+    if (text == NULL) {
+        return cli_fail("%s", ht_strerror(HT_ENOMEM));
+    }
+    say_value(text, hti_json_shorten(text));
+    say("\n");
+    free(text);
+    return EXIT_OK;
+}
+
+/* ---- --where ------------------------------------------------------------- */
+
+/* Converts the value to a state and back, so that it has the form in which an
+ * export shows it.  A value that the field cannot have is refused, and does not
+ * just match nothing. */
+static int find_wanted(struct exporting *x,
+                       const Hardtack__Admin__Description *description,
+                       const Hardtack__Admin__Field *field)
+{
+    Hardtack__Admin__Field alone = *field, *fields = &alone;
+    Hardtack__Admin__MessageType message = HARDTACK__ADMIN__MESSAGE_TYPE__INIT,
+                                 *messages = &message;
+    Hardtack__Admin__Description types = *description;
+    json_t *value = field->type == HARDTACK__ADMIN__TYPE__BOOL
+                        ? json_loads(x->value, JSON_DECODE_ANY, NULL)
+                        : NULL;
+    json_t *given = json_pack("{so}", x->field,
+                              json_is_boolean(value) ? json_incref(value)
+                                                     : json_string(x->value));
+    char error[JSON_PB_ERROR_MAX] = "it is not UTF-8";
+    uint8_t *data = NULL;
+    size_t len = 0;
+    bool good;
+
+    message.name = x->type;
+    message.fields = &fields;
+    message.n_fields = 1;
+    types.messages = &messages;
+    types.n_messages = 1;
+    good = given != NULL &&
+           hti_json_pb_encode_exact(&types, x->type, given, &data, &len,
+                                    error) == HT_OK &&
+           hti_json_pb_decode_exact(&types, x->type, data, len, &x->wanted,
+                                    error) == HT_OK;
+    free(data);
+    json_decref(given);
+    json_decref(value);
+    return good ? EXIT_OK : cli_usage("--where: %s", error);
+}
+
+static int check_field(struct exporting *x,
+                       const Hardtack__Admin__Description *description,
+                       const char *name)
+{
+    for (size_t i = 0; i < description->n_messages; i++) {
+        const Hardtack__Admin__MessageType *message = description->messages[i];
+
+        for (size_t k = 0;
+             strcmp(message->name, name) == 0 && k < message->n_fields; k++) {
+            const Hardtack__Admin__Field *field = message->fields[k];
+
+            if (strcmp(field->name, x->field) == 0 && !field->repeated &&
+                field->type != HARDTACK__ADMIN__TYPE__MESSAGE) {
+                return find_wanted(x, description, field);
+            }
+        }
+    }
+    return cli_usage("the state of %s has no top-level field \"%s\" with a "
+                     "single text, number or truth value",
+                     x->type, x->field);
+}
+
+/* ---- entities ------------------------------------------------------------ */
+
+static int print_record(struct exporting *x, const Entry *entry)
+{
+    char *record = hti_base64_encode(entry->data.data, entry->data.len);
+    const char *fault = entry->fault[0] != '\0' ? entry->fault : NULL;
+    json_t *line = json_pack("{ss ss ss ss*}", "id", entry->id, "type", x->type,
+                             "record", record, "fault", fault);
+
+    free(record);
+    x->count++;
+    if (fault != NULL) {
+        x->faults++;
+        data_progress_end();
+        cli_error("%s/%s: %s", x->type, entry->id, fault);
+    }
+    return print(line);
+}
+
+static int print_state(struct exporting *x,
+                       const Hardtack__Admin__Description *description,
+                       const char *message,
+                       const Entry *entry)
+{
+    char error[JSON_PB_ERROR_MAX] = "";
+    json_t *state = NULL;
+
+    if (entry->fault[0] != '\0' ||
+        hti_json_pb_decode_exact(description, message, entry->data.data,
+                                 entry->data.len, &state, error) != HT_OK) {
+        data_progress_end();
+        return cli_fail("the export has stopped at %s/%s, which only --raw can "
+                        "export: %s%s",
+                        x->type, entry->id, entry->fault, error);
+    }
+    if (x->value != NULL && !json_equal(json_object_get(state, x->field),
+                                        json_object_get(x->wanted, x->field))) {
+        json_decref(state);
+        return EXIT_OK;
+    }
+    x->count++;
+    return print(json_pack("{ss so}", "id", entry->id, "state", state));
+}
+
+static int print_page(const Hardtack__Entity__ScanReply *page, void *arg)
+{
+    struct exporting *x = arg;
+    Hardtack__Admin__Description *description =
+        x->in->raw ? NULL : data_description(x->type, page);
+    int code = x->in->raw || description != NULL ? EXIT_OK : EXIT_FAILED;
+
+    if (description != NULL && x->value != NULL && x->wanted == NULL) {
+        code = check_field(x, description, page->message_type);
+    }
+    for (size_t i = 0; code == EXIT_OK && i < page->n_entries; i++) {
+        code = description == NULL
+                   ? print_record(x, page->entries[i])
+                   : print_state(x, description, page->message_type,
+                                 page->entries[i]);
+    }
+    hardtack__admin__description__free_unpacked(description, NULL);
+    x->scanned += page->scanned;
+    if (!isatty(STDOUT_FILENO)) {
+        data_progress(x->scanned, "entities read");
+    }
+    return say_now() ? code : EXIT_FAILED;
+}
+
+static int end_raw(const struct exporting *x, bool partial)
+{
+    int code = print(json_pack("{sI so*}", "count", (json_int_t)x->count,
+                               "partial", partial ? json_true() : NULL));
+
+    return code == EXIT_OK && x->faults > 0
+               ? cli_fail("%" PRIu64 " of the exported records cannot be "
+                          "loaded, so an import will refuse them",
+                          x->faults)
+               : code;
+}
+
+int data_export(void *given)
+{
+    Hardtack__Entity__ScanRequest request =
+        HARDTACK__ENTITY__SCAN_REQUEST__INIT;
+    struct data_given *in = given;
+    struct exporting x = {.in = in};
+    const char *id = data_split(in->cli.arguments[0], x.type);
+    int code;
+
+    if (in->where != NULL) {
+        x.value = strchr(in->where, '=') + 1;
+        (void)snprintf(x.field, sizeof(x.field), "%.*s",
+                       (int)(x.value - 1 - in->where), in->where);
+    }
+    request.type = x.type;
+    request.id = id != NULL ? (char *)id : request.id;
+    request.prefix = in->prefix != NULL ? (char *)in->prefix : request.prefix;
+    request.raw = in->raw;
+    request.describe = !in->raw;
+    code = data_each_page(&in->cli.client, request, print_page, &x);
+    json_decref(x.wanted);
+    if (code == EXIT_OK && id != NULL && x.count == 0 && x.value == NULL) {
+        return cli_fail("%s has no stored state", in->cli.arguments[0]);
+    }
+    return code == EXIT_OK && in->raw
+               ? end_raw(&x, id != NULL || request.prefix[0] != '\0')
+               : code;
+}

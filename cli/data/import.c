@@ -1,0 +1,274 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* import.c - implements `hardtack entities import`.  It stops at the first bad
+ * line, after it has written the lines before it. */
+#include <errno.h>
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "cli/data/batch.h"
+#include "cli/data/line.h"
+#include "typed/json/json_pb.h"
+
+/* A host refuses less than this, but more might not even reach it. */
+#define ENTITY_MAX ((size_t)2 << 20)
+
+struct importing {
+    struct client *client;
+    const char *type;
+    struct data_batch *batch;
+    struct data_lines lines;
+    /* The first line decides whether the file has states or records. */
+    bool begun, raw;
+    /* This is for states: an empty page, and the description in it. */
+    Hardtack__Entity__ScanReply *page;
+    Hardtack__Admin__Description *description;
+    /* This is for records: how many have come since the last count, and whether
+     * any count was that of a whole export. */
+    uint64_t uncounted;
+    bool whole;
+};
+
+const ht_setting data_import_options[] = {
+    {.name = "replace",
+     CLI_OPTION(BOOL, data_given, replace),
+     .help = "Overwrite the entities that have other data."},
+    {.name = "raw",
+     CLI_OPTION(BOOL, data_given, raw),
+     .help = "Accept only a raw export.  Without this option, the first line "
+             "decides."},
+    {.name = NULL}};
+
+static int refuse_line(struct importing *im, const char *why)
+{
+    (void)data_batch_send(im->batch);
+    data_progress_end();
+    return cli_fail("line %" PRIu64 ": %s", im->lines.number, why);
+}
+
+/* Returns NULL if the bytes are no state. */
+static json_t *json_of(const struct importing *im, ProtobufCBinaryData state)
+{
+    char error[JSON_PB_ERROR_MAX];
+    json_t *json = NULL;
+
+    return hti_json_pb_decode_exact(im->description, im->page->message_type,
+                                    state.data, state.len, &json,
+                                    error) == HT_OK
+               ? json
+               : NULL;
+}
+
+/* The owner compares bytes.  But a stored state may have fields that an export
+ * does not show. */
+static bool has_same_json(const Hardtack__Entity__Entry *entry, void *arg)
+{
+    const struct importing *im = arg;
+    Hardtack__Entity__ScanRequest request =
+        HARDTACK__ENTITY__SCAN_REQUEST__INIT;
+    Hardtack__Entity__ScanReply *page = NULL;
+    bool same = false;
+
+    request.type = (char *)im->type;
+    request.id = entry->id;
+    if (data_ask(im->client, "Scan", &request.base, &page) == EXIT_OK &&
+        page->n_entries == 1 && page->entries[0]->fault[0] == '\0') {
+        json_t *stored = json_of(im, page->entries[0]->data);
+        json_t *given = json_of(im, entry->data);
+
+        same = json_equal(stored, given) != 0;
+        json_decref(stored);
+        json_decref(given);
+    }
+    hardtack__entity__scan_reply__free_unpacked(page, NULL);
+    return same;
+}
+
+static int describe(struct importing *im, const char *id)
+{
+    Hardtack__Entity__ScanRequest request =
+        HARDTACK__ENTITY__SCAN_REQUEST__INIT;
+    int code;
+
+    request.type = (char *)im->type;
+    request.id = (char *)id;
+    request.describe = true;
+    code = data_ask(im->client, "Scan", &request.base, &im->page);
+    if (code != EXIT_OK) {
+        return code;
+    }
+    im->batch->request.version = im->page->version;
+    im->batch->is_alike = has_same_json;
+    im->batch->arg = im;
+    im->description = data_description(im->type, im->page);
+    return im->description != NULL ? EXIT_OK : EXIT_FAILED;
+}
+
+static int begin(struct importing *im)
+{
+    Hardtack__Entity__PauseReply pause;
+    int code = data_ask_pause(
+        im->client, im->type,
+        im->raw ? DATA_PAUSING(IMPORT_BEGUN) : DATA_PAUSING(ASK), &pause);
+
+    im->begun = true;
+    im->batch->request.pause = pause.since;
+    im->batch->request.what =
+        im->raw ? DATA_WRITING(RECORD) : DATA_WRITING(STATE);
+    /* Any id will do, because only the description is used. */
+    return code == EXIT_OK && !im->raw ? describe(im, "0") : code;
+}
+
+/* Takes data. */
+static int add(struct importing *im, const char *id, uint8_t *data, size_t len)
+{
+    if (len > ENTITY_MAX) {
+        free(data);
+        return refuse_line(im, "a state and its posts may have 768 KiB");
+    }
+    return data_batch_add(im->batch, id, data, len, im->lines.number);
+}
+
+static int take_state(struct importing *im, const struct data_line *line)
+{
+    char error[JSON_PB_ERROR_MAX];
+    uint8_t *data;
+    size_t len;
+    ht_err err =
+        hti_json_pb_encode_exact(im->description, im->page->message_type,
+                                 line->state, &data, &len, error);
+
+    return err == HT_OK
+               ? add(im, line->id, data, len)
+               : refuse_line(im, err == HT_EARGS ? error : ht_strerror(err));
+}
+
+static int take_record(struct importing *im, struct data_line *line)
+{
+    uint8_t *record = line->record;
+
+    if (line->type != NULL && strcmp(line->type, im->type) != 0) {
+        return refuse_line(im, "this record was exported from another type");
+    }
+    im->uncounted++;
+    line->record = NULL;
+    return add(im, line->id, record, line->record_len);
+}
+
+static int take_count(struct importing *im, const struct data_line *line)
+{
+    char why[DATA_WHY_MAX];
+
+    if (line->count != im->uncounted) {
+        (void)snprintf(why, sizeof(why),
+                       "the export had %" PRIu64
+                       " records, but the file has %" PRIu64,
+                       line->count, im->uncounted);
+        return refuse_line(im, why);
+    }
+    im->uncounted = 0;
+    im->whole |= !line->partial;
+    return EXIT_OK;
+}
+
+static int take_line(struct importing *im, struct data_line *line)
+{
+    bool raw = line->kind != DATA_STATE;
+    int code = EXIT_OK;
+
+    im->raw |= raw && !im->begun;
+    if (raw != im->raw) {
+        return refuse_line(im, raw ? "expected a state, as in the lines before"
+                                   : "expected a line of a raw export");
+    }
+    if (!im->begun) {
+        code = begin(im);
+    }
+    if (code != EXIT_OK) {
+        return code;
+    }
+    return line->kind == DATA_STATE    ? take_state(im, line)
+           : line->kind == DATA_RECORD ? take_record(im, line)
+                                       : take_count(im, line);
+}
+
+static int take_lines(struct importing *im)
+{
+    int code = EXIT_OK;
+
+    for (bool more = true; more && code == EXIT_OK;) {
+        struct data_line line;
+        char why[DATA_WHY_MAX];
+
+        if (!data_line_read(&im->lines, &line, why)) {
+            code = refuse_line(im, why);
+        } else if ((more = line.kind != DATA_END)) {
+            code = take_line(im, &line);
+        }
+        data_line_fini(&line);
+    }
+    return code == EXIT_OK ? data_batch_send(im->batch) : code;
+}
+
+/* A paused type may be resumed only after a raw import has written all. */
+static int end_raw(struct importing *im)
+{
+    Hardtack__Entity__PauseReply pause;
+
+    data_progress_end();
+    if (im->uncounted > 0 || !im->begun) {
+        return cli_fail("the file does not end with the count of a raw export, "
+                        "so it is incomplete");
+    }
+    if (im->batch->refused > 0 || im->batch->request.pause == 0) {
+        return EXIT_OK;
+    }
+    return data_ask_pause(im->client, im->type,
+                          im->whole ? DATA_PAUSING(ALL_IMPORTED)
+                                    : DATA_PAUSING(PART_IMPORTED),
+                          &pause);
+}
+
+static int import_file(struct data_given *in, FILE *file)
+{
+    struct importing im = {.client = &in->cli.client,
+                           .type = in->cli.arguments[0],
+                           .lines.file = file,
+                           .raw = in->raw};
+    int code;
+
+    if ((im.batch = data_batch_new(im.client, im.type)) == NULL) {
+        return EXIT_FAILED;
+    }
+    im.batch->request.replace = in->replace;
+    code = take_lines(&im);
+    if (code == EXIT_OK && im.raw) {
+        code = end_raw(&im);
+    }
+    data_lines_fini(&im.lines);
+    hardtack__admin__description__free_unpacked(im.description, NULL);
+    hardtack__entity__scan_reply__free_unpacked(im.page, NULL);
+    return data_batch_end(im.batch, code);
+}
+
+int data_import(void *given)
+{
+    struct data_given *in = given;
+    const char *path = in->cli.arguments[1];
+    FILE *file;
+    int code;
+
+    if (path == NULL && isatty(STDIN_FILENO)) {
+        return cli_usage("name a FILE, or redirect standard input");
+    }
+    if (path == NULL || strcmp(path, "-") == 0) {
+        return import_file(in, stdin);
+    }
+    if ((file = fopen(path, "re")) == NULL) {
+        return cli_fail("%s: %s", path, strerror(errno));
+    }
+    code = import_file(in, file);
+    (void)fclose(file);
+    return code;
+}

@@ -1,0 +1,247 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* line.c - splits the input of an import into lines, and parses each. */
+#include "cli/data/line.h"
+
+#include <errno.h>
+#include <stdarg.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/text/user_text.h"
+#include "base/text/utf8.h"
+#include "typed/json/base64.h"
+#include "typed/json/json_load.h"
+
+static bool refuse(char why[DATA_WHY_MAX], const char *format, ...)
+    __attribute__((format(printf, 2, 3)));
+
+static bool refuse(char why[DATA_WHY_MAX], const char *format, ...)
+{
+    va_list args;
+
+    va_start(args, format);
+    (void)hti_utf8_format_v(why, DATA_WHY_MAX, format, args);
+    va_end(args);
+    return false;
+}
+
+/* ---- text ---------------------------------------------------------------- */
+
+/* No UTF-8 begins with a byte of the byte order mark of UTF-16, and no JSON
+ * with a NUL.  The mark stays in the text, where the parser skips it. */
+static void find_encoding(struct data_lines *lines)
+{
+    int first = getc(lines->file);
+
+    lines->encoding = first == 0xff                 ? DATA_UTF16LE
+                      : first == 0xfe || first == 0 ? DATA_UTF16BE
+                                                    : DATA_UTF8;
+    (void)ungetc(first, lines->file);
+}
+
+/* Returns the next code unit.  Half of one becomes U+FFFD, which is no JSON. */
+static int next_unit(const struct data_lines *lines)
+{
+    int first = getc_unlocked(lines->file), second;
+
+    if (first == EOF || lines->encoding == DATA_UTF8) {
+        return first;
+    }
+    if ((second = getc_unlocked(lines->file)) == EOF) {
+        return 0xfffd;
+    }
+    return lines->encoding == DATA_UTF16LE ? second << 8 | first
+                                           : first << 8 | second;
+}
+
+static bool decode_utf16(struct hti_bytes *text, char why[DATA_WHY_MAX])
+{
+    size_t len = text->len;
+
+    if (hti_bytes_add(text, len) == NULL) {
+        return refuse(why, "%s", ht_strerror(HT_ENOMEM));
+    }
+    if (hti_text_decode(HTI_TEXT_FREE, (char *)text->data, &len, text->len,
+                        "the line", why, DATA_WHY_MAX) != HT_OK) {
+        return false;
+    }
+    text->len = len;
+    return true;
+}
+
+/* Reads one line as UTF-8, without its end. */
+static bool read_text(struct data_lines *lines, char why[DATA_WHY_MAX])
+{
+    struct hti_bytes *text = &lines->text;
+    size_t width = lines->encoding == DATA_UTF8 ? 1 : 2;
+    int unit = next_unit(lines);
+
+    unit = lines->after_cr && unit == '\n' ? next_unit(lines) : unit;
+    lines->number++;
+    text->len = 0;
+    hti_bytes_put(text, "\xff\xfe", width == 2 ? 2 : 0);
+    for (; unit != EOF && unit != '\n' && unit != '\r';
+         unit = next_unit(lines)) {
+        const uint8_t bytes[2] = {(uint8_t)unit, (uint8_t)(unit >> 8)};
+
+        if (text->len >= DATA_LINE_MAX) {
+            return refuse(why, "it is longer than %zu MiB",
+                          DATA_LINE_MAX >> 20);
+        }
+        hti_bytes_put(text, bytes, width);
+    }
+    lines->after_cr = unit == '\r';
+    if (text->failed || ferror(lines->file)) {
+        return refuse(why, "it cannot be read: %s", strerror(errno));
+    }
+    return width == 1 || decode_utf16(text, why);
+}
+
+static bool is_blank(const struct hti_bytes *text)
+{
+    for (size_t at = 0, len; at < text->len; at += len) {
+        const char *rest = (const char *)text->data + at;
+
+        len = *rest == ' ' || *rest == '\t'
+                  ? 1
+                  : hti_text_invisible(rest, text->len - at);
+        if (len == 0) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* ---- JSON ---------------------------------------------------------------- */
+
+/* Other tools write an id such as 17 as a number. */
+static bool take_id(struct data_line *line, char why[DATA_WHY_MAX])
+{
+    const json_t *id = json_object_get(line->json, "id");
+
+    if (json_is_integer(id)) {
+        (void)snprintf(line->id, sizeof(line->id), "%" JSON_INTEGER_FORMAT,
+                       json_integer_value(id));
+        return true;
+    }
+    if (json_string_length(id) == 0 ||
+        json_string_length(id) >= sizeof(line->id)) {
+        return refuse(why, "\"id\" must be a text of 1 to 255 bytes");
+    }
+    memcpy(line->id, json_string_value(id), json_string_length(id) + 1);
+    return true;
+}
+
+static bool take_record(struct data_line *line, char why[DATA_WHY_MAX])
+{
+    const char *text = json_string_value(json_object_get(line->json, "record"));
+    const json_t *type = json_object_get(line->json, "type");
+
+    line->type = json_string_value(type);
+    if (type != NULL && line->type == NULL) {
+        return refuse(why, "\"type\" must be a text");
+    }
+    if (json_object_get(line->json, "fault") != NULL) {
+        return refuse(why,
+                      "this record could not be loaded when it was exported");
+    }
+    return (text != NULL &&
+            hti_base64_decode(text, &line->record, &line->record_len)) ||
+           refuse(why, "\"record\" must be a text in base64");
+}
+
+static bool take_count(struct data_line *line, char why[DATA_WHY_MAX])
+{
+    const json_t *count = json_object_get(line->json, "count");
+    const json_t *partial = json_object_get(line->json, "partial");
+
+    line->count = (uint64_t)json_integer_value(count);
+    line->partial = json_is_true(partial);
+    return (json_is_integer(count) && json_integer_value(count) >= 0 &&
+            (partial == NULL || json_is_boolean(partial))) ||
+           refuse(why,
+                  "\"count\" must be a number, and \"partial\" true or false");
+}
+
+/* A misspelt key must not be ignored. */
+static bool has_only(const struct data_line *line,
+                     const char *const *keys,
+                     char why[DATA_WHY_MAX])
+{
+    const char *key;
+    json_t *value;
+
+    json_object_foreach(line->json, key, value)
+    {
+        const char *const *known = keys;
+
+        while (*known != NULL && strcmp(*known, key) != 0) {
+            known++;
+        }
+        if (*known == NULL) {
+            return refuse(why, "\"%s\" does not belong beside \"%s\"", key,
+                          keys[0]);
+        }
+    }
+    return true;
+}
+
+static bool take_object(struct data_line *line, char why[DATA_WHY_MAX])
+{
+    static const char *const of_state[] = {"state", "id", NULL};
+    static const char *const of_record[] = {"record", "id", "type", "fault",
+                                            NULL};
+    static const char *const of_count[] = {"count", "partial", NULL};
+
+    line->state = json_object_get(line->json, "state");
+    if (line->state != NULL) {
+        line->kind = DATA_STATE;
+        return has_only(line, of_state, why) && take_id(line, why);
+    }
+    if (json_object_get(line->json, "record") != NULL) {
+        line->kind = DATA_RECORD;
+        return has_only(line, of_record, why) && take_id(line, why) &&
+               take_record(line, why);
+    }
+    if (json_object_get(line->json, "count") != NULL) {
+        line->kind = DATA_COUNT;
+        return has_only(line, of_count, why) && take_count(line, why);
+    }
+    return refuse(why, "expected {\"id\": ..., \"state\": {...}}");
+}
+
+bool data_line_read(struct data_lines *lines,
+                    struct data_line *line,
+                    char why[DATA_WHY_MAX])
+{
+    json_error_t error;
+
+    *line = (struct data_line){.kind = DATA_END};
+    if (lines->encoding == DATA_UNKNOWN) {
+        find_encoding(lines);
+    }
+    do {
+        if (feof(lines->file)) {
+            return true;
+        }
+        if (!read_text(lines, why)) {
+            return false;
+        }
+    } while (is_blank(&lines->text));
+    line->json = hti_json_load((const char *)lines->text.data, lines->text.len,
+                               JSON_REJECT_DUPLICATES, &error);
+    return line->json != NULL
+               ? take_object(line, why)
+               : refuse(why, "it is not one JSON object: %s", error.text);
+}
+
+void data_line_fini(struct data_line *line)
+{
+    json_decref(line->json);
+    free(line->record);
+}
+
+void data_lines_fini(struct data_lines *lines)
+{
+    hti_bytes_fini(&lines->text);
+}

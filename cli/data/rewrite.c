@@ -1,0 +1,91 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* rewrite.c - implements `hardtack entities rewrite` and `delete`, which write
+ * entities without reading a file. */
+#include <stddef.h>
+
+#include "cli/data/batch.h"
+
+/* All owners must have the version of the host that has read the first page. */
+static int rewrite_page(const Hardtack__Entity__ScanReply *page, void *arg)
+{
+    struct data_batch *batch = arg;
+    int code = EXIT_OK;
+
+    if (batch->request.what != DATA_WRITING(REWRITE)) {
+        batch->request.what = DATA_WRITING(REWRITE);
+        batch->request.version = page->version;
+    }
+    for (size_t i = 0; code == EXIT_OK && i < page->n_entries; i++) {
+        code = data_batch_add(batch, page->entries[i]->id, NULL, 0, 0);
+    }
+    return code;
+}
+
+static int end_rewrite(const struct data_batch *batch)
+{
+    Hardtack__Entity__WriteRequest request = batch->request;
+    Hardtack__Entity__WriteReply *reply = NULL;
+    int code;
+
+    request.what = DATA_WRITING(REWRITTEN);
+    code = data_ask(batch->client, "Write", &request.base, &reply);
+    hardtack__entity__write_reply__free_unpacked(reply, NULL);
+    return code;
+}
+
+/* Returns NULL after it has printed an error. */
+static struct data_batch *begin(struct client *client, const char *type)
+{
+    Hardtack__Entity__PauseReply pause;
+    struct data_batch *batch =
+        data_ask_pause(client, type, DATA_PAUSING(ASK), &pause) == EXIT_OK
+            ? data_batch_new(client, type)
+            : NULL;
+
+    if (batch != NULL) {
+        batch->request.pause = pause.since;
+    }
+    return batch;
+}
+
+int data_rewrite(void *given)
+{
+    Hardtack__Entity__ScanRequest request =
+        HARDTACK__ENTITY__SCAN_REQUEST__INIT;
+    struct cli *cli = given;
+    struct data_batch *batch = begin(&cli->client, cli->arguments[0]);
+    int code;
+
+    if (batch == NULL) {
+        return EXIT_FAILED;
+    }
+    request.type = (char *)cli->arguments[0];
+    request.raw = true; /* so that the empty states are not left out */
+    code = data_each_page(&cli->client, request, rewrite_page, batch);
+    code = code == EXIT_OK ? data_batch_send(batch) : code;
+    if (code == EXIT_OK && batch->refused == 0) {
+        code = end_rewrite(batch);
+    }
+    return data_batch_end(batch, code);
+}
+
+int data_delete(void *given)
+{
+    struct cli *cli = given;
+    char type[256];
+    const char *id = data_split(cli->arguments[0], type);
+    struct data_batch *batch;
+    int code;
+
+    if (id == NULL) {
+        return cli_usage("name one entity, as TYPE/ID");
+    }
+    if ((batch = begin(&cli->client, type)) == NULL) {
+        return EXIT_FAILED;
+    }
+    batch->request.what = DATA_WRITING(RECORD);
+    batch->request.replace = true;
+    code = data_batch_add(batch, id, NULL, 0, 0);
+    return data_batch_end(batch,
+                          code == EXIT_OK ? data_batch_send(batch) : code);
+}

@@ -1,0 +1,582 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* entities.c - implements the command `hardtack entities`.  It shows which
+ * nodes run entities (actors that the cluster places and wakes on demand),
+ * lists entities and shows their states, and moves shards, which are groups of
+ * entities, between nodes. */
+#include <hardtack/entity.pb-c.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "addons/view/survey.h"
+#include "base/os/clock.h"
+#include "cli/data/data.h"
+#include "cli/data/posts.h"
+#include "cli/shell/cli.h"
+#include "cli/shell/out.h"
+#include "cli/shell/pb_json.h"
+#include "cli/shell/table.h"
+
+static struct entities {
+    struct cli cli;
+    const char *shard; /* text, because counts in settings begin at 1 */
+    bool automatic;
+    const char *after;
+    uint32_t limit;
+    bool all;
+} given;
+
+/* Calls a method, and prints its answer by print() or as JSON. */
+static int ask(struct client *client,
+               const char *method,
+               const ProtobufCMessage *request,
+               void (*print)(struct client *client, const void *reply))
+{
+    const struct client_method to = {
+        HT_ENTITIES, &hardtack__entity__entities__descriptor, method};
+    ProtobufCMessage *reply = NULL;
+    int code = client_ask(client, &to, request, 0, &reply);
+
+    if (code == EXIT_OK && client->json) {
+        code = pb_json_print(pb_json(reply));
+    } else if (code == EXIT_OK && print != NULL) {
+        print(client, reply);
+    }
+    protobuf_c_message_free_unpacked(reply, NULL);
+    return code;
+}
+
+static void print_and_free(struct table *table)
+{
+    table_print(table, stdout);
+    table_fini(table);
+}
+
+static const char *or_dash(const char *text)
+{
+    return text[0] != '\0' ? text : "-";
+}
+
+static void add_duration(struct table *table, bool known, uint64_t ms)
+{
+    if (known) {
+        table_duration(table, ms);
+    } else {
+        table_text(table, "-");
+    }
+}
+
+/* The clocks of two machines may differ. */
+static uint64_t between(uint64_t from_ms, uint64_t to_ms)
+{
+    return to_ms > from_ms ? to_ms - from_ms : 0;
+}
+
+/* ---- types -------------------------------------------------------------- */
+
+#define COUNTER_COLUMNS ">AWAKE|>CALLS|>CHANGES|>POSTS DUE|>FAILED"
+static const char *const counters[] = {
+    "hardtack_entity_awake", "hardtack_entity_calls_total",
+    "hardtack_entity_changes_total", "hardtack_entity_posts_due",
+    "hardtack_entity_posts_failed_total"};
+
+static void add_counters(struct table *table,
+                         struct client *client,
+                         const char *type,
+                         const char *node)
+{
+    Hardtack__Admin__StatusRequest request =
+        HARDTACK__ADMIN__STATUS_REQUEST__INIT;
+    char reason[CLIENT_REASON_MAX], labels[128];
+    Hardtack__Admin__StatusReply *status =
+        (void *)client_admin_of(client, node, "Status", &request.base, reason);
+
+    snprintf(labels, sizeof(labels), "type=\"%s\"", type);
+    for (size_t i = 0; i < sizeof(counters) / sizeof(counters[0]); i++) {
+        const Hardtack__Admin__Metric *metric =
+            status != NULL ? htv_metric(status->metrics, status->n_metrics,
+                                        counters[i], labels)
+                           : NULL;
+
+        if (metric != NULL && metric->value >= 0 && metric->value < 1e18) {
+            table_number(table, (uint64_t)metric->value);
+        } else {
+            table_unknown(table, 1);
+        }
+    }
+    hardtack__admin__status_reply__free_unpacked(status, NULL);
+}
+
+static void add_members(struct table *table,
+                        struct client *client,
+                        const Hardtack__Entity__Type *type)
+{
+    for (size_t i = 0; i < type->n_members; i++) {
+        const Hardtack__Entity__Member *member = type->members[i];
+
+        table_text(table, type->name);
+        table_text(table, member->node);
+        table_text(table, member->leaving ? "leaving" : "up");
+        table_number(table, member->version);
+        table_number(table, member->weight);
+        table_number(table, member->shards);
+        add_counters(table, client, type->name, member->node);
+    }
+}
+
+static void print_unowned(const Hardtack__Entity__Type *type)
+{
+    uint32_t owned = 0;
+
+    for (size_t i = 0; i < type->n_members; i++) {
+        owned += type->members[i]->shards;
+    }
+    if (owned < type->shards_count) {
+        say("%u of the %u shards of %s have no owner\n",
+            type->shards_count - owned, type->shards_count, type->name);
+    }
+}
+
+/* A node of release 0.3.0 does not know the method. */
+static void print_pause(struct client *client,
+                        const Hardtack__Entity__Type *type)
+{
+    static const struct client_method to = {
+        HT_ENTITIES, &hardtack__entity__data__descriptor, "Pause"};
+    Hardtack__Entity__PauseRequest request =
+        HARDTACK__ENTITY__PAUSE_REQUEST__INIT;
+    ProtobufCMessage *reply = NULL;
+    char reason[CLIENT_REASON_MAX];
+
+    request.type = type->name;
+    if (client_call(client, &to, &request.base, client->timeout_ms, &reply,
+                    reason) == HT_OK &&
+        ((const Hardtack__Entity__PauseReply *)reply)->paused) {
+        say("%s is paused\n", type->name);
+    }
+    protobuf_c_message_free_unpacked(reply, NULL);
+}
+
+static void print_types(struct client *client, const void *message)
+{
+    const Hardtack__Entity__ShardsReply *reply = message;
+    struct table table;
+
+    table_init(&table,
+               "TYPE|NODE|STATE|>VERSION|>WEIGHT|>SHARDS|" COUNTER_COLUMNS);
+    for (size_t i = 0; i < reply->n_types; i++) {
+        add_members(&table, client, reply->types[i]);
+    }
+    print_and_free(&table);
+    for (size_t i = 0; i < reply->n_types; i++) {
+        print_unowned(reply->types[i]);
+        print_pause(client, reply->types[i]);
+    }
+}
+
+#define SHARD_COLUMNS ">SHARD|NODE|>TOKEN|PINNED TO|>SINCE|WHY"
+
+static void add_shard(struct table *table, const Hardtack__Entity__Shard *shard)
+{
+    table_number(table, shard->number);
+    table_text(table, or_dash(shard->node));
+    table_number(table, shard->token);
+    table_text(table, or_dash(shard->pinned));
+    add_duration(table, shard->since_ms != 0,
+                 between(shard->since_ms, hti_wall_ms()));
+    table_text(table, or_dash(shard->why));
+}
+
+static void print_shards(struct client *client, const void *message)
+{
+    const Hardtack__Entity__ShardsReply *reply = message;
+    struct table table;
+
+    (void)client;
+    table_init(&table, SHARD_COLUMNS);
+    for (size_t i = 0; reply->n_types > 0 && i < reply->types[0]->n_shards;
+         i++) {
+        add_shard(&table, reply->types[0]->shards[i]);
+    }
+    print_and_free(&table);
+}
+
+static int run_list(void *arg)
+{
+    Hardtack__Entity__ShardsRequest request =
+        HARDTACK__ENTITY__SHARDS_REQUEST__INIT;
+    struct cli *in = arg;
+
+    if (in->count > 0) {
+        request.type = (char *)in->arguments[0];
+    }
+    return ask(&in->client, "Shards", &request.base,
+               in->count > 0 ? print_shards : print_types);
+}
+
+/* ---- one entity --------------------------------------------------------- */
+
+static void print_posts(const Hardtack__Entity__WhereReply *reply)
+{
+    struct table table;
+
+    table_init(&table, "POST|TO|METHOD|>DUE IN|>EVERY|>FAILURES|STATE");
+    for (size_t i = 0; i < reply->n_posts; i++) {
+        const Hardtack__Entity__Post *post = reply->posts[i];
+
+        table_text(&table, or_dash(post->name));
+        table_text(&table, post->to[0] != '\0' ? post->to : "itself");
+        table_text(&table, post->method);
+        add_duration(&table, !post->set_aside,
+                     between(hti_wall_ms(), post->due_ms));
+        add_duration(&table, post->every_ms != 0, post->every_ms);
+        table_number(&table, post->failures);
+        table_text(&table, post->set_aside ? "set aside" : "waits");
+    }
+    print_and_free(&table);
+}
+
+static void print_where(struct client *client, const void *message)
+{
+    static const Hardtack__Entity__Shard none = HARDTACK__ENTITY__SHARD__INIT;
+    const Hardtack__Entity__WhereReply *reply = message;
+    struct table table;
+
+    (void)client;
+    table_init(&table, reply->unanswered ? SHARD_COLUMNS
+                                         : SHARD_COLUMNS "|>AWAKE|>WAITING");
+    add_shard(&table, reply->shard != NULL ? reply->shard : &none);
+    if (reply->unanswered) {
+        print_and_free(&table);
+        say("\nNo owner has answered within a second.\n");
+        return;
+    }
+    add_duration(&table, reply->awake, reply->awake_ms);
+    table_number(&table, reply->waiting);
+    print_and_free(&table);
+    if (reply->n_posts > 0) {
+        say("\n");
+        print_posts(reply);
+    }
+}
+
+static int ask_about(struct cli *in, const char *method)
+{
+    Hardtack__Entity__WhereRequest request =
+        HARDTACK__ENTITY__WHERE_REQUEST__INIT;
+
+    request.name = (char *)in->arguments[0];
+    return ask(&in->client, method, &request.base, print_where);
+}
+
+static int run_where(void *in)
+{
+    return ask_about(in, "Where");
+}
+
+static int run_again(void *in)
+{
+    return ask_about(in, "Again");
+}
+
+/* ---- inspecting --------------------------------------------------------- */
+
+#define IDS_USUAL 100
+#define IDS_PAGE  500
+
+/* The caller frees *ret_reply. */
+static int inspect(struct client *client,
+                   const char *method,
+                   const ProtobufCMessage *request,
+                   void *ret_reply)
+{
+    const struct client_method to = {
+        HT_ENTITIES, &hardtack__entity__inspection__descriptor, method};
+    char reason[CLIENT_REASON_MAX];
+    ht_err err = client_call(client, &to, request, client->timeout_ms,
+                             ret_reply, reason);
+
+    if (err == HT_ENOVARIANT) {
+        return cli_fail("%s cannot inspect entities; ask a node of release "
+                        "0.3.0 or later",
+                        client->peer);
+    }
+    /* The usual text of this error is about a message that is malformed. */
+    if (err == HT_EARGS && reason[0] != '\0') {
+        return cli_fail("%s: %s", client->peer, reason);
+    }
+    return err == HT_OK ? EXIT_OK
+                        : cli_fail("%s of %s: %s%s%s", method, client->peer,
+                                   ht_strerror(err),
+                                   reason[0] != '\0' ? ": " : "", reason);
+}
+
+/* The ids of the pages that have arrived. */
+struct listing {
+    json_t *ids; /* NULL: they are printed at once */
+    uint64_t left;
+    bool more;
+    char last[256];
+};
+
+static int list_page(struct entities *in, struct listing *listing)
+{
+    Hardtack__Entity__IdsRequest request = HARDTACK__ENTITY__IDS_REQUEST__INIT;
+    Hardtack__Entity__IdsReply *reply = NULL;
+    int code;
+
+    request.type = (char *)in->cli.arguments[0];
+    request.after = listing->last;
+    request.limit =
+        listing->left < IDS_PAGE ? (uint32_t)listing->left : IDS_PAGE;
+    code = inspect(&in->cli.client, "Ids", &request.base, &reply);
+    listing->more = code == EXIT_OK && reply->more && reply->n_ids > 0;
+    for (size_t i = 0; code == EXIT_OK && i < reply->n_ids; i++) {
+        if (listing->ids != NULL) {
+            (void)json_array_append_new(listing->ids,
+                                        json_string(reply->ids[i]));
+        } else {
+            say("%s\n", reply->ids[i]);
+        }
+        listing->left -= listing->left > 0;
+        (void)snprintf(listing->last, sizeof(listing->last), "%s",
+                       reply->ids[i]);
+    }
+    hardtack__entity__ids_reply__free_unpacked(reply, NULL);
+    return code;
+}
+
+static int run_ids(void *arg)
+{
+    struct entities *in = arg;
+    struct listing listing = {.ids = in->cli.client.json ? json_array() : NULL,
+                              .left = in->all          ? UINT64_MAX
+                                      : in->limit != 0 ? in->limit
+                                                       : IDS_USUAL};
+    int code;
+
+    (void)snprintf(listing.last, sizeof(listing.last), "%s",
+                   in->after != NULL ? in->after : "");
+    do {
+        code = list_page(in, &listing);
+    } while (listing.more && listing.left > 0);
+    if (code == EXIT_OK && in->cli.client.json) {
+        code = pb_json_print(
+            json_pack("{sOsb}", "ids", listing.ids, "more", listing.more));
+    } else if (listing.more) {
+        (void)fflush(stdout);
+        (void)fprintf(stderr,
+                      "There are more; give the last id to --after, or use "
+                      "--all.\n");
+    }
+    json_decref(listing.ids);
+    return code;
+}
+
+static int run_state(void *arg)
+{
+    Hardtack__Entity__StateRequest request =
+        HARDTACK__ENTITY__STATE_REQUEST__INIT;
+    Hardtack__Entity__StateReply *reply = NULL;
+    struct cli *in = arg;
+    json_t *state;
+    int code;
+
+    request.name = (char *)in->arguments[0];
+    code = inspect(&in->client, "State", &request.base, &reply);
+    if (code == EXIT_OK && !reply->stored) {
+        code = cli_fail("%s has no stored state", request.name);
+    } else if (code == EXIT_OK) {
+        state = json_loads(reply->json, JSON_ALLOW_NUL, NULL);
+        code = state != NULL ? pb_json_print(state)
+                             : cli_fail("%s has sent a state that is not JSON",
+                                        reply->node);
+    }
+    hardtack__entity__state_reply__free_unpacked(reply, NULL);
+    return code;
+}
+
+/* ---- moving ------------------------------------------------------------- */
+
+static int check_move(void *arg)
+{
+    const struct entities *in = arg;
+
+    if (in->shard == NULL || in->shard[0] == '\0' || strlen(in->shard) > 9 ||
+        in->shard[strspn(in->shard, "0123456789")] != '\0') {
+        return cli_usage(
+            "--shard needs a number; `hardtack entities where` tells "
+            "that of an entity");
+    }
+    return in->automatic == (in->cli.count == 1)
+               ? EXIT_OK
+               : cli_usage("give either NAME@HOST or --auto");
+}
+
+static int run_move(void *arg)
+{
+    Hardtack__Entity__MoveRequest request =
+        HARDTACK__ENTITY__MOVE_REQUEST__INIT;
+    struct entities *in = arg;
+
+    request.type = (char *)in->cli.arguments[0];
+    request.shard = (uint32_t)strtoul(in->shard, NULL, 10);
+    request.node = (char *)(in->automatic ? "" : in->cli.arguments[1]);
+    return ask(&in->cli.client, "Move", &request.base, NULL);
+}
+
+/* ---- the commands ------------------------------------------------------- */
+
+static const ht_setting move_options[] = {
+    {.name = "shard",
+     CLI_OPTION(TEXT, entities, shard),
+     .value = "N",
+     .help = "The shard's number."},
+    {.name = "auto",
+     CLI_OPTION(BOOL, entities, automatic),
+     .help = "Let the cluster place it again."},
+    {.name = NULL}};
+
+static const ht_setting ids_options[] = {
+    {.name = "after",
+     CLI_OPTION(TEXT, entities, after),
+     .value = "ID",
+     .help = "Begin after this id."},
+    {.name = "limit",
+     CLI_OPTION(COUNT, entities, limit),
+     .standard = IDS_USUAL,
+     .max = UINT32_MAX,
+     .help = "List at most so many ids."},
+    {.name = "all",
+     CLI_OPTION(BOOL, entities, all),
+     .help = "List all ids, however many there are."},
+    {.name = NULL}};
+
+#define ASKS .in = &given, .timeout_ms = 5000
+/* These commands give up only if they have made no progress for this long. */
+#define WORKS .in = &data_given, .timeout_ms = 60000, .least = 1
+
+static const struct command commands[] = {
+    {.name = "ls",
+     .help = "List the types and their nodes, or the shards of a type.  This "
+             "is the default.",
+     .run = run_list,
+     ASKS,
+     .arguments = "[TYPE]",
+     .most = 1},
+    {.name = "where",
+     .help =
+         "Show where an entity lives and why, and its posts.  It is not woken.",
+     .run = run_where,
+     ASKS,
+     .arguments = "TYPE/ID",
+     .least = 1,
+     .most = 1},
+    {.name = "ids",
+     .help = "List the ids of a type's stored entities, in order.  This is for "
+             "administrators.",
+     .run = run_ids,
+     ASKS,
+     .arguments = "TYPE",
+     .least = 1,
+     .most = 1,
+     .options = ids_options},
+    {.name = "state",
+     .help = "Show the stored state of an entity as JSON.  It is not woken.  "
+             "This is for administrators.",
+     .run = run_state,
+     ASKS,
+     .arguments = "TYPE/ID",
+     .least = 1,
+     .most = 1},
+    {.name = "move",
+     .help = "Pin a shard to a node.  The command does not wait until it has "
+             "moved.",
+     .run = run_move,
+     .check = check_move,
+     ASKS,
+     .arguments = "TYPE [NAME@HOST]",
+     .least = 1,
+     .most = 2,
+     .options = move_options},
+    {.name = "posts",
+     .help = "List the posts of all entities, of a type or of one entity, with "
+             "their last errors.  No entity is woken.  With --json it prints "
+             "one line for each post.  This is for administrators.",
+     .run = posts_list,
+     .options = posts_options,
+     .in = &posts_given,
+     .timeout_ms = 5000,
+     .arguments = "[TYPE[/ID]]",
+     .most = 1},
+    {.name = "unpost",
+     .help = "Cancel a post of an entity.  A try that is on its way may still "
+             "succeed.",
+     .run = posts_cancel,
+     .check = posts_check_cancel,
+     .in = &posts_given,
+     .timeout_ms = 5000,
+     .arguments = "TYPE/ID NUMBER",
+     .least = 2,
+     .most = 2},
+    {.name = "again",
+     .help = "Send an entity's posts now that fail or were set aside.",
+     .run = run_again,
+     ASKS,
+     .arguments = "TYPE/ID",
+     .least = 1,
+     .most = 1},
+    {.name = "export",
+     .help = "Print the stored entities of a type, or one of them, as lines of "
+             "JSON.  They are not woken, and the lines are no snapshot.",
+     .run = data_export,
+     .check = data_check_export,
+     .options = data_export_options,
+     WORKS,
+     .arguments = "TYPE[/ID]",
+     .most = 1},
+    {.name = "import",
+     .help = "Write the entities of an export, from a file or standard input.  "
+             "It skips those that are equal, so it can be repeated.",
+     .run = data_import,
+     .options = data_import_options,
+     WORKS,
+     .arguments = "TYPE [FILE]",
+     .most = 2},
+    {.name = "rewrite",
+     .help = "Store all entities of a type again.  This runs their migration, "
+             "and fills in their JSON copies in PostgreSQL.",
+     .run = data_rewrite,
+     WORKS,
+     .arguments = "TYPE",
+     .most = 1},
+    {.name = "delete",
+     .help = "Clear the state, the posts and the remembered answers of one "
+             "entity, even if its record cannot be loaded.",
+     .run = data_delete,
+     WORKS,
+     .arguments = "TYPE/ID",
+     .most = 1},
+    {.name = "pause",
+     .help = "Make the calls and posts of a type wait.  The command returns "
+             "when its entities can no longer change.",
+     .run = data_pause,
+     WORKS,
+     .arguments = "TYPE",
+     .most = 1},
+    {.name = "resume",
+     .help = "End the pause of a type.",
+     .run = data_resume,
+     .options = data_resume_options,
+     WORKS,
+     .arguments = "TYPE",
+     .most = 1},
+    {.name = NULL}};
+
+const struct command entities_commands[] = {
+    {.name = "entities",
+     .help =
+         "List entities, show their states and where they live, and move them.",
+     .commands = commands,
+     .first_is_default = true},
+    {.name = NULL}};

@@ -1,0 +1,211 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* inspect.c - implements `hardtack inspect` and `hardtack stop`. */
+#include <string.h>
+#include <time.h>
+
+#include "base/text/utf8.h"
+#include "cli/inspect/inspector.h"
+#include "cli/shell/out.h"
+#include "cli/shell/pb_json.h"
+#include "node/inspect/service.h"
+
+#define POLL_MS 20
+
+static struct inspect {
+    struct cli cli;
+    uint32_t wait_ms;
+    const char *reason;
+    bool kill;
+} given = {.wait_ms = HTI_INSPECT_MS};
+
+/* ---- inspect ------------------------------------------------------------ */
+
+static int run_inspect(void *arg)
+{
+    struct inspect *in = arg;
+    Hardtack__Inspect__InspectRequest request =
+        HARDTACK__INSPECT__INSPECT_REQUEST__INIT;
+    ProtobufCMessage *message = NULL;
+    struct subject subject;
+    int code = subject_find(&in->cli, &subject);
+
+    if (code != EXIT_OK) {
+        return code;
+    }
+    request.actor = &subject.which;
+    request.wait_ms = in->wait_ms;
+    /* A node waits for its subprocess for three quarters of the timeout. */
+    if (subject_call(&subject, "Inspect", &request.base, 2 * in->wait_ms,
+                     &message) != HT_OK) {
+        return subject_fail(&subject, "inspect");
+    }
+    if (in->cli.client.json) {
+        json_t *json = pb_json(message);
+
+        (void)json_object_del(json, "text");
+        code = pb_json_print(json);
+    } else {
+        const Hardtack__Inspect__Inspection *seen = (const void *)message;
+
+        say_value(seen->text, strlen(seen->text));
+    }
+    protobuf_c_message_free_unpacked(message, NULL);
+    return code;
+}
+
+/* ---- stop --------------------------------------------------------------- */
+
+static void explain(const struct inspect *in,
+                    const Hardtack__Inspect__Row *row,
+                    char why[CLIENT_REASON_MAX])
+{
+    if (row->running[0] != '\0') {
+        (void)hti_utf8_format(why, CLIENT_REASON_MAX,
+                              "its handler of %s has run for %.1f s, and "
+                              "nothing can interrupt that",
+                              row->running, (double)row->running_ms / 1000);
+    } else if (row->waits_for[0] != '\0') {
+        (void)hti_utf8_format(why, CLIENT_REASON_MAX, "it waits for %s%s",
+                              row->waits_for,
+                              in->kill ? "" : ", which --kill interrupts");
+    } else {
+        (void)hti_utf8_format(why, CLIENT_REASON_MAX, "it is still busy");
+    }
+}
+
+/* Writes why the actor is still there, or "" if it has ended. */
+static ht_err look(const struct inspect *in,
+                   struct subject *subject,
+                   char why[CLIENT_REASON_MAX])
+{
+    Hardtack__Inspect__ListRequest request =
+        HARDTACK__INSPECT__LIST_REQUEST__INIT;
+    const Hardtack__Inspect__ListReply *reply;
+    ProtobufCMessage *message = NULL;
+    ht_err err;
+
+    request.only = &subject->which;
+    err = subject_call(subject, "List", &request.base, 0, &message);
+    reply = (const void *)message;
+    why[0] = '\0';
+    if (err == HT_OK && reply->n_rows > 0) {
+        explain(in, reply->rows[0], why);
+    }
+    protobuf_c_message_free_unpacked(message, NULL);
+    return err;
+}
+
+static ht_err await_end(const struct inspect *in,
+                        struct subject *subject,
+                        char why[CLIENT_REASON_MAX])
+{
+    static const struct timespec pause = {0, POLL_MS * 1000000L};
+    ht_node *node = subject->client->node;
+    uint64_t until_ms = ht_now_ms(node) + in->wait_ms;
+    ht_err err;
+
+    while ((err = look(in, subject, why)) == HT_OK && why[0] != '\0' &&
+           ht_now_ms(node) < until_ms) {
+        (void)nanosleep(&pause, NULL);
+    }
+    return err;
+}
+
+static int print_end(const struct subject *subject, const char *why)
+{
+    bool ended = why[0] == '\0';
+    int code = EXIT_OK;
+
+    if (subject->client->json) {
+        code = pb_json_print(json_pack("{s:s, s:b, s:s}", "ref", subject->ref,
+                                       "ended", ended, "reason", why));
+    } else if (ended) {
+        say("%s has ended\n", subject->ref);
+    } else {
+        cli_error("the end of %s is pending: %s", subject->text, why);
+    }
+    return ended ? code : EXIT_FAILED;
+}
+
+static int run_stop(void *arg)
+{
+    struct inspect *in = arg;
+    Hardtack__Inspect__EndRequest request =
+        HARDTACK__INSPECT__END_REQUEST__INIT;
+    ProtobufCMessage *message = NULL;
+    char why[CLIENT_REASON_MAX];
+    struct subject subject;
+    int code = subject_find(&in->cli, &subject);
+
+    if (code != EXIT_OK) {
+        return code;
+    }
+    request.actor = &subject.which;
+    request.reason = (char *)(in->reason != NULL ? in->reason : "");
+    request.kill = in->kill;
+    if (subject_call(&subject, "End", &request.base, 0, &message) != HT_OK) {
+        return subject_fail(&subject, "stop");
+    }
+    protobuf_c_message_free_unpacked(message, NULL);
+    return await_end(in, &subject, why) == HT_OK
+               ? print_end(&subject, why)
+               : subject_fail(&subject, "see the end of");
+}
+
+static int check_stop(void *arg)
+{
+    const struct inspect *in = arg;
+
+    return in->kill && in->reason != NULL
+               ? cli_usage("--kill and --reason exclude each other")
+               : EXIT_OK;
+}
+
+/* ---- the commands ------------------------------------------------------- */
+
+#define WAIT_OPTION(text)                                                      \
+    {                                                                          \
+        .name = "wait", CLI_OPTION(MS, inspect, wait_ms),                      \
+        .max = HTI_INSPECT_MS_MAX, .otherwise = "1500ms", .help = (text)       \
+    }
+
+static const ht_setting inspect_options[] = {
+    WAIT_OPTION("How long to wait for a running handler."), {.name = NULL}};
+static const ht_setting stop_options[] = {
+    {.name = "reason",
+     CLI_OPTION(TEXT, inspect, reason),
+     .value = "TEXT",
+     .help = "What the actor's monitors and links are told."},
+    {.name = "kill",
+     CLI_OPTION(BOOL, inspect, kill),
+     .help = "Kill the actor, as ht_kill() does.  That interrupts a call for "
+             "which it waits, and ends linked actors that do not trap exits."},
+    WAIT_OPTION("How long to wait for the actor's end."),
+    {.name = NULL}};
+
+#define ONE_ACTOR                                                              \
+    .in = &given, .timeout_ms = 5000, .arguments = "TARGET", .least = 1,       \
+    .most = 1
+
+const struct command inspect_commands[] = {
+    {.name = "inspect",
+     .help = "Show an actor's state, mailbox, links, monitors, groups and "
+             "timers."
+             "\vThe request overtakes the mailbox, and also reaches an actor "
+             "that waits.  If a handler hangs, the output has only what can "
+             "be read from outside.  The state is what the actor's callback "
+             "show writes.\n\n" SUBJECT_HELP,
+     .run = run_inspect,
+     ONE_ACTOR,
+     .options = inspect_options},
+    {.name = "stop",
+     .help = "Stop an actor, when its running handler has returned."
+             "\vThe messages in its mailbox are not handled, and its "
+             "supervisor may restart it.  If it has not ended in time, the "
+             "exit status is 1, and the request stays pending.  To stop a "
+             "node, send it SIGTERM.\n\n" SUBJECT_HELP,
+     .run = run_stop,
+     .check = check_stop,
+     ONE_ACTOR,
+     .options = stop_options},
+    {.name = NULL}};

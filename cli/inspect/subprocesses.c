@@ -1,0 +1,528 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* subprocesses.c - implements `hardtack subprocesses`, `hardtack upgrade` and
+ * `hardtack rollback`.
+ *
+ * Each node changes its own subprocess.  For --all, this program leads: it asks
+ * every node before it changes any, and then changes one after the other. */
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <time.h>
+
+#include "base/data/bytes.h"
+#include "base/text/utf8.h"
+#include "cli/shell/cli.h"
+#include "cli/shell/out.h"
+#include "cli/shell/pb_json.h"
+#include "cli/shell/table.h"
+#include "proto/admin/admin.pb-c.h"
+
+#define MANAGER "hardtack.subprocesses"
+/* People see so many characters of a hash. */
+#define SHORT "%.8s"
+
+typedef Hardtack__Admin__Subprocess Subprocess;
+
+struct node {
+    char *name;
+    Hardtack__Admin__SubprocessesReply *list; /* NULL: it has no subprocess */
+    char code[65];                            /* what it is to run */
+    bool is_changed;
+};
+
+static struct subprocesses {
+    struct cli cli;
+    bool all;
+    struct node *nodes; /* the first is the one that we are connected to */
+    size_t count, room;
+    bool lacks_memory;
+    json_t *results; /* of a change, with --json */
+} given;
+
+/* ---- asking ------------------------------------------------------------- */
+
+static ht_err ask(struct subprocesses *in,
+                  const struct node *node,
+                  const char *method,
+                  const char *code,
+                  ProtobufCMessage **ret_out,
+                  char reason[CLIENT_REASON_MAX])
+{
+    const struct client_method to = {
+        MANAGER, &hardtack__admin__subprocesses__descriptor, method};
+    Hardtack__Admin__SubprocessRequest request =
+        HARDTACK__ADMIN__SUBPROCESS_REQUEST__INIT;
+    struct client *client = &in->cli.client;
+    uint64_t ms = client->timeout_ms;
+    ht_err err;
+
+    request.name = (char *)(in->cli.count > 0 ? in->cli.arguments[0] : "");
+    request.code = (char *)code;
+    ms += node->list != NULL ? node->list->subprocesses[0]->change_ms : 0;
+    ms = ms < INT32_MAX ? ms : INT32_MAX;
+    err = node == in->nodes
+              ? client_call(client, &to, &request.base, (uint32_t)ms, ret_out,
+                            reason)
+              : client_call_of(client, node->name, &to, &request.base,
+                               (uint32_t)ms, ret_out, reason);
+    if (err != HT_OK && reason[0] == '\0') {
+        snprintf(reason, CLIENT_REASON_MAX, "%s", ht_strerror(err));
+    }
+    return err;
+}
+
+static void add_node(const char *name, void *arg)
+{
+    struct subprocesses *in = arg;
+    struct node *nodes =
+        hti_grow(in->nodes, &in->room, in->count + 1, sizeof(*nodes));
+    char *copy = nodes != NULL ? strdup(name) : NULL;
+
+    in->nodes = nodes != NULL ? nodes : in->nodes;
+    in->lacks_memory |= copy == NULL;
+    if (copy != NULL) {
+        in->nodes[in->count++] = (struct node){.name = copy};
+    }
+}
+
+/* A node that has never had a subprocess, or is of an older release, does not
+ * have the actor. */
+static int list_node(struct subprocesses *in, struct node *node)
+{
+    char reason[CLIENT_REASON_MAX];
+    ProtobufCMessage *out = NULL;
+    ht_err err = ask(in, node, "List", "", &out, reason);
+
+    node->list = (void *)out;
+    if (out != NULL && node->list->n_subprocesses == 0) {
+        protobuf_c_message_free_unpacked(out, NULL);
+        node->list = NULL;
+    }
+    return err == HT_OK || err == HT_ENOPROC
+               ? EXIT_OK
+               : cli_fail("cannot ask %s: %s", node->name, reason);
+}
+
+static int survey(struct subprocesses *in)
+{
+    bool is_found = in->cli.count == 0;
+    int code = EXIT_OK;
+
+    add_node(in->cli.client.peer, in);
+    if (in->all) {
+        code = client_each_other(&in->cli.client, add_node, in);
+    }
+    if (in->lacks_memory) {
+        return cli_fail("%s", ht_strerror(HT_ENOMEM));
+    }
+    for (size_t i = 0; code == EXIT_OK && i < in->count; i++) {
+        code = list_node(in, &in->nodes[i]);
+        is_found |= in->nodes[i].list != NULL;
+    }
+    return code != EXIT_OK || is_found
+               ? code
+               : cli_fail("%s has %s subprocess \"%s\"; `hardtack "
+                          "subprocesses` lists them",
+                          in->all ? "no node" : in->cli.client.peer,
+                          in->all ? "a" : "no", in->cli.arguments[0]);
+}
+
+static void forget_nodes(struct subprocesses *in)
+{
+    for (size_t i = 0; i < in->count; i++) {
+        protobuf_c_message_free_unpacked((void *)in->nodes[i].list, NULL);
+        free(in->nodes[i].name);
+    }
+    free(in->nodes);
+}
+
+/* ---- hardtack subprocesses ---------------------------------------------- */
+
+static void add_hash(struct table *table, const char *hash)
+{
+    char text[16];
+
+    (void)hti_utf8_format(text, sizeof(text), SHORT,
+                          hash[0] != '\0' ? hash : "-");
+    table_text(table, text);
+}
+
+static void add_row(struct table *table, const Subprocess *one)
+{
+    table_text(table, one->name);
+    table_text(table, one->state);
+    if (one->pid != 0) {
+        table_number(table, one->pid);
+        table_bytes(table, one->memory);
+        table_duration(table, one->uptime_ms);
+    } else {
+        table_unknown(table, 3);
+    }
+    add_hash(table, one->code);
+    add_hash(table, one->before);
+    table_number(table, one->restarts);
+    table_text(table, one->path);
+}
+
+static void print_frames(const char *backtrace)
+{
+    for (const char *at = backtrace; *at != '\0';) {
+        const char *next = strstr(at, " < ");
+
+        say("    ");
+        say_text(at, next != NULL ? (size_t)(next - at) : strlen(at));
+        say("\n");
+        at = next != NULL ? next + 3 : "";
+    }
+}
+
+static void print_crash(const Hardtack__Admin__Crash *crash)
+{
+    time_t at = (time_t)(crash->at_ms / 1000);
+    char time[32];
+    struct tm tm;
+
+    if (localtime_r(&at, &tm) == NULL ||
+        strftime(time, sizeof(time), "%F %T", &tm) == 0) {
+        time[0] = '\0';
+    }
+    say("\n%s  pid %llu, code " SHORT "%s%s\n  %s\n", time,
+        (unsigned long long)crash->pid, crash->code,
+        crash->address[0] != '\0' ? ", address " : "", crash->address,
+        crash->reason);
+    print_frames(crash->backtrace);
+}
+
+static size_t count_of(const struct node *node)
+{
+    return node->list != NULL ? node->list->n_subprocesses : 0;
+}
+
+static void print_list(const struct subprocesses *in)
+{
+    struct table table;
+
+    table_init(&table,
+               &"NODE|NAME|STATE|>PID|>MEMORY|>UP|CODE|BEFORE|>RESTARTS|"
+                "PATH"[in->all ? 0 : strlen("NODE|")]);
+    for (const struct node *node = in->nodes; node < in->nodes + in->count;
+         node++) {
+        for (size_t i = 0; i < count_of(node); i++) {
+            if (in->all) {
+                table_text(&table, node->name);
+            }
+            add_row(&table, node->list->subprocesses[i]);
+        }
+    }
+    table_print(&table, stdout);
+    table_fini(&table);
+}
+
+static void print_crashes(const struct subprocesses *in,
+                          const struct node *node)
+{
+    const Subprocess *one = node->list->subprocesses[0];
+
+    if (in->all && one->n_latest > 0) {
+        say("\n%s:\n", node->name);
+    }
+    for (size_t i = 0; i < one->n_latest; i++) {
+        print_crash(one->latest[i]);
+    }
+}
+
+static json_t *list_json(const struct subprocesses *in)
+{
+    json_t *all = json_array();
+
+    for (const struct node *node = in->nodes; node < in->nodes + in->count;
+         node++) {
+        for (size_t i = 0; i < count_of(node); i++) {
+            json_t *one = pb_json(&node->list->subprocesses[i]->base);
+
+            (void)json_object_set_new(one, "node", json_string(node->name));
+            (void)json_array_append_new(all, one);
+        }
+    }
+    return json_pack("{so}", "subprocesses", all);
+}
+
+static int run_list(void *arg)
+{
+    struct subprocesses *in = arg;
+    int code = survey(in);
+
+    if (code == EXIT_OK && in->cli.client.json) {
+        code = pb_json_print(list_json(in));
+    } else if (code == EXIT_OK) {
+        print_list(in);
+        for (size_t i = 0; in->cli.count > 0 && i < in->count; i++) {
+            if (in->nodes[i].list != NULL) {
+                print_crashes(in, &in->nodes[i]);
+            }
+        }
+    }
+    forget_nodes(in);
+    return code;
+}
+
+/* ---- one change --------------------------------------------------------- */
+
+/* Ends the line of a change that has succeeded. */
+static void say_carried(const Hardtack__Admin__ChangeReply *reply)
+{
+    unsigned long long actors = reply->carried_actors,
+                       descriptors = reply->carried_descriptors;
+
+    if (actors > 0) {
+        say("; carried %llu actor%s and %llu descriptor%s", actors,
+            actors != 1 ? "s" : "", descriptors, descriptors != 1 ? "s" : "");
+    }
+    say("\n");
+}
+
+static void warn_of_left(const char *name,
+                         const struct node *node,
+                         const Hardtack__Admin__ChangeReply *reply)
+{
+    if (reply->left_actors > 0) {
+        cli_error("%s on %s: %llu %s not carried: %s", name, node->name,
+                  (unsigned long long)reply->left_actors,
+                  reply->left_actors != 1 ? "actors were" : "actor was",
+                  reply->left_reason);
+    } else if (reply->left_reason[0] != '\0') {
+        cli_error("%s on %s: not all actors were carried: %s", name, node->name,
+                  reply->left_reason);
+    }
+}
+
+static void tell(struct subprocesses *in,
+                 const struct node *node,
+                 const char *result,
+                 const Hardtack__Admin__ChangeReply *reply)
+{
+    const char *name = in->cli.arguments[0];
+
+    if (in->results != NULL) {
+        json_t *one = pb_json(&reply->base);
+
+        (void)json_object_set_new(one, "node", json_string(node->name));
+        (void)json_object_set_new(one, "result", json_string(result));
+        (void)json_array_append_new(in->results, one);
+    }
+    if (reply->error[0] != '\0') {
+        cli_error("%s on %s: %s", name, node->name, reply->reason);
+        if (reply->crash != NULL && reply->crash->backtrace[0] != '\0') {
+            cli_error("backtrace: %s", reply->crash->backtrace);
+        }
+    } else if (in->results == NULL && node->list == NULL) {
+        say("%s: skipped, since it has no subprocess %s\n", node->name, name);
+    } else if (in->results == NULL && strcmp(result, "restarted") == 0) {
+        say("%s: restarted %s, whose file " SHORT " is unchanged", node->name,
+            name, reply->code);
+        say_carried(reply);
+    } else if (in->results == NULL) {
+        say("%s: %s %s from " SHORT " to " SHORT, node->name, result, name,
+            reply->before, reply->code);
+        say_carried(reply);
+    }
+    (void)say_now();
+    warn_of_left(name, node, reply);
+    for (const char *line = reply->warnings; *line != '\0';) {
+        size_t len = strcspn(line, "\n");
+
+        cli_error("%s on %s: warning: %.*s", name, node->name, (int)len, line);
+        line += len + (line[len] != '\0');
+    }
+}
+
+/* Asks for a change to node->code, or for the hash of the file.  `result` is
+ * what to print after a success, or NULL.  Returns an exit code. */
+static int change(struct subprocesses *in,
+                  struct node *node,
+                  const char *method,
+                  const char *result)
+{
+    Hardtack__Admin__ChangeReply failure = HARDTACK__ADMIN__CHANGE_REPLY__INIT;
+    const Hardtack__Admin__ChangeReply *reply = &failure;
+    char reason[CLIENT_REASON_MAX], text[CLIENT_REASON_MAX + 100];
+    ProtobufCMessage *out = NULL;
+    ht_err err = ask(in, node, method, node->code, &out, reason);
+    bool has_failed;
+
+    if (err == HT_OK) {
+        reply = (const void *)out;
+    } else {
+        snprintf(text, sizeof(text), "%s%s", reason,
+                 err == HT_EDENIED || result == NULL
+                     ? ""
+                     : "; `hardtack subprocesses` shows which code it runs");
+        failure.error = (char *)ht_errname(err);
+        failure.reason = text;
+    }
+    has_failed = reply->error[0] != '\0';
+    if (strcmp(method, "Upgrade") == 0 &&
+        strcmp(reply->before, reply->code) == 0) {
+        result = "restarted";
+    }
+    if (has_failed || result != NULL) {
+        tell(in, node, has_failed ? "failed" : result, reply);
+    }
+    /* After an upgrade, a rollback would have to return to the code before. */
+    (void)hti_utf8_copy(node->code, sizeof(node->code),
+                        result != NULL ? reply->before : reply->code, SIZE_MAX);
+    node->is_changed = !has_failed && result != NULL &&
+                       strcmp(reply->before, reply->code) != 0;
+    protobuf_c_message_free_unpacked(out, NULL);
+    return has_failed ? EXIT_FAILED : EXIT_OK;
+}
+
+/* ---- all nodes ---------------------------------------------------------- */
+
+static void tell_skipped(struct subprocesses *in)
+{
+    const Hardtack__Admin__ChangeReply none =
+        HARDTACK__ADMIN__CHANGE_REPLY__INIT;
+
+    for (size_t i = 0; i < in->count; i++) {
+        if (in->nodes[i].list == NULL) {
+            tell(in, &in->nodes[i], "skipped", &none);
+        }
+    }
+}
+
+static int check_files(struct subprocesses *in)
+{
+    const struct node *first = NULL;
+    int code = EXIT_OK;
+
+    for (struct node *node = in->nodes; node < in->nodes + in->count; node++) {
+        if (node->list == NULL) {
+            continue;
+        }
+        if (change(in, node, "Check", NULL) != EXIT_OK) {
+            code = EXIT_FAILED;
+        } else if (first == NULL) {
+            first = node;
+        } else if (strcmp(first->code, node->code) != 0) {
+            code = cli_fail("the file is " SHORT " on %s, but " SHORT " on %s",
+                            first->code, first->name, node->code, node->name);
+        }
+    }
+    return code == EXIT_OK ? code : cli_fail("no node was changed");
+}
+
+static int upgrade(struct subprocesses *in)
+{
+    int code = in->all ? check_files(in) : EXIT_OK;
+    size_t done = 0;
+
+    for (; code == EXIT_OK && done < in->count; done++) {
+        if (in->nodes[done].list != NULL) {
+            code = change(in, &in->nodes[done], "Upgrade", "upgraded");
+        }
+    }
+    while (code != EXIT_OK && done-- > 0) {
+        if (in->nodes[done].is_changed) {
+            (void)change(in, &in->nodes[done], "Rollback", "rolled back");
+        }
+    }
+    return code;
+}
+
+/* A node that fails does not hold up the others, since the code that they run
+ * is the bad one. */
+static int rollback(struct subprocesses *in)
+{
+    int code = EXIT_OK;
+
+    for (struct node *node = in->nodes; node < in->nodes + in->count; node++) {
+        if (node->list != NULL &&
+            change(in, node, "Rollback", "rolled back") != EXIT_OK) {
+            code = EXIT_FAILED;
+        }
+    }
+    return code;
+}
+
+static int run_change(struct subprocesses *in,
+                      int (*run)(struct subprocesses *))
+{
+    int code = survey(in);
+
+    if (code == EXIT_OK) {
+        in->results = in->cli.client.json ? json_array() : NULL;
+        tell_skipped(in);
+        code = run(in);
+    }
+    if (in->results != NULL &&
+        pb_json_print(json_pack("{so}", "nodes", in->results)) != EXIT_OK) {
+        code = EXIT_FAILED;
+    }
+    forget_nodes(in);
+    return code;
+}
+
+static int run_upgrade(void *in)
+{
+    return run_change(in, upgrade);
+}
+
+static int run_rollback(void *in)
+{
+    return run_change(in, rollback);
+}
+
+/* An empty name would stand for all subprocesses. */
+static int check_name(void *arg)
+{
+    const struct cli *in = arg;
+
+    return in->count > 0 && in->arguments[0][0] == '\0'
+               ? cli_usage("the name of the subprocess is empty")
+               : EXIT_OK;
+}
+
+/* ---- the commands ------------------------------------------------------- */
+
+static const ht_setting options[] = {
+    {.name = "all",
+     .option = "a",
+     CLI_OPTION(BOOL, subprocesses, all),
+     .help = "Do it on every node that is connected, one after the other."},
+    {.name = NULL}};
+
+#define COMMON                                                                 \
+    .check = check_name, .in = &given, .options = options, .timeout_ms = 5000, \
+    .most = 1
+
+const struct command subprocess_commands[] = {
+    {.name = "subprocesses",
+     .help = "List the subprocesses of a node.  With a name, it also prints "
+             "the last ten crashes of that subprocess, with their backtraces."
+             "\vCODE is the beginning of the file's SHA-256, and BEFORE is the "
+             "code that a rollback returns to.",
+     .run = run_list,
+     .arguments = "[NAME]",
+     COMMON},
+    {.name = "upgrade",
+     .help = "Replace the code of a subprocess while it runs.  The node reads "
+             "the configured file again, and the command waits until the new "
+             "code has passed its probation."
+             "\vCode that does not start changes nothing, and code that "
+             "crashes on probation is rolled back.  The command then fails.\n\n"
+             "With --all, every node that has the subprocess must have the "
+             "same file.  After a failure, the nodes that are done are rolled "
+             "back too.",
+     .run = run_upgrade,
+     .arguments = "NAME",
+     .least = 1,
+     COMMON},
+    {.name = "rollback",
+     .help = "Return a subprocess to the code before its last upgrade.  The "
+             "node has kept a copy of that code, and does not change the file.",
+     .run = run_rollback,
+     .arguments = "NAME",
+     .least = 1,
+     COMMON},
+    {.name = NULL}};

@@ -1,0 +1,275 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* tap.c - implements `hardtack tap`, which prints the messages that an actor
+ * takes.  It asks the actor's node for them again and again. */
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+#include <time.h>
+
+#include "base/text/term_mark.h"
+#include "base/text/utf8.h"
+#include "cli/inspect/inspector.h"
+#include "cli/send/term.h"
+#include "cli/shell/out.h"
+#include "cli/shell/pb_json.h"
+#include "node/inspect/service.h"
+#include "proto/admin/admin.pb-c.h"
+#include "typed/json/base64.h"
+#include "typed/json/delimited.h"
+#include "typed/json/json_pb.h"
+
+#define POLL_MS 50
+
+typedef Hardtack__Inspect__Tapped Tapped;
+
+static struct tap {
+    struct cli cli;
+    const char *method;
+    bool payload;
+    uint32_t count, for_ms;
+
+    struct subject subject;
+    Hardtack__Admin__Description *description; /* may be NULL */
+} given = {.count = 100, .for_ms = 60000};
+
+/* ---- payloads; each function returns NULL for another encoding ---------- */
+
+static json_t *as_typed(const struct tap *in, const char *method, ht_bytes args)
+{
+    const Hardtack__Admin__Description *d = in->description;
+    ht_reader reader = ht_reader_block(args.data, args.len);
+    ht_bytes block = ht_read_bytes(&reader), packed;
+    char error[JSON_PB_ERROR_MAX];
+    json_t *value = NULL;
+
+    if (d == NULL || ht_read_end(&reader) != HT_OK ||
+        !hti_delimited_decode(block, &packed)) {
+        return NULL;
+    }
+    for (size_t i = 0; i < d->n_methods; i++) {
+        if (strcmp(d->methods[i]->name, method) == 0 &&
+            hti_json_pb_decode(d, d->methods[i]->input, packed.data, packed.len,
+                               &value, error) == HT_OK) {
+            return value;
+        }
+    }
+    return NULL;
+}
+
+/* Returns the text, or else "0x" and the bytes in hexadecimal. */
+static json_t *as_bytes(ht_bytes bytes)
+{
+    const char *data = bytes.len > 0 ? bytes.data : "";
+    json_t *value = memchr(data, '\0', bytes.len) == NULL
+                        ? json_stringn(data, bytes.len)
+                        : NULL;
+    char *hex = value == NULL ? hti_hex_encode(bytes.data, bytes.len) : NULL;
+
+    value = hex != NULL ? json_sprintf("0x%s", hex) : value;
+    free(hex);
+    return value;
+}
+
+/* The arguments of an ht_args do not say which types they have. */
+static json_t *as_arguments(ht_bytes args)
+{
+    ht_reader reader = ht_reader_block(args.data, args.len);
+    json_t *values = json_array();
+
+    while (!hti_is_term(args) && reader.err == HT_OK && reader.at < args.len) {
+        (void)json_array_append_new(values, as_bytes(ht_read_bytes(&reader)));
+    }
+    if (ht_read_end(&reader) != HT_OK) {
+        json_decref(values);
+        return NULL;
+    }
+    return values;
+}
+
+static json_t *payload_of(const struct tap *in, const Tapped *m)
+{
+    ht_bytes args = {m->payload.data, m->payload.len};
+    json_t *value = hti_is_term(args) ? cli_term_text(args) : NULL;
+
+    value = value != NULL ? value : as_typed(in, m->method, args);
+    value = value != NULL ? value : as_arguments(args);
+    return value != NULL ? value : as_bytes(args);
+}
+
+/* Without a description, the payloads are printed as those of an untyped actor.
+ * An entity in a subprocess is described only by its name. */
+static void describe(struct tap *in)
+{
+    Hardtack__Admin__Target target = HARDTACK__ADMIN__TARGET__INIT;
+    static const struct client_method to = {
+        HTI_ADMIN_NAME, &hardtack__admin__admin__descriptor, "Describe"};
+    struct client *client = &in->cli.client;
+    ProtobufCMessage *reply = NULL;
+    char reason[CLIENT_REASON_MAX];
+
+    if (in->subject.is_entity) {
+        target.name = (char *)in->subject.text;
+    } else {
+        target.ref = in->subject.ref;
+    }
+    (void)client_call(client, &to, &target.base, client->timeout_ms, &reply,
+                      reason);
+    in->description = (void *)reply;
+}
+
+/* ---- printing ----------------------------------------------------------- */
+
+static void print_line(const Tapped *m, json_t *payload)
+{
+    const char *ref = m->from != NULL ? m->from->ref : "";
+    const char *title = m->from != NULL ? m->from->title : "";
+    char *text = json_dumps(payload, JSON_ENCODE_ANY), clock[16] = "";
+    time_t seconds = (time_t)(m->at_ms / 1000);
+    struct tm tm;
+
+    if (gmtime_r(&seconds, &tm) != NULL) {
+        (void)strftime(clock, sizeof(clock), "%H:%M:%S", &tm);
+    }
+    say("%s.%03u %s %s, %" PRIu64 " bytes, from %s%s%s", clock,
+        (unsigned)(m->at_ms % 1000), m->call ? "call" : "cast", m->method,
+        m->bytes, ref[0] != '\0' || title[0] != '\0' ? ref : "no actor",
+        ref[0] != '\0' && title[0] != '\0' ? " " : "", title);
+    if (text != NULL) {
+        say(": ");
+        say_value(text, strlen(text));
+        say("%s", m->payload.len < m->bytes ? "..." : "");
+    }
+    say("\n");
+    free(text);
+    json_decref(payload);
+}
+
+static int print_message(const struct tap *in, const Tapped *m)
+{
+    json_t *payload = in->payload ? payload_of(in, m) : NULL, *json;
+
+    if (!in->cli.client.json) {
+        print_line(m, payload);
+        return say_now() ? EXIT_OK : EXIT_FAILED;
+    }
+    json = pb_json(&m->base);
+    (void)json_object_del(json, "payload");
+    if (payload != NULL) {
+        (void)json_object_set_new(json, "payload", payload);
+    }
+    return pb_json_print_line(json);
+}
+
+static int print_news(const struct tap *in,
+                      const Hardtack__Inspect__TapReply *news)
+{
+    int code = EXIT_OK;
+
+    for (size_t i = 0; code == EXIT_OK && i < news->n_messages; i++) {
+        code = print_message(in, news->messages[i]);
+    }
+    if (news->skipped > 0) {
+        cli_error("%" PRIu64 " messages came too fast, and were skipped",
+                  news->skipped);
+    }
+    if (news->actor_ended) {
+        cli_error("%s has ended", in->subject.text);
+    }
+    return code;
+}
+
+/* ---- the command -------------------------------------------------------- */
+
+/* Reads the tap once.  *ret_over says whether that was the last time. */
+static int
+read_tap(struct tap *in, Hardtack__Inspect__TapRequest *request, bool *ret_over)
+{
+    const Hardtack__Inspect__TapReply *news;
+    ProtobufCMessage *message = NULL;
+    ht_err err = subject_call(&in->subject, "Tap", &request->base, 0, &message);
+    int code;
+
+    *ret_over = true;
+    if (request->id != 0 && subject_has_ended(&in->subject, err)) {
+        cli_error("the process or node of %s has ended; if an upgrade has "
+                  "carried the actor, tap it again",
+                  in->subject.text);
+        return EXIT_OK;
+    }
+    if (err != HT_OK) {
+        return subject_fail(&in->subject, "tap");
+    }
+    news = (const void *)message;
+    if (request->id == 0) {
+        cli_error("tapping %s", in->subject.ref);
+    }
+    code = print_news(in, news);
+    request->id = news->id;
+    *ret_over = news->over;
+    protobuf_c_message_free_unpacked(message, NULL);
+    return code;
+}
+
+static int run_tap(void *arg)
+{
+    static const struct timespec pause = {0, POLL_MS * 1000000L};
+    struct tap *in = arg;
+    Hardtack__Inspect__TapRequest request =
+        HARDTACK__INSPECT__TAP_REQUEST__INIT;
+    ht_node *node = in->cli.client.node;
+    int code = subject_find(&in->cli, &in->subject);
+    uint64_t until_ms = ht_now_ms(node) + in->for_ms;
+    bool over = code != EXIT_OK;
+
+    if (!over && in->payload) {
+        describe(in);
+    }
+    request.actor = &in->subject.which;
+    request.method = (char *)(in->method != NULL ? in->method : "");
+    request.payload = in->payload;
+    request.count = in->count;
+    while (!over && code == EXIT_OK) {
+        request.close = ht_now_ms(node) >= until_ms;
+        code = read_tap(in, &request, &over);
+        if (!over) {
+            (void)nanosleep(&pause, NULL);
+        }
+    }
+    protobuf_c_message_free_unpacked((void *)in->description, NULL);
+    return code;
+}
+
+static const ht_setting options[] = {
+    {.name = "method",
+     CLI_OPTION(TEXT, tap, method),
+     .value = "METHOD",
+     .help = "Only the messages of this method."},
+    {.name = "payload",
+     CLI_OPTION(BOOL, tap, payload),
+     .help = "Also print the arguments, up to 4 KiB of each message.  They "
+             "may hold secrets."},
+    {.name = "count",
+     .option = "c",
+     CLI_OPTION(COUNT, tap, count),
+     .otherwise = "100",
+     .help = "End after so many messages."},
+    {.name = "for",
+     CLI_OPTION(MS, tap, for_ms),
+     .otherwise = "1m",
+     .help = "End after this time."},
+    {.name = NULL}};
+
+const struct command tap_commands[] = {
+    {.name = "tap",
+     .help = "Print the casts and calls that an actor takes from its mailbox."
+             "\vThe actor never waits for the tap; if messages come too fast, "
+             "some are skipped and counted.  Times are in UTC.  The command "
+             "also ends with the actor.\n\n" SUBJECT_HELP,
+     .run = run_tap,
+     .in = &given,
+     .timeout_ms = 5000,
+     .arguments = "TARGET",
+     .least = 1,
+     .most = 1,
+     .options = options},
+    {.name = NULL}};

@@ -1,0 +1,632 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "cli/inspect/top_screen.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+#include <time.h>
+
+#include "addons/view/survey.h"
+#include "cli/shell/table.h"
+
+#define BOLD    "\033[1m"
+#define DIM     "\033[2m"
+#define RED     "\033[31m"
+#define PLAIN   "\033[0m"
+
+#define HANDLED "hardtack_messages_handled_total"
+
+typedef Hardtack__Dashboard__ViewReply view_reply;
+
+/* ---- cells -------------------------------------------------------------- */
+
+static void table_rate(struct table *table, double rate)
+{
+    char text[32];
+
+    snprintf(text, sizeof(text), rate < 10 && rate > 0 ? "%.1f" : "%.0f", rate);
+    table_text(table, text);
+}
+
+static void table_micros(struct table *table, uint64_t us)
+{
+    char text[32];
+
+    if (us == 0) {
+        table_text(table, "-");
+        return;
+    }
+    if (us < 1000) {
+        snprintf(text, sizeof(text), "%" PRIu64 " us", us);
+    } else {
+        snprintf(text, sizeof(text), "%.1f ms", (double)us / 1000);
+    }
+    table_text(table, text);
+}
+
+static void table_empty(struct table *table, unsigned cells)
+{
+    while (cells-- > 0) {
+        table_text(table, "");
+    }
+}
+
+/* ---- metrics ------------------------------------------------------------ */
+
+typedef Hardtack__Dashboard__Node node_view;
+
+static const Hardtack__Admin__Metric *metric(const node_view *node,
+                                             const char *name)
+{
+    static const Hardtack__Admin__Metric none = HARDTACK__ADMIN__METRIC__INIT;
+    const Hardtack__Admin__Metric *found =
+        htv_metric(node->metrics, node->n_metrics, name, NULL);
+
+    return found != NULL ? found : &none;
+}
+
+static uint64_t value(const node_view *node, const char *name)
+{
+    double number = metric(node, name)->value;
+
+    return number > 0 ? (uint64_t)number : 0;
+}
+
+static bool has(const node_view *node, const char *name)
+{
+    return metric(node, name)->value != 0;
+}
+
+/* ---- the parts ---------------------------------------------------------- */
+
+struct sums {
+    uint64_t up, links, actors, queued, dropped, clients;
+    double handled, bytes;
+};
+
+static void add_up(const view_reply *view, struct sums *sums)
+{
+    for (size_t i = 0; i < view->n_nodes; i++) {
+        const Hardtack__Dashboard__Node *node = view->nodes[i];
+
+        sums->up += strcmp(node->state, "down") != 0;
+        sums->actors += value(node, "hardtack_actors");
+        sums->queued += value(node, "hardtack_mailbox_messages");
+        sums->dropped += value(node, "hardtack_messages_dropped_total");
+        sums->handled += metric(node, HANDLED)->rate;
+        sums->clients += value(node, "hardtack_gateway_websockets");
+        for (size_t l = 0; l < node->n_links; l++) {
+            sums->links += strcmp(node->links[l]->end->state, "ready") == 0;
+            sums->bytes += node->links[l]->sent_bytes_rate;
+        }
+    }
+}
+
+static void print_summary(const view_reply *view, FILE *out)
+{
+    struct sums sums = {0};
+    time_t now = (time_t)(view->now_ms / 1000);
+    struct tm local = {0};
+    char clock[16] = "";
+
+    add_up(view, &sums);
+    if (localtime_r(&now, &local) != NULL) {
+        (void)strftime(clock, sizeof(clock), "%H:%M:%S", &local);
+    }
+    fprintf(out,
+            "%s  from %s: %" PRIu64 " of %zu nodes up, %" PRIu64 " links, "
+            "%" PRIu64 " actors, %" PRIu64 " clients\n",
+            clock, view->node, sums.up, view->n_nodes, sums.links, sums.actors,
+            sums.clients);
+    fprintf(out,
+            "%.0f messages/s, %.0f bytes/s between nodes, %" PRIu64
+            " queued, %" PRIu64 " dropped\n",
+            sums.handled, sums.bytes, sums.queued, sums.dropped);
+    if (view->nodes_left_out > 0) {
+        fprintf(out, "at least %" PRIu64 " nodes are left out\n",
+                view->nodes_left_out);
+    }
+}
+
+/* The second column has the details, or the command that shows them. */
+static void add_concern(struct table *table,
+                        const Hardtack__Dashboard__Concern *concern)
+{
+    const char *subject = concern->subject, *node = concern->node;
+    char what[640], see[640];
+
+    if (strcmp(concern->kind, "posts") == 0) {
+        (void)snprintf(what, sizeof(what), "%s has %" PRIu64 " stuck %s",
+                       subject, concern->count,
+                       concern->count == 1 ? "post" : "posts");
+        (void)snprintf(see, sizeof(see), "hardtack entities posts %s --failing",
+                       subject);
+    } else if (strcmp(concern->kind, "crashes") == 0) {
+        (void)snprintf(what, sizeof(what), "%s has crashed on %s", subject,
+                       node);
+        (void)snprintf(see, sizeof(see), "hardtack subprocesses %s, on %s",
+                       subject, node);
+    } else if (strcmp(concern->kind, "unready") == 0) {
+        (void)snprintf(what, sizeof(what), "%s is not ready", node);
+        (void)snprintf(see, sizeof(see), "%s", subject);
+    } else {
+        (void)snprintf(what, sizeof(what), "%s is %s", node, concern->kind);
+        (void)snprintf(see, sizeof(see), "hardtack why %s", node);
+    }
+    table_text(table, what);
+    table_text(table, see);
+}
+
+static void print_concerns(const view_reply *view, FILE *out)
+{
+    struct table table;
+
+    table_init(&table, "NEEDS ATTENTION|DETAILS");
+    for (size_t i = 0; i < view->n_concerns; i++) {
+        add_concern(&table, view->concerns[i]);
+    }
+    if (view->more_concerns) {
+        table_text(&table, "and more");
+        table_text(&table, "");
+    }
+    if (table.rows > table.columns) {
+        table_print(&table, out);
+    }
+    table_fini(&table);
+}
+
+static void add_node(struct table *table, const Hardtack__Dashboard__Node *node)
+{
+    table_text(table, node->name);
+    table_text(table, node->state);
+    if (strcmp(node->state, "up") != 0) {
+        table_empty(table, 8);
+        table_text(table, node->reason);
+        return;
+    }
+    table_duration(table, node->uptime_ms);
+    table_number(table, value(node, "hardtack_actors"));
+    table_rate(table, metric(node, HANDLED)->rate);
+    table_number(table, value(node, "hardtack_mailbox_messages"));
+    table_number(table, value(node, "hardtack_messages_dropped_total"));
+    table_number(table, value(node, "hardtack_calls_in_flight"));
+    if (has(node, "hardtack_gateway_info")) {
+        table_number(table, value(node, "hardtack_gateway_websockets"));
+        table_bytes(table, value(node, "hardtack_gateway_queued_bytes"));
+    } else {
+        table_empty(table, 2);
+    }
+    table_text(table, node->reason);
+}
+
+static void print_nodes(const view_reply *view, FILE *out)
+{
+    struct table table;
+
+    table_init(&table, "NODE|STATE|>FOR|>ACTORS|>MESSAGES/S|>QUEUED|>DROPPED|"
+                       ">CALLS|>CLIENTS|>TO WRITE|WHY");
+    for (size_t i = 0; i < view->n_nodes; i++) {
+        add_node(&table, view->nodes[i]);
+    }
+    table_print(&table, out);
+    table_fini(&table);
+}
+
+/* Callbacks that have run for more than a second, if there are any. */
+static void print_slow(const view_reply *view, FILE *out)
+{
+    struct table table;
+
+    table_init(&table, "RUNS LONG|NODE|>FOR");
+    for (size_t i = 0; i < view->n_nodes; i++) {
+        const node_view *node = view->nodes[i];
+
+        for (size_t m = 0; m < node->n_metrics; m++) {
+            const Hardtack__Admin__Metric *found = node->metrics[m];
+
+            if (strcmp(found->name, "hardtack_handler_seconds") == 0) {
+                table_text(&table, found->labels);
+                table_text(&table, node->name);
+                table_duration(&table, (uint64_t)(found->value * 1000));
+            }
+        }
+    }
+    if (table.rows > table.columns) {
+        table_print(&table, out);
+    }
+    table_fini(&table);
+}
+
+static void add_link(struct table *table,
+                     const Hardtack__Dashboard__Node *node,
+                     const Hardtack__Dashboard__Link *link)
+{
+    const Hardtack__Admin__Node *end = link->end;
+    bool ready = strcmp(link->condition, "ready") == 0;
+
+    table_text(table, node->name);
+    table_text(table, end->name[0] != '\0' ? end->name : end->address);
+    table_text(table, ready ? end->encryption : link->condition);
+    table_micros(table, end->rtt_us);
+    table_bytes(table, (uint64_t)link->sent_bytes_rate);
+    table_bytes(table, (uint64_t)link->received_bytes_rate);
+    table_rate(table, link->sent_frames_rate + link->received_frames_rate);
+    table_bytes(table, end->outbox_bytes);
+    table_number(table, end->calls_in_flight);
+    table_text(table, ready ? "" : end->last_error);
+}
+
+static void print_links(const view_reply *view, FILE *out)
+{
+    struct table table;
+
+    table_init(&table, "FROM|TO|LINK|>ROUND TRIP|>SENT/S|>RECEIVED/S|"
+                       ">MESSAGES/S|>QUEUE|>CALLS|WHY");
+    for (size_t i = 0; i < view->n_nodes; i++) {
+        for (size_t l = 0; l < view->nodes[i]->n_links; l++) {
+            add_link(&table, view->nodes[i], view->nodes[i]->links[l]);
+        }
+    }
+    table_print(&table, out);
+    table_fini(&table);
+}
+
+static Hardtack__Dashboard__Actor **actors_of(const struct top_screen *screen,
+                                              const view_reply *view,
+                                              size_t *ret_count)
+{
+    if (screen->by_mailbox) {
+        *ret_count =
+            screen->system ? view->n_by_mailbox : view->n_program_by_mailbox;
+        return screen->system ? view->by_mailbox : view->program_by_mailbox;
+    }
+    *ret_count =
+        screen->system ? view->n_by_handled : view->n_program_by_handled;
+    return screen->system ? view->by_handled : view->program_by_handled;
+}
+
+static void
+print_actors(const struct top_screen *screen, const view_reply *view, FILE *out)
+{
+    size_t count;
+    Hardtack__Dashboard__Actor **rows = actors_of(screen, view, &count);
+    struct table table;
+
+    table_init(&table, screen->by_mailbox
+                           ? "BY MAILBOX|NODE|>QUEUED|>BYTES|>MESSAGES|>A "
+                             "SECOND|>DROPPED"
+                           : "BY MESSAGES|NODE|>QUEUED|>BYTES|>MESSAGES|>A "
+                             "SECOND|>DROPPED");
+    for (size_t i = 0; i < count; i++) {
+        const Hardtack__Dashboard__Actor *row = rows[i];
+        const Hardtack__Admin__Actor *actor = row->actor;
+
+        table_text(&table, actor->name[0] != '\0' ? actor->name : actor->ref);
+        table_text(&table, row->node);
+        table_number(&table, actor->mailbox_messages);
+        table_bytes(&table, actor->mailbox_bytes);
+        table_number(&table, actor->handled);
+        table_rate(&table, row->handled_rate);
+        table_number(&table, actor->dropped);
+    }
+    table_print(&table, out);
+    table_fini(&table);
+}
+
+static void print_events(const view_reply *view, FILE *out)
+{
+    struct table table;
+
+    table_init(&table, "TIME|NODE|EVENT|WITH|WHY");
+    for (size_t i = view->n_events; i > 0; i--) {
+        const Hardtack__Dashboard__Event *event = view->events[i - 1];
+        time_t at = (time_t)(event->at_ms / 1000);
+        struct tm local = {0};
+        char clock[16] = "";
+
+        if (localtime_r(&at, &local) != NULL) {
+            (void)strftime(clock, sizeof(clock), "%H:%M:%S", &local);
+        }
+        table_text(&table, clock);
+        table_text(&table, event->node);
+        table_text(&table, event->kind);
+        table_text(&table, event->peer);
+        table_text(&table, event->reason);
+    }
+    table_print(&table, out);
+    table_fini(&table);
+}
+
+/* Only the leader knows how far behind a member is. */
+static uint64_t lag_of(const view_reply *view, const char *member)
+{
+    const Hardtack__Admin__Metric *lag = NULL;
+    char label[300];
+
+    (void)snprintf(label, sizeof(label), "member=\"%s\"", member);
+    for (size_t i = 0; i < view->n_nodes && lag == NULL; i++) {
+        lag = htv_metric(view->nodes[i]->metrics, view->nodes[i]->n_metrics,
+                         "hardtack_store_member_lag_entries", label);
+    }
+    return lag != NULL ? (uint64_t)lag->value : 0;
+}
+
+static const char *store_role(const node_view *node)
+{
+    return !has(node, "hardtack_store_up")           ? "down"
+           : has(node, "hardtack_store_is_leader")   ? "leader"
+           : !has(node, "hardtack_store_has_leader") ? "no leader"
+                                                     : "follower";
+}
+
+static void table_seconds(struct table *table, double seconds)
+{
+    table_micros(table, (uint64_t)(seconds * 1e6));
+}
+
+static void print_stores(const view_reply *view, FILE *out)
+{
+    struct table table;
+
+    table_init(&table, "STORE OF|ROLE|>TERM|>COMMITTED|>APPLIED|>LAG|>KEYS|"
+                       ">WRITES/S|>COMMIT|>99TH|>FSYNCS/S");
+    for (size_t i = 0; i < view->n_nodes; i++) {
+        const node_view *node = view->nodes[i];
+
+        if (!has(node, "hardtack_store_info")) {
+            continue;
+        }
+        table_text(&table, node->name);
+        table_text(&table, store_role(node));
+        table_number(&table, value(node, "hardtack_store_term"));
+        table_number(&table, value(node, "hardtack_store_commit_index"));
+        table_number(&table, value(node, "hardtack_store_applied_index"));
+        table_number(&table, lag_of(view, node->name));
+        table_number(&table, value(node, "hardtack_store_keys"));
+        table_rate(&table, metric(node, "hardtack_store_writes_total")->rate);
+        table_seconds(&table,
+                      metric(node, "hardtack_store_commit_seconds")->value);
+        table_seconds(&table,
+                      metric(node, "hardtack_store_commit_p99_seconds")->value);
+        table_rate(&table, metric(node, "hardtack_store_fsyncs_total")->rate);
+    }
+    if (table.rows > table.columns) {
+        table_print(&table, out);
+    }
+    table_fini(&table);
+}
+
+/* Print all metrics of a node, in pages if the screen has a limited height. */
+static void
+print_metrics(const struct top_screen *screen, const node_view *node, FILE *out)
+{
+    size_t count = node->n_metrics, rows = screen->rows;
+    size_t page = rows > 12 ? rows - 8 : rows > 0 ? 4 : count + 1;
+    size_t first = screen->page % (count / page + 1) * page;
+    struct table table;
+
+    fprintf(out, "%s, %s\n", node->name, node->state);
+    table_init(&table, "METRIC|>VALUE|>A SECOND");
+    for (size_t i = first; i < count && i < first + page; i++) {
+        const Hardtack__Admin__Metric *shown = node->metrics[i];
+
+        table_metric(&table, shown->name, shown->labels, shown->value);
+        if (shown->counter) {
+            table_rate(&table, shown->rate);
+        } else {
+            table_text(&table, "");
+        }
+    }
+    table_print(&table, out);
+    table_fini(&table);
+}
+
+enum { SUMMARY, CONCERNS, NODES, SLOW, STORES, LINKS, EVENTS, ACTORS, PARTS };
+
+/* ---- lines -------------------------------------------------------------- */
+
+/* Return how many bytes of a line fit into so many columns. */
+static size_t cut_to(const char *line, size_t len, unsigned columns)
+{
+    unsigned used = 0;
+
+    for (size_t i = 0; columns > 0 && i < len; i++) {
+        if (((unsigned char)line[i] & 0xc0u) != 0x80u && used++ == columns) {
+            return i;
+        }
+    }
+    return len;
+}
+
+static bool is_bad(const char *line, size_t len)
+{
+    static const char *const words[] = {"  down",      "  silent",
+                                        "  waiting",   "  dialling",
+                                        "  link_down", "  broken"};
+
+    for (size_t i = 0; i < sizeof(words) / sizeof(words[0]); i++) {
+        if (memmem(line, len, words[i], strlen(words[i])) != NULL) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static unsigned count_lines(const char *text)
+{
+    unsigned count = 0;
+
+    for (; *text != '\0'; text++) {
+        count += *text == '\n';
+    }
+    return count;
+}
+
+/* Print a line.  If it is wider than the screen, cut it and end it with `>`. */
+static void print_line(const struct top_screen *screen,
+                       const char *colour,
+                       const char *text,
+                       size_t whole,
+                       FILE *out)
+{
+    size_t len = cut_to(text, whole, screen->columns);
+    bool is_cut = len < whole;
+
+    if (is_cut) {
+        len = cut_to(text, whole, screen->columns - 1);
+    }
+    colour = screen->colours ? colour : "";
+    fprintf(out, "%s%.*s%s%s\n", colour, (int)len, text, is_cut ? ">" : "",
+            colour[0] != '\0' ? PLAIN : "");
+}
+
+/* Print at most max lines.  If there are more, the last line says how
+ * many.  Returns how many were printed. */
+static unsigned print_lines(const struct top_screen *screen,
+                            const char *text,
+                            int which,
+                            unsigned max,
+                            FILE *out)
+{
+    unsigned all = count_lines(text);
+    unsigned shown = all > max ? max - 1 : all;
+    bool table = which != SUMMARY;
+    char more[40];
+
+    for (unsigned i = 0; i < shown; i++) {
+        size_t whole = strcspn(text, "\n");
+        bool is_red = which == CONCERNS || (table && is_bad(text, whole));
+
+        print_line(screen,
+                   table && i == 0 ? BOLD
+                   : is_red        ? RED
+                                   : "",
+                   text, whole, out);
+        text += whole + 1;
+    }
+    if (shown == all) {
+        return shown;
+    }
+    (void)snprintf(more, sizeof(more), "... %u more", all - shown);
+    print_line(screen, DIM, more, strlen(more), out);
+    return max;
+}
+
+/* Return the node whose metrics are shown, or NULL for the cluster. */
+static const node_view *chosen(const struct top_screen *screen,
+                               const view_reply *view)
+{
+    size_t node = screen->node % (view->n_nodes + 1);
+
+    return node > 0 ? view->nodes[node - 1] : NULL;
+}
+
+static void print_part(int which,
+                       const struct top_screen *screen,
+                       const view_reply *view,
+                       FILE *out)
+{
+    const node_view *node = chosen(screen, view);
+
+    if (which != SUMMARY && node != NULL) {
+        if (which == ACTORS) {
+            print_metrics(screen, node, out);
+        }
+        return;
+    }
+    switch (which) {
+    case SUMMARY:
+        print_summary(view, out);
+        break;
+    case CONCERNS:
+        print_concerns(view, out);
+        break;
+    case NODES:
+        print_nodes(view, out);
+        break;
+    case SLOW:
+        print_slow(view, out);
+        break;
+    case STORES:
+        print_stores(view, out);
+        break;
+    case LINKS:
+        print_links(view, out);
+        break;
+    case EVENTS:
+        print_events(view, out);
+        break;
+    default:
+        print_actors(screen, view, out);
+        break;
+    }
+}
+
+/* Nodes, links and events get a limited share of the rows, actors get the rest.
+ */
+static unsigned share_of(int which, unsigned rows)
+{
+    switch (which) {
+    case CONCERNS:
+    case NODES:
+    case LINKS:
+        return rows / 4;
+    case SLOW:
+    case STORES:
+    case EVENTS:
+        return rows / 6;
+    default:
+        return rows;
+    }
+}
+
+/* Print the keys on the last row. */
+static void
+print_keys(const struct top_screen *screen, unsigned used, FILE *out)
+{
+    char keys[160];
+
+    (void)snprintf(keys, sizeof(keys),
+                   "q quit   %s   n a node's metrics, space more   a %s   > "
+                   "and ... are cut",
+                   screen->by_mailbox ? "h actors by messages"
+                                      : "m actors by mailbox",
+                   screen->system ? "no system actors" : "all actors");
+    for (; used + 1 < screen->rows; used++) {
+        fputc('\n', out);
+    }
+    print_line(screen, DIM, keys, strlen(keys), out);
+}
+
+void top_screen_print(const struct top_screen *screen,
+                      const view_reply *view,
+                      FILE *out)
+{
+    /* Without the row of keys, and an empty one. */
+    unsigned rows = screen->rows == 0  ? UINT32_MAX
+                    : screen->rows > 2 ? screen->rows - 2
+                                       : 0;
+    unsigned used = 0;
+
+    for (int i = 0; i < PARTS; i++) {
+        unsigned gap = i > 0 ? 1 : 0;
+        unsigned left = rows - used > gap ? rows - used - gap : 0;
+        unsigned max = share_of(i, rows) < left ? share_of(i, rows) : left;
+        char *text = NULL;
+        size_t len = 0;
+        FILE *part = open_memstream(&text, &len);
+
+        if (part == NULL) {
+            continue;
+        }
+        print_part(i, screen, view, part);
+        if (fclose(part) == 0 && len > 0 && max > 2) {
+            fputs(gap > 0 ? "\n" : "", out);
+            used += gap + print_lines(screen, text, i, max, out);
+        }
+        free(text);
+    }
+    if (screen->rows > 0) {
+        print_keys(screen, used, out);
+    }
+}

@@ -1,0 +1,270 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* token.c - implements `hardtack token`, which issues and checks the tokens
+ * with which external clients log in to a cluster's gateway.  The command also
+ * generates the secret key that protects those tokens. */
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <time.h>
+
+#include <jansson.h>
+
+#include <hardtack/token.h>
+
+#include "base/text/user_text.h"
+#include "cli/shell/cli.h"
+#include "cli/shell/out.h"
+#include "cli/shell/pb_json.h"
+
+static struct token {
+    struct cli cli;
+    const char *key_file;
+    const char *user;
+    const char *const *claims;
+    size_t claims_count;
+    uint32_t ttl_ms;
+    const char *output;
+} given = {.ttl_ms = 3600u * 1000u};
+
+/* ---- issue and inspect -------------------------------------------------- */
+
+static int load_keys(const struct token *in, ht_token_keys **ret_keys)
+{
+    char error[512] = "";
+    ht_err err =
+        ht_token_keys_load(in->key_file, ret_keys, error, sizeof(error));
+
+    return err == HT_OK
+               ? EXIT_OK
+               : cli_fail("%s", error[0] != '\0' ? error : ht_strerror(err));
+}
+
+static int issue(void *arg)
+{
+    const struct token *in = arg;
+    ht_token_keys *keys = NULL;
+    ht_token out = {
+        .user = in->user,
+        .claims = in->claims,
+        .claims_count = in->claims_count,
+        .issued_s = (uint64_t)time(NULL),
+    };
+    char *text = NULL;
+    ht_err err;
+    int code = load_keys(in, &keys);
+
+    if (code != EXIT_OK) {
+        return code;
+    }
+    /* Count from the end of the current second: a token never lives shorter
+     * than asked. */
+    out.expires_s = out.issued_s + 1 + (in->ttl_ms + 999u) / 1000u;
+    err = ht_token_seal(keys, &out, &text);
+    ht_token_keys_free(keys);
+    if (err == HT_EINVAL) {
+        return cli_fail("a user and a claim are UTF-8, of 1 to %d bytes",
+                        HT_TOKEN_USER_MAX);
+    }
+    if (err != HT_OK) {
+        return cli_fail("no token can be made: %s", ht_strerror(err));
+    }
+    say("%s\n", text);
+    free(text);
+    return EXIT_OK;
+}
+
+/* Only one line is read, so that a person at a terminal need not end the input.
+ */
+static int read_first_word(char *text, size_t size)
+{
+    char line[2 * (HT_TOKEN_TEXT_MAX + 4)] = {0}, why[256];
+    size_t len = 0;
+    int c = 0;
+
+    while (len < sizeof(line) - 2 && c != '\n' && (c = getchar()) != EOF) {
+        line[len++] = (char)c;
+    }
+    /* In little-endian UTF-16, a zero byte follows that of the newline. */
+    len += len % 2 == 1 && memchr(line, '\0', len) != NULL;
+    if (hti_text_decode(HTI_TEXT_PLAIN, line, &len, sizeof(line) - 1,
+                        "standard input", why, sizeof(why)) != HT_OK) {
+        return cli_fail("%s", why);
+    }
+    line[len] = '\0';
+    (void)snprintf(text, size, "%.*s", (int)strcspn(line, " \t\n"), line);
+    return len > 0 ? EXIT_OK : cli_fail("no token on standard input");
+}
+
+/* Read the token from the argument, or else the first word of standard input.
+ */
+static int read_text(const struct token *in, char *text, size_t size)
+{
+    if (in->cli.arguments[0] != NULL &&
+        strcmp(in->cli.arguments[0], "-") != 0) {
+        if (strlen(in->cli.arguments[0]) >= size) {
+            return cli_fail("that is too long for a token");
+        }
+        (void)snprintf(text, size, "%s", in->cli.arguments[0]);
+        return EXIT_OK;
+    }
+    return read_first_word(text, size);
+}
+
+static void print_time(const char *name, uint64_t seconds)
+{
+    time_t when = (time_t)seconds;
+    struct tm tm;
+    char text[64];
+
+    if (gmtime_r(&when, &tm) == NULL ||
+        strftime(text, sizeof(text), "%Y-%m-%d %H:%M:%S UTC", &tm) == 0) {
+        (void)snprintf(text, sizeof(text), "%llu", (unsigned long long)seconds);
+    }
+    say("%-8s %s\n", name, text);
+}
+
+static int print_json(const ht_token *token)
+{
+    json_t *claims = json_array();
+    json_t *out;
+
+    for (size_t i = 0; i < token->claims_count; i++) {
+        (void)json_array_append_new(claims, json_string(token->claims[i]));
+    }
+    out = json_pack("{s:s, s:o, s:I, s:I}", "user", token->user, "claims",
+                    claims, "issued_s", (json_int_t)token->issued_s,
+                    "expires_s", (json_int_t)token->expires_s);
+    return pb_json_print(out);
+}
+
+static int print(const struct token *in, const ht_token *token)
+{
+    if (in->cli.client.json) {
+        return print_json(token);
+    }
+    say("%-8s %s\n", "user", token->user);
+    for (size_t i = 0; i < token->claims_count; i++) {
+        say("%-8s %s\n", "claim", token->claims[i]);
+    }
+    print_time("issued", token->issued_s);
+    print_time("expires", token->expires_s);
+    return EXIT_OK;
+}
+
+static int inspect(void *arg)
+{
+    const struct token *in = arg;
+    ht_token_keys *keys = NULL;
+    char text[HT_TOKEN_TEXT_MAX + 2] = "";
+    uint64_t now = (uint64_t)time(NULL);
+    ht_token out;
+    ht_err err;
+    int code = read_text(in, text, sizeof(text));
+
+    if (code == EXIT_OK) {
+        code = load_keys(in, &keys);
+    }
+    if (code != EXIT_OK) {
+        return code;
+    }
+    /* Print an expired token too, and then fail. */
+    err = ht_token_open(keys, text, strlen(text), 0, &out);
+    ht_token_keys_free(keys);
+    if (err != HT_OK && ht_token_error()[0] != '\0') {
+        return cli_fail("%s", ht_token_error());
+    }
+    if (err != HT_OK) {
+        return cli_fail("no token that was sealed with a key of %s",
+                        in->key_file);
+    }
+    code = print(in, &out);
+    if (code == EXIT_OK && now >= out.expires_s) {
+        code = cli_fail("the token has expired");
+    }
+    ht_token_fini(&out);
+    return code;
+}
+
+static int make_key(void *arg)
+{
+    return cli_make_secret(((const struct token *)arg)->output);
+}
+
+/* ---- the commands ------------------------------------------------------- */
+
+static int check(void *arg)
+{
+    const struct token *in = arg;
+
+    return in->key_file == NULL ? cli_usage("--key-file is missing") : EXIT_OK;
+}
+
+static int check_issue(void *arg)
+{
+    const struct token *in = arg;
+
+    return in->user == NULL ? cli_usage("--user is missing") : check(arg);
+}
+
+#define KEY_FILE                                                               \
+    {                                                                          \
+        .name = "key-file", CLI_OPTION(TEXT, token, key_file),                 \
+        .value = "FILE", .help = "The key that the gateways have."             \
+    }
+static const ht_setting issue_options[] = {
+    KEY_FILE,
+    {.name = "user",
+     CLI_OPTION(TEXT, token, user),
+     .value = "NAME",
+     .help = "Whom the token is for."},
+    {.name = "claim",
+     CLI_OPTION(LIST, token, claims),
+     .value = "TEXT",
+     .help = "What the token claims, such as role=operator (repeat for more)."},
+    {.name = "ttl",
+     CLI_OPTION(MS, token, ttl_ms),
+     .otherwise = "1h",
+     .help = "How long the token is valid."},
+    {.name = NULL}};
+static const ht_setting inspect_options[] = {
+    KEY_FILE, CLI_JSON, {.name = NULL}};
+static const ht_setting key_options[] = {
+    {.name = "output",
+     .option = "o",
+     CLI_OPTION(TEXT, token, output),
+     .value = "FILE",
+     .help = "Write it to a new file that only you can read."},
+    {.name = NULL}};
+
+static const struct command commands[] = {
+    {.name = "issue",
+     .help = "Print a token for a user.",
+     .run = issue,
+     .check = check_issue,
+     .in = &given,
+     .options = issue_options},
+    {.name = "inspect",
+     .help = "Show what a token says.  Without TOKEN it is read from standard "
+             "input.  Exit status 1: it has expired, or was made with another "
+             "key.",
+     .run = inspect,
+     .check = check,
+     .in = &given,
+     .arguments = "[TOKEN]",
+     .most = 1,
+     .options = inspect_options},
+    {.name = "key",
+     .help =
+         "Make a key.  All gateways need it, and whoever issues tokens.  "
+         "While it is changed, a key file has two lines: the first key makes "
+         "tokens, both are accepted.",
+     .run = make_key,
+     .in = &given,
+     .options = key_options},
+    {.name = NULL}};
+
+const struct command token_commands[] = {
+    {.name = "token",
+     .help = "Make and show login tokens for clients of the gateway.",
+     .commands = commands},
+    {.name = NULL}};

@@ -1,0 +1,299 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* kinds.c - implements `hardtack kinds`, which lists the kinds of actor that
+ * the nodes offer, and `hardtack spawn`, which starts such an actor. */
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "actor/supervise/kind.h"
+#include "actor/supervise/kind_wire.h"
+#include "base/data/bytes.h"
+#include "cli/send/message.h"
+#include "cli/shell/out.h"
+#include "cli/shell/pb_json.h"
+#include "cli/shell/table.h"
+
+#define PAGE 500
+
+static struct cli given_kinds;
+
+static struct spawning {
+    struct cli cli;
+    const char *on, *name, *raw;
+    const char *const *texts;
+    size_t texts_count;
+    ht_args args;
+} given_spawn;
+
+/* ---- kinds -------------------------------------------------------------- */
+
+struct listing {
+    struct client *client;
+    struct table table;
+    json_t *rows;
+};
+
+/* Returns the length of NODE@HOST in "<NODE@HOST.INCARNATION.PID>". */
+static size_t node_len(const char *ref)
+{
+    size_t len = strlen(ref);
+
+    for (unsigned dots = 0; dots < 2 && len > 1; len--) {
+        dots += ref[len - 1] == '.';
+    }
+    return len > 0 ? len - 1 : 0;
+}
+
+/* Asks a kind's actor for its children and their limit.  Returns false if it
+ * does not answer. */
+static bool count(struct client *client, const char *ref, uint64_t ret[2])
+{
+    static const struct client_method relay = {
+        "hardtack.admin", &hardtack__admin__admin__descriptor, "Call"};
+    Hardtack__Admin__CallRequest call = HARDTACK__ADMIN__CALL_REQUEST__INIT;
+    Hardtack__Admin__Target target = HARDTACK__ADMIN__TARGET__INIT;
+    const Hardtack__Admin__CallReply *reply;
+    ProtobufCMessage *message = NULL;
+    char reason[CLIENT_REASON_MAX];
+    bool is_known;
+
+    target.ref = (char *)ref;
+    call.target = &target;
+    call.variant = (char *)HTI_KIND_COUNT;
+    call.timeout_ms = client->timeout_ms;
+    (void)client_call(client, &relay, &call.base, client->timeout_ms + 1000,
+                      &message, reason);
+    reply = (const void *)message;
+    is_known = reply != NULL && reply->data.len >= HTI_KIND_COUNT_BYTES;
+    if (is_known) {
+        ret[0] = hti_get_be(reply->data.data, 4);
+        ret[1] = hti_get_be(reply->data.data + 4, 4);
+    }
+    protobuf_c_message_free_unpacked(message, NULL);
+    return is_known;
+}
+
+static void add_row(struct listing *list, const char *kind, const char *ref)
+{
+    static const char *const names[] = {"running", "limit"};
+    const char *node = ref + (ref[0] != '\0');
+    json_t *row =
+        json_pack("{s:s, s:s%}", "kind", kind, "node", node, node_len(ref));
+    uint64_t numbers[2] = {0};
+    bool is_known = count(list->client, ref, numbers);
+
+    table_text(&list->table, kind);
+    table_value(&list->table, node, node_len(ref));
+    for (size_t i = 0; i < 2; i++) {
+        if (is_known) {
+            table_number(&list->table, numbers[i]);
+        } else {
+            table_unknown(&list->table, 1);
+        }
+        (void)json_object_set_new(row, names[i],
+                                  is_known ? pb_json_unsigned(numbers[i])
+                                           : json_null());
+    }
+    (void)json_array_append_new(list->rows, row);
+}
+
+static int compare_texts(const void *a, const void *b)
+{
+    return strcmp(*(char *const *)a, *(char *const *)b);
+}
+
+static void add_rows(struct listing *list, Hardtack__Admin__Group *kind)
+{
+    if (kind->n_members > 1) {
+        qsort((void *)kind->members, kind->n_members, sizeof(kind->members[0]),
+              compare_texts);
+    }
+    for (size_t i = 0; i < kind->n_members; i++) {
+        add_row(list, kind->group, kind->members[i]);
+    }
+}
+
+static int run_kinds(void *arg)
+{
+    struct cli *in = arg;
+    struct listing list = {.client = &in->client, .rows = json_array()};
+    Hardtack__Admin__GroupsRequest next = HARDTACK__ADMIN__GROUPS_REQUEST__INIT;
+    size_t got = PAGE;
+    int code = EXIT_OK;
+
+    next.scope = (char *)HT_SCOPE_KINDS;
+    next.group = (char *)(in->count > 0 ? in->arguments[0] : "");
+    next.limit = PAGE;
+    table_init(&list.table, "KIND|NODE|>RUNNING|>LIMIT");
+    for (; code == EXIT_OK && got == PAGE; next.after += got) {
+        ProtobufCMessage *message = NULL;
+        const Hardtack__Admin__GroupsReply *reply;
+
+        code = client_admin(list.client, "Groups", &next.base, 0, &message);
+        reply = (const void *)message;
+        got = code == EXIT_OK ? reply->n_groups : 0;
+        for (size_t i = 0; i < got; i++) {
+            add_rows(&list, reply->groups[i]);
+        }
+        protobuf_c_message_free_unpacked(message, NULL);
+    }
+    if (code == EXIT_OK && in->count > 0 && json_array_size(list.rows) == 0) {
+        code =
+            cli_fail("no known node offers the kind \"%s\"", in->arguments[0]);
+    } else if (code == EXIT_OK && in->client.json) {
+        code = pb_json_print(json_incref(list.rows));
+    } else if (code == EXIT_OK) {
+        table_print(&list.table, stdout);
+    }
+    json_decref(list.rows);
+    table_fini(&list.table);
+    return code;
+}
+
+/* ---- spawn -------------------------------------------------------------- */
+
+/* A kind has no description, so an object is sent as its text. */
+static int encode_json(const char *text, ht_args *args)
+{
+    json_t *json = NULL;
+    int code = message_read_json(text, &json);
+
+    if (code == EXIT_OK && json_is_array(json)) {
+        code = cli_terms_of_json(json, args);
+    } else if (code == EXIT_OK) {
+        args->data = (uint8_t *)strdup(text);
+        args->len = strlen(text);
+        code = args->data != NULL ? EXIT_OK : cli_fail("out of memory");
+    }
+    json_decref(json);
+    return code;
+}
+
+static int check_spawn(void *arg)
+{
+    struct spawning *in = arg;
+    const char *json = in->cli.arguments[1];
+    const char *wrong = hti_why_no_remote_spec(&(ht_remote_spec){
+        .kind = in->cli.arguments[0], .node = in->on, .name = in->name});
+
+    if (wrong != NULL) {
+        return cli_usage("%s", wrong);
+    }
+    if ((in->raw != NULL) + (in->texts != NULL) + (json != NULL) > 1) {
+        return cli_usage("give only one of JSON, --text and --raw");
+    }
+    if (in->raw != NULL) {
+        return message_read_raw(in->raw, &in->args);
+    }
+    for (size_t i = 0; in->texts != NULL && i < in->texts_count; i++) {
+        ht_args_str(&in->args, in->texts[i]);
+    }
+    if (in->args.err != HT_OK) {
+        return cli_fail("the text cannot be sent: %s",
+                        ht_strerror(in->args.err));
+    }
+    return json != NULL ? encode_json(json, &in->args) : EXIT_OK;
+}
+
+static int print_spawned(const struct client *client,
+                         const Hardtack__Admin__SpawnReply *reply)
+{
+    bool failed = reply->error[0] != '\0';
+
+    if (client->json) {
+        int code = pb_json_print(pb_json(&reply->base));
+
+        return failed ? EXIT_FAILED : code;
+    }
+    if (failed) {
+        return cli_fail("%s", reply->reason);
+    }
+    say("%s\n", reply->ref);
+    return EXIT_OK;
+}
+
+static int run_spawn(void *arg)
+{
+    static const struct client_method spawn = {
+        "hardtack.admin", &hardtack__admin__spawner__descriptor, "Spawn"};
+    Hardtack__Admin__SpawnRequest request =
+        HARDTACK__ADMIN__SPAWN_REQUEST__INIT;
+    struct spawning *in = arg;
+    struct client *client = &in->cli.client;
+    ProtobufCMessage *reply = NULL;
+    char reason[CLIENT_REASON_MAX];
+    ht_err err;
+    int code;
+
+    request.kind = (char *)in->cli.arguments[0];
+    request.node = (char *)(in->on != NULL ? in->on : "");
+    request.name = (char *)(in->name != NULL ? in->name : "");
+    request.args = (ProtobufCBinaryData){in->args.len, in->args.data};
+    request.timeout_ms = client->timeout_ms;
+    /* The node's own timeout is a second shorter, so that we get its error. */
+    err = client_call(client, &spawn, &request.base, client->timeout_ms + 1000,
+                      &reply, reason);
+    if (err == HT_OK) {
+        code = print_spawned(client, (const void *)reply);
+    } else if (err == HT_ENOVARIANT) {
+        code = cli_fail("%s cannot spawn, because it runs a release before "
+                        "0.4.0; ask another node with --node",
+                        client->peer);
+    } else {
+        code = cli_fail("Spawn of %s: %s%s%s", client->peer, ht_strerror(err),
+                        reason[0] != '\0' ? ": " : "", reason);
+    }
+    protobuf_c_message_free_unpacked(reply, NULL);
+    ht_args_fini(&in->args);
+    return code;
+}
+
+/* ---- the commands ------------------------------------------------------- */
+
+static const ht_setting spawn_options[] = {
+    {.name = "on",
+     CLI_OPTION(TEXT, spawning, on),
+     .value = "NAME@HOST",
+     .otherwise = "a lightly loaded node that offers the kind",
+     .help = "The node that is to run the actor."},
+    {.name = "name",
+     CLI_OPTION(TEXT, spawning, name),
+     .value = "NAME",
+     .help = "The name to register for the actor on its node."},
+    {.name = "text",
+     CLI_OPTION(LIST, spawning, texts),
+     .value = "TEXT",
+     .help = "A string argument (repeat for more)."},
+    {.name = "raw",
+     CLI_OPTION(TEXT, spawning, raw),
+     .value = "BYTES",
+     .help = "The arguments as they are sent: hexadecimal, @FILE, or - for "
+             "standard input."},
+    {.name = NULL}};
+
+const struct command kind_commands[] = {
+    {.name = "kinds",
+     .help = "List the kinds of actor that can be spawned, on each node."
+             "\vRUNNING is the number of actors of that kind on the node, and "
+             "LIMIT is the most that the node allows.",
+     .run = run_kinds,
+     .in = &given_kinds,
+     .timeout_ms = 5000,
+     .arguments = "[KIND]",
+     .most = 1},
+    {.name = "spawn",
+     .help = "Start an actor of a kind, and print its address."
+             "\vThe actor reads JSON with ht_spawn_args().  An object arrives "
+             "as its text, which a class in Python takes as the arguments of "
+             "its constructor.  An array arrives as arguments for "
+             "ht_reader_block().  Nothing supervises the actor; `hardtack "
+             "stop` ends it.",
+     .run = run_spawn,
+     .check = check_spawn,
+     .in = &given_spawn,
+     .timeout_ms = 5000,
+     .arguments = "KIND [JSON]",
+     .least = 1,
+     .most = 2,
+     .options = spawn_options},
+    {.name = NULL}};

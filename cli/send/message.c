@@ -1,0 +1,588 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* message.c - implements `hardtack call`, `cast`, `send` and `trace`.  They
+ * encode a message from the command line, and ask a node's administration
+ * service to send it to an actor. */
+#include <hardtack/client.pb-c.h>
+#include <hardtack/entity.pb-c.h>
+#include <hardtack/gateway.h>
+#include <sodium.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <time.h>
+
+#include "base/access/target.h"
+#include "cli/send/message.h"
+#include "typed/json/base64.h"
+#include "typed/json/delimited.h"
+#include "typed/json/json_load.h"
+#include "typed/json/json_pb.h"
+
+#define RAW_MAX (16u << 20) /* bytes of --raw */
+/* How often the command looks for a host of an entity's type. */
+#define HOST_POLL_MS 50
+
+static struct message given = {.wait_ms = 100};
+
+/* ---- what was given ----------------------------------------------------- */
+
+/* Reads TARGET. */
+static int read_target(struct message *in)
+{
+    Hardtack__Admin__Target *target = &in->target;
+    const char *wrong = NULL;
+
+    hardtack__admin__target__init(target);
+    if (in->scope != NULL) {
+        target->scope = (char *)in->scope;
+    }
+    if (in->name[0] == '<') {
+        target->ref = (char *)in->name;
+    } else {
+        wrong = hti_target_split(&in->parsed, in->name);
+    }
+    if (wrong != NULL) {
+        return cli_usage("target \"%s\" %s", in->name, wrong);
+    }
+    if (in->parsed.kind == HT_TARGET_GROUP) {
+        target->group = (char *)in->parsed.name;
+    } else if (in->name[0] != '<') {
+        target->name = (char *)in->parsed.name;
+        target->node = in->parsed.node;
+    }
+    if (in->key != NULL) {
+        target->key = (char *)in->key;
+    }
+    if (in->all && in->key != NULL) {
+        return cli_usage("--all and --key exclude each other");
+    }
+    return (in->all || in->key != NULL) && target->group[0] == '\0'
+               ? cli_usage("--%s is for group:GROUP", in->all ? "all" : "key")
+               : EXIT_OK;
+}
+
+static int read_stream(FILE *stream, ht_args *args)
+{
+    args->data = malloc(RAW_MAX + 1u);
+    if (args->data == NULL) {
+        return cli_fail("out of memory");
+    }
+    args->len = fread(args->data, 1, RAW_MAX + 1u, stream);
+    return ferror(stream) || args->len > RAW_MAX
+               ? cli_fail("the bytes for --raw cannot be read, or are more "
+                          "than 16 MiB")
+               : EXIT_OK;
+}
+
+int message_read_raw(const char *text, ht_args *args)
+{
+    FILE *file;
+    int code;
+
+    if (strcmp(text, "-") == 0) {
+        return read_stream(stdin, args);
+    }
+    if (text[0] != '@') {
+        return hti_hex_decode(text, &args->data, &args->len)
+                   ? EXIT_OK
+                   : cli_usage("--raw %s: expected hexadecimal digits in pairs",
+                               text);
+    }
+    file = fopen(text + 1, "re");
+    if (file == NULL) {
+        return cli_fail("cannot read %s", text + 1);
+    }
+    code = read_stream(file, args);
+    (void)fclose(file);
+    return code;
+}
+
+int message_read_json(const char *text, json_t **ret_json)
+{
+    json_error_t error;
+
+    /* An array becomes terms, whose integers must not be rounded. */
+    *ret_json =
+        text[strspn(text, " \t\r\n")] == '['
+            ? json_loads(text, JSON_REJECT_DUPLICATES, &error)
+            : hti_json_load(text, strlen(text), JSON_REJECT_DUPLICATES, &error);
+    return *ret_json != NULL ? EXIT_OK
+                             : cli_usage("the arguments are no JSON object or "
+                                         "array: %s (at character "
+                                         "%d)",
+                                         error.text, error.position);
+}
+
+static int check(void *arg)
+{
+    struct message *in = arg;
+    const char *json = in->cli.arguments[2];
+    int code;
+
+    in->name = in->cli.arguments[0];
+    in->method = in->cli.arguments[1];
+    code = read_target(in);
+    if (code != EXIT_OK) {
+        return code;
+    }
+    if ((in->raw != NULL) + (in->texts != NULL) + (json != NULL) +
+            (in->term != NULL) >
+        1) {
+        return cli_usage("give only one of JSON, --text, --raw and --term");
+    }
+    if ((in->method != NULL) == (in->term != NULL)) {
+        return cli_usage("give either METHOD or --term");
+    }
+    if (in->term != NULL) {
+        in->method = in->variant;
+        return cli_term_parse(in->term, in->variant, &in->args);
+    }
+    if (in->raw != NULL) {
+        return message_read_raw(in->raw, &in->args);
+    }
+    for (size_t i = 0; in->texts != NULL && i < in->texts_count; i++) {
+        ht_args_str(&in->args, in->texts[i]);
+        ht_args_str(&in->terms, in->texts[i]);
+    }
+    if (in->texts != NULL) {
+        ht_args_as_terms(&in->terms, NULL);
+    }
+    if (in->args.err != HT_OK) {
+        return cli_fail("the text cannot be sent: %s",
+                        ht_strerror(in->args.err));
+    }
+    return in->texts != NULL
+               ? EXIT_OK
+               : message_read_json(json != NULL ? json : "{}", &in->json);
+}
+
+/* ---- the method's description ------------------------------------------- */
+
+static int no_such_method(const struct message *in,
+                          const Hardtack__Admin__Description *description)
+{
+    char names[512] = "";
+    size_t len = 0;
+
+    for (size_t i = 0; i < description->n_methods && len < sizeof(names); i++) {
+        len +=
+            (size_t)snprintf(names + len, sizeof(names) - len, "%s%s",
+                             i > 0 ? ", " : "", description->methods[i]->name);
+    }
+    return cli_fail("%s has no method \"%s\"; %s has %s", in->name, in->method,
+                    description->service, names);
+}
+
+static int find_method(struct message *in)
+{
+    const Hardtack__Admin__Description *description = in->description;
+    const Hardtack__Admin__Method *method = NULL;
+    bool is_cast;
+
+    for (size_t i = 0; i < description->n_methods; i++) {
+        if (strcmp(description->methods[i]->name, in->method) == 0) {
+            method = description->methods[i];
+        }
+    }
+    if (method == NULL) {
+        return no_such_method(in, description);
+    }
+    is_cast = strcmp(method->output, "hardtack.None") == 0;
+    in->cast |= is_cast && in->trace_id.len > 0;
+    if (is_cast != in->cast) {
+        return cli_fail(is_cast ? "%s of %s has no answer; use `hardtack cast`"
+                                : "%s of %s has an answer; use `hardtack call`",
+                        in->method, in->name);
+    }
+    in->typed = method;
+    return EXIT_OK;
+}
+
+/* Returns whether the target is an entity of a type that some node has hosted
+ * at any time.  The actor hardtack.entities knows that from the store. */
+static bool is_known_entity(struct message *in)
+{
+    static const struct client_method where = {
+        HT_ENTITIES, &hardtack__entity__entities__descriptor, "Where"};
+    Hardtack__Entity__WhereRequest request =
+        HARDTACK__ENTITY__WHERE_REQUEST__INIT;
+    struct client *client = &in->cli.client;
+    ProtobufCMessage *reply = NULL;
+    char reason[CLIENT_REASON_MAX];
+    ht_err err;
+
+    if (in->target.node[0] != '\0' || strchr(in->target.name, '/') == NULL) {
+        return false;
+    }
+    request.name = in->target.name;
+    err = client_call(client, &where, &request.base, client->timeout_ms, &reply,
+                      reason);
+    protobuf_c_message_free_unpacked(reply, NULL);
+    return err == HT_OK;
+}
+
+/* Asks the node for the target's description.  Only a host can describe the
+ * type of an entity.  If a known type has no host at the moment, for example
+ * because its only host restarts, this waits up to --timeout, as a call from C
+ * does. */
+static int ask_for_description(struct message *in, ProtobufCMessage **ret_reply)
+{
+    static const struct timespec pause = {0, HOST_POLL_MS * 1000000L};
+    struct client *client = &in->cli.client;
+    uint64_t until_ms = ht_now_ms(client->node) + client->timeout_ms;
+
+    for (bool first = true;; first = false) {
+        int code =
+            client_admin(client, "Describe", &in->target.base, 2500, ret_reply);
+        const Hardtack__Admin__Description *description =
+            (const void *)*ret_reply;
+
+        if (code != EXIT_OK ||
+            cli_err_named(description->error) != HT_ENOPROC ||
+            ht_now_ms(client->node) >= until_ms ||
+            (first && !is_known_entity(in))) {
+            return code;
+        }
+        protobuf_c_message_free_unpacked(*ret_reply, NULL);
+        *ret_reply = NULL;
+        (void)nanosleep(&pause, NULL);
+    }
+}
+
+static int describe(struct message *in)
+{
+    ProtobufCMessage *reply = NULL;
+    const Hardtack__Admin__Description *description;
+    int code = ask_for_description(in, &reply);
+    ht_err err;
+
+    if (code != EXIT_OK) {
+        return code;
+    }
+    description = (const void *)reply;
+    err = cli_err_named(description->error);
+    if (err == HT_ENOPROC || err == HT_ENOENT) {
+        code = cli_fail("%s", description->reason);
+    } else if (err != HT_OK) {
+        code = cli_fail("cannot ask for what %s understands: %s (--text or "
+                        "--raw need no description)",
+                        in->name, description->reason);
+    } else if (description->service[0] == '\0' && !description->erlang) {
+        code = cli_fail("%s is no typed service, so its messages cannot be "
+                        "written as a JSON object; give an array ('[]' for no "
+                        "arguments), --text or --raw",
+                        in->name);
+    } else {
+        in->description = (void *)reply;
+        return EXIT_OK;
+    }
+    protobuf_c_message_free_unpacked(reply, NULL);
+    return code;
+}
+
+/* Choose a member of the group, so that the same actor is asked for its
+ * description and then called.  With --all, there may be no member: ref is then
+ * "". */
+static int choose_member(struct message *in)
+{
+    ProtobufCMessage *message = NULL;
+    const Hardtack__Admin__WhereisReply *reply;
+    int code =
+        client_admin(&in->cli.client, "Whereis", &in->target.base, 0, &message);
+
+    if (code != EXIT_OK) {
+        return code;
+    }
+    reply = (const void *)message;
+    if (reply->error[0] != '\0' && !in->all) {
+        code = cli_fail("%s", reply->reason);
+    } else {
+        snprintf(in->ref, sizeof(in->ref), "%s", reply->ref);
+        hardtack__admin__target__init(&in->target);
+        in->target.ref = in->ref;
+    }
+    protobuf_c_message_free_unpacked(message, NULL);
+    return code;
+}
+
+static int encode(struct message *in)
+{
+    const Hardtack__Admin__Method *method = in->typed;
+    char error[JSON_PB_ERROR_MAX] = "";
+    uint8_t *data = NULL, *block = NULL;
+    size_t len = 0, block_len = 0;
+    ht_err err =
+        (in->canonical ? hti_json_pb_encode_canonical : hti_json_pb_encode)(
+            in->description, method->input, in->json, &data, &len, error);
+
+    if (err != HT_OK) {
+        return cli_fail("the arguments of %s do not fit %s: %s", method->name,
+                        method->input,
+                        error[0] != '\0' ? error : ht_strerror(err));
+    }
+    if (hti_delimited_encode(data, len, &block, &block_len)) {
+        ht_args_bytes(&in->args, block, block_len);
+    }
+    free(block);
+    free(data);
+    return block != NULL && in->args.err == HT_OK ? EXIT_OK
+                                                  : cli_fail("out of memory");
+}
+
+/* ---- to one ------------------------------------------------------------- */
+
+/* Get the actor's description, and encode the JSON by it, or as terms. */
+static int prepare(struct message *in)
+{
+    int code = in->target.group[0] != '\0' ? choose_member(in) : EXIT_OK;
+
+    if (code == EXIT_OK && !json_is_array(in->json)) {
+        code = describe(in);
+    }
+    if (code == EXIT_OK &&
+        (in->description == NULL || in->description->erlang)) {
+        return cli_terms_of_json(in->json, &in->args);
+    }
+    if (code == EXIT_OK) {
+        code = find_method(in);
+    }
+    return code == EXIT_OK ? encode(in) : code;
+}
+
+static void message_fini(struct message *in)
+{
+    protobuf_c_message_free_unpacked((void *)in->description, NULL);
+    json_decref(in->json);
+    ht_args_fini(&in->args);
+    ht_args_fini(&in->terms);
+}
+
+static int run_call(void *arg)
+{
+    struct message *in = arg;
+    int code = in->json != NULL ? prepare(in) : EXIT_OK;
+
+    if (code == EXIT_OK) {
+        code = message_send(in);
+    }
+    message_fini(in);
+    return code;
+}
+
+static int run_trace(void *arg)
+{
+    static ht_trace trace;
+    struct message *in = arg;
+
+    in->trace_id = (ProtobufCBinaryData){sizeof trace.trace_id, trace.trace_id};
+    randombytes_buf(in->trace_id.data, in->trace_id.len);
+    return run_call(in);
+}
+
+/* ---- to all ------------------------------------------------------------- */
+
+static int cast_to_group(struct message *in,
+                         const char *scope,
+                         const char *method,
+                         const ht_args *args,
+                         uint64_t *count)
+{
+    Hardtack__Admin__CallRequest request = HARDTACK__ADMIN__CALL_REQUEST__INIT;
+    ProtobufCMessage *reply = NULL;
+    int code;
+
+    hardtack__admin__target__init(&in->target);
+    in->target.group = (char *)in->parsed.name;
+    in->target.scope = (char *)(scope != NULL ? scope : "");
+    request.variant = (char *)method;
+    request.args = (ProtobufCBinaryData){args->len, args->data};
+    request.all = true;
+    code = message_ask(in, &request, &reply);
+    if (code == EXIT_OK) {
+        *count += ((const Hardtack__Admin__CastReply *)(void *)reply)->count;
+    }
+    protobuf_c_message_free_unpacked(reply, NULL);
+    return code;
+}
+
+/* Web clients get the JSON or the text as it was given; bytes and several texts
+ * as the argument block. */
+static int cast_to_subscribers(struct message *in, uint64_t *count)
+{
+    Hardtack__Client__Delivery delivery = HARDTACK__CLIENT__DELIVERY__INIT;
+    ht_args args = HT_ARGS_INIT;
+    int code;
+
+    delivery.method = (char *)in->method;
+    if (in->json != NULL) {
+        delivery.json = hti_json_dump(in->json);
+    } else if (in->texts_count == 1) {
+        delivery.text = (char *)in->texts[0];
+    } else {
+        delivery.has_data = true;
+        delivery.data = (ProtobufCBinaryData){in->args.len, in->args.data};
+    }
+    ht_args_message(&args, &delivery.base);
+    code = args.err == HT_OK
+               ? cast_to_group(in, HT_GATEWAY_SCOPE, "HtDeliver", &args, count)
+               : cli_fail("%s", ht_strerror(args.err));
+    free(delivery.json);
+    ht_args_fini(&args);
+    return code;
+}
+
+static int run_cast(void *arg)
+{
+    struct message *in = arg;
+    uint64_t count = 0;
+    int code;
+
+    in->cast = true;
+    if (!in->all) {
+        return run_call(in);
+    }
+    code = in->json != NULL ? choose_member(in) : EXIT_OK;
+    if (code == EXIT_OK && in->ref[0] != '\0') {
+        code = prepare(in);
+    }
+    if (code == EXIT_OK && (in->json == NULL || in->ref[0] != '\0')) {
+        code = cast_to_group(in, in->scope, in->method, &in->args, &count);
+    }
+    if (code == EXIT_OK && !in->is_bare) {
+        code = cast_to_subscribers(in, &count);
+    }
+    if (code == EXIT_OK && count == 0) {
+        code = cli_fail("%s has no member%s", in->name,
+                        in->is_bare ? "" : " and no subscriber");
+    }
+    message_fini(in);
+    return code;
+}
+
+static int run_send(void *arg)
+{
+    struct message *in = arg;
+
+    in->is_bare = true;
+    return run_cast(in);
+}
+
+/* ---- the commands ------------------------------------------------------- */
+
+#define RAW_TEXT_SCOPE                                                         \
+    {.name = "raw",                                                            \
+     CLI_OPTION(TEXT, message, raw),                                           \
+     .value = "BYTES",                                                         \
+     .help = "The arguments as they are sent: hexadecimal, @FILE, or - for "   \
+             "standard input; the answer is printed in hexadecimal."},         \
+        {.name = "text",                                                       \
+         CLI_OPTION(LIST, message, texts),                                     \
+         .value = "TEXT",                                                      \
+         .help = "A string argument, for actors without a typed service "      \
+                 "(repeat for more)."},                                        \
+        {.name = "term",                                                       \
+         CLI_OPTION(TEXT, message, term),                                      \
+         .value = "TERM",                                                      \
+         .help = "The whole message as an Erlang term, instead of METHOD and " \
+                 "JSON: '{add, 5}'."},                                         \
+        {.name = "key",                                                        \
+         CLI_OPTION(TEXT, message, key),                                       \
+         .value = "KEY",                                                       \
+         .help = "Choose the member of group:GROUP that has this key."},       \
+    {                                                                          \
+        .name = "scope", CLI_OPTION(TEXT, message, scope), .value = "SCOPE",   \
+        .help = "The scope of group:GROUP."                                    \
+    }
+#define CANONICAL                                                              \
+    {                                                                          \
+        .name = "canonical", CLI_OPTION(BOOL, message, canonical),             \
+        .help =                                                                \
+            "Print the answer in protobuf's canonical JSON: with names in "    \
+            "lowerCamelCase, without default values, and with maps as "        \
+            "objects."                                                         \
+    }
+
+static const ht_setting call_options[] = {
+    {.name = "stream",
+     CLI_OPTION(BOOL, message, stream),
+     .help = "The method answers with a stream: print each message in a line "
+             "as it comes, and wait up to --timeout for each."},
+    CANONICAL,
+    RAW_TEXT_SCOPE,
+    {.name = NULL}};
+static const ht_setting trace_options[] = {
+    {.name = "wait",
+     CLI_OPTION(MS, message, wait_ms),
+     .otherwise = "100ms",
+     .help = "How long to wait after the answer for work that goes on."},
+    CANONICAL,
+    RAW_TEXT_SCOPE,
+    {.name = NULL}};
+static const ht_setting cast_options[] = {
+    {.name = "all",
+     CLI_OPTION(BOOL, message, all),
+     .help = "Send to all members of group:GROUP, and to the web clients that "
+             "have subscribed to it."},
+    RAW_TEXT_SCOPE,
+    {.name = NULL}};
+static const ht_setting send_options[] = {
+    {.name = "all",
+     CLI_OPTION(BOOL, message, all),
+     .help = "Send to all members of group:GROUP."},
+    RAW_TEXT_SCOPE,
+    {.name = NULL}};
+
+#define TO_AN_ACTOR                                                            \
+    .check = check, .in = &given, .timeout_ms = 5000,                          \
+    .arguments = "TARGET METHOD [JSON]", .least = 1, .most = 3
+
+const struct command message_commands[] = {
+    {.name = "call",
+     .help =
+         "Call an actor, and print its answer."
+         "\vTARGET is NAME, an actor of the node asked, or else of another; "
+         "NODE@HOST:NAME, or NODE:NAME if only one node is called NODE; "
+         ":NAME, an actor of the node asked only; global:NAME, the holder of "
+         "a global name; "
+         "TYPE/ID, an entity; group:GROUP, a member of a "
+         "group, in turn; or "
+         "\"<NODE@HOST.INCARNATION.PID>\", as `hardtack actors` prints it.  If "
+         "an actor has the whole text as its name, that actor is meant.\n\n"
+         "JSON is the method's message, as the service describes it: "
+         "'{\"a\": 10, \"b\": 5}'.  Without it, an empty one is sent.  "
+         "Bytes are base64, enums are names or numbers, and 64-bit numbers may "
+         "be strings.\n\n"
+         "An array has the arguments in their order, for an actor in C or an "
+         "Erlang process: add '[5]' is {add, 5}.  Strings are binaries.  The "
+         "answer is printed as an Erlang term.",
+     .run = run_call,
+     TO_AN_ACTOR,
+     .options = call_options},
+    {.name = "cast",
+     .help = "Send a message to an actor.  Exit status 0 means that it was "
+             "accepted, not that it has arrived."
+             "\vTARGET and JSON are as for `hardtack call`.",
+     .run = run_cast,
+     TO_AN_ACTOR,
+     .options = cast_options},
+    {.name = "send",
+     .help = "Send a plain message to an Erlang process, as Pid ! Message does."
+             "\vA GenServer gets it in handle_info, whereas `hardtack cast` "
+             "goes to handle_cast.  For all other actors the two commands are "
+             "the same.  TARGET and JSON are as for `hardtack call`.",
+     .run = run_send,
+     TO_AN_ACTOR,
+     .options = send_options},
+    {.name = "trace",
+     .help = "Call an actor, and show the call's way through the cluster.  "
+             "This needs no collector and no setting."
+             "\vTARGET and JSON are as for `hardtack call`; a method without "
+             "an answer is cast.  Each line is a call or cast that the line "
+             "above it and further left has caused.  TOOK is the time that the "
+             "caller has waited, and HANDLER the part of it that the "
+             "callee has needed.  The rest was spent in mailboxes and on the "
+             "network.",
+     .run = run_trace,
+     TO_AN_ACTOR,
+     .options = trace_options},
+    {.name = NULL}};

@@ -1,0 +1,216 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* message_send.c - sends a message that the user has given on the command line
+ * of `hardtack` to an actor, and prints the actor's answers. */
+#include <stdlib.h>
+#include <string.h>
+#include <time.h>
+
+#include "base/text/term_mark.h"
+#include "cli/send/message.h"
+#include "cli/send/trace.h"
+#include "cli/shell/out.h"
+#include "cli/shell/pb_json.h"
+#include "typed/json/base64.h"
+#include "typed/json/delimited.h"
+#include "typed/json/json_pb.h"
+
+/* ---- answers ------------------------------------------------------------ */
+
+/* Convert the answer to text, or to hexadecimal if it is not UTF-8. */
+static int
+decode_plain(const struct message *in, ht_bytes data, json_t **ret_reply)
+{
+    char *hex;
+
+    if (in->raw == NULL && hti_is_term(data)) {
+        *ret_reply = cli_term_text(data);
+        return *ret_reply != NULL ? EXIT_OK
+                                  : cli_fail("the answer is a malformed term");
+    }
+    if (in->raw == NULL) {
+        *ret_reply = json_stringn(data.len > 0 ? data.data : "", data.len);
+    }
+    if (*ret_reply == NULL) {
+        hex = hti_hex_encode(data.data, data.len);
+        *ret_reply = hex != NULL ? json_string(hex) : NULL;
+        free(hex);
+    }
+    return *ret_reply != NULL ? EXIT_OK : cli_fail("out of memory");
+}
+
+static int decode(const struct message *in, ht_bytes data, json_t **ret_reply)
+{
+    char error[JSON_PB_ERROR_MAX] = "it is malformed";
+    ht_bytes bytes;
+
+    if (in->typed == NULL) {
+        return decode_plain(in, data, ret_reply);
+    }
+    return hti_delimited_decode(data, &bytes) &&
+                   (in->canonical ? hti_json_pb_decode_canonical
+                                  : hti_json_pb_decode)(
+                       in->description, in->typed->output, bytes.data,
+                       bytes.len, ret_reply, error) == HT_OK
+               ? EXIT_OK
+               : cli_fail("the answer of %s is no %s: %s", in->name,
+                          in->typed->output, error);
+}
+
+static int say_error(const struct message *in, ht_err err, const char *reason)
+{
+    const char *text = ht_strerror(err);
+    bool more = reason[0] != '\0' && strcmp(reason, text) != 0;
+
+    return cli_fail("%s of %s: %s%s%s", in->method, in->name, text,
+                    more ? ": " : "", more ? reason : "");
+}
+
+/* Frees value. */
+static int print_json(const struct message *in, json_t *value, bool one_line)
+{
+    if (in->canonical) {
+        return pb_json_print_canonical(value, one_line);
+    }
+    return one_line ? pb_json_print_line(value) : pb_json_print(value);
+}
+
+/* Frees text. */
+static void say_line(json_t *text)
+{
+    say_value(json_string_value(text), json_string_length(text));
+    say("\n");
+    json_decref(text);
+}
+
+static int show_trace(struct message *in, json_t *json)
+{
+    const struct timespec wait = {in->wait_ms / 1000,
+                                  in->wait_ms % 1000 * 1000000L};
+
+    if (in->trace_id.len == 0) {
+        return EXIT_OK;
+    }
+    (void)nanosleep(&wait, NULL);
+    return trace_show(&in->cli.client, in->trace_id, json);
+}
+
+/* Print the result.  Frees reply, which is NULL for a cast and after an error.
+ */
+static int print(struct message *in,
+                 const char *ref,
+                 const char *error,
+                 const char *reason,
+                 json_t *reply)
+{
+    json_t *out = in->cli.client.json
+                      ? json_pack("{s:s, s:s, s:s}", "ref", ref, "error", error,
+                                  "reason", reason)
+                      : NULL;
+    int traced = show_trace(in, out), code = EXIT_OK;
+
+    if (in->cli.client.json) {
+        if (reply != NULL) {
+            (void)json_object_set_new(out, "reply", reply);
+        }
+        code = print_json(in, out, false);
+    } else if (error[0] != '\0') {
+        code = say_error(in, cli_err_named(error), reason);
+    } else if (in->typed == NULL && json_is_string(reply)) {
+        say_line(reply);
+    } else if (reply != NULL) {
+        code = print_json(in, reply, false);
+    }
+    return error[0] != '\0' || traced != EXIT_OK ? EXIT_FAILED : code;
+}
+
+/* ---- sending ------------------------------------------------------------ */
+
+int message_ask(struct message *in,
+                Hardtack__Admin__CallRequest *request,
+                ProtobufCMessage **ret_reply)
+{
+    request->target = &in->target;
+    request->trace_id = in->trace_id;
+    request->timeout_ms = in->cli.client.timeout_ms;
+    /* The node's own timeout is a second shorter, so that we get its error. */
+    return client_admin(&in->cli.client,
+                        in->is_bare ? "Send"
+                        : in->cast  ? "Cast"
+                                    : "Call",
+                        &request->base, 1000, ret_reply);
+}
+
+static int send_once(struct message *in, Hardtack__Admin__CallRequest *request)
+{
+    ProtobufCMessage *message = NULL;
+    json_t *value = NULL;
+    int code = message_ask(in, request, &message);
+
+    if (code == EXIT_OK && in->cast) {
+        const Hardtack__Admin__CastReply *reply = (const void *)message;
+
+        code = print(in, reply->ref, reply->error, reply->reason, NULL);
+    } else if (code == EXIT_OK) {
+        const Hardtack__Admin__CallReply *reply = (const void *)message;
+
+        if (reply->error[0] == '\0') {
+            code = decode(in, (ht_bytes){reply->data.data, reply->data.len},
+                          &value);
+        }
+        if (code == EXIT_OK) {
+            code = print(in, reply->ref, reply->error, reply->reason, value);
+        }
+    }
+    protobuf_c_message_free_unpacked(message, NULL);
+    return code;
+}
+
+/* Prints a message of a stream at once, in one line. */
+static int print_item(const struct message *in, const ht_reply *reply)
+{
+    json_t *value = NULL;
+    int code = decode(in, (ht_bytes){reply->data, reply->len}, &value);
+
+    if (code != EXIT_OK) {
+        return code;
+    }
+    if (in->typed != NULL || !json_is_string(value) || in->cli.client.json) {
+        return print_json(in, value, true);
+    }
+    say_line(value);
+    return say_now() ? EXIT_OK : EXIT_FAILED;
+}
+
+static int follow(struct message *in, Hardtack__Admin__CallRequest *request)
+{
+    struct client *client = &in->cli.client;
+    ht_stream stream = {0};
+    ht_err err = HT_OK;
+    int code;
+
+    request->target = &in->target;
+    code = client_admin_stream(client, "Forward", &request->base, &stream);
+    while (code == EXIT_OK && err == HT_OK) {
+        ht_reply reply;
+
+        err = ht_stream_next_wait(client->node, stream, client->timeout_ms,
+                                  &reply);
+        if (err != HT_ECLOSED) {
+            code = err == HT_OK ? print_item(in, &reply)
+                                : say_error(in, err, reply.reason);
+        }
+        ht_reply_fini(&reply);
+    }
+    ht_stream_close(client->node, stream);
+    return code;
+}
+
+int message_send(struct message *in)
+{
+    Hardtack__Admin__CallRequest request = HARDTACK__ADMIN__CALL_REQUEST__INIT;
+
+    request.variant = (char *)in->method;
+    request.args = (ProtobufCBinaryData){in->args.len, in->args.data};
+    request.terms = (ProtobufCBinaryData){in->terms.len, in->terms.data};
+    return in->stream ? follow(in, &request) : send_once(in, &request);
+}

@@ -1,0 +1,131 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "cli/shell/out.h"
+
+#include <errno.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdio_ext.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/text/print.h"
+#include "cli/shell/cli.h"
+
+/* The first error of standard output, or 0. */
+static int failed;
+
+static void note(bool good)
+{
+    if (!good && failed == 0) {
+        failed = errno != 0 ? errno : EIO;
+    }
+}
+
+static void put(void *arg, const char *text, size_t len)
+{
+    FILE *out = arg;
+    bool good = fwrite(text, 1, len, out) == len;
+
+    if (out == stdout) {
+        note(good);
+    }
+}
+
+/* Escape all but the characters in keep. */
+static void
+put_escaped(FILE *out, const char *text, size_t len, const char *keep)
+{
+    while (len > 0) {
+        size_t used = 1;
+        char one[4];
+
+        if (text[0] != '\0' && strchr(keep, text[0]) != NULL) {
+            put(out, text, 1);
+        } else {
+            put(out, one, hti_escape(one, text, len, &used));
+        }
+        text += used;
+        len -= used;
+    }
+}
+
+static void put_string(void *arg, const char *text, size_t len)
+{
+    put_escaped(arg, text, len, "");
+}
+
+static void __attribute__((format(printf, 2, 0)))
+print(FILE *out, const char *format, va_list args)
+{
+    struct hti_printer printer = {put, put_string, out};
+
+    hti_print_v(&printer, format, args);
+}
+
+void say(const char *format, ...)
+{
+    va_list args;
+
+    va_start(args, format);
+    print(stdout, format, args);
+    va_end(args);
+}
+
+/* Use one write(), so that the lines of a node's log do not come in between. */
+void cli_error(const char *format, ...)
+{
+    char *text = NULL;
+    size_t len = 0;
+    FILE *line = open_memstream(&text, &len);
+    va_list args;
+
+    if (line == NULL) {
+        return;
+    }
+    put(line, "hardtack: ", strlen("hardtack: "));
+    va_start(args, format);
+    print(line, format, args);
+    va_end(args);
+    put(line, "\n", 1);
+    if (fclose(line) == 0) {
+        (void)say_now(); /* flush standard output first */
+        put(stderr, text, len);
+    }
+    free(text);
+}
+
+void say_text(const void *data, size_t len)
+{
+    put_escaped(stdout, data, len, "");
+}
+
+void say_value(const void *data, size_t len)
+{
+    if (isatty(STDOUT_FILENO)) {
+        put_escaped(stdout, data, len, "\n\t");
+    } else {
+        put(stdout, data, len);
+    }
+}
+
+bool say_now(void)
+{
+    note(fflush(stdout) == 0);
+    return failed == 0;
+}
+
+void say_end(void)
+{
+    bool is_used = __fpending(stdout) > 0 || failed != 0;
+
+    /* Some file systems tell only now.  A standard output that was closed from
+     * the start is no error for a command that prints nothing. */
+    (void)say_now();
+    note(ferror(stdout) == 0);
+    note(fclose(stdout) == 0 || (errno == EBADF && !is_used));
+    if (failed != 0) {
+        (void)fprintf(stderr, "hardtack: cannot write: %s\n", strerror(failed));
+        _exit(EXIT_FAILED);
+    }
+}

@@ -1,0 +1,418 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* kv.c - defines the subcommands of `hardtack kv`, and the functions through
+ * which they call the key-value store. */
+#include "cli/store/kv.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <time.h>
+
+#include <sodium.h>
+
+#include "base/os/clock.h"
+#include "base/text/utf8.h"
+
+/* The pause between two tries while there is no leader. */
+#define AGAIN_MS  50
+#define STDIN_MAX (16u << 20)
+
+/* ---- calls -------------------------------------------------------------- */
+
+/* Whether the store's reason begins with that word. */
+static bool refused(ht_err err, const char *reason, const char *word)
+{
+    return err == HT_EFAILED && strncmp(reason, word, strlen(word)) == 0;
+}
+
+/* Whether this try may have done a write, or may still do it.  A front that
+ * runs out of time while it repeats the request returns HT_EEXPIRED. */
+static bool in_doubt(ht_err err, const char *reason)
+{
+    return err == HT_ETIMEDOUT || err == HT_EEXPIRED || err == HT_ENODEDOWN ||
+           err == HT_ECLOSED || refused(err, reason, "unknown");
+}
+
+/* Whether the answer is about the request, and not only about this try.  The
+ * store remembers requests, but a member that is overloaded refuses without
+ * looking. */
+static bool is_final(ht_err err, const char *reason)
+{
+    return err == HT_OK || err == HT_EARGS || err == HT_ETOOBIG ||
+           refused(err, reason, "no_lease") ||
+           refused(err, reason, "old_request");
+}
+
+static int tell(const struct kv *kv, ht_err err, const char *reason)
+{
+    if (err == HT_ENOPROC) {
+        return cli_fail("%s has no store \"%s\"; see [kv] in "
+                        "hardtack.conf(5)",
+                        kv->cli.client.peer,
+                        kv->store != NULL ? kv->store : "kv");
+    }
+    if (reason[0] != '\0') {
+        return cli_fail("%s: %s", kv->cli.command, reason);
+    }
+    return cli_fail("%s: %s", kv->cli.command, ht_strerror(err));
+}
+
+static ht_err call_store(struct kv *kv,
+                         const char *method,
+                         const ProtobufCMessage *request,
+                         uint32_t timeout_ms,
+                         ProtobufCMessage **ret_out,
+                         char reason[CLIENT_REASON_MAX])
+{
+    char actor[300];
+    const struct client_method to = {actor, &hardtack__kv__store__descriptor,
+                                     method};
+
+    snprintf(actor, sizeof(actor), "hardtack.kv%s%s",
+             kv->store != NULL ? "." : "", kv->store != NULL ? kv->store : "");
+    return client_call(&kv->cli.client, &to, request, timeout_ms, ret_out,
+                       reason);
+}
+
+int kv_call_once(struct kv *kv,
+                 const char *method,
+                 const ProtobufCMessage *request,
+                 uint32_t extra_ms,
+                 ProtobufCMessage **ret_out)
+{
+    char reason[CLIENT_REASON_MAX];
+    ht_err err =
+        call_store(kv, method, request, kv->cli.client.timeout_ms + extra_ms,
+                   ret_out, reason);
+
+    return err == HT_OK ? EXIT_OK : tell(kv, err, reason);
+}
+
+int kv_call(struct kv *kv,
+            const char *method,
+            const ProtobufCMessage *request,
+            bool writes,
+            ProtobufCMessage **ret_out)
+{
+    const struct timespec again = {0, AGAIN_MS * 1000000L};
+    uint64_t end = hti_monotonic_ms() + kv->cli.client.timeout_ms;
+    char reason[CLIENT_REASON_MAX];
+    char before[CLIENT_REASON_MAX] = "";
+    bool maybe_done = false;
+    ht_err err;
+
+    for (;;) {
+        uint64_t now = hti_monotonic_ms();
+
+        err =
+            call_store(kv, method, request,
+                       end > now ? (uint32_t)(end - now) : 1, ret_out, reason);
+        maybe_done |= writes && in_doubt(err, reason);
+        if ((!refused(err, reason, "no_leader") &&
+             !refused(err, reason, "unknown")) ||
+            hti_monotonic_ms() + AGAIN_MS > end) {
+            break;
+        }
+        memcpy(before, reason, sizeof(before));
+        (void)nanosleep(&again, NULL);
+    }
+    if (err == HT_OK) {
+        return EXIT_OK;
+    }
+    if (maybe_done && !is_final(err, reason)) {
+        return cli_fail("%s: unknown: no answer in time; it may have been "
+                        "done, or be done later",
+                        kv->cli.command);
+    }
+    /* The last try had little time left; the one before has a better reason. */
+    if ((err == HT_ETIMEDOUT || err == HT_EEXPIRED) && before[0] != '\0') {
+        return tell(kv, HT_EFAILED, before);
+    }
+    return tell(kv, err, reason);
+}
+
+Hardtack__Kv__RequestId *kv_request_id(struct kv *kv)
+{
+    uint64_t sequence = kv->request.sequence + 1;
+    uint8_t random[16];
+
+    if (kv->request_client[0] == '\0') {
+        randombytes_buf(random, sizeof(random));
+        (void)sodium_bin2hex(kv->request_client, sizeof(kv->request_client),
+                             random, sizeof(random));
+    }
+    hardtack__kv__request_id__init(&kv->request);
+    kv->request.client = kv->request_client;
+    kv->request.sequence = sequence;
+    return &kv->request;
+}
+
+ht_bytes kv_value(const Hardtack__Kv__KeyValue *pair)
+{
+    if (pair->text[0] != '\0') {
+        return (ht_bytes){(const uint8_t *)pair->text, strlen(pair->text)};
+    }
+    return (ht_bytes){pair->value.data, pair->value.len};
+}
+
+int kv_read_value(const char *text, uint8_t **ret_data, size_t *ret_len)
+{
+    bool from_stdin = strcmp(text, "-") == 0;
+    size_t len = from_stdin ? STDIN_MAX + 1u : strlen(text);
+    uint8_t *data = malloc(len + 1);
+
+    if (data == NULL) {
+        return cli_fail("out of memory");
+    }
+    if (from_stdin) {
+        len = fread(data, 1, len, stdin);
+        if (ferror(stdin) || len > STDIN_MAX) {
+            free(data);
+            return cli_fail("the value cannot be read from standard input, or "
+                            "is more than 16 MiB");
+        }
+    } else {
+        memcpy(data, text, len);
+    }
+    *ret_data = data;
+    *ret_len = len;
+    return EXIT_OK;
+}
+
+/* ---- the commands ------------------------------------------------------- */
+
+/* Check the key or the prefix. */
+static int check_key(void *in)
+{
+    const struct kv *kv = in;
+    const char *key = kv->prefix != NULL  ? kv->prefix
+                      : kv->cli.count > 0 ? kv->cli.arguments[0]
+                                          : "";
+
+    return hti_utf8_valid(key, strlen(key)) ? EXIT_OK
+                                            : cli_usage("a key is UTF-8");
+}
+
+static int check_key_or_prefix(void *in)
+{
+    const struct kv *kv = in;
+
+    return kv->cli.count + (kv->prefix != NULL) == 1
+               ? check_key(in)
+               : cli_usage("give a KEY or a --prefix");
+}
+
+static bool read_revision(const char *text, uint64_t *ret_revision)
+{
+    char *end = NULL;
+
+    errno = 0;
+    *ret_revision = strtoull(text, &end, 10);
+    return text[0] >= '0' && text[0] <= '9' && *end == '\0' && errno == 0;
+}
+
+static int check_cas(void *in)
+{
+    struct kv *kv = in;
+
+    if (kv->expect_revision != NULL &&
+        !read_revision(kv->expect_revision, &kv->revision)) {
+        return cli_usage("--expect-revision %s: expected a number",
+                         kv->expect_revision);
+    }
+    if ((kv->expect != NULL) + (kv->expect_revision != NULL) + kv->absent !=
+        1) {
+        return cli_usage(
+            "give one of --expect, --expect-revision and --absent");
+    }
+    return kv->cli.count == (kv->remove ? 1u : 2u)
+               ? check_key(in)
+               : cli_usage("give a KEY, and its VALUE or --remove");
+}
+
+#define STORE                                                                  \
+    {                                                                          \
+        .name = "store", CLI_OPTION(TEXT, kv, store), .value = "NAME",         \
+        .standard_text = "kv", .help = "The name of the store."                \
+    }
+#define STALE                                                                  \
+    {                                                                          \
+        .name = "stale", CLI_OPTION(BOOL, kv, stale),                          \
+        .help = "Show what the node has, without asking the leader: this may " \
+                "be old, and works without a majority."                        \
+    }
+#define TTL                                                                    \
+    {                                                                          \
+        .name = "ttl", CLI_OPTION(MS, kv, ttl_ms),                             \
+        .help = "Delete the key after this time."                              \
+    }
+#define LEASE                                                                  \
+    {                                                                          \
+        .name = "lease", CLI_OPTION(COUNT64, kv, lease),                       \
+        .help = "Delete the key when this lease ends."                         \
+    }
+#define PREFIX                                                                 \
+    {                                                                          \
+        .name = "prefix", CLI_OPTION(TEXT, kv, prefix),                        \
+        .help = "All keys that begin with this."                               \
+    }
+#define PREVIOUS                                                               \
+    {                                                                          \
+        .name = "previous", CLI_OPTION(BOOL, kv, previous),                    \
+        .help = "Print the old value."                                         \
+    }
+#define KEYS                                                                   \
+    {                                                                          \
+        .name = "keys", CLI_OPTION(BOOL, kv, keys_only),                       \
+        .help = "Print no values."                                             \
+    }
+#define LIMIT                                                                  \
+    {                                                                          \
+        .name = "limit", .option = "l", CLI_OPTION(COUNT, kv, limit),          \
+        .help = "Print at most so many."                                       \
+    }
+#define OPTIONS(...)                                                           \
+    (const ht_setting[])                                                       \
+    {                                                                          \
+        __VA_ARGS__ STORE,                                                     \
+        {                                                                      \
+            .name = NULL                                                       \
+        }                                                                      \
+    }
+
+static struct kv given;
+#define OF_A_STORE .in = &given, .timeout_ms = 5000
+
+static const struct command commands[] = {
+    {.name = "get",
+     .help = "Print the value of a key.  Exit status 1: there is no such key.",
+     .run = kv_get,
+     .check = check_key,
+     OF_A_STORE,
+     .arguments = "KEY",
+     .least = 1,
+     .most = 1,
+     .options = OPTIONS(STALE,
+                        {.name = "raw",
+                         CLI_OPTION(BOOL, kv, raw),
+                         .help = "Print nothing after the value."}, )},
+    {.name = "put",
+     .help = "Set a key to a value.  - reads the value from standard input.",
+     .run = kv_put,
+     .check = check_key,
+     OF_A_STORE,
+     .arguments = "KEY VALUE",
+     .least = 2,
+     .most = 2,
+     .options = OPTIONS(TTL, LEASE, PREVIOUS, )},
+    {.name = "del",
+     .help = "Delete a key, or all that begin with a prefix.",
+     .run = kv_del,
+     .check = check_key_or_prefix,
+     OF_A_STORE,
+     .arguments = "[KEY]",
+     .most = 1,
+     .options = OPTIONS(PREFIX, PREVIOUS, )},
+    {.name = "cas",
+     .help = "Set a key if it is as expected.  Exit status 1: it is not, and "
+             "nothing was changed.",
+     .run = kv_cas,
+     .check = check_cas,
+     OF_A_STORE,
+     .arguments = "KEY [VALUE]",
+     .least = 1,
+     .most = 2,
+     .options = OPTIONS(
+         {.name = "expect",
+          CLI_OPTION(TEXT, kv, expect),
+          .value = "VALUE",
+          .help = "The key must have this value."},
+         {.name = "expect-revision",
+          CLI_OPTION(TEXT, kv, expect_revision),
+          .value = "NUMBER",
+          .help =
+              "The key must have this revision.  0 is the same as --absent."},
+         {.name = "absent",
+          CLI_OPTION(BOOL, kv, absent),
+          .help = "The key must not exist."},
+         {.name = "remove",
+          CLI_OPTION(BOOL, kv, remove),
+          .help = "Delete the key instead of setting it."},
+         TTL,
+         LEASE, )},
+    {.name = "ls",
+     .help = "List keys and values.",
+     .run = kv_ls,
+     .check = check_key,
+     OF_A_STORE,
+     .arguments = "[PREFIX]",
+     .most = 1,
+     .options = OPTIONS(KEYS, LIMIT, STALE, )},
+    {.name = "watch",
+     .help = "Print changes of a key, or of all that begin with a prefix.",
+     .run = kv_watch,
+     .check = check_key_or_prefix,
+     OF_A_STORE,
+     .arguments = "[KEY]",
+     .most = 1,
+     .options = OPTIONS(PREFIX,
+                        {.name = "from",
+                         CLI_OPTION(COUNT64, kv, from_revision),
+                         .value = "REVISION",
+                         .otherwise = "from now on",
+                         .help = "Begin with the changes of this revision."},
+                        LIMIT,
+                        KEYS, )},
+    {.name = "txn",
+     .help =
+         "Do several steps, all or nothing."
+         "\vFILE (default: standard input) is the JSON form of a TxnRequest "
+         "of hardtack/kv.proto:\n\n"
+         "  {\"conditions\": [{\"key\": \"owner\", \"text\": \"me\"}],\n"
+         "   \"then\": [{\"put\": {\"key\": \"a\", \"text\": \"1\"}}],\n"
+         "   \"otherwise\": [{\"get\": {\"key\": \"a\", \"as_text\": "
+         "true}}]}\n\n"
+         "The command prints the TxnReply.  Exit status 1: a condition did not "
+         "hold.  If FILE has a request id, such as \"request\": {\"client\": "
+         "\"backup\", \"sequence\": 7}, the transaction is done once however "
+         "often the command is repeated.",
+     .run = kv_txn,
+     OF_A_STORE,
+     .arguments = "[FILE]",
+     .most = 1,
+     .options = OPTIONS()},
+    {.name = "lease",
+     .help = "Grant, keep alive, revoke or show a lease.  Keys that were put "
+             "with --lease N are deleted when it ends.",
+     .run = kv_lease,
+     OF_A_STORE,
+     .arguments = "grant TIME|keep N|revoke N|info N",
+     .least = 2,
+     .most = 2,
+     .options = OPTIONS()},
+    {.name = "status",
+     .help = "Show the store as a node sees it.",
+     .run = kv_status,
+     OF_A_STORE,
+     .options = OPTIONS()},
+    {.name = "verify",
+     .help =
+         "Check a stopped member's directory, as `hardtack raft verify` does.",
+     .run = raft_verify,
+     .in = &given,
+     .arguments = "DIRECTORY",
+     .least = 1,
+     .most = 1,
+     .options = (const ht_setting[]){CLI_JSON, {.name = NULL}}},
+    {.name = NULL}};
+
+const struct command kv_commands[] = {
+    {.name = "kv",
+     .help =
+         "Use the replicated key-value store, through any node.  While "
+         "the store has no leader, a command tries again until --timeout.  "
+         "A write that fails with \"unknown\" may have been done, or be done "
+         "later.",
+     .commands = commands},
+    {.name = NULL}};

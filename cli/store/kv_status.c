@@ -1,0 +1,193 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* kv_status.c - implements `hardtack kv status`, which prints the state and the
+ * metrics of one replica of the key-value store. */
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "cli/shell/out.h"
+#include "cli/shell/pb_json.h"
+#include "cli/shell/table.h"
+#include "cli/store/kv.h"
+#include "proto/admin/admin.pb-c.h"
+
+typedef Hardtack__Admin__StatusReply NodeStatus;
+
+/* ---- the member's metrics ----------------------------------------------- */
+
+/* The fields of --json that are metrics of the member's node. */
+static const struct {
+    const char *field;
+    const char *metric; /* after "hardtack_store_" */
+    double factor;
+} counted[] = {
+    {"history_bytes", "history_bytes", 1},
+    {"clients", "clients", 1},
+    {"expired_total", "expired_keys_total", 1},
+    {"writes_total", "writes_total", 1},
+    {"reads_total", "reads_total", 1},
+    {"stale_reads_total", "stale_reads_total", 1},
+    {"forwarded_total", "forwarded_total", 1},
+    {"refused_total", "refused_total", 1},
+    {"repeated_total", "repeated_total", 1},
+    {"waiting", "requests_waiting", 1},
+    {"fsyncs_total", "fsyncs_total", 1},
+    {"entries_total", "entries_total", 1},
+    {"fsync_us", "fsync_seconds", 1e6},
+    {"commit_us", "commit_seconds", 1e6},
+    {"commit_p99_us", "commit_p99_seconds", 1e6},
+    {"log_bytes", "log_bytes", 1},
+};
+
+/* Returns NULL if the node does not tell, for example to a client that may only
+ * use the store. */
+static ProtobufCMessage *ask_node(struct client *client, const char *node)
+{
+    static const struct client_method status = {
+        "hardtack.admin", &hardtack__admin__admin__descriptor, "Status"};
+    Hardtack__Admin__StatusRequest request =
+        HARDTACK__ADMIN__STATUS_REQUEST__INIT;
+    char reason[CLIENT_REASON_MAX];
+    ProtobufCMessage *reply = NULL;
+
+    if (strcmp(node, client->peer) != 0) {
+        return client_admin_of(client, node, "Status", &request.base, reason);
+    }
+    return client_call(client, &status, &request.base, client->timeout_ms,
+                       &reply, reason) == HT_OK
+               ? reply
+               : NULL;
+}
+
+/* Returns a negative number if the metric is not known.  node may be NULL. */
+static double
+metric_of(const NodeStatus *node, const char *store, const char *name)
+{
+    char labels[80] = "";
+    char whole[80];
+
+    if (strcmp(store, "kv") != 0) {
+        (void)snprintf(labels, sizeof(labels), "store=\"%s\"", store);
+    }
+    (void)snprintf(whole, sizeof(whole), "hardtack_store_%s", name);
+    for (size_t i = 0; node != NULL && i < node->n_metrics; i++) {
+        if (strcmp(node->metrics[i]->name, whole) == 0 &&
+            strcmp(node->metrics[i]->labels, labels) == 0) {
+            return node->metrics[i]->value;
+        }
+    }
+    return -1;
+}
+
+static void add_counted(json_t *json, const NodeStatus *node, const char *store)
+{
+    double full = metric_of(node, store, "full");
+
+    for (size_t i = 0; i < sizeof(counted) / sizeof(counted[0]); i++) {
+        double value =
+            metric_of(node, store, counted[i].metric) * counted[i].factor;
+
+        (void)json_object_set_new(json, counted[i].field,
+                                  value >= 0 && value < 0x1p63
+                                      ? json_integer((json_int_t)(value + 0.5))
+                                      : json_null());
+    }
+    (void)json_object_set_new(json, "full",
+                              full < 0 ? json_null() : json_boolean(full > 0));
+}
+
+/* ---- status ------------------------------------------------------------- */
+
+static void print_members(const Hardtack__Kv__StatusReply *s)
+{
+    bool leads = strcmp(s->role, "leader") == 0;
+    struct table table;
+
+    table_init(&table, "MEMBER|ROLE|>MATCHED|>LAG|CONNECTED");
+    for (size_t i = 0; i < s->n_members; i++) {
+        const Hardtack__Kv__MemberStatus *member = s->members[i];
+
+        table_text(&table, member->name);
+        table_text(&table, member->role);
+        if (leads) {
+            table_number(&table, member->matched_index);
+            table_number(&table, member->lag);
+            table_text(&table, member->connected ? "yes" : "no");
+        } else {
+            table_unknown(&table, 3);
+        }
+    }
+    table_print(&table, stdout);
+    table_fini(&table);
+}
+
+static void print_status(const Hardtack__Kv__StatusReply *s,
+                         const NodeStatus *node)
+{
+    bool has_raft = strcmp(s->role, "postgres") != 0;
+
+    say("store     %s on %s, %s\n", s->store, s->member, s->role);
+    if (s->failed[0] != '\0') {
+        say("FAILED    %s; it is tried again\n", s->failed);
+        return;
+    }
+    if (has_raft) {
+        say("leader    %s, term %" PRIu64 "\n",
+            s->leader[0] != '\0' ? s->leader : "not known", s->term);
+    }
+    say("log       committed %" PRIu64 ", applied %" PRIu64 ", last %" PRIu64
+        ", snapshot %" PRIu64 "%s\n",
+        s->commit_index, s->applied_index, s->last_index, s->snapshot_index,
+        s->disk_full ? "; the disk is FULL: no writes" : "");
+    say("data      %" PRIu64 " keys, %" PRIu64 " bytes, revision %" PRIu64
+        " (changes kept after %" PRIu64 ")\n",
+        s->keys, s->bytes, s->revision, s->compacted_revision);
+    if (metric_of(node, s->store, "full") > 0) {
+        say("FULL      at its limit of bytes or leases: delete something, or "
+            "raise the limit\n");
+    }
+    say("serving   %" PRIu64 " leases, %" PRIu64 " watchers\n", s->leases,
+        s->watchers);
+    if (has_raft) {
+        say("\n");
+        print_members(s);
+    }
+}
+
+static json_t *status_json(const Hardtack__Kv__StatusReply *s,
+                           const NodeStatus *node)
+{
+    static const char *const leaders[] = {"matched_index", "lag", "connected",
+                                          NULL};
+    json_t *json = pb_json(&s->base);
+
+    if (strcmp(s->role, "leader") != 0) {
+        pb_json_unknown(json_object_get(json, "members"), leaders);
+    }
+    add_counted(json, node, s->store);
+    return json;
+}
+
+int kv_status(void *in)
+{
+    struct kv *kv = in;
+    Hardtack__Empty request = HARDTACK__EMPTY__INIT;
+    const Hardtack__Kv__StatusReply *status;
+    ProtobufCMessage *message = NULL;
+    ProtobufCMessage *node;
+    int code = kv_call_once(kv, "Status", &request.base, 0, &message);
+
+    if (code != EXIT_OK) {
+        return code;
+    }
+    status = (const void *)message;
+    node = ask_node(&kv->cli.client, status->member);
+    if (kv->cli.client.json) {
+        code = pb_json_print(status_json(status, (const void *)node));
+    } else {
+        print_status(status, (const void *)node);
+    }
+    protobuf_c_message_free_unpacked(node, NULL);
+    protobuf_c_message_free_unpacked(message, NULL);
+    return code;
+}

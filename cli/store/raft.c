@@ -1,0 +1,415 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* raft.c - implements `hardtack raft`, which manages the members of a Raft
+ * group and their data directories. */
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include <hardtack/raft.h>
+
+#include "cli/shell/cli.h"
+#include "cli/shell/client.h"
+#include "cli/shell/out.h"
+#include "cli/shell/pb_json.h"
+#include "cli/shell/table.h"
+#include "cli/store/kv.h"
+#include "hardtack/raft.pb-c.h"
+
+/* The timeout for changes of the members.  A new member first gets all data. */
+#define CHANGE_MS 60000
+
+static struct raft {
+    struct cli cli;
+    const char *group;
+    bool learner;
+} given = {.group = "kv"};
+
+/* ---- asking a member ---------------------------------------------------- */
+
+/* Skip the error's name at the beginning of a reason ("HT_EBUSY: full"). */
+static const char *error_message_of(const char *reason)
+{
+    const char *colon =
+        strncmp(reason, "HT_E", 4) == 0 ? strchr(reason, ':') : NULL;
+
+    return colon != NULL && colon[1] == ' ' ? colon + 2 : reason;
+}
+
+static int ask(struct raft *raft,
+               const char *method,
+               const ProtobufCMessage *request,
+               ProtobufCMessage **ret_out)
+{
+    char actor[300];
+    const bool creates = strcmp(method, "RaftCreate") == 0;
+    const struct client_method to = {actor,
+                                     creates
+                                         ? &hardtack__raft__creation__descriptor
+                                         : &hardtack__raft__member__descriptor,
+                                     method};
+    char reason[CLIENT_REASON_MAX];
+    ht_err err;
+
+    snprintf(actor, sizeof(actor), "hardtack.raft.%s", raft->group);
+    err = client_call(&raft->cli.client, &to, request,
+                      raft->cli.client.timeout_ms, ret_out, reason);
+
+    if (err == HT_OK) {
+        return EXIT_OK;
+    }
+    if (err == HT_ENOVARIANT && creates) {
+        return cli_fail("%s does not have the setting members",
+                        raft->cli.client.peer);
+    }
+    if (err == HT_ENOPROC) {
+        return cli_fail("%s has no member of the group \"%s\"",
+                        raft->cli.client.peer, raft->group);
+    }
+    return cli_fail("%s: %s", raft->cli.command,
+                    reason[0] != '\0' ? error_message_of(reason)
+                                      : ht_strerror(err));
+}
+
+/* Send a request whose answer is empty. */
+static int
+change(struct raft *raft, const char *method, const ProtobufCMessage *request)
+{
+    ProtobufCMessage *reply = NULL;
+    int code = ask(raft, method, request, &reply);
+
+    protobuf_c_message_free_unpacked(reply, NULL);
+    return code;
+}
+
+/* ---- status ------------------------------------------------------------- */
+
+static double average_us(uint64_t sum, uint64_t count)
+{
+    return count != 0 ? (double)sum / (double)count : 0;
+}
+
+static void print_members(const Hardtack__Raft__Status *s)
+{
+    bool leads = strcmp(s->role, "leader") == 0;
+    struct table table;
+
+    table_init(&table, "MEMBER|ROLE|ONLINE|>STORED|>LAG");
+    for (size_t i = 0; i < s->n_members; i++) {
+        const Hardtack__Raft__MemberInfo *m = s->members[i];
+
+        table_text(&table, m->node);
+        table_text(&table, m->leader  ? "leader"
+                           : m->voter ? "voter"
+                                      : "learner");
+        if (leads) {
+            table_text(&table, m->online ? "yes" : "no");
+            table_number(&table, m->match_index);
+            table_number(&table, m->lag);
+        } else {
+            table_unknown(&table, 3);
+        }
+    }
+    table_print(&table, stdout);
+    table_fini(&table);
+}
+
+static void print_state(const Hardtack__Raft__Status *s)
+{
+    say("member     %s of group %s, %s%s%s\n", s->node, s->group, s->role,
+        !s->member  ? ", in no configuration"
+        : !s->voter ? ", learner"
+                    : "",
+        s->removed ? ", removed" : "");
+    if (s->failed[0] != '\0') {
+        say("FAILED     %s\n", s->failed);
+    }
+    say("leader     %s, term %" PRIu64 "\n",
+        s->leader[0] != '\0' ? s->leader : "not known", s->term);
+    say("log        %" PRIu64 " to %" PRIu64 ", stored %" PRIu64
+        ", committed %" PRIu64 ", applied %" PRIu64 "\n",
+        s->first_index, s->last_index, s->stored_index, s->commit_index,
+        s->applied_index);
+    say("snapshot   at %" PRIu64 ", %" PRIu64 " bytes of log since\n",
+        s->snapshot_index, s->log_bytes);
+    say("disk       %" PRIu64 " fsyncs, %.0f us each%s\n", s->fsyncs,
+        average_us(s->fsync_us, s->fsyncs),
+        s->disk_full ? "; FULL: no writes until there is room" : "");
+    say("proposals  %" PRIu64 ", %" PRIu64 " done here after %.0f us each, "
+        "%" PRIu64 " waiting\n",
+        s->proposals, s->commits, average_us(s->commit_us, s->commits),
+        s->pending);
+    say("reads      %" PRIu64 " in %" PRIu64 " rounds\n\n", s->reads,
+        s->read_rounds);
+}
+
+static json_t *status_json(const Hardtack__Raft__Status *s)
+{
+    static const char *const leaders[] = {"online", "match_index", "lag", NULL};
+    json_t *json = pb_json(&s->base);
+
+    if (strcmp(s->role, "leader") != 0) {
+        pb_json_unknown(json_object_get(json, "members"), leaders);
+    }
+    return json;
+}
+
+static int run_status(void *in)
+{
+    struct raft *raft = in;
+    Hardtack__Empty request = HARDTACK__EMPTY__INIT;
+    ProtobufCMessage *reply = NULL;
+    int code = ask(raft, "RaftStatus", &request.base, &reply);
+
+    if (code == EXIT_OK && raft->cli.client.json) {
+        code = pb_json_print(status_json((const void *)reply));
+    } else if (code == EXIT_OK) {
+        print_state((const void *)reply);
+        print_members((const void *)reply);
+    }
+    protobuf_c_message_free_unpacked(reply, NULL);
+    return code;
+}
+
+/* ---- changes ------------------------------------------------------------ */
+
+/* Print what was done, as text or as JSON. */
+static int
+done(const struct raft *raft, const char *what, const char *message_text)
+{
+    if (raft->cli.client.json) {
+        return pb_json_print(
+            json_pack("{s:s, s:s}", "done", raft->cli.command, "to", what));
+    }
+    say("%s %s\n", what, message_text);
+    return EXIT_OK;
+}
+
+static int run_add(void *in)
+{
+    struct raft *raft = in;
+    Hardtack__Raft__AddRequest request = HARDTACK__RAFT__ADD_REQUEST__INIT;
+    int code;
+
+    request.node = (char *)raft->cli.arguments[0];
+    request.learner = raft->learner;
+    code = change(raft, "RaftAdd", &request.base);
+    return code != EXIT_OK ? code
+           : raft->learner ? done(raft, request.node, "is a learner")
+                           : done(raft, request.node, "is a voter");
+}
+
+static int run_remove(void *in)
+{
+    struct raft *raft = in;
+    Hardtack__Raft__NodeRequest request = HARDTACK__RAFT__NODE_REQUEST__INIT;
+    int code;
+
+    request.node = (char *)raft->cli.arguments[0];
+    code = change(raft, "RaftRemove", &request.base);
+    return code == EXIT_OK ? done(raft, request.node, "is no member any more")
+                           : code;
+}
+
+static int run_transfer(void *in)
+{
+    struct raft *raft = in;
+    Hardtack__Raft__NodeRequest request = HARDTACK__RAFT__NODE_REQUEST__INIT;
+    int code;
+
+    request.node = (char *)(raft->cli.count > 0 ? raft->cli.arguments[0] : "");
+    code = change(raft, "RaftTransfer", &request.base);
+    if (code != EXIT_OK) {
+        return code;
+    }
+    return request.node[0] != '\0' ? done(raft, request.node, "leads")
+                                   : done(raft, "another member", "leads");
+}
+
+static int run_snapshot(void *in)
+{
+    struct raft *raft = in;
+    Hardtack__Empty request = HARDTACK__EMPTY__INIT;
+    int code = change(raft, "RaftSnapshot", &request.base);
+
+    return code == EXIT_OK
+               ? done(raft, raft->cli.client.peer, "has taken a snapshot")
+               : code;
+}
+
+static int run_create(void *in)
+{
+    struct raft *raft = in;
+    Hardtack__Empty request = HARDTACK__EMPTY__INIT;
+    int code = change(raft, "RaftCreate", &request.base);
+
+    return code == EXIT_OK
+               ? done(raft, raft->cli.client.peer, "creates an empty store")
+               : code;
+}
+
+/* ---- directories -------------------------------------------------------- */
+
+/* Print the error, which contains the path. */
+static int fail_of(const char *command, ht_err err)
+{
+    const char *message_text = ht_raft_start_error();
+
+    return cli_fail("%s: %s", command,
+                    message_text[0] != '\0' ? message_text : ht_strerror(err));
+}
+
+static int verify_json(const ht_raft_check *check)
+{
+    return pb_json_print(json_pack(
+        "{s:o, s:I, s:I, s:I, s:I, s:I, s:I, s:I}", "id",
+        pb_json_unsigned(check->id), "term", (json_int_t)check->term,
+        "snapshot_index", (json_int_t)check->snapshot_index, "snapshot_bytes",
+        (json_int_t)check->snapshot_bytes, "first_index",
+        (json_int_t)check->first_index, "last_index",
+        (json_int_t)check->last_index, "entries", (json_int_t)check->entries,
+        "torn_bytes", (json_int_t)check->torn_bytes));
+}
+
+int raft_verify(void *in)
+{
+    const struct cli *cli = in;
+    ht_raft_check check;
+    ht_err err = ht_raft_verify(cli->arguments[0], &check);
+
+    if (err != HT_OK) {
+        return fail_of(cli->command, err);
+    }
+    if (cli->client.json) {
+        return verify_json(&check);
+    }
+    say("%s: every record is whole\n", cli->arguments[0]);
+    say("member    %016" PRIx64 ", term %" PRIu64 "\n", check.id, check.term);
+    if (check.snapshot_index != 0) {
+        say("snapshot  at %" PRIu64 ", %" PRIu64 " bytes\n",
+            check.snapshot_index, check.snapshot_bytes);
+    }
+    say("log       %" PRIu64 " entries, %" PRIu64 " to %" PRIu64 "\n",
+        check.entries, check.first_index, check.last_index);
+    if (check.torn_bytes != 0) {
+        say("          and %" PRIu64 " bytes of a write that a crash cut "
+            "off, which the next start drops\n",
+            check.torn_bytes);
+    }
+    return EXIT_OK;
+}
+
+static int run_backup(void *in)
+{
+    struct raft *raft = in;
+    ht_err err = ht_raft_backup(raft->cli.arguments[0], raft->cli.arguments[1]);
+
+    return err == HT_OK ? done(raft, raft->cli.arguments[1], "is written")
+                        : fail_of(raft->cli.command, err);
+}
+
+static int run_restore(void *in)
+{
+    struct raft *raft = in;
+    ht_err err = ht_raft_restore_backup(
+        raft->cli.arguments[0], raft->cli.arguments[1], raft->cli.arguments[2]);
+
+    return err == HT_OK
+               ? done(raft, raft->cli.arguments[1],
+                      "is a group of one: start its node, and add others")
+               : fail_of(raft->cli.command, err);
+}
+
+/* ---- the commands ------------------------------------------------------- */
+
+#define GROUP                                                                  \
+    {                                                                          \
+        .name = "group", CLI_OPTION(TEXT, raft, group), .value = "NAME",       \
+        .otherwise = "kv", .help = "The name of the group."                    \
+    }
+static const ht_setting group_options[] = {GROUP, {.name = NULL}};
+static const ht_setting add_options[] = {
+    {.name = "learner",
+     CLI_OPTION(BOOL, raft, learner),
+     .help = "The new member gets the log and does not vote, until it is added "
+             "again without this."},
+    GROUP,
+    {.name = NULL}};
+static const ht_setting file_options[] = {CLI_JSON, {.name = NULL}};
+
+#define OF_A_GROUP(timeout)                                                    \
+    .in = &given, .timeout_ms = (timeout), .options = group_options
+#define OF_FILES(n)                                                            \
+    .in = &given, .options = file_options, .least = (n), .most = (n)
+
+static const struct command commands[] = {
+    {.name = "status",
+     .help =
+         "Show a member, and what it knows of the others.  The leader knows "
+         "how far they are.",
+     .run = run_status,
+     OF_A_GROUP(5000)},
+    {.name = "add",
+     .help = "Add the member that waits on a node.  It first gets the data, "
+             "and then votes.",
+     .run = run_add,
+     .in = &given,
+     .timeout_ms = CHANGE_MS,
+     .options = add_options,
+     .arguments = "NODE@HOST",
+     .least = 1,
+     .most = 1},
+    {.name = "remove",
+     .help = "Remove a member, which may be dead.",
+     .run = run_remove,
+     OF_A_GROUP(CHANGE_MS),
+     .arguments = "NODE@HOST",
+     .least = 1,
+     .most = 1},
+    {.name = "transfer",
+     .help = "Let another member lead.  Without NODE@HOST, the one that has "
+             "most of the log.",
+     .run = run_transfer,
+     OF_A_GROUP(CHANGE_MS),
+     .arguments = "[NODE@HOST]",
+     .most = 1},
+    {.name = "snapshot",
+     .help = "Take a snapshot of a member, and drop its log before that.",
+     .run = run_snapshot,
+     OF_A_GROUP(CHANGE_MS)},
+    {.name = "create",
+     .help = "Create an empty store, although a connected node still knows a "
+             "store of that name.  Run it on the first node of the setting "
+             "members, in sorted order, while all members wait with empty "
+             "directories.",
+     .run = run_create,
+     OF_A_GROUP(CHANGE_MS)},
+    {.name = "verify",
+     .help =
+         "Check every byte of a stopped member's directory.  The error says "
+         "what is damaged, and where.",
+     .run = raft_verify,
+     OF_FILES(1),
+     .arguments = "DIRECTORY"},
+    {.name = "backup",
+     .help = "Copy the newest snapshot of a directory to a new file.  The "
+             "member may run.  `hardtack raft snapshot` takes a new snapshot "
+             "first.",
+     .run = run_backup,
+     OF_FILES(2),
+     .arguments = "DIRECTORY FILE"},
+    {.name = "restore",
+     .help =
+         "Make a group of one member from a backup.  DIRECTORY is for the "
+         "node NODE@HOST.  With the setting members, the others then join by "
+         "themselves.  Otherwise start it without bootstrap, and add them.",
+     .run = run_restore,
+     OF_FILES(3),
+     .arguments = "FILE DIRECTORY NODE@HOST"},
+    {.name = NULL}};
+
+const struct command raft_commands[] = {
+    {.name = "raft",
+     .help = "Manage the members of a replicated group, and their directories.",
+     .commands = commands},
+    {.name = NULL}};

@@ -1,0 +1,346 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* lists.c - keeps the lists of pids to which the casts between two nodes refer,
+ * at the sender and at the receiver.  lists.h explains them. */
+#include "cluster/route/lists.h"
+
+#include <stdlib.h>
+#include <string.h>
+#include <sys/param.h>
+
+#include "base/data/bytes.h"
+#include "base/data/table.h"
+#include "cluster/route/route.h"
+#include "proto/control.h"
+
+/* One pid in 2^CUT_BITS ends its list. */
+#define CUT_BITS 10
+/* Outdated lists are never withdrawn.  So old numbers are used again once the
+ * lists have this size, plus a multiple of the largest cast's pids. */
+#define KEPT_BYTES ((size_t)512 * 1024)
+#define KEPT_CASTS 4
+
+/* A list that this node has sent. */
+struct list {
+    UT_hash_handle hh; /* by pids */
+    /* The queued casts that refer to it.  While there are any, the loop reads
+     * the list without the lock. */
+    _Atomic unsigned casts;
+    unsigned number;
+    bool was_used; /* since the search for an old number has passed it */
+    size_t len;
+    uint8_t pids[];
+};
+
+struct hti_sent_lists {
+    struct list *by_pids;
+    struct list *by_number[HTI_LISTS_MAX];
+    unsigned count, next; /* next: where that search goes on */
+    size_t bytes, largest_cast;
+};
+
+struct hti_kept_list {
+    uint8_t *pids;
+    size_t len;
+};
+
+static unsigned number_at(ht_bytes numbers, size_t at)
+{
+    return (unsigned)hti_get_le((const uint8_t *)numbers.data + at,
+                                HTI_LIST_NUMBER_BYTES);
+}
+
+/* ---- the sender, with link->lists_lock ---------------------------------- */
+
+static size_t first_list_len(const uint8_t *pids, size_t len)
+{
+    size_t at = 0;
+    uint64_t mixed;
+
+    len = MIN(len, (size_t)HTI_LIST_PIDS_MAX * HTI_PID_BYTES);
+    do {
+        mixed =
+            hti_get_le(pids + at, HTI_PID_BYTES) * UINT64_C(0x9e3779b97f4a7c15);
+        at += HTI_PID_BYTES;
+    } while (at < len && mixed >> (64 - CUT_BITS) != 0);
+    return at;
+}
+
+/* Prefers a list that has not been used lately.  Returns HTI_LISTS_MAX if
+ * queued casts refer to all numbers. */
+static unsigned choose_number(struct hti_sent_lists *s)
+{
+    if (s->count == HTI_LISTS_MAX ||
+        s->bytes >= KEPT_BYTES + KEPT_CASTS * s->largest_cast) {
+        for (unsigned i = 0; i < 2 * s->count; i++) {
+            struct list *list = s->by_number[s->next++ % s->count];
+
+            if (!list->was_used && atomic_load(&list->casts) == 0) {
+                return list->number;
+            }
+            list->was_used = false;
+        }
+    }
+    return s->count;
+}
+
+static ht_err
+send_list(const struct hti_route *route, struct list *list, enum hti_room room)
+{
+    Hardtack__Wire__Extension ext = HARDTACK__WIRE__EXTENSION__INIT;
+    Hardtack__Wire__List m = HARDTACK__WIRE__LIST__INIT;
+
+    m.has_number = m.has_pids = true;
+    m.number = list->number;
+    m.pids = (ProtobufCBinaryData){list->len, list->pids};
+    ext.msg_case = HARDTACK__WIRE__EXTENSION__MSG_LIST;
+    ext.list = &m;
+    return hti_route_push_inside(route, hti_frame_ext(&ext, HTI_PAIR_CONTROL),
+                                 room);
+}
+
+static void put_in_place(struct hti_sent_lists *s, struct list *list)
+{
+    struct list *old = s->by_number[list->number];
+
+    if (old != NULL) {
+        HASH_DEL(s->by_pids, old);
+        s->bytes -= old->len;
+        free(old);
+    } else {
+        s->count++;
+    }
+    s->by_number[list->number] = list;
+    s->bytes += list->len;
+}
+
+/* Finds the list with these pids, or makes and sends it. */
+static ht_err get_list(const struct hti_route *route,
+                       ht_bytes pids,
+                       enum hti_room room,
+                       struct list **ret_list)
+{
+    struct hti_sent_lists *s = route->link->sent_lists;
+    struct list *list;
+    unsigned number;
+    ht_err err;
+
+    HASH_FIND(hh, s->by_pids, pids.data, pids.len, *ret_list);
+    if (*ret_list != NULL) {
+        return HT_OK;
+    }
+    number = choose_number(s);
+    if (number == HTI_LISTS_MAX) {
+        return HT_EUNSUPPORTED;
+    }
+    list = calloc(1, sizeof *list + pids.len);
+    if (list == NULL) {
+        return HT_ENOMEM;
+    }
+    list->number = number;
+    list->len = pids.len;
+    memcpy(list->pids, pids.data, pids.len);
+    HASH_ADD_KEYPTR(hh, s->by_pids, list->pids, list->len, list);
+    err = hti_in_table(&list->hh) ? send_list(route, list, room) : HT_ENOMEM;
+    if (err == HT_OK) {
+        put_in_place(s, list);
+        *ret_list = list;
+        return HT_OK;
+    }
+    if (hti_in_table(&list->hh)) {
+        HASH_DEL(s->by_pids, list);
+    }
+    free(list);
+    return err;
+}
+
+/* Ends a cast's use of its lists.  Returns how many pids they have. */
+static size_t release(const struct hti_link *link, ht_bytes numbers)
+{
+    size_t len = 0;
+
+    for (size_t at = 0; at < numbers.len; at += HTI_LIST_NUMBER_BYTES) {
+        struct list *list = link->sent_lists->by_number[number_at(numbers, at)];
+
+        len += list->len;
+        atomic_fetch_sub(&list->casts, 1);
+    }
+    return len / HTI_PID_BYTES;
+}
+
+static ht_err push(const struct hti_route *route,
+                   struct hti_wire_cast cast,
+                   uint64_t pair,
+                   ht_bytes pids)
+{
+    /* With its lists it is one message, which an outbox that is at most half
+     * full accepts whatever its size is. */
+    enum hti_room room = hti_outbox_is_writable(route->outbox)
+                             ? HTI_ROOM_FORWARD
+                             : HTI_ROOM_CAST;
+    uint8_t numbers[HTI_LISTS_MAX * HTI_LIST_NUMBER_BYTES];
+    ht_err err = HT_OK;
+
+    cast.to_lists = (ht_bytes){numbers, 0};
+    for (size_t at = 0, len; err == HT_OK && at < pids.len; at += len) {
+        const uint8_t *rest = (const uint8_t *)pids.data + at;
+        struct list *list = NULL;
+
+        len = first_list_len(rest, pids.len - at);
+        err = get_list(route, (ht_bytes){rest, len}, room, &list);
+        if (err == HT_OK) {
+            list->was_used = true;
+            atomic_fetch_add(&list->casts, 1);
+            hti_put_le(numbers + cast.to_lists.len, list->number,
+                       HTI_LIST_NUMBER_BYTES);
+            cast.to_lists.len += HTI_LIST_NUMBER_BYTES;
+        }
+    }
+    if (err == HT_OK) {
+        struct hti_frame *frame = hti_frame_cast(&cast, pair);
+
+        if (frame != NULL) {
+            frame->is_listed = true;
+            frame->targets =
+                (uint16_t)MIN(pids.len / HTI_PID_BYTES, UINT16_MAX);
+        }
+        err = hti_route_push_inside(route, frame, room);
+    }
+    if (err != HT_OK) {
+        (void)release(route->link, cast.to_lists);
+    }
+    return err;
+}
+
+ht_err hti_lists_cast(const struct hti_route *route,
+                      const struct hti_wire_cast *cast,
+                      uint64_t pair,
+                      ht_bytes pids)
+{
+    struct hti_link *link = route->link;
+    ht_err err = HT_ENOMEM;
+
+    pthread_mutex_lock(&link->lists_lock);
+    if (link->sent_lists == NULL) {
+        link->sent_lists = calloc(1, sizeof *link->sent_lists);
+    }
+    if (link->sent_lists != NULL) {
+        link->sent_lists->largest_cast =
+            MAX(link->sent_lists->largest_cast, pids.len);
+        err = push(route, *cast, pair, pids);
+    }
+    pthread_mutex_unlock(&link->lists_lock);
+    return err;
+}
+
+/* ---- the sender's loop -------------------------------------------------- */
+
+ht_bytes
+hti_lists_sent(const struct hti_link *link, ht_bytes numbers, size_t at)
+{
+    const struct list *list =
+        link->sent_lists->by_number[number_at(numbers, at)];
+
+    return (ht_bytes){list->pids, list->len};
+}
+
+void hti_lists_popped(struct hti_link *link, struct hti_frame *frame)
+{
+    struct hti_envelope e;
+
+    if (hti_envelope_decode(hti_frame_payload(frame),
+                            frame->len - HTI_FRAME_HEAD, &e) == HT_OK) {
+        link->listed.sent += release(link, e.u.cast.to_lists);
+    }
+}
+
+/* ---- the receiver ------------------------------------------------------- */
+
+ht_err hti_lists_keep(struct hti_link *link, const Hardtack__Wire__List *m)
+{
+    uint8_t *pids;
+
+    if (!hti_has_lists(link) || m->number >= HTI_LISTS_MAX ||
+        m->pids.len == 0 || m->pids.len % HTI_PID_BYTES != 0 ||
+        m->pids.len / HTI_PID_BYTES > HTI_LIST_PIDS_MAX) {
+        return HT_EPROTO;
+    }
+    if (link->kept_lists == NULL) {
+        link->kept_lists = calloc(HTI_LISTS_MAX, sizeof *link->kept_lists);
+    }
+    pids = link->kept_lists != NULL ? malloc(m->pids.len) : NULL;
+    if (pids == NULL) {
+        return HT_ENOMEM;
+    }
+    memcpy(pids, m->pids.data, m->pids.len);
+    free(link->kept_lists[m->number].pids);
+    link->kept_lists[m->number] = (struct hti_kept_list){pids, m->pids.len};
+    return HT_OK;
+}
+
+/* Returns how many pids the lists have, or 0 if a number is unknown. */
+static size_t count_kept(const struct hti_link *link, ht_bytes numbers)
+{
+    size_t len = 0;
+
+    if (link->kept_lists == NULL || numbers.len % HTI_LIST_NUMBER_BYTES != 0 ||
+        numbers.len / HTI_LIST_NUMBER_BYTES > HTI_LISTS_MAX) {
+        return 0;
+    }
+    for (size_t at = 0; at < numbers.len; at += HTI_LIST_NUMBER_BYTES) {
+        unsigned number = number_at(numbers, at);
+
+        if (number >= HTI_LISTS_MAX || link->kept_lists[number].len == 0) {
+            return 0;
+        }
+        len += link->kept_lists[number].len;
+    }
+    return len / HTI_PID_BYTES;
+}
+
+ht_err hti_lists_expand(struct hti_link *link,
+                        ht_bytes numbers,
+                        uint8_t **ret_pids,
+                        size_t *ret_len)
+{
+    size_t count = count_kept(link, numbers), len = 0;
+    uint8_t *pids;
+
+    /* A peer that does not wait for acknowledgements could make one read hold
+     * up the loop for minutes. */
+    if (count == 0 || count > HTI_LISTED_MAX ||
+        link->listed.received - link->listed.acknowledged >= HTI_LISTED_MAX) {
+        return HT_EPROTO;
+    }
+    pids = hti_alloc(count * HTI_PID_BYTES);
+    if (pids == NULL) {
+        return HT_ENOMEM;
+    }
+    for (size_t at = 0; at < numbers.len; at += HTI_LIST_NUMBER_BYTES) {
+        const struct hti_kept_list *list =
+            &link->kept_lists[number_at(numbers, at)];
+
+        memcpy(pids + len, list->pids, list->len);
+        len += list->len;
+    }
+    link->listed.received += count;
+    *ret_pids = pids;
+    *ret_len = len;
+    return HT_OK;
+}
+
+void hti_lists_forget(struct hti_link *link)
+{
+    struct hti_sent_lists *s = link->sent_lists;
+
+    if (s != NULL) {
+        HASH_CLEAR(hh, s->by_pids);
+        for (unsigned i = 0; i < s->count; i++) {
+            free(s->by_number[i]);
+        }
+        free(s);
+    }
+    for (unsigned i = 0; link->kept_lists != NULL && i < HTI_LISTS_MAX; i++) {
+        free(link->kept_lists[i].pids);
+    }
+    free(link->kept_lists);
+}

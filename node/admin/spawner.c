@@ -1,0 +1,64 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* spawner.c - spawns a kind on behalf of a client (spawner.h). */
+#include "node/admin/spawner.h"
+
+#include "node/admin/admin.h"
+#include "proto/admin/admin.pb-c.h"
+
+#define REF_MAX 512
+
+static void answer(ht_actor *self, ht_call call, const ht_spawned *spawned)
+{
+    Hardtack__Admin__SpawnReply out = HARDTACK__ADMIN__SPAWN_REPLY__INIT;
+    char ref[REF_MAX];
+
+    if (spawned->err == HT_OK) {
+        out.ref = (char *)ht_ref_format(ht_actor_node(self), spawned->ref, ref,
+                                        sizeof(ref));
+    }
+    hti_admin_set_result(&out.error, &out.reason, spawned->err,
+                         spawned->reason);
+    hti_admin_send(self, call, &out);
+}
+
+/* A client that has gone would never learn of its child. */
+static void on_spawned(ht_actor *self, const ht_spawned *spawned, void *id)
+{
+    struct hti_admin *admin = ht_state(self);
+    const ht_call call = {(uintptr_t)id};
+
+    admin->relays--;
+    if (spawned->err == HT_OK && ht_call_left_ms(self, call) == 0) {
+        (void)ht_kill(admin->node, spawned->ref);
+    }
+    answer(self, call, spawned);
+}
+
+static const char *or_null(const char *text)
+{
+    return text[0] != '\0' ? text : NULL;
+}
+
+void hti_admin_on_spawn(struct hti_asked *asked, const void *request)
+{
+    const Hardtack__Admin__SpawnRequest *in = request;
+    const ht_remote_spec spec = {.kind = in->kind,
+                                 .node = or_null(in->node),
+                                 .name = or_null(in->name),
+                                 .args = in->args.data,
+                                 .args_len = in->args.len,
+                                 .timeout_ms = in->timeout_ms};
+    ht_spawned failure = {.err = HT_EBUSY, .reason = ""};
+
+    if (asked->admin->relays < HTI_ADMIN_RELAYS_MAX) {
+        failure.err =
+            ht_spawn_on_async(asked->self, &spec, on_spawned,
+                              (void *)(uintptr_t)asked->call.id, NULL);
+        failure.reason = ht_spawn_error();
+    }
+    if (failure.err == HT_OK) {
+        asked->admin->relays++;
+    } else {
+        answer(asked->self, asked->call, &failure);
+    }
+}

@@ -1,0 +1,107 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* attach.c - connects a relay to the sockets of its process (attach.h).  Those
+ * for questions and for descriptors are made here, and their other ends are
+ * passed over the socket for records.  A process of release 0.3.0 takes only
+ * the first. */
+#include "node/subprocess/transport/attach.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#include "node/subprocess/transport/courier.h"
+#include "node/subprocess/transport/pipe.h"
+#include "subprocess/parent/carrier.h"
+
+struct carrier {
+    struct hti_pipe *records, *questions;
+    int courier; /* a socket, or -1 */
+};
+
+static void finish(void *arg)
+{
+    struct carrier *carrier = arg;
+
+    hti_pipe_close(carrier->questions);
+    hti_pipe_close(carrier->records);
+    if (carrier->courier >= 0) {
+        close(carrier->courier);
+    }
+    free(carrier);
+}
+
+/* Returns NULL, and closes fd, if memory is short. */
+static struct hti_pipe *pipe_of(struct hti_server *server, int fd)
+{
+    struct hti_pipe *pipe = hti_pipe_new(server, fd);
+
+    if (pipe == NULL) {
+        close(fd);
+    }
+    return pipe;
+}
+
+static ht_err open_pipes(struct hti_server *server, int fd, struct carrier *c)
+{
+    int questions[2], courier[2];
+    bool passed;
+
+    c->records = pipe_of(server, fd);
+    if (c->records == NULL) {
+        return HT_ENOMEM;
+    }
+    if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, courier) != 0) {
+        return HT_EIO;
+    }
+    c->courier = courier[0];
+    if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, questions) != 0) {
+        close(courier[1]);
+        return HT_EIO;
+    }
+    /* The process may have ended already, which the reader will report. */
+    passed = hti_fds_send(fd, (const int[]){questions[1], courier[1]}, 2) ||
+             errno == EPIPE;
+    close(questions[1]);
+    close(courier[1]);
+    c->questions = pipe_of(server, questions[0]);
+    return c->questions == NULL ? HT_ENOMEM : passed ? HT_OK : HT_EIO;
+}
+
+ht_err hti_relay_attach(struct hti_lineage *lineage,
+                        int fd,
+                        ht_bytes settings,
+                        const struct hti_relay_ops *ops,
+                        void *arg,
+                        struct hti_relay **ret_relay)
+{
+    struct hti_server *server = hti_server_of(hti_lineage_node(lineage));
+    struct carrier *carrier = calloc(1, sizeof(*carrier));
+    struct hti_relay_config config = {.ops = ops,
+                                      .arg = arg,
+                                      .finish = finish,
+                                      .carrier = carrier,
+                                      .incarnation = server->incarnation,
+                                      .settings = settings};
+    struct hti_loop *home = hti_server_next_loop(server);
+    ht_err err;
+
+    if (carrier == NULL) {
+        close(fd);
+        return HT_ENOMEM;
+    }
+    carrier->courier = -1;
+    err = open_pipes(server, fd, carrier);
+    config.courier = (struct hti_courier){&hti_courier_ops, carrier->courier};
+    if (err == HT_OK) {
+        err = hti_relay_new(lineage, &config, ret_relay);
+    }
+    if (err != HT_OK) {
+        finish(carrier);
+        return err;
+    }
+    hti_pipe_start(carrier->questions, hti_relay_questions(*ret_relay), home);
+    hti_pipe_share_memory(carrier->records, false);
+    hti_pipe_start(carrier->records, hti_relay_wire(*ret_relay), home);
+    return HT_OK;
+}

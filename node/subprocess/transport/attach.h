@@ -1,0 +1,25 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* attach.h - connects the parent's side of a subprocess (subprocess/relay.h) to
+ * a socket.
+ *
+ * Thread: any. */
+#ifndef NODE_SUBPROCESS_TRANSPORT_ATTACH_H
+#define NODE_SUBPROCESS_TRANSPORT_ATTACH_H
+
+#include "subprocess/relay.h"
+
+/* Creates the relay for a new process of the lineage.  fd is the parent's end
+ * of a socketpair(AF_UNIX, SOCK_STREAM), and is closed by the relay, also after
+ * a failure.  The process need not have started yet.  settings, of at most
+ * 1 MiB, are copied and become hti_parent.settings in the process.
+ *
+ * Fails with HT_EBUSY if the node has 255 processes, and with HT_ECLOSED,
+ * HT_EIO or HT_ENOMEM. */
+HT_MUSTUSE ht_err hti_relay_attach(struct hti_lineage *lineage,
+                                   int fd,
+                                   ht_bytes settings,
+                                   const struct hti_relay_ops *ops,
+                                   void *arg,
+                                   struct hti_relay **ret_relay);
+
+#endif /* NODE_SUBPROCESS_TRANSPORT_ATTACH_H */

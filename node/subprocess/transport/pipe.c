@@ -1,0 +1,425 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* pipe.c - reads and writes the sockets between a parent and its subprocess
+ * (pipe.h).
+ *
+ * The sockets are blocking, and a call that must not block says so itself.  So
+ * nothing that the other process does to its end can make a loop wait. */
+#include "node/subprocess/transport/pipe.h"
+
+#include <errno.h>
+#include <poll.h>
+#include <stdlib.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#include "base/data/container.h"
+#include "base/os/clock.h"
+#include "node/os/shared_socket.h"
+
+#define STACK_READ_BYTES 16384
+/* A loop writes at most this often before it turns to its other work. */
+#define WRITES_MAX 8
+/* With a larger buffer in the kernel, a large message needs fewer wakes. */
+#define SEND_BUFFER_BYTES (1 << 20)
+
+#define DAMAGED           "it has damaged the memory that it shares with this process"
+
+/* After so many writes in a row by other loops, the reading moves to one of
+ * them. The answers then arrive on the loop that passes them on, which saves
+ * waking a thread for each. */
+#define AWAY_WRITES 16
+
+/* A task, of which at most one run is queued at a time. */
+struct errand {
+    struct hti_task task;
+    _Atomic bool posted;
+};
+
+struct hti_pipe {
+    _Atomic unsigned refs; /* of its owner, and of each queued errand */
+    struct hti_server *server;
+    /* The loop that reads, which alone changes this, and the loop that should.
+     */
+    _Atomic(struct hti_loop *) home, next_home;
+    _Atomic unsigned away; /* the writes in a row by other loops than home */
+    int fd;
+    struct hti_shared_socket *shared; /* NULL: the socket is used directly */
+    struct hti_io io;
+    bool reads_ring; /* only the home loop uses this */
+    struct errand write, watch;
+    /* One thread at a time reads, and one writes.  wire changes under both
+     * locks, which are taken in this order. */
+    pthread_mutex_t reading, writing;
+    struct hti_wire *wire;  /* NULL: the pipe is closed */
+    _Atomic bool blocked;   /* bytes wait until the socket takes more */
+    _Atomic bool ring_full; /* bytes wait until the ring takes more */
+    _Atomic bool silent;    /* nothing more will be read */
+};
+
+static void release(struct hti_pipe *pipe)
+{
+    hti_shared_socket_free(pipe->shared);
+    close(pipe->fd);
+    pthread_mutex_destroy(&pipe->reading);
+    pthread_mutex_destroy(&pipe->writing);
+    free(pipe);
+}
+
+static void unref(struct hti_pipe *pipe)
+{
+    if (--pipe->refs == 0) {
+        struct hti_server *server = pipe->server;
+
+        release(pipe);
+        hti_server_leave(server);
+    }
+}
+
+static void
+post(struct hti_pipe *pipe, struct errand *errand, struct hti_loop *loop)
+{
+    if (!atomic_exchange(&errand->posted, true)) {
+        pipe->refs++;
+        hti_loop_post(loop, &errand->task);
+    }
+}
+
+/* ---- writing ------------------------------------------------------------ */
+
+enum written { WRITTEN_ALL, WRITTEN_SOME, WRITTEN_BLOCKED };
+
+/* If the other process is gone, the bytes are dropped.  The reader finds the
+ * end of the connection, after the last records of that process. */
+static enum written write_some(int fd,
+                               struct hti_shared_socket *shared,
+                               struct hti_wire *wire,
+                               int flags)
+{
+    for (unsigned i = 0; i < WRITES_MAX; i++) {
+        ht_bytes bytes = hti_wire_peek(wire);
+        ssize_t n;
+
+        if (bytes.len == 0) {
+            return WRITTEN_ALL;
+        }
+        n = shared != NULL
+                ? hti_shared_socket_write(
+                      shared,
+                      &(struct iovec){(void *)(uintptr_t)bytes.data, bytes.len},
+                      1)
+                : send(fd, bytes.data, bytes.len, flags | MSG_NOSIGNAL);
+        if (n >= 0) {
+            hti_wire_written(wire, (size_t)n);
+        } else if (errno == EPIPE || errno == ECONNRESET || errno == EBADF ||
+                   errno == ENOTSOCK) {
+            hti_wire_written(wire, bytes.len);
+        } else if (errno == EPROTO) {
+            hti_wire_break(wire, HT_EPROTO, DAMAGED);
+            hti_wire_written(wire, bytes.len);
+        } else if (errno != EINTR) {
+            return WRITTEN_BLOCKED;
+        }
+    }
+    return WRITTEN_SOME;
+}
+
+static void on_wake(void *arg)
+{
+    struct hti_pipe *pipe = arg;
+    int here = hti_sched_current(pipe->server->node);
+
+    post(pipe, &pipe->write,
+         here >= 0 ? &pipe->server->loops[here] : pipe->home);
+}
+
+static enum written write_now(struct hti_pipe *pipe)
+{
+    enum written written = WRITTEN_ALL;
+    bool blocked;
+
+    pthread_mutex_lock(&pipe->writing);
+    if (pipe->wire != NULL) {
+        written = write_some(pipe->fd, pipe->shared, pipe->wire, MSG_DONTWAIT);
+        pipe->ring_full = written == WRITTEN_BLOCKED && pipe->shared != NULL &&
+                          hti_shared_socket_writes_ring(pipe->shared);
+        if (pipe->ring_full && hti_shared_socket_await_room(pipe->shared)) {
+            written = WRITTEN_SOME;
+        }
+        blocked = written == WRITTEN_BLOCKED && !pipe->ring_full;
+        if (blocked != pipe->blocked) {
+            pipe->blocked = blocked;
+            post(pipe, &pipe->watch, pipe->home);
+        }
+        if (written == WRITTEN_SOME) {
+            on_wake(pipe);
+        }
+    }
+    pthread_mutex_unlock(&pipe->writing);
+    return written;
+}
+
+static bool ring_has_input(struct hti_io *io, bool sleeps)
+{
+    struct hti_pipe *pipe = HTI_CONTAINER(io, struct hti_pipe, io);
+    bool has_input;
+
+    pthread_mutex_lock(&pipe->reading);
+    has_input =
+        pipe->wire != NULL && hti_shared_socket_poll(pipe->shared, sleeps);
+    pthread_mutex_unlock(&pipe->reading);
+    return has_input;
+}
+
+static void follow_writer(struct hti_pipe *pipe)
+{
+    int here = hti_sched_current(pipe->server->node);
+
+    if (here < 0 || &pipe->server->loops[here] == pipe->home) {
+        pipe->away = 0;
+    } else if (++pipe->away % AWAY_WRITES == 0) {
+        pipe->next_home = &pipe->server->loops[here];
+        post(pipe, &pipe->watch, pipe->home);
+    }
+}
+
+static void run_write(struct hti_task *task)
+{
+    struct hti_pipe *pipe = HTI_CONTAINER(task, struct hti_pipe, write.task);
+
+    pipe->write.posted = false;
+    if (hti_loop_is_current(pipe->home) && pipe->reads_ring &&
+        pipe->io.loop != NULL) {
+        hti_io_poll(&pipe->io,
+                    ring_has_input); /* an answer is likely to come */
+    }
+    (void)write_now(pipe);
+    follow_writer(pipe);
+    unref(pipe);
+}
+
+void hti_pipe_flush(struct hti_pipe *pipe, uint32_t timeout_ms)
+{
+    uint64_t end_ms = hti_clock_ns() / 1000000 + timeout_ms;
+
+    while (write_now(pipe) != WRITTEN_ALL &&
+           hti_clock_ns() / 1000000 < end_ms) {
+        struct pollfd fd = {.fd = pipe->fd, .events = POLLOUT};
+
+        (void)poll(&fd, pipe->ring_full ? 0 : 1, 1);
+    }
+}
+
+/* ---- reading ------------------------------------------------------------ */
+
+/* Passes the result n of a read to the wire.  Returns how many bytes the wire
+ * has got: 0 if none have arrived, and -1 if it will get no more. */
+static ssize_t pass_on(struct hti_wire *wire, const void *room, ssize_t n)
+{
+    if (n < 0 && errno == EAGAIN) {
+        return 0;
+    }
+    if (n < 0 && errno == EPROTO) {
+        hti_wire_break(wire, HT_EPROTO, DAMAGED);
+        return -1;
+    }
+    if (n <= 0) {
+        hti_wire_break(wire, HT_ECLOSED, "it has closed its connection");
+        return -1;
+    }
+    return hti_wire_receive(wire, (ht_bytes){room, (size_t)n}) ? n : -1;
+}
+
+static ssize_t receive(int fd, void *room, size_t size, int flags)
+{
+    ssize_t n;
+
+    do {
+        n = recv(fd, room, size, flags);
+    } while (n < 0 && errno == EINTR);
+    return n;
+}
+
+/* Returns as pass_on() does.  The lock `reading` must be held. */
+static ssize_t
+read_some(struct hti_pipe *pipe, void *room, size_t size, bool is_readable)
+{
+    return pass_on(pipe->wire, room,
+                   pipe->shared != NULL
+                       ? hti_shared_socket_read(pipe->shared,
+                                                &(struct iovec){room, size}, 1,
+                                                is_readable)
+                       : receive(pipe->fd, room, size, MSG_DONTWAIT));
+}
+
+/* Only the home loop may call this. */
+static void watch(struct hti_pipe *pipe)
+{
+    int events = HT_READ | (pipe->blocked ? HT_WRITE : 0);
+
+    pthread_mutex_lock(&pipe->reading);
+    if (pipe->wire == NULL || pipe->silent) {
+        hti_io_fini(&pipe->io);
+    } else if (hti_io_set(&pipe->io, events) != HT_OK) {
+        hti_wire_break(pipe->wire, HT_EIO, "its connection cannot be watched");
+    }
+    pthread_mutex_unlock(&pipe->reading);
+}
+
+static void on_ready(struct hti_io *io, int events)
+{
+    struct hti_pipe *pipe = HTI_CONTAINER(io, struct hti_pipe, io);
+    ssize_t n = 0;
+
+    if ((events & HT_WRITE) != 0) {
+        (void)write_now(pipe);
+    }
+    pthread_mutex_lock(&pipe->reading);
+    if ((events & HT_READ) != 0 && pipe->wire != NULL) {
+        n = read_some(pipe, io->loop->read_buf, HTI_LOOP_READ_BYTES,
+                      (events & HTI_IO_POLLED) == 0);
+        pipe->reads_ring =
+            pipe->shared != NULL && hti_shared_socket_reads_ring(pipe->shared);
+    }
+    pthread_mutex_unlock(&pipe->reading);
+    if (pipe->ring_full && (events & HTI_IO_POLLED) == 0) {
+        (void)write_now(pipe);
+    }
+    if (n >= 0 && pipe->reads_ring) {
+        hti_io_poll(io, ring_has_input);
+    } else if (n > 0) {
+        hti_io_expect_more(io);
+    } else if (n < 0) {
+        pipe->silent = true;
+        watch(pipe);
+    }
+}
+
+/* Only the home loop may call this.  It must not use the pipe's io afterwards.
+ */
+static void move(struct hti_pipe *pipe, struct hti_loop *to)
+{
+    hti_io_fini(&pipe->io);
+    hti_io_init(&pipe->io, to, pipe->fd, on_ready);
+    pipe->home = to;
+    post(pipe, &pipe->watch, to);
+}
+
+static void run_watch(struct hti_task *task)
+{
+    struct hti_pipe *pipe = HTI_CONTAINER(task, struct hti_pipe, watch.task);
+    struct hti_loop *next;
+
+    pipe->watch.posted = false;
+    if (!hti_loop_is_current(pipe->home)) {
+        post(pipe, &pipe->watch, pipe->home); /* it has moved meanwhile */
+    } else if ((next = atomic_exchange(&pipe->next_home, NULL)) != NULL &&
+               pipe->io.loop != NULL) {
+        move(pipe, next);
+    } else {
+        watch(pipe);
+        /* The sender does not wake a reader that was polling before a move. */
+        if (pipe->io.loop != NULL && pipe->reads_ring) {
+            hti_io_poll(&pipe->io, ring_has_input);
+        }
+    }
+    unref(pipe);
+}
+
+/* ---- lifecycle ---------------------------------------------------------- */
+
+struct hti_pipe *hti_pipe_new(struct hti_server *server, int fd)
+{
+    const int size = SEND_BUFFER_BYTES;
+    struct hti_pipe *pipe = calloc(1, sizeof(*pipe));
+
+    if (pipe == NULL) {
+        return NULL;
+    }
+    (void)setsockopt(fd, SOL_SOCKET, SO_SNDBUF, &size, sizeof(size));
+    pipe->refs = 1;
+    pipe->server = server;
+    pipe->fd = fd;
+    pipe->write.task.run = run_write;
+    pipe->watch.task.run = run_watch;
+    pthread_mutex_init(&pipe->reading, NULL);
+    pthread_mutex_init(&pipe->writing, NULL);
+    return pipe;
+}
+
+void hti_pipe_share_memory(struct hti_pipe *pipe, bool offers)
+{
+    if (!pipe->server->settings->c.no_shared_memory) {
+        pipe->shared = hti_shared_socket_new(pipe->fd, offers);
+    }
+    if (pipe->shared != NULL) {
+        hti_shared_socket_offer(pipe->shared);
+    }
+}
+
+void hti_pipe_start(struct hti_pipe *pipe,
+                    struct hti_wire *wire,
+                    struct hti_loop *home)
+{
+    pipe->wire = wire;
+    pipe->home = home;
+    hti_io_init(&pipe->io, home, pipe->fd, on_ready);
+    hti_wire_carry(wire, on_wake, pipe);
+    post(pipe, &pipe->watch, home);
+}
+
+/* After the shutdown, a process that has inherited the other end cannot keep
+ * the reading going.  The node counts the pipe as a connection until it is
+ * freed, so that its loops do not stop before. */
+void hti_pipe_close(struct hti_pipe *pipe)
+{
+    uint8_t room[STACK_READ_BYTES];
+
+    if (pipe == NULL || pipe->home == NULL) {
+        hti_pipe_free(pipe);
+        return;
+    }
+    hti_server_enter(pipe->server);
+    pthread_mutex_lock(&pipe->reading);
+    (void)shutdown(pipe->fd, SHUT_RDWR);
+    while (read_some(pipe, room, sizeof(room), true) > 0) {
+    }
+    hti_wire_carry(pipe->wire, NULL, NULL);
+    pthread_mutex_lock(&pipe->writing);
+    pipe->wire = NULL;
+    pthread_mutex_unlock(&pipe->writing);
+    pthread_mutex_unlock(&pipe->reading);
+    post(pipe, &pipe->watch, pipe->home);
+    unref(pipe);
+}
+
+void hti_pipe_free(struct hti_pipe *pipe)
+{
+    if (pipe != NULL) {
+        hti_io_fini(&pipe->io);
+        release(pipe);
+    }
+}
+
+/* ---- blocking ----------------------------------------------------------- */
+
+bool hti_pipe_read_exactly(int fd, void *into, size_t len)
+{
+    for (size_t at = 0; at < len;) {
+        ssize_t n = recv(fd, (char *)into + at, len - at, 0);
+
+        if (n == 0 || (n < 0 && errno != EINTR)) {
+            return false;
+        }
+        at += n > 0 ? (size_t)n : 0;
+    }
+    return true;
+}
+
+bool hti_pipe_exchange(int fd, struct hti_wire *wire)
+{
+    uint8_t room[STACK_READ_BYTES / 4];
+
+    while (write_some(fd, NULL, wire, 0) == WRITTEN_SOME) {
+    }
+    return pass_on(wire, room, receive(fd, room, sizeof(room), 0)) >= 0;
+}

@@ -1,0 +1,433 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* carried.c - keeps the table of a subprocess's carried actors, filters their
+ * mailboxes during an upgrade, and runs the porter (carried.h). */
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "actor/lifecycle/lifecycle.h"
+#include "actor/mailbox/pause.h"
+#include "actor/sched/handoff.h"
+#include "base/text/utf8.h"
+#include "subprocess/inside/state.h"
+
+/* The porter looks at each actor, and so at many actors less often. */
+#define ACTORS_PER_MS 2048
+/* A longer time between two looks is a pause of the whole process, which is not
+ * the fault of an actor. */
+#define LOOK_MS_MAX 100
+
+/* ---- the table ---------------------------------------------------------- */
+
+struct hti_carried *hti_carried_find(struct hti_carriage *carriage,
+                                     uint64_t pid)
+{
+    struct hti_carried *c;
+
+    HASH_FIND(hh, carriage->actors, &pid, sizeof(pid), c);
+    return c;
+}
+
+static void set_stage(struct hti_carried *c, enum hti_carry_stage stage)
+{
+    c->uplink->carriage.counts[c->stage]--;
+    c->uplink->carriage.counts[stage]++;
+    c->stage = stage;
+}
+
+void hti_carried_move(struct hti_carried *c, enum hti_carry_stage stage)
+{
+    set_stage(c, stage);
+    (void)hti_actor_control_here(c->uplink->node, c->pid, HTI_CONTROL_CARRY,
+                                 HT_EXIT_NORMAL, NULL);
+}
+
+void hti_carried_move_all(struct hti_carriage *carriage,
+                          enum hti_carry_stage from,
+                          enum hti_carry_stage to)
+{
+    for (struct hti_carried *c = carriage->actors;
+         c != NULL && carriage->counts[from] > 0; c = c->hh.next) {
+        if (c->stage == from) {
+            c->work = HTI_WORK_BUSY;
+            hti_carried_move(c, to);
+        }
+    }
+}
+
+/* If one successor ran before another has got its predecessor's messages, what
+ * it sends could overtake what its own predecessor has sent. */
+static void release_if_due(struct hti_carriage *carriage)
+{
+    if (carriage->counts[HTI_STAGE_RESTORED] == 0) {
+        hti_carried_move_all(carriage, HTI_STAGE_SUPPLIED, HTI_STAGE_RUNS);
+    }
+}
+
+void hti_carriage_note(struct hti_carriage *carriage, const char *why)
+{
+    if (carriage->why[0] == '\0') {
+        (void)snprintf(carriage->why, sizeof(carriage->why), "%s", why);
+    }
+}
+
+void hti_carried_explain(const struct hti_carried *c,
+                         const char *callback,
+                         const char *what,
+                         const char *reason,
+                         char ret_why[HTI_CARRY_WHY])
+{
+    char name[HTI_NAME_BYTES_MAX + 1];
+
+    (void)hti_directory_name(c->uplink->node->directory, c->pid, name);
+    (void)hti_utf8_format(
+        ret_why, HTI_CARRY_WHY, "the %s of %s%s %s%s%s", callback,
+        name[0] != '\0' ? "" : "an actor of the kind ",
+        name[0] != '\0' ? name : c->behavior->more->carry->kind, what,
+        reason != NULL ? ": " : "", reason != NULL ? reason : "");
+}
+
+/* ---- the filter --------------------------------------------------------- */
+
+static bool is_letter_or_reply(const ht_actor *a, struct hti_item *item)
+{
+    (void)a;
+    return item->kind == HTI_ITEM_LETTER || item->kind == HTI_ITEM_REPLY;
+}
+
+static struct hti_item *take_locked(struct hti_carried *c)
+{
+    switch (c->stage) {
+    case HTI_STAGE_RUNS:
+        hti_inbox_of(c->actor)->filter = NULL;
+        c->has_twin = false;
+        return NULL;
+    case HTI_STAGE_RESTS:
+        return hti_save_take_resting(c);
+    case HTI_STAGE_SAVE_DUE:
+        set_stage(c, HTI_STAGE_SAVES);
+        c->round = c->uplink->carriage.round;
+        return hti_carried_letter(c, hti_save_run);
+    case HTI_STAGE_MOVE_DUE:
+        set_stage(c, HTI_STAGE_RETURNS);
+        return hti_carried_letter(c, hti_save_move);
+    case HTI_STAGE_RESTORE_DUE:
+        set_stage(c, HTI_STAGE_RESTORES);
+        return hti_carried_letter(c, hti_restore_run);
+    case HTI_STAGE_SAVES:
+    case HTI_STAGE_RESTORES:
+        return hti_filter_take(c->actor, is_letter_or_reply, false);
+    case HTI_STAGE_SAVED:
+    case HTI_STAGE_RETURNS:
+    case HTI_STAGE_GONE:
+    case HTI_STAGE_UNBORN:
+    case HTI_STAGE_RESTORED:
+    case HTI_STAGE_SUPPLIED:
+    case HTI_STAGES:
+        break;
+    }
+    return hti_filter_take(c->actor, NULL, false);
+}
+
+/* An item is taken under the lock, so that the porter never finds an actor at
+ * rest that is about to work. */
+static struct hti_item *take(ht_actor *a, struct hti_filter *filter)
+{
+    struct hti_carried *c = HTI_CONTAINER(filter, struct hti_carried, filter);
+    struct hti_carriage *carriage = &c->uplink->carriage;
+    struct hti_item *item;
+    enum hti_carry_stage stage;
+
+    pthread_mutex_lock(&carriage->lock);
+    stage = c->stage;
+    if (stage == HTI_STAGE_RETURNS || stage == HTI_STAGE_GONE) {
+        pthread_mutex_unlock(&carriage->lock);
+        return hti_save_take_moved(c, stage == HTI_STAGE_GONE);
+    }
+    if (stage == HTI_STAGE_RESTS && hti_inbox_of(a)->pause != NULL) {
+        c->work = HTI_WORK_BUSY;
+        pthread_mutex_unlock(&carriage->lock);
+        return hti_pause_take(a);
+    }
+    item = take_locked(c);
+    pthread_mutex_unlock(&carriage->lock);
+    return item;
+}
+
+struct hti_carried *hti_carried_of(const ht_actor *self)
+{
+    struct hti_filter *filter =
+        hti_is_current(self) ? hti_filter_of(self) : NULL;
+
+    return filter != NULL ? HTI_CONTAINER(filter, struct hti_carried, filter)
+                          : NULL;
+}
+
+void hti_carried_name_callback(ht_actor *self, const char *name)
+{
+    struct hti_worker *held = hti_hold();
+
+    if (held != NULL && held->actor == self) {
+        held->what = name;
+    }
+    hti_inbox_of(self)->item_name = name;
+    hti_release(held);
+}
+
+void hti_carry_later(ht_actor *self)
+{
+    struct hti_carried *c = hti_carried_of(self);
+
+    if (c != NULL) {
+        c->is_later = true;
+    }
+}
+
+/* ---- the life of an actor ----------------------------------------------- */
+
+/* Returns whether an actor of the start will get a predecessor's state. */
+static bool is_expected(struct hti_uplink *uplink, const char *name)
+{
+    struct hti_record answer;
+    bool is;
+
+    if (name == NULL || uplink->said_ready) {
+        return false;
+    }
+    is = hti_uplink_ask(uplink,
+                        &(struct hti_record){.kind = HTI_RECORD_CARRY,
+                                             .number = HTI_CARRY_EXPECT,
+                                             .name = hti_bytes_of(name)},
+                        &answer) == HT_OK;
+    hti_uplink_asked(uplink);
+    return is;
+}
+
+static ht_err enter(struct hti_carried *c, bool is_unborn)
+{
+    struct hti_carriage *carriage = &c->uplink->carriage;
+    ht_err err = HT_OK;
+
+    pthread_mutex_lock(&carriage->lock);
+    c->stage = is_unborn ? HTI_STAGE_UNBORN : carriage->phase;
+    if (c->stage != HTI_STAGE_RUNS) {
+        err = hti_filter_set(c->actor, &c->filter);
+    }
+    if (err == HT_OK) {
+        HASH_ADD(hh, carriage->actors, pid, sizeof(c->pid), c);
+        err = hti_in_table(&c->hh) ? HT_OK : HT_ENOMEM;
+    }
+    carriage->counts[c->stage] += err == HT_OK;
+    pthread_mutex_unlock(&carriage->lock);
+    return err;
+}
+
+ht_err hti_carried_born(void *arg, ht_actor *a, const char *name)
+{
+    struct hti_uplink *uplink = arg;
+    const ht_actor *spawner = hti_caller(uplink->node);
+    bool is_of_porter = spawner != NULL && spawner->state == &uplink->carriage;
+    struct hti_carried *c;
+    bool is_unborn;
+
+    if (uplink->node->parent_level == 0) {
+        return HT_OK;
+    }
+    if (!atomic_exchange(&uplink->carriage.is_used, true) || name != NULL ||
+        uplink->carriage.has_saved) {
+        HTI_CARRY_SEND(&uplink->wire, HTI_CARRY_USED, .pid = a->self_pid);
+    }
+    is_unborn = is_of_porter || is_expected(uplink, name);
+    c = malloc(sizeof(*c));
+    if (c == NULL) {
+        return HT_ENOMEM;
+    }
+    *c = (struct hti_carried){.filter.take = take,
+                              .pid = a->self_pid,
+                              .actor = a,
+                              .uplink = uplink,
+                              .behavior = a->behavior,
+                              .work = HTI_WORK_BUSY,
+                              .is_of_start = !is_of_porter};
+    if (enter(c, is_unborn) != HT_OK) {
+        free(c);
+        return HT_ENOMEM;
+    }
+    a->behavior = is_unborn ? &hti_unborn : a->behavior;
+    return HT_OK;
+}
+
+/* Without memory, the actor is not saved in time. */
+void hti_carried_summoned(void *arg, ht_actor *a)
+{
+    struct hti_carriage *carriage = &((struct hti_uplink *)arg)->carriage;
+    struct hti_carried *c;
+
+    pthread_mutex_lock(&carriage->lock);
+    c = hti_carried_find(carriage, a->self_pid);
+    if (c != NULL && c->stage != HTI_STAGE_RUNS) {
+        (void)hti_filter_set(a, &c->filter);
+    }
+    pthread_mutex_unlock(&carriage->lock);
+}
+
+void hti_carried_ended(struct hti_uplink *uplink, uint64_t pid)
+{
+    struct hti_carriage *carriage = &uplink->carriage;
+    struct hti_carried *c;
+
+    if (!carriage->is_used) {
+        return;
+    }
+    pthread_mutex_lock(&carriage->lock);
+    c = hti_carried_find(carriage, pid);
+    if (c != NULL) {
+        HASH_DEL(carriage->actors, c);
+        carriage->counts[c->stage]--;
+        release_if_due(carriage);
+    }
+    pthread_mutex_unlock(&carriage->lock);
+    if (c != NULL) {
+        hti_restore_drop(c);
+        free(c);
+    }
+}
+
+/* ---- the porter --------------------------------------------------------- */
+
+static struct hti_uplink *uplink_of(const ht_actor *porter)
+{
+    return HTI_CONTAINER(porter->state, struct hti_uplink, carriage);
+}
+
+/* Returns the milliseconds until the next look, or 0. */
+static uint32_t look(struct hti_uplink *uplink)
+{
+    struct hti_carriage *carriage = &uplink->carriage;
+    uint64_t now_ms = ht_now_ms(uplink->node);
+    uint64_t passed_ms = now_ms - carriage->looked_ms;
+
+    carriage->looked_ms = now_ms;
+    carriage->waited_ms += passed_ms < LOOK_MS_MAX ? passed_ms : LOOK_MS_MAX;
+    /* One predecessor that does not return its messages must not stop all. */
+    if (carriage->is_promoted && carriage->waited_ms >= HTI_CARRY_WAIT_MS) {
+        hti_carried_move_all(carriage, HTI_STAGE_RESTORED, HTI_STAGE_SUPPLIED);
+        release_if_due(carriage);
+    }
+    carriage->is_promoted &= carriage->counts[HTI_STAGE_RESTORED] > 0;
+    if (carriage->restores) {
+        hti_restore_advance(uplink);
+    } else {
+        hti_save_advance(uplink);
+    }
+    return carriage->restores || carriage->is_promoted ||
+                   carriage->round != 0 || carriage->next_round != 0
+               ? 1 + HASH_COUNT(carriage->actors) / ACTORS_PER_MS
+               : 0;
+}
+
+static ht_err on_timer(ht_actor *self, const ht_event *event)
+{
+    struct hti_carriage *carriage = self->state;
+    ht_timer_id timer;
+    uint32_t ms;
+    bool restores;
+
+    (void)event;
+    pthread_mutex_lock(&carriage->lock);
+    restores = carriage->restore_is_due;
+    carriage->restore_is_due = false;
+    pthread_mutex_unlock(&carriage->lock);
+    if (restores) {
+        hti_restore_begin(uplink_of(self));
+    }
+    pthread_mutex_lock(&carriage->lock);
+    ms = look(uplink_of(self));
+    pthread_mutex_unlock(&carriage->lock);
+    if (ms != 0 && !ht_is_waiting(self)) {
+        (void)!ht_timer_start(self, ms, 0, NULL, &timer);
+    }
+    return HT_OK;
+}
+
+static ht_err on_letter(ht_actor *self, void *letter)
+{
+    ht_letter_free(letter);
+    return on_timer(self, NULL);
+}
+
+/* If this fails, the parent gives up in the end.  Only the thread that handles
+ * records calls it. */
+static void call_porter(struct hti_uplink *uplink)
+{
+    static const ht_behavior behavior = {.on_event = on_timer};
+    const ht_actor_spec spec = {.behavior = &behavior,
+                                .arg = &uplink->carriage,
+                                .local_only = true,
+                                .system = true};
+    ht_ref *porter = &uplink->carriage.porter;
+    void *letter;
+
+    if ((!ht_ref_is_none(*porter) ||
+         ht_spawn(uplink->node, &spec, porter) == HT_OK) &&
+        (letter = ht_letter_new(0)) != NULL) {
+        ht_letter_send(uplink->node, *porter, letter, on_letter,
+                       ht_letter_free);
+    }
+}
+
+/* ---- records ------------------------------------------------------------ */
+
+/* The parent's verdict may come before the actor has seen the answer to its
+ * parcel. */
+static void direct(struct hti_carried *c, const struct hti_record *r)
+{
+    uint32_t step = r->number;
+    bool is_saved = c->stage == HTI_STAGE_SAVED || c->stage == HTI_STAGE_SAVES;
+
+    if (step == HTI_CARRY_STAY && is_saved) {
+        hti_carried_move(c, HTI_STAGE_RUNS);
+    } else if (step == HTI_CARRY_MOVED) {
+        c->heir = r->id;
+        hti_carried_move(c, HTI_STAGE_MOVE_DUE);
+    } else if (step == HTI_CARRY_GO && c->stage == HTI_STAGE_RESTORED) {
+        set_stage(c, HTI_STAGE_SUPPLIED);
+        release_if_due(&c->uplink->carriage);
+    }
+}
+
+void hti_carried_handle(struct hti_uplink *uplink, const struct hti_record *r)
+{
+    struct hti_carriage *carriage = &uplink->carriage;
+    struct hti_carried *c;
+
+    pthread_mutex_lock(&carriage->lock);
+    if (r->number == HTI_CARRY_GO && r->pid == 0) {
+        carriage->is_promoted = true;
+        carriage->waited_ms = 0;
+    } else if (r->number == HTI_CARRY_SAVE) {
+        carriage->next_round = r->id;
+    } else if (r->number == HTI_CARRY_RESTORE) {
+        carriage->restore_is_due = true;
+        carriage->restore_flags = r->flags;
+    } else if ((c = hti_carried_find(carriage, r->pid)) != NULL) {
+        direct(c, r);
+    }
+    pthread_mutex_unlock(&carriage->lock);
+    if (r->pid == 0) {
+        call_porter(uplink);
+    }
+}
+
+void hti_carriage_init(struct hti_carriage *carriage)
+{
+    pthread_mutex_init(&carriage->passing, NULL);
+    pthread_mutex_init(&carriage->lock, NULL);
+}
+
+void hti_carriage_fini(struct hti_carriage *carriage)
+{
+    hti_restore_forget(carriage);
+    free(carriage->kinds);
+    pthread_mutex_destroy(&carriage->passing);
+    pthread_mutex_destroy(&carriage->lock);
+}

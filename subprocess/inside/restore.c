@@ -1,0 +1,487 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* restore.c - the new process's part in an upgrade (carried.h).
+ *
+ * The porter first fetches all parcels, and finds or spawns an unborn actor for
+ * each.  Only then do the actors restore their states, so that each can learn
+ * the refs of the others. */
+#include <stdlib.h>
+#include <sys/param.h>
+
+#include "actor/lifecycle/lifecycle.h"
+#include "actor/sched/fd_watch.h"
+#include "actor/sched/timer.h"
+#include "actor/supervise/kind.h"
+#include "base/text/utf8.h"
+#include "subprocess/inside/state.h"
+
+const ht_behavior hti_unborn = {.handle = NULL};
+
+static void fail(struct hti_uplink *uplink, const char *why)
+{
+    HTI_CARRY_SEND(&uplink->wire, HTI_CARRY_FAILED, .text = hti_bytes_of(why));
+}
+
+static void close_all(const struct hti_uplink *uplink, int *fds, size_t count)
+{
+    for (size_t i = 0; i < count; i++) {
+        if (fds[i] >= 0) {
+            uplink->config.courier.ops->close(fds[i]);
+        }
+    }
+    free(fds);
+}
+
+/* An actor that saves has no parcel, and only borrows its descriptors. */
+void hti_restore_drop(struct hti_carried *c)
+{
+    close_all(c->uplink, c->fds, c->parcel != NULL ? c->fds_count : 0);
+    free(c->parcel);
+    c->parcel = NULL;
+    c->fds = NULL;
+    c->fds_count = 0;
+}
+
+void hti_restore_forget(struct hti_carriage *carriage)
+{
+    struct hti_arrival *arrival = carriage->arrivals, *next;
+
+    HASH_CLEAR(hh, carriage->arrivals);
+    for (; arrival != NULL; arrival = next) {
+        next = arrival->hh.next;
+        free(arrival);
+    }
+}
+
+/* ---- the porter --------------------------------------------------------- */
+
+static bool is_of_kind(const ht_behavior *behavior, const char *kind)
+{
+    return behavior->more != NULL && behavior->more->carry != NULL &&
+           strcmp(behavior->more->carry->kind, kind) == 0;
+}
+
+ht_err hti_carry_kind_add(ht_node *node, const ht_actor_spec *spec)
+{
+    struct hti_carriage *carriage;
+    ht_actor_spec *kinds;
+
+    if (node->subprocess == NULL) {
+        return HT_OK;
+    }
+    carriage = &((struct hti_uplink *)node->remote_arg)->carriage;
+    pthread_mutex_lock(&carriage->lock);
+    kinds = hti_grow(carriage->kinds, &carriage->kinds_cap,
+                     carriage->kinds_count + 1, sizeof(*kinds));
+    if (kinds != NULL) {
+        kinds[carriage->kinds_count++] = *spec;
+        carriage->kinds = kinds;
+    }
+    pthread_mutex_unlock(&carriage->lock);
+    return kinds != NULL ? HT_OK : HT_ENOMEM;
+}
+
+static bool
+find_kind(struct hti_uplink *uplink, const char *kind, ht_actor_spec *ret_spec)
+{
+    struct hti_carriage *carriage = &uplink->carriage;
+    bool found = hti_kind_spec(uplink->node, kind, ret_spec) == HT_OK &&
+                 is_of_kind(ret_spec->behavior, kind);
+
+    pthread_mutex_lock(&carriage->lock);
+    for (size_t i = 0; !found && i < carriage->kinds_count; i++) {
+        *ret_spec = carriage->kinds[i];
+        found = is_of_kind(ret_spec->behavior, kind);
+    }
+    pthread_mutex_unlock(&carriage->lock);
+    return found;
+}
+
+/* A deputy has seen the crash before a rollback, so its supervisor has started
+ * another child. */
+static bool is_left_to_supervisor(const struct hti_uplink *uplink,
+                                  const struct hti_record *parcel)
+{
+    return (parcel->flags & HTI_IS_SUPERVISED) != 0 ||
+           (!ht_ref_is_none(parcel->from) &&
+            (uplink->carriage.restore_flags & HTI_CARRY_ROLLED_BACK) != 0);
+}
+
+/* Returns the actor that may get a parcel.  If there is none, it returns 0, and
+ * writes the reason. */
+static uint64_t find_heir(struct hti_uplink *uplink,
+                          const struct hti_record *parcel,
+                          char why[HTI_CARRY_WHY])
+{
+    const char *kind = hti_part_text(parcel->text);
+    ht_actor_spec spec;
+    ht_ref ref = {0};
+    ht_err err;
+
+    pthread_mutex_lock(&uplink->node->directory->lock);
+    ref.pid =
+        hti_dir_holder(uplink->node->directory, hti_part_text(parcel->name));
+    pthread_mutex_unlock(&uplink->node->directory->lock);
+    if (ref.pid != 0) {
+        (void)hti_utf8_format(
+            why, HTI_CARRY_WHY,
+            "the start has not spawned %s with that name and the kind %s",
+            hti_part_text(parcel->name), kind);
+        return ref.pid;
+    }
+    if (is_left_to_supervisor(uplink, parcel) ||
+        !find_kind(uplink, kind, &spec)) {
+        (void)hti_utf8_format(
+            why, HTI_CARRY_WHY,
+            is_left_to_supervisor(uplink, parcel)
+                ? "an actor of the kind %s is left to its supervisor"
+                : "the new code has no carried kind %s",
+            kind);
+        return 0;
+    }
+    if (spec.scheduler != 0) {
+        (void)hti_utf8_format(why, HTI_CARRY_WHY,
+                              "the kind %s is pinned to a scheduler", kind);
+        return 0;
+    }
+    spec.name = parcel->name.len > 0 ? parcel->name.data : NULL;
+    spec.link = false;
+    spec.local_only = (parcel->flags & HTI_IS_LOCAL_ONLY) != 0;
+    spec.unlisted = (parcel->flags & HTI_IS_UNLISTED) != 0;
+    err = ht_spawn(uplink->node, &spec, &ref);
+    (void)hti_utf8_format(why, HTI_CARRY_WHY,
+                          "an actor of the kind %s cannot be spawned: %s", kind,
+                          ht_strerror(err));
+    if (err != HT_OK) {
+        fail(uplink, why);
+    }
+    return ref.pid;
+}
+
+/* Gives a parcel to its heir.  It takes ownership of bytes and fds. */
+static void deliver(struct hti_uplink *uplink, uint8_t *bytes, int *fds)
+{
+    struct hti_carriage *carriage = &uplink->carriage;
+    struct hti_arrival *arrival = malloc(sizeof(*arrival));
+    char why[HTI_CARRY_WHY];
+    struct hti_record parcel;
+    struct hti_carried *c;
+    uint64_t heir;
+
+    (void)hti_record_read(bytes, &parcel);
+    heir = find_heir(uplink, &parcel, why);
+    pthread_mutex_lock(&carriage->lock);
+    c = hti_carried_find(carriage, heir);
+    if (c != NULL && c->stage == HTI_STAGE_UNBORN && c->parcel == NULL &&
+        is_of_kind(c->behavior, hti_part_text(parcel.text))) {
+        c->parcel = bytes;
+        c->fds = fds;
+        c->fds_count = parcel.demand;
+        c->index = parcel.id;
+    } else {
+        hti_carriage_note(carriage, why);
+        close_all(uplink, fds, parcel.demand);
+        free(bytes);
+        c = NULL;
+    }
+    if (c != NULL && arrival != NULL) {
+        *arrival = (struct hti_arrival){.pid = parcel.pid, .heir = heir};
+        HASH_ADD(hh, carriage->arrivals, pid, sizeof(arrival->pid), arrival);
+        arrival = hti_in_table(&arrival->hh) ? NULL : arrival;
+    }
+    pthread_mutex_unlock(&carriage->lock);
+    free(arrival);
+}
+
+/* Returns false after the last parcel. */
+static bool fetch(struct hti_uplink *uplink)
+{
+    const struct hti_record question = {.kind = HTI_RECORD_CARRY,
+                                        .number = HTI_CARRY_FETCH};
+    struct hti_record parcel;
+    bool has_come = hti_uplink_ask(uplink, &question, &parcel) == HT_OK;
+    uint8_t *bytes =
+        has_come ? malloc(hti_record_size(&parcel, NULL, 0)) : NULL;
+    int *fds = bytes != NULL ? calloc(parcel.demand + 1, sizeof(*fds)) : NULL;
+    bool is_whole = hti_courier_receive(&uplink->config.courier, fds,
+                                        fds != NULL ? parcel.demand : 0);
+
+    if (fds != NULL) {
+        hti_record_write(bytes, &parcel, NULL, 0);
+    }
+    hti_uplink_asked(uplink);
+    if (fds != NULL && is_whole) {
+        deliver(uplink, bytes, fds);
+        return true;
+    }
+    if (has_come) {
+        fail(uplink, fds != NULL ? "the new process cannot open more files"
+                                 : "the new process has no memory left");
+    }
+    free(bytes);
+    free(fds);
+    return has_come;
+}
+
+void hti_restore_begin(struct hti_uplink *uplink)
+{
+    struct hti_carriage *carriage = &uplink->carriage;
+
+    while (fetch(uplink)) {
+    }
+    pthread_mutex_lock(&carriage->lock);
+    carriage->restores = true;
+    carriage->looked_ms = ht_now_ms(uplink->node);
+    carriage->waited_ms = 0;
+    hti_carried_move_all(carriage, HTI_STAGE_UNBORN, HTI_STAGE_RESTORE_DUE);
+    pthread_mutex_unlock(&carriage->lock);
+}
+
+/* The actor ends when its callback has returned. */
+static void give_up(struct hti_carried *c)
+{
+    char why[HTI_CARRY_WHY];
+
+    hti_carried_explain(c, "restore", "has not returned within 2 s", NULL, why);
+    fail(c->uplink, why);
+    (void)hti_actor_control(c->uplink->node, c->pid,
+                            HTI_CONTROL_STOP | HTI_CONTROL_CANCEL,
+                            HT_EXIT_FAILED, why);
+    hti_carried_move(c, HTI_STAGE_UNBORN);
+}
+
+void hti_restore_advance(struct hti_uplink *uplink)
+{
+    struct hti_carriage *carriage = &uplink->carriage;
+    const size_t *counts = carriage->counts;
+
+    if (counts[HTI_STAGE_RESTORE_DUE] + counts[HTI_STAGE_RESTORES] > 0 &&
+        carriage->waited_ms < HTI_CARRY_WAIT_MS) {
+        return;
+    }
+    for (struct hti_carried *c = carriage->actors; c != NULL; c = c->hh.next) {
+        if (c->stage == HTI_STAGE_RESTORE_DUE ||
+            c->stage == HTI_STAGE_RESTORES) {
+            give_up(c);
+        }
+    }
+    HTI_CARRY_SEND(&uplink->wire, HTI_CARRY_RESTORED_ALL,
+                   .text = hti_bytes_of(carriage->why));
+    carriage->restores = false;
+    hti_restore_forget(carriage);
+}
+
+/* ---- the actor ---------------------------------------------------------- */
+
+int ht_restore_fd(ht_actor *self, ht_reader *in)
+{
+    struct hti_carried *c = hti_carried_of(self);
+    uint32_t number = ht_read_u32(in);
+    int fd;
+
+    if (in->err != HT_OK || number == 0) {
+        return -1;
+    }
+    if (c == NULL || c->parcel == NULL || number > c->fds_count ||
+        c->fds[number - 1] < 0) {
+        in->err = HT_EARGS;
+        return -1;
+    }
+    fd = c->fds[number - 1];
+    c->fds[number - 1] = -1;
+    return fd;
+}
+
+ht_ref ht_restore_ref(ht_actor *self, ht_reader *in)
+{
+    const struct hti_carried *c = hti_carried_of(self);
+    ht_ref ref = ht_read_ref(in, self->node);
+    const struct hti_arrival *arrival;
+
+    if (c != NULL && ref.node == HTI_KIN_HANDLE) {
+        pthread_mutex_lock(&c->uplink->carriage.lock);
+        HASH_FIND(hh, c->uplink->carriage.arrivals, &ref.pid, sizeof(ref.pid),
+                  arrival);
+        if (arrival != NULL) {
+            ref = (ht_ref){self->node->local_handle, arrival->heir};
+        }
+        pthread_mutex_unlock(&c->uplink->carriage.lock);
+    }
+    return ref;
+}
+
+/* Gives the actor its predecessor's names and groups, of which it may have some
+ * already.  Returns the kind as which that was spawned, or NULL.  A NUL follows
+ * the list. */
+static const char *take_names(ht_actor *self, ht_bytes list)
+{
+    const char *kind = NULL;
+    const char *at = list.data, *end = at != NULL ? at + list.len : NULL;
+
+    while (at != end) {
+        const char *scope = at + 1, *name = scope + strlen(scope) + 1;
+
+        if (name < end && *at == 'k') {
+            kind = name;
+        } else if (name < end && *at == 'n') {
+            (void)!ht_register(self->node, name, ht_self(self));
+        } else if (name < end) {
+            (void)!ht_group_join(self->node, scope, name, ht_self(self));
+        }
+        at = name < end ? MIN(name + strlen(name) + 1, end) : end;
+    }
+    return kind;
+}
+
+/* Puts the actor in its predecessor's place.  Without a name or a label, it
+ * would be a blank row in the list of actors. */
+static ht_err succeed(struct hti_carried *c, const struct hti_record *parcel)
+{
+    const char *kind = take_names(c->actor, parcel->metadata);
+
+    if (kind != NULL || parcel->name.len == 0) {
+        (void)ht_set_label(c->actor,
+                           kind != NULL ? kind : hti_part_text(parcel->text));
+    }
+    return kind != NULL ? hti_kind_adopt(c->actor, kind,
+                                         hti_ref_down(c->uplink, parcel->from))
+                        : HT_OK;
+}
+
+/* Leaves the stage HTI_STAGE_RESTORES.  Returns false if the porter has given
+ * up on the actor. */
+static bool finish(struct hti_carried *c, enum hti_carry_stage stage)
+{
+    struct hti_carriage *carriage = &c->uplink->carriage;
+    bool is_in_time;
+
+    pthread_mutex_lock(&carriage->lock);
+    is_in_time = c->stage == HTI_STAGE_RESTORES;
+    if (is_in_time && stage == HTI_STAGE_RESTORED) {
+        hti_uplink_expose(c->uplink, c->pid);
+        HTI_CARRY_SEND(&c->uplink->wire, HTI_CARRY_RESTORED, .id = c->index,
+                       .pid = c->pid);
+    }
+    if (is_in_time) {
+        carriage->waited_ms = 0;
+        hti_carried_move(c, stage);
+    }
+    pthread_mutex_unlock(&carriage->lock);
+    return is_in_time;
+}
+
+static void report(struct hti_carried *c, const char *callback, const char *why)
+{
+    char text[HTI_CARRY_WHY];
+
+    hti_carried_explain(c, callback, "has failed", why, text);
+    fail(c->uplink, text);
+}
+
+void hti_carry_restored(ht_actor *self, ht_err err, const char *why)
+{
+    struct hti_carried *c = hti_carried_of(self);
+
+    if (c != NULL && err != HT_OK) {
+        why = why != NULL ? why : ht_strerror(err);
+        report(c, "restore", why);
+        (void)hti_actor_control(self->node, c->pid, HTI_CONTROL_STOP,
+                                HT_EXIT_FAILED, why);
+    }
+    if (c != NULL) {
+        (void)finish(c, err == HT_OK ? HTI_STAGE_RESTORED : HTI_STAGE_UNBORN);
+    }
+}
+
+/* Starts an actor for which no state has come.  An init that may wait need not
+ * ever return, so the upgrade does not wait for it. */
+static ht_err run_init(struct hti_carried *c)
+{
+    ht_actor *self = c->actor;
+    ht_err err = HT_OK;
+
+    if (hti_inbox_of(self)->waits) {
+        (void)finish(c, HTI_STAGE_RUNS);
+    }
+    hti_carried_name_callback(self, "(init)");
+    if (c->behavior->init != NULL) {
+        err = c->behavior->init(self, self->state);
+    }
+    if (err != HT_OK) {
+        report(c, "init", ht_strerror(err));
+        self->behavior = &hti_unborn;
+    }
+    (void)finish(c, HTI_STAGE_RUNS);
+    return err;
+}
+
+static ht_err run_restore(struct hti_carried *c)
+{
+    ht_actor *self = c->actor;
+    struct hti_record parcel;
+    ht_saved saved;
+    ht_reader in;
+    ht_err err;
+
+    (void)hti_record_read(c->parcel, &parcel);
+    saved = (ht_saved){.version = (uint32_t)parcel.tag,
+                       .rolled_back = (c->uplink->carriage.restore_flags &
+                                       HTI_CARRY_ROLLED_BACK) != 0};
+    in = ht_reader_block(parcel.data.data, parcel.data.len);
+    c->has_twin = true;
+    err = succeed(c, &parcel);
+    hti_carried_name_callback(self, "(restore)");
+    if (err == HT_OK) {
+        err = c->behavior->more->carry->restore(self, &saved, &in);
+    }
+    hti_restore_drop(c);
+    if (err != HT_OK) {
+        self->behavior = &hti_unborn;
+    }
+    return err != HT_OK ? err : in.err;
+}
+
+/* A rollback must succeed even if the code cannot read a state.  An actor that
+ * the start has spawned then begins anew, since the code relies on it. */
+static bool may_start_anew(const struct hti_carried *c)
+{
+    return c->is_of_start &&
+           (c->uplink->carriage.restore_flags & HTI_CARRY_STRICT) == 0;
+}
+
+bool hti_carry_start_anew(ht_actor *self, const char *why)
+{
+    struct hti_carried *c = hti_carried_of(self);
+
+    if (c == NULL || !may_start_anew(c)) {
+        return false;
+    }
+    report(c, "restore", why);
+    return finish(c, HTI_STAGE_RUNS);
+}
+
+/* terminate cannot run before that init, because it may free the arg. */
+ht_err hti_restore_run(ht_actor *self, void *letter)
+{
+    struct hti_carried *c = hti_carried_of(self);
+    void *arg = self->state;
+    ht_err err;
+
+    (void)letter;
+    self->behavior = c->behavior;
+    if (c->parcel == NULL) {
+        return run_init(c);
+    }
+    err = run_restore(c);
+    if (err != HT_OK && may_start_anew(c)) {
+        report(c, "restore", ht_strerror(err));
+        hti_timer_end(self);
+        hti_watch_end(self);
+        self->behavior = c->behavior;
+        self->state = arg;
+        return run_init(c);
+    }
+    if (err != HT_OK || !c->is_later) {
+        hti_carry_restored(self, err, NULL);
+    }
+    return HT_OK;
+}

@@ -1,0 +1,459 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* save.c - the old process's part in an upgrade (carried.h).
+ *
+ * The actors first come to rest together, because one may need another to
+ * finish a call.  Then each is saved, and sleeps until the parent has decided.
+ * An actor that has a successor terminates, but keeps its pid.  It returns its
+ * messages to the parent, also those that the process's other actors send it
+ * later.  If it ended, its supervisor would start it again. */
+#include <stdlib.h>
+
+#include "actor/lifecycle/birth.h"
+#include "actor/lifecycle/lifecycle.h"
+#include "actor/sched/fd_watch.h"
+#include "actor/sched/timer.h"
+#include "actor/supervise/deputy.h"
+#include "actor/trace/trace.h"
+#include "base/data/bytes.h"
+#include "subprocess/inside/state.h"
+
+/* The actors get this long to finish their work.  A call that stays open, such
+ * as a long poll, would hold up every upgrade, so it gets less. */
+#define REST_MS   1000
+#define ANSWER_MS 250
+
+/* ---- coming to rest ----------------------------------------------------- */
+
+/* Timers, descriptors and messages from outside the process begin new work. */
+static bool passes(const ht_actor *a, struct hti_item *item)
+{
+    if (hti_inbox_of(a)->held) {
+        return item->kind == HTI_ITEM_LETTER || item->kind == HTI_ITEM_REPLY;
+    }
+    if (item->kind == HTI_ITEM_TIMER || item->kind == HTI_ITEM_WATCH) {
+        return a->answers_open > 0;
+    }
+    return item->kind != HTI_ITEM_MESSAGE || hti_msg_of(item)->via == 0;
+}
+
+struct hti_item *hti_save_take_resting(struct hti_carried *c)
+{
+    ht_actor *a = c->actor;
+    struct hti_item *item = hti_filter_take(a, passes, !hti_inbox_of(a)->held);
+
+    c->work = item != NULL || !LIST_EMPTY(&a->flights) || a->jobs > 0 || a->busy
+                  ? HTI_WORK_BUSY
+              : a->answers_open > 0 ? HTI_WORK_OWES
+                                    : HTI_WORK_NONE;
+    return item;
+}
+
+static bool are_at_rest(const struct hti_carriage *carriage)
+{
+    enum hti_carry_work bearable =
+        carriage->waited_ms >= ANSWER_MS ? HTI_WORK_OWES : HTI_WORK_NONE;
+
+    for (const struct hti_carried *c = carriage->actors; c != NULL;
+         c = c->hh.next) {
+        if (c->stage == HTI_STAGE_RESTS && c->work > bearable) {
+            return carriage->waited_ms >= REST_MS;
+        }
+    }
+    return true;
+}
+
+/* ---- a round ------------------------------------------------------------ */
+
+static void set_phase(struct hti_carriage *carriage, enum hti_carry_stage phase)
+{
+    hti_carried_move_all(carriage, carriage->phase, phase);
+    carriage->phase = phase;
+    carriage->waited_ms = 0;
+}
+
+static void end_round(struct hti_uplink *uplink)
+{
+    struct hti_carriage *carriage = &uplink->carriage;
+    char why[HTI_CARRY_WHY];
+
+    for (const struct hti_carried *c = carriage->actors;
+         c != NULL && carriage->why[0] == '\0'; c = c->hh.next) {
+        if (c->stage == HTI_STAGE_SAVE_DUE || c->stage == HTI_STAGE_SAVES) {
+            hti_carried_explain(
+                c, c->stage == HTI_STAGE_SAVES ? "save" : "callback",
+                "has not returned within 2 s", NULL, why);
+            hti_carriage_note(carriage, why);
+        }
+    }
+    HTI_CARRY_SEND(&uplink->wire, HTI_CARRY_SAVED_ALL, .id = carriage->round,
+                   .demand = HASH_COUNT(carriage->actors),
+                   .text = hti_bytes_of(carriage->why));
+    set_phase(carriage, HTI_STAGE_RUNS);
+    carriage->round = 0;
+    carriage->has_saved = true;
+}
+
+/* A round waits for the actors that the last upgrade has not released yet. */
+void hti_save_advance(struct hti_uplink *uplink)
+{
+    struct hti_carriage *carriage = &uplink->carriage;
+    const size_t *counts = carriage->counts;
+
+    if (carriage->round == 0 && carriage->next_round != 0 &&
+        counts[HTI_STAGE_RESTORED] == 0) {
+        carriage->round = carriage->next_round;
+        carriage->next_round = 0;
+        carriage->why[0] = '\0';
+        set_phase(carriage, HTI_STAGE_RESTS);
+    }
+    /* Those that an earlier round has given up or given back join late. */
+    if (carriage->phase == HTI_STAGE_RESTS) {
+        hti_carried_move_all(carriage, HTI_STAGE_RUNS, HTI_STAGE_RESTS);
+    }
+    if (carriage->phase == HTI_STAGE_RESTS && are_at_rest(carriage)) {
+        set_phase(carriage, HTI_STAGE_SAVE_DUE);
+    }
+    if (carriage->phase == HTI_STAGE_SAVE_DUE &&
+        (counts[HTI_STAGE_SAVE_DUE] + counts[HTI_STAGE_SAVES] == 0 ||
+         carriage->waited_ms >= HTI_CARRY_WAIT_MS)) {
+        end_round(uplink);
+    }
+}
+
+/* ---- saving ------------------------------------------------------------- */
+
+void ht_save_fd(ht_actor *self, ht_args *out, int fd)
+{
+    struct hti_carried *c = hti_carried_of(self);
+    ht_err err = c == NULL || c->round == 0           ? HT_EINVAL
+                 : c->fds_count >= HTI_PARCEL_FDS_MAX ? HT_ETOOBIG
+                                                      : HT_OK;
+    int *fds;
+
+    if (err == HT_OK && fd >= 0) {
+        fds = hti_grow(c->fds, &c->fds_cap, c->fds_count + 1, sizeof(fd));
+        err = fds != NULL ? HT_OK : HT_ENOMEM;
+        c->fds = fds != NULL ? fds : c->fds;
+    }
+    if (err != HT_OK) {
+        out->err = out->err != HT_OK ? out->err : err;
+    } else if (fd >= 0) {
+        c->fds[c->fds_count++] = fd;
+        ht_args_u32(out, (uint32_t)c->fds_count);
+    } else {
+        ht_args_u32(out, 0);
+    }
+}
+
+static void put_entry(struct hti_bytes *list,
+                      const char *mark,
+                      const char *scope,
+                      const char *name)
+{
+    hti_bytes_put(list, mark, 1);
+    hti_bytes_put(list, scope, strlen(scope) + 1);
+    hti_bytes_put(list, name, strlen(name) + 1);
+}
+
+/* Lists the kind as which the actor was spawned, and its names and groups. Each
+ * has a letter, a scope and a name.  The scopes of Hardtack belong to those
+ * that have joined the actor to them. */
+static void list_names(ht_actor *self, struct hti_bytes *list)
+{
+    struct hti_directory *dir = self->node->directory;
+    const struct hti_dir_actor *actor;
+    const struct hti_dir_member *member;
+    const struct hti_dir_name *name;
+
+    if (self->birth != NULL) {
+        put_entry(list, "k", "", self->birth->kind);
+    }
+    pthread_mutex_lock(&dir->lock);
+    actor = hti_dir_actor_find(dir, ht_self(self));
+    if (actor != NULL) {
+        TAILQ_FOREACH (name, &actor->names, of_actor) {
+            if (!name->private) {
+                put_entry(list, "n", "", name->text);
+            }
+        }
+        LIST_FOREACH (member, &actor->members, of_actor) {
+            const struct hti_dir_group *group = member->key.group;
+
+            if (!hti_begins(group->key, HTI_SYSTEM_PREFIX)) {
+                put_entry(list, "g", group->key, group->group);
+            }
+        }
+    }
+    pthread_mutex_unlock(&dir->lock);
+}
+
+/* Returns the deputy that will follow the actor's successor, or none.  One of
+ * this process ends with the process. */
+static ht_ref deputy_of(const ht_actor *a)
+{
+    const ht_ref none = {0, 0};
+
+    return a->birth != NULL && a->birth->supervised &&
+                   !hti_is_local(a->node, a->birth->spawner)
+               ? a->birth->spawner
+               : none;
+}
+
+/* Whoever else has spawned a kind with a link would take its successor for
+ * dead. */
+static bool is_supervised(const ht_actor *a)
+{
+    bool is_linked;
+
+    pthread_mutex_lock(&a->node->lock);
+    is_linked = a->was_linked;
+    pthread_mutex_unlock(&a->node->lock);
+    return (a->flags & HTI_ACTOR_CHILD) != 0 ||
+           (a->birth != NULL && ht_ref_is_none(deputy_of(a)) &&
+            (a->birth->supervised || is_linked));
+}
+
+static uint16_t flags_of(const ht_actor *a)
+{
+    uint32_t flags = a->flags;
+
+    return (
+        uint16_t)(((flags & HTI_ACTOR_LOCAL_ONLY) != 0 ? HTI_IS_LOCAL_ONLY
+                                                       : 0) |
+                  ((flags & HTI_ACTOR_UNLISTED) != 0 ? HTI_IS_UNLISTED : 0) |
+                  (is_supervised(a) ? HTI_IS_SUPERVISED : 0));
+}
+
+/* Returns why the parent has not got the parcel, or NULL.  A parcel of the
+ * round 0 only makes the parent discard the descriptors that were sent. */
+static const char *pass(struct hti_carried *c, struct hti_record *parcel)
+{
+    struct hti_uplink *uplink = c->uplink;
+    struct hti_record answer;
+    bool is_sent;
+    ht_err err;
+
+    hti_uplink_expose(uplink, c->pid);
+    pthread_mutex_lock(&uplink->carriage.passing);
+    is_sent = hti_courier_send(&uplink->config.courier, c->fds, c->fds_count);
+    parcel->id = is_sent ? c->round : 0;
+    err = hti_uplink_ask(uplink, parcel, &answer);
+    hti_uplink_asked(uplink);
+    pthread_mutex_unlock(&uplink->carriage.passing);
+    return !is_sent       ? "its descriptors are not open, or are too many"
+           : err != HT_OK ? "the node has not taken the state"
+                          : NULL;
+}
+
+static const char *send_parcel(struct hti_carried *c, const ht_args *out)
+{
+    const ht_carry *carry = c->behavior->more->carry;
+    char name[HTI_NAME_BYTES_MAX + 1];
+    struct hti_bytes list = {0};
+    struct hti_record parcel = {
+        .kind = HTI_RECORD_CARRY,
+        .number = HTI_CARRY_PARCEL,
+        .flags = flags_of(c->actor),
+        .pid = c->pid,
+        .from = hti_ref_up(c->uplink, deputy_of(c->actor)),
+        .code = carry->version,
+        .demand = (uint32_t)c->fds_count,
+        .text = hti_bytes_of(carry->kind),
+        .name = hti_bytes_of(
+            hti_directory_name(c->actor->node->directory, c->pid, name)),
+        .data = {out->data, out->len}};
+    const char *why;
+
+    list_names(c->actor, &list);
+    parcel.metadata = (ht_bytes){list.data, list.len};
+    why = list.failed                      ? ht_strerror(HT_ENOMEM)
+          : out->len > HTI_CARRY_BYTES_MAX ? "its state is above 256 MiB"
+                                           : pass(c, &parcel);
+    hti_bytes_fini(&list);
+    return why;
+}
+
+void hti_carry_saved(ht_actor *self,
+                     ht_err err,
+                     const ht_args *out,
+                     const char *why)
+{
+    struct hti_carried *c = hti_carried_of(self);
+    struct hti_carriage *carriage;
+    char text[HTI_CARRY_WHY];
+
+    if (c == NULL || c->round == 0) {
+        return;
+    }
+    carriage = &c->uplink->carriage;
+    err = err != HT_OK ? err : out->err;
+    why = err == HT_OK  ? send_parcel(c, out)
+          : why != NULL ? why
+                        : ht_strerror(err);
+    pthread_mutex_lock(&carriage->lock);
+    if (c->round == carriage->round) {
+        carriage->waited_ms = 0;
+    }
+    if (c->round == carriage->round && why != NULL) {
+        hti_carried_explain(c, "save", "has failed", why, text);
+        hti_carriage_note(carriage, text);
+    }
+    if (c->stage == HTI_STAGE_SAVES) {
+        hti_carried_move(c, why == NULL ? HTI_STAGE_SAVED : HTI_STAGE_RUNS);
+    }
+    pthread_mutex_unlock(&carriage->lock);
+    free(c->fds);
+    c->fds = NULL;
+    c->round = c->fds_count = c->fds_cap = 0;
+}
+
+ht_err hti_save_run(ht_actor *self, void *letter)
+{
+    struct hti_carried *c = hti_carried_of(self);
+    ht_args out = HT_ARGS_INIT;
+    ht_err err = HT_EUNSUPPORTED;
+
+    (void)letter;
+    c->is_later = false;
+    hti_carried_name_callback(self, "(save)");
+    if (self->layer == NULL) {
+        err = c->behavior->more->carry->save(self, &out);
+    }
+    if (err != HT_OK || !c->is_later) {
+        hti_carry_saved(self, err, &out, NULL);
+    }
+    ht_args_fini(&out);
+    return HT_OK;
+}
+
+/* ---- an actor that has a successor -------------------------------------- */
+
+/* The parent reopens a call of its own for the successor, and then ignores the
+ * answer.  A call from within the process has to be relayed. */
+static ht_err give_back(ht_actor *self, const ht_msg *msg, ht_call call)
+{
+    struct hti_uplink *uplink = self->node->remote_arg;
+    const struct hti_answer *answer =
+        call.id != 0 ? hti_answer_find(self, call) : NULL;
+    const struct hti_passed_call *passed =
+        answer != NULL && answer->origin.node != 0 ? answer->origin.link : NULL;
+    uint8_t trace[HTI_TRACE_ENCODED_MAX];
+
+    if (call.id == 0 || passed != NULL) {
+        HTI_CARRY_SEND(&uplink->wire, HTI_CARRY_RETURN,
+                       .from = hti_ref_up(uplink, msg->from),
+                       .to = ht_self(self),
+                       .id = passed != NULL ? passed->id : 0,
+                       .text = hti_bytes_of(msg->variant), .data = msg->args,
+                       .metadata = msg->metadata,
+                       .trace = hti_trace_part(hti_msg_trace(msg), trace));
+    } else if (ht_forward(self, call,
+                          &(ht_dest){.ref = {HTI_KIN_HANDLE, self->self_pid}},
+                          msg->variant, msg->args.data,
+                          msg->args.len) == HT_OK) {
+        return HT_OK;
+    }
+    (void)ht_reply_error(self, call, HT_ENOPROC, "");
+    return HT_OK;
+}
+
+/* Runs the program's terminate, unless that has been done.  The successor does
+ * not wait for it, and takes over a drain. */
+static void terminate(ht_actor *self, const ht_exit *why)
+{
+    struct hti_carried *c = hti_carried_of(self);
+    const ht_behavior *behavior = c->behavior;
+
+    if (behavior == NULL) {
+        return;
+    }
+    c->behavior = NULL;
+    HTI_CARRY_SEND(&c->uplink->wire, HTI_CARRY_EMPTY, .pid = c->pid,
+                   .code = why->kind == HT_EXIT_DRAINED ||
+                           (self->control & HTI_CONTROL_DRAIN) != 0);
+    if (behavior->terminate != NULL) {
+        behavior->terminate(self, why);
+    }
+}
+
+static const ht_behavior moved = {.handle = give_back, .terminate = terminate};
+
+bool ht_was_carried(const ht_actor *self)
+{
+    const struct hti_carried *c = hti_carried_of(self);
+
+    return c != NULL && c->has_twin;
+}
+
+static void leave_groups(ht_actor *self)
+{
+    struct hti_directory *dir = self->node->directory;
+    struct hti_dir_actor *actor;
+
+    pthread_mutex_lock(&dir->lock);
+    actor = hti_dir_actor_find(dir, ht_self(self));
+    if (actor != NULL) {
+        hti_dir_unwatch_all(dir, actor);
+        hti_dir_leave_all(dir, actor);
+        hti_dir_actor_tidy(dir, actor);
+    }
+    pthread_mutex_unlock(&dir->lock);
+}
+
+/* The watches end before terminate closes their descriptors.  epoll would go on
+ * reporting those, since the successor keeps them open. */
+ht_err hti_save_move(ht_actor *self, void *letter)
+{
+    struct hti_carried *c = hti_carried_of(self);
+
+    (void)letter;
+    c->has_twin = true;
+    self->behavior = &moved;
+    self->busy = false;
+    hti_deputy_tell_carried(self, c->heir);
+    leave_groups(self);
+    hti_watch_end(self);
+    hti_flight_end(self);
+    ht_unstash(self);
+    c->unsent = HTI_LOAD_MESSAGES(self->load);
+    return HT_OK;
+}
+
+static ht_err on_empty(ht_actor *self, void *letter)
+{
+    static const ht_exit why = {HT_EXIT_SHUTDOWN, "carried"};
+    struct hti_carried *c = hti_carried_of(self);
+
+    (void)letter;
+    pthread_mutex_lock(&c->uplink->carriage.lock);
+    hti_carried_move(c, HTI_STAGE_GONE);
+    pthread_mutex_unlock(&c->uplink->carriage.lock);
+    hti_carried_name_callback(self, "(end)");
+    self->lifecycle = HTI_LIFECYCLE_ENDING;
+    terminate(self, &why);
+    self->lifecycle = HTI_LIFECYCLE_ALIVE;
+    hti_timer_end(self);
+    hti_watch_end(self);
+    hti_flight_end(self);
+    hti_answer_end(self, &why);
+    return HT_OK;
+}
+
+/* All items but messages would run the program's code. */
+struct hti_item *hti_save_take_moved(struct hti_carried *c, bool is_empty)
+{
+    ht_actor *a = c->actor;
+    struct hti_item *item;
+
+    while ((is_empty || c->unsent > 0) && (item = hti_inbox_take(a)) != NULL) {
+        c->unsent -= c->unsent > 0 && (item->kind == HTI_ITEM_MESSAGE ||
+                                       item->kind == HTI_ITEM_RUN);
+        if (item->kind == HTI_ITEM_MESSAGE) {
+            return item;
+        }
+        hti_item_bounce(a->node, item);
+    }
+    return !is_empty && (c->unsent == 0 || hti_inbox_is_empty(a))
+               ? hti_carried_letter(c, on_empty)
+               : NULL;
+}

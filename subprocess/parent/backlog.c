@@ -1,0 +1,392 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* backlog.c - flow control for the messages that a subprocess sends.
+ *
+ * The sender has been told that its cast was accepted before the parent finds
+ * the target full.  So the cast is sent above the target's limits, and the
+ * parent starts a *pause* for that target.  During the pause, the subprocess
+ * refuses further messages for the target with HT_EBUSY.
+ *
+ * If the link to another node is full, the parent keeps the record in a
+ * *backlog*, and starts a pause too.  There is one backlog for each sender and
+ * link, as in the link's outbox.  So a sender's later records wait behind that
+ * record however they are addressed, and other senders are not held up. */
+#include <stdlib.h>
+
+#include "actor/lifecycle/slot.h"
+#include "subprocess/parent/state.h"
+
+/* Casts are dropped while all backlogs of a process have more than this. */
+#define BACKLOG_BYTES_MAX ((size_t)64 << 20)
+
+struct parked {
+    STAILQ_ENTRY(parked) entry;
+    uint64_t since_ms;
+    size_t size;
+    struct hti_record record; /* points into bytes */
+    uint8_t bytes[];
+};
+
+struct backlog_key {
+    uint64_t node, sender;
+};
+
+struct hti_backlog {
+    UT_hash_handle hh;
+    struct backlog_key key;
+    STAILQ_HEAD(, parked) records;
+};
+
+struct hti_pause {
+    UT_hash_handle hh;
+    ht_ref to;
+    struct backlog_key backlog; /* it lasts at least as long as this backlog */
+};
+
+/* ---- pauses ------------------------------------------------------------- */
+
+static void tell(struct hti_relay *relay, uint16_t kind, ht_ref to)
+{
+    (void)hti_wire_send(&relay->wire,
+                        &(struct hti_record){.kind = kind, .to = to});
+}
+
+static void retry_soon(struct hti_relay *relay)
+{
+    relay->pause_ms = 0;
+    hti_relay_poke(relay);
+}
+
+/* Returns NULL if memory is short.  The next message then tries again. */
+static struct hti_pause *start_pause(struct hti_relay *relay, ht_ref to)
+{
+    struct hti_pause *pause;
+
+    HASH_FIND(hh, relay->pauses, &to, sizeof(to), pause);
+    if (pause != NULL) {
+        return pause;
+    }
+    pause = calloc(1, sizeof(*pause));
+    if (pause != NULL) {
+        pause->to = to;
+        HASH_ADD(hh, relay->pauses, to, sizeof(to), pause);
+    }
+    if (pause == NULL || !hti_in_table(&pause->hh)) {
+        free(pause);
+        return NULL;
+    }
+    tell(relay, HTI_RECORD_FULL, to);
+    retry_soon(relay);
+    return pause;
+}
+
+static void end_pause(struct hti_relay *relay, struct hti_pause *pause)
+{
+    tell(relay, HTI_RECORD_WRITABLE, pause->to);
+    HASH_DEL(relay->pauses, pause);
+    free(pause);
+}
+
+static size_t count_targets(const struct hti_record *record)
+{
+    if (hti_record_is_to_many(record)) {
+        return hti_record_pids(record);
+    }
+    return record->kind == HTI_RECORD_CAST || record->kind == HTI_RECORD_CALL;
+}
+
+/* The pid is 0 for a name that its node has not announced. */
+static ht_ref
+target_of(ht_node *node, const struct hti_record *record, size_t index)
+{
+    ht_ref to = record->to;
+
+    if (hti_record_is_to_many(record)) {
+        to.pid = hti_record_pid(record, index);
+    } else if (to.pid == 0 && record->name.data != NULL) {
+        to.pid = hti_rt_name_on(node, to.node, record->name);
+    }
+    return to;
+}
+
+static bool is_full(ht_node *node, ht_ref remote)
+{
+    return node->remote != NULL &&
+           node->remote->is_full(node->remote_arg, remote);
+}
+
+bool hti_backlog_is_for_full(struct hti_relay *relay,
+                             const struct hti_record *record)
+{
+    return is_full(relay->node, target_of(relay->node, record, 0));
+}
+
+void hti_backlog_pause_full(struct hti_relay *relay,
+                            const struct hti_record *record)
+{
+    ht_node *node = relay->node;
+
+    for (size_t i = 0; i < count_targets(record); i++) {
+        ht_ref to = target_of(node, record, i);
+
+        if (is_full(node, to)) {
+            (void)start_pause(relay, to);
+        }
+    }
+}
+
+static void pause_for_backlog(struct hti_relay *relay,
+                              const struct hti_record *record,
+                              struct backlog_key key)
+{
+    for (size_t i = 0; i < count_targets(record); i++) {
+        struct hti_pause *pause =
+            start_pause(relay, target_of(relay->node, record, i));
+
+        if (pause != NULL) {
+            pause->backlog = key;
+        }
+    }
+}
+
+/* ---- backlogs ------------------------------------------------------------ */
+
+static struct hti_backlog *find(const struct hti_relay *relay,
+                                struct backlog_key key)
+{
+    struct hti_backlog *backlog;
+
+    /* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): a freed one has left it */
+    HASH_FIND(hh, relay->backlogs, &key, sizeof(key), backlog);
+    return backlog;
+}
+
+/* Returns NULL if memory is short, which ends the process. */
+static struct hti_backlog *open_backlog(struct hti_relay *relay,
+                                        struct backlog_key key)
+{
+    struct hti_backlog *backlog = calloc(1, sizeof(*backlog));
+
+    if (backlog != NULL) {
+        backlog->key = key;
+        STAILQ_INIT(&backlog->records);
+        HASH_ADD(hh, relay->backlogs, key, sizeof(key), backlog);
+    }
+    if (backlog == NULL || !hti_in_table(&backlog->hh)) {
+        free(backlog);
+        return NULL;
+    }
+    retry_soon(relay);
+    return backlog;
+}
+
+static void park(struct hti_relay *relay,
+                 struct hti_backlog *backlog,
+                 const struct hti_record *record)
+{
+    size_t size = hti_record_size(record, NULL, 0);
+    struct parked *parked;
+
+    if (relay->backlog_bytes > BACKLOG_BYTES_MAX &&
+        record->kind == HTI_RECORD_CAST) {
+        relay->node->dropped += count_targets(record);
+        return;
+    }
+    parked = backlog != NULL && relay->backlog_bytes <= HTI_WIRE_BYTES_MAX
+                 ? malloc(sizeof(*parked) + size)
+                 : NULL;
+    if (parked == NULL) {
+        hti_wire_break(&relay->wire, HT_EOVERLOAD,
+                       "too many of its messages wait for other nodes");
+        return;
+    }
+    parked->since_ms = ht_now_ms(relay->node);
+    parked->size = sizeof(*parked) + size;
+    hti_record_write(parked->bytes, record, NULL, 0);
+    (void)hti_record_read(parked->bytes, &parked->record);
+    STAILQ_INSERT_TAIL(&backlog->records, parked, entry);
+    relay->backlog_bytes += parked->size;
+}
+
+void hti_backlog_pass(struct hti_relay *relay,
+                      uint64_t node,
+                      const struct hti_record *record)
+{
+    const struct backlog_key key = {node, hti_record_sender(relay, record)};
+    struct hti_backlog *backlog = find(relay, key);
+    struct hti_record rest = *record;
+
+    if (backlog != NULL ||
+        hti_relay_carry_out(relay, &rest, false) == HT_EBUSY) {
+        park(relay, backlog != NULL ? backlog : open_backlog(relay, key),
+             &rest);
+        pause_for_backlog(relay, &rest, key);
+    }
+}
+
+/* An older program does not say who has sent an answer or a signal. */
+static bool is_sent_by(const struct hti_record *record, uint64_t pid)
+{
+    return record->kind != HTI_RECORD_ENDED &&
+           (record->pid == pid || record->tag == ht_sender_id(pid) ||
+            (record->pid == 0 && record->tag == 0));
+}
+
+bool hti_backlog_delay_end(struct hti_relay *relay,
+                           const struct hti_record *record)
+{
+    const struct parked *parked;
+
+    for (struct hti_backlog *backlog = relay->backlogs; backlog != NULL;
+         backlog = backlog->hh.next) {
+        STAILQ_FOREACH (parked, &backlog->records, entry) {
+            if (is_sent_by(&parked->record, record->pid)) {
+                park(relay, backlog, record);
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
+/* ---- local mailboxes ---------------------------------------------------- */
+
+static ht_err put(ht_node *node, uint64_t pid, ht_msg *msg, bool *ret_full)
+{
+    ht_actor *a = hti_actor_find(node, pid);
+
+    if (a == NULL) {
+        return HT_ENOPROC;
+    }
+    if (hti_is_flooded(a)) {
+        hti_count_dropped(a);
+        return HT_EOVERLOAD;
+    }
+    return hti_mailbox_take(a, pid, msg, ret_full);
+}
+
+ht_err hti_backlog_put(struct hti_relay *relay,
+                       const struct hti_record *record,
+                       ht_msg *msg)
+{
+    ht_node *node = relay->node;
+    bool full = false, is_entity;
+    ht_bytes name = record->name;
+    ht_err err = hti_relay_owns(relay, record->to.pid) &&
+                         hti_stand_in_take_back(relay, record->to.pid, msg)
+                     ? HT_OK
+                     : put(node, record->to.pid, msg, &full);
+
+    if (err == HT_ENOPROC) {
+        err = put(node,
+                  name.data != NULL
+                      ? hti_receiver_of(node, name, &is_entity)
+                      : hti_successor_of(node, record->to.pid, name),
+                  msg, &full);
+    }
+    if (err == HT_OK && full) {
+        (void)start_pause(relay, record->to);
+    }
+    return err;
+}
+
+/* ---- trying again ------------------------------------------------------- */
+
+static bool has_room(ht_node *node, ht_ref to)
+{
+    const ht_actor *a;
+
+    if (!hti_is_local(node, to)) {
+        return !is_full(node, to);
+    }
+    a = hti_actor_find(node, to.pid);
+    if (a == NULL || (a->control & HTI_CONTROL_DRAIN) != 0) {
+        a = hti_actor_find(node, hti_successor_of(node, to.pid, (ht_bytes){0}));
+    }
+    return a == NULL || !hti_is_half_full(a, a->load);
+}
+
+static void unpark(struct hti_relay *relay, struct hti_backlog *backlog)
+{
+    struct parked *parked = STAILQ_FIRST(&backlog->records);
+
+    STAILQ_REMOVE_HEAD(&backlog->records, entry);
+    relay->backlog_bytes -= parked->size;
+    free(parked);
+}
+
+/* Returns false if the record must wait longer.  A call that has waited has
+ * less time left, and is dropped if its caller has given up. */
+static bool retry(struct hti_relay *relay, struct parked *parked)
+{
+    uint64_t waited_ms = ht_now_ms(relay->node) - parked->since_ms;
+    struct hti_record record = parked->record;
+    uint32_t sender;
+    ht_err err;
+
+    if (record.kind == HTI_RECORD_CALL && record.number != HT_INFINITE) {
+        if (waited_ms >= record.number) {
+            return true;
+        }
+        record.number -= (uint32_t)waited_ms;
+    }
+    sender = ht_send_as(hti_record_sender(relay, &record));
+    err = hti_relay_carry_out(relay, &record, true);
+    (void)ht_send_as(sender);
+    parked->record.name = record.name;
+    return err != HT_EBUSY;
+}
+
+static void close_backlog(struct hti_relay *relay, struct hti_backlog *backlog)
+{
+    /* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): each leaves the table */
+    HASH_DEL(relay->backlogs, backlog);
+    free(backlog);
+}
+
+bool hti_backlogs_retry(struct hti_relay *relay)
+{
+    struct hti_pause *pause, *next_pause;
+    struct hti_backlog *backlog, *next;
+    bool moved = false;
+
+    HASH_ITER(hh, relay->backlogs, backlog, next)
+    {
+        while (!STAILQ_EMPTY(&backlog->records) &&
+               retry(relay, STAILQ_FIRST(&backlog->records))) {
+            unpark(relay, backlog);
+            moved = true;
+        }
+        if (STAILQ_EMPTY(&backlog->records)) {
+            close_backlog(relay, backlog);
+        }
+    }
+    HASH_ITER(hh, relay->pauses, pause, next_pause)
+    {
+        if (find(relay, pause->backlog) == NULL &&
+            has_room(relay->node, pause->to)) {
+            end_pause(relay, pause);
+            moved = true;
+        }
+    }
+    return moved;
+}
+
+void hti_backlogs_end(struct hti_relay *relay)
+{
+    struct hti_pause *pause, *next_pause;
+    struct hti_backlog *backlog, *next;
+
+    HASH_ITER(hh, relay->backlogs, backlog, next)
+    {
+        while (!STAILQ_EMPTY(&backlog->records)) {
+            relay->node->dropped +=
+                count_targets(&STAILQ_FIRST(&backlog->records)->record);
+            unpark(relay, backlog);
+        }
+        close_backlog(relay, backlog);
+    }
+    HASH_ITER(hh, relay->pauses, pause, next_pause)
+    {
+        end_pause(relay, pause);
+    }
+}

@@ -1,0 +1,86 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "subprocess/parent/process_call.h"
+
+#include "actor/call/call.h"
+#include "base/text/utf8.h"
+#include "subprocess/parent/state.h"
+
+/* Returns a reference to the relay with the lowest number from `from` on, or
+ * NULL. */
+static struct hti_relay *relay_from(ht_node *node, unsigned from)
+{
+    struct hti_relay *relay, *lowest = NULL;
+    struct hti_family *family;
+
+    if (hti_parent_ops_of(node) == NULL) {
+        return NULL;
+    }
+    family = node->parent_arg;
+    pthread_mutex_lock(&family->lock);
+    LIST_FOREACH (relay, &family->relays, entry) {
+        if (relay->number >= from &&
+            (lowest == NULL || relay->number < lowest->number)) {
+            lowest = relay;
+        }
+    }
+    if (lowest != NULL) {
+        (void)hti_relay_ref(lowest);
+    }
+    pthread_mutex_unlock(&family->lock);
+    return lowest;
+}
+
+unsigned
+hti_process_next(ht_node *node, unsigned from, char *name, size_t name_size)
+{
+    struct hti_relay *relay = relay_from(node, from);
+    unsigned number;
+
+    if (relay == NULL) {
+        return 0;
+    }
+    number = relay->number;
+    (void)hti_utf8_copy(name, name_size, relay->lineage->name, SIZE_MAX);
+    hti_relay_unref(relay);
+    return number;
+}
+
+struct passing {
+    ht_node *node;
+    const struct hti_process_call *what;
+};
+
+static ht_err pass(const struct hti_msg_call *made, void *arg)
+{
+    const struct passing *p = arg;
+    struct hti_relay *relay = relay_from(p->node, p->what->process);
+    struct hti_msg_call call = *made;
+    const ht_msg msg = {.call = &call,
+                        .from = made->origin.caller,
+                        .variant = p->what->method,
+                        .args = p->what->args};
+    ht_err err = HT_ENOPROC;
+
+    if (relay != NULL) {
+        if (relay->number == p->what->process) {
+            err = hti_open_pass(relay, 0, &msg);
+        }
+        hti_relay_unref(relay);
+    }
+    return err;
+}
+
+ht_err hti_process_call(ht_actor *self,
+                        const struct hti_process_call *what,
+                        ht_reply_fn on_reply,
+                        void *arg,
+                        ht_call_id *ret_call)
+{
+    struct passing passing = {self->node, what};
+    const struct hti_how how = {
+        .untraced = true, .take = pass, .arg = &passing};
+    struct hti_view view = {.node = self->node->local_handle};
+
+    return hti_call_async(self, &view, what->timeout_ms, &how, on_reply, arg,
+                          ret_call);
+}
