@@ -141,7 +141,7 @@ export type CastOptions = CallOptions & {
     all?: boolean;
 };
 /**
- * `window` items may wait for the loop; the default is 64.
+ * `window` items may wait for the loop; the default begins at 64, and grows.
  */
 export type StreamOptions = CallOptions & {
     window?: number;

@@ -31,7 +31,7 @@
  * @property {string} [tracestate] The W3C header of this name, which goes with traceparent.
  */
 /** @typedef {CallOptions & { all?: boolean }} CastOptions `all` sends to all members and subscribers of a group. */
-/** @typedef {CallOptions & { window?: number }} StreamOptions `window` items may wait for the loop; the default is 64. */
+/** @typedef {CallOptions & { window?: number }} StreamOptions `window` items may wait for the loop; the default begins at 64, and grows. */
 /** @typedef {{ signal?: AbortSignal, members?: boolean }} SubscribeOptions `members` also reports who joins and leaves. */
 /**
  * @typedef {object} GroupEvent
@@ -80,6 +80,10 @@ const ACK_EVERY = 32;
 const UNCONFIRMED_MAX = 256;
 const WAITING_MAX = 16384;
 const EVENTS_MAX = 1024;
+/** The default window of a stream begins with so many items, and grows to at most so many items and bytes. */
+const WINDOW_FIRST = 64;
+const WINDOW_MAX = 4096;
+const WINDOW_BYTES = 4 << 20;
 const DEPTH_MAX = 1000;
 
 /** Every error of this client. */
@@ -155,6 +159,50 @@ class Timer {
   }
 
   clear() { clearTimeout(this.#id); }
+}
+
+/**
+ * Says how many items of a stream the gateway may send ahead.  The default window adapts as a node's does.  A lap is the time in which the loop
+ * takes one window and one more item, which needs a round trip.  The window doubles after a lap that was hardly longer, if the loop had to wait.
+ */
+class StreamWindow {
+  #taken = 0;
+  #askedAt = 0;
+  #tripMs = Infinity;
+  #itemBytes = 0;
+  #lap = { begin: now(), end: 0, hasWaited: false };
+
+  /** @param {number} [size] */
+  constructor(size) {
+    this.adapts = size === undefined;
+    this.size = Math.floor(size ?? WINDOW_FIRST);
+  }
+
+  /** @param {number} bytes */
+  receive(bytes) {
+    if (this.#itemBytes === 0) this.#endLap();
+    this.#itemBytes += (bytes - this.#itemBytes) / 16;
+  }
+
+  /** Notes that the loop has taken an item.  Returns the new total demand, or 0 if the gateway need not be told yet. @param {boolean} wasLast */
+  take(wasLast) {
+    const before = this.size;
+    this.#lap.hasWaited ||= wasLast;
+    if (++this.#taken > this.#lap.end && this.adapts) {
+      const trips = (now() - this.#lap.begin) / this.#tripMs;
+      const factor = trips > 8 ? 0.5 : trips < 2 && this.#lap.hasWaited ? 2 : 1;
+      this.size = Math.floor(Math.max(WINDOW_FIRST, Math.min(before * factor, WINDOW_MAX, WINDOW_BYTES / this.#itemBytes)));
+      this.#endLap(Math.max(before, this.size));
+    }
+    if (this.size <= before && this.#taken - this.#askedAt < this.size / (this.size > WINDOW_FIRST && this.adapts ? 4 : 2)) return 0;
+    this.#askedAt = this.#taken;
+    return this.#taken + this.size;
+  }
+
+  #endLap(items = this.size) {
+    this.#tripMs = Math.min(this.#tripMs, Math.max(1, now() - this.#lap.begin)); // a browser's clock is coarse
+    this.#lap = { begin: now(), end: this.#taken + items, hasWaited: false };
+  }
 }
 
 /**
@@ -592,6 +640,7 @@ class Connection {
     let message;
     try {
       message = this.#options.codec.decode(data);
+      if (message.type === "item") message.length = typeof data === "string" ? data.length : /** @type {ArrayBuffer} */ (data).byteLength;
     } catch (error) {
       if (this.session) this.session.resume = ""; // the counts may differ from here on
       this.#cut(`its message cannot be read: ${reasonOf(error)}`);
@@ -765,6 +814,8 @@ class Request {
   repeatTimer = new Timer();
   /** @type {Inbox<any> | undefined} */
   inbox;
+  /** @type {StreamWindow | undefined} */
+  window;
   /** For a stream, whether an item has arrived.  For a subscription, whether the gateway has confirmed it. */
   flowing = false;
   /** For a stream, whether the deadline only limits the wait until the gateway has it. */
@@ -864,16 +915,17 @@ export class Client {
    */
   stream(to, method, payload, options = {}) {
     checkOptions(options, [...CALL_OPTIONS, "window"]);
-    const window = Math.floor(options.window ?? 64);
+    const window = new StreamWindow(options.window);
     /** @type {Inbox<T>} */
     const inbox = new Inbox();
-    const request = new Request({ type: "call", to, method, payload, demand: window }, (error) => inbox.end(error));
-    let taken = 0;
+    const request = new Request({ type: "call", to, method, payload, demand: window.size }, (error) => inbox.end(error));
     request.inbox = inbox;
+    request.window = window;
     request.endless = options.timeout === undefined;
     inbox.onleave = () => this.#end(request);
     inbox.ontake = () => {
-      if (++taken % Math.ceil(window / 2) === 0 && request.id) this.#connection.send({ type: "more", msg_id: request.id, demand: taken + window });
+      const demand = window.take(inbox.values.length === 0);
+      if (demand > 0 && request.id) this.#connection.send({ type: "more", msg_id: request.id, demand });
     };
     this.#begin(request, options);
     return inbox.iterator;
@@ -1111,6 +1163,7 @@ export class Client {
       }
     } else if (message.type === "item") {
       request.flowing = request.maybeDone = true;
+      request.window?.receive(message.length);
       request.inbox?.push(message.payload);
     } else {
       if (message.type === "error") this.#failed(request, new HardtackError(message.code, message.reason ?? ""));

@@ -5,7 +5,10 @@ docs/python.md is the manual.
 """
 
 from . import _native, blocking
-from .actors import Actor, Entity, cast
+from .actors import Actor, Entity, cast, on_exit, on_restore
+from .carried import Saved
+from .changes import MemberChange, NodeChange
+from .client import Client
 from .errors import (
     AddressInUse,
     AuthenticationFailed,
@@ -36,6 +39,7 @@ from .errors import (
     NotLeader,
     OutcomeUnknown,
     Overloaded,
+    Refused,
     SameNode,
     Timeout,
     TlsFailed,
@@ -44,10 +48,14 @@ from .errors import (
     Unsupported,
     WrongNode,
 )
-from .node import Exit, Node
+from .exits import Exit
+from .limits import limited
+from .migrations import migration
+from .node import Node
 from .proxy import Proxy
 from .schema import Field, Ref, float32, int32, uint32, uint64
 from .store import Change, Entry, Store
+from .supervisor import Child, RemoteChild, Supervisor
 
 __version__ = _native.VERSION
 __all__ = [
@@ -61,6 +69,8 @@ __all__ = [
     "Busy",
     "Cancelled",
     "Change",
+    "Child",
+    "Client",
     "Closed",
     "Corrupt",
     "Denied",
@@ -76,11 +86,13 @@ __all__ = [
     "Field",
     "InputOutput",
     "Invalid",
+    "MemberChange",
     "NoAccess",
     "NoActor",
     "NoMemory",
     "NoMethod",
     "Node",
+    "NodeChange",
     "NodeDown",
     "NotConnected",
     "NotFound",
@@ -89,8 +101,12 @@ __all__ = [
     "Overloaded",
     "Proxy",
     "Ref",
+    "Refused",
+    "RemoteChild",
     "SameNode",
+    "Saved",
     "Store",
+    "Supervisor",
     "Timeout",
     "TlsFailed",
     "TooBig",
@@ -101,6 +117,10 @@ __all__ = [
     "cast",
     "float32",
     "int32",
+    "limited",
+    "migration",
+    "on_exit",
+    "on_restore",
     "uint32",
     "uint64",
 ]

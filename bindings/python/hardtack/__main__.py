@@ -1,10 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
-"""`python -m hardtack proto MODULE` prints the .proto file of a module's actors and entities."""
+"""`python -m hardtack proto MODULE` prints the .proto file of a module's actors and entities.
+
+A node starts a subprocess that has the setting `script` by `python -m hardtack run DESCRIPTOR FILE ARGUMENT...`.
+"""
 
 import argparse
 import asyncio
 import contextlib
-import dataclasses
 import importlib
 import os
 import signal
@@ -13,7 +15,7 @@ from collections.abc import Coroutine
 from typing import Any
 from unittest import mock
 
-from . import blocking, schema
+from . import blocking, schema, script
 from .actors import Served
 from .proto import proto_file
 
@@ -41,13 +43,13 @@ def _load(name: str) -> dict[str, Any]:
 
 def _is_message(cls: type) -> bool:
     try:
-        return dataclasses.is_dataclass(cls) and not issubclass(cls, Served) and bool(schema.dataclass_type(cls))
+        return schema.is_message_class(cls) and not issubclass(cls, Served) and bool(schema.dataclass_type(cls))
     except (TypeError, NameError):
         return False
 
 
 def program() -> None:
-    """The command `hardtack` of the wheel, which contains the program."""
+    """The command `hardtack`, which runs the program that the package contains."""
     path = os.path.join(os.path.dirname(__file__), "bin", "hardtack")
     for number in signal.SIGPIPE, signal.SIGXFSZ:  # Python ignores these, and the program would inherit that.
         signal.signal(number, signal.SIG_DFL)
@@ -55,8 +57,12 @@ def program() -> None:
 
 
 def main() -> None:
+    if sys.argv[1:2] == ["run"] and len(sys.argv) >= 4:  # The script's arguments must not be parsed.
+        script.run(*sys.argv[2:])
+        return
     parser = argparse.ArgumentParser(prog="python -m hardtack")
-    proto = parser.add_subparsers(dest="command", required=True).add_parser("proto", help=__doc__)
+    commands = parser.add_subparsers(dest="command", required=True)
+    proto = commands.add_parser("proto", help="prints the .proto file of a module's actors and entities")
     proto.add_argument("module", help="a module's name, or the path of its file")
     name = parser.parse_args().module
     if name.endswith(".py"):

@@ -12,15 +12,37 @@ Bridge = NewType("Bridge", object)
 Destination = NewType("Destination", object)
 EnumType = NewType("EnumType", object)
 MessageType = NewType("MessageType", object)
+Recipe = NewType("Recipe", object)
 Service = NewType("Service", object)
 
-# kind, pid, id, code, data, milliseconds left, trace; see native/queue.h.
-_Event: TypeAlias = tuple[int, int, int, int, bytes, int, bytes | None]
+# kind, pid, id, code, data, milliseconds left, trace, user; see native/queue.h.
+_Event: TypeAlias = tuple[int, int, int, int, bytes, int, bytes | None, bytes | None]
 # kind, type, message, receiver or group, method, name, after_ms, every_ms
-_Effect: TypeAlias = tuple[int, MessageType | None, bytes, str, str, str, int, int]
+_Effect: TypeAlias = (
+    tuple[int, MessageType | None, bytes, str, str, str, int, int]
+    | tuple[
+        int, MessageType | None, bytes, str, str, str, int, int, int, int, str
+    ]  # with the limits of a post
+)
 # name, number, protobuf-c's type and label, flags, the indexes of the oneof's
-# first field and of the marker (or -1), the type of a message or an enum
-_Field: TypeAlias = tuple[str, int, int, int, int, int, int, MessageType | EnumType | None]
+# first field and of the marker (or -1), the type of a message or an enum,
+# and the functions dump and load of a conversion
+_Field: TypeAlias = tuple[
+    str,
+    int,
+    int,
+    int,
+    int,
+    int,
+    int,
+    MessageType | EnumType | None,
+    tuple[Any, Any] | None,
+    str,
+]
+# kind, node, name, arguments
+_Remote: TypeAlias = tuple[str, str | None, str | None, bytes]
+# id, ht_restart, shutdown_ms, and then the recipe, name and mailbox of a local child, or a remote one
+_Child: TypeAlias = tuple[str, int, int, Recipe | None, str | None, int, _Remote | None]
 
 class Failure(Exception):
     """Its arguments are an ht_err and an explanation in bytes."""
@@ -37,13 +59,22 @@ MAP: int
 PACKED: int
 MARKER: int
 PAIRS: int
+NOTED: int
+VALIDATED: int
 # The kinds of event.
 REPLY: int
 MESSAGE: int
 POSTED: int
 WAKE: int
+MIGRATE: int
 CANCEL: int
 WRITABLE: int
+BORN: int
+RESTORE: int
+SAVE: int
+RESUME: int
+EVENT: int
+SHOW: int
 END: int
 STOPPED: int
 LOG: int
@@ -52,6 +83,13 @@ CALL: int
 CAST: int
 NEXT: int
 MONITOR: int
+INSPECT: int
+# What act() does.
+LINK: int
+UNLINK: int
+LABEL: int
+FOLLOW_GROUP: int
+FOLLOW_NODES: int
 # The kinds of finish().
 ANSWER: int
 ONLY_RELEASE: int
@@ -77,10 +115,22 @@ def define(message: MessageType, fields: tuple[_Field, ...], /) -> None:
     """Gives a type its fields, which are sorted by number."""
 
 def enum_type(
-    name: str, rows: tuple[tuple[int, str], ...], values: dict[int, Any], numbers: dict[Any, int], /
+    name: str,
+    rows: tuple[tuple[int, str], ...],
+    values: dict[int, Any],
+    numbers: dict[Any, int],
+    /,
 ) -> EnumType: ...
-def encode(message: MessageType, value: Any, keeps_unknown: bool = False, /) -> bytes: ...
-def decode(message: MessageType, data: bytes, keeps_unknown: bool = False, restores: bool = False, /) -> Any:
+def encode(
+    message: MessageType, value: Any, keeps_unknown: bool = False, /
+) -> bytes: ...
+def decode(
+    message: MessageType,
+    data: bytes,
+    keeps_unknown: bool = False,
+    restores: bool = False,
+    /,
+) -> Any:
     """With `restores`, an object gets the values that were saved, whatever its constructor does."""
 
 def check(message: MessageType, data: bytes, /) -> None:
@@ -95,6 +145,9 @@ def start(
     """Returns the bridge, the descriptor that signals events, and the node's name, port and Erlang port."""
 
 def take(bridge: Bridge, /) -> list[_Event]: ...
+def now(bridge: Bridge, /) -> int:
+    """Returns the time of posts, in milliseconds since 1970."""
+
 def is_ready(bridge: Bridge, /) -> bool: ...
 def announce(bridge: Bridge, /) -> None: ...
 def reload(bridge: Bridge, /) -> None: ...
@@ -160,10 +213,40 @@ def stream_open(
     /,
 ) -> int: ...
 def stream_close(bridge: Bridge, stream: int, /) -> None: ...
-def stop_actor(bridge: Bridge, to: Destination, reason: str, sender: int, /) -> None: ...
-def stop_self(bridge: Bridge, pid: int, reason: str, /) -> None: ...
+def stop_actor(
+    bridge: Bridge, to: Destination, reason: str | None, sender: int, /
+) -> None:
+    """Without a reason, it kills the actor."""
+
+def stop_self(
+    bridge: Bridge, pid: int, reason: str, fails: bool = False, /
+) -> None: ...
+def act(
+    bridge: Bridge, pid: int, what: int, text: str, to: Destination = ..., /
+) -> None:
+    """Does something in the turn of the actor `pid`, and waits for that."""
+
+def shown(bridge: Bridge, pid: int, text: bytes, /) -> None:
+    """Answers the event SHOW."""
+
+def saved(
+    bridge: Bridge, pid: int, has_failed: bool, data: bytes, fds: bytes = b"", /
+) -> None:
+    """Answers the event SAVE with a state and an array of ints, or with a reason."""
+
+def restored(bridge: Bridge, pid: int, has_failed: bool, reason: bytes, /) -> None:
+    """Answers the event RESTORE."""
+
 def members(bridge: Bridge, group: str, /) -> list[tuple[bytes, int]]: ...
-def membership(bridge: Bridge, scope: str | None, group: str, instance: bytes, pid: int, joins: bool, /) -> None: ...
+def membership(
+    bridge: Bridge,
+    scope: str | None,
+    group: str,
+    instance: bytes,
+    pid: int,
+    joins: bool,
+    /,
+) -> None: ...
 def publish(bridge: Bridge, effect: _Effect, sender: int, /) -> None: ...
 def service(
     bridge: Bridge,
@@ -172,14 +255,71 @@ def service(
     number: int,
     unfinished_max: int,
     for_administrators: bool,
+    traps_exits: bool,
+    carried_kind: str | None,
+    carried_version: int,
     /,
 ) -> Service:
     """The methods are sorted by name, and say whether they stream.  The event WAKE has the number."""
 
-def spawn(bridge: Bridge, service: Service, name: str | None, mailbox: int, /) -> tuple[bytes, int]: ...
-def host(
-    bridge: Bridge, service: Service, name: str, state: MessageType, version: int, shards: int, idle_ms: int, /
+def spawn(
+    bridge: Bridge, service: Service, name: str | None, mailbox: int, parent: int, /
+) -> tuple[bytes, int]:
+    """Here and below, `parent` is the pid of the actor to link to, or 0."""
+
+def recipe(service: Service, number: int, arguments: MessageType | None, /) -> Recipe:
+    """The events BORN and RESTORE have the number.  The result must be kept while the node may use it."""
+
+def supervise(
+    bridge: Bridge,
+    parent: int,
+    name: str | None,
+    strategy: int,
+    intensity: int,
+    period_ms: int,
+    children: tuple[_Child, ...],
+    /,
+) -> tuple[bytes, int]: ...
+def add_child(bridge: Bridge, supervisor: int, child: _Child, /) -> None:
+    """Blocks without the GIL, as does remove_child()."""
+
+def remove_child(bridge: Bridge, supervisor: int, id: str, /) -> None: ...
+def child(bridge: Bridge, supervisor: int, id: str, /) -> tuple[bytes, int]: ...
+def offer(
+    bridge: Bridge, recipe: Recipe, name: str, mailbox: int, limit: int, /
 ) -> None: ...
+def offer_carried(bridge: Bridge, recipe: Recipe, /) -> None:
+    """Lets an upgrade of this process spawn actors of a carried class, without offering it as a kind."""
+
+def spawn_on(
+    bridge: Bridge,
+    pid: int,
+    token: int,
+    remote: _Remote,
+    timeout_ms: int,
+    link: bool,
+    trace: bytes | None,
+    /,
+) -> None:
+    """The event REPLY with the token has the child's ref, and that with the next token has its end."""
+
+def host(
+    bridge: Bridge,
+    service: Service,
+    name: str,
+    state: MessageType,
+    version: int,
+    shards: int,
+    idle_ms: int,
+    to: int,
+    old: MessageType | None,
+    /,
+) -> None: ...
+def migrated(
+    bridge: Bridge, pid: int, state: MessageType | None, data: bytes, /
+) -> None:
+    """Answers the event MIGRATE with the new state.  Without a type, the data is the reason of a failure."""
+
 def finish(
     bridge: Bridge,
     pid: int,

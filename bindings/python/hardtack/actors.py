@@ -7,12 +7,15 @@ import dataclasses
 import inspect
 import logging
 import re
+import socket
 import types
 import typing
+import weakref
 from collections.abc import Callable, Iterator
 from typing import TYPE_CHECKING, Any, ClassVar, Self, TypeVar
 
-from . import _native, described, hints, schema, service
+from . import _native, described, exits, hints, schema, service
+from .limits import Limited, check_otherwise
 from .link import Effect, Seconds, check_name, current, milliseconds, publication
 from .restorer import default_of
 from .schema import MessageType, Ref
@@ -32,6 +35,44 @@ def cast(function: F) -> F:
     return function
 
 
+def with_role(role: str) -> Callable[[F], F]:
+    """A decorator names a hook, because a new method of Actor could collide with one of a program."""
+
+    def mark(function: F) -> F:
+        function._hardtack_role = role  # type: ignore[attr-defined]
+        return function
+
+    return mark
+
+
+def on_exit(function: F) -> F:
+    """Marks the method of an Actor that gets the Ref and the Exit of each linked actor that ends.
+
+    The actor then does not end with those actors.  The method is no part of the service, and may be async.
+    """
+    return with_role("exit")(function)
+
+
+def on_restore(function: F) -> F:
+    """Marks the method of a carried Actor that gets a Saved when an upgrade has loaded its attributes.
+
+    An exception fails the upgrade.  The method is no part of the service, and may be async.
+    """
+    return with_role("restore")(function)
+
+
+def _roles_in(cls: type) -> dict[str, str]:
+    """Returns the name of the method for each role."""
+    members = (
+        member for base in reversed(cls.__mro__) for member in vars(base).items()
+    )
+    return {
+        role: attribute
+        for attribute, value in members
+        if (role := service.role_of(value))
+    }
+
+
 def _names_in(code: types.CodeType) -> Iterator[str]:
     yield from code.co_names
     for constant in code.co_consts:
@@ -47,7 +88,9 @@ def _hooks_called_by(cls: type) -> dict[str, str]:
         if "_hardtack_base" not in vars(base)
         for attribute, value in vars(base).items()
         if attribute not in service.HOOKS and inspect.isfunction(value)
-        for name in _names_in(getattr(inspect.unwrap(value), "__code__", value.__code__))
+        for name in _names_in(
+            getattr(inspect.unwrap(value), "__code__", value.__code__)
+        )
         if name in service.HOOKS
     }
 
@@ -64,67 +107,135 @@ def _has_hook(cls: type["Served"], name: str) -> bool:
 
 
 class Shape:
-    """The protobuf form of a class: its service and, for an entity, its state."""
+    """The protobuf form of a class: its service and, for an entity or a carried actor, its state."""
 
     def __init__(self, cls: type["Served"]) -> None:
         self._cls, descriptor = cls, cls._hardtack_descriptor
-        self.service = service.of_hints(cls) if descriptor is None else described.of_protobuf_class(descriptor, cls)
+        self.service = (
+            service.of_hints(cls)
+            if descriptor is None
+            else described.of_protobuf_class(descriptor, cls)
+        )
         self.state = schema.EMPTY
         self.defaults: dict[str, Any] = {}
+        self.sockets: list[
+            str
+        ] = []  # the attributes of a carried actor that are sockets
+        self.roles = _roles_in(cls)
+        self.constructor: service.HintedMethod | None = (
+            None  # is described when the class is used as a kind
+        )
         # An entity that calls its own on_start() or on_stop() means an ordinary method, which must not run at a wake.
         self.called_hooks = _hooks_called_by(cls) if issubclass(cls, Entity) else {}
-        self.factories: dict[str, Callable[[], Any]] = {}  # of the defaults that have a default_factory
+        self.factories: dict[
+            str, Callable[[], Any]
+        ] = {}  # of the defaults that have a default_factory
         if type(cls.concurrency) is not int or cls.concurrency < 1:
-            raise TypeError(f"{cls.__name__}.concurrency must be a positive int, not {cls.concurrency!r}")
+            raise TypeError(
+                f"{cls.__name__}.concurrency must be a positive int, not {cls.concurrency!r}"
+            )
         if issubclass(cls, Entity):
             self._check_entity(cls)
-            self._define_state(cls)
+            self._define_state(cls, Entity)
+        elif issubclass(cls, Actor) and cls._hardtack_carry is not None:
+            self._define_state(cls, Actor)
+        self.on_event: service.MethodType | None = None
+        if "exit" in self.roles:
+            self.on_event = service.EventMethod(
+                cls, self.roles["exit"], exits.link_exit_of
+            )
+        elif "change" in self.roles:
+            self.on_event = service.EventMethod(
+                cls, self.roles["change"], lambda data: (data,)
+            )
 
     @property
     def hooks(self) -> set[str]:
         """A decorator or a test may add one after the class was defined."""
-        return {name for name in service.HOOKS if name not in self.called_hooks and _has_hook(self._cls, name)}
+        return {
+            name
+            for name in service.HOOKS
+            if name not in self.called_hooks and _has_hook(self._cls, name)
+        }
 
     def _check_entity(self, cls: type["Entity"]) -> None:
         if cls.concurrency != 1:
-            raise TypeError(f"{cls.__name__} is an entity, so it cannot set concurrency")
+            raise TypeError(
+                f"{cls.__name__} is an entity, so it cannot set concurrency"
+            )
+        if self.roles.keys() - {"migration"}:
+            raise TypeError(
+                f"{cls.__name__} is an entity, so it cannot use on_exit or on_restore"
+            )
         for method in self.service.methods:
             where = f"{cls.__name__}.{method.attribute}"
             # The library would count such a cast as done before Python has run it.
             if method.is_cast:
-                raise TypeError(f"{where}: an entity has no cast methods, but callers may cast to all its methods")
+                raise TypeError(
+                    f"{where}: an entity has no cast methods, but callers may cast to all its methods"
+                )
             if method.is_stream:
                 raise TypeError(f"{where}: an entity cannot answer with a stream")
 
-    def _define_state(self, cls: type["Entity"]) -> None:
+    def _define_state(self, cls: type["Served"], base: type["Served"]) -> None:
         attributes = []
-        for name, hint in hints.of_class(cls, lambda name: not name.startswith("_")).items():
-            if hasattr(Entity, name):
-                raise TypeError(f"{cls.__name__}: {name} cannot be stored, because hardtack.Entity uses that name")
-            default = getattr(cls, "__dataclass_fields__", {}).get(name) or getattr(cls, name, schema.NO_DEFAULT)
-            if isinstance(default, dataclasses.Field) and default.default_factory is not dataclasses.MISSING:
+        for name, hint in hints.of_class(
+            cls, lambda name: not name.startswith("_")
+        ).items():
+            if hasattr(base, name):
+                raise TypeError(
+                    f"{cls.__name__}: {name} cannot be stored, because hardtack.{base.__name__} uses that name"
+                )
+            if base is Actor and hint in (socket.socket, socket.socket | None):
+                self.sockets.append(name)
+                continue
+            default = getattr(cls, "__dataclass_fields__", {}).get(name) or getattr(
+                cls, name, schema.NO_DEFAULT
+            )
+            if (
+                isinstance(default, dataclasses.Field)
+                and default.default_factory is not dataclasses.MISSING
+            ):
                 self.factories[name] = default.default_factory
-            default = default_of(default) if isinstance(default, dataclasses.Field) else default
+            default = (
+                default_of(default)
+                if isinstance(default, dataclasses.Field)
+                else default
+            )
             attributes.append((name, hint, default))
             if default is not schema.NO_DEFAULT:
                 self.defaults[name] = default
-        state = MessageType(schema.full_name(cls) + "State", Entity, types.SimpleNamespace)
+        state = MessageType(
+            schema.full_name(cls) + "State", base, types.SimpleNamespace
+        )
         self.state = schema.define(state, attributes, cls.__name__)
-        _native.encode(state.native, self.defaults)  # fails if a default has the wrong type
+        _native.encode(
+            state.native, self.defaults
+        )  # fails if a default has the wrong type
 
-    def load(self, entity: "Entity", data: bytes) -> bool:
+    def load(self, entity: "Served", data: bytes) -> bool:
         """Sets the stored attributes, and returns whether another load would give the same values.
 
         Each entity gets its own copy of a default, or its own result of a default_factory.
         """
         stored = vars(_native.decode(self.state.native, data, True, True))
         vars(entity).pop("_hardtack_unknown", None)
-        made = {name: factory() for name, factory in self.factories.items() if name not in stored}
-        copied = copy.deepcopy({n: v for n, v in self.defaults.items() if n not in stored and n not in made})
+        made = {
+            name: factory()
+            for name, factory in self.factories.items()
+            if name not in stored
+        }
+        copied = copy.deepcopy(
+            {
+                n: v
+                for n, v in self.defaults.items()
+                if n not in stored and n not in made
+            }
+        )
         vars(entity).update(copied | made | stored)
         return all(value == self.defaults[name] for name, value in made.items())
 
-    def save(self, entity: "Entity") -> bytes:
+    def save(self, entity: "Served") -> bytes:
         return _native.encode(self.state.native, entity, True)
 
 
@@ -138,9 +249,18 @@ def warn_of_no_effect(cls: type["Entity"]) -> None:
     """Warns of the keywords, hooks and annotations of a class that have no effect."""
     for i, keyword in enumerate(("version", "shards")):
         # They are not inherited, because that would change them for a type that is already stored.
-        givers = [base for base in cls.__mro__ if issubclass(base, Entity) and base._hardtack_options[i]]
+        givers = [
+            base
+            for base in cls.__mro__
+            if issubclass(base, Entity) and base._hardtack_options[i]
+        ]
         if givers and givers[0] is not cls:
-            log.warning("%s does not inherit the keyword %s of %s.", cls.__qualname__, keyword, givers[0].__qualname__)
+            log.warning(
+                "%s does not inherit the keyword %s of %s.",
+                cls.__qualname__,
+                keyword,
+                givers[0].__qualname__,
+            )
     for name, method in shape_of(cls).called_hooks.items():
         if _has_hook(cls, name):
             log.warning(
@@ -152,7 +272,11 @@ def warn_of_no_effect(cls: type["Entity"]) -> None:
             )
     stored = {field.name for field in shape_of(cls).state.fields}
     for name, method in dict(hints.in_methods(cls)).items():
-        if name not in stored and not name.startswith("_") and not hasattr(Entity, name):
+        if (
+            name not in stored
+            and not name.startswith("_")
+            and not hasattr(Entity, name)
+        ):
             log.warning(
                 "%s.%s is not stored, because it is declared only in %s().  To store it, annotate it in the body of "
                 "the class.  Otherwise, begin its name with an underscore.",
@@ -162,11 +286,28 @@ def warn_of_no_effect(cls: type["Entity"]) -> None:
             )
 
 
+def _otherwise_of(
+    entity: "Entity", limits: Limited, target: service.MethodType, data: bytes
+) -> str:
+    """Returns the name of the method that a post calls when it gives up, or ""."""
+    if limits.otherwise is None:
+        return ""
+    if getattr(limits.otherwise, "__self__", None) is not entity:
+        raise TypeError(
+            f"otherwise must be a method of this entity, not {limits.otherwise!r}"
+        )
+    otherwise = shape_of(type(entity)).service.method(limits.otherwise.__name__)
+    check_otherwise(target, otherwise, data)
+    return otherwise.name
+
+
 class _NodeAttribute:
     """Unlike a property, it lets __init__ assign `self.node`."""
 
     def __get__(self, served: "Served | None", owner: type) -> "Node":
-        return typing.cast("Node", self if served is None else served._runner().link.face())
+        return typing.cast(
+            "Node", self if served is None else served._runner().link.face()
+        )
 
 
 class Served:
@@ -199,9 +340,26 @@ class Actor(Served):
     """The base of an actor, which `node.spawn()` starts.
 
     With `service=`, a descriptor that protoc has generated, its methods take and return protobuf's classes.
+    With `carried=True`, an upgrade of its subprocess keeps its annotated attributes, and `version` numbers their form.
     """
 
     _hardtack_base = True
+    _hardtack_carry: ClassVar[tuple[str, int] | None] = None  # the kind and the version
+
+    def __init_subclass__(
+        cls, *, carried: bool | str | None = None, **kwargs: Any
+    ) -> None:
+        inherited = cls._hardtack_carry
+        if carried or (carried is None and inherited):
+            # Only here is `version` taken, because another base of a class may have that keyword.
+            _make_carried(
+                cls, carried, kwargs.pop("version", inherited[1] if inherited else 0)
+            )
+        elif inherited:
+            cls._hardtack_carry = None
+        super().__init_subclass__(**kwargs)
+        if cls._hardtack_carry is not None:
+            carried_classes[cls._hardtack_carry[0]] = cls
 
     @property
     def ref(self) -> Ref:
@@ -223,6 +381,42 @@ class Actor(Served):
         self._runner().link.publish(group, message)
 
 
+carried_classes: weakref.WeakValueDictionary[str, type[Actor]] = (
+    weakref.WeakValueDictionary()
+)  # by their kinds
+
+
+def kind_of(cls: type[Actor]) -> str:
+    """Returns the name under which a class is offered by default."""
+    return (
+        cls.__name__.lower() if cls._hardtack_carry is None else cls._hardtack_carry[0]
+    )
+
+
+def _new_carried(cls: type[Actor], *args: Any, **kwargs: Any) -> Actor:
+    """As an entity, the actor gets its own copy of each default."""
+    actor, shape = object.__new__(cls), shape_of(cls)
+    if cls._hardtack_carry is not None:
+        shape.load(actor, b"")
+        vars(actor).update(dict.fromkeys(shape.sockets))
+    return actor
+
+
+def _make_carried(cls: type[Actor], carried: bool | str | None, version: int) -> None:
+    kind = carried if isinstance(carried, str) else cls.__name__.lower()
+    if not re.fullmatch(r"[\w.-]{1,48}", kind):
+        raise ValueError(
+            f"the name {kind!r} of a carried class must be 1 to 48 letters, digits, '.', '_' or '-'"
+        )
+    if type(version) is not int or not 0 <= version < 2**32:
+        raise ValueError(
+            f"{cls.__name__}: version must be an int from 0 on, not {version!r}"
+        )
+    cls._hardtack_carry = kind, version
+    if inspect.getattr_static(cls, "__new__") is object.__new__:
+        cls.__new__ = staticmethod(_new_carried)  # type: ignore[assignment]
+
+
 class Entity(Served):
     """The base of an entity, which `node.host()` runs.  Its annotated attributes are its stored state.
 
@@ -236,14 +430,28 @@ class Entity(Served):
     _hardtack_options: ClassVar[tuple[int, int, int]] = (0, 0, 0)
 
     def __init_subclass__(
-        cls, *, name: str | None = None, version: int = 0, shards: int = 0, idle: Seconds | None = None, **kwargs: Any
+        cls,
+        *,
+        name: str | None = None,
+        version: int = 0,
+        shards: int = 0,
+        idle: Seconds | None = None,
+        **kwargs: Any,
     ) -> None:
         cls._hardtack_name = cls.__name__.lower() if name is None else name
         if not re.fullmatch(r"[A-Za-z0-9._-]{1,64}", cls._hardtack_name):
-            raise ValueError(f"the type's name {cls._hardtack_name!r} must be 1 to 64 letters, digits, '.', '_' or '-'")
+            raise ValueError(
+                f"the type's name {cls._hardtack_name!r} must be 1 to 64 letters, digits, '.', '_' or '-'"
+            )
         if not 0 <= version < 2**32 or not 0 <= shards <= 4096:
-            raise ValueError(f"{cls.__name__}: version must not be negative, and shards is at most 4096")
-        idle_ms = cls._hardtack_options[2] if idle is None else min(milliseconds(idle, "idle"), 2**32 - 1)
+            raise ValueError(
+                f"{cls.__name__}: version must not be negative, and shards is at most 4096"
+            )
+        idle_ms = (
+            cls._hardtack_options[2]
+            if idle is None
+            else min(milliseconds(idle, "idle"), 2**32 - 1)
+        )
         cls._hardtack_options = (version, shards, idle_ms)
         super().__init_subclass__(**kwargs)
 
@@ -260,12 +468,14 @@ class Entity(Served):
     def _effects(self) -> list[Effect]:
         call, runner = current.get(), self._runner()
         if call is None or call.runner is not runner or call.effects is None:
-            raise RuntimeError("only a handler of the entity that has not answered yet may do this")
+            raise RuntimeError(
+                "only a handler of the entity that has not answered yet may do this"
+            )
         return call.effects
 
     def post(
         self,
-        method: Callable[..., Any],
+        method: Callable[..., Any] | Limited,
         /,
         *args: Any,
         after: Seconds = 0,
@@ -276,26 +486,57 @@ class Entity(Served):
         """Stores a call with this call's changes, and makes it later, once.
 
         `method` is one of this entity, or of `node.entity(cls, id)`.  The post replaces one of the same `name`.
+        It is repeated until it succeeds, unless `method` is wrapped in `hardtack.limited()`.
         """
+        limits = method if isinstance(method, Limited) else Limited(method)
+        method = limits.method
         if getattr(method, "__self__", None) is self:
             to, target = "", shape_of(type(self)).service.method(method.__name__)
         elif hasattr(method, "_hardtack_post"):
             to, target = method._hardtack_post()
         else:
-            raise TypeError(f"post() needs a method of this entity or of node.entity(), not {method!r}")
-        data, every_ms = target.encode_request(args, fields), milliseconds(every, "every")
+            raise TypeError(
+                f"post() needs a method of this entity or of node.entity(), not {method!r}"
+            )
+        data, every_ms = (
+            target.encode_request(args, fields),
+            milliseconds(every, "every"),
+        )
         described.whole(target.request, data)
         if len(data) > POST_BYTES_MAX:
-            raise ValueError(f"the arguments of the post to {target.name} have more than 64 KiB")
+            raise ValueError(
+                f"the arguments of the post to {target.name} have more than 64 KiB"
+            )
         if 0 < every_ms < 1000:
             raise ValueError("every must be at least one second")
+        if every_ms and limits.tries:
+            raise ValueError("a post with every cannot have tries")
         after_ms = milliseconds(after, "after")
         name = name and check_name(name, "a post's name")
-        self._effects().append((_native.POST, target.request.native, data, to, target.name, name, after_ms, every_ms))
+        post = (
+            _native.POST,
+            target.request.native,
+            data,
+            to,
+            target.name,
+            name,
+            after_ms,
+            every_ms,
+        )
+        self._effects().append(
+            (
+                *post,
+                limits.tries,
+                limits.timeout_ms,
+                _otherwise_of(self, limits, target, data),
+            )
+        )
 
     def unpost(self, name: str) -> None:
         """Cancels the post of that name, if there is one."""
-        self._effects().append((_native.UNPOST, None, b"", "", "", check_name(name, "a post's name"), 0, 0))
+        self._effects().append(
+            (_native.UNPOST, None, b"", "", "", check_name(name, "a post's name"), 0, 0)
+        )
 
     def forget(self) -> None:
         """Resets the state to the defaults, and cancels all posts."""

@@ -7,16 +7,21 @@ Handlers that are not async run in a pool of threads, so they may block and make
 
 import asyncio
 import contextlib
+import datetime
 import os
+import socket
 import threading
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Iterator
 from concurrent.futures import ThreadPoolExecutor
-from typing import Any, Self, TypeVar
+from typing import Any, Generic, Self, TypeVar
 
-from . import errors, greenlets, node, proxy, store
+from . import client, errors, greenlets, node, proxy, store, supervisor
 from .actors import Actor, Entity
+from .changes import MemberChange, NodeChange
+from .exits import Exit
 from .link import Seconds
 from .schema import Ref
+from .states import E
 
 T = TypeVar("T")
 THREADS_MAX = 64  # handlers that run at the same time
@@ -150,7 +155,7 @@ class Method:
         return self._loop.iterate(self._method.stream(*args, **fields))
 
 
-class Proxy:
+class Proxy(Generic[proxy.Served_co]):
     """Stands for an actor, an entity or a group.  Each attribute is one of its methods."""
 
     def __init__(self, loop: _Loop, inner: proxy.Proxy) -> None:
@@ -195,6 +200,25 @@ class Store:
         self, key: str | None = None, *, prefix: str | None = None, after: int | None = None
     ) -> Iterator[store.Change]:
         return self._loop.iterate(self._inner.watch(key, prefix=prefix, after=after))
+
+
+class Supervisor:
+    """The blocking form of hardtack.Supervisor."""
+
+    def __init__(self, loop: _Loop, inner: supervisor.Supervisor) -> None:
+        self._loop, self._inner, self.ref = loop, inner, inner.ref
+
+    def child(self, id: str, **options: Any) -> Ref:
+        return self._loop.wait(self._inner.child, id, **options)
+
+    def add(self, child: supervisor.Child | supervisor.RemoteChild) -> str:
+        return self._loop.wait(self._inner.add, child)
+
+    def remove(self, id: str) -> None:
+        self._loop.wait(self._inner.remove, id)
+
+    def stop(self) -> None:
+        self._loop.wait(self._inner.stop)
 
 
 class Node:
@@ -269,8 +293,27 @@ class Node:
     def connect(self, address: str, *, timeout: Seconds | None = None) -> None:
         self._loop.wait(self._node.connect, address, timeout=timeout)
 
-    def spawn(self, actor: Actor, *, name: str | None = None, groups: Iterable[str] = (), mailbox: int = 0) -> Ref:
-        return self._loop.call(self._node.spawn, actor, name=name, groups=groups, mailbox=mailbox)
+    def spawn(
+        self,
+        actor: Actor,
+        *,
+        name: str | None = None,
+        groups: Iterable[str] = (),
+        mailbox: int = 0,
+        link: bool = False,
+        label: str = "",
+    ) -> Ref:
+        spawn = self._node.spawn
+        return self._loop.call(spawn, actor, name=name, groups=groups, mailbox=mailbox, link=link, label=label)
+
+    def supervise(self, *children: supervisor.Child | supervisor.RemoteChild, **options: Any) -> Supervisor:
+        return Supervisor(self._loop, self._loop.wait(self._node.supervise, *children, **options))
+
+    def offer(self, cls: type[Actor], **options: Any) -> None:
+        self._loop.call(self._node.offer, cls, **options)
+
+    def spawn_on(self, kind: type[Actor] | str, /, *args: Any, **options: Any) -> Ref:
+        return self._loop.wait(self._node.spawn_on, kind, *args, **options)
 
     def host(self, cls: type[Entity]) -> None:
         self._loop.call(self._node.host, cls)
@@ -281,8 +324,23 @@ class Node:
     def entity(self, cls: type[Entity] | str, id: str, **options: Any) -> Proxy:
         return Proxy(self._loop, self._node.entity(cls, id, **options))
 
+    def state(self, cls: type[E], id: str, *, timeout: Seconds | None = None) -> E | None:
+        return self._loop.wait(self._node.state, cls, id, timeout=timeout)
+
+    def states(self, cls: type[E], *, prefix: str = "", timeout: Seconds | None = None) -> Iterator[tuple[str, E]]:
+        return self._loop.iterate(self._node.states(cls, prefix=prefix, timeout=timeout))
+
     def group(self, name: str, service: Any = None, **options: Any) -> Proxy:
         return Proxy(self._loop, self._node.group(name, service, **options))
+
+    def now(self) -> datetime.datetime:
+        return self._node.now()
+
+    def advance(self, seconds: Seconds = 0, **options: Any) -> None:
+        self._loop.wait(self._node.advance, seconds, **options)
+
+    def user(self) -> str | None:
+        return self._node.user()
 
     def members(self, group: str) -> list[Ref]:
         return self._node.members(group)
@@ -293,14 +351,45 @@ class Node:
     def leave(self, group: str, ref: Ref) -> None:
         self._node.leave(group, ref)
 
-    def monitor(self, target: str | Ref) -> node.Exit:
+    def monitor(self, target: str | Ref) -> Exit:
         return self._loop.wait(self._node.monitor, target)
 
     def stop(self, target: str | Ref, reason: str = "") -> None:
         self._node.stop(target, reason)
+
+    def kill(self, target: str | Ref) -> None:
+        self._node.kill(target)
+
+    def inspect(self, target: str | Ref, *, timeout: Seconds | None = None) -> str:
+        return self._loop.wait(self._node.inspect, target, timeout=timeout)
+
+    def link(self, target: str | Ref) -> None:
+        self._loop.call(self._node.link, target)
+
+    def unlink(self, target: str | Ref) -> None:
+        self._loop.call(self._node.unlink, target)
+
+    def label(self, text: str) -> None:
+        self._loop.call(self._node.label, text)
+
+    def watch(self, sock: socket.socket, callback: Callable[[], Any] | None) -> None:
+        self._loop.call(self._node.watch, sock, callback)
+
+    def follow(self, group: str) -> Iterator[MemberChange]:
+        return self._loop.iterate(self._node.follow(group))
+
+    def follow_nodes(self) -> Iterator[NodeChange]:
+        return self._loop.iterate(self._node.follow_nodes())
 
     def publish(self, group: str, message: Any) -> None:
         self._node.publish(group, message)
 
     def subscribe(self, group: str, cls: Any = None) -> Iterator[Any]:
         return self._loop.iterate(self._node.subscribe(group, cls))
+
+
+class Client(Node):
+    """The blocking form of hardtack.Client.  Open it with `with`."""
+
+    def __init__(self, address: str, /, *more: str, **keywords: Any) -> None:
+        self._node, self._started = client.Client(address, *more, **keywords), None

@@ -10,7 +10,9 @@ from typing import Any, ClassVar
 from . import _native
 
 REASON_BYTES = 512  # the library cuts a longer reason
-# A Python handler's reason is "KeyError: 'power' (py@one #17)".
+# A Python handler's reason is "KeyError: 'power' (py@one #17)".  The number of a refusal begins with a zero, which
+# tells a caller that lacks its class, and which the callers of release 0.3.0 accept.
+REFUSAL = re.compile(r" #0\d+\)\Z")
 PYTHON_REASON = re.compile(r"(\w+)(?:: (.*))? \((\S+@\S+) #\d+\)", re.DOTALL)
 
 _by_code: dict[int, type["Error"]] = {}
@@ -31,7 +33,7 @@ class Error(Exception):
     def __init_subclass__(cls, **kwargs: Any) -> None:
         super().__init_subclass__(**kwargs)
         if cls.__module__ == __name__:
-            _by_code[_native.ERRORS[cls.code][0]] = cls
+            _by_code.setdefault(_native.ERRORS[cls.code][0], cls)  # Refused has the code of its base.
         else:
             _by_name[cls.__name__] = cls
 
@@ -150,6 +152,10 @@ class Failed(Error):
     code = "HT_EFAILED"
 
 
+class Refused(Failed):
+    """The base of the errors with which a program's handlers say no.  The cluster itself never raises it."""
+
+
 class Expired(Error):
     """The request expired before it was handled."""
 
@@ -255,11 +261,16 @@ def from_code(code: int, data: bytes, context: str = "") -> Error:
     """Makes the exception for an error of the library or of another actor."""
     reason = data.decode(errors="replace")
     raised = PYTHON_REASON.fullmatch(reason)
-    if raised and raised[1] in _by_name:
+    refusal = code == number(Refused) and REFUSAL.search(reason)
+    cls = _by_name.get(raised[1]) if raised else None
+    if cls and refusal and cls.__name__ == Refused.__name__ and not issubclass(cls, Refused):
+        cls = None  # The program's class only shares its name with the one that was raised.
+    if raised and cls:
         # The class's own __init__ may want arguments that did not travel.
-        cls = _by_name[raised[1]]
         error = cls.__new__(cls)
         error.args = (raised[2],) if raised[2] else ()
+    elif raised and refusal:
+        error = Refused(": ".join(filter(None, (raised[1] if raised[1] != Refused.__name__ else "", raised[2]))))
     else:
         cls = _by_code.get(code, Failed)
         text = reason or _native.ERRORS[cls.code][1]
@@ -282,6 +293,6 @@ def to_code(error: BaseException, origin: str) -> tuple[int, str]:
     except Exception:  # noqa: BLE001
         text = "(it cannot be printed)"
     head = f"{type(error).__name__}: {text}" if text else type(error).__name__
-    tail = f" ({origin})"
+    tail = f" ({' #0'.join(origin.rsplit(' #', 1)) if isinstance(error, Refused) else origin})"
     cut = head.replace("\0", "?").encode(errors="replace")[: REASON_BYTES - 1 - len(tail.encode())]
     return number(type(error) if own and isinstance(error, Error) else Failed), cut.decode(errors="ignore") + tail

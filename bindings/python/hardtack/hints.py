@@ -32,7 +32,7 @@ def _is_type(value: Any) -> bool:
 
 def _hidden_built_ins(module: dict[str, Any]) -> dict[str, type]:
     """Returns the built-in types whose names the module uses for something else, such as a function `list`."""
-    kinds = (int, float, bool, str, bytes, list, dict)
+    kinds = (int, float, bool, str, bytes, list, dict, set, frozenset, tuple)
     return {kind.__name__: kind for kind in kinds if not _is_type(module.get(kind.__name__, kind))}
 
 

@@ -8,20 +8,21 @@ import asyncio
 import collections
 import contextlib
 import contextvars
-import dataclasses
 import datetime
 import itertools
 import math
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from concurrent.futures import Executor
 from typing import TYPE_CHECKING, Any, TypeAlias
 
-from . import _native, described, errors, schema
+from . import _native, described, errors, exits, schema
 from .service import MethodType, ServiceType
 
 if TYPE_CHECKING:
+    from .kinds import Recipe
     from .runner import Runner
+    from .watches import Watch
 
 Seconds: TypeAlias = float | datetime.timedelta
 Effect: TypeAlias = "_native._Effect"
@@ -34,17 +35,51 @@ REPLY, MESSAGE = _native.REPLY, _native.MESSAGE
 class Call:
     """A message that a Python actor has received, until it is finished."""
 
-    __slots__ = ("cancelled", "data", "deadline", "effects", "id", "method", "pid", "runner", "task", "trace")
+    __slots__ = (
+        "cancelled",
+        "data",
+        "deadline",
+        "effects",
+        "id",
+        "method",
+        "pid",
+        "runner",
+        "task",
+        "trace",
+        "user",
+    )
 
     def __init__(
-        self, runner: "Runner", id: int, method: MethodType, data: bytes, left_ms: int, trace: bytes | None
+        self,
+        runner: "Runner",
+        id: int,
+        method: MethodType,
+        data: bytes,
+        left_ms: int,
+        trace: bytes | None,
     ) -> None:
-        self.runner, self.id, self.method, self.data, self.trace = runner, id, method, data, trace
+        self.runner, self.id, self.method, self.data, self.trace = (
+            runner,
+            id,
+            method,
+            data,
+            trace,
+        )
         self.pid = runner.pid  # the actor that makes the handler's calls
-        self.deadline = None if left_ms == INFINITE else time.monotonic() + left_ms / 1000
+        self.deadline = (
+            None if left_ms == INFINITE else time.monotonic() + left_ms / 1000
+        )
         self.effects: list[Effect] | None = None  # of an entity, while its handler runs
         self.task: asyncio.Task[Any] | None = None  # set when the handler has begun
         self.cancelled = False
+        self.user: bytes | None = None  # of the gateway's client that has sent it
+
+    def limit(self, ms: int) -> int:
+        """Cuts the timeout of a request that the handler makes to what is left of its own."""
+        if self.deadline is None or ms == INFINITE:
+            return ms
+        left = max(1, math.ceil((self.deadline - time.monotonic()) * 1000))
+        return min(ms, left) if ms else left
 
 
 class Answer(asyncio.Future[Result]):
@@ -56,7 +91,13 @@ class Answer(asyncio.Future[Result]):
 
     _waiter: tuple[Callable[[Any], object], contextvars.Context] | None = None
 
-    def add_done_callback(self, fn: Callable[[Any], object], /, *, context: contextvars.Context | None = None) -> None:
+    def add_done_callback(
+        self,
+        fn: Callable[[Any], object],
+        /,
+        *,
+        context: contextvars.Context | None = None,
+    ) -> None:
         self._waiter = fn, contextvars.copy_context() if context is None else context
 
     def cancel(self, msg: Any = None) -> bool:
@@ -74,15 +115,21 @@ class Answer(asyncio.Future[Result]):
 
 
 # The message that the running code handles.  Tasks that a handler starts inherit it.
-current: contextvars.ContextVar[Call | None] = contextvars.ContextVar("hardtack_call", default=None)
+current: contextvars.ContextVar[Call | None] = contextvars.ContextVar(
+    "hardtack_call", default=None
+)
 # The actor whose on_start() or on_stop() is running.
-hook_of: contextvars.ContextVar["Runner | None"] = contextvars.ContextVar("hardtack_hook", default=None)
+hook_of: contextvars.ContextVar["Runner | None"] = contextvars.ContextVar(
+    "hardtack_hook", default=None
+)
 
 
 def milliseconds(value: Seconds, what: str) -> int:
     seconds = value.total_seconds() if isinstance(value, datetime.timedelta) else value
     if not isinstance(seconds, int | float):
-        raise TypeError(f"{what} must be a number of seconds or a timedelta, not {type(value).__name__}")
+        raise TypeError(
+            f"{what} must be a number of seconds or a timedelta, not {type(value).__name__}"
+        )
     if not 0 <= seconds < 1e12:
         raise ValueError(f"{what} must be a time from 0 on, not {value!r}")
     return math.ceil(round(seconds * 1000, 6))
@@ -103,16 +150,39 @@ def check_name(name: str, what: str) -> str:
     return name
 
 
-def publication(group: str, message: Any) -> Effect:
-    if dataclasses.is_dataclass(message) and not isinstance(message, type):
+def check_groups(groups: Iterable[str]) -> list[str]:
+    return [
+        check_name(group, "a group")
+        for group in ([groups] if isinstance(groups, str) else groups)
+    ]
+
+
+def encoded(message: Any) -> tuple[schema.MessageType, bytes]:
+    if schema.is_message_class(type(message)):
         form = schema.dataclass_type(type(message))
         data = _native.encode(form.native, message)
     elif hasattr(message, "SerializeToString"):
         form = described.protobuf_type(message.DESCRIPTOR)
         data = described.whole(form, message.SerializeToString())
     else:
-        raise TypeError(f"publish() needs a dataclass or a protobuf message, not {type(message).__name__}")
-    return (_native.PUBLISH, form.native, data, check_name(group, "a group"), type(message).__name__, "", 0, 0)
+        raise TypeError(
+            f"publish() needs a dataclass, a Pydantic model or a protobuf message, not {type(message).__name__}"
+        )
+    return form, data
+
+
+def publication(group: str, message: Any) -> Effect:
+    form, data = encoded(message)
+    return (
+        _native.PUBLISH,
+        form.native,
+        data,
+        check_name(group, "a group"),
+        type(message).__name__,
+        "",
+        0,
+        0,
+    )
 
 
 @contextlib.contextmanager
@@ -125,19 +195,52 @@ def translated(context: str = "") -> Iterator[None]:
 
 
 class Link:
-    def __init__(self, path: str | None, settings: tuple[tuple[str, str, str], ...], stuck_ms: int) -> None:
+    def __init__(
+        self,
+        path: str | None,
+        settings: tuple[tuple[str, str, str], ...],
+        stuck_ms: int,
+    ) -> None:
         self.loop = asyncio.get_running_loop()
         with translated():
-            self.bridge, self._bell, self.name, self.port, self.erlang_port = _native.start(path, settings, stuck_ms)
-        self.face: Callable[[], Any] = lambda: None  # returns the Node that handlers see
+            self.bridge, self._bell, self.name, self.port, self.erlang_port = (
+                _native.start(path, settings, stuck_ms)
+            )
+        self.face: Callable[[], Any] = lambda: (
+            None
+        )  # returns the Node that handlers see
         self.threads: Executor | None = None  # runs the handlers that are not async
         self.runners: dict[int, Runner] = {}  # by pid
-        self.wakers: dict[int, Callable[[int, str, bytes], Runner]] = {}  # by the number of an entity type
-        self.hosted: set[str] = set()  # the entity types, until the node has announced itself
-        self.tasks: set[asyncio.Task[Any]] = set()  # the loop keeps only weak references
-        self.services: dict[bytes, ServiceType] = {}  # descriptions, by the actor that has given them
+        self.migrations: dict[
+            int, Callable[[Link, int, bytes, bytes], None]
+        ] = {}  # by the number of an entity type
+        self.wakers: dict[
+            int, Callable[[int, str, bytes], Runner]
+        ] = {}  # by the number of an entity type
+        self.natives: dict[
+            type, _native.Service
+        ] = {}  # the services of the classes that run here
+        self.recipes: dict[int, Recipe] = {}  # by number
+        self.recipe_numbers = itertools.count(1)
+        self.watches: dict[int, Watch] = {}  # by descriptor
+        self.child_ends = exits.ChildEnds()
+        self.is_starting_subprocess = (
+            False  # The node is a subprocess, and has not announced itself.
+        )
+        self.before_announce: Callable[[], None] = lambda: None
+        self.hosted: set[str] = (
+            set()
+        )  # the entity types, until the node has announced itself
+        self.tasks: set[asyncio.Task[Any]] = (
+            set()
+        )  # the loop keeps only weak references
+        self.services: dict[
+            bytes, ServiceType
+        ] = {}  # descriptions, by the actor that has given them
         self.describing: dict[bytes | str, asyncio.Task[ServiceType]] = {}
-        self.tracebacks: collections.OrderedDict[str, str] = collections.OrderedDict()  # by reason
+        self.tracebacks: collections.OrderedDict[str, str] = (
+            collections.OrderedDict()
+        )  # by reason
         self.failures = itertools.count(1)
         self.stopped = asyncio.Event()
         self._futures: dict[int, Answer] = {}
@@ -156,15 +259,17 @@ class Link:
             return  # This is a child of fork(), and the events are its parent's.
         try:
             while events:
-                kind, pid, id, code, data, left_ms, trace = events.popleft()
+                kind, pid, id, code, data, left_ms, trace, user = events.popleft()
                 if kind == REPLY:
                     future = self._futures.pop(id, None)
                     if future is not None:
                         future.deliver((code, data))
                 elif kind == MESSAGE:
-                    self.runners[pid].receive(id, code, data, left_ms, trace)
+                    self.runners[pid].receive(id, code, data, left_ms, trace, user=user)
                 elif kind == _native.POSTED:
-                    self.runners[pid].receive(id, code, data, left_ms, trace, is_post=True)
+                    self.runners[pid].receive(
+                        id, code, data, left_ms, trace, is_post=True
+                    )
                 else:
                     self._take_rare(kind, pid, id, code, data)
         finally:
@@ -173,13 +278,31 @@ class Link:
 
     def _take_rare(self, kind: int, pid: int, id: int, code: int, data: bytes) -> None:
         if kind == _native.WAKE:
-            self.runners[pid] = self.wakers[id](pid, data[:code].decode(errors="replace"), data[code:])
+            self.runners[pid] = self.wakers[id](
+                pid, data[:code].decode(errors="replace"), data[code:]
+            )
+        elif kind == _native.MIGRATE:
+            self.migrations[id](self, pid, data[:code], data[code:])
         elif kind == _native.CANCEL:
             self.runners[pid].cancel(id, data)
         elif kind == _native.WRITABLE:
             self.runners[pid].writable(id)
+        elif kind in (_native.BORN, _native.RESTORE):
+            if id:
+                self.runners[pid] = self.recipes[id].runner(exits.ref_of(data))
+            self.runners[pid].begin(kind, code, data[exits.WIRE_REF.size :])
+        elif kind == _native.EVENT:
+            self.runners[pid].receive_event(data)
+        elif kind == _native.SHOW:
+            self.runners[pid].show()
+        elif kind == _native.SAVE:
+            self.runners[pid].save()
+        elif kind == _native.RESUME:
+            self.runners[pid].resume()
         elif kind == _native.END:
-            self.runners.pop(pid).end(drained=code == _native.EXIT_DRAINED)
+            self.runners.pop(pid).end(
+                drained=code == _native.EXIT_DRAINED, carried=bool(id)
+            )
         elif kind == _native.STOPPED:
             self.loop.remove_reader(self._bell)
             _native.join(self.bridge)
@@ -187,7 +310,9 @@ class Link:
             while self._futures:
                 self._futures.popitem()[1].deliver(CLOSED)
 
-    def start_task(self, coroutine: Any, context: contextvars.Context | None = None) -> asyncio.Task[Any]:
+    def start_task(
+        self, coroutine: Any, context: contextvars.Context | None = None
+    ) -> asyncio.Task[Any]:
         """The coroutine must remove its task from `tasks`, which is cheaper than a callback."""
         task = self.loop.create_task(coroutine, context=context)
         if not task.done():
@@ -199,8 +324,12 @@ class Link:
     def check_loop(self) -> None:
         with translated():
             if asyncio._get_running_loop() is not self.loop:
-                _native.members(self.bridge, "")  # fails first if the node is closed, or belongs to a parent process
-                raise RuntimeError("the node was opened in another event loop; threads can use hardtack.blocking.Node")
+                _native.members(
+                    self.bridge, ""
+                )  # fails first if the node is closed, or belongs to a parent process
+                raise RuntimeError(
+                    "the node was opened in another event loop; threads can use hardtack.blocking.Node"
+                )
 
     def expect(self) -> tuple[int, Answer]:
         """Returns a new token, and the future that its event REPLY will complete."""
@@ -211,14 +340,29 @@ class Link:
     def forget(self, token: int) -> None:
         self._futures.pop(token, None)
 
+    def running(self) -> "Runner | None":
+        """Returns the actor or entity whose code is running, even if it has ended.  Any thread may call it."""
+        call = current.get()
+        runner = hook_of.get() if call is None else call.runner
+        return runner if runner is not None and runner.link is self else None
+
+    def actor(self, what: str) -> "Runner":
+        """Returns the actor whose code is running, for something that is done in its turn."""
+        runner = self.running()
+        if runner is None or runner.id:
+            raise RuntimeError(
+                f"{what} works only in a handler or a hook of an Actor of this node"
+            )
+        runner.check_turn()
+        return runner
+
     def sender(self) -> int:
         """Returns the pid of the actor whose code is running, even if it has ended, or else 0.  Any thread may call it.
 
         All that is sent with one such number stays in order.
         """
-        call = current.get()
-        runner = hook_of.get() if call is None else call.runner
-        return runner.pid if runner is not None and runner.link is self else 0
+        runner = self.running()
+        return runner.pid if runner is not None and not runner.is_frozen else 0
 
     async def ask(
         self,
@@ -235,15 +379,35 @@ class Link:
         pid, trace, call = 0, None, current.get()
         if call is not None:
             trace = call.trace
-            if verb <= _native.CAST and call.runner.link is self and not call.runner.ended:
+            if (
+                verb <= _native.CAST
+                and call.runner.link is self
+                and not call.runner.ended
+            ):
                 pid = call.pid
-            if call.deadline is not None and ms != INFINITE:
-                left = max(1, math.ceil((call.deadline - time.monotonic()) * 1000))
-                ms = min(ms, left) if ms else left
-        name, request, reply = (method.name, method.request.native, method.reply.native) if method else ("", None, None)
+            ms = call.limit(ms)
+        name, request, reply = (
+            (method.name, method.request.native, method.reply.native)
+            if method
+            else ("", None, None)
+        )
         token = next(self._tokens)
         try:
-            _native.ask(self.bridge, to, name, request, reply, data, ms, trace, self.sender(), verb, pid, token, stream)
+            _native.ask(
+                self.bridge,
+                to,
+                name,
+                request,
+                reply,
+                data,
+                ms,
+                trace,
+                self.sender(),
+                verb,
+                pid,
+                token,
+                stream,
+            )
         except _native.Failure as failure:
             return failure.args[0], failure.args[1]
         future = self._futures[token] = Answer(loop=self.loop)
@@ -264,9 +428,15 @@ class Link:
         retry: int = 0,
     ) -> "_native.Destination":
         """Any thread may call it."""
-        name, ref = (None, target) if isinstance(target, schema.Ref) else (target, schema.Ref(b"", 0))
+        name, ref = (
+            (None, target)
+            if isinstance(target, schema.Ref)
+            else (target, schema.Ref(b"", 0))
+        )
         try:
-            return _native.destination(self.bridge, name, group, ref.instance, ref.pid, key, tries, retry)
+            return _native.destination(
+                self.bridge, name, group, ref.instance, ref.pid, key, tries, retry
+            )
         except _native.Failure as failure:
             raise errors.from_failure(failure, str(target or group)) from None
 
@@ -277,5 +447,8 @@ class Link:
 
     def announce(self) -> None:
         self.hosted.clear()
+        if self.is_starting_subprocess:
+            self.is_starting_subprocess = False
+            self.before_announce()
         with translated():
             _native.announce(self.bridge)

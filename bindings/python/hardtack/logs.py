@@ -35,7 +35,7 @@ def _stacks() -> str:
 
 def flush() -> None:
     with _reader.lock:
-        for _, _, lost, level, data, _, _ in _native.log_take():
+        for _, _, lost, level, data, *_ in _native.log_take():
             id, _, text = data.decode(errors="replace").partition(" ")
             if lost:
                 log.warning("HT-LOG-LOST lines=%d", lost, extra={"event": "HT-LOG-LOST"})

@@ -7,7 +7,7 @@ import contextvars
 import functools
 import time
 from collections.abc import AsyncIterator
-from typing import Any
+from typing import TYPE_CHECKING, Any, Generic
 
 from . import _native, described, errors, service
 from .actors import Actor
@@ -15,15 +15,28 @@ from .link import INFINITE, Link, current, translated
 from .schema import Ref
 from .service import MethodType, ServiceType
 
+# The class from which a proxy was made.  Only the plugin for mypy fills it in.
+if TYPE_CHECKING:
+    from typing_extensions import TypeVar  # Its `default` is new in Python 3.13.
+
+    Served_co = TypeVar("Served_co", covariant=True, default=Any)
+else:
+    from typing import TypeVar
+
+    Served_co = TypeVar("Served_co", covariant=True)
+
 TRACEBACK_ACTOR, TRACEBACK_MS = "hardtack.python", 200
 SERVICES_MAX = 4096  # actors whose descriptions a node remembers
 CAST_MS, CAST_PAUSE_MAX = 5000, 0.02  # how long a cast waits for room, and its longest pause in seconds
 BUSY, END_OF_STREAM = errors.number(errors.Busy), errors.number(errors.Closed)
 CALL = _native.CALL
+FOUND_HERE = (":", "global:")  # begin the targets that are described by the ref which this node finds for them
 
 
 class Tracebacks(Actor):
     """The actor hardtack.python.  It gives a failure's traceback to callers that may administer the node."""
+
+    _hardtack_for_administrators = True
 
     def traceback(self, reason: str) -> str:
         return self._runner().link.tracebacks.get(reason, "")
@@ -61,6 +74,10 @@ async def failure(link: Link, code: int, data: bytes, context: str) -> errors.Er
     return error
 
 
+def is_entity(name: str) -> bool:
+    return "/" in name and not name.startswith("global:")
+
+
 class Target:
     """Where a proxy's messages go, and which service is there."""
 
@@ -80,7 +97,7 @@ class Target:
         self.link, self.to, self.label, self.fixed, self.ms, self.by_name = link, to, label, fixed, ms, by_name
         self.group = group  # if it is set, each message goes to all members
         self.tries, self.retry = tries, retry  # for each of those members
-        self.entity_type = label.partition("/")[0] if by_name and "/" in label else None
+        self.entity_type = label.partition("/")[0] if by_name and is_entity(label) else None
         self._latest: ServiceType | None = None
 
     def locate(self) -> bytes:
@@ -112,7 +129,7 @@ class Target:
 
     async def _describe(self, key: bytes) -> ServiceType:
         link, method = self.link, _method(described.Admin, "Describe")
-        if self.by_name and not self.label.startswith("group:"):
+        if self.by_name and not self.label.startswith(("group:", *(FOUND_HERE if key else ()))):
             node, colon, name = self.label.rpartition(":")
             target = {"node": node, "name": name} if "@" in node and colon and not key else {"name": self.label}
         elif key:
@@ -237,7 +254,7 @@ class Method:
         return self._target.label, self._type
 
 
-class Proxy:
+class Proxy(Generic[Served_co]):
     """Stands for an actor, an entity or a group.  Each attribute is one of its methods."""
 
     def __init__(self, target: Target) -> None:

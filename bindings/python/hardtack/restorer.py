@@ -13,7 +13,7 @@ import types
 from collections.abc import Iterable
 from typing import Any
 
-from . import _native
+from . import _native, models
 
 log = logging.getLogger("hardtack")
 _ABSENT = object()
@@ -33,7 +33,7 @@ def has_own_constructor(cls: type) -> bool:
 
 
 class _Snapshot:
-    """The contents of all lists, dicts and dataclasses within some values.
+    """The contents of all lists, sets, dicts, dataclasses and models within some values.
 
     It puts them back in place, so that a cache which refers to one of them stays right.
     """
@@ -46,14 +46,16 @@ class _Snapshot:
             if isinstance(value, int | float | str | bytes | types.NoneType) or id(value) in seen:
                 continue
             seen.add(id(value))
-            if isinstance(value, tuple):
+            if isinstance(value, tuple | frozenset):
                 todo += value
-            elif isinstance(value, list):
-                self.copies.append((value, list(value)))
+            elif isinstance(value, list | set):
+                self.copies.append((value, value.copy()))
                 todo += value
             elif isinstance(value, dict):
                 self.copies.append((value, dict(value)))
                 todo += value.values()
+            elif models.is_model(type(value)):
+                todo.append(vars(value))
             elif dataclasses.is_dataclass(value):
                 fields = {field.name: getattr(value, field.name, None) for field in dataclasses.fields(value)}
                 self.copies.append((value, fields))
@@ -63,7 +65,7 @@ class _Snapshot:
         for container, contents in self.copies:
             if isinstance(container, list):
                 container[:] = contents
-            elif isinstance(container, dict):
+            elif isinstance(container, dict | set):
                 container.clear()
                 container.update(contents)
             else:

@@ -9,19 +9,24 @@ import contextvars
 import inspect
 import logging
 import signal
+import socket
+import time
 import traceback
 from collections.abc import AsyncGenerator, Callable
 from typing import Any, NamedTuple
 
-from . import _native, errors
+from . import _native, errors, show
 from .actors import Actor, Entity, Served, shape_of
-from .link import Call, Effect, Link, current, hook_of
+from .link import INFINITE, Call, Effect, Link, current, hook_of, translated
 from .schema import Ref
+from .watches import Watch
 
 log = logging.getLogger("hardtack")
+UNFINISHED_MAX = 64  # messages that an actor takes out of its mailbox before it has finished them
 TRACEBACKS_MAX, TRACEBACK_CHARACTERS_MAX = 100, 16384
 BUSY, GONE, SINGLE = (errors.number(cls) for cls in (errors.Busy, errors.NotFound, errors.Unsupported))
 STOP_PAUSE = 0.01  # seconds between two looks whether the handlers of an ended actor have returned
+DEADLINE_SLACK = 0.01  # seconds by which the library's timers and Python's clock may differ
 _END = object()
 
 
@@ -56,16 +61,46 @@ def _ends_the_program(call: Call, error: BaseException) -> bool:
     return isinstance(error, KeyboardInterrupt)
 
 
+def _is_answer(error: BaseException) -> bool:
+    """The program's own kinds of error are answers, and no faults."""
+    return isinstance(error, errors.Error) and not error._received
+
+
+def _is_fault(call: Call, error: BaseException) -> bool:
+    """A caller must not be able to end an actor by arguments that cannot be decoded, or by a short deadline."""
+    is_late = call.cancelled or (call.deadline is not None and call.deadline <= time.monotonic() + DEADLINE_SLACK)
+    if _is_answer(error) or (is_late and isinstance(error, errors.Timeout | errors.Expired | errors.Cancelled)):
+        return False
+    return any(frame.f_code in call.method.codes for frame, _ in traceback.walk_tb(error.__traceback__))
+
+
+def service_of(link: Link, cls: type[Served]) -> "_native.Service":
+    link.check_loop()
+    if cls not in link.natives:
+        shape, most = shape_of(cls), max(UNFINISHED_MAX, cls.concurrency)
+        methods = tuple((m.name, m.request.native, m.reply.native, m.is_stream) for m in shape.service.methods)
+        options = hasattr(cls, "_hardtack_for_administrators"), "exit" in shape.roles
+        carry = getattr(cls, "_hardtack_carry", None) or (None, 0)
+        link.natives[cls] = _native.service(link.bridge, shape.service.name, methods, id(cls), most, *options, *carry)
+    return link.natives[cls]
+
+
 class Runner:
     """Takes the actor's messages in order, and finishes each exactly once."""
 
-    def __init__(self, link: Link, served: Served, pid: int, label: str) -> None:
+    def __init__(self, link: Link, served: Served | type[Served], pid: int, label: str) -> None:
+        """`served` is only the class if adopt() brings the object later."""
         self.link, self.pid, self.label = link, pid, label
         self.served: Any = served
         self.ref, self.id = Ref(b"", pid), ""
-        self._shape = shape_of(type(served))
+        self._shape = shape_of(served if isinstance(served, type) else type(served))
         self.methods = self._shape.service.methods
         self.ended = False
+        self.crashes = False  # A fault in a handler ends the actor.
+        self.is_frozen = False  # An upgrade holds the actor's letters back, so nothing may wait for them.
+        self.is_saving = False  # An upgrade wants the state, so no socket is read.
+        self.shown_as = ""  # the label of node.label()
+        self.watches: dict[socket.socket, Watch] = {}
         self._room = served.concurrency  # how many more handlers may begin
         self._waiting: collections.deque[Call] = collections.deque()
         self._calls: dict[int, Call] = {}  # by id; casts have none
@@ -75,18 +110,65 @@ class Runner:
         self._hook: asyncio.Task[str | None] | None = None
         self._pumping = False
         self._must_wake = False  # an entity's on_start() has not succeeded yet
+        if not isinstance(served, type):
+            self.adopt(served)
+
+    def adopt(self, served: Served) -> None:
+        self.served = served
         object.__setattr__(served, "_hardtack_runner", self)  # The class may be a frozen dataclass.
+
+    def check_turn(self) -> None:
+        if self.ended:
+            raise errors.NoActor(f"{self.label} has ended")
+        if self.is_frozen:
+            raise errors.Busy(f"{self.label} is being upgraded")
+
+    def set_label(self, text: str) -> None:
+        self.shown_as = text
+        if not self.is_frozen:
+            with translated(f"labelling {self.label}"):
+                _native.act(self.link.bridge, self.pid, _native.LABEL, text)
 
     # ---- events --------------------------------------------------------------
 
     def receive(
-        self, id: int, method: int, data: bytes, left_ms: int, trace: bytes | None, is_post: bool = False
+        self,
+        id: int,
+        method: int,
+        data: bytes,
+        left_ms: int,
+        trace: bytes | None,
+        is_post: bool = False,
+        user: bytes | None = None,
     ) -> None:
         call = (Post if is_post else Call)(self, id, self.methods[method], data, left_ms, trace)
+        call.user = user
         if id:
             self._calls[id] = call
         self._waiting.append(call)
         self._pump()
+
+    def enqueue(self, call: Call) -> None:
+        self._waiting.append(call)
+        self._pump()
+
+    def receive_event(self, data: bytes) -> None:
+        assert self._shape.on_event is not None  # Only a class that has such a method asks for events.
+        self.enqueue(Call(self, 0, self._shape.on_event, data, INFINITE, None))
+
+    def show(self) -> None:
+        text = show.text(self.served, self._hook, list(self._running), len(self._waiting))
+        with contextlib.suppress(_native.Failure):
+            _native.shown(self.link.bridge, self.pid, text)
+
+    def begin(self, kind: int, code: int, data: bytes) -> None:
+        """Takes the event BORN or RESTORE.  Only subclasses get these and the next two."""
+
+    def save(self) -> None:
+        pass
+
+    def resume(self) -> None:
+        pass
 
     def cancel(self, id: int, state: bytes) -> None:
         call = self._calls.get(id)
@@ -102,9 +184,11 @@ class Runner:
         if id in self._writable:
             self._writable[id].set()
 
-    def end(self, *, drained: bool) -> None:
+    def end(self, *, drained: bool, carried: bool = False) -> None:
         """An actor that was drained has only passed its casts to Python, so they are still handled."""
         self.ended = True
+        for watch in list(self.watches.values()):
+            watch.close()
         for call in (*self._waiting, *self._running):
             if call.id or not drained:
                 self._cancel(call)
@@ -124,8 +208,10 @@ class Runner:
             self._hook.add_done_callback(self._started)
 
     def _started(self, hook: asyncio.Task[str | None]) -> None:
-        if not self.ended:
-            self._stop_reason = "on_start was cancelled" if hook.cancelled() else hook.result() or self._stop_reason
+        if not self.ended and (failure := "on_start was cancelled" if hook.cancelled() else hook.result()):
+            self._stop_reason = failure
+            if self.crashes:
+                self._crash(failure)
         self._room, self._hook = self.served.concurrency, None
         self._pump()
 
@@ -166,6 +252,12 @@ class Runner:
         """Any thread may call it."""
         self._stop_reason = reason.replace("\0", "?").encode(errors="replace").decode()
         self.link.loop.call_soon_threadsafe(self._pump)
+
+    def _crash(self, reason: str) -> None:
+        """Ends the actor as failed, and does not wait for its other handlers."""
+        self._stop_reason = reason
+        with contextlib.suppress(_native.Failure):
+            _native.stop_self(self.link.bridge, self.pid, reason, True)
 
     # ---- handlers ------------------------------------------------------------
 
@@ -307,6 +399,9 @@ class Runner:
         data: bytes = b"",
         effects: tuple[Effect, ...] = (),
     ) -> None:
+        if type(call.method) is Watch:  # The library knows nothing of this call.
+            call.method.finished()
+            return
         try:
             _native.finish(self.link.bridge, self.pid, call.id, kind, code, reply, data, effects)
         except _native.Failure:
@@ -323,11 +418,16 @@ class Runner:
     def _fail(self, call: Call, error: BaseException, kind: int) -> None:
         if isinstance(error, GeneratorExit) and (self.ended or not self.link.loop.is_running()):
             raise error  # The task is being destroyed.
-        if call.cancelled and isinstance(error, asyncio.CancelledError):
+        is_cancel = call.cancelled and isinstance(error, asyncio.CancelledError)
+        if is_cancel:
             code, reason = errors.number(errors.Cancelled), ""
         else:
             code, reason = self._report(error, call.method.attribute)
+        # A socket whose callback has failed would be readable again at once.
+        is_fatal = type(call.method) is Watch or (self.crashes and _is_fault(call, error))
         self._finish(call, kind, code, None, reason.encode())
+        if is_fatal and not is_cancel and not self.ended:
+            self._crash(reason)
         if _ends_the_program(call, error):
             self.link.loop.call_soon(_raise, error)  # This ends asyncio.run(), and so drains the node.
 
@@ -337,8 +437,7 @@ class Runner:
         frames = error.__traceback__
         while frames and frames.tb_next and frames.tb_frame.f_globals.get("__package__") == __package__:
             frames = frames.tb_next
-        # The program's own kinds of error are answers, and no faults.
-        level = logging.INFO if isinstance(error, errors.Error) and not error._received else logging.ERROR
+        level = logging.INFO if _is_answer(error) else logging.ERROR
         log.log(level, "%s of %s has failed: %s", attribute, self.label, reason, exc_info=(type(error), error, frames))
         text = "".join(traceback.format_exception(type(error), error, frames))
         half = TRACEBACK_CHARACTERS_MAX // 2

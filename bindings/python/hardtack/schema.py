@@ -3,6 +3,7 @@
 
 import dataclasses
 import enum
+import functools
 import itertools
 import pathlib
 import re
@@ -14,21 +15,45 @@ import zlib
 from collections.abc import Callable, Iterable, Mapping
 from typing import Annotated, Any
 
-from . import _native, hints
+from . import _native, conversions, hints, models
+from .conversions import UNCHANGED, Conversion
 from .restorer import Restorer, default_of, has_own_constructor
 
 # These are in the order of protobuf-c's ProtobufCType and ProtobufCLabel.
 KINDS = (
-    *("int32", "sint32", "sfixed32", "int64", "sint64", "sfixed64", "uint32", "fixed32", "uint64", "fixed64"),
+    *(
+        "int32",
+        "sint32",
+        "sfixed32",
+        "int64",
+        "sint64",
+        "sfixed64",
+        "uint32",
+        "fixed32",
+        "uint64",
+        "fixed64",
+    ),
     *("float", "double", "bool", "enum", "string", "bytes", "message"),
 )
 LABELS = ("required", "optional", "repeated")
-NO_KEYS = ("float", "double", "bytes", "enum", "message")  # the kinds that a map's key cannot have
+NO_KEYS = (
+    "float",
+    "double",
+    "bytes",
+    "enum",
+    "message",
+)  # the kinds that a map's key cannot have
 SCALARS = {int: "int64", float: "double", bool: "bool", str: "string", bytes: "bytes"}
+SETS = (set, frozenset)
 
 FIRST_HASHED, HASHED_END, NUMBER_MAX = 20000, 2**28, 2**29 - 1
 MARKER_SUFFIX = "_is_empty"  # see htpy_field.marker in native/types.h
-BOX_SUFFIX = "Box"  # ends the name of a message that only wraps a nested list, dict or None
+BOX_SUFFIX = (
+    "Box"  # ends the name of a message that only wraps a nested list, dict or None
+)
+SCRIPT_MAIN = (
+    "hardtack._script_main"  # the name in the __spec__ of a kept script; see script.py
+)
 NO_DEFAULT: Any = dataclasses.MISSING
 
 
@@ -39,8 +64,14 @@ class Field:
     number: int
 
     def __post_init__(self) -> None:
-        if type(self.number) is not int or not 1 <= self.number <= NUMBER_MAX or 19000 <= self.number <= 19999:
-            raise ValueError(f"a field's number is 1 to {NUMBER_MAX}, except 19000 to 19999, not {self.number!r}")
+        if (
+            type(self.number) is not int
+            or not 1 <= self.number <= NUMBER_MAX
+            or 19000 <= self.number <= 19999
+        ):
+            raise ValueError(
+                f"a field's number is 1 to {NUMBER_MAX}, except 19000 to 19999, not {self.number!r}"
+            )
 
 
 @dataclasses.dataclass(frozen=True)
@@ -66,9 +97,17 @@ class Ref:
 
 
 class EnumType:
-    def __init__(self, name: str, names: Mapping[int, str], values: dict[int, Any], numbers: dict[Any, int]) -> None:
+    def __init__(
+        self,
+        name: str,
+        names: Mapping[int, str],
+        values: dict[int, Any],
+        numbers: dict[Any, int],
+    ) -> None:
         self.name, self.names = name, names
-        self.native = _native.enum_type(name, tuple(sorted(names.items())), values, numbers)
+        self.native = _native.enum_type(
+            name, tuple(sorted(names.items())), values, numbers
+        )
 
 
 @dataclasses.dataclass
@@ -80,6 +119,8 @@ class FieldType:
     flags: int = 0
     inner: "MessageType | EnumType | None" = None
     oneof: int = 0  # fields with the same value exclude each other; 0: none
+    meaning: str = ""  # the name of the class that a text or a number stands for, such as "Decimal"
+    conversion: Conversion = UNCHANGED  # of the whole field
 
 
 class MessageType:
@@ -90,14 +131,14 @@ class MessageType:
         name: str,
         cls: type | None = None,
         factory: Callable[..., Any] | None = None,
-        restorer: Restorer | None = None,
+        restorer: Callable[..., Any] | None = None,
         *,
         is_box: bool = False,
     ) -> None:
         self.name = name
         self.fields: list[FieldType] = []
         self.native = _native.message_type(name, cls, factory, restorer, is_box)
-        if restorer is not None:
+        if isinstance(restorer, Restorer):
             restorer.message = self.native
 
     def define(self, fields: Iterable[FieldType]) -> "MessageType":
@@ -109,7 +150,11 @@ class MessageType:
                     f"{self.name}: {one.name} and {other.name} both have the number {one.number}; "
                     "give one of them another with Annotated[..., hardtack.Field(n)]"
                 )
-        markers = {f.name.removesuffix(MARKER_SUFFIX): i for i, f in enumerate(ordered) if f.flags & _native.MARKER}
+        markers = {
+            f.name.removesuffix(MARKER_SUFFIX): i
+            for i, f in enumerate(ordered)
+            if f.flags & _native.MARKER
+        }
         oneofs: dict[int, int] = {}
         rows = tuple(
             (
@@ -121,6 +166,10 @@ class MessageType:
                 oneofs.setdefault(f.oneof, i) if f.oneof else -1,
                 markers.get(f.name, -1),
                 f.inner.native if f.inner else None,
+                None
+                if f.conversion is UNCHANGED
+                else (f.conversion.dump, f.conversion.load),
+                f.meaning,
             )
             for i, f in enumerate(ordered)
         )
@@ -132,7 +181,7 @@ EMPTY = MessageType("hardtack.Empty").define([])
 NONE = MessageType("hardtack.None").define([])
 
 _lock = threading.RLock()
-_known: dict[type, MessageType | EnumType] = {}  # dataclasses and enums
+_known: dict[type, MessageType | EnumType] = {}  # dataclasses, models and enums
 
 
 def number_of(name: str) -> int:
@@ -152,7 +201,12 @@ def full_name(cls: type) -> str:
     if module in ("__main__", "__mp_main__"):
         main = sys.modules.get(module)
         spec = getattr(main, "__spec__", None)
-        module = spec.name if spec else pathlib.Path(getattr(main, "__file__", "main")).stem
+        is_module = spec is not None and spec.name != SCRIPT_MAIN
+        module = (
+            spec.name
+            if spec and is_module
+            else pathlib.Path(getattr(main, "__file__", "main")).stem
+        )
     return re.sub(r"[^A-Za-z0-9_.]|(?<![^.])(?=\d)", "_", f"{module}.{cls.__name__}")
 
 
@@ -174,40 +228,94 @@ def _unwrap(hint: Any) -> tuple[Any, bool, list[Any]]:
         origin, args = typing.get_origin(hint), typing.get_args(hint)
         if origin is Annotated:
             hint, notes = args[0], [*args[1:], *notes]
-        elif origin in (typing.Union, types.UnionType) and len(args) == 2 and type(None) in args:
+        elif (
+            origin in (typing.Union, types.UnionType)
+            and len(args) == 2
+            and type(None) in args
+        ):
             hint, nullable = args[args[0] is type(None)], True
         elif isinstance(hint, typing.NewType):
             hint = hint.__supertype__
         elif type(hint).__name__ == "TypeAliasType":
             hint = hint.__value__
         else:
-            return hint, nullable, notes
+            return models.plain_type(hint), nullable, notes
 
 
-def _is_dataclass(hint: Any) -> bool:
-    return isinstance(hint, type) and dataclasses.is_dataclass(hint)
+def is_message_class(hint: Any) -> bool:
+    """Returns whether it is a dataclass or a model of Pydantic."""
+    return isinstance(hint, type) and (
+        dataclasses.is_dataclass(hint) or models.is_model(hint)
+    )
+
+
+def _is_repeated(bare: Any) -> bool:
+    origin = typing.get_origin(bare)
+    return origin in (list, dict, *SETS) or (
+        origin is tuple and typing.get_args(bare)[1:] == (...,)
+    )
+
+
+def _is_hashable(hint: Any, seen: frozenset[type] = frozenset()) -> bool:
+    """Judges a loaded value, which has exactly the types of its hints."""
+    bare = _unwrap(hint)[0]
+    origin = typing.get_origin(bare) or bare
+    if origin in (tuple, frozenset):
+        return all(_is_hashable(item, seen) for item in typing.get_args(bare))
+    hasher = getattr(origin, "__hash__", None)
+    maker = getattr(
+        getattr(hasher, "__code__", None), "co_qualname", ""
+    )  # A generated hash is that of the fields.
+    if maker.startswith("__create_fn__") and origin not in seen:
+        hashed = {
+            f.name
+            for f in dataclasses.fields(origin)
+            if (f.compare if f.hash is None else f.hash)
+        }
+        return all(
+            _is_hashable(item, seen | {origin})
+            for item in hints.of_class(origin, hashed.__contains__).values()
+        )
+    return hasher is not None
 
 
 def _enum_type(cls: type[enum.Enum]) -> EnumType:
     """A member's number is its value if all values are small integers, and otherwise comes from its name."""
-    numbered = all(type(member.value) is int and -(2**31) <= member.value < 2**31 for member in cls)
-    values = {(member.value if numbered else number_of(member.name)): member for member in cls}
+    numbered = all(
+        type(member.value) is int and -(2**31) <= member.value < 2**31 for member in cls
+    )
+    values = {
+        (member.value if numbered else number_of(member.name)): member for member in cls
+    }
     if not values or len(values) != len(cls):
-        raise TypeError(f"the enum {cls.__name__} is empty, or two of its names have the same number")
+        raise TypeError(
+            f"the enum {cls.__name__} is empty, or two of its names have the same number"
+        )
     names = {number: member.name for number, member in values.items()}
-    return EnumType(full_name(cls), names, values, {member: number for number, member in values.items()})
+    return EnumType(
+        full_name(cls),
+        names,
+        values,
+        {member: number for number, member in values.items()},
+    )
 
 
 def _factory(cls: type) -> Callable[..., Any]:
     late = {field.name for field in dataclasses.fields(cls) if not field.init}
     try:
-        hints.signature(cls).bind(**{field.name: None for field in dataclasses.fields(cls) if field.init})
+        hints.signature(cls).bind(
+            **{field.name: None for field in dataclasses.fields(cls) if field.init}
+        )
     except TypeError as error:
         # Its values could be sent and stored, but never be read again.
-        raise TypeError(f"the dataclass {cls.__name__} cannot be made from its fields: {error}") from None
+        raise TypeError(
+            f"the dataclass {cls.__name__} cannot be made from its fields: {error}"
+        ) from None
 
     def construct(**fields: Any) -> Any:
-        made = cls(**{name: value for name, value in fields.items() if name not in late})
+        made = cls(
+            **{name: value for name, value in fields.items() if name not in late}
+        )
         for name in late & fields.keys():
             object.__setattr__(made, name, fields[name])
         return made
@@ -215,42 +323,152 @@ def _factory(cls: type) -> Callable[..., Any]:
     return construct if late else cls
 
 
+def _model_type(cls: type) -> MessageType:
+    maker, fields = models.Maker(cls), list(models.fields_of(cls))
+    message = _known[cls] = MessageType(
+        full_name(cls), cls, maker.validate, maker.restore
+    )  # it may contain itself
+    return _define(message, fields, cls.__name__, flags=_native.VALIDATED)
+
+
 def _dataclass_type(cls: type) -> MessageType:
+    if models.is_model(cls):
+        return _model_type(cls)
     fields = dataclasses.fields(cls)
     found = hints.of_class(cls, {field.name for field in fields}.__contains__)
     restorer = Restorer(cls) if has_own_constructor(cls) else None
-    message = _known[cls] = MessageType(full_name(cls), cls, _factory(cls), restorer)  # it may contain itself
-    return _define(message, [(f.name, found[f.name], default_of(f)) for f in fields], cls.__name__)
-
-
-def _single(owner: str, name: str, hint: Any, where: str, *, boxes_none: bool) -> FieldType:
-    """Makes a field that holds one value.  Protobuf cannot nest lists and maps, so they get a box."""
-    bare, nullable, notes = _unwrap(hint)
-    if typing.get_origin(bare) in (list, dict) or (nullable and boxes_none):
-        box = MessageType(f"{owner}.{camel_case(name)}{BOX_SUFFIX}", is_box=True)
-        content = _field(box.name, "value", hint if boxes_none else bare, where)
-        return FieldType(name, 0, "message", inner=box.define([dataclasses.replace(content, number=1)]))
-    if _is_dataclass(bare):
-        return FieldType(name, 0, "message", inner=_known.get(bare) or _dataclass_type(bare))
-    if isinstance(bare, type) and issubclass(bare, enum.Enum) and not issubclass(bare, enum.Flag):
-        return FieldType(name, 0, "enum", inner=_known.get(bare) or _known.setdefault(bare, _enum_type(bare)))
-    if isinstance(bare, type) and bare in SCALARS:
-        return FieldType(name, 0, next((note.name for note in notes if isinstance(note, _Kind)), SCALARS[bare]))
-    raise TypeError(
-        f"{where} has the unsupported type hint {getattr(bare, '__name__', bare) if isinstance(bare, type) else bare}; "
-        "use int, float, bool, str, bytes, an enum, a dataclass, list[X], dict[K, V] or X | None"
+    message = _known[cls] = MessageType(
+        full_name(cls), cls, _factory(cls), restorer
+    )  # it may contain itself
+    attributes = [(f.name, found[f.name], default_of(f)) for f in fields]
+    return _define(
+        message, attributes, cls.__name__, flags=_native.NOTED if restorer else 0
     )
 
 
-def _map_entry(owner: str, name: str, key_hint: Any, value_hint: Any, where: str) -> MessageType:
+def _site(owner: str, name: str) -> str:
+    """Names a field as the extension does in its errors."""
+    return f"the field {name} of {owner}"
+
+
+def _tuple(owner: str, name: str, items: tuple[Any, ...], where: str) -> FieldType:
+    message = MessageType(f"{owner}.{camel_case(name)}Tuple")
+    fields = (
+        _field(message.name, f"item{i}", hint, where) for i, hint in enumerate(items, 1)
+    )
+    message.define(
+        dataclasses.replace(field, number=i) for i, field in enumerate(fields, 1)
+    )
+    conversion = conversions.Positions(
+        _site(owner, name), [field.name for field in message.fields]
+    )
+    return FieldType(name, 0, "message", inner=message, conversion=conversion)
+
+
+def _single(
+    owner: str, name: str, hint: Any, where: str, *, boxes_none: bool
+) -> FieldType:
+    """Makes a field that holds one value.  Protobuf cannot nest lists and maps, so they get a box."""
+    bare, nullable, notes = _unwrap(hint)
+    origin, args = typing.get_origin(bare), typing.get_args(bare)
+    if _is_repeated(bare) or (nullable and boxes_none):
+        box = MessageType(f"{owner}.{camel_case(name)}{BOX_SUFFIX}", is_box=True)
+        content = _field(box.name, "value", hint if boxes_none else bare, where)
+        return FieldType(
+            name,
+            0,
+            "message",
+            inner=box.define([dataclasses.replace(content, number=1)]),
+        )
+    if origin is tuple and args:
+        return _tuple(owner, name, args, where)
+    if origin is typing.Literal and {type(arg) for arg in args} in ({str}, {int}):
+        return FieldType(
+            name,
+            0,
+            SCALARS[type(args[0])],
+            conversion=conversions.Choice(_site(owner, name), args),
+        )
+    if isinstance(bare, type) and (scalar := conversions.SCALARS.get(bare)):
+        conversion = conversions.Single(_site(owner, name), scalar)
+        return FieldType(
+            name, 0, scalar.kind, meaning=bare.__name__, conversion=conversion
+        )
+    if is_message_class(bare):
+        return FieldType(
+            name, 0, "message", inner=_known.get(bare) or _dataclass_type(bare)
+        )
+    if (
+        isinstance(bare, type)
+        and issubclass(bare, enum.Enum)
+        and not issubclass(bare, enum.Flag)
+    ):
+        return FieldType(
+            name,
+            0,
+            "enum",
+            inner=_known.get(bare) or _known.setdefault(bare, _enum_type(bare)),
+        )
+    if isinstance(bare, type) and bare in SCALARS:
+        return FieldType(
+            name,
+            0,
+            next(
+                (note.name for note in notes if isinstance(note, _Kind)), SCALARS[bare]
+            ),
+        )
+    raise TypeError(
+        f"{where} has the unsupported type hint {getattr(bare, '__name__', bare) if isinstance(bare, type) else bare}; "
+        "use int, float, bool, str, bytes, datetime, date, timedelta, Decimal, UUID, an enum, a dataclass, "
+        "a Pydantic model, list[X], set[X], tuple[X, ...], tuple[A, B], dict[K, V] or X | None"
+    )
+
+
+def _map(
+    owner: str, name: str, key_hint: Any, value_hint: Any, where: str
+) -> FieldType:
     entry = MessageType(f"{owner}.{camel_case(name)}Entry")
     key = _single(owner, name, key_hint, where, boxes_none=True)
     if key.kind in NO_KEYS:
-        raise TypeError(f"{where} has a dict whose keys are {key_hint}; they must be str, int or bool")
+        raise TypeError(
+            f"{where} has a dict whose keys are {key_hint}; "
+            "they must be str, int or bool, or datetime, date, Decimal or UUID"
+        )
     value = _single(owner, name, value_hint, where, boxes_none=True)
-    return entry.define(
-        [dataclasses.replace(key, name="key", number=1), dataclasses.replace(value, name="value", number=2)]
+    entry.define(
+        [
+            dataclasses.replace(key, name="key", number=1),
+            dataclasses.replace(value, name="value", number=2),
+        ]
     )
+    field = FieldType(name, 0, "message", "repeated", _native.MAP, entry)
+    if (key.conversion, value.conversion) != (UNCHANGED, UNCHANGED):
+        field.conversion = conversions.Entries(
+            _site(owner, name), key.conversion, value.conversion
+        )
+    return field
+
+
+def _list(owner: str, name: str, cls: type, item_hint: Any, where: str) -> FieldType:
+    """Makes the field of a list, a set, or a tuple of any length."""
+    item = _single(owner, name, item_hint, where, boxes_none=True)
+    packed = 0 if item.kind in ("string", "bytes", "message") else _native.PACKED
+    field = dataclasses.replace(item, label="repeated", flags=packed)
+    if cls in SETS:
+        if not _is_hashable(item_hint):
+            raise TypeError(
+                f"{where} has a set of {item_hint}, whose values cannot be hashed"
+            )
+        alone = MessageType(owner, is_box=True).define(
+            [FieldType(name, 1, item.kind, inner=item.inner)]
+        )
+        encode = functools.partial(_native.encode, alone.native)
+        field.conversion = conversions.Members(
+            _site(owner, name), cls, item.conversion, item.kind, encode
+        )
+    elif cls is tuple or item.conversion is not UNCHANGED:
+        field.conversion = conversions.Items(_site(owner, name), cls, item.conversion)
+    return field
 
 
 def _field(owner: str, name: str, hint: Any, where: str) -> FieldType:
@@ -258,17 +476,20 @@ def _field(owner: str, name: str, hint: Any, where: str) -> FieldType:
     origin, args = typing.get_origin(bare), typing.get_args(bare)
     if not name.isascii():
         raise TypeError(f"{where}: protobuf allows only ASCII in a field's name")
-    if origin in (list, dict) and len(args) != (1 if origin is list else 2):
-        raise TypeError(f"{where} has the unsupported type hint {bare}; write list[X] or dict[K, V]")
-    if origin is list and not nullable:
-        field = _single(owner, name, args[0], where, boxes_none=True)
-        field.label = "repeated"
-        field.flags = 0 if field.kind in ("string", "bytes", "message") else _native.PACKED
-    elif origin is dict and not nullable:
-        field = FieldType(name, 0, "message", "repeated", _native.MAP, _map_entry(owner, name, args[0], args[1], where))
-    else:
+    if origin in (list, dict, *SETS) and len(args) != (2 if origin is dict else 1):
+        raise TypeError(
+            f"{where} has the unsupported type hint {bare}; write list[X], set[X] or dict[K, V]"
+        )
+    if nullable or not _is_repeated(bare):
         field = _single(owner, name, hint, where, boxes_none=False)
-    field.number = next((note.number for note in reversed(notes) if isinstance(note, Field)), number_of(name))
+    elif origin is dict:
+        field = _map(owner, name, args[0], args[1], where)
+    else:
+        field = _list(owner, name, typing.cast("type", origin), args[0], where)
+    field.number = next(
+        (note.number for note in reversed(notes) if isinstance(note, Field)),
+        number_of(name),
+    )
     if nullable:
         # As in proto3, a oneof of its own tells other languages that the field may be absent.
         field.flags |= _native.NULLABLE
@@ -277,18 +498,29 @@ def _field(owner: str, name: str, hint: Any, where: str) -> FieldType:
 
 
 def _define(
-    message: MessageType, attributes: Iterable[tuple[str, Any, Any]], where: str, *, requires: bool = False
+    message: MessageType,
+    attributes: Iterable[tuple[str, Any, Any]],
+    where: str,
+    *,
+    requires: bool = False,
+    flags: int = 0,
 ) -> MessageType:
     fields = []
     for name, hint, default in attributes:
         field = _field(message.name, name, hint, f"{where}: {name}")
-        nullable, repeated = bool(field.flags & _native.NULLABLE), field.label == "repeated"
+        nullable, repeated = (
+            bool(field.flags & _native.NULLABLE),
+            field.label == "repeated",
+        )
+        field.flags |= flags
         fields.append(field)
         if default is not NO_DEFAULT:
             field.flags |= _native.DEFAULTED
             if (default is not None) if nullable else (repeated and default):
                 marker = name + MARKER_SUFFIX
-                fields.append(FieldType(marker, number_of(marker), "bool", flags=_native.MARKER))
+                fields.append(
+                    FieldType(marker, number_of(marker), "bool", flags=_native.MARKER)
+                )
         elif requires and not nullable and not repeated:
             field.label = "required"
     return message.define(fields)
@@ -307,7 +539,11 @@ def _atomically(build: Callable[[], MessageType]) -> MessageType:
 
 
 def define(
-    message: MessageType, attributes: Iterable[tuple[str, Any, Any]], where: str, *, requires: bool = False
+    message: MessageType,
+    attributes: Iterable[tuple[str, Any, Any]],
+    where: str,
+    *,
+    requires: bool = False,
 ) -> MessageType:
     """Gives a message a field for each name, hint and default.
 
@@ -317,16 +553,25 @@ def define(
 
 
 def dataclass_type(cls: type) -> MessageType:
+    """Returns the message of a dataclass or of a model."""
     with _lock:
         known = _known.get(cls)
-        return known if isinstance(known, MessageType) else _atomically(lambda: _dataclass_type(cls))
+        return (
+            known
+            if isinstance(known, MessageType)
+            else _atomically(lambda: _dataclass_type(cls))
+        )
 
 
 def result_type(name: str, hint: Any, where: str) -> MessageType:
-    """A result that is no dataclass is the field `value` of a message with this name."""
+    """A result that is no dataclass or model is the field `value` of a message with this name."""
     bare, nullable, _ = _unwrap(hint)
     if bare is None or bare is type(None):
         return EMPTY
-    if _is_dataclass(bare) and not nullable:
+    if is_message_class(bare) and not nullable:
         return dataclass_type(bare)
-    return define(MessageType(name, is_box=True), [("value", hint, NO_DEFAULT)], f"the result of {where}")
+    return define(
+        MessageType(name, is_box=True),
+        [("value", hint, NO_DEFAULT)],
+        f"the result of {where}",
+    )

@@ -25,10 +25,12 @@ class MethodType:
         # A method that a Python class implements also has these.
         self.attribute = ""
         self.is_async = False
+        self.codes: tuple[Any, ...] = ()  # of the function, with and without its decorators
 
     def implement(self, attribute: str, function: Callable[..., Any]) -> None:
         inner = inspect.unwrap(function)
         self.attribute = attribute
+        self.codes = tuple(getattr(f, "__code__", None) for f in (function, inner))
         self.is_stream = inspect.isasyncgenfunction(inner) or inspect.isgeneratorfunction(inner)
         self.is_async = any(inspect.iscoroutinefunction(f) or inspect.isasyncgenfunction(f) for f in (function, inner))
 
@@ -120,12 +122,29 @@ class ServiceType:
         return schema.reachable(type for method in self.methods for type in (method.request, method.reply))
 
 
+class EventMethod(MethodType):
+    """A method that gets an actor's events, which are handled like casts."""
+
+    def __init__(self, cls: type, attribute: str, decode: Callable[[bytes], tuple[Any, ...]]) -> None:
+        super().__init__(attribute, EMPTY, NONE)
+        self.implement(attribute, getattr(cls, attribute))
+        self._decode = decode
+
+    def invoke(self, handler: object, data: bytes, is_post: bool = False) -> Any:
+        return getattr(handler, self.attribute)(*self._decode(data))
+
+
+def role_of(value: object) -> str:
+    """Returns the role that a decorator such as on_exit has given to a method, or ""."""
+    return vars(value).get("_hardtack_role", "") if inspect.isfunction(value) else ""
+
+
 def public_functions(cls: type) -> Iterator[tuple[str, Callable[..., Any]]]:
     """Lists the methods that a class or its bases add to Actor or Entity."""
     seen = set(HOOKS)
     for base in cls.__mro__:
         for name, value in vars(base).items() if "_hardtack_base" not in vars(base) else ():
-            if name not in seen and not name.startswith("_") and inspect.isfunction(value):
+            if name not in seen and not name.startswith("_") and inspect.isfunction(value) and not role_of(value):
                 yield name, value
             seen.add(name)
 

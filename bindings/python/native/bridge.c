@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* bridge.c - starts, drains and stops a node for Python, and notices when
  * Python's loop hangs. */
-#include "bindings/python/native/bridge.h"
+#include "bindings/python/native/pending.h"
 
 #include <hardtack/gateway.h>
 #include <hardtack/subprocess.h>
@@ -9,10 +9,11 @@
 #ifndef HTPY_NO_STORE
 #include <hardtack/entity.h>
 #include <hardtack/kv.h>
+#include <hardtack/postgres.h>
 #endif
 
-#include "base/setting.h"
-#include "base/thread.h"
+#include "base/os/thread.h"
+#include "base/report/setting.h"
 #include "node/admin/admin.h"
 #include "node/config/table.h"
 
@@ -82,6 +83,25 @@ PyObject *htpy_take(PyObject *module, PyObject *args)
     return PyArg_ParseTuple(args, "O&", htpy_to_bridge, &bridge)
                ? htpy_queue_take(&bridge->queue)
                : NULL;
+}
+
+PyObject *htpy_now(PyObject *module, PyObject *args)
+{
+    struct htpy_bridge *bridge;
+    uint64_t now_ms;
+
+    (void)module;
+    if (!PyArg_ParseTuple(args, "O&", htpy_to_bridge, &bridge) ||
+        htpy_enter(bridge) == NULL) {
+        return NULL;
+    }
+#ifdef HTPY_NO_STORE
+    now_ms = ht_wall_ms(bridge->node);
+#else
+    now_ms = ht_entity_now_ms(bridge->node);
+#endif
+    htpy_leave(bridge);
+    return PyLong_FromUnsignedLongLong(now_ms);
 }
 
 /* ---- the actor `outside` ------------------------------------------------ */
@@ -214,9 +234,9 @@ static const ht_part python_part = {.name = "Python",
  * part has stopped while Python can still use the program. */
 static const ht_part *const parts[] = {
 #ifndef HTPY_NO_STORE
-    &ht_kv_part,         &ht_entity_part,
+    &ht_kv_part,         &ht_entity_part,  &ht_postgres_part,
 #endif
-    &ht_subprocess_part, &ht_gateway_part, &python_part, NULL};
+    &ht_subprocess_part, &ht_gateway_part, &python_part,      NULL};
 
 /* ---- settings ----------------------------------------------------------- */
 

@@ -14,6 +14,9 @@
 #include "bindings/python/native/queue.h"
 
 #include <hardtack.h>
+#include <hardtack/carry.h>
+#include <hardtack/entity.h>
+#include <hardtack/kind.h>
 #include <hardtack/layer.h>
 #include <hardtack/program.h>
 #include <stdatomic.h>
@@ -46,17 +49,29 @@ struct htpy_bridge {
     uint64_t takes;
 };
 
+/* What the node needs to start an actor.  Python keeps it for as long as the
+ * node may use it. */
+struct htpy_recipe {
+    const struct htpy_service *service;
+    uint64_t number; /* by which Python knows it; 0: Python has the object */
+    const struct htpy_type *arguments; /* NULL unless it is that of a kind */
+};
+
 /* A class, as it is served by one node. */
 struct htpy_service {
     ProtobufCService base;
     SLIST_ENTRY(htpy_service) link;
     ProtobufCServiceDescriptor descriptor;
     ht_behavior behavior;
+    ht_behavior_more more;
+    ht_carry carry; /* its kind is NULL if the class is not carried */
+    ht_entity_migration migration; /* of an entity; unused if `to` is 0 */
+    struct htpy_recipe recipe;     /* of the actors that Python spawns itself */
     struct htpy_bridge *bridge;
     uint64_t number; /* by which Python knows the class */
     /* An actor holds its messages back while Python has this many. */
     unsigned unfinished_max;
-    bool for_administrators;
+    bool for_administrators, traps_exits;
     PyObject *strings; /* owns the names in the descriptor */
 };
 
@@ -68,6 +83,7 @@ struct htpy_actor {
     struct htpy_pending *monitors;      /* those that are monitors, by id */
     unsigned unfinished, casts;         /* messages that Python has */
     uint64_t open_call;                 /* of an entity; 0: none */
+    struct htpy_event *birth; /* of a kind's child, until Python may have it */
     void *publications; /* a letter that waits until its change is stored */
 };
 
@@ -92,6 +108,25 @@ int htpy_to_bridge(PyObject *capsule, void *ret_bridge);
 ht_node *htpy_enter(struct htpy_bridge *bridge);
 void htpy_leave(struct htpy_bridge *bridge);
 
+/* ---- migrate.c ---------------------------------------------------------- */
+
+/* The function `run` of every migration. */
+ht_err htpy_migrate(ht_actor *self, const void *old, void *state);
+
+/* The entity keeps its struct, and gets the contents of `next`. */
+static inline void htpy_swap_state(ProtobufCMessage *state,
+                                   ProtobufCMessage *next)
+{
+    unsigned char *a = (void *)state, *b = (void *)next;
+
+    for (size_t i = next->descriptor->sizeof_message; i-- > 0;) {
+        unsigned char byte = a[i];
+
+        a[i] = b[i];
+        b[i] = byte;
+    }
+}
+
 /* ---- letters.c ---------------------------------------------------------- */
 
 /* Sends a letter to the actor pid, or to `outside` if pid is 0, and returns
@@ -101,9 +136,18 @@ PyObject *htpy_send(struct htpy_bridge *bridge,
                     struct htpy_letter *letter,
                     ht_err (*run)(ht_actor *self, void *letter),
                     void (*drop)(void *letter));
-/* Waits until the actor pid, or `outside`, has run the letters that Python has
- * sent it.  That takes no longer than one turn, because letters are never held
- * back.  Returns false with an exception if the node is closed. */
+/* Calls run(self, arg) in a turn of the actor pid, or of `outside`, and waits
+ * for its result, which is HT_ENOPROC if the actor has ended.  That takes no
+ * longer than one turn, because only an upgrade holds letters back, and Python
+ * does not wait for such an actor (Runner.is_frozen).  Returns false with an
+ * exception if the node is closed. */
+bool htpy_within(struct htpy_bridge *bridge,
+                 uint64_t pid,
+                 ht_err (*run)(ht_actor *self, void *arg),
+                 void *arg,
+                 ht_err *ret_err);
+/* Waits in the same way until the actor has run the letters that Python has
+ * sent it. */
 bool htpy_await_letters(struct htpy_bridge *bridge, uint64_t pid);
 /* Returns the id for ht_send_as() of the actor pid, or of `outside`. */
 uint32_t htpy_sender_id(const struct htpy_bridge *bridge, uint64_t pid);
@@ -115,17 +159,43 @@ void htpy_send_done(struct htpy_bridge *bridge);
 
 /* ---- caller.c ----------------------------------------------------------- */
 
-/* Returns the instance and the pid of a ref as a tuple. */
-PyObject *htpy_ref_out(ht_node *node, ht_ref ref);
-/* Passes the end of a monitored actor to Python. */
-void htpy_on_down(struct htpy_actor *actor, const ht_event *event);
-/* Fails the open requests of an actor that ends. */
-void htpy_end_requests(struct htpy_actor *actor);
+/* Python's form of a ref is the same on all nodes.  The first struct is for
+ * "y#K" in arguments, and the second for the data of events. */
+struct htpy_far_ref {
+    const char *instance;
+    Py_ssize_t len;
+    unsigned long long pid;
+};
+struct htpy_wire_ref {
+    uint8_t instance[16];
+    uint64_t pid;
+};
+ht_ref htpy_ref_in(ht_node *node, struct htpy_far_ref far);
+struct htpy_wire_ref htpy_wire_ref(ht_node *node, ht_ref ref);
+/* Calls htpy_leave(), and returns the instance and the pid of a ref as a tuple,
+ * or sets the exception for err. */
+PyObject *htpy_leave_with(struct htpy_bridge *bridge, ht_err err, ht_ref ref);
+/* A converter for "O&", which writes a const ht_dest *. */
+int htpy_to_dest(PyObject *capsule, void *ret_dest);
+/* Returns an actor that has the service of the destination, or a zero ref. */
+ht_ref htpy_find(ht_node *node, const ht_dest *to);
 
 /* ---- callee.c ----------------------------------------------------------- */
 
-/* The callbacks of every Python actor, whose argument is its htpy_service. */
+/* The callbacks of every Python actor, whose argument is an htpy_recipe. */
 extern const ht_behavior htpy_behavior;
+/* Sends the event BORN of a kind's child, unless that has been done.  It must
+ * come before any other event of the actor. */
+void htpy_release_birth(struct htpy_actor *actor);
+/* Gives self its state, which is a struct htpy_actor. */
+ht_err htpy_actor_init(ht_actor *self, const struct htpy_recipe *recipe);
+/* Returns an event BORN or RESTORE whose data has room for len bytes after the
+ * ref, and stores their address.  Returns NULL without memory. */
+struct htpy_event *htpy_birth_new(ht_actor *self,
+                                  enum htpy_kind kind,
+                                  const struct htpy_recipe *recipe,
+                                  size_t len,
+                                  uint8_t **ret_room);
 /* The function ProtobufCService.invoke of every Python actor. */
 void htpy_invoke(ProtobufCService *base,
                  unsigned method,
@@ -136,41 +206,49 @@ void htpy_invoke(ProtobufCService *base,
 /* ---- service.c ---------------------------------------------------------- */
 
 void htpy_free_services(struct htpy_bridge *bridge);
+/* A converter for "O&", which takes a service, a recipe or None, and sets the
+ * behavior and the arg of an ht_actor_spec. */
+int htpy_to_spec(PyObject *capsule, void *ret_spec);
+
+/* ---- kinds.c ------------------------------------------------------------ */
+
+/* Decodes the arguments of the child self as a message of the type. */
+ht_err htpy_spawn_arguments(ht_actor *self,
+                            const ProtobufCMessageDescriptor *type,
+                            ProtobufCMessage **ret_message);
+/* A converter for "O&", which takes the tuple of a kind, a node, a name and
+ * arguments, and writes an ht_remote_spec that borrows them. */
+int htpy_to_remote(PyObject *tuple, void *ret_spec);
+
+/* ---- carry.c ------------------------------------------------------------ */
+
+/* The callbacks of every carried class, without its kind and its version. */
+extern const ht_carry htpy_carry;
 
 /* ---- the functions of the module, which _native.pyi describes ----------- */
 
+/* clang-format off */
 #define HTPY_FUNCTIONS(X)                                                      \
-    X(settings)                                                                \
-    X(start)                                                                   \
-    X(take)                                                                    \
-    X(is_ready)                                                                \
-    X(announce)                                                                \
-    X(reload)                                                                  \
-    X(connect)                                                                 \
-    X(abandon)                                                                 \
-    X(stop)                                                                    \
-    X(join)                                                                    \
-    X(destination)                                                             \
-    X(locate)                                                                  \
-    X(format_ref)                                                              \
-    X(members)                                                                 \
-    X(ask)                                                                     \
-    X(cancel)                                                                  \
-    X(stream_open)                                                             \
-    X(stream_close)                                                            \
-    X(stop_actor)                                                              \
-    X(stop_self)                                                               \
-    X(membership)                                                              \
-    X(publish)                                                                 \
-    X(service) X(spawn) X(host) X(finish) X(more) X(log_open) X(log_take)
+    X(settings) X(start) X(take) X(is_ready) X(announce) X(reload) X(connect)  \
+    X(abandon) X(stop) X(join) X(destination) X(locate) X(format_ref)          \
+    X(members) X(ask) X(cancel) X(stream_open) X(stream_close) X(stop_actor)   \
+    X(stop_self) X(membership) X(publish) X(act) X(shown) X(recipe)            \
+    X(supervise) X(add_child) X(remove_child) X(child) X(offer)                \
+    X(offer_carried) X(spawn_on) X(saved) X(restored) X(service) X(spawn)      \
+    X(host) X(migrated) X(finish) X(more) X(log_open) X(log_take) X(now)
+/* clang-format on */
 #define HTPY_DECLARE(name)                                                     \
     PyObject *htpy_##name(PyObject *module, PyObject *args);
 HTPY_FUNCTIONS(HTPY_DECLARE)
 #undef HTPY_DECLARE
 
 /* What ask() does.  The module exports these names. */
-#define HTPY_VERBS(X) X(CALL) X(CAST) X(NEXT) X(MONITOR)
+#define HTPY_VERBS(X) X(CALL) X(CAST) X(NEXT) X(MONITOR) X(INSPECT)
 enum htpy_verb { HTPY_VERBS(HTPY_ENUMERATE) };
+
+/* What act() does. */
+#define HTPY_ACTS(X) X(LINK) X(UNLINK) X(LABEL) X(FOLLOW_GROUP) X(FOLLOW_NODES)
+enum htpy_act { HTPY_ACTS(HTPY_ENUMERATE) };
 
 /* What a letter of finish() does.  A stream releases its actor when it begins,
  * and answers when it ends. */

@@ -5,11 +5,12 @@
  *
  * For an entity, that letter has the answer, the new state, the posts and the
  * publications.  They are applied in one callback, and so stored together. */
-#include "bindings/python/native/bridge.h"
+#include "bindings/python/native/pending.h"
 
 #include <hardtack/entity.h>
 #include <hardtack/gateway.h>
 
+#include "actor/inspect/inspect.h"
 #include "actor/lifecycle/lifecycle.h"
 #include "proto/pb.h"
 #include "typed/service_codec.h"
@@ -21,13 +22,14 @@
 #endif
 
 /* What an entity's handler has asked for, in the letter that finishes it.  The
- * three texts and the message follow this struct. */
+ * four texts and the message follow this struct. */
 struct effect {
     enum htpy_effect_kind kind;
     const struct htpy_type *type; /* of the message; NULL: there is none */
     uint64_t after_ms, every_ms;
+    unsigned tries, timeout_ms;
     size_t size; /* up to the next effect */
-    const char *name, *to, *method;
+    const char *name, *to, *method, *otherwise;
     ht_bytes message;
 };
 
@@ -85,9 +87,16 @@ static void on_change(ht_actor *self, ht_call call, ht_err state, void *arg)
     htpy_queue_push(&actor->bridge->queue, event);
 }
 
+void htpy_release_birth(struct htpy_actor *actor)
+{
+    htpy_queue_push(&actor->bridge->queue, actor->birth);
+    actor->birth = NULL;
+}
+
 static void
 count_message(ht_actor *self, struct htpy_actor *actor, ht_call call)
 {
+    htpy_release_birth(actor);
     if (call.id == 0) {
         actor->casts++;
         atomic_fetch_add(&actor->bridge->casts, 1);
@@ -109,6 +118,7 @@ void htpy_invoke(ProtobufCService *base,
     ht_actor *self = ht_current();
     struct htpy_actor *actor = ht_state(self);
     ht_call call = ht_service_call(token);
+    const char *user = ht_current_user(self);
     struct htpy_event *event;
 
     (void)base, (void)closure;
@@ -128,8 +138,9 @@ void htpy_invoke(ProtobufCService *base,
             .id = call.id,
             .code = (int)method,
             .left_ms = call.id != 0 ? ht_call_left_ms(self, call) : HT_INFINITE,
-            .trace = ht_trace_current()},
-        "", input);
+            .trace = ht_trace_current(),
+            .user_len = user != NULL ? strlen(user) : 0},
+        user != NULL ? user : "", input);
     if (event == NULL || (call.id != 0 && ht_call_watch(self, call, on_change,
                                                         NULL, NULL) != HT_OK)) {
         free(event);
@@ -141,31 +152,231 @@ void htpy_invoke(ProtobufCService *base,
     htpy_queue_push(&actor->bridge->queue, event);
 }
 
-static ht_err on_init(ht_actor *self, void *arg)
+/* Returns an event whose data is `count` refs and then the text. */
+static struct htpy_event *
+with_refs(ht_actor *self, const ht_ref *refs, size_t count, const char *text)
 {
-    const struct htpy_service *service = arg;
+    const size_t len = strlen(text);
+    struct htpy_event *event = htpy_event_new(
+        (struct htpy_event){.kind = HTPY_EVENT, .pid = ht_self(self).pid}, NULL,
+        count * sizeof(struct htpy_wire_ref) + len);
+
+    if (event != NULL) {
+        struct htpy_wire_ref *wire = (void *)(event + 1);
+
+        for (size_t i = 0; i < count; i++) {
+            wire[i] = htpy_wire_ref(ht_actor_node(self), refs[i]);
+        }
+        memcpy(wire + count, text, len);
+    }
+    return event;
+}
+
+/* The data of an exit is the ref, the kind, a space and the reason.  That of a
+ * change is the members of a group, or else a node's name, and then '+' or '-'.
+ * It is empty if changes were dropped. */
+static struct htpy_event *with_event(ht_actor *self, const ht_event *e)
+{
+    char text[600] = "";
+
+    if (e->kind == HT_EVENT_GROUP) {
+        return with_refs(self, e->u.group.refs, e->u.group.count,
+                         e->u.group.joined ? "+" : "-");
+    }
+    if (e->kind == HT_EVENT_EXIT) {
+        (void)snprintf(text, sizeof(text), "%s %s",
+                       ht_exit_name(e->u.exit.why.kind), e->u.exit.why.text);
+        return with_refs(self, &e->u.exit.from, 1, text);
+    }
+    if (e->kind == HT_EVENT_NODE) {
+        (void)snprintf(text, sizeof(text), "%s%c", e->u.node.name,
+                       e->u.node.event == HT_NODE_READY ? '+' : '-');
+    }
+    return with_refs(self, NULL, 0, text);
+}
+
+static bool is_for_python(const ht_event *e)
+{
+    if (e->kind == HT_EVENT_NODE) {
+        return !e->u.node.hidden && (e->u.node.event == HT_NODE_READY ||
+                                     e->u.node.event == HT_NODE_DISCONNECTED);
+    }
+    return e->kind == HT_EVENT_EXIT || e->kind == HT_EVENT_GROUP ||
+           e->kind == HT_EVENT_DROPPED;
+}
+
+static ht_err on_event(ht_actor *self, const ht_event *e)
+{
+    struct htpy_actor *actor = ht_state(self);
+
+    if (e->kind == HT_EVENT_DOWN) {
+        htpy_on_down(actor, e);
+    } else if (is_for_python(e) && !atomic_load(&actor->bridge->abandoned)) {
+        struct htpy_event *event = with_event(self, e);
+
+        if (event == NULL) {
+            return HT_ENOMEM;
+        }
+        count_message(self, actor, (ht_call){0});
+        htpy_queue_push(&actor->bridge->queue, event);
+    }
+    return HT_OK;
+}
+
+/* ---- looking inside ----------------------------------------------------- */
+
+static void on_show(ht_actor *self, FILE *out)
+{
+    const struct htpy_actor *actor = ht_state(self);
+
+    if (actor->birth != NULL) {
+        (void)fputs("Python has not constructed the object yet.", out);
+        return;
+    }
+    hti_show_defer(self);
+    htpy_queue_push(
+        &actor->bridge->queue,
+        htpy_event_new(
+            (struct htpy_event){.kind = HTPY_SHOW, .pid = ht_self(self).pid},
+            NULL, 0));
+}
+
+PyObject *htpy_shown(PyObject *module, PyObject *args)
+{
+    struct htpy_bridge *bridge;
+    unsigned long long pid;
+    const char *text;
+    Py_ssize_t len;
+
+    (void)module;
+    if (!PyArg_ParseTuple(args, "O&Ky#", htpy_to_bridge, &bridge, &pid, &text,
+                          &len) ||
+        htpy_enter(bridge) == NULL) {
+        return NULL;
+    }
+    hti_show_finish(bridge->node, pid, text, (size_t)len);
+    htpy_leave(bridge);
+    return Py_NewRef(Py_None);
+}
+
+/* ---- start and end ------------------------------------------------------ */
+
+ht_err htpy_actor_init(ht_actor *self, const struct htpy_recipe *recipe)
+{
+    const struct htpy_service *service = recipe->service;
     struct htpy_actor *actor = calloc(1, sizeof(*actor));
-    const char *id = ht_entity_id(self);
 
     if (actor == NULL) {
         return HT_ENOMEM;
     }
     *actor = (struct htpy_actor){.bridge = service->bridge, .service = service};
-    if (id != NULL) {
-        struct htpy_event *event =
-            with_message((struct htpy_event){.kind = HTPY_WAKE,
-                                             .pid = ht_self(self).pid,
-                                             .id = service->number,
-                                             .code = (int)strlen(id)},
-                         id, ht_entity_state(self));
-
-        if (event == NULL) {
-            free(actor);
-            return HT_ENOMEM;
-        }
-        htpy_queue_push(&service->bridge->queue, event);
-    }
     ht_set_state(self, actor);
+    if (service->traps_exits) {
+        ht_trap_exit(self, true);
+    }
+    return HT_OK;
+}
+
+struct htpy_event *htpy_birth_new(ht_actor *self,
+                                  enum htpy_kind kind,
+                                  const struct htpy_recipe *recipe,
+                                  size_t len,
+                                  uint8_t **ret_room)
+{
+    const struct htpy_wire_ref ref =
+        htpy_wire_ref(ht_actor_node(self), ht_self(self));
+    struct htpy_event *event = htpy_event_new(
+        (struct htpy_event){.kind = kind, .pid = ref.pid, .id = recipe->number},
+        NULL, sizeof(ref) + len);
+
+    if (event != NULL) {
+        memcpy(event + 1, &ref, sizeof(ref));
+        *ret_room = (uint8_t *)(event + 1) + sizeof(ref);
+    }
+    return event;
+}
+
+static ht_err with_arguments(ht_actor *self,
+                             const struct htpy_recipe *recipe,
+                             struct htpy_event **ret_event)
+{
+    ProtobufCMessage *message = NULL;
+    uint8_t *room = NULL;
+    ht_err err =
+        recipe->arguments != NULL
+            ? htpy_spawn_arguments(self, &recipe->arguments->pb, &message)
+            : HT_OK;
+
+    if (err != HT_OK) {
+        return err;
+    }
+    *ret_event = htpy_birth_new(
+        self, HTPY_BORN, recipe,
+        message != NULL ? protobuf_c_message_get_packed_size(message) : 0,
+        &room);
+    if (room != NULL && message != NULL) {
+        protobuf_c_message_pack(message, room);
+    }
+    protobuf_c_message_free_unpacked(message, NULL);
+    return *ret_event != NULL ? HT_OK : HT_ENOMEM;
+}
+
+static ht_err on_confirmed(ht_actor *self, void *letter)
+{
+    ht_letter_free(letter);
+    htpy_release_birth(ht_state(self));
+    return HT_OK;
+}
+
+/* A kind's child gets no turn until its spawner has confirmed it.  Python must
+ * not run its code before that, because the spawn may still fail, and because
+ * htpy_within() would block the loop. */
+static ht_err hold_birth(ht_actor *self, struct htpy_event *birth)
+{
+    struct htpy_actor *actor = ht_state(self);
+    void *letter = ht_letter_new(0);
+
+    if (letter == NULL) {
+        free(birth);
+        free(actor);
+        return HT_ENOMEM;
+    }
+    actor->birth = birth;
+    ht_letter_send(ht_actor_node(self), ht_self(self), letter, on_confirmed,
+                   ht_letter_free);
+    return HT_OK;
+}
+
+/* Python needs no event for an actor that it has spawned itself, unless an
+ * upgrade may have postponed the start. */
+static ht_err on_init(ht_actor *self, void *arg)
+{
+    const struct htpy_recipe *recipe = arg;
+    const struct htpy_service *service = recipe->service;
+    const char *id = ht_entity_id(self);
+    struct htpy_event *event = NULL;
+    ht_err err = HT_OK;
+
+    if (id != NULL) {
+        event = with_message((struct htpy_event){.kind = HTPY_WAKE,
+                                                 .pid = ht_self(self).pid,
+                                                 .id = service->number,
+                                                 .code = (int)strlen(id)},
+                             id, ht_entity_state(self));
+        err = event != NULL ? HT_OK : HT_ENOMEM;
+    } else if (recipe->number != 0 || service->carry.kind != NULL) {
+        err = atomic_load(&service->bridge->abandoned)
+                  ? HT_ECLOSED
+                  : with_arguments(self, recipe, &event);
+    }
+    if (err != HT_OK || (err = htpy_actor_init(self, recipe)) != HT_OK) {
+        free(event);
+        return err;
+    }
+    if (recipe->arguments != NULL) {
+        return hold_birth(self, event);
+    }
+    htpy_queue_push(&service->bridge->queue, event);
     return HT_OK;
 }
 
@@ -173,19 +384,27 @@ static void on_end(ht_actor *self, const ht_exit *why)
 {
     struct htpy_actor *actor = ht_state(self);
 
-    htpy_queue_push(&actor->bridge->queue,
-                    htpy_event_new((struct htpy_event){.kind = HTPY_END,
-                                                       .pid = ht_self(self).pid,
-                                                       .code = (int)why->kind},
-                                   NULL, 0));
+    if (actor->birth == NULL) {
+        htpy_queue_push(
+            &actor->bridge->queue,
+            htpy_event_new((struct htpy_event){.kind = HTPY_END,
+                                               .pid = ht_self(self).pid,
+                                               .id = ht_was_carried(self),
+                                               .code = (int)why->kind},
+                           NULL, 0));
+    }
+    free(actor->birth);
     htpy_end_requests(actor);
     atomic_fetch_sub(&actor->bridge->casts, actor->casts);
     ht_letter_free(actor->publications);
     free(actor);
 }
 
-const ht_behavior htpy_behavior = {
-    .init = on_init, .handle = ht_serve, .terminate = on_end};
+const ht_behavior htpy_behavior = {.init = on_init,
+                                   .handle = ht_serve,
+                                   .on_event = on_event,
+                                   .terminate = on_end,
+                                   .show = on_show};
 
 /* ---- effects ------------------------------------------------------------ */
 
@@ -231,17 +450,22 @@ static void on_kept(ht_actor *self, void *letter)
     ht_letter_free(letter);
 }
 
-/* The entity keeps its struct, and gets the contents of `next`. */
-static void swap_state(ProtobufCMessage *state, ProtobufCMessage *next)
+static ht_err
+post(ht_actor *self, const struct effect *e, const ProtobufCMessage *args)
 {
-    unsigned char *a = (void *)state, *b = (void *)next;
+    const ht_entity_limits limits = {
+        .tries = e->tries,
+        .timeout_ms = e->timeout_ms,
+        .otherwise = e->otherwise[0] != '\0' ? e->otherwise : NULL};
 
-    for (size_t i = next->descriptor->sizeof_message; i-- > 0;) {
-        unsigned char byte = a[i];
-
-        a[i] = b[i];
-        b[i] = byte;
-    }
+    return ht_entity_post(
+        self, &(ht_entity_message){.name = e->name[0] != '\0' ? e->name : NULL,
+                                   .to = e->to[0] != '\0' ? e->to : NULL,
+                                   .method = e->method,
+                                   .args = args,
+                                   .after_ms = e->after_ms,
+                                   .every_ms = e->every_ms,
+                                   .limits = &limits});
 }
 
 static ht_err apply_effect(ht_actor *self, const struct effect *e)
@@ -259,16 +483,9 @@ static ht_err apply_effect(ht_actor *self, const struct effect *e)
             return HT_ENOMEM;
         }
         if (e->kind == HTPY_STATE) {
-            swap_state(ht_entity_change(self), message);
+            htpy_swap_state(ht_entity_change(self), message);
         } else {
-            err = ht_entity_post(
-                self, &(ht_entity_message){
-                          .name = e->name[0] != '\0' ? e->name : NULL,
-                          .to = e->to[0] != '\0' ? e->to : NULL,
-                          .method = e->method,
-                          .args = message,
-                          .after_ms = e->after_ms,
-                          .every_ms = e->every_ms});
+            err = post(self, e, message);
         }
         protobuf_c_message_free_unpacked(message, NULL);
     }
@@ -365,18 +582,21 @@ static bool parse_effect(PyObject *row, struct effect *e)
     Py_ssize_t len;
     int kind;
 
-    if (!PyArg_ParseTuple(row, "iO&y#sssKK", &kind, htpy_to_type_or_null,
+    *e = (struct effect){.otherwise = ""};
+    if (!PyArg_ParseTuple(row, "iO&y#sssKK|IIs", &kind, htpy_to_type_or_null,
                           &e->type, &data, &len, &e->to, &e->method, &e->name,
-                          &after_ms, &every_ms)) {
+                          &after_ms, &every_ms, &e->tries, &e->timeout_ms,
+                          &e->otherwise)) {
         return false;
     }
     e->kind = (enum htpy_effect_kind)kind;
     e->after_ms = after_ms;
     e->every_ms = every_ms;
     e->message = (ht_bytes){data, (size_t)len};
-    e->size = (sizeof(*e) + strlen(e->name) + strlen(e->to) +
-               strlen(e->method) + 3 + e->message.len + 7) /
-              8 * 8;
+    e->size =
+        (sizeof(*e) + strlen(e->name) + strlen(e->to) + strlen(e->method) +
+         strlen(e->otherwise) + 4 + e->message.len + 7) /
+        8 * 8;
     return true;
 }
 
@@ -387,6 +607,7 @@ static void copy_effect(struct effect *e)
     e->name = put_text(&at, e->name);
     e->to = put_text(&at, e->to);
     e->method = put_text(&at, e->method);
+    e->otherwise = put_text(&at, e->otherwise);
     e->message.data = memcpy(at, e->message.data, e->message.len);
 }
 

@@ -2,32 +2,22 @@
 /* caller.c - sends Python's calls, casts and other requests.  A request is a
  * letter to the actor in whose name it is made, so that the order of one
  * sender, monitors and the entities' detection of deadlocks work as in C.
- * Each request has a token, and gets one event REPLY unless it is cancelled. */
-#include "bindings/python/native/bridge.h"
+ * The request is then pending (pending.h). */
+#include "bindings/python/native/pending.h"
 
 #include <hardtack/entity.h>
+#include <hardtack/inspect.h>
 
 #include "actor/ask/dest.h"
 #include "actor/runtime.h"
-#include "base/bytes.h"
-#include "base/table.h"
-#include "base/term_mark.h"
+#include "base/data/bytes.h"
+#include "base/text/term_mark.h"
 #include "proto/pb.h"
 #include "typed/service_codec.h"
 
 #define DEST_CAPSULE "hardtack.Destination"
+#define GLOBAL       "global:"
 #define HEAD_MAX     18 /* bytes of the two lengths before a request */
-
-/* A request whose result has not come yet. */
-struct htpy_pending {
-    /* This reports the result if there is no memory for another event. */
-    struct htpy_event spare;
-    UT_hash_handle hh, by_monitor;
-    const ProtobufCMessageDescriptor *output;
-    ht_call_id call;
-    ht_monitor_id monitor;
-    uint32_t sender; /* A cancel has this sender too, to keep its order. */
-};
 
 /* The letter of a request.  data is the method, a NUL and the arguments. */
 struct request {
@@ -45,14 +35,7 @@ struct request {
 
 /* ---- refs and destinations ---------------------------------------------- */
 
-/* Python's form of a ref is the same on all nodes. */
-struct far_ref {
-    const char *instance;
-    Py_ssize_t len;
-    unsigned long long pid;
-};
-
-static ht_ref ref_in(ht_node *node, struct far_ref far)
+ht_ref htpy_ref_in(ht_node *node, struct htpy_far_ref far)
 {
     ht_ref ref = {0};
 
@@ -62,13 +45,26 @@ static ht_ref ref_in(ht_node *node, struct far_ref far)
     return ref;
 }
 
-PyObject *htpy_ref_out(ht_node *node, ht_ref ref)
+static PyObject *ref_tuple(struct htpy_wire_ref ref)
 {
-    uint8_t instance[16] = {0};
-
-    (void)hti_rt_ref_out(node, ref, instance);
-    return Py_BuildValue("y#K", instance, (Py_ssize_t)sizeof(instance),
+    return Py_BuildValue("y#K", ref.instance, (Py_ssize_t)sizeof(ref.instance),
                          (unsigned long long)ref.pid);
+}
+
+struct htpy_wire_ref htpy_wire_ref(ht_node *node, ht_ref ref)
+{
+    struct htpy_wire_ref wire = {.pid = ref.pid};
+
+    (void)hti_rt_ref_out(node, ref, wire.instance);
+    return wire;
+}
+
+PyObject *htpy_leave_with(struct htpy_bridge *bridge, ht_err err, ht_ref ref)
+{
+    struct htpy_wire_ref wire = htpy_wire_ref(bridge->node, ref);
+
+    htpy_leave(bridge);
+    return err == HT_OK ? ref_tuple(wire) : htpy_fail(err, "");
 }
 
 static void dest_free(PyObject *capsule)
@@ -76,7 +72,7 @@ static void dest_free(PyObject *capsule)
     hti_dest_free(PyCapsule_GetPointer(capsule, DEST_CAPSULE));
 }
 
-static int to_dest(PyObject *capsule, void *ret_dest)
+int htpy_to_dest(PyObject *capsule, void *ret_dest)
 {
     *(ht_dest **)ret_dest = PyCapsule_GetPointer(capsule, DEST_CAPSULE);
     return *(ht_dest **)ret_dest != NULL;
@@ -86,6 +82,11 @@ static const char *aim(ht_dest *to, ht_target *target, const char *text)
 {
     const char *mistake = ht_target_parse(target, text);
 
+    if (mistake != NULL && strncmp(text, GLOBAL, strlen(GLOBAL)) == 0 &&
+        text[strlen(GLOBAL)] != '\0') {
+        to->name = text; /* A global name may have any number of slashes. */
+        return NULL;
+    }
     if (mistake == NULL && target->kind == HT_TARGET_GROUP) {
         to->group = target->name;
     } else if (mistake == NULL) {
@@ -100,7 +101,7 @@ PyObject *htpy_destination(PyObject *module, PyObject *args)
     const char *text, *key, *mistake;
     struct htpy_bridge *bridge;
     ht_dest to = {0}, *copy;
-    struct far_ref far;
+    struct htpy_far_ref far;
     ht_target target;
     Py_ssize_t key_len;
     PyObject *capsule;
@@ -112,7 +113,7 @@ PyObject *htpy_destination(PyObject *module, PyObject *args)
         htpy_enter(bridge) == NULL) {
         return NULL;
     }
-    to.ref = ref_in(bridge->node, far);
+    to.ref = htpy_ref_in(bridge->node, far);
     htpy_leave(bridge);
     if (text != NULL && (mistake = aim(&to, &target, text)) != NULL) {
         return PyErr_Format(PyExc_ValueError, "'%s' %s", text, mistake);
@@ -130,8 +131,7 @@ PyObject *htpy_destination(PyObject *module, PyObject *args)
     return capsule;
 }
 
-/* Returns an actor that has the service of the destination, or a zero ref. */
-static ht_ref locate(ht_node *node, const ht_dest *to)
+ht_ref htpy_find(ht_node *node, const ht_dest *to)
 {
     const char *slash = to->name != NULL ? strchr(to->name, '/') : NULL;
     ht_ref ref = to->ref;
@@ -139,7 +139,8 @@ static ht_ref locate(ht_node *node, const ht_dest *to)
 
     if (to->group != NULL) {
         (void)ht_group_members(node, NULL, to->group, &ref, 1);
-    } else if (slash != NULL) {
+    } else if (slash != NULL &&
+               strncmp(to->name, GLOBAL, strlen(GLOBAL)) != 0) {
         (void)snprintf(text, sizeof(text), HT_ENTITY_HOST "%.*s",
                        (int)(slash - to->name), to->name);
         ref = ht_find(node, text);
@@ -159,12 +160,12 @@ PyObject *htpy_locate(PyObject *module, PyObject *args)
     ht_ref ref;
 
     (void)module;
-    if (!PyArg_ParseTuple(args, "O&O&", htpy_to_bridge, &bridge, to_dest,
+    if (!PyArg_ParseTuple(args, "O&O&", htpy_to_bridge, &bridge, htpy_to_dest,
                           &to) ||
         htpy_enter(bridge) == NULL) {
         return NULL;
     }
-    ref = locate(bridge->node, to);
+    ref = htpy_find(bridge->node, to);
     htpy_leave(bridge);
     return PyBytes_FromStringAndSize((const char *)&ref,
                                      ht_ref_is_none(ref) ? 0 : sizeof(ref));
@@ -177,12 +178,12 @@ PyObject *htpy_format_ref(PyObject *module, PyObject *args)
     char text[300];
 
     (void)module;
-    if (!PyArg_ParseTuple(args, "O&O&", htpy_to_bridge, &bridge, to_dest,
+    if (!PyArg_ParseTuple(args, "O&O&", htpy_to_bridge, &bridge, htpy_to_dest,
                           &to) ||
         htpy_enter(bridge) == NULL) {
         return NULL;
     }
-    (void)ht_ref_format(bridge->node, locate(bridge->node, to), text,
+    (void)ht_ref_format(bridge->node, htpy_find(bridge->node, to), text,
                         sizeof(text));
     htpy_leave(bridge);
     return PyUnicode_FromString(text);
@@ -220,44 +221,6 @@ from_term(ht_node *node, const struct htpy_pending *pending, ht_bytes term)
     return event;
 }
 
-static void forget(struct htpy_actor *actor, struct htpy_pending *pending)
-{
-    if (pending->monitor.id != 0) {
-        HASH_DELETE(by_monitor, actor->monitors, pending);
-    }
-    HASH_DEL(actor->pending, pending);
-}
-
-/* Ends a request with the event, which is NULL if memory was short. */
-static void conclude(struct htpy_actor *actor,
-                     struct htpy_pending *pending,
-                     struct htpy_event *event)
-{
-    forget(actor, pending);
-    if (event != NULL) {
-        free(pending);
-    } else {
-        event = &pending->spare;
-        event->code = HT_ENOMEM;
-    }
-    htpy_queue_push(&actor->bridge->queue, event);
-}
-
-static void conclude_with(struct htpy_actor *actor,
-                          struct htpy_pending *pending,
-                          int code,
-                          ht_bytes data)
-{
-    pending->spare.code = code;
-    conclude(actor, pending,
-             htpy_event_new(pending->spare, data.data, data.len));
-}
-
-static ht_bytes text_bytes(const char *text)
-{
-    return (ht_bytes){text, strlen(text)};
-}
-
 static void on_reply(ht_actor *self, const ht_reply *reply, void *arg)
 {
     struct htpy_pending *pending = arg;
@@ -265,43 +228,13 @@ static void on_reply(ht_actor *self, const ht_reply *reply, void *arg)
     ht_err err = reply->err;
 
     if (err == HT_OK && pending->output != NULL && hti_is_term(data)) {
-        conclude(ht_state(self), pending,
-                 from_term(ht_actor_node(self), pending, data));
+        htpy_conclude(ht_state(self), pending,
+                      from_term(ht_actor_node(self), pending, data));
         return;
     }
     err = err == HT_OK ? unwrap(&data) : err;
-    conclude_with(ht_state(self), pending, err,
-                  err == HT_OK ? data : text_bytes(reply->reason));
-}
-
-/* The result is the name of the kind of exit, a space, and the reason. */
-void htpy_on_down(struct htpy_actor *actor, const ht_event *event)
-{
-    const ht_exit *why = &event->u.down.why;
-    struct htpy_pending *pending;
-    char text[600];
-
-    HASH_FIND(by_monitor, actor->monitors, &event->u.down.monitor,
-              sizeof(ht_monitor_id), pending);
-    if (pending != NULL) {
-        (void)snprintf(text, sizeof(text), "%s %s", ht_exit_name(why->kind),
-                       why->text);
-        conclude_with(actor, pending, HT_OK, text_bytes(text));
-    }
-}
-
-void htpy_end_requests(struct htpy_actor *actor)
-{
-    struct htpy_pending *pending, *next;
-
-    HASH_ITER(hh, actor->pending, pending, next)
-    {
-        conclude_with(actor, pending,
-                      actor->service != NULL ? HT_ECANCELLED : HT_ECLOSED,
-                      text_bytes(actor->service != NULL
-                                     ? "the actor that made the call has ended"
-                                     : "the node is closed"));
-    }
+    htpy_conclude_with(ht_state(self), pending, err,
+                       err == HT_OK ? data : hti_bytes_of(reply->reason));
 }
 
 /* ---- requests ----------------------------------------------------------- */
@@ -318,21 +251,17 @@ static void refuse(const struct request *r, ht_err err)
 static ht_err
 monitor(ht_actor *self, const ht_dest *to, struct htpy_pending *pending)
 {
-    struct htpy_actor *actor = ht_state(self);
-    ht_err err =
-        ht_monitor(self, locate(ht_actor_node(self), to), &pending->monitor);
+    ht_monitor_id id;
+    ht_err err = ht_monitor(self, htpy_find(ht_actor_node(self), to), &id);
 
-    if (err != HT_OK) {
-        return err;
-    }
-    HASH_ADD(by_monitor, actor->monitors, monitor, sizeof(ht_monitor_id),
-             pending);
-    if (!hti_in_table(&pending->by_monitor)) {
-        (void)ht_demonitor(self, pending->monitor);
-        pending->monitor.id = 0;
-        return HT_ENOMEM;
-    }
-    return HT_OK;
+    return err == HT_OK ? htpy_pending_monitor(self, pending, id) : err;
+}
+
+static void on_text(ht_actor *self, const ht_reply *reply, void *pending)
+{
+    htpy_conclude_with(ht_state(self), pending, reply->err,
+                       reply->err == HT_OK ? (ht_bytes){reply->data, reply->len}
+                                           : hti_bytes_of(reply->reason));
 }
 
 static bool is_nowhere(const ht_dest *to)
@@ -350,8 +279,11 @@ begin(ht_actor *self, const struct request *r, struct htpy_pending *pending)
         return ht_stream_next_async(self, r->stream, HT_INFINITE, on_reply,
                                     pending, &pending->call);
     }
-    return is_nowhere(r->to)
-               ? HT_ENOPROC
+    if (is_nowhere(r->to)) {
+        return HT_ENOPROC;
+    }
+    return r->verb == HTPY_INSPECT
+               ? ht_inspect_async(self, r->to, on_text, pending, &pending->call)
                : ht_ask_async(self, r->to, r->data, r->args.data, r->args.len,
                               on_reply, pending, &pending->call);
 }
@@ -359,21 +291,16 @@ begin(ht_actor *self, const struct request *r, struct htpy_pending *pending)
 static void open_request(ht_actor *self, const struct request *r)
 {
     struct htpy_actor *actor = ht_state(self);
-    struct htpy_pending *pending = calloc(1, sizeof(*pending));
+    struct htpy_pending *pending = htpy_pending_new(actor, r->token, r->sender);
     ht_err err;
 
-    if (pending != NULL) {
-        pending->spare =
-            (struct htpy_event){.kind = HTPY_REPLY, .id = r->token};
-        pending->output = r->output;
-        pending->sender = r->sender;
-        HASH_ADD(hh, actor->pending, spare.id, sizeof(uint64_t), pending);
-    }
-    if (pending == NULL || !hti_in_table(&pending->hh)) {
-        free(pending);
+    if (pending == NULL) {
         refuse(r, HT_ENOMEM);
-    } else if ((err = begin(self, r, pending)) != HT_OK) {
-        conclude_with(actor, pending, err, text_bytes(""));
+        return;
+    }
+    pending->output = r->output;
+    if ((err = begin(self, r, pending)) != HT_OK) {
+        htpy_conclude_with(actor, pending, err, hti_bytes_of(""));
     }
 }
 
@@ -422,7 +349,7 @@ put_argument(uint8_t *at, const struct htpy_type *type, ht_bytes message)
 /* The arguments that ask() and stream_open() share. */
 #define ASKED_FORMAT "O&O&sO&O&y#Iz#K"
 #define ASKED(a)                                                               \
-    htpy_to_bridge, &(a).bridge, to_dest, &(a).to, &(a).method,                \
+    htpy_to_bridge, &(a).bridge, htpy_to_dest, &(a).to, &(a).method,           \
         htpy_to_type_or_null, &(a).input, htpy_to_type_or_null, &(a).output,   \
         &(a).data, &(a).len, &(a).timeout_ms, &(a).trace, &(a).trace_len,      \
         &(a).sender
@@ -496,50 +423,6 @@ PyObject *htpy_ask(PyObject *module, PyObject *args)
     return none;
 }
 
-struct cancel {
-    struct htpy_letter head;
-    uint64_t token;
-};
-
-static ht_err run_cancel(ht_actor *self, void *letter)
-{
-    struct htpy_actor *actor = ht_state(self);
-    const struct cancel *cancel = letter;
-    struct htpy_pending *pending;
-
-    HASH_FIND(hh, actor->pending, &cancel->token, sizeof(uint64_t), pending);
-    if (pending != NULL) {
-        uint32_t sender = ht_send_as(pending->sender);
-
-        (void)(pending->monitor.id != 0 ? ht_demonitor(self, pending->monitor)
-                                        : ht_call_cancel(self, pending->call));
-        (void)ht_send_as(sender);
-        forget(actor, pending);
-        free(pending);
-    }
-    ht_letter_free(letter);
-    return HT_OK;
-}
-
-PyObject *htpy_cancel(PyObject *module, PyObject *args)
-{
-    struct htpy_bridge *bridge;
-    unsigned long long pid, token;
-    struct cancel *letter;
-
-    (void)module;
-    if (!PyArg_ParseTuple(args, "O&KK", htpy_to_bridge, &bridge, &pid,
-                          &token)) {
-        return NULL;
-    }
-    letter = ht_letter_new(sizeof(*letter));
-    if (letter == NULL) {
-        return PyErr_NoMemory();
-    }
-    letter->token = token;
-    return htpy_send(bridge, pid, &letter->head, run_cancel, ht_letter_free);
-}
-
 /* ---- streams ------------------------------------------------------------ */
 
 /* Python's thread opens a stream, because one that an actor has opened would
@@ -595,15 +478,18 @@ PyObject *htpy_stop_actor(PyObject *module, PyObject *args)
     const char *reason;
     unsigned long long sender;
     const ht_dest *to;
+    ht_ref ref;
     ht_err err;
 
     (void)module;
-    if (!PyArg_ParseTuple(args, "O&O&sK", htpy_to_bridge, &bridge, to_dest, &to,
-                          &reason, &sender) ||
+    if (!PyArg_ParseTuple(args, "O&O&zK", htpy_to_bridge, &bridge, htpy_to_dest,
+                          &to, &reason, &sender) ||
         htpy_send_as(bridge, sender) == NULL) {
         return NULL;
     }
-    err = ht_stop(bridge->node, locate(bridge->node, to), reason);
+    ref = htpy_find(bridge->node, to);
+    err = reason != NULL ? ht_stop(bridge->node, ref, reason)
+                         : ht_kill(bridge->node, ref);
     htpy_send_done(bridge);
     return err == HT_OK || err == HT_ENOPROC ? Py_NewRef(Py_None)
                                              : htpy_fail(err, "");
@@ -611,6 +497,7 @@ PyObject *htpy_stop_actor(PyObject *module, PyObject *args)
 
 struct stop {
     struct htpy_letter head;
+    int fails;
     char reason[];
 };
 
@@ -618,7 +505,9 @@ static ht_err run_stop(ht_actor *self, void *letter)
 {
     const struct stop *stop = letter;
 
-    (void)ht_stop(ht_actor_node(self), ht_self(self), stop->reason);
+    (void)(stop->fails
+               ? ht_actor_fail(self, stop->reason)
+               : ht_stop(ht_actor_node(self), ht_self(self), stop->reason));
     ht_letter_free(letter);
     return HT_OK;
 }
@@ -631,16 +520,18 @@ PyObject *htpy_stop_self(PyObject *module, PyObject *args)
     unsigned long long pid;
     const char *reason;
     struct stop *letter;
+    int fails = 0;
 
     (void)module;
-    if (!PyArg_ParseTuple(args, "O&Ks", htpy_to_bridge, &bridge, &pid,
-                          &reason)) {
+    if (!PyArg_ParseTuple(args, "O&Ks|p", htpy_to_bridge, &bridge, &pid,
+                          &reason, &fails)) {
         return NULL;
     }
     letter = ht_letter_new(sizeof(*letter) + strlen(reason) + 1);
     if (letter == NULL) {
         return PyErr_NoMemory();
     }
+    letter->fails = fails;
     memcpy(letter->reason, reason, strlen(reason) + 1);
     return htpy_send(bridge, pid, &letter->head, run_stop, ht_letter_free);
 }
@@ -649,7 +540,7 @@ PyObject *htpy_membership(PyObject *module, PyObject *args)
 {
     struct htpy_bridge *bridge;
     const char *scope, *group;
-    struct far_ref far;
+    struct htpy_far_ref far;
     ht_ref ref;
     ht_err err;
     int joins;
@@ -660,7 +551,7 @@ PyObject *htpy_membership(PyObject *module, PyObject *args)
         htpy_enter(bridge) == NULL) {
         return NULL;
     }
-    ref = ref_in(bridge->node, far);
+    ref = htpy_ref_in(bridge->node, far);
     err = joins ? ht_group_join(bridge->node, scope, group, ref)
                 : ht_group_leave(bridge->node, scope, group, ref);
     htpy_leave(bridge);
@@ -679,7 +570,7 @@ static PyObject *list_members(ht_node *node, const char *group)
     list = PyList_New(0);
     count = ht_group_members(node, NULL, group, refs, room);
     for (size_t i = 0; list != NULL && i < count && i < room; i++) {
-        PyObject *ref = htpy_ref_out(node, refs[i]);
+        PyObject *ref = ref_tuple(htpy_wire_ref(node, refs[i]));
 
         if (ref == NULL || PyList_Append(list, ref) != 0) {
             Py_CLEAR(list);

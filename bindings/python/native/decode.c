@@ -158,7 +158,7 @@ get_map(struct decoder *d, const htpy_descriptor *field, const void *message)
     return dict;
 }
 
-static PyObject *get_field(struct decoder *d,
+static PyObject *get_plain(struct decoder *d,
                            const struct htpy_type *type,
                            unsigned i,
                            const void *message)
@@ -179,25 +179,64 @@ static PyObject *get_field(struct decoder *d,
     return get(d, field, hti_field_member(message, field));
 }
 
+static PyObject *get_field(struct decoder *d,
+                           const struct htpy_type *type,
+                           unsigned i,
+                           const void *message)
+{
+    PyObject *plain = get_plain(d, type, i, message), *value;
+
+    if (plain == NULL || plain == Py_None || type->fields[i].load == NULL) {
+        return plain;
+    }
+    value = PyObject_CallFunctionObjArgs(
+        type->fields[i].load, plain, d->restores ? Py_True : Py_False, NULL);
+    Py_DECREF(plain);
+    return value;
+}
+
 static bool is_marked_empty(const struct htpy_field *field, const void *message)
 {
     return field->marker != NULL &&
            *(protobuf_c_boolean *)hti_field_member(message, field->marker);
 }
 
-static bool
-is_left_out(const struct htpy_type *type, unsigned i, const void *message)
+static bool is_left_out(const struct decoder *d,
+                        const struct htpy_type *type,
+                        unsigned i,
+                        const void *message)
 {
     const struct htpy_field *field = &type->fields[i];
+    /* An empty list and None are sent by leaving them out. */
+    bool is_validated =
+        !d->restores &&
+        (field->flags & (HTPY_VALIDATED | HTPY_NULLABLE)) == HTPY_VALIDATED &&
+        type->pb.fields[i].label != PROTOBUF_C_LABEL_REPEATED;
 
     return field->flags & HTPY_MARKER ||
-           (field->flags & HTPY_DEFAULTED &&
+           ((field->flags & HTPY_DEFAULTED || is_validated) &&
             !is_present(&type->pb.fields[i], message) &&
             !is_marked_empty(field, message));
 }
 
-/* Returns false for a field that the writer of the message did not know.  An
- * empty list and None are saved by leaving them out. */
+static bool is_noted_empty(const htpy_descriptor *field,
+                           const ProtobufCMessage *message)
+{
+    uint8_t note[HTPY_VARINT_MAX];
+    size_t len = htpy_note_of(field, note);
+
+    for (unsigned i = 0; i < message->n_unknown_fields; i++) {
+        const ProtobufCMessageUnknownField *one = &message->unknown_fields[i];
+
+        if (one->tag == HTPY_EMPTY_NOTE && one->len == len &&
+            memcmp(one->data, note, len) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Returns false for a field that the writer of the message did not know. */
 static bool
 was_saved(const struct htpy_type *type, unsigned i, const void *message)
 {
@@ -207,11 +246,8 @@ was_saved(const struct htpy_type *type, unsigned i, const void *message)
     if (field->flags & HTPY_MARKER) {
         return false;
     }
-    if (field->marker != NULL) {
-        return is_present(pb, message) || is_marked_empty(field, message);
-    }
-    return is_present(pb, message) || pb->label == PROTOBUF_C_LABEL_REPEATED ||
-           field->flags & HTPY_NULLABLE;
+    return is_present(pb, message) || is_marked_empty(field, message) ||
+           is_noted_empty(pb, message);
 }
 
 /* ---- messages ----------------------------------------------------------- */
@@ -222,7 +258,7 @@ to_dict(struct decoder *d, const struct htpy_type *type, const void *message)
     PyObject *dict = PyDict_New();
 
     for (unsigned i = 0; dict != NULL && i < type->pb.n_fields; i++) {
-        if (!is_left_out(type, i, message)) {
+        if (!is_left_out(d, type, i, message)) {
             PyObject *value = get_field(d, type, i, message);
 
             if (value == NULL ||
@@ -235,14 +271,27 @@ to_dict(struct decoder *d, const struct htpy_type *type, const void *message)
     return dict;
 }
 
+/* Returns the unknown fields without the notes, which each save writes anew.
+ * They are moved within the array of the message. */
+static ProtobufCMessage unknown_of(const ProtobufCMessage *message)
+{
+    ProtobufCMessage rest = {&htpy_opaque, 0, message->unknown_fields};
+
+    for (unsigned i = 0; i < message->n_unknown_fields; i++) {
+        if (message->unknown_fields[i].tag != HTPY_EMPTY_NOTE) {
+            rest.unknown_fields[rest.n_unknown_fields++] =
+                message->unknown_fields[i];
+        }
+    }
+    return rest;
+}
+
 /* The generic setter also works for a frozen dataclass.  An object with
  * __slots__ has no room for the attribute, and loses the fields. */
-static bool keep_unknown(const ProtobufCMessage *message, PyObject *object)
+static bool keep_unknown(ProtobufCMessage rest, PyObject *object)
 {
-    ProtobufCMessage rest = *message;
     PyObject *name = PyUnicode_InternFromString(HTPY_UNKNOWN), *bytes = NULL;
 
-    rest.descriptor = &htpy_opaque;
     if (name != NULL) {
         bytes = PyBytes_FromStringAndSize(
             NULL, (Py_ssize_t)protobuf_c_message_get_packed_size(&rest));
@@ -294,6 +343,7 @@ static PyObject *to_value(struct decoder *d,
                           bool is_absent)
 {
     PyObject *dict, *object;
+    ProtobufCMessage rest;
 
     if (type->is_box && type->pb.n_fields == 1) {
         return get_field(d, type, 0, m);
@@ -306,20 +356,14 @@ static PyObject *to_value(struct decoder *d,
                  ? restore(type, dict, is_absent ? NULL : m)
                  : construct(type, dict);
     Py_DECREF(dict);
-    if (object != NULL && d->keeps_unknown && m->n_unknown_fields > 0) {
+    rest = unknown_of(m);
+    if (object != NULL && d->keeps_unknown && rest.n_unknown_fields > 0) {
         type->has_unknown = true;
-        if (!keep_unknown(m, object)) {
+        if (!keep_unknown(rest, object)) {
             Py_CLEAR(object);
         }
     }
     return object;
-}
-
-static bool is_text(const ProtobufCMessageDescriptor *message,
-                    const ProtobufCFieldDescriptor *field)
-{
-    (void)message;
-    return field->type == PROTOBUF_C_TYPE_STRING;
 }
 
 static PyObject *refuse(const struct htpy_type *type, ht_bytes bytes)
@@ -342,7 +386,7 @@ PyObject *htpy_check(PyObject *module, PyObject *args)
     if (!PyArg_ParseTuple(args, "O&y#", htpy_to_type, &type, &data, &len)) {
         return NULL;
     }
-    return hti_pb_validate(&type->pb, (ht_bytes){data, (size_t)len}, 0, is_text)
+    return hti_pb_validate(&type->pb, (ht_bytes){data, (size_t)len}, 0, NULL)
                ? Py_NewRef(Py_None)
                : refuse(type, (ht_bytes){data, (size_t)len});
 }
@@ -371,7 +415,7 @@ PyObject *htpy_decode(PyObject *module, PyObject *args)
     if (d.arena == NULL) {
         return PyErr_NoMemory();
     }
-    if (hti_pb_validate(&type->pb, (ht_bytes){data, (size_t)len}, 0, is_text)) {
+    if (hti_pb_validate(&type->pb, (ht_bytes){data, (size_t)len}, 0, NULL)) {
         message =
             protobuf_c_message_unpack(&type->pb, hti_arena_allocator(d.arena),
                                       (size_t)len, (const uint8_t *)data);

@@ -210,9 +210,13 @@ static bool accepts(const struct htpy_type *type, PyObject *value)
             PyObject_TypeCheck(value, (PyTypeObject *)type->class));
 }
 
-static Py_ssize_t count_dataclass_fields(PyObject *class)
+/* The class is a dataclass or a model of Pydantic. */
+static Py_ssize_t count_fields(PyObject *class)
 {
-    PyObject *fields = PyObject_GetAttrString(class, "__dataclass_fields__");
+    PyObject *fields = PyObject_GetAttrString(
+        class, PyObject_HasAttrString(class, "__dataclass_fields__")
+                   ? "__dataclass_fields__"
+                   : "model_fields");
     Py_ssize_t count = fields != NULL ? PyObject_Size(fields) : 0;
 
     Py_XDECREF(fields);
@@ -227,7 +231,7 @@ static bool has_more_fields(const struct htpy_type *type, PyObject *value)
     PyObject *class = (PyObject *)Py_TYPE(value);
 
     return type->class != NULL && class != type->class &&
-           count_dataclass_fields(class) > count_dataclass_fields(type->class);
+           count_fields(class) > count_fields(type->class);
 }
 
 static bool
@@ -358,8 +362,7 @@ static void mark_empty(const struct htpy_field *field, void *message)
     }
 }
 
-/* value is NULL if the field is not given. */
-static bool put_field(struct encoder *e,
+static bool put_plain(struct encoder *e,
                       const struct htpy_type *type,
                       unsigned i,
                       void *message,
@@ -386,6 +389,27 @@ static bool put_field(struct encoder *e,
         mark_empty(field, message);
     }
     return true;
+}
+
+/* value is NULL if the field is not given. */
+static bool put_field(struct encoder *e,
+                      const struct htpy_type *type,
+                      unsigned i,
+                      void *message,
+                      PyObject *value)
+{
+    const struct htpy_field *field = &type->fields[i];
+    PyObject *plain;
+    bool ok;
+
+    if (field->dump == NULL || value == NULL ||
+        (value == Py_None && field->flags & HTPY_NULLABLE)) {
+        return put_plain(e, type, i, message, value);
+    }
+    plain = PyObject_CallFunctionObjArgs(field->dump, value, NULL);
+    ok = plain != NULL && put_plain(e, type, i, message, plain);
+    Py_XDECREF(plain);
+    return ok;
 }
 
 /* ---- messages ----------------------------------------------------------- */
@@ -459,6 +483,42 @@ put_unknown(const struct encoder *e, ProtobufCMessage *m, PyObject *object)
     Py_XDECREF(bytes);
 }
 
+/* Adds a field's number to the message's HTPY_EMPTY_NOTE. */
+static bool note_empty(const struct encoder *e,
+                       ProtobufCMessage *m,
+                       const htpy_descriptor *field)
+{
+    ProtobufCMessageUnknownField *all =
+        allocate(e, (m->n_unknown_fields + 1) * sizeof(*all));
+    uint8_t *note = all != NULL ? allocate(e, HTPY_VARINT_MAX) : NULL;
+
+    if (note == NULL) {
+        return false;
+    }
+    for (unsigned i = 0; i < m->n_unknown_fields; i++) {
+        all[i] = m->unknown_fields[i];
+    }
+    all[m->n_unknown_fields++] = (ProtobufCMessageUnknownField){
+        HTPY_EMPTY_NOTE, PROTOBUF_C_WIRE_TYPE_VARINT, htpy_note_of(field, note),
+        note};
+    m->unknown_fields = all;
+    return true;
+}
+
+static bool needs_note(const struct htpy_type *type,
+                       unsigned i,
+                       const void *message,
+                       const PyObject *value)
+{
+    const htpy_descriptor *pb = &type->pb.fields[i];
+
+    return type->fields[i].flags & HTPY_NOTED &&
+           type->fields[i].marker == NULL &&
+           (pb->label == PROTOBUF_C_LABEL_REPEATED
+                ? hti_field_count(message, pb) == 0
+                : value == Py_None);
+}
+
 static bool fill_from_object(struct encoder *e,
                              const struct htpy_type *type,
                              ProtobufCMessage *message,
@@ -466,16 +526,18 @@ static bool fill_from_object(struct encoder *e,
 {
     bool ok = true;
 
+    if (e->keeps_unknown && type->has_unknown) {
+        put_unknown(e, message, object);
+    }
     for (unsigned i = 0; ok && i < type->pb.n_fields; i++) {
         if ((type->fields[i].flags & HTPY_MARKER) == 0) {
             PyObject *value = PyObject_GetAttr(object, type->fields[i].name);
 
-            ok = value != NULL && put_field(e, type, i, message, value);
+            ok = value != NULL && put_field(e, type, i, message, value) &&
+                 (!needs_note(type, i, message, value) ||
+                  note_empty(e, message, &type->pb.fields[i]));
             Py_XDECREF(value);
         }
-    }
-    if (ok && e->keeps_unknown && type->has_unknown) {
-        put_unknown(e, message, object);
     }
     return ok;
 }

@@ -53,51 +53,66 @@ PyObject *htpy_send(struct htpy_bridge *bridge,
 
 /* ---- waiting for letters ------------------------------------------------ */
 
-/* A letter that only tells when it is reached. */
-struct marker {
+/* A letter for which Python's thread waits. */
+struct errand {
     struct htpy_letter head;
-    sem_t *reached;
+    ht_err (*run)(ht_actor *self, void *arg); /* may be NULL */
+    void *arg;
+    ht_err *err;
+    sem_t *done;
 };
 
-static void drop_marker(void *letter)
+static void drop_errand(void *letter)
 {
-    sem_t *reached = ((struct marker *)letter)->reached;
+    sem_t *done = ((struct errand *)letter)->done;
 
     ht_letter_free(letter);
-    (void)sem_post(reached);
+    (void)sem_post(done);
 }
 
-static ht_err run_marker(ht_actor *self, void *letter)
+static ht_err run_errand(ht_actor *self, void *letter)
 {
-    (void)self;
-    drop_marker(letter);
+    const struct errand *errand = letter;
+
+    *errand->err = errand->run != NULL ? errand->run(self, errand->arg) : HT_OK;
+    drop_errand(letter);
     return HT_OK;
 }
 
 /* It keeps the GIL, which no actor needs.  So no other thread of Python, and no
  * finalizer, runs in the middle of a function that did not expect that. */
-bool htpy_await_letters(struct htpy_bridge *bridge, uint64_t pid)
+bool htpy_within(struct htpy_bridge *bridge,
+                 uint64_t pid,
+                 ht_err (*run)(ht_actor *self, void *arg),
+                 void *arg,
+                 ht_err *ret_err)
 {
-    struct marker *marker;
+    struct errand *errand = ht_letter_new(sizeof(*errand));
     PyObject *none;
-    sem_t reached;
+    sem_t done;
 
-    if (atomic_load(&bridge->letters) == 0) {
-        return true;
-    }
-    marker = ht_letter_new(sizeof(*marker));
-    if (marker == NULL) {
+    if (errand == NULL) {
         PyErr_NoMemory();
         return false;
     }
-    (void)sem_init(&reached, 0, 0);
-    marker->reached = &reached;
-    none = htpy_send(bridge, pid, &marker->head, run_marker, drop_marker);
-    while (none != NULL && sem_wait(&reached) != 0) {
+    (void)sem_init(&done, 0, 0);
+    *ret_err = HT_ENOPROC;
+    *errand =
+        (struct errand){.run = run, .arg = arg, .err = ret_err, .done = &done};
+    none = htpy_send(bridge, pid, &errand->head, run_errand, drop_errand);
+    while (none != NULL && sem_wait(&done) != 0) {
     }
-    (void)sem_destroy(&reached);
+    (void)sem_destroy(&done);
     Py_XDECREF(none);
     return none != NULL;
+}
+
+bool htpy_await_letters(struct htpy_bridge *bridge, uint64_t pid)
+{
+    ht_err err;
+
+    return atomic_load(&bridge->letters) == 0 ||
+           htpy_within(bridge, pid, NULL, NULL, &err);
 }
 
 /* ---- sending from Python's thread --------------------------------------- */

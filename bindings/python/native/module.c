@@ -80,7 +80,7 @@ static bool add_constants(PyObject *module)
 #define CONSTANT(name)    {#name, HTPY_##name},
 #define FLAG(name, value) CONSTANT(name)
         HTPY_FLAGS(FLAG) HTPY_KINDS(CONSTANT) HTPY_VERBS(CONSTANT)
-            HTPY_FINISHES(CONSTANT)
+            HTPY_FINISHES(CONSTANT) HTPY_ACTS(CONSTANT)
                 HTPY_EFFECTS(CONSTANT){"EXIT_DRAINED", HT_EXIT_DRAINED},
     };
 

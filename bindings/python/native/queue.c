@@ -69,12 +69,15 @@ size_t htpy_queue_count(struct htpy_queue *queue, uint64_t *ret_takes)
 
 static PyObject *to_tuple(const struct htpy_event *e)
 {
-    return Py_BuildValue("iKKiy#Iy#", (int)e->kind, (unsigned long long)e->pid,
-                         (unsigned long long)e->id, e->code,
-                         (const char *)(e + 1), (Py_ssize_t)e->len,
-                         (unsigned)e->left_ms,
-                         e->trace.hops != 0 ? (const char *)&e->trace : NULL,
-                         (Py_ssize_t)sizeof(e->trace));
+    const char *data = (const char *)(e + 1);
+
+    return Py_BuildValue(
+        "iKKiy#Iy#y#", (int)e->kind, (unsigned long long)e->pid,
+        (unsigned long long)e->id, e->code, data + e->user_len,
+        (Py_ssize_t)(e->len - e->user_len), (unsigned)e->left_ms,
+        e->trace.hops != 0 ? (const char *)&e->trace : NULL,
+        (Py_ssize_t)sizeof(e->trace), e->user_len != 0 ? data : NULL,
+        (Py_ssize_t)e->user_len);
 }
 
 PyObject *htpy_queue_take(struct htpy_queue *queue)

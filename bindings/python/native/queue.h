@@ -23,11 +23,29 @@
     X(POSTED)                                                                  \
     /* id is the type's number; data is code bytes of id, and the state. */    \
     X(WAKE)                                                                    \
+    /* id is the type's number.  The first code bytes of data are an id, a NUL \
+     * and the old fields, and then comes the rest of the state. */            \
+    X(MIGRATE)                                                                 \
     /* The call id is closed.  For an entity, data is the valid state. */      \
     X(CANCEL)                                                                  \
     /* The stream of the call id has room again. */                            \
     X(WRITABLE)                                                                \
-    /* The actor has ended, and code is its ht_exit_kind. */                   \
+    /* The node starts an actor.  id is the number of its recipe, and data has \
+     * its ref and then its arguments. */                                      \
+    X(BORN)                                                                    \
+    /* As BORN, for a carried actor; data has its ref, its struct saved        \
+     * (carry.c), code descriptors as ints, and then its state. */             \
+    X(RESTORE)                                                                 \
+    /* An upgrade wants the actor's state. */                                  \
+    X(SAVE)                                                                    \
+    /* The actor may run after a RESTORE, or go on after a SAVE. */            \
+    X(RESUME)                                                                  \
+    /* An ht_event, which Python finishes as a cast; see with_event(). */      \
+    X(EVENT)                                                                   \
+    /* Somebody inspects the actor. */                                         \
+    X(SHOW)                                                                    \
+    /* The actor has ended.  code is its ht_exit_kind, and id is 1 if it was   \
+     * carried. */                                                             \
     X(END)                                                                     \
     /* The node has been freed.  This is the last event. */                    \
     X(STOPPED)                                                                 \
@@ -43,7 +61,8 @@ struct htpy_event {
     uint64_t pid, id;
     uint32_t left_ms; /* until the deadline of a MESSAGE */
     ht_trace trace;
-    size_t len; /* of the data, which follows this struct */
+    size_t user_len; /* so many bytes of the data are a MESSAGE's user */
+    size_t len;      /* of the data, which follows this struct */
 };
 
 struct htpy_queue {

@@ -6,6 +6,7 @@
 #include <hardtack/entity.h>
 
 #define SERVICE_CAPSULE "hardtack.Service"
+#define RECIPE_CAPSULE  "hardtack.Recipe"
 
 /* The rows are sorted by name. */
 static bool
@@ -41,16 +42,20 @@ define_methods(struct htpy_service *service, PyObject *rows, unsigned count)
 
 PyObject *htpy_service(PyObject *module, PyObject *args)
 {
-    struct htpy_service model = {.behavior = htpy_behavior}, *service;
+    struct htpy_service model = {.behavior = htpy_behavior,
+                                 .carry = htpy_carry},
+                        *service;
     unsigned long long number;
-    int for_administrators;
+    int for_administrators, traps_exits;
     unsigned count;
     PyObject *rows;
 
     (void)module;
-    if (!PyArg_ParseTuple(args, "O&sO!KIp", htpy_to_bridge, &model.bridge,
+    if (!PyArg_ParseTuple(args, "O&sO!KIppzI", htpy_to_bridge, &model.bridge,
                           &model.descriptor.name, &PyTuple_Type, &rows, &number,
-                          &model.unfinished_max, &for_administrators)) {
+                          &model.unfinished_max, &for_administrators,
+                          &traps_exits, &model.carry.kind,
+                          &model.carry.version)) {
         return NULL;
     }
     count = (unsigned)PyTuple_Size(rows);
@@ -65,7 +70,7 @@ PyObject *htpy_service(PyObject *module, PyObject *args)
         free(service);
         return NULL;
     }
-    service->strings = Py_BuildValue("OO", PyTuple_GetItem(args, 1), rows);
+    service->strings = PyTuple_GetSlice(args, 1, PyTuple_Size(args));
     if (service->strings == NULL) {
         free(service);
         return NULL;
@@ -76,6 +81,12 @@ PyObject *htpy_service(PyObject *module, PyObject *args)
     service->behavior.service = &service->base;
     service->number = number;
     service->for_administrators = for_administrators != 0;
+    service->traps_exits = traps_exits != 0;
+    service->recipe.service = service;
+    if (service->carry.kind != NULL) {
+        service->more.carry = &service->carry;
+        service->behavior.more = &service->more;
+    }
     SLIST_INSERT_HEAD(&service->bridge->services, service, link);
     return PyCapsule_New(service, SERVICE_CAPSULE, NULL);
 }
@@ -91,61 +102,128 @@ void htpy_free_services(struct htpy_bridge *bridge)
     }
 }
 
-static int to_spec(PyObject *capsule, void *ret_spec)
+static void recipe_free(PyObject *capsule)
 {
-    struct htpy_service *service =
-        PyCapsule_GetPointer(capsule, SERVICE_CAPSULE);
-    ht_actor_spec *spec = ret_spec;
+    free(PyCapsule_GetPointer(capsule, RECIPE_CAPSULE));
+}
 
-    if (service != NULL) {
-        spec->behavior = &service->behavior;
-        spec->arg = service;
+PyObject *htpy_recipe(PyObject *module, PyObject *args)
+{
+    struct htpy_recipe model = {0}, *recipe;
+    unsigned long long number;
+    PyObject *capsule;
+
+    (void)module;
+    if (!PyArg_ParseTuple(args, "OKO&", &capsule, &number, htpy_to_type_or_null,
+                          &model.arguments) ||
+        (model.service = PyCapsule_GetPointer(capsule, SERVICE_CAPSULE)) ==
+            NULL) {
+        return NULL;
     }
-    return service != NULL;
+    model.number = number;
+    recipe = malloc(sizeof(*recipe));
+    if (recipe == NULL) {
+        return PyErr_NoMemory();
+    }
+    *recipe = model;
+    capsule = PyCapsule_New(recipe, RECIPE_CAPSULE, recipe_free);
+    if (capsule == NULL) {
+        free(recipe);
+    }
+    return capsule;
+}
+
+int htpy_to_spec(PyObject *capsule, void *ret_spec)
+{
+    ht_actor_spec *spec = ret_spec;
+    struct htpy_recipe *recipe;
+
+    if (capsule == Py_None) {
+        return 1;
+    }
+    if (PyCapsule_IsValid(capsule, SERVICE_CAPSULE)) {
+        struct htpy_service *service =
+            PyCapsule_GetPointer(capsule, SERVICE_CAPSULE);
+
+        recipe = &service->recipe;
+    } else if ((recipe = PyCapsule_GetPointer(capsule, RECIPE_CAPSULE)) ==
+               NULL) {
+        return 0;
+    }
+    spec->behavior = &recipe->service->behavior;
+    spec->arg = recipe;
+    return 1;
+}
+
+struct spawn {
+    ht_actor_spec spec;
+    ht_ref ref;
+};
+
+static ht_err spawn_linked(ht_actor *self, void *arg)
+{
+    struct spawn *spawn = arg;
+
+    spawn->spec.link = true;
+    return ht_spawn(ht_actor_node(self), &spawn->spec, &spawn->ref);
 }
 
 PyObject *htpy_spawn(PyObject *module, PyObject *args)
 {
     struct htpy_bridge *bridge;
-    ht_actor_spec spec = {0};
-    PyObject *result;
-    ht_ref ref;
-    ht_err err;
-    int collects;
+    struct spawn spawn = {0};
+    unsigned long long parent;
+    ht_err err = HT_OK;
 
     (void)module;
-    if (!PyArg_ParseTuple(args, "O&O&zI", htpy_to_bridge, &bridge, to_spec,
-                          &spec, &spec.name, &spec.mailbox_messages_max) ||
+    if (!PyArg_ParseTuple(args, "O&O&zIK", htpy_to_bridge, &bridge,
+                          htpy_to_spec, &spawn.spec, &spawn.spec.name,
+                          &spawn.spec.mailbox_messages_max, &parent) ||
+        (parent != 0 &&
+         !htpy_within(bridge, parent, spawn_linked, &spawn, &err)) ||
         htpy_enter(bridge) == NULL) {
         return NULL;
     }
-    err = ht_spawn(bridge->node, &spec, &ref);
-    collects = PyGC_Disable(); /* see htpy_join() */
-    result =
-        err == HT_OK ? htpy_ref_out(bridge->node, ref) : htpy_fail(err, "");
-    htpy_leave(bridge);
-    if (collects) {
-        (void)PyGC_Enable();
+    if (parent == 0) {
+        err = ht_spawn(bridge->node, &spawn.spec, &spawn.ref);
     }
-    return result;
+    return htpy_leave_with(bridge, err, spawn.ref);
+}
+
+/* If the class is hosted already, the node may be reading its migration. */
+static const ht_entity_migration *set_migration(
+    const struct htpy_recipe *recipe, uint32_t to, const struct htpy_type *old)
+{
+    struct htpy_service *service = (void *)(uintptr_t)recipe->service;
+
+    if (service->migration.to == 0) {
+        service->migration = (ht_entity_migration){
+            .to = to, .deferred = true, .old = &old->pb, .run = htpy_migrate};
+    }
+    return &service->migration;
 }
 
 PyObject *htpy_host(PyObject *module, PyObject *args)
 {
     struct htpy_bridge *bridge;
     ht_entity_type type = {0};
-    struct htpy_type *state;
+    struct htpy_type *state, *old;
+    unsigned to;
     ht_err err = HT_EUNSUPPORTED;
     const char *why = "";
 
     (void)module;
-    if (!PyArg_ParseTuple(args, "O&O&sO&III", htpy_to_bridge, &bridge, to_spec,
-                          &type.actor, &type.actor.name, htpy_to_type, &state,
-                          &type.version, &type.shards, &type.idle_ms) ||
+    if (!PyArg_ParseTuple(args, "O&O&sO&IIIIO&", htpy_to_bridge, &bridge,
+                          htpy_to_spec, &type.actor, &type.actor.name,
+                          htpy_to_type, &state, &type.version, &type.shards,
+                          &type.idle_ms, &to, htpy_to_type_or_null, &old) ||
         htpy_enter(bridge) == NULL) {
         return NULL;
     }
     type.state = &state->pb;
+    if (old != NULL) {
+        type.migration = set_migration(type.actor.arg, to, old);
+    }
 #ifdef HTPY_NO_STORE
     why = "the package was built with HARDTACK_STORE=no";
 #else

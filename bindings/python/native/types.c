@@ -2,6 +2,8 @@
 /* types.c - builds the descriptors of messages and enums at run time. */
 #include "bindings/python/native/types.h"
 
+#include "typed/describe.h"
+
 #define TYPE_CAPSULE "hardtack.MessageType"
 #define ENUM_CAPSULE "hardtack.EnumType"
 
@@ -120,12 +122,17 @@ static bool define_field(const struct tables *t, unsigned i, PyObject *row)
     struct htpy_field *field = &t->fields[i];
     int oneof, marker, number;
     unsigned type, label;
-    PyObject *inner;
+    PyObject *inner, *conversion, *meaning;
 
-    if (!PyArg_ParseTuple(row, "UiIIIiiO", &field->name, &number, &type, &label,
-                          &field->flags, &oneof, &marker, &inner)) {
+    if (!PyArg_ParseTuple(row, "UiIIIiiOOU", &field->name, &number, &type,
+                          &label, &field->flags, &oneof, &marker, &inner,
+                          &conversion, &meaning) ||
+        (conversion != Py_None &&
+         !PyArg_ParseTuple(conversion, "OO", &field->dump, &field->load))) {
         return false;
     }
+    Py_XINCREF(field->dump);
+    Py_XINCREF(field->load);
     if (type > PROTOBUF_C_TYPE_MESSAGE || label > PROTOBUF_C_LABEL_REPEATED ||
         number <= (i > 0 ? (int)t->pb[i - 1].id : 0) || oneof > (int)i ||
         marker >= (int)t->count ||
@@ -144,6 +151,10 @@ static bool define_field(const struct tables *t, unsigned i, PyObject *row)
     set_place(pb, oneof >= 0 ? (unsigned)oneof : i);
     field->marker = marker >= 0 ? &t->pb[marker] : NULL;
     t->ranges[i] = (ProtobufCIntRange){number, i};
+    if (inner == Py_None && PyUnicode_GetLength(meaning) > 0) {
+        pb->descriptor = keep_text(meaning);
+        pb->flags |= pb->descriptor != NULL ? HTI_FIELD_HAS_MEANING : 0;
+    }
     return pb->name != NULL && set_inner(pb, inner);
 }
 

@@ -43,7 +43,9 @@ typedef ProtobufCFieldDescriptor htpy_descriptor;
     X(MAP, 8)       /* The repeated entries are a dict. */                     \
     X(PACKED, 16)   /* The repeated numbers are packed. */                     \
     X(MARKER, 32)   /* The field is another field's htpy_field.marker. */      \
-    X(PAIRS, 64)    /* The list of keys and values may be given as a dict. */
+    X(PAIRS, 64)    /* The list of keys and values may be given as a dict. */  \
+    X(NOTED, 128)   /* An empty value is noted in HTPY_EMPTY_NOTE. */          \
+    X(VALIDATED, 256) /* An absent argument is left to a validator. */
 enum {
 #define HTPY_FLAG(name, value) HTPY_##name = (value),
     HTPY_FLAGS(HTPY_FLAG)
@@ -57,6 +59,9 @@ struct htpy_field {
      * would get its default.  This bool field says that the value is empty.  It
      * is NULL if the default is empty too. */
     const htpy_descriptor *marker;
+    /* These convert the whole value, unless they are NULL or it is None; see
+     * hardtack/conversions.py. */
+    PyObject *dump, *load;
 };
 
 struct htpy_type {
@@ -76,6 +81,26 @@ struct htpy_enum {
     PyObject *values;  /* a dict from numbers to Python's values */
     PyObject *numbers; /* a dict from Python's values to numbers */
 };
+
+/* A constructor may fill a field that the data lacks, but not one that was
+ * saved as empty or None.  So a message lists the numbers of the latter in this
+ * field.  No schema may use its number, and no description shows it. */
+#define HTPY_EMPTY_NOTE 19998
+
+#define HTPY_VARINT_MAX 5
+/* Writes a field's number as a varint, and returns the count of bytes. */
+static inline size_t htpy_note_of(const htpy_descriptor *field,
+                                  uint8_t note[HTPY_VARINT_MAX])
+{
+    uint32_t rest = field->id;
+    size_t len = 0;
+
+    for (; rest >= 0x80; rest >>= 7) {
+        note[len++] = (uint8_t)(rest | 0x80);
+    }
+    note[len++] = (uint8_t)rest;
+    return len;
+}
 
 /* The attribute in which an object keeps the bytes of its unknown fields. */
 #define HTPY_UNKNOWN "_hardtack_unknown"

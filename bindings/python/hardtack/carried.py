@@ -1,0 +1,154 @@
+# SPDX-License-Identifier: Apache-2.0
+# ruff: noqa: BLE001
+"""Saves and restores the actors of classes with `carried=True` when their subprocess is upgraded."""
+
+import array
+import asyncio
+import contextlib
+import dataclasses
+import functools
+import socket
+import struct
+import time
+
+from . import _native, schema
+from .actors import Actor
+from .link import Link
+from .starts import LateRunner, Origin
+
+SAVED = struct.Struct("=II")  # struct saved of native/carry.c
+IDLE_WAIT, IDLE_PAUSE = 5.0, 0.002  # seconds for which a save waits for handlers, and between two looks
+
+
+@dataclasses.dataclass(frozen=True)
+class Saved:
+    """Where a restored state comes from."""
+
+    version: int  # of the class that has saved it
+    rolled_back: bool  # New code has run with the state and has crashed, so it may have used the sockets.
+
+
+@dataclasses.dataclass
+class _Socket:
+    attribute: str
+    timeout: float | None
+
+
+@dataclasses.dataclass
+class _Envelope:
+    """What goes to the new process, which may have a later release of this package."""
+
+    state: bytes
+    sockets: list[_Socket]  # in the order of the descriptors
+    crashes: bool
+    label: str
+
+
+class CarriedRunner(LateRunner):
+    """From its save or its restore until the upgrade is decided, the actor is frozen and runs no handler."""
+
+    def __init__(self, link: Link, served: Actor | type[Actor], ref: schema.Ref, label: str, origin: Origin) -> None:
+        super().__init__(link, served, ref, label, origin)
+        self._resumed = asyncio.Event()
+        self._is_guest = False  # The sockets are those of an actor in another process, so they may only be closed.
+
+    def resume(self) -> None:
+        self.is_frozen = self.is_saving = self._is_guest = False
+        self._resumed.set()
+        for watch in list(self.watches.values()):
+            watch.arm()
+
+    def _sockets(self) -> dict[str, socket.socket]:
+        found = {name: getattr(self.served, name, None) for name in self._shape.sockets}
+        return {name: value for name, value in found.items() if value is not None}
+
+    def end(self, *, drained: bool, carried: bool = False) -> None:
+        self._is_guest |= carried
+        super().end(drained=drained, carried=carried)
+        if self._is_guest:
+            for sock in self._sockets().values():
+                sock.close()
+
+    def _prepare_stop(self) -> bool:
+        return not self._is_guest and super()._prepare_stop()
+
+    # ---- the old process -----------------------------------------------------
+
+    def save(self) -> None:
+        self.is_saving = True
+        for watch in self.watches.values():
+            watch.disarm()
+        self._start_hook(self._run_save())
+
+    def _pack(self) -> tuple[bytes, bytes]:
+        for name, sock in self._sockets().items():
+            if type(sock) is not socket.socket:  # The keys of TLS, for one, would be lost.
+                raise TypeError(f"{name} is a {type(sock).__name__}, but only a plain socket can be carried")
+        sockets = {name: sock for name, sock in self._sockets().items() if sock.fileno() >= 0}
+        rows = [_Socket(name, sock.gettimeout()) for name, sock in sockets.items()]
+        envelope = _Envelope(self._shape.save(self.served), rows, self.crashes, self.shown_as)
+        fds = array.array("i", (sock.fileno() for sock in sockets.values()))
+        return _native.encode(schema.dataclass_type(_Envelope).native, envelope), fds.tobytes()
+
+    async def _run_save(self) -> None:
+        end = time.monotonic() + IDLE_WAIT
+        with contextlib.suppress(_native.Failure):
+            try:
+                while not self.ended and (self._waiting or self._room != self.served.concurrency):
+                    if time.monotonic() > end:
+                        raise TimeoutError("a handler has not returned")
+                    await asyncio.sleep(IDLE_PAUSE)
+                if not self.ended:
+                    _native.saved(self.link.bridge, self.pid, False, *self._pack())
+            except Exception as error:
+                _native.saved(self.link.bridge, self.pid, True, self._report(error, "the save")[1].encode())
+        self.is_frozen = True
+
+    # ---- the new process -----------------------------------------------------
+
+    async def _unpack(self, saved: Saved, sockets: list[socket.socket], data: bytes) -> None:
+        envelope: _Envelope = _native.decode(schema.dataclass_type(_Envelope).native, data)
+        self._shape.load(self.served, envelope.state)
+        for row, sock in zip(envelope.sockets, sockets, strict=True):
+            if row.attribute in self._shape.sockets:
+                sock.settimeout(row.timeout)
+                vars(self.served)[row.attribute] = sock
+            else:
+                sock.close()
+        self.crashes, self.shown_as = envelope.crashes, self.shown_as or envelope.label
+        if attribute := self._shape.roles.get("restore"):
+            await self._call_hook(functools.partial(getattr(self.served, attribute), saved))
+
+    async def _restore(self, count: int, data: bytes) -> None:
+        """If it fails, the library either ends the actor, or lets it start anew because a rollback needs it."""
+        fds, self._is_guest = array.array("i"), True
+        state_at = SAVED.size + count * fds.itemsize
+        fds.frombytes(data[SAVED.size : state_at])
+        version, rolled_back = SAVED.unpack_from(data)
+        sockets: list[socket.socket] = []
+        constructed, failure = None, b""
+        try:
+            sockets += (socket.socket(fileno=fd) for fd in fds)
+            await self._construct(None)
+            constructed = dict(vars(self.served))
+            await self._unpack(Saved(version, bool(rolled_back)), sockets, data[state_at:])
+        except Exception as error:
+            failure = self._report(error, "the restore")[1].encode()
+            for sock in sockets:
+                sock.close()
+            if constructed is not None:
+                vars(self.served).clear()
+                vars(self.served).update(constructed)
+        self.is_frozen = True
+        _native.restored(self.link.bridge, self.pid, bool(failure), failure)
+        await self._resumed.wait()
+
+    async def _start(self, kind: int, code: int, data: bytes) -> None:
+        if kind == _native.RESTORE:
+            await self._restore(code, data)
+        await super()._start(kind, code, data)
+
+
+
+def runner_class(cls: type[Actor]) -> type[LateRunner]:
+    return LateRunner if cls._hardtack_carry is None else CarriedRunner

@@ -1,0 +1,72 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The actors behind a node's `async for` loops, and the changes of groups and nodes that they report."""
+
+import asyncio
+import dataclasses
+from collections.abc import AsyncIterator
+from typing import Any
+
+from . import errors
+from .actors import Actor, with_role
+from .exits import WIRE_REF
+from .runner import UNFINISHED_MAX
+from .schema import Ref
+
+
+@dataclasses.dataclass(frozen=True)
+class MemberChange:
+    """An actor has joined a group, or has left it."""
+
+    ref: Ref
+    joined: bool
+
+
+@dataclasses.dataclass(frozen=True)
+class NodeChange:
+    """Another node has become ready, or is lost."""
+
+    name: str
+    up: bool
+
+
+class Feed(Actor):
+    """Its handlers put items into a queue, whose last item is None."""
+
+    def __init__(self) -> None:
+        self.queue: asyncio.Queue[Any] = asyncio.Queue(UNFINISHED_MAX)
+
+    async def on_stop(self) -> None:
+        if self.queue.full():
+            self.queue.get_nowait()
+        self.queue.put_nowait(None)
+
+
+class Follower(Feed):
+    """Gets the events that with_event() of native/callee.c describes."""
+
+    @with_role("change")
+    async def _changed(self, data: bytes) -> None:
+        await self.queue.put(data)
+
+    async def _next(self) -> tuple[bytes, bool]:
+        data: bytes | None = await self.queue.get()
+        if data is None:
+            raise errors.Closed("the changes have ended with the node")
+        if not data:
+            raise errors.Overloaded("changes were lost, because the loop has not read them in time")
+        return data[:-1], data.endswith(b"+")
+
+    async def _members(self) -> AsyncIterator[MemberChange]:
+        while True:
+            refs, joined = await self._next()
+            for row in WIRE_REF.iter_unpack(refs):
+                yield MemberChange(Ref(*row), joined)
+
+    async def _nodes(self) -> AsyncIterator[NodeChange]:
+        """The library also reports connections that never became ready, and may repeat a first event."""
+        present: set[bytes] = set()
+        while True:
+            name, up = await self._next()
+            if up != (name in present):
+                present ^= {name}
+                yield NodeChange(name.decode(errors="replace"), up)

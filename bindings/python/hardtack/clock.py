@@ -1,0 +1,45 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The clock by which entities plan their posts, and which a test may advance."""
+
+import datetime
+import functools
+from typing import Annotated
+
+from . import _native, errors, service
+from .link import Link, translated
+from .schema import Field, uint64
+
+EPOCH = datetime.datetime.fromtimestamp(0, datetime.UTC)
+
+
+class Manager:
+    """The part of the service of the actor hardtack.entities that moves the clock."""
+
+    def ht_advance(self, ms: Annotated[uint64, Field(1)] = 0) -> None:
+        raise NotImplementedError
+
+
+@functools.cache
+def _method() -> service.MethodType:
+    return service.of_hints(Manager).method("HtAdvance")
+
+
+def now(link: Link) -> datetime.datetime:
+    """Any thread may call it."""
+    with translated():
+        return EPOCH + datetime.timedelta(milliseconds=_native.now(link.bridge))
+
+
+async def advance(link: Link, ms: int, timeout_ms: int) -> None:
+    runner = link.running()
+    if runner is not None and runner.id:
+        raise RuntimeError("an entity cannot advance the clock, which waits until all entities have answered")
+    if link.hosted:
+        link.announce()  # In a subprocess, the types would otherwise wait for serve().
+    manager, request = link.destination(":hardtack.entities"), _method().encode_request((ms,), {})
+    code, data = await link.ask(_native.CALL, manager, _method(), request, timeout_ms)
+    if code:
+        error = errors.from_code(code, data, "advancing the clock")
+        if isinstance(error, errors.Denied | errors.NoMethod | errors.NoActor):
+            raise errors.Unsupported(str(error))
+        raise error

@@ -1,0 +1,131 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Converts the states that an earlier version of an entity's class has stored."""
+
+import contextvars
+import inspect
+import logging
+import types
+from collections.abc import Callable
+from typing import TYPE_CHECKING, Any, NoReturn, TypeVar
+
+from . import _native, hints, schema
+from .actors import Entity, shape_of
+from .schema import MessageType
+
+if TYPE_CHECKING:
+    from .link import Link
+
+log = logging.getLogger("hardtack")
+F = TypeVar("F", bound=Callable[..., None])
+
+
+def migration(*, to: int) -> Callable[[F], F]:
+    """Marks the method of an Entity that converts each state from before version `to`, once.
+
+    Its parameters are old attributes, with their old names and types.  They are cut out of the state, the rest is
+    loaded as usual, and the method sets the new attributes.  It is no part of the service, and must not be async.
+    """
+    if type(to) is not int or not 0 < to < 2**32:
+        raise ValueError(f"a migration leads to a version from 1 on, not to {to!r}")
+
+    def mark(function: F) -> F:
+        if not inspect.isfunction(function) or inspect.iscoroutinefunction(function):
+            raise TypeError(
+                f"a migration must be a plain method that is not async, not {function!r}"
+            )
+        vars(function).update(_hardtack_role="migration", _hardtack_to=to)
+        return function
+
+    return mark
+
+
+class _NotRunning:
+    """Stands in for the runner, which an entity gets only after its migration."""
+
+    def __init__(self, id: str) -> None:
+        self.id = id
+
+    def __getattr__(self, name: str) -> NoReturn:
+        raise RuntimeError("a migration can use only self.id and the stored attributes")
+
+
+class Migration:
+    def __init__(self, cls: type[Entity], attribute: str) -> None:
+        self._cls, self._function = cls, getattr(cls, attribute)
+        self.to: int = self._function._hardtack_to
+        where, version = f"{cls.__name__}.{attribute}", cls._hardtack_options[0]
+        if self.to > version:
+            raise TypeError(
+                f"{where} migrates to version {self.to}, but the class has version {version}"
+            )
+        found, fields = hints.of_method(cls, attribute), []
+        for p in list(hints.signature(self._function).parameters.values())[1:]:
+            if (
+                p.kind not in (p.POSITIONAL_OR_KEYWORD, p.KEYWORD_ONLY)
+                or p.name not in found
+            ):
+                raise TypeError(
+                    f"{where}: the parameter {p.name} needs the name and the type hint of an old attribute"
+                )
+            fields.append(
+                (
+                    p.name,
+                    found[p.name],
+                    schema.NO_DEFAULT if p.default is p.empty else p.default,
+                )
+            )
+        old = MessageType(
+            schema.full_name(cls) + "OldState", Entity, types.SimpleNamespace
+        )
+        self.old = schema.define(old, fields, where)
+
+    def _convert(self, id: str, old: bytes, rest: bytes) -> bytes:
+        entity, shape = object.__new__(self._cls), shape_of(self._cls)
+        entity._hardtack_runner = _NotRunning(id)
+        shape.load(entity, rest)
+        fields = vars(_native.decode(self.old.native, old, True, True))
+        fields.pop("_hardtack_unknown", None)
+        self._function(entity, **fields)
+        return shape.save(entity)
+
+    def run(self, link: "Link", pid: int, head: bytes, rest: bytes) -> None:
+        """Handles the event MIGRATE."""
+        name, _, old = head.partition(b"\0")
+        id = name.decode(errors="replace")
+        state = None
+        try:
+            data = contextvars.Context().run(self._convert, id, old, rest)
+            state = shape_of(self._cls).state.native
+        except Exception as error:
+            log.exception(
+                "The migration of %s/%s has failed.", self._cls._hardtack_name, id
+            )
+            reason = f"the migration to version {self.to} has failed: {type(error).__name__}: {error}"
+            data = reason.encode(errors="replace")
+        try:
+            _native.migrated(link.bridge, pid, state, data)
+        except _native.Failure:
+            log.debug(
+                "The node has closed during the migration of %s/%s.",
+                self._cls._hardtack_name,
+                id,
+            )
+
+
+def migration_of(cls: type[Entity]) -> Migration | None:
+    members: dict[str, Any] = {
+        name: value
+        for base in reversed(cls.__mro__)
+        for name, value in vars(base).items()
+    }
+    names = [
+        name
+        for name, value in members.items()
+        if inspect.isfunction(value) and "_hardtack_to" in vars(value)
+    ]
+    if len(names) > 1:
+        raise TypeError(
+            f"{cls.__name__} has the migrations {' and '.join(names)}, but a type has one at a time; "
+            "finish the older one with `hardtack entities rewrite`, and remove it"
+        )
+    return Migration(cls, names[0]) if names else None

@@ -1,0 +1,44 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Describes a Python actor for `hardtack inspect`."""
+
+import asyncio
+from typing import Any
+
+from .link import Call
+
+CHARACTERS_MAX = 65536  # the library cuts the text at so many bytes
+HANDLERS_MAX = 16
+
+
+def state(served: object) -> str:
+    """A class without a __repr__ shows no values, because they may be secret or huge."""
+    if isinstance(served, type):
+        return f"{served.__name__} is not constructed yet"
+    if type(served).__repr__ is object.__repr__:
+        shown = (f"{name}: {type(value).__name__}" for name, value in vars(served).items() if "_hardtack" not in name)
+        return f"{type(served).__name__}({', '.join(shown)})"
+    try:
+        return repr(served)[:CHARACTERS_MAX]
+    except Exception as error:  # noqa: BLE001
+        return f"__repr__ of {type(served).__name__} has raised {type(error).__name__}"
+
+
+def _place(task: asyncio.Task[Any] | None) -> str:
+    """Returns the innermost line of the program's own code at which a task waits."""
+    place, step = "", task.get_coro() if task else None
+    while frame := getattr(step, "cr_frame", None):
+        if frame.f_globals.get("__package__") not in (__package__, "asyncio"):
+            place = f" at {frame.f_code.co_filename}:{frame.f_lineno}"
+        step = getattr(step, "cr_await", None)
+    return place
+
+
+def text(served: object, hook: asyncio.Task[Any] | None, running: list[Call], waiting: int) -> bytes:
+    """Python takes messages out of the mailbox early, so the library knows neither the running nor the next ones."""
+    lines = [state(served)]
+    if hook is not None:
+        lines.append(f"The start has not finished{_place(hook)}.")
+    lines += [f"{call.method.attribute}() has not returned{_place(call.task)}." for call in running[:HANDLERS_MAX]]
+    if waiting:
+        lines.append(f"Messages that wait in Python: {waiting}")
+    return "\n".join(lines).replace("\0", "?").encode(errors="replace")

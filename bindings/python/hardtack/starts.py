@@ -1,0 +1,80 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Runs the actors whose start the node decides: those of supervisors, of kinds and of upgrades."""
+
+import contextlib
+from contextlib import AbstractAsyncContextManager
+
+from . import _native, errors
+from .actors import Actor
+from .link import Link
+from .runner import Runner
+from .schema import Ref
+
+
+class Origin:
+    """Where an actor comes from.  This base is for one whose object the program has made itself."""
+
+    crashes = False
+
+    def construct(self, ref: Ref, arguments: bytes | None) -> Actor:
+        """Makes the object.  The arguments are None if an upgrade restores the actor."""
+        raise NotImplementedError
+
+    def turn(self) -> AbstractAsyncContextManager[None]:
+        """Orders a start or a stop among those of other actors."""
+        return contextlib.nullcontext()
+
+    def started(self, error: BaseException | None) -> bool:
+        """Returns whether somebody has waited for this start, and will end the actor after an error."""
+        return False
+
+    def ended(self) -> None:
+        pass
+
+
+class LateRunner(Runner):
+    """Its messages wait until the event BORN has come, and the constructor and on_start() have returned."""
+
+    def __init__(self, link: Link, served: Actor | type[Actor], ref: Ref, label: str, origin: Origin) -> None:
+        super().__init__(link, served, ref.pid, label)
+        self.ref, self._origin, self.crashes = ref, origin, origin.crashes
+        self._room, self.is_frozen = 0, True
+
+    def begin(self, kind: int, code: int, data: bytes) -> None:
+        self.is_frozen = False
+        self._hook = self._start_hook(self._run_start(kind, code, data))
+        self._hook.add_done_callback(self._started)
+
+    async def _construct(self, arguments: bytes | None) -> None:
+        if isinstance(self.served, type):
+            self.adopt(await self._run_plain(self._origin.construct, self.ref, arguments))
+
+    async def _start(self, kind: int, code: int, data: bytes) -> None:
+        async with self._origin.turn():
+            await self._construct(data if kind == _native.BORN else None)
+            if self.shown_as:
+                self.set_label(self.shown_as)
+            await self._call_hook(self.served.on_start)
+
+    async def _run_start(self, kind: int, code: int, data: bytes) -> str | None:
+        try:
+            await self._start(kind, code, data)
+        except (Exception, SystemExit) as error:  # noqa: BLE001
+            reason = self._report(error, "the start")[1]
+            if self._origin.started(error):
+                await self.link.loop.create_future()  # If the actor ended now, its supervisor would restart it.
+            return reason
+        self._origin.started(None)
+        return None
+
+    def end(self, *, drained: bool, carried: bool = False) -> None:
+        self._origin.started(errors.NoActor(f"{self.label} has ended before it had started"))
+        super().end(drained=drained, carried=carried)
+        self._origin.ended()
+
+    async def _run_on_stop(self) -> None:
+        async with self._origin.turn():
+            await super()._run_on_stop()
+
+    def _prepare_stop(self) -> bool:
+        return not isinstance(self.served, type)

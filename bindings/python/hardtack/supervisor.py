@@ -1,0 +1,293 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Supervisors and their children.  The library decides what to restart, and this module makes the objects."""
+
+import asyncio
+import collections
+import contextlib
+import contextvars
+import time
+from collections.abc import AsyncIterator, Callable, Iterable
+from typing import Any, Literal, get_args
+
+from . import _native, errors, hints, kinds
+from .actors import Actor
+from .link import Link, Seconds, check_groups, check_name, timeout_ms, translated
+from .schema import Ref
+
+# These are in the order of ht_strategy and ht_restart.
+Strategy = Literal["one_for_one", "one_for_all", "rest_for_one"]
+Restart = Literal["permanent", "transient", "temporary"]
+INTENSITY_MAX = 65536
+CHILD_WAIT, CHILD_PAUSE = 5, 0.005  # seconds
+
+
+def _index(value: str, choices: Any, what: str) -> int:
+    if value not in get_args(choices):
+        raise ValueError(f"{what} must be one of {', '.join(get_args(choices))}, not {value!r}")
+    return get_args(choices).index(value)
+
+
+class _Spec:
+    def __init__(self, id: str | None, name: str | None, stem: str, restart: Restart, shutdown: Seconds) -> None:
+        self._name = None if name is None else check_name(name, "an actor's name")
+        self._id = self._name if id is None else check_name(id, "a child's id")
+        self._stem = stem  # of the id, if none is given
+        self._restart, self._shutdown_ms = _index(restart, Restart, "restart"), timeout_ms(shutdown)
+        self._is_temporary = restart == "temporary"
+
+
+class Child(_Spec):
+    """A child on this node.  Each of its starts makes a new object, as `cls(*args, **fields)`.
+
+    Its `id` is its name by default, or else the name of the class.  `name`, `groups` and `mailbox` are as in spawn().
+    The supervisor waits for `shutdown` seconds at most until its on_start() or on_stop() has returned.
+    """
+
+    def __init__(
+        self,
+        cls: type[Actor],
+        /,
+        *args: Any,
+        id: str | None = None,
+        name: str | None = None,
+        groups: Iterable[str] = (),
+        mailbox: int = 0,
+        restart: Restart = "permanent",
+        shutdown: Seconds = 5,
+        **fields: Any,
+    ) -> None:
+        kinds.check_class(cls, "a Child")
+        hints.signature(cls.__init__).bind(None, *args, **fields)
+        super().__init__(id, name, cls.__name__, restart, shutdown)
+        self._cls, self._args, self._fields = cls, args, fields
+        self._groups, self._mailbox = check_groups(groups), kinds.check_mailbox(mailbox)
+
+
+class RemoteChild(_Spec):
+    """A child on any node that offers its kind.  The arguments, `node` and `name` are as in spawn_on()."""
+
+    def __init__(
+        self,
+        kind: type[Actor] | str,
+        /,
+        *args: Any,
+        node: str | None = None,
+        id: str | None = None,
+        name: str | None = None,
+        restart: Restart = "permanent",
+        shutdown: Seconds = 5,
+        **fields: Any,
+    ) -> None:
+        self._remote = kinds.remote(kind, args, fields, node, name)
+        super().__init__(id, name, kind if isinstance(kind, str) else kind.__name__, restart, shutdown)
+
+
+class _LocalChild(kinds.Recipe):
+    def __init__(self, supervisor: "Supervisor", id: str, spec: Child) -> None:
+        super().__init__(supervisor._link, spec._cls, id)
+        self._supervisor, self._spec = supervisor, spec
+        # An upgrade starts a carried actor only after the program is ready, so nobody may wait for that start.
+        self.is_postponed = self.link.is_starting_subprocess and spec._cls._hardtack_carry is not None
+        self.first_start: asyncio.Future[BaseException | None] = self.link.loop.create_future()
+        if self.is_postponed:
+            self.first_start.set_result(None)
+
+    def construct(self, ref: Ref, arguments: bytes | None) -> Actor:
+        actor = self.cls(*self._spec._args, **self._spec._fields)
+        for group in self._spec._groups:
+            with translated(f"{self.label} in the group {group}"):
+                _native.membership(self.link.bridge, None, group, ref.instance, ref.pid, True)
+        return actor
+
+    def turn(self) -> contextlib.AbstractAsyncContextManager[None]:
+        return self._supervisor._turn(self._spec._shutdown_ms)
+
+    def started(self, error: BaseException | None) -> bool:
+        is_awaited = not self.first_start.done()
+        if is_awaited:
+            self.first_start.set_result(error)
+        return is_awaited
+
+    def ended(self) -> None:
+        if self._spec._is_temporary:
+            self._supervisor._forget(self.label, self)
+
+
+class Supervisor:
+    """A running supervisor, which node.supervise() returns.  `ref` is its address, for monitor() and link()."""
+
+    ref: Ref
+
+    def __init__(self, link: Link) -> None:
+        self._link = link
+        self._children: dict[str, _LocalChild | None] = {}  # by id; None stands for a remote child
+        self._stems: collections.Counter[str] = collections.Counter()
+        self._lock = asyncio.Lock()
+        self._patience = 0.0  # the seconds for which the holder of the lock may keep others waiting
+
+    def __repr__(self) -> str:
+        return f"<supervisor {self.ref}>"
+
+    @contextlib.asynccontextmanager
+    async def _turn(self, shutdown_ms: int) -> AsyncIterator[None]:
+        """The library does not wait for Python's hooks, so they get their order here.
+
+        Without that, a child's new object could open a port before the old one has closed it.
+        """
+        has_lock = False
+        with contextlib.suppress(TimeoutError):
+            async with asyncio.timeout(max(self._patience, shutdown_ms / 1000)):
+                has_lock = await self._lock.acquire()
+                self._patience = shutdown_ms / 1000
+        try:
+            yield
+        finally:
+            if has_lock:
+                self._lock.release()
+
+    def _enter(self, spec: Child | RemoteChild) -> tuple["_native._Child", _LocalChild | None]:
+        if not isinstance(spec, Child | RemoteChild):
+            raise TypeError(f"a supervisor needs a hardtack.Child or a hardtack.RemoteChild, not {spec!r}")
+        if (id := spec._id) is None:
+            self._stems[spec._stem] += 1
+            id = spec._stem if self._stems[spec._stem] == 1 else f"{spec._stem}-{self._stems[spec._stem]}"
+        if id in self._children:
+            raise errors.Exists(f"the supervisor already has a child {id}")
+        if isinstance(spec, RemoteChild):
+            if not spec._is_temporary:  # Nothing would tell when to forget it.
+                self._children[id] = None
+            return (id, spec._restart, spec._shutdown_ms, None, None, 0, spec._remote), None
+        child = _LocalChild(self, id, spec)
+        row = id, spec._restart, spec._shutdown_ms, child.register(), spec._name, spec._mailbox, None
+        self._children[id] = child
+        return row, child
+
+    def _forget(self, id: str, child: _LocalChild | None) -> None:
+        if id in self._children and self._children[id] is child:
+            del self._children[id]
+        if child is not None:
+            child.started(errors.NoActor(f"the child {id} has ended before it had started"))
+            if not (child.is_postponed and self._link.is_starting_subprocess):
+                self._link.recipes.pop(child.number, None)
+
+    async def _monitor(self, ref: Ref) -> bool:
+        """Returns False if the node is closed first.  Otherwise the loop has also taken all earlier events."""
+        with contextlib.suppress(errors.Closed):
+            code, _ = await self._link.ask(_native.MONITOR, self._link.destination(ref), None)
+            return not code or not ref.pid
+        return False
+
+    async def _clean_up(self, supervisor: Ref) -> None:
+        """A supervisor that is not known to have ended may still use its children's recipes."""
+        has_ended = await self._monitor(supervisor)
+        for id, child in list(self._children.items()):
+            if has_ended:
+                self._forget(id, child)
+            elif child is not None:
+                child.started(errors.Closed("the node is closed"))
+
+    def _in_background(self, coroutine: Any) -> asyncio.Task[Any]:
+        task = self._link.start_task(coroutine, contextvars.Context())
+        task.add_done_callback(self._link.tasks.discard)
+        task.add_done_callback(lambda task: task.cancelled() or task.exception())
+        return task
+
+    async def _start(
+        self, specs: Iterable[Child | RemoteChild], name: str | None, strategy: int, intensity: int, period_ms: int
+    ) -> None:
+        link, ref = self._link, Ref(b"", 0)
+        running = link.running()
+        parent = link.actor("supervise()").pid if running is not None and isinstance(running.served, Actor) else 0
+        try:
+            entered = [self._enter(spec) for spec in specs]
+            rows = tuple(row for row, _ in entered)
+            with translated("starting a supervisor"):
+                ref = self.ref = Ref(*_native.supervise(link.bridge, parent, name, strategy, intensity, period_ms, rows))
+        finally:
+            self._in_background(self._clean_up(ref))
+        try:
+            for _, child in entered:
+                if child is not None and (error := await child.first_start):
+                    raise error
+        except BaseException:
+            await asyncio.shield(self._in_background(self.stop()))
+            raise
+
+    def _find(self, id: str) -> Ref | None:
+        with translated():
+            ref = Ref(*_native.child(self._link.bridge, self.ref.pid, check_name(id, "a child's id")))
+        return ref if ref.pid else None
+
+    async def child(self, id: str, *, timeout: Seconds = CHILD_WAIT) -> Ref:
+        """Returns the child's present address.  If it is being started, this waits, and raises NoActor at last."""
+        end = time.monotonic() + timeout_ms(timeout) / 1000
+        while (ref := self._find(id)) is None:
+            if time.monotonic() > end:
+                raise errors.NoActor(f"the supervisor has no running child {id}")
+            await asyncio.sleep(CHILD_PAUSE)
+        return ref
+
+    async def _change(self, function: Callable[..., None], argument: Any, context: str) -> None:
+        with translated(context):
+            await asyncio.to_thread(function, self._link.bridge, self.ref.pid, argument)
+
+    async def _add(self, row: "_native._Child", child: _LocalChild | None) -> None:
+        try:
+            await self._change(_native.add_child, row, f"adding the child {row[0]}")
+        except errors.Error:
+            self._forget(row[0], child)
+            raise
+        if child is not None and (error := await child.first_start):
+            with contextlib.suppress(errors.Error):
+                await self._remove(row[0])
+            raise error
+
+    async def add(self, child: Child | RemoteChild) -> str:
+        """Starts a further child, and returns its id.  If its first start raises an exception, so does this method."""
+        self._link.check_loop()
+        row, local = self._enter(child)
+        await asyncio.shield(self._in_background(self._add(row, local)))
+        return row[0]
+
+    async def _remove(self, id: str) -> None:
+        child = self._children.get(id)
+        await self._change(_native.remove_child, id, f"removing the child {id}")
+        await self._monitor(Ref(b"", 0))
+        self._forget(id, child)
+        await self._await_hooks()
+
+    async def remove(self, id: str) -> None:
+        """Stops a child for good, and waits for its end."""
+        self._link.check_loop()
+        await asyncio.shield(self._in_background(self._remove(check_name(id, "a child's id"))))
+
+    async def _await_hooks(self) -> None:
+        await asyncio.sleep(0)  # The tasks of on_stop() are made, and must line up first.
+        async with self._turn(CHILD_WAIT * 1000):
+            pass
+
+    async def stop(self) -> None:
+        """Ends the supervisor, and waits until its children have ended, from the last to the first."""
+        self._link.check_loop()
+        with contextlib.suppress(errors.Closed):
+            children = [ref for id in self._children if (ref := self._find(id))]
+            with translated():
+                _native.stop_actor(self._link.bridge, self._link.destination(self.ref), "", self._link.sender())
+            await asyncio.gather(*map(self._monitor, [self.ref, *children]))
+            await self._await_hooks()
+
+
+async def supervise(
+    link: Link,
+    children: Iterable[Child | RemoteChild],
+    name: str | None,
+    strategy: Strategy,
+    intensity: int,
+    period: Seconds,
+) -> Supervisor:
+    link.check_loop()
+    if type(intensity) is not int or not 0 <= intensity <= INTENSITY_MAX:
+        raise ValueError(f"intensity must be 0 to {INTENSITY_MAX}, not {intensity!r}")
+    name, supervisor = None if name is None else check_name(name, "a supervisor's name"), Supervisor(link)
+    await supervisor._start(children, name, _index(strategy, Strategy, "strategy"), intensity, timeout_ms(period))
+    return supervisor

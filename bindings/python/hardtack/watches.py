@@ -1,0 +1,82 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Runs a callback as one of an actor's handlers whenever a socket is readable.
+
+A task that reads a socket can hold bytes that the actor's state does not show yet.  A callback cannot, because the
+state is saved only between two handlers.
+"""
+
+import contextlib
+import contextvars
+import socket
+from collections.abc import Callable
+from typing import TYPE_CHECKING, Any
+
+from .link import INFINITE, Call
+from .schema import EMPTY, NONE
+from .service import MethodType
+
+if TYPE_CHECKING:
+    from .runner import Runner
+
+
+class Watch(MethodType):
+    """One watched socket.  The loop does not look at it while its callback is queued or runs."""
+
+    def __init__(self, runner: "Runner", sock: socket.socket, callback: Callable[[], Any]) -> None:
+        super().__init__("Watch", EMPTY, NONE)
+        self.implement(getattr(callback, "__name__", "a socket's callback"), callback)
+        self._runner, self._socket, self._callback = runner, sock, callback
+        self._fd = sock.fileno()
+        self._call: Call | None = None
+        self._is_armed = False
+
+    def arm(self) -> None:
+        runner = self._runner
+        if runner.link.watches.get(self._fd) is not self or self._call is not None:
+            return
+        if self._socket.fileno() < 0:
+            self.close()
+        elif not runner.is_saving:
+            contextvars.Context().run(runner.link.loop.add_reader, self._fd, self._ready)
+            self._is_armed = True
+
+    def disarm(self) -> None:
+        """If the socket was closed, its number may belong to another one by now."""
+        if self._is_armed:
+            self._is_armed = False
+            with contextlib.suppress(RuntimeError):  # A transport has the number.
+                self._runner.link.loop.remove_reader(self._fd)
+
+    def close(self) -> None:
+        self.disarm()
+        del self._runner.link.watches[self._fd], self._runner.watches[self._socket]
+        if self._call is not None and self._call.task is None:
+            self._call.cancelled = True
+
+    def _ready(self) -> None:
+        self.disarm()
+        self._call = Call(self._runner, 0, self, b"", INFINITE, None)
+        self._runner.enqueue(self._call)
+
+    def invoke(self, handler: object, data: bytes, is_post: bool = False) -> Any:
+        return self._callback()
+
+    def encode_reply(self, value: Any) -> bytes:
+        return b""
+
+    def finished(self) -> None:
+        self._call = None
+        self.arm()
+
+
+def watch(runner: "Runner", sock: socket.socket, callback: Callable[[], Any] | None) -> None:
+    if not isinstance(sock, socket.socket) or not (callback is None or callable(callback)):
+        raise TypeError("watch() needs a socket, and a function or None")
+    if callback is not None and sock.fileno() < 0:
+        raise ValueError("the socket is closed")
+    # The second is the watch of an earlier socket that had this number, or that of another actor.
+    if old := runner.watches.get(sock) or runner.link.watches.get(sock.fileno()):
+        old.close()
+    if callback is not None:
+        new = runner.watches[sock] = runner.link.watches[sock.fileno()] = Watch(runner, sock, callback)
+        new.arm()

@@ -1,0 +1,191 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* kinds.c - offers Python's classes as kinds, and spawns kinds for Python.
+ *
+ * The arguments of a Python kind are a message whose fields are the parameters
+ * of its constructor.  They are checked in init, so that the spawn fails if
+ * they do not fit. */
+#include "bindings/python/native/pending.h"
+
+#include "typed/describe.h"
+#include "typed/json/json_load.h"
+#include "typed/json/json_pb.h"
+#include "typed/service_codec.h"
+
+/* ---- a child's arguments ------------------------------------------------ */
+
+static ht_err encode_json(const ProtobufCMessageDescriptor *type,
+                          const json_t *value,
+                          uint8_t **ret_data,
+                          size_t *ret_len,
+                          char why[JSON_PB_ERROR_MAX])
+{
+    const ProtobufCMethodDescriptor method = {"Init", type, type};
+    const ProtobufCServiceDescriptor service = {
+        .name = type->name, .n_methods = 1, .methods = &method};
+    Hardtack__Admin__Description description =
+        HARDTACK__ADMIN__DESCRIPTION__INIT;
+    struct hti_arena *memory = hti_arena_new(SIZE_MAX);
+    ht_err err = memory != NULL
+                     ? hti_admin_describe(memory, &service, &description)
+                     : HT_ENOMEM;
+
+    if (err == HT_OK) {
+        err = hti_json_pb_encode(&description, type->name, value, ret_data,
+                                 ret_len, why);
+    }
+    hti_arena_free(memory);
+    return err;
+}
+
+static ht_err from_json(const ProtobufCMessageDescriptor *type,
+                        ht_bytes text,
+                        ProtobufCMessage **ret_message,
+                        char why[JSON_PB_ERROR_MAX])
+{
+    json_error_t error;
+    json_t *value = text.len > 0 ? hti_json_load(text.data, text.len, 0, &error)
+                                 : json_object();
+    uint8_t *data = NULL;
+    size_t len = 0;
+    ht_err err =
+        value != NULL ? encode_json(type, value, &data, &len, why) : HT_EARGS;
+
+    json_decref(value);
+    if (err == HT_OK) {
+        *ret_message = protobuf_c_message_unpack(type, NULL, len, data);
+        err = *ret_message != NULL ? HT_OK : HT_EARGS;
+    }
+    free(data);
+    return err;
+}
+
+/* An argument block begins with the highest byte of a length, which is 0. */
+ht_err htpy_spawn_arguments(ht_actor *self,
+                            const ProtobufCMessageDescriptor *type,
+                            ProtobufCMessage **ret_message)
+{
+    const ht_bytes args = ht_spawn_args(self);
+    char why[JSON_PB_ERROR_MAX] =
+        "the arguments must be a JSON object or a message, with the "
+        "constructor's parameters as its fields";
+    ht_err err =
+        args.len > 0 && *(const char *)args.data == '\0'
+            ? hti_unpack_argument(ht_actor_node(self), type, args, ret_message)
+            : from_json(type, args, ret_message, why);
+
+    if (err == HT_OK || err == HT_ENOMEM) {
+        return err;
+    }
+    (void)ht_actor_fail(self, why); /* The spawner gets this text. */
+    return HT_EARGS;
+}
+
+PyObject *htpy_offer(PyObject *module, PyObject *args)
+{
+    struct htpy_bridge *bridge;
+    ht_kind_spec kind = {0};
+    ht_err err;
+
+    (void)module;
+    if (!PyArg_ParseTuple(args, "O&O&sII", htpy_to_bridge, &bridge,
+                          htpy_to_spec, &kind.actor, &kind.name,
+                          &kind.actor.mailbox_messages_max, &kind.limit) ||
+        htpy_enter(bridge) == NULL) {
+        return NULL;
+    }
+    err = ht_kind_add(bridge->node, &kind);
+    htpy_leave(bridge);
+    return err == HT_OK ? Py_NewRef(Py_None) : htpy_fail(err, "");
+}
+
+/* ---- spawning ----------------------------------------------------------- */
+
+int htpy_to_remote(PyObject *tuple, void *ret_spec)
+{
+    ht_remote_spec *spec = ret_spec;
+    const char *data;
+    Py_ssize_t len;
+
+    if (!PyArg_ParseTuple(tuple, "szzy#", &spec->kind, &spec->node, &spec->name,
+                          &data, &len)) {
+        return 0;
+    }
+    spec->args = data;
+    spec->args_len = (size_t)len;
+    return 1;
+}
+
+/* The child's end is the result of the next token.  A monitor that Python sets
+ * up later could be too late to learn the reason. */
+static void on_spawned(ht_actor *self, const ht_spawned *spawned, void *arg)
+{
+    struct htpy_actor *actor = ht_state(self);
+    struct htpy_pending *pending = arg, *end;
+    struct htpy_wire_ref ref;
+
+    if (spawned->err != HT_OK) {
+        htpy_conclude_with(actor, pending, spawned->err,
+                           hti_bytes_of(spawned->reason));
+        return;
+    }
+    ref = htpy_wire_ref(ht_actor_node(self), spawned->ref);
+    end = htpy_pending_new(actor, pending->spare.id + 1, pending->sender);
+    htpy_conclude_with(actor, pending, HT_OK, (ht_bytes){&ref, sizeof(ref)});
+    if (end != NULL) {
+        end->child = spawned->ref;
+        if (htpy_pending_monitor(self, end, spawned->monitor) != HT_OK) {
+            htpy_conclude(actor, end, NULL);
+        }
+    }
+}
+
+struct request {
+    ht_remote_spec spec;
+    unsigned long long token;
+    const char *trace;
+    Py_ssize_t trace_len;
+};
+
+static ht_err run_spawn(ht_actor *self, void *arg)
+{
+    const struct request *r = arg;
+    struct htpy_actor *actor = ht_state(self);
+    struct htpy_pending *pending =
+        htpy_pending_new(actor, r->token, ht_sender_id(ht_self(self).pid));
+    ht_trace trace;
+    ht_err err;
+
+    if (pending == NULL) {
+        return HT_ENOMEM;
+    }
+    if (r->trace_len == sizeof(trace)) {
+        (void)ht_trace_set(memcpy(&trace, r->trace, sizeof(trace)));
+    }
+    err =
+        ht_spawn_on_async(self, &r->spec, on_spawned, pending, &pending->call);
+    if (err != HT_OK) {
+        htpy_conclude_with(actor, pending, err, hti_bytes_of(ht_spawn_error()));
+    }
+    return HT_OK;
+}
+
+PyObject *htpy_spawn_on(PyObject *module, PyObject *args)
+{
+    struct request r = {.spec.monitor = true};
+    struct htpy_bridge *bridge;
+    unsigned long long pid;
+    ht_err err;
+    int link;
+
+    (void)module;
+    if (!PyArg_ParseTuple(args, "O&KKO&Ipz#", htpy_to_bridge, &bridge, &pid,
+                          &r.token, htpy_to_remote, &r.spec, &r.spec.timeout_ms,
+                          &link, &r.trace, &r.trace_len)) {
+        return NULL;
+    }
+    r.spec.link = link != 0;
+    if (!htpy_within(bridge, pid, run_spawn, &r, &err)) {
+        return NULL;
+    }
+    return err == HT_OK ? Py_NewRef(Py_None) : htpy_fail(err, "");
+}

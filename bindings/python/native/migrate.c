@@ -1,0 +1,96 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* migrate.c - lets Python convert the old state of an entity that wakes.  The
+ * migration is deferred, because the node's threads never take the GIL. */
+#include "bindings/python/native/bridge.h"
+
+#ifdef HTPY_NO_STORE
+#define ht_entity_id(self)       ""
+#define ht_entity_change(self)   NULL
+#define ht_entity_migrated(self) HT_EUNSUPPORTED
+#endif
+
+/* The letter with Python's result.  The data and a NUL follow it. */
+struct migrated {
+    struct htpy_letter head;
+    const struct htpy_type
+        *type; /* NULL: the data is the reason of a failure */
+    size_t len;
+};
+
+/* Until the entity's init has run, its actor's state is the recipe. */
+ht_err htpy_migrate(ht_actor *self, const void *old, void *state)
+{
+    const struct htpy_service *service =
+        ((const struct htpy_recipe *)ht_state(self))->service;
+    const char *id = ht_entity_id(self);
+    size_t id_size = strlen(id) + 1;
+    size_t at = id_size + protobuf_c_message_get_packed_size(old);
+    struct htpy_event *event;
+
+    if (atomic_load(&service->bridge->abandoned)) {
+        return HT_ECLOSED;
+    }
+    event =
+        htpy_event_new((struct htpy_event){.kind = HTPY_MIGRATE,
+                                           .pid = ht_self(self).pid,
+                                           .id = service->number,
+                                           .code = (int)at},
+                       NULL, at + protobuf_c_message_get_packed_size(state));
+    if (event == NULL) {
+        return HT_ENOMEM;
+    }
+    memcpy(event + 1, id, id_size);
+    (void)protobuf_c_message_pack(old, (uint8_t *)(event + 1) + id_size);
+    (void)protobuf_c_message_pack(state, (uint8_t *)(event + 1) + at);
+    htpy_queue_push(&service->bridge->queue, event);
+    return HT_OK;
+}
+
+static ht_err finish(ht_actor *self, const struct migrated *m)
+{
+    ProtobufCMessage *next;
+
+    if (m->type == NULL) {
+        return ht_actor_fail(self, (const char *)(m + 1));
+    }
+    next = protobuf_c_message_unpack(&m->type->pb, NULL, m->len,
+                                     (const uint8_t *)(m + 1));
+    if (next == NULL) {
+        return HT_ENOMEM;
+    }
+    htpy_swap_state(ht_entity_change(self), next);
+    protobuf_c_message_free_unpacked(next, NULL);
+    return ht_entity_migrated(self);
+}
+
+static ht_err run_migrated(ht_actor *self, void *letter)
+{
+    ht_err err = finish(self, letter);
+
+    ht_letter_free(letter);
+    return err;
+}
+
+PyObject *htpy_migrated(PyObject *module, PyObject *args)
+{
+    struct htpy_bridge *bridge;
+    struct htpy_type *type;
+    unsigned long long pid;
+    struct migrated *m;
+    const char *data;
+    Py_ssize_t len;
+
+    (void)module;
+    if (!PyArg_ParseTuple(args, "O&KO&y#", htpy_to_bridge, &bridge, &pid,
+                          htpy_to_type_or_null, &type, &data, &len)) {
+        return NULL;
+    }
+    m = ht_letter_new(sizeof(*m) + (size_t)len + 1);
+    if (m == NULL) {
+        return PyErr_NoMemory();
+    }
+    *m = (struct migrated){.type = type, .len = (size_t)len};
+    memcpy(m + 1, data, m->len);
+    ((char *)(m + 1))[len] = '\0';
+    return htpy_send(bridge, pid, &m->head, run_migrated, ht_letter_free);
+}

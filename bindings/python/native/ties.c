@@ -1,0 +1,210 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* ties.c - what ties a Python actor to others: links, subscriptions to changes,
+ * and supervisors.  The supervisors are those of the library, and each start of
+ * a child reaches Python as an event BORN. */
+#include "bindings/python/native/bridge.h"
+
+#include <hardtack/follow.h>
+#include <hardtack/inspect.h>
+
+/* ---- what an actor does itself ------------------------------------------ */
+
+struct act {
+    int what; /* an enum htpy_act */
+    const ht_dest *to;
+    const char *text;
+};
+
+static ht_err run_act(ht_actor *self, void *arg)
+{
+    const struct act *act = arg;
+    ht_err err;
+
+    if (act->what == HTPY_LABEL) {
+        return ht_set_label(self, act->text);
+    }
+    if (act->what == HTPY_LINK || act->what == HTPY_UNLINK) {
+        ht_ref ref = htpy_find(ht_actor_node(self), act->to);
+
+        if (act->what == HTPY_UNLINK) {
+            (void)ht_unlink(self, ref);
+            return HT_OK;
+        }
+        return ht_ref_is_none(ref) ? HT_ENOPROC : ht_link(self, ref);
+    }
+    err = ht_monitor_drops(self);
+    if (err != HT_OK) {
+        return err;
+    }
+    return act->what == HTPY_FOLLOW_GROUP
+               ? ht_group_follow(self, HT_SCOPE_DEFAULT, act->text)
+               : ht_nodes_follow(self);
+}
+
+PyObject *htpy_act(PyObject *module, PyObject *args)
+{
+    static const ht_dest nowhere;
+    struct act act = {.to = &nowhere};
+    struct htpy_bridge *bridge;
+    unsigned long long pid;
+    ht_err err;
+
+    (void)module;
+    if (!PyArg_ParseTuple(args, "O&Kis|O&", htpy_to_bridge, &bridge, &pid,
+                          &act.what, &act.text, htpy_to_dest, &act.to) ||
+        !htpy_within(bridge, pid, run_act, &act, &err)) {
+        return NULL;
+    }
+    return err == HT_OK ? Py_NewRef(Py_None) : htpy_fail(err, "");
+}
+
+/* ---- supervisors -------------------------------------------------------- */
+
+/* Reads a child, whose texts stay in Python's objects. */
+static bool
+parse_child(PyObject *row, ht_child_spec *child, ht_remote_spec *remote)
+{
+    PyObject *far;
+    int restart;
+
+    if (!PyArg_ParseTuple(row, "siIO&zIO", &child->id, &restart,
+                          &child->shutdown_ms, htpy_to_spec, &child->actor,
+                          &child->actor.name,
+                          &child->actor.mailbox_messages_max, &far)) {
+        return false;
+    }
+    child->restart = (ht_restart)restart;
+    child->remote = far != Py_None ? remote : NULL;
+    return far == Py_None || htpy_to_remote(far, remote);
+}
+
+struct start {
+    ht_supervisor_spec spec;
+    ht_ref ref;
+};
+
+static ht_err start_linked(ht_actor *self, void *arg)
+{
+    struct start *start = arg;
+
+    return ht_supervisor_start(ht_actor_node(self), &start->spec, &start->ref);
+}
+
+static PyObject *
+start_supervisor(struct htpy_bridge *bridge, uint64_t parent, struct start *s)
+{
+    ht_err err = HT_OK;
+
+    if ((parent != 0 && !htpy_within(bridge, parent, start_linked, s, &err)) ||
+        htpy_enter(bridge) == NULL) {
+        return NULL;
+    }
+    if (parent == 0) {
+        err = ht_supervisor_start(bridge->node, &s->spec, &s->ref);
+    }
+    return htpy_leave_with(bridge, err, s->ref);
+}
+
+PyObject *htpy_supervise(PyObject *module, PyObject *args)
+{
+    struct htpy_bridge *bridge;
+    struct start start = {0};
+    unsigned long long parent;
+    ht_child_spec *children;
+    ht_remote_spec *remotes;
+    PyObject *rows, *result;
+    size_t count, i = 0;
+    int strategy;
+
+    (void)module;
+    if (!PyArg_ParseTuple(args, "O&KziIIO!", htpy_to_bridge, &bridge, &parent,
+                          &start.spec.name, &strategy, &start.spec.intensity,
+                          &start.spec.period_ms, &PyTuple_Type, &rows)) {
+        return NULL;
+    }
+    count = (size_t)PyTuple_Size(rows);
+    children = calloc(count + 1, sizeof(*children) + sizeof(*remotes));
+    if (children == NULL) {
+        return PyErr_NoMemory();
+    }
+    remotes = (void *)(children + count);
+    while (i < count && parse_child(PyTuple_GetItem(rows, (Py_ssize_t)i),
+                                    &children[i], &remotes[i])) {
+        i++;
+    }
+    start.spec.strategy = (ht_strategy)strategy;
+    start.spec.children = children;
+    start.spec.children_count = count;
+    result = i == count ? start_supervisor(bridge, parent, &start) : NULL;
+    free(children);
+    return result;
+}
+
+/* Adds the child, or else removes the one with the id.  The supervisor may be
+ * waiting for a child's end, so this waits without the GIL.  It leaves the
+ * bridge before it takes the GIL again; see htpy_join(). */
+static PyObject *change(struct htpy_bridge *bridge,
+                        uint64_t pid,
+                        const ht_child_spec *child,
+                        const char *id)
+{
+    const ht_ref supervisor = {bridge->outside.node, pid};
+    ht_node *node = htpy_enter(bridge);
+    PyThreadState *saved;
+    ht_err err;
+
+    if (node == NULL) {
+        return NULL;
+    }
+    saved = PyEval_SaveThread();
+    err = child != NULL ? ht_supervisor_add(node, supervisor, child)
+                        : ht_supervisor_remove(node, supervisor, id);
+    htpy_leave(bridge);
+    PyEval_RestoreThread(saved);
+    return err == HT_OK ? Py_NewRef(Py_None) : htpy_fail(err, "");
+}
+
+PyObject *htpy_add_child(PyObject *module, PyObject *args)
+{
+    struct htpy_bridge *bridge;
+    ht_remote_spec remote = {0};
+    ht_child_spec child = {0};
+    unsigned long long pid;
+    PyObject *row;
+
+    (void)module;
+    return PyArg_ParseTuple(args, "O&KO", htpy_to_bridge, &bridge, &pid,
+                            &row) &&
+                   parse_child(row, &child, &remote)
+               ? change(bridge, pid, &child, NULL)
+               : NULL;
+}
+
+PyObject *htpy_remove_child(PyObject *module, PyObject *args)
+{
+    struct htpy_bridge *bridge;
+    unsigned long long pid;
+    const char *id;
+
+    (void)module;
+    return PyArg_ParseTuple(args, "O&Ks", htpy_to_bridge, &bridge, &pid, &id)
+               ? change(bridge, pid, NULL, id)
+               : NULL;
+}
+
+PyObject *htpy_child(PyObject *module, PyObject *args)
+{
+    struct htpy_bridge *bridge;
+    unsigned long long pid;
+    const char *id;
+
+    (void)module;
+    if (!PyArg_ParseTuple(args, "O&Ks", htpy_to_bridge, &bridge, &pid, &id) ||
+        htpy_enter(bridge) == NULL) {
+        return NULL;
+    }
+    return htpy_leave_with(
+        bridge, HT_OK,
+        ht_supervisor_child(bridge->node, (ht_ref){bridge->outside.node, pid},
+                            id));
+}
