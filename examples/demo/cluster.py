@@ -22,6 +22,7 @@ import time
 
 LIMIT_S = 60
 NAMES = ("alpha", "beta", "gamma")
+MEMBERS = ",".join(name + "@demo" for name in NAMES)
 
 
 class Failed(Exception):
@@ -129,6 +130,8 @@ class Cluster:
         self.program = [*shlex.split(run), os.path.join(self.build, "bin", "hardtack")]
         self.dir = tempfile.mkdtemp(prefix="hardtack-demo-")
         self.processes, self.ports, self.gateways = {}, {}, {}
+        self.forming = False  # The nodes wait for each other, to make their store.
+        self.ready_pipes, self.port_holders = {}, []
         # Whom a command asks that names no node.
         self.env = {**os.environ, "HARDTACK_NODE": self.at("alpha")}
 
@@ -176,15 +179,33 @@ class Cluster:
             "--cookie-file", "cookie", "--socket", name + ".sock",
             "--port", port, "--ready-fd", ready_fd, "--redial-max", "200ms", *self.options, *args])
 
+    def start_member(self, name, *args):
+        """The same for a node that keeps a copy of the store."""
+        self.start(name, "--kv-directory", name + ".kv", "--kv-members", MEMBERS, *args)
+
     def launch(self, name, command):
         """The same for any program: command(port, ready_fd) is its command line."""
-        read, write = os.pipe()
+        if self.forming:
+            self.reserve_port(name)
+        self.ready_pipes[name], write = os.pipe()
         with open(os.path.join(self.dir, name + ".log"), "ab") as log:
             process = self.popen(program=command(str(self.ports.get(name, "any")), str(write)),
                                  pass_fds=[write], stdout=log, stderr=log)
         os.close(write)
         self.processes[name] = process
-        with open(read, "rb") as ready:
+        if not self.forming:
+            self.wait_until_ready(name)
+
+    def reserve_port(self, name):
+        """A node tells its port only when it is ready, which is too late for the other members."""
+        holder = socket.socket()
+        holder.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+        holder.bind(("127.0.0.1", 0))
+        self.port_holders.append(holder)
+        self.ports[name] = holder.getsockname()[1]
+
+    def wait_until_ready(self, name):
+        with open(self.ready_pipes.pop(name), "rb") as ready:
             line = ready.readline() if select.select(
                 [ready], [], [], LIMIT_S)[0] else b""
         found = re.match(rb"ready name=\S+ port=(\d+)(?: gateway=(\d+))?", line)
@@ -192,7 +213,7 @@ class Cluster:
         self.ports[name] = int(found[1])
         self.gateways[name] = int(found[2] or 0)
         tell("%-5s is process %d and listens on port %d"
-             % (name, process.pid, self.ports[name]))
+             % (name, self.processes[name].pid, self.ports[name]))
 
     def peers(self, name):
         """The other nodes that a node is connected to, by their names."""
@@ -207,13 +228,14 @@ class Cluster:
                    if s and s["role"] == "leader"]
         return max(leaders)[1] if leaders else None
 
-    def add_members(self):
-        """Alpha's store has one member: add the others."""
-        until("alpha leads", self.leader)
-        for name in NAMES[1:]:
-            until("alpha is connected to " + name,
-                  lambda n=name: n + "@demo" in self.peers("alpha"))
-            self.show("raft", "add", name + "@demo")
+    def form_store(self, start, names=NAMES):
+        """Call start(name) for each member.  None is ready before all of them run."""
+        self.forming = True
+        for name in names:
+            start(name)
+        self.forming = False
+        for name in NAMES:
+            self.wait_until_ready(name)
 
     def kill(self, name):
         self.processes[name].kill()
@@ -231,6 +253,8 @@ class Cluster:
             if process.poll() is None:
                 process.kill()
                 process.wait()
+        for holder in self.port_holders:
+            holder.close()
         shutil.rmtree(self.dir, ignore_errors=True)
 
     def print_logs(self):

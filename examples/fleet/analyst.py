@@ -9,6 +9,7 @@ import hardtack
 
 LEARNING = 10  # So many readings come before the first one can be an outlier.
 SIGMAS = 3
+ABSOLUTE_ZERO = -273.15
 
 
 @dataclasses.dataclass
@@ -31,6 +32,8 @@ class Analyst(hardtack.Entity):
 
     def analyse(self, celsius: Annotated[float, hardtack.Field(1)] = 0.0) -> None:
         """Takes a Reading of fleet.proto: the parameter has its field's number, and a default, since C omits a 0."""
+        if celsius < ABSOLUTE_ZERO:
+            raise ValueError(f"{celsius} is below absolute zero")
         distance = celsius - self.mean
         if self.count >= LEARNING and abs(distance) > SIGMAS * self.look().deviation:
             self.outliers += 1

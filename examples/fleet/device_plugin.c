@@ -40,15 +40,18 @@ static ht_err remember(ht_actor *self, double celsius)
 }
 
 /* The post is stored in the same write as the state, and has its effect once.
- * So the analyst gets every reading, whichever node dies. */
+ * So the analyst gets every reading, whichever node dies.  A reading that it
+ * has refused twice is set aside for a person. */
 static ht_err tell_analyst(ht_actor *self, const Fleet__Reading *reading)
 {
+    static const ht_entity_limits limits = {.tries = 2};
     char analyst[NAME_BYTES];
 
     snprintf(analyst, sizeof(analyst), "analyst/%s", ht_entity_id(self));
     return ht_entity_post(self, &(ht_entity_message){.to = analyst,
                                                      .method = "Analyse",
-                                                     .args = &reading->base});
+                                                     .args = &reading->base,
+                                                     .limits = &limits});
 }
 
 static void device_report(Fleet__Device_Service *service,
