@@ -100,11 +100,15 @@ static inline int compare_samples(const void *a, const void *b)
     return (x > y) - (x < y);
 }
 
-/* The percentile p in us.  Sorts the samples, which are in ns. */
+/* The percentile p in us.  Sorts the samples, which are in ns.  A short run on
+ * a busy machine may have none, which gives 0. */
 static inline double percentile(uint32_t *samples, size_t n, double p)
 {
     size_t i = (size_t)(p * (double)n);
 
+    if (n == 0) {
+        return 0;
+    }
     qsort(samples, n, sizeof(*samples), compare_samples);
     return samples[i < n ? i : n - 1] / 1000.0;
 }

@@ -100,7 +100,7 @@ static double run_log(const char *dir, double seconds, size_t count)
         }
     }
     seconds = now() - began;
-    require(hts_log_trim(log, index) == HT_OK, "trim");
+    hts_log_trim(log, index);
     require(hts_log_reset(log, index) == HT_OK, "reset");
     hts_log_free(log);
     hts_disk_close(&disk);

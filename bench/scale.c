@@ -17,7 +17,7 @@
 #include "actor/registry/rights.h"
 #include "addons/entity/instance/instance.h"
 #include "addons/gateway/http/pages.h"
-#include "base/table.h"
+#include "base/data/table.h"
 #include "bench/node.h"
 #include "cluster/outbox/queues.h"
 #include "node/admin/list.h"
