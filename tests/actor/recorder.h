@@ -222,6 +222,4 @@ ask(ht_ref ref, const char *what, const char *scope, const char *group)
     host_run(&host);
 }
 
-#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
-
 #endif /* TESTS_ACTOR_RECORDER_H */

@@ -21,12 +21,11 @@ static int teardown(void **state)
     return 0;
 }
 
-static void test_spawn_runs_init_at_once(void **state)
+TEST(test_spawn_runs_init_at_once)
 {
     static struct tracer p = {.echo = false};
     ht_ref ref = tracer_spawn(node, &p, NULL);
 
-    (void)state;
     CHECK(ref.node == HOST_HANDLE && ref.pid >= 1);
     CHECK(ht_is_alive(node, ref));
     CHECK(!ht_is_alive(node, (ht_ref){0}));
@@ -47,14 +46,13 @@ static ht_err count_if_same(ht_actor *self, const ht_msg *msg, ht_call call)
 }
 
 /* Short variants are copied and checked in words that overlap. */
-static void test_each_byte_of_a_variant_is_checked_and_arrives(void **state)
+TEST(test_each_byte_of_a_variant_is_checked_and_arrives)
 {
     static const ht_behavior behavior = {.handle = count_if_same};
     size_t handled = 0;
     char variant[24] = "";
     ht_ref ref;
 
-    (void)state;
     CHECK_OK(ht_spawn(
         node, &(ht_actor_spec){.behavior = &behavior, .arg = &handled}, &ref));
     for (size_t len = 0; len < sizeof(variant); len++) {
@@ -81,14 +79,13 @@ static ht_err fill_a_batch(ht_actor *self, const ht_msg *msg, ht_call call)
     return HT_OK;
 }
 
-static void test_who_waits_runs_before_a_batch_is_written(void **state)
+TEST(test_who_waits_runs_before_a_batch_is_written)
 {
     static const ht_behavior behavior = {.handle = fill_a_batch};
     static struct tracer p = {.echo = false};
     static int batches;
     ht_ref other = tracer_spawn(node, &p, NULL), sender;
 
-    (void)state;
     CHECK_OK(ht_spawn(node,
                       &(ht_actor_spec){.behavior = &behavior, .arg = &batches},
                       &sender));
@@ -101,13 +98,12 @@ static void test_who_waits_runs_before_a_batch_is_written(void **state)
     TRACER_CHECK(&p, "hello(x) ");
 }
 
-static void test_failed_init_leaves_nothing(void **state)
+TEST(test_failed_init_leaves_nothing)
 {
     static struct tracer p = {.init_err = HT_EIO};
     struct hti_rt_stats stats;
     ht_ref ref = {0};
 
-    (void)state;
     CHECK_ERR(ht_spawn(node,
                        &(ht_actor_spec){.behavior = &tracer_behavior,
                                         .arg = &p,
@@ -121,7 +117,7 @@ static void test_failed_init_leaves_nothing(void **state)
     CHECK(stats.actors == 0);
 }
 
-static void test_spawn_refuses_bad_arguments(void **state)
+TEST(test_spawn_refuses_bad_arguments)
 {
     static struct tracer p = {.echo = false};
     ht_actor_spec link = {
@@ -129,7 +125,6 @@ static void test_spawn_refuses_bad_arguments(void **state)
     ht_actor_spec named = {
         .behavior = &tracer_behavior, .arg = &p, .name = "one"};
 
-    (void)state;
     CHECK_ERR(
         ht_spawn(NULL,
                  &(ht_actor_spec){.behavior = &tracer_behavior, .arg = &p},
@@ -154,7 +149,7 @@ static ht_err check_state_later(ht_actor *self, const ht_msg *msg, ht_call call)
     return *(int *)ht_state(self) == 7 ? HT_OK : HT_EFAILED;
 }
 
-static void test_the_state_is_the_argument_until_one_is_set(void **state)
+TEST(test_the_state_is_the_argument_until_one_is_set)
 {
     static const ht_behavior with_init = {.init = check_state,
                                           .handle = check_state_later};
@@ -162,7 +157,6 @@ static void test_the_state_is_the_argument_until_one_is_set(void **state)
     int x = 7;
     ht_ref ref;
 
-    (void)state;
     CHECK_OK(ht_spawn(node, &(ht_actor_spec){.behavior = &with_init, .arg = &x},
                       &ref));
     CHECK_OK(ht_cast(node, ref, "", NULL, 0));
@@ -175,12 +169,11 @@ static void test_the_state_is_the_argument_until_one_is_set(void **state)
     CHECK(ht_is_alive(node, ref));
 }
 
-static void test_stop_ends_after_the_current_message(void **state)
+TEST(test_stop_ends_after_the_current_message)
 {
     static struct tracer p = {.echo = false};
     ht_ref ref = tracer_spawn(node, &p, NULL);
 
-    (void)state;
     CHECK_OK(ht_cast(node, ref, "a", NULL, 0));
     CHECK_OK(ht_stop(node, ref, "enough"));
     CHECK_OK(ht_stop(node, ref, "twice"));
@@ -193,24 +186,22 @@ static void test_stop_ends_after_the_current_message(void **state)
     CHECK_ERR(ht_cast(node, ref, "a", NULL, 0), HT_ENOPROC);
 }
 
-static void test_kill_wins_over_stop(void **state)
+TEST(test_kill_wins_over_stop)
 {
     static struct tracer p = {.echo = false};
     ht_ref ref = tracer_spawn(node, &p, NULL);
 
-    (void)state;
     CHECK_OK(ht_stop(node, ref, "enough"));
     CHECK_OK(ht_kill(node, ref));
     host_run(&host);
     TRACER_CHECK(&p, "end(killed:killed) ");
 }
 
-static void test_drain_handles_what_is_queued_and_refuses_more(void **state)
+TEST(test_drain_handles_what_is_queued_and_refuses_more)
 {
     static struct tracer p = {.echo = false};
     ht_ref ref = tracer_spawn(node, &p, NULL);
 
-    (void)state;
     CHECK_OK(ht_cast(node, ref, "a", NULL, 0));
     CHECK_OK(ht_cast(node, ref, "b", NULL, 0));
     CHECK_OK(ht_drain(node, ref));
@@ -219,12 +210,11 @@ static void test_drain_handles_what_is_queued_and_refuses_more(void **state)
     TRACER_CHECK(&p, "a() b() end(drained:drained) ");
 }
 
-static void test_drain_of_more_than_one_turn(void **state)
+TEST(test_drain_of_more_than_one_turn)
 {
     static struct tracer p = {.echo = false};
     ht_ref ref = tracer_spawn(node, &p, NULL);
 
-    (void)state;
     for (int i = 0; i < 300; i++) {
         CHECK_OK(ht_cast(node, ref, "", NULL, 0));
     }
@@ -233,12 +223,11 @@ static void test_drain_of_more_than_one_turn(void **state)
     CHECK(strlen(p.trace) == 300 * 3 + strlen("end(drained:drained) "));
 }
 
-static void test_an_error_of_a_handler_ends_the_actor(void **state)
+TEST(test_an_error_of_a_handler_ends_the_actor)
 {
     static struct tracer p = {.ret = HT_EIO};
     ht_ref ref = tracer_spawn(node, &p, NULL);
 
-    (void)state;
     CHECK_OK(ht_cast(node, ref, "a", NULL, 0));
     CHECK_OK(ht_cast(node, ref, "b", NULL, 0));
     host_run(&host);
@@ -246,13 +235,12 @@ static void test_an_error_of_a_handler_ends_the_actor(void **state)
     CHECK(!ht_is_alive(node, ref));
 }
 
-static void test_a_refused_message_does_not_end_the_actor(void **state)
+TEST(test_a_refused_message_does_not_end_the_actor)
 {
     static struct tracer p = {.ret = HT_ENOVARIANT};
     ht_ref ref = tracer_spawn(node, &p, NULL);
     struct hti_rt_stats stats;
 
-    (void)state;
     CHECK_OK(ht_cast(node, ref, "a", NULL, 0));
     host_run(&host);
     p.ret = HT_EARGS;
@@ -264,11 +252,10 @@ static void test_a_refused_message_does_not_end_the_actor(void **state)
     CHECK(stats.dropped == 2);
 }
 
-static void test_a_pid_is_not_used_again(void **state)
+TEST(test_a_pid_is_not_used_again)
 {
     ht_ref refs[100];
 
-    (void)state;
     for (int i = 0; i < 100; i++) {
         struct tracer p = {.echo = false};
 
@@ -313,11 +300,10 @@ static void spawn_inner(ht_actor *self, void *arg)
     CHECK(ht_current() == self);
 }
 
-static void test_spawn_in_a_handler_is_inline(void **state)
+TEST(test_spawn_in_a_handler_is_inline)
 {
     static struct nest nest;
 
-    (void)state;
     memset(&nest, 0, sizeof(nest));
     tracer_spawn(node, &nest.outer, NULL);
     tracer_do(node, &nest.outer, spawn_inner, &nest);
@@ -330,11 +316,10 @@ static void test_spawn_in_a_handler_is_inline(void **state)
     TRACER_CHECK(&nest.inner, "end(killed:killed) ");
 }
 
-static void test_a_linked_child_that_fails_to_start_is_only_an_error(void **s)
+TEST(test_a_linked_child_that_fails_to_start_is_only_an_error)
 {
     static struct nest nest;
 
-    (void)s;
     memset(&nest, 0, sizeof(nest));
     nest.inner.init_err = HT_EIO;
     tracer_spawn(node, &nest.outer, NULL);
@@ -351,11 +336,10 @@ static void stop_self(ht_actor *self, void *arg)
     CHECK_OK(ht_stop(ht_actor_node(self), ht_self(self), NULL));
 }
 
-static void test_an_actor_stops_itself(void **state)
+TEST(test_an_actor_stops_itself)
 {
     static struct tracer p = {.echo = false};
 
-    (void)state;
     tracer_spawn(node, &p, NULL);
     tracer_do(node, &p, stop_self, NULL);
     host_run(&host);
@@ -372,11 +356,10 @@ static void last_words(ht_actor *self, struct tracer *tracer)
     (void)!ht_cast(ht_actor_node(self), heir.ref, "bye", NULL, 0);
 }
 
-static void test_terminate_may_send_and_is_heard_before_the_down(void **state)
+TEST(test_terminate_may_send_and_is_heard_before_the_down)
 {
     static struct tracer p = {.on_terminate = last_words};
 
-    (void)state;
     heir = (struct tracer){.echo = false};
     tracer_spawn(node, &p, NULL);
     tracer_spawn(node, &heir, NULL);
@@ -386,11 +369,10 @@ static void test_terminate_may_send_and_is_heard_before_the_down(void **state)
     CHECK(ht_ref_equal(heir.from, p.ref));
 }
 
-static void test_stop_of_the_node_ends_all_and_refuses_more(void **state)
+TEST(test_stop_of_the_node_ends_all_and_refuses_more)
 {
     static struct tracer p, q;
 
-    (void)state;
     tracer_spawn(node, &p, NULL);
     tracer_spawn(node, &q, NULL);
     CHECK(!hti_rt_is_quiet(node));
@@ -406,11 +388,10 @@ static void test_stop_of_the_node_ends_all_and_refuses_more(void **state)
     CHECK(hti_rt_is_quiet(node));
 }
 
-static void test_free_ends_whoever_is_left(void **state)
+TEST(test_free_ends_whoever_is_left)
 {
     static struct tracer p = {.echo = false};
 
-    (void)state;
     tracer_spawn(node, &p, NULL);
     CHECK_OK(ht_cast(node, p.ref, "a", NULL, 0));
     hti_rt_free(node);
@@ -418,11 +399,10 @@ static void test_free_ends_whoever_is_left(void **state)
     TRACER_CHECK(&p, "end(shutdown:node is stopping) ");
 }
 
-static void test_idle_means_nothing_queued_and_nothing_open(void **state)
+TEST(test_idle_means_nothing_queued_and_nothing_open)
 {
     static struct tracer p = {.echo = false};
 
-    (void)state;
     tracer_spawn(node, &p, NULL);
     host_run(&host);
     CHECK(hti_rt_is_idle(node));
@@ -432,12 +412,11 @@ static void test_idle_means_nothing_queued_and_nothing_open(void **state)
     CHECK(hti_rt_is_idle(node));
 }
 
-static void test_a_busy_actor_is_found_on_either_side_of_the_last(void **state)
+TEST(test_a_busy_actor_is_found_on_either_side_of_the_last)
 {
     static struct tracer p[3];
     static const size_t order[] = {1, 0, 2, 1, 1, 2, 0};
 
-    (void)state;
     CHECK(hti_rt_is_idle(node));
     for (size_t i = 0; i < 3; i++) {
         tracer_spawn(node, &p[i], NULL);
@@ -460,12 +439,11 @@ static void count(const ht_actor_info *info, void *arg)
     CHECK(info->handled == 1 && info->dropped == 1);
 }
 
-static void test_each_shows_names_and_counts(void **state)
+TEST(test_each_shows_names_and_counts)
 {
     static struct tracer p = {.echo = false};
     unsigned n = 0;
 
-    (void)state;
     tracer_spawn(node, &p,
                  &(ht_actor_spec){.name = "listed", .mailbox_messages_max = 2});
     CHECK_OK(ht_cast(node, p.ref, "z", NULL, 0));
@@ -477,12 +455,11 @@ static void test_each_shows_names_and_counts(void **state)
     CHECK(n == 1);
 }
 
-static void test_new_refuses_a_wrong_configuration(void **state)
+TEST(test_new_refuses_a_wrong_configuration)
 {
     struct host h = {.now_ns = 1};
     struct hti_rt_config config = host_config(&h, "x");
 
-    (void)state;
     config.scheds = 0;
     CHECK_ERR(host_start(&h, &config), HT_EINVAL);
     config.scheds = HTI_SCHEDS_MAX + 1;
@@ -494,13 +471,12 @@ static void test_new_refuses_a_wrong_configuration(void **state)
     hti_rt_free(NULL);
 }
 
-static void test_refs_travel_by_instance(void **state)
+TEST(test_refs_travel_by_instance)
 {
     static struct tracer p = {.echo = false};
     uint8_t instance[16], other[16] = {9};
     ht_ref ref;
 
-    (void)state;
     tracer_spawn(node, &p, NULL);
     CHECK_OK(hti_rt_ref_out(node, p.ref, instance));
     CHECK_OK(hti_rt_ref_in(node, instance, p.ref.pid, &ref));
@@ -520,12 +496,11 @@ static void note_drop(void *arg)
     tracer_note(arg, "drop ");
 }
 
-static void test_a_function_runs_in_an_actor_or_is_dropped(void **state)
+TEST(test_a_function_runs_in_an_actor_or_is_dropped)
 {
     static struct tracer p = {.echo = false};
     ht_ref remote = {12345, 1};
 
-    (void)state;
     tracer_spawn(node, &p, &(ht_actor_spec){.mailbox_messages_max = 2});
     CHECK_OK(ht_cast(node, p.ref, "a", NULL, 0));
     CHECK_OK(ht_run_in(node, p.ref, note_run, note_drop, &p));
@@ -548,7 +523,7 @@ static void test_a_function_runs_in_an_actor_or_is_dropped(void **state)
     TRACER_CHECK(&p, "");
 }
 
-static void test_tools_find_the_service(void **state)
+TEST(test_tools_find_the_service)
 {
     /* What it is does not matter here. */
     static const char service[1];
@@ -557,7 +532,6 @@ static void test_tools_find_the_service(void **state)
     static const ht_behavior deaf = {.service = (const void *)service};
     ht_ref ref;
 
-    (void)state;
     CHECK_ERR(ht_spawn(node, &(ht_actor_spec){.behavior = &deaf}, &ref),
               HT_EINVAL);
     CHECK_OK(ht_spawn(node, &(ht_actor_spec){.behavior = &behavior}, &ref));
@@ -567,31 +541,4 @@ static void test_tools_find_the_service(void **state)
     CHECK(hti_rt_actor_service(node, ref.pid) == NULL);
 }
 
-#define T(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
-
-CHECK_MAIN(T(test_a_function_runs_in_an_actor_or_is_dropped),
-           T(test_spawn_runs_init_at_once),
-           T(test_failed_init_leaves_nothing),
-           T(test_spawn_refuses_bad_arguments),
-           T(test_the_state_is_the_argument_until_one_is_set),
-           T(test_stop_ends_after_the_current_message),
-           T(test_kill_wins_over_stop),
-           T(test_drain_handles_what_is_queued_and_refuses_more),
-           T(test_drain_of_more_than_one_turn),
-           T(test_an_error_of_a_handler_ends_the_actor),
-           T(test_a_refused_message_does_not_end_the_actor),
-           T(test_each_byte_of_a_variant_is_checked_and_arrives),
-           T(test_who_waits_runs_before_a_batch_is_written),
-           T(test_a_pid_is_not_used_again),
-           T(test_spawn_in_a_handler_is_inline),
-           T(test_a_linked_child_that_fails_to_start_is_only_an_error),
-           T(test_an_actor_stops_itself),
-           T(test_terminate_may_send_and_is_heard_before_the_down),
-           T(test_stop_of_the_node_ends_all_and_refuses_more),
-           T(test_free_ends_whoever_is_left),
-           T(test_idle_means_nothing_queued_and_nothing_open),
-           T(test_a_busy_actor_is_found_on_either_side_of_the_last),
-           T(test_each_shows_names_and_counts),
-           T(test_new_refuses_a_wrong_configuration),
-           T(test_refs_travel_by_instance),
-           T(test_tools_find_the_service))
+CHECK_MAIN(setup, teardown)

@@ -109,25 +109,22 @@ static int teardown(void **state)
     return 0;
 }
 
-static void test_who_only_sends_is_bound_and_is_not_stolen(void **state)
+TEST(test_who_only_sends_is_bound_and_is_not_stolen)
 {
-    (void)state;
     play(2, BATCH, 30);
     CHECK(!hti_sched_peek(node, 0).more);
     CHECK(!hti_sched_steal(node, 0));
 }
 
-static void test_who_has_work_of_its_own_stays(void **state)
+TEST(test_who_has_work_of_its_own_stays)
 {
-    (void)state;
     play(5, BATCH, 1000);
     CHECK(!hti_sched_peek(node, 1).more);
     CHECK(hti_sched_steal(node, 1));
 }
 
-static void test_affinity_ends_after_three_slow_turns(void **state)
+TEST(test_affinity_ends_after_three_slow_turns)
 {
-    (void)state;
     play(2, BATCH, 30);
     play(2, BATCH, 1000);
     CHECK(!hti_sched_steal(node, 0));
@@ -135,9 +132,8 @@ static void test_affinity_ends_after_three_slow_turns(void **state)
     CHECK(hti_sched_steal(node, 0));
 }
 
-static void test_a_trusted_sender_is_timed_again(void **state)
+TEST(test_a_trusted_sender_is_timed_again)
 {
-    (void)state;
     play(3, BATCH, 30);
     play(HTI_AFFINITY_TRUSTED - HTI_AFFINITY_BOUND, BATCH, 1000);
     CHECK(!hti_sched_steal(node, 0));
@@ -145,9 +141,8 @@ static void test_a_trusted_sender_is_timed_again(void **state)
     CHECK(hti_sched_steal(node, 0));
 }
 
-static void test_bound_senders_find_a_receiver_away_from_home(void **state)
+TEST(test_bound_senders_find_a_receiver_away_from_home)
 {
-    (void)state;
     batch = BATCH;
     each_ns = 30;
     receive_ns = 1000000;
@@ -161,45 +156,40 @@ static void test_bound_senders_find_a_receiver_away_from_home(void **state)
     CHECK(hti_sched_peek(node, 0).more != hti_sched_peek(node, 1).more);
 }
 
-static void test_affinity_ends_when_sending_slows(void **state)
+TEST(test_affinity_ends_when_sending_slows)
 {
-    (void)state;
     play(2, BATCH, 30);
     play(1, 1, 30);
     CHECK(hti_sched_steal(node, 0));
 }
 
-static void test_who_may_be_slow_by_distance_is_bound_on_trial(void **state)
+TEST(test_who_may_be_slow_by_distance_is_bound_on_trial)
 {
-    (void)state;
     play(2, BATCH, 400);
     CHECK(!hti_sched_peek(node, 0).more && !hti_sched_steal(node, 0));
     play(10, BATCH, 400);
     CHECK(hti_sched_steal(node, 0));
 }
 
-static void test_the_receiver_runs_after_each_sender(void **state)
+TEST(test_the_receiver_runs_after_each_sender)
 {
-    (void)state;
     play(3, BATCH, 30);
     settle();
     assert_int_equal(backlog, 0);
 }
 
-static void test_a_slow_receiver_has_turns_of_the_usual_length(void **state)
+TEST(test_a_slow_receiver_has_turns_of_the_usual_length)
 {
-    (void)state;
     play(3, BATCH, 30);
     receive_ns = 1000000;
     settle();
     assert_int_equal(backlog, 2 * (BATCH - HTI_TURN_MESSAGES));
 }
 
-static void test_no_helper_is_woken_for_pinned_actors(void **state)
+TEST(test_no_helper_is_woken_for_pinned_actors)
 {
     unsigned wakes;
 
-    (void)state;
     play(0, 0, 0);
     settle();
     for (size_t i = 0; i < 3; i++) {
@@ -259,9 +249,8 @@ static char last_two_move(unsigned i)
     return "fpm"[i < MANY - 2 ? i % 2 : 2];
 }
 
-static void test_an_actor_behind_many_that_stay_is_stolen(void **state)
+TEST(test_an_actor_behind_many_that_stay_is_stolen)
 {
-    (void)state;
     queue_crowd(last_two_move);
     CHECK(hti_sched_steal(node, 1));
     CHECK(hti_actor_find(node, crowd[MANY - 2].pid)->home == 1);
@@ -275,9 +264,8 @@ static char mixed(unsigned i)
     return "mfmmpfpmmmf"[i % 11];
 }
 
-static void test_those_that_stay_and_others_run_in_order(void **state)
+TEST(test_those_that_stay_and_others_run_in_order)
 {
-    (void)state;
     play(0, 0, 0);
     settle();
     node->scheds[0].stayed = UINT32_MAX - MANY / 4;
@@ -288,17 +276,4 @@ static void test_those_that_stay_and_others_run_in_order(void **state)
     }
 }
 
-#define T(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
-
-CHECK_MAIN(T(test_who_only_sends_is_bound_and_is_not_stolen),
-           T(test_an_actor_behind_many_that_stay_is_stolen),
-           T(test_those_that_stay_and_others_run_in_order),
-           T(test_who_has_work_of_its_own_stays),
-           T(test_who_may_be_slow_by_distance_is_bound_on_trial),
-           T(test_affinity_ends_after_three_slow_turns),
-           T(test_a_trusted_sender_is_timed_again),
-           T(test_bound_senders_find_a_receiver_away_from_home),
-           T(test_affinity_ends_when_sending_slows),
-           T(test_the_receiver_runs_after_each_sender),
-           T(test_a_slow_receiver_has_turns_of_the_usual_length),
-           T(test_no_helper_is_woken_for_pinned_actors))
+CHECK_MAIN(setup, teardown)

@@ -64,12 +64,11 @@ static ht_err return_reply(ht_actor *self, const ht_msg *msg, ht_call asked)
                : ht_reply_error(self, asked, HT_EFAILED, NULL);
 }
 
-static void test_a_reply_to_a_cast_does_not_end_the_actor(void **state)
+TEST(test_a_reply_to_a_cast_does_not_end_the_actor)
 {
     static const ht_behavior behavior = {.handle = return_reply};
     ht_ref ref;
 
-    (void)state;
     CHECK_OK(ht_spawn(node, &(ht_actor_spec){.behavior = &behavior}, &ref));
     CHECK_OK(ht_cast(node, ref, "ok", NULL, 0));
     CHECK_OK(ht_cast(node, ref, "error", NULL, 0));
@@ -77,9 +76,8 @@ static void test_a_reply_to_a_cast_does_not_end_the_actor(void **state)
     CHECK(hti_actor_find(node, ref.pid) != NULL);
 }
 
-static void test_a_reply(void **state)
+TEST(test_a_reply)
 {
-    (void)state;
     callee.echo = true;
     caller_calls("q", 0);
     CHECK_OK(caller.err);
@@ -88,9 +86,8 @@ static void test_a_reply(void **state)
     CHECK(ht_ref_equal(callee.from, caller.ref));
 }
 
-static void test_a_late_reply(void **state)
+TEST(test_a_late_reply)
 {
-    (void)state;
     caller_calls("q", 0);
     TRACER_CHECK(&caller, "");
     CHECK(hti_flights_pending(node) == 1);
@@ -108,11 +105,10 @@ static void reply_error(ht_actor *self, void *arg)
         ht_reply_error(self, callee.calls[0], *(ht_err *)arg, "my words");
 }
 
-static void test_an_error_reply(void **state)
+TEST(test_an_error_reply)
 {
     ht_err codes[] = {HT_EDENIED, HT_EIO};
 
-    (void)state;
     caller_calls("q", 0);
     tracer_do(node, &callee, reply_error, &codes[0]);
     host_run(&host);
@@ -125,9 +121,8 @@ static void test_an_error_reply(void **state)
     CHECK(ht_is_alive(node, callee.ref));
 }
 
-static void test_a_timeout(void **state)
+TEST(test_a_timeout)
 {
-    (void)state;
     caller_calls("q", 100);
     host_advance(&host, 99);
     TRACER_CHECK(&caller, "");
@@ -140,9 +135,8 @@ static void test_a_timeout(void **state)
     CHECK(hti_rt_is_idle(node));
 }
 
-static void test_the_default_timeout_is_five_seconds(void **state)
+TEST(test_the_default_timeout_is_five_seconds)
 {
-    (void)state;
     caller_calls("q", 0);
     host_advance(&host, 4999);
     TRACER_CHECK(&caller, "");
@@ -150,9 +144,8 @@ static void test_the_default_timeout_is_five_seconds(void **state)
     TRACER_CHECK(&caller, "reply(HT_ETIMEDOUT:) ");
 }
 
-static void test_no_timeout(void **state)
+TEST(test_no_timeout)
 {
-    (void)state;
     caller_calls("q", HT_INFINITE);
     host_advance(&host, 1000000000);
     TRACER_CHECK(&caller, "");
@@ -160,9 +153,8 @@ static void test_no_timeout(void **state)
     TRACER_CHECK(&caller, "reply(HT_OK:at last) ");
 }
 
-static void test_a_call_that_is_late_is_not_handled(void **state)
+TEST(test_a_call_that_is_late_is_not_handled)
 {
-    (void)state;
     timeout_ms = 10;
     tracer_do(node, &caller, call, "q");
     /* The caller's turn only; then time passes before the callee's. */
@@ -187,9 +179,8 @@ static void call_who_is_busy(ht_actor *self, void *arg)
 }
 
 /* Both are in the mailbox as its turn begins. */
-static void test_a_call_behind_a_slow_message_is_late(void **state)
+TEST(test_a_call_behind_a_slow_message_is_late)
 {
-    (void)state;
     timeout_ms = 100;
     tracer_do(node, &caller, call_who_is_busy, "q");
     host_run(&host);
@@ -216,9 +207,8 @@ static void call_with_drop(ht_actor *self, void *arg)
 }
 
 /* After the answer, or instead of it; always once. */
-static void test_what_a_call_holds_is_dropped(void **state)
+TEST(test_what_a_call_holds_is_dropped)
 {
-    (void)state;
     callee.echo = true;
     timeout_ms = 0;
     tracer_do(node, &caller, call_with_drop, "q");
@@ -238,9 +228,8 @@ static void test_what_a_call_holds_is_dropped(void **state)
     callee_replies("nobody hears it");
 }
 
-static void test_a_cancelled_call_is_not_heard_of(void **state)
+TEST(test_a_cancelled_call_is_not_heard_of)
 {
-    (void)state;
     caller_calls("q", 0);
     tracer_do(node, &caller, cancel, NULL);
     host_run(&host);
@@ -267,9 +256,8 @@ static void call_then_sleep_and_cancel(ht_actor *self, void *arg)
 
 /* The cancel is queued before the answer, so it comes first: the answer is in
  * the mailbox when the call is cancelled. */
-static void test_cancel_when_the_answer_is_on_its_way(void **state)
+TEST(test_cancel_when_the_answer_is_on_its_way)
 {
-    (void)state;
     timeout_ms = 0;
     tracer_do(node, &caller, call_then_sleep_and_cancel, "q");
     host_run(&host);
@@ -278,9 +266,8 @@ static void test_cancel_when_the_answer_is_on_its_way(void **state)
     TRACER_CHECK(&callee, "?q(data) ");
 }
 
-static void test_a_cancelled_number_of_another_actor(void **state)
+TEST(test_a_cancelled_number_of_another_actor)
 {
-    (void)state;
     caller_calls("q", 0);
     /* callee tries to cancel caller's call */
     {
@@ -297,27 +284,24 @@ static void test_a_cancelled_number_of_another_actor(void **state)
     TRACER_CHECK(&caller, "reply(HT_OK:x) ");
 }
 
-static void test_the_callee_ends_with_the_call_open(void **state)
+TEST(test_the_callee_ends_with_the_call_open)
 {
-    (void)state;
     caller_calls("q", 0);
     CHECK_OK(ht_kill(node, callee.ref));
     host_run(&host);
     TRACER_CHECK(&caller, "reply(HT_ENOPROC:actor ended) ");
 }
 
-static void test_the_callee_fails_with_the_call_open(void **state)
+TEST(test_the_callee_fails_with_the_call_open)
 {
-    (void)state;
     callee.ret = HT_EIO;
     caller_calls("q", 0);
     TRACER_CHECK(&caller, "reply(HT_EFAILED:input or output failed) ");
     TRACER_CHECK(&callee, "?q(data) end(failed:input or output failed) ");
 }
 
-static void test_the_callee_ends_with_the_call_queued(void **state)
+TEST(test_the_callee_ends_with_the_call_queued)
 {
-    (void)state;
     timeout_ms = 0;
     CHECK_OK(ht_cast(node, callee.ref, "a", NULL, 0));
     tracer_do(node, &caller, call, "q");
@@ -372,9 +356,8 @@ static void watch_first(ht_actor *self, void *arg)
     CHECK_OK(ht_call_watch(self, callee.calls[0], on_cancelled, NULL, arg));
 }
 
-static void test_a_layers_cancel_closes_only_a_watched_call(void **state)
+TEST(test_a_layers_cancel_closes_only_a_watched_call)
 {
-    (void)state;
     tracer_do(node, &callee, cancel_while_handling, NULL);
     host_run(&host);
     CHECK_OK(layer_result);
@@ -383,9 +366,8 @@ static void test_a_layers_cancel_closes_only_a_watched_call(void **state)
     CHECK(layer_result == HT_ECANCELLED && callee.err == HT_ECANCELLED);
 }
 
-static void test_the_callee_is_gone(void **state)
+TEST(test_the_callee_is_gone)
 {
-    (void)state;
     CHECK_OK(ht_kill(node, callee.ref));
     host_run(&host);
     caller_calls("q", 0);
@@ -393,9 +375,8 @@ static void test_the_callee_is_gone(void **state)
     TRACER_CHECK(&caller, "");
 }
 
-static void test_the_caller_ends_first(void **state)
+TEST(test_the_caller_ends_first)
 {
-    (void)state;
     caller_calls("q", 0);
     CHECK_OK(ht_kill(node, caller.ref));
     host_run(&host);
@@ -405,9 +386,8 @@ static void test_the_caller_ends_first(void **state)
     TRACER_CHECK(&caller, "");
 }
 
-static void test_refusals_answer_the_call(void **state)
+TEST(test_refusals_answer_the_call)
 {
-    (void)state;
     callee.ret = HT_ENOVARIANT;
     caller_calls("q", 0);
     TRACER_CHECK(&caller, "reply(HT_ENOVARIANT:) ");
@@ -417,20 +397,18 @@ static void test_refusals_answer_the_call(void **state)
     CHECK(ht_is_alive(node, callee.ref));
 }
 
-static void test_no_handler_is_no_variant(void **state)
+TEST(test_no_handler_is_no_variant)
 {
     static const ht_behavior bare;
 
-    (void)state;
     CHECK_OK(ht_kill(node, callee.ref));
     CHECK_OK(ht_spawn(node, &(ht_actor_spec){.behavior = &bare}, &callee.ref));
     caller_calls("q", 0);
     TRACER_CHECK(&caller, "reply(HT_ENOVARIANT:) ");
 }
 
-static void test_a_call_to_oneself(void **state)
+TEST(test_a_call_to_oneself)
 {
-    (void)state;
     callee.ref = caller.ref;
     caller.echo = true;
     caller_calls("me", 0);
@@ -443,9 +421,8 @@ static void call_name(ht_actor *self, void *arg)
                                     tracer_on_reply, &caller, NULL);
 }
 
-static void test_calls_and_casts_by_name(void **state)
+TEST(test_calls_and_casts_by_name)
 {
-    (void)state;
     CHECK_OK(ht_register(node, "callee", callee.ref));
     callee.echo = true;
     tracer_do(node, &caller, call_name, "callee");
@@ -463,11 +440,10 @@ static void test_calls_and_casts_by_name(void **state)
     TRACER_CHECK(&callee, "?q() a(b) c() ");
 }
 
-static void test_calls_outside_a_handler_are_refused(void **state)
+TEST(test_calls_outside_a_handler_are_refused)
 {
     ht_reply reply;
 
-    (void)state;
     CHECK_ERR(ht_call_async(NULL, callee.ref, "q", NULL, 0, 0, tracer_on_reply,
                             NULL, NULL),
               HT_EINVAL);
@@ -488,12 +464,11 @@ static void many_calls(ht_actor *self, void *arg)
     }
 }
 
-static void test_many_calls_open_at_once_end_with_the_callee(void **state)
+TEST(test_many_calls_open_at_once_end_with_the_callee)
 {
     int n = 3000;
     struct hti_rt_stats stats;
 
-    (void)state;
     tracer_do(node, &caller, many_calls, &n);
     host_run(&host);
     hti_rt_stats(node, &stats);
@@ -510,9 +485,8 @@ static void test_many_calls_open_at_once_end_with_the_callee(void **state)
     host_run(&host);
 }
 
-static void test_the_reaper_follows_the_earliest_deadline(void **state)
+TEST(test_the_reaper_follows_the_earliest_deadline)
 {
-    (void)state;
     caller_calls("slow", 10000);
     caller_calls("fast", 50);
     host_advance(&host, 49);
@@ -553,12 +527,11 @@ static ht_err keep(ht_actor *self, const ht_msg *msg, ht_call asked)
 }
 
 /* The table grows several times while calls are in the heap. */
-static void test_each_of_many_open_calls_ends_at_its_deadline(void **state)
+TEST(test_each_of_many_open_calls_ends_at_its_deadline)
 {
     static const ht_behavior keeps = {.handle = keep};
     const ht_actor *a;
 
-    (void)state;
     CHECK_OK(ht_spawn(node, &(ht_actor_spec){.behavior = &keeps}, &callee.ref));
     a = hti_actor_find(node, callee.ref.pid);
     for (unsigned i = 0; i < KEPT; i++) {
@@ -577,11 +550,10 @@ static void test_each_of_many_open_calls_ends_at_its_deadline(void **state)
 
 /* ---- bounds ------------------------------------------------------------- */
 
-static void test_a_mailbox_refuses_at_its_number(void **state)
+TEST(test_a_mailbox_refuses_at_its_number)
 {
     struct tracer p = {.echo = false};
 
-    (void)state;
     tracer_spawn(node, &p, &(ht_actor_spec){.mailbox_messages_max = 2});
     CHECK_OK(ht_cast(node, p.ref, "a", NULL, 0));
     CHECK_OK(ht_cast(node, p.ref, "b", NULL, 0));
@@ -596,12 +568,11 @@ static void test_a_mailbox_refuses_at_its_number(void **state)
     host_run(&host);
 }
 
-static void test_a_mailbox_refuses_at_its_bytes(void **state)
+TEST(test_a_mailbox_refuses_at_its_bytes)
 {
     struct tracer p = {.echo = false};
     char big[200] = {'x'};
 
-    (void)state;
     tracer_spawn(node, &p, &(ht_actor_spec){.mailbox_bytes_max = 100});
     CHECK_OK(ht_cast(node, p.ref, "", big, 60));
     CHECK_ERR(ht_cast(node, p.ref, "", big, 60), HT_EBUSY);
@@ -614,9 +585,8 @@ static void test_a_mailbox_refuses_at_its_bytes(void **state)
     host_run(&host);
 }
 
-static void test_the_default_bound_is_4096_messages(void **state)
+TEST(test_the_default_bound_is_4096_messages)
 {
-    (void)state;
     for (int i = 0; i < 4096; i++) {
         CHECK_OK(ht_cast(node, callee.ref, "", NULL, 0));
     }
@@ -628,9 +598,8 @@ static void ask_writable(ht_actor *self, void *arg)
     caller.err = ht_notify_writable(self, *(ht_ref *)arg);
 }
 
-static void test_writable_comes_when_the_mailbox_is_half_empty(void **state)
+TEST(test_writable_comes_when_the_mailbox_is_half_empty)
 {
-    (void)state;
     for (int i = 0; i < 4096; i++) {
         CHECK_OK(ht_cast(node, callee.ref, "", NULL, 0));
     }
@@ -651,12 +620,11 @@ static void test_writable_comes_when_the_mailbox_is_half_empty(void **state)
     CHECK_ERR(caller.err, HT_ENOPROC);
 }
 
-static void test_messages_are_checked_when_they_are_made(void **state)
+TEST(test_messages_are_checked_when_they_are_made)
 {
     ht_msg *msg = NULL;
     static char variant[70000];
 
-    (void)state;
     memset(variant, 'v', sizeof(variant) - 1);
     CHECK_ERR(ht_msg_new("\xff", NULL, 0, &msg), HT_EINVAL);
     CHECK_ERR(ht_msg_new(variant, NULL, 0, &msg), HT_ETOOBIG);
@@ -679,37 +647,4 @@ static void test_messages_are_checked_when_they_are_made(void **state)
     ht_msg_free(NULL);
 }
 
-#define T(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
-
-CHECK_MAIN(T(test_a_reply),
-           T(test_a_reply_to_a_cast_does_not_end_the_actor),
-           T(test_a_late_reply),
-           T(test_an_error_reply),
-           T(test_a_timeout),
-           T(test_the_default_timeout_is_five_seconds),
-           T(test_no_timeout),
-           T(test_a_call_that_is_late_is_not_handled),
-           T(test_a_call_behind_a_slow_message_is_late),
-           T(test_what_a_call_holds_is_dropped),
-           T(test_a_cancelled_call_is_not_heard_of),
-           T(test_cancel_when_the_answer_is_on_its_way),
-           T(test_a_cancelled_number_of_another_actor),
-           T(test_the_callee_ends_with_the_call_open),
-           T(test_the_callee_fails_with_the_call_open),
-           T(test_the_callee_ends_with_the_call_queued),
-           T(test_a_layers_cancel_closes_only_a_watched_call),
-           T(test_the_callee_is_gone),
-           T(test_the_caller_ends_first),
-           T(test_refusals_answer_the_call),
-           T(test_no_handler_is_no_variant),
-           T(test_a_call_to_oneself),
-           T(test_calls_and_casts_by_name),
-           T(test_calls_outside_a_handler_are_refused),
-           T(test_many_calls_open_at_once_end_with_the_callee),
-           T(test_the_reaper_follows_the_earliest_deadline),
-           T(test_each_of_many_open_calls_ends_at_its_deadline),
-           T(test_a_mailbox_refuses_at_its_number),
-           T(test_a_mailbox_refuses_at_its_bytes),
-           T(test_the_default_bound_is_4096_messages),
-           T(test_writable_comes_when_the_mailbox_is_half_empty),
-           T(test_messages_are_checked_when_they_are_made))
+CHECK_MAIN(setup, teardown)

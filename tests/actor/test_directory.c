@@ -7,11 +7,10 @@
 
 /* ---- names -------------------------------------------------------------- */
 
-static void test_a_name_finds_its_actor_until_it_ends(void **state)
+TEST(test_a_name_finds_its_actor_until_it_ends)
 {
     ht_ref a = spawn();
 
-    (void)state;
     CHECK_OK(ht_register(node, "a", a));
     CHECK(ht_ref_equal(ht_whereis(node, "a"), a));
     CHECK_ERR(ht_register(node, "a", spawn()), HT_EEXIST);
@@ -21,11 +20,10 @@ static void test_a_name_finds_its_actor_until_it_ends(void **state)
     CHECK_OK(ht_register(node, "a", actors[1]));
 }
 
-static void test_a_name_can_be_given_up(void **state)
+TEST(test_a_name_can_be_given_up)
 {
     ht_ref a = spawn();
 
-    (void)state;
     CHECK_OK(ht_register(node, "a", a));
     CHECK_OK(ht_unregister(node, "a"));
     CHECK_ERR(ht_unregister(node, "a"), HT_ENOENT);
@@ -33,12 +31,11 @@ static void test_a_name_can_be_given_up(void **state)
     CHECK_OK(ht_register(node, "b", a));
 }
 
-static void test_an_actor_may_have_two_names_and_shows_the_first(void **state)
+TEST(test_an_actor_may_have_two_names_and_shows_the_first)
 {
     char buf[HTI_NAME_BYTES_MAX + 1];
     ht_ref a = spawn();
 
-    (void)state;
     CHECK_OK(ht_register(node, "first", a));
     CHECK_OK(ht_register(node, "second", a));
     CHECK(ht_ref_equal(ht_whereis(node, "second"), a));
@@ -53,12 +50,11 @@ static void test_an_actor_may_have_two_names_and_shows_the_first(void **state)
                         "second");
 }
 
-static void test_names_that_cannot_be_are_refused(void **state)
+TEST(test_names_that_cannot_be_are_refused)
 {
     ht_ref a = spawn(), remote = {PEER, 5};
     char longest[HTI_NAME_BYTES_MAX + 2];
 
-    (void)state;
     memset(longest, 'x', sizeof longest);
     longest[HTI_NAME_BYTES_MAX + 1] = '\0';
     CHECK_ERR(ht_register(node, longest, a), HT_EINVAL);
@@ -73,13 +69,12 @@ static void test_names_that_cannot_be_are_refused(void **state)
     CHECK_ERR(ht_group_leave(node, NULL, "g", remote), HT_EINVAL);
 }
 
-static void test_a_private_name_is_the_owners_alone(void **state)
+TEST(test_a_private_name_is_the_owners_alone)
 {
     char buf[HTI_NAME_BYTES_MAX + 1];
     struct hti_directory *dir = node->directory;
     ht_ref a = spawn(), b = spawn();
 
-    (void)state;
     CHECK_OK(hti_directory_register_child(dir, a.pid, "kid", b.pid));
     CHECK(hti_directory_find_child(dir, a.pid, "kid") == b.pid);
     CHECK(hti_directory_find_child(dir, b.pid, "kid") == 0);
@@ -93,11 +88,10 @@ static void test_a_private_name_is_the_owners_alone(void **state)
 
 /* ---- what peers are told ------------------------------------------------ */
 
-static void test_an_actor_is_advertised_once_before_it_joins(void **state)
+TEST(test_an_actor_is_advertised_once_before_it_joins)
 {
     ht_ref a = spawn();
 
-    (void)state;
     CHECK_OK(ht_group_join(node, NULL, "g", a));
     CHECK_OK(ht_group_join(node, NULL, "g", a));
     CHECK_OK(ht_register(node, "name", a));
@@ -111,11 +105,10 @@ static void test_an_actor_is_advertised_once_before_it_joins(void **state)
                     "left __default_scope__/g 1\n");
 }
 
-static void test_a_dead_actor_is_withdrawn_and_nothing_more(void **state)
+TEST(test_a_dead_actor_is_withdrawn_and_nothing_more)
 {
     ht_ref a = spawn();
 
-    (void)state;
     CHECK_OK(ht_group_join(node, NULL, "g", a));
     CHECK_OK(ht_group_join(node, NULL, "h", a));
     told[0] = '\0';
@@ -126,12 +119,11 @@ static void test_a_dead_actor_is_withdrawn_and_nothing_more(void **state)
 }
 
 /* Peers close a link by which they are told of more. */
-static void test_groups_of_an_actor_are_bounded(void **state)
+TEST(test_groups_of_an_actor_are_bounded)
 {
     ht_ref a = spawn(), b = spawn();
     char name[16];
 
-    (void)state;
     for (int i = 0; i < HTI_GROUPS_OF_ACTOR_MAX; i++) {
         snprintf(name, sizeof(name), "%d", i);
         CHECK_OK(ht_group_join(node, NULL, name, a));
@@ -145,12 +137,11 @@ static void test_groups_of_an_actor_are_bounded(void **state)
 }
 
 /* Groups count once, whoever is in them; the last member makes room. */
-static void test_groups_of_a_node_are_bounded(void **state)
+TEST(test_groups_of_a_node_are_bounded)
 {
     ht_ref first = spawn(), a = first;
     char name[16];
 
-    (void)state;
     for (int i = 0; i < HTI_GROUPS_MAX; i++) {
         if (i % HTI_GROUPS_OF_ACTOR_MAX == 0 && i > 0) {
             CHECK_OK(ht_spawn(node, &(ht_actor_spec){.behavior = &plain}, &a));
@@ -167,11 +158,10 @@ static void test_groups_of_a_node_are_bounded(void **state)
     CHECK_OK(ht_group_join(node, NULL, "more", a));
 }
 
-static void test_an_actor_that_left_everything_stays_advertised(void **state)
+TEST(test_an_actor_that_left_everything_stays_advertised)
 {
     ht_ref a = spawn();
 
-    (void)state;
     CHECK_OK(ht_group_join(node, NULL, "g", a));
     CHECK_OK(ht_group_leave(node, NULL, "g", a));
     told[0] = '\0';
@@ -183,7 +173,7 @@ static void test_an_actor_that_left_everything_stays_advertised(void **state)
     check_log(told, "withdraw 1\n");
 }
 
-static void test_local_only_and_unlisted_actors_are_never_told(void **state)
+TEST(test_local_only_and_unlisted_actors_are_never_told)
 {
     const ht_actor_spec local = {
         .behavior = &plain, .local_only = true, .name = "local"};
@@ -191,7 +181,6 @@ static void test_local_only_and_unlisted_actors_are_never_told(void **state)
         .behavior = &plain, .unlisted = true, .name = "hidden"};
     ht_ref a = spawn_spec(&local), b;
 
-    (void)state;
     CHECK_OK(ht_spawn(node, &hidden, &b));
     CHECK_OK(ht_group_join(node, NULL, "g", a));
     CHECK_OK(ht_group_join(node, NULL, "g", b));
@@ -236,7 +225,7 @@ static void snap_done(void *arg)
     note(heard, "done\n");
 }
 
-static void test_a_snapshot_holds_what_is_advertised(void **state)
+TEST(test_a_snapshot_holds_what_is_advertised)
 {
     static const struct hti_snapshot_ops ops = {snap_actor, snap_name,
                                                 snap_group, snap_done};
@@ -244,7 +233,6 @@ static void test_a_snapshot_holds_what_is_advertised(void **state)
     ht_ref a = spawn(), b = spawn(), c = spawn_spec(&local);
     ht_ref remote = {PEER, 500};
 
-    (void)state;
     spawn();
     CHECK_OK(ht_register(node, "a", a));
     CHECK_OK(ht_group_join(node, NULL, "g", b));
@@ -280,11 +268,10 @@ static bool finds(const char *text, uint64_t handle, uint64_t pid)
     return ht_ref_equal(ht_find(node, text), (ht_ref){handle, pid});
 }
 
-static void test_a_name_is_found_wherever_it_is(void **state)
+TEST(test_a_name_is_found_wherever_it_is)
 {
     ht_ref a = spawn();
 
-    (void)state;
     CHECK(finds("x", 0, 0));
     CHECK_OK(hti_rt_name_remote(node, &node_b, "x", 502));
     CHECK(finds("x", PEER + 1, 502));
@@ -305,12 +292,11 @@ static void test_a_name_is_found_wherever_it_is(void **state)
     CHECK(finds("a@host:x", 0, 0));
 }
 
-static void test_the_text_is_an_address(void **state)
+TEST(test_the_text_is_an_address)
 {
     ht_ref a = spawn();
     char own[64];
 
-    (void)state;
     CHECK_OK(ht_register(node, "x", a));
     CHECK_OK(ht_group_join(node, NULL, "g", a));
     snprintf(own, sizeof own, "%s:x", ht_node_name(node));
@@ -319,9 +305,8 @@ static void test_the_text_is_an_address(void **state)
     CHECK(finds("group:h", 0, 0) && finds("", 0, 0) && finds(NULL, 0, 0));
 }
 
-static void test_a_limited_node_takes_no_names(void **state)
+TEST(test_a_limited_node_takes_no_names)
 {
-    (void)state;
     CHECK_OK(hti_rt_name_remote(node, &edge, "x", 500));
     CHECK(finds("x", 0, 0));
     CHECK(finds("0@host:x", PEER + 2, 500));
@@ -329,11 +314,10 @@ static void test_a_limited_node_takes_no_names(void **state)
     CHECK(finds("x", PEER + 1, 502));
 }
 
-static void test_a_node_takes_its_names_with_it(void **state)
+TEST(test_a_node_takes_its_names_with_it)
 {
     ht_ref member = {PEER, 501};
 
-    (void)state;
     CHECK_OK(hti_rt_name_remote(node, &node_a, "x", 501));
     CHECK_OK(hti_rt_name_remote(node, &node_a, "y", 501));
     CHECK_OK(hti_rt_name_remote(node, &node_b, "x", 502));
@@ -346,13 +330,12 @@ static void test_a_node_takes_its_names_with_it(void **state)
 }
 
 /* By the same bound, so that nobody loses a link for what its actors do. */
-static void test_names_of_a_node_are_bounded(void **state)
+TEST(test_names_of_a_node_are_bounded)
 {
     const ht_actor_spec local = {.behavior = &plain, .local_only = true};
     ht_ref a = spawn(), hidden = spawn_spec(&local);
     char name[16];
 
-    (void)state;
     hti_rt_set_remote(node, NULL, NULL);
     for (unsigned i = 0; i < HTI_NAMES_MAX; i++) {
         snprintf(name, sizeof(name), "%u", i);
@@ -417,13 +400,12 @@ static void *crowd(void *arg)
     return NULL;
 }
 
-static void test_many_threads_share_the_directory(void **state)
+TEST_WITH(test_many_threads_share_the_directory, NULL, NULL)
 {
     static char names[CROWD_THREADS][8];
     struct host_threads threads;
     pthread_t crowds[CROWD_THREADS];
 
-    (void)state;
     node = host_threads_new(&threads, 2);
     for (unsigned i = 0; i < CROWD_THREADS; i++) {
         snprintf(names[i], sizeof names[i], "n%u", i);
@@ -436,21 +418,4 @@ static void test_many_threads_share_the_directory(void **state)
     host_threads_free(&threads);
 }
 
-CHECK_MAIN(TEST(test_a_name_finds_its_actor_until_it_ends),
-           TEST(test_a_name_can_be_given_up),
-           TEST(test_an_actor_may_have_two_names_and_shows_the_first),
-           TEST(test_names_that_cannot_be_are_refused),
-           TEST(test_a_private_name_is_the_owners_alone),
-           TEST(test_an_actor_is_advertised_once_before_it_joins),
-           TEST(test_a_dead_actor_is_withdrawn_and_nothing_more),
-           TEST(test_groups_of_an_actor_are_bounded),
-           TEST(test_groups_of_a_node_are_bounded),
-           TEST(test_an_actor_that_left_everything_stays_advertised),
-           TEST(test_local_only_and_unlisted_actors_are_never_told),
-           TEST(test_a_snapshot_holds_what_is_advertised),
-           TEST(test_a_name_is_found_wherever_it_is),
-           TEST(test_the_text_is_an_address),
-           TEST(test_a_limited_node_takes_no_names),
-           TEST(test_a_node_takes_its_names_with_it),
-           TEST(test_names_of_a_node_are_bounded),
-           cmocka_unit_test(test_many_threads_share_the_directory))
+CHECK_MAIN(setup, teardown)

@@ -47,12 +47,11 @@ static ht_err count(ht_actor *self, const ht_msg *msg, ht_call call)
 
 static const ht_behavior counter = {.handle = count};
 
-static void test_an_actor_at_rest_is_left_out_until_it_is_woken(void **state)
+TEST(test_an_actor_at_rest_is_left_out_until_it_is_woken)
 {
     struct host one;
     ht_ref refs[ACTORS];
 
-    (void)state;
     CHECK_OK(hti_rt_show_metrics(host_new(&one)));
     for (size_t i = 0; i < ACTORS; i++) {
         CHECK_OK(ht_spawn(one.node, &(ht_actor_spec){.behavior = &counter},
@@ -71,12 +70,11 @@ static void test_an_actor_at_rest_is_left_out_until_it_is_woken(void **state)
     host_free(&one);
 }
 
-static void test_messages_of_an_actor_that_waits_are_counted(void **state)
+TEST(test_messages_of_an_actor_that_waits_are_counted)
 {
     struct host one;
     ht_ref ref;
 
-    (void)state;
     CHECK_OK(hti_rt_show_metrics(host_new(&one)));
     CHECK_OK(ht_spawn(
         one.node, &(ht_actor_spec){.behavior = &counter, .waits = true}, &ref));
@@ -98,12 +96,11 @@ static ht_err sends_to_itself(ht_actor *self, void *arg)
     return HT_OK;
 }
 
-static void test_messages_that_come_during_init_are_counted(void **state)
+TEST(test_messages_that_come_during_init_are_counted)
 {
     static const ht_behavior early = {.init = sends_to_itself, .handle = count};
     struct host one;
 
-    (void)state;
     CHECK_OK(hti_rt_show_metrics(host_new(&one)));
     CHECK_OK(ht_spawn(
         one.node, &(ht_actor_spec){.behavior = &early, .arg = one.node}, NULL));
@@ -140,17 +137,12 @@ static void *wake_often(void *arg)
     return arg;
 }
 
-static void test_no_actor_is_lost_between_wakes_and_readers(void **state)
+TEST_WITH(test_no_actor_is_lost_between_wakes_and_readers, setup, teardown)
 {
-    (void)state;
     CHECK_OK(hti_rt_show_metrics(node));
     run_threads(wake_often, NULL, 0);
     wait_for(&held, SENDERS * ACTORS);
     check(node, SENDERS * ACTORS, SENDERS * ACTORS);
 }
 
-CHECK_MAIN(
-    cmocka_unit_test(test_an_actor_at_rest_is_left_out_until_it_is_woken),
-    cmocka_unit_test(test_messages_of_an_actor_that_waits_are_counted),
-    cmocka_unit_test(test_messages_that_come_during_init_are_counted),
-    T(test_no_actor_is_lost_between_wakes_and_readers))
+CHECK_MAIN(NULL, NULL)

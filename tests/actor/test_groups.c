@@ -1,17 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The members of groups, and their watchers. */
 #include "actor/mailbox/mailbox.h"
-#include "base/mem.h"
+#include "base/data/mem.h"
 #include "tests/actor/recorder.h"
 
 /* ---- members ------------------------------------------------------------ */
 
-static void test_members_of_other_nodes_come_and_go(void **state)
+TEST(test_members_of_other_nodes_come_and_go)
 {
     const ht_ref remote[] = {{PEER, 501}, {PEER, 502}, {PEER + 1, 501}};
     ht_ref a = spawn(), got[8];
 
-    (void)state;
     CHECK_OK(by_peers(true, "s", "g", remote, 3, false));
     CHECK_OK(by_peers(true, "s", "g", remote, 2, false));
     CHECK_OK(ht_group_join(node, "s", "g", a));
@@ -39,12 +38,11 @@ join_by(const struct hti_announcer *by, uint64_t group, uint64_t pid)
 }
 
 /* As an own node's actors are. */
-static void test_groups_of_other_nodes_are_bounded(void **state)
+TEST(test_groups_of_other_nodes_are_bounded)
 {
     const struct hti_announcer by = announcer(PEER);
     uint64_t group = 0, pid = 0;
 
-    (void)state;
     while (group < HTI_GROUPS_MAX) {
         pid += group % HTI_GROUPS_OF_ACTOR_MAX == 0;
         CHECK_OK(join_by(&by, ++group, pid));
@@ -58,11 +56,10 @@ static void test_groups_of_other_nodes_are_bounded(void **state)
     CHECK_OK(join_by(&by, group + 1, pid + 1));
 }
 
-static void test_memberships_of_other_nodes_are_bounded(void **state)
+TEST(test_memberships_of_other_nodes_are_bounded)
 {
     struct hti_announcer by = announcer(PEER), other = announcer(PEER + 1);
 
-    (void)state;
     by.memberships_max = other.memberships_max = 10;
     for (uint64_t pid = 1; pid <= 10; pid++) {
         CHECK_OK(join_by(&by, pid % 3, pid));
@@ -77,12 +74,11 @@ static void test_memberships_of_other_nodes_are_bounded(void **state)
     CHECK_OK(join_by(&by, 2, 11));
 }
 
-static void test_a_node_takes_its_members_with_it(void **state)
+TEST(test_a_node_takes_its_members_with_it)
 {
     const ht_ref remote[] = {{PEER, 501}, {PEER, 502}, {PEER + 1, 501}};
     ht_ref watcher = spawn(), got[8];
 
-    (void)state;
     CHECK_OK(by_peers(true, "s", "g", remote, 3, false));
     CHECK_OK(by_peers(true, "s", "h", remote, 1, false));
     ask(watcher, "watch", "-", "-");
@@ -99,12 +95,11 @@ static void test_a_node_takes_its_members_with_it(void **state)
                      strlen("leave s/h 501\nleave s/g 501 502\n"));
 }
 
-static void test_a_sweep_takes_members_of_one_node_and_scope(void **state)
+TEST(test_a_sweep_takes_members_of_one_node_and_scope)
 {
     const ht_ref remote[] = {{PEER, 501}, {PEER, 502}, {PEER + 1, 501}};
     ht_ref watcher = spawn();
 
-    (void)state;
     CHECK_OK(by_peers(true, "r", "g", remote, 1, false));
     CHECK_OK(by_peers(true, "s", "f", &remote[2], 1, false));
     CHECK_OK(by_peers(true, "s", "g", remote, 3, false));
@@ -128,12 +123,11 @@ static void test_a_sweep_takes_members_of_one_node_and_scope(void **state)
 }
 
 /* Places in the arrays are reused; every order must leave the rest whole. */
-static void test_leaving_in_any_order_keeps_the_others(void **state)
+TEST(test_leaving_in_any_order_keeps_the_others)
 {
     static const unsigned orders[][4] = {
         {0, 1, 2, 3}, {3, 2, 1, 0}, {1, 3, 0, 2}, {2, 0, 3, 1}};
 
-    (void)state;
     for (size_t o = 0; o < 4; o++) {
         ht_ref all[4] = {spawn(), {PEER, 501}, {0, 0}, {PEER, 502}}, got[4];
 
@@ -167,12 +161,11 @@ static void test_leaving_in_any_order_keeps_the_others(void **state)
 
 /* A turn for the own member, one for all of the limited node's, whoever of them
  * leaves. */
-static void test_a_limited_node_has_one_turn(void **state)
+TEST(test_a_limited_node_has_one_turn)
 {
     enum { MANY = 20 };
     ht_ref own = spawn(), remote[MANY], got;
 
-    (void)state;
     for (size_t i = 0; i < MANY; i++) {
         remote[i] = (ht_ref){PEER, 500 + i};
     }
@@ -196,13 +189,12 @@ static void test_a_limited_node_has_one_turn(void **state)
 }
 
 /* With no member of another node behind them. */
-static void test_own_members_leave_in_any_order(void **state)
+TEST(test_own_members_leave_in_any_order)
 {
     static const unsigned orders[][3] = {{0, 1, 2}, {2, 1, 0}, {1, 0, 2},
                                          {0, 2, 1}, {1, 2, 0}, {2, 0, 1}};
     ht_ref all[3] = {spawn(), spawn(), spawn()}, got[3];
 
-    (void)state;
     for (size_t o = 0; o < 6; o++) {
         for (size_t i = 0; i < 3; i++) {
             CHECK_OK(ht_group_join(node, NULL, "g", all[i]));
@@ -219,13 +211,12 @@ static void test_own_members_leave_in_any_order(void **state)
     }
 }
 
-static void test_picking_goes_round_and_prefers_local(void **state)
+TEST(test_picking_goes_round_and_prefers_local)
 {
     const ht_ref remote[] = {{PEER, 501}, {PEER, 502}};
     ht_ref a = spawn(), got;
     unsigned seen[2] = {0, 0};
 
-    (void)state;
     CHECK_ERR(ht_group_pick(node, NULL, "g", true, &got), HT_ENOENT);
     CHECK_OK(by_peers(true, HT_SCOPE_DEFAULT, "g", remote, 2, false));
     for (unsigned i = 0; i < 10; i++) {
@@ -240,11 +231,10 @@ static void test_picking_goes_round_and_prefers_local(void **state)
     CHECK(ht_ref_equal(got, a));
 }
 
-static void test_a_group_cast_reaches_every_member(void **state)
+TEST(test_a_group_cast_reaches_every_member)
 {
     const ht_ref remote = {PEER, 501};
 
-    (void)state;
     CHECK_OK(ht_group_join(node, NULL, "g", spawn()));
     CHECK_OK(ht_group_join(node, NULL, "g", spawn()));
     CHECK_OK(by_peers(true, HT_SCOPE_DEFAULT, "g", &remote, 1, false));
@@ -256,12 +246,11 @@ static void test_a_group_cast_reaches_every_member(void **state)
     assert_int_equal(ht_group_cast(node, NULL, "none", "hello", NULL, 0), 0);
 }
 
-static void test_a_cast_to_a_large_group_reaches_all(void **state)
+TEST(test_a_cast_to_a_large_group_reaches_all)
 {
     enum { MANY = 300 };
     ht_ref remote[MANY];
 
-    (void)state;
     for (size_t i = 0; i < MANY; i++) {
         remote[i] = (ht_ref){PEER, 1000 + i};
     }
@@ -280,11 +269,10 @@ static void on_group(const char *scope,
     note(heard, "%s/%s %lu\n", scope, group, (unsigned long)count);
 }
 
-static void test_every_group_can_be_seen(void **state)
+TEST(test_every_group_can_be_seen)
 {
     ht_ref a = spawn(), b = spawn();
 
-    (void)state;
     CHECK_OK(ht_group_join(node, NULL, "g", a));
     CHECK_OK(ht_group_join(node, NULL, "g", b));
     CHECK_OK(ht_group_join(node, "s", "", a));
@@ -295,12 +283,10 @@ static void test_every_group_can_be_seen(void **state)
 }
 
 /* The member that fills the place of one that left must be found again. */
-static void
-test_the_last_of_a_local_group_can_leave_after_the_first(void **state)
+TEST(test_the_last_of_a_local_group_can_leave_after_the_first)
 {
     ht_ref refs[3], got[3];
 
-    (void)state;
     for (size_t i = 0; i < 3; i++) {
         refs[i] = spawn();
         CHECK_OK(ht_group_join(node, NULL, "g", refs[i]));
@@ -313,11 +299,10 @@ test_the_last_of_a_local_group_can_leave_after_the_first(void **state)
 
 /* ---- watchers ----------------------------------------------------------- */
 
-static void test_watchers_hear_of_their_groups_only(void **state)
+TEST(test_watchers_hear_of_their_groups_only)
 {
     ht_ref watcher = spawn(), a = spawn();
 
-    (void)state;
     ask(watcher, "watch", "s", "g");
     CHECK_OK(ht_group_join(node, "s", "g", a));
     CHECK_OK(ht_group_join(node, "s", "g", a));
@@ -332,11 +317,10 @@ static void test_watchers_hear_of_their_groups_only(void **state)
     check_log(heard, "");
 }
 
-static void test_every_scope_and_every_group_can_be_watched(void **state)
+TEST(test_every_scope_and_every_group_can_be_watched)
 {
     ht_ref scope = spawn(), group = spawn(), world = spawn(), a = spawn();
 
-    (void)state;
     ask(scope, "watch", "s", "-");
     CHECK_OK(ht_group_join(node, "s", "g", a));
     CHECK_OK(ht_group_join(node, "t", "g", a));
@@ -356,11 +340,10 @@ static void test_every_scope_and_every_group_can_be_watched(void **state)
 }
 
 /* However many of its patterns match, and how often it asked. */
-static void test_a_watcher_hears_of_a_change_once(void **state)
+TEST(test_a_watcher_hears_of_a_change_once)
 {
     ht_ref watcher = spawn(), a = spawn();
 
-    (void)state;
     ask(watcher, "watch", "s", "g");
     ask(watcher, "watch", "s", "g");
     ask(watcher, "watch", "s", "-");
@@ -370,11 +353,10 @@ static void test_a_watcher_hears_of_a_change_once(void **state)
     check_log(heard, "join s/g 2\n");
 }
 
-static void test_a_watcher_that_ends_is_forgotten(void **state)
+TEST(test_a_watcher_that_ends_is_forgotten)
 {
     ht_ref watcher = spawn(), a = spawn();
 
-    (void)state;
     ask(watcher, "watch", "s", "g");
     /* The event is on its way when it ends. */
     CHECK_OK(ht_group_join(node, "s", "g", a));
@@ -387,11 +369,10 @@ static void test_a_watcher_that_ends_is_forgotten(void **state)
 
 /* ---- memory ------------------------------------------------------------- */
 
-static void test_events_without_memory_are_lost_not_wrong(void **state)
+TEST(test_events_without_memory_are_lost_not_wrong)
 {
     ht_ref watcher = spawn(), a = spawn();
 
-    (void)state;
     ask(watcher, "watch", "s", "g");
     for (long n = 1; n <= 2; n++) {
         hti_alloc_fail_after(n);
@@ -408,11 +389,10 @@ static uint64_t dropped_by(ht_ref ref)
     return atomic_load(&hti_slot_of(node, ref.pid)->dropped);
 }
 
-static void test_a_watcher_that_does_not_keep_up_loses_events(void **state)
+TEST(test_a_watcher_that_does_not_keep_up_loses_events)
 {
     ht_ref watcher = spawn(), a = spawn();
 
-    (void)state;
     ask(watcher, "watch", "s", "g");
     for (unsigned i = 0; i < HTI_GROUP_EVENTS_MAX / 2; i++) {
         CHECK_OK(ht_group_join(node, "s", "g", a));
@@ -428,22 +408,4 @@ static void test_a_watcher_that_does_not_keep_up_loses_events(void **state)
     check_log(heard, "leave s/g 2\n");
 }
 
-CHECK_MAIN(TEST(test_members_of_other_nodes_come_and_go),
-           TEST(test_groups_of_other_nodes_are_bounded),
-           TEST(test_memberships_of_other_nodes_are_bounded),
-           TEST(test_a_node_takes_its_members_with_it),
-           TEST(test_a_sweep_takes_members_of_one_node_and_scope),
-           TEST(test_leaving_in_any_order_keeps_the_others),
-           TEST(test_a_limited_node_has_one_turn),
-           TEST(test_own_members_leave_in_any_order),
-           TEST(test_picking_goes_round_and_prefers_local),
-           TEST(test_a_group_cast_reaches_every_member),
-           TEST(test_a_cast_to_a_large_group_reaches_all),
-           TEST(test_every_group_can_be_seen),
-           TEST(test_the_last_of_a_local_group_can_leave_after_the_first),
-           TEST(test_watchers_hear_of_their_groups_only),
-           TEST(test_every_scope_and_every_group_can_be_watched),
-           TEST(test_a_watcher_hears_of_a_change_once),
-           TEST(test_a_watcher_that_ends_is_forgotten),
-           TEST(test_events_without_memory_are_lost_not_wrong),
-           TEST(test_a_watcher_that_does_not_keep_up_loses_events))
+CHECK_MAIN(setup, teardown)

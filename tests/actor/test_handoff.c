@@ -148,9 +148,8 @@ static bool has_fault(enum way way)
     return false;
 }
 
-static void test_one_thread_has_a_scheduler(void **state)
+TEST_WITH(test_one_thread_has_a_scheduler, NULL, NULL)
 {
-    (void)state;
     CHECK(!has_fault(FOR_ALL));
     CHECK(!has_fault(EXCHANGE));
     CHECK(has_fault(FOR_WATCHDOG));
@@ -211,9 +210,8 @@ static void compute(ht_actor *self, void *arg)
     CHECK_OK(ht_watch(self, 8, 0, NULL, NULL));
 }
 
-static void test_the_others_go_on(void **state)
+TEST(test_the_others_go_on)
 {
-    (void)state;
     tracer_spawn(one.node, &busy, NULL);
     tracer_spawn(one.node, &other, NULL);
     tracer_do(one.node, &busy, compute, NULL);
@@ -245,11 +243,10 @@ static void watch_to_read_late(ht_actor *self, void *calls)
     CHECK_OK(ht_watch(self, 7, HT_READ, read_late, calls));
 }
 
-static void test_what_was_read_is_not_reported(void **state)
+TEST(test_what_was_read_is_not_reported)
 {
     unsigned calls = 0;
 
-    (void)state;
     tracer_spawn(one.node, &busy, NULL);
     tracer_do(one.node, &busy, watch_to_read_late, &calls);
     host_run(&one);
@@ -267,11 +264,10 @@ static void end_slowly(ht_actor *self, struct tracer *tracer)
     host_run(&one);
 }
 
-static void test_an_end_that_takes_long(void **state)
+TEST(test_an_end_that_takes_long)
 {
     ht_ref late;
 
-    (void)state;
     busy.on_terminate = end_slowly;
     tracer_spawn(one.node, &busy, NULL);
     tracer_spawn(one.node, &other, NULL);
@@ -298,11 +294,10 @@ static void compute_alone(ht_actor *self, void *arg)
     TRACER_CHECK(&other, "");
 }
 
-static void test_settled_actors_wait_for_each_other(void **state)
+TEST(test_settled_actors_wait_for_each_other)
 {
     const ht_actor_spec spec = {.scheduler = 1};
 
-    (void)state;
     tracer_spawn(one.node, &busy, &spec);
     tracer_spawn(one.node, &other, &spec);
     tracer_do(one.node, &busy, compute_alone, NULL);
@@ -397,11 +392,10 @@ static pthread_t start_queries(unsigned count)
 
 /* No callback is seen twice.  Nobody else turns the scheduler here, so it is
  * the thread that has lost it which handles the later queries. */
-static void test_a_thread_stays_with_a_slow_actor(void **state)
+TEST_WITH(test_a_thread_stays_with_a_slow_actor, NULL, NULL)
 {
     pthread_t thread = start_queries(20);
 
-    (void)state;
     for (unsigned i = 0; i < 19; i++) {
         CHECK(i % 5 != 0 || hti_sched_look(one.node).taken == (i == 5));
         one.now_ns += 2000000;
@@ -413,12 +407,11 @@ static void test_a_thread_stays_with_a_slow_actor(void **state)
     hti_rt_free(one.node);
 }
 
-static void test_a_slow_handler_is_named(void **state)
+TEST_WITH(test_a_slow_handler_is_named, NULL, NULL)
 {
     pthread_t thread = start_queries(1);
     double seconds = 0;
 
-    (void)state;
     CHECK(!hti_sched_look(one.node).quiet);
     one.now_ns += 10000000;
     CHECK(hti_sched_look(one.node).taken == 1);
@@ -522,7 +515,7 @@ static ht_err greedy_handle(ht_actor *self, const ht_msg *msg, ht_call call)
     return HT_OK;
 }
 
-static void test_nothing_is_lost_with_a_scheduler(void **state)
+TEST_WITH(test_nothing_is_lost_with_a_scheduler, setup, teardown)
 {
     enum { GREEDY = 6, TIMES = 40 };
     static const ht_behavior greedy = {.handle = greedy_handle,
@@ -530,7 +523,6 @@ static void test_nothing_is_lost_with_a_scheduler(void **state)
     struct hti_rt_stats stats;
     ht_ref refs[GREEDY];
 
-    (void)state;
     atomic_store(&handled, 0);
     for (unsigned i = 0; i < 4; i++) {
         CHECK_OK(ht_spawn(node, &(ht_actor_spec){.behavior = &peer_behavior},
@@ -558,17 +550,11 @@ static int setup_without_barrier(void **state)
     return 0;
 }
 
-#define ONE(f) cmocka_unit_test_setup_teardown(f, one_setup, one_teardown)
+TEST_WITH(test_nothing_is_lost_without_a_barrier,
+          setup_without_barrier,
+          teardown)
+{
+    test_nothing_is_lost_with_a_scheduler(state);
+}
 
-CHECK_MAIN(
-    cmocka_unit_test(test_one_thread_has_a_scheduler),
-    ONE(test_the_others_go_on),
-    ONE(test_what_was_read_is_not_reported),
-    ONE(test_an_end_that_takes_long),
-    ONE(test_settled_actors_wait_for_each_other),
-    cmocka_unit_test(test_a_thread_stays_with_a_slow_actor),
-    cmocka_unit_test(test_a_slow_handler_is_named),
-    T(test_nothing_is_lost_with_a_scheduler),
-    cmocka_unit_test_setup_teardown(test_nothing_is_lost_with_a_scheduler,
-                                    setup_without_barrier,
-                                    teardown))
+CHECK_MAIN(one_setup, one_teardown)

@@ -38,13 +38,12 @@ static unsigned burst(uint64_t each_ns)
     return handled_before_wake;
 }
 
-static void test_only_slow_callbacks_get_help(void **state)
+TEST(test_only_slow_callbacks_get_help)
 {
     static const ht_behavior behavior = {.handle = work};
     struct hti_rt_config config = host_config(&host, "a@test");
     unsigned bursts = 0;
 
-    (void)state;
     config.scheds = 2;
     config.single_threaded = false;
     CHECK_OK(host_start(&host, &config));
@@ -64,4 +63,4 @@ static void test_only_slow_callbacks_get_help(void **state)
     host_free(&host);
 }
 
-CHECK_MAIN(cmocka_unit_test(test_only_slow_callbacks_get_help))
+CHECK_MAIN(NULL, NULL)

@@ -76,9 +76,8 @@ static void send_all(const char *words)
 
 /* ---- full mailboxes ----------------------------------------------------- */
 
-static void test_the_newest_is_dropped(void **state)
+TEST(test_the_newest_is_dropped)
 {
-    (void)state;
     spawn(&tracer_behavior, (ht_actor_spec){.mailbox_messages_max = 2,
                                             .when_full = HT_DROP_NEWEST});
     send_all("a b c ?d");
@@ -87,9 +86,8 @@ static void test_the_newest_is_dropped(void **state)
     CHECK(ht_node_dropped(node) == 2);
 }
 
-static void test_the_oldest_message_is_dropped(void **state)
+TEST(test_the_oldest_message_is_dropped)
 {
-    (void)state;
     spawn(&tracer_behavior, (ht_actor_spec){.mailbox_messages_max = 3,
                                             .when_full = HT_DROP_OLDEST});
     send_all("?a ! b c d e");
@@ -112,9 +110,8 @@ static void spawn_and_monitor_drops(ht_actor_spec spec)
     host_run(&host);
 }
 
-static void test_one_event_tells_of_many_drops(void **state)
+TEST(test_one_event_tells_of_many_drops)
 {
-    (void)state;
     spawn_and_monitor_drops((ht_actor_spec){.mailbox_messages_max = 2,
                                             .when_full = HT_DROP_NEWEST});
     send_all("a b c d e");
@@ -125,9 +122,8 @@ static void test_one_event_tells_of_many_drops(void **state)
     TRACER_CHECK(&actor, "h() i() dropped(4) ");
 }
 
-static void test_drops_are_told_after_a_wait(void **state)
+TEST(test_drops_are_told_after_a_wait)
 {
-    (void)state;
     spawn_and_monitor_drops((ht_actor_spec){
         .mailbox_messages_max = 2, .when_full = HT_DROP_OLDEST, .waits = true});
     send_all("~");
@@ -136,11 +132,10 @@ static void test_drops_are_told_after_a_wait(void **state)
     TRACER_CHECK(&actor, "dropped(1) c() d() dropped(2) ");
 }
 
-static void test_a_refusal_is_told_but_not_to_the_next_actor(void **state)
+TEST(test_a_refusal_is_told_but_not_to_the_next_actor)
 {
     const ht_actor_spec spec = {.mailbox_messages_max = 1};
 
-    (void)state;
     spawn_and_monitor_drops(spec);
     CHECK_OK(ht_cast(node, actor.ref, "a", NULL, 0));
     CHECK_ERR(ht_cast(node, actor.ref, "b", NULL, 0), HT_EBUSY);
@@ -158,9 +153,8 @@ static void test_a_refusal_is_told_but_not_to_the_next_actor(void **state)
     TRACER_CHECK(&actor, "e() ");
 }
 
-static void test_a_large_message_drops_several(void **state)
+TEST(test_a_large_message_drops_several)
 {
-    (void)state;
     spawn(&tracer_behavior,
           (ht_actor_spec){.mailbox_bytes_max = 4, .when_full = HT_DROP_OLDEST});
     send_all("a b c d big");
@@ -169,9 +163,8 @@ static void test_a_large_message_drops_several(void **state)
     TRACER_CHECK(&actor, "too-big() ");
 }
 
-static void test_the_oldest_is_dropped_during_a_wait(void **state)
+TEST(test_the_oldest_is_dropped_during_a_wait)
 {
-    (void)state;
     spawn(&tracer_behavior, (ht_actor_spec){.mailbox_messages_max = 3,
                                             .when_full = HT_DROP_OLDEST,
                                             .waits = true});
@@ -181,11 +174,10 @@ static void test_the_oldest_is_dropped_during_a_wait(void **state)
     TRACER_CHECK(&actor, "fn c() d() ");
 }
 
-static void test_the_next_actor_of_the_slot_refuses(void **state)
+TEST(test_the_next_actor_of_the_slot_refuses)
 {
     ht_ref first;
 
-    (void)state;
     spawn(&tracer_behavior, (ht_actor_spec){.when_full = HT_DROP_OLDEST});
     first = actor.ref;
     CHECK_OK(ht_kill(node, first));
@@ -219,18 +211,16 @@ static ht_err on_batch(ht_actor *self,
 
 static const ht_behavior batching = {.handle_batch = on_batch, .batch_max = 3};
 
-static void test_a_batch_keeps_the_order_and_its_limit(void **state)
+TEST(test_a_batch_keeps_the_order_and_its_limit)
 {
-    (void)state;
     spawn(&batching, (ht_actor_spec){0});
     send_all("a ?b ! c d ?e f");
     TRACER_CHECK(&actor, "a+b fn c+d+e f ");
     TRACER_CHECK(&caller, "reply(HT_OK:b) reply(HT_OK:e) ");
 }
 
-static void test_the_result_of_a_batch_is_that_of_each(void **state)
+TEST(test_the_result_of_a_batch_is_that_of_each)
 {
-    (void)state;
     spawn(&batching, (ht_actor_spec){0});
     actor.ret = HT_EARGS;
     send_all("a ?b c");
@@ -242,9 +232,8 @@ static void test_the_result_of_a_batch_is_that_of_each(void **state)
     CHECK(!ht_is_alive(node, actor.ref));
 }
 
-static void test_late_calls_are_in_no_batch(void **state)
+TEST(test_late_calls_are_in_no_batch)
 {
-    (void)state;
     spawn(&batching, (ht_actor_spec){.waits = true});
     send_all("a");
     send_all("?b c ?d ?e");
@@ -271,9 +260,8 @@ static ht_err on_message(ht_actor *self, const ht_msg *msg, ht_call call)
 
 static const ht_behavior stashing = {.handle = on_message};
 
-static void test_what_was_stashed_comes_first(void **state)
+TEST(test_what_was_stashed_comes_first)
 {
-    (void)state;
     spawn(&stashing, (ht_actor_spec){0});
     send_all("a ?b shut ?c open d");
     TRACER_CHECK(&actor, "a() ?b() shut() ");
@@ -283,9 +271,8 @@ static void test_what_was_stashed_comes_first(void **state)
     TRACER_CHECK(&caller, "reply(HT_OK:) ");
 }
 
-static void test_the_stash_has_a_limit_and_forgets_late_calls(void **state)
+TEST(test_the_stash_has_a_limit_and_forgets_late_calls)
 {
-    (void)state;
     spawn(&stashing, (ht_actor_spec){.mailbox_messages_max = 3});
     send_all("?a b ?c");
     send_all("d");
@@ -307,9 +294,8 @@ static void cancels(ht_actor *self, void *arg)
     CHECK_OK(ht_call_cancel(self, caller.call));
 }
 
-static void test_a_cancelled_call_does_not_come_back(void **state)
+TEST(test_a_cancelled_call_does_not_come_back)
 {
-    (void)state;
     spawn(&stashing, (ht_actor_spec){0});
     tracer_do(node, &caller, calls_for_ever, NULL);
     send_all("b");
@@ -318,9 +304,8 @@ static void test_a_cancelled_call_does_not_come_back(void **state)
     TRACER_CHECK(&actor, "b() ");
 }
 
-static void test_the_stash_ends_with_its_actor(void **state)
+TEST(test_the_stash_ends_with_its_actor)
 {
-    (void)state;
     spawn(&stashing, (ht_actor_spec){0});
     send_all("a ?b");
     CHECK_OK(ht_drain(node, actor.ref));
@@ -347,31 +332,13 @@ static ht_err selects(ht_actor *self, void *arg)
     return HT_OK;
 }
 
-static void test_a_selective_receive(void **state)
+TEST(test_a_selective_receive)
 {
     static const ht_behavior behavior = {.init = selects};
 
-    (void)state;
     spawn(&behavior, (ht_actor_spec){.waits = true});
     send_all("a ?b answer c");
     TRACER_CHECK(&actor, "answer() a() ?b() c() ");
 }
 
-#define T(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
-
-CHECK_MAIN(T(test_the_newest_is_dropped),
-           T(test_the_oldest_message_is_dropped),
-           T(test_one_event_tells_of_many_drops),
-           T(test_drops_are_told_after_a_wait),
-           T(test_a_refusal_is_told_but_not_to_the_next_actor),
-           T(test_a_large_message_drops_several),
-           T(test_the_oldest_is_dropped_during_a_wait),
-           T(test_the_next_actor_of_the_slot_refuses),
-           T(test_a_batch_keeps_the_order_and_its_limit),
-           T(test_the_result_of_a_batch_is_that_of_each),
-           T(test_late_calls_are_in_no_batch),
-           T(test_what_was_stashed_comes_first),
-           T(test_the_stash_has_a_limit_and_forgets_late_calls),
-           T(test_a_cancelled_call_does_not_come_back),
-           T(test_the_stash_ends_with_its_actor),
-           T(test_a_selective_receive))
+CHECK_MAIN(setup, teardown)

@@ -56,9 +56,8 @@ static ht_err supervise(ht_child_spec child)
     return ht_supervisor_start(host.node, &spec, NULL);
 }
 
-static void test_destinations(void **state)
+TEST(test_destinations)
 {
-    (void)state;
     start();
     expect(open_stream((ht_dest){.name = "a", .group = "g"}),
            "HT-INVALID type=ht_dest why=\"set only one of ref,");
@@ -76,11 +75,10 @@ static void test_destinations(void **state)
     host_free(&host);
 }
 
-static void test_specs(void **state)
+TEST(test_specs)
 {
     ht_pool_spec pool = {.worker.behavior = &idle};
 
-    (void)state;
     start();
     expect(ht_spawn(host.node, NULL, NULL), "ht_actor_spec why=\"it is NULL");
     expect(spawn((ht_actor_spec){0}), "behavior is NULL");
@@ -96,9 +94,8 @@ static void test_specs(void **state)
     host_free(&host);
 }
 
-static void test_a_repeated_invalid_spec_does_not_flood_the_log(void **state)
+TEST(test_a_repeated_invalid_spec_does_not_flood_the_log)
 {
-    (void)state;
     start();
     for (unsigned i = 0; i < 100; i++) {
         CHECK_ERR(spawn((ht_actor_spec){0}), HT_EINVAL);
@@ -109,7 +106,4 @@ static void test_a_repeated_invalid_spec_does_not_flood_the_log(void **state)
     host_free(&host);
 }
 
-CHECK_MAIN(
-    cmocka_unit_test(test_destinations),
-    cmocka_unit_test(test_specs),
-    cmocka_unit_test(test_a_repeated_invalid_spec_does_not_flood_the_log))
+CHECK_MAIN(NULL, NULL)

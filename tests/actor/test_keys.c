@@ -56,27 +56,24 @@ static void come_and_go(void)
     free(keys);
 }
 
-static void test_ordinary_ids(void **state)
+TEST(test_ordinary_ids)
 {
-    (void)state;
     for (uint64_t i = 0; i < IDS; i++) {
         entries[i] = (struct entry){.id = i};
     }
     come_and_go();
 }
 
-static void test_ids_that_fill_one_bucket(void **state)
+TEST(test_ids_that_fill_one_bucket)
 {
-    (void)state;
     for (uint64_t i = 0; i < IDS; i++) {
         entries[i] = (struct entry){.id = id_near_key(KEY, i << i % 2 * 40)};
     }
     come_and_go();
 }
 
-static void test_ids_that_leave_most_buckets_empty(void **state)
+TEST(test_ids_that_leave_most_buckets_empty)
 {
-    (void)state;
     for (uint64_t i = 0, id = 0; i < IDS; id++) {
         uint64_t all = 0;
 
@@ -90,11 +87,10 @@ static void test_ids_that_leave_most_buckets_empty(void **state)
     come_and_go();
 }
 
-static void test_ids_that_share_points_in_any_order(void **state)
+TEST(test_ids_that_share_points_in_any_order)
 {
     struct hti_keys *keys[2] = {hti_keys_new(IDS), hti_keys_new(IDS)};
 
-    (void)state;
     for (unsigned i = 0; i < 2 * IDS; i++) {
         unsigned at = i < IDS ? i : 2 * IDS - 1 - i;
 
@@ -108,7 +104,4 @@ static void test_ids_that_share_points_in_any_order(void **state)
     free(keys[1]);
 }
 
-CHECK_MAIN(cmocka_unit_test(test_ordinary_ids),
-           cmocka_unit_test(test_ids_that_share_points_in_any_order),
-           cmocka_unit_test(test_ids_that_fill_one_bucket),
-           cmocka_unit_test(test_ids_that_leave_most_buckets_empty))
+CHECK_MAIN(NULL, NULL)

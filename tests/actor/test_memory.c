@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Out of memory: a scenario that touches everything, failing at every
  * allocation in turn.  Nothing leaks, nothing hangs, every call ends. */
-#include "base/mem.h"
+#include "base/data/mem.h"
 #include "tests/lib/check.h"
 #include "tests/lib/host.h"
 #include "tests/lib/tracer.h"
@@ -95,9 +95,8 @@ static void scenario(void)
     host_free(&host);
 }
 
-static void test_every_allocation_fails_once(void **state)
+TEST(test_every_allocation_fails_once)
 {
-    (void)state;
     for (long n = 1; n < 200; n++) {
         hti_alloc_fail_after(n);
         scenario();
@@ -122,9 +121,8 @@ static void answer_without_memory(ht_actor *self, void *arg)
     hti_alloc_fail_after(0);
 }
 
-static void test_a_reply_without_memory_is_an_error(void **state)
+TEST(test_a_reply_without_memory_is_an_error)
 {
-    (void)state;
     node = host_new(&host);
     a = b = (struct tracer){.echo = false};
     tracer_spawn(node, &a, NULL);
@@ -137,5 +135,4 @@ static void test_a_reply_without_memory_is_an_error(void **state)
     host_free(&host);
 }
 
-CHECK_MAIN(cmocka_unit_test(test_every_allocation_fails_once),
-           cmocka_unit_test(test_a_reply_without_memory_is_an_error))
+CHECK_MAIN(NULL, NULL)

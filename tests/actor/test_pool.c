@@ -129,7 +129,7 @@ static void ask(ht_node *node, ht_ref to, struct request request)
     CHECK_OK(ht_cast(node, to, "block", &request, sizeof request));
 }
 
-static void test_work_leaves_the_scheduler_and_done_comes_back(void **state)
+TEST(test_work_leaves_the_scheduler_and_done_comes_back)
 {
     struct host_threads host;
     ht_node *node = host_threads_new(&host, 2);
@@ -138,7 +138,6 @@ static void test_work_leaves_the_scheduler_and_done_comes_back(void **state)
     ht_ref ref = spawn(node);
     ht_err err = HT_EFAILED;
 
-    (void)state;
     ask(node, ref, (struct request){&work, 1, &err, NULL});
     door_wait(&over, 1);
     CHECK(work.worked == 1 && work.done == 1 && work.dropped == 0);
@@ -152,7 +151,7 @@ static void test_work_leaves_the_scheduler_and_done_comes_back(void **state)
     CHECK(work.dropped == 0);
 }
 
-static void test_work_of_an_actor_that_ended_is_dropped(void **state)
+TEST(test_work_of_an_actor_that_ended_is_dropped)
 {
     struct host_threads host;
     ht_node *node = host_threads_new(&host, 1);
@@ -161,7 +160,6 @@ static void test_work_of_an_actor_that_ended_is_dropped(void **state)
     ht_ref ref = spawn(node);
     ht_err err;
 
-    (void)state;
     ask(node, ref, (struct request){&work, 1, &err, NULL});
     door_wait(&begun, 1);
     CHECK_OK(ht_kill(node, ref));
@@ -175,7 +173,7 @@ static void test_work_of_an_actor_that_ended_is_dropped(void **state)
     CHECK(work.dropped == 1);
 }
 
-static void test_a_full_queue_refuses(void **state)
+TEST(test_a_full_queue_refuses)
 {
     enum { MANY = HTI_POOL_JOBS_MAX + HTI_POOL_THREADS_DEFAULT + 1 };
     static struct work work[MANY];
@@ -187,7 +185,6 @@ static void test_a_full_queue_refuses(void **state)
     ht_err err = HT_OK;
     struct hti_rt_stats stats;
 
-    (void)state;
     for (size_t i = 0; i < MANY; i++) {
         work[i] =
             (struct work){.start = &start, .begun = &begun, .over = &over};
@@ -215,7 +212,7 @@ static void test_a_full_queue_refuses(void **state)
 }
 
 /* The node waits for what has begun, and drops what has not. */
-static void test_a_node_that_ends_drops_what_waits(void **state)
+TEST(test_a_node_that_ends_drops_what_waits)
 {
     enum { MANY = 50 };
     static struct work work[MANY];
@@ -226,7 +223,6 @@ static void test_a_node_that_ends_drops_what_waits(void **state)
     unsigned over = 0;
     ht_err err = HT_EFAILED;
 
-    (void)state;
     for (size_t i = 0; i < MANY; i++) {
         work[i] = (struct work){.worked = 0};
     }
@@ -242,7 +238,7 @@ static void test_a_node_that_ends_drops_what_waits(void **state)
     assert_int_equal(over, MANY);
 }
 
-static void test_inline_work_runs_at_once_and_done_as_a_turn(void **state)
+TEST(test_inline_work_runs_at_once_and_done_as_a_turn)
 {
     struct host host;
     ht_node *node = host_new(&host);
@@ -250,7 +246,6 @@ static void test_inline_work_runs_at_once_and_done_as_a_turn(void **state)
     ht_ref ref = spawn(node);
     ht_err err = HT_EFAILED;
 
-    (void)state;
     ask(node, ref, (struct request){&work, 1, &err, NULL});
     host_run(&host);
     CHECK_OK(err);
@@ -270,21 +265,15 @@ static ht_err refuse_nothing(ht_actor *self, void *arg)
     return HT_OK;
 }
 
-static void test_bad_requests_are_refused(void **state)
+TEST(test_bad_requests_are_refused)
 {
     static const ht_behavior behavior = {.init = refuse_nothing};
     struct host host;
     ht_node *node = host_new(&host);
     ht_ref ref;
 
-    (void)state;
     CHECK_OK(ht_spawn(node, &(ht_actor_spec){.behavior = &behavior}, &ref));
     host_free(&host);
 }
 
-CHECK_MAIN(cmocka_unit_test(test_work_leaves_the_scheduler_and_done_comes_back),
-           cmocka_unit_test(test_work_of_an_actor_that_ended_is_dropped),
-           cmocka_unit_test(test_a_full_queue_refuses),
-           cmocka_unit_test(test_a_node_that_ends_drops_what_waits),
-           cmocka_unit_test(test_inline_work_runs_at_once_and_done_as_a_turn),
-           cmocka_unit_test(test_bad_requests_are_refused))
+CHECK_MAIN(NULL, NULL)

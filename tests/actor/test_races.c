@@ -47,12 +47,11 @@ static void *call_moody(void *arg)
     return NULL;
 }
 
-static void test_replies_race_with_timeouts(void **state)
+TEST(test_replies_race_with_timeouts)
 {
     struct sender senders[SENDERS];
     ht_ref ref;
 
-    (void)state;
     CHECK_OK(
         ht_spawn(node, &(ht_actor_spec){.behavior = &moody_behavior}, &ref));
     for (uint32_t i = 0; i < SENDERS; i++) {
@@ -231,14 +230,13 @@ static void *end_victims(void *arg)
     return NULL;
 }
 
-static void test_ends_race_with_everything(void **state)
+TEST(test_ends_race_with_everything)
 {
     static struct asker askers[SENDERS];
     ht_ref refs[SENDERS];
     atomic_ulong done = 0;
     pthread_t killer;
 
-    (void)state;
     atomic_store(&asked, 0);
     atomic_store(&answered, 0);
     for (unsigned i = 0; i < VICTIMS; i++) {
@@ -365,13 +363,12 @@ static void *answer_peer(void *arg)
     return NULL;
 }
 
-static void test_answers_of_a_peer_race_with_timeouts(void **state)
+TEST(test_answers_of_a_peer_race_with_timeouts)
 {
     static struct asker askers[SENDERS];
     atomic_ulong done = 0;
     pthread_t answerer;
 
-    (void)state;
     hti_rt_set_remote(node, &peer_ops, NULL);
     atomic_store(&asked, 0);
     atomic_store(&answered, 0);
@@ -391,6 +388,4 @@ static void test_answers_of_a_peer_race_with_timeouts(void **state)
     CHECK(hti_rt_calls_to(node, PEER) == 0);
 }
 
-CHECK_MAIN(T(test_replies_race_with_timeouts),
-           T(test_ends_race_with_everything),
-           T(test_answers_of_a_peer_race_with_timeouts))
+CHECK_MAIN(setup, teardown)

@@ -65,9 +65,8 @@ step(struct tracer *p, void (*fn)(ht_actor *, void *), const void *arg)
     host_run(&host);
 }
 
-static void test_a_monitor_tells_once(void **state)
+TEST(test_a_monitor_tells_once)
 {
-    (void)state;
     step(&a, monitor, &b.ref);
     CHECK_OK(a.err);
     CHECK_OK(ht_stop(node, b.ref, "done"));
@@ -102,14 +101,13 @@ static ht_err count_downs(ht_actor *self, const ht_event *event)
     return HT_OK;
 }
 
-static void test_many_monitors(void **state)
+TEST(test_many_monitors)
 {
     static const ht_behavior counter = {.handle = monitor_many,
                                         .on_event = count_downs};
     unsigned downs = 0;
     ht_ref ref;
 
-    (void)state;
     CHECK_OK(ht_spawn(
         node, &(ht_actor_spec){.behavior = &counter, .arg = &downs}, &ref));
     CHECK_OK(ht_cast(node, ref, "", NULL, 0));
@@ -119,9 +117,8 @@ static void test_many_monitors(void **state)
     assert_int_equal(downs, MANY / 2);
 }
 
-static void test_two_monitors_tell_twice(void **state)
+TEST(test_two_monitors_tell_twice)
 {
-    (void)state;
     step(&a, monitor, &b.ref);
     step(&a, monitor, &b.ref);
     CHECK_OK(ht_kill(node, b.ref));
@@ -129,9 +126,8 @@ static void test_two_monitors_tell_twice(void **state)
     TRACER_CHECK(&a, "down(killed:killed) down(killed:killed) ");
 }
 
-static void test_a_demonitored_end_is_not_told(void **state)
+TEST(test_a_demonitored_end_is_not_told)
 {
-    (void)state;
     step(&a, monitor, &b.ref);
     step(&a, demonitor, NULL);
     CHECK_OK(a.err);
@@ -147,9 +143,8 @@ static void kill_b_then_demonitor(ht_actor *self, void *arg)
 }
 
 /* The down is in the mailbox, behind the step that demonitors. */
-static void test_demonitor_with_the_down_on_its_way(void **state)
+TEST(test_demonitor_with_the_down_on_its_way)
 {
-    (void)state;
     step(&a, monitor, &b.ref);
     CHECK_OK(ht_kill(node, b.ref));
     /* b is first in the queue, but the step is before the down. */
@@ -159,11 +154,10 @@ static void test_demonitor_with_the_down_on_its_way(void **state)
     TRACER_CHECK(&a, "");
 }
 
-static void test_a_monitor_of_the_dead_tells_at_once(void **state)
+TEST(test_a_monitor_of_the_dead_tells_at_once)
 {
     ht_ref none = {0};
 
-    (void)state;
     CHECK_OK(ht_kill(node, b.ref));
     host_run(&host);
     step(&a, monitor, &b.ref);
@@ -173,9 +167,8 @@ static void test_a_monitor_of_the_dead_tells_at_once(void **state)
     TRACER_CHECK(&a, "down(noproc:) ");
 }
 
-static void test_a_monitor_of_oneself_is_never_heard(void **state)
+TEST(test_a_monitor_of_oneself_is_never_heard)
 {
-    (void)state;
     step(&a, monitor, &a.ref);
     CHECK_OK(a.err);
     CHECK_OK(ht_stop(node, a.ref, NULL));
@@ -183,9 +176,8 @@ static void test_a_monitor_of_oneself_is_never_heard(void **state)
     TRACER_CHECK(&a, "end(normal:) ");
 }
 
-static void test_a_watcher_that_ends_is_forgotten(void **state)
+TEST(test_a_watcher_that_ends_is_forgotten)
 {
-    (void)state;
     step(&a, monitor, &b.ref);
     CHECK_OK(ht_kill(node, a.ref));
     host_run(&host);
@@ -194,9 +186,8 @@ static void test_a_watcher_that_ends_is_forgotten(void **state)
     TRACER_CHECK(&a, "end(killed:killed) ");
 }
 
-static void test_an_abnormal_end_takes_the_linked_with_it(void **state)
+TEST(test_an_abnormal_end_takes_the_linked_with_it)
 {
-    (void)state;
     step(&a, link_to, &b.ref);
     CHECK_OK(a.err);
     b.ret = HT_EIO;
@@ -205,18 +196,16 @@ static void test_an_abnormal_end_takes_the_linked_with_it(void **state)
     TRACER_CHECK(&a, "end(failed:input or output failed) ");
 }
 
-static void test_a_link_works_both_ways(void **state)
+TEST(test_a_link_works_both_ways)
 {
-    (void)state;
     step(&a, link_to, &b.ref);
     CHECK_OK(ht_kill(node, a.ref));
     host_run(&host);
     TRACER_CHECK(&b, "end(killed:killed) ");
 }
 
-static void test_normal_ends_do_not_spread(void **state)
+TEST(test_normal_ends_do_not_spread)
 {
-    (void)state;
     step(&a, link_to, &b.ref);
     CHECK_OK(ht_stop(node, b.ref, NULL));
     host_run(&host);
@@ -230,9 +219,8 @@ static void test_normal_ends_do_not_spread(void **state)
     CHECK(ht_is_alive(node, a.ref));
 }
 
-static void test_a_trapping_actor_hears_of_every_end(void **state)
+TEST(test_a_trapping_actor_hears_of_every_end)
 {
-    (void)state;
     step(&a, trap, NULL);
     step(&a, link_to, &b.ref);
     CHECK_OK(ht_stop(node, b.ref, "bye"));
@@ -246,11 +234,10 @@ static void test_a_trapping_actor_hears_of_every_end(void **state)
     TRACER_CHECK(&a, "exit(killed:killed) ");
 }
 
-static void test_trap_exit_by_option(void **state)
+TEST(test_trap_exit_by_option)
 {
     static struct tracer t;
 
-    (void)state;
     t = (struct tracer){.echo = false};
     tracer_spawn(node, &t, &(ht_actor_spec){.trap_exit = true});
     step(&t, link_to, &b.ref);
@@ -259,9 +246,8 @@ static void test_trap_exit_by_option(void **state)
     TRACER_CHECK(&t, "exit(killed:killed) ");
 }
 
-static void test_linking_twice_is_one_link(void **state)
+TEST(test_linking_twice_is_one_link)
 {
-    (void)state;
     step(&a, trap, NULL);
     step(&a, link_to, &b.ref);
     step(&b, link_to, &a.ref);
@@ -271,9 +257,8 @@ static void test_linking_twice_is_one_link(void **state)
     TRACER_CHECK(&a, "exit(killed:killed) ");
 }
 
-static void test_unlinked_ends_are_not_told(void **state)
+TEST(test_unlinked_ends_are_not_told)
 {
-    (void)state;
     step(&a, link_to, &b.ref);
     step(&b, unlink_from, &a.ref);
     CHECK_OK(b.err);
@@ -284,9 +269,8 @@ static void test_unlinked_ends_are_not_told(void **state)
     CHECK(ht_is_alive(node, a.ref));
 }
 
-static void test_unlink_with_the_exit_on_its_way(void **state)
+TEST(test_unlink_with_the_exit_on_its_way)
 {
-    (void)state;
     step(&a, link_to, &b.ref);
     CHECK_OK(ht_kill(node, b.ref));
     tracer_do(node, &a, unlink_from, &b.ref);
@@ -295,9 +279,8 @@ static void test_unlink_with_the_exit_on_its_way(void **state)
     CHECK(ht_is_alive(node, a.ref));
 }
 
-static void test_a_link_to_the_dead_is_an_exit(void **state)
+TEST(test_a_link_to_the_dead_is_an_exit)
 {
-    (void)state;
     CHECK_OK(ht_kill(node, b.ref));
     host_run(&host);
     step(&a, link_to, &b.ref);
@@ -305,12 +288,11 @@ static void test_a_link_to_the_dead_is_an_exit(void **state)
     TRACER_CHECK(&a, "end(noproc:) ");
 }
 
-static void test_ends_spread_along_a_chain(void **state)
+TEST(test_ends_spread_along_a_chain)
 {
     enum { N = 200 };
     static struct tracer chain[N];
 
-    (void)state;
     for (int i = 0; i < N; i++) {
         chain[i] = (struct tracer){.echo = false};
         tracer_spawn(node, &chain[i], NULL);
@@ -332,19 +314,17 @@ static void send_and_end(ht_actor *self, void *arg)
     CHECK_OK(ht_kill(ht_actor_node(self), ht_self(self)));
 }
 
-static void test_a_down_does_not_overtake_messages(void **state)
+TEST(test_a_down_does_not_overtake_messages)
 {
-    (void)state;
     step(&a, monitor, &b.ref);
     step(&b, send_and_end, &a.ref);
     TRACER_CHECK(&a, "1() 2() down(killed:killed) ");
 }
 
-static void test_outside_a_handler_nothing_is_watched(void **state)
+TEST(test_outside_a_handler_nothing_is_watched)
 {
     ht_monitor_id id = {1};
 
-    (void)state;
     CHECK_ERR(ht_monitor(NULL, a.ref, &id), HT_EINVAL);
     CHECK_ERR(ht_demonitor(NULL, id), HT_EINVAL);
     CHECK_ERR(ht_link(NULL, a.ref), HT_EINVAL);
@@ -357,12 +337,11 @@ static void watch_nodes(ht_actor *self, void *arg)
     CHECK_OK(ht_monitor_nodes(self, arg != NULL));
 }
 
-static void test_node_events_go_to_those_who_asked(void **state)
+TEST(test_node_events_go_to_those_who_asked)
 {
     ht_event event = {.kind = HT_EVENT_NODE,
                       .u.node = {.event = HT_NODE_READY, .name = "n@h"}};
 
-    (void)state;
     step(&a, watch_nodes, &host);
     step(&a, watch_nodes, &host);
     step(&b, watch_nodes, &host);
@@ -378,26 +357,4 @@ static void test_node_events_go_to_those_who_asked(void **state)
     TRACER_CHECK(&a, "");
 }
 
-#define T(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
-
-CHECK_MAIN(T(test_a_monitor_tells_once),
-           T(test_many_monitors),
-           T(test_two_monitors_tell_twice),
-           T(test_a_demonitored_end_is_not_told),
-           T(test_demonitor_with_the_down_on_its_way),
-           T(test_a_monitor_of_the_dead_tells_at_once),
-           T(test_a_monitor_of_oneself_is_never_heard),
-           T(test_a_watcher_that_ends_is_forgotten),
-           T(test_an_abnormal_end_takes_the_linked_with_it),
-           T(test_a_link_works_both_ways),
-           T(test_normal_ends_do_not_spread),
-           T(test_a_trapping_actor_hears_of_every_end),
-           T(test_trap_exit_by_option),
-           T(test_linking_twice_is_one_link),
-           T(test_unlinked_ends_are_not_told),
-           T(test_unlink_with_the_exit_on_its_way),
-           T(test_a_link_to_the_dead_is_an_exit),
-           T(test_ends_spread_along_a_chain),
-           T(test_a_down_does_not_overtake_messages),
-           T(test_outside_a_handler_nothing_is_watched),
-           T(test_node_events_go_to_those_who_asked))
+CHECK_MAIN(setup, teardown)

@@ -278,9 +278,8 @@ static void run(uint64_t seed)
     policy = NULL;
 }
 
-static void test_random_rules_names_and_groups(void **state)
+TEST(test_random_rules_names_and_groups)
 {
-    (void)state;
     for (uint64_t seed = 1; seed <= SEEDS; seed++) {
         run(seed);
     }
@@ -292,7 +291,7 @@ static bool finds(size_t who, const char *name, bool system)
                            &(struct hti_told_name){name, 1, system});
 }
 
-static void test_a_peer_is_told_names_that_it_may_send_to(void **state)
+TEST(test_a_peer_is_told_names_that_it_may_send_to)
 {
     static const struct hti_rule rules[] = {
         {.role = "edge", .target = "send cal*"},
@@ -301,7 +300,6 @@ static void test_a_peer_is_told_names_that_it_may_send_to(void **state)
     char why[200];
     enum { MEMBER = 1, EDGE = 4 };
 
-    (void)state;
     memset(&host, 0, sizeof host);
     node = host_new(&host);
     CHECK_OK(hti_policy_new(rules, 2, &only, why, sizeof why));
@@ -322,7 +320,7 @@ static ht_err cast_to(size_t who, const char *name, const char *method)
     return hti_rt_deliver_cast(node, (ht_ref){0}, &rights[who], &view);
 }
 
-static void test_rights_are_asked_for_the_name_of_an_entity(void **state)
+TEST(test_rights_are_asked_for_the_name_of_an_entity)
 {
     static const struct hti_rule rule = {.role = "edge",
                                          .target = "send cart/* method=Get"};
@@ -331,7 +329,6 @@ static void test_rights_are_asked_for_the_name_of_an_entity(void **state)
     char why[200];
     enum { EDGE = 4 };
 
-    (void)state;
     node = host_new(&host);
     CHECK_OK(hti_policy_new(&rule, 1, &only, why, sizeof why));
     hti_rt_set_policy(node, only);
@@ -354,7 +351,7 @@ static bool was_shown(const struct hti_rights *to, uint64_t pid)
 }
 
 /* Such rules make the actor ask for each sender. */
-static void test_rules_of_others_change_nothing(void **state)
+TEST(test_rules_of_others_change_nothing)
 {
     static const ht_behavior behavior = {.handle = on_message};
     struct hti_rule rules[CROWD + 2] = {
@@ -366,7 +363,6 @@ static void test_rules_of_others_change_nothing(void **state)
     ht_ref ref;
     enum { EDGE = 4, RACTOR = 5 };
 
-    (void)state;
     node = host_new(&host);
     CHECK_OK(hti_policy_new(rules, 2 + add_crowd(rules + 2, CROWD), &only, why,
                             sizeof why));
@@ -402,11 +398,10 @@ static void set_rule(struct hti_rule rule)
 
 /* Nothing here takes the peer's word, as a cluster would for the last rule.  So
  * that rule shows whether patterns are tried. */
-static void test_no_pattern_is_tried_for_a_peer_that_stays(void **state)
+TEST(test_no_pattern_is_tried_for_a_peer_that_stays)
 {
     struct hti_rights peer = {0};
 
-    (void)state;
     node = host_new(&host);
     set_rule((struct hti_rule){.peer = "a@*", .target = "admin"});
     hti_rt_set_rights(node, &peer,
@@ -423,13 +418,12 @@ static void test_no_pattern_is_tried_for_a_peer_that_stays(void **state)
 }
 
 /* The Erlang node loses its rule.  The ractor node has none, and so stays. */
-static void test_a_link_that_new_rules_close_may_do_nothing(void **state)
+TEST(test_a_link_that_new_rules_close_may_do_nothing)
 {
     static const ht_behavior behavior = {.handle = on_message};
     struct hti_rights closed = {.was_shown = was_shown}, stays = {0};
     ht_ref listed, unlisted;
 
-    (void)state;
     node = host_new(&host);
     CHECK_OK(ht_spawn(node,
                       &(ht_actor_spec){.name = "calc", .behavior = &behavior},
@@ -457,9 +451,4 @@ static void test_a_link_that_new_rules_close_may_do_nothing(void **state)
     host_free(&host);
 }
 
-CHECK_MAIN(cmocka_unit_test(test_a_link_that_new_rules_close_may_do_nothing),
-           cmocka_unit_test(test_no_pattern_is_tried_for_a_peer_that_stays),
-           cmocka_unit_test(test_rules_of_others_change_nothing),
-           cmocka_unit_test(test_rights_are_asked_for_the_name_of_an_entity),
-           cmocka_unit_test(test_random_rules_names_and_groups),
-           cmocka_unit_test(test_a_peer_is_told_names_that_it_may_send_to))
+CHECK_MAIN(NULL, NULL)

@@ -57,13 +57,12 @@ static void check_newcomer(void)
     }
 }
 
-static void test_only_the_keys_of_the_member_move(void **state)
+TEST(test_only_the_keys_of_the_member_move)
 {
     static const ht_behavior behavior = {0};
     ht_node *node = host_new(&host);
     ht_ref refs[PIDS], before[KEYS] = {0};
 
-    (void)state;
     for (unsigned i = 0; i < PIDS; i++) {
         CHECK_OK(
             ht_spawn(node, &(ht_actor_spec){.behavior = &behavior}, &refs[i]));
@@ -89,14 +88,13 @@ static void test_only_the_keys_of_the_member_move(void **state)
 }
 
 /* Chance alone makes a deviation of 4.5 %. */
-static void test_members_get_even_shares_on_uneven_nodes(void **state)
+TEST(test_members_get_even_shares_on_uneven_nodes)
 {
     enum { EACH = 500 };
     unsigned share[PIDS + 1] = {0};
     double squares = 0;
     uint64_t sum = 0;
 
-    (void)state;
     host_new(&host);
     for (unsigned pid = 1; pid <= PIDS; pid++) {
         set("g", pid > 10, pid, true);
@@ -172,9 +170,8 @@ static void check_nodes(ht_route_near near)
     copy_members("new", false);
 }
 
-static void test_the_index_of_nodes_follows_every_change(void **state)
+TEST(test_the_index_of_nodes_follows_every_change)
 {
-    (void)state;
     host_new(&host);
     for (unsigned step = 0; step < 1500; step++) {
         unsigned n = dice(NODES), pid = dice(EACH_MAX);
@@ -188,12 +185,11 @@ static void test_the_index_of_nodes_follows_every_change(void **state)
     host_free(&host);
 }
 
-static void test_many_nodes_get_even_shares(void **state)
+TEST(test_many_nodes_get_even_shares)
 {
     enum { EACH = 2000 };
     unsigned share[NODES + 1] = {0};
 
-    (void)state;
     host_new(&host);
     memset(far, 0, sizeof far);
     for (unsigned n = 0; n < NODES; n++) {
@@ -221,11 +217,10 @@ static void check_turns(const unsigned turns[PEERS], ht_route_near near)
     }
 }
 
-static void test_turns_follow_zones_and_broken_links(void **state)
+TEST(test_turns_follow_zones_and_broken_links)
 {
     unsigned members[PEERS] = {0}, count[PEERS] = {0}, turns[PEERS] = {0};
 
-    (void)state;
     host_new(&host);
     for (unsigned step = 0; step < 3000; step++) {
         unsigned p = dice(PEERS), bit = 1u << dice(3);
@@ -243,8 +238,4 @@ static void test_turns_follow_zones_and_broken_links(void **state)
     host_free(&host);
 }
 
-CHECK_MAIN(cmocka_unit_test(test_only_the_keys_of_the_member_move),
-           cmocka_unit_test(test_members_get_even_shares_on_uneven_nodes),
-           cmocka_unit_test(test_the_index_of_nodes_follows_every_change),
-           cmocka_unit_test(test_many_nodes_get_even_shares),
-           cmocka_unit_test(test_turns_follow_zones_and_broken_links))
+CHECK_MAIN(NULL, NULL)

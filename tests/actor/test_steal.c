@@ -48,7 +48,7 @@ static ht_err settler_spawns_elsewhere(ht_actor *self, void *arg)
 }
 
 /* However busy that one is, and however idle the others. */
-static void test_settled_actors_keep_to_their_scheduler(void **state)
+TEST(test_settled_actors_keep_to_their_scheduler)
 {
     enum { COUNT = 16, TIMES = 200 };
     static const ht_behavior behavior = {.handle = settler_handle};
@@ -56,7 +56,6 @@ static void test_settled_actors_keep_to_their_scheduler(void **state)
     struct settler settlers[COUNT] = {0};
     ht_ref refs[COUNT], ref;
 
-    (void)state;
     assert_int_equal(ht_node_schedulers(node), SCHEDS);
     for (unsigned i = 0; i < COUNT; i++) {
         settlers[i].sched = i % 2; /* the third has nothing to do */
@@ -128,13 +127,12 @@ static ht_err boss_handle(ht_actor *self, const ht_msg *msg, ht_call call)
 
 static const ht_behavior boss_behavior = {.handle = boss_handle};
 
-static void test_idle_schedulers_steal(void **state)
+TEST(test_idle_schedulers_steal)
 {
     ht_ref workers[WORKERS], boss;
     struct hti_rt_stats stats = {0};
     unsigned rounds = 0;
 
-    (void)state;
     atomic_store(&worked, 0);
     for (int i = 0; i < WORKERS; i++) {
         CHECK_OK(ht_spawn(node, &(ht_actor_spec){.behavior = &work_behavior},
@@ -191,13 +189,12 @@ static ht_err pipe_handle(ht_actor *self, const ht_msg *msg, ht_call call)
 static const ht_behavior pipe_behavior = {.init = pipe_init,
                                           .handle = pipe_handle};
 
-static void test_who_watches_a_descriptor_stays_on_its_loop(void **state)
+TEST(test_who_watches_a_descriptor_stays_on_its_loop)
 {
     ht_ref watcher, hop_ref;
     struct hop hop = {.done = &worked};
     uint32_t left = 1;
 
-    (void)state;
     atomic_store(&worked, 0);
     atomic_store(&bytes_read, 0);
     CHECK(pipe(pipe_fds) == 0);
@@ -222,9 +219,8 @@ static void test_who_watches_a_descriptor_stays_on_its_loop(void **state)
     close(pipe_fds[1]);
 }
 
-static void test_the_end_with_mailboxes_full(void **state)
+TEST(test_the_end_with_mailboxes_full)
 {
-    (void)state;
     /* the runtime is torn down with a mailbox full */
     ht_ref ref;
 
@@ -235,7 +231,4 @@ static void test_the_end_with_mailboxes_full(void **state)
     }
 }
 
-CHECK_MAIN(T(test_idle_schedulers_steal),
-           T(test_settled_actors_keep_to_their_scheduler),
-           T(test_who_watches_a_descriptor_stays_on_its_loop),
-           T(test_the_end_with_mailboxes_full))
+CHECK_MAIN(setup, teardown)

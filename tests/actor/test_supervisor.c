@@ -2,7 +2,7 @@
 /* Supervisors.  What children do is a line of text: "+a" when one starts, "-a"
  * when one ends. */
 #include "actor/runtime.h"
-#include "base/mem.h"
+#include "base/data/mem.h"
 #include "tests/lib/check.h"
 #include "tests/lib/host.h"
 
@@ -144,9 +144,8 @@ static int teardown(void **state)
 
 /* ---- starting and stopping ---------------------------------------------- */
 
-static void test_children_start_in_order_and_stop_in_reverse(void **state)
+TEST(test_children_start_in_order_and_stop_in_reverse)
 {
-    (void)state;
     started(HT_ONE_FOR_ONE, HT_PERMANENT);
     CHECK(ht_is_alive(node, child("b")));
     CHECK_OK(ht_stop(node, sup, NULL));
@@ -156,18 +155,16 @@ static void test_children_start_in_order_and_stop_in_reverse(void **state)
     CHECK(!ht_is_alive(node, sup));
 }
 
-static void test_killing_a_supervisor_ends_its_children_in_order(void **state)
+TEST(test_killing_a_supervisor_ends_its_children_in_order)
 {
-    (void)state;
     started(HT_ONE_FOR_ONE, HT_PERMANENT);
     CHECK_OK(ht_kill(node, sup));
     host_run(&host);
     check_lines("-c -b -a");
 }
 
-static void test_a_node_that_stops_ends_children_in_order(void **state)
+TEST(test_a_node_that_stops_ends_children_in_order)
 {
-    (void)state;
     started(HT_ONE_FOR_ALL, HT_PERMANENT);
     hti_rt_stop(node);
     host_run(&host);
@@ -177,9 +174,8 @@ static void test_a_node_that_stops_ends_children_in_order(void **state)
 }
 
 /* Whoever has no patience gets all at once, in any order. */
-static void test_a_node_that_is_stopped_twice_waits_for_nobody(void **state)
+TEST(test_a_node_that_is_stopped_twice_waits_for_nobody)
 {
-    (void)state;
     started(HT_ONE_FOR_ALL, HT_PERMANENT);
     hti_rt_stop(node);
     hti_rt_stop(node);
@@ -204,11 +200,10 @@ static ht_err nest_init(ht_actor *self, void *arg)
     return err;
 }
 
-static void test_a_node_that_stops_ends_nested_supervisors(void **state)
+TEST(test_a_node_that_stops_ends_nested_supervisors)
 {
     static const ht_behavior nest = {.init = nest_init};
 
-    (void)state;
     for (unsigned i = 0; i < 2; i++) {
         bool parts = i == 1;
 
@@ -223,9 +218,8 @@ static void test_a_node_that_stops_ends_nested_supervisors(void **state)
     assert_int_equal(strlen(lines), strlen("-b -a -b -a"));
 }
 
-static void test_a_child_that_cannot_start_undoes_those_before(void **state)
+TEST(test_a_child_that_cannot_start_undoes_those_before)
 {
-    (void)state;
     b.fail_from = 1;
     CHECK_ERR(start(HT_ONE_FOR_ONE, HT_PERMANENT), HT_EIO);
     host_run(&host);
@@ -233,12 +227,11 @@ static void test_a_child_that_cannot_start_undoes_those_before(void **state)
     CHECK(ht_ref_is_none(sup) || !ht_is_alive(node, sup));
 }
 
-static void test_bad_specs_are_refused(void **state)
+TEST(test_bad_specs_are_refused)
 {
     ht_child_spec child = child_of(&a, HT_PERMANENT), twice[2];
     ht_supervisor_spec spec = {.children = &child, .children_count = 1};
 
-    (void)state;
     twice[0] = twice[1] = child;
     CHECK_ERR(ht_supervisor_start(node, NULL, &sup), HT_EINVAL);
     child.id = NULL;
@@ -255,11 +248,10 @@ static void test_bad_specs_are_refused(void **state)
 
 /* ---- strategies --------------------------------------------------------- */
 
-static void test_one_for_one_restarts_the_one(void **state)
+TEST(test_one_for_one_restarts_the_one)
 {
     ht_ref before;
 
-    (void)state;
     started(HT_ONE_FOR_ONE, HT_PERMANENT);
     before = child("b");
     crash("b");
@@ -268,17 +260,15 @@ static void test_one_for_one_restarts_the_one(void **state)
     CHECK(!ht_ref_equal(child("b"), before));
 }
 
-static void test_one_for_all_restarts_all_in_order(void **state)
+TEST(test_one_for_all_restarts_all_in_order)
 {
-    (void)state;
     started(HT_ONE_FOR_ALL, HT_PERMANENT);
     crash("b");
     check_lines("-b -c -a +a +b +c");
 }
 
-static void test_rest_for_one_restarts_those_after(void **state)
+TEST(test_rest_for_one_restarts_those_after)
 {
-    (void)state;
     started(HT_REST_FOR_ONE, HT_PERMANENT);
     crash("b");
     check_lines("-b -c +b +c");
@@ -287,9 +277,8 @@ static void test_rest_for_one_restarts_those_after(void **state)
 }
 
 /* Two crash before the supervisor has heard of the first. */
-static void test_two_that_crash_together_both_come_back(void **state)
+TEST(test_two_that_crash_together_both_come_back)
 {
-    (void)state;
     started(HT_ONE_FOR_ALL, HT_PERMANENT);
     CHECK_OK(ht_cast(node, child("a"), "crash", NULL, 0));
     CHECK_OK(ht_cast(node, child("c"), "crash", NULL, 0));
@@ -300,14 +289,13 @@ static void test_two_that_crash_together_both_come_back(void **state)
     CHECK(ht_is_alive(node, sup));
 }
 
-static void test_a_temporary_child_goes_with_the_others_for_good(void **state)
+TEST(test_a_temporary_child_goes_with_the_others_for_good)
 {
     const ht_child_spec children[] = {child_of(&a, HT_PERMANENT),
                                       child_of(&b, HT_TEMPORARY)};
     const ht_supervisor_spec spec = {
         .strategy = HT_ONE_FOR_ALL, .children = children, .children_count = 2};
 
-    (void)state;
     CHECK_OK(ht_supervisor_start(node, &spec, &sup));
     crash("a");
     check_lines("+a +b -a -b +a");
@@ -316,9 +304,8 @@ static void test_a_temporary_child_goes_with_the_others_for_good(void **state)
 
 /* ---- kinds of children -------------------------------------------------- */
 
-static void test_permanent_children_come_back_whatever_happens(void **state)
+TEST(test_permanent_children_come_back_whatever_happens)
 {
-    (void)state;
     started(HT_ONE_FOR_ONE, HT_PERMANENT);
     CHECK_OK(ht_stop(node, child("b"), NULL));
     soon();
@@ -328,9 +315,8 @@ static void test_permanent_children_come_back_whatever_happens(void **state)
     check_lines("-b +b");
 }
 
-static void test_transient_children_come_back_after_trouble_only(void **state)
+TEST(test_transient_children_come_back_after_trouble_only)
 {
-    (void)state;
     started(HT_ONE_FOR_ONE, HT_TRANSIENT);
     crash("a");
     check_lines("-a +a");
@@ -340,11 +326,10 @@ static void test_transient_children_come_back_after_trouble_only(void **state)
     CHECK(ht_ref_is_none(child("b")));
 }
 
-static void test_temporary_children_are_forgotten(void **state)
+TEST(test_temporary_children_are_forgotten)
 {
     const ht_child_spec again = child_of(&b, HT_TEMPORARY);
 
-    (void)state;
     started(HT_ONE_FOR_ONE, HT_TEMPORARY);
     crash("b");
     check_lines("-b");
@@ -355,9 +340,8 @@ static void test_temporary_children_are_forgotten(void **state)
 
 /* ---- trouble that lasts ------------------------------------------------- */
 
-static void test_a_child_that_cannot_start_is_tried_less_and_less(void **state)
+TEST(test_a_child_that_cannot_start_is_tried_less_and_less)
 {
-    (void)state;
     started(HT_ONE_FOR_ONE, HT_PERMANENT);
     b.fail_from = 2;
     crash("b");
@@ -370,9 +354,8 @@ static void test_a_child_that_cannot_start_is_tried_less_and_less(void **state)
     CHECK(ht_is_alive(node, child("b")));
 }
 
-static void test_those_that_restart_together_wait_together(void **state)
+TEST(test_those_that_restart_together_wait_together)
 {
-    (void)state;
     started(HT_ONE_FOR_ALL, HT_PERMANENT);
     b.fail_from = 2;
     b.fail_to = 4;
@@ -381,11 +364,10 @@ static void test_those_that_restart_together_wait_together(void **state)
 }
 
 /* Its pause is its own, and ends with it. */
-static void test_a_child_can_be_removed_while_it_waits(void **state)
+TEST(test_a_child_can_be_removed_while_it_waits)
 {
     const ht_child_spec again = child_of(&b, HT_PERMANENT);
 
-    (void)state;
     started(HT_ONE_FOR_ALL, HT_PERMANENT);
     b.fail_from = 2;
     crash("b");
@@ -400,9 +382,8 @@ static void test_a_child_can_be_removed_while_it_waits(void **state)
     check_lines("+b");
 }
 
-static void test_a_child_that_lives_for_a_while_restarts_soon(void **state)
+TEST(test_a_child_that_lives_for_a_while_restarts_soon)
 {
-    (void)state;
     started(HT_ONE_FOR_ONE, HT_PERMANENT);
     for (int i = 0; i < 50; i++) {
         host_advance(&host, 5000);
@@ -411,9 +392,8 @@ static void test_a_child_that_lives_for_a_while_restarts_soon(void **state)
     }
 }
 
-static void test_more_ends_than_intensity_end_the_supervisor(void **state)
+TEST(test_more_ends_than_intensity_end_the_supervisor)
 {
-    (void)state;
     CHECK_OK(start_limited(HT_ONE_FOR_ONE, HT_PERMANENT, 3));
     check_lines("+a +b +c");
     for (int i = 0; i < 3; i++) {
@@ -425,9 +405,8 @@ static void test_more_ends_than_intensity_end_the_supervisor(void **state)
     CHECK(!ht_is_alive(node, sup));
 }
 
-static void test_ends_far_apart_do_not_end_it(void **state)
+TEST(test_ends_far_apart_do_not_end_it)
 {
-    (void)state;
     CHECK_OK(start_limited(HT_ONE_FOR_ONE, HT_PERMANENT, 3));
     for (int i = 0; i < 20; i++) {
         crash("b");
@@ -436,9 +415,8 @@ static void test_ends_far_apart_do_not_end_it(void **state)
     CHECK(ht_is_alive(node, sup));
 }
 
-static void test_starts_that_fail_do_not_count(void **state)
+TEST(test_starts_that_fail_do_not_count)
 {
-    (void)state;
     CHECK_OK(start_limited(HT_ONE_FOR_ONE, HT_PERMANENT, 1));
     b.fail_from = 2;
     b.fail_to = 10;
@@ -449,12 +427,11 @@ static void test_starts_that_fail_do_not_count(void **state)
 
 /* ---- adding and removing ------------------------------------------------ */
 
-static void test_children_can_be_added_and_removed(void **state)
+TEST(test_children_can_be_added_and_removed)
 {
     const ht_supervisor_spec empty = {.name = "sup"};
     ht_child_spec spec = child_of(&a, HT_PERMANENT);
 
-    (void)state;
     CHECK_OK(ht_supervisor_start(node, &empty, &sup));
     CHECK(ht_ref_equal(ht_whereis(node, "sup"), sup));
     spec.actor.name = "registered";
@@ -472,13 +449,12 @@ static void test_children_can_be_added_and_removed(void **state)
     CHECK_ERR(ht_supervisor_add(node, (ht_ref){9, 9}, &spec), HT_EINVAL);
 }
 
-static void test_an_ordinary_thread_hears_what_became_of_it(void **state)
+TEST_WITH(test_an_ordinary_thread_hears_what_became_of_it, NULL, NULL)
 {
     const ht_supervisor_spec empty = {.name = "sup"};
     struct host_threads threads;
     ht_child_spec spec;
 
-    (void)state;
     lines[0] = '\0';
     a = (struct kid){.name = "a"};
     b = (struct kid){.name = "b", .fail_from = 1};
@@ -499,7 +475,7 @@ static void test_an_ordinary_thread_hears_what_became_of_it(void **state)
     host_threads_free(&threads);
 }
 
-static void test_other_nodes_cannot_reach_a_supervisor(void **state)
+TEST(test_other_nodes_cannot_reach_a_supervisor)
 {
     static const struct hti_rights member = {.who = {HTI_MEMBER, .name = "m@h"},
                                              .word = HTI_MAY_ALL};
@@ -510,7 +486,6 @@ static void test_other_nodes_cannot_reach_a_supervisor(void **state)
     struct hti_view to = view;
     ht_err err;
 
-    (void)state;
     CHECK_OK(ht_supervisor_start(node, &empty, &sup));
     to.to = sup.pid;
     err = hti_rt_deliver_cast(node, (ht_ref){7, 1}, &member, &to);
@@ -525,11 +500,10 @@ static void test_other_nodes_cannot_reach_a_supervisor(void **state)
     CHECK(ht_is_alive(node, sup));
 }
 
-static void test_a_supervisor_takes_no_messages(void **state)
+TEST(test_a_supervisor_takes_no_messages)
 {
     static const ht_supervisor_spec empty = {.name = "sup"};
 
-    (void)state;
     CHECK_OK(ht_supervisor_start(node, &empty, &sup));
     CHECK_OK(ht_cast(node, sup, "add", "x", 1));
     host_run(&host);
@@ -538,11 +512,10 @@ static void test_a_supervisor_takes_no_messages(void **state)
 }
 
 /* What is no supervisor is left alone. */
-static void test_only_a_supervisor_gets_children(void **state)
+TEST(test_only_a_supervisor_gets_children)
 {
     const ht_child_spec spec = child_of(&b, HT_PERMANENT);
 
-    (void)state;
     started(HT_ONE_FOR_ONE, HT_PERMANENT);
     CHECK_OK(ht_supervisor_add(node, child("a"), &spec));
     CHECK_OK(ht_supervisor_remove(node, child("a"), "b"));
@@ -560,12 +533,11 @@ static ht_err parent_init(ht_actor *self, void *arg)
     return start(HT_ONE_FOR_ONE, HT_PERMANENT);
 }
 
-static void test_a_supervisor_ends_with_its_parent(void **state)
+TEST(test_a_supervisor_ends_with_its_parent)
 {
     static const ht_behavior behavior = {.init = parent_init};
     ht_ref parent;
 
-    (void)state;
     CHECK_OK(ht_spawn(node, &(ht_actor_spec){.behavior = &behavior}, &parent));
     check_lines("+a +b +c");
     CHECK_OK(ht_stop(node, parent, NULL));
@@ -575,9 +547,8 @@ static void test_a_supervisor_ends_with_its_parent(void **state)
 }
 
 /* Memory may end at any allocation; what is left must be whole. */
-static void test_a_start_without_memory_leaves_nothing(void **state)
+TEST(test_a_start_without_memory_leaves_nothing)
 {
-    (void)state;
     for (long n = 1; n < 60; n++) {
         ht_err err;
 
@@ -593,34 +564,4 @@ static void test_a_start_without_memory_leaves_nothing(void **state)
     }
 }
 
-#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
-
-CHECK_MAIN(TEST(test_children_start_in_order_and_stop_in_reverse),
-           TEST(test_killing_a_supervisor_ends_its_children_in_order),
-           TEST(test_a_node_that_stops_ends_children_in_order),
-           TEST(test_a_node_that_is_stopped_twice_waits_for_nobody),
-           TEST(test_a_node_that_stops_ends_nested_supervisors),
-           TEST(test_a_child_that_cannot_start_undoes_those_before),
-           TEST(test_bad_specs_are_refused),
-           TEST(test_one_for_one_restarts_the_one),
-           TEST(test_one_for_all_restarts_all_in_order),
-           TEST(test_rest_for_one_restarts_those_after),
-           TEST(test_two_that_crash_together_both_come_back),
-           TEST(test_a_temporary_child_goes_with_the_others_for_good),
-           TEST(test_permanent_children_come_back_whatever_happens),
-           TEST(test_transient_children_come_back_after_trouble_only),
-           TEST(test_temporary_children_are_forgotten),
-           TEST(test_a_child_that_cannot_start_is_tried_less_and_less),
-           TEST(test_those_that_restart_together_wait_together),
-           TEST(test_a_child_can_be_removed_while_it_waits),
-           TEST(test_a_child_that_lives_for_a_while_restarts_soon),
-           TEST(test_more_ends_than_intensity_end_the_supervisor),
-           TEST(test_ends_far_apart_do_not_end_it),
-           TEST(test_starts_that_fail_do_not_count),
-           TEST(test_children_can_be_added_and_removed),
-           cmocka_unit_test(test_an_ordinary_thread_hears_what_became_of_it),
-           TEST(test_a_supervisor_takes_no_messages),
-           TEST(test_only_a_supervisor_gets_children),
-           TEST(test_other_nodes_cannot_reach_a_supervisor),
-           TEST(test_a_supervisor_ends_with_its_parent),
-           TEST(test_a_start_without_memory_leaves_nothing))
+CHECK_MAIN(setup, teardown)

@@ -54,7 +54,7 @@ static void *cast_many(void *arg)
     return NULL;
 }
 
-static void test_fan_in_loses_nothing_and_keeps_order(void **state)
+TEST(test_fan_in_loses_nothing_and_keeps_order)
 {
     struct sink sink = {0};
     struct sender senders[SENDERS];
@@ -62,7 +62,6 @@ static void test_fan_in_loses_nothing_and_keeps_order(void **state)
     unsigned long refused = 0;
     ht_ref ref;
 
-    (void)state;
     CHECK_OK(ht_spawn(node,
                       &(ht_actor_spec){.behavior = &sink_behavior,
                                        .arg = &sink,
@@ -106,15 +105,13 @@ static void run_ring(unsigned actors, unsigned tokens, uint32_t hops)
     wait_for(&done, tokens);
 }
 
-static void test_ping_pong(void **state)
+TEST(test_ping_pong)
 {
-    (void)state;
     run_ring(2, 1, 20000);
 }
 
-static void test_a_ring_with_many_tokens(void **state)
+TEST(test_a_ring_with_many_tokens)
 {
-    (void)state;
     run_ring(200, 50, 400);
 }
 
@@ -135,13 +132,12 @@ static void *call_many(void *arg)
     return NULL;
 }
 
-static void test_threads_call_and_wait(void **state)
+TEST(test_threads_call_and_wait)
 {
     struct sink sink = {0};
     struct sender senders[SENDERS];
     ht_ref ref;
 
-    (void)state;
     CHECK_OK(ht_spawn(
         node, &(ht_actor_spec){.behavior = &sink_behavior, .arg = &sink},
         &ref));
@@ -152,13 +148,12 @@ static void test_threads_call_and_wait(void **state)
     CHECK(atomic_load(&sink.handled) == SENDERS * 2000);
 }
 
-static void test_a_thread_calls_a_name(void **state)
+TEST(test_a_thread_calls_a_name)
 {
     struct sink sink = {0};
     struct numbered n = {0};
     ht_reply reply;
 
-    (void)state;
     CHECK_OK(ht_spawn(node,
                       &(ht_actor_spec){.behavior = &sink_behavior,
                                        .arg = &sink,
@@ -196,12 +191,11 @@ static ht_err try_wait(ht_actor *self, const ht_msg *msg, ht_call call)
 
 static const ht_behavior try_wait_behavior = {.handle = try_wait};
 
-static void test_a_handler_may_not_wait(void **state)
+TEST(test_a_handler_may_not_wait)
 {
     atomic_ulong refused = 0;
     ht_ref ref;
 
-    (void)state;
     CHECK_OK(ht_spawn(
         node, &(ht_actor_spec){.behavior = &try_wait_behavior, .arg = &refused},
         &ref));
@@ -238,9 +232,8 @@ static void *spawn_many(void *arg)
     return NULL;
 }
 
-static void test_threads_spawn_and_kill(void **state)
+TEST(test_threads_spawn_and_kill)
 {
-    (void)state;
     run_threads(spawn_many, NULL, 0);
     while (!hti_rt_is_quiet(node)) {
         sched_yield();
@@ -272,7 +265,7 @@ static void slow_terminate(ht_actor *self, const ht_exit *why)
     atomic_store(&slow->ended, 1);
 }
 
-static void test_a_thread_stops_an_actor_and_waits(void **state)
+TEST(test_a_thread_stops_an_actor_and_waits)
 {
     static const ht_behavior behavior = {.handle = slow_handle,
                                          .terminate = slow_terminate};
@@ -280,7 +273,6 @@ static void test_a_thread_stops_an_actor_and_waits(void **state)
     ht_actor_spec spec = {.behavior = &behavior, .arg = &slow};
     ht_ref ref;
 
-    (void)state;
     CHECK_OK(ht_spawn(node, &spec, &ref));
     CHECK_OK(ht_cast(node, ref, "wait", NULL, 0));
     wait_for(&slow.entered, 1);
@@ -291,11 +283,4 @@ static void test_a_thread_stops_an_actor_and_waits(void **state)
     CHECK_OK(ht_stop_wait(node, ref, NULL, 0)); /* it had ended */
 }
 
-CHECK_MAIN(T(test_a_thread_stops_an_actor_and_waits),
-           T(test_fan_in_loses_nothing_and_keeps_order),
-           T(test_ping_pong),
-           T(test_a_ring_with_many_tokens),
-           T(test_threads_call_and_wait),
-           T(test_a_thread_calls_a_name),
-           T(test_a_handler_may_not_wait),
-           T(test_threads_spawn_and_kill))
+CHECK_MAIN(setup, teardown)

@@ -49,9 +49,8 @@ static void a_starts(const char *name, uint32_t after_ms, uint32_t interval_ms)
     CHECK_OK(a.err);
 }
 
-static void test_timers_fire_in_order_and_once(void **state)
+TEST(test_timers_fire_in_order_and_once)
 {
-    (void)state;
     a_starts("30", 30, 0);
     a_starts("10", 10, 0);
     a_starts("20", 20, 0);
@@ -63,9 +62,8 @@ static void test_timers_fire_in_order_and_once(void **state)
     TRACER_CHECK(&a, "timer(20) timer(30) ");
 }
 
-static void test_an_interval_repeats_until_cancelled(void **state)
+TEST(test_an_interval_repeats_until_cancelled)
 {
-    (void)state;
     a_starts("i", 5, 10);
     host_advance(&host, 25);
     TRACER_CHECK(&a, "timer(i) timer(i) timer(i) ");
@@ -78,9 +76,8 @@ static void test_an_interval_repeats_until_cancelled(void **state)
     CHECK_ERR(a.err, HT_ENOENT);
 }
 
-static void test_an_interval_does_not_pile_up(void **state)
+TEST(test_an_interval_does_not_pile_up)
 {
-    (void)state;
     a_starts("i", 10, 10);
     host.now_ns += UINT64_C(1000000000);
     host_run(&host);
@@ -89,9 +86,8 @@ static void test_an_interval_does_not_pile_up(void **state)
     TRACER_CHECK(&a, "timer(i) ");
 }
 
-static void test_a_cancelled_timer_is_not_heard_of(void **state)
+TEST(test_a_cancelled_timer_is_not_heard_of)
 {
-    (void)state;
     a_starts("x", 10, 0);
     tracer_do(node, &a, cancel, NULL);
     host_advance(&host, 100);
@@ -99,19 +95,17 @@ static void test_a_cancelled_timer_is_not_heard_of(void **state)
     TRACER_CHECK(&a, "");
 }
 
-static void test_the_clock_is_the_host_s(void **state)
+TEST(test_the_clock_is_the_host_s)
 {
     uint64_t began_ms = ht_now_ms(node);
 
-    (void)state;
     host_advance(&host, 1234);
     assert_int_equal(ht_now_ms(node) - began_ms, 1234);
 }
 
 /* The event is queued behind the step that cancels. */
-static void test_cancel_with_the_event_on_its_way(void **state)
+TEST(test_cancel_with_the_event_on_its_way)
 {
-    (void)state;
     a_starts("x", 10, 0);
     tracer_do(node, &a, cancel, NULL);
     host.now_ns += 10000000;
@@ -145,9 +139,8 @@ static void use_many(ht_actor *self, void *arg)
     }
 }
 
-static void test_many_timers(void **state)
+TEST(test_many_timers)
 {
-    (void)state;
     tracer_do(node, &a, use_many, NULL);
     host_run(&host);
     a.trace[0] = '\0';
@@ -161,9 +154,8 @@ static void test_many_timers(void **state)
     TRACER_CHECK(&a, "timer(again) ");
 }
 
-static void test_timers_end_with_their_actor(void **state)
+TEST(test_timers_end_with_their_actor)
 {
-    (void)state;
     a_starts("x", 10, 0);
     a_starts("i", 10, 10);
     CHECK_OK(ht_kill(node, a.ref));
@@ -182,9 +174,8 @@ static void send_after(ht_actor *self, void *arg)
     CHECK(msg == NULL);
 }
 
-static void test_send_after(void **state)
+TEST(test_send_after)
 {
-    (void)state;
     tracer_do(node, &a, send_after, NULL);
     host_advance(&host, 19);
     TRACER_CHECK(&b, "");
@@ -214,20 +205,18 @@ static void bad_timers(ht_actor *self, void *arg)
     CHECK_ERR(ht_timer_cancel(self, id), HT_ENOENT);
 }
 
-static void test_bad_timers(void **state)
+TEST(test_bad_timers)
 {
     ht_timer_id id = {12345};
 
-    (void)state;
     tracer_do(node, &a, bad_timers, NULL);
     host_run(&host);
     CHECK_ERR(ht_timer_start(NULL, 1, 0, NULL, &id), HT_EINVAL);
     CHECK_ERR(ht_timer_cancel(NULL, id), HT_EINVAL);
 }
 
-static void test_an_error_of_on_event_ends_the_actor(void **state)
+TEST(test_an_error_of_on_event_ends_the_actor)
 {
-    (void)state;
     a_starts("x", 10, 0);
     a.ret = HT_EPROTO;
     host_advance(&host, 10);
@@ -243,14 +232,13 @@ static uint64_t next_random(uint64_t *state)
 }
 
 /* Against the obvious: a scan for the smallest. */
-static void test_the_heap_gives_the_earliest_whatever_was_disarmed(void **s)
+TEST(test_the_heap_gives_the_earliest_whatever_was_disarmed)
 {
     enum { N = 400 };
     static struct hti_sched_deadline deadlines[N];
     struct hti_sched sched = {.index = 0};
     uint64_t seed = 7;
 
-    (void)s;
     memset(deadlines, 0, sizeof(deadlines));
     for (int round = 0; round < 20000; round++) {
         struct hti_sched_deadline *a1 = &deadlines[next_random(&seed) % N];
@@ -307,9 +295,8 @@ static void a_watches(int events)
     host_run(&host);
 }
 
-static void test_a_watched_descriptor(void **state)
+TEST(test_a_watched_descriptor)
 {
-    (void)state;
     watch_ret = HT_OK;
     a_watches(HT_READ);
     CHECK_OK(a.err);
@@ -328,9 +315,8 @@ static void test_a_watched_descriptor(void **state)
     CHECK_OK(a.err);
 }
 
-static void test_readiness_that_is_removed_is_not_heard_of(void **state)
+TEST(test_readiness_that_is_removed_is_not_heard_of)
 {
-    (void)state;
     watch_ret = HT_OK;
     a_watches(HT_READ);
     watch_events = 0;
@@ -339,9 +325,8 @@ static void test_readiness_that_is_removed_is_not_heard_of(void **state)
     TRACER_CHECK(&a, "");
 }
 
-static void test_an_error_of_a_watch_ends_the_actor(void **state)
+TEST(test_an_error_of_a_watch_ends_the_actor)
 {
-    (void)state;
     watch_ret = HT_EIO;
     a_watches(HT_READ);
     host_ready(&host, 3, HT_READ);
@@ -349,9 +334,8 @@ static void test_an_error_of_a_watch_ends_the_actor(void **state)
     CHECK(host_watched(&host, 3) == 0);
 }
 
-static void test_watches_end_with_their_actor(void **state)
+TEST(test_watches_end_with_their_actor)
 {
-    (void)state;
     a_watches(HT_READ);
     CHECK_OK(ht_kill(node, a.ref));
     host_ready(&host, 3, HT_READ);
@@ -367,9 +351,8 @@ static void bad_watches(ht_actor *self, void *arg)
     CHECK_ERR(ht_watch(self, 3, HT_READ, NULL, NULL), HT_EINVAL);
 }
 
-static void test_bad_watches(void **state)
+TEST(test_bad_watches)
 {
-    (void)state;
     tracer_do(node, &a, bad_watches, NULL);
     host_run(&host);
     host.watch_err = HT_ENOMEM;
@@ -378,22 +361,4 @@ static void test_bad_watches(void **state)
     CHECK_ERR(ht_watch(NULL, 3, HT_READ, on_ready, NULL), HT_EINVAL);
 }
 
-#define T(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
-
-CHECK_MAIN(T(test_timers_fire_in_order_and_once),
-           T(test_an_interval_repeats_until_cancelled),
-           T(test_an_interval_does_not_pile_up),
-           T(test_a_cancelled_timer_is_not_heard_of),
-           T(test_the_clock_is_the_host_s),
-           T(test_cancel_with_the_event_on_its_way),
-           T(test_many_timers),
-           T(test_timers_end_with_their_actor),
-           T(test_send_after),
-           T(test_bad_timers),
-           T(test_an_error_of_on_event_ends_the_actor),
-           T(test_the_heap_gives_the_earliest_whatever_was_disarmed),
-           T(test_a_watched_descriptor),
-           T(test_readiness_that_is_removed_is_not_heard_of),
-           T(test_an_error_of_a_watch_ends_the_actor),
-           T(test_watches_end_with_their_actor),
-           T(test_bad_watches))
+CHECK_MAIN(setup, teardown)

@@ -204,7 +204,7 @@ static void cast_in_span(const char *name, ht_ref to, const char *variant)
 
 /* ---- tests -------------------------------------------------------------- */
 
-static void test_traceparent(void **state)
+TEST_WITH(test_traceparent, NULL, NULL)
 {
     static const char *const wrong[] = {
         NULL,
@@ -219,7 +219,6 @@ static void test_traceparent(void **state)
     char text[HT_TRACEPARENT_BYTES];
     ht_trace trace;
 
-    (void)state;
     CHECK_OK(ht_trace_parse(
         "cc-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-ff-more",
         &trace));
@@ -234,9 +233,8 @@ static void test_traceparent(void **state)
     }
 }
 
-static void test_it_goes_on_in_later_callbacks(void **state)
+TEST(test_it_goes_on_in_later_callbacks)
 {
-    (void)state;
     start(1, 0);
     cast_in_span("a", plain, "call slow");
     cast(plain, "other");
@@ -248,9 +246,8 @@ static void test_it_goes_on_in_later_callbacks(void **state)
     expect(">x(<x())");
 }
 
-static void test_it_goes_on_after_a_wait(void **state)
+TEST(test_it_goes_on_after_a_wait)
 {
-    (void)state;
     start(1, 0);
     cast_in_span("a", waiter, "wait");
     cast_in_span("b", waiter, "next");
@@ -258,9 +255,8 @@ static void test_it_goes_on_after_a_wait(void **state)
     expect("*a(~wait(>slow(<slow(~resumed()))~waited()))*b(~received())");
 }
 
-static void test_forwards_retries_and_streams(void **state)
+TEST(test_forwards_retries_and_streams)
 {
-    (void)state;
     start(1, 99);
     cast(plain, "call forward");
     expect(">forward(<forward(<x()))");
@@ -281,12 +277,11 @@ static ht_err on_batch(ht_actor *self,
     return HT_OK;
 }
 
-static void test_stash_and_batch(void **state)
+TEST(test_stash_and_batch)
 {
     static const ht_behavior batches = {.handle_batch = on_batch};
     ht_ref ref;
 
-    (void)state;
     start(1, 0);
     cast_in_span("a", plain, "stash");
     cast_in_span("b", plain, "stash");
@@ -299,11 +294,10 @@ static void test_stash_and_batch(void **state)
     expect("*c(~batched())");
 }
 
-static void test_a_node_that_is_off_hands_it_on(void **state)
+TEST(test_a_node_that_is_off_hands_it_on)
 {
     ht_trace trace;
 
-    (void)state;
     CHECK_OK(ht_trace_parse(PARENT, &trace));
     ht_trace_set(&trace);
     start(0, 0);
@@ -314,9 +308,8 @@ static void test_a_node_that_is_off_hands_it_on(void **state)
     CHECK(ht_span_begin(node, "a") == NULL);
 }
 
-static void test_a_trace_is_sampled_as_a_whole(void **state)
+TEST(test_a_trace_is_sampled_as_a_whole)
 {
-    (void)state;
     start(10, 0);
     for (unsigned i = 0; i < 1000; i++) {
         cast_in_span("a", plain, "call x");
@@ -326,11 +319,10 @@ static void test_a_trace_is_sampled_as_a_whole(void **state)
     assert_in_range(loops, 50, 150);
 }
 
-static void test_slow_calls(void **state)
+TEST(test_slow_calls)
 {
     char want[256], text[HT_TRACEPARENT_BYTES];
 
-    (void)state;
     start(UINT32_MAX, 99);
     cast(plain, "call x");
     cast(plain, "call slow");
@@ -347,9 +339,8 @@ static void test_slow_calls(void **state)
     CHECK(take_spans() == 100 && lines == 11);
 }
 
-static void test_the_end_of_an_actor_ends_its_spans(void **state)
+TEST(test_the_end_of_an_actor_ends_its_spans)
 {
-    (void)state;
     start(1, 0);
     cast(plain, "call slow");
     host_run(&host);
@@ -358,11 +349,10 @@ static void test_the_end_of_an_actor_ends_its_spans(void **state)
     CHECK(spans[0].result == HT_ECANCELLED && spans[1].result == HT_ENOPROC);
 }
 
-static void test_limits(void **state)
+TEST(test_limits)
 {
     const ht_trace kept = {{1}, {1}, HT_TRACE_SAMPLED | HTI_TRACE_KEPT, 1};
 
-    (void)state;
     start(1, 0);
     cast_in_span("a", plain, "loop");
     CHECK(take_spans() == UINT8_MAX && loops == 1000);
@@ -375,15 +365,4 @@ static void test_limits(void **state)
           HTI_SPANS_KEPT_MAX);
 }
 
-#define T(f) cmocka_unit_test_teardown(f, teardown)
-
-CHECK_MAIN(cmocka_unit_test(test_traceparent),
-           T(test_it_goes_on_in_later_callbacks),
-           T(test_it_goes_on_after_a_wait),
-           T(test_forwards_retries_and_streams),
-           T(test_stash_and_batch),
-           T(test_a_node_that_is_off_hands_it_on),
-           T(test_a_trace_is_sampled_as_a_whole),
-           T(test_slow_calls),
-           T(test_the_end_of_an_actor_ends_its_spans),
-           T(test_limits))
+CHECK_MAIN(NULL, teardown)

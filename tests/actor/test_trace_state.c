@@ -23,7 +23,7 @@ static const char *state_of(ht_trace trace)
     return ht_trace_state(&trace, text);
 }
 
-static void test_syntax(void **state)
+TEST(test_syntax)
 {
     static const char *const wrong[] = {"a",          "a=",   "=1",    "A=1",
                                         "@a=1",       "a =1", "a=1=2", "a=\n",
@@ -31,7 +31,6 @@ static void test_syntax(void **state)
     ht_trace trace = trace_with(1, " ,a=1 ,\t0@b/*= x y,,a=2");
     char many[400] = "";
 
-    (void)state;
     for (size_t i = 0; i < sizeof wrong / sizeof wrong[0]; i++) {
         assert_int_equal(ht_trace_set_state(&trace, wrong[i]), HT_EINVAL);
     }
@@ -46,11 +45,10 @@ static void test_syntax(void **state)
     assert_int_equal(ht_trace_set_state(&(ht_trace){0}, "a=1"), HT_EINVAL);
 }
 
-static void test_long_members_go_first(void **state)
+TEST(test_long_members_go_first)
 {
     char text[1024], wanted[1024];
 
-    (void)state;
     snprintf(text, sizeof text, "a=%0254d,b=%0253d", 0, 0);
     assert_string_equal(state_of(trace_with(2, text)), text);
     snprintf(text, sizeof text, "a=%0254d,b=%0253d,c=1", 0, 0);
@@ -58,13 +56,12 @@ static void test_long_members_go_first(void **state)
     assert_string_equal(state_of(trace_with(2, text)), wanted);
 }
 
-static void test_copies_keep_their_own(void **state)
+TEST(test_copies_keep_their_own)
 {
     ht_trace first = trace_with(3, "a=first");
     struct hti_trace_state *held = hti_trace_state_hold(&first);
     char text[16];
 
-    (void)state;
     for (int i = 0; i < 200; i++) {
         snprintf(text, sizeof text, "a=%d", i);
         assert_string_equal(state_of(trace_with(3, text)), text);
@@ -74,13 +71,12 @@ static void test_copies_keep_their_own(void **state)
 }
 
 /* Release 0.2.0 passes the flags on, but not the text. */
-static void test_between_processes(void **state)
+TEST(test_between_processes)
 {
     ht_trace trace = trace_with(4, "a=1"), room;
     uint8_t bytes[HTI_TRACE_ENCODED_MAX];
     size_t len = hti_trace_encode(&trace, bytes);
 
-    (void)state;
     assert_int_equal(len, 29);
     assert_int_equal(bytes[24], HT_TRACE_SAMPLED);
     assert_string_equal(
@@ -93,7 +89,7 @@ static void test_between_processes(void **state)
     assert_null(hti_trace_decode((ht_bytes){bytes, 25}, &room));
 }
 
-static void test_span(void **state)
+TEST(test_span)
 {
     ht_trace held = trace_with(5, "a=held"), idle = trace_with(6, "a=idle");
     static struct host host;
@@ -102,7 +98,6 @@ static void test_span(void **state)
     struct hti_bytes bytes = {0};
     ht_span *span;
 
-    (void)state;
     CHECK_OK(host_start(&host, &config));
     node = host.node;
     CHECK_OK(
@@ -146,15 +141,4 @@ static void test_span(void **state)
     host_free(&host);
 }
 
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_syntax),
-        cmocka_unit_test(test_long_members_go_first),
-        cmocka_unit_test(test_copies_keep_their_own),
-        cmocka_unit_test(test_between_processes),
-        cmocka_unit_test(test_span),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
-}
+CHECK_MAIN(NULL, NULL)

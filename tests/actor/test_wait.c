@@ -120,9 +120,8 @@ static void waits_for(const char *want)
 
 /* ---- waiting ------------------------------------------------------------ */
 
-static void test_nothing_else_is_handled_during_a_call(void **state)
+TEST(test_nothing_else_is_handled_during_a_call)
 {
-    (void)state;
     step(&waiter, calls);
     CHECK(ht_ref_equal(other.from, waiter.ref));
     cast("x");
@@ -134,9 +133,8 @@ static void test_nothing_else_is_handled_during_a_call(void **state)
     waits_for("");
 }
 
-static void test_a_call_times_out(void **state)
+TEST(test_a_call_times_out)
 {
-    (void)state;
     step(&waiter, calls);
     host_advance(&host, 999);
     TRACER_CHECK(&waiter, "");
@@ -144,9 +142,8 @@ static void test_a_call_times_out(void **state)
     TRACER_CHECK(&waiter, "reply(HT_ETIMEDOUT:) ");
 }
 
-static void test_a_sleep(void **state)
+TEST(test_a_sleep)
 {
-    (void)state;
     step(&waiter, sleeps);
     host_advance(&host, 99);
     waits_for("time to pass");
@@ -154,9 +151,8 @@ static void test_a_sleep(void **state)
     TRACER_CHECK(&waiter, "HT_OK ");
 }
 
-static void test_only_such_actors_may_wait(void **state)
+TEST(test_only_such_actors_may_wait)
 {
-    (void)state;
     step(&other, sleeps);
     step(&other, receives);
     step(&other, calls);
@@ -171,9 +167,8 @@ static void wants_room(ht_actor *self, void *arg)
     CHECK_OK(ht_notify_writable(self, waiter.ref));
 }
 
-static void test_the_mailbox_keeps_its_limit(void **state)
+TEST(test_the_mailbox_keeps_its_limit)
 {
-    (void)state;
     step(&waiter, sleeps);
     for (int i = 0; i < 4; i++) {
         cast("x");
@@ -195,9 +190,8 @@ static void starts_timers(ht_actor *self, void *arg)
     receives(self, arg);
 }
 
-static void test_receive_takes_messages_and_leaves_events(void **state)
+TEST(test_receive_takes_messages_and_leaves_events)
 {
-    (void)state;
     step(&waiter, starts_timers);
     cast("x");
     host_advance(&host, 20);
@@ -216,20 +210,18 @@ static void sleeps_and_receives(ht_actor *self, void *arg)
     receives(self, arg);
 }
 
-static void test_a_late_call_is_not_received(void **state)
+TEST(test_a_late_call_is_not_received)
 {
-    (void)state;
     step(&waiter, sleeps_and_receives);
     step(&other, calls_waiter);
     host_advance(&host, 200);
     TRACER_CHECK(&waiter, "HT_OK HT_ETIMEDOUT ");
 }
 
-static void test_without_a_stack_a_wait_fails(void **state)
+TEST(test_without_a_stack_a_wait_fails)
 {
     struct tracer second = {0};
 
-    (void)state;
     step(&waiter, sleeps);
     node->fibers += HTI_FIBERS_MAX - 1;
     tracer_spawn(node, &second, &(ht_actor_spec){.waits = true});
@@ -249,9 +241,8 @@ static void sleeps_at_end(ht_actor *self, struct tracer *tracer)
     tracer->err = ht_sleep(self, 1);
 }
 
-static void test_a_kill_cancels_all_calls(void **state)
+TEST(test_a_kill_cancels_all_calls)
 {
-    (void)state;
     waiter.on_terminate = sleeps_at_end;
     step(&waiter, calls_twice);
     step(&other, calls_waiter);
@@ -269,9 +260,8 @@ static void calls_and_sleeps(ht_actor *self, void *arg)
     sleeps_and_receives(self, arg);
 }
 
-static void test_a_stop_lets_calls_end(void **state)
+TEST(test_a_stop_lets_calls_end)
 {
-    (void)state;
     step(&waiter, calls_and_sleeps);
     CHECK_OK(ht_stop(node, waiter.ref, "why"));
     host_run(&host);
@@ -280,9 +270,8 @@ static void test_a_stop_lets_calls_end(void **state)
                  "reply(HT_OK:a) HT_ECANCELLED HT_ECANCELLED end(normal:why) ");
 }
 
-static void test_a_drain_ends_receive_after_the_last_message(void **state)
+TEST(test_a_drain_ends_receive_after_the_last_message)
 {
-    (void)state;
     step(&waiter, sleeps_and_receives);
     CHECK_OK(ht_run_in(node, waiter.ref, sleeps, NULL, NULL));
     cast("x");
@@ -292,9 +281,8 @@ static void test_a_drain_ends_receive_after_the_last_message(void **state)
                  "HT_OK got:x HT_ECANCELLED HT_OK end(drained:drained) ");
 }
 
-static void test_a_drain_forgets_passed_functions_that_have_run(void **state)
+TEST(test_a_drain_forgets_passed_functions_that_have_run)
 {
-    (void)state;
     step(&waiter, receives);
     CHECK_OK(ht_run_in(node, waiter.ref, receives, NULL, NULL));
     host_advance(&host, 150);
@@ -303,9 +291,8 @@ static void test_a_drain_forgets_passed_functions_that_have_run(void **state)
     TRACER_CHECK(&waiter, "HT_ETIMEDOUT HT_ECANCELLED end(drained:drained) ");
 }
 
-static void test_a_link_cancels(void **state)
+TEST(test_a_link_cancels)
 {
-    (void)state;
     step(&waiter, links);
     step(&waiter, sleeps);
     CHECK_OK(ht_kill(node, other.ref));
@@ -320,18 +307,16 @@ static void traps_and_sleeps(ht_actor *self, void *arg)
     sleeps(self, arg);
 }
 
-static void test_a_trapped_exit_comes_afterwards(void **state)
+TEST(test_a_trapped_exit_comes_afterwards)
 {
-    (void)state;
     step(&waiter, traps_and_sleeps);
     CHECK_OK(ht_kill(node, other.ref));
     host_advance(&host, 100);
     TRACER_CHECK(&waiter, "HT_OK exit(killed:killed) ");
 }
 
-static void test_the_end_of_the_node_cancels(void **state)
+TEST(test_the_end_of_the_node_cancels)
 {
-    (void)state;
     other.ref = waiter.ref;
     step(&waiter, calls);
     host_free(&host);
@@ -348,9 +333,8 @@ static void stops_other(ht_actor *self, void *arg)
     TRACER_CHECK(&other, "end(normal:) ");
 }
 
-static void test_stop_wait(void **state)
+TEST(test_stop_wait)
 {
-    (void)state;
     step(&waiter, stops_other);
     TRACER_CHECK(&waiter, "HT_OK ");
 }
@@ -395,11 +379,10 @@ static void adds_child(ht_actor *self, void *starts)
     note(ht_supervisor_add(node, supervisor, &child));
 }
 
-static void test_a_child_whose_init_waits(void **state)
+TEST(test_a_child_whose_init_waits)
 {
     int starts = 0;
 
-    (void)state;
     CHECK_OK(ht_supervisor_start(node, &(ht_supervisor_spec){0}, &supervisor));
     tracer_do(node, &waiter, adds_child, &starts);
     host_advance(&host, 150);
@@ -410,11 +393,10 @@ static void test_a_child_whose_init_waits(void **state)
     CHECK(ht_ref_is_none(ht_whereis(node, "child")));
 }
 
-static void test_an_init_that_fails_at_once(void **state)
+TEST(test_an_init_that_fails_at_once)
 {
     struct tracer bad = {.init_err = HT_EARGS};
 
-    (void)state;
     CHECK_ERR(ht_spawn(node,
                        &(ht_actor_spec){.behavior = &tracer_behavior,
                                         .arg = &bad,
@@ -437,9 +419,8 @@ static void outlasts_a_call(ht_actor *self, void *arg)
     calls(self, arg);
 }
 
-static void test_a_deadline_holds_until_the_next_receive(void **state)
+TEST(test_a_deadline_holds_until_the_next_receive)
 {
-    (void)state;
     other.echo = true;
     step(&waiter, outlasts_a_call);
     step(&other, calls_waiter);
@@ -447,9 +428,8 @@ static void test_a_deadline_holds_until_the_next_receive(void **state)
     TRACER_CHECK(&waiter, "reply(HT_ETIMEDOUT:) reply(HT_OK:) ");
 }
 
-static void test_normal_exits_do_not_pile_up(void **state)
+TEST(test_normal_exits_do_not_pile_up)
 {
-    (void)state;
     step(&waiter, links);
     step(&waiter, receives);
     CHECK_OK(ht_stop(node, other.ref, NULL));
@@ -471,11 +451,10 @@ static void writes_a_stream(ht_actor *self, void *arg)
     receives(self, arg);
 }
 
-static void test_a_stream_without_a_reader_is_closed(void **state)
+TEST(test_a_stream_without_a_reader_is_closed)
 {
     ht_stream stream;
 
-    (void)state;
     step(&waiter, writes_a_stream);
     CHECK_OK(ht_stream_open(node, &(ht_dest){.ref = waiter.ref}, "s", NULL, 0,
                             &stream));
@@ -486,26 +465,4 @@ static void test_a_stream_without_a_reader_is_closed(void **state)
     CHECK(hti_rt_is_idle(node));
 }
 
-#define T(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
-
-CHECK_MAIN(T(test_nothing_else_is_handled_during_a_call),
-           T(test_a_call_times_out),
-           T(test_a_sleep),
-           T(test_only_such_actors_may_wait),
-           T(test_the_mailbox_keeps_its_limit),
-           T(test_receive_takes_messages_and_leaves_events),
-           T(test_a_late_call_is_not_received),
-           T(test_without_a_stack_a_wait_fails),
-           T(test_a_kill_cancels_all_calls),
-           T(test_a_stop_lets_calls_end),
-           T(test_a_drain_ends_receive_after_the_last_message),
-           T(test_a_drain_forgets_passed_functions_that_have_run),
-           T(test_a_link_cancels),
-           T(test_a_trapped_exit_comes_afterwards),
-           T(test_the_end_of_the_node_cancels),
-           T(test_stop_wait),
-           T(test_a_child_whose_init_waits),
-           T(test_an_init_that_fails_at_once),
-           T(test_a_deadline_holds_until_the_next_receive),
-           T(test_normal_exits_do_not_pile_up),
-           T(test_a_stream_without_a_reader_is_closed))
+CHECK_MAIN(setup, teardown)

@@ -83,11 +83,10 @@ static void look(const ht_actor_info *info, void *arg)
           strcmp(info->waits_for, "time to pass") == 0);
 }
 
-static void test_callbacks_go_on_in_other_threads(void **state)
+TEST(test_callbacks_go_on_in_other_threads)
 {
     static const ht_behavior behavior = {.init = wander};
 
-    (void)state;
     begin();
     for (int i = 0; i < ACTORS; i++) {
         (void)spawn(&behavior);
@@ -120,9 +119,8 @@ static void *spawn_and_kill(void *arg)
     return arg;
 }
 
-static void test_a_kill_races_with_the_answer(void **state)
+TEST(test_a_kill_races_with_the_answer)
 {
-    (void)state;
     begin();
     run_threads(spawn_and_kill, NULL, 0);
     wait_for(&done, (unsigned long)SENDERS * ROUNDS);
@@ -158,7 +156,7 @@ static void *flood(void *index)
     return NULL;
 }
 
-static void test_each_cast_is_handled_in_order_or_dropped(void **state)
+TEST(test_each_cast_is_handled_in_order_or_dropped)
 {
     static const ht_behavior behavior = {.handle_batch = take};
     uint32_t last[SENDERS] = {0}, indexes[SENDERS] = {0, 1, 2};
@@ -168,7 +166,6 @@ static void test_each_cast_is_handled_in_order_or_dropped(void **state)
                                 .when_full = HT_DROP_OLDEST,
                                 .waits = true};
 
-    (void)state;
     done = 0;
     CHECK_OK(ht_spawn(node, &spec, &server));
     run_threads(flood, indexes, sizeof(indexes[0]));
@@ -176,6 +173,4 @@ static void test_each_cast_is_handled_in_order_or_dropped(void **state)
     CHECK(last[0] == CASTS || last[1] == CASTS || last[2] == CASTS);
 }
 
-CHECK_MAIN(T(test_callbacks_go_on_in_other_threads),
-           T(test_a_kill_races_with_the_answer),
-           T(test_each_cast_is_handled_in_order_or_dropped))
+CHECK_MAIN(setup, teardown)

@@ -164,9 +164,8 @@ static int teardown(void **state)
 
 /* ---- tests -------------------------------------------------------------- */
 
-static void test_a_worker_is_busy_until_it_answers(void **state)
+TEST(test_a_worker_is_busy_until_it_answers)
 {
-    (void)state;
     CHECK_OK(start((ht_pool_spec){.workers = 1}));
     call_each("a?b");
     EXPECT(0, "+0 0a");
@@ -183,9 +182,8 @@ static void cast_each(const char *letters)
     }
 }
 
-static void test_a_worker_is_free_when_nobody_waits(void **state)
+TEST(test_a_worker_is_free_when_nobody_waits)
 {
-    (void)state;
     CHECK_OK(start((ht_pool_spec){.workers = 1}));
     call_each("~");
     cast_each("a");
@@ -194,9 +192,8 @@ static void test_a_worker_is_free_when_nobody_waits(void **state)
     EXPECT(0, "0a");
 }
 
-static void test_by_turn_and_by_load(void **state)
+TEST(test_by_turn_and_by_load)
 {
-    (void)state;
     CHECK_OK(start((ht_pool_spec){.workers = 2}));
     cast_each("abc");
     EXPECT(0, "+0 +1 0a 1b 0c");
@@ -210,11 +207,10 @@ static uint64_t either_case(const ht_msg *msg)
     return (uint64_t)ht_msg_variant(msg)[0] | ' ';
 }
 
-static void test_a_key_waits_only_for_its_worker(void **state)
+TEST(test_a_key_waits_only_for_its_worker)
 {
     ht_pool_spec spec = {.workers_max = 1000, .by = HT_BY_KEY};
 
-    (void)state;
     CHECK_OK(start(spec));
     call_each("aaA");
     EXPECT(0, "+0 +1 +2 1a 2A");
@@ -226,9 +222,8 @@ static void test_a_key_waits_only_for_its_worker(void **state)
     EXPECT(WORK_MS, "4A");
 }
 
-static void test_it_grows_and_shrinks(void **state)
+TEST(test_it_grows_and_shrinks)
 {
-    (void)state;
     CHECK_OK(start((ht_pool_spec){.workers_max = 3, .idle_ms = 100}));
     call_each("abcd");
     EXPECT(0, "+0 +1 +2 0a 1b 2c");
@@ -244,12 +239,11 @@ static void test_it_grows_and_shrinks(void **state)
     CHECK(seen.started == 5);
 }
 
-static void test_a_full_pool_stops_its_senders(void **state)
+TEST(test_a_full_pool_stops_its_senders)
 {
     uint32_t busy_ms;
     uint64_t queued;
 
-    (void)state;
     CHECK_OK(start((ht_pool_spec){.workers = 1}));
     call_each("abcdef");
     call_each("g");
@@ -261,9 +255,8 @@ static void test_a_full_pool_stops_its_senders(void **state)
     CHECK(seen.writable == 1);
 }
 
-static void test_refuse(void **state)
+TEST(test_refuse)
 {
-    (void)state;
     CHECK_OK(
         start((ht_pool_spec){.workers_max = 2, .when_busy = HT_POOL_REFUSE}));
     call_each("abc");
@@ -273,9 +266,8 @@ static void test_refuse(void **state)
     CHECK(ht_node_dropped(node) == 2);
 }
 
-static void test_a_dead_worker_is_replaced(void **state)
+TEST(test_a_dead_worker_is_replaced)
 {
-    (void)state;
     CHECK_OK(start((ht_pool_spec){.workers = 1}));
     seen.starts_max = 1;
     call_each("!a");
@@ -289,9 +281,8 @@ static void test_a_dead_worker_is_replaced(void **state)
     EXPECT(2000, "-1 +2 2b");
 }
 
-static void test_drain_finishes_all(void **state)
+TEST(test_drain_finishes_all)
 {
-    (void)state;
     CHECK_OK(start((ht_pool_spec){.workers = 1}));
     call_each("ab");
     CHECK_OK(ht_drain(node, pool));
@@ -300,23 +291,21 @@ static void test_drain_finishes_all(void **state)
     CHECK(seen.answers == 2 && !ht_is_alive(node, pool));
 }
 
-static void test_a_node_that_drains_replaces_workers(void **state)
+TEST(test_a_node_that_drains_replaces_workers)
 {
-    (void)state;
     CHECK_OK(start((ht_pool_spec){.workers = 1}));
     hti_rt_refuse(node);
     call_each("!a");
     EXPECT(100, "+0 0! -0 +1 1a");
 }
 
-static void test_a_supervisor_restarts_the_whole(void **state)
+TEST(test_a_supervisor_restarts_the_whole)
 {
     static ht_pool_spec spec = {.worker.behavior = &worker, .group = "g"};
     const ht_child_spec child = {
         .actor = {.name = "pool", .behavior = &ht_pool, .arg = &spec}};
     ht_ref sup;
 
-    (void)state;
     CHECK_OK(ht_supervisor_start(
         node, &(ht_supervisor_spec){.children = &child, .children_count = 1},
         &sup));
@@ -332,9 +321,8 @@ static void test_a_supervisor_restarts_the_whole(void **state)
     CHECK(hti_rt_is_quiet(node));
 }
 
-static void test_starts_that_fail(void **state)
+TEST(test_starts_that_fail)
 {
-    (void)state;
     CHECK_ERR(start((ht_pool_spec){.workers = 2, .workers_max = 1}), HT_EINVAL);
     CHECK_ERR(start((ht_pool_spec){.worker.name = "w"}), HT_EINVAL);
     seen.starts_max = 1;
@@ -374,9 +362,8 @@ static void start_slow(uint32_t workers_max)
         node, &(ht_actor_spec){.behavior = &ht_pool, .arg = &spec}, &pool));
 }
 
-static void test_an_init_that_fails_later_loses_no_message(void **state)
+TEST(test_an_init_that_fails_later_loses_no_message)
 {
-    (void)state;
     seen.starts_max = 1;
     start_slow(1);
     cast_each("!ab");
@@ -385,18 +372,16 @@ static void test_an_init_that_fails_later_loses_no_message(void **state)
     EXPECT(2000, "+1 1a 1b");
 }
 
-static void test_no_more_workers_start_than_messages_wait(void **state)
+TEST(test_no_more_workers_start_than_messages_wait)
 {
-    (void)state;
     start_slow(8);
     cast_each("abc");
     host_advance(&host, 100);
     CHECK(seen.started == 3);
 }
 
-static void test_a_kill_reaches_the_workers(void **state)
+TEST(test_a_kill_reaches_the_workers)
 {
-    (void)state;
     start_slow(1);
     cast_each("w");
     EXPECT(100, "+0 0w");
@@ -419,7 +404,7 @@ static ht_err count_handle(ht_actor *self, const ht_msg *msg, ht_call call)
     return count % 500 == 0 ? HT_EFAILED : HT_OK;
 }
 
-static void test_threads(void **state)
+TEST_WITH(test_threads, NULL, NULL)
 {
     static const ht_behavior behavior = {.handle = count_handle};
     static struct host_threads threads;
@@ -433,7 +418,6 @@ static void test_threads(void **state)
                                  .arg = &spec,
                                  .mailbox_messages_max = 2 * MESSAGES};
 
-    (void)state;
     node = host_threads_new(&threads, 3);
     CHECK_OK(ht_spawn(node, &actor, &pool));
     for (unsigned i = 0; i < MESSAGES / KEYS * KEYS; i++) {
@@ -449,21 +433,4 @@ static void test_threads(void **state)
     host_threads_free(&threads);
 }
 
-#define T(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
-
-CHECK_MAIN(T(test_a_worker_is_busy_until_it_answers),
-           T(test_a_worker_is_free_when_nobody_waits),
-           T(test_by_turn_and_by_load),
-           T(test_a_key_waits_only_for_its_worker),
-           T(test_it_grows_and_shrinks),
-           T(test_a_full_pool_stops_its_senders),
-           T(test_refuse),
-           T(test_a_dead_worker_is_replaced),
-           T(test_drain_finishes_all),
-           T(test_a_node_that_drains_replaces_workers),
-           T(test_a_supervisor_restarts_the_whole),
-           T(test_starts_that_fail),
-           T(test_an_init_that_fails_later_loses_no_message),
-           T(test_no_more_workers_start_than_messages_wait),
-           T(test_a_kill_reaches_the_workers),
-           cmocka_unit_test(test_threads))
+CHECK_MAIN(setup, teardown)

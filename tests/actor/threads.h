@@ -86,6 +86,4 @@ static inline ht_err hop_handle(ht_actor *self, const ht_msg *msg, ht_call call)
 
 static const ht_behavior hop_behavior = {.handle = hop_handle};
 
-#define T(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
-
 #endif /* TESTS_ACTOR_THREADS_H */

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "base/backoff.h"
+#include "base/data/backoff.h"
 #include "tests/lib/check.h"
 
 static struct hti_backoff backoff;
@@ -22,7 +22,7 @@ static uint32_t again(uint64_t random)
     return pause_ms;
 }
 
-static void test_pauses_double_up_to_the_most(void **state)
+TEST(test_pauses_double_up_to_the_most)
 {
     const uint32_t middle_ms[] = {100,  200,   400,   800,   1600, 3200,
                                   6400, 12800, 25600, 30000, 30000};
@@ -37,7 +37,7 @@ static void test_pauses_double_up_to_the_most(void **state)
     }
 }
 
-static void test_the_random_part_stays_within_half(void **state)
+TEST(test_the_random_part_stays_within_half)
 {
     for (uint64_t random = 0; random < 5000; random++) {
         uint32_t pause_ms;
@@ -48,9 +48,8 @@ static void test_the_random_part_stays_within_half(void **state)
     }
 }
 
-static void test_only_a_time_without_trouble_sets_them_back(void **state)
+TEST(test_only_a_time_without_trouble_sets_them_back)
 {
-    (void)state;
     CHECK(again(0) == 50 && again(0) == 100 && again(0) == 200);
     now_ms += 3999; /* it worked, for less than ten times the 400 */
     CHECK(again(0) == 400);
@@ -60,11 +59,10 @@ static void test_only_a_time_without_trouble_sets_them_back(void **state)
     CHECK(again(0) == 50);
 }
 
-static void test_an_attempt_that_takes_time_to_fail_is_no_success(void **state)
+TEST(test_an_attempt_that_takes_time_to_fail_is_no_success)
 {
     uint32_t pause_ms = 0;
 
-    (void)state;
     hti_backoff_init(&backoff, 5, 5000);
     for (int i = 0; i < 11; i++) {
         pause_ms = again(0);
@@ -73,16 +71,14 @@ static void test_an_attempt_that_takes_time_to_fail_is_no_success(void **state)
     assert_int_equal(pause_ms, 2500);
 }
 
-static void test_a_hopeless_one_waits_longest(void **state)
+TEST(test_a_hopeless_one_waits_longest)
 {
-    (void)state;
     hti_backoff_slow(&backoff, now_ms);
     CHECK(again(0) == 15000 && again(0) == 15000);
 }
 
-static void test_extreme_settings_do_not_wrap(void **state)
+TEST(test_extreme_settings_do_not_wrap)
 {
-    (void)state;
     hti_backoff_init(&backoff, UINT32_MAX, UINT32_MAX);
     CHECK(again(UINT64_MAX) >= UINT32_MAX / 2);
     CHECK(again(UINT32_MAX) == UINT32_MAX);
@@ -92,11 +88,4 @@ static void test_extreme_settings_do_not_wrap(void **state)
     CHECK(again(0) == 0 && again(1) == 1);
 }
 
-#define TEST(name) cmocka_unit_test_setup(name, setup)
-
-CHECK_MAIN(TEST(test_pauses_double_up_to_the_most),
-           TEST(test_the_random_part_stays_within_half),
-           TEST(test_only_a_time_without_trouble_sets_them_back),
-           TEST(test_an_attempt_that_takes_time_to_fail_is_no_success),
-           TEST(test_a_hopeless_one_waits_longest),
-           TEST(test_extreme_settings_do_not_wrap))
+CHECK_MAIN(setup, NULL)

@@ -3,7 +3,7 @@
 #include <netinet/in.h>
 #include <stdio.h>
 
-#include "base/ip.h"
+#include "base/text/ip.h"
 #include "tests/lib/check.h"
 
 static struct sockaddr_storage ip(const char *text)
@@ -16,7 +16,7 @@ static struct sockaddr_storage ip(const char *text)
 }
 
 /* What is read is written alike, and can be read again. */
-static void test_texts(void **state)
+TEST(test_texts)
 {
     static const char *const texts[][2] = {
         {"1.2.3.4", "1.2.3.4:5"},
@@ -26,7 +26,6 @@ static void test_texts(void **state)
     };
     char text[HTI_IP_TEXT_MAX];
 
-    (void)state;
     for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++) {
         struct sockaddr_storage address = ip(texts[i][0]);
 
@@ -37,12 +36,11 @@ static void test_texts(void **state)
     }
 }
 
-static void test_link_local_addresses(void **state)
+TEST(test_link_local_addresses)
 {
     char name[IF_NAMESIZE], in[64], out[64], text[HTI_IP_TEXT_MAX];
     struct sockaddr_storage address;
 
-    (void)state;
     assert_non_null(strstr(hti_ip_wrong("fe80::1"), "interface"));
     assert_non_null(strstr(hti_ip_wrong("fe80::1%none-such"), "no such"));
     if (if_indextoname(1, name) == NULL) {
@@ -58,14 +56,13 @@ static void test_link_local_addresses(void **state)
     assert_string_equal(hti_ip_format(&address, text, sizeof(text)), out);
 }
 
-static void test_what_is_no_address(void **state)
+TEST(test_what_is_no_address)
 {
     static const char *const texts[] = {
         "",          "host", "10.1",  "1.2.3.4.5",
         "1.2.3.256", "::g",  "[::1]", "1.2.3.4%lo",
     };
 
-    (void)state;
     for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++) {
         assert_string_equal(hti_ip_wrong(texts[i]), "expected an IP address");
     }
@@ -81,9 +78,8 @@ static bool same_key(const char *a, const char *b)
     return memcmp(keys[0], keys[1], sizeof(keys[0])) == 0;
 }
 
-static void test_who_is_behind(void **state)
+TEST(test_who_is_behind)
 {
-    (void)state;
     CHECK(same_key("1.2.3.4", "::ffff:1.2.3.4"));
     CHECK(!same_key("1.2.3.4", "1.2.3.5"));
     CHECK(same_key("2001:db8:1:2::1", "2001:db8:1:2:ffff::9"));
@@ -92,7 +88,4 @@ static void test_who_is_behind(void **state)
     CHECK(!same_key("::1", "0.0.0.1"));
 }
 
-CHECK_MAIN(cmocka_unit_test(test_texts),
-           cmocka_unit_test(test_link_local_addresses),
-           cmocka_unit_test(test_what_is_no_address),
-           cmocka_unit_test(test_who_is_behind))
+CHECK_MAIN(NULL, NULL)

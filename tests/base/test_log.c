@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include <unistd.h>
 
-#include "base/log.h"
+#include "base/report/log.h"
 #include "tests/lib/check.h"
 
 struct line {
@@ -22,12 +22,11 @@ on_line(ht_log_level level, const char *id, const char *text, void *arg)
     snprintf(line->text, sizeof line->text, "%s", text);
 }
 
-static void test_a_line_reaches_the_function(void **state)
+TEST(test_a_line_reaches_the_function)
 {
     struct line line = {0};
     struct hti_log log;
 
-    (void)state;
     hti_log_init(&log, on_line, &line, 0);
     hti_log(&log, HT_LOG_WARN, "HT-TEST", "peer=%s n=%d", "b", 7);
     assert_int_equal(line.count, 1);
@@ -37,11 +36,10 @@ static void test_a_line_reaches_the_function(void **state)
 }
 
 /* What goes to stderr goes by the level, too. */
-static void test_levels(void **state)
+TEST(test_levels)
 {
     struct hti_log log;
 
-    (void)state;
     hti_log_init(&log, NULL, NULL, 0);
     assert_int_equal(log.level, HT_LOG_WARN);
     hti_log_init(&log, NULL, NULL, HT_LOG_DEBUG);
@@ -50,12 +48,11 @@ static void test_levels(void **state)
     assert_int_equal(log.level, HT_LOG_INFO);
 }
 
-static void test_lines_below_the_level_are_left_out(void **state)
+TEST(test_lines_below_the_level_are_left_out)
 {
     struct line line = {0};
     struct hti_log log;
 
-    (void)state;
     hti_log_init(&log, on_line, &line, 0);
     hti_log(&log, HT_LOG_DEBUG, "HT-TEST", "x");
     assert_int_equal(line.count, 0);
@@ -64,13 +61,12 @@ static void test_lines_below_the_level_are_left_out(void **state)
     assert_int_equal(line.count, 1);
 }
 
-static void test_a_long_line_is_cut_and_marked(void **state)
+TEST(test_a_long_line_is_cut_and_marked)
 {
     static char big[8192];
     struct line line = {0};
     struct hti_log log;
 
-    (void)state;
     memset(big, 'x', sizeof big - 1);
     hti_log_init(&log, on_line, &line, 0);
     hti_log(&log, HT_LOG_INFO, "HT-TEST", "%s", big);
@@ -78,13 +74,12 @@ static void test_a_long_line_is_cut_and_marked(void **state)
     assert_string_equal(line.text + strlen(line.text) - 3, "...");
 }
 
-static void test_a_long_line_is_cut_between_characters(void **state)
+TEST(test_a_long_line_is_cut_between_characters)
 {
     char value[601] = "";
     struct line line = {0};
     struct hti_log log;
 
-    (void)state;
     for (size_t i = 0; i < sizeof value - 1; i += 2) {
         memcpy(value + i, "\xc3\xa9", 3);
     }
@@ -111,9 +106,8 @@ check_line(const char *want, const char *format, ...)
 }
 
 /* Whoever chose a string writes no pair and no line of his own. */
-static void test_a_string_stays_one_value(void **state)
+TEST(test_a_string_stays_one_value)
 {
-    (void)state;
     check_line("peer=b@h n=7", "peer=%s n=%d", "b@h", 7);
     check_line("peer=\"b err=x\" n=7", "peer=%s n=%d", "b err=x", 7);
     check_line("text=\"\\\"\\nerr=x\"", "text=\"%s\"", "\"\nerr=x");
@@ -131,9 +125,8 @@ static void check_quote(const void *s, size_t len, const char *want)
     assert_string_equal(hti_quote(buf, sizeof buf, s, len), want);
 }
 
-static void test_what_a_peer_chose_stays_on_its_line(void **state)
+TEST(test_what_a_peer_chose_stays_on_its_line)
 {
-    (void)state;
     check_quote("", 0, "\"\"");
     check_quote("b@host", 6, "\"b@host\"");
     check_quote("a\"b\\c", 5, "\"a\\\"b\\\\c\"");
@@ -144,11 +137,10 @@ static void test_what_a_peer_chose_stays_on_its_line(void **state)
     check_quote("\xc2\x9b", 2, "\"\\xc2\\x9b\""); /* CSI of C1 */
 }
 
-static void test_a_long_string_is_cut_within_its_quotes(void **state)
+TEST(test_a_long_string_is_cut_within_its_quotes)
 {
     char buf[16];
 
-    (void)state;
     assert_string_equal(hti_quote(buf, sizeof buf, "0123456789abcdef", 16),
                         "\"0123456789...\"");
     assert_string_equal(hti_quote(buf, sizeof buf, "0123456789abc", 13),
@@ -164,12 +156,11 @@ static void test_a_long_string_is_cut_within_its_quotes(void **state)
     }
 }
 
-static void test_a_flood_is_counted_not_written(void **state)
+TEST(test_a_flood_is_counted_not_written)
 {
     struct hti_log_limit limit = {0};
     unsigned suppressed = 99;
 
-    (void)state;
     CHECK(hti_log_allow(&limit, 5, 2, &suppressed));
     assert_int_equal(suppressed, 0);
     CHECK(hti_log_allow(&limit, 6, 2, &suppressed));
@@ -182,14 +173,13 @@ static void test_a_flood_is_counted_not_written(void **state)
 }
 
 /* A program without a log function, whose stderr nobody reads. */
-static void test_a_full_stderr_stops_nobody(void **state)
+TEST(test_a_full_stderr_stops_nobody)
 {
     int before = dup(STDERR_FILENO), pipe_[2];
     struct hti_log log;
     char text[200] = "";
     ssize_t n;
 
-    (void)state;
     CHECK(pipe(pipe_) == 0 && dup2(pipe_[1], STDERR_FILENO) >= 0);
     hti_log_init(&log, NULL, NULL, 0);
     for (unsigned i = 0; i < 100000; i++) {
@@ -209,13 +199,4 @@ static void test_a_full_stderr_stops_nobody(void **state)
     (void)close(pipe_[1]);
 }
 
-CHECK_MAIN(cmocka_unit_test(test_a_line_reaches_the_function),
-           cmocka_unit_test(test_levels),
-           cmocka_unit_test(test_lines_below_the_level_are_left_out),
-           cmocka_unit_test(test_a_long_line_is_cut_and_marked),
-           cmocka_unit_test(test_a_string_stays_one_value),
-           cmocka_unit_test(test_what_a_peer_chose_stays_on_its_line),
-           cmocka_unit_test(test_a_long_line_is_cut_between_characters),
-           cmocka_unit_test(test_a_long_string_is_cut_within_its_quotes),
-           cmocka_unit_test(test_a_flood_is_counted_not_written),
-           cmocka_unit_test(test_a_full_stderr_stops_nobody))
+CHECK_MAIN(NULL, NULL)

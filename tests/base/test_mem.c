@@ -1,17 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include <pthread.h>
 
-#include "base/mem.h"
-#include "base/mpsc.h"
-#include "base/table.h"
+#include "base/data/mem.h"
+#include "base/data/mpsc.h"
+#include "base/data/table.h"
 #include "tests/lib/check.h"
 
-static void test_blocks_of_every_size_are_aligned_and_whole(void **state)
+TEST(test_blocks_of_every_size_are_aligned_and_whole)
 {
     enum { STEP = 61 };
     void *blocks[400];
 
-    (void)state;
     for (size_t i = 0; i < 400; i++) {
         size_t size = i * STEP;
 
@@ -31,9 +30,8 @@ static void test_blocks_of_every_size_are_aligned_and_whole(void **state)
     hti_free(NULL);
 }
 
-static void test_a_freed_block_comes_back_zeroed_when_asked(void **state)
+TEST(test_a_freed_block_comes_back_zeroed_when_asked)
 {
-    (void)state;
     for (int i = 0; i < 3; i++) {
         unsigned char *p = hti_zalloc(100);
 
@@ -46,18 +44,16 @@ static void test_a_freed_block_comes_back_zeroed_when_asked(void **state)
     }
 }
 
-static void test_an_impossible_size_is_refused(void **state)
+TEST(test_an_impossible_size_is_refused)
 {
-    (void)state;
     assert_null(hti_alloc(SIZE_MAX - 4));
     assert_null(hti_buf_new(SIZE_MAX - 4));
 }
 
-static void test_the_nth_allocation_fails(void **state)
+TEST(test_the_nth_allocation_fails)
 {
     void *a, *b;
 
-    (void)state;
     hti_alloc_fail_after(2);
     a = hti_alloc(8);
     b = hti_alloc(8);
@@ -72,11 +68,10 @@ static void test_the_nth_allocation_fails(void **state)
     hti_alloc_fail_after(0);
 }
 
-static void test_a_buffer_lives_until_its_last_reference(void **state)
+TEST(test_a_buffer_lives_until_its_last_reference)
 {
     struct hti_buf *buf = hti_buf_new(100);
 
-    (void)state;
     assert_non_null(buf);
     assert_int_equal(buf->cap, 100);
     hti_buf_ref(buf);
@@ -118,12 +113,11 @@ static void *produce(void *arg)
     return NULL;
 }
 
-static void test_blocks_cross_threads_in_order(void **state)
+TEST(test_blocks_cross_threads_in_order)
 {
     unsigned ids[PRODUCERS], next[PRODUCERS] = {0}, got = 0;
     pthread_t threads[PRODUCERS];
 
-    (void)state;
     hti_mpsc_init(&queue);
     for (unsigned i = 0; i < PRODUCERS; i++) {
         ids[i] = i;
@@ -154,12 +148,11 @@ struct entry {
     unsigned key;
 };
 
-static void test_a_table_keeps_its_order_under_a_keyed_hash(void **state)
+TEST(test_a_table_keeps_its_order_under_a_keyed_hash)
 {
     struct entry *table = NULL, *entry, *next;
     unsigned want = 0;
 
-    (void)state;
     CHECK(hti_hash("abc", 3) == hti_hash("abc", 3));
     for (unsigned i = 0; i < 1000; i++) {
         entry = calloc(1, sizeof *entry);
@@ -176,10 +169,4 @@ static void test_a_table_keeps_its_order_under_a_keyed_hash(void **state)
     }
 }
 
-CHECK_MAIN(cmocka_unit_test(test_blocks_of_every_size_are_aligned_and_whole),
-           cmocka_unit_test(test_a_freed_block_comes_back_zeroed_when_asked),
-           cmocka_unit_test(test_an_impossible_size_is_refused),
-           cmocka_unit_test(test_the_nth_allocation_fails),
-           cmocka_unit_test(test_a_buffer_lives_until_its_last_reference),
-           cmocka_unit_test(test_blocks_cross_threads_in_order),
-           cmocka_unit_test(test_a_table_keeps_its_order_under_a_keyed_hash))
+CHECK_MAIN(NULL, NULL)

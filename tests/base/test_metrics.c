@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Tables of metrics, and what is read of them. */
-#include "base/metrics.h"
+#include "base/report/metrics.h"
 #include "tests/lib/check.h"
 
 struct shop {
@@ -42,7 +42,7 @@ static void keep_histogram(const ht_histogram_sample *sample, void *arg)
     *(ht_histogram_sample *)arg = *sample;
 }
 
-static void test_histograms_add_up(void **state)
+TEST(test_histograms_add_up)
 {
     static const ht_metric timed[] = {
         {"shop_checkout_seconds", "Checkouts.", HT_HISTOGRAM_SECONDS, 0, NULL}};
@@ -55,7 +55,6 @@ static void test_histograms_add_up(void **state)
     struct hti_metrics metrics;
     uint64_t sum = 0;
 
-    (void)state;
     hti_metrics_init(&metrics);
     CHECK_OK(hti_metrics_add(&metrics, timed, 1, NULL, &parts[0]));
     CHECK_OK(hti_metrics_add(&metrics, timed, 1, NULL, &parts[1]));
@@ -71,11 +70,10 @@ static void test_histograms_add_up(void **state)
     hti_metrics_fini(&metrics);
 }
 
-static void test_quantiles(void **state)
+TEST(test_quantiles)
 {
     ht_histogram_sample sample = {.divisor = 1};
 
-    (void)state;
     CHECK(ht_histogram_quantile(&sample, 0.5) == 0);
     for (; sample.count < 1024; sample.count++) {
         ht_histogram_add(&sample.histogram, sample.count + 1);
@@ -89,12 +87,11 @@ static void test_quantiles(void **state)
     CHECK(ht_histogram_quantile(&sample, 1) == 1 << 30);
 }
 
-static void test_two_sources_are_one(void **state)
+TEST(test_two_sources_are_one)
 {
     struct shop a = {3, 1, 2500000}, b = {4, 0, 500000};
     struct hti_metrics metrics;
 
-    (void)state;
     hti_metrics_init(&metrics);
     shows(&metrics, "");
     CHECK_OK(hti_metrics_add(&metrics, table, METRICS, NULL, &a));
@@ -121,12 +118,11 @@ static void read_rows(ht_metric_rows *rows, void *arg)
     ht_metrics_row(rows, arg, (const char *[]){"town", "", NULL});
 }
 
-static void test_rows_have_labels(void **state)
+TEST(test_rows_have_labels)
 {
     struct shop shop = {.orders = 1};
     struct hti_metrics metrics;
 
-    (void)state;
     hti_metrics_init(&metrics);
     CHECK_OK(hti_metrics_add(&metrics, table, 1, read_rows, &shop));
     shows(&metrics,
@@ -137,7 +133,4 @@ static void test_rows_have_labels(void **state)
     hti_metrics_fini(&metrics);
 }
 
-CHECK_MAIN(cmocka_unit_test(test_histograms_add_up),
-           cmocka_unit_test(test_quantiles),
-           cmocka_unit_test(test_two_sources_are_one),
-           cmocka_unit_test(test_rows_have_labels))
+CHECK_MAIN(NULL, NULL)

@@ -2,12 +2,11 @@
 /* Names of nodes whose host is an IPv6 address. */
 #include <string.h>
 
-#include "base/node_name.h"
+#include "base/text/node_name.h"
 #include "tests/lib/check.h"
 
-static void test_a_host_may_be_an_ipv6_address(void **state)
+TEST(test_a_host_may_be_an_ipv6_address)
 {
-    (void)state;
     CHECK(hti_is_node_name("a@::1"));
     CHECK(hti_is_node_name("a@fdaa:0:1:a7b::2"));
     CHECK(!hti_is_node_name("a@h:1"));
@@ -15,7 +14,7 @@ static void test_a_host_may_be_an_ipv6_address(void **state)
     CHECK(!hti_is_node_name("::1@h"));
 }
 
-static void test_addresses_of_erlang_nodes(void **state)
+TEST(test_addresses_of_erlang_nodes)
 {
     static const struct {
         const char *address, *name, *rest;
@@ -32,7 +31,6 @@ static void test_addresses_of_erlang_nodes(void **state)
     };
     char name[HTI_NODE_NAME_BYTES_MAX + 1];
 
-    (void)state;
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
         const char *rest = hti_erlang_address_name(cases[i].address, name);
 
@@ -44,11 +42,10 @@ static void test_addresses_of_erlang_nodes(void **state)
     }
 }
 
-static void test_the_longest_name_in_brackets(void **state)
+TEST(test_the_longest_name_in_brackets)
 {
     char text[300], name[HTI_NODE_NAME_BYTES_MAX + 1];
 
-    (void)state;
     memset(text, 'a', sizeof text);
     memcpy(text + 251, "@[::1]", sizeof "@[::1]");
     CHECK(hti_node_name_unbracket(text, name) != NULL);
@@ -57,6 +54,4 @@ static void test_the_longest_name_in_brackets(void **state)
     CHECK(hti_node_name_unbracket(text, name) == NULL);
 }
 
-CHECK_MAIN(cmocka_unit_test(test_a_host_may_be_an_ipv6_address),
-           cmocka_unit_test(test_addresses_of_erlang_nodes),
-           cmocka_unit_test(test_the_longest_name_in_brackets))
+CHECK_MAIN(NULL, NULL)

@@ -3,7 +3,7 @@
  * reading of them. */
 #include <fnmatch.h>
 
-#include "base/policy.h"
+#include "base/access/policy.h"
 #include "tests/lib/check.h"
 
 #define ROUNDS 3000
@@ -40,9 +40,8 @@ static const char *const rights[][VERBS] = {
     [HTI_CLIENT] = {"--------", "--------", "--------", "--------", "--------"},
 };
 
-static void test_the_table_of_defaults(void **state)
+TEST(test_the_table_of_defaults)
 {
-    (void)state;
     for (int kind = HTI_ADMINISTRATOR; kind <= HTI_CLIENT; kind++) {
         const struct hti_principal who = {.kind = (enum hti_principal_kind)kind,
                                           .name = "a@h"};
@@ -203,9 +202,8 @@ static void check_round(const struct hti_policy *policy,
     }
 }
 
-static void test_random_rules(void **state)
+TEST(test_random_rules)
 {
-    (void)state;
     for (seed = 1; seed <= ROUNDS;) {
         uint64_t next = seed + 1;
         struct hti_policy *policy = NULL;
@@ -384,11 +382,10 @@ static bool ask_anybody(const struct hti_policy *policy,
     return may;
 }
 
-static void test_each_rule_is_found_among_many(void **state)
+TEST(test_each_rule_is_found_among_many)
 {
     unsigned allowed = 0;
 
-    (void)state;
     for (unsigned policies = 0; policies < 20; policies++) {
         size_t letters = policies % 2 == 0 ? 1 : 10;
         struct hti_target_set *set = hti_target_set_new();
@@ -417,13 +414,12 @@ static void test_each_rule_is_found_among_many(void **state)
     CHECK(allowed > 4000);
 }
 
-static void test_each_rule_may_have_its_own_role(void **state)
+TEST(test_each_rule_may_have_its_own_role)
 {
     static struct hti_rule rules[HTI_RULES_MAX];
     static char names[HTI_RULES_MAX][8];
     struct hti_policy *policy = NULL;
 
-    (void)state;
     for (size_t i = 0; i < HTI_RULES_MAX; i++) {
         snprintf(names[i], sizeof(names[i]), "r%zu", i);
         rules[i] = (struct hti_rule){.role = names[i], .target = names[i]};
@@ -440,7 +436,7 @@ static void test_each_rule_may_have_its_own_role(void **state)
     hti_policy_free(policy);
 }
 
-static void test_what_is_no_rule(void **state)
+TEST(test_what_is_no_rule)
 {
     static const struct hti_rule bad[] = {
         {0},
@@ -459,7 +455,6 @@ static void test_what_is_no_rule(void **state)
     };
     struct hti_policy *policy = NULL;
 
-    (void)state;
     for (size_t i = 0; i < sizeof(bad) / sizeof(bad[0]); i++) {
         if (i != 4) { /* an actor may have that name */
             CHECK_ERR(hti_policy_new(&bad[i], 1, &policy, why, sizeof(why)),
@@ -485,7 +480,7 @@ static bool user_may(const char *rule, const char *user, const char *target)
     return may;
 }
 
-static void test_a_rule_for_the_own_user(void **state)
+TEST(test_a_rule_for_the_own_user)
 {
     static const struct hti_rule bad[] = {
         {.claim = "*", .target = "{user}"},
@@ -497,7 +492,6 @@ static void test_a_rule_for_the_own_user(void **state)
     };
     struct hti_policy *policy = NULL;
 
-    (void)state;
     CHECK(user_may("cart/{user}", "alice", "cart/alice"));
     CHECK(user_may("group:news-{user}", "alice", "group:news-alice"));
     CHECK(!user_may("cart/{user}", "al", "cart/alice"));
@@ -512,9 +506,4 @@ static void test_a_rule_for_the_own_user(void **state)
     }
 }
 
-CHECK_MAIN(cmocka_unit_test(test_a_rule_for_the_own_user),
-           cmocka_unit_test(test_the_table_of_defaults),
-           cmocka_unit_test(test_random_rules),
-           cmocka_unit_test(test_each_rule_is_found_among_many),
-           cmocka_unit_test(test_each_rule_may_have_its_own_role),
-           cmocka_unit_test(test_what_is_no_rule))
+CHECK_MAIN(NULL, NULL)

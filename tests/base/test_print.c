@@ -5,7 +5,7 @@
 #include <inttypes.h>
 #include <stdarg.h>
 
-#include "base/print.h"
+#include "base/text/print.h"
 
 struct out {
     char text[600];
@@ -41,21 +41,19 @@ prints(const char *want, const char *format, ...)
     assert_string_equal(out.text, want);
 }
 
-static void test_strings_have_their_own_function(void **state)
+TEST(test_strings_have_their_own_function)
 {
-    (void)state;
     prints("a <b> c", "a %s c", "b");
     prints("<b>", "%.1s", "bcd");
     prints("<b>", "%.*s", 1, "bcd");
     prints("  <b>|<b>  |", "%3s|%-3s|", "b", "b");
 }
 
-static void test_numbers_are_as_printf_writes_them(void **state)
+TEST(test_numbers_are_as_printf_writes_them)
 {
     signed char c = -3;
     short h = -300;
 
-    (void)state;
     prints("7 -7 7 ff 0xff 017", "%d %i %u %x %#x %#o", 7, -7, 7u, 255u, 255u,
            15u);
     prints("-3 -300", "%hhd %hd", c, h);
@@ -83,15 +81,12 @@ static void escapes(const char *text, const char *want)
     assert_string_equal(out.text, want);
 }
 
-static void test_what_moves_a_cursor_is_escaped(void **state)
+TEST(test_what_moves_a_cursor_is_escaped)
 {
-    (void)state;
     escapes("h\xc3\xa9 \xe2\x82\xac", "h\xc3\xa9 \xe2\x82\xac");
     escapes("a\n\t\r\x1b[0m\x7f", "a\\n\\t\\x0d\\x1b[0m\\x7f");
     escapes("\xff\xc3", "\\xff\\xc3");
     escapes("\xc2\x9b", "\\xc2\\x9b"); /* CSI of C1 */
 }
 
-CHECK_MAIN(cmocka_unit_test(test_strings_have_their_own_function),
-           cmocka_unit_test(test_numbers_are_as_printf_writes_them),
-           cmocka_unit_test(test_what_moves_a_cursor_is_escaped))
+CHECK_MAIN(NULL, NULL)

@@ -2,7 +2,7 @@
 /* Numbers and times, as settings and options have them. */
 #include "tests/lib/check.h"
 
-#include "base/setting.h"
+#include "base/report/setting.h"
 
 static bool read_count(const char *text, uint64_t *ret_number)
 {
@@ -15,7 +15,7 @@ static bool read_count(const char *text, uint64_t *ret_number)
     return ok;
 }
 
-static void test_numbers(void **state)
+TEST(test_numbers)
 {
     static const char *const wrong[] = {"",
                                         "0",
@@ -28,7 +28,6 @@ static void test_numbers(void **state)
                                         "18446744073709551617"};
     uint64_t number = 0;
 
-    (void)state;
     CHECK(read_count("1152921504606846976", &number));
     CHECK(number == UINT64_C(1) << 60);
     CHECK(read_count("5", &number) && number == 5);
@@ -45,13 +44,12 @@ static uint32_t time_of(const char *text)
     return hti_read_ms(text, &ms) ? ms : 0;
 }
 
-static void test_times(void **state)
+TEST(test_times)
 {
     static const char *const wrong[] = {
         "",   "s",   "0s",    "0",    "-1s",   "0x5s",
         "1y", "inf", "1e3ms", "1.5s", "1001h", "99999999999999999999999s"};
 
-    (void)state;
     assert_int_equal(time_of("500ms"), 500);
     assert_int_equal(time_of("5s"), 5000);
     assert_int_equal(time_of("5 s"), 5000);
@@ -64,4 +62,4 @@ static void test_times(void **state)
     }
 }
 
-CHECK_MAIN(cmocka_unit_test(test_numbers), cmocka_unit_test(test_times))
+CHECK_MAIN(NULL, NULL)

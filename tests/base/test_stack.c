@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The switch between stacks.  This needs nothing but base/stack.c and the C
+/* The switch between stacks.  This needs nothing but base/os/stack.c and the C
  * library, so that scripts/test-stack can build it for other processors. */
 #undef NDEBUG
 #include <assert.h>
@@ -12,7 +12,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/stack.h"
+#include "base/os/stack.h"
 
 #define ROUNDS 100
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "base/mem.h"
-#include "base/stream.h"
+#include "base/data/mem.h"
+#include "base/data/stream.h"
 #include "tests/lib/check.h"
 
 static void count(void *arg)
@@ -34,12 +34,11 @@ static const char *rest(const struct hti_stream *s)
     return text;
 }
 
-static void test_bytes_are_kept_until_forgotten(void **state)
+TEST(test_bytes_are_kept_until_forgotten)
 {
     struct hti_stream s = {0};
     unsigned released = 0;
 
-    (void)state;
     append(&s, "one ");
     refer(&s, "two ", &released);
     append(&s, "three");
@@ -63,11 +62,10 @@ static void test_bytes_are_kept_until_forgotten(void **state)
     hti_stream_fini(&s);
 }
 
-static void test_an_empty_stream_takes_no_memory(void **state)
+TEST(test_an_empty_stream_takes_no_memory)
 {
     struct hti_stream s = {0};
 
-    (void)state;
     for (unsigned i = 0; i < 1000; i++) {
         append(&s, "some");
         append(&s, "");
@@ -79,12 +77,11 @@ static void test_an_empty_stream_takes_no_memory(void **state)
     CHECK(s.piece_bytes < 1024);
 }
 
-static void test_without_memory_nothing_is_added(void **state)
+TEST(test_without_memory_nothing_is_added)
 {
     struct hti_stream s = {0};
     unsigned released = 0;
 
-    (void)state;
     append(&s, "a");
     hti_alloc_fail_after(1);
     CHECK_ERR(hti_stream_append_ref(&s, "b", 1, count, &released), HT_ENOMEM);
@@ -172,11 +169,10 @@ static void step(struct run *r)
     CHECK(s->begin == before && s->at == at && s->end == end);
 }
 
-static void test_any_order_of_steps(void **state)
+TEST(test_any_order_of_steps)
 {
     struct run *r = calloc(1, sizeof(*r));
 
-    (void)state;
     assert_non_null(r);
     r->bytes = malloc(TOTAL);
     assert_non_null(r->bytes);
@@ -203,7 +199,4 @@ static void test_any_order_of_steps(void **state)
     free(r);
 }
 
-CHECK_MAIN(cmocka_unit_test(test_bytes_are_kept_until_forgotten),
-           cmocka_unit_test(test_an_empty_stream_takes_no_memory),
-           cmocka_unit_test(test_without_memory_nothing_is_added),
-           cmocka_unit_test(test_any_order_of_steps))
+CHECK_MAIN(NULL, NULL)

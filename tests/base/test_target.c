@@ -2,7 +2,7 @@
 /* What a target means, wherever one is written. */
 #include "tests/lib/check.h"
 
-#include "base/node_name.h"
+#include "base/text/node_name.h"
 
 static void
 means(const char *text, ht_target_kind kind, const char *node, const char *name)
@@ -15,9 +15,8 @@ means(const char *text, ht_target_kind kind, const char *node, const char *name)
     assert_string_equal(target.name, name);
 }
 
-static void test_what_it_means(void **state)
+TEST(test_what_it_means)
 {
-    (void)state;
     means("calculator", HT_TARGET_NAME, "", "calculator");
     means("a:b", HT_TARGET_NAME, "", "a:b");
     means("x@y", HT_TARGET_NAME, "", "x@y");
@@ -37,7 +36,7 @@ static void is_wrong(const char *text)
     assert_string_equal(target.name, "untouched");
 }
 
-static void test_what_is_wrong(void **state)
+TEST(test_what_is_wrong)
 {
     static const char *const wrong[] = {
         "",      "group:", "b@host:", "/alice",    "cart/",
@@ -45,7 +44,6 @@ static void test_what_is_wrong(void **state)
     };
     char big[300];
 
-    (void)state;
     for (size_t i = 0; i < sizeof(wrong) / sizeof(wrong[0]); i++) {
         is_wrong(wrong[i]);
     }
@@ -57,14 +55,13 @@ static void test_what_is_wrong(void **state)
 }
 
 /* No node's name can be taken for something else of a target. */
-static void test_names_of_nodes(void **state)
+TEST(test_names_of_nodes)
 {
     static const char *const wrong[] = {"",      "a",     "a@",    "@h",
                                         "a@h@i", "a b@h", "a:b@h", "a@h:1",
                                         "a/b@h", "<a@h",  "a\n@h", "a\xff@h"};
     char big[300];
 
-    (void)state;
     CHECK(hti_is_node_name("a@h") &&
           hti_is_node_name("h\xc3\xa9@node-1.example"));
     for (size_t i = 0; i < sizeof(wrong) / sizeof(wrong[0]); i++) {
@@ -78,6 +75,4 @@ static void test_names_of_nodes(void **state)
     CHECK(hti_is_node_name(big));
 }
 
-CHECK_MAIN(cmocka_unit_test(test_names_of_nodes),
-           cmocka_unit_test(test_what_it_means),
-           cmocka_unit_test(test_what_is_wrong))
+CHECK_MAIN(NULL, NULL)

@@ -2,14 +2,13 @@
 /* The functions of text.h must give the same results as snprintf(). */
 #include <stdio.h>
 
-#include "base/text.h"
+#include "base/text/text.h"
 #include "tests/lib/check.h"
 
-static void test_numbers(void **state)
+TEST(test_numbers)
 {
     char digits[HTI_DECIMAL_BYTES];
 
-    (void)state;
     assert_string_equal(hti_decimal(digits, 0), "0");
     assert_string_equal(hti_decimal(digits, 9), "9");
     assert_string_equal(hti_decimal(digits, 1200), "1200");
@@ -17,11 +16,10 @@ static void test_numbers(void **state)
                         "18446744073709551615");
 }
 
-static void test_a_text_is_cut_to_its_room(void **state)
+TEST(test_a_text_is_cut_to_its_room)
 {
     char got[16], want[16];
 
-    (void)state;
     for (size_t room = 1; room <= sizeof(got); room++) {
         memset(got, '#', sizeof(got));
         memset(want, '#', sizeof(want));
@@ -31,5 +29,4 @@ static void test_a_text_is_cut_to_its_room(void **state)
     }
 }
 
-CHECK_MAIN(cmocka_unit_test(test_numbers),
-           cmocka_unit_test(test_a_text_is_cut_to_its_room))
+CHECK_MAIN(NULL, NULL)

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include <sys/resource.h>
 
-#include "base/unauthenticated.h"
+#include "base/access/unauthenticated.h"
 #include "tests/lib/check.h"
 
 #define MAX  16
@@ -53,9 +53,8 @@ static unsigned listed(unsigned from, unsigned to)
 }
 
 /* Whoever has proved something stays, however many come that do not. */
-static void test_who_proves_most_stays(void **state)
+TEST(test_who_proves_most_stays)
 {
-    (void)state;
     begin(1000, false);
     for (unsigned i = 0; i < 5; i++) {
         CHECK_OK(add(i, i + 1, HTI_RANK_SILENT));
@@ -73,10 +72,9 @@ static void test_who_proves_most_stays(void **state)
 
 /* A full table of those who were heard: a newcomer still gets to say who it is,
  * and then somebody else goes. */
-static void test_a_newcomer_may_speak(void **state)
+TEST(test_a_newcomer_may_speak)
 {
     for (int lasting = 0; lasting < 2; lasting++) {
-        (void)state;
         begin(1000, lasting);
         for (unsigned i = 0; i < MAX; i++) {
             CHECK_OK(add(i, i + 1, HTI_RANK_HEARD));
@@ -90,9 +88,8 @@ static void test_a_newcomer_may_speak(void **state)
 }
 
 /* Where connections last, words alone take no place from others. */
-static void test_who_was_heard_keeps_a_lasting_place(void **state)
+TEST(test_who_was_heard_keeps_a_lasting_place)
 {
-    (void)state;
     begin(1000, true);
     for (unsigned i = 0; i < MAX; i++) {
         CHECK_OK(add(i, i + 1, HTI_RANK_HEARD));
@@ -108,11 +105,10 @@ static void test_who_was_heard_keeps_a_lasting_place(void **state)
 }
 
 /* Nobody can tell who of equals goes: neither the oldest nor the newest. */
-static void test_equals_lose_at_random(void **state)
+TEST(test_equals_lose_at_random)
 {
     unsigned rounds = 0, old = 0, new = 0;
 
-    (void)state;
     while ((old == 0 || new == 0) && rounds++ < 10000) {
         begin(1000, false);
         for (unsigned i = 0; i <= MAX; i++) {
@@ -126,9 +122,8 @@ static void test_equals_lose_at_random(void **state)
     CHECK(old > 0 && new > 0);
 }
 
-static void test_addresses_have_their_share(void **state)
+TEST(test_addresses_have_their_share)
 {
-    (void)state;
     begin(3, false);
     for (unsigned i = 0; i < 50; i++) {
         (void)!add(i, 7, HTI_RANK_SILENT);
@@ -143,9 +138,8 @@ static void test_addresses_have_their_share(void **state)
 
 /* The order of the whole table holds for one address, also after its entries
  * have risen and left; and no other address pays. */
-static void test_of_an_address_goes_who_proved_least(void **state)
+TEST(test_of_an_address_goes_who_proved_least)
 {
-    (void)state;
     begin(8, false);
     CHECK_OK(add(0, 1, HTI_RANK_SILENT));
     for (unsigned i = 1; i < 400; i++) {
@@ -171,12 +165,11 @@ static void test_of_an_address_goes_who_proved_least(void **state)
 
 /* An address that guesses is not barred: its connections go first, until one of
  * them proves something. */
-static void test_a_suspect_goes_first(void **state)
+TEST(test_a_suspect_goes_first)
 {
     uint8_t guesser[HTI_ADDRESS_KEY_BYTES] = {7}, none[sizeof(guesser)] = {0};
     struct hti_unauthenticated_stats stats;
 
-    (void)state;
     begin(1000, false);
     for (unsigned i = 0; i < HTI_OFFENCES_MAX; i++) {
         hti_unauthenticated_blame(&table, guesser, 500);
@@ -202,11 +195,10 @@ static void test_a_suspect_goes_first(void **state)
 
 /* ---- descriptors -------------------------------------------------------- */
 
-static void test_the_last_descriptors_are_kept(void **state)
+TEST(test_the_last_descriptors_are_kept)
 {
     struct rlimit before, limit;
 
-    (void)state;
     assert_int_equal(getrlimit(RLIMIT_NOFILE, &before), 0);
     limit = before;
     limit.rlim_cur = 200;
@@ -219,12 +211,11 @@ static void test_the_last_descriptors_are_kept(void **state)
 }
 
 /* Asked to, the table gives up the lowest first, until nobody is left. */
-static void test_the_lowest_are_shed_first(void **state)
+TEST(test_the_lowest_are_shed_first)
 {
     static const enum hti_rank ranks[] = {HTI_RANK_PROVED, HTI_RANK_HEARD,
                                           HTI_RANK_SILENT, HTI_RANK_HEARD};
 
-    (void)state;
     begin(1000, false);
     for (unsigned i = 0; i < 4; i++) {
         CHECK_OK(add(i, i + 1, ranks[i]));
@@ -239,12 +230,4 @@ static void test_the_lowest_are_shed_first(void **state)
     end();
 }
 
-CHECK_MAIN(cmocka_unit_test(test_who_proves_most_stays),
-           cmocka_unit_test(test_a_newcomer_may_speak),
-           cmocka_unit_test(test_who_was_heard_keeps_a_lasting_place),
-           cmocka_unit_test(test_equals_lose_at_random),
-           cmocka_unit_test(test_addresses_have_their_share),
-           cmocka_unit_test(test_of_an_address_goes_who_proved_least),
-           cmocka_unit_test(test_a_suspect_goes_first),
-           cmocka_unit_test(test_the_lowest_are_shed_first),
-           cmocka_unit_test(test_the_last_descriptors_are_kept))
+CHECK_MAIN(NULL, NULL)

@@ -2,7 +2,7 @@
 /* Text as editors save it becomes text as the parsers read it. */
 #include "tests/lib/check.h"
 
-#include "base/user_text.h"
+#include "base/text/user_text.h"
 
 #define BYTES(literal) literal, sizeof(literal) - 1
 
@@ -26,9 +26,8 @@ decode(enum hti_text_form form, const char *bytes, size_t len, size_t room)
 #define REFUSED(literal, words)                                                \
     CHECK(strstr(decode(HTI_TEXT_FREE, BYTES(literal), 100), words) != NULL)
 
-static void test_encodings(void **state)
+TEST(test_encodings)
 {
-    (void)state;
     SAME(FREE, "", "");
     SAME(FREE, "\ufeffa", "a");
     SAME(FREE,
@@ -41,9 +40,8 @@ static void test_encodings(void **state)
     SAME(FREE, "# caf\xe9\n", "# caf\xe9\n");
 }
 
-static void test_refusals_name_the_cause(void **state)
+TEST(test_refusals_name_the_cause)
 {
-    (void)state;
     REFUSED("\xff\xfe\0\0a\0\0\0", "f: the text is in UTF-32");
     REFUSED("\xff\xfe"
             "a\0b",
@@ -55,38 +53,29 @@ static void test_refusals_name_the_cause(void **state)
     REFUSED("ab\r\ncd\re\0", "f:3: a NUL byte");
 }
 
-static void test_utf16_stays_in_its_buffer(void **state)
+TEST(test_utf16_stays_in_its_buffer)
 {
     static const char wide[] = "\xfe\xff\x65\xe5\x65\xe5";
 
-    (void)state;
     CHECK(strstr(decode(HTI_TEXT_FREE, BYTES(wide), 8), "too large") != NULL);
     assert_string_equal(decode(HTI_TEXT_FREE, BYTES(wide), 9), "\u65e5\u65e5");
 }
 
-static void test_line_ends(void **state)
+TEST(test_line_ends)
 {
-    (void)state;
     SAME(FREE, "a\r\nb\rc\nd\r\r\ne\r\rf", "a\nb\nc\nd\ne\n\nf");
 }
 
-static void test_invisible_characters(void **state)
+TEST(test_invisible_characters)
 {
-    (void)state;
     SAME(FREE, " a\u00a0b\u200b ", " a\u00a0b\u200b ");
     SAME(PLAIN, " \u00a0a\u00a0b\u00adc\u200b \n\ufeffd # e", "a bc\nd # e");
     SAME(PLAIN, "\u0645\u200c\u062e\u200c", "\u0645\u200c\u062e");
 }
 
-static void test_comments_keep_their_lines(void **state)
+TEST(test_comments_keep_their_lines)
 {
-    (void)state;
     SAME(LIST, "# a\n ; b\nc:1 # d\ne#f\t; g\nh\u00a0#i", "\n\nc:1\ne#f\nh");
 }
 
-CHECK_MAIN(cmocka_unit_test(test_encodings),
-           cmocka_unit_test(test_refusals_name_the_cause),
-           cmocka_unit_test(test_utf16_stays_in_its_buffer),
-           cmocka_unit_test(test_line_ends),
-           cmocka_unit_test(test_invisible_characters),
-           cmocka_unit_test(test_comments_keep_their_lines))
+CHECK_MAIN(NULL, NULL)

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "base/utf8.h"
+#include "base/text/utf8.h"
 #include "tests/lib/check.h"
 
 static bool valid(const char *s)
@@ -7,9 +7,8 @@ static bool valid(const char *s)
     return hti_utf8_valid(s, strlen(s));
 }
 
-static void test_well_formed_text_is_taken(void **state)
+TEST(test_well_formed_text_is_taken)
 {
-    (void)state;
     CHECK(hti_utf8_valid(NULL, 0));
     CHECK(valid("plain ascii, longer than eight bytes"));
     CHECK(valid("\xc2\x80 \xdf\xbf"));
@@ -18,9 +17,8 @@ static void test_well_formed_text_is_taken(void **state)
     CHECK(hti_utf8_valid("a\0b", 3));
 }
 
-static void test_what_rust_refuses_is_refused(void **state)
+TEST(test_what_rust_refuses_is_refused)
 {
-    (void)state;
     CHECK(!valid("\x80"));
     CHECK(!valid("\xc0\x80"));         /* overlong NUL */
     CHECK(!valid("\xc1\xbf"));         /* overlong */
@@ -36,9 +34,8 @@ static void test_what_rust_refuses_is_refused(void **state)
 }
 
 /* The eight-byte path must see a bad byte wherever it stands. */
-static void test_a_bad_byte_is_found_at_every_offset(void **state)
+TEST(test_a_bad_byte_is_found_at_every_offset)
 {
-    (void)state;
     for (size_t at = 0; at < 40; at++) {
         char text[40];
 
@@ -83,9 +80,8 @@ static bool slow_valid(const unsigned char *p, size_t len)
     return true;
 }
 
-static void test_every_three_bytes_agree_with_a_decoder(void **state)
+TEST(test_every_three_bytes_agree_with_a_decoder)
 {
-    (void)state;
     for (uint32_t v = 0; v < 1u << 24; v += 7) {
         unsigned char b[4] = {(unsigned char)(v >> 16), (unsigned char)(v >> 8),
                               (unsigned char)v, 0x80};
@@ -105,12 +101,11 @@ static void copy_gives(const char *from, size_t room, const char *expected)
     assert_string_equal(to, expected);
 }
 
-static void test_text_is_cut_between_characters(void **state)
+TEST(test_text_is_cut_between_characters)
 {
     static const char text[] = "a\xc3\xa9\xe2\x82\xac\xf0\x9f\x98\x80";
     static const size_t kept[] = {0, 1, 1, 3, 3, 3, 6, 6, 6, 6, 10, 10};
 
-    (void)state;
     for (size_t i = 0; i < sizeof kept / sizeof kept[0]; i++) {
         char expected[sizeof text] = "";
 
@@ -120,12 +115,11 @@ static void test_text_is_cut_between_characters(void **state)
     CHECK(hti_utf8_copy(NULL, 0, text, SIZE_MAX) == 0);
 }
 
-static void test_bytes_that_are_no_text_become_marks(void **state)
+TEST(test_bytes_that_are_no_text_become_marks)
 {
     char text[] = "\xff\0\xc3\xa9\xc3";
     char to[16];
 
-    (void)state;
     copy_gives("caf\xe9", 32, "caf?");
     copy_gives("\xe2\x82 \xed\xa0\x80 \xc3\xa9", 32, "?? ??? \xc3\xa9");
     CHECK(hti_utf8_copy(to, sizeof to, "\xc3\xa9", 1) == 1 && to[0] == '?');
@@ -137,9 +131,4 @@ static void test_bytes_that_are_no_text_become_marks(void **state)
     assert_memory_equal(text, "?\0\xc3\xa9?", sizeof text);
 }
 
-CHECK_MAIN(cmocka_unit_test(test_text_is_cut_between_characters),
-           cmocka_unit_test(test_bytes_that_are_no_text_become_marks),
-           cmocka_unit_test(test_well_formed_text_is_taken),
-           cmocka_unit_test(test_what_rust_refuses_is_refused),
-           cmocka_unit_test(test_a_bad_byte_is_found_at_every_offset),
-           cmocka_unit_test(test_every_three_bytes_agree_with_a_decoder))
+CHECK_MAIN(NULL, NULL)

@@ -56,7 +56,7 @@ targets = hardtack.dashboard, hardtack.operator, *
   // The durations of calls count only those that the program makes, whether they succeed or not.
   await post("operator", "lab/Ask", { node: back.full, client: "calculator", method: "Nothing", json: "{}" });
   assert.throws(() => far.run("call", "faulty", "Null", "[]"), /SIGSEGV/);
-  return { front, post, visit };
+  return { back, front, post, visit };
 }
 
 async function navigates(scene, page) {
@@ -107,6 +107,8 @@ async function inspects(scene, page, viewer, post) {
   await go(page, "#/entities?type=nothing");
   await reads(scene, page, "#ids .note.bad", /no node has this type/);
 
+  const actors = await (await post("viewer", "hardtack.dashboard/Actors", { node: "back@test", system: true })).text();
+  assert.ok(actors.includes('"calculator"') && !actors.includes("lamp-"), "the tree tells a viewer no ids");
   await go(viewer, "#/entities?type=device&id=lamp-10");
   await viewer.waitForSelector("#inspect-denied");
   assert.strictEqual((await post("viewer", "hardtack.operator/State", { name: "device/lamp-10" })).status, 403);
@@ -168,14 +170,47 @@ async function showsCrashes(scene, viewer) {
   await reads(scene, viewer, "#subprocesses tbody", /^faulty\S* far@test running /);
   await reads(scene, viewer, "#crashes dl", /signal SIGSEGV address 0x0 actor or entity faulty method Null/);
   assert.match(await viewer.innerText("#crashes pre"), /^write_to_nowhere \(.*\)$/m);
+  await go(viewer, "#/tree?node=far@test");
+  await reads(scene, viewer, "#tree ul", /faulty .*in faulty/);
   await go(viewer, "#/subprocesses?node=front@test");
   await reads(scene, viewer, "#subprocesses", /front@test: that node has no subprocess/);
+}
+
+// The subprocess of "far" has crashed at the start.
+async function putsConcernsFirst(scene, page, viewer, post, back) {
+  const error = "<img src=y> is <b>refused</b>";
+  assert.ok((await post("operator", `device/${encodeURIComponent(ODD_ID)}/Report`, { key: "refuse", value: error })).ok);
+  const ill = await scene.node("ill", "--connect", back.address(), "--load", scene.plugin("faulty"));
+  ill.run("call", "ill@test:faulty", "Fault", "[]");
+  await go(page, "#/overview");
+  await reads(scene, page, "#concerns ul", /^device has 1 stuck post ill@test is not ready it feels ill faulty\S* has crashed on far@test 1 crash in all$/);
+  const top = (selector) => page.evaluate((s) => document.querySelector(s).getBoundingClientRect().top, selector);
+  assert.ok(await top("#concerns") < await top("#numbers"));
+  await page.click('#concerns a:has-text("not ready")');
+  await reads(scene, page, "#nodes tr:has(.chosen)", /^ill@test.* not ready: it feels ill/);
+  await page.goBack();
+  await page.click('#concerns a:has-text("crashed")');
+  await reads(scene, page, "#crashes", /on far@test/);
+  await page.goBack();
+  await page.click('#concerns a:has-text("stuck")');
+  await page.waitForSelector("#posts td");
+  const [entity, number, ...rest] = await page.locator("#posts td").allTextContents();
+  assert.deepStrictEqual([entity, ...rest], [`device/${ODD_ID}`, "itself", "Read", "1", "set aside", error]);
+  assert.match(back.run("entities", "posts", "--failing"), new RegExp(` ${number} `));
+  await page.click("#posts td a");
+  await reads(scene, page, "#state pre", /"refuse"/);
+  assert.strictEqual(await page.locator("main img, #posts b").count(), 0);
+
+  await go(viewer, "#/overview");
+  await viewer.click('#concerns a:has-text("stuck")');
+  await viewer.waitForSelector("#inspect-denied");
+  assert.strictEqual((await post("viewer", "hardtack.operator/Posts", { type: "device" })).status, 403);
 }
 
 async function fits(scene, page) {
   const views = {
     overview: "#busiest td", nodes: "#links td", actors: "#handled td", subprocesses: "#crashes li", store: "#stores td",
-    [`entities?type=device&id=${encodeURIComponent(ODD_ID)}`]: "#state pre", clients: "#clients td", latency: "#latency td",
+    [`entities?type=device&posts=1&id=${encodeURIComponent(ODD_ID)}`]: "#state pre", clients: "#clients td", latency: "#latency td",
     metrics: "#metrics td", "call?target=device/lamp&method=Desire": "#request-type",
   };
   for (const [view, filled] of Object.entries(views)) {
@@ -196,13 +231,14 @@ async function fits(scene, page) {
 
 // One cluster serves all steps, because its start takes most of the time.
 async function tour(scene) {
-  const { front, post, visit } = await cluster(scene);
+  const { back, front, post, visit } = await cluster(scene);
   const [page, viewer] = await Promise.all([visit("operator", ""), visit("viewer", "")]);
   await navigates(scene, page);
   await inspects(scene, page, viewer, post);
   await calls(scene, page, viewer);
   await makesSkeletons(page);
   await showsCrashes(scene, viewer);
+  await putsConcernsFirst(scene, page, viewer, post, back);
   await fits(scene, page);
   await front.kill();
   await reads(scene, page, "#live", /connection lost/);

@@ -104,9 +104,9 @@ class Scene {
 
   path(name) { return path.join(this.dir, name); }
 
-  // Of examples/FOLDER or tests/system.
+  // Of examples/FOLDER or tests/system/plugins.
   plugin(name) {
-    const folder = fs.existsSync(path.join(ROOT, "examples", name)) ? "examples/" + name : "tests/system";
+    const folder = fs.existsSync(path.join(ROOT, "examples", name)) ? "examples/" + name : "tests/system/plugins";
     return path.join(this.build, folder, name + "_plugin.so");
   }
 

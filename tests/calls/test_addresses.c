@@ -54,9 +54,8 @@ static bool finds(const char *text, const struct probe *probe)
     return probe->casts == before + 1;
 }
 
-static void test_a_name_comes_before_an_entity(void **state)
+TEST(test_a_name_comes_before_an_entity)
 {
-    (void)state;
     spawn(a, HT_ENTITIES, &entities);
     cast(NULL, "cart/alice");
     spawn(a, "cart/alice", &actor);
@@ -75,9 +74,8 @@ static ht_err call_dest(ht_actor *self, struct probe *probe, void *name)
                       NULL, 0);
 }
 
-static void test_also_the_name_on_another_node(void **state)
+TEST(test_also_the_name_on_another_node)
 {
-    (void)state;
     spawn(a, HT_ENTITIES, &entities);
     spawn(b, HT_ENTITIES, &other);
     spawn(b, "cart/alice", &actor);
@@ -91,9 +89,8 @@ static void test_also_the_name_on_another_node(void **state)
 }
 
 /* The rules for entities go by the name alone, and would let the call in. */
-static void test_a_slash_does_not_open_a_local_actor(void **state)
+TEST(test_a_slash_does_not_open_a_local_actor)
 {
-    (void)state;
     spawn(b, HT_ENTITIES, &entities);
     CHECK_OK(probe_spawn(b, "cart/alice", true, &actor));
     CHECK_OK(probe_call_name(a, &caller, "b@test", "cart/alice", "echo", ""));
@@ -102,12 +99,11 @@ static void test_a_slash_does_not_open_a_local_actor(void **state)
     CHECK(actor.calls == 0 && entities.calls == 0);
 }
 
-static void test_slashes_anywhere(void **state)
+TEST(test_slashes_anywhere)
 {
     static const char *const names[] = {"/user/worker/1", "jobs/", "a//b"};
     ht_target target;
 
-    (void)state;
     spawn(b, NULL, &actor);
     for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
         assert_non_null(ht_target_resolve(a->node, &target, names[i]));
@@ -122,15 +118,14 @@ static void test_slashes_anywhere(void **state)
     assert_non_null(ht_target_resolve(a->node, &target, "b@test:cart/alice"));
 }
 
-static void test_a_node_without_its_host(void **state)
+TEST(test_a_node_without_its_host)
 {
     ht_target target;
 
-    (void)state;
     spawn(a, "counter", &other);
     spawn(b, "counter", &actor);
     CHECK(finds("a:counter", &other) && finds("b:counter", &actor));
-    CHECK(!finds("c:counter", &actor) && !finds(":counter", &other));
+    CHECK(!finds("c:counter", &actor));
     assert_null(ht_target_resolve(a->node, &target, "b:counter"));
     CHECK(target.kind == HT_TARGET_NODE);
     assert_string_equal(target.node, "b@test");
@@ -143,12 +138,11 @@ static void test_a_node_without_its_host(void **state)
     CHECK(finds("b:counter", &other));
 }
 
-static void test_two_nodes_of_one_name(void **state)
+TEST(test_two_nodes_of_one_name)
 {
     struct pipe_node *twin =
         pipe_start(w, "b@elsewhere", &(struct pipe_opts){.address = "twin:1"});
 
-    (void)state;
     spawn(b, "counter", &actor);
     CHECK_OK(pipe_connect(a, "twin:1", NULL, true, NULL, NULL));
     pipe_settle(w);
@@ -158,10 +152,64 @@ static void test_two_nodes_of_one_name(void **state)
     CHECK(finds("b:counter", &actor));
 }
 
-#define TEST(name) cmocka_unit_test_setup_teardown(test_##name, start, end)
-CHECK_MAIN(TEST(a_name_comes_before_an_entity),
-           TEST(also_the_name_on_another_node),
-           TEST(a_slash_does_not_open_a_local_actor),
-           TEST(slashes_anywhere),
-           TEST(a_node_without_its_host),
-           TEST(two_nodes_of_one_name))
+TEST(test_a_colon_alone_means_this_node)
+{
+    ht_target target;
+
+    spawn(b, "counter", &actor);
+    CHECK(ht_ref_is_none(ht_find(a->node, ":counter")));
+    spawn(a, "counter", &other);
+    CHECK(finds(":counter", &other));
+    assert_null(ht_target_resolve(a->node, &target, ":x:y"));
+    CHECK(target.kind == HT_TARGET_NODE);
+    assert_string_equal(target.node, "a@test");
+    assert_string_equal(target.name, "x:y");
+    assert_null(ht_target_parse(&target, ":counter"));
+    CHECK(target.kind == HT_TARGET_NAME);
+    CHECK(ht_ref_is_none(ht_find(a->node, ":")));
+
+    CHECK_OK(ht_register(b->node, ":counter", actor.ref));
+    pipe_settle(w);
+    CHECK(finds(":counter", &actor));
+}
+
+/* The store's actor joins this group for the holder of a global name. */
+static void hold(struct pipe_node *node, const struct probe *probe)
+{
+    CHECK_OK(ht_group_join(node->node, HT_GLOBAL_SCOPE, "x", probe->ref));
+    pipe_settle(w);
+}
+
+TEST(test_a_global_name_comes_last)
+{
+    struct pipe_node *global = pipe_start(w, "global", NULL);
+    ht_target target;
+
+    spawn(b, NULL, &actor);
+    spawn(a, NULL, &other);
+    hold(b, &actor);
+    CHECK(finds("global:x", &actor) && !finds("global:", &actor));
+    assert_null(ht_target_resolve(a->node, &target, "global:x"));
+    CHECK(target.kind == HT_TARGET_GLOBAL);
+    assert_null(ht_target_parse(&target, "global:x"));
+    CHECK(target.kind == HT_TARGET_NAME);
+    CHECK(ht_ref_is_none(ht_target_find(a->node, &target)));
+
+    spawn(global, "x", &entities);
+    CHECK_OK(pipe_connect(a, "global:1", NULL, false, NULL, NULL));
+    pipe_settle(w);
+    CHECK(finds("global:x", &entities));
+    CHECK_OK(ht_register(a->node, "global:x", other.ref));
+    CHECK(finds("global:x", &other));
+}
+
+TEST(test_nothing_is_sent_while_a_global_name_has_two_holders)
+{
+    spawn(b, NULL, &actor);
+    spawn(a, NULL, &other);
+    hold(b, &actor);
+    hold(a, &other);
+    CHECK(ht_ref_is_none(ht_find(a->node, "global:x")));
+}
+
+CHECK_MAIN(start, end)

@@ -28,9 +28,8 @@ static ht_dest within(unsigned node, uint32_t timeout_ms)
 
 /* ---- tries -------------------------------------------------------------- */
 
-static void test_wrong_destinations(void **state)
+TEST(test_wrong_destinations)
 {
-    (void)state;
     CHECK_ERR(ask((ht_dest){0}, &r), HT_EINVAL);
     CHECK_ERR(ask((ht_dest){.name = "w", .group = "g"}, &r), HT_EINVAL);
     CHECK_ERR(ask((ht_dest){.name = "w", .reserved = {1}}, &r), HT_EINVAL);
@@ -40,9 +39,8 @@ static void test_wrong_destinations(void **state)
     CHECK_ERR(ask((ht_dest){.group = "none", .tries = 2}, &r), HT_ENOPROC);
 }
 
-static void test_each_try_takes_another_member(void **state)
+TEST(test_each_try_takes_another_member)
 {
-    (void)state;
     fail_with(A, HT_EOVERLOAD);
     fail_with(B, HT_EOVERLOAD);
     for (int i = 0; i < 20; i++) {
@@ -51,14 +49,13 @@ static void test_each_try_takes_another_member(void **state)
     CHECK(workers[C].calls == 20 && workers[C].from.pid == client.ref.pid);
 }
 
-static void test_key_stays_with_its_member(void **state)
+TEST(test_key_stays_with_its_member)
 {
     const ht_dest to = {.group = "g",
                         .route = {.by = HT_BY_KEY, .key = "k", .key_len = 1},
                         .tries = 3};
     unsigned owner;
 
-    (void)state;
     CHECK_OK(ask(to, &r));
     owner = (unsigned)(r.data[0] - 'a');
     fail_with(owner, HT_EOVERLOAD);
@@ -66,12 +63,11 @@ static void test_key_stays_with_its_member(void **state)
     CHECK(workers[owner].calls == 4);
 }
 
-static void test_begun_calls_are_repeated_only_on_request(void **state)
+TEST(test_begun_calls_are_repeated_only_on_request)
 {
     const ht_ref refs[] = {workers[A].ref, client.ref};
     ht_dest to = {.refs = refs, .refs_count = 2, .tries = 9, .try_ms = 100};
 
-    (void)state;
     fail_with(A, HT_EFAILED);
     CHECK_ERR(ask(to, &r), HT_EFAILED);
     to.retry = HT_RETRY_FAILED;
@@ -83,12 +79,11 @@ static void test_begun_calls_are_repeated_only_on_request(void **state)
     CHECK(workers[A].calls == 4 && workers[A].cancels == 2);
 }
 
-static void test_pauses_double_and_vary_until_the_timeout(void **state)
+TEST(test_pauses_double_and_vary_until_the_timeout)
 {
     const uint64_t *at = workers[A].at_ms;
     unsigned exact = 0;
 
-    (void)state;
     fail_with(A, HT_EOVERLOAD);
     CHECK_ERR(ask((ht_dest){.name = "w",
                             .tries = HT_INFINITE,
@@ -106,11 +101,10 @@ static void test_pauses_double_and_vary_until_the_timeout(void **state)
     CHECK(exact < 3);
 }
 
-static void test_tries_outlast_a_restart(void **state)
+TEST(test_tries_outlast_a_restart)
 {
     ht_dest to = worker_on(B);
 
-    (void)state;
     to.tries = HT_INFINITE;
     to.retry = HT_RETRY_LOST;
     workers[B].mode = HOLD;
@@ -122,12 +116,11 @@ static void test_tries_outlast_a_restart(void **state)
     CHECK(workers[B].calls == 2);
 }
 
-static void test_breaker_opens_probes_and_closes(void **state)
+TEST(test_breaker_opens_probes_and_closes)
 {
     ht_dest to = within(B, 100);
     struct result probe;
 
-    (void)state;
     CHECK_OK(ht_breaker_new(2, 1000, &to.breaker));
     fail_with(B, HT_EARGS);
     for (int i = 0; i < 3; i++) {
@@ -164,9 +157,8 @@ static bool reaches_c(uint32_t timeout_ms)
     return workers[C].calls > before;
 }
 
-static void test_impatient_caller_does_not_open_a_breaker(void **state)
+TEST(test_impatient_caller_does_not_open_a_breaker)
 {
-    (void)state;
     workers[C].mode = HOLD;
     for (unsigned i = 0; i < 6; i++) {
         ht_dest to = within(C, i / 2 == 0 ? 100 : 0);
@@ -222,9 +214,8 @@ static void outlast_pestering(bool cancels)
     }
 }
 
-static void test_impatient_caller_does_not_keep_a_breaker_open(void **state)
+TEST(test_impatient_caller_does_not_keep_a_breaker_open)
 {
-    (void)state;
     pipe_set_latency(world, 5);
     for (unsigned cancels = 0; cancels < 2; cancels++) {
         pass_on(B, FORWARD, within(C, 100));
@@ -242,12 +233,11 @@ static void test_impatient_caller_does_not_keep_a_breaker_open(void **state)
 
 /* ---- limits ------------------------------------------------------------- */
 
-static void test_peers_leave_proxies_for_the_program(void **state)
+TEST(test_peers_leave_proxies_for_the_program)
 {
     const size_t used = HTI_PROXY_BYTES_MAX / 4 * 3;
     ht_dest to = worker_on(C);
 
-    (void)state;
     to.tries = 2;
     nodes[A]->node->proxy_bytes += used;
     nodes[B]->node->proxy_bytes += used;
@@ -263,11 +253,10 @@ static void test_peers_leave_proxies_for_the_program(void **state)
     nodes[B]->node->proxy_bytes -= used;
 }
 
-static void test_web_clients_leave_proxies_for_peers(void **state)
+TEST(test_web_clients_leave_proxies_for_peers)
 {
     const size_t used = HTI_PROXY_BYTES_MAX / 2;
 
-    (void)state;
     hti_actor_change_flags(nodes[A]->node, client.ref.pid, 0,
                            HTI_ACTOR_SYSTEM | HTI_ACTOR_UNLISTED);
     CHECK(hti_rt_is_client(nodes[A]->node, client.ref.pid));
@@ -282,11 +271,10 @@ static void test_web_clients_leave_proxies_for_peers(void **state)
     nodes[B]->node->proxy_bytes -= used;
 }
 
-static void test_unread_streams_of_peers_stop_only_peers(void **state)
+TEST(test_unread_streams_of_peers_stop_only_peers)
 {
     ht_stream stream;
 
-    (void)state;
     workers[C].mode = COUNT;
     workers[C].items = 1000;
     workers[C].size = 100;
@@ -318,12 +306,11 @@ static void check_answers(const ht_err want[NODES])
     CHECK(seen == 0x111);
 }
 
-static void test_gathering_says_who_did_not_answer(void **state)
+TEST(test_gathering_says_who_did_not_answer)
 {
     struct pipe_node *hidden =
         pipe_start(world, "h", &(struct pipe_opts){.hidden = true});
 
-    (void)state;
     CHECK_OK(pipe_connect(hidden, "a:1", NULL, false, NULL, NULL));
     fail_with(A, HT_EFAILED);
     workers[C].mode = HOLD;
@@ -337,9 +324,8 @@ static void test_gathering_says_who_did_not_answer(void **state)
     CHECK(!ht_answer_next(&r.reply, &(ht_answer){0}));
 }
 
-static void test_gathering_repeats_only_what_failed(void **state)
+TEST(test_gathering_repeats_only_what_failed)
 {
-    (void)state;
     workers[C].mode = HOLD;
     ask_begin(
         (ht_dest){.name = "w", .all = true, .tries = 9, .retry = HT_RETRY_LOST},
@@ -362,9 +348,8 @@ static ht_err ask_without_memory(ht_actor *self, struct probe *probe, void *nth)
     return HT_OK;
 }
 
-static void test_call_ends_once_if_any_allocation_fails(void **state)
+TEST(test_call_ends_once_if_any_allocation_fails)
 {
-    (void)state;
     for (long nth = 1; nth < 20; nth++) {
         in_client(ask_without_memory, &nth);
         hti_alloc_fail_after(0);
@@ -381,9 +366,8 @@ static void stop_self(ht_actor *self, ht_call call)
     ht_stop(ht_actor_node(self), ht_self(self), NULL);
 }
 
-static void test_forwarded_call_outlives_its_forwarders(void **state)
+TEST(test_forwarded_call_outlives_its_forwarders)
 {
-    (void)state;
     pipe_set_latency(world, 10);
     pass_on(A, FORWARD, worker_on(B));
     pass_on(B, FORWARD, worker_on(C));
@@ -401,10 +385,8 @@ static void answer_next_time(ht_actor *self, ht_call call)
     w->err = ht_may_administer(self, call, "test") ? HT_OK : HT_EDENIED;
 }
 
-static void
-test_forwarding_on_one_node_keeps_the_caller_and_gives_no_rights(void **state)
+TEST(test_forwarding_on_one_node_keeps_the_caller_and_gives_no_rights)
 {
-    (void)state;
     pass_on(B, FORWARD, (ht_dest){.name = "w"});
     workers[B].before = answer_next_time;
     CHECK_OK(ask(worker_on(B), &r));
@@ -416,9 +398,8 @@ test_forwarding_on_one_node_keeps_the_caller_and_gives_no_rights(void **state)
     CHECK_ERR(workers[B].err, HT_EDENIED);
 }
 
-static void test_errors_and_cancels_cross_a_forward(void **state)
+TEST(test_errors_and_cancels_cross_a_forward)
 {
-    (void)state;
     pass_on(B, FORWARD, (ht_dest){.group = "none"});
     CHECK_ERR(ask(worker_on(B), &r), HT_ENOPROC);
     pass_on(B, FORWARD, worker_on(C));
@@ -434,9 +415,8 @@ static void test_errors_and_cancels_cross_a_forward(void **state)
     CHECK(workers[C].cancels == 2);
 }
 
-static void test_a_cycle_of_forwards_ends(void **state)
+TEST(test_a_cycle_of_forwards_ends)
 {
-    (void)state;
     pass_on(B, FORWARD, worker_on(C));
     pass_on(C, FORWARD, worker_on(B));
     CHECK_ERR(ask(within(B, HT_INFINITE), &r), HT_EFAILED);
@@ -451,9 +431,8 @@ static void test_a_cycle_of_forwards_ends(void **state)
     assert_int_equal(workers[A].calls, HT_FORWARDS_MAX + 1);
 }
 
-static void test_a_cast_is_forwarded_as_a_cast(void **state)
+TEST(test_a_cast_is_forwarded_as_a_cast)
 {
-    (void)state;
     pass_on(A, FORWARD, worker_on(B));
     CHECK_OK(ht_cast(nodes[A]->node, workers[A].ref, "Do", "this", 4));
     pipe_settle(world);
@@ -492,9 +471,8 @@ static uint32_t inherited(uint32_t outer_ms,
     return workers[C].left_ms;
 }
 
-static void test_calls_of_a_handler_inherit_its_deadline(void **state)
+TEST(test_calls_of_a_handler_inherit_its_deadline)
 {
-    (void)state;
     CHECK(inherited(9000, within(C, 0), take_300_ms) == 8700);
     CHECK(workers[B].left_ms == 8700);
     CHECK(inherited(1000, within(C, 2000), take_300_ms) == 700);
@@ -521,9 +499,8 @@ static ht_err call_and_cancel(ht_actor *self, struct probe *probe, void *to)
     return HT_OK;
 }
 
-static void test_call_that_nobody_waits_for_is_not_begun(void **state)
+TEST(test_call_that_nobody_waits_for_is_not_begun)
 {
-    (void)state;
     pipe_hold(nodes[B], true);
     pipe_hold(nodes[C], true);
     in_client(call_and_cancel, &(ht_dest){.name = "w"});
@@ -540,9 +517,8 @@ static void test_call_that_nobody_waits_for_is_not_begun(void **state)
     CHECK(workers[B].calls == 0 && workers[C].calls == 0);
 }
 
-static void test_call_that_expired_on_the_way_is_not_begun(void **state)
+TEST(test_call_that_expired_on_the_way_is_not_begun)
 {
-    (void)state;
     pipe_stall(nodes[A], nodes[B], true);
     CHECK_ERR(ask(within(B, 100), &r), HT_ETIMEDOUT);
     pipe_stall(nodes[A], nodes[B], false);
@@ -557,12 +533,11 @@ static void say_goodbye(ht_actor *self, const ht_exit *why)
                            keep_result, &r, NULL));
 }
 
-static void test_call_of_terminate_is_handled(void **state)
+TEST(test_call_of_terminate_is_handled)
 {
     static const ht_behavior behavior = {.terminate = say_goodbye};
     ht_ref ref;
 
-    (void)state;
     CHECK_OK(ht_spawn(nodes[A]->node, &(ht_actor_spec){.behavior = &behavior},
                       &ref));
     CHECK_OK(ht_stop(nodes[A]->node, ref, NULL));
@@ -570,9 +545,8 @@ static void test_call_of_terminate_is_handled(void **state)
     CHECK(workers[A].calls == 1);
 }
 
-static void test_end_of_the_caller_reaches_all_callees(void **state)
+TEST(test_end_of_the_caller_reaches_all_callees)
 {
-    (void)state;
     workers[A].mode = workers[B].mode = workers[C].mode = HOLD;
     ask_begin((ht_dest){.group = "g", .all = true, .timeout_ms = HT_INFINITE},
               &r);
@@ -583,30 +557,4 @@ static void test_end_of_the_caller_reaches_all_callees(void **state)
     }
 }
 
-CHECK_MAIN(
-    WORLD_TEST(test_wrong_destinations),
-    WORLD_TEST(test_each_try_takes_another_member),
-    WORLD_TEST(test_key_stays_with_its_member),
-    WORLD_TEST(test_begun_calls_are_repeated_only_on_request),
-    WORLD_TEST(test_pauses_double_and_vary_until_the_timeout),
-    WORLD_TEST(test_tries_outlast_a_restart),
-    WORLD_TEST(test_breaker_opens_probes_and_closes),
-    WORLD_TEST(test_impatient_caller_does_not_open_a_breaker),
-    WORLD_TEST(test_impatient_caller_does_not_keep_a_breaker_open),
-    WORLD_TEST(test_peers_leave_proxies_for_the_program),
-    WORLD_TEST(test_web_clients_leave_proxies_for_peers),
-    WORLD_TEST(test_unread_streams_of_peers_stop_only_peers),
-    WORLD_TEST(test_gathering_says_who_did_not_answer),
-    WORLD_TEST(test_gathering_repeats_only_what_failed),
-    WORLD_TEST(test_call_ends_once_if_any_allocation_fails),
-    WORLD_TEST(test_forwarded_call_outlives_its_forwarders),
-    WORLD_TEST(
-        test_forwarding_on_one_node_keeps_the_caller_and_gives_no_rights),
-    WORLD_TEST(test_errors_and_cancels_cross_a_forward),
-    WORLD_TEST(test_a_cycle_of_forwards_ends),
-    WORLD_TEST(test_a_cast_is_forwarded_as_a_cast),
-    WORLD_TEST(test_calls_of_a_handler_inherit_its_deadline),
-    WORLD_TEST(test_call_that_nobody_waits_for_is_not_begun),
-    WORLD_TEST(test_call_that_expired_on_the_way_is_not_begun),
-    WORLD_TEST(test_call_of_terminate_is_handled),
-    WORLD_TEST(test_end_of_the_caller_reaches_all_callees))
+CHECK_MAIN(world_setup, world_teardown)

@@ -315,14 +315,13 @@ static void run(ht_sim *cluster, void *arg)
     ht_breaker_free(shared);
 }
 
-static void test_seeds(void **state)
+TEST(test_seeds)
 {
     const ht_sim_config config = {.nodes = NODES, .spared = 1, .start = start};
 
-    (void)state;
     sim_test_faults(&config, 6, run);
     CHECK_OVER_SEEDS(answered > 0 && streamed > 0 && failed > 0);
     CHECK_OVER_SEEDS(refusals > 0 && failed_trials > 0 && closings > 0);
 }
 
-CHECK_MAIN(cmocka_unit_test(test_seeds))
+CHECK_MAIN(NULL, NULL)

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What one greedy caller can take from the others. */
 #include "actor/ask/proxy.h"
-#include "base/policy.h"
+#include "base/access/policy.h"
 #include "tests/calls/world.h"
 
 #define ROOM ((size_t)1 << 20) /* that a test leaves of a budget */
@@ -22,13 +22,12 @@ static unsigned call_b(unsigned node, struct probe *caller, unsigned count)
     return workers[C].calls - before;
 }
 
-static void test_a_peer_leaves_proxies_for_other_peers(void **state)
+TEST(test_a_peer_leaves_proxies_for_other_peers)
 {
     const size_t used = HTI_PROXY_BYTES_MAX / 4 * 3 - ROOM / 4;
     static struct probe other;
     unsigned share;
 
-    (void)state;
     CHECK_OK(probe_spawn(nodes[C], NULL, false, &other));
     nodes[B]->node->proxy_bytes += used;
     share = call_b(A, &client, 400);
@@ -39,12 +38,11 @@ static void test_a_peer_leaves_proxies_for_other_peers(void **state)
     nodes[B]->node->proxy_bytes -= used;
 }
 
-static void test_web_clients_leave_proxies_for_each_other(void **state)
+TEST(test_web_clients_leave_proxies_for_each_other)
 {
     const size_t used = HTI_PROXY_BYTES_MAX / 2 - ROOM / 4;
     static struct probe web[20];
 
-    (void)state;
     nodes[B]->node->proxy_bytes += used;
     for (unsigned i = 0; i < 20; i++) {
         CHECK_OK(probe_spawn(nodes[B], NULL, false, &web[i]));
@@ -57,7 +55,7 @@ static void test_web_clients_leave_proxies_for_each_other(void **state)
 
 /* All are open before the first message comes.  Each stream's end is right
  * behind its messages, and must not hide a gap. */
-static void test_streams_that_begin_together_have_a_limit(void **state)
+TEST(test_streams_that_begin_together_have_a_limit)
 {
     const size_t used = HTI_UNREAD_BYTES_MAX - ROOM;
     _Atomic size_t *unread = &nodes[B]->node->unread_bytes[HTI_FOR_PEER];
@@ -65,7 +63,6 @@ static void test_streams_that_begin_together_have_a_limit(void **state)
     ht_stream streams[20];
     unsigned whole = 0;
 
-    (void)state;
     workers[B].mode = FORWARD;
     workers[B].next = worker_on(C);
     workers[C].mode = COUNT;
@@ -117,11 +114,10 @@ static unsigned gather_for_a_peer(void)
     return kept;
 }
 
-static void test_gathered_answers_have_a_limit(void **state)
+TEST(test_gathered_answers_have_a_limit)
 {
     _Atomic size_t *unread = &nodes[B]->node->unread_bytes[HTI_FOR_PEER];
 
-    (void)state;
     CHECK_OK(ht_register(nodes[C]->node, "other", workers[C].ref));
     pipe_run(world, 100);
     assert_int_equal(gather_for_a_peer(), 3);
@@ -156,11 +152,10 @@ static void expect_a_proxy_of_a_peer(void)
     CHECK(nodes[B]->node->proxy_bytes == 0);
 }
 
-static void test_a_peer_cannot_spend_the_budget_of_the_program(void **state)
+TEST(test_a_peer_cannot_spend_the_budget_of_the_program)
 {
     const char *b = worker_on(B).node;
 
-    (void)state;
     CHECK_OK(ht_register(nodes[C]->node, "other", workers[C].ref));
     pipe_run(world, 100);
     workers[B].mode = ASK;
@@ -191,13 +186,12 @@ static void test_a_peer_cannot_spend_the_budget_of_the_program(void **state)
           nodes[B]->node->quotas[HTI_FOR_PEER] == NULL);
 }
 
-static void test_keys_and_targets_count(void **state)
+TEST(test_keys_and_targets_count)
 {
     static const char key[100000];
     const ht_node *node = nodes[A]->node;
     struct result by_key, to_all;
 
-    (void)state;
     workers[A].mode = workers[B].mode = workers[C].mode = HOLD;
     ask_begin(
         (ht_dest){
@@ -212,14 +206,13 @@ static void test_keys_and_targets_count(void **state)
     CHECK(node->unread_bytes[HTI_FOR_PROGRAM] == 0);
 }
 
-static void test_the_end_of_a_stream_counts_until_it_is_read(void **state)
+TEST(test_the_end_of_a_stream_counts_until_it_is_read)
 {
     _Atomic size_t *unread = &nodes[A]->node->unread_bytes[HTI_FOR_PROGRAM];
     const struct hti_proxy *proxy;
     struct result read;
     ht_stream stream;
 
-    (void)state;
     workers[B].mode = FAIL;
     workers[B].err = HT_EFAILED;
     stream = stream_open(worker_on(B));
@@ -234,10 +227,4 @@ static void test_the_end_of_a_stream_counts_until_it_is_read(void **state)
     CHECK_ERR(stream_next(stream, 0), HT_ECLOSED);
 }
 
-CHECK_MAIN(WORLD_TEST(test_gathered_answers_have_a_limit),
-           WORLD_TEST(test_a_peer_cannot_spend_the_budget_of_the_program),
-           WORLD_TEST(test_keys_and_targets_count),
-           WORLD_TEST(test_the_end_of_a_stream_counts_until_it_is_read),
-           WORLD_TEST(test_a_peer_leaves_proxies_for_other_peers),
-           WORLD_TEST(test_web_clients_leave_proxies_for_each_other),
-           WORLD_TEST(test_streams_that_begin_together_have_a_limit))
+CHECK_MAIN(world_setup, world_teardown)

@@ -24,9 +24,8 @@ static void read_all(ht_stream stream, uint32_t items, ht_err end)
     CHECK_ERR(stream_next(stream, 0), HT_ENOPROC);
 }
 
-static void test_writer_is_one_window_ahead(void **state)
+TEST(test_writer_is_one_window_ahead)
 {
-    (void)state;
     for (unsigned node = A; node <= B; node++) {
         for (uint32_t window = 1; window < 10; window++) {
             ht_stream stream = stream_open(counter(node, 50, window));
@@ -42,11 +41,10 @@ static void test_writer_is_one_window_ahead(void **state)
     }
 }
 
-static void test_large_messages_take_more_demand(void **state)
+TEST(test_large_messages_take_more_demand)
 {
     ht_stream stream;
 
-    (void)state;
     workers[B].size = 200000;
     workers[B].err = HT_EDENIED;
     stream = stream_open(counter(B, 10, 0));
@@ -54,11 +52,10 @@ static void test_large_messages_take_more_demand(void **state)
     read_all(stream, 10, HT_EDENIED);
 }
 
-static void test_writer_goes_on_after_a_full_link(void **state)
+TEST(test_writer_goes_on_after_a_full_link)
 {
     ht_stream stream;
 
-    (void)state;
     world_teardown(NULL);
     world_start(1, &(struct pipe_opts){.outbox_bytes_max = 65536});
     workers[B].size = 4000;
@@ -70,11 +67,10 @@ static void test_writer_goes_on_after_a_full_link(void **state)
     read_all(stream, 300, HT_ECLOSED);
 }
 
-static void test_single_answers_and_streams_meet(void **state)
+TEST(test_single_answers_and_streams_meet)
 {
     ht_stream stream = stream_open(worker_on(B));
 
-    (void)state;
     next_begin(stream, 0, &r);
     CHECK(await(&r) == HT_OK && r.data[0] == 'b');
     read_all(stream, 0, HT_ECLOSED);
@@ -82,13 +78,12 @@ static void test_single_answers_and_streams_meet(void **state)
     read_all(stream_open((ht_dest){.group = "none"}), 0, HT_ENOPROC);
 }
 
-static void test_timeouts_of_a_read_and_of_the_stream(void **state)
+TEST(test_timeouts_of_a_read_and_of_the_stream)
 {
     ht_dest to = counter(B, 100, 2);
     struct result second;
     ht_stream stream;
 
-    (void)state;
     to.timeout_ms = 1000;
     pipe_set_latency(world, 50);
     stream = stream_open(to);
@@ -101,11 +96,10 @@ static void test_timeouts_of_a_read_and_of_the_stream(void **state)
     CHECK(workers[B].cancels == 1);
 }
 
-static void test_writer_learns_that_nobody_reads(void **state)
+TEST(test_writer_learns_that_nobody_reads)
 {
     ht_stream cut = stream_open(counter(C, 100, 4));
 
-    (void)state;
     pipe_cut(nodes[A], nodes[C]);
     read_all(cut, 4, HT_ENODEDOWN);
     ht_stream_close(nodes[A]->node, stream_open(counter(A, 100, 4)));
@@ -117,12 +111,11 @@ static void test_writer_learns_that_nobody_reads(void **state)
     }
 }
 
-static void test_tries_end_with_the_first_message(void **state)
+TEST(test_tries_end_with_the_first_message)
 {
     ht_dest to = counter(B, 100, 4);
     ht_stream stream;
 
-    (void)state;
     to.tries = HT_INFINITE;
     to.retry = HT_RETRY_LOST;
     workers[B].mode = HOLD;
@@ -134,12 +127,11 @@ static void test_tries_end_with_the_first_message(void **state)
     read_all(stream, 4, HT_ENOPROC);
 }
 
-static void test_forwarded_stream_survives_broken_connections(void **state)
+TEST(test_forwarded_stream_survives_broken_connections)
 {
     ht_dest to = counter(B, 0, 4);
     ht_stream stream;
 
-    (void)state;
     workers[B].mode = FORWARD;
     workers[B].next = counter(C, 200, 8);
     pipe_set_latency(world, 3);
@@ -154,9 +146,8 @@ static void test_forwarded_stream_survives_broken_connections(void **state)
     read_all(stream, 0, HT_ECLOSED);
 }
 
-static void test_cancel_closes_a_stream_that_is_not_watched(void **state)
+TEST(test_cancel_closes_a_stream_that_is_not_watched)
 {
-    (void)state;
     workers[B].mode = ASK;
     workers[B].next = worker_on(C);
     ht_stream_close(nodes[A]->node, stream_open(worker_on(B)));
@@ -176,21 +167,11 @@ static void ignore_demand(ht_actor *self, ht_call call)
     }
 }
 
-static void test_hostile_writer_is_held_to_the_window(void **state)
+TEST(test_hostile_writer_is_held_to_the_window)
 {
-    (void)state;
     workers[B].before = ignore_demand;
     read_all(stream_open(counter(B, 0, 5)), 5, HT_EPROTO);
     CHECK_ERR(ask(worker_on(B), &r), HT_EPROTO);
 }
 
-CHECK_MAIN(WORLD_TEST(test_writer_is_one_window_ahead),
-           WORLD_TEST(test_large_messages_take_more_demand),
-           WORLD_TEST(test_writer_goes_on_after_a_full_link),
-           WORLD_TEST(test_single_answers_and_streams_meet),
-           WORLD_TEST(test_timeouts_of_a_read_and_of_the_stream),
-           WORLD_TEST(test_writer_learns_that_nobody_reads),
-           WORLD_TEST(test_tries_end_with_the_first_message),
-           WORLD_TEST(test_forwarded_stream_survives_broken_connections),
-           WORLD_TEST(test_cancel_closes_a_stream_that_is_not_watched),
-           WORLD_TEST(test_hostile_writer_is_held_to_the_window))
+CHECK_MAIN(world_setup, world_teardown)

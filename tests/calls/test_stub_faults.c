@@ -256,14 +256,13 @@ static void run(ht_sim *cluster, void *arg)
     }
 }
 
-static void test_seeds(void **state)
+TEST(test_seeds)
 {
     const ht_sim_config config = {.nodes = NODES, .spared = 1, .start = start};
 
-    (void)state;
     sim_test_faults(&config, 8, run);
     CHECK_OVER_SEEDS(silent > 0 && lost > 0);
     CHECK_OVER_SEEDS(whole_streams > 0 && broken_streams > 0);
 }
 
-CHECK_MAIN(cmocka_unit_test(test_seeds))
+CHECK_MAIN(NULL, NULL)

@@ -132,11 +132,10 @@ static void start_members(void)
     }
 }
 
-static void test_three_kinds_of_callers(void **state)
+TEST(test_three_kinds_of_callers)
 {
     static const ht_behavior caller = {.init = caller_init};
 
-    (void)state;
     start_members();
     CHECK_OK(ht_breaker_new(1000, 1, &breaker));
     for (unsigned i = 0; i < 4; i++) {
@@ -157,12 +156,11 @@ static void keep_value(const Test__Count *count, void *value)
     *(uint64_t *)value = count->value;
 }
 
-static void test_key_chooses_the_member(void **state)
+TEST(test_key_chooses_the_member)
 {
     ht_stub *stub = stub_of((ht_dest){0});
     Test__Count in = TEST__COUNT__INIT;
 
-    (void)state;
     start_members();
     in.value = 1;
     for (unsigned key = 0; key < 20; key++) {
@@ -179,9 +177,4 @@ static void test_key_chooses_the_member(void **state)
     ht_stub_free(stub);
 }
 
-CHECK_MAIN(cmocka_unit_test_setup_teardown(test_three_kinds_of_callers,
-                                           setup,
-                                           teardown),
-           cmocka_unit_test_setup_teardown(test_key_chooses_the_member,
-                                           setup,
-                                           teardown))
+CHECK_MAIN(setup, teardown)

@@ -52,8 +52,6 @@ void world_restart(unsigned node);
 int world_setup(void **state);
 /* Checks that no call, proxy or watch is left. */
 int world_teardown(void **state);
-#define WORLD_TEST(f)                                                          \
-    cmocka_unit_test_setup_teardown(f, world_setup, world_teardown)
 
 /* The worker of that node, by name. */
 ht_dest worker_on(unsigned node);

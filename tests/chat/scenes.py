@@ -6,13 +6,9 @@ import os
 import re
 import signal
 import subprocess
-import sys
 
-HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path[:0] = [os.path.join(HERE, "..", "system"),
-                os.path.join(HERE, "..", "gateway")]
-from client import Closed, WebSocket, call  # noqa: E402
-from harness import Failed, LIMIT_S, contains, equal, until  # noqa: E402
+from harness import LIMIT_S, ROOT, Failed, contains, equal, named_scenario, scenario, until
+from harness.web import Closed, WebSocket, call
 
 CONFIG = """[security]
 cookie_file = %(cookie)s
@@ -47,7 +43,7 @@ class Chat:
         self.config = scene.write("chat.conf", CONFIG % {
             "cookie": scene.make_cookie(), "key": self.key,
             "folder": os.path.join(scene.build, "examples", "chat"),
-            "pages": os.path.join(HERE, "..", "..", "examples", "chat",
+            "pages": os.path.join(ROOT, "examples", "chat",
                                   "page")})
         self.nodes = {}
         for name in names:
@@ -173,6 +169,7 @@ class User:
 # ---- talking
 
 
+@scenario
 def talk(scene):
     chat = Chat(scene)
     alice, bob = chat.user("alice", "a"), chat.user("bob", "b")
@@ -193,6 +190,7 @@ def talk(scene):
     equal((bob.count, len(bob.gateways)), (3, 3))
 
 
+@scenario
 def guilds(scene):
     chat = Chat(scene, "ab")
     alice, bob = chat.user("alice", "a"), chat.user("bob", "b")
@@ -216,6 +214,7 @@ def guilds(scene):
     equal(bob.texts(), ["only red", "me too"])
 
 
+@scenario
 def private(scene):
     chat = Chat(scene, "ab")
     alice, bob = chat.user("alice", "a"), chat.user("bob", "b")
@@ -242,6 +241,7 @@ def private(scene):
 # ---- logins
 
 
+@named_scenario("second-login")
 def second_login(scene):
     chat = Chat(scene)
     alice, bob = chat.user("alice", "a"), chat.user("bob", "b")
@@ -264,6 +264,7 @@ def second_login(scene):
     bob.hears("one", "secret", "still here")
 
 
+@scenario
 def passwords(scene):
     chat = Chat(scene, "ab")
 
@@ -289,6 +290,7 @@ def passwords(scene):
     contains(str(list(answers)), "too many tries")
 
 
+@scenario
 def strangers(scene):
     chat = Chat(scene, "ab")
     alice = chat.user("alice", "a")
@@ -312,6 +314,7 @@ def strangers(scene):
               "HT_EARGS", repr((channel, text, key)))
 
 
+@scenario
 def rates(scene):
     alice = Chat(scene, "a").user("alice", "a")
     alice.say("1", "world")
@@ -327,6 +330,7 @@ def rates(scene):
     contains([reply.get("code") for reply in replies], "HT_EOVERLOAD")
 
 
+@scenario
 def operator(scene):
     chat = Chat(scene, "ab")
     bob = chat.user("bob", "b")
@@ -344,6 +348,7 @@ def operator(scene):
 # ---- nodes that come and go
 
 
+@named_scenario("node-dies")
 def node_dies(scene):
     chat = Chat(scene)
     users = {n: chat.user(n, at) for n, at in
@@ -378,6 +383,7 @@ def node_dies(scene):
     equal(dave.ids(), users["bob"].ids())
 
 
+@named_scenario("talk-while-a-node-dies")
 def talk_while_a_node_dies(scene):
     """Everybody talks, without waiting; a node is killed; what was not
     answered is said again elsewhere.  Nothing is missing or doubled."""
@@ -411,6 +417,7 @@ def talk_while_a_node_dies(scene):
     equal(alice.texts() + back.texts(), bob.texts(), "alice")
 
 
+@named_scenario("history-is-bounded")
 def history_is_bounded(scene):
     chat = Chat(scene, "ab")
     alice = chat.user("alice", "a")
@@ -430,10 +437,11 @@ def history_is_bounded(scene):
     equal(len(fresh.texts()), 50)
 
 
+@named_scenario("as-shown")
 def as_shown(scene):
     """What `make chat` starts."""
     run = subprocess.Popen(
-        [os.path.join(HERE, "..", "..", "examples", "chat", "run"), "--build",
+        [os.path.join(ROOT, "examples", "chat", "run"), "--build",
          scene.build], stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
         text=True)
     scene.cleanups.append(lambda: (run.terminate(), run.wait(),
@@ -458,19 +466,3 @@ def as_shown(scene):
     os.kill(int(re.search(r"kill -9 (\d+)", shown)[1]), signal.SIGKILL)
     bob.say("alpha is gone")
     user("alice", ports[2], bob.ids()["hello"]).hears("alpha is gone")
-
-
-TABLE = [
-    ("talk", talk),
-    ("guilds", guilds),
-    ("private", private),
-    ("second-login", second_login),
-    ("passwords", passwords),
-    ("strangers", strangers),
-    ("rates", rates),
-    ("operator", operator),
-    ("node-dies", node_dies),
-    ("talk-while-a-node-dies", talk_while_a_node_dies),
-    ("history-is-bounded", history_is_bounded),
-    ("as-shown", as_shown),
-]

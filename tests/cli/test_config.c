@@ -51,7 +51,7 @@ static void parse_fails(const char *text, const char *want)
     ht_config_free(file);
 }
 
-static void test_every_node_setting(void **state)
+TEST(test_every_node_setting)
 {
     struct config c = parse_ok("[node]\n"
                                "name = a\n"
@@ -64,7 +64,6 @@ static void test_every_node_setting(void **state)
                                "spin = off\n"
                                "admin_socket = /run/x.sock\n");
 
-    (void)state;
     assert_string_equal(c.node->name, "a");
     assert_string_equal(c.node->hostname, "h.example");
     CHECK(c.node->port == 4697 && c.node->transitive);
@@ -75,7 +74,7 @@ static void test_every_node_setting(void **state)
     ht_config_free(c.file);
 }
 
-static void test_every_security_setting(void **state)
+TEST(test_every_security_setting)
 {
     struct config c = parse_ok("[security]\n"
                                "cookie_file = c\n"
@@ -89,7 +88,6 @@ static void test_every_security_setting(void **state)
                                "tls_key_file = key\n"
                                "tls_ca_file = ca\n");
 
-    (void)state;
     assert_string_equal(c.node->cookie_file, "c");
     assert_string_equal(c.node->cookie_env, "E");
     assert_string_equal(c.node->ractor_cookie_file, "r");
@@ -102,7 +100,7 @@ static void test_every_security_setting(void **state)
     ht_config_free(c.file);
 }
 
-static void test_every_limit(void **state)
+TEST(test_every_limit)
 {
     struct config c = parse_ok("[limits]\n"
                                "connect_timeout = 1s\n"
@@ -121,7 +119,6 @@ static void test_every_limit(void **state)
                                "frame_bytes = 1GiB\n"
                                "message_bytes = 16 KiB\n");
 
-    (void)state;
     CHECK(c.node->connect_timeout_ms == 1000);
     CHECK(c.node->handshake_timeout_ms == 2000 && c.node->heartbeat_ms == 300);
     CHECK(c.node->silence_ms == 4000 && c.node->redial_min_ms == 50);
@@ -135,7 +132,7 @@ static void test_every_limit(void **state)
     ht_config_free(c.file);
 }
 
-static void test_sections_with_names(void **state)
+TEST(test_sections_with_names)
 {
     struct config c = parse_ok("[node]\nname = a\n"
                                "[listen one]\n"
@@ -162,7 +159,6 @@ static void test_sections_with_names(void **state)
         const char *label, *path, *args;
     } *plugin = ht_config_next(c.file, "plugin", NULL);
 
-    (void)state;
     CHECK_OK(ht_config_node(c.file, &c.node));
     CHECK(c.node->listeners_count == 2 && c.node->peers_count == 1);
     CHECK(c.node->listeners[0].port == HT_PORT_ANY);
@@ -183,7 +179,7 @@ static void test_sections_with_names(void **state)
     ht_config_free(c.file);
 }
 
-static void test_layout_is_free(void **state)
+TEST(test_layout_is_free)
 {
     struct config c = parse_ok("\xef\xbb\xbf# a comment\r\n"
                                "; another\r\n"
@@ -197,7 +193,6 @@ static void test_layout_is_free(void **state)
                                "bytes = 5000000000\n"
                                "[log]");
 
-    (void)state;
     assert_string_equal(c.node->name, "a");
     assert_string_equal(c.node->cluster, "x;y");
     CHECK(c.kv->bytes_max == UINT64_C(5000000000));
@@ -205,9 +200,8 @@ static void test_layout_is_free(void **state)
     ht_config_free(c.file);
 }
 
-static void test_unknown_things(void **state)
+TEST(test_unknown_things)
 {
-    (void)state;
     parse_fails("[nodes]\n", "t.conf:1: unknown section [nodes]");
     parse_fails("\n[listne x]\n", "t.conf:2: unknown section [listne]");
     parse_fails("[node]\nnmae = x\n",
@@ -226,9 +220,8 @@ static void test_unknown_things(void **state)
                 "put it into a file of its own and say [security] cookie_file");
 }
 
-static void test_duplicates(void **state)
+TEST(test_duplicates)
 {
-    (void)state;
     parse_fails("[node]\nport = 1\nport = 2\n",
                 "t.conf:3: \"port\" is given twice");
     parse_fails("[node]\nport = 1\n[log]\n[node]\nport = 1\n",
@@ -237,9 +230,8 @@ static void test_duplicates(void **state)
                 "t.conf:3: [peer a] is there twice");
 }
 
-static void test_bad_sections(void **state)
+TEST(test_bad_sections)
 {
-    (void)state;
     parse_fails("[peer]\n",
                 "t.conf:1: [peer] needs a name of its own: [peer NAME]");
     parse_fails("[node x]\n", "t.conf:1: [node] takes no name");
@@ -248,9 +240,8 @@ static void test_bad_sections(void **state)
     parse_fails("[]\n", "t.conf:1: unknown section []");
 }
 
-static void test_bad_lines(void **state)
+TEST(test_bad_lines)
 {
-    (void)state;
     parse_fails("[node]\nname\n",
                 "t.conf:2: expected a setting, \"name = value\"");
     parse_fails("[node]\nname\nnope = 3\n",
@@ -259,13 +250,12 @@ static void test_bad_lines(void **state)
                 "t.conf:2: unknown setting \"nope\" in [node]");
 }
 
-static void test_a_line_may_be_long(void **state)
+TEST(test_a_line_may_be_long)
 {
     char text[6000] = "[node]\nname = a\n[gateway]\nport = 80\npublic = x0";
     size_t at = strlen(text), i;
     struct config c;
 
-    (void)state;
     for (i = 1; i < 300; i++) {
         at += (size_t)snprintf(text + at, sizeof(text) - at, ", target%zu", i);
     }
@@ -275,9 +265,8 @@ static void test_a_line_may_be_long(void **state)
     ht_config_free(c.file);
 }
 
-static void test_bad_values(void **state)
+TEST(test_bad_values)
 {
-    (void)state;
     parse_fails("[node]\nport = 0\n",
                 "t.conf:2: port = \"0\": expected a port, 1 to 65535, or any");
     parse_fails(
@@ -323,9 +312,8 @@ static void test_bad_values(void **state)
                 "t.conf:2: format = \"xml\": expected text or json");
 }
 
-static void test_what_only_the_whole_tells(void **state)
+TEST(test_what_only_the_whole_tells)
 {
-    (void)state;
     parse_fails("[log]\n", "[node] needs a setting \"name\"");
     parse_fails("[node]\nname=a\n[peer p]\nname=b@h\n",
                 "t.conf:3: [peer p] needs a setting \"address\"");
@@ -339,11 +327,10 @@ static void test_what_only_the_whole_tells(void **state)
                 "t.conf:3: [allow x] needs a setting \"targets\"");
 }
 
-static void test_nul_and_size(void **state)
+TEST(test_nul_and_size)
 {
     ht_config_file *file;
 
-    (void)state;
     CHECK_OK(hti_config_new("t", NULL, &file));
     CHECK_ERR(hti_config_parse(file, "[node]\nna\0me=x\n", 15), HT_ECONFIG);
     assert_string_equal(
@@ -358,13 +345,12 @@ static void test_nul_and_size(void **state)
 }
 
 /* Also when the file is read again. */
-static void test_what_is_set_wins(void **state)
+TEST(test_what_is_set_wins)
 {
     struct config c = parse_ok("[node]\nname = a\nport = 1\n");
     ht_config_file *file, *again;
     const ht_config *node;
 
-    (void)state;
     CHECK_OK(ht_config_set(c.file, "node", "port", "any"));
     CHECK(c.node->port == HT_PORT_ANY);
     CHECK_ERR(ht_config_set(c.file, "node", "port", "x"), HT_ECONFIG);
@@ -393,7 +379,7 @@ static void add_difference(void *arg, const char *section, const char *name)
 }
 
 /* What a reload takes over is none. */
-static void test_differences(void **state)
+TEST(test_differences)
 {
     struct config a =
         parse_ok("[node]\nname = a\nport = 1\n[listen l]\nport=1\n"
@@ -405,7 +391,6 @@ static void test_differences(void **state)
                  "[gateway]\nport = 1\npublic = b\norigins = a, c\n");
     char text[200] = "";
 
-    (void)state;
     hti_config_differences(a.file, a.file, add_difference, text);
     assert_string_equal(text, "");
     hti_config_differences(a.file, b.file, add_difference, text);
@@ -414,14 +399,13 @@ static void test_differences(void **state)
     ht_config_free(b.file);
 }
 
-static void test_who_may_reach_what(void **state)
+TEST(test_who_may_reach_what)
 {
     struct config c =
         parse_ok("[node]\nname = a\n[role edge]\ncookie_file = /edge\n"
                  "[allow edge]\nrole = edge\ntargets = calc, send hardtack.kv "
                  "method=Get\n[allow ops]\npeer = ops-*@*\ntargets = admin\n");
 
-    (void)state;
     CHECK_OK(ht_config_node(c.file, &c.node));
     CHECK(c.node->access.roles_count == 1 && c.node->access.rules_count == 3);
     assert_string_equal(c.node->access.roles[0].name, "edge");
@@ -433,7 +417,7 @@ static void test_who_may_reach_what(void **state)
     ht_config_free(c.file);
 }
 
-static void test_a_gateway(void **state)
+TEST(test_a_gateway)
 {
     struct config c = parse_ok("[node]\nname = a\n"
                                "[gateway]\n"
@@ -446,7 +430,6 @@ static void test_a_gateway(void **state)
                                "message_bytes = 8KiB\n"
                                "dashboard = local\n");
 
-    (void)state;
     CHECK(c.gateway->port == 8080 && c.gateway->grace_ms == 5000);
     CHECK(c.gateway->message_bytes_max == 8192);
     CHECK(c.gateway->dashboard == HT_DASHBOARD_LOCAL);
@@ -460,7 +443,7 @@ static void test_a_gateway(void **state)
     ht_config_free(c.file);
 }
 
-static void test_many_parts_and_settings(void **state)
+TEST(test_many_parts_and_settings)
 {
     enum { MANY = 100 };
     static const char text[] = "[wide]\ns35 = 1\ns99 = 7\n";
@@ -474,7 +457,6 @@ static void test_many_parts_and_settings(void **state)
     ht_config_file *file;
     const uint32_t *values;
 
-    (void)state;
     for (size_t i = 0; i < MANY; i++) {
         snprintf(names[i], sizeof(names[i]), "s%zu", i);
         settings[i] = (ht_setting){.name = names[i],
@@ -493,7 +475,7 @@ static void test_many_parts_and_settings(void **state)
 }
 
 /* The labels sort in another order than that of the file. */
-static void test_many_sections_keep_their_order(void **state)
+TEST(test_many_sections_keep_their_order)
 {
     enum { MANY = 1024 };
     static const char one_more[] = "[peer x]\n";
@@ -501,7 +483,6 @@ static void test_many_sections_keep_their_order(void **state)
     ht_config_file *file;
     char text[64];
 
-    (void)state;
     CHECK_OK(hti_config_new("t.conf", NULL, &file));
     for (unsigned i = 0; i < MANY; i++) {
         snprintf(text, sizeof(text), "[peer %u]\n[role %u]\n", i, i);
@@ -521,22 +502,4 @@ static void test_many_sections_keep_their_order(void **state)
     ht_config_free(file);
 }
 
-CHECK_MAIN(cmocka_unit_test(test_many_parts_and_settings),
-           cmocka_unit_test(test_many_sections_keep_their_order),
-           cmocka_unit_test(test_a_gateway),
-           cmocka_unit_test(test_who_may_reach_what),
-           cmocka_unit_test(test_every_node_setting),
-           cmocka_unit_test(test_every_security_setting),
-           cmocka_unit_test(test_every_limit),
-           cmocka_unit_test(test_sections_with_names),
-           cmocka_unit_test(test_layout_is_free),
-           cmocka_unit_test(test_unknown_things),
-           cmocka_unit_test(test_duplicates),
-           cmocka_unit_test(test_bad_sections),
-           cmocka_unit_test(test_bad_lines),
-           cmocka_unit_test(test_a_line_may_be_long),
-           cmocka_unit_test(test_bad_values),
-           cmocka_unit_test(test_what_only_the_whole_tells),
-           cmocka_unit_test(test_nul_and_size),
-           cmocka_unit_test(test_what_is_set_wins),
-           cmocka_unit_test(test_differences))
+CHECK_MAIN(NULL, NULL)

@@ -8,9 +8,9 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "base/setting.h"
-#include "cli/cli.h"
+#include "base/report/setting.h"
 #include "cli/plugins.h"
+#include "cli/shell/cli.h"
 #include "node/config/file.h"
 
 /* The settings of a program's own part. */
@@ -108,13 +108,12 @@ static bool warns(const char *words)
     return warning != NULL && strstr(warning, words) != NULL;
 }
 
-static void test_names(void **state)
+TEST(test_names)
 {
     static const char *const all_a[] = {
         " a # b",  "a\t#b",          " a ; b",        " \"a\"",
         " 'a'# b", " \u201ca\u201d", "\u00a0a\u200b", " \"a\" ; it's"};
 
-    (void)state;
     for (size_t i = 0; i < sizeof(all_a) / sizeof(all_a[0]); i++) {
         assert_string_equal(name(all_a[i]), "a");
         CHECK(hti_config_warning(file, 0) == NULL);
@@ -132,9 +131,8 @@ static void test_names(void **state)
         "t:2: name = \"'a' b\": text follows the closing quote");
 }
 
-static void test_lists(void **state)
+TEST(test_lists)
 {
-    (void)state;
     assert_string_equal(targets("a, send\u00a0b # c, d"), "<a><send b>");
     assert_string_equal(targets("[\"a\", 'b # c'] # d"), "<a><b # c>");
     assert_string_equal(targets("[a, b]"), "<a><b>");
@@ -148,11 +146,10 @@ static void test_lists(void **state)
     CHECK(strstr(targets("["), "a list has one line") != NULL);
 }
 
-static void test_numbers_and_words(void **state)
+TEST(test_numbers_and_words)
 {
     const struct hti_listen_section *listen;
 
-    (void)state;
     CHECK_OK(
         parse("\u00a0[limits]\u200b\nsilence\u00a0= \"7\u00a0s\" # "
               "long\noutbox_bytes = 2M\nmailbox_bytes = 4096B\n",
@@ -165,11 +162,10 @@ static void test_numbers_and_words(void **state)
                                      HT_ENCRYPT_BIT(HT_ENCRYPT_TLS)));
 }
 
-static void test_paths(void **state)
+TEST(test_paths)
 {
     const struct hti_peer_section *peer;
 
-    (void)state;
     CHECK(setenv("HOME", "/home/ann", 1) == 0);
     assert_string_equal(directory("kv # fast"), "kv");
     assert_string_equal(directory("\"my ;kv #1\" # fast"), "my ;kv #1");
@@ -186,13 +182,12 @@ static void test_paths(void **state)
     CHECK(strstr(directory("~/kv"), "needs the variable HOME") != NULL);
 }
 
-static void test_a_literal_path_that_exists_wins(void **state)
+TEST(test_a_literal_path_that_exists_wins)
 {
     static const char *const odd[] = {"kv # fast", "\"kv\"", "\"kv",
                                       "~",         "$KV",    "kv\u00a0"};
     char before[4096], scratch[] = "/tmp/ht-values-XXXXXX";
 
-    (void)state;
     CHECK(getcwd(before, sizeof(before)) != NULL && mkdtemp(scratch) != NULL);
     CHECK(chdir(scratch) == 0);
     for (size_t i = 0; i < sizeof(odd) / sizeof(odd[0]); i++) {
@@ -204,12 +199,11 @@ static void test_a_literal_path_that_exists_wins(void **state)
     CHECK(chdir(before) == 0 && rmdir(scratch) == 0);
 }
 
-static void test_free_text_stays(void **state)
+TEST(test_free_text_stays)
 {
     const struct mine *mine;
     const char *const *plugin;
 
-    (void)state;
     CHECK_OK(parse(
         "[plugin p]\nargs = \"a b\" #fff\u00a0 ; c\n",
         "[mine]\nfile = ~/\"a\" # b\ncolors = [x, 'y' #fff]\ncount = 3 # c\n"));
@@ -226,12 +220,11 @@ static void test_free_text_stays(void **state)
     CHECK(warns("are part of this value"));
 }
 
-static void test_issuers_and_subprocesses(void **state)
+TEST(test_issuers_and_subprocesses)
 {
     const ht_gateway_issuer *issuer;
     const ht_subprocess_spec *spec;
 
-    (void)state;
     CHECK_OK(parse(
         "[issuer \"i\"]\nurl = \"https://i\" # a\naudience = [\"a\", 'b']\n",
         "[subprocess s]\nplugin = 's.so' # b\n"));
@@ -253,11 +246,10 @@ static void test_issuers_and_subprocesses(void **state)
 }
 
 /* A section that fails here lacks HTI_END_OF_OWN_SECTION. */
-static void test_each_own_section_declares_itself(void **state)
+TEST(test_each_own_section_declares_itself)
 {
     const ht_part *part;
 
-    (void)state;
     CHECK_OK(hti_config_new(NULL, start_commands[0].parts, &file));
     for (size_t i = 0; (part = hti_config_part(file, i)) != NULL; i++) {
         for (const ht_section *at = part->sections; at->name != NULL; at++) {
@@ -268,11 +260,10 @@ static void test_each_own_section_declares_itself(void **state)
     }
 }
 
-static void test_alias_of_a_setting(void **state)
+TEST(test_alias_of_a_setting)
 {
     const struct hti_peer_section *peer;
 
-    (void)state;
     CHECK_OK(parse("[security]\npeers = any\n",
                    "[peer p]\npeers = any\n[listen l]\npeers = any\n"));
     peer = hti_config_find(file, "peer", "p");
@@ -284,9 +275,8 @@ static void test_alias_of_a_setting(void **state)
               HT_ECONFIG);
 }
 
-static void test_alias_of_a_section(void **state)
+TEST(test_alias_of_a_section)
 {
-    (void)state;
     CHECK_OK(parse("[allow a]\n#claim = x\nrole = edge\ntargets = t\n",
                    "[allow b]\ntargets = t\n  claim = role=x\n"));
     CHECK(hti_config_find(file, "allow", "a") != NULL);
@@ -296,14 +286,4 @@ static void test_alias_of_a_section(void **state)
     CHECK_ERR(parse("[allow a]\nrole = edge\n", "claim = x\n"), HT_ECONFIG);
 }
 
-#define TEST(name) cmocka_unit_test_teardown(name, forget)
-CHECK_MAIN(TEST(test_names),
-           TEST(test_lists),
-           TEST(test_numbers_and_words),
-           TEST(test_paths),
-           TEST(test_a_literal_path_that_exists_wins),
-           TEST(test_free_text_stays),
-           TEST(test_issuers_and_subprocesses),
-           TEST(test_each_own_section_declares_itself),
-           TEST(test_alias_of_a_setting),
-           TEST(test_alias_of_a_section))
+CHECK_MAIN(NULL, forget)

@@ -26,9 +26,8 @@ static void error_is(const char *text, const char *want)
     assert_string_equal(error, want);
 }
 
-static void test_values(void **state)
+TEST(test_values)
 {
-    (void)state;
     value_is("10 + 5", 15);
     value_is("10-5-2", 3);
     value_is("2 + 3 * 4", 14);
@@ -39,9 +38,8 @@ static void test_values(void **state)
     value_is(".5 * 1e3", 500);
 }
 
-static void test_errors(void **state)
+TEST(test_errors)
 {
-    (void)state;
     error_is("", "expression ends where a number is expected");
     error_is("10 +", "expression ends where a number is expected");
     error_is("10 % 5", "unknown operator '%'");
@@ -58,17 +56,14 @@ static void test_errors(void **state)
 }
 
 /* It is called over the network: no expression may use up the stack. */
-static void test_depth(void **state)
+TEST(test_depth)
 {
     static char deep[100001];
 
-    (void)state;
     memset(deep, '(', sizeof(deep) - 1);
     error_is(deep, "too many parentheses or signs");
     memset(deep, '-', sizeof(deep) - 1);
     error_is(deep, "too many parentheses or signs");
 }
 
-CHECK_MAIN(cmocka_unit_test(test_values),
-           cmocka_unit_test(test_errors),
-           cmocka_unit_test(test_depth))
+CHECK_MAIN(NULL, NULL)

@@ -18,9 +18,8 @@ static void gives(const char *text, const char *want)
     json_decref(value);
 }
 
-static void test_large_integers(void **state)
+TEST(test_large_integers)
 {
-    (void)state;
     gives("[9223372036854775807, 9223372036854775808, 18446744073709551615]",
           "[9223372036854775807,9223372036854775808,18446744073709551615]");
     gives("[100000000000000000000, -10000000000000000000]", "[1e20,-1e19]");
@@ -29,31 +28,25 @@ static void test_large_integers(void **state)
     gives("{18446744073709551615: 1}", "string or '}' expected");
 }
 
-static void test_numbers_keep_their_values(void **state)
+TEST(test_numbers_keep_their_values)
 {
-    (void)state;
     gives("[9007199254740993.0, -900719925474099.3e1, 1844674407370955161.5E1]",
           "[9007199254740993,-9007199254740993,18446744073709551615]");
     gives("[-0, -0.0, 0, 1e18, 2.5, \"-0\"]", "[-0.0,-0.0,0,1e18,2.5,\"-0\"]");
     gives("[-0, 09007199254740993.0]", "invalid token");
 }
 
-static void test_invisible_characters(void **state)
+TEST(test_invisible_characters)
 {
-    (void)state;
     gives("\ufeff[\u00a01,\u200b\"a\u00a0\"]", "[1,\"a\u00a0\"]");
 }
 
-static void test_refusals_name_the_cause(void **state)
+TEST(test_refusals_name_the_cause)
 {
-    (void)state;
     gives("\xff\xfe[", "UTF-16");
     gives("[\"caf\xe9\"]", "not in UTF-8");
     gives("[\u201ca\u201d]", "curved quote");
     gives("\ufeff[\"a\\u0000\"]", "C would cut it");
 }
 
-CHECK_MAIN(cmocka_unit_test(test_large_integers),
-           cmocka_unit_test(test_numbers_keep_their_values),
-           cmocka_unit_test(test_invisible_characters),
-           cmocka_unit_test(test_refusals_name_the_cause))
+CHECK_MAIN(NULL, NULL)

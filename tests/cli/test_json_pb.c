@@ -90,7 +90,7 @@ static void refuse(const char *text, const char *want)
     json_decref(value);
 }
 
-static void test_integers(void **state)
+TEST(test_integers)
 {
     Every__All *all = encode(
         "{\"i32\": -2147483648, \"s32\": -7, \"sf32\": -1, \"i64\": "
@@ -98,7 +98,6 @@ static void test_integers(void **state)
         "4294967295, \"f32\": 3, \"u64\": \"18446744073709551615\", \"f64\": "
         "9007199254740993}");
 
-    (void)state;
     CHECK(all->i32 == INT32_MIN && all->s32 == -7 && all->sf32 == -1);
     CHECK(all->i64 == INT64_MIN && all->s64 == -5 && all->sf64 == 12);
     CHECK(all->u32 == UINT32_MAX && all->f32 == 3);
@@ -106,7 +105,7 @@ static void test_integers(void **state)
     every__all__free_unpacked(all, NULL);
 }
 
-static void test_integers_in_quotes_are_not_rounded(void **state)
+TEST(test_integers_in_quotes_are_not_rounded)
 {
     Every__All *all =
         encode("{\"i64\": \"9007199254740993.0\", \"s64\": "
@@ -114,7 +113,6 @@ static void test_integers_in_quotes_are_not_rounded(void **state)
                " \"u64\": \"184467440737095516150e-1\", \"u32\": \"-0.0\", "
                "\"i32\": \"0e99999999999999999999\", \"real\": \"-0\"}");
 
-    (void)state;
     CHECK(all->i64 == 9007199254740993 && all->s64 == INT64_MIN);
     CHECK(all->u64 == UINT64_MAX && all->u32 == 0 && all->i32 == 0);
     CHECK(signbit(all->real));
@@ -126,14 +124,13 @@ static void test_integers_in_quotes_are_not_rounded(void **state)
            "\"1.8446744073709551616e19\"");
 }
 
-static void test_every_value_of_a_struct_can_be_shown(void **state)
+TEST(test_every_value_of_a_struct_can_be_shown)
 {
     double reals[] = {NAN, INFINITY, -0.0};
     Every__All all = EVERY__ALL__INIT;
     json_t *object;
     char *text;
 
-    (void)state;
     all.text = NULL; /* as an absent string of proto2 */
     all.single = -INFINITY;
     all.reals = reals;
@@ -166,11 +163,10 @@ static void diagnoses(const ProtobufCMessageDescriptor *type,
     free(data);
 }
 
-static void test_a_refused_message_names_its_field(void **state)
+TEST(test_a_refused_message_names_its_field)
 {
     const ProtobufCMessageDescriptor *all = &every__all__descriptor;
 
-    (void)state;
     diagnoses(all,
               "08018a010412020102820101"
               "00",
@@ -192,26 +188,24 @@ static void test_a_refused_message_names_its_field(void **state)
         "the field user of hardtack.client.Identity is required, but absent");
 }
 
-static void test_reals(void **state)
+TEST(test_reals)
 {
     Every__All *all = encode("{\"single\": 1.5, \"real\": 10, \"reals\": [1, "
                              "2.5, \"-Infinity\", \"NaN\"]}");
 
-    (void)state;
     CHECK(all->single == 1.5f && all->real == 10.0);
     CHECK(all->n_reals == 4 && all->reals[1] == 2.5);
     CHECK(isinf(all->reals[2]) && isnan(all->reals[3]));
     every__all__free_unpacked(all, NULL);
 }
 
-static void test_text_bytes_enums(void **state)
+TEST(test_text_bytes_enums)
 {
     Every__All *all =
         encode("{\"flag\": true, \"colour\": \"BLUE\", \"text\": \"h\\u00e9\", "
                "\"data\": \"AAEC/w==\", \"texts\": [\"a\", \"\"], \"colours\": "
                "[\"RED\", 5]}");
 
-    (void)state;
     CHECK(all->flag && all->colour == EVERY__COLOUR__BLUE);
     assert_string_equal(all->text, "h\xc3\xa9");
     CHECK(all->data.len == 4 && memcmp(all->data.data, "\0\1\2\377", 4) == 0);
@@ -221,13 +215,12 @@ static void test_text_bytes_enums(void **state)
     every__all__free_unpacked(all, NULL);
 }
 
-static void test_nested_and_oneof(void **state)
+TEST(test_nested_and_oneof)
 {
     Every__All *all = encode(
         "{\"inner\": {\"text\": \"x\", \"numbers\": [-1, 2]}, \"inners\": [{}, "
         "{\"text\": \"y\"}], \"c\": {\"text\": \"z\"}, \"e\": false}");
 
-    (void)state;
     assert_string_equal(all->inner->text, "x");
     CHECK(all->inner->n_numbers == 2 && all->inner->numbers[0] == -1);
     CHECK(all->n_inners == 2);
@@ -238,9 +231,8 @@ static void test_nested_and_oneof(void **state)
     every__all__free_unpacked(all, NULL);
 }
 
-static void test_mistakes_name_the_path(void **state)
+TEST(test_mistakes_name_the_path)
 {
-    (void)state;
     refuse("{\"nope\": 1}", "every.All has no field \"nope\"");
     refuse("[]", "expected an object (every.All)");
     refuse("{\"i32\": \"x\"}", "i32: expected an integer, not \"x\"");
@@ -269,12 +261,11 @@ static void test_mistakes_name_the_path(void **state)
     refuse("{\"a\": 1, \"b\": \"x\"}", "\"a\" and \"b\" exclude each other");
 }
 
-static void test_decode_gives_every_field(void **state)
+TEST(test_decode_gives_every_field)
 {
     json_t *back = round_trip("{\"colour\": \"RED\", \"u64\": 5, \"b\": \"q\", "
                               "\"data\": \"/w\", \"real\": 0.5}");
 
-    (void)state;
     assert_string_equal(json_string_value(json_object_get(back, "colour")),
                         "RED");
     assert_string_equal(json_string_value(json_object_get(back, "u64")), "5");
@@ -291,7 +282,7 @@ static void test_decode_gives_every_field(void **state)
 }
 
 /* What comes back can be sent again, and means the same. */
-static void test_round_trip_is_stable(void **state)
+TEST(test_round_trip_is_stable)
 {
     json_t *once = round_trip(
         "{\"s64\": -9007199254740993, \"reals\": [1, 2], \"colours\": [\"BLUE\""
@@ -299,7 +290,6 @@ static void test_round_trip_is_stable(void **state)
     char *text = json_dumps(once, JSON_SORT_KEYS);
     json_t *twice = round_trip(text);
 
-    (void)state;
     CHECK(json_equal(once, twice));
     assert_string_equal(json_string_value(json_object_get(once, "s64")),
                         "-9007199254740993");
@@ -323,9 +313,8 @@ static void refuse_bytes(const char *hex, const char *want)
     free(data);
 }
 
-static void test_malformed_bytes(void **state)
+TEST(test_malformed_bytes)
 {
-    (void)state;
     refuse_bytes("08", "malformed");                     /* no value */
     refuse_bytes("ffffffffffffffffffff01", "malformed"); /* tag too long */
     refuse_bytes("7a05 6162", "malformed");              /* string cut */
@@ -336,14 +325,13 @@ static void test_malformed_bytes(void **state)
 }
 
 /* A field of a newer schema is skipped; numbers come packed or not. */
-static void test_lenient_decoding(void **state)
+TEST(test_lenient_decoding)
 {
     char error[JSON_PB_ERROR_MAX];
     json_t *value = NULL;
     uint8_t *data = NULL;
     size_t len = 0;
 
-    (void)state;
     CHECK(
         hti_hex_decode("a03f 05 0807 0809 8a01 05 1201 03 1005", &data, &len));
     CHECK_OK(
@@ -355,7 +343,7 @@ static void test_lenient_decoding(void **state)
     free(data);
 }
 
-static void test_depth_is_limited(void **state)
+TEST(test_depth_is_limited)
 {
     char error[JSON_PB_ERROR_MAX];
     json_t *value = json_object();
@@ -364,7 +352,6 @@ static void test_depth_is_limited(void **state)
     uint8_t bytes[80];
     size_t len = 0;
 
-    (void)state;
     for (int i = 0; i < 40; i++) {
         value = json_pack("{s:o}", "next", value);
     }
@@ -383,9 +370,8 @@ static void test_depth_is_limited(void **state)
     CHECK(strstr(error, "too deep") != NULL);
 }
 
-static void test_description_is_whole(void **state)
+TEST(test_description_is_whole)
 {
-    (void)state;
     assert_string_equal(described->service, "every.Every");
     CHECK(described->n_methods == 3);
     assert_string_equal(described->methods[1]->output, "hardtack.None");
@@ -395,22 +381,5 @@ static void test_description_is_whole(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_integers),
-        cmocka_unit_test(test_integers_in_quotes_are_not_rounded),
-        cmocka_unit_test(test_every_value_of_a_struct_can_be_shown),
-        cmocka_unit_test(test_a_refused_message_names_its_field),
-        cmocka_unit_test(test_reals),
-        cmocka_unit_test(test_text_bytes_enums),
-        cmocka_unit_test(test_nested_and_oneof),
-        cmocka_unit_test(test_mistakes_name_the_path),
-        cmocka_unit_test(test_decode_gives_every_field),
-        cmocka_unit_test(test_round_trip_is_stable),
-        cmocka_unit_test(test_malformed_bytes),
-        cmocka_unit_test(test_lenient_decoding),
-        cmocka_unit_test(test_depth_is_limited),
-        cmocka_unit_test(test_description_is_whole),
-    };
-
-    return cmocka_run_group_tests(tests, describe, undescribe);
+    return check_run_sharing(describe, undescribe);
 }

@@ -4,7 +4,7 @@
 
 #include <jansson.h>
 
-#include "cli/table.h"
+#include "cli/shell/table.h"
 #include "node/program/logger.h"
 
 static const char *line(unsigned format, const char *text)
@@ -18,9 +18,8 @@ static const char *line(unsigned format, const char *text)
     return buf;
 }
 
-static void test_text(void **state)
+TEST(test_text)
 {
-    (void)state;
     assert_string_equal(
         line(HTI_LOG_TEXT, "a=1 b=\"x y\""),
         "time=2023-11-14T22:13:20.007Z level=warn event=HT-X a=1 b=\"x y\"");
@@ -28,12 +27,11 @@ static void test_text(void **state)
                         "time=2023-11-14T22:13:20.007Z level=warn event=HT-X");
 }
 
-static void test_json(void **state)
+TEST(test_json)
 {
     json_t *o = json_loads(
         line(HTI_LOG_JSON, "peer=b@h why=\"say \\\"x\\\" = y\" rest"), 0, NULL);
 
-    (void)state;
     CHECK(o != NULL);
     assert_string_equal(json_string_value(json_object_get(o, "event")), "HT-X");
     assert_string_equal(json_string_value(json_object_get(o, "level")), "warn");
@@ -45,14 +43,13 @@ static void test_json(void **state)
 }
 
 /* A line that is too long is cut, or as JSON replaced: it stays one line. */
-static void test_long_lines(void **state)
+TEST(test_long_lines)
 {
     static char text[4000];
     char buf[300];
     size_t n;
     json_t *o;
 
-    (void)state;
     memset(text, 'x', sizeof(text) - 1);
     memcpy(text, "k=", 2);
     n = hti_logger_format(buf, sizeof(buf), HTI_LOG_TEXT, 0, 0, HT_LOG_INFO,
@@ -67,14 +64,13 @@ static void test_long_lines(void **state)
     json_decref(o);
 }
 
-static void test_table(void **state)
+TEST(test_table)
 {
     struct table table;
     char *text = NULL;
     size_t len = 0;
     FILE *out = open_memstream(&text, &len);
 
-    (void)state;
     table_init(&table, "NAME|>N|WHAT");
     table_text(&table, "h\xc3\xa9");
     table_number(&table, 5);
@@ -91,7 +87,4 @@ static void test_table(void **state)
     table_fini(&table);
 }
 
-CHECK_MAIN(cmocka_unit_test(test_text),
-           cmocka_unit_test(test_json),
-           cmocka_unit_test(test_long_lines),
-           cmocka_unit_test(test_table))
+CHECK_MAIN(NULL, NULL)

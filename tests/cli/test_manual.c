@@ -9,9 +9,9 @@
 #include <hardtack/gateway.h>
 #include <hardtack/kv.h>
 
-#include "base/setting.h"
-#include "cli/cli.h"
+#include "base/report/setting.h"
 #include "cli/plugins.h"
+#include "cli/shell/cli.h"
 #include "node/config/file.h"
 
 #define LINE 79
@@ -340,9 +340,8 @@ static void check_file(const char *path,
     free(text);
 }
 
-static void test_manual(void **state)
+TEST(test_manual)
 {
-    (void)state;
     check_file("docs/man/hardtack.conf.5",
                ".\\\" settings: written by `make docs`\n",
                ".\\\" settings end\n", settings);
@@ -351,21 +350,19 @@ static void test_manual(void **state)
                ".\\\" commands end\n", commands);
 }
 
-static void test_sample(void **state)
+TEST(test_sample)
 {
-    (void)state;
     check_file("config/hardtack.conf",
                "# What follows is written by `make docs`.\n\n", NULL, sample);
 }
 
 /* The sample as it is, and with every setting taken out of its comment. */
-static void test_the_sample_is_right(void **state)
+TEST(test_the_sample_is_right)
 {
     char *text = read_all("config/hardtack.conf");
     const ht_config *node;
     ht_config_file *file;
 
-    (void)state;
     if (text == NULL) {
         skip();
     }
@@ -390,6 +387,4 @@ static void test_the_sample_is_right(void **state)
     free(text);
 }
 
-CHECK_MAIN(cmocka_unit_test(test_manual),
-           cmocka_unit_test(test_sample),
-           cmocka_unit_test(test_the_sample_is_right))
+CHECK_MAIN(NULL, NULL)

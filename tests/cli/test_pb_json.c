@@ -2,7 +2,7 @@
 /* A message as JSON: of a oneof only what is set. */
 #include "tests/lib/check.h"
 
-#include "cli/pb_json.h"
+#include "cli/shell/pb_json.h"
 #include "hardtack/kv.pb-c.h"
 
 static void json_is(const ProtobufCMessage *message, const char *want)
@@ -18,12 +18,11 @@ static void json_is(const ProtobufCMessage *message, const char *want)
     json_decref(json);
 }
 
-static void test_oneof(void **state)
+TEST(test_oneof)
 {
     Hardtack__Kv__UnwatchRequest plain = HARDTACK__KV__UNWATCH_REQUEST__INIT;
     Hardtack__Kv__Condition condition = HARDTACK__KV__CONDITION__INIT;
 
-    (void)state;
     plain.watch = 7;
     json_is(&plain.base, "{\"watch\":7}");
     plain.watch = UINT64_MAX; /* more than a number of JSON holds here */
@@ -39,14 +38,13 @@ static void test_oneof(void **state)
     json_is(&condition.base, "{\"key\":\"k\",\"is\":\"LESS\",\"text\":\"v\"}");
 }
 
-static void test_messages(void **state)
+TEST(test_messages)
 {
     Hardtack__Kv__PutReply put = HARDTACK__KV__PUT_REPLY__INIT;
     Hardtack__Kv__OpReply one = HARDTACK__KV__OP_REPLY__INIT;
     Hardtack__Kv__OpReply *replies[] = {&one};
     Hardtack__Kv__TxnReply txn = HARDTACK__KV__TXN_REPLY__INIT;
 
-    (void)state;
     put.revision = 5;
     one.op_case = HARDTACK__KV__OP_REPLY__OP_PUT;
     one.put = &put;
@@ -59,4 +57,4 @@ static void test_messages(void **state)
                        "\"revision\":5}");
 }
 
-CHECK_MAIN(cmocka_unit_test(test_oneof), cmocka_unit_test(test_messages))
+CHECK_MAIN(NULL, NULL)

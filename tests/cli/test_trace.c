@@ -3,8 +3,8 @@
  * cut and nodes restarted.  The tree of `hardtack trace` and the exporter's
  * JSON must show what the actors have done. */
 #include "actor/trace/spans.h"
-#include "cli/cli.h"
-#include "cli/trace.h"
+#include "cli/send/trace.h"
+#include "cli/shell/cli.h"
 #include "node/telemetry/otlp_json.h"
 #include "proto/admin/admin.pb-c.h"
 #include "tests/lib/check.h"
@@ -516,9 +516,8 @@ static const ht_sim_config config = {.nodes = NODES,
                                          "[trace]\ncollector = http://x\n",
                                      .start = start};
 
-static void test_seeds(void **state)
+TEST(test_seeds)
 {
-    (void)state;
     sim_test_faults(&config, 6, run);
     CHECK_OVER_SEEDS(whole_trees > 0 && torn_trees > 0 && failed_spans > 0);
 }
@@ -536,11 +535,9 @@ static void overfill_a_batch(ht_sim *cluster, void *arg)
     json_decref(exported);
 }
 
-static void test_a_full_batch_leaves_the_rest_queued(void **state)
+TEST(test_a_full_batch_leaves_the_rest_queued)
 {
-    (void)state;
     ht_sim_test(&config, 1, overfill_a_batch);
 }
 
-CHECK_MAIN(cmocka_unit_test(test_seeds),
-           cmocka_unit_test(test_a_full_batch_leaves_the_rest_queued))
+CHECK_MAIN(NULL, NULL)

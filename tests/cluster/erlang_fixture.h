@@ -84,13 +84,12 @@ static inline int finish(void **state)
     pipe_free(w);
     return 0;
 }
-#define TEST(name) cmocka_unit_test_teardown(name, finish)
 
 static inline ht_ref process(const struct erl *of, uint64_t pid)
 {
     ht_ref ref = {0};
 
-    CHECK_OK(hti_rt_pid_in(c->node, hti_erl_text(of->name), of->creation, pid,
+    CHECK_OK(hti_rt_pid_in(c->node, hti_bytes_of(of->name), of->creation, pid,
                            &ref));
     return ref;
 }

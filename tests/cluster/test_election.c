@@ -31,77 +31,69 @@ check_survivor(const struct conn *conns, size_t count, size_t survivor)
     }
 }
 
-static void test_one_survives(void **state)
+TEST(test_one_survives)
 {
     const struct conn conns[] = {{'a', 19}};
 
-    (void)state;
     check_survivor(conns, 1, 0);
 }
 
-static void test_greater_name_initiates(void **state)
+TEST(test_greater_name_initiates)
 {
     const struct conn conns[] = {{'a', 19}, {'b', 7}};
     const struct conn swapped[] = {{'a', 7}, {'b', 19}};
 
-    (void)state;
     check_survivor(conns, 2, 1);
     check_survivor(swapped, 2, 1);
 }
 
-static void test_smaller_id_wins_in_one_direction(void **state)
+TEST(test_smaller_id_wins_in_one_direction)
 {
     const struct conn conns[] = {{'a', 31}, {'a', 11}};
 
-    (void)state;
     check_survivor(conns, 2, 1);
 }
 
-static void test_any_id_beats_none(void **state)
+TEST(test_any_id_beats_none)
 {
     const struct conn conns[] = {{'a', 0}, {'a', 23}};
 
-    (void)state;
     check_survivor(conns, 2, 1);
 }
 
-static void test_direction_before_id(void **state)
+TEST(test_direction_before_id)
 {
     const struct conn conns[] = {{'a', 1}, {'b', 0}, {'b', 9}, {'a', 2}};
 
-    (void)state;
     check_survivor(conns, 4, 2);
 }
 
 /* b accepted both: it keeps the older; a waits for b to close the other. */
-static void test_acceptor_breaks_ties(void **state)
+TEST(test_acceptor_breaks_ties)
 {
     struct hti_candidate b[] = {{false, 0, 5, 0}, {false, 0, 3, 0}};
     struct hti_candidate a[] = {{true, 0, 1, 0}, {true, 0, 2, 0}};
 
-    (void)state;
     hti_elect("b@h", "a@h", b, 2);
     CHECK(!b[0].survives && b[1].survives);
     hti_elect("a@h", "b@h", a, 2);
     CHECK(a[0].survives && a[1].survives);
 }
 
-static void test_shorter_prefix_is_smaller(void **state)
+TEST(test_shorter_prefix_is_smaller)
 {
     struct hti_candidate c[] = {{true, 5, 1, 0}, {false, 4, 2, 0}};
 
-    (void)state;
     hti_elect("node@h", "node@host", c, 2);
     CHECK(!c[0].survives && c[1].survives);
     hti_elect("\xc3\xa9@h", "z@h", c, 2);
     CHECK(c[0].survives && !c[1].survives);
 }
 
-static void test_equal_names_are_not_filtered(void **state)
+TEST(test_equal_names_are_not_filtered)
 {
     struct hti_candidate c[] = {{true, 5, 1, 0}, {false, 4, 2, 0}};
 
-    (void)state;
     hti_elect("a@h", "a@h", c, 2);
     CHECK(!c[0].survives && c[1].survives);
 }
@@ -116,11 +108,10 @@ newcomer(const char *self, bool old_ours, uint64_t old_id, uint64_t new_id)
                               1);
 }
 
-static void test_verdict_on_a_newcomer(void **state)
+TEST(test_verdict_on_a_newcomer)
 {
     struct hti_candidate alone[] = {{false, 7, 1, 0}};
 
-    (void)state;
     assert_int_equal(hti_elect_newcomer("a@h", "b@h", alone, 1, 0),
                      HTI_ELECTION_ALONE);
     assert_int_equal(newcomer("a@h", true, 1, 2), HTI_ELECTION_DISPLACES);
@@ -131,12 +122,4 @@ static void test_verdict_on_a_newcomer(void **state)
     assert_int_equal(newcomer("b@h", false, 0, 0), HTI_ELECTION_ALONE);
 }
 
-CHECK_MAIN(cmocka_unit_test(test_one_survives),
-           cmocka_unit_test(test_greater_name_initiates),
-           cmocka_unit_test(test_smaller_id_wins_in_one_direction),
-           cmocka_unit_test(test_any_id_beats_none),
-           cmocka_unit_test(test_direction_before_id),
-           cmocka_unit_test(test_acceptor_breaks_ties),
-           cmocka_unit_test(test_shorter_prefix_is_smaller),
-           cmocka_unit_test(test_equal_names_are_not_filtered),
-           cmocka_unit_test(test_verdict_on_a_newcomer))
+CHECK_MAIN(NULL, NULL)

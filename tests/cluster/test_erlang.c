@@ -2,13 +2,12 @@
 /* Messages, calls, signals and groups between a node and an Erlang node. */
 #include "tests/cluster/erlang_fixture.h"
 
-#define PG (hti_erl_name_pid(hti_erl_text("pg")))
+#define PG (hti_erl_name_pid(hti_bytes_of("pg")))
 
 /* ---- the kernel --------------------------------------------------------- */
 
-static void test_global_and_ping(void **state)
+TEST(test_global_and_ping)
 {
-    (void)state;
     connected(USUAL);
     say(erl_hex(E_INIT_CONNECT));
     HEARS_FRAME(with_pid(C_IN_SYNC, 4, HTI_ERL_PID_NODE));
@@ -19,9 +18,8 @@ static void test_global_and_ping(void **state)
     hears_nothing(&e);
 }
 
-static void test_group_leader(void **state)
+TEST(test_group_leader)
 {
-    (void)state;
     connected(USUAL);
     for (unsigned i = 0; i < 2; i++) {
         erl_send(
@@ -36,9 +34,8 @@ static void test_group_leader(void **state)
 
 /* ---- calls from Erlang -------------------------------------------------- */
 
-static void test_call(void **state)
+TEST(test_call)
 {
-    (void)state;
     connected(USUAL);
     say(erl_hex(E_CALL_MONITOR E_CALL));
     HEARS_FRAME(erl_hex(C_ANSWER));
@@ -53,9 +50,8 @@ static void test_call(void **state)
     HEARS_FRAME(erl_hex(C_NOPROC));
 }
 
-static void test_call_of_otp_29(void **state)
+TEST(test_call_of_otp_29)
 {
-    (void)state;
     start(USUAL);
     e.flags = ERL_FLAGS_29;
     CHECK(erl_dial(&e));
@@ -66,9 +62,8 @@ static void test_call_of_otp_29(void **state)
     HEARS_FRAME(erl_hex(C_ANSWER_ALTACT));
 }
 
-static void test_tags_and_callers(void **state)
+TEST(test_tags_and_callers)
 {
-    (void)state;
     connected(USUAL);
     f.name = "f@h";
     f.has_wide_pids = true; /* and references of five words */
@@ -89,9 +84,8 @@ static void test_tags_and_callers(void **state)
     }
 }
 
-static void test_an_actor_that_ends_answers_by_its_down(void **state)
+TEST(test_an_actor_that_ends_answers_by_its_down)
 {
-    (void)state;
     connected(USUAL);
     call(TERM("calculator"), TERM("crash"));
     HEARS(&e, DOWN, "{failed, %s}", ht_strerror(HT_EIO));
@@ -111,13 +105,12 @@ static ht_err pass_on(ht_actor *self, const ht_msg *msg, ht_call asked)
                       ht_msg_variant(msg), args.data, args.len);
 }
 
-static void test_a_call_is_forwarded_from_and_to_erlang(void **state)
+TEST(test_a_call_is_forwarded_from_and_to_erlang)
 {
     static const ht_behavior behavior = {.handle = pass_on};
     const ht_actor_spec spec = {.behavior = &behavior, .name = "front"};
     ht_ref front;
 
-    (void)state;
     connected(USUAL);
     CHECK_OK(ht_spawn(c->node, &spec, &front));
     for (unsigned is_gone = 0; is_gone < 2; is_gone++) {
@@ -142,11 +135,10 @@ static void test_a_call_is_forwarded_from_and_to_erlang(void **state)
     }
 }
 
-static void test_erpc_and_spawn(void **state)
+TEST(test_erpc_and_spawn)
 {
     uint64_t first;
 
-    (void)state;
     connected(USUAL);
     say(erl_hex(E_ERPC));
     HEARS_FRAME(with_pid(C_ERPC_SPAWNED, 8, first = e.m.from.pid.pid));
@@ -181,12 +173,11 @@ static ht_bytes call_server(void)
     return ref;
 }
 
-static void test_how_our_calls_end(void **state)
+TEST(test_how_our_calls_end)
 {
     const struct probe *p = &probes[NAMELESS];
     ht_bytes ref;
 
-    (void)state;
     connected(USUAL);
     ref = call_server();
     erl_send(&e, TERM("{33, %t, %t}", P, ref), TERM("{[alias | %t], 7}", ref));
@@ -210,7 +201,7 @@ static void test_how_our_calls_end(void **state)
     CHECK(ht_ref_is_none(ht_find(c->node, "e@h:server")));
 }
 
-static void test_we_call_a_function(void **state)
+TEST(test_we_call_a_function)
 {
     static const char *const results[] = {"{%t, return, 'e@h'}",
                                           "{%t, error, undef, []}",
@@ -218,7 +209,6 @@ static void test_we_call_a_function(void **state)
     static const ht_err errors[] = {HT_OK, HT_ENOVARIANT, HT_EFAILED,
                                     HT_EFAILED};
 
-    (void)state;
     connected(USUAL);
     for (unsigned i = 0; i < 4; i++) {
         CHECK_OK(probe_call_name(c, &probes[NAMED], "e@h", "rpc:erlang", "node",
@@ -234,12 +224,11 @@ static void test_we_call_a_function(void **state)
     }
 }
 
-static void test_names_do_not_fill_the_table_of_atoms(void **state)
+TEST(test_names_do_not_fill_the_table_of_atoms)
 {
     char name[32];
     unsigned n = 0;
 
-    (void)state;
     connected(USUAL);
     do {
         snprintf(name, sizeof name, "e@h:n%u", n++);
@@ -251,9 +240,8 @@ static void test_names_do_not_fill_the_table_of_atoms(void **state)
 
 /* ---- signals and rights ------------------------------------------------- */
 
-static void test_links_and_exits(void **state)
+TEST(test_links_and_exits)
 {
-    (void)state;
     connected(USUAL);
     say(erl_hex(E_LINK E_UNLINK));
     HEARS_FRAME(erl_hex(C_UNLINK_ACK));
@@ -273,12 +261,11 @@ static void test_links_and_exits(void **state)
               HT_EUNSUPPORTED);
 }
 
-static void test_a_link_that_crosses_our_unlink(void **state)
+TEST(test_a_link_that_crosses_our_unlink)
 {
     struct probe *p = &probes[NAMED];
     unsigned long id;
 
-    (void)state;
     connected(USUAL);
     CHECK_OK(probe_link(c, p, process(&e, 9)));
     CHECK_OK(probe_unlink(c, p, process(&e, 9)));
@@ -306,11 +293,10 @@ static bool reaches(uint64_t pid)
     return probes[pid].casts > before;
 }
 
-static void test_a_pid_that_was_sent_may_be_used(void **state)
+TEST(test_a_pid_that_was_sent_may_be_used)
 {
     ht_term t = HT_TERM_INIT;
 
-    (void)state;
     connected(USUAL);
     call(erl_actor(NAMELESS), TERM("echo"));
     HEARS(&e, DOWN, "noproc");
@@ -331,14 +317,13 @@ static void test_a_pid_that_was_sent_may_be_used(void **state)
     CHECK(!reaches(NAMELESS));
 }
 
-static void test_rules(void **state)
+TEST(test_rules)
 {
     const struct hti_rule rule = {.role = "erlang",
                                   .target = "send named method=fail"};
     struct hti_policy *policy;
     char why[200];
 
-    (void)state;
     start(USUAL);
     CHECK_OK(hti_policy_new(&rule, 1, &policy, why, sizeof why));
     hti_rt_set_policy(c->node, policy);
@@ -358,9 +343,8 @@ static void test_rules(void **state)
     assert_int_equal(ht_group_members(c->node, NULL, ":workers", NULL, 0), 0);
 }
 
-static void test_a_node_speaks_only_for_itself(void **state)
+TEST(test_a_node_speaks_only_for_itself)
 {
-    (void)state;
     connected(USUAL);
     f.name = "f@h";
     erl_send(&e, TERM("{1, %t, %t}", erl_pid(&f, 9), erl_actor(NAMED)),
@@ -372,9 +356,8 @@ static void test_a_node_speaks_only_for_itself(void **state)
 
 static const uint8_t zeros[3 * 65536];
 
-static void test_every_size_around_a_fragment(void **state)
+TEST(test_every_size_around_a_fragment)
 {
-    (void)state;
     connected(USUAL);
     for (size_t i = 0; i < 200; i++) {
         size_t len = (1 + i % 2) * 65536 - i / 2;
@@ -386,12 +369,11 @@ static void test_every_size_around_a_fragment(void **state)
     }
 }
 
-static void test_too_large_and_malformed_messages(void **state)
+TEST(test_too_large_and_malformed_messages)
 {
     struct hti_bytes first = {0};
     ht_bytes part;
 
-    (void)state;
     connected((struct pipe_opts){.message_max = 100000});
     part = TERM("{6, %t, '', named}", P);
     hti_bytes_put(&first, part.data, part.len);
@@ -408,9 +390,8 @@ static void test_too_large_and_malformed_messages(void **state)
     CHECK_ERR(ht_cast(c->node, process(&e, 9), "", zeros, 100001), HT_ETOOBIG);
 }
 
-static void test_a_full_mailbox_does_not_stop_reading(void **state)
+TEST(test_a_full_mailbox_does_not_stop_reading)
 {
-    (void)state;
     connected((struct pipe_opts){.outbox_bytes_max = 4096});
     pipe_hold(c, true);
     for (unsigned i = 0; i < 6000; i++) {
@@ -423,9 +404,8 @@ static void test_a_full_mailbox_does_not_stop_reading(void **state)
     CHECK(probes[NAMED].casts < 6000 && reaches(NAMED));
 }
 
-static void test_a_peer_that_asks_and_does_not_read(void **state)
+TEST(test_a_peer_that_asks_and_does_not_read)
 {
-    (void)state;
     connected((struct pipe_opts){.outbox_bytes_max = 4096});
     pipe_raw_stall(e.end, true);
     for (unsigned i = 0; i < 1000; i++) {
@@ -442,9 +422,8 @@ static size_t members(const char *scope, const char *group)
     return ht_group_members(c->node, scope, group, NULL, 0);
 }
 
-static void test_pg(void **state)
+TEST(test_pg)
 {
-    (void)state;
     start(USUAL);
     e.runs_pg = true;
     CHECK(erl_dial(&e));
@@ -463,9 +442,8 @@ static void test_pg(void **state)
     assert_int_equal(members(NULL, ":workers"), 0);
 }
 
-static void test_pg_of_otp_29(void **state)
+TEST(test_pg_of_otp_29)
 {
-    (void)state;
     connected(USUAL);
     say(erl_hex(E_DISCOVER_29));
     HEARS_OP(&e, MONITOR);
@@ -479,9 +457,8 @@ static void test_pg_of_otp_29(void **state)
     HEARS_FRAME(with_pid(C_UPDATE_LEAVE, 3, PG));
 }
 
-static void test_a_node_that_leaves_takes_its_members_back_once(void **state)
+TEST(test_a_node_that_leaves_takes_its_members_back_once)
 {
-    (void)state;
     connected(USUAL);
     CHECK_OK(ht_group_join(c->node, NULL, "calc", probes[MEMBER].ref));
     say(erl_hex(E_DISCOVER));
@@ -492,11 +469,10 @@ static void test_a_node_that_leaves_takes_its_members_back_once(void **state)
     hears_nothing(&e);
 }
 
-static void test_a_scope_is_mirrored_once_it_is_used(void **state)
+TEST(test_a_scope_is_mirrored_once_it_is_used)
 {
-    const uint64_t chat = hti_erl_name_pid(hti_erl_text("chat"));
+    const uint64_t chat = hti_erl_name_pid(hti_bytes_of("chat"));
 
-    (void)state;
     connected(USUAL);
     erl_send(&e, TERM("{6, %t, '', chat}", P), TERM("{discover, %t, 1}", P));
     CHECK_OK(ht_group_join(c->node, "only_here", "g", probes[MEMBER].ref));
@@ -516,14 +492,13 @@ static void test_a_scope_is_mirrored_once_it_is_used(void **state)
     assert_int_equal(members("chat", "room"), 1);
 }
 
-static void test_groups_do_not_fill_the_table_of_atoms(void **state)
+TEST(test_groups_do_not_fill_the_table_of_atoms)
 {
     const ht_ref member = {HTI_LOCAL_HANDLE, MEMBER};
     char name[32];
     bool is_told;
     unsigned n = 0;
 
-    (void)state;
     connected(USUAL);
     say(erl_hex(E_DISCOVER));
     CHECK(erl_next(&e) && erl_next(&e) && erl_next(&e));
@@ -542,37 +517,11 @@ static void test_groups_do_not_fill_the_table_of_atoms(void **state)
     HEARS_FRAME(with_pid(C_JOIN, 3, PG));
 }
 
-static void test_a_hidden_node_asks_for_groups(void **state)
+TEST(test_a_hidden_node_asks_for_groups)
 {
-    (void)state;
     start((struct pipe_opts){.hidden = true});
     CHECK(erl_dial(&e));
     HEARS(&e, REG_SEND, "{discover, %t}", erl_actor(PG));
 }
 
-CHECK_MAIN(TEST(test_global_and_ping),
-           TEST(test_group_leader),
-           TEST(test_call),
-           TEST(test_call_of_otp_29),
-           TEST(test_tags_and_callers),
-           TEST(test_an_actor_that_ends_answers_by_its_down),
-           TEST(test_a_call_is_forwarded_from_and_to_erlang),
-           TEST(test_erpc_and_spawn),
-           TEST(test_how_our_calls_end),
-           TEST(test_we_call_a_function),
-           TEST(test_names_do_not_fill_the_table_of_atoms),
-           TEST(test_links_and_exits),
-           TEST(test_a_link_that_crosses_our_unlink),
-           TEST(test_a_pid_that_was_sent_may_be_used),
-           TEST(test_rules),
-           TEST(test_a_node_speaks_only_for_itself),
-           TEST(test_every_size_around_a_fragment),
-           TEST(test_too_large_and_malformed_messages),
-           TEST(test_a_full_mailbox_does_not_stop_reading),
-           TEST(test_a_peer_that_asks_and_does_not_read),
-           TEST(test_pg),
-           TEST(test_pg_of_otp_29),
-           TEST(test_a_node_that_leaves_takes_its_members_back_once),
-           TEST(test_a_scope_is_mirrored_once_it_is_used),
-           TEST(test_groups_do_not_fill_the_table_of_atoms),
-           TEST(test_a_hidden_node_asks_for_groups))
+CHECK_MAIN(NULL, finish)

@@ -3,7 +3,7 @@
 #include "tests/cluster/erlang_fixture.h"
 
 #define TO_PG                                                                  \
-    TERM("{22, %t, %t}", P, erl_actor(hti_erl_name_pid(hti_erl_text("pg"))))
+    TERM("{22, %t, %t}", P, erl_actor(hti_erl_name_pid(hti_bytes_of("pg"))))
 
 static size_t members(const char *group)
 {
@@ -35,13 +35,12 @@ static void sync_one(const char *group)
     pipe_settle(w);
 }
 
-static void test_a_process_in_more_groups_than_an_actor_may_have(void **state)
+TEST(test_a_process_in_more_groups_than_an_actor_may_have)
 {
     const unsigned count = HTI_GROUPS_MAX + 10;
     ht_term t = HT_TERM_INIT;
     char name[16];
 
-    (void)state;
     connected(USUAL);
     ht_term_tuple(&t, 3);
     ht_term_atom(&t, "sync");
@@ -66,12 +65,11 @@ join(const struct hti_announcer *by, const char *group, uint64_t pid)
                                1);
 }
 
-static void test_room_is_kept_for_the_groups_of_actors_here(void **state)
+TEST(test_room_is_kept_for_the_groups_of_actors_here)
 {
     struct hti_announcer by = {
         .name = "e@h", .counts_joins = true, .memberships_max = 16};
 
-    (void)state;
     connected(USUAL);
     by.node = process(&e, 9).node;
     CHECK_OK(ht_group_join(c->node, NULL, "ours", probes[MEMBER].ref));
@@ -85,11 +83,10 @@ static void test_room_is_kept_for_the_groups_of_actors_here(void **state)
     CHECK(members("other") == 0 && members("ours") == 3);
 }
 
-static void test_a_change_that_is_too_large_is_asked_for_again(void **state)
+TEST(test_a_change_that_is_too_large_is_asked_for_again)
 {
     ht_term t = HT_TERM_INIT;
 
-    (void)state;
     connected((struct pipe_opts){.frame_max = 4096, .message_max = 4096});
     sync_one("old");
     HEARS_OP(&e, MONITOR);
@@ -110,9 +107,8 @@ static void test_a_change_that_is_too_large_is_asked_for_again(void **state)
     CHECK(members("many") == 0 && members("new") == 1);
 }
 
-static void test_too_many_syncs_are_put_off(void **state)
+TEST(test_too_many_syncs_are_put_off)
 {
-    (void)state;
     connected(USUAL);
     for (unsigned i = 0; i < 100; i++) {
         sync_one("early");
@@ -126,12 +122,11 @@ static void test_too_many_syncs_are_put_off(void **state)
     link_works();
 }
 
-static void test_too_many_unfinished_messages(void **state)
+TEST(test_too_many_unfinished_messages)
 {
     const uint64_t count = 65536 + 2;
     ht_bytes control;
 
-    (void)state;
     connected(USUAL);
     control = TERM("{6, %t, '', named}", P);
     for (uint64_t i = 1; i <= count; i++) {
@@ -143,12 +138,11 @@ static void test_too_many_unfinished_messages(void **state)
     assert_int_equal(probes[NAMED].casts, 1);
 }
 
-static void test_a_frame_above_the_limit_is_skipped(void **state)
+TEST(test_a_frame_above_the_limit_is_skipped)
 {
     static const uint8_t large[300000];
     ht_term t = HT_TERM_INIT;
 
-    (void)state;
     connected((struct pipe_opts){.frame_max = 4096, .message_max = 4096});
     ht_term_format(&t, "{'$gen_call', {%t, [alias | %t]}, {add, %b}}", P,
                    erl_ref(&e, 1), large, sizeof large);
@@ -165,9 +159,4 @@ static void test_a_frame_above_the_limit_is_skipped(void **state)
     assert_int_equal(probes[NAMED].casts, 1);
 }
 
-CHECK_MAIN(TEST(test_a_process_in_more_groups_than_an_actor_may_have),
-           TEST(test_room_is_kept_for_the_groups_of_actors_here),
-           TEST(test_a_change_that_is_too_large_is_asked_for_again),
-           TEST(test_too_many_syncs_are_put_off),
-           TEST(test_too_many_unfinished_messages),
-           TEST(test_a_frame_above_the_limit_is_skipped))
+CHECK_MAIN(NULL, finish)

@@ -23,11 +23,10 @@ static void take_dial(struct erl *who)
     CHECK(erl_challenge(who, 1));
 }
 
-static void test_we_dial_again(void **state)
+TEST(test_we_dial_again)
 {
     ht_ref ref;
 
-    (void)state;
     start(USUAL);
     ref = process(&e, 9);
     dial("erlang:e@h");
@@ -44,9 +43,8 @@ static void test_we_dial_again(void **state)
     }
 }
 
-static void test_the_greater_name_wins_and_it_is_theirs(void **state)
+TEST(test_the_greater_name_wins_and_it_is_theirs)
 {
-    (void)state;
     start(USUAL);
     dial("erlang:e@h");
     CHECK(erl_accept(&f));
@@ -61,9 +59,8 @@ static void test_the_greater_name_wins_and_it_is_theirs(void **state)
     assert_int_equal(pipe_dials(w), 1);
 }
 
-static void test_the_greater_name_wins_and_it_is_ours(void **state)
+TEST(test_the_greater_name_wins_and_it_is_ours)
 {
-    (void)state;
     start(USUAL);
     e.name = f.name = "a@h";
     dial("erlang:a@h");
@@ -76,9 +73,8 @@ static void test_the_greater_name_wins_and_it_is_ours(void **state)
     CHECK_OK(result);
 }
 
-static void test_our_late_dial_does_not_end_their_link(void **state)
+TEST(test_our_late_dial_does_not_end_their_link)
 {
-    (void)state;
     start(USUAL);
     dial("erlang:e@h");
     CHECK(erl_accept(&f) && erl_dial(&e));
@@ -88,11 +84,10 @@ static void test_our_late_dial_does_not_end_their_link(void **state)
     CHECK_OK(result);
 }
 
-static void test_our_dial_waits_for_theirs_but_not_for_ever(void **state)
+TEST(test_our_dial_waits_for_theirs_but_not_for_ever)
 {
     uint64_t begun_ms;
 
-    (void)state;
     start(USUAL);
     begun_ms = pipe_now_ms(w);
     assert_string_equal(erl_greet(&f), "ok");
@@ -105,9 +100,8 @@ static void test_our_dial_waits_for_theirs_but_not_for_ever(void **state)
     CHECK(pipe_now_ms(w) >= begun_ms + 5000);
 }
 
-static void test_a_link_falls_only_to_a_proof(void **state)
+TEST(test_a_link_falls_only_to_a_proof)
 {
-    (void)state;
     connected(USUAL);
     CHECK_OK(probe_link(c, &probes[NAMED], process(&e, 9)));
     HEARS_OP(&e, LINK);
@@ -126,9 +120,8 @@ static void test_a_link_falls_only_to_a_proof(void **state)
     hears_nothing(&f);
 }
 
-static void test_our_challenge_is_not_answered(void **state)
+TEST(test_our_challenge_is_not_answered)
 {
-    (void)state;
     start(USUAL);
     f.name = "f@h";
     assert_string_equal(erl_greet(&f), "ok");
@@ -140,13 +133,12 @@ static void test_our_challenge_is_not_answered(void **state)
     CHECK_ERR(result, HT_EAUTH);
 }
 
-static void test_a_hardtack_node_keeps_its_name(void **state)
+TEST(test_a_hardtack_node_keeps_its_name)
 {
     struct hti_foreign_pid pid;
     struct pipe_node *b;
     ht_ref ref;
 
-    (void)state;
     start(USUAL);
     e.name = "b@test";
     CHECK(erl_dial(&e));
@@ -163,9 +155,8 @@ static void test_a_hardtack_node_keeps_its_name(void **state)
     CHECK(ht_ref_equal(process(&e, 7), ref));
 }
 
-static void test_one_of_ours_that_was_met_as_an_erlang_node(void **state)
+TEST(test_one_of_ours_that_was_met_as_an_erlang_node)
 {
-    (void)state;
     start((struct pipe_opts){.transitive = true});
     e.name = "b@test";
     dial("erlang:b@test");
@@ -179,9 +170,8 @@ static void test_one_of_ours_that_was_met_as_an_erlang_node(void **state)
     CHECK(hti_rt_find_node(c->node, "b@test") != 0);
 }
 
-static void test_pings_and_silence(void **state)
+TEST(test_pings_and_silence)
 {
-    (void)state;
     connected(USUAL);
     for (unsigned i = 1; i <= 10; i++) {
         pipe_run(w, 1000);
@@ -208,9 +198,8 @@ static void tell_nodes(void)
     pipe_settle(w);
 }
 
-static void test_transitive(void **state)
+TEST(test_transitive)
 {
-    (void)state;
     start((struct pipe_opts){.transitive = true});
     f.name = "f@h";
     CHECK(erl_dial(&e));
@@ -226,11 +215,10 @@ static void test_transitive(void **state)
     assert_int_equal(pipe_dials(w), 2);
 }
 
-static void test_a_link_without_the_right_to_stop(void **state)
+TEST(test_a_link_without_the_right_to_stop)
 {
     struct probe *p = &probes[NAMELESS];
 
-    (void)state;
     connected(USUAL);
     CHECK_OK(probe_cast(c, p, process(&e, 9), "x"));
     HEARS_OP(&e, SEND);
@@ -253,14 +241,13 @@ static void sync_scope(const char *scope, ht_bytes pids)
 {
     erl_send(&e,
              TERM("{22, %t, %t}", P,
-                  erl_actor(hti_erl_name_pid(hti_erl_text(scope)))),
+                  erl_actor(hti_erl_name_pid(hti_bytes_of(scope)))),
              TERM("{'$gen_cast', {sync, %t, [{g, %t}]}}", P, pids));
     pipe_settle(w);
 }
 
-static void test_a_sync_replaces_the_members_of_one_scope(void **state)
+TEST(test_a_sync_replaces_the_members_of_one_scope)
 {
-    (void)state;
     connected(USUAL);
     CHECK_OK(ht_group_join(c->node, "chat", "room", probes[MEMBER].ref));
     sync_scope("chat", TERM("[%t]", P));
@@ -270,9 +257,8 @@ static void test_a_sync_replaces_the_members_of_one_scope(void **state)
     assert_int_equal(ht_group_members(c->node, "chat", ":g", NULL, 0), 1);
 }
 
-static void test_erlang_nodes_have_a_silence_of_their_own(void **state)
+TEST(test_erlang_nodes_have_a_silence_of_their_own)
 {
-    (void)state;
     start(USUAL);
     c->cluster->identity.erlang_silence_ms = 60000;
     CHECK(erl_dial(&e));
@@ -300,9 +286,8 @@ static void tell_soon(const char *nodes)
     pipe_settle(w);
 }
 
-static void test_a_new_node_is_dialled_soon_and_a_dead_one_seldom(void **state)
+TEST(test_a_new_node_is_dialled_soon_and_a_dead_one_seldom)
 {
-    (void)state;
     start((struct pipe_opts){.transitive = true});
     f.name = "f@h";
     CHECK(erl_dial(&e));
@@ -316,18 +301,4 @@ static void test_a_new_node_is_dialled_soon_and_a_dead_one_seldom(void **state)
     assert_int_equal(pipe_dials(w), 1);
 }
 
-CHECK_MAIN(TEST(test_we_dial_again),
-           TEST(test_the_greater_name_wins_and_it_is_theirs),
-           TEST(test_the_greater_name_wins_and_it_is_ours),
-           TEST(test_our_late_dial_does_not_end_their_link),
-           TEST(test_our_dial_waits_for_theirs_but_not_for_ever),
-           TEST(test_a_link_falls_only_to_a_proof),
-           TEST(test_our_challenge_is_not_answered),
-           TEST(test_a_hardtack_node_keeps_its_name),
-           TEST(test_one_of_ours_that_was_met_as_an_erlang_node),
-           TEST(test_pings_and_silence),
-           TEST(test_erlang_nodes_have_a_silence_of_their_own),
-           TEST(test_transitive),
-           TEST(test_a_new_node_is_dialled_soon_and_a_dead_one_seldom),
-           TEST(test_a_link_without_the_right_to_stop),
-           TEST(test_a_sync_replaces_the_members_of_one_scope))
+CHECK_MAIN(NULL, finish)

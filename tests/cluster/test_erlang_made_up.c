@@ -28,9 +28,8 @@ static void is_refused(uint64_t pid)
     CHECK(p->downs == 1 && p->exits == 1);
 }
 
-static void test_a_node_gets_the_bits_that_it_has_used(void **state)
+TEST(test_a_node_gets_the_bits_that_it_has_used)
 {
-    (void)state;
     connected(USUAL);
     is_refused(WIDE);
     erl_send(&e, TERM("{6, %t, '', named}", P),
@@ -40,9 +39,8 @@ static void test_a_node_gets_the_bits_that_it_has_used(void **state)
     CHECK_ERR(ht_kill(c->node, process(&e, 2 * WIDE)), HT_ENOPROC);
 }
 
-static void test_a_node_says_that_it_has_wide_pids(void **state)
+TEST(test_a_node_says_that_it_has_wide_pids)
 {
-    (void)state;
     start(USUAL);
     e.has_wide_pids = true;
     CHECK(erl_dial(&e));
@@ -53,9 +51,8 @@ static void test_a_node_says_that_it_has_wide_pids(void **state)
     CHECK_OK(ht_kill(c->node, process(&e, WIDE)));
 }
 
-static void test_a_third_node(void **state)
+TEST(test_a_third_node)
 {
-    (void)state;
     connected(USUAL);
     f.name = "f@h";
     CHECK(erl_dial(&f));
@@ -92,14 +89,13 @@ static ht_err pass_on(ht_actor *self, const ht_msg *msg, ht_call asked)
                       ht_msg_variant(msg), args.data, args.len);
 }
 
-static void test_a_client_uses_up_only_its_own_atoms(void **state)
+TEST(test_a_client_uses_up_only_its_own_atoms)
 {
     static const ht_behavior client = {.init = cast_methods, .handle = pass_on};
     unsigned count = 0;
     const ht_actor_spec spec = {
         .behavior = &client, .arg = &count, .system = true, .unlisted = true};
 
-    (void)state;
     connected(USUAL);
     CHECK_OK(ht_spawn(c->node, &spec, NULL));
     assert_int_equal(count, 4096 + 1);
@@ -109,11 +105,10 @@ static void test_a_client_uses_up_only_its_own_atoms(void **state)
     CHECK_OK(ht_cast(c->node, process(&e, 9), "b", NULL, 0));
 }
 
-static void test_atoms_in_terms_and_in_forwarded_calls(void **state)
+TEST(test_atoms_in_terms_and_in_forwarded_calls)
 {
     static const ht_behavior front = {.handle = pass_on};
 
-    (void)state;
     connected(USUAL);
     CHECK_OK(ht_spawn(
         c->node, &(ht_actor_spec){.behavior = &front, .name = "front"}, NULL));
@@ -131,8 +126,4 @@ static void test_atoms_in_terms_and_in_forwarded_calls(void **state)
     CHECK_OK(send_term(TERM("{known, ok, yes, %t}", P)));
 }
 
-CHECK_MAIN(TEST(test_a_node_gets_the_bits_that_it_has_used),
-           TEST(test_a_node_says_that_it_has_wide_pids),
-           TEST(test_a_third_node),
-           TEST(test_a_client_uses_up_only_its_own_atoms),
-           TEST(test_atoms_in_terms_and_in_forwarded_calls))
+CHECK_MAIN(NULL, finish)

@@ -24,9 +24,8 @@ static void hears_bulk(void)
     }
 }
 
-static void test_a_name_and_a_stop_do_not_pass_a_pid(void **state)
+TEST(test_a_name_and_a_stop_do_not_pass_a_pid)
 {
-    (void)state;
     connected(USUAL);
     cast_bulk();
     CHECK_OK(ht_cast_name(c->node, "e@h", "server", "last", NULL, 0));
@@ -50,11 +49,10 @@ static ht_err call_behind_bulk(ht_actor *self, void *arg)
 }
 
 /* The timeout comes from the scheduler, which is another sender. */
-static void test_a_call_that_times_out_leaves_no_monitor(void **state)
+TEST(test_a_call_that_times_out_leaves_no_monitor)
 {
     static const ht_behavior caller = {.init = call_behind_bulk};
 
-    (void)state;
     connected(USUAL);
     pipe_raw_stall(e.end, true);
     CHECK_OK(ht_spawn(c->node, &(ht_actor_spec){.behavior = &caller}, NULL));
@@ -66,12 +64,11 @@ static void test_a_call_that_times_out_leaves_no_monitor(void **state)
     HEARS_OP(&e, DEMONITOR);
 }
 
-static void test_a_cast_that_can_never_go_holds_up_no_other(void **state)
+TEST(test_a_cast_that_can_never_go_holds_up_no_other)
 {
     struct hti_lineage *lineage;
     struct pipe_process *p;
 
-    (void)state;
     connected(USUAL);
     CHECK_OK(hti_lineage_new(c->node, "shop", &lineage));
     p = pipe_process_start(c, lineage);
@@ -87,6 +84,4 @@ static void test_a_cast_that_can_never_go_holds_up_no_other(void **state)
     hti_lineage_free(lineage);
 }
 
-CHECK_MAIN(TEST(test_a_name_and_a_stop_do_not_pass_a_pid),
-           TEST(test_a_call_that_times_out_leaves_no_monitor),
-           TEST(test_a_cast_that_can_never_go_holds_up_no_other))
+CHECK_MAIN(NULL, finish)

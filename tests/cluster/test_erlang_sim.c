@@ -62,7 +62,7 @@ static uint64_t *read_group(ht_term_reader *r)
     ht_bytes term = ht_term_read_raw(r);
     unsigned g = 0;
 
-    while (g < GROUPS - 1 && !hti_erl_same(term, TERM(group_terms[g]))) {
+    while (g < GROUPS - 1 && !hti_bytes_equal(term, TERM(group_terms[g]))) {
         g++;
     }
     SAME(term, TERM(group_terms[g]));
@@ -429,12 +429,11 @@ static void run(uint64_t seed)
     finish(NULL);
 }
 
-static void test_seeds(void **state)
+TEST(test_seeds)
 {
     const char *text = getenv("HT_ERLANG_SEEDS");
     uint64_t seeds = text != NULL ? strtoull(text, NULL, 10) : 100;
 
-    (void)state;
     for (uint64_t seed = 1; seed <= seeds; seed++) {
         run(seed);
     }
@@ -447,4 +446,4 @@ static int say_seed(void **state)
     return 0;
 }
 
-CHECK_MAIN(cmocka_unit_test_teardown(test_seeds, say_seed))
+CHECK_MAIN(NULL, say_seed)

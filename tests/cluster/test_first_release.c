@@ -36,9 +36,8 @@ static bool know_each_other(void *arg)
            !ht_ref_is_none(ht_find(b->node, "watcher"));
 }
 
-static void test_a_node_of_0_1_0_is_connected(void **state)
+TEST(test_a_node_of_0_1_0_is_connected)
 {
-    (void)state;
     for (uint64_t seed = 1; seed <= 14; seed++) {
         start(seed);
         CHECK(pipe_until(w, know_each_other, NULL, 2000));
@@ -69,9 +68,8 @@ static void answer_as_the_first_release(void)
                   hti_frame_ext(&ext, HTI_PAIR_CONTROL));
 }
 
-static void test_the_first_release_is_refused_until_its_upgrade(void **state)
+TEST(test_the_first_release_is_refused_until_its_upgrade)
 {
-    (void)state;
     /* b is the acceptor, whose link is attached before a can ask. */
     for (uint64_t seed = 2; seed <= 14; seed += 2) {
         start(seed);
@@ -91,6 +89,4 @@ static void test_the_first_release_is_refused_until_its_upgrade(void **state)
     }
 }
 
-CHECK_MAIN(
-    cmocka_unit_test(test_a_node_of_0_1_0_is_connected),
-    cmocka_unit_test(test_the_first_release_is_refused_until_its_upgrade))
+CHECK_MAIN(NULL, NULL)

@@ -98,9 +98,8 @@ static ht_peer_info link_of(struct pipe_node *n)
     return info;
 }
 
-static void test_a_full_mailbox_stops_its_senders(void **state)
+TEST(test_a_full_mailbox_stops_its_senders)
 {
-    (void)state;
     start(NULL);
     pipe_hold(b, true);
     cast_many(MAILBOX);
@@ -149,11 +148,10 @@ static void hear(void)
     pipe_settle(w);
 }
 
-static void test_what_waits_for_it_is_set_aside(void **state)
+TEST(test_what_waits_for_it_is_set_aside)
 {
     uint64_t received;
 
-    (void)state;
     start(NULL);
     fill_outbox(1000, 4);
     CHECK_OK(probe_call(a, &pa, to_counter, "n", "", 0));
@@ -181,14 +179,13 @@ static void test_what_waits_for_it_is_set_aside(void **state)
 
 /* Each mailbox is sent as much as the outbox takes before a hears that it is
  * full.  Together that is many times the outbox. */
-static void test_nothing_is_lost_for_many_full_mailboxes(void **state)
+TEST(test_nothing_is_lost_for_many_full_mailboxes)
 {
     enum { SLOW = 24, OUTBOX = 400000, BYTES = 2000 };
     static const ht_behavior behavior = {.handle = count_own};
     struct counter counters[SLOW] = {0};
     uint32_t accepted[SLOW], total = 0;
 
-    (void)state;
     start(&(struct pipe_opts){.outbox_bytes_max = OUTBOX});
     pipe_hold(b, true);
     for (unsigned i = 0; i < SLOW; i++) {
@@ -257,12 +254,11 @@ static ht_err call_late(ht_actor *self, void *result)
 }
 
 /* An actor that waits does not empty its mailbox. */
-static void test_a_wait_ends_although_the_mailbox_is_full(void **state)
+TEST(test_a_wait_ends_although_the_mailbox_is_full)
 {
     static const ht_behavior callee = {.handle = answer_late};
     static const ht_behavior caller = {.init = call_late, .handle = count};
 
-    (void)state;
     for (unsigned by_exit = 0; by_exit < 2; by_exit++) {
         ht_err result = HT_EBUSY;
         const ht_actor_spec waits = {
@@ -290,11 +286,10 @@ static void test_a_wait_ends_although_the_mailbox_is_full(void **state)
 }
 
 /* The news of an actor's end comes after what it has sent. */
-static void test_an_end_does_not_overtake(void **state)
+TEST(test_an_end_does_not_overtake)
 {
     struct probe sender = {0};
 
-    (void)state;
     start(NULL);
     CHECK_OK(probe_spawn(a, "sender", false, &sender));
     pipe_settle(w);
@@ -329,11 +324,10 @@ static unsigned cast_until_refused(void)
     return accepted;
 }
 
-static void test_a_stream_leaves_the_outbox_to_others(void **state)
+TEST(test_a_stream_leaves_the_outbox_to_others)
 {
     unsigned accepted;
 
-    (void)state;
     start(NULL);
     CHECK_OK(probe_notify_writable(a, &pa, to_b));
     pipe_stall(a, b, true);
@@ -363,17 +357,18 @@ static size_t cast_to_all(void)
     return accepted;
 }
 
-static void test_a_group_cast_is_one_frame(void **state)
+TEST(test_a_group_cast_is_one_frame)
 {
     static struct probe members[1000];
     uint64_t frames;
 
-    (void)state;
     start(NULL);
     for (unsigned i = 0; i < 1000; i++) {
         CHECK_OK(probe_spawn(b, NULL, false, &members[i]));
         join(members[i].ref);
     }
+    pipe_settle(w);
+    CHECK(cast_to_all() == 1000); /* the peer learns the lists */
     pipe_settle(w);
     frames = link_of(b).received_frames;
     assert_int_equal(ht_group_cast(a->node, NULL, "all", "news", "text", 5),
@@ -381,7 +376,7 @@ static void test_a_group_cast_is_one_frame(void **state)
     pipe_settle(w);
     assert_int_equal(link_of(b).received_frames, frames + 1);
     for (unsigned i = 0; i < 1000; i++) {
-        assert_int_equal(members[i].casts, 1);
+        assert_int_equal(members[i].casts, 2);
         assert_string_equal(members[i].variant, "news");
         assert_string_equal(members[i].args, "text");
     }
@@ -389,9 +384,8 @@ static void test_a_group_cast_is_one_frame(void **state)
 }
 
 /* The counter checks the order: behind a long queue, and when it is full. */
-static void test_group_casts_keep_their_place(void **state)
+TEST(test_group_casts_keep_their_place)
 {
-    (void)state;
     start(NULL);
     join(ht_find(b->node, "counter"));
     join(pb.ref);
@@ -416,12 +410,11 @@ static void test_group_casts_keep_their_place(void **state)
 }
 
 /* Copies for each member would be more than the outbox takes. */
-static void test_group_casts_to_many_full_members_are_not_lost(void **state)
+TEST(test_group_casts_to_many_full_members_are_not_lost)
 {
     static struct probe members[8];
     static const char news[16 * 1024];
 
-    (void)state;
     start(&(struct pipe_opts){.outbox_bytes_max = 512 * 1024});
     for (unsigned i = 0; i < 8; i++) {
         CHECK_OK(probe_spawn(b, NULL, false, &members[i]));
@@ -474,9 +467,8 @@ static void check_tally(const char *expected)
     assert_string_equal(text, expected);
 }
 
-static void test_a_sender_knows_what_became_of_its_casts(void **state)
+TEST(test_a_sender_knows_what_became_of_its_casts)
 {
-    (void)state;
     start(NULL);
     CHECK_OK(hti_cluster_show_metrics(a->node));
     cast_many(5);
@@ -527,18 +519,16 @@ static void check_dropping(ht_mailbox_full choice, uint32_t first_kept)
     pipe_free(w);
 }
 
-static void test_what_a_mailbox_drops_is_lost_for_the_sender(void **state)
+TEST(test_what_a_mailbox_drops_is_lost_for_the_sender)
 {
-    (void)state;
     check_dropping(HT_DROP_NEWEST, 0);
     check_dropping(HT_DROP_OLDEST, 7);
 }
 
-static void test_a_cast_may_not_name_an_actor_twice(void **state)
+TEST(test_a_cast_may_not_name_an_actor_twice)
 {
     ht_ref twice[2];
 
-    (void)state;
     start(NULL);
     twice[0] = twice[1] = to_b;
     CHECK_OK(probe_watch_nodes(b, &pb));
@@ -550,13 +540,12 @@ static void test_a_cast_may_not_name_an_actor_twice(void **state)
 }
 
 /* The names and groups of a are many times what its outbox takes. */
-static void test_a_large_directory_does_not_prevent_the_link(void **state)
+TEST(test_a_large_directory_does_not_prevent_the_link)
 {
     enum { ACTORS = 2000 };
     static struct probe probes[ACTORS];
     char name[200];
 
-    (void)state;
     w = pipe_new(7);
     a = pipe_start(w, "a", &(struct pipe_opts){.outbox_bytes_max = 4096});
     b = pipe_start(w, "b", NULL);
@@ -574,11 +563,10 @@ static void test_a_large_directory_does_not_prevent_the_link(void **state)
 }
 
 /* b does not hear a, and so acknowledges nothing. */
-static void test_frames_that_go_first_have_a_limit(void **state)
+TEST(test_frames_that_go_first_have_a_limit)
 {
     struct hti_link *link;
 
-    (void)state;
     start(&(struct pipe_opts){.outbox_bytes_max = 4096});
     pipe_stall(a, b, true);
     link = TAILQ_FIRST(&a->cluster->links);
@@ -591,11 +579,10 @@ static void test_frames_that_go_first_have_a_limit(void **state)
 
 /* At 500 MB/s, a shared link's window is less than half of that for a lone
  * stream of small frames.  No time passes at the end, so no heartbeat helps. */
-static void test_a_window_that_shrinks_is_still_acknowledged(void **state)
+TEST(test_a_window_that_shrinks_is_still_acknowledged)
 {
     struct hti_link *link;
 
-    (void)state;
     start(NULL);
     link = TAILQ_FIRST(&a->cluster->links);
     cast_many(1);
@@ -622,19 +609,4 @@ static void test_a_window_that_shrinks_is_still_acknowledged(void **state)
     pipe_free(w);
 }
 
-CHECK_MAIN(cmocka_unit_test(test_a_window_that_shrinks_is_still_acknowledged),
-
-           cmocka_unit_test(test_a_wait_ends_although_the_mailbox_is_full),
-           cmocka_unit_test(test_a_cast_may_not_name_an_actor_twice),
-           cmocka_unit_test(test_frames_that_go_first_have_a_limit),
-           cmocka_unit_test(test_a_large_directory_does_not_prevent_the_link),
-           cmocka_unit_test(test_a_group_cast_is_one_frame),
-           cmocka_unit_test(test_group_casts_to_many_full_members_are_not_lost),
-           cmocka_unit_test(test_group_casts_keep_their_place),
-           cmocka_unit_test(test_a_sender_knows_what_became_of_its_casts),
-           cmocka_unit_test(test_what_a_mailbox_drops_is_lost_for_the_sender),
-           cmocka_unit_test(test_a_stream_leaves_the_outbox_to_others),
-           cmocka_unit_test(test_a_full_mailbox_stops_its_senders),
-           cmocka_unit_test(test_what_waits_for_it_is_set_aside),
-           cmocka_unit_test(test_nothing_is_lost_for_many_full_mailboxes),
-           cmocka_unit_test(test_an_end_does_not_overtake))
+CHECK_MAIN(NULL, NULL)

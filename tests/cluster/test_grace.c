@@ -58,9 +58,8 @@ static void goes_down_between(uint64_t from_ms, uint64_t to_ms)
     CHECK(pa.downs_of_nodes > 0);
 }
 
-static void test_nobody_hears_it(void **state)
+TEST(test_nobody_hears_it)
 {
-    (void)state;
     start(0);
     silence(a, b, true);
     silence(c, b, true);
@@ -70,9 +69,8 @@ static void test_nobody_hears_it(void **state)
     pipe_free(w);
 }
 
-static void test_a_witness_hears_it(void **state)
+TEST(test_a_witness_hears_it)
 {
-    (void)state;
     start(0);
     silence(a, b, true);
     CHECK_OK(probe_cast(a, &pa, ht_find(a->node, "pb"), "Waits"));
@@ -85,9 +83,8 @@ static void test_a_witness_hears_it(void **state)
     pipe_free(w);
 }
 
-static void test_the_witness_loses_it_too(void **state)
+TEST(test_the_witness_loses_it_too)
 {
-    (void)state;
     start(0);
     silence(a, b, true);
     pipe_run(w, 7000);
@@ -96,9 +93,8 @@ static void test_the_witness_loses_it_too(void **state)
     pipe_free(w);
 }
 
-static void test_a_lost_connection(void **state)
+TEST(test_a_lost_connection)
 {
-    (void)state;
     start(0);
     pipe_break(a, b);
     goes_down_between(2900, 3000);
@@ -127,9 +123,8 @@ static void start_behind_a_firewall(void)
     pipe_run(w, 3000);
 }
 
-static void test_only_the_acceptor_notices_a_cut(void **state)
+TEST(test_only_the_acceptor_notices_a_cut)
 {
-    (void)state;
     for (uint64_t after_ms = 0; after_ms < 2000; after_ms += 100) {
         start_behind_a_firewall();
         pipe_run(w, after_ms);
@@ -147,9 +142,8 @@ static void test_only_the_acceptor_notices_a_cut(void **state)
     pipe_free(w);
 }
 
-static void test_the_release_before_is_no_witness(void **state)
+TEST(test_the_release_before_is_no_witness)
 {
-    (void)state;
     start(HTI_CAP_MEMBERS);
     silence(a, b, true);
     goes_down_between(3900, 5000);
@@ -157,9 +151,8 @@ static void test_the_release_before_is_no_witness(void **state)
     pipe_free(w);
 }
 
-static void test_most_links_are_silent(void **state)
+TEST(test_most_links_are_silent)
 {
-    (void)state;
     start(0);
     silence(a, b, true);
     silence(a, c, true);
@@ -168,9 +161,8 @@ static void test_most_links_are_silent(void **state)
     pipe_free(w);
 }
 
-static void test_after_a_standstill(void **state)
+TEST(test_after_a_standstill)
 {
-    (void)state;
     start(0);
     silence(a, b, true);
     silence(c, b, true);
@@ -195,11 +187,10 @@ static unsigned routes_to_b(ht_route_by by)
     return count;
 }
 
-static void test_a_broken_link_is_chosen_last(void **state)
+TEST(test_a_broken_link_is_chosen_last)
 {
     unsigned keys;
 
-    (void)state;
     start(0);
     keys = routes_to_b(HT_BY_KEY);
     pipe_break(a, b);
@@ -220,12 +211,4 @@ static void test_a_broken_link_is_chosen_last(void **state)
     pipe_free(w);
 }
 
-CHECK_MAIN(cmocka_unit_test(test_nobody_hears_it),
-           cmocka_unit_test(test_a_witness_hears_it),
-           cmocka_unit_test(test_the_witness_loses_it_too),
-           cmocka_unit_test(test_a_lost_connection),
-           cmocka_unit_test(test_only_the_acceptor_notices_a_cut),
-           cmocka_unit_test(test_the_release_before_is_no_witness),
-           cmocka_unit_test(test_most_links_are_silent),
-           cmocka_unit_test(test_after_a_standstill),
-           cmocka_unit_test(test_a_broken_link_is_chosen_last))
+CHECK_MAIN(NULL, NULL)

@@ -2,82 +2,27 @@
 /* What a stranger, a ractor node or a careless peer must not be able to do:
  * played by hand against whole Hardtack nodes. */
 #include "cluster/link/link.h"
-#include "proto/control.h"
+#include "tests/cluster/ractor_handshake.h"
 #include "tests/lib/check.h"
 #include "tests/lib/probe.h"
 
-#define COOKIE "ractor cookie"
-
-static struct pipe_world *w;
 static struct pipe_node *a;
 static const struct pipe_opts any = {.ractor_cookie = COOKIE, .any_peer = true};
-static uint8_t payload[1 << 20];
 
 /* ---- a ractor node's side of the handshake ------------------------------ */
 
 static struct pipe_end *
 begin(const char *name, const char *connection_string, uint64_t connection_id)
 {
-    Hardtack__Wire__AuthenticationMessage m =
-        HARDTACK__WIRE__AUTHENTICATION_MESSAGE__INIT;
-    Hardtack__Wire__NameMessage n = HARDTACK__WIRE__NAME_MESSAGE__INIT;
     struct pipe_end *end = pipe_raw(a);
 
-    n.has_name = n.has_connection_string = n.has_connection_id = true;
-    n.name = hti_pb_bytes(name, strlen(name));
-    n.connection_string =
-        hti_pb_bytes(connection_string, strlen(connection_string));
-    n.connection_id = connection_id;
-    m.msg_case = HARDTACK__WIRE__AUTHENTICATION_MESSAGE__MSG_NAME;
-    m.name = &n;
-    pipe_raw_send_frame(end, hti_frame_auth(&m));
+    send_name(end, name, connection_string, connection_id);
     return end;
-}
-
-static void receive_auth(struct pipe_end *end, struct hti_decoded *ret)
-{
-    struct hti_envelope envelope;
-    long len;
-
-    pipe_settle(w);
-    len = pipe_raw_receive(end, payload, sizeof payload);
-    CHECK(len > 0);
-    CHECK_OK(hti_envelope_decode(payload, (size_t)len, &envelope));
-    assert_int_equal(envelope.kind, HTI_ENVELOPE_AUTH);
-    CHECK_OK(hti_decode(&hardtack__wire__authentication_message__descriptor,
-                        envelope.body, ret));
-}
-
-static uint32_t receive_challenge(struct pipe_end *end)
-{
-    struct hti_decoded d;
-    uint32_t challenge;
-
-    receive_auth(end, &d); /* the status */
-    hti_decoded_fini(&d);
-    receive_auth(end, &d);
-    assert_int_equal(
-        d.m.auth->msg_case,
-        HARDTACK__WIRE__AUTHENTICATION_MESSAGE__MSG_SERVER_CHALLENGE);
-    challenge = d.m.auth->server_challenge->challenge;
-    hti_decoded_fini(&d);
-    return challenge;
 }
 
 static void prove(struct pipe_end *end, uint32_t challenge)
 {
-    Hardtack__Wire__AuthenticationMessage m =
-        HARDTACK__WIRE__AUTHENTICATION_MESSAGE__INIT;
-    Hardtack__Wire__ChallengeReply r = HARDTACK__WIRE__CHALLENGE_REPLY__INIT;
-    uint8_t digest[32];
-
-    hti_ractor_digest(COOKIE, strlen(COOKIE), challenge, digest);
-    r.has_challenge = r.has_digest = true;
-    r.challenge = 4711;
-    r.digest = hti_pb_bytes(digest, sizeof digest);
-    m.msg_case = HARDTACK__WIRE__AUTHENTICATION_MESSAGE__MSG_CLIENT_CHALLENGE;
-    m.client_challenge = &r;
-    pipe_raw_send_frame(end, hti_frame_auth(&m));
+    send_reply(end, challenge, 4711);
     pipe_settle(w);
 }
 
@@ -149,12 +94,11 @@ static void on_result(void *arg, ht_err err, const char *text)
 
 /* ---- one's own name ----------------------------------------------------- */
 
-static void test_a_stranger_with_our_name_cuts_no_open_link(void **state)
+TEST(test_a_stranger_with_our_name_cuts_no_open_link)
 {
     struct hti_link *link;
     bool closed;
 
-    (void)state;
     w = pipe_new(1);
     a = pipe_start(w, "a", NULL);
     pipe_start(w, "b", NULL);
@@ -170,14 +114,13 @@ static void test_a_stranger_with_our_name_cuts_no_open_link(void **state)
 }
 
 /* Somebody at its address says that it is us: nothing of that is proved. */
-static void test_a_seed_survives_an_impostor_of_ourselves(void **state)
+TEST(test_a_seed_survives_an_impostor_of_ourselves)
 {
     struct pipe_opts evil = {.cookie = "quite another cookie, not ours",
                              .address = "seed:1"};
     struct pipe_opts good = {.address = "seed:1"};
     struct pipe_node *impostor;
 
-    (void)state;
     w = pipe_new(2);
     a = pipe_start(w, "a", NULL);
     impostor = pipe_start(w, "a", &evil);
@@ -192,13 +135,12 @@ static void test_a_seed_survives_an_impostor_of_ourselves(void **state)
 
 /* ---- what a target asks for --------------------------------------------- */
 
-static void test_a_claimed_address_meets_no_target(void **state)
+TEST(test_a_claimed_address_meets_no_target)
 {
     struct hti_target target = {.address = "b:1",
                                 .encryption = HT_ENCRYPT_COOKIE};
     struct result r = {0};
 
-    (void)state;
     w = pipe_new(3);
     a = pipe_start(w, "a", &any);
     join("evil@test", "b:1");
@@ -212,9 +154,8 @@ static void test_a_claimed_address_meets_no_target(void **state)
 }
 
 /* Not even where ractor nodes are welcome: it is dialled all the same. */
-static void test_a_claim_does_not_stop_a_dial_that_takes_any_peer(void **state)
+TEST(test_a_claim_does_not_stop_a_dial_that_takes_any_peer)
 {
-    (void)state;
     w = pipe_new(4);
     a = pipe_start(w, "a", &any);
     join("evil@test", "b:1");
@@ -226,13 +167,12 @@ static void test_a_claim_does_not_stop_a_dial_that_takes_any_peer(void **state)
 }
 
 /* The peer has made a plain connection; who asks for an encrypted one dials. */
-static void test_a_plain_link_does_not_meet_an_encrypted_target(void **state)
+TEST(test_a_plain_link_does_not_meet_an_encrypted_target)
 {
     struct hti_target target = {
         .address = "b:1", .name = "b@test", .encryption = HT_ENCRYPT_COOKIE};
     struct pipe_node *b;
 
-    (void)state;
     w = pipe_new(5);
     a = pipe_start(w, "a", NULL);
     b = pipe_start(w, "b", NULL);
@@ -249,14 +189,13 @@ static void test_a_plain_link_does_not_meet_an_encrypted_target(void **state)
 
 /* The ractor node has given its name; before it proves its cookie the real one
  * comes. */
-static void test_a_late_proof_takes_no_pinned_name(void **state)
+TEST(test_a_late_proof_takes_no_pinned_name)
 {
     struct pipe_end *end;
     struct pipe_node *b;
     uint32_t challenge;
     bool closed;
 
-    (void)state;
     w = pipe_new(6);
     a = pipe_start(w, "a", &any);
     end = begin("b@test", "rust:9", 1);
@@ -272,13 +211,12 @@ static void test_a_late_proof_takes_no_pinned_name(void **state)
     pipe_free(w);
 }
 
-static void test_the_real_node_takes_its_name_back(void **state)
+TEST(test_the_real_node_takes_its_name_back)
 {
     struct pipe_end *end;
     struct pipe_node *b;
     bool closed;
 
-    (void)state;
     w = pipe_new(7);
     a = pipe_start(w, "a", &any);
     end = join("b@test", "rust:9");
@@ -293,13 +231,12 @@ static void test_the_real_node_takes_its_name_back(void **state)
     pipe_free(w);
 }
 
-static void test_ractor_names_do_not_flush_pins(void **state)
+TEST(test_ractor_names_do_not_flush_pins)
 {
     struct hti_cluster *c;
     struct hti_peer *peer;
     char name[64];
 
-    (void)state;
     w = pipe_new(8);
     a = pipe_start(w, "a", NULL);
     c = a->cluster;
@@ -319,13 +256,12 @@ static void test_ractor_names_do_not_flush_pins(void **state)
 /* ---- the relay ---------------------------------------------------------- */
 
 /* Whoever wants our answer to our own challenge cannot make us forget it. */
-static void test_an_issued_challenge_is_known_as_long_as_it_counts(void **state)
+TEST(test_an_issued_challenge_is_known_as_long_as_it_counts)
 {
     struct pipe_end *first;
     struct hti_link *link;
     uint32_t challenge;
 
-    (void)state;
     w = pipe_new(9);
     a = pipe_start(w, "a", &any);
     first = begin("x@test", "rust:9", 1);
@@ -346,14 +282,13 @@ static void test_an_issued_challenge_is_known_as_long_as_it_counts(void **state)
 
 /* ---- who else is there -------------------------------------------------- */
 
-static void test_nodes_are_told_so_often_a_second(void **state)
+TEST(test_nodes_are_told_so_often_a_second)
 {
     static const uint8_t ask[] = {0, 0, 0, 0, 0, 0, 0, 4, 0x1a, 2, 0x3a, 0};
     struct pipe_end *end;
     size_t once;
     bool closed;
 
-    (void)state;
     w = pipe_new(10);
     a = pipe_start(w, "a", &any);
     for (unsigned i = 0; i < 20; i++) {
@@ -400,12 +335,11 @@ static void send_sessions(struct pipe_end *end,
     pipe_settle(w);
 }
 
-static void test_told_names_are_those_that_a_peer_may_have(void **state)
+TEST(test_told_names_are_those_that_a_peer_may_have)
 {
     struct pipe_opts opts = any;
     struct pipe_end *end;
 
-    (void)state;
     opts.transitive = true;
     w = pipe_new(11);
     a = pipe_start(w, "a", &opts);
@@ -420,11 +354,10 @@ static void test_told_names_are_those_that_a_peer_may_have(void **state)
     pipe_free(w);
 }
 
-static void test_told_nodes_that_never_answer_are_given_up(void **state)
+TEST(test_told_nodes_that_never_answer_are_given_up)
 {
     struct pipe_opts opts = any;
 
-    (void)state;
     opts.transitive = true;
     w = pipe_new(12);
     a = pipe_start(w, "a", &opts);
@@ -437,13 +370,12 @@ static void test_told_nodes_that_never_answer_are_given_up(void **state)
 
 /* A peer that tells of a thousand nodes which do not exist keeps no other out.
  */
-static void test_told_nodes_that_never_answer_give_way(void **state)
+TEST(test_told_nodes_that_never_answer_give_way)
 {
     struct pipe_opts opts = any;
     char name[32], address[32];
     struct pipe_end *end;
 
-    (void)state;
     opts.transitive = true;
     w = pipe_new(17);
     a = pipe_start(w, "a", &opts);
@@ -462,13 +394,12 @@ static void test_told_nodes_that_never_answer_give_way(void **state)
 }
 
 /* Who has dialled us may die, and not remember us. */
-static void test_told_nodes_that_are_connected_are_remembered(void **state)
+TEST(test_told_nodes_that_are_connected_are_remembered)
 {
     struct pipe_opts opts = any;
     struct pipe_end *end;
     struct pipe_node *b;
 
-    (void)state;
     opts.transitive = true;
     w = pipe_new(16);
     a = pipe_start(w, "a", &opts);
@@ -486,7 +417,7 @@ static void test_told_nodes_that_are_connected_are_remembered(void **state)
 
 /* ---- local only --------------------------------------------------------- */
 
-static void test_local_only_actors_are_not_stopped_or_watched(void **state)
+TEST(test_local_only_actors_are_not_stopped_or_watched)
 {
     static const struct hti_rights member = {.who = {HTI_MEMBER, .name = "m@h"},
                                              .word = HTI_MAY_ALL};
@@ -494,7 +425,6 @@ static void test_local_only_actors_are_not_stopped_or_watched(void **state)
     struct pipe_node *b;
     ht_ref ref;
 
-    (void)state;
     w = pipe_new(13);
     a = pipe_start(w, "a", NULL);
     b = pipe_start(w, "b", NULL);
@@ -525,13 +455,12 @@ static void test_local_only_actors_are_not_stopped_or_watched(void **state)
 
 /* ---- rights ------------------------------------------------------------- */
 
-static void test_own_actors_are_not_ended_by_a_member(void **state)
+TEST(test_own_actors_are_not_ended_by_a_member)
 {
     struct probe own = {0}, far = {0};
     struct pipe_node *b;
     ht_ref ref;
 
-    (void)state;
     w = pipe_new(17);
     a = pipe_start(w, "a", NULL);
     b = pipe_start(w, "b", NULL);
@@ -578,12 +507,11 @@ static size_t joins(struct pipe_end *end, const char *scope)
     return ht_group_members(a->node, scope, "room", NULL, 0);
 }
 
-static void test_a_ractor_node_keeps_off_what_is_ours(void **state)
+TEST(test_a_ractor_node_keeps_off_what_is_ours)
 {
     struct probe own = {0}, named = {0};
     struct pipe_end *end;
 
-    (void)state;
     w = pipe_new(18);
     a = pipe_start(w, "a", &any);
     CHECK_OK(probe_spawn(a, "hardtack.x", false, &own));
@@ -600,7 +528,7 @@ static void test_a_ractor_node_keeps_off_what_is_ours(void **state)
 }
 
 /* What it may from now on it is told when it comes again. */
-static void test_new_rules_end_the_links_that_they_are_about(void **state)
+TEST(test_new_rules_end_the_links_that_they_are_about)
 {
     static const struct hti_rule rule = {.role = "ractor",
                                          .target = "send plain"};
@@ -610,7 +538,6 @@ static void test_new_rules_end_the_links_that_they_are_about(void **state)
     char why[200];
     bool closed;
 
-    (void)state;
     w = pipe_new(19);
     a = pipe_start(w, "a", &any);
     CHECK_OK(probe_spawn(a, "plain", false, &named));
@@ -637,7 +564,7 @@ static void test_new_rules_end_the_links_that_they_are_about(void **state)
 
 /* ---- large messages, small limits --------------------------------------- */
 
-static void test_many_large_messages_do_not_end_the_link(void **state)
+TEST(test_many_large_messages_do_not_end_the_link)
 {
     enum { COUNT = 12, BYTES = 1900000 };
     struct pipe_opts from = {.outbox_bytes_max = 256u << 20};
@@ -647,7 +574,6 @@ static void test_many_large_messages_do_not_end_the_link(void **state)
     struct pipe_node *b;
     uint64_t handle;
 
-    (void)state;
     CHECK(big != NULL);
     memset(p, 0, sizeof p);
     w = pipe_new(14);
@@ -668,7 +594,7 @@ static void test_many_large_messages_do_not_end_the_link(void **state)
 }
 
 /* Everything there is, for a peer that takes no more than 4 KiB at a time. */
-static void test_a_peer_with_small_frames_is_told_everything(void **state)
+TEST(test_a_peer_with_small_frames_is_told_everything)
 {
     enum { COUNT = 200 };
     struct pipe_opts small = {.frame_max = 4096, .message_max = 4096};
@@ -677,7 +603,6 @@ static void test_a_peer_with_small_frames_is_told_everything(void **state)
     char name[HTI_NAME_BYTES_MAX + 1], group[HTI_NAME_BYTES_MAX + 1];
     size_t count;
 
-    (void)state;
     memset(p, 0, sizeof p);
     memset(name, 'n', sizeof name - 1);
     memset(group, 'g', sizeof group - 1);
@@ -700,24 +625,4 @@ static void test_a_peer_with_small_frames_is_told_everything(void **state)
     pipe_free(w);
 }
 
-CHECK_MAIN(
-    cmocka_unit_test(test_a_stranger_with_our_name_cuts_no_open_link),
-    cmocka_unit_test(test_a_seed_survives_an_impostor_of_ourselves),
-    cmocka_unit_test(test_a_claimed_address_meets_no_target),
-    cmocka_unit_test(test_a_claim_does_not_stop_a_dial_that_takes_any_peer),
-    cmocka_unit_test(test_a_plain_link_does_not_meet_an_encrypted_target),
-    cmocka_unit_test(test_a_late_proof_takes_no_pinned_name),
-    cmocka_unit_test(test_the_real_node_takes_its_name_back),
-    cmocka_unit_test(test_ractor_names_do_not_flush_pins),
-    cmocka_unit_test(test_an_issued_challenge_is_known_as_long_as_it_counts),
-    cmocka_unit_test(test_nodes_are_told_so_often_a_second),
-    cmocka_unit_test(test_told_names_are_those_that_a_peer_may_have),
-    cmocka_unit_test(test_told_nodes_that_never_answer_are_given_up),
-    cmocka_unit_test(test_told_nodes_that_never_answer_give_way),
-    cmocka_unit_test(test_told_nodes_that_are_connected_are_remembered),
-    cmocka_unit_test(test_local_only_actors_are_not_stopped_or_watched),
-    cmocka_unit_test(test_own_actors_are_not_ended_by_a_member),
-    cmocka_unit_test(test_a_ractor_node_keeps_off_what_is_ours),
-    cmocka_unit_test(test_new_rules_end_the_links_that_they_are_about),
-    cmocka_unit_test(test_many_large_messages_do_not_end_the_link),
-    cmocka_unit_test(test_a_peer_with_small_frames_is_told_everything))
+CHECK_MAIN(NULL, NULL)

@@ -52,7 +52,7 @@ static void join(struct pipe_node *node, struct probe *member)
     CHECK_OK(ht_group_join(node->node, NULL, "g", member->ref));
 }
 
-static void test_a_leaving_node_is_chosen_last(void **state)
+TEST(test_a_leaving_node_is_chosen_last)
 {
     struct pipe_world *w = pipe_new(1);
     struct pipe_node *a = pipe_start(w, "a", NULL);
@@ -60,7 +60,6 @@ static void test_a_leaving_node_is_chosen_last(void **state)
     struct pipe_node *c = pipe_start(w, "c", NULL);
     struct probe watcher = {0}, on_b = {0}, on_c = {0};
 
-    (void)state;
     join(b, &on_b);
     join(c, &on_c);
     CHECK_OK(probe_spawn(a, NULL, false, &watcher));
@@ -89,7 +88,7 @@ static void test_a_leaving_node_is_chosen_last(void **state)
 }
 
 /* 0.1.0 does not know Leave. */
-static void test_an_older_node_sees_empty_groups(void **state)
+TEST(test_an_older_node_sees_empty_groups)
 {
     struct pipe_opts older = {.lacks = HTI_CAP_MEMBERS};
     struct pipe_world *w = pipe_new(2);
@@ -97,7 +96,6 @@ static void test_an_older_node_sees_empty_groups(void **state)
     struct pipe_node *b = pipe_start(w, "b", NULL);
     struct probe on_b = {0};
 
-    (void)state;
     join(b, &on_b);
     CHECK_OK(pipe_connect(a, "b:1", NULL, false, NULL, NULL));
     pipe_settle(w);
@@ -110,7 +108,7 @@ static void test_an_older_node_sees_empty_groups(void **state)
 }
 
 /* Not by either side, nor by what a third node tells. */
-static void test_a_disconnect_is_not_undone(void **state)
+TEST(test_a_disconnect_is_not_undone)
 {
     struct pipe_opts transitive = {.transitive = true};
     struct pipe_world *w = pipe_new(3);
@@ -118,7 +116,6 @@ static void test_a_disconnect_is_not_undone(void **state)
     struct pipe_node *b = pipe_start(w, "b", &transitive);
     struct pipe_node *c = pipe_start(w, "c", &transitive);
 
-    (void)state;
     CHECK_OK(pipe_connect(a, "b:1", NULL, false, NULL, NULL));
     CHECK_OK(pipe_connect(a, "c:1", NULL, false, NULL, NULL));
     CHECK_OK(pipe_connect(b, "c:1", NULL, false, NULL, NULL));
@@ -174,9 +171,8 @@ static void meet_again(bool leaves, const char *name, const char *address)
     pipe_free(w);
 }
 
-static void test_an_earlier_life_does_not_hide_a_node(void **state)
+TEST(test_an_earlier_life_does_not_hide_a_node)
 {
-    (void)state;
     meet_again(true, "b", "b:1");
     meet_again(false, "b", "b:2");
     meet_again(false, "c", "b:1");
@@ -190,14 +186,13 @@ static bool in_minority(const struct pipe_node *node)
     return company.minority != 0;
 }
 
-static void test_who_is_cut_off_knows_it(void **state)
+TEST(test_who_is_cut_off_knows_it)
 {
     struct pipe_world *w = pipe_new(4);
     struct pipe_node *a = pipe_start(w, "a", NULL);
     struct pipe_node *b = pipe_start(w, "b", NULL);
     struct pipe_node *c = pipe_start(w, "c", NULL);
 
-    (void)state;
     CHECK(!in_minority(a));
     CHECK_OK(pipe_connect(a, "b:1", NULL, true, NULL, NULL));
     CHECK_OK(pipe_connect(a, "c:1", NULL, true, NULL, NULL));
@@ -237,7 +232,7 @@ static uint64_t known(const struct pipe_node *node)
 
 /* A node that listens on no port is not dialled by those who hear of it, and is
  * missed only if its link was lost. */
-static void test_a_script_that_ends_is_not_missed(void **state)
+TEST(test_a_script_that_ends_is_not_missed)
 {
     const struct pipe_opts no_port = {.address = "script@test:0"};
     struct pipe_world *w = pipe_new(6);
@@ -247,7 +242,6 @@ static void test_a_script_that_ends_is_not_missed(void **state)
     struct pipe_node *script = pipe_start(w, "script", &no_port);
     unsigned rows = 0;
 
-    (void)state;
     CHECK_OK(pipe_connect(script, "a:1", NULL, true, NULL, NULL));
     pipe_settle(w);
     CHECK_OK(pipe_connect(b, "a:1", NULL, false, NULL, NULL));
@@ -272,9 +266,4 @@ static void test_a_script_that_ends_is_not_missed(void **state)
     pipe_free(w);
 }
 
-CHECK_MAIN(cmocka_unit_test(test_a_script_that_ends_is_not_missed),
-           cmocka_unit_test(test_a_leaving_node_is_chosen_last),
-           cmocka_unit_test(test_an_older_node_sees_empty_groups),
-           cmocka_unit_test(test_a_disconnect_is_not_undone),
-           cmocka_unit_test(test_an_earlier_life_does_not_hide_a_node),
-           cmocka_unit_test(test_who_is_cut_off_knows_it))
+CHECK_MAIN(NULL, NULL)

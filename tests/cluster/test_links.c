@@ -56,7 +56,7 @@ static bool are_ready(const struct pipe_node *a, const struct pipe_node *b)
     return see(a, b->name).ready == 1 && see(b, a->name).ready == 1;
 }
 
-static void test_connect(void **state)
+TEST(test_connect)
 {
     struct pipe_world *w = pipe_new(1);
     struct pipe_node *a = pipe_start(w, "a", NULL);
@@ -64,7 +64,6 @@ static void test_connect(void **state)
     struct probe watcher = {0};
     struct result r = {0};
 
-    (void)state;
     CHECK_OK(probe_spawn(b, NULL, false, &watcher));
     CHECK_OK(probe_watch_nodes(b, &watcher));
     CHECK_OK(pipe_connect(a, "b:1", NULL, false, on_result, &r));
@@ -83,14 +82,13 @@ static void test_connect(void **state)
     pipe_free(w);
 }
 
-static void test_connecting_twice_is_one_link(void **state)
+TEST(test_connecting_twice_is_one_link)
 {
     struct pipe_world *w = pipe_new(2);
     struct pipe_node *a = pipe_start(w, "a", NULL);
     struct pipe_node *b = pipe_start(w, "b", NULL);
     struct result r[3] = {{0}};
 
-    (void)state;
     CHECK_OK(pipe_connect(a, "b:1", NULL, false, on_result, &r[0]));
     CHECK_OK(pipe_connect(a, "b:1", NULL, false, on_result, &r[1]));
     pipe_settle(w);
@@ -105,9 +103,8 @@ static void test_connecting_twice_is_one_link(void **state)
 }
 
 /* Each dials the other in the same moment, whatever the delay. */
-static void test_simultaneous_dials_leave_one_link(void **state)
+TEST(test_simultaneous_dials_leave_one_link)
 {
-    (void)state;
     for (uint64_t latency = 0; latency < 4; latency++) {
         struct pipe_world *w = pipe_new(3 + latency);
         struct pipe_node *a = pipe_start(w, "a", NULL);
@@ -131,14 +128,13 @@ static void test_simultaneous_dials_leave_one_link(void **state)
 }
 
 /* Two addresses of one node: two connections in one direction. */
-static void test_two_addresses_leave_one_link(void **state)
+TEST(test_two_addresses_leave_one_link)
 {
     struct pipe_world *w = pipe_new(9);
     struct pipe_node *a = pipe_start(w, "a", NULL);
     struct pipe_node *b = pipe_start(w, "b", NULL);
     struct result r[2] = {{0}};
 
-    (void)state;
     pipe_set_latency(w, 5);
     CHECK_OK(pipe_connect(a, "b:1", NULL, false, on_result, &r[0]));
     CHECK_OK(pipe_connect(a, "b:1", "b@test", false, on_result, &r[1]));
@@ -196,9 +192,8 @@ static void second_way(bool a_first, bool a_second)
     pipe_free(w);
 }
 
-static void test_a_good_link_is_kept(void **state)
+TEST(test_a_good_link_is_kept)
 {
-    (void)state;
     second_way(true, true);
     second_way(true, false);
     second_way(false, true);
@@ -207,14 +202,13 @@ static void test_a_good_link_is_kept(void **state)
 
 /* The same, but the link there is has been silent for long: the new one
  * replaces it. */
-static void test_a_silent_link_is_replaced(void **state)
+TEST(test_a_silent_link_is_replaced)
 {
     struct pipe_world *w = pipe_new(95);
     struct pipe_node *a = pipe_start(w, "a", NULL);
     struct pipe_node *b = pipe_start(w, "b", NULL);
     struct result r[2] = {{0}};
 
-    (void)state;
     /* So that an address alone does not tell whom it leads to. */
     CHECK_OK(hti_cluster_set_connection_string(a->cluster, "other:9"));
     CHECK_OK(hti_cluster_set_connection_string(b->cluster, "else:9"));
@@ -233,13 +227,12 @@ static void test_a_silent_link_is_replaced(void **state)
     pipe_free(w);
 }
 
-static void test_refused_connection_ends_with_its_reason(void **state)
+TEST(test_refused_connection_ends_with_its_reason)
 {
     struct pipe_world *w = pipe_new(10);
     struct pipe_node *a = pipe_start(w, "a", NULL);
     struct result r = {0};
 
-    (void)state;
     CHECK_OK(pipe_connect(a, "nobody:1", NULL, false, on_result, &r));
     pipe_run(w, 10000);
     CHECK(r.count == 1 && r.err == HT_ENOCONN);
@@ -248,7 +241,7 @@ static void test_refused_connection_ends_with_its_reason(void **state)
     pipe_free(w);
 }
 
-static void test_wrong_cookie_is_refused(void **state)
+TEST(test_wrong_cookie_is_refused)
 {
     struct pipe_opts opts = {.cookie = "ffffffffffffffffffffffffffffffff"};
     struct pipe_world *w = pipe_new(11);
@@ -256,7 +249,6 @@ static void test_wrong_cookie_is_refused(void **state)
     struct pipe_node *b = pipe_start(w, "b", &opts);
     struct result r = {0};
 
-    (void)state;
     CHECK_OK(pipe_connect(a, "b:1", NULL, false, on_result, &r));
     pipe_settle(w);
     CHECK(r.count == 1 && r.err == HT_EAUTH);
@@ -264,13 +256,12 @@ static void test_wrong_cookie_is_refused(void **state)
     pipe_free(w);
 }
 
-static void test_wrong_name_is_refused(void **state)
+TEST(test_wrong_name_is_refused)
 {
     struct pipe_world *w = pipe_new(12);
     struct pipe_node *a = pipe_start(w, "a", NULL);
     struct result r = {0};
 
-    (void)state;
     pipe_start(w, "b", NULL);
     CHECK_OK(pipe_connect(a, "b:1", "c@test", false, on_result, &r));
     pipe_settle(w);
@@ -278,13 +269,12 @@ static void test_wrong_name_is_refused(void **state)
     pipe_free(w);
 }
 
-static void test_dialling_oneself_is_refused(void **state)
+TEST(test_dialling_oneself_is_refused)
 {
     struct pipe_world *w = pipe_new(13);
     struct pipe_node *a = pipe_start(w, "a", NULL);
     struct result r = {0};
 
-    (void)state;
     CHECK_OK(pipe_connect(a, "a:1", NULL, false, on_result, &r));
     pipe_settle(w);
     CHECK(r.count == 1);
@@ -301,9 +291,8 @@ static void test_dialling_oneself_is_refused(void **state)
 
 /* By an address that the other one does not know as its own: the dial loses,
  * and its maker learns by the link that there is what it asked for. */
-static void test_dialling_who_has_dialled_us_is_answered_at_once(void **state)
+TEST(test_dialling_who_has_dialled_us_is_answered_at_once)
 {
-    (void)state;
     for (unsigned i = 0; i < 2; i++) {
         struct pipe_opts alias = {.address = "alias:1"};
         struct pipe_world *w = pipe_new(40 + i);
@@ -328,13 +317,12 @@ static void test_dialling_who_has_dialled_us_is_answered_at_once(void **state)
     }
 }
 
-static void test_seed_is_dialled_until_it_is_there(void **state)
+TEST(test_seed_is_dialled_until_it_is_there)
 {
     struct pipe_world *w = pipe_new(14);
     struct pipe_node *a = pipe_start(w, "a", NULL);
     struct pipe_node *b;
 
-    (void)state;
     CHECK_OK(pipe_connect(a, "b:1", NULL, false, NULL, NULL));
     pipe_run(w, 60000);
     CHECK(pipe_dials(w) > 8 && pipe_dials(w) < 30);
@@ -346,14 +334,13 @@ static void test_seed_is_dialled_until_it_is_there(void **state)
     pipe_free(w);
 }
 
-static void test_lost_link_is_redialled_by_who_dialled(void **state)
+TEST(test_lost_link_is_redialled_by_who_dialled)
 {
     struct pipe_world *w = pipe_new(15);
     struct pipe_node *a = pipe_start(w, "a", NULL);
     struct pipe_node *b = pipe_start(w, "b", NULL);
     uint64_t handle;
 
-    (void)state;
     CHECK_OK(pipe_connect(a, "b:1", NULL, false, NULL, NULL));
     pipe_settle(w);
     handle = see(a, "b@test").handle;
@@ -370,14 +357,12 @@ static void test_lost_link_is_redialled_by_who_dialled(void **state)
     pipe_free(w);
 }
 
-static void
-test_a_link_that_breaks_at_once_is_redialled_less_often(void **state)
+TEST(test_a_link_that_breaks_at_once_is_redialled_less_often)
 {
     struct pipe_world *w = pipe_new(16);
     struct pipe_node *a = pipe_start(w, "a", NULL);
     struct pipe_node *b = pipe_start(w, "b", NULL);
 
-    (void)state;
     CHECK_OK(pipe_connect(a, "b:1", NULL, false, NULL, NULL));
     for (unsigned ms = 0; ms < 10000; ms += 10) {
         pipe_run(w, 10);
@@ -387,14 +372,13 @@ test_a_link_that_breaks_at_once_is_redialled_less_often(void **state)
     pipe_free(w);
 }
 
-static void test_once_is_not_redialled(void **state)
+TEST(test_once_is_not_redialled)
 {
     struct pipe_world *w = pipe_new(16);
     struct pipe_node *a = pipe_start(w, "a", NULL);
     struct pipe_node *b = pipe_start(w, "b", NULL);
     struct result r = {0};
 
-    (void)state;
     CHECK_OK(pipe_connect(a, "b:1", NULL, true, on_result, &r));
     pipe_settle(w);
     CHECK(r.err == HT_OK && are_ready(a, b));
@@ -404,13 +388,12 @@ static void test_once_is_not_redialled(void **state)
     pipe_free(w);
 }
 
-static void test_disconnect_stops_redialling(void **state)
+TEST(test_disconnect_stops_redialling)
 {
     struct pipe_world *w = pipe_new(17);
     struct pipe_node *a = pipe_start(w, "a", NULL);
     struct pipe_node *b = pipe_start(w, "b", NULL);
 
-    (void)state;
     CHECK_ERR(hti_cluster_disconnect(a->cluster, "b@test"), HT_ENOENT);
     CHECK_OK(pipe_connect(a, "b:1", NULL, false, NULL, NULL));
     pipe_settle(w);
@@ -421,14 +404,13 @@ static void test_disconnect_stops_redialling(void **state)
     pipe_free(w);
 }
 
-static void test_restart_is_a_new_incarnation(void **state)
+TEST(test_restart_is_a_new_incarnation)
 {
     struct pipe_world *w = pipe_new(18);
     struct pipe_node *a = pipe_start(w, "a", NULL);
     struct pipe_node *b = pipe_start(w, "b", NULL);
     uint64_t old;
 
-    (void)state;
     CHECK_OK(pipe_connect(a, "b:1", NULL, false, NULL, NULL));
     pipe_settle(w);
     old = see(a, "b@test").handle;
@@ -444,7 +426,7 @@ static void test_restart_is_a_new_incarnation(void **state)
 }
 
 /* The old life's connection still looks open: the new one takes its place. */
-static void test_new_incarnation_replaces_a_half_dead_one(void **state)
+TEST(test_new_incarnation_replaces_a_half_dead_one)
 {
     struct pipe_opts newer = {.address = "b:2"};
     struct pipe_world *w = pipe_new(19);
@@ -454,7 +436,6 @@ static void test_new_incarnation_replaces_a_half_dead_one(void **state)
     struct probe watcher = {0};
     uint64_t handle;
 
-    (void)state;
     CHECK_OK(probe_spawn(a, NULL, false, &watcher));
     CHECK_OK(probe_watch_nodes(a, &watcher));
     CHECK_OK(pipe_connect(old, "a:1", NULL, true, NULL, NULL));
@@ -480,13 +461,12 @@ static void test_new_incarnation_replaces_a_half_dead_one(void **state)
     pipe_free(w);
 }
 
-static void test_events_say_who_is_hidden(void **state)
+TEST(test_events_say_who_is_hidden)
 {
     struct pipe_world *w = pipe_new(20);
     struct pipe_node *a = pipe_start(w, "a", NULL);
     struct probe watcher = {0};
 
-    (void)state;
     CHECK_OK(probe_spawn(a, NULL, false, &watcher));
     CHECK_OK(probe_watch_nodes(a, &watcher));
     for (unsigned i = 0; i < 2; i++) {
@@ -505,7 +485,7 @@ static void test_events_say_who_is_hidden(void **state)
     pipe_free(w);
 }
 
-static void test_hidden_client_leaves_nothing(void **state)
+TEST(test_hidden_client_leaves_nothing)
 {
     struct pipe_opts hidden = {.hidden = true};
     struct pipe_opts transitive = {.transitive = true};
@@ -516,7 +496,6 @@ static void test_hidden_client_leaves_nothing(void **state)
     struct probe server = {0}, named = {0};
     ht_ref ref;
 
-    (void)state;
     CHECK_OK(probe_spawn(a, "server", false, &server));
     CHECK_OK(ht_group_join(a->node, NULL, "servers", server.ref));
     CHECK_OK(probe_spawn(cli, "mine", false, &named));
@@ -538,7 +517,7 @@ static void test_hidden_client_leaves_nothing(void **state)
     pipe_free(w);
 }
 
-static void test_transitive_nodes_find_each_other(void **state)
+TEST(test_transitive_nodes_find_each_other)
 {
     struct pipe_opts transitive = {.transitive = true};
     struct pipe_world *w = pipe_new(21);
@@ -547,7 +526,6 @@ static void test_transitive_nodes_find_each_other(void **state)
     struct pipe_node *c = pipe_start(w, "c", &transitive);
     struct pipe_node *d = pipe_start(w, "d", NULL);
 
-    (void)state;
     CHECK_OK(pipe_connect(b, "a:1", NULL, false, NULL, NULL));
     pipe_settle(w);
     CHECK_OK(pipe_connect(c, "a:1", NULL, false, NULL, NULL));
@@ -561,13 +539,12 @@ static void test_transitive_nodes_find_each_other(void **state)
     pipe_free(w);
 }
 
-static void test_silent_peer_is_given_up(void **state)
+TEST(test_silent_peer_is_given_up)
 {
     struct pipe_world *w = pipe_new(22);
     struct pipe_node *a = pipe_start(w, "a", NULL);
     struct pipe_node *b = pipe_start(w, "b", NULL);
 
-    (void)state;
     CHECK_OK(pipe_connect(a, "b:1", NULL, true, NULL, NULL));
     pipe_run(w, 30000);
     CHECK(are_ready(a, b));
@@ -578,14 +555,13 @@ static void test_silent_peer_is_given_up(void **state)
     pipe_free(w);
 }
 
-static void test_stop_ends_every_link(void **state)
+TEST(test_stop_ends_every_link)
 {
     struct pipe_world *w = pipe_new(23);
     struct pipe_node *a = pipe_start(w, "a", NULL);
     struct pipe_node *b = pipe_start(w, "b", NULL);
     struct result r = {0};
 
-    (void)state;
     CHECK_OK(pipe_connect(a, "b:1", NULL, false, NULL, NULL));
     pipe_settle(w);
     hti_cluster_stop(a->cluster);
@@ -600,13 +576,12 @@ static void test_stop_ends_every_link(void **state)
 }
 
 /* A connect that waits is answered once when the node stops. */
-static void test_stop_answers_who_waits(void **state)
+TEST(test_stop_answers_who_waits)
 {
     struct pipe_world *w = pipe_new(24);
     struct pipe_node *a = pipe_start(w, "a", NULL);
     struct result r = {0};
 
-    (void)state;
     pipe_set_latency(w, 50);
     CHECK_OK(pipe_connect(a, "b:1", NULL, false, on_result, &r));
     hti_cluster_stop(a->cluster);
@@ -616,7 +591,7 @@ static void test_stop_answers_who_waits(void **state)
     pipe_free(w);
 }
 
-static void test_refs_as_text(void **state)
+TEST(test_refs_as_text)
 {
     struct pipe_world *w = pipe_new(25);
     struct pipe_node *a = pipe_start(w, "a", NULL);
@@ -625,7 +600,6 @@ static void test_refs_as_text(void **state)
     char text[300], other[300];
     ht_ref ref, back;
 
-    (void)state;
     CHECK_OK(probe_spawn(b, NULL, false, &server));
     CHECK_OK(ht_group_join(b->node, NULL, "g", server.ref));
     CHECK_OK(pipe_connect(a, "b:1", NULL, false, NULL, NULL));
@@ -650,29 +624,4 @@ static void test_refs_as_text(void **state)
     pipe_free(w);
 }
 
-CHECK_MAIN(
-    cmocka_unit_test(test_connect),
-    cmocka_unit_test(test_connecting_twice_is_one_link),
-    cmocka_unit_test(test_simultaneous_dials_leave_one_link),
-    cmocka_unit_test(test_two_addresses_leave_one_link),
-    cmocka_unit_test(test_a_good_link_is_kept),
-    cmocka_unit_test(test_a_silent_link_is_replaced),
-    cmocka_unit_test(test_refused_connection_ends_with_its_reason),
-    cmocka_unit_test(test_wrong_cookie_is_refused),
-    cmocka_unit_test(test_wrong_name_is_refused),
-    cmocka_unit_test(test_dialling_oneself_is_refused),
-    cmocka_unit_test(test_dialling_who_has_dialled_us_is_answered_at_once),
-    cmocka_unit_test(test_seed_is_dialled_until_it_is_there),
-    cmocka_unit_test(test_lost_link_is_redialled_by_who_dialled),
-    cmocka_unit_test(test_a_link_that_breaks_at_once_is_redialled_less_often),
-    cmocka_unit_test(test_once_is_not_redialled),
-    cmocka_unit_test(test_disconnect_stops_redialling),
-    cmocka_unit_test(test_restart_is_a_new_incarnation),
-    cmocka_unit_test(test_new_incarnation_replaces_a_half_dead_one),
-    cmocka_unit_test(test_events_say_who_is_hidden),
-    cmocka_unit_test(test_hidden_client_leaves_nothing),
-    cmocka_unit_test(test_transitive_nodes_find_each_other),
-    cmocka_unit_test(test_silent_peer_is_given_up),
-    cmocka_unit_test(test_stop_ends_every_link),
-    cmocka_unit_test(test_stop_answers_who_waits),
-    cmocka_unit_test(test_refs_as_text))
+CHECK_MAIN(NULL, NULL)

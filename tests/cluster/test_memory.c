@@ -36,14 +36,13 @@ static bool connect_with_failure(long nth)
     return nth < 60;
 }
 
-static void test_each_allocation_fails_once(void **state)
+TEST(test_each_allocation_fails_once)
 {
     long nth = 1;
 
-    (void)state;
     while (connect_with_failure(nth)) {
         nth++;
     }
 }
 
-CHECK_MAIN(cmocka_unit_test(test_each_allocation_fails_once))
+CHECK_MAIN(NULL, NULL)

@@ -74,13 +74,12 @@ static struct hti_outbox *make_outbox(size_t max, _Atomic unsigned *wakes)
     return o;
 }
 
-static void test_frames_come_out_in_order(void **state)
+TEST(test_frames_come_out_in_order)
 {
     _Atomic unsigned wakes;
     struct hti_outbox *o = make_outbox(1 << 20, &wakes);
     struct hti_slice slice;
 
-    (void)state;
     for (uint32_t i = 0; i < 100; i++) {
         CHECK_OK(push(o, i % 7, i, 10));
     }
@@ -91,12 +90,11 @@ static void test_frames_come_out_in_order(void **state)
     hti_outbox_unref(o);
 }
 
-static void test_wakes_on_the_edge_only(void **state)
+TEST(test_wakes_on_the_edge_only)
 {
     _Atomic unsigned wakes;
     struct hti_outbox *o = make_outbox(1 << 20, &wakes);
 
-    (void)state;
     CHECK_OK(push(o, 0, 1, 10));
     CHECK_OK(push(o, 0, 2, 10));
     assert_int_equal(wakes, 1);
@@ -109,13 +107,12 @@ static void test_wakes_on_the_edge_only(void **state)
     hti_outbox_unref(o);
 }
 
-static void test_entering_pins(void **state)
+TEST(test_entering_pins)
 {
     _Atomic unsigned wakes;
     struct hti_outbox *o = make_outbox(1 << 20, &wakes);
     struct hti_frame *frame = make(0, 1, 10);
 
-    (void)state;
     hti_outbox_enter(o);
     CHECK_OK(hti_outbox_push_inside(o, &frame, HTI_ROOM_CAST));
     CHECK(frame == NULL);
@@ -138,7 +135,7 @@ static void test_entering_pins(void **state)
     hti_outbox_unref(o);
 }
 
-static void test_refuses_without_credit(void **state)
+TEST(test_refuses_without_credit)
 {
     _Atomic unsigned wakes;
     struct hti_outbox *o = make_outbox(1000, &wakes);
@@ -146,7 +143,6 @@ static void test_refuses_without_credit(void **state)
     struct hti_frame *frame;
     struct hti_slice slice;
 
-    (void)state;
     CHECK_OK(push(o, 0, 1, 5000)); /* an empty outbox takes anything */
     CHECK_ERR(push(o, 0, 2, 10), HT_EBUSY);
     CHECK(!hti_outbox_is_writable(o));
@@ -166,13 +162,12 @@ static void test_refuses_without_credit(void **state)
 }
 
 /* A peer that does not read cannot make us keep control frames for ever. */
-static void test_calls_have_more_room_than_casts(void **state)
+TEST(test_calls_have_more_room_than_casts)
 {
     _Atomic unsigned wakes;
     struct hti_outbox *o = make_outbox(1000, &wakes);
     struct hti_frame *frame = make(1, 1, 92);
 
-    (void)state;
     while (push(o, 0, 1, 92) == HT_OK) {
     }
     CHECK_OK(hti_outbox_push(o, &frame, HTI_ROOM_CALL));
@@ -182,7 +177,7 @@ static void test_calls_have_more_room_than_casts(void **state)
     hti_outbox_unref(o);
 }
 
-static void test_urgent_is_bounded_too(void **state)
+TEST(test_urgent_is_bounded_too)
 {
     _Atomic unsigned wakes;
     struct hti_outbox *o = make_outbox(1000, &wakes);
@@ -190,7 +185,6 @@ static void test_urgent_is_bounded_too(void **state)
     ht_err err = HT_OK;
     size_t taken = 0;
 
-    (void)state;
     while (err == HT_OK) {
         frame = make(0, 0, 92);
         err = hti_outbox_push(o, &frame, HTI_ROOM_URGENT);
@@ -202,12 +196,11 @@ static void test_urgent_is_bounded_too(void **state)
     hti_outbox_unref(o);
 }
 
-static void test_nothing_enters_after_close(void **state)
+TEST(test_nothing_enters_after_close)
 {
     _Atomic unsigned wakes;
     struct hti_outbox *o = make_outbox(1000, &wakes);
 
-    (void)state;
     CHECK_OK(push(o, 0, 1, 10));
     hti_outbox_close(o);
     hti_outbox_close(o);
@@ -240,7 +233,7 @@ static size_t drain(struct hti_outbox *o, struct seen *seen, size_t max)
     return n;
 }
 
-static void test_a_large_frame_goes_in_pieces(void **state)
+TEST(test_a_large_frame_goes_in_pieces)
 {
     const size_t len = 3 * HTI_FRAGMENT_BYTES + 17;
     _Atomic unsigned wakes;
@@ -250,7 +243,6 @@ static void test_a_large_frame_goes_in_pieces(void **state)
     struct hti_slice slice;
     size_t at = 0;
 
-    (void)state;
     hti_outbox_fragment(o, HTI_FRAGMENT_BYTES, UINT64_MAX);
     CHECK_OK(push(o, 5, 77, len));
     while (hti_outbox_pop(o, &slice)) {
@@ -282,14 +274,13 @@ static void test_a_large_frame_goes_in_pieces(void **state)
     hti_outbox_unref(o);
 }
 
-static void test_small_frames_pass_a_large_one_of_another_pair(void **state)
+TEST(test_small_frames_pass_a_large_one_of_another_pair)
 {
     _Atomic unsigned wakes;
     struct hti_outbox *o = make_outbox(8 << 20, &wakes);
     struct seen seen[64];
     size_t n, last_piece = 0, small = 0, after = 0;
 
-    (void)state;
     hti_outbox_fragment(o, HTI_FRAGMENT_BYTES, UINT64_MAX);
     CHECK_OK(push(o, 1, 100, 4 * HTI_FRAGMENT_BYTES));
     CHECK_OK(push(o, 2, 200, 10));
@@ -312,14 +303,13 @@ static void test_small_frames_pass_a_large_one_of_another_pair(void **state)
     hti_outbox_unref(o);
 }
 
-static void test_pairs_with_large_frames_take_turns(void **state)
+TEST(test_pairs_with_large_frames_take_turns)
 {
     _Atomic unsigned wakes;
     struct hti_outbox *o = make_outbox(8 << 20, &wakes);
     struct seen seen[64];
     size_t n;
 
-    (void)state;
     hti_outbox_fragment(o, HTI_FRAGMENT_BYTES, UINT64_MAX);
     CHECK_OK(push(o, 1, 1, 3 * HTI_FRAGMENT_BYTES));
     CHECK_OK(push(o, 2, 2, 3 * HTI_FRAGMENT_BYTES));
@@ -331,14 +321,13 @@ static void test_pairs_with_large_frames_take_turns(void **state)
     hti_outbox_unref(o);
 }
 
-static void test_unacknowledged_pieces_leave_room_for_control(void **state)
+TEST(test_unacknowledged_pieces_leave_room_for_control)
 {
     _Atomic unsigned wakes;
     struct hti_outbox *o = make_outbox(4096, &wakes);
     struct hti_frame *frame = hti_frame_ready();
     struct hti_slice slice;
 
-    (void)state;
     hti_outbox_fragment(o, HTI_FRAGMENT_BYTES, UINT64_MAX);
     CHECK_OK(push(o, 1, 1, 8 * HTI_FRAGMENT_BYTES));
     for (unsigned i = 0; i < 7; i++) {
@@ -349,7 +338,7 @@ static void test_unacknowledged_pieces_leave_room_for_control(void **state)
 }
 
 /* Many small ones must not starve a large one. */
-static void test_a_large_frame_gets_its_share(void **state)
+TEST(test_a_large_frame_gets_its_share)
 {
     _Atomic unsigned wakes;
     struct hti_outbox *o = make_outbox(8 << 20, &wakes);
@@ -357,7 +346,6 @@ static void test_a_large_frame_gets_its_share(void **state)
     struct hti_slice slice;
     uint32_t number;
 
-    (void)state;
     hti_outbox_fragment(o, HTI_FRAGMENT_BYTES, UINT64_MAX);
     CHECK_OK(push(o, 1, 1, 2 * HTI_FRAGMENT_BYTES));
     for (uint32_t i = 0; i < 1000; i++) {
@@ -373,26 +361,24 @@ static void test_a_large_frame_gets_its_share(void **state)
     hti_outbox_unref(o);
 }
 
-static void test_whole_when_the_peer_takes_no_pieces(void **state)
+TEST(test_whole_when_the_peer_takes_no_pieces)
 {
     _Atomic unsigned wakes;
     struct hti_outbox *o = make_outbox(8 << 20, &wakes);
     struct seen seen[4];
 
-    (void)state;
     CHECK_OK(push(o, 1, 1, 3 * HTI_FRAGMENT_BYTES));
     assert_int_equal(drain(o, seen, 4), 1);
     CHECK(!seen[0].piece);
     hti_outbox_unref(o);
 }
 
-static void test_what_is_left_is_freed(void **state)
+TEST(test_what_is_left_is_freed)
 {
     _Atomic unsigned wakes;
     struct hti_outbox *o = make_outbox(8 << 20, &wakes);
     struct hti_slice slice;
 
-    (void)state;
     hti_outbox_fragment(o, HTI_FRAGMENT_BYTES, UINT64_MAX);
     CHECK_OK(push(o, 1, 1, 3 * HTI_FRAGMENT_BYTES));
     CHECK_OK(push(o, 1, 2, 10));
@@ -444,13 +430,12 @@ static uint64_t queued(struct hti_outbox *o)
     return stats.queued_bytes;
 }
 
-static void test_names_that_wait_share_a_frame(void **state)
+TEST(test_names_that_wait_share_a_frame)
 {
     _Atomic unsigned wakes;
     struct hti_outbox *o = make_outbox(1 << 20, &wakes);
     uint64_t popped;
 
-    (void)state;
     CHECK_OK(hti_outbox_push_name(o, 0, "abc"));
     assert_int_equal(pop_names(o, 0), 1);
     for (uint64_t i = 1; i <= 1000; i++) {
@@ -478,14 +463,13 @@ static void *name_many(void *arg)
     return NULL;
 }
 
-static void test_names_arrive_while_others_are_added(void **state)
+TEST(test_names_arrive_while_others_are_added)
 {
     _Atomic unsigned wakes;
     struct hti_outbox *o = make_outbox(1 << 24, &wakes);
     uint64_t popped = 0;
     pthread_t thread;
 
-    (void)state;
     pthread_create(&thread, NULL, name_many, o);
     while (popped < 20000) {
         uint64_t count = pop_names(o, popped + 1);
@@ -594,7 +578,7 @@ static bool run_sleep(struct run *run)
 
 /* Every frame arrives, each pair in order.  The loop is woken only when it
  * sleeps, and no wake-up is lost: the test would hang. */
-static void test_producers_and_a_sleeping_loop(void **state)
+TEST(test_producers_and_a_sleeping_loop)
 {
     struct producer p[PRODUCERS] = {{0}};
     uint32_t next[PRODUCERS + 1] = {0};
@@ -604,7 +588,6 @@ static void test_producers_and_a_sleeping_loop(void **state)
     unsigned left = PRODUCERS * EACH;
     struct run run;
 
-    (void)state;
     run_init(&run, p, threads);
     while (left > 0) {
         run_wait(&run);
@@ -633,9 +616,8 @@ static void test_producers_and_a_sleeping_loop(void **state)
 
 /* After close returns nobody pushes and nobody calls on_busy: what it uses is
  * taken away at once. */
-static void test_close_waits_for_those_inside(void **state)
+TEST(test_close_waits_for_those_inside)
 {
-    (void)state;
     for (unsigned round = 0; round < 20; round++) {
         struct producer p[PRODUCERS] = {{0}};
         pthread_t threads[PRODUCERS];
@@ -667,21 +649,4 @@ static void test_close_waits_for_those_inside(void **state)
     }
 }
 
-CHECK_MAIN(cmocka_unit_test(test_names_that_wait_share_a_frame),
-           cmocka_unit_test(test_names_arrive_while_others_are_added),
-           cmocka_unit_test(test_frames_come_out_in_order),
-           cmocka_unit_test(test_wakes_on_the_edge_only),
-           cmocka_unit_test(test_entering_pins),
-           cmocka_unit_test(test_refuses_without_credit),
-           cmocka_unit_test(test_calls_have_more_room_than_casts),
-           cmocka_unit_test(test_urgent_is_bounded_too),
-           cmocka_unit_test(test_nothing_enters_after_close),
-           cmocka_unit_test(test_a_large_frame_goes_in_pieces),
-           cmocka_unit_test(test_small_frames_pass_a_large_one_of_another_pair),
-           cmocka_unit_test(test_pairs_with_large_frames_take_turns),
-           cmocka_unit_test(test_unacknowledged_pieces_leave_room_for_control),
-           cmocka_unit_test(test_a_large_frame_gets_its_share),
-           cmocka_unit_test(test_whole_when_the_peer_takes_no_pieces),
-           cmocka_unit_test(test_what_is_left_is_freed),
-           cmocka_unit_test(test_producers_and_a_sleeping_loop),
-           cmocka_unit_test(test_close_waits_for_those_inside))
+CHECK_MAIN(NULL, NULL)

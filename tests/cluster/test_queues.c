@@ -53,11 +53,10 @@ static size_t bytes_before(struct hti_queues *q, uint64_t pair)
     }
 }
 
-static void test_a_new_pair_goes_first(void **state)
+TEST(test_a_new_pair_goes_first)
 {
     struct hti_queues q;
 
-    (void)state;
     hti_queues_init(&q);
     for (uint32_t i = 0; i < 5000; i++) {
         push(&q, PAIR(i % 5), i, 1000);
@@ -72,13 +71,12 @@ static void test_a_new_pair_goes_first(void **state)
 
 /* Each pair has a queue of its own, so no pair's second large frame is before
  * the first of another. */
-static void test_any_number_of_pairs_take_turns(void **state)
+TEST(test_any_number_of_pairs_take_turns)
 {
     enum { PAIRS = 1000 };
     struct hti_queues q;
     struct popped p;
 
-    (void)state;
     hti_queues_init(&q);
     for (uint32_t i = 0; i < 3 * PAIRS; i++) {
         push(&q, PAIR(i / 3), i % 3, HTI_TURN_BYTES);
@@ -92,13 +90,12 @@ static void test_any_number_of_pairs_take_turns(void **state)
     hti_queues_fini(&q);
 }
 
-static void test_a_flood_of_new_pairs_starves_nobody(void **state)
+TEST(test_a_flood_of_new_pairs_starves_nobody)
 {
     struct hti_queues q;
     struct popped p;
     unsigned old = 0;
 
-    (void)state;
     hti_queues_init(&q);
     for (uint32_t i = 0; i < 10; i++) {
         push(&q, PAIR(0), i, HTI_TURN_BYTES);
@@ -114,13 +111,12 @@ static void test_a_flood_of_new_pairs_starves_nobody(void **state)
 
 /* Somebody who always sends one message more, as soon as the last one is gone,
  * gets a share and not everything. */
-static void test_a_pair_is_new_only_once(void **state)
+TEST(test_a_pair_is_new_only_once)
 {
     struct hti_queues q;
     size_t bulk = 0, calls = 0;
     struct popped p;
 
-    (void)state;
     hti_queues_init(&q);
     for (uint32_t i = 0; i < 1000; i++) {
         push(&q, PAIR(1), i, 1000);
@@ -141,7 +137,7 @@ static void test_a_pair_is_new_only_once(void **state)
 
 /* Whatever comes, of however many pairs: each pair's frames leave in order, all
  * of them, and no more is unfinished than the peer stores. */
-static void test_order_and_limits(void **state)
+TEST(test_order_and_limits)
 {
     enum { PAIRS = 600, ROUNDS = 30000 };
     static uint32_t sent[PAIRS], got[PAIRS];
@@ -150,7 +146,6 @@ static void test_order_and_limits(void **state)
     uint64_t seed = 7;
     struct popped p;
 
-    (void)state;
     hti_queues_init(&q);
     q.whole_max = 100000;
     q.unfinished_max = unfinished_max;
@@ -180,12 +175,11 @@ static void test_order_and_limits(void **state)
 }
 
 /* Without memory for their queues, the pairs share one until it is empty. */
-static void test_without_memory(void **state)
+TEST(test_without_memory)
 {
     struct hti_queues q;
     struct popped p;
 
-    (void)state;
     hti_queues_init(&q);
     for (uint32_t i = 0; i < 10; i++) {
         struct hti_frame *frame = hti_frame_new(4, PAIR(i % 3));
@@ -202,11 +196,10 @@ static void test_without_memory(void **state)
     CHECK(!pop(&q, &p));
 }
 
-static void test_pairs_stay_in_order_whichever_allocation_fails(void **state)
+TEST(test_pairs_stay_in_order_whichever_allocation_fails)
 {
     enum { PAIRS = 70 }; /* the table grows once */
 
-    (void)state;
     for (unsigned fails = 1; fails < PAIRS + 5; fails++) {
         struct hti_frame *frames[2 * PAIRS];
         uint32_t got[PAIRS] = {0};
@@ -231,12 +224,4 @@ static void test_pairs_stay_in_order_whichever_allocation_fails(void **state)
     }
 }
 
-CHECK_MAIN(
-    cmocka_unit_test(test_a_flood_of_new_pairs_starves_nobody),
-
-    cmocka_unit_test(test_any_number_of_pairs_take_turns),
-    cmocka_unit_test(test_pairs_stay_in_order_whichever_allocation_fails),
-    cmocka_unit_test(test_a_new_pair_goes_first),
-    cmocka_unit_test(test_a_pair_is_new_only_once),
-    cmocka_unit_test(test_order_and_limits),
-    cmocka_unit_test(test_without_memory))
+CHECK_MAIN(NULL, NULL)

@@ -1,19 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A ractor node, played by hand, against a whole Hardtack node: what it is
  * told, what it may do, and what its silence means. */
+#include "tests/cluster/ractor_handshake.h"
 #include "tests/lib/check.h"
 #include "tests/lib/probe.h"
 
-#include "proto/control.h"
-
-#define COOKIE  "ractor cookie"
-#define PAYLOAD (1 << 20)
-
-static struct pipe_world *w;
 static struct pipe_node *a;
 static struct pipe_end *end;
 static struct probe pa;
-static uint8_t payload[PAYLOAD];
 
 static void start(void)
 {
@@ -27,81 +21,14 @@ static void start(void)
     CHECK_OK(probe_spawn(a, "pa", false, &pa));
 }
 
-static Hardtack__Wire__AuthenticationMessage *
-receive_auth(struct hti_decoded *ret)
-{
-    struct hti_envelope envelope;
-    long len;
-
-    pipe_settle(w);
-    len = pipe_raw_receive(end, payload, sizeof payload);
-    CHECK(len > 0);
-    CHECK_OK(hti_envelope_decode(payload, (size_t)len, &envelope));
-    assert_int_equal(envelope.kind, HTI_ENVELOPE_AUTH);
-    CHECK_OK(hti_decode(&hardtack__wire__authentication_message__descriptor,
-                        envelope.body, ret));
-    return ret->m.auth;
-}
-
-static void send_name(const char *name)
-{
-    Hardtack__Wire__AuthenticationMessage m =
-        HARDTACK__WIRE__AUTHENTICATION_MESSAGE__INIT;
-    Hardtack__Wire__NameMessage n = HARDTACK__WIRE__NAME_MESSAGE__INIT;
-
-    n.has_name = n.has_connection_string = n.has_connection_id = true;
-    n.name = hti_pb_bytes(name, strlen(name));
-    n.connection_string = hti_pb_bytes("rust:9", 6);
-    n.connection_id = 77;
-    m.msg_case = HARDTACK__WIRE__AUTHENTICATION_MESSAGE__MSG_NAME;
-    m.name = &n;
-    pipe_raw_send_frame(end, hti_frame_auth(&m));
-}
-
-static void send_reply(uint32_t challenge, uint32_t own)
-{
-    Hardtack__Wire__AuthenticationMessage m =
-        HARDTACK__WIRE__AUTHENTICATION_MESSAGE__INIT;
-    Hardtack__Wire__ChallengeReply r = HARDTACK__WIRE__CHALLENGE_REPLY__INIT;
-    uint8_t digest[32];
-
-    hti_ractor_digest(COOKIE, strlen(COOKIE), challenge, digest);
-    r.has_challenge = r.has_digest = true;
-    r.challenge = own;
-    r.digest = hti_pb_bytes(digest, sizeof digest);
-    m.msg_case = HARDTACK__WIRE__AUTHENTICATION_MESSAGE__MSG_CLIENT_CHALLENGE;
-    m.client_challenge = &r;
-    pipe_raw_send_frame(end, hti_frame_auth(&m));
-}
-
-static uint32_t receive_challenge(void)
-{
-    struct hti_decoded d;
-    uint32_t challenge;
-
-    receive_auth(&d);
-    assert_int_equal(d.m.auth->msg_case,
-                     HARDTACK__WIRE__AUTHENTICATION_MESSAGE__MSG_SERVER_STATUS);
-    assert_int_equal(d.m.auth->server_status->status, 0);
-    hti_decoded_fini(&d);
-    receive_auth(&d);
-    assert_int_equal(
-        d.m.auth->msg_case,
-        HARDTACK__WIRE__AUTHENTICATION_MESSAGE__MSG_SERVER_CHALLENGE);
-    CHECK(d.m.auth->server_challenge->hello == NULL);
-    challenge = d.m.auth->server_challenge->challenge;
-    hti_decoded_fini(&d);
-    return challenge;
-}
-
 static void handshake(const char *name)
 {
     struct hti_decoded d;
 
     end = pipe_raw(a);
-    send_name(name);
-    send_reply(receive_challenge(), 4711);
-    receive_auth(&d);
+    send_name(end, name, "rust:9", 77);
+    send_reply(end, receive_challenge(end), 4711);
+    receive_auth(end, &d);
     assert_int_equal(d.m.auth->msg_case,
                      HARDTACK__WIRE__AUTHENTICATION_MESSAGE__MSG_SERVER_ACK);
     hti_decoded_fini(&d);
@@ -199,9 +126,8 @@ static void note_peer(const ht_peer_info *info, void *arg)
 
 /* ---- tests -------------------------------------------------------------- */
 
-static void test_sync_in_order(void **state)
+TEST(test_sync_in_order)
 {
-    (void)state;
     start();
     CHECK_OK(ht_group_join(a->node, NULL, "g", pa.ref));
     handshake("rust@test");
@@ -212,11 +138,10 @@ static void test_sync_in_order(void **state)
     pipe_free(w);
 }
 
-static void test_calls_in(void **state)
+TEST(test_calls_in)
 {
     struct probe secret = {0};
 
-    (void)state;
     start();
     CHECK_OK(probe_spawn(a, NULL, false, &secret));
     handshake("rust@test");
@@ -235,13 +160,12 @@ static void test_calls_in(void **state)
 
 /* It cannot be told to stop, so it is read no faster than its messages are
  * handled.  That costs it neither messages nor the link. */
-static void test_a_burst_is_not_lost(void **state)
+TEST(test_a_burst_is_not_lost)
 {
     enum { BURST = 20000 };
     struct hti_wire_cast cast = {.variant = {"x", 1}};
     ht_peer_info info;
 
-    (void)state;
     start();
     handshake("rust@test");
     receive_all();
@@ -259,12 +183,11 @@ static void test_a_burst_is_not_lost(void **state)
     pipe_free(w);
 }
 
-static void test_casts_and_calls_out(void **state)
+TEST(test_casts_and_calls_out)
 {
     struct hti_wire_reply reply = {.what = {"yes", 3}};
     ht_ref ref;
 
-    (void)state;
     start();
     handshake("rust@test");
     receive_all();
@@ -306,12 +229,11 @@ static void test_casts_and_calls_out(void **state)
     pipe_free(w);
 }
 
-static void test_terminate_stands_for_down(void **state)
+TEST(test_terminate_stands_for_down)
 {
     uint64_t pid = 5;
     ht_ref ref;
 
-    (void)state;
     start();
     handshake("rust@test");
     receive_all();
@@ -334,11 +256,10 @@ static void test_terminate_stands_for_down(void **state)
     pipe_free(w);
 }
 
-static void test_terminate_fails_the_calls_that_are_left(void **state)
+TEST(test_terminate_fails_the_calls_that_are_left)
 {
     uint64_t pid = 5;
 
-    (void)state;
     start();
     handshake("rust@test");
     send_join(pid, "rust", true);
@@ -358,11 +279,10 @@ static void test_terminate_fails_the_calls_that_are_left(void **state)
     pipe_free(w);
 }
 
-static void test_each_session_is_a_new_node(void **state)
+TEST(test_each_session_is_a_new_node)
 {
     ht_ref ref;
 
-    (void)state;
     start();
     handshake("rust@test");
     send_join(3, "rust", true);
@@ -382,18 +302,17 @@ static void test_each_session_is_a_new_node(void **state)
 }
 
 /* A name that was a Hardtack node's is not a ractor node's. */
-static void test_pinned_names(void **state)
+TEST(test_pinned_names)
 {
     struct pipe_node *b;
 
-    (void)state;
     start();
     b = pipe_start(w, "b", NULL);
     CHECK_OK(pipe_connect(b, "a:1", NULL, true, NULL, NULL));
     pipe_settle(w);
     pipe_stop(b);
     end = pipe_raw(a);
-    send_name("b@test");
+    send_name(end, "b@test", "rust:9", 77);
     assert_string_equal(receive_all(), "end");
     /* Nor one that is configured as one. */
     {
@@ -402,26 +321,25 @@ static void test_pinned_names(void **state)
         CHECK_OK(hti_cluster_connect(a->cluster, &target, false, NULL, NULL));
     }
     end = pipe_raw(a);
-    send_name("c@test");
+    send_name(end, "c@test", "rust:9", 77);
     assert_string_equal(receive_all(), "end");
     pipe_free(w);
 }
 
 /* A stranger hands us our own challenge back, to get the answer from us. */
-static void test_own_challenge_is_not_answered(void **state)
+TEST(test_own_challenge_is_not_answered)
 {
     struct pipe_end *first;
     uint32_t challenge;
 
-    (void)state;
     start();
     end = pipe_raw(a);
     first = end;
-    send_name("evil@test");
-    challenge = receive_challenge();
+    send_name(end, "evil@test", "rust:9", 77);
+    challenge = receive_challenge(end);
     end = pipe_raw(a);
-    send_name("rust@test");
-    send_reply(receive_challenge(), challenge);
+    send_name(end, "rust@test", "rust:9", 77);
+    send_reply(end, receive_challenge(end), challenge);
     assert_string_equal(receive_all(), "end");
     end = first;
     pipe_free(w);
@@ -442,12 +360,11 @@ static void spawn_many(uint64_t count, const char *group)
     }
 }
 
-static void test_announcing_too_much_does_not_cost_the_link(void **state)
+TEST(test_announcing_too_much_does_not_cost_the_link)
 {
     const uint64_t late = 1000000;
     ht_peer_info info;
 
-    (void)state;
     start();
     handshake("rust@test");
     receive_all();
@@ -494,9 +411,8 @@ static long count_replies(void)
 }
 
 /* Its further calls wait in the connection until it has taken the replies. */
-static void test_a_peer_that_reads_late_gets_all_replies(void **state)
+TEST(test_a_peer_that_reads_late_gets_all_replies)
 {
-    (void)state;
     start();
     handshake("rust@test");
     receive_all();
@@ -512,9 +428,8 @@ static void test_a_peer_that_reads_late_gets_all_replies(void **state)
 
 /* The replies are more than seven outboxes.  A call with a timeout ends by
  * that, and one without ends with the link. */
-static void test_no_call_hangs_if_replies_find_no_room(void **state)
+TEST(test_no_call_hangs_if_replies_find_no_room)
 {
-    (void)state;
     for (unsigned has_timeout = 0; has_timeout < 2; has_timeout++) {
         start();
         handshake("rust@test");
@@ -530,11 +445,10 @@ static void test_no_call_hangs_if_replies_find_no_room(void **state)
 }
 
 /* Names that cannot be group names here are dropped; the link lives. */
-static void test_strange_group_names_are_dropped(void **state)
+TEST(test_strange_group_names_are_dropped)
 {
     char name[HTI_NAME_BYTES_MAX + 2];
 
-    (void)state;
     start();
     handshake("rust@test");
     receive_all();
@@ -548,11 +462,10 @@ static void test_strange_group_names_are_dropped(void **state)
 }
 
 /* Told so in words, then closed. */
-static void test_a_link_that_loses_the_election_is_refused(void **state)
+TEST(test_a_link_that_loses_the_election_is_refused)
 {
     struct hti_decoded d;
 
-    (void)state;
     start();
     handshake("rust@test");
     receive_all();
@@ -570,7 +483,7 @@ static void test_a_link_that_loses_the_election_is_refused(void **state)
         m.name = &n;
         pipe_raw_send_frame(end, hti_frame_auth(&m));
     }
-    receive_auth(&d);
+    receive_auth(end, &d);
     assert_int_equal(d.m.auth->msg_case,
                      HARDTACK__WIRE__AUTHENTICATION_MESSAGE__MSG_SERVER_STATUS);
     assert_int_equal(d.m.auth->server_status->status, 2); /* NOT_OK */
@@ -588,14 +501,13 @@ static ht_err forward_to_probe(ht_actor *self, const ht_msg *msg, ht_call call)
 }
 
 /* It counts tags for each target, so two calls may have the same. */
-static void test_its_calls_are_forwarded_and_are_no_streams(void **state)
+TEST(test_its_calls_are_forwarded_and_are_no_streams)
 {
     static const ht_behavior behavior = {.handle = forward_to_probe};
     struct hti_wire_call call = {
         .m.variant = {"echo", 4}, .tag = 1, .demand = 9};
     ht_ref refs[2];
 
-    (void)state;
     start();
     for (unsigned i = 0; i < 2; i++) {
         CHECK_OK(ht_spawn(a->node, &(ht_actor_spec){.behavior = &behavior},
@@ -614,9 +526,8 @@ static void test_its_calls_are_forwarded_and_are_no_streams(void **state)
 
 /* As many as an actor can have open.  Those that still wait when the link ends
  * are not begun. */
-static void test_calls_of_a_dead_caller_are_forgotten(void **state)
+TEST(test_calls_of_a_dead_caller_are_forgotten)
 {
-    (void)state;
     start();
     for (unsigned held = 0; held < 2; held++) {
         struct hti_wire_call call = {
@@ -642,19 +553,4 @@ static void test_calls_of_a_dead_caller_are_forgotten(void **state)
     pipe_free(w);
 }
 
-CHECK_MAIN(cmocka_unit_test(test_calls_of_a_dead_caller_are_forgotten),
-           cmocka_unit_test(test_sync_in_order),
-           cmocka_unit_test(test_calls_in),
-           cmocka_unit_test(test_its_calls_are_forwarded_and_are_no_streams),
-           cmocka_unit_test(test_a_burst_is_not_lost),
-           cmocka_unit_test(test_casts_and_calls_out),
-           cmocka_unit_test(test_terminate_fails_the_calls_that_are_left),
-           cmocka_unit_test(test_terminate_stands_for_down),
-           cmocka_unit_test(test_each_session_is_a_new_node),
-           cmocka_unit_test(test_pinned_names),
-           cmocka_unit_test(test_own_challenge_is_not_answered),
-           cmocka_unit_test(test_announcing_too_much_does_not_cost_the_link),
-           cmocka_unit_test(test_a_peer_that_reads_late_gets_all_replies),
-           cmocka_unit_test(test_no_call_hangs_if_replies_find_no_room),
-           cmocka_unit_test(test_strange_group_names_are_dropped),
-           cmocka_unit_test(test_a_link_that_loses_the_election_is_refused))
+CHECK_MAIN(NULL, NULL)

@@ -31,9 +31,8 @@ static void start(uint64_t latency_ms, uint64_t lacks)
 }
 
 /* A call, a monitor and queued messages do not notice the cut. */
-static void test_nobody_notices_a_cut(void **state)
+TEST(test_nobody_notices_a_cut)
 {
-    (void)state;
     start(3, 0);
     CHECK_OK(probe_monitor(a, &pa, to_b));
     CHECK_OK(probe_call(a, &pa, to_b, "hold", "", HT_INFINITE));
@@ -55,9 +54,8 @@ static void test_nobody_notices_a_cut(void **state)
     pipe_free(w);
 }
 
-static void test_the_release_before_notices(void **state)
+TEST(test_the_release_before_notices)
 {
-    (void)state;
     start(3, HTI_CAP_STREAM);
     CHECK_OK(probe_monitor(a, &pa, to_b));
     pipe_run(w, 20);
@@ -69,9 +67,8 @@ static void test_the_release_before_notices(void **state)
 }
 
 /* Both sides give up, and nothing of the old link comes by the new one. */
-static void test_after_a_while_both_give_up(void **state)
+TEST(test_after_a_while_both_give_up)
 {
-    (void)state;
     start(3, 0);
     CHECK_OK(probe_monitor(a, &pa, to_b));
     CHECK_OK(probe_call(a, &pa, to_b, "hold", "", HT_INFINITE));
@@ -97,9 +94,8 @@ static void test_after_a_while_both_give_up(void **state)
 }
 
 /* The connection is dead, and nobody is told. */
-static void test_silence(void **state)
+TEST(test_silence)
 {
-    (void)state;
     start(3, 0);
     CHECK_OK(probe_monitor(a, &pa, to_b));
     pipe_run(w, 2000);
@@ -115,9 +111,8 @@ static void test_silence(void **state)
 }
 
 /* The dying process closes its port a little after its connection. */
-static void test_refused_at_the_side_that_accepted(void **state)
+TEST(test_refused_at_the_side_that_accepted)
 {
-    (void)state;
     start(0, 0);
     pipe_set_listening(b, false);
     pipe_break(a, b);
@@ -130,11 +125,10 @@ static void test_refused_at_the_side_that_accepted(void **state)
 }
 
 /* As behind a NAT. */
-static void test_a_port_that_always_refuses_means_nothing(void **state)
+TEST(test_a_port_that_always_refuses_means_nothing)
 {
     struct pipe_node *c;
 
-    (void)state;
     start(3, 0);
     c = pipe_start(w, "c", NULL);
     strcpy(c->address, "nat:7");
@@ -147,9 +141,8 @@ static void test_a_port_that_always_refuses_means_nothing(void **state)
 }
 
 /* The peer is another principal then, so nothing of the old link goes on. */
-static void test_certificates_begin_a_new_link(void **state)
+TEST(test_certificates_begin_a_new_link)
 {
-    (void)state;
     for (unsigned side = 0; side < 2; side++) {
         const struct hti_target target = {.address = side ? "a:1" : "b:1",
                                           .encryption = HT_ENCRYPT_TLS};
@@ -169,11 +162,10 @@ static void test_certificates_begin_a_new_link(void **state)
     }
 }
 
-static void test_mending_inside_a_large_frame(void **state)
+TEST(test_mending_inside_a_large_frame)
 {
     static const char large[60000];
 
-    (void)state;
     start(3, 0);
     pipe_stall(a, b, true);
     CHECK_OK(ht_cast(a->node, to_b, "Large", large, sizeof large));
@@ -192,9 +184,8 @@ static void test_mending_inside_a_large_frame(void **state)
 }
 
 /* A killed node's address refuses, and it is down at once. */
-static void test_refused(void **state)
+TEST(test_refused)
 {
-    (void)state;
     start(3, 0);
     CHECK_OK(probe_monitor(a, &pa, to_b));
     pipe_run(w, 20);
@@ -206,9 +197,8 @@ static void test_refused(void **state)
 }
 
 /* Only one of them gives up.  The other learns it with the next connection. */
-static void test_one_side_gives_up(void **state)
+TEST(test_one_side_gives_up)
 {
-    (void)state;
     start(3, 0);
     pipe_leave(a, b);
     CHECK(pa.downs_of_nodes == 0);
@@ -219,11 +209,10 @@ static void test_one_side_gives_up(void **state)
 }
 
 /* A link that cannot send is full some time, and writable afterwards. */
-static void test_a_broken_link_has_a_limit(void **state)
+TEST(test_a_broken_link_has_a_limit)
 {
     unsigned sent = 0;
 
-    (void)state;
     start(3, 0);
     pipe_set_listening(b, false);
     pipe_break(a, b);
@@ -239,11 +228,10 @@ static void test_a_broken_link_has_a_limit(void **state)
 }
 
 /* Cuts at any moment, from both sides, with casts and calls under way. */
-static void test_many_cuts(void **state)
+TEST(test_many_cuts)
 {
     unsigned sent = 0, cuts = 0;
 
-    (void)state;
     start(2, 0);
     CHECK_OK(pipe_connect(b, "a:1", NULL, false, NULL, NULL));
     for (unsigned i = 0; i < 3000; i++) {
@@ -269,9 +257,8 @@ static void count_encrypted(const ht_peer_info *info, void *arg)
 }
 
 /* Whichever side dials, with messages under way in both directions. */
-static void test_stronger_encryption_takes_the_link_over(void **state)
+TEST(test_stronger_encryption_takes_the_link_over)
 {
-    (void)state;
     for (unsigned side = 0; side < 2; side++) {
         const struct hti_target target = {.address = side ? "a:1" : "b:1",
                                           .encryption = HT_ENCRYPT_COOKIE};
@@ -296,9 +283,8 @@ static void test_stronger_encryption_takes_the_link_over(void **state)
     }
 }
 
-static void test_a_cut_handshake_is_repeated_at_once(void **state)
+TEST(test_a_cut_handshake_is_repeated_at_once)
 {
-    (void)state;
     start(1, 0);
     for (unsigned i = 0; i < 4; i++) {
         pipe_break(a, b);
@@ -309,9 +295,8 @@ static void test_a_cut_handshake_is_repeated_at_once(void **state)
     pipe_free(w);
 }
 
-static void test_the_network_is_back_late_in_the_grace(void **state)
+TEST(test_the_network_is_back_late_in_the_grace)
 {
-    (void)state;
     start(1, 0);
     for (unsigned i = 1; i <= 10; i++) {
         pipe_set_listening(b, false);
@@ -325,18 +310,4 @@ static void test_the_network_is_back_late_in_the_grace(void **state)
     pipe_free(w);
 }
 
-CHECK_MAIN(cmocka_unit_test(test_a_cut_handshake_is_repeated_at_once),
-           cmocka_unit_test(test_the_network_is_back_late_in_the_grace),
-           cmocka_unit_test(test_stronger_encryption_takes_the_link_over),
-           cmocka_unit_test(test_nobody_notices_a_cut),
-           cmocka_unit_test(test_the_release_before_notices),
-           cmocka_unit_test(test_after_a_while_both_give_up),
-           cmocka_unit_test(test_silence),
-           cmocka_unit_test(test_refused),
-           cmocka_unit_test(test_mending_inside_a_large_frame),
-           cmocka_unit_test(test_refused_at_the_side_that_accepted),
-           cmocka_unit_test(test_a_port_that_always_refuses_means_nothing),
-           cmocka_unit_test(test_certificates_begin_a_new_link),
-           cmocka_unit_test(test_one_side_gives_up),
-           cmocka_unit_test(test_a_broken_link_has_a_limit),
-           cmocka_unit_test(test_many_cuts))
+CHECK_MAIN(NULL, NULL)

@@ -535,7 +535,7 @@ static const char *search(struct model *m)
     return m->fault;
 }
 
-static void test_no_fault(void **state)
+TEST(test_no_fault)
 {
     struct model m = {.conns = 2,
                       .units = 3,
@@ -544,7 +544,6 @@ static void test_no_fault(void **state)
                       .room = 1u << 18};
     const char *size = getenv("HT_MODEL");
 
-    (void)state;
     if (size != NULL) {
         m.room = 40000000;
         CHECK(sscanf(size, "%u %u %u %u", &m.conns, &m.units, &m.generations,
@@ -558,9 +557,8 @@ static void test_no_fault(void **state)
     print_message("%u worlds\n", m.count);
 }
 
-static void test_each_rule_is_needed(void **state)
+TEST(test_each_rule_is_needed)
 {
-    (void)state;
     for (int rule = FROM_FIRST; rule <= GENERATIONS; rule++) {
         struct model m = {.conns = 3,
                           .units = 2,
@@ -577,5 +575,4 @@ static void test_each_rule_is_needed(void **state)
     }
 }
 
-CHECK_MAIN(cmocka_unit_test(test_no_fault),
-           cmocka_unit_test(test_each_rule_is_needed))
+CHECK_MAIN(NULL, NULL)

@@ -79,12 +79,11 @@ static void choose_by_key(unsigned chosen[KEYS])
     }
 }
 
-static void test_only_the_keys_of_what_ends_move(void **state)
+TEST(test_only_the_keys_of_what_ends_move)
 {
     unsigned before[KEYS], after[KEYS], share[NODES * EACH] = {0};
     struct probe unknown = {0};
 
-    (void)state;
     start_all((const char *const[NODES]){0});
     /* The others cannot choose this one. */
     CHECK_OK(probe_spawn(nodes[1], NULL, true, &unknown));
@@ -114,12 +113,11 @@ static void test_only_the_keys_of_what_ends_move(void **state)
 }
 
 /* Two calls wait for each member of b, and one for each of c. */
-static void test_the_less_loaded_is_chosen(void **state)
+TEST(test_the_less_loaded_is_chosen)
 {
     const ht_route route = {.by = HT_BY_LOAD};
     unsigned chosen[NODES] = {0};
 
-    (void)state;
     start_all((const char *const[NODES]){0});
     for (unsigned i = 0; i < 3 * EACH; i++) {
         ht_ref refs[NODES * EACH];
@@ -141,12 +139,11 @@ static void test_the_less_loaded_is_chosen(void **state)
     pipe_free(w);
 }
 
-static void test_the_own_zone_comes_first(void **state)
+TEST(test_the_own_zone_comes_first)
 {
     static const ht_route_by ways[] = {HT_BY_TURN, HT_BY_KEY, HT_BY_LOAD};
     ht_route route = {.near = HT_NEAR_ZONE, .key_len = sizeof(unsigned)};
 
-    (void)state;
     start_all((const char *const[NODES]){"x", "y", "x", "z"});
     for (unsigned i = 0; i < 300; i++) {
         unsigned node;
@@ -167,11 +164,10 @@ static void test_the_own_zone_comes_first(void **state)
     pipe_free(w);
 }
 
-static void test_what_is_no_route(void **state)
+TEST(test_what_is_no_route)
 {
     ht_ref ref;
 
-    (void)state;
     start_all((const char *const[NODES]){0});
     CHECK_ERR(
         ht_group_route(nodes[0]->node, NULL, "none", &(ht_route){0}, &ref),
@@ -185,7 +181,4 @@ static void test_what_is_no_route(void **state)
     pipe_free(w);
 }
 
-CHECK_MAIN(cmocka_unit_test(test_only_the_keys_of_what_ends_move),
-           cmocka_unit_test(test_the_less_loaded_is_chosen),
-           cmocka_unit_test(test_the_own_zone_comes_first),
-           cmocka_unit_test(test_what_is_no_route))
+CHECK_MAIN(NULL, NULL)

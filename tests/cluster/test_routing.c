@@ -65,11 +65,10 @@ static uint64_t calls_of(struct pipe_node *n)
 
 /* ---- groups ------------------------------------------------------------- */
 
-static void test_groups_are_seen_both_ways(void **state)
+TEST(test_groups_are_seen_both_ways)
 {
     struct probe more = {0};
 
-    (void)state;
     start_pair(NULL, NULL);
     CHECK(members(a, "g") == 2 && members(b, "g") == 2);
     /* Later changes, too. */
@@ -86,9 +85,8 @@ static void test_groups_are_seen_both_ways(void **state)
     pipe_free(w);
 }
 
-static void test_an_actor_that_ends_leaves_its_groups(void **state)
+TEST(test_an_actor_that_ends_leaves_its_groups)
 {
-    (void)state;
     start_pair(NULL, NULL);
     CHECK_OK(ht_kill(b->node, pb.ref));
     pipe_settle(w);
@@ -96,11 +94,10 @@ static void test_an_actor_that_ends_leaves_its_groups(void **state)
     pipe_free(w);
 }
 
-static void test_what_is_local_only_is_not_shown(void **state)
+TEST(test_what_is_local_only_is_not_shown)
 {
     struct probe hidden = {0};
 
-    (void)state;
     start_pair(NULL, NULL);
     CHECK_OK(probe_spawn(b, "hidden", true, &hidden));
     CHECK_OK(ht_group_join(b->node, NULL, "g", hidden.ref));
@@ -109,9 +106,8 @@ static void test_what_is_local_only_is_not_shown(void **state)
     pipe_free(w);
 }
 
-static void test_groups_empty_and_fill_with_the_link(void **state)
+TEST(test_groups_empty_and_fill_with_the_link)
 {
-    (void)state;
     start_pair(NULL, NULL);
     for (unsigned i = 0; i < 3; i++) {
         pipe_cut(a, b);
@@ -123,12 +119,11 @@ static void test_groups_empty_and_fill_with_the_link(void **state)
     pipe_free(w);
 }
 
-static void test_names_are_found_both_ways(void **state)
+TEST(test_names_are_found_both_ways)
 {
     struct probe more = {0};
     ht_ref found;
 
-    (void)state;
     start_pair(NULL, NULL);
     CHECK(ht_ref_equal(ht_find(a->node, "pb"), to_b));
     CHECK(ht_ref_equal(ht_find(b->node, "a@test:pa"), to_a));
@@ -152,12 +147,11 @@ static void test_names_are_found_both_ways(void **state)
 }
 
 /* More than fits into one frame of either kind. */
-static void test_a_large_directory_is_synced(void **state)
+TEST(test_a_large_directory_is_synced)
 {
     enum { MANY = 3000 };
     static struct probe many[MANY];
 
-    (void)state;
     w = pipe_new(8);
     a = pipe_start(w, "a", NULL);
     b = pipe_start(w, "b", NULL);
@@ -182,9 +176,8 @@ static void test_a_large_directory_is_synced(void **state)
 
 /* ---- casts and calls ---------------------------------------------------- */
 
-static void test_cast(void **state)
+TEST(test_cast)
 {
-    (void)state;
     start_pair(NULL, NULL);
     CHECK_OK(probe_cast(a, &pa, to_b, "Hello"));
     pipe_settle(w);
@@ -200,9 +193,8 @@ static void test_cast(void **state)
     pipe_free(w);
 }
 
-static void test_call(void **state)
+TEST(test_call)
 {
-    (void)state;
     start_pair(NULL, NULL);
     CHECK_OK(probe_call(a, &pa, to_b, "echo", "10 + 5", 0));
     CHECK(calls_of(a) == 1);
@@ -213,12 +205,11 @@ static void test_call(void **state)
     pipe_free(w);
 }
 
-static void test_errors_of_the_callee_are_told(void **state)
+TEST(test_errors_of_the_callee_are_told)
 {
     struct probe gone = {0}, hidden = {0};
     ht_ref ref;
 
-    (void)state;
     start_pair(NULL, NULL);
     CHECK_OK(probe_call(a, &pa, to_b, "fail", "", 0));
     pipe_settle(w);
@@ -251,9 +242,8 @@ static void test_errors_of_the_callee_are_told(void **state)
     pipe_free(w);
 }
 
-static void test_call_times_out(void **state)
+TEST(test_call_times_out)
 {
-    (void)state;
     start_pair(NULL, NULL);
     CHECK_OK(probe_call(a, &pa, to_b, "hold", "", 300));
     pipe_run(w, 250);
@@ -267,9 +257,8 @@ static void test_call_times_out(void **state)
     pipe_free(w);
 }
 
-static void test_node_down_fails_calls_at_once(void **state)
+TEST(test_node_down_fails_calls_at_once)
 {
-    (void)state;
     start_pair(NULL, NULL);
     CHECK_OK(probe_call(a, &pa, to_b, "hold", "", HT_INFINITE));
     pipe_settle(w);
@@ -288,9 +277,8 @@ static void test_node_down_fails_calls_at_once(void **state)
     pipe_free(w);
 }
 
-static void test_refs_survive_a_reconnect_not_a_restart(void **state)
+TEST(test_refs_survive_a_reconnect_not_a_restart)
 {
-    (void)state;
     start_pair(NULL, NULL);
     pipe_cut(a, b);
     CHECK_ERR(ht_cast(a->node, to_b, "x", NULL, 0), HT_ENOCONN);
@@ -312,9 +300,8 @@ static void test_refs_survive_a_reconnect_not_a_restart(void **state)
     pipe_free(w);
 }
 
-static void test_call_and_cast_by_name(void **state)
+TEST(test_call_and_cast_by_name)
 {
-    (void)state;
     start_pair(NULL, NULL);
     CHECK_OK(probe_call_name(a, &pa, "b@test", "pb", "echo", "by name"));
     pipe_settle(w);
@@ -343,11 +330,10 @@ static uint64_t refused_calls_of(const struct pipe_node *n)
     return refused;
 }
 
-static void test_calls_in_flight_are_bounded(void **state)
+TEST(test_calls_in_flight_are_bounded)
 {
     struct pipe_opts opts = {.calls_max = 3};
 
-    (void)state;
     start_pair(&opts, NULL);
     for (unsigned i = 0; i < 3; i++) {
         CHECK_OK(probe_call(a, &pa, to_b, "hold", "", 1000));
@@ -364,13 +350,12 @@ static void test_calls_in_flight_are_bounded(void **state)
 
 /* ---- size and speed ----------------------------------------------------- */
 
-static void test_large_messages_go_in_pieces(void **state)
+TEST(test_large_messages_go_in_pieces)
 {
     enum { LARGE = 20 * 1024 * 1024 };
     struct pipe_opts opts = {.outbox_bytes_max = 64 * 1024 * 1024};
     char *data = calloc(1, LARGE);
 
-    (void)state;
     start_pair(&opts, &opts);
     CHECK_OK(ht_cast(a->node, to_b, "Large", data, LARGE));
     pipe_settle(w);
@@ -389,13 +374,12 @@ static void test_large_messages_go_in_pieces(void **state)
     pipe_free(w);
 }
 
-static void test_too_large_is_an_error(void **state)
+TEST(test_too_large_is_an_error)
 {
     struct pipe_opts opts = {.frame_max = 128 * 1024,
                              .message_max = 1024 * 1024};
     char *data = calloc(1, 2 * 1024 * 1024);
 
-    (void)state;
     start_pair(&opts, &opts);
     CHECK_OK(ht_cast(a->node, to_b, "x", data, 1000 * 1000));
     pipe_settle(w);
@@ -409,13 +393,12 @@ static void test_too_large_is_an_error(void **state)
     pipe_free(w);
 }
 
-static void test_a_full_outbox_refuses_and_tells(void **state)
+TEST(test_a_full_outbox_refuses_and_tells)
 {
     struct pipe_opts opts = {.outbox_bytes_max = 10000};
     char data[1000] = {0};
     ht_err err = HT_OK;
 
-    (void)state;
     start_pair(&opts, NULL);
     pipe_stall(a, b, true);
     for (unsigned i = 0; i < 100 && err == HT_OK; i++) {
@@ -448,9 +431,8 @@ static void test_a_full_outbox_refuses_and_tells(void **state)
 
 /* ---- monitors, links, stops --------------------------------------------- */
 
-static void test_monitor_of_a_remote_actor(void **state)
+TEST(test_monitor_of_a_remote_actor)
 {
-    (void)state;
     start_pair(NULL, NULL);
     CHECK_OK(probe_monitor(a, &pa, to_b));
     pipe_settle(w);
@@ -466,9 +448,8 @@ static void test_monitor_of_a_remote_actor(void **state)
     pipe_free(w);
 }
 
-static void test_monitor_hears_of_a_lost_link_once(void **state)
+TEST(test_monitor_hears_of_a_lost_link_once)
 {
-    (void)state;
     start_pair(NULL, NULL);
     CHECK_OK(probe_monitor(a, &pa, to_b));
     pipe_settle(w);
@@ -482,9 +463,8 @@ static void test_monitor_hears_of_a_lost_link_once(void **state)
     pipe_free(w);
 }
 
-static void test_demonitor(void **state)
+TEST(test_demonitor)
 {
-    (void)state;
     start_pair(NULL, NULL);
     CHECK_OK(probe_monitor(a, &pa, to_b));
     pipe_settle(w);
@@ -497,9 +477,8 @@ static void test_demonitor(void **state)
 }
 
 /* pa traps exits, pb does not. */
-static void test_links_carry_exits_both_ways(void **state)
+TEST(test_links_carry_exits_both_ways)
 {
-    (void)state;
     start_pair(NULL, NULL);
     CHECK_OK(probe_link(a, &pa, to_b));
     pipe_settle(w);
@@ -527,11 +506,10 @@ static void test_links_carry_exits_both_ways(void **state)
     pipe_free(w);
 }
 
-static void test_link_to_an_actor_that_is_gone(void **state)
+TEST(test_link_to_an_actor_that_is_gone)
 {
     ht_ref gone;
 
-    (void)state;
     start_pair(NULL, NULL);
     gone = (ht_ref){to_b.node, pb.ref.pid + 1000};
     CHECK_OK(probe_link(a, &pa, gone));
@@ -540,9 +518,8 @@ static void test_link_to_an_actor_that_is_gone(void **state)
     pipe_free(w);
 }
 
-static void test_a_lost_link_ends_linked_actors(void **state)
+TEST(test_a_lost_link_ends_linked_actors)
 {
-    (void)state;
     start_pair(NULL, NULL);
     CHECK_OK(probe_link(a, &pa, to_b));
     pipe_settle(w);
@@ -553,11 +530,10 @@ static void test_a_lost_link_ends_linked_actors(void **state)
     pipe_free(w);
 }
 
-static void test_stop_and_kill_across_nodes(void **state)
+TEST(test_stop_and_kill_across_nodes)
 {
     struct probe other = {0};
 
-    (void)state;
     start_pair(NULL, NULL);
     CHECK_OK(ht_stop(a->node, to_b, "enough"));
     pipe_settle(w);
@@ -575,13 +551,12 @@ static void test_stop_and_kill_across_nodes(void **state)
 /* ---- refs that travel --------------------------------------------------- */
 
 /* c hears of an actor of b from a, before it has met b. */
-static void test_a_ref_travels_ahead_of_its_node(void **state)
+TEST(test_a_ref_travels_ahead_of_its_node)
 {
     struct pipe_node *c;
     uint8_t instance[HTI_INSTANCE_BYTES];
     ht_ref ref;
 
-    (void)state;
     start_pair(NULL, NULL);
     c = pipe_start(w, "c", NULL);
     CHECK_OK(hti_rt_ref_out(a->node, to_b, instance));
@@ -598,14 +573,13 @@ static void test_a_ref_travels_ahead_of_its_node(void **state)
     pipe_free(w);
 }
 
-static void test_unmet_nodes_are_bounded(void **state)
+TEST(test_unmet_nodes_are_bounded)
 {
     uint8_t instance[HTI_INSTANCE_BYTES] = {0xee};
     ht_err err = HT_OK;
     unsigned taken = 0;
     ht_ref ref, first = {0, 0};
 
-    (void)state;
     start_pair(NULL, NULL);
     while (err == HT_OK && taken < 10000) {
         memcpy(instance + 4, &taken, sizeof taken);
@@ -623,29 +597,4 @@ static void test_unmet_nodes_are_bounded(void **state)
     pipe_free(w);
 }
 
-CHECK_MAIN(cmocka_unit_test(test_groups_are_seen_both_ways),
-           cmocka_unit_test(test_an_actor_that_ends_leaves_its_groups),
-           cmocka_unit_test(test_what_is_local_only_is_not_shown),
-           cmocka_unit_test(test_groups_empty_and_fill_with_the_link),
-           cmocka_unit_test(test_a_large_directory_is_synced),
-           cmocka_unit_test(test_cast),
-           cmocka_unit_test(test_call),
-           cmocka_unit_test(test_errors_of_the_callee_are_told),
-           cmocka_unit_test(test_call_times_out),
-           cmocka_unit_test(test_node_down_fails_calls_at_once),
-           cmocka_unit_test(test_refs_survive_a_reconnect_not_a_restart),
-           cmocka_unit_test(test_names_are_found_both_ways),
-           cmocka_unit_test(test_call_and_cast_by_name),
-           cmocka_unit_test(test_calls_in_flight_are_bounded),
-           cmocka_unit_test(test_large_messages_go_in_pieces),
-           cmocka_unit_test(test_too_large_is_an_error),
-           cmocka_unit_test(test_a_full_outbox_refuses_and_tells),
-           cmocka_unit_test(test_monitor_of_a_remote_actor),
-           cmocka_unit_test(test_monitor_hears_of_a_lost_link_once),
-           cmocka_unit_test(test_demonitor),
-           cmocka_unit_test(test_links_carry_exits_both_ways),
-           cmocka_unit_test(test_link_to_an_actor_that_is_gone),
-           cmocka_unit_test(test_a_lost_link_ends_linked_actors),
-           cmocka_unit_test(test_stop_and_kill_across_nodes),
-           cmocka_unit_test(test_a_ref_travels_ahead_of_its_node),
-           cmocka_unit_test(test_unmet_nodes_are_bounded))
+CHECK_MAIN(NULL, NULL)

@@ -101,9 +101,8 @@ static uint64_t frames_of_a_burst(const struct pipe_opts *b_opts)
     return after - before;
 }
 
-static void test_only_a_capable_peer_gets_runs(void **state)
+TEST(test_only_a_capable_peer_gets_runs)
 {
-    (void)state;
     CHECK(frames_of_a_burst(NULL) < CASTS / 30);
     CHECK(frames_of_a_burst(&(struct pipe_opts){.lacks = HTI_CAP_RUNS}) >=
           CASTS);
@@ -111,9 +110,8 @@ static void test_only_a_capable_peer_gets_runs(void **state)
 
 /* Now and then the target, the variant or the size changes, or the link writes.
  */
-static void test_runs_keep_every_cast_as_it_is(void **state)
+TEST(test_runs_keep_every_cast_as_it_is)
 {
-    (void)state;
     for (uint64_t seed = 1; seed <= 30; seed++) {
         struct cast cast = {0, "n", 0};
         uint64_t random = seed << 32;
@@ -137,5 +135,4 @@ static void test_runs_keep_every_cast_as_it_is(void **state)
     }
 }
 
-CHECK_MAIN(cmocka_unit_test(test_only_a_capable_peer_gets_runs),
-           cmocka_unit_test(test_runs_keep_every_cast_as_it_is))
+CHECK_MAIN(NULL, NULL)

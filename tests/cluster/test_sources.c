@@ -95,9 +95,8 @@ static void mesh(bool encrypted, uint64_t latency_ms)
     pipe_free(w);
 }
 
-static void test_a_name_for_all(void **state)
+TEST(test_a_name_for_all)
 {
-    (void)state;
     mesh(true, 0);
     mesh(true, 7);
     mesh(false, 0);
@@ -130,20 +129,18 @@ static void two_addresses(bool encrypted)
     pipe_free(w);
 }
 
-static void test_two_addresses_of_one_node(void **state)
+TEST(test_two_addresses_of_one_node)
 {
-    (void)state;
     two_addresses(true);
     two_addresses(false);
 }
 
-static void test_the_list_changes(void **state)
+TEST(test_the_list_changes)
 {
     struct pipe_world *w = pipe_new(30);
     struct pipe_node *a = start(w, "a");
     struct pipe_node *b = start(w, "b");
 
-    (void)state;
     start(w, "c");
     pipe_set_encrypted(w);
     CHECK_OK(pipe_connect(a, "list:1", NULL, false, NULL, NULL));
@@ -172,13 +169,12 @@ static void test_the_list_changes(void **state)
     pipe_free(w);
 }
 
-static void test_who_waits_is_told(void **state)
+TEST(test_who_waits_is_told)
 {
     struct pipe_world *w = pipe_new(40);
     struct pipe_node *a = start(w, "a");
     struct result r[5] = {{0}};
 
-    (void)state;
     start(w, "b");
     start(w, "c");
     pipe_set_encrypted(w);
@@ -207,13 +203,12 @@ static void test_who_waits_is_told(void **state)
     pipe_free(w);
 }
 
-static void test_disconnect(void **state)
+TEST(test_disconnect)
 {
     struct pipe_world *w = pipe_new(50);
     struct pipe_node *a = start(w, "a");
     struct result r = {0};
 
-    (void)state;
     start(w, "b");
     start(w, "c");
     pipe_set_encrypted(w);
@@ -238,8 +233,4 @@ static void test_disconnect(void **state)
     pipe_free(w);
 }
 
-CHECK_MAIN(cmocka_unit_test(test_a_name_for_all),
-           cmocka_unit_test(test_two_addresses_of_one_node),
-           cmocka_unit_test(test_the_list_changes),
-           cmocka_unit_test(test_who_waits_is_told),
-           cmocka_unit_test(test_disconnect))
+CHECK_MAIN(NULL, NULL)

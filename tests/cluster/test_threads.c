@@ -69,7 +69,7 @@ static void stop(struct hammer *h, pthread_t *threads)
     }
 }
 
-static void test_sending_while_links_come_and_go(void **state)
+TEST(test_sending_while_links_come_and_go)
 {
     struct pipe_opts opts = {.outbox_bytes_max = 16 * 1024};
     struct pipe_world *w = pipe_new(41);
@@ -79,7 +79,6 @@ static void test_sending_while_links_come_and_go(void **state)
     struct hammer h = {.node = a->node};
     struct probe pb = {0};
 
-    (void)state;
     CHECK_OK(probe_spawn(b, NULL, false, &pb));
     CHECK_OK(ht_group_join(b->node, NULL, "g", pb.ref));
     CHECK_OK(pipe_connect(a, "b:1", NULL, false, NULL, NULL));
@@ -104,4 +103,4 @@ static void test_sending_while_links_come_and_go(void **state)
     pipe_free(w);
 }
 
-CHECK_MAIN(cmocka_unit_test(test_sending_while_links_come_and_go))
+CHECK_MAIN(NULL, NULL)

@@ -60,7 +60,7 @@ static double run(struct hti_window *w,
     return (double)(acked - quarter) / ((double)ms / 4 / 1000);
 }
 
-static void test_full_rate_with_little_on_its_way(void **state)
+TEST(test_full_rate_with_little_on_its_way)
 {
     static const struct path paths[] = {
         {20000, 3e9},
@@ -69,7 +69,6 @@ static void test_full_rate_with_little_on_its_way(void **state)
         {100000000, 5e7},
     };
 
-    (void)state;
     for (size_t i = 0; i < sizeof(paths) / sizeof(paths[0]); i++) {
         struct hti_window w = {0};
         uint64_t trip_ns = paths[i].rtt_ns + 100000, most;
@@ -82,13 +81,12 @@ static void test_full_rate_with_little_on_its_way(void **state)
 }
 
 /* The peer becomes slower: soon less is on its way. */
-static void test_follows_the_peer(void **state)
+TEST(test_follows_the_peer)
 {
     const struct path fast = {20000, 2e9}, slow = {20000, 1e7};
     struct hti_window w = {0};
     uint64_t most;
 
-    (void)state;
     CHECK(run(&w, &fast, 100, &most) > 0.97 * fast.rate);
     CHECK(most > HTI_WINDOW_BYTES_MIN + 2 * ACK);
     w.since_ns = 0;
@@ -97,13 +95,12 @@ static void test_follows_the_peer(void **state)
 }
 
 /* A few bytes now and then say nothing of what the peer could take. */
-static void test_pauses_do_not_count(void **state)
+TEST(test_pauses_do_not_count)
 {
     const struct path path = {20000, 2e9};
     struct hti_window w = {0};
     uint64_t most, more, at = UINT64_C(1) << 40;
 
-    (void)state;
     (void)run(&w, &path, 100, &most);
     more = w.more;
     w.since_ns = 0;
@@ -122,13 +119,12 @@ static void note(struct hti_window *w, uint64_t pair, uint32_t len, uint64_t ms)
     hti_frame_free(frame);
 }
 
-static void test_batches_are_smaller_while_the_link_is_shared(void **state)
+TEST(test_batches_are_smaller_while_the_link_is_shared)
 {
     const struct path path = {10000, 1e9};
     struct hti_window w = {0};
     uint64_t whole = hti_window_batch_bytes(&w), most, alone;
 
-    (void)state;
     (void)run(&w, &path, 100, &alone);
     note(&w, 2, 64, 50);
     CHECK(hti_window_room(&w, alone) == 0);
@@ -150,12 +146,11 @@ static void test_batches_are_smaller_while_the_link_is_shared(void **state)
     assert_int_equal(hti_window_batch_bytes(&w), whole);
 }
 
-static void test_a_flood_of_small_casts_shrinks_the_window(void **state)
+TEST(test_a_flood_of_small_casts_shrinks_the_window)
 {
     const struct hti_frame run = {.pair = 1, .len = 4000, .joined = 50};
     struct hti_window w = {0};
 
-    (void)state;
     hti_window_note(&w, &run, 100);
     note(&w, 2, 64, 100); /* after a few casts */
     assert_int_equal(hti_window_room(&w, 0), HTI_WINDOW_BYTES_MIN);
@@ -171,8 +166,4 @@ static void test_a_flood_of_small_casts_shrinks_the_window(void **state)
     assert_int_equal(hti_window_room(&w, 0), HTI_WINDOW_BYTES_MIN);
 }
 
-CHECK_MAIN(cmocka_unit_test(test_a_flood_of_small_casts_shrinks_the_window),
-           cmocka_unit_test(test_batches_are_smaller_while_the_link_is_shared),
-           cmocka_unit_test(test_full_rate_with_little_on_its_way),
-           cmocka_unit_test(test_follows_the_peer),
-           cmocka_unit_test(test_pauses_do_not_count))
+CHECK_MAIN(NULL, NULL)

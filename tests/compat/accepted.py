@@ -10,8 +10,9 @@ import re
 from collections.abc import Callable, Collection, Mapping
 from pathlib import Path
 
-from processes import Broken, run
-from releases import HERE, ROOT, Release
+from harness import ROOT, Failed
+from harness.process import run
+from releases import HERE, Release
 
 
 def patterns(text: str) -> dict[str, list[str]]:
@@ -19,7 +20,7 @@ def patterns(text: str) -> dict[str, list[str]]:
     found: dict[str, list[str]] = {}
     for paragraph in filter(None, map(str.strip, text.split("\n\n"))):
         if not paragraph.startswith("#"):
-            raise Broken(f"an accepted break has no reason: {paragraph:.80}")
+            raise Failed(f"an accepted break has no reason: {paragraph:.80}")
         for line in paragraph.splitlines():
             if not line.startswith("#"):
                 part, _, pattern = line.partition(": ")
@@ -46,7 +47,7 @@ def read(release: Release) -> dict[str, list[str]]:
         return {}
     text, first = file.read_text(), _first_version(file)
     if first is not None and (lines := added(first, text)):
-        raise Broken(f"{file.name} has grown by {lines}")
+        raise Failed(f"{file.name} has grown by {lines}")
     return patterns(text)
 
 

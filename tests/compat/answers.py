@@ -7,8 +7,8 @@ from contextlib import contextmanager
 
 import questions
 from compiler import ledger
+from harness import Failed
 from nodes import Node, Plugin
-from processes import Broken
 from releases import Tree
 from shapes import Seen, compare
 from trial import Trial
@@ -59,7 +59,7 @@ def check(trial: Trial) -> None:
         commands = {name: seen for name, seen in questions.commands(node, trial.old).items()
                     if seen.exact[0] != EXIT_USAGE}
     if len(metrics) < 20 or sum(seen.exact[0] == 0 for seen in commands.values()) < 20:
-        raise Broken("the old node has answered too little")
+        raise Failed("the old node has answered too little")
     with _cluster(trial, trial.new, "new") as node:
         compare(trial, "", routes, questions.routes(node))
         _compare_metrics(trial, metrics, questions.metrics(node))

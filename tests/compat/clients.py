@@ -3,9 +3,10 @@
 import shutil
 from pathlib import Path
 
+from harness import ROOT, Skipped
+from harness.process import must, run
 from old_scripts import expect_success, mixed_build
-from processes import Skipped, must, run
-from releases import ROOT, Tree
+from releases import Tree
 from trial import Trial
 
 # These cases of the release use each function of the client.

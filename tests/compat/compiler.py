@@ -2,9 +2,10 @@
 """Compiles programs and plugins as a user of a tree would."""
 from pathlib import Path
 
+from harness import ROOT
+from harness.process import must
 from nodes import Plugin
-from processes import must
-from releases import HERE, ROOT, Tree
+from releases import HERE, Tree
 from trial import Trial
 
 
@@ -37,4 +38,4 @@ def ledger(trial: Trial, tree: Tree, args: str) -> Plugin:
 
 def system_plugin(trial: Trial, name: str, args: str = "") -> Plugin:
     """A plugin of tests/system, compiled for the release.  So later nodes load an old binary."""
-    return Plugin(_plugin(trial, trial.old, ROOT / f"tests/system/{name}_plugin.c"), args)
+    return Plugin(_plugin(trial, trial.old, ROOT / f"tests/system/plugins/{name}_plugin.c"), args)

@@ -4,8 +4,9 @@ import shutil
 import signal
 from pathlib import Path
 
+from harness import Skipped, until
+from harness.process import must, run
 from nodes import Node, Plugin
-from processes import Skipped, must, run, until
 from trial import Trial, write_private
 
 

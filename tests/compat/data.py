@@ -6,21 +6,12 @@ import subprocess
 from collections.abc import Sequence
 from typing import Any
 
-import processes
 from compiler import ledger
-from contents import (
-    ENTITY_IDS,
-    HOURS_2_MS,
-    Keys,
-    add_member,
-    dump,
-    expect_same_keys,
-    fill,
-    put_once,
-)
+from contents import ENTITY_IDS, HOURS_2_MS, Keys, add_member, dump, expect_same_keys, fill, put_once
+from harness import ROOT, Failed, Skipped, until
+from harness.process import end, must, run, start
 from nodes import Node
-from processes import Broken, Skipped, must, run, until
-from releases import ROOT, Tree
+from releases import Tree
 from shapes import contains
 from trial import Trial
 
@@ -113,14 +104,14 @@ def check_store(trial: Trial) -> None:
 
 def _start_postgres(trial: Trial) -> str:
     """Returns the connection string of a server that ends with the trial."""
-    script = processes.start([ROOT / "tests/storage/postgres"], stdin=subprocess.PIPE, stdout=subprocess.PIPE)
-    trial.cleanup.callback(processes.end, script)
+    script = start([ROOT / "tests/storage/postgres"], stdin=subprocess.PIPE, stdout=subprocess.PIPE)
+    trial.cleanup.callback(end, script)
     trial.cleanup.callback(script.communicate)
     line = script.stdout.readline().decode().strip() if script.stdout else ""
     if line.startswith("skip: "):
         raise Skipped(line.removeprefix("skip: "))
     if not line.startswith("host="):
-        raise Broken("PostgreSQL does not start")
+        raise Failed("PostgreSQL does not start")
     return line
 
 
@@ -158,8 +149,8 @@ def _check_type(trial: Trial, node: Node, kind: str, states: dict[str, Any], pos
     trial.expect(node.call(kind + "/alarms/Cancel", {"count": 205}, key="cancel")["count"] == 205,
                  f"{kind}/alarms has lost posts")
     # Nobody calls the sender before this, so its posts must wake it.
-    until(f"the posts of {kind}/sender arrive", lambda: len(node.call(kind + "/target/Read")["lines"]) >= 3, 180)
-    rung = until(f"the alarm of {kind}/sender rings", lambda: node.call(kind + "/sender/Read")["lines"], 180)
+    until(f"the posts of {kind}/sender arrive", lambda: len(node.call(kind + "/target/Read")["lines"]) >= 3, 180, pause=0.1)
+    rung = until(f"the alarm of {kind}/sender rings", lambda: node.call(kind + "/sender/Read")["lines"], 180, pause=0.1)
     got = sorted(node.call(kind + "/target/Read")["lines"] + rung)
     trial.expect(got == [f"post {i}" for i in range(4)], f"{kind}/sender: posts are lost or doubled", str(got))
 
@@ -172,7 +163,7 @@ def check_entities(trial: Trial) -> None:
     stored = {kind: (_fill_entities(b, kind), _listed_posts(a, kind)) for kind in ("ledger", "row")}
     if not (a.must("kv", "ls", "--keys", "hardtack/entity-piece/") and
             must("psql", database, "-Atc", "TABLE hardtack_piece LIMIT 1").out):
-        raise Broken("the old program has stored no pieces")
+        raise Failed("the old program has stored no pieces")
     _stop(nodes)
     _start(trial, trial.new, nodes, ledger_args="open " + database)
     for kind, (states, posts) in stored.items():

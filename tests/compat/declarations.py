@@ -7,7 +7,8 @@ from typing import NamedTuple
 from xml.etree import ElementTree
 from xml.etree.ElementTree import Element
 
-from processes import Broken, must
+from harness import Failed
+from harness.process import must
 from releases import Tree
 
 COMPAT = "hardtack/compat.h"
@@ -44,7 +45,7 @@ class Declarations:
         self.macros: dict[str, str] = dict(re.findall(r"^#define ((?:HT|ht)_\w+)(?:\(.*?\))? ?(.*)$",
                                                       must("gcc", "-E", "-dM", *tree.includes, source).out, re.MULTILINE))
         if len(self.structs) < 20 or len(self.prototypes) < 100 or len(self.enums) < 50:
-            raise Broken("abidw or gcc shows too little of the headers")
+            raise Failed("abidw or gcc shows too little of the headers")
 
     def _read_types(self, root: Element) -> None:
         def ours(tag: str) -> Iterator[Element]:

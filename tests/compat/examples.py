@@ -7,8 +7,9 @@ from collections.abc import Callable
 from pathlib import Path
 
 from compiler import generate, packages
+from harness import Failed, until
+from harness.process import Result, must, run
 from nodes import Node, Plugin
-from processes import Broken, Result, must, run, until
 from trial import Trial
 
 ANY_PORT = "-1"  # HT_PORT_ANY
@@ -69,7 +70,7 @@ def _call_server(trial: Trial, program: Path, *call: str) -> Result:
     until(f"{program.name} serves", lambda: process.poll() is not None or re.search(r"port \d+\n", log.read_text()))
     port = re.search(r"serves on port (\d+)", log.read_text())
     if not port:
-        raise Broken(f"{program.name} does not start: {log.read_text()[-300:]}")
+        raise Failed(f"{program.name} does not start: {log.read_text()[-300:]}")
     result = run(trial.new.program, "call", "-t", "60s", "-n", f"127.0.0.1:{port[1]}", "--cookie-file", trial.cookie, *call)
     process.kill()
     return result

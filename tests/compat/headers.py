@@ -3,7 +3,7 @@
 import re
 
 from declarations import Declarations, Struct, public_headers
-from processes import run
+from harness.process import run
 from trial import Trial
 
 # Only the library makes these, and it lends them one at a time.  So they may grow at their end.

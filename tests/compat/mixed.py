@@ -6,8 +6,9 @@ from functools import partial
 
 from compiler import ledger, system_plugin
 from contents import ENTITY_IDS, add_member, dump, expect_same_keys, fill
+from harness import until
+from harness.process import run
 from nodes import Node, Plugin
-from processes import run, until
 from releases import Tree
 from trial import Trial
 

@@ -2,16 +2,15 @@
 """Nodes of any version on the loopback interface."""
 import http.client
 import json
-import os
-import re
-import select
 import signal
 import subprocess
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from processes import LIMIT_S, Broken, Result, run, until
+from harness import LIMIT_S, Failed, until
+from harness.node import await_ready
+from harness.process import Result, run
 from releases import Tree
 from trial import Trial, write_private
 
@@ -85,23 +84,20 @@ class Node:
         return self
 
     def _launch(self, config: Path) -> None:
-        read, write = os.pipe()
-        with os.fdopen(read) as ready:
-            with os.fdopen(write, "w"):
-                self.process = self.trial.spawn([self.tree.program, "start", "-c", config, "--ready-fd", str(write)],
-                                                self.log, pass_fds=[write])
-            line = ready.readline() if select.select([ready], [], [], LIMIT_S)[0] else ""
-        ports = re.match(r"ready name=\S+ port=(\d+) gateway=(\d+)", line)
-        if not ports:
-            raise Broken(f"{self.name} does not start: {self.said().strip()[-500:]}")
-        self.port, self.web_port = map(int, ports.groups())
+        def launch(ready: int) -> None:
+            self.process = self.trial.spawn([self.tree.program, "start", "-c", config, "--ready-fd", str(ready)],
+                                            self.log, pass_fds=[ready])
+
+        if not (found := await_ready(launch)):
+            raise Failed(f"{self.name} does not start: {self.said().strip()[-500:]}")
+        _, self.port, self.web_port = found
 
     def said(self) -> str:
         return self.log.read_text(errors="replace")
 
     def stop(self, how: int = signal.SIGTERM) -> None:
         self.process.send_signal(how)
-        self.process.wait(LIMIT_S)
+        self.process.wait(2 * LIMIT_S)
         self.port = self.web_port = 0
 
     def cli(self, *args: str, tree: Tree | None = None, stdin: bytes = b"") -> Result:
@@ -117,11 +113,11 @@ class Node:
             return results[-1].ok or self.process.poll() is not None
 
         try:
-            until("success", succeeds, 60)
-        except Broken:
+            until("success", succeeds, 60, pause=0.1)
+        except Failed:
             pass
         if not results or not results[-1].ok:
-            raise Broken(f"{self.name}: hardtack {' '.join(args)[:80]}: {results[-1].why if results else ''}")
+            raise Failed(f"{self.name}: hardtack {' '.join(args)[:80]}: {results[-1].why if results else ''}")
         return results[-1].out
 
     def json(self, *args: str) -> Any:
@@ -153,7 +149,7 @@ class Node:
             return answers[-1].status == 200
 
         try:
-            until("an answer", is_answered, 60)
-        except Broken:
-            raise Broken(f"{self.name}: POST /call/{path}: {answers[-1]!r:.300}") from None
+            until("an answer", is_answered, 60, pause=0.1)
+        except Failed:
+            raise Failed(f"{self.name}: POST /call/{path}: {answers[-1]!r:.300}") from None
         return answers[-1].value

@@ -4,7 +4,8 @@ import re
 from collections.abc import Mapping
 from pathlib import Path
 
-from processes import Command, Skipped, run
+from harness import Skipped
+from harness.process import Command, run
 from releases import Tree
 from trial import Trial
 

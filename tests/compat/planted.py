@@ -5,8 +5,9 @@ from pathlib import Path
 
 import accepted
 import headers
-from processes import Broken, must
-from releases import ROOT, Tree
+from harness import ROOT, Failed
+from harness.process import must
+from releases import Tree
 from trial import Trial
 
 # The struct grows at its end; the case of a oneof moves; the field fits into padding, so that nothing moves.
@@ -48,5 +49,5 @@ def check(trial: Trial) -> None:
     try:
         accepted.patterns("headers: anything")
         trial.expect(False, "a break is accepted without a reason")
-    except Broken:
+    except Failed:
         pass

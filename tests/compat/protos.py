@@ -5,7 +5,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import NamedTuple
 
-from processes import must
+from harness.process import must
 from releases import Tree
 from trial import Trial
 

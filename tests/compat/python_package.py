@@ -5,9 +5,10 @@ import signal
 import sys
 from typing import Any
 
+from harness import Failed
+from harness.process import run
 from nodes import Node
 from old_scripts import expect_success, mixed_build
-from processes import Broken, run
 from releases import HERE, Tree
 from trial import Trial
 
@@ -16,7 +17,7 @@ def _ask(tree: Tree, script: str, *args: str) -> Any:
     """Runs a program of this folder on that tree's package, and returns the JSON that it prints."""
     result = run(sys.executable, HERE / script, *args, env={"PYTHONPATH": str(tree.build / "python"), "PYTHONDONTWRITEBYTECODE": "1"})
     if not result.ok:
-        raise Broken(f"{script} {' '.join(args[:1])} fails on {tree.root}: {result.err[-1500:]}")
+        raise Failed(f"{script} {' '.join(args[:1])} fails on {tree.root}: {result.err[-1500:]}")
     return json.loads(result.out)
 
 

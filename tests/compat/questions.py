@@ -2,14 +2,13 @@
 """What each version is asked: commands, routes of the gateway, and metrics."""
 import json
 import re
-from contextlib import closing
 from typing import Any
 
+from harness.process import must
+from harness.web import BINARY, WebSocket
 from nodes import Node
-from processes import must
 from releases import Tree
 from shapes import Seen
-from websocket import WebSocket
 
 TRANSACTION = b'{"conditions": [{"key": "motd", "text": "Ahoy"}], "then": [{"put": {"key": "t", "text": "1"}}]}'
 # The first word says what must stay beside the exit status: the whole output, the fields of its JSON, or its columns.
@@ -136,18 +135,18 @@ def _json_messages(node: Node) -> dict[str, Seen]:
         "login": {"type": "login", "token": token, "msg_id": "5"},
         "subscribe": {"type": "subscribe", "to": "group:news", "msg_id": "6"},
         "ping": {"type": "ping"}}
-    with closing(WebSocket(node.web_port)) as client:
+    with (client := WebSocket(node.web_port)).sock:
         welcome = client.ask({"type": "hello"})
-        seen = {"WebSocket hello": Seen(client.status, welcome)}
+        seen = {"WebSocket hello": Seen(welcome["type"], welcome)}
         for name, message in messages.items():
             reply = client.ask(message)
             seen["WebSocket " + name] = Seen({key: reply[key] for key in ("type", "code", "msg_id", "payload")
                                               if key in reply}, reply)
         if not node.trial.release.is_first:  # there, such a cast did not reach subscribers
             node.http("POST", "/cast/group:news/Told?all=true", b'"Ahoy"')
-            reply = client.receive()
+            reply = client.get()
             seen["WebSocket message of a group"] = Seen(reply["type"], reply)
-    with closing(WebSocket(node.web_port, path="/ws")) as client:
+    with (client := WebSocket(node.web_port, "/ws")).sock:
         reply = client.ask({"type": "resume", "resume": welcome["resume"], "received": 6, "token": token})
         seen["WebSocket resume"] = Seen(reply["resumed"], reply)
     return seen
@@ -160,8 +159,9 @@ def _protobuf_message(node: Node) -> dict[str, Seen]:
     def convert(how: str, data: bytes) -> bytes:
         return must("protoc", "-I.", "-Iinclude", f"--{how}=hardtack.gateway.Message", proto, stdin=data, cwd=root).data
 
-    with closing(WebSocket(node.web_port, "hardtack.pb.v1")) as client:
-        reply = client.ask(convert("encode", b'to: "calculator" text: "1 + 2" msg_id: "7"'))
+    with (client := WebSocket(node.web_port, protocol="hardtack.pb.v1")).sock:
+        client.frame(BINARY, convert("encode", b'to: "calculator" text: "1 + 2" msg_id: "7"'))
+        reply = client.receive()
     return {"WebSocket in protobuf": Seen(dict.fromkeys(convert("decode", reply).decode().splitlines(), 0))}
 
 

@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """Nodes and binaries of the first release get one clear refusal."""
+from harness import until
+from harness.process import run
 from nodes import Node, Plugin
-from processes import run, until
 from trial import Trial
 
 from examples import new_libraries, old_binary

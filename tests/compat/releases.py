@@ -8,10 +8,10 @@ import tarfile
 from dataclasses import dataclass
 from pathlib import Path
 
-from processes import Broken, Skipped, must, run
+from harness import ROOT, Failed, Skipped
+from harness.process import must, run
 
 HERE = Path(__file__).resolve().parent
-ROOT = HERE.parent.parent
 
 
 @dataclass(frozen=True)
@@ -87,6 +87,6 @@ def build(release: Release, cache: Path) -> Tree:
             made = run("make", "-f", "Makefile", "-f", "needed.mk", f"-j{len(os.sched_getaffinity(0))}", "compared",
                        "BUILD=build/debug", "CC=gcc", "CFLAGS=-O0", "SAN=", "WERROR=", cwd=root, limit_s=1500)
             if not made.ok:
-                raise Broken(f"{release.commit} does not build: {made.err[-1000:]}")
+                raise Failed(f"{release.commit} does not build: {made.err[-1000:]}")
             (root / "built").touch()
     return Tree(root, root / "build/debug")

@@ -15,6 +15,7 @@ from concurrent.futures import Future, ThreadPoolExecutor
 from pathlib import Path
 from typing import NamedTuple
 
+sys.path.insert(1, str(Path(__file__).resolve().parent.parent))
 import accepted
 import answers
 import clients
@@ -23,15 +24,15 @@ import data
 import headers
 import mixed
 import planted
-import processes
 import protos
 import python_package
 import refusal
 import settings
 import subprocesses
 import symbols
-from processes import Broken, Skipped
-from releases import BASELINE, RELEASES, ROOT, Release, Tree, build
+from harness import ROOT, Failed, Skipped
+from harness.process import interrupt
+from releases import BASELINE, RELEASES, Release, Tree, build
 from trial import Trial
 
 import examples
@@ -78,7 +79,7 @@ def try_part(part: Part, release: Release, old: Tree, new: Tree) -> Trial:
                 raise
             except Exception as error:  # an answer of another form ends here too
                 logs = "".join(f"\n---- {log}\n{log.read_text(errors='replace')[-1500:]}" for log in trial.work.glob("**/log"))
-                raise Broken((str(error) if isinstance(error, Broken) else traceback.format_exc()) + logs) from error
+                raise Failed((str(error) if isinstance(error, Failed) else traceback.format_exc()) + logs) from error
     return trial
 
 
@@ -89,14 +90,14 @@ def judge_part(part: Part, release: Release, builds: dict[Release, Future[Tree]]
         old, began = builds[release].result(), time.monotonic()
         listed = accepted.read(release)
         if unknown := set(listed) - {each.name for each in PARTS if each.applies(release)}:
-            raise Broken(f"the accepted list names parts that are not tried: {sorted(unknown)}")
+            raise Failed(f"the accepted list names parts that are not tried: {sorted(unknown)}")
         trial = try_part(part, release, old, new)
         failures = accepted.judge(trial.breaks, listed.get(part.name, []),
                                   lambda: try_part(part, release, old, builds[BASELINE].result()).breaks)
     except Skipped as reason:
         print(f"skip {label}: {reason}\n", end="", flush=True)
         return "skipped"
-    except Broken as error:
+    except Failed as error:
         failures = [f"it cannot go on: {error}"]
     if failures:
         print("".join(f"FAIL {label}: {line}\n" for line in failures), end="", flush=True)
@@ -128,7 +129,7 @@ def main() -> int:
         return 0
     os.umask(0o022)  # a node refuses files that others may write
     for number in signal.SIGINT, signal.SIGTERM:
-        signal.signal(number, lambda *_: processes.interrupt())
+        signal.signal(number, lambda *_: interrupt())
     # One release is tried while the next one is built.
     with ThreadPoolExecutor(1) as builder, ThreadPoolExecutor(AT_ONCE) as pool:
         builds = {release: builder.submit(build, release, given.cache.resolve())

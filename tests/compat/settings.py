@@ -2,7 +2,8 @@
 """Every setting of the old sample configuration, and every command and option, is still known."""
 import re
 
-from processes import Broken, run, until
+from harness import Failed, until
+from harness.process import run
 from trial import Trial, write_private
 
 UNKNOWN_OPTION = "unrecognized option|invalid option|ambiguous|n't allow|requires an"
@@ -19,7 +20,7 @@ def check_config(trial: Trial) -> None:
         result = run(trial.new.program, "start", "-c", file)
         mistake = re.search(r"all\.conf:(\d+): (.*)", result.err)
         if not mistake or int(mistake[1]) - 1 in refused:
-            raise Broken("a wrong line is not refused with its number: " + result.why)
+            raise Failed("a wrong line is not refused with its number: " + result.why)
         if int(mistake[1]) > len(lines):
             break
         refused[int(mistake[1]) - 1] = mistake[2]

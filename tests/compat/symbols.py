@@ -3,7 +3,7 @@
 import re
 from pathlib import Path
 
-from processes import must
+from harness.process import must
 from trial import Trial
 
 

@@ -8,7 +8,7 @@ from functools import cached_property
 from pathlib import Path
 from typing import Any
 
-import processes
+from harness.process import Command, end, must, start
 from releases import Release, Tree
 
 
@@ -34,17 +34,17 @@ class Trial:
         (self.work / name).mkdir(mode=0o700, parents=True)
         return self.work / name
 
-    def spawn(self, command: processes.Command, log: Path, env: Mapping[str, str] | None = None,
+    def spawn(self, command: Command, log: Path, env: Mapping[str, str] | None = None,
               **options: Any) -> subprocess.Popen[bytes]:
         """Starts a server, which is killed at the end of the trial."""
         with log.open("wb") as file:
-            process = processes.start(command, env, stdin=subprocess.DEVNULL, stdout=file, stderr=file, **options)
-        self.cleanup.callback(processes.end, process)
+            process = start(command, env, stdin=subprocess.DEVNULL, stdout=file, stderr=file, **options)
+        self.cleanup.callback(end, process)
         self.cleanup.callback(process.kill)
         return process
 
     def _made(self, name: str, *command: str) -> Path:
-        processes.must(self.old.program, *command, self.work / name)
+        must(self.old.program, *command, self.work / name)
         return self.work / name
 
     # The old program makes all secrets.
@@ -59,8 +59,8 @@ class Trial:
 
     @cached_property
     def token(self) -> str:
-        return processes.must(self.old.program, "token", "issue", "--key-file", self.token_key,
-                              "--user", "anne", "--claim", "role=crew").out.strip()
+        return must(self.old.program, "token", "issue", "--key-file", self.token_key,
+                    "--user", "anne", "--claim", "role=crew").out.strip()
 
     @cached_property
     def authority(self) -> Path:

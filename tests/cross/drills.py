@@ -7,11 +7,14 @@ all the time, and the gateway also writes keys.  At the end, nothing may be lost
 """
 import os
 import shutil
+import signal
 import sys
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import table
 from harness import Failed, contains, equal, until
+from harness.entities import Postgres
 from kv_scenarios import fill_up, small_disk
 from ledger import manual
 from ledger.callers import CALLER_ENDED
@@ -77,13 +80,12 @@ def restore_store(drill, loss):
         steps.step(*drill.members)
         loss.end()
         steps.step(drill.a)
-        steps.step(drill.b, drill.c)
-        steps.step(drill.a)
+        steps.step(*drill.members)
     drill.end_outage()
 
 
 def replace_volume_of_a(drill):
-    with Procedure(STORE, "A lost volume") as steps:
+    with Procedure("docs/store-by-hand.md", "A lost volume") as steps:
         for machine in (drill.a, drill.b, drill.a, drill.b):
             steps.step(machine)
 
@@ -92,8 +94,19 @@ def replace_volume_of_a(drill):
 
 
 def lost_volume(scene, placement):
-    """The member that has `bootstrap` loses its volume while it leads."""
+    """The leader loses its volume, and the store heals itself."""
     drill = Drill(scene, placement)
+    leader = drill.leader()
+    lose_volume(leader)
+    drill.work()
+    with Procedure(STORE, "A lost volume") as steps:
+        steps.step(leader)
+    drill.finish()
+
+
+def lost_volume_by_hand(scene, placement):
+    """The member that has `bootstrap` loses its volume while it leads."""
+    drill = Drill(scene, placement, by_hand=True)
     if drill.leader() is not drill.a:
         drill.a.run("raft", "transfer", drill.a.full)
     lose_volume(drill.a)
@@ -104,7 +117,7 @@ def lost_volume(scene, placement):
 
 def lost_volume_and_restart(scene, placement):
     """A service manager has started that member with its empty volume, before the operator comes."""
-    drill = Drill(scene, placement)
+    drill = Drill(scene, placement, by_hand=True)
     lose_volume(drill.a)
     drill.a.start()
     drill.work()
@@ -125,7 +138,7 @@ def lost_majority(scene, placement):
     lose_volume(drill.b)
     with Procedure(STORE, "A lost majority") as steps:
         contains(steps.step(drill.c), "applied")
-    back_up_store(drill.c)
+        steps.step(drill.c)
     restore_store(drill, loss)
     drill.finish(loss)
 
@@ -210,6 +223,46 @@ def restore_of_a_pair_that_fits(scene, placement):
         host.start()
     drill.work()
     restore_both(drill, loss)
+
+
+# ---- moving a type
+
+
+def move_type(drill, setting):
+    """The host e is frozen before the import, and is killed when the import has begun."""
+    def pause():
+        return drill.b.run("kv", "get", "hardtack/entity/store/pause").out
+
+    def kill_e(before):
+        until("the import has begun", lambda: pause() != before)
+        drill.e.kill()
+    with Procedure("docs/data.md", "Moving a type to another storage", {"order": "store"}) as steps, ThreadPoolExecutor(1) as killer:
+        steps.step(drill.a)
+        steps.step(*drill.hosts)
+        for host in drill.hosts:
+            Path(host.config).write_text(Path(host.config).read_text().partition("[postgres moved]")[0] + setting)
+        steps.step(drill.a)
+        steps.step(*drill.hosts)
+        drill.wait_for_owners(*drill.hosts)
+        contains(drill.a.run("entities", "resume", "store", code=1).err, "changed its storage")
+        drill.e.signal(signal.SIGSTOP)
+        killed = killer.submit(kill_e, pause())
+        steps.step(drill.a)
+        killed.result()
+    drill.e.start()
+    drill.end_outage()
+    drill.work()
+
+
+def move_and_back(scene, placement):
+    """The ledgers of the type "store" go to PostgreSQL and back, while their posts wait."""
+    drill = Drill(scene, placement)
+    server = drill.postgres or Postgres(scene)
+    move_type(drill, f"[postgres moved]\nurl = {server.conninfo}\ntypes = store\n")
+    if drill.a.run("kv", "get", "hardtack/entity/store/storage").out.strip() == "store":
+        raise Failed("the type has not left the store")
+    move_type(drill, "")
+    drill.finish(may_fail=CALLER_ENDED + "|has paused store")
 
 
 # ---- full disks
@@ -322,13 +375,13 @@ def release_that_crashes(scene, placement):
 
 
 SCENARIOS = {drill.__name__: drill for drill in (
-    lost_volume, lost_volume_and_restart, lost_majority, restore_of_the_store, restore_of_the_tables,
-    restore_of_the_tables_under_hosts, restore_of_both, restore_of_a_pair_that_fits, full_disk, more_log_than_disk, new_cookie,
+    lost_volume, lost_volume_by_hand, lost_volume_and_restart, lost_majority, restore_of_the_store, restore_of_the_tables,
+    restore_of_the_tables_under_hosts, restore_of_both, restore_of_a_pair_that_fits, move_and_back,
+    full_disk, more_log_than_disk, new_cookie,
     release_that_fails, release_that_crashes)}
 # With "postgres", half of the ledgers are in the store, and posts go both ways between the two storages.
 PLACEMENTS = placements(("store", "postgres"), ("c", "python"), ("node", "subprocess"))
 LIMITS = [
-    Limit(Cells("*", "postgres-python-*"), "docs/python.md", "The package does not have actor links, supervisors, the simulation, PostgreSQL"),
     Limit(Cells("restore_of_the_tables*|restore_of_both|restore_of_a_pair_that_fits", "store-*"), RESTORING,
           "If entities live in [PostgreSQL](postgres.md), it also keeps data in the *tables* of that database."),
     Limit(Cells("release_that_crashes", "*-node"), "docs/bugs.md", "Without a subprocess, a crash [ends the node]"),
@@ -337,7 +390,7 @@ LIMITS = [
 SLICES = {
     "test": [Cells("lost_volume", "store-c-node")],
     "ci": [Cells("lost_majority", "store-python-node"),
-           Cells("restore_of_the_store", "postgres-c-node"),
+           Cells("restore_of_the_store", "postgres-python-node"),
            Cells("restore_of_the_tables_under_hosts", "postgres-c-node"),
            Cells("restore_of_both", "postgres-c-subprocess"),
            Cells("full_disk", "store-c-node"),

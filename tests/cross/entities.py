@@ -5,12 +5,13 @@
 Each scenario causes a fault under load.  ledger/checker.py then checks all guarantees: one writer, durable answers,
 calls once and in order, posts once, and no failed call unless the scenario allows it.
 """
+import json
 import os
 import signal
 import sys
 
 import table
-from harness import until
+from harness import contains, equal, until
 from ledger.callers import CALLER_ENDED
 from ledger.checker import check
 from ledger.deployment import Deployment, placements, start_all
@@ -112,18 +113,47 @@ def repetitions(scene, placement):
     check(cluster, load, may_fail=CALLER_ENDED)
 
 
-SCENARIOS = {scenario.__name__: scenario for scenario in (one_writer, durable_answers, calls_and_posts_once, no_call_fails, repetitions)}
+def posts_give_up(scene, placement):
+    """A host dies between the tries of posts with limits.  A node that hosts nothing lists and cancels a failing post."""
+    cluster, _, load = begin(scene, placement)
+    kind, operator = placement.storage, cluster.c
+
+    def call(name, method, **entry):
+        return operator.run("call", name, method, json.dumps(entry), "--json").json()["reply"].get("value", [])
+
+    def posts(*words):
+        return [json.loads(line) for line in operator.run("entities", "posts", *words, "--json").out.splitlines()]
+
+    bets = {n: (f"{kind}/bet-{n}", f"{kind}/risk-{n}") for n in range(1, 9)}
+    for number, (sender, receiver) in bets.items():
+        call(sender, "Bet", number=number, to=receiver)
+    cluster.e.kill()
+    load.more()
+    cluster.e.start()
+    for number, (sender, receiver) in bets.items():
+        until(f"{sender} has no post", lambda sender=sender: not posts(sender))
+        equal((call(sender, "Read"), call(receiver, "Read")), ([number], []) if number % 2 else ([], [number]))
+
+    call(f"{kind}/lost", "Write", number=1, to="nobody/home")
+    (post,) = until("the post is listed", lambda: [p for p in posts(kind, "--failing") if p["entity"] == f"{kind}/lost"])
+    contains(post["error"], "no node has this type")
+    operator.run("entities", "unpost", post["entity"], post["number"])
+    until("the post is gone", lambda: not posts(post["entity"]))
+    check(cluster, load)
+
+
+SCENARIOS = {scenario.__name__: scenario for scenario in (one_writer, durable_answers, calls_and_posts_once, no_call_fails, repetitions,
+                                                          posts_give_up)}
 PLACEMENTS = placements(("store", "postgres"), ("c", "python"), ("node", "subprocess"), ("host", "client", "gateway"))
-LIMITS = [
-    Limit(Cells("*", "postgres-python-*"), "docs/python.md", "The package does not have actor links, supervisors, the simulation, PostgreSQL"),
-]
+LIMITS: list[Limit] = []
 SLICES = {
     "test": [Cells("calls_and_posts_once", "store-c-subprocess-client"), Cells("repetitions", "store-python-node-gateway")],
     "ci": [Cells("one_writer", "store-python-subprocess-host|postgres-c-node-gateway|store-c-node-client"),
-           Cells("durable_answers", "store-python-node-client|postgres-c-subprocess-host"),
+           Cells("durable_answers", "store-python-node-client|postgres-python-subprocess-host"),
            Cells("calls_and_posts_once", "store-python-subprocess-gateway|postgres-c-subprocess-client"),
            Cells("no_call_fails", "store-c-node-gateway|store-python-subprocess-client"),
-           Cells("repetitions", "postgres-c-subprocess-gateway|store-c-node-host")],
+           Cells("repetitions", "postgres-c-subprocess-gateway|store-c-node-host"),
+           Cells("posts_give_up", "postgres-python-subprocess-client")],
 }
 
 if __name__ == "__main__":

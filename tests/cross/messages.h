@@ -2,7 +2,7 @@
 /* messages.h - the two ends of the trials of messages.proto.  They only send
  * and write down; messages.py has the tables and the verdict.
  *
- * They use nothing that is newer than release 0.3.0, whose nodes run them too.
+ * Nodes of release 0.3.0 run them too, so all newer functions are weak symbols.
  * A process may start each end once, and runs one trial at a time. */
 #ifndef TESTS_CROSS_MESSAGES_H
 #define TESTS_CROSS_MESSAGES_H
@@ -13,6 +13,11 @@
 #include <string.h>
 
 #include "tests/cross/messages.pb-c.h"
+
+#pragma weak ht_cast_wait
+#pragma weak ht_kind_add
+#pragma weak ht_receive_any
+#pragma weak ht_spawn_on_async
 
 #define SIGNALS_MAX 2048  /* in one trial */
 #define PATIENCE_MS 30000 /* only a failure takes so long */
@@ -39,6 +44,16 @@ static inline struct name name_of(const char *prefix, uint32_t trial)
 static inline bool is(const char *a, const char *b)
 {
     return strcmp(a, b) == 0;
+}
+
+static inline bool has_kind(const Messages__Trial *plan, const char *kind)
+{
+    for (size_t s = 0; s < plan->n_steps; s++) {
+        if (is(plan->steps[s]->kind, kind)) {
+            return true;
+        }
+    }
+    return false;
 }
 
 /* Returns the Note of a message without its filling.  Its number is 0 if the

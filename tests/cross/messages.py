@@ -11,7 +11,7 @@ import sys
 
 import table
 from messages_placements import Memory, Processes
-from messages_trials import LOADS, SIGNALS, Trial, is_pair
+from messages_trials import SIGNALS, Trial, is_pair, loads_of
 from table import Cells, Limit
 
 # isort: split
@@ -41,16 +41,15 @@ PLACEMENTS = {
 
 # A signal that has a limit in a placement is not sent there, neither first nor second.
 LIMITS = [
-    Limit(Cells("*call-* from thread", "in memory*"), "docs/api.md",
+    Limit(Cells("*call-* from thread|waiting-* from thread", "in memory*"), "docs/api.md",
           "On a single-threaded node, only an actor that may block (`ht_actor_spec.waits`) may call this function."),
-    Limit(Cells("link *|exit *", "python*"), "docs/python.md", "The package does not have actor links"),
-    Limit(Cells("exit *", "* to python*"), "docs/python.md", "The package does not have actor links"),
-    Limit(Cells("forwarded-*|kill *|drain *", "python*"), "docs/python.md",
-          "It cannot forward a message, kill or drain an actor, or spawn an unlisted actor."),
+    Limit(Cells("forwarded-*|drain *", "python*"), "docs/python.md", "It cannot forward a message, drain an actor,"),
     Limit(Cells("*-unlisted *", "* to python*"), "docs/python.md", "or spawn an unlisted actor."),
     Limit(Cells("*reply-*|item-*|down *", "* to python*"), "docs/python.md",
           "An answer, an item of a stream and the result of `monitor()` go straight to the task that awaits them, and "
           "so may overtake messages that are waiting for that task's actor."),
+    Limit(Cells("*-spawn-* *", "*0.3.0*"), "docs/upgrading.md", "Such a node offers no [kinds](kinds.md)"),
+    Limit(Cells("waiting-*", "0.3.0 to *"), "docs/upgrading.md", "A program that runs in such a node cannot use the newer functions"),
     Limit(Cells("*-name *|*-unlisted *|forwarded-*|item-*|stop *|kill *|drain *", "0.3.0 to *"), "docs/upgrading.md",
           "A node of release 0.3.0 or earlier does not keep this order for what it sends to a name, nor for its "
           "forwards, stream items, stops, kills and drains."),
@@ -76,6 +75,7 @@ SLICES = {
         Cells("drain from actor", "peer to subprocess|peer to python|peer to 0.3.0"),
         Cells("down from actor", "parent to subprocess|0.3.0 to peer"),
         Cells("stop from thread", "tcp|python *"),
+        Cells("linked-spawn-name from actor", "in memory, remote to shop"),
     ],
 }
 
@@ -87,7 +87,7 @@ def scenario_name(signal, by_thread):
 def trials_of(second, by_thread, placement):
     firsts = [first for first in SIGNALS if is_pair(first, second, by_thread)
               and not any(limit.cells.has(scenario_name(first, by_thread), placement) for limit in LIMITS)]
-    trials = [Trial(first, second, load, by_thread) for first in firsts for load in LOADS]
+    trials = [Trial(first, second, load, by_thread) for first in firsts for load in loads_of(first, second)]
     return [trial for trial in trials if table.matches(str(trial), os.environ.get("HT_TRIALS", "*"))
             and not any(limit.cells.has(str(trial), placement) for limit in PAIR_LIMITS)]
 

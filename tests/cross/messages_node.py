@@ -2,7 +2,9 @@
 """The two ends of the trials of messages.proto in Python.  It takes the options that harness.Node gives a node."""
 import argparse
 import asyncio
+import contextlib
 import contextvars
+import functools
 import math
 import os
 import time
@@ -87,8 +89,27 @@ async def until(holds):
 
 
 class Receiver(hardtack.Actor):
-    def __init__(self, pauses=False):
-        self.pauses, self.handled, self.ended = pauses, [], False
+    is_linked = False
+
+    def __init__(self, pauses=False, sender=None, farewell=0):
+        """If `farewell` is not 0, it is the number of the sender's exit."""
+        self.pauses, self.sender, self.farewell, self.handled, self.ended = pauses, sender, farewell, [], False
+
+    async def on_start(self):
+        if self.farewell:
+            await until(self._try_to_link)
+            await self.node.actor(self.sender, Sender).watching.cast(self.farewell)
+
+    def _try_to_link(self):
+        with contextlib.suppress(hardtack.NoActor):
+            self.node.link(self.sender)
+            self.is_linked = True
+        return self.is_linked
+
+    @hardtack.on_exit
+    def _exited(self, ref, why):
+        if self.farewell:
+            self.handled.append(self.farewell)
 
     async def _write_down(self, number):
         self.handled.append(number)
@@ -113,10 +134,19 @@ class Receiver(hardtack.Actor):
         self.ended = True
 
 
+class Brief(hardtack.Actor):
+    def on_start(self):
+        self.stop()
+
+
 class Receivers(hardtack.Actor):
+    def on_start(self):
+        self.node.offer(Brief, name="Brief")
+
     def open(self, id: Annotated[uint32, Field(1)] = 0, steps: Annotated[list[Step], Field(2)] = [],  # noqa: B006
              unlisted: Annotated[bool, Field(4)] = False, slow: Annotated[bool, Field(5)] = False) -> Opened:
-        self.receiver = Receiver(slow)
+        farewell = sum(step.count for step in steps) if steps[-1].kind == "exit" else 0
+        self.receiver = Receiver(slow, f"s{id}", farewell)
         self.node.spawn(self.receiver, name=f"r{id}", groups=[f"one{id}", f"all{id}"], mailbox=2 if slow else ROOMY)
         self.bystander = self.node.spawn(Receiver(), groups=[f"all{id}"], mailbox=ROOMY)
         return Opened(*(ref.instance + ref.pid.to_bytes(8) for ref in (self.receiver.ref, self.bystander)))
@@ -159,6 +189,13 @@ class Sender(hardtack.Actor):
     async def go(self) -> None:
         await self.run.send_all()
 
+    @hardtack.on_exit
+    def _exited(self, ref, why):
+        if ref == self.run.receiver:
+            self.run.outcome.news.append(why.kind)
+        else:
+            self.run.child_ended(ref, why)
+
 
 class Run:
     """One trial.  Each method `send_KIND` returns when its signal is on its way."""
@@ -167,9 +204,11 @@ class Run:
         self.node, self.trial, self.receivers_node = node, trial, receivers_node
         self.steps = dict(enumerate((step for step in trial.steps for _ in range(step.count)), 1))
         self.outcome, self.held, self.tasks, self.is_sent = Outcome(), {}, [], False
+        self.children = {}
+        self.proxy = functools.cache(self.new_proxy)
         self.sender = node.spawn(Sender(self), name=f"s{trial.id}", mailbox=ROOMY)
 
-    def proxy(self, address, **options):
+    def new_proxy(self, address, **options):
         id, options = self.trial.id, {"timeout": PATIENCE_S, **options}
         if address in ("member", "group"):
             return self.node.group(f"{'all' if address == 'group' else 'one'}{id}", Receiver, all=address == "group", **options)
@@ -192,7 +231,7 @@ class Run:
     async def send_cast(self, number, step):
         await self.proxy(step.address).tell.cast(number, bytes(step.size), step.kind == "quit")
 
-    send_quit = send_cast
+    send_quit = send_waiting_cast = send_cast
 
     async def send_call(self, number, step, **options):
         await self.begin(self.note_end(number, self.proxy(step.address, **options).ask(number, bytes(step.size))))
@@ -220,6 +259,24 @@ class Run:
         self.held["flow"].put_nowait(Note(number, bytes(step.size)))
         await self.held["flow"].join()
 
+    def child_ended(self, ref, why):
+        if ref not in self.children:
+            self.outcome.fault = "a child's exit: it came before the answer to its spawn"
+        else:
+            (self.outcome.succeeded if why.kind == "normal" else self.outcome.failed).append(self.children[ref])
+
+    async def send_linked_spawn(self, number, step, link=True):
+        child = await self.node.spawn_on("Brief", node=self.receivers_node, link=link, timeout=PATIENCE_S)
+        self.children[child] = number
+        return child
+
+    async def send_monitored_spawn(self, number, step):
+        child = await self.send_linked_spawn(number, step, link=False)
+        self.child_ended(child, await self.node.monitor(child))
+
+    async def send_link(self, number, step):
+        self.node.link(self.receiver)
+
     async def send_monitor(self, number, step):
         async def monitor():
             self.outcome.news.append((await self.node.monitor(self.receiver)).kind)
@@ -229,10 +286,13 @@ class Run:
     async def send_stop(self, number, step):
         self.node.stop(self.receiver)
 
+    async def send_kill(self, number, step):
+        self.node.kill(self.receiver)
+
     async def send_down(self, number, step):
         self.node.stop(self.sender)
 
-    send_last_reply = send_down
+    send_last_reply = send_exit = send_down
 
     async def send_all(self):
         try:
@@ -248,8 +308,10 @@ class Run:
         return len(self.held) >= self.trial.holds and (self.trial.unlisted or sizes == [1, 2])
 
     def have_calls_ended(self):
+        if not self.is_sent:
+            return False
         answered = {number for number in self.outcome.accepted if self.steps[number].answered}
-        return self.is_sent and answered <= {*self.outcome.succeeded, *self.outcome.failed}
+        return answered <= {*self.outcome.succeeded, *self.outcome.failed}
 
     async def await_that(self, what, holds):
         if not await until(holds):

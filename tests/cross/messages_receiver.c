@@ -12,6 +12,7 @@ static struct trial {
     ht_ref sender, receiver, bystander;
     ht_stream stream;
     bool pauses;
+    bool loops; /* The receiver takes everything with ht_receive_any(). */
     uint32_t farewell; /* the number of the sender's end */
     const Messages__Due *due;
     /* (lock) */
@@ -101,9 +102,8 @@ request(ht_actor *self, const Messages__Step *step, uint32_t number, ht_bytes a)
 
 /* ---- the receiver and the bystander ------------------------------------- */
 
-static ht_err receiver_init(ht_actor *self, void *arg)
+static ht_err send_requests(ht_actor *self, const Messages__Trial *plan)
 {
-    const Messages__Trial *plan = arg;
     Messages__Note note = MESSAGES__NOTE__INIT;
     ht_err err = HT_OK;
 
@@ -154,6 +154,22 @@ static ht_err receiver_event(ht_actor *self, const ht_event *event)
     return HT_OK;
 }
 
+static ht_err receiver_init(ht_actor *self, void *plan)
+{
+    ht_err err = send_requests(self, plan);
+    ht_received got;
+
+    while (err == HT_OK && trial.loops &&
+           ht_receive_any(self, HT_INFINITE, &got) == HT_OK) {
+        if (got.msg != NULL) {
+            err = receiver_handle(self, got.msg, got.call);
+        } else if (got.event != NULL) {
+            err = receiver_event(self, got.event);
+        }
+    }
+    return err;
+}
+
 static void receiver_end(ht_actor *self, const ht_exit *why)
 {
     (void)self, (void)why;
@@ -173,7 +189,7 @@ static ht_err spawn_both(const Messages__Trial *plan)
                           .arg = (void *)(uintptr_t)plan,
                           .trap_exit = true,
                           .unlisted = plan->unlisted,
-                          .waits = plan->slow,
+                          .waits = plan->slow || trial.loops,
                           ROOMY_MAILBOX};
     ht_err err;
 
@@ -232,6 +248,7 @@ static void receivers_open(Messages__Receivers_Service *service,
     trial.node = ht_actor_node(ht_current());
     trial.sender_name = name_of("s", plan->id);
     trial.pauses = plan->slow;
+    trial.loops = plan->id % 2 == 0 && ht_receive_any != NULL;
     err = await(&lock, is_sender_known) ? spawn_both(plan) : HT_ENOPROC;
     err = err != HT_OK ? err : join("one", plan->id, trial.receiver);
     err = err != HT_OK ? err : join("all", plan->id, trial.receiver);
@@ -273,13 +290,25 @@ static void receivers_close(Messages__Receivers_Service *service,
     done(&record, call);
 }
 
+static ht_err end_at_once(ht_actor *self, void *arg)
+{
+    (void)arg;
+    return ht_stop(ht_actor_node(self), ht_self(self), NULL);
+}
+
 ht_err receivers_start(ht_node *node)
 {
     static Messages__Receivers_Service service =
         MESSAGES__RECEIVERS__INIT(receivers_);
     static const ht_behavior behavior = {.handle = ht_serve,
                                          .service = &service.base};
+    static const ht_behavior brief = {.init = end_at_once};
+    const ht_kind_spec kind = {.name = "Brief", .actor.behavior = &brief};
+    ht_err err = ht_kind_add != NULL ? ht_kind_add(node, &kind) : HT_OK;
 
+    if (err != HT_OK) {
+        return err;
+    }
     return ht_spawn(node,
                     &(ht_actor_spec){.name = "receivers",
                                      .behavior = &behavior,

@@ -132,13 +132,33 @@ static ht_err sender_handle(ht_actor *self, const ht_msg *msg, ht_call call)
     return HT_OK;
 }
 
+static void child_ended(ht_actor *self, ht_ref child, const ht_exit *why)
+{
+    for (uint32_t n = 1; n <= trial.count; n++) {
+        if (ht_ref_equal(trial.signals[n].child, child)) {
+            on_end(self,
+                   &(ht_reply){.err = why->kind == HT_EXIT_NORMAL ? HT_OK
+                                                                  : HT_EFAILED},
+                   &trial.signals[n]);
+            return;
+        }
+    }
+    (void)fault("a child's exit", "it came before the answer to its spawn");
+}
+
 static ht_err sender_event(ht_actor *self, const ht_event *event)
 {
     const ht_exit *why = event->kind == HT_EVENT_DOWN   ? &event->u.down.why
                          : event->kind == HT_EVENT_EXIT ? &event->u.exit.why
                                                         : NULL;
+    ht_ref ended =
+        event->kind == HT_EVENT_DOWN ? event->u.down.ref : event->u.exit.from;
 
-    (void)self;
+    if (why != NULL &&
+        strstr(trial.signals[trial.count].step->kind, "spawn") != NULL) {
+        child_ended(self, ended, why);
+        return HT_OK;
+    }
     (void)pthread_mutex_lock(&lock);
     if (why != NULL && trial.news_count < NEWS_MAX) {
         trial.news[trial.news_count++] = ht_exit_name(why->kind);
@@ -198,6 +218,7 @@ static bool spawn_both(void)
     const ht_actor_spec spec = {.name = name.text,
                                 .behavior = &sender,
                                 .trap_exit = true,
+                                .waits = has_kind(trial.plan, "waiting-cast"),
                                 ROOMY_MAILBOX};
 
     return is_ok("the sender", ht_spawn(trial.node, &spec, &trial.sender)) &&

@@ -33,6 +33,17 @@ static ht_err cast(struct signal *s, ht_dest *to, ht_bytes a)
                             : ht_cast(s->node, to->ref, "Tell", a.data, a.len);
 }
 
+/* The pauses let the news of a full mailbox reach another process or node. */
+static ht_err waiting_cast(struct signal *s, ht_dest *to, ht_bytes a)
+{
+    if (s->self != NULL && s->number % 32 == 8 &&
+        ht_sleep(s->self, 2) != HT_OK) {
+        return HT_ECANCELLED;
+    }
+    to->timeout_ms = PATIENCE_MS;
+    return ht_cast_wait(s->node, to, "Tell", a.data, a.len);
+}
+
 static ht_err call(struct signal *s, ht_dest *to, ht_bytes a)
 {
     ht_reply reply;
@@ -88,6 +99,30 @@ static ht_err item(struct signal *s, ht_dest *to, ht_bytes a)
 
 /* ---- links, monitors and ends ------------------------------------------- */
 
+/* A spawn that has succeeded ends with its child: see sender_event(). */
+static void on_spawned(ht_actor *self, const ht_spawned *spawned, void *arg)
+{
+    struct signal *s = arg;
+
+    s->child = spawned->ref;
+    if (spawned->err != HT_OK) {
+        s->on_end(self, &(ht_reply){.err = spawned->err}, s);
+    }
+}
+
+static ht_err spawn(struct signal *s, ht_dest *to, ht_bytes a)
+{
+    const ht_remote_spec spec = {.kind = "Brief",
+                                 .node = to->node,
+                                 .timeout_ms = PATIENCE_MS,
+                                 .link = is(s->step->kind, "linked-spawn"),
+                                 .monitor =
+                                     is(s->step->kind, "monitored-spawn")};
+
+    (void)a;
+    return ht_spawn_on_async(s->self, &spec, on_spawned, s, NULL);
+}
+
 static ht_err link_to(struct signal *s, ht_dest *to, ht_bytes a)
 {
     (void)a;
@@ -132,6 +167,7 @@ static const struct kind {
 } kinds[] = {
     {"cast", cast},
     {"quit", cast},
+    {"waiting-cast", waiting_cast},
     {"call", call},
     {"retried-call", retried_call},
     {"stream", stream},
@@ -141,6 +177,8 @@ static const struct kind {
     {"retried-reply", reply},
     {"error-reply", error_reply},
     {"item", item},
+    {"linked-spawn", spawn},
+    {"monitored-spawn", spawn},
     {"link", link_to},
     {"monitor", monitor},
     {"stop", stop},

@@ -20,6 +20,7 @@ struct signal {
     uint32_t number;
     ht_call held;     /* the open call that the signal answers or forwards */
     ht_stream stream; /* set if the signal has opened a stream */
+    ht_ref child;     /* set when the signal's spawn has been answered */
     /* This gets the end of a call, with the signal as its argument. */
     ht_reply_fn on_end;
 };

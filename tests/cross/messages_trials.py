@@ -20,6 +20,8 @@ class Signal:
     ends_receiver: str = ""  # with this kind of exit
     discards: bool = False  # What is in the receiver's mailbox is lost.
     ends_sender: bool = False
+    waits: bool = False  # It is never refused.  While there is room, it is a plain cast.
+    is_spawn: bool = False  # It goes to another actor than the receiver, and ends with the exit of its child.
 
     @property
     def name(self):
@@ -35,6 +37,7 @@ def signals(kind, addresses="", **traits):
 # "down", "exit" and "last-reply" are the sender's end, as a monitor, a link and an open call report it.
 SIGNALS = [
     *signals("cast", "ref name unlisted group", is_cast=True, has_body=True, by_thread=True),
+    *signals("waiting-cast", "ref name member group", is_cast=True, has_body=True, by_thread=True, waits=True),
     *signals("call", "ref name unlisted member group", is_call=True, has_body=True, by_thread=True),
     *signals("retried-call", "ref name", is_call=True, has_body=True, by_thread=True),
     *signals("stream", "ref name", is_call=True, has_body=True, by_thread=True),
@@ -44,6 +47,8 @@ SIGNALS = [
     *signals("error-reply", "name", holds="each"),
     *signals("retried-reply", "ref", has_body=True, holds="each", is_overtaken=True),
     *signals("item", "ref", has_body=True, holds="one", is_overtaken=True),
+    *signals("linked-spawn", "name", is_call=True, is_seen=False, is_spawn=True),
+    *signals("monitored-spawn", "name", is_call=True, is_seen=False, is_spawn=True),
     *signals("link", is_seen=False, watches=True),
     *signals("monitor", is_seen=False, watches=True),
     *signals("quit", "ref name", by_thread=True, ends_receiver="normal"),
@@ -75,12 +80,18 @@ def is_pair(first, second, by_thread):
     """Tells whether the two signals can be sent in this order, and have a result that can be seen."""
     if first.ends_receiver or first.ends_sender or (first.watches and second.ends_sender):
         return False
+    if first.is_spawn or (second.is_spawn and first != CAST):
+        return False  # Only the backlog on the link concerns a spawn.
     if first.kind == second.kind == "link":
         return False  # Two actors share one link.
     if "unlisted" in (addresses := {first.address, second.address}) and addresses & {"member", "group"}:
         return False  # Other nodes do not know the groups of an unlisted actor.
     # A thread that waits for each answer has nothing under way that could be overtaken.
     return not by_thread or (first.by_thread and second.by_thread and "call" not in first.kind)
+
+
+def loads_of(first, second):
+    return [load for load in LOADS if load.is_full or not (first.waits or second.waits)]
 
 
 @dataclass(frozen=True)
@@ -142,13 +153,14 @@ class Trial:
         cut = {n for n in failed if sent[n].kind == "stream" and self.last.ends_receiver and n in handled}
         wrong = {
             "were refused although there was room": set() if self.load.is_full else set(sent) - set(accepted),
+            "were refused although they wait": {n for n, signal in sent.items() if signal.waits} - set(accepted),
             "arrived twice": {n for n, times in Counter(handled).items() if times > 1},
             "arrived without having been accepted": set(handled) - set(accepted),
             "were lost": {n for n in accepted if self.is_due(sent[n])} - set(failed) - set(handled),
             "were overtaken": set(self.overtaken(sent, handled)),
             "did not end exactly once": {n for n in accepted if ends[n] > 1 or self.is_answered(sent[n]) > ends[n]},
-            "failed": set() if may_fail else set(failed) - cut,
-            "were answered without having arrived": set(ends) - set(failed) - set(handled),
+            "failed": {n for n in failed if sent[n].is_spawn or not may_fail} - cut,
+            "were answered without having arrived": {n for n in ends if sent[n].is_seen} - set(failed) - set(handled),
         }
         if outcome.get("fault"):
             yield outcome["fault"]

@@ -1,11 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
 """Runs a table of scenarios in each row of a table of placements.
 
-A scenario in one placement is a cell.  Each cell has a scene of its own (tests/system/harness.py), so several
-run at a time.  Importing this file also makes the harnesses of tests/system importable.
+A scenario in one placement is a cell.  Each cell has a scene of its own (tests/harness/node.py), so several
+run at a time.  Importing this file also makes tests/harness and tests/system importable.
 """
 import argparse
-import concurrent.futures
+import functools
 import os
 import sys
 from dataclasses import dataclass
@@ -13,8 +13,8 @@ from fnmatch import fnmatchcase
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
-sys.path.insert(1, str(ROOT / "tests/system"))
-from run import run_one
+sys.path[1:1] = [str(ROOT / "tests"), str(ROOT / "tests/system")]
+from harness.runner import run_all
 
 
 def matches(name, patterns):
@@ -69,6 +69,10 @@ def parse_options(slices, jobs):
     return parser.parse_args()
 
 
+def play(scenario, placement, scene):
+    scenario(scene, placement)
+
+
 def main(scenarios, placements, limits=(), slices=None, jobs=None):
     """Runs the cells that the command line chooses, and returns the exit status.
 
@@ -82,24 +86,15 @@ def main(scenarios, placements, limits=(), slices=None, jobs=None):
     check_tables(cells, limits, slices)
     cells = [cell for cell in cells if Cells(options.scenario, options.placement).has(*cell)
              and any(some.has(*cell) for some in slices.get(options.slice, [Cells()]))]
-
-    def run_cell(cell):
-        scenario, placement = cell
+    rows = []
+    for scenario, placement in cells:
         name = f"{scenario} / {placement}"
-        for limit in limits:
-            if limit.cells.has(*cell):
-                return "limit", f"limit {name}: {limit.page} says: {limit.sentence}"
-        if options.list:
-            return "listed", name
-        return run_one(name, lambda scene: scenarios[scenario](scene, placements[placement]), options.build)
-
-    words = []
-    with concurrent.futures.ThreadPoolExecutor(options.jobs) as pool:
-        for word, text in pool.map(run_cell, cells):
-            words.append(word)
-            print(text.rstrip(), flush=True)
+        if limit := next((limit for limit in limits if limit.cells.has(scenario, placement)), None):
+            print(f"limit {name}: {limit.page} says: {limit.sentence}")
+        elif options.list:
+            print(name)
+        else:
+            rows.append((name, functools.partial(play, scenarios[scenario], placements[placement])))
     if options.list:
         return 0
-    skipped = words.count("skip")
-    print(f"{words.count('ok')} passed, {words.count('FAIL')} failed" + (f", {skipped} skipped" if skipped else ""))
-    return 1 if "FAIL" in words or not words else 0
+    return 1 if run_all(rows, options.build, options.jobs)["FAIL"] or not cells else 0

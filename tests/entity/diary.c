@@ -69,13 +69,19 @@ static ht_err change(ht_actor *self, const Deed *deed)
         ht_entity_forget(self);
     }
     if (p != NULL) {
+        const ht_entity_limits limits = {
+            .tries = p->tries,
+            .timeout_ms = p->timeout_ms,
+            .otherwise = p->otherwise[0] != '\0' ? p->otherwise : NULL};
+
         return ht_entity_post(
             self, &(ht_entity_message){.name = p->name,
                                        .to = p->to[0] != '\0' ? p->to : NULL,
                                        .method = "Act",
                                        .args = (const void *)p->deed,
                                        .after_ms = p->after_ms,
-                                       .every_ms = p->every_ms});
+                                       .every_ms = p->every_ms,
+                                       .limits = &limits});
     }
     if (deed->unpost[0] != '\0') {
         return ht_entity_unpost(self, deed->unpost);
@@ -154,7 +160,10 @@ static void diary_act(Diary__Diary_Service *service,
                       Diary__Page_Closure reply,
                       void *call)
 {
-    ht_err err = change(ht_current(), deed);
+    ht_err err =
+        deed->failures > 0 && deed->failures > world.entries[deed->entry].begun
+            ? HT_EDENIED
+            : change(ht_current(), deed);
 
     (void)service;
     (void)reply;
@@ -168,6 +177,17 @@ static void diary_act(Diary__Diary_Service *service,
     if (err != HT_OK) {
         ht_fail(call, err, ht_errname(err));
     }
+}
+
+static void diary_regret(Diary__Diary_Service *service,
+                         const Deed *deed,
+                         Diary__Page_Closure reply,
+                         void *call)
+{
+    diary_act(service,
+              DEED(.entry = deed->instead, .unpost = deed->unpost,
+                   .call = hte_lend("")),
+              reply, call);
 }
 
 static ht_err on_event(ht_actor *self, const ht_event *event)

@@ -142,6 +142,4 @@ static inline void watch_log(const char *id)
     watched.lines = watched.events = 0;
 }
 
-#define TEST(name) cmocka_unit_test_teardown(test_##name, finish)
-
 #endif /* TESTS_ENTITY_FIXTURE_H */

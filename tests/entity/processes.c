@@ -6,8 +6,8 @@
  * and reports the events of starts, upgrades and ends to the manager. */
 #include <assert.h>
 
-#include "addons/entity/agent/agent.h"
-#include "addons/entity/isolation/isolation.h"
+#include "addons/entity/subprocess/agent/agent.h"
+#include "addons/entity/subprocess/parent/isolation.h"
 #include "tests/entity/world.h"
 
 #define PROCESSES_MAX 8 /* of a node, at a time */
@@ -182,6 +182,13 @@ static void forbid_rollback(ht_node *node, uint64_t number)
     world.rollbacks_forbidden += find(node, number) != NULL;
 }
 
+static void warn(ht_node *node, uint64_t number, const char *line)
+{
+    (void)node;
+    (void)number;
+    (void)line;
+}
+
 static void fail(ht_node *node, uint64_t number, const char *why)
 {
     struct process *p = find(node, number);
@@ -201,6 +208,7 @@ const struct hte_process_ops processes_ops = {.send = send_down,
                                               .release = release,
                                               .forbid_rollback =
                                                   forbid_rollback,
+                                              .warn = warn,
                                               .fail = fail};
 
 /* ---- the life of a process ----------------------------------------------- */
@@ -212,6 +220,9 @@ static void host(unsigned i, struct process *p, const char *name)
     type.actor.name = name;
     type.actor.arg = p;
     type.version = p->code.version;
+    if (type.migration != NULL && type.migration->to > type.version) {
+        type.migration = NULL;
+    }
     if (hte_agent_host(world_node(i), &p->spec, &type) != HT_OK) {
         sim_violation(world.sim, "n%u cannot host %s", i, name);
     }

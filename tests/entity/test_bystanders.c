@@ -143,14 +143,13 @@ static void what_an_earlier_call_has_kept_runs(ht_sim *sim, void *arg)
     CHECK(seen.paid == HT_OK && seen.kept == 1);
 }
 
-static void test_bystanders(void **state)
+TEST(test_bystanders)
 {
     const ht_sim_config config = {.nodes = 3, .members = 3};
 
-    (void)state;
     ht_sim_test(&config, 2, a_change_of_init_stores_no_cancel);
     ht_sim_test(&config, 2, a_call_that_is_not_watched_stays_open);
     ht_sim_test(&config, 8, what_an_earlier_call_has_kept_runs);
 }
 
-CHECK_MAIN(cmocka_unit_test(test_bystanders))
+CHECK_MAIN(NULL, NULL)

@@ -19,9 +19,8 @@ static void cancel(unsigned node, struct world_call *call)
     CHECK(call->cancelled);
 }
 
-static void test_a_cancelled_call_leaves_its_front(void **state)
+TEST(test_a_cancelled_call_leaves_its_front)
 {
-    (void)state;
     start(2);
     CHECK_OK(move(A, "n1@sim"));
     sim_node_crash(&world.sim->nodes[1], true); /* the link stays for a while */
@@ -34,9 +33,8 @@ static void test_a_cancelled_call_leaves_its_front(void **state)
     assert_int_equal(world_any_metric("hardtack_calls_skipped_total"), 1);
 }
 
-static void test_a_cancelled_call_is_not_begun_at_its_host(void **state)
+TEST(test_a_cancelled_call_is_not_begun_at_its_host)
 {
-    (void)state;
     start_with_host(false);
     for (uint32_t node = 0; node <= HOST; node++) {
         /* The short wait may end before the manager's next tick. */
@@ -57,9 +55,8 @@ static void test_a_cancelled_call_is_not_begun_at_its_host(void **state)
     assert_int_equal(world_any_metric("hardtack_calls_skipped_total"), 4);
 }
 
-static void test_a_call_ends_with_its_caller_or_link(void **state)
+TEST(test_a_call_ends_with_its_caller_or_link)
 {
-    (void)state;
     start_with_host(false);
     (void)BEGIN(0, DEED(.entry = 1, .wait_ms = 4000, .watch = true), A);
     world_run(100);
@@ -73,9 +70,8 @@ static void test_a_call_ends_with_its_caller_or_link(void **state)
           world.entries[2].begun == 0);
 }
 
-static void test_the_calls_of_a_dead_front_are_not_begun(void **state)
+TEST(test_the_calls_of_a_dead_front_are_not_begun)
 {
-    (void)state;
     start_with_host(false);
     (void)BEGIN(HOST, DEED(.wait_ms = 2000), A);
     (void)BEGIN(0, DEED(.entry = 1), A);
@@ -92,11 +88,10 @@ static void test_the_calls_of_a_dead_front_are_not_begun(void **state)
     CHECK(count_of(HOST, A) == 3 && last->page.last == 2);
 }
 
-static void test_a_hidden_front_keeps_its_order_over_two_links(void **state)
+TEST(test_a_hidden_front_keeps_its_order_over_two_links)
 {
     struct world_call *first;
 
-    (void)state;
     start_with_host(false);
     sim_net_drop_node(world.sim, 2, true);
     sim_crash(world.sim, 2);
@@ -117,9 +112,8 @@ static void test_a_hidden_front_keeps_its_order_over_two_links(void **state)
     CHECK(first->page.count == 1 && last->page.count == 2);
 }
 
-static void test_a_call_that_is_cut_short_changes_nothing(void **state)
+TEST(test_a_call_that_is_cut_short_changes_nothing)
 {
-    (void)state;
     start_with_host(false);
     for (uint32_t node = 0; node <= HOST; node++) {
         const char *key = node == HOST ? "here" : "there";
@@ -137,9 +131,8 @@ static void test_a_call_that_is_cut_short_changes_nothing(void **state)
     }
 }
 
-static void test_a_handler_that_answers_keeps_its_changes(void **state)
+TEST(test_a_handler_that_answers_keeps_its_changes)
 {
-    (void)state;
     start_with_host(false);
     (void)BEGIN(0, DEED(.entry = 1, .wait_ms = 1000), A, .key = "k");
     world_run(100);
@@ -149,11 +142,10 @@ static void test_a_handler_that_answers_keeps_its_changes(void **state)
           count_of(0, A) == 1);
 }
 
-static void test_with_interleave_a_cancel_spares_the_others(void **state)
+TEST(test_with_interleave_a_cancel_spares_the_others)
 {
     struct world_call *plain, *keyed;
 
-    (void)state;
     start_with_host(true);
     plain = BEGIN(0, DEED(.entry = 1, .wait_ms = 1000, .watch = true), A);
     keyed = BEGIN(0, DEED(.entry = 2, .wait_ms = 1000, .watch = true), A,
@@ -167,11 +159,10 @@ static void test_with_interleave_a_cancel_spares_the_others(void **state)
     CHECK(world.entries[1].told == 1 && count_of(0, A) == 3);
 }
 
-static void test_a_call_that_is_sent_again_is_not_cancelled(void **state)
+TEST(test_a_call_that_is_sent_again_is_not_cancelled)
 {
     struct world_call *first;
 
-    (void)state;
     start_with_host(false);
     first = BEGIN(0, DEED(.entry = 1, .wait_ms = 1000, .watch = true), A,
                   .timeout_ms = HT_INFINITE);
@@ -191,9 +182,8 @@ static void test_a_call_that_is_sent_again_is_not_cancelled(void **state)
 }
 
 /* The other node knows all numbers, and even repeats the request first. */
-static void test_only_its_front_cancels_a_call(void **state)
+TEST(test_only_its_front_cancels_a_call)
 {
-    (void)state;
     start_with_host(false);
     for (uint32_t node = 0; node <= HOST; node++) {
         struct world_call *call =
@@ -219,13 +209,4 @@ static void test_only_its_front_cancels_a_call(void **state)
     }
 }
 
-CHECK_MAIN(TEST(a_cancelled_call_leaves_its_front),
-           TEST(a_cancelled_call_is_not_begun_at_its_host),
-           TEST(a_call_ends_with_its_caller_or_link),
-           TEST(the_calls_of_a_dead_front_are_not_begun),
-           TEST(a_hidden_front_keeps_its_order_over_two_links),
-           TEST(a_call_that_is_cut_short_changes_nothing),
-           TEST(a_handler_that_answers_keeps_its_changes),
-           TEST(with_interleave_a_cancel_spares_the_others),
-           TEST(a_call_that_is_sent_again_is_not_cancelled),
-           TEST(only_its_front_cancels_a_call))
+CHECK_MAIN(NULL, finish)

@@ -38,11 +38,10 @@ static unsigned times_in(uint32_t entry, uint64_t ms)
 
 /* ---- schedules ---------------------------------------------------------- */
 
-static void test_a_repeated_post_of_init_keeps_its_schedule(void **state)
+TEST(test_a_repeated_post_of_init_keeps_its_schedule)
 {
     uint64_t writes;
 
-    (void)state;
     start_today(1, 100);
     world.in_init = TICK(.after_ms = 2000, .every_ms = 2000);
     CHECK(count_of(0, A) == 0);
@@ -58,18 +57,16 @@ static void test_a_repeated_post_of_init_keeps_its_schedule(void **state)
     CHECK(world_metric("changes_total") == writes + 2);
 }
 
-static void test_init_does_not_replace_the_post_that_woke_it(void **state)
+TEST(test_init_does_not_replace_the_post_that_woke_it)
 {
-    (void)state;
     start_today(1, 100);
     world.in_init = TICK(.after_ms = 2000);
     CHECK(count_of(0, A) == 0);
     CHECK(times_in(1, 6500) == 3 && ask_about("Where", A)->n_posts == 1);
 }
 
-static void test_a_short_first_delay_does_not_fire_at_each_wake(void **state)
+TEST(test_a_short_first_delay_does_not_fire_at_each_wake)
 {
-    (void)state;
     start_today(1, 100);
     world.in_init = TICK(.every_ms = 20000);
     for (unsigned i = 0; i < 4; i++) {
@@ -80,9 +77,8 @@ static void test_a_short_first_delay_does_not_fire_at_each_wake(void **state)
 }
 
 /* One of these calls wakes the entity when its post is due. */
-static void test_a_post_that_init_has_retired_can_be_removed(void **state)
+TEST(test_a_post_that_init_has_retired_can_be_removed)
 {
-    (void)state;
     start_today(1, 100);
     world.in_init = TICK(.after_ms = 2000);
     for (uint32_t ms = 1950; ms < 2050; ms++) {
@@ -91,11 +87,11 @@ static void test_a_post_that_init_has_retired_can_be_removed(void **state)
         CHECK_OK(CALL(0, DEED(.unpost = TEXT("tick")), A));
         CHECK(times_in(1, 3000) == 0);
     }
+    world.in_init = NULL;
 }
 
-static void test_init_replaces_a_post_that_fails(void **state)
+TEST(test_init_replaces_a_post_that_fails)
 {
-    (void)state;
     start_today(1, 100);
     CHECK_OK(CALL(0,
                   DEED(.post = POSTING(.deed = DEED(.entry = 2, .refuse = true),
@@ -107,11 +103,10 @@ static void test_init_replaces_a_post_that_fails(void **state)
     CHECK(ask_about("Where", A)->n_posts == 1);
 }
 
-static void test_a_retry_does_not_move_the_schedule(void **state)
+TEST(test_a_retry_does_not_move_the_schedule)
 {
     static const char *const targets[] = {"", B};
 
-    (void)state;
     start_today(1, 100);
     for (size_t i = 0; i < 2; i++) {
         uint64_t first_ms;
@@ -135,9 +130,8 @@ static void test_a_retry_does_not_move_the_schedule(void **state)
 
 /* ---- a clock that is wrong ---------------------------------------------- */
 
-static void test_a_moment_of_wrong_time_changes_nothing(void **state)
+TEST(test_a_moment_of_wrong_time_changes_nothing)
 {
-    (void)state;
     start_today(1, 100);
     CHECK_OK(CALL(0, TICK(.after_ms = 1000, .every_ms = 1000), A));
     CHECK_OK(CALL(
@@ -158,9 +152,8 @@ static void test_a_moment_of_wrong_time_changes_nothing(void **state)
     CHECK(world.entries[2].begun == 0);
 }
 
-static void test_a_post_keeps_its_delay_after_a_correction(void **state)
+TEST(test_a_post_keeps_its_delay_after_a_correction)
 {
-    (void)state;
     start_today(1, 0);
     for (int days = 1; days >= -1; days -= 2) {
         shift(0, days);
@@ -187,21 +180,18 @@ static void check_posts_outlast_a_wrong_day(uint32_t idle_ms)
     CHECK(times_in(1, 10000) == 2 && count_of(0, B) == 1);
 }
 
-static void test_posts_go_on_when_a_clock_comes_back(void **state)
+TEST(test_posts_go_on_when_a_clock_comes_back)
 {
-    (void)state;
     check_posts_outlast_a_wrong_day(0);
 }
 
-static void test_so_do_those_of_entities_that_sleep(void **state)
+TEST(test_so_do_those_of_entities_that_sleep)
 {
-    (void)state;
     check_posts_outlast_a_wrong_day(100);
 }
 
-static void test_a_simulation_can_skip_days(void **state)
+TEST(test_a_simulation_can_skip_days)
 {
-    (void)state;
     start(1);
     CHECK_OK(CALL(0, TICK(.after_ms = DAY_MS), A));
     shift(0, 1);
@@ -214,11 +204,10 @@ static void test_a_simulation_can_skip_days(void **state)
 
 /* ---- answers ------------------------------------------------------------ */
 
-static void test_a_call_is_done_once_whatever_the_clocks_say(void **state)
+TEST(test_a_call_is_done_once_whatever_the_clocks_say)
 {
     const struct world_call *call;
 
-    (void)state;
     start(3);
     shift(2, 1);
     CHECK_OK(move(A, "n1@sim"));
@@ -242,9 +231,8 @@ static void test_a_call_is_done_once_whatever_the_clocks_say(void **state)
 }
 
 /* The entity sleeps in between, and the node is never up for ten minutes. */
-static void test_answers_get_old_by_measured_time(void **state)
+TEST(test_answers_get_old_by_measured_time)
 {
-    (void)state;
     start_today(1, 100);
     shift(0, 1000);
     outage(5000);
@@ -259,16 +247,4 @@ static void test_answers_get_old_by_measured_time(void **state)
     }
 }
 
-CHECK_MAIN(TEST(a_repeated_post_of_init_keeps_its_schedule),
-           TEST(init_does_not_replace_the_post_that_woke_it),
-           TEST(a_short_first_delay_does_not_fire_at_each_wake),
-           TEST(a_post_that_init_has_retired_can_be_removed),
-           TEST(a_post_keeps_its_delay_after_a_correction),
-           TEST(init_replaces_a_post_that_fails),
-           TEST(a_retry_does_not_move_the_schedule),
-           TEST(a_moment_of_wrong_time_changes_nothing),
-           TEST(posts_go_on_when_a_clock_comes_back),
-           TEST(so_do_those_of_entities_that_sleep),
-           TEST(a_simulation_can_skip_days),
-           TEST(a_call_is_done_once_whatever_the_clocks_say),
-           TEST(answers_get_old_by_measured_time))
+CHECK_MAIN(NULL, finish)

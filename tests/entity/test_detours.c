@@ -13,11 +13,10 @@ static void start_cut(void)
     sim_partition(world.sim, 0, HOST, true);
 }
 
-static void test_calls_go_round_a_cut_and_come_back(void **state)
+TEST(test_calls_go_round_a_cut_and_come_back)
 {
     uint32_t count = 0;
 
-    (void)state;
     start_cut();
     for (unsigned second = 0; second < 60; second++) {
         (void)BEGIN(0, DEED(.entry = 1), A, .cast = true);
@@ -34,9 +33,8 @@ static void test_calls_go_round_a_cut_and_come_back(void **state)
 }
 
 /* Node 3 is no member of the store, and is linked to one member at a time. */
-static void test_a_link_to_any_one_member_is_enough(void **state)
+TEST(test_a_link_to_any_one_member_is_enough)
 {
-    (void)state;
     world_new_whole(&(struct sim_options){.seed = 1, .nodes = 4});
     calls_count = 0;
     world_start();
@@ -57,9 +55,8 @@ static void test_a_link_to_any_one_member_is_enough(void **state)
 }
 
 /* One of the three cuts lies between a follower and the leader in any case. */
-static void test_two_members_that_are_cut_apart_use_entities(void **state)
+TEST(test_two_members_that_are_cut_apart_use_entities)
 {
-    (void)state;
     world_new_whole(&(struct sim_options){.seed = 1, .nodes = 3});
     calls_count = 0;
     world_start();
@@ -77,9 +74,8 @@ static void test_two_members_that_are_cut_apart_use_entities(void **state)
     }
 }
 
-static void test_a_cancel_takes_the_detour(void **state)
+TEST(test_a_cancel_takes_the_detour)
 {
-    (void)state;
     start_cut();
     CHECK(count_of(0, A) == 0);
     (void)BEGIN(0, DEED(.entry = 1, .wait_ms = 4000, .watch = true), A);
@@ -89,9 +85,8 @@ static void test_a_cancel_takes_the_detour(void **state)
     CHECK(world.entries[1].told == 1 && count_of(0, A) == 0);
 }
 
-static void test_a_relay_that_dies_is_replaced(void **state)
+TEST(test_a_relay_that_dies_is_replaced)
 {
-    (void)state;
     start(4);
     CHECK_OK(move(A, "n1@sim"));
     sim_partition(world.sim, 0, HOST, true);
@@ -106,12 +101,11 @@ static void test_a_relay_that_dies_is_replaced(void **state)
 
 /* The host has forgotten the answer, because the front has said that it has it.
  */
-static void test_a_late_copy_from_an_earlier_way_is_not_done(void **state)
+TEST(test_a_late_copy_from_an_earlier_way_is_not_done)
 {
     Request late = HARDTACK__HUB__REQUEST__INIT;
     ht_args args = HT_ARGS_INIT;
 
-    (void)state;
     start_cut();
     CHECK_OK(CALL(0, DEED(.entry = 1), A));
     late.front = world.nodes[0].manager->id;
@@ -130,9 +124,8 @@ static void test_a_late_copy_from_an_earlier_way_is_not_done(void **state)
 }
 
 /* As a host of release 0.2.0, which would do such a copy again. */
-static void test_a_host_that_knows_no_detours_gets_none(void **state)
+TEST(test_a_host_that_knows_no_detours_gets_none)
 {
-    (void)state;
     start_cut();
     hte_member_find(world.nodes[0].manager->types, "n1@sim")->takes_detours =
         false;
@@ -140,10 +133,4 @@ static void test_a_host_that_knows_no_detours_gets_none(void **state)
     CHECK(world.entries[1].begun == 0);
 }
 
-CHECK_MAIN(TEST(calls_go_round_a_cut_and_come_back),
-           TEST(a_link_to_any_one_member_is_enough),
-           TEST(two_members_that_are_cut_apart_use_entities),
-           TEST(a_cancel_takes_the_detour),
-           TEST(a_relay_that_dies_is_replaced),
-           TEST(a_late_copy_from_an_earlier_way_is_not_done),
-           TEST(a_host_that_knows_no_detours_gets_none))
+CHECK_MAIN(NULL, finish)

@@ -6,9 +6,8 @@
 
 /* ---- calls and sleep ---------------------------------------------------- */
 
-static void test_alone_needs_no_store(void **state)
+TEST(test_alone_needs_no_store)
 {
-    (void)state;
     prepare(1);
     world.config.alone = true;
     world.type.idle_ms = 100;
@@ -23,9 +22,8 @@ static void test_alone_needs_no_store(void **state)
     CHECK(count_of(0, A) == 1 && count_of(0, B) == 1);
 }
 
-static void test_wrong_calls_are_refused(void **state)
+TEST(test_wrong_calls_are_refused)
 {
-    (void)state;
     start(2);
     CHECK_ERR(CALL(0, READ, "nothing/a"), HT_ENOPROC);
     CHECK_ERR(CALL(0, READ, "diary/"), HT_ENOPROC);
@@ -43,11 +41,10 @@ static void test_wrong_calls_are_refused(void **state)
     CHECK(world.nodes[1].manager->presence == HTE_STAYING);
 }
 
-static void test_waking_and_sleeping_write_nothing(void **state)
+TEST(test_waking_and_sleeping_write_nothing)
 {
     uint64_t commands;
 
-    (void)state;
     prepare(1);
     world.type.idle_ms = 100;
     world_start();
@@ -62,9 +59,8 @@ static void test_waking_and_sleeping_write_nothing(void **state)
           world.commands == commands);
 }
 
-static void test_a_negative_zero_is_stored(void **state)
+TEST(test_a_negative_zero_is_stored)
 {
-    (void)state;
     start(1);
     CHECK_OK(CALL(0, DEED(.entry = 1, .weight = -0.0), A));
     outage(5000);
@@ -72,9 +68,8 @@ static void test_a_negative_zero_is_stored(void **state)
     CHECK(last->page.weight == 0 && signbit(last->page.weight));
 }
 
-static void test_interleave(void **state)
+TEST(test_interleave)
 {
-    (void)state;
     prepare(1);
     world.type.interleave = true;
     world_start();
@@ -84,9 +79,8 @@ static void test_interleave(void **state)
     CHECK_OK(end_of(&calls[0]));
 }
 
-static void test_interleaved_calls_get_their_own_answers(void **state)
+TEST(test_interleaved_calls_get_their_own_answers)
 {
-    (void)state;
     prepare(1);
     world.type.interleave = true;
     world_start();
@@ -100,9 +94,8 @@ static void test_interleaved_calls_get_their_own_answers(void **state)
     CHECK_OK(end_of(last));
 }
 
-static void test_a_call_that_is_not_answered_changes_nothing(void **state)
+TEST(test_a_call_that_is_not_answered_changes_nothing)
 {
-    (void)state;
     start(1);
     (void)BEGIN(0, DEED(.entry = 1), A);
     (void)BEGIN(0, DEED(.entry = 2, .stop = true), A);
@@ -112,9 +105,8 @@ static void test_a_call_that_is_not_answered_changes_nothing(void **state)
     CHECK(count_of(0, A) == 1);
 }
 
-static void test_one_that_cannot_wake_pauses(void **state)
+TEST(test_one_that_cannot_wake_pauses)
 {
-    (void)state;
     start(1);
     world.cannot_wake = true;
     for (int i = 0; i < 200; i++) {
@@ -127,9 +119,8 @@ static void test_one_that_cannot_wake_pauses(void **state)
     CHECK(count_of(0, A) == 0);
 }
 
-static void test_the_limit_of_the_mailbox_limits_the_waiting_calls(void **state)
+TEST(test_the_limit_of_the_mailbox_limits_the_waiting_calls)
 {
-    (void)state;
     prepare(1);
     world.type.actor.mailbox_messages_max = 2;
     world.type.actor.local_only = true;
@@ -144,11 +135,10 @@ static void test_the_limit_of_the_mailbox_limits_the_waiting_calls(void **state)
     CHECK_OK(end_of(last - 1));
 }
 
-static void test_a_damaged_record_is_not_written_over(void **state)
+TEST(test_a_damaged_record_is_not_written_over)
 {
     uint64_t commands;
 
-    (void)state;
     start(1);
     CHECK_OK(CALL(0,
                   MESSAGE(PutRequest, hardtack__kv__put_request,
@@ -161,9 +151,8 @@ static void test_a_damaged_record_is_not_written_over(void **state)
     CHECK(world.commands == commands);
 }
 
-static void test_a_key_outlives_forgetting_for_ten_minutes(void **state)
+TEST(test_a_key_outlives_forgetting_for_ten_minutes)
 {
-    (void)state;
     start(1);
     CHECK_OK(CALL(0,
                   DEED(.entry = 1, .post = POSTING(.deed = DEED(.entry = 2),
@@ -178,12 +167,11 @@ static void test_a_key_outlives_forgetting_for_ten_minutes(void **state)
     CHECK(stored_answers(A) == 0);
 }
 
-static void test_the_newest_keys_stay(void **state)
+TEST(test_the_newest_keys_stay)
 {
     static char keys[300][8];
     const struct hte_entity *a;
 
-    (void)state;
     start(1);
     for (size_t i = 0; i < 300; i++) {
         (void)snprintf(keys[i], sizeof(keys[i]), "%zu", i);
@@ -199,9 +187,8 @@ static void test_the_newest_keys_stay(void **state)
     CHECK(last->page.count == 301);
 }
 
-static void test_reads_between_changes_are_stored_with_them(void **state)
+TEST(test_reads_between_changes_are_stored_with_them)
 {
-    (void)state;
     start(1);
     for (uint32_t i = 0; i < 21; i++) {
         (void)BEGIN(0, DEED(.entry = i % 3 == 1), A);
@@ -210,11 +197,10 @@ static void test_reads_between_changes_are_stored_with_them(void **state)
     CHECK(stored_answers(A) == 20);
 }
 
-static void test_deadlocks_are_named(void **state)
+TEST(test_deadlocks_are_named)
 {
     uint64_t began_ms;
 
-    (void)state;
     start(3);
     CHECK(count_of(0, A) + count_of(0, B) + count_of(0, C) == 0);
     began_ms = sim_now(world.sim);
@@ -238,11 +224,10 @@ static void test_deadlocks_are_named(void **state)
     CHECK_OK(end_of(last - 1));
 }
 
-static void test_a_late_deadlock_is_named_as_soon(void **state)
+TEST(test_a_late_deadlock_is_named_as_soon)
 {
     const struct hte_entity *a;
 
-    (void)state;
     start(1);
     (void)BEGIN(0, DEED(.wait_ms = 1700), B);
     (void)BEGIN(0, DEED(.call = TEXT(A), .inner = READ), B);
@@ -260,11 +245,10 @@ static void test_a_late_deadlock_is_named_as_soon(void **state)
 }
 
 /* No probe passes an entity while several of its calls run. */
-static void test_a_deadlock_is_named_when_probes_pass_again(void **state)
+TEST(test_a_deadlock_is_named_when_probes_pass_again)
 {
     ht_entity_type type;
 
-    (void)state;
     prepare(1);
     world.config.alone = true;
     world_start();
@@ -282,11 +266,10 @@ static void test_a_deadlock_is_named_when_probes_pass_again(void **state)
     CHECK(world_metric("deadlocks_total") == 1);
 }
 
-static void test_a_storage_that_has_failed_is_asked_again(void **state)
+TEST(test_a_storage_that_has_failed_is_asked_again)
 {
     const struct hte_type *type;
 
-    (void)state;
     start(1);
     type = world.nodes[0].manager->types;
     CHECK_OK(CALL(0, DEED(.entry = 1), A));
@@ -300,9 +283,8 @@ static void test_a_storage_that_has_failed_is_asked_again(void **state)
 
 /* ---- limits ------------------------------------------------------------- */
 
-static void test_limits_have_an_answer_and_a_counter(void **state)
+TEST(test_limits_have_an_answer_and_a_counter)
 {
-    (void)state;
     prepare(1);
     world.config.calls_max = 4;
     world.type.awake_max = 2;
@@ -322,9 +304,8 @@ static void test_limits_have_an_answer_and_a_counter(void **state)
     CHECK(count_of(0, C) == 0 && world_metric("awake") == 2);
 }
 
-static void test_a_burst_loses_nothing(void **state)
+TEST(test_a_burst_loses_nothing)
 {
-    (void)state;
     prepare(1);
     world.type.waiting_max = 3200;
     world_start();
@@ -339,11 +320,10 @@ static void test_a_burst_loses_nothing(void **state)
     CHECK(count_of(0, B) == 3300 && last->page.last == 3300);
 }
 
-static void test_large_answers_are_not_kept_for_long(void **state)
+TEST(test_large_answers_are_not_kept_for_long)
 {
     static const char *const keys[] = {"1", "2", "3"};
 
-    (void)state;
     start(1);
     for (size_t i = 0; i < 3; i++) {
         CHECK_OK(
@@ -362,13 +342,12 @@ static void test_large_answers_are_not_kept_for_long(void **state)
 }
 
 /* They change after they were stored, which later pieces must say. */
-static void test_stored_answers_lose_their_data_and_keys(void **state)
+TEST(test_stored_answers_lose_their_data_and_keys)
 {
     Hardtack__Hub__Record *record;
     size_t keys = 0, bytes = 0;
     char key[8];
 
-    (void)state;
     start(2);
     for (unsigned i = 0; i < 300; i++) {
         (void)snprintf(key, sizeof(key), "%u", i);
@@ -384,11 +363,10 @@ static void test_stored_answers_lose_their_data_and_keys(void **state)
     hardtack__hub__record__free_unpacked(record, NULL);
 }
 
-static void test_a_slow_entity_stops_no_others(void **state)
+TEST(test_a_slow_entity_stops_no_others)
 {
     static char names[100][16];
 
-    (void)state;
     prepare(1);
     world.config.calls_max = 1000;
     world_start();
@@ -406,11 +384,10 @@ static void test_a_slow_entity_stops_no_others(void **state)
     CHECK(count_of(0, B) == 1 && world_metric("casts_failed_total") == 750);
 }
 
-static void test_a_tick_leaves_alone_what_waits_for_an_event(void **state)
+TEST(test_a_tick_leaves_alone_what_waits_for_an_event)
 {
     const struct hte_type *type;
 
-    (void)state;
     start(1);
     type = world.nodes[0].manager->types;
     (void)BEGIN(0, DEED(.wait_ms = 1000), A);
@@ -430,12 +407,11 @@ static void test_a_tick_leaves_alone_what_waits_for_an_event(void **state)
     CHECK(type->manager->call_queues == NULL);
 }
 
-static void test_types_are_told_apart(void **state)
+TEST(test_types_are_told_apart)
 {
     ht_entity_type type;
     char name[16];
 
-    (void)state;
     prepare(1);
     world.config.alone = true;
     world_start();
@@ -454,9 +430,8 @@ static void test_types_are_told_apart(void **state)
     CHECK_ERR(CALL(0, READ, "d/a"), HT_ENOPROC);
 }
 
-static void test_posts_are_limited(void **state)
+TEST(test_posts_are_limited)
 {
-    (void)state;
     start(1);
     for (int i = 0; i <= HTE_POSTS_MAX; i++) {
         (void)BEGIN(0, DEED(.post = POSTING(.after_ms = 5000)), A);
@@ -470,9 +445,8 @@ static void test_posts_are_limited(void **state)
 
 /* ---- nodes -------------------------------------------------------------- */
 
-static void test_doubt_is_only_a_pause(void **state)
+TEST(test_doubt_is_only_a_pause)
 {
-    (void)state;
     start(1);
     CHECK_OK(CALL(0, DEED(.entry = 1), A));
     world.nodes[0].cut_off_ms = UINT64_MAX;
@@ -488,9 +462,8 @@ static void test_doubt_is_only_a_pause(void **state)
           world_metric("wakes_total") == 1);
 }
 
-static void test_a_confirmation_that_has_failed_is_repeated(void **state)
+TEST(test_a_confirmation_that_has_failed_is_repeated)
 {
-    (void)state;
     prepare(1);
     world.type.confirm = true;
     world_start();
@@ -501,11 +474,10 @@ static void test_a_confirmation_that_has_failed_is_repeated(void **state)
     CHECK(count_of(0, A) == 0);
 }
 
-static void test_a_move_by_hand_ends_a_call_that_hangs(void **state)
+TEST(test_a_move_by_hand_ends_a_call_that_hangs)
 {
     const struct world_call *slow;
 
-    (void)state;
     start(2);
     CHECK_ERR(move(A, "n7@sim"), HT_EARGS);
     CHECK_OK(move(A, "n0@sim"));
@@ -517,11 +489,10 @@ static void test_a_move_by_hand_ends_a_call_that_hangs(void **state)
                         "n0@sim was told to move it");
 }
 
-static void test_a_shard_knows_the_lines_that_follow_it(void **state)
+TEST(test_a_shard_knows_the_lines_that_follow_it)
 {
     const struct hte_manager *manager;
 
-    (void)state;
     start(2);
     manager = world.nodes[0].manager;
     CHECK(hte_shard_find(manager, A) != hte_shard_find(manager, B));
@@ -538,11 +509,10 @@ static void test_a_shard_knows_the_lines_that_follow_it(void **state)
           0);
 }
 
-static void test_where_names_an_owner_that_is_frozen(void **state)
+TEST(test_where_names_an_owner_that_is_frozen)
 {
     const Hardtack__Entity__WhereReply *where;
 
-    (void)state;
     start(2);
     CHECK_OK(move(A, "n1@sim"));
     CHECK(!ask_about("Where", A)->unanswered);
@@ -552,9 +522,8 @@ static void test_where_names_an_owner_that_is_frozen(void **state)
     assert_string_equal(where->shard->node, "n1@sim");
 }
 
-static void test_a_shard_does_not_go_back_to_an_older_version(void **state)
+TEST(test_a_shard_does_not_go_back_to_an_older_version)
 {
-    (void)state;
     start(2);
     sim_crash(world.sim, 1);
     world.type.version = 1;
@@ -570,9 +539,8 @@ static void test_a_shard_does_not_go_back_to_an_older_version(void **state)
     CHECK(count_of(1, A) == 1);
 }
 
-static void test_a_call_takes_down_two_nodes_at_most(void **state)
+TEST(test_a_call_takes_down_two_nodes_at_most)
 {
-    (void)state;
     prepare(4);
     world_start();
     while (!world_leave(0)) {
@@ -583,12 +551,11 @@ static void test_a_call_takes_down_two_nodes_at_most(void **state)
 }
 
 /* The caller's node has left, so it learns the choice from the store. */
-static void test_without_failover_a_call_takes_down_one_node(void **state)
+TEST(test_without_failover_a_call_takes_down_one_node)
 {
     struct world_call *poison;
     unsigned owner;
 
-    (void)state;
     prepare(4);
     world.type.no_failover = true;
     world_start();
@@ -620,36 +587,4 @@ static void test_without_failover_a_call_takes_down_one_node(void **state)
     CHECK_OK(end_of(last));
 }
 
-CHECK_MAIN(TEST(alone_needs_no_store),
-           TEST(without_failover_a_call_takes_down_one_node),
-           TEST(wrong_calls_are_refused),
-           TEST(waking_and_sleeping_write_nothing),
-           TEST(a_negative_zero_is_stored),
-           TEST(interleave),
-           TEST(interleaved_calls_get_their_own_answers),
-           TEST(a_call_that_is_not_answered_changes_nothing),
-           TEST(one_that_cannot_wake_pauses),
-           TEST(a_damaged_record_is_not_written_over),
-           TEST(the_limit_of_the_mailbox_limits_the_waiting_calls),
-           TEST(a_key_outlives_forgetting_for_ten_minutes),
-           TEST(the_newest_keys_stay),
-           TEST(reads_between_changes_are_stored_with_them),
-           TEST(deadlocks_are_named),
-           TEST(a_late_deadlock_is_named_as_soon),
-           TEST(a_deadlock_is_named_when_probes_pass_again),
-           TEST(a_storage_that_has_failed_is_asked_again),
-           TEST(limits_have_an_answer_and_a_counter),
-           TEST(a_burst_loses_nothing),
-           TEST(large_answers_are_not_kept_for_long),
-           TEST(stored_answers_lose_their_data_and_keys),
-           TEST(a_slow_entity_stops_no_others),
-           TEST(a_tick_leaves_alone_what_waits_for_an_event),
-           TEST(types_are_told_apart),
-           TEST(posts_are_limited),
-           TEST(doubt_is_only_a_pause),
-           TEST(a_confirmation_that_has_failed_is_repeated),
-           TEST(a_move_by_hand_ends_a_call_that_hangs),
-           TEST(a_shard_knows_the_lines_that_follow_it),
-           TEST(where_names_an_owner_that_is_frozen),
-           TEST(a_shard_does_not_go_back_to_an_older_version),
-           TEST(a_call_takes_down_two_nodes_at_most))
+CHECK_MAIN(NULL, finish)

@@ -41,18 +41,16 @@ static void check_pages(void)
     CHECK(seen == 40);
 }
 
-static void test_the_store_lists_page_by_page(void **state)
+TEST(test_the_store_lists_page_by_page)
 {
-    (void)state;
     world_new_whole(&(struct sim_options){.seed = 1, .nodes = 3});
     calls_count = 0;
     world_start();
     check_pages();
 }
 
-static void test_the_memory_lists_page_by_page(void **state)
+TEST(test_the_memory_lists_page_by_page)
 {
-    (void)state;
     prepare(1);
     world.config.alone = true;
     world_start();
@@ -60,11 +58,10 @@ static void test_the_memory_lists_page_by_page(void **state)
 }
 
 /* The record has pieces, and the entity is stuck in a call that changes it. */
-static void test_the_state_is_the_stored_one(void **state)
+TEST(test_the_state_is_the_stored_one)
 {
     const Hardtack__Entity__StateReply *reply;
 
-    (void)state;
     prepare(2);
     world.pieces_from = 1;
     world.type.storage = &way_storage;
@@ -109,32 +106,31 @@ static void check_reasons(bool isolated)
     world.type.storage = &way_storage;
     world.isolated = isolated;
     world_start();
-    record.state = hte_binary(hte_text("\x10\x07")); /* field 2 is a number */
+    record.state =
+        hte_binary(hti_bytes_of("\x10\x07")); /* field 2 is a number */
     check_unreadable(A, record, "ballast");
-    record.state = hte_binary(hte_text("\x12\x07")); /* its bytes are missing */
+    record.state =
+        hte_binary(hti_bytes_of("\x12\x07")); /* its bytes are missing */
     check_unreadable(B, record, "damaged");
     record.format = HTE_FORMAT + 1;
     check_unreadable(C, record, "format version 2");
 }
 
-static void test_only_damaged_bytes_are_called_damaged(void **state)
+TEST(test_only_damaged_bytes_are_called_damaged)
 {
-    (void)state;
     check_reasons(false);
 }
 
-static void test_a_subprocess_names_the_field_too(void **state)
+TEST(test_a_subprocess_names_the_field_too)
 {
-    (void)state;
     check_reasons(true);
 }
 
 /* Hosts of release 0.2.0 do not have the flag. */
-static void test_old_hosts_are_not_asked(void **state)
+TEST(test_old_hosts_are_not_asked)
 {
     struct hte_member *member;
 
-    (void)state;
     start(2);
     CHECK_OK(CALL(0, DEED(.entry = 1), A));
     TAILQ_FOREACH (member, &world.nodes[0].manager->types->members, link) {
@@ -152,9 +148,4 @@ static void test_old_hosts_are_not_asked(void **state)
                  member->name) == 0);
 }
 
-CHECK_MAIN(TEST(the_store_lists_page_by_page),
-           TEST(the_memory_lists_page_by_page),
-           TEST(the_state_is_the_stored_one),
-           TEST(only_damaged_bytes_are_called_damaged),
-           TEST(a_subprocess_names_the_field_too),
-           TEST(old_hosts_are_not_asked))
+CHECK_MAIN(NULL, finish)

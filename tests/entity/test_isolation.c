@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Entities whose code runs in a subprocess: crashes, suspects and upgrades. */
-#include "addons/entity/isolation/isolation.h"
+#include "addons/entity/subprocess/parent/isolation.h"
 #include "tests/entity/fixture.h"
 
-#include "addons/entity/agent/wire.h"
+#include "addons/entity/subprocess/agent/wire.h"
 
 #define DRAINED_MS 6000 /* after this time, an old process has ended */
 #define POISON     DEED(.crash = true)
@@ -34,12 +34,11 @@ static uint32_t version_of(const char *name)
 
 /* ---- crashes ------------------------------------------------------------- */
 
-static void test_only_the_guilty_call_fails(void **state)
+TEST(test_only_the_guilty_call_fails)
 {
     struct world_call *slow, *behind;
     uint64_t moves;
 
-    (void)state;
     start_isolated(1);
     moves = world_metric("moves_total");
     CHECK_OK(CALL(0, DEED(.entry = 1), A));
@@ -55,9 +54,8 @@ static void test_only_the_guilty_call_fails(void **state)
     CHECK(count_of(0, A) == 1 && world_metric("moves_total") == moves);
 }
 
-static void test_the_guilty_entity_pauses_until_an_upgrade(void **state)
+TEST(test_the_guilty_entity_pauses_until_an_upgrade)
 {
-    (void)state;
     prepare_isolated(1);
     world.config.alone = true;
     world_start();
@@ -76,12 +74,11 @@ static void test_the_guilty_entity_pauses_until_an_upgrade(void **state)
     CHECK(count_of(0, A) == 1);
 }
 
-static void test_suspects_are_repeated_one_at_a_time(void **state)
+TEST(test_suspects_are_repeated_one_at_a_time)
 {
     static char names[20][16];
     struct world_call *first = NULL;
 
-    (void)state;
     start_isolated(1);
     world.no_reports = true;
     for (uint32_t i = 0; i < 20; i++) {
@@ -99,12 +96,11 @@ static void test_suspects_are_repeated_one_at_a_time(void **state)
 }
 
 /* Each poison call arrives while the process restarts after the one before. */
-static void test_a_series_of_poison_calls_starves_nobody(void **state)
+TEST(test_a_series_of_poison_calls_starves_nobody)
 {
     static char names[20][16];
     struct world_call *innocent;
 
-    (void)state;
     prepare_isolated(1);
     world.config.alone = true;
     world_start();
@@ -118,9 +114,8 @@ static void test_a_series_of_poison_calls_starves_nobody(void **state)
     }
 }
 
-static void test_a_suspect_may_call_other_entities(void **state)
+TEST(test_a_suspect_may_call_other_entities)
 {
-    (void)state;
     start_isolated(1);
     BEGIN(0, DEED(.entry = 1, .call = TEXT(B), .inner = DEED(.wait_ms = 100)),
           A, .timeout_ms = 600);
@@ -146,21 +141,18 @@ static void check_poison_post(const char *to)
     CHECK(count_of(0, to[0] != '\0' ? to : A) == 1);
 }
 
-static void test_a_poison_timer_is_set_aside(void **state)
+TEST(test_a_poison_timer_is_set_aside)
 {
-    (void)state;
     check_poison_post("");
 }
 
-static void test_a_poison_post_is_set_aside(void **state)
+TEST(test_a_poison_post_is_set_aside)
 {
-    (void)state;
     check_poison_post(B);
 }
 
-static void test_crashes_that_are_blamed_on_others_come_to_an_end(void **state)
+TEST(test_crashes_that_are_blamed_on_others_come_to_an_end)
 {
-    (void)state;
     start_isolated(1);
     world.blames_others = true;
     CHECK_OK(CALL(0, DEED(.post = POSTING(.deed = POISON)), A));
@@ -171,9 +163,8 @@ static void test_crashes_that_are_blamed_on_others_come_to_an_end(void **state)
     CHECK(world.process_crashes == 16 + 64);
 }
 
-static void test_a_periodic_post_goes_on_after_crashes(void **state)
+TEST(test_a_periodic_post_goes_on_after_crashes)
 {
-    (void)state;
     start_isolated(1);
     CHECK_OK(CALL(
         0, DEED(.post = POSTING(.deed = DEED(.entry = 1), .every_ms = 1000)),
@@ -185,21 +176,19 @@ static void test_a_periodic_post_goes_on_after_crashes(void **state)
     CHECK(count_of(0, A) >= 9 && world_metric("posts_failed_total") == 0);
 }
 
-static void test_the_old_code_gets_the_call_after_a_rollback(void **state)
+TEST(test_the_old_code_gets_the_call_after_a_rollback)
 {
-    (void)state;
     start_isolated(1);
     upgrade(0, CODE(.on_probation = true));
     CHECK_OK(CALL(0, DEED(.entry = 1, .crash = true), A));
     CHECK(world.process_crashes == 1 && last->page.count == 1);
 }
 
-static void test_a_node_without_a_process_leaves_and_returns(void **state)
+TEST(test_a_node_without_a_process_leaves_and_returns)
 {
     unsigned owner;
     char why[256];
 
-    (void)state;
     start_isolated(2);
     CHECK_OK(CALL(0, DEED(.entry = 1), A));
     owner = world_owner(A);
@@ -214,16 +203,17 @@ static void test_a_node_without_a_process_leaves_and_returns(void **state)
     CHECK(world_owner(A) == owner && count_of(0, A) == 2);
 }
 
-static void test_an_invalid_record_ends_the_process(void **state)
+TEST(test_an_invalid_record_ends_the_process)
 {
     struct hti_bytes record = hte_wire_begin(HTE_WIRE_LETTERS);
-    struct hte_letter *change = hte_letter_new(HTE_STATE, 0, "", hte_text(""));
-    struct hte_letter *answer = hte_letter_new(HTE_ANSWER, 7, "", hte_text(""));
+    struct hte_letter *change =
+        hte_letter_new(HTE_STATE, 0, "", hti_bytes_of(""));
+    struct hte_letter *answer =
+        hte_letter_new(HTE_ANSWER, 7, "", hti_bytes_of(""));
 
-    (void)state;
     start_isolated(1);
     CHECK_OK(CALL(0, DEED(.entry = 1), A));
-    hte_put_number(&record, world.nodes[0].manager->last_ticket);
+    hti_put_u64(&record, world.nodes[0].manager->last_ticket);
     hte_put_letter(&record, change);
     hte_put_letter(&record, answer);
     processes_send(0, (ht_bytes){record.data, record.len});
@@ -235,11 +225,10 @@ static void test_an_invalid_record_ends_the_process(void **state)
     ht_letter_free(answer);
 }
 
-static void test_a_flood_of_records_ends_the_process(void **state)
+TEST(test_a_flood_of_records_ends_the_process)
 {
     struct hti_bytes record = hte_wire_begin(HTE_WIRE_LEAVE);
 
-    (void)state;
     start_isolated(1);
     CHECK_OK(CALL(0, DEED(.entry = 1), A));
     world_run(100);
@@ -253,9 +242,8 @@ static void test_a_flood_of_records_ends_the_process(void **state)
 
 /* ---- what works as without isolation ------------------------------------- */
 
-static void test_kept_cancels_and_deadlocks(void **state)
+TEST(test_kept_cancels_and_deadlocks)
 {
-    (void)state;
     start_isolated(2);
     CHECK_OK(CALL(0, DEED(.entry = 1, .wait_kept = true), A));
     BEGIN(0, DEED(.entry = 2, .wait_ms = 3000, .watch = true), A);
@@ -273,11 +261,10 @@ static void test_kept_cancels_and_deadlocks(void **state)
 
 /* ---- upgrades ------------------------------------------------------------ */
 
-static void test_an_upgrade_lets_a_running_call_finish(void **state)
+TEST(test_an_upgrade_lets_a_running_call_finish)
 {
     struct world_call *slow;
 
-    (void)state;
     start_isolated(1);
     /* A timer must not keep the old process alive. */
     CHECK_OK(CALL(0, DEED(.alarm_ms = 60000), B));
@@ -292,9 +279,8 @@ static void test_an_upgrade_lets_a_running_call_finish(void **state)
     CHECK(world_metric("wakes_total") == 3 && world.drains_cut == 0);
 }
 
-static void test_an_interleaved_call_may_wait_for_a_later_one(void **state)
+TEST(test_an_interleaved_call_may_wait_for_a_later_one)
 {
-    (void)state;
     prepare_isolated(1);
     world.type.interleave = true;
     world_start();
@@ -306,11 +292,10 @@ static void test_an_interleaved_call_may_wait_for_a_later_one(void **state)
     CHECK(world.entries[1].begun == 1 && world.drains_cut == 0);
 }
 
-static void test_a_grown_version_is_stored_before_the_switch(void **state)
+TEST(test_a_grown_version_is_stored_before_the_switch)
 {
     uint64_t moves;
 
-    (void)state;
     prepare_isolated(2);
     world.type.shards = 100;
     world_start();
@@ -334,9 +319,8 @@ static void test_a_grown_version_is_stored_before_the_switch(void **state)
     CHECK(world.upgrades == 2 && world_metric("moves_total") == moves);
 }
 
-static void test_a_failed_upgrade_takes_its_version_back(void **state)
+TEST(test_a_failed_upgrade_takes_its_version_back)
 {
-    (void)state;
     prepare_isolated(1);
     world.type.shards = 100;
     world.config.lease_ms = 30000;
@@ -354,9 +338,8 @@ static void test_a_failed_upgrade_takes_its_version_back(void **state)
     CHECK_OK(CALL(0, DEED(.entry = 1), A));
 }
 
-static void test_new_code_adds_and_drops_types(void **state)
+TEST(test_new_code_adds_and_drops_types)
 {
-    (void)state;
     start_isolated(2);
     CHECK_OK(CALL(0, DEED(.entry = 1), A));
     CHECK_ERR(CALL(0, READ, "journal/a"), HT_ENOPROC);
@@ -371,9 +354,8 @@ static void test_new_code_adds_and_drops_types(void **state)
     CHECK(world.drains_cut == 0);
 }
 
-static void test_alone_keeps_the_states_of_a_dropped_type(void **state)
+TEST(test_alone_keeps_the_states_of_a_dropped_type)
 {
-    (void)state;
     prepare_isolated(1);
     world.config.alone = true;
     world_start();
@@ -385,9 +367,8 @@ static void test_alone_keeps_the_states_of_a_dropped_type(void **state)
     CHECK(count_of(0, A) == 1 && world.drains_cut == 0);
 }
 
-static void test_an_upgrade_to_another_storage_is_refused(void **state)
+TEST(test_an_upgrade_to_another_storage_is_refused)
 {
-    (void)state;
     prepare_isolated(1);
     world.type.storage = &way_storage;
     world_start();
@@ -405,24 +386,4 @@ static void test_an_upgrade_to_another_storage_is_refused(void **state)
     CHECK(world.upgrades == 1 && count_of(0, A) == 1);
 }
 
-CHECK_MAIN(TEST(only_the_guilty_call_fails),
-           TEST(the_guilty_entity_pauses_until_an_upgrade),
-           TEST(suspects_are_repeated_one_at_a_time),
-           TEST(a_series_of_poison_calls_starves_nobody),
-           TEST(a_suspect_may_call_other_entities),
-           TEST(a_poison_timer_is_set_aside),
-           TEST(a_poison_post_is_set_aside),
-           TEST(crashes_that_are_blamed_on_others_come_to_an_end),
-           TEST(a_periodic_post_goes_on_after_crashes),
-           TEST(the_old_code_gets_the_call_after_a_rollback),
-           TEST(a_node_without_a_process_leaves_and_returns),
-           TEST(an_invalid_record_ends_the_process),
-           TEST(a_flood_of_records_ends_the_process),
-           TEST(kept_cancels_and_deadlocks),
-           TEST(an_upgrade_lets_a_running_call_finish),
-           TEST(an_interleaved_call_may_wait_for_a_later_one),
-           TEST(a_grown_version_is_stored_before_the_switch),
-           TEST(a_failed_upgrade_takes_its_version_back),
-           TEST(new_code_adds_and_drops_types),
-           TEST(alone_keeps_the_states_of_a_dropped_type),
-           TEST(an_upgrade_to_another_storage_is_refused))
+CHECK_MAIN(NULL, finish)

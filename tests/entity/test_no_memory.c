@@ -78,21 +78,18 @@ static void check_loaded_after(bool *fails)
     CHECK(!*fails && strstr(watched.last, "ENOMEM") != NULL);
 }
 
-static void test_a_record_that_is_not_unpacked_is_read_again(void **state)
+TEST(test_a_record_that_is_not_unpacked_is_read_again)
 {
-    (void)state;
     check_loaded_after(&fails_unpacking);
 }
 
-static void test_a_record_that_is_half_copied_is_read_again(void **state)
+TEST(test_a_record_that_is_half_copied_is_read_again)
 {
-    (void)state;
     check_loaded_after(&fails_copying);
 }
 
-static void test_an_inspection_names_the_lack_of_memory(void **state)
+TEST(test_an_inspection_names_the_lack_of_memory)
 {
-    (void)state;
     start_with_a_record();
     fails_unpacking = true;
     CHECK(CALL(0,
@@ -102,13 +99,4 @@ static void test_an_inspection_names_the_lack_of_memory(void **state)
     CHECK(strstr(last->reason, ht_strerror(HT_ENOMEM)) != NULL);
 }
 
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        TEST(a_record_that_is_not_unpacked_is_read_again),
-        TEST(a_record_that_is_half_copied_is_read_again),
-        TEST(an_inspection_names_the_lack_of_memory),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
-}
+CHECK_MAIN(NULL, finish)

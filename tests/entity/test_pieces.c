@@ -44,11 +44,10 @@ static void check_posts_outlive_the_node(void)
     CHECK(ask_about("Where", A)->n_posts == POSTS - 20);
 }
 
-static void test_few_writes_are_whole_and_the_store_stays_small(void **state)
+TEST(test_few_writes_are_whole_and_the_store_stays_small)
 {
     uint64_t number, bytes;
 
-    (void)state;
     start_with_posts(NULL);
     number = entity_a()->number;
     bytes = way_bytes();
@@ -60,11 +59,10 @@ static void test_few_writes_are_whole_and_the_store_stays_small(void **state)
     check_posts_outlive_the_node();
 }
 
-static void test_a_storage_needs_no_append(void **state)
+TEST(test_a_storage_needs_no_append)
 {
     static ht_entity_storage storage;
 
-    (void)state;
     storage = way_storage;
     storage.append = NULL;
     start_with_posts(&storage);
@@ -72,11 +70,10 @@ static void test_a_storage_needs_no_append(void **state)
     check_posts_outlive_the_node();
 }
 
-static void test_each_step_of_posts_and_answers_is_in_a_piece(void **state)
+TEST(test_each_step_of_posts_and_answers_is_in_a_piece)
 {
     char key[8];
 
-    (void)state;
     start_with_posts(&way_storage);
     post(0, POSTING(.deed = DEED(.entry = 1), .every_ms = 1000));
     post(1, POSTING(.deed = DEED(.entry = 1, .refuse = true), .to = TEXT(B)));
@@ -91,11 +88,10 @@ static void test_each_step_of_posts_and_answers_is_in_a_piece(void **state)
     CHECK(world.pieces > 2000 && stored_answers(A) < 3);
 }
 
-static void test_a_forgotten_entity_leaves_no_pieces(void **state)
+TEST(test_a_forgotten_entity_leaves_no_pieces)
 {
     uint64_t bytes;
 
-    (void)state;
     start(1);
     CHECK_OK(CALL(0, DEED(.entry = 1), A));
     bytes = way_bytes();
@@ -109,11 +105,10 @@ static void test_a_forgotten_entity_leaves_no_pieces(void **state)
     CHECK(way_bytes() < bytes + 200 && stored_answers(A) == 0);
 }
 
-static void test_a_record_that_shrinks_is_written_whole(void **state)
+TEST(test_a_record_that_shrinks_is_written_whole)
 {
     uint64_t bytes;
 
-    (void)state;
     start_with_posts(NULL);
     bytes = way_bytes();
     CHECK_OK(CALL(0, DEED(.entry = 1, .ballast = 200000), A));
@@ -124,9 +119,8 @@ static void test_a_record_that_shrinks_is_written_whole(void **state)
 
 /* The former owner does not know that its lease has ended.  It has read the
  * record, and asks for the pieces after the next owner has removed them. */
-static void test_a_record_is_not_read_without_its_pieces(void **state)
+TEST(test_a_record_is_not_read_without_its_pieces)
 {
-    (void)state;
     prepare(2);
     world.type.idle_ms = 500;
     world_start();
@@ -159,11 +153,10 @@ static void test_a_record_is_not_read_without_its_pieces(void **state)
 }
 
 /* Their order is the same after each read, also of pieces. */
-static void test_the_oldest_answers_lose_data_and_keys(void **state)
+TEST(test_the_oldest_answers_lose_data_and_keys)
 {
     char key[8];
 
-    (void)state;
     start(1);
     for (unsigned i = 0; i < 356; i++) {
         (void)snprintf(key, sizeof(key), "%u", i);
@@ -196,9 +189,8 @@ static bool is_readable(ht_entity_record piece)
     return stored != NULL;
 }
 
-static void test_damaged_pieces_are_refused(void **state)
+TEST_WITH(test_damaged_pieces_are_refused, NULL, NULL)
 {
-    (void)state;
     CHECK(is_readable((ht_entity_record){DATA("\x42\2\x08\2"), .pieces = 1}));
     CHECK(!is_readable((ht_entity_record){DATA("\x42\2\x08\2"), .pieces = 2}));
     CHECK(!is_readable((ht_entity_record){DATA("\x42\2\x08\0"), .pieces = 1}));
@@ -208,11 +200,4 @@ static void test_damaged_pieces_are_refused(void **state)
     CHECK(!is_readable((ht_entity_record){DATA("\x42\2\x08"), .pieces = 1}));
 }
 
-CHECK_MAIN(TEST(few_writes_are_whole_and_the_store_stays_small),
-           TEST(a_storage_needs_no_append),
-           TEST(each_step_of_posts_and_answers_is_in_a_piece),
-           TEST(a_forgotten_entity_leaves_no_pieces),
-           TEST(a_record_that_shrinks_is_written_whole),
-           TEST(a_record_is_not_read_without_its_pieces),
-           TEST(the_oldest_answers_lose_data_and_keys),
-           cmocka_unit_test(test_damaged_pieces_are_refused))
+CHECK_MAIN(NULL, finish)

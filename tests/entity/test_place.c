@@ -58,9 +58,8 @@ static unsigned share(unsigned node)
     return count;
 }
 
-static void test_shares_are_even_and_few_move(void **state)
+TEST(test_shares_are_even_and_few_move)
 {
-    (void)state;
     for (unsigned count = 1; count <= NODES; count++) {
         unsigned moved = place(count);
 
@@ -71,9 +70,8 @@ static void test_shares_are_even_and_few_move(void **state)
     }
 }
 
-static void test_weights_and_leaving(void **state)
+TEST(test_weights_and_leaving)
 {
-    (void)state;
     nodes[0]->leaving = true;
     nodes[1]->weight = 300;
     (void)place(3);
@@ -82,13 +80,12 @@ static void test_weights_and_leaving(void **state)
     CHECK(owners[0] == NULL);
 }
 
-static void test_names(void **state)
+TEST(test_names)
 {
     static const char *const wrong[] = {"cart/a/b", "cart/a/", "",
                                         "cart",     "cart/",   "/a",
                                         "ca rt/a",  "cart/\n", "cart/\xff"};
 
-    (void)state;
     assert_string_equal(hte_id_of("cart/bob@x.org:1"), "bob@x.org:1");
     for (size_t i = 0; i < sizeof(wrong) / sizeof(wrong[0]); i++) {
         CHECK(hte_id_of(wrong[i]) == NULL);
@@ -97,8 +94,4 @@ static void test_names(void **state)
     assert_int_equal(hte_shard_number("alice", SHARDS), 239);
 }
 
-#define TEST(name)                                                             \
-    cmocka_unit_test_setup_teardown(test_##name, make_nodes, free_nodes)
-CHECK_MAIN(TEST(shares_are_even_and_few_move),
-           TEST(weights_and_leaving),
-           TEST(names))
+CHECK_MAIN(make_nodes, free_nodes)

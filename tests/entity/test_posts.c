@@ -2,9 +2,8 @@
 /* test_posts.c - the stored messages of entities, on simulated nodes. */
 #include "tests/entity/fixture.h"
 
-static void test_posts_are_replaced_and_taken_back(void **state)
+TEST(test_posts_are_replaced_and_taken_back)
 {
-    (void)state;
     prepare(2);
     world.type.idle_ms = 100;
     world_start();
@@ -33,12 +32,11 @@ static void test_posts_are_replaced_and_taken_back(void **state)
 
 /* Names, times and ids are each in another order, and the entity sleeps between
  * the rounds. */
-static void test_many_posts_are_found_and_stay_in_order(void **state)
+TEST(test_many_posts_are_found_and_stay_in_order)
 {
     const Hardtack__Entity__WhereReply *where;
     char name[8];
 
-    (void)state;
     prepare(1);
     world.type.idle_ms = 100;
     world_start();
@@ -65,9 +63,8 @@ static void test_many_posts_are_found_and_stay_in_order(void **state)
     }
 }
 
-static void test_what_was_missed_for_days_comes_once(void **state)
+TEST(test_what_was_missed_for_days_comes_once)
 {
-    (void)state;
     start(1);
     CHECK_OK(
         CALL(0,
@@ -99,9 +96,8 @@ static void start_with_many_posts(void)
     world_run(500);
 }
 
-static void test_a_backlog_of_posts_leaves_room_for_calls(void **state)
+TEST(test_a_backlog_of_posts_leaves_room_for_calls)
 {
-    (void)state;
     start_with_many_posts();
     world_run(1400);
     sim_freeze(world.sim, 0, 300);
@@ -115,9 +111,8 @@ static void test_a_backlog_of_posts_leaves_room_for_calls(void **state)
     assert_int_equal(world_metric("posts_total"), 1200);
 }
 
-static void test_many_are_due_after_an_outage(void **state)
+TEST(test_many_are_due_after_an_outage)
 {
-    (void)state;
     start_with_many_posts();
     sim_crash(world.sim, 0);
     world.type.awake_max = 100;
@@ -126,12 +121,11 @@ static void test_many_are_due_after_an_outage(void **state)
     assert_int_equal(world_metric("posts_total"), 1200);
 }
 
-static void test_more_shards_are_due_than_may_list(void **state)
+TEST(test_more_shards_are_due_than_may_list)
 {
     static char names[200][16];
     const struct hte_manager *manager;
 
-    (void)state;
     prepare(1);
     world.type.shards = 100;
     world_start();
@@ -147,9 +141,8 @@ static void test_more_shards_are_due_than_may_list(void **state)
     CHECK(manager->paused.count + manager->io.unlisted.count == 0);
 }
 
-static void test_a_post_that_fails_comes_again(void **state)
+TEST(test_a_post_that_fails_comes_again)
 {
-    (void)state;
     start(1);
     CHECK_OK(CALL(0,
                   DEED(.post = POSTING(.deed = DEED(.entry = 1, .refuse = true),
@@ -162,9 +155,8 @@ static void test_a_post_that_fails_comes_again(void **state)
     CHECK(ask_about("Where", A)->n_posts == 0 && count_of(0, B) == 1);
 }
 
-static void test_a_post_that_crashes_nodes_is_set_aside(void **state)
+TEST(test_a_post_that_crashes_nodes_is_set_aside)
 {
-    (void)state;
     start(1);
     (void)BEGIN(0,
                 DEED(.post = POSTING(.deed = DEED(.entry = 1, .crash = true),
@@ -190,12 +182,11 @@ static void test_a_post_that_crashes_nodes_is_set_aside(void **state)
 }
 
 /* As a former owner of the sender would send it, after a long standstill. */
-static void test_a_released_post_is_not_done_again(void **state)
+TEST(test_a_released_post_is_not_done_again)
 {
     Request late = HARDTACK__HUB__REQUEST__INIT;
     ht_args args = HT_ARGS_INIT;
 
-    (void)state;
     start(1);
     CHECK_OK(CALL(
         0, DEED(.post = POSTING(.deed = DEED(.entry = 1), .to = TEXT(B))), A));
@@ -237,12 +228,11 @@ static void send_keys(Request request)
 }
 
 /* The senders were away for long, and release their posts from another node. */
-static void test_old_posts_that_are_released_make_room(void **state)
+TEST(test_old_posts_that_are_released_make_room)
 {
     Request request = HARDTACK__HUB__REQUEST__INIT;
     ht_args args = HT_ARGS_INIT;
 
-    (void)state;
     start(1);
     ht_args_message(&args, &DEED(.entry = 1)->base);
     request.kind = KIND(POST);
@@ -257,13 +247,4 @@ static void test_old_posts_that_are_released_make_room(void **state)
     CHECK(count_of(0, B) == 2048);
 }
 
-CHECK_MAIN(TEST(posts_are_replaced_and_taken_back),
-           TEST(many_posts_are_found_and_stay_in_order),
-           TEST(what_was_missed_for_days_comes_once),
-           TEST(a_backlog_of_posts_leaves_room_for_calls),
-           TEST(many_are_due_after_an_outage),
-           TEST(more_shards_are_due_than_may_list),
-           TEST(a_post_that_fails_comes_again),
-           TEST(a_post_that_crashes_nodes_is_set_aside),
-           TEST(a_released_post_is_not_done_again),
-           TEST(old_posts_that_are_released_make_room))
+CHECK_MAIN(NULL, finish)

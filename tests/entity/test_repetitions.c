@@ -36,11 +36,10 @@ static void check_forgotten(ht_err err)
     CHECK(strstr(last->reason, "may have been done") != NULL);
 }
 
-static void test_a_key_that_is_known_gets_the_first_answer(void **state)
+TEST(test_a_key_that_is_known_gets_the_first_answer)
 {
     uint64_t first_ms;
 
-    (void)state;
     start(2);
     first_ms = first_try("mine");
     others_change_it(KEYS_MAX - 1);
@@ -49,11 +48,10 @@ static void test_a_key_that_is_known_gets_the_first_answer(void **state)
     assert_int_equal(count_of(0, A), KEYS_MAX);
 }
 
-static void test_a_forgotten_key_fails_wherever_the_entity_is(void **state)
+TEST(test_a_forgotten_key_fails_wherever_the_entity_is)
 {
     uint64_t first_ms;
 
-    (void)state;
     prepare(2);
     world.type.idle_ms = 500;
     world_start();
@@ -76,9 +74,8 @@ static void test_a_forgotten_key_fails_wherever_the_entity_is(void **state)
     assert_int_equal(last->page.count, KEYS_MAX + 2);
 }
 
-static void test_a_lost_try_is_done_if_no_younger_key_is_gone(void **state)
+TEST(test_a_lost_try_is_done_if_no_younger_key_is_gone)
 {
-    (void)state;
     start(1);
     CHECK_OK(repeat(0, "on a new entity", sim_now(world.sim) - 1000));
     others_change_it(KEYS_MAX);
@@ -87,13 +84,12 @@ static void test_a_lost_try_is_done_if_no_younger_key_is_gone(void **state)
     assert_int_equal(last->page.count, KEYS_MAX + 2);
 }
 
-static void test_the_wait_at_the_front_counts_for_the_age(void **state)
+TEST(test_the_wait_at_the_front_counts_for_the_age)
 {
     struct world_call *late;
     unsigned owner;
     uint64_t first_ms;
 
-    (void)state;
     start(2);
     owner = world_owner(A);
     first_ms = sim_now(world.sim);
@@ -110,9 +106,8 @@ static void test_the_wait_at_the_front_counts_for_the_age(void **state)
     check_forgotten(end_of(late));
 }
 
-static void test_a_key_that_has_expired_fails(void **state)
+TEST(test_a_key_that_has_expired_fails)
 {
-    (void)state;
     start(1);
     check_forgotten(
         CALL(0, DEED(.entry = 1), A, .key = "mine", .age_ms = HTE_ANSWER_MS));
@@ -122,15 +117,4 @@ static void test_a_key_that_has_expired_fails(void **state)
     assert_int_equal(count_of(0, A), 0);
 }
 
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        TEST(a_key_that_is_known_gets_the_first_answer),
-        TEST(a_forgotten_key_fails_wherever_the_entity_is),
-        TEST(a_lost_try_is_done_if_no_younger_key_is_gone),
-        TEST(the_wait_at_the_front_counts_for_the_age),
-        TEST(a_key_that_has_expired_fails),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
-}
+CHECK_MAIN(NULL, finish)

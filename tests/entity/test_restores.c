@@ -30,9 +30,8 @@ static void write_with_keys(unsigned node, unsigned count)
     }
 }
 
-static void test_a_denied_piece_drops_all_shards(void **state)
+TEST(test_a_denied_piece_drops_all_shards)
 {
-    (void)state;
     start_on_storage(false, false);
     write_with_keys(0, 3);
     way_back_up();
@@ -62,23 +61,20 @@ static void check_noticed_without_a_write(bool isolated)
     assert_int_equal(watched.lines, 1);
 }
 
-static void test_a_new_generation_reveals_lost_changes(void **state)
+TEST(test_a_new_generation_reveals_lost_changes)
 {
-    (void)state;
     check_noticed_without_a_write(false);
 }
 
-static void test_a_subprocess_drops_its_entities_too(void **state)
+TEST(test_a_subprocess_drops_its_entities_too)
 {
-    (void)state;
     check_noticed_without_a_write(true);
 }
 
-static void test_a_new_generation_without_a_loss_drops_nothing(void **state)
+TEST(test_a_new_generation_without_a_loss_drops_nothing)
 {
     uint64_t token;
 
-    (void)state;
     start_on_storage(true, false);
     write_with_keys(0, 3);
     token = last->page.token;
@@ -90,9 +86,8 @@ static void test_a_new_generation_without_a_loss_drops_nothing(void **state)
     CHECK(watched.lines == 0 && world_metric("wakes_total") == 1);
 }
 
-static void test_a_restored_post_of_a_sleeping_entity_is_sent(void **state)
+TEST(test_a_restored_post_of_a_sleeping_entity_is_sent)
 {
-    (void)state;
     prepare(1);
     world.type.storage = &way_storage;
     world.type.idle_ms = 100;
@@ -108,11 +103,10 @@ static void test_a_restored_post_of_a_sleeping_entity_is_sent(void **state)
 }
 
 /* A receiver in another storage may still remember the lost post. */
-static void test_a_post_after_a_restore_has_a_new_number(void **state)
+TEST(test_a_post_after_a_restore_has_a_new_number)
 {
     uint64_t ids[2];
 
-    (void)state;
     start_on_storage(true, false);
     way_back_up();
     for (int i = 0; i < 2; i++) {
@@ -132,9 +126,8 @@ static void test_a_post_after_a_restore_has_a_new_number(void **state)
 }
 
 /* Node 3 is no member of the store, so it keeps running. */
-static void test_a_host_follows_a_restored_store(void **state)
+TEST(test_a_host_follows_a_restored_store)
 {
-    (void)state;
     world_new_whole(&(struct sim_options){.seed = 1, .nodes = 4});
     calls_count = 0;
     world.pieces_from = 1;
@@ -158,11 +151,10 @@ static void test_a_host_follows_a_restored_store(void **state)
     CHECK(count_of(0, A) == 4 && count_of(0, B) == 0);
 }
 
-static void test_only_the_store_can_announce_a_restore(void **state)
+TEST(test_only_the_store_can_announce_a_restore)
 {
     ht_args args = HT_ARGS_INIT;
 
-    (void)state;
     start(1);
     watch_log("HT-ENTITY-RESTORED");
     ht_args_str(&args, "kv");
@@ -173,11 +165,10 @@ static void test_only_the_store_can_announce_a_restore(void **state)
 }
 
 /* Node 3 uses the store for a key, and keeps its entities in its memory. */
-static void test_a_node_that_is_alone_ignores_a_restored_store(void **state)
+TEST(test_a_node_that_is_alone_ignores_a_restored_store)
 {
     uint64_t token;
 
-    (void)state;
     world_new_whole(&(struct sim_options){.seed = 1, .nodes = 4});
     calls_count = 0;
     world.config.alone = true;
@@ -195,19 +186,4 @@ static void test_a_node_that_is_alone_ignores_a_restored_store(void **state)
     assert_int_equal(count_of(3, B), 1);
 }
 
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        TEST(a_denied_piece_drops_all_shards),
-        TEST(a_new_generation_reveals_lost_changes),
-        TEST(a_subprocess_drops_its_entities_too),
-        TEST(a_new_generation_without_a_loss_drops_nothing),
-        TEST(a_restored_post_of_a_sleeping_entity_is_sent),
-        TEST(a_post_after_a_restore_has_a_new_number),
-        TEST(a_host_follows_a_restored_store),
-        TEST(only_the_store_can_announce_a_restore),
-        TEST(a_node_that_is_alone_ignores_a_restored_store),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
-}
+CHECK_MAIN(NULL, finish)

@@ -8,6 +8,9 @@
  * place.  The history is linearizable if that order agrees with the answers and
  * with time.
  *
+ * Some posts have limits, and a handler that fails at first.  Of such a post,
+ * either the entry or that of its `otherwise` must be written, and never both.
+ *
  * In some seeds the store or the other storage goes back to a backup while
  * hosts run.  What was answered between backup and restore must then be gone,
  * and everything before and after must hold as usual. */
@@ -19,6 +22,7 @@
 
 #define DIARIES       6
 #define OPS_MAX       WORLD_ENTRIES
+#define COPIES_MAX    200
 #define FAULTS_MS     24000
 #define DAY_MS        UINT64_C(86400000)
 #define TODAY_MS      (20000 * DAY_MS)
@@ -37,6 +41,7 @@ static struct op {
     uint64_t incarnation;
     uint32_t entry;  /* its index, or that of its twin; 0: it reads */
     uint32_t poster; /* the op that posts it; 0: a caller has made it */
+    uint32_t other;  /* the op that is done in place of this post; 0: none */
     uint32_t least;  /* the greatest count that was answered before it began */
     uint32_t begun;  /* ops, when it was answered */
     uint32_t place;  /* in the diary, from 1; 0: it is not there */
@@ -48,7 +53,7 @@ static struct op {
 } ops[OPS_MAX];
 
 static struct run {
-    uint32_t count, answered[DIARIES];
+    uint32_t count, copies, answered[DIARIES];
     /* One node at a time joins, leaves or is killed: no call may fail. */
     bool calm;
     /* The storage returns old copies.  No host can notice that before it
@@ -63,8 +68,8 @@ static struct run {
 } run;
 
 static struct {
-    uint64_t answered, failed, posts, repeated, cancelled, told, pieces,
-        process_crashes, upgrades, restores, undone, signature;
+    uint64_t answered, failed, posts, given_up, copies, repeated, cancelled,
+        told, pieces, process_crashes, upgrades, restores, undone, signature;
 } total;
 
 static unsigned below(unsigned n)
@@ -126,6 +131,21 @@ static struct op *op_new(unsigned node, unsigned diary)
     return op;
 }
 
+/* The handler succeeds at the last try, or at a copy that comes just after it.
+ */
+static void
+add_limits(const struct op *poster, struct op *op, Diary__Posting *posting)
+{
+    struct op *instead = op_new(poster->node, poster->diary);
+
+    instead->poster = poster->entry;
+    instead->other = op->entry;
+    op->other = posting->deed->instead = instead->entry;
+    posting->tries = 1 + below(2);
+    posting->deed->failures = posting->tries - (below(4) == 0);
+    posting->otherwise = hte_lend("Regret");
+}
+
 static void add_post(const struct op *poster, Diary__Posting *posting)
 {
     /* A post that is on its way while the other storage goes back may be lost
@@ -138,6 +158,9 @@ static void add_post(const struct op *poster, Diary__Posting *posting)
     posting->deed->entry = op->entry;
     posting->to = op->diary != poster->diary ? names[op->diary] : NULL;
     posting->after_ms = below(2) ? 0 : below(5000);
+    if (below(3) == 0) {
+        add_limits(poster, op, posting);
+    }
 }
 
 /* A client sends the same write through another node, too. */
@@ -184,7 +207,7 @@ static void act(void)
 
     for (unsigned n = 1 + below(4);
          n > 0 && world_node(node) != NULL && !run.leaving[node] &&
-         run.count < OPS_MAX - 3;
+         run.count < OPS_MAX - 4;
          n--) {
         make_call(node, diary);
     }
@@ -231,6 +254,67 @@ static void storage_fault(unsigned node)
         world.refusal = below(2) ? HT_ENOSPC : HT_EARGS;
         world.room = below(600);
     }
+}
+
+static void free_output(struct world_call *call)
+{
+    protobuf_c_message_free_unpacked(call->output, NULL);
+}
+
+/* Returns the token of an entity's owner; 0: it has none. */
+static uint64_t token_of(const char *name)
+{
+    unsigned node = world_owner(name);
+    const struct hte_shard *shard =
+        node != SIM_NOBODY && world_node(node) != NULL &&
+                world.nodes[node].manager != NULL
+            ? hte_shard_find(world.nodes[node].manager, name)
+            : NULL;
+
+    return shard != NULL && shard->state == HTE_OPEN ? shard->held : 0;
+}
+
+/* The copy comes from the owner that the sender had before its present one. */
+static void send_copy(const char *sender, const Post *post)
+{
+    static struct world_call calls[COPIES_MAX];
+    Request copy = HARDTACK__HUB__REQUEST__INIT;
+    char key[HTE_KEY_MAX];
+
+    copy.token = token_of(post->gave_up_on);
+    copy.revision = token_of(sender) - 1;
+    if (copy.token == 0 || token_of(sender) == 0 || run.copies == COPIES_MAX) {
+        return;
+    }
+    (void)snprintf(key, sizeof(key), "%s %" PRIu64 " 0", sender, post->id);
+    copy.kind = KIND(POST);
+    copy.keep = KEEP(SUCCESS);
+    copy.name = post->gave_up_on;
+    copy.method = hte_lend("Act");
+    copy.args = post->args;
+    copy.key = key;
+    copy.front = copy.number = run.copies + 1;
+    copy.timeout_ms = 2000;
+    calls[run.copies] = (struct world_call){.name = HT_ENTITIES,
+                                            .method = HTE_REQUEST,
+                                            .on_end = free_output,
+                                            .timeout_ms = 2000};
+    world_call(world_owner(copy.name), &calls[run.copies++], &copy);
+    total.copies++;
+}
+
+/* The other faults hardly ever deliver a copy of a post in the moment between
+ * its giving up and the release of its receiver. */
+static void send_late_copies(unsigned diary)
+{
+    Stored *record = way_record(names[diary]);
+
+    for (size_t i = 0; i < record->n_posts; i++) {
+        if (record->posts[i]->gave_up_on[0] != '\0') {
+            send_copy(names[diary], record->posts[i]);
+        }
+    }
+    hardtack__hub__record__free_unpacked(record, NULL);
 }
 
 /* A day ahead, right, or a day behind. */
@@ -353,11 +437,6 @@ static void choose_world(uint64_t seed, bool trace)
     }
 }
 
-static void free_output(struct world_call *call)
-{
-    protobuf_c_message_free_unpacked(call->output, NULL);
-}
-
 /* Posts that were under way in three crashes are set aside, however innocent.
  */
 static bool has_posts(unsigned diary)
@@ -477,7 +556,12 @@ static void check_op(const struct op *op, const Book *book)
     expect(world.entries[op - ops].as_post ==
                (op->poster != 0 ? world.entries[op - ops].begun : 0),
            op, "was a post for its handler, or was none");
-    if (op->poster != 0) {
+    if (op->other != 0) {
+        expect((op->place != 0) + (ops[op->other].place != 0) ==
+                   (ops[op->poster].place != 0),
+               op, "and its alternative were both done, or neither was");
+        total.given_up += op->place != 0 && op->other < op->entry;
+    } else if (op->poster != 0) {
         expect((op->place != 0) == (ops[op->poster].place != 0), op,
                "is a post without its change, or is lost");
         total.posts += op->place != 0;
@@ -574,6 +658,9 @@ static bool run_seed(uint64_t seed, bool trace)
         if (below(4) == 0) {
             cancel_one();
         }
+        if (!run.restores) {
+            send_late_copies(below(DIARIES));
+        }
         if (run.calm ? ms % 6000 == 1000 : below(50) == 0) {
             (run.calm ? calm_change : fault)();
         }
@@ -596,16 +683,15 @@ static bool run_seed(uint64_t seed, bool trace)
     return world_free();
 }
 
-static void test_seeds(void **state)
+TEST(test_seeds)
 {
     uint64_t signature;
 
-    (void)state;
     for (uint64_t seed = FIRST_SEED; seed <= LAST_SEED; seed++) {
         CHECK(run_seed(seed, false));
     }
     CHECK(total.answered > 0 && total.posts > 0 && total.repeated > 0 &&
-          total.told > 0);
+          total.told > 0 && total.given_up > 0 && total.copies > 0);
     signature = total.signature;
     CHECK(run_seed(LAST_SEED, false));
     CHECK(total.signature == signature);
@@ -614,11 +700,10 @@ static void test_seeds(void **state)
 }
 
 /* The other storage and the store go back, also with subprocesses. */
-static void test_seeds_with_a_restore(void **state)
+TEST(test_seeds_with_a_restore)
 {
     static const uint64_t seeds[] = {11, 12, 16, 17};
 
-    (void)state;
     for (size_t i = 0; i < sizeof(seeds) / sizeof(seeds[0]); i++) {
         CHECK(run_seed(seeds[i], false));
     }
@@ -628,22 +713,19 @@ static void test_seeds_with_a_restore(void **state)
 static void sum_up(void)
 {
     printf("%" PRIu64 " answered, %" PRIu64 " not, %" PRIu64 " posts, %" PRIu64
-           " sent again, %" PRIu64 " cancelled, %" PRIu64 " told, %" PRIu64
-           " pieces compared, %" PRIu64 " crashes of subprocesses, %" PRIu64
-           " upgrades, %" PRIu64 " restores that undid %" PRIu64 " calls\n",
-           total.answered, total.failed, total.posts, total.repeated,
-           total.cancelled, total.told, total.pieces, total.process_crashes,
-           total.upgrades, total.restores, total.undone);
+           " given up, %" PRIu64 " sent again, %" PRIu64 " cancelled, %" PRIu64
+           " told, %" PRIu64 " pieces compared, %" PRIu64
+           " crashes of subprocesses, %" PRIu64 " upgrades, %" PRIu64
+           " restores that undid %" PRIu64 " calls\n",
+           total.answered, total.failed, total.posts, total.given_up,
+           total.repeated, total.cancelled, total.told, total.pieces,
+           total.process_crashes, total.upgrades, total.restores, total.undone);
 }
 
 int main(int argc, char **argv)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_seeds),
-        cmocka_unit_test(test_seeds_with_a_restore)};
-
     if (sim_has_seeds(argc)) {
         return sim_main(argv, run_seed, sum_up);
     }
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return check_run(NULL, NULL);
 }

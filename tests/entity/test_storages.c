@@ -36,9 +36,8 @@ static size_t stored_entries(const char *name)
 
 /* ---- which write is done ------------------------------------------------ */
 
-static void test_a_change_on_a_stale_read_is_not_lost(void **state)
+TEST(test_a_change_on_a_stale_read_is_not_lost)
 {
-    (void)state;
     start_on_storage(1);
     CHECK_OK(CALL(0, DEED(.entry = 1), A));
     outage(5000);
@@ -51,9 +50,8 @@ static void test_a_change_on_a_stale_read_is_not_lost(void **state)
     CHECK(last->page.count == 2 && stored_entries(A) == 2);
 }
 
-static void test_a_success_that_is_none_is_not_answered(void **state)
+TEST(test_a_success_that_is_none_is_not_answered)
 {
-    (void)state;
     start_on_storage(1);
     world.false_exists = 1000;
     (void)BEGIN(0, DEED(.entry = 1), A);
@@ -64,9 +62,8 @@ static void test_a_success_that_is_none_is_not_answered(void **state)
     CHECK(stored_entries(A) == 1);
 }
 
-static void test_a_request_without_an_answer_is_made_again(void **state)
+TEST(test_a_request_without_an_answer_is_made_again)
 {
-    (void)state;
     start_on_storage(1);
     CHECK(count_of(0, A) == 0);
     world.nodes[0].no_storage_ms = sim_now(world.sim) + 100;
@@ -86,9 +83,8 @@ static void refuse(ht_err err, size_t room)
     world.room = room;
 }
 
-static void test_a_full_storage_fails_only_what_needs_room(void **state)
+TEST(test_a_full_storage_fails_only_what_needs_room)
 {
-    (void)state;
     start_on_storage(2);
     CHECK_OK(CALL(0, DEED(.entry = 1, .ballast = 5000), A));
     refuse(HT_ENOSPC, 1000);
@@ -105,9 +101,8 @@ static void test_a_full_storage_fails_only_what_needs_room(void **state)
     CHECK(!has_fault(0, "") && !has_fault(1, ""));
 }
 
-static void test_a_record_with_pieces_can_shrink_when_full(void **state)
+TEST(test_a_record_with_pieces_can_shrink_when_full)
 {
-    (void)state;
     prepare(1);
     world.type.storage = &way_storage;
     world.pieces_from = 1;
@@ -121,9 +116,8 @@ static void test_a_record_with_pieces_can_shrink_when_full(void **state)
     CHECK(world.pieces == 1 && stored_entries(A) == 2);
 }
 
-static void test_init_does_not_keep_an_entity_from_being_forgotten(void **state)
+TEST(test_init_does_not_keep_an_entity_from_being_forgotten)
 {
-    (void)state;
     start_on_storage(1);
     CHECK_OK(CALL(0, DEED(.entry = 1, .ballast = 5000), A));
     outage(5000);
@@ -133,9 +127,8 @@ static void test_init_does_not_keep_an_entity_from_being_forgotten(void **state)
     CHECK(stored_entries(A) == 0);
 }
 
-static void test_a_refused_post_pauses_and_leaves_reads_alone(void **state)
+TEST(test_a_refused_post_pauses_and_leaves_reads_alone)
 {
-    (void)state;
     start_on_storage(1);
     CHECK_OK(CALL(
         0, DEED(.post = POSTING(.deed = DEED(.entry = 1), .after_ms = 100)),
@@ -151,9 +144,8 @@ static void test_a_refused_post_pauses_and_leaves_reads_alone(void **state)
     CHECK(stored_entries(A) == 1);
 }
 
-static void test_a_record_that_is_always_refused_fails_its_call(void **state)
+TEST(test_a_record_that_is_always_refused_fails_its_call)
 {
-    (void)state;
     start_on_storage(1);
     refuse(HT_EARGS, 1000);
     CHECK_ERR(CALL(0, DEED(.entry = 1, .ballast = 5000), A), HT_EFAILED);
@@ -164,9 +156,8 @@ static void test_a_record_that_is_always_refused_fails_its_call(void **state)
 
 /* ---- hosts -------------------------------------------------------------- */
 
-static void test_a_host_without_its_storage_hands_over(void **state)
+TEST(test_a_host_without_its_storage_hands_over)
 {
-    (void)state;
     start_on_storage(2);
     CHECK_OK(move(A, "n1@sim"));
     for (uint32_t hangs = 0; hangs < 2; hangs++) {
@@ -184,9 +175,8 @@ static void test_a_host_without_its_storage_hands_over(void **state)
     }
 }
 
-static void test_the_only_host_waits_for_its_storage(void **state)
+TEST(test_the_only_host_waits_for_its_storage)
 {
-    (void)state;
     start_on_storage(1);
     CHECK_OK(CALL(0, DEED(.entry = 1), A));
     world.nodes[0].no_storage_ms = sim_now(world.sim) + 12000;
@@ -207,11 +197,10 @@ static void restart_on(unsigned node,
     world_run(7000);
 }
 
-static void test_a_host_with_another_storage_gets_no_shards(void **state)
+TEST(test_a_host_with_another_storage_gets_no_shards)
 {
     static ht_entity_storage unnamed;
 
-    (void)state;
     unnamed = way_storage;
     unnamed.check = NULL;
     start_on_storage(2);
@@ -239,11 +228,10 @@ static void test_a_host_with_another_storage_gets_no_shards(void **state)
 
 /* ---- formats ------------------------------------------------------------ */
 
-static void test_a_newer_format_is_refused_and_left_alone(void **state)
+TEST(test_a_newer_format_is_refused_and_left_alone)
 {
     Stored *stored;
 
-    (void)state;
     start_on_storage(1);
     way_put_record(A,
                    &MESSAGE(Stored, hardtack__hub__record, .format = 7)->base);
@@ -258,12 +246,11 @@ static void test_a_newer_format_is_refused_and_left_alone(void **state)
 }
 
 /* Its field 2 is no Post, and only its piece has the newer version. */
-static void test_the_format_is_found_in_what_cannot_be_unpacked(void **state)
+TEST_WITH(test_the_format_is_found_in_what_cannot_be_unpacked, NULL, NULL)
 {
     const ht_entity_record records[] = {{.data = {"\x48\1", 2}},
                                         {.data = {"\x12\1\xff\x48\3", 5}}};
 
-    (void)state;
     CHECK(hte_format_of(records, 1) == 1 && hte_format_of(records, 2) == 3);
 }
 
@@ -285,7 +272,7 @@ static bool has_field(const ProtobufCMessage *message)
 }
 
 /* The record has no version, like those of release 0.2.0. */
-static void test_unknown_fields_are_written_back(void **state)
+TEST(test_unknown_fields_are_written_back)
 {
     Post *post =
         MESSAGE(Post, hardtack__hub__post, .id = 1, .due_ms = 9 * HOUR_MS);
@@ -295,7 +282,6 @@ static void test_unknown_fields_are_written_back(void **state)
         MESSAGE(Stored, hardtack__hub__record, .n_posts = 1, .posts = &post,
                 .n_answers = 1, .answers = &answer);
 
-    (void)state;
     prepare(1);
     world.type.storage = &way_storage;
     world.pieces_from = 1;
@@ -318,18 +304,4 @@ static void test_unknown_fields_are_written_back(void **state)
     hardtack__hub__record__free_unpacked(stored, NULL);
 }
 
-CHECK_MAIN(
-    TEST(a_change_on_a_stale_read_is_not_lost),
-    TEST(a_success_that_is_none_is_not_answered),
-    TEST(a_request_without_an_answer_is_made_again),
-    TEST(a_full_storage_fails_only_what_needs_room),
-    TEST(a_record_with_pieces_can_shrink_when_full),
-    TEST(init_does_not_keep_an_entity_from_being_forgotten),
-    TEST(a_refused_post_pauses_and_leaves_reads_alone),
-    TEST(a_record_that_is_always_refused_fails_its_call),
-    TEST(a_host_without_its_storage_hands_over),
-    TEST(the_only_host_waits_for_its_storage),
-    TEST(a_host_with_another_storage_gets_no_shards),
-    TEST(a_newer_format_is_refused_and_left_alone),
-    cmocka_unit_test(test_the_format_is_found_in_what_cannot_be_unpacked),
-    TEST(unknown_fields_are_written_back))
+CHECK_MAIN(NULL, finish)

@@ -2,11 +2,10 @@
 /* test_tallies.c - log lines that come in large numbers are summed up. */
 #include "tests/entity/fixture.h"
 
-static void test_the_moves_after_a_crash_take_two_lines(void **state)
+TEST(test_the_moves_after_a_crash_take_two_lines)
 {
     uint64_t moving;
 
-    (void)state;
     prepare(2);
     world.type.shards = 64;
     world_start();
@@ -21,11 +20,10 @@ static void test_the_moves_after_a_crash_take_two_lines(void **state)
     CHECK(strstr(watched.last, "n1@sim went down") != NULL);
 }
 
-static void test_every_failed_post_is_counted(void **state)
+TEST(test_every_failed_post_is_counted)
 {
     static char names[100][24];
 
-    (void)state;
     start(1);
     watch_log("HT-ENTITY-POST-FAILED");
     for (unsigned i = 0; i < 100; i++) {
@@ -50,12 +48,4 @@ static void test_every_failed_post_is_counted(void **state)
     assert_in_range(watched.lines, 3, 4);
 }
 
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        TEST(the_moves_after_a_crash_take_two_lines),
-        TEST(every_failed_post_is_counted),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
-}
+CHECK_MAIN(NULL, finish)

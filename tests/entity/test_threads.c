@@ -21,7 +21,8 @@ static void counter_act(Diary__Diary_Service *service,
     reply(page, call);
 }
 
-static const Diary__Diary_Service service = DIARY__DIARY__INIT(counter_);
+static const Diary__Diary_Service service = {.base = DIARY__DIARY__BASE_INIT,
+                                             .act = counter_act};
 static const ht_behavior behavior = {.handle = ht_serve,
                                      .service = &service.base};
 static const ht_entity_type type = {
@@ -92,13 +93,12 @@ static void callers_stop(void)
     }
 }
 
-static void test_alone(void **state)
+TEST(test_alone)
 {
     struct log log = LOG_INIT;
     ht_config config = node_config("a", HT_ENCRYPT_NONE, &log);
     ht_node *node = node_start(&config);
 
-    (void)state;
     CHECK_ERR(ht_entity_host(node, &type), HT_ENOENT);
     CHECK_ERR(ht_entity_leave(node, 0), HT_ENOENT);
     CHECK_ERR(ht_entity_start(node, &(ht_entity_config){.lease_ms = 1}),
@@ -127,6 +127,52 @@ static void test_alone(void **state)
     log_fini(&log);
 }
 
+/* Adds up the counts, and ends the listing at counter/2. */
+static bool add_count(const char *id, const void *state, void *sum)
+{
+    *(uint32_t *)sum += ((const Diary__Page *)state)->count;
+    return strcmp(id, "2") != 0;
+}
+
+TEST(test_a_program_reads_states)
+{
+    struct log log = LOG_INIT;
+    ht_config config = node_config("a", HT_ENCRYPT_NONE, &log);
+    ht_node *node = node_start(&config);
+    Diary__Page *page = NULL;
+    uint32_t sum = 0;
+
+    CHECK_ERR(ht_entity_read(node, "counter/1", type.state, 0, &page),
+              HT_ENOPROC);
+    CHECK_OK(ht_entity_start(node, &(ht_entity_config){.alone = true}));
+    CHECK_OK(ht_entity_host(node, &type));
+    callers_start(node);
+    callers_go_on();
+    callers_stop();
+    CHECK_OK(ht_entity_read(node, "counter/1", type.state, PATIENCE_MS, &page));
+    CHECK(page->count == callers[1].count);
+    diary__page__free_unpacked(page, NULL);
+    CHECK_OK(ht_entity_each(node, "counter", NULL, type.state, PATIENCE_MS,
+                            add_count, &sum));
+    CHECK(sum == callers[0].count + callers[1].count + callers[2].count);
+    sum = 0;
+    CHECK_OK(ht_entity_each(node, "counter", "3", type.state, PATIENCE_MS,
+                            add_count, &sum));
+    CHECK(sum == callers[3].count);
+    CHECK_ERR(ht_entity_read(node, "counter/9", type.state, PATIENCE_MS, &page),
+              HT_ENOENT);
+    CHECK_ERR(ht_entity_read(node, "cart/1", type.state, PATIENCE_MS, &page),
+              HT_EARGS);
+    CHECK_ERR(ht_entity_read(node, "counter", type.state, 0, &page), HT_EINVAL);
+    /* The first field of this message is no number. */
+    CHECK_ERR(ht_entity_read(node, "counter/1", &diary__posting__descriptor,
+                             PATIENCE_MS, &page),
+              HT_ECORRUPT);
+    log_expect(&log, "type=counter", "cannot read");
+    ht_node_free(node);
+    log_fini(&log);
+}
+
 static _Atomic bool spinning;
 
 static ht_err spin(ht_actor *self, const ht_msg *msg, ht_call call)
@@ -149,7 +195,7 @@ static ht_err call_spinner(ht_actor *self, void *arg)
                              NULL, 0, HT_INFINITE, &reply);
 }
 
-static void test_a_cancel_reaches_a_handler_on_its_thread(void **state)
+TEST(test_a_cancel_reaches_a_handler_on_its_thread)
 {
     static const ht_behavior spinner = {.handle = spin};
     static const ht_behavior calls = {.init = call_spinner};
@@ -158,7 +204,6 @@ static void test_a_cancel_reaches_a_handler_on_its_thread(void **state)
     ht_node *node = node_start(&config);
     ht_ref caller;
 
-    (void)state;
     CHECK_OK(ht_entity_start(node, &(ht_entity_config){.alone = true}));
     CHECK_OK(ht_entity_host(
         node,
@@ -173,13 +218,12 @@ static void test_a_cancel_reaches_a_handler_on_its_thread(void **state)
 }
 
 /* The lease is so long that only a hand-over can move the entities in time. */
-static void test_a_node_that_drains_hands_over(void **state)
+TEST(test_a_node_that_drains_hands_over)
 {
     const ht_entity_config config = {.lease_ms = 10 * PATIENCE_MS};
     struct cluster c = {0};
     ht_node *stays, *leaves;
 
-    (void)state;
     cluster_start(&c, 1);
     stays = c.members[0].node;
     leaves = cluster_client(&c);
@@ -199,6 +243,4 @@ static void test_a_node_that_drains_hands_over(void **state)
     cluster_stop(&c);
 }
 
-CHECK_MAIN(cmocka_unit_test(test_alone),
-           cmocka_unit_test(test_a_cancel_reaches_a_handler_on_its_thread),
-           cmocka_unit_test(test_a_node_that_drains_hands_over))
+CHECK_MAIN(NULL, NULL)

@@ -114,7 +114,8 @@ static ht_err keep(ht_actor *self,
 
 static ht_err start(ht_node *node, void *arg)
 {
-    static const Diary__Diary_Service service = DIARY__DIARY__INIT(waiting_);
+    static const Diary__Diary_Service service = {
+        .base = DIARY__DIARY__BASE_INIT, .act = waiting_act};
     static const ht_behavior diary = {
         .init = wake_slowly, .handle = ht_serve, .service = &service.base};
     static const ht_behavior batches = {.handle_batch = keep};
@@ -191,9 +192,8 @@ static void change_once(ht_sim *sim, void *arg)
     CHECK(ht_sim_until(sim, has_all, &count, 120000));
 }
 
-static void test_each_change_is_made_once_whatever_fails(void **state)
+TEST(test_each_change_is_made_once_whatever_fails)
 {
-    (void)state;
     sim_test_faults(&cluster, 3, change_once);
 }
 
@@ -221,9 +221,8 @@ static void cancel_and_cycle(ht_sim *sim, void *arg)
     CHECK(strstr(reason, "deadlock") != NULL);
 }
 
-static void test_a_cancelled_change_is_lost_and_a_cycle_is_named(void **state)
+TEST(test_a_cancelled_change_is_lost_and_a_cycle_is_named)
 {
-    (void)state;
     ht_sim_test(&cluster, 1, cancel_and_cycle);
 }
 
@@ -298,9 +297,8 @@ static void leave_interleaved(ht_sim *sim, void *arg)
     leave_the_worker(sim, true);
 }
 
-static void test_a_running_handler_sees_that_nobody_waits(void **state)
+TEST(test_a_running_handler_sees_that_nobody_waits)
 {
-    (void)state;
     ht_sim_test(&(ht_sim_config){.nodes = 1}, 1, leave_one_at_a_time);
     ht_sim_test(&(ht_sim_config){.nodes = 1}, 1, leave_interleaved);
 }
@@ -351,9 +349,8 @@ static void answer_once(ht_sim *sim, void *arg)
     CHECK(open == 0);
 }
 
-static void test_stashed_batched_and_dropped_calls_end_once(void **state)
+TEST(test_stashed_batched_and_dropped_calls_end_once)
 {
-    (void)state;
     sim_test_faults(&cluster, 3, answer_once);
     CHECK(kept > 0 && dropped > 0 && keepers[0].stashed > 0 &&
           keepers[0].together > 0);
@@ -395,16 +392,10 @@ static void lose_the_callee(ht_sim *sim, void *arg)
     CHECK_ERR(result, HT_ENODEDOWN);
 }
 
-static void test_an_actor_connects_and_loses_its_callee(void **state)
+TEST(test_an_actor_connects_and_loses_its_callee)
 {
-    (void)state;
     ht_sim_test(&(ht_sim_config){.nodes = 2, .apart = true}, 1,
                 lose_the_callee);
 }
 
-CHECK_MAIN(
-    cmocka_unit_test(test_each_change_is_made_once_whatever_fails),
-    cmocka_unit_test(test_a_cancelled_change_is_lost_and_a_cycle_is_named),
-    cmocka_unit_test(test_a_running_handler_sees_that_nobody_waits),
-    cmocka_unit_test(test_stashed_batched_and_dropped_calls_end_once),
-    cmocka_unit_test(test_an_actor_connects_and_loses_its_callee))
+CHECK_MAIN(NULL, NULL)

@@ -92,6 +92,7 @@ void world_new_whole(const struct sim_options *options)
     const ht_sim_config config = {.seed = options->seed,
                                   .nodes = options->nodes,
                                   .members = 3,
+                                  .self_forming = options->seed % 4 == 0,
                                   .trace = options->trace};
     ht_sim *whole;
 
@@ -289,6 +290,10 @@ static const ProtobufCMethodDescriptor *method_named(const char *name)
             &hardtack__entity__entities__descriptor,
             strcmp(name, "Repeat") == 0 ? "Call" : name);
 
+    if (method == NULL) {
+        method = protobuf_c_service_descriptor_get_method_by_name(
+            &hardtack__entity__data__descriptor, name);
+    }
     return method != NULL
                ? method
                : protobuf_c_service_descriptor_get_method_by_name(

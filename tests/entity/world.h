@@ -10,8 +10,8 @@
 #ifndef TESTS_ENTITY_WORLD_H
 #define TESTS_ENTITY_WORLD_H
 
-#include "addons/entity/agent/wire.h"
 #include "addons/entity/manager.h"
+#include "addons/entity/subprocess/agent/wire.h"
 #include "tests/entity/diary.pb-c.h"
 #include "tests/sim/sim_internal.h"
 
@@ -89,6 +89,7 @@ extern struct world world;
 
 /* Set world.config and world.type before world_start(). */
 void world_new(const struct sim_options *options);
+/* With every fourth seed, the store has the setting `members`. */
 void world_new_whole(const struct sim_options *options);
 void world_start(void);
 /* Returns whether nothing was violated. */

@@ -122,6 +122,9 @@ handle_call({time_calls, To, Count}, _, N) ->
     Request = {echo, <<0:512>>},
     Times = [time_call(To, Request) || _ <- lists:seq(1, Count)],
     {reply, lists:nth(Count div 2 + 1, lists:sort(Times)) / 1000, N};
+handle_call({time_spawns, Node, Count}, _, N) ->
+    Times = lists:nthtail(1000, [time_spawn(Node) || _ <- lists:seq(1, 1000 + Count)]),
+    {reply, lists:nth(Count div 2 + 1, lists:sort(Times)) / 1000, N};
 handle_call({group, <<>>, Group, count}, _, N) -> {reply, length(pg:get_members(Group)), N};
 handle_call({group, <<>>, Group, crowd, Count}, _, N) ->
     {reply, pg:join(Group, [idle() || _ <- lists:seq(1, Count)]), N};
@@ -129,6 +132,12 @@ handle_call(Other, _, N) -> {reply, {other, Other}, N}.
 
 handle_cast({data, _}, N) -> {noreply, N + 1};
 handle_cast(Other, N) -> console ! {cast, Other}, {noreply, N}.
+
+%% The child gets 64 bytes, and ends at once, as in bench/spawn.c.
+time_spawn(Node) ->
+    Began = erlang:monotonic_time(nanosecond),
+    Request = spawn_request(Node, erlang, byte_size, [<<0:512>>], []),
+    receive {spawn_reply, Request, ok, _} -> erlang:monotonic_time(nanosecond) - Began end.
 
 time_call(To, Request) ->
     Began = erlang:monotonic_time(nanosecond),

@@ -4,28 +4,29 @@
 
 The options are those of tests/system/run.py.  The expressions run in
 console.erl, and their matches are the checks; the agent that they call is
-tests/system/erlang_plugin.c.  Each scenario ends with "erl logged nothing".
+tests/system/plugins/erlang_plugin.c.  Each scenario ends with "erl logged nothing".
 """
+import functools
 import http.client
 import os
 import signal
 import subprocess
 import sys
 
-from world import World
-import run
-from harness import LIMIT_S, contains, equal, until
+sys.path.insert(1, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
+from harness import LIMIT_S, contains, equal, runner, until
+from harness.erlang import World
 
-TABLE = []
 MAY_STOP = "role = erlang\ntargets = send *, see group:*, join group:*, stop *"
 
 
 def scenario(function):
+    @runner.scenario
+    @functools.wraps(function)
     def play(scene):
         world = World(scene)
         function(world)
         world.end_well()
-    TABLE.append((function.__name__, play))
 
 
 # ---- connections
@@ -57,7 +58,7 @@ def we_dial_and_dial_again(world):
 @scenario
 def without_a_port_mapper(world):
     world.stop_epmd()
-    ours, theirs = world.reserve_port(), world.reserve_port()
+    ours, theirs = world.scene.reserve_port(), world.scene.reserve_port()
     c = world.node(port=ours, erlang="no_epmd = yes")
     e = world.erl("e", "-erl_epmd_port", str(theirs))
     c.run("connect", "erlang:e@localhost:%d" % theirs)
@@ -645,4 +646,4 @@ def hostile_floods(world):
 
 
 if __name__ == "__main__":
-    sys.exit(run.main({"erlang": TABLE}))
+    sys.exit(runner.main({"erlang": ["__main__"]}))

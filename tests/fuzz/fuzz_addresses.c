@@ -5,19 +5,10 @@
  * Input: a letter, f for a file, s for an answer with SRV records, and l for a
  * packet of the local network; then the rest of it.
  */
-#include <stdlib.h>
 #include <string.h>
 
 #include "node/discovery/lan.h"
-
-int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
-
-static void require(bool condition)
-{
-    if (!condition) {
-        abort();
-    }
-}
+#include "tests/fuzz/fuzz.h"
 
 /* Nobody makes a valid packet without the cookie, and who has it is
  * understood. */

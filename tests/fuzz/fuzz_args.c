@@ -4,22 +4,13 @@
  *
  * Input: a byte for bare, a byte for the number of types, the types, the bytes.
  */
-#include <stdlib.h>
 #include <string.h>
 
 #include <hardtack/args.h>
 
-#include "base/utf8.h"
+#include "base/text/utf8.h"
 #include "proto/hardtack_wire.pb-c.h"
-
-int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
-
-static void require(bool condition)
-{
-    if (!condition) {
-        abort();
-    }
-}
+#include "tests/fuzz/fuzz.h"
 
 static bool is_scalar(uint64_t v)
 {

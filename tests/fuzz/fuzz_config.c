@@ -11,15 +11,7 @@
 #include <string.h>
 
 #include "node/config/file.h"
-
-int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
-
-static void require(bool condition)
-{
-    if (!condition) {
-        abort();
-    }
-}
+#include "tests/fuzz/fuzz.h"
 
 static void no_difference(void *arg, const char *section, const char *name)
 {

@@ -4,19 +4,10 @@
  *
  * Input: a byte for the kind, the message.
  */
-#include <stdlib.h>
 #include <string.h>
 
 #include "proto/control.h"
-
-int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
-
-static void require(bool condition)
-{
-    if (!condition) {
-        abort();
-    }
-}
+#include "tests/fuzz/fuzz.h"
 
 static struct hti_frame *encode(unsigned kind, const struct hti_decoded *d)
 {

@@ -12,8 +12,7 @@
 #include <unistd.h>
 
 #include "node/subprocess/elf.h"
-
-int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+#include "tests/fuzz/fuzz.h"
 
 static void check(int fd, size_t size)
 {

@@ -6,44 +6,16 @@
 #include <assert.h>
 #include <hardtack/call.h>
 
-#include "actor/runtime.h"
 #include "addons/entity/manager.h"
 #include "proto/pb.h"
+#include "tests/fuzz/runtime.h"
 
 #define STEPS_MAX 48
 
-static uint64_t now_ms, chance;
 static ht_bytes input, stored;
 static uint8_t kind;
 static ht_call_id calls[2]; /* the latest to each entity */
 static struct hte_manager *manager;
-
-static uint64_t host_now(void *arg)
-{
-    (void)arg;
-    return now_ms * 1000000;
-}
-
-static void host_random(void *arg, void *buf, size_t len)
-{
-    (void)arg;
-    memset(buf, (int)(++chance % 251), len);
-}
-
-static void host_wake(void *arg, unsigned sched)
-{
-    (void)arg;
-    (void)sched;
-}
-
-static void
-no_log(ht_log_level level, const char *id, const char *text, void *arg)
-{
-    (void)level;
-    (void)id;
-    (void)text;
-    (void)arg;
-}
 
 /* ---- the type ----------------------------------------------------------- */
 
@@ -198,25 +170,10 @@ static void step(ht_actor *self, void *arg)
     }
 }
 
-static void run(ht_node *node)
-{
-    while (hti_sched_turn(node, 0, 64).more) {
-    }
-}
-
 static ht_node *start(void *memory, bool interleave)
 {
-    static const struct hti_host_ops host = {.now_ns = host_now,
-                                             .random = host_random,
-                                             .wake = host_wake,
-                                             .pool_inline = true};
     static const ht_behavior behavior = {.handle = handle};
     static ht_entity_storage storage;
-    struct hti_rt_config config = {.name = "a@h",
-                                   .scheds = 1,
-                                   .single_threaded = true,
-                                   .local_handle = 1,
-                                   .host = &host};
     const ht_entity_type type = {.actor = {.name = "t", .behavior = &behavior},
                                  .state = &hardtack__hub__member__descriptor,
                                  .storage = &storage,
@@ -226,23 +183,17 @@ static ht_node *start(void *memory, bool interleave)
                                  .awake_max = 3,
                                  .waiting_max = 4,
                                  .interleave = interleave};
-    ht_node *node = NULL;
+    ht_node *node = runtime_new();
     ht_err err;
 
     storage = hte_memory_storage;
     storage.read = read_record;
-    hti_log_init(&config.log, no_log, NULL, HT_LOG_DEBUG);
-    err = hti_rt_new(&config, &node);
-    assert(err == HT_OK);
-    hti_sched_enter(node, 0);
     err = ht_entity_start(node,
                           &(ht_entity_config){.alone = true, .calls_max = 8});
     err = err == HT_OK ? ht_entity_host(node, &type) : err;
     assert(err == HT_OK);
     return node;
 }
-
-int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {

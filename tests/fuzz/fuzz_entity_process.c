@@ -8,45 +8,18 @@
  * really sent, because the fuzzer would rarely guess them. */
 #include <assert.h>
 
-#include "actor/runtime.h"
-#include "addons/entity/isolation/isolation.h"
 #include "addons/entity/manager.h"
+#include "addons/entity/subprocess/parent/isolation.h"
+#include "tests/fuzz/runtime.h"
 
 #define STEPS_MAX 64
 
-static uint64_t now_ms, chance, process, old_process;
+static uint64_t process, old_process;
 static struct hte_manager *manager;
 static ht_bytes input;
 /* The latest two of each that the manager has sent. */
 static uint64_t handles[2], tags[2], tickets[2], last_post;
 static bool own_storage, interleave;
-
-static uint64_t host_now(void *arg)
-{
-    (void)arg;
-    return now_ms * 1000000;
-}
-
-static void host_random(void *arg, void *buf, size_t len)
-{
-    (void)arg;
-    memset(buf, (int)(++chance % 251), len);
-}
-
-static void host_wake(void *arg, unsigned sched)
-{
-    (void)arg;
-    (void)sched;
-}
-
-static void
-no_log(ht_log_level level, const char *id, const char *text, void *arg)
-{
-    (void)level;
-    (void)id;
-    (void)text;
-    (void)arg;
-}
 
 /* Takes the next byte of the step; 0 at its end. */
 static uint8_t next(void)
@@ -74,8 +47,8 @@ static ht_err on_send(ht_node *node,
                       const ht_bytes *parts,
                       size_t count)
 {
-    struct hte_wire_reader in = {.at = parts->data, .left = parts->len};
-    uint64_t kind = hte_get_number(&in), number = hte_get_number(&in);
+    struct hti_cursor in = {.data = parts->data, .len = parts->len};
+    uint64_t kind = hti_get_u64(&in), number = hti_get_u64(&in);
     struct hte_letter *letter;
 
     (void)node;
@@ -85,8 +58,8 @@ static ht_err on_send(ht_node *node,
         note(handles, number);
         (void)hte_get_text(&in, HTE_TYPE_MAX);
         (void)hte_get_text(&in, HTE_NAME_MAX);
-        (void)hte_get_number(&in); /* the token */
-        last_post = hte_get_number(&in);
+        (void)hti_get_u64(&in); /* the token */
+        last_post = hti_get_u64(&in);
     } else if (kind == HTE_WIRE_REQUEST) {
         note(tickets, number);
     } else if (kind == HTE_WIRE_LETTERS) {
@@ -138,7 +111,7 @@ static void offer(const char *name, uint32_t version)
 {
     struct hti_bytes out = hte_wire_begin(HTE_WIRE_OFFER);
 
-    hte_put_number(&out, HTE_WIRE_VERSION);
+    hti_put_u64(&out, HTE_WIRE_VERSION);
     hte_put_offer(&out, &(struct hte_wire_offer){
                             .spec = {.actor.name = name,
                                      .version = version,
@@ -198,7 +171,7 @@ static void send_letters(uint64_t from, uint64_t handle)
 {
     struct hti_bytes out = hte_wire_begin(HTE_WIRE_LETTERS);
 
-    hte_put_number(&out, handle);
+    hti_put_u64(&out, handle);
     do {
         put_letter(&out);
     } while (input.len > 0);
@@ -210,9 +183,9 @@ static void send_result(uint64_t ticket)
     struct hti_bytes out = hte_wire_begin(HTE_WIRE_RESULT);
     uint8_t how = next(), count = how % 4;
 
-    hte_put_number(&out, ticket);
-    hte_put_number(&out, how & 4 ? (uint32_t)-next() : HT_OK);
-    hte_put_number(&out, count);
+    hti_put_u64(&out, ticket);
+    hti_put_u64(&out, how & 4 ? (uint32_t)-next() : HT_OK);
+    hti_put_u64(&out, count);
     for (uint32_t i = 0; i < count; i++) {
         hte_put_record(&out, &(ht_entity_record){.id = how & 8 ? "a" : "/",
                                                  .number = how >> 6,
@@ -271,16 +244,16 @@ static void step(uint8_t kind)
     }
 }
 
-static void run(ht_node *node)
+static void on_warn(ht_node *node, uint64_t number, const char *line)
 {
-    while (hti_sched_turn(node, 0, 64).more) {
-    }
+    (void)line;
+    ignore(node, number);
 }
 
 static void take_over(ht_actor *self, void *arg)
 {
     static const struct hte_process_ops ops = {
-        on_send, same_ref, same_ref, ignore, ignore, ignore, on_fail};
+        on_send, same_ref, same_ref, ignore, ignore, ignore, on_warn, on_fail};
 
     (void)arg;
     manager = ht_state(self);
@@ -290,22 +263,9 @@ static void take_over(ht_actor *self, void *arg)
 
 static ht_node *start(void)
 {
-    static const struct hti_host_ops host = {.now_ns = host_now,
-                                             .random = host_random,
-                                             .wake = host_wake,
-                                             .pool_inline = true};
-    struct hti_rt_config config = {.name = "a@h",
-                                   .scheds = 1,
-                                   .single_threaded = true,
-                                   .local_handle = 1,
-                                   .host = &host};
-    ht_node *node = NULL;
+    ht_node *node = runtime_new();
     ht_err err;
 
-    hti_log_init(&config.log, no_log, NULL, HT_LOG_DEBUG);
-    err = hti_rt_new(&config, &node);
-    assert(err == HT_OK);
-    hti_sched_enter(node, 0);
     err = ht_entity_start(node, &(ht_entity_config){.alone = true});
     err = err == HT_OK ? ht_run_in(node, ht_whereis(node, HT_ENTITIES),
                                    take_over, NULL, NULL)
@@ -314,8 +274,6 @@ static ht_node *start(void)
     run(node);
     return node;
 }
-
-int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {

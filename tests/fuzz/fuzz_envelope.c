@@ -9,17 +9,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/utf8.h"
+#include "base/text/utf8.h"
 #include "proto/control.h"
-
-int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
-
-static void require(bool condition)
-{
-    if (!condition) {
-        abort();
-    }
-}
+#include "tests/fuzz/fuzz.h"
 
 /* ---- reasons to differ -------------------------------------------------- */
 
@@ -209,6 +201,8 @@ static void check_node(const struct hti_envelope *ours,
         CHECK_MESSAGE(&ours->u.cast, theirs->cast);
         check_bytes(ours->u.cast.to_many, theirs->cast->has_to_many,
                     &theirs->cast->to_many);
+        check_bytes(ours->u.cast.to_lists, theirs->cast->has_to_lists,
+                    &theirs->cast->to_lists);
         break;
     case HARDTACK__WIRE__NODE_MESSAGE__MSG_CALL:
         require(ours->kind == HTI_ENVELOPE_CALL);

@@ -6,8 +6,7 @@
 #include <stdlib.h>
 
 #include "proto/erlang/erlang.h"
-
-int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+#include "tests/fuzz/fuzz.h"
 
 static bool decode(ht_bytes frame, struct hti_erl_control *ret)
 {
@@ -21,8 +20,8 @@ static bool same_process(const struct hti_erl_process *a,
                          const struct hti_erl_process *b)
 {
     return (a->name.data == NULL) == (b->name.data == NULL) &&
-           hti_erl_same(a->name, b->name) &&
-           hti_erl_same(a->pid.node, b->pid.node) &&
+           hti_bytes_equal(a->name, b->name) &&
+           hti_bytes_equal(a->pid.node, b->pid.node) &&
            a->pid.creation == b->pid.creation && a->pid.pid == b->pid.pid;
 }
 
@@ -31,12 +30,12 @@ static bool same(const struct hti_erl_control *a,
 {
     return a->op == b->op && same_process(&a->from, &b->from) &&
            same_process(&a->to, &b->to) &&
-           hti_erl_same(a->ref.node, b->ref.node) &&
+           hti_bytes_equal(a->ref.node, b->ref.node) &&
            a->ref.creation == b->ref.creation && a->ref.count == b->ref.count &&
            memcmp(a->ref.words, b->ref.words, sizeof a->ref.words) == 0 &&
-           a->number == b->number && hti_erl_same(a->module, b->module) &&
-           hti_erl_same(a->function, b->function) && a->arity == b->arity &&
-           hti_erl_same(a->payload, b->payload);
+           a->number == b->number && hti_bytes_equal(a->module, b->module) &&
+           hti_bytes_equal(a->function, b->function) && a->arity == b->arity &&
+           hti_bytes_equal(a->payload, b->payload);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)

@@ -5,14 +5,11 @@
  * that was never shown gets nothing.
  *
  * Input: steps of four bytes: what to do, and three arguments. */
-#include <stdlib.h>
-
 #include "cluster/erlang/erlang.h"
+#include "tests/fuzz/fuzz.h"
 #include "tests/lib/erl.h"
 #include "tests/lib/erl_vectors.h"
 #include "tests/lib/probe.h"
-
-int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 #define COUNT(array) (sizeof(array) / sizeof((array)[0]))
 
@@ -22,13 +19,6 @@ static struct probe caller, named, secret;
 static struct hti_term_reference last_ref; /* that the node has made */
 static unsigned calls;
 
-static void require(bool condition)
-{
-    if (!condition) {
-        abort();
-    }
-}
-
 /* ---- terms -------------------------------------------------------------- */
 
 static ht_bytes target(unsigned x)
@@ -36,7 +26,7 @@ static ht_bytes target(unsigned x)
     static const char *const names[] = {"named", "pg", "net_kernel",
                                         "global_name_server", ""};
     const uint64_t pids[] = {
-        named.ref.pid,    hti_erl_name_pid(hti_erl_text("pg")),
+        named.ref.pid,    hti_erl_name_pid(hti_bytes_of("pg")),
         HTI_ERL_PID_NODE, caller.ref.pid,
         secret.ref.pid,   0,
         UINT64_MAX};

@@ -8,8 +8,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "addons/gateway/http/forwarded.h"
-#include "base/ip.h"
+#include "addons/gateway/net/forwarded.h"
+#include "base/text/ip.h"
 
 #define INPUT_MAX 1024
 

@@ -6,19 +6,10 @@
  * Bit 6 of the first: the stream is repeated until it is long enough for a
  * payload's buffer to grow twice, which no input of the fuzzer's would be.
  */
-#include <stdlib.h>
 #include <string.h>
 
 #include "proto/frame.h"
-
-int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
-
-static void require(bool condition)
-{
-    if (!condition) {
-        abort();
-    }
-}
+#include "tests/fuzz/fuzz.h"
 
 /* The stream as it is, and how far frames were taken out of it. */
 struct stream {

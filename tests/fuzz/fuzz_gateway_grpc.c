@@ -18,7 +18,7 @@
 
 #include "addons/gateway/net/conn.h"
 #include "addons/gateway/net/state.h"
-#include "base/bytes.h"
+#include "base/data/bytes.h"
 
 #define STEPS_MAX   150
 #define IDLE_MS     4000

@@ -7,21 +7,13 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "tests/fuzz/fuzz.h"
 #include "tests/fuzz/known.pb-c.h"
 #include "typed/describe.h"
 #include "typed/json/json_load.h"
 #include "typed/json/json_pb.h"
 
 #define TYPE "google.protobuf.Input"
-
-int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
-
-static void require(bool condition)
-{
-    if (!condition) {
-        abort();
-    }
-}
 
 static const Hardtack__Admin__Description *description(void)
 {

@@ -8,18 +8,10 @@
  */
 #include <stdlib.h>
 
+#include "tests/fuzz/fuzz.h"
 #include "typed/describe.h"
 #include "typed/json/json_pb.h"
 #include "typed/json/json_real.h"
-
-int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
-
-static void require(bool condition)
-{
-    if (!condition) {
-        abort();
-    }
-}
 
 static const Hardtack__Admin__Description *description(void)
 {

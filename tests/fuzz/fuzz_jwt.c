@@ -19,11 +19,10 @@
 #include "addons/gateway/http/cookie.h"
 #include "addons/gateway/token/jwt.h"
 #include "addons/gateway/token/key_source.h"
+#include "tests/fuzz/fuzz.h"
 
 #define BASE64URL      sodium_base64_VARIANT_URLSAFE_NO_PADDING
 #define LINE_MAX_BYTES 4096
-
-int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 static const ht_gateway_issuer issuer = {.url = "https://i",
                                          .audiences =

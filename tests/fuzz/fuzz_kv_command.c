@@ -4,20 +4,11 @@
  *
  * Input: commands, each behind two bytes of length.
  */
-#include <stdlib.h>
 #include <string.h>
 
 #include "addons/store/kv/request/check.h"
 #include "addons/store/kv/state/state.h"
-
-int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
-
-static void require(bool condition)
-{
-    if (!condition) {
-        abort();
-    }
-}
+#include "tests/fuzz/fuzz.h"
 
 static struct hti_bytes snapshot(struct hts_kv *kv)
 {

@@ -4,18 +4,8 @@
  *
  * Input: a byte for the size of the pieces, the snapshot.
  */
-#include <stdlib.h>
-
 #include "addons/store/kv/state/state.h"
-
-int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
-
-static void require(bool condition)
-{
-    if (!condition) {
-        abort();
-    }
-}
+#include "tests/fuzz/fuzz.h"
 
 static ht_err restore(struct hts_kv *kv, ht_bytes all, size_t piece)
 {

@@ -7,13 +7,11 @@
  *
  * Input: steps of three bytes: what to do, and two arguments. */
 #include <endian.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "cluster/link/link.h"
+#include "tests/fuzz/fuzz.h"
 #include "tests/lib/probe.h"
-
-int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 enum { VICTIM, HOSTILE, THIRD, NODES };
 
@@ -23,13 +21,6 @@ static struct probe probes[NODES];
 static ht_ref narrow; /* on the victim; its mailbox is soon full */
 static unsigned calls;
 static const uint8_t zeros[256 * 300];
-
-static void require(bool condition)
-{
-    if (!condition) {
-        abort();
-    }
-}
 
 /* ---- forged frames ------------------------------------------------------ */
 
@@ -107,6 +98,8 @@ static void send_ack(uint8_t x, uint8_t y)
     m.has_every = (x & 4) != 0;
     m.has_handled = m.has_ended = m.has_dropped = (x & 8) != 0;
     m.every = m.handled = m.ended = m.dropped = near(0, x / 16, y);
+    m.has_listed = y % 16 == 15;
+    m.listed = x;
     send_in_stream(EXTENSION(ACK, ack, &m));
 }
 
@@ -181,6 +174,30 @@ static void send_group_cast(uint8_t x, uint8_t y)
     send_in_stream(hti_frame_cast(&cast, 0));
 }
 
+/* Few numbers are used, so that casts often meet their lists. */
+static void send_list(uint8_t x, uint8_t y)
+{
+    Hardtack__Wire__List m = HARDTACK__WIRE__LIST__INIT;
+    const uint64_t pids[] = {htole64(y % 2 ? narrow.pid : y),
+                             htole64(UINT64_MAX - y / 2)};
+
+    m.has_number = m.has_pids = true;
+    m.number = x < 240 ? x % 4u : 1015u + x % 16u;
+    m.pids = hti_pb_bytes(pids, y < 224 ? 8 + x / 4 % 2 * 8u : y % 16u);
+    send_in_stream(EXTENSION(LIST, list, &m));
+}
+
+static void send_cast_to_lists(uint8_t x, uint8_t y)
+{
+    const uint8_t numbers[] = {x % 4, 0, x / 4 % 4, 0, x, x / 64};
+    const struct hti_wire_cast cast = {
+        .variant = {"x", 1},
+        .what = {zeros, (size_t)y * 32},
+        .to_lists = {numbers, y < 192 ? 2 + y % 2 * 2u : y % 7u}};
+
+    send_in_stream(hti_frame_cast(&cast, 0));
+}
+
 /* ---- what else happens -------------------------------------------------- */
 
 static void cast_to_group(uint8_t x, uint8_t y)
@@ -233,9 +250,11 @@ static void let_time_pass(uint8_t x, uint8_t y)
 }
 
 static void (*const steps[])(uint8_t x, uint8_t y) = {
-    let_time_pass, send_from,   send_ack,        send_mailbox,  send_leave,
-    send_ask,      send_tell,   send_casts,      cast_to_group, victim_sends,
-    disturb,       break_third, send_group_cast,
+    let_time_pass,   send_from,  send_ack,
+    send_mailbox,    send_leave, send_ask,
+    send_tell,       send_casts, cast_to_group,
+    victim_sends,    disturb,    break_third,
+    send_group_cast, send_list,  send_cast_to_lists,
 };
 
 /* ---- a run -------------------------------------------------------------- */

@@ -10,9 +10,8 @@
 
 #include "addons/store/raft/core/core.h"
 #include "addons/store/raft/format/wire.h"
+#include "tests/fuzz/fuzz.h"
 #include "tests/fuzz/raft_disk.h"
-
-int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 struct state {
     struct fuzz_disk files;
@@ -25,13 +24,6 @@ struct state {
 };
 
 static const uint8_t secret[HTI_SECRET_BYTES] = {1};
-
-static void require(bool condition)
-{
-    if (!condition) {
-        abort();
-    }
-}
 
 static void
 send(void *arg, uint64_t id, const char *node, const uint8_t *data, size_t len)
@@ -221,12 +213,12 @@ static size_t message(struct state *s, const uint8_t *data, size_t size)
     head.term =
         hts_core_term(s->core) + data[2] % 4 - (hts_core_term(s->core) > 0);
     hts_wire_prove(&head, secret);
-    hts_put_u8(&buf, HTI_WIRE_VERSION);
-    hts_put_u8(&buf, (uint8_t)head.kind);
-    hts_put_u64(&buf, head.group);
-    hts_put_u64(&buf, head.from);
-    hts_put_u64(&buf, head.to);
-    hts_put_u64(&buf, head.term);
+    hti_put_u8(&buf, HTI_WIRE_VERSION);
+    hti_put_u8(&buf, (uint8_t)head.kind);
+    hti_put_u64(&buf, head.group);
+    hti_put_u64(&buf, head.from);
+    hti_put_u64(&buf, head.to);
+    hti_put_u64(&buf, head.term);
     hti_bytes_put(&buf, head.proof, sizeof(head.proof));
     hti_bytes_put(&buf, data + 4, len);
     require(hts_core_receive(s->core, now(s), names[data[1] % 3],

@@ -8,16 +8,8 @@
 #include "addons/store/raft/disk/log_format.h"
 #include "addons/store/raft/disk/store.h"
 #include "addons/store/raft/format/bytes.h"
+#include "tests/fuzz/fuzz.h"
 #include "tests/fuzz/raft_disk.h"
-
-int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
-
-static void require(bool condition)
-{
-    if (!condition) {
-        abort();
-    }
-}
 
 /* So that more than checksums is tried. */
 static void put_right(uint8_t *log, size_t len)

@@ -9,9 +9,8 @@
 #include "addons/store/raft/disk/snap_format.h"
 #include "addons/store/raft/format/bytes.h"
 #include "addons/store/raft/format/conf.h"
+#include "tests/fuzz/fuzz.h"
 #include "tests/fuzz/raft_disk.h"
-
-int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 static void put_right(uint8_t *file, size_t len)
 {

@@ -5,8 +5,7 @@
 #include <string.h>
 
 #include "addons/store/raft/format/wire.h"
-
-int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+#include "tests/fuzz/fuzz.h"
 
 /* Flags are any byte but 0 and encode as 1; all else is kept. */
 static bool has_flags(const struct hts_wire *wire)

@@ -1,17 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* fuzz_records.c - a subprocess sends its parent any records and questions, and
- * any bytes, while others call its actors and while it is promoted, replaced
- * and ended.  The parent must go on and keep its link to another node.  When
- * the processes have gone, it has nothing left of them.
+ * any bytes, while others call its actors and while it is promoted, replaced,
+ * rolled back and ended.  The parent must go on and keep its link to another
+ * node.  When the processes have gone, it has nothing left of them.
  *
  * Input: steps of eight bytes: what to do, and the members of a record. */
-#include <stdlib.h>
-
 #include "actor/call/call.h"
 #include "subprocess/parent/state.h"
+#include "tests/fuzz/fuzz.h"
 #include "tests/lib/pipe.h"
-
-int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 static struct pipe_world *w;
 static struct pipe_node *parent, *remote;
@@ -19,13 +16,6 @@ static struct hti_lineage *lineage;
 static struct hti_relay *process, *before;
 static ht_ref near, far; /* actors of the parent and of the other node */
 static const uint8_t zeros[8192];
-
-static void require(bool condition)
-{
-    if (!condition) {
-        abort();
-    }
-}
 
 static void ignore(ht_actor *self, const ht_reply *reply, void *arg)
 {
@@ -100,6 +90,31 @@ static void send_record(const uint8_t *x)
         (ht_bytes){bytes, hti_record_size(&record, NULL, 0)});
 }
 
+/* Either process sends a step of an upgrade that carries actors, about one of
+ * its own pids or another. */
+static void send_carry(const uint8_t *x)
+{
+    struct hti_relay *from = x[2] % 2 && before != NULL ? before : process;
+    const uint64_t own = (uint64_t)from->number << 24 | (1u + x[3] % 4);
+    const uint64_t ids[] = {process->id, x[4] / 4u, UINT64_C(1) << 32 | 1, 0};
+    const struct hti_record record = {.kind = HTI_RECORD_CARRY,
+                                      .number = x[1] % (HTI_CARRY_GO + 1u),
+                                      .demand = x[7] / 128u,
+                                      .from = ref_of(x[7]),
+                                      .to = {near.node, own},
+                                      .pid = x[3] < 224 ? own : pid_of(x[3]),
+                                      .id = ids[x[4] % 4],
+                                      .text = part_of(x[5]),
+                                      .name = part_of(x[5] / 8u),
+                                      .data = part_of(x[6])};
+    static uint8_t bytes[4 * sizeof(zeros)];
+
+    hti_record_write(bytes, &record, NULL, 0);
+    (void)hti_wire_receive(
+        x[2] / 2 % 2 ? hti_relay_questions(from) : hti_relay_wire(from),
+        (ht_bytes){bytes, hti_record_size(&record, NULL, 0)});
+}
+
 static void nothing(void *arg)
 {
     (void)arg;
@@ -108,11 +123,6 @@ static void nothing(void *arg)
 static void on_promoted(void *arg, bool may_roll_back)
 {
     (void)arg, (void)may_roll_back;
-}
-
-static void on_record(void *arg, uint32_t kind, ht_bytes data)
-{
-    (void)arg, (void)kind, (void)data;
 }
 
 static void on_broken(void *arg, ht_err err, const char *why)
@@ -124,7 +134,7 @@ static void on_broken(void *arg, ht_err err, const char *why)
 static struct hti_relay *attach(void)
 {
     static const struct hti_relay_ops ops = {nothing, on_promoted, nothing,
-                                             on_record, on_broken};
+                                             on_broken};
     const struct hti_relay_config config = {.ops = &ops, .finish = nothing};
     struct hti_relay *relay;
 
@@ -138,6 +148,7 @@ static void end(struct hti_relay **p)
         hti_relay_end(*p,
                       &(struct hti_relay_end){.why = {HT_EXIT_FAILED, "crash"},
                                               .restarts = true,
+                                              .on_probation = (*p)->id % 2 == 0,
                                               .call = 1});
         *p = NULL;
     }
@@ -155,7 +166,9 @@ static void replace(bool crashes)
 
 static void step(const uint8_t *x, size_t left)
 {
-    if (x[0] % 16 < 11) {
+    if (x[0] % 16 == 10) {
+        send_carry(x);
+    } else if (x[0] % 16 < 11) {
         send_record(x);
     } else if (x[0] % 16 == 11) {
         hti_relay_promote(process);

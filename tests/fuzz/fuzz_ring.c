@@ -8,17 +8,9 @@
 #include <string.h>
 
 #include "node/os/ring.h"
-
-int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+#include "tests/fuzz/fuzz.h"
 
 #define STEPS_MAX 32
-
-static void require(bool condition)
-{
-    if (!condition) {
-        abort();
-    }
-}
 
 /* The chunks have exactly their sizes, so that the sanitizer sees an overrun.
  */

@@ -8,9 +8,8 @@
 
 #include "actor/call/call.h"
 #include "cluster/route/route.h"
+#include "tests/fuzz/fuzz.h"
 #include "tests/lib/probe.h"
-
-int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 static struct pipe_world *w;
 static struct pipe_node *victim, *hostile;
@@ -18,13 +17,6 @@ static ht_ref target;    /* as the hostile node sees it */
 static uint64_t tags[4]; /* of the latest calls to the hostile node */
 static unsigned tags_count;
 static const uint8_t zeros[256 * 32];
-
-static void require(bool condition)
-{
-    if (!condition) {
-        abort();
-    }
-}
 
 static void write_some(ht_actor *self, ht_call call, ht_err state, void *arg)
 {

@@ -9,20 +9,12 @@
 #include <string.h>
 
 #include "addons/view/survey.h"
+#include "tests/fuzz/fuzz.h"
 #include "typed/describe.h"
 #include "typed/json/json_pb.h"
 
 /* Enough for the first node, which is shown in any case. */
 #define BYTES_MIN 700
-
-int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
-
-static void require(bool condition)
-{
-    if (!condition) {
-        abort();
-    }
-}
 
 struct input {
     const uint8_t *data;

@@ -6,19 +6,11 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/utf8.h"
+#include "base/text/utf8.h"
+#include "tests/fuzz/fuzz.h"
 #include "tests/typed/term.pb-c.h"
 #include "typed/erlang/term_pb.h"
 #include "typed/erlang/term_text.h"
-
-int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
-
-static void require(bool condition)
-{
-    if (!condition) {
-        abort();
-    }
-}
 
 static ht_bytes bytes_of(const ht_term *t)
 {

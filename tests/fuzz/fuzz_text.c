@@ -7,17 +7,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/log.h"
-#include "base/utf8.h"
-
-int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
-
-static void require(bool condition)
-{
-    if (!condition) {
-        abort();
-    }
-}
+#include "base/report/log.h"
+#include "base/text/utf8.h"
+#include "tests/fuzz/fuzz.h"
 
 /* Behind the quotes that the string stands in. */
 static const char *skip_quoted(const char *text)

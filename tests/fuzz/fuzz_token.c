@@ -9,15 +9,7 @@
 #include <string.h>
 
 #include "addons/gateway/token/token_keys.h"
-
-int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
-
-static void require(bool condition)
-{
-    if (!condition) {
-        abort();
-    }
-}
+#include "tests/fuzz/fuzz.h"
 
 static ht_token_keys *keys(void)
 {

@@ -10,8 +10,7 @@
 #include "actor/trace/state.h"
 #include "node/http/url.h"
 #include "node/telemetry/otlp_pairs.h"
-
-int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+#include "tests/fuzz/fuzz.h"
 
 static void try_state(ht_trace *trace, const char *text)
 {

@@ -7,16 +7,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/user_text.h"
-
-int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
-
-static void require(bool condition)
-{
-    if (!condition) {
-        abort();
-    }
-}
+#include "base/text/user_text.h"
+#include "tests/fuzz/fuzz.h"
 
 static bool is_ascii(const uint8_t *data, size_t size)
 {

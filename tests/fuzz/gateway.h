@@ -7,16 +7,8 @@
 #include <string.h>
 
 #include "addons/gateway/codec/message.h"
-#include "base/utf8.h"
-
-int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
-
-static inline void require(bool condition)
-{
-    if (!condition) {
-        abort();
-    }
-}
+#include "base/text/utf8.h"
+#include "tests/fuzz/fuzz.h"
 
 /* The payload comes back under the names that the client gave. */
 static inline void write_answer(const struct gw_message *in)

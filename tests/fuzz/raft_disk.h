@@ -157,6 +157,20 @@ fuzz_list(void *arg,
     return 0;
 }
 
+static inline int fuzz_shorten(void *arg, int fd, uint64_t by_bytes)
+{
+    (void)arg;
+    (void)fd;
+    (void)by_bytes;
+    return -EINVAL;
+}
+
+static inline uint64_t fuzz_room(void *arg)
+{
+    (void)arg;
+    return UINT64_MAX;
+}
+
 static const struct hts_disk_ops fuzz_disk_ops = {
     .open = fuzz_open,
     .close = fuzz_close,
@@ -167,6 +181,8 @@ static const struct hts_disk_ops fuzz_disk_ops = {
     .unlink = fuzz_unlink,
     .sync_dir = fuzz_sync_dir,
     .list = fuzz_list,
+    .shorten = fuzz_shorten,
+    .room = fuzz_room,
 };
 
 #endif /* TESTS_FUZZ_RAFT_DISK_H */

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """What clients of the gateway see, on real nodes."""
+import functools
 import itertools
 import json
 import os
@@ -7,9 +8,9 @@ import shutil
 import signal
 import subprocess
 
-from client import (BINARY, Closed, Refused, TEXT, WebSocket, call, request,
-                    wait)
+import harness
 from harness import Skipped, contains, equal, until
+from harness.web import BINARY, Closed, Refused, WebSocket, call, request
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 WEBSOCAT = os.path.join(HERE, "..", "..", "build", "pip", "bin", "websocat")
@@ -32,15 +33,17 @@ def pair(scene, *args):
     return a, b
 
 
-def to_the_end(scenario):
+def scenario(function):
     """Nodes end as they should, also with clients; a sanitizer that looks for
     leaks does so then."""
+    @harness.scenario
+    @functools.wraps(function)
     def run(scene):
-        scenario(scene)
+        function(scene)
         for node in scene.nodes:
             if node.process.poll() is None:
                 node.stop()
-    return run
+    return function
 
 
 def like(got, **want):
@@ -54,6 +57,7 @@ def timed_out(got, **want):
     equal(got["code"] in ("HT_ETIMEDOUT", "HT_EEXPIRED"), True, got["code"])
 
 
+@scenario
 def calculator(scene):
     _, b = pair(scene)
     ws = WebSocket(b.gateway)
@@ -70,6 +74,7 @@ def calculator(scene):
     ws.close()
 
 
+@scenario
 def typed(scene):
     _, b = pair(scene)
     ws = WebSocket(b.gateway)
@@ -97,6 +102,7 @@ def typed(scene):
     ws.close()
 
 
+@scenario
 def protobuf(scene):
     _, b = pair(scene)
     ws = WebSocket(b.gateway, protocol="hardtack.pb.v1")
@@ -118,6 +124,7 @@ def protobuf(scene):
     ws.close()
 
 
+@scenario
 def plain(scene):
     """Text, bytes and argument blocks, to actors that no one described."""
     _, b = pair(scene)
@@ -139,6 +146,7 @@ def plain(scene):
     ws.close()
 
 
+@scenario
 def order(scene):
     """Messages of one client to one actor arrive as they were sent, though the
     first has to be asked about."""
@@ -154,6 +162,7 @@ def order(scene):
     ws.close()
 
 
+@scenario
 def routes(scene):
     a, b = pair(scene)
     ws = WebSocket(b.gateway)
@@ -169,7 +178,7 @@ def routes(scene):
     c = scene.node("c", "--connect", b.address(),
                    "--load", scene.plugin("gateway"))
     b.sees(a, c)
-    wait("two recorders", lambda: len(b.members("recorders")) == 2)
+    until("two recorders", lambda: len(b.members("recorders")) == 2)
     like(ws.ask(type="cast", to="group:recorders", all=True, payload="all",
                 msg_id="1"), type="ok")
     other = WebSocket(b.gateway)
@@ -199,6 +208,7 @@ def routes(scene):
     like(ws.ask(to="calculator", payload="1"), code="HT_ENOPROC")
 
 
+@scenario
 def restarted(scene):
     """An actor that comes back is found again."""
     a, b = pair(scene)
@@ -213,6 +223,7 @@ def restarted(scene):
     ws.close()
 
 
+@scenario
 def elsewhere(scene):
     """When the node of an actor dies, one of the same name elsewhere is found
     at once."""
@@ -236,6 +247,7 @@ def elsewhere(scene):
     ws.close()
 
 
+@scenario
 def sent_away(scene):
     """Before a node ends, /readyz says so, and its clients are sent to others."""
     _, b = pair(scene, "--drain", "10s")
@@ -256,6 +268,7 @@ def sent_away(scene):
     equal(b.wait(), 0)
 
 
+@scenario
 def mistakes(scene):
     _, b = pair(scene)
     ws = WebSocket(b.gateway)
@@ -276,6 +289,7 @@ def mistakes(scene):
     ws.close()
 
 
+@scenario
 def policy(scene):
     scene.run("token", "key", "-o", "key")
     config = scene.write("b.conf", """
@@ -337,7 +351,7 @@ targets = memory, hardtack.admin
     like(ws.ask(type="subscribe", to="group:users", msg_id="s"), type="ok")
     like(ws.get(), type="error", from_="group:users", code="HT_EAUTH",
          reason="group:users: the token has expired")
-    wait("the token's end", lambda: ws.ask(
+    until("the token's end", lambda: ws.ask(
         to="recorder", payload="x").get("code") == "HT_EAUTH")
     like(ws.ask(to="recorder", payload="x"),
          reason="recorder: the token has expired")
@@ -360,6 +374,7 @@ targets = memory, hardtack.admin
     equal((status, body), (200, {"value": 0.0}))
 
 
+@scenario
 def rules(scene):
     """What clients may do, before and after a SIGHUP; by method, too."""
     text = """
@@ -387,6 +402,7 @@ public = """ % scene.make_cookie()
     ws.close()
 
 
+@scenario
 def allow(scene):
     """[allow NAME] with a claim is the first release's name of [clients NAME]."""
     scene.run("token", "key", "-o", "key")
@@ -398,6 +414,7 @@ def allow(scene):
         equal(call(b.gateway, "calculator/Add", {}, {"Authorization": "Bearer " + text.strip()})[0], status)
 
 
+@scenario
 def hostless(scene):
     """Calls wait for a host of their entity, in order, and delay no others."""
     plugin = scene.plugin("entity")
@@ -419,6 +436,7 @@ def hostless(scene):
     ws.close()
 
 
+@scenario
 def token(scene):
     """The program's own words."""
     scene.run("token", "key", "-o", "key")
@@ -453,6 +471,7 @@ def token(scene):
                        code=1).err, "chmod 600")
 
 
+@scenario
 def rotation(scene):
     """A new key, then only it, with a SIGHUP after each."""
     scene.run("token", "key", "-o", "old")
@@ -485,7 +504,7 @@ targets = group:users
 
     def reload(count):
         b.signal(1)
-        wait("a reload", lambda: b.log().count("HT-NODE-RELOADED") == count)
+        until("a reload", lambda: b.log().count("HT-NODE-RELOADED") == count)
 
     equal((logs_in("old"), logs_in("new")), (True, False))
     scene.write("key", old + new)
@@ -511,6 +530,7 @@ targets = group:users
     equal((logs_in("old"), logs_in("new")), (False, True))
 
 
+@scenario
 def again(scene):
     """What comes again with its msg_id is answered again, not done again."""
     _, b = pair(scene)
@@ -547,6 +567,7 @@ def again(scene):
     ws.close()
 
 
+@scenario
 def pushed(scene):
     """Actors speak to clients, whatever node they are on."""
     a, b = pair(scene)
@@ -578,6 +599,7 @@ def pushed(scene):
         equal("open", "closed")
 
 
+@scenario
 def asked(scene):
     """An actor of another node calls its client, in either encoding."""
     _, b = pair(scene)
@@ -597,6 +619,7 @@ def asked(scene):
         ws.close()
 
 
+@scenario
 def groups(scene):
     a, b = pair(scene)
     one = WebSocket(b.gateway)
@@ -607,7 +630,7 @@ def groups(scene):
         like(ws.ask(type="subscribe", to="group:news", msg_id="t"), type="ok")
     like(three.ask(type="subscribe", to="group:secret"), code="HT_EAUTH")
     # An actor on another node; two loops of b may have subscribers.
-    wait("a knows the subscribers",
+    until("a knows the subscribers",
          lambda: a.run("groups", "--json").out.count("hardtack.clients") > 0)
     three.send(type="cast", to="mirror", method="Shout", payload="")
     like(one.get(), type="message", method="Said", payload="hear", to="group:news",
@@ -644,11 +667,12 @@ def groups(scene):
     # An id of its own each time: one that was sent again would be answered
     # as the first time.
     ids = itertools.count()
-    wait("no subscribers", lambda: three.ask(
+    until("no subscribers", lambda: three.ask(
         type="cast", to="group:news", all=True, payload="x",
         msg_id="w%d" % next(ids))["type"] == "error")
 
 
+@scenario
 def members(scene):
     a, b = pair(scene)
     ws = WebSocket(b.gateway)
@@ -669,6 +693,7 @@ def members(scene):
     equal(got["joined"], [])
 
 
+@scenario
 def limits(scene):
     config = scene.write("b.conf", """
 [node]
@@ -700,6 +725,7 @@ call_timeout = 300ms
     ws.close()
 
 
+@scenario
 def http(scene):
     _, b = pair(scene)
 
@@ -729,7 +755,7 @@ def http(scene):
     status, _, body = request(b.gateway, "POST", "/cast/memory/Store",
                               {"value": 3})
     equal((status, body), (202, {}))
-    wait("the cast", lambda: call(b.gateway, "memory/Recall")[2]["value"] == 3)
+    until("the cast", lambda: call(b.gateway, "memory/Recall")[2]["value"] == 3)
     ws = WebSocket(b.gateway)
     like(ws.ask(type="subscribe", to="group:news", msg_id="s"), type="ok")
     got = request(b.gateway, "POST", "/cast/group:news?all=true", '"hear"')
@@ -741,6 +767,7 @@ def http(scene):
     ws.close()
 
 
+@scenario
 def events(scene):
     _, b = pair(scene)
     import socket
@@ -752,7 +779,7 @@ def events(scene):
         data += s.recv(4096)
     contains(data.decode(), "200 OK")
     ws = WebSocket(b.gateway)
-    wait("a subscriber", lambda: ws.ask(
+    until("a subscriber", lambda: ws.ask(
         type="cast", to="group:news", all=True, payload="line\nbreak",
         msg_id="e")["type"] == "ok")
     while b"break" not in data:
@@ -763,6 +790,7 @@ def events(scene):
     s.close()
 
 
+@scenario
 def other(scene):
     """A WebSocket client that is not ours."""
     if not shutil.which("node") or not os.path.isdir(MODULES):
@@ -780,6 +808,7 @@ def other(scene):
     equal(p.stdout.decode().strip(), "ok")
 
 
+@scenario
 def websocat(scene):
     """The same with websocat, as somebody types it."""
     program = shutil.which("websocat") or WEBSOCAT
@@ -811,34 +840,3 @@ def websocat(scene):
     finally:
         p.kill()
         p.wait()
-
-
-TABLE = [
-    ("calculator", calculator),
-    ("typed", typed),
-    ("protobuf", protobuf),
-    ("plain", plain),
-    ("order", order),
-    ("routes", routes),
-    ("restarted", restarted),
-    ("elsewhere", elsewhere),
-    ("sent_away", sent_away),
-    ("mistakes", mistakes),
-    ("policy", policy),
-    ("rules", rules),
-    ("allow", allow),
-    ("hostless", hostless),
-    ("token", token),
-    ("rotation", rotation),
-    ("again", again),
-    ("pushed", pushed),
-    ("asked", asked),
-    ("groups", groups),
-    ("members", members),
-    ("limits", limits),
-    ("http", http),
-    ("events", events),
-    ("other", other),
-    ("websocat", websocat),
-]
-TABLE = [(name, to_the_end(scenario)) for name, scenario in TABLE]

@@ -12,11 +12,9 @@ import struct
 import subprocess
 import termios
 
-from client import WebSocket, call, request
-from clients import pair
-from harness import Failed, Skipped, contains, equal, until
-
-ROOT = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..")
+from clients import pair, scenario
+from harness import ROOT, Failed, Skipped, contains, equal, until
+from harness.web import WebSocket, call, request
 
 
 def scrape(node):
@@ -80,6 +78,7 @@ dashboard = local
     return s
 
 
+@scenario
 def store(scene):
     s = with_store(scene)
     text = scrape(s)
@@ -103,6 +102,7 @@ def shown(view, node, name):
     return found[0] if found else None
 
 
+@scenario
 def one_line(scene):
     """What a plugin counts, by one line of a table, is shown everywhere."""
     name = "calculator_stores_total"
@@ -123,6 +123,7 @@ def one_line(scene):
           [1.0, None], "of links, if all are wanted")
 
 
+@scenario
 def metrics(scene):
     a, b = pair(scene)
     ws = WebSocket(b.gateway)
@@ -155,6 +156,7 @@ def exported(scene):
     return set(types) | {name + "_bucket" for name in types if types[name] == "histogram"}
 
 
+@scenario
 def grafana(scene):
     """Every metric that the dashboard file asks for is there."""
     types = exported(scene)
@@ -176,6 +178,7 @@ def grafana(scene):
                   len(counters), "a counter without rate: " + t["expr"])
 
 
+@scenario
 def alerts(scene):
     """Every metric that the alerts ask for is there, and operations.md says what
     to do at each."""
@@ -189,6 +192,7 @@ def alerts(scene):
     equal(told, re.findall(r"alert: (\w+)", rules))
 
 
+@scenario
 def promtool(scene):
     if not shutil.which("promtool"):
         raise Skipped("no promtool (Debian: prometheus)")
@@ -198,14 +202,18 @@ def promtool(scene):
     equal((p.returncode, p.stdout.decode()), (0, ""))
     subprocess.run(["promtool", "check", "rules", os.path.join(ROOT, "config", "alerts.yml")],
                    timeout=60, check=True, stdout=subprocess.DEVNULL)
+    subprocess.run(["promtool", "test", "rules", os.path.join(ROOT, "tests", "gateway", "alerts.yml")],
+                   timeout=60, check=True)
 
 
+@scenario
 def health(scene):
     _, b = pair(scene)
     equal(request(b.gateway, "GET", "/healthz")[::2], (200, b"ok\n"))
     equal(request(b.gateway, "GET", "/readyz")[::2], (200, b"ok\n"))
 
 
+@scenario
 def dashboard(scene):
     """What the page is given, as a script gets it; each picture once."""
     a, b = pair(scene, "--dashboard", "local")
@@ -260,6 +268,7 @@ def dashboard(scene):
     ws.close()
 
 
+@scenario
 def many_clients(scene):
     """The newest are shown, the rest is counted."""
     _, b = pair(scene, "--dashboard", "local")
@@ -278,6 +287,7 @@ def many_clients(scene):
         ws.close()
 
 
+@scenario
 def operator(scene):
     """What a token may do, and what nobody may."""
     key = scene.path("key")
@@ -360,6 +370,7 @@ targets = hardtack.operator
     b.logged("text=\"it is one of Hardtack's own\"")
 
 
+@scenario
 def top(scene):
     """The same for a terminal, and for scripts."""
     a, b = pair(scene)
@@ -378,6 +389,7 @@ def top(scene):
     a.run("top", "--interval", "1ms", code=2)
 
 
+@scenario
 def top_in_a_terminal(scene):
     a, b = pair(scene)
     master, slave = pty.openpty()
@@ -443,19 +455,3 @@ def top_in_a_terminal(scene):
         p.kill()
         os.close(master)
         os.close(slave)
-
-
-TABLE = [
-    ("top", top),
-    ("top_in_a_terminal", top_in_a_terminal),
-    ("operator", operator),
-    ("dashboard", dashboard),
-    ("many_clients", many_clients),
-    ("metrics", metrics),
-    ("store", store),
-    ("one_line", one_line),
-    ("grafana", grafana),
-    ("alerts", alerts),
-    ("promtool", promtool),
-    ("health", health),
-]

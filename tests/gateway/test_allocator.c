@@ -29,11 +29,10 @@ static void plain_free(void *block, const char *file, int line)
     free(block);
 }
 
-static void test_the_allocator_can_be_replaced(void **state)
+TEST(test_the_allocator_can_be_replaced)
 {
     struct gate gate = {0};
 
-    (void)state;
     CHECK(CRYPTO_set_mem_functions(counted_malloc, plain_realloc, plain_free));
     gate_start(&gate, NULL);
     OPENSSL_free(OPENSSL_malloc(1));
@@ -41,4 +40,4 @@ static void test_the_allocator_can_be_replaced(void **state)
     gate_stop(&gate);
 }
 
-CHECK_MAIN(cmocka_unit_test(test_the_allocator_can_be_replaced))
+CHECK_MAIN(NULL, NULL)

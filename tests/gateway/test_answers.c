@@ -61,11 +61,10 @@ static void make(struct web *w, const char *msg_id, unsigned size)
     web_text(w, text);
 }
 
-static void test_a_reason_that_is_no_utf8_is_repaired(void **state)
+TEST(test_a_reason_that_is_no_utf8_is_repaired)
 {
     struct web w;
 
-    (void)state;
     start((ht_gateway_config){0}, &w);
     web_text(&w, "{\"to\":\"maker\",\"method\":\"Fail\",\"payload\":\"\"}");
     web_field(&w, "reason", answer, sizeof(answer));
@@ -80,7 +79,7 @@ static void test_a_reason_that_is_no_utf8_is_repaired(void **state)
 }
 
 /* A node closes the link of a peer that sends it such a text. */
-static void test_such_a_reason_from_another_node_keeps_the_link(void **state)
+TEST(test_such_a_reason_from_another_node_keeps_the_link)
 {
     static const ht_behavior behavior = {.handle = maker_handle};
     const ht_actor_spec spec = {.name = "far", .behavior = &behavior};
@@ -90,7 +89,6 @@ static void test_such_a_reason_from_another_node_keeps_the_link(void **state)
     char address[64];
     struct web w;
 
-    (void)state;
     start((ht_gateway_config){0}, &w);
     CHECK_OK(ht_spawn(other, &spec, NULL));
     CHECK_OK(ht_connect_wait(gate.node, node_address(other, address), NULL));
@@ -103,11 +101,10 @@ static void test_such_a_reason_from_another_node_keeps_the_link(void **state)
 }
 
 /* The two names are cut at different places within a character. */
-static void test_a_long_reason_is_cut_between_characters(void **state)
+TEST(test_a_long_reason_is_cut_between_characters)
 {
     struct web w;
 
-    (void)state;
     start((ht_gateway_config){0}, &w);
     for (int lead = 0; lead < 2; lead++) {
         char text[400];
@@ -124,11 +121,10 @@ static void test_a_long_reason_is_cut_between_characters(void **state)
     stop(&w);
 }
 
-static void test_a_large_answer_is_not_made_twice(void **state)
+TEST(test_a_large_answer_is_not_made_twice)
 {
     struct web w;
 
-    (void)state;
     start((ht_gateway_config){0}, &w);
     make(&w, "first", 40000);
     web_expect(&w, "\"reply\" \"first\"");
@@ -142,12 +138,11 @@ static void test_a_large_answer_is_not_made_twice(void **state)
     stop(&w);
 }
 
-static void test_what_fits_no_queue_does_not_cost_the_connection(void **state)
+TEST(test_what_fits_no_queue_does_not_cost_the_connection)
 {
     static char large[20000];
     struct web w;
 
-    (void)state;
     start((ht_gateway_config){.queued_bytes_max = 16384}, &w);
     make(&w, "1", sizeof(large));
     web_expect(&w, "HT_ETOOBIG \"1\" queued_bytes");
@@ -166,12 +161,11 @@ static void test_what_fits_no_queue_does_not_cost_the_connection(void **state)
 }
 
 /* Together they are larger than the queue, but the socket takes them. */
-static void test_answers_that_come_together_make_nobody_slow(void **state)
+TEST(test_answers_that_come_together_make_nobody_slow)
 {
     int on = 1, off = 0;
     struct web w;
 
-    (void)state;
     start((ht_gateway_config){.queued_bytes_max = 4096}, &w);
     setsockopt(w.fd, IPPROTO_TCP, TCP_CORK, &on, sizeof(on));
     for (int i = 0; i < 10; i++) {
@@ -184,14 +178,13 @@ static void test_answers_that_come_together_make_nobody_slow(void **state)
     stop(&w);
 }
 
-static void test_calls_beyond_the_rate_get_their_errors(void **state)
+TEST(test_calls_beyond_the_rate_get_their_errors)
 {
     enum { BURST = 20, CALLS = 2 * BURST };
     bool answered[CALLS] = {false};
     unsigned refused = 0, notices = 0;
     struct web w;
 
-    (void)state;
     start((ht_gateway_config){.messages_per_second_max = 1,
                               .messages_burst_max = BURST},
           &w);
@@ -220,11 +213,10 @@ static void test_calls_beyond_the_rate_get_their_errors(void **state)
     stop(&w);
 }
 
-static void test_a_repeated_call_is_not_refused_for_the_rate(void **state)
+TEST(test_a_repeated_call_is_not_refused_for_the_rate)
 {
     struct web w;
 
-    (void)state;
     start((ht_gateway_config){.messages_per_second_max = 1,
                               .messages_burst_max = 1},
           &w);
@@ -239,12 +231,11 @@ static void test_a_repeated_call_is_not_refused_for_the_rate(void **state)
     stop(&w);
 }
 
-static void test_acknowledgements_do_not_count_for_the_rate(void **state)
+TEST(test_acknowledgements_do_not_count_for_the_rate)
 {
     char name[64], ack[64];
     struct web w;
 
-    (void)state;
     start((ht_gateway_config){.messages_per_second_max = 1,
                               .messages_burst_max = 2},
           &w);
@@ -262,13 +253,4 @@ static void test_acknowledgements_do_not_count_for_the_rate(void **state)
     stop(&w);
 }
 
-CHECK_MAIN(
-    cmocka_unit_test(test_a_reason_that_is_no_utf8_is_repaired),
-    cmocka_unit_test(test_such_a_reason_from_another_node_keeps_the_link),
-    cmocka_unit_test(test_a_long_reason_is_cut_between_characters),
-    cmocka_unit_test(test_a_large_answer_is_not_made_twice),
-    cmocka_unit_test(test_what_fits_no_queue_does_not_cost_the_connection),
-    cmocka_unit_test(test_answers_that_come_together_make_nobody_slow),
-    cmocka_unit_test(test_calls_beyond_the_rate_get_their_errors),
-    cmocka_unit_test(test_a_repeated_call_is_not_refused_for_the_rate),
-    cmocka_unit_test(test_acknowledgements_do_not_count_for_the_rate))
+CHECK_MAIN(NULL, NULL)

@@ -95,13 +95,12 @@ static void answer(struct web *w, const char *type, const char *more)
     web_text(w, text);
 }
 
-static void test_each_kind_of_answer(void **state)
+TEST(test_each_kind_of_answer)
 {
     struct caller c;
     char resume[128];
     struct web w;
 
-    (void)state;
     hello(&w, &c, resume);
     ht_args_bytes(&c.args, "x", 1);
     begin(&c, "Ask");
@@ -137,7 +136,7 @@ static void test_each_kind_of_answer(void **state)
 }
 
 /* An object goes to the client, and one comes back. */
-static void test_a_delivery_is_answered_with_one(void **state)
+TEST(test_a_delivery_is_answered_with_one)
 {
     Hardtack__Client__Delivery question = HARDTACK__CLIENT__DELIVERY__INIT;
     Hardtack__Client__Delivery *said;
@@ -146,7 +145,6 @@ static void test_a_delivery_is_answered_with_one(void **state)
     struct web w;
     ht_reader reader;
 
-    (void)state;
     hello(&w, &c, resume);
     question.method = (char *)"Choose";
     question.json = (char *)"{\"from\":[1,2]}";
@@ -168,14 +166,13 @@ static void test_a_delivery_is_answered_with_one(void **state)
     web_close(&w);
 }
 
-static void test_a_client_that_ends_or_is_away(void **state)
+TEST(test_a_client_that_ends_or_is_away)
 {
     struct linger now = {.l_onoff = 1};
     struct caller c;
     char resume[128], text[300];
     struct web w;
 
-    (void)state;
     hello(&w, &c, resume);
     begin(&c, "Ask");
     web_expect(&w, "\"call-1\"");
@@ -197,13 +194,12 @@ static void test_a_client_that_ends_or_is_away(void **state)
 }
 
 /* Nobody tells the gateway that a caller gave up, so the oldest call goes. */
-static void test_too_many_calls(void **state)
+TEST(test_too_many_calls)
 {
     struct caller c[4], late;
     char resume[128];
     struct web w;
 
-    (void)state;
     hello(&w, &late, resume);
     late.timeout_ms = 20;
     begin(&late, "Ask");
@@ -234,13 +230,12 @@ static void test_too_many_calls(void **state)
 }
 
 /* One client asks another, by the rules for clients. */
-static void test_clients_call_each_other(void **state)
+TEST(test_clients_call_each_other)
 {
     struct caller c;
     char resume[128], text[200];
     struct web w, x;
 
-    (void)state;
     hello(&w, &c, resume);
     web_socket(&x, gate.port);
     snprintf(text, sizeof(text),
@@ -258,10 +253,4 @@ static void test_clients_call_each_other(void **state)
     web_close(&x);
 }
 
-#define T(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
-
-CHECK_MAIN(T(test_each_kind_of_answer),
-           T(test_a_delivery_is_answered_with_one),
-           T(test_a_client_that_ends_or_is_away),
-           T(test_too_many_calls),
-           T(test_clients_call_each_other))
+CHECK_MAIN(setup, teardown)

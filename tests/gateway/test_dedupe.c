@@ -25,11 +25,10 @@ static void answer(struct gw_dedupe *d, const char *id, size_t len)
     gw_frame_unref(frame);
 }
 
-static void test_an_id_goes_from_new_to_answered(void **state)
+TEST(test_an_id_goes_from_new_to_answered)
 {
     struct gw_dedupe *d = gw_dedupe_new();
 
-    (void)state;
     assert_int_equal(seen(d, "a"), GW_SEEN_NEVER);
     assert_int_equal(seen(d, "a"), GW_SEEN_UNDERWAY);
     assert_int_equal(seen(d, "b"), GW_SEEN_NEVER);
@@ -46,12 +45,11 @@ static void test_an_id_goes_from_new_to_answered(void **state)
     gw_dedupe_free(NULL);
 }
 
-static void test_the_oldest_answers_are_forgotten(void **state)
+TEST(test_the_oldest_answers_are_forgotten)
 {
     struct gw_dedupe *d = gw_dedupe_new();
     char id[16];
 
-    (void)state;
     assert_int_equal(seen(d, "under way"), GW_SEEN_NEVER);
     for (unsigned i = 0; i < GW_DEDUPE_IDS_MAX + 10; i++) {
         snprintf(id, sizeof(id), "%u", i);
@@ -75,11 +73,10 @@ static bool has_answer(struct gw_dedupe *d, const char *id)
     return stored != NULL;
 }
 
-static void test_large_answers_are_dropped_but_not_their_ids(void **state)
+TEST(test_large_answers_are_dropped_but_not_their_ids)
 {
     struct gw_dedupe *d = gw_dedupe_new();
 
-    (void)state;
     for (const char *id = "abc"; *id != '\0'; id++) {
         (void)seen(d, id);
         answer(d, id, GW_DEDUPE_BYTES_MAX / 2);
@@ -127,12 +124,11 @@ static bool knows(struct gw_services *services, unsigned pid)
     return known;
 }
 
-static void test_actors_share_a_description(void **state)
+TEST(test_actors_share_a_description)
 {
     struct gw_services services = {0};
     struct gw_service *first = describe(&services, 1, 0);
 
-    (void)state;
     for (unsigned pid = 2; pid <= GW_SERVICES_ACTORS_MAX + 1; pid++) {
         CHECK(knows(&services, 1) && describe(&services, pid, 0) == first);
         gw_service_unref(first);
@@ -143,11 +139,10 @@ static void test_actors_share_a_description(void **state)
     gw_service_unref(first);
 }
 
-static void test_the_oldest_service_gives_way(void **state)
+TEST(test_the_oldest_service_gives_way)
 {
     struct gw_services services = {0};
 
-    (void)state;
     for (unsigned pid = 0; pid < 2 * (GW_SERVICES_MAX + 1); pid++) {
         gw_service_unref(describe(&services, pid, pid / 2));
     }
@@ -155,8 +150,4 @@ static void test_the_oldest_service_gives_way(void **state)
     gw_services_fini(&services);
 }
 
-CHECK_MAIN(cmocka_unit_test(test_an_id_goes_from_new_to_answered),
-           cmocka_unit_test(test_the_oldest_answers_are_forgotten),
-           cmocka_unit_test(test_large_answers_are_dropped_but_not_their_ids),
-           cmocka_unit_test(test_actors_share_a_description),
-           cmocka_unit_test(test_the_oldest_service_gives_way))
+CHECK_MAIN(NULL, NULL)

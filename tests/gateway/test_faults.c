@@ -16,7 +16,7 @@
 #include "actor/state/state.h"
 #include "addons/gateway/net/conn.h"
 #include "addons/gateway/net/state.h"
-#include "base/bytes.h"
+#include "base/data/bytes.h"
 #include "tests/lib/check.h"
 #include "tests/sim/sim_faults.h"
 
@@ -666,9 +666,8 @@ static const ht_sim_config config = {.nodes = NODES,
                                      .start = start,
                                      .stop = stop};
 
-static void test_seeds(void **state)
+TEST(test_seeds)
 {
-    (void)state;
     sim_test_faults(&config, 6, run);
     CHECK_OVER_SEEDS(whole > 0 && broken > 0 && cancelled > 0);
     CHECK_OVER_SEEDS(resumed > 0 && not_resumed > 0 && held > 0);
@@ -686,13 +685,11 @@ static unsigned chance_after_a_run(void)
     return chance;
 }
 
-static void test_a_seed_can_be_replayed(void **state)
+TEST(test_a_seed_can_be_replayed)
 {
     unsigned first = chance_after_a_run();
 
-    (void)state;
     CHECK(chance_after_a_run() == first);
 }
 
-CHECK_MAIN(cmocka_unit_test(test_seeds),
-           cmocka_unit_test(test_a_seed_can_be_replayed))
+CHECK_MAIN(NULL, NULL)

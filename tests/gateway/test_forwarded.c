@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The client's address in the headers of proxies, and rates by key.
  * tests/system/proxy_scenarios.py tries the same behind a real nginx. */
-#include "addons/gateway/http/forwarded.h"
+#include "addons/gateway/net/forwarded.h"
 #include "addons/gateway/net/limits.h"
 #include "tests/lib/check.h"
 
@@ -35,7 +35,7 @@ static const char *client_of(struct gw_lines forwarded, struct gw_lines xff)
                : hti_ip_format(&client, text, sizeof(text));
 }
 
-static void test_the_client_is_the_last_untrusted_address(void **state)
+TEST(test_the_client_is_the_last_untrusted_address)
 {
     static const struct {
         const char *forwarded, *xff, *client;
@@ -66,7 +66,6 @@ static void test_the_client_is_the_last_untrusted_address(void **state)
         {"for=unknown", "6.6.6.6", "unclear"},
     };
 
-    (void)state;
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
         assert_string_equal(client_of((struct gw_lines){&cases[i].forwarded, 1},
                                       (struct gw_lines){&cases[i].xff, 1}),
@@ -74,17 +73,16 @@ static void test_the_client_is_the_last_untrusted_address(void **state)
     }
 }
 
-static void test_several_lines_are_one_list(void **state)
+TEST(test_several_lines_are_one_list)
 {
     static const char *const lines[] = {"6.6.6.6, 192.0.2.7", "", "10.0.0.1"};
 
-    (void)state;
     assert_string_equal(
         client_of((struct gw_lines){NULL, 0}, (struct gw_lines){lines, 3}),
         "192.0.2.7:0");
 }
 
-static void test_what_is_no_network_is_refused(void **state)
+TEST_WITH(test_what_is_no_network_is_refused, NULL, NULL)
 {
     static const char *const wrong[] = {
         "",          "*",      "proxy.example", "10.0.0.0/33",
@@ -92,7 +90,6 @@ static void test_what_is_no_network_is_refused(void **state)
     struct gw_proxies *none = NULL;
     char why[200];
 
-    (void)state;
     for (size_t i = 0; i < sizeof(wrong) / sizeof(wrong[0]); i++) {
         CHECK_ERR(gw_proxies_new(&wrong[i], 1, &none, why, sizeof(why)),
                   HT_ECONFIG);
@@ -105,11 +102,10 @@ static bool take(struct gw_rates *rates, uint32_t key, uint64_t now_ms)
     return gw_rates_take(rates, (ht_bytes){&key, sizeof(key)}, now_ms);
 }
 
-static void test_each_key_has_its_own_rate(void **state)
+TEST_WITH(test_each_key_has_its_own_rate, NULL, NULL)
 {
     struct gw_rates *rates = gw_rates_new(1, 2);
 
-    (void)state;
     CHECK(take(rates, 0, 5000) && take(rates, 0, 5000) &&
           !take(rates, 0, 5000));
     /* Clocks that disagree earn nothing. */
@@ -124,9 +120,4 @@ static void test_each_key_has_its_own_rate(void **state)
     gw_rates_free(rates);
 }
 
-#define T(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
-
-CHECK_MAIN(T(test_the_client_is_the_last_untrusted_address),
-           T(test_several_lines_are_one_list),
-           cmocka_unit_test(test_what_is_no_network_is_refused),
-           cmocka_unit_test(test_each_key_has_its_own_rate))
+CHECK_MAIN(setup, teardown)

@@ -44,11 +44,10 @@ static ht_ref fanout(void)
     return ref;
 }
 
-static void test_subscription_that_ends_by_itself(void **state)
+TEST(test_subscription_that_ends_by_itself)
 {
     struct web w;
 
-    (void)state;
     subscribe(&w, "");
     web_expect(&w, "\"ok\"");
     CHECK_OK(ht_kill(gate.node, fanout()));
@@ -69,14 +68,13 @@ static unsigned count(const char *text, const char *what)
     return n;
 }
 
-static void test_all_members_are_told(void **state)
+TEST(test_all_members_are_told)
 {
     enum { MEMBERS = 300 };
     static const ht_behavior nothing = {.init = NULL};
     unsigned told = 0;
     struct web w;
 
-    (void)state;
     for (int i = 0; i < MEMBERS; i++) {
         ht_ref ref;
 
@@ -104,13 +102,12 @@ static void hold(ht_actor *self, void *sent)
 
 /* More than the fan-out actor's mailbox takes.  If the fan-out actor were not
  * held, it might keep up until the client's queue is full instead. */
-static void test_lost_messages_are_told(void **state)
+TEST(test_lost_messages_are_told)
 {
     static char text[60000];
     static sem_t sent;
     struct web w;
 
-    (void)state;
     memset(text, 'x', sizeof(text));
     subscribe(&w, "");
     web_expect(&w, "\"ok\"");
@@ -129,8 +126,4 @@ static void test_lost_messages_are_told(void **state)
     web_close(&w);
 }
 
-#define T(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
-
-CHECK_MAIN(T(test_subscription_that_ends_by_itself),
-           T(test_all_members_are_told),
-           T(test_lost_messages_are_told))
+CHECK_MAIN(setup, teardown)

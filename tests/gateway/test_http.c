@@ -31,9 +31,8 @@ static unsigned ask(const char *request)
     return web_ask(gate.port, request, answer, sizeof(answer));
 }
 
-static void test_routes(void **state)
+TEST(test_routes)
 {
-    (void)state;
     assert_int_equal(ask("GET /healthz HTTP/1.1\r\n" HOST "\r\n"), 200);
     assert_int_equal(ask("HEAD /healthz HTTP/1.0\r\n\r\n"), 200);
     assert_int_equal(ask("GET /readyz HTTP/1.1\r\n" HOST "\r\n"), 200);
@@ -52,9 +51,8 @@ static void test_routes(void **state)
     assert_int_equal(ask("CONNECT localhost:1 HTTP/1.1\r\n" HOST "\r\n"), 400);
 }
 
-static void test_a_call(void **state)
+TEST(test_a_call)
 {
-    (void)state;
     assert_int_equal(ask("POST /call/echo/Any HTTP/1.1\r\n" HOST
                          "Content-Length: 4\r\n\r\n\"hi\""),
                      200);
@@ -84,9 +82,8 @@ static void test_a_call(void **state)
     WAIT_FOR(atomic_load(&gate.echo.casts) == 1);
 }
 
-static void test_chunked_body(void **state)
+TEST(test_chunked_body)
 {
-    (void)state;
     assert_int_equal(ask("POST /call/echo/Any HTTP/1.1\r\n" HOST
                          "Transfer-Encoding: chunked\r\n\r\n"
                          "2\r\n\"h\r\n2;x=y\r\ni\"\r\n0\r\nTrailer: x\r\n\r\n"),
@@ -95,7 +92,7 @@ static void test_chunked_body(void **state)
 }
 
 /* They come when the path is long known, and are for nobody. */
-static void test_trailers_are_dropped(void **state)
+TEST(test_trailers_are_dropped)
 {
     static char request[16000];
     int n = snprintf(request, sizeof(request),
@@ -103,7 +100,6 @@ static void test_trailers_are_dropped(void **state)
                      "Transfer-Encoding: chunked\r\n\r\n"
                      "4\r\n\"hi\"\r\n0\r\n");
 
-    (void)state;
     for (int i = 0; i < 100; i++) {
         n += snprintf(request + n, sizeof(request) - (size_t)n,
                       "Trailer-%d: %0100d\r\n", i, i);
@@ -114,9 +110,8 @@ static void test_trailers_are_dropped(void **state)
     assert_non_null(strstr(answer, "hi"));
 }
 
-static void test_bad_requests(void **state)
+TEST(test_bad_requests)
 {
-    (void)state;
     assert_int_equal(ask("nonsense\r\n\r\n"), 400);
     assert_int_equal(ask("\x16\x03\x01\x02\x00\x01\x00\x01\xfc"), 400);
     assert_int_equal(ask("GET /healthz HTTP/1.1\r\n\r\n"), 400);
@@ -142,9 +137,8 @@ static void test_bad_requests(void **state)
 }
 
 /* As a proxy is asked: the URL says whom, whatever the header does. */
-static void test_a_whole_url_is_understood(void **state)
+TEST(test_a_whole_url_is_understood)
 {
-    (void)state;
     assert_int_equal(
         ask("GET http://localhost:80/healthz HTTP/1.1\r\n" HOST "\r\n"), 200);
     assert_int_equal(ask("GET http://x/events?group= HTTP/1.1\r\n" HOST "\r\n"),
@@ -159,7 +153,7 @@ static void test_a_whole_url_is_understood(void **state)
 }
 
 /* What another program may read as another request, or as two. */
-static void test_what_can_be_read_in_two_ways_is_refused(void **state)
+TEST(test_what_can_be_read_in_two_ways_is_refused)
 {
     static const char *const heads[] = {
         "Content-Length : 2\r\n\r\n\"\"",
@@ -182,7 +176,6 @@ static void test_what_can_be_read_in_two_ways_is_refused(void **state)
     };
     struct web w;
 
-    (void)state;
     for (size_t i = 0; i < sizeof(heads) / sizeof(heads[0]); i++) {
         web_open(&w, gate.port);
         web_say(&w, "POST /call/echo/Any HTTP/1.1\r\n" HOST);
@@ -200,12 +193,11 @@ static void test_what_can_be_read_in_two_ways_is_refused(void **state)
                      400);
 }
 
-static void test_what_is_too_large(void **state)
+TEST(test_what_is_too_large)
 {
     static char request[60000];
     int n;
 
-    (void)state;
     n = snprintf(request, sizeof(request),
                  "POST /cast/echo/x HTTP/1.1\r\n" HOST
                  "Content-Length: 4097\r\n\r\n%04097d",
@@ -234,12 +226,11 @@ static void test_what_is_too_large(void **state)
 }
 
 /* Many requests in one write are answered in their order, calls included. */
-static void test_pipelined_requests(void **state)
+TEST(test_pipelined_requests)
 {
     enum { REQUESTS = 20 };
     struct web w;
 
-    (void)state;
     web_open(&w, gate.port);
     for (int i = 0; i < REQUESTS; i++) {
         char request[400];
@@ -260,11 +251,10 @@ static void test_pipelined_requests(void **state)
     web_close(&w);
 }
 
-static void test_connection_is_kept_or_closed(void **state)
+TEST(test_connection_is_kept_or_closed)
 {
     struct web w;
 
-    (void)state;
     web_open(&w, gate.port);
     for (int i = 0; i < 3; i++) {
         web_say(&w, "GET /healthz HTTP/1.1\r\n" HOST "\r\n");
@@ -283,11 +273,10 @@ static void test_connection_is_kept_or_closed(void **state)
 }
 
 /* Who closes its side after asking still gets the answer. */
-static void test_half_closed_client_is_answered(void **state)
+TEST(test_half_closed_client_is_answered)
 {
     struct web w;
 
-    (void)state;
     web_open(&w, gate.port);
     web_say(&w, "POST /call/echo/Any HTTP/1.1\r\n" HOST
                 "Content-Length: 4\r\n\r\n\"hi\"");
@@ -338,7 +327,7 @@ static void begin_held_call(struct web *w)
     WAIT_FOR(atomic_load(&gate.echo.casts) > before);
 }
 
-static void test_a_call_ends_when_its_caller_has_gone(void **state)
+TEST_WITH(test_a_call_ends_when_its_caller_has_gone, NULL, NULL)
 {
     static const ht_behavior behavior = {.handle = hold_handle};
     const ht_actor_spec spec = {.name = "nobody", .behavior = &behavior};
@@ -347,7 +336,6 @@ static void test_a_call_ends_when_its_caller_has_gone(void **state)
     ht_ref holder;
     struct web w;
 
-    (void)state;
     gate_start(&gate, &(ht_gateway_config){.call_timeout_ms = 3000000});
     CHECK_OK(ht_spawn(gate.node, &spec, &holder));
     begin_held_call(&w);
@@ -369,7 +357,7 @@ static void test_a_call_ends_when_its_caller_has_gone(void **state)
     gate_stop(&gate);
 }
 
-static void test_rules_of_rfc_9110_and_9112(void **state)
+TEST(test_rules_of_rfc_9110_and_9112)
 {
     static const struct {
         const char *request;
@@ -404,7 +392,6 @@ static void test_rules_of_rfc_9110_and_9112(void **state)
         {"GET /caf%C3%A9 HTTP/1.1\r\n" HOST "If-Match: \"x\"\r\n\r\n", 412, ""},
     };
 
-    (void)state;
     CHECK_OK(
         ht_gateway_page(gate.gateway, "/caf\xc3\xa9", "text/plain", "menu", 4));
     for (size_t i = 0; i < sizeof(rules) / sizeof(rules[0]); i++) {
@@ -416,11 +403,10 @@ static void test_rules_of_rfc_9110_and_9112(void **state)
     }
 }
 
-static void test_head_and_expect(void **state)
+TEST(test_head_and_expect)
 {
     struct web w;
 
-    (void)state;
     web_open(&w, gate.port);
     web_say(&w, "POST /call/echo/Any HTTP/1.1\r\n" HOST
                 "Expect: 100-continue\r\nContent-Length: 4\r\n\r\n");
@@ -430,9 +416,8 @@ static void test_head_and_expect(void **state)
     web_close(&w);
 }
 
-static void test_origins(void **state)
+TEST(test_origins)
 {
-    (void)state;
     assert_int_equal(ask("OPTIONS /call/echo/Any HTTP/1.1\r\n" HOST
                          "Origin: https://page.org\r\n"
                          "Access-Control-Request-Method: POST\r\n\r\n"),
@@ -485,11 +470,10 @@ static void wait_for_text(struct web *w, const char *text)
     }
 }
 
-static void test_events_of_a_group(void **state)
+TEST(test_events_of_a_group)
 {
     struct web w, x;
 
-    (void)state;
     web_open(&w, gate.port);
     web_say(&w, "GET /events?group=lobby HTTP/1.1\r\n" HOST "\r\n");
     web_open(&x, gate.port);
@@ -511,11 +495,10 @@ static void test_events_of_a_group(void **state)
     web_close(&w);
 }
 
-static void test_ready(void **state)
+TEST(test_ready)
 {
     struct web w;
 
-    (void)state;
     web_open(&w, gate.port);
     web_say(&w, "GET /readyz HTTP/1.1\r\n" HOST "\r\n");
     assert_int_equal(web_answer(&w, answer, sizeof(answer)), 200);
@@ -533,22 +516,4 @@ static void test_ready(void **state)
     web_close(&w);
 }
 
-#define T(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
-
-CHECK_MAIN(T(test_routes),
-           T(test_a_call),
-           T(test_chunked_body),
-           T(test_trailers_are_dropped),
-           T(test_bad_requests),
-           T(test_a_whole_url_is_understood),
-           T(test_what_can_be_read_in_two_ways_is_refused),
-           T(test_what_is_too_large),
-           T(test_pipelined_requests),
-           T(test_connection_is_kept_or_closed),
-           T(test_half_closed_client_is_answered),
-           cmocka_unit_test(test_a_call_ends_when_its_caller_has_gone),
-           T(test_rules_of_rfc_9110_and_9112),
-           T(test_head_and_expect),
-           T(test_origins),
-           T(test_events_of_a_group),
-           T(test_ready))
+CHECK_MAIN(setup, teardown)

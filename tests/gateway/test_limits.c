@@ -13,12 +13,11 @@ static char answer[4096];
 
 #define METRIC(name) gate_metric(&gate, "hardtack_gateway_" name)
 
-static void test_connections(void **state)
+TEST(test_connections)
 {
     ht_gateway_config config = {.connections_max = 3};
     struct web w[3], one;
 
-    (void)state;
     gate_start(&gate, &config);
     for (int i = 0; i < 3; i++) {
         web_socket(&w[i], gate.port);
@@ -38,12 +37,11 @@ static void test_connections(void **state)
     gate_stop(&gate);
 }
 
-static void test_connections_of_an_address(void **state)
+TEST(test_connections_of_an_address)
 {
     ht_gateway_config config = {.connections_per_address_max = 2};
     struct web w, x, one;
 
-    (void)state;
     gate_start(&gate, &config);
     web_socket(&w, gate.port);
     web_socket(&x, gate.port);
@@ -61,14 +59,13 @@ static void test_connections_of_an_address(void **state)
 
 /* Where others are full of connections that are nobody's, a token finds a
  * place: one of these is closed for it.  Without one there is none. */
-static void test_a_token_gets_in(void **state)
+TEST(test_a_token_gets_in)
 {
     char keys[] = "/tmp/hardtack-key-XXXXXX", *token = gate_token(keys);
     ht_gateway_config config = {.connections_max = 8, .token_key_file = keys};
     struct web w[8], one;
     char header[600];
 
-    (void)state;
     gate_start(&gate, &config);
     for (int i = 0; i < 8; i++) {
         web_socket(&w[i], gate.port);
@@ -93,11 +90,10 @@ static void test_a_token_gets_in(void **state)
 /* Other nodes are told of a group that clients want once, not each time that
  * one comes and goes. */
 /* A fan-out actor counts a cast that it cannot read as dropped. */
-static void test_subscribers_hear_of_what_was_dropped(void **state)
+TEST(test_subscribers_hear_of_what_was_dropped)
 {
     struct web w;
 
-    (void)state;
     gate_start(&gate, NULL);
     web_socket(&w, gate.port);
     web_text(&w, "{\"type\":\"subscribe\",\"to\":\"group:calm\"}");
@@ -111,13 +107,12 @@ static void test_subscribers_hear_of_what_was_dropped(void **state)
     gate_stop(&gate);
 }
 
-static void test_a_group_waits_for_the_next(void **state)
+TEST(test_a_group_waits_for_the_next)
 {
     ht_ref first, refs[64];
     struct web w;
     size_t count;
 
-    (void)state;
     gate_start(&gate, NULL);
     web_socket(&w, gate.port);
     web_text(&w, "{\"type\":\"subscribe\",\"to\":\"group:news\"}");
@@ -131,14 +126,13 @@ static void test_a_group_waits_for_the_next(void **state)
 }
 
 /* Links, logs and a store still find one when web clients find none. */
-static void test_the_last_descriptors_are_kept(void **state)
+TEST(test_the_last_descriptors_are_kept)
 {
     struct rlimit before, few;
     struct web w[100];
     unsigned count = 0;
     int fd;
 
-    (void)state;
     gate_start(&gate, NULL);
     assert_int_equal(getrlimit(RLIMIT_NOFILE, &before), 0);
     few = before;
@@ -162,12 +156,11 @@ static void test_the_last_descriptors_are_kept(void **state)
     gate_stop(&gate);
 }
 
-static void test_handshake_takes_too_long(void **state)
+TEST(test_handshake_takes_too_long)
 {
     ht_gateway_config config = {.handshake_timeout_ms = 40};
     struct web w, x;
 
-    (void)state;
     gate_start(&gate, &config);
     web_open(&w, gate.port);
     web_open(&x, gate.port);
@@ -183,13 +176,12 @@ static void test_handshake_takes_too_long(void **state)
 
 /* The first request's time is over before the second one begins, so the loop
  * has put the connection off until it would be idle. */
-static void test_a_deadline_comes_closer(void **state)
+TEST(test_a_deadline_comes_closer)
 {
     ht_gateway_config config = {.handshake_timeout_ms = 400,
                                 .idle_ms = 3600000};
     struct web w, silent;
 
-    (void)state;
     gate_start(&gate, &config);
     web_open(&w, gate.port);
     web_say(&w, "GET /healthz HTTP/1.1\r\nHost: x\r\n\r\n");
@@ -204,13 +196,12 @@ static void test_a_deadline_comes_closer(void **state)
 }
 
 /* It is asked first, and an answer saves it. */
-static void test_silence(void **state)
+TEST(test_silence)
 {
     static struct web_frame f;
     ht_gateway_config config = {.idle_ms = 200};
     struct web w, x;
 
-    (void)state;
     gate_start(&gate, &config);
     web_socket(&w, gate.port);
     web_socket(&x, gate.port);
@@ -228,7 +219,7 @@ static void test_silence(void **state)
     gate_stop(&gate);
 }
 
-static void test_rate_of_messages(void **state)
+TEST(test_rate_of_messages)
 {
     static struct web_frame f;
     ht_gateway_config config = {.messages_per_second_max = 1,
@@ -236,7 +227,6 @@ static void test_rate_of_messages(void **state)
     unsigned answered = 0, told = 0;
     struct web w;
 
-    (void)state;
     gate_start(&gate, &config);
     web_socket(&w, gate.port);
     for (int i = 0; i < 5 + 6; i++) {
@@ -259,7 +249,7 @@ static void test_rate_of_messages(void **state)
     gate_stop(&gate);
 }
 
-static void test_rate_of_requests(void **state)
+TEST(test_rate_of_requests)
 {
     static const char request[] = "POST /cast/echo/x HTTP/1.1\r\nHost: x\r\n"
                                   "Content-Length: 3\r\n\r\n\"x\"";
@@ -267,7 +257,6 @@ static void test_rate_of_requests(void **state)
                                 .messages_burst_max = 2};
     struct web w;
 
-    (void)state;
     gate_start(&gate, &config);
     web_open(&w, gate.port);
     for (int i = 0; i < 3; i++) {
@@ -281,12 +270,11 @@ static void test_rate_of_requests(void **state)
     gate_stop(&gate);
 }
 
-static void test_subscriptions(void **state)
+TEST(test_subscriptions)
 {
     ht_gateway_config config = {.subscriptions_max = 2};
     struct web w;
 
-    (void)state;
     gate_start(&gate, &config);
     web_socket(&w, gate.port);
     for (int i = 0; i < 3; i++) {
@@ -352,7 +340,7 @@ static void shrink_other_end(const struct web *w, int bytes)
 
 /* One that does not read is told and closed, and another one beside it is
  * served all the while. */
-static void test_slow_client(void **state)
+TEST(test_slow_client)
 {
     static struct web_frame f;
     ht_gateway_config config = {.queued_bytes_max = 64 * 1024};
@@ -361,7 +349,6 @@ static void test_slow_client(void **state)
     char name[64];
     bool warned = false;
 
-    (void)state;
     gate_start(&gate, &config);
     web_socket(&x, gate.port);
     web_open(&w, gate.port);
@@ -403,7 +390,7 @@ static void *read_all(void *arg)
     return w;
 }
 
-static void test_client_that_reads(void **state)
+TEST(test_client_that_reads)
 {
     ht_gateway_config config = {.queued_bytes_max = 8 * 1024 * 1024,
                                 .resume_bytes_max = 16 * 1024};
@@ -412,7 +399,6 @@ static void test_client_that_reads(void **state)
     char name[64];
     struct web w;
 
-    (void)state;
     gate_start(&gate, &config);
     web_socket(&w, gate.port);
     name_of(&w, name, sizeof(name));
@@ -428,7 +414,7 @@ static void test_client_that_reads(void **state)
 }
 
 /* One that asks and asks and does not read the answers. */
-static void test_requests_whose_answers_nobody_reads(void **state)
+TEST(test_requests_whose_answers_nobody_reads)
 {
     static const char request[] =
         "GET /metrics HTTP/1.1\r\nHost: localhost\r\n\r\n";
@@ -437,7 +423,6 @@ static void test_requests_whose_answers_nobody_reads(void **state)
     struct web w;
     size_t sent = 0;
 
-    (void)state;
     gate_start(&gate, &config);
     web_open(&w, gate.port);
     setsockopt(w.fd, SOL_SOCKET, SO_RCVBUF, &small, sizeof(small));
@@ -461,14 +446,13 @@ static void test_requests_whose_answers_nobody_reads(void **state)
 }
 
 /* Pings whose pongs nobody reads. */
-static void test_pings_whose_pongs_nobody_reads(void **state)
+TEST(test_pings_whose_pongs_nobody_reads)
 {
     ht_gateway_config config = {.queued_bytes_max = 32 * 1024};
     int small = 4096;
     struct web w;
     static char ping[125];
 
-    (void)state;
     gate_start(&gate, &config);
     web_open(&w, gate.port);
     setsockopt(w.fd, SOL_SOCKET, SO_RCVBUF, &small, sizeof(small));
@@ -488,7 +472,7 @@ static void test_pings_whose_pongs_nobody_reads(void **state)
 
 /* ---- starting ----------------------------------------------------------- */
 
-static void test_configurations_that_are_refused(void **state)
+TEST(test_configurations_that_are_refused)
 {
     static const struct {
         ht_gateway_config config;
@@ -511,7 +495,6 @@ static void test_configurations_that_are_refused(void **state)
     ht_gateway *gateway = NULL;
     ht_gateway_config same = {.address = "127.0.0.1"};
 
-    (void)state;
     gate_start(&gate, NULL);
     for (size_t i = 0; i < sizeof(wrong) / sizeof(wrong[0]); i++) {
         CHECK_ERR(ht_gateway_start(gate.node, &wrong[i].config, &gateway),
@@ -529,7 +512,7 @@ static void test_configurations_that_are_refused(void **state)
 }
 
 /* A node whose only thread is the caller's. */
-static void test_single_threaded_node(void **state)
+TEST(test_single_threaded_node)
 {
     struct log log = LOG_INIT;
     ht_config node_settings = node_config("single", HT_ENCRYPT_NONE, &log);
@@ -538,7 +521,6 @@ static void test_single_threaded_node(void **state)
     ht_node *node;
     struct web w;
 
-    (void)state;
     node_settings.threads = 0;
     node_settings.single_threaded = true;
     node = node_start(&node_settings);
@@ -561,21 +543,4 @@ static void test_single_threaded_node(void **state)
     log_fini(&log);
 }
 
-CHECK_MAIN(cmocka_unit_test(test_connections),
-           cmocka_unit_test(test_connections_of_an_address),
-           cmocka_unit_test(test_a_token_gets_in),
-           cmocka_unit_test(test_subscribers_hear_of_what_was_dropped),
-           cmocka_unit_test(test_a_group_waits_for_the_next),
-           cmocka_unit_test(test_the_last_descriptors_are_kept),
-           cmocka_unit_test(test_handshake_takes_too_long),
-           cmocka_unit_test(test_a_deadline_comes_closer),
-           cmocka_unit_test(test_silence),
-           cmocka_unit_test(test_rate_of_messages),
-           cmocka_unit_test(test_rate_of_requests),
-           cmocka_unit_test(test_subscriptions),
-           cmocka_unit_test(test_slow_client),
-           cmocka_unit_test(test_client_that_reads),
-           cmocka_unit_test(test_requests_whose_answers_nobody_reads),
-           cmocka_unit_test(test_pings_whose_pongs_nobody_reads),
-           cmocka_unit_test(test_configurations_that_are_refused),
-           cmocka_unit_test(test_single_threaded_node))
+CHECK_MAIN(NULL, NULL)

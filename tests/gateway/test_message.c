@@ -22,9 +22,8 @@ static void refused(const char *text, const char *words)
     gw_message_fini(&m);
 }
 
-static void test_the_simplest_message_is_a_call(void **state)
+TEST(test_the_simplest_message_is_a_call)
 {
-    (void)state;
     CHECK_OK(json("{\"to\":\"calculator\",\"from\":\"client-1\","
                   "\"payload\":\"10 + 5\",\"msg_id\":\"7\"}"));
     assert_int_equal(m.type, GW_TYPE(CALL));
@@ -39,9 +38,8 @@ static void test_the_simplest_message_is_a_call(void **state)
     gw_message_fini(&m);
 }
 
-static void test_a_payload_is_what_it_looks_like(void **state)
+TEST(test_a_payload_is_what_it_looks_like)
 {
-    (void)state;
     CHECK_OK(json("{\"to\":\"c\",\"method\":\"Div\",\"timeout_ms\":250,"
                   "\"payload\":{\"a\":1,\"b\":2}}"));
     assert_int_equal(m.payload, GW_PAYLOAD_JSON);
@@ -63,9 +61,8 @@ static void test_a_payload_is_what_it_looks_like(void **state)
     gw_message_fini(&m);
 }
 
-static void test_every_type_that_a_client_sends(void **state)
+TEST(test_every_type_that_a_client_sends)
 {
-    (void)state;
     CHECK_OK(json("{\"type\":\"subscribe\",\"to\":\"group:g\","
                   "\"members\":true}"));
     assert_int_equal(m.type, GW_TYPE(SUBSCRIBE));
@@ -89,9 +86,8 @@ static void test_every_type_that_a_client_sends(void **state)
     gw_message_fini(&m);
 }
 
-static void test_what_json_may_not_say(void **state)
+TEST(test_what_json_may_not_say)
 {
-    (void)state;
     refused("", "not JSON");
     refused("{", "not JSON");
     refused("[]", "not an object");
@@ -125,21 +121,19 @@ static void test_what_json_may_not_say(void **state)
     refused("{\"to\":\"c\",\"payload\":\"\",\"all\":true}", "casts only");
 }
 
-static void test_an_error_still_names_its_message(void **state)
+TEST(test_an_error_still_names_its_message)
 {
-    (void)state;
     CHECK_ERR(json("{\"x\":1,\"msg_id\":\"9\",\"from\":\"me\"}"), HT_EARGS);
     assert_string_equal(m.msg_id, "9");
     assert_string_equal(m.from, "me");
     gw_message_fini(&m);
 }
 
-static void test_names_are_bounded(void **state)
+TEST(test_names_are_bounded)
 {
     char text[2000];
     char name[GW_TO_MAX + 2];
 
-    (void)state;
     memset(name, 'x', sizeof(name));
     name[GW_TO_MAX + 1] = '\0';
     snprintf(text, sizeof(text), "{\"to\":\"%s\",\"payload\":\"\"}", name);
@@ -166,11 +160,10 @@ static ht_err pb(const Hardtack__Gateway__Message *in)
     return err;
 }
 
-static void test_protobuf_says_the_same(void **state)
+TEST(test_protobuf_says_the_same)
 {
     Hardtack__Gateway__Message in = HARDTACK__GATEWAY__MESSAGE__INIT;
 
-    (void)state;
     in.to = (char *)"calculator";
     in.from = (char *)"client-1";
     in.msg_id = (char *)"7";
@@ -217,12 +210,11 @@ static void pb_refused(const char *bytes, size_t len, const char *words)
 }
 #define PB_REFUSED(bytes, words) pb_refused(bytes, sizeof(bytes) - 1, words)
 
-static void test_what_protobuf_may_not_say(void **state)
+TEST(test_what_protobuf_may_not_say)
 {
     static const char cut[] = "\x22\x03"
                               "abc\xff\xff";
 
-    (void)state;
     error[0] = '\0';
     CHECK_ERR(
         gw_message_read(GW_PB, (ht_bytes){cut, sizeof(cut) - 1}, &m, error),
@@ -273,14 +265,13 @@ static void test_what_protobuf_may_not_say(void **state)
                "has a NUL");
 }
 
-static void test_a_field_that_we_do_not_know_is_skipped(void **state)
+TEST(test_a_field_that_we_do_not_know_is_skipped)
 {
     /* to "c", text "", field 2000 as a varint, 2001 as bytes */
     static const char bytes[] = "\x12\x01"
                                 "c"
                                 "\x32\x00\x80\x7d\x01\x8a\x7d\x02xx";
 
-    (void)state;
     error[0] = '\0';
     CHECK_OK(gw_message_read(GW_PB, (ht_bytes){bytes, sizeof(bytes) - 1}, &m,
                              error));
@@ -301,9 +292,8 @@ static ht_err http(const char *to, const char *method, const char *body)
         &m, error);
 }
 
-static void test_a_request_is_a_message(void **state)
+TEST(test_a_request_is_a_message)
 {
-    (void)state;
     CHECK_OK(http("group:g", "Div", "{\"a\":1}"));
     assert_int_equal(m.type, GW_TYPE(CALL));
     assert_string_equal(m.to, "group:g");
@@ -340,12 +330,11 @@ static void writes(const struct gw_message *out, const char *want)
     free(text);
 }
 
-static void test_what_a_client_is_told_in_json(void **state)
+TEST(test_what_a_client_is_told_in_json)
 {
     const char *const refs[] = {"<a@h.1.2>"};
     struct gw_message out;
 
-    (void)state;
     out = (struct gw_message){.type = GW_TYPE(REPLY)};
     out.from = "calculator";
     out.to = "client-1";
@@ -378,14 +367,13 @@ static void test_what_a_client_is_told_in_json(void **state)
                  "\"grace_ms\":0,\"taken\":0}");
 }
 
-static void test_what_a_client_is_told_in_protobuf(void **state)
+TEST(test_what_a_client_is_told_in_protobuf)
 {
     Hardtack__Gateway__Message *in;
     struct gw_message out;
     char *data = NULL;
     size_t len = 0;
 
-    (void)state;
     out = (struct gw_message){.type = GW_TYPE(REPLY)};
     out.from = "calculator";
     out.payload = GW_PAYLOAD_TEXT;
@@ -414,7 +402,7 @@ static void test_what_a_client_is_told_in_protobuf(void **state)
 }
 
 /* Every field of the schema is written under its number and name. */
-static void test_the_table_is_the_schema(void **state)
+TEST(test_the_table_is_the_schema)
 {
     static const char *const two[] = {"x", "y"};
     const ProtobufCMessageDescriptor *schema =
@@ -460,7 +448,6 @@ static void test_the_table_is_the_schema(void **state)
     char *data = NULL;
     size_t len = 0;
 
-    (void)state;
     CHECK_OK(gw_message_write(GW_PB, &out, &data, &len));
     in = hardtack__gateway__message__unpack(NULL, len, (uint8_t *)data);
     free(data);
@@ -501,9 +488,8 @@ static void test_the_table_is_the_schema(void **state)
 }
 
 /* What a client says to an actor that called it. */
-static void test_answers_of_clients(void **state)
+TEST(test_answers_of_clients)
 {
-    (void)state;
     CHECK_OK(json("{\"type\":\"reply\",\"msg_id\":\"call-1\","
                   "\"payload\":{\"a\":1}}"));
     assert_int_equal(m.type, GW_TYPE(REPLY));
@@ -520,14 +506,13 @@ static void test_answers_of_clients(void **state)
             "no field \"code\"");
 }
 
-static void test_what_is_no_text_is_not_written(void **state)
+TEST(test_what_is_no_text_is_not_written)
 {
     struct gw_message out;
     char *data = NULL;
     char *text = NULL;
     size_t len = 0;
 
-    (void)state;
     out = (struct gw_message){.type = GW_TYPE(MESSAGE)};
     out.method = "\xff";
     CHECK_ERR(gw_message_write(GW_JSON, &out, &text, &len), HT_EINVAL);
@@ -539,18 +524,4 @@ static void test_what_is_no_text_is_not_written(void **state)
     CHECK_ERR(gw_message_write(GW_PB, &out, &data, &len), HT_EINVAL);
 }
 
-CHECK_MAIN(cmocka_unit_test(test_the_simplest_message_is_a_call),
-           cmocka_unit_test(test_a_payload_is_what_it_looks_like),
-           cmocka_unit_test(test_every_type_that_a_client_sends),
-           cmocka_unit_test(test_what_json_may_not_say),
-           cmocka_unit_test(test_an_error_still_names_its_message),
-           cmocka_unit_test(test_names_are_bounded),
-           cmocka_unit_test(test_protobuf_says_the_same),
-           cmocka_unit_test(test_what_protobuf_may_not_say),
-           cmocka_unit_test(test_a_field_that_we_do_not_know_is_skipped),
-           cmocka_unit_test(test_a_request_is_a_message),
-           cmocka_unit_test(test_what_a_client_is_told_in_json),
-           cmocka_unit_test(test_what_a_client_is_told_in_protobuf),
-           cmocka_unit_test(test_the_table_is_the_schema),
-           cmocka_unit_test(test_answers_of_clients),
-           cmocka_unit_test(test_what_is_no_text_is_not_written))
+CHECK_MAIN(NULL, NULL)

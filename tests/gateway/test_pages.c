@@ -44,9 +44,8 @@ static void put(const char *path, const char *text)
     CHECK_OK(ht_gateway_page(gate.gateway, path, HTML, text, strlen(text)));
 }
 
-static void test_a_page(void **state)
+TEST(test_a_page)
 {
-    (void)state;
     put("/hello.html", "<p>hello");
     assert_int_equal(ask("GET /hello.html" END), 200);
     assert_string_equal(body(), "<p>hello");
@@ -71,11 +70,10 @@ static void test_a_page(void **state)
 }
 
 /* A socket is still served where a page is. */
-static void test_the_root(void **state)
+TEST(test_the_root)
 {
     struct web w;
 
-    (void)state;
     assert_int_equal(ask("GET /" END), 404);
     put("/", "root");
     assert_int_equal(ask("GET /" END), 200);
@@ -85,9 +83,8 @@ static void test_the_root(void **state)
     web_close(&w);
 }
 
-static void test_replaced_and_removed(void **state)
+TEST(test_replaced_and_removed)
 {
-    (void)state;
     put("/a", "one");
     put("/b", "two");
     put("/a", "three");
@@ -100,11 +97,10 @@ static void test_replaced_and_removed(void **state)
                      HT_ENOENT);
 }
 
-static void test_a_page_that_one_has(void **state)
+TEST(test_a_page_that_one_has)
 {
     char request[400], etag[64], *at;
 
-    (void)state;
     put("/a", "one");
     assert_int_equal(ask("GET /a" END), 200);
     at = strstr(answer, "ETag: ");
@@ -117,13 +113,12 @@ static void test_a_page_that_one_has(void **state)
     assert_int_equal(ask(request), 200);
 }
 
-static void test_what_is_no_page(void **state)
+TEST(test_what_is_no_page)
 {
     static const char *const paths[] = {"",     "a",    "/a?b",
                                         "/a b", "/%41", "/a\r\nX: y"};
     static char big[512 * 1024 + 1];
 
-    (void)state;
     for (size_t i = 0; i < sizeof(paths) / sizeof(paths[0]); i++) {
         assert_int_equal(ht_gateway_page(gate.gateway, paths[i], HTML, "x", 1),
                          HT_EINVAL);
@@ -138,11 +133,10 @@ static void test_what_is_no_page(void **state)
     CHECK_OK(ht_gateway_page(gate.gateway, "/a", HTML, big, sizeof(big) - 1));
 }
 
-static void test_many_pages(void **state)
+TEST(test_many_pages)
 {
     char path[16];
 
-    (void)state;
     for (unsigned i = 0; i < 1000; i++) {
         snprintf(path, sizeof(path), "/%u", i);
         put(path, "");
@@ -171,12 +165,11 @@ static void remove_file(const char *dir, const char *name)
     assert_int_equal(remove(path), 0);
 }
 
-static void test_a_directory(void **state)
+TEST_WITH(test_a_directory, NULL, NULL)
 {
     char dir[] = "/tmp/hardtack-pages-XXXXXX", sub[100];
     ht_gateway_config config = {.pages = dir};
 
-    (void)state;
     assert_non_null(mkdtemp(dir));
     put_file(dir, "index.html", "index");
     put_file(dir, "a.css", "css");
@@ -211,13 +204,12 @@ static void test_a_directory(void **state)
     remove_file(dir, "");
 }
 
-static void test_no_directory(void **state)
+TEST(test_no_directory)
 {
     ht_gateway_config config = {
         .pages = "/nowhere", .port = HT_PORT_ANY, .address = "127.0.0.1"};
     ht_gateway *other = NULL;
 
-    (void)state;
     assert_int_equal(ht_gateway_start(gate.node, &config, &other), HT_ENOENT);
     assert_non_null(strstr(ht_gateway_start_error(), "/nowhere"));
     config.pages = "/proc/self/exe";
@@ -225,13 +217,4 @@ static void test_no_directory(void **state)
     assert_non_null(strstr(ht_gateway_start_error(), "not a directory"));
 }
 
-#define T(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
-
-CHECK_MAIN(T(test_a_page),
-           T(test_the_root),
-           T(test_replaced_and_removed),
-           T(test_a_page_that_one_has),
-           T(test_what_is_no_page),
-           T(test_many_pages),
-           cmocka_unit_test(test_a_directory),
-           T(test_no_directory))
+CHECK_MAIN(setup, teardown)

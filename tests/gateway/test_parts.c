@@ -9,7 +9,7 @@
 #include "addons/gateway/http/hosts.h"
 #include "addons/gateway/http/ws.h"
 #include "addons/gateway/net/limits.h"
-#include "base/mem.h"
+#include "base/data/mem.h"
 #include "tests/lib/check.h"
 
 /* ---- the queue ---------------------------------------------------------- */
@@ -38,11 +38,10 @@ static void written(struct gw_queue *q, unsigned count, bool keep)
     }
 }
 
-static void test_queue_without_keeping_holds_nothing(void **state)
+TEST(test_queue_without_keeping_holds_nothing)
 {
     struct gw_queue q;
 
-    (void)state;
     gw_queue_init(&q);
     for (unsigned i = 1; i < 40; i++) {
         push(&q, i);
@@ -56,11 +55,10 @@ static void test_queue_without_keeping_holds_nothing(void **state)
     gw_queue_fini(&q);
 }
 
-static void test_queue_acknowledge_and_rewind(void **state)
+TEST(test_queue_acknowledge_and_rewind)
 {
     struct gw_queue q;
 
-    (void)state;
     gw_queue_init(&q);
     push(&q, 10);
     written(&q, 7, true);
@@ -80,11 +78,10 @@ static void test_queue_acknowledge_and_rewind(void **state)
     gw_queue_fini(&q);
 }
 
-static void test_queue_trim_drops_the_oldest(void **state)
+TEST(test_queue_trim_drops_the_oldest)
 {
     struct gw_queue q;
 
-    (void)state;
     gw_queue_init(&q);
     push(&q, 10);
     written(&q, 6, true);
@@ -104,11 +101,10 @@ static void test_queue_trim_drops_the_oldest(void **state)
     gw_queue_fini(&q);
 }
 
-static void test_queue_restart_counts_from_one(void **state)
+TEST(test_queue_restart_counts_from_one)
 {
     struct gw_queue q;
 
-    (void)state;
     gw_queue_init(&q);
     push(&q, 9);
     written(&q, 6, false);
@@ -121,13 +117,12 @@ static void test_queue_restart_counts_from_one(void **state)
 }
 
 /* Against a plain model: which numbers are there, which are to be written. */
-static void test_queue_against_a_model(void **state)
+TEST(test_queue_against_a_model)
 {
     uint64_t first = 1, next = 1, end = 1;
     uint32_t seed = 12345;
     struct gw_queue q;
 
-    (void)state;
     gw_queue_init(&q);
     for (int i = 0; i < 20000; i++) {
         unsigned n;
@@ -168,11 +163,10 @@ static void test_queue_against_a_model(void **state)
     gw_queue_fini(&q);
 }
 
-static void test_queue_out_of_memory(void **state)
+TEST(test_queue_out_of_memory)
 {
     struct gw_frame *frame;
 
-    (void)state;
     hti_alloc_fail_after(1);
     frame = gw_frame_new(GW_JSON, "x", 1);
     assert_null(frame);
@@ -202,14 +196,13 @@ static ssize_t give(uint8_t *buf, size_t len, int flags, void *arg)
 }
 
 /* What we write by hand, wslay reads. */
-static void test_frames_are_read_by_another_decoder(void **state)
+TEST(test_frames_are_read_by_another_decoder)
 {
     static const size_t sizes[] = {0, 1, 125, 126, 127, 65535, 65536, 100000};
     static const struct wslay_frame_callbacks callbacks = {.recv_callback =
                                                                give};
     static char data[100000];
 
-    (void)state;
     memset(data, 'd', sizeof(data));
     for (size_t i = 0; i < sizeof(sizes) / sizeof(sizes[0]); i++) {
         struct gw_frame *frame = gw_frame_new(GW_PB, data, sizes[i]);
@@ -235,21 +228,19 @@ static void test_frames_are_read_by_another_decoder(void **state)
     }
 }
 
-static void test_events_frame(void **state)
+TEST(test_events_frame)
 {
     struct gw_frame *frame = gw_frame_new(GW_SSE, "{}", 2);
 
-    (void)state;
     assert_int_equal(frame->len, 10);
     assert_memory_equal(gw_frame_data(frame), "data: {}\n\n", 10);
     gw_frame_unref(frame);
 }
 
-static void test_accept_key(void **state)
+TEST(test_accept_key)
 {
     char accept[GW_WS_ACCEPT_BYTES];
 
-    (void)state;
     assert_true(gw_ws_accept("dGhlIHNhbXBsZSBub25jZQ==", accept));
     assert_string_equal(accept, "s3pPLMBiTxaQ9kYGzzhZRbK+xOo=");
     assert_false(gw_ws_accept("", accept));
@@ -258,9 +249,8 @@ static void test_accept_key(void **state)
     assert_false(gw_ws_accept("dGhlI*NhbXBsZSBub25jZQ==", accept));
 }
 
-static void test_deflate_offers(void **state)
+TEST(test_deflate_offers)
 {
-    (void)state;
     assert_non_null(gw_deflate_negotiate("permessage-deflate"));
     assert_non_null(gw_deflate_negotiate(
         "permessage-deflate; client_max_window_bits, x-webkit"));
@@ -279,13 +269,12 @@ static void test_deflate_offers(void **state)
 
 /* ---- limits ------------------------------------------------------------- */
 
-static void test_bucket(void **state)
+TEST(test_bucket)
 {
     struct gw_bucket b;
     uint64_t now = 1000;
     unsigned taken = 0;
 
-    (void)state;
     gw_bucket_init(&b, 5, now);
     for (int i = 0; i < 10; i++) {
         taken += gw_bucket_take(&b, 2, 5, now);
@@ -334,9 +323,8 @@ static bool is_loopback(const char *text)
     return gw_address_is_loopback(key);
 }
 
-static void test_loopback(void **state)
+TEST(test_loopback)
 {
-    (void)state;
     assert_true(is_loopback("127.0.0.1"));
     assert_true(is_loopback("127.8.8.8"));
     assert_true(is_loopback("::1"));
@@ -346,9 +334,8 @@ static void test_loopback(void **state)
     assert_false(is_loopback("7f00::1"));
 }
 
-static void test_hosts_of_this_machine(void **state)
+TEST(test_hosts_of_this_machine)
 {
-    (void)state;
     assert_true(gw_host_is_local(NULL));
     assert_true(gw_host_is_local("localhost"));
     assert_true(gw_host_is_local("LocalHost:80"));
@@ -379,7 +366,7 @@ static struct gw_names *names_of(const char *const *names,
     return made;
 }
 
-static void test_origins_are_compared_as_what_they_are(void **state)
+TEST(test_origins_are_compared_as_what_they_are)
 {
     static const char *const some[] = {"https://a.org", "http://B.org:8080",
                                        "app://localhost", NULL};
@@ -388,7 +375,6 @@ static void test_origins_are_compared_as_what_they_are(void **state)
     struct gw_names *few = names_of(NULL, some);
     struct gw_names *all = names_of(NULL, any);
 
-    (void)state;
     assert_true(gw_names_allow(none, "http://h:80", "h:80"));
     assert_true(gw_names_allow(none, "https://H", "h"));
     assert_true(gw_names_allow(none, "https://h", "h:443"));
@@ -411,7 +397,7 @@ static void test_origins_are_compared_as_what_they_are(void **state)
     gw_names_free(all);
 }
 
-static void test_a_gateway_knows_its_names(void **state)
+TEST(test_a_gateway_knows_its_names)
 {
     static const char *const one[] = {"Chat.Example.org", NULL};
     static const char *const any[] = {"*", NULL};
@@ -419,7 +405,6 @@ static void test_a_gateway_knows_its_names(void **state)
     struct gw_names *few = names_of(one, NULL);
     struct gw_names *all = names_of(any, NULL);
 
-    (void)state;
     assert_true(gw_names_has(none, NULL));
     assert_true(gw_names_has(none, "localhost:80"));
     assert_true(gw_names_has(none, "192.0.2.1"));
@@ -438,13 +423,12 @@ static void test_a_gateway_knows_its_names(void **state)
     gw_names_free(all);
 }
 
-static void test_wrong_names_and_origins_are_refused(void **state)
+TEST(test_wrong_names_and_origins_are_refused)
 {
     static const char *const wrong[] = {"example.org", "https://example.org/",
                                         "https://", "https://h:x", "null"};
     char why[200];
 
-    (void)state;
     for (size_t i = 0; i < sizeof(wrong) / sizeof(wrong[0]); i++) {
         ht_gateway_config config = {.origins = &wrong[i], .origins_count = 1};
         struct gw_names *names = NULL;
@@ -455,19 +439,4 @@ static void test_wrong_names_and_origins_are_refused(void **state)
     }
 }
 
-CHECK_MAIN(cmocka_unit_test(test_queue_without_keeping_holds_nothing),
-           cmocka_unit_test(test_queue_acknowledge_and_rewind),
-           cmocka_unit_test(test_queue_trim_drops_the_oldest),
-           cmocka_unit_test(test_queue_restart_counts_from_one),
-           cmocka_unit_test(test_queue_against_a_model),
-           cmocka_unit_test(test_queue_out_of_memory),
-           cmocka_unit_test(test_frames_are_read_by_another_decoder),
-           cmocka_unit_test(test_events_frame),
-           cmocka_unit_test(test_accept_key),
-           cmocka_unit_test(test_deflate_offers),
-           cmocka_unit_test(test_bucket),
-           cmocka_unit_test(test_loopback),
-           cmocka_unit_test(test_hosts_of_this_machine),
-           cmocka_unit_test(test_origins_are_compared_as_what_they_are),
-           cmocka_unit_test(test_a_gateway_knows_its_names),
-           cmocka_unit_test(test_wrong_names_and_origins_are_refused))
+CHECK_MAIN(NULL, NULL)

@@ -92,12 +92,11 @@ static void secure_expect(struct secure *s, const char *text)
     } while (memmem(buf, (size_t)len, text, strlen(text)) == NULL);
 }
 
-static void test_requests_over_tls(void **state)
+TEST(test_requests_over_tls)
 {
     static const int versions[] = {TLS1_2_VERSION, TLS1_3_VERSION};
     struct secure s;
 
-    (void)state;
     for (int i = 0; i < 2; i++) {
         assert_int_equal(secure_open(&s, versions[i]), 1);
         for (int n = 0; n < 3; n++) {
@@ -114,20 +113,18 @@ static void test_requests_over_tls(void **state)
     }
 }
 
-static void test_old_tls_is_refused(void **state)
+TEST(test_old_tls_is_refused)
 {
     struct secure s;
 
-    (void)state;
     assert_true(secure_open(&s, TLS1_1_VERSION) != 1);
     secure_close(&s);
 }
 
-static void test_who_speaks_plainly_is_refused(void **state)
+TEST(test_who_speaks_plainly_is_refused)
 {
     struct web w;
 
-    (void)state;
     web_open(&w, gate.port);
     web_say(&w, "GET /healthz HTTP/1.1\r\nHost: localhost\r\n\r\n");
     while (recv(w.fd, (char[64]){0}, 64, 0) > 0) {
@@ -143,7 +140,7 @@ static void test_who_speaks_plainly_is_refused(void **state)
 
 /* Sent faster than it is read: what OpenSSL would not take goes out later, all
  * of it and once. */
-static void test_much_over_tls(void **state)
+TEST(test_much_over_tls)
 {
     enum { MESSAGES = 300, BYTES = 20000 };
     static char text[BYTES], head[512];
@@ -154,7 +151,6 @@ static void test_much_over_tls(void **state)
     size_t total = 0;
     int n;
 
-    (void)state;
     assert_int_equal(secure_open(&s, TLS1_3_VERSION), 1);
     secure_say(&s, UPGRADE);
     secure_expect(&s, "\r\n\r\n");
@@ -197,13 +193,12 @@ static void test_much_over_tls(void **state)
 }
 
 /* New connections get the new certificate, the others go on. */
-static void test_certificate_is_reloaded(void **state)
+TEST(test_certificate_is_reloaded)
 {
     struct cert_files again;
     struct secure s, t;
     X509 *before, *after;
 
-    (void)state;
     assert_int_equal(secure_open(&s, TLS1_3_VERSION), 1);
     again = make_files(dir, "web", &ca, "DNS:localhost", 60);
     CHECK_OK(ht_gateway_reload(gate.gateway));
@@ -228,7 +223,7 @@ static void test_certificate_is_reloaded(void **state)
 }
 
 /* Nobody could be served between them. */
-static void test_key_updates_alone_are_not_taken(void **state)
+TEST(test_key_updates_alone_are_not_taken)
 {
     BIO *all = BIO_new(BIO_s_mem());
     struct secure s;
@@ -236,7 +231,6 @@ static void test_key_updates_alone_are_not_taken(void **state)
     char *data;
     long len;
 
-    (void)state;
     assert_int_equal(secure_open(&s, TLS1_3_VERSION), 1);
     secure_say(&s, UPGRADE);
     secure_expect(&s, "\r\n\r\n");
@@ -258,12 +252,11 @@ static void test_key_updates_alone_are_not_taken(void **state)
 }
 
 /* OpenSSL would ask for it at a terminal, and wait. */
-static void test_key_with_a_pass_phrase_is_not_taken(void **state)
+TEST(test_key_with_a_pass_phrase_is_not_taken)
 {
     EVP_PKEY *key = EVP_PKEY_Q_keygen(NULL, NULL, "ED25519");
     FILE *f = fopen(files.key, "w");
 
-    (void)state;
     assert_non_null(f);
     assert_int_equal(PEM_write_PrivateKey(f, key, EVP_aes_128_cbc(),
                                           (unsigned char *)"secret", 6, NULL,
@@ -275,12 +268,4 @@ static void test_key_with_a_pass_phrase_is_not_taken(void **state)
     log_expect(&gate.log, "HT-GATEWAY-RELOAD", "pass phrase");
 }
 
-#define T(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
-
-CHECK_MAIN(T(test_requests_over_tls),
-           T(test_old_tls_is_refused),
-           T(test_who_speaks_plainly_is_refused),
-           T(test_much_over_tls),
-           T(test_certificate_is_reloaded),
-           T(test_key_updates_alone_are_not_taken),
-           T(test_key_with_a_pass_phrase_is_not_taken))
+CHECK_MAIN(setup, teardown)

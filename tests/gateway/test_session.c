@@ -156,11 +156,10 @@ static void wait_detached(unsigned long count)
 
 /* ---- tests -------------------------------------------------------------- */
 
-static void test_missed_messages_come_in_order_and_once(void **state)
+TEST(test_missed_messages_come_in_order_and_once)
 {
     struct visitor v;
 
-    (void)state;
     sent = 0;
     hello(&v);
     send_to(&v, 5);
@@ -176,11 +175,10 @@ static void test_missed_messages_come_in_order_and_once(void **state)
 }
 
 /* What was written and lost with the connection is written again. */
-static void test_what_was_on_its_way_comes_again(void **state)
+TEST(test_what_was_on_its_way_comes_again)
 {
     struct visitor v;
 
-    (void)state;
     sent = 0;
     hello(&v);
     send_to(&v, 10);
@@ -191,12 +189,11 @@ static void test_what_was_on_its_way_comes_again(void **state)
     web_close(&v.web);
 }
 
-static void test_again_and_again(void **state)
+TEST(test_again_and_again)
 {
     struct visitor v;
     unsigned next = 0;
 
-    (void)state;
     sent = 0;
     hello(&v);
     for (int i = 0; i < 20; i++) {
@@ -215,11 +212,10 @@ static void test_again_and_again(void **state)
 }
 
 /* The gateway does not know yet that the first connection is dead. */
-static void test_resumed_while_the_first_still_stands(void **state)
+TEST(test_resumed_while_the_first_still_stands)
 {
     struct visitor v, first;
 
-    (void)state;
     sent = 0;
     hello(&v);
     send_to(&v, 2);
@@ -235,11 +231,10 @@ static void test_resumed_while_the_first_still_stands(void **state)
 
 /* The client says no more, and did not say goodbye: nobody can be sure that it
  * still hears us. */
-static void test_half_open(void **state)
+TEST(test_half_open)
 {
     struct visitor v, first;
 
-    (void)state;
     sent = 0;
     hello(&v);
     send_to(&v, 2);
@@ -255,12 +250,11 @@ static void test_half_open(void **state)
 }
 
 /* Its subscriptions, its name and its monitors' view are those from before. */
-static void test_the_actor_stays_the_same(void **state)
+TEST(test_the_actor_stays_the_same)
 {
     struct visitor v;
     ht_ref before;
 
-    (void)state;
     hello(&v);
     before = ht_whereis(gate.node, v.name);
     web_text(&v.web, "{\"type\":\"subscribe\",\"to\":\"group:lobby\","
@@ -277,11 +271,10 @@ static void test_the_actor_stays_the_same(void **state)
     web_close(&v.web);
 }
 
-static void test_too_much_missed_is_not_resumed(void **state)
+TEST(test_too_much_missed_is_not_resumed)
 {
     struct visitor v;
 
-    (void)state;
     hello(&v);
     cut(&v);
     wait_detached(1);
@@ -293,12 +286,11 @@ static void test_too_much_missed_is_not_resumed(void **state)
 }
 
 /* An acknowledgement lets go of what is kept. */
-static void test_acknowledged_messages_are_not_kept(void **state)
+TEST(test_acknowledged_messages_are_not_kept)
 {
     struct visitor v;
     unsigned next = 0;
 
-    (void)state;
     sent = 0;
     hello(&v);
     for (int i = 0; i < 5; i++) {
@@ -319,12 +311,11 @@ static void test_acknowledged_messages_are_not_kept(void **state)
     web_close(&v.web);
 }
 
-static void test_tokens_that_open_nothing(void **state)
+TEST(test_tokens_that_open_nothing)
 {
     struct visitor v, other;
     char good[128];
 
-    (void)state;
     hello(&v);
     snprintf(good, sizeof(good), "%s", v.token);
     cut(&v);
@@ -352,12 +343,11 @@ static void test_tokens_that_open_nothing(void **state)
     web_close(&v.web);
 }
 
-static void test_a_token_is_good_once(void **state)
+TEST(test_a_token_is_good_once)
 {
     struct visitor v;
     char used[128];
 
-    (void)state;
     hello(&v);
     snprintf(used, sizeof(used), "%s", v.token);
     cut(&v);
@@ -368,14 +358,13 @@ static void test_a_token_is_good_once(void **state)
     web_close(&v.web);
 }
 
-static void test_another_encoding_is_not_resumed(void **state)
+TEST(test_another_encoding_is_not_resumed)
 {
     static struct web_frame f;
     char answer[1000], ask[256];
     size_t n = 0, token;
     struct visitor v;
 
-    (void)state;
     hello(&v);
     cut(&v);
     wait_detached(1);
@@ -398,11 +387,10 @@ static void test_another_encoding_is_not_resumed(void **state)
     web_close(&v.web);
 }
 
-static void test_a_goodbye_ends_the_session(void **state)
+TEST(test_a_goodbye_ends_the_session)
 {
     struct visitor v;
 
-    (void)state;
     hello(&v);
     web_frame(&v.web, FIN | OP_CLOSE, "\x03\xe8", 2);
     web_expect_close(&v.web, 1000);
@@ -411,11 +399,10 @@ static void test_a_goodbye_ends_the_session(void **state)
     web_close(&v.web);
 }
 
-static void test_a_page_that_goes_away_may_come_back(void **state)
+TEST(test_a_page_that_goes_away_may_come_back)
 {
     struct visitor v;
 
-    (void)state;
     hello(&v);
     web_frame(&v.web, FIN | OP_CLOSE, "\x03\xe9", 2);
     web_expect_close(&v.web, 1001);
@@ -424,11 +411,10 @@ static void test_a_page_that_goes_away_may_come_back(void **state)
     web_close(&v.web);
 }
 
-static void test_without_hello_nothing_is_kept(void **state)
+TEST(test_without_hello_nothing_is_kept)
 {
     struct web w;
 
-    (void)state;
     web_socket(&w, gate.port);
     web_text(&w, "{\"to\":\"echo\",\"payload\":\"hi\"}");
     web_expect(&w, "\"hi\"");
@@ -460,7 +446,7 @@ static ht_err watcher_event(ht_actor *self, const ht_event *event)
     return HT_OK;
 }
 
-static void test_grace_ends(void **state)
+TEST(test_grace_ends)
 {
     static const ht_behavior behavior = {.init = watcher_init,
                                          .on_event = watcher_event};
@@ -468,7 +454,6 @@ static void test_grace_ends(void **state)
     struct visitor v;
     ht_ref ref;
 
-    (void)state;
     gate_stop(&gate);
     gate_start(&gate, &config);
     hello(&v);
@@ -527,12 +512,11 @@ static void who_is_kept(const ht_gateway_config *config, const char *token)
     web_close(&v[6].web);
 }
 
-static void test_too_many_are_away(void **state)
+TEST(test_too_many_are_away)
 {
     char keys[] = "/tmp/hardtack-key-XXXXXX", *token = gate_token(keys);
     ht_gateway_config config = {.connections_max = 4, .token_key_file = keys};
 
-    (void)state;
     who_is_kept(&config, token);
     config.connections_max = 0;
     config.connections_per_address_max = 4;
@@ -543,7 +527,7 @@ static void test_too_many_are_away(void **state)
 
 /* Those who are away share a limit for what is kept.  Beyond it, somebody with
  * a token loses nothing. */
-static void test_too_much_is_kept_for_all(void **state)
+TEST(test_too_much_is_kept_for_all)
 {
     char keys[] = "/tmp/hardtack-key-XXXXXX", *token = gate_token(keys);
     ht_gateway_config config = {.resume_bytes_total_max = 16 * 1024,
@@ -551,7 +535,6 @@ static void test_too_much_is_kept_for_all(void **state)
     struct visitor v[6];
     unsigned kept = 0;
 
-    (void)state;
     gate_stop(&gate);
     gate_start(&gate, &config);
     for (unsigned i = 0; i < 6; i++) {
@@ -582,11 +565,10 @@ static void test_too_much_is_kept_for_all(void **state)
 }
 
 /* The gateway ends while clients are detached, attached, and on their way. */
-static void test_the_end_with_clients(void **state)
+TEST(test_the_end_with_clients)
 {
     struct visitor v[12];
 
-    (void)state;
     for (int i = 0; i < 12; i++) {
         hello(&v[i]);
         if (i % 2 == 0) {
@@ -613,11 +595,10 @@ static void test_the_end_with_clients(void **state)
     }
 }
 
-static void test_clients_are_told_of_a_drain(void **state)
+TEST(test_clients_are_told_of_a_drain)
 {
     struct visitor v;
 
-    (void)state;
     hello(&v);
     ht_gateway_drain(gate.gateway, 10);
     web_expect(&v.web, "\"drain\"");
@@ -626,24 +607,4 @@ static void test_clients_are_told_of_a_drain(void **state)
     web_close(&v.web);
 }
 
-#define T(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
-
-CHECK_MAIN(T(test_missed_messages_come_in_order_and_once),
-           T(test_what_was_on_its_way_comes_again),
-           T(test_again_and_again),
-           T(test_resumed_while_the_first_still_stands),
-           T(test_half_open),
-           T(test_the_actor_stays_the_same),
-           T(test_too_much_missed_is_not_resumed),
-           T(test_acknowledged_messages_are_not_kept),
-           T(test_tokens_that_open_nothing),
-           T(test_a_token_is_good_once),
-           T(test_another_encoding_is_not_resumed),
-           T(test_a_goodbye_ends_the_session),
-           T(test_a_page_that_goes_away_may_come_back),
-           T(test_without_hello_nothing_is_kept),
-           T(test_grace_ends),
-           T(test_too_many_are_away),
-           T(test_too_much_is_kept_for_all),
-           T(test_the_end_with_clients),
-           T(test_clients_are_told_of_a_drain))
+CHECK_MAIN(setup, teardown)

@@ -82,11 +82,10 @@ static void expect_nothing(struct web *w)
     web_expect(w, "\"msg_id\":\"x\"");
 }
 
-static void test_items_come_on_demand_until_a_cancel(void **state)
+TEST(test_items_come_on_demand_until_a_cancel)
 {
     struct web w;
 
-    (void)state;
     start(&w, 1000);
     web_text(&w, "{\"to\":\"counter\",\"payload\":\"\",\"demand\":1}");
     web_expect(&w, "HT_EARGS");
@@ -106,22 +105,20 @@ static void test_items_come_on_demand_until_a_cancel(void **state)
     stop(&w);
 }
 
-static void test_stream_ends_with_its_client(void **state)
+TEST(test_stream_ends_with_its_client)
 {
     struct web w;
 
-    (void)state;
     start(&w, 1000);
     web_text(&w, OPEN(1));
     expect_items(&w, 0, 1);
     stop(&w);
 }
 
-static void test_stream_ends_with_the_right_to_it(void **state)
+TEST(test_stream_ends_with_the_right_to_it)
 {
     struct web w;
 
-    (void)state;
     start(&w, 1000);
     web_text(&w, OPEN(1));
     expect_items(&w, 0, 1);
@@ -140,11 +137,10 @@ static void test_stream_ends_with_the_right_to_it(void **state)
 }
 
 /* It asks for more than the sockets hold, and reads only when they are full. */
-static void test_slow_client_is_not_closed(void **state)
+TEST(test_slow_client_is_not_closed)
 {
     struct web w;
 
-    (void)state;
     start(&w, 1500);
     web_text(&w, OPEN(9999));
     WAIT_FOR(ended == 1 || gate_metric(&gate, "hardtack_gateway_queued_bytes") >
@@ -154,12 +150,11 @@ static void test_slow_client_is_not_closed(void **state)
     stop(&w);
 }
 
-static void test_stream_goes_on_after_a_resume(void **state)
+TEST(test_stream_goes_on_after_a_resume)
 {
     char secret[256], text[400];
     struct web w;
 
-    (void)state;
     start(&w, 20);
     web_text(&w, "{\"type\":\"hello\"}");
     web_field(&w, "resume", secret, sizeof(secret));
@@ -177,8 +172,4 @@ static void test_stream_goes_on_after_a_resume(void **state)
     stop(&w);
 }
 
-CHECK_MAIN(cmocka_unit_test(test_items_come_on_demand_until_a_cancel),
-           cmocka_unit_test(test_stream_ends_with_its_client),
-           cmocka_unit_test(test_stream_ends_with_the_right_to_it),
-           cmocka_unit_test(test_slow_client_is_not_closed),
-           cmocka_unit_test(test_stream_goes_on_after_a_resume))
+CHECK_MAIN(NULL, NULL)

@@ -42,13 +42,12 @@ static char *sealed(const ht_token_keys *keys, const ht_token *token)
     return text;
 }
 
-static void test_what_is_sealed_comes_back(void **state)
+TEST(test_what_is_sealed_comes_back)
 {
     ht_token_keys *keys = keys_of(KEY_A);
     char *text = sealed(keys, &ada);
     ht_token token;
 
-    (void)state;
     CHECK(strspn(text, "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz"
                        "0123456789-_") == strlen(text));
     CHECK_OK(ht_token_open(keys, text, strlen(text), ISSUED, &token));
@@ -66,13 +65,12 @@ static void test_what_is_sealed_comes_back(void **state)
     ht_token_keys_free(keys);
 }
 
-static void test_a_newer_version_is_named(void **state)
+TEST(test_a_newer_version_is_named)
 {
     ht_token_keys *keys = keys_of(KEY_A);
     char *text = sealed(keys, &ada);
     ht_token token;
 
-    (void)state;
     /* The two lowest bits of the version are the highest of this digit. */
     CHECK(text[0] == 'A');
     text[1] = 'g';
@@ -87,26 +85,24 @@ static void test_a_newer_version_is_named(void **state)
     ht_token_keys_free(keys);
 }
 
-static void test_two_seals_of_one_token_differ(void **state)
+TEST(test_two_seals_of_one_token_differ)
 {
     ht_token_keys *keys = keys_of(KEY_A);
     char *one = sealed(keys, &ada);
     char *two = sealed(keys, &ada);
 
-    (void)state;
     assert_string_not_equal(one, two);
     free(one);
     free(two);
     ht_token_keys_free(keys);
 }
 
-static void test_a_token_ends_when_it_expires(void **state)
+TEST(test_a_token_ends_when_it_expires)
 {
     ht_token_keys *keys = keys_of(KEY_A);
     char *text = sealed(keys, &ada);
     ht_token token;
 
-    (void)state;
     CHECK_OK(ht_token_open(keys, text, strlen(text), EXPIRES - 1, &token));
     ht_token_fini(&token);
     CHECK_ERR(ht_token_open(keys, text, strlen(text), EXPIRES, &token),
@@ -115,14 +111,13 @@ static void test_a_token_ends_when_it_expires(void **state)
     ht_token_keys_free(keys);
 }
 
-static void test_any_changed_character_is_refused(void **state)
+TEST(test_any_changed_character_is_refused)
 {
     ht_token_keys *keys = keys_of(KEY_A);
     char *text = sealed(keys, &ada);
     size_t len = strlen(text);
     ht_token token;
 
-    (void)state;
     for (size_t i = 0; i < len; i++) {
         char was = text[i];
 
@@ -137,14 +132,13 @@ static void test_any_changed_character_is_refused(void **state)
     ht_token_keys_free(keys);
 }
 
-static void test_more_than_a_token_is_refused(void **state)
+TEST(test_more_than_a_token_is_refused)
 {
     ht_token_keys *keys = keys_of(KEY_A);
     char *text = sealed(keys, &ada);
     char more[HT_TOKEN_TEXT_MAX + 16];
     ht_token token;
 
-    (void)state;
     for (const char *tail = "A= \n"; *tail != '\0'; tail++) {
         int n = snprintf(more, sizeof(more), "%s%c", text, *tail);
         CHECK_ERR(ht_token_open(keys, more, (size_t)n, ISSUED, &token),
@@ -157,7 +151,7 @@ static void test_more_than_a_token_is_refused(void **state)
     ht_token_keys_free(keys);
 }
 
-static void test_two_keys_live_while_they_are_rotated(void **state)
+TEST(test_two_keys_live_while_they_are_rotated)
 {
     ht_token_keys *old = keys_of(KEY_A "\n");
     ht_token_keys *both = keys_of("# new first\n" KEY_B "\n" KEY_A "\n");
@@ -166,7 +160,6 @@ static void test_two_keys_live_while_they_are_rotated(void **state)
     char *by_both = sealed(both, &ada);
     ht_token token;
 
-    (void)state;
     CHECK_OK(ht_token_open(both, by_old, strlen(by_old), ISSUED, &token));
     ht_token_fini(&token);
     CHECK_OK(ht_token_open(new, by_both, strlen(by_both), ISSUED, &token));
@@ -184,7 +177,7 @@ static void test_two_keys_live_while_they_are_rotated(void **state)
     ht_token_keys_free(new);
 }
 
-static void test_what_cannot_be_said_is_not_sealed(void **state)
+TEST(test_what_cannot_be_said_is_not_sealed)
 {
     ht_token_keys *keys = keys_of(KEY_A);
     const char *empty[] = {""};
@@ -194,7 +187,6 @@ static void test_what_cannot_be_said_is_not_sealed(void **state)
     ht_token token = ada;
     char *text = NULL;
 
-    (void)state;
     token.user = "";
     CHECK_ERR(ht_token_seal(keys, &token, &text), HT_EINVAL);
     token.user = NULL;
@@ -254,7 +246,7 @@ static void refuse(const ht_token_keys *keys, const void *plain, size_t len)
     free(text);
 }
 
-static void test_what_is_sealed_is_read_strictly(void **state)
+TEST(test_what_is_sealed_is_read_strictly)
 {
     ht_token_keys *keys = keys_of(KEY_A);
     /* user "ada", expires 100; and what must not be taken for it */
@@ -273,7 +265,6 @@ static void test_what_is_sealed_is_read_strictly(void **state)
     char *text = forge(keys, good, sizeof(good) - 1);
     ht_token token;
 
-    (void)state;
     CHECK_OK(ht_token_open(keys, text, strlen(text), 1, &token));
     ht_token_fini(&token);
     free(text);
@@ -297,7 +288,7 @@ static void write_file(const char *path, const char *text, mode_t mode)
     CHECK(chmod(path, mode) == 0);
 }
 
-static void test_a_key_file_is_strict(void **state)
+TEST(test_a_key_file_is_strict)
 {
     static const char *const wrong[] = {
         "",
@@ -312,7 +303,6 @@ static void test_a_key_file_is_strict(void **state)
     ht_token_keys *keys = NULL;
     char error[200];
 
-    (void)state;
     for (size_t i = 0; i < sizeof(wrong) / sizeof(wrong[0]); i++) {
         error[0] = '\0';
         CHECK_ERR(gw_token_keys_parse(wrong[i], strlen(wrong[i]), "f", &keys,
@@ -323,14 +313,13 @@ static void test_a_key_file_is_strict(void **state)
     }
 }
 
-static void test_a_key_file_is_ours_alone(void **state)
+TEST(test_a_key_file_is_ours_alone)
 {
     char path[] = "/tmp/hardtack-key-XXXXXX";
     int fd = mkstemp(path);
     ht_token_keys *keys = NULL;
     char error[300] = "";
 
-    (void)state;
     CHECK(fd >= 0);
     close(fd);
     write_file(path, KEY_A "\r\n", 0600);
@@ -347,14 +336,4 @@ static void test_a_key_file_is_ours_alone(void **state)
     assert_null(keys);
 }
 
-CHECK_MAIN(cmocka_unit_test(test_what_is_sealed_comes_back),
-           cmocka_unit_test(test_two_seals_of_one_token_differ),
-           cmocka_unit_test(test_a_newer_version_is_named),
-           cmocka_unit_test(test_a_token_ends_when_it_expires),
-           cmocka_unit_test(test_any_changed_character_is_refused),
-           cmocka_unit_test(test_more_than_a_token_is_refused),
-           cmocka_unit_test(test_two_keys_live_while_they_are_rotated),
-           cmocka_unit_test(test_what_cannot_be_said_is_not_sealed),
-           cmocka_unit_test(test_what_is_sealed_is_read_strictly),
-           cmocka_unit_test(test_a_key_file_is_strict),
-           cmocka_unit_test(test_a_key_file_is_ours_alone))
+CHECK_MAIN(NULL, NULL)

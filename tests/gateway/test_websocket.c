@@ -24,11 +24,10 @@ static int teardown(void **state)
     return 0;
 }
 
-static void test_call_is_answered(void **state)
+TEST(test_call_is_answered)
 {
     struct web w;
 
-    (void)state;
     web_socket(&w, gate.port);
     web_text(&w, CALL);
     web_expect(&w, "\"reply\" \"hi\" \"msg_id\":\"1\"");
@@ -36,12 +35,11 @@ static void test_call_is_answered(void **state)
 }
 
 /* Control frames come between fragments; fragments may be empty. */
-static void test_fragments_and_pings_between(void **state)
+TEST(test_fragments_and_pings_between)
 {
     static struct web_frame f;
     struct web w;
 
-    (void)state;
     web_socket(&w, gate.port);
     web_frame(&w, OP_TEXT, CALL, 10);
     web_frame(&w, FIN | OP_PING, "are you there", 13);
@@ -72,14 +70,13 @@ static size_t make_call(uint8_t *frame)
 }
 
 /* However the bytes are cut, and whoever else is inside a frame meanwhile. */
-static void test_many_clients_a_byte_at_a_time(void **state)
+TEST(test_many_clients_a_byte_at_a_time)
 {
     enum { CLIENTS = 6 };
     struct web w[CLIENTS];
     uint8_t frame[200];
     size_t len = make_call(frame);
 
-    (void)state;
     for (int j = 0; j < CLIENTS; j++) {
         web_socket(&w[j], gate.port);
     }
@@ -94,14 +91,13 @@ static void test_many_clients_a_byte_at_a_time(void **state)
     }
 }
 
-static void test_many_messages_in_one_write(void **state)
+TEST(test_many_messages_in_one_write)
 {
     enum { MESSAGES = 40 };
     uint8_t frames[MESSAGES * 100];
     size_t len = 0;
     struct web w;
 
-    (void)state;
     for (int i = 0; i < MESSAGES; i++) {
         len += make_call(frames + len);
     }
@@ -122,7 +118,7 @@ struct breach {
     unsigned then; /* of a second frame, 0: none */
 };
 
-static void test_breaches_are_closed_with_their_code(void **state)
+TEST(test_breaches_are_closed_with_their_code)
 {
     static char big[5000];
     static const struct breach breaches[] = {
@@ -150,7 +146,6 @@ static void test_breaches_are_closed_with_their_code(void **state)
          3, 0},
     };
 
-    (void)state;
     memset(big, 'a', sizeof(big));
     for (size_t i = 0; i < sizeof(breaches) / sizeof(breaches[0]); i++) {
         const struct breach *b = &breaches[i];
@@ -166,11 +161,10 @@ static void test_breaches_are_closed_with_their_code(void **state)
     }
 }
 
-static void test_unmasked_frames_are_refused(void **state)
+TEST(test_unmasked_frames_are_refused)
 {
     struct web w;
 
-    (void)state;
     web_socket(&w, gate.port);
     web_send(&w, "\x81\x02hi", 4);
     web_expect_close(&w, 1002);
@@ -178,14 +172,13 @@ static void test_unmasked_frames_are_refused(void **state)
 }
 
 /* A length that is not minimal, or has its top bit set. */
-static void test_bad_lengths_are_refused(void **state)
+TEST(test_bad_lengths_are_refused)
 {
     static const char long2[] = "\x81\xfe\x00\x05\0\0\0\0hello";
     static const char top[] =
         "\x81\xff\x80\x00\x00\x00\x00\x00\x00\x05\0\0\0\0hello";
     struct web w;
 
-    (void)state;
     web_socket(&w, gate.port);
     web_send(&w, long2, sizeof(long2) - 1);
     web_expect_close(&w, 1002);
@@ -196,14 +189,13 @@ static void test_bad_lengths_are_refused(void **state)
     web_close(&w);
 }
 
-static void test_close_is_echoed(void **state)
+TEST(test_close_is_echoed)
 {
     static const unsigned codes[] = {1000, 1001, 1003, 1007,
                                      1011, 1014, 3000, 4999};
     static struct web_frame f;
     struct web w;
 
-    (void)state;
     for (size_t i = 0; i < sizeof(codes) / sizeof(codes[0]); i++) {
         uint8_t body[2] = {(uint8_t)(codes[i] >> 8), (uint8_t)codes[i]};
 
@@ -223,12 +215,11 @@ static void test_close_is_echoed(void **state)
 }
 
 /* What was sent before the close is answered before it. */
-static void test_largest_message_is_taken(void **state)
+TEST(test_largest_message_is_taken)
 {
     static char text[4097];
     struct web w;
 
-    (void)state;
     memset(text, ' ', 4096);
     memcpy(text, CALL, strlen(CALL));
     web_socket(&w, gate.port);
@@ -238,7 +229,7 @@ static void test_largest_message_is_taken(void **state)
 }
 
 /* What comes after our close frame ends a frame that began before it. */
-static void test_half_a_ping_outlives_no_close(void **state)
+TEST(test_half_a_ping_outlives_no_close)
 {
     ht_gateway_config config = {.idle_ms = 100};
     uint8_t half[6 + 60] = {FIN | OP_PING, 0x80 | 120}, rest[60] = {0};
@@ -247,7 +238,6 @@ static void test_half_a_ping_outlives_no_close(void **state)
     struct gate idle;
     struct web w;
 
-    (void)state;
     gate_start(&idle, &config);
     web_socket(&w, idle.port);
     web_send(&w, half, sizeof(half));
@@ -277,9 +267,8 @@ static unsigned handshake(const char *headers)
 #define HS_VER  "Sec-WebSocket-Version: 13\r\n"
 #define HS_KEY  "Sec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n"
 
-static void test_handshakes(void **state)
+TEST(test_handshakes)
 {
-    (void)state;
     assert_int_equal(handshake(HS_HOST HS_UP HS_VER HS_KEY), 101);
     assert_int_equal(handshake(HS_UP HS_VER HS_KEY), 400);
     assert_int_equal(handshake(HS_HOST HS_VER HS_KEY), 426);
@@ -307,12 +296,11 @@ static void test_handshakes(void **state)
         101);
 }
 
-static void test_subprotocol_is_named_in_the_answer(void **state)
+TEST(test_subprotocol_is_named_in_the_answer)
 {
     char answer[2048];
     struct web w;
 
-    (void)state;
     web_open(&w, gate.port);
     assert_int_equal(web_upgrade(&w,
                                  "Sec-WebSocket-Protocol: hardtack.pb.v1\r\n"
@@ -325,7 +313,7 @@ static void test_subprotocol_is_named_in_the_answer(void **state)
 }
 
 /* A frame that came with the request's own bytes. */
-static void test_frame_right_behind_the_handshake(void **state)
+TEST(test_frame_right_behind_the_handshake)
 {
     char answer[2048], request[1024];
     uint8_t frame[200];
@@ -334,7 +322,6 @@ static void test_frame_right_behind_the_handshake(void **state)
                      HS_HOST HS_UP HS_VER HS_KEY);
     struct web w;
 
-    (void)state;
     memcpy(request + n, frame, len);
     web_open(&w, gate.port);
     web_send(&w, request, (size_t)n + len);
@@ -402,7 +389,7 @@ static void open_deflate(struct web *w)
                                    "client_no_context_takeover\r\n"));
 }
 
-static void test_compressed_both_ways(void **state)
+TEST(test_compressed_both_ways)
 {
     static const char call[] =
         "{\"to\":\"echo\",\"payload\":\"" LONG_TEXT "\"}";
@@ -412,7 +399,6 @@ static void test_compressed_both_ways(void **state)
     size_t len = compress_raw(call, strlen(call), out, sizeof(out));
     struct web w;
 
-    (void)state;
     open_deflate(&w);
     for (int i = 0; i < 3; i++) {
         web_frame(&w, RSV1 | OP_TEXT, out, 10);
@@ -428,14 +414,13 @@ static void test_compressed_both_ways(void **state)
     web_close(&w);
 }
 
-static void test_compressed_bomb_is_too_large(void **state)
+TEST(test_compressed_bomb_is_too_large)
 {
     static char zeros[4000000];
     uint8_t out[8192];
     size_t len = compress_raw(zeros, sizeof(zeros), out, sizeof(out));
     struct web w;
 
-    (void)state;
     assert_true(len < 4096);
     open_deflate(&w);
     web_frame(&w, FIN | RSV1 | OP_TEXT, out, len);
@@ -443,44 +428,24 @@ static void test_compressed_bomb_is_too_large(void **state)
     web_close(&w);
 }
 
-static void test_compressed_garbage(void **state)
+TEST(test_compressed_garbage)
 {
     struct web w;
 
-    (void)state;
     open_deflate(&w);
     web_frame(&w, FIN | RSV1 | OP_TEXT, "\xff\xff\xff\xff", 4);
     web_expect_close(&w, 1007);
     web_close(&w);
 }
 
-static void test_compression_that_was_not_agreed(void **state)
+TEST(test_compression_that_was_not_agreed)
 {
     struct web w;
 
-    (void)state;
     web_socket(&w, gate.port);
     web_frame(&w, FIN | RSV1 | OP_TEXT, "x", 1);
     web_expect_close(&w, 1002);
     web_close(&w);
 }
 
-#define T(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
-
-CHECK_MAIN(T(test_call_is_answered),
-           T(test_fragments_and_pings_between),
-           T(test_many_clients_a_byte_at_a_time),
-           T(test_many_messages_in_one_write),
-           T(test_breaches_are_closed_with_their_code),
-           T(test_unmasked_frames_are_refused),
-           T(test_bad_lengths_are_refused),
-           T(test_close_is_echoed),
-           T(test_largest_message_is_taken),
-           T(test_half_a_ping_outlives_no_close),
-           T(test_handshakes),
-           T(test_subprotocol_is_named_in_the_answer),
-           T(test_frame_right_behind_the_handshake),
-           T(test_compressed_both_ways),
-           T(test_compressed_bomb_is_too_large),
-           T(test_compressed_garbage),
-           T(test_compression_that_was_not_agreed))
+CHECK_MAIN(setup, teardown)

@@ -7,23 +7,8 @@ import threading
 import urllib.request
 
 import grpc
-from grpc_harness import (
-    DATA,
-    END_STREAM,
-    HEADERS,
-    Client,
-    Code,
-    Raw,
-    bearer,
-    certificate,
-    counted,
-    fails,
-    frame,
-    message,
-    plugin,
-    start,
-)
-from harness import LIMIT_S, Failed, contains, equal, until
+from grpc_harness import DATA, END_STREAM, HEADERS, Client, Code, Raw, bearer, certificate, counted, fails, frame, message, plugin, start
+from harness import LIMIT_S, Failed, contains, equal, named_scenario, scenario, until
 
 TARGET = "hardtack-target"
 SPECIAL = "\t\ntest with whitespace\r\nand Unicode BMP \u263a and non-BMP \U0001f608\t\n"
@@ -35,30 +20,31 @@ def holds(condition, what):
         raise Failed(what)
 
 
-def interoperability(tls):
-    def scenario(scene):
-        node = start(scene, message_bytes="1MiB", **(certificate(scene) if tls else {}))
-        client = Client(node, tls)
-        large = {"response_size": 314159, "payload": {"body": bytes(271828)}}
-        equal(client.call("TestService.EmptyCall").ByteSize(), 0)
-        for compression in (None, grpc.Compression.Gzip, grpc.Compression.Deflate):
-            equal(client.call("TestService.UnaryCall", compression=compression, **large).payload.body, bytes(314159))
-        sizes = [31415, 9, 2653, 58979]
-        items = client.stream("TestService.StreamingOutputCall", response_parameters=[{"size": n} for n in sizes])
-        equal([len(item.payload.body) for item in items], sizes)
-        equal(list(client.stream("TestService.StreamingOutputCall")), [])
-        for text in ("test status message", SPECIAL, " 100% "):
-            error = fails(Code.UNKNOWN, "", client.call, "TestService.UnaryCall", response_status={"message": text})
-            equal(error.details(), text)
-        for path in ("/grpc.testing.TestService/UnimplementedCall", "/grpc.testing.UnimplementedService/X", "/x"):
-            fails(Code.UNIMPLEMENTED, "", client.channel.unary_unary(path), b"", timeout=LIMIT_S)
-        # More calls than the connection allows at a time.
-        calls = [client.begin("TestService.UnaryCall", response_size=31415) for _ in range(150)]
-        equal({len(call.result(LIMIT_S).payload.body) for call in calls}, {31415})
-        node.stop()
-    return scenario
+@named_scenario("interoperability", False)
+@named_scenario("interoperability_by_tls", True)
+def interoperability(scene, tls):
+    node = start(scene, message_bytes="1MiB", **(certificate(scene) if tls else {}))
+    client = Client(node, tls)
+    large = {"response_size": 314159, "payload": {"body": bytes(271828)}}
+    equal(client.call("TestService.EmptyCall").ByteSize(), 0)
+    for compression in (None, grpc.Compression.Gzip, grpc.Compression.Deflate):
+        equal(client.call("TestService.UnaryCall", compression=compression, **large).payload.body, bytes(314159))
+    sizes = [31415, 9, 2653, 58979]
+    items = client.stream("TestService.StreamingOutputCall", response_parameters=[{"size": n} for n in sizes])
+    equal([len(item.payload.body) for item in items], sizes)
+    equal(list(client.stream("TestService.StreamingOutputCall")), [])
+    for text in ("test status message", SPECIAL, " 100% "):
+        error = fails(Code.UNKNOWN, "", client.call, "TestService.UnaryCall", response_status={"message": text})
+        equal(error.details(), text)
+    for path in ("/grpc.testing.TestService/UnimplementedCall", "/grpc.testing.UnimplementedService/X", "/x"):
+        fails(Code.UNIMPLEMENTED, "", client.channel.unary_unary(path), b"", timeout=LIMIT_S)
+    # More calls than the connection allows at a time.
+    calls = [client.begin("TestService.UnaryCall", response_size=31415) for _ in range(150)]
+    equal({len(call.result(LIMIT_S).payload.body) for call in calls}, {31415})
+    node.stop()
 
 
+@scenario
 def client_streams_are_refused(scene):
     node = start(scene)
     client = Client(node)
@@ -74,6 +60,7 @@ def client_streams_are_refused(scene):
     node.stop()
 
 
+@scenario
 def errors_have_their_statuses(scene):
     node = start(scene, public="*", message_bytes=2048)
     client = Client(node)
@@ -103,6 +90,7 @@ def errors_have_their_statuses(scene):
     node.stop()
 
 
+@scenario
 def deadlines_and_cancels_reach_the_actor(scene):
     node = start(scene)
     client = Client(node)
@@ -127,12 +115,14 @@ def deadlines_and_cancels_reach_the_actor(scene):
     node.stop()
 
 
+@scenario
 def a_call_without_a_deadline_is_limited(scene):
     node = start(scene, call_timeout="50ms")
     fails(Code.DEADLINE_EXCEEDED, "", Client(node).call, "Probe.Hold", timeout=None)
     node.stop()
 
 
+@scenario
 def each_call_has_its_own_rights(scene):
     node = start(scene, "--kv-directory", scene.path("kv"), "--kv-bootstrap", "--load", scene.plugin("entity"),
                  public="interop", grpc_services="tally.Tally=tally/{user}, grpc.testing.Probe=probe", more=USERS)
@@ -161,6 +151,7 @@ def each_call_has_its_own_rights(scene):
     node.stop()
 
 
+@scenario
 def the_log_names_each_operator(scene):
     """The headers of two users' calls arrive before either request, as they may from a proxy."""
     node = start(scene, dashboard="token", more="[clients operators]\nclaim = *\ntargets = hardtack.operator\n")
@@ -173,6 +164,7 @@ def the_log_names_each_operator(scene):
     equal(re.findall(r'HT-GATEWAY-OPERATOR-CLIENT .* user="(\w+)"', node.log()), ["ada", "bob"])
 
 
+@scenario
 def the_rate_is_that_of_http(scene):
     node = start(scene, messages_per_second=1, messages_burst=3)
     client = Client(node)
@@ -190,6 +182,7 @@ def check(client, service, method="Check"):
     return shape("/grpc.health.v1.Health/" + method)(b"\x0a" + bytes([len(service)]) + service.encode(), timeout=LIMIT_S)
 
 
+@scenario
 def other_nodes_groups_and_their_health(scene):
     node = start(scene, public="far, group:probes, b@test:far",
                  grpc_services="grpc.testing.Probe=far, grpc.testing.TestService=interop")
@@ -217,6 +210,7 @@ def other_nodes_groups_and_their_health(scene):
     node.stop()
 
 
+@scenario
 def a_drain_loses_no_call(scene):
     node = start(scene)
     client = Client(node)
@@ -241,16 +235,10 @@ def a_drain_loses_no_call(scene):
     equal(node.wait(), 0)
 
 
+@scenario
 def a_wrong_setting_is_refused(scene):
     for value, why in (("probe", "is not SERVICE=TARGET"), ("a.B=x, a.B=y", "a target already"), ("a.B=", "a.B=")):
         result = scene.run("start", "--no-config", "--name", "a", "--port", "any", "--cookie-file", scene.make_cookie(),
                            "--gateway-port", "any", "--gateway-grpc", value, code=None)
         holds(result.code != 0, "the node has started")
         contains(result.err, why)
-
-
-TABLE = [("interoperability", interoperability(False)), ("interoperability_by_tls", interoperability(True))] + [
-    (scenario.__name__, scenario) for scenario in (
-        client_streams_are_refused, errors_have_their_statuses, deadlines_and_cancels_reach_the_actor,
-        a_call_without_a_deadline_is_limited, each_call_has_its_own_rights, the_log_names_each_operator,
-        the_rate_is_that_of_http, other_nodes_groups_and_their_health, a_drain_loses_no_call, a_wrong_setting_is_refused)]

@@ -25,7 +25,7 @@ from grpc_harness import (
     message,
     start,
 )
-from harness import Failed, contains, equal, until
+from harness import Failed, contains, equal, scenario, until
 
 OK, INVALID, DEADLINE, DENIED, EXHAUSTED, UNIMPLEMENTED, INTERNAL, UNAVAILABLE = 0, 3, 4, 7, 8, 12, 13, 14
 NO_ERROR, CANCEL, ENHANCE_YOUR_CALM = 0, 8, 11
@@ -35,6 +35,7 @@ def number(n):
     return struct.pack(">I", n)
 
 
+@scenario
 def requests_are_checked(scene):
     node = start(scene)
     raw = Raw(node)
@@ -76,6 +77,7 @@ def requests_are_checked(scene):
     node.stop()
 
 
+@scenario
 def bytes_may_arrive_one_by_one(scene):
     node = start(scene)
     raw = Raw(node, preface=False)
@@ -92,6 +94,7 @@ def bytes_may_arrive_one_by_one(scene):
     contains(http.file.readline().decode(), "HTTP/1.1 405")
 
 
+@scenario
 def a_closed_window_stops_only_its_stream(scene):
     node = start(scene)
     client, raw = Client(node), Raw(node, window=0)
@@ -115,6 +118,7 @@ def a_closed_window_stops_only_its_stream(scene):
     node.stop()
 
 
+@scenario
 def unread_answers_are_limited(scene):
     node = start(scene, queued_bytes="128KiB")
     raw = Raw(node, window=0)
@@ -122,6 +126,7 @@ def unread_answers_are_limited(scene):
     contains(raw.expect(HEADERS, END_STREAM)["grpc-message"], "queued_bytes")
 
 
+@scenario
 def floods_end_the_connection(scene):
     node = start(scene, messages_per_second=1, messages_burst=1)
     large = {"x": ["y" * 3000] * 90}  # each repetition takes one byte
@@ -148,6 +153,7 @@ def floods_end_the_connection(scene):
     node.stop()
 
 
+@scenario
 def honest_cancels_and_pings_are_no_flood(scene):
     node = start(scene)
     raw = Raw(node)
@@ -162,6 +168,7 @@ def honest_cancels_and_pings_are_no_flood(scene):
     node.stop()
 
 
+@scenario
 def refused_calls_are_no_flood(scene):
     """Go's client writes a message apart from its headers, so the message may arrive after the refusal."""
     raw = Raw(start(scene))
@@ -174,6 +181,7 @@ def refused_calls_are_no_flood(scene):
     equal(raw.status("Look"), OK)
 
 
+@scenario
 def calls_before_the_settings_wait_for_a_place(scene):
     node = start(scene, calls=4)
     client, raw = Client(node), Raw(node)
@@ -189,6 +197,7 @@ def calls_before_the_settings_wait_for_a_place(scene):
     node.stop()
 
 
+@scenario
 def silent_clients_are_closed(scene):
     node = start(scene, idle="1s", handshake_timeout="1s")
     idle, waiting, stuck = Raw(node), Raw(node), Raw(node)
@@ -199,6 +208,7 @@ def silent_clients_are_closed(scene):
     equal(stuck.goaway()[2], "timeout")
 
 
+@scenario
 def a_drain_has_two_goaways(scene):
     node = start(scene)
     raw = Raw(node)
@@ -215,6 +225,7 @@ def a_drain_has_two_goaways(scene):
     equal(node.wait(), 0)
 
 
+@scenario
 def a_call_that_outlasts_the_drain_gets_a_status(scene):
     node = start(scene, more="[limits]\ndrain = 300ms\n")
     raw = Raw(node)
@@ -222,10 +233,3 @@ def a_call_that_outlasts_the_drain_gets_a_status(scene):
     equal(raw.status("Look"), OK)
     node.signal(signal.SIGTERM)
     equal(int(raw.expect(HEADERS, END_STREAM | END_HEADERS)["grpc-status"]), UNAVAILABLE)
-
-
-TABLE = [(scenario.__name__, scenario) for scenario in (
-    requests_are_checked, bytes_may_arrive_one_by_one, a_closed_window_stops_only_its_stream,
-    unread_answers_are_limited, floods_end_the_connection, honest_cancels_and_pings_are_no_flood,
-    refused_calls_are_no_flood, calls_before_the_settings_wait_for_a_place,
-    silent_clients_are_closed, a_drain_has_two_goaways, a_call_that_outlasts_the_drain_gets_a_status)]

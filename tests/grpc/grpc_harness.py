@@ -9,10 +9,9 @@ import tempfile
 import grpc
 import hpack
 from google.protobuf import descriptor_pb2, descriptor_pool, message_factory
-from harness import LIMIT_S, Failed, contains, equal
+from harness import LIMIT_S, ROOT, Failed, certificates, contains, equal
 
-HERE = os.path.dirname(os.path.abspath(__file__))
-ROOT = os.path.join(HERE, "..", "..")
+HERE = f"{ROOT}/tests/grpc"
 Code = grpc.StatusCode
 SETTINGS = {
     "public": "probe, interop",
@@ -26,7 +25,7 @@ SETTINGS = {
 def compile_protos(*arguments):
     """Returns what protoc makes of these files and their imports."""
     with tempfile.NamedTemporaryFile() as out:
-        subprocess.run(["protoc", "-I" + ROOT + "/include", "-I/usr/include", "--include_imports",
+        subprocess.run(["protoc", f"-I{ROOT}/include", "-I/usr/include", "--include_imports",
                         "-o", out.name, *arguments], check=True)
         return descriptor_pb2.FileDescriptorSet.FromString(out.read()).file
 
@@ -46,7 +45,7 @@ def pool_of(files):
     return pool
 
 
-POOL = pool_of(compile_protos("-I" + HERE, "-I" + ROOT + "/tests/system", "testing.proto", "tally.proto"))
+POOL = pool_of(compile_protos("-I" + HERE, f"-I{ROOT}/tests/system/plugins", "testing.proto", "tally.proto"))
 FACTORY = message_factory.MessageFactory(POOL)
 
 
@@ -69,9 +68,7 @@ def bearer(scene, user):
 
 def certificate(scene):
     """Returns the settings for TLS."""
-    subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes",
-                    "-days", "2", "-subj", "/CN=localhost", "-addext", "subjectAltName=DNS:localhost,IP:127.0.0.1",
-                    "-keyout", "tls.key", "-out", "tls.pem"], cwd=scene.dir, check=True, capture_output=True)
+    certificates.certificate(scene, "tls", "DNS:localhost,IP:127.0.0.1")
     return {"certificate": "tls.pem", "private_key": "tls.key"}
 
 

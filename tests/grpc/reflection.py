@@ -5,23 +5,14 @@ import os
 import subprocess
 
 from google.protobuf import descriptor_pb2, message_factory
-from grpc_harness import (
-    HERE,
-    ROOT,
-    Client,
-    bearer,
-    compile_protos,
-    plugin,
-    pool_of,
-    start,
-)
-from harness import LIMIT_S, Skipped, equal, until
+from grpc_harness import HERE, Client, bearer, compile_protos, plugin, pool_of, start
+from harness import LIMIT_S, ROOT, Skipped, equal, scenario, until
 
 GRPC_PROTOS = "/usr/share/grpc-proto"
 OWN = {"grpc.health.v1.Health": "grpc/health/v1/health.proto",
        "grpc.reflection.v1.ServerReflection": "grpc/reflection/v1/reflection.proto",
        "grpc.reflection.v1alpha.ServerReflection": "grpc/reflection/v1alpha/reflection.proto"}
-SHAPES = ["-I" + HERE + "/shapes", "-I" + ROOT + "/tests/system/json", "shapes.proto"]
+SHAPES = ["-I" + HERE + "/shapes", f"-I{ROOT}/tests/system/json", "shapes.proto"]
 NOT_FOUND = 5
 
 
@@ -30,7 +21,7 @@ def build_shapes(scene):
         raise Skipped("needs libprotobuf-dev")
     files = [file.name for file in compile_protos(*SHAPES)]
     subprocess.run(["protoc", *SHAPES[:2], "-I/usr/include", "--c_out=" + scene.dir, *files], check=True)
-    subprocess.run(["cc", "-shared", "-fPIC", "-I.", "-I" + ROOT + "/include", "-I" + scene.build, "-o", "shapes.so",
+    subprocess.run(["cc", "-shared", "-fPIC", "-I.", f"-I{ROOT}/include", "-I" + scene.build, "-o", "shapes.so",
                     HERE + "/shapes/shapes.c", *glob.glob(scene.dir + "/**/*.c", recursive=True), "-lprotobuf-c"],
                    cwd=scene.dir, check=True)
     os.chmod(scene.path("shapes.so"), 0o700)
@@ -90,6 +81,7 @@ def compare(reflection, original, method):
         equal(meaning(getattr(ours, side), set()), meaning(getattr(theirs, side), set()), method)
 
 
+@scenario
 def descriptors_mean_what_the_protos_do(scene):
     node = start(scene, "--load", build_shapes(scene), public="send shapes method=Echo, interop")
     for version in ("v1", "v1alpha"):
@@ -114,6 +106,7 @@ def descriptors_mean_what_the_protos_do(scene):
     node.stop()
 
 
+@scenario
 def only_what_the_caller_may_reach_is_listed(scene):
     rules = {"names": "inter*", "entity": "tally/{user}", "entities": "tal*", "groups": "group:pro*", "far": "fa*",
              "node": "b@test:calc*", "system": "hardtack.admin", "listener": "subscribe group:probes", "all": "*"}
@@ -136,7 +129,3 @@ def only_what_the_caller_may_reach_is_listed(scene):
     equal(services("listener"), set())
     equal(reflection.services([("hardtack-target", "probe")]), set())
     equal(reflection.services([("authorization", bearer(scene, "bob"))]), set())
-
-
-TABLE = [(scenario.__name__, scenario) for scenario in (
-    descriptors_mean_what_the_protos_do, only_what_the_caller_may_reach_is_listed)]

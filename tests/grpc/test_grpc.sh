@@ -7,4 +7,4 @@ if ! /usr/bin/python3 -c 'import grpc, hpack, google.protobuf' 2>/dev/null; then
     echo "skip: needs python3-grpcio, python3-hpack and python3-protobuf"
     exit 77
 fi
-exec /usr/bin/python3 "$(dirname "$(readlink -f "$0")")/run.py" --build "$build"
+exec /usr/bin/python3 "$(dirname "$(readlink -f "$0")")/../system/run.py" --suite grpc --build "$build"

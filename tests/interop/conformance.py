@@ -9,7 +9,7 @@ import struct
 import time
 
 import wire
-from harness import Failure, poll
+from harness import Failed, until
 from scenarios import check, equal
 from wire import Closed, Link, blob, fields, first, message, num, string, varint
 
@@ -183,10 +183,10 @@ def own_address(cluster, kind):
         link = Link.dial(peer.port, name=who, connection=connection)
         try:
             link.initiate()
-            raise Failure(f"{who} {connection} was let in")
+            raise Failed(f"{who} {connection} was let in")
         except Closed:
             pass
-    poll("no session", lambda: peer.sessions() == {})
+    until("no session", lambda: peer.sessions() == {})
 
 
 def in_pieces(cluster, kind):
@@ -274,7 +274,7 @@ def malformed(cluster, kind):
         try:
             link.expect_closed(5)
         except TimeoutError:
-            raise Failure(f"{what} did not end the session") from None
+            raise Failed(f"{what} did not end the session") from None
         peer.wait(ev="disconnected")
         if data not in (bad["a variant that is not UTF-8"], bad["a group that is not UTF-8"]):
             equal(f"said to {what} before the handshake", refused(peer, data), [])
@@ -411,7 +411,7 @@ def enumeration(cluster, kind):
         server.setblocking(False)
         try:
             server.accept()
-            raise Failure("an isolated node dialled")
+            raise Failed("an isolated node dialled")
         except BlockingIOError:
             pass
 
@@ -436,7 +436,7 @@ def transitive_asks(cluster, kind):
         known.setblocking(False)
         try:
             known.accept()
-            raise Failure("it dialled a node that it knows, or itself")
+            raise Failed("it dialled a node that it knows, or itself")
         except BlockingIOError:
             pass
 
@@ -562,7 +562,7 @@ def newer_connection(cluster, kind):
     old = dial_as(100, wire.STATUS_OK)
     new = dial_as(50, wire.STATUS_OK_SIMULTANEOUS)
     old.expect_closed()
-    poll("one session", lambda: list(peer.sessions()) == ["raw@127.0.0.1"])
+    until("one session", lambda: list(peer.sessions()) == ["raw@127.0.0.1"])
     late = Link.dial(peer.port)
     late.send(name(70))
     check("the greater id is refused", late.expect_closed() in ([], ["status"]))
@@ -578,7 +578,7 @@ def impostor(cluster, kind):
     false = Link.dial(peer.port, cookie="wrong")
     try:
         false.initiate(1)
-        raise Failure("the impostor was let in")
+        raise Failed("the impostor was let in")
     except Closed:
         pass
     answers(link, pid)

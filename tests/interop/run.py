@@ -10,26 +10,26 @@ those that have a c; otherwise all of Rust and Rust.  DIR is where the C peer wa
 """
 
 import argparse
-import concurrent.futures
+import functools
 import os
 import sys
-import tempfile
-import time
-import traceback
+
+from peers import Peer, binaries, build, example  # It makes the harness importable.
 
 import conformance
 import scenarios
-from harness import Failure, Peer, binaries, example
+from harness import Failed
+from harness.runner import run_all
 
 
 class Cluster:
     """The processes of one scenario."""
 
-    def __init__(self, folder):
-        self.folder, self.peers = folder, []
+    def __init__(self, scene):
+        self.scene, self.peers = scene, []
 
     def start(self, kind, name, *options, **more):
-        self.peers.append(Peer(kind, name, *options, **more))
+        self.peers.append(Peer(self.scene, kind, name, *options, **more))
         return self.peers[-1]
 
     def end(self):
@@ -58,23 +58,11 @@ def table(kinds, pairs):
     return rows
 
 
-def run(title, scenario, kinds):
-    """Whether it passed, and the line that tells."""
-    started = time.monotonic()
-    with tempfile.TemporaryDirectory(prefix="interop-") as folder:
-        cluster = Cluster(folder)
-        try:
-            scenario(cluster, *kinds)
-            why = None
-        except (Failure, AssertionError, conformance.Closed, TimeoutError) as error:
-            frame = traceback.extract_tb(error.__traceback__)
-            where = [f for f in frame if f.filename.endswith(("scenarios.py", "conformance.py"))]
-            why = f"{error} (line {where[-1].lineno})" if where else str(error)
-        finally:
-            ending = cluster.end()
-        why = why or ending
-    line = f"{time.monotonic() - started:6.2f} s  {title}"
-    return why is None, f"ok     {line}" if why is None else f"not ok {line}: {why}"
+def play(scenario, kinds, scene):
+    cluster = Cluster(scene)
+    scenario(cluster, *kinds)
+    if ending := cluster.end():
+        raise Failed(ending)
 
 
 def main():
@@ -99,16 +87,11 @@ def main():
     if args.list:
         print("\n".join(title for title, _, _ in rows))
         return
-    failed = 0
-    with concurrent.futures.ThreadPoolExecutor(os.cpu_count()) as pool:
-        for passed, line in pool.map(lambda row: run(*row), rows):
-            print(line, flush=True)
-            failed += not passed
     skipped = [] if args.kinds else [kind for kind in binaries() if kind not in built]
     for kind in skipped:
         print(f"interop: skipped with {kind}, {binaries()[kind]} is not built")
-    print(f"{len(rows) - failed} passed, {failed} failed" + (f", {len(skipped)} skipped" if skipped else ""))
-    sys.exit(1 if failed or not rows else 0)
+    words = run_all([(title, functools.partial(play, *rest)) for title, *rest in rows], build(), os.cpu_count(), len(skipped))
+    sys.exit(1 if words["FAIL"] or not rows else 0)
 
 
 if __name__ == "__main__":

@@ -3,12 +3,11 @@
 
 import pathlib
 import re
-import socket
-import subprocess
-import threading
 import time
 
-from harness import ROOT, Certificates, Failure, example, poll
+from harness import ROOT, Failed, until
+from harness.process import run
+from peers import Certificates, example
 
 GREATEST = {
     "U8": "255", "U16": "65535", "U32": "4294967295", "U64": "18446744073709551615",
@@ -59,12 +58,12 @@ def matches(value, shown):
 
 def check(what, condition):
     if not condition:
-        raise Failure(what)
+        raise Failed(what)
 
 
 def equal(what, got, want):
     if got != want:
-        raise Failure(f"{what}: got {got}, want {want}")
+        raise Failed(f"{what}: got {got}, want {want}")
 
 
 def ready(peer, other):
@@ -75,7 +74,7 @@ def ready(peer, other):
     peer.wait(ev="authenticated", peer=other.name)
     for scope, group in other.do("groups"):
         own = {m["pid"] for m in other.do("members", group, scope) if not m["remote"]}
-        poll(f"the members of {group}", lambda: own <= set(remote_pids(peer, group, scope)))
+        until(f"the members of {group}", lambda: own <= set(remote_pids(peer, group, scope)))
 
 
 def link(a, b, wait=True):
@@ -113,7 +112,7 @@ def joined(peer, group, pid=None, **more):
 
 def left(peer, group):
     if peer.kind == "rust13":  # it does not report the leave of an actor that has ended
-        return poll(f"{group} has no remote member", lambda: not remote_pids(peer, group))
+        return until(f"{group} has no remote member", lambda: not remote_pids(peer, group))
     return peer.wait(ev="leave", group=group, members=lambda m: any(x["remote"] for x in m))
 
 
@@ -162,11 +161,11 @@ def simultaneous(cluster, ka, kb):
     by_b, by_a = ({b.name: True}, {a.name: False}), ({b.name: False}, {a.name: True})
     # A C node that is connected by then does not dial; one that has begun to goes on, and b's displaces a's.
     wanted = (by_b, by_a) if kb == "c" else (by_b,)
-    poll("one session, opened by b", lambda: (a.sessions(), b.sessions()) in wanted)
-    poll("both see each other", lambda: remote_pids(a, "gb") and remote_pids(b, "ga"))
+    until("one session, opened by b", lambda: (a.sessions(), b.sessions()) in wanted)
+    until("both see each other", lambda: remote_pids(a, "gb") and remote_pids(b, "ga"))
     for caller, _, group in both_ways(a, b):
-        poll("a call", lambda: answered(caller, group))
-    poll("one session is left", lambda: (a.sessions(), b.sessions()) in wanted)
+        until("a call", lambda: answered(caller, group))
+    until("one session is left", lambda: (a.sessions(), b.sessions()) in wanted)
 
 
 def simultaneous_legacy(a, b):
@@ -178,7 +177,7 @@ def simultaneous_legacy(a, b):
             a.begin("dial", b.address)
             time.sleep(0.3)
         return False
-    poll("a usable session", usable)
+    until("a usable session", usable)
 
 
 def duplicate_dials(cluster, ka, kb):
@@ -190,8 +189,8 @@ def duplicate_dials(cluster, ka, kb):
         a.wait(id=a.begin("dial", b.address))
     for _ in range(3 if ka != "c" else 0):  # Hardtack knows that it is connected
         a.wait(ev="disconnected")
-    poll("one session", lambda: len(a.do("sessions")) == 1 and len(b.do("sessions")) == 1)
-    poll("a member", lambda: len(remote_pids(a, "gb")) == 1 and len(remote_pids(b, "ga")) == 1)
+    until("one session", lambda: len(a.do("sessions")) == 1 and len(b.do("sessions")) == 1)
+    until("a member", lambda: len(remote_pids(a, "gb")) == 1 and len(remote_pids(b, "ga")) == 1)
     for caller, _, group in both_ways(a, b):
         equal("call", caller.do("call", group, "EchoU8", 5000, 7), "7")
 
@@ -204,7 +203,7 @@ def self_dial(cluster, kind):
     else:
         a.wait(ev="disconnected")
         a.wait(ev="disconnected")
-    poll("no session", lambda: a.sessions() == {})
+    until("no session", lambda: a.sessions() == {})
 
 
 def peer_killed(cluster, ka, kb):
@@ -458,7 +457,7 @@ def crossing_calls(cluster, ka, kb):
 
 def tls(cluster, ka, kb):
     """Certificates: the listener's is checked; then a name that it does not have, and a dialler without TLS."""
-    certificates = Certificates(cluster.folder)
+    certificates = Certificates(cluster.scene)
     a = cluster.start(ka, "a", *certificates.of(ka, "a"))
     b = cluster.start(kb, "b", *certificates.of(kb, "b"))
     a.do("spawn", "probe", "pa", "ga")
@@ -486,7 +485,7 @@ def tls(cluster, ka, kb):
 
 
 def tls_mutual(cluster, ka, kb):
-    certificates = Certificates(cluster.folder)
+    certificates = Certificates(cluster.scene)
     a = cluster.start(ka, "a", *certificates.of(ka, "a", mutual=True))
     b = cluster.start(kb, "b", *certificates.of(kb, "b", mutual=True))
     b.do("spawn", "probe", "pb", "gb")
@@ -513,8 +512,8 @@ def transitive(cluster, ka, kb):
             other.wait(ev="ready", peer=peer.name)
     for peer in peers:
         others = {p.name for p in peers if p is not peer}
-        poll(f"{peer.short} has three sessions", lambda: set(peer.sessions()) == others)
-        poll(f"{peer.short} sees three members", lambda: len(remote_pids(peer, "all")) == 3)
+        until(f"{peer.short} has three sessions", lambda: set(peer.sessions()) == others)
+        until(f"{peer.short} sees three members", lambda: len(remote_pids(peer, "all")) == 3)
         for other in peers:
             if other is not peer:
                 equal("call", peer.do("call", f"g-{other.short}", "EchoU8", 5000, 7), "7")
@@ -534,49 +533,23 @@ def isolated(cluster, ka, kb):
 
 # ---- examples/rust-peer ------------------------------------------------------------------------------------------
 
-def free_ports(count):
-    """For programs that cannot be told to take any."""
-    sockets = [socket.create_server(("127.0.0.1", 0)) for _ in range(count)]
-    ports = [s.getsockname()[1] for s in sockets]
-    for s in sockets:
-        s.close()
-    return ports
-
-
 def rust_example(cluster, _):
     """The Rust program joins a node of `hardtack start`, calls its calculator, and has its own called by C."""
-    rust, call_rust, hardtack, plugin = example()
-    folder = pathlib.Path(cluster.folder)
-    ractor_port, rust_port = free_ports(2)
+    rust, call_rust = example()
+    scene = cluster.scene
+    ractor_port, rust_port = scene.reserve_port(), scene.reserve_port()
     config = (ROOT / "examples" / "rust-peer" / "hardtack.conf").read_text()
-    config = re.sub("port = 4697", "port = any", re.sub("port = 4699", f"port = {ractor_port}", config))
-    (folder / "hardtack.conf").write_text(config)
-
-    def begin(*words):
-        return subprocess.Popen(list(map(str, words)), cwd=folder, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
-                                stderr=subprocess.STDOUT, text=True)
+    config = config.replace("port = 4699", f"port = {ractor_port}").replace("port = 4697", "port = any")
     for cookie in ("cookie", "ractor-cookie"):
-        subprocess.run([hardtack, "cookie", "-o", cookie], cwd=folder, check=True)
-    processes = [begin(hardtack, "start", "--config", "hardtack.conf", "--socket", folder / "hardtack.sock",
-                       "--load", plugin)]
-    guard = threading.Timer(30, lambda: [process.kill() for process in processes])
-    guard.start()
-    try:
-        for line in processes[0].stdout:
-            if "HT-NODE-READY" in line:
-                break
-        processes.append(begin(rust, "ractor-cookie", rust_port, f"127.0.0.1:{ractor_port}"))
-        equal("the Rust program", processes[1].stdout.readline(), f"rust-peer: listening on port {rust_port}\n")
-        answer = processes[1].stdout.readline()
-        check(f"C answered {answer}", answer.startswith("rust-peer: 10 + 5 is 15 "))
-        answer = subprocess.run([call_rust, f"127.0.0.1:{rust_port}", "ractor-cookie", "10 + 5"], cwd=folder,
-                                capture_output=True, text=True, timeout=60)
-        equal("Rust answered", (answer.stdout, answer.stderr), ("15\n", ""))
-    finally:
-        for process in processes:
-            process.terminate()
-            process.communicate()
-        guard.cancel()
+        scene.run("cookie", "-o", cookie)
+    scene.node("a", "--load", scene.plugin("calculator"), config=scene.write("hardtack.conf", config), port=None)
+    scene.spawn(rust, "ractor-cookie", rust_port, f"127.0.0.1:{ractor_port}", log="rust.log")
+    log = pathlib.Path(scene.path("rust.log"))
+    listens, answer = until("the Rust program prints two lines", lambda: re.match(r"(.*)\n(.*)\n", log.read_text())).groups()
+    equal("the Rust program", listens, f"rust-peer: listening on port {rust_port}")
+    check(f"C answered {answer}", answer.startswith("rust-peer: 10 + 5 is 15 "))
+    answer = run(call_rust, f"127.0.0.1:{rust_port}", "ractor-cookie", "10 + 5", cwd=scene.dir)
+    equal("Rust answered", (answer.out, answer.err), ("15\n", ""))
 
 
 PAIRS = [handshake, handshake_cookies, wrong_cookie, simultaneous, duplicate_dials, peer_killed, peer_quits,

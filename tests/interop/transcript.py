@@ -14,7 +14,9 @@ import sys
 import threading
 
 import wire
-from harness import Peer
+from peers import Peer, build  # It makes the harness importable.
+
+from harness import Scene
 
 
 class Proxy:
@@ -55,9 +57,9 @@ class Proxy:
                 waiting.remove((direction, kind))
 
 
-def main():
+def main(scene):
     kinds = sys.argv[1:3]
-    a, b = Peer(kinds[0], "a"), Peer(kinds[1], "b")
+    a, b = Peer(scene, kinds[0], "a"), Peer(scene, kinds[1], "b")
     a.do("spawn", "probe", "pa", "ga")
     b.do("spawn", "probe", "pb", "gb")
     b.do("spawn", "calc", "cb", "calculators")
@@ -90,4 +92,5 @@ def main():
 
 
 if __name__ == "__main__":
-    main()
+    with Scene(build()) as scene:
+        main(scene)

@@ -90,7 +90,7 @@ export class Bench extends Scene {
       `[gateway]\naddress = 127.0.0.1\nport = any\ntoken_key_file = ${this.key}\ncall_timeout = 1m\n${open && `public = ${open}`}\n${settings}\n` +
       "[clients users]\nclaim = role=user\ntargets = *, group:*\n" + (!peer && !store ? "[entities]\nalone = yes\n" : "") +
       (peer ? "" : plugin("tests/javascript/lab") + plugin("examples/primes/primes") +
-        plugin("examples/calculator/calculator") + plugin("tests/system/gateway")), { mode: 0o600 });
+        plugin("examples/calculator/calculator") + plugin("tests/system/plugins/gateway")), { mode: 0o600 });
     const node = await this.node(name, "--config", config, ...(peer ? ["--connect", peer.address()] : []),
       ...(store ? ["--kv-directory", this.path(`${name}.kv`), "--kv-bootstrap"] : []));
     node.ws = `ws://127.0.0.1:${node.gateway}`;

@@ -20,6 +20,20 @@ export default {
     assert.equal(ht.tries("List").length, 2);
   },
 
+  async "stream: the default window grows, and one that is set does not"(bench) {
+    const gateway = await bench.gateway();
+    for (const window of [undefined, 64]) {
+      const ht = bench.client(gateway);
+      let taken = 0;
+      const lead = () => (ht.sent.findLast((message) => message.type === "more")?.demand ?? 0) - taken;
+      for await (const prime of ht.stream("primes", "List", { below: 1e9 }, { window })) {
+        taken++;
+        assert.ok(prime && lead() <= (window ?? 4096));
+        if (window ? taken === 1000 : lead() > 128) break;
+      }
+    }
+  },
+
   async "stream: a slow loop holds the writer, and leaving it cancels"(bench) {
     const ht = bench.client(await bench.gateway());
     const items = () => ht.got.filter((message) => message.type === "item").length;

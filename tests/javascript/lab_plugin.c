@@ -50,6 +50,16 @@ static void device_report(Lab__Device_Service *service,
     Lab__Properties__ValuesEntry entry = LAB__PROPERTIES__VALUES_ENTRY__INIT;
     Lab__Properties__ValuesEntry *entries = &entry;
 
+    /* This reading leaves a post behind that is set aside at once. */
+    if (strcmp(in->key, "refuse") == 0 &&
+        ht_entity_post(ht_current(),
+                       &(ht_entity_message){.method = "Read",
+                                            .args = &in->base,
+                                            .limits = &(ht_entity_limits){
+                                                .tries = 1}}) != HT_OK) {
+        ht_fail(call, HT_EFAILED, "it cannot post");
+        return;
+    }
     entry.key = in->key;
     entry.value = in->value;
     properties.values = &entries;
@@ -66,6 +76,10 @@ static void device_read(Lab__Device_Service *service,
     Lab__Reading out = LAB__READING__INIT;
 
     (void)service;
+    if (strcmp(in->key, "refuse") == 0) {
+        ht_fail(call, HT_EFAILED, in->value);
+        return;
+    }
     for (size_t i = 0; i < shadow->n_values; i++) {
         if (strcmp(shadow->values[i]->key, in->key) == 0) {
             out.value = shadow->values[i]->value;

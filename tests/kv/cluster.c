@@ -272,3 +272,29 @@ const char *cluster_reason(void)
 {
     return last.words;
 }
+
+uint64_t cluster_put(ht_node *node, const char *key, const char *text)
+{
+    uint64_t revision = 0;
+    ht_err err =
+        ht_kv_put(node, NULL, key, text, strlen(text), NULL, &revision);
+
+    if (err != HT_OK) {
+        print_error("put %s: %s: %s\n", key, ht_errname(err), ht_kv_reason());
+    }
+    CHECK_OK(err);
+    return revision;
+}
+
+void cluster_expect(ht_node *node, const char *key, const char *text)
+{
+    ht_kv_value value = {0};
+    ht_err err = ht_kv_get(node, NULL, key, false, &value);
+
+    if (err != HT_OK) {
+        print_error("get %s: %s: %s\n", key, ht_errname(err), ht_kv_reason());
+    }
+    CHECK_OK(err);
+    assert_string_equal(value.data, text);
+    ht_kv_value_fini(&value);
+}

@@ -46,6 +46,11 @@ void cluster_transfer(struct cluster *c, size_t i);
 /* Which member leads; waits for one. */
 size_t cluster_leader(struct cluster *c);
 
+/* Writes a text, which must succeed, and returns the revision. */
+uint64_t cluster_put(ht_node *node, const char *key, const char *text);
+/* Checks that the key has that text. */
+void cluster_expect(ht_node *node, const char *key, const char *text);
+
 /* One call of a front from this thread: the reply, decoded anew and the
  * caller's; NULL: see cluster_error() and ht_kv_reason()'s like. */
 ProtobufCMessage *cluster_call(ht_node *node,

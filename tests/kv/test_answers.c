@@ -2,23 +2,7 @@
 /* Stored answers are part of the state, so they must agree with those of other
  * releases, whatever the caller is told. */
 #include "proto/pb.h"
-#include "tests/kv/machine.h"
-
-static struct machine m;
-
-static int setup(void **state)
-{
-    (void)state;
-    machine_start(&m);
-    return 0;
-}
-
-static int teardown(void **state)
-{
-    (void)state;
-    machine_end(&m);
-    return 0;
-}
+#include "tests/kv/one_machine.h"
 
 /* ---- reads in a transaction --------------------------------------------- */
 
@@ -46,9 +30,8 @@ static TxnReply *read_around_a_write(void)
     return machine_txn(&m, &txn);
 }
 
-static void test_a_read_has_the_revision_of_the_writes_before_it(void **state)
+TEST(test_a_read_has_the_revision_of_the_writes_before_it)
 {
-    (void)state;
     machine_put(&m, "a", "1");
     m.client = "script";
     for (int repeated = 0; repeated < 2; repeated++) {
@@ -62,13 +45,12 @@ static void test_a_read_has_the_revision_of_the_writes_before_it(void **state)
     }
 }
 
-static void test_the_stored_answer_is_that_of_release_0_2_0(void **state)
+TEST(test_the_stored_answer_is_that_of_release_0_2_0)
 {
     struct hti_pb_in in;
     ht_bytes stored;
     TxnReply *reply;
 
-    (void)state;
     machine_put(&m, "a", "1");
     m.client = "script";
     hardtack__kv__txn_reply__free_unpacked(read_around_a_write(), NULL);
@@ -101,11 +83,10 @@ static void repeat_the_request(void)
     CHECK(machine_get(&m, "a") == NULL);
 }
 
-static void test_answers_of_the_oldest_snapshots_are_converted(void **state)
+TEST(test_answers_of_the_oldest_snapshots_are_converted)
 {
     ht_bytes snapshot = {old_snapshot, sizeof(old_snapshot) - 1};
 
-    (void)state;
     CHECK_OK(machine_restore(m.kv, snapshot, 5));
     repeat_the_request();
 
@@ -116,11 +97,10 @@ static void test_answers_of_the_oldest_snapshots_are_converted(void **state)
     free((void *)(uintptr_t)snapshot.data);
 }
 
-static void test_a_snapshot_tells_its_format(void **state)
+TEST(test_a_snapshot_tells_its_format)
 {
     uint8_t newer[sizeof(old_snapshot)];
 
-    (void)state;
     memcpy(newer, old_snapshot, sizeof(newer));
     newer[4] = 9;
     assert_int_equal(hts_kv_snapshot_format((ht_bytes){newer, sizeof(newer)}),
@@ -128,9 +108,4 @@ static void test_a_snapshot_tells_its_format(void **state)
     assert_int_equal(hts_kv_snapshot_format((ht_bytes){newer, 5}), 0);
 }
 
-#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
-
-CHECK_MAIN(TEST(test_a_read_has_the_revision_of_the_writes_before_it),
-           TEST(test_the_stored_answer_is_that_of_release_0_2_0),
-           TEST(test_answers_of_the_oldest_snapshots_are_converted),
-           TEST(test_a_snapshot_tells_its_format))
+CHECK_MAIN(setup, teardown)

@@ -27,45 +27,21 @@ static int teardown(void **state)
     return 0;
 }
 
-static void put(ht_node *node, const char *key, const char *text)
-{
-    ht_err err = ht_kv_put(node, NULL, key, text, strlen(text), NULL, NULL);
-
-    if (err != HT_OK) {
-        print_error("put %s: %s: %s\n", key, ht_errname(err), ht_kv_reason());
-    }
-    CHECK_OK(err);
-}
-
-static void expect(ht_node *node, const char *key, const char *text)
-{
-    ht_kv_value value = {0};
-    ht_err err = ht_kv_get(node, NULL, key, false, &value);
-
-    if (err != HT_OK) {
-        print_error("get %s: %s: %s\n", key, ht_errname(err), ht_kv_reason());
-    }
-    CHECK_OK(err);
-    assert_string_equal(value.data, text);
-    ht_kv_value_fini(&value);
-}
-
-static void test_any_node_answers(void **state)
+TEST(test_any_node_answers)
 {
     uint64_t revision = 0;
     ht_kv_value value = {0};
 
-    (void)state;
     for (size_t i = 0; i < 3; i++) {
         char key[16];
 
         snprintf(key, sizeof(key), "from-%zu", i);
-        put(c.members[i].node, key, "x");
-        expect(c.members[(i + 1) % 3].node, key, "x");
-        expect(client, key, "x");
+        cluster_put(c.members[i].node, key, "x");
+        cluster_expect(c.members[(i + 1) % 3].node, key, "x");
+        cluster_expect(client, key, "x");
     }
-    put(client, "from-client", "y");
-    expect(c.members[2].node, "from-client", "y");
+    cluster_put(client, "from-client", "y");
+    cluster_expect(c.members[2].node, "from-client", "y");
     CHECK_OK(ht_kv_swap(client, NULL, "lock", 0, "me", 2, NULL, &revision));
     CHECK_ERR(
         ht_kv_swap(c.members[1].node, NULL, "lock", 0, "you", 3, NULL, NULL),
@@ -91,64 +67,14 @@ static bool stale_has(ht_node *node)
     return has;
 }
 
-static void test_stale_reads(void **state)
-{
-    (void)state;
-    put(client, "stale", "x");
-    for (size_t i = 0; i < 3; i++) {
-        WAIT_FOR(stale_has(c.members[i].node));
-    }
-    /* Without a majority too. */
-    cluster_down(&c, 0);
-    cluster_down(&c, 1);
-    CHECK(stale_has(c.members[2].node));
-    cluster_up(&c, 0);
-    cluster_up(&c, 1);
-    expect(client, "stale", "x");
-}
-
-static void test_writes_go_on_without_the_leader(void **state)
-{
-    (void)state;
-    put(client, "before", "1");
-    for (unsigned round = 0; round < 2; round++) {
-        size_t leader = cluster_leader(&c);
-
-        cluster_down(&c, leader);
-        put(client, "after", "2"); /* tried until there is a new one */
-        expect(client, "before", "1");
-        cluster_up(&c, leader);
-    }
-    expect(c.members[0].node, "after", "2");
-}
-
-static void test_without_a_majority(void **state)
-{
-    ht_kv_value value = {0};
-    size_t leader = cluster_leader(&c);
-
-    (void)state;
-    put(client, "k", "1");
-    cluster_down(&c, (leader + 1) % 3);
-    cluster_down(&c, (leader + 2) % 3);
-    CHECK_ERR(ht_kv_get(client, NULL, "k", false, &value), HT_EFAILED);
-    CHECK(strncmp(ht_kv_reason(), "no_leader: ", 11) == 0);
-    CHECK_ERR(ht_kv_put(client, NULL, "k", "2", 1, NULL, NULL), HT_EFAILED);
-    cluster_up(&c, (leader + 1) % 3);
-    put(client, "k", "3");
-    cluster_up(&c, (leader + 2) % 3);
-    expect(client, "k", "3");
-}
-
 /* ---- exactly once ------------------------------------------------------- */
 
-static void test_sent_again_elsewhere(void **state)
+TEST(test_sent_again_elsewhere)
 {
     PutRequest request = HARDTACK__KV__PUT_REQUEST__INIT;
     RequestId id = HARDTACK__KV__REQUEST_ID__INIT;
     uint64_t revision = 0;
 
-    (void)state;
     id.client = (char *)"me";
     id.sequence = 1;
     request.key = (char *)"k";
@@ -185,9 +111,8 @@ refuses(const char *method, const char *bytes, ht_err err, const char *words)
     ht_reply_fini(&reply);
 }
 
-static void test_bytes_that_are_no_request(void **state)
+TEST(test_bytes_that_are_no_request)
 {
-    (void)state;
     refuses("Put", "\x09short", HT_EARGS, "");
     refuses("Put", "\x03\xff\xff\xff", HT_EARGS,
             "bad_request: it cannot be read");
@@ -212,13 +137,12 @@ static bool is_gone(const char *key)
     return err == HT_ENOENT;
 }
 
-static void test_time_to_live(void **state)
+TEST(test_time_to_live)
 {
     const ht_kv_put_opts opts = {.ttl_ms = 300};
 
-    (void)state;
     CHECK_OK(ht_kv_put(client, NULL, "short", "x", 1, &opts, NULL));
-    expect(client, "short", "x");
+    cluster_expect(client, "short", "x");
     WAIT_FOR(is_gone("short"));
 }
 
@@ -235,12 +159,11 @@ static uint64_t shown_ttl(ht_node *node, const char *key)
 
 /* Nobody writes, and the lead changes hands as soon as another member has heard
  * of some time: the key ends all the same. */
-static void test_time_goes_on_with_every_leader(void **state)
+TEST(test_time_goes_on_with_every_leader)
 {
     ht_kv_put_opts opts = {.ttl_ms = 2500};
     uint64_t left = opts.ttl_ms;
 
-    (void)state;
     CHECK_OK(ht_kv_put(client, NULL, "idle", "x", 1, &opts, NULL));
     for (size_t i = 0; i < 3; i++) {
         WAIT_FOR(shown_ttl(c.members[i].node, "idle") > 0);
@@ -268,35 +191,6 @@ static uint64_t grant(uint64_t ttl_ms)
     lease = reply->lease;
     hardtack__kv__lease_reply__free_unpacked(reply, NULL);
     return lease;
-}
-
-static void test_leases(void **state)
-{
-    LeaseRequest request = HARDTACK__KV__LEASE_REQUEST__INIT;
-    ht_kv_put_opts opts = {.lease = grant(1000)};
-    LeaseReply *reply;
-
-    (void)state;
-    CHECK_OK(ht_kv_put(client, NULL, "held", "x", 1, &opts, NULL));
-    request.lease = opts.lease;
-    request.want_keys = true;
-    reply = (LeaseReply *)cluster_call(client, "LeaseInfo", &request.base);
-    CHECK(reply != NULL && reply->n_keys == 1 && reply->remaining_ms > 0);
-    assert_string_equal(reply->keys[0], "held");
-    hardtack__kv__lease_reply__free_unpacked(reply, NULL);
-    /* The time it has is not cut short by a new leader. */
-    cluster_down(&c, cluster_leader(&c));
-    reply = (LeaseReply *)cluster_call(client, "LeaseKeepAlive", &request.base);
-    CHECK(reply != NULL);
-    hardtack__kv__lease_reply__free_unpacked(reply, NULL);
-    WAIT_FOR(is_gone("held"));
-    CHECK(cluster_call(client, "LeaseKeepAlive", &request.base) == NULL);
-    CHECK(strncmp(cluster_reason(), "no_lease: ", 10) == 0);
-    for (size_t i = 0; i < 3; i++) {
-        if (c.members[i].node == NULL) {
-            cluster_up(&c, i);
-        }
-    }
 }
 
 /* ---- watching ----------------------------------------------------------- */
@@ -420,21 +314,20 @@ static bool has_all(struct watcher *w)
     return has;
 }
 
-static void test_watch(void **state)
+TEST(test_watch)
 {
     static struct watcher local, remote, late;
     uint64_t first = 0;
     ht_ref refs[3];
 
-    (void)state;
     CHECK_OK(ht_kv_put(client, NULL, "w/first", "0", 1, NULL, &first));
     refs[0] = watch(&local, c.members[1].node, first + 1);
     refs[1] = watch(&remote, client, first + 1);
     WAIT_FOR(is_watching(&local));
     WAIT_FOR(is_watching(&remote));
-    put(client, "w/a", "1");
-    put(client, "other", "2");
-    put(client, "w/b", "3");
+    cluster_put(client, "w/a", "1");
+    cluster_put(client, "other", "2");
+    cluster_put(client, "w/b", "3");
     CHECK_OK(ht_kv_del(client, NULL, "w/a"));
     WAIT_FOR(has_all(&local));
     WAIT_FOR(has_all(&remote));
@@ -500,7 +393,7 @@ static void crowd_terminate(ht_actor *self, const ht_exit *why)
 }
 
 /* The member that tells them goes on to lead, and others can watch, too. */
-static void test_many_watchers(void **state)
+TEST(test_many_watchers)
 {
     static const ht_behavior behavior = {
         .init = crowd_init, .handle = crowd_told, .terminate = crowd_terminate};
@@ -512,7 +405,6 @@ static void test_many_watchers(void **state)
     double term = node_metric(node, "hardtack_store_term");
     ht_ref refs[2];
 
-    (void)state;
     CHECK_OK(ht_spawn(node, &spec, &refs[0]));
     WAIT_FOR(crowd.watching + crowd.refused == CROWD + 100);
     CHECK(crowd.refused >= 100);
@@ -521,7 +413,7 @@ static void test_many_watchers(void **state)
     CHECK_OK(
         ht_kv_put(client, NULL, "crowd", value, sizeof(value), NULL, NULL));
     WAIT_FOR(crowd.told > 0);
-    put(client, "meanwhile", "x");
+    cluster_put(client, "meanwhile", "x");
     for (size_t i = 0; i < 3; i++) {
         CHECK(node_metric(c.members[i].node, "hardtack_store_term") == term);
     }
@@ -532,18 +424,17 @@ static void test_many_watchers(void **state)
 static void *put_later(void *arg)
 {
     (void)poll(NULL, 0, 50);
-    put(arg, "c/late", "x");
+    cluster_put(arg, "c/late", "x");
     return NULL;
 }
 
-static void test_changes(void **state)
+TEST(test_changes)
 {
     ChangesRequest request = HARDTACK__KV__CHANGES_REQUEST__INIT;
     ChangesReply *reply;
     pthread_t thread;
 
-    (void)state;
-    put(client, "c/1", "x");
+    cluster_put(client, "c/1", "x");
     request.what_case = HARDTACK__KV__CHANGES_REQUEST__WHAT_PREFIX;
     request.prefix = (char *)"c/";
     request.from_revision = 1;
@@ -589,45 +480,15 @@ static bool stale_is(ht_node *node, const char *key, const char *text)
     return is;
 }
 
-/* Its node asks the others; before, it was its own member's old state. */
-static void test_removed(void **state)
-{
-    static struct watcher before, after;
-    size_t out = (cluster_leader(&c) + 1) % 3;
-    ht_node *node = c.members[out].node;
-    uint64_t revision = 0;
-    ht_ref refs[2];
-
-    (void)state;
-    CHECK_OK(ht_kv_put(client, NULL, "removed", "old", 3, NULL, &revision));
-    WAIT_FOR(stale_is(node, "removed", "old"));
-    refs[0] = watch(&before, node, revision + 1);
-    WAIT_FOR(is_watching(&before));
-    cluster_remove(&c, out);
-    WAIT_FOR(has_ended(&before));
-    assert_string_equal(before.ended,
-                        "unknown: the member was removed from its group");
-    put(client, "removed", "new");
-    WAIT_FOR(stale_is(node, "removed", "new"));
-    refs[1] = watch(&after, node, revision + 1);
-    WAIT_FOR(is_watching(&after));
-    put(client, "w/a", "1");
-    CHECK_OK(ht_kv_del(client, NULL, "w/a"));
-    WAIT_FOR(has_all(&after));
-    CHECK_OK(ht_stop(node, refs[0], NULL));
-    CHECK_OK(ht_stop(node, refs[1], NULL));
-}
-
 /* ---- looking in --------------------------------------------------------- */
 
-static void test_status(void **state)
+TEST(test_status)
 {
     Hardtack__Empty request = HARDTACK__EMPTY__INIT;
     size_t leader = cluster_leader(&c);
     StatusReply *reply;
 
-    (void)state;
-    put(client, "k", "x");
+    cluster_put(client, "k", "x");
     reply = (StatusReply *)cluster_call(c.members[leader].node, "Status",
                                         &request.base);
     CHECK(reply != NULL);
@@ -652,14 +513,13 @@ static void test_status(void **state)
 }
 
 /* They are read in this thread, while the member's actor counts. */
-static void test_metrics(void **state)
+TEST(test_metrics)
 {
     ht_node *node = c.members[cluster_leader(&c)].node;
     double before = node_metric(node, "hardtack_store_revision");
 
-    (void)state;
     for (unsigned i = 0; i < 20; i++) {
-        put(client, "counted", "x");
+        cluster_put(client, "counted", "x");
         CHECK(node_metric(node, "hardtack_store_up") == 1);
     }
     WAIT_FOR(node_metric(node, "hardtack_store_revision") >= before + 20);
@@ -672,25 +532,110 @@ static void test_metrics(void **state)
     ht_node_set_fault(node, "hardtack.raft.kv", NULL);
 }
 
+TEST(test_leases)
+{
+    LeaseRequest request = HARDTACK__KV__LEASE_REQUEST__INIT;
+    ht_kv_put_opts opts = {.lease = grant(1000)};
+    LeaseReply *reply;
+
+    CHECK_OK(ht_kv_put(client, NULL, "held", "x", 1, &opts, NULL));
+    request.lease = opts.lease;
+    request.want_keys = true;
+    reply = (LeaseReply *)cluster_call(client, "LeaseInfo", &request.base);
+    CHECK(reply != NULL && reply->n_keys == 1 && reply->remaining_ms > 0);
+    assert_string_equal(reply->keys[0], "held");
+    hardtack__kv__lease_reply__free_unpacked(reply, NULL);
+    /* The time it has is not cut short by a new leader. */
+    cluster_down(&c, cluster_leader(&c));
+    reply = (LeaseReply *)cluster_call(client, "LeaseKeepAlive", &request.base);
+    CHECK(reply != NULL);
+    hardtack__kv__lease_reply__free_unpacked(reply, NULL);
+    WAIT_FOR(is_gone("held"));
+    CHECK(cluster_call(client, "LeaseKeepAlive", &request.base) == NULL);
+    CHECK(strncmp(cluster_reason(), "no_lease: ", 10) == 0);
+    for (size_t i = 0; i < 3; i++) {
+        if (c.members[i].node == NULL) {
+            cluster_up(&c, i);
+        }
+    }
+}
+
+TEST(test_stale_reads)
+{
+    cluster_put(client, "stale", "x");
+    for (size_t i = 0; i < 3; i++) {
+        WAIT_FOR(stale_has(c.members[i].node));
+    }
+    /* Without a majority too. */
+    cluster_down(&c, 0);
+    cluster_down(&c, 1);
+    CHECK(stale_has(c.members[2].node));
+    cluster_up(&c, 0);
+    cluster_up(&c, 1);
+    cluster_expect(client, "stale", "x");
+}
+
+TEST(test_writes_go_on_without_the_leader)
+{
+    cluster_put(client, "before", "1");
+    for (unsigned round = 0; round < 2; round++) {
+        size_t leader = cluster_leader(&c);
+
+        cluster_down(&c, leader);
+        cluster_put(client, "after", "2"); /* tried until there is a new one */
+        cluster_expect(client, "before", "1");
+        cluster_up(&c, leader);
+    }
+    cluster_expect(c.members[0].node, "after", "2");
+}
+
+TEST(test_without_a_majority)
+{
+    ht_kv_value value = {0};
+    size_t leader = cluster_leader(&c);
+
+    cluster_put(client, "k", "1");
+    cluster_down(&c, (leader + 1) % 3);
+    cluster_down(&c, (leader + 2) % 3);
+    CHECK_ERR(ht_kv_get(client, NULL, "k", false, &value), HT_EFAILED);
+    CHECK(strncmp(ht_kv_reason(), "no_leader: ", 11) == 0);
+    CHECK_ERR(ht_kv_put(client, NULL, "k", "2", 1, NULL, NULL), HT_EFAILED);
+    cluster_up(&c, (leader + 1) % 3);
+    cluster_put(client, "k", "3");
+    cluster_up(&c, (leader + 2) % 3);
+    cluster_expect(client, "k", "3");
+}
+
+/* Its node asks the others, and not its own member, whose state is old.  This
+ * test leaves two members, so it comes last. */
+TEST(test_removed)
+{
+    static struct watcher before, after;
+    size_t out = (cluster_leader(&c) + 1) % 3;
+    ht_node *node = c.members[out].node;
+    uint64_t revision = 0;
+    ht_ref refs[2];
+
+    CHECK_OK(ht_kv_put(client, NULL, "removed", "old", 3, NULL, &revision));
+    WAIT_FOR(stale_is(node, "removed", "old"));
+    refs[0] = watch(&before, node, revision + 1);
+    WAIT_FOR(is_watching(&before));
+    cluster_remove(&c, out);
+    WAIT_FOR(has_ended(&before));
+    assert_string_equal(before.ended,
+                        "unknown: the member was removed from its group");
+    cluster_put(client, "removed", "new");
+    WAIT_FOR(stale_is(node, "removed", "new"));
+    refs[1] = watch(&after, node, revision + 1);
+    WAIT_FOR(is_watching(&after));
+    cluster_put(client, "w/a", "1");
+    CHECK_OK(ht_kv_del(client, NULL, "w/a"));
+    WAIT_FOR(has_all(&after));
+    CHECK_OK(ht_stop(node, refs[0], NULL));
+    CHECK_OK(ht_stop(node, refs[1], NULL));
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_any_node_answers),
-        cmocka_unit_test(test_sent_again_elsewhere),
-        cmocka_unit_test(test_bytes_that_are_no_request),
-        cmocka_unit_test(test_time_to_live),
-        cmocka_unit_test(test_time_goes_on_with_every_leader),
-        cmocka_unit_test(test_watch),
-        cmocka_unit_test(test_many_watchers),
-        cmocka_unit_test(test_changes),
-        cmocka_unit_test(test_status),
-        cmocka_unit_test(test_metrics),
-        cmocka_unit_test(test_leases),
-        cmocka_unit_test(test_stale_reads),
-        cmocka_unit_test(test_writes_go_on_without_the_leader),
-        cmocka_unit_test(test_without_a_majority),
-        cmocka_unit_test(test_removed), /* two are left */
-    };
-
-    return cmocka_run_group_tests(tests, setup, teardown);
+    return check_run_sharing(setup, teardown);
 }

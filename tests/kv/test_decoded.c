@@ -22,11 +22,10 @@ static const Command *find(const char *text)
     return hts_kv_decoded_find(&list, (ht_bytes){text, strlen(text)});
 }
 
-static void test_only_the_same_bytes_find_a_command(void **state)
+TEST(test_only_the_same_bytes_find_a_command)
 {
     struct hts_kv_decoded *first, *second;
 
-    (void)state;
     hts_kv_decoded_init(&list);
     first = add(&commands[0], "abc", 3);
     second = add(&commands[1], "abd", 3);
@@ -38,12 +37,11 @@ static void test_only_the_same_bytes_find_a_command(void **state)
     CHECK(find("abd") == NULL);
 }
 
-static void test_few_and_small_commands_are_kept(void **state)
+TEST(test_few_and_small_commands_are_kept)
 {
     static const uint8_t large[HTI_KV_DECODED_BYTES_MAX + 1];
     struct hts_kv_decoded *kept[HTI_KV_DECODED_MAX];
 
-    (void)state;
     hts_kv_decoded_init(&list);
     CHECK(add(commands, large, sizeof(large)) == NULL);
     for (size_t i = 0; i < HTI_KV_DECODED_MAX; i++) {
@@ -58,5 +56,4 @@ static void test_few_and_small_commands_are_kept(void **state)
     CHECK(list.count == 0);
 }
 
-CHECK_MAIN(cmocka_unit_test(test_only_the_same_bytes_find_a_command),
-           cmocka_unit_test(test_few_and_small_commands_are_kept))
+CHECK_MAIN(NULL, NULL)

@@ -395,9 +395,8 @@ static void run(uint64_t seed)
 
 static uint64_t first_seed = 1, seeds = 60;
 
-static void test_like_the_model(void **state)
+TEST(test_like_the_model)
 {
-    (void)state;
     for (uint64_t seed = first_seed; seed < first_seed + seeds; seed++) {
         run(seed);
     }
@@ -405,11 +404,9 @@ static void test_like_the_model(void **state)
 
 int main(int argc, char **argv)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_like_the_model)};
-
     if (argc > 1) {
         first_seed = strtoull(argv[1], NULL, 10);
         seeds = argc > 2 ? strtoull(argv[2], NULL, 10) : 1;
     }
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return check_run(NULL, NULL);
 }

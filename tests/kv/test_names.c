@@ -80,143 +80,6 @@ static void up_again(size_t i)
 
 /* ---- names -------------------------------------------------------------- */
 
-static void test_one_owner(void **state)
-{
-    struct owner one, two;
-    ht_node *a = c.members[0].node, *b = c.members[1].node;
-    ht_ref ref_a = spawn_owner(a, &one), ref_b = spawn_owner(b, &two), found;
-    uint64_t first = 0, second = 0, token = 0;
-    char text[300], expected[300];
-
-    (void)state;
-    CHECK_ERR(ht_whereis_global(a, "boss", &found, NULL), HT_ENOENT);
-    CHECK_OK(ht_register_global(a, "boss", ref_a, &first));
-    CHECK_ERR(ht_register_global(b, "boss", ref_b, NULL), HT_EEXIST);
-    CHECK_ERR(ht_register_global(a, "boss", ref_a, NULL), HT_EEXIST);
-    CHECK_ERR(ht_register_global(a, "", ref_a, NULL), HT_EINVAL);
-    CHECK_ERR(ht_global_start(a, &(ht_global_config){0}), HT_EEXIST);
-    for (size_t i = 0; i < 3; i++) {
-        CHECK_OK(ht_whereis_global(c.members[i].node, "boss", &found, &token));
-        CHECK(token == first);
-        (void)ht_ref_format(c.members[i].node, found, text, sizeof(text));
-        (void)ht_ref_format(a, ref_a, expected, sizeof(expected));
-        assert_string_equal(text, expected);
-    }
-    CHECK_OK(ht_unregister_global(a, "boss"));
-    CHECK_ERR(ht_unregister_global(a, "boss"), HT_ENOENT);
-    WAIT_FOR(ht_register_global(b, "boss", ref_b, &second) == HT_OK);
-    CHECK(second > first);
-    /* It ends: the name is free. */
-    CHECK_OK(ht_stop(b, ref_b, NULL));
-    WAIT_FOR(ht_register_global(a, "boss", ref_a, &token) == HT_OK);
-    CHECK(token > second);
-    CHECK_ERR(ht_register_global(b, "other", ref_b, NULL), HT_ENOPROC);
-    CHECK_OK(ht_stop(a, ref_a, NULL));
-    WAIT_FOR(ht_whereis_global(b, "boss", &found, NULL) == HT_ENOENT);
-}
-
-static void test_the_owner_s_node_dies(void **state)
-{
-    struct owner one, two;
-    ht_ref ref_a = spawn_owner(c.members[1].node, &one);
-    ht_ref ref_b = spawn_owner(c.members[2].node, &two);
-    uint64_t first = 0, second = 0;
-
-    (void)state;
-    WAIT_FOR(ht_register_global(c.members[1].node, "boss", ref_a, &first) ==
-             HT_OK);
-    cluster_down(&c, 1);
-    WAIT_FOR(ht_register_global(c.members[2].node, "boss", ref_b, &second) ==
-             HT_OK);
-    CHECK(second > first);
-    up_again(1);
-    CHECK_OK(ht_stop(c.members[2].node, ref_b, NULL));
-}
-
-/* A name is given back while nobody leads: it becomes free all the same, though
- * the lease that it hangs on lives on. */
-static void test_given_back_without_a_leader(void **state)
-{
-    const ht_global_config long_leases = {.lease_ms = 20000};
-    struct owner one;
-    ht_ref ref, found;
-    ht_node *a;
-
-    (void)state;
-    cluster_down(&c, 0);
-    c.config.request_timeout_ms = 300;
-    cluster_up(&c, 0);
-    c.config.request_timeout_ms = 0;
-    a = c.members[0].node;
-    CHECK_OK(ht_global_start(a, &long_leases));
-    ref = spawn_owner(a, &one);
-    WAIT_FOR(ht_register_global(a, "left", ref, NULL) == HT_OK);
-
-    cluster_down(&c, 1);
-    cluster_down(&c, 2);
-    CHECK_OK(ht_unregister_global(a, "left"));
-    CHECK_ERR(ht_kv_put(a, NULL, "k", "v", 1, NULL, NULL), HT_EFAILED);
-    CHECK_ERR(ht_kv_put(a, NULL, "k", "v", 1, NULL, NULL), HT_EFAILED);
-    up_again(1);
-    up_again(2);
-    WAIT_FOR(ht_whereis_global(c.members[1].node, "left", &found, NULL) ==
-             HT_ENOENT);
-    CHECK(one.lost == 0);
-
-    cluster_down(&c, 0);
-    up_again(0);
-}
-
-/* A node that cannot reach the store tells the owner, before another can hold
- * the name. */
-static void test_cut_off(void **state)
-{
-    struct owner one, two;
-    ht_node *a = c.members[0].node;
-    ht_ref ref_a = spawn_owner(a, &one), ref_b;
-    uint64_t first = 0, second = 0;
-
-    (void)state;
-    WAIT_FOR(ht_register_global(a, "boss", ref_a, &first) == HT_OK);
-    cluster_down(&c, 1);
-    cluster_down(&c, 2);
-    WAIT_FOR(one.lost != 0);
-    CHECK(one.lost == first);
-    up_again(1);
-    up_again(2);
-    ref_b = spawn_owner(c.members[1].node, &two);
-    WAIT_FOR(ht_register_global(c.members[1].node, "boss", ref_b, &second) ==
-             HT_OK);
-    CHECK(second > first);
-    CHECK_OK(ht_stop(c.members[1].node, ref_b, NULL));
-    CHECK_OK(ht_stop(a, ref_a, NULL));
-}
-
-/* The others go on without it: they hold the name only after the owner was
- * told that it does not any more. */
-static void test_cut_off_from_the_majority(void **state)
-{
-    struct owner one, two;
-    ht_node *outside = cluster_client(&c);
-    ht_node *inside = c.members[0].node;
-    ht_ref ref_a = spawn_owner(outside, &one);
-    ht_ref ref_b = spawn_owner(inside, &two);
-    uint64_t first = 0, second = 0, held_ms;
-
-    (void)state;
-    use_short_leases(outside);
-    WAIT_FOR(ht_register_global(outside, "boss", ref_a, &first) == HT_OK);
-    for (size_t i = 0; i < 3; i++) {
-        CHECK_OK(ht_disconnect(outside, ht_node_name(c.members[i].node)));
-    }
-    WAIT_FOR(ht_register_global(inside, "boss", ref_b, &second) == HT_OK);
-    held_ms = clock_ms();
-    CHECK(second > first);
-    CHECK(one.lost == first && one.lost_ms <= held_ms);
-    ht_node_free(outside);
-    CHECK_OK(ht_stop(inside, ref_b, NULL));
-}
-
 /* ---- a singleton -------------------------------------------------------- */
 
 static atomic_uint running;
@@ -296,14 +159,159 @@ static size_t runs_on(uint64_t above)
     return 0;
 }
 
-static void test_a_singleton(void **state)
+/* A late answer must not make an owner after the lease may have ended. */
+TEST(test_a_lease_ends_by_the_clock)
+{
+    struct hts_kv_local_lease lease = {
+        .node = c.members[0].node, .id = 1, .ttl_ms = 60000};
+
+    lease.deadline_ms = ht_now_ms(lease.node) + lease.ttl_ms;
+    CHECK(hts_kv_local_lease_holds(&lease));
+    lease.deadline_ms -= lease.ttl_ms - lease.ttl_ms / 10;
+    CHECK(!hts_kv_local_lease_holds(&lease));
+    lease.id = 0;
+    CHECK(!hts_kv_local_lease_holds(&lease));
+}
+
+TEST(test_one_owner)
+{
+    struct owner one, two;
+    ht_node *a = c.members[0].node, *b = c.members[1].node;
+    ht_ref ref_a = spawn_owner(a, &one), ref_b = spawn_owner(b, &two), found;
+    uint64_t first = 0, second = 0, token = 0;
+    char text[300], expected[300];
+
+    CHECK_ERR(ht_whereis_global(a, "boss", &found, NULL), HT_ENOENT);
+    CHECK_OK(ht_register_global(a, "boss", ref_a, &first));
+    CHECK_ERR(ht_register_global(b, "boss", ref_b, NULL), HT_EEXIST);
+    CHECK_ERR(ht_register_global(a, "boss", ref_a, NULL), HT_EEXIST);
+    CHECK_ERR(ht_register_global(a, "", ref_a, NULL), HT_EINVAL);
+    CHECK_ERR(ht_global_start(a, &(ht_global_config){0}), HT_EEXIST);
+    for (size_t i = 0; i < 3; i++) {
+        CHECK_OK(ht_whereis_global(c.members[i].node, "boss", &found, &token));
+        CHECK(token == first);
+        (void)ht_ref_format(c.members[i].node, found, text, sizeof(text));
+        (void)ht_ref_format(a, ref_a, expected, sizeof(expected));
+        assert_string_equal(text, expected);
+    }
+    CHECK_OK(ht_unregister_global(a, "boss"));
+    CHECK_ERR(ht_unregister_global(a, "boss"), HT_ENOENT);
+    WAIT_FOR(ht_register_global(b, "boss", ref_b, &second) == HT_OK);
+    CHECK(second > first);
+    /* It ends: the name is free. */
+    CHECK_OK(ht_stop(b, ref_b, NULL));
+    WAIT_FOR(ht_register_global(a, "boss", ref_a, &token) == HT_OK);
+    CHECK(token > second);
+    CHECK_ERR(ht_register_global(b, "other", ref_b, NULL), HT_ENOPROC);
+    CHECK_OK(ht_stop(a, ref_a, NULL));
+    WAIT_FOR(ht_whereis_global(b, "boss", &found, NULL) == HT_ENOENT);
+}
+
+TEST(test_the_owner_s_node_dies)
+{
+    struct owner one, two;
+    ht_ref ref_a = spawn_owner(c.members[1].node, &one);
+    ht_ref ref_b = spawn_owner(c.members[2].node, &two);
+    uint64_t first = 0, second = 0;
+
+    WAIT_FOR(ht_register_global(c.members[1].node, "boss", ref_a, &first) ==
+             HT_OK);
+    cluster_down(&c, 1);
+    WAIT_FOR(ht_register_global(c.members[2].node, "boss", ref_b, &second) ==
+             HT_OK);
+    CHECK(second > first);
+    up_again(1);
+    CHECK_OK(ht_stop(c.members[2].node, ref_b, NULL));
+}
+
+/* A name is given back while nobody leads: it becomes free all the same, though
+ * the lease that it hangs on lives on. */
+TEST(test_given_back_without_a_leader)
+{
+    const ht_global_config long_leases = {.lease_ms = 20000};
+    struct owner one;
+    ht_ref ref, found;
+    ht_node *a;
+
+    cluster_down(&c, 0);
+    c.config.request_timeout_ms = 300;
+    cluster_up(&c, 0);
+    c.config.request_timeout_ms = 0;
+    a = c.members[0].node;
+    CHECK_OK(ht_global_start(a, &long_leases));
+    ref = spawn_owner(a, &one);
+    WAIT_FOR(ht_register_global(a, "left", ref, NULL) == HT_OK);
+
+    cluster_down(&c, 1);
+    cluster_down(&c, 2);
+    CHECK_OK(ht_unregister_global(a, "left"));
+    CHECK_ERR(ht_kv_put(a, NULL, "k", "v", 1, NULL, NULL), HT_EFAILED);
+    CHECK_ERR(ht_kv_put(a, NULL, "k", "v", 1, NULL, NULL), HT_EFAILED);
+    up_again(1);
+    up_again(2);
+    WAIT_FOR(ht_whereis_global(c.members[1].node, "left", &found, NULL) ==
+             HT_ENOENT);
+    CHECK(one.lost == 0);
+
+    cluster_down(&c, 0);
+    up_again(0);
+}
+
+/* A node that cannot reach the store tells the owner, before another can hold
+ * the name. */
+TEST(test_cut_off)
+{
+    struct owner one, two;
+    ht_node *a = c.members[0].node;
+    ht_ref ref_a = spawn_owner(a, &one), ref_b;
+    uint64_t first = 0, second = 0;
+
+    WAIT_FOR(ht_register_global(a, "boss", ref_a, &first) == HT_OK);
+    cluster_down(&c, 1);
+    cluster_down(&c, 2);
+    WAIT_FOR(one.lost != 0);
+    CHECK(one.lost == first);
+    up_again(1);
+    up_again(2);
+    ref_b = spawn_owner(c.members[1].node, &two);
+    WAIT_FOR(ht_register_global(c.members[1].node, "boss", ref_b, &second) ==
+             HT_OK);
+    CHECK(second > first);
+    CHECK_OK(ht_stop(c.members[1].node, ref_b, NULL));
+    CHECK_OK(ht_stop(a, ref_a, NULL));
+}
+
+/* The others go on without it: they hold the name only after the owner was
+ * told that it does not any more. */
+TEST(test_cut_off_from_the_majority)
+{
+    struct owner one, two;
+    ht_node *outside = cluster_client(&c);
+    ht_node *inside = c.members[0].node;
+    ht_ref ref_a = spawn_owner(outside, &one);
+    ht_ref ref_b = spawn_owner(inside, &two);
+    uint64_t first = 0, second = 0, held_ms;
+
+    use_short_leases(outside);
+    WAIT_FOR(ht_register_global(outside, "boss", ref_a, &first) == HT_OK);
+    for (size_t i = 0; i < 3; i++) {
+        CHECK_OK(ht_disconnect(outside, ht_node_name(c.members[i].node)));
+    }
+    WAIT_FOR(ht_register_global(inside, "boss", ref_b, &second) == HT_OK);
+    held_ms = clock_ms();
+    CHECK(second > first);
+    CHECK(one.lost == first && one.lost_ms <= held_ms);
+    ht_node_free(outside);
+    CHECK_OK(ht_stop(inside, ref_b, NULL));
+}
+
+TEST(test_a_singleton)
 {
     size_t at, next;
     ht_ref ref;
-    char keeper[] = "hardtack.singleton.only";
+    char runner[] = "hardtack.singleton.only";
     uint64_t token;
 
-    (void)state;
     for (size_t i = 0; i < 3; i++) {
         CHECK_OK(ht_singleton_start(c.members[i].node, &singleton));
     }
@@ -330,39 +338,14 @@ static void test_a_singleton(void **state)
     CHECK_OK(ht_singleton_stop(c.members[next].node, "only"));
     at = runs_on(token);
     CHECK(at != next);
-    WAIT_FOR(ht_ref_is_none(ht_whereis(c.members[next].node, keeper)));
+    WAIT_FOR(ht_ref_is_none(ht_whereis(c.members[next].node, runner)));
     CHECK_ERR(ht_singleton_stop(c.members[next].node, "only"), HT_ENOENT);
 
     CHECK(!two_at_once && !token_went_back);
     CHECK(running == 1);
 }
 
-/* A late answer must not make an owner after the lease may have ended. */
-static void test_a_lease_ends_by_the_clock(void **state)
-{
-    struct hts_kv_local_lease lease = {
-        .node = c.members[0].node, .id = 1, .ttl_ms = 60000};
-
-    (void)state;
-    lease.deadline_ms = ht_now_ms(lease.node) + lease.ttl_ms;
-    CHECK(hts_kv_local_lease_holds(&lease));
-    lease.deadline_ms -= lease.ttl_ms - lease.ttl_ms / 10;
-    CHECK(!hts_kv_local_lease_holds(&lease));
-    lease.id = 0;
-    CHECK(!hts_kv_local_lease_holds(&lease));
-}
-
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_a_lease_ends_by_the_clock),
-        cmocka_unit_test(test_one_owner),
-        cmocka_unit_test(test_the_owner_s_node_dies),
-        cmocka_unit_test(test_given_back_without_a_leader),
-        cmocka_unit_test(test_cut_off),
-        cmocka_unit_test(test_cut_off_from_the_majority),
-        cmocka_unit_test(test_a_singleton),
-    };
-
-    return cmocka_run_group_tests(tests, setup, teardown);
+    return check_run_sharing(setup, teardown);
 }

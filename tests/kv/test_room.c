@@ -160,9 +160,8 @@ static int teardown(void **state)
 
 /* ---- the cure ----------------------------------------------------------- */
 
-static void test_what_does_not_grow_is_accepted(void **state)
+TEST(test_what_does_not_grow_is_accepted)
 {
-    (void)state;
     CHECK(write_key("large", 20000) && write_key("pieces/1", 3000) &&
           write_key("pieces/2", 3000));
     fill_with_data();
@@ -178,9 +177,8 @@ static void test_what_does_not_grow_is_accepted(void **state)
     CHECK(machine_get(&m, "large") == NULL);
 }
 
-static void test_a_key_is_freed_only_once(void **state)
+TEST(test_a_key_is_freed_only_once)
 {
-    (void)state;
     CHECK(write_key("old/key", 5000));
     fill_with_data();
     del("old/key");
@@ -190,9 +188,8 @@ static void test_a_key_is_freed_only_once(void **state)
     CHECK(!commit());
 }
 
-static void test_either_branch_may_be_taken(void **state)
+TEST(test_either_branch_may_be_taken)
 {
-    (void)state;
     fill_with_data();
     put("new", 1000);
     t.request.otherwise = t.list;
@@ -201,11 +198,10 @@ static void test_either_branch_may_be_taken(void **state)
     CHECK(!commit());
 }
 
-static void test_a_repeated_request_gets_its_answer(void **state)
+TEST(test_a_repeated_request_gets_its_answer)
 {
     RequestId id = HARDTACK__KV__REQUEST_ID__INIT;
 
-    (void)state;
     id.client = (char *)"script";
     for (int i = 0; i < 2; i++) {
         put("order", 1000);
@@ -222,11 +218,10 @@ static void test_a_repeated_request_gets_its_answer(void **state)
 
 /* ---- writes in progress ------------------------------------------------- */
 
-static void test_writes_in_progress_take_room(void **state)
+TEST(test_writes_in_progress_take_room)
 {
     struct hts_kv_booking first, second;
 
-    (void)state;
     put("large", 60000);
     CHECK(hts_kv_room_book(&room, m.kv, &t.command, &first));
     CHECK(!hts_kv_room_book(&room, m.kv, &t.command, &second));
@@ -234,11 +229,10 @@ static void test_writes_in_progress_take_room(void **state)
     CHECK(hts_kv_room_book(&room, m.kv, &t.command, &second));
 }
 
-static void test_far_above_the_limit_one_delete_pays_once(void **state)
+TEST(test_far_above_the_limit_one_delete_pays_once)
 {
     struct hts_kv_booking first, second;
 
-    (void)state;
     room.bytes_max = 2 * HTI_KV_RESERVE_BYTES_MIN;
     CHECK(write_key("old", 5000));
     (void)fill("data/", sizeof(zeros));
@@ -251,11 +245,10 @@ static void test_far_above_the_limit_one_delete_pays_once(void **state)
 
 /* ---- the reserve -------------------------------------------------------- */
 
-static void test_each_purpose_leaves_room_for_the_next(void **state)
+TEST(test_each_purpose_leaves_room_for_the_next)
 {
     uint64_t lease = machine_grant(&m, 60000);
 
-    (void)state;
     fill_with_data();
     CHECK(!write_key("hardtack/entity-state/cart/alice", 10));
     CHECK(!take_lock(0, 10) && !take_lock(lease, 2000));
@@ -268,9 +261,8 @@ static void test_each_purpose_leaves_room_for_the_next(void **state)
     CHECK(hts_kv_bytes(m.kv) <= BYTES_MAX + HTI_KV_RESERVE_BYTES_MIN + 1000);
 }
 
-static void test_a_lowered_limit_leaves_the_reserve(void **state)
+TEST(test_a_lowered_limit_leaves_the_reserve)
 {
-    (void)state;
     room.bytes_max = 2 * HTI_KV_RESERVE_BYTES_MIN;
     (void)fill("data/", sizeof(zeros));
     room.bytes_max = BYTES_MAX;
@@ -285,12 +277,11 @@ static bool write_entity(const char *state_key, size_t len)
     return commit();
 }
 
-static void test_an_entity_can_be_forgotten_but_not_grow(void **state)
+TEST(test_an_entity_can_be_forgotten_but_not_grow)
 {
     const char *tiny = "hardtack/entity-state/cart/tiny";
     const char *large = "hardtack/entity-state/cart/large";
 
-    (void)state;
     CHECK(write_key(tiny, 20) && write_key(large, 1000));
     fill_with_data();
     CHECK(!write_entity("hardtack/entity-state/cart/new", 20));
@@ -322,11 +313,10 @@ static void random_steps(unsigned *seed)
     }
 }
 
-static void test_no_transaction_grows_more_than_was_computed(void **state)
+TEST(test_no_transaction_grows_more_than_was_computed)
 {
     unsigned seed = 23;
 
-    (void)state;
     for (int i = 0; i < 5000; i++) {
         int64_t before = (int64_t)hts_kv_bytes(m.kv);
         int64_t most;
@@ -340,9 +330,8 @@ static void test_no_transaction_grows_more_than_was_computed(void **state)
     }
 }
 
-static void test_it_is_full_until_there_is_room(void **state)
+TEST(test_it_is_full_until_there_is_room)
 {
-    (void)state;
     CHECK(!write_key("huge", 2 * BYTES_MAX));
     CHECK(!hts_kv_room_update(&room, m.kv) && !room.full);
     CHECK(write_key("small", 10) && write_key("large", 20000));
@@ -375,7 +364,7 @@ static bool grant(ht_node *node)
     return reply != NULL;
 }
 
-static void test_names_and_singletons_start_in_a_full_store(void **state)
+TEST_WITH(test_names_and_singletons_start_in_a_full_store, NULL, NULL)
 {
     static const ht_behavior behavior = {.handle = ignore};
     const ht_actor_spec janitor = {.name = "janitor", .behavior = &behavior};
@@ -383,7 +372,6 @@ static void test_names_and_singletons_start_in_a_full_store(void **state)
     ht_node *node;
     ht_ref ref;
 
-    (void)state;
     cluster_start(&c, 1);
     node = c.members[0].node;
     WAIT_FOR(grant(node) || strncmp(cluster_reason(), "full:", 5) == 0);
@@ -399,17 +387,4 @@ static void test_names_and_singletons_start_in_a_full_store(void **state)
     cluster_stop(&c);
 }
 
-#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
-
-CHECK_MAIN(TEST(test_what_does_not_grow_is_accepted),
-           TEST(test_a_key_is_freed_only_once),
-           TEST(test_either_branch_may_be_taken),
-           TEST(test_a_repeated_request_gets_its_answer),
-           TEST(test_writes_in_progress_take_room),
-           TEST(test_far_above_the_limit_one_delete_pays_once),
-           TEST(test_each_purpose_leaves_room_for_the_next),
-           TEST(test_a_lowered_limit_leaves_the_reserve),
-           TEST(test_an_entity_can_be_forgotten_but_not_grow),
-           TEST(test_no_transaction_grows_more_than_was_computed),
-           TEST(test_it_is_full_until_there_is_room),
-           cmocka_unit_test(test_names_and_singletons_start_in_a_full_store))
+CHECK_MAIN(setup, teardown)

@@ -178,11 +178,10 @@ static void end(void)
     machine_end(&m);
 }
 
-static void test_follows(void **state)
+TEST(test_follows)
 {
     unsigned gaps = 0;
 
-    (void)state;
     for (uint64_t seed = 1; seed <= 20; seed++) {
         bool all = seed % 4 != 0;
 
@@ -206,11 +205,10 @@ static void test_follows(void **state)
 }
 
 /* Without a gap it gets every change. */
-static void test_each_change_once(void **state)
+TEST(test_each_change_once)
 {
     unsigned changes = 0;
 
-    (void)state;
     start(7, HTS_KV_HISTORY_MAX, "k/", true);
     machine_put(&m, "k/00", "before");
     follow();
@@ -230,11 +228,10 @@ static void test_each_change_once(void **state)
 }
 
 /* A store is restored from a backup: later writes are undone. */
-static void test_restored(void **state)
+TEST(test_restored)
 {
     ht_bytes backup;
 
-    (void)state;
     start(9, HTS_KV_HISTORY_MAX, "k/", true);
     machine_found(&m, 1, 0);
     machine_put(&m, "k/00", "kept");
@@ -253,13 +250,4 @@ static void test_restored(void **state)
     end();
 }
 
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_follows),
-        cmocka_unit_test(test_each_change_once),
-        cmocka_unit_test(test_restored),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
-}
+CHECK_MAIN(NULL, NULL)

@@ -110,41 +110,29 @@ static unsigned last_of(struct watcher *w)
     return last;
 }
 
-static void put(ht_node *node, const char *key, const char *text)
-{
-    ht_err err = ht_kv_put(node, NULL, key, text, strlen(text), NULL, NULL);
-
-    if (err != HT_OK) {
-        print_error("put %s: %s: %s\n", key, ht_errname(err), ht_kv_reason());
-    }
-    CHECK_OK(err);
-}
-
 /* ---- watches ------------------------------------------------------------ */
 
-static void test_what_is_there_and_what_comes(void **state)
+TEST(test_what_is_there_and_what_comes)
 {
     static struct watcher w;
 
-    (void)state;
-    put(client, "a/1", "x");
-    put(client, "b/1", "not watched");
-    put(client, "a/2", "y");
+    cluster_put(client, "a/1", "x");
+    cluster_put(client, "b/1", "not watched");
+    cluster_put(client, "a/2", "y");
     watch(&w, client, "a/");
     WAIT_FOR(saw(&w, "+a/1=x +a/2=y = "));
-    put(client, "a/1", "z");
-    put(client, "b/1", "nor is this");
+    cluster_put(client, "a/1", "z");
+    cluster_put(client, "b/1", "nor is this");
     CHECK_OK(ht_kv_del(client, NULL, "a/2"));
     WAIT_FOR(saw(&w, "+a/1=x +a/2=y = +a/1=z -a/2 "));
     CHECK_OK(ht_stop_wait(client, w.ref, NULL, 0));
 }
 
-static void test_bad_watches(void **state)
+TEST(test_bad_watches)
 {
     static struct watcher w;
     const ht_actor_spec spec = {.behavior = &watching, .arg = &w};
 
-    (void)state;
     w.spec = (ht_kv_watch_spec){.on_event = on_change};
     CHECK_ERR(ht_spawn(client, &spec, NULL), HT_EINVAL);
     w.spec.key = "";
@@ -173,7 +161,7 @@ static void *count(void *arg)
         char text[16];
 
         snprintf(text, sizeof(text), "%u", atomic_load(&counting->number) + 1);
-        put(client, "n/number", text);
+        cluster_put(client, "n/number", text);
         atomic_fetch_add(&counting->number, 1);
         (void)poll(NULL, 0, 1); /* never more than are kept */
     }
@@ -193,39 +181,6 @@ static void restart(struct member *member)
     member->kv = NULL;
     (void)poll(NULL, 0, 100);
     CHECK_OK(ht_kv_start(member->node, &config, &member->kv));
-}
-
-/* Somebody writes all the time.  One watcher is on a node without a member, the
- * other beside a member that restarts. */
-static void test_members_come_and_go(void **state)
-{
-    static struct counting counting;
-    static struct watcher far, near;
-    pthread_t thread;
-
-    (void)state;
-    watch(&far, client, "n/");
-    watch(&near, c.members[2].node, "n/");
-    WAIT_FOR(saw(&far, "= ") && saw(&near, "= "));
-    CHECK(pthread_create(&thread, NULL, count, &counting) == 0);
-    for (unsigned round = 0; round < 4; round++) {
-        size_t out = round % 2 == 0 ? cluster_leader(&c) % 2 : round / 2;
-        unsigned before = atomic_load(&counting.number);
-
-        cluster_down(&c, out);
-        WAIT_FOR(atomic_load(&counting.number) > before + 5);
-        cluster_up(&c, out);
-        restart(&c.members[2]);
-        WAIT_FOR(last_of(&far) > before + 5 && last_of(&near) > before + 5);
-    }
-    atomic_store(&counting.end, true);
-    CHECK(pthread_join(thread, NULL) == 0);
-    WAIT_FOR(last_of(&far) == counting.number);
-    WAIT_FOR(last_of(&near) == counting.number);
-    CHECK(!far.wrong && !near.wrong);
-    CHECK(saw(&far, "= ") && saw(&near, "= "));
-    CHECK_OK(ht_stop_wait(client, far.ref, NULL, 0));
-    CHECK_OK(ht_stop_wait(c.members[2].node, near.ref, NULL, 0));
 }
 
 /* More changes than are kept. */
@@ -250,21 +205,20 @@ static void sleep_until(ht_actor *self, void *arg)
 }
 
 /* A watcher that was too slow is told the difference. */
-static void test_after_a_gap(void **state)
+TEST(test_after_a_gap)
 {
     static struct watcher w;
     static atomic_bool awake;
 
-    (void)state;
-    put(client, "g/same", "1");
-    put(client, "g/written", "1");
-    put(client, "g/gone", "1");
+    cluster_put(client, "g/same", "1");
+    cluster_put(client, "g/written", "1");
+    cluster_put(client, "g/gone", "1");
     watch(&w, client, "g/");
     WAIT_FOR(saw(&w, "+g/gone=1 +g/same=1 +g/written=1 = "));
     CHECK_OK(ht_run_in(client, w.ref, sleep_until, NULL, &awake));
-    put(c.members[0].node, "g/written", "2");
+    cluster_put(c.members[0].node, "g/written", "2");
     overflow();
-    put(c.members[0].node, "g/written", "3");
+    cluster_put(c.members[0].node, "g/written", "3");
     CHECK_OK(ht_kv_del(c.members[0].node, NULL, "g/gone"));
     overflow();
     atomic_store(&awake, true);
@@ -278,13 +232,12 @@ static void test_after_a_gap(void **state)
 
 /* ---- transactions ------------------------------------------------------- */
 
-static void test_transaction(void **state)
+TEST(test_transaction)
 {
     ht_kv_txn txn = HT_KV_TXN_INIT;
     ht_kv_value value = {0};
     uint64_t revision = 0;
 
-    (void)state;
     ht_kv_txn_if(&txn, "t/a", 0);
     ht_kv_txn_put(&txn, "t/a", "1", 1, NULL);
     ht_kv_txn_put(&txn, "t/b", "\0\1", 2, NULL);
@@ -353,14 +306,13 @@ static void commit_nothing(ht_actor *self, void *arg)
     ht_kv_commit_async(self, NULL, &txn, on_done, arg, on_drop);
 }
 
-static void test_transaction_of_an_actor(void **state)
+TEST(test_transaction_of_an_actor)
 {
     static const ht_behavior committing = {.init = commit_all};
     static struct committer committer;
     const ht_actor_spec spec = {.behavior = &committing, .arg = &committer};
     ht_ref ref;
 
-    (void)state;
     CHECK_OK(ht_spawn(client, &spec, &ref));
     WAIT_FOR(committer.dropped == 2);
     CHECK(committer.errors[0] == HT_OK && committer.revisions[0] > 0);
@@ -376,17 +328,40 @@ static void test_transaction_of_an_actor(void **state)
     WAIT_FOR(committer.dropped == 5);
 }
 
+/* Somebody writes all the time.  One watcher is on a node without a member, the
+ * other beside a member that restarts. */
+TEST(test_members_come_and_go)
+{
+    static struct counting counting;
+    static struct watcher far, near;
+    pthread_t thread;
+
+    watch(&far, client, "n/");
+    watch(&near, c.members[2].node, "n/");
+    WAIT_FOR(saw(&far, "= ") && saw(&near, "= "));
+    CHECK(pthread_create(&thread, NULL, count, &counting) == 0);
+    for (unsigned round = 0; round < 4; round++) {
+        size_t out = round % 2 == 0 ? cluster_leader(&c) % 2 : round / 2;
+        unsigned before = atomic_load(&counting.number);
+
+        cluster_down(&c, out);
+        WAIT_FOR(atomic_load(&counting.number) > before + 5);
+        cluster_up(&c, out);
+        restart(&c.members[2]);
+        WAIT_FOR(last_of(&far) > before + 5 && last_of(&near) > before + 5);
+    }
+    atomic_store(&counting.end, true);
+    CHECK(pthread_join(thread, NULL) == 0);
+    WAIT_FOR(last_of(&far) == counting.number);
+    WAIT_FOR(last_of(&near) == counting.number);
+    CHECK(!far.wrong && !near.wrong);
+    CHECK(saw(&far, "= ") && saw(&near, "= "));
+    CHECK_OK(ht_stop_wait(client, far.ref, NULL, 0));
+    CHECK_OK(ht_stop_wait(c.members[2].node, near.ref, NULL, 0));
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_what_is_there_and_what_comes),
-        cmocka_unit_test(test_bad_watches),
-        cmocka_unit_test(test_after_a_gap),
-        cmocka_unit_test(test_transaction),
-        cmocka_unit_test(test_transaction_of_an_actor),
-        cmocka_unit_test(test_members_come_and_go),
-    };
-
     c.config.history_max = HISTORY;
-    return cmocka_run_group_tests(tests, setup, teardown);
+    return check_run_sharing(setup, teardown);
 }

@@ -6,7 +6,7 @@
 #include "tests/lib/check.h"
 #include "typed/json/message_json.h"
 
-static void test_events(void **state)
+TEST(test_events)
 {
     Hardtack__Kv__KeyValue put = HARDTACK__KV__KEY_VALUE__INIT;
     Hardtack__Kv__KeyValue gone = HARDTACK__KV__KEY_VALUE__INIT;
@@ -16,7 +16,6 @@ static void test_events(void **state)
     json_t *json;
     char *text;
 
-    (void)state;
     put.key = (char *)"a\"b";
     put.value.data = (uint8_t *)"\x00\xff";
     put.value.len = 2;
@@ -52,4 +51,4 @@ static void test_events(void **state)
     json_decref(json);
 }
 
-CHECK_MAIN(cmocka_unit_test(test_events))
+CHECK_MAIN(NULL, NULL)

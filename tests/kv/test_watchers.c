@@ -49,11 +49,10 @@ static void start(void)
     serve_all();
 }
 
-static void test_changes(void **state)
+TEST(test_changes)
 {
     char key[8];
 
-    (void)state;
     start();
     for (unsigned n = 1; n < 200; n++) {
         machine_put(&m, word(n, key), "x");
@@ -69,9 +68,8 @@ static void test_changes(void **state)
     machine_end(&m);
 }
 
-static void test_times_and_gaps(void **state)
+TEST(test_times_and_gaps)
 {
-    (void)state;
     start();
     hts_kv_watchers_check(&all, m.kv, 110);
     for (unsigned i = 0; i < COUNT; i++) {
@@ -89,11 +87,10 @@ static void test_times_and_gaps(void **state)
 }
 
 /* Ids are in no order, so an actor's first watcher changes.  Pid 0: calls. */
-static void test_those_of_one_actor(void **state)
+TEST(test_those_of_one_actor)
 {
     size_t counts[4] = {0};
 
-    (void)state;
     hts_kv_watchers_init(&all);
     for (unsigned i = 0; i < COUNT; i++) {
         struct hts_kv_watcher *w = &watchers[i];
@@ -118,6 +115,4 @@ static void test_those_of_one_actor(void **state)
     CHECK(!hts_kv_watchers_unblock(&all, watchers[1].ref));
 }
 
-CHECK_MAIN(cmocka_unit_test(test_changes),
-           cmocka_unit_test(test_those_of_one_actor),
-           cmocka_unit_test(test_times_and_gaps))
+CHECK_MAIN(NULL, NULL)

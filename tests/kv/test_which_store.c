@@ -16,28 +16,6 @@ static int teardown(void **state)
     return 0;
 }
 
-static uint64_t put(const char *key, const char *text)
-{
-    uint64_t revision = 0;
-    ht_err err =
-        ht_kv_put(client, NULL, key, text, strlen(text), NULL, &revision);
-
-    if (err != HT_OK) {
-        print_error("put %s: %s: %s\n", key, ht_errname(err), ht_kv_reason());
-    }
-    CHECK_OK(err);
-    return revision;
-}
-
-static void expect(const char *key, const char *text)
-{
-    ht_kv_value value = {0};
-
-    CHECK_OK(ht_kv_get(client, NULL, key, false, &value));
-    assert_string_equal(value.data, text);
-    ht_kv_value_fini(&value);
-}
-
 /* ---- the first requests ------------------------------------------------- */
 
 #define FIRST 8
@@ -64,12 +42,11 @@ static void get_often(ht_actor *self, void *stub)
 
 /* A front learns from the first answer which store it uses; the other answers
  * tell of the same one. */
-static void test_first_requests(void **state)
+TEST(test_first_requests)
 {
     ht_ref front;
     ht_stub *stub;
 
-    (void)state;
     CHECK_OK(ht_kv_front(client, NULL, &front));
     CHECK_OK(
         ht_stub_new(client, front, &hardtack__kv__store__descriptor, &stub));
@@ -92,16 +69,15 @@ static int setup_apart(void **state)
     return 0;
 }
 
-static void test_stays_with_one(void **state)
+TEST_WITH(test_stays_with_one, setup_apart, teardown)
 {
     ht_kv_value value = {0};
     char key[16];
 
-    (void)state;
     for (unsigned i = 0; i < 10; i++) {
         snprintf(key, sizeof(key), "k%u", i);
-        (void)put(key, "x");
-        expect(key, "x");
+        (void)cluster_put(client, key, "x");
+        cluster_expect(client, key, "x");
     }
     CHECK_OK(ht_kv_put(c.members[0].node, NULL, "own", "x", 1, NULL, NULL));
     log_expect(&c.log, "HT-KV-OTHER-STORE", "ours="); /* it looks around */
@@ -164,35 +140,22 @@ static void restore_second(void)
     CHECK_OK(ht_raft_restore_backup(file, to, name));
 }
 
-static void test_follows_a_restore(void **state)
+TEST(test_follows_a_restore)
 {
     uint64_t last;
 
-    (void)state;
-    (void)put("k", "in the backup");
+    (void)cluster_put(client, "k", "in the backup");
     take_snapshot();
     restore_second();
-    last = put("k", "later");
+    last = cluster_put(client, "k", "later");
     snprintf(c.members[1].name, sizeof(c.members[1].name), "n1");
     c.count = 2;
     cluster_up(&c, 1);
     cluster_connect(&c, client, 1);
     cluster_down(&c, 0);
-    expect("k", "in the backup");
-    CHECK(put("k", "new") > last);
+    cluster_expect(client, "k", "in the backup");
+    CHECK(cluster_put(client, "k", "new") > last);
     log_expect(&c.log, "HT-KV-RESTORED", "store=kv");
 }
 
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(test_first_requests, setup_one,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(test_stays_with_one, setup_apart,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(test_follows_a_restore, setup_one,
-                                        teardown),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
-}
+CHECK_MAIN(setup_one, teardown)

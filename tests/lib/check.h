@@ -1,15 +1,21 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* check.h - cmocka, with additions for our tests.
  *
- * A test is a function `static void test_x(void **state)`, and a line in the
- * table at the end of its file:
+ *   TEST(test_x)
+ *   {
+ *       CHECK(...);
+ *   }
  *
- *   CHECK_MAIN(cmocka_unit_test(test_x), cmocka_unit_test(test_y)) */
+ *   CHECK_MAIN(setup, teardown)
+ *
+ * The tests run in the order of the file, each between setup and teardown,
+ * which may be NULL.  A test sees cmocka's parameter `state`. */
 #ifndef TESTS_LIB_CHECK_H
 #define TESTS_LIB_CHECK_H
 
 #include <setjmp.h>
 #include <stdarg.h>
+#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <stdio.h>
@@ -34,11 +40,40 @@ static inline void check_err_(
     }
 }
 
-#define CHECK_MAIN(...)                                                        \
+struct check_test {
+    struct CMUnitTest unit;
+    bool has_own_fixture;
+    int line;
+    struct check_test *next;
+};
+
+void check_register(struct check_test *test);
+
+#define TEST(name) CHECK_DEFINE_(name, false, NULL, NULL)
+/* Defines a test whose setup and teardown differ from those of its file. */
+#define TEST_WITH(name, setup, teardown)                                       \
+    CHECK_DEFINE_(name, true, setup, teardown)
+
+#define CHECK_DEFINE_(name, own, setup, teardown)                              \
+    static void name(void **state);                                            \
+    __attribute__((constructor)) static void register_##name(void)             \
+    {                                                                          \
+        static struct check_test test = {                                      \
+            {#name, name, setup, teardown, NULL}, own, __LINE__, NULL};        \
+        check_register(&test);                                                 \
+    }                                                                          \
+    static void name(__attribute__((unused)) void **state)
+
+/* These two run the tests for a file with its own main(), and return how many
+ * have failed.  With the second, setup runs once before all tests, and teardown
+ * once after them. */
+int check_run(CMFixtureFunction setup, CMFixtureFunction teardown);
+int check_run_sharing(CMFixtureFunction setup, CMFixtureFunction teardown);
+
+#define CHECK_MAIN(setup, teardown)                                            \
     int main(void)                                                             \
     {                                                                          \
-        const struct CMUnitTest tests[] = {__VA_ARGS__};                       \
-        return cmocka_run_group_tests(tests, NULL, NULL);                      \
+        return check_run(setup, teardown);                                     \
     }
 
 #endif /* TESTS_LIB_CHECK_H */

@@ -46,7 +46,7 @@ ht_bytes erl_pid(const struct erl *e, uint64_t pid)
     ht_term t = HTI_TERM_ON(room);
 
     hti_term_pid(
-        &t, &(struct hti_term_pid){hti_erl_text(e->name), e->creation, pid});
+        &t, &(struct hti_term_pid){hti_bytes_of(e->name), e->creation, pid});
     return erl_keep(&t);
 }
 
@@ -67,7 +67,7 @@ ht_bytes erl_encode_ref(const struct hti_term_reference *ref)
 ht_bytes erl_ref(const struct erl *e, uint32_t number)
 {
     return erl_encode_ref(&(struct hti_term_reference){
-        hti_erl_text(e->name), e->creation, 5, {1, 2, 3, 4, number}});
+        hti_bytes_of(e->name), e->creation, 5, {1, 2, 3, 4, number}});
 }
 
 /* ---- the stream --------------------------------------------------------- */

@@ -7,7 +7,7 @@
 #ifndef TESTS_LIB_ERL_H
 #define TESTS_LIB_ERL_H
 
-#include "base/bytes.h"
+#include "base/data/bytes.h"
 #include "session/erlang/erlang.h"
 #include "tests/lib/pipe.h"
 

@@ -196,9 +196,12 @@ static uint64_t threads_now(void *arg)
     return (uint64_t)t.tv_sec * 1000000000u + (uint64_t)t.tv_nsec;
 }
 
+/* Two threads may read the same time, and would then get the same bytes. */
 static void threads_random(void *arg, void *buf, size_t len)
 {
-    uint64_t state = threads_now(arg);
+    static _Atomic uint64_t draws;
+    uint64_t draw = atomic_fetch_add_explicit(&draws, 1, memory_order_relaxed);
+    uint64_t state = threads_now(arg) + (draw << 32);
 
     fill_random(&state, buf, len);
 }

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* pipe.c - the world, its nodes and its clock. */
+#include "base/data/bytes.h"
 #include "tests/lib/pipe_internal.h"
 
 #define MS UINT64_C(1000000)
@@ -194,25 +195,18 @@ struct pipe_world *pipe_new(uint64_t seed)
     return w;
 }
 
-static ht_bytes text(const char *s)
-{
-    ht_bytes b = {s, strlen(s)};
-
-    return b;
-}
-
 static void node_keys(struct pipe_node *n)
 {
-    ht_bytes cookie =
-        text(n->opts.cookie != NULL ? n->opts.cookie
-                                    : "0123456789abcdef0123456789abcdef");
-    ht_bytes ractor =
-        text(n->opts.ractor_cookie != NULL ? n->opts.ractor_cookie : "");
+    ht_bytes cookie = hti_bytes_of(n->opts.cookie != NULL
+                                       ? n->opts.cookie
+                                       : "0123456789abcdef0123456789abcdef");
+    ht_bytes ractor = hti_bytes_of(
+        n->opts.ractor_cookie != NULL ? n->opts.ractor_cookie : "");
 
     must(hti_keyring_new(&cookie, 1, &ractor, ractor.len > 0 ? 1 : 0, "test",
                          HTI_KDF_FAST, &n->keys));
     if (n->opts.erlang_cookie != NULL) {
-        cookie = text(n->opts.erlang_cookie);
+        cookie = hti_bytes_of(n->opts.erlang_cookie);
         must(hti_keyring_set_erlang(n->keys, &cookie, 1));
     }
 }

@@ -2,8 +2,12 @@
 /* pipe_process.c - see pipe_process.h. */
 #include "tests/lib/pipe_process.h"
 
+#include <stdio.h>
 #include <stdlib.h>
+#include <sys/socket.h>
+#include <unistd.h>
 
+#include "node/subprocess/transport/courier.h"
 #include "tests/lib/splitmix.h"
 
 #define BUDGET 256
@@ -84,10 +88,12 @@ static void on_record(void *p, uint32_t kind, ht_bytes data)
     (void)p, (void)kind, (void)data;
 }
 
-static void on_broken(void *p, ht_err err, const char *why)
+static void on_broken(void *arg, ht_err err, const char *why)
 {
-    (void)why;
-    ((struct pipe_process *)p)->broken = err;
+    struct pipe_process *p = arg;
+
+    p->broken = err;
+    (void)snprintf(p->why, sizeof(p->why), "%s", why);
 }
 
 static void nothing(void *p)
@@ -162,7 +168,8 @@ void pipe_process_run(struct pipe_world *world, uint64_t ms)
 static void join(struct pipe_process *p)
 {
     static const struct hti_uplink_ops ops = {on_record, nothing};
-    const struct hti_uplink_config config = {&ops, p, ask, p};
+    const struct hti_uplink_config config = {
+        &ops, p, ask, p, {&hti_courier_ops, p->sockets[1]}};
     struct hti_wire *wire = hti_relay_wire(p->relay);
     ht_bytes bytes = hti_wire_peek(wire);
     struct hti_record greeting;
@@ -179,12 +186,13 @@ struct pipe_process *pipe_process_start(struct pipe_node *parent,
                                         struct hti_lineage *lineage)
 {
     static const struct hti_relay_ops ops = {on_ready, on_promoted, on_drained,
-                                             on_record, on_broken};
+                                             on_broken};
     struct pipe_process *p = calloc(1, sizeof(*p));
-    const struct hti_relay_config config = {
-        .ops = &ops, .arg = p, .finish = nothing};
+    struct hti_relay_config config = {.ops = &ops, .arg = p, .finish = nothing};
 
     require(p != NULL);
+    require(socketpair(AF_UNIX, SOCK_SEQPACKET, 0, p->sockets) == 0);
+    config.courier = (struct hti_courier){&hti_courier_ops, p->sockets[0]};
     p->parent = parent;
     p->random = ht_random(parent->node);
     p->node = runtime_new(p);
@@ -216,6 +224,8 @@ void pipe_process_crash(struct pipe_process *p, const struct hti_relay_end *end)
     p->relay = NULL;
     hti_rt_free(p->node);
     hti_uplink_free(p->uplink);
+    close(p->sockets[0]);
+    close(p->sockets[1]);
     free(p);
 }
 

@@ -18,11 +18,13 @@ struct pipe_process {
     /* What the relay has reported. */
     bool ready, promoted, drained, may_roll_back;
     ht_err broken;
-    bool stalled; /* the process neither runs, reads nor writes */
+    char why[128]; /* it is broken */
+    bool stalled;  /* the process neither runs, reads nor writes */
     /* private */
     struct pipe_node *parent;
     struct hti_uplink *uplink;
     uint64_t random;
+    int sockets[2]; /* for descriptors: the parent's end, and its own */
     struct pipe_process *next;
 };
 

@@ -2,7 +2,7 @@
 /* pipe_raw.c - a test plays the peer at one end of a connection. */
 #include "tests/lib/pipe_internal.h"
 
-#include "base/bytes.h"
+#include "base/data/bytes.h"
 
 static struct pipe_end *raw_open(struct pipe_node *to, bool erlang)
 {

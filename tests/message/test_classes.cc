@@ -429,6 +429,88 @@ void test_entities(ht::node &node)
     EXPECT(add("plain/x"), "7");
 }
 
+/* An actor of a kind, which begins with the count that it was spawned with. */
+struct Spawned final : Counter {
+    Spawned()
+    {
+        value = ht::spawn_args<Count>(classes__count__descriptor)->value;
+        obey(value < 0 ? "refuse" : "");
+        ht::set_label("from " + std::to_string(value));
+    }
+    void show(std::ostream &out) const
+    {
+        obey(value == 13 ? "break" : "");
+        out << "value=" << value;
+    }
+};
+
+std::string spawned(const ht::remote &spec)
+{
+    return outcome([&] { return add(ht::spawn_on(the_node, spec)); });
+}
+
+std::string shows(ht_ref ref, const std::string &part)
+{
+    ht::dest to = ref;
+
+    to.timeout_ms = HT_INFINITE;
+    const std::string text = ht::inspect(the_node, to);
+
+    return text.find(part) != std::string::npos ? "yes" : text;
+}
+
+void test_kinds(ht::node &node)
+{
+    node.offer<Spawned>("counter", service);
+    EXPECT(spawned({"counter", count(7)}), "8");
+    EXPECT(spawned({"counter", count(-1)}).substr(0, 9), "HT_EARGS:");
+    EXPECT(spawned("counter").substr(0, 9), "HT_EARGS:");
+    EXPECT(spawned("nothing").substr(0, 11), "HT_ENOPROC:");
+
+    const ht_ref ref = ht::spawn_on(node, {"counter", count(12)});
+
+    EXPECT(shows(ref, "from 12"), "yes");
+    EXPECT(shows(ref, "value=12"), "yes");
+    EXPECT(add(ref), "13");
+    EXPECT(shows(ref, "show() has thrown: broken"), "yes");
+    EXPECT(add(ref), "14");
+}
+
+void test_sequential_code(ht::node &node)
+{
+    ht_actor_spec narrow = {};
+    std::string why;
+
+    narrow.mailbox_messages_max = 1;
+    ht::dest to = node.spawn<Counter>(narrow, service);
+
+    to.timeout_ms = HT_INFINITE;
+    for (int i = 0; i < 50; i++) {
+        ht::cast_wait(node, to, classes__counter__descriptor,
+                      classes__counter__tell, order(""));
+    }
+    to.tries = HT_INFINITE;
+    EXPECT(add(to), "501");
+
+    EXPECT(outcome([&] {
+               ht::act(node, [&](ht_actor *self) {
+                   ht::remote child("counter", count(1));
+
+                   child.link = true;
+                   ht_trap_exit(self, true);
+                   const ht_ref ref = ht::spawn_on(node, child);
+
+                   why = ht::receive(0) ? "early " : "";
+                   ht::check(ht_stop(node, ref, "enough"));
+                   why += ht::receive()->event->u.exit.why.text;
+                   obey("break");
+               });
+               return "returned";
+           }),
+           "broken");
+    EXPECT(why, "enough");
+}
+
 } // namespace
 
 int main()
@@ -453,6 +535,8 @@ int main()
     test_plain_behavior();
     test_supervisor();
     test_entities(node);
+    test_kinds(node);
+    test_sequential_code(node);
 
     const ht::stub outlives = stub_of("other");
 

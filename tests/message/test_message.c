@@ -67,11 +67,10 @@ static void expect_sample(const Fleet__Shadow *shadow)
     assert_memory_equal(bytes, packed, fleet__shadow__pack(shadow, bytes));
 }
 
-static void test_merge_into_itself(void **state)
+TEST(test_merge_into_itself)
 {
     Fleet__Shadow *shadow = sample();
 
-    (void)state;
     CHECK_OK(ht_message_merge(shadow, &shadow->base));
     assert_int_equal(shadow->n_tags, 4);
     assert_string_equal(shadow->tags[2], "s");
@@ -83,11 +82,10 @@ static void test_merge_into_itself(void **state)
     fleet__shadow__free_unpacked(shadow, NULL);
 }
 
-static void test_merge_refusals(void **state)
+TEST(test_merge_refusals)
 {
     Fleet__Shadow *shadow = sample(), loop = FLEET__SHADOW__INIT, zeroed = {0};
 
-    (void)state;
     loop.parent = &loop;
     CHECK_ERR(ht_message_merge(shadow, &loop), HT_ETOOBIG);
     CHECK_ERR(ht_message_merge(shadow, shadow->reported), HT_EINVAL);
@@ -98,12 +96,11 @@ static void test_merge_refusals(void **state)
     fleet__shadow__free_unpacked(shadow, NULL);
 }
 
-static void test_merge_without_memory(void **state)
+TEST(test_merge_without_memory)
 {
     Fleet__Shadow *into = sample(), *from = sample();
     long failed = 0;
 
-    (void)state;
     for (;; failed++) {
         ht_err err;
 
@@ -123,11 +120,10 @@ static void test_merge_without_memory(void **state)
     fleet__shadow__free_unpacked(from, NULL);
 }
 
-static void test_remove(void **state)
+TEST(test_remove)
 {
     Fleet__Shadow *from = sample(), shadow = FLEET__SHADOW__INIT;
 
-    (void)state;
     CHECK_OK(ht_message_merge(&shadow, from));
     CHECK_ERR(ht_message_remove(&shadow, &shadow.tags, 2), HT_ENOENT);
     CHECK_ERR(ht_message_remove(&shadow, &shadow.id, 0), HT_EINVAL);
@@ -159,12 +155,11 @@ static void test_remove(void **state)
 }
 
 /* Delivery is a message of proto2, in which an empty value can be set. */
-static void test_optional_fields(void **state)
+TEST(test_optional_fields)
 {
     Hardtack__Client__Delivery into = HARDTACK__CLIENT__DELIVERY__INIT;
     Hardtack__Client__Delivery from = HARDTACK__CLIENT__DELIVERY__INIT;
 
-    (void)state;
     from.text = (char *)"";
     from.has_data = true;
     CHECK_OK(ht_message_merge(&into, &from));
@@ -177,12 +172,11 @@ static void test_optional_fields(void **state)
 
 /* ---- JSON ---------------------------------------------------------------- */
 
-static void test_json_refusals(void **state)
+TEST(test_json_refusals)
 {
     Fleet__Shadow shadow = FLEET__SHADOW__INIT;
     char *text = NULL;
 
-    (void)state;
     shadow.id = (char *)"\xff";
     CHECK_ERR(ht_message_json(&shadow, &text), HT_EARGS);
     CHECK_ERR(ht_message_json(NULL, &text), HT_EINVAL);
@@ -191,13 +185,12 @@ static void test_json_refusals(void **state)
 }
 
 /* Either the result is whole, or the error says that memory is short. */
-static void test_json_without_memory(void **state)
+TEST(test_json_without_memory)
 {
     Fleet__Shadow *shadow = sample();
     ht_args whole = HT_ARGS_INIT;
     long n = 0;
 
-    (void)state;
     CHECK_OK(hti_publication_put(&whole, "Changed", &shadow->base, NULL));
     for (bool more = true; more;) {
         ht_args args = HT_ARGS_INIT;
@@ -225,13 +218,12 @@ static void test_json_without_memory(void **state)
     fleet__shadow__free_unpacked(shadow, NULL);
 }
 
-static void test_short_numbers(void **state)
+TEST(test_short_numbers)
 {
     char text[] = "[0.10000000000000001,\"\\\"0.10000000000000001\",-0.0,5.0,"
                   "0.30000000000000004,1.0000000000000001e-5,1e20,12,true]";
     size_t len = hti_json_shorten(text);
 
-    (void)state;
     assert_int_equal(len, strlen(text));
     assert_string_equal(text, "[0.1,\"\\\"0.10000000000000001\",-0.0,5,"
                               "0.30000000000000004,1e-05,1e20,12,true]");
@@ -316,7 +308,7 @@ report(ht_stub *stub, const char *key, const char *value, const char *wanted)
 
 #define LAMP(values) "{\"id\":\"lamp\",\"reported\":{\"values\":{" values "}}}"
 
-static void test_publish_without_a_gateway(void **state)
+TEST(test_publish_without_a_gateway)
 {
     static const Fleet__Device_Service service = FLEET__DEVICE__INIT(device_);
     static const ht_behavior device = {.handle = ht_serve,
@@ -327,7 +319,6 @@ static void test_publish_without_a_gateway(void **state)
     ht_stub *stub = NULL;
     ht_ref ref;
 
-    (void)state;
     sem_init(&delivered, 0, 0);
     CHECK_OK(ht_node_start(&(ht_config){.name = "a",
                                         .cookie = "a cookie for this test",
@@ -363,12 +354,4 @@ __attribute__((constructor)) static void wrap_jansson(void)
     json_set_alloc_funcs(__wrap_malloc, free);
 }
 
-CHECK_MAIN(cmocka_unit_test(test_merge_into_itself),
-           cmocka_unit_test(test_merge_refusals),
-           cmocka_unit_test(test_merge_without_memory),
-           cmocka_unit_test(test_remove),
-           cmocka_unit_test(test_optional_fields),
-           cmocka_unit_test(test_json_refusals),
-           cmocka_unit_test(test_json_without_memory),
-           cmocka_unit_test(test_short_numbers),
-           cmocka_unit_test(test_publish_without_a_gateway))
+CHECK_MAIN(NULL, NULL)

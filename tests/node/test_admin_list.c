@@ -62,13 +62,12 @@ static int teardown(void **state)
 /* ---- actors ------------------------------------------------------------- */
 
 /* The last actor of each page ends, and a new one takes its slot. */
-static void test_pages_show_each_actor_once(void **state)
+TEST(test_pages_show_each_actor_once)
 {
     Hardtack__Admin__PageRequest request = HARDTACK__ADMIN__PAGE_REQUEST__INIT;
     const Hardtack__Admin__ActorsReply *page;
     unsigned seen[ACTORS] = {0};
 
-    (void)state;
     request.limit = 7;
     while ((page = hti_admin_actors(memory, node, &request))->n_actors > 0) {
         CHECK(page->n_actors <= 7 && page->total >= ACTORS);
@@ -90,12 +89,11 @@ static void test_pages_show_each_actor_once(void **state)
     CHECK(hti_admin_actors(memory, node, &request)->n_actors == 0);
 }
 
-static void test_a_look_names_the_fullest_mailboxes(void **state)
+TEST(test_a_look_names_the_fullest_mailboxes)
 {
     Hardtack__Admin__LookRequest request = HARDTACK__ADMIN__LOOK_REQUEST__INIT;
     const Hardtack__Admin__LookReply *look;
 
-    (void)state;
     for (size_t i = 0; i < ACTORS; i++) {
         for (size_t n = 0; n < i * 7 % ACTORS; n++) {
             CHECK_OK(ht_cast(node, refs[i], "x", NULL, 0));
@@ -141,13 +139,12 @@ static void check_page(const Hardtack__Admin__GroupsRequest *request,
     assert_string_equal(got, want);
 }
 
-static void test_a_page_of_groups_begins_behind_the_last(void **state)
+TEST(test_a_page_of_groups_begins_behind_the_last)
 {
     Hardtack__Admin__GroupsRequest request =
         HARDTACK__ADMIN__GROUPS_REQUEST__INIT;
     Hardtack__Admin__Group last = HARDTACK__ADMIN__GROUP__INIT;
 
-    (void)state;
     join("c1 a2 b2 a1 b3 b1");
     request.limit = 3;
     check_page(&request, "a1 a2 b1");
@@ -169,12 +166,11 @@ static void test_a_page_of_groups_begins_behind_the_last(void **state)
     check_page(&request, "c1");
 }
 
-static void test_a_name_is_found_in_every_scope(void **state)
+TEST(test_a_name_is_found_in_every_scope)
 {
     Hardtack__Admin__GroupsRequest request =
         HARDTACK__ADMIN__GROUPS_REQUEST__INIT;
 
-    (void)state;
     join("a1 a2 a5 a7 a8 b5 c1 c2 d6 d7 e4 f5 f6 g1 g9");
     request.group = (char *)"5";
     check_page(&request, "a5 b5 f5");
@@ -193,11 +189,10 @@ static void see_groups(const ht_sample *sample, void *arg)
     }
 }
 
-static void test_the_gauge_counts_groups_with_members(void **state)
+TEST(test_the_gauge_counts_groups_with_members)
 {
     double groups = 0;
 
-    (void)state;
     join("a1 a2 b1");
     CHECK_OK(ht_group_join(node, "a", "1", refs[1]));
     CHECK_OK(ht_group_leave(node, "a", "2", refs[0]));
@@ -205,10 +200,4 @@ static void test_the_gauge_counts_groups_with_members(void **state)
     CHECK(groups == 2);
 }
 
-#define T(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
-
-CHECK_MAIN(T(test_pages_show_each_actor_once),
-           T(test_a_look_names_the_fullest_mailboxes),
-           T(test_a_page_of_groups_begins_behind_the_last),
-           T(test_a_name_is_found_in_every_scope),
-           T(test_the_gauge_counts_groups_with_members))
+CHECK_MAIN(setup, teardown)

@@ -57,11 +57,10 @@ static void attack(struct scene *s,
     log_expect(&s->log, id, why);
 }
 
-static void test_garbage(void **state)
+TEST(test_garbage)
 {
     struct scene s;
 
-    (void)state;
     scene_start(&s, HT_ENCRYPT_NONE, 0);
     attack(&s, "GET / HTTP/1.1\r\n\r\n", 18, "HT-CONN-REFUSED",
            "neither TLS nor our protocol");
@@ -71,11 +70,10 @@ static void test_garbage(void **state)
 }
 
 /* A Name as a ractor node says it: without our fields. */
-static void test_ractor_peer_is_refused(void **state)
+TEST(test_ractor_peer_is_refused)
 {
     struct scene s;
 
-    (void)state;
     scene_start(&s, HT_ENCRYPT_NONE, 0);
     attack(&s,
            "\0\0\0\0\0\0\0\x0e"
@@ -85,11 +83,10 @@ static void test_ractor_peer_is_refused(void **state)
 }
 
 /* Valid messages that nobody may begin with, and a name that is no text. */
-static void test_wrong_state(void **state)
+TEST(test_wrong_state)
 {
     struct scene s;
 
-    (void)state;
     scene_start(&s, HT_ENCRYPT_NONE, 0);
     /* ServerStatus; an empty ControlMessage. */
     attack(&s, "\0\0\0\0\0\0\0\6\x0a\4\x12\2\x08\1", 14, "HT-NODE-REFUSED",
@@ -102,11 +99,10 @@ static void test_wrong_state(void **state)
     scene_end(&s);
 }
 
-static void test_frame_over_the_limit(void **state)
+TEST(test_frame_over_the_limit)
 {
     struct scene s;
 
-    (void)state;
     scene_start(&s, HT_ENCRYPT_NONE, 0);
     /* 1 TiB; and one byte more than a stranger may send. */
     attack(&s, "\0\0\1\0\0\0\0\0", 8, "HT-NODE-REFUSED", "HT_ETOOBIG");
@@ -114,12 +110,11 @@ static void test_frame_over_the_limit(void **state)
     scene_end(&s);
 }
 
-static void test_half_a_frame(void **state)
+TEST(test_half_a_frame)
 {
     struct scene s;
     int fd;
 
-    (void)state;
     scene_start(&s, HT_ENCRYPT_NONE, 0);
     fd = raw_connect(ht_node_port(s.node));
     raw_send(fd, "\0\0\0\0\0\0\0\x10half", 12);
@@ -130,22 +125,20 @@ static void test_half_a_frame(void **state)
     scene_end(&s);
 }
 
-static void test_silent_peer(void **state)
+TEST(test_silent_peer)
 {
     struct scene s;
 
-    (void)state;
     scene_start(&s, HT_ENCRYPT_NONE, 100);
     attack(&s, "", 0, "HT-CONN-REFUSED", "peer sent nothing");
     attack(&s, "\0\0\0\0\0\0\0\x10half", 12, "HT-NODE-REFUSED", "HT_ETIMEDOUT");
     scene_end(&s);
 }
 
-static void test_silent_in_tls(void **state)
+TEST(test_silent_in_tls)
 {
     struct scene s;
 
-    (void)state;
     scene_start(&s, HT_ENCRYPT_COOKIE, 100);
     attack(&s, "", 0, "HT-CONN-REFUSED", "peer sent nothing");
     attack(&s, "\x16\3\1\2\0\1", 6, "HT-CONN-REFUSED",
@@ -155,14 +148,13 @@ static void test_silent_in_tls(void **state)
     scene_end(&s);
 }
 
-static void test_plaintext_to_tls_port(void **state)
+TEST(test_plaintext_to_tls_port)
 {
     struct scene s;
     ht_config config;
     ht_node *other;
     char buf[64];
 
-    (void)state;
     scene_start(&s, HT_ENCRYPT_COOKIE, 0);
     config = node_config("other", HT_ENCRYPT_NONE, &s.log);
     other = node_start(&config);
@@ -172,14 +164,13 @@ static void test_plaintext_to_tls_port(void **state)
     scene_end(&s);
 }
 
-static void test_tls_to_plaintext_port(void **state)
+TEST(test_tls_to_plaintext_port)
 {
     struct scene s;
     ht_config config;
     ht_node *other;
     char buf[64];
 
-    (void)state;
     scene_start(&s, HT_ENCRYPT_NONE, 0);
     config = node_config("other", HT_ENCRYPT_COOKIE, &s.log);
     other = node_start(&config);
@@ -232,13 +223,12 @@ static void dial_impostor(ht_node *node, const char *data, size_t len)
     close(answer.listen_fd);
 }
 
-static void test_dialled_port_is_not_tls(void **state)
+TEST(test_dialled_port_is_not_tls)
 {
     struct log log = LOG_INIT;
     ht_config config = node_config("a", HT_ENCRYPT_COOKIE, &log);
     ht_node *a = node_start(&config);
 
-    (void)state;
     dial_impostor(a, "\0\0\0\0\0\0\0\0", 8);
     log_expect(&log, "HT-NODE-UNREACHABLE", "plaintext, not TLS");
     dial_impostor(a, "220 smtp ready\r\n", 16);
@@ -263,7 +253,7 @@ static bool descriptors_allowed(rlim_t count)
     return setrlimit(RLIMIT_NOFILE, &limit) == 0;
 }
 
-static void test_thousand_strangers(void **state)
+TEST(test_thousand_strangers)
 {
     enum { STRANGERS = 1000 };
     static int fds[STRANGERS];
@@ -272,7 +262,6 @@ static void test_thousand_strangers(void **state)
     ht_node *late;
     char buf[64];
 
-    (void)state;
     if (!descriptors_allowed(2 * STRANGERS + 100)) {
         print_message("skipped: 2100 descriptors are needed; ulimit -Hn says "
                       "how many there are\n");
@@ -303,14 +292,13 @@ static void test_thousand_strangers(void **state)
 }
 
 /* An address that fails again and again shuts nobody out who has the cookie. */
-static void test_guesser_harms_nobody(void **state)
+TEST(test_guesser_harms_nobody)
 {
     struct scene s;
     ht_config config;
     ht_node *late;
     char buf[64];
 
-    (void)state;
     scene_start(&s, HT_ENCRYPT_COOKIE, 0);
     config = node_config("late", HT_ENCRYPT_COOKIE, &s.log);
     late = node_start(&config);
@@ -334,7 +322,7 @@ static void test_guesser_harms_nobody(void **state)
 /* A peer that is alive in its kernel only: what we send it fills its socket and
  * our outbox, and then senders are refused; others do not notice.  When it
  * reads again, everything arrives. */
-static void test_peer_that_stops_reading(void **state)
+TEST(test_peer_that_stops_reading)
 {
     static uint8_t chunk[16384];
     struct log log = LOG_INIT;
@@ -347,7 +335,6 @@ static void test_peer_that_stops_reading(void **state)
     ht_err err = HT_OK;
     char buf[64];
 
-    (void)state;
     cs.single_threaded = true;
     cs.silence_ms = ca.silence_ms = cb.silence_ms = 60000;
     ca.outbox_bytes_max = 256 * 1024;
@@ -380,12 +367,11 @@ static void test_peer_that_stops_reading(void **state)
 }
 
 /* The same while it is never read again: the node can still be freed. */
-static void test_free_before_it_reads(void **state)
+TEST(test_free_before_it_reads)
 {
     static uint8_t chunk[200000];
     const ht_encryption ways[] = {HT_ENCRYPT_NONE, HT_ENCRYPT_COOKIE};
 
-    (void)state;
     for (size_t i = 0; i < 2; i++) {
         struct log log = LOG_INIT;
         ht_config cs = node_config("stuck", ways[i], &log);
@@ -409,17 +395,4 @@ static void test_free_before_it_reads(void **state)
     }
 }
 
-CHECK_MAIN(cmocka_unit_test(test_garbage),
-           cmocka_unit_test(test_ractor_peer_is_refused),
-           cmocka_unit_test(test_wrong_state),
-           cmocka_unit_test(test_frame_over_the_limit),
-           cmocka_unit_test(test_half_a_frame),
-           cmocka_unit_test(test_silent_peer),
-           cmocka_unit_test(test_silent_in_tls),
-           cmocka_unit_test(test_plaintext_to_tls_port),
-           cmocka_unit_test(test_tls_to_plaintext_port),
-           cmocka_unit_test(test_dialled_port_is_not_tls),
-           cmocka_unit_test(test_thousand_strangers),
-           cmocka_unit_test(test_guesser_harms_nobody),
-           cmocka_unit_test(test_peer_that_stops_reading),
-           cmocka_unit_test(test_free_before_it_reads))
+CHECK_MAIN(NULL, NULL)

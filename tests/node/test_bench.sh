@@ -11,6 +11,7 @@ for enc in none cookie; do
     timeout 60 "$bench/link" memory 3 $enc
 done
 timeout 60 "$bench/link" paced 1000 0.05 unix
+timeout 60 "$bench/distance" group 100 remote
 timeout 60 "$bench/mesh" group 20 0.02
 timeout 60 "$bench/local" pingpong 0.05
 timeout 60 "$bench/local" fanin 0.05 2

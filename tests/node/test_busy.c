@@ -65,16 +65,14 @@ static void a_quiet_one_is_heard(ht_encryption encryption)
     log_fini(&log);
 }
 
-static void test_plain(void **state)
+TEST(test_plain)
 {
-    (void)state;
     a_quiet_one_is_heard(HT_ENCRYPT_NONE);
 }
 
-static void test_encrypted(void **state)
+TEST(test_encrypted)
 {
-    (void)state;
     a_quiet_one_is_heard(HT_ENCRYPT_COOKIE);
 }
 
-CHECK_MAIN(cmocka_unit_test(test_plain), cmocka_unit_test(test_encrypted))
+CHECK_MAIN(NULL, NULL)

@@ -53,20 +53,18 @@ static void two_nodes(ht_encryption encryption)
     log_fini(&log);
 }
 
-static void test_plain(void **state)
+TEST(test_plain)
 {
-    (void)state;
     two_nodes(HT_ENCRYPT_NONE);
 }
 
-static void test_cookie(void **state)
+TEST(test_cookie)
 {
-    (void)state;
     two_nodes(HT_ENCRYPT_COOKIE);
 }
 
 /* The real key derivation, once. */
-static void test_interactive_kdf(void **state)
+TEST(test_interactive_kdf)
 {
     struct log log = LOG_INIT;
     ht_config ca = node_config("a", HT_ENCRYPT_COOKIE, &log);
@@ -74,7 +72,6 @@ static void test_interactive_kdf(void **state)
     ht_node *a, *b;
     char buf[64];
 
-    (void)state;
     ca.fast_kdf = cb.fast_kdf = false;
     a = node_start(&ca);
     b = node_start(&cb);
@@ -118,37 +115,33 @@ static void tls_nodes(const char *san_a, const char *san_b, ht_err want)
 }
 
 /* A certificate that names the node. */
-static void test_tls_by_node_name(void **state)
+TEST(test_tls_by_node_name)
 {
-    (void)state;
     tls_nodes("URI:hardtack:a@localhost", "URI:hardtack:b@localhost", HT_OK);
 }
 
 /* A certificate of the host speaks for none of its nodes: any service of the
  * host has one. */
-static void test_tls_by_host(void **state)
+TEST(test_tls_by_host)
 {
-    (void)state;
     tls_nodes("URI:hardtack:a@localhost", "DNS:localhost", HT_EAUTH);
 }
 
 /* The acceptor asks the same of who dials. */
-static void test_tls_dialler_by_host(void **state)
+TEST(test_tls_dialler_by_host)
 {
-    (void)state;
     tls_nodes("DNS:localhost", "URI:hardtack:b@localhost", HT_EAUTH);
 }
 
 /* One node cannot claim to be another: the certificate says which it is. */
-static void test_tls_other_name(void **state)
+TEST(test_tls_other_name)
 {
-    (void)state;
     tls_nodes("URI:hardtack:a@localhost",
               "URI:hardtack:c@localhost,DNS:localhost", HT_EAUTH);
 }
 
 /* A certificate of somebody else's authority, and one that has expired. */
-static void test_tls_untrusted(void **state)
+TEST(test_tls_untrusted)
 {
     struct log log = LOG_INIT;
     ht_config ca = node_config("a", HT_ENCRYPT_TLS, &log);
@@ -160,7 +153,6 @@ static void test_tls_untrusted(void **state)
     ht_node *a, *b, *c;
     char buf[64];
 
-    (void)state;
     ca_init(&good, "good authority");
     ca_init(&rogue, "rogue authority");
     fa = make_files(dir, "a", &good, "URI:hardtack:a@localhost", 10);
@@ -189,7 +181,7 @@ static void test_tls_untrusted(void **state)
 }
 
 /* Cookie, certificates and plaintext on one port, each as its dialler says. */
-static void test_one_port_for_all(void **state)
+TEST(test_one_port_for_all)
 {
     const ht_encryption ways[] = {HT_ENCRYPT_COOKIE, HT_ENCRYPT_TLS,
                                   HT_ENCRYPT_NONE};
@@ -208,7 +200,6 @@ static void test_one_port_for_all(void **state)
     char buf[64];
     ht_node *b;
 
-    (void)state;
     ca_init(&authority, "test authority");
     files = make_files(dir, "all", &authority,
                        "URI:hardtack:a@localhost,URI:hardtack:b@localhost", 10);
@@ -264,22 +255,20 @@ static void over_unix(bool admin, ht_encryption encryption)
     log_fini(&log);
 }
 
-static void test_unix(void **state)
+TEST(test_unix)
 {
-    (void)state;
     over_unix(false, HT_ENCRYPT_NONE);
     over_unix(false, HT_ENCRYPT_COOKIE);
 }
 
 /* No cookie anywhere: the kernel vouches. */
-static void test_unix_admin(void **state)
+TEST(test_unix_admin)
 {
-    (void)state;
     over_unix(true, HT_ENCRYPT_COOKIE);
 }
 
 /* By name, through the resolver. */
-static void test_host_name(void **state)
+TEST(test_host_name)
 {
     struct log log = LOG_INIT;
     ht_config ca = node_config("a", HT_ENCRYPT_COOKIE, &log);
@@ -288,7 +277,6 @@ static void test_host_name(void **state)
     ht_node *b = node_start(&cb);
     char address[64];
 
-    (void)state;
     snprintf(address, sizeof(address), "localhost:%d", ht_node_port(b));
     CHECK_OK(ht_connect_wait(a, address, NULL));
     CHECK_ERR(ht_connect_wait(a, "no-such-host.invalid:1", NULL), HT_ERESOLVE);
@@ -297,13 +285,12 @@ static void test_host_name(void **state)
     log_fini(&log);
 }
 
-static void test_wrong_cookie(void **state)
+TEST(test_wrong_cookie)
 {
     const ht_encryption ways[] = {HT_ENCRYPT_COOKIE, HT_ENCRYPT_NONE};
     struct log log = LOG_INIT;
     char buf[64];
 
-    (void)state;
     for (size_t i = 0; i < 2; i++) {
         ht_config ca = node_config("a", ways[i], &log);
         ht_config cb = node_config("b", ways[i], &log);
@@ -323,7 +310,7 @@ static void test_wrong_cookie(void **state)
 }
 
 /* Nobody listens; the own address; somebody else's name. */
-static void test_wrong_address(void **state)
+TEST(test_wrong_address)
 {
     struct log log = LOG_INIT;
     ht_config ca = node_config("a", HT_ENCRYPT_COOKIE, &log);
@@ -334,7 +321,6 @@ static void test_wrong_address(void **state)
     char buf[64];
     int port, fd;
 
-    (void)state;
     fd = raw_listen(&port);
     close(fd);
     snprintf(buf, sizeof(buf), "127.0.0.1:%d", port);
@@ -351,7 +337,7 @@ static void test_wrong_address(void **state)
 }
 
 /* A seed is dialled again and again until it is there. */
-static void test_seed_that_comes_later(void **state)
+TEST(test_seed_that_comes_later)
 {
     struct log log = LOG_INIT;
     ht_config ca = node_config("a", HT_ENCRYPT_COOKIE, &log);
@@ -361,7 +347,6 @@ static void test_seed_that_comes_later(void **state)
     char buf[64];
     int port, fd;
 
-    (void)state;
     fd = raw_listen(&port);
     snprintf(buf, sizeof(buf), "127.0.0.1:%d", port);
     close(fd);
@@ -385,18 +370,4 @@ static void test_seed_that_comes_later(void **state)
     log_fini(&log);
 }
 
-CHECK_MAIN(cmocka_unit_test(test_plain),
-           cmocka_unit_test(test_cookie),
-           cmocka_unit_test(test_interactive_kdf),
-           cmocka_unit_test(test_tls_by_node_name),
-           cmocka_unit_test(test_tls_by_host),
-           cmocka_unit_test(test_tls_dialler_by_host),
-           cmocka_unit_test(test_tls_other_name),
-           cmocka_unit_test(test_tls_untrusted),
-           cmocka_unit_test(test_one_port_for_all),
-           cmocka_unit_test(test_unix),
-           cmocka_unit_test(test_unix_admin),
-           cmocka_unit_test(test_host_name),
-           cmocka_unit_test(test_wrong_cookie),
-           cmocka_unit_test(test_wrong_address),
-           cmocka_unit_test(test_seed_that_comes_later))
+CHECK_MAIN(NULL, NULL)

@@ -294,24 +294,19 @@ static void run(ht_encryption encryption, bool both_dial)
     ht_node_free(b);
 }
 
-static void test_plain(void **state)
+TEST(test_plain)
 {
-    (void)state;
     run(HT_ENCRYPT_NONE, false);
 }
 
-static void test_cookie(void **state)
+TEST(test_cookie)
 {
-    (void)state;
     run(HT_ENCRYPT_COOKIE, false);
 }
 
-static void test_both_dial(void **state)
+TEST(test_both_dial)
 {
-    (void)state;
     run(HT_ENCRYPT_COOKIE, true);
 }
 
-CHECK_MAIN(cmocka_unit_test(test_plain),
-           cmocka_unit_test(test_cookie),
-           cmocka_unit_test(test_both_dial))
+CHECK_MAIN(NULL, NULL)

@@ -25,13 +25,12 @@ static void is_refused(const ht_config *config, ht_err err, const char *why)
     assert_non_null(strstr(ht_start_error(), why));
 }
 
-static void test_settings(void **state)
+TEST(test_settings)
 {
     struct log log = LOG_INIT;
     ht_config config = erlang_config("c", &log);
     ht_node *node;
 
-    (void)state;
     config.weak_cookie = false;
     config.erlang_encryption = HT_ENCRYPT_COOKIE;
     is_refused(&config, HT_ECONFIG, "none or tls");
@@ -87,11 +86,12 @@ static void will_answer(struct mapper *m, const char *digits)
 static void was_asked(struct mapper *m, const char *digits)
 {
     pthread_join(m->thread, NULL);
-    CHECK(digits == NULL || hti_erl_same((ht_bytes){m->request, (size_t)m->len},
-                                         erl_hex(digits)));
+    CHECK(digits == NULL ||
+          hti_bytes_equal((ht_bytes){m->request, (size_t)m->len},
+                          erl_hex(digits)));
 }
 
-static void test_registration(void **state)
+TEST(test_registration)
 {
     struct log log = LOG_INIT;
     ht_config config = erlang_config("c", &log);
@@ -99,7 +99,6 @@ static void test_registration(void **state)
     char request[64];
     ht_node *node;
 
-    (void)state;
     config.no_epmd = false;
     config.connect_timeout_ms = PATIENCE_MS;
     will_answer(&m, "760100000063");
@@ -122,7 +121,7 @@ static void test_registration(void **state)
     log_fini(&log);
 }
 
-static void test_look_up(void **state)
+TEST(test_look_up)
 {
     const ht_connect_opts opts = {.name = "e@localhost",
                                   .timeout_ms = PATIENCE_MS};
@@ -132,7 +131,6 @@ static void test_look_up(void **state)
     struct mapper m = {.listener = raw_listen(&config.epmd_port)};
     char found[64];
 
-    (void)state;
     config.name = "c";
     config.erlang_port = 0;
     config.no_epmd = false;
@@ -224,9 +222,8 @@ static void over_tls(const char *dialler, const char *acceptor, ht_err want)
     log_fini(&log);
 }
 
-static void test_tls(void **state)
+TEST(test_tls)
 {
-    (void)state;
     over_tls("DNS:localhost", "DNS:localhost", HT_OK);
     over_tls("DNS:localhost", "DNS:other", HT_EAUTH);
     over_tls("DNS:other", "DNS:localhost", HT_EDENIED);
@@ -288,14 +285,13 @@ static bool rests_after(const struct two *t, unsigned reads, size_t len)
     return t->conns[0]->io.events == 0;
 }
 
-static void test_a_dense_stream_is_left_to_gather(void **state)
+TEST(test_a_dense_stream_is_left_to_gather)
 {
     struct log log = LOG_INIT;
     const struct two t = connect_two(&log);
     struct hti_conn *conn = t.conns[0];
     struct echo echo = {0};
 
-    (void)state;
     (void)echo_spawn(t.nodes[0], &echo);
     CHECK(!rests_after(&t, 40, 5000));
     conn->trickle_ms--; /* each of these begins a new millisecond */
@@ -317,13 +313,12 @@ static void test_a_dense_stream_is_left_to_gather(void **state)
     log_fini(&log);
 }
 
-static void test_the_default_silence_is_that_of_erlang(void **state)
+TEST(test_the_default_silence_is_that_of_erlang)
 {
     static const struct {
         uint32_t all_ms, erlang_ms, want_ms;
     } cases[] = {{0, 0, 60000}, {8000, 0, 8000}, {8000, 20000, 20000}};
 
-    (void)state;
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
         const ht_config config = {.name = "c",
                                   .cookie = OTHER_COOKIE,
@@ -337,9 +332,4 @@ static void test_the_default_silence_is_that_of_erlang(void **state)
     }
 }
 
-CHECK_MAIN(cmocka_unit_test(test_settings),
-           cmocka_unit_test(test_the_default_silence_is_that_of_erlang),
-           cmocka_unit_test(test_registration),
-           cmocka_unit_test(test_look_up),
-           cmocka_unit_test(test_tls),
-           cmocka_unit_test(test_a_dense_stream_is_left_to_gather))
+CHECK_MAIN(NULL, NULL)

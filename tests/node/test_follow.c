@@ -57,7 +57,7 @@ static void await(const _Atomic unsigned long *count, unsigned long wanted)
     }
 }
 
-static void test_watchers_gather_and_part(void **state)
+TEST(test_watchers_gather_and_part)
 {
     static const ht_behavior behavior = {.init = init};
     struct log log = LOG_INIT;
@@ -69,7 +69,6 @@ static void test_watchers_gather_and_part(void **state)
     ht_node *a, *b;
     char address[64];
 
-    (void)state;
     ca.threads = 2;
     a = node_start(&ca);
     b = node_start(&cb);
@@ -110,4 +109,4 @@ static void test_watchers_gather_and_part(void **state)
     log_fini(&log);
 }
 
-CHECK_MAIN(cmocka_unit_test(test_watchers_gather_and_part))
+CHECK_MAIN(NULL, NULL)

@@ -109,15 +109,14 @@ static void driven(ht_encryption encryption)
     log_fini(&log);
 }
 
-static void test_driven_by_poll(void **state)
+TEST(test_driven_by_poll)
 {
-    (void)state;
     driven(HT_ENCRYPT_NONE);
     driven(HT_ENCRYPT_COOKIE);
 }
 
 /* With nothing to do the descriptor is quiet: a program may sleep on it. */
-static void test_quiet_descriptor(void **state)
+TEST(test_quiet_descriptor)
 {
     struct log log = LOG_INIT;
     ht_config config = node_config("quiet", HT_ENCRYPT_COOKIE, &log);
@@ -125,7 +124,6 @@ static void test_quiet_descriptor(void **state)
     unsigned rounds = 0;
     ht_node *node;
 
-    (void)state;
     config.single_threaded = true;
     node = node_start(&config);
     p.fd = ht_node_fd(node);
@@ -173,16 +171,15 @@ static void run_until_signal(bool single_threaded)
     log_fini(&log);
 }
 
-static void test_run_until_signal(void **state)
+TEST(test_run_until_signal)
 {
-    (void)state;
     run_until_signal(false);
     run_until_signal(true);
 }
 
 /* ---- drain -------------------------------------------------------------- */
 
-static void test_drain(void **state)
+TEST(test_drain)
 {
     static uint8_t chunk[1000];
     struct log log = LOG_INIT;
@@ -195,7 +192,6 @@ static void test_drain(void **state)
     char buf[64];
     ht_ref ref;
 
-    (void)state;
     echo_spawn(b, &echo);
     CHECK_OK(ht_connect_wait(a, node_address(b, buf), NULL));
     while (sent < 5000 && ht_cast_name(a, "b@localhost", "echo", "Cast", chunk,
@@ -224,7 +220,7 @@ static ht_err take_long(ht_actor *self, const ht_msg *msg, ht_call call)
     return HT_OK;
 }
 
-static void test_drain_of_a_slow_handler(void **state)
+TEST(test_drain_of_a_slow_handler)
 {
     static const ht_behavior slow = {.handle = take_long};
     struct log log = LOG_INIT;
@@ -232,7 +228,6 @@ static void test_drain_of_a_slow_handler(void **state)
     ht_node *node = node_start(&config);
     ht_ref ref;
 
-    (void)state;
     CHECK_OK(ht_spawn(node, &(ht_actor_spec){.behavior = &slow}, &ref));
     CHECK_OK(ht_cast(node, ref, "Work", NULL, 0));
     CHECK_OK(ht_node_drain(node, PATIENCE_MS));
@@ -244,7 +239,7 @@ static void test_drain_of_a_slow_handler(void **state)
 
 /* A cookie is rotated by adding, reordering and removing, without a session
  * being lost. */
-static void test_rotate_cookie(void **state)
+TEST(test_rotate_cookie)
 {
     struct log log = LOG_INIT;
     char *dir = temp_dir();
@@ -257,7 +252,6 @@ static void test_rotate_cookie(void **state)
     ht_node *a, *b, *c;
     char buf[64];
 
-    (void)state;
     write_file(path, COOKIE "\n", 0600);
     ca.cookie = NULL;
     ca.cookie_file = path;
@@ -382,9 +376,8 @@ static void in_flight(ht_encryption encryption)
     log_fini(&log);
 }
 
-static void test_free_in_flight(void **state)
+TEST(test_free_in_flight)
 {
-    (void)state;
     in_flight(HT_ENCRYPT_NONE);
     in_flight(HT_ENCRYPT_COOKIE);
 }
@@ -430,7 +423,7 @@ static const ht_behavior worker_behavior = {
     .handle = caller_handle,
 };
 
-static void test_free_waits_for_blocking_work(void **state)
+TEST(test_free_waits_for_blocking_work)
 {
     struct log log = LOG_INIT;
     ht_config ca = node_config("a", HT_ENCRYPT_COOKIE, &log);
@@ -441,7 +434,6 @@ static void test_free_waits_for_blocking_work(void **state)
     ht_ref ref;
     char buf[64];
 
-    (void)state;
     a = node_start(&ca);
     b = node_start(&cb);
     echo_spawn(b, &echo);
@@ -458,11 +450,10 @@ static void test_free_waits_for_blocking_work(void **state)
 }
 
 /* Started and freed at once, again and again: nothing is left. */
-static void test_start_and_free(void **state)
+TEST(test_start_and_free)
 {
     struct log log = LOG_INIT;
 
-    (void)state;
     for (unsigned i = 0; i < 20; i++) {
         ht_config config = node_config("brief", HT_ENCRYPT_COOKIE, &log);
 
@@ -473,12 +464,4 @@ static void test_start_and_free(void **state)
     log_fini(&log);
 }
 
-CHECK_MAIN(cmocka_unit_test(test_driven_by_poll),
-           cmocka_unit_test(test_quiet_descriptor),
-           cmocka_unit_test(test_run_until_signal),
-           cmocka_unit_test(test_drain),
-           cmocka_unit_test(test_drain_of_a_slow_handler),
-           cmocka_unit_test(test_rotate_cookie),
-           cmocka_unit_test(test_free_in_flight),
-           cmocka_unit_test(test_free_waits_for_blocking_work),
-           cmocka_unit_test(test_start_and_free))
+CHECK_MAIN(NULL, NULL)

@@ -16,7 +16,7 @@ static size_t tell_lost(char *buf, size_t len, size_t lost, void *arg)
 
 /* Everybody who logs goes on; what was taken arrives whole and in order, and
  * the gap is told where it is. */
-static void test_a_stuck_reader_stops_nobody(void **state)
+TEST(test_a_stuck_reader_stops_nobody)
 {
     const size_t lines = 2 * HTI_LOG_QUEUE_BYTES / 8;
     size_t seen = 0, lost = 0;
@@ -24,7 +24,6 @@ static void test_a_stuck_reader_stops_nobody(void **state)
     FILE *reader;
     int pipe_[2];
 
-    (void)state;
     CHECK(pipe(pipe_) == 0);
     CHECK(hti_log_queue_start(&queue, pipe_[1], tell_lost, NULL) == 0);
     for (size_t i = 0; i < lines; i++) {
@@ -52,4 +51,4 @@ static void test_a_stuck_reader_stops_nobody(void **state)
     (void)fclose(reader);
 }
 
-CHECK_MAIN(cmocka_unit_test(test_a_stuck_reader_stops_nobody))
+CHECK_MAIN(NULL, NULL)

@@ -58,9 +58,8 @@ static void expect(uint64_t cpus, uint64_t memory_bytes)
     assert_int_equal(limits.memory_bytes, memory_bytes);
 }
 
-static void test_version_2(void **state)
+TEST(test_version_2)
 {
-    (void)state;
     expect(UINT64_MAX, UINT64_MAX);
     put("cgroup", "0::/\n");
     put("mountinfo", "20 1 0:5 / /proc rw - proc proc rw\n"
@@ -78,9 +77,8 @@ static void test_version_2(void **state)
     expect(UINT64_MAX, UINT64_MAX);
 }
 
-static void test_a_parent_limits_too(void **state)
+TEST(test_a_parent_limits_too)
 {
-    (void)state;
     put("cgroup", "0::/pod/a:b.scope\n");
     put("mountinfo", "21 1 0:6 / fs rw - cgroup2 cgroup2 rw\n");
     put("fs/pod/cpu.max", "300000 100000\n");
@@ -92,9 +90,8 @@ static void test_a_parent_limits_too(void **state)
 
 /* Docker mounts the container's own group, but the file cgroup has its path on
  * the host.  The hierarchy of version 2 has no controller here. */
-static void test_version_1_in_a_container(void **state)
+TEST(test_version_1_in_a_container)
 {
-    (void)state;
     put("cgroup", "5:cpuset:/other\n4:cpu,cpuacct:/docker/1\n3:memory:/docker/"
                   "1\n0::/docker/1\n");
     put("mountinfo",
@@ -111,11 +108,10 @@ static void test_version_1_in_a_container(void **state)
     expect(4, 1048576);
 }
 
-static void test_affinity(void **state)
+TEST_WITH(test_affinity, NULL, NULL)
 {
     cpu_set_t all, one;
 
-    (void)state;
     CPU_ZERO(&one);
     CPU_SET((size_t)sched_getcpu(), &one);
     CHECK(sched_getaffinity(0, sizeof(all), &all) == 0);
@@ -125,11 +121,4 @@ static void test_affinity(void **state)
     CHECK(hti_machine_memory() > 0);
 }
 
-CHECK_MAIN(cmocka_unit_test_setup_teardown(test_version_2, enter, leave),
-           cmocka_unit_test_setup_teardown(test_a_parent_limits_too,
-                                           enter,
-                                           leave),
-           cmocka_unit_test_setup_teardown(test_version_1_in_a_container,
-                                           enter,
-                                           leave),
-           cmocka_unit_test(test_affinity))
+CHECK_MAIN(enter, leave)

@@ -12,9 +12,8 @@ static void check(const char *json, uint64_t rejected, const char *message)
     assert_string_equal(answer.message, message);
 }
 
-static void test_bodies(void **state)
+TEST(test_bodies)
 {
-    (void)state;
     check("", 0, "");
     check("{}", 0, "");
     check("{\"partialSuccess\":{}}", 0, "");
@@ -33,12 +32,11 @@ static void test_bodies(void **state)
     check("{\"message\":\"cut\\", 0, "cut\\");
 }
 
-static void test_retry_after(void **state)
+TEST(test_retry_after)
 {
     const char *date = "Sun, 06 Nov 1994 08:49:37 GMT";
     const int64_t then_s = 784111777;
 
-    (void)state;
     assert_int_equal(hti_otlp_retry_after_ms("30", then_s), 30000);
     assert_int_equal(hti_otlp_retry_after_ms(date, then_s - 7), 7000);
     assert_int_equal(hti_otlp_retry_after_ms(date, then_s + 7), 0);
@@ -50,4 +48,4 @@ static void test_retry_after(void **state)
     assert_int_equal(hti_otlp_retry_after_ms("soon, 1 No", then_s), 0);
 }
 
-CHECK_MAIN(cmocka_unit_test(test_bodies), cmocka_unit_test(test_retry_after))
+CHECK_MAIN(NULL, NULL)

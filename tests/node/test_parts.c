@@ -26,13 +26,12 @@ static void parses_not(const char *text)
     CHECK(why != NULL);
 }
 
-static void test_addresses(void **state)
+TEST(test_addresses)
 {
     struct hti_address address;
     const char *why;
     char longer[400];
 
-    (void)state;
     parses("host:1", "host", 1);
     parses("10.0.0.1:65535", "10.0.0.1", 65535);
     parses("[::1]:80", "::1", 80);
@@ -81,13 +80,12 @@ static void test_addresses(void **state)
 
 /* ---- lists of addresses ------------------------------------------------- */
 
-static void test_a_file_of_addresses(void **state)
+TEST(test_a_file_of_addresses)
 {
     static const char good[] = "\na.example:1\n[::1]:2\nunix:/x";
     static const char want[] = "a.example:1\0[::1]:2\0unix:/x";
     struct hti_list list = {0};
 
-    (void)state;
     CHECK_OK(hti_list_parse(&list, good, sizeof(good) - 1));
     CHECK(list.count == 3 && list.len == sizeof(want));
     assert_memory_equal(list.addresses, want, sizeof(want));
@@ -98,14 +96,13 @@ static void test_a_file_of_addresses(void **state)
     hti_list_fini(&list);
 }
 
-static void test_a_file_as_people_save_it(void **state)
+TEST(test_a_file_as_people_save_it)
 {
     static const char want[] = "a.example:1\0[::1]:2\0unix:/x";
     struct hti_address address = {.source = HTI_SOURCE_FILE};
     struct hti_list list;
     int fd;
 
-    (void)state;
     strcpy(address.host, "/tmp/hardtack-peers-XXXXXX");
     fd = mkstemp(address.host);
     CHECK(dprintf(fd, "\xef\xbb\xbf# nodes\r\n  a.example:1\t# the first\r"
@@ -119,7 +116,7 @@ static void test_a_file_as_people_save_it(void **state)
 }
 
 /* Records of a.b with port 4697, and one whose name points behind the end. */
-static void test_srv_records(void **state)
+TEST(test_srv_records)
 {
     static const uint8_t answer[] = {
         0, 1,   0x81, 0x80, 0,    0,    0,    2,    0, 0,   0, 0, /* the header
@@ -131,7 +128,6 @@ static void test_srv_records(void **state)
     };
     struct hti_list list = {0};
 
-    (void)state;
     CHECK_OK(hti_list_parse_srv(&list, answer, sizeof(answer)));
     CHECK(list.count == 1);
     assert_string_equal(list.addresses, "a.b.:4697");
@@ -156,13 +152,12 @@ static void in_order(struct hti_loop_timer *timer, uint64_t now_ms)
     fired++;
 }
 
-static void test_timers_in_order(void **state)
+TEST(test_timers_in_order)
 {
     static struct hti_loop_timer timers[TIMERS];
     struct hti_timers heap = {0};
     uint64_t seed = 12345;
 
-    (void)state;
     assert_true(hti_timers_next(&heap) == UINT64_MAX);
     for (unsigned i = 0; i < TIMERS; i++) {
         timers[i].fire = in_order;
@@ -200,12 +195,11 @@ static void again(struct hti_loop_timer *timer, uint64_t now_ms)
 }
 
 /* A timer that sets itself into the past does not keep the loop. */
-static void test_timer_that_comes_again(void **state)
+TEST(test_timer_that_comes_again)
 {
     struct hti_timers heap = {0};
     struct hti_loop_timer timer = {0};
 
-    (void)state;
     again_heap = &heap;
     fired = 0;
     timer.fire = again;
@@ -217,9 +211,4 @@ static void test_timer_that_comes_again(void **state)
     assert_int_equal(heap.count, 0);
 }
 
-CHECK_MAIN(cmocka_unit_test(test_addresses),
-           cmocka_unit_test(test_a_file_of_addresses),
-           cmocka_unit_test(test_a_file_as_people_save_it),
-           cmocka_unit_test(test_srv_records),
-           cmocka_unit_test(test_timers_in_order),
-           cmocka_unit_test(test_timer_that_comes_again))
+CHECK_MAIN(NULL, NULL)

@@ -29,28 +29,25 @@ static struct polls play(struct hti_pauses *pauses, const char *pattern)
     return polls;
 }
 
-static void test_long_pauses_are_slept(void **state)
+TEST(test_long_pauses_are_slept)
 {
     struct hti_pauses pauses = {0};
 
-    (void)state;
     CHECK(play(&pauses, "L").missed < ROUNDS / 20);
 }
 
-static void test_only_the_answer_is_polled_for(void **state)
+TEST(test_only_the_answer_is_polled_for)
 {
     struct hti_pauses pauses = {0};
     struct polls polls = play(&pauses, "sL");
 
-    (void)state;
     CHECK(polls.found == ROUNDS && polls.missed < ROUNDS / 20);
 }
 
-static void test_polling_resumes(void **state)
+TEST(test_polling_resumes)
 {
     static const char *const busy[] = {"s", "w"};
 
-    (void)state;
     for (size_t i = 0; i < 2; i++) {
         struct hti_pauses pauses = {0};
 
@@ -59,6 +56,4 @@ static void test_polling_resumes(void **state)
     }
 }
 
-CHECK_MAIN(cmocka_unit_test(test_long_pauses_are_slept),
-           cmocka_unit_test(test_only_the_answer_is_polled_for),
-           cmocka_unit_test(test_polling_resumes))
+CHECK_MAIN(NULL, NULL)

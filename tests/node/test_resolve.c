@@ -96,11 +96,10 @@ static void let_answer(unsigned count)
     pthread_mutex_unlock(&lock);
 }
 
-static void test_a_late_answer_serves_the_next_attempt(void **state)
+TEST(test_a_late_answer_serves_the_next_attempt)
 {
     struct asker asker;
 
-    (void)state;
     start();
     for (unsigned i = 0; i < 100; i++) {
         ask(&asker, "slow:1");
@@ -117,14 +116,13 @@ static void test_a_late_answer_serves_the_next_attempt(void **state)
     hti_resolver_free(resolver);
 }
 
-static void test_names_that_hang_do_not_hold_up_others(void **state)
+TEST(test_names_that_hang_do_not_hold_up_others)
 {
     static struct asker slow[HTI_RESOLVERS_MAX + 8];
     const unsigned count = sizeof(slow) / sizeof(slow[0]);
     struct asker other, same;
     char text[32];
 
-    (void)state;
     start();
     for (unsigned i = 0; i < count; i++) {
         snprintf(text, sizeof(text), "slow%u:1", i);
@@ -147,11 +145,10 @@ static void test_names_that_hang_do_not_hold_up_others(void **state)
     hti_resolver_free(resolver);
 }
 
-static void test_the_end_does_not_wait_for_a_name_server(void **state)
+TEST(test_the_end_does_not_wait_for_a_name_server)
 {
     struct asker asker;
 
-    (void)state;
     start();
     ask(&asker, "slow:1");
     CHECK(hti_lookup_cancel(asker.lookup));
@@ -160,6 +157,4 @@ static void test_the_end_does_not_wait_for_a_name_server(void **state)
     CHECK(asker.task == NULL);
 }
 
-CHECK_MAIN(cmocka_unit_test(test_the_end_does_not_wait_for_a_name_server),
-           cmocka_unit_test(test_a_late_answer_serves_the_next_attempt),
-           cmocka_unit_test(test_names_that_hang_do_not_hold_up_others))
+CHECK_MAIN(NULL, NULL)

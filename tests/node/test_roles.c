@@ -99,54 +99,23 @@ static void check_roles(ht_encryption encryption, size_t count)
     ht_node_free(hub);
 }
 
-static void test_each_role_has_its_own_rights(void **state)
+TEST(test_each_role_has_its_own_rights)
 {
-    (void)state;
     check_roles(HT_ENCRYPT_COOKIE, ROLES);
     check_roles(HT_ENCRYPT_NONE, HTI_PLAIN_COOKIES_MAX - 1);
 }
 
-static void test_strangers_cannot_have_more_cookies_tried(void **state)
+TEST(test_strangers_cannot_have_more_cookies_tried)
 {
     ht_config config = hub_config(HT_ENCRYPT_NONE, HTI_PLAIN_COOKIES_MAX);
     ht_node *hub = NULL;
 
-    (void)state;
     CHECK_ERR(ht_node_start(&config, &hub), HT_ECONFIG);
     CHECK(strstr(ht_start_error(), "without encryption") != NULL);
 }
 
-/* The two have no bits, and exchange their rights. */
-static void test_new_rules_hold_for_all_roles(void **state)
-{
-    enum { LOSES = 2 * HTI_NAMED_BITS, GAINS, COUNT };
-    ht_config config = hub_config(HT_ENCRYPT_COOKIE, COUNT);
-    ht_node *hub = node_start(&config), *loses, *gains;
-    ht_rule other[COUNT];
-    struct echo echo = {0};
-    ht_err err;
-
-    (void)state;
-    echo_spawn(hub, &echo);
-    loses = edge_start(hub, HT_ENCRYPT_COOKIE, LOSES);
-    gains = edge_start(hub, HT_ENCRYPT_COOKIE, GAINS);
-    CHECK_OK(call_echo(loses));
-    memcpy(other, rules, sizeof other);
-    other[LOSES].target = rules[GAINS].target;
-    other[GAINS].target = rules[LOSES].target;
-    CHECK_OK(ht_node_set_access(hub, &(ht_access){roles, COUNT, other, COUNT}));
-    WAIT_FOR((err = call_echo(loses)) == HT_EDENIED || err == HT_OK);
-    CHECK_ERR(err, HT_EDENIED);
-    WAIT_FOR(call_echo(gains) == HT_OK);
-    WAIT_FOR(!ht_ref_is_none(ht_find(gains, "echo")));
-    WAIT_FOR(ht_ref_is_none(ht_find(loses, "echo")));
-    ht_node_free(loses);
-    ht_node_free(gains);
-    ht_node_free(hub);
-}
-
 /* The first two roles exchange their cookies, and a third is added. */
-static void test_a_reload_hashes_only_new_cookies(void **state)
+TEST(test_a_reload_hashes_only_new_cookies)
 {
     ht_config config = hub_config(HT_ENCRYPT_COOKIE, 2);
     ht_node *hub = node_start(&config), *edge;
@@ -155,7 +124,6 @@ static void test_a_reload_hashes_only_new_cookies(void **state)
                        roles[2]};
     struct echo echo = {0};
 
-    (void)state;
     echo_spawn(hub, &echo);
     CHECK_OK(ht_node_set_access(hub, &(ht_access){other, 3, rules, 3}));
     CHECK(log_has(&log_, "cookies=4 hashed=1"));
@@ -173,13 +141,12 @@ static void test_a_reload_hashes_only_new_cookies(void **state)
     ht_node_free(hub);
 }
 
-static void test_the_last_cookie_of_a_role_can_be_removed(void **state)
+TEST(test_the_last_cookie_of_a_role_can_be_removed)
 {
     ht_config config = hub_config(HT_ENCRYPT_COOKIE, 1);
     ht_node *hub = node_start(&config), *edge;
     char address[64];
 
-    (void)state;
     write_file(roles[0].cookie_file, "", 0600);
     CHECK_OK(ht_node_reload(hub));
     write_file(roles[0].cookie_file, names[0], 0600);
@@ -209,30 +176,9 @@ static bool limit_locked_memory(void)
            mlock(more, sizeof more) != 0;
 }
 
-static void test_keys_that_cannot_be_locked_are_logged(void **state)
-{
-    ht_config config = hub_config(HT_ENCRYPT_COOKIE, 1);
-    ht_node *hub;
-
-    (void)state;
-    if (sysconf(_SC_PAGESIZE) > 4096 || !limit_locked_memory()) {
-        skip();
-    }
-    log_fini(&log_);
-    hub = node_start(&config);
-    CHECK(!log_has(&log_, "HT-NODE-MEMLOCK"));
-    config = hub_config(HT_ENCRYPT_COOKIE, ROLES);
-    CHECK_OK(ht_node_set_access(hub, &config.access));
-    ht_node_free(hub);
-    CHECK(log_has(&log_, "HT-NODE-MEMLOCK"));
-    log_fini(&log_);
-    ht_node_free(node_start(&config));
-    CHECK(log_has(&log_, "HT-NODE-MEMLOCK"));
-}
-
 /* Its pattern comes after those that have bits, and has another place in the
  * new rules: that of one which allows more. */
-static void test_a_peer_has_the_rights_of_its_pattern(void **state)
+TEST(test_a_peer_has_the_rights_of_its_pattern)
 {
     enum { PEER = 20, COUNT = PEER + 2 };
     ht_config config = node_config("hub", HT_ENCRYPT_TLS, &log_);
@@ -244,7 +190,6 @@ static void test_a_peer_has_the_rights_of_its_pattern(void **state)
     struct ca ca;
     ht_err err;
 
-    (void)state;
     for (unsigned i = 0; i < COUNT; i++) {
         snprintf(patterns[i], sizeof patterns[i], "p%02u@*", i);
         list[i] = (ht_rule){.peer = patterns[i], .target = "echo"};
@@ -273,16 +218,55 @@ static void test_a_peer_has_the_rights_of_its_pattern(void **state)
     ca_fini(&ca);
 }
 
+/* The two have no bits, and exchange their rights. */
+TEST(test_new_rules_hold_for_all_roles)
+{
+    enum { LOSES = 2 * HTI_NAMED_BITS, GAINS, COUNT };
+    ht_config config = hub_config(HT_ENCRYPT_COOKIE, COUNT);
+    ht_node *hub = node_start(&config), *loses, *gains;
+    ht_rule other[COUNT];
+    struct echo echo = {0};
+    ht_err err;
+
+    echo_spawn(hub, &echo);
+    loses = edge_start(hub, HT_ENCRYPT_COOKIE, LOSES);
+    gains = edge_start(hub, HT_ENCRYPT_COOKIE, GAINS);
+    CHECK_OK(call_echo(loses));
+    memcpy(other, rules, sizeof other);
+    other[LOSES].target = rules[GAINS].target;
+    other[GAINS].target = rules[LOSES].target;
+    CHECK_OK(ht_node_set_access(hub, &(ht_access){roles, COUNT, other, COUNT}));
+    WAIT_FOR((err = call_echo(loses)) == HT_EDENIED || err == HT_OK);
+    CHECK_ERR(err, HT_EDENIED);
+    WAIT_FOR(call_echo(gains) == HT_OK);
+    WAIT_FOR(!ht_ref_is_none(ht_find(gains, "echo")));
+    WAIT_FOR(ht_ref_is_none(ht_find(loses, "echo")));
+    ht_node_free(loses);
+    ht_node_free(gains);
+    ht_node_free(hub);
+}
+
+TEST(test_keys_that_cannot_be_locked_are_logged)
+{
+    ht_config config = hub_config(HT_ENCRYPT_COOKIE, 1);
+    ht_node *hub;
+
+    if (sysconf(_SC_PAGESIZE) > 4096 || !limit_locked_memory()) {
+        skip();
+    }
+    log_fini(&log_);
+    hub = node_start(&config);
+    CHECK(!log_has(&log_, "HT-NODE-MEMLOCK"));
+    config = hub_config(HT_ENCRYPT_COOKIE, ROLES);
+    CHECK_OK(ht_node_set_access(hub, &config.access));
+    ht_node_free(hub);
+    CHECK(log_has(&log_, "HT-NODE-MEMLOCK"));
+    log_fini(&log_);
+    ht_node_free(node_start(&config));
+    CHECK(log_has(&log_, "HT-NODE-MEMLOCK"));
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_each_role_has_its_own_rights),
-        cmocka_unit_test(test_strangers_cannot_have_more_cookies_tried),
-        cmocka_unit_test(test_a_reload_hashes_only_new_cookies),
-        cmocka_unit_test(test_the_last_cookie_of_a_role_can_be_removed),
-        cmocka_unit_test(test_a_peer_has_the_rights_of_its_pattern),
-        cmocka_unit_test(test_new_rules_hold_for_all_roles),
-        cmocka_unit_test(test_keys_that_cannot_be_locked_are_logged)};
-
-    return cmocka_run_group_tests(tests, write_roles, remove_roles);
+    return check_run_sharing(write_roles, remove_roles);
 }

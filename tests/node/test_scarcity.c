@@ -9,7 +9,7 @@
 #include <sys/syscall.h>
 #include <sys/wait.h>
 
-#include "base/mem.h"
+#include "base/data/mem.h"
 #include "node/server/server.h"
 #include "tests/node/fixture.h"
 
@@ -59,15 +59,14 @@ static void each_allocation(ht_encryption encryption)
     log_fini(&log);
 }
 
-static void test_no_memory_while_connecting(void **state)
+TEST(test_no_memory_while_connecting)
 {
-    (void)state;
     each_allocation(HT_ENCRYPT_NONE);
     each_allocation(HT_ENCRYPT_COOKIE);
 }
 
 /* The dial itself: it says so at once instead of never. */
-static void test_no_memory_to_dial(void **state)
+TEST(test_no_memory_to_dial)
 {
     struct log log = LOG_INIT;
     ht_config ca = node_config("a", HT_ENCRYPT_COOKIE, &log);
@@ -76,7 +75,6 @@ static void test_no_memory_to_dial(void **state)
     uint64_t began;
     ht_node *a;
 
-    (void)state;
     ca.connect_timeout_ms = PATIENCE_MS * 3;
     a = node_start(&ca);
     server = hti_server_of(a);
@@ -253,7 +251,7 @@ static int child_end(struct child *child)
     return WEXITSTATUS(status);
 }
 
-static void test_no_descriptors(void **state)
+TEST(test_no_descriptors)
 {
     struct log log = LOG_INIT;
     ht_config config = node_config("honest", HT_ENCRYPT_COOKIE, &log);
@@ -262,7 +260,6 @@ static void test_no_descriptors(void **state)
     ht_node *honest, *late;
     int stranger;
 
-    (void)state;
     child_start(&child, descriptors_child);
     snprintf(address, sizeof(address), "127.0.0.1:%d", child.port);
     honest = node_start(&config);
@@ -287,7 +284,7 @@ static void test_no_descriptors(void **state)
 
 /* Whatever it is that one descriptor too few is missing for: the error says
  * which limit it was. */
-static void test_start_without_descriptors(void **state)
+TEST(test_start_without_descriptors)
 {
     struct log log = LOG_INIT;
     ht_config config = node_config("a", HT_ENCRYPT_COOKIE, &log);
@@ -296,7 +293,6 @@ static void test_start_without_descriptors(void **state)
     ht_err err = HT_EIO;
     int first = open("/dev/null", O_RDONLY | O_CLOEXEC);
 
-    (void)state;
     CHECK(first >= 0);
     close(first);
     assert_int_equal(getrlimit(RLIMIT_NOFILE, &before), 0);
@@ -317,7 +313,7 @@ static void test_start_without_descriptors(void **state)
     log_fini(&log);
 }
 
-static void test_no_ipv6(void **state)
+TEST(test_no_ipv6)
 {
     struct log log = LOG_INIT;
     ht_config config = node_config("a", HT_ENCRYPT_COOKIE, &log);
@@ -325,7 +321,6 @@ static void test_no_ipv6(void **state)
     char address[64];
     ht_node *a;
 
-    (void)state;
     child_start(&child, no_ipv6_child);
     if (child.port == 0) {
         assert_int_equal(child_end(&child), 77);
@@ -343,7 +338,7 @@ static void test_no_ipv6(void **state)
 /* ---- keys --------------------------------------------------------------- */
 
 /* A link whose keys are changed all the time carries everything, both ways. */
-static void test_rekeyed_link(void **state)
+TEST(test_rekeyed_link)
 {
     static uint8_t chunk[100000];
     struct log log = LOG_INIT;
@@ -353,7 +348,6 @@ static void test_rekeyed_link(void **state)
     ht_node *a, *b;
     char buf[64];
 
-    (void)state;
     for (size_t i = 0; i < sizeof(chunk); i++) {
         chunk[i] = (uint8_t)(i * 13);
     }
@@ -371,9 +365,4 @@ static void test_rekeyed_link(void **state)
     log_fini(&log);
 }
 
-CHECK_MAIN(cmocka_unit_test(test_no_descriptors),
-           cmocka_unit_test(test_start_without_descriptors),
-           cmocka_unit_test(test_no_ipv6),
-           cmocka_unit_test(test_no_memory_while_connecting),
-           cmocka_unit_test(test_no_memory_to_dial),
-           cmocka_unit_test(test_rekeyed_link))
+CHECK_MAIN(NULL, NULL)

@@ -90,11 +90,10 @@ static void take_step(struct end *end, struct end *other, uint64_t random)
     }
 }
 
-static void test_any_order_of_steps(void **state)
+TEST(test_any_order_of_steps)
 {
     unsigned switched = 0;
 
-    (void)state;
     for (uint64_t seed = 0; seed < 40; seed++) {
         struct end ends[2];
 
@@ -118,7 +117,7 @@ static void test_any_order_of_steps(void **state)
     CHECK(switched > 20);
 }
 
-static void test_memory_that_can_shrink_is_refused(void **state)
+TEST(test_memory_that_can_shrink_is_refused)
 {
     int memory = memfd_create("unsealed", 0);
     union {
@@ -130,7 +129,6 @@ static void test_memory_that_can_shrink_is_refused(void **state)
     struct iovec iov = {pattern, 1};
     struct end ends[2];
 
-    (void)state;
     open_ends(ends);
     CHECK(ftruncate(memory, 2 * sizeof(struct hti_ring)) == 0);
     memcpy(CMSG_DATA(&control.header), &memory, sizeof(memory));
@@ -211,23 +209,20 @@ static void link_two_nodes(ht_encryption encryption, bool refuses, bool damage)
     log_fini(&log);
 }
 
-static void test_nodes_choose_it_by_themselves(void **state)
+TEST(test_nodes_choose_it_by_themselves)
 {
-    (void)state;
     link_two_nodes(HT_ENCRYPT_NONE, false, false);
     link_two_nodes(HT_ENCRYPT_COOKIE, false, false);
 }
 
 /* Such a node reads as an older release does. */
-static void test_a_node_that_refuses_keeps_the_socket(void **state)
+TEST(test_a_node_that_refuses_keeps_the_socket)
 {
-    (void)state;
     link_two_nodes(HT_ENCRYPT_NONE, true, false);
 }
 
-static void test_damage_ends_only_the_connection(void **state)
+TEST(test_damage_ends_only_the_connection)
 {
-    (void)state;
     link_two_nodes(HT_ENCRYPT_NONE, false, true);
 }
 
@@ -246,7 +241,7 @@ static bool poll_both(ht_node *a, ht_node *b)
 
 /* A node stops reading from a peer that has put too much into full mailboxes.
  * It then does not see the wakes that tell of room in its own ring. */
-static void test_a_node_that_does_not_read_still_writes(void **state)
+TEST(test_a_node_that_does_not_read_still_writes)
 {
     static const ht_behavior stuck = {.handle = sleep_for_ever};
     static const char bytes[3 * HTI_RING_BYTES / 2];
@@ -257,7 +252,6 @@ static void test_a_node_that_does_not_read_still_writes(void **state)
     struct echo echo = {0};
     ht_node *a, *b;
 
-    (void)state;
     CHECK(mkdtemp(dir) != NULL);
     snprintf(address, sizeof(address), "unix:%s/b", dir);
     ca.port = cb.port = 0;
@@ -303,9 +297,4 @@ static void test_a_node_that_does_not_read_still_writes(void **state)
     log_fini(&log);
 }
 
-CHECK_MAIN(cmocka_unit_test(test_a_node_that_does_not_read_still_writes),
-           cmocka_unit_test(test_any_order_of_steps),
-           cmocka_unit_test(test_memory_that_can_shrink_is_refused),
-           cmocka_unit_test(test_nodes_choose_it_by_themselves),
-           cmocka_unit_test(test_a_node_that_refuses_keeps_the_socket),
-           cmocka_unit_test(test_damage_ends_only_the_connection))
+CHECK_MAIN(NULL, NULL)

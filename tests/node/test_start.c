@@ -25,12 +25,11 @@ static void refused(const ht_config *config, ht_err err, const char *text)
     log_fini(&log_);
 }
 
-static void test_names(void **state)
+TEST(test_names)
 {
     ht_config c = good();
     char longer[300];
 
-    (void)state;
     c.name = NULL;
     refused(&c, HT_ECONFIG, "name is missing");
     c.name = "";
@@ -48,11 +47,10 @@ static void test_names(void **state)
     refused(&c, HT_ECONFIG, "longer than 249 bytes");
 }
 
-static void test_ranges(void **state)
+TEST(test_ranges)
 {
     ht_config c = good();
 
-    (void)state;
     c.frame_bytes_max = 100;
     refused(&c, HT_ECONFIG, "frame_bytes is 100");
     c = good();
@@ -78,12 +76,11 @@ static void test_ranges(void **state)
     refused(&c, HT_ECONFIG, "need host:port");
 }
 
-static void test_listeners(void **state)
+TEST(test_listeners)
 {
     ht_listener_config l = {.address = "not-an-ip", .port = 1};
     ht_config c = good();
 
-    (void)state;
     c.listeners = &l;
     c.listeners_count = 1;
     refused(&c, HT_ECONFIG, "expected an IP address");
@@ -105,12 +102,11 @@ static void test_listeners(void **state)
     refused(&c, HT_EINVAL, "192.0.2.1");
 }
 
-static void test_peers(void **state)
+TEST(test_peers)
 {
     ht_peer_config p = {.address = "localhost"};
     ht_config c = good();
 
-    (void)state;
     c.peers = &p;
     c.peers_count = 1;
     refused(&c, HT_ECONFIG, "peer localhost: expected host:port");
@@ -125,22 +121,20 @@ static void test_peers(void **state)
     refused(&c, HT_ECONFIG, "tls_cert_file is not set");
 }
 
-static void test_port_in_use(void **state)
+TEST(test_port_in_use)
 {
     ht_config c = good();
     int port, fd = raw_listen(&port);
 
-    (void)state;
     c.port = port;
     refused(&c, HT_EADDRINUSE, "Address already in use");
     close(fd);
 }
 
-static void test_cookies(void **state)
+TEST(test_cookies)
 {
     ht_config c = good();
 
-    (void)state;
     c.cookie = "monster";
     refused(&c, HT_ECONFIG, "weak");
     c.cookie = "";
@@ -158,11 +152,10 @@ static void test_cookies(void **state)
     refused(&c, HT_ECONFIG, "only one of ractor_cookie");
 }
 
-static void test_weak_cookie_allowed(void **state)
+TEST(test_weak_cookie_allowed)
 {
     ht_config c = good();
 
-    (void)state;
     c.cookie = "monster";
     c.weak_cookie = true;
     ht_node_free(node_start(&c));
@@ -170,13 +163,12 @@ static void test_weak_cookie_allowed(void **state)
 }
 
 /* A node with both cookies admits a peer that has only the second. */
-static void test_a_variable_has_several_cookies(void **state)
+TEST(test_a_variable_has_several_cookies)
 {
     ht_config c = good();
     ht_node *both, *old;
     char address[64];
 
-    (void)state;
     old = node_start(&c);
     CHECK(setenv("HARDTACK_TEST_COOKIES", OTHER_COOKIE "\r\n" COOKIE "\n", 1) ==
           0);
@@ -193,13 +185,12 @@ static void test_a_variable_has_several_cookies(void **state)
     log_fini(&log_);
 }
 
-static void test_cookie_files(void **state)
+TEST(test_cookie_files)
 {
     ht_config c = good();
     char *dir = temp_dir();
     char *path = temp_path(dir, "cookie");
 
-    (void)state;
     c.cookie = NULL;
     c.cookie_file = path;
     refused(&c, HT_ENOENT, path);
@@ -230,7 +221,7 @@ static void test_cookie_files(void **state)
 }
 
 /* A mistake must not let somebody do more than was meant. */
-static void test_access(void **state)
+TEST(test_access)
 {
     char *dir = temp_dir();
     char *path = temp_path(dir, "cookie");
@@ -238,7 +229,6 @@ static void test_access(void **state)
     ht_rule rule = {.role = "edge", .target = "calculator"};
     ht_config c = good();
 
-    (void)state;
     write_file(path, COOKIE "\n", 0600);
     c.access = (ht_access){roles, 1, &rule, 1};
     refused(&c, HT_ECONFIG, "there once, and is not");
@@ -273,13 +263,12 @@ static void test_access(void **state)
     log_fini(&log_);
 }
 
-static void test_tls_files(void **state)
+TEST(test_tls_files)
 {
     ht_config c = good();
     char *dir = temp_dir();
     char *path = temp_path(dir, "x.pem");
 
-    (void)state;
     c.tls_cert_file = path;
     refused(&c, HT_ECONFIG, "go together");
     c.tls_key_file = c.tls_ca_file = path;
@@ -296,7 +285,7 @@ static void test_tls_files(void **state)
 
 /* A socket that was left behind is replaced; one that is alive, and what is no
  * socket, are not. */
-static void test_unix_path(void **state)
+TEST(test_unix_path)
 {
     char *dir = temp_dir();
     char *path = temp_path(dir, "socket");
@@ -308,7 +297,6 @@ static void test_unix_path(void **state)
     ht_node *node;
     int fd;
 
-    (void)state;
     snprintf(address, sizeof(address), "unix:%s", path);
     c.port = 0;
     c.listeners = &l;
@@ -337,12 +325,11 @@ static void test_unix_path(void **state)
 }
 
 /* What a newer program has set there is no member that we know. */
-static void test_a_newer_config(void **state)
+TEST(test_a_newer_config)
 {
     ht_config c = good();
     ht_listener_config listener = {.port = HT_PORT_ANY, .reserved = {1}};
 
-    (void)state;
     c.more = &(ht_config_more){.reserved = {1}};
     refused(&c, HT_EINVAL, "newer library");
     c.more = NULL;
@@ -354,13 +341,12 @@ static void test_a_newer_config(void **state)
 }
 
 /* Nothing to listen to, nobody to dial, no cookie: actors only. */
-static void test_local_node(void **state)
+TEST(test_local_node)
 {
     ht_config c = {.name = "alone", .log = log_line, .log_arg = &log_};
     struct echo echo = {0};
     ht_node *node;
 
-    (void)state;
     node = node_start(&c);
     echo_spawn(node, &echo);
     check_echo(node, NULL, "me", 2);
@@ -372,7 +358,7 @@ static void test_local_node(void **state)
 }
 
 /* IPv4 and IPv6 meet at the same default listener. */
-static void test_dual_stack(void **state)
+TEST(test_dual_stack)
 {
     struct sockaddr_in6 in6 = {
         .sin6_family = AF_INET6,
@@ -382,7 +368,6 @@ static void test_dual_stack(void **state)
     ht_node *node;
     int fd, v6;
 
-    (void)state;
     node = node_start(&c);
     fd = raw_connect(ht_node_port(node));
     close(fd);
@@ -399,18 +384,4 @@ static void test_dual_stack(void **state)
     log_fini(&log_);
 }
 
-CHECK_MAIN(cmocka_unit_test(test_names),
-           cmocka_unit_test(test_ranges),
-           cmocka_unit_test(test_listeners),
-           cmocka_unit_test(test_peers),
-           cmocka_unit_test(test_port_in_use),
-           cmocka_unit_test(test_cookies),
-           cmocka_unit_test(test_weak_cookie_allowed),
-           cmocka_unit_test(test_a_variable_has_several_cookies),
-           cmocka_unit_test(test_cookie_files),
-           cmocka_unit_test(test_access),
-           cmocka_unit_test(test_tls_files),
-           cmocka_unit_test(test_unix_path),
-           cmocka_unit_test(test_a_newer_config),
-           cmocka_unit_test(test_local_node),
-           cmocka_unit_test(test_dual_stack))
+CHECK_MAIN(NULL, NULL)

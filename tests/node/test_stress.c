@@ -494,14 +494,13 @@ static void one_round(bool rests)
     log_fini(&log);
 }
 
-static void test_rounds(void **state)
+TEST(test_rounds)
 {
     const char *rounds = getenv("HT_STRESS");
 
-    (void)state;
     for (long i = rounds != NULL ? strtol(rounds, NULL, 10) : 2; i > 0; i--) {
         one_round(i % 2 == 0);
     }
 }
 
-CHECK_MAIN(cmocka_unit_test(test_rounds))
+CHECK_MAIN(NULL, NULL)

@@ -71,15 +71,13 @@ static void check_masks(bool inherit)
     log_fini(&log);
 }
 
-static void test_only_faults_and_the_profiler_get_through(void **state)
+TEST(test_only_faults_and_the_profiler_get_through)
 {
-    (void)state;
     check_masks(false);
 }
 
-static void test_the_mask_can_be_inherited(void **state)
+TEST(test_the_mask_can_be_inherited)
 {
-    (void)state;
     check_masks(true);
 }
 
@@ -112,7 +110,7 @@ static ht_err round_up(ht_actor *self, const ht_msg *msg, ht_call call)
     return ht_reply_ok(self, call, modes, sizeof(modes));
 }
 
-static void test_rounding_stays_with_its_actor(void **state)
+TEST(test_rounding_stays_with_its_actor)
 {
     static const ht_behavior first = {.handle = round_up},
                              second = {.handle = tell_rounding};
@@ -122,7 +120,6 @@ static void test_rounding_stays_with_its_actor(void **state)
     ht_node *node;
     ht_reply reply;
 
-    (void)state;
     config.threads = 1;
     node = node_start(&config);
     neighbour = spawn(node, &second, true);
@@ -152,7 +149,7 @@ static ht_err wait_at_gate(ht_actor *self, const ht_msg *msg, ht_call call)
     return HT_OK;
 }
 
-static void test_links_go_on_when_no_thread_is_left_for_actors(void **state)
+TEST(test_links_go_on_when_no_thread_is_left_for_actors)
 {
     static const ht_behavior blocker = {.handle = wait_at_gate};
     struct log log = LOG_INIT;
@@ -161,7 +158,6 @@ static void test_links_go_on_when_no_thread_is_left_for_actors(void **state)
     ht_node *a, *b;
     char buf[64];
 
-    (void)state;
     CHECK(sem_init(&gate, 0, 0) == 0);
     config.threads = 2;
     b = node_start(&config);
@@ -186,7 +182,4 @@ static void test_links_go_on_when_no_thread_is_left_for_actors(void **state)
     log_fini(&log);
 }
 
-CHECK_MAIN(cmocka_unit_test(test_only_faults_and_the_profiler_get_through),
-           cmocka_unit_test(test_the_mask_can_be_inherited),
-           cmocka_unit_test(test_rounding_stays_with_its_actor),
-           cmocka_unit_test(test_links_go_on_when_no_thread_is_left_for_actors))
+CHECK_MAIN(NULL, NULL)

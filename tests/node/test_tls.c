@@ -88,12 +88,11 @@ static void handshake(struct end *a, struct end *b)
 #define COOKIE_BIT HT_ENCRYPT_BIT(HT_ENCRYPT_COOKIE)
 #define TLS_BIT    HT_ENCRYPT_BIT(HT_ENCRYPT_TLS)
 
-static void test_cookie(void **state)
+TEST(test_cookie)
 {
     struct end a, b;
     uint8_t in[32];
 
-    (void)state;
     end_init(&a, true, COOKIE_BIT, keyring(COOKIE, NULL), NULL);
     end_init(&b, false, COOKIE_BIT, keyring(OTHER_COOKIE, COOKIE), NULL);
     handshake(&a, &b);
@@ -121,12 +120,11 @@ static void test_cookie(void **state)
 }
 
 /* A flipped bit anywhere in a record ends the connection. */
-static void test_altered_record(void **state)
+TEST(test_altered_record)
 {
     struct end a, b;
     uint8_t in[32];
 
-    (void)state;
     end_init(&a, true, COOKIE_BIT, keyring(COOKIE, NULL), NULL);
     end_init(&b, false, COOKIE_BIT, keyring(COOKIE, NULL), NULL);
     handshake(&a, &b);
@@ -154,11 +152,10 @@ static void refused(struct end *a,
     end_fini(b);
 }
 
-static void test_unknown_cookie(void **state)
+TEST(test_unknown_cookie)
 {
     struct end a, b;
 
-    (void)state;
     end_init(&a, true, COOKIE_BIT, keyring(COOKIE, NULL), NULL);
     end_init(&b, false, COOKIE_BIT, keyring(OTHER_COOKIE, NULL), NULL);
     refused(&a, &b, HT_EAUTH, "peer does not know our cookie", HT_EAUTH,
@@ -166,11 +163,10 @@ static void test_unknown_cookie(void **state)
 }
 
 /* The binder is the proof: it is the last thing in a ClientHello. */
-static void test_wrong_binder(void **state)
+TEST(test_wrong_binder)
 {
     struct end a, b;
 
-    (void)state;
     end_init(&a, true, COOKIE_BIT, keyring(COOKIE, NULL), NULL);
     end_init(&b, false, COOKIE_BIT, keyring(COOKIE, NULL), NULL);
     a.state = hti_tls_handshake(a.conn);
@@ -180,14 +176,13 @@ static void test_wrong_binder(void **state)
 
 /* A server with a certificate, even one of a good authority, is not the
  * cluster: who dialled with the cookie does not take it. */
-static void test_certificate_instead_of_cookie(void **state)
+TEST(test_certificate_instead_of_cookie)
 {
     char *dir = temp_dir();
     struct cert_files files;
     struct ca ca;
     struct end a, b;
 
-    (void)state;
     ca_init(&ca, "authority");
     files = make_files(dir, "n", &ca, "DNS:localhost", 10);
     end_init(&a, true, COOKIE_BIT, keyring(COOKIE, NULL), &files);
@@ -232,9 +227,8 @@ names_of(bool hardtack, const char *san, const char *name, bool want)
 }
 
 /* A Hardtack node is named by its URI, and by nothing else. */
-static void test_certificate_names(void **state)
+TEST(test_certificate_names)
 {
-    (void)state;
     names_of(true, "URI:hardtack:a@host", "a@host", true);
     names_of(true, "URI:hardtack:a@host", "b@host", false);
     names_of(true, "URI:hardtack:a@host", "a@host2", false);
@@ -257,9 +251,8 @@ static void test_certificate_names(void **state)
 }
 
 /* Of a ractor node that dialled us: its host, or its name if it has one. */
-static void test_certificate_of_ractor_names(void **state)
+TEST(test_certificate_of_ractor_names)
 {
-    (void)state;
     names_of(false, "DNS:host", "anything@host", true);
     names_of(false, "DNS:HOST", "anything@host", true);
     names_of(false, "DNS:host", "anything@other", false);
@@ -310,9 +303,8 @@ dialled(const char *san, const char *server_name, const char *name, bool want)
     free(dir);
 }
 
-static void test_certificate_of_dialled_ractor(void **state)
+TEST(test_certificate_of_dialled_ractor)
 {
-    (void)state;
     dialled("DNS:localhost", NULL, "x@anywhere", true);
     dialled("DNS:anywhere", NULL, "x@anywhere", false);
     dialled("DNS:node.example", "node.example", "x@anywhere", true);
@@ -327,7 +319,7 @@ static void test_certificate_of_dialled_ractor(void **state)
 }
 
 /* A peer without a certificate, where a ractor one may come so. */
-static void test_certificate_is_optional_for_ractor(void **state)
+TEST(test_certificate_is_optional_for_ractor)
 {
     char *dir = temp_dir();
     struct cert_files files;
@@ -336,7 +328,6 @@ static void test_certificate_is_optional_for_ractor(void **state)
     struct ca ca;
     struct end a, b;
 
-    (void)state;
     ca_init(&ca, "authority");
     files = make_files(dir, "n", &ca, "DNS:localhost", 10);
     for (unsigned optional = 0; optional < 2; optional++) {
@@ -388,13 +379,12 @@ static void test_certificate_is_optional_for_ractor(void **state)
 }
 
 /* Everything written comes out again, in records of any size. */
-static void test_much_data(void **state)
+TEST(test_much_data)
 {
     static uint8_t data[100000], got[100000];
     struct end a, b;
     size_t sent = 0, received = 0;
 
-    (void)state;
     for (size_t i = 0; i < sizeof(data); i++) {
         data[i] = (uint8_t)(i * 7 + i / 255);
     }
@@ -429,7 +419,7 @@ static void test_much_data(void **state)
 
 /* Keys are changed after so many bytes, in both directions, and nothing is
  * lost: the peer answers the request before it writes again. */
-static void test_rekey(void **state)
+TEST(test_rekey)
 {
     static const uint8_t piece[1000] = {1, 2, 3};
     struct hti_tls_params params;
@@ -438,7 +428,6 @@ static void test_rekey(void **state)
     struct end a, b;
     unsigned answers = 0;
 
-    (void)state;
     end_init(&a, true, COOKIE_BIT, keyring(COOKIE, NULL), NULL);
     end_init(&b, false, COOKIE_BIT, keyring(COOKIE, NULL), NULL);
     hti_tls_conn_free(a.conn);
@@ -475,14 +464,4 @@ static void test_rekey(void **state)
     end_fini(&b);
 }
 
-CHECK_MAIN(cmocka_unit_test(test_cookie),
-           cmocka_unit_test(test_altered_record),
-           cmocka_unit_test(test_unknown_cookie),
-           cmocka_unit_test(test_wrong_binder),
-           cmocka_unit_test(test_certificate_instead_of_cookie),
-           cmocka_unit_test(test_certificate_names),
-           cmocka_unit_test(test_certificate_of_ractor_names),
-           cmocka_unit_test(test_certificate_of_dialled_ractor),
-           cmocka_unit_test(test_certificate_is_optional_for_ractor),
-           cmocka_unit_test(test_rekey),
-           cmocka_unit_test(test_much_data))
+CHECK_MAIN(NULL, NULL)

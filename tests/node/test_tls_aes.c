@@ -95,7 +95,7 @@ keyed(const EVP_CIPHER *cipher, const uint8_t *key, bool encrypt)
 }
 
 /* NIST's test case 4 of the GCM specification, cut to a record's head. */
-static void test_known_answer(void **state)
+TEST(test_known_answer)
 {
     static const uint8_t key[16] = {0xfe, 0xff, 0xe9, 0x92, 0x86, 0x65,
                                     0x73, 0x1c, 0x6d, 0x6a, 0x8f, 0x94,
@@ -112,7 +112,6 @@ static void test_known_answer(void **state)
     uint8_t out[16], tag[TAG];
     EVP_CIPHER_CTX *ctx;
 
-    (void)state;
     need_ours();
     ctx = keyed(ours, key, true);
     assert_int_equal(record(ctx, true, iv, head, out, plain, 16, tag), 1);
@@ -120,13 +119,12 @@ static void test_known_answer(void **state)
     EVP_CIPHER_CTX_free(ctx);
 }
 
-static void test_same_as_openssl(void **state)
+TEST(test_same_as_openssl)
 {
     static uint8_t plain[BYTES_MAX], a[BYTES_MAX], b[BYTES_MAX];
     uint8_t key[16], iv[12], head[5], tag_a[TAG], tag_b[TAG];
     EVP_CIPHER_CTX *seal_a, *seal_b, *open_a;
 
-    (void)state;
     need_ours();
     RAND_bytes(key, sizeof(key));
     RAND_bytes(plain, sizeof(plain));
@@ -151,13 +149,12 @@ static void test_same_as_openssl(void **state)
     EVP_CIPHER_CTX_free(open_a);
 }
 
-static void test_altered(void **state)
+TEST(test_altered)
 {
     uint8_t plain[100] = "to be altered", sealed[100], out[100];
     uint8_t key[16] = {1}, iv[12] = {2}, head[5] = {3}, tag[TAG];
     EVP_CIPHER_CTX *seal, *open;
 
-    (void)state;
     need_ours();
     seal = keyed(ours, key, true);
     open = keyed(ours, key, false);
@@ -181,13 +178,12 @@ static void test_altered(void **state)
     EVP_CIPHER_CTX_free(open);
 }
 
-static void test_refused(void **state)
+TEST(test_refused)
 {
     uint8_t key[16] = {1}, iv[16] = {2}, bytes[32] = {0}, tag[TAG];
     EVP_CIPHER_CTX *ctx;
     int n;
 
-    (void)state;
     need_ours();
     ctx = keyed(ours, key, true);
     assert_int_equal(
@@ -212,12 +208,5 @@ static void test_refused(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_known_answer),
-        cmocka_unit_test(test_same_as_openssl),
-        cmocka_unit_test(test_altered),
-        cmocka_unit_test(test_refused),
-    };
-
-    return cmocka_run_group_tests(tests, setup, teardown);
+    return check_run_sharing(setup, teardown);
 }

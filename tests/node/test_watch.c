@@ -47,7 +47,7 @@ static ht_err reader_handle(ht_actor *self, const ht_msg *msg, ht_call call)
 
 /* Level-triggered, and nobody is starved: the loop goes on while a descriptor
  * stays readable, for its actor and for others. */
-static void test_descriptor_that_stays_readable(void **state)
+TEST(test_descriptor_that_stays_readable)
 {
     static const ht_behavior behavior = {
         .init = reader_init,
@@ -62,7 +62,6 @@ static void test_descriptor_that_stays_readable(void **state)
     ht_ref ref;
     int fds[2];
 
-    (void)state;
     config.threads = 1;
     assert_int_equal(pipe2(fds, O_NONBLOCK | O_CLOEXEC), 0);
     assert_int_equal(write(fds[1], "abc", 3), 3);
@@ -84,4 +83,4 @@ static void test_descriptor_that_stays_readable(void **state)
     log_fini(&log);
 }
 
-CHECK_MAIN(cmocka_unit_test(test_descriptor_that_stays_readable))
+CHECK_MAIN(NULL, NULL)

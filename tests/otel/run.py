@@ -8,21 +8,19 @@ usage: run.py BUILD COLLECTOR
 """
 import json
 import os
-import socket
 import subprocess
 import sys
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../system"))
+sys.path[1:1] = [os.path.join(os.path.dirname(os.path.abspath(__file__)), folder) for folder in ("..", "../system")]
 from harness import equal, until
+from harness.certificates import certificate
+from harness.runner import run_all
 from otel_scenarios import attributes, check_conventions, includes, started
-from run import run_one
-from web_certificate import certificate
 
 
 def real_collector(scene):
     tls, out = certificate(scene, "collector"), scene.write("spans.json", "")
-    with socket.create_server(("127.0.0.1", 0)) as free:
-        address = f"127.0.0.1:{free.getsockname()[1]}"
+    address = f"127.0.0.1:{scene.reserve_port()}"
     config = scene.write("collector.yaml", json.dumps({
         "extensions": {"bearertokenauth": {"token": "s3cr3t-t0ken"}},
         "receivers": {"otlp": {"protocols": {"http": {
@@ -31,8 +29,7 @@ def real_collector(scene):
         "exporters": {"file": {"path": out, "flush_interval": "50ms"}},
         "service": {"extensions": ["bearertokenauth"], "telemetry": {"metrics": {"level": "none"}},
                     "pipelines": {"traces": {"receivers": ["otlp"], "exporters": ["file"]}}}}))
-    collector = subprocess.Popen([sys.argv[2], "--config", config], stderr=subprocess.PIPE, text=True)
-    scene.cleanups += [collector.kill, collector.wait]
+    collector = scene.spawn(os.path.abspath(sys.argv[2]), "--config", config, stderr=subprocess.PIPE, text=True)
     lines = []
     while "Everything is ready" not in "".join(lines):
         lines.append(collector.stderr.readline())
@@ -57,6 +54,4 @@ def real_collector(scene):
 
 
 if __name__ == "__main__":
-    word, text = run_one("real_collector", real_collector, sys.argv[1])
-    print(text.rstrip())
-    sys.exit(word != "ok")
+    sys.exit(not run_all([("real_collector", real_collector)], sys.argv[1], 1)["ok"])

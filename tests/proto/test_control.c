@@ -25,7 +25,7 @@ static ht_err decode_hex(const ProtobufCMessageDescriptor *desc,
     return err;
 }
 
-static void test_every_string_must_be_utf8(void **state)
+TEST(test_every_string_must_be_utf8)
 {
     static const struct {
         const ProtobufCMessageDescriptor *const *desc;
@@ -55,7 +55,6 @@ static void test_every_string_must_be_utf8(void **state)
         {&ext_desc, "name of an actor", "1a050a031201"},
     };
 
-    (void)state;
     for (size_t i = 0; i < sizeof strings / sizeof strings[0]; i++) {
         char good[64];
         char bad[64];
@@ -71,9 +70,8 @@ static void test_every_string_must_be_utf8(void **state)
     }
 }
 
-static void test_bytes_need_not_be_utf8(void **state)
+TEST(test_bytes_need_not_be_utf8)
 {
-    (void)state;
     CHECK_OK(decode_hex(auth_desc, "0a06c23e031a01ff")); /* instance */
     CHECK_OK(decode_hex(auth_desc, "0a06c23e032a01ff")); /* nonce */
     CHECK_OK(decode_hex(auth_desc, "2a031201ff"));       /* digest */
@@ -82,12 +80,11 @@ static void test_bytes_need_not_be_utf8(void **state)
     CHECK_OK(decode_hex(auth_desc, "32049a0601ff"));     /* unknown */
 }
 
-static void test_strings_keep_a_nul(void **state)
+TEST(test_strings_keep_a_nul)
 {
     struct bytes b = from_hex("0a050a03610062");
     struct hti_decoded d;
 
-    (void)state;
     CHECK_OK(hti_decode(auth_desc, (ht_bytes){b.data, b.len}, &d));
     assert_int_equal(d.m.auth->name->name.len, 3);
     hti_decoded_fini(&d);
@@ -95,9 +92,8 @@ static void test_strings_keep_a_nul(void **state)
     hti_decoded_fini(NULL);
 }
 
-static void test_broken_messages_are_refused(void **state)
+TEST(test_broken_messages_are_refused)
 {
-    (void)state;
     CHECK_ERR(decode_hex(control_desc, "0a05"), HT_EPROTO);
     CHECK_ERR(decode_hex(control_desc, "0801"), HT_EPROTO);
     CHECK_ERR(decode_hex(control_desc, "0a020801"), HT_EPROTO);
@@ -105,9 +101,8 @@ static void test_broken_messages_are_refused(void **state)
     CHECK_ERR(decode_hex(ext_desc, "0001"), HT_EPROTO);
 }
 
-static void test_what_protobuf_c_lets_pass_is_refused(void **state)
+TEST(test_what_protobuf_c_lets_pass_is_refused)
 {
-    (void)state;
     /* field number 0 in two bytes */
     CHECK_ERR(decode_hex(auth_desc, "800001"), HT_EPROTO);
     /* a pid of more than 64 bits, and the largest there is */
@@ -118,11 +113,10 @@ static void test_what_protobuf_c_lets_pass_is_refused(void **state)
     CHECK_ERR(decode_hex(control_desc, "2a060a01ff0a0161"), HT_EPROTO);
 }
 
-static void test_an_empty_message_is_taken(void **state)
+TEST(test_an_empty_message_is_taken)
 {
     struct hti_decoded d;
 
-    (void)state;
     CHECK_OK(hti_decode(control_desc, (ht_bytes){NULL, 0}, &d));
     assert_int_equal(d.m.control->msg_case,
                      HARDTACK__WIRE__CONTROL_MESSAGE__MSG__NOT_SET);
@@ -159,44 +153,40 @@ static ht_err decode_spawn(const char *actor_hex, size_t count, size_t *ret_n)
     return err;
 }
 
-static void test_a_spawn_of_a_whole_node_fits_the_budget(void **state)
+TEST(test_a_spawn_of_a_whole_node_fits_the_budget)
 {
     size_t n = 0;
 
-    (void)state;
     CHECK_OK(decode_spawn("0805", 128, &n));
     CHECK_OK(decode_spawn("08ac02", 100000, &n)); /* pids of two bytes */
     assert_int_equal(n, 100000);
 }
 
-static void test_a_tree_of_empty_elements_does_not(void **state)
+TEST(test_a_tree_of_empty_elements_does_not)
 {
     size_t n = 0;
 
-    (void)state;
     CHECK_OK(decode_spawn("", 100, &n));
     CHECK_ERR(decode_spawn("", 100000, &n), HT_EPROTO);
 }
 
 /* Above, the budget grows with the message; here it no longer does. */
-static void test_a_huge_tree_is_refused_whatever_its_size(void **state)
+TEST(test_a_huge_tree_is_refused_whatever_its_size)
 {
     size_t n = 0;
 
-    (void)state;
     CHECK_OK(decode_spawn("08ffff3f", 1 << 20, &n)); /* the most of use */
     assert_int_equal(n, 1 << 20);
     CHECK_ERR(decode_spawn("08ffff3f", 3 << 20, &n), HT_EPROTO);
 }
 
-static void test_an_arena_refuses_at_its_budget(void **state)
+TEST(test_an_arena_refuses_at_its_budget)
 {
     struct hti_arena *arena = hti_arena_new(10000);
     ProtobufCAllocator *a = hti_arena_allocator(arena);
     void *large;
     size_t live = 0;
 
-    (void)state;
     assert_null(a->alloc(a->allocator_data, 10001));
     assert_null(a->alloc(a->allocator_data, SIZE_MAX));
     large = a->alloc(a->allocator_data, 9000);
@@ -225,14 +215,13 @@ static void test_an_arena_refuses_at_its_budget(void **state)
 
 /* Field by field, past the sizes at which the list moves, and until the budget
  * ends. */
-static void test_a_message_is_built_in_an_arena(void **state)
+TEST(test_a_message_is_built_in_an_arena)
 {
     struct hti_arena *arena = hti_arena_new(1 << 20);
     char **names = NULL;
     size_t count = 0;
     char text[16];
 
-    (void)state;
     assert_null(hti_arena_push(arena, &names, &count, NULL));
     CHECK(count == 0);
     while (count < 1000) {
@@ -252,7 +241,7 @@ static void test_a_message_is_built_in_an_arena(void **state)
 
 /* ---- frames ------------------------------------------------------------- */
 
-static void test_a_full_batch_is_encoded(void **state)
+TEST(test_a_full_batch_is_encoded)
 {
     static uint64_t pids[HTI_BATCH_MAX];
     static const char *names[HTI_BATCH_MAX];
@@ -260,7 +249,6 @@ static void test_a_full_batch_is_encoded(void **state)
     struct hti_envelope e;
     struct hti_decoded d;
 
-    (void)state;
     for (size_t i = 0; i < HTI_BATCH_MAX; i++) {
         pids[i] = i;
         names[i] = i % 2 != 0 ? "named" : "";
@@ -281,19 +269,18 @@ static void test_a_full_batch_is_encoded(void **state)
     hti_frame_free(frame);
 }
 
-static void test_names_may_be_left_out(void **state)
+TEST(test_names_may_be_left_out)
 {
     const uint64_t pid = 5;
     struct hti_frame *frame = hti_frame_spawn(&pid, NULL, 1);
 
-    (void)state;
     assert_non_null(frame);
     check_view((ht_bytes){frame->bytes + 8, frame->len - 8},
                "\x1a\x06\x0a\x04\x0a\x02\x08\x05", 8);
     hti_frame_free(frame);
 }
 
-static void test_an_extension_keeps_its_pair(void **state)
+TEST(test_an_extension_keeps_its_pair)
 {
     Hardtack__Wire__Signal signal = HARDTACK__WIRE__SIGNAL__INIT;
     Hardtack__Wire__Extension m = HARDTACK__WIRE__EXTENSION__INIT;
@@ -301,7 +288,6 @@ static void test_an_extension_keeps_its_pair(void **state)
     struct hti_envelope e;
     struct hti_decoded d;
 
-    (void)state;
     signal.has_id = true;
     signal.id = 7;
     m.msg_case = HARDTACK__WIRE__EXTENSION__MSG_SIGNAL;
@@ -318,17 +304,4 @@ static void test_an_extension_keeps_its_pair(void **state)
     hti_frame_free(frame);
 }
 
-CHECK_MAIN(cmocka_unit_test(test_every_string_must_be_utf8),
-           cmocka_unit_test(test_bytes_need_not_be_utf8),
-           cmocka_unit_test(test_strings_keep_a_nul),
-           cmocka_unit_test(test_broken_messages_are_refused),
-           cmocka_unit_test(test_what_protobuf_c_lets_pass_is_refused),
-           cmocka_unit_test(test_an_empty_message_is_taken),
-           cmocka_unit_test(test_a_spawn_of_a_whole_node_fits_the_budget),
-           cmocka_unit_test(test_a_tree_of_empty_elements_does_not),
-           cmocka_unit_test(test_a_huge_tree_is_refused_whatever_its_size),
-           cmocka_unit_test(test_an_arena_refuses_at_its_budget),
-           cmocka_unit_test(test_a_message_is_built_in_an_arena),
-           cmocka_unit_test(test_a_full_batch_is_encoded),
-           cmocka_unit_test(test_names_may_be_left_out),
-           cmocka_unit_test(test_an_extension_keeps_its_pair))
+CHECK_MAIN(NULL, NULL)

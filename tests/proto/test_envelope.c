@@ -116,11 +116,10 @@ static struct hti_envelope decode(const struct hti_frame *frame)
     return e;
 }
 
-static void test_casts_are_protobuf_c_s(void **state)
+TEST(test_casts_are_protobuf_c_s)
 {
     uint64_t seed = 1;
 
-    (void)state;
     for (unsigned i = 0; i < ROUNDS; i++) {
         struct hti_wire_cast cast;
         Hardtack__Wire__Cast m = HARDTACK__WIRE__CAST__INIT;
@@ -133,6 +132,9 @@ static void test_casts_are_protobuf_c_s(void **state)
         cast.to_many = draw_bool(&seed) ? draw_bytes(&seed) : (ht_bytes){0};
         m.has_to_many = cast.to_many.len > 0;
         m.to_many = pb(cast.to_many);
+        cast.to_lists = draw_bool(&seed) ? draw_bytes(&seed) : (ht_bytes){0};
+        m.has_to_lists = cast.to_lists.len > 0;
+        m.to_lists = pb(cast.to_lists);
         node.msg_case = HARDTACK__WIRE__NODE_MESSAGE__MSG_CAST;
         node.cast = &m;
         frame = hti_frame_cast(&cast, 0);
@@ -140,15 +142,15 @@ static void test_casts_are_protobuf_c_s(void **state)
         assert_int_equal(e.kind, HTI_ENVELOPE_CAST);
         check_message(&e.u.cast, &cast);
         check_view(e.u.cast.to_many, cast.to_many.data, cast.to_many.len);
+        check_view(e.u.cast.to_lists, cast.to_lists.data, cast.to_lists.len);
         check_same(frame, &node);
     }
 }
 
-static void test_calls_are_protobuf_c_s(void **state)
+TEST(test_calls_are_protobuf_c_s)
 {
     uint64_t seed = 2;
 
-    (void)state;
     for (unsigned i = 0; i < ROUNDS; i++) {
         struct hti_wire_call call = {0};
         Hardtack__Wire__Call m = HARDTACK__WIRE__CALL__INIT;
@@ -184,11 +186,10 @@ static void test_calls_are_protobuf_c_s(void **state)
     }
 }
 
-static void test_replies_are_protobuf_c_s(void **state)
+TEST(test_replies_are_protobuf_c_s)
 {
     uint64_t seed = 3;
 
-    (void)state;
     for (unsigned i = 0; i < ROUNDS; i++) {
         struct hti_wire_reply reply = {
             .to = draw_uint(&seed),
@@ -227,11 +228,10 @@ static void test_replies_are_protobuf_c_s(void **state)
     }
 }
 
-static void test_fragment_heads_are_protobuf_c_s(void **state)
+TEST(test_fragment_heads_are_protobuf_c_s)
 {
     uint64_t seed = 4;
 
-    (void)state;
     for (unsigned i = 0; i < ROUNDS; i++) {
         uint8_t got[HTI_FRAGMENT_HEAD_MAX + sizeof pool];
         uint8_t want[HTI_FRAGMENT_HEAD_MAX + sizeof pool];
@@ -267,11 +267,10 @@ static void test_fragment_heads_are_protobuf_c_s(void **state)
     }
 }
 
-static void test_the_longest_fragment_head_fits(void **state)
+TEST(test_the_longest_fragment_head_fits)
 {
     uint8_t head[HTI_FRAGMENT_HEAD_MAX];
 
-    (void)state;
     CHECK(hti_fragment_head(head, UINT32_MAX, UINT64_MAX, UINT32_MAX / 2) <=
           sizeof head);
 }
@@ -287,11 +286,10 @@ static ht_err decode_hex(const char *hex, struct hti_envelope *ret)
     return hti_envelope_decode(buf.data, buf.len, ret);
 }
 
-static void test_fields_come_in_any_order(void **state)
+TEST(test_fields_come_in_any_order)
 {
     struct hti_envelope e;
 
-    (void)state;
     /* variant, what, to */
     CHECK_OK(decode_hex("120a0a081a0141120168"
                         "0805",
@@ -302,21 +300,19 @@ static void test_fields_come_in_any_order(void **state)
     check_text(e.u.cast.what, "h");
 }
 
-static void test_the_last_of_a_field_wins(void **state)
+TEST(test_the_last_of_a_field_wins)
 {
     struct hti_envelope e;
 
-    (void)state;
     CHECK_OK(decode_hex("120c0a0a080508061a01411a0142", &e));
     assert_int_equal(e.u.cast.to, 6);
     check_text(e.u.cast.variant, "B");
 }
 
-static void test_a_repeated_message_is_merged(void **state)
+TEST(test_a_repeated_message_is_merged)
 {
     struct hti_envelope e;
 
-    (void)state;
     /* two NodeMessages, each with a part of one Cast */
     CHECK_OK(decode_hex("12040a02080512050a031a0141", &e));
     assert_int_equal(e.kind, HTI_ENVELOPE_CAST);
@@ -328,11 +324,10 @@ static void test_a_repeated_message_is_merged(void **state)
     check_text(e.u.cast.variant, "A");
 }
 
-static void test_another_member_starts_anew(void **state)
+TEST(test_another_member_starts_anew)
 {
     struct hti_envelope e;
 
-    (void)state;
     /* a Cast, then a Call that says nothing */
     CHECK_OK(decode_hex("12060a0208051200"
                         "12021200",
@@ -349,7 +344,7 @@ static void test_another_member_starts_anew(void **state)
     check_view(e.body, "\x12\0", 2);
 }
 
-static void test_unknown_fields_are_skipped(void **state)
+TEST(test_unknown_fields_are_skipped)
 {
     static const char *const unknown[] = {
         "2001",                   /* 4, varint */
@@ -364,7 +359,6 @@ static void test_unknown_fields_are_skipped(void **state)
     };
     struct hti_envelope e;
 
-    (void)state;
     for (size_t i = 0; i < sizeof unknown / sizeof unknown[0]; i++) {
         char hex[128];
 
@@ -378,11 +372,10 @@ static void test_unknown_fields_are_skipped(void **state)
     assert_int_equal(e.u.cast.metadata.len, 2);
 }
 
-static void test_keys_and_lengths_may_be_longer_than_need_be(void **state)
+TEST(test_keys_and_lengths_may_be_longer_than_need_be)
 {
     struct hti_envelope e;
 
-    (void)state;
     CHECK_OK(decode_hex("92808080808080808000"
                         "8480808080808000"
                         "0a020805",
@@ -391,11 +384,10 @@ static void test_keys_and_lengths_may_be_longer_than_need_be(void **state)
     assert_int_equal(e.u.cast.to, 5);
 }
 
-static void test_numbers_are_cut_to_their_width(void **state)
+TEST(test_numbers_are_cut_to_their_width)
 {
     struct hti_envelope e;
 
-    (void)state;
     /* CallReply.error = 2^32 + 3 */
     CHECK_OK(decode_hex("12091a07c03e8380808010", &e));
     assert_int_equal(e.u.reply.error, 3);
@@ -403,7 +395,7 @@ static void test_numbers_are_cut_to_their_width(void **state)
 
 /* ---- what prost refuses ------------------------------------------------- */
 
-static void test_broken_messages_are_refused(void **state)
+TEST(test_broken_messages_are_refused)
 {
     static const struct {
         const char *what;
@@ -450,7 +442,6 @@ static void test_broken_messages_are_refused(void **state)
         {"variant, not UTF-8, then one that is", "12080a061a01ff1a0141"},
     };
 
-    (void)state;
     for (size_t i = 0; i < sizeof broken / sizeof broken[0]; i++) {
         struct hti_envelope e = {.kind = HTI_ENVELOPE_EXT};
 
@@ -478,20 +469,18 @@ static ht_err decode_nested(unsigned depth, unsigned inside)
     return hti_envelope_decode(data, (size_t)(p - data) + body, &e);
 }
 
-static void test_groups_nest_to_the_limit(void **state)
+TEST(test_groups_nest_to_the_limit)
 {
-    (void)state;
     CHECK_OK(decode_nested(HTI_PB_DEPTH_MAX, 0));
     CHECK_ERR(decode_nested(HTI_PB_DEPTH_MAX + 1, 0), HT_EPROTO);
     CHECK_OK(decode_nested(HTI_PB_DEPTH_MAX - 2, 2));
     CHECK_ERR(decode_nested(HTI_PB_DEPTH_MAX - 1, 2), HT_EPROTO);
 }
 
-static void test_a_cut_message_is_refused_or_another(void **state)
+TEST(test_a_cut_message_is_refused_or_another)
 {
     struct bytes b = vector("N2");
 
-    (void)state;
     for (size_t len = 1; len < b.len - 8; len++) {
         struct hti_envelope e;
 
@@ -501,13 +490,12 @@ static void test_a_cut_message_is_refused_or_another(void **state)
 
 /* ---- the rest ----------------------------------------------------------- */
 
-static void test_an_empty_view_is_present(void **state)
+TEST(test_an_empty_view_is_present)
 {
     struct hti_wire_cast cast = {.metadata = {"", 0}, .to_name = {"", 0}};
     struct hti_frame *frame = hti_frame_cast(&cast, 3);
     struct hti_envelope e;
 
-    (void)state;
     assert_non_null(frame);
     assert_int_equal(frame->pair, 3);
     e = decode(frame);
@@ -518,21 +506,19 @@ static void test_an_empty_view_is_present(void **state)
     hti_frame_free(frame);
 }
 
-static void test_what_does_not_fit_a_frame_is_refused(void **state)
+TEST(test_what_does_not_fit_a_frame_is_refused)
 {
     struct hti_wire_cast cast = {.what = {"", UINT32_MAX}};
 
-    (void)state;
     assert_null(hti_frame_cast(&cast, 0));
 }
 
-static void test_errors_travel_and_come_back(void **state)
+TEST(test_errors_travel_and_come_back)
 {
     static const ht_err errors[] = {
         HT_OK,      HT_ENOPROC,  HT_ENOVARIANT, HT_EARGS,   HT_EOVERLOAD,
         HT_EFAILED, HT_EEXPIRED, HT_ECANCELLED, HT_EDENIED, HT_ETOOBIG};
 
-    (void)state;
     for (unsigned i = 0; i < sizeof errors / sizeof errors[0]; i++) {
         assert_int_equal(hti_wire_error_from(errors[i]), i);
         assert_int_equal(hti_wire_error_to(i), errors[i]);
@@ -545,9 +531,8 @@ static void test_errors_travel_and_come_back(void **state)
     assert_int_equal(hti_wire_exit_to(7), HT_EXIT_FAILED);
 }
 
-static void test_varint_sizes(void **state)
+TEST(test_varint_sizes)
 {
-    (void)state;
     for (unsigned bits = 0; bits <= 64; bits++) {
         uint64_t v = bits == 0 ? 0 : UINT64_MAX >> (64 - bits);
         uint8_t data[16] = {0};
@@ -566,22 +551,4 @@ static void test_varint_sizes(void **state)
     }
 }
 
-CHECK_MAIN(cmocka_unit_test(test_casts_are_protobuf_c_s),
-           cmocka_unit_test(test_calls_are_protobuf_c_s),
-           cmocka_unit_test(test_replies_are_protobuf_c_s),
-           cmocka_unit_test(test_fragment_heads_are_protobuf_c_s),
-           cmocka_unit_test(test_the_longest_fragment_head_fits),
-           cmocka_unit_test(test_fields_come_in_any_order),
-           cmocka_unit_test(test_the_last_of_a_field_wins),
-           cmocka_unit_test(test_a_repeated_message_is_merged),
-           cmocka_unit_test(test_another_member_starts_anew),
-           cmocka_unit_test(test_unknown_fields_are_skipped),
-           cmocka_unit_test(test_keys_and_lengths_may_be_longer_than_need_be),
-           cmocka_unit_test(test_numbers_are_cut_to_their_width),
-           cmocka_unit_test(test_broken_messages_are_refused),
-           cmocka_unit_test(test_groups_nest_to_the_limit),
-           cmocka_unit_test(test_a_cut_message_is_refused_or_another),
-           cmocka_unit_test(test_an_empty_view_is_present),
-           cmocka_unit_test(test_what_does_not_fit_a_frame_is_refused),
-           cmocka_unit_test(test_errors_travel_and_come_back),
-           cmocka_unit_test(test_varint_sizes))
+CHECK_MAIN(NULL, NULL)

@@ -66,13 +66,12 @@ static void check_payload(size_t n, size_t step, bool direct)
     free(stream);
 }
 
-static void test_a_payload_is_the_same_however_it_arrives(void **state)
+TEST(test_a_payload_is_the_same_however_it_arrives)
 {
     static const size_t sizes[] = {0,     1, 7, 4095, 4096, 4097, 3 * 8192 + 1,
                                    300000};
     static const size_t steps[] = {1, 3, 8, 9, 4096, 8192, 100000, 1000000};
 
-    (void)state;
     for (size_t i = 0; i < sizeof sizes / sizeof sizes[0]; i++) {
         for (size_t j = 0; j < sizeof steps / sizeof steps[0]; j++) {
             check_payload(sizes[i], steps[j], false);
@@ -81,7 +80,7 @@ static void test_a_payload_is_the_same_however_it_arrives(void **state)
     }
 }
 
-static void test_a_small_payload_is_lent_in_place(void **state)
+TEST(test_a_small_payload_is_lent_in_place)
 {
     size_t len;
     uint8_t *stream = stream_of(HTI_INPLACE_MAX, &len);
@@ -89,7 +88,6 @@ static void test_a_small_payload_is_lent_in_place(void **state)
     struct hti_reader reader;
     struct hti_payload payload;
 
-    (void)state;
     hti_reader_init(&reader, HTI_FRAME_BYTES_MAX);
     assert_int_equal(hti_reader_next(&reader, &at, &len, &payload), 1);
     assert_ptr_equal(payload.data, stream + 8);
@@ -98,7 +96,7 @@ static void test_a_small_payload_is_lent_in_place(void **state)
     free(stream);
 }
 
-static void test_coalesced_frames_come_out_one_by_one(void **state)
+TEST(test_coalesced_frames_come_out_one_by_one)
 {
     const char *hex = "0000000000000001aa"
                       "0000000000000000"
@@ -110,7 +108,6 @@ static void test_coalesced_frames_come_out_one_by_one(void **state)
     struct hti_reader reader;
     struct hti_payload p;
 
-    (void)state;
     hti_reader_init(&reader, 2);
     assert_int_equal(hti_reader_next(&reader, &at, &len, &p), 1);
     check_view((ht_bytes){p.data, p.len}, "\xaa", 1);
@@ -140,23 +137,21 @@ static int first_of(const char *hex, uint64_t limit)
     return got;
 }
 
-static void test_the_limit_itself_is_taken_and_one_more_is_not(void **state)
+TEST(test_the_limit_itself_is_taken_and_one_more_is_not)
 {
-    (void)state;
     assert_int_equal(first_of("0000000000000002aabb", 2), 1);
     assert_int_equal(first_of("0000000000000003", 2), HT_ETOOBIG);
     assert_int_equal(first_of("00000000000010000000", 4096), 0);
     assert_int_equal(first_of("0000000000001001", 4096), HT_ETOOBIG);
 }
 
-static void test_a_length_of_63_bits_is_refused_without_a_limit(void **state)
+TEST(test_a_length_of_63_bits_is_refused_without_a_limit)
 {
-    (void)state;
     assert_int_equal(first_of("8000000000000000", UINT64_MAX), HT_ETOOBIG);
     assert_int_equal(first_of("ffffffffffffffffaa", UINT64_MAX), HT_ETOOBIG);
 }
 
-static void test_a_refusal_is_repeated(void **state)
+TEST(test_a_refusal_is_repeated)
 {
     struct bytes b = from_hex("0000000000000003aabbcc");
     const uint8_t *at = b.data;
@@ -164,7 +159,6 @@ static void test_a_refusal_is_repeated(void **state)
     struct hti_reader reader;
     struct hti_payload payload;
 
-    (void)state;
     hti_reader_init(&reader, 2);
     for (unsigned i = 0; i < 3; i++) {
         assert_int_equal(hti_reader_next(&reader, &at, &len, &payload),
@@ -175,7 +169,7 @@ static void test_a_refusal_is_repeated(void **state)
 }
 
 /* A peer that announces the largest frame and sends nothing of it. */
-static void test_an_announced_length_costs_little(void **state)
+TEST(test_an_announced_length_costs_little)
 {
     struct bytes b = from_hex("0000000001000000aa");
     const uint8_t *at = b.data;
@@ -183,14 +177,13 @@ static void test_an_announced_length_costs_little(void **state)
     struct hti_reader reader;
     struct hti_payload payload;
 
-    (void)state;
     hti_reader_init(&reader, HTI_FRAME_BYTES_MAX);
     assert_int_equal(hti_reader_next(&reader, &at, &len, &payload), 0);
     CHECK(reader.buf->cap <= HTI_WHOLE_BYTES);
     hti_reader_fini(&reader);
 }
 
-static void test_the_end_of_a_large_payload_is_not_read_alone(void **state)
+TEST(test_the_end_of_a_large_payload_is_not_read_alone)
 {
     size_t len;
     uint8_t *stream = stream_of(100000, &len);
@@ -199,7 +192,6 @@ static void test_the_end_of_a_large_payload_is_not_read_alone(void **state)
     struct hti_reader reader;
     struct hti_payload payload;
 
-    (void)state;
     hti_reader_init(&reader, HTI_FRAME_BYTES_MAX);
     assert_int_equal(hti_reader_target(&reader, &into), 0);
     len -= 10;
@@ -212,11 +204,10 @@ static void test_the_end_of_a_large_payload_is_not_read_alone(void **state)
     free(stream);
 }
 
-static void test_a_frame_has_its_head(void **state)
+TEST(test_a_frame_has_its_head)
 {
     struct hti_frame *frame = hti_frame_new(258, 7);
 
-    (void)state;
     assert_non_null(frame);
     assert_int_equal(frame->len, 266);
     assert_int_equal(frame->pair, 7);
@@ -228,22 +219,11 @@ static void test_a_frame_has_its_head(void **state)
     assert_null(hti_frame_new(SIZE_MAX, 0));
 }
 
-static void test_no_memory_for_a_frame(void **state)
+TEST(test_no_memory_for_a_frame)
 {
-    (void)state;
     hti_alloc_fail_after(1);
     assert_null(hti_frame_new(10, 0));
     hti_alloc_fail_after(0);
 }
 
-CHECK_MAIN(
-    cmocka_unit_test(test_a_payload_is_the_same_however_it_arrives),
-    cmocka_unit_test(test_a_small_payload_is_lent_in_place),
-    cmocka_unit_test(test_coalesced_frames_come_out_one_by_one),
-    cmocka_unit_test(test_the_limit_itself_is_taken_and_one_more_is_not),
-    cmocka_unit_test(test_a_length_of_63_bits_is_refused_without_a_limit),
-    cmocka_unit_test(test_a_refusal_is_repeated),
-    cmocka_unit_test(test_an_announced_length_costs_little),
-    cmocka_unit_test(test_the_end_of_a_large_payload_is_not_read_alone),
-    cmocka_unit_test(test_a_frame_has_its_head),
-    cmocka_unit_test(test_no_memory_for_a_frame))
+CHECK_MAIN(NULL, NULL)

@@ -93,9 +93,8 @@ static struct hti_frame *encode_again(const struct hti_envelope *e)
 }
 
 /* H, S, P and N, except HX, are what nodes send. */
-static void test_every_vector_decodes_and_encodes_to_itself(void **state)
+TEST(test_every_vector_decodes_and_encodes_to_itself)
 {
-    (void)state;
     for (size_t i = 0; i < VECTOR_COUNT; i++) {
         struct bytes buf;
         struct hti_envelope e;
@@ -108,11 +107,10 @@ static void test_every_vector_decodes_and_encodes_to_itself(void **state)
     }
 }
 
-static void test_every_vector_is_one_frame_of_a_stream(void **state)
+TEST(test_every_vector_is_one_frame_of_a_stream)
 {
     struct hti_reader reader;
 
-    (void)state;
     hti_reader_init(&reader, HTI_FRAME_BYTES_MAX);
     for (size_t i = 0; i < VECTOR_COUNT; i++) {
         struct bytes b = from_hex(vectors[i].hex);
@@ -133,7 +131,7 @@ static void test_every_vector_is_one_frame_of_a_stream(void **state)
 
 /* ---- handshake ---------------------------------------------------------- */
 
-static void test_name(void **state)
+TEST(test_name)
 {
     Hardtack__Wire__NodeFlags flags = HARDTACK__WIRE__NODE_FLAGS__INIT;
     Hardtack__Wire__NameMessage name = HARDTACK__WIRE__NAME_MESSAGE__INIT;
@@ -141,7 +139,6 @@ static void test_name(void **state)
     struct hti_decoded d;
     struct bytes buf;
 
-    (void)state;
     open_auth("H1", &buf, &d);
     assert_int_equal(d.m.auth->msg_case, m.msg_case);
     check_pb_text(d.m.auth->name->has_name, d.m.auth->name->name,
@@ -171,14 +168,13 @@ static void test_name(void **state)
     hti_decoded_fini(&d);
 }
 
-static void test_server_status(void **state)
+TEST(test_server_status)
 {
     static const char *const ids[] = {"H2", "H2a", "H2b", "H2c", "H2d"};
     Hardtack__Wire__ServerStatus status = HARDTACK__WIRE__SERVER_STATUS__INIT;
     Hardtack__Wire__AuthenticationMessage m =
         AUTH(SERVER_STATUS, server_status = &status);
 
-    (void)state;
     for (unsigned i = 0; i < 5; i++) {
         struct hti_decoded d;
         struct bytes buf;
@@ -193,7 +189,7 @@ static void test_server_status(void **state)
     }
 }
 
-static void test_client_status(void **state)
+TEST(test_client_status)
 {
     Hardtack__Wire__ClientStatus status = HARDTACK__WIRE__CLIENT_STATUS__INIT;
     Hardtack__Wire__AuthenticationMessage m =
@@ -201,7 +197,6 @@ static void test_client_status(void **state)
     struct hti_decoded d;
     struct bytes buf;
 
-    (void)state;
     open_auth("H2e", &buf, &d);
     CHECK(d.m.auth->client_status->status);
     hti_decoded_fini(&d);
@@ -215,7 +210,7 @@ static void test_client_status(void **state)
     check_frame(hti_frame_auth(&m), "H2e");
 }
 
-static void test_challenge(void **state)
+TEST(test_challenge)
 {
     Hardtack__Wire__NodeFlags flags = HARDTACK__WIRE__NODE_FLAGS__INIT;
     Hardtack__Wire__Challenge challenge = HARDTACK__WIRE__CHALLENGE__INIT;
@@ -224,7 +219,6 @@ static void test_challenge(void **state)
     struct hti_decoded d;
     struct bytes buf;
 
-    (void)state;
     open_auth("H3", &buf, &d);
     check_pb_text(d.m.auth->server_challenge->has_name,
                   d.m.auth->server_challenge->name, "node_b@localhost");
@@ -246,7 +240,7 @@ static void test_challenge(void **state)
     check_frame(hti_frame_auth(&m), "H3");
 }
 
-static void test_challenge_reply_and_ack(void **state)
+TEST(test_challenge_reply_and_ack)
 {
     Hardtack__Wire__ChallengeReply reply =
         HARDTACK__WIRE__CHALLENGE_REPLY__INIT;
@@ -257,7 +251,6 @@ static void test_challenge_reply_and_ack(void **state)
     struct bytes buf;
     uint8_t digest[32];
 
-    (void)state;
     hti_ractor_digest("cookie", 6, 42, digest);
     open_auth("H4", &buf, &d);
     assert_int_equal(d.m.auth->client_challenge->challenge, 0xdeadbeef);
@@ -281,7 +274,7 @@ static void test_challenge_reply_and_ack(void **state)
     check_frame(hti_frame_auth(&m), "H5");
 }
 
-static void test_digests(void **state)
+TEST(test_digests)
 {
     static const struct {
         const char *cookie;
@@ -304,7 +297,6 @@ static void test_digests(void **state)
          "78304a2729d9a2bf88562880e45a898591574c786cf010bd1f02824752307d14"},
     };
 
-    (void)state;
     for (size_t i = 0; i < sizeof known / sizeof known[0]; i++) {
         struct bytes want = from_hex(known[i].digest);
         uint8_t got[32];
@@ -333,7 +325,7 @@ static void name_entry(Hardtack__Wire__NameMessage *name,
     name->connection_string = text(connection_string);
 }
 
-static void test_node_sessions(void **state)
+TEST(test_node_sessions)
 {
     Hardtack__Wire__NodeFlags flags;
     Hardtack__Wire__NameMessage name;
@@ -346,7 +338,6 @@ static void test_node_sessions(void **state)
     struct hti_decoded d;
     struct bytes buf;
 
-    (void)state;
     open_control("S0", &buf, &d);
     check_pb_text(true, d.m.control->enumerate_node_sessions->name,
                   "node_a@localhost");
@@ -366,14 +357,13 @@ static void test_node_sessions(void **state)
     check_frame(hti_frame_control(&answer), "S0r");
 }
 
-static void test_spawn_and_terminate(void **state)
+TEST(test_spawn_and_terminate)
 {
     const uint64_t pids[] = {0, 5, 300};
     const char *const names[] = {"", "echo", ""};
     struct hti_decoded d;
     struct bytes buf;
 
-    (void)state;
     open_control("S1", &buf, &d);
     assert_int_equal(d.m.control->spawn->n_actors, 3);
     for (unsigned i = 0; i < 3; i++) {
@@ -394,14 +384,13 @@ static void test_spawn_and_terminate(void **state)
     check_frame(hti_frame_terminate(pids, 1), "S5z");
 }
 
-static void test_groups_and_ready(void **state)
+TEST(test_groups_and_ready)
 {
     const uint64_t pid = 5;
     const char *const name = "echo";
     struct hti_decoded d;
     struct bytes buf;
 
-    (void)state;
     open_control("S2", &buf, &d);
     check_pb_text(true, d.m.control->pg_join->group, "test");
     check_pb_text(true, d.m.control->pg_join->scope, "__default_scope__");
@@ -420,7 +409,7 @@ static void test_groups_and_ready(void **state)
     check_frame(hti_frame_ready(), "S3");
 }
 
-static void test_ping_and_pong(void **state)
+TEST(test_ping_and_pong)
 {
     Hardtack__Wire__Timestamp at = HARDTACK__WIRE__TIMESTAMP__INIT;
     Hardtack__Wire__Ping ping = HARDTACK__WIRE__PING__INIT;
@@ -429,7 +418,6 @@ static void test_ping_and_pong(void **state)
     struct hti_decoded d;
     struct bytes buf;
 
-    (void)state;
     open_control("P1", &buf, &d);
     assert_int_equal(d.m.control->ping->timestamp->seconds, 1);
     assert_int_equal(d.m.control->ping->timestamp->nanos, 500000000);
@@ -482,7 +470,7 @@ static void check_cast(const struct cast_vector *v)
     check_frame(hti_frame_cast(&cast, 0), v->id);
 }
 
-static void test_casts(void **state)
+TEST(test_casts)
 {
     static const struct cast_vector casts[] = {
         {"N1", "000000000000000568656c6c6f0000000000000008000000000000002a",
@@ -494,7 +482,6 @@ static void test_casts(void **state)
          "17979cfe362a0000000000003b9aca00000000000000007b"},
     };
 
-    (void)state;
     for (size_t i = 0; i < sizeof casts / sizeof casts[0]; i++) {
         check_cast(&casts[i]);
     }
@@ -523,9 +510,8 @@ static void check_call(const char *id, bool has_timeout, uint64_t timeout_ms)
     check_frame(hti_frame_call(&call, 0), id);
 }
 
-static void test_calls(void **state)
+TEST(test_calls)
 {
-    (void)state;
     check_call("N2", true, 500);
     check_call("N2n", false, 0);
     check_call("N2z", true, 0);
@@ -547,9 +533,8 @@ static void check_reply(const char *id, const char *hex)
     check_frame(hti_frame_reply(&reply, 0), id);
 }
 
-static void test_replies(void **state)
+TEST(test_replies)
 {
-    (void)state;
     check_reply("N3s", "68656c6c6f");
     check_reply("N3v", "0000000100000002");
     check_reply("N3b", "01");
@@ -560,11 +545,10 @@ static void test_replies(void **state)
 
 /* ---- what is wrong, and what is merely unknown -------------------------- */
 
-static void test_an_empty_frame_is_empty(void **state)
+TEST(test_an_empty_frame_is_empty)
 {
     struct bytes buf;
 
-    (void)state;
     assert_int_equal(open_vector("E1", &buf).kind, HTI_ENVELOPE_EMPTY);
 }
 
@@ -576,15 +560,14 @@ static void check_refused(const char *id)
     CHECK_ERR(hti_envelope_decode(b.data + 8, b.len - 8, &e), HT_EPROTO);
 }
 
-static void test_bad_protobuf_is_refused(void **state)
+TEST(test_bad_protobuf_is_refused)
 {
-    (void)state;
     check_refused("E2");
     check_refused("E7"); /* not UTF-8 */
     check_refused("HX"); /* a frame of 0.14.5 and before */
 }
 
-static void test_a_frame_over_the_limit_is_refused_by_its_head(void **state)
+TEST(test_a_frame_over_the_limit_is_refused_by_its_head)
 {
     struct bytes b = vector("E3");
     const uint8_t *data = b.data;
@@ -592,7 +575,6 @@ static void test_a_frame_over_the_limit_is_refused_by_its_head(void **state)
     struct hti_reader reader;
     struct hti_payload payload;
 
-    (void)state;
     hti_reader_init(&reader, HTI_FRAME_BYTES_MAX);
     assert_int_equal(hti_reader_next(&reader, &data, &len, &payload),
                      HT_ETOOBIG);
@@ -600,12 +582,11 @@ static void test_a_frame_over_the_limit_is_refused_by_its_head(void **state)
     hti_reader_fini(&reader);
 }
 
-static void test_unknown_members_are_no_error(void **state)
+TEST(test_unknown_members_are_no_error)
 {
     struct hti_decoded d;
     struct bytes buf;
 
-    (void)state;
     assert_int_equal(open_vector("E4", &buf).kind, HTI_ENVELOPE_EMPTY);
     open_control("E5", &buf, &d);
     assert_int_equal(d.m.control->msg_case,
@@ -617,22 +598,4 @@ static void test_unknown_members_are_no_error(void **state)
     hti_decoded_fini(&d);
 }
 
-CHECK_MAIN(cmocka_unit_test(test_every_vector_decodes_and_encodes_to_itself),
-           cmocka_unit_test(test_every_vector_is_one_frame_of_a_stream),
-           cmocka_unit_test(test_name),
-           cmocka_unit_test(test_server_status),
-           cmocka_unit_test(test_client_status),
-           cmocka_unit_test(test_challenge),
-           cmocka_unit_test(test_challenge_reply_and_ack),
-           cmocka_unit_test(test_digests),
-           cmocka_unit_test(test_node_sessions),
-           cmocka_unit_test(test_spawn_and_terminate),
-           cmocka_unit_test(test_groups_and_ready),
-           cmocka_unit_test(test_ping_and_pong),
-           cmocka_unit_test(test_casts),
-           cmocka_unit_test(test_calls),
-           cmocka_unit_test(test_replies),
-           cmocka_unit_test(test_an_empty_frame_is_empty),
-           cmocka_unit_test(test_bad_protobuf_is_refused),
-           cmocka_unit_test(test_a_frame_over_the_limit_is_refused_by_its_head),
-           cmocka_unit_test(test_unknown_members_are_no_error))
+CHECK_MAIN(NULL, NULL)

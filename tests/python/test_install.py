@@ -53,7 +53,7 @@ class Install(Case):
         return output
 
     async def install_and_call(self, what, environment):
-        """Returns the environment's folder of programs, and a node that it has called."""
+        """Returns the environment's folder of programs."""
         self.work = folder()
         programs = self.work / "venv/bin"
         await self.must(sys.executable, "-m", "venv", "--without-pip", "venv")
@@ -62,7 +62,10 @@ class Install(Case):
         node = await self.node()
         node.spawn(Adder(), name="adder")
         self.assertEqual(await self.must(programs / "python", "-c", CALLER, address(node), COOKIE, env={}), "42\n")
-        return programs, node
+        environment = {"HARDTACK_NODE": address(node), "HARDTACK_COOKIE_FILE": COOKIE}
+        output = await self.must(programs / "hardtack", "call", "adder", "Add", '{"a": 2, "b": 3}', env=environment)
+        self.assertIn('"5"', output)
+        return programs
 
     async def test_the_wheel_needs_no_compiler_and_no_library(self):
         (wheel,) = (BUILD / "wheel").glob("hardtack-*-cp311-abi3-manylinux*.whl")
@@ -78,10 +81,7 @@ class Install(Case):
         ):
             self.assertIn(licence, names)
         self.assertNotIn("IPSec", names)
-        programs, node = await self.install_and_call(["--no-index", wheel], {"PATH": "/nonexistent"})
-        environment = {"HARDTACK_NODE": address(node), "HARDTACK_COOKIE_FILE": COOKIE}
-        output = await self.must(programs / "hardtack", "call", "adder", "Add", '{"a": 2, "b": 3}', env=environment)
-        self.assertIn('"5"', output)
+        programs = await self.install_and_call(["--no-index", wheel], {"PATH": "/nonexistent"})
         (package,) = programs.parent.glob("lib/*/site-packages/hardtack")
         mapped = await self.must(programs / "python", "-c", LOADER, COOKIE, env={})
         for name in "libcurl", "libjose":

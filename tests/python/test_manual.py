@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Runs the programs of docs/python.md as they are printed.  Only the port 4697 is replaced by a free one."""
 
+import asyncio
 import os
 import re
 import shlex
@@ -92,7 +93,8 @@ class Manual(Case):
 
     def test_every_program_is_run(self):
         self.assertEqual(len(PROGRAMS), PAGE.count("```python"))
-        self.assertEqual(set(PROGRAMS), {"counter.py", "ask.py", "motd.py", "workers.py", "fleet.py", "typed.py"})
+        names = "counter ask motd workers supervised squares fleet typed door"
+        self.assertEqual(set(PROGRAMS), {f"{name}.py" for name in names.split()})
 
     async def test_the_counter_and_its_callers(self):
         counter = await self.process(sys.executable, self.write("counter.py"), **self.options)
@@ -110,6 +112,20 @@ class Manual(Case):
         expected = "record something first\n3.0\n[2.0, 6.0]\n{'value': 3.0}\n"
         self.assertEqual(await self.python(self.write("workers.py")), expected)
         self.assertIn("rpc Record(", await self.python("-m", "hardtack", "proto", "workers"))
+
+    async def test_supervision_and_kinds(self):
+        self.assertIn("255 in call 1", (await self.python(self.write("supervised.py"))).splitlines())
+        self.assertEqual(await self.python(self.write("squares.py")), "[0, 1, 4, 9, 16]\n")
+
+    async def test_the_door(self):
+        accepts = "        self.node.watch(self.listener"
+        text = PROGRAMS["door.py"].replace(accepts, f"        print(self.listener.getsockname()[1])\n{accepts}")
+        door = await self.process(sys.executable, "-c", text.replace("4697", "0"), **self.options)
+        reader, writer = await asyncio.open_connection("127.0.0.1", int(await self.line(door)))
+        writer.write(b"?")
+        self.assertEqual(await reader.readline(), b"1\n")
+        writer.close()
+        await self.end(door)
 
     async def test_the_fleet(self):
         await self.process(

@@ -6,7 +6,7 @@ HT_BUILD=$(cd "$(dirname "$0")/../.." && pwd)
 export HT_BUILD
 here=$(dirname "$(readlink -f "$0")")
 native=$HT_BUILD/python/hardtack/_native.abi3.so
-names="test_types test_hints test_restorer test_actors test_order test_entities" # These run in one process.
+names="test_types test_values test_hints test_restorer test_actors test_order test_entities test_supervisors test_inspect" # These run in one process.
 
 if ldd "$native" | grep -q libtsan; then
     echo "skip: the interpreter cannot load a library that has the thread sanitizer"
@@ -20,4 +20,4 @@ if [ -n "$asan" ]; then
     LD_PRELOAD=$asan ASAN_OPTIONS=detect_leaks=0 PYTHONMALLOC=malloc exec "$python" "$here/run.py" $names
 fi
 # shellcheck disable=SC2086
-exec "${PYTHON:-python3}" "$here/run.py" $names test_processes test_callers test_manual test_subprocess test_versions
+exec "${PYTHON:-python3}" "$here/run.py" $names test_processes test_client test_states test_context test_limits test_callers test_manual test_kinds test_subprocess test_scripts test_migrations test_upgrades test_versions

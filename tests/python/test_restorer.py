@@ -104,6 +104,27 @@ class Constructors(Case):
 
         self.assertEqual(dataclasses.astuple(again(Before("Ann"), After)), ("Ann", "ann", 3))
 
+    def test_the_constructor_fills_a_new_field_that_is_empty_but_not_one_that_was_saved_so(self):
+        @dataclass
+        class Before:
+            name: str
+
+        @dataclass
+        class After:
+            name: str
+            key: str | None = None
+            letters: list[str] = field(default_factory=list)
+
+            def __post_init__(self):
+                self.key, self.letters = self.key or self.name.lower(), self.letters or list(self.name)
+
+        with self.assertNoLogs("hardtack", "WARNING"):
+            after = again(Before("Al"), After)
+        self.assertEqual(vars(after), {"name": "Al", "key": "al", "letters": ["A", "l"]})
+        after.key, after.letters = None, []
+        with self.assertLogs("hardtack", "WARNING"):
+            self.assertEqual(vars(again(again(after))), {"name": "Al", "key": None, "letters": []})
+
     def test_a_cache_that_is_emptied_again_is_reported(self):
         @dataclass
         class Word:

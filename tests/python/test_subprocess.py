@@ -42,6 +42,16 @@ class Chore(hardtack.Entity):
     def worker(self) -> int:
         return self.done_by
 
+    def plan_in_vain(self) -> None:
+        hopeless = self.node.entity(Chore, "hopeless").fail
+        self.post(hardtack.limited(hopeless, tries=1, timeout=60, otherwise=self.give_up), code=7)
+
+    def fail(self, code: int) -> None:
+        sys.exit(code)
+
+    def give_up(self, code: int) -> None:
+        self.done_by = code
+
 class Clerk(hardtack.Actor):
     async def version(self) -> int:
         await asyncio.sleep(0.001)
@@ -53,6 +63,9 @@ class Clerk(hardtack.Actor):
     async def stored(self) -> bytes:
         await self.node.store.put("k", "v")
         return await self.node.store.get("k")
+
+    async def tallies(self) -> list[str]:
+        return [f"{id} {tally.seen[0]}" async for id, tally in self.node.states(Tally, prefix="o", timeout=60)]
 
     def fail(self) -> None:
         raise KeyError("power")
@@ -115,12 +128,20 @@ class Subprocess(Case):
             return (await chore.Worker())["value"]
 
         self.assertEqual(await until(is_done), planner["value"])
+        chore = node.entity("chore", "limited", timeout=PATIENCE)
+        await chore.PlanInVain()
+        self.assertEqual(await until(is_done), 7)
 
         await tally.Add(n=0)
         with self.assertRaisesRegex(hardtack.Error, "SIGSEGV"):
             await node.entity("tally", "poison", timeout=PATIENCE).Crash()
         self.assertEqual(await tally.Add(n=1), {"value": [0, 1]})
         self.assertEqual(await clerk.Version(), {"value": 1})
+
+        async def is_listed():
+            return await clerk.Tallies() == {"value": ["own 0"]}
+
+        await until(is_listed)
 
         (work / "program.py").write_text("VERSION = 2" + PROGRAM)
         environment = {**os.environ, "HARDTACK_NODE": f"unix:{work}/socket"}

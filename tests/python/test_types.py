@@ -166,7 +166,7 @@ class Classes(Case):
         )
 
     def test_an_unsupported_hint_fails_at_the_definition(self):
-        for hint in set[int], tuple[int], list, dict, int | str, typing.Any, object, dict[float, int], list[complex]:
+        for hint in set, tuple, list, dict, int | str, typing.Any, object, dict[float, int], list[complex]:
             with self.subTest(hint=hint), self.assertRaisesRegex(TypeError, r"Bad\.take: thing"):
 
                 class Bad(hardtack.Actor):
@@ -198,7 +198,7 @@ class Classes(Case):
             (entity, {"f": items}, "stream"),
             (entity, {"concurrency": 2}, "concurrency"),
             (entity, {"__annotations__": {"id": str}}, "id cannot be stored"),
-            (entity, {"__annotations__": {"seen": set[str]}}, "seen has the unsupported"),
+            (entity, {"__annotations__": {"seen": set[complex]}}, "seen has the unsupported"),
             (entity, {"__annotations__": {"n": int}, "n": "zero"}, "field n .* must be int"),
         ]:
             with self.subTest(text=text), self.assertRaisesRegex(TypeError, text):

@@ -7,6 +7,7 @@
 #include <dirent.h>
 #include <hardtack/raft.h>
 
+#include "addons/store/raft/disk/disk.h"
 #include "tests/node/fixture.h"
 
 /* The state: how many commands, and a hash of all of them in order. */
@@ -290,6 +291,26 @@ static inline void remove_dir(char *dir)
     closedir(list);
     (void)rmdir(dir);
     free(dir);
+}
+
+/* A disk in a temporary directory, without a member. */
+struct disk {
+    char *dir;
+    struct hts_disk disk;
+};
+
+static inline struct disk disk_new(void)
+{
+    struct disk d = {.dir = temp_dir()};
+
+    CHECK_OK(hts_disk_open(d.dir, true, true, &d.disk));
+    return d;
+}
+
+static inline void disk_end(struct disk *d)
+{
+    hts_disk_close(&d->disk);
+    remove_dir(d->dir);
 }
 
 #endif /* TESTS_RAFT_FIXTURE_H */

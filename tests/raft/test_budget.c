@@ -97,13 +97,12 @@ static void write_much(const ht_raft_config *config)
 
 /* ---- the tests ---------------------------------------------------------- */
 
-static void test_shares(void **state)
+TEST_WITH(test_shares, NULL, NULL)
 {
     struct hts_budget large = hts_budget_for(16384 * MIB, 16384 * MIB);
     struct hts_budget pod = hts_budget_for(512 * MIB, 2048 * MIB);
     uint64_t during_snapshot = pod.log_bytes_max - pod.snapshot_after_bytes;
 
-    (void)state;
     CHECK(large.state_bytes == 4096 * MIB && large.history_bytes == 64 * MIB);
     CHECK(large.snapshot_after_bytes == 64 * MIB &&
           large.segment_bytes == 16 * MIB);
@@ -114,22 +113,20 @@ static void test_shares(void **state)
     CHECK(hts_budget_for(1, 1).segment_bytes == 64 * KIB);
 }
 
-static void test_defaults_fit_the_disk(void **state)
+TEST(test_defaults_fit_the_disk)
 {
     ht_raft_config config = member_config(m.dir, true);
 
-    (void)state;
     config.segment_bytes = 0;
     write_much(&config);
     CHECK(refusals == 0);
 }
 
 /* No snapshot is due before the disk is full. */
-static void test_full_disk_takes_a_snapshot(void **state)
+TEST(test_full_disk_takes_a_snapshot)
 {
     ht_raft_config config = member_config(m.dir, true);
 
-    (void)state;
     config.snapshot_after_bytes = 64 * MIB;
     write_much(&config);
     CHECK(refusals > 0);
@@ -137,16 +134,47 @@ static void test_full_disk_takes_a_snapshot(void **state)
 
 /* There is no room for a second snapshot while the log before the first stays.
  */
-static void test_full_disk_drops_old_log(void **state)
+TEST(test_full_disk_drops_old_log)
 {
     ht_raft_config config = member_config(m.dir, true);
 
-    (void)state;
     config.snapshot_after_bytes = DISK_BYTES * 3 / 8;
     config.segment_bytes = 64 * KIB;
     m.machine.padding = 400 * KIB;
     write_much(&config);
     CHECK(refusals > 0);
+}
+
+/* Writes 352 KiB of log beside a state of 200 KiB, and returns the index of the
+ * second snapshot. */
+static uint64_t second_snapshot(uint32_t after_bytes)
+{
+    ht_raft_config config = member_config(m.dir, true);
+
+    config.snapshot_after_bytes = after_bytes;
+    m.machine.padding = 200 * KIB;
+    member_start(&m, &config);
+    WAIT_FOR(atomic_load(&m.machine.leads));
+    for (uint64_t count = 1; count <= 22; count++) {
+        CHECK(member_do(&m, command) == count);
+        if (count == 8 || count == 16) {
+            WAIT_FOR(member_status(&m).snapshots >=
+                     (after_bytes != 0 ? count / 8 : 1));
+        }
+    }
+    WAIT_FOR(member_status(&m).snapshots == 2);
+    return member_status(&m).snapshot_index;
+}
+
+/* On this disk the default is 128 KiB, which is 8 commands. */
+TEST(test_the_default_grows_with_the_snapshot)
+{
+    CHECK(second_snapshot(0) > 21);
+}
+
+TEST(test_a_setting_does_not_grow)
+{
+    CHECK(second_snapshot(128 * KIB) < 20);
 }
 
 static _Atomic size_t piece_bytes;
@@ -160,13 +188,12 @@ read_slowly(void *machine, void *cursor, void *buf, size_t cap, size_t *ret_len)
     return machine_read(machine, cursor, buf, len < cap ? len : cap, ret_len);
 }
 
-static void test_log_waits_for_snapshot(void **state)
+TEST(test_log_waits_for_snapshot)
 {
     uint64_t max = hts_budget_for(0, DISK_BYTES).log_bytes_max, count = 0;
     ht_raft_config config = member_config(m.dir, true);
     static ht_raft_machine table;
 
-    (void)state;
     table = machine_table;
     table.snapshot_read = read_slowly;
     endless = true;
@@ -184,10 +211,4 @@ static void test_log_waits_for_snapshot(void **state)
     CHECK(member_status(&m).snapshot_index == 0);
 }
 
-#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
-
-CHECK_MAIN(cmocka_unit_test(test_shares),
-           TEST(test_defaults_fit_the_disk),
-           TEST(test_full_disk_takes_a_snapshot),
-           TEST(test_full_disk_drops_old_log),
-           TEST(test_log_waits_for_snapshot))
+CHECK_MAIN(setup, teardown)

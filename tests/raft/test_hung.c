@@ -85,25 +85,22 @@ static void stop_and_start_again(void)
     WAIT_FOR(member_read(&m) >= 1);
 }
 
-static void test_a_write_of_the_log_hangs(void **state)
+TEST(test_a_write_of_the_log_hangs)
 {
-    (void)state;
     atomic_store(&hangs, true);
     stop_and_start_again();
     CHECK(log_has(&log_, "HT-RAFT-HUNG"));
 }
 
-static void test_the_restart_after_an_error_hangs(void **state)
+TEST(test_the_restart_after_an_error_hangs)
 {
-    (void)state;
     atomic_store(&fails_once, true);
     stop_and_start_again();
     CHECK(log_has(&log_, "the disk does not answer"));
 }
 
-static void test_a_restart_waits_for_threads_that_were_left(void **state)
+TEST(test_a_restart_waits_for_threads_that_were_left)
 {
-    (void)state;
     atomic_store(&hangs, true);
     CHECK_OK(ht_cast(m.node, ht_raft_ref(m.raft), "Do", "y", 1));
     WAIT_FOR(atomic_load(&hanging) > 0);
@@ -115,8 +112,4 @@ static void test_a_restart_waits_for_threads_that_were_left(void **state)
     WAIT_FOR(member_do(&m, "z") >= 2);
 }
 
-#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
-
-CHECK_MAIN(TEST(test_a_write_of_the_log_hangs),
-           TEST(test_the_restart_after_an_error_hangs),
-           TEST(test_a_restart_waits_for_threads_that_were_left))
+CHECK_MAIN(setup, teardown)

@@ -6,25 +6,6 @@
 
 #define FILE_BYTES 4096
 
-struct disk {
-    char *dir;
-    struct hts_disk disk;
-};
-
-static struct disk disk_new(void)
-{
-    struct disk d = {.dir = temp_dir()};
-
-    CHECK_OK(hts_disk_open(d.dir, true, true, &d.disk));
-    return d;
-}
-
-static void disk_end(struct disk *d)
-{
-    hts_disk_close(&d->disk);
-    remove_dir(d->dir);
-}
-
 static struct hts_log *
 open_log(struct disk *d, struct hts_cache *cache, struct hts_log_found *found)
 {
@@ -74,14 +55,13 @@ static void expect(struct disk *d, uint64_t first, uint64_t last)
 }
 
 /* Many files; what was written is there, and goes on. */
-static void test_append(void **state)
+TEST(test_append)
 {
     struct disk d = disk_new();
     struct hts_cache cache = {0};
     struct hts_log_found found;
     struct hts_log *log = open_log(&d, &cache, &found);
 
-    (void)state;
     append(log, 1, 1, 100, 200);
     CHECK_OK(hts_log_sync(log));
     hts_log_free(log);
@@ -98,14 +78,13 @@ static void test_append(void **state)
 }
 
 /* An entry takes the place of that index and of all after it. */
-static void test_replaced(void **state)
+TEST(test_replaced)
 {
     struct disk d = disk_new();
     struct hts_cache cache = {0};
     struct hts_log_found found;
     struct hts_log *log = open_log(&d, &cache, &found);
 
-    (void)state;
     append(log, 1, 1, 50, 100);
     append(log, 20, 2, 5, 100);
     CHECK_OK(hts_log_sync(log));
@@ -119,7 +98,7 @@ static void test_replaced(void **state)
     disk_end(&d);
 }
 
-static void test_reset_and_trim(void **state)
+TEST(test_reset_and_trim)
 {
     struct disk d = disk_new();
     struct hts_cache cache = {0};
@@ -127,11 +106,10 @@ static void test_reset_and_trim(void **state)
     struct hts_log *log = open_log(&d, &cache, &found);
     size_t files;
 
-    (void)state;
     append(log, 1, 1, 100, 200);
     CHECK_OK(hts_log_sync(log));
     files = log->files_count;
-    CHECK_OK(hts_log_trim(log, 60));
+    hts_log_trim(log, 60);
     CHECK(log->files_count < files);
     hts_log_free(log);
     log = open_log(&d, &cache, &found);
@@ -148,7 +126,7 @@ static void test_reset_and_trim(void **state)
 
 /* Every bit of a file with several batches: what is damaged is refused, unless
  * it could be the tail of the last batch, which is cut. */
-static void test_every_byte(void **state)
+TEST(test_every_byte)
 {
     struct disk d = disk_new();
     struct hts_log_found found;
@@ -157,7 +135,6 @@ static void test_every_byte(void **state)
     uint64_t end_of_batch[4];
     int fd;
 
-    (void)state;
     for (uint64_t batch = 0; batch < 4; batch++) {
         append(log, 1 + batch * 3, 1, 3, 40);
         CHECK_OK(hts_log_sync(log));
@@ -200,9 +177,8 @@ static void test_every_byte(void **state)
 }
 
 /* A write that was cut off at any byte is cleared, and is never seen again. */
-static void test_torn(void **state)
+TEST(test_torn)
 {
-    (void)state;
     for (size_t cut = 0; cut < 3 * 96; cut += 7) {
         struct disk d = disk_new();
         struct hts_log_found found;
@@ -234,13 +210,12 @@ static void test_torn(void **state)
     }
 }
 
-static void test_missing_file(void **state)
+TEST(test_missing_file)
 {
     struct disk d = disk_new();
     struct hts_log_found found;
     struct hts_log *log = open_log(&d, NULL, &found);
 
-    (void)state;
     append(log, 1, 1, 100, 200);
     CHECK_OK(hts_log_sync(log));
     hts_log_free(log);
@@ -252,12 +227,11 @@ static void test_missing_file(void **state)
 }
 
 /* A directory is one member's. */
-static void test_lock(void **state)
+TEST(test_lock)
 {
     struct disk d = disk_new();
     struct hts_disk other;
 
-    (void)state;
     CHECK_ERR(hts_disk_open(d.dir, false, true, &other), HT_EEXIST);
     CHECK_OK(hts_disk_open(d.dir, false, false, &other));
     hts_disk_close(&other);
@@ -265,10 +239,4 @@ static void test_lock(void **state)
     disk_end(&d);
 }
 
-CHECK_MAIN(cmocka_unit_test(test_append),
-           cmocka_unit_test(test_replaced),
-           cmocka_unit_test(test_reset_and_trim),
-           cmocka_unit_test(test_every_byte),
-           cmocka_unit_test(test_torn),
-           cmocka_unit_test(test_missing_file),
-           cmocka_unit_test(test_lock))
+CHECK_MAIN(NULL, NULL)

@@ -47,13 +47,12 @@ static void end(struct member *m)
 }
 
 /* A group of one: it commits, and what it committed is there again. */
-static void test_one(void **state)
+TEST(test_one)
 {
     struct member m;
     ht_raft_config config;
     ht_raft_check check;
 
-    (void)state;
     start_node(&m, "one");
     config = member_config(m.dir, true);
     member_start(&m, &config);
@@ -158,14 +157,13 @@ static void start_three(struct member members[3])
     add(&members[0], members[2].name);
 }
 
-static void test_three(void **state)
+TEST(test_three)
 {
     struct member members[3];
     struct member *leader;
     ht_raft_config config;
     uint64_t count = 0;
 
-    (void)state;
     start_three(members);
     for (int i = 0; i < 100; i++) {
         count = member_do(&members[0], "x");
@@ -221,14 +219,13 @@ static void restart_empty(struct member *m)
 
 /* Asked of any member: the lead handed over, a member taken out and replaced by
  * one with an empty disk, which is sent the snapshot; a leader that leaves. */
-static void test_changes(void **state)
+TEST(test_changes)
 {
     struct member members[3];
     struct member *leader;
     Hardtack__Empty empty = HARDTACK__EMPTY__INIT;
     Hardtack__Raft__AddRequest again = HARDTACK__RAFT__ADD_REQUEST__INIT;
 
-    (void)state;
     start_three(members);
     for (size_t i = 0; i < 3; i++) {
         members[i].machine.padding = 3000000;
@@ -266,11 +263,10 @@ static void test_changes(void **state)
 }
 
 /* A living member is not taken out while those who would stay are too few. */
-static void test_majority_stays(void **state)
+TEST(test_majority_stays)
 {
     struct member members[3];
 
-    (void)state;
     start_three(members);
     WAIT_FOR(member_status(&members[0]).members[2].online);
     stop_member(&members[2]);
@@ -301,14 +297,13 @@ static void rename_node(struct member *m, const char *name)
 
 /* The only member takes its node's new name along; one of several does not
  * start under another name than the others know. */
-static void test_renamed(void **state)
+TEST(test_renamed)
 {
     struct member a;
     struct member b;
     ht_raft_config config;
     char address[64];
 
-    (void)state;
     start_node(&a, "one");
     config = member_config(a.dir, true);
     member_start(&a, &config);
@@ -334,12 +329,11 @@ static void test_renamed(void **state)
 }
 
 /* A member whose disk fails says why, and is there again when the disk is. */
-static void test_moment_of_errors(void **state)
+TEST(test_moment_of_errors)
 {
     struct member m;
     ht_raft_config config;
 
-    (void)state;
     start_node(&m, "one");
     config = member_config(m.dir, true);
     member_start(&m, &config);
@@ -357,7 +351,7 @@ static void test_moment_of_errors(void **state)
 }
 
 /* A backup of a running member becomes a new group. */
-static void test_backup(void **state)
+TEST(test_backup)
 {
     struct member m;
     ht_raft_config config;
@@ -367,7 +361,6 @@ static void test_backup(void **state)
     char *file = temp_path(dir, "backup");
     char *other = temp_path(dir, "restored");
 
-    (void)state;
     start_node(&m, "one");
     config = member_config(m.dir, true);
     member_start(&m, &config);
@@ -403,7 +396,7 @@ static void test_backup(void **state)
 }
 
 /* What is wrong with a start is said. */
-static void test_refused(void **state)
+TEST(test_refused)
 {
     struct member m;
     ht_raft_config config;
@@ -412,7 +405,6 @@ static void test_refused(void **state)
     char *path;
     int fd;
 
-    (void)state;
     start_node(&m, "one");
     config = member_config(m.dir, true);
     config.group = "a b";
@@ -451,13 +443,12 @@ static void test_refused(void **state)
 }
 
 /* What is kept for slow members is bounded by its bytes too. */
-static void test_large_commands_do_not_stay(void **state)
+TEST(test_large_commands_do_not_stay)
 {
     char *text = calloc(1, 16385);
     ht_raft_config config;
     struct member m;
 
-    (void)state;
     memset(text, 'x', 16384);
     start_node(&m, "one");
     config = member_config(m.dir, true);
@@ -488,11 +479,10 @@ static ht_err apply_fails(void *machine,
 }
 
 /* It is freed while its supervisor starts it again and again. */
-static void test_freed_while_it_fails(void **state)
+TEST(test_freed_while_it_fails)
 {
     ht_raft_machine table = machine_table;
 
-    (void)state;
     table.apply = apply_fails;
     for (int i = 0; i < 10; i++) {
         struct member m;
@@ -511,7 +501,7 @@ static void test_freed_while_it_fails(void **state)
 
 /* The process has no descriptor left when the log needs its next file.  The
  * member fails, and comes back with everything when there are some again. */
-static void test_no_descriptors(void **state)
+TEST(test_no_descriptors)
 {
     static char text[60000];
     struct rlimit before, none;
@@ -521,7 +511,6 @@ static void test_no_descriptors(void **state)
     uint64_t count;
     int free_fd;
 
-    (void)state;
     start_node(&m, "scarce");
     config = member_config(m.dir, true);
     member_start(&m, &config);
@@ -543,14 +532,4 @@ static void test_no_descriptors(void **state)
     log_fini(&log_);
 }
 
-CHECK_MAIN(cmocka_unit_test(test_one),
-           cmocka_unit_test(test_three),
-           cmocka_unit_test(test_large_commands_do_not_stay),
-           cmocka_unit_test(test_freed_while_it_fails),
-           cmocka_unit_test(test_no_descriptors),
-           cmocka_unit_test(test_changes),
-           cmocka_unit_test(test_moment_of_errors),
-           cmocka_unit_test(test_majority_stays),
-           cmocka_unit_test(test_renamed),
-           cmocka_unit_test(test_backup),
-           cmocka_unit_test(test_refused))
+CHECK_MAIN(NULL, NULL)

@@ -2,30 +2,13 @@
 /* Term and vote, snapshots, messages: what is stored is read again, what is
  * damaged is refused. */
 #include <errno.h>
+#include <fcntl.h>
 #include <sys/resource.h>
+#include <sys/stat.h>
 
 #include "addons/store/raft/disk/store.h"
 #include "addons/store/raft/format/wire.h"
 #include "tests/raft/fixture.h"
-
-struct disk {
-    char *dir;
-    struct hts_disk disk;
-};
-
-static struct disk disk_new(void)
-{
-    struct disk d = {.dir = temp_dir()};
-
-    CHECK_OK(hts_disk_open(d.dir, true, true, &d.disk));
-    return d;
-}
-
-static void disk_end(struct disk *d)
-{
-    hts_disk_close(&d->disk);
-    remove_dir(d->dir);
-}
 
 static void flip(struct disk *d, const char *name, uint64_t at)
 {
@@ -42,7 +25,7 @@ static void flip(struct disk *d, const char *name, uint64_t at)
 static const struct hts_meta one = {.id = 1, .group = 9};
 
 /* One copy may be lost, both may not. */
-static void test_meta(void **state)
+TEST(test_meta)
 {
     struct disk d = disk_new();
     struct hts_meta meta = {
@@ -50,7 +33,6 @@ static void test_meta(void **state)
     struct hts_meta read = {0};
     uint64_t fsyncs = 0;
 
-    (void)state;
     CHECK_ERR(hts_meta_read(&d.disk, &read), HT_ENOENT);
     CHECK_OK(hts_meta_create(&d.disk, &meta));
     meta.term = 70;
@@ -106,7 +88,7 @@ static ht_err collect(void *arg, ht_bytes data)
     return HT_OK;
 }
 
-static void test_snapshot(void **state)
+TEST(test_snapshot)
 {
     struct disk d = disk_new();
     struct hti_bytes buf = {0};
@@ -114,7 +96,6 @@ static void test_snapshot(void **state)
     char name[32];
     uint64_t newest = 0;
 
-    (void)state;
     write_snapshot(&d, 1);
     CHECK_OK(hts_snap_newest(&d.disk, &newest));
     assert_int_equal(newest, 1);
@@ -141,12 +122,11 @@ static void test_snapshot(void **state)
 
 /* What a crash in hts_store_create() leaves is begun again; a log without its
  * meta file is not. */
-static void test_unfinished(void **state)
+TEST(test_unfinished)
 {
     struct disk d = disk_new();
     int fd;
 
-    (void)state;
     CHECK_ERR(hts_store_exists(&d.disk), HT_ENOENT);
     CHECK_OK(hts_store_create(&d.disk, &one, "a@b", 65536));
     CHECK_OK(hts_store_exists(&d.disk));
@@ -162,13 +142,12 @@ static void test_unfinished(void **state)
 }
 
 /* A snapshot was installed, and the log did not hear of it. */
-static void test_snapshot_before_the_log(void **state)
+TEST(test_snapshot_before_the_log)
 {
     struct disk d = disk_new();
     struct hts_boot boot;
     struct hts_store *store = NULL;
 
-    (void)state;
     write_snapshot(&d, 40);
     CHECK_OK(hts_store_open(&d.disk, 65536, false, &boot, &store));
     assert_int_equal(boot.snap.index, 40);
@@ -179,7 +158,7 @@ static void test_snapshot_before_the_log(void **state)
     disk_end(&d);
 }
 
-static void test_wire(void **state)
+TEST(test_wire)
 {
     static const uint8_t secret[HTI_SECRET_BYTES] = {1};
     static const uint8_t other[HTI_SECRET_BYTES] = {2};
@@ -191,9 +170,8 @@ static void test_wire(void **state)
     struct hts_wire read;
     struct hts_wire_entry first;
     struct hts_entry *entry = hts_entry_new(8, HTI_ENTRY_COMMAND, 12);
-    struct hts_rbuf list;
+    struct hti_cursor list;
 
-    (void)state;
     memset(entry->data, 5, 12);
     hts_wire_put_entry(&entries, entry);
     wire.u.append.prev_index = 4;
@@ -203,8 +181,8 @@ static void test_wire(void **state)
     wire.u.append.entries_len = entries.len;
     hts_wire_encode(&buf, &wire);
     CHECK_OK(hts_wire_decode((ht_bytes){buf.data, buf.len}, &read));
-    list = (struct hts_rbuf){.data = read.u.append.entries,
-                             .len = read.u.append.entries_len};
+    list = (struct hti_cursor){.data = read.u.append.entries,
+                               .len = read.u.append.entries_len};
     CHECK(hts_wire_next_entry(&list, &first));
     CHECK(first.term == 8 && first.data.len == 12);
     /* Cut anywhere it is no message. */
@@ -248,14 +226,13 @@ static ht_err open_and_close(const char *dir)
 
 /* A process has no descriptors left.  Whichever file cannot be opened, the
  * error says why, nothing stays open, and the files are not changed. */
-static void test_no_descriptors(void **state)
+TEST(test_no_descriptors)
 {
     struct disk d = disk_new();
     struct rlimit before, few;
     int free_fd;
     ht_err err;
 
-    (void)state;
     CHECK_OK(hts_store_create(&d.disk, &one, "one@test", 1u << 16));
     hts_disk_close(&d.disk);
     CHECK(getrlimit(RLIMIT_NOFILE, &before) == 0);
@@ -282,9 +259,59 @@ static void test_no_descriptors(void **state)
     remove_dir(d.dir);
 }
 
-CHECK_MAIN(cmocka_unit_test(test_meta),
-           cmocka_unit_test(test_snapshot),
-           cmocka_unit_test(test_unfinished),
-           cmocka_unit_test(test_snapshot_before_the_log),
-           cmocka_unit_test(test_no_descriptors),
-           cmocka_unit_test(test_wire))
+/* Deletes a sparse file of three steps through the trash, while `keep` holds on
+ * to it.  Returns the number of steps. */
+static unsigned delete_large(struct disk *d, void (*keep)(const char *path))
+{
+    int fd = d->disk.ops->open(d->disk.arg, "large", HTI_DISK_CREATE);
+    struct hts_trash trash = {0};
+    unsigned steps = 0;
+    char path[4096];
+
+    CHECK(fd >= 0 && ftruncate(fd, (off_t)3 * HTI_TRASH_STEP_BYTES) == 0);
+    d->disk.ops->close(d->disk.arg, fd);
+    snprintf(path, sizeof(path), "%s/large", d->dir);
+    if (keep != NULL) {
+        keep(path);
+    }
+    hts_trash_hold(&d->disk, &trash, "large");
+    CHECK(d->disk.ops->unlink(d->disk.arg, "large") == 0);
+    while (hts_trash_step(&d->disk, &trash)) {
+        steps++;
+    }
+    return steps;
+}
+
+static int backup_fd;
+static char backup_path[4200];
+
+static void keep_open(const char *path)
+{
+    backup_fd = open(path, O_RDONLY | O_CLOEXEC);
+}
+
+static void keep_link(const char *path)
+{
+    snprintf(backup_path, sizeof(backup_path), "%s.link", path);
+    CHECK(link(path, backup_path) == 0);
+}
+
+TEST(test_the_trash_leaves_a_backup_whole)
+{
+    struct disk d = disk_new();
+    struct stat st;
+
+    CHECK(delete_large(&d, keep_link) == 1);
+    CHECK(stat(backup_path, &st) == 0 &&
+          st.st_size == (off_t)3 * HTI_TRASH_STEP_BYTES);
+    CHECK(delete_large(&d, keep_open) == 1);
+    CHECK(fstat(backup_fd, &st) == 0 &&
+          st.st_size == (off_t)3 * HTI_TRASH_STEP_BYTES);
+    /* On a file system without leases, every file goes at once. */
+    assert_int_equal(delete_large(&d, NULL),
+                     fcntl(backup_fd, F_SETLEASE, F_RDLCK) == 0 ? 3 : 1);
+    close(backup_fd);
+    disk_end(&d);
+}
+
+CHECK_MAIN(NULL, NULL)

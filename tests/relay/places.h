@@ -28,9 +28,8 @@ static void everywhere(void (*test)(void))
 
 #define EVERYWHERE(name)                                                       \
     static void name(void);                                                    \
-    static void test_##name(void **state)                                      \
+    TEST(test_##name)                                                          \
     {                                                                          \
-        (void)state;                                                           \
         everywhere(name);                                                      \
     }                                                                          \
     static void name(void)

@@ -146,12 +146,11 @@ EVERYWHERE(a_paused_router_can_be_stopped)
     assert_int_equal(c.count, forwarded);
 }
 
-static void test_casts_far_above_the_limit_are_dropped_and_counted(void **state)
+TEST(test_casts_far_above_the_limit_are_dropped_and_counted)
 {
     static const char large[1 << 20];
     const enum place places[] = {PARENT, REMOTE};
 
-    (void)state;
     for (unsigned i = 0; i < 2; i++) {
         uint64_t before;
 
@@ -175,10 +174,4 @@ static void test_casts_far_above_the_limit_are_dropped_and_counted(void **state)
     }
 }
 
-CHECK_MAIN(
-    cmocka_unit_test(test_a_router_stops_its_senders_and_loses_nothing),
-    cmocka_unit_test(
-        test_a_router_forwards_its_backlog_after_ever_more_timeouts),
-    cmocka_unit_test(test_routers_that_forward_to_each_other_get_out_of_a_jam),
-    cmocka_unit_test(test_a_paused_router_can_be_stopped),
-    cmocka_unit_test(test_casts_far_above_the_limit_are_dropped_and_counted))
+CHECK_MAIN(NULL, NULL)

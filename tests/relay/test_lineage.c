@@ -34,13 +34,12 @@ static struct pipe_process *start_next(struct witness *w, const char *name)
     return p;
 }
 
-static void test_only_the_guilty_call_fails(void **state)
+TEST(test_only_the_guilty_call_fails)
 {
     struct hti_relay_end end = segfault;
     ht_monitor_id monitor;
     ht_actor *callee;
 
-    (void)state;
     (void)witness_at(&old, SHOP, "x");
     (void)witness_at(&a, REMOTE, NULL);
     (void)witness_at(&b, BANK, NULL);
@@ -70,14 +69,12 @@ static ht_err answer_and_crash(ht_actor *self, const ht_msg *msg, ht_call call)
     return HT_OK;
 }
 
-static void
-test_a_call_whose_answer_is_lost_in_its_crash_is_guilty(void **state)
+TEST(test_a_call_whose_answer_is_lost_in_its_crash_is_guilty)
 {
     static const ht_behavior behavior = {.handle = answer_and_crash};
     struct pipe_process *p = scene.processes[SHOP];
     struct hti_relay_end end = segfault;
 
-    (void)state;
     CHECK_OK(ht_spawn(
         p->node, &(ht_actor_spec){.behavior = &behavior, .name = "x"}, NULL));
     (void)witness_at(&a, PARENT, NULL);
@@ -91,12 +88,11 @@ test_a_call_whose_answer_is_lost_in_its_crash_is_guilty(void **state)
     SAW(&a, "HT_EFAILED(SIGSEGV) ");
 }
 
-static void test_messages_wait_for_the_restart(void **state)
+TEST(test_messages_wait_for_the_restart)
 {
     ht_node *parent = node_at(PARENT);
     ht_ref crashed;
 
-    (void)state;
     witness_in(&old, node_at(SHOP),
                (ht_actor_spec){.name = "x", .mailbox_messages_max = 3});
     (void)witness_at(&b, SHOP, "gone");
@@ -119,9 +115,8 @@ static void test_messages_wait_for_the_restart(void **state)
     CHECK(ht_ref_is_none(ht_find(a.node, "gone")));
 }
 
-static void test_a_crash_cancels_the_calls_of_the_process(void **state)
+TEST(test_a_crash_cancels_the_calls_of_the_process)
 {
-    (void)state;
     (void)witness_at(&old, SHOP, NULL);
     (void)witness_at(&a, REMOTE, "a");
     (void)call(&old, ht_find(old.node, "a"), "Keep", HT_INFINITE);
@@ -132,13 +127,12 @@ static void test_a_crash_cancels_the_calls_of_the_process(void **state)
     SAW(&a, "Keep kept:HT_ECANCELLED ");
 }
 
-static void test_an_upgrade_keeps_order_calls_and_refs(void **state)
+TEST(test_an_upgrade_keeps_order_calls_and_refs)
 {
     struct pipe_process *before = scene.processes[SHOP], *next;
     ht_monitor_id monitor;
     ht_ref kept;
 
-    (void)state;
     CHECK_OK(
         ht_group_join(before->node, NULL, "g", witness_at(&old, SHOP, "x")));
     (void)witness_at(&a, REMOTE, NULL);
@@ -176,12 +170,11 @@ static void test_an_upgrade_keeps_order_calls_and_refs(void **state)
     SAW(&a, "HT_OK(old) down:shutdown(node is stopping) HT_OK(hi) ");
 }
 
-static void test_a_drain_follows_the_casts_that_an_upgrade_holds(void **state)
+TEST(test_a_drain_follows_the_casts_that_an_upgrade_holds)
 {
     struct pipe_process *before = scene.processes[SHOP], *next;
     ht_node *parent = node_at(PARENT);
 
-    (void)state;
     (void)witness_at(&old, SHOP, "x");
     next = start_next(&new, "x");
     before->stalled = true;
@@ -197,12 +190,11 @@ static void test_a_drain_follows_the_casts_that_an_upgrade_holds(void **state)
     pipe_process_stop(before);
 }
 
-static void test_answers_and_ends_keep_their_place_in_an_upgrade(void **state)
+TEST(test_answers_and_ends_keep_their_place_in_an_upgrade)
 {
     struct pipe_process *before = scene.processes[SHOP], *next;
     ht_monitor_id monitor;
 
-    (void)state;
     (void)witness_at(&old, SHOP, "x");
     (void)witness_at(&a, PARENT, "a");
     next = start_next(&new, "x");
@@ -225,11 +217,10 @@ static void test_answers_and_ends_keep_their_place_in_an_upgrade(void **state)
     pipe_process_stop(before);
 }
 
-static void test_code_that_does_not_start_changes_nothing(void **state)
+TEST(test_code_that_does_not_start_changes_nothing)
 {
     struct pipe_process *before = scene.processes[SHOP];
 
-    (void)state;
     (void)witness_at(&old, SHOP, "x");
     (void)start_next(&new, "x");
     settle();
@@ -240,9 +231,8 @@ static void test_code_that_does_not_start_changes_nothing(void **state)
     CHECK(!before->drained);
 }
 
-static void test_the_later_holder_of_a_name_is_ended(void **state)
+TEST(test_the_later_holder_of_a_name_is_ended)
 {
-    (void)state;
     witness_in(&a, node_at(SHOP), (ht_actor_spec){.name = "x"});
     witness_in(&b, node_at(BANK), (ht_actor_spec){.name = "x"});
     CHECK(pipe_process_up(scene.processes[SHOP], SIZE_MAX));
@@ -251,11 +241,10 @@ static void test_the_later_holder_of_a_name_is_ended(void **state)
     assert_int_equal(ht_whereis(b.node, "x").pid, a.ref.pid);
 }
 
-static void test_no_pid_comes_twice(void **state)
+TEST(test_no_pid_comes_twice)
 {
     ht_ref first;
 
-    (void)state;
     first = witness_at(&old, SHOP, "x");
     for (unsigned i = 0; i < 2 * HTI_PROCESSES_MAX; i++) {
         pipe_process_crash(scene.processes[SHOP], &segfault);
@@ -266,7 +255,7 @@ static void test_no_pid_comes_twice(void **state)
     }
 }
 
-static void test_a_bad_record_breaks_only_its_process(void **state)
+TEST(test_a_bad_record_breaks_only_its_process)
 {
     ht_node *parent = node_at(PARENT);
     const struct hti_record forged = {.kind = HTI_RECORD_CAST,
@@ -274,7 +263,6 @@ static void test_a_bad_record_breaks_only_its_process(void **state)
                                       .to = witness_at(&a, PARENT, NULL),
                                       .text = {"Forged", 6}};
 
-    (void)state;
     CHECK_OK(
         hti_wire_send(hti_uplink_wire(scene.processes[SHOP]->uplink), &forged));
     CHECK_OK(ht_cast_name(parent, NULL, "b", "One", NULL, 0));
@@ -301,13 +289,12 @@ static void listen_to(void *node, const ht_process_event *e)
     }
 }
 
-static void test_an_add_on_delays_promotion_and_end(void **state)
+TEST(test_an_add_on_delays_promotion_and_end)
 {
     struct pipe_process *before = scene.processes[SHOP], *next;
     ht_node *parent = node_at(PARENT);
     const ht_bytes parts[] = {{":a", 2}, {"b", 1}};
 
-    (void)state;
     ht_process_listen(parent, HT_CHANNEL_TEST, listen_to, parent);
     next = start_next(&new, "x");
     ht_process_listen(next->node, HT_CHANNEL_TEST, listen_to, next->node);
@@ -331,17 +318,4 @@ static void test_an_add_on_delays_promotion_and_end(void **state)
     ht_process_listen(parent, HT_CHANNEL_TEST, NULL, NULL);
 }
 
-#define CASE(test) cmocka_unit_test_setup_teardown(test, start, stop)
-
-CHECK_MAIN(CASE(test_only_the_guilty_call_fails),
-           CASE(test_a_call_whose_answer_is_lost_in_its_crash_is_guilty),
-           CASE(test_messages_wait_for_the_restart),
-           CASE(test_a_crash_cancels_the_calls_of_the_process),
-           CASE(test_an_upgrade_keeps_order_calls_and_refs),
-           CASE(test_a_drain_follows_the_casts_that_an_upgrade_holds),
-           CASE(test_answers_and_ends_keep_their_place_in_an_upgrade),
-           CASE(test_code_that_does_not_start_changes_nothing),
-           CASE(test_the_later_holder_of_a_name_is_ended),
-           CASE(test_no_pid_comes_twice),
-           CASE(test_a_bad_record_breaks_only_its_process),
-           CASE(test_an_add_on_delays_promotion_and_end))
+CHECK_MAIN(start, stop)

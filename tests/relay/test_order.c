@@ -78,9 +78,8 @@ static void small_has_passed(void)
     scene_stop();
 }
 
-static void test_an_actor_does_not_wait_behind_another(void **state)
+TEST(test_an_actor_does_not_wait_behind_another)
 {
-    (void)state;
     for (enum place place = PARENT; place <= SHOP; place++) {
         start_apart(place);
         AS(&a, cast_bulk(a.node, to_b));
@@ -89,9 +88,8 @@ static void test_an_actor_does_not_wait_behind_another(void **state)
     }
 }
 
-static void test_an_actor_can_send_for_several_clients(void **state)
+TEST(test_an_actor_can_send_for_several_clients)
 {
-    (void)state;
     for (enum place place = PARENT; place <= SHOP; place++) {
         uint32_t own;
 
@@ -109,12 +107,11 @@ static void *cast_small(void *err)
     return NULL;
 }
 
-static void test_a_thread_does_not_wait_behind_another(void **state)
+TEST(test_a_thread_does_not_wait_behind_another)
 {
     pthread_t thread;
     ht_err err;
 
-    (void)state;
     start_apart(PARENT);
     cast_bulk(a.node, to_b);
     assert_int_equal(pthread_create(&thread, NULL, cast_small, &err), 0);
@@ -123,11 +120,10 @@ static void test_a_thread_does_not_wait_behind_another(void **state)
     small_has_passed();
 }
 
-static void test_the_proxy_of_a_thread_waits_behind_that_thread(void **state)
+TEST(test_the_proxy_of_a_thread_waits_behind_that_thread)
 {
     ht_stream stream;
 
-    (void)state;
     start_apart(PARENT);
     cast_bulk(a.node, to_b);
     CHECK_OK(
@@ -154,11 +150,10 @@ static void up_without_senders(void)
     hti_wire_written(wire, bytes.len);
 }
 
-static void test_the_actors_of_an_older_program_share_one_order(void **state)
+TEST(test_the_actors_of_an_older_program_share_one_order)
 {
     ht_monitor_id id;
 
-    (void)state;
     start_apart(SHOP);
     AS(&a, CHECK_OK(ht_register(a.node, "a", a.ref)));
     up_without_senders();
@@ -207,15 +202,4 @@ EVERYWHERE(the_same_error_from_a_handler_is_no_refusal)
     SAW(&b, "Keep ");
 }
 
-CHECK_MAIN(
-    cmocka_unit_test(test_a_name_and_a_drain_do_not_pass_a_ref),
-    cmocka_unit_test(test_a_stop_does_not_pass_a_monitor),
-    cmocka_unit_test(test_a_drain_does_not_pass_a_reply),
-    cmocka_unit_test(test_the_error_of_an_ended_callee_follows_its_casts),
-    cmocka_unit_test(test_an_actor_does_not_wait_behind_another),
-    cmocka_unit_test(test_an_actor_can_send_for_several_clients),
-    cmocka_unit_test(test_a_thread_does_not_wait_behind_another),
-    cmocka_unit_test(test_the_proxy_of_a_thread_waits_behind_that_thread),
-    cmocka_unit_test(test_the_actors_of_an_older_program_share_one_order),
-    cmocka_unit_test(test_a_call_is_tried_again_until_its_name_is_taken),
-    cmocka_unit_test(test_the_same_error_from_a_handler_is_no_refusal))
+CHECK_MAIN(NULL, NULL)

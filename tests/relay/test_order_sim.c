@@ -224,15 +224,14 @@ static void simulate(void)
     scene_stop();
 }
 
-static void test_each_sender_keeps_its_order_and_loses_nothing(void **state)
+TEST(test_each_sender_keeps_its_order_and_loses_nothing)
 {
     const char *text = getenv("HT_SEEDS");
     uint64_t seeds = text != NULL ? strtoull(text, NULL, 10) : 9;
 
-    (void)state;
     for (seed = 0; seed < seeds; seed++) {
         simulate();
     }
 }
 
-CHECK_MAIN(cmocka_unit_test(test_each_sender_keeps_its_order_and_loses_nothing))
+CHECK_MAIN(NULL, NULL)

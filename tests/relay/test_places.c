@@ -230,11 +230,10 @@ EVERYWHERE(a_ref_is_written_and_read_as_text)
     assert_string_equal(ht_ref_node_name(a.node, ref), hti_rt_name(b.node));
 }
 
-static void test_a_key_selects_one_member_everywhere(void **state)
+TEST(test_a_key_selects_one_member_everywhere)
 {
     static struct witness members[3 * PLACES];
 
-    (void)state;
     scene_start(1);
     for (unsigned i = 0; i < 3 * PLACES; i++) {
         ht_ref ref = witness_at(&members[i], i % PLACES, NULL);
@@ -262,7 +261,7 @@ static void count_peer(const ht_peer_info *peer, void *count)
         strcmp(peer->state, "ready") == 0;
 }
 
-static void test_a_subprocess_learns_of_a_lost_node(void **state)
+TEST(test_a_subprocess_learns_of_a_lost_node)
 {
     const ht_event client_comes = {.kind = HT_EVENT_NODE,
                                    .u.node = {.event = HT_NODE_READY,
@@ -273,7 +272,6 @@ static void test_a_subprocess_learns_of_a_lost_node(void **state)
     ht_monitor_id monitor;
     unsigned peers = 0;
 
-    (void)state;
     scene_start(1);
     (void)witness_at(&a, SHOP, NULL);
     (void)witness_at(&b, REMOTE, "b");
@@ -298,9 +296,8 @@ static void test_a_subprocess_learns_of_a_lost_node(void **state)
     scene_stop();
 }
 
-static void test_a_subprocess_lists_an_actor_of_its_parent(void **state)
+TEST(test_a_subprocess_lists_an_actor_of_its_parent)
 {
-    (void)state;
     scene_start(1);
     (void)witness_at(&a, PARENT, NULL);
     to_a = ref_for(node_at(SHOP), &a);
@@ -319,9 +316,8 @@ static void test_a_subprocess_lists_an_actor_of_its_parent(void **state)
     scene_stop();
 }
 
-static void test_other_nodes_cannot_reach_a_local_only_actor(void **state)
+TEST(test_other_nodes_cannot_reach_a_local_only_actor)
 {
-    (void)state;
     scene_start(1);
     witness_in(&b, node_at(SHOP), (ht_actor_spec){.local_only = true});
     (void)witness_at(&a, REMOTE, NULL);
@@ -368,7 +364,7 @@ static void add_backlog(const ht_actor_info *info, void *sum)
 
 /* If a kind of actor did not report its messages as taken, its stand-in would
  * fill up for good. */
-static void test_each_kind_of_actor_frees_its_mailbox(void **state)
+TEST(test_each_kind_of_actor_frees_its_mailbox)
 {
     static const ht_behavior plain = {.handle = take_one},
                              batching = {.handle_batch = take_batch},
@@ -381,7 +377,6 @@ static void test_each_kind_of_actor_frees_its_mailbox(void **state)
                                     .when_full = HT_DROP_OLDEST,
                                     .mailbox_messages_max = 2}};
 
-    (void)state;
     for (size_t i = 0; i < sizeof(specs) / sizeof(specs[0]); i++) {
         ht_actor_spec spec = specs[i];
         uint64_t backlog = 0;
@@ -404,23 +399,4 @@ static void test_each_kind_of_actor_frees_its_mailbox(void **state)
     }
 }
 
-CHECK_MAIN(
-    cmocka_unit_test(test_each_kind_of_actor_frees_its_mailbox),
-    cmocka_unit_test(test_a_call_is_answered_and_names_its_caller),
-    cmocka_unit_test(test_a_name_is_found_and_reached),
-    cmocka_unit_test(test_casts_the_answer_and_the_end_keep_their_order),
-    cmocka_unit_test(test_a_failure_reaches_the_caller_and_the_monitor),
-    cmocka_unit_test(test_a_cancel_and_a_deadline_reach_the_callee),
-    cmocka_unit_test(test_a_forwarded_call_outlives_the_forwarder),
-    cmocka_unit_test(test_a_stream_keeps_its_window_and_can_be_closed),
-    cmocka_unit_test(test_a_link_ends_both_actors),
-    cmocka_unit_test(test_either_actor_removes_a_link),
-    cmocka_unit_test(test_a_drain_comes_after_the_messages),
-    cmocka_unit_test(test_groups_are_watched_and_cast_to),
-    cmocka_unit_test(test_a_full_mailbox_slows_its_sender_and_loses_nothing),
-    cmocka_unit_test(test_a_trace_goes_on_and_its_spans_reach_the_node),
-    cmocka_unit_test(test_a_ref_is_written_and_read_as_text),
-    cmocka_unit_test(test_a_key_selects_one_member_everywhere),
-    cmocka_unit_test(test_a_subprocess_learns_of_a_lost_node),
-    cmocka_unit_test(test_a_subprocess_lists_an_actor_of_its_parent),
-    cmocka_unit_test(test_other_nodes_cannot_reach_a_local_only_actor))
+CHECK_MAIN(NULL, NULL)

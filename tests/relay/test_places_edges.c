@@ -398,32 +398,4 @@ EVERYWHERE(a_group_is_joined_once_and_left_in_its_scope)
     SAW(&a, "join:room leave:room ");
 }
 
-CHECK_MAIN(
-    cmocka_unit_test(test_an_error_keeps_its_code_and_reason),
-    cmocka_unit_test(test_an_actor_without_a_handler_refuses_and_lives),
-    cmocka_unit_test(test_open_calls_end_with_the_callee),
-    cmocka_unit_test(test_a_call_behind_a_failure_is_not_handled),
-    cmocka_unit_test(test_a_call_to_an_ended_actor_or_an_unknown_name_fails),
-    cmocka_unit_test(test_the_end_of_the_caller_cancels_its_call),
-    cmocka_unit_test(test_an_answer_that_crosses_a_cancel_is_not_heard),
-    cmocka_unit_test(test_calls_have_five_seconds_by_default_or_no_limit),
-    cmocka_unit_test(test_a_call_to_all_gathers_each_answer_once),
-    cmocka_unit_test(
-        test_a_lost_call_is_repeated_at_the_next_holder_of_the_name),
-    cmocka_unit_test(test_a_stream_fails_with_its_writer_after_its_messages),
-    cmocka_unit_test(test_a_large_message_of_a_thread_keeps_all_its_parts),
-    cmocka_unit_test(test_a_cast_of_terminate_is_heard_before_the_end),
-    cmocka_unit_test(
-        test_a_stashed_call_is_answered_later_unless_it_is_cancelled),
-    cmocka_unit_test(test_each_monitor_tells_once_unless_it_is_removed),
-    cmocka_unit_test(test_a_normal_end_does_not_spread),
-    cmocka_unit_test(test_links_from_both_sides_are_one_link),
-    cmocka_unit_test(test_a_link_to_an_ended_actor_is_an_exit),
-    cmocka_unit_test(test_an_exit_that_crosses_an_unlink_is_not_heard),
-    cmocka_unit_test(test_an_end_spreads_along_a_chain_through_all_places),
-    cmocka_unit_test(test_all_names_of_an_ended_actor_are_free),
-    cmocka_unit_test(
-        test_a_name_that_is_taken_again_at_once_finds_the_new_actor),
-    cmocka_unit_test(test_an_unlisted_actor_is_reached_by_its_name),
-    cmocka_unit_test(test_only_its_own_node_stops_a_system_actor),
-    cmocka_unit_test(test_a_group_is_joined_once_and_left_in_its_scope))
+CHECK_MAIN(NULL, NULL)

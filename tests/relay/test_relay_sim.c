@@ -195,15 +195,14 @@ static void simulate(void)
     scene_stop();
 }
 
-static void test_upgrades_and_crashes_at_any_byte(void **state)
+TEST(test_upgrades_and_crashes_at_any_byte)
 {
     const char *text = getenv("HT_SEEDS");
     uint64_t seeds = text != NULL ? strtoull(text, NULL, 10) : 40;
 
-    (void)state;
     for (seed = 0; seed < seeds; seed++) {
         simulate();
     }
 }
 
-CHECK_MAIN(cmocka_unit_test(test_upgrades_and_crashes_at_any_byte))
+CHECK_MAIN(NULL, NULL)

@@ -126,9 +126,8 @@ static void open_session(void)
     CHECK_OK(feed(E_NAME E_REPLY));
 }
 
-static void test_erlang_dials(void **state)
+TEST(test_erlang_dials)
 {
-    (void)state;
     start(false, HTI_MODE_NONE);
     CHECK_OK(feed(E_NAME));
     expect(C_OK C_CHALLENGE);
@@ -139,9 +138,8 @@ static void test_erlang_dials(void **state)
     assert_int_equal(hti_session_peer(session)->incarnation, 0x0e0e0e0e);
 }
 
-static void test_we_dial(void **state)
+TEST(test_we_dial)
 {
-    (void)state;
     start(true, HTI_MODE_NONE);
     expect(C_NAME);
     CHECK_OK(feed(E_OK E_CHALLENGE));
@@ -150,18 +148,16 @@ static void test_we_dial(void **state)
     assert_int_equal(messages, 1);
 }
 
-static void test_lengths_inside_tls(void **state)
+TEST(test_lengths_inside_tls)
 {
-    (void)state;
     start(true, HTI_MODE_TLS);
     CHECK_OK(feed("0000" E_OK "0000" E_CHALLENGE "0000" E_ACK E_CAST));
     expect("0000" C_NAME "0000" C_REPLY);
     assert_int_equal(messages, 1);
 }
 
-static void test_every_byte_of_a_digest_counts(void **state)
+TEST(test_every_byte_of_a_digest_counts)
 {
-    (void)state;
     for (unsigned i = 0; i < 2 * 16; i++) {
         ht_bytes good =
             erl_hex(i % 2 ? E_OK E_CHALLENGE E_ACK : E_NAME E_REPLY);
@@ -178,7 +174,7 @@ static void test_every_byte_of_a_digest_counts(void **state)
 #define NOT_ALLOWED "000c736e6f745f616c6c6f776564"
 #define NOK         "0004736e6f6b"
 
-static void test_refusals(void **state)
+TEST(test_refusals)
 {
     static const struct {
         bool initiator;
@@ -208,7 +204,6 @@ static void test_refusals(void **state)
         {true, HT_OK, "000673616c697665", C_NAME "00057374727565"},
     };
 
-    (void)state;
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
         start(cases[i].initiator, HTI_MODE_NONE);
         CHECK_ERR(feed(cases[i].in), cases[i].err);
@@ -223,10 +218,10 @@ static void decodes_as(const char *in, const char *out)
     CHECK_OK(feed(in));
     assert_int_equal(messages, before + 1);
     CHECK(again != NULL &&
-          hti_erl_same((ht_bytes){again->bytes, again->len}, erl_hex(out)));
+          hti_bytes_equal((ht_bytes){again->bytes, again->len}, erl_hex(out)));
 }
 
-static void test_frames_are_encoded_as_they_came(void **state)
+TEST(test_frames_are_encoded_as_they_came)
 {
     static const char *const frames[] = {
         E_INIT_CONNECT,  C_IN_SYNC,        E_CALL_MONITOR, E_CALL,
@@ -237,7 +232,6 @@ static void test_frames_are_encoded_as_they_came(void **state)
         C_ERPC_UNDEF,    E_SPAWN,          C_NOTSUP,       C_APPLY,
         E_APPLY_SPAWNED, E_APPLY_RESULT,   E_SYNC};
 
-    (void)state;
     open_session();
     for (size_t i = 0; i < sizeof frames / sizeof frames[0]; i++) {
         decodes_as(frames[i], frames[i]);
@@ -249,14 +243,13 @@ static void test_frames_are_encoded_as_they_came(void **state)
 }
 
 /* erl_call asks for a name, and reads only the oldest forms. */
-static void test_a_program_on_erl_interface(void **state)
+TEST(test_a_program_on_erl_interface)
 {
     /* {2, '', Pid}, and the message 5 */
     static const char frame[] =
         "0000001d708368036102770058770365406800000009000000000e0e0e0e836105";
     const struct hti_hello *peer;
 
-    (void)state;
     start(false, HTI_MODE_NONE);
     CHECK_OK(feed("00104e0000000607074f9c00000000000168"));
     peer = hti_session_peer(session);
@@ -268,12 +261,11 @@ static void test_a_program_on_erl_interface(void **state)
     decodes_as(frame, frame);
 }
 
-static void test_fragments(void **state)
+TEST(test_fragments)
 {
     static const char text[] = "0123456789abcdefghijklmnopqrstuvwxyz";
     uint8_t head[HTI_FRAGMENT_HEAD_MAX];
 
-    (void)state;
     open_session();
     decodes_as(C_FRAGMENT_3 E_CAST C_FRAGMENT_2, E_CAST);
     CHECK_OK(feed(C_FRAGMENT_1));
@@ -285,7 +277,7 @@ static void test_fragments(void **state)
     assert_memory_equal(head, erl_hex(C_FRAGMENT_1).data, 22);
 }
 
-static void test_bad_frames(void **state)
+TEST(test_bad_frames)
 {
     static const char *const frames[] = {E_CAST_CACHING,
                                          E_CAST_CACHED,
@@ -299,7 +291,6 @@ static void test_bad_frames(void **state)
         "{1, %t, name}", "{35, 0, %t, %t}", "[1, %t, %t]", "{}"};
     struct hti_erl_control m;
 
-    (void)state;
     for (size_t i = 0; i < sizeof frames / sizeof frames[0]; i++) {
         open_session();
         CHECK_ERR(feed(frames[i]), HT_EPROTO);
@@ -311,13 +302,4 @@ static void test_bad_frames(void **state)
     }
 }
 
-#define TEST(name) cmocka_unit_test_teardown(name, finish)
-CHECK_MAIN(TEST(test_erlang_dials),
-           TEST(test_we_dial),
-           TEST(test_lengths_inside_tls),
-           TEST(test_every_byte_of_a_digest_counts),
-           TEST(test_refusals),
-           TEST(test_frames_are_encoded_as_they_came),
-           TEST(test_a_program_on_erl_interface),
-           TEST(test_fragments),
-           TEST(test_bad_frames))
+CHECK_MAIN(NULL, finish)

@@ -28,11 +28,10 @@ static void check_none_open(const struct side *a, const struct side *b)
     CHECK(side_is(b, HTI_SESSION_CLOSED) && b->opens == 0);
 }
 
-static void test_two_nodes_meet(void **state)
+TEST(test_two_nodes_meet)
 {
     struct side a, b;
 
-    (void)state;
     init_pair(&a, &b);
     meet(&a, &b, 0);
     check_both_open(&a, &b);
@@ -54,15 +53,14 @@ static void test_two_nodes_meet(void **state)
     CHECK(b.opened.capabilities ==
           (HTI_CAP_EXTENSIONS | HTI_CAP_FRAGMENTS | HTI_CAP_FLOW |
            HTI_CAP_MEMBERS | HTI_CAP_DENIALS | HTI_CAP_RUNS |
-           HTI_CAP_NAMESAKES));
+           HTI_CAP_NAMESAKES | HTI_CAP_USERS | HTI_CAP_LISTS));
     fini_pair(&a, &b);
 }
 
-static void test_hidden_client_says_so(void **state)
+TEST(test_hidden_client_says_so)
 {
     struct side a, b;
 
-    (void)state;
     init_pair(&a, &b);
     a.self.hidden = true;
     a.self.connection_string = "";
@@ -74,12 +72,11 @@ static void test_hidden_client_says_so(void **state)
 }
 
 /* The legacy fields say nothing about the cookie between Hardtack nodes. */
-static void test_no_legacy_proof_is_sent(void **state)
+TEST(test_no_legacy_proof_is_sent)
 {
     struct side a, b;
     const struct stream *streams[] = {&a.out, &b.out};
 
-    (void)state;
     init_pair(&a, &b);
     meet(&a, &b, 0);
     for (size_t i = 0; i < 2; i++) {
@@ -110,11 +107,10 @@ static void test_no_legacy_proof_is_sent(void **state)
     fini_pair(&a, &b);
 }
 
-static void test_any_split_of_the_stream(void **state)
+TEST(test_any_split_of_the_stream)
 {
     struct side a, b;
 
-    (void)state;
     for (size_t piece = 1; piece < 200; piece++) {
         init_pair(&a, &b);
         a.sync_on_open = b.sync_on_open = true;
@@ -130,13 +126,12 @@ static void test_any_split_of_the_stream(void **state)
 
 /* The acceptor's sync block follows its Ack, and may come in the same read as
  * it, larger than a handshake's frames may be. */
-static void test_sync_follows_the_ack(void **state)
+TEST(test_sync_follows_the_ack)
 {
     uint64_t pids[HTI_BATCH_MAX];
     struct hti_frame *spawn;
     struct side a, b;
 
-    (void)state;
     init_pair(&a, &b);
     b.sync_on_open = true;
     meet(&a, &b, 0);
@@ -167,11 +162,10 @@ static void test_sync_follows_the_ack(void **state)
 
 /* ---- cookies ------------------------------------------------------------ */
 
-static void test_wrong_cookie(void **state)
+TEST(test_wrong_cookie)
 {
     struct side a, b;
 
-    (void)state;
     side_init(&a, true, ring_one(COOKIE));
     side_init(&b, false, ring_one("another cookie"));
     meet(&a, &b, 0);
@@ -184,11 +178,10 @@ static void test_wrong_cookie(void **state)
 
 /* The connection ends after the initiator has sent its proof.  Only an acceptor
  * of an earlier release may mean by that that the cookie is wrong. */
-static void test_a_cut_is_no_wrong_cookie(void **state)
+TEST(test_a_cut_is_no_wrong_cookie)
 {
     struct side a, b;
 
-    (void)state;
     for (unsigned is_older = 0; is_older < 2; is_older++) {
         init_pair(&a, &b);
         b.self.lacks |= is_older ? HTI_CAP_DENIALS : 0;
@@ -202,7 +195,7 @@ static void test_a_cut_is_no_wrong_cookie(void **state)
 }
 
 /* Add, reorder, remove: any two rings that share the one dialled with. */
-static void test_rotation(void **state)
+TEST(test_rotation)
 {
     static const struct {
         const char *dialler[3];
@@ -219,7 +212,6 @@ static void test_rotation(void **state)
     };
     struct side a, b;
 
-    (void)state;
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
         side_init(&a, true, ring_of(cases[i].dialler, NULL));
         side_init(&b, false, ring_of(cases[i].acceptor, NULL));
@@ -234,12 +226,11 @@ static void test_rotation(void **state)
 }
 
 /* Inside TLS by one cookie, the proof must be by that cookie. */
-static void test_cookie_mode_takes_only_its_own_key(void **state)
+TEST(test_cookie_mode_takes_only_its_own_key)
 {
     static const char *const both[] = {"old", "new", NULL};
     struct side a, b;
 
-    (void)state;
     for (size_t i = 0; i < 4; i++) {
         size_t ka = i & 1, kb = i >> 1;
 
@@ -258,11 +249,10 @@ static void test_cookie_mode_takes_only_its_own_key(void **state)
     }
 }
 
-static void test_no_cookie_configured(void **state)
+TEST(test_no_cookie_configured)
 {
     struct side a, b;
 
-    (void)state;
     side_init(&a, true, ring_one(COOKIE));
     side_init(&b, false, ring_of(NULL, NULL));
     meet(&a, &b, 0);
@@ -279,12 +269,11 @@ static void test_no_cookie_configured(void **state)
     fini_pair(&a, &b);
 }
 
-static void test_peercred_ring(void **state)
+TEST(test_peercred_ring)
 {
     struct hti_keyring *ra, *rb;
     struct side a, b;
 
-    (void)state;
     CHECK_OK(hti_keyring_new_peercred(&ra));
     CHECK_OK(hti_keyring_new_peercred(&rb));
     side_init(&a, true, ra);
@@ -320,11 +309,10 @@ static void test_peercred_ring(void **state)
 
 /* ---- who it is ---------------------------------------------------------- */
 
-static void test_own_instance(void **state)
+TEST(test_own_instance)
 {
     struct side a, b;
 
-    (void)state;
     init_pair(&a, &b);
     memcpy(a.self.instance, b.self.instance, HTI_INSTANCE_BYTES);
     meet(&a, &b, 0);
@@ -334,11 +322,10 @@ static void test_own_instance(void **state)
     fini_pair(&a, &b);
 }
 
-static void test_own_name(void **state)
+TEST(test_own_name)
 {
     struct side a, b;
 
-    (void)state;
     init_pair(&a, &b);
     a.self.name = b.self.name;
     meet(&a, &b, 0);
@@ -347,11 +334,10 @@ static void test_own_name(void **state)
     fini_pair(&a, &b);
 }
 
-static void test_same_address_is_fine_between_hardtack_nodes(void **state)
+TEST(test_same_address_is_fine_between_hardtack_nodes)
 {
     struct side a, b;
 
-    (void)state;
     init_pair(&a, &b);
     a.self.connection_string = b.self.connection_string;
     meet(&a, &b, 0);
@@ -359,11 +345,10 @@ static void test_same_address_is_fine_between_hardtack_nodes(void **state)
     fini_pair(&a, &b);
 }
 
-static void test_other_name_than_dialled(void **state)
+TEST(test_other_name_than_dialled)
 {
     struct side a, b;
 
-    (void)state;
     init_pair(&a, &b);
     a.config.expected_name = "node_c@localhost";
     meet(&a, &b, 0);
@@ -379,7 +364,7 @@ static void test_other_name_than_dialled(void **state)
     fini_pair(&a, &b);
 }
 
-static void test_bad_names(void **state)
+TEST(test_bad_names)
 {
     static char long_name[HTI_NAME_BYTES_MAX + 2];
     static const char *const names[] = {"", long_name, "a\nb", "a\x7f",
@@ -396,7 +381,6 @@ static void test_bad_names(void **state)
                                        "\xe2\x82\xa8\xe2\x81\xa5"};
     struct side a, b;
 
-    (void)state;
     memset(long_name, 'x', sizeof(long_name) - 1);
     for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
         init_pair(&a, &b);
@@ -431,11 +415,10 @@ static void test_bad_names(void **state)
 
 /* ---- admission ---------------------------------------------------------- */
 
-static void test_refused_by_election(void **state)
+TEST(test_refused_by_election)
 {
     struct side a, b;
 
-    (void)state;
     init_pair(&a, &b);
     b.admission = HTI_ADMISSION_NOT_OK;
     meet(&a, &b, 0);
@@ -453,11 +436,10 @@ static void test_refused_by_election(void **state)
     fini_pair(&a, &b);
 }
 
-static void test_simultaneous_goes_on(void **state)
+TEST(test_simultaneous_goes_on)
 {
     struct side a, b;
 
-    (void)state;
     init_pair(&a, &b);
     b.admission = HTI_ADMISSION_OK_SIMULTANEOUS;
     meet(&a, &b, 0);
@@ -465,11 +447,10 @@ static void test_simultaneous_goes_on(void **state)
     fini_pair(&a, &b);
 }
 
-static void test_on_open_refuses(void **state)
+TEST(test_on_open_refuses)
 {
     struct side a, b;
 
-    (void)state;
     init_pair(&a, &b);
     a.on_open = HT_EDUPLICATE;
     meet(&a, &b, 0);
@@ -487,11 +468,10 @@ static void test_on_open_refuses(void **state)
 }
 
 /* check_peer is asked before anything keyed goes out. */
-static void test_check_peer_refuses(void **state)
+TEST(test_check_peer_refuses)
 {
     struct side a, b;
 
-    (void)state;
     init_pair(&a, &b);
     a.check_peer = HT_EAUTH;
     side_open(&a, 0);
@@ -522,12 +502,11 @@ static struct stream keep(struct stream *stream)
     return kept;
 }
 
-static void test_replayed_initiator(void **state)
+TEST(test_replayed_initiator)
 {
     struct side a, b;
     struct stream recorded;
 
-    (void)state;
     init_pair(&a, &b);
     meet(&a, &b, 0);
     recorded = keep(&a.out);
@@ -542,12 +521,11 @@ static void test_replayed_initiator(void **state)
     free(recorded.bytes);
 }
 
-static void test_replayed_acceptor(void **state)
+TEST(test_replayed_acceptor)
 {
     struct side a, b;
     struct stream recorded;
 
-    (void)state;
     init_pair(&a, &b);
     meet(&a, &b, 0);
     recorded = keep(&b.out);
@@ -562,11 +540,10 @@ static void test_replayed_acceptor(void **state)
     free(recorded.bytes);
 }
 
-static void test_own_messages_sent_back(void **state)
+TEST(test_own_messages_sent_back)
 {
     struct side a, b;
 
-    (void)state;
     init_pair(&a, &b);
     side_open(&a, 0);
     CHECK_ERR(side_feed(&a, 0, a.out.bytes, a.out.len), HT_EPROTO);
@@ -578,14 +555,13 @@ static void test_own_messages_sent_back(void **state)
 }
 
 /* The initiator's proof is no proof of the acceptor. */
-static void test_own_proof_sent_back(void **state)
+TEST(test_own_proof_sent_back)
 {
     Hardtack__Wire__AuthenticationMessage m =
         HARDTACK__WIRE__AUTHENTICATION_MESSAGE__INIT;
     Hardtack__Wire__ChallengeAck ack = HARDTACK__WIRE__CHALLENGE_ACK__INIT;
     struct side a, b;
 
-    (void)state;
     init_pair(&a, &b);
     side_open(&a, 0);
     side_open(&b, 0);
@@ -602,12 +578,11 @@ static void test_own_proof_sent_back(void **state)
 
 /* ---- ends and times ----------------------------------------------------- */
 
-static void test_handshake_timeout(void **state)
+TEST(test_handshake_timeout)
 {
     struct side a, b;
     uint64_t deadline = 0;
 
-    (void)state;
     init_pair(&a, &b);
     side_open(&a, 100);
     side_open(&b, 200);
@@ -625,11 +600,10 @@ static void test_handshake_timeout(void **state)
     fini_pair(&a, &b);
 }
 
-static void test_ends(void **state)
+TEST(test_ends)
 {
     struct side a, b;
 
-    (void)state;
     init_pair(&a, &b);
     side_open(&a, 0);
     side_open(&b, 0);
@@ -649,29 +623,4 @@ static void test_ends(void **state)
     fini_pair(&a, &b);
 }
 
-CHECK_MAIN(cmocka_unit_test(test_two_nodes_meet),
-           cmocka_unit_test(test_hidden_client_says_so),
-           cmocka_unit_test(test_no_legacy_proof_is_sent),
-           cmocka_unit_test(test_any_split_of_the_stream),
-           cmocka_unit_test(test_sync_follows_the_ack),
-           cmocka_unit_test(test_wrong_cookie),
-           cmocka_unit_test(test_a_cut_is_no_wrong_cookie),
-           cmocka_unit_test(test_rotation),
-           cmocka_unit_test(test_cookie_mode_takes_only_its_own_key),
-           cmocka_unit_test(test_no_cookie_configured),
-           cmocka_unit_test(test_peercred_ring),
-           cmocka_unit_test(test_own_instance),
-           cmocka_unit_test(test_own_name),
-           cmocka_unit_test(test_same_address_is_fine_between_hardtack_nodes),
-           cmocka_unit_test(test_other_name_than_dialled),
-           cmocka_unit_test(test_bad_names),
-           cmocka_unit_test(test_refused_by_election),
-           cmocka_unit_test(test_simultaneous_goes_on),
-           cmocka_unit_test(test_on_open_refuses),
-           cmocka_unit_test(test_check_peer_refuses),
-           cmocka_unit_test(test_replayed_initiator),
-           cmocka_unit_test(test_replayed_acceptor),
-           cmocka_unit_test(test_own_messages_sent_back),
-           cmocka_unit_test(test_own_proof_sent_back),
-           cmocka_unit_test(test_handshake_timeout),
-           cmocka_unit_test(test_ends))
+CHECK_MAIN(NULL, NULL)

@@ -44,13 +44,12 @@ static bool pinged(struct side *side)
     return yes;
 }
 
-static void test_ractor_peers_are_pinged_at_random(void **state)
+TEST(test_ractor_peers_are_pinged_at_random)
 {
     struct side a, b, c;
     uint64_t now = 0, low = UINT64_MAX, high = 0;
     bool differs = false;
 
-    (void)state;
     open_ractor(&a, 7);
     open_ractor(&b, 7);
     open_ractor(&c, 8);
@@ -74,11 +73,10 @@ static void test_ractor_peers_are_pinged_at_random(void **state)
     side_fini(&c);
 }
 
-static void test_hardtack_peers_are_pinged_steadily(void **state)
+TEST(test_hardtack_peers_are_pinged_steadily)
 {
     struct side a, b;
 
-    (void)state;
     pair_open(&a, &b);
     for (uint64_t now = 0; now < 20000; now += 1000) {
         CHECK(tick(&a, now) == now + 1000);
@@ -90,11 +88,10 @@ static void test_hardtack_peers_are_pinged_steadily(void **state)
 }
 
 /* The vectors of the specification, both ways. */
-static void test_ping_and_pong_vectors(void **state)
+TEST(test_ping_and_pong_vectors)
 {
     struct side a, b;
 
-    (void)state;
     side_init(&a, true, ring_one("cookie"));
     side_init(&b, false, ring_one("cookie"));
     a.config.heartbeat_ms = 1500;
@@ -113,11 +110,10 @@ static void test_ping_and_pong_vectors(void **state)
     side_fini(&b);
 }
 
-static void test_pongs_tell_how_the_peer_is(void **state)
+TEST(test_pongs_tell_how_the_peer_is)
 {
     struct side a, b;
 
-    (void)state;
     pair_open(&a, &b);
     b.own = (struct hti_health){8000, 5};
     tick(&a, 1000);
@@ -132,7 +128,7 @@ static void test_pongs_tell_how_the_peer_is(void **state)
 }
 
 /* The echo is exact, whatever it was. */
-static void test_pong_echoes(void **state)
+TEST(test_pong_echoes)
 {
     static const struct {
         const char *ping, *pong;
@@ -147,7 +143,6 @@ static void test_pong_echoes(void **state)
     };
     struct side a, b;
 
-    (void)state;
     pair_open(&a, &b);
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
         CHECK_OK(feed_hex(&a, 0, cases[i].ping));
@@ -158,12 +153,11 @@ static void test_pong_echoes(void **state)
 }
 
 /* A peer that pings without end and reads nothing does not fill our outbox. */
-static void test_pongs_are_bounded(void **state)
+TEST(test_pongs_are_bounded)
 {
     struct side a, b;
     size_t one;
 
-    (void)state;
     pair_open(&a, &b);
     CHECK_OK(feed_hex(&a, 0, P1));
     one = a.out.len - a.out.at;
@@ -193,7 +187,7 @@ feed_pong(struct side *side, uint64_t now_ms, int64_t seconds, int32_t nanos)
     return feed_frame(side, now_ms, hti_frame_control(&m));
 }
 
-static void test_malformed_pongs(void **state)
+TEST(test_malformed_pongs)
 {
     static const struct {
         int64_t seconds;
@@ -212,7 +206,6 @@ static void test_malformed_pongs(void **state)
     };
     struct side b;
 
-    (void)state;
     open_ractor(&b, 1);
     CHECK_OK(feed_pong(&b, 10, 0, 0)); /* before any ping */
     tick(&b, 5000);
@@ -229,12 +222,11 @@ static void test_malformed_pongs(void **state)
     side_fini(&b);
 }
 
-static void test_silent_hardtack_peer_is_dead(void **state)
+TEST(test_silent_hardtack_peer_is_dead)
 {
     struct side a, b;
     uint64_t deadline;
 
-    (void)state;
     pair_open(&a, &b);
     tick(&a, 1000);
     CHECK_OK(feed_hex(&a, 3000, "00")); /* any byte counts, even one */
@@ -247,11 +239,10 @@ static void test_silent_hardtack_peer_is_dead(void **state)
     side_fini(&b);
 }
 
-static void test_deadline_is_the_nearer_one(void **state)
+TEST(test_deadline_is_the_nearer_one)
 {
     struct side a, b;
 
-    (void)state;
     side_init(&a, true, ring_one("cookie"));
     side_init(&b, false, ring_one("cookie"));
     a.config.heartbeat_ms = 3000;
@@ -263,12 +254,11 @@ static void test_deadline_is_the_nearer_one(void **state)
 }
 
 /* A ractor node that answers no ping is not given up; one that did is. */
-static void test_ractor_peer_once_it_answered(void **state)
+TEST(test_ractor_peer_once_it_answered)
 {
     struct side b;
     uint64_t deadline, asked = 0;
 
-    (void)state;
     open_ractor(&b, 1);
     for (uint64_t now = 0; now < 100000; now += 500) {
         tick(&b, now);
@@ -290,12 +280,11 @@ static void test_ractor_peer_once_it_answered(void **state)
     side_fini(&b);
 }
 
-static void test_infinite(void **state)
+TEST(test_infinite)
 {
     struct side a, b;
     uint64_t deadline = 0;
 
-    (void)state;
     side_init(&a, true, ring_one("cookie"));
     side_init(&b, false, ring_one("cookie"));
     a.config.heartbeat_ms = HT_INFINITE;
@@ -313,12 +302,11 @@ static void test_infinite(void **state)
 }
 
 /* Whoever did not listen may not say that nobody spoke; but once. */
-static void test_after_a_standstill_silence_counts_anew(void **state)
+TEST(test_after_a_standstill_silence_counts_anew)
 {
     struct side a, b;
     uint64_t deadline;
 
-    (void)state;
     pair_open(&a, &b);
     tick(&a, 1000);
     CHECK_OK(feed_hex(&a, 1500, "00"));
@@ -350,15 +338,4 @@ static void test_after_a_standstill_silence_counts_anew(void **state)
     side_fini(&b);
 }
 
-CHECK_MAIN(cmocka_unit_test(test_ractor_peers_are_pinged_at_random),
-           cmocka_unit_test(test_hardtack_peers_are_pinged_steadily),
-           cmocka_unit_test(test_ping_and_pong_vectors),
-           cmocka_unit_test(test_pongs_tell_how_the_peer_is),
-           cmocka_unit_test(test_pong_echoes),
-           cmocka_unit_test(test_pongs_are_bounded),
-           cmocka_unit_test(test_malformed_pongs),
-           cmocka_unit_test(test_silent_hardtack_peer_is_dead),
-           cmocka_unit_test(test_after_a_standstill_silence_counts_anew),
-           cmocka_unit_test(test_deadline_is_the_nearer_one),
-           cmocka_unit_test(test_ractor_peer_once_it_answered),
-           cmocka_unit_test(test_infinite))
+CHECK_MAIN(NULL, NULL)

@@ -35,9 +35,8 @@ static void check_keys(enum hti_kdf kdf,
     hti_keyring_unref(ring);
 }
 
-static void test_known_answers(void **state)
+TEST(test_known_answers)
 {
-    (void)state;
     check_keys(
         HTI_KDF_FAST, "a6ee51b0d4d34389",
         "4935eaf1698298d070d79de36503a00c4a9738fb59ed69b26558632778780239",
@@ -50,12 +49,11 @@ static void test_known_answers(void **state)
         "71f51e13a6b1ff8b7b0412f4814e620820053162969749a41a42a62764c4cd47");
 }
 
-static void test_cluster_and_cookie_decide(void **state)
+TEST(test_cluster_and_cookie_decide)
 {
     ht_bytes cookie = {"cookie", 6}, other = {"cookif", 6};
     struct hti_keyring *a, *b, *c, *d;
 
-    (void)state;
     CHECK_OK(hti_keyring_new(&cookie, 1, NULL, 0, "x", HTI_KDF_FAST, &a));
     CHECK_OK(hti_keyring_new(&cookie, 1, NULL, 0, "y", HTI_KDF_FAST, &b));
     CHECK_OK(hti_keyring_new(&other, 1, NULL, 0, "x", HTI_KDF_FAST, &c));
@@ -71,12 +69,11 @@ static void test_cluster_and_cookie_decide(void **state)
 }
 
 /* No cluster's name is the same as an empty one. */
-static void test_no_cluster(void **state)
+TEST(test_no_cluster)
 {
     ht_bytes cookie = {"cookie", 6};
     struct hti_keyring *a, *b;
 
-    (void)state;
     CHECK_OK(hti_keyring_new(&cookie, 1, NULL, 0, NULL, HTI_KDF_FAST, &a));
     CHECK_OK(hti_keyring_new(&cookie, 1, NULL, 0, "", HTI_KDF_FAST, &b));
     CHECK(hti_keyring_find(b, hti_keyring_at(a, 0)->id) != NULL);
@@ -84,14 +81,13 @@ static void test_no_cluster(void **state)
     hti_keyring_unref(b);
 }
 
-static void test_several_cookies(void **state)
+TEST(test_several_cookies)
 {
     static const char *const cookies[] = {"one", "two", "three", NULL};
     static const char *const ractor[] = {"r", "a longer one", NULL};
     struct hti_keyring *ring = ring_of(cookies, ractor);
     struct hti_keyring *two = ring_one("two");
 
-    (void)state;
     CHECK(hti_keyring_count(ring) == 3);
     CHECK(hti_keyring_find(ring, hti_keyring_at(two, 0)->id) ==
           hti_keyring_at(ring, 1));
@@ -128,26 +124,24 @@ renew(const struct hti_keyring *old, const char *cluster, enum hti_kdf kdf)
     return hashed;
 }
 
-static void test_known_cookies_are_not_hashed_again(void **state)
+TEST(test_known_cookies_are_not_hashed_again)
 {
     static const char *const cookies[] = {"one", "two", "three", NULL};
     static const char *const ractor[] = {"r", NULL};
     struct hti_keyring *old = ring_of(cookies, ractor);
 
-    (void)state;
     CHECK(renew(old, "test", HTI_KDF_FAST) == 1);
     CHECK(renew(old, "other", HTI_KDF_FAST) == 3);
     CHECK(renew(old, "test", HTI_KDF_INTERACTIVE) == 3);
     hti_keyring_unref(old);
 }
 
-static void test_refused_cookies(void **state)
+TEST(test_refused_cookies)
 {
     static char huge[4097];
     ht_bytes many[2] = {{"cookie", 6}, {"", 0}};
     struct hti_keyring *ring = NULL;
 
-    (void)state;
     CHECK_ERR(hti_keyring_new(many, 2, NULL, 0, "x", HTI_KDF_FAST, &ring),
               HT_EINVAL);
     CHECK_ERR(hti_keyring_new(many, 1, many, 2, "x", HTI_KDF_FAST, &ring),
@@ -161,11 +155,10 @@ static void test_refused_cookies(void **state)
     hti_keyring_unref(ring);
 }
 
-static void test_peercred_is_constant(void **state)
+TEST(test_peercred_is_constant)
 {
     struct hti_keyring *a, *b;
 
-    (void)state;
     CHECK_OK(hti_keyring_new_peercred(&a));
     CHECK_OK(hti_keyring_new_peercred(&b));
     CHECK(memcmp(hti_keyring_at(a, 0), hti_keyring_at(b, 0),
@@ -178,13 +171,12 @@ static void test_peercred_is_constant(void **state)
 }
 
 /* A stray write ends the process instead of changing a key. */
-static void test_ring_is_read_only(void **state)
+TEST(test_ring_is_read_only)
 {
     struct hti_keyring *ring = ring_one("cookie");
     int status = 0;
     pid_t child = fork();
 
-    (void)state;
     CHECK(child >= 0);
     if (child == 0) {
         volatile uint8_t *key =
@@ -200,7 +192,7 @@ static void test_ring_is_read_only(void **state)
     hti_keyring_unref(ring);
 }
 
-static void test_guessable_cookies(void **state)
+TEST(test_guessable_cookies)
 {
     static const char *const guessable[] = {
         "",
@@ -214,18 +206,16 @@ static void test_guessable_cookies(void **state)
         "the cluster of the harbour, its pilots and all who sail with us!",
     };
 
-    (void)state;
     for (size_t i = 0; i < sizeof(guessable) / sizeof(guessable[0]); i++) {
         CHECK(!hti_cookie_is_random(guessable[i], strlen(guessable[i])));
     }
 }
 
-static void test_random_cookies_are_taken(void **state)
+TEST(test_random_cookies_are_taken)
 {
     uint8_t random[32];
     char hex[65];
 
-    (void)state;
     for (uint8_t i = 0; i < 200; i++) {
         uint8_t seed[randombytes_SEEDBYTES] = {i};
 
@@ -235,13 +225,4 @@ static void test_random_cookies_are_taken(void **state)
     }
 }
 
-CHECK_MAIN(cmocka_unit_test(test_known_answers),
-           cmocka_unit_test(test_cluster_and_cookie_decide),
-           cmocka_unit_test(test_no_cluster),
-           cmocka_unit_test(test_several_cookies),
-           cmocka_unit_test(test_known_cookies_are_not_hashed_again),
-           cmocka_unit_test(test_refused_cookies),
-           cmocka_unit_test(test_peercred_is_constant),
-           cmocka_unit_test(test_ring_is_read_only),
-           cmocka_unit_test(test_guessable_cookies),
-           cmocka_unit_test(test_random_cookies_are_taken))
+CHECK_MAIN(NULL, NULL)

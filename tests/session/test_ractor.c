@@ -61,11 +61,10 @@ static void accept_h1(struct side *b)
 
 /* ---- vectors ------------------------------------------------------------ */
 
-static void test_acceptor_gives_the_vectors(void **state)
+TEST(test_acceptor_gives_the_vectors)
 {
     struct side b;
 
-    (void)state;
     accept_h1(&b);
     CHECK(b.names == 1 && b.challenges_issued == 1);
     CHECK(hti_session_peer(b.session)->connection_id ==
@@ -79,11 +78,10 @@ static void test_acceptor_gives_the_vectors(void **state)
     side_fini(&b);
 }
 
-static void test_initiator_gives_the_vectors(void **state)
+TEST(test_initiator_gives_the_vectors)
 {
     struct side a;
 
-    (void)state;
     dial(&a);
     CHECK_OK(feed_hex(&a, 0, H2));
     CHECK_OK(feed_hex(&a, 0, H3));
@@ -97,13 +95,12 @@ static void test_initiator_gives_the_vectors(void **state)
 }
 
 /* Our Name is H1 with a field that ractor skips. */
-static void test_name_is_h1_and_a_hello(void **state)
+TEST(test_name_is_h1_and_a_hello)
 {
     struct side a;
     uint8_t h1[64];
     size_t n = from_hex(H1, h1, sizeof(h1));
 
-    (void)state;
     init_any(&a, true);
     side_open(&a, 0);
     CHECK(a.out.len > n + 80);
@@ -112,11 +109,10 @@ static void test_name_is_h1_and_a_hello(void **state)
     side_fini(&a);
 }
 
-static void test_name_without_id(void **state)
+TEST(test_name_without_id)
 {
     struct side b;
 
-    (void)state;
     init_any(&b, false);
     side_open(&b, 0);
     CHECK_OK(feed_hex(&b, 0, H1L));
@@ -138,12 +134,11 @@ static const char *old(const char *frame)
     return text;
 }
 
-static void test_an_old_node_dials(void **state)
+TEST(test_an_old_node_dials)
 {
     char both[512];
     struct side b;
 
-    (void)state;
     init_any(&b, false);
     side_open(&b, 0);
     CHECK_OK(feed_hex(&b, 0, old(H1L)));
@@ -158,11 +153,10 @@ static void test_an_old_node_dials(void **state)
     side_fini(&b);
 }
 
-static void test_an_old_node_is_dialled(void **state)
+TEST(test_an_old_node_is_dialled)
 {
     struct side a;
 
-    (void)state;
     dial(&a);
     CHECK_OK(feed_hex(&a, 0, old(H2)));
     CHECK_OK(feed_hex(&a, 0, old(H3)));
@@ -172,11 +166,10 @@ static void test_an_old_node_is_dialled(void **state)
     side_fini(&a);
 }
 
-static void test_our_name_is_valid_in_both_framings(void **state)
+TEST(test_our_name_is_valid_in_both_framings)
 {
     char name[256] = "a@";
 
-    (void)state;
     for (size_t len = 2; len < sizeof name - 1; len++) {
         struct hti_envelope whole, inner;
         struct hti_pb_in in;
@@ -197,11 +190,10 @@ static void test_our_name_is_valid_in_both_framings(void **state)
     }
 }
 
-static void test_challenge_zero_is_absent(void **state)
+TEST(test_challenge_zero_is_absent)
 {
     struct side b;
 
-    (void)state;
     init_any(&b, false);
     b.config.challenge = 0;
     side_open(&b, 0);
@@ -217,7 +209,7 @@ static void test_challenge_zero_is_absent(void **state)
     side_fini(&b);
 }
 
-static void test_statuses(void **state)
+TEST(test_statuses)
 {
     static const struct {
         const char *frame;
@@ -233,7 +225,6 @@ static void test_statuses(void **state)
     };
     struct side a;
 
-    (void)state;
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
         dial(&a);
         CHECK_ERR(feed_hex(&a, 0, cases[i].frame), cases[i].err);
@@ -274,11 +265,10 @@ static void test_statuses(void **state)
     "64656661756c745f73636f70655f5f00000000000000041a024a00"
 
 /* Ours in the place of the Rust acceptor says the same, byte for byte. */
-static void test_in_place_of_a_rust_acceptor(void **state)
+TEST(test_in_place_of_a_rust_acceptor)
 {
     struct side b;
 
-    (void)state;
     init_any(&b, false);
     b.self.name = "b@127.0.0.1";
     b.self.connection_string = "127.0.0.1:37343";
@@ -295,11 +285,10 @@ static void test_in_place_of_a_rust_acceptor(void **state)
     side_fini(&b);
 }
 
-static void test_in_place_of_a_rust_initiator(void **state)
+TEST(test_in_place_of_a_rust_initiator)
 {
     struct side a;
 
-    (void)state;
     init_any(&a, true);
     a.self.name = "a@127.0.0.1";
     a.self.connection_string = "127.0.0.1:34811";
@@ -318,7 +307,7 @@ static void test_in_place_of_a_rust_initiator(void **state)
 /* ---- negative vectors --------------------------------------------------- */
 
 /* What is ignored, before and after authentication. */
-static void test_ignored_frames(void **state)
+TEST(test_ignored_frames)
 {
     static const char *const frames[] = {
         "0000000000000000",         /* E1 */
@@ -327,7 +316,6 @@ static void test_ignored_frames(void **state)
     };
     struct side a, b;
 
-    (void)state;
     for (size_t i = 0; i < sizeof(frames) / sizeof(frames[0]); i++) {
         dial(&a);
         CHECK_OK(feed_hex(&a, 0, frames[i]));
@@ -346,7 +334,7 @@ static void test_ignored_frames(void **state)
 }
 
 /* What closes, before and after. */
-static void test_fatal_frames(void **state)
+TEST(test_fatal_frames)
 {
     static const struct {
         const char *frame;
@@ -361,7 +349,6 @@ static void test_fatal_frames(void **state)
     };
     struct side b;
 
-    (void)state;
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
         accept_h1(&b);
         CHECK_ERR(feed_hex(&b, 0, cases[i].frame), cases[i].before);
@@ -377,11 +364,11 @@ static void test_fatal_frames(void **state)
     }
 }
 
-static void test_challenge_without_status(void **state) /* E8 */
+/* E8 */
+TEST(test_challenge_without_status)
 {
     struct side a;
 
-    (void)state;
     dial(&a);
     CHECK_ERR(feed_hex(&a, 0, H3), HT_EPROTO);
     CHECK(why_has(&a, "sent Challenge, while we wait for ServerStatus"));
@@ -389,11 +376,11 @@ static void test_challenge_without_status(void **state) /* E8 */
     side_fini(&a);
 }
 
-static void test_wrong_digests(void **state) /* E9 */
+/* E9 */
+TEST(test_wrong_digests)
 {
     struct side a, b;
 
-    (void)state;
     accept_h1(&b);
     CHECK_ERR(feed_hex(&b, 0, H4_BAD), HT_EAUTH);
     expect_hex(&b, "");
@@ -407,11 +394,10 @@ static void test_wrong_digests(void **state) /* E9 */
     side_fini(&a);
 }
 
-static void test_second_ready_and_name_after_open(void **state)
+TEST(test_second_ready_and_name_after_open)
 {
     struct side b; /* E13, E14 */
 
-    (void)state;
     accept_h1(&b);
     CHECK_OK(feed_hex(&b, 0, H4));
     CHECK(!hti_session_is_ready(b.session));
@@ -488,11 +474,10 @@ static void converse_stripped(struct side *a, struct side *b)
     }
 }
 
-static void test_full_ractor_handshake(void **state)
+TEST(test_full_ractor_handshake)
 {
     struct side a, b;
 
-    (void)state;
     init_any(&a, true);
     init_any(&b, false);
     converse_stripped(&a, &b);
@@ -503,11 +488,10 @@ static void test_full_ractor_handshake(void **state)
 }
 
 /* With protocol = hardtack, stripping closes before any digest. */
-static void test_stripped_hello_is_refused(void **state)
+TEST(test_stripped_hello_is_refused)
 {
     struct side a, b;
 
-    (void)state;
     init_any(&a, true);
     init_any(&b, false);
     b.config.any_peer = false;
@@ -531,13 +515,12 @@ static void test_stripped_hello_is_refused(void **state)
 
 /* Stripping one direction only leaves the other side with a proof it did not
  * ask for. */
-static void test_one_sided_stripping(void **state)
+TEST(test_one_sided_stripping)
 {
     struct side a, b;
     uint8_t bytes[HTI_HANDSHAKE_BYTES_MAX];
     size_t n;
 
-    (void)state;
     init_any(&a, true);
     init_any(&b, false);
     side_open(&a, 0);
@@ -555,11 +538,10 @@ static void test_one_sided_stripping(void **state)
 }
 
 /* A pinned name is refused by its owner before a digest is sent. */
-static void test_pinned_name(void **state)
+TEST(test_pinned_name)
 {
     struct side a, b;
 
-    (void)state;
     dial(&a);
     a.check_peer = HT_EAUTH;
     CHECK_ERR(feed_hex(&a, 0, H2 H3), HT_EAUTH);
@@ -574,11 +556,10 @@ static void test_pinned_name(void **state)
     side_fini(&b);
 }
 
-static void test_challenge_of_our_own(void **state)
+TEST(test_challenge_of_our_own)
 {
     struct side a;
 
-    (void)state;
     dial(&a);
     a.check_challenge = HT_EAUTH;
     CHECK_ERR(feed_hex(&a, 0, H2 H3), HT_EAUTH);
@@ -587,11 +568,10 @@ static void test_challenge_of_our_own(void **state)
     side_fini(&a);
 }
 
-static void test_no_ractor_cookie(void **state)
+TEST(test_no_ractor_cookie)
 {
     struct side a, b;
 
-    (void)state;
     side_init(&b, false, ring_of(own_cookie, NULL));
     b.config.any_peer = true;
     side_open(&b, 0);
@@ -610,13 +590,12 @@ static void test_no_ractor_cookie(void **state)
     side_fini(&a);
 }
 
-static void test_never_inside_cookie_encryption(void **state)
+TEST(test_never_inside_cookie_encryption)
 {
     static const enum hti_session_mode modes[] = {HTI_MODE_COOKIE,
                                                   HTI_MODE_PEERCRED};
     struct side b;
 
-    (void)state;
     for (size_t i = 0; i < 2; i++) {
         init_any(&b, false);
         b.config.mode = modes[i];
@@ -628,12 +607,11 @@ static void test_never_inside_cookie_encryption(void **state)
     }
 }
 
-static void test_ractor_rotation(void **state)
+TEST(test_ractor_rotation)
 {
     static const char *const several[] = {"newer", "cookie", NULL};
     struct side b;
 
-    (void)state;
     side_init(&b, false, ring_of(NULL, several));
     b.config.any_peer = true;
     side_open(&b, 0);
@@ -645,11 +623,10 @@ static void test_ractor_rotation(void **state)
     side_fini(&b);
 }
 
-static void test_self_by_name_or_address(void **state)
+TEST(test_self_by_name_or_address)
 {
     struct side b;
 
-    (void)state;
     init_any(&b, false);
     b.self.name = "node_a@localhost";
     side_open(&b, 0);
@@ -664,11 +641,10 @@ static void test_self_by_name_or_address(void **state)
     side_fini(&b);
 }
 
-static void test_refusal_has_no_text_for_ractor(void **state)
+TEST(test_refusal_has_no_text_for_ractor)
 {
     struct side b;
 
-    (void)state;
     init_any(&b, false);
     b.admission = HTI_ADMISSION_NOT_OK;
     side_open(&b, 0);
@@ -678,11 +654,10 @@ static void test_refusal_has_no_text_for_ractor(void **state)
 }
 
 /* Extensions and fragments are unknown fields to whom we took for ractor. */
-static void test_extensions_from_ractor_are_ignored(void **state)
+TEST(test_extensions_from_ractor_are_ignored)
 {
     struct side b;
 
-    (void)state;
     accept_h1(&b);
     CHECK_OK(feed_hex(&b, 0, H4));
     CHECK_OK(feed_hex(&b, 0, "0000000000000003c23e00"));
@@ -691,30 +666,4 @@ static void test_extensions_from_ractor_are_ignored(void **state)
     side_fini(&b);
 }
 
-CHECK_MAIN(cmocka_unit_test(test_acceptor_gives_the_vectors),
-           cmocka_unit_test(test_initiator_gives_the_vectors),
-           cmocka_unit_test(test_name_is_h1_and_a_hello),
-           cmocka_unit_test(test_name_without_id),
-           cmocka_unit_test(test_an_old_node_dials),
-           cmocka_unit_test(test_an_old_node_is_dialled),
-           cmocka_unit_test(test_our_name_is_valid_in_both_framings),
-           cmocka_unit_test(test_challenge_zero_is_absent),
-           cmocka_unit_test(test_statuses),
-           cmocka_unit_test(test_in_place_of_a_rust_acceptor),
-           cmocka_unit_test(test_in_place_of_a_rust_initiator),
-           cmocka_unit_test(test_ignored_frames),
-           cmocka_unit_test(test_fatal_frames),
-           cmocka_unit_test(test_challenge_without_status),
-           cmocka_unit_test(test_wrong_digests),
-           cmocka_unit_test(test_second_ready_and_name_after_open),
-           cmocka_unit_test(test_full_ractor_handshake),
-           cmocka_unit_test(test_stripped_hello_is_refused),
-           cmocka_unit_test(test_one_sided_stripping),
-           cmocka_unit_test(test_pinned_name),
-           cmocka_unit_test(test_challenge_of_our_own),
-           cmocka_unit_test(test_no_ractor_cookie),
-           cmocka_unit_test(test_never_inside_cookie_encryption),
-           cmocka_unit_test(test_ractor_rotation),
-           cmocka_unit_test(test_self_by_name_or_address),
-           cmocka_unit_test(test_refusal_has_no_text_for_ractor),
-           cmocka_unit_test(test_extensions_from_ractor_are_ignored))
+CHECK_MAIN(NULL, NULL)

@@ -66,13 +66,12 @@ static void big_fini(struct big *big)
     hti_frame_free(big->frame);
 }
 
-static void test_pieces_become_the_message(void **state)
+TEST(test_pieces_become_the_message)
 {
     static const size_t sizes[] = {1, 100, 4096, 65536, 400000, 1 << 21};
     static const size_t pieces[] = {SIZE_MAX, 65536, 4097, 999};
     struct side a, b;
 
-    (void)state;
     pair_open(&a, &b);
     for (size_t i = 0; i < 24; i++) {
         struct big big;
@@ -130,13 +129,12 @@ padded(struct side *side, enum hti_envelope_kind kind, size_t body, size_t n)
 }
 
 /* Else what is counted as 4 KiB in a mailbox would hold 16 MiB of memory. */
-static void test_a_small_part_of_a_payload_is_not_given_away(void **state)
+TEST(test_a_small_part_of_a_payload_is_not_given_away)
 {
     static const enum hti_envelope_kind kinds[] = {
         HTI_ENVELOPE_CAST, HTI_ENVELOPE_CALL, HTI_ENVELOPE_REPLY};
     struct side a, b;
 
-    (void)state;
     pair_open(&a, &b);
     for (size_t i = 0; i < sizeof(kinds) / sizeof(kinds[0]); i++) {
         padded(&a, kinds[i], 5000, 100000);
@@ -150,13 +148,12 @@ static void test_a_small_part_of_a_payload_is_not_given_away(void **state)
     side_fini(&b);
 }
 
-static void test_lanes_interleave(void **state)
+TEST(test_lanes_interleave)
 {
     struct big big[LANES_MAX];
     struct side a, b;
     bool more = true;
 
-    (void)state;
     pair_open(&a, &b);
     for (uint32_t i = 0; i < LANES_MAX; i++) {
         big_init(&big[i], 1000 + i, 50000 + 1000 * i);
@@ -186,12 +183,11 @@ static void test_lanes_interleave(void **state)
 }
 
 /* Whole frames and control pass between the pieces. */
-static void test_small_messages_overtake(void **state)
+TEST(test_small_messages_overtake)
 {
     struct big big;
     struct side a, b;
 
-    (void)state;
     pair_open(&a, &b);
     big_init(&big, 3, 100000);
     CHECK_OK(big_feed(&a, &big, 60000));
@@ -219,9 +215,8 @@ static void check_refused(
     side_fini(&b);
 }
 
-static void test_refused_pieces(void **state)
+TEST(test_refused_pieces)
 {
-    (void)state;
     check_refused(HT_EPROTO, "began a message inside one", 1, 60000, 10);
     check_refused(HT_EPROTO, "never began", 2, 0, 10);
     check_refused(HT_EPROTO, "49000 are missing", 1, 0, 49001);
@@ -231,11 +226,10 @@ static void test_refused_pieces(void **state)
 }
 
 /* Nobody needs one, and it costs its sender nothing. */
-static void test_empty_piece(void **state)
+TEST(test_empty_piece)
 {
     struct side a, b;
 
-    (void)state;
     pair_open(&a, &b);
     CHECK_OK(feed_piece(&a, 1, 100, "x", 1));
     CHECK_ERR(feed_hex(&a, 0, "0000000000000005ca3e020801"), HT_EPROTO);
@@ -244,11 +238,10 @@ static void test_empty_piece(void **state)
     side_fini(&b);
 }
 
-static void test_too_many_lanes(void **state)
+TEST(test_too_many_lanes)
 {
     struct side a, b;
 
-    (void)state;
     pair_open(&a, &b);
     for (uint32_t i = 0; i < LANES_MAX; i++) {
         CHECK_OK(feed_piece(&a, i, 100, "x", 1));
@@ -259,12 +252,11 @@ static void test_too_many_lanes(void **state)
     side_fini(&b);
 }
 
-static void test_unfinished_bytes_are_bounded(void **state)
+TEST(test_unfinished_bytes_are_bounded)
 {
     static uint8_t zeros[100000];
     struct side a, b;
 
-    (void)state;
     side_init(&a, true, ring_one("cookie"));
     side_init(&b, false, ring_one("cookie"));
     a.config.message_max = 100000;
@@ -279,13 +271,12 @@ static void test_unfinished_bytes_are_bounded(void **state)
     side_fini(&b);
 }
 
-static void test_fragment_of_a_fragment(void **state)
+TEST(test_fragment_of_a_fragment)
 {
     uint8_t piece[HTI_FRAGMENT_HEAD_MAX + 4];
     struct side a, b;
     size_t n;
 
-    (void)state;
     pair_open(&a, &b);
     n = hti_fragment_head(piece, 5, 4, 4);
     memset(piece + n, 0, 4);
@@ -296,11 +287,10 @@ static void test_fragment_of_a_fragment(void **state)
     side_fini(&b);
 }
 
-static void test_garbage_in_pieces(void **state)
+TEST(test_garbage_in_pieces)
 {
     struct side a, b;
 
-    (void)state;
     pair_open(&a, &b);
     CHECK_OK(feed_piece(&a, 1, 3, "\xff\xff", 2));
     CHECK_ERR(feed_piece(&a, 1, 0, "\xff", 1), HT_EPROTO);
@@ -308,13 +298,4 @@ static void test_garbage_in_pieces(void **state)
     side_fini(&b);
 }
 
-CHECK_MAIN(cmocka_unit_test(test_pieces_become_the_message),
-           cmocka_unit_test(test_a_small_part_of_a_payload_is_not_given_away),
-           cmocka_unit_test(test_lanes_interleave),
-           cmocka_unit_test(test_small_messages_overtake),
-           cmocka_unit_test(test_refused_pieces),
-           cmocka_unit_test(test_empty_piece),
-           cmocka_unit_test(test_too_many_lanes),
-           cmocka_unit_test(test_unfinished_bytes_are_bounded),
-           cmocka_unit_test(test_fragment_of_a_fragment),
-           cmocka_unit_test(test_garbage_in_pieces))
+CHECK_MAIN(NULL, NULL)

@@ -44,12 +44,11 @@ static void first_meeting(struct hti_resume *ret_a, struct hti_resume *ret_b)
     fini_pair(&a, &b);
 }
 
-static void test_tickets_prove_the_link(void **state)
+TEST(test_tickets_prove_the_link)
 {
     struct hti_resume of_a, of_b;
     struct side a, b;
 
-    (void)state;
     first_meeting(&of_a, &of_b);
     init_side(&a, true, 1);
     init_side(&b, false, 1);
@@ -65,12 +64,11 @@ static void test_tickets_prove_the_link(void **state)
 }
 
 /* Another node with the cookie takes the name and the instance. */
-static void test_cookie_alone_proves_nothing(void **state)
+TEST(test_cookie_alone_proves_nothing)
 {
     struct hti_resume of_a, of_b;
     struct side a, b;
 
-    (void)state;
     first_meeting(&of_a, &of_b);
     init_side(&a, true, 1);
     init_side(&b, false, 1);
@@ -83,11 +81,10 @@ static void test_cookie_alone_proves_nothing(void **state)
     fini_pair(&a, &b);
 }
 
-static void test_refusal_is_told(void **state)
+TEST(test_refusal_is_told)
 {
     struct side a, b;
 
-    (void)state;
     init_side(&a, true, 1);
     init_side(&b, false, 1);
     b.on_resume = HT_EDUPLICATE;
@@ -104,9 +101,8 @@ static void test_refusal_is_told(void **state)
     fini_pair(&a, &b);
 }
 
-static void test_one_of_an_older_release(void **state)
+TEST(test_one_of_an_older_release)
 {
-    (void)state;
     for (unsigned older = 0; older < 2; older++) {
         struct side a, b;
 
@@ -121,7 +117,4 @@ static void test_one_of_an_older_release(void **state)
     }
 }
 
-CHECK_MAIN(cmocka_unit_test(test_tickets_prove_the_link),
-           cmocka_unit_test(test_cookie_alone_proves_nothing),
-           cmocka_unit_test(test_refusal_is_told),
-           cmocka_unit_test(test_one_of_an_older_release))
+CHECK_MAIN(NULL, NULL)

@@ -114,27 +114,24 @@ check_state(bool initiator, enum hti_session_state state, enum message taken)
     }
 }
 
-static void test_initiator_states(void **state)
+TEST(test_initiator_states)
 {
-    (void)state;
     check_state(true, HTI_SESSION_START, M_COUNT);
     check_state(true, HTI_SESSION_STATUS, M_STATUS);
     check_state(true, HTI_SESSION_CHALLENGE, M_CHALLENGE);
     check_state(true, HTI_SESSION_ACK, M_ACK);
 }
 
-static void test_acceptor_states(void **state)
+TEST(test_acceptor_states)
 {
-    (void)state;
     check_state(false, HTI_SESSION_NAME, M_NAME);
     check_state(false, HTI_SESSION_REPLY, M_REPLY);
 }
 
-static void test_open_ignores_authentication(void **state)
+TEST(test_open_ignores_authentication)
 {
     struct side a, b;
 
-    (void)state;
     pair_open(&a, &b);
     for (unsigned what = 0; what < M_COUNT; what++) {
         CHECK_OK(feed_frame(&a, 0, frame_of((enum message)what)));
@@ -154,7 +151,7 @@ static struct hti_frame *a_cast(void)
 }
 
 /* Control and node messages before OPEN change nothing, and are not endless. */
-static void test_early_messages(void **state)
+TEST(test_early_messages)
 {
     static const struct {
         bool initiator;
@@ -165,7 +162,6 @@ static void test_early_messages(void **state)
         {false, HTI_SESSION_REPLY},
     };
 
-    (void)state;
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
         struct side a, b;
         struct side *side = cases[i].initiator ? &a : &b;
@@ -197,14 +193,13 @@ static void test_early_messages(void **state)
     }
 }
 
-static void test_messages_after_open(void **state)
+TEST(test_messages_after_open)
 {
     uint64_t pid = 7;
     struct side a, b;
     Hardtack__Wire__Extension ext = HARDTACK__WIRE__EXTENSION__INIT;
     Hardtack__Wire__Signal signal = HARDTACK__WIRE__SIGNAL__INIT;
 
-    (void)state;
     pair_open(&a, &b);
     CHECK_OK(feed_frame(&a, 0, a_cast()));
     CHECK(a.messages == 1 && a.last.kind == HTI_ENVELOPE_CAST);
@@ -225,7 +220,7 @@ static void test_messages_after_open(void **state)
 }
 
 /* A large payload can be read to its place directly. */
-static void test_direct_reads(void **state)
+TEST(test_direct_reads)
 {
     struct side a, b;
     uint8_t *blob = malloc(300000);
@@ -234,7 +229,6 @@ static void test_direct_reads(void **state)
     size_t at = 100;
     uint8_t *into;
 
-    (void)state;
     CHECK(blob != NULL);
     memset(blob, 0x5a, 300000);
     pair_open(&a, &b);
@@ -259,11 +253,10 @@ static void test_direct_reads(void **state)
 }
 
 /* Every frame that there is no memory for closes with that reason. */
-static void test_out_of_memory(void **state)
+TEST(test_out_of_memory)
 {
     unsigned failed = 0;
 
-    (void)state;
     for (long n = 1;; n++) {
         struct side a, b;
         bool opened;
@@ -293,10 +286,4 @@ static void test_out_of_memory(void **state)
     CHECK(failed >= 5); /* as many as the handshake has frames */
 }
 
-CHECK_MAIN(cmocka_unit_test(test_initiator_states),
-           cmocka_unit_test(test_acceptor_states),
-           cmocka_unit_test(test_open_ignores_authentication),
-           cmocka_unit_test(test_early_messages),
-           cmocka_unit_test(test_messages_after_open),
-           cmocka_unit_test(test_direct_reads),
-           cmocka_unit_test(test_out_of_memory))
+CHECK_MAIN(NULL, NULL)

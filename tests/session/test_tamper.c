@@ -30,7 +30,7 @@ add_message(uint8_t *text, size_t at, const uint8_t *frame) /* len || bytes */
     return at + n;
 }
 
-static void test_proofs_are_as_documented(void **state)
+TEST(test_proofs_are_as_documented)
 {
     uint8_t text[4096] = "hardtack-transcript-1";
     uint8_t t[64], mac[32];
@@ -39,7 +39,6 @@ static void test_proofs_are_as_documented(void **state)
     struct side a, b;
     size_t n = 21;
 
-    (void)state;
     init_pair(&a, &b);
     a.config.mode = b.config.mode = HTI_MODE_TLS;
     memset(a.config.exporter, 0xe7, HTI_EXPORTER_BYTES);
@@ -239,9 +238,8 @@ static void check_field(enum field field, bool of_challenge)
     fini_pair(&a, &b);
 }
 
-static void test_every_field(void **state)
+TEST(test_every_field)
 {
-    (void)state;
     for (unsigned field = 0; field < FIELD_COUNT; field++) {
         check_field((enum field)field, false);
         check_field((enum field)field, true);
@@ -282,21 +280,19 @@ static void check_appended(unsigned which) /* 0 Name, 1 Status, 2 Challenge */
     fini_pair(&a, &b);
 }
 
-static void test_unknown_fields_count(void **state)
+TEST(test_unknown_fields_count)
 {
-    (void)state;
     for (unsigned which = 0; which < 3; which++) {
         check_appended(which);
     }
 }
 
-static void test_another_channel(void **state)
+TEST(test_another_channel)
 {
     static const enum hti_session_mode modes[] = {
         HTI_MODE_NONE, HTI_MODE_COOKIE, HTI_MODE_TLS, HTI_MODE_PEERCRED};
     struct side a, b;
 
-    (void)state;
     for (unsigned i = 0; i < 16; i++) {
         init_pair(&a, &b);
         a.config.mode = modes[i & 3];
@@ -398,11 +394,10 @@ static unsigned check_seed(uint64_t number)
     return opened;
 }
 
-static void test_bits_flipped_anywhere(void **state)
+TEST(test_bits_flipped_anywhere)
 {
     unsigned opened[3] = {0};
 
-    (void)state;
     for (uint64_t number = 0; number < 2000; number++) {
         opened[check_seed(number)]++;
     }
@@ -410,8 +405,4 @@ static void test_bits_flipped_anywhere(void **state)
     CHECK(opened[0] > 100 && opened[2] > 100);
 }
 
-CHECK_MAIN(cmocka_unit_test(test_proofs_are_as_documented),
-           cmocka_unit_test(test_every_field),
-           cmocka_unit_test(test_unknown_fields_count),
-           cmocka_unit_test(test_another_channel),
-           cmocka_unit_test(test_bits_flipped_anywhere))
+CHECK_MAIN(NULL, NULL)

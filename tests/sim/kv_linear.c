@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/table.h"
+#include "base/data/table.h"
 
 #define WORDS (LINEAR_OPS_MAX / 64)
 

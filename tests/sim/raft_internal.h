@@ -40,6 +40,7 @@ struct rsim_member {
     void *machine;
     bool flush_due;
     uint64_t tick_at;
+    uint64_t sends_until_us;
     uint64_t paused_until_us;
     int64_t clock_ms; /* offset of its wall clock */
     bool damaged;     /* it has a flipped bit, and must refuse to start */
@@ -83,7 +84,9 @@ struct rsim {
     uint8_t blocked[RSIM_MEMBERS_MAX][RSIM_MEMBERS_MAX];
     unsigned lose; /* how many of 1000 messages to lose */
     unsigned twice;
-    unsigned delay_us;
+    unsigned delay_us;   /* the random part of a message's time */
+    unsigned latency_us; /* the fixed part */
+    unsigned byte_us;    /* how long a member takes to send a byte */
     bool faults;
     bool changing; /* a change of the members is under way */
     unsigned change_target;

@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "addons/store/raft/disk/log_format.h"
 #include "tests/sim/raft_internal.h"
@@ -62,6 +63,7 @@ static void deliver(struct rsim *sim,
 {
     struct rsim_event event = {
         .kind = RSIM_MESSAGE, .member = to, .from = from, .len = len};
+    uint64_t after_us = 50 + sim->latency_us + rsim_random(sim, sim->delay_us);
 
     event.data = malloc(len);
     if (event.data == NULL) {
@@ -71,7 +73,13 @@ static void deliver(struct rsim *sim,
     if (from == RSIM_STRANGER) {
         rsim_forge(event.data);
     }
-    rsim_post(sim, 50 + rsim_random(sim, sim->delay_us), event);
+    if (from != RSIM_STRANGER) {
+        uint64_t *until_us = &sim->members[from].sends_until_us;
+
+        *until_us = MAX(*until_us, sim->base.now_us) + len * sim->byte_us;
+        after_us += *until_us - sim->base.now_us;
+    }
+    rsim_post(sim, after_us, event);
 }
 
 static void
@@ -309,6 +317,7 @@ void rsim_start_member(struct rsim *sim, unsigned i)
         .pending_max = 1000,
         .snapshot_after_entries = 60,
         .snapshot_after_bytes = 1u << 20,
+        .entries_may_grow = i % 3 == 1,
         /* These members put appends off during snapshots. */
         .log_bytes_max = i % 2 == 0 ? 0 : 2000,
         .trailing_entries = 10,
@@ -319,6 +328,9 @@ void rsim_start_member(struct rsim *sim, unsigned i)
         return;
     }
     m->life++;
+    if (sim->options.configure != NULL) {
+        sim->options.configure(&config);
+    }
     config.seed = (unsigned)rsim_random(sim, UINT32_MAX);
     err = open_member(sim, m, &boot);
     if (m->damaged && !sim_disk_died(m->drive.disk) &&

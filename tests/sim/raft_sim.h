@@ -43,6 +43,8 @@ struct rsim_options {
     bool trace;
     const struct rsim_app *app; /* NULL: a checked list of commands */
     void *app_arg;
+    /* Changes the settings of a member that starts.  May be NULL. */
+    void (*configure)(struct hts_core_config *config);
 };
 
 struct rsim *rsim_new(const struct rsim_options *options);

@@ -123,9 +123,8 @@ static void begin(const char *settings)
 
 /* ---- tests -------------------------------------------------------------- */
 
-static void test_a_worker_that_gives_up_is_free(void **state)
+TEST(test_a_worker_that_gives_up_is_free)
 {
-    (void)state;
     begin(NULL);
     for (unsigned from = 0; from < 2; from++) {
         abandon(from, "n0@sim:pool", "Work", 1);
@@ -134,9 +133,8 @@ static void test_a_worker_that_gives_up_is_free(void **state)
     ht_sim_free(sim);
 }
 
-static void test_cancelled_calls_do_not_fill_an_actor(void **state)
+TEST(test_cancelled_calls_do_not_fill_an_actor)
 {
-    (void)state;
     begin(NULL);
     for (unsigned from = 0; from < 2; from++) {
         for (unsigned i = 0; i < HTI_ANSWERS_MAX / 1024; i++) {
@@ -147,11 +145,10 @@ static void test_cancelled_calls_do_not_fill_an_actor(void **state)
     ht_sim_free(sim);
 }
 
-static void test_a_stream_ends_though_its_cancel_was_forgotten(void **state)
+TEST(test_a_stream_ends_though_its_cancel_was_forgotten)
 {
     ht_stream stream;
 
-    (void)state;
     begin(NULL);
     hold_pool();
     CHECK_OK(open_stream(1, &stream));
@@ -164,11 +161,10 @@ static void test_a_stream_ends_though_its_cancel_was_forgotten(void **state)
     ht_sim_free(sim);
 }
 
-static void test_a_stream_ends_though_its_cancel_finds_no_room(void **state)
+TEST(test_a_stream_ends_though_its_cancel_finds_no_room)
 {
     ht_stream stream;
 
-    (void)state;
     begin("[limits]\noutbox_bytes = 64KiB\n");
     CHECK_OK(open_stream(1, &stream));
     fill_outbox(ht_sim_node(sim, 1), "n0@sim:desk");
@@ -178,13 +174,12 @@ static void test_a_stream_ends_though_its_cancel_finds_no_room(void **state)
     ht_sim_free(sim);
 }
 
-static void test_a_stream_ends_though_its_end_finds_no_room(void **state)
+TEST(test_a_stream_ends_though_its_end_finds_no_room)
 {
     ht_stream stream;
     ht_reply reply;
     ht_err err;
 
-    (void)state;
     begin("[limits]\noutbox_bytes = 64KiB\n");
     CHECK_OK(open_stream(1, &stream));
     fill_outbox(ht_sim_node(sim, 0), "n1@sim:desk");
@@ -197,9 +192,8 @@ static void test_a_stream_ends_though_its_end_finds_no_room(void **state)
     ht_sim_free(sim);
 }
 
-static void test_a_forward_times_out_while_its_callee_is_busy(void **state)
+TEST(test_a_forward_times_out_while_its_callee_is_busy)
 {
-    (void)state;
     begin(NULL);
     hold_pool();
     for (unsigned from = 0; from < 2; from++) {
@@ -211,11 +205,10 @@ static void test_a_forward_times_out_while_its_callee_is_busy(void **state)
     ht_sim_free(sim);
 }
 
-static void test_a_slow_reader_is_no_slow_call(void **state)
+TEST(test_a_slow_reader_is_no_slow_call)
 {
     ht_stream stream;
 
-    (void)state;
     begin("[trace]\nslow_call = 500ms\n");
     CHECK_OK(open_stream(1, &stream));
     ht_stream_close(ht_sim_node(sim, 1), stream);
@@ -224,11 +217,10 @@ static void test_a_slow_reader_is_no_slow_call(void **state)
     ht_sim_free(sim);
 }
 
-static void test_no_stream_begins_while_much_is_unread(void **state)
+TEST(test_no_stream_begins_while_much_is_unread)
 {
     ht_stream first, second;
 
-    (void)state;
     begin(NULL);
     ht_sim_node(sim, 1)->unread_bytes[HTI_FOR_PROGRAM] =
         HTI_UNREAD_BYTES_MAX - sizeof block;
@@ -240,11 +232,4 @@ static void test_no_stream_begins_while_much_is_unread(void **state)
     ht_sim_free(sim);
 }
 
-CHECK_MAIN(cmocka_unit_test(test_a_worker_that_gives_up_is_free),
-           cmocka_unit_test(test_cancelled_calls_do_not_fill_an_actor),
-           cmocka_unit_test(test_a_stream_ends_though_its_cancel_was_forgotten),
-           cmocka_unit_test(test_a_stream_ends_though_its_cancel_finds_no_room),
-           cmocka_unit_test(test_a_stream_ends_though_its_end_finds_no_room),
-           cmocka_unit_test(test_a_forward_times_out_while_its_callee_is_busy),
-           cmocka_unit_test(test_a_slow_reader_is_no_slow_call),
-           cmocka_unit_test(test_no_stream_begins_while_much_is_unread))
+CHECK_MAIN(NULL, NULL)

@@ -144,17 +144,14 @@ static void streams(ht_sim *sim, void *arg)
 
 static const ht_sim_config config = {.nodes = 3, .members = 3, .start = start};
 
-static void test_deadlines_cross_entities_and_reach_the_store(void **state)
+TEST(test_deadlines_cross_entities_and_reach_the_store)
 {
-    (void)state;
     ht_sim_test(&config, 2, deadlines);
 }
 
-static void test_actors_that_wait_write_and_read_a_stream(void **state)
+TEST(test_actors_that_wait_write_and_read_a_stream)
 {
-    (void)state;
     ht_sim_test(&config, 2, streams);
 }
 
-CHECK_MAIN(cmocka_unit_test(test_deadlines_cross_entities_and_reach_the_store),
-           cmocka_unit_test(test_actors_that_wait_write_and_read_a_stream))
+CHECK_MAIN(NULL, NULL)

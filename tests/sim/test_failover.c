@@ -12,7 +12,7 @@
 #define MEMBERS  3
 #define ENTITIES 12
 
-static void test_the_front_avoids_a_silent_member(void **state)
+TEST(test_the_front_avoids_a_silent_member)
 {
     const ht_sim_config config = {
         .nodes = MEMBERS + 1, .members = MEMBERS, .latency_ms = 1};
@@ -20,7 +20,6 @@ static void test_the_front_avoids_a_silent_member(void **state)
     ht_kv_value value;
     ht_sim *sim;
 
-    (void)state;
     CHECK_OK(ht_sim_new(&config, &sim));
     ht_sim_pause(sim, 1, 4000);
     for (unsigned i = 0; i < 20; i++) {
@@ -119,9 +118,8 @@ static void lose_the_leader(ht_sim *sim, void *fault)
     HT_SIM_CHECK(sim, longest_ms > 1000); /* the leader had entities */
 }
 
-static void test_no_call_to_an_entity_times_out(void **state)
+TEST(test_no_call_to_an_entity_times_out)
 {
-    (void)state;
     for (unsigned i = 0; i < sizeof(faults) / sizeof(faults[0]); i++) {
         const ht_sim_config config = {.nodes = MEMBERS + 1,
                                       .members = MEMBERS,
@@ -133,5 +131,4 @@ static void test_no_call_to_an_entity_times_out(void **state)
     }
 }
 
-CHECK_MAIN(cmocka_unit_test(test_the_front_avoids_a_silent_member),
-           cmocka_unit_test(test_no_call_to_an_entity_times_out))
+CHECK_MAIN(NULL, NULL)

@@ -234,9 +234,8 @@ static bool run_seed(uint64_t seed)
     return good;
 }
 
-static void test_what_was_accepted_is_handled_or_counted(void **state)
+TEST(test_what_was_accepted_is_handled_or_counted)
 {
-    (void)state;
     for (uint64_t seed = 1; seed <= 20; seed++) {
         CHECK(run_seed(seed));
     }
@@ -344,9 +343,8 @@ static bool run_streams(uint64_t seed)
     return good;
 }
 
-static void test_no_stream_loses_a_cast(void **state)
+TEST(test_no_stream_loses_a_cast)
 {
-    (void)state;
     for (uint64_t seed = 1; seed <= 10; seed++) {
         CHECK(run_streams(seed));
     }
@@ -414,9 +412,8 @@ static void run_race(uint64_t seed)
     sim_free(sim);
 }
 
-static void test_a_small_message_is_behind_one_window_at_most(void **state)
+TEST(test_a_small_message_is_behind_one_window_at_most)
 {
-    (void)state;
     for (uint64_t seed = 1; seed <= 20; seed++) {
         run_race(seed);
     }
@@ -424,15 +421,10 @@ static void test_a_small_message_is_behind_one_window_at_most(void **state)
 
 int main(int argc, char **argv)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_what_was_accepted_is_handled_or_counted),
-        cmocka_unit_test(test_no_stream_loses_a_cast),
-        cmocka_unit_test(test_a_small_message_is_behind_one_window_at_most),
-    };
     uint64_t failed = 0;
 
     if (argc != 3) {
-        return cmocka_run_group_tests(tests, NULL, NULL);
+        return check_run(NULL, NULL);
     }
     for (uint64_t i = 0; i < strtoull(argv[2], NULL, 10); i++) {
         uint64_t seed = strtoull(argv[1], NULL, 10) + i;

@@ -96,9 +96,8 @@ static void cast(const char *letters)
     ht_sim_run(sim, 10);
 }
 
-static void test_held_messages_count_for_the_mailbox(void **state)
+TEST(test_held_messages_count_for_the_mailbox)
 {
-    (void)state;
     begin(NULL);
     cast("aH");
     cast("bcdHefgh");
@@ -110,11 +109,10 @@ static void test_held_messages_count_for_the_mailbox(void **state)
     assert_string_equal(seen, "aHLbcdHLefgh");
 }
 
-static void test_replies_and_cancels_pass_but_events_wait(void **state)
+TEST(test_replies_and_cancels_pass_but_events_wait)
 {
     ht_probe *caller;
 
-    (void)state;
     begin(NULL);
     caller = ht_probe_new(sim, 0, NULL);
     CHECK_OK(ht_probe_call(caller, actor, "W", NULL, 0, 500));
@@ -125,9 +123,8 @@ static void test_replies_and_cancels_pass_but_events_wait(void **state)
     assert_string_equal(seen, "WRCLaT");
 }
 
-static void test_a_drain_waits_for_held_messages(void **state)
+TEST(test_a_drain_waits_for_held_messages)
 {
-    (void)state;
     begin(NULL);
     cast("Hab");
     CHECK_OK(ht_drain(node, actor));
@@ -138,12 +135,11 @@ static void test_a_drain_waits_for_held_messages(void **state)
     CHECK(!ht_is_alive(node, actor));
 }
 
-static void test_a_stop_ends_the_hold_with_the_actor(void **state)
+TEST(test_a_stop_ends_the_hold_with_the_actor)
 {
     static const ht_behavior next = {.handle = handle};
     ht_probe *caller;
 
-    (void)state;
     begin(NULL);
     caller = ht_probe_new(sim, 0, NULL);
     cast("H");
@@ -173,13 +169,12 @@ static ht_err count(ht_actor *self, const ht_msg *msg, ht_call call)
     return ht_hold(self, ht_sim_random(sim, 4) == 0);
 }
 
-static void test_a_remote_sender_keeps_its_order(void **state)
+TEST(test_a_remote_sender_keeps_its_order)
 {
     static const ht_behavior counter = {.handle = count};
     uint32_t sent = 0;
     ht_node *far;
 
-    (void)state;
     begin(&counter);
     ht_sim_run(sim, 1000);
     far = ht_sim_node(sim, 1);
@@ -194,16 +189,4 @@ static void test_a_remote_sender_keeps_its_order(void **state)
     CHECK(received == COUNT);
 }
 
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-#define TEST(name) cmocka_unit_test_teardown(name, end)
-        TEST(test_held_messages_count_for_the_mailbox),
-        TEST(test_replies_and_cancels_pass_but_events_wait),
-        TEST(test_a_drain_waits_for_held_messages),
-        TEST(test_a_stop_ends_the_hold_with_the_actor),
-        TEST(test_a_remote_sender_keeps_its_order),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
-}
+CHECK_MAIN(NULL, end)

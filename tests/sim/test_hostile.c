@@ -595,9 +595,8 @@ static void run_seed(uint64_t seed)
 static uint64_t first = 1;
 static uint64_t count = 60;
 
-static void test_anything(void **state)
+TEST(test_anything)
 {
-    (void)state;
     for (uint64_t seed = first; seed < first + count; seed++) {
         run_seed(seed);
     }
@@ -607,14 +606,13 @@ static void test_anything(void **state)
 }
 
 /* Commands that wait for a slow disk are limited by their bytes, too. */
-static void test_proposals_are_bounded(void **state)
+TEST(test_proposals_are_bounded)
 {
     uint8_t *bytes = calloc(1, 1u << 20);
     const ht_bytes command = {bytes, 1u << 20};
     struct victim v = {.random = 1, .now_us = 1};
     unsigned taken = 0;
 
-    (void)state;
     v.simulated = sim_disk_new(1);
     v.disk = sim_disk_files(v.simulated);
     CHECK_OK(hts_store_create(&v.disk,
@@ -652,13 +650,12 @@ static uint64_t time_of_next(struct victim *v, uint64_t wall_ms)
 
 /* If the clock was a day ahead for a moment, the time in the log must still
  * advance. */
-static void test_time_goes_on(void **state)
+TEST(test_time_goes_on)
 {
     const uint64_t day_ms = 86400000;
     struct victim v = {.random = 1, .now_us = 1};
     uint64_t now_ms;
 
-    (void)state;
     v.simulated = sim_disk_new(1);
     v.disk = sim_disk_files(v.simulated);
     CHECK_OK(hts_store_create(&v.disk,
@@ -678,14 +675,9 @@ static void test_time_goes_on(void **state)
 
 int main(int argc, char **argv)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_anything),
-        cmocka_unit_test(test_proposals_are_bounded),
-        cmocka_unit_test(test_time_goes_on)};
-
     if (argc == 3) {
         first = strtoull(argv[1], NULL, 10);
         count = strtoull(argv[2], NULL, 10);
     }
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return check_run(NULL, NULL);
 }

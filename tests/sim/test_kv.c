@@ -35,9 +35,8 @@ static bool run_seed(uint64_t seed, bool trace)
     return good;
 }
 
-static void test_seeds(void **state)
+TEST(test_seeds)
 {
-    (void)state;
     for (uint64_t seed = 1; seed <= 20; seed++) {
         CHECK(run_seed(seed, false));
     }
@@ -56,7 +55,7 @@ static void test_seeds(void **state)
         .result = (result_), .begin = (begin_), .end = (end_)                  \
     }
 
-static void test_the_checker_accepts(void **state)
+TEST(test_the_checker_accepts)
 {
     /* A read beside a write sees it or not; a write without an answer comes
      * late. */
@@ -69,11 +68,10 @@ static void test_the_checker_accepts(void **state)
         OP(DEL, 0, 0, 0, 20, 21),
     };
 
-    (void)state;
     CHECK(linear_check(ops, sizeof(ops) / sizeof(ops[0])));
 }
 
-static void test_the_checker_refuses(void **state)
+TEST(test_the_checker_refuses)
 {
     struct linear_op stale[] = {OP(WRITE, 1, 0, 0, 1, 2),
                                 OP(READ, 0, 0, 0, 3, 4)};
@@ -88,7 +86,6 @@ static void test_the_checker_refuses(void **state)
                                 OP(SWAP, 3, 1, 1, 4, 11)};
     struct linear_op never[] = {OP(READ, 0, 0, 9, 1, 2)};
 
-    (void)state;
     CHECK(!linear_check(stale, 2));
     CHECK(!linear_check(back, 3));
     CHECK(!linear_check(lost, 3));
@@ -105,14 +102,8 @@ static void sum_up(void)
 
 int main(int argc, char **argv)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_the_checker_accepts),
-        cmocka_unit_test(test_the_checker_refuses),
-        cmocka_unit_test(test_seeds),
-    };
-
     if (sim_has_seeds(argc)) {
         return sim_main(argv, run_seed, sum_up);
     }
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return check_run(NULL, NULL);
 }

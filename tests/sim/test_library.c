@@ -39,7 +39,7 @@ static ht_err sleep_a_week(ht_actor *self, void *probe)
                         : ht_cast(NODE(0), ht_probe_ref(probe), "up", NULL, 0);
 }
 
-static void test_time_passes_by_hand(void **state)
+TEST(test_time_passes_by_hand)
 {
     static const ht_behavior sleeper = {.init = sleep_a_week};
     ht_probe *probe;
@@ -72,7 +72,7 @@ static ht_err spin(ht_actor *self, const ht_msg *msg, ht_call call)
     return ht_cast(NODE(0), ht_self(self), "", NULL, 0);
 }
 
-static void test_a_busy_actor_does_not_stop_the_clock(void **state)
+TEST(test_a_busy_actor_does_not_stop_the_clock)
 {
     static const ht_behavior spinner = {.handle = spin};
     ht_ref ref;
@@ -108,7 +108,7 @@ static bool is_down(uint32_t within_ms, ht_exit_kind kind)
     return event != NULL;
 }
 
-static void test_probes_call_and_answer(void **state)
+TEST(test_probes_call_and_answer)
 {
     const ht_probe_event *event;
     ht_ref ref;
@@ -131,7 +131,7 @@ static void test_probes_call_and_answer(void **state)
     CHECK_ERR(ht_probe_cast(far, ref, "", NULL, 0), HT_ENOPROC);
 }
 
-static void test_cuts_pauses_and_partitions(void **state)
+TEST(test_cuts_pauses_and_partitions)
 {
     ht_ref ref;
 
@@ -153,7 +153,7 @@ static void test_cuts_pauses_and_partitions(void **state)
     (void)ht_probe_expect(far, "back", 100);
 }
 
-static void test_lost_packets_come_late(void **state)
+TEST(test_lost_packets_come_late)
 {
     ht_ref ref;
 
@@ -166,7 +166,7 @@ static void test_lost_packets_come_late(void **state)
     }
 }
 
-static void test_a_program_connects_its_nodes(void **state)
+TEST(test_a_program_connects_its_nodes)
 {
     BEGIN(.nodes = 2, .apart = true);
     (void)ht_probe_new(sim, 1, "far");
@@ -211,7 +211,7 @@ static const ht_part counted = {.name = "counted",
                                 .stop = part_stop};
 static const ht_part *const parts[] = {&counted, NULL};
 
-static void test_three_ways_to_end(void **state)
+TEST(test_three_ways_to_end)
 {
     uint64_t now_ms;
 
@@ -232,7 +232,7 @@ static void test_three_ways_to_end(void **state)
     CHECK(drained == 1 && running == 1 && is_down(100, HT_EXIT_SHUTDOWN));
 }
 
-static void test_a_start_fails(void **state)
+TEST(test_a_start_fails)
 {
     ht_sim *other;
 
@@ -270,7 +270,7 @@ static void own_stop(ht_node *node, void *arg)
     ht_kv_free(members[ht_sim_number(node)]);
 }
 
-static void test_a_program_starts_its_own_store(void **state)
+TEST(test_a_program_starts_its_own_store)
 {
     BEGIN(.nodes = 3, .start = own_start, .stop = own_stop);
     CHECK_ERR(ht_sim_add_members(sim, "other"), HT_ENOENT);
@@ -285,7 +285,7 @@ static void test_a_program_starts_its_own_store(void **state)
     CHECK_OK(ht_kv_del(NODE(0), NULL, "motd"));
 }
 
-static void test_slow_hung_and_full_disks(void **state)
+TEST(test_slow_hung_and_full_disks)
 {
     static const char large[200000];
     uint64_t began_ms;
@@ -323,7 +323,7 @@ static ht_err block(ht_actor *self, void *err)
     return ht_block(self, work, worked, NULL, err);
 }
 
-static void test_blocking_work_may_wait(void **state)
+TEST(test_blocking_work_may_wait)
 {
     ht_err err;
 
@@ -395,11 +395,10 @@ run_failing(const char *variable, const char *how, char failure[1024])
     return lines;
 }
 
-static void test_a_failure_is_replayed(void **state)
+TEST(test_a_failure_is_replayed)
 {
     char first[1024] = "none", again[1024] = "";
 
-    (void)state;
     CHECK(run_failing("", "check", first) < 20);
     CHECK(run_failing("HT_SIM_SEED=42", "check", again) > 20);
     assert_string_equal(first, again);
@@ -407,24 +406,8 @@ static void test_a_failure_is_replayed(void **state)
     (void)run_failing("", "exit", again);
 }
 
-#define TEST(fn) cmocka_unit_test_teardown(fn, end)
-
 int main(int argc, char **argv)
 {
-    const struct CMUnitTest tests[] = {
-        TEST(test_time_passes_by_hand),
-        TEST(test_a_busy_actor_does_not_stop_the_clock),
-        TEST(test_probes_call_and_answer),
-        TEST(test_cuts_pauses_and_partitions),
-        TEST(test_lost_packets_come_late),
-        TEST(test_a_program_connects_its_nodes),
-        TEST(test_three_ways_to_end),
-        TEST(test_a_start_fails),
-        TEST(test_a_program_starts_its_own_store),
-        TEST(test_slow_hung_and_full_disks),
-        TEST(test_blocking_work_may_wait),
-        TEST(test_a_failure_is_replayed),
-    };
     const ht_sim_config failing = {.seed = 41,
                                    .nodes = 3,
                                    .members = 3,
@@ -437,5 +420,5 @@ int main(int argc, char **argv)
         ht_sim_test(&failing, 3, fail_second_seed);
         return 0;
     }
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return check_run(NULL, end);
 }

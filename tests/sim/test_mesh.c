@@ -46,22 +46,19 @@ static void run_sick(uint64_t seed, bool stands_still)
     sim_free(sim);
 }
 
-static void test_one_loses_half_of_its_packets(void **state)
+TEST(test_one_loses_half_of_its_packets)
 {
-    (void)state;
     run_sick(1, false);
 }
 
-static void test_one_stands_still_half_of_the_time(void **state)
+TEST(test_one_stands_still_half_of_the_time)
 {
-    (void)state;
     run_sick(2, true);
 }
 
 /* By then each address is dialled only twice a minute. */
-static void test_after_an_outage_of_ten_minutes(void **state)
+TEST(test_after_an_outage_of_ten_minutes)
 {
-    (void)state;
     for (uint64_t seed = 1; seed <= 2; seed++) {
         struct sim *sim = sim_new(
             &(struct sim_options){.seed = seed, .nodes = 20, .step_ms = 10});
@@ -85,6 +82,4 @@ static void test_after_an_outage_of_ten_minutes(void **state)
     }
 }
 
-CHECK_MAIN(cmocka_unit_test(test_one_stands_still_half_of_the_time),
-           cmocka_unit_test(test_one_loses_half_of_its_packets),
-           cmocka_unit_test(test_after_an_outage_of_ten_minutes))
+CHECK_MAIN(NULL, NULL)

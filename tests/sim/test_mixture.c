@@ -288,21 +288,19 @@ static void with_faults(ht_sim *sim, void *arg)
     HT_SIM_CHECK(sim, answers > 0);
 }
 
-static void test_a_cluster(void **state)
+TEST(test_a_cluster)
 {
     const ht_sim_config config = {
         .nodes = NODES, .spared = 1, .latency_ms = 3, .start = start};
 
-    (void)state;
     sim_test_faults(&config, 5, with_faults);
 }
 
-static void test_threads(void **state)
+TEST(test_threads)
 {
     static struct host_threads host;
     ht_node *node = host_threads_new(&host, 3);
 
-    (void)state;
     CHECK_OK(start(node, NULL));
     start_clients(node, 150);
     while (!is_over(node)) {
@@ -317,4 +315,4 @@ static void test_threads(void **state)
     host_threads_free(&host);
 }
 
-CHECK_MAIN(cmocka_unit_test(test_a_cluster), cmocka_unit_test(test_threads))
+CHECK_MAIN(NULL, NULL)

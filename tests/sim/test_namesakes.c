@@ -95,9 +95,8 @@ static bool has_both_peers(void *node)
 }
 
 /* The older one has links that it loses, or comes too late to get any. */
-static void test_the_loser_warns_and_is_not_ready(void **state)
+TEST(test_the_loser_warns_and_is_not_ready)
 {
-    (void)state;
     for (uint64_t seed = 0; seed < SEEDS; seed++) {
         enum who_dials way = (enum who_dials)(seed % WAYS);
         bool old_is_first = seed < SEEDS / 2;
@@ -120,9 +119,8 @@ static void test_the_loser_warns_and_is_not_ready(void **state)
 }
 
 /* The peer that has refused it ends too, so no new link is ever made. */
-static void test_a_loser_with_another_link_recovers(void **state)
+TEST(test_a_loser_with_another_link_recovers)
 {
-    (void)state;
     for (uint64_t seed = 0; seed < 4; seed++) {
         begin(seed);
         connect_to_peers(OLD, NAMESAKES_DIAL);
@@ -141,9 +139,8 @@ static void test_a_loser_with_another_link_recovers(void **state)
 }
 
 /* After a power failure, the peers take the old links for working ones. */
-static void test_a_restarted_node_gets_in_at_once(void **state)
+TEST(test_a_restarted_node_gets_in_at_once)
 {
-    (void)state;
     for (uint64_t seed = 0; seed < SEEDS; seed++) {
         begin(seed);
         connect_to_peers(OLD, seed % 3 == 0 ? ALL_DIAL : NAMESAKES_DIAL);
@@ -159,9 +156,8 @@ static void test_a_restarted_node_gets_in_at_once(void **state)
     }
 }
 
-static void test_a_node_that_meets_its_own_name_is_not_ready(void **state)
+TEST(test_a_node_that_meets_its_own_name_is_not_ready)
 {
-    (void)state;
     begin(1);
     dial(OLD, OLD);
     dial(NEW, OLD);
@@ -173,7 +169,4 @@ static void test_a_node_that_meets_its_own_name_is_not_ready(void **state)
     end();
 }
 
-CHECK_MAIN(cmocka_unit_test(test_the_loser_warns_and_is_not_ready),
-           cmocka_unit_test(test_a_loser_with_another_link_recovers),
-           cmocka_unit_test(test_a_restarted_node_gets_in_at_once),
-           cmocka_unit_test(test_a_node_that_meets_its_own_name_is_not_ready))
+CHECK_MAIN(NULL, NULL)

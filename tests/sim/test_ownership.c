@@ -11,7 +11,7 @@
  *
  * The model keeps ages instead of times, and "the newest or not" instead of
  * versions.  So the number of states is finite, though runs have any length. */
-#include "base/table.h"
+#include "base/data/table.h"
 #include "tests/lib/check.h"
 
 /* In ticks.  The holder of a lease does not use its last MARGIN. */
@@ -332,36 +332,29 @@ static void search(struct rules given)
     }
 }
 
-static void test_no_write_is_lost_and_no_answer_is_stale(void **state)
+TEST(test_no_write_is_lost_and_no_answer_is_stale)
 {
-    (void)state;
     search((struct rules){.slow = MARGIN, .tokens = true, .numbers = true});
     CHECK(found.lost == 0 && found.stale == 0);
     CHECK(found.given > 0 && found.late > 0);
 }
 
-static void test_a_slower_clock_causes_only_stale_answers(void **state)
+TEST(test_a_slower_clock_causes_only_stale_answers)
 {
-    (void)state;
     search((struct rules){.slow = MARGIN + 1, .tokens = true, .numbers = true});
     CHECK(found.lost == 0 && found.stale > 0);
 }
 
-static void test_without_tokens_writes_are_lost(void **state)
+TEST(test_without_tokens_writes_are_lost)
 {
-    (void)state;
     search((struct rules){.slow = MARGIN, .numbers = true});
     CHECK(found.lost > 0);
 }
 
-static void test_without_numbers_writes_are_lost(void **state)
+TEST(test_without_numbers_writes_are_lost)
 {
-    (void)state;
     search((struct rules){.slow = MARGIN, .tokens = true});
     CHECK(found.lost > 0);
 }
 
-CHECK_MAIN(cmocka_unit_test(test_no_write_is_lost_and_no_answer_is_stale),
-           cmocka_unit_test(test_a_slower_clock_causes_only_stale_answers),
-           cmocka_unit_test(test_without_tokens_writes_are_lost),
-           cmocka_unit_test(test_without_numbers_writes_are_lost))
+CHECK_MAIN(NULL, NULL)

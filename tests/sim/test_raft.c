@@ -23,9 +23,8 @@ static bool run_seed(uint64_t seed, bool trace, uint64_t *ret_signature)
     return good;
 }
 
-static void test_seeds(void **state)
+TEST(test_seeds)
 {
-    (void)state;
     for (uint64_t seed = 1; seed <= 30; seed++) {
         CHECK(run_seed(seed, false, NULL));
     }
@@ -33,9 +32,8 @@ static void test_seeds(void **state)
     CHECK(run_seed(1291, false, NULL));
 }
 
-static void test_hung_disk(void **state)
+TEST(test_hung_disk)
 {
-    (void)state;
     for (uint64_t seed = 1; seed <= 10; seed++) {
         struct rsim_options options = {.seed = seed};
         struct rsim *sim = rsim_new(&options);
@@ -46,11 +44,10 @@ static void test_hung_disk(void **state)
 }
 
 /* The calls to entities have time for two election timeouts. */
-static void test_silent_leader(void **state)
+TEST(test_silent_leader)
 {
     double sum = 0;
 
-    (void)state;
     for (uint64_t seed = 1; seed <= 20; seed++) {
         struct rsim *sim =
             rsim_new(&(struct rsim_options){.seed = seed, .members = 3});
@@ -64,12 +61,11 @@ static void test_silent_leader(void **state)
 }
 
 /* The same seed must give the same run, or a failure could not be replayed. */
-static void test_same_seed_same_run(void **state)
+TEST(test_same_seed_same_run)
 {
     uint64_t first = 0;
     uint64_t second = 0;
 
-    (void)state;
     CHECK(run_seed(7, false, &first));
     CHECK(run_seed(7, false, &second));
     CHECK(first == second);
@@ -84,15 +80,8 @@ static bool run_one(uint64_t seed, bool trace)
 
 int main(int argc, char **argv)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_seeds),
-        cmocka_unit_test(test_hung_disk),
-        cmocka_unit_test(test_silent_leader),
-        cmocka_unit_test(test_same_seed_same_run),
-    };
-
     if (sim_has_seeds(argc)) {
         return sim_main(argv, run_one, NULL);
     }
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return check_run(NULL, NULL);
 }

@@ -87,14 +87,13 @@ static void remove_snapshot(uint64_t index)
 /* ---- what is missing ---------------------------------------------------- */
 
 /* The log continues a snapshot that is missing. */
-static void test_the_snapshot_is_missing(void **state)
+TEST(test_the_snapshot_is_missing)
 {
-    (void)state;
     begin(1);
     CHECK_OK(open_store(false));
     CHECK_OK(append(2, 40));
     take_snapshot(30);
-    CHECK_OK(hts_log_trim(store->log, 30));
+    hts_log_trim(store->log, 30);
     close_store();
     CHECK_OK(open_store(false));
     CHECK(boot.cache.first > 1 && boot.cache.first <= 30);
@@ -111,9 +110,8 @@ static void test_the_snapshot_is_missing(void **state)
 }
 
 /* The same if the log is still empty after that snapshot. */
-static void test_the_received_snapshot_is_missing(void **state)
+TEST(test_the_received_snapshot_is_missing)
 {
-    (void)state;
     begin(1);
     CHECK_OK(open_store(false));
     take_snapshot(30);
@@ -132,9 +130,8 @@ static void test_the_received_snapshot_is_missing(void **state)
 }
 
 /* Removes what an unfinished creation has left, and nothing else. */
-static void test_other_files_stay(void **state)
+TEST(test_other_files_stay)
 {
-    (void)state;
     simulated = sim_disk_new(1);
     disk = sim_disk_files(simulated);
     disk.ops->close(disk.arg,
@@ -149,13 +146,41 @@ static void test_other_files_stay(void **state)
     end();
 }
 
+/* The log's queue leaves the deleting to the other one.  A power failure in the
+ * middle of that leaves no gap in the log. */
+TEST(test_the_old_log_is_deleted_in_steps)
+{
+    for (unsigned operations = 1; operations <= 25; operations++) {
+        struct hts_job job = {.kind = HTI_JOB_SWEEP, .sweep = true};
+
+        begin(operations);
+        CHECK_OK(open_store(false));
+        CHECK_OK(append(2, 40));
+        take_snapshot(30);
+        sim_disk_die_after(simulated, 1);
+        hts_log_trim(store->log, 30);
+        CHECK(!sim_disk_died(simulated));
+        sim_disk_die_after(simulated, operations);
+        while (job.sweep) {
+            hts_store_run_file(store, &job);
+        }
+        sim_disk_die_after(simulated, 1);
+        close_store();
+        sim_disk_crash(simulated);
+        CHECK_OK(open_store(false));
+        CHECK(boot.cache.first + boot.cache.count == 42);
+        CHECK(operations < 25 || boot.cache.first > 20);
+        close_store();
+        end();
+    }
+}
+
 /* ---- term and vote ------------------------------------------------------ */
 
 /* One crash damages one copy, and the next crash the other.  The first must be
  * repaired in between. */
-static void test_both_copies_of_the_meta_file(void **state)
+TEST(test_both_copies_of_the_meta_file)
 {
-    (void)state;
     for (unsigned first = 0; first < 2; first++) {
         begin(1);
         CHECK(sim_disk_flip(simulated, "meta", first * SLOT_2 + 40, 3));
@@ -206,9 +231,8 @@ static void second_life(uint64_t seed, unsigned operations)
     end();
 }
 
-static void test_names_are_durable_in_a_second_life(void **state)
+TEST(test_names_are_durable_in_a_second_life)
 {
-    (void)state;
     for (uint64_t seed = 1; seed <= 20; seed++) {
         for (unsigned operations = 1; operations <= 40; operations++) {
             second_life(seed, operations);
@@ -216,8 +240,4 @@ static void test_names_are_durable_in_a_second_life(void **state)
     }
 }
 
-CHECK_MAIN(cmocka_unit_test(test_the_snapshot_is_missing),
-           cmocka_unit_test(test_the_received_snapshot_is_missing),
-           cmocka_unit_test(test_other_files_stay),
-           cmocka_unit_test(test_both_copies_of_the_meta_file),
-           cmocka_unit_test(test_names_are_durable_in_a_second_life))
+CHECK_MAIN(NULL, NULL)

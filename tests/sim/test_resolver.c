@@ -33,9 +33,8 @@ static bool run_seed(uint64_t seed, bool trace)
     return good;
 }
 
-static void test_nodes_meet_in_spite_of_their_name_servers(void **state)
+TEST(test_nodes_meet_in_spite_of_their_name_servers)
 {
-    (void)state;
     for (uint64_t seed = 1; seed <= 10; seed++) {
         CHECK(run_seed(seed, false));
     }
@@ -43,10 +42,6 @@ static void test_nodes_meet_in_spite_of_their_name_servers(void **state)
 
 int main(int argc, char **argv)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_nodes_meet_in_spite_of_their_name_servers),
-    };
-
     return sim_has_seeds(argc) ? sim_main(argv, run_seed, NULL)
-                               : cmocka_run_group_tests(tests, NULL, NULL);
+                               : check_run(NULL, NULL);
 }

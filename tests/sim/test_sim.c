@@ -114,29 +114,26 @@ static bool run_cuts(uint64_t seed, bool trace)
     return good;
 }
 
-static void test_nobody_notices_cuts(void **state)
+TEST(test_nobody_notices_cuts)
 {
-    (void)state;
     for (uint64_t seed = 1; seed <= 30; seed++) {
         CHECK(run_cuts(seed, false));
     }
 }
 
-static void test_seeds(void **state)
+TEST(test_seeds)
 {
-    (void)state;
     for (uint64_t seed = 1; seed <= 30; seed++) {
         CHECK(run_seed(seed, false, NULL));
     }
 }
 
 /* The same seed must give the same run, or a failure could not be replayed. */
-static void test_same_seed_same_run(void **state)
+TEST(test_same_seed_same_run)
 {
     uint64_t first = 0;
     uint64_t second = 0;
 
-    (void)state;
     CHECK(run_seed(7, false, &first));
     CHECK(run_seed(7, false, &second));
     CHECK(first == second);
@@ -152,17 +149,11 @@ static bool run_one(uint64_t seed, bool trace)
 
 int main(int argc, char **argv)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_seeds),
-        cmocka_unit_test(test_nobody_notices_cuts),
-        cmocka_unit_test(test_same_seed_same_run),
-    };
-
     if (argc == 3 && strcmp(argv[1], "--cuts") == 0) {
         return run_cuts(strtoull(argv[2], NULL, 10), true) ? 0 : 1;
     }
     if (sim_has_seeds(argc)) {
         return sim_main(argv, run_one, NULL);
     }
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return check_run(NULL, NULL);
 }

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* test_store.c - the whole store on simulated nodes: fronts, members, links and
  * disks.  Clients on all nodes read and write under faults, and what they have
- * seen must be linearizable.  For its arguments, see sim_main(). */
+ * seen must be linearizable.  In half of the seeds, the store has the setting
+ * `members`.  For its arguments, see sim_main(). */
 #include "tests/lib/check.h"
 
 #include <hardtack/kv.h>
@@ -124,6 +125,7 @@ static bool run_seed(uint64_t seed, bool trace)
     const ht_sim_config config = {.seed = seed,
                                   .nodes = NODES,
                                   .members = MEMBERS,
+                                  .self_forming = seed % 4 >= 2,
                                   .configure = configure,
                                   .start = start,
                                   .trace = trace};
@@ -143,11 +145,10 @@ static bool run_seed(uint64_t seed, bool trace)
     return true;
 }
 
-static void test_seeds(void **state)
+TEST(test_seeds)
 {
     uint64_t before, seed = 0;
 
-    (void)state;
     /* Which faults a seed has changes with the code. */
     while (seed < 4 ||
            (seed < 40 && (faults.cuts == 0 || faults.restarts == 0))) {
@@ -161,8 +162,6 @@ static void test_seeds(void **state)
 
 int main(int argc, char **argv)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_seeds)};
-
     return sim_has_seeds(argc) ? sim_main(argv, run_seed, NULL)
-                               : cmocka_run_group_tests(tests, NULL, NULL);
+                               : check_run(NULL, NULL);
 }

@@ -73,11 +73,10 @@ static void a_write_ends_with_its_handlers_call(ht_sim *sim, void *arg)
     CHECK_OK(result);
 }
 
-static void test_deadline(void **state)
+TEST(test_deadline)
 {
-    (void)state;
     ht_sim_test(&(ht_sim_config){.nodes = CLIENT + 1, .members = CLIENT}, 4,
                 a_write_ends_with_its_handlers_call);
 }
 
-CHECK_MAIN(cmocka_unit_test(test_deadline))
+CHECK_MAIN(NULL, NULL)

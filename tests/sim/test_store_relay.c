@@ -102,9 +102,8 @@ static void one_link_is_enough(ht_sim *sim, void *arg)
     }
 }
 
-static void test_one_link(void **state)
+TEST(test_one_link)
 {
-    (void)state;
     run(one_link_is_enough);
 }
 
@@ -132,9 +131,8 @@ static void cut_from_the_leader(ht_sim *sim, void *arg)
     }
 }
 
-static void test_cut_member(void **state)
+TEST(test_cut_member)
 {
-    (void)state;
     run(cut_from_the_leader);
 }
 
@@ -225,9 +223,8 @@ static void singleton_is_reached(ht_sim *sim, void *arg)
     (void)reach(sim, 2);
 }
 
-static void test_singleton(void **state)
+TEST(test_singleton)
 {
-    (void)state;
     run(singleton_is_reached);
 }
 
@@ -252,9 +249,8 @@ static void own_actors_have_no_stand_in(ht_sim *sim, void *arg)
     HT_SIM_CHECK(sim, !ht_is_alive(node, ref));
 }
 
-static void test_own_actors(void **state)
+TEST(test_own_actors)
 {
-    (void)state;
     run(own_actors_have_no_stand_in);
 }
 
@@ -292,14 +288,9 @@ static void gateway_needs_a_leader(ht_sim *sim, void *arg)
     HT_SIM_CHECK(sim, is_ready(sim, A));
 }
 
-static void test_readiness(void **state)
+TEST(test_readiness)
 {
-    (void)state;
     run(gateway_needs_a_leader);
 }
 
-CHECK_MAIN(cmocka_unit_test(test_one_link),
-           cmocka_unit_test(test_cut_member),
-           cmocka_unit_test(test_singleton),
-           cmocka_unit_test(test_own_actors),
-           cmocka_unit_test(test_readiness))
+CHECK_MAIN(NULL, NULL)

@@ -56,9 +56,8 @@ static void revisions_only_grow(ht_sim *sim, void *arg)
     sim_backup_free(backup);
 }
 
-static void test_revisions(void **state)
+TEST(test_revisions)
 {
-    (void)state;
     run(revisions_only_grow);
 }
 
@@ -88,9 +87,8 @@ static void locks_are_lost(ht_sim *sim, void *arg)
     HT_SIM_CHECK(sim, next > token && store_keeps(sim, B, b));
 }
 
-static void test_locks(void **state)
+TEST(test_locks)
 {
-    (void)state;
     run(locks_are_lost);
 }
 
@@ -120,9 +118,8 @@ static void only_tokens_are_outdated(ht_sim *sim, void *arg)
     HT_SIM_OK(sim, put_if(sim, storage, revision));
 }
 
-static void test_tokens(void **state)
+TEST(test_tokens)
 {
-    (void)state;
     run(only_tokens_are_outdated);
 }
 
@@ -168,9 +165,8 @@ static void names_are_lost(ht_sim *sim, void *arg)
     HT_SIM_CHECK(sim, lost == 1);
 }
 
-static void test_names(void **state)
+TEST(test_names)
 {
-    (void)state;
     run(names_are_lost);
 }
 
@@ -223,9 +219,8 @@ static void singleton_runs_once(ht_sim *sim, void *arg)
     HT_SIM_CHECK(sim, ht_is_alive(ht_sim_node(sim, B), ref));
 }
 
-static void test_singletons(void **state)
+TEST(test_singletons)
 {
-    (void)state;
     run(singleton_runs_once);
 }
 
@@ -272,9 +267,8 @@ static void watches_go_back(ht_sim *sim, void *arg)
     assert_string_equal(copy, "ab-e");
 }
 
-static void test_watches(void **state)
+TEST(test_watches)
 {
-    (void)state;
     run(watches_go_back);
 }
 
@@ -313,16 +307,9 @@ static void members_keep_to_their_store(ht_sim *sim, void *arg)
                  ht_node_fault(ht_sim_node(sim, 0), NULL, why, sizeof(why)));
 }
 
-static void test_second_store(void **state)
+TEST(test_second_store)
 {
-    (void)state;
     run(members_keep_to_their_store);
 }
 
-CHECK_MAIN(cmocka_unit_test(test_revisions),
-           cmocka_unit_test(test_locks),
-           cmocka_unit_test(test_tokens),
-           cmocka_unit_test(test_names),
-           cmocka_unit_test(test_singletons),
-           cmocka_unit_test(test_watches),
-           cmocka_unit_test(test_second_store))
+CHECK_MAIN(NULL, NULL)

@@ -86,9 +86,8 @@ static void watches_rest(ht_sim *sim, void *arg)
     HT_SIM_CHECK(sim, puts == MANY && rests(sim));
 }
 
-static void test_watches(void **state)
+TEST(test_watches)
 {
-    (void)state;
     run(watches_rest);
 }
 
@@ -144,9 +143,8 @@ static void holders_rest(ht_sim *sim, void *arg)
     HT_SIM_CHECK(sim, running[CLIENT] == MANY && rests(sim));
 }
 
-static void test_singletons(void **state)
+TEST(test_singletons)
 {
-    (void)state;
     run(holders_rest);
 }
 
@@ -176,12 +174,9 @@ static void names_are_given_back(ht_sim *sim, void *arg)
     }
 }
 
-static void test_names(void **state)
+TEST(test_names)
 {
-    (void)state;
     run(names_are_given_back);
 }
 
-CHECK_MAIN(cmocka_unit_test(test_watches),
-           cmocka_unit_test(test_singletons),
-           cmocka_unit_test(test_names))
+CHECK_MAIN(NULL, NULL)

@@ -9,7 +9,7 @@
 #include <hardtack/test.h>
 
 #include "actor/trace/spans.h"
-#include "base/mem.h"
+#include "base/data/mem.h"
 #include "tests/sim/sim_faults.h"
 
 #define NODES  4
@@ -258,9 +258,8 @@ static void run(ht_sim *cluster, void *arg)
     }
 }
 
-static void test_seeds(void **state)
+TEST(test_seeds)
 {
-    (void)state;
     sim_test_faults(&(ht_sim_config){.nodes = NODES,
                                      .members = 3,
                                      .spared = 1,
@@ -270,4 +269,4 @@ static void test_seeds(void **state)
                     6, run);
 }
 
-CHECK_MAIN(cmocka_unit_test(test_seeds))
+CHECK_MAIN(NULL, NULL)

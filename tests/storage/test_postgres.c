@@ -14,12 +14,11 @@ static void begin_blocked(struct request *request, PGconn *conn)
 
 /* ---- tests -------------------------------------------------------------- */
 
-static void test_a_write_during_a_takeover_is_refused(void **state)
+TEST(test_a_write_during_a_takeover_is_refused)
 {
     struct request write = write_of(new_shard(), "during", 1, "lost");
     PGconn *conn = server_connect(PRIMARY);
 
-    (void)state;
     sql(conn, "BEGIN; UPDATE hardtack_shard SET token = token + 1"
               "  WHERE type = 'cart'");
     begin_blocked(&write, conn);
@@ -30,13 +29,12 @@ static void test_a_write_during_a_takeover_is_refused(void **state)
 }
 
 /* The write has passed the fence, and is held up by a trigger. */
-static void test_a_takeover_waits_for_a_write(void **state)
+TEST(test_a_takeover_waits_for_a_write)
 {
     struct request write = write_of(new_shard(), "held", 2, "kept");
     struct request open = {.kind = OPEN, .shard = write.shard};
     PGconn *conn = server_connect(PRIMARY);
 
-    (void)state;
     check_write(write_of(write.shard, "held", 1, "first"), HT_OK);
     add_trigger(conn, "WHILE NOT pg_try_advisory_xact_lock(1) LOOP"
                       "  PERFORM pg_sleep(0.01); END LOOP");
@@ -54,12 +52,11 @@ static void test_a_takeover_waits_for_a_write(void **state)
 }
 
 /* The late copy has begun before its piece, and the next, were committed. */
-static void test_a_late_piece_leaves_the_due_time_alone(void **state)
+TEST(test_a_late_piece_leaves_the_due_time_alone)
 {
     struct request late = piece_of(new_shard(), "raced", 1, 1, "b");
     PGconn *conn = server_connect(PRIMARY);
 
-    (void)state;
     check_write(piece_of(late.shard, "raced", 1, 0, "a"), HT_OK);
     sql(conn, "BEGIN; UPDATE hardtack_entity SET due = 7 WHERE id = 'raced';"
               "INSERT INTO hardtack_piece VALUES"
@@ -74,12 +71,11 @@ static void test_a_late_piece_leaves_the_due_time_alone(void **state)
     PQfinish(conn);
 }
 
-static void test_a_record_that_is_deleted_takes_its_pieces(void **state)
+TEST(test_a_record_that_is_deleted_takes_its_pieces)
 {
     ht_entity_shard shard = new_shard();
     PGconn *conn = server_connect(PRIMARY);
 
-    (void)state;
     for (int round = 0; round < 2; round++) {
         check_write(piece_of(shard, "deleted", 1, 0, "a"), HT_OK);
         check_write(piece_of(shard, "deleted", 1, 1, "b"), HT_OK);
@@ -90,12 +86,11 @@ static void test_a_record_that_is_deleted_takes_its_pieces(void **state)
     PQfinish(conn);
 }
 
-static void test_another_store_is_refused_until_it_is_adopted(void **state)
+TEST(test_another_store_is_refused_until_it_is_adopted)
 {
     ht_entity_shard old = new_shard(), other = old;
     PGconn *conn = server_connect(PRIMARY);
 
-    (void)state;
     check_write(write_of(old, "adopted", 1, "old"), HT_OK);
     other.epoch = "another";
     CHECK_ERR(open_shard(other), HT_EDENIED);
@@ -109,12 +104,11 @@ static void test_another_store_is_refused_until_it_is_adopted(void **state)
     PQfinish(conn);
 }
 
-static void test_a_failed_commit_is_no_success(void **state)
+TEST(test_a_failed_commit_is_no_success)
 {
     struct request write = write_of(new_shard(), "uncommitted", 1, "x");
     PGconn *conn = server_connect(PRIMARY);
 
-    (void)state;
     sql(conn, "CREATE TABLE nobody (id text PRIMARY KEY);"
               "ALTER TABLE hardtack_entity ADD FOREIGN KEY (id)"
               "  REFERENCES nobody INITIALLY DEFERRED NOT VALID");
@@ -124,11 +118,10 @@ static void test_a_failed_commit_is_no_success(void **state)
     PQfinish(conn);
 }
 
-static void test_the_server_crashes_and_returns(void **state)
+TEST(test_the_server_crashes_and_returns)
 {
     struct request write = write_of(new_shard(), "crash", 1, "after");
 
-    (void)state;
     check_write(write_of(write.shard, "before", 1, "kept"), HT_OK);
     server_do("crash");
     request_begin(&write);
@@ -155,12 +148,11 @@ static bool has_new_generation(void)
     return is_new;
 }
 
-static void test_each_way_to_restore_changes_the_generation(void **state)
+TEST(test_each_way_to_restore_changes_the_generation)
 {
     ht_entity_shard shard = new_shard();
     PGconn *conn = server_connect(PRIMARY);
 
-    (void)state;
     (void)has_new_generation();
     check_write(piece_of(shard, "restored", 1, 0, "a"), HT_OK);
     server_do("dump");
@@ -185,23 +177,13 @@ static void test_each_way_to_restore_changes_the_generation(void **state)
 
 static int with_server(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_a_write_during_a_takeover_is_refused),
-        cmocka_unit_test(test_a_takeover_waits_for_a_write),
-        cmocka_unit_test(test_a_late_piece_leaves_the_due_time_alone),
-        cmocka_unit_test(test_a_record_that_is_deleted_takes_its_pieces),
-        cmocka_unit_test(test_another_store_is_refused_until_it_is_adopted),
-        cmocka_unit_test(test_a_failed_commit_is_no_success),
-        cmocka_unit_test(test_the_server_crashes_and_returns),
-        cmocka_unit_test(test_each_way_to_restore_changes_the_generation),
-    };
     int failed;
 
     subject_start();
     CHECK_OK(subject_add(TYPE, "options=-csynchronous_commit=off"));
     CHECK_OK(subject_add(OTHER_TYPE, " "));
     failed = contract_run("postgres");
-    failed += cmocka_run_group_tests(tests, NULL, NULL);
+    failed += check_run(NULL, NULL);
     subject_stop();
     return failed;
 }

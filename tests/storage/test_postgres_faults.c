@@ -3,7 +3,7 @@
  * and refused rows, and connections that never come about. */
 #include <semaphore.h>
 
-#include "addons/postgres/session.h"
+#include "addons/postgres/connection/silence.h"
 #include "tests/storage/postgres_server.h"
 
 static PGconn *admin;
@@ -40,9 +40,8 @@ static void cut_connections(void)
 
 /* ---- the start ---------------------------------------------------------- */
 
-static void test_a_wrong_start_says_why(void **state)
+TEST(test_a_wrong_start_says_why)
 {
-    (void)state;
     CHECK_ERR(subject_add(NULL, " "), HT_EINVAL);
     CHECK_ERR(subject_add(TYPE, "user=mallory"), HT_ENOCONN);
     log_expect(&logged, "HT-POSTGRES-FAILED", "mallory");
@@ -57,13 +56,12 @@ static void test_a_wrong_start_says_why(void **state)
 }
 
 /* Nothing listens on the first socket. */
-static void test_hosts_may_come_from_a_service_file(void **state)
+TEST(test_hosts_may_come_from_a_service_file)
 {
     ht_entity_type type = {.actor.name = TYPE};
     char path[200];
     FILE *file;
 
-    (void)state;
     snprintf(path, sizeof(path), "%s/services", server_directory());
     CHECK((file = fopen(path, "w")) != NULL);
     fprintf(file, "[shop]\nhost=%s,%s\nport=1,%d\nuser=postgres\n",
@@ -80,7 +78,7 @@ static void test_hosts_may_come_from_a_service_file(void **state)
 }
 
 /* None of these gets as far as a socket, except one of this test's server. */
-static void test_the_log_never_has_the_password(void **state)
+TEST(test_the_log_never_has_the_password)
 {
     static const char *const forms[][2] = {
         {"postgresql://u:top%secret@/db?host=", ""},
@@ -92,7 +90,6 @@ static void test_the_log_never_has_the_password(void **state)
         {"host=", " port=5432 user=postgres dbname=postgres://u:secret@h/db"},
     };
 
-    (void)state;
     for (size_t i = 0; i < sizeof(forms) / sizeof(forms[0]); i++) {
         char name[16], conninfo[300];
         ht_entity_type type = {.actor.name = name};
@@ -134,12 +131,11 @@ static void make_old_tables(void)
         "GRANT DELETE ON hardtack_piece TO shop");
 }
 
-static void test_tables_of_0_2_0_work_with_its_rights(void **state)
+TEST(test_tables_of_0_2_0_work_with_its_rights)
 {
     ht_entity_shard shard;
     struct request replace;
 
-    (void)state;
     make_old_tables();
     sql(admin,
         "INSERT INTO hardtack_entity VALUES ('cart', 'old', 0, 7, 'kept', 0)");
@@ -153,7 +149,7 @@ static void test_tables_of_0_2_0_work_with_its_rights(void **state)
     CHECK(sql(admin, "SELECT FROM hardtack_shard" LABEL " AND token = 1") == 1);
 }
 
-static void test_each_missing_right_fails_the_start(void **state)
+TEST(test_each_missing_right_fails_the_start)
 {
     static const char *const rights[] = {
         "SELECT ON hardtack_shard", "UPDATE ON hardtack_shard",
@@ -161,7 +157,6 @@ static void test_each_missing_right_fails_the_start(void **state)
         "DELETE ON hardtack_piece"};
     char text[100];
 
-    (void)state;
     make_old_tables();
     for (size_t i = 0; i < sizeof(rights) / sizeof(rights[0]); i++) {
         snprintf(text, sizeof(text), "REVOKE %s FROM shop", rights[i]);
@@ -174,13 +169,12 @@ static void test_each_missing_right_fails_the_start(void **state)
     CHECK_OK(subject_add(TYPE, "user=shop"));
 }
 
-static void test_newer_tables_are_refused_and_left_alone(void **state)
+TEST(test_newer_tables_are_refused_and_left_alone)
 {
     static const char words[] =
         "format version 2, and this node reads version 1";
     ht_entity_shard shard = begin("");
 
-    (void)state;
     check_write(write_of(shard, "x", 1, "one"), HT_OK);
     sql(admin, "UPDATE hardtack_shard SET token = 2" LABEL);
     check_fails(write_of(shard, "x", 2, "lost"), HT_EFAILED, words);
@@ -193,11 +187,10 @@ static void test_newer_tables_are_refused_and_left_alone(void **state)
               "SELECT FROM pg_tables WHERE tablename = 'hardtack_piece'") == 0);
 }
 
-static void test_a_running_node_takes_no_other_tables(void **state)
+TEST(test_a_running_node_takes_no_other_tables)
 {
     ht_entity_shard shard = begin("");
 
-    (void)state;
     check_write(write_of(shard, "x", 1, "one"), HT_OK);
     check_read(shard, "x", 1, "one");
     sql(admin, "ALTER SCHEMA public RENAME TO away; CREATE SCHEMA public");
@@ -246,11 +239,10 @@ static void write_around(struct request bad, ht_err expected)
     CHECK(bad.err == expected || log_has(&logged, "HT_ETIMEDOUT"));
 }
 
-static void test_a_locked_row_stops_only_itself(void **state)
+TEST(test_a_locked_row_stops_only_itself)
 {
     struct request locked = write_of(begin(""), "locked", 2, "two");
 
-    (void)state;
     check_write(write_of(locked.shard, "locked", 1, "one"), HT_OK);
     sql(admin, "BEGIN; SELECT FROM hardtack_entity FOR UPDATE");
     write_around(locked, HT_EFAILED);
@@ -259,12 +251,11 @@ static void test_a_locked_row_stops_only_itself(void **state)
     check_write(locked, HT_OK);
 }
 
-static void test_a_refused_row_fails_only_itself(void **state)
+TEST(test_a_refused_row_fails_only_itself)
 {
     struct request bad = write_of(begin(""), "bad", 1, "private");
     double alone;
 
-    (void)state;
     sql(admin, "ALTER TABLE hardtack_entity ADD CHECK (id <> 'bad')");
     write_around(bad, HT_EARGS);
     check_fails(bad, HT_EARGS, "entity=bad");
@@ -277,11 +268,10 @@ static void test_a_refused_row_fails_only_itself(void **state)
           alone + MANY / 4);
 }
 
-static void test_what_a_trigger_says(void **state)
+TEST(test_what_a_trigger_says)
 {
     struct request write = write_of(begin(""), "x", 1, "one");
 
-    (void)state;
     add_trigger(admin, "RAISE disk_full USING MESSAGE = 'no room'");
     check_fails(write, HT_ENOSPC, "no room");
     add_trigger(admin, "RAISE 'not today'");
@@ -292,11 +282,10 @@ static void test_what_a_trigger_says(void **state)
 
 /* ---- connections -------------------------------------------------------- */
 
-static void test_the_log_has_the_cause_that_lasts(void **state)
+TEST(test_the_log_has_the_cause_that_lasts)
 {
     struct request write;
 
-    (void)state;
     make_old_tables();
     write = write_of(begin("user=shop"), "x", 1, "one");
     check_write(write_of(write.shard, "y", 1, "one"), HT_OK);
@@ -312,14 +301,13 @@ static void test_the_log_has_the_cause_that_lasts(void **state)
 /* libpq's buffer has 16 KiB at first.  The stall needs an answer whose last TLS
  * record does not fit into what is free of it.  libpq makes room for one large
  * row, so the answer has many rows, one for each piece. */
-static void test_large_tls_records_do_not_stall_a_read(void **state)
+TEST(test_large_tls_records_do_not_stall_a_read)
 {
     static char text[6000];
     char path[200], port[16];
     ht_entity_shard shard;
     FILE *file;
 
-    (void)state;
     server_do("start tls");
     snprintf(path, sizeof(path), "%s/tls.port", server_directory());
     CHECK((file = fopen(path, "r")) != NULL && fgets(port, sizeof(port), file));
@@ -358,12 +346,11 @@ static ht_err begin_job(ht_actor *self, void *released)
     return ht_block(self, hold_pool, ignore, NULL, released);
 }
 
-static void test_connecting_does_not_need_the_pool(void **state)
+TEST(test_connecting_does_not_need_the_pool)
 {
     static const ht_behavior behavior = {.init = begin_job};
     static sem_t released;
 
-    (void)state;
     sem_init(&released, 0, 0);
     CHECK_OK(ht_spawn(subject.node,
                       &(ht_actor_spec){.behavior = &behavior, .arg = &released},
@@ -374,13 +361,11 @@ static void test_connecting_does_not_need_the_pool(void **state)
 
 /* The socket's name first leads to the server, and then to a listener that
  * never answers.  libpq would wait for it for an hour. */
-static void
-test_a_silent_server_holds_up_neither_calls_nor_the_stop(void **state)
+TEST(test_a_silent_server_holds_up_neither_calls_nor_the_stop)
 {
     struct sockaddr_un name = {.sun_family = AF_UNIX};
     int silent = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
 
-    (void)state;
     snprintf(name.sun_path, sizeof(name.sun_path), "%.80s/.s.PGSQL.7",
              server_directory());
     CHECK(symlink(".s.PGSQL.5432", name.sun_path) == 0);
@@ -395,31 +380,13 @@ test_a_silent_server_holds_up_neither_calls_nor_the_stop(void **state)
     subject_start();
 }
 
-#define TEST(fn) cmocka_unit_test_setup_teardown(fn, set_up, tear_down)
-
 static int with_server(void)
 {
-    const struct CMUnitTest tests[] = {
-        TEST(test_a_silent_server_holds_up_neither_calls_nor_the_stop),
-        TEST(test_a_wrong_start_says_why),
-        TEST(test_the_log_never_has_the_password),
-        TEST(test_tables_of_0_2_0_work_with_its_rights),
-        TEST(test_each_missing_right_fails_the_start),
-        TEST(test_newer_tables_are_refused_and_left_alone),
-        TEST(test_a_running_node_takes_no_other_tables),
-        TEST(test_a_locked_row_stops_only_itself),
-        TEST(test_a_refused_row_fails_only_itself),
-        TEST(test_what_a_trigger_says),
-        TEST(test_the_log_has_the_cause_that_lasts),
-        TEST(test_large_tls_records_do_not_stall_a_read),
-        TEST(test_hosts_may_come_from_a_service_file),
-        TEST(test_connecting_does_not_need_the_pool),
-    };
     PGconn *conn = server_connect(PRIMARY);
 
     sql(conn, "CREATE ROLE shop LOGIN");
     PQfinish(conn);
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return check_run(set_up, tear_down);
 }
 
 int main(void)

@@ -37,9 +37,8 @@ static void tell_pooler(const char *command)
     PQfinish(conn);
 }
 
-static void test_nothing_is_left_for_the_pool_s_other_users(void **state)
+TEST(test_nothing_is_left_for_the_pool_s_other_users)
 {
-    (void)state;
     CHECK(on_each_process(
               "SELECT name FROM pg_prepared_statements UNION ALL "
               "SELECT name FROM pg_settings WHERE source = 'session'"
@@ -49,12 +48,11 @@ static void test_nothing_is_left_for_the_pool_s_other_users(void **state)
 }
 
 /* The database's own settings are the opposite. */
-static void test_each_transaction_has_its_settings(void **state)
+TEST(test_each_transaction_has_its_settings)
 {
     ht_entity_shard shard = new_shard();
     PGconn *conn = server_connect(PRIMARY);
 
-    (void)state;
     add_trigger(
         conn,
         "ASSERT current_setting('synchronous_commit') = 'on';"
@@ -72,12 +70,11 @@ static void test_each_transaction_has_its_settings(void **state)
 }
 
 /* The node's own connections stay open meanwhile. */
-static void test_new_processes_with_other_tables_are_refused(void **state)
+TEST(test_new_processes_with_other_tables_are_refused)
 {
     ht_entity_shard shard = new_shard();
     PGconn *conn = server_connect(PRIMARY);
 
-    (void)state;
     check_write(write_of(shard, "path", 1, "one"), HT_OK);
     check_read(shard, "path", 1, "one");
     sql(conn,
@@ -94,12 +91,11 @@ static void test_new_processes_with_other_tables_are_refused(void **state)
 }
 
 /* One type has a connection, and the other still has to make one. */
-static void test_a_pool_without_a_free_process_is_logged(void **state)
+TEST(test_a_pool_without_a_free_process_is_logged)
 {
     struct request write = write_of(new_shard(), "paused", 2, "two");
     struct request check = {.kind = CHECK, .shard.type = "fresh"};
 
-    (void)state;
     check_write(write_of(write.shard, "paused", 1, "one"), HT_OK);
     CHECK_OK(subject_add("fresh", "port=%d", POOLER));
     tell_pooler("PAUSE");
@@ -115,12 +111,11 @@ static void test_a_pool_without_a_free_process_is_logged(void **state)
 
 /* The pooler has first met the server as a standby, and tells each client so
  * for ever. */
-static void test_a_promoted_standby_is_used(void **state)
+TEST(test_a_promoted_standby_is_used)
 {
     ht_entity_shard shard = {"promoted", 0, "epoch", 1};
     PGconn *standby;
 
-    (void)state;
     server_do("start standby");
     CHECK_ERR(subject_add(shard.type, "port=%d dbname=standby", POOLER),
               HT_ENOCONN);
@@ -138,13 +133,6 @@ static void test_a_promoted_standby_is_used(void **state)
 
 static int with_server(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_nothing_is_left_for_the_pool_s_other_users),
-        cmocka_unit_test(test_each_transaction_has_its_settings),
-        cmocka_unit_test(test_new_processes_with_other_tables_are_refused),
-        cmocka_unit_test(test_a_pool_without_a_free_process_is_logged),
-        cmocka_unit_test(test_a_promoted_standby_is_used),
-    };
     PGconn *conn = server_connect(PRIMARY);
     int failed;
 
@@ -161,7 +149,7 @@ static int with_server(void)
     CHECK_OK(subject_add(TYPE, "port=%d", POOLER));
     CHECK_OK(subject_add(OTHER_TYPE, "port=%d", POOLER));
     failed = contract_run("pooler");
-    failed += cmocka_run_group_tests(tests, NULL, NULL);
+    failed += check_run(NULL, NULL);
     subject_stop();
     return failed;
 }

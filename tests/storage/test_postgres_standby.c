@@ -29,12 +29,11 @@ static ht_err run_with_cancels(struct request request)
 }
 
 /* The repetition finds the record, but that is on the primary only. */
-static void test_a_cancelled_wait_for_the_standby_is_no_success(void **state)
+TEST(test_a_cancelled_wait_for_the_standby_is_no_success)
 {
     struct request writes[] = {write_of(shard, "x", 2, "two"),
                                piece_of(shard, "pieces", 1, 1, "b")};
 
-    (void)state;
     check_write(write_of(shard, "x", 1, "one"), HT_OK);
     check_write(piece_of(shard, "pieces", 1, 0, "a"), HT_OK);
     set_on_primary("synchronous_commit", "off"); /* under an open connection */
@@ -50,22 +49,20 @@ static void test_a_cancelled_wait_for_the_standby_is_no_success(void **state)
     check_write(writes[1], HT_EEXIST);
 }
 
-static void test_a_standby_that_is_named_first_is_passed_over(void **state)
+TEST(test_a_standby_that_is_named_first_is_passed_over)
 {
     ht_entity_shard third = {"third", 0, "epoch", 1};
 
-    (void)state;
     CHECK_OK(subject_add(third.type, "host=%s,%s port=%d,%d",
                          server_directory(), server_directory(), STANDBY,
                          PRIMARY));
     CHECK_OK(open_shard(third));
 }
 
-static void test_reads_leave_a_primary_that_has_become_read_only(void **state)
+TEST(test_reads_leave_a_primary_that_has_become_read_only)
 {
     PGconn *standby = server_connect(STANDBY);
 
-    (void)state;
     check_read(shard, "x", 2, "two");
     set_on_primary("default_transaction_read_only", "on");
     check_fails(read_of(shard, "x"), HT_EFAILED, "session is read-only");
@@ -78,12 +75,11 @@ static void test_reads_leave_a_primary_that_has_become_read_only(void **state)
 
 /* The other type has read from the old primary, which takes writes again but no
  * new connections. */
-static void test_all_connections_follow_the_newest(void **state)
+TEST(test_all_connections_follow_the_newest)
 {
     ht_entity_shard other = {OTHER_TYPE, 0, "epoch", 1};
     char socket_name[200];
 
-    (void)state;
     set_on_primary("default_transaction_read_only", "off");
     CHECK_OK(subject_add(OTHER_TYPE, "host=%s,%s port=%d,%d",
                          server_directory(), server_directory(), PRIMARY,
@@ -99,12 +95,6 @@ static void test_all_connections_follow_the_newest(void **state)
 
 static int with_server(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_a_cancelled_wait_for_the_standby_is_no_success),
-        cmocka_unit_test(test_a_standby_that_is_named_first_is_passed_over),
-        cmocka_unit_test(test_reads_leave_a_primary_that_has_become_read_only),
-        cmocka_unit_test(test_all_connections_follow_the_newest),
-    };
     int failed;
 
     server_do("start standby");
@@ -118,7 +108,7 @@ static int with_server(void)
         TYPE, "host=%s,%s port=%d,%d options=-cclient_min_messages=error",
         server_directory(), server_directory(), PRIMARY, STANDBY));
     shard = new_shard();
-    failed = cmocka_run_group_tests(tests, NULL, NULL);
+    failed = check_run(NULL, NULL);
     subject_stop();
     PQfinish(primary);
     return failed;

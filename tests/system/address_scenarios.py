@@ -1,16 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
 """Addresses that can be read in two ways, from the command line, the gateway and Erlang."""
-import os
-import sys
 import urllib.parse
 
-from entity_harness import HERE, Hosts
-from harness import contains, equal, until
-
-sys.path.append(os.path.join(HERE, "../gateway"))
-sys.path.append(os.path.join(HERE, "../erlang"))
-from client import WebSocket, request
-from world import World
+from harness import contains, equal, scenario, until
+from harness.entities import Hosts
+from harness.erlang import World
+from harness.web import WebSocket, request
 
 
 def named(scene, name, actors, *args):
@@ -27,18 +22,21 @@ def post(node, target, headers=None):
     return request(node.gateway, "POST", path, '"x"', headers)
 
 
+@scenario
 def other_forms(scene):
-    """NODE:NAME and NAME@NODE@HOST, unless an actor has that name."""
+    """NODE:NAME, :NAME and NAME@NODE@HOST, unless an actor has that name."""
     b = named(scene, "b", "counter taken")
-    a = named(scene, "a", "own b:taken taken@b@test", "--connect", b.address())
+    a = named(scene, "a", "own b:taken :taken taken@b@test", "--connect", b.address())
     a.sees(b)
     for target, actor in (("a:own", "own"), ("b:counter", "counter"), ("counter@b@test", "counter"),
-                          ("b:taken", "b:taken"), ("taken@b@test", "taken@b@test")):
+                          ("b:taken", "b:taken"), ("taken@b@test", "taken@b@test"), (":own", "own"), (":taken", ":taken")):
         equal(who(a, target), actor, target)
     contains(a.run("call", "c:counter", "Who", "--text", "x", code=1).err, 'no actor is named "c:counter"')
+    contains(a.run("call", ":counter", "Who", "--text", "x", code=1).err, 'no actor is named "counter" on a@test')
     contains(a.run("call", "b:own", "Who", "--text", "x", code=1).err, "actor")
 
 
+@scenario
 def short_form_keeps_the_rules(scene):
     """The gateway asks its rules about the full address."""
     b = named(scene, "b", "counter secret")
@@ -50,8 +48,27 @@ def short_form_keeps_the_rules(scene):
     equal(post(a, "b:secret")[0], 401)
     equal(post(everything, "b:secret")[0], 200)
     equal(request(everything.gateway, "POST", "/call/b:hardtack.admin/Status", {})[0], 401)
+    equal(request(everything.gateway, "POST", "/call/:hardtack.admin/Status", {})[0], 401)
 
 
+@scenario
+def global_names(scene):
+    """global:NAME reaches a holder in a subprocess, and only a rule for its scope opens it to web clients."""
+    config = scene.write("b.conf", f"[security]\ncookie_file = {scene.make_cookie()}\n"
+                                   f"[subprocess holder]\nplugin = {scene.plugin('global')}\nargs = leader\n")
+    b = scene.node("b", "--kv-directory", "store", "--kv-bootstrap", "--gateway-port", "any",
+                   "--gateway-public", "group:leader scope=hardtack.global", config=config)
+    a = named(scene, "a", "global:plain", "--connect", b.address(), "--gateway-port", "any",
+              "--gateway-public", "*, global:*, global:leader")
+    until("the name is announced", lambda: a.run("call", "global:leader", "Who", "--text", "x", code=None).code == 0)
+    equal(who(a, "global:leader"), "holder")
+    contains(a.run("call", "global:other", "Who", "--text", "x", code=1).err, 'no actor is named "global:other"')
+    equal(post(a, "global:plain")[0], 200)
+    equal(post(a, "global:leader")[0], 401)
+    equal(post(b, "global:leader")[0], 200)
+
+
+@scenario
 def name_before_entity(scene):
     hosts = Hosts(scene, size=1)
     host = hosts.nodes[1]
@@ -71,6 +88,7 @@ def name_before_entity(scene):
     equal(post(a, host.full + ":tally/bob")[0], 400)
 
 
+@scenario
 def with_erlang(scene):
     world = World(scene)
     host = scene.node("host", "--kv-directory", "store", "--kv-bootstrap", "--load", scene.plugin("entity"))
@@ -82,7 +100,3 @@ def with_erlang(scene):
          {ok, #{n := 0}} = call({tally, C}, {<<"alice">>, get})""")
     contains(c.run("call", "e:rpc:erlang", "node", "[]").out, e.full)
     world.end_well()
-
-
-TABLE = [(scenario.__name__, scenario)
-         for scenario in (other_forms, short_form_keeps_the_rules, name_before_entity, with_erlang)]

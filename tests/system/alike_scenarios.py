@@ -7,7 +7,7 @@ equal, it needs a row in UNLIKE.
 import collections
 import re
 
-from harness import Failed, equal, until
+from harness import Failed, equal, scenario, until
 from otel_scenarios import Collector, attributes
 
 ROUNDS = 20  # of workload_plugin.c
@@ -75,6 +75,7 @@ def become_equal(what, differences):
         equal(differences(), {}, what)
 
 
+@scenario
 def metrics_and_spans_are_alike(scene):
     scene.make_cookie()
     plain, isolated = Run(scene, "plain"), Run(scene, "isolated", "--isolate")
@@ -98,6 +99,3 @@ def metrics_and_spans_are_alike(scene):
     age = isolated.node.run("status", "--json").json()["uptime_ms"] / 1000
     equal({key: values for key, values in rows.items() if is_duration(*key) and max(values) > 2 * age}, {},
           "durations that are longer than the node's life")
-
-
-TABLE = [("metrics_and_spans_are_alike", metrics_and_spans_are_alike)]

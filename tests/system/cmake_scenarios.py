@@ -7,11 +7,10 @@ import shutil
 import subprocess
 from pathlib import Path
 
-from harness import Failed, Skipped, contains, equal
+from harness import ROOT, Failed, Skipped, contains, equal, named_scenario
 from manual_scenarios import follow
 
-TOP = Path(__file__).resolve().parents[2]
-SOURCES = TOP / "tests/system/cmake"
+SOURCES = ROOT / "tests/system/cmake"
 BUILD_LIMIT_S = 1500
 
 
@@ -29,16 +28,18 @@ def needs(*programs):
             raise Skipped("needs " + program)
 
 
+@named_scenario("cmake_the_manual")
 def the_manual(scene):
     needs("cmake", "c++")
     follow(scene, "docs/cpp.md")
 
 
+@named_scenario("cmake_every_installed_target")
 def every_installed_target(scene):
     """The tree is installed as the Debian packages have it, and then moved."""
     needs("cmake", "c++")
     run(scene, "make", "-s", "-o", "installed", "install", "BUILD=" + scene.build, "DESTDIR=" + scene.path("staged"),
-        "PREFIX=/usr", "LIBDIR=/usr/lib/" + run(scene, "cc", "-print-multiarch").strip(), cwd=TOP)
+        "PREFIX=/usr", "LIBDIR=/usr/lib/" + run(scene, "cc", "-print-multiarch").strip(), cwd=ROOT)
     os.rename(scene.path("staged/usr"), scene.path("moved here"))
     configure = ["cmake", "-S", SOURCES, "-DCMAKE_PREFIX_PATH=" + scene.path("moved here"), "-B", "build"]
     run(scene, *configure)
@@ -55,21 +56,22 @@ def every_installed_target(scene):
     contains(run(scene, *configure, "-DWANTED=0.3;COMPONENTS;pigeon", fails=True), 'no component "pigeon"')
 
 
+@named_scenario("cmake_fetch_content")
 def fetch_content(scene):
     """The repository has the files of the work tree, so that changes are tested before they are committed."""
     needs("cmake", "c++", "git")
-    if not (TOP / ".git").exists():
+    if not (ROOT / ".git").exists():
         raise Skipped("needs a git checkout")
-    for name in run(scene, "git", "-c", "safe.directory=*", "ls-files", "-co", "--exclude-standard", cwd=TOP).splitlines():
-        if (TOP / name).is_file():
+    for name in run(scene, "git", "-c", "safe.directory=*", "ls-files", "-co", "--exclude-standard", cwd=ROOT).splitlines():
+        if (ROOT / name).is_file():
             Path(scene.dir, "repository", name).parent.mkdir(parents=True, exist_ok=True)
-            shutil.copy(TOP / name, scene.path("repository/" + name))
+            shutil.copy(ROOT / name, scene.path("repository/" + name))
     for command in (["init"], ["add", "."], ["commit", "-m", "test"]):
         run(scene, "git", "-c", "user.name=test", "-c", "user.email=test@example.org", *command,
             cwd=scene.path("repository"))
 
-    project = Path(shutil.copytree(TOP / "examples/calculator", scene.path("project")))
-    lines = re.search(r"^include\(FetchContent\).*?(?=^```)", (TOP / "docs/cpp.md").read_text(encoding="utf-8"),
+    project = Path(shutil.copytree(ROOT / "examples/calculator", scene.path("project")))
+    lines = re.search(r"^include\(FetchContent\).*?(?=^```)", (ROOT / "docs/cpp.md").read_text(encoding="utf-8"),
                       re.MULTILINE | re.DOTALL)[0]
     lists = (project / "CMakeLists.txt").read_text(encoding="utf-8")
     scene.write(project / "CMakeLists.txt", re.sub(r"find_package.*\n", lines, lists))
@@ -85,6 +87,3 @@ def fetch_content(scene):
     equal(built, {"libhardtack"}, "what was built")
     equal(run(scene, "git", "status", "--porcelain", "--ignored", cwd=scene.path("build/_deps/hardtack-src")), "",
           "what was written into the sources")
-
-
-TABLE = [("cmake_" + fn.__name__, fn) for fn in (fetch_content, the_manual, every_installed_target)]

@@ -6,8 +6,8 @@ import subprocess
 import sys
 
 from discovery import namespace
-from harness import LIMIT_S, Node, Skipped, contains, equal, until
-from subprocess_harness import install, is_sanitized
+from harness import LIMIT_S, Node, Skipped, contains, equal, scenario, until
+from harness.subprocesses import install, is_sanitized
 
 # Runs a command with a seccomp filter that answers the system call with the given number by EPERM.
 FORBID = """
@@ -35,6 +35,7 @@ def as_first_process(scene, *args, before="", **kwargs):
     return node, children(node.process.pid)[0]
 
 
+@scenario
 def the_first_process_reaps_orphans(scene):
     node, first = as_first_process(scene, before="(sleep 600 &); ")
     orphan = children(first)[0]
@@ -47,6 +48,7 @@ def the_first_process_reaps_orphans(scene):
     contains(node.log(), "HT-NODE-STOPPED")
 
 
+@scenario
 def the_first_process_keeps_no_cookie_and_reports_a_kill(scene):
     with open(scene.make_cookie(), encoding="ascii") as file:
         cookie = scene.env["SECRET"] = file.read().strip()
@@ -60,6 +62,7 @@ def the_first_process_keeps_no_cookie_and_reports_a_kill(scene):
     equal(node.wait(), 128 + signal.SIGKILL, "the exit status")
 
 
+@scenario
 def a_forbidden_system_call_is_named(scene):
     if is_sanitized(scene):
         raise Skipped("the sanitizers are not tested under a filter")
@@ -72,8 +75,3 @@ def a_forbidden_system_call_is_named(scene):
             raise Skipped("no seccomp filter can be installed here")
         equal(result.returncode, 1, "the exit status")
         contains(result.stderr, f"the system call {name} fails: Operation not permitted")
-
-
-TABLE = [(fn.__name__, fn) for fn in (
-    the_first_process_reaps_orphans, the_first_process_keeps_no_cookie_and_reports_a_kill,
-    a_forbidden_system_call_is_named)]

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Nodes that find each other: scenarios, named in the table of scenarios.py."""
+"""Nodes that find each other.  These scenarios belong to the suite "nodes"."""
 import os
 import shutil
 import signal
@@ -7,7 +7,8 @@ import socket
 import subprocess
 from http.client import HTTPConnection
 
-from harness import Skipped, contains, equal, until
+from harness import Skipped, contains, equal, scenario, until
+from harness.store import ip
 
 
 def namespace(what):
@@ -27,16 +28,6 @@ def with_file(path, instead):
     """The beginning of a command that sees another file in its place."""
     return [*namespace("m"), "sh", "-c",
             'mount --bind "$0" %s && exec "$@"' % path, instead]
-
-
-def ip(*args, check=True):
-    if not shutil.which("ip"):
-        raise Skipped("there is no `ip` (iproute2) here")
-    p = subprocess.run(["ip", *args], stdout=subprocess.PIPE,
-                       stderr=subprocess.STDOUT, check=False)
-    if check and p.returncode != 0:
-        raise Skipped("no network can be made here: ip %s: %s"
-                      % (" ".join(args), p.stdout.decode().strip()))
 
 
 def free_port(scene):
@@ -63,6 +54,7 @@ address = %s
     return scene.node(name, prefix=prefix, config=config, port=None)
 
 
+@scenario
 def one_name_for_many(scene):
     """As behind a headless service: one name stands for all nodes, and each is
     given only that."""
@@ -80,6 +72,7 @@ def one_name_for_many(scene):
           lambda: all(len(n.peers()) == count - 1 for n in nodes))
 
 
+@scenario
 def file_of_addresses(scene):
     """Any script may write it; what is wrong in it disconnects nobody."""
     peers = scene.write("peers", "")
@@ -104,12 +97,11 @@ def name_server(scene, address, *args, prefix=()):
     dnsmasq = shutil.which("dnsmasq", path="/usr/sbin:/usr/local/sbin:/usr/bin")
     if dnsmasq is None:
         raise Skipped("there is no dnsmasq here")
-    server = subprocess.Popen(
-        [*prefix, dnsmasq, "--keep-in-foreground", "--conf-file=/dev/null",
-         "--no-resolv", "--no-hosts", "--user=root", "--pid-file=",
-         "--bind-interfaces", "--listen-address=" + address, *args],
+    server = scene.spawn(
+        *prefix, dnsmasq, "--keep-in-foreground", "--conf-file=/dev/null",
+        "--no-resolv", "--no-hosts", "--user=root", "--pid-file=",
+        "--bind-interfaces", "--listen-address=" + address, *args,
         stderr=subprocess.DEVNULL)
-    scene.cleanups.append(lambda: (server.kill(), server.wait()))
     return server
 
 
@@ -124,16 +116,15 @@ def answers_dns(address):
             return False
 
 
+@scenario
 def srv_records(scene):
     """As Consul and Nomad have them: each node with a port of its own."""
     # A network of their own, since name servers have port 53.
     resolv = scene.write("resolv.conf", "nameserver 127.0.0.1\n", 0o644)
     begin = namespace("nm")
-    holder = subprocess.Popen(
-        [*begin, "sh", "-c", "ip link set lo up && mount --bind \"$0\" "
-         "/etc/resolv.conf && echo ready && exec sleep 1000", resolv],
-        stdout=subprocess.PIPE)
-    scene.cleanups.append(lambda: (holder.kill(), holder.communicate()))
+    holder = scene.spawn(
+        *begin, "sh", "-c", "ip link set lo up && mount --bind \"$0\" "
+        "/etc/resolv.conf && echo ready && exec sleep 1000", resolv, stdout=subprocess.PIPE)
     equal(holder.stdout.readline(), b"ready\n", "a network of its own")
     inside = ["nsenter", "-t", str(holder.pid), "-n", "-m"]
     inside += ["-U", "--preserve-credentials"] if "-r" in begin else []
@@ -184,6 +175,7 @@ class Network:
         return ["ip", "netns", "exec", name]
 
 
+@scenario
 def local_network(scene):
     """Who has the same cookie is found; another cluster is left alone."""
     network = Network(scene, 213)
@@ -205,6 +197,7 @@ def local_network(scene):
     equal(stranger.peers(), {})
 
 
+@scenario
 def kubernetes(scene):
     """config/kubernetes.yaml without Kubernetes: pods with addresses of their
     own, the same configuration, DNS answers, probes and signals."""

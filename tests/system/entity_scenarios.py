@@ -6,14 +6,11 @@ Calls have the default timeout; see under_load().  The longest call is shown.
 import json
 import os
 import signal
-import sys
 import time
 
-from entity_harness import HERE, Hosts, Load, Postgres, total
-from harness import LIMIT_S, contains, equal, until
-
-sys.path.append(os.path.join(HERE, "../gateway"))
-from client import WebSocket, request  # noqa: E402
+from harness import LIMIT_S, contains, equal, named_scenario, scenario, until
+from harness.entities import Hosts, Load, Postgres, total
+from harness.web import WebSocket, request
 
 ENTITIES = 24
 
@@ -25,6 +22,7 @@ def count(node, name, method="Get"):
 # ---- addresses
 
 
+@scenario
 def alone(scene):
     a = scene.node("a", "--entities-alone", "--load", scene.plugin("entity"))
     for name in ("tally/alice", "tally/bob@example.org:1", "tally/ä ö"):
@@ -38,6 +36,7 @@ def alone(scene):
     a.stop()
 
 
+@scenario
 def commands(scene):
     hosts = Hosts(scene, size=2)
     caller = hosts.caller()
@@ -69,6 +68,7 @@ def commands(scene):
     until("it is no longer pinned", lambda: shard()["pinned"] == "")
 
 
+@scenario
 def clients(scene):
     hosts = Hosts(scene, size=1)
     scene.run("token", "key", "-o", "key")
@@ -170,23 +170,27 @@ def restart(hosts, load, index):
     hosts.settle()
 
 
-def of_follower_and_leader(fault):
-    def scenario(scene):
-        hosts = Hosts(scene)
-        under_load(hosts, lambda load: [fault(hosts, load, role()) for role in (hosts.follower, hosts.leader)])
-    return scenario
+@named_scenario("kill", kill)
+@named_scenario("freeze", freeze)
+@named_scenario("cut", cut)
+def of_follower_and_leader(scene, fault):
+    hosts = Hosts(scene)
+    under_load(hosts, lambda load: [fault(hosts, load, role()) for role in (hosts.follower, hosts.leader)])
 
 
+@scenario
 def rolling_restart(scene):
     hosts = Hosts(scene)
     under_load(hosts, lambda load: [restart(hosts, load, index) for index in hosts.nodes])
 
 
+@scenario
 def only_host_killed(scene):
     hosts = Hosts(scene, size=1)
     under_load(hosts, lambda load: (hosts.kill(1), hosts.start(1)), in_time=False)
 
 
+@scenario
 def first_call_after_a_fault(scene):
     """JSON needs the type's description, for which the frozen node is asked first."""
     hosts = Hosts(scene)
@@ -198,6 +202,7 @@ def first_call_after_a_fault(scene):
     equal(ws.get(60).get("payload", {}).get("n"), 1)
 
 
+@scenario
 def postgres(scene):
     server = Postgres(scene)
     hosts = Hosts(scene, server.conninfo)
@@ -208,8 +213,3 @@ def postgres(scene):
         hosts.kill(hosts.follower())
         server.do("start")
     under_load(hosts, faults, "row", in_time=False)
-
-
-TABLE = [(fault.__name__, of_follower_and_leader(fault)) for fault in (kill, freeze, cut)] + [
-    (scenario.__name__, scenario)
-    for scenario in (postgres, rolling_restart, only_host_killed, first_call_after_a_fault, commands, clients, alone)]

@@ -5,7 +5,7 @@ import os
 import shutil
 import subprocess
 
-from harness import LIMIT_S, Skipped, contains, equal
+from harness import LIMIT_S, Skipped, contains, equal, scenario
 
 USER = 4697
 AS_USER = ["setpriv", "--reuid", str(USER), "--regid", str(USER), "--clear-groups"]
@@ -30,6 +30,7 @@ def read(path):
         return file.read()
 
 
+@scenario
 def files_in_every_encoding(scene):
     """A node whose files are all saved in one of these ways joins a node with clean files."""
     scene.run("cert", "ca", "tls")
@@ -55,6 +56,7 @@ def files_in_every_encoding(scene):
     hub.sees(*others)
 
 
+@scenario
 def files_that_are_refused_name_the_cause(scene):
     cookie = read(scene.make_cookie())
     for data, words in ((cookie.encode("utf-32"), "UTF-32"),
@@ -69,6 +71,7 @@ def files_that_are_refused_name_the_cause(scene):
                            "--tls-key", "tls/a@test.key", "--tls-ca", save(scene, "ca", data), code=1).err, words)
 
 
+@scenario
 def a_store_under_a_literal_name_is_kept(scene):
     def start(directory):
         config = scene.write("a.conf", f"[kv]\ndirectory = {directory}\nbootstrap = yes\n")
@@ -88,6 +91,7 @@ def a_store_under_a_literal_name_is_kept(scene):
     contains(node.log(), "a.conf:2")
 
 
+@scenario
 def a_weak_cookie_keeps_its_bytes(scene):
     """The other nodes of its cluster have the mark as a part of their cookie."""
     marked = save(scene, "marked", codecs.BOM_UTF8 + b"secret\n")
@@ -110,6 +114,7 @@ def attempt(scene, *command):
     return done.stdout + done.stderr
 
 
+@scenario
 def secrets_that_belong_to_root(scene):
     check = [*AS_USER, program_for_user(scene), "cookie", "check", scene.make_cookie()]
     for owner, mode, words in ((0, 0o440, "good"), (0, 0o444, "give it a group"), (0, 0o460, "by others"),
@@ -119,6 +124,7 @@ def secrets_that_belong_to_root(scene):
         contains(attempt(scene, *check), words)
 
 
+@scenario
 def secrets_in_a_secret_volume(scene):
     """The kubelet links each name into a hidden directory, and mounts the volume read-only."""
     check = [*AS_USER, program_for_user(scene), "cookie", "check"]
@@ -138,6 +144,7 @@ def secrets_in_a_secret_volume(scene):
     contains(attempt(scene, *check, volume + "/cookie"), "by others")
 
 
+@scenario
 def commands_find_a_node_without_a_runtime_directory(scene):
     if os.access("/run/hardtack", os.F_OK) or os.access(f"/run/user/{os.geteuid()}/hardtack.sock", os.F_OK):
         raise Skipped("this machine has a node of its own")
@@ -168,6 +175,7 @@ def commands_find_a_node_without_a_runtime_directory(scene):
     contains(log_of_start(lambda: None), "not this user's alone")
 
 
+@scenario
 def threads_follow_the_affinity_mask(scene):
     if len(os.sched_getaffinity(0)) < 2 or not shutil.which("taskset"):
         raise Skipped("needs two processors and taskset")
@@ -175,9 +183,3 @@ def threads_follow_the_affinity_mask(scene):
     node = scene.node("a", prefix=["taskset", "-c", str(min(os.sched_getaffinity(0)))], config=config, port=None)
     node.logged("HT-GATEWAY-READY")
     contains(node.log(), " loops=1\n")  # the gateway has one for each scheduler
-
-
-TABLE = [(scenario.__name__, scenario) for scenario in (
-    files_in_every_encoding, files_that_are_refused_name_the_cause, a_store_under_a_literal_name_is_kept,
-    a_weak_cookie_keeps_its_bytes, secrets_that_belong_to_root, secrets_in_a_secret_volume,
-    commands_find_a_node_without_a_runtime_directory, threads_follow_the_affinity_mask)]

@@ -8,15 +8,11 @@ import json
 import os
 import signal
 import socket
-import sys
 from pathlib import Path
 
-from harness import LIMIT_S, Failed, Skipped, equal, until
+from harness import LIMIT_S, ROOT, Failed, Skipped, equal, scenario, until
+from harness.web import WebSocket
 from json_scenarios import INCLUDE, KNOWN, SOURCES, python_with_protobuf, run
-
-TOP = Path(__file__).resolve().parents[2]
-sys.path.insert(0, str(TOP / "tests/gateway"))
-from client import WebSocket
 
 METHODS = ["Unpack", "UnpackOld", "Pack", "Publish", "Merge", "Time", "Tell", "Secret"]
 CONFIG = """
@@ -184,9 +180,10 @@ def from_a_subprocess(scene):
     node.stop()
 
 
+@scenario
 def forms_against_protobuf_and_a_validator(scene):
     python = python_with_protobuf()
-    run(scene, str(TOP / "scripts/python-tools"))
+    run(scene, str(ROOT / "scripts/python-tools"))
     scene.run("token", "key", "-o", "token.key")
     b = scene.node("b", "--load", build_plugin(scene, "forms.so") + ":entities", "--cookie-file", scene.make_cookie(),
                    config=scene.write("b.conf", "[kv]\ndirectory = kv\nbootstrap = yes\n"))
@@ -197,9 +194,6 @@ def forms_against_protobuf_and_a_validator(scene):
     a_watch_after_a_resume(scene, a)
     names += [two_versions_of_a_type(scene, b), a_silent_node(scene, b)]
     from_a_subprocess(scene)
-    run(scene, str(TOP / "build/python-tools/bin/python"), SOURCES + "/openapi.py", "calls.json", *names)
+    run(scene, str(ROOT / "build/python-tools/bin/python"), SOURCES + "/openapi.py", "calls.json", *names)
     a.stop()
     b.stop()
-
-
-TABLE = [(scenario.__name__, scenario) for scenario in (forms_against_protobuf_and_a_validator,)]

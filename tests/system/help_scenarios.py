@@ -2,9 +2,10 @@
 """The command line explains its commands and its refusals, and waits for the host of an entity."""
 import concurrent.futures
 
-from harness import contains, equal, until
+from harness import contains, equal, scenario, until
 
 
+@scenario
 def help_shows_a_command(scene):
     for names in ([], ["call"], ["kv"], ["kv", "get"], ["entities"], ["entities", "move"]):
         equal(scene.run("help", *names).out, scene.run(*names, "--help").out, names)
@@ -14,6 +15,7 @@ def help_shows_a_command(scene):
     contains(scene.run("help", "help").out, "usage: hardtack COMMAND")
 
 
+@scenario
 def typos_get_a_suggestion(scene):
     for typed, meant in (("stauts", "status"), ("cal", "call"), ("NODES", "nodes"),
                          ("entites", "entities"), ("kv gte", "kv get"), ("help clal", "call")):
@@ -22,12 +24,14 @@ def typos_get_a_suggestion(scene):
         contains(scene.run(typed, code=2).err, "`hardtack --help` lists them")
 
 
+@scenario
 def refusals_name_the_method(scene):
     a = scene.node("a")
     contains(a.run("call", "hardtack.admin", "Stauts", "--text", "x", "--json", code=1).json()["reason"],
              "no such method: Stauts")
 
 
+@scenario
 def call_waits_for_a_host(scene):
     plugin = scene.plugin("entity")
     a = scene.node("a", "--load", plugin + ":none", "--kv-directory", scene.path("kv"), "--kv-bootstrap")
@@ -53,7 +57,3 @@ def call_waits_for_a_host(scene):
         until("the command has asked for a host several times", has_asked_again)
         scene.node("other", "--load", plugin, "--connect", a.address())
         equal(call.result().json()["n"], 1)
-
-
-TABLE = [(fn.__name__, fn) for fn in (help_shows_a_command, typos_get_a_suggestion, refusals_name_the_method,
-                                      call_waits_for_a_host)]

@@ -16,8 +16,8 @@ import subprocess
 import threading
 import urllib.parse
 
-from harness import Skipped, contains, equal, until
-from web_certificate import certificate
+from harness import Skipped, contains, equal, scenario, until
+from harness.certificates import certificate, openssl
 
 KEYS = b'{"keys":[{"kty":"OKP","crv":"Ed25519","x":"11qYAYKxCrfVS_7TyWQHOg7hcvPapiMlrwIaaPcHURo"}]}'
 GOT_KEYS = "HT-GATEWAY-KEYS"
@@ -131,6 +131,7 @@ def start_error(scene, text, **variables):
                          code=1).err
 
 
+@scenario
 def http_client_proxies(scene):
     """A proxy is used only if a setting says so."""
     tls = certificate(scene, "server")
@@ -155,6 +156,7 @@ def http_client_proxies(scene):
     equal(('"http://...@127.0.0.1' in error, "s3cr3t" in error), (True, False), error)
 
 
+@scenario
 def http_client_plain_loopback_is_direct(scene):
     """Keys without TLS are trusted because they stay on this machine, so no proxy gets to see them."""
     server, proxy = Server(scene), Server(scene)
@@ -171,44 +173,36 @@ def http_client_plain_loopback_is_direct(scene):
     equal([path for path, _ in proxy.requests], [f"127.0.0.1:{secure.server_port}"])
 
 
-def signed(scene, name, by, extension):
-    paths = scene.path(name + ".pem"), scene.path(name + ".key")
-    subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-subj", "/CN=" + name,
-                    "-CA", by[0], "-CAkey", by[1], "-addext", extension, "-out", paths[0], "-keyout", paths[1]],
-                   check=True, capture_output=True)
-    os.chmod(paths[0], 0o644)
-    return paths
-
-
+@scenario
 def http_client_authorities(scene):
     """An intermediate authority is enough, and `ca` takes the place of the system's authorities."""
     root, other = certificate(scene, "root"), certificate(scene, "other")
-    middle = signed(scene, "middle", root, "keyUsage=keyCertSign")
-    server = Server(scene, signed(scene, "server", middle, "subjectAltName=IP:127.0.0.1"))
+    middle = certificate(scene, "middle", by=root, extension="keyUsage=keyCertSign")
+    server = Server(scene, certificate(scene, "server", by=middle))
     works(both(scene, server, f"ca = {middle[0]}"))
     os.mkdir(folder := scene.path("hashed"))
     shutil.copy(middle[0], folder)
-    subprocess.run(["openssl", "rehash", folder], check=True)
+    openssl("rehash", folder)
     works(both(scene, server, SSL_CERT_FILE=middle[0]))
     works(both(scene, server, SSL_CERT_FILE=scene.path("none"), SSL_CERT_DIR=folder))
     fails(both(scene, server, f"ca = {other[0]}", SSL_CERT_FILE=middle[0], SSL_CERT_DIR=folder), "its certificate is refused")
 
 
+@scenario
 def http_client_rejected_authority(scene):
     """A file of authorities may say for each whether it is trusted or rejected."""
     root = certificate(scene, "root")
-    server = Server(scene, signed(scene, "server", root, "subjectAltName=IP:127.0.0.1"))
+    server = Server(scene, certificate(scene, "server", by=root))
 
     def marked(how):
-        done = subprocess.run(["openssl", "x509", "-in", root[0], "-add" + how, "serverAuth"],
-                              check=True, capture_output=True, text=True)
-        return "ca = " + scene.write(how, done.stdout, 0o644)
+        return "ca = " + scene.write(how, openssl("x509", "-in", root[0], "-add" + how, "serverAuth"), 0o644)
 
     fails(both(scene, server, marked("reject")), "its certificate is refused: certificate rejected")
     equal(server.requests, [])
     works(both(scene, server, marked("trust")))
 
 
+@scenario
 def http_client_authorities_of_rhel(scene):
     """The system's authorities are found where neither OpenSSL nor libcurl was built to look."""
     tls = certificate(scene, "server")
@@ -229,11 +223,12 @@ def http_client_authorities_of_rhel(scene):
     works(node)
 
 
+@scenario
 def http_client_certificates(scene):
     """The node shows its certificate with the chain, and notices a renewed one."""
     tls, root, stranger = (certificate(scene, name) for name in ("server", "root", "stranger"))
-    middle = signed(scene, "middle", root, "keyUsage=keyCertSign")
-    leaf, key = signed(scene, "client", middle, "extendedKeyUsage=clientAuth")
+    middle = certificate(scene, "middle", by=root, extension="keyUsage=keyCertSign")
+    leaf, key = certificate(scene, "client", by=middle, extension="extendedKeyUsage=clientAuth")
     chain = scene.write("chain", pathlib.Path(leaf).read_text() + pathlib.Path(middle[0]).read_text(), 0o644)
     server = Server(scene, tls, clients=root[0])
     node = fails(both(scene, server, f"ca = {tls[0]}\ncertificate = {stranger[0]}\nprivate_key = {stranger[1]}"), "")
@@ -252,6 +247,7 @@ def http_client_certificates(scene):
     contains(start_error(scene, trace + f"certificate = {chain}"), "certificate and private_key go together")
 
 
+@scenario
 def http_client_answers(scene):
     """Redirects, gzip and limits.  A failure is logged once, and again when its cause changes."""
     tls = certificate(scene, "server")
@@ -286,6 +282,7 @@ def http_client_answers(scene):
     node.stop()
 
 
+@scenario
 def http_client_collector_changes(scene):
     server = Server(scene)
     server.answers["/v1/traces"] = answer(status=503)
@@ -298,6 +295,7 @@ def http_client_collector_changes(scene):
     node.stop()
 
 
+@scenario
 def http_client_missing_libraries(scene):
     """Only a node that needs a library loads it, and it says at its start if it cannot."""
     server = Server(scene)
@@ -316,9 +314,3 @@ def http_client_missing_libraries(scene):
     contains(start_error(scene, issuer(server.url), **no_curl), "[issuer i]: it needs the library libcurl.so.4")
     contains(start_error(scene, f"[trace]\ncollector = {server.url}", **no_curl), "spans: it needs the library libcurl.so.4")
     start(scene, "", OTEL_EXPORTER_OTLP_ENDPOINT=server.url, **no_curl).logged("it is ignored, because it needs the library libcurl")
-
-
-TABLE = [(scenario.__name__, scenario) for scenario in (
-    http_client_proxies, http_client_plain_loopback_is_direct, http_client_authorities, http_client_rejected_authority,
-    http_client_authorities_of_rhel, http_client_certificates,
-    http_client_answers, http_client_collector_changes, http_client_missing_libraries)]

@@ -6,14 +6,11 @@ The hosts run fragile_plugin.c under the name "shop".
 import glob
 import json
 import os
-import sys
 
-from entity_harness import HERE, Hosts, Load, Postgres, run_load, total
-from harness import LIMIT_S, Skipped, contains, equal, until
-from subprocess_harness import expect_faults
-
-sys.path.append(os.path.join(HERE, "../gateway"))
-from client import request
+from harness import LIMIT_S, ROOT, Skipped, contains, equal, scenario, until
+from harness.entities import Hosts, Load, Postgres, run_load, total
+from harness.subprocesses import expect_faults
+from harness.web import request
 
 ENTITIES = 16
 CRASHED = "HT-SUBPROCESS-CRASHED"
@@ -106,6 +103,7 @@ def poison(hosts, kinds):
 # ---- crashes
 
 
+@scenario
 def poison_calls(scene):
     hosts = Shops(scene, size=2)
     under_load(hosts, poison(hosts, ["null", "late", "exit", "kill"]))
@@ -113,7 +111,7 @@ def poison_calls(scene):
 
 def old_build():
     """The build folder of release 0.2.0, which `make compat` makes."""
-    builds = glob.glob(os.environ.get("HARDTACK_OLD_BUILD", os.path.join(HERE, "../../build/releases/b7a53ca*/build/debug")))
+    builds = glob.glob(os.environ.get("HARDTACK_OLD_BUILD", os.path.join(ROOT, "build/releases/b7a53ca*/build/debug")))
     if not builds or not os.path.exists(os.path.join(builds[0], "tests/system/entity_plugin.so")):
         raise Skipped("release 0.2.0 is not built; run `make compat`, or set HARDTACK_OLD_BUILD")
     return os.path.abspath(builds[0])
@@ -128,6 +126,7 @@ def old_node(scene, hosts, args):
     return node
 
 
+@scenario
 def old_caller(scene):
     hosts = Shops(scene, size=2)
     caller = old_node(scene, hosts, ":none")
@@ -142,6 +141,7 @@ def crash_and_upgrade(hosts):
     under_load(hosts, faults)
 
 
+@scenario
 def own_storage(scene):
     os.mkdir(scene.path("records"))
     hosts = Shops(scene, scene.path("records"), size=1)
@@ -151,6 +151,7 @@ def own_storage(scene):
     contains(hosts.nodes[1].run("entities", "ids", "tally", code=1).err, "lacks the function `list`")
 
 
+@scenario
 def postgres(scene):
     hosts = Shops(scene, Postgres(scene).conninfo, size=1)
     crash_and_upgrade(hosts)
@@ -160,6 +161,7 @@ def postgres(scene):
     equal(node.run("entities", "state", "tally/poisoned0").json()["n"], 1)
 
 
+@scenario
 def in_memory(scene):
     """Every function of entity.h, and crashes outside of a call's handler."""
     a = alone(scene)
@@ -181,6 +183,7 @@ def in_memory(scene):
     a.stop()
 
 
+@scenario
 def handlers_that_wait(scene):
     a = alone(scene, variant="0w")
     equal(do(a, "tally/a", what="call", to="tally/b", inner={}), 1)
@@ -190,6 +193,7 @@ def handlers_that_wait(scene):
     equal(count(a, "tally/a"), 1)
 
 
+@scenario
 def whole_program(scene):
     """The example calls ht_entity_start() itself."""
     config = scene.write("a.conf", f"[security]\ncookie_file = {scene.make_cookie()}\n"
@@ -202,6 +206,7 @@ def whole_program(scene):
     a.stop()
 
 
+@scenario
 def poison_post(scene):
     a = alone(scene)
     do(a, "tally/a", what="post", to="tally/b", inner={"what": "null"})
@@ -211,6 +216,7 @@ def poison_post(scene):
     equal((crashes(a), count(a, "tally/b")), (2, 0))
 
 
+@scenario
 def no_process_for_a_lease(scene):
     """Without its database, the code does not start again."""
     server = Postgres(scene)
@@ -228,6 +234,7 @@ def no_process_for_a_lease(scene):
     equal(count(a, "tally/a"), 1)
 
 
+@scenario
 def leave(scene):
     hosts = Shops(scene, size=2)
     do(hosts.nodes[1], "tally/a", what="leave")
@@ -240,6 +247,7 @@ def leave(scene):
 # ---- upgrades
 
 
+@scenario
 def upgrades(scene):
     hosts = Shops(scene, size=2)
 
@@ -258,6 +266,7 @@ def upgrades(scene):
     equal({node.run("kv", "get", f"hardtack/entity/tally/version/{i}").out.strip() for i in (0, 1, 46, 47)}, {"1"})
 
 
+@scenario
 def broken_code_is_rolled_back(scene):
     hosts = Shops(scene, size=1, probation=f"{LIMIT_S}s")
 
@@ -268,6 +277,7 @@ def broken_code_is_rolled_back(scene):
     under_load(hosts, faults)
 
 
+@scenario
 def types_come_and_go(scene):
     install(scene)
     config = scene.write("a.conf", f"[security]\ncookie_file = {scene.make_cookie()}\n{section(scene)}")
@@ -304,11 +314,13 @@ def check_inspection(node, host, entities):
     contains(host.run("top", "--once").out, "tally/busy0")
 
 
+@scenario
 def inspect_in_memory(scene):
     a = scene.node("a", "--entities-alone", "--load", install(scene), "--load", scene.plugin("entity") + ":none")
     check_inspection(a, a, 620)
 
 
+@scenario
 def inspect_through_another_node(scene):
     hosts = Shops(scene, size=1)
     caller = hosts.caller()
@@ -318,6 +330,7 @@ def inspect_through_another_node(scene):
     until("it sleeps", lambda: not caller.run("entities", "where", "tally/n7", "--json").json()["awake"])
 
 
+@scenario
 def inspect_beside_an_old_host(scene):
     hosts = Hosts(scene, size=1)
     node, old = hosts.nodes[1], old_node(scene, hosts, "")
@@ -332,6 +345,7 @@ def inspect_beside_an_old_host(scene):
     equal(len(node.run("entities", "ids", "tally").out.splitlines()), 20)
 
 
+@scenario
 def inspection_is_for_administrators(scene):
     scene.run("cookie", "-o", "edge.cookie")
     config = scene.write("a.conf", f"[security]\ncookie_file = {scene.make_cookie()}\n"
@@ -343,9 +357,3 @@ def inspection_is_for_administrators(scene):
     scene.run("entities", "where", "tally/a", *edge)
     for args in (("ids", "tally"), ("state", "tally/a")):
         contains(scene.run("entities", *args, *edge, code=1).err, "for administrators")
-
-
-TABLE = [(scenario.__name__, scenario) for scenario in (
-    poison_calls, upgrades, postgres, own_storage, no_process_for_a_lease, broken_code_is_rolled_back, old_caller,
-    leave, poison_post, in_memory, handlers_that_wait, whole_program, types_come_and_go, inspect_in_memory,
-    inspect_through_another_node, inspect_beside_an_old_host, inspection_is_for_administrators)]

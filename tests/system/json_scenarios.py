@@ -5,7 +5,7 @@ import os
 import subprocess
 import sys
 
-from harness import LIMIT_S, Failed, Skipped
+from harness import LIMIT_S, Failed, Skipped, scenario
 
 SOURCES = os.path.join(os.path.dirname(os.path.abspath(__file__)), "json")
 INCLUDE = os.path.join(SOURCES, "../../../include")
@@ -41,6 +41,7 @@ def build_mirror(scene):
     return scene.path("mirror.so")
 
 
+@scenario
 def json_of_protobufs_printer(scene):
     """Seeded messages arrive unchanged, and so does our own output when it is sent back."""
     python = python_with_protobuf()
@@ -50,6 +51,3 @@ def json_of_protobufs_printer(scene):
     run(scene, python, SOURCES + "/printer.py", str(node.gateway),
         os.environ.get("JSON_SEED", "1"), os.environ.get("JSON_COUNT", "150"))
     node.stop()
-
-
-TABLE = [(scenario.__name__, scenario) for scenario in (json_of_protobufs_printer,)]

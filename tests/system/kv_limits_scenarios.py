@@ -7,8 +7,8 @@ import struct
 import subprocess
 import zlib
 
-from harness import contains, equal, until
-from kv_harness import Store
+from harness import contains, equal, scenario, until
+from harness.store import Store
 
 SMALL = "segment_bytes = 64KiB\n"
 META_SLOTS = (0, 4096)
@@ -52,6 +52,7 @@ def patch(path, at, data):
 
 # ---- the command line ------------------------------------------------------
 
+@scenario
 def transactions(scene):
     _, node = one_member(scene)
     steps = [{"put": {"key": "order", "text": "{[," * 30000}}]
@@ -71,6 +72,7 @@ def transactions(scene):
     contains(txn({"then": [{}] * 100000}, code=2).err, "too large")
 
 
+@scenario
 def first_release(scene):
     """The commands and fields that the first release had."""
     store, node = one_member(scene)
@@ -93,6 +95,7 @@ def first_release(scene):
 
 # ---- a full store ----------------------------------------------------------
 
+@scenario
 def full(scene):
     store, node = one_member(scene, "bytes = 64KiB\n")
     node.run("kv", "put", "a", "x" * 60000)
@@ -118,6 +121,7 @@ def stopped_with_snapshot(scene, value):
     return store, glob.glob(store.directory(1) + "/snap-0*")[0]
 
 
+@scenario
 def newer_versions(scene):
     store, snapshot = stopped_with_snapshot(scene, b"kept")
     meta, log = store.directory(1) + "/meta", max(glob.glob(store.directory(1) + "/log-0*"))
@@ -133,6 +137,7 @@ def newer_versions(scene):
     equal(store.nodes[1].run("kv", "get", "a").out, "kept\n")
 
 
+@scenario
 def newer_state(scene):
     """The store's own data, inside of the snapshot, has a version too."""
     store, snapshot = stopped_with_snapshot(scene, b"kept")
@@ -145,6 +150,7 @@ def newer_state(scene):
     contains(refusal(store, 1), "the store's state: has format version 7, and this release reads version 1")
 
 
+@scenario
 def damaged_snapshot(scene):
     store, snapshot = stopped_with_snapshot(scene, b"small")
     os.truncate(snapshot, os.path.getsize(snapshot) - 30)
@@ -168,6 +174,7 @@ def secret_of(directory):
         return file.read(80)[48:]
 
 
+@scenario
 def migration_alone(scene):
     store, _ = stopped_with_snapshot(scene, b"kept")
     to_version_1(store.directory(1))
@@ -176,6 +183,7 @@ def migration_alone(scene):
     store.replace(2)
 
 
+@scenario
 def migration(scene):
     store = Store(scene, size=2, settings=SMALL)
     one, two = store.nodes[1], store.nodes[2]
@@ -213,7 +221,3 @@ def migration(scene):
     equal(two.run("kv", "get", "a").out, "kept\n")
     contains(two.run("kv", "lease", "info", lease).out, "  a\n")
     store.write(2)
-
-
-TABLE = [(f.__name__, f) for f in (
-    transactions, first_release, full, newer_versions, newer_state, damaged_snapshot, migration_alone, migration)]

@@ -3,8 +3,8 @@
 import http.client
 import json
 
-from harness import LIMIT_S, contains, equal, until
-from kv_harness import FAST, Store
+from harness import LIMIT_S, contains, equal, scenario, until
+from harness.store import FAST, Store
 
 ROLE = """
 [role edge]
@@ -31,6 +31,7 @@ def lead(store, index):
           lambda: store.leader() == index or node.run("raft", "transfer", node.full, code=None).code == 0)
 
 
+@scenario
 def gateway(scene):
     store = Store(scene)
     options = [*FAST, "--gateway-port", "any", "--gateway-public"]
@@ -53,23 +54,27 @@ def gateway(scene):
     until("the gateway is ready again", lambda: web(front, "/readyz")[0] == 200)
 
 
+@scenario
 def gateway_for_entities(scene):
-    """Only a host shows that a name with a slash means an entity, and so needs the store."""
+    """Only a host or a setting shows that a name with a slash means an entity, and so needs the store."""
     options = [*FAST, "--gateway-port", "any", "--gateway-public", "tally/*"]
     plain = scene.node("plain", *options)
     alone = scene.node("alone", *options, "--entities-alone", "--load", scene.plugin("entity"))
     host = scene.node("host", *options, "--load", scene.plugin("entity"))
     front = scene.node("front", *options, "--connect", host.address())
-    for node in host, front:
+    told = scene.node("told", *options, "--gateway-needs-entities")
+    for node in host, front, told:
         until(node.name + " is not ready", lambda node=node: web(node, "/readyz")[0] == 503)
     for node in plain, alone:
         equal(web(node, "/readyz")[0], 200)
 
     member = Store(scene, size=1).nodes[1]
-    front.run("connect", member.address())
-    until("the gateway is ready", lambda: web(front, "/readyz")[0] == 200)
+    for node in front, told:
+        node.run("connect", member.address())
+        until(node.name + " is ready", lambda node=node: web(node, "/readyz")[0] == 200)
 
 
+@scenario
 def access_rules(scene):
     """The role may read but not write, whichever member leads."""
     scene.run("cookie", "-o", scene.path("edge-cookie"))
@@ -81,6 +86,3 @@ def access_rules(scene):
     contains(edge.run("kv", "put", "key", "changed", code=None).err, "access rules")
     store.nodes[2].logged("HT-NODE-DENIED")
     equal(store.nodes[1].run("kv", "get", "key").out, "as it was\n")
-
-
-TABLE = [(f.__name__, f) for f in (gateway, gateway_for_entities, access_rules)]

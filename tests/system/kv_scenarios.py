@@ -11,8 +11,9 @@ import signal
 import subprocess
 import time
 
-from harness import Failed, Skipped, contains, equal, until
-from kv_harness import Load, Namespaces, Store
+from harness import Failed, Skipped, contains, equal, scenario, until
+from harness.store import Namespaces, Store
+from kv_load import Load
 
 
 def put(key, text):
@@ -26,6 +27,7 @@ def txn(node, code=0, **request):
 
 # ---- what the program does -------------------------------------------------
 
+@scenario
 def commands(scene):
     store = Store(scene)
     one, two = store.nodes[1], store.nodes[2]
@@ -70,6 +72,7 @@ def commands(scene):
     equal(len(one.run("raft", "status", "--json").json()["members"]), 3)
 
 
+@scenario
 def foreign_text(scene):
     """What is stored neither controls a terminal nor looks like a command's own
     output; whoever asks for a value gets it as it is."""
@@ -90,6 +93,7 @@ def foreign_text(scene):
     os.close(slave)
 
 
+@scenario
 def watch(scene):
     store = Store(scene)
     one, two = store.nodes[1], store.nodes[2]
@@ -117,6 +121,7 @@ def watch(scene):
     one.run("kv", "get", "leased", code=1)
 
 
+@scenario
 def any_node(scene):
     """A node without a member answers; what it cannot know it does not say."""
     member = scene.node("member", "--kv-directory", scene.path("store"),
@@ -133,6 +138,7 @@ def any_node(scene):
 
 # ---- processes that die or stand still -------------------------------------
 
+@scenario
 def killed(scene):
     store = Store(scene)
     load = Load(store)
@@ -147,6 +153,7 @@ def killed(scene):
     store.same_everywhere()
 
 
+@scenario
 def all_killed(scene):
     """A power cut: everything that was acknowledged is on the disks."""
     store = Store(scene)
@@ -165,6 +172,7 @@ def all_killed(scene):
     store.same_everywhere()
 
 
+@scenario
 def stopped(scene):
     """A process that stands still is not told that it was deposed."""
     store = Store(scene)
@@ -184,18 +192,16 @@ def stopped(scene):
     store.same_everywhere()
 
 
+@scenario
 def follow(scene):
     """A program that watches keys gets each change once and in order, while the
     member that it asks dies or hangs."""
     store = Store(scene)
     store.nodes[1].run("kv", "put", "seen/0", "0")
     output = scene.path("follow.out")
-    with open(output, "wb") as out:
-        program = subprocess.Popen(
-            [os.path.join(scene.build, "examples/kv/follow"), "seen/",
-             scene.cookie, *(n.address() for n in store.nodes.values())],
-            stdin=subprocess.DEVNULL, stdout=out, env=scene.env)
-    scene.cleanups += [program.kill, program.wait]
+    scene.spawn(
+        os.path.join(scene.build, "examples/kv/follow"), "seen/", scene.cookie,
+        *(n.address() for n in store.nodes.values()), log=output, stderr=None)
     wanted = ["seen/0 = 0", "---- these are all"]
 
     def lines():
@@ -249,14 +255,17 @@ def partitions(store):
     store.same_everywhere()
 
 
+@scenario
 def partition_by_proxy(scene):
     partitions(Store(scene))
 
 
+@scenario
 def partition_by_namespace(scene):
     partitions(Store(scene, network=Namespaces(scene)))
 
 
+@scenario
 def one_way_cut(scene):
     """The leader is heard and hears nothing, then the other way round."""
     store = Store(scene, network=Namespaces(scene))
@@ -308,6 +317,7 @@ def fill_up(path):
     return lambda: os.unlink(filler)
 
 
+@scenario
 def disk_full(scene):
     """Writes stop with a clear error, reads go on, and nothing is lost."""
     disks = {i: small_disk(scene, "disk%d" % i, 96 << 20) for i in (1, 2, 3)}
@@ -335,6 +345,7 @@ def disk_full(scene):
     store.same_everywhere()
 
 
+@scenario
 def follower_disk_full(scene):
     """One full disk of three is a minority: nothing stops."""
     disk = small_disk(scene, "disk", 96 << 20)
@@ -353,6 +364,7 @@ def follower_disk_full(scene):
 
 # ---- membership ------------------------------------------------------------
 
+@scenario
 def leader_leaves(scene):
     """When a leader has ended by SIGTERM, another one leads already."""
     store = Store(scene)
@@ -367,6 +379,7 @@ def leader_leaves(scene):
     load.stop()
 
 
+@scenario
 def membership(scene):
     """All of it under load: add, transfer, remove, replace a dead one."""
     store = Store(scene)
@@ -406,6 +419,7 @@ def membership(scene):
 
 # ---- everything ------------------------------------------------------------
 
+@scenario
 def chaos(scene):
     """Five members, small snapshots, and one fault after the other: chosen at
     random, from a seed that is printed when it fails."""
@@ -467,6 +481,7 @@ def chaos(scene):
         raise Failed("HT_SEED=%d: %s" % (seed, e))
 
 
+@scenario
 def far_behind(scene):
     """Whoever missed more than the log holds gets a snapshot, under load."""
     store = Store(scene, settings="snapshot_entries = 200\n"
@@ -494,6 +509,7 @@ def fill_some(store, count=200, via=1):
         txn(store.nodes[via], then=[put("fill/%05d" % n, "x" * 100) for n in range(start, start + 100)])
 
 
+@scenario
 def damaged(scene):
     """A torn tail is repaired; damage in the middle is told, with its place."""
     store = Store(scene)
@@ -522,6 +538,7 @@ def damaged(scene):
     contains(refused.stdout.decode(), os.path.basename(logs[-1]))
 
 
+@scenario
 def journal(scene):
     """An actor that waits for the store writes batches, and drops the oldest or the newest."""
     store = Store(scene)
@@ -539,6 +556,7 @@ def journal(scene):
     equal(kept("errors/", "--keep-first")[:4000], ["errors/%012d" % n for n in range(1, 4001)])
 
 
+@scenario
 def backup(scene):
     store = Store(scene)
     fill_some(store)
@@ -558,10 +576,3 @@ def backup(scene):
     scene.write("notone", "not a backup")
     contains(scene.run("raft", "restore", scene.path("notone"),
                        scene.path("r2"), "alone@test", code=1).err, "notone")
-
-
-TABLE = [(f.__name__, f) for f in (
-    commands, any_node, foreign_text, watch, killed, all_killed, stopped,
-    follow, journal, partition_by_proxy,
-    partition_by_namespace, one_way_cut, disk_full, follower_disk_full,
-    leader_leaves, membership, chaos, far_behind, damaged, backup)]

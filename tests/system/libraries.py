@@ -3,7 +3,7 @@
 """usage: libraries.py BUILD
 
 Each library exports what its headers declare, and nothing else; the program
-exports those of all but PostgreSQL's, for its plugins.  Programs that are not
+exports those of all of them, for its plugins.  Programs that are not
 written in C can load the libraries while they run.
 """
 import glob
@@ -62,7 +62,7 @@ def main():
         if "asan" not in build and "tsan" not in build:  # a sanitizer must be loaded first
             wrong += load(path)
     program = {name for name in exported(build + "/bin/hardtack") if name.startswith("ht_")}
-    wrong += difference("hardtack", program, set().union(*names.values()) - names["hardtack-postgres"])
+    wrong += difference("hardtack", program, set().union(*names.values()))
     print("\n".join(wrong) or "%d functions of %d libraries" % (len(program), len(names)))
     return bool(wrong)
 

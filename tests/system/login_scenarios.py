@@ -5,18 +5,15 @@ import http.client
 import json
 import os
 import signal
-import sys
 import time
 import urllib.parse
 
-from entity_harness import HERE, Hosts
 from grpc_caller import grpc_call
-from harness import LIMIT_S, contains, equal, until
+from harness import LIMIT_S, contains, equal, scenario, until
+from harness.certificates import certificate
+from harness.entities import Hosts
+from harness.web import WebSocket, request
 from login_provider import Provider
-from web_certificate import certificate
-
-sys.path.append(os.path.join(HERE, "../gateway"))
-from client import WebSocket, request
 
 ANYBODY = "[clients all]\nclaim = *\ntargets = recorder, tally/{user}, group:of-{user}\n"
 GROUPS = [f"{i:036}" for i in range(200)]  # as many as Entra puts into a token
@@ -56,6 +53,7 @@ def subscriber(node, token):
     return client
 
 
+@scenario
 def login_rotation(scene):
     """Discovery over https, tokens from the provider's endpoint, new keys, a withdrawn key, and an outage."""
     tls = certificate(scene, "provider")
@@ -96,6 +94,7 @@ def login_rotation(scene):
     g.stop()
 
 
+@scenario
 def login_grpc(scene):
     """A gRPC call waits for a new key too."""
     provider = Provider(scene, "rsa-1")
@@ -111,6 +110,7 @@ def login_grpc(scene):
     g.stop()
 
 
+@scenario
 def login_refusals(scene):
     """Each wrong token gets its reason, and each algorithm works.  The keys are in a file."""
     provider = Provider(scene, "rsa-1")
@@ -165,6 +165,7 @@ def login_refusals(scene):
     g.stop()
 
 
+@scenario
 def login_access_tokens(scene):
     """Cognito's access tokens have client_id in place of aud, and those of RFC 9068 have a type."""
     provider = Provider(scene, "rsa-1")
@@ -180,6 +181,7 @@ def login_access_tokens(scene):
         refused(h, token, "not at+jwt")
 
 
+@scenario
 def login_last_key(scene):
     """A removed key ends its tokens, also if no usable key is left, or too many."""
     provider = Provider(scene, "rsa-1")
@@ -211,6 +213,7 @@ def login_last_key(scene):
     check(gateway(scene, issuer(provider) + ANYBODY, name="h"), ['{"keys":[]}', '{"keys":[{"kty":"new"}]}', too_many])
 
 
+@scenario
 def login_last_own_key(scene):
     """The same holds for the gateway's own key, even in a reload that fails for another file."""
     key_file, pages = scene.path("token.key"), scene.path("pages")
@@ -228,6 +231,7 @@ def login_last_own_key(scene):
     g.stop()
 
 
+@scenario
 def login_rules(scene):
     """The subjects and claims of well-known providers feed the rules, and widen none."""
     provider = Provider(scene, "rsa-1")
@@ -257,6 +261,7 @@ def login_rules(scene):
     g.stop()
 
 
+@scenario
 def login_unknown_keys(scene):
     """A flood of unknown keys causes few fetches, and does not keep a new key out."""
     provider = Provider(scene, "rsa-1")
@@ -295,6 +300,7 @@ def login_unknown_keys(scene):
     g.stop()
 
 
+@scenario
 def login_bad_issuers(scene):
     """Wrong settings stop the start.  A server that cannot be trusted gives no keys."""
     tls = certificate(scene, "provider", "DNS:other.test")
@@ -326,6 +332,7 @@ def login_bad_issuers(scene):
     d.stop()
 
 
+@scenario
 def login_event_source(scene):
     """The cookie opens /events for trusted pages, and nothing else."""
     provider = Provider(scene, "rsa-1")
@@ -360,8 +367,3 @@ def login_event_source(scene):
     equal(send("POST", "/events/login", Authorization="Bearer " + token, Origin="https://evil.test").status, 403)
     equal({"Max-Age=0" in line for line in send("POST", "/events/logout").headers.get_all("Set-Cookie")}, {True})
     g.stop()
-
-
-TABLE = [(scenario.__name__, scenario) for scenario in (
-    login_rotation, login_grpc, login_refusals, login_access_tokens, login_last_key, login_last_own_key, login_rules,
-    login_unknown_keys, login_bad_issuers, login_event_source)]

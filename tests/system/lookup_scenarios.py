@@ -5,7 +5,7 @@ import subprocess
 import sys
 
 from discovery import member, name_server, namespace, with_file
-from harness import Skipped, equal, until
+from harness import Skipped, equal, scenario, until
 from trace_scenarios import Collector
 
 # A name server that takes questions and never answers.  It says when the first one has come.
@@ -22,8 +22,7 @@ with socket.socket(type=socket.SOCK_DGRAM) as s:
 
 def helper(scene, *command):
     """Starts a command, and waits until it has said "ready"."""
-    process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE)
-    scene.cleanups.append(lambda: (process.kill(), process.communicate()))
+    process = scene.spawn(*command, stdin=subprocess.PIPE, stdout=subprocess.PIPE)
     equal(process.stdout.readline(), b"ready\n", command[0])
     return process
 
@@ -38,6 +37,7 @@ def own_network(scene, resolv_conf, hosts=""):
     return ["nsenter", "-t", str(holder.pid), "-n", "-m", *(["-U", "--preserve-credentials"] if "-r" in begin else [])]
 
 
+@scenario
 def lookup_second_server(scene):
     """Each answer comes after the node has given its attempt up."""
     inside = own_network(scene, "nameserver 127.0.0.2\nnameserver 127.0.0.1\noptions timeout:2\n")
@@ -51,6 +51,7 @@ def lookup_second_server(scene):
     a.sees(b)
 
 
+@scenario
 def lookup_srv_targets(scene):
     """A wildcard below a search domain does not catch the targets, and /etc/hosts still counts for them."""
     inside = own_network(scene, "nameserver 127.0.0.1\nsearch corp.test\noptions ndots:5\n", "127.0.0.1 c.nodes.test\n")
@@ -63,6 +64,7 @@ def lookup_srv_targets(scene):
     scene.node("a", "--connect", "srv:_hardtack._tcp.test.", prefix=inside).sees(b, c)
 
 
+@scenario
 def lookup_never_holds_up_the_stop(scene):
     """The lookup of the collector would take 150 s."""
     inside = own_network(scene, "nameserver 127.0.0.2\noptions timeout:30 attempts:5\n")
@@ -74,6 +76,7 @@ def lookup_never_holds_up_the_stop(scene):
     a.stop()
 
 
+@scenario
 def lookup_all_addresses_of_a_collector(scene):
     """The collector listens at the last address of its name."""
     collector = Collector(scene)
@@ -88,7 +91,3 @@ def lookup_all_addresses_of_a_collector(scene):
                    f"http://collector:{collector.server_port}", prefix=with_file("/etc/hosts", hosts))
     a.run("call", "calculator", "Add")
     until("a span arrives", collector.spans)
-
-
-TABLE = [(scenario.__name__, scenario) for scenario in (
-    lookup_second_server, lookup_srv_targets, lookup_never_holds_up_the_stop, lookup_all_addresses_of_a_collector)]

@@ -11,16 +11,14 @@ import re
 import select
 import shlex
 import signal
-import socket
 import subprocess
 from pathlib import Path
 
-from harness import LIMIT_S, Failed, contains, until
+from harness import LIMIT_S, ROOT, Failed, contains, named_scenario, until
 
-TOP = Path(__file__).resolve().parents[2]
 FILE = re.compile(r"^<!-- copy of (\S+) -->\n```\w+\n(.*?)^```$", re.MULTILINE | re.DOTALL)
 # These commands change nothing, so they are repeated until the cluster has got that far.
-READS = re.compile(r"grep |hardtack nodes|hardtack call .* (Get|Greet)$")
+READS = re.compile(r"grep |hardtack nodes|hardtack kinds|hardtack call .* (Get|Greet)$")
 END = "end of the command, status "
 
 
@@ -29,7 +27,7 @@ class Terminal:
 
     def __init__(self, scene):
         self.shell = subprocess.Popen(["bash"], stdin=subprocess.PIPE, stdout=subprocess.PIPE,
-                                      stderr=subprocess.STDOUT, bufsize=0, cwd=TOP, env=scene.env,
+                                      stderr=subprocess.STDOUT, bufsize=0, cwd=ROOT, env=scene.env,
                                       start_new_session=True)
         scene.cleanups.append(self.close)
         # `make install` must use the build under test as it is.  DESTDIR keeps it from running ldconfig.
@@ -52,15 +50,6 @@ class Terminal:
         with contextlib.suppress(ProcessLookupError):
             os.killpg(self.shell.pid, signal.SIGKILL)
         self.shell.communicate()
-
-
-def reserve_port(scene):
-    """A socket that is bound but does not listen keeps the port for a node, also between its restarts."""
-    holder = socket.socket()
-    scene.cleanups.append(holder.close)
-    holder.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-    holder.bind(("127.0.0.1", 0))
-    return holder.getsockname()[1]
 
 
 def commands(page):
@@ -91,7 +80,7 @@ def check(terminal, command, output):
 
 
 def follow(scene, name):
-    page = (TOP / name).read_text(encoding="utf-8").replace("4697", str(reserve_port(scene)))
+    page = (ROOT / name).read_text(encoding="utf-8").replace("4697", str(scene.reserve_port()))
     terminal = Terminal(scene)
     count = 0
     for command, output in commands(page):
@@ -112,22 +101,22 @@ def follow(scene, name):
     scene.note = f"{count} commands"
 
 
+@named_scenario("manual_readme")
 def readme(scene):
     follow(scene, "README.md")
 
 
+@named_scenario("manual_tutorial")
 def tutorial(scene):
     follow(scene, "docs/tutorial.md")
 
 
+@named_scenario("manual_ci_runs_the_other_commands")
 def ci_runs_the_other_commands(_scene):
     """The commands of `sh` blocks build and test everything, so they are steps of CI."""
-    steps = (TOP / ".ci/run").read_text(encoding="utf-8").replace(" --no-print-directory", "")
+    steps = (ROOT / ".ci/run").read_text(encoding="utf-8").replace(" --no-print-directory", "")
     for name in ("README.md", "docs/tutorial.md"):
-        page = (TOP / name).read_text(encoding="utf-8")
+        page = (ROOT / name).read_text(encoding="utf-8")
         for block in re.findall(r"^```sh\n(.*?)^```$", page, re.MULTILINE | re.DOTALL):
             for line in block.splitlines():
                 contains(steps, '" ' + line.partition("#")[0].strip())
-
-
-TABLE = [("manual_" + fn.__name__, fn) for fn in (readme, tutorial, ci_runs_the_other_commands)]

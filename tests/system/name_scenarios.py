@@ -2,17 +2,17 @@
 """Clients without a name, and two servers with one name."""
 import subprocess
 
-from harness import LIMIT_S, Node, contains, equal, until
+from harness import Node, contains, equal, scenario, until
 from subprocess_scenarios import readiness
 
 
+@scenario
 def clients_without_a_name_overlap(scene):
     a = scene.node("a")
     config = scene.write("client.conf", f"[node]\nhidden = yes\nhostname = test\n[security]\ncookie_file = {scene.cookie}\n"
                          f"[peer a]\naddress = {a.address()}\n")
     for _ in range(2):
-        client = subprocess.Popen([scene.program, "start", "--config", config], stderr=subprocess.DEVNULL, env=scene.env)
-        scene.cleanups.append(lambda client=client: (client.kill(), client.wait(LIMIT_S)))
+        scene.spawn(scene.program, "start", "--config", config, stderr=subprocess.DEVNULL)
 
     def clients():
         return {row["name"] for row in a.run("nodes", "--json").json()
@@ -23,6 +23,7 @@ def clients_without_a_name_overlap(scene):
     contains(scene.run("start", "--no-config", "--cookie-file", scene.cookie, code=1).err, 'needs a setting "name"')
 
 
+@scenario
 def the_older_of_two_namesakes_is_not_ready(scene):
     a = scene.node("a")
     older = scene.node("b", "--connect", a.address(), "--gateway-port", "any")
@@ -35,6 +36,3 @@ def the_older_of_two_namesakes_is_not_ready(scene):
     newer.stop()
     until("the older node is ready again", lambda: readiness(older) == 200)
     equal("HT-NODE-NAMESAKE" in newer.log(), False, "the newer node has warned")
-
-
-TABLE = [(fn.__name__, fn) for fn in (clients_without_a_name_overlap, the_older_of_two_namesakes_is_not_ready)]

@@ -4,20 +4,16 @@ tests/otel/run.py checks the same spans with the real collector."""
 import http.client
 import http.server
 import json
-import os
 import re
 import socket
 import ssl
-import sys
 import threading
 
-from entity_harness import HERE, Hosts
 from grpc_caller import grpc_call
-from harness import LIMIT_S, contains, equal, until
-from web_certificate import certificate
-
-sys.path.append(os.path.join(HERE, "../gateway"))
-from client import WebSocket, request
+from harness import LIMIT_S, contains, equal, scenario, until
+from harness.certificates import certificate
+from harness.entities import Hosts
+from harness.web import WebSocket, request
 
 PARENT = "00f067aa0ba902b7"
 
@@ -124,12 +120,14 @@ def check_conventions(scene, options, bodies):
     a.stop()
 
 
+@scenario
 def otel_conventions(scene):
     tls = certificate(scene, "collector")
     collector = Collector(scene, tls)
     check_conventions(scene, ["--trace-collector", collector.url, "--trace-ca", tls[0]], collector.bodies)
 
 
+@scenario
 def otel_grpc(scene):
     collector = Collector(scene)
     a = started(scene, "a", {}, "--trace-collector", collector.url, "--gateway-port", "any", "--gateway-public", "calculator")
@@ -148,6 +146,7 @@ def otel_grpc(scene):
     a.stop()
 
 
+@scenario
 def otel_state_of_entities(scene):
     """A tracestate in two headers reaches an entity and the store, on another node."""
     collector = Collector(scene)
@@ -164,6 +163,7 @@ def otel_state_of_entities(scene):
     equal({span.get("traceState") for span in spans_of(collector.bodies(), "1")}, {"a=1,b=2"})
 
 
+@scenario
 def otel_state_of_subprocesses(scene):
     """The handler's span is made in a subprocess, and exported once by its parent."""
     collector = Collector(scene)
@@ -179,6 +179,7 @@ def otel_state_of_subprocesses(scene):
           [(2, "a=1"), (2, "a=1"), (3, "a=1")])
 
 
+@scenario
 def otel_state_of_isolated_entities(scene):
     """The entity's handler, whose span has only the method's name, runs in a subprocess."""
     collector = Collector(scene)
@@ -192,6 +193,7 @@ def otel_state_of_isolated_entities(scene):
     equal({span.get("traceState") for span in spans_of(collector.bodies(), "1")}, {"a=1"})
 
 
+@scenario
 def otel_variables(scene):
     """A setting wins over the variable for traces, and that over the general one."""
     tls = certificate(scene, "collector")
@@ -233,6 +235,7 @@ def otel_variables(scene):
         equal("hardtack_spans" in started(scene, f"off{i}", {**general, **off}).run("status", "--json").out, False)
 
 
+@scenario
 def otel_sampler(scene):
     """A sampler's ratio holds for new traces, and each variable that is not obeyed is logged."""
     def sampled(variables, *args, calls=20):
@@ -262,6 +265,7 @@ def otel_sampler(scene):
           (20, True, ["EXPORTER_OTLP_COMPRESSION", "PROPAGATORS", "TRACES_SAMPLER"]))
 
 
+@scenario
 def otel_bad_collectors(scene):
     """No span goes to a server that cannot be trusted, and no secret into the log."""
     def complains(text, url, **variables):
@@ -289,8 +293,3 @@ def otel_bad_collectors(scene):
         error = scene.run(*node.command("--trace-collector", collector.url, "--trace-" + option, value)[1:], code=1).err
         contains(error, message)
         equal("s3cr3t" in error, False, "a secret is shown")
-
-
-TABLE = [(scenario.__name__, scenario) for scenario in (
-    otel_conventions, otel_grpc, otel_state_of_entities, otel_state_of_subprocesses,
-    otel_state_of_isolated_entities, otel_variables, otel_sampler, otel_bad_collectors)]

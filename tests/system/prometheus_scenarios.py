@@ -3,18 +3,14 @@
 import json
 import os
 import re
-import shutil
-import subprocess
-import sys
 import urllib.error
 import urllib.parse
 import urllib.request
+from pathlib import Path
 
-from harness import LIMIT_S, Skipped, contains, equal, until
-
-ROOT = os.path.join(os.path.dirname(os.path.abspath(__file__)), "../..")
-sys.path.append(os.path.join(ROOT, "tests/gateway"))
-from client import call
+from harness import LIMIT_S, ROOT, contains, equal, scenario, until
+from harness.process import find_program
+from harness.web import call
 
 NODE = """
 [security]
@@ -35,16 +31,10 @@ DIRECT = urllib.request.build_opener(urllib.request.ProxyHandler({}))
 
 def start_prometheus(scene, node):
     """Returns a function that answers a query with the values of its series."""
-    if not shutil.which("prometheus"):
-        raise Skipped("no prometheus")
-    with open(scene.path("prometheus.log"), "w+", encoding="utf-8") as log:
-        process = subprocess.Popen(
-            ["prometheus", "--web.listen-address=127.0.0.1:0", "--storage.tsdb.path=" + scene.path("tsdb"),
-             "--config.file=" + scene.write("prometheus.yml", PROMETHEUS.format(port=node.gateway))],
-            stdin=subprocess.DEVNULL, stdout=log, stderr=log)
-        scene.cleanups.append(lambda: (process.kill(), process.wait()))
-        port = until("Prometheus listens", lambda: re.search(
-            r"address=127\.0\.0\.1:([1-9]\d*)", os.pread(log.fileno(), 1 << 20, 0).decode()))[1]
+    log = Path(scene.path("prometheus.log"))
+    scene.spawn(find_program("prometheus"), "--web.listen-address=127.0.0.1:0", "--storage.tsdb.path=" + scene.path("tsdb"),
+                "--config.file=" + scene.write("prometheus.yml", PROMETHEUS.format(port=node.gateway)), log=log)
+    port = until("Prometheus listens", lambda: re.search(r"address=127\.0\.0\.1:([1-9]\d*)", log.read_text()))[1]
 
     def query(text):
         url = f"http://127.0.0.1:{port}/api/v1/query?query={urllib.parse.quote(text)}"
@@ -65,6 +55,7 @@ def dashboard_percentiles():
             for panel in panels for target in panel.get("targets", []) if "histogram_quantile" in target["expr"]]
 
 
+@scenario
 def percentiles_in_prometheus(scene):
     """Each percentile of the dashboard has a value, and the counts are exact."""
     config = scene.write("a.conf", NODE.format(cookie=scene.make_cookie(), directory=scene.path("kv")))
@@ -87,6 +78,3 @@ def percentiles_in_prometheus(scene):
         "hardtack_entity_write_duration_seconds_count - hardtack_entity_changes_total")) == {0})
     contains(node.run("status").out, 'hardtack_store_commit_duration_seconds{quantile="0.99"}')
     node.stop()
-
-
-TABLE = [(scenario.__name__, scenario) for scenario in (percentiles_in_prometheus,)]

@@ -2,18 +2,11 @@
 """A gateway behind a real nginx.  Clients differ by their loopback addresses."""
 import base64
 import http.client
-import os
 import re
-import shutil
-import socket
-import subprocess
-import sys
 from urllib.parse import urljoin
 
-from harness import LIMIT_S, Skipped, contains, equal, until
-
-sys.path.append(os.path.join(os.path.dirname(os.path.abspath(__file__)), "../gateway"))
-from client import Refused, WebSocket
+from harness import LIMIT_S, contains, equal, named_scenario, proxy, until
+from harness.web import Refused, WebSocket
 
 ADA, BOB, EVE = "127.0.0.2", "127.0.0.3", "127.0.0.4"
 TRUSTED = "trusted_proxies = 127.0.0.1\n"
@@ -23,22 +16,17 @@ FORWARDED = 'proxy_set_header Forwarded "$http_forwarded, for=$remote_addr";'
 SLOW = "messages_per_second = 1\nmessages_burst = 3\n"
 
 NGINX = """
-daemon off; master_process off; pid {dir}/nginx.pid;
-events {{}}
-http {{
-    access_log off; {temp}
-    map $http_upgrade $connection_upgrade {{ default upgrade; "" ""; }}
-    upstream gateway {{ server 127.0.0.1:{gateway}; keepalive 8; }}
-    server {{
-        listen 127.0.0.1:{port} reuseport;
-        location /app/ {{
-            proxy_pass http://gateway/;
-            proxy_http_version 1.1;
-            proxy_set_header Host $http_host;
-            proxy_set_header Upgrade $http_upgrade;
-            proxy_set_header Connection $connection_upgrade;
-            {more}
-        }}
+map $http_upgrade $connection_upgrade {{ default upgrade; "" ""; }}
+upstream gateway {{ server 127.0.0.1:{gateway}; keepalive 8; }}
+server {{
+    listen 127.0.0.1:PORT;
+    location /app/ {{
+        proxy_pass http://gateway/;
+        proxy_http_version 1.1;
+        proxy_set_header Host $http_host;
+        proxy_set_header Upgrade $http_upgrade;
+        proxy_set_header Connection $connection_upgrade;
+        {more}
     }}
 }}
 """
@@ -55,22 +43,7 @@ def start_gateway(scene, settings):
 
 def start_nginx(scene, node, more):
     """Serves the gateway below /app/, and returns the port."""
-    program = shutil.which("nginx", path=os.environ["PATH"] + ":/usr/sbin")
-    if not program:
-        raise Skipped("nginx is not installed")
-    with socket.socket() as holder:  # keeps the port for nginx, without listening
-        holder.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEPORT, 1)
-        holder.bind(("127.0.0.1", 0))
-        port = holder.getsockname()[1]
-        temp = " ".join(f"{kind}_temp_path {scene.path(kind)};"
-                        for kind in ("client_body", "proxy", "fastcgi", "uwsgi", "scgi"))
-        config = scene.write("nginx.conf", NGINX.format(
-            dir=scene.dir, temp=temp, gateway=node.gateway, port=port, more=more))
-        nginx = subprocess.Popen([program, "-e", scene.path("nginx.log"), "-c", config])
-        scene.cleanups += [nginx.kill, nginx.wait]
-        until("nginx listens", lambda: os.path.exists(scene.path("nginx.pid")) or nginx.poll() is not None)
-    equal(nginx.poll(), None, "the exit status of nginx")
-    return port
+    return proxy.start_nginx(scene, NGINX.format(gateway=node.gateway, more=more))
 
 
 def bearer(scene, user):
@@ -98,6 +71,7 @@ def use_up(call):
     until("a call is refused", lambda: call() == 429, pause=0)
 
 
+@named_scenario("local")
 def nothing_through_a_proxy_is_local(scene):
     node = start_gateway(scene, "dashboard = local\n")
     port = start_nginx(scene, node, X_FORWARDED_FOR)
@@ -107,6 +81,7 @@ def nothing_through_a_proxy_is_local(scene):
     equal(ask(port, "/app/metrics", headers=bearer(scene, "ada"))[0], 200)
 
 
+@named_scenario("basic_login")
 def a_basic_login_is_no_token(scene):
     node = start_gateway(scene, "")
     users = scene.write("users", "ada:{PLAIN}secret\n")
@@ -117,6 +92,7 @@ def a_basic_login_is_no_token(scene):
     equal(ask(port, "/app/metrics", headers=login)[0], 403)
 
 
+@named_scenario("prefix")
 def the_dashboard_works_below_a_prefix(scene):
     node = start_gateway(scene, "dashboard = token\n")
     port = start_nginx(scene, node, X_FORWARDED_FOR)
@@ -128,6 +104,7 @@ def the_dashboard_works_below_a_prefix(scene):
     ws.close()
 
 
+@named_scenario("user_rate")
 def each_user_has_one_rate(scene):
     node = start_gateway(scene, SLOW)
     port = start_nginx(scene, node, X_FORWARDED_FOR)
@@ -139,23 +116,24 @@ def each_user_has_one_rate(scene):
     equal({add(node.gateway, prefix="") for _ in range(10)}, {200})
 
 
-def each_address_has_one_rate(header):
-    def scenario(scene):
-        node = start_gateway(scene, TRUSTED + SLOW)
-        port = start_nginx(scene, node, header)
-        lies = (f"192.0.2.{n % 250}" for n in range(10**6))
+@named_scenario("x_forwarded_for", X_FORWARDED_FOR)
+@named_scenario("forwarded", FORWARDED)
+def each_address_has_one_rate(scene, header):
+    node = start_gateway(scene, TRUSTED + SLOW)
+    port = start_nginx(scene, node, header)
+    lies = (f"192.0.2.{n % 250}" for n in range(10**6))
 
-        def lie():
-            address = next(lies)
-            return {"X-Forwarded-For": address, "Forwarded": "for=" + address}
-        use_up(lambda: add(port, ADA))
-        node.logged(f'HT-GATEWAY-REFUSED address="{ADA}:0"')
-        use_up(lambda: add(port, EVE, lie()))
-        use_up(lambda: add(node.gateway, EVE, lie(), prefix=""))
-        equal([add(port, BOB) for _ in range(3)], [200] * 3)
-    return scenario
+    def lie():
+        address = next(lies)
+        return {"X-Forwarded-For": address, "Forwarded": "for=" + address}
+    use_up(lambda: add(port, ADA))
+    node.logged(f'HT-GATEWAY-REFUSED address="{ADA}:0"')
+    use_up(lambda: add(port, EVE, lie()))
+    use_up(lambda: add(node.gateway, EVE, lie(), prefix=""))
+    equal([add(port, BOB) for _ in range(3)], [200] * 3)
 
 
+@named_scenario("connections")
 def connections_count_for_the_client(scene):
     node = start_gateway(scene, TRUSTED + "connections_per_address = 2\ndashboard = token\n")
     port = start_nginx(scene, node, X_FORWARDED_FOR)
@@ -178,14 +156,3 @@ def connections_count_for_the_client(scene):
     for ws in sockets:
         ws.close()
     node.stop()
-
-
-TABLE = [
-    ("local", nothing_through_a_proxy_is_local),
-    ("basic_login", a_basic_login_is_no_token),
-    ("prefix", the_dashboard_works_below_a_prefix),
-    ("user_rate", each_user_has_one_rate),
-    ("x_forwarded_for", each_address_has_one_rate(X_FORWARDED_FOR)),
-    ("forwarded", each_address_has_one_rate(FORWARDED)),
-    ("connections", connections_count_for_the_client),
-]

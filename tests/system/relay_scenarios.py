@@ -4,27 +4,19 @@
 Some scenarios of the chat and of Erlang nodes are played again with --isolate.  If HT_ISOLATE_ALL is set, all that
 apply are.
 """
-import functools
 import http.client
-import importlib.util
 import json
 import os
 import shutil
 import subprocess
 import sys
+from pathlib import Path
 
-from harness import LIMIT_S, Skipped, contains, equal, until
+from harness import LIMIT_S, ROOT, Skipped, contains, equal, named_scenario, scenario, until
+from harness.runner import scenarios_of
+from harness.subprocesses import NO_CORE, call, expect_faults, failure, load_report, running
 from isolated_entities_scenarios import old_build
-from subprocess_harness import (
-    NO_CORE,
-    call,
-    expect_faults,
-    failure,
-    load_report,
-    running,
-)
 
-ROOT = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..")
 RUST = os.path.join(ROOT, "build/interop-target/release/rust-peer")
 ADD = '{"a": 1, "b": 2}'
 
@@ -43,6 +35,7 @@ def post(node, path, body):
         web.close()
 
 
+@scenario
 def the_command_line_sees_ordinary_actors(scene):
     a = isolated(scene, "a", scene.plugin("calculator"), "--load", scene.plugin("primes"))
     b = scene.node("b", "--connect", a.address())
@@ -55,6 +48,7 @@ def the_command_line_sees_ordinary_actors(scene):
     contains([line for line in (traced.out + traced.err).splitlines() if a.full in line][-1], "Add")
 
 
+@scenario
 def a_web_client_calls_and_is_refused(scene):
     config = scene.write("a.conf", f"[security]\ncookie_file = {scene.make_cookie()}\n"
                          "[gateway]\nport = any\npublic = send calculator method=Add\n")
@@ -66,6 +60,7 @@ def a_web_client_calls_and_is_refused(scene):
         a.run("upgrade", "calculator_plugin" if "calculator_plugin" in a.run("subprocesses").out else "calculator")
 
 
+@scenario
 def the_store_from_a_subprocess(scene):
     a = isolated(scene, "a", scene.plugin("relay"), "--kv-directory", "store", "--kv-bootstrap")
     b = isolated(scene, "b", scene.plugin("relay") + ":caller", "--connect", a.address())
@@ -81,6 +76,7 @@ def the_store_from_a_subprocess(scene):
     a.stop()
 
 
+@scenario
 def global_names_outlast_neither_a_crash_nor_an_upgrade(scene):
     def the_singleton_runs():
         until("the singleton runs", lambda: a.run("call", "--raw", "00", "clerk", "only", code=None).code == 0)
@@ -107,6 +103,7 @@ def global_names_outlast_neither_a_crash_nor_an_upgrade(scene):
     a.stop()
 
 
+@scenario
 def a_flood_between_subprocesses_of_two_nodes(scene):
     a = isolated(scene, "a", scene.plugin("relay"))
     b = isolated(scene, "b", scene.plugin("relay") + ":caller", "--connect", a.address())
@@ -114,6 +111,7 @@ def a_flood_between_subprocesses_of_two_nodes(scene):
     equal(call(b, "Flood", "clerk"), "done")
 
 
+@scenario
 def numbered_casts_from_a_subprocess_across_upgrades(scene):
     shutil.copy(scene.plugin("faulty"), scene.path("shop.so"))
     shutil.copy(scene.plugin("faulty"), scene.path("sender.so"))
@@ -127,6 +125,7 @@ def numbered_casts_from_a_subprocess_across_upgrades(scene):
     equal((report["failed"], report["misplaced"]), (0, 0))
 
 
+@scenario
 def a_node_of_an_earlier_release_calls(scene):
     program = os.path.join(old_build(), "bin/hardtack")
     shutil.copy(scene.plugin("calculator"), scene.path("shop.so"))
@@ -149,6 +148,7 @@ def example(scene, *command):
     equal(result.returncode, 0, "the exit status after " + result.stdout + result.stderr)
 
 
+@scenario
 def the_example_elixir(scene):
     """A ractor node takes part if it is built."""
     if shutil.which("elixir") is None:
@@ -156,6 +156,7 @@ def the_example_elixir(scene):
     example(scene, "elixir", "elixir")
 
 
+@scenario
 def a_ractor_node_calls(scene):
     if not os.path.exists(RUST):
         raise Skipped("examples/rust-peer is not built; tests/interop/build-peers builds it")
@@ -163,12 +164,11 @@ def a_ractor_node_calls(scene):
     config = scene.write("a.conf", f"[security]\ncookie_file = {scene.make_cookie()}\nractor_cookie_file = ractor-cookie\n"
                          "[listen rust]\naddress = 127.0.0.1\nport = any\nencryption = none\nprotocol = any\n")
     a = scene.node("a", "--isolate", "--load", scene.plugin("calculator"), config=config, port=None)
-    with open(scene.path("rust.log"), "w+", encoding="utf-8") as log:
-        rust = subprocess.Popen([RUST, "ractor-cookie", "0", a.address()], cwd=scene.dir, stdout=log, stderr=log)
-        scene.cleanups.append(lambda: (rust.kill(), rust.wait()))
-        until("Rust has called the calculator", lambda: log.seek(0) == 0 and "10 + 5 is 15" in log.read())
+    scene.spawn(RUST, "ractor-cookie", "0", a.address(), log="rust.log")
+    until("Rust has called the calculator", lambda: "10 + 5 is 15" in Path(scene.path("rust.log")).read_text())
 
 
+@scenario
 def the_example_auction(scene):
     config = scene.write("a.conf", f"[security]\ncookie_file = {scene.make_cookie()}\n[gateway]\nport = any\n"
                          "public = send room/* method=Look, send purse/*\n")
@@ -180,23 +180,10 @@ def the_example_auction(scene):
     until("the room has the bid", lambda: "alice" in str(post(a, "/call/room/main/Look", "{}")[1]))
 
 
-@functools.cache
-def table_of(folder, name):
-    sys.path.append(os.path.join(ROOT, "tests", folder))
-    spec = importlib.util.spec_from_file_location(f"{folder}_{name}", os.path.join(ROOT, "tests", folder, name + ".py"))
-    module = importlib.util.module_from_spec(spec)
-    spec.loader.exec_module(module)
-    return dict(module.TABLE)
-
-
-def again(folder, file, name):
-    def play(scene):
-        if folder == "erlang" and shutil.which("erl") is None:
-            raise Skipped("erl is not installed")
-        start = scene.node
-        scene.node = lambda node, *args, **more: start(node, "--isolate", *args, **more)
-        table_of(folder, file)[name](scene)
-    return f"isolated-{folder}-{name}", play
+def again_isolated(scene, play):
+    start = scene.node
+    scene.node = lambda node, *args, **more: start(node, "--isolate", *args, **more)
+    play(scene)
 
 
 CHAT = ["talk"]
@@ -206,10 +193,6 @@ if os.environ.get("HT_ISOLATE_ALL"):
     ERLANG += ["calls_from_c", "terms_come_back_the_same", "large_messages_and_order", "erpc_in_both_directions",
                "calls_that_pass_a_third_node", "the_command_line", "erl_is_started_again", "a_hidden_node_has_groups",
                "rules_confine_erl", "entities", "hostile_addresses_and_signals"]
-
-TABLE = [(fn.__name__, fn) for fn in (
-    the_command_line_sees_ordinary_actors, a_web_client_calls_and_is_refused, the_store_from_a_subprocess,
-    global_names_outlast_neither_a_crash_nor_an_upgrade,
-    a_flood_between_subprocesses_of_two_nodes, numbered_casts_from_a_subprocess_across_upgrades,
-    a_node_of_an_earlier_release_calls, a_ractor_node_calls, the_example_elixir, the_example_auction)]
-TABLE += [again("chat", "scenes", name) for name in CHAT] + [again("erlang", "run", name) for name in ERLANG]
+for folder, file, names in ("chat", "scenes", CHAT), ("erlang", "run", ERLANG):
+    for name in names:
+        named_scenario(f"isolated-{folder}-{name}", dict(scenarios_of(f"{folder}/{file}"))[name])(again_isolated)

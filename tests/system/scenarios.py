@@ -12,9 +12,9 @@ import subprocess
 import time
 import urllib.request
 
-from discovery import (file_of_addresses, ip, kubernetes, local_network,
-                       one_name_for_many, srv_records)
-from harness import Failed, Relay, Skipped, contains, equal, until
+from harness import Failed, Skipped, contains, equal, scenario, until
+from harness.proxy import Proxy
+from harness.store import ip
 
 COMMANDS = ["start", "cookie", "cert", "ping", "status", "nodes",
             "groups", "actors", "connect", "disconnect", "why", "call", "cast",
@@ -48,6 +48,7 @@ def call_works(caller, callee):
 
 # ---- a node's life ---------------------------------------------------------
 
+@scenario
 def start_and_stop(scene):
     port_file = scene.path("port")
     a = calculator(scene, "a", "--port-file", port_file)
@@ -63,12 +64,14 @@ def start_and_stop(scene):
     equal(os.path.exists(a.socket), False, "socket left behind")
 
 
+@scenario
 def many_plugins_and_options(scene):
     a = scene.node("a", *["--load", scene.plugin("work")] * 100, *["--log-format", "json"] * 300)
     a.stop()
     equal(a.log().count('"HT-PLUGIN-STARTED"'), 100)
 
 
+@scenario
 def json_logs(scene):
     a = calculator(scene, "a", "--log-format", "json")
     a.stop()
@@ -79,6 +82,7 @@ def json_logs(scene):
     equal(int(ready[0]["port"]), a.port)
 
 
+@scenario
 def sigterm_drains(scene):
     a = scene.node("a", "--load", scene.plugin("slow") + ":700")
     call = subprocess.Popen(
@@ -94,6 +98,7 @@ def sigterm_drains(scene):
     a.logged("event=HT-NODE-DRAINED err=HT_OK")
 
 
+@scenario
 def second_signal_ends_at_once(scene):
     a = scene.node("a", "--load", scene.plugin("slow") + ":60000")
     call = subprocess.Popen(
@@ -115,6 +120,7 @@ def second_signal_ends_at_once(scene):
 
 # ---- SIGHUP ----------------------------------------------------------------
 
+@scenario
 def cookies_are_rotated(scene):
     """Add, reorder, remove: no link is lost, and the old one is out."""
     old, new = scene.path("old"), scene.path("new")
@@ -154,6 +160,7 @@ def cookies_are_rotated(scene):
     a.sees(b)
 
 
+@scenario
 def config_is_reloaded(scene):
     scene.make_cookie()
     text = ("[node]\nport = any\n[security]\ncookie_file = %s\n"
@@ -209,6 +216,7 @@ def quiet_ping(scene, node):
 
 # ---- failures --------------------------------------------------------------
 
+@scenario
 def killed_and_restarted(scene):
     a, b = pair(scene)
     calls = until("groups", lambda: a.members() == ["a@test", "b@test"])
@@ -236,6 +244,7 @@ def more_calls(node):
     until("more calls", lambda: answered(node)[0] > before + 20)
 
 
+@scenario
 def rolling_restart(scene):
     """Each node is stopped and started again, and no call fails."""
     work = scene.plugin("work")
@@ -263,6 +272,7 @@ def rolling_restart(scene):
         contains(why, words)
 
 
+@scenario
 def stopped_peer_is_dead(scene):
     """SIGSTOP keeps the connection open; only silence tells."""
     times = ["--heartbeat", "200ms", "--silence", "1s"]
@@ -280,6 +290,7 @@ def stopped_peer_is_dead(scene):
     until("groups", lambda: a.members() == ["a@test", "b@test", "c@test"])
 
 
+@scenario
 def witnesses_are_asked(scene):
     """While a node is silent its link is broken; `why` tells how it ended.
     A witness answers although it is busy."""
@@ -299,6 +310,7 @@ def witnesses_are_asked(scene):
         contains(why, words)
 
 
+@scenario
 def standstill_is_no_silence(scene):
     """Who was stopped itself does not take its peers for dead: what they said
     meanwhile is still to be read."""
@@ -322,6 +334,7 @@ def standstill_is_no_silence(scene):
         raise Failed("b took a for dead:\n" + b.log())
 
 
+@scenario
 def garbage_hurts_nobody_else(scene):
     a, b = pair(scene)
     held = []
@@ -341,6 +354,7 @@ def garbage_hurts_nobody_else(scene):
         s.close()
 
 
+@scenario
 def thousand_strangers(scene):
     """Connections that never authenticate, on every kind of silence."""
     soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
@@ -387,6 +401,7 @@ def thousand_strangers(scene):
         raise Failed("the link between a and b was lost meanwhile")
 
 
+@scenario
 def peer_that_stops_reading(scene):
     """Its senders are refused once what waits for it is at the limit; nobody
     else notices, and it loses nothing that was accepted."""
@@ -419,6 +434,7 @@ def peer_that_stops_reading(scene):
     equal(a.run("call", "b@test:slow", "Echo", "--raw", "05").out, "05\n")
 
 
+@scenario
 def busy_actor(scene):
     """An actor computes for 8 s on the node's only thread: its links, store,
     web clients and other actors notice nothing, and whatever shows the node
@@ -459,6 +475,7 @@ def busy_actor(scene):
 
 # ---- commands --------------------------------------------------------------
 
+@scenario
 def every_command(scene):
     a, b = pair(scene)
     socket_args = ["--node", "unix:" + a.socket]
@@ -485,6 +502,7 @@ def every_command(scene):
            if not r["hidden"]], ["b@test"], "peers known")
 
 
+@scenario
 def calls_and_casts(scene):
     a, b = pair(scene)
     c = scene.node("c", "--load", scene.plugin("slow") + ":1",
@@ -543,6 +561,7 @@ def calls_and_casts(scene):
         call(*args, code=2)
 
 
+@scenario
 def streams_are_read(scene):
     a = scene.node("a", "--load", scene.plugin("slow") + ":1")
     b = scene.node("b", "--load", scene.plugin("primes"), "--connect", a.address())
@@ -581,6 +600,7 @@ def streams_are_read(scene):
     contains(err, "List of primes: ")
 
 
+@scenario
 def output_that_is_lost(scene):
     """Nobody takes a file for whole that could not be written."""
     a = scene.node("a")
@@ -594,6 +614,7 @@ def output_that_is_lost(scene):
               (1, b"hardtack: cannot write: No space left on device\n"), words)
 
 
+@scenario
 def secrets_are_kept(scene):
     """A shell makes files that everybody can read, which no node would take."""
     for command in (["cookie"], ["token", "key"]):
@@ -606,6 +627,7 @@ def secrets_are_kept(scene):
         scene.run("cookie", "check", path)
 
 
+@scenario
 def looks_are_quiet(scene):
     """A check that runs every ten seconds fills no log."""
     a = scene.node("a")
@@ -614,6 +636,7 @@ def looks_are_quiet(scene):
         equal(quiet_ping(scene, a), "")
 
 
+@scenario
 def texts_that_are_cut(scene):
     """One of the two names makes the node cut its reason inside of a character.
     Both are too long for DNS, so no name server is asked."""
@@ -626,6 +649,7 @@ def texts_that_are_cut(scene):
         contains(a.run("disconnect", name, code=1).err, "knows no node named")
 
 
+@scenario
 def call_times_out(scene):
     a = scene.node("a", "--load", scene.plugin("slow") + ":600000")
 
@@ -638,6 +662,7 @@ def call_times_out(scene):
     a.run("ping")
 
 
+@scenario
 def help_and_usage(scene):
     contains(scene.run("--help").out, "hardtack COMMAND --help")
     contains(scene.run("--version").out, "hardtack ")
@@ -654,6 +679,7 @@ def help_and_usage(scene):
         scene.run(*args, code=2)
 
 
+@scenario
 def no_node_there(scene):
     contains(scene.run("status", code=1).err, "is a node running")
     contains(scene.run("status", "--node", "127.0.0.1:1", code=1).err,
@@ -664,6 +690,7 @@ def no_node_there(scene):
              "cannot connect to 127.0.0.1:1")
 
 
+@scenario
 def environment(scene):
     a = calculator(scene, "a")
     env = {"HARDTACK_NODE": a.address(), "HARDTACK_COOKIE_FILE": scene.cookie}
@@ -702,6 +729,7 @@ def program_for_all(scene):
     return program
 
 
+@scenario
 def root_asks_a_service(scene):
     """A service has a user of its own, and root is told what its node does."""
     if os.getuid() != 0:
@@ -730,6 +758,7 @@ def unreadable_configuration(scene):
     contains(p.stdout.decode(), "x.conf: Permission denied")
 
 
+@scenario
 def bad_configurations(scene):
     scene.make_cookie()
     base = ["--no-config", "--name", "a", "--socket", "none"]
@@ -754,6 +783,7 @@ def bad_configurations(scene):
     refused(scene, *base, "--port", "any", want="cookie")
 
 
+@scenario
 def bad_cookies(scene):
     base = ["--no-config", "--name", "a", "--socket", "none", "--port", "any",
             "--cookie-file"]
@@ -784,6 +814,7 @@ def bad_cookies(scene):
     a.stop()
 
 
+@scenario
 def wrong_cookie(scene):
     a, b = pair(scene)
     other = scene.path("other")
@@ -803,6 +834,7 @@ def wrong_cookie(scene):
     equal(c.peers(), {})
 
 
+@scenario
 def bad_plugins(scene):
     base = ["--no-config", "--name", "a", "--socket", "none",
             "--cookie-file", scene.make_cookie(), "--load"]
@@ -821,6 +853,7 @@ def bad_plugins(scene):
     refused(scene, *base, shared, want="can be written by others (mode 0666)")
 
 
+@scenario
 def places_in_use(scene):
     a = calculator(scene, "a")
     base = ["--no-config", "--name", "b", "--cookie-file", scene.cookie]
@@ -830,6 +863,7 @@ def places_in_use(scene):
     a.run("ping")
 
 
+@scenario
 def stale_socket(scene):
     """A node that was killed leaves its socket; the next one takes it."""
     a = calculator(scene, "a")
@@ -839,6 +873,7 @@ def stale_socket(scene):
     a.run("ping")
 
 
+@scenario
 def same_name_and_itself(scene):
     a = calculator(scene, "a")
     b = calculator(scene, "b")
@@ -879,6 +914,7 @@ def tls_args(scene, directory, name):
             "--tls-ca", os.path.join(directory, "ca.pem")]
 
 
+@scenario
 def certificates(scene):
     d = scene.path("tls")
     contains(scene.run("cert", "node", d, "a@test", code=1).err, "cert ca")
@@ -918,6 +954,7 @@ def expired(scene, d, name):
         subprocess.run(["openssl", *words], check=True, capture_output=True)
 
 
+@scenario
 def bad_certificates(scene):
     d, other = scene.path("tls"), scene.path("other")
     scene.run("cert", "ca", d)
@@ -954,6 +991,7 @@ def bad_certificates(scene):
     call_works(b, a)
 
 
+@scenario
 def administration_by_certificate(scene):
     """A node that takes nothing but certificates is reached with one."""
     d, other = scene.path("tls"), scene.path("other")
@@ -997,6 +1035,7 @@ def administration_by_certificate(scene):
                        *tls_args(scene, d, "a@test"), code=1).err, "could evade it")
 
 
+@scenario
 def certificate_is_no_administrator(scene):
     """Nor is a node that has one, unless a section says so."""
     d = scene.path("tls")
@@ -1017,6 +1056,7 @@ def certificate_is_no_administrator(scene):
     call_works(b, a)
 
 
+@scenario
 def role_does_what_is_allowed(scene):
     """A node with a role's cookie, before and after the rules change."""
     edge = scene.path("edge")
@@ -1044,6 +1084,7 @@ def role_does_what_is_allowed(scene):
     until("it may do less", lambda: b.run(*add, code=None).code != 0)
 
 
+@scenario
 def role_takes_no_members_name(scene):
     """A node is its name to others: a role's cookie is not enough for one that
     a member had."""
@@ -1061,6 +1102,7 @@ def role_takes_no_members_name(scene):
     equal(a.peers(), {})
 
 
+@scenario
 def tls_to_a_plaintext_port(scene):
     plain = ["--encryption", "none"]
     a, b = pair(scene, *plain)
@@ -1072,6 +1114,7 @@ def tls_to_a_plaintext_port(scene):
     call_works(b, a)
 
 
+@scenario
 def certificates_are_renewed(scene):
     """New files and SIGHUP: the link stays, the next one uses them."""
     d, e = scene.path("tls"), scene.path("new")
@@ -1099,6 +1142,7 @@ def certificates_are_renewed(scene):
     call_works(b, a)
 
 
+@scenario
 def certificates_roll(scene):
     """To another authority, node by node and under load: both are trusted, the
     certificates change, the old one is dropped.  The connection is cut after
@@ -1116,7 +1160,7 @@ def certificates_roll(scene):
         return ["--encryption", "tls", "--silence", "60s", *tls_args(scene, scene.path(name), name)]
 
     a = scene.node("a", "--load", work, *install("a@test", old, [old]))
-    relay = Relay(a)
+    relay = Proxy(scene, a.port)
     b = scene.node("b", "--load", work + ":caller", "--connect", relay.address,
                    *install("b@test", old, [old]))
     more_calls(b)
@@ -1133,6 +1177,7 @@ def certificates_roll(scene):
 
 # ---- examples --------------------------------------------------------------
 
+@scenario
 def calculator_example(scene):
     """The server and client that the README shows."""
     folder = os.path.join(scene.build, "examples", "calculator")
@@ -1168,6 +1213,7 @@ def calculator_example(scene):
         server.communicate()
 
 
+@scenario
 def carts_example(scene):
     """Whichever node puts something into a cart, it is always the same cart."""
     cookie = scene.make_cookie()
@@ -1201,6 +1247,7 @@ def carts_example(scene):
             node.communicate()
 
 
+@scenario
 def own_program(scene):
     """A program of one's own that lives as `hardtack start` does."""
     read, write = os.pipe()
@@ -1225,6 +1272,7 @@ def own_program(scene):
 
 # ---- partitions ------------------------------------------------------------
 
+@scenario
 def partition(scene):
     """A cable that is pulled: nobody says goodbye, and both sides notice."""
     name = "hts%d" % os.getpid()
@@ -1268,6 +1316,7 @@ def partition(scene):
 
 # ---- what a process is started with ----------------------------------------
 
+@scenario
 def hup_while_starting(scene):
     """A service manager may send it as soon as the program runs."""
     config = scene.path("a.conf")
@@ -1286,6 +1335,7 @@ def hup_while_starting(scene):
     equal(p.returncode, 0)
 
 
+@scenario
 def odd_descriptors(scene):
     """A closed standard descriptor is not taken by a socket, nor one for --ready-fd by something else."""
     a = scene.node("a", prefix=["sh", "-c", 'exec "$@" <&- >&- 2>&-', "sh"])
@@ -1295,6 +1345,7 @@ def odd_descriptors(scene):
     contains(scene.run("start", "--name", "b", "--ready-fd", "77", code=1).err, "a descriptor that is open")
 
 
+@scenario
 def port_file_among_links(scene):
     """Others who may write to its folder cannot direct it elsewhere."""
     victim = scene.write("victim", "precious\n")
@@ -1307,6 +1358,7 @@ def port_file_among_links(scene):
         equal(f.read(), "precious\n")
 
 
+@scenario
 def cookie_of_the_environment(scene):
     """It is wiped there, and good for a reload all the same."""
     with open(scene.make_cookie(), encoding="utf-8") as f:
@@ -1320,6 +1372,7 @@ def cookie_of_the_environment(scene):
     scene.run("ping", "--node", a.address(), "--cookie-file", scene.cookie)
 
 
+@scenario
 def stuck_log(scene):
     """A node whose log nobody reads goes on, and ends when it is told to."""
     read, write = os.pipe()
@@ -1332,6 +1385,7 @@ def stuck_log(scene):
     os.close(read)
 
 
+@scenario
 def service_manager(scene):
     """It is told when the node is ready, reloads and stops (sd_notify(3))."""
     for name in (scene.path("notify"), "\0hardtack-test-%d" % os.getpid()):
@@ -1350,27 +1404,9 @@ def service_manager(scene):
 
 # ---- the demo --------------------------------------------------------------
 
+@scenario
 def demo(scene):
     subprocess.run([os.path.join(os.path.dirname(__file__),
                                  "../../examples/demo/nodes"), "--build",
                     scene.build], env=scene.env, check=True, timeout=60,
                    stdout=subprocess.DEVNULL)
-
-
-TABLE = [(fn.__name__, fn) for fn in (
-    start_and_stop, many_plugins_and_options, json_logs,
-    sigterm_drains, second_signal_ends_at_once,
-    cookies_are_rotated, config_is_reloaded, killed_and_restarted, rolling_restart,
-    witnesses_are_asked, stopped_peer_is_dead, standstill_is_no_silence, garbage_hurts_nobody_else,
-    thousand_strangers, peer_that_stops_reading, busy_actor, every_command,
-    calls_and_casts, streams_are_read, carts_example, output_that_is_lost, secrets_are_kept,
-    looks_are_quiet, texts_that_are_cut, call_times_out, help_and_usage, no_node_there,
-    environment, bad_configurations, bad_cookies, wrong_cookie, bad_plugins,
-    places_in_use, stale_socket, root_asks_a_service, same_name_and_itself, certificates,
-    bad_certificates, certificates_are_renewed, certificates_roll,
-    administration_by_certificate, certificate_is_no_administrator,
-    role_does_what_is_allowed, role_takes_no_members_name, tls_to_a_plaintext_port,
-    hup_while_starting, odd_descriptors, port_file_among_links, cookie_of_the_environment,
-    stuck_log, service_manager, calculator_example, own_program, partition,
-    one_name_for_many, file_of_addresses, srv_records,
-    kubernetes, local_network, demo)]

@@ -7,7 +7,8 @@ import signal
 import time
 import urllib.request
 
-from harness import Failed, Relay, equal
+from harness import Failed, equal, scenario
+from harness.proxy import Proxy
 
 # By how much the least value of the last third of the time may exceed that of
 # the third before.  The least one: load comes and goes, and a leak stays.
@@ -61,6 +62,7 @@ def disturb(guest, turn, start):
         start()
 
 
+@scenario
 def soak(scene):
     config = scene.write("node.conf", (
         "[node]\nthreads = 2\ntransitive = no\n[security]\ncookie_file = %s\n"
@@ -70,7 +72,7 @@ def soak(scene):
     for name in "abc":
         node = scene.node(name, *args, config=config)
         samples[node] = []
-        relays.append(Relay(node))
+        relays.append(Proxy(scene, node.port))
         args += ["--connect", relays[-1].address]
     guest = scene.node("guest", *args, config=config)
     nodes, turn = list(samples), 0
@@ -87,6 +89,3 @@ def soak(scene):
         judge(scene, node, samples[node])
         equal([n.name for n in nodes if 'HT-NODE-DOWN name="%s"' % n.full in node.log()], [],
               "links that %s has lost" % node.name)
-
-
-TABLE = [("soak", soak)]

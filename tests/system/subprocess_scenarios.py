@@ -12,8 +12,8 @@ import time
 import urllib.error
 import urllib.request
 
-from harness import LIMIT_S, Failed, Node, Skipped, contains, equal, until
-from subprocess_harness import (
+from harness import LIMIT_S, Failed, Node, Skipped, contains, equal, named_scenario, scenario, until
+from harness.subprocesses import (
     NO_CORE,
     built,
     call,
@@ -53,6 +53,7 @@ def crashes_as(node, actor, method, why, cause, function):
     return crash
 
 
+@scenario
 def poison_calls(scene):
     node = start(scene)
     equal(crashes_as(node, "faulty", "Null", "SIGSEGV", "signal", "write_to_nowhere (shop.so+0x")["address"], "0x0")
@@ -74,12 +75,14 @@ def poison_calls(scene):
     node.stop()
 
 
+@scenario
 def an_uncaught_exception(scene):
     node = start(scene, settings="plugin = " + built(scene, "throwing_plugin.so"))
     crashes_as(node, "faulty", "Throw", "SIGABRT (an uncaught exception)", "exception", "handle_or_throw")
     contains(node.log(), "out of biscuits")
 
 
+@scenario
 def a_sanitizer_still_reports(scene):
     if not is_sanitized(scene):
         raise Skipped("this build has no sanitizer")
@@ -91,11 +94,13 @@ def a_sanitizer_still_reports(scene):
     os.unlink(node.log_path)
 
 
+@scenario
 def the_watchdog_ends_a_loop(scene):
     node = start(scene, settings="plugin = shop.so\nwatchdog = 1s")
     crashes_as(node, "faulty", "Loop", "SIGABRT (a callback ran for longer than 1s)", "watchdog", "loop (shop.so")
 
 
+@scenario
 def the_memory_limit(scene):
     node = start(scene, settings="plugin = shop.so\nmemory = 256MiB")
     crashes_as(node, "faulty", "Leak", "it used more than 256MiB of memory", "memory", None)
@@ -105,6 +110,7 @@ def the_memory_limit(scene):
     equal((crash["cause"], crash["actor"]), ("memory", ""), "a leak outside of callbacks")
 
 
+@scenario
 def closed_descriptors(scene):
     node = start(scene)
     failure(node, "Close")
@@ -114,6 +120,7 @@ def closed_descriptors(scene):
     os.unlink(node.log_path)  # without its descriptors, the subprocess may fail an assertion
 
 
+@scenario
 def a_stopped_subprocess_is_replaced(scene):
     node = start(scene, more="[limits]\nheartbeat = 100ms\nsilence = 2s\n")
     pid = shop(node)["pid"]
@@ -123,6 +130,7 @@ def a_stopped_subprocess_is_replaced(scene):
     equal(is_gone(pid), True, "the stopped process is gone")
 
 
+@scenario
 def a_loop_that_hangs_outside_of_callbacks(scene):
     node = start(scene, more="[limits]\nheartbeat = 100ms\nsilence = 2s\n")
     pid = shop(node)["pid"]
@@ -136,6 +144,7 @@ def a_loop_that_hangs_outside_of_callbacks(scene):
     equal(call(node, "Get"), "1")
 
 
+@scenario
 def a_debugger_is_left_alone(scene):
     if shutil.which("gdb") is None:
         raise Skipped("there is no gdb")
@@ -157,6 +166,7 @@ def a_debugger_is_left_alone(scene):
     equal((call(node, "Get"), shop(node)["pid"]), ("1", pid), "the answer and the process")
 
 
+@scenario
 def it_ends_with_its_parent(scene):
     node = start(scene)
     pid, grandchild = shop(node)["pid"], int(call(node, "Fork"))
@@ -165,6 +175,7 @@ def it_ends_with_its_parent(scene):
     until("the subprocess and its child are gone", lambda: is_gone(pid) and is_gone(grandchild))
 
 
+@scenario
 def its_children_end_with_it(scene):
     node = start(scene)
     grandchild = int(call(node, "Fork"))
@@ -172,6 +183,7 @@ def its_children_end_with_it(scene):
     until("its child is gone", lambda: is_gone(grandchild))
 
 
+@scenario
 def it_gets_nothing_of_its_parent(scene):
     with open(scene.make_cookie(), encoding="utf-8") as cookie:
         scene.env.update(SECRET=cookie.read().strip(), NOTIFY_SOCKET=scene.path("notify"))
@@ -197,6 +209,7 @@ def it_gets_nothing_of_its_parent(scene):
     equal((call(node, "Get"), shop(node)["pid"]), ("1", pid), "after SIGHUP")
 
 
+@scenario
 def sigterm_stops_it(scene):
     node = start(scene)
     pid = shop(node)["pid"]
@@ -206,6 +219,7 @@ def sigterm_stops_it(scene):
     equal(node.log().count("HT-NODE-READY"), 1, "lines that say that the node is ready")
 
 
+@scenario
 def sigterm_to_both_is_no_crash(scene):
     """The subprocess is the first to get it, and may have ended before the parent does.  The program has no handler."""
     for name, settings in ("a", "plugin = shop.so"), ("b", f"program = {built(scene, 'faulty_program')}\nargs = run"):
@@ -213,12 +227,14 @@ def sigterm_to_both_is_no_crash(scene):
         pid = shop(node)["pid"]
         os.kill(pid, signal.SIGTERM)
         node.logged(f"HT-SUBPROCESS-TERMINATED name=shop pid={pid}")
-        equal((call(node, "Get"), running(node)["crashes"]), ("1", 0))
+        equal(running(node)["crashes"], 0)  # The actors' names are missing until it runs again.
+        equal(call(node, "Get"), "1")
         os.kill(shop(node)["pid"], signal.SIGTERM)
         node.stop()
         equal("level=error" in node.log(), False, "an error is logged")
 
 
+@scenario
 def a_cpp_program_needs_no_file_and_no_name(scene):
     for name, args in ("a", ""), ("b", "args = " + scene.write("own.conf", "[node]\nthreads = 1\n")):
         node = start(scene, name=name, settings=f"program = {built(scene, 'classes_program')}\n{args}")
@@ -226,6 +242,7 @@ def a_cpp_program_needs_no_file_and_no_name(scene):
         node.stop()
 
 
+@scenario
 def sigterm_during_a_loop(scene):
     node = start(scene, "--drain", "3s")
     pid = shop(node)["pid"]
@@ -236,19 +253,19 @@ def sigterm_during_a_loop(scene):
     equal(is_gone(pid), True, "it is gone")
 
 
+@scenario
 def sigterm_while_it_starts(scene):
     install(scene, mode="hang")
     node = Node(scene, "a")
     scene.nodes.append(node)
-    with open(node.log_path, "wb") as log:
-        node.process = subprocess.Popen(node.command("--drain", "10m", "--isolate", "--load", "shop.so"), cwd=scene.dir,
-                                        stdin=subprocess.DEVNULL, stdout=log, stderr=log, env=scene.env)
+    node.process = scene.spawn(*node.command("--drain", "10m", "--isolate", "--load", "shop.so"), log=node.log_path)
     node.logged("faulty loops")
     node.signal(signal.SIGTERM)
     equal(node.wait(), 1, "the exit status")
     contains(node.log(), "a subprocess does not start: shop: the node stops")
 
 
+@scenario
 def a_stopped_parent_blames_nobody(scene):
     """As when the machine sleeps: both stand still for longer than all limits."""
     node = start(scene, settings="plugin = shop.so\nwatchdog = 1s", more="[limits]\nheartbeat = 100ms\nsilence = 2s\n")
@@ -261,6 +278,7 @@ def a_stopped_parent_blames_nobody(scene):
     equal((call(node, "Get"), shop(node)["pid"]), ("1", pid), "the answer and the process")
 
 
+@scenario
 def restarts_leak_nothing(scene):
     node = start(scene)
     rounds = int(os.environ.get("RESTARTS", "15"))
@@ -289,6 +307,7 @@ def readiness(node):
         return error.code
 
 
+@scenario
 def logs_metrics_and_faults_are_the_nodes(scene):
     node = start(scene, "--gateway-port", "any")
     call(node, "Get")
@@ -311,6 +330,7 @@ def logs_metrics_and_faults_are_the_nodes(scene):
     until("the fault has ended with its process", lambda: readiness(node) == 200)
 
 
+@scenario
 def it_never_gives_up(scene):
     node = start(scene)
     scene.write("closed", "")
@@ -323,6 +343,7 @@ def it_never_gives_up(scene):
     equal(outcome(waiting)[1], 0, "the status of a call that has waited for the restart")
 
 
+@scenario
 def bad_files_at_the_start(scene):
     whole = code(scene)
     for data, why in ((b"", "is truncated"), (whole[:len(whole) // 2], "is truncated"), (b"garbage" * 99, "is not a shared"),
@@ -337,6 +358,7 @@ def bad_files_at_the_start(scene):
     contains(refused_start(scene, "--isolate", "--load", scene.plugin("empty")), "exports no ht_plugin_main")
 
 
+@scenario
 def cp_does_not_harm_a_plugin(scene):
     install(scene)
     expect_faults(scene)
@@ -348,30 +370,33 @@ def cp_does_not_harm_a_plugin(scene):
     contains(node.log(), "function=write_to_nowhere file=./shop.so")
 
 
+@scenario
 def a_plugin_with_origin_is_not_copied(scene):
     node = start(scene, settings="plugin = " + built(scene, "origin_plugin.so"))
     node.logged("it finds its libraries by $ORIGIN")
     equal(call(node, "Get"), "1")
 
 
-def a_program(mode):
-    def scenario(scene):
-        own = scene.write("own.conf", "[node]\nname = own\nport_file = own.port\n[kv]\ndirectory = own\n"
-                          "[gateway]\nport = any\n[subprocess inner]\nplugin = none.so\n")
-        args = f"config '{own}'" if mode == "config" else mode
-        node = start(scene, settings=f"program = {built(scene, 'faulty_program')}\nargs = {args}\nwatchdog = 1s")
-        crashes_as(node, "faulty", "Null", "SIGSEGV", "signal", "write_to_nowhere (faulty_program+0x")
-        if mode == "poll":
-            crashes_as(node, "faulty", "Loop", "SIGABRT (a callback ran for longer than 1s)", "watchdog", "loop (")
-            # This call reaches the new process before its guard has looked for the first time.
-            failure(node, "Null")
-            contains(failure(node, "Loop"), "a callback ran for longer than 1s")
-        equal([name for name in ("own", "own.port") if os.path.exists(scene.path(name))], [], "its own files")
-        node.stop()
-        equal(node.log().count("HT-SUBPROCESS-CRASHED"), 4 if mode == "poll" else 1, "crashes")
-    return scenario
+@named_scenario("a_program_with_run", "run")
+@named_scenario("a_program_with_poll", "poll")
+@named_scenario("a_program_with_config", "config")
+def a_program(scene, mode):
+    own = scene.write("own.conf", "[node]\nname = own\nport_file = own.port\n[kv]\ndirectory = own\n"
+                      "[gateway]\nport = any\n[subprocess inner]\nplugin = none.so\n")
+    args = f"config '{own}'" if mode == "config" else mode
+    node = start(scene, settings=f"program = {built(scene, 'faulty_program')}\nargs = {args}\nwatchdog = 1s")
+    crashes_as(node, "faulty", "Null", "SIGSEGV", "signal", "write_to_nowhere (faulty_program+0x")
+    if mode == "poll":
+        crashes_as(node, "faulty", "Loop", "SIGABRT (a callback ran for longer than 1s)", "watchdog", "loop (")
+        # This call reaches the new process before its guard has looked for the first time.
+        failure(node, "Null")
+        contains(failure(node, "Loop"), "a callback ran for longer than 1s")
+    equal([name for name in ("own", "own.port") if os.path.exists(scene.path(name))], [], "its own files")
+    node.stop()
+    equal(node.log().count("HT-SUBPROCESS-CRASHED"), 4 if mode == "poll" else 1, "crashes")
 
 
+@scenario
 def programs_that_are_no_nodes(scene):
     scene.write("text", "hello\n", 0o700)
     scene.write("orphan", "#!/no/such/interpreter\n", 0o700)
@@ -390,6 +415,7 @@ def programs_that_are_no_nodes(scene):
         contains(result.err, why)
 
 
+@scenario
 def the_functions_of_the_library(scene):
     install(scene)
     env = {**scene.env, "PATH": os.path.dirname(scene.program) + ":" + os.environ["PATH"]}
@@ -402,14 +428,3 @@ def the_functions_of_the_library(scene):
                  "Get: HT_OK", "after the stop: HT_OK"):
         contains(result.stdout, line)
     equal(result.stderr.count("faulty stops"), 2, "orderly stops")
-
-
-TABLE = [(fn.__name__, fn) for fn in (
-    poison_calls, an_uncaught_exception, a_sanitizer_still_reports, the_watchdog_ends_a_loop, the_memory_limit,
-    closed_descriptors, a_stopped_subprocess_is_replaced, a_debugger_is_left_alone, it_ends_with_its_parent,
-    its_children_end_with_it, it_gets_nothing_of_its_parent, sigterm_stops_it, sigterm_during_a_loop,
-    a_loop_that_hangs_outside_of_callbacks, sigterm_while_it_starts, a_stopped_parent_blames_nobody,
-    restarts_leak_nothing, logs_metrics_and_faults_are_the_nodes, it_never_gives_up, bad_files_at_the_start,
-    cp_does_not_harm_a_plugin, a_plugin_with_origin_is_not_copied, programs_that_are_no_nodes,
-    the_functions_of_the_library, sigterm_to_both_is_no_crash, a_cpp_program_needs_no_file_and_no_name)
-] + [("a_program_with_" + mode, a_program(mode)) for mode in ("run", "poll", "config")]

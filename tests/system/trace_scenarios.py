@@ -2,16 +2,13 @@
 """Tracing on real processes: `hardtack trace`, the gateway, and a collector."""
 import http.server
 import json
-import os
 import socket
-import sys
 import threading
 
-from entity_harness import HERE, Hosts
-from harness import Relay, contains, equal, until
-
-sys.path.append(os.path.join(HERE, "../gateway"))
-from client import WebSocket, request  # noqa: E402
+from harness import contains, equal, scenario, until
+from harness.entities import Hosts
+from harness.proxy import Proxy
+from harness.web import WebSocket, request
 
 
 class Collector(http.server.ThreadingHTTPServer):
@@ -48,6 +45,7 @@ class Collector(http.server.ThreadingHTTPServer):
         return []
 
 
+@scenario
 def trace_command(scene):
     """Through an entity on another node into the store; no node has a setting for it."""
     hosts = Hosts(scene, size=1)
@@ -64,6 +62,7 @@ def trace_command(scene):
     contains(caller.run("trace", "load", "Nothing", "--text", "", code=1).out, "call load Nothing: HT_ENOVARIANT")
 
 
+@scenario
 def trace_clients(scene):
     collector = Collector(scene)
     a = scene.node("a", "--load", scene.plugin("calculator"), *collector.options)
@@ -85,6 +84,7 @@ def trace_clients(scene):
     b.stop()
 
 
+@scenario
 def trace_bad_collector(scene):
     collector = Collector(scene, 400, 503, None)
     a = scene.node("a", "--load", scene.plugin("calculator"), *collector.options)
@@ -117,6 +117,7 @@ class Strict(Collector):
         super().__init__(scene)
 
 
+@scenario
 def trace_collector_answers(scene):
     """Spans that a success rejects are counted, and a pause is kept even by a node that stops."""
     def called(name, collector):
@@ -137,11 +138,12 @@ def trace_collector_answers(scene):
     equal(len(busy.bodies), 1)
 
 
+@scenario
 def trace_faults(scene):
     """The gateway, the exporter and the command meet a cut and a restart, with real sockets."""
     collector = Collector(scene)
     b = scene.node("b", "--gateway-port", "any", "--gateway-public", "primes", *collector.options)
-    relay = Relay(b)
+    relay = Proxy(scene, b.port)
     options = ["--load", scene.plugin("primes"), "--connect", relay.address, *collector.options]
     a = scene.node("a", *options)
 
@@ -170,7 +172,3 @@ def trace_faults(scene):
           lambda: any(span["traceId"] == "1" * 32 and "status" in span for span in collector.spans()))
     until("a is traced again", traces_a)
     b.stop()
-
-
-TABLE = [(scenario.__name__, scenario) for scenario in (trace_command, trace_clients, trace_bad_collector,
-                                                       trace_collector_answers, trace_faults)]

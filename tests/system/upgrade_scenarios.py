@@ -7,8 +7,8 @@ import os
 import signal
 import sys
 
-from harness import Skipped, contains, equal, until
-from subprocess_harness import (
+from harness import Skipped, contains, equal, named_scenario, scenario, until
+from harness.subprocesses import (
     NO_CORE,
     built,
     call,
@@ -29,9 +29,7 @@ from subprocess_harness import (
     start,
     when,
 )
-
-sys.path.append(os.path.join(os.path.dirname(os.path.abspath(__file__)), "../gateway"))
-from client import WebSocket
+from harness.web import WebSocket
 
 AT_ONCE = "plugin = shop.so\nprobation = off"
 LONG_PROBATION = "plugin = shop.so\nprobation = 50s"
@@ -49,6 +47,7 @@ def more_answers(node):
     until("calls are answered", lambda: load_report(node)["answered"] > before)
 
 
+@scenario
 def upgrades_under_load(scene):
     node = start(scene, settings=AT_ONCE, more=load_section(scene))
     before = 0
@@ -65,6 +64,7 @@ def upgrades_under_load(scene):
     node.stop()
 
 
+@scenario
 def a_web_client_stays(scene):
     node = start(scene, "--gateway-port", "any", "--gateway-public", "calculator",
                  settings=f"plugin = {scene.plugin('calculator')}\nprobation = off",
@@ -80,6 +80,7 @@ def a_web_client_stays(scene):
     socket.close()
 
 
+@scenario
 def bad_code_changes_nothing(scene):
     node = start(scene, "--drain", "4s", settings=AT_ONCE, more=load_section(scene))
     pid, whole = shop(node)["pid"], code(scene)
@@ -109,6 +110,7 @@ def bad_code_changes_nothing(scene):
     equal(call(node, "Get"), "3")
 
 
+@scenario
 def a_restart_uses_the_copy(scene):
     node = start(scene)
     put(scene, b"garbage")
@@ -116,6 +118,7 @@ def a_restart_uses_the_copy(scene):
     equal(call(node, "Get"), "1")
 
 
+@scenario
 def a_crash_on_probation_is_rolled_back(scene):
     first = install(scene)
     node = start(scene, settings=LONG_PROBATION)
@@ -131,6 +134,7 @@ def a_crash_on_probation_is_rolled_back(scene):
     equal(node.metric("hardtack_subprocess_rollbacks_total"), 1)
 
 
+@scenario
 def a_crash_after_the_probation_is_not(scene):
     node = start(scene, settings="plugin = shop.so\nprobation = 200ms")
     install(scene, 2)
@@ -142,6 +146,7 @@ def a_crash_after_the_probation_is_not(scene):
     equal(call(node, "Get"), "1")
 
 
+@scenario
 def an_upgrade_follows_the_link_of_the_working_directory(scene):
     def deploy(version):
         os.mkdir(scene.path(str(version)))
@@ -161,6 +166,7 @@ def an_upgrade_follows_the_link_of_the_working_directory(scene):
     equal(node.run("upgrade", "shop", "--json").json()["nodes"][0]["result"], "restarted")
 
 
+@scenario
 def a_rollback_ends_the_probation(scene):
     node = start(scene, settings=LONG_PROBATION)
     install(scene, 2)
@@ -170,6 +176,7 @@ def a_rollback_ends_the_probation(scene):
     equal((outcome(upgrade)[1], call(node, "Get")), (1, "1"), "the upgrade's status, and the version")
 
 
+@scenario
 def a_fix_ends_a_loop_of_crashes(scene):
     node = start(scene, settings=AT_ONCE)
     scene.write("closed", "")
@@ -189,6 +196,7 @@ def upgraded_with_an_open_call(node):
     return old, held
 
 
+@scenario
 def the_old_process_crashes_while_it_drains(scene):
     node = start(scene, settings=AT_ONCE)
     old, held = upgraded_with_an_open_call(node)
@@ -199,6 +207,7 @@ def the_old_process_crashes_while_it_drains(scene):
     equal((running(node)["pid"], shop(node)["restarts"], call(node, "Get")), (new["pid"], 0, "2"))
 
 
+@scenario
 def drain_bounds_the_old_process(scene):
     node = start(scene, "--drain", "3s", settings=AT_ONCE)
     old, held = upgraded_with_an_open_call(node)
@@ -207,6 +216,7 @@ def drain_bounds_the_old_process(scene):
     node.logged(f"HT-SUBPROCESS-KILLED name=shop pid={old}")
 
 
+@scenario
 def old_processes_do_not_pile_up(scene):
     node = start(scene, "--drain", "10m", settings=AT_ONCE)
     first = shop(node)["pid"]
@@ -220,17 +230,18 @@ def old_processes_do_not_pile_up(scene):
     node.run("upgrade", "shop")
 
 
-def sigterm_during_an_upgrade(mode, state):
-    def scenario(scene):
-        node = start(scene, settings=LONG_PROBATION)
-        install(scene, 2, mode)
-        upgrade = in_background(node, "upgrade", "shop")
-        pid = when(node, state, lambda row: row["state"] == state)["pid"]
-        node.stop()
-        equal((outcome(upgrade)[1], is_gone(pid)), (1, True), "the upgrade's status, and whether it is gone")
-    return scenario
+@named_scenario("sigterm_while_new_code_starts", "hang", "upgrading")
+@named_scenario("sigterm_on_probation", "works", "probation")
+def sigterm_during_an_upgrade(scene, mode, state):
+    node = start(scene, settings=LONG_PROBATION)
+    install(scene, 2, mode)
+    upgrade = in_background(node, "upgrade", "shop")
+    pid = when(node, state, lambda row: row["state"] == state)["pid"]
+    node.stop()
+    equal((outcome(upgrade)[1], is_gone(pid)), (1, True), "the upgrade's status, and whether it is gone")
 
 
+@scenario
 def watch_follows_the_file(scene):
     install(scene)
     node = scene.node("a", "--watch", "--load", "shop.so", prefix=NO_CORE)
@@ -242,6 +253,7 @@ def watch_follows_the_file(scene):
     equal(running(node)["upgrades"], 1, "upgrades")
 
 
+@scenario
 def a_reload_follows_the_sections(scene):
     node = start(scene, settings="")
 
@@ -267,6 +279,7 @@ def a_reload_follows_the_sections(scene):
     equal("HT-NODE-RELOAD-RESTART" in node.log(), False, "a change needs a restart")
 
 
+@scenario
 def a_program_is_kept_by_its_descriptor(scene):
     def replace(version):
         put(scene, code(scene, version, source=built(scene, "faulty_program")), "new")
@@ -283,6 +296,7 @@ def a_program_is_kept_by_its_descriptor(scene):
     equal(running(node)["crashes"], 0, "crashes")
 
 
+@scenario
 def a_script_is_not_rolled_back(scene):
     """The shell does not exec, so the node is its child."""
     def write(version):
@@ -319,34 +333,35 @@ asyncio.run(main())
 """
 
 
-def a_python_program(settings):
-    def scenario(scene):
-        package = os.path.join(scene.build, "python")
-        if is_sanitized(scene) or not os.path.exists(package + "/hardtack/_native.abi3.so"):
-            raise Skipped("this build has no Python package that loads without a sanitizer")
-        scene.env.update(PYTHONPATH=package, PYTHONDONTWRITEBYTECODE="1")
+@named_scenario("a_python_script", "program = ./shop.py")
+@named_scenario("a_python_interpreter", f"program = {sys.executable}\nargs = shop.py")
+def a_python_program(scene, settings):
+    package = os.path.join(scene.build, "python")
+    if is_sanitized(scene) or not os.path.exists(package + "/hardtack/_native.abi3.so"):
+        raise Skipped("this build has no Python package that loads without a sanitizer")
+    scene.env.update(PYTHONPATH=package, PYTHONDONTWRITEBYTECODE="1")
 
-        def write(version):
-            scene.write("shop.py", PYTHON_PROGRAM.format(python=sys.executable, version=version), 0o700)
+    def write(version):
+        scene.write("shop.py", PYTHON_PROGRAM.format(python=sys.executable, version=version), 0o700)
 
-        def answers(version):
-            equal(str(node.run("call", "shop", "Version", "{}").json()["value"]), version, "the version")
-        write(1)
-        node = start(scene, settings=settings + "\nprobation = off")
-        node.run("call", "shop", "Crash", "{}", code=1)
-        answers("1")
-        equal(shop(node)["latest"][0]["signal"], "SIGSEGV")
-        write("1 +")
-        contains(node.run("upgrade", "shop", code=1).err, "it ended with exit status 1")
-        write(2)
-        node.run("upgrade", "shop")
-        answers("2")
-        equal(running(node)["crashes"], 2, "crashes")
-        node.stop()
-        equal(node.log().count("HT-SUBPROCESS-CRASHED"), 2, "crashes")
-    return scenario
+    def answers(version):
+        equal(str(node.run("call", "shop", "Version", "{}").json()["value"]), version, "the version")
+    write(1)
+    node = start(scene, settings=settings + "\nprobation = off")
+    node.run("call", "shop", "Crash", "{}", code=1)
+    answers("1")
+    equal(shop(node)["latest"][0]["signal"], "SIGSEGV")
+    write("1 +")
+    contains(node.run("upgrade", "shop", code=1).err, "it ended with exit status 1")
+    write(2)
+    node.run("upgrade", "shop")
+    answers("2")
+    equal(running(node)["crashes"], 2, "crashes")
+    node.stop()
+    equal(node.log().count("HT-SUBPROCESS-CRASHED"), 2, "crashes")
 
 
+@scenario
 def all_nodes(scene):
     def member(name, args, *more):
         install(scene, name=name + ".so")
@@ -377,6 +392,7 @@ def all_nodes(scene):
     equal(versions(), "11")
 
 
+@scenario
 def only_an_administrator_may_upgrade(scene):
     guest = scene.path("guest")
     scene.run("cookie", "-o", guest)
@@ -386,15 +402,3 @@ def only_an_administrator_may_upgrade(scene):
         result = scene.run(command, "shop", "-t", "30s", "--node", node.address(), "--cookie-file", guest, code=1)
         contains(result.err, "only an administrator")
     equal(shop(node)["upgrades"], 0, "upgrades")
-
-
-TABLE = [(fn.__name__, fn) for fn in (
-    upgrades_under_load, a_web_client_stays, bad_code_changes_nothing, a_restart_uses_the_copy, a_crash_on_probation_is_rolled_back,
-    a_crash_after_the_probation_is_not, a_rollback_ends_the_probation, a_fix_ends_a_loop_of_crashes,
-    the_old_process_crashes_while_it_drains, drain_bounds_the_old_process, watch_follows_the_file,
-    a_reload_follows_the_sections, a_program_is_kept_by_its_descriptor, a_script_is_not_rolled_back, all_nodes,
-    old_processes_do_not_pile_up, only_an_administrator_may_upgrade, an_upgrade_follows_the_link_of_the_working_directory)
-] + [("a_python_script", a_python_program("program = ./shop.py")),
-     ("a_python_interpreter", a_python_program(f"program = {sys.executable}\nargs = shop.py")),
-     ("sigterm_while_new_code_starts", sigterm_during_an_upgrade("hang", "upgrading")),
-     ("sigterm_on_probation", sigterm_during_an_upgrade("works", "probation"))]

@@ -79,9 +79,8 @@ static ht_reader block_of(const char *hex)
 
 /* ---- single values ------------------------------------------------------ */
 
-static void test_integers_are_big_endian(void **state)
+TEST(test_integers_are_big_endian)
 {
-    (void)state;
     CHECK_VALUE(u8, 7, "07");
     CHECK_VALUE(u16, 258, "0102");
     CHECK_VALUE(u32, 0xdeadbeef, "deadbeef");
@@ -96,18 +95,16 @@ static void test_integers_are_big_endian(void **state)
 #endif
 }
 
-static void test_floats_are_their_bits(void **state)
+TEST(test_floats_are_their_bits)
 {
-    (void)state;
     CHECK_VALUE(f32, 1.5f, "3fc00000");
     CHECK_VALUE(f64, -0.1, "bfb999999999999a");
 }
 
-static void test_bool_and_char(void **state)
+TEST(test_bool_and_char)
 {
     ht_reader r;
 
-    (void)state;
     CHECK_VALUE(bool, true, "01");
     CHECK_VALUE(bool, false, "00");
     r = value_of("02");
@@ -119,13 +116,12 @@ static void test_bool_and_char(void **state)
     CHECK_REFUSED(char, "00110000");
 }
 
-static void test_strings_and_bytes_are_raw(void **state)
+TEST(test_strings_and_bytes_are_raw)
 {
     ht_args args = bare();
     ht_reader r = value_of("68c3a9");
     ht_bytes got;
 
-    (void)state;
     ht_args_str(&args, "h\xc3\xa9");
     check_built(&args, "68c3a9");
     got = ht_read_str(&r);
@@ -148,23 +144,21 @@ static void test_strings_and_bytes_are_raw(void **state)
     check_built(&args, "");
 }
 
-static void test_unit_is_empty_and_ignored(void **state)
+TEST(test_unit_is_empty_and_ignored)
 {
     ht_args args = bare();
     ht_reader r = value_of("aabb");
 
-    (void)state;
     ht_args_unit(&args);
     check_built(&args, "");
     ht_read_unit(&r);
     CHECK_OK(ht_read_end(&r));
 }
 
-static void test_short_values_are_refused_and_long_ones_cut(void **state)
+TEST(test_short_values_are_refused_and_long_ones_cut)
 {
     ht_reader r = value_of("0102ff");
 
-    (void)state;
     assert_int_equal(ht_read_u16(&r), 258);
     CHECK_OK(ht_read_end(&r));
     CHECK_REFUSED(u8, "");
@@ -195,7 +189,7 @@ static void test_short_values_are_refused_and_long_ones_cut(void **state)
         check_built(&args_, hex);                                              \
     } while (0)
 
-static void test_vectors_are_their_elements(void **state)
+TEST(test_vectors_are_their_elements)
 {
     const uint16_t u16[] = {1, 2};
     const uint32_t u32[] = {1, 2};
@@ -209,7 +203,6 @@ static void test_vectors_are_their_elements(void **state)
     const bool flags[] = {true, false};
     const uint32_t chars[] = {'h', 0xe9};
 
-    (void)state;
     CHECK_VEC(u16, "00010002", u16, 2);
     CHECK_VEC(u32, "0000000100000002", u32, 2);
     CHECK_VEC(u64, "0000000000000001", u64, 1);
@@ -239,11 +232,10 @@ static ht_vec vec_of(const char *hex, size_t width)
     return v;
 }
 
-static void test_elements_are_read(void **state)
+TEST(test_elements_are_read)
 {
     ht_vec v = vec_of("0001fffe", 2);
 
-    (void)state;
     assert_int_equal(v.count, 2);
     assert_int_equal(ht_vec_u64(&v, 1), 0xfffe);
     assert_int_equal(ht_vec_i64(&v, 0), 1);
@@ -271,11 +263,10 @@ static void test_elements_are_read(void **state)
 #endif
 }
 
-static void test_a_tail_is_ignored_and_beyond_the_end_is_zero(void **state)
+TEST(test_a_tail_is_ignored_and_beyond_the_end_is_zero)
 {
     ht_vec v = vec_of("0000000100000002000000", 4);
 
-    (void)state;
     assert_int_equal(v.count, 2);
     assert_int_equal(ht_vec_u64(&v, 2), 0);
     assert_int_equal(ht_vec_i64(&v, 2), 0);
@@ -285,23 +276,21 @@ static void test_a_tail_is_ignored_and_beyond_the_end_is_zero(void **state)
     assert_int_equal(v.count, 0);
 }
 
-static void test_chars_of_a_vector_are_checked(void **state)
+TEST(test_chars_of_a_vector_are_checked)
 {
     ht_reader r = value_of("00000068000000e9");
     ht_vec v = ht_read_vec_char(&r);
 
-    (void)state;
     CHECK_OK(ht_read_end(&r));
     assert_int_equal(v.count, 2);
     assert_int_equal(ht_vec_u64(&v, 1), 0xe9);
     CHECK_REFUSED(vec_char, "000000680000dfff");
 }
 
-static void test_a_wrong_width_is_refused(void **state)
+TEST(test_a_wrong_width_is_refused)
 {
     static const size_t widths[] = {0, 3, 6, 32};
 
-    (void)state;
     for (size_t i = 0; i < sizeof widths / sizeof widths[0]; i++) {
         ht_reader r = value_of("00");
 
@@ -312,11 +301,10 @@ static void test_a_wrong_width_is_refused(void **state)
 
 /* ---- blocks ------------------------------------------------------------- */
 
-static void test_blocks_of_the_specification(void **state)
+TEST(test_blocks_of_the_specification)
 {
     ht_args args = HT_ARGS_INIT;
 
-    (void)state;
     ht_args_str(&args, "hello");
     ht_args_u64(&args, 42);
     check_built(&args,
@@ -327,23 +315,21 @@ static void test_blocks_of_the_specification(void **state)
     check_built(&args, "");
 }
 
-static void test_a_block_is_read_field_by_field(void **state)
+TEST(test_a_block_is_read_field_by_field)
 {
     ht_reader r =
         block_of("000000000000000568656c6c6f0000000000000008000000000000002a");
     ht_bytes hello = ht_read_str(&r);
 
-    (void)state;
     check_bytes(hello.data, hello.len, "68656c6c6f");
     assert_int_equal(ht_read_u64(&r), 42);
     CHECK_OK(ht_read_end(&r));
 }
 
-static void test_bad_framing_is_refused(void **state)
+TEST(test_bad_framing_is_refused)
 {
     ht_reader r;
 
-    (void)state;
     r = block_of("00"); /* bytes for a variant that has no fields */
     CHECK_ERR(ht_read_end(&r), HT_EARGS);
     r = block_of("00000000000004"); /* seven bytes of length */
@@ -366,12 +352,11 @@ static void test_bad_framing_is_refused(void **state)
     CHECK_ERR(ht_read_end(&r), HT_EARGS);
 }
 
-static void test_after_an_error_nothing_is_read(void **state)
+TEST(test_after_an_error_nothing_is_read)
 {
     ht_reader r = block_of("0000000000000001070000000000000001ff"
                            "000000000000000105");
 
-    (void)state;
     assert_int_equal(ht_read_u8(&r), 7);
     assert_int_equal(ht_read_str(&r).len, 0); /* not UTF-8 */
     assert_int_equal(ht_read_u8(&r), 0);
@@ -380,11 +365,10 @@ static void test_after_an_error_nothing_is_read(void **state)
     CHECK_ERR(ht_read_end(&r), HT_EARGS);
 }
 
-static void test_after_an_error_nothing_is_built(void **state)
+TEST(test_after_an_error_nothing_is_built)
 {
     ht_args args = HT_ARGS_INIT;
 
-    (void)state;
     ht_args_u8(&args, 1);
     ht_args_char(&args, 0xd800);
     ht_args_u8(&args, 2);
@@ -402,12 +386,11 @@ static void check_not_built(ht_args *args)
     args->err = HT_OK;
 }
 
-static void test_what_cannot_be_sent_is_refused(void **state)
+TEST(test_what_cannot_be_sent_is_refused)
 {
     const uint32_t chars[] = {'a', 0x110000};
     ht_args args = HT_ARGS_INIT;
 
-    (void)state;
     ht_args_str(&args, "\xff");
     check_not_built(&args);
     ht_args_str(&args, NULL);
@@ -426,12 +409,11 @@ static void test_what_cannot_be_sent_is_refused(void **state)
     check_not_built(&args);
 }
 
-static void test_a_block_grows(void **state)
+TEST(test_a_block_grows)
 {
     ht_args args = HT_ARGS_INIT;
     ht_reader r;
 
-    (void)state;
     for (uint32_t i = 0; i < 10000; i++) {
         ht_args_u32(&args, i);
     }
@@ -445,12 +427,11 @@ static void test_a_block_grows(void **state)
     ht_args_fini(&args);
 }
 
-static void test_a_reply_that_failed_has_no_value(void **state)
+TEST(test_a_reply_that_failed_has_no_value)
 {
     ht_reply reply = {.err = HT_ETIMEDOUT, .reason = ""};
     ht_reader r = ht_reader_reply(&reply);
 
-    (void)state;
     assert_int_equal(ht_read_u8(&r), 0);
     CHECK_ERR(ht_read_end(&r), HT_ETIMEDOUT);
 }
@@ -464,7 +445,7 @@ static ArgsTest__Point *read_point(ht_reader *r)
     return (ArgsTest__Point *)m;
 }
 
-static void test_a_message_is_delimited(void **state)
+TEST(test_a_message_is_delimited)
 {
     ArgsTest__Point point = ARGS_TEST__POINT__INIT;
     ArgsTest__Point *got;
@@ -472,7 +453,6 @@ static void test_a_message_is_delimited(void **state)
     ht_reader r = block_of("00000000000000080708960112026869");
     char label[] = "hi";
 
-    (void)state;
     point.x = 150;
     point.label = label;
     ht_args_message(&args, &point.base);
@@ -486,19 +466,18 @@ static void test_a_message_is_delimited(void **state)
     protobuf_c_message_free_unpacked(&got->base, NULL);
 }
 
-static void test_what_follows_a_message_is_ignored(void **state)
+TEST(test_what_follows_a_message_is_ignored)
 {
     ht_reader r = value_of("0208050bad");
     ArgsTest__Point *got = read_point(&r);
 
-    (void)state;
     assert_non_null(got);
     assert_int_equal(got->x, 5);
     protobuf_c_message_free_unpacked(&got->base, NULL);
     CHECK_OK(ht_read_end(&r));
 }
 
-static void test_a_bad_message_is_refused(void **state)
+TEST(test_a_bad_message_is_refused)
 {
     static const char *const bad[] = {
         "",           /* no length */
@@ -510,7 +489,6 @@ static void test_a_bad_message_is_refused(void **state)
         "0612026869", /* longer than what is there */
     };
 
-    (void)state;
     for (size_t i = 0; i < sizeof bad / sizeof bad[0]; i++) {
         ht_reader r = value_of(bad[i]);
 
@@ -553,23 +531,21 @@ static ht_err read_nest(unsigned depth)
     return ht_read_end(&r);
 }
 
-static void test_a_message_nests_to_the_limit(void **state)
+TEST(test_a_message_nests_to_the_limit)
 {
-    (void)state;
     CHECK_OK(read_nest(1));
     CHECK_OK(read_nest(100));
     CHECK_ERR(read_nest(101), HT_EARGS);
     CHECK_ERR(read_nest(200), HT_EARGS);
 }
 
-static void test_a_message_of_empty_elements_is_refused(void **state)
+TEST(test_a_message_of_empty_elements_is_refused)
 {
     size_t len = 200000;
     uint8_t *data = malloc(4 + len);
     ht_reply reply = {.data = data, .len = 3 + len, .reason = ""};
     ht_reader r;
 
-    (void)state;
     assert_non_null(data);
     data[0] = 0xc0;
     data[1] = 0x9a;
@@ -584,27 +560,4 @@ static void test_a_message_of_empty_elements_is_refused(void **state)
     free(data);
 }
 
-CHECK_MAIN(cmocka_unit_test(test_integers_are_big_endian),
-           cmocka_unit_test(test_floats_are_their_bits),
-           cmocka_unit_test(test_bool_and_char),
-           cmocka_unit_test(test_strings_and_bytes_are_raw),
-           cmocka_unit_test(test_unit_is_empty_and_ignored),
-           cmocka_unit_test(test_short_values_are_refused_and_long_ones_cut),
-           cmocka_unit_test(test_vectors_are_their_elements),
-           cmocka_unit_test(test_elements_are_read),
-           cmocka_unit_test(test_a_tail_is_ignored_and_beyond_the_end_is_zero),
-           cmocka_unit_test(test_chars_of_a_vector_are_checked),
-           cmocka_unit_test(test_a_wrong_width_is_refused),
-           cmocka_unit_test(test_blocks_of_the_specification),
-           cmocka_unit_test(test_a_block_is_read_field_by_field),
-           cmocka_unit_test(test_bad_framing_is_refused),
-           cmocka_unit_test(test_after_an_error_nothing_is_read),
-           cmocka_unit_test(test_after_an_error_nothing_is_built),
-           cmocka_unit_test(test_what_cannot_be_sent_is_refused),
-           cmocka_unit_test(test_a_block_grows),
-           cmocka_unit_test(test_a_reply_that_failed_has_no_value),
-           cmocka_unit_test(test_a_message_is_delimited),
-           cmocka_unit_test(test_what_follows_a_message_is_ignored),
-           cmocka_unit_test(test_a_bad_message_is_refused),
-           cmocka_unit_test(test_a_message_nests_to_the_limit),
-           cmocka_unit_test(test_a_message_of_empty_elements_is_refused))
+CHECK_MAIN(NULL, NULL)

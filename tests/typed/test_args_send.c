@@ -123,7 +123,7 @@ static void tell(struct world *w, const char *variant, uint32_t count)
     assert_int_equal(w->answers, 1);
 }
 
-static void test_arguments_and_a_ref_arrive(void **state)
+TEST(test_arguments_and_a_ref_arrive)
 {
     struct world *w = *state;
 
@@ -132,7 +132,7 @@ static void test_arguments_and_a_ref_arrive(void **state)
     assert_int_equal(w->answer, 60);
 }
 
-static void test_wrong_arguments_are_an_answer(void **state)
+TEST(test_wrong_arguments_are_an_answer)
 {
     struct world *w = *state;
 
@@ -142,7 +142,7 @@ static void test_wrong_arguments_are_an_answer(void **state)
     assert_int_equal(w->answer, 0);
 }
 
-static void test_a_reply_that_was_not_built_is_an_answer(void **state)
+TEST(test_a_reply_that_was_not_built_is_an_answer)
 {
     struct world *w = *state;
 
@@ -151,7 +151,7 @@ static void test_a_reply_that_was_not_built_is_an_answer(void **state)
     CHECK_ERR(w->answer_err, HT_EFAILED);
 }
 
-static void test_a_reply_is_no_block(void **state)
+TEST(test_a_reply_is_no_block)
 {
     struct world *w = *state;
 
@@ -160,7 +160,7 @@ static void test_a_reply_is_no_block(void **state)
     CHECK_ERR(w->answer_err, HT_EFAILED);
 }
 
-static void test_what_was_not_built_is_not_sent(void **state)
+TEST(test_what_was_not_built_is_not_sent)
 {
     struct world *w = *state;
     ht_args args = HT_ARGS_INIT;
@@ -179,7 +179,7 @@ static void test_what_was_not_built_is_not_sent(void **state)
     assert_int_equal(w->answers, 0);
 }
 
-static void test_a_ref_that_cannot_travel_is_refused(void **state)
+TEST(test_a_ref_that_cannot_travel_is_refused)
 {
     struct world *w = *state;
     ht_args args = HT_ARGS_INIT;
@@ -189,7 +189,7 @@ static void test_a_ref_that_cannot_travel_is_refused(void **state)
     ht_args_fini(&args);
 }
 
-static void test_a_ref_is_an_instance_and_a_pid(void **state)
+TEST(test_a_ref_is_an_instance_and_a_pid)
 {
     struct world *w = *state;
     ht_args args = HT_ARGS_INIT;
@@ -217,12 +217,4 @@ static void test_a_ref_is_an_instance_and_a_pid(void **state)
     ht_args_fini(&args);
 }
 
-#define TEST(fn) cmocka_unit_test_setup_teardown(fn, set_up, tear_down)
-
-CHECK_MAIN(TEST(test_arguments_and_a_ref_arrive),
-           TEST(test_wrong_arguments_are_an_answer),
-           TEST(test_a_reply_that_was_not_built_is_an_answer),
-           TEST(test_a_reply_is_no_block),
-           TEST(test_what_was_not_built_is_not_sent),
-           TEST(test_a_ref_that_cannot_travel_is_refused),
-           TEST(test_a_ref_is_an_instance_and_a_pid))
+CHECK_MAIN(set_up, tear_down)

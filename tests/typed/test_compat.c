@@ -62,14 +62,13 @@ static ht_err answer(ht_actor *self, const ht_msg *msg, ht_call call)
 
 static const ht_behavior worker = {count_start, answer, NULL, NULL, {0}};
 
-static void test_the_configuration_arrives(void **state)
+TEST(test_the_configuration_arrives)
 {
-    (void)state;
     assert_string_equal(ht_node_name(node), "old@test");
     CHECK(ht_node_port(node) > 0);
 }
 
-static void test_a_supervisor_restarts_its_children(void **state)
+TEST(test_a_supervisor_restarts_its_children)
 {
     ht_child_spec child = {.id = "a",
                            .behavior = &worker,
@@ -78,7 +77,6 @@ static void test_a_supervisor_restarts_its_children(void **state)
     const ht_supervisor_spec spec = {.children = &child, .children_count = 1};
     ht_ref supervisor;
 
-    (void)state;
     CHECK_OK(ht_supervisor_start(node, &spec, &supervisor));
     child.id = "b";
     child.opts.name = "second";
@@ -124,14 +122,13 @@ static ht_err on_event(ht_actor *self, const ht_event *event)
     return HT_OK;
 }
 
-static void test_numbers_of_calls_timers_and_monitors(void **state)
+TEST(test_numbers_of_calls_timers_and_monitors)
 {
     static const ht_behavior watcher = {.init = watch, .on_event = on_event};
     const ht_spawn_opts opts = {.name = "worker"};
     ht_stats stats;
     ht_ref ref;
 
-    (void)state;
     CHECK_OK(ht_spawn(node, &worker, &seen.starts, &opts, &ref));
     CHECK_OK(ht_spawn(node, &watcher, &ref, NULL, NULL));
     run_until(&seen.timers, 1);
@@ -142,11 +139,10 @@ static void test_numbers_of_calls_timers_and_monitors(void **state)
     CHECK(stats.actors > 0 && stats.handled > 0);
 }
 
-static void test_groups_with_and_without_a_scope(void **state)
+TEST(test_groups_with_and_without_a_scope)
 {
     ht_ref ref;
 
-    (void)state;
     CHECK_OK(ht_spawn(node, &worker, &seen.starts, NULL, &ref));
     CHECK_OK(ht_group_join(node, "crew", ref));
     CHECK_OK(ht_group_join_scoped(node, "ship", "crew", ref));
@@ -156,13 +152,12 @@ static void test_groups_with_and_without_a_scope(void **state)
 }
 
 /* The first release had no has_message, so its programs do not set it. */
-static void test_a_delivery_keeps_its_message(void **state)
+TEST_WITH(test_a_delivery_keeps_its_message, NULL, NULL)
 {
     Hardtack__Client__Delivery sent = HARDTACK__CLIENT__DELIVERY__INIT, *got;
     ht_args args = HT_ARGS_INIT;
     ht_reader reader;
 
-    (void)state;
     sent.message = (ProtobufCBinaryData){2, (uint8_t[]){8, 1}};
     sent.text = (char *)"";
     ht_args_message(&args, &sent.base);
@@ -174,9 +169,4 @@ static void test_a_delivery_keeps_its_message(void **state)
     ht_args_fini(&args);
 }
 
-#define TEST(name) cmocka_unit_test_setup_teardown(test_##name, start, end)
-CHECK_MAIN(TEST(the_configuration_arrives),
-           TEST(a_supervisor_restarts_its_children),
-           TEST(numbers_of_calls_timers_and_monitors),
-           TEST(groups_with_and_without_a_scope),
-           cmocka_unit_test(test_a_delivery_keeps_its_message))
+CHECK_MAIN(start, end)

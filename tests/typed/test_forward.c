@@ -26,7 +26,7 @@ static ht_err count(ht_actor *self, const ht_msg *msg, ht_call call)
     return HT_OK;
 }
 
-static void test_a_forwarded_cast_survives_a_full_mailbox(void **state)
+TEST(test_a_forwarded_cast_survives_a_full_mailbox)
 {
     static const Test__Kitchen_Service service = {TEST__KITCHEN__BASE_INIT,
                                                   .note = pass_note};
@@ -39,7 +39,6 @@ static void test_a_forwarded_cast_survives_a_full_mailbox(void **state)
     ht_stub *first;
     ht_ref ref;
 
-    (void)state;
     CHECK_OK(ht_spawn(
         node, &(ht_actor_spec){.behavior = &worker, .mailbox_messages_max = 2},
         &ref));
@@ -56,4 +55,4 @@ static void test_a_forwarded_cast_survives_a_full_mailbox(void **state)
     pipe_free(world);
 }
 
-CHECK_MAIN(cmocka_unit_test(test_a_forwarded_cast_survives_a_full_mailbox))
+CHECK_MAIN(NULL, NULL)

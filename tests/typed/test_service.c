@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Services and stubs: a kitchen that doubles numbers. */
 #include "actor/runtime.h"
-#include "base/mem.h"
+#include "base/data/mem.h"
 #include "tests/lib/check.h"
 #include "tests/lib/host.h"
 #include "tests/typed/service.pb-c.h"
@@ -210,12 +210,11 @@ static int teardown_threads(void **state)
     return 0;
 }
 
-static void test_a_blocking_stub_has_the_answer_when_it_returns(void **state)
+TEST(test_a_blocking_stub_has_the_answer_when_it_returns)
 {
     Test__Number in = TEST__NUMBER__INIT;
     struct answer answer = {0};
 
-    (void)state;
     in.value = 21;
     test__kitchen__twice(calls, &in, on_number, &answer);
     CHECK(answer.count == 1 && !answer.null);
@@ -227,13 +226,12 @@ static void test_a_blocking_stub_has_the_answer_when_it_returns(void **state)
     CHECK(answer.count == 2 && answer.value == 0 && !answer.null);
 }
 
-static void test_a_handler_fails_and_lives(void **state)
+TEST(test_a_handler_fails_and_lives)
 {
     Test__Text in = TEST__TEXT__INIT;
     struct answer answer = {0};
     char text[] = "not today";
 
-    (void)state;
     in.text = text;
     test__kitchen__refuse(calls, &in, on_number, &answer);
     CHECK(answer.count == 1 && answer.null);
@@ -246,13 +244,12 @@ static void test_a_handler_fails_and_lives(void **state)
     CHECK(ht_is_alive(node, ref));
 }
 
-static void test_a_method_without_input_has_an_empty_block(void **state)
+TEST(test_a_method_without_input_has_an_empty_block)
 {
     Hardtack__None in = HARDTACK__NONE__INIT;
     struct answer answer = {0};
     ht_reply reply;
 
-    (void)state;
     test__kitchen__nothing(calls, &in, on_text, &answer);
     assert_string_equal(answer.text, "nothing");
     /* As ractor calls a variant without fields; the reply is delimited. */
@@ -262,13 +259,12 @@ static void test_a_method_without_input_has_an_empty_block(void **state)
     ht_reply_fini(&reply);
 }
 
-static void test_a_method_that_is_missing_is_no_variant(void **state)
+TEST(test_a_method_that_is_missing_is_no_variant)
 {
     Test__Number in = TEST__NUMBER__INIT;
     struct answer answer = {0};
     ht_reply reply;
 
-    (void)state;
     test__kitchen__missing(calls, &in, on_number, &answer);
     CHECK(answer.count == 1 && answer.null);
     CHECK_ERR(answer.err, HT_ENOVARIANT);
@@ -281,24 +277,22 @@ static void test_a_method_that_is_missing_is_no_variant(void **state)
     ht_reply_fini(&reply);
 }
 
-static void test_a_silent_handler_times_out(void **state)
+TEST(test_a_silent_handler_times_out)
 {
     Test__Number in = TEST__NUMBER__INIT;
     struct answer answer = {0};
 
-    (void)state;
     ht_stub_set_timeout(stub, 1);
     test__kitchen__silent(calls, &in, on_number, &answer);
     CHECK(answer.count == 1 && answer.null);
     CHECK(answer.err == HT_ETIMEDOUT || answer.err == HT_EEXPIRED);
 }
 
-static void test_a_stub_to_nobody_says_so(void **state)
+TEST(test_a_stub_to_nobody_says_so)
 {
     Test__Number in = TEST__NUMBER__INIT;
     struct answer answer = {0};
 
-    (void)state;
     CHECK_OK(ht_stop(node, ref, NULL));
     test__kitchen__twice(calls, &in, on_number, &answer);
     CHECK(answer.count == 1 && answer.null);
@@ -319,21 +313,19 @@ static ht_err call_bytes(const char *variant, const void *bytes, size_t len)
     return err;
 }
 
-static void test_the_bytes_are_ractors_prost_argument(void **state)
+TEST(test_the_bytes_are_ractors_prost_argument)
 {
     static const char ok[] = "\0\0\0\0\0\0\0\3\2\x08\x15";
     ht_reply reply;
 
-    (void)state;
     CHECK_OK(ht_call_wait(node, ref, "Twice", ok, 11, 0, &reply));
     assert_int_equal(reply.len, 3);
     assert_memory_equal(reply.data, "\2\x08\x2a", 3);
     ht_reply_fini(&reply);
 }
 
-static void test_arguments_that_do_not_fit_are_refused(void **state)
+TEST(test_arguments_that_do_not_fit_are_refused)
 {
-    (void)state;
     CHECK_ERR(call_bytes("Twice", NULL, 0), HT_EARGS);
     CHECK_ERR(call_bytes("Twice", "\0\0\0\0\0\0\0\3\2\x08", 10), HT_EARGS);
     CHECK_ERR(call_bytes("Twice", "\0\0\0\0\0\0\0\3\2\x08\x15!", 12), HT_EARGS);
@@ -358,11 +350,10 @@ static void take_dropped(const ht_actor_info *info, void *arg)
 }
 
 /* Nobody waits for an answer, so what is not taken is at least counted. */
-static void test_casts_that_are_not_taken_are_counted(void **state)
+TEST(test_casts_that_are_not_taken_are_counted)
 {
     uint64_t before = 0, dropped = 0;
 
-    (void)state;
     ht_actor_each(node, take_dropped, &before);
     /* A call's method; one that there is not; bytes that are not its input. */
     CHECK_OK(ht_cast(node, ref, "Twice", "\0\0\0\0\0\0\0\3\2\x08\x15", 11));
@@ -412,9 +403,8 @@ static ht_err call_tree(unsigned depth)
     return call_bytes("Depth", args, at + len);
 }
 
-static void test_nesting_is_bounded(void **state)
+TEST(test_nesting_is_bounded)
 {
-    (void)state;
     CHECK_OK(call_tree(1));
     CHECK_OK(call_tree(90));
     CHECK_OK(call_tree(100));
@@ -423,12 +413,11 @@ static void test_nesting_is_bounded(void **state)
     CHECK(ht_is_alive(node, ref));
 }
 
-static void test_tools_find_the_descriptor(void **state)
+TEST(test_tools_find_the_descriptor)
 {
     static const ht_behavior plain;
     ht_ref other;
 
-    (void)state;
     CHECK(ht_service_descriptor(node, ref) == &test__kitchen__descriptor);
     CHECK_OK(ht_spawn(node, &(ht_actor_spec){.behavior = &plain}, &other));
     CHECK(ht_service_descriptor(node, other) == NULL);
@@ -511,26 +500,23 @@ static void tell(const char *what)
     host_run(&host);
 }
 
-static void test_in_a_handler_the_closure_runs_later(void **state)
+TEST_WITH(test_in_a_handler_the_closure_runs_later, setup, teardown)
 {
-    (void)state;
     tell("double");
     CHECK(client.first.count == 0);
     CHECK(client.answer.count == 1 && client.answer.value == 8);
 }
 
-static void test_an_answer_may_come_in_a_later_turn_and_once(void **state)
+TEST_WITH(test_an_answer_may_come_in_a_later_turn_and_once, setup, teardown)
 {
-    (void)state;
     tell("later");
     CHECK(client.answer.count == 0);
     tell("release");
     CHECK(client.answer.count == 1 && client.answer.value == 4);
 }
 
-static void test_a_cast_arrives_with_its_sender(void **state)
+TEST_WITH(test_a_cast_arrives_with_its_sender, setup, teardown)
 {
-    (void)state;
     tell("note");
     assert_string_equal(noted, "hello");
     CHECK(ht_ref_equal(noted_from, client_ref));
@@ -538,9 +524,8 @@ static void test_a_cast_arrives_with_its_sender(void **state)
     CHECK(client.answer.count == 1 && !client.answer.null);
 }
 
-static void test_a_call_that_cannot_be_made_answers_at_once(void **state)
+TEST_WITH(test_a_call_that_cannot_be_made_answers_at_once, setup, teardown)
 {
-    (void)state;
     CHECK_OK(ht_kill(node, ref));
     host_run(&host);
     tell("double");
@@ -551,9 +536,8 @@ static void test_a_call_that_cannot_be_made_answers_at_once(void **state)
     CHECK(client.answer.count == 2 && client.answer.null);
 }
 
-static void test_a_service_that_ends_answers_its_calls(void **state)
+TEST_WITH(test_a_service_that_ends_answers_its_calls, setup, teardown)
 {
-    (void)state;
     tell("later");
     CHECK_OK(ht_kill(node, ref));
     host_run(&host);
@@ -562,9 +546,8 @@ static void test_a_service_that_ends_answers_its_calls(void **state)
 }
 
 /* The sanitizers see what would be left. */
-static void test_a_client_that_ends_leaves_nothing(void **state)
+TEST_WITH(test_a_client_that_ends_leaves_nothing, setup, teardown)
 {
-    (void)state;
     tell("later");
     CHECK_OK(ht_kill(node, client_ref));
     host_run(&host);
@@ -638,7 +621,7 @@ static int64_t ask_life(ht_ref to)
     return answer.value;
 }
 
-static void test_a_supervised_service_starts_with_a_new_state(void **state)
+TEST(test_a_supervised_service_starts_with_a_new_state)
 {
     char arg[] = "arg";
     const ht_child_spec child = {.actor = {.name = "counted",
@@ -647,7 +630,6 @@ static void test_a_supervised_service_starts_with_a_new_state(void **state)
     const ht_supervisor_spec spec = {.children = &child, .children_count = 1};
     ht_ref sup, first, next;
 
-    (void)state;
     lives = others = 0;
     CHECK_OK(ht_supervisor_start(node, &spec, &sup));
     first = ht_supervisor_child(node, sup, "counted");
@@ -663,25 +645,4 @@ static void test_a_supervised_service_starts_with_a_new_state(void **state)
     CHECK_OK(ht_stop(node, sup, NULL));
 }
 
-#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
-#define THREADS(name)                                                          \
-    cmocka_unit_test_setup_teardown(name, setup_threads, teardown_threads)
-
-CHECK_MAIN(THREADS(test_a_supervised_service_starts_with_a_new_state),
-           THREADS(test_a_blocking_stub_has_the_answer_when_it_returns),
-           THREADS(test_a_handler_fails_and_lives),
-           THREADS(test_a_method_without_input_has_an_empty_block),
-           THREADS(test_a_method_that_is_missing_is_no_variant),
-           THREADS(test_a_silent_handler_times_out),
-           THREADS(test_a_stub_to_nobody_says_so),
-           THREADS(test_the_bytes_are_ractors_prost_argument),
-           THREADS(test_arguments_that_do_not_fit_are_refused),
-           THREADS(test_casts_that_are_not_taken_are_counted),
-           THREADS(test_nesting_is_bounded),
-           THREADS(test_tools_find_the_descriptor),
-           TEST(test_in_a_handler_the_closure_runs_later),
-           TEST(test_an_answer_may_come_in_a_later_turn_and_once),
-           TEST(test_a_cast_arrives_with_its_sender),
-           TEST(test_a_call_that_cannot_be_made_answers_at_once),
-           TEST(test_a_service_that_ends_answers_its_calls),
-           TEST(test_a_client_that_ends_leaves_nothing))
+CHECK_MAIN(setup_threads, teardown_threads)

@@ -5,7 +5,7 @@
 #include <math.h>
 #include <sodium.h>
 
-#include "base/term_mark.h"
+#include "base/text/term_mark.h"
 #include "tests/lib/host.h"
 #include "tests/typed/term.pb-c.h"
 #include "typed/erlang/term_pb.h"
@@ -61,7 +61,7 @@ static void check_no_part_is_whole(const ht_term *t)
     }
 }
 
-static void test_the_bytes_are_those_of_erl(void **state)
+TEST(test_the_bytes_are_those_of_erl)
 {
     static const char *const vectors[][2] = {
         {"255", "61ff"},
@@ -85,7 +85,6 @@ static void test_the_bytes_are_those_of_erl(void **state)
          "74000000026101770161463ff00000000000007400000000"},
     };
 
-    (void)state;
     for (size_t i = 0; i < COUNT(vectors); i++) {
         ht_term ours = parsed(vectors[i][0]), theirs = of_hex(vectors[i][1]);
 
@@ -98,7 +97,7 @@ static void test_the_bytes_are_those_of_erl(void **state)
     }
 }
 
-static void test_malformed_bytes_are_refused(void **state)
+TEST(test_malformed_bytes_are_refused)
 {
     static const char *const wrong[] = {
         "6c7fffffff6a", "74ffffffff6a6a", "6dffffffff00", "467ff0000000000000",
@@ -116,7 +115,6 @@ static void test_malformed_bytes_are_refused(void **state)
         "740000000259770000000001000000056a7877000000000000000001000000056a",
         "74000000027177016177016161006a717600016177016161006a"};
 
-    (void)state;
     for (size_t i = 0; i < COUNT(wrong); i++) {
         ht_term t = of_hex(wrong[i]);
 
@@ -125,7 +123,7 @@ static void test_malformed_bytes_are_refused(void **state)
     }
 }
 
-static void test_wrong_text_is_refused_at_its_place(void **state)
+TEST(test_wrong_text_is_refused_at_its_place)
 {
     static const char *const wrong[][2] = {
         {"", ""},           {"{a, B}", "B}"},     {"[1,]", "]"},
@@ -133,7 +131,6 @@ static void test_wrong_text_is_refused_at_its_place(void **state)
         {"#{a}", "}"},      {"%d", "%d"},         {"1.0e999", ""},
         {"\"\\q\"", "q\""}, {"'\\x{D800}'", "'"}, {"[|a]", "|a]"}};
 
-    (void)state;
     for (size_t i = 0; i < COUNT(wrong); i++) {
         ht_term t = HT_TERM_INIT;
 
@@ -143,11 +140,10 @@ static void test_wrong_text_is_refused_at_its_place(void **state)
     }
 }
 
-static void test_format_takes_values(void **state)
+TEST(test_format_takes_values)
 {
     ht_term t = HT_TERM_INIT;
 
-    (void)state;
     ht_term_format(&t,
                    "{%a, %s, %b, [%d, %ld, %lld, %u, %lu, %llu, %zu], %f, %t}",
                    "A", "%s", "\0\1", (size_t)2, -1, -2L, -3LL, 4U, 5UL, 6ULL,
@@ -155,13 +151,12 @@ static void test_format_takes_values(void **state)
     check_text(&t, "{'A',<<\"%s\">>,<<0,1>>,[-1,-2,-3,4,5,6,7],0.5,[]}");
 }
 
-static void test_a_deep_term_is_skipped_but_not_sent(void **state)
+TEST(test_a_deep_term_is_skipped_but_not_sent)
 {
     ht_term t = HT_TERM_INIT;
     ht_term_reader r;
     char text[8];
 
-    (void)state;
     for (int i = 0; i < 100000; i++) {
         ht_term_tuple(&t, 1);
     }
@@ -176,7 +171,7 @@ static void test_a_deep_term_is_skipped_but_not_sent(void **state)
 
 /* ---- messages and reasons ----------------------------------------------- */
 
-static void test_a_message_goes_back_as_it_came(void **state)
+TEST(test_a_message_goes_back_as_it_came)
 {
     static const char *const cases[][2] = {{"{add,10,5}", "add"},
                                            {"reset", "reset"},
@@ -188,7 +183,6 @@ static void test_a_message_goes_back_as_it_came(void **state)
                                            {"[1,-300,2.5]", ""},
                                            {"{a,[true,false],[1|2]}", "a"}};
 
-    (void)state;
     for (size_t i = 0; i < COUNT(cases); i++) {
         ht_term t = parsed(cases[i][0]), back = HT_TERM_INIT;
         ht_msg *msg = NULL;
@@ -202,7 +196,7 @@ static void test_a_message_goes_back_as_it_came(void **state)
     }
 }
 
-static void test_exit_reasons(void **state)
+TEST(test_exit_reasons)
 {
     static const char *const cases[][2] = {
         {"normal", "normal"},
@@ -212,7 +206,6 @@ static void test_exit_reasons(void **state)
         {"{failed,<<\"why\">>}", "{failed,<<\"why\">>}"},
         {"{badarg,[]}", "{failed,<<\"{badarg,[]}\">>}"}};
 
-    (void)state;
     for (size_t i = 0; i < COUNT(cases); i++) {
         char text[HTI_TERM_REASON_SIZE];
         ht_term t = parsed(cases[i][0]), back = HT_TERM_INIT;
@@ -372,7 +365,7 @@ static void check_answer(struct host *host, ht_msg *msg, const char *want)
     "f => -6,g => 4294967295,h => 8,i => 18446744073709551615,j => 10,"        \
     "k => 0.5,l => 0.1}"
 
-static void test_a_handler_reads_and_answers_terms(void **state)
+TEST_WITH(test_a_handler_reads_and_answers_terms, set_up, tear_down)
 {
     static const char *const cases[][2] = {
         {"{u8,255}", "{ok,255}"},
@@ -436,7 +429,7 @@ static void test_a_handler_reads_and_answers_terms(void **state)
     }
 }
 
-static void test_bytes_that_look_like_a_term_stay_bytes(void **state)
+TEST_WITH(test_bytes_that_look_like_a_term_stay_bytes, set_up, tear_down)
 {
     ht_args args = HT_ARGS_INIT;
     ht_msg *msg = NULL;
@@ -447,7 +440,7 @@ static void test_bytes_that_look_like_a_term_stay_bytes(void **state)
     ht_args_fini(&args);
 }
 
-static void test_a_block_becomes_terms(void **state)
+TEST_WITH(test_a_block_becomes_terms, set_up, tear_down)
 {
     const TermTest__Mixed mixed = TERM_TEST__MIXED__INIT;
     ht_args args = HT_ARGS_INIT;
@@ -475,12 +468,11 @@ static void test_a_block_becomes_terms(void **state)
 }
 
 /* One large element makes all of its list large. */
-static void test_the_lists_of_a_message_grow_within_one_limit(void **state)
+TEST(test_the_lists_of_a_message_grow_within_one_limit)
 {
     const size_t full = (size_t)64 << 20;
     ht_term list = HT_TERM_INIT, args = HT_TERM_INIT;
 
-    (void)state;
     ht_term_list(&list, 1000);
     for (unsigned i = 0; i < 1000; i++) {
         ht_term_u64(&list, i == 0 ? UINT64_MAX : 0);
@@ -493,7 +485,7 @@ static void test_the_lists_of_a_message_grow_within_one_limit(void **state)
     ht_term_fini(&args);
 }
 
-static void test_what_does_not_fit_is_named(void **state)
+TEST(test_what_does_not_fit_is_named)
 {
     static const char *const cases[][2] = {
         {"{echo,#{next => #{numbers => #{g => -1}}}}",
@@ -510,7 +502,6 @@ static void test_what_does_not_fit_is_named(void **state)
     };
     char text[HTI_TERM_REASON_SIZE];
 
-    (void)state;
     for (size_t i = 0; i < COUNT(cases); i++) {
         ht_term t = parsed(cases[i][0]);
         ht_msg *msg = NULL;
@@ -523,9 +514,7 @@ static void test_what_does_not_fit_is_named(void **state)
     }
 }
 
-#define WITH_NODE(test) cmocka_unit_test_setup_teardown(test, set_up, tear_down)
-
-static void test_a_negative_zero_is_packed(void **state)
+TEST(test_a_negative_zero_is_packed)
 {
     TermTest__Numbers numbers = TERM_TEST__NUMBERS__INIT;
     TermTest__Mixed inner = TERM_TEST__MIXED__INIT, outer = inner;
@@ -534,7 +523,6 @@ static void test_a_negative_zero_is_packed(void **state)
     struct hti_packed packed;
     TermTest__Mixed *got;
 
-    (void)state;
     numbers.k = -0.0f;
     numbers.l = -0.0;
     inner.choice_case = TERM_TEST__MIXED__CHOICE_NUMBERS;
@@ -557,16 +545,4 @@ static void test_a_negative_zero_is_packed(void **state)
     ht_args_fini(&args);
 }
 
-CHECK_MAIN(cmocka_unit_test(test_a_negative_zero_is_packed),
-           cmocka_unit_test(test_the_bytes_are_those_of_erl),
-           cmocka_unit_test(test_malformed_bytes_are_refused),
-           cmocka_unit_test(test_wrong_text_is_refused_at_its_place),
-           cmocka_unit_test(test_format_takes_values),
-           cmocka_unit_test(test_a_deep_term_is_skipped_but_not_sent),
-           cmocka_unit_test(test_a_message_goes_back_as_it_came),
-           cmocka_unit_test(test_the_lists_of_a_message_grow_within_one_limit),
-           cmocka_unit_test(test_exit_reasons),
-           cmocka_unit_test(test_what_does_not_fit_is_named),
-           WITH_NODE(test_a_handler_reads_and_answers_terms),
-           WITH_NODE(test_bytes_that_look_like_a_term_stay_bytes),
-           WITH_NODE(test_a_block_becomes_terms))
+CHECK_MAIN(NULL, NULL)

@@ -15,7 +15,7 @@ static ht_term parsed(const char *text)
     return t;
 }
 
-static void test_what_erlang_programmers_type(void **state)
+TEST(test_what_erlang_programmers_type)
 {
     static const char *const same[][2] = {
         {"{add, 5}.", "{add,5}"},
@@ -39,7 +39,6 @@ static void test_what_erlang_programmers_type(void **state)
          "#{a=>b}"},
     };
 
-    (void)state;
     for (size_t i = 0; i < COUNT(same); i++) {
         ht_term typed = parsed(same[i][0]), plain = parsed(same[i][1]);
 
@@ -62,7 +61,7 @@ static void is_refused(const char *text, const char *words)
     ht_term_fini(&t);
 }
 
-static void test_a_refusal_says_why(void **state)
+TEST(test_a_refusal_says_why)
 {
     static const char *const wrong[][2] = {
         {"{a,", "is no Erlang term"},  {"1__0", "is no Erlang term"},
@@ -77,7 +76,6 @@ static void test_a_refusal_says_why(void **state)
     };
     char text[3000] = "";
 
-    (void)state;
     for (size_t i = 0; i < COUNT(wrong); i++) {
         is_refused(wrong[i][0], wrong[i][1]);
     }
@@ -86,7 +84,7 @@ static void test_a_refusal_says_why(void **state)
     is_refused(memset(text, '9', sizeof text - 1), "more than 8192 bits");
 }
 
-static void test_text_becomes_utf8(void **state)
+TEST(test_text_becomes_utf8)
 {
     static const char *const cases[][2] = {
         {"<<\"café\\n\">>", "café"},
@@ -98,7 +96,6 @@ static void test_text_becomes_utf8(void **state)
     };
     char text[64];
 
-    (void)state;
     for (size_t i = 0; i < COUNT(cases); i++) {
         ht_term t = parsed(cases[i][0]);
         ht_term_reader r = ht_term_of_bytes(t.data, t.len);
@@ -111,7 +108,7 @@ static void test_text_becomes_utf8(void **state)
     }
 }
 
-static void test_formats(void **state)
+TEST(test_formats)
 {
     static const char *const cases[][2] = {
         {"{\"~p and ~ts~~~n\", [{a, 1}, <<\"é\">>]}", "{a,1} and é~"},
@@ -121,7 +118,6 @@ static void test_formats(void **state)
     };
     char text[64];
 
-    (void)state;
     for (size_t i = 0; i < COUNT(cases); i++) {
         ht_term t = parsed(cases[i][0]);
         ht_term_reader r = ht_term_of_bytes(t.data, t.len);
@@ -133,13 +129,12 @@ static void test_formats(void **state)
     }
 }
 
-static void test_reasons_are_utf8_in_both_directions(void **state)
+TEST(test_reasons_are_utf8_in_both_directions)
 {
     ht_term in = parsed("{error, <<\"caf\", 233>>}"), out = HT_TERM_INIT;
     ht_term want = parsed("{error, {failed, <<\"caf?\">>}}");
     char reason[HTI_TERM_REASON_SIZE];
 
-    (void)state;
     CHECK_ERR(hti_term_to_reply(&out, (ht_bytes){in.data, in.len}, reason),
               HT_EFAILED);
     assert_string_equal(reason, "café");
@@ -151,8 +146,4 @@ static void test_reasons_are_utf8_in_both_directions(void **state)
     ht_term_fini(&want);
 }
 
-CHECK_MAIN(cmocka_unit_test(test_what_erlang_programmers_type),
-           cmocka_unit_test(test_a_refusal_says_why),
-           cmocka_unit_test(test_text_becomes_utf8),
-           cmocka_unit_test(test_formats),
-           cmocka_unit_test(test_reasons_are_utf8_in_both_directions))
+CHECK_MAIN(NULL, NULL)

@@ -59,11 +59,10 @@ static ht_ref start(void)
     return ref;
 }
 
-static void test_history_goes_on_without_lists(void **state)
+TEST(test_history_goes_on_without_lists)
 {
     ht_ref ref = start();
 
-    (void)state;
     check_round(ref, false, false);
     check_round(ref, true, false);
     check_round(ref, true, true);
@@ -105,12 +104,11 @@ static ht_err on_admin(ht_actor *self, const ht_msg *msg, ht_call call)
     return HT_OK;
 }
 
-static void test_only_so_many_calls_are_in_progress(void **state)
+TEST(test_only_so_many_calls_are_in_progress)
 {
     static const ht_behavior admin = {.handle = on_admin};
     ht_ref ref = start(), fake;
 
-    (void)state;
     CHECK_OK(ht_stop(node, ht_find(node, "hardtack.admin"), "it is replaced"));
     while (!ht_ref_is_none(ht_find(node, "hardtack.admin"))) {
         CHECK_OK(ht_node_poll(node, 10));
@@ -133,5 +131,4 @@ static void test_only_so_many_calls_are_in_progress(void **state)
     htv_asker_free(asker);
 }
 
-CHECK_MAIN(cmocka_unit_test(test_history_goes_on_without_lists),
-           cmocka_unit_test(test_only_so_many_calls_are_in_progress))
+CHECK_MAIN(NULL, NULL)

@@ -53,7 +53,7 @@ static char *text_of_a_node(void)
 
 #define USER "my_user=\"J?rg \\\"J\\\"\\n\\\\\""
 
-static void test_texts_are_repaired(void **state)
+TEST(test_texts_are_repaired)
 {
     static const char *const lines[] = {
         "\n# HELP shop_orders_total In C:\\\\shop,\\nby M?ller.\n",
@@ -70,7 +70,6 @@ static void test_texts_are_repaired(void **state)
     };
     char *text = text_of_a_node();
 
-    (void)state;
     for (size_t i = 0; i < sizeof(lines) / sizeof(lines[0]); i++) {
         if (strstr(text, lines[i]) == NULL) {
             fail_msg("there is no line%s", lines[i]);
@@ -79,7 +78,7 @@ static void test_texts_are_repaired(void **state)
     free(text);
 }
 
-static void test_promtool_takes_them(void **state)
+TEST(test_promtool_takes_them)
 {
     char *argv[] = {(char *)"promtool", (char *)"check", (char *)"metrics",
                     NULL};
@@ -89,7 +88,6 @@ static void test_promtool_takes_them(void **state)
     int rc, status;
     pid_t pid;
 
-    (void)state;
     CHECK(input != NULL && fputs(text, input) >= 0 &&
           fseek(input, 0, SEEK_SET) == 0);
     free(text);
@@ -107,5 +105,4 @@ static void test_promtool_takes_them(void **state)
     assert_int_equal(status, 0);
 }
 
-CHECK_MAIN(cmocka_unit_test(test_texts_are_repaired),
-           cmocka_unit_test(test_promtool_takes_them))
+CHECK_MAIN(NULL, NULL)

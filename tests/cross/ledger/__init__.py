@@ -1,7 +1,2 @@
 # SPDX-License-Identifier: Apache-2.0
 """What entities.py and drills.py share: a cluster that hosts ledgers, a load on them, and a checker."""
-import sys
-
-from table import ROOT
-
-sys.path.append(str(ROOT / "tests/gateway"))  # for client.py

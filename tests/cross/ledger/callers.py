@@ -9,8 +9,8 @@ import socket
 import threading
 import time
 
-from client import Closed, Refused, WebSocket
 from harness import LIMIT_S
+from harness.web import Closed, Refused, WebSocket
 
 CALLER_ENDED = "the caller's process has ended"
 REDIAL_S = 0.1
@@ -43,6 +43,8 @@ class Clerk:
                 call = calls.pop(int(number))
                 if word == "ok":
                     call.end(answer=[int(value) for value in rest])
+                elif word == "HT_ECLOSED":  # The caller's own node is stopping, and it could still say so.
+                    call.end(error=CALLER_ENDED)
                 else:
                     call.end(error=" ".join([word, *rest]))
         with self.lock, connection:

@@ -18,11 +18,11 @@ import time
 from dataclasses import dataclass
 from pathlib import Path
 
-from entity_harness import Postgres
 from harness import Node, Skipped, until
-from kv_harness import Cable, Store
-from manual_scenarios import reserve_port
-from subprocess_harness import NO_CORE, expect_faults, is_sanitized, shop
+from harness.entities import Postgres, await_even_shards
+from harness.proxy import Proxy
+from harness.store import Store
+from harness.subprocesses import NO_CORE, expect_faults, is_sanitized, shop
 
 from ledger.callers import Clerk, WebClient
 
@@ -73,7 +73,7 @@ class Machine(Node):
 
     def __init__(self, scene, name, hostname, peers=()):
         super().__init__(scene, name)
-        self.root, self.full, self.port = scene.path(name), f"{name}@{hostname}", reserve_port(scene)
+        self.root, self.full, self.port = scene.path(name), f"{name}@{hostname}", scene.reserve_port()
         for folder in FOLDERS:
             os.makedirs(self.root + folder, 0o700)
         shutil.copy(scene.make_cookie(), self.root + "/etc/hardtack/cookie")
@@ -118,29 +118,31 @@ class Client(Machine):
 class Members(Store):
     """The store, on the machines a, b and c.  `prepare` gets each machine before its first start."""
 
-    def __init__(self, scene, prepare):
-        self.prepare = prepare
-        super().__init__(scene)
-
-    def start(self, index):
-        peers = [node.address() for node in self.nodes.values()]
-        machine = self.nodes[index] = Machine(self.scene, "abc"[index - 1], f"node{index}.example", peers)
-        machine.configure(f"[kv]\ndirectory = {machine.root}/var/lib/hardtack/kv\n" + "bootstrap = yes\n" * (index == 1))
-        self.prepare(machine)
-        machine.start()
+    def __init__(self, scene, prepare, by_hand):
+        super().__init__(scene, size=0)
+        for index, name in enumerate("abc", 1):
+            peers = [node.address() for node in self.nodes.values()]
+            machine = self.nodes[index] = Machine(scene, name, f"node{index}.example", peers)
+            setting = "bootstrap = yes\n" * (index == 1) if by_hand else "members = a@node1.example, b@node2.example, c@node3.example\n"
+            machine.configure(f"[kv]\ndirectory = {machine.root}/var/lib/hardtack/kv\n{setting}")
+            prepare(machine)
+        start_all(list(self.nodes.values()))
+        self.leader()
+        for index in (2, 3) if by_hand else ():
+            self.add(index)
 
 
 class Deployment:
-    def __init__(self, scene, placement, prepare_member=lambda machine: None):
+    def __init__(self, scene, placement, prepare_member=lambda machine: None, by_hand=False):
         self.scene, self.placement = scene, placement
         self.outage_ended = -math.inf
         if placement.language == "python":
             self.need_python()
         self.postgres = self.start_postgres() if placement.storage == "postgres" else None
         expect_faults(scene)
-        self.store = Members(scene, prepare_member)
+        self.store = Members(scene, prepare_member, by_hand)
         self.members = self.a, self.b, self.c = list(self.store.nodes.values())
-        self.cables = [self.cable_to(member) for member in self.members]
+        self.cables = [Proxy(scene, member.port) for member in self.members]
         self.d = self.host("d", "node4.example", [member.address() for member in self.members])
         self.e = self.host("e", "node5.example", [cable.address for cable in self.cables] + [self.d.address()])
         self.hosts = [self.d, self.e]
@@ -162,12 +164,6 @@ class Deployment:
         subprocess.run(["createdb", "shop"], env=self.scene.env, check=True)
         return server
 
-    def cable_to(self, machine):
-        cable = Cable()
-        cable.target = ("127.0.0.1", machine.port)
-        self.scene.cleanups.append(cable.close)
-        return cable
-
     # ---- the hosts
 
     def code(self, release="works"):
@@ -182,12 +178,14 @@ class Deployment:
         path = machine.root + "/usr/lib/shop/shop." + ("py" if is_python else "so")
         Path(path).write_bytes(self.code())
         os.chmod(path, 0o755)
-        args = machine.caller.path + (" dbname=shop" if self.postgres else "")
+        args = machine.caller.path + (" postgres" if self.postgres else "")
+        if self.postgres:
+            machine.configure("[postgres shop]\nurl = dbname=shop\ntypes = postgres\njson = yes\n")
         if is_isolated:
             program = f"program = {sys.executable}\nargs = {path} {args}" if is_python else f"plugin = {path}\nargs = {args}"
             machine.configure(f"[subprocess shop]\n{program}\nprobation = 1s\n")
         elif is_python:
-            machine.argv = [sys.executable, path, args, "--config", machine.config]
+            machine.argv = [sys.executable, path, *args.split(), "--config", machine.config]
         else:
             machine.configure(f"[plugin shop]\npath = {path}\nargs = {args}\n")
         return machine
@@ -196,16 +194,7 @@ class Deployment:
         return [shop(host)["pid"]] if self.placement.process == "subprocess" else []
 
     def wait_for_owners(self, *hosts):
-        """Waits until these hosts have all shards of all types, in equal parts."""
-        def is_even(row):
-            return {member["node"]: member["shards"] for member in row["members"]} == \
-                {host.full: row["shards_count"] // len(hosts) for host in hosts}
-
-        def look():
-            result = hosts[0].run("entities", "ls", "--json", code=None)
-            rows = result.json()["types"] if result.code == 0 else []
-            return len(rows) == (2 if self.postgres else 1) and all(map(is_even, rows))
-        until(f"the shards are on {[host.name for host in hosts]}", look, pause=0.3)
+        await_even_shards(hosts, types=2 if self.postgres else 1)
 
     def end_outage(self):
         """Notes that entities can answer again, after a time without a majority or without hosts."""
@@ -218,7 +207,7 @@ class Deployment:
 
     def cut_e_from_the_store(self, cut):
         for cable in self.cables:
-            cable.cut(cut)
+            cable.hold(cut)
 
     # ---- the callers
 
@@ -246,7 +235,7 @@ class Deployment:
 
     def gateway(self):
         machine = Machine(self.scene, "gateway", "node7.example", [self.c.address()])
-        machine.configure(GATEWAY.format(port=reserve_port(self.scene)))
+        machine.configure(GATEWAY.format(port=self.scene.reserve_port()))
         machine.start()
         machine.caller = WebClient(self.scene, machine.gateway)
         return machine

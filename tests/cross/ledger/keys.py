@@ -6,8 +6,8 @@ import itertools
 import threading
 import time
 
-from client import request
 from harness import equal, until
+from harness.web import request
 
 PAUSE_S = 0.2
 

@@ -13,10 +13,10 @@ from harness import Failed, equal
 from manual_scenarios import Terminal
 from table import ROOT
 
-from ledger.deployment import FOLDERS
+from ledger.deployment import FOLDERS, start_all
 
 BLOCK = re.compile(r"^ *```\w*\n(.*?)^ *```$", re.MULTILINE | re.DOTALL)
-SYSTEMCTL = re.compile(r"systemctl (start|stop|restart|reload) hardtack")
+SYSTEMCTL = re.compile(r"systemctl (start|stop|restart|reload)(?: --no-block)? hardtack")
 
 
 def backups(scene):
@@ -72,6 +72,9 @@ class Procedure:
         if not self.blocks:
             raise Failed(f"{self.name} has too few blocks of commands")
         block, output = self.blocks.pop(0), ""
+        if block == ["systemctl start --no-block hardtack"]:
+            start_all(machines)
+            return output
         for machine in machines:
             for command in block:
                 output = run(machine, command)

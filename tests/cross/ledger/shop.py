@@ -26,11 +26,34 @@ class Ledger(hardtack.Entity, name="store", shards=16):
             raise hardtack.Error("this release is bad")
         self.value.append(number)
         if to:
-            self.post(self.node.entity(Ledger, to.partition("/")[2]).write, number, after=after_ms / 1000)
+            self.post(ledger_named(self.node, to).write, number, after=after_ms / 1000)
         return [len(self.value)]
+
+    async def bet(self, number: uint32 = 0, to: str = "", after_ms: uint32 = 0) -> list[uint32]:
+        risk = hardtack.limited(ledger_named(self.node, to).risk, tries=2, otherwise=self.write)
+        self.post(risk, number, after=after_ms / 1000)
+        return self.value
+
+    async def risk(self, number: uint32 = 0, to: str = "", after_ms: uint32 = 0) -> list[uint32]:
+        if number % 2 == 1:
+            raise hardtack.Refused("the number is odd")
+        return await self.write(number)
 
     async def read(self, number: uint32 = 0, to: str = "", after_ms: uint32 = 0) -> list[uint32]:
         return self.value
+
+
+class LedgerInPostgres(Ledger, name="postgres", shards=16):
+    pass
+
+
+class Unhosted(Ledger, name="nobody", shards=16):
+    pass
+
+
+def ledger_named(node, name, **options):
+    kind, _, key = name.partition("/")
+    return node.entity({"store": Ledger, "postgres": LedgerInPostgres}.get(kind, Unhosted), key, **options)
 
 
 @dataclasses.dataclass
@@ -66,7 +89,7 @@ async def call_with_key(node, name, method, key, age_ms, *args):
 
 
 async def call(node, test, number, name, method, key, age_ms, after_ms, to=""):
-    ledger = node.entity(Ledger, name.partition("/")[2], timeout=TIMEOUT_S)
+    ledger = ledger_named(node, name, timeout=TIMEOUT_S)
     try:
         if int(key):
             answer = ["ok", *await call_with_key(node, name, method, int(key), int(age_ms), to, int(after_ms))]
@@ -88,6 +111,8 @@ async def main(options):
     async with hardtack.Node(options.config, **settings) as node:
         if not options.client:
             node.host(Ledger)
+        if options.postgres:
+            node.host(LedgerInPostgres)
         with socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET) as test:
             test.connect(options.clerk_socket)
             test.setblocking(False)
@@ -99,6 +124,7 @@ async def main(options):
 if __name__ == "__main__":
     parser = argparse.ArgumentParser()
     parser.add_argument("clerk_socket")
+    parser.add_argument("postgres", nargs="?", help="also host the type postgres")
     parser.add_argument("--client", action="store_true", help="host no entities")
     parser.add_argument("--config")
     parser.add_argument("--ready-fd", type=int)

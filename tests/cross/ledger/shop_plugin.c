@@ -2,11 +2,11 @@
 /* shop_plugin - hosts the ledgers of ledger.proto, and runs a clerk.
  *
  * Its argument is the clerk's socket, and it hosts the type "store" in the
- * replicated store.  If a connection string follows, it also hosts the type
- * "postgres" in that database. */
+ * replicated store.  If a second word follows, it also hosts the type
+ * "postgres", which the node's configuration keeps in that database. */
+#include <hardtack/entity.h>
 #include <hardtack/message.h>
 #include <hardtack/plugin.h>
-#include <hardtack/postgres.h>
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>
@@ -19,16 +19,19 @@
 static const volatile char release[] = "shop-release:works";
 #define RELEASE (release[sizeof("shop-release:") - 1])
 
-static ht_err post(const Ledger__Entry *entry)
+static ht_err post(const Ledger__Entry *entry,
+                   const char *method,
+                   const ht_entity_limits *limits)
 {
     Ledger__Entry copy = LEDGER__ENTRY__INIT;
 
     copy.number = entry->number;
     return ht_entity_post(ht_current(),
                           &(ht_entity_message){.to = entry->to,
-                                               .method = "Write",
+                                               .method = method,
                                                .args = &copy.base,
-                                               .after_ms = entry->after_ms});
+                                               .after_ms = entry->after_ms,
+                                               .limits = limits});
 }
 
 static void ledger_write(Ledger__Ledger_Service *service,
@@ -52,13 +55,42 @@ static void ledger_write(Ledger__Ledger_Service *service,
     one.n_value = 1;
     state = ht_entity_change(ht_current());
     err = ht_message_merge(state, &one);
-    err = err == HT_OK && entry->to[0] != '\0' ? post(entry) : err;
+    err =
+        err == HT_OK && entry->to[0] != '\0' ? post(entry, "Write", NULL) : err;
     if (err != HT_OK) {
         ht_fail(call, HT_EFAILED, ht_strerror(err));
         return;
     }
     number = (uint32_t)state->n_value;
     reply(&one, call);
+}
+
+static void ledger_bet(Ledger__Ledger_Service *service,
+                       const Ledger__Entry *entry,
+                       Ledger__Numbers_Closure reply,
+                       void *call)
+{
+    static const ht_entity_limits limits = {.tries = 2, .otherwise = "Write"};
+    ht_err err = post(entry, "Risk", &limits);
+
+    (void)service;
+    if (err == HT_OK) {
+        reply(ht_entity_state(ht_current()), call);
+    } else {
+        ht_fail(call, HT_EFAILED, ht_strerror(err));
+    }
+}
+
+static void ledger_risk(Ledger__Ledger_Service *service,
+                        const Ledger__Entry *entry,
+                        Ledger__Numbers_Closure reply,
+                        void *call)
+{
+    if (entry->number % 2 == 1) {
+        ht_fail(call, HT_EFAILED, "the number is odd");
+    } else {
+        ledger_write(service, entry, reply, call);
+    }
 }
 
 static void ledger_read(Ledger__Ledger_Service *service,
@@ -71,7 +103,7 @@ static void ledger_read(Ledger__Ledger_Service *service,
     reply(ht_entity_state(ht_current()), call);
 }
 
-static ht_err host(ht_node *node, const char *name, const char *conninfo)
+static ht_err host(ht_node *node, const char *name)
 {
     static const Ledger__Ledger_Service service = LEDGER__LEDGER__INIT(ledger_);
     static const ht_behavior behavior = {.handle = ht_serve,
@@ -79,20 +111,17 @@ static ht_err host(ht_node *node, const char *name, const char *conninfo)
     ht_entity_type type = {.actor = {.name = name, .behavior = &behavior},
                            .state = &ledger__numbers__descriptor,
                            .shards = 16};
-    ht_err err =
-        conninfo != NULL ? ht_entity_postgres(node, conninfo, &type) : HT_OK;
 
-    return err == HT_OK ? ht_entity_host(node, &type) : err;
+    return ht_entity_host(node, &type);
 }
 
 static ht_err start(ht_node *node, const char *args)
 {
-    const char *conninfo = strchr(args, ' ');
     char socket_path[108];
-    ht_err err = host(node, "store", NULL);
+    ht_err err = host(node, "store");
 
-    if (err == HT_OK && conninfo != NULL) {
-        err = host(node, "postgres", conninfo + 1);
+    if (err == HT_OK && strchr(args, ' ') != NULL) {
+        err = host(node, "postgres");
     }
     snprintf(socket_path, sizeof(socket_path), "%.*s", (int)strcspn(args, " "),
              args);

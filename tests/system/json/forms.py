@@ -19,8 +19,8 @@ from google.protobuf import json_format
 from printer import fill
 from sample_pb2 import Sample
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "gateway"))
-from client import WebSocket
+sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
+from harness.web import WebSocket
 
 CANONICAL = "?json=canonical"
 UNKNOWN_FIELD = b"\xa2\x7f\x01u"

@@ -1,0 +1,282 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Changes of a stored type: the verdicts against real decoding, refusals, and
+ * migrations under faults. */
+#include "addons/entity/form/compare.h"
+#include "tests/entity/fixture.h"
+
+/* ---- every pair of types ------------------------------------------------- */
+
+#define TYPE(name) PROTOBUF_C_TYPE_##name
+
+/* A message whose only field has any scalar type. */
+struct one {
+    ProtobufCMessage base;
+    size_t count;
+    union {
+        uint32_t u32;
+        uint64_t u64;
+        float f;
+        double d;
+        const char *text;
+        ProtobufCBinaryData bytes;
+        void *list;
+    } is;
+};
+
+struct type {
+    ProtobufCFieldDescriptor field;
+    ProtobufCMessageDescriptor message;
+    struct hte_form *form;
+};
+
+static void define(struct type *t, ProtobufCType type, ProtobufCLabel label)
+{
+    static const ProtobufCIntRange ranges[] = {{1, 0}, {0, 1}};
+    static const ProtobufCEnumDescriptor values = {.name = "Color"};
+    static const ht_behavior none;
+
+    t->field = (ProtobufCFieldDescriptor){
+        .name = "cents",
+        .id = 1,
+        .label = label,
+        .type = type,
+        .quantifier_offset = offsetof(struct one, count),
+        .offset = offsetof(struct one, is),
+        .descriptor = type == TYPE(ENUM) ? &values : NULL};
+    t->message = (ProtobufCMessageDescriptor){
+        .magic = PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+        .name = "One",
+        .sizeof_message = sizeof(struct one),
+        .n_fields = 1,
+        .fields = &t->field,
+        .n_field_ranges = 1,
+        .field_ranges = ranges};
+    t->form = hte_form_new(
+        &(ht_entity_type){.actor.behavior = &none, .state = &t->message});
+    CHECK(t->form != NULL);
+}
+
+static bool is_wide(ProtobufCType type)
+{
+    return type == TYPE(INT64) || type == TYPE(SINT64) ||
+           type == TYPE(SFIXED64) || type == TYPE(UINT64) ||
+           type == TYPE(FIXED64);
+}
+
+/* Every type can hold the number 1, or the text "1". */
+static ht_bytes pack_one(const struct type *t, uint8_t out[16])
+{
+    struct one m = {.base.descriptor = &t->message};
+    ProtobufCType type = t->field.type;
+
+    if (type == TYPE(FLOAT)) {
+        m.is.f = 1;
+    } else if (type == TYPE(DOUBLE)) {
+        m.is.d = 1;
+    } else if (type == TYPE(STRING)) {
+        m.is.text = "1";
+    } else if (type == TYPE(BYTES)) {
+        m.is.bytes = hte_binary(hti_bytes_of("1"));
+    } else if (is_wide(type)) {
+        m.is.u64 = 1;
+    } else {
+        m.is.u32 = 1;
+    }
+    return (ht_bytes){out, protobuf_c_message_pack(&m.base, out)};
+}
+
+static bool reads_one(const struct type *t, ht_bytes state)
+{
+    struct one *m = (struct one *)protobuf_c_message_unpack(
+        &t->message, NULL, state.len, state.data);
+    bool is_list = t->field.label == PROTOBUF_C_LABEL_REPEATED;
+    struct one first = {.base.descriptor = NULL};
+    uint8_t expected[16], found[16];
+    struct type single;
+    bool same = false;
+
+    define(&single, t->field.type, PROTOBUF_C_LABEL_NONE);
+    if (m != NULL && (!is_list || m->count == 1)) {
+        ProtobufCType type = t->field.type;
+
+        first.base.descriptor = &single.message;
+        memcpy(&first.is, is_list ? m->is.list : &m->is,
+               type == TYPE(BYTES)                     ? sizeof(m->is.bytes)
+               : type == TYPE(STRING)                  ? sizeof(char *)
+               : is_wide(type) || type == TYPE(DOUBLE) ? 8
+                                                       : 4);
+        same = hti_bytes_equal(
+            pack_one(&single, expected),
+            (ht_bytes){found, protobuf_c_message_pack(&first.base, found)});
+    }
+    protobuf_c_message_free_unpacked((ProtobufCMessage *)m, NULL);
+    hte_form_free(single.form);
+    return same;
+}
+
+/* protobuf-c reads nearly anything as true, so that proves nothing. */
+TEST(test_a_change_is_refused_exactly_if_decoding_loses_the_value)
+{
+    start(1);
+    for (unsigned pair = 0; pair < 2 * 16 * 16; pair++) {
+        struct type was, next;
+        char why[HTE_FINDING_MAX];
+        uint8_t packed[16];
+        bool refused, lost;
+        ht_bytes stored;
+
+        define(&was, (ProtobufCType)(pair % 16), PROTOBUF_C_LABEL_NONE);
+        define(&next, (ProtobufCType)(pair / 16 % 16),
+               pair < 256 ? PROTOBUF_C_LABEL_NONE : PROTOBUF_C_LABEL_REPEATED);
+        stored = pack_one(&was, packed);
+        refused = hte_change_misreads(
+            &(struct hte_change){was.form, was.form, next.form}, stored, why);
+        lost = !reads_one(&next, stored);
+        CHECK(refused == lost || (refused && next.field.type == TYPE(BOOL)));
+        CHECK(!refused || strstr(why, "stores cents as ") == why);
+        hte_form_free(was.form);
+        hte_form_free(next.form);
+    }
+}
+
+TEST(test_a_new_required_field_is_refused_if_a_state_lacks_it)
+{
+    struct type was, next;
+    struct hte_change change;
+    char why[HTE_FINDING_MAX];
+
+    start(1);
+    define(&was, TYPE(INT32), PROTOBUF_C_LABEL_OPTIONAL);
+    define(&next, TYPE(INT32), PROTOBUF_C_LABEL_REQUIRED);
+    change = (struct hte_change){was.form, was.form, next.form};
+    CHECK(!hte_change_misreads(&change, (ht_bytes){"\x08\x01", 2}, why));
+    CHECK(hte_change_misreads(&change, (ht_bytes){"\x10\x01", 2}, why));
+    CHECK(strstr(why, "lacks cents") == why);
+    hte_form_free(was.form);
+    hte_form_free(next.form);
+}
+
+/* ---- on nodes ------------------------------------------------------------ */
+
+static ht_err outcome;
+
+/* Each migration adds an entry, so a second one would show. */
+static ht_err convert(ht_actor *self, const void *old, void *state)
+{
+    const Book *before = old;
+    Book *book = state;
+
+    (void)self;
+    CHECK(book->n_entries == 0 && book->base.n_unknown_fields == 0);
+    book->entries = calloc(before->n_entries + 1, sizeof(uint32_t));
+    CHECK(book->entries != NULL);
+    for (; book->n_entries < before->n_entries; book->n_entries++) {
+        book->entries[book->n_entries] = before->entries[book->n_entries];
+    }
+    book->entries[book->n_entries++] = WORLD_ENTRIES - 1;
+    return outcome;
+}
+
+static const ht_entity_migration migration = {
+    .to = 2, .old = &diary__book__descriptor, .run = convert};
+
+static void restart(unsigned i)
+{
+    sim_crash(world.sim, i);
+    world_run(100);
+    world_restart(i);
+}
+
+TEST(test_a_host_with_code_that_would_misread_takes_no_shards)
+{
+    start(1);
+    CHECK_OK(CALL(0, DEED(.entry = 7), A));
+    watch_log("HT-ENTITY-HOST");
+    world.type.state = &diary__page__descriptor;
+    restart(0);
+    CHECK(CALL(0, READ, A, .timeout_ms = 30000) == HT_EEXPIRED);
+    CHECK(watched.lines == 1 && strstr(watched.last, "state=refused") != NULL);
+    CHECK(strstr(watched.last, "diary/a stores entries as a list of") != NULL);
+    world.type.state = &diary__book__descriptor;
+    restart(0);
+    CHECK_OK(CALL(0, READ, A, .timeout_ms = 30000));
+    CHECK(last->page.last == 7);
+}
+
+TEST(test_a_migration_that_fails_stores_nothing)
+{
+    start(1);
+    CHECK_OK(CALL(0, DEED(.entry = 7), A));
+    world.type.version = 2;
+    world.type.migration = &migration;
+    outcome = HT_EARGS;
+    restart(0);
+    CHECK(CALL(0, READ, A, .timeout_ms = 30000) == HT_EFAILED);
+    CHECK(strstr(last->reason, "the migration to version 2") != NULL);
+    outcome = HT_OK;
+    world_run(20000);
+    CHECK_OK(CALL(0, READ, A));
+    CHECK(last->page.count == 2);
+}
+
+#define DIARIES 8
+#define ROUNDS  12
+
+static void check_migration(unsigned seed)
+{
+    static char names[DIARIES][16];
+    uint32_t entry = 0;
+
+    world_new(
+        &(struct sim_options){.seed = seed, .nodes = 4, .only_cuts = true});
+    calls_count = 0;
+    world.delay_ms = seed % 4 * 5;
+    world.mishaps = seed % 3 * 10;
+    world.pieces_from = seed % 3;
+    world.isolated = seed % 2 == 0;
+    world_start();
+    for (unsigned i = 0; i < DIARIES; i++) {
+        (void)snprintf(names[i], sizeof(names[i]), "diary/%u", i);
+        CHECK_OK(
+            CALL(0, DEED(.entry = ++entry), names[i], .timeout_ms = 100000));
+    }
+    world.type.version = 2;
+    world.type.migration = &migration;
+    for (unsigned round = 0; round < ROUNDS; round++) {
+        for (unsigned i = 0; i < DIARIES; i++) {
+            BEGIN(0, DEED(.entry = ++entry), names[i], .timeout_ms = 300000);
+        }
+        world_run((seed * 7 + round * 13) % 60);
+        if (!world.isolated) {
+            restart(1 + round % 3);
+        } else if (round < 4) {
+            processes_upgrade(round, (struct world_code){.version = 2});
+        } else {
+            processes_kill(round % 4, 50);
+        }
+        for (size_t i = 0; i < calls_count; i++) {
+            CHECK_OK(end_of(&calls[i]));
+        }
+    }
+    restart(0);
+    for (unsigned i = 0; i < DIARIES; i++) {
+        CHECK_OK(CALL(1, READ, names[i], .timeout_ms = 100000));
+        CHECK(last->page.count == ROUNDS + 2);
+    }
+}
+
+/* SIM_SEEDS=N runs more of them. */
+TEST(test_crashes_and_upgrades_migrate_each_state_once)
+{
+    const char *given = getenv("SIM_SEEDS");
+    unsigned long seeds = given != NULL ? strtoul(given, NULL, 10) : 6;
+
+    outcome = HT_OK;
+    for (unsigned seed = 1; seed < seeds; seed++) {
+        check_migration(seed);
+        CHECK(finish(NULL) == 0);
+    }
+    check_migration((unsigned)seeds);
+}
+
+CHECK_MAIN(NULL, finish)

@@ -1,0 +1,473 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The service Data: reading, importing and pausing, and moves of a type between
+ * two storages under faults. */
+#include "addons/entity/data/data.h"
+#include "tests/entity/fixture.h"
+
+#define PAUSING(name) HARDTACK__ENTITY__PAUSE_REQUEST__WHAT__##name
+#define SCAN(...)                                                              \
+    MESSAGE(Hardtack__Entity__ScanRequest, hardtack__entity__scan_request,     \
+            .type = TEXT("diary"), __VA_ARGS__)
+#define WRITE(...)                                                             \
+    MESSAGE(Hardtack__Entity__WriteRequest, hardtack__entity__write_request,   \
+            .type = TEXT("diary"), __VA_ARGS__)
+#define DATA(node, name, input)                                                \
+    CALL(node, input, HT_ENTITIES, .method = name, .timeout_ms = 20000)
+
+typedef Hardtack__Entity__Entry Entry;
+typedef Hardtack__Entity__ScanReply ScanReply;
+typedef Hardtack__Entity__PauseReply PauseReply;
+
+/* These two are the packed diaries with one and with three entries. */
+static const ht_bytes one = {"\x0a\x01\x07", 3},
+                      three = {"\x0a\x03\x01\x02\x03", 5};
+
+/* Repeats the request as a client does. */
+static const void *ask(const char *method, const void *request)
+{
+    for (unsigned tries = 0; DATA(0, method, request) != HT_OK; tries++) {
+        CHECK(tries < 100 && last->err != HT_EFAILED && last->err != HT_EARGS);
+        world_run(200);
+    }
+    return last->output;
+}
+
+static ht_err try_pause(Hardtack__Entity__PauseRequest__What what)
+{
+    return DATA(0, "Pause",
+                MESSAGE(Hardtack__Entity__PauseRequest,
+                        hardtack__entity__pause_request, .type = TEXT("diary"),
+                        .what = what));
+}
+
+static const PauseReply *set_pause(Hardtack__Entity__PauseRequest__What what)
+{
+    return ask("Pause", MESSAGE(Hardtack__Entity__PauseRequest,
+                                hardtack__entity__pause_request,
+                                .type = TEXT("diary"), .what = what));
+}
+
+/* Returns the revision of the pause, when all shards have settled. */
+static uint64_t pause_type(void)
+{
+    const PauseReply *is = set_pause(PAUSING(PAUSE));
+
+    for (unsigned tries = 0;
+         !(is = set_pause(PAUSING(ASK)))->paused || is->unsettled > 0;
+         tries++) {
+        CHECK(tries < 300);
+        world_run(100);
+    }
+    return is->since;
+}
+
+static Hardtack__Entity__Outcome__Is write_one(
+    Hardtack__Entity__WriteRequest *request, const char *id, ht_bytes data)
+{
+    Entry *entry = MESSAGE(Entry, hardtack__entity__entry, .id = TEXT(id),
+                           .data = hte_binary(data));
+
+    request->n_entries = 1;
+    request->entries = &entry;
+    CHECK_OK(DATA(0, "Write", request));
+    request->entries = NULL;
+    return ((const Hardtack__Entity__WriteReply *)last->output)
+        ->outcomes[0]
+        ->is;
+}
+
+static ht_bytes record_of(const char *id)
+{
+    const ScanReply *page = ask("Scan", SCAN(.id = TEXT(id), .raw = true));
+
+    CHECK(page->n_entries == 1);
+    return hte_bytes(page->entries[0]->data);
+}
+
+/* ---- reading ------------------------------------------------------------- */
+
+TEST(test_a_page_of_large_states_ends_early)
+{
+    static char names[12][16];
+    const ScanReply *page = NULL;
+    unsigned seen = 0, pages = 0;
+    uint64_t wakes;
+
+    prepare(2);
+    world.type.idle_ms = 1000;
+    world_start();
+    for (unsigned i = 0; i < 12; i++) {
+        (void)snprintf(names[i], sizeof(names[i]), "diary/%02u", i);
+        CHECK_OK(CALL(0, DEED(.entry = 1, .ballast = 300000), names[i]));
+    }
+    world_run(2000);
+    wakes = world_metric("wakes_total");
+    do {
+        page = ask("Scan", SCAN(.after = page != NULL ? page->last : TEXT("")));
+        for (size_t i = 0; i < page->n_entries; i++) {
+            CHECK(strtoul(page->entries[i]->id, NULL, 10) == seen++);
+        }
+        pages++;
+    } while (page->more);
+    CHECK(seen == 12 && pages == 3 && world_metric("wakes_total") == wakes);
+}
+
+TEST(test_a_prefix_includes_the_id_that_equals_it)
+{
+    static const char *const names[] = {"diary/a", "diary/b", "diary/b1",
+                                        "diary/c"};
+    const ScanReply *page;
+
+    start(1);
+    for (size_t i = 0; i < 4; i++) {
+        CHECK_OK(CALL(0, DEED(.entry = 1), names[i]));
+    }
+    page = ask("Scan", SCAN(.prefix = TEXT("b"), .limit = 1));
+    CHECK(page->n_entries == 1 && strcmp(page->entries[0]->id, "b") == 0 &&
+          page->more);
+    page =
+        ask("Scan", SCAN(.prefix = TEXT("b"), .limit = 1, .after = page->last));
+    CHECK(page->n_entries == 1 && strcmp(page->entries[0]->id, "b1") == 0 &&
+          !page->more);
+    CHECK_ERR(DATA(0, "Scan", SCAN(.prefix = TEXT("b/"))), HT_EARGS);
+}
+
+/* ---- importing ----------------------------------------------------------- */
+
+static void check_imports(void)
+{
+    CHECK(write_one(WRITE(.replace = false), "a", three) == OUTCOME(WRITTEN));
+    CHECK(count_of(0, A) == 3);
+    CHECK(write_one(WRITE(.replace = false), "a", three) == OUTCOME(EQUAL));
+    CHECK(write_one(WRITE(.replace = false), "a", one) == OUTCOME(DIFFERENT));
+    CHECK(write_one(WRITE(.replace = true), "a/b", one) == OUTCOME(FAILED));
+    /* The import waits for the running call, and keeps the post of that call.
+     */
+    (void)BEGIN(
+        0,
+        DEED(.entry = 4, .wait_ms = 500,
+             .post = POSTING(.deed = DEED(.entry = 9), .after_ms = 5000)),
+        A);
+    world_run(100);
+    CHECK(write_one(WRITE(.replace = true), "a", one) == OUTCOME(WRITTEN));
+    CHECK(count_of(0, A) == 1);
+    world_run(6000);
+    CHECK(count_of(0, A) == 2 && last->page.last == 9);
+    CHECK(write_one(WRITE(.what = WRITING(REWRITE)), "a", one) ==
+          OUTCOME(WRITTEN));
+    CHECK(write_one(WRITE(.what = WRITING(REWRITE)), "never", one) ==
+          OUTCOME(EQUAL));
+    CHECK(count_of(0, A) == 2);
+}
+
+TEST(test_an_import_of_states_can_be_repeated)
+{
+    start(3);
+    world_run(5000);
+    check_imports();
+}
+
+TEST(test_an_import_reaches_a_subprocess)
+{
+    prepare(2);
+    world.isolated = true;
+    world_start();
+    world_run(5000);
+    check_imports();
+}
+
+TEST(test_a_record_brings_its_posts_and_its_answers)
+{
+    ht_bytes record;
+
+    start(2);
+    world_run(5000);
+    CHECK_OK(CALL(0,
+                  DEED(.entry = 1, .post = POSTING(.deed = DEED(.entry = 2),
+                                                   .after_ms = 20000)),
+                  A, .key = "k"));
+    record = record_of("a");
+    CHECK_OK(CALL(0, DEED(.entry = 5), B));
+    CHECK(write_one(WRITE(.what = WRITING(RECORD)), "b", record) ==
+          OUTCOME(DIFFERENT));
+    CHECK(write_one(WRITE(.what = WRITING(RECORD), .replace = true), "b",
+                    record) == OUTCOME(WRITTEN));
+    CHECK(write_one(WRITE(.what = WRITING(RECORD)), "b", record) ==
+          OUTCOME(EQUAL));
+    CHECK(write_one(WRITE(.what = WRITING(RECORD)), "c", record) ==
+          OUTCOME(WRITTEN));
+    CHECK(write_one(WRITE(.what = WRITING(RECORD), .replace = true), "b",
+                    hti_bytes_of("\xff")) == OUTCOME(FAILED));
+    CHECK_OK(CALL(0, DEED(.entry = 1), B, .key = "k"));
+    CHECK(count_of(0, B) == 1);
+    /* Nothing calls c, so only the index of due times can wake it. */
+    world_run(21000);
+    CHECK(!hti_bytes_equal(record_of("c"), record) && count_of(0, C) == 2);
+}
+
+TEST(test_a_damaged_record_is_shown_and_replaced)
+{
+    Hardtack__Hub__Post *post =
+        MESSAGE(Post, hardtack__hub__post, .id = 1, .to = TEXT("no name"));
+    const Stored *damaged =
+        MESSAGE(Stored, hardtack__hub__record, .n_posts = 1, .posts = &post);
+
+    prepare(1);
+    world.type.storage = &way_storage;
+    world_start();
+    way_put_record(A, &damaged->base);
+    way_put_record(B, &damaged->base);
+    way_put_record(C,
+                   &MESSAGE(Stored, hardtack__hub__record, .format = 2)->base);
+    CHECK_ERR(CALL(0, READ, A), HT_EFAILED);
+    CHECK(write_one(WRITE(.what = WRITING(REWRITE)), "a", one) ==
+          OUTCOME(FAILED));
+    CHECK(write_one(WRITE(.replace = false), "a", one) == OUTCOME(DIFFERENT));
+    CHECK(write_one(WRITE(.replace = true), "a", one) == OUTCOME(WRITTEN));
+    CHECK(write_one(WRITE(.what = WRITING(RECORD), .replace = true), "b",
+                    hti_bytes_of("")) == OUTCOME(WRITTEN));
+    CHECK(count_of(0, A) == 1 && count_of(0, B) == 0);
+    /* What a later release has written is not damaged. */
+    CHECK(write_one(WRITE(.replace = true), "c", one) == OUTCOME(FAILED));
+    CHECK(strstr(((const ScanReply *)ask("Scan", SCAN(.id = TEXT("c"))))
+                     ->entries[0]
+                     ->fault,
+                 "version 2") != NULL);
+}
+
+TEST(test_a_full_storage_fails_the_import)
+{
+    prepare(1);
+    world.type.storage = &way_storage;
+    world_start();
+    CHECK_OK(CALL(0, DEED(.entry = 1), A));
+    world.refuses_ms = UINT64_MAX;
+    world.refusal = HT_ENOSPC;
+    CHECK(write_one(WRITE(.replace = true), "a", three) == OUTCOME(FAILED));
+    CHECK(write_one(WRITE(.what = WRITING(RECORD)), "b", record_of("a")) ==
+          OUTCOME(FAILED));
+    CHECK(count_of(0, A) == 1 && count_of(0, B) == 0);
+}
+
+/* ---- pausing ------------------------------------------------------------- */
+
+static void check_pause(void)
+{
+    struct world_call *waiting;
+    uint64_t since;
+    ht_bytes before;
+
+    CHECK_OK(CALL(0,
+                  DEED(.entry = 1, .post = POSTING(.deed = DEED(.entry = 2),
+                                                   .after_ms = 8000)),
+                  A));
+    since = pause_type();
+    before = record_of("a");
+    waiting = BEGIN(0, DEED(.entry = 3), A, .timeout_ms = 100000);
+    CHECK_ERR(CALL(0, DEED(.entry = 4), B), HT_EEXPIRED);
+    CHECK(strstr(last->reason, "paused diary") != NULL);
+    world_run(10000);
+    CHECK(!waiting->ended && hti_bytes_equal(record_of("a"), before));
+    CHECK(write_one(WRITE(.pause = since), "b", three) == OUTCOME(WRITTEN));
+    CHECK(set_pause(PAUSING(IMPORT_BEGUN))->since == since);
+    world_run(100);
+    CHECK_ERR(try_pause(PAUSING(RESUME)), HT_EFAILED);
+    (void)set_pause(PAUSING(ALL_IMPORTED));
+    world_run(100);
+    CHECK(!set_pause(PAUSING(RESUME))->paused);
+    CHECK_OK(end_of(waiting));
+    world_run(1000);
+    CHECK(count_of(0, A) == 3);
+    /* A request of the pause that arrives late changes nothing. */
+    CHECK(write_one(WRITE(.pause = since, .replace = true), "b", one) ==
+          OUTCOME(AGAIN));
+    CHECK(count_of(0, B) == 3);
+}
+
+TEST(test_calls_and_posts_wait_during_a_pause)
+{
+    start(3);
+    world_run(5000);
+    check_pause();
+}
+
+TEST(test_a_node_that_is_alone_pauses)
+{
+    prepare(1);
+    world.config.alone = true;
+    world_start();
+    check_pause();
+}
+
+/* The host can reach its storage, but does not learn of the pause. */
+TEST(test_a_pause_outlasts_a_host_that_is_cut_off)
+{
+    ht_bytes before;
+
+    prepare(2);
+    world.type.storage = &way_storage;
+    world_start();
+    CHECK_OK(CALL(0,
+                  DEED(.entry = 1, .post = POSTING(.deed = DEED(.entry = 2),
+                                                   .every_ms = 1000)),
+                  A));
+    CHECK_OK(move(A, ht_node_name(world_node(1))));
+    world_run(5000);
+    CHECK(world_owner(A) == 1);
+    world.nodes[1].cut_off_ms = sim_now(world.sim) + 20000;
+    (void)pause_type();
+    CHECK(world_owner(A) == 0);
+    before = record_of("a");
+    world_run(30000);
+    CHECK(hti_bytes_equal(record_of("a"), before));
+}
+
+/* ---- moving -------------------------------------------------------------- */
+
+#define ACCOUNTS 24
+
+static char accounts[ACCOUNTS][16];
+
+/* Each call adds one entry, and posts another to the next account. */
+static void begin_transfers(unsigned round)
+{
+    for (unsigned i = 0; i < ACCOUNTS; i++) {
+        (void)snprintf(accounts[i], sizeof(accounts[i]), "diary/%02u", i);
+    }
+    for (unsigned i = 0; i < ACCOUNTS; i++) {
+        CHECK_OK(CALL(
+            0,
+            DEED(.entry = 1,
+                 .post = POSTING(.deed = DEED(.entry = 2),
+                                 .to = accounts[(i + 1 + round) % ACCOUNTS],
+                                 .after_ms = (uint64_t)(i % 4) * 400)),
+            accounts[i], .timeout_ms = 100000));
+    }
+}
+
+static void list_accounts(void *storage,
+                          ht_actor *self,
+                          const char *type,
+                          const char *after,
+                          uint32_t limit,
+                          ht_entity_done_fn done,
+                          void *arg)
+{
+    ht_entity_record found[ACCOUNTS];
+
+    (void)storage;
+    (void)self;
+    (void)type;
+    CHECK(after[0] == '\0' && limit > ACCOUNTS);
+    for (unsigned i = 0; i < ACCOUNTS; i++) {
+        found[i] = (ht_entity_record){.id = hte_id_of(accounts[i])};
+    }
+    done(arg, HT_OK, found, ACCOUNTS);
+}
+
+/* The hosts take no shards until the key `storage` is deleted. */
+static void change_storage(const ht_entity_storage *storage)
+{
+    for (unsigned i = 0; i < 3; i++) {
+        sim_net_drop_node(world.sim, i, true);
+        sim_crash(world.sim, i);
+    }
+    world_run(5000);
+    world.type.storage = storage;
+    for (unsigned i = 0; i < 3; i++) {
+        world_restart(i);
+    }
+    world.mishaps = 0; /* a late copy would delete the new key */
+    CHECK_OK(CALL(0,
+                  MESSAGE(Hardtack__Kv__DelRequest, hardtack__kv__del_request,
+                          .what_case = HARDTACK__KV__DEL_REQUEST__WHAT_KEY,
+                          .key = TEXT("hardtack/entity/diary/storage")),
+                  "hardtack.kv", .method = "Del"));
+    world_run(6000);
+}
+
+/* A host is killed that many milliseconds after the first request. */
+static void import_all(const ScanReply *page, unsigned kill_ms)
+{
+    Entry *left[ACCOUNTS];
+    Hardtack__Entity__WriteRequest *request =
+        WRITE(.what = WRITING(RECORD), .replace = true, .entries = left,
+              .n_entries = page->n_entries,
+              .pause = set_pause(PAUSING(IMPORT_BEGUN))->since);
+
+    memcpy(left, page->entries, page->n_entries * sizeof(Entry *));
+    (void)BEGIN(0, request, HT_ENTITIES, .method = "Write");
+    world_run(kill_ms);
+    world.nodes[1].doomed = true;
+    for (unsigned tries = 0; request->n_entries > 0; tries++) {
+        const Hardtack__Entity__WriteReply *reply = ask("Write", request);
+
+        request->n_entries = 0;
+        for (size_t i = 0; i < reply->n_outcomes; i++) {
+            CHECK(tries < 200 && reply->outcomes[i]->is <= OUTCOME(EQUAL));
+            if (reply->outcomes[i]->is == OUTCOME(AGAIN)) {
+                left[request->n_entries++] = left[i];
+            }
+        }
+        world_run(200);
+    }
+    world_restart(1);
+    (void)set_pause(PAUSING(ALL_IMPORTED));
+    world_run(2000);
+}
+
+static void move_to(const ht_entity_storage *storage, unsigned seed)
+{
+    const ScanReply *page;
+
+    (void)pause_type();
+    page = ask("Scan", SCAN(.raw = true));
+    CHECK(page->n_entries == ACCOUNTS && !page->more);
+    change_storage(storage);
+    CHECK_ERR(try_pause(PAUSING(RESUME)), HT_EFAILED);
+    world.mishaps = seed % 2 * 10;
+    import_all(page, seed * 7 % 60);
+    (void)set_pause(PAUSING(RESUME));
+}
+
+static void check_moves(unsigned seed)
+{
+    static ht_entity_storage other;
+    uint32_t sum = 0;
+
+    other = way_storage;
+    other.list = list_accounts;
+    world_new(
+        &(struct sim_options){.seed = seed, .nodes = 3, .only_cuts = true});
+    calls_count = 0;
+    world.delay_ms = seed % 4 * 5;
+    world.mishaps = seed % 2 * 10;
+    world.pieces_from = seed % 3;
+    world.isolated = seed % 5 == 0;
+    world_start();
+    begin_transfers(0);
+    move_to(&other, seed);
+    begin_transfers(1);
+    move_to(NULL, seed);
+    world_run(60000);
+    for (unsigned i = 0; i < ACCOUNTS; i++) {
+        CHECK_OK(CALL(0, READ, accounts[i], .timeout_ms = 100000));
+        sum += last->page.count;
+    }
+    CHECK(sum == 4 * ACCOUNTS);
+}
+
+/* SIM_SEEDS=N runs more of them. */
+TEST(test_moves_in_both_directions_lose_nothing)
+{
+    const char *given = getenv("SIM_SEEDS");
+    unsigned long seeds = given != NULL ? strtoul(given, NULL, 10) : 6;
+
+    for (unsigned seed = 1; seed < seeds; seed++) {
+        check_moves(seed);
+        CHECK(finish(NULL) == 0);
+    }
+    check_moves((unsigned)seeds);
+}
+
+CHECK_MAIN(NULL, finish)

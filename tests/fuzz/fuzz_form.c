@@ -1,0 +1,59 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* fuzz_form.c - a form comes from a subprocess or from the store, so any bytes
+ * must be safe to unpack and to compare, and so must any state.
+ *
+ * Input: a packed form.  The same bytes also serve as a state. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "addons/entity/form/compare.h"
+#include "tests/fuzz/fuzz.h"
+
+static void check_finding(void *arg, bool misreads, const char *text)
+{
+    (void)arg;
+    (void)misreads;
+    if (strlen(text) >= HTE_FINDING_MAX) {
+        abort();
+    }
+}
+
+static void compare(struct hte_change change, ht_bytes state)
+{
+    char why[HTE_FINDING_MAX];
+
+    hte_change_list(&change, check_finding, NULL);
+    if (hte_change_misreads(&change, state, why) && change.was == change.next) {
+        abort();
+    }
+}
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+{
+    static const ht_behavior none;
+    static struct hte_form *known;
+    const ht_bytes input = {data, size};
+    struct hte_form *form = hte_form_unpack(input);
+    struct hti_bytes cut = {0}, rest = {0};
+
+    if (known == NULL) {
+        known = hte_form_new(&(ht_entity_type){
+            .actor.behavior = &none,
+            .state = &hardtack__admin__description__descriptor});
+    }
+    compare((struct hte_change){known, known, known}, input);
+    if (form != NULL) {
+        compare((struct hte_change){known, known, form}, known->types);
+        compare((struct hte_change){form, known, known}, input);
+        compare((struct hte_change){form, form, known}, known->types);
+    }
+    hte_stamp_split(input, &hardtack__admin__field__descriptor, &cut, &rest);
+    if (cut.len + rest.len > size ||
+        hte_stamp_of((ht_bytes){rest.data, rest.len}) != 0) {
+        abort();
+    }
+    hti_bytes_fini(&cut);
+    hti_bytes_fini(&rest);
+    hte_form_free(form);
+    return 0;
+}

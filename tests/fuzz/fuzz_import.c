@@ -1,0 +1,84 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* fuzz_import.c - any file of an import gives lines with valid ids, or an error
+ * with a text.  A file in ASCII gives the same lines when it is saved as on
+ * Windows: in UTF-16, with a byte order mark and with CRLF.
+ *
+ * Input: the file. */
+#include <string.h>
+
+#include "base/text/utf8.h"
+#include "cli/data/line.h"
+#include "tests/fuzz/fuzz.h"
+
+static void note_line(struct hti_bytes *seen, const struct data_line *line)
+{
+    char *text = json_dumps(line->json, JSON_COMPACT);
+
+    require(text != NULL);
+    require(
+        line->kind == DATA_COUNT ||
+        (line->id[0] != '\0' && hti_utf8_valid(line->id, strlen(line->id))));
+    hti_bytes_put(seen, text, strlen(text));
+    hti_bytes_put(seen, line->record, line->record_len);
+    free(text);
+}
+
+/* Appends each line with its number to seen, and the number of a bad line. */
+static void read_all(const void *data, size_t size, struct hti_bytes *seen)
+{
+    struct data_lines lines = {.file = fmemopen((void *)data, size, "r")};
+
+    require(lines.file != NULL);
+    for (bool more = true; more;) {
+        char why[DATA_WHY_MAX] = "";
+        struct data_line line;
+        bool good = data_line_read(&lines, &line, why);
+
+        require(good || why[0] != '\0');
+        more = good && line.kind != DATA_END;
+        if (more || !good) {
+            hti_bytes_put(seen, &lines.number, sizeof(lines.number));
+        }
+        if (more) {
+            note_line(seen, &line);
+        }
+        data_line_fini(&line);
+    }
+    data_lines_fini(&lines);
+    (void)fclose(lines.file);
+}
+
+/* Returns false if the file is not plain ASCII with the line ends of Unix. */
+static bool
+as_on_windows(const uint8_t *data, size_t size, struct hti_bytes *out)
+{
+    hti_bytes_put(out, "\xff\xfe", 2);
+    for (size_t i = 0; i < size; i++) {
+        if (data[i] > '~' || (data[i] < ' ' && data[i] != '\n')) {
+            return false;
+        }
+        hti_bytes_put(out, "\r", data[i] == '\n' ? 2 : 0);
+        hti_put_u8(out, data[i]);
+        hti_put_u8(out, 0);
+    }
+    return true;
+}
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+{
+    struct hti_bytes seen = {0}, other = {0}, seen_there = {0};
+
+    if (size == 0) {
+        return 0;
+    }
+    read_all(data, size, &seen);
+    if (as_on_windows(data, size, &other)) {
+        read_all(other.data, other.len, &seen_there);
+        require(hti_bytes_equal((ht_bytes){seen.data, seen.len},
+                                (ht_bytes){seen_there.data, seen_there.len}));
+    }
+    hti_bytes_fini(&seen);
+    hti_bytes_fini(&other);
+    hti_bytes_fini(&seen_there);
+    return 0;
+}

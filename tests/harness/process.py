@@ -1,0 +1,121 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Runs commands and servers, leaves none of them behind, and waits for conditions."""
+import contextlib
+import json
+import os
+import shutil
+import signal
+import subprocess
+import threading
+import time
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any, TypeVar
+
+from .checks import Failed, Skipped
+
+T = TypeVar("T")
+Command = Sequence[str | Path]
+
+LIMIT_S = 60  # It allows for a machine that does much else; only a failure takes so long.
+ENVIRONMENT = {name: value for name, value in os.environ.items()
+               if not name.startswith(("HARDTACK_", "MAKE", "MFLAGS"))} | {"LC_ALL": "C"}
+
+_lock = threading.Lock()
+_running: set[subprocess.Popen[bytes]] = set()
+_interrupted = threading.Event()
+
+
+@dataclass(frozen=True)
+class Result:
+    code: int
+    data: bytes
+    err: str
+
+    @property
+    def ok(self) -> bool:
+        return self.code == 0
+
+    @property
+    def out(self) -> str:
+        return self.data.decode(errors="replace")
+
+    @property
+    def why(self) -> str:
+        return f"exit {self.code}: {' '.join(self.err.split())[:400]}"
+
+    def json(self) -> Any:
+        return json.loads(self.out)
+
+
+def find_program(name: str, *folders: str | Path) -> str:
+    """Returns the path of a program that is installed or in one of the folders.  Without it the test is skipped."""
+    program = shutil.which(name, path=os.pathsep.join([*map(str, folders), os.environ["PATH"], "/usr/sbin"]))
+    if program is None:
+        raise Skipped(name + " is not installed")
+    return program
+
+
+def start(command: Command, env: Mapping[str, str] | None = None, **options: Any) -> subprocess.Popen[bytes]:
+    """Starts a process in a process group of its own.  The caller gives it to end()."""
+    with _lock:
+        if _interrupted.is_set():
+            raise Failed("interrupted")
+        process = subprocess.Popen(command, env={**ENVIRONMENT, **(env or {})}, start_new_session=True, **options)
+        _running.add(process)
+    return process
+
+
+def _signal(process: subprocess.Popen[bytes], number: int) -> None:
+    if process.poll() is None:
+        with contextlib.suppress(ProcessLookupError):
+            os.killpg(process.pid, number)
+
+
+def end(process: subprocess.Popen[bytes]) -> None:
+    """Asks first, because a script can then end the processes that it has started."""
+    _signal(process, signal.SIGTERM)
+    try:
+        process.wait(30)
+    except subprocess.TimeoutExpired:
+        _signal(process, signal.SIGKILL)
+        process.wait()
+    with _lock:
+        _running.discard(process)
+
+
+def interrupt() -> None:
+    """Asks every process to end, and lets no further one start."""
+    with _lock:
+        _interrupted.set()
+        for process in _running:
+            _signal(process, signal.SIGTERM)
+
+
+def run(*command: str | Path, stdin: bytes = b"", env: Mapping[str, str] | None = None,
+        cwd: Path | None = None, limit_s: int = 2 * LIMIT_S) -> Result:
+    process = start(command, env, cwd=cwd, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE)
+    try:
+        out, err = process.communicate(stdin, limit_s)
+        return Result(process.returncode, out, err.decode(errors="replace"))
+    except subprocess.TimeoutExpired:
+        return Result(124, b"", f"it did not end within {limit_s} s")
+    finally:
+        end(process)
+
+
+def must(*command: str | Path, stdin: bytes = b"", cwd: Path | None = None) -> Result:
+    result = run(*command, stdin=stdin, cwd=cwd)
+    if not result.ok:
+        raise Failed(f"{' '.join(map(str, command))[:200]}: {result.why}")
+    return result
+
+
+def until(what: str, attempt: Callable[[], T | None], limit: float = 2 * LIMIT_S, pause: float = 0.02) -> T:
+    """Returns the first result of attempt() that is true."""
+    deadline = time.monotonic() + limit
+    while not (value := attempt()):
+        if _interrupted.wait(pause) or time.monotonic() > deadline:
+            raise Failed(f"{what}: this did not happen within {limit:g} s")
+    return value

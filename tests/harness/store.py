@@ -1,0 +1,195 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A store on real nodes, and networks whose cables can be pulled."""
+import itertools
+import os
+import subprocess
+from collections.abc import Collection, Mapping, Sequence
+from typing import Any
+
+from .checks import Failed, Skipped
+from .node import Node, Scene
+from .process import find_program, until
+from .proxy import Proxy
+
+FAST = ["--heartbeat", "200ms", "--silence", "1s", "--redial-max", "200ms"]
+
+
+def ip(*args: str, check: bool = True) -> None:
+    done = subprocess.run([find_program("ip"), *args], capture_output=True, text=True, check=False)
+    if check and done.returncode != 0:
+        raise Skipped(f"no network can be made here: ip {' '.join(args)}: {done.stderr.strip()}")
+
+
+class Network:
+    """The nodes dial each other directly, so no cable can be cut."""
+
+    def prepare(self, index: int) -> list[str]:
+        """Returns the words that come before a node's command."""
+        return []
+
+    def host(self, index: int) -> str:
+        return "127.0.0.1"
+
+    def dial(self, index: int, others: Mapping[int, Node]) -> list[str]:
+        """Returns the addresses that a node dials."""
+        return [node.address() for node in others.values()]
+
+    def cut(self, a: int, b: int, cut: bool) -> None:
+        raise Failed("this network has no cables")
+
+
+class Proxies(Network):
+    """Every pair of nodes has a proxy as its cable, and the later node dials through it."""
+
+    def __init__(self, scene: Scene) -> None:
+        self.scene = scene
+        self.cables: dict[tuple[int, int], Proxy] = {}
+
+    def dial(self, index: int, others: Mapping[int, Node]) -> list[str]:
+        for other, node in others.items():
+            if other < index and (other, index) not in self.cables:
+                self.cables[other, index] = Proxy(self.scene, node.port)
+        return [self.cables[other, index].address for other in others if other < index]
+
+    def cut(self, a: int, b: int, cut: bool) -> None:
+        self.cables[min(a, b), max(a, b)].hold(cut)
+
+
+class Namespaces(Network):
+    """Each node has a network namespace on one bridge.  A wrong hardware address cuts a cable: what is sent is lost silently."""
+    numbers = itertools.count()
+
+    def __init__(self, scene: Scene) -> None:
+        number = next(self.numbers)
+        self.name = f"hk{os.getpid() % 100000}{chr(ord('a') + number)}"
+        self.net = f"10.213.{(os.getpid() * 4 + number) % 250}."
+        self.scene = scene
+        self.indexes: list[int] = []
+        ip("link", "add", self.name, "type", "bridge")
+        scene.cleanups.append(lambda: ip("link", "del", self.name, check=False))
+        ip("addr", "add", self.net + "254/24", "dev", self.name)
+        ip("link", "set", self.name, "up")
+
+    def space(self, index: int) -> str:
+        return f"{self.name}n{index}"
+
+    @staticmethod
+    def mac(index: int) -> str:
+        return f"02:00:00:00:01:{index:02x}"
+
+    def prepare(self, index: int) -> list[str]:
+        space = self.space(index)
+        if index not in self.indexes:
+            self.indexes.append(index)
+            self.scene.cleanups += [lambda: ip("link", "del", space, check=False), lambda: ip("netns", "del", space, check=False)]
+            ip("netns", "add", space)
+            ip("link", "add", space, "type", "veth", "peer", "name", "inside", "address", self.mac(index), "netns", space)
+            ip("link", "set", space, "master", self.name, "up")
+            ip("-n", space, "addr", "add", self.host(index) + "/24", "dev", "inside")
+            ip("-n", space, "link", "set", "lo", "up")
+            ip("-n", space, "link", "set", "inside", "up")
+        return ["ip", "netns", "exec", space]
+
+    def host(self, index: int) -> str:
+        return f"{self.net}{index}"
+
+    def dial(self, index: int, others: Mapping[int, Node]) -> list[str]:
+        return [f"{self.host(other)}:{node.port}" for other, node in others.items() if other < index]
+
+    def cut_one_way(self, a: int, b: int, cut: bool) -> None:
+        ip("-n", self.space(a), "neigh", "replace", self.host(b), "lladdr", "02:00:00:00:02:ff" if cut else self.mac(b),
+           "dev", "inside", "nud", "permanent")
+
+    def cut(self, a: int, b: int, cut: bool) -> None:
+        self.cut_one_way(a, b, cut)
+        self.cut_one_way(b, a, cut)
+
+
+class Store:
+    """The nodes 1, 2 and so on, with a member each."""
+    options: Sequence[str] = FAST
+
+    def __init__(self, scene: Scene, size: int = 3, network: Network | None = None,
+                 directories: Mapping[int, str] | None = None, settings: str = "") -> None:
+        """`settings` has more lines of [kv]."""
+        self.scene = scene
+        self.config = scene.write("store.conf", f"[node]\nname = overridden\n[security]\ncookie_file = {scene.make_cookie()}\n"
+                                                f"[kv]\n{settings}")
+        self.network = network or Proxies(scene)
+        self.nodes: dict[int, Node] = {}
+        self.ports: dict[int, int] = {}
+        self.directories = directories or {}
+        for index in range(1, size + 1):
+            self.start(index)
+        if size > 0:
+            self.leader()
+        for index in range(2, size + 1):
+            self.add(index)
+
+    def directory(self, index: int) -> str:
+        return self.directories.get(index, self.scene.path(f"store{index}"))
+
+    def arguments(self, index: int) -> list[str]:
+        args = ["--kv-directory", self.directory(index), *self.options] + ["--kv-bootstrap"] * (index == 1)
+        for address in self.network.dial(index, {other: node for other, node in self.nodes.items() if other != index}):
+            args += ["--connect", address]
+        return args
+
+    def start(self, index: int) -> None:
+        """A node that starts again gets the port that it had, because the others dial it there."""
+        prefix, args = self.network.prepare(index), self.arguments(index)
+        if index in self.nodes:
+            self.nodes[index].start(*args, port=self.ports[index], config=self.config)
+        else:
+            self.nodes[index] = self.scene.node(f"n{index}", *args, prefix=prefix, config=self.config)
+            self.ports[index] = self.nodes[index].port
+
+    def replace(self, index: int) -> None:
+        """Starts a new node with an empty directory, and makes it a member."""
+        self.start(index)
+        self.add(index)
+
+    def add(self, index: int, via: int = 1) -> None:
+        self.nodes[via].run("raft", "add", self.nodes[index].full, limit=90)
+
+    def running(self) -> dict[int, Node]:
+        return {index: node for index, node in self.nodes.items() if node.process.poll() is None}
+
+    def status(self, index: int) -> Any:
+        result = self.nodes[index].run("kv", "status", "--json", "-t", "5s", code=None)
+        return result.json() if result.ok else None
+
+    def leader(self, but: Collection[int] = ()) -> int:
+        """Returns the index of the node that leads in the highest term."""
+        def look() -> int | None:
+            rows = [(s["term"], i) for i in self.running() if i not in but and (s := self.status(i)) and s["role"] == "leader"]
+            return max(rows)[1] if rows else None
+        return until("a leader", look)
+
+    def follower(self) -> int:
+        leader = self.leader()
+        return next(index for index in self.running() if index != leader)
+
+    def write(self, via: int) -> None:
+        """Waits until the store takes writes again."""
+        self.nodes[via].run("kv", "put", "probe", "x", "-t", "50s")
+
+    def isolate(self, index: int, cut: bool) -> None:
+        for other in self.nodes:
+            if other != index:
+                self.network.cut(index, other, cut)
+
+    def kill(self, index: int) -> None:
+        self.nodes[index].kill()
+
+    def same_everywhere(self) -> None:
+        """Checks that all nodes have applied the same entries, and hold the same keys."""
+        def look() -> bool:
+            rows = [self.status(index) for index in self.running()]
+            return all(rows) and len({(s["applied_index"], s["revision"], s["keys"], s["bytes"]) for s in rows}) == 1
+        until("the same state on every node", look)
+        revisions = {index: [row["revision"] for row in node.run("kv", "ls", "--stale", "--json").json()]
+                     for index, node in self.running().items()}
+        for index, own in revisions.items():
+            if own != next(iter(revisions.values())):
+                raise Failed(f"n{index} holds something else")

@@ -1,0 +1,297 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Releases that change the stored classes of a Python program: refusals, warnings and migrations."""
+
+import json
+import textwrap
+
+import hardtack
+from harness import PATIENCE, Case, until
+from test_scripts import Parent
+
+PROGRAM = """
+import asyncio, dataclasses, enum, hardtack
+from datetime import date, datetime
+from decimal import Decimal
+{before}
+class Order(hardtack.Entity, shards=4, version={version}):
+{body}
+
+    def do(self, code: str) -> str:
+        exec(code, globals(), {{"self": self}})
+        return ""
+
+    def show(self, name: str) -> str:
+        return repr(getattr(self, name))
+
+async def serve():
+    async with hardtack.Node() as node:
+        node.host(Order)
+        await node.serve()
+
+asyncio.run(serve())
+"""
+FROM_CENTS = """
+total: Decimal = Decimal(0)
+runs: int = 0
+user: str = ""
+
+@hardtack.migration(to=2)
+def from_cents(self, cents: int = 0) -> None:
+    self.total = Decimal(100) / (cents - 13) * 0 + Decimal(cents) / 100
+    self.runs += 1
+    self.user += self.id
+"""
+
+
+def item(fields):
+    return "@dataclasses.dataclass\nclass Item:\n" + textwrap.indent(fields, "    ")
+
+
+class Migrations(Case):
+    def write(self, body, version=1, before=""):
+        self.parent.write(
+            1,
+            PROGRAM.format(
+                body=textwrap.indent(body, "    "), version=version, before=before
+            ),
+        )
+
+    async def begin(self, body, *flags, **more):
+        self.parent = Parent("shop.py")
+        self.write(body, **more)
+        await self.parent.start(self, "script = shop.py\nprobation = off", *flags)
+        self.client = await self.node(peers=[self.parent.address], entities={})
+
+        async def is_hosted():
+            return (await self.parent.command("call", "order/0", "Do", '{"code":""}'))[
+                0
+            ] == 0
+
+        await until(is_hosted)
+
+    async def expect(self, words, succeeds, *texts):
+        status, output = await self.parent.command(
+            *(words.split() if isinstance(words, str) else words)
+        )
+        self.assertEqual(status == 0, succeeds, output)
+        for text in texts:
+            self.assertIn(text, output)
+        return output
+
+    async def do(self, id, code):
+        await self.expect(
+            ["call", f"order/{id}", "Do", json.dumps({"code": code})], True
+        )
+
+    async def shows(self, id, name, text, succeeds=True):
+        await self.expect(
+            ["call", f"order/{id}", "Show", json.dumps({"name": name})], succeeds, text
+        )
+
+    async def upgrade(self, succeeds, text, body, **more):
+        self.write(body, **more)
+        return await self.expect("upgrade shop", succeeds, text)
+
+    async def migrate(self, *flags):
+        await self.begin('cents: int = 0\nuser: str = ""', *flags)
+        for id, cents in (17, 1250), (18, 50), (19, 13):
+            await self.do(id, f"self.cents, self.user = {cents}, 'ann'")
+        await self.expect("entities export order/17", True, '"cents":"1250"')
+        raw = self.parent.work / "raw"
+        raw.write_text(await self.expect("entities export order/18 --raw", True))
+
+        refusal = "order/17 stores cents as int64, and the new code has double; add a migration"
+        await self.upgrade(False, refusal, 'cents: float = 0\nuser: str = ""')
+        await self.upgrade(
+            False, refusal, 'cents: float = 0\nuser: str = ""', version=2
+        )
+        await self.upgrade(
+            False,
+            "the migration takes string",
+            FROM_CENTS.replace("cents: int = 0", "cents: str"),
+            version=2,
+        )
+        await self.upgrade(
+            False, "has run with version 1", FROM_CENTS.replace("to=2", "to=1")
+        )
+        await self.shows(17, "cents", "1250")
+
+        await self.upgrade(True, "", FROM_CENTS, version=2)
+        await self.expect(
+            "entities export order", False, "order/17", "awaits the migration"
+        )
+        await self.shows(17, "total", "12.5")
+        await self.shows(17, "user", "ann17")
+        await self.shows(
+            19,
+            "total",
+            "the migration to version 2 has failed: DivisionByZero",
+            succeeds=False,
+        )
+        await self.do(20, "self.total = Decimal(3)")
+        done = FROM_CENTS.partition("@")[0]
+        await self.upgrade(False, "order/18 awaits the migration", done, version=2)
+        await self.expect("entities rewrite order", False, "19", "DivisionByZero")
+
+        # The state that failed is unchanged, so mended code converts it.
+        await self.upgrade(True, "", FROM_CENTS.replace("cents - 13", "1"), version=2)
+        await self.expect("entities rewrite order", True)
+        await self.upgrade(True, "", done, version=2)
+        exported = await self.expect("entities export order", True)
+        states = {
+            line["id"]: line["state"] for line in map(json.loads, exported.splitlines())
+        }
+        found = {
+            id: (float(state["total"]), int(state.get("runs", 0)))
+            for id, state in states.items()
+        }
+        self.assertEqual(
+            found, {"17": (12.5, 1), "18": (0.5, 1), "19": (0.13, 1), "20": (3, 0)}
+        )
+
+        # A plain import gets the present version, and a raw one keeps its own.
+        (plain := self.parent.work / "plain").write_text(
+            exported + '{"id":"21","state":{"total":"7"}}\n'
+        )
+        await self.expect(f"entities import order {plain}", True)
+        await self.shows(21, "total", "7")
+        await self.expect(f"entities import order {raw} --replace", True)
+        await self.shows(
+            18,
+            "total",
+            "has version 1, and this code reads states from version 2 on",
+            succeeds=False,
+        )
+
+    async def test_a_changed_type_is_refused_until_it_has_a_migration(self):
+        await self.migrate()
+
+    async def test_a_node_that_is_alone_checks_and_migrates_too(self):
+        await self.migrate("--entities-alone")
+
+    async def test_changes_at_every_depth(self):
+        body = 'items: list[Item] = []\nprice: str = ""\nday: date | None = None\nrare: int | None = None\nold: int = 0'
+        before = item("count: int")
+        await self.begin(body, before=before)
+        await self.do(
+            1,
+            "self.items, self.price, self.day, self.old = [Item(2)], 'two', date(2026, 1, 2), 5",
+        )
+        await self.upgrade(
+            False, "items.count as int64", body, before=item("count: str")
+        )
+        for old, new, text in (
+            (
+                'price: str = ""',
+                "price: Decimal = Decimal(0)",
+                "price as string, and the new code has Decimal",
+            ),
+            (
+                "day: date",
+                "day: datetime",
+                "day as date, and the new code has datetime",
+            ),
+            ("list[Item] = []", "list[Item] | None = None", "order/1 stores items"),
+            ("list[Item] = []", "dict[str, Item] = {}", "order/1 stores items"),
+        ):
+            await self.upgrade(False, text, body.replace(old, new), before=before)
+
+        # No state has `rare`.  A new field of a dataclass needs no default.
+        body, before = (
+            body.replace("rare: int", "rare: float").replace("old: int = 0", ""),
+            item("count: int\nname: str"),
+        )
+        output = await self.upgrade(
+            True, "rare as int64, and the new code has double", body, before=before
+        )
+        self.assertIn("the field old was removed", output)
+        await self.shows(1, "items", "count=2")
+        await self.do(1, "self.rare = 0.5")
+        # The state still has the field that was removed.
+        await self.upgrade(
+            False, "order/1 stores old as int64", body + "old: float = 0", before=before
+        )
+        self.assertNotIn(
+            "rare", await self.upgrade(True, "", body + "more: int = 0", before=before)
+        )
+
+    async def test_classes_are_renamed_and_extended_without_a_migration(self):
+        color = "class Color(enum.Enum):\n    RED = 'r'\n    BLUE = 'b'\n"
+        await self.begin(
+            "items: list[Item] = []\ncolor: Color = Color.RED",
+            before=color + item("count: int"),
+        )
+        await self.do(1, "self.items, self.color = [Item(2)], Color.BLUE")
+        before = color.replace("RED", "GREEN = 'g'\n    RED") + item(
+            "added: bool\ncount: int"
+        ).replace("Item", "Line")
+        body = "first: str = 'new'\ncolor: Color = Color.RED\nitems: list[Line] = []"
+        self.assertNotIn("warning", await self.upgrade(True, "", body, before=before))
+        await self.shows(1, "items", "Line(added=False, count=2)")
+        await self.shows(1, "first", "new")
+        await self.shows(1, "color", "BLUE")
+        await self.upgrade(
+            True,
+            "the value BLUE of color was removed",
+            body,
+            before=before.replace("BLUE", "NAVY"),
+        )
+        await self.shows(1, "color", str(hardtack.schema.number_of("BLUE")))
+
+    async def test_the_setting_changes(self):
+        await self.begin(
+            "cents: int = 0\nold: int = 0",
+            "--entities-alone",
+            "--entities-changes",
+            "strict",
+        )
+        await self.upgrade(
+            False,
+            "the field old was removed, and the node has changes = strict",
+            "cents: int = 0",
+        )
+        await self.begin(
+            "cents: int = 0", "--entities-alone", "--entities-changes", "warn"
+        )
+        await self.do(1, "self.cents = 1")
+        await self.upgrade(True, "order/1 stores cents as int64", "cents: float = 0")
+        await self.shows(1, "cents", "cents", succeeds=False)
+
+    async def test_a_host_that_starts_with_such_code_takes_no_shards(self):
+        await self.begin("cents: int = 0")
+        await self.do(17, "self.cents = 1250")
+
+        class Changed(hardtack.Entity, name="order", version=1):
+            cents: float = 0
+
+        class Migrated(hardtack.Entity, name="order", version=2):
+            cents: float = 0
+
+            @hardtack.migration(to=2)
+            def to_float(self, cents: int) -> None:
+                self.cents = cents / 100
+
+            def get(self) -> float:
+                return self.cents
+
+        with self.assertLogs("hardtack", "ERROR") as logs:
+            self.client.host(Changed)
+            await until(
+                lambda: any(
+                    "order/17 stores cents as int64" in line for line in logs.output
+                )
+            )
+        await self.shows(17, "cents", "1250")
+
+        node = await self.node(peers=[self.parent.address], entities={})
+        node.host(Migrated)
+        await self.upgrade(
+            True,
+            "",
+            "cents: float = 0\n@hardtack.migration(to=2)\ndef f(self, cents: int):\n  self.cents = cents / 100\ndef get(self) -> float:\n  return self.cents",
+            version=2,
+        )
+        self.assertEqual(
+            await node.entity(Migrated, "17", timeout=PATIENCE).get(), 12.5
+        )
+        self.assertEqual((await node.state(Migrated, "17")).cents, 12.5)

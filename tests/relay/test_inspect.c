@@ -1,0 +1,117 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* test_inspect.c - inspections of a subprocess that is stalled, that crashes,
+ * or that is of an older release. */
+#include "actor/inspect/inspect.h"
+#include "node/admin/admin.h"
+#include "proto/admin/inspect.pb-c.h"
+#include "tests/relay/scene.h"
+
+static struct witness asker, inside;
+static char text[4096];
+
+static int start(void **state)
+{
+    (void)state;
+    scene_start(1);
+    CHECK_OK(hti_admin_start(node_at(PARENT)));
+    hti_inspector_offer(node_at(SHOP));
+    (void)witness_at(&inside, SHOP, "x");
+    (void)witness_at(&asker, BANK, NULL);
+    return 0;
+}
+
+static int stop(void **state)
+{
+    (void)state;
+    scene_stop();
+    return 0;
+}
+
+static void on_text(ht_actor *self, const ht_reply *reply, void *arg)
+{
+    (void)self, (void)arg;
+    snprintf(text, sizeof(text), "%s",
+             reply->err == HT_OK ? (const char *)reply->data : reply->reason);
+}
+
+static void ask(void)
+{
+    const ht_dest x = {.name = "x", .timeout_ms = 100};
+
+    text[0] = '\0';
+    AS(&asker, CHECK_OK(ht_inspect_async(self, &x, on_text, NULL, NULL)));
+    settle();
+}
+
+TEST(test_both_processes_contribute_and_nothing_stays)
+{
+    uint64_t actors = node_at(SHOP)->actors;
+    ht_monitor_id monitor;
+
+    AS(&inside, CHECK_OK(ht_set_label(self, "deep")));
+    AS(&asker, CHECK_OK(ht_monitor(self, ht_find(asker.node, "x"), &monitor)));
+    ask();
+    CHECK(strstr(text, "label         deep\nsubprocess    shop\n") != NULL);
+    CHECK(strstr(text, "monitored by  <") != NULL);
+    CHECK(node_at(SHOP)->actors == actors);
+}
+
+TEST(test_the_stand_in_of_a_stalled_process_is_described)
+{
+    scene.processes[SHOP]->stalled = true;
+    (void)call(&asker, ht_find(asker.node, "x"), "Echo", 1000);
+    ask();
+    run(100);
+    CHECK(strstr(text, "mailbox       1 message,") != NULL);
+    CHECK(strstr(text, "because its subprocess does not answer") != NULL);
+    scene.processes[SHOP]->stalled = false;
+    settle();
+}
+
+/* `hardtack stop` takes a list without the actor for its end. */
+TEST(test_an_actor_of_a_stalled_process_does_not_pass_for_ended)
+{
+    Hardtack__Inspect__ListRequest request =
+        HARDTACK__INSPECT__LIST_REQUEST__INIT;
+    Hardtack__Inspect__Which only = HARDTACK__INSPECT__WHICH__INIT;
+    struct witness without_stand_in;
+    ht_args args = HT_ARGS_INIT;
+
+    witness_in(&without_stand_in, node_at(SHOP), (ht_actor_spec){0});
+    scene.processes[SHOP]->stalled = true;
+    only.pid = without_stand_in.ref.pid;
+    request.only = &only;
+    ht_args_message(&args, &request.base);
+    AS(&asker, CHECK_OK(ht_call_name_async(self, NULL, HTI_ADMIN_NAME, "List",
+                                           args.data, args.len, 100, note_reply,
+                                           NULL, NULL)));
+    ht_args_fini(&args);
+    settle();
+    run(100);
+    SAW(&asker, "HT_EFAILED(its subprocess does not answer) ");
+    scene.processes[SHOP]->stalled = false;
+    settle();
+}
+
+TEST(test_a_crash_ends_an_inspection)
+{
+    scene.processes[SHOP]->stalled = true;
+    ask();
+    pipe_process_crash(
+        scene.processes[SHOP],
+        &(struct hti_relay_end){.why = {HT_EXIT_FAILED, "SIGSEGV"}});
+    scene.processes[SHOP] = NULL;
+    run(2);
+    assert_string_equal(text, "SIGSEGV");
+}
+
+/* A process without an inspector answers as one of release 0.3.0 does. */
+TEST(test_an_older_process_is_explained)
+{
+    node_at(SHOP)->inspector = NULL;
+    ask();
+    CHECK(strstr(text, "name          x\n") != NULL);
+    CHECK(strstr(text, "subprocess runs a release before 0.4.0") != NULL);
+}
+
+CHECK_MAIN(start, stop)

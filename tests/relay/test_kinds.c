@@ -1,0 +1,535 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* test_kinds.c - spawning and supervising on other nodes.  The witness a
+ * spawns, and the place of b offers the kind, wherever the two are. */
+#include <hardtack/layer.h>
+
+#include "actor/state/state.h"
+#include "actor/supervise/kind_wire.h"
+#include "tests/relay/places.h"
+
+/* What the children of all places have done. */
+static struct {
+    unsigned started, living;
+    ht_node *node; /* of the latest */
+    ht_ref ref, spawner;
+    char ends[256];
+} children;
+
+static ht_spawned latest;
+static ht_ref lost; /* an actor of a node that is not connected */
+static char reason[1024];
+
+static bool is(ht_actor *self, const char *word)
+{
+    ht_bytes args = ht_spawn_args(self);
+
+    return args.len == strlen(word) && memcmp(args.data, word, args.len) == 0;
+}
+
+/* The arguments say how the child behaves. */
+static ht_err child_init(ht_actor *self, void *arg)
+{
+    assert_ptr_equal(arg, &children);
+    if (is(self, "bad")) {
+        return HT_EARGS;
+    }
+    if (is(self, "explain")) {
+        (void)ht_actor_fail(self, "x is no number");
+        return HT_EDENIED;
+    }
+    children.started++;
+    children.living++;
+    children.node = ht_actor_node(self);
+    children.ref = ht_self(self);
+    children.spawner = ht_spawner(self);
+    ht_trap_exit(self, is(self, "trap"));
+    if (is(self, "hold")) {
+        return ht_hold(self, true);
+    }
+    if (is(self, "tied")) {
+        return ht_link(self, lost);
+    }
+    return is(self, "brief") ? ht_stop(children.node, ht_self(self), "done")
+                             : HT_OK;
+}
+
+static ht_err child_handle(ht_actor *self, const ht_msg *msg, ht_call call)
+{
+    ht_bytes args = ht_spawn_args(self);
+
+    if (strcmp(ht_msg_variant(msg), "Fail") == 0) {
+        return HT_EIO;
+    }
+    (void)ht_reply_ok(self, call, args.data, args.len);
+    return HT_OK;
+}
+
+static void child_end(ht_actor *self, const ht_exit *why)
+{
+    size_t at = strlen(children.ends);
+    ht_bytes args = ht_spawn_args(self);
+
+    children.living--;
+    (void)snprintf(children.ends + at, sizeof(children.ends) - at, "%.*s:%s ",
+                   (int)args.len, (const char *)args.data,
+                   ht_exit_name(why->kind));
+}
+
+static const ht_behavior child = {
+    .init = child_init, .handle = child_handle, .terminate = child_end};
+
+static void offer_at(enum place place, ht_kind_spec spec)
+{
+    spec.name = "worker";
+    spec.actor.behavior = &child;
+    spec.actor.arg = &children;
+    CHECK_OK(ht_kind_add(node_at(place), &spec));
+    settle();
+}
+
+static void offer(uint32_t limit)
+{
+    memset(&children, 0, sizeof(children));
+    offer_at(place_b, (ht_kind_spec){.limit = limit});
+}
+
+static void on_spawned(ht_actor *self, const ht_spawned *spawned, void *arg)
+{
+    latest = *spawned;
+    (void)snprintf(reason, sizeof(reason), "%s", spawned->reason);
+    note_reply(self, &(ht_reply){.err = spawned->err, .reason = ""}, arg);
+}
+
+static ht_remote_spec with_args(ht_remote_spec spec, const char *args)
+{
+    spec.kind = spec.kind != NULL ? spec.kind : "worker";
+    spec.args = args;
+    spec.args_len = strlen(args);
+    return spec;
+}
+
+/* Has a begin a spawn.  An error that is returned is noted like an answer. */
+static ht_call_id begin(ht_remote_spec spec, const char *args)
+{
+    ht_call_id id = {0};
+    ht_actor *self = witness_enter(&a);
+    ht_err err;
+
+    spec = with_args(spec, args);
+    err = ht_spawn_on_async(self, &spec, on_spawned, NULL, &id);
+    if (err != HT_OK) {
+        on_spawned(self, &(ht_spawned){.err = err, .reason = ht_spawn_error()},
+                   NULL);
+    }
+    witness_leave(self);
+    return id;
+}
+
+static void spawn(ht_remote_spec spec, const char *args)
+{
+    (void)begin(spec, args);
+    settle();
+}
+
+static const char *name_of(enum place place)
+{
+    return place == REMOTE ? scene.remote->name : scene.parent->name;
+}
+
+/* ---- spawning ----------------------------------------------------------- */
+
+EVERYWHERE(a_child_gets_its_arguments_and_knows_its_spawner)
+{
+    offer(0);
+    spawn((ht_remote_spec){.name = "seven"}, "7");
+    (void)call(&a, latest.ref, "Echo", 1000);
+    settle();
+    SAW(&a, "HT_OK() HT_OK(7) ");
+    CHECK(ht_ref_equal(children.spawner, to_a));
+    CHECK(ht_ref_equal(ht_find(a.node, "seven"), latest.ref));
+    spawn((ht_remote_spec){.node = name_of(place_b)}, "8");
+    SAW(&a, "HT_OK() ");
+    assert_int_equal(children.living, 2);
+}
+
+EVERYWHERE(the_end_of_a_brief_child_follows_the_answer_with_its_reason)
+{
+    offer(0);
+    AS(&a, ht_trap_exit(self, true));
+    spawn((ht_remote_spec){.link = true}, "brief");
+    SAW(&a, "HT_OK() exit:normal ");
+    spawn((ht_remote_spec){.monitor = true}, "brief");
+    SAW(&a, "HT_OK() down:normal(done) ");
+    CHECK(latest.monitor.id != 0);
+}
+
+EVERYWHERE(bad_requests_get_clear_errors_and_harm_nothing)
+{
+    offer(0);
+    spawn((ht_remote_spec){.kind = "shirker"}, "");
+    assert_non_null(strstr(reason, "no known node offers"));
+    spawn((ht_remote_spec){.kind = "shirker", .node = name_of(place_b)}, "");
+    assert_non_null(strstr(reason, "does not offer"));
+    spawn((ht_remote_spec){.node = "nobody@here"}, "");
+    spawn((ht_remote_spec){.name = "hardtack.kv"}, "");
+    spawn((ht_remote_spec){.name = "cart/alice"}, "");
+    SAW(&a, "HT_ENOPROC() HT_ENOPROC() HT_ENOCONN() HT_EINVAL() HT_EINVAL() ");
+    spawn((ht_remote_spec){.link = true}, "explain");
+    assert_non_null(strstr(reason, "x is no number"));
+    SAW(&a, "HT_EDENIED() ");
+    for (unsigned i = 0; i < 12; i++) {
+        spawn((ht_remote_spec){.link = true}, "bad");
+        spawn((ht_remote_spec){.name = "b"}, "");
+        SAW(&a, "HT_EARGS() HT_EEXIST() ");
+    }
+    spawn((ht_remote_spec){0}, "");
+    SAW(&a, "HT_OK() ");
+    assert_int_equal(children.started, 1);
+}
+
+EVERYWHERE(the_limit_counts_living_children_and_their_names_are_freed)
+{
+    offer(1);
+    spawn((ht_remote_spec){.name = "only", .monitor = true}, "");
+    CHECK_OK(ht_stop(a.node, latest.ref, NULL));
+    settle();
+    spawn((ht_remote_spec){.name = "only"}, "");
+    spawn((ht_remote_spec){0}, "");
+    SAW(&a, "HT_OK() down:normal() HT_OK() HT_EOVERLOAD() ");
+    assert_non_null(strstr(reason, "limit of 1 "));
+}
+
+static void count_drop(void *arg)
+{
+    (void)arg;
+    c.count++;
+}
+
+EVERYWHERE(a_cancelled_spawn_leaves_no_child)
+{
+    ht_call_id id;
+
+    offer(0);
+    c.count = 0;
+    id = begin((ht_remote_spec){.link = true}, "");
+    AS(&a, CHECK_OK(ht_call_set_drop(self, id, count_drop)));
+    AS(&a, CHECK_OK(ht_call_cancel(self, id)));
+    settle();
+    SAW(&a, "");
+    assert_int_equal(c.count, 1);
+    assert_int_equal(children.living, 0);
+}
+
+EVERYWHERE(a_spawner_that_ends_first_leaves_no_child)
+{
+    offer(0);
+    (void)begin((ht_remote_spec){0}, "");
+    (void)begin((ht_remote_spec){.link = true}, "trap");
+    CHECK_OK(ht_stop(a.node, a.ref, NULL));
+    settle();
+    assert_int_equal(children.living, 0);
+}
+
+static void unlink_at_once(ht_actor *self, const ht_spawned *spawned, void *arg)
+{
+    (void)arg;
+    CHECK_OK(spawned->err);
+    CHECK_OK(ht_unlink(self, spawned->ref));
+}
+
+EVERYWHERE(a_child_that_is_unlinked_at_once_lives_on)
+{
+    const ht_remote_spec spec = {.kind = "worker", .link = true};
+
+    offer(0);
+    AS(&a,
+       CHECK_OK(ht_spawn_on_async(self, &spec, unlink_at_once, NULL, NULL)));
+    settle();
+    CHECK_OK(ht_kill(a.node, a.ref));
+    settle();
+    assert_int_equal(children.living, 1);
+}
+
+EVERYWHERE(a_local_only_kind_serves_only_its_own_node)
+{
+    offer_at(place_b, (ht_kind_spec){.local_only = true});
+    spawn((ht_remote_spec){.node = name_of(place_b)}, "");
+    SAW(&a, (place_a == REMOTE) == (place_b == REMOTE) ? "HT_OK() "
+                                                       : "HT_EDENIED() ");
+}
+
+/* ---- between two nodes -------------------------------------------------- */
+
+/* The parent spawns, and the other node offers. */
+static int two_nodes(void **state)
+{
+    (void)state;
+    scene_start(1);
+    place_b = REMOTE;
+    (void)witness_at(&a, PARENT, NULL);
+    return 0;
+}
+
+static int stop_scene(void **state)
+{
+    (void)state;
+    scene_stop();
+    return 0;
+}
+
+/* Leaves a child held, because its answer does not arrive. */
+static void hold_a_child(uint32_t timeout_ms)
+{
+    offer(0);
+    pipe_stall(scene.remote, scene.parent, true);
+    spawn((ht_remote_spec){.timeout_ms = timeout_ms}, "held");
+    assert_int_equal(children.living, 1);
+}
+
+TEST_WITH(test_a_spawn_that_times_out_ends_its_child, two_nodes, stop_scene)
+{
+    hold_a_child(50);
+    run(50);
+    SAW(&a, "HT_ETIMEDOUT() ");
+    assert_string_equal(children.ends, "held:killed ");
+}
+
+TEST_WITH(test_a_lost_spawner_ends_its_child, two_nodes, stop_scene)
+{
+    hold_a_child(HT_INFINITE);
+    pipe_cut(scene.parent, scene.remote);
+    run(300);
+    SAW(&a, "HT_ENODEDOWN() ");
+    assert_int_equal(children.living, 0);
+}
+
+TEST_WITH(test_a_stopping_process_leaves_no_child, two_nodes, stop_scene)
+{
+    (void)witness_at(&a, BANK, NULL);
+    hold_a_child(HT_INFINITE);
+    pipe_process_stop(scene.processes[BANK]);
+    scene.processes[BANK] = NULL;
+    settle();
+    assert_string_equal(children.ends, "held:killed ");
+}
+
+TEST_WITH(test_a_silent_spawner_ends_its_child, two_nodes, stop_scene)
+{
+    offer(0);
+    spawn((ht_remote_spec){.timeout_ms = 100}, "confirmed");
+    (void)begin((ht_remote_spec){.timeout_ms = 100}, "held");
+    pipe_hold(scene.parent, true);
+    run(HTI_CONFIRM_MS);
+    assert_int_equal(children.living, 2);
+    run(300);
+    assert_string_equal(children.ends, "held:killed ");
+    pipe_hold(scene.parent, false);
+    settle();
+    SAW(&a, "HT_OK() HT_ETIMEDOUT() ");
+}
+
+TEST_WITH(test_a_full_node_is_passed_over, two_nodes, stop_scene)
+{
+    offer(3);
+    offer_at(SHOP, (ht_kind_spec){.limit = 1});
+    for (unsigned i = 0; i < 5; i++) {
+        spawn((ht_remote_spec){0}, "");
+    }
+    SAW(&a, "HT_OK() HT_OK() HT_OK() HT_OK() HT_EOVERLOAD() ");
+}
+
+TEST_WITH(test_malformed_messages_are_refused, two_nodes, stop_scene)
+{
+    ht_ref kind;
+
+    offer(0);
+    kind = ht_find(a.node, HTI_KIND_PREFIX "worker");
+    (void)call(&a, kind, HTI_KIND_SPAWN, 1000);
+    (void)call(&a, kind, "Other", 1000);
+    settle();
+    assert_non_null(strstr(a.log, "HT_EARGS("));
+    assert_non_null(strstr(a.log, "HT_ENOVARIANT("));
+    assert_int_equal(children.started, 0);
+}
+
+TEST_WITH(test_invalid_kinds_are_refused, two_nodes, stop_scene)
+{
+    ht_kind_spec spec = {.name = "a/b", .actor.behavior = &child};
+
+    offer(0);
+    CHECK_ERR(ht_kind_add(a.node, &spec), HT_EINVAL);
+    CHECK_ERR(ht_kind_add(a.node, &(ht_kind_spec){.name = "x"}), HT_EINVAL);
+    spec.name = "worker";
+    CHECK_ERR(ht_kind_add(node_at(REMOTE), &spec), HT_EEXIST);
+    node_at(SHOP)->parent_level = 0;
+    CHECK_ERR(ht_kind_add(node_at(SHOP), &spec), HT_EUNSUPPORTED);
+}
+
+/* ---- supervising -------------------------------------------------------- */
+
+static ht_ref supervisor;
+
+/* Supervises a remote child for each of the words, which are its arguments. */
+static void supervise(ht_supervisor_spec spec,
+                      ht_restart restart,
+                      const char *first,
+                      const char *second)
+{
+    const ht_remote_spec far[2] = {
+        with_args((ht_remote_spec){0}, first),
+        with_args((ht_remote_spec){0}, second != NULL ? second : "")};
+    const ht_child_spec specs[2] = {
+        {.id = "first", .remote = &far[0], .restart = restart},
+        {.id = "second", .remote = &far[1], .restart = restart}};
+
+    spec.children = specs;
+    spec.children_count = second != NULL ? 2 : 1;
+    AS(&a, ht_trap_exit(self, true);
+       CHECK_OK(ht_supervisor_start(a.node, &spec, &supervisor)));
+    settle();
+}
+
+static ht_ref first_child(void)
+{
+    return ht_supervisor_child(a.node, supervisor, "first");
+}
+
+EVERYWHERE(a_supervised_child_restarts_and_ends_with_its_supervisor)
+{
+    offer(0);
+    supervise((ht_supervisor_spec){0}, HT_PERMANENT, "one", "two");
+    CHECK(ht_ref_is_none(children.spawner));
+    CHECK_OK(ht_cast(a.node, first_child(), "Fail", NULL, 0));
+    run(10);
+    (void)call(&a, first_child(), "Echo", 1000);
+    settle();
+    SAW(&a, "HT_OK(one) ");
+    CHECK_OK(ht_stop(a.node, supervisor, NULL));
+    settle();
+    assert_string_equal(children.ends, "one:failed two:shutdown one:shutdown ");
+}
+
+EVERYWHERE(a_supervisor_waits_for_a_node_that_offers_the_kind)
+{
+    supervise((ht_supervisor_spec){.intensity = 1}, HT_PERMANENT, "one", NULL);
+    run(100);
+    CHECK(ht_ref_is_none(first_child()));
+    offer(0);
+    assert_int_equal(children.living, 1);
+}
+
+TEST_WITH(test_children_move_when_their_node_is_lost, two_nodes, stop_scene)
+{
+    offer(0);
+    supervise((ht_supervisor_spec){.intensity = 1}, HT_TRANSIENT, "trap", "2");
+    offer_at(SHOP, (ht_kind_spec){0});
+    pipe_cut(scene.parent, scene.remote);
+    run(10);
+    SAW(&a, "");
+    assert_int_equal(children.started, 4);
+    assert_int_equal(children.living, 2);
+    assert_ptr_equal(children.node, node_at(SHOP));
+}
+
+TEST_WITH(test_a_transient_child_outlives_its_process, two_nodes, stop_scene)
+{
+    place_b = SHOP;
+    offer(0);
+    supervise((ht_supervisor_spec){0}, HT_TRANSIENT, "one", NULL);
+    offer_at(REMOTE, (ht_kind_spec){0});
+    pipe_process_stop(scene.processes[SHOP]);
+    scene.processes[SHOP] = NULL;
+    run(10);
+    assert_ptr_equal(children.node, node_at(REMOTE));
+    CHECK_OK(ht_stop(a.node, first_child(), NULL));
+    run(100);
+    assert_string_equal(children.ends, "one:shutdown one:normal ");
+    assert_int_equal(children.living, 0);
+}
+
+static void crash(enum place place)
+{
+    pipe_process_crash(
+        scene.processes[place],
+        &(struct hti_relay_end){.why = {HT_EXIT_FAILED, "SIGSEGV"}});
+    scene.processes[place] = NULL;
+    run(10);
+}
+
+TEST_WITH(test_either_process_may_crash, two_nodes, stop_scene)
+{
+    (void)witness_at(&a, BANK, NULL);
+    place_b = SHOP;
+    offer(0);
+    supervise((ht_supervisor_spec){0}, HT_PERMANENT, "trap", NULL);
+    offer_at(REMOTE, (ht_kind_spec){0});
+    crash(SHOP);
+    assert_ptr_equal(children.node, node_at(REMOTE));
+    CHECK(ht_is_alive(children.node, children.ref));
+    crash(BANK);
+    CHECK(!ht_is_alive(children.node, children.ref));
+}
+
+TEST_WITH(test_failures_count_against_the_intensity, two_nodes, stop_scene)
+{
+    offer(0);
+    supervise((ht_supervisor_spec){.intensity = 2}, HT_PERMANENT, "brief", "2");
+    run(100);
+    SAW(&a, "exit:failed ");
+    assert_int_equal(children.started, 4);
+    assert_int_equal(children.living, 0);
+}
+
+TEST_WITH(test_a_link_to_a_lost_node_is_a_failure, two_nodes, stop_scene)
+{
+    (void)witness_at(&b, REMOTE, "b");
+    settle();
+    lost = ht_find(a.node, "b");
+    pipe_cut(scene.parent, scene.remote);
+    place_b = PARENT;
+    offer(0);
+    supervise((ht_supervisor_spec){.intensity = 1}, HT_PERMANENT, "tied", NULL);
+    run(100);
+    SAW(&a, "exit:failed ");
+    assert_string_equal(children.ends, "tied:failed tied:failed ");
+}
+
+TEST_WITH(test_a_child_that_holds_is_no_orphan, two_nodes, stop_scene)
+{
+    offer(0);
+    supervise((ht_supervisor_spec){0}, HT_PERMANENT, "hold", NULL);
+    CHECK_OK(ht_cast(a.node, first_child(), "Echo", NULL, 0));
+    settle();
+    pipe_cut(scene.parent, scene.remote);
+    settle();
+    assert_string_equal(children.ends, "hold:noconnection ");
+}
+
+TEST_WITH(test_one_for_all_waits_for_remote_ends, two_nodes, stop_scene)
+{
+    offer(2);
+    supervise((ht_supervisor_spec){.strategy = HT_ONE_FOR_ALL}, HT_PERMANENT,
+              "one", "two");
+    pipe_set_latency(scene.world, 20);
+    CHECK_OK(ht_kill(a.node, first_child()));
+    run(200);
+    assert_string_equal(children.ends, "one:killed two:shutdown ");
+    assert_int_equal(children.living, 2);
+}
+
+TEST_WITH(test_a_silent_node_does_not_hold_up_a_stop, two_nodes, stop_scene)
+{
+    offer(0);
+    supervise((ht_supervisor_spec){0}, HT_PERMANENT, "trap", NULL);
+    pipe_hold(scene.remote, true);
+    AS(&a, CHECK_OK(ht_supervisor_remove(a.node, supervisor, "first")));
+    run(4900);
+    CHECK(!ht_ref_is_none(first_child()));
+    run(200);
+    CHECK(ht_ref_is_none(first_child()));
+    pipe_hold(scene.remote, false);
+    settle();
+    assert_int_equal(children.living, 0);
+}
+
+CHECK_MAIN(NULL, NULL)

@@ -1,0 +1,283 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* test_distance.c - counts the round trips that streams and casts take between
+ * two distant simulated nodes, and checks the limits of a stream's window. */
+#include "tests/lib/check.h"
+
+#include <string.h>
+
+#include "actor/ask/window.h"
+#include "sim/cluster.h"
+
+#define TRIP_MS 20
+#define MIB     ((size_t)1 << 20)
+
+static ht_sim *sim;
+static ht_node *near, *far;
+static char payload[64 * 1024];
+static uint32_t taken; /* casts */
+
+/* ---- the writer --------------------------------------------------------- */
+
+struct writing {
+    uint32_t written, count, size;
+    uint32_t pause_ms; /* after each item */
+    ht_call call;
+};
+
+static struct writing writings[32], *next_writing;
+
+static void write_on(ht_actor *self, ht_call call, ht_err state, void *arg)
+{
+    struct writing *w = arg;
+    ht_timer_id timer;
+
+    while (state == HT_OK && w->written < w->count) {
+        memcpy(payload, &w->written, sizeof(w->written));
+        state = ht_reply_more(self, call, payload, w->size);
+        w->written += state == HT_OK;
+        if (state == HT_OK && w->pause_ms != 0) {
+            CHECK_OK(ht_timer_start(self, w->pause_ms, 0, w, &timer));
+            return;
+        }
+    }
+    if (state == HT_OK) {
+        CHECK_OK(ht_reply_ok(self, call, NULL, 0));
+    }
+}
+
+static ht_err on_timer(ht_actor *self, const ht_event *event)
+{
+    struct writing *w = event->u.timer.arg;
+
+    write_on(self, w->call, HT_OK, w);
+    return HT_OK;
+}
+
+static ht_err serve(ht_actor *self, const ht_msg *msg, ht_call call)
+{
+    (void)msg;
+    if (call.id == 0) {
+        taken++;
+        return HT_OK;
+    }
+    next_writing->call = call;
+    CHECK_OK(ht_call_watch(self, call, write_on, NULL, next_writing));
+    write_on(self, call, HT_OK, next_writing++);
+    return HT_OK;
+}
+
+static ht_err forward(ht_actor *self, const ht_msg *msg, ht_call call)
+{
+    return ht_forward(self, call, &(ht_dest){.ref = ht_find(near, "server")},
+                      ht_msg_variant(msg), NULL, 0);
+}
+
+/* ---- the reader --------------------------------------------------------- */
+
+static void begin(uint64_t seed, bool is_relayed)
+{
+    static const ht_behavior server = {.handle = serve, .on_event = on_timer};
+
+    CHECK_OK(ht_sim_new(
+        &(ht_sim_config){
+            .seed = seed, .nodes = 2, .apart = true, .latency_ms = 1},
+        &sim));
+    sim->sim.distance_ms = TRIP_MS / 2 - 1;
+    sim->sim.is_relayed = is_relayed;
+    near = ht_sim_node(sim, 0);
+    far = ht_sim_node(sim, 1);
+    next_writing = writings;
+    taken = 0;
+    CHECK_OK(ht_spawn(
+        far, &(ht_actor_spec){.name = "server", .behavior = &server}, NULL));
+    CHECK_OK(ht_connect_wait(near, "sim:2", NULL));
+}
+
+static int end(void **state)
+{
+    (void)state;
+    ht_sim_free(sim);
+    sim = NULL;
+    return 0;
+}
+
+static ht_stream open_at(const char *name, uint32_t window, struct writing what)
+{
+    const ht_dest to = {.ref = ht_find(near, name), .window = window};
+    ht_stream stream;
+
+    *next_writing = what;
+    CHECK_OK(ht_stream_open(near, &to, "Items", NULL, 0, &stream));
+    return stream;
+}
+
+/* Reads the items with these numbers, and returns how many round trips that
+ * took. */
+static uint64_t read_items(ht_stream stream, uint32_t from, uint32_t to)
+{
+    uint64_t began_ms = ht_sim_now_ms(sim);
+
+    for (uint32_t i = from; i < to; i++) {
+        ht_reply item;
+
+        CHECK_OK(ht_stream_next_wait(near, stream, 0, &item));
+        assert_memory_equal(item.data, &i, sizeof(i));
+        ht_reply_fini(&item);
+    }
+    return (ht_sim_now_ms(sim) - began_ms) / TRIP_MS;
+}
+
+/* How many items the writer sends beyond those that were read. */
+static uint32_t lead(const struct writing *w, uint32_t read)
+{
+    ht_sim_run(sim, 2000);
+    return w->written - read;
+}
+
+static size_t reserved(void)
+{
+    return near->reserved_bytes[HTI_FOR_PROGRAM];
+}
+
+static const struct writing small = {.count = UINT32_MAX, .size = 100};
+
+/* ---- streams ------------------------------------------------------------ */
+
+TEST(test_small_items_take_few_round_trips)
+{
+    for (uint64_t seed = 1; seed <= 3; seed++) {
+        ht_stream stream;
+
+        begin(seed, false);
+        stream = open_at("server", 0, small);
+        assert_in_range(read_items(stream, 0, 10000), 1, 14);
+        assert_in_range(read_items(stream, 10000, 40000), 1, 7);
+        assert_in_range(lead(writings, 40000), 4096, HTI_WINDOW_GROWN_MAX);
+        ht_stream_close(near, stream);
+        ht_sim_run(sim, 1);
+        assert_int_equal(reserved(), 0);
+        end(NULL);
+    }
+}
+
+TEST(test_large_items_are_limited_in_bytes)
+{
+    const struct writing large = {.count = UINT32_MAX, .size = sizeof(payload)};
+    ht_stream stream;
+
+    begin(1, false);
+    stream = open_at("server", 0, large);
+    assert_in_range(read_items(stream, 0, 300), 1, 16);
+    assert_in_range(read_items(stream, 300, 700), 1, 7);
+    assert_in_range(lead(writings, 700) * sizeof(payload), 4 * MIB,
+                    HTI_WINDOW_BYTES + sizeof(payload));
+}
+
+TEST(test_a_window_that_is_set_stays)
+{
+    ht_stream stream;
+
+    begin(1, false);
+    stream = open_at("server", 64, small);
+    assert_in_range(read_items(stream, 0, 1280), 20, 21);
+    assert_int_equal(lead(writings, 1280), 64);
+}
+
+TEST(test_a_slow_reader_keeps_the_first_window)
+{
+    ht_stream stream;
+
+    begin(1, false);
+    stream = open_at("server", 0, small);
+    for (uint32_t i = 0; i < 640; i++) {
+        ht_sim_run(sim, TRIP_MS);
+        (void)read_items(stream, i, i + 1);
+    }
+    assert_int_equal(lead(writings, 640), HTI_WINDOW_DEFAULT);
+}
+
+TEST(test_a_slow_writer_reserves_nothing)
+{
+    begin(1, false);
+    (void)read_items(
+        open_at("server", 0,
+                (struct writing){.count = 640, .size = 4, .pause_ms = 5}),
+        0, 639);
+    assert_int_equal(reserved(), 0);
+}
+
+TEST(test_the_window_follows_the_reader_down_and_up)
+{
+    ht_stream stream;
+    uint32_t read = 2000;
+
+    begin(1, false);
+    stream = open_at("server", 0, small);
+    (void)read_items(stream, 0, read);
+    CHECK(reserved() >= 2 * MIB);
+    for (; read < 12000; read += 10) {
+        ht_sim_run(sim, 5 * TRIP_MS);
+        (void)read_items(stream, read, read + 10);
+    }
+    assert_int_equal(reserved(), 0);
+    assert_in_range(lead(writings, read), 32, HTI_WINDOW_DEFAULT);
+    assert_in_range(read_items(stream, read, read + 10000), 1, 16);
+}
+
+TEST(test_the_windows_of_a_node_have_a_limit)
+{
+    size_t units = 0;
+
+    begin(1, false);
+    for (unsigned i = 0; i < 8; i++) {
+        (void)read_items(open_at("server", 0, small), 0, 14000);
+        units += lead(&writings[i], 14000) - HTI_WINDOW_DEFAULT;
+    }
+    assert_in_range(units * 4096, HTI_RESERVED_BYTES_MAX / 2, reserved());
+    CHECK(reserved() <= HTI_RESERVED_BYTES_MAX);
+    /* The idle streams have left something for the last one. */
+    CHECK(writings[7].written - 14000 > 8 * HTI_WINDOW_DEFAULT);
+}
+
+TEST(test_a_forwarded_stream_grows_too)
+{
+    static const ht_behavior router = {.handle = forward};
+
+    begin(1, false);
+    CHECK_OK(ht_spawn(
+        near, &(ht_actor_spec){.name = "router", .behavior = &router}, NULL));
+    assert_in_range(read_items(open_at("router", 0, small), 0, 10000), 1, 24);
+}
+
+/* ---- relays ------------------------------------------------------------- */
+
+static uint64_t trips_of_casts(bool is_relayed)
+{
+    const uint32_t count = 32 * MIB / sizeof(payload);
+    uint64_t began_ms;
+    ht_ref to;
+
+    begin(1, is_relayed);
+    to = ht_find(near, "server");
+    began_ms = ht_sim_now_ms(sim);
+    for (uint32_t sent = 0; taken < count; ht_sim_run(sim, 1)) {
+        while (sent < count &&
+               ht_cast(near, to, "Take", payload, sizeof(payload)) == HT_OK) {
+            sent++;
+        }
+    }
+    began_ms = ht_sim_now_ms(sim) - began_ms;
+    end(NULL);
+    return began_ms / TRIP_MS;
+}
+
+/* The casts begin before the first heartbeat. */
+TEST(test_a_relay_costs_no_round_trips)
+{
+    uint64_t direct = trips_of_casts(false);
+
+    assert_in_range(direct, 1, 16);
+    assert_in_range(trips_of_casts(true), 1, direct + 1);
+}
+
+CHECK_MAIN(NULL, end)
