@@ -25,9 +25,9 @@ markdown_extensions:
 nav:
   - README.md
   - Start: [tutorial.md, concepts.md, comparison.md]
-  - Program: [actors.md, services.md, calls.md, groups.md, entities.md, bugs.md, failures.md, postgres.md, kv.md, raft.md, testing.md]
+  - Program: [actors.md, kinds.md, services.md, calls.md, groups.md, entities.md, data.md, bugs.md, carrying.md, failures.md, postgres.md, kv.md, raft.md, testing.md]
   - Clients: [gateway.md, logins.md, json.md, grpc.md]
   - Languages: [cpp.md, python.md, javascript.md, erlang.md]
-  - Operate: [operations.md, upgrading.md, security.md, clustering.md, store-operations.md, restoring.md, tracing.md, troubleshooting.md]
+  - Operate: [operations.md, upgrading.md, security.md, clustering.md, store-operations.md, store-by-hand.md, restoring.md, tracing.md, inspect.md, troubleshooting.md]
   - Look up: [api.md, metrics.md, limits.md, log.md, performance.md, protocol.md]
   - Change: [architecture.md]
