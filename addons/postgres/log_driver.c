@@ -169,7 +169,7 @@ static ht_err on_dialled(ht_actor *self, int fd, int events, void *arg)
     } else if (session != NULL) {
         driver->session = session;
         fail_if(driver, watch_copy(driver, PQsocket(session->conn), on_ready));
-        if (driver->call.id != 0) {
+        if (driver->session != NULL && driver->call.id != 0) {
             send_call(driver, (ht_bytes){driver->args.data, driver->args.len});
         }
     }
