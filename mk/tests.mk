@@ -20,7 +20,7 @@ SH_TESTS  := $(patsubst %.sh,$(BUILD)/%,$(filter-out $(if $(SAN),$(NO_BUILD)),$(
 TOOLS     := $(patsubst %.c,$(BUILD)/%,$(wildcard tests/interop/cpeer.c tests/system/peer_*.c))
 FUZZERS   := $(patsubst tests/fuzz/%.c,build/fuzz/%,$(wildcard tests/fuzz/fuzz_*.c))
 
-tests: all $(TESTS) $(EX_TESTS) $(CXX_TESTS) $(SH_TESTS) $(TOOLS) $(addprefix $(BUILD)/bench/,link local mesh gateway scale) ## build the tests
+tests: all $(TESTS) $(EX_TESTS) $(CXX_TESTS) $(SH_TESTS) $(TOOLS) $(addprefix $(BUILD)/bench/,link local mesh gateway scale distance) ## build the tests
 	@:
 
 test: ## install what is needed, build, run the tests

@@ -64,6 +64,13 @@ static struct request *request_at(uint64_t number)
 
 static unsigned writing;
 
+/* A window doubles only after all of it was read, so it grows by no more than
+ * the client has asked for.  A large item takes two of its places. */
+static unsigned window_max(const struct request *r)
+{
+    return WINDOW + (r->demand < WINDOW / 2 ? 0 : r->demand);
+}
+
 static void write_more(ht_actor *self, ht_call call, ht_err state, void *arg)
 {
     char item[ITEM_BYTES_MAX + 1];
@@ -73,7 +80,7 @@ static void write_more(ht_actor *self, ht_call call, ht_err state, void *arg)
         snprintf(item, sizeof(item), "%*u", (int)r->item_bytes, r->written);
         state = ht_reply_more(self, call, item, strlen(item));
         r->written += state == HT_OK;
-        HT_SIM_CHECK(sim, r->written <= r->demand + WINDOW);
+        HT_SIM_CHECK(sim, r->written <= r->demand + window_max(r));
     }
     if (state == HT_OK && r->gives_up) {
         ht_reply_error(self, call, HT_EOVERLOAD, NULL);

@@ -38,6 +38,11 @@ static void each_allocation(ht_encryption encryption)
     c = node_start(&cc);
     echo_spawn(b, &echo);
     CHECK_OK(ht_connect_wait(c, node_address(b, buf), NULL));
+    /* A new link pings a few times in a row, and those pings must not lack
+     * memory either.  At least one of them is answered during each call. */
+    for (unsigned i = 0; i < 10; i++) {
+        check_echo(c, "b@localhost", "settled", 7);
+    }
     for (long n = 1; n <= 40; n++) {
         ht_err err;
 
