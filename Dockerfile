@@ -1,13 +1,14 @@
 # SPDX-License-Identifier: Apache-2.0
 # The program `hardtack` in a small image, from its Debian package.  `start` needs
-# /etc/hardtack/hardtack.conf, and the cookie that this names; see docs/operations.md.
+# /etc/hardtack/hardtack.conf, and the cookie that this names; see docs/containers.md.
+# `--target python` builds an image that also has Python and the package `hardtack`.
 FROM debian:bookworm-slim AS build
 RUN apt-get update && apt-get install -y --no-install-recommends build-essential
 COPY . /src
 WORKDIR /src
 RUN apt-get build-dep -y --no-install-recommends ./ && make deb
 
-FROM debian:bookworm-slim
+FROM debian:bookworm-slim AS node
 COPY --from=build /src/build/deb/hardtack_*.deb /tmp/
 # The user has a number that files of the host can belong to.  The small package is
 # instead of systemd, which is not needed here.
@@ -24,3 +25,17 @@ VOLUME /var/lib/hardtack
 EXPOSE 4697 8080
 ENTRYPOINT ["hardtack"]
 CMD ["start", "--config", "/etc/hardtack/hardtack.conf", "--socket", "/run/hardtack/hardtack.sock"]
+
+FROM build AS build-python
+RUN apt-get install -y --no-install-recommends ca-certificates python3-dev python3-venv && \
+    python3 -m venv /opt/venv && /opt/venv/bin/pip install --no-cache-dir .
+
+FROM node AS python
+USER root
+RUN apt-get update && apt-get install -y --no-install-recommends python3 && rm -rf /var/lib/apt/lists/*
+COPY --from=build-python /opt/venv /opt/venv
+ENV PATH=/opt/venv/bin:$PATH PYTHONUNBUFFERED=1
+USER 4697:4697
+
+# The last stage is the image that is built without --target.
+FROM node

@@ -28,6 +28,6 @@ nav:
   - Program: [actors.md, kinds.md, services.md, calls.md, groups.md, entities.md, data.md, bugs.md, carrying.md, failures.md, postgres.md, kv.md, raft.md, testing.md]
   - Clients: [gateway.md, logins.md, json.md, grpc.md]
   - Languages: [cpp.md, python.md, javascript.md, erlang.md]
-  - Operate: [operations.md, upgrading.md, security.md, clustering.md, store-operations.md, store-by-hand.md, postgres-alone.md, restoring.md, tracing.md, inspect.md, troubleshooting.md]
+  - Operate: [operations.md, containers.md, upgrading.md, security.md, clustering.md, store-operations.md, store-by-hand.md, postgres-alone.md, restoring.md, tracing.md, inspect.md, troubleshooting.md]
   - Look up: [api.md, metrics.md, limits.md, log.md, performance.md, protocol.md]
   - Change: [architecture.md]

@@ -1,10 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-# Three nodes that find each other by one name.  Before: put the image where your
-# cluster takes its images from, and make the cookie:
+# Three nodes with a store on their volumes; see docs/containers.md.  First push the
+# image to your registry, name it below, and make the cookie:
 #
 #   kubectl create secret generic hardtack --from-literal=cookie="$(hardtack cookie)"
-#
-# To change it later, see "Changing a cookie in the environment" in docs/security.md.
 apiVersion: v1
 kind: Service
 metadata:
@@ -40,9 +38,11 @@ data:
     [gateway]
     port = 8080
 
-    # For a store on the pods' volumes, see "Kubernetes" in docs/clustering.md.
-    #[kv]
-    #directory = /var/lib/hardtack/kv
+    # These pods create the store, and replace a member that has lost its volume.
+    # Further replicas use the store, and keep no copy of it.
+    [kv]
+    directory = /var/lib/hardtack/kv
+    members = node@hardtack-0, node@hardtack-1, node@hardtack-2
 
     # Your code, so that its crash does not end the pod; see docs/bugs.md.  At
     # the container's limit, Kubernetes may kill all its processes.  So the limit
@@ -58,7 +58,7 @@ metadata:
 spec:
   serviceName: hardtack
   replicas: 3
-  podManagementPolicy: Parallel
+  podManagementPolicy: Parallel  # No pod of a new store is ready before all three run.
   selector:
     matchLabels:
       app: hardtack
@@ -103,6 +103,13 @@ spec:
           ports:
             - containerPort: 4697
             - containerPort: 8080
+          # A member may need minutes to read a large store, and must not be killed meanwhile.
+          startupProbe:
+            httpGet:
+              path: /healthz
+              port: 8080
+            periodSeconds: 2
+            failureThreshold: 300
           readinessProbe:
             httpGet:
               path: /readyz
@@ -134,7 +141,7 @@ spec:
           requests:
             storage: 2Gi
 ---
-# Maintenance stops one pod at a time, so that a store keeps its majority.
+# Maintenance stops one pod at a time, so that the store keeps its majority.
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:

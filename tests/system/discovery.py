@@ -2,10 +2,8 @@
 """Nodes that find each other.  These scenarios belong to the suite "nodes"."""
 import os
 import shutil
-import signal
 import socket
 import subprocess
-from http.client import HTTPConnection
 
 from harness import Skipped, contains, equal, scenario, until
 from harness.store import ip
@@ -195,68 +193,3 @@ def local_network(scene):
     a.sees(b, c)
     stranger.logged("neither multicast nor broadcast")
     equal(stranger.peers(), {})
-
-
-@scenario
-def kubernetes(scene):
-    """config/kubernetes.yaml without Kubernetes: pods with addresses of their
-    own, the same configuration, DNS answers, probes and signals."""
-    try:
-        import yaml
-    except ImportError:
-        raise Skipped("there is no python3-yaml here") from None
-    with open(os.path.join(os.path.dirname(__file__),
-                           "../../config/kubernetes.yaml"), encoding="utf-8") as f:
-        service, settings, pods, _ = yaml.safe_load_all(f)
-    pod = pods["spec"]["template"]["spec"]
-    config = scene.write("hardtack.conf", settings["data"]["hardtack.conf"], 0o644)
-    with open(scene.make_cookie(), encoding="utf-8") as f:
-        scene.env[pod["containers"][0]["env"][0]["name"]] = f.read().strip()
-    name = service["metadata"]["name"] + ".default.svc.cluster.local"
-    answers, addresses = scene.write("answers", "", 0o644), {}
-
-    def start(i, number):
-        """A pod; its address is known to the name server as soon as it runs."""
-        inside = network.machine(number)
-        addresses[i] = network.address(number)
-        tell()
-        return scene.node("node-%d" % i, config=config, port=None, prefix=[
-            *inside, *with_file("/etc/resolv.conf", resolv)])
-
-    def tell():
-        scene.write("answers", "".join("%s %s\n" % (a, name)
-                                       for a in addresses.values()), 0o644)
-        server.send_signal(signal.SIGHUP)
-
-    def probe(i, kind):
-        get = pod["containers"][0][kind]["httpGet"]
-        http = HTTPConnection(addresses[i], get["port"], timeout=10)
-        try:
-            http.request("GET", get["path"])
-            return http.getresponse().status
-        except OSError:
-            return 0
-        finally:
-            http.close()
-
-    network = Network(scene, 214)
-    here = network.address(254)
-    resolv = scene.write("resolv.conf", "nameserver %s\noptions ndots:5\n"
-                         "search default.svc.cluster.local svc.cluster.local\n" % here,
-                         0o644)
-    server = name_server(scene, here, "--addn-hosts=" + answers)
-    # A SIGHUP would end the name server before it is ready.
-    until("the name server answers", lambda: answers_dns(here))
-    nodes = [start(i, i + 1) for i in range(pods["spec"]["replicas"])]
-    for i, node in enumerate(nodes):
-        node.sees(*(n for n in nodes if n is not node))
-        until("ready", lambda i=i: probe(i, "readinessProbe") == 200)
-        equal(probe(i, "livenessProbe"), 200)
-    # A pod is replaced: its successor has the same name and another address.
-    nodes[1].signal(signal.SIGTERM)
-    until("it is not ready", lambda: probe(1, "readinessProbe") == 503)
-    equal(nodes[1].wait(pod["terminationGracePeriodSeconds"]), 0)
-    nodes[0].logged('event=HT-NODE-LEFT name="%s"' % nodes[1].full)
-    nodes[1] = start(1, 9)
-    for node in nodes:
-        node.sees(*(n for n in nodes if n is not node))

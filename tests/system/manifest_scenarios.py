@@ -1,0 +1,211 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The manifests of config/, with their own configurations, variables, volumes and probes, as processes in namespaces."""
+import os
+import re
+import shlex
+import shutil
+import signal
+
+from containers import Container, Engine
+from harness import ROOT, Skipped, contains, equal, scenario, until
+from harness.entities import Postgres
+
+
+def documents(name):
+    try:
+        import yaml
+    except ImportError:
+        raise Skipped("there is no python3-yaml here") from None
+    return list(yaml.safe_load_all((ROOT / "config" / name).read_text()))
+
+
+def put(container, value):
+    container.execute("hardtack", "kv", "put", "motd", value, "-t", "50s")
+
+
+def all_read(engine, value):
+    engine.await_mesh()
+    for container in engine.running.values():
+        equal(container.execute("hardtack", "kv", "get", "motd", "--raw", "-t", "50s"), value)
+
+
+def only_the_new_cookie_works(engine, old, new):
+    for container in engine.running.values():
+        for cookie in new, old:
+            file = engine.scene.write("tried", cookie)
+            result = engine.scene.run("nodes", "--node", container.ip + ":4697", "--cookie-file", file, "-t", "50s", code=None)
+            equal(result.ok, cookie == new, result.err)
+
+
+class Kubernetes(Engine):
+    """Does for a manifest what a kubelet does."""
+
+    def __init__(self, scene, number, manifest):
+        service, self.settings, workload, budget = documents(manifest)
+        super().__init__(scene, number, service["metadata"]["name"])
+        self.spec = workload["spec"]
+        self.pod = self.spec["template"]["spec"]
+        self.container, = self.pod["containers"]
+        self.secrets, self.more_mounts = {"hardtack": {"cookie": scene.run("cookie").out.strip()}}, {}
+        equal((service["spec"]["clusterIP"], service["spec"]["publishNotReadyAddresses"]), ("None", True))
+        for selector in service["spec"]["selector"], self.spec["selector"]["matchLabels"], budget["spec"]["selector"]["matchLabels"]:
+            equal(selector, self.spec["template"]["metadata"]["labels"])
+
+    def volumes(self, host):
+        """With fsGroup, a volume belongs to root, and the pod's group may write to it."""
+        claims = [claim["metadata"]["name"] for claim in self.spec.get("volumeClaimTemplates", [])]
+        volumes = {name: self.volume(f"{name}-{host}", 0, 0o2775) for name in claims}
+        for volume in self.pod["volumes"]:
+            is_config = "configMap" in volume
+            path = volumes[volume["name"]] = self.volume(f"{volume['name']}-{host}", 0, 0o2755 if is_config else 0o3777)
+            for name, text in self.settings["data"].items() if is_config else ():
+                (path / name).write_text(text)
+        return volumes
+
+    def create(self, host):
+        refs = {variable["name"]: variable["valueFrom"]["secretKeyRef"] for variable in self.container["env"]}
+        env = {name: self.secrets[ref["name"]][ref["key"]] for name, ref in refs.items()}
+        for source in self.container.get("envFrom", []):
+            env |= self.secrets[source["secretRef"]["name"]]
+        volumes = self.volumes(host)
+        mounts = {mount["mountPath"]: volumes[mount["name"]] for mount in self.container["volumeMounts"]}
+        return self.start(host, mounts | self.more_mounts, env)
+
+    def probe(self, pod, kind):
+        get = self.container[kind + "Probe"]["httpGet"]
+        return pod.request(get["port"], get["path"])[0]
+
+    def await_ready(self):
+        until("all pods are ready", lambda: all(self.probe(pod, "readiness") == 200 for pod in self.running.values()), pause=0.1)
+
+    def change_cookie(self, replace):
+        """replace() gives the pod of that host name a successor, as a rolling restart does."""
+        old, new = self.secrets["hardtack"]["cookie"], self.scene.run("cookie").out.strip()
+        for cookies in [old, new], [new, old], [new]:
+            self.secrets["hardtack"]["cookie"] = "\n".join(cookies)
+            for host in sorted(self.running, reverse=True):
+                replace(host)
+                self.await_ready()
+                self.await_mesh()
+        only_the_new_cookie_works(self, old, new)
+
+
+@scenario
+def kubernetes(scene):
+    cluster = Kubernetes(scene, 214, "kubernetes.yaml")
+    equal(cluster.spec["podManagementPolicy"], "Parallel")
+    first = cluster.create("hardtack-0")
+    until("a pod that waits for the others is alive", lambda: cluster.probe(first, "startup") == 200)
+    equal((cluster.probe(first, "liveness"), cluster.probe(first, "readiness")), (200, 503))
+    for index in range(1, cluster.spec["replicas"]):
+        cluster.create(f"hardtack-{index}")
+    cluster.await_ready()
+    put(first, "Ahoy")
+
+    # The pod that has created the store loses its volume, and a fourth pod joins.
+    first.kill()
+    shutil.rmtree(cluster.volumes("hardtack-0")["data"])
+    cluster.create("hardtack-0")
+    fourth = cluster.create("hardtack-3")
+    cluster.await_ready()
+    all_read(cluster, "Ahoy")
+    fourth.signal(signal.SIGTERM)
+    until("a pod that stops is not ready", lambda: cluster.probe(fourth, "readiness") == 503)
+    equal(cluster.running.pop("hardtack-3").wait(cluster.pod["terminationGracePeriodSeconds"]), 0)
+    cluster.running["hardtack-1"].logged(f'event=HT-NODE-LEFT name="{fourth.full}"')
+
+    def replace(host):
+        cluster.stop(host)
+        cluster.create(host)
+    cluster.change_cookie(replace)
+    all_read(cluster, "Ahoy")
+
+
+@scenario
+def kubernetes_on_postgres(scene):
+    cluster = Kubernetes(scene, 215, "kubernetes-postgres.yaml")
+    folder = re.search(r"host=(\S+)", Postgres(scene).conninfo)[1]
+    cluster.more_mounts = {"/run/postgresql/.s.PGSQL.5432": folder + "/.s.PGSQL.5432"}
+    cluster.secrets["hardtack-postgres"] = {"PGHOST": "/run/postgresql", "PGDATABASE": "postgres", "PGUSER": "postgres", "PGPASSWORD": "x"}
+
+    def scale(count):
+        cluster.stop(*list(cluster.running)[:max(len(cluster.running) - count, 0)])
+        while len(cluster.running) < count:
+            cluster.create("hardtack-" + os.urandom(4).hex())
+        cluster.await_ready()
+
+    def replace(host):
+        scale(len(cluster.running) + 1)
+        cluster.await_mesh()
+        cluster.stop(host)
+
+    scale(cluster.spec["replicas"])
+    put(next(iter(cluster.running.values())), "Ahoy")
+    for count in 5, 0, 1:
+        scale(count)
+        all_read(cluster, "Ahoy")
+    cluster.change_cookie(replace)
+    all_read(cluster, "Ahoy")
+    last, = cluster.running.values()
+    until("the pods that are gone are forgotten", lambda: all(row["hidden"] for row in last.run("nodes", "--json").json()), pause=0.5)
+
+
+class Compose(Engine):
+    """Carries out the commands of the manual."""
+
+    def __init__(self, scene):
+        self.file, = documents("compose.yaml")
+        self.services = self.file["services"]
+        self.nodes = {service["hostname"]: service for service in self.services.values() if "hostname" in service}
+        super().__init__(scene, 216, *self.file["x-node"]["networks"]["default"]["aliases"])
+
+    def mounts(self, service):
+        volumes = {target: self.volume(name) for name, target, *_ in (volume.split(":") for volume in service["volumes"])}
+        return volumes | {config["target"]: self.scene.write(service["hostname"], self.file["configs"][config["source"]]["content"], 0o444)
+                          for config in service.get("configs", [])}
+
+    def run_once(self, name, command=None):
+        service = self.services[name]
+        once = Container(self, name, self.mounts(service), {})
+        return once.output(*once.prefix, "env", "-C", service["working_dir"], *service["entrypoint"], *(command or service["command"]))
+
+    def up(self):
+        self.stop(*self.running)
+        self.run_once("secrets")
+        nodes = [self.start(host, self.mounts(service)) for host, service in self.nodes.items()]
+        check = self.file["x-node"]["healthcheck"]["test"][1:]
+        until("the nodes are healthy", lambda: all(node.succeeds(*check) for node in nodes), pause=0.2)
+
+    def do(self, line):
+        match shlex.split(line):
+            case ["up", "--wait"] | ["restart"]:
+                return self.up()
+            case ["exec", host, *command]:
+                return self.running[host].execute(*command)
+            case ["run", "--rm", name, *command]:
+                return self.run_once(name, command)
+        raise ValueError(line)
+
+
+@scenario
+def compose(scene):
+    project = Compose(scene)
+    up, write, log_in, *change_cookie = re.findall(r"^docker compose (.*)", (ROOT / "docs/containers.md").read_text(), re.MULTILINE)
+    project.do(up)
+    project.do(write)
+    token = project.do(log_in).strip()
+    old = (project.volume("secrets") / "cookie").read_text()
+    for line in change_cookie:
+        project.do(line)
+    all_read(project, "Ahoy")
+    new = (project.volume("secrets") / "cookie").read_text()
+    equal(new == old, False, "the cookie is the same")
+    only_the_new_cookie_works(project, old, new)
+
+    for host, service in project.nodes.items():
+        (address, published, port), = (ports.split(":") for ports in service["ports"])
+        equal(address, "127.0.0.1")
+        node, browser, view = project.running[host], {"Host": "localhost:" + published}, "/call/hardtack.dashboard/View"
+        equal(node.request(port, "/dashboard", None, browser)[0], 200)
+        equal(node.request(port, view, "{}", browser)[0], 401)
+        contains(node.request(port, view, "{}", browser | {"Authorization": "Bearer " + token})[1], node.full)
