@@ -77,8 +77,8 @@ extern const struct command *const cli_commands[];
 extern const struct command start_commands[], cookie_commands[],
     cert_commands[], token_commands[], look_commands[], actors_commands[],
     inspect_commands[], tap_commands[], top_commands[], message_commands[],
-    kind_commands[], kv_commands[], raft_commands[], why_commands[],
-    entities_commands[], subprocess_commands[];
+    kind_commands[], kv_commands[], backup_commands[], raft_commands[],
+    why_commands[], entities_commands[], subprocess_commands[];
 
 /* Print "hardtack: " and a message to stderr, escaped as by say(). */
 void cli_error(const char *format, ...) __attribute__((format(printf, 1, 2)));

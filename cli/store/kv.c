@@ -231,11 +231,6 @@ static int check_cas(void *in)
                : cli_usage("give a KEY, and its VALUE or --remove");
 }
 
-#define STORE                                                                  \
-    {                                                                          \
-        .name = "store", CLI_OPTION(TEXT, kv, store), .value = "NAME",         \
-        .standard_text = "kv", .help = "The name of the store."                \
-    }
 #define STALE                                                                  \
     {                                                                          \
         .name = "stale", CLI_OPTION(BOOL, kv, stale),                          \
@@ -275,7 +270,7 @@ static int check_cas(void *in)
 #define OPTIONS(...)                                                           \
     (const ht_setting[])                                                       \
     {                                                                          \
-        __VA_ARGS__ STORE,                                                     \
+        __VA_ARGS__ KV_STORE_OPTION,                                           \
         {                                                                      \
             .name = NULL                                                       \
         }                                                                      \

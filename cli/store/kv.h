@@ -24,6 +24,12 @@ struct kv {
     Hardtack__Kv__RequestId request; /* the last one */
 };
 
+#define KV_STORE_OPTION                                                        \
+    {                                                                          \
+        .name = "store", CLI_OPTION(TEXT, kv, store), .value = "NAME",         \
+        .standard_text = "kv", .help = "The name of the store."                \
+    }
+
 /* Calls the store, and retries until it answers or --timeout has passed.
  * Retrying is safe, because a write either has a request id or is idempotent.
  * If a write may have been done, the error says "unknown".  Prints errors, and

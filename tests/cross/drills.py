@@ -65,9 +65,9 @@ def lose_volume(member):
 # ---- the procedures that several drills follow
 
 
-def back_up_store(member):
+def back_up_store(machine):
     with Procedure(RESTORING, "Backing up the store") as steps:
-        steps.step(member)
+        steps.step(machine)
 
 
 def back_up_tables(drill):
@@ -137,8 +137,7 @@ def lost_majority(scene, placement):
     lose_volume(drill.a)
     lose_volume(drill.b)
     with Procedure(STORE, "A lost majority") as steps:
-        contains(steps.step(drill.c), "applied")
-        steps.step(drill.c)
+        contains(steps.step(drill.c), "ends in term")
     restore_store(drill, loss)
     drill.finish(loss)
 
@@ -149,7 +148,7 @@ def lost_majority(scene, placement):
 def restore_of_the_store(scene, placement):
     drill = Drill(scene, placement)
     loss = Loss.from_now(drill.load, "store")
-    back_up_store(drill.leader())
+    back_up_store(drill.d)
     drill.work()
     restore_store(drill, loss)
     for host in drill.hosts:
@@ -203,7 +202,7 @@ def restore_of_both(scene, placement):
     """The backup of the store is older than that of the tables."""
     drill = Drill(scene, placement)
     loss = Loss.from_now(drill.load, "store", "postgres")
-    back_up_store(drill.leader())
+    back_up_store(drill.c)
     drill.work()
     back_up_tables(drill)
     drill.work()

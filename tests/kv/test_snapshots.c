@@ -106,7 +106,7 @@ TEST(test_snapshot_while_commands_go_on)
     fill(300);
     before = machine_snapshot(m.kv, 1 << 20);
     CHECK_OK(hts_kv_snapshot_open(m.kv, &cursor));
-    CHECK_ERR(hts_kv_snapshot_open(m.kv, &another), HT_EBUSY);
+    CHECK_OK(hts_kv_snapshot_open(m.kv, &another));
     while (len > 0) {
         uint8_t *at = hti_bytes_add(&all, 256);
 
@@ -131,6 +131,14 @@ TEST(test_snapshot_while_commands_go_on)
     CHECK(i > 20);
     CHECK(all.len == before.len);
     CHECK(memcmp(all.data, before.data, all.len) == 0);
+    /* A second cursor shows the same, although it is read only now. */
+    memset(all.data, 0, all.len);
+    CHECK_OK(hts_kv_snapshot_read(m.kv, another, all.data, all.len, &len));
+    CHECK(len == before.len && memcmp(all.data, before.data, len) == 0);
+    hts_kv_clear(m.kv);
+    CHECK_ERR(hts_kv_snapshot_read(m.kv, another, all.data, all.len, &len),
+              HT_ECANCELLED);
+    hts_kv_snapshot_close(m.kv, another);
     machine_start(&other);
     CHECK_OK(machine_restore(other.kv, before, 1000));
     CHECK(other.kv->map.count == 300);
@@ -181,7 +189,7 @@ TEST(test_a_scan_does_not_look_ahead)
     for (size_t i = 0; i < 4; i++) {
         machine_put(&m, old[i], "old");
     }
-    CHECK_OK(hts_kv_scan_begin(map, &scan, m.kv->revision));
+    hts_kv_scan_begin(map, &scan, m.kv->revision);
     machine_put(&m, "a", "created");
     machine_put(&m, "b", "written");
     machine_put(&m, "c", "created");
@@ -194,12 +202,12 @@ TEST(test_a_scan_does_not_look_ahead)
         const struct hts_kv_version *next;
 
         last->now = i < 3 ? NULL : hidden;
-        next = hts_kv_scan_next(map);
+        next = hts_kv_scan_next(map, &scan);
         assert_string_equal(next->bytes, old[i]);
         assert_string_equal(hts_kv_version_value(next), "old");
     }
-    CHECK(hts_kv_scan_next(map) == NULL);
-    hts_kv_scan_end(map);
+    CHECK(hts_kv_scan_next(map, &scan) == NULL);
+    hts_kv_scan_end(map, &scan);
 }
 
 TEST(test_broken_snapshots_are_refused)

@@ -184,6 +184,11 @@ ht_bytes hts_kv_front_address(const StoreId *store, uint8_t *bytes, size_t len);
 /* service.c: handles the messages of the front's actor. */
 ht_err hts_kv_front_serve(ht_actor *self, const ht_msg *msg, ht_call call);
 
+/* backup.c: passes a call of HTI_KV_BACKUP on to a member. */
+ht_err hts_kv_front_backup(struct hts_kv_front *front,
+                           const ht_msg *msg,
+                           ht_call call);
+
 /* ---- route.c: where an attempt goes -------------------------------------- */
 
 /* Picks a member on another node, in turn; "" if none is known. */

@@ -270,6 +270,9 @@ serve_own(struct hts_kv_front *front, const ht_msg *msg, ht_call call)
         hts_kv_front_tell_known(front, call);
         return HT_OK;
     }
+    if (strcmp(variant, HTI_KV_BACKUP) == 0) {
+        return hts_kv_front_backup(front, msg, call);
+    }
     if (front->own == NULL) {
         return HT_ENOVARIANT;
     }

@@ -72,10 +72,7 @@ static bool name_leader(struct hts_kv_member *member)
     return false;
 }
 
-/* Whether this member has a state that may be read.  A partly restored state
- * may not, not even for stale reads.  Nor may that of a removed member, which
- * never learns of changes. */
-static bool has_store(const struct hts_kv_member *member)
+bool hts_kv_member_has_store(const struct hts_kv_member *member)
 {
     return member->of_group && !member->own.disowned && !member->withdrawn &&
            member->kv->restore == NULL && member->kv->group != 0 &&
@@ -91,7 +88,7 @@ is_asked_for(struct hts_kv_member *member, ht_bytes asked, bool *ret_relay)
     Hardtack__Kvlog__Store store = HARDTACK__KVLOG__STORE__INIT;
     struct hti_bytes *answer = &member->kv->answer;
 
-    if (!has_store(member)) {
+    if (!hts_kv_member_has_store(member)) {
         return name_leader(member);
     }
     if (hts_kv_store_read(asked, &store) && store.id == member->kv->store &&
@@ -356,7 +353,9 @@ on_message(void *machine, ht_actor *self, const ht_msg *msg, ht_call call)
 
     (void)self;
     if (!writes && strcmp(ht_msg_variant(msg), HTI_KV_ASK) != 0) {
-        return HT_ENOVARIANT;
+        return strcmp(ht_msg_variant(msg), HTI_KV_BACKUP) == 0
+                   ? hts_kv_backup_serve(member, msg, call)
+                   : HT_ENOVARIANT;
     }
     if (!hti_pb_len(&in, &store)) {
         return HT_EARGS;
@@ -400,6 +399,8 @@ static ht_err on_event(void *machine, ht_actor *self, const ht_event *event)
         hts_kv_member_tell(member);
     } else if (event->u.timer.timer.id == member->alone_timer.id) {
         hts_kv_send_watchers_away(member);
+    } else if (event->u.timer.timer.id == member->backup.timer.id) {
+        hts_kv_backup_end(member);
     }
     return HT_OK;
 }
@@ -535,6 +536,7 @@ static void on_stop(void *machine)
     struct hts_kv_member *member = machine;
 
     hts_kv_end_watches(member, "the member has stopped");
+    hts_kv_backup_end(member);
     member->leads = false;
     member->self = NULL;
 }

@@ -18,6 +18,7 @@
 #include <stdatomic.h>
 #include <sys/queue.h>
 
+#include "addons/store/kv/member/backup.h"
 #include "addons/store/kv/member/clock.h"
 #include "addons/store/kv/member/decoded.h"
 #include "addons/store/kv/member/log.h"
@@ -78,6 +79,7 @@ struct hts_kv_member {
     struct hts_kv_form *form;
     bool held;      /* a new or restored group must not get its Found yet */
     bool withdrawn; /* the directory is outdated, so nothing is served */
+    struct hts_kv_backup backup;
     struct hts_kv_clock clock;
     struct hts_kv_decoded_list decoded;
     struct hts_kv_watchers watchers;
@@ -107,6 +109,10 @@ void hts_kv_member_start(struct hts_kv_member *member,
                          void *log,
                          ht_actor *self);
 
+/* Whether this member has a state that may be read.  A partly restored state
+ * may not, not even for stale reads.  Nor may that of a removed member, which
+ * never learns of changes. */
+bool hts_kv_member_has_store(const struct hts_kv_member *member);
 /* Sends the answer that is in member->kv->answer as the reply to call. */
 void hts_kv_member_answer(struct hts_kv_member *member, ht_call call);
 

@@ -119,12 +119,11 @@ struct hts_kv_item *hts_kv_map_next(struct hts_kv_item *item)
 
 /* Call it before item changes: the scan must see the old version, unless it has
  * passed the item already, or the item is newer than the scan. */
-static ht_err save(struct hts_kv_map *map, const struct hts_kv_item *item)
+static ht_err save_for(struct hts_kv_scan *scan, const struct hts_kv_item *item)
 {
-    struct hts_kv_scan *scan = map->scan;
     struct hts_kv_saved *saved;
 
-    if (scan == NULL || item->now->revision > scan->revision ||
+    if (item->now->revision > scan->revision ||
         (scan->last != NULL &&
          hts_kv_key_compare(item->key, item->key_len, scan->last->bytes,
                             scan->last->key_len) <= 0)) {
@@ -138,6 +137,17 @@ static ht_err save(struct hts_kv_map *map, const struct hts_kv_item *item)
     RB_INSERT(hts_kv_saves, &scan->saves, saved);
     /* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): the tree has it */
     return HT_OK;
+}
+
+static ht_err save(struct hts_kv_map *map, const struct hts_kv_item *item)
+{
+    ht_err err = HT_OK;
+
+    for (struct hts_kv_scan *scan = map->scans; scan != NULL && err == HT_OK;
+         scan = scan->next) {
+        err = save_for(scan, item);
+    }
+    return err;
 }
 
 /* Counts the memory of a key with this version; sign is 1 or -1. */
@@ -213,7 +223,9 @@ void hts_kv_map_fini(struct hts_kv_map *map)
 {
     struct hts_kv_item *item;
 
-    hts_kv_scan_end(map);
+    while (map->scans != NULL) {
+        hts_kv_scan_end(map, map->scans);
+    }
     while ((item = RB_ROOT(&map->items)) != NULL) {
         /* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): each leaves the tree */
         assert(item->tie == NULL); /* the owner of the tie has freed it */
@@ -223,26 +235,23 @@ void hts_kv_map_fini(struct hts_kv_map *map)
 
 /* ---- the scan ------------------------------------------------------------ */
 
-ht_err hts_kv_scan_begin(struct hts_kv_map *map,
-                         struct hts_kv_scan *scan,
-                         uint64_t revision)
+void hts_kv_scan_begin(struct hts_kv_map *map,
+                       struct hts_kv_scan *scan,
+                       uint64_t revision)
 {
-    if (map->scan != NULL) {
-        return HT_EBUSY;
-    }
-    *scan = (struct hts_kv_scan){.revision = revision};
+    *scan = (struct hts_kv_scan){
+        .revision = revision, .next = map->scans, .running = true};
     RB_INIT(&scan->saves);
-    map->scan = scan;
-    return HT_OK;
+    map->scans = scan;
 }
 
 /* The next item that existed when the scan began and has not changed since.
  * NULL: there is none before saved, which may be NULL.  The walk must end
  * there, or each call would pass the same changed keys again. */
 static struct hts_kv_item *next_unchanged(const struct hts_kv_map *map,
+                                          const struct hts_kv_scan *scan,
                                           const struct hts_kv_saved *saved)
 {
-    const struct hts_kv_scan *scan = map->scan;
     struct hts_kv_item *item = scan->last == NULL
                                    ? hts_kv_map_from(map, "", 0, false)
                                    : hts_kv_map_from(map, scan->last->bytes,
@@ -261,11 +270,11 @@ static struct hts_kv_item *next_unchanged(const struct hts_kv_map *map,
     return NULL;
 }
 
-const struct hts_kv_version *hts_kv_scan_next(struct hts_kv_map *map)
+const struct hts_kv_version *hts_kv_scan_next(const struct hts_kv_map *map,
+                                              struct hts_kv_scan *scan)
 {
-    struct hts_kv_scan *scan = map->scan;
     struct hts_kv_saved *saved = RB_MIN(hts_kv_saves, &scan->saves);
-    struct hts_kv_item *item = next_unchanged(map, saved);
+    struct hts_kv_item *item = next_unchanged(map, scan, saved);
     struct hts_kv_version *next = NULL;
 
     if (item != NULL) {
@@ -282,12 +291,12 @@ const struct hts_kv_version *hts_kv_scan_next(struct hts_kv_map *map)
     return next;
 }
 
-void hts_kv_scan_end(struct hts_kv_map *map)
+void hts_kv_scan_end(struct hts_kv_map *map, struct hts_kv_scan *scan)
 {
-    struct hts_kv_scan *scan = map->scan;
+    struct hts_kv_scan **at = &map->scans;
     struct hts_kv_saved *saved;
 
-    if (scan == NULL) {
+    if (!scan->running) {
         return;
     }
     while ((saved = RB_ROOT(&scan->saves)) != NULL) {
@@ -296,5 +305,9 @@ void hts_kv_scan_end(struct hts_kv_map *map)
         free(saved);
     }
     hts_kv_version_unref(scan->last);
-    map->scan = NULL;
+    while (*at != scan) {
+        at = &(*at)->next;
+    }
+    *at = scan->next;
+    scan->running = false;
 }

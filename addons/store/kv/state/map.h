@@ -10,7 +10,7 @@
  * when the scan began, a few at a time, while the map keeps changing.  If a key
  * changes before the scan has reached it, its old version is kept for the scan.
  * So a scan does not pause the store, and needs memory only for the keys that
- * change meanwhile.
+ * change meanwhile.  Several scans may run at once.
  *
  * Thread: one at a time. */
 #ifndef HTI_KV_STATE_MAP_H
@@ -100,6 +100,8 @@ struct hts_kv_scan {
     uint64_t revision;           /* the revision that it shows */
     struct hts_kv_version *last; /* the version returned last; NULL: none yet */
     struct hts_kv_saves saves;
+    struct hts_kv_scan *next;
+    bool running; /* hts_kv_map_fini() ends a scan too */
 };
 
 struct hts_kv_map {
@@ -108,7 +110,7 @@ struct hts_kv_map {
     uint64_t bytes; /* memory that keys and values use */
     /* The part of bytes that the keys of request/system_keys.h use. */
     uint64_t system_bytes;
-    struct hts_kv_scan *scan; /* NULL: no scan is in progress */
+    struct hts_kv_scan *scans; /* the list of those that run */
 };
 
 void hts_kv_map_fini(struct hts_kv_map *map);
@@ -134,15 +136,15 @@ HT_MUSTUSE ht_err hts_kv_map_put(struct hts_kv_map *map,
 HT_MUSTUSE ht_err hts_kv_map_remove(struct hts_kv_map *map,
                                     struct hts_kv_item *item);
 
-/* Starts to read all keys as they are at revision, which must be the latest.
- * HT_EBUSY: another scan is in progress. */
-HT_MUSTUSE ht_err hts_kv_scan_begin(struct hts_kv_map *map,
-                                    struct hts_kv_scan *scan,
-                                    uint64_t revision);
+/* Starts to read all keys as they are at revision, which must be the latest. */
+void hts_kv_scan_begin(struct hts_kv_map *map,
+                       struct hts_kv_scan *scan,
+                       uint64_t revision);
 /* The next version in the order of keys, valid until the next call; NULL at the
  * end. */
-const struct hts_kv_version *hts_kv_scan_next(struct hts_kv_map *map);
-/* Does nothing if there is no scan. */
-void hts_kv_scan_end(struct hts_kv_map *map);
+const struct hts_kv_version *hts_kv_scan_next(const struct hts_kv_map *map,
+                                              struct hts_kv_scan *scan);
+/* Does nothing if the scan has ended already. */
+void hts_kv_scan_end(struct hts_kv_map *map, struct hts_kv_scan *scan);
 
 #endif /* HTI_KV_STATE_MAP_H */

@@ -181,11 +181,7 @@ ht_err hts_kv_snapshot_open(struct hts_kv *kv,
     if (cursor == NULL) {
         return HT_ENOMEM;
     }
-    err = hts_kv_scan_begin(&kv->map, &cursor->scan, kv->revision);
-    if (err != HT_OK) {
-        free(cursor);
-        return err;
-    }
+    hts_kv_scan_begin(&kv->map, &cursor->scan, kv->revision);
     err = put_head(kv, &cursor->buf);
     if (err == HT_OK) {
         err = copy_leases(kv, &cursor->leases);
@@ -224,7 +220,8 @@ static ht_err fill(struct hts_kv *kv, struct hts_kv_cursor *cursor, size_t cap)
     }
     while (err == HT_OK && !cursor->ended &&
            cursor->buf.len - cursor->at < cap) {
-        const struct hts_kv_version *next = hts_kv_scan_next(&kv->map);
+        const struct hts_kv_version *next =
+            hts_kv_scan_next(&kv->map, &cursor->scan);
 
         if (next == NULL) {
             err = put_end(cursor);
@@ -242,7 +239,7 @@ ht_err hts_kv_snapshot_read(struct hts_kv *kv,
                             size_t cap,
                             size_t *ret_len)
 {
-    ht_err err = fill(kv, cursor, cap);
+    ht_err err = cursor->scan.running ? fill(kv, cursor, cap) : HT_ECANCELLED;
     size_t len = cursor->buf.len - cursor->at;
 
     if (err != HT_OK) {
@@ -259,7 +256,7 @@ ht_err hts_kv_snapshot_read(struct hts_kv *kv,
 
 void hts_kv_snapshot_close(struct hts_kv *kv, struct hts_kv_cursor *cursor)
 {
-    hts_kv_scan_end(&kv->map);
+    hts_kv_scan_end(&kv->map, &cursor->scan);
     hti_bytes_fini(&cursor->leases);
     hti_bytes_fini(&cursor->buf);
     free(cursor);

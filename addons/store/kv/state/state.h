@@ -94,11 +94,11 @@ uint32_t hts_kv_snapshot_format(ht_bytes beginning);
 struct hts_kv_cursor;
 
 /* Opens a cursor that reads the present state while commands continue.  Fails
- * with HT_EBUSY if another cursor is open, or with HT_ENOMEM. */
+ * with HT_ENOMEM. */
 HT_MUSTUSE ht_err hts_kv_snapshot_open(struct hts_kv *kv,
                                        struct hts_kv_cursor **ret_cursor);
 /* Writes up to cap bytes to buf; *ret_len is 0 at the end.  Fails with
- * HT_ENOMEM. */
+ * HT_ENOMEM, or with HT_ECANCELLED if the state was replaced meanwhile. */
 HT_MUSTUSE ht_err hts_kv_snapshot_read(struct hts_kv *kv,
                                        struct hts_kv_cursor *cursor,
                                        void *buf,

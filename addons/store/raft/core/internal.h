@@ -9,8 +9,6 @@
 #include "addons/store/raft/format/conf.h"
 #include "addons/store/raft/format/wire.h"
 
-/* Each command's entry begins with the leader's wall clock. */
-#define HTI_STAMP_BYTES 8
 /* Longer appends are split into several messages. */
 #define HTI_APPEND_BYTES_MAX (1u << 20)
 /* The most bytes of entries sent to a member and not yet acknowledged. */

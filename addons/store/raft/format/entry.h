@@ -15,6 +15,9 @@
 #define HTI_ENTRY_BARRIER 2
 #define HTI_ENTRY_CHANGE  3
 
+/* Each command's entry begins with the leader's wall clock. */
+#define HTI_STAMP_BYTES 8
+
 struct hts_entry {
     _Atomic unsigned refs;
     uint8_t type;

@@ -1,0 +1,258 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* backup.c - implements `hardtack backup`.  An ordinary read tells the store's
+ * present revision.  Any member that has reached this revision has all answered
+ * writes, so the command then copies the state of such a member. */
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+#include <time.h>
+
+#include "addons/store/kv/member/backup.h"
+#include "addons/store/kv/request/client.h"
+#include "base/os/clock.h"
+#include "cli/shell/out.h"
+#include "cli/shell/pb_json.h"
+#include "cli/store/backup_file.h"
+#include "cli/store/kv.h"
+#include "cli/store/replay.h"
+
+#define AGAIN_MS 50
+/* The node's own member gets this many attempts to catch up.  After them, every
+ * second attempt goes to another member. */
+#define OWN_ATTEMPTS 20u
+#define INSTEAD                                                                \
+    "; use `hardtack raft snapshot` and `hardtack raft backup` on a member"
+
+static struct backup {
+    struct kv kv;
+    const char *directory;
+} given;
+
+static int read_revision(struct kv *kv, uint64_t *ret_revision)
+{
+    GetRequest request = HARDTACK__KV__GET_REQUEST__INIT;
+    ProtobufCMessage *reply = NULL;
+    int code;
+
+    request.key = (char *)"hardtack/backup"; /* it need not exist */
+    code = kv_call(kv, "Get", &request.base, false, &reply);
+    if (code == EXIT_OK) {
+        *ret_revision = ((const Hardtack__Kv__GetReply *)reply)->revision;
+    }
+    protobuf_c_message_free_unpacked(reply, NULL);
+    return code;
+}
+
+static ht_err ask(struct kv *kv,
+                  const BackupRequest *request,
+                  BackupPiece **ret_piece,
+                  char reason[CLIENT_REASON_MAX])
+{
+    char front[80];
+    const struct client_method to = {
+        front, &hardtack__kvlog__backups__descriptor, HTI_KV_BACKUP};
+    ProtobufCMessage *reply = NULL;
+    ht_err err;
+
+    hts_kv_front_name(kv->store != NULL ? kv->store : HTI_KV_STORE, front);
+    err = client_call(&kv->cli.client, &to, &request->base,
+                      kv->cli.client.timeout_ms, &reply, reason);
+    *ret_piece = (BackupPiece *)reply;
+    return err;
+}
+
+/* A front answers with HT_EFAILED if the member is too old. */
+static int fail(const struct kv *kv, ht_err err, const char *reason)
+{
+    if (err == HT_ENOVARIANT) {
+        return cli_fail("backup: %s runs a release before 0.4.0" INSTEAD,
+                        kv->cli.client.peer);
+    }
+    return cli_fail("backup through %s: %s%s", kv->cli.client.peer,
+                    reason[0] != '\0' ? reason : ht_strerror(err),
+                    err == HT_EFAILED ? INSTEAD : "");
+}
+
+/* The front takes the members in turn, so a member that is too old, or that
+ * denies the right, does not end the search at once. */
+static int begin(struct kv *kv, BackupPiece **ret_first)
+{
+    const struct timespec again = {0, AGAIN_MS * 1000000L};
+    BackupRequest request = HARDTACK__KVLOG__BACKUP_REQUEST__INIT;
+    int code = read_revision(kv, &request.revision);
+    uint64_t end = hti_monotonic_ms() + kv->cli.client.timeout_ms;
+    char reason[CLIENT_REASON_MAX];
+
+    for (unsigned i = 0, refusals = 0; code == EXIT_OK; i++) {
+        ht_err err = ask(kv, &request, ret_first, reason);
+
+        if (err == HT_OK) {
+            break;
+        }
+        refusals = err == HT_EOVERLOAD ? 0 : refusals + 1;
+        if (refusals == HT_RAFT_MEMBERS_MAX || hti_monotonic_ms() >= end) {
+            code = fail(kv, err, reason);
+        } else if (refusals == 0) {
+            (void)nanosleep(&again, NULL);
+        }
+        request.elsewhere = i >= OWN_ATTEMPTS && i % 2 == 0;
+    }
+    return code;
+}
+
+static int copy(struct kv *kv, const BackupPiece *first)
+{
+    BackupRequest request = HARDTACK__KVLOG__BACKUP_REQUEST__INIT;
+    int code = backup_file_write(first->data.data, first->data.len);
+    char reason[CLIENT_REASON_MAX];
+
+    request.ticket = first->ticket;
+    request.member = first->member;
+    for (size_t len = first->data.len; code == EXIT_OK && len > 0;) {
+        BackupPiece *piece;
+        ht_err err;
+
+        request.offset += len;
+        err = ask(kv, &request, &piece, reason);
+        if (err != HT_OK) {
+            return fail(kv, err, reason);
+        }
+        code = backup_file_write(piece->data.data, piece->data.len);
+        len = piece->data.len;
+        hardtack__kvlog__backup_piece__free_unpacked(piece, NULL);
+    }
+    return code;
+}
+
+/* Takes over `more`, which is what `source` says, as a JSON object. */
+static int finish(const struct cli *cli,
+                  uint64_t revision,
+                  uint64_t keys,
+                  const char *source,
+                  json_t *more)
+{
+    uint64_t bytes = 0;
+    int code = backup_file_finish(&bytes);
+
+    if (code == EXIT_OK && cli->client.json) {
+        return pb_json_print(json_pack("{s:o, s:I, s:I, s:o}", "revision",
+                                       pb_json_unsigned(revision), "keys",
+                                       (json_int_t)keys, "bytes",
+                                       (json_int_t)bytes, "source", more));
+    }
+    if (code == EXIT_OK) {
+        say("%s is written: %" PRIu64 " keys at revision %" PRIu64 ", %" PRIu64
+            " bytes, from %s\n",
+            cli->arguments[0], keys, revision, bytes, source);
+    }
+    json_decref(more);
+    return code;
+}
+
+static int from_node(struct kv *kv)
+{
+    BackupPiece *first = NULL;
+    int code = client_open(&kv->cli.client);
+
+    code = code == EXIT_OK ? begin(kv, &first) : code;
+    code = code == EXIT_OK ? backup_file_begin(first->group) : code;
+    code = code == EXIT_OK ? copy(kv, first) : code;
+    if (code == EXIT_OK) {
+        code = finish(&kv->cli, first->revision, first->keys, first->member,
+                      json_pack("{s:s}", "member", first->member));
+    }
+    hardtack__kvlog__backup_piece__free_unpacked(first, NULL);
+    client_close(&kv->cli.client);
+    return code;
+}
+
+static int write_state(struct hts_kv *state)
+{
+    static uint8_t block[256 << 10];
+    struct hts_kv_cursor *cursor;
+    int code;
+
+    if (hts_kv_snapshot_open(state, &cursor) != HT_OK) {
+        return cli_fail("out of memory");
+    }
+    code = backup_file_begin(state->group);
+    for (size_t len = 1; code == EXIT_OK && len > 0;) {
+        code = hts_kv_snapshot_read(state, cursor, block, sizeof(block),
+                                    &len) == HT_OK
+                   ? backup_file_write(block, len)
+                   : cli_fail("out of memory");
+    }
+    hts_kv_snapshot_close(state, cursor);
+    return code;
+}
+
+static int from_directory(const struct backup *backup)
+{
+    struct replayed log;
+    int code = replay_directory(backup->directory, &log);
+    char source[96];
+
+    code = code == EXIT_OK ? write_state(log.kv) : code;
+    if (code == EXIT_OK) {
+        (void)snprintf(source, sizeof(source),
+                       "a log that ends in term %" PRIu64 " at index %" PRIu64,
+                       log.term, log.index);
+        code =
+            finish(&backup->kv.cli, log.kv->revision, log.kv->map.count, source,
+                   json_pack("{s:I, s:I}", "term", (json_int_t)log.term,
+                             "index", (json_int_t)log.index));
+    }
+    hts_kv_free(log.kv);
+    return code;
+}
+
+static int run(void *in)
+{
+    struct backup *backup = in;
+    int code = backup_file_open(backup->kv.cli.arguments[0]);
+
+    if (code == EXIT_OK) {
+        code = backup->directory != NULL ? from_directory(backup)
+                                         : from_node(&backup->kv);
+    }
+    backup_file_close();
+    return code;
+}
+
+static int check(void *in)
+{
+    const char *path = ((const struct cli *)in)->arguments[0];
+
+    return path[0] == '\0' || strcmp(path, "-") == 0
+               ? cli_usage("backup: FILE must be the name of a new file")
+               : EXIT_OK;
+}
+
+static const ht_setting options[] = {
+    {.name = "directory",
+     CLI_OPTION(TEXT, backup, directory),
+     .value = "DIRECTORY",
+     .help =
+         "Ask no node, but read the snapshot and the whole log of a stopped "
+         "member.  This is for a store that has lost its majority."},
+    KV_STORE_OPTION,
+    {.name = NULL}};
+
+const struct command backup_commands[] = {
+    {.name = "backup",
+     .help = "Back the store up to a new file, through any node.  The file "
+             "shows one moment, and has every write that was answered before "
+             "the command began.  It appears only when it is whole, and has "
+             "mode 0600.  You must be an administrator of the node, and a node "
+             "that is no member must be an administrator of a member.  "
+             "`hardtack raft restore` reads the file.",
+     .run = run,
+     .check = check,
+     .in = &given,
+     .opens = true,
+     .options = options,
+     .timeout_ms = 30000,
+     .arguments = "FILE",
+     .least = 1,
+     .most = 1},
+    {.name = NULL}};

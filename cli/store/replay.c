@@ -1,0 +1,93 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* replay.c - loads the snapshot in a member's directory, and applies the log
+ * that follows it. */
+#include "cli/store/replay.h"
+
+#include "addons/store/raft/tools.h"
+#include "cli/shell/cli.h"
+
+/* The log is only read, so the size of a new file does not matter. */
+#define FILE_BYTES (16u << 20)
+
+static ht_err take_block(void *kv, ht_bytes data)
+{
+    return hts_kv_restore_data(kv, data);
+}
+
+static ht_err
+load_snapshot(const struct hts_disk *disk, uint64_t index, struct hts_kv *kv)
+{
+    ht_err err = hts_kv_restore_begin(kv);
+    char name[32];
+
+    hts_snap_name(name, index);
+    if (err == HT_OK && index != 0) {
+        err = hts_snap_check(disk, name, take_block, kv);
+    }
+    return err == HT_OK ? hts_kv_restore_end(kv) : err;
+}
+
+static ht_err replay(const struct hts_disk *disk,
+                     const struct hts_boot *boot,
+                     struct replayed *to)
+{
+    ht_err err = load_snapshot(disk, boot->snap.index, to->kv);
+    const struct hts_entry *entry;
+    ht_bytes answer;
+
+    to->term = boot->snap.term;
+    to->index = boot->snap.index;
+    while (err == HT_OK &&
+           (entry = hts_cache_get(&boot->cache, to->index + 1)) != NULL) {
+        to->term = entry->term;
+        to->index++;
+        if (entry->type == HTI_ENTRY_COMMAND) {
+            err = hts_kv_apply(to->kv,
+                               (ht_bytes){entry->data + HTI_STAMP_BYTES,
+                                          entry->len - HTI_STAMP_BYTES},
+                               &answer);
+        }
+    }
+    return err == HT_OK && to->kv->store == 0 && to->kv->revision == 0
+               ? HT_ENOENT
+               : err;
+}
+
+static const char *explain(ht_err err)
+{
+    switch ((int)err) {
+    case HT_EEXIST:
+        return "its member is running; stop the node first";
+    case HT_ENOENT:
+        return "there is no store";
+    case HT_EPROTO:
+        return "it holds no key-value store, or one of a newer release";
+    default:
+        return hts_disk_error_message(err);
+    }
+}
+
+int replay_directory(const char *directory, struct replayed *ret)
+{
+    struct hts_disk disk = {0};
+    struct hts_boot boot = {0};
+    struct hts_store *store = NULL;
+    ht_err err;
+    int code;
+
+    ret->kv = hts_kv_new();
+    err = ret->kv != NULL ? hts_disk_open(directory, false, true, &disk)
+                          : HT_ENOMEM;
+    if (err == HT_OK) {
+        err = hts_store_open(&disk, FILE_BYTES, true, &boot, &store);
+    }
+    if (err == HT_OK) {
+        err = replay(&disk, &boot, ret);
+    }
+    code = err == HT_OK ? EXIT_OK
+                        : cli_fail("backup: %s: %s", directory, explain(err));
+    hts_boot_fini(&boot);
+    hts_store_free(store);
+    hts_disk_close(&disk);
+    return code;
+}
