@@ -50,8 +50,9 @@ static const PauseReply *set_pause(Hardtack__Entity__PauseRequest__What what)
 /* Returns the revision of the pause, when all shards have settled. */
 static uint64_t pause_type(void)
 {
-    const PauseReply *is = set_pause(PAUSING(PAUSE));
+    const PauseReply *is;
 
+    (void)set_pause(PAUSING(PAUSE));
     for (unsigned tries = 0;
          !(is = set_pause(PAUSING(ASK)))->paused || is->unsettled > 0;
          tries++) {
@@ -205,6 +206,31 @@ TEST(test_a_record_brings_its_posts_and_its_answers)
     CHECK(!hti_bytes_equal(record_of("c"), record) && count_of(0, C) == 2);
 }
 
+TEST(test_the_count_of_stuck_posts_follows_whole_records)
+{
+    ht_bytes record;
+
+    prepare(1);
+    world_start();
+    CHECK_OK(CALL(
+        0,
+        DEED(.entry = 1, .post = POSTING(.deed = DEED(.entry = 2, .instead = 2,
+                                                      .failures = 1),
+                                         .tries = 1)),
+        A));
+    world_run(1000);
+    CHECK(world_metric("posts_stuck") == 1);
+    record = record_of("a");
+    CHECK(write_one(WRITE(.what = WRITING(RECORD), .replace = true), "a",
+                    hti_bytes_of("")) == OUTCOME(WRITTEN));
+    world_run(1000);
+    CHECK(world_metric("posts_stuck") == 0);
+    CHECK(write_one(WRITE(.what = WRITING(RECORD), .replace = true), "a",
+                    record) == OUTCOME(WRITTEN));
+    world_run(1000);
+    CHECK(world_metric("posts_stuck") == 1);
+}
+
 TEST(test_a_damaged_record_is_shown_and_replaced)
 {
     Hardtack__Hub__Post *post =
@@ -273,7 +299,6 @@ static void check_pause(void)
     world_run(100);
     CHECK_ERR(try_pause(PAUSING(RESUME)), HT_EFAILED);
     (void)set_pause(PAUSING(ALL_IMPORTED));
-    world_run(100);
     CHECK(!set_pause(PAUSING(RESUME))->paused);
     CHECK_OK(end_of(waiting));
     world_run(1000);
@@ -413,7 +438,6 @@ static void import_all(const ScanReply *page, unsigned kill_ms)
     }
     world_restart(1);
     (void)set_pause(PAUSING(ALL_IMPORTED));
-    world_run(2000);
 }
 
 static void move_to(const ht_entity_storage *storage, unsigned seed)

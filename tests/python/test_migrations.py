@@ -136,6 +136,10 @@ class Migrations(Case):
         # The state that failed is unchanged, so mended code converts it.
         await self.upgrade(True, "", FROM_CENTS.replace("cents - 13", "1"), version=2)
         await self.expect("entities rewrite order", True)
+        # A raw import brings an old state back, which needs the migration again.
+        await self.expect(f"entities import order {raw} --replace", True)
+        await self.upgrade(False, "order/18 awaits the migration", done, version=2)
+        await self.expect("entities rewrite order", True)
         await self.upgrade(True, "", done, version=2)
         exported = await self.expect("entities export order", True)
         states = {
@@ -155,13 +159,12 @@ class Migrations(Case):
         )
         await self.expect(f"entities import order {plain}", True)
         await self.shows(21, "total", "7")
-        await self.expect(f"entities import order {raw} --replace", True)
-        await self.shows(
-            18,
-            "total",
-            "has version 1, and this code reads states from version 2 on",
-            succeeds=False,
+        await self.expect(
+            f"entities import order {raw} --replace",
+            False,
+            "line 1: order/18: its state has version 1, and this code reads states from version 2 on",
         )
+        await self.shows(18, "total", "0.5")
 
     async def test_a_changed_type_is_refused_until_it_has_a_migration(self):
         await self.migrate()

@@ -169,9 +169,12 @@ void hte_batches_fini(struct hte_manager *manager);
 
 /* ---- job.c --------------------------------------------------------------- */
 
-/* Gives a new job its data.  Returns why that is refused, or NULL. */
-const char *
-hte_job_fill(struct hte_job *job, const struct hte_type *type, ht_bytes data);
+/* Gives a new job its data.  Returns NULL, or why that is refused, which may be
+ * in text. */
+const char *hte_job_fill(struct hte_job *job,
+                         const struct hte_type *type,
+                         ht_bytes data,
+                         char text[HTE_KEY_MAX]);
 /* Shows the job what its entity has read.  stored is NULL if that is damaged.
  */
 void hte_job_loaded(struct hte_job *job, const Stored *stored);

@@ -31,6 +31,8 @@ finish(struct hte_entity *e, Hardtack__Entity__Outcome__Is is, const char *why)
 {
     bool outdated = e->job->is_whole && e->job->version != 0;
 
+    /* The entity may not be loaded again, so its shard must learn this now. */
+    hte_stuck_note(e, outdated ? 0 : e->posts_stuck);
     hte_job_end(e, is, why);
     if (outdated || (ht_ref_is_none(e->actor) && hte_entity_is_settled(e) &&
                      e->waiting.count + e->posts_out == 0)) {
@@ -57,15 +59,17 @@ static bool has_sound_posts(const Stored *stored)
     return true;
 }
 
-/* This is hte_record_due() for a record that is not loaded. */
+/* This is hte_record_due() for a record that is not loaded.  One with a stuck
+ * post is due at once, because its owner counts that post when it loads it. */
 static uint64_t due_of(const Stored *stored, uint64_t wall_ms)
 {
     uint64_t due_ms = UINT64_MAX;
 
     for (size_t i = 0; i < stored->n_posts; i++) {
-        if (!stored->posts[i]->set_aside) {
-            due_ms = hte_min(due_ms, stored->posts[i]->due_ms);
-        }
+        const Post *post = stored->posts[i];
+
+        due_ms =
+            hte_min(due_ms, hte_post_is_stuck(post) ? wall_ms : post->due_ms);
     }
     if (due_ms != UINT64_MAX) {
         return hte_min(due_ms > 0 ? due_ms : 1, INT64_MAX);
@@ -92,11 +96,14 @@ static void set_record(struct hte_job *job, Stored *stored, uint64_t wall_ms)
 }
 
 /* Returns why the bytes are no record that could be loaded, or NULL. */
-static const char *
-take_record(struct hte_job *job, ht_bytes data, uint64_t wall_ms)
+static const char *take_record(struct hte_job *job,
+                               const struct hte_type *type,
+                               ht_bytes data,
+                               char text[HTE_KEY_MAX])
 {
     const ht_entity_record record = {.data = data};
     Stored *stored;
+    const char *why = NULL;
     bool sound;
 
     if (hte_format_of(&record, 1) > HTE_FORMAT) {
@@ -106,11 +113,15 @@ take_record(struct hte_job *job, ht_bytes data, uint64_t wall_ms)
     sound = stored != NULL && stored->n_changes == 0 && !stored->same_state &&
             stored->n_posts <= HTE_POSTS_MAX &&
             stored->n_answers <= HTE_ANSWERS_MAX && has_sound_posts(stored);
-    if (sound) {
-        set_record(job, stored, wall_ms);
+    if (!sound) {
+        why = "that is not a record of an entity";
+    } else if (hte_state_is_foreign(type, hte_bytes(stored->state), text)) {
+        why = text;
+    } else {
+        set_record(job, stored, hte_wall(type->manager));
     }
     hardtack__hub__record__free_unpacked(stored, NULL);
-    return sound ? NULL : "that is not a record of an entity";
+    return why;
 }
 
 static bool has_bytes(const struct hte_job *job, ht_bytes bytes)
@@ -275,11 +286,13 @@ static void step_rewrite(struct hte_entity *e)
 
 /* ---- all ----------------------------------------------------------------- */
 
-const char *
-hte_job_fill(struct hte_job *job, const struct hte_type *type, ht_bytes data)
+const char *hte_job_fill(struct hte_job *job,
+                         const struct hte_type *type,
+                         ht_bytes data,
+                         char text[HTE_KEY_MAX])
 {
     if (job->what == WRITING(RECORD)) {
-        return take_record(job, data, hte_wall(type->manager));
+        return take_record(job, type, data, text);
     }
     if (job->what == WRITING(STATE)) {
         return hte_state_stamp(type, data, &job->data);

@@ -26,6 +26,7 @@ struct poll {
     ht_call call;
     size_t waiting;
     Hardtack__Entity__PauseReply reply;
+    char refusal[HTE_KEY_MAX]; /* of a resumption, or "" */
     bool settled[HTE_SHARDS_MAX];
 };
 
@@ -166,25 +167,18 @@ static bool has_moved(const struct hte_type *type)
            strcmp(type->pause.storage, type->storage) != 0;
 }
 
-/* Returns false if the request must be refused, with the reason in why. */
-static bool is_allowed(const struct hte_type *type,
-                       const PauseRequest *request,
-                       char why[HTE_KEY_MAX])
+/* Writes why the type must stay paused, or leaves why as it is. */
+static void check_resume(const struct hte_type *type, char why[HTE_KEY_MAX])
 {
-    if (request->what == PAUSING(PAUSE)) {
-        return hte_data_is_served(type, why);
+    if (type->pause.importing || has_moved(type)) {
+        (void)snprintf(
+            why, HTE_KEY_MAX,
+            type->pause.importing
+                ? "an import into %s is unfinished; repeat it"
+                : "%s has changed its storage during the pause; import "
+                  "its whole raw export first",
+            type->name);
     }
-    if (request->what != PAUSING(RESUME) ||
-        (!type->pause.importing && !has_moved(type))) {
-        return true;
-    }
-    (void)snprintf(why, HTE_KEY_MAX,
-                   type->pause.importing
-                       ? "an import into %s is unfinished; repeat it"
-                       : "%s has changed its storage during the pause; import "
-                         "its whole raw export first",
-                   type->name);
-    return false;
 }
 
 /* Returns whether the key stays, and then its new value in *is. */
@@ -217,6 +211,12 @@ static void on_written(ht_actor *self, ht_err err, uint64_t revision, void *arg)
         poll_free(poll);
         return;
     }
+    if (poll->refusal[0] != '\0') {
+        hte_data_refuse(poll->type->manager, poll->call, HT_EFAILED, "%s",
+                        poll->refusal);
+        poll_free(poll);
+        return;
+    }
     if (poll->reply.paused && poll->reply.since == 0) {
         poll->reply.since = revision;
     }
@@ -224,20 +224,28 @@ static void on_written(ht_actor *self, ht_err err, uint64_t revision, void *arg)
 }
 
 /* The write is made even if nothing changes, because its conditions prove that
- * this node's shard map is up to date. */
+ * this node's shard map is up to date.  A refusal needs that proof too, or a
+ * node would refuse to resume until it has heard of the import's end. */
 static void write_key(struct poll *poll, const PauseRequest *request)
 {
     const struct hte_type *type = poll->type;
     struct hte_manager *manager = type->manager;
     Hardtack__Hub__Pause is = HARDTACK__HUB__PAUSE__INIT;
     ht_kv_txn txn = HT_KV_TXN_INIT;
+    PauseRequest granted = *request;
     char key[HTE_KEY_MAX];
 
+    if (request->what == PAUSING(RESUME)) {
+        check_resume(type, poll->refusal);
+    }
+    if (poll->refusal[0] != '\0') {
+        granted.what = PAUSING(PAUSE);
+    }
     ht_kv_txn_if(&txn, hte_storage_key(key, type->name),
                  type->storage_revision);
     (void)snprintf(key, sizeof(key), HTE_PREFIX "%s/pause", type->name);
     ht_kv_txn_if(&txn, key, type->pause.revision);
-    poll->reply.paused = next_value(type, request, &is);
+    poll->reply.paused = next_value(type, &granted, &is);
     if (poll->reply.paused) {
         hte_put(manager, &txn, key, &is.base, 0);
     } else if (manager->config.alone) {
@@ -271,7 +279,7 @@ void hte_data_pause(struct hte_manager *manager,
         hte_data_refuse(manager, call, HT_EARGS, "`what` is not known");
         return;
     }
-    if (!is_allowed(type, request, why)) {
+    if (request->what == PAUSING(PAUSE) && !hte_data_is_served(type, why)) {
         hte_data_refuse(manager, call, HT_EFAILED, "%s", why);
         return;
     }

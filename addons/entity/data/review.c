@@ -86,8 +86,9 @@ static void conclude(struct hte_review *review)
     const struct hte_manager *manager = review->type->manager;
     char refusal[HTE_REFUSAL_MAX];
 
-    if (review->refusal[0] == '\0' && review->dropped != 0 && !review->at_end &&
-        review->type->abilities.list) {
+    if (review->refusal[0] == '\0' &&
+        review->dropped > review->type->changes->forms.rewritten &&
+        !review->at_end && review->type->abilities.list) {
         (void)snprintf(review->refusal, sizeof(review->refusal),
                        "the new code lacks the migration of %s to version %u; "
                        "first run hardtack entities rewrite %s",
@@ -142,8 +143,8 @@ static void compare(struct hte_review *review)
                        "must lead to a higher version than that",
                        review->type->name, now->version);
     }
-    if (now->migrates_to > forms->rewritten &&
-        now->migrates_to != next->migrates_to) {
+    /* Even after a rewrite, a raw import may have brought old states back. */
+    if (now->migrates_to != next->migrates_to) {
         review->dropped = now->migrates_to;
     }
     for (size_t i = 0; i < forms->count; i++) {

@@ -46,7 +46,7 @@ struct hte_review {
     /* The forms whose states the new code could misread, and the last one. */
     struct hte_form *suspects[HTE_FORMS_MAX], *now;
     size_t suspects_count;
-    /* The version of an unfinished migration that the new code lacks, or 0. */
+    /* The version of a migration that the new code lacks, or 0. */
     uint32_t dropped;
     bool at_end; /* all states were seen */
     uint32_t scanned;

@@ -119,6 +119,7 @@ static void start_job(struct hte_batch *batch,
     const Hardtack__Entity__Entry *entry = request->entries[place];
     const char *why = why_not_now(shard, request);
     struct hte_job *job = why == NULL ? malloc(sizeof(*job)) : NULL;
+    char text[HTE_KEY_MAX];
     struct hte_entity *e;
 
     if (job == NULL) {
@@ -130,7 +131,7 @@ static void start_job(struct hte_batch *batch,
                             .what = request->what,
                             .replace = request->replace};
     batch->waiting++;
-    why = hte_job_fill(job, batch->type, hte_bytes(entry->data));
+    why = hte_job_fill(job, batch->type, hte_bytes(entry->data), text);
     if (why != NULL) {
         hte_write_note(job, OUTCOME(FAILED), why);
     } else if (job->data.failed ||

@@ -342,7 +342,7 @@ static inline bool hte_post_is_stuck(const Post *is)
 }
 
 /* Tells the entity's shard how many stuck posts the entity has. */
-void hte_stuck_note(struct hte_entity *e);
+void hte_stuck_note(struct hte_entity *e, uint16_t posts);
 void hte_stuck_clear(struct hte_shard *shard);
 
 /* ---- due.c --------------------------------------------------------------- */

@@ -833,7 +833,7 @@ void hte_posts_step(struct hte_entity *e)
     }
     e->posts_marked = false;
     if (e->replan || e->posts_stuck != e->stuck_known) {
-        hte_stuck_note(e);
+        hte_stuck_note(e, e->posts_stuck);
     }
     if (e->posts_ms != 0 && hte_now(e->manager) < e->posts_ms) {
         hte_timer_set(e->manager, &e->timer, e->posts_ms - hte_now(e->manager));

@@ -37,19 +37,18 @@ static struct hte_stuck *add(struct hte_shard *shard, const char *id)
     return stuck;
 }
 
-void hte_stuck_note(struct hte_entity *e)
+void hte_stuck_note(struct hte_entity *e, uint16_t posts)
 {
     struct hte_shard *shard = e->shard;
     struct hte_stuck *stuck;
 
-    e->stuck_known = e->posts_stuck;
+    e->stuck_known = posts;
     HASH_FIND_STR(shard->stuck, e->id, stuck);
-    if (stuck == NULL &&
-        (e->posts_stuck == 0 || (stuck = add(shard, e->id)) == NULL)) {
+    if (stuck == NULL && (posts == 0 || (stuck = add(shard, e->id)) == NULL)) {
         return;
     }
-    e->type->n.posts_stuck += (uint64_t)e->posts_stuck - stuck->posts;
-    stuck->posts = e->posts_stuck;
+    e->type->n.posts_stuck += (uint64_t)posts - stuck->posts;
+    stuck->posts = posts;
     if (stuck->posts == 0) {
         HASH_DEL(shard->stuck, stuck);
         free(stuck);

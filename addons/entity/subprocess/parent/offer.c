@@ -112,7 +112,8 @@ static struct hte_type *type_of(const struct hte_offer *offer)
 /* ---- before the promotion ------------------------------------------------ */
 
 /* Has the process killed unless its type can take the place of the type that
- * this node hosts under that name. */
+ * this node hosts under that name.  Code that was refused at the node's start
+ * has never had a shard, so its version does not count. */
 static bool check(const struct hte_offer *offer)
 {
     struct hte_process *process = offer->process;
@@ -134,7 +135,8 @@ static bool check(const struct hte_offer *offer)
         hte_process_fail(
             process, "the type %s is hosted by %s already", type->name,
             isolation != NULL ? isolation->subprocess->name : "the node");
-    } else if (offer->is.spec.version < isolation->version) {
+    } else if (offer->is.spec.version < isolation->version &&
+               hte_refusal_of(type) == NULL) {
         hte_process_fail(process,
                          "the type %s has version %u, but its entities have "
                          "run with version %u",
