@@ -9,6 +9,7 @@
 
 #include "cli/data/batch.h"
 #include "cli/data/line.h"
+#include "cli/data/texts.h"
 #include "typed/json/json_pb.h"
 
 /* A host refuses less than this, but more might not even reach it. */
@@ -24,6 +25,7 @@ struct importing {
     /* This is for states: an empty page, and the description in it. */
     Hardtack__Entity__ScanReply *page;
     Hardtack__Admin__Description *description;
+    struct data_texts *texts;
     /* This is for records: how many have come since the last count, and whether
      * any count was that of a whole export. */
     uint64_t uncounted;
@@ -102,7 +104,11 @@ static int describe(struct importing *im, const char *id)
     im->batch->is_alike = has_same_json;
     im->batch->arg = im;
     im->description = data_description(im->type, im->page);
-    return im->description != NULL ? EXIT_OK : EXIT_FAILED;
+    if (im->description == NULL) {
+        return EXIT_FAILED;
+    }
+    im->texts = data_texts_new(im->description);
+    return im->texts != NULL ? EXIT_OK : cli_fail("%s", ht_strerror(HT_ENOMEM));
 }
 
 static int begin(struct importing *im)
@@ -132,16 +138,22 @@ static int add(struct importing *im, const char *id, uint8_t *data, size_t len)
 
 static int take_state(struct importing *im, const struct data_line *line)
 {
-    char error[JSON_PB_ERROR_MAX];
+    char error[JSON_PB_ERROR_MAX], why[DATA_WHY_MAX];
     uint8_t *data;
     size_t len;
     ht_err err =
         hti_json_pb_encode_exact(im->description, im->page->message_type,
                                  line->state, &data, &len, error);
 
-    return err == HT_OK
-               ? add(im, line->id, data, len)
-               : refuse_line(im, err == HT_EARGS ? error : ht_strerror(err));
+    if (err != HT_OK) {
+        return refuse_line(im, err == HT_EARGS ? error : ht_strerror(err));
+    }
+    if (!data_texts_check(im->texts, im->page->message_type,
+                          (ht_bytes){data, len}, why)) {
+        free(data);
+        return refuse_line(im, why);
+    }
+    return add(im, line->id, data, len);
 }
 
 static int take_record(struct importing *im, struct data_line *line)
@@ -247,6 +259,7 @@ static int import_file(struct data_given *in, FILE *file)
         code = end_raw(&im);
     }
     data_lines_fini(&im.lines);
+    data_texts_free(im.texts);
     hardtack__admin__description__free_unpacked(im.description, NULL);
     hardtack__entity__scan_reply__free_unpacked(im.page, NULL);
     return data_batch_end(im.batch, code);

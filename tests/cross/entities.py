@@ -142,8 +142,27 @@ def posts_give_up(scene, placement):
     check(cluster, load)
 
 
+def export_and_import(scene, placement):
+    """Under load, a node that hosts nothing rewrites the type, and then pauses it, clears it and imports it again.  A host dies meanwhile."""
+    cluster, _, load = begin(scene, placement)
+    kind, operator = placement.storage, cluster.c
+    operator.run("entities", "rewrite", kind)
+    contains(operator.run("entities", "export", kind).out, '{"id":"from0","state":{"value":[')
+    operator.run("entities", "pause", kind)
+    records = operator.run("entities", "export", kind, "--raw").data
+    for ledger in [*load.targets, *load.targets.values()]:
+        operator.run("entities", "delete", ledger)
+    equal(operator.run("entities", "export", kind).out, "")
+    cluster.e.kill()
+    operator.run("entities", "import", kind, "--replace", stdin=records)
+    operator.run("entities", "resume", kind)
+    cluster.end_outage()
+    cluster.e.start()
+    check(cluster, load)
+
+
 SCENARIOS = {scenario.__name__: scenario for scenario in (one_writer, durable_answers, calls_and_posts_once, no_call_fails, repetitions,
-                                                          posts_give_up)}
+                                                          posts_give_up, export_and_import)}
 PLACEMENTS = placements(("store", "postgres"), ("c", "python"), ("node", "subprocess"), ("host", "client", "gateway"))
 LIMITS: list[Limit] = []
 SLICES = {
@@ -153,7 +172,8 @@ SLICES = {
            Cells("calls_and_posts_once", "store-python-subprocess-gateway|postgres-c-subprocess-client"),
            Cells("no_call_fails", "store-c-node-gateway|store-python-subprocess-client"),
            Cells("repetitions", "postgres-c-subprocess-gateway|store-c-node-host"),
-           Cells("posts_give_up", "postgres-python-subprocess-client")],
+           Cells("posts_give_up", "postgres-python-subprocess-client"),
+           Cells("export_and_import", "postgres-c-subprocess-gateway")],
 }
 
 if __name__ == "__main__":

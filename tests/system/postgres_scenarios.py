@@ -12,7 +12,7 @@ from harness.entities import Postgres, await_even_shards, run_load
 from harness.node import ROOT
 from harness.subprocesses import is_sanitized
 
-ORDERS = ROOT / "tests/system/plugins/orders.py"
+ORDERS = ROOT / "tests/system/scripts/orders.py"
 PASSWORD = "s3cret 'word\\ %40&@/#"
 
 
@@ -53,10 +53,14 @@ class PythonNode(Node):
         return [sys.executable, ORDERS, json.dumps(settings)]
 
 
-def orders(scene, url, isolated):
+def need_python(scene):
     if is_sanitized(scene) or not os.path.isdir(scene.build + "/python/hardtack"):
         raise Skipped("there is no Python package that a plain interpreter can load")
     scene.env["PYTHONPATH"] = scene.build + "/python"
+
+
+def orders(scene, url, isolated):
+    need_python(scene)
     if isolated:
         text = section(url, "order") + f"[subprocess shop]\nprogram = {sys.executable}\nargs = {ORDERS}\n"
         return scene.node("a", "--entities-alone", config=configuration(scene, "a", text))

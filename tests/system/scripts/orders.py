@@ -24,6 +24,7 @@ class Line:
     item: str = ""
     count: int = 0
     parts: list["Line"] = dataclasses.field(default_factory=list)
+    sent: datetime.date | None = None
 
 
 class Order(hardtack.Entity, name="order", shards=4):
