@@ -18,14 +18,15 @@ USUAL_CELSIUS = {"galley": 31, "cabin": 21, "hold": 12, "engine": 78, "icebox": 
 
 async def measure(node: hardtack.Node, name: str, stopping: asyncio.Event) -> dict[str, float]:
     device = node.entity("device", name, timeout=60)
-    count, total = 0, 0.0
+    count, total, squares = 0, 0.0, 0.0
     while not stopping.is_set():
         spike = 6 if random.random() < 0.02 else 0
         celsius = round(random.gauss(USUAL_CELSIUS[name], 0.5) + spike, 1)
         await device.Report(celsius=celsius)
-        count, total = count + 1, total + celsius
+        count, total, squares = count + 1, total + celsius, squares + celsius**2
         await asyncio.sleep(0.25)
-    return {"count": count, "mean": total / count}
+    mean = total / count
+    return {"count": count, "mean": mean, "deviation": abs(squares / count - mean**2) ** 0.5}
 
 
 async def main() -> None:
