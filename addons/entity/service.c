@@ -5,6 +5,7 @@
 #include "addons/entity/data/data.h"
 #include "addons/entity/host/advance.h"
 #include "addons/entity/manager.h"
+#include "addons/entity/state/flat.h"
 #include "addons/store/kv/request/client.h"
 
 #define EARLY_MAX 64
@@ -260,10 +261,9 @@ static void do_advance(struct hte_manager *manager,
 }
 
 static void do_request(struct hte_manager *manager,
-                       const void *input,
-                       struct hte_caller *caller)
+                       const Request *request,
+                       const struct hte_caller *caller)
 {
-    const Request *request = input;
     ht_reader from = ht_reader_block(request->from.data, request->from.len);
     Reply reply = HARDTACK__HUB__REPLY__INIT;
 
@@ -326,7 +326,6 @@ static const struct method {
     enum { CALL, CAST, ADMINISTRATION } kind;
     bool needs_shard_map;
 } methods[] = {
-    {HTE_REQUEST, &hardtack__hub__request__descriptor, do_request, CALL, false},
     {HTE_CANCEL, &hardtack__hub__request__descriptor, do_cancel, CAST, false},
     {HTE_PROBE, &hardtack__hub__probe__descriptor, do_probe, CAST, false},
     {HTE_RELAY, &hardtack__hub__relay__descriptor, do_detour, CALL, false},
@@ -444,6 +443,22 @@ static ht_err run(struct hte_manager *manager,
     return HT_OK;
 }
 
+static ht_err run_request(struct hte_manager *manager,
+                          const ht_msg *msg,
+                          const struct hte_caller *caller)
+{
+    ht_reader reader = ht_reader_args(msg);
+    Request *request =
+        hte_read_flat(&reader, &hardtack__hub__request__descriptor);
+
+    if (request == NULL) {
+        return HT_EARGS;
+    }
+    do_request(manager, request, caller);
+    hti_free(request);
+    return HT_OK;
+}
+
 static void to_entity(struct hte_manager *manager,
                       const ht_msg *msg,
                       const struct hte_caller *caller)
@@ -527,6 +542,9 @@ ht_err hte_serve(struct hte_manager *manager, const ht_msg *msg, ht_call call)
     if (ht_msg_name(msg) != NULL) {
         to_entity(manager, msg, &caller);
         return HT_OK;
+    }
+    if (call.id != 0 && strcmp(ht_msg_variant(msg), HTE_REQUEST) == 0) {
+        return run_request(manager, msg, &caller);
     }
     for (size_t i = 0; i < sizeof(methods) / sizeof(methods[0]); i++) {
         if (strcmp(methods[i].name, ht_msg_variant(msg)) == 0 &&

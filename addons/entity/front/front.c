@@ -21,6 +21,7 @@
 #include "addons/entity/front/front.h"
 #include "addons/entity/host/host.h"
 #include "addons/entity/placement/placement.h"
+#include "addons/entity/state/flat.h"
 #include "base/text/utf8.h"
 
 #define BYTES_MAX    ((size_t)64 << 20)
@@ -284,15 +285,14 @@ static void on_reply(ht_actor *self, const ht_reply *answer, void *arg)
 {
     struct hte_pending_call *pending = arg;
     ht_reader reader = ht_reader_reply(answer);
-    Reply *reply =
-        (Reply *)ht_read_message(&reader, &hardtack__hub__reply__descriptor);
+    Reply *reply = hte_read_flat(&reader, &hardtack__hub__reply__descriptor);
 
     (void)self;
     pending->flight.id = 0;
     hte_route_heard(pending->route, is_from_host(answer, reply));
     if (reply != NULL) {
         hte_pending_answered(pending, reply);
-        hardtack__hub__reply__free_unpacked(reply, NULL);
+        hti_free(reply);
     } else if (answer->err == HT_ETOOBIG || answer->err == HT_EDENIED) {
         finish(pending, answer->err, hti_bytes_of(answer->reason));
     } else {

@@ -24,6 +24,7 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
+#include "addons/entity/state/flat.h"
 #include "addons/entity/state/place.h"
 #include "addons/entity/storage/storage.h"
 #include "addons/store/kv/request/client.h"
@@ -155,9 +156,11 @@ struct request {
     ht_entity_done_fn done;
     void *arg;
     uint64_t token, number, before_ms;
-    bool is_piece;
-    size_t prefix; /* how many bytes all keys of the reply begin with */
-    char type[HTE_TYPE_MAX + 1], id[HTE_NAME_MAX + 1]; /* of a read */
+    uint32_t shard, piece; /* of a write; the piece 0 is the whole record */
+    bool is_flat;   /* finish() needs only what hte_read_flat() decodes */
+    bool may_exist; /* an error must not say that the write was never done */
+    size_t prefix;  /* how many bytes all keys of the reply begin with */
+    char type[HTE_TYPE_MAX + 1], id[HTE_NAME_MAX + 1];
     /* The record whose pieces are read.  send_request() copies its data. */
     ht_entity_record record;
 };
@@ -166,15 +169,24 @@ static void on_reply(ht_actor *self, const ht_reply *reply, void *arg)
 {
     const struct request *request = arg;
     ht_reader reader = ht_reader_reply(reply);
-    ProtobufCMessage *output = ht_read_message(&reader, request->output);
+    ProtobufCMessage *output = request->is_flat
+                                   ? hte_read_flat(&reader, request->output)
+                                   : ht_read_message(&reader, request->output);
 
     (void)self;
     if (output == NULL) {
-        request->done(request->arg, hte_store_error(reply->reason), NULL, 0);
+        request->done(request->arg,
+                      request->may_exist ? HT_EUNKNOWN
+                                         : hte_store_error(reply->reason),
+                      NULL, 0);
         return;
     }
     request->finish(request, output);
-    protobuf_c_message_free_unpacked(output, NULL);
+    if (request->is_flat) {
+        hti_free(output);
+    } else {
+        protobuf_c_message_free_unpacked(output, NULL);
+    }
 }
 
 static void send_request(const char *store,
@@ -371,11 +383,10 @@ struct txn {
     GetRequest gets[4];
     PutRequest puts[4];
     DelRequest dels[4];
-    Op then[4], *then_list[4], otherwise[4], *otherwise_list[4];
+    Op then[4], *then_list[4];
     char keys[7][HTE_KEY_MAX];
 };
 
-/* If a condition does not hold, the keys are read, to see why. */
 static void add_condition(struct txn *t,
                           char *key,
                           Hardtack__Kv__Condition__ToCase what,
@@ -387,12 +398,6 @@ static void add_condition(struct txn *t,
     t->conditions[i].key = key;
     t->conditions[i].to_case = what;
     t->conditions[i].revision = value; /* or the version: a union */
-    hardtack__kv__get_request__init(&t->gets[i]);
-    t->gets[i].key = key;
-    hardtack__kv__op__init(t->otherwise_list[i] = &t->otherwise[i]);
-    t->otherwise[i].op_case = HARDTACK__KV__OP__OP_GET;
-    t->otherwise[i].get = &t->gets[i];
-    t->request.n_otherwise++;
 }
 
 static Op *add_step(struct txn *t, Hardtack__Kv__Op__OpCase what)
@@ -402,6 +407,15 @@ static Op *add_step(struct txn *t, Hardtack__Kv__Op__OpCase what)
     hardtack__kv__op__init(t->then_list[i] = &t->then[i]);
     t->then[i].op_case = what;
     return &t->then[i];
+}
+
+static void add_get(struct txn *t, char *key)
+{
+    GetRequest *read = &t->gets[t->request.n_then];
+
+    hardtack__kv__get_request__init(read);
+    read->key = key;
+    add_step(t, HARDTACK__KV__OP__OP_GET)->get = read;
 }
 
 static void add_put(struct txn *t, char *key, ProtobufCBinaryData value)
@@ -471,13 +485,10 @@ static void txn_init(struct txn *t,
     hardtack__kv__txn_request__init(&t->request);
     t->request.conditions = t->condition_list;
     t->request.then = t->then_list;
-    t->request.otherwise = t->otherwise_list;
     add_condition(t, hte_shard_key(t->keys[0], shard->type, shard->number),
                   HARDTACK__KV__CONDITION__TO_REVISION, shard->token);
     add_predecessor(t, shard->type, record->id, record->number - !is_piece,
                     record->pieces - is_piece);
-    /* finish_write() looks at no further reads. */
-    t->request.n_otherwise = MIN(t->request.n_otherwise, is_piece ? 3u : 2u);
     if (!is_piece && (record->pieces > 0 || record->appendable)) {
         /* Also those of a record that somebody has deleted. */
         add_del(t, piece_key(t->keys[4], shard->type, record->id, 0, 0),
@@ -498,21 +509,47 @@ static const KeyValue *was_read(const TxnReply *reply, size_t i)
 }
 
 /* A write is denied if its token is outdated, or if its predecessor is missing.
- * The keys were read in the order of the conditions. */
-static void finish_write(const struct request *request, const void *output)
+ */
+static void finish_refusal(const struct request *request, const void *output)
 {
     const TxnReply *reply = output;
     const KeyValue *owner = was_read(reply, 0), *state = was_read(reply, 1);
     bool exists = owner != NULL && owner->revision == request->token &&
                   state != NULL && state->version >= request->number &&
-                  (!request->is_piece || state->version > request->number ||
+                  (request->piece == 0 || state->version > request->number ||
                    was_read(reply, 2) != NULL);
 
-    request->done(request->arg,
-                  reply->held ? HT_OK
-                  : exists    ? HT_EEXIST
-                              : HT_EDENIED,
-                  NULL, 0);
+    request->done(request->arg, exists ? HT_EEXIST : HT_EDENIED, NULL, 0);
+}
+
+/* Reads why the conditions of a write did not hold.  That is rare, so these
+ * reads are not part of each write, where every member would store and decode
+ * them. */
+static void explain_refusal(struct request request)
+{
+    struct txn t;
+
+    hardtack__kv__txn_request__init(&t.request);
+    t.request.then = t.then_list;
+    add_get(&t, hte_shard_key(t.keys[0], request.type, request.shard));
+    add_get(&t, state_key(t.keys[1], request.type, request.id));
+    if (request.piece != 0) {
+        add_get(&t, piece_key(t.keys[2], request.type, request.id,
+                              request.number, request.piece));
+    }
+    request.finish = finish_refusal;
+    request.is_flat = false;
+    request.may_exist = true;
+    send_request(request.store, request.self, &request, &t.request.base);
+}
+
+static void finish_write(const struct request *request, const void *output)
+{
+    if (((const TxnReply *)output)->held) {
+        request->done(request->arg, HT_OK, NULL, 0);
+    } else {
+        explain_refusal(*request);
+    }
 }
 
 static void put_record(const char *store,
@@ -523,15 +560,16 @@ static void put_record(const char *store,
                        ht_entity_done_fn done,
                        void *arg)
 {
-    const struct request request = {.method = "Txn",
-                                    .output =
-                                        &hardtack__kv__txn_reply__descriptor,
-                                    .finish = finish_write,
-                                    .done = done,
-                                    .arg = arg,
-                                    .token = shard->token,
-                                    .number = record->number,
-                                    .is_piece = is_piece};
+    struct request request = {.method = "Txn",
+                              .output = &hardtack__kv__txn_reply__descriptor,
+                              .finish = finish_write,
+                              .done = done,
+                              .arg = arg,
+                              .token = shard->token,
+                              .number = record->number,
+                              .shard = shard->number,
+                              .piece = is_piece ? record->pieces : 0,
+                              .is_flat = true};
     uint8_t *value = malloc(DUE_BYTES + record->data.len);
     struct txn txn;
 
@@ -546,6 +584,8 @@ static void put_record(const char *store,
     if (record->data.len > 0) {
         memcpy(value + DUE_BYTES, record->data.data, record->data.len);
     }
+    (void)HTI_CONCAT(request.type, sizeof(request.type), shard->type);
+    (void)HTI_CONCAT(request.id, sizeof(request.id), record->id);
     txn_init(&txn, shard, record, is_piece,
              (ProtobufCBinaryData){DUE_BYTES + record->data.len, value});
     send_request(store, self, &request, &txn.request.base);
