@@ -5,6 +5,7 @@
 
 #include <sys/param.h>
 
+#include "addons/store/raft/core/internal.h"
 #include "tests/sim/raft_internal.h"
 
 #define KIB           ((uint64_t)1024)
@@ -214,6 +215,37 @@ TEST(test_snapshots_are_synced_and_deleted_in_parts)
         CHECK(counts_of(i)->synced_bytes_max <=
               HTI_SNAP_SYNC_BYTES + 257 * KIB);
     }
+}
+
+/* Many events at one moment must not add up to one long pause. */
+TEST(test_a_long_log_is_freed_over_time)
+{
+    static const ht_bytes command = {"x", 1};
+    const struct hts_cache *cache;
+    uint64_t first;
+
+    begin(4 * MIB);
+    cache = &sim->members[0].core->cache;
+    for (unsigned i = 1; i <= 30000; i++) {
+        CHECK_OK(rsim_propose(sim, 0, command, on_done, NULL));
+        if (i % 200 == 0) {
+            sim_run(&sim->base, 20);
+        }
+    }
+    CHECK_OK(hts_core_snapshot(sim->members[0].core, NULL, NULL));
+    for (unsigned ms = 0; status_of(0).snapshots < 2; ms++) {
+        CHECK(ms < 10000);
+        sim_run(&sim->base, 1);
+    }
+    first = cache->first;
+    CHECK(cache->count > 20000);
+    for (unsigned i = 0; i < 64; i++) {
+        CHECK_OK(rsim_propose(sim, 0, command, on_done, NULL));
+    }
+    sim_run(&sim->base, 1);
+    CHECK(cache->first - first < 3000);
+    sim_run(&sim->base, 5000);
+    CHECK(cache->count < 100);
 }
 
 static uint64_t bytes_for_commands(uint64_t bytes)

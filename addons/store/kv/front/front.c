@@ -16,6 +16,7 @@
 #include "addons/store/kv/member/member.h"
 #include "addons/store/kv/request/limits.h"
 #include "base/data/backoff.h"
+#include "base/data/mem.h"
 #include "base/text/utf8.h"
 
 #define PENDING_BYTES_MAX ((size_t)64 * 1024 * 1024)
@@ -67,8 +68,8 @@ static void pending_free(struct hts_kv_pending_call *pending)
     TAILQ_REMOVE(&front->pending_calls, pending, link);
     front->waiting--;
     front->pending_bytes -= pending->len;
-    free(pending->bytes);
-    free(pending);
+    hti_free(pending->bytes);
+    hti_free(pending);
 }
 
 static void answer_caller(struct hts_kv_pending_call *pending, ht_bytes answer)
@@ -127,7 +128,7 @@ struct hts_kv_pending_call *hts_kv_front_begin(struct hts_kv_front *front,
 
     if (front->waiting < front->requests_max &&
         front->pending_bytes < PENDING_BYTES_MAX) {
-        pending = calloc(1, sizeof(*pending));
+        pending = hti_zalloc(sizeof(*pending));
     }
     if (pending == NULL) {
         front->refused++;
@@ -173,7 +174,7 @@ bool hts_kv_front_identify(struct hts_kv_pending_call *pending,
 
 uint8_t *hts_kv_front_message(struct hts_kv_pending_call *pending, size_t len)
 {
-    pending->bytes = malloc(HTI_KV_STORE_ROOM + len);
+    pending->bytes = hti_alloc(HTI_KV_STORE_ROOM + len);
     if (pending->bytes == NULL) {
         return NULL;
     }

@@ -14,6 +14,7 @@
 #include "addons/store/kv/member/outdated.h"
 #include "addons/store/kv/request/check.h"
 #include "addons/store/kv/request/limits.h"
+#include "base/data/mem.h"
 #include "proto/arena.h"
 #include "proto/pb.h"
 #include "proto/validate.h"
@@ -134,7 +135,7 @@ static bool refuse_err(struct hts_kv_member *member, ht_err err)
 static void asked_free(struct asked *asked)
 {
     hti_arena_free(asked->arena);
-    free(asked);
+    hti_free(asked);
 }
 
 /* Decodes a request, which may come from anybody.  NULL: it was refused. */
@@ -143,7 +144,7 @@ static struct asked *asked_new(struct hts_kv_member *member,
                                const ProtobufCMessageDescriptor *type,
                                ht_bytes bytes)
 {
-    struct asked *asked = calloc(1, sizeof(*asked));
+    struct asked *asked = hti_zalloc(sizeof(*asked));
     struct hti_arena *arena = hti_arena_new(ASK_MEMORY_MAX);
     void *message = NULL;
 
@@ -165,7 +166,7 @@ static struct asked *asked_new(struct hts_kv_member *member,
                             "it cannot be read");
     }
     hti_arena_free(arena);
-    free(asked);
+    hti_free(asked);
     return NULL;
 }
 

@@ -91,7 +91,10 @@ struct hts_kv_item *hts_kv_map_from(const struct hts_kv_map *map,
     while (at != NULL) {
         int order = hts_kv_key_compare(key, len, at->key, at->key_len);
 
-        if (order < 0 || (order == 0 && !above)) {
+        if (order == 0 && !above) {
+            return at;
+        }
+        if (order < 0) {
             found = at;
             at = RB_LEFT(at, link);
         } else {
@@ -202,6 +205,12 @@ ht_err hts_kv_map_put(struct hts_kv_map *map,
 
 static void drop(struct hts_kv_map *map, struct hts_kv_item *item)
 {
+    for (struct hts_kv_scan *scan = map->scans; scan != NULL;
+         scan = scan->next) {
+        if (scan->item == item) {
+            scan->item = NULL;
+        }
+    }
     RB_REMOVE(hts_kv_items, &map->items, item);
     map->count--;
     count(map, item->now, -1);
@@ -252,7 +261,8 @@ static struct hts_kv_item *next_unchanged(const struct hts_kv_map *map,
                                           const struct hts_kv_scan *scan,
                                           const struct hts_kv_saved *saved)
 {
-    struct hts_kv_item *item = scan->last == NULL
+    struct hts_kv_item *item = scan->item != NULL ? hts_kv_map_next(scan->item)
+                               : scan->last == NULL
                                    ? hts_kv_map_from(map, "", 0, false)
                                    : hts_kv_map_from(map, scan->last->bytes,
                                                      scan->last->key_len, true);
@@ -287,6 +297,7 @@ const struct hts_kv_version *hts_kv_scan_next(const struct hts_kv_map *map,
     if (next != NULL) {
         hts_kv_version_unref(scan->last);
         scan->last = next;
+        scan->item = item;
     }
     return next;
 }

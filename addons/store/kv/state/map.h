@@ -99,6 +99,8 @@ RB_HEAD(hts_kv_saves, hts_kv_saved);
 struct hts_kv_scan {
     uint64_t revision;           /* the revision that it shows */
     struct hts_kv_version *last; /* the version returned last; NULL: none yet */
+    /* The item with the key of `last`, which saves a search; NULL: unknown. */
+    struct hts_kv_item *item;
     struct hts_kv_saves saves;
     struct hts_kv_scan *next;
     bool running; /* hts_kv_map_fini() ends a scan too */

@@ -209,6 +209,7 @@ struct hts_core {
     uint64_t restoring_index;
     uint64_t since_bytes; /* bytes applied since the latest snapshot */
     unsigned sweeps;    /* unfinished jobs that trim the log or delete files */
+    uint64_t freed_us;  /* when dropped entries were last freed */
     uint64_t disk_room; /* free bytes when the log last needed a file */
     struct hts_xfer xfers[HT_RAFT_MEMBERS_MAX];
     struct hts_intake intake;

@@ -22,7 +22,10 @@
 #define PACE 16
 /* What an entry takes beside its data, in memory and roughly also on disk. */
 #define ENTRY_BYTES 64
-/* The most entries that are freed in one event. */
+/* An event frees one dropped entry for each FREE_US since the last such event,
+ * within these limits. */
+#define FREE_US   2
+#define FREED_MIN 16
 #define FREED_MAX 8192
 
 ht_err hts_core_conf_applied(struct hts_core *core,
@@ -197,12 +200,19 @@ static bool makes_room(const struct hts_core *core)
            core->since_bytes > core->snap.size;
 }
 
-/* Frees the entries that libraft has dropped.  They can be millions, so each
- * event frees only some. */
+/* Frees the entries that libraft has dropped.  They can be millions, so this is
+ * spread over time.  A limit for each event would not do, because a write may
+ * wait behind many events. */
 static void trim_cache(struct hts_core *core)
 {
-    hts_cache_trim(&core->cache, MIN(core->raft.trail.offset + 1,
-                                     core->cache.first + FREED_MAX));
+    uint64_t end = core->raft.trail.offset + 1;
+    uint64_t most = FREED_MIN + (core->now.us - core->freed_us) / FREE_US;
+
+    if (core->cache.first < end) {
+        hts_cache_trim(&core->cache,
+                       MIN(end, core->cache.first + MIN(most, FREED_MAX)));
+        core->freed_us = core->now.us;
+    }
 }
 
 void hts_core_snap_run(struct hts_core *core)
