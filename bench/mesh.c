@@ -3,7 +3,8 @@
  *
  *   mesh join COUNT              seconds until another node has seen COUNT
  *                                actors join a group
- *   mesh group MEMBERS SECONDS   casts to a group with its members on another
+ *   mesh group MEMBERS SECONDS [ENC]
+ *                                casts to a group with its members on another
  *                                node: deliveries/s
  *   mesh kill                    ms until a killed node is down at one that it
  *                                has dialled
@@ -222,14 +223,16 @@ int main(int argc, char **argv)
     if (argc == 3 && strcmp(argv[1], "join") == 0) {
         return run_group((size_t)atol(argv[2]), 0);
     }
-    if (argc == 4 && strcmp(argv[1], "group") == 0) {
+    if ((argc == 4 || (argc == 5 && set_encryption(argv[4]))) &&
+        strcmp(argv[1], "group") == 0) {
         return run_group((size_t)atol(argv[2]), atof(argv[3]));
     }
     if (argc == 5 && strcmp(argv[1], "idle") == 0 && set_encryption(argv[4])) {
         transitive = true;
         return run_idle((size_t)atol(argv[2]), atof(argv[3]));
     }
-    fprintf(stderr, "usage: mesh join COUNT | group MEMBERS SECONDS | "
-                    "kill | idle NODES SECONDS none|cookie\n");
+    fprintf(stderr,
+            "usage: mesh join COUNT | group MEMBERS SECONDS [none|cookie] | "
+            "kill | idle NODES SECONDS none|cookie\n");
     return 2;
 }

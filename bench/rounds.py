@@ -4,6 +4,7 @@
 Importing this file also makes tests/harness and tests/system importable.
 """
 import argparse
+import os
 import re
 import subprocess
 import sys
@@ -43,6 +44,11 @@ def figures_of(*command: object, **options: Any) -> dict[str, float]:
     if done.returncode != 0:
         sys.exit(f"{' '.join(words)}: {done.stderr[-400:]}")
     return figures_in(done.stdout)
+
+
+def processor_seconds(pid: int) -> float:
+    fields = Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()
+    return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
 
 
 def alternate(rounds: int, contestants: Mapping[str, Callable[[], T]]) -> dict[str, list[T]]:

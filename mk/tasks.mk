@@ -64,7 +64,7 @@ bench: ## measure, beside the raw ceiling of the same run
 	$(Q)$(MAKE) --no-print-directory -j$$(nproc) tests $(BENCH_BINS)
 	$(Q)bench/run --build $(BUILD)
 	$(Q)bench/run-distance --build $(BUILD)
-	$(Q)bench/run-kv --build $(BUILD)
+	$(Q)bench/run-kv --build $(BUILD) --cookie
 	$(Q)bench/run-entities --build $(BUILD)
 	$(Q)bench/run-servers --build $(BUILD)
 	$(Q)bench/run-erlang --build $(BUILD)

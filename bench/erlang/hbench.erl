@@ -23,10 +23,10 @@ server_loop(N) ->
     end.
 
 client([Server, What, Size, Arg]) ->
-    run(What, Server, integer(Size), integer(Arg)),
+    run(What, Server, number(Size), number(Arg)),
     halt(0).
 
-integer(A) -> list_to_integer(atom_to_list(A)).
+number(A) -> {ok, [{_, _, N}], _} = erl_scan:string(atom_to_list(A)), N.
 
 now_us() -> erlang:monotonic_time(microsecond).
 
@@ -34,13 +34,13 @@ run(rpc, Server, Size, Seconds) ->
     true = net_kernel:connect_node(Server),
     X = binary:copy(<<0>>, Size),
     Start = now_us() + 200000,
-    End = Start + Seconds * 1000000,
+    End = Start + round(Seconds * 1000000),
     Samples = rpc_loop({server, Server}, X, Start, End, []),
     Sorted = lists:sort(Samples),
     N = length(Sorted),
     io:format("p50_us=~.2f p99_us=~.2f calls_s=~w~n",
               [lists:nth(N div 2 + 1, Sorted) / 1000,
-               lists:nth(N * 99 div 100 + 1, Sorted) / 1000, N div Seconds]);
+               lists:nth(N * 99 div 100 + 1, Sorted) / 1000, round(N / Seconds)]);
 run(paced, Server, Rate, Seconds) ->
     true = net_kernel:connect_node(Server),
     Beats = open_port({spawn_executable, os:getenv("RAW")},
@@ -50,16 +50,16 @@ run(paced, Server, Rate, Seconds) ->
     erlang:send_after(200, self(), stop),
     paced_loop(Beats, {server, Server}, X, 0),
     Before = Used(),
-    erlang:send_after(Seconds * 1000, self(), stop),
+    erlang:send_after(round(Seconds * 1000), self(), stop),
     N = paced_loop(Beats, {server, Server}, X, 0),
-    io:format("percent=~.1f calls_s=~w~n", [(Used() - Before) / Seconds / 1.0e7, N div Seconds]);
+    io:format("percent=~.1f calls_s=~w~n", [(Used() - Before) / Seconds / 1.0e7, round(N / Seconds)]);
 run(cast, Server, Size, Seconds) ->
     true = net_kernel:connect_node(Server),
     X = binary:copy(<<0>>, Size),
     To = {server, Server},
     To ! reset,
     Start = now_us(),
-    Sent = cast_loop(To, {data, X}, Start + Seconds * 1000000, 0),
+    Sent = cast_loop(To, {data, X}, Start + round(Seconds * 1000000), 0),
     To ! {count, self()},
     receive {count, Sent} -> ok after 60000 -> halt(1) end,
     Took = now_us() - Start,
@@ -70,7 +70,7 @@ run(beside, Server, Size, Seconds) ->
     Sink = erpc:call(Server, hbench, sink, []),
     X = binary:copy(<<0>>, 64),
     Start = now_us() + 200000,
-    End = Start + Seconds * 1000000,
+    End = Start + round(Seconds * 1000000),
     Bulk = binary:copy(<<0>>, Size),
     Self = self(),
     spawn(fun() -> Self ! {sent, cast_loop(Sink, {data, Bulk}, End, 0)} end),
@@ -81,7 +81,7 @@ run(beside, Server, Size, Seconds) ->
     receive {count, Sent} -> ok after 60000 -> halt(1) end,
     io:format("p50_us=~.2f p99_us=~.2f casts_s=~w~n",
               [lists:nth(N div 2 + 1, Sorted) / 1000,
-               lists:nth(N * 99 div 100 + 1, Sorted) / 1000, Sent div Seconds]);
+               lists:nth(N * 99 div 100 + 1, Sorted) / 1000, round(Sent / Seconds)]);
 run(join, Server, Count, _) ->
     true = net_kernel:connect_node(Server),
     {ok, _} = pg:start(pg),
@@ -99,7 +99,7 @@ run(group, Server, Count, Seconds) ->
     ok = erpc:call(Server, hbench, members, [Count]),
     ok = seen(Count),
     Start = now_us(),
-    Sent = Count * group_loop({data, binary:copy(<<0>>, 64)}, Start + Seconds * 1000000, 0),
+    Sent = Count * group_loop({data, binary:copy(<<0>>, 64)}, Start + round(Seconds * 1000000), 0),
     wait_delivered(Server, Sent),
     io:format("deliveries_s=~w~n", [Sent * 1000000 div (now_us() - Start)]);
 run(connect, Server, _, Count) ->
@@ -113,7 +113,7 @@ run(ring, _, Tokens, Seconds) ->
 run(fanin, _, Senders, Seconds) ->
     Sink = spawn(fun() -> server_loop(0) end),
     Start = now_us(),
-    End = Start + Seconds * 1000000,
+    End = Start + round(Seconds * 1000000),
     X = binary:copy(<<0>>, 64),
     Self = self(),
     [spawn(fun() -> Self ! {sent, cast_loop(Sink, {data, X}, End, 0)} end)
@@ -126,10 +126,10 @@ run(call, _, _, Seconds) ->
     register(local, spawn(fun() -> server_loop(0) end)),
     Start = now_us(),
     Samples = rpc_loop(local, binary:copy(<<0>>, 64), Start,
-                       Start + Seconds * 1000000, []),
+                       Start + round(Seconds * 1000000), []),
     N = length(Samples),
     io:format("p50_us=~.3f calls_s=~w~n",
-              [lists:nth(N div 2 + 1, lists:sort(Samples)) / 1000, N div Seconds]);
+              [lists:nth(N div 2 + 1, lists:sort(Samples)) / 1000, round(N / Seconds)]);
 run(cancel, _, Count, _) ->
     take_back(Count, fun() -> erlang:send_after(60000, self(), late) end,
               fun erlang:cancel_timer/1);
@@ -154,7 +154,7 @@ take_back(Count, Make, Undo) ->
 %% Nanoseconds a hop; each token carries 64 bytes and its number.
 ring(Size, Tokens, Seconds) ->
     Self = self(),
-    End = now_us() + Seconds * 1000000,
+    End = now_us() + round(Seconds * 1000000),
     First = spawn(fun() -> receive {next, P} -> ring_first(P, Self, End, 1) end end),
     Last = lists:foldl(fun(_, Next) -> spawn(fun() -> ring_loop(Next) end) end,
                        First, lists:seq(2, Size)),
