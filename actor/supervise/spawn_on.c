@@ -28,7 +28,7 @@ struct spawn {
     char actor[HTI_KIND_ACTOR_SIZE]; /* the name of the kind's actor */
     char on[NODE_SIZE];              /* "": any node */
     const char *method;
-    bool link, monitor;
+    bool link, monitor, is_supervised;
     uint64_t token, deadline_ns;
     uint32_t sender; /* keeps an abort behind its request */
     struct hti_tried tried;
@@ -241,12 +241,14 @@ static ht_err adopt(struct spawn *s, ht_ref child)
 
 /* ---- tries -------------------------------------------------------------- */
 
+/* A supervised child goes to a random node.  A node on which children always
+ * fail has the least load, and would otherwise get every restart. */
 static ht_err choose(struct spawn *s, ht_ref *ret_ref)
 {
     const ht_dest kinds = {
         .scope = HT_SCOPE_KINDS, .group = kind_of(s), .route.by = HT_BY_LOAD};
 
-    if (s->tried.count == 0) {
+    if (s->tried.count == 0 && !s->is_supervised) {
         return ht_group_route(s->node, kinds.scope, kinds.group, &kinds.route,
                               ret_ref);
     }
@@ -372,6 +374,7 @@ spawn_new(ht_node *node, const ht_remote_spec *spec, unsigned flags)
         .method = spec->name != NULL ? HTI_KIND_SPAWN_NAMED : HTI_KIND_SPAWN,
         .link = spec->link,
         .monitor = spec->monitor,
+        .is_supervised = (flags & HTI_SPAWN_SUPERVISED) != 0,
         .token = request.token,
         .deadline_ns =
             hti_deadline(node, ms < HTI_SPAWN_MS_MAX ? ms : HTI_SPAWN_MS_MAX),
