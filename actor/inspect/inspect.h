@@ -187,6 +187,7 @@ struct hti_tap_spec {
     const char *method; /* "": all */
     bool payload;
     uint32_t count; /* 0: no limit */
+    ht_ref from;    /* none: all senders */
 };
 
 /* A message that a tap has recorded. */

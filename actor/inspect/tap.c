@@ -25,6 +25,7 @@ struct hti_tap {
     uint64_t id, pid;
     uint64_t until_ns; /* the end of its lease */
     uint64_t left;     /* how many more messages it wants */
+    ht_ref from;
     bool payload;
     struct hti_tapped_list messages;
     size_t bytes;
@@ -96,6 +97,7 @@ static struct hti_tap *tap_new(ht_node *node, const struct hti_tap_spec *spec)
         tap->pid = spec->pid;
         tap->until_ns = hti_deadline(node, HTI_TAP_LEASE_MS);
         tap->left = spec->count != 0 ? spec->count : UINT64_MAX;
+        tap->from = spec->from;
         tap->payload = spec->payload;
         STAILQ_INIT(&tap->messages);
         memcpy(tap->method, spec->method, size);
@@ -198,6 +200,12 @@ record(ht_node *node, struct hti_tap *tap, const ht_msg *msg, bool is_call)
     tap->left--;
 }
 
+static bool matches(const struct hti_tap *tap, const ht_msg *msg)
+{
+    return (tap->method[0] == '\0' || strcmp(tap->method, msg->variant) == 0) &&
+           (ht_ref_is_none(tap->from) || ht_ref_equal(tap->from, msg->from));
+}
+
 HTI_RARE void hti_tap_note(ht_actor *a, const ht_msg *msg, bool is_call)
 {
     struct hti_tap **taps = lock_taps(a->node);
@@ -209,7 +217,7 @@ HTI_RARE void hti_tap_note(ht_actor *a, const ht_msg *msg, bool is_call)
         if (tap == NULL || tap->pid != a->self_pid || tap->left == 0) {
             continue;
         }
-        if (tap->method[0] == '\0' || strcmp(tap->method, msg->variant) == 0) {
+        if (matches(tap, msg)) {
             record(a->node, tap, msg, is_call);
         }
         is_wanted |= tap->left > 0;

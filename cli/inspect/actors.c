@@ -10,6 +10,7 @@
 
 #include "base/text/utf8.h"
 #include "cli/inspect/inspector.h"
+#include "cli/shell/out.h"
 #include "cli/shell/pb_json.h"
 #include "cli/shell/table.h"
 #include "proto/admin/admin.pb-c.h"
@@ -247,6 +248,12 @@ static void print(const struct actors *in, const json_t *rows)
     }
     table_print(&table, stdout);
     table_fini(&table);
+    if (json_array_size(rows) == 0 && say_now()) {
+        cli_error("no actor of %s %s; other nodes were not asked",
+                  in->cli.client.peer,
+                  in->match == NULL && in->refused ? "has had a cast refused"
+                                                   : "matches");
+    }
 }
 
 /* ---- the command -------------------------------------------------------- */

@@ -27,7 +27,7 @@ static int run_inspect(void *arg)
         HARDTACK__INSPECT__INSPECT_REQUEST__INIT;
     ProtobufCMessage *message = NULL;
     struct subject subject;
-    int code = subject_find(&in->cli, &subject);
+    int code = subject_find(&in->cli, in->cli.arguments[0], &subject);
 
     if (code != EXIT_OK) {
         return code;
@@ -135,7 +135,7 @@ static int run_stop(void *arg)
     ProtobufCMessage *message = NULL;
     char why[CLIENT_REASON_MAX];
     struct subject subject;
-    int code = subject_find(&in->cli, &subject);
+    int code = subject_find(&in->cli, in->cli.arguments[0], &subject);
 
     if (code != EXIT_OK) {
         return code;

@@ -235,12 +235,12 @@ static bool read_node(struct subject *s)
     return s->node[0] != '\0';
 }
 
-int subject_find(struct cli *cli, struct subject *s)
+int subject_find(struct cli *cli, const char *text, struct subject *s)
 {
     int code = EXIT_OK;
 
     *s = (struct subject){.client = &cli->client,
-                          .text = cli->arguments[0],
+                          .text = text,
                           .which = HARDTACK__INSPECT__WHICH__INIT};
     s->which.ref = s->ref;
     if (s->text[0] == '<') {

@@ -25,9 +25,11 @@ struct subject {
     "An entity must be awake.  Only administrators may use the command, it "   \
     "is logged, and it refuses system actors."
 
-/* Finds the actor that the command's first argument means.  Prints errors, and
+/* Finds the actor that a target or a label means.  Prints errors, and
  * returns an exit code. */
-int subject_find(struct cli *cli, struct subject *ret_subject);
+int subject_find(struct cli *cli,
+                 const char *text,
+                 struct subject *ret_subject);
 /* Calls a method on the subject's node, as client_call() does.  extra_ms is
  * added to the client's timeout. */
 ht_err subject_call(struct subject *subject,

@@ -24,11 +24,11 @@ typedef Hardtack__Inspect__Tapped Tapped;
 
 static struct tap {
     struct cli cli;
-    const char *method;
+    const char *method, *from;
     bool payload;
     uint32_t count, for_ms;
 
-    struct subject subject;
+    struct subject subject, sender;
     Hardtack__Admin__Description *description; /* may be NULL */
 } given = {.count = 100, .for_ms = 60000};
 
@@ -210,6 +210,15 @@ read_tap(struct tap *in, Hardtack__Inspect__TapRequest *request, bool *ret_over)
     return code;
 }
 
+static int find_actors(struct tap *in)
+{
+    int code = subject_find(&in->cli, in->cli.arguments[0], &in->subject);
+
+    return code == EXIT_OK && in->from != NULL
+               ? subject_find(&in->cli, in->from, &in->sender)
+               : code;
+}
+
 static int run_tap(void *arg)
 {
     static const struct timespec pause = {0, POLL_MS * 1000000L};
@@ -217,7 +226,7 @@ static int run_tap(void *arg)
     Hardtack__Inspect__TapRequest request =
         HARDTACK__INSPECT__TAP_REQUEST__INIT;
     ht_node *node = in->cli.client.node;
-    int code = subject_find(&in->cli, &in->subject);
+    int code = find_actors(in);
     uint64_t until_ms = ht_now_ms(node) + in->for_ms;
     bool over = code != EXIT_OK;
 
@@ -226,6 +235,7 @@ static int run_tap(void *arg)
     }
     request.actor = &in->subject.which;
     request.method = (char *)(in->method != NULL ? in->method : "");
+    request.sender = in->sender.ref;
     request.payload = in->payload;
     request.count = in->count;
     while (!over && code == EXIT_OK) {
@@ -244,6 +254,10 @@ static const ht_setting options[] = {
      CLI_OPTION(TEXT, tap, method),
      .value = "METHOD",
      .help = "Only the messages of this method."},
+    {.name = "from",
+     CLI_OPTION(TEXT, tap, from),
+     .value = "TARGET",
+     .help = "Only the messages that this actor has sent."},
     {.name = "payload",
      CLI_OPTION(BOOL, tap, payload),
      .help = "Also print the arguments, up to 4 KiB of each message.  They "

@@ -414,13 +414,22 @@ static bool tap_prepare(struct asked *asked)
 static void tap_here(struct asked *asked)
 {
     const Hardtack__Inspect__TapRequest *in = asked->in.tap;
-    const struct hti_tap_spec spec = {asked->pid, in->method, in->payload,
-                                      in->count};
+    struct hti_tap_spec spec = {.pid = asked->pid,
+                                .method = in->method,
+                                .payload = in->payload,
+                                .count = in->count};
     Hardtack__Inspect__TapReply *out;
     struct hti_tap_news news;
     uint64_t id = in->id;
-    ht_err err = id == 0 ? hti_tap_start(asked->rows.node, &spec, &id) : HT_OK;
+    ht_err err;
 
+    if (id == 0 && in->sender[0] != '\0' &&
+        ht_ref_parse(asked->rows.node, in->sender, &spec.from) != HT_OK) {
+        (void)refuse(asked, HT_EARGS,
+                     "the sender is not on a node that the actor's node knows");
+        return;
+    }
+    err = id == 0 ? hti_tap_start(asked->rows.node, &spec, &id) : HT_OK;
     if (err == HT_OK) {
         err = hti_tap_read(asked->rows.node, id, in->close, &news);
     }

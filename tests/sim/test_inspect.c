@@ -160,8 +160,11 @@ static uint64_t tap(ht_ref ref, bool payload)
 {
     uint64_t id;
 
-    CHECK_OK(hti_tap_start(
-        node, &(struct hti_tap_spec){ref.pid, "", payload, 0}, &id));
+    CHECK_OK(hti_tap_start(node,
+                           &(struct hti_tap_spec){.pid = ref.pid,
+                                                  .method = "",
+                                                  .payload = payload},
+                           &id));
     return id;
 }
 
@@ -392,9 +395,10 @@ TEST(test_a_tap_that_is_not_read_does_no_harm)
     for (int i = 1; i < HTI_TAPS_MAX; i++) {
         (void)tap(ref, false);
     }
-    CHECK_ERR(hti_tap_start(node, &(struct hti_tap_spec){ref.pid, "", false, 0},
-                            &none),
-              HT_EOVERLOAD);
+    CHECK_ERR(
+        hti_tap_start(
+            node, &(struct hti_tap_spec){.pid = ref.pid, .method = ""}, &none),
+        HT_EOVERLOAD);
     ht_sim_run(sim, HTI_TAP_LEASE_MS);
     cast(ref, "Put", 1);
     CHECK(!hti_is_tapped(hti_actor_find(node, ref.pid)));

@@ -7,7 +7,7 @@ import socket
 import subprocess
 
 from harness import LIMIT_S, contains, equal, named_scenario, scenario, until
-from harness.subprocesses import NO_CORE, expect_faults
+from harness.subprocesses import NO_CORE, expect_faults, released_program
 
 
 def start(scene, *args, name="a"):
@@ -153,6 +153,17 @@ def only_administrators_look_inside(scene):
     contains(a.run("inspect", "worker", "--wait", "20s").out, "puts=0")
 
 
+@scenario
+def beside_an_older_release(scene):
+    old = scene.node("old", program=released_program())
+    a = scene.node("a", "--connect", old.address())
+    a.sees(old)
+    for node, command in itertools.product((a, old), ("inspect", "tap", "stop")):
+        contains(node.run(command, "old@test:hardtack.admin", code=1).err, "old@test runs a release before 0.4.0")
+    contains(old.run("actors", "--tree", code=1).err, "old@test runs a release before 0.4.0")
+    contains(old.run("actors").out, "hardtack.admin")
+
+
 class Guest:
     def __init__(self, scene, port, name):
         self.socket = socket.create_connection(("127.0.0.1", port), LIMIT_S)
@@ -170,6 +181,26 @@ class Guest:
     def who(self):
         self.say("who")
         return {line.strip() for line in itertools.takewhile(lambda line: line != ".\n", self.lines)}
+
+
+@in_both_places
+def a_tap_of_one_sender(scene, *place):
+    plugin = os.path.join(scene.build, "examples/presence/lounge_plugin.so")
+    ports = scene.reserve_port(), scene.reserve_port()
+    a = scene.node("a", *place, "--load", f"{plugin}:{ports[0]}")
+    b = scene.node("b", *place, "--load", f"{plugin}:{ports[1]}", "--connect", a.address())
+    ann, bob, eve = Guest(scene, ports[0], "ann"), Guest(scene, ports[0], "bob"), Guest(scene, ports[1], "eve")
+    until("everybody has a name", lambda: {line[:3] for line in ann.who()} == {"ann", "bob", "eve"})
+    near, far = (tap(a, "presence", "--from", sender, "--payload", "--count", "1") for sender in ("session bob", "b@test:presence"))
+    ann.say("status first")
+    until("the other sender's message is handled", lambda: "ann on a@test: first" in ann.who())
+    bob.say("status second")
+    eve.say("status third")
+    contains(near.communicate(timeout=LIMIT_S)[0], "bob on a@test: second")
+    contains(far.communicate(timeout=LIMIT_S)[0], "from " + row(b, "presence")["ref"])
+    contains(a.run("tap", "presence", "--from", "nobody", code=1).err, 'no actor is named "nobody"')
+    contains(a.run("tap", "presence", "--from", "<c@test.1.5>", code=1).err, "the sender is not on a node")
+    contains(a.run("actors", "--match", "session eve").err, "no actor of a@test matches; other nodes were not asked")
 
 
 @scenario
