@@ -2,11 +2,15 @@
 /* test_members.c - a store with the setting `members`, on simulated nodes that
  * crash, are cut off and lose their disks, from before the store's creation on.
  * No node may ever serve a second store, no answered write may be lost, and the
- * store must become whole without help.  For its arguments, see sim_main(). */
+ * store must become whole without help.  In some seeds the list grows
+ * meanwhile.  A backup must have all writes that were answered before it began.
+ * For its arguments, see sim_main(). */
 #include "tests/lib/check.h"
 
+#include <hardtack/args.h>
 #include <hardtack/kv.h>
 #include <stdio.h>
+#include <sys/param.h>
 
 #include "addons/store/kv/member/member.h"
 #include "addons/store/raft/member.h"
@@ -21,15 +25,17 @@
 static struct run {
     ht_sim *sim;
     unsigned members;
-    bool begun; /* until then, the nodes have no member */
+    bool begun;      /* until then, the nodes have no member */
+    unsigned listed; /* the length of the list of a node that starts now */
+    bool grows;
     bool over;
     bool lost[5]; /* its disk was wiped, and it has not been ready since */
     unsigned writes;
-    bool answered[WRITES_MAX];
-    uint64_t store; /* the id of the first store that was seen */
+    uint64_t answered[WRITES_MAX]; /* the write's revision, or 0 */
+    uint64_t store;                /* the id of the first store that was seen */
 } run;
 static struct {
-    unsigned answered, wiped_before, wiped_after;
+    unsigned answered, backups, wiped_before, wiped_after;
 } total;
 
 static ht_err write_keys(ht_actor *self, void *arg)
@@ -41,8 +47,68 @@ static ht_err write_keys(ht_actor *self, void *arg)
         char key[16];
 
         (void)snprintf(key, sizeof(key), "%u", number);
-        run.answered[number] = ht_kv_put(ht_actor_node(self), NULL, key, key,
-                                         strlen(key), NULL, NULL) == HT_OK;
+        (void)!ht_kv_put(ht_actor_node(self), NULL, key, key, strlen(key), NULL,
+                         &run.answered[number]);
+    }
+    return HT_OK;
+}
+
+static BackupPiece *ask_piece(ht_node *node, const BackupRequest *request)
+{
+    ht_args args = HT_ARGS_INIT;
+    BackupPiece *piece = NULL;
+    ht_reply reply = {0};
+
+    ht_args_message(&args, &request->base);
+    if (ht_args_call_wait(node, ht_whereis(node, "hardtack.kv"), HTI_KV_BACKUP,
+                          &args, 1000, &reply) == HT_OK) {
+        ht_reader reader = ht_reader_reply(&reply);
+
+        piece = (void *)ht_read_message(
+            &reader, &hardtack__kvlog__backup_piece__descriptor);
+    }
+    ht_reply_fini(&reply);
+    return piece;
+}
+
+/* The store is so small that the first piece has all of it. */
+static void check_backup(const BackupPiece *piece, uint64_t revision)
+{
+    struct hts_kv *copy = hts_kv_new();
+
+    HT_SIM_OK(run.sim, hts_kv_restore_begin(copy));
+    HT_SIM_OK(run.sim, hts_kv_restore_data(copy, (ht_bytes){piece->data.data,
+                                                            piece->data.len}));
+    HT_SIM_OK(run.sim, hts_kv_restore_end(copy));
+    for (unsigned i = 0; i < run.writes; i++) {
+        char key[16];
+
+        (void)snprintf(key, sizeof(key), "%u", i);
+        HT_SIM_CHECK(run.sim,
+                     run.answered[i] == 0 || run.answered[i] > revision ||
+                         hts_kv_map_find(&copy->map, key, strlen(key)) != NULL);
+    }
+    hts_kv_free(copy);
+    total.backups++;
+}
+
+/* Each backup is left open, so it also meets snapshots and the member's end. */
+static ht_err back_up(ht_actor *self, void *arg)
+{
+    BackupRequest request = HARDTACK__KVLOG__BACKUP_REQUEST__INIT;
+
+    (void)arg;
+    while (ht_sleep(self, ht_sim_random(run.sim, 4000)) == HT_OK && !run.over) {
+        BackupPiece *piece;
+
+        for (unsigned i = 0; i < run.writes; i++) {
+            request.revision = MAX(request.revision, run.answered[i]);
+        }
+        piece = ask_piece(ht_actor_node(self), &request);
+        if (piece != NULL) {
+            check_backup(piece, request.revision);
+            hardtack__kvlog__backup_piece__free_unpacked(piece, NULL);
+        }
     }
     return HT_OK;
 }
@@ -50,8 +116,13 @@ static ht_err write_keys(ht_actor *self, void *arg)
 static ht_err start(ht_node *node, void *arg)
 {
     static const ht_behavior writer = {.init = write_keys};
+    static const ht_behavior keeper = {.init = back_up};
 
     (void)arg;
+    if (run.begun) {
+        CHECK_OK(ht_spawn(
+            node, &(ht_actor_spec){.behavior = &keeper, .waits = true}, NULL));
+    }
     return run.begun
                ? ht_spawn(node,
                           &(ht_actor_spec){.behavior = &writer, .waits = true},
@@ -66,7 +137,7 @@ static ht_err configure(ht_config_file *file, unsigned node, void *arg)
     if (run.begun && node < run.members) {
         CHECK_OK(ht_config_set(file, "kv", "directory", SIM_STORE_DIRECTORY));
         CHECK_OK(ht_config_set(file, "kv", "members",
-                               run.members == 3
+                               run.listed == 3 && node < 3
                                    ? "n2@sim, n0@sim, n1@sim"
                                    : "n4@sim, n3@sim, n2@sim, n1@sim, n0@sim"));
         CHECK_OK(ht_config_set(file, "kv", "snapshot_entries", "6"));
@@ -117,7 +188,7 @@ static void wipe(unsigned node)
     for (unsigned i = 0; i < run.members; i++) {
         lost += run.lost[i] || i == node;
     }
-    if (lost <= run.members / 2) {
+    if (lost <= (run.grows ? 1 : run.members / 2)) {
         ht_sim_note(run.sim, "n%u loses its disk", node);
         sim_store_wipe(run.sim, node);
         run.lost[node] = true;
@@ -139,6 +210,12 @@ static void split(void)
     }
 }
 
+static void restart(unsigned node)
+{
+    ht_sim_kill(run.sim, node);
+    HT_SIM_OK(run.sim, ht_sim_start(run.sim, node));
+}
+
 /* The creation takes about a second, so faults come faster until it is over. */
 static void suffer(void)
 {
@@ -147,6 +224,10 @@ static void suffer(void)
 
         pass(ht_sim_random(run.sim, run.store == 0 ? 900 : 2500));
         look();
+        if (run.grows && i > 0 && i % 4 == 0) {
+            run.listed = run.members;
+            restart(i / 4 - 1);
+        }
         switch (ht_sim_random(run.sim, 9)) {
         case 0:
             wipe(0); /* it creates the store */
@@ -194,12 +275,12 @@ static bool run_seed(uint64_t seed, bool trace)
                                   .start = start,
                                   .trace = trace};
 
-    run = (struct run){.members = members};
+    run = (struct run){.members = members, .grows = seed % 6 == 0};
+    run.listed = run.grows ? 3 : members;
     CHECK_OK(ht_sim_new(&config, &run.sim));
     run.begun = true;
     for (unsigned i = 0; i <= members; i++) {
-        ht_sim_kill(run.sim, i);
-        HT_SIM_OK(run.sim, ht_sim_start(run.sim, i));
+        restart(i);
     }
     suffer();
     run.over = true;
@@ -215,7 +296,7 @@ static bool run_seed(uint64_t seed, bool trace)
         (void)snprintf(key, sizeof(key), "%u", i);
         HT_SIM_CHECK(run.sim, !run.answered[i] ||
                                   store_has(run.sim, i % members, key, key));
-        total.answered += run.answered[i];
+        total.answered += run.answered[i] != 0;
     }
     look();
     ht_sim_free(run.sim);
@@ -228,10 +309,11 @@ TEST(test_seeds)
 
     /* Which faults a seed has changes with the code. */
     while (seed < 8 ||
-           (seed < 60 && (total.wiped_before == 0 || total.wiped_after == 0))) {
+           (seed < 60 && (total.backups == 0 || total.wiped_before == 0 ||
+                          total.wiped_after == 0))) {
         CHECK(run_seed(++seed, false));
     }
-    CHECK(total.answered > 0 && total.wiped_before > 0 &&
+    CHECK(total.answered > 0 && total.backups > 0 && total.wiped_before > 0 &&
           total.wiped_after > 0);
 }
 

@@ -105,6 +105,35 @@ def bad_lists(scene):
     equal(store.creations(), 0)
 
 
+@scenario
+def a_restricted_node_has_a_store(scene):
+    """A member that waits does not use that store, and is not kept from creating its own."""
+    store = Formed(scene)
+    scene.run("cookie", "-o", scene.path("edge"))
+    with open(store.config, "a") as config:
+        config.write("[role edge]\ncookie_file = edge\n[allow edge]\nrole = edge\ntargets = join group:* scope=hardtack.kv\n")
+    first = store.launch(1, (1, 2))
+    edge = scene.node("edge", "--cookie-file", scene.path("edge"), "--kv-directory", scene.path("edge.kv"), "--kv-bootstrap",
+                      "--connect", first.address(), *FAST)
+    edge.run("kv", "put", "foreign", "yes")
+    edge.sees(first)
+    first.run("kv", "get", "foreign", "-t", "1s", code=1)
+    store.launch(2, (1, 2))
+    store.ready(1, 2)
+    contains(first.run("kv", "get", "foreign", code=1).err, "no key")
+
+
+@scenario
+def a_node_that_is_not_listed(scene):
+    """It must not look like a member without a leader, which raises an alert."""
+    store = Formed(scene)
+    member, other = store.launch(1, (1,)), store.launch(2, (1,))
+    store.ready(1, 2)
+    other.run("kv", "put", "kept", "yes")
+    equal((store.status(2)["leader"], store.status(2)["keys"]), ("n1@test", 1))
+    equal(["hardtack_store_has_leader" in node.run("status", "--json").out for node in (member, other)], [True, False])
+
+
 # ---- healing
 
 @scenario

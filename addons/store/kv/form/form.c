@@ -73,7 +73,10 @@ static const Report *describe(struct hts_kv_form *form, struct own_report *own)
     report->since = kv->since;
     if (!log.restoring) {
         report->store = kv->store != 0 ? kv->store : report->group;
-        report->unused = !report->finished && !log.has_commands;
+        /* The earliest stores have data but no id.  They must not look like a
+         * creation that has failed, whose directories are emptied. */
+        report->unused = !report->finished && !log.has_commands &&
+                         (kv->store != 0 || kv->revision == 0);
     }
     report->leads = own->status.role == HT_RAFT_LEADER;
     report->last_term = log.last_term;
@@ -397,7 +400,8 @@ ht_err hts_kv_form_new(struct hts_kv_member *member,
     form->machine.on_status = on_status;
     form->machine.on_stop = on_stop;
     member->form = form;
-    member->own.spare = !is_listed(member, ht_node_name(node));
+    member->own.listed = is_listed(member, ht_node_name(node));
+    member->own.spare = !member->own.listed;
     take_standing(form, &first);
     return HT_OK;
 }

@@ -409,7 +409,8 @@ static bool tell_other_group(const struct hts_kv_view *view,
             other->group != view->self->group) {
             return say(plan, is,
                        "%s cannot join, because its directory belongs to "
-                       "another store or another copy of this store",
+                       "another store or another copy of this store; keep one, "
+                       "and move the directories of the other aside",
                        other->node);
         }
     }

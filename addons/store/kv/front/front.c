@@ -185,14 +185,11 @@ uint8_t *hts_kv_front_message(struct hts_kv_pending_call *pending, size_t len)
 
 /* ---- the actor ----------------------------------------------------------- */
 
-/* Many nodes may share one file whose setting `members` names only a few.  The
- * others must not attract requests, unless `raft add` has made them members. */
 static ht_err announce(struct hts_kv_front *front)
 {
     ht_err err = HT_OK;
 
-    if (front->own != NULL && !front->announced &&
-        (!front->own->spare || front->own->group != 0)) {
+    if (!front->announced && hts_kv_own_counts(front->own)) {
         err = ht_group_join(front->node, HTI_KV_SCOPE, front->store,
                             ht_self(front->self));
         front->announced = err == HT_OK;

@@ -9,6 +9,7 @@
 #include <hardtack/layer.h>
 #include <hardtack/node.h>
 #include <inttypes.h>
+#include <string.h>
 
 #include "addons/store/kv/front/front.h"
 #include "addons/store/kv/member/member.h"
@@ -108,12 +109,22 @@ avoid(struct hts_kv_front *front, const char *node, const StoreId *met)
     }
 }
 
+/* A named node that knows a store keeps all others from creating one, so it
+ * must not learn of a store from a node whose word does not count. */
+static bool may_introduce(const struct hts_kv_front *front, const char *node)
+{
+    return front->own == NULL || !front->own->listed ||
+           strcmp(node, ht_node_name(front->node)) == 0 ||
+           ht_peer_is_trusted(front->node, node, front->member_name);
+}
+
 bool hts_kv_front_meet(struct hts_kv_front *front,
                        const char *node,
                        const StoreId *met)
 {
     const StoreId store = wanted(front);
-    bool ours = is_ours(&store, met);
+    bool ours =
+        is_ours(&store, met) && (store.id != 0 || may_introduce(front, node));
 
     if (ours) {
         follow(front, node, met);

@@ -12,6 +12,7 @@
 #include <string.h>
 
 #include "addons/store/kv/front/front.h"
+#include "addons/store/kv/member/member.h"
 #include "base/text/utf8.h"
 
 #define GATEWAY   "hardtack.gateway" /* an actor that each gateway has */
@@ -33,7 +34,7 @@ void hts_kv_ready_consider(struct hts_kv_front *front, bool named)
     if (hts_kv_front_is_astray(front)) {
         hts_kv_ready_set_fault(front, "this node is a member of another store");
     }
-    if (front->own != NULL || front->ready.needed ||
+    if (hts_kv_own_counts(front->own) || front->ready.needed ||
         (!named && (front->which.id == 0 ||
                     ht_ref_is_none(ht_whereis(front->node, GATEWAY))))) {
         return;

@@ -58,11 +58,22 @@ struct hts_kv_own {
      * that this one exists only because a directory was lost (visit.c). */
     _Atomic bool disowned;
     _Atomic uint64_t known; /* the id of the store that the front has met */
-    bool spare; /* the setting `members` does not name this node; it is fixed */
+    /* The setting `members` names this node, or it names only others.  Both are
+     * false without that setting, and never change. */
+    bool listed, spare;
     /* The log is a table, so this member takes every request itself.  This is
      * set before the front starts. */
     bool on_table;
 };
+
+/* Whether the node is a member, or waits to become one.  Many nodes may share a
+ * file whose setting `members` names only a few.  The others must behave like
+ * nodes without a member, unless `raft add` has added them.  own may be NULL.
+ */
+static inline bool hts_kv_own_counts(const struct hts_kv_own *own)
+{
+    return own != NULL && (!own->spare || own->group != 0);
+}
 
 struct hts_kv_member {
     struct hts_kv_room room;

@@ -176,6 +176,9 @@ static void read_store(ht_metric_rows *rows, void *arg)
 {
     const struct hts_kv_member *member = arg;
 
+    if (!hts_kv_own_counts(&member->own)) {
+        return;
+    }
     ht_metrics_row(
         rows, &member->numbers,
         (const char *[]){"store", hts_kv_store_label(member->store), NULL});
@@ -250,6 +253,9 @@ static void read_raft(ht_metric_rows *rows, void *arg)
     struct row row = {.one = 1};
     const ht_raft_status *raft = &row.raft;
 
+    if (!hts_kv_own_counts(&member->own)) {
+        return;
+    }
     ht_raft_status_get(member->shown, &row.raft);
     row.up = raft->failed[0] == '\0';
     row.leads = raft->role == HT_RAFT_LEADER;
