@@ -408,9 +408,9 @@ static bool tell_other_group(const struct hts_kv_view *view,
         if (other != NULL && other->group != 0 &&
             other->group != view->self->group) {
             return say(plan, is,
-                       "%s cannot join, because its directory belongs to "
-                       "another store or another copy of this store; keep one, "
-                       "and move the directories of the other aside",
+                       "%s and this node have different stores, or different "
+                       "copies of one store; keep one, and move the "
+                       "directories of the other aside",
                        other->node);
         }
     }
@@ -455,11 +455,18 @@ static void tell(const struct hts_kv_view *view, struct hts_kv_plan *plan)
 
     if (!is_blank(self) && tally.lost > 0 &&
         tally.voters - tally.lost <= tally.voters / 2) {
-        (void)say(
-            plan, joins || !self->finished ? HTI_KV_WAITING : HTI_KV_WARNED,
-            "%zu of %zu members have lost their directories, so the store "
-            "cannot heal itself; " LOST_MAJORITY,
-            tally.lost, tally.voters);
+        enum hts_kv_standing is =
+            joins || !self->finished ? HTI_KV_WAITING : HTI_KV_WARNED;
+
+        /* If the others have been restored, the steps for a lost majority would
+         * replace their store with this outdated one. */
+        if (!tell_other_group(view, is, plan)) {
+            (void)say(
+                plan, is,
+                "%zu of %zu members have lost their directories, so the store "
+                "cannot heal itself; " LOST_MAJORITY,
+                tally.lost, tally.voters);
+        }
         return;
     }
     if (tell_unfinished(view, plan) ||
