@@ -251,6 +251,9 @@ static ht_err make_cluster(struct hti_server *server, struct hti_keyring *keys)
     };
 
     connection_string(server, text, sizeof(text));
+    if (server->port != 0 && !s->c.hidden) {
+        snprintf(server->advertised, sizeof(server->advertised), "%s", text);
+    }
     return hti_cluster_new(server->node, &config, server->platform.io,
                            server->platform.arg, &server->cluster);
 }
@@ -470,6 +473,7 @@ static void server_free(struct hti_server *server)
      * function that wakes one. */
     hti_resolver_free(server->resolver);
     hti_lan_free(server->lan);
+    hti_list_fini(&server->stored);
     for (size_t i = 0; i < server->listeners_count; i++) {
         hti_listener_close(&server->listeners[i]);
     }

@@ -225,6 +225,7 @@ static ht_err start_manager(ht_node *node, const ht_entity_config *config)
                                 .arg = manager,
                                 .mailbox_messages_max = 65536,
                                 .mailbox_bytes_max = 64u << 20};
+    const char *store;
     ht_err err;
 
     if (manager == NULL) {
@@ -235,11 +236,13 @@ static ht_err start_manager(ht_node *node, const ht_entity_config *config)
     manager->pieces_from = HTE_PIECES_FROM;
     manager->config = config != NULL ? *config : (ht_entity_config){0};
     err = configure(manager);
+    store = manager->config.alone ? NULL : manager->config.store;
     err = err == HT_OK ? ht_spawn(node, &spec, NULL) : err;
     if (err != HT_OK) {
         manager_free(manager);
+        return err;
     }
-    return err;
+    return store != NULL ? hte_assigned_start(node, store) : HT_OK;
 }
 
 /* A subprocess uses the manager and the settings of its parent. */
@@ -395,6 +398,14 @@ ht_err ht_entity_host(ht_node *node, const ht_entity_type *type)
     if (type->storage != NULL && hte_is_assigned(node, type->actor.name)) {
         return hti_invalid(node, "ht_entity_type",
                            "the type " HTE_ASSIGNED_TEXT);
+    }
+    if (type->storage == NULL && !ht_is_subprocess(node) &&
+        hte_needs_storage(node, type->actor.name)) {
+        char why[256];
+
+        (void)snprintf(why, sizeof(why), "the type %s " HTE_UNASSIGNED_TEXT,
+                       type->actor.name);
+        return hti_invalid(node, "ht_entity_type", why);
     }
     spec = *type;
     if (spec.waiting_max == 0) {

@@ -425,6 +425,20 @@ HT_API const char *ht_node_cluster(const ht_node *node);
  */
 HT_API bool
 ht_peer_is_trusted(ht_node *node, const char *peer, const char *actor);
+/**
+ * Returns NULL until the node dials the address `store:`.  From then on it
+ * returns the address that the node advertises, or "" if it has none.  The
+ * string lives as long as the node.  Any thread may call this function.
+ */
+HT_API const char *ht_store_source_address(ht_node *node);
+/**
+ * Sets the list for which the address `store:` stands.  The addresses are
+ * copied, and those that are not HOST:PORT are left out.  After HT_ENOMEM the
+ * old list stays.  Any thread may call this function.
+ */
+HT_API ht_err ht_store_source_set(ht_node *node,
+                                  const char *const *addresses,
+                                  size_t count);
 
 /* ---- what a simulation replaces ----------------------------------------- */
 

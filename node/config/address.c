@@ -159,8 +159,11 @@ ht_err hti_address_parse(const char *text,
     if (strcmp(text, "lan:") == 0) {
         return parse_source(HTI_SOURCE_LAN, "", ret_address, ret_why);
     }
+    if (strcmp(text, "store:") == 0) {
+        return parse_source(HTI_SOURCE_STORE, "", ret_address, ret_why);
+    }
     *ret_why = "expected host:port, [v6]:port, unix:/path, srv:name, "
-               "file:/path or lan:";
+               "file:/path, lan: or store:";
     if (colon == NULL || colon == text) {
         return HT_EINVAL;
     }

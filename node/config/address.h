@@ -2,9 +2,9 @@
 /* address.h - parses the addresses that a node can dial.
  *
  * The forms host:port, [v6]:port, unix:/path and erlang:name@host[:port] name
- * one node.  The forms srv:NAME, file:/path and lan: name a source from which a
- * list of addresses is read: DNS SRV records, a file, and the announcements of
- * nodes on the local network. */
+ * one node.  The forms srv:NAME, file:/path, lan: and store: name a source from
+ * which a list of addresses is read: DNS SRV records, a file, the announcements
+ * of nodes on the local network, and a store in PostgreSQL. */
 #ifndef HTI_NODE_CONFIG_ADDRESS_H
 #define HTI_NODE_CONFIG_ADDRESS_H
 
@@ -17,10 +17,11 @@
 #define HTI_UNIX_PREFIX      "unix:"
 
 enum hti_source {
-    HTI_SOURCE_NONE, /* one IP address or host name */
-    HTI_SOURCE_SRV,  /* the SRV records of a name */
-    HTI_SOURCE_FILE, /* the lines of a file */
-    HTI_SOURCE_LAN,  /* the nodes that are heard on the local network */
+    HTI_SOURCE_NONE,  /* one IP address or host name */
+    HTI_SOURCE_SRV,   /* the SRV records of a name */
+    HTI_SOURCE_FILE,  /* the lines of a file */
+    HTI_SOURCE_LAN,   /* the nodes that are heard on the local network */
+    HTI_SOURCE_STORE, /* what ht_store_source_set() has listed */
 };
 
 struct hti_address {

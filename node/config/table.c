@@ -537,7 +537,8 @@ const ht_setting hti_peer_settings[] = {
          "its addresses is a peer.  So one name may stand for a whole "
          "cluster, this node included.  The same is true of srv:NAME, for "
          "the SRV records of a name; file:/PATH, for a file with one "
-         "address a line; and lan:, for the nodes on the local network.  "
+         "address a line; lan:, for the nodes on the local network; and "
+         "store:, for the nodes that keep their store in the same PostgreSQL.  "
          "They are read again and again.  An Erlang node is erlang:NAME@HOST, "
          "or without a port mapper erlang:NAME@HOST:PORT."},
     {.name = "name",

@@ -275,7 +275,8 @@ ht_err hti_list_read(const struct hti_address *from, struct hti_list *ret_list)
     case HTI_SOURCE_FILE:
         return read_file(from->host, ret_list);
     case HTI_SOURCE_LAN:
-        return HT_EINVAL; /* lan.h */
+    case HTI_SOURCE_STORE:
+        return HT_EINVAL; /* the dialer reads these without a thread */
     }
     return read_host(from->host, from->port, ret_list);
 }

@@ -279,9 +279,9 @@ static void looked_up(void *arg, ht_err err, const struct hti_list *list)
         .addresses = list->addresses,
         .count = list->count,
         .host = source == HTI_SOURCE_NONE ? d->address.host : NULL,
-        .again_ms = source == HTI_SOURCE_FILE || source == HTI_SOURCE_LAN
-                        ? HERE_AGAIN_MS
-                        : LOOKUP_AGAIN_MS,
+        .again_ms = source == HTI_SOURCE_NONE || source == HTI_SOURCE_SRV
+                        ? LOOKUP_AGAIN_MS
+                        : HERE_AGAIN_MS,
     };
 
     d->lookup = NULL;
@@ -310,6 +310,24 @@ static void look_around(struct hti_dialer *d)
     pthread_mutex_unlock(&server->lock);
     hti_keyring_unref(keys);
     looked_up(d, err, &list);
+    hti_list_fini(&list);
+}
+
+static void look_in_store(struct hti_dialer *d)
+{
+    static const struct hti_list none = {
+        .why = "the store lists no address yet; store: needs the setting "
+               "postgres in [kv]"};
+    struct hti_server *server = d->server;
+    struct hti_list list = {0};
+    ht_err err;
+
+    server->dials_store = true;
+    pthread_mutex_lock(&server->lock);
+    err = server->stored.count > 0 ? hti_list_copy(&list, &server->stored)
+                                   : HT_ERESOLVE;
+    pthread_mutex_unlock(&server->lock);
+    looked_up(d, err, err == HT_OK ? &list : &none);
     hti_list_fini(&list);
 }
 
@@ -366,6 +384,10 @@ static void begin(struct hti_task *task)
     }
     if (d->address.source == HTI_SOURCE_LAN) {
         look_around(d);
+        return;
+    }
+    if (d->address.source == HTI_SOURCE_STORE) {
+        look_in_store(d);
         return;
     }
     err = hti_lookup_start(d->server->resolver, &d->address,

@@ -113,3 +113,41 @@ uint64_t ht_node_incarnation(const ht_node *node)
 {
     return hti_server_of(node)->incarnation;
 }
+
+const char *ht_store_source_address(ht_node *node)
+{
+    const struct hti_server *server = hti_server_of(node);
+
+    return server->dials_store ? server->advertised : NULL;
+}
+
+/* Whoever writes a key must not make the node open a file or a Unix socket. */
+static bool is_host_and_port(const char *text)
+{
+    struct hti_address address;
+    const char *why;
+
+    return hti_address_parse(text, &address, &why) == HT_OK &&
+           address.source == HTI_SOURCE_NONE && !address.is_unix &&
+           !address.is_erlang;
+}
+
+ht_err
+ht_store_source_set(ht_node *node, const char *const *addresses, size_t count)
+{
+    struct hti_server *server = hti_server_of(node);
+    struct hti_list list = {0};
+
+    for (size_t i = 0; i < count; i++) {
+        if (is_host_and_port(addresses[i]) &&
+            hti_list_add(&list, addresses[i]) != HT_OK) {
+            hti_list_fini(&list);
+            return HT_ENOMEM;
+        }
+    }
+    pthread_mutex_lock(&server->lock);
+    hti_list_fini(&server->stored);
+    server->stored = list;
+    pthread_mutex_unlock(&server->lock);
+    return HT_OK;
+}

@@ -80,6 +80,7 @@ struct hti_server {
     struct hti_listener *listeners;
     size_t listeners_count;
     int port; /* the first TCP listener's; 0: none */
+    char advertised[HTI_ADDRESS_TEXT_MAX]; /* "": the node cannot be dialled */
 
     int erlang_port;       /* 0: none */
     struct hti_epmd *epmd; /* its registration, or NULL */
@@ -89,12 +90,14 @@ struct hti_server {
     struct hti_child *child; /* NULL unless this process is a subprocess */
     struct hti_unauthenticated unauthenticated;
 
-    /* Protects tls, lan, faults and log limits; used with changed. */
+    /* Protects tls, lan, stored, faults and log limits; used with changed. */
     pthread_mutex_t lock;
     pthread_cond_t changed;
     uint64_t changes;
     struct hti_tls *tls;
-    struct hti_lan *lan;            /* NULL: not used yet */
+    struct hti_lan *lan;    /* NULL: not used yet */
+    struct hti_list stored; /* what the address store: stands for */
+    _Atomic bool dials_store;
     SLIST_HEAD(, hti_fault) faults; /* see fault.c */
     uint64_t
         rekey_bytes; /* 0: the default; tests set it before the first dial */

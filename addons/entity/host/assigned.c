@@ -4,11 +4,13 @@
 #include "addons/entity/host/assigned.h"
 
 #include "addons/entity/placement/placement.h"
+#include "addons/store/kv/request/client.h"
 #include "base/report/invalid.h"
 
 /* The manager gets one more name for each assigned type, so that any thread can
  * find out at once whether a type is assigned. */
 #define PREFIX    HT_ENTITIES ".assigned."
+#define REQUIRED  HT_ENTITIES ".storage-required"
 #define REMIND_MS 600000
 
 struct assigning {
@@ -34,6 +36,22 @@ bool hte_is_assigned(ht_node *node, const char *type)
 
     (void)snprintf(name, sizeof(name), PREFIX "%s", type);
     return !ht_ref_is_none(ht_whereis(node, name));
+}
+
+ht_err hte_assigned_start(ht_node *node, const char *store)
+{
+    char name[sizeof(HTI_KV_ON_TABLE) + HTE_TYPE_MAX];
+
+    (void)snprintf(name, sizeof(name), HTI_KV_ON_TABLE "%s", store);
+    return ht_ref_is_none(ht_whereis(node, name))
+               ? HT_OK
+               : ht_register(node, REQUIRED, ht_whereis(node, HT_ENTITIES));
+}
+
+bool hte_needs_storage(ht_node *node, const char *type)
+{
+    return !ht_ref_is_none(ht_whereis(node, REQUIRED)) &&
+           !hte_is_assigned(node, type);
 }
 
 /* If the type cannot be made, its hosting fails too, and says so. */

@@ -3,7 +3,7 @@
  * ht_entity_assign(), and not their code.  Such a storage runs in the node,
  * also if the type's code runs in a subprocess.
  *
- * Thread: the manager's actor, but any thread for the first two functions. */
+ * Thread: the manager's actor, but any thread for the first four functions. */
 #ifndef HTE_ENTITY_HOST_ASSIGNED_H
 #define HTE_ENTITY_HOST_ASSIGNED_H
 
@@ -12,11 +12,20 @@
 
 #define HTE_ASSIGNED_TEXT                                                      \
     "has a storage in its code, but the node's configuration gives it one too"
+#define HTE_UNASSIGNED_TEXT                                                    \
+    "needs a storage, because the store is in PostgreSQL; add it to types in " \
+    "[postgres]"
 
 /* Returns NULL if the storage is valid or NULL, and otherwise the reason. */
 const char *hte_why_invalid_storage(const ht_entity_storage *s);
 /* Returns whether ht_entity_assign() was called for the type with this name. */
 bool hte_is_assigned(ht_node *node, const char *type);
+/* Makes the node refuse types without a storage, if that store's log is a
+ * table. States in such a store would pass through one row, and fill each
+ * node's memory. */
+HT_MUSTUSE ht_err hte_assigned_start(ht_node *node, const char *store);
+/* Returns whether the type is refused unless its code has a storage. */
+bool hte_needs_storage(ht_node *node, const char *type);
 
 /* Returns whether the type's storage is a part of the type's code. */
 static inline bool hte_code_has_storage(const struct hte_type *type)

@@ -170,7 +170,7 @@ static void end_actor(ht_node *node, ht_ref actor, const atomic_bool *running)
 
 bool hts_kv_table_is_up(const ht_kv *kv)
 {
-    return kv->table.log.numbers.up;
+    return kv->table.log.numbers.up && kv->table.rivals.unrivalled;
 }
 
 void ht_kv_free(ht_kv *kv)

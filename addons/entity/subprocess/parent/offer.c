@@ -125,6 +125,12 @@ static bool check(const struct hte_offer *offer)
         hte_process_fail(process, "the type %s " HTE_ASSIGNED_TEXT, type->name);
         return false;
     }
+    if (!offer->is.storage.own &&
+        hte_needs_storage(process->manager->node, offer->name)) {
+        hte_process_fail(process, "the type %s " HTE_UNASSIGNED_TEXT,
+                         offer->name);
+        return false;
+    }
     if (type == NULL || !type->hosted) {
         return true;
     }

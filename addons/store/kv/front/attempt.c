@@ -25,6 +25,9 @@ static const char *why_not_done(const struct hts_kv_pending_call *pending)
     if (pending->denied) {
         return "the access rules of a member have refused this node";
     }
+    if (pending->front->own != NULL && pending->front->own->on_table) {
+        return "this node cannot use its store in PostgreSQL; see its log";
+    }
     return pending->other_store ? "there is another store of that name; this "
                                   "node has used one that is not seen now"
                                 : "no leader was found in time";
@@ -337,11 +340,11 @@ void hts_kv_front_tell_all(struct hts_kv_pending_call *pending)
     struct hts_kv_front *front = pending->front;
     ht_bytes message =
         hts_kv_front_address(&front->which, pending->bytes, pending->len);
-    ht_ref refs[HT_RAFT_MEMBERS_MAX];
+    ht_ref refs[HTI_KV_MEMBERS_MAX];
     size_t count = ht_group_members(front->node, HTI_KV_SCOPE, front->store,
-                                    refs, HT_RAFT_MEMBERS_MAX);
+                                    refs, HTI_KV_MEMBERS_MAX);
 
-    for (size_t i = 0; i < count && i < HT_RAFT_MEMBERS_MAX; i++) {
+    for (size_t i = 0; i < count && i < HTI_KV_MEMBERS_MAX; i++) {
         if (ht_cast_name(front->node, ht_ref_node_name(front->node, refs[i]),
                          front->member_name, HTI_KV_ASK, message.data,
                          message.len) != HT_OK) {

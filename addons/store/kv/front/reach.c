@@ -36,16 +36,16 @@ static ht_err ask_members(ht_actor *self,
                           void *arg,
                           ht_call_id *ret_call)
 {
-    ht_ref refs[HT_RAFT_MEMBERS_MAX];
+    ht_ref refs[HTI_KV_MEMBERS_MAX];
     size_t count = ht_group_members(ht_actor_node(self), HTI_KV_SCOPE, store,
-                                    refs, HT_RAFT_MEMBERS_MAX);
+                                    refs, HTI_KV_MEMBERS_MAX);
     ht_dest to = {.refs = refs,
                   .all = true,
                   .timeout_ms = question->further ? 2 * ANSWER_MS : ANSWER_MS};
     ht_args args = HT_ARGS_INIT;
     ht_err err;
 
-    for (size_t i = 0; i < count && i < HT_RAFT_MEMBERS_MAX; i++) {
+    for (size_t i = 0; i < count && i < HTI_KV_MEMBERS_MAX; i++) {
         if (refs[i].node != ht_self(self).node) {
             refs[to.refs_count++] = refs[i];
         }

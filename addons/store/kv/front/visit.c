@@ -128,6 +128,9 @@ void hts_kv_front_visit(struct hts_kv_front *front, const char *node)
     bool decided =
         front->which.id != 0 || (front->own != NULL && front->own->group != 0);
 
+    if (front->own != NULL && front->own->on_table) {
+        return; /* its member compares the stores (table/rivals.h) */
+    }
     if (decided && node[0] != '\0' &&
         strcmp(node, ht_node_name(front->node)) != 0) {
         ask(front, node, HARDTACK__KVLOG__ASK__WHAT_MEET, on_met);

@@ -11,8 +11,13 @@
 
 /* The name of the default store. */
 #define HTI_KV_STORE "kv"
-/* The front of each node that has a Raft member joins a group in this scope. */
+/* The front of each node that has a member joins a group in this scope. */
 #define HTI_KV_SCOPE "hardtack.kv"
+/* At most so many of that group are considered.  On PostgreSQL every node is a
+ * member, so this is more than a Raft group can have. */
+#define HTI_KV_MEMBERS_MAX 128u
+/* A member whose log is a table has this prefix and its store as a name too. */
+#define HTI_KV_ON_TABLE "hardtack.on-table."
 /* The actor that manages a node's global names. */
 #define HTI_KV_NAMES "hardtack.names"
 /* The help text of a metric that both the front and the member count. */

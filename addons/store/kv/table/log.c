@@ -276,6 +276,7 @@ static ht_err load(struct hts_table_log *log, const struct row *row)
     if (err == HT_OK) {
         log->numbers.applied = log->numbers.saved = log->head = row->numbers[0];
         log->applied_id = row->numbers[1];
+        log->created_ms = row->numbers[2];
         log->unsaved_bytes = 0;
         log->phase = HTI_KV_TABLE_OPENING;
     }
@@ -291,6 +292,14 @@ static void on_own_entry(struct hts_table_log *log)
         (log->numbers.applied >= log->numbers.saved + log->save_entries ||
          log->unsaved_bytes >= log->save_bytes);
     log->own_id = 0;
+    /* A member that has fallen behind the log's beginning has no anchor by
+     * which it could notice a loss.  Its front would refuse this state for
+     * ever. */
+    if (log->member->kv->since < log->seen_since ||
+        log->member->kv->revision + 1 < log->seen) {
+        log->lost = log->seen;
+        return;
+    }
     log->lost = 0;
     log->phase = HTI_KV_TABLE_SERVING;
     log->member->of_group = true;
@@ -419,10 +428,12 @@ follow(struct hts_table_log *log, const struct row *head, ht_reader *rows)
         hts_table_log_fail(log, "an entry that was appended is not in the log");
         return HT_OK;
     }
-    log->must_tick = own_before == 0 && head->numbers[3] >= TICK_MS &&
+    log->must_tick = own_before == 0 && !log->member->withdrawn &&
+                     head->numbers[3] >= TICK_MS &&
                      hts_kv_due_ms(log->member->kv) != UINT64_MAX;
     if (log->phase == HTI_KV_TABLE_SERVING) {
         log->seen = log->member->kv->revision + 1;
+        log->seen_since = log->member->kv->since;
         log->numbers.up = true;
         log->why[0] = '\0';
     }
@@ -437,6 +448,7 @@ void hts_table_log_take(struct hts_table_log *log, ht_bytes rows)
     struct row first;
 
     log->call = NULL;
+    log->heard_ms = log->now_ms;
     log->due_ms = log->now_ms + POLL_MS;
     if (read_row(&reader, &first)) {
         err = log->phase == HTI_KV_TABLE_LOADING ? load(log, &first)
@@ -516,6 +528,11 @@ const struct hts_kv_log_ops hts_table_log_ops = {
     .leader = leader,
     .status_get = status_get,
 };
+
+void hts_table_member_name(const char *store, char ret[80])
+{
+    (void)snprintf(ret, 80, "hardtack.raft.%s", store);
+}
 
 void hts_table_log_init(struct hts_table_log *log,
                         struct hts_kv_member *member,

@@ -36,8 +36,11 @@ struct hts_table_log {
     uint64_t applied_id; /* with numbers.applied, this is the anchor */
     uint64_t head;       /* the last entry, as far as it is known */
     uint64_t unsaved_bytes;
-    uint64_t seen; /* above all revisions that this member has served */
-    uint64_t lost; /* for the opening entry; see command.proto */
+    uint64_t created_ms; /* the wall time at which the log was created */
+    uint64_t heard_ms;   /* when the last reply arrived */
+    uint64_t seen;       /* above all revisions that this member has served */
+    uint64_t seen_since; /* of the state that it has served last */
+    uint64_t lost;       /* for the opening entry; see command.proto */
 
     const char *call; /* the one that is under way, or NULL */
     uint64_t due_ms;  /* of the next call, unless there is a reason before */
@@ -57,6 +60,9 @@ struct hts_table_log {
 
 /* The argument of these functions is a struct hts_table_log. */
 extern const struct hts_kv_log_ops hts_table_log_ops;
+
+/* Writes the name of the member's actor, which a Raft member has too. */
+void hts_table_member_name(const char *store, char ret[80]);
 
 /* config has all defaults. */
 void hts_table_log_init(struct hts_table_log *log,

@@ -75,16 +75,11 @@ static void read_metrics(ht_metric_rows *rows, void *arg)
                        "store", hts_kv_store_label(log->member->store), NULL});
 }
 
-static void name_member(const char *store, char ret[80])
-{
-    (void)snprintf(ret, 80, "hardtack.raft.%s", store);
-}
-
 static void set_fault(const struct hts_kv_member *member, const char *why)
 {
     char name[80];
 
-    name_member(member->store, name);
+    hts_table_member_name(member->store, name);
     ht_node_set_fault(member->node, name, why);
 }
 
@@ -157,6 +152,10 @@ static void on_reply(ht_actor *self, const ht_reply *reply, void *arg)
     }
     hts_kv_member_publish(table->log.member);
     report(table, was_up);
+    if (table->log.numbers.up) {
+        hts_table_rivals_update(&table->rivals);
+        hts_table_addresses_update(&table->addresses, table->log.member);
+    }
     arm(table);
 }
 
@@ -193,6 +192,8 @@ static ht_err handle(ht_actor *self, const ht_msg *msg, ht_call call)
         (void)ht_reply_error(self, call, HT_EFAILED,
                              "this store is kept in PostgreSQL, and has no "
                              "Raft group; see `hardtack kv status`");
+    } else if (strcmp(ht_msg_variant(msg), HTI_KV_CLAIM) == 0) {
+        hts_table_rivals_answer(&table->rivals, call);
     } else {
         err = hts_kv_machine.on_message(table->log.member, self, msg, call);
     }
@@ -209,6 +210,8 @@ static ht_err on_event(ht_actor *self, const ht_event *event)
         event->u.timer.timer.id == table->timer.id) {
         table->timer.id = 0;
         call_driver(table);
+    } else if (event->kind == HT_EVENT_GROUP) {
+        table->rivals.due_ms = 0;
     } else {
         err = hts_kv_machine.on_event(table->log.member, self, event);
     }
@@ -224,6 +227,8 @@ static ht_err init(ht_actor *self, void *arg)
 
     ht_set_state(self, table);
     hts_kv_member_start(member, &hts_table_log_ops, &table->log, self);
+    err = err == HT_OK ? ht_group_monitor(self, HTI_KV_SCOPE, member->store)
+                       : err;
     if (err == HT_OK) {
         err = ht_metrics_add(member->node, metrics,
                              sizeof(metrics) / sizeof(metrics[0]), read_metrics,
@@ -246,6 +251,7 @@ static void terminate(ht_actor *self, const ht_exit *why)
     hts_kv_machine.on_stop(member);
     ht_metrics_remove(member->node, &table->log);
     set_fault(member, NULL);
+    hts_table_rivals_fini(&table->rivals);
     table->running = false;
 }
 
@@ -258,16 +264,20 @@ ht_err hts_table_start(struct hts_table *table,
                                          .handle = handle,
                                          .on_event = on_event,
                                          .terminate = terminate};
-    char name[80];
+    char name[sizeof(HTI_KV_ON_TABLE) + sizeof(member->store)];
     const ht_actor_spec spec = {.name = name,
                                 .behavior = &behavior,
                                 .arg = table,
                                 .system = true,
                                 .mailbox_messages_max = 65536,
                                 .mailbox_bytes_max = 64u << 20};
+    ht_err err;
 
-    name_member(member->store, name);
+    hts_table_member_name(member->store, name);
     member->own.on_table = true;
     hts_table_log_init(&table->log, member, config);
-    return ht_spawn(node, &spec, &table->ref);
+    table->rivals.log = &table->log;
+    err = ht_spawn(node, &spec, &table->ref);
+    (void)snprintf(name, sizeof(name), HTI_KV_ON_TABLE "%s", member->store);
+    return err == HT_OK ? ht_register(node, name, table->ref) : err;
 }

@@ -6,14 +6,17 @@
 #ifndef HTI_KV_TABLE_TABLE_H
 #define HTI_KV_TABLE_TABLE_H
 
-#include "addons/store/kv/table/log.h"
+#include "addons/store/kv/table/addresses.h"
+#include "addons/store/kv/table/rivals.h"
 
 struct hts_table {
     struct hts_table_log log;
+    struct hts_table_rivals rivals;
     ht_ref ref; /* of the actor */
     atomic_bool running;
 
     /* These belong to the actor. */
+    struct hts_table_addresses addresses;
     ht_timer_id timer;
     uint64_t timer_ms;
     bool has_driver;  /* it has answered once */
