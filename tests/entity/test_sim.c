@@ -11,6 +11,8 @@
  * Some posts have limits, and a handler that fails at first.  Of such a post,
  * either the entry or that of its `otherwise` must be written, and never both.
  *
+ * In every seventh seed, the store's log is a table of a database.
+ *
  * In some seeds the store or the other storage goes back to a backup while
  * hosts run.  What was answered between backup and restore must then be gone,
  * and everything before and after must hold as usual. */
@@ -342,6 +344,8 @@ static void fault(void)
         storage_fault(node);
     } else if (kind == 12) {
         set_clock(node);
+    } else if (world.on_table) {
+        sim_table_fault();
     } else if (world.whole != NULL) {
         ht_sim_slow_disk(world.whole, node, below(2) * below(1500));
     } else if (kind == 7) {
@@ -391,7 +395,10 @@ static void choose_world(uint64_t seed, bool trace)
     /* Seeds 11 to 19, 41 to 49 and so on have a restore, unless they are calm.
      */
     run.restores = seed / 10 % 3 == 1 && !run.calm;
-    if (seed % 10 == 2 || (run.restores && seed % 2 == 0)) {
+    if (seed % 7 == 0) {
+        world_new_on_table(
+            &(struct sim_options){.seed = seed, .nodes = 4, .trace = trace});
+    } else if (seed % 10 == 2 || (run.restores && seed % 2 == 0)) {
         world_new_whole(&(struct sim_options){
             .seed = seed, .nodes = run.restores ? 5 : 4, .trace = trace});
     } else {
@@ -400,7 +407,7 @@ static void choose_world(uint64_t seed, bool trace)
     }
     world.delay_ms = below(30);
     world.hurry = below(25);
-    world.type.storage = below(2) ? &way_storage : NULL;
+    world.type.storage = world.on_table || below(2) ? &way_storage : NULL;
     world.type.idle_ms = below(2) ? 0 : 1 + below(500);
     world.type.interleave = below(4) == 0;
     world.type.confirm = below(4) == 0;
@@ -418,12 +425,15 @@ static void choose_world(uint64_t seed, bool trace)
         run.stale = world.stale_reads > 0 && world.type.storage != NULL;
     }
     if (run.restores) {
-        bool in_store = world.whole != NULL && below(4) != 0;
+        bool in_store = world.whole != NULL && !world.on_table && below(4) != 0;
 
         world.type.storage = in_store ? NULL : &way_storage;
         run.loses = in_store || world.whole == NULL;
         run.stale = false;
         world.stale_reads = 0;
+    }
+    if (world.on_table) {
+        sim_table_set_mishaps(world.mishaps);
     }
     world.has_generation = run.restores || seed % 4 == 3;
     /* Seeds 6 to 10, 16 to 20 and so on run the diaries in subprocesses. */
@@ -486,6 +496,9 @@ static void settle(void)
 
     world.mishaps = world.silences = world.false_exists = world.stale_reads = 0;
     world.record_faults = 0;
+    if (world.on_table) {
+        sim_table_heal();
+    }
     /* A post that was made by a clock that was ahead is due only then. */
     for (unsigned i = 0; i < sim_nodes(world.sim); i++) {
         world.sim->nodes[i].wall_ms = TODAY_MS + DAY_MS;
@@ -708,6 +721,13 @@ TEST(test_seeds_with_a_restore)
         CHECK(run_seed(seeds[i], false));
     }
     CHECK(total.undone > 0);
+}
+
+/* The second seed has a restore, and the third is calm. */
+TEST(test_seeds_on_a_table)
+{
+    CHECK(run_seed(7, false) && run_seed(14, false) && run_seed(35, false));
+    CHECK(sim_table_totals.lost_replies > 0 && sim_table_totals.gone_back > 0);
 }
 
 static void sum_up(void)

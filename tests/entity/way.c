@@ -620,6 +620,9 @@ static struct hts_kv *newest(void)
     struct hts_kv *state = kv;
 
     for (unsigned i = 0; world.whole != NULL && i < sim_nodes(world.sim); i++) {
+        struct hts_kv *copy = world.on_table ? sim_table_state(i) : NULL;
+
+        state = copy != NULL && copy->revision > state->revision ? copy : state;
         ht_raft_each(world_node(i), take_if_newer, &state);
     }
     return state;

@@ -102,6 +102,17 @@ void world_new_whole(const struct sim_options *options)
     world_init(&whole->sim, whole);
 }
 
+void world_new_on_table(const struct sim_options *options)
+{
+    ht_sim *whole = sim_table_new((ht_sim_config){.seed = options->seed,
+                                                  .nodes = options->nodes,
+                                                  .members = options->nodes - 1,
+                                                  .trace = options->trace});
+
+    world_init(&whole->sim, whole);
+    world.on_table = true;
+}
+
 void world_start(void)
 {
     if (world.whole == NULL) {
@@ -121,7 +132,7 @@ bool world_free(void)
         sim_backup_free(world.backup);
     }
     if (world.whole != NULL) {
-        ht_sim_free(world.whole);
+        (world.on_table ? sim_table_free : ht_sim_free)(world.whole);
     } else {
         sim_free(world.sim);
     }
@@ -133,19 +144,32 @@ void world_restart(unsigned i)
 {
     if (world_node(i) == NULL) {
         world.nodes[i].manager = NULL;
-        sim_restart(world.sim, i);
+        if (world.on_table) {
+            must(ht_sim_start(world.whole, i));
+        } else {
+            sim_restart(world.sim, i);
+        }
         start(i);
     }
 }
 
 void world_back_up_store(void)
 {
-    world.backup = sim_store_backup(world.whole);
+    if (world.on_table) {
+        sim_table_back_up();
+    } else {
+        world.backup = sim_store_backup(world.whole);
+    }
 }
 
 /* The restore starts every node that is down, but without its entities. */
 void world_restore_store(void)
 {
+    if (world.on_table) {
+        sim_table_restore();
+        world.unsure_ms = sim_now(world.sim) + 3000; /* a lease */
+        return;
+    }
     for (unsigned i = 0; i < sim_nodes(world.sim); i++) {
         if (i < world.whole->config.members || world_node(i) == NULL) {
             ht_sim_kill(world.whole, i);

@@ -14,6 +14,7 @@
 #include "addons/entity/subprocess/agent/wire.h"
 #include "tests/entity/diary.pb-c.h"
 #include "tests/sim/sim_internal.h"
+#include "tests/sim/sim_table.h"
 
 typedef Diary__Deed Deed;
 typedef Diary__Book Book;
@@ -27,6 +28,7 @@ typedef Diary__Book Book;
 struct world {
     struct sim *sim;
     ht_sim *whole; /* NULL: the store is behind the way */
+    bool on_table; /* the whole store's log is in sim_table.h */
     /* Of nodes that start from now on. */
     ht_entity_config config;
     ht_entity_type type;
@@ -91,6 +93,8 @@ extern struct world world;
 void world_new(const struct sim_options *options);
 /* With every fourth seed, the store has the setting `members`. */
 void world_new_whole(const struct sim_options *options);
+/* All nodes but the last have the database.  The type needs way_storage. */
+void world_new_on_table(const struct sim_options *options);
 void world_start(void);
 /* Returns whether nothing was violated. */
 bool world_free(void);
@@ -100,8 +104,8 @@ void world_restart(unsigned i);  /* if it is down */
 /* Tells it to leave, and returns whether it has. */
 bool world_leave(unsigned i);
 void world_check_owners(void);
-/* These two make a whole store go back to an earlier state.  Its members are
- * restarted, and the other nodes keep running. */
+/* These two make a whole store go back to an earlier state.  Its Raft members
+ * are restarted, and the other nodes keep running. */
 void world_back_up_store(void);
 void world_restore_store(void);
 /* The node that the store names for an entity; SIM_NOBODY: none. */

@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* test_store.c - the whole store on simulated nodes: fronts, members, links and
  * disks.  Clients on all nodes read and write under faults, and what they have
- * seen must be linearizable.  In half of the seeds, the store has the setting
- * `members`.  For its arguments, see sim_main(). */
+ * seen must be linearizable.  In a third of the seeds, the log is a table of a
+ * database.  In half of the others, the store has the setting `members`.  For
+ * its arguments, see sim_main(). */
 #include "tests/lib/check.h"
 
 #include <hardtack/kv.h>
@@ -10,6 +11,7 @@
 #include "tests/sim/kv_linear.h"
 #include "tests/sim/sim.h"
 #include "tests/sim/sim_faults.h"
+#include "tests/sim/sim_table.h"
 
 #define NODES   4
 #define MEMBERS 3
@@ -20,7 +22,7 @@ static struct run {
     struct linear_op ops[KEYS][LINEAR_OPS_MAX];
     size_t count[KEYS];
     uint64_t moment;
-    bool over;
+    bool over, on_table;
 } run;
 static uint64_t answered, unanswered, signature;
 
@@ -109,11 +111,17 @@ static void suffer(ht_sim *sim, uint64_t seed)
         }
         ht_sim_run(sim, ht_sim_random(sim, 3000));
         ht_sim_fault(sim, HT_FAULT_ANY);
+        if (run.on_table) {
+            sim_table_fault();
+        }
     }
     for (unsigned i = ht_sim_random(sim, 2) * NODES; i < NODES; i++) {
         ht_sim_power_off(sim, i);
     }
     run.over = true;
+    if (run.on_table) {
+        sim_table_heal();
+    }
     ht_sim_heal(sim);
     ht_sim_run(sim, 6000);
 }
@@ -131,8 +139,13 @@ static bool run_seed(uint64_t seed, bool trace)
                                   .trace = trace};
     ht_sim *sim;
 
-    run = (struct run){.over = false};
-    CHECK_OK(ht_sim_new(&config, &sim));
+    run = (struct run){.on_table = seed % 3 == 0};
+    if (run.on_table) {
+        sim = sim_table_new(config);
+        sim_table_set_mishaps(30);
+    } else {
+        CHECK_OK(ht_sim_new(&config, &sim));
+    }
     suffer(sim, seed);
     for (unsigned key = 0; key < KEYS; key++) {
         HT_SIM_OK(sim,
@@ -141,7 +154,7 @@ static bool run_seed(uint64_t seed, bool trace)
     }
     signature = ht_sim_signature(sim);
     sim_faults_add(&faults, sim);
-    ht_sim_free(sim);
+    (run.on_table ? sim_table_free : ht_sim_free)(sim);
     return true;
 }
 
@@ -158,6 +171,18 @@ TEST(test_seeds)
     CHECK(faults.cuts > 0 && faults.restarts > 0);
     before = signature;
     CHECK(run_seed(seed, false) && signature == before);
+}
+
+TEST(test_seeds_on_a_table)
+{
+    const struct sim_table_totals *sum = &sim_table_totals;
+
+    for (uint64_t seed = 6; seed < 12 || (seed < 120 && sum->trimmed == 0);
+         seed += 3) {
+        CHECK(run_seed(seed, false));
+    }
+    CHECK(sum->lost_replies > 0 && sum->late_statements > 0 &&
+          sum->trimmed > 0 && sum->gone_back == 0);
 }
 
 int main(int argc, char **argv)

@@ -164,13 +164,13 @@ static void ask(struct hts_table_rivals *rivals,
     rivals->waiting++;
 }
 
-/* A rival that is connected but silent stays a rival. */
+/* A silent member may have the rival's store, so that claim still counts. */
 static void take(const struct question *question, ht_err err)
 {
     struct hts_table_rivals *rivals = question->rivals;
     const struct hts_table_claim *claim = &question->claim;
 
-    if (err == HT_ETIMEDOUT && strcmp(claim->node, rivals->rival.node) == 0) {
+    if (err == HT_ETIMEDOUT) {
         claim = &rivals->rival;
     }
     if (precedes(claim, &rivals->best)) {

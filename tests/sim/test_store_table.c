@@ -1,0 +1,250 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* test_store_table.c - leases, singletons and watches on a store whose log is a
+ * table, while the database is away, goes back, or is not the same for all. */
+#include <hardtack/node.h>
+
+#include "tests/lib/check.h"
+#include "tests/sim/sim_table.h"
+#include "tests/sim/store_calls.h"
+
+#define CLIENT  3 /* the nodes before it have the database */
+#define SEEDS   3
+#define HOUR_MS 3600000
+
+static void run(void (*test)(ht_sim *sim))
+{
+    for (uint64_t seed = 1; seed <= SEEDS; seed++) {
+        ht_sim *sim = sim_table_new((ht_sim_config){
+            .seed = seed, .nodes = CLIENT + 1, .members = CLIENT});
+
+        (void)store_put(sim, CLIENT, "key", "first");
+        ht_sim_run(sim, 200 + ht_sim_random(sim, 1000));
+        test(sim);
+        sim_table_free(sim);
+    }
+}
+
+static bool is_ready(ht_sim *sim, unsigned node)
+{
+    char why[256];
+
+    return !ht_node_fault(ht_sim_node(sim, node), NULL, why, sizeof(why));
+}
+
+/* ---- time --------------------------------------------------------------- */
+
+static void leases_outlast_outages_and_jumps(ht_sim *sim)
+{
+    uint64_t lease = store_grant(sim, CLIENT, 3000), token;
+
+    HT_SIM_OK(sim, store_lock(sim, CLIENT, lease, &token));
+    sim_table_fail_over(20000);
+    ht_sim_run(sim, 19000);
+    HT_SIM_CHECK(sim, !is_ready(sim, 0));
+    HT_SIM_CHECK(sim, store_keeps(sim, 0, lease) && is_ready(sim, 0));
+    sim_table_shift_clock(HOUR_MS);
+    ht_sim_run(sim, 2600);
+    HT_SIM_CHECK(sim, store_keeps(sim, 1, lease));
+    sim_table_shift_clock(-HOUR_MS);
+    ht_sim_run(sim, 2900);
+    HT_SIM_CHECK(sim, store_has(sim, 2, "lock", ""));
+    ht_sim_run(sim, 700);
+    HT_SIM_CHECK(sim, !store_has(sim, 2, "lock", ""));
+}
+
+TEST(test_time)
+{
+    run(leases_outlast_outages_and_jumps);
+}
+
+/* ---- going back --------------------------------------------------------- */
+
+static void tokens_only_grow(ht_sim *sim)
+{
+    uint64_t token = 0, next;
+
+    sim_table_back_up();
+    for (unsigned node = 0; node <= CLIENT; node++) {
+        uint64_t lease = store_grant(sim, node, 60000);
+
+        HT_SIM_OK(sim, store_lock(sim, node, lease, &next));
+        HT_SIM_CHECK(sim, next > token);
+        token = next;
+        sim_table_shift_clock(node == 1 ? -HOUR_MS : 0);
+        sim_table_restore();
+        ht_sim_run(sim, 1000);
+        HT_SIM_CHECK(sim, !store_keeps(sim, node, lease));
+    }
+}
+
+TEST(test_tokens)
+{
+    run(tokens_only_grow);
+}
+
+/* Only node 0 has seen what the second restore loses, and its anchor is trimmed
+ * before it can look. */
+static void a_late_node_notices(ht_sim *sim)
+{
+    sim_table_back_up();
+    (void)store_put(sim, 0, "key", "lost");
+    sim_table_restore();
+    (void)store_put(sim, 0, "key", "lost again");
+    sim_table_cut_off(0, HOUR_MS);
+    ht_sim_kill(sim, 1);
+    ht_sim_kill(sim, 2);
+    sim_table_restore();
+    HT_SIM_OK(sim, ht_sim_start(sim, 1));
+    for (unsigned i = 0; i < 300; i++) {
+        (void)store_put(sim, 1, "key", "new");
+    }
+    sim_table_heal();
+    HT_SIM_CHECK(sim, store_has(sim, 0, "key", "new") &&
+                          store_has(sim, CLIENT, "key", "new"));
+}
+
+TEST(test_late_node)
+{
+    run(a_late_node_notices);
+}
+
+/* ---- singletons --------------------------------------------------------- */
+
+static unsigned running, runs_on;
+
+static ht_err begin(ht_actor *self, void *arg)
+{
+    (void)arg;
+    CHECK(++running == 1);
+    runs_on = ht_sim_number(ht_actor_node(self));
+    return HT_OK;
+}
+
+static void end(ht_actor *self, const ht_exit *why)
+{
+    (void)self, (void)why;
+    running--;
+}
+
+static uint64_t await_singleton(ht_sim *sim, uint64_t above)
+{
+    uint64_t token;
+    ht_ref ref;
+
+    ht_sim_run(sim, 15000);
+    HT_SIM_OK(sim,
+              ht_whereis_global(ht_sim_node(sim, CLIENT), "one", &ref, &token));
+    HT_SIM_CHECK(sim, running == 1 && token > above &&
+                          ht_is_alive(ht_sim_node(sim, CLIENT), ref));
+    return token;
+}
+
+static void singleton_runs_once(ht_sim *sim)
+{
+    static const ht_behavior behavior = {.init = begin, .terminate = end};
+    const ht_actor_spec spec = {.name = "one", .behavior = &behavior};
+    uint64_t token;
+
+    for (unsigned node = 0; node < CLIENT; node++) {
+        CHECK_OK(ht_singleton_start(ht_sim_node(sim, node), &spec));
+    }
+    token = await_singleton(sim, 0);
+    sim_table_back_up();
+    sim_table_cut_off(runs_on, 14000);
+    token = await_singleton(sim, token);
+    sim_table_restore();
+    token = await_singleton(sim, token);
+    sim_table_fail_over(10000);
+    ht_sim_run(sim, 9000);
+    HT_SIM_CHECK(sim, running == 0);
+    token = await_singleton(sim, token);
+    ht_sim_kill(sim, runs_on);
+    (void)await_singleton(sim, token);
+}
+
+TEST(test_singletons)
+{
+    run(singleton_runs_once);
+}
+
+/* ---- watches ------------------------------------------------------------ */
+
+static void note_letter(ht_actor *self, const ht_kv_event *event, void *letter)
+{
+    (void)self;
+    if (event->kind == HT_KV_PUT) {
+        *(char *)letter = *(char *)event->value.data;
+    }
+}
+
+static ht_err watch(ht_actor *self, void *letter)
+{
+    const ht_kv_watch_spec spec = {
+        .key = "key", .on_event = note_letter, .arg = letter};
+
+    return ht_kv_watch_start(self, &spec, NULL);
+}
+
+static void watches_follow(ht_sim *sim)
+{
+    static char letters[3];
+
+    CHECK_OK(ht_probe_run(ht_probe_new(sim, 0, NULL), watch, &letters[0]));
+    CHECK_OK(ht_probe_run(ht_probe_new(sim, CLIENT, NULL), watch, &letters[1]));
+    ht_sim_run(sim, 1000);
+    sim_table_back_up();
+    sim_table_fail_over(1000);
+    (void)store_put(sim, 1, "key", "second");
+    ht_sim_run(sim, 2000);
+    assert_string_equal(letters, "ss");
+    sim_table_restore();
+    ht_sim_run(sim, 3000);
+    assert_string_equal(letters, "ff");
+}
+
+TEST(test_watches)
+{
+    run(watches_follow);
+}
+
+/* ---- two databases ------------------------------------------------------ */
+
+static void a_stray_node_yields(ht_sim *sim)
+{
+    ht_sim_kill(sim, 2);
+    sim_table_misdirect(2);
+    HT_SIM_OK(sim, ht_sim_start(sim, 2));
+    ht_sim_run(sim, 1000);
+    HT_SIM_CHECK(sim,
+                 is_ready(sim, 0) && is_ready(sim, 1) && !is_ready(sim, 2));
+    ht_sim_kill(sim, 0);
+    (void)store_put(sim, CLIENT, "key", "second");
+    HT_SIM_CHECK(sim, store_has(sim, 1, "key", "second"));
+    ht_sim_pause(sim, 1, 3000);
+    HT_SIM_CHECK(sim, ht_kv_put(ht_sim_node(sim, 2), NULL, "key", "", 0, NULL,
+                                NULL) == HT_EFAILED);
+    ht_sim_stop(sim, 1);
+    (void)store_put(sim, 2, "key", "its own");
+    HT_SIM_CHECK(sim, is_ready(sim, 2));
+}
+
+TEST(test_another_store)
+{
+    run(a_stray_node_yields);
+}
+
+static void a_node_on_a_copy_yields(ht_sim *sim)
+{
+    sim_table_back_up();
+    for (unsigned i = 0; i < 10; i++) {
+        (void)store_put(sim, 0, "key", "not in the copy");
+    }
+    a_stray_node_yields(sim);
+}
+
+TEST(test_a_copy_of_the_store)
+{
+    run(a_node_on_a_copy_yields);
+}
+
+CHECK_MAIN(NULL, NULL)
