@@ -391,6 +391,18 @@ static const struct command commands[] = {
      .run = kv_status,
      OF_A_STORE,
      .options = OPTIONS()},
+    {.name = "restore",
+     .help = "Create a store in PostgreSQL from a backup, while its nodes are "
+             "stopped.  "
+             "URL is as url of [postgres]; give the password in PGPASSWORD.  "
+             "The database must not have a store.  "
+             "For a store on its own disks, use `hardtack raft restore`.",
+     .run = kv_restore,
+     .in = &given,
+     .arguments = "FILE URL",
+     .least = 2,
+     .most = 2,
+     .options = (const ht_setting[]){{.name = NULL}}},
     {.name = "verify",
      .help =
          "Check a stopped member's directory, as `hardtack raft verify` does.",

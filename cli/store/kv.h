@@ -64,6 +64,7 @@ int kv_watch(void *in);
 int kv_txn(void *in);
 int kv_status(void *in);
 int kv_lease(void *in);
+int kv_restore(void *in);
 /* Implements `hardtack raft verify`.  Its argument needs to be only a struct
  * cli. */
 int raft_verify(void *in);

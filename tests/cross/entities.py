@@ -163,13 +163,14 @@ def export_and_import(scene, placement):
 
 SCENARIOS = {scenario.__name__: scenario for scenario in (one_writer, durable_answers, calls_and_posts_once, no_call_fails, repetitions,
                                                           posts_give_up, export_and_import)}
-PLACEMENTS = placements(("store", "postgres"), ("c", "python"), ("node", "subprocess"), ("host", "client", "gateway"))
+PROGRAMS = ("c", "python"), ("node", "subprocess"), ("host", "client", "gateway")
+PLACEMENTS = placements(("store", "postgres"), *PROGRAMS) | placements(["postgres"], *PROGRAMS, ["alone"])
 LIMITS: list[Limit] = []
 SLICES = {
     "test": [Cells("calls_and_posts_once", "store-c-subprocess-client"), Cells("repetitions", "store-python-node-gateway")],
     "ci": [Cells("one_writer", "store-python-subprocess-host|postgres-c-node-gateway|store-c-node-client"),
            Cells("durable_answers", "store-python-node-client|postgres-python-subprocess-host"),
-           Cells("calls_and_posts_once", "store-python-subprocess-gateway|postgres-c-subprocess-client"),
+           Cells("calls_and_posts_once", "store-python-subprocess-gateway|postgres-c-subprocess-client|postgres-python-node-client-alone"),
            Cells("no_call_fails", "store-c-node-gateway|store-python-subprocess-client"),
            Cells("repetitions", "postgres-c-subprocess-gateway|store-c-node-host"),
            Cells("posts_give_up", "postgres-python-subprocess-client"),

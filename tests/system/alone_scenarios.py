@@ -1,6 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 """Nodes on PostgreSQL alone, with a real server, a real standby and PgBouncer."""
+import os
 import subprocess
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
 
 import kv_load
 from harness import contains, equal, scenario, until
@@ -119,12 +122,107 @@ def a_dump_is_restored(scene):
 
 
 @scenario
+def nodes_find_each_other_in_the_store(scene):
+    """Nodes in different time zones start together on an empty database.  Later all die, and new ones have other names and ports."""
+    server = Postgres(scene)
+
+    def join(name, zone="UTC"):
+        port = scene.reserve_port()
+        text = alone_config(scene, f"{server.conninfo} options=-cTimeZone={zone}") + "[peer all]\naddress = store:\n"
+        return scene.node(name, "--advertise", f"127.0.0.1:{port}", "--load", scene.plugin("entity"), port=port,
+                          config=scene.write(name + ".conf", text))
+
+    def listed(node):
+        return {row["key"].removeprefix("hardtack/addresses/") for row in node.run("kv", "ls", "hardtack/addresses/", "--json").json()}
+
+    scene.make_cookie()
+    with ThreadPoolExecutor() as pool:
+        a, b, c = pool.map(join, "abc", ("UTC", "Asia/Tokyo", "America/Lima"))
+        a.sees(b, c)
+        b.sees(a, c)
+        equal(listed(a), {node.address() for node in (a, b, c)})
+        run_load(a, "tally/", 20, "Add", callers=4, calls=20)
+        for node in (a, b, c):
+            node.kill()
+        d, e = pool.map(join, "de")
+    no_host = "unix:" + scene.path("nobody")
+    put(d, "hardtack/addresses/" + no_host)
+    d.sees(e)
+    equal(total(e, "tally/", 20), 20)
+    until("the dead nodes are forgotten", lambda: listed(d) == {d.address(), e.address(), no_host}, pause=0.3)
+    equal(no_host in d.run("nodes", "--json").out, False)
+
+
+@scenario
+def a_node_on_another_database_serves_nothing(scene):
+    server = Postgres(scene)
+    server.sql("CREATE DATABASE other")
+    older = start(scene, "a", alone_config(scene, server.conninfo))
+    newer = start(scene, "b", alone_config(scene, server.conninfo + " dbname=other", "request_timeout = 300ms"))
+    newer.run("connect", older.address())
+    newer.logged("HT-KV-RIVAL")
+    contains(newer.run("call", "hardtack.kv", "Put", '{"key": "motd"}', code=1).err, "PostgreSQL")
+    put(older, "motd")
+    equal("HT-KV-RIVAL" in older.log(), False)
+    on_raft = scene.node("c", "--kv-directory", scene.path("kv"), "--kv-bootstrap")
+    put(on_raft, "motd")
+    on_raft.run("connect", older.address())
+    older.logged("HT-KV-RIVAL")
+    on_raft.stop()
+    equal(get(older, "motd"), "x")
+
+
+@scenario
+def from_raft_to_postgres_and_back(scene):
+    server = Postgres(scene)
+    on_table = alone_config(scene, server.conninfo)
+    revisions = [0]
+
+    def work(name, text):
+        """Runs a node, which must find what its forerunners have left, and backs its store up."""
+        node = start(scene, name, text, "--load", scene.plugin("entity"))
+        run_load(node, "tally/", 20, "Add", callers=4, calls=20)
+        equal(total(node, "tally/", 20), 20 * len(revisions))
+        revisions.append(put(node, "seen/" + name))
+        equal(revisions[-1] > revisions[-2], True)
+        equal(len(node.run("kv", "ls", "seen/", "--json").json()), len(revisions) - 1)
+        node.run("backup", name + ".backup")
+        node.stop()
+
+    def on_raft(name):
+        return on_table.replace("postgres = main", f"directory = {scene.path(name)}\nmembers = {name}@test")
+
+    work("a", on_raft("a"))
+    Path(scene.path("cut")).write_bytes(Path(scene.path("a.backup")).read_bytes()[:-40])
+    for file in ("cut", "a.conf", "missing"):
+        contains(scene.run("kv", "restore", file, server.conninfo, code=1).err, file)
+    equal(["hardtack_head"] in server.rows(TABLES), False)
+    scene.run("kv", "restore", "a.backup", server.conninfo)
+    contains(scene.run("kv", "restore", "a.backup", server.conninfo, code=1).err, "the database has a store")
+    work("b", on_table)
+    scene.run("raft", "restore", "b.backup", "c", "c@test")
+    work("c", on_raft("c"))
+
+
+@scenario
+def a_full_store_is_saved_and_loaded(scene):
+    server = Postgres(scene)
+    text = alone_config(scene, server.conninfo, "snapshot_entries = 1")
+    a, value = start(scene, "a", text), os.urandom(1000000)
+    for number in range(16):
+        a.run("kv", "put", number, "-", stdin=value)
+    contains(a.run("kv", "put", "more", "-", stdin=value, code=1).err, "full")
+    until("a snapshot", lambda: put(a, "motd") and server.rows("SELECT 1 FROM hardtack_snapshot WHERE length(state) > 16e6"))
+    equal(start(scene, "b", text).run("kv", "status", "--json").json()["keys"], 17)
+
+
+@scenario
 def bad_input(scene):
     server = Postgres(scene)
     url = server.conninfo
     for line in (f"directory = {scene.path('kv')}", "members = x@test", "bootstrap = yes"):
         contains(refusal(scene, alone_config(scene, url, line)), "postgres excludes")
-    contains(refusal(scene, alone_config(scene, url, "bytes = 1GiB")), "at most 64MiB")
+    contains(refusal(scene, alone_config(scene, url, "bytes = 1GiB")), "at most 32MiB")
     contains(refusal(scene, alone_config(scene, url).replace("postgres = main", "postgres = other")), "label of a section")
     server.sql("CREATE ROLE shop LOGIN; REVOKE CREATE ON SCHEMA public FROM PUBLIC")
     text = alone_config(scene, url + " user=shop")
@@ -138,6 +236,8 @@ def bad_input(scene):
     server.sql("GRANT DELETE ON hardtack_log TO shop")
     node = start(scene, "a", text)
     put(node, "motd")
+    for args in ([], ["--isolate"]):
+        contains(refusal(scene, text, "--load", scene.plugin("entity") + ":assigned", *args), "the type row needs a storage")
     contains(refusal(scene, alone_config(scene, url, "store = other")), 'not the store "other"')
     contains(refusal(scene, alone_config(scene, url, security="cluster = o'ther")), """of the cluster "o'ther\"""")
     server.sql("UPDATE hardtack_head SET format = 2")

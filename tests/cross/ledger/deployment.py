@@ -5,6 +5,8 @@
     d, e      the hosts of the ledgers, which are no members
     client    a node whose only link goes to c
     gateway   a gateway whose only link goes to c
+
+On PostgreSQL alone, the five nodes from a to e have the store's database, and none leads.
 """
 import concurrent.futures
 import itertools
@@ -53,6 +55,12 @@ messages_per_second = 10000
 calls = 1024
 call_timeout = 1m
 """
+ALONE = """
+[kv]
+postgres = log
+[postgres log]
+url = dbname=shop user={user}
+"""
 
 
 @dataclass(frozen=True)
@@ -61,6 +69,7 @@ class Placement:
     language: str  # "c" or "python", for the hosts and the client
     process: str  # "node" or "subprocess", for the code of the hosts
     caller: str = ""  # "host", "client" or "gateway"
+    alone: str = ""  # "alone" if the store is in PostgreSQL too
 
 
 def placements(*dimensions):
@@ -132,6 +141,19 @@ class Members(Store):
             self.add(index)
 
 
+class MembersOnPostgres(Store):
+    def __init__(self, scene):
+        super().__init__(scene, size=0)
+        for index, name in enumerate("abc", 1):
+            self.nodes[index] = Machine(scene, name, f"node{index}.example", [node.address() for node in self.nodes.values()])
+            self.nodes[index].configure(ALONE.format(user="postgres"))
+        start_all(list(self.nodes.values()))
+
+    def leader(self, but=()):
+        """The faults that are meant for a leader hit a."""
+        return 1
+
+
 class Deployment:
     def __init__(self, scene, placement, prepare_member=lambda machine: None, by_hand=False):
         self.scene, self.placement = scene, placement
@@ -140,7 +162,7 @@ class Deployment:
             self.need_python()
         self.postgres = self.start_postgres() if placement.storage == "postgres" else None
         expect_faults(scene)
-        self.store = Members(scene, prepare_member, by_hand)
+        self.store = MembersOnPostgres(scene) if placement.alone else Members(scene, prepare_member, by_hand)
         self.members = self.a, self.b, self.c = list(self.store.nodes.values())
         self.cables = [Proxy(scene, member.port) for member in self.members]
         self.d = self.host("d", "node4.example", [member.address() for member in self.members])
@@ -181,6 +203,9 @@ class Deployment:
         args = machine.caller.path + (" postgres" if self.postgres else "")
         if self.postgres:
             machine.configure("[postgres shop]\nurl = dbname=shop\ntypes = postgres\njson = yes\n")
+        if self.placement.alone:
+            self.postgres.sql(f"CREATE ROLE {name} SUPERUSER LOGIN")
+            machine.configure(ALONE.format(user=name) + "types = store\n")
         if is_isolated:
             program = f"program = {sys.executable}\nargs = {path} {args}" if is_python else f"plugin = {path}\nargs = {args}"
             machine.configure(f"[subprocess shop]\n{program}\nprobation = 1s\n")
@@ -208,6 +233,9 @@ class Deployment:
     def cut_e_from_the_store(self, cut):
         for cable in self.cables:
             cable.hold(cut)
+        if self.placement.alone:
+            self.postgres.sql("ALTER ROLE e " + ("NOLOGIN" if cut else "LOGIN"))
+            self.postgres.sql(f"SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE usename = 'e' AND {cut}")
 
     # ---- the callers
 

@@ -179,7 +179,7 @@ static void pack_entry(struct hts_table_log *log, struct hti_bytes *out)
     }
 }
 
-static void pack_state(struct hts_kv *kv, struct hti_bytes *out)
+void hts_table_pack_state(struct hts_kv *kv, struct hti_bytes *out)
 {
     struct hts_kv_cursor *cursor;
     size_t len = 1;
@@ -221,7 +221,7 @@ hts_table_log_next(struct hts_table_log *log, uint64_t random, ht_args *args)
     ht_args_u64(args, log->applied_id);
     if (log->must_save) {
         log->must_save = false;
-        pack_state(log->member->kv, &bytes);
+        hts_table_pack_state(log->member->kv, &bytes);
         log->call = HTI_KV_TABLE_SAVE;
     } else if (may_append(log)) {
         log->must_tick = false;

@@ -64,6 +64,9 @@ extern const struct hts_kv_log_ops hts_table_log_ops;
 /* Writes the name of the member's actor, which a Raft member has too. */
 void hts_table_member_name(const char *store, char ret[80]);
 
+/* Adds a snapshot of the state to out, or sets out->failed. */
+void hts_table_pack_state(struct hts_kv *kv, struct hti_bytes *out);
+
 /* config has all defaults. */
 void hts_table_log_init(struct hts_table_log *log,
                         struct hts_kv_member *member,

@@ -16,7 +16,6 @@
 #define REMIND_MS             60000u /* until a cause that lasts is logged again */
 
 #define STANDARD_BYTES        ((uint64_t)16 << 20)
-#define BYTES_MAX             ((uint64_t)64 << 20)
 #define STANDARD_SAVE_ENTRIES 4096u
 #define STANDARD_SAVE_BYTES   (16u << 20)
 
@@ -27,8 +26,8 @@ const char *hts_table_configure(ht_kv_config *config)
         return "postgres excludes the settings directory, members and "
                "bootstrap, because the database keeps the store";
     }
-    if (config->bytes_max > BYTES_MAX) {
-        return "bytes may be at most 64MiB together with postgres";
+    if (config->bytes_max > HTI_KV_TABLE_BYTES_MAX) {
+        return "bytes may be at most 32MiB together with postgres";
     }
     if (config->bytes_max == 0) {
         config->bytes_max = STANDARD_BYTES;

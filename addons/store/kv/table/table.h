@@ -9,6 +9,10 @@
 #include "addons/store/kv/table/addresses.h"
 #include "addons/store/kv/table/rivals.h"
 
+/* The largest value of the setting `bytes`.  A node renews no lease while it
+ * writes a snapshot, and a larger one can take longer than a lease. */
+#define HTI_KV_TABLE_BYTES_MAX ((uint64_t)32 << 20)
+
 struct hts_table {
     struct hts_table_log log;
     struct hts_table_rivals rivals;
