@@ -18,6 +18,13 @@ groups:
         annotations:
           summary: "the store on {{ $labels.instance }} knows no leader: nothing can be written"
           description: "A majority of its members must run and reach each other: `hardtack raft status`."
+      - alert: HardtackStoreWithoutDatabase
+        expr: hardtack_store_postgres_up == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} cannot use its store in PostgreSQL: its entities and singletons have stopped"
+          description: "HT-KV-POSTGRES-DOWN in its log has the cause."
       - alert: HardtackStoreDiskFull
         expr: hardtack_store_disk_full == 1
         labels: {severity: critical}

@@ -62,6 +62,8 @@ CREATE TABLE IF NOT EXISTS hardtack_log (
 CREATE TABLE IF NOT EXISTS hardtack_snapshot (
   one bool PRIMARY KEY DEFAULT true CHECK (one), n bigint NOT NULL,
   id bigint NOT NULL, first bigint NOT NULL, state bytea NOT NULL);
+-- Compressing a large state would take seconds, in which the node that writes it renews no lease.
+ALTER TABLE hardtack_snapshot ALTER state SET STORAGE EXTERNAL;
 
 \if :{?role}
 GRANT SELECT, INSERT, UPDATE ON hardtack_head, hardtack_snapshot TO :"role";

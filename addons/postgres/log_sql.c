@@ -35,7 +35,9 @@ static const char make[] =
     "  CREATE TABLE IF NOT EXISTS hardtack_snapshot ("
     "    one bool PRIMARY KEY DEFAULT true CHECK (one), n bigint NOT NULL,"
     "    id bigint NOT NULL, first bigint NOT NULL, state bytea NOT "
-    "NULL);" HTP_NO_RIGHT "END $$";
+    "NULL);"
+    "  ALTER TABLE hardtack_snapshot ALTER state SET STORAGE "
+    "EXTERNAL;" HTP_NO_RIGHT "END $$";
 
 /* It returns a row if it has created the store.  If only the head is missing,
  * the other tables refuse their rows, and nothing is created. */

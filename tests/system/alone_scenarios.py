@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """Nodes on PostgreSQL alone, with a real server, a real standby and PgBouncer."""
-import os
 import subprocess
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
@@ -208,11 +207,12 @@ def from_raft_to_postgres_and_back(scene):
 def a_full_store_is_saved_and_loaded(scene):
     server = Postgres(scene)
     text = alone_config(scene, server.conninfo, "snapshot_entries = 1")
-    a, value = start(scene, "a", text), os.urandom(1000000)
+    a, value = start(scene, "a", text), b"x" * 1000000
     for number in range(16):
         a.run("kv", "put", number, "-", stdin=value)
     contains(a.run("kv", "put", "more", "-", stdin=value, code=1).err, "full")
-    until("a snapshot", lambda: put(a, "motd") and server.rows("SELECT 1 FROM hardtack_snapshot WHERE length(state) > 16e6"))
+    until("an uncompressed snapshot",
+          lambda: put(a, "motd") and server.rows("SELECT 1 FROM hardtack_snapshot WHERE pg_column_size(state) > 16e6"))
     equal(start(scene, "b", text).run("kv", "status", "--json").json()["keys"], 17)
 
 
