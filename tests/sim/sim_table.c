@@ -373,6 +373,11 @@ void sim_table_set_mishaps(unsigned mishaps)
     server->mishaps = mishaps;
 }
 
+void sim_table_set_delay(unsigned delay_ms)
+{
+    server->delay_ms = delay_ms;
+}
+
 void sim_table_fail_over(uint32_t for_ms)
 {
     ht_sim_note(server->sim, "the database is away for %u ms", for_ms);

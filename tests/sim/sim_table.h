@@ -19,6 +19,8 @@ void sim_table_free(ht_sim *sim);
 
 /* Of 1000 statements, so many fail. */
 void sim_table_set_mishaps(unsigned mishaps);
+/* Each way to the server and back takes up to so long. */
+void sim_table_set_delay(unsigned delay_ms);
 /* The server is away for that time, and returns with another start time. */
 void sim_table_fail_over(uint32_t for_ms);
 void sim_table_cut_off(unsigned node, uint32_t for_ms);

@@ -164,7 +164,8 @@ TEST(test_seeds)
 
     /* Which faults a seed has changes with the code. */
     while (seed < 4 ||
-           (seed < 40 && (faults.cuts == 0 || faults.restarts == 0))) {
+           (seed < 40 &&
+            (faults.cuts == 0 || faults.restarts == 0 || unanswered == 0))) {
         CHECK(run_seed(++seed, false));
     }
     CHECK(answered > unanswered && unanswered > 0);
@@ -177,7 +178,7 @@ TEST(test_seeds_on_a_table)
 {
     const struct sim_table_totals *sum = &sim_table_totals;
 
-    for (uint64_t seed = 6; seed < 12 || (seed < 120 && sum->trimmed == 0);
+    for (uint64_t seed = 6; seed < 12 || (seed < 600 && sum->trimmed == 0);
          seed += 3) {
         CHECK(run_seed(seed, false));
     }

@@ -2,13 +2,14 @@
 /* test_store_table.c - leases, singletons and watches on a store whose log is a
  * table, while the database is away, goes back, or is not the same for all. */
 #include <hardtack/node.h>
+#include <stdio.h>
 
 #include "tests/lib/check.h"
 #include "tests/sim/sim_table.h"
 #include "tests/sim/store_calls.h"
 
 #define CLIENT  3 /* the nodes before it have the database */
-#define SEEDS   3
+#define SEEDS   4
 #define HOUR_MS 3600000
 
 static void run(void (*test)(ht_sim *sim))
@@ -29,6 +30,27 @@ static bool is_ready(ht_sim *sim, unsigned node)
     char why[256];
 
     return !ht_node_fault(ht_sim_node(sim, node), NULL, why, sizeof(why));
+}
+
+/* ---- reads -------------------------------------------------------------- */
+
+/* A poll of the reader may be under way during the write, and a reply may lack
+ * the latest entries. */
+static void reads_see_answered_writes(ht_sim *sim)
+{
+    char text[16];
+
+    for (unsigned i = 0; i < 600; i++) {
+        sim_table_set_delay(i < 300 ? 200 : 2);
+        (void)snprintf(text, sizeof(text), "%u", i);
+        (void)store_put(sim, 0, "key", text);
+        HT_SIM_CHECK(sim, store_has(sim, 1 + i % 2, "key", text));
+    }
+}
+
+TEST(test_reads)
+{
+    run(reads_see_answered_writes);
 }
 
 /* ---- time --------------------------------------------------------------- */

@@ -37,13 +37,17 @@ void hts_table_rivals_answer(const struct hts_table_rivals *rivals,
 {
     const struct hts_table_log *log = rivals->log;
     const struct hts_table_claim claim = own_claim(log);
-    bool fresh = log->numbers.up && log->now_ms - log->heard_ms < FRESH_MS;
+    bool up = log->numbers.up;
     ht_args reply = HT_ARGS_INIT;
 
+    if (up && log->now_ms - log->heard_ms >= FRESH_MS) {
+        (void)ht_reply_error(log->member->self, call, HT_EOVERLOAD, NULL);
+        return;
+    }
     ht_args_u64(&reply, claim.id);
     ht_args_u64(&reply, claim.created_ms);
-    ht_args_u64(&reply, fresh ? claim.since : 0);
-    ht_args_u64(&reply, fresh ? claim.applied : 0);
+    ht_args_u64(&reply, up ? claim.since : 0);
+    ht_args_u64(&reply, up ? claim.applied : 0);
     (void)ht_reply_ok(log->member->self, call, reply.data, reply.len);
     ht_args_fini(&reply);
 }
@@ -164,13 +168,14 @@ static void ask(struct hts_table_rivals *rivals,
     rivals->waiting++;
 }
 
-/* A silent member may have the rival's store, so that claim still counts. */
+/* A silent or slow member may have the rival's store, so that claim still
+ * counts. */
 static void take(const struct question *question, ht_err err)
 {
     struct hts_table_rivals *rivals = question->rivals;
     const struct hts_table_claim *claim = &question->claim;
 
-    if (err == HT_ETIMEDOUT) {
+    if (err == HT_ETIMEDOUT || err == HT_EOVERLOAD) {
         claim = &rivals->rival;
     }
     if (precedes(claim, &rivals->best)) {

@@ -21,7 +21,7 @@
 struct hts_table_claim {
     uint64_t id; /* 0: the member has no store yet */
     uint64_t created_ms;
-    /* Both are 0 unless the member has heard from its database just now. */
+    /* Both are 0 if the member cannot use its database. */
     uint64_t since, applied;
     char node[HT_RAFT_NAME_MAX];
 };
