@@ -212,6 +212,22 @@ def lost_majority(scene):
 
 
 @scenario
+def restore_under_another_name(scene):
+    """The only member takes its node's name, but the snapshot that the others get has the name from the restore."""
+    store = Formed(scene)
+    store.launch(1, (1,))
+    store.ready(1)
+    store.nodes[1].run("kv", "put", "kept", "yes")
+    store.nodes[1].run("backup", scene.path("backup"))
+    store.wipe(1)
+    scene.run("raft", "restore", scene.path("backup"), store.directory(1), "mistyped@test")
+    store.launch(1)
+    store.launch(2)
+    store.ready(1, 2)
+    store.has_voters(1, 2)
+
+
+@scenario
 def all_volumes_lost(scene):
     """A node that is no member remembers the store.  Its only link goes to a member that does not create stores."""
     store = Formed(scene).form()

@@ -526,8 +526,10 @@ ht_err hts_core_new(const struct hts_core_config *config,
      * fails an assertion when a new leader's first entry does not pass.
      * hts_core_propose() checks instead. */
     raft_set_capacity_threshold(&core->raft, 0);
-    /* xfer.c repeats lost pieces of snapshots itself. */
-    raft_set_install_snapshot_timeout(&core->raft, 3600 * 1000);
+    /* If the leader takes a snapshot while a member needs the one before,
+     * libraft ignores that member's refusals until this time is over.  It then
+     * asks for the transfer again, which does not disturb a running one. */
+    raft_set_install_snapshot_timeout(&core->raft, config->election_ms);
     core->meta = boot->meta;
     core->cache = boot->cache;
     core->snap = boot->snap;

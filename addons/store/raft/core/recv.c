@@ -542,11 +542,14 @@ static bool admit(const struct hts_core *core,
 {
     const struct raft_server *server =
         hts_conf_by_id(&core->raft.configuration, wire->from);
+    /* A member that is being added still reads old configurations, in which the
+     * leader may have the name that it had as the only member. */
+    bool knows_names = is_member(core, core->meta.id);
 
     /* No other member can be on our own node. */
     if (wire->from == core->meta.id || strcmp(node, core->node) == 0 ||
         wire->term > core->raft.current_term + TERMS_AHEAD_MAX ||
-        (server != NULL && strcmp(server->address, node) != 0) ||
+        (knows_names && server != NULL && strcmp(server->address, node) != 0) ||
         !is_ours(core, wire)) {
         return false;
     }
