@@ -10,6 +10,8 @@ from containers import Container, Engine
 from harness import ROOT, Skipped, contains, equal, scenario, until
 from harness.entities import Postgres
 
+MANUAL = (ROOT / "docs/containers.md").read_text()
+
 
 def documents(name):
     try:
@@ -122,6 +124,25 @@ def kubernetes(scene):
 
 
 @scenario
+def kubernetes_restore(scene):
+    cluster, hosts = Kubernetes(scene, 217, "kubernetes.yaml"), [f"hardtack-{index}" for index in range(3)]
+    write, back_up, restore = map(shlex.split, re.findall(r"kubectl exec hardtack-0 -- (hardtack .*)", MANUAL))
+    first, *_ = map(cluster.create, hosts)
+    cluster.await_ready()
+    first.execute(*write)
+    first.execute(*back_up)
+    put(first, "later")
+    first.execute(*restore)
+    cluster.stop(*hosts)
+    files = cluster.settings["data"]
+    files["hardtack.conf"] = re.sub("directory = .*", re.search("`(directory = .*?)`", MANUAL)[1], files["hardtack.conf"])
+    for host in hosts:
+        cluster.create(host)
+    cluster.await_ready()
+    all_read(cluster, "Ahoy")
+
+
+@scenario
 def kubernetes_on_postgres(scene):
     cluster = Kubernetes(scene, 215, "kubernetes-postgres.yaml")
     folder = re.search(r"host=(\S+)", Postgres(scene).conninfo)[1]
@@ -190,7 +211,7 @@ class Compose(Engine):
 @scenario
 def compose(scene):
     project = Compose(scene)
-    up, write, log_in, *change_cookie = re.findall(r"^docker compose (.*)", (ROOT / "docs/containers.md").read_text(), re.MULTILINE)
+    up, write, log_in, *change_cookie = re.findall(r"^docker compose (.*)", MANUAL, re.MULTILINE)
     project.do(up)
     project.do(write)
     token = project.do(log_in).strip()
