@@ -245,6 +245,12 @@ static void a_stray_node_yields(ht_sim *sim)
     ht_sim_pause(sim, 1, 3000);
     HT_SIM_CHECK(sim, ht_kv_put(ht_sim_node(sim, 2), NULL, "key", "", 0, NULL,
                                 NULL) == HT_EFAILED);
+    sim_table_cut_off(1, 20000);
+    for (unsigned second = 0; second < 25; second++) {
+        ht_sim_run(sim, 1000);
+        HT_SIM_CHECK(sim, !is_ready(sim, 2));
+    }
+    HT_SIM_CHECK(sim, store_has(sim, 1, "key", "second"));
     ht_sim_stop(sim, 1);
     (void)store_put(sim, 2, "key", "its own");
     HT_SIM_CHECK(sim, is_ready(sim, 2));

@@ -169,13 +169,16 @@ static void ask(struct hts_table_rivals *rivals,
 }
 
 /* A silent or slow member may have the rival's store, so that claim still
- * counts. */
+ * counts.  It also counts while the rival has lost its database, and therefore
+ * claims no entries. */
 static void take(const struct question *question, ht_err err)
 {
     struct hts_table_rivals *rivals = question->rivals;
     const struct hts_table_claim *claim = &question->claim;
+    bool rival_is_down = claim->id == rivals->rival.id &&
+                         claim->created_ms != 0 && claim->applied == 0;
 
-    if (err == HT_ETIMEDOUT || err == HT_EOVERLOAD) {
+    if (err == HT_ETIMEDOUT || err == HT_EOVERLOAD || rival_is_down) {
         claim = &rivals->rival;
     }
     if (precedes(claim, &rivals->best)) {
