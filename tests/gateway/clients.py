@@ -587,7 +587,7 @@ def pushed(scene):
     got = ws.get()
     like(got, type="message", method="Hello", to=who[0])
     # What only actors may say.
-    for method in "HtCancel", "HtClose", "HtGlobalHeld", "HtGlobalLost", "KvEvents":
+    for method in "HtCancel", "HtClose", "HtGlobalHeld", "HtGlobalLost", "KvEvents", "HtKvBackup", "HtRaft", "HtScan", "HtWrite":
         like(ws.ask(type="cast", to="mirror", method=method, payload=""),
              code="HT_EDENIED")
     ws.send(type="cast", to="mirror", method="Close", payload="")

@@ -71,15 +71,17 @@ void gw_op_end(struct gw_op *op, ht_err err, const char *reason)
 /* ---- may it? ------------------------------------------------------------ */
 
 /* Methods that only actors may use: with a client's actor (client.proto), with
- * the gateway, between the nodes of entities, and what the store tells actors.
- * A client that could use them could close another client's connection, or tell
- * an actor that it holds a global name. */
+ * the gateway, between the nodes of entities or of a store, and what the store
+ * tells actors.  A client that could use them could close another client's
+ * connection, back up the store, or tell an actor that it holds a global name.
+ */
 bool gw_method_is_reserved(const char *method)
 {
     static const char *const beginnings[] = {
-        "gateway.", "HtGlobal", "KvEvents", "HtDeliver",
-        "HtAsk",    "HtWho",    "HtClose",  "HtRequest",
-        "HtProbe",  "HtCancel", "HtRelay",  "HtAdvance"};
+        "gateway.", "HtGlobal",  "KvEvents",  "HtDeliver", "HtAsk",
+        "HtWho",    "HtClose",   "HtRequest", "HtProbe",   "HtCancel",
+        "HtRelay",  "HtAdvance", "HtIds",     "HtState",   "HtScan",
+        "HtWrite",  "HtSettled", "HtKv",      "HtRaft",    "HtSingleton"};
 
     for (size_t i = 0; i < sizeof(beginnings) / sizeof(beginnings[0]); i++) {
         if (hti_begins(method, beginnings[i])) {
