@@ -11,12 +11,12 @@
  * connect COUNT ENC                   dial until ready: p50 in us link memory
  * PEERS ENC                    resident bytes a connected peer
  *
- * ENC: none or cookie for TCP, unix for a Unix socket, or socket for a Unix
- * socket without shared memory.  WAIT: default, spin (poll before sleeping,
- * long enough to stay awake), block (never poll), or one (never poll, both on
- * one processor).  The last three pin each node to a processor.  Schedulers,
- * timeouts and mailboxes are the defaults, unless the variable SCHEDULERS has a
- * number.
+ * ENC: none or cookie for TCP, unix or unix-cookie for a Unix socket, or socket
+ * for a Unix socket without shared memory.  WAIT: default, spin (poll before
+ * sleeping, long enough to stay awake), block (never poll), or one (never poll,
+ * both on one processor).  The last three pin each node to a processor.
+ * Schedulers, timeouts and mailboxes are the defaults, unless the variable
+ * SCHEDULERS has a number.
  */
 #include <signal.h>
 #include <stdatomic.h>
@@ -522,7 +522,7 @@ static int usage(void)
             "       link beside SIZE SECONDS ENC WORK_US\n"
             "       link connect COUNT none|cookie\n"
             "       link memory PEERS none|cookie\n"
-            "ENC is none, cookie, unix or socket.\n");
+            "ENC is none, cookie, unix, unix-cookie or socket.\n");
     return 2;
 }
 

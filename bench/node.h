@@ -117,14 +117,16 @@ static inline void server_stop(const struct server *server)
 
 static inline bool set_encryption(const char *name)
 {
+    encryption = strcmp(name, "cookie") == 0 || strcmp(name, "unix-cookie") == 0
+                     ? HT_ENCRYPT_COOKIE
+                     : HT_ENCRYPT_NONE;
     no_shared_memory = strcmp(name, "socket") == 0;
-    if (no_shared_memory || strcmp(name, "unix") == 0) {
+    if (no_shared_memory || strcmp(name, "unix") == 0 ||
+        strcmp(name, "unix-cookie") == 0) {
         snprintf(unix_socket, sizeof(unix_socket),
                  "unix:/tmp/hardtack-bench-%ld", (long)getpid());
         return true;
     }
-    encryption =
-        strcmp(name, "cookie") == 0 ? HT_ENCRYPT_COOKIE : HT_ENCRYPT_NONE;
     return encryption == HT_ENCRYPT_COOKIE || strcmp(name, "none") == 0;
 }
 
