@@ -115,6 +115,8 @@ static void a_late_node_notices(ht_sim *sim)
     sim_table_cut_off(0, HOUR_MS);
     ht_sim_kill(sim, 1);
     ht_sim_kill(sim, 2);
+    /* Within the first second, node 0 would still count as a rival. */
+    ht_sim_run(sim, 2000);
     sim_table_restore();
     HT_SIM_OK(sim, ht_sim_start(sim, 1));
     for (unsigned i = 0; i < 300; i++) {

@@ -8,6 +8,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "addons/store/kv/request/client.h"
 #include "proto/pb.h"
@@ -175,7 +176,8 @@ static void take(const struct question *question, ht_err err)
 {
     struct hts_table_rivals *rivals = question->rivals;
     const struct hts_table_claim *claim = &question->claim;
-    bool rival_is_down = claim->id == rivals->rival.id &&
+    bool rival_is_down = strcmp(claim->node, rivals->rival.node) == 0 &&
+                         claim->id == rivals->rival.id &&
                          claim->created_ms != 0 && claim->applied == 0;
 
     if (err == HT_ETIMEDOUT || err == HT_EOVERLOAD || rival_is_down) {
