@@ -364,7 +364,7 @@ def release_that_fails(scene, placement):
 
 def release_that_crashes(scene, placement):
     """The new code crashes at its first write, and the node returns to the old code by itself."""
-    drill = Drill(scene, placement)
+    drill = Drill(scene, placement, probation="10s")  # A write must reach the host within that time.
     ship(drill, "kills")
     drill.e.run("upgrade", "shop", code=1)
     drill.e.logged("HT-SUBPROCESS-ROLLED-BACK")
@@ -384,7 +384,6 @@ LIMITS = [
     Limit(Cells("restore_of_the_tables*|restore_of_both|restore_of_a_pair_that_fits", "store-*"), RESTORING,
           "If entities live in [PostgreSQL](postgres.md), it also keeps data in the *tables* of that database."),
     Limit(Cells("release_that_crashes", "*-node"), "docs/bugs.md", "Without a subprocess, a crash [ends the node]"),
-    Limit(Cells("release_that_crashes", "*-python-*"), "docs/python.md", "A rollback cannot restore a script"),
 ]
 SLICES = {
     "test": [Cells("lost_volume", "store-c-node")],

@@ -155,8 +155,8 @@ class MembersOnPostgres(Store):
 
 
 class Deployment:
-    def __init__(self, scene, placement, prepare_member=lambda machine: None, by_hand=False):
-        self.scene, self.placement = scene, placement
+    def __init__(self, scene, placement, prepare_member=lambda machine: None, by_hand=False, probation="1s"):
+        self.scene, self.placement, self.probation = scene, placement, probation
         self.outage_ended = -math.inf
         if placement.language == "python":
             self.need_python()
@@ -207,8 +207,8 @@ class Deployment:
             self.postgres.sql(f"CREATE ROLE {name} SUPERUSER LOGIN")
             machine.configure(ALONE.format(user=name) + "types = store\n")
         if is_isolated:
-            program = f"program = {sys.executable}\nargs = {path} {args}" if is_python else f"plugin = {path}\nargs = {args}"
-            machine.configure(f"[subprocess shop]\n{program}\nprobation = 1s\n")
+            program = f"program = {sys.executable}\nscript = {path}" if is_python else f"plugin = {path}"
+            machine.configure(f"[subprocess shop]\n{program}\nargs = {args}\nprobation = {self.probation}\n")
         elif is_python:
             machine.argv = [sys.executable, path, *args.split(), "--config", machine.config]
         else:
