@@ -1,8 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* test_distance.c - counts the round trips that streams and casts take between
- * two distant simulated nodes, and checks the limits of a stream's window. */
+/* test_distance.c - counts the round trips that streams, casts and changes of
+ * entities take between distant simulated nodes, and checks the limits of a
+ * stream's window. */
 #include "tests/lib/check.h"
 
+#include <hardtack/entity.h>
+#include <hardtack/kv.pb-c.h>
 #include <string.h>
 
 #include "actor/ask/window.h"
@@ -278,6 +281,53 @@ TEST(test_a_relay_costs_no_round_trips)
 
     assert_in_range(direct, 1, 16);
     assert_in_range(trips_of_casts(true), 1, direct + 1);
+}
+
+/* ---- entities ----------------------------------------------------------- */
+
+/* Any message with a number will do as the state. */
+static ht_err tally(ht_actor *self, const ht_msg *msg, ht_call call)
+{
+    if (strcmp(ht_msg_variant(msg), "Add") == 0) {
+        ((Hardtack__Kv__KeyValue *)ht_entity_change(self))->version++;
+    }
+    return ht_reply_ok(self, call, NULL, 0);
+}
+
+/* Returns the mean of ten calls, rounded. */
+static uint64_t trips_of_call(const char *method)
+{
+    uint64_t began_ms = ht_sim_now_ms(sim);
+
+    for (unsigned i = 0; i < 10; i++) {
+        ht_reply reply;
+
+        CHECK_OK(ht_call_name_wait(near, NULL, "tally/a", method, NULL, 0,
+                                   60000, &reply));
+        ht_reply_fini(&reply);
+    }
+    return ((ht_sim_now_ms(sim) - began_ms) / 10 + TRIP_MS / 2) / TRIP_MS;
+}
+
+/* A change goes to the host, to the store's leader, and to its followers. */
+TEST(test_a_change_takes_three_round_trips)
+{
+    static const ht_part *const parts[] = {&ht_entity_part, NULL};
+    static const ht_behavior behavior = {.handle = tally};
+    const ht_sim_config config = {
+        .nodes = 5, .members = 3, .latency_ms = 1, .parts = parts};
+    const ht_entity_type type = {
+        .actor = {.name = "tally", .behavior = &behavior},
+        .state = &hardtack__kv__key_value__descriptor};
+
+    CHECK_OK(ht_sim_new(&config, &sim));
+    sim->sim.distance_ms = TRIP_MS / 2 - 1;
+    near = ht_sim_node(sim, 4);
+    CHECK_OK(ht_entity_host(ht_sim_node(sim, 3), &type));
+    ht_sim_run(sim, 5000); /* The host registers the type meanwhile. */
+    (void)trips_of_call("Add");
+    assert_int_equal(trips_of_call("Add"), 3);
+    assert_int_equal(trips_of_call("Get"), 1);
 }
 
 CHECK_MAIN(NULL, end)
