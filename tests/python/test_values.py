@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# ruff: noqa: RUF012, DTZ001
+# ruff: noqa: RUF012
 """Times, decimals, UUIDs, sets and tuples, and the models of Pydantic."""
 
 import asyncio
@@ -129,7 +129,7 @@ class Values(Case):
     def test_equal_sets_have_equal_bytes(self):
         for hint, items in (int, [0, 8, 16]), (float, [math.nan, 8.0, 0.0]), (int | None, [None, 0, 8]):
             cls = holder(set[hint])
-            self.assertEqual(save(cls(set(items))), save(cls(set(reversed(items)))))
+            self.assertEqual(save(cls(set(items))), save(cls(set(reversed(items)))))  # noqa: C414 (the order of insertion matters)
         self.assertEqual(load(holder(list[int]), save(holder(set[int])({8, 0, -1}))).x, [-1, 0, 8])
 
     def test_a_field_that_the_data_lacks_is_zero(self):
