@@ -14,7 +14,7 @@
 #define STEP    HTI_TEXT_OF(HTI_KV_TABLE_STEP_MS)
 #define OLD     HTI_TEXT_OF(HTI_KV_TABLE_OLD_MS)
 #define WALL_MS "(1000 * extract(epoch FROM clock_timestamp()))::int8"
-/* Of the last entry.  It is negative if the clock was set back. */
+/* The age of the last entry is negative if the clock was set back. */
 #define AGE_US "(1e6 * extract(epoch FROM clock_timestamp() - wall))::int8"
 
 /* ---- the tables ---------------------------------------------------------- */
