@@ -83,6 +83,7 @@ def main(suites: Mapping[str, Sequence[str]]) -> int:
     parser.add_argument("--build", default="build/debug")
     parser.add_argument("--suite", choices=suites, default=next(iter(suites)))
     parser.add_argument("--jobs", type=int, default=2 * (os.cpu_count() or 1))
+    parser.add_argument("--repeat", type=int, default=1, help="runs each scenario so many times, to find rare failures")
     parser.add_argument("--list", action="store_true")
     parser.add_argument("names", nargs="*")
     options = parser.parse_args()
@@ -92,5 +93,5 @@ def main(suites: Mapping[str, Sequence[str]]) -> int:
     if options.list:
         print("\n".join(name for name, _ in rows))
         return 0
-    words = run_all(rows, options.build, options.jobs)
+    words = run_all(rows * options.repeat, options.build, options.jobs)
     return 1 if words["FAIL"] or not words["ok"] else 0

@@ -106,8 +106,8 @@ def a_dump_is_restored(scene):
     server.do("dump")
     lost = change()
     server.do("restore")
+    two.logged("HT-KV-GONE-BACK")  # The other node may not have polled since the dump.
     for node in (one, two):
-        node.logged("HT-KV-GONE-BACK")
         node.logged("HT-KV-RESTORED")
     check(lost)
 
