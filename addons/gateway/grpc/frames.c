@@ -97,7 +97,6 @@ static int on_begin_headers(nghttp2_session *session,
     }
     h2->conn->http->head_len = 0;
     h2->conn->http->headers_count = 0;
-    h2->conn->http->absent = UINT64_MAX;
     h2->conn->http->refused = 0;
     /* A call needs its HEADERS, and may need an empty DATA and a window. */
     gw_floods_allow(&h2->floods, GW_FLOOD_FRAMES, 3);
@@ -143,7 +142,6 @@ static int on_header(nghttp2_session *session,
     h->head = head;
     h->head_len += len;
     h->headers_count++;
-    h->absent &= ~gw_http_name_bit((const char *)name, name_len);
     return 0;
 }
 

@@ -203,9 +203,6 @@ gw_http_header_nth(const struct gw_http *h, const char *name, unsigned n)
     const char *at = h->head + h->headers;
     size_t len = strlen(name);
 
-    if ((h->absent & gw_http_name_bit(name, len)) != 0) {
-        return NULL;
-    }
     for (unsigned i = 0; i < h->headers_count; i++) {
         const char *value = at + strlen(at) + 1;
 
@@ -376,20 +373,6 @@ static unsigned check_head(const struct gw_http *h, size_t body_max)
                : 0;
 }
 
-static void note_absent_names(struct gw_http *h)
-{
-    const char *at = h->head + h->headers;
-
-    h->absent = UINT64_MAX;
-    for (unsigned i = 0; i < h->headers_count; i++) {
-        size_t len = strlen(at);
-
-        h->absent &= ~gw_http_name_bit(at, len);
-        at += len + 1;
-        at += strlen(at) + 1;
-    }
-}
-
 static int on_headers_complete(http_parser *parser)
 {
     struct gw_conn *c = conn_of(parser);
@@ -406,7 +389,6 @@ static int on_headers_complete(http_parser *parser)
         h->headers = (uint32_t)h->head_len;
     }
     h->head_done = true;
-    note_absent_names(h);
     split_target(h);
     h->query = strchr(h->path, '?');
     if (h->query != NULL) {

@@ -37,9 +37,6 @@ struct gw_http {
     size_t head_len, head_cap;
     uint32_t headers; /* offset of the first header's name */
     unsigned headers_count;
-    /* Bits of gw_http_name_bit() that no header has, so that a search for such
-     * a name ends at once.  A parser may leave it 0. */
-    uint64_t absent;
     bool in_value;
     bool head_done; /* headers that come now are trailers, which are ignored */
     /* Percent-encoded, except for letters, digits and "-._~".  It points into
@@ -68,11 +65,6 @@ void gw_http_forget(struct gw_conn *conn);
 /* Returns the number of bytes used.  Call it in the client's turn. */
 size_t gw_http_feed(struct gw_conn *conn, const uint8_t *data, size_t len);
 
-/* A hash of a header's name, in whatever case, with one bit set. */
-static inline uint64_t gw_http_name_bit(const char *name, size_t len)
-{
-    return UINT64_C(1) << (((size_t)(name[0] | 0x20) * 11 + len) & 63);
-}
 /* The value of a header, or of the nth one with that name, from 0; NULL: there
  * is none. */
 const char *gw_http_header(const struct gw_http *http, const char *name);
