@@ -4,6 +4,7 @@ import functools
 import itertools
 import json
 import os
+import re
 import shutil
 import signal
 import subprocess
@@ -21,6 +22,12 @@ PUBLIC = ",".join(["calculator", "memory", "recorder", "mirror", "nobody",
                    "subscribe group:news", "send group:news", "away@test:x",
                    "a@test:recorder", "a@test:calculator", "a@test:nobody",
                    "subscribe group:calculators"])
+
+
+def internal_methods():
+    """Returns the methods Ht... that the libraries name, so that a new one cannot be missing from the gateway's list."""
+    sources = [path for folder in ("actor", "addons", "cluster", "include", "node") for path in (harness.ROOT / folder).rglob("*.[ch]")]
+    return sorted({name for path in sources for name in re.findall(r'"(Ht[A-Z]\w*)"', path.read_text("utf-8"))})
 
 
 def pair(scene, *args):
@@ -587,7 +594,7 @@ def pushed(scene):
     got = ws.get()
     like(got, type="message", method="Hello", to=who[0])
     # What only actors may say.
-    for method in "HtCancel", "HtClose", "HtGlobalHeld", "HtGlobalLost", "KvEvents", "HtKvBackup", "HtRaft", "HtScan", "HtWrite":
+    for method in "KvEvents", "HtClose", *internal_methods():
         like(ws.ask(type="cast", to="mirror", method=method, payload=""),
              code="HT_EDENIED")
     ws.send(type="cast", to="mirror", method="Close", payload="")

@@ -81,7 +81,8 @@ bool gw_method_is_reserved(const char *method)
         "gateway.", "HtGlobal",  "KvEvents",  "HtDeliver", "HtAsk",
         "HtWho",    "HtClose",   "HtRequest", "HtProbe",   "HtCancel",
         "HtRelay",  "HtAdvance", "HtIds",     "HtState",   "HtScan",
-        "HtWrite",  "HtSettled", "HtKv",      "HtRaft",    "HtSingleton"};
+        "HtWrite",  "HtSettled", "HtKv",      "HtRaft",    "HtSingleton",
+        "HtBusy"};
 
     for (size_t i = 0; i < sizeof(beginnings) / sizeof(beginnings[0]); i++) {
         if (hti_begins(method, beginnings[i])) {
