@@ -65,6 +65,7 @@ def parse_options(slices, jobs):
     parser.add_argument("--scenario", default="*", metavar="PATTERN")
     parser.add_argument("--placement", default="*", metavar="PATTERN")
     parser.add_argument("--jobs", type=int, default=jobs or os.cpu_count())
+    parser.add_argument("--repeat", type=int, default=1, help="run each cell so many times")
     parser.add_argument("--list", action="store_true", help="show the cells, and run nothing")
     return parser.parse_args()
 
@@ -97,4 +98,4 @@ def main(scenarios, placements, limits=(), slices=None, jobs=None):
             rows.append((name, functools.partial(play, scenarios[scenario], placements[placement])))
     if options.list:
         return 0
-    return 1 if run_all(rows, options.build, options.jobs)["FAIL"] or not cells else 0
+    return 1 if run_all(rows * options.repeat, options.build, options.jobs)["FAIL"] or not cells else 0
