@@ -315,4 +315,68 @@ TEST(test_a_transfer_queues_little_on_a_slow_link)
     CHECK(queue_us < 9 * piece_us);
 }
 
+/* Writes take 60 % of the link, and a snapshot is due long before the member
+ * has the log that was written during its transfer. */
+TEST(test_a_member_catches_up_under_steady_writes)
+{
+    static const uint8_t command[10 * KIB];
+    uint64_t term;
+
+    wanted.piece_bytes = 64 * KIB;
+    wanted.snapshot_after_entries = 500;
+    wanted.entries_may_grow = false;
+    begin(12 * MIB);
+    term = status_of(0).term;
+    sim->byte_us = 2;
+    CHECK_OK(hts_core_add(sim->members[0].core, sim->members[1].name, false,
+                          on_added, NULL));
+    for (unsigned i = 0;
+         status_of(1).applied_index + 10 < status_of(0).applied_index ||
+         i < 100;
+         i++) {
+        CHECK(i < 4000);
+        CHECK_OK(rsim_propose(sim, 0, (ht_bytes){command, sizeof(command)},
+                              on_done, NULL));
+        sim_run(&sim->base, 35);
+    }
+    sim_run(&sim->base, 15000);
+    CHECK(!hts_core_xfer_busy(sim->members[0].core));
+    assert_int_equal(status_of(0).term, term);
+}
+
+/* libraft repeats all that a silent member lacks with each heartbeat. */
+TEST(test_repetitions_do_not_clog_a_slow_link)
+{
+    static const uint8_t command[COMMAND_BYTES];
+    uint64_t queue_us;
+
+    begin(MIB);
+    (void)add_member(&queue_us);
+    sim_run(&sim->base, 1000);
+    sim->byte_us = 20; /* The commands take 10 s. */
+    sim->latency_us = 4000000;
+    for (unsigned i = 0; i < 500; i++) {
+        CHECK_OK(rsim_propose(sim, 0, (ht_bytes){command, sizeof(command)},
+                              on_done, NULL));
+    }
+    sim_run(&sim->base, 60000);
+    assert_int_equal(status_of(1).applied_index, status_of(0).applied_index);
+    assert_in_range(sim->members[0].sends_until_us, 0,
+                    sim->base.now_us + 100000);
+}
+
+TEST(test_a_stalled_transfer_does_not_keep_the_log)
+{
+    begin(128 * KIB);
+    sim->byte_us = 100;
+    CHECK_OK(hts_core_add(sim->members[0].core, sim->members[1].name, false,
+                          on_added, NULL));
+    sim_run(&sim->base, 3000);
+    CHECK(hts_core_xfer_busy(sim->members[0].core));
+    sim->byte_us = 10000;
+    write_commands(2000);
+    assert_int_equal(status_of(1).snapshot_index, 0);
+    assert_in_range(sim->members[0].core->cache.bytes, 0, 5 * state_bytes);
+}
+
 CHECK_MAIN(setup, teardown)

@@ -79,6 +79,8 @@ struct hts_xfer {
     uint64_t round_least_us; /* the shortest so far */
     uint64_t moved_us;       /* when the member last acknowledged something */
     uint64_t wanted_us;      /* when libraft last asked for this transfer */
+    /* The member's and the leader's last entries, as of moved_us. */
+    uint64_t matched, goal;
 };
 
 /* A snapshot that is being received from the leader. */
@@ -219,6 +221,7 @@ struct hts_core {
     struct {
         uint64_t id;
         uint64_t us;
+        uint64_t sent_first;      /* the first of the entries last sent to it */
         bool full;                /* it last reported that its disk is full */
     } heard[HT_RAFT_MEMBERS_MAX]; /* when each member last sent something */
     ht_err failed;

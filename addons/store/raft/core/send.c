@@ -104,6 +104,21 @@ static void send_some(struct hts_core *core,
     hti_bytes_fini(&entries);
 }
 
+/* Notes that entries from first on go to a member, and returns whether the
+ * previous ones began there too. */
+static bool note_sent(struct hts_core *core, uint64_t id, uint64_t first)
+{
+    for (size_t i = 0; i < HT_RAFT_MEMBERS_MAX; i++) {
+        if (core->heard[i].id == id) {
+            bool is_repeated = core->heard[i].sent_first == first;
+
+            core->heard[i].sent_first = first;
+            return is_repeated;
+        }
+    }
+    return false;
+}
+
 static void send_append(struct hts_core *core,
                         const struct raft_message *message)
 {
@@ -111,6 +126,12 @@ static void send_append(struct hts_core *core,
     uint64_t first = args->prev_log_index + 1;
     uint64_t end = first + args->n_entries;
 
+    /* Until a silent member answers, libraft repeats megabytes with each
+     * heartbeat, which would clog a slow link.  One entry gets that answer too.
+     */
+    if (end > first && note_sent(core, message->server_id, first)) {
+        end = first + 1;
+    }
     do {
         uint64_t to = first;
         size_t bytes = 0;

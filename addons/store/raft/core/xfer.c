@@ -164,6 +164,7 @@ void hts_core_xfer_ack(struct hts_core *core, const struct hts_wire *wire)
         return;
     }
     xfer->moved_us = core->now.us;
+    xfer->goal = hts_core_index(core);
     xfer->acked = wire->u.piece.offset;
     if (xfer->asked < xfer->acked) {
         xfer->asked = xfer->acked;
@@ -175,20 +176,39 @@ void hts_core_xfer_ack(struct hts_core *core, const struct hts_wire *wire)
     }
 }
 
-/* A transfer ends when libraft stops asking for it: the member has the
- * snapshot, or somebody else leads. */
+/* After the snapshot, the member needs the log that was written meanwhile.  The
+ * transfer lasts while it fetches that log, and so puts off the next snapshot,
+ * which would drop the log and make the member begin again. */
+static void note_catching_up(struct hts_core *core, struct hts_xfer *xfer)
+{
+    raft_index match;
+
+    if (raft_match_index(&core->raft, xfer->id, &match) == 0 &&
+        match > xfer->matched && match < xfer->goal) {
+        xfer->matched = match;
+        xfer->goal = hts_core_index(core);
+        xfer->moved_us = core->now.us;
+    }
+}
+
+/* A transfer ends when libraft stops asking for it: the member has caught up,
+ * or somebody else leads. */
 void hts_core_xfer_tick(struct hts_core *core)
 {
     uint64_t election_us = (uint64_t)core->config.election_ms * 1000;
 
     for (size_t i = 0; i < HT_RAFT_MEMBERS_MAX; i++) {
         struct hts_xfer *xfer = &core->xfers[i];
-        uint64_t moved =
-            xfer->moved_us > xfer->wanted_us ? xfer->moved_us : xfer->wanted_us;
+        uint64_t moved;
 
         if (xfer->id == 0) {
             continue;
         }
+        if (xfer->acked == xfer->size &&
+            core->now.us - xfer->moved_us > election_us) {
+            note_catching_up(core, xfer);
+        }
+        moved = MAX(xfer->moved_us, xfer->wanted_us);
         if (!hts_core_is(core, RAFT_LEADER) ||
             hts_conf_by_id(&core->raft.configuration, xfer->id) == NULL ||
             (core->now.us - moved > 2 * election_us &&
