@@ -119,6 +119,18 @@ def a_closed_window_stops_only_its_stream(scene):
 
 
 @scenario
+def large_requests_need_no_round_trip(scene):
+    raw = Raw(start(scene, message_bytes="4MiB"))
+    of_stream = dict(struct.iter_unpack(">HI", raw.expect(SETTINGS_FRAME)))[4]
+    of_connection = 65535 + int.from_bytes(raw.expect(WINDOW_UPDATE), "big")
+    body = message(b"\x12\x80\x80\xc0\x01" + bytes(3 << 20))
+    equal(min(of_stream, of_connection, len(body)), len(body), "the bytes that the windows allow")
+    raw.send(raw.head("Note"))
+    raw.send(b"".join(frame(DATA, 0, 1, body[at:at + 16384]) for at in range(0, len(body), 16384)) + frame(DATA, END_STREAM, 1))
+    equal(raw.expect(HEADERS, END_STREAM)["grpc-status"], "0")
+
+
+@scenario
 def unread_answers_are_limited(scene):
     node = start(scene, queued_bytes="128KiB")
     raw = Raw(node, window=0)

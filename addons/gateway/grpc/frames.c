@@ -14,8 +14,9 @@
 /* A call with too many headers is refused.  But a few bytes can stand for a
  * large field again and again, so at this size the connection is closed. */
 #define HEAD_FLOOD_BYTES (4 * GW_HTTP_HEAD_BYTES_MAX)
-/* How much a client may send before the gateway has read it. */
-#define WINDOW_BYTES (1024 * 1024)
+/* How much a client may send before the gateway has read it.  Unread bytes wait
+ * in TCP's buffers, so a large window costs the gateway no memory. */
+#define WINDOW_BYTES (8 * 1024 * 1024)
 /* RFC 9113, 6.5.2 recommends a limit of at least so many streams, and the
  * clients of Node and Go assume it until they have read the real one. */
 #define ASSUMED_STREAMS 100
