@@ -6,6 +6,7 @@
 
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "cluster/state/state.h"
 #include "node/server/server.h"
@@ -128,6 +129,8 @@ put(struct sim *sim, struct sim_end *to, const uint8_t *data, size_t len)
     uint64_t at =
         sim->now_ms + sim->distance_ms + 1 + sim_below(sim, sim->latency_ms);
 
+    to->busy_ns = MAX(to->busy_ns, sim->now_ms * 1000000) + len * sim->byte_ns;
+    at += to->busy_ns / 1000000 - sim->now_ms;
     /* TCP sends a lost packet again, and waits twice as long each time. */
     for (uint64_t wait_ms = 200;
          wait_ms < 60000 && is_lost(sim, other(to)->node, to->node);

@@ -25,6 +25,7 @@ struct sim_end {
     bool closing;
     ht_err close_why;
     uint64_t tick_ms;
+    uint64_t busy_ns;     /* until when the way to this end is occupied */
     struct sim_chunks in; /* on their way to this end */
 };
 

@@ -120,6 +120,7 @@ struct sim {
     unsigned cuts;        /* of connections that still carried bytes */
     unsigned latency_ms;  /* at most */
     unsigned distance_ms; /* bytes take so much longer each way */
+    unsigned byte_ns;     /* how long each byte occupies its connection */
     /* A relay beside each node ends its connections, so the kernel reports the
      * round trip of loopback. */
     bool is_relayed;

@@ -185,9 +185,11 @@ static ht_err on_piece(ht_actor *self, void *letter)
     }
     hti_quota_keep(self->node, c->quota, sizeof(*p) + p->len);
     /* The reader of a relay counts as waiting if it has taken everything. */
-    c->window.has_waited |=
-        STAILQ_EMPTY(&c->pieces) &&
-        (c->call.id != 0 || hti_flight_pending(self->node, c->reader) != NULL);
+    if (STAILQ_EMPTY(&c->pieces) &&
+        (c->call.id != 0 ||
+         hti_flight_pending(self->node, c->reader) != NULL)) {
+        hti_stream_window_waited(&c->window);
+    }
     STAILQ_INSERT_TAIL(&c->pieces, p, entry);
     hti_pieces_pump(c);
     return HT_OK;

@@ -13,6 +13,9 @@
 /* What is owed is not under way, so a grown window is renewed in small steps.
  */
 #define STEPS 8
+/* Fewer or shorter stalls are those of a busy machine. */
+#define STALLS       3
+#define STALL_NS_MIN 2000000
 
 static size_t bytes_of(uint32_t demand)
 {
@@ -31,6 +34,24 @@ void hti_stream_window_flows(struct hti_stream_window *w)
     w->trip_ns = now_ns - w->lap_ns;
     w->lap_size = w->size;
     w->lap_ns = now_ns;
+}
+
+void hti_stream_window_waited(struct hti_stream_window *w)
+{
+    w->has_waited = true;
+    if (w->times_waits) {
+        uint64_t wait_ns = hti_rt_now_ns(w->node) - w->idle_ns;
+
+        w->wait_ns = MAX(w->wait_ns, wait_ns);
+    }
+}
+
+static void measure_trip(struct hti_stream_window *w, uint64_t lap_ns)
+{
+    w->stalls = w->wait_ns > lap_ns / 2 ? w->stalls + 1 : 0;
+    w->trip_ns = w->stalls >= STALLS ? w->wait_ns : MIN(w->trip_ns, lap_ns);
+    w->times_waits = lap_ns >= MAX(GROW_TRIPS * w->trip_ns, STALL_NS_MIN);
+    w->wait_ns = 0;
 }
 
 static void grow(struct hti_stream_window *w, uint32_t most)
@@ -52,7 +73,7 @@ static void end_lap(struct hti_stream_window *w)
         (uint32_t)MIN(HTI_WINDOW_GROWN_MAX,
                       HTI_WINDOW_BYTES * w->lap_read / (w->lap_bytes + 1));
 
-    w->trip_ns = MIN(w->trip_ns, took_ns);
+    measure_trip(w, took_ns);
     w->shrinks = took_ns > SHRINK_TRIPS * w->trip_ns || w->size / 2 > most;
     if (w->has_waited && took_ns < GROW_TRIPS * w->trip_ns && w->size < most) {
         grow(w, most);
@@ -79,6 +100,9 @@ uint32_t hti_stream_window_grant(struct hti_stream_window *w)
 
     if (w->adapts && w->lap_is_over) {
         end_lap(w);
+    }
+    if (w->times_waits) {
+        w->idle_ns = hti_rt_now_ns(w->node);
     }
     if (w->size == size && w->owed < MAX((w->first + 1) / 2, size / STEPS)) {
         return 0;

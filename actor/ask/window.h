@@ -9,6 +9,10 @@
  * had to wait, then the window is what limits the stream, and it doubles.  If a
  * lap takes far longer, the window shrinks again.
  *
+ * If the round trip becomes longer, the reader spends most of each lap in one
+ * wait, whereas a slow writer causes many short waits.  After a few such laps,
+ * that wait counts as the round trip.
+ *
  * Demand cannot be taken back, and each unit of it may bring 4 KiB.  So a
  * window reserves that much of its caller's quota (quota.h) before it grows.
  *
@@ -41,12 +45,18 @@ struct hti_stream_window {
     uint32_t lap_size, lap_read;
     bool lap_is_over;
     uint64_t lap_bytes;
+    bool times_waits; /* because the last lap was slow */
+    uint64_t idle_ns; /* when the reader last took or asked for a message */
+    uint64_t wait_ns; /* the longest wait of this lap */
+    unsigned stalls;  /* laps in a row that were mostly one wait */
 };
 
 /* Notes that the call is being sent, or sent again. */
 void hti_stream_window_open(struct hti_stream_window *window);
 /* Notes that the stream's first message has arrived. */
 void hti_stream_window_flows(struct hti_stream_window *window);
+/* Notes that a message has arrived for which the reader was waiting. */
+void hti_stream_window_waited(struct hti_stream_window *window);
 /* Notes that the reader has taken a message of len bytes. */
 void hti_stream_window_read(struct hti_stream_window *window, size_t len);
 /* Returns the demand that the writer must be given now, which may be 0. */

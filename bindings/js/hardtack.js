@@ -164,13 +164,16 @@ class Timer {
 /**
  * Says how many items of a stream the gateway may send ahead.  The default window adapts as a node's does.  A lap is the time in which the loop
  * takes one window and one more item, which needs a round trip.  The window doubles after a lap that was hardly longer, if the loop had to wait.
+ * If three laps in a row were mostly one wait for an item, that wait is the new round trip.
  */
 class StreamWindow {
   #taken = 0;
   #askedAt = 0;
   #tripMs = Infinity;
   #itemBytes = 0;
-  #lap = { begin: now(), end: 0, hasWaited: false };
+  #activeAt = now();
+  #stalls = 0;
+  #lap = { begin: now(), end: 0, hasWaited: false, waitMs: 0 };
 
   /** @param {number} [size] */
   constructor(size) {
@@ -180,6 +183,8 @@ class StreamWindow {
 
   /** @param {number} bytes */
   receive(bytes) {
+    this.#lap.waitMs = Math.max(this.#lap.waitMs, now() - this.#activeAt);
+    this.#activeAt = now();
     if (this.#itemBytes === 0) this.#endLap();
     this.#itemBytes += (bytes - this.#itemBytes) / 16;
   }
@@ -188,7 +193,10 @@ class StreamWindow {
   take(wasLast) {
     const before = this.size;
     this.#lap.hasWaited ||= wasLast;
+    this.#activeAt = now();
     if (++this.#taken > this.#lap.end && this.adapts) {
+      this.#stalls = this.#lap.waitMs > Math.max(2, (now() - this.#lap.begin) / 2) ? this.#stalls + 1 : 0;
+      if (this.#stalls >= 3) this.#tripMs = this.#lap.waitMs;
       const trips = (now() - this.#lap.begin) / this.#tripMs;
       const factor = trips > 8 ? 0.5 : trips < 2 && this.#lap.hasWaited ? 2 : 1;
       this.size = Math.floor(Math.max(WINDOW_FIRST, Math.min(before * factor, WINDOW_MAX, WINDOW_BYTES / this.#itemBytes)));
@@ -201,7 +209,7 @@ class StreamWindow {
 
   #endLap(items = this.size) {
     this.#tripMs = Math.min(this.#tripMs, Math.max(1, now() - this.#lap.begin)); // a browser's clock is coarse
-    this.#lap = { begin: now(), end: this.#taken + items, hasWaited: false };
+    this.#lap = { begin: now(), end: this.#taken + items, hasWaited: false, waitMs: 0 };
   }
 }
 

@@ -19,13 +19,6 @@
 
 /* ---- writing ------------------------------------------------------------ */
 
-/* A ping that takes so much longer than two of the kernel's round trips has
- * passed a relay. */
-#define RELAY_NS 600000
-/* A new link pings up to so often in a row, since one ping may meet a busy
- * process. */
-#define FIRST_PINGS 4
-
 static void free_frame(void *frame)
 {
     hti_frame_free(frame);
@@ -69,6 +62,9 @@ static uint64_t room(struct hti_link *link)
     }
     if (!link->outlives || atomic_load(&link->is_closing)) {
         return UINT32_MAX;
+    }
+    if (link->trip.probe_pings > 0) {
+        return 0;
     }
     left = hti_window_room(&link->window, on_the_way);
     /* The window may have shrunk below what the peer waits for. */
@@ -281,32 +277,46 @@ static void on_control(void *arg, const Hardtack__Wire__ControlMessage *m)
     }
 }
 
-/* A ping also measures how busy the two processes are, so the kernel knows the
- * round trip better.  But if a relay ends the connection, the kernel knows only
- * the way to that relay. */
-void hti_link_set_rtt(struct hti_link *link)
+static uint64_t kernel_rtt_ns(const struct hti_link *link)
 {
     const struct hti_link_conn *writer = link->writer;
-    uint64_t rtt_ns = writer != NULL && writer->io->rtt_ns != NULL
-                          ? writer->io->rtt_ns(writer->io_arg)
-                          : link->ping_ns;
 
-    link->window.rtt_ns =
-        link->ping_ns > 2 * rtt_ns + RELAY_NS ? link->ping_ns : rtt_ns;
+    return writer != NULL && writer->io->rtt_ns != NULL
+               ? writer->io->rtt_ns(writer->io_arg)
+               : link->trip.ping_ns;
+}
+
+void hti_link_set_rtt(struct hti_link *link)
+{
+    link->window.rtt_ns = hti_trip_ns(&link->trip, kernel_rtt_ns(link));
+}
+
+/* Lets the link write again if its probe has just ended. */
+static void resume_after_probe(struct hti_link *link)
+{
+    if (link->trip.probe_pings == 0 && link->writer != NULL) {
+        link->window.was_full = true; /* This has its size computed anew. */
+        link->is_held = false;
+        hti_link_conn_wake(link->writer);
+    }
 }
 
 static void on_rtt(void *arg, uint64_t rtt_us)
 {
     struct hti_link *link = arg;
+    bool was_probing = link->trip.probe_pings > 0;
+    const struct hti_pong pong = {.now_ns = hti_rt_now_ns(link->cluster->node),
+                                  .took_ns = rtt_us * 1000,
+                                  .kernel_ns = kernel_rtt_ns(link),
+                                  .sent = link->out.end,
+                                  .received = link->received};
 
     atomic_store_explicit(&link->rtt_us, rtt_us, memory_order_relaxed);
-    if (link->ping_ns == 0 || rtt_us * 1000 < link->ping_ns) {
-        link->ping_ns = rtt_us * 1000 + 1;
-    }
+    link->ping_due |= link->outlives && hti_trip_pong(&link->trip, &pong);
     hti_link_set_rtt(link);
-    link->ping_due = link->outlives && link->window.rtt_ns == link->ping_ns &&
-                     link->ping_ns > RELAY_NS &&
-                     link->first_pings < FIRST_PINGS;
+    if (was_probing) {
+        resume_after_probe(link);
+    }
 }
 
 static void on_asked_health(void *arg, struct hti_health *ret)
@@ -400,11 +410,14 @@ static void tell_other_end(struct hti_link *link)
  * frames must go first. */
 ht_err hti_link_done(struct hti_link *link, ht_err err)
 {
+    if (link->trip.probe_pings > 0) {
+        hti_trip_expire(&link->trip, hti_rt_now_ns(link->cluster->node));
+        resume_after_probe(link);
+    }
     /* Later pings may wait behind a load, which would look like distance. */
     if (err == HT_OK &&
         (link->ping_due || (link->sync_due && link->outlives))) {
         link->ping_due = false;
-        link->first_pings++;
         err = hti_session_ping(link->session, link->now_ms);
     }
     if (err == HT_OK && link->sync_due) {

@@ -34,6 +34,7 @@
 #include "cluster/cluster.h"
 #include "cluster/outbox/outbox.h"
 #include "cluster/outbox/pace.h"
+#include "cluster/outbox/trip.h"
 #include "cluster/outbox/window.h"
 #include "cluster/state/slots.h"
 
@@ -308,8 +309,7 @@ struct hti_link {
     /* Only in the loop. */
     struct hti_stream out;
     struct hti_window window;
-    uint64_t ping_ns;     /* the shortest round trip of a ping; 0: none yet */
-    unsigned first_pings; /* sent to measure that */
+    struct hti_trip trip;
     bool ping_due;
     struct hti_kept_list *kept_lists;
     /* These count the targets of casts that refer to lists. */

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Streams, subscriptions, and what actors send to the client.
 import assert from "node:assert/strict";
+import fs from "node:fs";
 import { failure, hanging, next, online, range, times, until } from "./bench.js";
 
 const GAP = { gap: true };
@@ -31,6 +32,26 @@ export default {
         assert.ok(prime && lead() <= (window ?? 4096));
         if (window ? taken === 1000 : lead() > 128) break;
       }
+    }
+  },
+
+  async "stream: the default window follows a longer round trip, but not a slow writer"() {
+    // This copy of the client has a clock of its own.
+    const source = fs.readFileSync(new URL("../../bindings/js/hardtack.js", import.meta.url), "utf8");
+    const copy = `export const performance = { ms: 0, now() { return this.ms; } };\n${source}\nexport { StreamWindow };`;
+    const { StreamWindow, performance: clock } = await import(`data:text/javascript,${encodeURIComponent(copy)}`);
+    for (const [tripMs, itemMs, size] of [[100, 0, 4096], [1, 5, 64]]) {
+      const window = new StreamWindow();
+      let demand = window.size;
+      for (let trip = 0, taken = 0; trip < 30; trip++) {
+        clock.ms += trip === 0 ? 1 : tripMs;
+        for (const allowed = demand; taken < allowed; taken++) {
+          clock.ms += itemMs;
+          window.receive(100);
+          demand = window.take(true) || demand;
+        }
+      }
+      assert.equal(window.size, size);
     }
   },
 

@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "actor/ask/window.h"
+#include "cluster/state/state.h"
 #include "sim/cluster.h"
 
 #define TRIP_MS 20
@@ -58,10 +59,12 @@ static ht_err on_timer(ht_actor *self, const ht_event *event)
 
 static ht_err serve(ht_actor *self, const ht_msg *msg, ht_call call)
 {
-    (void)msg;
     if (call.id == 0) {
         taken++;
         return HT_OK;
+    }
+    if (strcmp(ht_msg_variant(msg), "Echo") == 0) {
+        return ht_reply_ok(self, call, NULL, 0);
     }
     next_writing->call = call;
     CHECK_OK(ht_call_watch(self, call, write_on, NULL, next_writing));
@@ -77,7 +80,12 @@ static ht_err forward(ht_actor *self, const ht_msg *msg, ht_call call)
 
 /* ---- the reader --------------------------------------------------------- */
 
-static void begin(uint64_t seed, bool is_relayed)
+static void set_trip(unsigned trip_ms)
+{
+    sim->sim.distance_ms = trip_ms / 2 - 1;
+}
+
+static void begin_at(unsigned trip_ms, uint64_t seed, bool is_relayed)
 {
     static const ht_behavior server = {.handle = serve, .on_event = on_timer};
 
@@ -85,7 +93,7 @@ static void begin(uint64_t seed, bool is_relayed)
         &(ht_sim_config){
             .seed = seed, .nodes = 2, .apart = true, .latency_ms = 1},
         &sim));
-    sim->sim.distance_ms = TRIP_MS / 2 - 1;
+    set_trip(trip_ms);
     sim->sim.is_relayed = is_relayed;
     near = ht_sim_node(sim, 0);
     far = ht_sim_node(sim, 1);
@@ -94,6 +102,11 @@ static void begin(uint64_t seed, bool is_relayed)
     CHECK_OK(ht_spawn(
         far, &(ht_actor_spec){.name = "server", .behavior = &server}, NULL));
     CHECK_OK(ht_connect_wait(near, "sim:2", NULL));
+}
+
+static void begin(uint64_t seed, bool is_relayed)
+{
+    begin_at(TRIP_MS, seed, is_relayed);
 }
 
 static int end(void **state)
@@ -252,6 +265,33 @@ TEST(test_a_forwarded_stream_grows_too)
     assert_in_range(read_items(open_at("router", 0, small), 0, 10000), 1, 24);
 }
 
+/* The items are so small that the link's own window does not matter. */
+TEST(test_a_stream_follows_a_longer_round_trip)
+{
+    ht_stream stream;
+
+    begin_at(2, 1, false);
+    stream =
+        open_at("server", 0, (struct writing){.count = UINT32_MAX, .size = 4});
+    (void)read_items(stream, 0, 500);
+    set_trip(TRIP_MS);
+    assert_in_range(read_items(stream, 500, 20000), 1, 24);
+}
+
+/* A lap takes longer as the window grows, which must not end the growth before
+ * the network is full. */
+TEST(test_a_stream_fills_a_narrow_network)
+{
+    ht_stream stream;
+
+    begin(1, false);
+    sim->sim.byte_ns = 10; /* 488 items in a round trip */
+    stream = open_at("server", 0,
+                     (struct writing){.count = UINT32_MAX, .size = 4096});
+    (void)read_items(stream, 0, 2000);
+    assert_in_range(read_items(stream, 2000, 2000 + 10 * 488), 9, 11);
+}
+
 /* ---- relays ------------------------------------------------------------- */
 
 static uint64_t trips_of_casts(bool is_relayed)
@@ -281,6 +321,146 @@ TEST(test_a_relay_costs_no_round_trips)
 
     assert_in_range(direct, 1, 16);
     assert_in_range(trips_of_casts(true), 1, direct + 1);
+}
+
+/* ---- a round trip that changes ------------------------------------------ */
+
+#define BYTE_NS 100
+
+static void fill_link(ht_node *from, const char *name)
+{
+    while (ht_cast(from, ht_find(from, name), "Take", payload,
+                   sizeof(payload)) == HT_OK) {
+    }
+}
+
+/* Keeps the link full for this time.  Returns how many percent of the network's
+ * rate have arrived. */
+static uint64_t flood(unsigned ms)
+{
+    sim->sim.byte_ns = BYTE_NS;
+    taken = 0;
+    for (unsigned i = 0; i < ms; i += 100) {
+        fill_link(near, "server");
+        ht_sim_run(sim, 100);
+    }
+    return taken * sizeof(payload) * BYTE_NS / ms / 10000;
+}
+
+static const struct hti_link *near_link(void)
+{
+    return TAILQ_FIRST(&sim->sim.nodes[0].cluster->links);
+}
+
+static uint64_t assumed_trip_ms(void)
+{
+    return near_link()->window.rtt_ns / 1000000;
+}
+
+/* How long an urgent message waits for the bytes that are under way. */
+static uint64_t queue_ms(void)
+{
+    return (near_link()->out.end - near_link()->peer_has) * BYTE_NS / 1000000;
+}
+
+/* To a link, a busy machine is the same as a relay with a long way behind it.
+ */
+TEST(test_slow_first_pings_are_corrected_during_a_flood)
+{
+    begin_at(60, 1, true);
+    ht_sim_run(sim, 300);
+    (void)flood(400);
+    assert_int_equal(assumed_trip_ms(), 60);
+    set_trip(2);
+    (void)flood(2500);
+    assert_in_range(queue_ms(), 1, 30);
+    assert_int_equal(assumed_trip_ms(), 2);
+}
+
+TEST(test_a_link_follows_a_longer_round_trip)
+{
+    begin_at(2, 1, true);
+    (void)flood(100);
+    set_trip(80);
+    (void)flood(6000);
+    assert_in_range(flood(1000), 95, 101);
+    assert_int_equal(assumed_trip_ms(), 80);
+}
+
+TEST(test_a_short_delay_is_not_taken_for_distance)
+{
+    begin_at(2, 1, true);
+    (void)flood(100);
+    set_trip(80);
+    (void)flood(2500);
+    assert_int_equal(assumed_trip_ms(), 2);
+}
+
+TEST(test_a_queue_is_not_taken_for_distance)
+{
+    begin(1, true);
+    (void)flood(500);
+    assert_in_range(flood(6000), 98, 100);
+    assert_int_equal(assumed_trip_ms(), TRIP_MS);
+}
+
+/* Otherwise each side's window would enlarge that of the other. */
+TEST(test_the_queue_of_the_peer_is_not_taken_for_distance)
+{
+    static const ht_behavior sink = {.handle = serve};
+
+    begin(1, true);
+    CHECK_OK(ht_spawn(near, &(ht_actor_spec){.name = "sink", .behavior = &sink},
+                      NULL));
+    ht_sim_run(sim, 200);
+    sim->sim.byte_ns = 3 * BYTE_NS;
+    for (unsigned second = 0; second < 12; second++) {
+        fill_link(near, "server");
+        fill_link(far, "sink");
+        ht_sim_run(sim, 1000);
+        assert_int_equal(assumed_trip_ms(), TRIP_MS);
+    }
+    CHECK(taken * sizeof(payload) > 50 * MIB); /* Both floods did flow. */
+}
+
+static bool is_probing(void *arg)
+{
+    (void)arg;
+    return near_link()->trip.probe_pings > 0;
+}
+
+TEST(test_a_probe_ends_despite_a_cut_or_a_silent_peer)
+{
+    for (uint64_t seed = 1; seed <= 6; seed++) {
+        begin(seed, true);
+        (void)flood(500);
+        CHECK(ht_sim_until(sim, is_probing, NULL, 2000));
+        ht_sim_run(sim, ht_sim_random(sim, 3 * TRIP_MS));
+        if (seed % 2 == 0) {
+            ht_sim_cut(sim, 0, 1);
+        } else {
+            ht_sim_pause(sim, 1, 1600);
+        }
+        ht_sim_run(sim, 1500);
+        CHECK(!is_probing(NULL));
+        CHECK(flood(1000) > 70);
+        assert_int_equal(assumed_trip_ms(), TRIP_MS);
+        end(NULL);
+    }
+}
+
+TEST(test_a_quiet_link_never_pauses)
+{
+    begin(1, true);
+    for (unsigned i = 0; i < 200; i++) {
+        uint64_t began_ms = ht_sim_now_ms(sim);
+        ht_reply reply;
+
+        CHECK_OK(ht_call_wait(near, ht_find(near, "server"), "Echo", payload,
+                              1024, 1000, &reply));
+        ht_reply_fini(&reply);
+        assert_int_equal(ht_sim_now_ms(sim) - began_ms, TRIP_MS);
+    }
 }
 
 /* ---- entities ----------------------------------------------------------- */
@@ -321,7 +501,7 @@ TEST(test_a_change_takes_three_round_trips)
         .state = &hardtack__kv__key_value__descriptor};
 
     CHECK_OK(ht_sim_new(&config, &sim));
-    sim->sim.distance_ms = TRIP_MS / 2 - 1;
+    set_trip(TRIP_MS);
     near = ht_sim_node(sim, 4);
     CHECK_OK(ht_entity_host(ht_sim_node(sim, 3), &type));
     ht_sim_run(sim, 5000); /* The host registers the type meanwhile. */

@@ -1,0 +1,94 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* trip.c - estimates a link's round trip, and decides when the link probes. */
+#include "cluster/outbox/trip.h"
+
+#include <sys/param.h>
+
+#include "cluster/outbox/window.h"
+
+#define MS UINT64_C(1000000)
+/* A ping may take so long in the two processes. */
+#define NOISE_NS 600000
+/* One ping may meet a busy process, so a long round trip is measured so often.
+ */
+#define TRIES 4
+/* The next probe waits so many times as long as the last one has taken. */
+#define PROBE_SPACING 100
+/* A longer pause could make Raft's followers miss their leader. */
+#define PROBE_NS_MAX (400 * MS)
+/* An answer that arrives behind more bytes may have waited for them. */
+#define QUIET_BYTES 16384
+
+static bool is_relayed(uint64_t ping_ns, uint64_t kernel_ns)
+{
+    return ping_ns > 2 * kernel_ns + NOISE_NS;
+}
+
+uint64_t hti_trip_ns(const struct hti_trip *trip, uint64_t kernel_ns)
+{
+    return is_relayed(trip->ping_ns, kernel_ns) ? trip->ping_ns : kernel_ns;
+}
+
+/* A full window holds two round trips, which explains a ping of that time. */
+static bool wants_probe(const struct hti_trip *trip,
+                        const struct hti_pong *pong)
+{
+    return pong->now_ns >= trip->next_probe_ns &&
+           2 * pong->took_ns < PROBE_NS_MAX &&
+           pong->sent - trip->last.sent >= HTI_WINDOW_BYTES_MIN &&
+           is_relayed(MAX(trip->ping_ns, pong->took_ns / 2), pong->kernel_ns);
+}
+
+static void end_probe(struct hti_trip *trip, uint64_t now_ns)
+{
+    trip->probe_pings = trip->longer = 0;
+    trip->next_probe_ns =
+        now_ns + PROBE_SPACING * MIN(now_ns - trip->probed_ns, PROBE_NS_MAX);
+}
+
+/* A probe that took far longer than expected is repeated at the next heartbeat.
+ */
+static void judge_probe(struct hti_trip *trip, const struct hti_pong *pong)
+{
+    if (pong->took_ns <= trip->ping_ns * 3 / 2 + NOISE_NS ||
+        pong->received - trip->last.received > QUIET_BYTES) {
+        end_probe(trip, pong->now_ns);
+        return;
+    }
+    if (trip->longer++ == 0 || pong->took_ns < trip->longer_ns) {
+        trip->longer_ns = pong->took_ns;
+    }
+    if (trip->longer == TRIES) {
+        trip->ping_ns = trip->longer_ns;
+        end_probe(trip, pong->now_ns);
+    }
+}
+
+bool hti_trip_pong(struct hti_trip *trip, const struct hti_pong *pong)
+{
+    if (trip->ping_ns == 0 || pong->took_ns < trip->ping_ns) {
+        trip->ping_ns = pong->took_ns + 1;
+    }
+    if (trip->pongs < TRIES) {
+        trip->pongs = is_relayed(trip->ping_ns, pong->kernel_ns)
+                          ? trip->pongs + 1
+                          : TRIES;
+    } else if (trip->probe_pings == 0) {
+        trip->probe_pings = wants_probe(trip, pong) ? 2 : 0;
+        trip->probed_ns = pong->now_ns;
+    } else if (pong->took_ns > pong->now_ns - trip->last.now_ns + 2 * MS) {
+        return false; /* This answers a heartbeat from before the probe's ping.
+                       */
+    } else if (--trip->probe_pings == 0) {
+        judge_probe(trip, pong);
+    }
+    trip->last = *pong;
+    return trip->pongs < TRIES || trip->probe_pings > 0;
+}
+
+void hti_trip_expire(struct hti_trip *trip, uint64_t now_ns)
+{
+    if (now_ns - trip->probed_ns > PROBE_NS_MAX) {
+        end_probe(trip, now_ns);
+    }
+}
