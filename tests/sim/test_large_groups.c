@@ -204,6 +204,17 @@ TEST(test_a_full_outbox_refuses_whole_casts)
     (void)burst(1);
 }
 
+TEST(test_a_stuck_member_costs_the_others_nothing)
+{
+    begin(1, 1000, 16);
+    CHECK_OK(ht_cast(far, on_far(0), "Hold", NULL, 0));
+    for (unsigned i = 0; i < 100; i++) {
+        assert_in_range(publish("crowd", 0), 999, 1000);
+        ht_sim_run(sim, 50);
+        assert_int_equal(heard, 999 * (i + 1));
+    }
+}
+
 /* A small message would wait for all the work that the peer has been sent. */
 TEST(test_the_window_counts_the_targets)
 {
