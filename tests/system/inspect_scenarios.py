@@ -35,7 +35,7 @@ def row(node, pattern):
 
 def tap(node, *args):
     """Returns the command once its tap has begun."""
-    process = node.scene.spawn(node.scene.program, "tap", "-t", "30s", "--node", "unix:" + node.socket, *args,
+    process = node.scene.spawn(node.scene.program, "tap", "-t", "30s", "--for", "10m", "--node", "unix:" + node.socket, *args,
                                stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
     contains(process.stderr.readline(), "tapping <")
     return process
@@ -91,6 +91,7 @@ def a_handler_that_hangs(scene, *place):
     node = start(scene, *place)
     ref = row(node, "sink")["ref"]
     send(node, "sink", "Hang")
+    until("the handler counts as slow", lambda: row(node, "sink")["running"] == "Hang")
     node.logged('event=HT-ACTOR-SLOW actor="sink (at work)" message=')
     seen = node.run("inspect", "sink", "--wait", "10ms").out
     contains(seen, "running       Hang, for ")
@@ -118,6 +119,8 @@ def a_tap_from_another_node(scene, *place):
     contains(err, "worker has ended")
     equal(json.loads(typed.communicate(timeout=LIMIT_S)[0])["payload"], {"a": 2, "b": 3})
     a.logged('action=tap-payload actor="calculator"')
+    for node in a, b:
+        node.logged('what="End"')  # A thread writes the log, and the lines of the taps come before this one.
     equal([node.log().count('what="Tap"') for node in (a, b)], [2, 2], "the log lines of two taps")
     open_tap = tap(a, "sink")
     a.stop()
@@ -148,6 +151,7 @@ def only_administrators_look_inside(scene):
         return ("--encryption", "tls", "--tls-cert", f"{tls}/{name}@test.pem", "--tls-key", f"{tls}/{name}@test.key", "--tls-ca", tls + "/ca.pem")
     a, b = start(scene, "--isolate", *certified("a")), scene.node("b", *certified("b"))
     b.run("connect", a.address())
+    b.sees(a)
     for command in "inspect", "tap", "stop":
         contains(b.run(command, "a@test:worker", code=1).err, "only an administrator")
     contains(a.run("inspect", "worker", "--wait", "20s").out, "puts=0")
@@ -214,6 +218,7 @@ def the_example_presence(scene):
     guests[150].say("status at lunch")
     online = {f"u{i} on {'ab'[i // 100]}@test: {'at lunch' if i == 150 else 'here'}" for i in range(200)}
     until("both nodes know everybody", lambda: guests[0].who() == online == guests[199].who())
+    until("a knows all members of the room", lambda: len(a.members("lounge")) == 200)
     guests[3].say("hello")
     equal({guest.lines.readline() for guest in guests}, {"u3: hello\n"})
     equal([r["depth"] for r in rows(b, "--tree", "--match", "session u1??")], [0, 1] + [2] * 100)
