@@ -15,6 +15,8 @@
 #include "tests/cross/messages.pb-c.h"
 
 #pragma weak ht_cast_wait
+#pragma weak ht_inspect_async
+#pragma weak ht_inspect_wait
 #pragma weak ht_kind_add
 #pragma weak ht_receive_any
 #pragma weak ht_spawn_on_async

@@ -3,6 +3,7 @@
 """The guarantees of docs/concepts.md for each pair of signals, each form of address and each placement.
 
 A scenario such as "drain from actor" sends that signal after each signal that can precede it, under each load.
+One such as "tap from operator" runs that command during a trial.
 To repeat some trials of a cell, set a pattern for their names, as in HT_TRIALS='cast-name then *, large'.
 """
 import functools
@@ -10,6 +11,7 @@ import os
 import sys
 
 import table
+from messages_commands import COMMANDS
 from messages_placements import Memory, Processes
 from messages_trials import SIGNALS, Trial, is_pair, loads_of
 from table import Cells, Limit
@@ -41,7 +43,7 @@ PLACEMENTS = {
 
 # A signal that has a limit in a placement is not sent there, neither first nor second.
 LIMITS = [
-    Limit(Cells("*call-* from thread|waiting-* from thread", "in memory*"), "docs/api.md",
+    Limit(Cells("*call-* from thread|inspect-* from thread|waiting-* from thread", "in memory*"), "docs/api.md",
           "On a single-threaded node, only an actor that may block (`ht_actor_spec.waits`) may call this function."),
     Limit(Cells("forwarded-*|drain *", "python*"), "docs/python.md", "It cannot forward a message, drain an actor,"),
     Limit(Cells("*-unlisted *", "* to python*"), "docs/python.md", "or spawn an unlisted actor."),
@@ -49,7 +51,9 @@ LIMITS = [
           "An answer, an item of a stream and the result of `monitor()` go straight to the task that awaits them, and "
           "so may overtake messages that are waiting for that task's actor."),
     Limit(Cells("*-spawn-* *", "*0.3.0*"), "docs/upgrading.md", "Such a node offers no [kinds](kinds.md)"),
-    Limit(Cells("waiting-*", "0.3.0 to *"), "docs/upgrading.md", "A program that runs in such a node cannot use the newer functions"),
+    Limit(Cells("* from operator", "in memory*"), "docs/inspect.md", "The commands need a real node."),
+    Limit(Cells("inspect-*", "* to 0.3.0"), "docs/inspect.md", "`ht_inspect_wait()` and `ht_inspect_async()` give `HT_EUNSUPPORTED`."),
+    Limit(Cells("waiting-*|inspect-*", "0.3.0 to *"), "docs/upgrading.md", "A program that runs in such a node cannot use the newer functions"),
     Limit(Cells("*-name *|*-unlisted *|forwarded-*|item-*|stop *|kill *|drain *", "0.3.0 to *"), "docs/upgrading.md",
           "A node of release 0.3.0 or earlier does not keep this order for what it sends to a name, nor for its "
           "forwards, stream items, stops, kills and drains."),
@@ -76,6 +80,8 @@ SLICES = {
         Cells("down from actor", "parent to subprocess|0.3.0 to peer"),
         Cells("stop from thread", "tcp|python *"),
         Cells("linked-spawn-name from actor", "in memory, remote to shop"),
+        Cells("inspect-unlisted from actor", "in memory, remote to shop|python to peer"),
+        Cells("* from operator", "peer to python subprocess|peer to 0.3.0"),
     ],
 }
 
@@ -103,8 +109,13 @@ def try_pairs(second, by_thread, scene, placement):
     scene.note = f"{len(trials)} trials"
 
 
+def try_command(command, scene, placement):
+    command(scene, PLACEMENTS[placement])
+
+
 SCENARIOS = {scenario_name(signal, by_thread): functools.partial(try_pairs, signal, by_thread)
              for by_thread in (False, True) for signal in SIGNALS if signal.by_thread or not by_thread}
+SCENARIOS |= {f"{name} from operator": functools.partial(try_command, command) for name, command in COMMANDS.items()}
 
 if __name__ == "__main__":
     table.check_manual(PAIR_LIMITS)

@@ -9,6 +9,7 @@
  * and prints the Outcomes as JSON. */
 #include <hardtack/gateway.h>
 
+#include "node/admin/admin.h"
 #include "tests/cross/messages.h"
 #include "tests/relay/scene.h"
 
@@ -66,6 +67,10 @@ int main(int argc, char **argv)
         return 2;
     }
     scene_start(1);
+    CHECK_OK(hti_admin_start(node_at(PARENT)));
+    CHECK_OK(hti_admin_start(node_at(REMOTE)));
+    hti_inspector_offer(node_at(SHOP));
+    hti_inspector_offer(node_at(BANK));
     plan = *given;
     plan.node = (char *)(uintptr_t)ht_node_name(node_of(argv[2]));
     CHECK_OK(senders_start(node_of(argv[1]), in_main_loop));

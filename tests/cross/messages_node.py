@@ -245,6 +245,11 @@ class Run:
 
         await self.begin(self.note_end(number, read()))
 
+    async def send_inspect(self, number, step):
+        target = self.receiver if step.address == "ref" else f"{self.receivers_node}:r{self.trial.id}"
+        text = await self.node.inspect(target, timeout=PATIENCE_S)
+        (self.outcome.succeeded if f" one{self.trial.id}" in text else self.outcome.failed).append(number)
+
     async def send_reply(self, number, step):
         self.held[number].set_result(Note(number, bytes(step.size)))
         await asyncio.sleep(0)

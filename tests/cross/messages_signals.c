@@ -76,6 +76,32 @@ static ht_err forward(struct signal *s, ht_dest *to, ht_bytes a)
                       a.data, a.len);
 }
 
+/* Only the receiver is in a group whose name begins with "one". */
+static void on_inspected(ht_actor *self, const ht_reply *reply, void *arg)
+{
+    struct signal *s = arg;
+    bool is_right = reply->err == HT_OK && strstr(reply->data, " one") != NULL;
+
+    s->on_end(self, &(ht_reply){.err = is_right ? HT_OK : HT_EFAILED}, s);
+}
+
+static ht_err inspect(struct signal *s, ht_dest *to, ht_bytes a)
+{
+    ht_reply reply;
+    ht_err err;
+
+    (void)a;
+    if (s->self != NULL) {
+        return ht_inspect_async(s->self, to, on_inspected, s, NULL);
+    }
+    err = ht_inspect_wait(s->node, to, &reply);
+    if (err == HT_OK) {
+        on_inspected(NULL, &reply, s);
+    }
+    ht_reply_fini(&reply);
+    return err;
+}
+
 /* ---- answers to the receiver's requests --------------------------------- */
 
 static ht_err reply(struct signal *s, ht_dest *to, ht_bytes a)
@@ -173,6 +199,7 @@ static const struct kind {
     {"stream", stream},
     {"forwarded-cast", forward},
     {"forwarded-call", forward},
+    {"inspect", inspect},
     {"reply", reply},
     {"retried-reply", reply},
     {"error-reply", error_reply},

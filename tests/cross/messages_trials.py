@@ -21,7 +21,7 @@ class Signal:
     discards: bool = False  # What is in the receiver's mailbox is lost.
     ends_sender: bool = False
     waits: bool = False  # It is never refused.  While there is room, it is a plain cast.
-    is_spawn: bool = False  # It goes to another actor than the receiver, and ends with the exit of its child.
+    is_aside: bool = False  # It goes to a system actor, so the receiver's full mailbox must not make it fail.
 
     @property
     def name(self):
@@ -35,6 +35,7 @@ def signals(kind, addresses="", **traits):
 # "unlisted" is a name that is not announced, "member" is one member of a group, and "group" is all members.  The
 # address of a reply is that of the call which it answers.  "quit" is a cast after which the receiver stops itself.
 # "down", "exit" and "last-reply" are the sender's end, as a monitor, a link and an open call report it.
+# A spawn ends with the exit of its child.
 SIGNALS = [
     *signals("cast", "ref name unlisted group", is_cast=True, has_body=True, by_thread=True),
     *signals("waiting-cast", "ref name member group", is_cast=True, has_body=True, by_thread=True, waits=True),
@@ -47,8 +48,9 @@ SIGNALS = [
     *signals("error-reply", "name", holds="each"),
     *signals("retried-reply", "ref", has_body=True, holds="each", is_overtaken=True),
     *signals("item", "ref", has_body=True, holds="one", is_overtaken=True),
-    *signals("linked-spawn", "name", is_call=True, is_seen=False, is_spawn=True),
-    *signals("monitored-spawn", "name", is_call=True, is_seen=False, is_spawn=True),
+    *signals("linked-spawn", "name", is_call=True, is_seen=False, is_aside=True),
+    *signals("monitored-spawn", "name", is_call=True, is_seen=False, is_aside=True),
+    *signals("inspect", "ref name unlisted", is_call=True, is_seen=False, is_aside=True, by_thread=True),
     *signals("link", is_seen=False, watches=True),
     *signals("monitor", is_seen=False, watches=True),
     *signals("quit", "ref name", by_thread=True, ends_receiver="normal"),
@@ -59,7 +61,8 @@ SIGNALS = [
     *signals("exit", holds="each", ends_sender=True),
     *signals("last-reply", "ref name", holds="each", ends_sender=True),
 ]
-CAST, QUIT = (next(signal for signal in SIGNALS if signal.name == name) for name in ("cast-ref", "quit-ref"))
+BY_NAME = {signal.name: signal for signal in SIGNALS}
+CAST, QUIT = BY_NAME["cast-ref"], BY_NAME["quit-ref"]
 
 
 @dataclass(frozen=True)
@@ -80,8 +83,8 @@ def is_pair(first, second, by_thread):
     """Tells whether the two signals can be sent in this order, and have a result that can be seen."""
     if first.ends_receiver or first.ends_sender or (first.watches and second.ends_sender):
         return False
-    if first.is_spawn or (second.is_spawn and first != CAST):
-        return False  # Only the backlog on the link concerns a spawn.
+    if first.is_aside or (second.is_aside and first != CAST):
+        return False  # Only the backlog on the link concerns such a signal.
     if first.kind == second.kind == "link":
         return False  # Two actors share one link.
     if "unlisted" in (addresses := {first.address, second.address}) and addresses & {"member", "group"}:
@@ -159,7 +162,7 @@ class Trial:
             "were lost": {n for n in accepted if self.is_due(sent[n])} - set(failed) - set(handled),
             "were overtaken": set(self.overtaken(sent, handled)),
             "did not end exactly once": {n for n in accepted if ends[n] > 1 or self.is_answered(sent[n]) > ends[n]},
-            "failed": {n for n in failed if sent[n].is_spawn or not may_fail} - cut,
+            "failed": {n for n in failed if sent[n].is_aside or not may_fail} - cut,
             "were answered without having arrived": {n for n in ends if sent[n].is_seen} - set(failed) - set(handled),
         }
         if outcome.get("fault"):
