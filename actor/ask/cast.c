@@ -68,8 +68,9 @@ static ht_ref refuser_of(ht_node *node, const struct hti_view *view)
 }
 
 /* Also returns HT_OK if the target has gone, which the next try finds out. */
-static ht_err
-await_room(ht_node *node, const struct hti_view *view, uint64_t deadline_ns)
+static HTI_AFTER_WAIT ht_err await_room(ht_node *node,
+                                        const struct hti_view *view,
+                                        uint64_t deadline_ns)
 {
     ht_ref full = refuser_of(node, view);
     const struct hti_view shown = {.variant =
