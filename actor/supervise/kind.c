@@ -9,7 +9,8 @@
  * knows it, and it cannot live on if its spawner never learns of it.
  *
  * A held child is ended if the spawner aborts the spawn, if the spawner's node
- * is lost, or if no confirmation comes for a long time. */
+ * is lost, if an upgrade replaces this process, or if no confirmation comes for
+ * a long time. */
 #include "actor/supervise/kind.h"
 
 #include <stddef.h>
@@ -19,6 +20,7 @@
 #include "actor/lifecycle/birth.h"
 #include "actor/lifecycle/lifecycle.h"
 #include "actor/lifecycle/slot.h"
+#include "actor/registry/groups.h"
 #include "actor/registry/kin.h"
 #include "actor/supervise/kind_wire.h"
 #include "base/data/bytes.h"
@@ -44,6 +46,7 @@ struct kind {
     uint32_t limit;
     struct child *held; /* by token */
     bool has_timer;
+    bool is_replaced; /* as the last sweep has found it */
     struct hti_log_limit log_limit;
     char name[];
 };
@@ -58,7 +61,7 @@ struct child {
     uint64_t peer; /* the spawner's node; 0: this one */
     uint64_t deadline_ns;
     bool needs_link; /* of an actor of another node or process */
-    bool is_lost;    /* the last sweep has found the spawner's node gone */
+    bool is_lost;    /* the last sweep has found the spawner out of reach */
     max_align_t args[];
 };
 
@@ -125,11 +128,36 @@ static void release(struct child *child)
     hti_actor_let_go(child->actor);
 }
 
+/* Returns whether an upgrade has moved the kind to another process, which now
+ * gets the confirmations.  A process is not told of its predecessors. */
+static bool is_replaced(ht_node *node, const struct kind *kind)
+{
+    const struct hti_dir_group *group;
+    struct hti_dir_key key;
+    bool is = false;
+
+    if (node->subprocess == NULL ||
+        hti_dir_key_make(&key, HT_SCOPE_KINDS, kind->name) != HT_OK) {
+        return false;
+    }
+    pthread_mutex_lock(&node->directory->lock);
+    group = hti_dir_group_find(node->directory, &key);
+    for (size_t i = 0; group != NULL && i < group->count; i++) {
+        is |= group->refs[i].node == HTI_KIN_HANDLE;
+    }
+    pthread_mutex_unlock(&node->directory->lock);
+    return is;
+}
+
+/* A supervisor must not count the end of a process as its child's failure. */
 static void discard(struct child *child, const char *why)
 {
+    bool shuts_down = child->kind->is_replaced || child->actor->node->stopping;
+
     (void)hti_actor_control(child->actor->node, child->actor->self_pid,
                             HTI_CONTROL_STOP | HTI_CONTROL_CANCEL,
-                            HT_EXIT_KILLED, why);
+                            shuts_down ? HT_EXIT_SHUTDOWN : HT_EXIT_KILLED,
+                            why);
     release(child);
 }
 
@@ -170,14 +198,18 @@ static ht_err sweep(ht_actor *self, const ht_event *event)
     struct child *child, *next;
 
     (void)event;
+    kind->is_replaced = is_replaced(node, kind);
     HASH_ITER(hh, kind->held, child, next)
     {
         if (child->is_lost) {
-            discard_loudly(child, "the spawner's node was lost");
+            discard_loudly(child, kind->is_replaced
+                                      ? "its subprocess was upgraded"
+                                      : "the spawner's node was lost");
         } else if (now_ns >= child->deadline_ns) {
             discard_loudly(child, "the spawn was not confirmed");
         } else if (child->peer != 0) {
-            child->is_lost = node->remote->node_state(node->remote_arg,
+            child->is_lost = kind->is_replaced ||
+                             node->remote->node_state(node->remote_arg,
                                                       child->peer) != HT_OK;
         }
     }
@@ -510,12 +542,18 @@ static struct kind *kind_get(ht_node *node, const char *name)
 
 ht_err hti_kind_adopt(ht_actor *self, const char *kind, ht_ref deputy)
 {
-    struct child *child = self->birth == NULL ? malloc(sizeof(*child)) : NULL;
-    struct kind *found = child != NULL ? kind_get(self->node, kind) : NULL;
+    struct child *child;
+    struct kind *found;
 
+    /* The new start has spawned it as a kind.  It cannot have two spawners. */
+    if (self->birth != NULL) {
+        return ht_ref_is_none(deputy) ? HT_OK : HT_EEXIST;
+    }
+    child = malloc(sizeof(*child));
+    found = child != NULL ? kind_get(self->node, kind) : NULL;
     if (found == NULL) {
         free(child);
-        return self->birth == NULL ? HT_ENOMEM : HT_EINVAL;
+        return HT_ENOMEM;
     }
     *child = (struct child){.birth = {.kind = found->name,
                                       .args = {"", 0},

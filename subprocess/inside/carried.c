@@ -94,12 +94,24 @@ static bool is_letter_or_reply(const ht_actor *a, struct hti_item *item)
     return item->kind == HTI_ITEM_LETTER || item->kind == HTI_ITEM_REPLY;
 }
 
+/* A hold, a pause and a wait search only the items that have not been seen.
+ * They would miss an answer or an exit that the filter has passed over. */
+static void look_again(ht_actor *a)
+{
+    const struct hti_inbox *in = hti_inbox_of(a);
+
+    if (in->held || in->pause != NULL || in->waits) {
+        hti_inbox_look_again(a);
+    }
+}
+
 static struct hti_item *take_locked(struct hti_carried *c)
 {
     switch (c->stage) {
     case HTI_STAGE_RUNS:
         hti_inbox_of(c->actor)->filter = NULL;
         c->has_twin = false;
+        look_again(c->actor);
         return NULL;
     case HTI_STAGE_RESTS:
         return hti_save_take_resting(c);
@@ -112,6 +124,7 @@ static struct hti_item *take_locked(struct hti_carried *c)
         return hti_carried_letter(c, hti_save_move);
     case HTI_STAGE_RESTORE_DUE:
         set_stage(c, HTI_STAGE_RESTORES);
+        look_again(c->actor);
         return hti_carried_letter(c, hti_restore_run);
     case HTI_STAGE_SAVES:
     case HTI_STAGE_RESTORES:

@@ -459,6 +459,17 @@ bool hti_carry_start_anew(ht_actor *self, const char *why)
     return finish(c, HTI_STAGE_RUNS);
 }
 
+/* The callbacks would get arguments that the failed restore has freed. */
+static void undo_restore(ht_actor *self)
+{
+    struct hti_inbox *in = hti_inbox_of(self);
+
+    hti_timer_end(self);
+    hti_watch_end(self);
+    hti_flight_end(self);
+    in->held = in->has_state = false;
+}
+
 /* terminate cannot run before that init, because it may free the arg. */
 ht_err hti_restore_run(ht_actor *self, void *letter)
 {
@@ -474,8 +485,7 @@ ht_err hti_restore_run(ht_actor *self, void *letter)
     err = run_restore(c);
     if (err != HT_OK && may_start_anew(c)) {
         report(c, "restore", ht_strerror(err));
-        hti_timer_end(self);
-        hti_watch_end(self);
+        undo_restore(self);
         self->behavior = c->behavior;
         self->state = arg;
         return run_init(c);

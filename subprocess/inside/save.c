@@ -24,7 +24,8 @@
 
 /* ---- coming to rest ----------------------------------------------------- */
 
-/* Timers, descriptors and messages from outside the process begin new work. */
+/* Timers, descriptors and messages from outside the process begin new work. The
+ * messages pass while a sender waits for room, or it could not be saved. */
 static bool passes(const ht_actor *a, struct hti_item *item)
 {
     if (hti_inbox_of(a)->held) {
@@ -33,7 +34,8 @@ static bool passes(const ht_actor *a, struct hti_item *item)
     if (item->kind == HTI_ITEM_TIMER || item->kind == HTI_ITEM_WATCH) {
         return a->answers_open > 0;
     }
-    return item->kind != HTI_ITEM_MESSAGE || hti_msg_of(item)->via == 0;
+    return item->kind != HTI_ITEM_MESSAGE || hti_msg_of(item)->via == 0 ||
+           a->waiters;
 }
 
 struct hti_item *hti_save_take_resting(struct hti_carried *c)
@@ -436,6 +438,8 @@ static ht_err on_empty(ht_actor *self, void *letter)
     hti_watch_end(self);
     hti_flight_end(self);
     hti_answer_end(self, &why);
+    /* A command must find only the successor by the actor's label. */
+    (void)ht_set_label(self, why.text);
     return HT_OK;
 }
 

@@ -33,7 +33,8 @@ static struct {
     bool restores_slowly; /* it needs `waits` */
     ht_err save_err, restore_err;
     unsigned inits, ended, carried;
-    uint32_t limit; /* of the kind */
+    uint32_t limit;                     /* of the kind */
+    void (*on_restore)(ht_actor *self); /* runs first, unless it is NULL */
 } cells;
 
 static inline void cell_on_answer(ht_actor *self, const ht_reply *r, void *call)
@@ -134,6 +135,9 @@ cell_restore(ht_actor *self, const ht_saved *saved, ht_reader *in)
     struct cell *c;
 
     assert_int_equal(saved->version, 7);
+    if (cells.on_restore != NULL) {
+        cells.on_restore(self);
+    }
     if (cells.reads_too_much) {
         ht_set_state(self, NULL);
         while (in->err == HT_OK) {

@@ -81,7 +81,7 @@ static int setup(void **state)
     CHECK_OK(
         ht_spawn(old->node, &(ht_actor_spec){.behavior = &cell}, &unnamed));
     x_in(old)->friend = unnamed;
-    (void)witness_at(&caller, REMOTE, NULL);
+    (void)witness_at(&caller, REMOTE, "caller");
     far_unnamed = ref_for(caller.node,
                           &(struct witness){.node = old->node, .ref = unnamed});
     return 0;
@@ -574,6 +574,134 @@ TEST(test_a_process_of_the_release_before_is_sent_no_step)
     check_report(0, 0,
                  "the new code has Hardtack 0.3.0, which restores no actor");
     CHECK(new->promoted);
+}
+
+/* ---- together with other features --------------------------------------- */
+
+static unsigned answers;
+
+static void end_hold(ht_actor *self, const ht_reply *reply, void *arg)
+{
+    (void)reply, (void)arg;
+    answers++;
+    CHECK_OK(ht_hold(self, false));
+}
+
+static void hold_for(ht_actor *self, const char *method)
+{
+    answers = 0;
+    CHECK_OK(ht_hold(self, true));
+    CHECK_OK(ht_call_name_async(self, scene.remote->name, "caller", method,
+                                NULL, 0, 0, end_hold, NULL, NULL));
+}
+
+static void hold_for_echo(ht_actor *self)
+{
+    hold_for(self, "Echo");
+}
+
+TEST(test_a_successor_that_holds_gets_the_answer_to_its_restore)
+{
+    cells.on_restore = hold_for_echo;
+    upgrade();
+    assert_int_equal(answers, 2);
+}
+
+TEST(test_an_actor_that_holds_gets_its_answer_after_a_failed_upgrade)
+{
+    const struct witness friend = {.node = old->node, .ref = unnamed};
+
+    AS(&friend, hold_for(self, "Keep"));
+    upgrade_halfway();
+    run(1000);
+    AS(&caller, CHECK_OK(ht_reply_ok(self, caller.kept, NULL, 0)));
+    settle();
+    assert_int_equal(answers, 0);
+    crash(&new, false);
+    settle();
+    assert_int_equal(answers, 1);
+}
+
+/* The callback would get an argument that the restore has freed. */
+TEST(test_an_actor_that_starts_anew_has_no_call_of_its_failed_restore)
+{
+    cells.on_restore = hold_for_echo;
+    cells.restore_err = HT_EIO;
+    new = cell_process();
+    hti_uplink_ready(new->node);
+    settle();
+    hti_relay_fall_back(new->relay);
+    run(20);
+    ask(x(), "N");
+    settle();
+    assert_int_equal(answers, 0);
+    assert_int_equal(x_in(new)->count, 1);
+}
+
+static void supervise_kind_in(const struct pipe_process *p)
+{
+    const ht_remote_spec own = {
+        .kind = "cell", .name = "y", .node = scene.parent->name};
+    const ht_child_spec child = {.remote = &own};
+
+    CHECK_OK(ht_supervisor_start(
+        p->node, &(ht_supervisor_spec){.children = &child, .children_count = 1},
+        NULL));
+    settle();
+}
+
+TEST(test_the_start_may_spawn_a_successor_as_a_kind)
+{
+    supervise_kind_in(old);
+    cell_of(old->node, ht_find(old->node, "y"))->count = 5;
+    new = cell_process();
+    supervise_kind_in(new);
+    pipe_process_promote(new);
+    run(20);
+    check_report(3, 0, "");
+    assert_int_equal(cell_of(new->node, ht_find(new->node, "y"))->count, 5);
+}
+
+static void cast_later(ht_actor *self, void *to)
+{
+    const uint32_t args[2] = {1, 1};
+
+    CHECK_OK(ht_sleep(self, 30));
+    CHECK_OK(ht_cast_wait(ht_actor_node(self), to, "N", args, sizeof(args)));
+}
+
+/* The receiver rests, so messages from outside fill its mailbox. */
+TEST(test_an_actor_that_waits_for_room_in_another_is_carried)
+{
+    static ht_dest to = {.name = "y"};
+    const ht_actor_spec small = {
+        .name = "y", .behavior = &cell, .mailbox_messages_max = 4};
+    ht_ref sender;
+
+    CHECK_OK(ht_spawn(old->node, &small, NULL));
+    CHECK_OK(ht_spawn(old->node,
+                      &(ht_actor_spec){.behavior = &cell, .waits = true},
+                      &sender));
+    CHECK_OK(ht_run_in(old->node, sender, cast_later, NULL, &to));
+    upgrade();
+    for (unsigned i = 0; i < 4; i++) {
+        ask(ht_find(caller.node, "y"), "N");
+    }
+    run(3100);
+    check_report(4, 0, "");
+    assert_int_equal(cell_of(new->node, ht_find(new->node, "y"))->count, 5);
+}
+
+/* A command refuses a label that two actors have. */
+TEST(test_an_actor_that_has_moved_gives_up_its_label)
+{
+    const struct witness friend = {.node = old->node, .ref = unnamed};
+    char label[HT_LABEL_MAX + 1];
+
+    AS(&friend, CHECK_OK(ht_set_label(self, "alice")));
+    upgrade();
+    assert_string_equal(hti_actor_label(old->node, unnamed.pid, label),
+                        "carried");
 }
 
 CHECK_MAIN(setup, teardown)

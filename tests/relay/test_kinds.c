@@ -532,4 +532,31 @@ TEST_WITH(test_a_silent_node_does_not_hold_up_a_stop, two_nodes, stop_scene)
     assert_int_equal(children.living, 0);
 }
 
+/* The confirmation goes to the new process, which does not have the child. */
+TEST_WITH(test_an_upgrade_ends_a_child_that_is_held, two_nodes, stop_scene)
+{
+    struct pipe_process *old = scene.processes[SHOP];
+
+    (void)witness_at(&a, REMOTE, NULL);
+    place_b = SHOP;
+    offer(0);
+    pipe_stall(scene.parent, scene.remote, true);
+    supervise((ht_supervisor_spec){.intensity = 1}, HT_PERMANENT, "one", "two");
+    run(300);
+    assert_int_equal(children.living, 2);
+    scene.processes[SHOP] =
+        pipe_process_start(scene.parent, scene.lineages[SHOP]);
+    offer_at(SHOP, (ht_kind_spec){0});
+    pipe_process_promote(scene.processes[SHOP]);
+    pipe_stall(scene.parent, scene.remote, false);
+    settle();
+    (void)call(&a, first_child(), "Echo", HT_INFINITE);
+    run(300);
+    CHECK(old->drained);
+    assert_string_equal(children.ends, "one:shutdown two:shutdown ");
+    assert_int_equal(children.living, 2);
+    assert_ptr_equal(children.node, node_at(SHOP));
+    pipe_process_stop(old);
+}
+
 CHECK_MAIN(NULL, NULL)
