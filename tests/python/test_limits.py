@@ -124,9 +124,10 @@ class Limits(Case):
         node, purchase, _ = await self.start()
         await purchase.pay("exit", tries=20)
         await node.advance(minutes=5)
+        before = TRIES["exit"]  # The clock goes on by itself, so a further try may be due at any moment.
         (post,) = await self.failing()
         self.assertRegex(post["error"], r"^SystemExit: 3")
-        self.assertEqual(post["tried"], TRIES["exit"])
+        self.assertIn(post["tried"], range(before, TRIES["exit"] + 1))
         await node.advance(days=1)
         self.assertEqual((await purchase.read(), TRIES["exit"]), (["exit v"], 20))
 

@@ -141,7 +141,7 @@ class Scripts(Case):
 
         parent.write(3, "raise KeyError('power')  # the last line")
         await self.expect(parent, "upgrade shop", False, "")
-        self.assertIn("# the last line", parent.log())
+        await until(lambda: "# the last line" in parent.log())
         await self.expect(parent, "rollback shop", True, first)
         self.assertEqual(await clerk.Note(), {"value": "1:0.50 2:0.50 --help a b"})
 
