@@ -37,6 +37,8 @@ class Tally(hardtack.Entity):
 
     def add(self) -> None:
         self.total += 5
+        if self.total > 5:
+            raise hardtack.Refused("enough")
 
 
 async def showing(part, look, *args):
@@ -119,6 +121,9 @@ class Looking(Pair):
         self.server.host(Tally)
         await self.server.entity(Tally, "t", timeout=PATIENCE).add()
         self.assertIn("tally/t", await showing("Tally(total=5)", self.command, "inspect", "tally/t"))
+        with self.assertRaises(hardtack.Refused):
+            await self.server.entity(Tally, "t", timeout=PATIENCE).add()
+        self.assertIn("Tally(total=5)", await showing("Tally(", self.command, "inspect", "tally/t"))
 
     async def test_a_tap(self):
         proxy = self.server.actor(self.server.spawn(Session(), name="tapped"), Session)

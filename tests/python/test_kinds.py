@@ -3,6 +3,7 @@
 
 import asyncio
 import dataclasses
+import signal
 
 import hardtack
 from hardtack import Exit, RemoteChild
@@ -123,10 +124,32 @@ class Kinds(Pair):
         await until(lambda: 200 not in LIVING)
 
 
+class Signals(Case):
+    async def test_a_signal_that_interrupts_a_constructor_ends_the_program(self):
+        program = await self.script(
+            """
+            import logging, signal
+
+            class Interrupted(hardtack.Actor):
+                def __init__(self):
+                    signal.raise_signal(signal.SIGTERM)
+
+            async def main():
+                async with hardtack.Node(**SETTINGS) as node:
+                    node.offer(Interrupted)
+                    await node.monitor(await node.spawn_on(Interrupted, timeout=60))
+
+            logging.disable()
+            signal.signal(signal.SIGTERM, lambda *_: sys.exit(7))
+            asyncio.run(main())
+            """
+        )
+        self.assertEqual(await program.wait(), 7)
+
+
 class RemoteChildren(Case):
-    async def test_a_child_moves_when_its_node_is_killed(self):
-        here = await self.node()
-        doomed = await self.script(
+    async def doomed(self, here):
+        return await self.script(
             """
             class Square(hardtack.Actor):
                 def __init__(self, x: int):
@@ -144,6 +167,22 @@ class RemoteChildren(Case):
             """,
             settings={"peers": [address(here)]},
         )
+
+    async def test_stop_waits_for_a_child_that_the_supervisor_no_longer_lists(self):
+        here = await self.node()
+        doomed = await self.doomed(here)
+        supervisor = await here.supervise(hardtack.Child(Square, 400), RemoteChild(Square, 0, id="far", shutdown=0.1))
+        await supervisor.child("far", timeout=PATIENCE)
+        doomed.send_signal(signal.SIGSTOP)  # The remote child must end first, and now takes all its time.
+        here.kill(supervisor.ref)
+        await here.monitor(supervisor.ref)
+        await until(lambda: not here._link.recipes)
+        await supervisor.stop()
+        self.assertNotIn(400, LIVING)
+
+    async def test_a_child_moves_when_its_node_is_killed(self):
+        here = await self.node()
+        doomed = await self.doomed(here)
         supervisor = await here.supervise(RemoteChild(Square, 300))
         first = await supervisor.child("Square", timeout=PATIENCE)
         self.assertEqual(await here.actor(first, Square, timeout=PATIENCE).get(), "doomed")

@@ -172,6 +172,13 @@ class Migrations(Case):
     async def test_a_node_that_is_alone_checks_and_migrates_too(self):
         await self.migrate("--entities-alone")
 
+    async def test_sys_exit_fails_only_the_migration(self):
+        await self.begin("cents: int = 0", "--entities-alone")
+        await self.do(1, "self.cents = 1")
+        body = "@hardtack.migration(to=2)\ndef f(self, cents: int):\n  raise SystemExit(3)"
+        await self.upgrade(True, "", body, version=2)
+        await self.shows(1, "id", "has failed: SystemExit: 3", succeeds=False)
+
     async def test_changes_at_every_depth(self):
         body = 'items: list[Item] = []\nprice: str = ""\nday: date | None = None\nrare: int | None = None\nold: int = 0'
         before = item("count: int")

@@ -136,6 +136,22 @@ class Supervisors(Pair):
             await supervisor.stop()
             self.assertEqual(log, [*wanted, "-c", "-b", "-a"])
 
+    async def test_each_hook_holds_the_others_up_for_its_own_time(self):
+        class Stuck(Worker):
+            async def on_start(self):
+                await until(lambda: "+c" in log)
+                await super().on_start()
+
+        class Slow(Worker):
+            async def on_start(self):
+                await asyncio.sleep(0.05)  # This is longer than the limits of the other two.
+                await super().on_start()
+
+        log, rows = [], ((Stuck, "a", 0.001), (Slow, "b", PATIENCE), (Worker, "c", 0.001))
+        supervisor = await self.client.supervise(*(Child(cls, log, tag, shutdown=limit) for cls, tag, limit in rows))
+        self.assertEqual(log, ["+b", "+c", "+a"])
+        await supervisor.stop()
+
     async def test_a_restart_makes_a_new_object_with_the_name_and_groups(self):
         log = []
         supervisor = await self.client.supervise(Child(Worker, log, name="one", groups=["crew"]))
@@ -271,7 +287,9 @@ class Sockets(Case):
         node, loop = await self.node(), asyncio.get_running_loop()
         near, far = map(self.enterContext, socket.socketpair())
         near.setblocking(False)
-        down = asyncio.create_task(node.monitor(node.spawn(Echo())))
+        ref = node.spawn(Echo())
+        down = asyncio.create_task(node.monitor(ref))
+        await asyncio.create_task(node.inspect(ref, timeout=PATIENCE))  # The monitor is in place before this answers.
         near.send(b"ab")
         self.assertEqual([await loop.sock_recv(near, 1) for _ in range(2)], [b"A", b"B"])
         near.send(b"!c")

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Any, NoReturn, TypeVar
 
 from . import _native, hints, schema
 from .actors import Entity, shape_of
+from .runner import obey_signal
 from .schema import MessageType
 
 if TYPE_CHECKING:
@@ -96,7 +97,8 @@ class Migration:
         try:
             data = contextvars.Context().run(self._convert, id, old, rest)
             state = shape_of(self._cls).state.native
-        except Exception as error:
+        except (Exception, SystemExit) as error:
+            obey_signal(link, error)
             log.exception(
                 "The migration of %s/%s has failed.", self._cls._hardtack_name, id
             )

@@ -48,6 +48,12 @@ def _is_from_signal(error: BaseException) -> bool:
     return any(frame.f_code in handlers for frame, _ in traceback.walk_tb(error.__traceback__))
 
 
+def obey_signal(link: Link, error: BaseException) -> None:
+    """Ends the program after all, if the error that was caught is the sys.exit() of a signal's handler."""
+    if isinstance(error, SystemExit) and _is_from_signal(error):
+        link.loop.call_soon(_raise, error)
+
+
 class Post(Call):
     """The call that delivers a post."""
 
@@ -478,8 +484,15 @@ class EntityRunner(Runner):
         if id == self._waking_sent[0]:
             self._waking = self._waking_sent[1]
 
+    def show(self) -> None:
+        """The object still has the changes of a call that has failed, but they are no part of the state."""
+        if self._constructed and not self._loaded and not self._running:
+            with contextlib.suppress(Exception):  # The next call reports it.
+                self._load()
+        super().show()
+
     def _begin(self, call: Call) -> None:
-        """The program's code runs only here, so that its exceptions fail a call."""
+        """The program's code runs here, so that its exceptions fail a call."""
         current.set(call)
         if not self._constructed:
             self._shape.load(self.entity, self._stored)

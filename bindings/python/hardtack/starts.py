@@ -7,7 +7,7 @@ from contextlib import AbstractAsyncContextManager
 from . import _native, errors
 from .actors import Actor
 from .link import Link
-from .runner import Runner
+from .runner import Runner, obey_signal
 from .schema import Ref
 
 
@@ -60,6 +60,7 @@ class LateRunner(Runner):
         try:
             await self._start(kind, code, data)
         except (Exception, SystemExit) as error:  # noqa: BLE001
+            obey_signal(self.link, error)
             reason = self._report(error, "the start")[1]
             if self._origin.started(error):
                 await self.link.loop.create_future()  # If the actor ended now, its supervisor would restart it.

@@ -12,6 +12,7 @@ from typing import Any, Literal, get_args
 from . import _native, errors, hints, kinds
 from .actors import Actor
 from .link import Link, Seconds, check_groups, check_name, timeout_ms, translated
+from .runner import Runner
 from .schema import Ref
 
 # These are in the order of ht_strategy and ht_restart.
@@ -92,6 +93,10 @@ class _LocalChild(kinds.Recipe):
         if self.is_postponed:
             self.first_start.set_result(None)
 
+    def runner(self, ref: Ref) -> Runner:
+        self._supervisor._ends.setdefault(self, asyncio.Event())
+        return super().runner(ref)
+
     def construct(self, ref: Ref, arguments: bytes | None) -> Actor:
         actor = self.cls(*self._spec._args, **self._spec._fields)
         for group in self._spec._groups:
@@ -109,6 +114,8 @@ class _LocalChild(kinds.Recipe):
         return is_awaited
 
     def ended(self) -> None:
+        if end := self._supervisor._ends.pop(self, None):
+            end.set()
         if self._spec._is_temporary:
             self._supervisor._forget(self.label, self)
 
@@ -123,7 +130,7 @@ class Supervisor:
         self._children: dict[str, _LocalChild | None] = {}  # by id; None stands for a remote child
         self._stems: collections.Counter[str] = collections.Counter()
         self._lock = asyncio.Lock()
-        self._patience = 0.0  # the seconds for which the holder of the lock may keep others waiting
+        self._ends: dict[_LocalChild, asyncio.Event] = {}  # of the local children that run
 
     def __repr__(self) -> str:
         return f"<supervisor {self.ref}>"
@@ -132,18 +139,14 @@ class Supervisor:
     async def _turn(self, shutdown_ms: int) -> AsyncIterator[None]:
         """The library does not wait for Python's hooks, so they get their order here.
 
-        Without that, a child's new object could open a port before the old one has closed it.
+        Without that, a child's new object could open a port before the old one has closed it.  A hook that takes
+        longer than `shutdown_ms` goes on, but loses its turn.
         """
-        has_lock = False
-        with contextlib.suppress(TimeoutError):
-            async with asyncio.timeout(max(self._patience, shutdown_ms / 1000)):
-                has_lock = await self._lock.acquire()
-                self._patience = shutdown_ms / 1000
-        try:
+        await self._lock.acquire()
+        with contextlib.ExitStack() as turn:
+            turn.callback(self._lock.release)
+            turn.callback(self._link.loop.call_later(shutdown_ms / 1000, turn.close).cancel)
             yield
-        finally:
-            if has_lock:
-                self._lock.release()
 
     def _enter(self, spec: Child | RemoteChild) -> tuple["_native._Child", _LocalChild | None]:
         if not isinstance(spec, Child | RemoteChild):
@@ -273,7 +276,9 @@ class Supervisor:
             children = [ref for id in self._children if (ref := self._find(id))]
             with translated():
                 _native.stop_actor(self._link.bridge, self._link.destination(self.ref), "", self._link.sender())
-            await asyncio.gather(*map(self._monitor, [self.ref, *children]))
+            if all(await asyncio.gather(*map(self._monitor, [self.ref, *children]))):
+                for end in list(self._ends.values()):  # _find() misses a child that is just being restarted.
+                    await end.wait()
             await self._await_hooks()
 
 
