@@ -101,7 +101,8 @@ class Kinds(Pair):
         for rounds in range(1, 30):
             task = asyncio.create_task(self.spawn(Square, 100))
             for _ in range(rounds**2):
-                await asyncio.sleep(0)
+                if not task.done():
+                    await asyncio.sleep(0)
             if not task.cancel():
                 self.client.stop(task.result())
         await self.client.monitor(await self.spawn(Square, 0, quits=True))

@@ -48,6 +48,8 @@ def item(fields):
 
 
 class Migrations(Case):
+    seconds = 5 * PATIENCE  # One test starts up to ten interpreters.
+
     def write(self, body, version=1, before=""):
         self.parent.write(
             1,

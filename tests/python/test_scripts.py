@@ -104,6 +104,8 @@ class Parent:
 
 
 class Scripts(Case):
+    seconds = 5 * PATIENCE  # One test starts up to ten interpreters.
+
     async def connect(self, parent):
         node = await self.node(peers=[parent.address])
         await until(lambda: node.members("clerks"))
