@@ -28,7 +28,9 @@ def await_ready(launch: Callable[[int], object]) -> tuple[str, int, int] | None:
     with os.fdopen(read) as ready:
         with os.fdopen(write, "w"):
             launch(write)
-        line = ready.readline() if select.select([ready], [], [], 2 * LIMIT_S)[0] else ""
+        waiting = select.poll()  # select() refuses the high descriptors that many scenarios at a time lead to.
+        waiting.register(ready, select.POLLIN)
+        line = ready.readline() if waiting.poll(2000 * LIMIT_S) else ""
     found = re.match(r"ready name=(\S+) port=(\d+)(?: gateway=(\d+))?", line)
     return (found[1], int(found[2]), int(found[3] or 0)) if found else None
 
@@ -156,7 +158,11 @@ class Node:
         return f"127.0.0.1:{self.port}"
 
     def signal(self, number: int) -> None:
+        """After SIGSTOP it waits until all threads stand still, because one of them could otherwise answer the next request."""
         self.process.send_signal(number)
+        if number == signal.SIGSTOP and self.process.returncode is None:
+            until(f"{self.name} stands still",
+                  lambda: os.waitid(os.P_PID, self.process.pid, os.WSTOPPED | os.WEXITED | os.WNOWAIT | os.WNOHANG), pause=0.001)
 
     def wait(self, limit: float = LIMIT_S) -> int:
         try:

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """A store on real nodes, and networks whose cables can be pulled."""
-import itertools
 import os
+import random
 import subprocess
 from collections.abc import Collection, Mapping, Sequence
 from typing import Any
@@ -18,6 +18,47 @@ def ip(*args: str, check: bool = True) -> None:
     done = subprocess.run([find_program("ip"), *args], capture_output=True, text=True, check=False)
     if check and done.returncode != 0:
         raise Skipped(f"no network can be made here: ip {' '.join(args)}: {done.stderr.strip()}")
+
+
+class Bridge:
+    """Network namespaces on one cable, on which this process has the address number 254."""
+
+    def __init__(self, scene: Scene) -> None:
+        """The kernel gives a name to only one device, so no other scene of this machine gets the same subnet."""
+        self.scene = scene
+        for subnet in random.sample(range(256), 256):
+            self.name, self.net = f"htb{subnet}", f"10.214.{subnet}."
+            try:
+                # Without a hardware address of its own, a bridge changes its address as namespaces join it.
+                ip("link", "add", self.name, "address", self.mac(254), "up", "type", "bridge")
+                break
+            except Skipped as error:
+                if "File exists" not in str(error):
+                    raise
+        else:
+            raise Failed("the bridges htb0 to htb255 all exist")
+        scene.cleanups.append(lambda: ip("link", "del", self.name, check=False))
+        ip("addr", "add", self.address(254) + "/24", "dev", self.name)
+        self.stem = "ht" + os.urandom(4).hex()  # The kernel deletes the devices of a namespace late, so no name is used twice.
+
+    def address(self, number: int) -> str:
+        return f"{self.net}{number}"
+
+    @staticmethod
+    def mac(number: int) -> str:
+        return f"02:00:00:00:01:{number:02x}"
+
+    def machine(self, number: int) -> list[str]:
+        """Makes a namespace, and returns the words that come before a command that runs in it."""
+        space = f"{self.stem}-{number}"
+        self.scene.cleanups.append(lambda: ip("netns", "del", space, check=False))
+        ip("netns", "add", space)
+        ip("link", "add", space, "master", self.name, "up", "type", "veth", "peer", "name", "eth0", "address", self.mac(number),
+           "netns", space)
+        ip("-n", space, "addr", "add", self.address(number) + "/24", "brd", "+", "dev", "eth0")
+        ip("-n", space, "link", "set", "eth0", "up")
+        ip("-n", space, "link", "set", "lo", "up")
+        return ["ip", "netns", "exec", space]
 
 
 class Network:
@@ -57,48 +98,25 @@ class Proxies(Network):
 
 class Namespaces(Network):
     """Each node has a network namespace on one bridge.  A wrong hardware address cuts a cable: what is sent is lost silently."""
-    numbers = itertools.count()
 
     def __init__(self, scene: Scene) -> None:
-        number = next(self.numbers)
-        self.name = f"hk{os.getpid() % 100000}{chr(ord('a') + number)}"
-        self.net = f"10.213.{(os.getpid() * 4 + number) % 250}."
-        self.scene = scene
-        self.indexes: list[int] = []
-        ip("link", "add", self.name, "type", "bridge")
-        scene.cleanups.append(lambda: ip("link", "del", self.name, check=False))
-        ip("addr", "add", self.net + "254/24", "dev", self.name)
-        ip("link", "set", self.name, "up")
-
-    def space(self, index: int) -> str:
-        return f"{self.name}n{index}"
-
-    @staticmethod
-    def mac(index: int) -> str:
-        return f"02:00:00:00:01:{index:02x}"
+        self.bridge = Bridge(scene)
+        self.prefixes: dict[int, list[str]] = {}
 
     def prepare(self, index: int) -> list[str]:
-        space = self.space(index)
-        if index not in self.indexes:
-            self.indexes.append(index)
-            self.scene.cleanups += [lambda: ip("link", "del", space, check=False), lambda: ip("netns", "del", space, check=False)]
-            ip("netns", "add", space)
-            ip("link", "add", space, "type", "veth", "peer", "name", "inside", "address", self.mac(index), "netns", space)
-            ip("link", "set", space, "master", self.name, "up")
-            ip("-n", space, "addr", "add", self.host(index) + "/24", "dev", "inside")
-            ip("-n", space, "link", "set", "lo", "up")
-            ip("-n", space, "link", "set", "inside", "up")
-        return ["ip", "netns", "exec", space]
+        if index not in self.prefixes:
+            self.prefixes[index] = self.bridge.machine(index)
+        return self.prefixes[index]
 
     def host(self, index: int) -> str:
-        return f"{self.net}{index}"
+        return self.bridge.address(index)
 
     def dial(self, index: int, others: Mapping[int, Node]) -> list[str]:
         return [f"{self.host(other)}:{node.port}" for other, node in others.items() if other < index]
 
     def cut_one_way(self, a: int, b: int, cut: bool) -> None:
-        ip("-n", self.space(a), "neigh", "replace", self.host(b), "lladdr", "02:00:00:00:02:ff" if cut else self.mac(b),
-           "dev", "inside", "nud", "permanent")
+        ip("-n", self.prefixes[a][-1], "neigh", "replace", self.host(b), "lladdr", "02:00:00:00:02:ff" if cut else Bridge.mac(b),
+           "dev", "eth0", "nud", "permanent")
 
     def cut(self, a: int, b: int, cut: bool) -> None:
         self.cut_one_way(a, b, cut)
@@ -117,7 +135,6 @@ class Store:
                                                 f"[kv]\n{settings}")
         self.network = network or Proxies(scene)
         self.nodes: dict[int, Node] = {}
-        self.ports: dict[int, int] = {}
         self.directories = directories or {}
         for index in range(1, size + 1):
             self.start(index)
@@ -139,10 +156,9 @@ class Store:
         """A node that starts again gets the port that it had, because the others dial it there."""
         prefix, args = self.network.prepare(index), self.arguments(index)
         if index in self.nodes:
-            self.nodes[index].start(*args, port=self.ports[index], config=self.config)
+            self.nodes[index].start(*args, port=self.nodes[index].port, config=self.config)
         else:
-            self.nodes[index] = self.scene.node(f"n{index}", *args, prefix=prefix, config=self.config)
-            self.ports[index] = self.nodes[index].port
+            self.nodes[index] = self.scene.node(f"n{index}", *args, prefix=prefix, port=self.scene.reserve_port(), config=self.config)
 
     def replace(self, index: int) -> None:
         """Starts a new node with an empty directory, and makes it a member."""

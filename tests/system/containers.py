@@ -11,8 +11,9 @@ import subprocess
 from http.client import HTTPConnection
 from pathlib import Path
 
-from discovery import Network, answers_dns, name_server, namespace
+from discovery import answers_dns, name_server, namespace
 from harness import LIMIT_S, ROOT, Failed, Node, equal, until
+from harness.store import Bridge
 
 IMAGE = dict(re.findall(r"^(USER|ENTRYPOINT|CMD) (.*)", (ROOT / "Dockerfile").read_text(), re.MULTILINE))
 USER = int(IMAGE["USER"].split(":")[0])
@@ -32,8 +33,8 @@ exec "$@"
 class Engine:
     """A network whose name server answers one name with the addresses of all containers."""
 
-    def __init__(self, scene, number, service):
-        self.scene, self.service, self.network = scene, service, Network(scene, number)
+    def __init__(self, scene, service):
+        self.scene, self.service, self.network = scene, service, Bridge(scene)
         self.numbers, self.running = itertools.count(1), {}
         self.server = name_server(scene, self.network.address(254), "--addn-hosts=" + scene.write("answers", "", 0o644))
         # A SIGHUP would end the name server before it is ready.
@@ -61,7 +62,9 @@ class Engine:
         self.publish()
 
     def publish(self):
-        self.scene.write("answers", "".join(f"{each.ip} {self.service}.{DOMAIN}\n" for each in self.running.values()), 0o644)
+        """The name server may still be reading the file after the last signal."""
+        text = "".join(f"{each.ip} {self.service}.{DOMAIN}\n" for each in self.running.values())
+        os.rename(self.scene.write("answers.new", text, 0o644), self.scene.path("answers"))
         self.server.send_signal(signal.SIGHUP)
 
     def await_mesh(self):

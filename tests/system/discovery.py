@@ -6,7 +6,7 @@ import socket
 import subprocess
 
 from harness import Skipped, contains, equal, scenario, until
-from harness.store import ip
+from harness.store import Bridge
 
 
 def namespace(what):
@@ -145,38 +145,10 @@ def srv_records(scene):
     a.sees(b, c)
 
 
-class Network:
-    """Machines on one cable: network namespaces on a bridge, where this process
-    has the address 10.N.78.254."""
-
-    def __init__(self, scene, n):
-        self.scene, self.n = scene, n
-        self.bridge = "ht%d-%d" % (n, os.getpid())
-        scene.cleanups.append(lambda: ip("link", "del", self.bridge, check=False))
-        ip("link", "add", self.bridge, "up", "type", "bridge")
-        ip("addr", "add", self.address(254) + "/24", "dev", self.bridge)
-
-    def address(self, number):
-        return "10.%d.78.%d" % (self.n, number)
-
-    def machine(self, number):
-        """The beginning of a command that runs there."""
-        name = "%s-%d" % (self.bridge, number)
-        self.scene.cleanups.append(lambda: ip("netns", "del", name, check=False))
-        ip("netns", "add", name)
-        ip("link", "add", name, "master", self.bridge, "up", "type", "veth",
-           "peer", "name", "eth0", "netns", name)
-        ip("-n", name, "addr", "add", self.address(number) + "/24", "brd", "+",
-           "dev", "eth0")
-        ip("-n", name, "link", "set", "eth0", "up")
-        ip("-n", name, "link", "set", "lo", "up")
-        return ["ip", "netns", "exec", name]
-
-
 @scenario
 def local_network(scene):
     """Who has the same cookie is found; another cluster is left alone."""
-    network = Network(scene, 213)
+    network = Bridge(scene)
     one, two = network.machine(1), network.machine(2)
     other = scene.path("other")
     scene.run("cookie", "-o", other)

@@ -42,9 +42,9 @@ def only_the_new_cookie_works(engine, old, new):
 class Kubernetes(Engine):
     """Does for a manifest what a kubelet does."""
 
-    def __init__(self, scene, number, manifest):
+    def __init__(self, scene, manifest):
         service, self.settings, workload, budget = documents(manifest)
-        super().__init__(scene, number, service["metadata"]["name"])
+        super().__init__(scene, service["metadata"]["name"])
         self.spec = workload["spec"]
         self.pod = self.spec["template"]["spec"]
         self.container, = self.pod["containers"]
@@ -94,7 +94,7 @@ class Kubernetes(Engine):
 
 @scenario
 def kubernetes(scene):
-    cluster = Kubernetes(scene, 214, "kubernetes.yaml")
+    cluster = Kubernetes(scene, "kubernetes.yaml")
     equal(cluster.spec["podManagementPolicy"], "Parallel")
     first = cluster.create("hardtack-0")
     until("a pod that waits for the others is alive", lambda: cluster.probe(first, "startup") == 200)
@@ -125,7 +125,7 @@ def kubernetes(scene):
 
 @scenario
 def kubernetes_restore(scene):
-    cluster, hosts = Kubernetes(scene, 217, "kubernetes.yaml"), [f"hardtack-{index}" for index in range(3)]
+    cluster, hosts = Kubernetes(scene, "kubernetes.yaml"), [f"hardtack-{index}" for index in range(3)]
     write, back_up, restore = map(shlex.split, re.findall(r"kubectl exec hardtack-0 -- (hardtack .*)", MANUAL))
     first, *_ = map(cluster.create, hosts)
     cluster.await_ready()
@@ -144,7 +144,7 @@ def kubernetes_restore(scene):
 
 @scenario
 def kubernetes_on_postgres(scene):
-    cluster = Kubernetes(scene, 215, "kubernetes-postgres.yaml")
+    cluster = Kubernetes(scene, "kubernetes-postgres.yaml")
     folder = re.search(r"host=(\S+)", Postgres(scene).conninfo)[1]
     cluster.more_mounts = {"/run/postgresql/.s.PGSQL.5432": folder + "/.s.PGSQL.5432"}
     cluster.secrets["hardtack-postgres"] = {"PGHOST": "/run/postgresql", "PGDATABASE": "postgres", "PGUSER": "postgres", "PGPASSWORD": "x"}
@@ -178,7 +178,7 @@ class Compose(Engine):
         self.file, = documents("compose.yaml")
         self.services = self.file["services"]
         self.nodes = {service["hostname"]: service for service in self.services.values() if "hostname" in service}
-        super().__init__(scene, 216, *self.file["x-node"]["networks"]["default"]["aliases"])
+        super().__init__(scene, *self.file["x-node"]["networks"]["default"]["aliases"])
 
     def mounts(self, service):
         volumes = {target: self.volume(name) for name, target, *_ in (volume.split(":") for volume in service["volumes"])}
