@@ -20,7 +20,7 @@ class Alone(Store):
     options: Sequence[str] = ["--redial-max", "200ms"]
 
     def __init__(self, scene: Scene, url: str, size: int = 3, settings: str = "") -> None:
-        self.scene, self.network, self.nodes, self.ports = scene, Network(), {}, {}
+        self.scene, self.network, self.nodes = scene, Network(), {}
         self.config = scene.write("alone.conf", alone_config(scene, url, settings))
         for index in range(1, size + 1):
             self.start(index)
@@ -52,8 +52,8 @@ class Pair(Postgres):
         self.sql("SELECT pg_reload_conf()")
         until("the standby is synchronous", lambda: self.rows("SELECT 1 FROM pg_stat_replication WHERE sync_state = 'sync'"))
 
-    def fail_over(self) -> None:
-        """The pooler leads to the standby before that is promoted."""
+    def lose_primary(self) -> None:
+        """The pooler then leads to the standby, which is not promoted yet."""
         self.do("crash")
         standby = self.conninfo.replace("port=5432", "port=5433")
         settings = Path(standby.split()[0].removeprefix("host="), "pooler.ini")
@@ -61,4 +61,3 @@ class Pair(Postgres):
         self.conninfo = self.url + " dbname=pgbouncer"
         self.sql("RELOAD")
         self.conninfo = standby
-        self.sql("SELECT pg_promote()")

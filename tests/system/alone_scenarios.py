@@ -36,7 +36,7 @@ def judge_entities(load, node, prefix, entities):
     """Every call that was answered has counted once, and any other at most once."""
     report = load.stop()
     counted = total(node, prefix, entities)
-    equal(report["calls"] <= counted <= report["calls"] + report["failed"], True, f"{counted} after {report}")
+    equal(report["calls"] - report["failed"] <= counted <= report["calls"], True, f"{counted} after {report}")
 
 
 @scenario
@@ -55,7 +55,9 @@ def nodes_come_and_go_behind_a_pooler(scene):
     entities.more()
     keys.stop()
     judge_entities(entities, caller, "tally/", 40)
-    equal(server.rows("SELECT first > 0 AND first = (SELECT min(n) FROM hardtack_log) FROM hardtack_snapshot"), [[True]])
+    # A snapshot that is due follows only one in 16 appends, and only the second one trims the log.
+    until("the log is trimmed", lambda: put(caller, "motd") and server.rows("SELECT 1 FROM hardtack_snapshot WHERE first > 0"))
+    equal(server.rows("SELECT first = (SELECT min(n) FROM hardtack_log) FROM hardtack_snapshot"), [[True]])
 
     put(caller, "motd", "Ahoy")
     for index in nodes.running():
@@ -74,9 +76,11 @@ def a_standby_is_promoted_under_load(scene):
     caller = nodes.caller()
     keys, entities = kv_load.Load(nodes, pause=10000), Load(caller, "tally/", 40, "Add", callers=4)
     keys.more()
-    servers.fail_over()
+    servers.lose_primary()
     for node in nodes.nodes.values():
-        node.logged("HT-KV-POSTGRES-DOWN")
+        node.logged("HT-KV-POSTGRES-DOWN")  # The pooler can hide a quick promotion from a node.
+    equal(servers.rows("SELECT pg_promote()"), [[True]])
+    for node in nodes.nodes.values():
         until("the store is back", lambda node=node: node.metric("hardtack_store_postgres_up"))
     keys.more()
     entities.more()
@@ -139,7 +143,7 @@ def nodes_find_each_other_in_the_store(scene):
         a, b, c = pool.map(join, "abc", ("UTC", "Asia/Tokyo", "America/Lima"))
         a.sees(b, c)
         b.sees(a, c)
-        equal(listed(a), {node.address() for node in (a, b, c)})
+        until("all are listed", lambda: listed(a) == {node.address() for node in (a, b, c)})
         run_load(a, "tally/", 20, "Add", callers=4, calls=20)
         for node in (a, b, c):
             node.kill()
@@ -160,7 +164,8 @@ def a_node_on_another_database_serves_nothing(scene):
     newer = start(scene, "b", alone_config(scene, server.conninfo + " dbname=other", "request_timeout = 300ms"))
     newer.run("connect", older.address())
     newer.logged("HT-KV-RIVAL")
-    contains(newer.run("call", "hardtack.kv", "Put", '{"key": "motd"}', code=1).err, "PostgreSQL")
+    newer.run("call", "hardtack.kv", "Put", '{"key": "motd"}', code=1)  # Its error has no cause if the last attempt times out.
+    contains(newer.run("call", "hardtack.kv", "Get", '{"key": "motd"}', code=1).err, "PostgreSQL")
     put(older, "motd")
     equal("HT-KV-RIVAL" in older.log(), False)
     on_raft = scene.node("c", "--kv-directory", scene.path("kv"), "--kv-bootstrap")

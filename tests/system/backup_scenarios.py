@@ -54,7 +54,7 @@ def backup_through_any_node(scene):
         told = node.run("backup", backups / node.name, "--json").json()
         status = (backups / node.name).stat()
         equal((told["revision"], told["keys"], told["bytes"], status.st_mode & 0o777), (revision, 2, status.st_size, 0o600))
-        contains(member.log(), "HtKvBackup")
+        member.logged("HtKvBackup")
     equal(sorted(os.listdir(backups)), ["n1", "n2", "outside"])
     copy = restored(scene, backups / "outside")
     equal((value(copy, "last"), value(copy, "large")), ("outside", LARGE))

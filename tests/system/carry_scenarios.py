@@ -228,7 +228,9 @@ def too_many_descriptors_change_nothing(scene):
 @scenario
 def a_child_keeps_its_state_and_its_supervisor(scene):
     def answers(text):
-        return lambda: node.run("kinds", "--json").json()[0]["running"] == 1 and call(node, "Get", "quirk") == text
+        """A child that ends loses its name before it stops counting."""
+        return lambda: node.run("call", "--raw", "00", "quirk", "Get", code=None).ok and call(node, "Get", "quirk") == text and \
+            node.run("kinds", "--json").json()[0]["running"] == 1
 
     install(scene, 1)
     node = scene.node("a", config=configure(scene, settings="plugin = shop.so\nargs = kind\nprobation = off"))

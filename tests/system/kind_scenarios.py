@@ -79,7 +79,7 @@ def kinds_spawn_that_times_out_leaves_no_child(scene):
     b.signal(signal.SIGCONT)
     equal(late.code, 1)
     until("the name is free", lambda: a.run("spawn", "tally", "--on", b.full, "--name", "late", code=None).code == 0)
-    equal(running(b), {b.full: 1})
+    until("only the second child counts", lambda: running(b) == {b.full: 1})
 
 
 @named_scenario("kinds_obey_access_rules")

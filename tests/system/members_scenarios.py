@@ -274,6 +274,8 @@ def adopt(scene, program):
     for index in THREE:
         store.launch(index, (), *["--kv-bootstrap"] * (index == 1), program=program)
     store.ready(*THREE)
+    store.nodes[1].sees(store.nodes[2], store.nodes[3])  # A node is also ready after its first dial has failed.
+    store.write(1)  # A new leader refuses to add a member until it has committed an entry.
     store.add(2)
     store.add(3)
     store.nodes[1].run("kv", "put", "kept", "yes")

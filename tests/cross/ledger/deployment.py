@@ -243,8 +243,8 @@ class Deployment:
         return self.store.nodes[self.store.leader()]
 
     def keep_c_a_follower(self):
-        if self.leader() is self.c:
-            self.c.run("raft", "transfer")
+        """A leader refuses the transfer while it is new, and while it adds a member."""
+        until("c is a follower", lambda: self.leader() is not self.c or self.c.run("raft", "transfer", code=None).ok)
 
     def caller(self, kind):
         """Starts a caller of that kind, and returns its machine, whose `caller` takes the calls."""
