@@ -264,7 +264,6 @@ TEST(test_a_failing_post_is_listed_after_a_sleep_and_a_move)
     assert_string_equal(stored->error, "HT_EDENIED");
     assert_string_equal(stored->post->to, B);
     CHECK(stored->post->failures == 8 && world_metric("awake") == 0);
-    world_run(130000);
     assert_int_equal(world_metric("posts_stuck"), 1);
     CHECK_OK(unpost(stored->number));
     world_run(1000);
@@ -277,12 +276,47 @@ TEST(test_a_post_that_is_set_aside_is_counted_again_after_a_restart)
     post(POSTING(.deed = FAILING(NEVER), .tries = 1));
     for (int i = 0; i < 2; i++) {
         world_run(1000);
-        outage(HOUR_MS);
-        world_run(10000);
-        CHECK(world_metric("posts_stuck") == 1 && world_metric("awake") == 0);
-        assert_int_equal(world_metric("changes_total"), 1);
+        outage(1000);
+        world_run(5000);
+        assert_int_equal(world_metric("posts_stuck"), 1);
+        world_run(130000);
+        CHECK(world_metric("changes_total") + world_metric("wakes_total") == 0);
+        CHECK(hte_shard_find(world.nodes[0].manager, A)->entities.count == 0);
     }
     CHECK(world.entries[1].begun == 1);
+}
+
+TEST(test_a_stuck_post_does_not_delay_the_others_of_its_entity)
+{
+    start_sleepy(1, false);
+    post(POSTING(.deed = FAILING(NEVER), .tries = 1));
+    post(POSTING(.deed = DEED(.entry = 3), .after_ms = 90000));
+    world_run(89900);
+    CHECK(world.entries[3].begun == 0 && world_metric("awake") == 0);
+    world_run(200);
+    CHECK(world.entries[3].begun == 1);
+}
+
+TEST(test_many_stuck_posts_are_counted_in_part_at_once_and_all_in_an_hour)
+{
+    static char names[20][32];
+
+    prepare(1);
+    world.type.shards = 1;
+    world_start();
+    for (unsigned i = 0; i < 20; i++) {
+        (void)snprintf(names[i], sizeof(names[i]), "diary/%u", i);
+        CHECK_OK(CALL(0,
+                      DEED(.post = POSTING(.deed = FAILING(NEVER), .tries = 1)),
+                      names[i]));
+    }
+    world_run(1000);
+    outage(1000);
+    world_run(5000);
+    assert_int_equal(world_metric("posts_stuck"), 16);
+    outage(HOUR_MS);
+    world_run(5000);
+    assert_int_equal(world_metric("posts_stuck"), 20);
 }
 
 TEST(test_again_ends_the_pause_of_a_failing_post)

@@ -501,12 +501,25 @@ static void set_activity(struct hte_entity *e)
     }
 }
 
+/* Returns when the entity must be loaded again.  One that is stored as always
+ * due (stuck.c) is needed only for its next post, or it could never sleep. */
+static uint64_t needed_ms(const struct hte_entity *e)
+{
+    if (e->due_ms == HTE_ALWAYS_DUE && e->stuck_known > 0) {
+        const struct hte_post *post = hte_post_earliest(e);
+
+        return post != NULL ? post->is->due_ms : UINT64_MAX;
+    }
+    return e->due_ms != 0 ? e->due_ms : UINT64_MAX;
+}
+
 void hte_entity_unload(struct hte_entity *e)
 {
     struct hte_shard *shard = e->shard;
+    uint64_t at_ms = needed_ms(e);
 
-    if (e->due_ms != 0 && e->due_ms < shard->horizon_ms) {
-        shard->horizon_ms = e->due_ms;
+    if (at_ms < shard->horizon_ms) {
+        shard->horizon_ms = at_ms;
         hte_due_schedule(shard);
     }
     hte_entity_lose(e);

@@ -335,6 +335,8 @@ void hte_slots_tick(struct hte_manager *manager);
 /* A post that has failed this often in a row is stuck.  That takes about two
  * minutes. */
 #define HTE_STUCK_FAILURES 8
+/* This is the earliest due time that a record can have. */
+#define HTE_ALWAYS_DUE 1
 
 static inline bool hte_post_is_stuck(const Post *is)
 {
@@ -343,6 +345,8 @@ static inline bool hte_post_is_stuck(const Post *is)
 
 /* Tells the entity's shard how many stuck posts the entity has. */
 void hte_stuck_note(struct hte_entity *e, uint16_t posts);
+/* Returns the latest due time for the record of an entity with stuck posts. */
+uint64_t hte_stuck_due(const struct hte_entity *e);
 void hte_stuck_clear(struct hte_shard *shard);
 
 /* ---- due.c --------------------------------------------------------------- */

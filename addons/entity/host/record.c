@@ -28,7 +28,6 @@
 #define IO_BYTES_MAX  ((size_t)16 << 20)
 #define FIELD_POSTS   2 /* of a Record */
 #define FIELD_ANSWERS 3
-#define RECOUNT_MS    3600000
 
 /* ---- as bytes ------------------------------------------------------------ */
 
@@ -82,10 +81,8 @@ uint64_t hte_record_due(const struct hte_entity *e)
     const struct hte_post *post = hte_post_earliest(e);
     uint64_t due_ms = post != NULL ? post->is->due_ms : UINT64_MAX;
 
-    /* A post that is set aside is never due.  But only an owner that has loaded
-     * the entity counts that post (stuck.c). */
     if (e->posts_stuck > 0) {
-        due_ms = hte_min(due_ms, hte_wall(e->manager) + RECOUNT_MS);
+        due_ms = hte_min(due_ms, hte_stuck_due(e));
     }
     if (due_ms != UINT64_MAX) {
         return due_ms > 0 ? due_ms : 1;

@@ -3,13 +3,17 @@
  * hardtack_entity_posts_stuck.
  *
  * An entity sleeps between the tries of a failing post, so its shard remembers
- * the count.  Nothing of this is stored.  The next owner of a shard learns of a
- * stuck post when it loads the entity, which it does for the next try, and at
- * least once an hour (hte_record_due()). */
+ * the count.  The next owner of the shard learns of a stuck post only when it
+ * loads the entity.  So the first such entities of a shard are stored as always
+ * due, and each listing of due entities loads them (due.c).  That costs a read,
+ * but no write and no actor.  The others are due at least once an hour. */
 #include "addons/entity/host/host.h"
 
 /* Further entities of a shard are not counted. */
 #define ENTITIES_MAX 1000
+/* Many more would crowd the entities with real work out of a listing. */
+#define ALWAYS_DUE_MAX 16
+#define RECOUNT_MS     3600000
 
 struct hte_stuck {
     UT_hash_handle hh;
@@ -53,6 +57,20 @@ void hte_stuck_note(struct hte_entity *e, uint16_t posts)
         HASH_DEL(shard->stuck, stuck);
         free(stuck);
     }
+}
+
+/* The table keeps the order of insertion.  An entity that is not noted yet will
+ * come last. */
+uint64_t hte_stuck_due(const struct hte_entity *e)
+{
+    const struct hte_stuck *stuck = e->shard->stuck;
+
+    for (unsigned i = 0; i < ALWAYS_DUE_MAX; i++, stuck = stuck->hh.next) {
+        if (stuck == NULL || strcmp(stuck->id, e->id) == 0) {
+            return HTE_ALWAYS_DUE;
+        }
+    }
+    return hte_wall(e->manager) + RECOUNT_MS;
 }
 
 void hte_stuck_clear(struct hte_shard *shard)
