@@ -29,9 +29,12 @@ async function foldsAndFilters(scene, page) {
   assert.strictEqual(await page.locator("main img").count(), 0);
 }
 
+// The page follows its address in a later task.  So each step waits until it is drawn, or the next would act on the old tree.
 async function followsRelations(scene, page) {
   await page.fill("#tree [type=search]", "");
+  await actor(page, "chain").waitFor();
   await actor(page, "till").click();
+  await reads(scene, page, "#relations h2", /^till$/i);
   await page.reload();
   await reads(scene, page, "#relations", /parent shop .* links shop monitors (?=.*session 1)(?=.*<front@test).* groups <img src=x> "a&b"/);
   for (const [screen, width, colorScheme] of [["phone", 390, "dark"], ["desktop", 1280, "light"]]) {
@@ -44,7 +47,8 @@ async function followsRelations(scene, page) {
   await reads(scene, page, "#tree [aria-current]", /^calculator$/);
   await reads(scene, page, "#relations", /monitored by <far@test.* groups calculators/);
   assert.doesNotMatch(await text(page, "#tree ul"), /hardtack\./);
-  await page.check("#tree [type=checkbox]");
+  await page.click("#tree [type=checkbox]");
+  await reads(scene, page, "#tree ul", /hardtack\./);
   await page.fill("#tree [type=search]", "hardtack.admin");
   await reads(scene, page, "#tree ul", /hardtack\.admin/);
 }
@@ -56,9 +60,12 @@ async function tree(scene) {
     try { return far.run("call", "calculator", "Div", '{"a": 1, "b": 1}'); } catch { return false; }
   });
   far.run("call", "till", "Watch", "[]");
-  const page = await scene.page(front.url("/dashboard#/tree?node=far@test"));
+  const page = await scene.page(front.url("/dashboard#/nodes"));
   const answers = [];
   page.on("response", (response) => { if (response.url().endsWith("/Actors")) answers.push(response.text().catch(() => "")); });
+  // The tree is read only once, so the dashboard must know the node before.
+  await reads(scene, page, "#nodes tbody", /far@test up/);
+  await page.goto(front.url("/dashboard#/tree?node=far@test"));
   await foldsAndFilters(scene, page);
   await followsRelations(scene, page);
   const received = (await Promise.all(answers)).join();

@@ -180,6 +180,8 @@ async function showsCrashes(scene, viewer) {
 async function putsConcernsFirst(scene, page, viewer, post, back) {
   const error = "<img src=y> is <b>refused</b>";
   assert.ok((await post("operator", `device/${encodeURIComponent(ODD_ID)}/Report`, { key: "refuse", value: error })).ok);
+  // The page reads the posts only once, and from the storage, which may be behind the count.
+  await scene.until("the failure is stored", () => back.run("entities", "posts", "--failing").includes("refused"));
   const ill = await scene.node("ill", "--connect", back.address(), "--load", scene.plugin("faulty"));
   ill.run("call", "ill@test:faulty", "Fault", "[]");
   await go(page, "#/overview");

@@ -190,6 +190,7 @@ def an_upgrade_replaces_code_that_was_refused_at_the_start(scene):
         node.process = scene.spawn(*node.command(config=config), log=node.log_path)
         node.logged("order/17 stores cents as int64")
         node.logged("HT-SUBPROCESS-STARTED")
+        until("the node takes commands", lambda: node.run("nodes", code=None).ok)
         write(version, "cents: int", *lines)
         node.run("upgrade", "shop")
         node.run("entities", "rewrite", "order")
@@ -216,6 +217,7 @@ class Bank:
         with ThreadPoolExecutor() as pool:
             self.hosts = list(pool.map(start, "ab"))
         await_even_shards(self.hosts, types=2)
+        until("the third node knows both types", lambda: len(self.node.run("entities", "ls", "--json").json()["types"]) == 2)
 
     def total(self, field, *words):
         return sum(int(state.get(field, 0)) for state in exported(self.node, "account", *words).values())
@@ -225,7 +227,7 @@ class Bank:
         until("money goes round", lambda: self.total("payments", "--prefix", "1") > before + RING, pause=0.1)
 
     def move(self, storage, mark):
-        """Follows docs/data.md.  The host b is frozen, so the import cannot end before b is killed."""
+        """Follows docs/data.md.  The host b is frozen and then killed, while the input of the import is still open."""
         run = self.node.run
         imported(self.node, "account", as_lines({f"mark{n}": {"payments": mark} for n in range(40)}), "--replace")
         run("entities", "pause", "account")
@@ -236,10 +238,13 @@ class Bank:
         self.start_hosts(storage)
         contains(run("entities", "resume", "account", code=1).err, "changed its storage")
 
+        run("entities", "pause", "account")  # This waits until the new hosts have opened their shards.
         victim = self.hosts.pop()
         victim.signal(signal.SIGSTOP)
-        cut = self.scene.write("cut", "".join(records.splitlines(keepends=True)[:-50]))
-        command = spawn(self.node, "import", "account", cut, "--replace", stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True)
+        command = spawn(self.node, "import", "account", "--replace",
+                        stdin=subprocess.PIPE, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True)
+        command.stdin.writelines(records.splitlines(keepends=True)[:-50])  # These are a batch and a part of the next.
+        command.stdin.flush()
         until("the import has begun", lambda: exported(self.hosts[0], "account", "--prefix", "mark", "--where", f"payments={mark}"))
         victim.kill()
         contains(command.communicate(timeout=2 * LIMIT_S)[1], "incomplete")
