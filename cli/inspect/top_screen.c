@@ -396,6 +396,43 @@ static void print_stores(const view_reply *view, FILE *out)
     table_fini(&table);
 }
 
+/* A view leaves out the metrics that are 0, so any of them may be missing. */
+static bool has_postgres_store(const node_view *node)
+{
+    return has(node, "hardtack_store_postgres_up") ||
+           has(node, "hardtack_store_postgres_applied_index") ||
+           has(node, "hardtack_store_postgres_failures_total");
+}
+
+static void print_postgres_stores(const view_reply *view, FILE *out)
+{
+    struct table table;
+
+    table_init(&table,
+               "STORE OF|POSTGRESQL|>APPLIED|>KEYS|>APPENDS/S|>FAILURES");
+    for (size_t i = 0; i < view->n_nodes; i++) {
+        const node_view *node = view->nodes[i];
+
+        if (!has_postgres_store(node)) {
+            continue;
+        }
+        table_text(&table, node->name);
+        table_text(&table,
+                   has(node, "hardtack_store_postgres_up") ? "up" : "down");
+        table_number(&table,
+                     value(node, "hardtack_store_postgres_applied_index"));
+        table_number(&table, value(node, "hardtack_store_keys"));
+        table_rate(&table,
+                   metric(node, "hardtack_store_postgres_appends_total")->rate);
+        table_number(&table,
+                     value(node, "hardtack_store_postgres_failures_total"));
+    }
+    if (table.rows > table.columns) {
+        table_print(&table, out);
+    }
+    table_fini(&table);
+}
+
 /* Print all metrics of a node, in pages if the screen has a limited height. */
 static void
 print_metrics(const struct top_screen *screen, const node_view *node, FILE *out)
@@ -549,6 +586,7 @@ static void print_part(int which,
         break;
     case STORES:
         print_stores(view, out);
+        print_postgres_stores(view, out);
         break;
     case LINKS:
         print_links(view, out);

@@ -22,17 +22,22 @@ async function runOne(browser, name, fn) {
   const scene = new Scene(build, browser);
   const began = Date.now();
   let failure = null;
+  let skipped = null; // A scenario that cannot run here returns { skip: REASON }.
   try {
-    await fn(scene);
+    skipped = (await fn(scene))?.skip;
     scene.check();
   } catch (e) {
     failure = (e.stack || e) + "\n" + await scene.report();
   }
   await scene.close();
+  if (skipped) {
+    console.log(`skip ${name}: ${skipped}`);
+    return "skipped";
+  }
   const seconds = ((Date.now() - began) / 1000).toFixed(2).padStart(6);
   console.log(`${failure ? "FAIL" : "ok  "} ${name.padEnd(44)} ${seconds} s`);
   if (failure) console.log(failure);
-  return !failure;
+  return failure ? "failed" : "passed";
 }
 
 async function main() {
@@ -42,11 +47,11 @@ async function main() {
     executablePath: process.env.CHROMIUM,
     args: process.getuid() === 0 ? ["--no-sandbox"] : [],
   });
-  let passed = 0;
-  for (const [name, fn] of table) passed += await runOne(browser, name, fn);
+  const counts = { passed: 0, failed: 0, skipped: 0 };
+  for (const [name, fn] of table) counts[await runOne(browser, name, fn)]++;
   await browser.close();
-  console.log(`${passed} passed, ${table.length - passed} failed`);
-  return passed && passed === table.length ? 0 : 1;
+  console.log(`${counts.passed} passed, ${counts.failed} failed`);
+  return table.length && !counts.failed ? 0 : 1;
 }
 
 main().then((code) => process.exit(code), (e) => { console.error(e); process.exit(1); });

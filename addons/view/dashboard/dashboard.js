@@ -536,6 +536,14 @@ function showStores(nodes) {
     [seconds(percentile(n, COMMITS, "0.99") || count(n, "store_commit_p99_seconds")), "n"],
     [short(Math.round(rate(n, "store_fsyncs_total"))), "n"], [took(n, "store_fsync_seconds"), "n"],
   ]);
+  const users = nodes.filter((n) => (n.metrics || []).some((m) => m.name.startsWith("hardtack_store_postgres_")));
+  table("postgres", users, (n) => n.name, (n) => [
+    n.name, count(n, "store_postgres_up") ? ["up", "good"] : ["down", "bad"], [String(count(n, "store_postgres_applied_index")), "n"],
+    [short(count(n, "store_keys")), "n"], [bytes(count(n, "store_bytes")), "n"],
+    [short(Math.round(rate(n, "store_postgres_appends_total"))), "n"], [short(count(n, "store_postgres_failures_total")), "n"],
+  ]);
+  $("#postgres").hidden = users.length === 0;
+  $("#stores").hidden = users.length > 0 && members.length === 0;
 }
 
 const typeOf = (m) => m.name.startsWith("hardtack_entity_") && m.value && /\btype="([^"]*)"/.exec(m.labels)?.[1];
