@@ -73,11 +73,16 @@ class Scene:
         return path
 
     def reserve_port(self) -> int:
-        """Returns a port that the system gives to nobody else, but on which a server can listen, also after a restart."""
-        holder = socket.socket()
+        """Returns a port that the system gives to nobody else, but on which a server can listen, also after a restart.
+
+        It is held on all addresses, because a node cannot listen if a socket has its port on any one of them.
+        """
+        holder = socket.socket(socket.AF_INET6 if socket.has_dualstack_ipv6() else socket.AF_INET)
         self.cleanups.append(holder.close)
+        if holder.family == socket.AF_INET6:
+            holder.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_V6ONLY, 0)
         holder.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-        holder.bind(("127.0.0.1", 0))
+        holder.bind(("", 0))
         return int(holder.getsockname()[1])
 
     def spawn(self, *command: object, log: str | None = None, **options: Any) -> subprocess.Popen[Any]:

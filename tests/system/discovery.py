@@ -28,13 +28,6 @@ def with_file(path, instead):
             'mount --bind "$0" %s && exec "$@"' % path, instead]
 
 
-def free_port(scene):
-    """A port that no other address of this machine has either."""
-    probe = scene.node("probe")
-    probe.stop()
-    return probe.port
-
-
 def member(scene, name, listen, peer, prefix):
     """A node that listens at one address, and has one [peer]."""
     config = scene.write(name + ".conf", """
@@ -57,7 +50,7 @@ def one_name_for_many(scene):
     """As behind a headless service: one name stands for all nodes, and each is
     given only that."""
     count = 20
-    port = free_port(scene)
+    port = scene.reserve_port()
     addresses = ["127.77.0.%d" % (i + 1) for i in range(count)]
     nodes = []
     for i, address in enumerate(addresses):

@@ -32,7 +32,7 @@ def calculator(scene, name, *args, **kwargs):
 
 
 def pair(scene, *args):
-    a = calculator(scene, "a", *args)
+    a = calculator(scene, "a", *args, port=scene.reserve_port())
     b = calculator(scene, "b", "--connect", a.address(), *args)
     a.sees(b)
     b.sees(a)
@@ -248,7 +248,7 @@ def more_calls(node):
 def rolling_restart(scene):
     """Each node is stopped and started again, and no call fails."""
     work = scene.plugin("work")
-    nodes = [scene.node(name, "--load", work) for name in "ab"]
+    nodes = [scene.node(name, "--load", work, port=scene.reserve_port()) for name in "ab"]
     caller = scene.node("c", "--load", work + ":caller",
                         *[arg for n in nodes for arg in ("--connect", n.address())])
     caller.sees(*nodes)
