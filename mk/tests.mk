@@ -111,7 +111,7 @@ $(BUILD)/tests/entity/test_threads: $(BUILD)/tests/kv/cluster.o
 $(BUILD)/tests/entity/test_no_memory: private override LDFLAGS += -Wl,--wrap=realloc,--wrap=protobuf_c_message_unpack
 
 $(CXX_TESTS): $(BUILD)/%: %.cc $(LIB_A)
-	$(Q)mkdir -p $(@D) && $(CXX) -std=c++17 -Wall -Wextra -Wpedantic $(CPPFLAGS_ALL) $(SAN) $(CFLAGS) -MD -MP -o $@ $< $(LIB_A) $(LIBS)
+	$(Q)mkdir -p $(@D) && $(CXX) -std=c++17 -Wall -Wextra -Wpedantic $(CPPFLAGS_ALL) $(SAN) $(CFLAGS) $(LDFLAGS) -MD -MP -o $@ $< $(LIB_A) $(LIBS)
 
 $(TOOLS): $(BUILD)/%: $(BUILD)/%.o $(PB_KV:.c=.o) $(LIB_A)
 	$(Q)$(CC) $(SAN) $(LDFLAGS) -o $@ $(filter %.o,$^) $(LIB_A) $(CLI_LIBS) $(LIBS)

@@ -28,7 +28,7 @@ from grpc_harness import (
 from harness import Failed, contains, equal, scenario, until
 
 OK, INVALID, DEADLINE, DENIED, EXHAUSTED, UNIMPLEMENTED, INTERNAL, UNAVAILABLE = 0, 3, 4, 7, 8, 12, 13, 14
-NO_ERROR, CANCEL, ENHANCE_YOUR_CALM = 0, 8, 11
+NO_ERROR, PROTOCOL_ERROR, CANCEL, ENHANCE_YOUR_CALM = 0, 1, 8, 11
 
 
 def number(n):
@@ -151,8 +151,6 @@ def floods_end_the_connection(scene):
         ("too_many_continuations", lambda raw: raw.head("Look", flags=0) + frame(CONTINUATION, 0, 1) * 100),
         ("too_many_resets", lambda raw: b"".join(
             raw.head("Hold") + frame(RST_STREAM, 0, raw.last, number(CANCEL)) for _ in range(3000))),
-        # The gateway itself must reset each of these streams.
-        ("too_many_resets", lambda raw: b"".join(raw.head("Hold", {"te": "wrong"}) for _ in range(3000))),
     )
     for text, make in floods:
         raw = Raw(node)
@@ -161,6 +159,22 @@ def floods_end_the_connection(scene):
         raw.close()
     equal(counted(node, "connections_closed_total", "flood"), len(floods))
     node.logged("too_many_pings")
+    Client(node).look()
+    node.stop()
+
+
+@scenario
+def malformed_headers_end_the_connection(scene):
+    """The gateway itself resets these streams, until they are a flood.  nghttp2 1.67 and 1.68 end the connection at the first."""
+    node = start(scene)
+    raw = Raw(node)
+    raw.send(b"".join(raw.head("Hold", {"te": "wrong"}) for _ in range(3000)))
+    last, code, text = raw.goaway()
+    if code == PROTOCOL_ERROR:
+        equal(last <= 1, True, "it ends at the first stream")
+    else:
+        equal((code, text), (ENHANCE_YOUR_CALM, "too_many_resets"))
+    raw.close()
     Client(node).look()
     node.stop()
 

@@ -5,6 +5,7 @@ import asyncio
 import os
 import re
 import shlex
+import shutil
 import signal
 import subprocess
 import sys
@@ -157,20 +158,20 @@ class Manual(Case):
         self.assertIn("message Changed {", await self.python("-m", "hardtack", "proto", "fleet"))
         await self.end(fleet)
 
-    async def python_with_protobuf(self):
-        # Debian's package python3-protobuf serves only Debian's interpreter.
-        for python in sys.executable, "/usr/bin/python3":
-            if os.path.exists(python) and (await run(python, "-c", "import google.protobuf"))[0] == 0:
+    async def python_with_protobuf(self, *arguments):
+        """Generates classes, and returns an interpreter that can load them."""
+        # Debian's package python3-protobuf serves only Debian's interpreter, and cannot load what a newer protoc generates.
+        for python, protoc in ("/usr/bin/python3", "/usr/bin/protoc"), (sys.executable, "protoc"):
+            if os.path.exists(python) and shutil.which(protoc) and (await run(python, "-c", "import google.protobuf"))[0] == 0:
+                await run(protoc, "--python_out=.", *arguments, **self.options)
                 return python
         self.skipTest("protobuf for Python is not installed")
 
     async def test_protobufs_classes_cannot_pass_a_nul(self):
-        python = await self.python_with_protobuf()
         (self.work / "notes.proto").write_text(NOTES)
-        await run("protoc", "--python_out=.", "notes.proto", **self.options)
+        python = await self.python_with_protobuf("notes.proto")
         self.assertIn("whole", (await self.python("-c", NULS, python=python)).splitlines())
 
     async def test_protobufs_classes(self):
-        python = await self.python_with_protobuf()
-        await run("protoc", f"-I{ROOT}/examples/calculator", "--python_out=.", "calculator.proto", **self.options)
+        python = await self.python_with_protobuf(f"-I{ROOT}/examples/calculator", "calculator.proto")
         self.assertEqual(await self.python(self.write("typed.py"), python=python), "3.0\n")
