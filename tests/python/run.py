@@ -16,6 +16,8 @@ os.environ["PYTHONDONTWRITEBYTECODE"] = "1"
 sys.path.insert(1, str(pathlib.Path(os.environ.get("HT_BUILD", "build/debug")).resolve() / "python"))
 
 if __name__ == "__main__":
+    if len(sys.argv) < 2:
+        sys.exit(__doc__)
     # A shell's background job ignores Ctrl-C, and the programs under test would inherit that.
     signal.signal(signal.SIGINT, signal.default_int_handler)
     suite = unittest.defaultTestLoader.loadTestsFromNames(sys.argv[1:])
