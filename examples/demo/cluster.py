@@ -185,24 +185,26 @@ class Cluster:
 
     def launch(self, name, command):
         """The same for any program: command(port, ready_fd) is its command line."""
-        if self.forming:
-            self.reserve_port(name)
+        if name not in self.ports:
+            self.ports[name] = self.reserve_port()
         self.ready_pipes[name], write = os.pipe()
         with open(os.path.join(self.dir, name + ".log"), "ab") as log:
-            process = self.popen(program=command(str(self.ports.get(name, "any")), str(write)),
+            process = self.popen(program=command(str(self.ports[name]), str(write)),
                                  pass_fds=[write], stdout=log, stderr=log)
         os.close(write)
         self.processes[name] = process
         if not self.forming:
             self.wait_until_ready(name)
 
-    def reserve_port(self, name):
-        """A node tells its port only when it is ready, which is too late for the other members."""
-        holder = socket.socket()
+    def reserve_port(self):
+        """Returns a port that the system gives to nobody else, on any address, also while its node is down."""
+        holder = socket.socket(socket.AF_INET6 if socket.has_dualstack_ipv6() else socket.AF_INET)
+        if holder.family == socket.AF_INET6:
+            holder.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_V6ONLY, 0)
         holder.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-        holder.bind(("127.0.0.1", 0))
+        holder.bind(("", 0))
         self.port_holders.append(holder)
-        self.ports[name] = holder.getsockname()[1]
+        return holder.getsockname()[1]
 
     def wait_until_ready(self, name):
         with open(self.ready_pipes.pop(name), "rb") as ready:

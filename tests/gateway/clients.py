@@ -33,7 +33,7 @@ def internal_methods():
 def pair(scene, *args):
     """a has the actors, b the gateway."""
     a = scene.node("a", "--load", scene.plugin("calculator"),
-                   "--load", scene.plugin("gateway"))
+                   "--load", scene.plugin("gateway"), port=scene.reserve_port())
     b = scene.node("b", "--connect", a.address(), "--gateway-port", "any",
                    "--gateway-public", PUBLIC, *args)
     b.sees(a)

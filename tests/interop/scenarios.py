@@ -85,10 +85,10 @@ def link(a, b, wait=True):
         ready(b, a)
 
 
-def pair(cluster, ka, kb, *options, **more):
+def pair(cluster, ka, kb, *options, b_port=0, **more):
     """Two nodes with a probe each, linked."""
     a = cluster.start(ka, "a", *options, **more)
-    b = cluster.start(kb, "b", *options, **more)
+    b = cluster.start(kb, "b", *options, port=b_port, **more)
     a.do("spawn", "probe", "pa", "ga")
     b.do("spawn", "probe", "pb", "gb")
     link(a, b)
@@ -208,7 +208,7 @@ def self_dial(cluster, kind):
 
 def peer_killed(cluster, ka, kb):
     """A node dies: its members leave, the calls in flight fail at once, and its next life is reached again."""
-    a, b = pair(cluster, ka, kb)
+    a, b = pair(cluster, ka, kb, b_port=cluster.scene.reserve_port())
     pending = a.begin("call", "gb", "Never", 60000)
     b.wait(ev="call", variant="Never")
     b.kill()
