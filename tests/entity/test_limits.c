@@ -286,15 +286,19 @@ TEST(test_a_post_that_is_set_aside_is_counted_again_after_a_restart)
     CHECK(world.entries[1].begun == 1);
 }
 
-TEST(test_a_stuck_post_does_not_delay_the_others_of_its_entity)
+/* Thousands of such loads would go before all posts that are really due. */
+TEST(test_a_counted_entity_is_not_loaded_until_it_has_work)
 {
     start_sleepy(1, false);
     post(POSTING(.deed = FAILING(NEVER), .tries = 1));
-    post(POSTING(.deed = DEED(.entry = 3), .after_ms = 90000));
-    world_run(89900);
-    CHECK(world.entries[3].begun == 0 && world_metric("awake") == 0);
+    post(POSTING(.deed = DEED(.entry = 3), .after_ms = 150000));
+    world_run(5000);
+    for (unsigned ms = 5000; ms < 149900; ms += 20) {
+        world_run(20);
+        CHECK(hte_shard_find(world.nodes[0].manager, A)->entities.count == 0);
+    }
     world_run(200);
-    CHECK(world.entries[3].begun == 1);
+    CHECK(world.entries[3].begun == 1 && world_metric("posts_stuck") == 1);
 }
 
 TEST(test_many_stuck_posts_are_counted_in_part_at_once_and_all_in_an_hour)

@@ -136,12 +136,36 @@ static void cut_short(struct hte_shard *shard, uint64_t horizon_ms)
     shard->list_ms = hte_now(shard->type->manager) + HTE_RETRY_MS;
 }
 
+/* The search is short, since the records are added with the latest first. */
+static void insert(struct hte_shard *shard, struct hte_letter *due)
+{
+    struct hte_letter *before = NULL, *next = STAILQ_FIRST(&shard->due);
+
+    for (; next != NULL && next->number < due->number;
+         next = STAILQ_NEXT(next, link)) {
+        before = next;
+    }
+    if (before == NULL) {
+        STAILQ_INSERT_HEAD(&shard->due, due, link);
+    } else {
+        STAILQ_INSERT_AFTER(&shard->due, before, due, link);
+    }
+}
+
 static void
 add(struct hte_shard *shard, const ht_entity_record *record, uint64_t latest_ms)
 {
     uint64_t due_ms = hte_min(record->due_ms, latest_ms);
     struct hte_letter *due;
 
+    if (due_ms == HTE_ALWAYS_DUE && !shard->listing_all) {
+        uint64_t needed_ms = hte_stuck_needed_ms(shard, record->id);
+
+        if (needed_ms > shard->horizon_ms) {
+            return;
+        }
+        due_ms = MAX(due_ms, needed_ms);
+    }
     if (hte_shard_number(record->id, shard->type->shards_count) !=
         shard->number) {
         return; /* our token is no right to write that */
@@ -151,7 +175,7 @@ add(struct hte_shard *shard, const ht_entity_record *record, uint64_t latest_ms)
         cut_short(shard, due_ms);
         return;
     }
-    STAILQ_INSERT_TAIL(&shard->due, due, link);
+    insert(shard, due);
     shard->type->n.posts_due++;
 }
 
@@ -170,8 +194,8 @@ on_listed(void *arg, ht_err err, const ht_entity_record *records, size_t count)
         cut_short(shard, 0);
         shard->replan |= shard->listing_all;
     } else if (wanted) {
-        for (size_t i = 0; i < count; i++) {
-            add(shard, &records[i], latest_ms);
+        for (size_t i = count; i > 0; i--) {
+            add(shard, &records[i - 1], latest_ms);
         }
         if (count >= HT_ENTITY_DUE_MAX) {
             cut_short(shard, records[count - 1].due_ms);

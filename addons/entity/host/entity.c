@@ -121,6 +121,7 @@ struct hte_entity *hte_entity_get(struct hte_shard *shard, const char *id)
 
     if (e == NULL && make_room(shard->type)) {
         e = entity_new(shard, id);
+        hte_stuck_set_needed(shard, id, 0);
     }
     if (e != NULL) {
         hte_entity_mark(e);
@@ -518,6 +519,9 @@ void hte_entity_unload(struct hte_entity *e)
     struct hte_shard *shard = e->shard;
     uint64_t at_ms = needed_ms(e);
 
+    if (e->loaded && hte_entity_is_settled(e)) {
+        hte_stuck_set_needed(shard, e->id, at_ms);
+    }
     if (at_ms < shard->horizon_ms) {
         shard->horizon_ms = at_ms;
         hte_due_schedule(shard);

@@ -347,6 +347,12 @@ static inline bool hte_post_is_stuck(const Post *is)
 void hte_stuck_note(struct hte_entity *e, uint16_t posts);
 /* Returns the latest due time for the record of an entity with stuck posts. */
 uint64_t hte_stuck_due(const struct hte_entity *e);
+/* These two set and return when an entity with stuck posts must be loaded.  The
+ * time 0 means that this is unknown, and UINT64_MAX means never. */
+void hte_stuck_set_needed(struct hte_shard *shard,
+                          const char *id,
+                          uint64_t at_ms);
+uint64_t hte_stuck_needed_ms(const struct hte_shard *shard, const char *id);
 void hte_stuck_clear(struct hte_shard *shard);
 
 /* ---- due.c --------------------------------------------------------------- */

@@ -5,8 +5,9 @@
  * An entity sleeps between the tries of a failing post, so its shard remembers
  * the count.  The next owner of the shard learns of a stuck post only when it
  * loads the entity.  So the first such entities of a shard are stored as always
- * due, and each listing of due entities loads them (due.c).  That costs a read,
- * but no write and no actor.  The others are due at least once an hour. */
+ * due, which makes a new owner load them at once (due.c).  From then on, the
+ * shard remembers when they really have work.  The other entities are due at
+ * least once an hour. */
 #include "addons/entity/host/host.h"
 
 /* Further entities of a shard are not counted. */
@@ -17,6 +18,7 @@
 
 struct hte_stuck {
     UT_hash_handle hh;
+    uint64_t needed_ms; /* while the entity is not in memory; 0: unknown */
     uint32_t posts;
     char id[];
 };
@@ -71,6 +73,31 @@ uint64_t hte_stuck_due(const struct hte_entity *e)
         }
     }
     return hte_wall(e->manager) + RECOUNT_MS;
+}
+
+void hte_stuck_set_needed(struct hte_shard *shard,
+                          const char *id,
+                          uint64_t at_ms)
+{
+    struct hte_stuck *stuck;
+
+    HASH_FIND_STR(shard->stuck, id, stuck);
+    if (stuck != NULL) {
+        stuck->needed_ms = at_ms;
+    }
+}
+
+/* An entity in memory has its own timer. */
+uint64_t hte_stuck_needed_ms(const struct hte_shard *shard, const char *id)
+{
+    const struct hte_entity *e = hte_entity_find(shard->type, id);
+    const struct hte_stuck *stuck;
+
+    HASH_FIND_STR(shard->stuck, id, stuck);
+    if (stuck == NULL) {
+        return 0;
+    }
+    return e != NULL && e->loaded ? UINT64_MAX : stuck->needed_ms;
 }
 
 void hte_stuck_clear(struct hte_shard *shard)
