@@ -153,11 +153,46 @@ void world_restart(unsigned i)
     }
 }
 
+/* Returns whether a leader has answered a read, and so has applied all writes
+ * that were answered before. */
+static bool store_is_current(void)
+{
+    Hardtack__Kv__GetRequest get = HARDTACK__KV__GET_REQUEST__INIT;
+    ht_args args = HT_ARGS_INIT;
+    ht_reply reply = {0};
+    ht_err err;
+
+    world_restart(0);
+    get.key = hte_lend("any");
+    ht_args_message(&args, &get.base);
+    err = ht_args_call_wait(world_node(0),
+                            ht_whereis(world_node(0), "hardtack.kv"), "Get",
+                            &args, 1000, &reply);
+    ht_reply_fini(&reply);
+    return err == HT_OK;
+}
+
+/* A member without a leader may not know that its last entries are committed,
+ * so its snapshot could lack writes that were answered. */
+static void await_leader(void)
+{
+    for (unsigned tries = 1; !store_is_current(); tries++) {
+        HT_SIM_CHECK(world.whole, tries < 60);
+        memset(world.sim->partitioned, 0, sizeof(world.sim->partitioned));
+        for (unsigned i = 0; i < world.whole->config.members; i++) {
+            world_restart(i);
+            ht_sim_slow_disk(world.whole, i, 0);
+        }
+        world_run(100);
+    }
+}
+
 void world_back_up_store(void)
 {
     if (world.on_table) {
         sim_table_back_up();
     } else {
+        await_leader();
         world.backup = sim_store_backup(world.whole);
     }
 }
