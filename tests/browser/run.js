@@ -50,7 +50,7 @@ async function main() {
   const counts = { passed: 0, failed: 0, skipped: 0 };
   for (const [name, fn] of table) counts[await runOne(browser, name, fn)]++;
   await browser.close();
-  console.log(`${counts.passed} passed, ${counts.failed} failed`);
+  console.log(`${counts.passed} passed, ${counts.failed} failed` + (counts.skipped ? `, ${counts.skipped} skipped` : ""));
   return table.length && !counts.failed ? 0 : 1;
 }
 
