@@ -3,7 +3,7 @@
 # SAN, WERROR=1, PREFIX, LIBDIR, DESTDIR, V=1.  CROSS=aarch64-linux-gnu- builds for
 # another processor with the tools of that prefix.
 
-VERSION := 0.4.0
+VERSION := 0.5.0
 SOVER   := 0
 
 ifdef CROSS
