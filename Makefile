@@ -2,6 +2,9 @@
 # `make help` lists the targets.  To override: CC, CFLAGS, CPPFLAGS, LDFLAGS, BUILD,
 # SAN, WERROR=1, PREFIX, LIBDIR, DESTDIR, V=1.  CROSS=aarch64-linux-gnu- builds for
 # another processor with the tools of that prefix.
+#
+# Other settings than those of the last build compile everything again.  But `make install`,
+# and any target with AS_BUILT=1, keeps the settings that its command line does not name.
 
 VERSION := 0.5.0
 SOVER   := 0
@@ -23,6 +26,10 @@ SAN     ?=
 PREFIX  ?= /usr/local
 LIBDIR  ?= $(PREFIX)/lib
 Q       := $(if $(V),,@)
+
+ifneq ($(AS_BUILT)$(filter install,$(MAKECMDGOALS)),)
+$(eval $(file <$(BUILD)/flags))
+endif
 
 all: ## build library, program and examples
 

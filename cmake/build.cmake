@@ -20,7 +20,7 @@ string(JOIN " " compiler ${CMAKE_C_COMPILER_LAUNCHER} ${CMAKE_C_COMPILER} ${CMAK
 set(flags "${CMAKE_C_FLAGS} ${CMAKE_C_FLAGS_${type}}")
 set(link_flags "${flags} ${CMAKE_SHARED_LINKER_FLAGS} ${CMAKE_SHARED_LINKER_FLAGS_${type}}")
 
-# make does not notice that flags have changed, so each set of flags has a folder.
+# Each set of flags has a folder, so that going back to earlier flags compiles nothing.
 string(MD5 hash "${compiler} ${link_flags}")
 string(SUBSTRING ${hash} 0 8 hash)
 set(build "${PROJECT_BINARY_DIR}/${hash}")

@@ -17,12 +17,37 @@ PG_CFLAGS := $(patsubst -I%,-isystem %,$(shell $(PKG_CONFIG) --cflags libpq 2>/d
 DEPS_CFLAGS := $(shell $(PKG_CONFIG) --cflags $(DEPS) $(CLI_DEPS) 2>/dev/null)
 CPPFLAGS_ALL = -D_GNU_SOURCE -DHT_VERSION='"$(VERSION)"' -Iinclude $(ROOT) \
         -isystem $(BUILD) -isystem $(FETCHED)/include $(if $(IPSEC_MB),-DHTI_WITH_IPSEC_MB) $(DEPS_CFLAGS) $(PG_CFLAGS)
-BASE  = -std=c17 -fPIC $(TLS_MODEL) $(TUNE) -fno-plt -fvisibility=hidden -pthread -MD -MP $(CPPFLAGS_ALL) \
-        $(SAN) $(CPPFLAGS) $(CFLAGS)
+OWN_FLAGS := -std=c17 -fPIC -fno-plt -fvisibility=hidden -pthread
+BASE  = $(OWN_FLAGS) $(TLS_MODEL) $(TUNE) -MD -MP $(CPPFLAGS_ALL) $(SAN) $(CPPFLAGS) $(CFLAGS)
 LIBS  = $(shell $(PKG_CONFIG) --libs $(DEPS) 2>/dev/null) $(if $(IPSEC_MB),-lIPSec_MB) -pthread -lm -lresolv
 # argp is a part of glibc.  With musl it is a library of its own, argp-standalone.
 ARGP    := $(shell $(CC) -shared -o /dev/null -xc /dev/null -largp 2>/dev/null && echo -largp)
 CLI_LIBS = $(shell $(PKG_CONFIG) --libs $(CLI_DEPS) 2>/dev/null) $(ARGP) -ldl
+
+# Every object depends on this file, which is written whenever its text would change.  The text
+# is a makefile, from which the settings can be read back.
+FLAGS := $(BUILD)/flags
+TOOLCHAIN ?= $(shell $(CC) --version 2>/dev/null | head -n 1) $(DEPS_CFLAGS) $(PG_CFLAGS)
+# A build folder moves with its tree, unless it lies outside, or its programs count lines into files beside the objects.
+TREE := $(if $(filter-out $(CURDIR)/%,$(abspath $(BUILD)))$(findstring coverage,$(SAN)),$(CURDIR))
+define recorded
+
+define $(1) :=
+$(subst $$,$$$$,$(strip $($(1))))
+endef
+
+endef
+FLAGS_TEXT := \# $(VERSION) $(OWN_FLAGS) $(TUNE) $(WARN) $(IPSEC_MB) $(TREE) \
+              $(foreach name,CC CXX CFLAGS CPPFLAGS LDFLAGS SAN WERROR TOOLCHAIN,$(call recorded,$(name)))
+ifneq ($(strip $(FLAGS_TEXT)),$(strip $(file <$(FLAGS))))
+.PHONY: $(FLAGS)
+endif
+$(FLAGS): export TEXT := $(FLAGS_TEXT)
+$(FLAGS):
+	$(Q)mkdir -p $(@D) && printf '%s\n' "$$TEXT" >$@
+
+# Links are relative, so that a copy of the tree uses its own files.  BusyBox's ln cannot make such links.
+SYMLINK := ln -sfn$(shell ln --help 2>&1 | grep -q -e --relative && echo r)
 
 MODULES := $(shell sed -e '/^\#/d' -e '/^\(except\|apart\|interface\) /d' mk/modules)
 # The objects of these folders and of their modules.  They are sorted by name: if a
@@ -53,13 +78,13 @@ $(BUILD)/addons/store/kv/command.pb-c.o $(BUILD)/addons/store/kv/ask.pb-c.o: $(B
 
 $(BUILD)/%.pb-c.h: $(BUILD)/%.pb-c.c ;
 
-$(BUILD)/%.pb-c.o: $(BUILD)/%.pb-c.c $(BUILD)/hardtack/hardtack.pb-c.c
+$(BUILD)/%.pb-c.o: $(BUILD)/%.pb-c.c $(BUILD)/hardtack/hardtack.pb-c.c $(FLAGS)
 	$(Q)$(CC) $(BASE) -w -c $< -o $@
 
 ROOT = -I.
 # An add-on is compiled with this folder in place of the root; see ADDON_HEADERS.
 ADDON_ROOT := $(BUILD)/for-addons
 
-$(BUILD)/%.o: %.c | $(PB_ALL) $(ADDON_ROOT)/.made
+$(BUILD)/%.o: %.c $(FLAGS) | $(PB_ALL) $(ADDON_ROOT)/.made
 	$(if $(PROGRESS),@echo "compiling $<")
 	$(Q)mkdir -p $(@D) && $(CC) $(BASE) $(WARN) -I$(BUILD)/$(dir $*) -c $< -o $@

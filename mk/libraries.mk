@@ -116,5 +116,5 @@ $(BUILD)/addons/gateway/dashboard/dashboard_files.o: export CCACHE_DISABLE = 1
 $(BUILD)/addons/%.o: ROOT = -I$(ADDON_ROOT)
 # The links are replaced in place: make would take a header that is missing for a moment as unchanged.
 $(ADDON_ROOT)/.made: mk/libraries.mk
-	$(Q)mkdir -p $(addprefix $(@D)/,$(sort $(dir $(ADDON_HEADERS)))) && ln -sfn $(CURDIR)/addons $(@D)/addons
-	$(Q)for header in $(ADDON_HEADERS); do ln -sf $(CURDIR)/$$header $(@D)/$$header; done && touch $@
+	$(Q)mkdir -p $(addprefix $(@D)/,$(sort $(dir $(ADDON_HEADERS)))) && $(SYMLINK) $(CURDIR)/addons $(@D)/addons
+	$(Q)for header in $(ADDON_HEADERS); do $(SYMLINK) $(CURDIR)/$$header $(@D)/$$header; done && touch $@

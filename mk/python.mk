@@ -18,9 +18,9 @@ python: $(PY_NATIVE) $(PY_FILES) ## the Python package, for PYTHONPATH=build/deb
 	@:
 
 $(PY_FILES): $(PY_BUILD)/%: bindings/python/%
-	$(Q)mkdir -p $(@D) && ln -sf $(abspath $<) $@
+	$(Q)mkdir -p $(@D) && $(SYMLINK) $(abspath $<) $@
 
-$(PY_OBJS): $(PY_BUILD)/native/%.o: bindings/python/native/%.c | $(PB_ALL)
+$(PY_OBJS): $(PY_BUILD)/native/%.o: bindings/python/native/%.c $(FLAGS) | $(PB_ALL)
 	$(Q)mkdir -p $(@D) && $(CC) $(BASE) $(WARN) -isystem $(PY_INCLUDE) $(if $(PY_NO_STORE),-DHTPY_NO_STORE) -c $< -o $@
 
 # The extension contains the libraries, and exports nothing of them.  The linker gold gets
@@ -38,10 +38,10 @@ WHEEL      := $(BUILD)/wheel
 WHEEL_LIBS  = $(filter-out -lIPSec_MB,$(LIBS))
 WHEEL_OBJS := $(WHEEL)/aes.o $(WHEEL)/shared_library.o
 
-$(WHEEL)/shared_library.o: node/os/shared_library.c | $(PB_ALL)
+$(WHEEL)/shared_library.o: node/os/shared_library.c $(FLAGS) | $(PB_ALL)
 	$(Q)mkdir -p $(@D) && $(CC) $(BASE) '-DHTI_LIBRARY_PREFIX="hardtack-"' -c $< -o $@
 
-$(WHEEL)/aes.o: node/tls/aes.c | $(PB_ALL)
+$(WHEEL)/aes.o: node/tls/aes.c $(FLAGS) | $(PB_ALL)
 	$(Q)mkdir -p $(@D) && $(CC) $(BASE) -UHTI_WITH_IPSEC_MB -c $< -o $@
 
 $(WHEEL)/_native.abi3.so: $(WHEEL_OBJS) $(PY_OBJS) $(PY_LINKS)

@@ -17,7 +17,7 @@ $(BUILD)/tests/system/plugins/classes_program: tests/system/plugins/classes_prog
 $(BUILD)/tests/system/plugins/origin_plugin.so: $(FAULTY)_plugin.o
 	$(Q)$(CC) -shared $(SAN) $(LDFLAGS) $(BESIDE) -o $@ $<
 
-$(BUILD)/tests/system/plugins/throwing_plugin.so: tests/system/plugins/throwing_plugin.cc | $(PB_ALL)
+$(BUILD)/tests/system/plugins/throwing_plugin.so: tests/system/plugins/throwing_plugin.cc $(FLAGS) | $(PB_ALL)
 	$(Q)mkdir -p $(@D) && $(CXX) -std=c++17 -Wall -Wextra -shared -fPIC $(CPPFLAGS_ALL) $(SAN) $(CFLAGS) $(LDFLAGS) -MD -MP -o $@ $<
 
 restarts: all ## 1,000 restarts and 100 upgrades of a subprocess: no descriptor leaks and no call fails

@@ -120,7 +120,7 @@ $(TOOLS): $(BUILD)/%: $(BUILD)/%.o $(PB_KV:.c=.o) $(LIB_A)
 $(BUILD)/tests/interop/cpeer: $(patsubst %.c,$(BUILD)/%.o,$(wildcard tests/interop/*.c)) $(BUILD)/examples/calculator/calculator.pb-c.o
 
 $(SH_TESTS): $(BUILD)/%: %.sh
-	$(Q)mkdir -p $(@D) && ln -sf $(abspath $<) $@
+	$(Q)mkdir -p $(@D) && $(SYMLINK) $(abspath $<) $@
 
 # What the fuzzers link beside the library: the program without its main(), the add-ons, and nodes in memory.
 $(BUILD)/libextra.a: $(sort $(filter-out %/main.o,$(CLI_OBJS)) $(GW_OBJS) $(RAFT_OBJS) $(ENTITY_OBJS) $(PG_OBJS)) $(RAFT_LIB) \
