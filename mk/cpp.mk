@@ -2,7 +2,7 @@
 # The tests of the functions for messages, and of hardtack.hpp.
 
 # The test makes each allocation fail in turn.
-$(BUILD)/tests/message/test_message: $(GW_A) $(ENTITY_A) $(RAFT_A)
+$(BUILD)/tests/message/test_message: $(GW_A) $(ENTITY_A) $(RAFT_A) $(LIB_A)
 $(BUILD)/tests/message/test_message: private override LDFLAGS += -Wl,--wrap=malloc,--wrap=calloc,--wrap=realloc,--wrap=reallocarray,--wrap=strdup
 
 # Optimising the templates would take longer than the test runs.

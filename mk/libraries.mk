@@ -67,8 +67,6 @@ PG_SO     := $(BUILD)/libhardtack-postgres.so.$(VERSION)
 # The simulator needs the inside of the libraries, so the test library contains them.
 SIM_OBJS := $(call objects_of,sim)
 TEST_A   := $(BUILD)/libhardtack-test.a
-# What our own tests of simulated nodes link.
-SIM      := $(SIM_OBJS) $(patsubst %.c,$(BUILD)/%.o,$(wildcard tests/sim/sim*.c)) $(ENTITY_A) $(RAFT_A)
 
 # Each before those that it needs.
 ARCHIVES := $(PG_A) $(ENTITY_A) $(GW_A) $(RAFT_A) $(LIB_A)

@@ -3,6 +3,7 @@
 
 CLI_OBJS := $(call objects_of,cli) $(JSON_OBJS) $(PB_KV:.c=.o)
 CLI_BIN  := $(BUILD)/bin/hardtack
+PROGRAM_OBJS := $(sort $(CLI_OBJS) $(GW_OBJS) $(PG_OBJS) $(ENTITY_OBJS) $(RAFT_OBJS) $(LIB_OBJS)) $(RAFT_LIB)
 
 # One program a file in examples/*/; shared objects are *_plugin.c, and tests test_*.c.
 EX_SRCS    := $(filter-out %_plugin.c $(wildcard examples/*/test_*.c),$(wildcard examples/*/*.c))
@@ -11,7 +12,7 @@ PLUGINS    := $(patsubst %.c,$(BUILD)/%.so,$(wildcard examples/*/*_plugin.c test
 BENCH_BINS := $(patsubst %.c,$(BUILD)/%,$(wildcard bench/*.c))
 
 # The program exports the libraries to its plugins, needed here or not.
-$(CLI_BIN): $(sort $(CLI_OBJS) $(GW_OBJS) $(PG_OBJS) $(ENTITY_OBJS) $(RAFT_OBJS) $(LIB_OBJS)) $(RAFT_LIB) node/libhardtack.list
+$(CLI_BIN): $(PROGRAM_OBJS) node/libhardtack.list
 	$(Q)mkdir -p $(@D) && $(CC) $(SAN) $(LDFLAGS) -rdynamic -Wl,--dynamic-list=node/libhardtack.list \
 		-o $@ $(filter %.o,$^) $(CLI_LIBS) $(GW_LIBS) $(LIBS)
 

@@ -47,7 +47,7 @@ $(WHEEL)/aes.o: node/tls/aes.c $(FLAGS) | $(PB_ALL)
 $(WHEEL)/_native.abi3.so: $(WHEEL_OBJS) $(PY_OBJS) $(PY_LINKS)
 	$(Q)$(PY_LINK) $(WHEEL_LIBS)
 
-$(WHEEL)/hardtack: $(WHEEL_OBJS) $(filter-out %/node/tls/aes.o %/node/os/shared_library.o,$(sort $(CLI_OBJS) $(GW_OBJS) $(PG_OBJS) $(ENTITY_OBJS) $(RAFT_OBJS) $(LIB_OBJS))) $(RAFT_LIB)
+$(WHEEL)/hardtack: $(WHEEL_OBJS) $(filter-out %/node/tls/aes.o %/node/os/shared_library.o,$(PROGRAM_OBJS))
 	$(Q)$(CC) $(LDFLAGS) -rdynamic -Wl,--dynamic-list=node/libhardtack.list -o $@ $^ $(CLI_LIBS) $(GW_LIBS) $(WHEEL_LIBS)
 
 wheel: $(WHEEL)/_native.abi3.so $(WHEEL)/hardtack ## a wheel that needs no compiler and no system package

@@ -90,24 +90,30 @@ $(EX_TESTS:=.o): private ROOT =
 $(EX_TESTS): $(BUILD)/%: $(BUILD)/%.o $$(call folder_protos,$$(dir $$*)) $(TEST_A)
 	$(Q)$(CC) $(SAN) $(LDFLAGS) -o $@ $(filter %.o,$^) $(TEST_A) $(RAFT_LIBS) $(LIBS)
 
+# The test programs share one library, which has the whole product except for the program's main(), and exports all
+# of it.  So they take little room, and a change of the product links none of them again.
+TESTED    := $(BUILD)/tests/libtested.so
+TEST_LIBS  = -lcmocka -lwslay $(CLI_LIBS) $(GW_LIBS) $(RAFT_LIBS) $(LIBS)
+# lld links in a third of the time.  A linker that LDFLAGS names comes later, and wins.
+FAST_LINKER := $(shell $(CC) -fuse-ld=lld -shared -o /dev/null -xc /dev/null 2>/dev/null && echo -fuse-ld=lld)
+
+$(TESTED): $(filter-out %/main.o,$(PROGRAM_OBJS)) $(SIM_OBJS) scripts/export-hidden
+	$(Q)mkdir -p $(@D) && $(CROSS)ld -r -o $(@:.so=.o) $(filter %.o,$^) && scripts/export-hidden $(@:.so=.o)
+	$(Q)$(CC) -shared $(FAST_LINKER) $(SAN) $(LDFLAGS) -Wl,-Bsymbolic,-soname,$(@F) -o $@ $(@:.so=.o) $(TEST_LIBS) && rm $(@:.so=.o)
+
 # A test links what else its folder holds.
-$(TESTS): $(BUILD)/%: $(BUILD)/%.o $(TEST_LIB) $$(call folder_sources,$$(dir $$*)) $$(call folder_protos,$$(dir $$*)) $$(call folder_protos,examples/calculator/) $(LIB_A)
-	$(Q)$(CC) $(SAN) $(LDFLAGS) -o $@ $(LINKED) -lcmocka -lwslay $(CLI_LIBS) $(GW_LIBS) $(RAFT_LIBS) $(LIBS)
+$(TESTS): $(BUILD)/%: $(BUILD)/%.o $(TEST_LIB) $$(call folder_sources,$$(dir $$*)) $$(call folder_protos,$$(dir $$*)) $$(call folder_protos,examples/calculator/) | $(TESTED)
+	$(Q)$(CC) $(FAST_LINKER) $(SAN) $(LDFLAGS) -Wl,-rpath,'$$ORIGIN/..' -o $@ $(filter %.o,$^) $(or $(filter $^,$(ARCHIVES)),$(TESTED)) $(TEST_LIBS)
 
-# The program's parts, without its main.
-$(filter $(BUILD)/tests/cli/%,$(TESTS)): $(filter-out %/main.o,$(CLI_OBJS))
+$(filter $(BUILD)/tests/storage/%,$(TESTS)): private TEST_LIBS += $(PG_LIBS)
+$(filter $(BUILD)/tests/storage/%,$(TESTS)) $(BUILD)/tests/entity/test_threads: $(BUILD)/tests/kv/cluster.o
 
-# The gateway's parts.
-$(filter $(BUILD)/tests/cli/% $(BUILD)/tests/gateway/% $(BUILD)/tests/view/%,$(TESTS)): $(GW_A)
+SIM_TESTS := $(filter $(BUILD)/tests/sim/% $(BUILD)/tests/entity/%,$(TESTS)) \
+             $(addprefix $(BUILD)/tests/,calls/test_faults calls/test_stub_faults cli/test_trace gateway/test_faults)
+$(SIM_TESTS): $(patsubst %.c,$(BUILD)/%.o,$(wildcard tests/sim/sim*.c))
 
-$(filter $(BUILD)/tests/cli/% $(BUILD)/tests/raft/% $(BUILD)/tests/kv/%,$(TESTS)): $(RAFT_A)
-$(filter $(BUILD)/tests/cli/%,$(TESTS)): $(PG_A) $(ENTITY_A) $(RAFT_A)
-$(filter $(BUILD)/tests/storage/%,$(TESTS)): private CLI_LIBS += $(PG_LIBS)
-$(filter $(BUILD)/tests/storage/%,$(TESTS)): $(PG_A) $(ENTITY_A) $(RAFT_A) $(BUILD)/tests/kv/cluster.o
-
-$(filter $(BUILD)/tests/sim/% $(BUILD)/tests/entity/%,$(TESTS)): $(SIM)
-$(addprefix $(BUILD)/tests/,calls/test_faults calls/test_stub_faults cli/test_trace gateway/test_faults): $(SIM)
-$(BUILD)/tests/entity/test_threads: $(BUILD)/tests/kv/cluster.o
+# The option --wrap does not reach into a shared library, so a test that has it links the archives.
+$(BUILD)/tests/entity/test_no_memory: $(SIM_OBJS) $(ENTITY_A) $(RAFT_A) $(LIB_A)
 $(BUILD)/tests/entity/test_no_memory: private override LDFLAGS += -Wl,--wrap=realloc,--wrap=protobuf_c_message_unpack
 
 $(CXX_TESTS): $(BUILD)/%: %.cc $(LIB_A)

@@ -30,6 +30,10 @@
 #define CHECK_OK(call)        check_err_(call, HT_OK, #call, __FILE__, __LINE__)
 #define CHECK_ERR(call, want) check_err_(call, want, #call, __FILE__, __LINE__)
 
+/* Marks a function that takes the place of the C library's.  Without this mark,
+ * the product's shared library would not see it. */
+#define REPLACES_LIBC __attribute__((visibility("default")))
+
 static inline void check_err_(
     ht_err got, ht_err want, const char *call, const char *file, int line)
 {

@@ -24,7 +24,7 @@ static atomic_uint refusals;
 static atomic_bool
     endless; /* a snapshot does not end, and the disk has no limit */
 
-int statvfs(const char *path, struct statvfs *ret)
+REPLACES_LIBC int statvfs(const char *path, struct statvfs *ret)
 {
     (void)path;
     *ret = (struct statvfs){.f_frsize = KIB, .f_blocks = DISK_BYTES / KIB};
@@ -49,7 +49,7 @@ static uint64_t bytes_used(void)
     return bytes;
 }
 
-ssize_t pwrite(int fd, const void *buf, size_t len, off_t at)
+REPLACES_LIBC ssize_t pwrite(int fd, const void *buf, size_t len, off_t at)
 {
     struct stat st;
 

@@ -15,7 +15,7 @@ static atomic_bool fails_once, hangs;
 static atomic_uint hanging; /* the number of calls that hang now */
 
 /* This takes the place of the C library's function. */
-int fdatasync(int fd)
+REPLACES_LIBC int fdatasync(int fd)
 {
     const struct timespec pause = {.tv_nsec = 1000000};
 

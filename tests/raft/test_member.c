@@ -14,7 +14,7 @@ static struct log log_ = LOG_INIT;
 /* The disk refuses to sync, in place of the C library's. */
 static atomic_bool refuses;
 
-int fdatasync(int fd)
+REPLACES_LIBC int fdatasync(int fd)
 {
     if (atomic_load(&refuses)) {
         errno = EIO;
