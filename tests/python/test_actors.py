@@ -13,7 +13,7 @@ from dataclasses import InitVar, dataclass
 
 import hardtack
 from hardtack import link
-from harness import CLI, PATIENCE, Case, Pair, address, folder, run, settings, until
+from support import CLI, PATIENCE, Case, Pair, address, folder, run, settings, until
 from test_types import FULL, Everything
 
 MINE = contextvars.ContextVar("mine", default="unset")

@@ -13,8 +13,8 @@ from dataclasses import dataclass
 from typing import Annotated
 
 import hardtack
-from harness import BUILD, CLI, COOKIE, HERE, PATIENCE, ROOT, Pair, address, folder, run
 from shop import Cart, Clerk
+from support import BUILD, CLI, COOKIE, HERE, PATIENCE, ROOT, Pair, address, folder, run
 
 ERLANG_COOKIE = os.urandom(32).hex()
 

@@ -7,7 +7,7 @@ import socket
 from unittest import mock
 
 import hardtack
-from harness import BUILD, CLI, COOKIE, PATIENCE, ROOT, Case, _drive, address, folder, run, until
+from support import BUILD, CLI, COOKIE, PATIENCE, ROOT, Case, _drive, address, folder, run, until
 
 OWN = {"cookie_file": COOKIE, "threads": 1, "spin": 0}
 

@@ -11,7 +11,7 @@ import sys
 import time
 
 import hardtack
-from harness import BUILD, CLI, COOKIE, HERE, PATIENCE, Case, address, folder, run, until
+from support import BUILD, CLI, COOKIE, HERE, PATIENCE, Case, address, folder, run, until
 
 HOUR = 3600
 

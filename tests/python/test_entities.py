@@ -10,7 +10,7 @@ import uuid
 from dataclasses import dataclass
 
 import hardtack
-from harness import PATIENCE, Case, Pair, folder, until
+from support import PATIENCE, Case, Pair, folder, until
 
 GATE = {}  # an asyncio.Event for each entity that waits
 

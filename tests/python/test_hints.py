@@ -7,7 +7,7 @@ import sys
 import types
 
 from hardtack import proto
-from harness import Case
+from support import Case
 
 HEAD = "import dataclasses, enum, functools, hardtack\nfrom typing import Annotated, ClassVar\n"
 POSTPONED = "from __future__ import annotations\n"

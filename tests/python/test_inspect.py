@@ -10,7 +10,7 @@ import threading
 
 import hardtack
 from hardtack import MemberChange, NodeChange
-from harness import CLI, FOLDER, PATIENCE, Case, Pair, address, run, settings, until
+from support import CLI, FOLDER, PATIENCE, Case, Pair, address, run, settings, until
 
 
 class Session(hardtack.Actor):

@@ -7,7 +7,7 @@ import sys
 import zipfile
 
 import hardtack
-from harness import BUILD, COOKIE, ROOT, Case, address, folder, run
+from support import BUILD, COOKIE, ROOT, Case, address, folder, run
 
 CALLER = """
 import importlib.resources, sys, hardtack

@@ -7,7 +7,7 @@ import signal
 
 import hardtack
 from hardtack import Exit, RemoteChild
-from harness import PATIENCE, Case, Pair, address, until
+from support import PATIENCE, Case, Pair, address, until
 
 LIVING = set()
 

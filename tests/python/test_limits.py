@@ -9,7 +9,7 @@ import sys
 import time
 
 import hardtack
-from harness import CLI, PATIENCE, Case, folder, run, until
+from support import CLI, PATIENCE, Case, folder, run, until
 
 TRIES = collections.Counter()  # by the card
 

@@ -10,7 +10,7 @@ import signal
 import subprocess
 import sys
 
-from harness import BUILD, CLI, ROOT, Case, folder, run, until
+from support import BUILD, CLI, ROOT, Case, folder, run, until
 
 PAGE = (ROOT / "docs/python.md").read_text()
 PROGRAMS = dict(re.findall(r"```python\n# (\w+\.py)\n(.*?)```", PAGE, re.DOTALL))

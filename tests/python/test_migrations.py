@@ -5,7 +5,7 @@ import json
 import textwrap
 
 import hardtack
-from harness import PATIENCE, Case, until
+from support import PATIENCE, Case, until
 from test_scripts import Parent
 
 PROGRAM = """

@@ -5,7 +5,7 @@ import dataclasses
 from collections.abc import AsyncIterator
 
 import hardtack
-from harness import PATIENCE, Pair, until
+from support import PATIENCE, Pair, until
 
 BULK = bytes(3_000_000)  # It is still in the outbox when the next message is sent.
 

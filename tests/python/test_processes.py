@@ -7,7 +7,7 @@ import signal
 import subprocess
 
 import hardtack
-from harness import PATIENCE, Case, address, folder, until
+from support import PATIENCE, Case, address, folder, until
 
 SERVER = """
     import ctypes, multiprocessing

@@ -9,7 +9,7 @@ from dataclasses import dataclass, field
 
 import hardtack
 from hardtack import _native, schema
-from harness import PATIENCE, Case, until
+from support import PATIENCE, Case, until
 
 
 def again(value, cls=None):

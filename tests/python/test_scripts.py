@@ -8,7 +8,7 @@ import sys
 import zipapp
 
 import hardtack
-from harness import BUILD, CLI, COOKIE, PATIENCE, Case, folder, run, until
+from support import BUILD, CLI, COOKIE, PATIENCE, Case, folder, run, until
 
 PROGRAM = """
 import asyncio, concurrent.futures, ctypes, multiprocessing, os, sys, traceback, hardtack

@@ -6,7 +6,7 @@ import asyncio
 
 import hardtack
 import hardtack.blocking
-from harness import COOKIE, PATIENCE, Case, address, folder
+from support import COOKIE, PATIENCE, Case, address, folder
 
 OWN = {"cookie_file": COOKIE, "threads": 1, "spin": 0}
 BEGUN = set()

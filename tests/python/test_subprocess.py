@@ -7,7 +7,7 @@ import subprocess
 import sys
 
 import hardtack
-from harness import BUILD, CLI, COOKIE, PATIENCE, Case, folder, run, until
+from support import BUILD, CLI, COOKIE, PATIENCE, Case, folder, run, until
 
 PROGRAM = """
 import asyncio, ctypes, os, sys, hardtack

@@ -9,7 +9,7 @@ import sys
 
 import hardtack
 from hardtack import Child, Exit
-from harness import PATIENCE, Case, Pair, settings, until
+from support import PATIENCE, Case, Pair, settings, until
 
 
 class Refused(hardtack.Error):

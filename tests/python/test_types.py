@@ -13,7 +13,7 @@ from typing import Annotated
 import hardtack
 from hardtack import _native, errors, schema
 from hardtack.actors import shape_of
-from harness import Case
+from support import Case
 
 
 class Color(enum.Enum):

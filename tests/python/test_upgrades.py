@@ -9,7 +9,7 @@ import sys
 from typing import Annotated
 
 import hardtack
-from harness import BUILD, CLI, COOKIE, PATIENCE, Case, folder, run, until
+from support import BUILD, CLI, COOKIE, PATIENCE, Case, folder, run, until
 
 PROGRAM = """
 import asyncio, ctypes, os, socket, hardtack

@@ -23,7 +23,7 @@ from uuid import UUID
 import hardtack
 from hardtack import _native, schema
 from hardtack.proto import proto_file
-from harness import CLI, PATIENCE, ROOT, Case, folder, run, until
+from support import CLI, PATIENCE, ROOT, Case, folder, run, until
 
 try:
     import pydantic

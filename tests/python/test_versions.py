@@ -6,7 +6,7 @@ import os
 import shutil
 import sys
 
-from harness import BUILD, ROOT, Case, folder, run, settings
+from support import BUILD, ROOT, Case, folder, run, settings
 
 UNDER_GEVENT = """
 from gevent import monkey
