@@ -17,7 +17,7 @@ $(LEDGER)/client: $(addprefix $(LEDGER)/,client.o clerk.o ledger.pb-c.o) $(ENTIT
 	$(Q)$(CC) $(SAN) $(LDFLAGS) -o $@ $(LINKED) $(LIBS)
 
 cross-entities: $(CLI_BIN) $(LEDGER_PROGRAMS) python ## the guarantees of entities, for each storage, language, process and caller
-	$(Q)tests/cross/entities.py --build $(BUILD)
+	$(Q)$(PYTEST) tests/cross/entities.py
 
 drills: $(CLI_BIN) $(LEDGER_PROGRAMS) python ## the manual's procedures for a bad day, under load
-	$(Q)tests/cross/drills.py --build $(BUILD)
+	$(Q)$(PYTEST) tests/cross/drills.py

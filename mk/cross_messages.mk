@@ -16,4 +16,4 @@ $(MESSAGES)_memory: $(MESSAGES)_memory.o $(MESSAGES_ENDS) $(BUILD)/tests/relay/s
 	$(Q)$(CC) $(SAN) $(LDFLAGS) -o $@ $(LINKED) -lcmocka $(LIBS)
 
 cross-messages: $(CLI_BIN) python $(MESSAGES)_plugin.so $(MESSAGES)_memory ## order and delivery, for each pair of signals in each placement
-	$(Q)$(PYTHON) tests/cross/messages.py --build $(BUILD)
+	$(Q)$(PYTEST) tests/cross/messages.py

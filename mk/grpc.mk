@@ -15,4 +15,4 @@ build/grpc-tools/h2spec: $(wildcard tests/grpc/tools/*)
 		github.com/fullstorydev/grpcurl/cmd/grpcurl github.com/summerwind/h2spec/cmd/h2spec && touch $(CURDIR)/$@
 
 grpc-interop: all $(GRPC_PLUGIN) build/grpc-tools/h2spec ## the gateway against grpc-go, grpcurl and h2spec (needs go)
-	$(Q)/usr/bin/python3 tests/system/run.py --build $(BUILD) --suite grpc-go
+	$(Q)$(PYTEST) tests/grpc/go_peers.py

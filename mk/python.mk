@@ -54,7 +54,7 @@ wheel: $(WHEEL)/_native.abi3.so $(WHEEL)/hardtack ## a wheel that needs no compi
 	$(Q)FETCHED=$(FETCHED) CC='$(CC)' PYTHON=$(PYTHON) scripts/wheel $(WHEEL)
 
 test-python-install: wheel python $(CLI_BIN) ## install the wheel, and the package from git, outside of the checkout
-	$(Q)HT_BUILD=$(BUILD) FETCHED=$(abspath $(FETCHED)) $(PYTHON) tests/python/run.py test_install
+	$(Q)FETCHED=$(abspath $(FETCHED)) $(PYTEST_ALONE) tests/python/test_install.py
 
 bench-python: python $(CLI_BIN) $(BUILD)/bench/python_peer $(BUILD)/examples/calculator/calculator_plugin.so ## measure Python beside C, grpc.aio and Ray
 	$(Q)bench/run-python --build $(BUILD)

@@ -8,4 +8,4 @@ $(OTEL_COLLECTOR): tests/otel/main.go tests/otel/go.mod
 
 .PHONY: otel
 otel: $(OTEL_COLLECTOR) $(BUILD)/bin/hardtack $(BUILD)/examples/calculator/calculator_plugin.so $(BUILD)/tests/system/plugins/gateway_plugin.so ## export spans to the real OpenTelemetry Collector; needs Go
-	$(Q)tests/otel/run.py $(BUILD) $(OTEL_COLLECTOR)
+	$(Q)$(PYTEST_ALONE) tests/otel

@@ -11,35 +11,54 @@ ONE_THREAD := %_sim.c %model.c examples/% $(addprefix tests/,$(addsuffix /%,call
               base/test_stream gateway/test_dedupe gateway/test_faults kv/test_sync view/test_survey)
 THREADS    := $(wildcard tests/*/test_*threads.c) tests/cluster/test_outbox.c tests/session/test_keys.c tests/sim/test_mixture.c
 # These scripts use nothing that a sanitizer has built.
-NO_BUILD   := $(patsubst %,tests/system/test_%.sh,porcupine setup setup_raft)
-TEST_SRCS := $(sort $(THREADS) $(filter-out $(if $(findstring thread,$(SAN)),$(ONE_THREAD)),$(wildcard tests/*/test_*.c examples/*/test_*.c)))
-TESTS     := $(patsubst %.c,$(BUILD)/%,$(filter tests/%,$(TEST_SRCS)))
+NO_BUILD   := $(patsubst %,tests/system/test_%.sh,build lint modules porcupine setup setup_raft) tests/runner/test_runner.py
+TEST_SRCS := $(wildcard tests/*/test_*.c tests/*/test_*.cc tests/*/test_*.sh examples/*/test_*.c)
+# `make tests` does not build these, and pytest runs them only if its command line names them.
+LEFT_OUT  := $(if $(SAN),$(NO_BUILD)) $(if $(findstring thread,$(SAN)),$(filter-out $(THREADS),$(filter $(ONE_THREAD),$(filter %.c,$(TEST_SRCS)))))
+TESTS     := $(patsubst %.c,$(BUILD)/%,$(filter tests/%.c,$(TEST_SRCS)))
 EX_TESTS  := $(patsubst %.c,$(BUILD)/%,$(filter examples/%,$(TEST_SRCS)))
-CXX_TESTS := $(patsubst %.cc,$(BUILD)/%,$(wildcard tests/*/test_*.cc))
-SH_TESTS  := $(patsubst %.sh,$(BUILD)/%,$(filter-out $(if $(SAN),$(NO_BUILD)),$(wildcard tests/*/test_*.sh)))
+CXX_TESTS := $(patsubst %.cc,$(BUILD)/%,$(filter %.cc,$(TEST_SRCS)))
+SH_TESTS  := $(patsubst %.sh,$(BUILD)/%,$(filter %.sh,$(TEST_SRCS)))
 TOOLS     := $(patsubst %.c,$(BUILD)/%,$(wildcard tests/interop/cpeer.c tests/system/peer_*.c))
 FUZZERS   := $(patsubst tests/fuzz/%.c,build/fuzz/%,$(wildcard tests/fuzz/fuzz_*.c))
 
-tests: all $(TESTS) $(EX_TESTS) $(CXX_TESTS) $(SH_TESTS) $(TOOLS) $(addprefix $(BUILD)/bench/,link local mesh gateway scale distance) ## build the tests
-	@:
+# Most tests wait more than they compute, so more of them run at a time than there are processors.
+JOBS  ?= $$((2 * $$(nproc)))
+PYTEST_ALONE = scripts/pytest --build=$(BUILD) --no-build
+PYTEST = $(PYTEST_ALONE) -n $(JOBS)
+BUILD_TESTS = $(Q)$(MAKE) --no-print-directory -j$$(nproc) tests
+
+tests: all $(addprefix $(BUILD)/,$(basename $(filter-out $(LEFT_OUT),$(TEST_SRCS)))) $(TOOLS) $(addprefix $(BUILD)/bench/,link local mesh gateway scale distance) ## the tests, without running them
+	$(Q)echo $(LEFT_OUT) >$(BUILD)/left-out.$$$$ && mv $(BUILD)/left-out.$$$$ $(BUILD)/left-out
+
+# The interpreter can load the Python package with the address sanitizer only if that was loaded first.  It does not free
+# everything at its end.  With malloc(), the sanitizer sees Python's objects too.  These modules start no further interpreter.
+PYTHON_WITH_ASAN = LD_PRELOAD=$$($(CC) -print-file-name=libasan.so) ASAN_OPTIONS=detect_leaks=0 PYTHONMALLOC=malloc $(PYTEST) \
+    $(patsubst %,tests/python/test_%.py,types values hints restorer actors order entities supervisors inspect)
 
 test: ## install what is needed, build, run the tests
 	$(Q)scripts/setup --tests
-	$(Q)$(MAKE) --no-print-directory -j$$(nproc) tests
-	$(Q)scripts/run-tests $(BUILD) $(patsubst $(BUILD)/%,%,$(TESTS) $(EX_TESTS) $(CXX_TESTS) $(SH_TESTS))
+	$(BUILD_TESTS)
+	$(Q)$(PYTEST) $(if $(findstring -fsanitize,$(SAN)),--ignore=tests/python)
+	$(if $(findstring address,$(SAN)),$(Q)$(PYTHON_WITH_ASAN))
 
-check: lint ## everything that a change must pass, short of the long suites
-	$(Q)$(MAKE) --no-print-directory test WERROR=1
-	$(Q)$(MAKE) --no-print-directory symbols
+# A changed test runs alone and beside others, because an idle and a busy machine each hide other races.
+check: ## everything that a change must pass, short of the long suites
+	$(Q)scripts/setup --all
+	$(Q)$(MAKE) --no-print-directory test symbols WERROR=1
+	$(Q)$(PYTEST) -m ci tests/system
+	$(Q)$(PYTEST_ALONE) -m "not release" --changed=$(SINCE) --count 10
+	$(Q)$(PYTEST) -m "not release" --changed=$(SINCE) --count 10
+	$(Q)scripts/lint
 	$(Q)$(MAKE) --no-print-directory asan tsan
 
 # With GOAL=tests, these two only build.
 GOAL ?= test
 
-asan: ## the tests under address, leak and undefined sanitizers
+asan: ## `make test` under the address, leak and undefined-behaviour sanitizers
 	$(Q)$(MAKE) --no-print-directory $(GOAL) BUILD=build/asan CFLAGS="-O1 -g1 -fno-omit-frame-pointer" SAN="-fsanitize=address,undefined -fno-sanitize-recover=all"
 
-tsan: ## the tests under the thread sanitizer
+tsan: ## `make test` under the thread sanitizer
 	$(Q)$(MAKE) --no-print-directory $(GOAL) BUILD=build/tsan CFLAGS="-O1 -g1" SAN="-fsanitize=thread"
 
 fuzz: ## a fixed number of runs of every fuzzer
@@ -61,16 +80,16 @@ stacks: ## the switch between stacks, with each compiler and checker that is ins
 	$(Q)scripts/test-stack
 
 soak: all ## 30 minutes of load and faults (SOAK_SECONDS): memory, descriptors and queues stay flat
-	$(Q)python3 tests/system/run.py --suite soak --build $(BUILD)
+	$(Q)$(PYTEST_ALONE) -s --timeout=0 tests/system/soak.py
 
 interop: ## against real ractor_cluster nodes (needs cargo)
 	$(Q)$(MAKE) --no-print-directory -j$$(nproc) all $(BUILD)/tests/interop/cpeer
 	$(Q)tests/interop/build-peers || [ $$? -eq 77 ]
-	$(Q)tests/interop/run.py --build $(BUILD)
+	$(Q)$(PYTEST) tests/interop
 
 compat: ## hold the tree to each released commit (tests/compat)
 	$(Q)$(MAKE) --no-print-directory -j$$(nproc) all
-	$(Q)tests/compat/run.py --build $(BUILD)
+	$(Q)$(PYTEST_ALONE) -s tests/compat
 
 symbols: $(ARCHIVES) $(TEST_A) $(SHARED) $(CLI_BIN) ## only ht_ symbols are exported, and modules keep their order
 	$(Q)scripts/check-modules $(BUILD)

@@ -159,6 +159,11 @@ class Scene {
   }
 
   async report() {
+    // pytest names a folder for the files of a failure.
+    if (process.env.HT_KEEP) {
+      const filter = (file) => !fs.lstatSync(file).isSocket();
+      await fs.promises.cp(this.dir, path.join(process.env.HT_KEEP, path.basename(this.dir)), { recursive: true, filter }).catch(() => {});
+    }
     const texts = await Promise.all(this.pages.map((page) => page.innerText("body", { timeout: 1000 }).catch(() => "?")));
     return [...this.complaints, ...texts.map((t) => "---- a page\n" + t.slice(0, 4000)),
       ...this.nodes.map((n) => `---- log of ${n.name}\n${withoutClients(n.log())}`)].join("\n");

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """The manual's procedures for a bad day, followed to the letter on a cluster under load.
 
@@ -8,7 +7,6 @@ all the time, and the gateway also writes keys.  At the end, nothing may be lost
 import os
 import shutil
 import signal
-import sys
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
@@ -396,5 +394,4 @@ SLICES = {
            Cells("release_that_fails", "store-python-subprocess")],
 }
 
-if __name__ == "__main__":
-    sys.exit(table.main(SCENARIOS, PLACEMENTS, LIMITS, SLICES, jobs=2 * os.cpu_count()))
+table.add_cells(__name__, SCENARIOS, PLACEMENTS, LIMITS, SLICES)

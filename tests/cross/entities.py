@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """The guarantees of docs/entities.md, for each storage, language, kind of process and caller.
 
@@ -8,7 +7,6 @@ calls once and in order, posts once, and no failed call unless the scenario allo
 import json
 import os
 import signal
-import sys
 
 import table
 from harness import contains, equal, until
@@ -177,6 +175,4 @@ SLICES = {
            Cells("export_and_import", "postgres-c-subprocess-gateway")],
 }
 
-if __name__ == "__main__":
-    # A cell mostly waits for leases and elections, so more of them run at a time than there are processors.
-    sys.exit(table.main(SCENARIOS, PLACEMENTS, LIMITS, SLICES, jobs=2 * os.cpu_count()))
+table.add_cells(__name__, SCENARIOS, PLACEMENTS, LIMITS, SLICES)

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """The guarantees of docs/concepts.md for each pair of signals, each form of address and each placement.
 
@@ -8,16 +7,13 @@ To repeat some trials of a cell, set a pattern for their names, as in HT_TRIALS=
 """
 import functools
 import os
-import sys
 
 import table
+from harness import Failed, Skipped
 from messages_commands import COMMANDS
 from messages_placements import Memory, Processes
 from messages_trials import SIGNALS, Trial, is_pair, loads_of
 from table import Cells, Limit
-
-# isort: split
-from harness import Failed, Skipped
 
 PLACEMENTS = {
     "one node": Processes("node", "node"),
@@ -117,6 +113,4 @@ SCENARIOS = {scenario_name(signal, by_thread): functools.partial(try_pairs, sign
              for by_thread in (False, True) for signal in SIGNALS if signal.by_thread or not by_thread}
 SCENARIOS |= {f"{name} from operator": functools.partial(try_command, command) for name, command in COMMANDS.items()}
 
-if __name__ == "__main__":
-    table.check_manual(PAIR_LIMITS)
-    sys.exit(table.main(SCENARIOS, {name: name for name in PLACEMENTS}, LIMITS, SLICES, jobs=2 * os.cpu_count()))
+table.add_cells(__name__, SCENARIOS, {name: name for name in PLACEMENTS}, LIMITS, SLICES, PAIR_LIMITS)

@@ -7,10 +7,7 @@ import sys
 from dataclasses import dataclass
 from pathlib import Path
 
-from table import ROOT
-
-# isort: split
-from harness import Failed, Skipped, until
+from harness import ROOT, Failed, Skipped, until
 
 HERE = Path(__file__).resolve().parent
 RUN_S = 900  # for all trials of a cell; only a failure takes so long

@@ -1,20 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Runs a table of scenarios in each row of a table of placements.
-
-A scenario in one placement is a cell.  Each cell has a scene of its own (tests/harness/node.py), so several
-run at a time.  Importing this file also makes tests/harness and tests/system importable.
-"""
-import argparse
+"""Crosses a table of scenarios with a table of placements.  A scenario in one placement is a cell, and a test of its own."""
 import functools
-import os
-import sys
 from dataclasses import dataclass
 from fnmatch import fnmatchcase
-from pathlib import Path
 
-ROOT = Path(__file__).resolve().parents[2]
-sys.path[1:1] = [str(ROOT / "tests"), str(ROOT / "tests/system")]
-from harness.runner import run_all
+from harness import ROOT, Failed
+from harness.scenarios import Scenario, add_scenario
 
 
 def matches(name, patterns):
@@ -43,59 +34,31 @@ class Limit:
         return " ".join(self.sentence.split()) in " ".join((ROOT / self.page).read_text().split())
 
 
-def check_manual(limits):
-    """Ends the program if a limit is not in the manual."""
-    for limit in limits:
+def check_tables(cells, limits, slices, pair_limits, _scene):
+    """Each limit stands in the manual, and no renamed row has left a pattern without a cell."""
+    for limit in [*limits, *pair_limits]:
         if not limit.stands():
-            sys.exit(f"FAIL {limit.page} does not say: {limit.sentence}")
-
-
-def check_tables(cells, limits, slices):
-    """Also ends the program if a renamed row has left a pattern without a cell."""
-    check_manual(limits)
+            raise Failed(f"{limit.page} does not say: {limit.sentence}")
     for some in [limit.cells for limit in limits] + [some for rows in slices.values() for some in rows]:
         if not any(some.has(*cell) for cell in cells):
-            sys.exit(f"FAIL there is no cell for {some}")
-
-
-def parse_options(slices, jobs):
-    parser = argparse.ArgumentParser(description=sys.modules["__main__"].__doc__)
-    parser.add_argument("--build", default="build/debug")
-    parser.add_argument("--slice", choices=slices, help="run only the cells of this slice")
-    parser.add_argument("--scenario", default="*", metavar="PATTERN")
-    parser.add_argument("--placement", default="*", metavar="PATTERN")
-    parser.add_argument("--jobs", type=int, default=jobs or os.cpu_count())
-    parser.add_argument("--repeat", type=int, default=1, help="run each cell so many times")
-    parser.add_argument("--list", action="store_true", help="show the cells, and run nothing")
-    return parser.parse_args()
+            raise Failed(f"there is no cell for {some}")
 
 
 def play(scenario, placement, scene):
     scenario(scene, placement)
 
 
-def main(scenarios, placements, limits=(), slices=None, jobs=None):
-    """Runs the cells that the command line chooses, and returns the exit status.
+def add_cells(module, scenarios, placements, limits, slices, pair_limits=()):
+    """Makes each cell a scenario of the module, with the name SCENARIO[PLACEMENT].  The cells of `limits` are left out.
 
     `scenarios` maps a name to a function of a scene and a placement, which raises harness.Failed or harness.Skipped.
-    `placements` maps a name to whatever those functions need.  `slices` maps a name to a list of Cells.
-    The cells of `limits` are shown with their sentence, and are not run.
+    `placements` maps a name to whatever those functions need.  `slices` has the Cells of the stages "test" and "ci".
     """
-    slices = slices or {}
-    options = parse_options(slices, jobs)
     cells = [(scenario, placement) for scenario in scenarios for placement in placements]
-    check_tables(cells, limits, slices)
-    cells = [cell for cell in cells if Cells(options.scenario, options.placement).has(*cell)
-             and any(some.has(*cell) for some in slices.get(options.slice, [Cells()]))]
-    rows = []
+    check = functools.partial(check_tables, cells, limits, slices, pair_limits)
+    add_scenario(module, Scenario("the_manual_states_the_limits", check, add_cells, "test"))
     for scenario, placement in cells:
-        name = f"{scenario} / {placement}"
-        if limit := next((limit for limit in limits if limit.cells.has(scenario, placement)), None):
-            print(f"limit {name}: {limit.page} says: {limit.sentence}")
-        elif options.list:
-            print(name)
-        else:
-            rows.append((name, functools.partial(play, scenarios[scenario], placements[placement])))
-    if options.list:
-        return 0
-    return 1 if run_all(rows * options.repeat, options.build, options.jobs)["FAIL"] or not cells else 0
+        if not any(limit.cells.has(scenario, placement) for limit in limits):
+            stage = next((stage for stage, rows in slices.items() if any(some.has(scenario, placement) for some in rows)), "release")
+            cell = functools.partial(play, scenarios[scenario], placements[placement])
+            add_scenario(module, Scenario(f"{scenario}[{placement}]", cell, scenarios[scenario], stage))

@@ -1,9 +1,7 @@
-#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Scenarios with real Erlang nodes: those of the first erl in PATH.
 
-The options are those of tests/system/run.py.  The expressions run in
-console.erl, and their matches are the checks; the agent that they call is
+The expressions run in console.erl, and their matches are the checks; the agent that they call is
 tests/system/plugins/erlang_plugin.c.  Each scenario ends with "erl logged nothing".
 """
 import functools
@@ -11,17 +9,16 @@ import http.client
 import os
 import signal
 import subprocess
-import sys
 
-sys.path.insert(1, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import LIMIT_S, contains, equal, runner, until
+import harness
+from harness import LIMIT_S, contains, equal, until
 from harness.erlang import World
 
 MAY_STOP = "role = erlang\ntargets = send *, see group:*, join group:*, stop *"
 
 
 def scenario(function):
-    @runner.scenario
+    @harness.scenario
     @functools.wraps(function)
     def play(scene):
         world = World(scene)
@@ -643,7 +640,3 @@ def hostile_floods(world):
         Monitors = [monitor(process, P) || _ <- lists:seq(1, 20000)], P ! crash,
         [{'DOWN', _, _, P, _} = next() || _ <- Monitors], [] = mail(A)""")
     f("{ok, 3} = call(A, {add, 1, 2})")
-
-
-if __name__ == "__main__":
-    sys.exit(runner.main({"erlang": ["__main__"]}))

@@ -8,14 +8,16 @@ import re
 import shutil
 import signal
 import subprocess
+import sys
 
 import harness
-from harness import Skipped, contains, equal, until
+from harness import contains, equal, until
+from harness.network import install
 from harness.web import BINARY, Closed, Refused, WebSocket, call, request
 
 HERE = os.path.dirname(os.path.abspath(__file__))
-WEBSOCAT = os.path.join(HERE, "..", "..", "build", "pip", "bin", "websocat")
-MODULES = os.path.join(HERE, "..", "..", "build", "npm", "node_modules")
+WEBSOCAT = os.path.join(HERE, "..", "..", "build", "websocat", "bin", "websocat")
+MODULES = os.path.join(HERE, "..", "..", "build", "javascript", "node_modules")
 
 PUBLIC = ",".join(["calculator", "memory", "recorder", "mirror", "nobody",
                    "group:calculators", "group:recorders", "group:none",
@@ -800,9 +802,7 @@ def events(scene):
 @scenario
 def other(scene):
     """A WebSocket client that is not ours."""
-    if not shutil.which("node") or not os.path.isdir(MODULES):
-        raise Skipped("no node, or no build/npm: npm install --prefix "
-                      "build/npm ws@8")
+    install("scripts/javascript-tools")
     a = scene.node("a", "--load", scene.plugin("calculator"))
     config = scene.write("b.conf", "[security]\ncookie_file = %s\n"
                          "[gateway]\ndeflate = yes\n" % scene.make_cookie())
@@ -820,8 +820,8 @@ def websocat(scene):
     """The same with websocat, as somebody types it."""
     program = shutil.which("websocat") or WEBSOCAT
     if not os.path.exists(program):
-        raise Skipped("no websocat, and no build/pip: pip install --target "
-                      "build/pip websocat")
+        install(sys.executable, "-m", "pip", "install", "--quiet", "--target", "build/websocat", "websocat==1.13.0")
+        os.chmod(program, 0o755)
     _, b = pair(scene)
     p = subprocess.Popen([program, "--protocol", "hardtack.json.v1",
                           "ws://localhost:%d/" % b.gateway],

@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """What the tests and benchmarks on real processes share.  tests/README.md lists the modules."""
-from .checks import Failed, Skipped, contains, equal
+from .checks import Failed, Skipped, TimedOut, contains, equal
 from .node import ROOT, Node, Scene
 from .process import LIMIT_S, until
-from .runner import named_scenario, scenario
+from .scenarios import named_scenario, scenario
 
-__all__ = ["LIMIT_S", "ROOT", "Failed", "Node", "Scene", "Skipped", "contains", "equal", "named_scenario", "scenario", "until"]
+__all__ = ["LIMIT_S", "ROOT", "Failed", "Node", "Scene", "Skipped", "TimedOut", "contains", "equal", "named_scenario", "scenario", "until"]

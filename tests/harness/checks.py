@@ -7,6 +7,10 @@ class Failed(Exception):
     """Something is not as it should be."""
 
 
+class TimedOut(Failed):
+    """Something has not happened within the time that a test allows for it."""
+
+
 class Skipped(Exception):
     """This machine lacks something that the test needs."""
 

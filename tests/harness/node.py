@@ -12,14 +12,16 @@ import signal
 import socket
 import subprocess
 import tempfile
+import time
 from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 from typing import Any, Self
 
-from .checks import Failed, equal
+from .checks import Failed, TimedOut, equal
 from .process import LIMIT_S, Result, until
 
 ROOT = Path(__file__).resolve().parents[2]
+STOP_S = 10
 
 
 def await_ready(launch: Callable[[int], object]) -> tuple[str, int, int] | None:
@@ -41,7 +43,9 @@ class Scene:
     def __init__(self, build: str | Path) -> None:
         self.cleanups: list[Callable[[], object]] = []
         self.nodes: list[Any] = []  # Each has a name, log() and end().
-        self.note = ""  # It is shown beside the result.
+        self.processes: list[subprocess.Popen[Any]] = []
+        self.note = ""  # `pytest -s` shows it.
+        self.skipped: list[str] = []  # Each says why a part of the scenario was left out.
         self.build = os.path.abspath(build)
         self.program = os.path.join(self.build, "bin", "hardtack")
         self.dir = tempfile.mkdtemp(prefix="hts-", dir="/tmp")  # The path of a Unix socket must be short.
@@ -58,6 +62,17 @@ class Scene:
         for cleanup in self.cleanups:
             cleanup()
         shutil.rmtree(self.dir, ignore_errors=True)
+
+    def stop_nodes(self) -> None:
+        """Gives the nodes a short time to end by themselves.  Only then do they report leaks, and write their counts of lines."""
+        processes = [node.process for node in self.nodes if isinstance(node, Node) and hasattr(node, "process")]
+        for process in processes:
+            process.send_signal(signal.SIGCONT)
+            process.terminate()
+        deadline = time.monotonic() + STOP_S
+        for process in processes:
+            with contextlib.suppress(subprocess.TimeoutExpired):
+                process.wait(deadline - time.monotonic())
 
     def path(self, name: str) -> str:
         return os.path.join(self.dir, name)
@@ -93,6 +108,7 @@ class Scene:
         with open(self.path(log), "ab") if log else contextlib.nullcontext() as file:
             usual: dict[str, Any] = {"stdin": subprocess.DEVNULL, "stdout": file, "stderr": file, "cwd": self.dir, "env": self.env}
             process = subprocess.Popen([str(word) for word in command], **(usual | options))
+        self.processes.append(process)
         self.cleanups += [process.kill, process.wait]
         return process
 
@@ -173,7 +189,7 @@ class Node:
         try:
             return self.process.wait(limit)
         except subprocess.TimeoutExpired:
-            raise Failed(f"{self.name} did not end\n{self.log()}") from None
+            raise TimedOut(f"{self.name} did not end\n{self.log()}") from None
 
     def stop(self) -> None:
         self.signal(signal.SIGTERM)

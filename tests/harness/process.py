@@ -13,7 +13,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, TypeVar
 
-from .checks import Failed, Skipped
+from .checks import Failed, Skipped, TimedOut
 
 T = TypeVar("T")
 Command = Sequence[str | Path]
@@ -117,5 +117,5 @@ def until(what: str, attempt: Callable[[], T | None], limit: float = 2 * LIMIT_S
     deadline = time.monotonic() + limit
     while not (value := attempt()):
         if _interrupted.wait(pause) or time.monotonic() > deadline:
-            raise Failed(f"{what}: this did not happen within {limit:g} s")
+            raise TimedOut(f"{what}: this did not happen within {limit:g} s")
     return value

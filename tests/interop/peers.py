@@ -21,7 +21,7 @@ def binaries():
         "rust16": pathlib.Path(os.environ.get("PEER_RUST16", target / "release" / "peer16")),
         "rust15": pathlib.Path(os.environ.get("PEER_RUST15", target / "release" / "peer15")),
         "rust13": pathlib.Path(os.environ.get("PEER_RUST13", target / "release" / "peer13")),
-        "c": pathlib.Path(os.environ.get("PEER_C", ROOT / "build" / "debug" / "tests" / "interop" / "cpeer")),
+        "c": pathlib.Path(os.environ.get("PEER_C", ROOT / os.environ.get("HT_BUILD", "build/debug") / "tests/interop/cpeer")),
     }
 
 

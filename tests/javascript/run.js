@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Runs the cases of every *.cases.js, several at a time, and reports in the form that scripts/run-tests counts.
+// Runs the cases of every *.cases.js, several at a time, and prints a line for each.
 //
 //   node run.js BUILD [WORD...]
 import fs from "node:fs";
@@ -44,6 +44,5 @@ async function runOne(name, run) {
 await Promise.all(Array.from({ length: AT_ONCE }, async () => {
   while (cases.length > 0) await runOne(...cases.shift());
 }));
-console.log(`[  PASSED  ] ${passed} test(s).`);
-if (failed > 0) console.log(`[  FAILED  ] ${failed} test(s).`);
+console.log(`${passed} passed, ${failed} failed`);
 process.exit(failed > 0 || passed === 0 ? 1 : 0);

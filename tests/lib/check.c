@@ -7,6 +7,13 @@
 
 static struct check_test *registered;
 
+/* HT_TEST chooses tests by their name, in which * stands for any text.  That
+ * also holds for the groups that a program gives to cmocka itself. */
+__attribute__((constructor)) static void choose_tests(void)
+{
+    cmocka_set_test_filter(getenv("HT_TEST"));
+}
+
 /* The order of constructors is not defined, so the list is sorted by line. */
 void check_register(struct check_test *test)
 {
@@ -44,6 +51,9 @@ static int run(CMFixtureFunction setup,
         print_error("this file has no test\n");
         return 1;
     }
+    /* pytest compares this number with the tests that it found in the source.
+     */
+    print_message("this file defines %zu tests\n", count);
     return _cmocka_run_group_tests("tests", units, count, before_all,
                                    after_all);
 }

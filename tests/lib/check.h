@@ -8,8 +8,10 @@
  *
  *   CHECK_MAIN(setup, teardown)
  *
- * The tests run in the order of the file, each between setup and teardown,
- * which may be NULL.  A test sees cmocka's parameter `state`. */
+ * Each test runs between setup and teardown, which may be NULL, and sees
+ * cmocka's parameter `state`.  pytest runs each in a process of its own, by
+ * setting HT_TEST to its name.  Without that, the program runs them all, in the
+ * order of the file. */
 #ifndef TESTS_LIB_CHECK_H
 #define TESTS_LIB_CHECK_H
 

@@ -1,24 +1,20 @@
-#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Exports spans to the real OpenTelemetry Collector, with TLS and a bearer token.
-
-usage: run.py BUILD COLLECTOR
 
 `make otel` builds the collector from main.go, and runs this.
 """
 import json
-import os
 import subprocess
-import sys
 
-sys.path[1:1] = [os.path.join(os.path.dirname(os.path.abspath(__file__)), folder) for folder in ("..", "../system")]
-from harness import equal, until
+from harness import ROOT, equal, scenario, until
 from harness.certificates import certificate
-from harness.runner import run_all
+from harness.process import find_program
 from otel_scenarios import attributes, check_conventions, includes, started
 
 
+@scenario
 def real_collector(scene):
+    program = find_program("collector", ROOT / "build/otel")
     tls, out = certificate(scene, "collector"), scene.write("spans.json", "")
     address = f"127.0.0.1:{scene.reserve_port()}"
     config = scene.write("collector.yaml", json.dumps({
@@ -29,7 +25,7 @@ def real_collector(scene):
         "exporters": {"file": {"path": out, "flush_interval": "50ms"}},
         "service": {"extensions": ["bearertokenauth"], "telemetry": {"metrics": {"level": "none"}},
                     "pipelines": {"traces": {"receivers": ["otlp"], "exporters": ["file"]}}}}))
-    collector = scene.spawn(os.path.abspath(sys.argv[2]), "--config", config, stderr=subprocess.PIPE, text=True)
+    collector = scene.spawn(program, "--config", config, stderr=subprocess.PIPE, text=True)
     lines = []
     while "Everything is ready" not in "".join(lines):
         lines.append(collector.stderr.readline())
@@ -51,7 +47,3 @@ def real_collector(scene):
              {"service.name": "shop", "service.version": "1.4", "service.instance.id": "right@test"})
     check_conventions(scene, ["--trace-collector", "https://" + address, "--trace-ca", tls[0], "--trace-headers-file",
                               scene.write("headers", "Authorization: Bearer s3cr3t-t0ken\n")], bodies)
-
-
-if __name__ == "__main__":
-    sys.exit(not run_all([("real_collector", real_collector)], sys.argv[1], 1)["ok"])

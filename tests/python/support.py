@@ -17,6 +17,9 @@ import unittest
 
 import hardtack
 
+# Tests replace a program's source several times in a second, and Python would take its cached code as current.
+os.environ["PYTHONDONTWRITEBYTECODE"] = "1"
+
 HERE = pathlib.Path(__file__).resolve().parent
 ROOT = HERE.parent.parent
 BUILD = pathlib.Path(os.environ.get("HT_BUILD", ROOT / "build/debug")).resolve()

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Nodes that find each other.  These scenarios belong to the suite "nodes"."""
+"""Nodes that find each other."""
 import os
 import shutil
 import socket

@@ -11,6 +11,7 @@ import socket
 from pathlib import Path
 
 from harness import LIMIT_S, ROOT, Failed, Skipped, equal, scenario, until
+from harness.network import install
 from harness.web import WebSocket
 from json_scenarios import INCLUDE, KNOWN, SOURCES, python_with_protobuf, run
 
@@ -183,7 +184,7 @@ def from_a_subprocess(scene):
 @scenario
 def forms_against_protobuf_and_a_validator(scene):
     python = python_with_protobuf()
-    run(scene, str(ROOT / "scripts/python-tools"))
+    install("scripts/python-tools")
     scene.run("token", "key", "-o", "token.key")
     b = scene.node("b", "--load", build_plugin(scene, "forms.so") + ":entities", "--cookie-file", scene.make_cookie(),
                    config=scene.write("b.conf", "[kv]\ndirectory = kv\nbootstrap = yes\n"))

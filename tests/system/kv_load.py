@@ -2,11 +2,11 @@
 """Clients of a store that write down what they did, and the judges of that."""
 import itertools
 import os
-import shutil
 import subprocess
 
 import kv_check
-from harness import ROOT, Failed, until
+from harness import Failed, Skipped, until
+from harness.network import install
 from harness.process import run
 
 
@@ -55,13 +55,11 @@ class Load:
             raise Failed("no write was acknowledged")
 
     def judge_porcupine(self):
-        built = run(ROOT / "tests/system/porcupine/build", os.path.join(self.scene.build, "tests/system"), limit_s=900)
-        if built.code == 77:
-            self.scene.note = built.err.strip().split("\n")[0]
+        try:
+            program = install("tests/system/porcupine/build", os.path.join(self.scene.build, "tests/system"))
+        except Skipped as reason:
+            self.scene.skipped.append(str(reason))
             return
-        if not built.ok:
-            raise Failed("Porcupine is not built: " + built.err)
-        judged = run(built.out.strip(), "-timeout", "60s", self.history)
+        judged = run(program, "-timeout", "60s", self.history)
         if not judged.ok:
-            kept = shutil.copy(self.history, f"/tmp/hardtack-history-{os.getpid()}.jsonl")
-            raise Failed(f"Porcupine: {judged.out}{judged.err} (kept: {kept})")
+            raise Failed(f"Porcupine: {judged.out}{judged.err}")

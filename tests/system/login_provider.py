@@ -12,6 +12,7 @@ import subprocess
 import time
 
 from harness import LIMIT_S, Skipped, equal
+from harness.network import outside
 
 SOURCES = os.path.join(os.path.dirname(os.path.abspath(__file__)), "../logins")
 MODULES = os.path.abspath(os.path.join(SOURCES, "../../build/logins"))
@@ -21,7 +22,7 @@ def install():
     if shutil.which("node") is None or shutil.which("npm") is None:
         raise Skipped("no node or no npm")
     os.makedirs(MODULES, exist_ok=True)
-    with open(os.path.join(MODULES, "lock"), "w", encoding="utf-8") as lock:
+    with open(os.path.join(MODULES, "lock"), "w", encoding="utf-8") as lock, outside():
         fcntl.flock(lock, fcntl.LOCK_EX)
         wanted, done = os.path.join(SOURCES, "package-lock.json"), os.path.join(MODULES, "installed.json")
         if os.path.exists(done) and filecmp.cmp(wanted, done, shallow=False):

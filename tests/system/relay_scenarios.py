@@ -13,7 +13,7 @@ import sys
 from pathlib import Path
 
 from harness import LIMIT_S, ROOT, Skipped, contains, equal, named_scenario, scenario, until
-from harness.runner import scenarios_of
+from harness.scenarios import scenarios_of
 from harness.subprocesses import NO_CORE, call, expect_faults, failure, load_report, running
 from isolated_entities_scenarios import old_build
 
@@ -195,4 +195,4 @@ if os.environ.get("HT_ISOLATE_ALL"):
                "rules_confine_erl", "entities", "hostile_addresses_and_signals"]
 for folder, file, names in ("chat", "scenes", CHAT), ("erlang", "run", ERLANG):
     for name in names:
-        named_scenario(f"isolated-{folder}-{name}", dict(scenarios_of(f"{folder}/{file}"))[name])(again_isolated)
+        named_scenario(f"isolated-{folder}-{name}", scenarios_of(f"tests/{folder}/{file}.py")[name].play)(again_isolated)

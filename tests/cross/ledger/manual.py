@@ -9,9 +9,8 @@ import re
 import shlex
 import textwrap
 
-from harness import Failed, equal
+from harness import ROOT, Failed, equal
 from manual_scenarios import Terminal
-from table import ROOT
 
 from ledger.deployment import FOLDERS, start_all
 

@@ -1,0 +1,65 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Chooses the build that is tested, and brings it up to date first, so that no test runs yesterday's code."""
+import os
+import signal
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+from harness import ROOT
+
+USUAL = "build/debug"
+
+
+def build() -> Path:
+    return Path(os.environ["HT_BUILD"])
+
+
+def build_name() -> str:
+    """Returns the folder as make's variable BUILD names it."""
+    return str(build().relative_to(ROOT) if build().is_relative_to(ROOT) else build())
+
+
+def is_built_with(flag: str) -> bool:
+    return flag in (build() / "flags").read_text()
+
+
+def is_worker(config: pytest.Config) -> bool:
+    return hasattr(config, "workerinput")
+
+
+def pytest_addoption(parser: pytest.Parser) -> None:
+    parser.addoption("--build", default=USUAL, help="test this build folder, such as build/asan")
+    parser.addoption("--no-build", action="store_true", help="do not run make first")
+
+
+@pytest.hookimpl(tryfirst=True)
+def pytest_cmdline_main(config: pytest.Config) -> None:
+    os.environ["HT_BUILD"] = os.path.normpath(ROOT / config.option.build)
+    sys.path.insert(0, str(build() / "python"))
+    # The options of a make that has started pytest must not reach the makes that tests start.
+    for name in "MAKEFLAGS", "MFLAGS", "MAKELEVEL":
+        os.environ.pop(name, None)
+    # A shell's background job ignores Ctrl-C, and the programs under test would inherit that.
+    if not is_worker(config):
+        signal.signal(signal.SIGINT, signal.default_int_handler)
+
+
+def goals(config: pytest.Config) -> list[str]:
+    """Tests in C need only their own programs, which saves minutes in a new checkout."""
+    paths = [(config.invocation_params.dir / argument.partition("::")[0]).resolve() for argument in config.args]
+    if all(path.suffix == ".c" and path.name.startswith("test_") and path.is_file() for path in paths):
+        return [f"{build_name()}/{path.relative_to(ROOT).with_suffix('')}" for path in paths]
+    return ["tests"]
+
+
+@pytest.hookimpl(tryfirst=True)
+def pytest_sessionstart(session: pytest.Session) -> None:
+    config = session.config
+    if not (build() / "flags").exists() and (build_name() != USUAL or config.option.no_build):
+        raise pytest.UsageError(f"{build_name()} is not built.  Build it with its flags first, as `make asan GOAL=tests` does.")
+    if not config.option.no_build and not is_worker(config):
+        command = ["make", "-s", f"-j{len(os.sched_getaffinity(0))}", "PROGRESS=1", "AS_BUILT=1", f"BUILD={build_name()}", *goals(config)]
+        if subprocess.run(command, cwd=ROOT, check=False).returncode != 0:
+            pytest.exit("the build has failed.  If a package is missing, `scripts/setup --tests` installs it.", 2)

@@ -1,0 +1,84 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The options --changed and --count, and the way in which tests are shared among xdist's workers."""
+import inspect
+import re
+
+import pytest
+from harness import ROOT
+from harness.changes import changed_lines
+
+COPY = re.compile(r" \(run \d+\)$")
+LAST_FAILED = "cache/lastfailed"
+
+
+def plain_id(nodeid: str) -> str:
+    """Returns a test's id without the number that --count has added."""
+    return COPY.sub("", nodeid)
+
+
+def pytest_addoption(parser: pytest.Parser) -> None:
+    parser.addoption("--count", type=int, default=1, help="run each test so many times")
+    parser.addoption("--changed", nargs="?", const="", metavar="COMMIT",
+                     help="choose the tests whose own text has changed since COMMIT; the default is the upstream branch")
+
+
+def pytest_configure(config: pytest.Config) -> None:
+    if config.option.count < 1:
+        raise pytest.UsageError("--count must be at least 1")
+
+
+def lines_of(item: pytest.Item) -> range:
+    if not isinstance(item, pytest.Function):
+        return item.lines()
+    text, first = inspect.getsourcelines(item.function)
+    return range(first, first + len(text))
+
+
+@pytest.hookimpl(trylast=True)
+def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
+    chosen = list(items)
+    if config.option.changed is not None:
+        changed = changed_lines(config.option.changed)
+        chosen = [item for item in chosen if (lines := changed.get(str(item.path.relative_to(ROOT)))) and lines & set(lines_of(item))]
+    if config.option.lf:
+        # pytest would run all tests if none of the failed ones existed any more.
+        failed = config.cache.get(LAST_FAILED, {})
+        chosen = [item for item in chosen if any(node.nodeid in failed for node in item.listchain())]
+    config.hook.pytest_deselected(items=list(set(items) - set(chosen)))
+    # A script may run for minutes, and should not begin when all else is done.
+    items[:] = sorted(chosen, key=lambda item: item.path.suffix not in ("", ".sh"))
+
+
+def copy_of(item: pytest.Item, number: int) -> pytest.Item:
+    copy = type(item).from_parent(item.parent, name=item.name, **({} if isinstance(item, pytest.Function) else {"subject": item.subject}))
+    copy.own_markers, copy._nodeid = item.own_markers, f"{item.nodeid} (run {number})"
+    return copy
+
+
+@pytest.hookimpl(tryfirst=True)
+def pytest_collection_finish(session: pytest.Session) -> None:
+    if (count := session.config.option.count) > 1:
+        session.items[:] = [copy_of(item, number) for item in session.items for number in range(1, count + 1)]
+
+
+@pytest.hookimpl(trylast=True)
+def pytest_sessionfinish(session: pytest.Session, exitstatus: int) -> None:
+    config = session.config
+    if config.option.count > 1 and not hasattr(config, "workerinput"):
+        config.cache.set(LAST_FAILED, dict.fromkeys(map(plain_id, config.cache.get(LAST_FAILED, {})), True))
+    if config.option.changed is not None and exitstatus == pytest.ExitCode.NO_TESTS_COLLECTED:
+        session.exitstatus = pytest.ExitCode.OK
+
+
+@pytest.hookimpl(optionalhook=True)
+def pytest_xdist_make_scheduler(config: pytest.Config, log: object) -> object:
+    from xdist.scheduler import LoadScopeScheduling
+
+    class OneAtATime(LoadScopeScheduling):
+        """xdist would hand out hundreds of neighbours at once, but a test takes between a millisecond and minutes."""
+
+        def _split_scope(self, nodeid: str) -> str:
+            # The tests of a class share its nodes.
+            return nodeid.rpartition("::")[0] if nodeid.count("::") > 1 and config.option.count == 1 else nodeid
+
+    return OneAtATime(config, log)

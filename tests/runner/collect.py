@@ -1,0 +1,119 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Finds the tests in C, the scenarios and the programs, and gives each its network.  pytest itself finds the files test_*.py."""
+import contextlib
+import os
+import re
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+from harness import ROOT, network
+from harness.scenarios import scenarios_of
+
+from .build import build, is_built_with
+from .items import Program, ProgramTest, ScenarioTest
+
+# EVERYWHERE(x) of tests/relay/places.h defines TEST(test_x).
+C_TEST = re.compile(r"^(?:TEST(?:_WITH)?\(\s*|(EVERYWHERE)\()(\w+).*?^}", re.MULTILINE | re.DOTALL)
+HAS_SCENARIOS = re.compile(r"^(@(named_)?scenario\b|(table\.)?add_(cells|scenarios)\()", re.MULTILINE)
+# Each simulation runs so many seeds, unless SIM_SEEDS is set.
+SEEDS = {"test_sim": 200, "test_raft": 400, "test_kv": 300, "test_store": 200, "test_members": 100, "entity/test_sim": 200}
+
+# These download packages while they run.  So they stay on the machine's network.
+ONLINE = ("tests/browser/", "tests/compat/", "tests/python/test_install.py", "tests/system/test_porcupine.sh")
+# These keep threads from one test to the next, and a thread cannot follow into a new namespace.  So they share one in each process.
+LASTING = ("tests/python/", "tests/grpc/")
+
+
+def programs_of(file: str) -> dict[str, Program]:
+    """Returns the tests of a file that has a command line of its own."""
+    match file:
+        case "tests/compat/run.py":
+            return {"releases": Program([file, "--build", str(build())])}
+        case "tests/browser/run.sh":
+            return {"pages": Program([file, str(build())])}
+        case "scripts/sim":
+            return {name: Program([file, name], {"SIM_SEEDS": os.environ.get("SIM_SEEDS", str(seeds))}) for name, seeds in SEEDS.items()}
+        case "scripts/fuzz" | "scripts/test-install" | "scripts/test-musl" | "scripts/test-stack":
+            return {"all": Program([file])}
+    return {}
+
+
+def built_program(path: Path, **more) -> Program:
+    return Program([str(build() / path.relative_to(ROOT).with_suffix(""))], **more)
+
+
+class Programs(pytest.File):
+    def collect(self) -> Iterator[pytest.Item]:
+        installs = "scripts/javascript-tools" if self.nodeid.startswith("tests/javascript/") else ""
+        for name, program in (programs_of(self.nodeid) or {"all": built_program(self.path, installs=installs)}).items():
+            yield ProgramTest.from_parent(self, name=name, subject=program)
+
+
+class CFile(pytest.File):
+    def collect(self) -> Iterator[pytest.Item]:
+        text = self.path.read_text()
+        tests = {"test_" * bool(found[1]) + found[2]: range(text.count("\n", 0, found.start()) + 1, text.count("\n", 0, found.end()) + 2)
+                 for found in C_TEST.finditer(text)}
+        if "CHECK_MAIN(" in text or ("check_run(" in text and "server_run(" not in text):
+            programs = {name: built_program(self.path, env={"HT_TEST": name}, defined=len(tests), lines=lines)
+                        for name, lines in tests.items()}
+        else:
+            # The tests share a costly setup, or the program is a single test.  But the command line can name one of them.
+            named = [name for path, _, name in (argument.partition("::") for argument in self.config.args)
+                     if Path(path).name == self.path.name and name not in ("", "all")]
+            programs = {name: built_program(self.path, env={"HT_TEST": name}) for name in named}
+        for name, program in (programs or {"all": built_program(self.path, lines=range(1, text.count("\n") + 1))}).items():
+            yield ProgramTest.from_parent(self, name=name, subject=program)
+
+
+class Scenarios(pytest.File):
+    def collect(self) -> Iterator[pytest.Item]:
+        if self.nodeid.startswith("tests/grpc/"):
+            for module in "hpack", "google.protobuf", "grpc._channel":
+                pytest.importorskip(module, reason="needs python3-grpcio, python3-hpack and python3-protobuf, which scripts/pytest sees")
+        for name, scenario in scenarios_of(self.path).items():
+            yield ScenarioTest.from_parent(self, name=name, subject=scenario)
+
+
+class NeedsSanitizer(pytest.File):
+    def collect(self) -> Iterator[pytest.Item]:
+        pytest.skip("the interpreter cannot load a package that has a sanitizer; `make asan` starts one that can")
+
+
+def collector_of(path: Path) -> type[pytest.File] | None:
+    file, is_test = str(path.relative_to(ROOT)), path.name.startswith("test_")
+    if programs_of(file) or (is_test and path.suffix == ".sh"):
+        return Programs
+    if is_test and path.suffix in (".c", ".cc"):
+        return CFile
+    if is_test and file.startswith("tests/python/") and is_built_with("-fsanitize") and "libasan" not in os.environ.get("LD_PRELOAD", ""):
+        return NeedsSanitizer
+    if not is_test and path.suffix == ".py" and HAS_SCENARIOS.search(path.read_text()):
+        return Scenarios
+    return None
+
+
+@pytest.hookimpl(hookwrapper=True)
+def pytest_collect_file(file_path: Path, parent: pytest.Collector) -> Iterator[None]:
+    """Replaces pytest's own answer, because pytest takes each Python file that the command line names as a module of its kind."""
+    outcome = yield
+    if collector := collector_of(file_path):
+        outcome.force_result([collector.from_parent(parent, path=file_path)])
+
+
+def pytest_ignore_collect(collection_path: Path) -> bool | None:
+    """mk/tests.mk leaves some tests out of a build that has a sanitizer."""
+    left_out = build() / "left-out"
+    return (collection_path.name.startswith("test_") and left_out.exists() and
+            str(collection_path.relative_to(ROOT)) in left_out.read_text().split()) or None
+
+
+@pytest.hookimpl(hookwrapper=True)
+def pytest_runtest_protocol(item: pytest.Item) -> Iterator[None]:
+    if item.nodeid.startswith(ONLINE):
+        namespace = contextlib.nullcontext()
+    else:
+        namespace = network.inside(network.lasting() if item.nodeid.startswith(LASTING) else None)
+    with namespace:
+        yield
