@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # Demonstrations, benchmarks, packages, and the upkeep of the sources.
 
-.PHONY: setup demo demo-kv chat auction jobs elixir erlang docs site debian13 arm64 newest bench format lint deb image
+.PHONY: setup demo demo-kv chat auction jobs elixir erlang docs site debian13 arm64 newest bench format lint deb image compile_commands.json
 
 FILES = $(shell git ls-files '*.[ch]' '*.cc' '*.hpp')
 
@@ -75,7 +75,14 @@ format: ## rewrite the sources in place
 	$(Q)clang-format -i $(FILES)
 
 lint: ## formatting and static analysis
+	$(Q)scripts/setup --all
 	$(Q)scripts/lint
+
+# The commands come from a dry run, so nothing is compiled.  They lack the options that only gcc knows, and
+# the add-ons find their headers in the tree, where an editor should open them.
+compile_commands.json: $(PB_ALL) $(RAFT_LIB) ## the compiler's commands, for editors and clang-tidy
+	$(Q)$(DRY_RUN) tests $(BENCH_BINS) $(patsubst %.c,$(BUILD)/%.o,$(wildcard tests/fuzz/*.c)) | scripts/compile-commands >$@.new && mv $@.new $@
+DRY_RUN = $(MAKE) --no-print-directory -n -B TUNE= CFLAGS= WERROR= ROOT=-I.
 
 deb: $(RAFT_LIB) ## Debian packages, into build/deb
 	$(Q)scripts/deb

@@ -45,11 +45,12 @@ test: ## install what is needed, build, run the tests
 # A changed test runs alone and beside others, because an idle and a busy machine each hide other races.
 check: ## everything that a change must pass, short of the long suites
 	$(Q)scripts/setup --all
+	$(Q)scripts/lint quick
 	$(Q)$(MAKE) --no-print-directory test symbols WERROR=1
 	$(Q)$(PYTEST) -m ci tests/system
 	$(Q)$(PYTEST_ALONE) -m "not release" --changed=$(SINCE) --count 10
 	$(Q)$(PYTEST) -m "not release" --changed=$(SINCE) --count 10
-	$(Q)scripts/lint
+	$(Q)scripts/lint slow
 	$(Q)$(MAKE) --no-print-directory asan tsan
 
 # With GOAL=tests, these two only build.
