@@ -44,3 +44,5 @@ echo '#include "a/high/high.h"' >>a/low/low.c
 expect "a/low/low.c includes a/high/high.h"
 mkdir a/new && echo 'int fresh;' >a/new/new.c
 expect "the folder a/new has sources, but is missing"
+printf 'a/low a/high\nb\n' >mk/modules
+expect "line 1 of mk/modules has gained a module"
