@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # The test programs, the sanitizers and the long suites.
 
-.PHONY: tests test check asan tsan fuzz fuzz-libraries cuts stress sick stacks soak interop compat symbols
+.PHONY: tests test check coverage asan tsan fuzz fuzz-libraries cuts stress sick stacks soak interop compat symbols
 
 TEST_LIB  := $(patsubst %.c,$(BUILD)/%.o,$(wildcard tests/lib/*.c))
 # These tests have one thread, and the thread sanitizer would take minutes to find no race.  In the
@@ -61,6 +61,15 @@ asan: ## `make test` under the address, leak and undefined-behaviour sanitizers
 
 tsan: ## `make test` under the thread sanitizer
 	$(Q)$(MAKE) --no-print-directory $(GOAL) BUILD=build/tsan CFLAGS="-O1 -g1" SAN="-fsanitize=thread"
+
+# Threads would lose counts without atomic updates, and gcov would then report lines that have never run.
+COVERED ?= -m "not release" --ignore=scripts --ignore=tests/compat --ignore=tests/browser
+coverage: ## the lines that the tests run, by module, and the changed lines that they miss (COVERED=pytest's arguments)
+	$(Q)scripts/setup --coverage
+	$(BUILD_TESTS) BUILD=build/coverage CFLAGS=-O0 SAN="--coverage -fprofile-update=atomic"
+	$(Q)find build/coverage -name '*.gcda' -delete
+	$(Q)scripts/pytest --build=build/coverage --no-build -n $(JOBS) $(COVERED); status=$$?; \
+		scripts/coverage build/coverage $(SINCE) && exit $$status
 
 fuzz: ## a fixed number of runs of every fuzzer
 	$(Q)scripts/fuzz
