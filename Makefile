@@ -31,7 +31,7 @@ ifneq ($(AS_BUILT)$(filter install,$(MAKECMDGOALS)),)
 $(eval $(file <$(BUILD)/flags))
 endif
 
-all: ## build library, program and examples
+all: ## building: the libraries, the program and the examples
 
 .SECONDEXPANSION:
 .SECONDARY:
@@ -48,13 +48,16 @@ all: $(ARCHIVES) $(TEST_A) $(SHARED) $(CLI_BIN) $(EX_BINS) $(PLUGINS)
 installed: $(ARCHIVES) $(TEST_A) $(SHARED) $(CLI_BIN) $(BUILD)/examples/calculator/calculator_plugin.so
 	@:
 
-install: installed ## into DESTDIR/PREFIX
+install: installed ## building: install the last build into DESTDIR/PREFIX
 	$(Q)PREFIX=$(PREFIX) LIBDIR=$(LIBDIR) VERSION=$(VERSION) SOVER=$(SOVER) BUILD=$(BUILD) FETCHED=$(FETCHED) IPSEC_MB=$(IPSEC_MB) scripts/install
 
-clean: ## remove build/
+clean: ## building: remove build/
 	$(Q)rm -rf build
 
-help: ## this list
-	$(Q)sed -n 's/^\([a-z0-9-]*\):.*## /\1\t/p' Makefile mk/*.mk | expand -t 12
+# A target's comment begins with the name of its group.
+help: ## building: this list
+	$(Q)for group in start building demonstrations tests releasing; do \
+		echo "$$group:"; sed -n "s/^\([a-z0-9._-]*\):.*## $$group: /  \1\t/p" Makefile mk/*.mk | LC_ALL=C sort | expand -t 25; \
+	done
 
 -include $(shell find $(BUILD) -name '*.d' 2>/dev/null)

@@ -17,13 +17,13 @@ fleet-parts: $(CLI_BIN) $(BUILD)/examples/fleet/device_plugin.so python
 
 BUILD_PARTS = $(Q)$(MAKE) --no-print-directory -j$$(nproc) PROGRESS=1
 
-crash: ## a plugin crashes, hangs and leaks under load, and is replaced; no other call fails
+crash: ## demonstrations: a plugin crashes, hangs and leaks under load, and is replaced; no other call fails
 	$(Q)scripts/setup --demos
 	$(BUILD_PARTS) crash-parts
 	$(Q)examples/crash/run --build $(BUILD)
 
-fleet: ## devices in C, their analysis in Python and a live page, on three nodes
-fleet-check: ## the same without a browser: kill a node, check that nothing is lost, and end
+fleet: ## demonstrations: devices in C, their analysis in Python and a live page, on three nodes
+fleet-check: ## demonstrations: the fleet without a browser: kill a node, check that nothing is lost, and end
 fleet fleet-check:
 	$(Q)scripts/setup --demos
 	$(BUILD_PARTS) fleet-parts

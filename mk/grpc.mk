@@ -14,5 +14,5 @@ build/grpc-tools/h2spec: $(wildcard tests/grpc/tools/*)
 	$(Q)cd tests/grpc/tools && go build -buildvcs=false -o $(CURDIR)/$(@D)/ google.golang.org/grpc/interop/client \
 		github.com/fullstorydev/grpcurl/cmd/grpcurl github.com/summerwind/h2spec/cmd/h2spec && touch $(CURDIR)/$@
 
-grpc-interop: all $(GRPC_PLUGIN) build/grpc-tools/h2spec ## the gateway against grpc-go, grpcurl and h2spec (needs go)
+grpc-interop: all $(GRPC_PLUGIN) build/grpc-tools/h2spec ## releasing: the gateway against grpc-go, grpcurl and h2spec (needs go)
 	$(Q)$(PYTEST) tests/grpc/go_peers.py

@@ -6,7 +6,7 @@ $(BUILD)/addons/gateway/script.o: bindings/js/hardtack.js
 $(BUILD)/addons/gateway/script.o: export CCACHE_DISABLE = 1
 
 .PHONY: javascript-types
-javascript-types: ## write the .d.ts files of bindings/js from its JSDoc comments
+javascript-types: ## building: write the .d.ts files of bindings/js from its JSDoc comments
 	$(Q)scripts/javascript-types
 
 # The actors that the client's tests call.

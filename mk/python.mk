@@ -14,7 +14,7 @@ PY_NATIVE  := $(PY_BUILD)/hardtack/_native.abi3.so
 PY_FILES   := $(PY_SOURCES:bindings/python/%=$(PY_BUILD)/%)
 PY_LINKS   := $(if $(PY_NO_STORE),,$(PG_A) $(ENTITY_A) $(RAFT_A)) $(GW_A) $(LIB_A)
 
-python: $(PY_NATIVE) $(PY_FILES) ## the Python package, for PYTHONPATH=build/debug/python
+python: $(PY_NATIVE) $(PY_FILES) ## building: the Python package, for PYTHONPATH=build/debug/python
 	@:
 
 $(PY_FILES): $(PY_BUILD)/%: bindings/python/%
@@ -50,11 +50,11 @@ $(WHEEL)/_native.abi3.so: $(WHEEL_OBJS) $(PY_OBJS) $(PY_LINKS)
 $(WHEEL)/hardtack: $(WHEEL_OBJS) $(filter-out %/node/tls/aes.o %/node/os/shared_library.o,$(PROGRAM_OBJS))
 	$(Q)$(CC) $(LDFLAGS) -rdynamic -Wl,--dynamic-list=node/libhardtack.list -o $@ $^ $(CLI_LIBS) $(GW_LIBS) $(WHEEL_LIBS)
 
-wheel: $(WHEEL)/_native.abi3.so $(WHEEL)/hardtack ## a wheel that needs no compiler and no system package
+wheel: $(WHEEL)/_native.abi3.so $(WHEEL)/hardtack ## building: a wheel that needs no compiler and no system package
 	$(Q)FETCHED=$(FETCHED) CC='$(CC)' PYTHON=$(PYTHON) scripts/wheel $(WHEEL)
 
-test-python-install: wheel python $(CLI_BIN) ## install the wheel, and the package from git, outside of the checkout
+test-python-install: wheel python $(CLI_BIN) ## tests: install the wheel, and the package from git, outside of the checkout
 	$(Q)FETCHED=$(abspath $(FETCHED)) $(PYTEST_ALONE) tests/python/test_install.py
 
-bench-python: python $(CLI_BIN) $(BUILD)/bench/python_peer $(BUILD)/examples/calculator/calculator_plugin.so ## measure Python beside C, grpc.aio and Ray
+bench-python: python $(CLI_BIN) $(BUILD)/bench/python_peer $(BUILD)/examples/calculator/calculator_plugin.so ## releasing: measure Python beside C, grpc.aio and Ray
 	$(Q)bench/run-python --build $(BUILD)

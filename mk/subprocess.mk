@@ -20,9 +20,9 @@ $(BUILD)/tests/system/plugins/origin_plugin.so: $(FAULTY)_plugin.o
 $(BUILD)/tests/system/plugins/throwing_plugin.so: tests/system/plugins/throwing_plugin.cc $(FLAGS) | $(PB_ALL)
 	$(Q)mkdir -p $(@D) && $(CXX) -std=c++17 -Wall -Wextra -shared -fPIC $(CPPFLAGS_ALL) $(SAN) $(CFLAGS) $(LDFLAGS) -MD -MP -o $@ $<
 
-restarts: all ## 1,000 restarts and 100 upgrades of a subprocess: no descriptor leaks and no call fails
+restarts: all ## releasing: 1,000 restarts and 100 upgrades of a subprocess: no descriptor leaks and no call fails
 	$(Q)RESTARTS=1000 $(PYTEST_ALONE) -s tests/system/subprocess_scenarios.py::restarts_leak_nothing
 	$(Q)UPGRADES=100 $(PYTEST_ALONE) -s tests/system/upgrade_scenarios.py::upgrades_under_load
 
-doors: $(CLI_BIN) $(BUILD)/tests/system/plugins/carry_plugin.so ## 100 upgrades of a server with 200 busy connections: no connection, state or call is lost
+doors: $(CLI_BIN) $(BUILD)/tests/system/plugins/carry_plugin.so ## releasing: 100 upgrades of a server with 200 busy connections: no connection, state or call is lost
 	$(Q)UPGRADES=100 CONNECTIONS=200 $(PYTEST_ALONE) -s tests/system/carry_scenarios.py::nothing_is_lost_under_load

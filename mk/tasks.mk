@@ -11,56 +11,56 @@ BUILD_ALL = $(Q)$(MAKE) --no-print-directory -j$$(nproc) all PROGRESS=1
 setup:
 	$(Q)scripts/setup
 
-demo: setup ## install what is needed, build, show three nodes at work
+demo: setup ## start: install what is needed, build, show three nodes at work
 	$(BUILD_ALL)
 	$(Q)examples/demo/nodes --build $(BUILD) --run "$(RUN)"
 
-demo-kv: setup ## the same: a replicated store, its leader killed and cut off
+demo-kv: setup ## demonstrations: a replicated store, its leader killed and cut off
 	$(BUILD_ALL)
 	$(Q)examples/demo/store --build $(BUILD) --run "$(RUN)"
 
-chat: setup ## the chat server on three nodes, and its address
+chat: setup ## demonstrations: the chat server on three nodes, and its address
 	$(BUILD_ALL)
 	$(Q)examples/chat/run --build $(BUILD)
 
-auction: setup ## a game of entities on three nodes, and its address
+auction: setup ## demonstrations: a game of entities on three nodes, and its address
 	$(BUILD_ALL)
 	$(Q)examples/auction/run --build $(BUILD)
 
-jobs: setup ## a job runner on three nodes: one is killed, one drained, and no job is lost
+jobs: setup ## demonstrations: a job runner on three nodes: one is killed, one drained, and no job is lost
 	$(BUILD_ALL)
 	$(Q)examples/jobs/run --build $(BUILD) --run "$(RUN)"
 
-elixir: ## install what is needed, build, show Elixir, C and Rust in one group
+elixir: ## demonstrations: Elixir, C and Rust in one group
 	$(Q)scripts/setup --elixir
 	$(BUILD_ALL)
 	$(Q)tests/interop/build-peers rust-peer || [ $$? -eq 77 ]
 	$(Q)examples/elixir/run elixir --build $(BUILD)
 
-erlang: ## the same with Erlang and C alone
+erlang: ## demonstrations: Erlang and C in one group
 	$(Q)scripts/setup --erlang
 	$(BUILD_ALL)
 	$(Q)examples/elixir/run erlang --build $(BUILD)
 
-docs: $(BUILD)/tests/cli/test_manual ## write what is generated: settings, commands, API, metrics, examples in pages
+docs: $(BUILD)/tests/cli/test_manual ## building: write what is generated: settings, commands, API, metrics, examples in pages
 	$(Q)WRITE=1 $<
 	$(Q)scripts/gen-reference
 	$(Q)scripts/copy-examples
 
-site: ## the manual as a static site with a search, in build/site
+site: ## building: the manual as a static site with a search, in build/site
 	$(Q)scripts/python-tools
 	$(Q)NO_MKDOCS_2_WARNING=1 PYTHONDONTWRITEBYTECODE=1 build/python-tools/bin/mkdocs build
 
-debian13: ## `make demo` and `make test` in a fresh Debian 13 (needs root and debootstrap)
+debian13: ## releasing: `make demo` and `make test` in a fresh Debian 13 (needs root and debootstrap)
 	$(Q)scripts/in-debian trixie
 
-arm64: ## cross build for arm64 and `make demo` with qemu, in a fresh Debian 12 (the same)
+arm64: ## releasing: cross build for arm64 and `make demo` with qemu, in a fresh Debian 12 (needs root and debootstrap)
 	$(Q)scripts/in-debian bookworm+arm64 make demo stacks CROSS=aarch64-linux-gnu-
 
-newest: ## build and test with the newest libraries of conda-forge (needs micromamba)
+newest: ## releasing: build and test with the newest libraries of conda-forge (needs micromamba)
 	$(Q)scripts/with-newest $(MAKE) --no-print-directory test BUILD=build/newest
 
-bench: ## measure, beside the raw ceiling of the same run
+bench: ## releasing: measure, beside the raw ceiling of the same run
 	$(Q)$(MAKE) --no-print-directory -j$$(nproc) tests $(BENCH_BINS)
 	$(Q)bench/run --build $(BUILD)
 	$(Q)bench/run-distance --build $(BUILD)
@@ -71,21 +71,21 @@ bench: ## measure, beside the raw ceiling of the same run
 	$(Q)bench/run-subprocess --build $(BUILD)
 	$(Q)bench/run-grpc --build $(BUILD)
 
-format: ## rewrite the sources in place
+format: ## building: rewrite the sources in place
 	$(Q)clang-format -i $(FILES)
 
-lint: ## formatting and static analysis
+lint: ## tests: formatting and static analysis
 	$(Q)scripts/setup --all
 	$(Q)scripts/lint
 
 # The commands come from a dry run, so nothing is compiled.  They lack the options that only gcc knows, and
 # the add-ons find their headers in the tree, where an editor should open them.
-compile_commands.json: $(PB_ALL) $(RAFT_LIB) ## the compiler's commands, for editors and clang-tidy
+compile_commands.json: $(PB_ALL) $(RAFT_LIB) ## building: the compiler's commands, for editors and clang-tidy
 	$(Q)$(DRY_RUN) tests $(BENCH_BINS) $(patsubst %.c,$(BUILD)/%.o,$(wildcard tests/fuzz/*.c)) | scripts/compile-commands >$@.new && mv $@.new $@
 DRY_RUN = $(MAKE) --no-print-directory -n -B TUNE= CFLAGS= WERROR= ROOT=-I.
 
-deb: $(RAFT_LIB) ## Debian packages, into build/deb
+deb: $(RAFT_LIB) ## releasing: Debian packages, into build/deb
 	$(Q)scripts/deb
 
-image: ## what the Dockerfile says, without an engine; try the packages and the image (needs root and debootstrap)
+image: ## releasing: what the Dockerfile says, without an engine; try the packages and the image (needs root and debootstrap)
 	$(Q)scripts/test-image

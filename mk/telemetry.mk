@@ -7,5 +7,5 @@ $(OTEL_COLLECTOR): tests/otel/main.go tests/otel/go.mod
 	$(Q)cd tests/otel && go build -gcflags='all=-N -l' -ldflags='-s -w' -o $(CURDIR)/$@ .
 
 .PHONY: otel
-otel: $(OTEL_COLLECTOR) $(BUILD)/bin/hardtack $(BUILD)/examples/calculator/calculator_plugin.so $(BUILD)/tests/system/plugins/gateway_plugin.so ## export spans to the real OpenTelemetry Collector; needs Go
+otel: $(OTEL_COLLECTOR) $(BUILD)/bin/hardtack $(BUILD)/examples/calculator/calculator_plugin.so $(BUILD)/tests/system/plugins/gateway_plugin.so ## releasing: export spans to the real OpenTelemetry Collector; needs Go
 	$(Q)$(PYTEST_ALONE) tests/otel

@@ -28,7 +28,7 @@ PYTEST_ALONE = scripts/pytest --build=$(BUILD) --no-build
 PYTEST = $(PYTEST_ALONE) -n $(JOBS)
 BUILD_TESTS = $(Q)$(MAKE) --no-print-directory -j$$(nproc) tests
 
-tests: all $(addprefix $(BUILD)/,$(basename $(filter-out $(LEFT_OUT),$(TEST_SRCS)))) $(TOOLS) $(addprefix $(BUILD)/bench/,link local mesh gateway scale distance) ## the tests, without running them
+tests: all $(addprefix $(BUILD)/,$(basename $(filter-out $(LEFT_OUT),$(TEST_SRCS)))) $(TOOLS) $(addprefix $(BUILD)/bench/,link local mesh gateway scale distance) ## building: the tests, without running them
 	$(Q)echo $(LEFT_OUT) >$(BUILD)/left-out.$$$$ && mv $(BUILD)/left-out.$$$$ $(BUILD)/left-out
 
 # The interpreter can load the Python package with the address sanitizer only if that was loaded first.  It does not free
@@ -36,14 +36,14 @@ tests: all $(addprefix $(BUILD)/,$(basename $(filter-out $(LEFT_OUT),$(TEST_SRCS
 PYTHON_WITH_ASAN = LD_PRELOAD=$$($(CC) -print-file-name=libasan.so) ASAN_OPTIONS=detect_leaks=0 PYTHONMALLOC=malloc $(PYTEST) \
     $(patsubst %,tests/python/test_%.py,types values hints restorer actors order entities supervisors inspect)
 
-test: ## install what is needed, build, run the tests
+test: ## start: install what is needed, build, run the tests
 	$(Q)scripts/setup --tests
 	$(BUILD_TESTS)
 	$(Q)$(PYTEST) $(if $(findstring -fsanitize,$(SAN)),--ignore=tests/python)
 	$(if $(findstring address,$(SAN)),$(Q)$(PYTHON_WITH_ASAN))
 
 # A changed test runs alone and beside others, because an idle and a busy machine each hide other races.
-check: ## everything that a change must pass, short of the long suites
+check: ## tests: everything that a change must pass, short of the long suites
 	$(Q)scripts/setup --all
 	$(Q)scripts/lint quick
 	$(Q)$(MAKE) --no-print-directory test symbols WERROR=1
@@ -56,52 +56,52 @@ check: ## everything that a change must pass, short of the long suites
 # With GOAL=tests, these two only build.
 GOAL ?= test
 
-asan: ## `make test` under the address, leak and undefined-behaviour sanitizers
+asan: ## tests: `make test` under the address, leak and undefined-behaviour sanitizers
 	$(Q)$(MAKE) --no-print-directory $(GOAL) BUILD=build/asan CFLAGS="-O1 -g1 -fno-omit-frame-pointer" SAN="-fsanitize=address,undefined -fno-sanitize-recover=all"
 
-tsan: ## `make test` under the thread sanitizer
+tsan: ## tests: `make test` under the thread sanitizer
 	$(Q)$(MAKE) --no-print-directory $(GOAL) BUILD=build/tsan CFLAGS="-O1 -g1" SAN="-fsanitize=thread"
 
 # Threads would lose counts without atomic updates, and gcov would then report lines that have never run.
 COVERED ?= -m "not release" --ignore=scripts --ignore=tests/compat --ignore=tests/browser
-coverage: ## the lines that the tests run, by module, and the changed lines that they miss (COVERED=pytest's arguments)
+coverage: ## tests: the lines that the tests run, by module, and the changed lines that they miss (COVERED=pytest's arguments)
 	$(Q)scripts/setup --coverage
 	$(BUILD_TESTS) BUILD=build/coverage CFLAGS=-O0 SAN="--coverage -fprofile-update=atomic"
 	$(Q)find build/coverage -name '*.gcda' -delete
 	$(Q)scripts/pytest --build=build/coverage --no-build -n $(JOBS) $(COVERED); status=$$?; \
 		scripts/coverage build/coverage $(SINCE) && exit $$status
 
-fuzz: ## a fixed number of runs of every fuzzer
+fuzz: ## tests: a fixed number of runs of every fuzzer
 	$(Q)scripts/fuzz
 
 fuzz-libraries:
 	@echo $(GW_LIBS) $(CLI_LIBS) $(LIBS)
 
-stress: $(BUILD)/tests/node/test_stress ## threads and actors of two nodes use the API at random
+stress: $(BUILD)/tests/node/test_stress ## releasing: threads and actors of two nodes use the API at random
 	$(Q)HT_STRESS=1000 $<
 
-cuts: $(BUILD)/tests/node/test_cuts ## 10,000 connections cut at random bytes, under load
+cuts: $(BUILD)/tests/node/test_cuts ## releasing: 10,000 connections cut at random bytes, under load
 	$(Q)HT_CUTS=10000 $<
 
-sick: $(BUILD)/tests/sim/test_mesh ## one sick node among 32, for 100,000 simulated seconds
+sick: $(BUILD)/tests/sim/test_mesh ## releasing: one sick node among 32, for 100,000 simulated seconds
 	$(Q)HT_SICK_SECONDS=100000 $<
 
-stacks: ## the switch between stacks, with each compiler and checker that is installed
+stacks: ## tests: the switch between stacks, with each compiler and checker that is installed
 	$(Q)scripts/test-stack
 
-soak: all ## 30 minutes of load and faults (SOAK_SECONDS): memory, descriptors and queues stay flat
+soak: all ## releasing: 30 minutes of load and faults (SOAK_SECONDS): memory, descriptors and queues stay flat
 	$(Q)$(PYTEST_ALONE) -s --timeout=0 tests/system/soak.py
 
-interop: ## against real ractor_cluster nodes (needs cargo)
+interop: ## tests: against real ractor_cluster nodes (needs cargo)
 	$(Q)$(MAKE) --no-print-directory -j$$(nproc) all $(BUILD)/tests/interop/cpeer
 	$(Q)tests/interop/build-peers || [ $$? -eq 77 ]
 	$(Q)$(PYTEST) tests/interop
 
-compat: ## hold the tree to each released commit (tests/compat)
+compat: ## tests: hold the tree to each released commit (tests/compat)
 	$(Q)$(MAKE) --no-print-directory -j$$(nproc) all
 	$(Q)$(PYTEST_ALONE) -s tests/compat
 
-symbols: $(ARCHIVES) $(TEST_A) $(SHARED) $(CLI_BIN) ## only ht_ symbols are exported, and modules keep their order
+symbols: $(ARCHIVES) $(TEST_A) $(SHARED) $(CLI_BIN) ## tests: only ht_ symbols are exported, and modules keep their order
 	$(Q)scripts/check-modules $(BUILD)
 	$(Q)! nm -D --defined-only $(SHARED) | awk 'NF == 3 && $$2 != "A" {print $$3}' | sed 's/@.*//' | grep -v '^ht_'
 	$(Q)! nm -g --defined-only $(LIB_A) | awk 'NF == 3 {print $$3}' | grep -v -e '^hti\?_' -e '^hardtack__'
