@@ -442,8 +442,7 @@ def as_shown(scene):
     """What `make chat` starts."""
     run = subprocess.Popen(
         [os.path.join(ROOT, "examples", "chat", "run"), "--build",
-         scene.build], stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
-        text=True)
+         scene.build], stdout=subprocess.PIPE, text=True)
     scene.cleanups.append(lambda: (run.terminate(), run.wait(),
                                    run.stdout.close()))
     shown = ""

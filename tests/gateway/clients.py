@@ -811,7 +811,7 @@ def other(scene):
     b.sees(a)
     p = subprocess.run(["node", os.path.join(HERE, "other.js"), str(b.gateway)],
                        env=dict(os.environ, NODE_PATH=MODULES), timeout=60,
-                       stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
+                       stdout=subprocess.PIPE)
     equal(p.stdout.decode().strip(), "ok")
 
 

@@ -198,8 +198,8 @@ def promtool(scene):
         raise Skipped("no promtool (Debian: prometheus)")
     p = subprocess.run(["promtool", "check", "metrics"],
                        input=scrape(with_store(scene)).encode(), timeout=60,
-                       stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
-    equal((p.returncode, p.stdout.decode()), (0, ""))
+                       capture_output=True)
+    equal((p.returncode, p.stdout, p.stderr), (0, b"", b""))
     subprocess.run(["promtool", "check", "rules", os.path.join(ROOT, "config", "alerts.yml")],
                    timeout=60, check=True, stdout=subprocess.DEVNULL)
     subprocess.run(["promtool", "test", "rules", os.path.join(ROOT, "tests", "gateway", "alerts.yml")],

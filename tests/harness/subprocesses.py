@@ -90,11 +90,13 @@ def failure(node: Node, method: str, actor: str = "faulty") -> str:
 
 def in_background(node: Node, command: str, *args: str) -> subprocess.Popen[str]:
     return node.scene.spawn(node.scene.program, command, "-t", "50s", "--node", "unix:" + node.socket, *args,
-                            stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
+                            stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
 
 
 def outcome(process: Any) -> tuple[str, int]:
-    return process.stdout.read(), process.wait(LIMIT_S)
+    """Returns a command's output, or its error message if it has failed, and its status."""
+    out, err = process.communicate(timeout=LIMIT_S)
+    return err if process.returncode else out, process.returncode
 
 
 def shop(node: Node) -> Any:

@@ -67,17 +67,22 @@ async def until(condition):
     return result
 
 
-async def run(*command, **options):
-    """Returns a command's status, and what it has written to stdout and stderr."""
+async def run(*command, stream=None, **options):
+    """Returns a command's status, and one of its streams: "stdout" if it has succeeded, and otherwise "stderr".
+
+    `stream` chooses another one, or "both" for all of stdout and then all of stderr.  Both are printed, so a failed test shows them.
+    """
     process = await asyncio.create_subprocess_exec(
-        *map(str, command), stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, **options
+        *map(str, command), stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.PIPE, **options
     )
     try:
-        output = (await process.communicate())[0].decode()
+        texts = {name: data.decode() for name, data in zip(("stdout", "stderr"), await process.communicate())}
     finally:
         if process.returncode is None:
             process.kill()
-    return process.returncode, output
+    texts["both"] = texts["stdout"] + texts["stderr"]
+    print(texts["both"], end="")
+    return process.returncode, texts[stream or ("stderr" if process.returncode else "stdout")]
 
 
 def _drive(function, seconds=2 * PATIENCE):

@@ -152,10 +152,10 @@ class Callers(Pair):
         self.assertIn("rpc Count(ClerkCountRequest) returns (stream ClerkCountReply);", proto)
         (work / "shop.proto").write_text(proto)
         include = [f"-I{ROOT}/include", f"-I{work}"]
-        self.assertEqual(await run("protoc", *include, f"--c_out={work}", work / "shop.proto"), (0, ""))
+        self.assertEqual(await run("protoc", *include, f"--c_out={work}", work / "shop.proto", stream="stderr"), (0, ""))
         sources = [HERE / "stub/caller.c", work / "shop.pb-c.c"]
         libraries = [f"-L{BUILD}", f"-Wl,-rpath,{BUILD}", "-lhardtack", "-lprotobuf-c"]
-        self.assertEqual(await run("cc", *include, f"-I{BUILD}", *sources, *libraries, "-o", work / "caller"), (0, ""))
+        self.assertEqual(await run("cc", *include, f"-I{BUILD}", *sources, *libraries, "-o", work / "caller", stream="stderr"), (0, ""))
         _, output = await run(work / "caller", address(self.server), COOKIE)
         self.assertRegex(output, r"^rum=1\nHT_EFAILED ValueError: the cart is full")
 

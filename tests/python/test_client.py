@@ -208,7 +208,7 @@ class Mypy(Case):
         (work / "shop.py").write_text(SHOP)
         (work / "caller.py").write_text(CALLER)
         (work / "mypy.ini").write_text("[mypy]\nplugins = hardtack.mypy_plugin\nstrict = true\n")
-        _, output = await run(mypy, "caller.py", cwd=work, env={**os.environ, "PYTHONPATH": str(BUILD / "python")})
+        _, output = await run(mypy, "caller.py", stream="stdout", cwd=work, env={**os.environ, "PYTHONPATH": str(BUILD / "python")})
         errors = [line for line in output.splitlines() if ": error:" in line]
         found = [(":".join(line.split(":")[:2]), line.rpartition("[")[2][:-1]) for line in errors]
         lines = enumerate(CALLER.splitlines(), 1)

@@ -141,8 +141,8 @@ class Servers(Case):
 
 class Programs(Case):
     async def ends_quietly(self, text, expected):
-        process = await self.script(text, stderr=subprocess.STDOUT)
-        self.assertEqual(((await process.communicate())[0].decode(), process.returncode), (expected, 0))
+        process = await self.script(text, stderr=subprocess.PIPE)
+        self.assertEqual((await process.communicate(), process.returncode), ((expected.encode(), b""), 0))
 
     async def test_the_interpreter_exits_with_open_nodes(self):
         await self.ends_quietly(

@@ -100,7 +100,8 @@ class Parent:
         return (self.work / "log").read_text()
 
     def command(self, *words):
-        return run(CLI, *words, env={**os.environ, "HARDTACK_NODE": f"unix:{self.work}/socket"})
+        """The callers search the result and the warnings."""
+        return run(CLI, *words, stream="both", env={**os.environ, "HARDTACK_NODE": f"unix:{self.work}/socket"})
 
 
 class Scripts(Case):

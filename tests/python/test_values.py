@@ -251,7 +251,7 @@ class Callers(Case):
     async def test_protoc_accepts_the_proto_file(self):
         path = folder() / "booking.proto"
         path.write_text(proto_file("booking", [Booking], [holder(dict[UUID, tuple[int, tuple[date, list[int]]]])]))
-        self.assertEqual(await run("protoc", f"-I{path.parent}", f"-I{ROOT}/include", f"-o{path}.set", path), (0, ""))
+        self.assertEqual(await run("protoc", f"-I{path.parent}", f"-I{ROOT}/include", f"-o{path}.set", path, stream="stderr"), (0, ""))
 
 
 @unittest.skipUnless(pydantic and hasattr(pydantic.BaseModel, "model_fields"), "Pydantic 2 is not installed")

@@ -50,7 +50,7 @@ class Versions(Case):
         sources = [ROOT / "bindings/python/native" / name for name in ("queue.c", "decode.c")]
         flags = ["-D_GNU_SOURCE", *(f"-I{path}" for path in (ROOT, ROOT / "include", BUILD, include.strip()))]
         library = folder() / "parts.so"
-        self.assertEqual(await run("cc", "-shared", "-fPIC", *flags, *sources, "-o", library), (0, ""))
+        self.assertEqual(await run("cc", "-shared", "-fPIC", *flags, *sources, "-o", library, stream="stderr"), (0, ""))
         used = (await run("nm", "--undefined-only", library))[1].split()
         self.assertEqual(
             sorted(name for name in used if "ParseTuple" in name or "BuildValue" in name),

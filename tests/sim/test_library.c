@@ -380,18 +380,22 @@ run_failing(const char *variable, const char *how, char failure[1024])
 {
     char line[1024];
     unsigned lines = 0, replays = 0;
-    FILE *out;
+    FILE *out, *errors = tmpfile();
 
-    snprintf(line, sizeof line, "exec env %s '%s' %s 2>&1", variable,
-             program_invocation_name, how);
+    CHECK(errors != NULL);
+    snprintf(line, sizeof line, "exec env %s '%s' %s 2>/dev/fd/%d", variable,
+             program_invocation_name, how, fileno(errors));
     for (out = popen(line, "r"); fgets(line, sizeof line, out); lines++) {
-        replays += strstr(line, "to replay: HT_SIM_SEED=42 ") == line &&
-                   strstr(line, how) != NULL;
         if (strstr(line, "seed 42, ") == line) {
             strcpy(failure, line);
         }
     }
-    CHECK(pclose(out) != 0 && replays == 1);
+    CHECK(pclose(out) != 0);
+    while (fgets(line, sizeof line, errors)) {
+        replays += strstr(line, "to replay: HT_SIM_SEED=42 ") == line &&
+                   strstr(line, how) != NULL;
+    }
+    CHECK(fclose(errors) == 0 && replays == 1);
     return lines;
 }
 

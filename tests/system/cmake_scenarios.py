@@ -15,11 +15,12 @@ BUILD_LIMIT_S = 1500
 
 
 def run(scene, *command, cwd=None, fails=False):
-    done = subprocess.run(list(map(str, command)), cwd=cwd or scene.dir, env=scene.env, stdout=subprocess.PIPE,
-                          stderr=subprocess.STDOUT, text=True, timeout=BUILD_LIMIT_S, check=False)
+    """Returns the command's output, or its error message if it is to fail."""
+    done = subprocess.run(list(map(str, command)), cwd=cwd or scene.dir, env=scene.env, capture_output=True,
+                          text=True, timeout=BUILD_LIMIT_S, check=False)
     if (done.returncode != 0) != fails:
-        raise Failed(f"{shlex.join(done.args)}: status {done.returncode}\n{done.stdout}")
-    return done.stdout
+        raise Failed(f"{shlex.join(done.args)}: status {done.returncode}\n{done.stdout}{done.stderr}")
+    return done.stderr if fails else done.stdout
 
 
 def needs(*programs):

@@ -294,11 +294,10 @@ def small_disk(scene, name, size):
     path = scene.path(name)
     os.mkdir(path)
     p = subprocess.run(["mount", "-t", "tmpfs", "-o", "size=%d" % size,
-                        "tmpfs", path], stdout=subprocess.PIPE,
-                       stderr=subprocess.STDOUT, check=False)
+                        "tmpfs", path], capture_output=True, check=False)
     if p.returncode != 0:
         raise Skipped("no file system can be mounted here: %s"
-                      % p.stdout.decode().strip())
+                      % p.stderr.decode().strip())
     scene.cleanups.append(lambda: subprocess.run(["umount", "-l", path],
                                                  check=False))
     return path
@@ -532,10 +531,10 @@ def damaged(scene):
     contains(told, os.path.basename(logs[-1]))
     refused = subprocess.run(
         store.nodes[victim].command(*store.arguments(victim)),
-        stdout=subprocess.PIPE, stderr=subprocess.STDOUT, timeout=60,
+        capture_output=True, timeout=60,
         cwd=scene.dir, env=scene.env, check=False)
     equal(refused.returncode, 1, "a start on a damaged log")
-    contains(refused.stdout.decode(), os.path.basename(logs[-1]))
+    contains(refused.stderr.decode(), os.path.basename(logs[-1]))
 
 
 @scenario

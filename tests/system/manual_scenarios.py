@@ -12,6 +12,7 @@ import select
 import shlex
 import signal
 import subprocess
+import tempfile
 from pathlib import Path
 
 from harness import LIMIT_S, ROOT, Failed, contains, named_scenario, until
@@ -26,30 +27,33 @@ class Terminal:
     """One bash, which keeps its variables and its directory between commands."""
 
     def __init__(self, scene):
-        self.shell = subprocess.Popen(["bash"], stdin=subprocess.PIPE, stdout=subprocess.PIPE,
-                                      stderr=subprocess.STDOUT, bufsize=0, cwd=ROOT, env=scene.env,
-                                      start_new_session=True)
+        descriptor, path = tempfile.mkstemp(prefix="stderr-", dir=scene.dir)
+        self.errors = open(path, encoding="utf-8", errors="replace")  # noqa: SIM115 (close() closes it)
+        self.shell = subprocess.Popen(["bash"], stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=descriptor,
+                                      bufsize=0, cwd=ROOT, env=scene.env, start_new_session=True)
+        os.close(descriptor)
         scene.cleanups.append(self.close)
         # `make install` must use the build under test as it is.  DESTDIR keeps it from running ldconfig.
         build = shlex.quote(scene.build)
         self.type(f'make() {{ command make -o installed BUILD={build} DESTDIR=/ "$@"; }}')
 
     def type(self, command):
-        """Returns the command's exit status and its output."""
+        """Returns the command's exit status, its stdout and its stderr."""
         self.shell.stdin.write(f'{{ {command}\n}} </dev/null; echo "{END}$?"\n'.encode())
         text = b""
         while not (end := re.search(END.encode() + rb"(\d+)\n", text)):
             ready = select.select([self.shell.stdout], [], [], LIMIT_S)[0]
             more = self.shell.stdout.read(65536) if ready else b""
             if not more:
-                raise Failed(f"{command}: did not finish\n{text.decode(errors='replace')}")
+                raise Failed(f"{command}: did not finish\n{text.decode(errors='replace')}{self.errors.read()}")
             text += more
-        return int(end[1]), text[:end.start()].decode(errors="replace").strip()
+        return int(end[1]), text[:end.start()].decode(errors="replace").strip(), self.errors.read().strip()
 
     def close(self):
         with contextlib.suppress(ProcessLookupError):
             os.killpg(self.shell.pid, signal.SIGKILL)
         self.shell.communicate()
+        self.errors.close()
 
 
 def commands(page):
@@ -67,7 +71,9 @@ def check(terminal, command, output):
     def works():
         nonlocal got
         got = terminal.type(command)
-        return got[0] == status and re.fullmatch(pattern, got[1], re.DOTALL)
+        code, out, err = got
+        # A page shows what a terminal shows, which may have the lines of stderr before or after the output.
+        return code == status and any(re.fullmatch(pattern, text.strip(), re.DOTALL) for text in (out, f"{out}\n{err}", f"{err}\n{out}"))
 
     try:
         if until(command, works) if READS.match(command) else works():
@@ -76,7 +82,7 @@ def check(terminal, command, output):
         if got is None:
             raise
     logs = terminal.type("tail -n 30 *.log")[1]
-    raise Failed(f"{command}: status {got[0]}, expected {output!r}, got:\n{got[1]}\n{logs}")
+    raise Failed(f"{command}: status {got[0]}, expected {output!r}, got:\n{got[1]}\n{got[2]}\n{logs}")
 
 
 def follow(scene, name):

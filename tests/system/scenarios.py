@@ -751,11 +751,10 @@ def unreadable_configuration(scene):
     """Root reads everything, so then it is another user who may not."""
     conf = scene.write("x.conf", "[node]\n", 0o600 if os.getuid() == 0 else 0)
     user, program = (NOBODY, program_for_all(scene)) if os.getuid() == 0 else (None, scene.program)
-    p = subprocess.run([program, "start", "-c", conf], user=user,
-                       stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
+    p = subprocess.run([program, "start", "-c", conf], user=user, capture_output=True,
                        env=scene.env, timeout=60, check=False)
     equal(p.returncode, 1)
-    contains(p.stdout.decode(), "x.conf: Permission denied")
+    contains(p.stderr.decode(), "x.conf: Permission denied")
 
 
 @scenario
@@ -927,9 +926,8 @@ def certificates(scene):
         for purpose in ("sslserver", "sslclient"):
             p = subprocess.run(["openssl", "verify", "-purpose", purpose,
                                 "-CAfile", d + "/ca.pem", d + "/a@test.pem"],
-                               stdout=subprocess.PIPE,
-                               stderr=subprocess.STDOUT, check=False)
-            equal(p.returncode, 0, p.stdout.decode())
+                               capture_output=True, check=False)
+            equal(p.returncode, 0, p.stderr.decode())
     tls = ["--encryption", "tls"]
     a = calculator(scene, "a", *tls, *tls_args(scene, d, "a@test"))
     b = calculator(scene, "b", *tls, *tls_args(scene, d, "b@test"),

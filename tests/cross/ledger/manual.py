@@ -39,9 +39,9 @@ def run(machine, command):
         return ""
     places = {folder: machine.root + folder for folder in FOLDERS}
     places.update({"/var/backups": backups(machine.scene), "-R hardtack:": f"-R {os.getuid()}"})
-    status, output = terminal_of(machine).type(re.sub("|".join(places), lambda found: places[found[0]], command))
+    status, output, errors = terminal_of(machine).type(re.sub("|".join(places), lambda found: places[found[0]], command))
     if status != 0:
-        raise Failed(f"`{command}` on {machine.name} has ended with status {status}: {output}")
+        raise Failed(f"`{command}` on {machine.name} has ended with status {status}: {output}\n{errors}")
     return output
 
 
