@@ -124,8 +124,8 @@ def under_load(hosts, faults, kind="tally", in_time=True):
         faults(load)
         load.more()
         report = load.stop()
-        # This holds in every attempt.  A call that timed out may have counted, too.
-        equal(max(0, report["added"] - total(caller, prefix, ENTITIES)), 0, "answered changes that are lost")
+        # This holds in every attempt.  "added" counts the calls that were sent, and one that has failed may or may not have counted.
+        equal(max(0, report["added"] - report["failed"] - total(caller, prefix, ENTITIES)), 0, "answered changes that are lost")
         was_late = any(err in report["first_fault"] for err in ("ETIMEDOUT", "EEXPIRED"))
         if not was_late or (attempt > 0 and not is_overloaded()):
             break
