@@ -23,6 +23,8 @@ def _cluster(trial: Trial, tree: Tree, folder: str) -> Iterator[Node]:
     b = Node(trial, "b", folder + "-b").start(tree, plugins=plugins)
     if trial.release.has_entities:
         plugins += [ledger(trial, tree, "open"), Plugin(tree.example_plugin("primes"))]
+    if trial.release.is_0_4_or_later:
+        plugins.append(Plugin(tree.tally_plugin))
     a = Node(trial, "a", folder + "-a").start(tree, [b], kv="bootstrap = yes", plugins=plugins,
                                               more="[entities]\nlease = 20s" * trial.release.has_entities)
     a.must("kv", "put", "ready", "yes")
@@ -38,12 +40,17 @@ def _metric_names(tree: Tree) -> set[str]:
     return {name.decode() for name in re.findall(rb"hardtack_[a-z0-9_]+", tree.program.read_bytes())}
 
 
-def _compare_metrics(trial: Trial, old: dict[str, set[str]], new: dict[str, set[str]]) -> None:
+def compare_metrics(trial: Trial, old: dict[str, set[str]], new: dict[str, set[str]]) -> None:
+    if not old:
+        raise Failed("the old node shows none of these metrics")
     for name, traits in sorted(old.items()):
         if trial.expect(name in new, f"the metric {name} is gone"):
             for trait in sorted(traits):
                 trial.expect(trait in new[name], f"the metric {name} has lost {trait}")
-    # Some metrics are shown only when there is something to count.  The dashboard and the alerts name them.
+
+
+def _check_watched_metrics(trial: Trial, old: dict[str, set[str]]) -> None:
+    """Some metrics are shown only when there is something to count.  The dashboard and the alerts name them."""
     config = trial.old.root / "config"
     watched = {name for path in (*config.glob("*.json"), *config.glob("alerts*"))
                for name in re.findall(r"hardtack_\w+", path.read_text())}
@@ -62,7 +69,8 @@ def check(trial: Trial) -> None:
         raise Failed("the old node has answered too little")
     with _cluster(trial, trial.new, "new") as node:
         compare(trial, "", routes, questions.routes(node))
-        _compare_metrics(trial, metrics, questions.metrics(node))
+        compare_metrics(trial, metrics, questions.metrics(node))
+        _check_watched_metrics(trial, metrics)
         compare(trial, "", commands, questions.commands(node, trial.new))
     if trial.release.is_first:
         return

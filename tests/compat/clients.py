@@ -46,5 +46,7 @@ def check_grpc(trial: Trial) -> None:
     if not (Path(python).exists() and run(python, "-c", "import grpc, hpack, google.protobuf").ok):
         raise Skipped("it needs python3-grpcio, python3-hpack and python3-protobuf")
     build = mixed_build(trial, "build", python=trial.new)
+    runner, *suite = ["system/run.py", "--suite", "grpc"] if trial.release.is_0_4_or_later else ["grpc/run.py"]
+    more = ["http_2_can_be_preferred"] * trial.release.is_0_4_or_later
     expect_success(trial, "the release's gRPC clients fail",
-                   [python, trial.old.root / "tests/grpc/run.py", "--build", build, *GRPC_SCENARIOS])
+                   [python, trial.old.root / "tests" / runner, *suite, "--build", build, *GRPC_SCENARIOS, *more])

@@ -4,6 +4,7 @@ import shutil
 import signal
 from pathlib import Path
 
+from compiler import generate
 from harness import Skipped, until
 from harness.process import must, run
 from nodes import Node, Plugin
@@ -31,9 +32,19 @@ def _check_calculator(trial: Trial, build: Path) -> None:
     trial.expect("division by zero" in refused.err, "an ht::error does not reach divide.cc", refused.why)
 
 
+def _check_classes(trial: Trial) -> None:
+    """The program uses the templates for kinds and for carried classes, which no example does."""
+    root, out = trial.old.root, trial.folder("classes")
+    generate(trial.new, root, Path("tests/message/classes.proto"), out)
+    compiled = run("c++", "-std=c++17", "-fsyntax-only", *trial.new.includes, f"-I{out}", root / "tests/message/carried_program.cc")
+    trial.expect(compiled.ok, "carried_program.cc does not compile", compiled.why)
+
+
 def check(trial: Trial) -> None:
     if not (shutil.which("cmake") and shutil.which("c++")):
         raise Skipped("it needs cmake and c++")
+    if trial.release.is_0_4_or_later:
+        _check_classes(trial)
     prefix = trial.work / "prefix"
     must("make", "-s", "-o", "installed", "install", f"BUILD={trial.new.build}", f"PREFIX={prefix}", cwd=trial.new.root)
     calculator, targets = _build(trial, "examples/calculator", prefix), _build(trial, "tests/system/cmake", prefix)

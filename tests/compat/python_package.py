@@ -9,13 +9,13 @@ from harness import Failed
 from harness.process import run
 from nodes import Node
 from old_scripts import expect_success, mixed_build
-from releases import HERE, Tree
+from releases import Tree
 from trial import Trial
 
 
 def _ask(tree: Tree, script: str, *args: str) -> Any:
     """Runs a program of this folder on that tree's package, and returns the JSON that it prints."""
-    result = run(sys.executable, HERE / script, *args, env={"PYTHONPATH": str(tree.build / "python"), "PYTHONDONTWRITEBYTECODE": "1"})
+    result = run(*tree.python(script), *args)
     if not result.ok:
         raise Failed(f"{script} {' '.join(args[:1])} fails on {tree.root}: {result.err[-1500:]}")
     return json.loads(result.out)

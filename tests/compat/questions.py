@@ -63,23 +63,63 @@ fields  call ledger/x Plan {"count":1,"after_ms":86400000}
 fields  entities --json
 fields  entities ls ledger --json
 fields  entities where ledger/x --json
-status  disconnect b@localhost"""
+"""
+# The node has an actor "mine" from the first line on.  FILE is the name of a file that does not exist.
+COMMANDS_OF_0_4 = """\
+fields  spawn tally --name mine --json [10]
+output  call mine Next []
+output  call :mine Next []
+status  spawn tally --name mine
+status  spawn nothing
+columns kinds
+output  kinds tally --json
+columns actors --tree
+fields  actors --tree --json
+fields  actors --match mine --json
+status  actors --refused
+fields  inspect mine --wait 1m --json
+status  inspect nobody
+status  tap mine --for 10ms
+fields  stop mine --reason enough --wait 1m --json
+fields  backup FILE --json
+status  backup FILE
+output  entities export ledger/x
+output  entities export ledger --prefix x
+fields  entities export ledger/x --raw
+fields  entities posts ledger/x --json
+columns entities posts ledger/x
+output  entities posts --failing --json
+status  entities unpost ledger/x 99
+output  entities import ledger --json
+output  entities import ledger --replace --json
+fields  entities rewrite ledger --json
+status  entities delete ledger/imported
+output  entities export ledger/imported
+status  entities pause ledger
+status  entities resume ledger
+"""
+LAST_COMMAND = "status  disconnect b@localhost"  # The other commands need that node.
+EXPORT = b'{"id": "imported", "state": {"lines": ["one"]}}\n'
 
 
 def _parsed(text: str) -> Any:
     try:
         return json.loads(text)
     except ValueError:
+        if text.startswith("{") and text.count("\n") > 1:  # Each line is JSON.
+            return [_parsed(line) for line in text.splitlines()]
         return re.sub(r"revision \d+", "revision N", text)
 
 
 def commands(node: Node, program: Tree) -> dict[str, Seen]:
     seen = {}
-    for line in COMMANDS.replace("FAR", node.trial.far("b@localhost")).splitlines():
+    lines = COMMANDS + COMMANDS_OF_0_4 * node.trial.release.is_0_4_or_later + LAST_COMMAND
+    for line in lines.replace("FAR", node.trial.far("b@localhost")).splitlines():
         kept, *args = line.split()
         if not node.trial.release.has_entities and re.search("ledger|entities|primes", line):
             continue
-        result = node.cli(*args, tree=program, stdin=TRANSACTION)
+        result = node.cli(*(str(node.home / "file") if word == "FILE" else word for word in args),
+                          tree=program, stdin=EXPORT if "import" in args else TRANSACTION)
         columns = dict.fromkeys(result.out.partition("\n")[0].split(), 0)
         seen[f"`hardtack {' '.join(args)}`"] = Seen(
             [result.code, _parsed(result.out) if kept == "output" else None],
@@ -119,6 +159,10 @@ def _requests(node: Node) -> dict[str, Seen]:
     ask("/call/hardtack.operator/Clients", {"node": node.full}, bearer)
     for _ in range(2 if node.trial.release.has_entities else 0):
         ask("/call/ledger/web/Add", {"text": "once"}, {"Idempotency-Key": "k"}, exact=True)
+    if node.trial.release.is_0_4_or_later:
+        ask("/call/ledger/web/Add?age_ms=1", {"text": "once"}, {"Idempotency-Key": "k"}, exact=True)
+        ask("/call/hardtack.operator/Posts", {"type": "ledger"}, bearer)
+        ask("/call/hardtack.dashboard/Actors", {"system": True})
     for path in "/healthz", "/readyz", "/metrics", "/dashboard", "/events?group=news", "/nothing":
         ask(path)
     return seen
@@ -169,12 +213,12 @@ def routes(node: Node) -> dict[str, Seen]:
     return _requests(node) | _json_messages(node) | _protobuf_message(node)
 
 
-def metrics(node: Node) -> dict[str, set[str]]:
-    """Maps each name to its type and its labels, with their values where those are fixed words."""
+def metrics(node: Node, prefix: str = "") -> dict[str, set[str]]:
+    """Maps each name with the prefix to its type and its labels, with their values where those are fixed words."""
     text = node.http("GET", "/metrics").value.decode()
     found = {name: {"the type " + kind} for name, kind in re.findall(r"^# TYPE (\w+) (\w+)", text, re.MULTILINE)}
     for name, labels in re.findall(r"^(\w+)(\{.*\})? ", text, re.MULTILINE):
         found.setdefault(name, set()).update(
             f"the label {label}={value}" if label in ("reason", "result", "limit") else "the label " + label
             for label, value in re.findall(r'(\w+)="([^"]*)"', labels))
-    return found
+    return {name: traits for name, traits in found.items() if name.startswith(prefix)}

@@ -4,6 +4,7 @@ import fcntl
 import io
 import os
 import shutil
+import sys
 import tarfile
 from dataclasses import dataclass
 from pathlib import Path
@@ -22,11 +23,14 @@ class Release:
     has_entities: bool = False
     # It has Python, JavaScript, C++, CMake, gRPC and subprocesses.
     has_bindings: bool = False
+    # It has kinds, carried actors, `members`, a store in PostgreSQL, and the commands for backups and for the data of entities.
+    is_0_4_or_later: bool = False
 
 
 # A break is accepted only if this release had it already.  That stays so after later releases.
 BASELINE = Release("b7a53ca", has_entities=True)
-RELEASES = (Release("f02cd00b", has_entities=True, has_bindings=True),  # 0.3.0
+RELEASES = (Release("ce817272", has_entities=True, has_bindings=True, is_0_4_or_later=True),  # 0.4.0
+            Release("f02cd00b", has_entities=True, has_bindings=True),  # 0.3.0
             BASELINE,  # 0.2.0
             Release("d1b0815"),  # 0.1.0
             Release("f5beb42", is_first=True))
@@ -34,7 +38,7 @@ RELEASES = (Release("f02cd00b", has_entities=True, has_bindings=True),  # 0.3.0
 # What the parts need of a release.  A variable that its Makefile lacks is empty.
 NEEDED = """
 compared: $(CLI_BIN) $(LIB_SO) $(GW_SO) $(RAFT_SO) $(ENTITY_SO) $(PG_SO) $(PG_A) $(TEST_A) \\
-    $(filter $(addprefix %/,$(addsuffix _plugin.so,calculator primes entity device gateway)),$(PLUGINS)) \\
+    $(filter $(addprefix %/,$(addsuffix _plugin.so,calculator primes entity device gateway tally door)),$(PLUGINS)) \\
     $(PY_NATIVE) $(PY_FILES) $(SHOP_RELEASES) $(GRPC_PLUGIN) $(JS_PLUGIN) \\
     $(filter %/client %/server %/counter %/cart,$(EX_BINS))
 """
@@ -58,6 +62,15 @@ class Tree:
     def libraries(self) -> dict[str, Path]:
         """The shared libraries, by the name that follows -l."""
         return {path.stem.removeprefix("lib"): path for path in sorted(self.build.glob("libhardtack*.so"))}
+
+    @property
+    def tally_plugin(self) -> Path:
+        """It offers the kind "tally".  With the argument "supervise", it supervises an actor of that kind on any node."""
+        return self.build / "examples/demo/tally_plugin.so"
+
+    def python(self, script: str) -> list[str | Path]:
+        """The command that runs a program of this folder on the tree's Python package."""
+        return ["env", f"PYTHONPATH={self.build}/python", "PYTHONDONTWRITEBYTECODE=1", sys.executable, HERE / script]
 
     def example_plugin(self, name: str) -> Path:
         return self.build / f"examples/{name}/{name}_plugin.so"
