@@ -42,12 +42,13 @@ def fill(node: Node, prefix: str) -> Any:
     return lease
 
 
-def dump(node: Node) -> Keys:
-    """All keys below user/.  Of the time that a key has left, only whether it has one."""
+def dump(node: Node, stale: bool = False) -> Keys:
+    """All keys below user/.  Of the time that a key has left, only whether it has one.  With `stale`, from the node's own copy."""
     found: Keys = {}
     page = {"more": True, "next": ""}
     while page["more"]:
-        page = reply = node.call("hardtack.kv/Range", {"prefix": "user/", "after": page["next"], "limit": 1000})
+        request = {"prefix": "user/", "after": page["next"], "limit": 1000}
+        page = reply = node.call("hardtack.kv/Range", request | ({"stale": True} if stale else {}))
         found.update({pair["key"]: {**pair, "ttl_ms": int(pair["ttl_ms"]) > 0} for pair in reply["kvs"]})
     return found
 

@@ -57,7 +57,7 @@ def _check_backup(trial: Trial, keys: Keys) -> None:
         node.stop(signal.SIGKILL)
 
 
-def _check_lease_and_request(trial: Trial, node: Node, prefix: str, lease: Any, keys: Keys) -> None:
+def check_lease_and_request(trial: Trial, node: Node, prefix: str, lease: Any, keys: Keys) -> None:
     key = f"user/{prefix}/leased"
     info = node.call("hardtack.kv/LeaseInfo", {"lease": lease, "want_keys": True})
     trial.expect(info["keys"] == [key] and int(info["ttl_ms"]) == HOURS_2_MS and
@@ -97,12 +97,12 @@ def check_store(trial: Trial) -> None:
     trial.expect(a.http("POST", "/call/secret/Add", {}, {"Authorization": "Bearer " + trial.token}).status == 404,
                  "the gateway refuses the old token")
     for prefix, lease in leases.items():
-        _check_lease_and_request(trial, a, prefix, lease, keys)
+        check_lease_and_request(trial, a, prefix, lease, keys)
     trial.expect(int(a.call("hardtack.kv/Put", {"key": "new", "text": ""})["revision"]) > revision,
                  "the revision has gone back")
 
 
-def _start_postgres(trial: Trial) -> str:
+def start_postgres(trial: Trial) -> str:
     """Returns the connection string of a server that ends with the trial."""
     script = start([ROOT / "tests/storage/postgres"], stdin=subprocess.PIPE, stdout=subprocess.PIPE)
     trial.cleanup.callback(end, script)
@@ -157,7 +157,7 @@ def _check_type(trial: Trial, node: Node, kind: str, states: dict[str, Any], pos
 
 def check_entities(trial: Trial) -> None:
     """The type `ledger` is kept in the store, and `row` in PostgreSQL."""
-    database = _start_postgres(trial)
+    database = start_postgres(trial)
     a, b, c = nodes = [Node(trial, name) for name in "abc"]
     _start(trial, trial.old, nodes, ledger_args="closed " + database)
     stored = {kind: (_fill_entities(b, kind), _listed_posts(a, kind)) for kind in ("ledger", "row")}

@@ -2,6 +2,7 @@
 """Nodes of any version on the loopback interface."""
 import http.client
 import json
+import shlex
 import signal
 import subprocess
 from collections.abc import Mapping, Sequence
@@ -29,7 +30,7 @@ redial_max = 500ms
 drain = 20s
 [listen main]
 address = 127.0.0.1
-port = any
+port = {port}
 [gateway]
 address = 127.0.0.1
 port = any
@@ -58,11 +59,13 @@ class Node:
     process: subprocess.Popen[bytes]
     tree: Tree
 
-    def __init__(self, trial: Trial, name: str, folder: str = "") -> None:
+    def __init__(self, trial: Trial, name: str, folder: str = "", port: int = 0) -> None:
+        """A node with a reserved port can be dialled before it is ready."""
         self.trial, self.name, self.full = trial, name, name + "@localhost"
         self.home = trial.folder(folder or name)
         self.store, self.log, self.socket = self.home / "kv", self.home / "log", self.home / "socket"
-        self.port = self.web_port = 0  # 0 while it does not run
+        self.reserved_port = port
+        self.port, self.web_port = port, 0  # A port that is not reserved is 0 while the node does not run.
 
     @property
     def address(self) -> str:
@@ -73,11 +76,12 @@ class Node:
         """The node dials those peers that run.  With kv, even an empty one, it is a member of a store."""
         trial, self.tree = self.trial, tree
         text = CONFIG.format(name=self.name, socket=self.socket, cookie=trial.cookie, security=security,
-                             token_key=trial.token_key, entities=", ledger/*, row/*" * trial.release.has_entities,
+                             port=self.reserved_port or "any", token_key=trial.token_key,
+                             entities=", ledger/*, row/*, order/*" * trial.release.has_entities,
                              clients="allow" if trial.release.is_first and tree == trial.old else "clients")
         if kv is not None:
             text += f"[kv]\ndirectory = {self.store}\nelection = 2s\nsegment_bytes = 1MiB\n{kv}\n"
-        text += "".join(f"[peer {peer.name}]\naddress = {peer.address}\n" for peer in peers if peer.port)
+        text += "".join(f"[peer {peer.name}]\naddress = {peer.address}\n" for peer in peers if peer.port and peer is not self)
         for number, (path, args) in enumerate(plugins):
             text += f"[plugin p{number}]\npath = {path}\n" + (f"args = {args}\n" if args else "")
         self._launch(write_private(self.home / "conf", text + more + "\n"))
@@ -92,13 +96,20 @@ class Node:
             raise Failed(f"{self.name} does not start: {self.said().strip()[-500:]}")
         _, self.port, self.web_port = found
 
+    def install(self, *command: str | Path) -> str:
+        """Makes the command the program of the subprocess "app", from its next start or upgrade on.  Returns its section."""
+        script = self.home / "next"
+        script.write_text(f"#!/bin/sh\nexec {shlex.join(map(str, command))}\n")
+        script.chmod(0o755)
+        return f"[subprocess app]\nprogram = {script.replace(self.home / 'app')}\nprobation = off\n"
+
     def said(self) -> str:
         return self.log.read_text(errors="replace")
 
     def stop(self, how: int = signal.SIGTERM) -> None:
         self.process.send_signal(how)
         self.process.wait(2 * LIMIT_S)
-        self.port = self.web_port = 0
+        self.port, self.web_port = self.reserved_port, 0
 
     def cli(self, *args: str, tree: Tree | None = None, stdin: bytes = b"") -> Result:
         """Runs a command of its own program, or of that tree's, against the node."""

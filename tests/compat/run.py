@@ -17,17 +17,20 @@ from typing import NamedTuple
 
 sys.path.insert(1, str(Path(__file__).resolve().parent.parent))
 import accepted
+import actors
 import answers
 import clients
 import cpp
 import data
 import headers
 import mixed
+import orders
 import planted
 import protos
 import python_package
 import refusal
 import settings
+import stores
 import subprocesses
 import symbols
 from harness import ROOT, Failed, Skipped
@@ -53,6 +56,10 @@ PARTS = (Part("entities", data.check_entities, lambda release: release.has_entit
              ("subprocesses", subprocesses.check), ("python", python_package.check_programs),
              ("states", python_package.check_states), ("javascript", clients.check_javascript),
              ("cpp", cpp.check), ("grpc", clients.check_grpc))),
+         *(Part(name, check, lambda release: release.is_0_4_or_later) for name, check in (
+             ("members", stores.check_members), ("postgres", stores.check_postgres), ("backups", stores.check_backups),
+             ("forms", orders.check_forms), ("exports", orders.check_exports), ("copies", orders.check_copies),
+             ("kinds", actors.check_kinds), ("carried", actors.check_carried))),
          Part("answers", answers.check),
          Part("store", data.check_store),
          Part("examples", examples.check),

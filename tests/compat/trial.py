@@ -8,6 +8,7 @@ from functools import cached_property
 from pathlib import Path
 from typing import Any
 
+from harness import Scene
 from harness.process import Command, end, must, start
 from releases import Release, Tree
 
@@ -33,6 +34,10 @@ class Trial:
     def folder(self, name: str) -> Path:
         (self.work / name).mkdir(mode=0o700, parents=True)
         return self.work / name
+
+    def reserve_port(self) -> int:
+        """Returns a port on which a server can listen, and which nobody else gets until the end of the trial."""
+        return self.cleanup.enter_context(Scene(self.new.build)).reserve_port()
 
     def spawn(self, command: Command, log: Path, env: Mapping[str, str] | None = None,
               **options: Any) -> subprocess.Popen[bytes]:
