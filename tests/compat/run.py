@@ -34,6 +34,7 @@ import stores
 import subprocesses
 import symbols
 from harness import ROOT, Failed, Skipped
+from harness.node import copy_files
 from harness.process import interrupt
 from releases import BASELINE, RELEASES, Release, Tree, build
 from trial import Trial
@@ -75,22 +76,30 @@ PARTS = (Part("entities", data.check_entities, lambda release: release.has_entit
          Part("planted", planted.check, lambda release: release == BASELINE))
 
 
-def try_part(part: Part, release: Release, old: Tree, new: Tree) -> Trial:
-    # The directory is in /tmp because the path of a Unix socket must be short.
-    with tempfile.TemporaryDirectory(prefix="ht-compat-", dir="/tmp") as work:
-        trial = Trial(release, old, new, Path(work))
-        with trial.cleanup:
-            try:
-                part.check(trial)
-            except Skipped:
-                raise
-            except Exception as error:  # an answer of another form ends here too
-                logs = "".join(f"\n---- {log}\n{log.read_text(errors='replace')[-1500:]}" for log in trial.work.glob("**/log"))
-                raise Failed((str(error) if isinstance(error, Failed) else traceback.format_exc()) + logs) from error
+def try_part(part: Part, release: Release, old: Tree, new: Tree, work: Path) -> Trial:
+    work.mkdir(mode=0o700)
+    trial = Trial(release, old, new, work)
+    with trial.cleanup:
+        try:
+            part.check(trial)
+        except Skipped:
+            raise
+        except Exception as error:  # an answer of another form ends here too
+            logs = "".join(f"\n---- {log}\n{log.read_text(errors='replace')[-1500:]}" for log in trial.work.glob("**/log"))
+            raise Failed((str(error) if isinstance(error, Failed) else traceback.format_exc()) + logs) from error
     return trial
 
 
-def judge_part(part: Part, release: Release, builds: dict[Release, Future[Tree]], new: Tree) -> str:
+def judge_in_folder(part: Part, release: Release, builds: dict[Release, Future[Tree]], new: Tree) -> str:
+    # The directory is in /tmp because the path of a Unix socket must be short.
+    with tempfile.TemporaryDirectory(prefix="htc-", dir="/tmp") as work:
+        result = judge_part(part, release, builds, new, Path(work))
+        if result == "failed" and "HT_KEEP" in os.environ:  # pytest names a folder for the files of a failure.
+            copy_files(Path(work), Path(os.environ["HT_KEEP"], f"{release.commit}-{part.name}"))
+    return result
+
+
+def judge_part(part: Part, release: Release, builds: dict[Release, Future[Tree]], new: Tree, work: Path) -> str:
     """Prints the result of one part, and returns "passed", "failed" or "skipped"."""
     label = f"{release.commit} {part.name}"
     try:
@@ -98,9 +107,9 @@ def judge_part(part: Part, release: Release, builds: dict[Release, Future[Tree]]
         listed = accepted.read(release)
         if unknown := set(listed) - {each.name for each in PARTS if each.applies(release)}:
             raise Failed(f"the accepted list names parts that are not tried: {sorted(unknown)}")
-        trial = try_part(part, release, old, new)
+        trial = try_part(part, release, old, new, work / "new")
         failures = accepted.judge(trial.breaks, listed.get(part.name, []),
-                                  lambda: try_part(part, release, old, builds[BASELINE].result()).breaks)
+                                  lambda: try_part(part, release, old, builds[BASELINE].result(), work / "old").breaks)
     except Skipped as reason:
         print(f"skip {label}: {reason}\n", end="", flush=True)
         return "skipped"
@@ -141,7 +150,7 @@ def main() -> int:
     with ThreadPoolExecutor(1) as builder, ThreadPoolExecutor(AT_ONCE) as pool:
         builds = {release: builder.submit(build, release, given.cache.resolve())
                   for release in dict.fromkeys([*(release for _, release in chosen), BASELINE])}
-        results = Counter(pool.map(lambda job: judge_part(job[0], job[1], builds, new), chosen))
+        results = Counter(pool.map(lambda job: judge_in_folder(job[0], job[1], builds, new), chosen))
     skipped = f", {results['skipped']} skipped" if results["skipped"] else ""
     print(f"{results['passed']} passed, {results['failed']} failed{skipped}")
     return 1 if results["failed"] else 0

@@ -37,6 +37,15 @@ def await_ready(launch: Callable[[int], object]) -> tuple[str, int, int] | None:
     return (found[1], int(found[2]), int(found[3] or 0)) if found else None
 
 
+def copy_files(folder: Path, to: Path) -> None:
+    """Copies a failed test's folder without its sockets and pipes.  A file may vanish meanwhile, if its processes still run."""
+    def special(directory: str, names: list[str]) -> list[str]:
+        return [name for name in names if (path := Path(directory, name)).is_socket() or path.is_fifo()]
+
+    with contextlib.suppress(OSError):
+        shutil.copytree(folder, to, symlinks=True, ignore=special)
+
+
 class Scene:
     """A private directory, and the processes that were started in it.  They all end with the scene."""
 

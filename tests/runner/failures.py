@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """Keeps the files of a failed test in build/failed, and says how to repeat it."""
-import contextlib
 import os
 import re
 import shlex
@@ -11,6 +10,7 @@ from pathlib import Path
 
 import pytest
 from harness import ROOT
+from harness.node import copy_files
 
 from .build import USUAL, build, build_name
 from .choose import plain_id
@@ -25,12 +25,7 @@ def kept_folder(item: pytest.Item) -> Path:
 
 
 def keep(item: pytest.Item, folder: Path) -> None:
-    """Copies a folder without its sockets and pipes.  A file may vanish meanwhile, since the test's processes still run."""
-    def special(directory: str, names: list[str]) -> list[str]:
-        return [name for name in names if (path := Path(directory, name)).is_socket() or path.is_fifo()]
-
-    with contextlib.suppress(OSError):
-        shutil.copytree(folder, kept_folder(item) / folder.name, symlinks=True, ignore=special)
+    copy_files(folder, kept_folder(item) / folder.name)
 
 
 def repeating_command(nodeid: str) -> str:
