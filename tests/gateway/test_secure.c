@@ -121,15 +121,17 @@ TEST(test_old_tls_is_refused)
     secure_close(&s);
 }
 
+/* The gateway closes the connection, and sends at most a TLS alert before. */
 TEST(test_who_speaks_plainly_is_refused)
 {
+    enum { ALERT = 0x15, ALERT_BYTES = 7 };
+    char answer[256];
     struct web w;
 
     web_open(&w, gate.port);
     web_say(&w, "GET /healthz HTTP/1.1\r\nHost: localhost\r\n\r\n");
-    while (recv(w.fd, (char[64]){0}, 64, 0) > 0) {
-        /* an alert, perhaps */
-    }
+    assert_int_equal(web_answer(&w, answer, sizeof(answer)), 0);
+    CHECK(w.len == 0 || (w.len == ALERT_BYTES && w.buf[0] == ALERT));
     web_close(&w);
 }
 
