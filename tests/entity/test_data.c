@@ -347,6 +347,43 @@ TEST(test_a_pause_outlasts_a_host_that_is_cut_off)
     CHECK(hti_bytes_equal(record_of("a"), before));
 }
 
+/* The storage accepts no new token at first, so an earlier write could still
+ * take effect in every shard. */
+TEST(test_a_pause_waits_until_the_storage_has_the_new_tokens)
+{
+    prepare(1);
+    world.type.storage = &way_storage;
+    world_start();
+    CHECK_OK(CALL(0, DEED(.entry = 1), A));
+    world_run(5000);
+    world.nodes[0].no_storage_ms = sim_now(world.sim) + 2000;
+    CHECK(set_pause(PAUSING(PAUSE))->paused);
+    for (unsigned i = 0; i < 10; i++) {
+        world_run(100);
+        assert_int_equal(set_pause(PAUSING(ASK))->unsettled, world.type.shards);
+    }
+    (void)pause_type();
+}
+
+/* A call runs in every shard.  A host closes only some shards at a time, so the
+ * others are still open with their old tokens. */
+TEST(test_a_pause_waits_for_shards_that_are_still_open)
+{
+    static char names[100][16];
+
+    start(1);
+    world_run(5000);
+    for (unsigned i = 0; i < 100; i++) {
+        (void)snprintf(names[i], sizeof(names[i]), "diary/%02u", i);
+        (void)BEGIN(0, DEED(.entry = 1, .wait_ms = 1000), names[i]);
+    }
+    world_run(100);
+    CHECK(set_pause(PAUSING(PAUSE))->paused);
+    world_run(100);
+    assert_int_equal(set_pause(PAUSING(ASK))->unsettled, world.type.shards);
+    (void)pause_type();
+}
+
 /* ---- moving -------------------------------------------------------------- */
 
 #define ACCOUNTS 24

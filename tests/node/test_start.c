@@ -324,6 +324,35 @@ TEST(test_unix_path)
     log_fini(&log_);
 }
 
+/* The first node's socket is removed while it runs, and a second node takes the
+ * path.  The end of the first must not cut the second off. */
+TEST(test_a_node_removes_only_its_own_socket)
+{
+    char *dir = temp_dir();
+    char *path = temp_path(dir, "socket");
+    char address[256];
+    ht_listener_config l = {.address = address};
+    ht_config c = good();
+    ht_node *first, *second;
+    bool is_kept;
+
+    snprintf(address, sizeof(address), "unix:%s", path);
+    c.port = 0;
+    c.listeners = &l;
+    c.listeners_count = 1;
+    first = node_start(&c);
+    CHECK(unlink(path) == 0);
+    second = node_start(&c);
+    ht_node_free(first);
+    is_kept = access(path, F_OK) == 0;
+    ht_node_free(second);
+    CHECK(rmdir(dir) == 0);
+    CHECK(is_kept);
+    free(path);
+    free(dir);
+    log_fini(&log_);
+}
+
 /* What a newer program has set there is no member that we know. */
 TEST(test_a_newer_config)
 {

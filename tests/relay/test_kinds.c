@@ -3,8 +3,10 @@
  * spawns, and the place of b offers the kind, wherever the two are. */
 #include <hardtack/layer.h>
 
+#include "actor/lifecycle/birth.h"
 #include "actor/state/state.h"
 #include "actor/supervise/kind_wire.h"
+#include "base/data/bytes.h"
 #include "tests/relay/places.h"
 
 /* What the children of all places have done. */
@@ -12,6 +14,7 @@ static struct {
     unsigned started, living;
     ht_node *node; /* of the latest */
     ht_ref ref, spawner;
+    uint64_t deputy; /* the pid of its spawner, if a supervisor has it */
     char ends[256];
 } children;
 
@@ -42,6 +45,7 @@ static ht_err child_init(ht_actor *self, void *arg)
     children.node = ht_actor_node(self);
     children.ref = ht_self(self);
     children.spawner = ht_spawner(self);
+    children.deputy = self->birth->spawner.pid;
     ht_trap_exit(self, is(self, "trap"));
     if (is(self, "hold")) {
         return ht_hold(self, true);
@@ -352,6 +356,32 @@ TEST_WITH(test_malformed_messages_are_refused, two_nodes, stop_scene)
     assert_int_equal(children.started, 0);
 }
 
+/* Begins a spawn by hand, so that the spawner's own checks are left out. */
+static void begin_named(const char *method, const char *name)
+{
+    const struct hti_spawn_request request = {
+        .step = HTI_SPAWN_BEGIN, .token = 1, .name = {name, strlen(name)}};
+    ht_ref kind = ht_find(a.node, HTI_KIND_PREFIX "worker");
+    uint8_t bytes[HTI_SPAWN_HEAD_BYTES + 32];
+    size_t len = hti_spawn_request_write(bytes, &request);
+
+    a.log[0] = '\0';
+    AS(&a, CHECK_OK(ht_call_async(self, kind, method, bytes, len, 1000,
+                                  note_reply, NULL, NULL)));
+    settle();
+}
+
+/* A rule with method=Spawn must not let its peer take a name. */
+TEST_WITH(test_only_spawn_named_names_a_child, two_nodes, stop_scene)
+{
+    offer(0);
+    begin_named(HTI_KIND_SPAWN, "seven");
+    assert_non_null(strstr(a.log, "HT_EARGS("));
+    assert_int_equal(children.started, 0);
+    begin_named(HTI_KIND_SPAWN_NAMED, "seven");
+    assert_int_equal(children.started, 1);
+}
+
 TEST_WITH(test_invalid_kinds_are_refused, two_nodes, stop_scene)
 {
     ht_kind_spec spec = {.name = "a/b", .actor.behavior = &child};
@@ -407,6 +437,24 @@ EVERYWHERE(a_supervised_child_restarts_and_ends_with_its_supervisor)
     CHECK_OK(ht_stop(a.node, supervisor, NULL));
     settle();
     assert_string_equal(children.ends, "one:failed two:shutdown one:shutdown ");
+}
+
+/* Otherwise any sender could make the supervisor stop an actor of its choice,
+ * in place of the child. */
+TEST_WITH(test_only_the_child_names_its_successor, two_nodes, stop_scene)
+{
+    uint8_t pid[8];
+    ht_ref before;
+
+    offer(0);
+    supervise((ht_supervisor_spec){0}, HT_PERMANENT, "one", NULL);
+    before = first_child();
+    hti_put_be(pid, witness_at(&b, REMOTE, NULL).pid, sizeof(pid));
+    AS(&b, CHECK_OK(ht_cast(b.node,
+                            (ht_ref){ref_for(b.node, &a).node, children.deputy},
+                            "Carried", pid, sizeof(pid))));
+    settle();
+    CHECK(ht_ref_equal(first_child(), before));
 }
 
 EVERYWHERE(a_supervisor_waits_for_a_node_that_offers_the_kind)

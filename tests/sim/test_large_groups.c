@@ -255,6 +255,22 @@ TEST(test_casts_name_their_targets_when_all_lists_are_in_use)
     }
 }
 
+/* The number comes from the peer, and is an index into an array. */
+TEST(test_a_list_with_too_high_a_number_is_refused)
+{
+    Hardtack__Wire__List list = HARDTACK__WIRE__LIST__INIT;
+    uint8_t pid[HTI_PID_BYTES] = {1};
+
+    begin(1, 1, 0);
+    list.pids = (ProtobufCBinaryData){sizeof(pid), pid};
+    list.number = HTI_LISTS_MAX - 1;
+    CHECK_OK(hti_lists_keep(link_of(1), &list));
+    list.number = HTI_LISTS_MAX;
+    CHECK_ERR(hti_lists_keep(link_of(1), &list), HT_EPROTO);
+    list.number = UINT32_MAX;
+    CHECK_ERR(hti_lists_keep(link_of(1), &list), HT_EPROTO);
+}
+
 /* ---- order -------------------------------------------------------------- */
 
 static ht_err release(ht_actor *self, void *letter)

@@ -4,6 +4,7 @@
 #include <hardtack/node.h>
 #include <stdio.h>
 
+#include "sim/cluster.h"
 #include "tests/lib/check.h"
 #include "tests/sim/sim_table.h"
 #include "tests/sim/store_calls.h"
@@ -275,6 +276,34 @@ static void a_node_on_a_copy_yields(ht_sim *sim)
 TEST(test_a_copy_of_the_store)
 {
     run(a_node_on_a_copy_yields);
+}
+
+/* Node 2 yields to the older store of the other nodes until its rules restrict
+ * them.  They may still announce their members, but their claims do not count,
+ * because such a node could stop any store with a false claim. */
+static void restricted_nodes_are_no_rivals(ht_sim *sim)
+{
+    static const struct hti_rule rule = {
+        .peer = "*@sim", .target = "join group:* scope=hardtack.kv"};
+    struct hti_policy *policy;
+    char why[200];
+
+    ht_sim_kill(sim, 2);
+    sim_table_misdirect(2);
+    sim->sim.mode = HTI_MODE_TLS; /* Rules apply to nodes with certificates. */
+    HT_SIM_OK(sim, ht_sim_start(sim, 2));
+    ht_sim_run(sim, 1000);
+    HT_SIM_CHECK(sim, !is_ready(sim, 2));
+    CHECK_OK(hti_policy_new(&rule, 1, &policy, why, sizeof(why)));
+    hti_rt_set_policy(ht_sim_node(sim, 2), policy);
+    ht_sim_run(sim, 20000);
+    HT_SIM_CHECK(sim, sim_ready_links(sim_node_at(sim, 2)) == CLIENT);
+    HT_SIM_CHECK(sim, is_ready(sim, 2));
+}
+
+TEST(test_an_untrusted_node_cannot_make_a_store_withdraw)
+{
+    run(restricted_nodes_are_no_rivals);
 }
 
 CHECK_MAIN(NULL, NULL)
