@@ -161,6 +161,47 @@ TEST(test_most_links_are_silent)
     pipe_free(w);
 }
 
+/* Works as start(), but c has only a role's cookie, and so dials the others. */
+static void start_with_a_role(void)
+{
+    static const char cookie[] = "the cookie of the role";
+
+    w = pipe_new(1);
+    a = pipe_start(w, "a", &(struct pipe_opts){.role_cookie = cookie});
+    b = pipe_start(w, "b", &(struct pipe_opts){.role_cookie = cookie});
+    c = pipe_start(w, "c", &(struct pipe_opts){.cookie = cookie});
+    pa = (struct probe){0};
+    CHECK_OK(probe_spawn(a, "pa", false, &pa));
+    CHECK_OK(probe_watch_nodes(a, &pa));
+    CHECK_OK(pipe_connect(a, "b:1", NULL, false, NULL, NULL));
+    CHECK_OK(pipe_connect(c, "a:1", NULL, false, NULL, NULL));
+    CHECK_OK(pipe_connect(c, "b:1", NULL, false, NULL, NULL));
+    pipe_run(w, 3000);
+    assert_int_equal(pipe_connections(w), 3);
+    pipe_set_listening(a, false);
+    pipe_set_listening(b, false);
+}
+
+/* Otherwise a role could delay the news that a member is down. */
+TEST(test_a_role_is_no_witness)
+{
+    start_with_a_role();
+    silence(a, b, true);
+    goes_down_between(3900, 5000);
+    CHECK(!says("c@test"));
+    pipe_free(w);
+}
+
+TEST(test_the_silence_of_a_role_does_not_count)
+{
+    start_with_a_role();
+    silence(a, b, true);
+    silence(a, c, true);
+    pipe_run(w, 5000);
+    CHECK(says("this node is well") && !says("most links"));
+    pipe_free(w);
+}
+
 TEST(test_after_a_standstill)
 {
     start(0);

@@ -211,6 +211,24 @@ TEST(test_a_late_proof_takes_no_pinned_name)
     pipe_free(w);
 }
 
+/* The name of a hidden node is not pinned, but it is taken while that node is
+ * connected.  The ractor node is refused before it gets a challenge. */
+TEST(test_a_ractor_node_does_not_get_the_name_of_a_client)
+{
+    struct pipe_node *client;
+    bool closed;
+
+    w = pipe_new(20);
+    a = pipe_start(w, "a", &any);
+    client = pipe_start(w, "b", &(struct pipe_opts){.hidden = true});
+    CHECK_OK(pipe_connect(client, "a:1", NULL, false, NULL, NULL));
+    pipe_settle(w);
+    drain(begin("b@test", "rust:9", 1), &closed);
+    CHECK(closed);
+    assert_string_equal(see(a, "b@test").auth, "hardtack");
+    pipe_free(w);
+}
+
 TEST(test_the_real_node_takes_its_name_back)
 {
     struct pipe_end *end;

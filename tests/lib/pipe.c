@@ -200,11 +200,17 @@ static void node_keys(struct pipe_node *n)
     ht_bytes cookie = hti_bytes_of(n->opts.cookie != NULL
                                        ? n->opts.cookie
                                        : "0123456789abcdef0123456789abcdef");
+    const char *role = n->opts.role_cookie;
+    const ht_bytes cookies[] = {cookie, hti_bytes_of(role != NULL ? role : "")};
     ht_bytes ractor = hti_bytes_of(
         n->opts.ractor_cookie != NULL ? n->opts.ractor_cookie : "");
 
-    must(hti_keyring_new(&cookie, 1, &ractor, ractor.len > 0 ? 1 : 0, "test",
-                         HTI_KDF_FAST, &n->keys));
+    must(hti_keyring_new(cookies, role != NULL ? 2 : 1, &ractor,
+                         ractor.len > 0 ? 1 : 0, "test", HTI_KDF_FAST,
+                         &n->keys));
+    if (role != NULL) {
+        hti_keyring_set_role(n->keys, 1, "edge");
+    }
     if (n->opts.erlang_cookie != NULL) {
         cookie = hti_bytes_of(n->opts.erlang_cookie);
         must(hti_keyring_set_erlang(n->keys, &cookie, 1));

@@ -19,6 +19,7 @@ struct pipe_end;
 /* All fields may be 0. */
 struct pipe_opts {
     const char *cookie;
+    const char *role_cookie; /* Whoever dials with it has the role "edge". */
     const char *ractor_cookie;
     const char *erlang_cookie;
     const char *address; /* NULL: "<name>:1" */
