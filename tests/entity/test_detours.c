@@ -123,6 +123,26 @@ TEST(test_a_late_copy_from_an_earlier_way_is_not_done)
     ht_args_fini(&args);
 }
 
+TEST(test_a_request_that_no_front_sends_is_refused)
+{
+    Request request = HARDTACK__HUB__REQUEST__INIT;
+
+    start(2);
+    request.name = TEXT(A);
+    CHECK_ERR(
+        CALL(0, &request, HT_ENTITIES, .method = HTE_REQUEST, .via = "n1@sim"),
+        HT_EDENIED);
+    request.front = world.nodes[1].manager->id;
+    CHECK_ERR(
+        CALL(0, &request, HT_ENTITIES, .method = HTE_REQUEST, .via = "n1@sim"),
+        HT_EDENIED);
+    request.front = world.nodes[0].manager->id;
+    request.kind = KIND(UNPOST) + 1;
+    CHECK_ERR(
+        CALL(0, &request, HT_ENTITIES, .method = HTE_REQUEST, .via = "n1@sim"),
+        HT_EDENIED);
+}
+
 /* As a host of release 0.2.0, which would do such a copy again. */
 TEST(test_a_host_that_knows_no_detours_gets_none)
 {

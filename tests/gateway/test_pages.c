@@ -1,9 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Web pages: given by a program, or files of a directory. */
+#include <hardtack/service.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "proto/admin/admin.pb-c.h"
 #include "tests/gateway/web.h"
 
 #define HTML "text/html; charset=utf-8"
@@ -215,6 +217,35 @@ TEST(test_no_directory)
     config.pages = "/proc/self/exe";
     assert_int_equal(ht_gateway_start(gate.node, &config, &other), HT_ENOENT);
     assert_non_null(strstr(ht_gateway_start_error(), "not a directory"));
+}
+
+/* The rule allows all methods of the actor, but one is not for clients. */
+TEST(test_openapi_lists_no_reserved_method)
+{
+    static const char *const target = "shop";
+    static const unsigned by_name[] = {0, 1};
+    static ProtobufCMethodDescriptor methods[2];
+    static ProtobufCServiceDescriptor descriptor;
+    static ProtobufCService service = {.descriptor = &descriptor};
+    static const ht_behavior behavior = {.handle = ht_serve,
+                                         .service = &service};
+
+    descriptor = hardtack__admin__admin__descriptor;
+    methods[0] = methods[1] = descriptor.methods[0];
+    methods[0].name = "Buy";
+    methods[1].name = "HtClose";
+    descriptor.methods = methods;
+    descriptor.n_methods = 2;
+    descriptor.method_indices_by_name = by_name;
+    CHECK_OK(ht_spawn(gate.node,
+                      &(ht_actor_spec){.name = target, .behavior = &behavior},
+                      NULL));
+    CHECK_OK(ht_gateway_set_rules(
+        gate.gateway, &(ht_gateway_config){.public_targets = &target,
+                                           .public_targets_count = 1}));
+    assert_int_equal(ask("GET /openapi.json" END), 200);
+    assert_non_null(strstr(answer, "/call/shop/Buy"));
+    assert_null(strstr(answer, "HtClose"));
 }
 
 CHECK_MAIN(setup, teardown)

@@ -7,6 +7,7 @@
 #include <hardtack/token.h>
 
 #include "addons/gateway/gateway.pb-c.h"
+#include "addons/gateway/token/key_source.h"
 #include "addons/gateway/token/token_keys.h"
 #include "tests/lib/check.h"
 
@@ -334,6 +335,26 @@ TEST(test_a_key_file_is_ours_alone)
     CHECK_ERR(ht_token_keys_load("/tmp", &keys, error, sizeof(error)),
               HT_EACCES);
     assert_null(keys);
+}
+
+static bool discovers(const char *issuer, const char *keys)
+{
+    const ht_gateway_issuer settings = {.url = issuer};
+    struct gw_key_source source = {.settings = &settings};
+    char text[200];
+    int len = snprintf(text, sizeof(text),
+                       "{\"issuer\":\"%s\",\"jwks_uri\":\"%s\"}", issuer, keys);
+
+    return gw_key_source_discover(&source, (ht_bytes){text, (size_t)len});
+}
+
+/* Whoever can change an issuer's keys on their way can log in as anybody. */
+TEST(test_an_issuer_cannot_have_its_keys_fetched_without_https)
+{
+    CHECK(discovers("https://a.example", "https://b.example/keys"));
+    CHECK(discovers("http://a.example", "http://a.example/keys"));
+    CHECK(!discovers("https://a.example", "http://a.example/keys"));
+    CHECK(!discovers("http://a.example", "http://b.example/keys"));
 }
 
 CHECK_MAIN(NULL, NULL)

@@ -448,4 +448,24 @@ TEST(test_compression_that_was_not_agreed)
     web_close(&w);
 }
 
+/* The store would go on sending changes.  The actor "echo" stands in for it. */
+TEST(test_a_watch_of_the_store_ends_with_its_right)
+{
+    static const char *const targets[] = {"hardtack.kv"};
+    ht_gateway_config rules = {.public_targets = targets,
+                               .public_targets_count = 1};
+    struct web w;
+
+    CHECK_OK(ht_register(gate.node, targets[0], ht_whereis(gate.node, "echo")));
+    CHECK_OK(ht_gateway_set_rules(gate.gateway, &rules));
+    web_socket(&w, gate.port);
+    web_text(&w, "{\"to\":\"hardtack.kv\",\"method\":\"Watch\",\"payload\":"
+                 "\"hi\",\"msg_id\":\"1\"}");
+    web_expect(&w, "\"reply\"");
+    rules.public_targets_count = 0;
+    CHECK_OK(ht_gateway_set_rules(gate.gateway, &rules));
+    web_expect_close(&w, 1008);
+    web_close(&w);
+}
+
 CHECK_MAIN(setup, teardown)

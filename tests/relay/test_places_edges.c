@@ -383,6 +383,45 @@ EVERYWHERE(only_its_own_node_stops_a_system_actor)
                      (place_a == REMOTE) != (place_b == REMOTE));
 }
 
+static ht_err ask_rights(ht_actor *self, const ht_msg *msg, ht_call call)
+{
+    const char *word = ht_may_administer(self, call, "test") ? "yes" : "no";
+
+    (void)msg;
+    return ht_reply_ok(self, call, word, strlen(word));
+}
+
+/* A node with a certificate is no administrator, unless a rule says so. */
+EVERYWHERE(a_certified_node_may_not_administer)
+{
+    static const ht_behavior behavior = {.handle = ask_rights};
+
+    pipe_set_certificates(scene.world);
+    pipe_cut(scene.parent, scene.remote);
+    settle();
+    CHECK_OK(pipe_connect(scene.remote, "a:1", NULL, true, NULL, NULL));
+    settle();
+    CHECK_OK(ht_spawn(
+        b.node, &(ht_actor_spec){.name = "desk", .behavior = &behavior}, NULL));
+    settle();
+    (void)call(&a, ht_find(a.node, "desk"), "Ask", 1000);
+    settle();
+    SAW(&a, (place_a == REMOTE) == (place_b == REMOTE) ? "HT_OK(yes) "
+                                                       : "HT_OK(no) ");
+}
+
+TEST(test_a_subprocess_gives_no_system_name_to_an_actor_of_another_process)
+{
+    ht_ref ref;
+
+    scene_start(1);
+    (void)witness_at(&a, PARENT, NULL);
+    ref = ref_for(node_at(SHOP), &a);
+    CHECK_OK(ht_register(node_at(SHOP), "plain", ref));
+    CHECK_ERR(ht_register(node_at(SHOP), "hardtack.kv", ref), HT_EINVAL);
+    scene_stop();
+}
+
 EVERYWHERE(a_group_is_joined_once_and_left_in_its_scope)
 {
     AS(&a, CHECK_OK(ht_group_monitor(self, "house", "room")));
