@@ -253,7 +253,7 @@ ht_err ht_gateway_start(ht_node *node,
         ht_gateway_free(g);
         return err;
     }
-    gw_rules_need_stores(atomic_load(&g->rules), node);
+    gw_rules_need_stores(g);
     ht_node_log(node, HT_LOG_INFO, "HT-GATEWAY-READY",
                 "port=%d tls=%d loops=%u", g->port, g->tls != NULL,
                 g->loops_count);
@@ -366,7 +366,7 @@ ht_err ht_gateway_set_rules(ht_gateway *gateway,
     while (
         !atomic_compare_exchange_weak(&gateway->rules, &rules->older, rules)) {
     }
-    gw_rules_need_stores(rules, gateway->node);
+    gw_rules_need_stores(gateway);
     review_clients(gateway);
     return HT_OK;
 }

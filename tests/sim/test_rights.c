@@ -254,6 +254,9 @@ TEST(test_another_node_cannot_say_that_a_node_needs_the_store)
     ht_sim_kill(sim, MEMBER);
     CHECK(stays_ready(cast(GUEST, STORE, HTI_KV_NEEDED, &none)));
     CHECK(stays_ready(cast(GUEST, HT_ENTITIES, HTI_KV_NEEDED, &none)));
+    /* A cast from outside any actor does not tell from which node it is. */
+    CHECK(stays_ready(ht_cast_name(ht_sim_node(sim, GUEST), name_of(FRONT),
+                                   STORE, HTI_KV_NEEDED, NULL, 0)));
     /* After a detour, the node itself would be the sender. */
     relay.to = name_of(FRONT);
     relay.variant = (char[]){HTI_KV_NEEDED};

@@ -270,8 +270,9 @@ static void gateway_needs_a_leader(ht_sim *sim, void *arg)
     keep_one_link(sim, A, 2);
     ht_sim_kill(sim, 2);
     (void)store_put(sim, B, "key", "");
-    CHECK_OK(ht_cast_name(ht_sim_node(sim, A), NULL, "hardtack.kv",
-                          HTI_KV_NEEDED, NULL, 0));
+    CHECK_OK(ht_probe_cast(ht_probe_new(sim, A, NULL),
+                           ht_whereis(ht_sim_node(sim, A), "hardtack.kv"),
+                           HTI_KV_NEEDED, NULL, 0));
     ht_sim_run(sim, 1);
     HT_SIM_CHECK(sim, !is_ready(sim, A));
     HT_SIM_OK(sim, ht_sim_start(sim, 2));

@@ -83,8 +83,11 @@ void gw_rules_free(struct gw_rules *rules)
     }
 }
 
-void gw_rules_need_stores(const struct gw_rules *rules, ht_node *node)
+static void need_stores(ht_actor *self, void *arg)
 {
+    const struct gw_rules *rules = arg;
+    ht_node *node = ht_actor_node(self);
+
     for (size_t at = 0; at < rules->targets.len;) {
         const char *claim = (const char *)rules->targets.data + at;
         const char *target = claim + strlen(claim) + 1;
@@ -95,6 +98,13 @@ void gw_rules_need_stores(const struct gw_rules *rules, ht_node *node)
         }
         at += strlen(claim) + strlen(target) + 2;
     }
+}
+
+/* A store believes only an actor of its own node, so the first loop casts. */
+void gw_rules_need_stores(struct ht_gateway *gateway)
+{
+    (void)!ht_run_in(gateway->node, gateway->loops[0].manager, need_stores,
+                     NULL, atomic_load(&gateway->rules));
 }
 
 /* ---- when it is used ---------------------------------------------------- */

@@ -32,7 +32,7 @@ HT_MUSTUSE ht_err gw_rules_new(const ht_gateway_config *config,
                                size_t why_len);
 void gw_rules_free(struct gw_rules *rules); /* with all older ones */
 /* If a rule names a store, makes the node's readiness depend on that store. */
-void gw_rules_need_stores(const struct gw_rules *rules, ht_node *node);
+void gw_rules_need_stores(struct ht_gateway *gateway);
 
 /* Checks the rules, and counts a refusal.  If method is NULL, a rule for any
  * method is enough.  Returns HT_OK, HT_EAUTH if a valid token is required, or

@@ -260,7 +260,7 @@ serve_own(struct hts_kv_front *front, const ht_msg *msg, ht_call call)
 
     if (call.id == 0) {
         if (strcmp(variant, HTI_KV_NEEDED) != 0 ||
-            (!ht_ref_is_none(from) && from.node != ht_self(front->self).node)) {
+            from.node != ht_self(front->self).node) {
             return HT_ENOVARIANT;
         }
         hts_kv_ready_consider(front, true);

@@ -33,7 +33,8 @@
 #define HTI_KV_RESTORED "HtKvRestored"
 
 /* A gateway casts this to its node's front if one of its rules names the front.
- * The node is then ready only while it can use the store. */
+ * The node is then ready only while it can use the store.  The sender must be
+ * an actor, because a cast without a sender may have come from any node. */
 #define HTI_KV_NEEDED "HtKvNeeded"
 
 /* Writes the registered name of the store's front to ret. */
