@@ -23,7 +23,7 @@ TOOLS     := $(patsubst %.c,$(BUILD)/%,$(wildcard tests/interop/cpeer.c tests/sy
 FUZZERS   := $(patsubst tests/fuzz/%.c,build/fuzz/%,$(wildcard tests/fuzz/fuzz_*.c))
 
 # Most tests wait more than they compute, so more of them run at a time than there are processors.
-JOBS  ?= $$((2 * $$(nproc)))
+JOBS  ?= $$(($$(nproc) < 16 ? 2 * $$(nproc) : 32))
 PYTEST_ALONE = scripts/pytest --build=$(BUILD) --no-build
 PYTEST = $(PYTEST_ALONE) -n $(JOBS)
 BUILD_TESTS = $(Q)$(MAKE) --no-print-directory -j$$(nproc) tests
@@ -39,7 +39,7 @@ PYTHON_WITH_ASAN = LD_PRELOAD=$$($(CC) -print-file-name=libasan.so) ASAN_OPTIONS
 test: ## start: install what is needed, build, run the tests
 	$(Q)scripts/setup --tests
 	$(BUILD_TESTS)
-	$(Q)$(PYTEST) $(if $(findstring -fsanitize,$(SAN)),--ignore=tests/python)
+	$(Q)$(PYTEST) $(if $(findstring address,$(SAN))$(findstring thread,$(SAN)),--ignore=tests/python)
 	$(if $(findstring address,$(SAN)),$(Q)$(PYTHON_WITH_ASAN))
 
 # A changed test runs alone and beside others, because an idle and a busy machine each hide other races.

@@ -25,40 +25,46 @@ def _current() -> int:
     return os.open("/proc/thread-self/ns/net", os.O_RDONLY)
 
 
-_machine = _current()
-
-
-def _enter(namespace: int) -> None:
-    if not os.path.samestat(os.fstat(namespace), os.stat("/proc/thread-self/ns/net")) and _libc.setns(namespace, CLONE_NEWNET) != 0:
-        raise OSError(ctypes.get_errno(), "setns")
+def _check(result: int) -> None:
+    if result != 0:
+        raise OSError(ctypes.get_errno(), os.strerror(ctypes.get_errno()))
 
 
 @contextlib.contextmanager
-def inside(namespace: int | None = None) -> Iterator[None]:
-    """Runs a block in a namespace.  The default is a new one, or the present one if no new one is permitted."""
-    before = _current()
-    try:
-        if namespace is not None:
-            _enter(namespace)
-        elif _libc.unshare(CLONE_NEWNET) == 0:
+def _inside(namespace: int | None) -> Iterator[None]:
+    with contextlib.ExitStack() as stack:
+        before = _current()
+        stack.callback(os.close, before)
+        _check(_libc.setns(before, CLONE_NEWNET))  # A container may permit a new namespace, but not the way back.
+        _check(_libc.unshare(CLONE_NEWNET) if namespace is None else _libc.setns(namespace, CLONE_NEWNET))
+        stack.callback(lambda: _check(_libc.setns(before, CLONE_NEWNET)))
+        if namespace is None:
             with socket.socket() as any_socket:
                 fcntl.ioctl(any_socket, SIOCSIFFLAGS, struct.pack("16sh22x", b"lo", IFF_UP))
         yield
-    finally:
-        _enter(before)
-        os.close(before)
+
+
+def _first_namespaces() -> tuple[int, int] | tuple[None, None]:
+    try:
+        machine = _current()
+        with _inside(None):
+            return machine, _current()
+    except OSError:
+        return None, None
+
+
+# The second namespace lasts as long as this process.  Both are None where namespaces are not permitted.
+MACHINE, LASTING = _first_namespaces()
+
+
+def inside(namespace: int | None = None) -> contextlib.AbstractContextManager[None]:
+    """Runs a block in a namespace, by default in a new one.  Where that is not permitted, the block runs where it is."""
+    return contextlib.nullcontext() if MACHINE is None else _inside(namespace)
 
 
 def outside() -> contextlib.AbstractContextManager[None]:
     """Runs a block on the machine's own network."""
-    return inside(_machine)
-
-
-@functools.cache
-def lasting() -> int:
-    """Returns a namespace that lasts as long as this process."""
-    with inside():
-        return _current()
+    return inside(MACHINE)
 
 
 @functools.cache

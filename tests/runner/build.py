@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Chooses the build that is tested, and brings it up to date first, so that no test runs yesterday's code."""
 import os
+import re
 import signal
 import subprocess
 import sys
@@ -21,8 +22,8 @@ def build_name() -> str:
     return str(build().relative_to(ROOT) if build().is_relative_to(ROOT) else build())
 
 
-def is_built_with(flag: str) -> bool:
-    return flag in (build() / "flags").read_text()
+def is_built_with(pattern: str) -> bool:
+    return re.search(pattern, (build() / "flags").read_text()) is not None
 
 
 def is_worker(config: pytest.Config) -> bool:

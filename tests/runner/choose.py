@@ -4,7 +4,7 @@ import inspect
 import re
 
 import pytest
-from harness import ROOT
+from harness import ROOT, Failed
 from harness.changes import changed_lines
 
 COPY = re.compile(r" \(run \d+\)$")
@@ -38,7 +38,10 @@ def lines_of(item: pytest.Item) -> range:
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
     chosen = list(items)
     if config.option.changed is not None:
-        changed = changed_lines(config.option.changed)
+        try:
+            changed = changed_lines(config.option.changed)
+        except Failed as error:
+            raise pytest.UsageError(f"--changed needs a git checkout, and takes a commit: {error}") from None
         chosen = [item for item in chosen if (lines := changed.get(str(item.path.relative_to(ROOT)))) and lines & set(lines_of(item))]
     if config.option.lf:
         # pytest would run all tests if none of the failed ones existed any more.

@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """Finds the tests in C, the scenarios and the programs, and gives each its network.  pytest itself finds the files test_*.py."""
-import contextlib
 import os
 import re
 from collections.abc import Iterator
@@ -16,13 +15,14 @@ from .items import Program, ProgramTest, ScenarioTest
 # EVERYWHERE(x) of tests/relay/places.h defines TEST(test_x).
 C_TEST = re.compile(r"^(?:TEST(?:_WITH)?\(\s*|(EVERYWHERE)\()(\w+).*?^}", re.MULTILINE | re.DOTALL)
 HAS_SCENARIOS = re.compile(r"^(@(named_)?scenario\b|(table\.)?add_(cells|scenarios)\()", re.MULTILINE)
+MUST_LOAD_FIRST = r"-fsanitize=\S*(address|thread)"
 # Each simulation runs so many seeds, unless SIM_SEEDS is set.
 SEEDS = {"test_sim": 200, "test_raft": 400, "test_kv": 300, "test_store": 200, "test_members": 100, "entity/test_sim": 200}
 
 # These download packages while they run.  So they stay on the machine's network.
 ONLINE = ("tests/browser/", "tests/compat/", "tests/python/test_install.py", "tests/system/test_porcupine.sh")
 # These keep threads from one test to the next, and a thread cannot follow into a new namespace.  So they share one in each process.
-LASTING = ("tests/python/", "tests/grpc/")
+WITH_THREADS = ("tests/python/", "tests/grpc/")
 
 
 def programs_of(file: str) -> dict[str, Program]:
@@ -87,8 +87,8 @@ def collector_of(path: Path) -> type[pytest.File] | None:
         return Programs
     if is_test and path.suffix in (".c", ".cc"):
         return CFile
-    if is_test and file.startswith("tests/python/") and is_built_with("-fsanitize") and "libasan" not in os.environ.get("LD_PRELOAD", ""):
-        return NeedsSanitizer
+    if is_test and file.startswith("tests/python/") and is_built_with(MUST_LOAD_FIRST):
+        return None if "libasan" in os.environ.get("LD_PRELOAD", "") else NeedsSanitizer
     if not is_test and path.suffix == ".py" and HAS_SCENARIOS.search(path.read_text()):
         return Scenarios
     return None
@@ -111,9 +111,6 @@ def pytest_ignore_collect(collection_path: Path) -> bool | None:
 
 @pytest.hookimpl(hookwrapper=True)
 def pytest_runtest_protocol(item: pytest.Item) -> Iterator[None]:
-    if item.nodeid.startswith(ONLINE):
-        namespace = contextlib.nullcontext()
-    else:
-        namespace = network.inside(network.lasting() if item.nodeid.startswith(LASTING) else None)
-    with namespace:
+    is_online, keeps_threads = item.nodeid.startswith(ONLINE), item.nodeid.startswith(WITH_THREADS)
+    with network.inside(network.MACHINE if is_online else network.LASTING if keeps_threads else None):
         yield

@@ -123,7 +123,7 @@ class ScenarioTest(Test):
 
     def play(self, scene: Scene) -> None:
         self.subject.play(scene)
-        if is_built_with("-fsanitize") or is_built_with("--coverage"):
+        if is_built_with("-fsanitize|--coverage"):
             scene.stop_nodes()
         if word := sanitizer_word(scene):
             raise Failed(f"{word!r} is in a node's log")

@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """Runs pytest on planted tests: a failure is never green, keeps its files, and can be repeated."""
-import os
 import re
 import shlex
 import shutil
@@ -169,10 +168,8 @@ def test_a_skipped_part_is_reported(planted):
 
 
 def test_tests_do_not_share_ports(planted):
-    before = os.stat("/proc/thread-self/ns/net")
-    with network.inside():
-        if os.path.samestat(before, os.stat("/proc/thread-self/ns/net")):
-            pytest.skip("no network namespace can be made here")
+    if network.MACHINE is None:
+        pytest.skip("no network namespace can be made here")
     file = planted.scenarios("""
         held = []
 
