@@ -50,6 +50,7 @@ static int teardown(void **state)
 static void need_root(void)
 {
     if (own_user != 0 || !become(USER) || !become(OTHER_USER)) {
+        print_message("only root can become another user\n");
         skip();
     }
     CHECK(become(0));

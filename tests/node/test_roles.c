@@ -252,6 +252,7 @@ TEST(test_keys_that_cannot_be_locked_are_logged)
     ht_node *hub;
 
     if (sysconf(_SC_PAGESIZE) > 4096 || !limit_locked_memory()) {
+        print_message("needs small pages, and a limit for locked memory\n");
         skip();
     }
     log_fini(&log_);

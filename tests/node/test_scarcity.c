@@ -329,6 +329,7 @@ TEST(test_no_ipv6)
     child_start(&child, no_ipv6_child);
     if (child.port == 0) {
         assert_int_equal(child_end(&child), 77);
+        print_message("no seccomp filter can be installed here\n");
         skip();
     }
     snprintf(address, sizeof(address), "127.0.0.1:%d", child.port);

@@ -18,6 +18,8 @@ from harness.scenarios import Scenario
 from .build import build, build_name, is_built_with
 from .failures import keep, kept_folder
 
+# A test of cmocka prints its reason between these two marks.
+SKIP = re.compile(r"^\[ RUN      \] (.*\n(?:[^\[\n].*\n)*)\[  SKIPPED \]|^(skip\b.*)", re.MULTILINE)
 CRASHES = {-signal.SIGSEGV, -signal.SIGBUS, -signal.SIGFPE, -signal.SIGILL, -signal.SIGABRT}
 
 
@@ -43,7 +45,7 @@ class Test(pytest.Item):
         try:
             self.run()
         except Skipped as reason:
-            pytest.skip(str(reason))
+            raise pytest.skip.Exception(str(reason), _use_item_location=True) from None
 
     def repr_failure(self, excinfo, style=None):
         """Leaves out the frames of pytest and of this file."""
@@ -83,7 +85,7 @@ class ProgramTest(Test):
         if program.installs:
             install(program.installs)
         status, log = self.execute()
-        skips = list(dict.fromkeys(re.findall(r"^(?:skip\b.*|\[  SKIPPED \] \D.*)", log, re.MULTILINE)))
+        skips = [" ".join(text.split()) for found in SKIP.findall(log) for text in found if text]
         if status not in (0, 77) or "[  FAILED  ]" in log:
             how = f"has died of {signal.Signals(-status).name}" if status < 0 else f"has ended with the status {status}"
             debugger = "".join(f"\nTo debug it: HT_TEST={name} gdb {program.command[0]}" for name in [program.env.get("HT_TEST")] if name)

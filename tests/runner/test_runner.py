@@ -101,11 +101,13 @@ def test_each_test_in_c_has_its_own_result(planted):
         }
         TEST(test_skips)
         {
+            print_message("for a reason\\n");
             skip();
         }
     """)
     assert planted.run(source) == (1, "1 passed, 2 failed, 1 skipped")
     assert "SIGABRT" in planted.output
+    assert "test_skips for a reason" in planted.output
     assert planted.run(f"{source}::test_passes") == (0, "1 passed, 0 failed")
 
 
