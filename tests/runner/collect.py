@@ -55,11 +55,14 @@ class CFile(pytest.File):
         text = self.path.read_text()
         tests = {"test_" * bool(found[1]) + found[2]: range(text.count("\n", 0, found.start()) + 1, text.count("\n", 0, found.end()) + 2)
                  for found in C_TEST.finditer(text)}
-        if "CHECK_MAIN(" in text or ("check_run(" in text and "server_run(" not in text):
+        has_no_shared_setup = "CHECK_MAIN(" in text or ("check_run(" in text and "server_run(" not in text)
+        # With these flags each process costs a tenth of a second, and most tests take less.
+        starts_slowly = is_built_with(r"-fsanitize=\S*address|--coverage") and not self.config.option.keyword
+        if has_no_shared_setup and not starts_slowly:
             programs = {name: built_program(self.path, env={"HT_TEST": name}, defined=len(tests), lines=lines)
                         for name, lines in tests.items()}
         else:
-            # The tests share a costly setup, or the program is a single test.  But the command line can name one of them.
+            # The program runs as a whole, unless the command line names some of its tests.
             named = [name for path, _, name in (argument.partition("::") for argument in self.config.args)
                      if Path(path).name == self.path.name and name not in ("", "all")]
             programs = {name: built_program(self.path, env={"HT_TEST": name}) for name in named}
