@@ -7,6 +7,7 @@
 #include "tests/cross/messages.h"
 
 static void (*thread_work)(void);
+static pthread_t thread; /* It exists while thread_work is set. */
 
 static void *thread_main(void *arg)
 {
@@ -14,13 +15,20 @@ static void *thread_main(void *arg)
     return arg;
 }
 
+/* The thread uses the node, so it must have ended before the node is freed. */
+static void join_thread(void)
+{
+    if (thread_work != NULL && pthread_join(thread, NULL) != 0) {
+        abort();
+    }
+    thread_work = NULL;
+}
+
 static void in_new_thread(void (*work)(void))
 {
-    pthread_t thread;
-
+    join_thread();
     thread_work = work;
-    if (pthread_create(&thread, NULL, thread_main, NULL) != 0 ||
-        pthread_detach(thread) != 0) {
+    if (pthread_create(&thread, NULL, thread_main, NULL) != 0) {
         abort();
     }
 }
@@ -35,4 +43,4 @@ static ht_err start(ht_node *node, const char *args)
                : err;
 }
 
-HT_PLUGIN = {HT_PLUGIN_ABI, "messages", start, NULL};
+HT_PLUGIN = {HT_PLUGIN_ABI, "messages", start, join_thread};
