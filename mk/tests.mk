@@ -62,8 +62,9 @@ asan: ## tests: `make test` under the address, leak and undefined-behaviour sani
 tsan: ## tests: `make test` under the thread sanitizer
 	$(Q)$(MAKE) --no-print-directory $(GOAL) BUILD=build/tsan CFLAGS="-O1 -g1" SAN="-fsanitize=thread"
 
+# The tests that are ignored here mostly build other programs.
+COVERED ?= -m "not release" tests examples $(addprefix --ignore=tests/,compat browser interop system/cmake_scenarios.py)
 # Threads would lose counts without atomic updates, and gcov would then report lines that have never run.
-COVERED ?= -m "not release" --ignore=scripts --ignore=tests/compat --ignore=tests/browser
 coverage: ## tests: the lines that the tests run, by module, and the changed lines that they miss (COVERED=pytest's arguments)
 	$(Q)scripts/setup --coverage
 	$(BUILD_TESTS) BUILD=build/coverage CFLAGS=-O0 SAN="--coverage -fprofile-update=atomic"
