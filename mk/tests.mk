@@ -48,8 +48,8 @@ check: ## tests: everything that a change must pass, short of the long suites
 	$(Q)scripts/lint quick
 	$(Q)$(MAKE) --no-print-directory test symbols WERROR=1
 	$(Q)$(PYTEST) -m ci tests/system
-	$(Q)$(PYTEST_ALONE) -m "not release" --changed=$(SINCE) --count 10
-	$(Q)$(PYTEST) -m "not release" --changed=$(SINCE) --count 10
+	$(Q)$(PYTEST_ALONE) --changed=$(SINCE) --count 10
+	$(Q)$(PYTEST) --changed=$(SINCE) --count 10
 	$(Q)scripts/lint slow
 	$(Q)$(MAKE) --no-print-directory asan tsan
 

@@ -2,6 +2,7 @@
 """Says which tests belong to `make test`, which ones CI adds, and which ones run only before a release.
 
 The last two have the markers `ci` and `release`.  A command line that chooses nothing gets the tests of `make test`.
+The tests of a release take hours, so only a path or a marker chooses them.
 """
 from fnmatch import fnmatchcase
 
@@ -36,8 +37,8 @@ def stage_of(item: pytest.Item) -> str:
 
 def pytest_configure(config: pytest.Config) -> None:
     option = config.option
-    if not (option.file_or_dir or option.keyword or option.markexpr or option.lf or option.changed is not None):
-        option.markexpr = "not ci and not release"
+    if not (option.file_or_dir or option.markexpr or option.lf):
+        option.markexpr = "not release" if option.keyword or option.changed is not None else "not ci and not release"
 
 
 def pytest_itemcollected(item: pytest.Item) -> None:
