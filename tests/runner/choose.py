@@ -53,8 +53,17 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
 
 
 def copy_of(item: pytest.Item, number: int) -> pytest.Item:
-    copy = type(item).from_parent(item.parent, name=item.name, **({} if isinstance(item, pytest.Function) else {"subject": item.subject}))
-    copy.own_markers, copy._nodeid = item.own_markers, f"{item.nodeid} (run {number})"
+    """A function of Python must keep its name, and pytest has no public way to give it another id."""
+    if isinstance(item, pytest.Function):
+        given = {"callspec": getattr(item, "callspec", None), "fixtureinfo": item._fixtureinfo, "originalname": item.originalname}
+    else:
+        given = {"subject": item.subject}
+    copy, suffix = type(item).from_parent(item.parent, name=item.name, **given), f" (run {number})"
+    copy.own_markers = item.own_markers
+    if hasattr(copy, "_id"):  # It exists since pytest 9.2.
+        copy._id = item.parent.id.child(item.name + suffix)
+    else:
+        copy._nodeid += suffix
     return copy
 
 
