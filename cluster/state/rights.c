@@ -88,7 +88,10 @@ static enum hti_principal_kind kind_of(struct hti_cluster *c, const char *peer)
 
     pthread_mutex_lock(&c->lock);
     TAILQ_FOREACH (link, &c->links, entry) {
+        /* A new link gets its rights without this lock.  The word is written
+         * last, and is 0 until then. */
         if (link->peer != NULL && !link->hidden &&
+            atomic_load(&link->rights.word) != 0 &&
             link->rights.who.name != NULL && strcmp(link->name, peer) == 0) {
             kind = link->rights.who.kind;
         }
