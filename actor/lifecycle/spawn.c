@@ -17,6 +17,7 @@
 #include "actor/sched/handoff.h"
 #include "actor/sched/wait.h"
 #include "actor/trace/trace.h"
+#include "base/data/bytes.h"
 #include "base/os/latch.h"
 #include "base/report/invalid.h"
 
@@ -121,6 +122,20 @@ static uint32_t flags_of(const ht_actor_spec *spec)
            (spec->system ? HTI_ACTOR_SYSTEM : 0);
 }
 
+/* System actors run Raft and renew leases.  The settled ones are left out,
+ * because they serve the gateway's many clients.  A proxy works for the actor
+ * that spawns it. */
+static bool
+is_urgent(const ht_node *node, const ht_actor_spec *spec, uint32_t flags)
+{
+    if ((flags & HTI_ACTOR_PROXY) != 0) {
+        return hti_caller(node) != NULL && hti_caller(node)->urgent;
+    }
+    return spec->scheduler == 0 &&
+           ((flags & HTI_ACTOR_SYSTEM) != 0 ||
+            (spec->name != NULL && hti_begins(spec->name, HTI_SYSTEM_PREFIX)));
+}
+
 /* stand_in is NULL, or points to the pid of hti_spawn_stand_in(). */
 static ht_err actor_new(ht_node *node,
                         const ht_actor_spec *spec,
@@ -158,8 +173,9 @@ static ht_err actor_new(ht_node *node,
     a->settled = spec->scheduler != 0;
     a->affinity = HTI_AFFINITY_NONE;
     atomic_store_explicit(&a->pinned, a->settled, memory_order_relaxed);
-    atomic_store_explicit(&a->home, choose_home(node, spec),
-                          memory_order_relaxed);
+    atomic_store_explicit(&a->slow, 0, memory_order_relaxed);
+    a->urgent = is_urgent(node, spec, flags);
+    hti_set_home(a, choose_home(node, spec));
     err = hti_inbox_start(a, spec);
     if (err != HT_OK || !publish(a, flags, stand_in != NULL ? *stand_in : 0)) {
         hti_inbox_end(a);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* turn.c - runs an actor's turn, which is its time slice on a scheduler.  A
- * turn takes items out of the mailbox, up to a limit, and runs the callback for
- * each. */
+ * turn takes items out of the mailbox and runs the callback for each, until its
+ * time is over (sched/slice.h). */
 #include "actor/call/call.h"
 #include "actor/inspect/inspect.h"
 #include "actor/lifecycle/lifecycle.h"
@@ -10,6 +10,7 @@
 #include "actor/sched/affinity.h"
 #include "actor/sched/fd_watch.h"
 #include "actor/sched/run_queue.h"
+#include "actor/sched/slice.h"
 #include "actor/sched/timer.h"
 #include "actor/trace/trace.h"
 #include "base/data/mem_cache.h"
@@ -17,8 +18,6 @@
 /* What was popped is subtracted from the load before it is more than the limits
  * divided by this, and at the end of the turn. */
 #define GIVE_BACK_SHARE 64
-/* The receiver of a busy sender may run for this long: see catch_up(). */
-#define CATCH_UP_NS 20000
 /* A thread that stays with a slow actor reads the clock after this many
  * messages. */
 #define STAY_MESSAGES 4
@@ -322,8 +321,8 @@ static unsigned handle_mailbox(ht_actor *a, unsigned limit, struct turns *turns)
         }
         handle_item(a, item, turns);
         n++;
-        if (hti_mpsc_first(&a->mailbox) == NULL || n == limit ||
-            HTI_SELDOM(hti_thread.sends >= HTI_TURN_SENDS_MAX)) {
+        if (!hti_turn_has_time(a) || hti_mpsc_first(&a->mailbox) == NULL ||
+            n == limit || HTI_SELDOM(hti_thread.sends >= HTI_TURN_SENDS_MAX)) {
             break;
         }
     }
@@ -338,9 +337,13 @@ static unsigned handle_inbox(ht_actor *a, unsigned limit, ht_actor *outer)
     unsigned n = 0;
 
     hti_inbox_of(a)->idle = false;
-    for (; n < limit && !hti_thread.end_turn && hti_inbox_step_begin(a); n++) {
+    while (!hti_thread.end_turn && hti_inbox_step_begin(a)) {
         hti_inbox_switch(hti_inbox_of(a));
         hti_inbox_step_end(a, outer);
+        n++;
+        if (!hti_turn_has_time(a) || n == limit) {
+            break;
+        }
     }
     return n;
 }
@@ -369,11 +372,12 @@ static HTI_RARE void stay(ht_actor *a)
 
     while (goes_on && a->lifecycle == HTI_LIFECYCLE_ALIVE) {
         uint64_t began_ns = hti_now(node);
-        unsigned n;
+        unsigned n = 0;
 
-        hti_thread.end_turn = false;
-        hti_thread.sends = 0;
-        n = handle_some(a, STAY_MESSAGES, &turns);
+        do {
+            hti_thread.end_turn = false;
+            hti_thread.sends = 0;
+        } while (handle_some(a, 1, &turns) != 0 && ++n < STAY_MESSAGES);
         atomic_fetch_add(&node->handled_apart, n);
         goes_on = n > 0 && hti_now(node) - began_ns >= n * HTI_LONG_NS;
     }
@@ -384,6 +388,10 @@ static HTI_RARE void stay(ht_actor *a)
 /* n items were handled.  Returns n. */
 static unsigned end_turn(ht_actor *a, unsigned n)
 {
+    /* A turn without an item may have run init or terminate. */
+    if (HTI_SELDOM(n == 0)) {
+        (void)hti_turn_has_time(a);
+    }
     if (HTI_SELDOM((hti_thread.sends | a->affinity) != 0)) {
         hti_affinity_judge(a, n);
     }
@@ -406,6 +414,9 @@ static void begin_turn(struct hti_sched *s, ht_actor *a)
     /* Before the first look into the mailbox; see enum hti_run_state. */
     atomic_exchange(&a->run_state, HTI_RUN_RUNNING);
     hti_thread.sends = 0;
+    if (HTI_SELDOM(hti_is_slow(a))) {
+        hti_slow_turn_begin(s);
+    }
     if (HTI_SELDOM(a->lifecycle == HTI_LIFECYCLE_STARTING)) {
         hti_spawn_finish(a);
     }
@@ -417,26 +428,19 @@ static void begin_turn(struct hti_sched *s, ht_actor *a)
 /* The turn that has just ended sent many messages to one actor.  If that actor
  * waits on this scheduler, it gets the next turn, long enough to handle them.
  * Otherwise its mailbox would fill to the limit, and each message would leave
- * the cache before it is handled.  The clock keeps a slow receiver from holding
- * up other actors.  Returns how many items the receiver has handled. */
+ * the cache before it is handled.  Its time is limited as in any other turn.
+ * Returns how many items the receiver has handled. */
 static HTI_FLAT HTI_RARE unsigned catch_up(struct hti_sched *s)
 {
     struct turns turns = {.outer = hti_thread.actor};
     ht_actor *a = hti_thread.receiver;
-    unsigned sent = hti_thread.sends, n = 0, some;
-    uint64_t until_ns;
+    unsigned sent = hti_thread.sends;
 
     if (hti_thread.end_turn || !hti_queue_take(s, a)) {
         return 0;
     }
-    until_ns = hti_now(s->node) + CATCH_UP_NS;
     begin_turn(s, a);
-    do {
-        some = handle_some(a, HTI_TURN_MESSAGES, &turns);
-        n += some;
-    } while (some == HTI_TURN_MESSAGES && n < 2 * sent &&
-             hti_thread.sends == 0 && hti_now(s->node) < until_ns);
-    return end_turn(a, n);
+    return end_turn(a, handle_some(a, 2 * sent, &turns));
 }
 
 HTI_FLAT unsigned hti_run_actors(struct hti_sched *s, unsigned budget)

@@ -71,7 +71,6 @@ void hti_affinity_judge(ht_actor *a, unsigned handled)
     a->affinity = (uint8_t)(is_busy_sender(a, handled) ? after_busy_turn(a)
                                                        : HTI_AFFINITY_NONE);
     if (a->affinity >= HTI_AFFINITY_BOUND) {
-        atomic_store_explicit(&a->home, atomic_load(&hti_thread.receiver->home),
-                              memory_order_relaxed);
+        hti_set_home(a, atomic_load(&hti_thread.receiver->home));
     }
 }

@@ -109,7 +109,7 @@ static ht_err watch_add(ht_actor *self,
         hti_free(w);
         return err;
     }
-    atomic_store_explicit(&self->home, here->index, memory_order_relaxed);
+    hti_set_home(self, here->index);
     atomic_store_explicit(&self->pinned, true, memory_order_relaxed);
     return HT_OK;
 }
@@ -135,7 +135,7 @@ static ht_err watch(ht_actor *self,
     }
     err = host_watch(w, here->index, events);
     if (err == HT_OK) {
-        atomic_store_explicit(&self->home, here->index, memory_order_relaxed);
+        hti_set_home(self, here->index);
         w->paused = false;
         w->events = events;
         w->on_ready = on_ready;
@@ -219,7 +219,7 @@ static void move(ht_actor *self,
 {
     (void)w->node->host->watch(w->node->host_arg, here->index, w->fd, 0, NULL,
                                &w->host_watch);
-    atomic_store_explicit(&self->home, to, memory_order_relaxed);
+    hti_set_home(self, to);
     w->paused = w->queued = true;
     w->crowded = 0;
     (void)hti_post(w->node, w->pid, &w->item);
@@ -242,7 +242,7 @@ static HTI_AFTER_WAIT ht_err watch_again(ht_actor *self, struct hti_watch *w)
         hti_free(w);
     } else if (w->paused) {
         w->paused = false;
-        atomic_store_explicit(&self->home, here->index, memory_order_relaxed);
+        hti_set_home(self, here->index);
         err = host_watch(w, here->index, w->events);
     } else if ((best = best_sched(self, w, here)) != here->index) {
         move(self, w, here, best);

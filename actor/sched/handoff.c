@@ -385,17 +385,10 @@ look_at(struct hti_worker *w, uint64_t now_ns, struct hti_look *look)
     bool due;
 
     if (word / HTI_CALLBACK != w->seen) {
-        struct hti_sched *s = w->sched;
-        uint64_t turn_ns = s != NULL ? atomic_load(&s->now_ns) : 0;
-
-        if (s != NULL && has_slow_actor(w, word, now_ns)) {
+        if (w->sched != NULL && has_slow_actor(w, word, now_ns)) {
             take(w, word, look);
-        } else if (turn_ns != 0 && turn_ns == w->seen_turn_ns) {
-            /* Many short callbacks in one turn keep its loop waiting, too. */
-            (void)atomic_fetch_or(&w->asks, HTI_ASKED);
         }
         w->seen = word / HTI_CALLBACK;
-        w->seen_turn_ns = turn_ns;
         w->since_ns = now_ns;
         w->slow.ms = 0;
         look->quiet = false;

@@ -51,8 +51,7 @@ struct hti_worker {
     struct hti_sched *sched; /* the thread's scheduler; NULL after a handoff */
     bool apart;              /* the handoff has parked settled actors */
     long thread;
-    uint32_t seen; /* at the last look: word / HTI_CALLBACK */
-    uint64_t seen_turn_ns;
+    uint32_t seen;     /* at the last look: word / HTI_CALLBACK */
     uint64_t since_ns; /* when the watchdog first saw that value */
     struct hti_slow slow;
     uint64_t untold_ms; /* the duration that is still to be logged, or 0 */

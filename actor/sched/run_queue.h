@@ -4,27 +4,37 @@
  *
  * The run queue is a FIFO under a spinlock that is rarely contended.  Mostly
  * the scheduler's thread pushes and pops.  Other threads push only when they
- * wake an idle actor, and other schedulers steal only when they have no work.
+ * wake an idle actor, and other schedulers steal from it (steal.c).
  *
- * The queue consists of two lists: the actors that other schedulers may steal,
- * and those that must stay on this scheduler.  A stealing scheduler thus need
- * not skip the latter.  Each queued actor gets a sequence number (run_ticket),
- * which keeps the FIFO order between the two lists. */
+ * The queue consists of three lists.  Most actors are in `movable`.  Those that
+ * must stay on this scheduler are in `staying`, so that a thief need not skip
+ * them.  The actors that keep the node alive are in `urgent`.  Each queued
+ * actor gets a sequence number (run_ticket), which keeps the FIFO order between
+ * the lists.
+ *
+ * If a round cannot empty the queue, the urgent actors pass all others at the
+ * start of the next round.  So each of their steps waits for one round at most,
+ * however long the queue is.  They pass only after a round in which some actor
+ * has had its turn in order, so they starve nobody. */
 #ifndef HTI_ACTOR_SCHED_RUN_QUEUE_H
 #define HTI_ACTOR_SCHED_RUN_QUEUE_H
 
 #include "actor/sched/handoff.h"
 
 void hti_wake(ht_node *node, unsigned sched);
-/* Wakes one idle scheduler, if there is any.  That scheduler is not chosen
- * again until it has become idle anew. */
-void hti_wake_helper(ht_node *node);
+/* Wakes up to count idle schedulers.  Each is not chosen again until it has
+ * become idle anew. */
+void hti_wake_helpers(ht_node *node, unsigned count);
 /* The slow path of hti_schedule(), for other threads and for actors that stay
  * at home. */
 void hti_schedule_anywhere(ht_actor *actor);
 /* Removes an actor from the queue, to run it early.  Returns false if it is not
  * near the front of its list, or may not run now. */
 bool hti_queue_take(struct hti_sched *sched, ht_actor *actor);
+/* These remove the actor that runs next, and the first actor that may be
+ * stolen.  They return NULL if there is none.  The lock must be held. */
+ht_actor *hti_queue_shift(struct hti_sched *sched);
+ht_actor *hti_queue_shift_stealable(struct hti_sched *sched);
 
 /* Adds n to a counter of the queue, and returns the sum.  The lock must be
  * held. */
@@ -43,13 +53,16 @@ static inline bool hti_stays_home(const ht_actor *a)
            a->affinity >= HTI_AFFINITY_BOUND;
 }
 
-/* Counts that a has entered (n is 1) or left (-1) the list staying.  Returns
+/* Counts that a has entered (n is 1) or left (-1) staying or urgent.  Returns
  * the length of the queue.  The lock must be held. */
 static inline unsigned
 hti_queue_count(struct hti_sched *s, const ht_actor *a, int n)
 {
     if (a->affinity >= HTI_AFFINITY_BOUND) {
         hti_queue_add(&s->bound, n);
+    }
+    if (a->urgent) {
+        hti_queue_add(&s->urgents, n);
     }
     return hti_queue_add(&s->queued, n);
 }
@@ -59,9 +72,11 @@ hti_queue_count(struct hti_sched *s, const ht_actor *a, int n)
 static inline unsigned
 hti_queue_append(struct hti_sched *s, ht_actor *a, bool stays)
 {
-    if (stays) {
+    if (HTI_SELDOM(stays || a->urgent)) {
+        struct hti_run_queue *list = a->urgent ? &s->urgent : &s->staying;
+
         a->run_ticket = s->stayed++;
-        STAILQ_INSERT_TAIL(&s->staying, a, run_entry);
+        STAILQ_INSERT_TAIL(list, a, run_entry);
         return hti_queue_count(s, a, 1);
     }
     a->run_ticket = s->stayed;
@@ -80,14 +95,7 @@ hti_queue_push(struct hti_sched *s, ht_actor *a, bool stays)
     return n;
 }
 
-/* Returns false if a must be parked instead of run.  The lock must be held. */
-static inline bool hti_may_run(struct hti_sched *s, const ht_actor *a)
-{
-    return HTI_MOSTLY(!a->settled) ||
-           !atomic_load_explicit(&s->apart, memory_order_relaxed);
-}
-
-/* Removes the first actor that may be stolen, or returns NULL.  The lock must
+/* Removes the first actor of the list movable, or returns NULL.  The lock must
  * be held. */
 static inline ht_actor *hti_queue_shift_movable(struct hti_sched *s)
 {
@@ -100,22 +108,6 @@ static inline ht_actor *hti_queue_shift_movable(struct hti_sched *s)
     return a;
 }
 
-/* Removes the oldest actor of the queue if it is in the list staying.
- * Otherwise returns NULL.  The lock must be held. */
-static inline ht_actor *hti_queue_shift_staying(struct hti_sched *s)
-{
-    ht_actor *a = STAILQ_FIRST(&s->staying), *other = STAILQ_FIRST(&s->movable);
-
-    /* By the difference, because tickets wrap around. */
-    if (HTI_MOSTLY(a == NULL) ||
-        (other != NULL && (int32_t)(other->run_ticket - a->run_ticket) <= 0)) {
-        return NULL;
-    }
-    STAILQ_REMOVE_HEAD(&s->staying, run_entry);
-    hti_queue_count(s, a, -1);
-    return a;
-}
-
 static inline ht_actor *hti_queue_pop(struct hti_sched *s)
 {
     ht_actor *a;
@@ -124,12 +116,9 @@ static inline ht_actor *hti_queue_pop(struct hti_sched *s)
         return NULL;
     }
     hti_spin_lock(&s->lock);
-    while ((a = hti_queue_shift_staying(s)) != NULL && !hti_may_run(s, a)) {
-        STAILQ_INSERT_TAIL(&s->parked, a, run_entry);
-    }
-    if (a == NULL) {
-        a = hti_queue_shift_movable(s);
-    }
+    a = HTI_MOSTLY(STAILQ_EMPTY(&s->staying) && STAILQ_EMPTY(&s->urgent))
+            ? hti_queue_shift_movable(s)
+            : hti_queue_shift(s);
     hti_spin_unlock(&s->lock);
     return a;
 }
@@ -161,11 +150,15 @@ hti_schedule_on(struct hti_sched *s, ht_actor *a, bool awake, bool stays)
          * now. */
         if (!awake || hti_is_asked()) {
             hti_wake(s->node, s->index);
+        } else if (HTI_SELDOM(atomic_load_explicit(&s->in_slow_turn,
+                                                   memory_order_relaxed)) &&
+                   !stays) {
+            hti_wake_helpers(s->node, 1);
         }
     } else if (!stays && !(awake && hti_thread.help_withheld) &&
                atomic_load(&s->node->idle_scheds) != 0 &&
                n >= 2 + atomic_load(&s->bound)) {
-        hti_wake_helper(s->node);
+        hti_wake_helpers(s->node, 1);
     }
 }
 

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* sched.c - implements the schedulers, which run a node's actors on a few
- * threads.  It covers their run queues, their main loop, waking them, and work
- * stealing.
+ * threads.  It covers their run queues, their rounds of turns, and waking them.
  *
  * When a scheduler's thread sends a message, the receiving actor is queued on
  * that scheduler, because it is awake already.  Each actor also has a home
@@ -10,7 +9,8 @@
  *
  * Waking a thread costs more than handling a message.  So a scheduler is woken
  * only when its empty queue gets an actor, and an idle scheduler is woken to
- * help only when at least two actors wait in one queue.  Actors that a
+ * help only when at least two actors wait in one queue, or one waits behind a
+ * slow callback (slice.h).  Actors that a
  * connection has made runnable get that help only once their callbacks turn out
  * to be slow, because quick ones are better off on the connection's core. */
 #include <assert.h>
@@ -20,16 +20,12 @@
 #include "actor/call/call.h"
 #include "actor/sched/fiber.h"
 #include "actor/sched/run_queue.h"
+#include "actor/sched/slice.h"
+#include "actor/sched/steal.h"
 #include "actor/sched/timer.h"
 
 #define LAST_ITEMS 16 /* see hti_sched_end_turn() */
 #define TAKE_SCAN  64 /* how far hti_queue_take() searches a run queue */
-
-/* A turn is quick if it takes at most QUICK_NS, and QUICK_ITEM_NS for each
- * item. Moving an item and its answer between cores costs about as much. */
-#define QUICK_NS      UINT64_C(20000)
-#define QUICK_ITEM_NS UINT64_C(1000)
-#define EAGER_TURNS   64
 
 _Thread_local struct hti_thread hti_thread;
 
@@ -89,14 +85,63 @@ void hti_sched_leave(ht_node *node)
 
 /* ---- run queues --------------------------------------------------------- */
 
-static ht_actor *queue_pop_movable(struct hti_sched *s)
+/* Returns false if a must be parked instead of run.  The lock must be held. */
+static bool may_run(struct hti_sched *s, const ht_actor *a)
 {
-    ht_actor *a;
+    return !a->settled ||
+           !atomic_load_explicit(&s->apart, memory_order_relaxed);
+}
 
-    hti_spin_lock(&s->lock);
-    a = hti_queue_shift_movable(s);
-    hti_spin_unlock(&s->lock);
+/* Removes an actor from staying or urgent.  The lock must be held. */
+static ht_actor *unqueue(struct hti_sched *s, ht_actor *a)
+{
+    struct hti_run_queue *list = a->urgent ? &s->urgent : &s->staying;
+
+    STAILQ_REMOVE(list, a, ht_actor, run_entry);
+    hti_queue_count(s, a, -1);
     return a;
+}
+
+/* Returns the one that was queued first, or a if both have the same ticket.
+ * Either may be NULL.  It compares the difference, because tickets wrap
+ * around. */
+static ht_actor *older_of(ht_actor *a, ht_actor *b)
+{
+    return a == NULL ||
+                   (b != NULL && (int32_t)(a->run_ticket - b->run_ticket) > 0)
+               ? b
+               : a;
+}
+
+HTI_RARE ht_actor *hti_queue_shift(struct hti_sched *s)
+{
+    for (;;) {
+        ht_actor *a = STAILQ_FIRST(&s->urgent);
+
+        if (a != NULL && s->passing > 0) {
+            s->passing--;
+        } else {
+            a = older_of(STAILQ_FIRST(&s->movable),
+                         older_of(STAILQ_FIRST(&s->staying), a));
+        }
+        if (a == STAILQ_FIRST(&s->movable)) {
+            return hti_queue_shift_movable(s);
+        }
+        if (may_run(s, unqueue(s, a))) {
+            return a;
+        }
+        STAILQ_INSERT_TAIL(&s->parked, a, run_entry);
+    }
+}
+
+ht_actor *hti_queue_shift_stealable(struct hti_sched *s)
+{
+    ht_actor *a = STAILQ_FIRST(&s->urgent);
+
+    return a != NULL && !hti_stays_home(a) &&
+                   older_of(STAILQ_FIRST(&s->movable), a) == a
+               ? unqueue(s, a)
+               : hti_queue_shift_movable(s);
 }
 
 static bool is_near_front(const struct hti_run_queue *list,
@@ -110,7 +155,7 @@ static bool is_near_front(const struct hti_run_queue *list,
     return a == wanted;
 }
 
-/* Both lists are searched.  The actor may be running, so its fields cannot be
+/* All lists are searched.  The actor may be running, so its fields cannot be
  * read to learn which list it is in. */
 bool hti_queue_take(struct hti_sched *s, ht_actor *a)
 {
@@ -120,9 +165,9 @@ bool hti_queue_take(struct hti_sched *s, ht_actor *a)
     if (is_near_front(&s->movable, a)) {
         STAILQ_REMOVE(&s->movable, a, ht_actor, run_entry);
         hti_queue_add(&s->queued, -1);
-    } else if (is_near_front(&s->staying, a) && hti_may_run(s, a)) {
-        STAILQ_REMOVE(&s->staying, a, ht_actor, run_entry);
-        hti_queue_count(s, a, -1);
+    } else if (is_near_front(&s->urgent, a) ||
+               (is_near_front(&s->staying, a) && may_run(s, a))) {
+        (void)unqueue(s, a);
     } else {
         taken = false;
     }
@@ -152,22 +197,22 @@ static void unpark(struct hti_sched *s)
     hti_wake(s->node, s->index);
 }
 
-HTI_RARE void hti_wake_helper(ht_node *node)
+HTI_RARE void hti_wake_helpers(ht_node *node, unsigned count)
 {
     uint64_t idle = atomic_load(&node->idle_scheds);
 
-    if (hti_thread.node == node && !hti_thread.in_turn &&
-        hti_thread.eager_turns == 0) {
+    if (hti_thread.node == node && !hti_thread.in_turn) {
         hti_thread.help_withheld = true;
         return;
     }
-    while (idle != 0) {
+    while (idle != 0 && count > 0) {
         uint64_t bit = idle & (~idle + 1);
 
         if (atomic_compare_exchange_weak(&node->idle_scheds, &idle,
                                          idle & ~bit)) {
             hti_wake(node, (unsigned)__builtin_ctzll(bit));
-            return;
+            idle &= ~bit;
+            count--;
         }
     }
 }
@@ -198,7 +243,7 @@ void hti_actor_move_in(ht_actor *a)
 {
     if (hti_thread.node == a->node && !hti_stays_home(a) &&
         atomic_load(&a->home) != hti_thread.sched->index) {
-        atomic_store(&a->home, hti_thread.sched->index);
+        hti_set_home(a, hti_thread.sched->index);
     }
 }
 
@@ -245,47 +290,12 @@ static void fire_deadlines(struct hti_sched *s)
     }
 }
 
-/* Runs the actors for which no helper was woken.  It reads the clock after 1,
- * 3, 7 and so on items, and wakes helpers as soon as the turn is not quick. */
-static unsigned run_without_help(struct hti_sched *s, unsigned budget)
-{
-    bool was_slow = hti_thread.was_slow;
-    unsigned handled = 0;
-
-    hti_thread.help_withheld = hti_thread.was_slow = false;
-    for (unsigned slice = 1; slice < budget / 2; slice *= 2) {
-        unsigned queued;
-
-        handled += hti_run_actors(s, slice);
-        queued = atomic_load(&s->queued);
-        if (queued == 0 || hti_thread.end_turn) {
-            break;
-        }
-        if (hti_now(s->node) - s->now_ns > QUICK_NS + handled * QUICK_ITEM_NS) {
-            /* A single slow turn may only have been interrupted. */
-            hti_thread.was_slow = true;
-            hti_thread.eager_turns = was_slow ? EAGER_TURNS : 0;
-            for (unsigned i = 1; i < queued && i < s->node->scheds_count; i++) {
-                hti_wake_helper(s->node);
-            }
-            break;
-        }
-    }
-    return handled;
-}
-
 static void run_actors(struct hti_sched *s, unsigned budget)
 {
-    unsigned handled = 0;
+    unsigned handled;
 
-    if (hti_thread.help_withheld) {
-        handled = run_without_help(s, budget);
-    } else if (hti_thread.eager_turns > 0 && atomic_load(&s->queued) > 1) {
-        hti_thread.eager_turns--;
-    }
-    if (handled < budget) {
-        handled += hti_run_actors(s, budget - handled);
-    }
+    hti_round_begin(s);
+    handled = hti_run_actors(s, budget);
     if (hti_thread.last_items != 0) {
         hti_thread.end_turn = false;
         handled += hti_run_actors(s, hti_thread.last_items);
@@ -303,20 +313,19 @@ static void run_actors(struct hti_sched *s, unsigned budget)
 
 static struct hti_turn turn(struct hti_sched *s, unsigned budget)
 {
-    ht_node *node = s->node;
-    uint64_t bit = UINT64_C(1) << s->index;
     uint64_t turns =
         atomic_load_explicit(&s->actor_turns, memory_order_relaxed);
+    unsigned passing;
+    bool more;
 
     if (atomic_load_explicit(&s->borrowers, memory_order_relaxed) != 0) {
         hti_sched_stand_aside(s);
     }
-    if (atomic_load_explicit(&node->idle_scheds, memory_order_relaxed) & bit) {
-        atomic_fetch_and(&node->idle_scheds, ~bit);
-    }
-    atomic_store_explicit(&s->now_ns, hti_now(node), memory_order_relaxed);
+    hti_steal_end_idle(s);
+    atomic_store_explicit(&s->now_ns, hti_now(s->node), memory_order_relaxed);
     hti_sched_take_back(s);
     fire_deadlines(s);
+    s->passing = passing = s->lets_pass ? atomic_load(&s->urgents) : 0;
     if (budget > 0) {
         budget += s->extra_budget;
         s->extra_budget = 0;
@@ -328,11 +337,16 @@ static struct hti_turn turn(struct hti_sched *s, unsigned budget)
         }
         return (struct hti_turn){.more = true, .lost = true};
     }
+    turns = atomic_load_explicit(&s->actor_turns, memory_order_relaxed) - turns;
+    more = atomic_load(&s->queued) != 0;
+    s->lets_pass = more && (turns > passing || turns == 0);
+    if (more && budget > 0) {
+        hti_steal_to_even_out(s);
+    }
     return (struct hti_turn){
         .began_ns = s->now_ns,
-        .more = atomic_load(&s->queued) != 0,
-        .ran = atomic_load_explicit(&s->actor_turns, memory_order_relaxed) !=
-               turns,
+        .more = more,
+        .ran = turns != 0,
         .deadline_ns = s->deadlines != NULL ? s->deadlines->at : UINT64_MAX,
     };
 }
@@ -379,52 +393,6 @@ struct hti_turn hti_sched_turn(ht_node *node, unsigned sched, unsigned budget)
     return done;
 }
 
-/* Whether a thief may take from s: it has more than it can do now, or one slot
- * and has not moved on since this thief last looked. */
-static bool is_behind(struct hti_sched *thief, struct hti_sched *s)
-{
-    unsigned queued;
-    uint64_t turns =
-        atomic_load_explicit(&s->actor_turns, memory_order_relaxed);
-    bool stuck = thief->seen_turns[s->index] == turns;
-
-    thief->seen_turns[s->index] = turns;
-    if (atomic_load(&s->queued) == 0) {
-        return false;
-    }
-    hti_spin_lock(&s->lock);
-    queued = atomic_load(&s->queued) - atomic_load(&s->bound);
-    hti_spin_unlock(&s->lock);
-    return queued >= 2 || (queued == 1 && stuck);
-}
-
-bool hti_sched_steal(ht_node *node, unsigned sched)
-{
-    struct hti_sched *thief = &node->scheds[sched];
-    uint64_t bit = UINT64_C(1) << sched;
-
-    if (node->scheds_count == 1) {
-        return false;
-    }
-    /* Say that we are idle before we look: whoever queues something after we
-     * looked sees it and wakes us.  The queue's lock orders the two. */
-    atomic_fetch_or(&node->idle_scheds, bit);
-    for (unsigned i = 1; i < node->scheds_count; i++) {
-        struct hti_sched *s = &node->scheds[(sched + i) % node->scheds_count];
-        ht_actor *a;
-
-        if (!is_behind(thief, s) || (a = queue_pop_movable(s)) == NULL) {
-            continue;
-        }
-        atomic_fetch_and(&node->idle_scheds, ~bit);
-        atomic_store_explicit(&a->home, sched, memory_order_relaxed);
-        atomic_fetch_add_explicit(&thief->steals, 1, memory_order_relaxed);
-        hti_queue_push(thief, a, false);
-        return true;
-    }
-    return false;
-}
-
 struct hti_turn hti_sched_peek(ht_node *node, unsigned sched)
 {
     struct hti_sched *s = &node->scheds[sched];
@@ -466,6 +434,7 @@ ht_err hti_scheds_new(ht_node *node)
         s->index = i;
         STAILQ_INIT(&s->movable);
         STAILQ_INIT(&s->staying);
+        STAILQ_INIT(&s->urgent);
         STAILQ_INIT(&s->parked);
         hti_mpsc_init(&s->back);
         s->now_ns = hti_now(node);

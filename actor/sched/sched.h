@@ -19,6 +19,18 @@ struct hti_job_owner {
     uint64_t pid;
 };
 
+/* The timing of the round that a thread runs: see slice.h. */
+struct hti_round {
+    unsigned untimed; /* how many items are left of the stride */
+    unsigned stride;
+    bool owes_help;    /* Help was withheld from the actors of this round. */
+    unsigned items;    /* how many were handled while it owed that help */
+    uint64_t began_ns; /* when the round began */
+    uint64_t timed_ns; /* when the stride began */
+    const ht_actor *actor; /* whose turn began at turn_ns, or NULL */
+    uint64_t turn_ns;
+};
+
 /* The runtime's state in one thread. */
 struct hti_thread {
     ht_node *node; /* the node whose scheduler this thread runs, or NULL */
@@ -30,11 +42,10 @@ struct hti_thread {
     bool end_turn; /* End the turn after this callback: hti_sched_end_turn(). */
     uint8_t last_items; /* how many items other actors may handle after that */
     bool apart; /* The scheduler is lost, and settled actors are parked. */
-    bool
-        help_withheld; /* No other scheduler was woken for the queued actors. */
-    bool was_slow;     /* The last turn without help was not quick. */
-    uint8_t eager_turns; /* For so many turns, help is not withheld. */
-    ht_actor *actor;     /* the actor whose callback runs, or NULL */
+    /* No other scheduler was woken for the actors of the next round. */
+    bool help_withheld;
+    ht_actor *actor; /* the actor whose callback runs, or NULL */
+    struct hti_round round;
     /* Set during a turn if the scheduler can be handed off (handoff.h). */
     struct hti_worker *worker;
     /* affinity.c judges the running actor's turn by the next three fields. */
@@ -81,6 +92,12 @@ void hti_scheds_free(ht_node *node);
 void hti_sched_take_back(struct hti_sched *sched);
 
 /* ---- waking an actor (any thread) --------------------------------------- */
+
+/* Sets the scheduler on which other threads queue the actor. */
+static inline void hti_set_home(ht_actor *actor, unsigned sched)
+{
+    atomic_store_explicit(&actor->home, (uint8_t)sched, memory_order_relaxed);
+}
 
 /* Puts a slot that is QUEUED and has no runner into a run queue. */
 void hti_schedule(ht_actor *actor);

@@ -74,22 +74,37 @@ struct hti_watch;
 
 /* ---- schedulers --------------------------------------------------------- */
 
-/* The most items that an actor handles in an ordinary turn. */
+/* The most items that an actor handles in an ordinary turn, if they fit into
+ * its time: see sched/slice.h. */
 #define HTI_TURN_MESSAGES 64
 
 STAILQ_HEAD(hti_run_queue, ht_actor);
+
+/* What a scheduler remembers about stealing: see sched/steal.c. */
+struct hti_thief {
+    bool is_idle;            /* It has set its bit in idle_scheds. */
+    bool was_woken;          /* It was woken to help, and has not looked yet. */
+    unsigned taken;          /* how many actors the latest steal has brought */
+    uint64_t taken_ns;       /* when that was */
+    int64_t credit_ns;       /* the balance of its account */
+    uint64_t rests_until_ns; /* 0: it does not rest */
+    uint64_t evened_ns;      /* when it has last compared the queues */
+    unsigned compared;       /* with which scheduler, counted from this one */
+    uint64_t seen_turns[HTI_SCHEDS_MAX];
+};
 
 struct hti_sched {
     _Alignas(128) ht_node *node; /* cores fetch cache lines in pairs */
     unsigned index;
 
     struct hti_spin lock; /* of the run queue */
-    struct hti_run_queue movable,
-        staying;     /* the two lists of the run queue: see sched/run_queue.h */
-    uint32_t stayed; /* how many actors have ever entered staying */
+    /* the three lists of the run queue: see sched/run_queue.h */
+    struct hti_run_queue movable, staying, urgent;
+    uint32_t stayed; /* how many actors have ever entered staying or urgent */
     /* the length of the run queue; written under lock */
     _Atomic unsigned queued;
-    _Atomic unsigned bound; /* how many queued actors are bound by affinity */
+    _Atomic unsigned bound;   /* how many queued actors are bound by affinity */
+    _Atomic unsigned urgents; /* how many are urgent */
     /* Settled actors of one scheduler may share data without locks.  So while
      * one of them is in a callback that has lost the scheduler, the others wait
      * here. */
@@ -99,12 +114,15 @@ struct hti_sched {
     /* Counts the turns of actors, so that a thief can see whether this
      * scheduler is stuck. */
     _Atomic uint64_t actor_turns;
+    _Atomic bool in_slow_turn; /* The running actor is marked as slow. */
 
     /* Only the thread that runs the scheduler writes these fields. */
     _Atomic uint64_t now_ns;        /* when its turn began */
     struct hti_deadline *deadlines; /* the root of its heap; in nanoseconds */
-    uint64_t seen_turns[HTI_SCHEDS_MAX];
+    struct hti_thief thief;
     unsigned extra_budget; /* more messages for the next turn */
+    bool lets_pass;        /* The next round begins with the urgent actors. */
+    unsigned passing;      /* how many of them may still pass in this round */
     struct hti_flight *free_flights;
     _Atomic int64_t calls; /* see hti_flights_used(), which any thread calls */
 
@@ -246,8 +264,10 @@ struct ht_actor {
     _Atomic uint32_t bytes_max;
     _Atomic uint32_t flags;   /* HTI_ACTOR_*; written under lock */
     _Atomic uint32_t control; /* HTI_CONTROL_*; written under lock */
-    _Atomic unsigned home;
-    _Atomic bool pinned; /* runs on its home scheduler only */
+    _Atomic uint8_t home;
+    _Atomic uint8_t slow; /* not 0: see sched/slice.h; the runner writes it */
+    bool urgent;          /* It keeps the node alive: see sched/run_queue.h. */
+    _Atomic bool pinned;  /* runs on its home scheduler only */
     /* A settled actor is pinned until it ends, because it was spawned with
      * ht_actor_spec.scheduler. */
     bool settled;

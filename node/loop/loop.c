@@ -22,7 +22,7 @@
 #define STATE_SLEEPING 2u
 
 /* The most messages that a turn may handle before descriptors are checked
- * again. */
+ * again.  The turn ends earlier if they take more than half a millisecond. */
 #define TURN_BUDGET  4096
 #define LONG_TURN_NS 100000
 /* While the loop spins, most checks read only the hot descriptors.  One in this
@@ -636,7 +636,9 @@ bool hti_loop_serve(struct hti_loop *loop)
         if (outcome == LEFT) {
             poll_descriptors(loop);
         } else if (outcome == DONE && !loop_steal(loop)) {
-            loop_pause(loop, deadline_ns);
+            uint64_t steal_ns = hti_sched_next_steal(loop->node, loop->index);
+
+            loop_pause(loop, steal_ns < deadline_ns ? steal_ns : deadline_ns);
         }
     }
     hti_sched_leave(loop->node);

@@ -8,8 +8,8 @@
  *                  which the descriptors were last checked.  Otherwise a slow
  *                  handler would make a peer seem silent although its bytes
  *                  are waiting to be read.
- *   2 turn         hti_sched_turn() runs actors and their timers, up to a
- *                  limit.
+ *   2 turn         hti_sched_turn() runs actors and their timers, for about
+ *                  half a millisecond at most.
  *   3 tasks        Functions run that other threads have posted with
  *                  hti_loop_post().
  *   4 work         Functions run that this thread has deferred with

@@ -310,6 +310,9 @@ static void serve(struct host_sched *t)
         if (turn.more || hti_sched_steal(node, t->index)) {
             continue;
         }
+        if (hti_sched_next_steal(node, t->index) < turn.deadline_ns) {
+            turn.deadline_ns = hti_sched_next_steal(node, t->index);
+        }
         if (poll_watched(t)) {
             /* A descriptor cannot end this wait, so check often. */
             uint64_t soon = threads_now(NULL) + 200000;

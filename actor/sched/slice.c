@@ -1,0 +1,99 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* slice.c - times the callbacks of a round (slice.h).  If they are slow, it
+ * wakes other schedulers for the actors that wait behind them. */
+#include "actor/sched/slice.h"
+
+#include "actor/sched/run_queue.h"
+
+/* An actor counts as slow until so many of its items in a row were quick. */
+#define SLOW_ITEMS 4
+/* A round is quick if it takes at most QUICK_NS, and QUICK_ITEM_NS for each
+ * item.  Moving an item and its answer between cores costs about as much. */
+#define QUICK_NS      UINT64_C(20000)
+#define QUICK_ITEM_NS UINT64_C(1000)
+
+static void say_slow(struct hti_sched *s, bool is_slow)
+{
+    atomic_store_explicit(&s->in_slow_turn, is_slow, memory_order_relaxed);
+}
+
+void hti_round_begin(struct hti_sched *s)
+{
+    uint64_t now_ns = atomic_load_explicit(&s->now_ns, memory_order_relaxed);
+
+    hti_thread.round = (struct hti_round){.untimed = 1,
+                                          .stride = 1,
+                                          .owes_help = hti_thread.help_withheld,
+                                          .began_ns = now_ns,
+                                          .timed_ns = now_ns};
+    hti_thread.help_withheld = false;
+    say_slow(s, false); /* A thread may have lost s in a slow turn. */
+}
+
+HTI_RARE void hti_slow_turn_begin(struct hti_sched *s)
+{
+    hti_thread.round.untimed = hti_thread.round.stride = 1;
+    hti_thread.round.timed_ns = hti_now(s->node);
+    say_slow(s, true);
+    hti_wake_helpers(s->node, atomic_load(&s->queued));
+}
+
+/* Returns whether the actor counts as slow, or did until now. */
+static bool judge(ht_actor *a, bool was_slow)
+{
+    uint8_t left = atomic_load_explicit(&a->slow, memory_order_relaxed);
+
+    if (!was_slow && left == 0) {
+        return false;
+    }
+    atomic_store_explicit(&a->slow, was_slow ? SLOW_ITEMS : left - 1,
+                          memory_order_relaxed);
+    if (hti_thread.lost == NULL) {
+        say_slow(hti_thread.sched, false);
+    }
+    return true;
+}
+
+static void help_unless_quick(struct hti_round *r)
+{
+    struct hti_sched *s = hti_thread.sched;
+
+    r->items += r->stride;
+    if (r->timed_ns - r->began_ns > QUICK_NS + r->items * QUICK_ITEM_NS) {
+        unsigned queued = atomic_load(&s->queued);
+
+        r->owes_help = false;
+        hti_wake_helpers(s->node, queued - (queued > 0));
+    }
+}
+
+HTI_RARE bool hti_stride_end(ht_actor *a)
+{
+    struct hti_round *r = &hti_thread.round;
+    uint64_t now_ns = hti_now(a->node), took_ns = now_ns - r->timed_ns;
+    bool is_slow = judge(a, took_ns >= r->stride * HTI_SLICE_NS);
+
+    /* The turn has begun during this stride, and counts from its start. */
+    if (r->actor != a) {
+        r->actor = a;
+        r->turn_ns = r->timed_ns;
+    }
+    r->timed_ns = now_ns;
+    if (r->owes_help) {
+        help_unless_quick(r);
+    }
+    if (took_ns >= HTI_SLICE_NS) {
+        r->stride = 1;
+    } else if (took_ns < HTI_SLICE_NS / 2 && r->stride < HTI_STRIDE_MAX) {
+        r->stride *= 2;
+    }
+    r->untimed = r->stride;
+    if (now_ns - r->began_ns >= HTI_ROUND_NS) {
+        hti_thread.end_turn = true;
+        hti_thread.last_items = 0;
+    }
+    if (is_slow || now_ns - r->turn_ns >= HTI_SLICE_NS) {
+        r->actor = NULL;
+    }
+    return r->actor != NULL;
+}

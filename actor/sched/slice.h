@@ -1,0 +1,42 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* slice.h - limits an actor's turn, and a scheduler's round of turns, by time.
+ *
+ * Reading the clock costs a fraction of a quick message.  So a thread reads it
+ * only after a number of items, which is called the stride.  Each round begins
+ * with a stride of one, which doubles while the items are quick.
+ *
+ * A stride would hide an actor with slow callbacks among quick actors in every
+ * round anew.  So an actor remembers that it was slow, and then gets turns of a
+ * single item, each of which is timed. */
+#ifndef HTI_ACTOR_SCHED_SLICE_H
+#define HTI_ACTOR_SCHED_SLICE_H
+
+#include "actor/sched/sched.h"
+
+/* After this time, a scheduler returns to its timers and to the host's loop. */
+#define HTI_ROUND_NS UINT64_C(500000)
+/* After this time, the next actor has its turn.  A callback that takes as long
+ * is slow, and waking another thread costs little in comparison. */
+#define HTI_SLICE_NS   UINT64_C(50000)
+#define HTI_STRIDE_MAX 16
+
+/* Call it before the first turn of a round. */
+void hti_round_begin(struct hti_sched *sched);
+/* Call it before a turn of an actor that is marked as slow. */
+void hti_slow_turn_begin(struct hti_sched *sched);
+/* The slow path of hti_turn_has_time(), which reads the clock. */
+bool hti_stride_end(ht_actor *actor);
+
+/* Counts an item that the actor has handled.  Returns whether its turn may go
+ * on.  If the round is over too, it sets hti_thread.end_turn.  (run) */
+static inline bool hti_turn_has_time(ht_actor *actor)
+{
+    return HTI_MOSTLY(--hti_thread.round.untimed != 0) || hti_stride_end(actor);
+}
+
+static inline bool hti_is_slow(const ht_actor *actor)
+{
+    return atomic_load_explicit(&actor->slow, memory_order_relaxed) != 0;
+}
+
+#endif /* HTI_ACTOR_SCHED_SLICE_H */

@@ -1,0 +1,195 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* steal.c - implements work stealing, which spreads actors over the schedulers.
+ *
+ * An idle scheduler, the thief, takes half of another's queue.  That pays if
+ * the actors have much to do, or keep each other busy on the new core.  It does
+ * not pay if each only sends a quick message back, and then it slows down the
+ * other core too.  So a thief keeps an account of the time that it has worked
+ * and of what its steals have cost.  When the account is overdrawn, the thief
+ * rests for the length of a round: it steals nothing, and nobody wakes it.
+ *
+ * A scheduler that is never idle compares its queue with one other in each
+ * round, and takes half of the difference. */
+#include "actor/sched/steal.h"
+
+#include "actor/sched/run_queue.h"
+#include "actor/sched/slice.h"
+
+#define STEAL_MAX 32 /* The other scheduler waits for its lock meanwhile. */
+
+/* Moving an actor and its messages costs both cores this much together. */
+#define MOVE_NS INT64_C(2000)
+/* Waking a thread costs its waker this much. */
+#define WAKE_NS INT64_C(5000)
+/* Earlier work pays for at most this much. */
+#define CREDIT_MAX_NS INT64_C(50000)
+
+/* Moves up to count actors from s to the thief, and returns how many. */
+static unsigned
+take(struct hti_sched *thief, struct hti_sched *s, unsigned count)
+{
+    ht_actor *taken[STEAL_MAX];
+    unsigned n = 0;
+
+    hti_spin_lock(&s->lock);
+    while (n < count && n < STEAL_MAX &&
+           (taken[n] = hti_queue_shift_stealable(s)) != NULL) {
+        n++;
+    }
+    hti_spin_unlock(&s->lock);
+    hti_spin_lock(&thief->lock);
+    for (unsigned i = 0; i < n; i++) {
+        hti_set_home(taken[i], thief->index);
+        hti_queue_append(thief, taken[i], false);
+    }
+    hti_spin_unlock(&thief->lock);
+    atomic_fetch_add_explicit(&thief->steals, n, memory_order_relaxed);
+    return n;
+}
+
+/* Returns how many actors wait on s, apart from those bound by affinity. */
+static unsigned waiting_on(struct hti_sched *s)
+{
+    unsigned queued;
+
+    if (atomic_load(&s->queued) == 0) {
+        return 0;
+    }
+    hti_spin_lock(&s->lock);
+    queued = atomic_load(&s->queued) - atomic_load(&s->bound);
+    hti_spin_unlock(&s->lock);
+    return queued;
+}
+
+/* ---- idle schedulers ---------------------------------------------------- */
+
+/* Returns how many actors a thief may take from s.  It takes a single one only
+ * if s is in a slow turn, or has begun no turn since the thief last looked. */
+static unsigned share_of(struct hti_sched *thief, struct hti_sched *s)
+{
+    uint64_t turns =
+        atomic_load_explicit(&s->actor_turns, memory_order_relaxed);
+    bool stuck = thief->thief.seen_turns[s->index] == turns ||
+                 atomic_load_explicit(&s->in_slow_turn, memory_order_relaxed);
+
+    thief->thief.seen_turns[s->index] = turns;
+    return (waiting_on(s) + stuck) / 2;
+}
+
+static uint64_t bit_of(const struct hti_sched *s)
+{
+    return UINT64_C(1) << s->index;
+}
+
+void hti_steal_end_idle(struct hti_sched *s)
+{
+    if (s->thief.is_idle) {
+        /* Whoever wakes a helper clears its bit. */
+        s->thief.is_idle = false;
+        s->thief.was_woken =
+            (atomic_fetch_and(&s->node->idle_scheds, ~bit_of(s)) & bit_of(s)) ==
+            0;
+    }
+}
+
+/* Adds to the thief's account, and returns whether it must rest now.  If all
+ * other schedulers are idle, there is nobody whom it could disturb. */
+static bool is_overdrawn(struct hti_sched *s, int64_t gain_ns)
+{
+    struct hti_thief *t = &s->thief;
+    ht_node *node = s->node;
+
+    t->credit_ns += gain_ns;
+    if (t->credit_ns >= 0) {
+        t->credit_ns =
+            t->credit_ns < CREDIT_MAX_NS ? t->credit_ns : CREDIT_MAX_NS;
+        return false;
+    }
+    t->credit_ns = 0;
+    if ((atomic_load(&node->idle_scheds) | bit_of(s)) ==
+        UINT64_MAX >> (64 - node->scheds_count)) {
+        return false;
+    }
+    hti_steal_end_idle(s);
+    t->rests_until_ns = hti_now(node) + HTI_ROUND_NS;
+    return true;
+}
+
+/* Settles the account for the latest steal, whose work is done now. */
+static bool must_rest(struct hti_sched *s)
+{
+    struct hti_thief *t = &s->thief;
+    int64_t cost_ns = t->taken * MOVE_NS;
+
+    if (t->taken != 0) {
+        t->taken = 0;
+        return is_overdrawn(s, (int64_t)(hti_now(s->node) - t->taken_ns) -
+                                   cost_ns);
+    }
+    if (t->rests_until_ns != 0 && hti_now(s->node) >= t->rests_until_ns) {
+        t->rests_until_ns = 0;
+    }
+    return t->rests_until_ns != 0;
+}
+
+bool hti_sched_steal(ht_node *node, unsigned sched)
+{
+    struct hti_sched *thief = &node->scheds[sched];
+    struct hti_thief *t = &thief->thief;
+    bool was_woken = t->was_woken;
+
+    t->was_woken = false;
+    if (node->scheds_count == 1 || must_rest(thief)) {
+        return false;
+    }
+    /* Say that we are idle before we look: whoever queues something after we
+     * looked sees it and wakes us.  The queue's lock orders the two. */
+    atomic_fetch_or(&node->idle_scheds, bit_of(thief));
+    t->is_idle = true;
+    for (unsigned i = 1; i < node->scheds_count; i++) {
+        struct hti_sched *s = &node->scheds[(sched + i) % node->scheds_count];
+        unsigned share = share_of(thief, s);
+
+        if (share != 0 && (t->taken = take(thief, s, share)) != 0) {
+            hti_steal_end_idle(thief);
+            t->taken_ns = hti_now(node);
+            /* If they turn out to be slow, further schedulers are woken. */
+            hti_thread.help_withheld = t->taken > 1;
+            return true;
+        }
+    }
+    if (was_woken) {
+        (void)is_overdrawn(thief, -WAKE_NS);
+    }
+    return false;
+}
+
+uint64_t hti_sched_next_steal(ht_node *node, unsigned sched)
+{
+    uint64_t at_ns = node->scheds[sched].thief.rests_until_ns;
+
+    return at_ns != 0 ? at_ns : UINT64_MAX;
+}
+
+/* ---- busy schedulers ---------------------------------------------------- */
+
+void hti_steal_to_even_out(struct hti_sched *s)
+{
+    ht_node *node = s->node;
+    struct hti_thief *t = &s->thief;
+    struct hti_sched *other;
+    unsigned own, theirs;
+
+    if (node->scheds_count == 1 || s->now_ns - t->evened_ns < HTI_ROUND_NS) {
+        return;
+    }
+    t->evened_ns = s->now_ns;
+    t->compared = t->compared % (node->scheds_count - 1) + 1;
+    other = &node->scheds[(s->index + t->compared) % node->scheds_count];
+    own = atomic_load(&s->queued);
+    theirs = waiting_on(other) + 1; /* with the actor that runs there */
+    /* Long queues differ by chance, and moving their actors would not help. */
+    if (theirs >= own + own / 8 + 2) {
+        (void)take(s, other, (theirs - own) / 2);
+    }
+}
