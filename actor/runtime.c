@@ -12,6 +12,7 @@
 #include "actor/lifecycle/ties.h"
 #include "actor/registry/directory.h"
 #include "actor/sched/blocking.h"
+#include "base/os/clock.h"
 
 #define MAILBOX_MESSAGES_DEFAULT 4096
 #define MAILBOX_BYTES_DEFAULT    (1024 * 1024)
@@ -41,7 +42,7 @@ static void node_init(ht_node *node, const struct hti_rt_config *config)
     pthread_mutex_init(&node->threads_lock, NULL);
     pthread_mutex_init(&node->quotas_lock, NULL);
     pthread_mutex_init(&node->handoff_lock, NULL);
-    pthread_cond_init(&node->moved, NULL);
+    hti_cond_init(&node->moved);
     hti_metrics_init(&node->metrics);
     hti_spans_init(&node->spans);
 }

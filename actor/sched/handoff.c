@@ -26,7 +26,9 @@
  *
  * A thread that has lost its scheduler still finishes the turn (time slice) of
  * its current actor.  When it needs the scheduler's data during that turn, it
- * borrows the scheduler from the new thread with hti_use(). */
+ * borrows the scheduler from the new thread with hti_use().  While that thread
+ * is in a callback, the borrower uses the watchdog's protocol and need not
+ * wait.  Otherwise that thread stands aside before its next round. */
 #include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -39,6 +41,7 @@
 #include "actor/registry/directory.h"
 #include "actor/registry/groups.h"
 #include "actor/sched/handoff.h"
+#include "base/os/clock.h"
 #include "base/text/utf8.h"
 
 /* MEMBARRIER_CMD_*_PRIVATE_EXPEDITED; not every system has the header. */
@@ -166,6 +169,20 @@ bool hti_sched_is_held(void)
 
 /* ---- borrowers ---------------------------------------------------------- */
 
+/* Asks the thread to check in, and returns its word.  If that allows a handoff,
+ * the thread will wait for the lock before it touches its scheduler again.  The
+ * lock must be held. */
+static uint32_t ask(struct hti_worker *w)
+{
+    uint32_t asks = atomic_fetch_or(&w->asks, HTI_ASKED);
+
+    if ((asks & HTI_UNFENCED) == 0 &&
+        syscall(SYS_membarrier, BARRIER, 0, 0) != 0) {
+        return 0;
+    }
+    return atomic_load(&w->word);
+}
+
 struct hti_sched *hti_use_other(ht_node *node, struct hti_use *use)
 {
     struct hti_sched *s = hti_thread.sched;
@@ -178,8 +195,12 @@ struct hti_sched *hti_use_other(ht_node *node, struct hti_use *use)
     ticket = s->tickets++;
     atomic_fetch_add(&s->borrowers, 1);
     node->host->wake(node->host_arg, s->index);
-    while (s->worker != NULL && (int32_t)(ticket - s->admitted) >= 0) {
-        pthread_cond_wait(&node->moved, &node->handoff_lock);
+    while (s->worker != NULL && (int32_t)(ticket - s->admitted) >= 0 &&
+           (ask(s->worker) & HTI_HANDOFF_ALLOWED) == 0) {
+        /* The thread says nothing if it begins a long callback instead. */
+        struct timespec end = hti_cond_end(1);
+
+        (void)pthread_cond_timedwait(&node->moved, &node->handoff_lock, &end);
     }
     use->borrowed = s;
     return s;
@@ -312,18 +333,11 @@ bool hti_sched_callback(ht_node *node, unsigned index, struct hti_callback *ret)
     return true;
 }
 
-/* Asks the thread to check in, and returns whether its callback still runs.  If
- * so, the thread will wait for the lock when the callback returns, so the
- * watchdog may read w->actor and w->what. */
+/* Returns whether the thread is still in the callback that has this word.  If
+ * so, the watchdog may read w->actor and w->what. */
 static bool is_stopped(struct hti_worker *w, uint32_t word)
 {
-    uint32_t asks = atomic_fetch_or(&w->asks, HTI_ASKED);
-
-    if ((asks & HTI_UNFENCED) == 0 &&
-        syscall(SYS_membarrier, BARRIER, 0, 0) != 0) {
-        return false;
-    }
-    return atomic_load(&w->word) == word;
+    return ask(w) == word;
 }
 
 static void take(struct hti_worker *w, uint32_t word, struct hti_look *look)

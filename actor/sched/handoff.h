@@ -148,7 +148,7 @@ struct hti_sched *hti_use_other(ht_node *node, struct hti_use *use);
 void hti_unuse_other(struct hti_sched *sched);
 
 /* Gives this thread exclusive use of its scheduler's data until hti_unuse().
- * If the scheduler was handed off, this waits until the new thread lends it.
+ * If the scheduler was handed off, this borrows it from the new thread.
  * Returns the scheduler, or NULL in a thread that never had any. */
 static inline struct hti_sched *hti_use(ht_node *node, struct hti_use *use)
 {
