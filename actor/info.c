@@ -86,7 +86,7 @@ void ht_actor_each(ht_node *node,
 
 bool hti_rt_is_quiet(ht_node *node)
 {
-    return atomic_load(&node->actors) == 0;
+    return hti_actors_count(node) == 0;
 }
 
 static bool slot_is_idle(const ht_actor *a)
@@ -118,7 +118,7 @@ bool hti_rt_is_idle(ht_node *node)
 void hti_rt_stats(ht_node *node, struct hti_rt_stats *ret_stats)
 {
     struct hti_rt_stats stats = {
-        .actors = read_u64(&node->actors),
+        .actors = hti_actors_count(node),
         .dropped = read_u64(&node->dropped),
         .wakes = read_u64(&node->wakes),
         .calls = hti_flights_used(node),

@@ -37,7 +37,6 @@ static void node_init(ht_node *node, const struct hti_rt_config *config)
     atomic_init(&node->number_next, 1);
     node->first_index = 1;
     pthread_mutex_init(&node->listeners_lock, NULL);
-    STAILQ_INIT(&node->free_slots);
     pthread_mutex_init(&node->lock, NULL);
     pthread_mutex_init(&node->threads_lock, NULL);
     pthread_mutex_init(&node->quotas_lock, NULL);
@@ -130,7 +129,7 @@ static bool is_ended_by_others(ht_node *node, const ht_actor *a, uint64_t pid)
     }
     /* It hears of its parent's end only if they are still linked. */
     pthread_mutex_lock(&node->lock);
-    if (hti_actor_find(node, pid) == a) {
+    if (hti_actor_tie(node, pid)) {
         link.target.pid = a->parent;
         linked = hti_actor_find(node, a->parent) != NULL &&
                  hti_relation_find(node, &link) != NULL;
@@ -148,10 +147,10 @@ void hti_rt_stop(ht_node *node)
     again = atomic_exchange(&node->stopping, true);
     pthread_mutex_unlock(&node->lock);
     /* From now on only reapers can be spawned. */
-    count = atomic_load_explicit(&node->slots_count, memory_order_acquire);
+    count = atomic_load(&node->slots_count);
     for (uint32_t i = 1; i <= count; i++) {
         ht_actor *a = hti_slot_at(node, i);
-        uint64_t pid = atomic_load_explicit(&a->pid, memory_order_acquire);
+        uint64_t pid = atomic_load(&a->pid);
 
         if (pid != 0 && (again || !is_ended_by_others(node, a, pid))) {
             (void)hti_actor_control(node, pid, HTI_CONTROL_STOP,

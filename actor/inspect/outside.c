@@ -17,18 +17,20 @@
 const char *
 hti_actor_name(ht_node *node, uint64_t pid, char buf[HTI_NAME_BYTES_MAX + 1])
 {
-    const ht_actor *a;
+    ht_actor *a;
 
     if (hti_directory_name(node->directory, pid, buf)[0] != '\0') {
         return buf;
     }
-    pthread_mutex_lock(&node->lock);
-    a = hti_actor_find(node, pid);
-    if (a != NULL && pid != 0 && a->layer != NULL && a->label != NULL) {
+    a = hti_actor_lock(node, pid);
+    if (a == NULL) {
+        return buf;
+    }
+    if (a->layer != NULL && a->label != NULL) {
         hti_utf8_copy_printable(buf, HTI_NAME_BYTES_MAX + 1, a->label,
                                 strlen(a->label));
     }
-    pthread_mutex_unlock(&node->lock);
+    hti_actor_unlock(a);
     return buf;
 }
 
@@ -40,13 +42,12 @@ bool hti_actor_is_internal(ht_node *node, uint64_t pid)
 
 bool hti_actor_has_layer(ht_node *node, uint64_t pid)
 {
-    const ht_actor *a;
-    bool has;
+    ht_actor *a = hti_actor_lock(node, pid);
+    bool has = a != NULL && a->layer != NULL;
 
-    pthread_mutex_lock(&node->lock);
-    a = hti_actor_find(node, pid);
-    has = a != NULL && pid != 0 && a->layer != NULL;
-    pthread_mutex_unlock(&node->lock);
+    if (a != NULL) {
+        hti_actor_unlock(a);
+    }
     return has;
 }
 
@@ -69,16 +70,14 @@ static void read_callback(ht_node *node, uint64_t pid, struct hti_outside *ret)
 
 bool hti_outside_read(ht_node *node, uint64_t pid, struct hti_outside *ret)
 {
-    const ht_actor *a;
+    ht_actor *a = hti_actor_lock(node, pid);
     uint64_t load;
 
-    pthread_mutex_lock(&node->lock);
-    a = pid != 0 ? hti_actor_find(node, pid) : NULL;
-    ret->parent = a != NULL ? a->parent : 0;
-    pthread_mutex_unlock(&node->lock);
     if (a == NULL) {
         return false;
     }
+    ret->parent = a->parent;
+    hti_actor_unlock(a);
     (void)hti_actor_name(node, pid, ret->name);
     hti_directory_child_id(node->directory, pid, ret->child_id);
     load = atomic_load(&a->load) - (a == hti_thread.actor ? a->taken : 0);

@@ -54,7 +54,7 @@ static bool adopt(ht_node *node, const struct hti_relation_key *key)
 static ht_err
 relate(ht_node *node, const struct hti_relation_key *key, bool *ret_new)
 {
-    const ht_actor *self = hti_caller(node);
+    ht_actor *self = hti_caller(node);
     enum hti_relation_kind kind = key->kind;
     ht_err state = state_of(node, key->target);
     struct hti_relation *r = hti_relation_new(node, key);
@@ -64,16 +64,18 @@ relate(ht_node *node, const struct hti_relation_key *key, bool *ret_new)
         return HT_ENOMEM;
     }
     pthread_mutex_lock(&node->lock);
-    /* A stand-in is not run by this thread, and so may have ended. */
-    if ((self == NULL || self->self_pid != key->watcher.pid) &&
-        !hti_relation_is_of_wait(kind, key->id) &&
-        hti_actor_find(node, key->watcher.pid) == NULL) {
+    if (self != NULL && self->self_pid == key->watcher.pid) {
+        /* It may be in its terminate, where it has no pid any more. */
+        atomic_store_explicit(&self->tied, true, memory_order_release);
+    } else if (!hti_relation_is_of_wait(kind, key->id) &&
+               !hti_actor_tie(node, key->watcher.pid)) {
+        /* A stand-in is not run by this thread, and has ended. */
         pthread_mutex_unlock(&node->lock);
         hti_relation_free(node, r);
         return HT_ENOPROC;
     }
     if (state == HT_OK && hti_is_local(node, key->target) &&
-        hti_actor_find(node, key->target.pid) == NULL) {
+        !hti_actor_tie(node, key->target.pid)) {
         state = HT_ENOPROC;
     }
     made = kind == HTI_RELATION_MONITOR || /* there may be several */

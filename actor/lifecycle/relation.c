@@ -566,9 +566,13 @@ static void sever_waiters(struct hti_relation_batch *batch, ht_actor *a)
 
 void hti_relation_end_all(ht_actor *a, const ht_exit *why)
 {
-    struct hti_relation_batch batch = hti_relations_lock(a->node, why);
+    struct hti_relation_batch batch;
     struct hti_relation_end *end;
 
+    if (!atomic_load(&a->tied)) {
+        return;
+    }
+    batch = hti_relations_lock(a->node, why);
     sever_waiters(&batch, a);
     while ((end = LIST_FIRST(&a->relations)) != NULL) {
         struct hti_relation *r = end->relation;
@@ -601,7 +605,7 @@ void hti_relation_full(ht_node *node,
     /* Before the record can be seen, so that the node hears it first. */
     node->remote->full(node->remote_arg, peer, pid);
     pthread_mutex_lock(&node->lock);
-    alive = r != NULL && hti_actor_find(node, pid) != NULL;
+    alive = r != NULL && hti_actor_tie(node, pid);
     if (alive) {
         r->above = bytes;
         hti_relation_attach(node, r);

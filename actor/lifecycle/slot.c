@@ -6,92 +6,160 @@
  * thread may still be working on the slot, because messages for the old actor
  * may still arrive and must be rejected.  So a free slot is reused only if its
  * run state can be changed from IDLE to RUNNING, which shows that no other
- * thread is working on it. */
+ * thread is working on it.
+ *
+ * Each scheduler has a free list of its own, so that spawns and exits on
+ * different cores share no lock.  A slot returns to the list of the thread on
+ * which its actor has ended, and is reused first, while it is in the cache.  A
+ * thread whose list is empty takes slots from the other lists before it lets
+ * the table grow. */
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "actor/lifecycle/slot.h"
 #include "actor/registry/directory.h"
-#include "actor/state/state.h"
+#include "actor/sched/sched.h"
 
-#define SLOT_TRIES 4 /* free slots looked at before a new one is made */
+#define BUSY_MAX   64 /* how many busy slots a search of a free list passes */
+#define REFILL_MAX 64 /* how many slots it takes from another list at once */
 
-static void slot_init(ht_node *node, ht_actor *a, uint32_t index)
+/* Returns the scheduler whose list and counters this thread uses. */
+static struct hti_sched *near(const ht_node *node)
 {
+    return hti_thread.node == node || hti_thread.lost == node ? hti_thread.sched
+                                                              : node->scheds;
+}
+
+static ht_actor *first_free(const struct hti_sched *s)
+{
+    return atomic_load_explicit(&s->free_slots, memory_order_relaxed);
+}
+
+static void set_first_free(struct hti_sched *s, ht_actor *a)
+{
+    atomic_store_explicit(&s->free_slots, a, memory_order_relaxed);
+}
+
+/* Adds a chain of slots to the front of the free list. */
+static void put_free(struct hti_sched *s, ht_actor *first, ht_actor *last)
+{
+    hti_spin_lock(&s->slots_lock);
+    last->next_free = first_free(s);
+    set_first_free(s, first);
+    hti_spin_unlock(&s->slots_lock);
+}
+
+static void slot_init(ht_node *node, ht_actor *a)
+{
+    memset((void *)a, 0, sizeof(*a));
     a->node = node;
-    a->index = index;
-    a->generation = node->first_generation;
+    a->generation = node->first_generation - 1;
     a->lifecycle = HTI_LIFECYCLE_FREE;
-    atomic_init(&a->run_state, HTI_RUN_RUNNING);
+    a->next_free = a + 1;
+    atomic_init(&a->run_state, HTI_RUN_IDLE);
     hti_mpsc_init(&a->mailbox);
     LIST_INIT(&a->flights);
     LIST_INIT(&a->relations);
 }
 
-/* Adds a slot to the table. node->lock must be held. */
-static ht_actor *slot_new(ht_node *node)
+/* Adds a chunk of slots to the table, and to the free list of s.  Returns false
+ * if memory is short or the table is full. */
+static HTI_RARE bool grow(struct hti_sched *s)
 {
-    uint32_t count =
-        atomic_load_explicit(&node->slots_count, memory_order_relaxed);
-    uint32_t chunk_index = count / HTI_SLOT_CHUNK;
-    struct ht_actor *chunk;
-    ht_actor *a;
+    ht_node *node = s->node;
+    ht_actor *chunk =
+        aligned_alloc(_Alignof(ht_actor), HTI_SLOT_CHUNK * sizeof(*chunk));
+    uint32_t count;
 
-    if (count == HTI_INDEX_MAX) {
-        return NULL;
-    }
-    chunk =
-        atomic_load_explicit(&node->slots[chunk_index], memory_order_relaxed);
     if (chunk == NULL) {
-        chunk = aligned_alloc(_Alignof(struct ht_actor),
-                              HTI_SLOT_CHUNK * sizeof(*chunk));
-        if (chunk == NULL) {
-            return NULL;
-        }
-        memset((void *)chunk, 0, HTI_SLOT_CHUNK * sizeof(*chunk));
-        atomic_store_explicit(&node->slots[chunk_index], chunk,
-                              memory_order_release);
+        return false;
     }
-    a = &chunk[count % HTI_SLOT_CHUNK];
-    slot_init(node, a, count + 1);
-    atomic_store(&node->slots_count, count + 1); /* before its chunk's mark */
-    return a;
+    for (uint32_t i = 0; i < HTI_SLOT_CHUNK; i++) {
+        slot_init(node, &chunk[i]);
+    }
+    pthread_mutex_lock(&node->lock);
+    count = atomic_load_explicit(&node->slots_count, memory_order_relaxed);
+    if (count + HTI_SLOT_CHUNK > HTI_INDEX_MAX) {
+        pthread_mutex_unlock(&node->lock);
+        free(chunk);
+        return false;
+    }
+    for (uint32_t i = 0; i < HTI_SLOT_CHUNK; i++) {
+        chunk[i].index = count + i + 1;
+    }
+    atomic_store(&node->slots[count / HTI_SLOT_CHUNK], chunk);
+    atomic_store(&node->slots_count, count + HTI_SLOT_CHUNK);
+    pthread_mutex_unlock(&node->lock);
+    put_free(s, chunk, &chunk[HTI_SLOT_CHUNK - 1]);
+    return true;
 }
 
-/* Takes an idle slot from the free list. node->lock must be held. */
-static ht_actor *slot_reuse(ht_node *node)
+/* Moves some free slots of another scheduler to s. */
+static HTI_RARE void refill(struct hti_sched *s, struct hti_sched *from)
 {
-    for (int i = 0; i < SLOT_TRIES; i++) {
-        ht_actor *a = STAILQ_FIRST(&node->free_slots);
-        unsigned idle = HTI_RUN_IDLE;
+    ht_actor *first, *last;
 
-        if (a == NULL) {
-            return NULL;
-        }
-        STAILQ_REMOVE_HEAD(&node->free_slots, free_entry);
-        if (atomic_compare_exchange_strong_explicit(
-                &a->run_state, &idle, HTI_RUN_RUNNING, memory_order_acq_rel,
-                memory_order_relaxed)) {
-            a->generation++;
-            return a;
-        }
-        STAILQ_INSERT_TAIL(&node->free_slots, a, free_entry);
+    hti_spin_lock(&from->slots_lock);
+    first = last = first_free(from);
+    for (int n = 1; n < REFILL_MAX && last != NULL && last->next_free != NULL;
+         n++) {
+        last = last->next_free;
     }
-    return NULL;
+    set_first_free(from, last != NULL ? last->next_free : NULL);
+    hti_spin_unlock(&from->slots_lock);
+    if (first != NULL) {
+        put_free(s, first, last);
+    }
+}
+
+static bool claim(ht_actor *a)
+{
+    unsigned idle = HTI_RUN_IDLE;
+
+    return atomic_compare_exchange_strong(&a->run_state, &idle,
+                                          HTI_RUN_RUNNING);
+}
+
+/* Takes the first idle slot from the free list of s, or returns NULL. */
+static ht_actor *take_free(struct hti_sched *s)
+{
+    ht_actor *a, *before = NULL;
+
+    hti_spin_lock(&s->slots_lock);
+    a = first_free(s);
+    for (int busy = 1; a != NULL && !claim(a); busy++) {
+        before = a;
+        a = busy < BUSY_MAX ? a->next_free : NULL;
+    }
+    if (a != NULL && before != NULL) {
+        before->next_free = a->next_free;
+    } else if (a != NULL) {
+        set_first_free(s, a->next_free);
+    }
+    hti_spin_unlock(&s->slots_lock);
+    return a;
 }
 
 ht_actor *hti_slot_take(ht_node *node)
 {
-    ht_actor *a;
+    struct hti_sched *s = near(node);
+    ht_actor *a = take_free(s);
 
-    pthread_mutex_lock(&node->lock);
-    a = slot_reuse(node);
-    if (a == NULL) {
-        a = slot_new(node);
+    for (unsigned i = 1; a == NULL && i < node->scheds_count; i++) {
+        struct hti_sched *other =
+            &node->scheds[(s->index + i) % node->scheds_count];
+
+        if (first_free(other) != NULL) {
+            refill(s, other);
+            a = take_free(s);
+        }
     }
-    pthread_mutex_unlock(&node->lock);
+    while (a == NULL && grow(s)) {
+        a = take_free(s);
+    }
     if (a != NULL) {
+        a->generation++;
         hti_slot_activate(a);
     }
     return a;
@@ -99,12 +167,32 @@ ht_actor *hti_slot_take(ht_node *node)
 
 void hti_slot_give_back(ht_actor *a)
 {
-    ht_node *node = a->node;
-
     assert(a->self_pid == 0 && a->lifecycle == HTI_LIFECYCLE_FREE);
-    pthread_mutex_lock(&node->lock);
-    STAILQ_INSERT_TAIL(&node->free_slots, a, free_entry);
-    pthread_mutex_unlock(&node->lock);
+    put_free(near(a->node), a, a);
+}
+
+void hti_actors_count_spawn(ht_node *node)
+{
+    atomic_fetch_add(&near(node)->spawned, 1);
+}
+
+void hti_actors_count_end(ht_node *node)
+{
+    atomic_fetch_add(&near(node)->ended, 1);
+}
+
+/* The ends are read first, so the result is too high rather than too low. */
+uint64_t hti_actors_count(const ht_node *node)
+{
+    uint64_t count = 0;
+
+    for (unsigned i = 0; i < node->scheds_count; i++) {
+        count -= atomic_load(&node->scheds[i].ended);
+    }
+    for (unsigned i = 0; i < node->scheds_count; i++) {
+        count += atomic_load(&node->scheds[i].spawned);
+    }
+    return count;
 }
 
 void hti_slots_each_active(ht_node *node,
@@ -209,6 +297,39 @@ HTI_RARE uint64_t hti_successor_of(ht_node *node, uint64_t pid, ht_bytes name)
     return next != pid ? next : 0;
 }
 
+/* ---- keeping an actor from ending --------------------------------------- */
+
+ht_actor *hti_actor_lock(const ht_node *node, uint64_t pid)
+{
+    ht_actor *a = pid != 0 ? hti_slot_of(node, pid) : NULL;
+
+    if (a == NULL) {
+        return NULL;
+    }
+    hti_spin_lock(&a->life);
+    if (atomic_load_explicit(&a->pid, memory_order_acquire) != pid) {
+        hti_spin_unlock(&a->life);
+        return NULL;
+    }
+    return a;
+}
+
+bool hti_actor_tie(const ht_node *node, uint64_t pid)
+{
+    ht_actor *a = hti_actor_find(node, pid);
+
+    /* The mark may be that of the slot's next actor, so look again. */
+    if (a != NULL && atomic_load(&a->tied)) {
+        return atomic_load(&a->pid) == pid;
+    }
+    a = hti_actor_lock(node, pid);
+    if (a != NULL) {
+        atomic_store_explicit(&a->tied, true, memory_order_release);
+        hti_actor_unlock(a);
+    }
+    return a != NULL;
+}
+
 /* ---- the end, and flags ------------------------------------------------- */
 
 void hti_slots_free(ht_node *node)
@@ -254,15 +375,13 @@ bool hti_actor_set_advertised(ht_node *node, uint64_t pid)
 {
     const uint32_t not =
         HTI_ACTOR_ADVERTISED | HTI_ACTOR_UNLISTED | HTI_ACTOR_LOCAL_ONLY;
-    ht_actor *a = hti_slot_of(node, pid);
+    ht_actor *a = hti_actor_lock(node, pid);
     bool changed = false;
 
     if (a == NULL) {
         return false;
     }
-    pthread_mutex_lock(&node->lock);
-    if (atomic_load_explicit(&a->pid, memory_order_relaxed) == pid &&
-        !(atomic_load_explicit(&a->flags, memory_order_relaxed) & not )) {
+    if (!(atomic_load_explicit(&a->flags, memory_order_relaxed) & not )) {
         bool system_actor = (atomic_load(&a->flags) & HTI_ACTOR_SYSTEM) != 0;
 
         atomic_fetch_or_explicit(&a->flags,
@@ -271,7 +390,7 @@ bool hti_actor_set_advertised(ht_node *node, uint64_t pid)
                                  memory_order_release);
         changed = true;
     }
-    pthread_mutex_unlock(&node->lock);
+    hti_actor_unlock(a);
     return changed;
 }
 
@@ -280,25 +399,19 @@ void hti_actor_change_flags(ht_node *node,
                             uint32_t clear,
                             uint32_t set)
 {
-    ht_actor *a = hti_slot_of(node, pid);
+    ht_actor *a = hti_actor_lock(node, pid);
 
-    if (a == NULL) {
-        return;
-    }
-    pthread_mutex_lock(&node->lock);
-    if (atomic_load_explicit(&a->pid, memory_order_relaxed) == pid) {
+    if (a != NULL) {
         atomic_store_explicit(&a->flags,
                               (atomic_load(&a->flags) & ~clear) | set,
                               memory_order_release);
+        hti_actor_unlock(a);
     }
-    pthread_mutex_unlock(&node->lock);
 }
 
 void hti_slots_set_senders(ht_node *node, uint32_t senders)
 {
-    pthread_mutex_lock(&node->lock);
-    node->senders = senders;
-    pthread_mutex_unlock(&node->lock);
+    atomic_store(&node->senders, senders);
 }
 
 const struct ProtobufCService *hti_rt_actor_service(ht_node *node, uint64_t pid)

@@ -56,6 +56,21 @@ static inline ht_actor *hti_actor_find(const ht_node *node, uint64_t pid)
     return a;
 }
 
+/* Works like hti_actor_find(), and keeps the actor from ending until
+ * hti_actor_unlock().  It takes a spinlock, so call no other function
+ * meanwhile that may block. */
+ht_actor *hti_actor_lock(const ht_node *node, uint64_t pid);
+static inline void hti_actor_unlock(ht_actor *actor)
+{
+    hti_spin_unlock(&actor->life);
+}
+
+/* Returns whether the actor lives, and marks it as tied.  Call it with
+ * node->lock held before giving the actor a monitor or a link, and with the
+ * directory lock held before giving it a record there.  Only a tied actor takes
+ * those locks when it ends, to remove what it has. */
+bool hti_actor_tie(const ht_node *node, uint64_t pid);
+
 /* Returns who gets a message that was refused with HT_ENOPROC by the actor pid,
  * because an upgrade or a restart has just replaced that actor.  name is the
  * name that the message was sent to, if any.  Returns 0 if there is nobody.  It
@@ -78,6 +93,10 @@ static inline void hti_slot_activate(const ht_actor *a)
 ht_actor *hti_slot_take(ht_node *node);
 /* Returns a slot whose actor has ended to the free list.  (run) */
 void hti_slot_give_back(ht_actor *actor);
+/* These count the actors of the node. */
+void hti_actors_count_spawn(ht_node *node);
+void hti_actors_count_end(ht_node *node);
+uint64_t hti_actors_count(const ht_node *node);
 /* Frees the whole table, when the node is freed. */
 void hti_slots_free(ht_node *node);
 /* Calls fn for each slot whose mailbox is not empty, and unmarks the chunks

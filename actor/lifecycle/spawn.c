@@ -39,6 +39,26 @@ static bool is_for_pool(const ht_node *node)
     return hti_caller(node) != NULL && hti_caller(node)->behavior == &ht_pool;
 }
 
+/* Sets the flags and the pid.  Unless the actor is internal, its flags include
+ * who may send to it.  A change of the access rules visits only the actors that
+ * have a pid, so those flags are checked again afterwards. */
+static void set_flags_and_pid(ht_actor *a, uint32_t flags, uint64_t pid)
+{
+    bool is_open = (flags & (HTI_ACTOR_LOCAL_ONLY | HTI_ACTOR_SYSTEM)) == 0;
+    uint32_t senders = is_open ? atomic_load(&a->node->senders) : 0;
+
+    flags |= (flags & HTI_ACTOR_LOCAL_ONLY) == 0 ? HTI_MAY_ALL : 0;
+    atomic_store_explicit(&a->flags, flags | senders, memory_order_relaxed);
+    /* Either hti_rt_stop() sees the pid, or run_init() sees the stop. */
+    atomic_store(&a->pid, pid);
+    if (HTI_SELDOM(is_open && atomic_load(&a->node->senders) != senders)) {
+        hti_spin_lock(&a->life);
+        atomic_fetch_and(&a->flags, ~senders | flags);
+        atomic_fetch_or(&a->flags, atomic_load(&a->node->senders));
+        hti_spin_unlock(&a->life);
+    }
+}
+
 /* Makes the actor addressable, by the pid of a subprocess if lent is not 0.
  * Returns false if the node refuses new actors. */
 static bool publish(ht_actor *a, uint32_t flags, uint64_t lent)
@@ -49,7 +69,10 @@ static bool publish(ht_actor *a, uint32_t flags, uint64_t lent)
                                    (node->first_index - 1 + a->index);
     bool ok;
 
-    pthread_mutex_lock(&node->lock);
+    /* A stand-in runs no init, so only the lock orders it with a stop. */
+    if (a->role == HTI_ROLE_STAND_IN) {
+        pthread_mutex_lock(&node->lock);
+    }
     /* A node that stops still needs reapers, to end its actors in order. */
     ok = (flags & HTI_ACTOR_REAPER) != 0 ||
          (!atomic_load_explicit(&node->stopping, memory_order_relaxed) &&
@@ -62,15 +85,13 @@ static bool publish(ht_actor *a, uint32_t flags, uint64_t lent)
         a->sender = hti_sender_of_actor(node, pid);
         a->lifecycle = HTI_LIFECYCLE_STARTING;
         a->was_linked = false;
-        atomic_fetch_add(&node->actors, 1);
-        if ((flags & HTI_ACTOR_LOCAL_ONLY) == 0) {
-            flags |= HTI_MAY_ALL;
-            flags |= (flags & HTI_ACTOR_SYSTEM) == 0 ? node->senders : 0;
-        }
-        atomic_store_explicit(&a->flags, flags, memory_order_relaxed);
-        atomic_store_explicit(&a->pid, pid, memory_order_release);
+        atomic_store_explicit(&a->tied, false, memory_order_relaxed);
+        hti_actors_count_spawn(node);
+        set_flags_and_pid(a, flags, pid);
     }
-    pthread_mutex_unlock(&node->lock);
+    if (a->role == HTI_ROLE_STAND_IN) {
+        pthread_mutex_unlock(&node->lock);
+    }
     return ok;
 }
 
@@ -304,6 +325,9 @@ static ht_err link_parent(ht_actor *a)
     if (r == NULL) {
         return HT_ENOMEM;
     }
+    /* This thread runs both actors, so neither can end meanwhile. */
+    atomic_store(&a->tied, true);
+    atomic_store(&hti_caller(node)->tied, true);
     pthread_mutex_lock(&node->lock);
     hti_relation_attach(node, r);
     pthread_mutex_unlock(&node->lock);

@@ -14,15 +14,15 @@
 
 /* The watchdog may read the label and the name of the message while a handoff
  * is allowed.  So they change only while the thread holds its scheduler.  Other
- * threads read the label under node->lock. */
+ * threads read the label with hti_actor_lock(). */
 void ht_set_layer(ht_actor *self, ht_layer *layer)
 {
     struct hti_worker *held = hti_hold();
 
-    pthread_mutex_lock(&self->node->lock);
+    hti_spin_lock(&self->life);
     self->layer = layer;
     self->label = NULL;
-    pthread_mutex_unlock(&self->node->lock);
+    hti_spin_unlock(&self->life);
     hti_release(held);
 }
 
@@ -30,9 +30,9 @@ void ht_layer_set_label(ht_actor *self, const char *label)
 {
     struct hti_worker *held = hti_hold();
 
-    pthread_mutex_lock(&self->node->lock);
+    hti_spin_lock(&self->life);
     self->label = label;
-    pthread_mutex_unlock(&self->node->lock);
+    hti_spin_unlock(&self->life);
     hti_release(held);
 }
 

@@ -293,7 +293,7 @@ static ht_err register_locked(struct hti_directory *dir,
     }
     /* If the actor ends after this check, hti_directory_actor_ended(), which
      * needs the lock too, takes the name away. */
-    if (hti_actor_find(dir->node, pid) == NULL) {
+    if (!hti_actor_tie(dir->node, pid)) {
         return HT_ENOPROC;
     }
     if (!private && dir->told_names >= HTI_NAMES_MAX && is_listed(dir, pid)) {
@@ -340,7 +340,7 @@ name_move(struct hti_directory *dir, struct hti_dir_name *name, uint64_t pid)
 {
     struct hti_dir_actor *before = name->actor, *actor;
 
-    if (hti_actor_find(dir->node, pid) == NULL) {
+    if (!hti_actor_tie(dir->node, pid)) {
         return HT_ENOPROC;
     }
     actor = hti_dir_actor_get(dir, (ht_ref){before->ref.node, pid}, NULL);

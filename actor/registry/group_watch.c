@@ -467,7 +467,7 @@ static ht_err watch_begin(ht_actor *self,
 
     /* An actor that ends can watch nothing: the watch would never be removed.
      */
-    if (hti_actor_find(self->node, self->self_pid) == NULL) {
+    if (!hti_actor_tie(self->node, self->self_pid)) {
         err = HT_ENOPROC;
     } else if (!present->list.failed &&
                (actor = hti_dir_actor_get(dir, ht_self(self), NULL)) != NULL) {

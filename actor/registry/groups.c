@@ -435,7 +435,7 @@ static ht_err join_local(struct hti_directory *dir,
     struct hti_dir_actor *actor;
     ht_err err = HT_ENOMEM;
 
-    if (is_here && hti_actor_find(dir->node, ref.pid) == NULL) {
+    if (is_here && !hti_actor_tie(dir->node, ref.pid)) {
         return HT_ENOPROC;
     }
     group = group_get(dir, key);

@@ -50,7 +50,7 @@ static ht_err attach(ht_node *node,
     }
     r->one_way = is_link && !may_stop;
     pthread_mutex_lock(&node->lock);
-    if (hti_actor_find(node, pid) == NULL) {
+    if (!hti_actor_tie(node, pid)) {
         err = HT_ENOPROC;
     } else if (hti_relation_find(node, key) == NULL) {
         hti_relation_attach(node, r);

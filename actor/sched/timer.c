@@ -48,7 +48,7 @@ static ht_err grow(ht_actor *a)
     return HT_OK;
 }
 
-/* Put t into the table, and give it its id. */
+/* Puts t into the table, and sets the low half of its id. */
 static ht_err place(ht_actor *a, struct hti_timer *t)
 {
     uint32_t index;
@@ -60,10 +60,7 @@ static ht_err place(ht_actor *a, struct hti_timer *t)
     a->timers_free = a->timers[index].next_free;
     a->timers[index].timer = t;
     a->timers_used++;
-    t->id = atomic_fetch_add_explicit(&a->node->number_next, 1,
-                                      memory_order_relaxed)
-                << 32 |
-            (index + 1);
+    t->id = index + 1;
     return HT_OK;
 }
 
@@ -115,6 +112,7 @@ ht_err hti_timer_new(ht_actor *self,
                      struct hti_timer **ret_timer)
 {
     struct hti_timer *t = hti_zalloc(sizeof(*t));
+    struct hti_sched *s;
     struct hti_use use;
 
     if (t == NULL || place(self, t) != HT_OK) {
@@ -128,7 +126,11 @@ ht_err hti_timer_new(ht_actor *self,
     t->pid = self->self_pid;
     atomic_init(&t->deadline_ns, deadline_ns);
     t->interval_ns = interval_ns;
-    hti_sched_arm(hti_use(self->node, &use), &t->deadline, deadline_ns);
+    s = hti_use(self->node, &use);
+    /* The number tells the timers of one place apart.  The schedulers count
+     * from starts that lie far apart, and so need no common counter. */
+    t->id |= (uint64_t)(++s->timer_number + (s->index << 26)) << 32;
+    hti_sched_arm(s, &t->deadline, deadline_ns);
     hti_unuse(&use);
     *ret_timer = t;
     return HT_OK;

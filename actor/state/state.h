@@ -16,13 +16,13 @@
  *
  * Throughout actor/, these marks say who may use a field or call a function:
  *
- * Locks are taken in this order: the lock of the registry of names and groups
- * (the directory), node->lock, and the lock of a run queue.  While node->lock
- * is held, call neither the program's functions nor those of another layer.
+ *   (run)   only the slot's runner
+ *   (lock)  any thread that holds node->lock
+ *   (life)  any thread that holds the slot's lock `life`
  *
- * Locks are taken in this order: the directory's, node->lock, a run queue's.
- * While node->lock is held, call neither the program's functions nor those of
- * another layer. */
+ * Locks are taken in this order: the lock of the registry of names and groups
+ * (the directory), node->lock, and then a spinlock.  While node->lock is held,
+ * call neither the program's functions nor those of another layer. */
 #ifndef HTI_ACTOR_STATE_STATE_H
 #define HTI_ACTOR_STATE_STATE_H
 
@@ -141,6 +141,13 @@ struct hti_sched {
     uint32_t tickets, admitted;
 
     _Atomic uint64_t handled, steals, timers;
+    uint32_t timer_number; /* for the id of the next timer; see sched/timer.c */
+
+    /* The slots and actors of this scheduler's threads: see lifecycle/slot.c.
+     */
+    _Alignas(128) struct hti_spin slots_lock;
+    _Atomic(ht_actor *) free_slots; /* written under slots_lock */
+    _Atomic uint64_t spawned, ended;
 };
 
 /* ---- calls in flight ---------------------------------------------------- */
@@ -262,8 +269,8 @@ struct ht_actor {
     _Alignas(64) _Atomic uint64_t pid; /* 0: takes no messages */
     _Atomic uint32_t messages_max;
     _Atomic uint32_t bytes_max;
-    _Atomic uint32_t flags;   /* HTI_ACTOR_*; written under lock */
-    _Atomic uint32_t control; /* HTI_CONTROL_*; written under lock */
+    _Atomic uint32_t flags;   /* HTI_ACTOR_*; written under life */
+    _Atomic uint32_t control; /* HTI_CONTROL_*; written under life */
     _Atomic uint8_t home;
     _Atomic uint8_t slow; /* not 0: see sched/slice.h; the runner writes it */
     bool urgent;          /* It keeps the node alive: see sched/run_queue.h. */
@@ -294,9 +301,10 @@ struct ht_actor {
     bool busy; /* (run) see hti_actor_set_busy() */
     /* (lock) An actor of another node or process has linked itself to it. */
     bool was_linked;
-    /* (lock) */
-    char *stop_text;
-    struct hti_relation_list relations;
+    struct hti_spin life; /* An actor cannot end while this is held. */
+    _Atomic bool tied;    /* see hti_actor_tie() */
+    char *stop_text;      /* (life) */
+    struct hti_relation_list relations; /* (lock) */
     /* Senders write the head of the mailbox.  Its stub is the first field of
      * the runner's cache line. */
     struct hti_mpsc mailbox;
@@ -327,7 +335,7 @@ struct ht_actor {
     struct hti_timer_place *timers;
     uint32_t timers_cap, timers_used;
     uint32_t timers_free;   /* index of the first free one */
-    ht_exit_kind stop_kind; /* (lock) */
+    ht_exit_kind stop_kind; /* (life) */
     struct hti_watch *watches;
     struct hti_answer *answers; /* open calls */
     uint32_t answers_cap;
@@ -342,9 +350,9 @@ struct ht_actor {
     struct hti_timer *expiry;
     _Atomic(struct hti_inbox *) inbox; /* NULL: none was needed yet */
     union {
-        STAILQ_ENTRY(ht_actor) free_entry; /* (lock) while the slot is free */
+        ht_actor *next_free; /* while the slot is free */
         /* While the actor has a layer: see ht_layer_set_label().  The runner
-         * writes it and `layer` under lock. */
+         * writes it and `layer` under life. */
         const char *label;
     };
     uint32_t jobs;    /* jobs of ht_block() whose done has not run */
@@ -413,23 +421,18 @@ struct ht_node {
     _Atomic uintptr_t owner;
     /* Has a bit for each scheduler that is about to sleep. */
     _Atomic uint64_t idle_scheds;
-    _Atomic unsigned next_home;
-    _Atomic unsigned fibers;      /* in use or free */
-    _Atomic uint64_t number_next; /* of monitors and timers */
+    /* Every message reads some of the next fields.  This keeps them out of the
+     * cache line that changes whenever a scheduler becomes idle. */
+    char gap[128];
 
-    pthread_mutex_t lock;
-    _Atomic bool stopping;              /* written under lock */
-    _Atomic bool refusing;              /* no new actors */
-    struct hti_log_limit invalid_limit; /* (lock) see base/report/invalid.h */
-    struct hti_log_limit misfits;       /* (lock) see remote/erlang.h */
+    _Atomic bool stopping; /* only reapers may start */
+    _Atomic bool refusing; /* no new actors */
 
     /* actors; written under lock */
     _Atomic(struct ht_actor *) *slots; /* HTI_SLOT_CHUNKS_MAX chunks */
     _Atomic bool *active;         /* for each chunk: see hti_slot_activate() */
     _Atomic uint32_t slots_count; /* made so far */
-    struct hti_run_queue free_slots;
-    uint32_t senders; /* HTI_MAY_* of actors without a name */
-    _Atomic uint64_t actors;
+    _Atomic uint32_t senders;     /* HTI_MAY_* of actors without a name */
     /* The slots of stand-ins, for each process: see hti_slot_of_stand_in(). */
     _Atomic(struct hti_stand_ins *) stand_ins[HTI_PROCESSES_MAX];
     /* The records of the process name no sender, because its program is older
@@ -442,6 +445,14 @@ struct ht_node {
         ht_process_fn fn;
         void *arg;
     } listeners[HT_CHANNELS];
+
+    _Atomic unsigned next_home;
+    _Atomic unsigned fibers;      /* in use or free */
+    _Atomic uint64_t number_next; /* of monitors and taps */
+
+    pthread_mutex_t lock;
+    struct hti_log_limit invalid_limit; /* (lock) see base/report/invalid.h */
+    struct hti_log_limit misfits;       /* (lock) see remote/erlang.h */
 
     /* relations (lock) */
     struct hti_relation_list *remote_ends;

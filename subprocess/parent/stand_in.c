@@ -330,13 +330,11 @@ bool hti_stand_in_precede(struct hti_stand_in *s, uint64_t heir)
 
 void hti_stand_in_close(struct hti_stand_in *s)
 {
-    ht_node *node = s->actor->node;
-
-    pthread_mutex_lock(&node->lock);
+    hti_spin_lock(&s->actor->life);
     if (s->actor->pid == s->pid) {
         s->actor->control |= HTI_CONTROL_DRAIN;
     }
-    pthread_mutex_unlock(&node->lock);
+    hti_spin_unlock(&s->actor->life);
 }
 
 /* ---- events ------------------------------------------------------------- */
