@@ -10,6 +10,7 @@
 
 #include "actor/lifecycle/slot.h"
 #include "actor/registry/kin.h"
+#include "actor/registry/name_cache.h"
 #include "actor/state/state.h"
 #include "base/data/bytes.h"
 #include "base/text/utf8.h"
@@ -21,7 +22,9 @@ ht_err hti_directory_new(ht_node *node, struct hti_directory **ret_directory)
     if (dir == NULL) {
         return HT_ENOMEM;
     }
-    if (pthread_mutex_init(&dir->lock, NULL) != 0) {
+    dir->cache = hti_name_cache_new();
+    if (dir->cache == NULL || pthread_mutex_init(&dir->lock, NULL) != 0) {
+        free(dir->cache);
         free(dir);
         return HT_ENOMEM;
     }
@@ -212,8 +215,16 @@ static void tell_name(const struct hti_directory *dir,
     }
 }
 
+/* Call it before a name leaves its actor.  Lookups then wait for the lock. */
+static void uncache(struct hti_directory *dir, const struct hti_dir_name *name)
+{
+    hti_name_cache_set(dir->cache, hti_hash(name->text, name->len), name->text,
+                       name->len, 0);
+}
+
 static void name_free(struct hti_directory *dir, struct hti_dir_name *name)
 {
+    uncache(dir, name);
     tell_name(dir, name, 0);
     dir->told_names -= name->told;
     TAILQ_REMOVE(&name->actor->names, name, of_actor);
@@ -347,6 +358,7 @@ name_move(struct hti_directory *dir, struct hti_dir_name *name, uint64_t pid)
     if (actor == NULL) {
         return HT_ENOMEM;
     }
+    uncache(dir, name);
     if (!is_listed(dir, pid)) {
         tell_name(dir, name, 0);
     }
@@ -388,13 +400,20 @@ ht_err hti_dir_revoke(struct hti_directory *dir, const char *text)
 static uint64_t find(struct hti_directory *dir, const void *name, size_t len)
 {
     struct hti_dir_name *found = NULL;
-    uint64_t pid;
     unsigned hash = hti_hash(name, len);
+    uint64_t pid = hti_name_cache_find(dir->cache, hash, name, len);
 
+    if (pid != 0) {
+        return pid;
+    }
     pthread_mutex_lock(&dir->lock);
     HASH_FIND_BYHASHVALUE(hh, dir->names, name, len, hash, found);
-    pid =
-        found != NULL ? found->actor->ref.pid : find_among_kin(dir, name, len);
+    if (found != NULL) {
+        pid = found->actor->ref.pid;
+        hti_name_cache_set(dir->cache, hash, name, len, pid);
+    } else {
+        pid = find_among_kin(dir, name, len);
+    }
     pthread_mutex_unlock(&dir->lock);
     return pid;
 }
@@ -632,5 +651,6 @@ void hti_directory_free(struct hti_directory *dir)
     assert(dir->known == NULL);
     hti_policy_free(dir->policy);
     pthread_mutex_destroy(&dir->lock);
+    free(dir->cache);
     free(dir);
 }

@@ -4,10 +4,10 @@
  * all nodes, and which actors watch those groups.
  *
  * One mutex, the directory lock, guards all of it.  A lookup copies its result
- * while the lock is held.  Peer nodes and watching actors are notified while
- * the lock is held, so that they learn of changes in order.  Notifying them
- * takes node->lock and the locks of the cluster layer (hti_remote_ops), so
- * callers must not hold any of those.
+ * while the lock is held, unless name_cache.h has it.  Peer nodes and watching
+ * actors are notified while the lock is held, so that they learn of changes in
+ * order.  Notifying them takes node->lock and the locks of the cluster layer
+ * (hti_remote_ops), so callers must not hold any of those.
  *
  * An actor is advertised, or made known to peer nodes, when it first gets a
  * name or joins a group, unless it is marked local_only or unlisted.  It stays

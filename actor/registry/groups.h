@@ -196,6 +196,10 @@ struct hti_dir_watch {
 
 struct hti_directory {
     ht_node *node;
+    struct hti_name_cache *cache; /* of names; read without the lock */
+    /* Lookups read the cache's address, and must not share a cache line with
+     * the lock. */
+    char gap[128];
     pthread_mutex_t lock;
     struct hti_dir_actor *actors;
     struct hti_dir_name *names;  /* of actors here */
