@@ -238,7 +238,7 @@ static inline ht_msg *build_small(const char *variant, ht_bytes args)
     body[args.len + len] = '\0';
     begin(msg, len, (ht_bytes){body, args.len});
     msg->variant = body + args.len;
-    memcpy(body, args.data, args.len);
+    copy(body, args.data, args.len);
     return msg;
 }
 

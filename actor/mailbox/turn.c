@@ -385,23 +385,35 @@ static HTI_RARE void stay(ht_actor *a)
     atomic_fetch_sub(&node->staying, 1);
 }
 
-/* n items were handled.  Returns n. */
-static unsigned end_turn(ht_actor *a, unsigned n)
+/* Ends a turn in which n items were handled. */
+static void end_turn(ht_actor *a, unsigned n)
 {
     /* A turn without an item may have run init or terminate. */
-    if (HTI_SELDOM(n == 0)) {
+    if (n == 0) {
         (void)hti_turn_has_time(a);
     }
-    if (HTI_SELDOM((hti_thread.sends | a->affinity) != 0)) {
+    if ((hti_thread.sends | a->affinity) != 0) {
         hti_affinity_judge(a, n);
     }
     /* The thread does not stay with a settled actor: others wait for that. */
-    if (HTI_SELDOM(hti_thread.lost != NULL) && hti_thread.worker != NULL &&
+    if (hti_thread.lost != NULL && hti_thread.worker != NULL &&
         !hti_thread.apart) {
         stay(a);
     }
     hti_actor_let_go(a);
-    return n;
+}
+
+static HTI_RARE void begin_unusual_turn(struct hti_sched *s, ht_actor *a)
+{
+    if (hti_is_slow(a)) {
+        hti_slow_turn_begin(s);
+    }
+    if (a->lifecycle == HTI_LIFECYCLE_STARTING) {
+        hti_spawn_finish(a);
+    }
+    if (a->affinity != HTI_AFFINITY_NONE) {
+        hti_affinity_begin(a);
+    }
 }
 
 /* The actor has left the run queue of s. */
@@ -413,15 +425,10 @@ static void begin_turn(struct hti_sched *s, ht_actor *a)
         memory_order_relaxed);
     /* Before the first look into the mailbox; see enum hti_run_state. */
     atomic_exchange(&a->run_state, HTI_RUN_RUNNING);
-    hti_thread.sends = 0;
-    if (HTI_SELDOM(hti_is_slow(a))) {
-        hti_slow_turn_begin(s);
-    }
-    if (HTI_SELDOM(a->lifecycle == HTI_LIFECYCLE_STARTING)) {
-        hti_spawn_finish(a);
-    }
-    if (HTI_SELDOM(a->affinity != HTI_AFFINITY_NONE)) {
-        hti_affinity_begin(a);
+    if (HTI_SELDOM((atomic_load_explicit(&a->slow, memory_order_relaxed) |
+                    a->affinity) != 0 ||
+                   a->lifecycle == HTI_LIFECYCLE_STARTING)) {
+        begin_unusual_turn(s, a);
     }
 }
 
@@ -434,39 +441,57 @@ static HTI_FLAT HTI_RARE unsigned catch_up(struct hti_sched *s)
 {
     struct turns turns = {.outer = hti_thread.actor};
     ht_actor *a = hti_thread.receiver;
-    unsigned sent = hti_thread.sends;
+    unsigned sent = hti_thread.sends, n;
 
     if (hti_thread.end_turn || !hti_queue_take(s, a)) {
         return 0;
     }
+    hti_thread.sends = 0;
     begin_turn(s, a);
-    return end_turn(a, handle_some(a, 2 * sent, &turns));
+    n = handle_some(a, 2 * sent, &turns);
+    end_turn(a, n);
+    return n;
+}
+
+/* Ends a turn that needs more than giving up the slot.  Returns how much of the
+ * budget it has used, apart from its n items. */
+static HTI_RARE unsigned
+end_unusual_turn(struct hti_sched *s, ht_actor *a, unsigned n)
+{
+    unsigned more = 0;
+
+    end_turn(a, n);
+    if (hti_thread.sends >= HTI_TURN_SENDS_MAX && hti_thread.receiver != a) {
+        more = catch_up(s);
+    }
+    hti_thread.sends = 0;
+    /* A turn without an item must use up the budget too. */
+    hti_thread.round.empty_turns += n + more == 0;
+    return n + more == 0 ? 1 : more;
 }
 
 HTI_FLAT unsigned hti_run_actors(struct hti_sched *s, unsigned budget)
 {
     struct turns turns = {.outer = hti_thread.actor};
-    unsigned spent = 0, empty = 0;
+    int64_t left = budget;
     ht_actor *a;
 
-    while (spent < budget && !hti_thread.end_turn &&
-           (a = hti_queue_pop(s)) != NULL) {
+    hti_thread.sends = hti_thread.round.empty_turns = 0;
+    while (left > 0 && !hti_thread.end_turn && (a = hti_queue_pop(s)) != NULL) {
         unsigned n;
 
         begin_turn(s, a);
-        n = end_turn(a, handle_some(a, HTI_TURN_MESSAGES, &turns));
-        if (HTI_SELDOM(hti_thread.sends >= HTI_TURN_SENDS_MAX) &&
-            hti_thread.receiver != a) {
-            n += catch_up(s);
+        n = handle_some(a, HTI_TURN_MESSAGES, &turns);
+        left -= n;
+        /* A thread that has lost its scheduler also has end_turn set. */
+        if (HTI_SELDOM(n == 0 || (hti_thread.sends | a->affinity |
+                                  hti_thread.end_turn) != 0)) {
+            left -= end_unusual_turn(s, a, n);
+        } else {
+            hti_actor_let_go(a);
         }
-        /* A turn without an item must use up the budget too. */
-        if (HTI_SELDOM(n == 0)) {
-            empty++;
-            spent++;
-        }
-        spent += n;
     }
-    return spent - empty;
+    return (unsigned)(budget - left) - hti_thread.round.empty_turns;
 }
 
 void hti_actor_let_go(ht_actor *a)

@@ -29,6 +29,7 @@ struct hti_round {
     uint64_t timed_ns; /* when the stride began */
     const ht_actor *actor; /* whose turn began at turn_ns, or NULL */
     uint64_t turn_ns;
+    unsigned empty_turns; /* see hti_run_actors() */
 };
 
 /* The runtime's state in one thread. */
