@@ -232,10 +232,13 @@ static ht_err peer(void)
     return ht_ref_is_none(far) ? HT_ENOPROC : HT_OK;
 }
 
-static uint64_t no_time(void *arg)
+/* With this clock, each steal seems to have brought enough work to pay. */
+static uint64_t quick_time(void *arg)
 {
+    static uint64_t now_ns;
+
     (void)arg;
-    return 1;
+    return now_ns += 10000;
 }
 
 static void no_random(void *arg, void *buf, size_t len)
@@ -254,7 +257,7 @@ static void no_wake(void *arg, unsigned sched)
 static ht_err followers(void)
 {
     static const struct hti_host_ops ops = {
-        .now_ns = no_time, .random = no_random, .wake = no_wake};
+        .now_ns = quick_time, .random = no_random, .wake = no_wake};
     const struct hti_rt_config config = {
         .name = "other@h", .scheds = 2, .local_handle = 1, .host = &ops};
     ht_err err;

@@ -7,6 +7,8 @@
 
 /* An actor counts as slow until so many of its items in a row were quick. */
 #define SLOW_ITEMS 4
+/* It also counts as slow if a stride has made its turn as long as this. */
+#define OVERRUN_NS (4 * HTI_SLICE_NS)
 /* A round is quick if it takes at most QUICK_NS, and QUICK_ITEM_NS for each
  * item.  Moving an item and its answer between cores costs about as much. */
 #define QUICK_NS      UINT64_C(20000)
@@ -71,7 +73,8 @@ HTI_RARE bool hti_stride_end(ht_actor *a)
 {
     struct hti_round *r = &hti_thread.round;
     uint64_t now_ns = hti_now(a->node), took_ns = now_ns - r->timed_ns;
-    bool is_slow = judge(a, took_ns >= r->stride * HTI_SLICE_NS);
+    bool is_slow =
+        judge(a, took_ns >= r->stride * HTI_SLICE_NS || took_ns >= OVERRUN_NS);
 
     /* The turn has begun during this stride, and counts from its start. */
     if (r->actor != a) {

@@ -2,7 +2,7 @@
 /* Senders that follow their receiver.  The test turns two schedulers itself,
  * and says how long a message takes. */
 #include "actor/lifecycle/slot.h"
-#include "actor/state/state.h"
+#include "actor/sched/slice.h"
 #include "tests/lib/check.h"
 #include "tests/lib/host.h"
 
@@ -53,7 +53,7 @@ static ht_ref spawn_on(unsigned sched, const ht_behavior *behavior)
     hti_sched_enter(node, sched);
     CHECK_OK(ht_spawn(node, &(ht_actor_spec){.behavior = behavior}, &ref));
     hti_sched_leave(node);
-    atomic_store(&hti_actor_find(node, ref.pid)->home, sched);
+    hti_set_home(hti_actor_find(node, ref.pid), sched);
     return ref;
 }
 
@@ -183,7 +183,7 @@ TEST(test_a_slow_receiver_has_turns_of_the_usual_length)
     play(3, BATCH, 30);
     receive_ns = 1000000;
     settle();
-    assert_int_equal(backlog, 2 * (BATCH - HTI_TURN_MESSAGES));
+    CHECK(backlog >= 2 * (BATCH - HTI_STRIDE_MAX));
 }
 
 TEST(test_no_helper_is_woken_for_pinned_actors)
@@ -254,8 +254,8 @@ TEST(test_an_actor_behind_many_that_stay_is_stolen)
     queue_crowd(last_two_move);
     CHECK(hti_sched_steal(node, 1));
     CHECK(hti_actor_find(node, crowd[MANY - 2].pid)->home == 1);
-    CHECK(hti_sched_steal(node, 1));
-    CHECK(!hti_sched_steal(node, 1));
+    CHECK(hti_actor_find(node, crowd[MANY - 1].pid)->home == 1);
+    assert_int_equal(node->scheds[1].queued, 2);
     stop_crowd();
 }
 

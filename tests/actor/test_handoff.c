@@ -332,10 +332,15 @@ static ht_err query(ht_actor *self, const ht_msg *msg, ht_call call)
     return HT_OK;
 }
 
-static void *turn_once(void *arg)
+static void *turn_while_busy(void *arg)
 {
+    struct hti_turn turn;
+
     hti_sched_enter(one.node, 0);
-    CHECK(hti_sched_turn(one.node, 0, 64).lost == (arg != NULL));
+    do {
+        turn = hti_sched_turn(one.node, 0, 64);
+    } while (turn.more && !turn.lost);
+    CHECK(turn.lost == (arg != NULL));
     CHECK(hti_sched_current(one.node) == (arg != NULL ? -1 : 0));
     hti_sched_leave(one.node);
     return NULL;
@@ -385,7 +390,7 @@ static pthread_t start_queries(unsigned count)
     }
     sem_init(&inside, 0, 0);
     sem_init(&go_on, 0, 0);
-    CHECK(pthread_create(&thread, NULL, turn_once, &one) == 0);
+    CHECK(pthread_create(&thread, NULL, turn_while_busy, &one) == 0);
     wait_inside();
     return thread;
 }
@@ -404,6 +409,54 @@ TEST_WITH(test_a_thread_stays_with_a_slow_actor, NULL, NULL)
     }
     sem_post(&go_on);
     pthread_join(thread, NULL);
+    hti_rt_free(one.node);
+}
+
+static sem_t has_lost, may_start, has_started;
+
+static ht_err start_timer_late(ht_actor *self, const ht_msg *msg, ht_call call)
+{
+    ht_timer_id timer;
+
+    (void)msg;
+    (void)call;
+    sem_post(&has_lost);
+    while (sem_wait(&may_start) != 0) {
+    }
+    CHECK_OK(ht_timer_start(self, 1, 0, NULL, &timer));
+    sem_post(&has_started);
+    return HT_OK;
+}
+
+/* The scheduler's new thread stays inside a query, so the test hangs if the
+ * timer must wait for the end of that round. */
+TEST_WITH(test_a_borrower_does_not_wait_for_a_callback, NULL, NULL)
+{
+    static const ht_behavior behavior = {.handle = start_timer_late};
+    pthread_t first = start_queries(1), second;
+    ht_ref late;
+
+    sem_init(&has_lost, 0, 0);
+    sem_init(&may_start, 0, 0);
+    sem_init(&has_started, 0, 0);
+    CHECK_OK(
+        ht_spawn(one.node, &(ht_actor_spec){.behavior = &behavior}, &late));
+    CHECK_OK(ht_cast(one.node, late, "", NULL, 0));
+    sem_post(&go_on);
+    while (sem_wait(&has_lost) != 0) {
+    }
+    CHECK(hti_sched_look(one.node).taken == 0);
+    CHECK(hti_sched_look(one.node).taken == 1);
+    CHECK_OK(ht_cast_name(one.node, NULL, "db", "Query", NULL, 0));
+    CHECK(pthread_create(&second, NULL, turn_while_busy, NULL) == 0);
+    wait_inside();
+    sem_post(&may_start);
+    while (sem_wait(&has_started) != 0) {
+    }
+    sem_post(&go_on);
+    pthread_join(first, NULL);
+    pthread_join(second, NULL);
+    CHECK(hti_sched_peek(one.node, 0).deadline_ns == one.now_ns + 1000000);
     hti_rt_free(one.node);
 }
 

@@ -33,7 +33,8 @@ static unsigned burst(uint64_t each_ns)
     for (unsigned i = 0; i < ACTORS; i++) {
         CHECK_OK(ht_cast(host.node, actors[i], "work", NULL, 0));
     }
-    CHECK(!hti_sched_turn(host.node, 0, 4096).more);
+    while (hti_sched_turn(host.node, 0, 4096).more) {
+    }
     assert_int_equal(handled, ACTORS);
     return handled_before_wake;
 }
@@ -52,9 +53,8 @@ TEST(test_only_slow_callbacks_get_help)
                           &actors[i]));
     }
     assert_int_equal(burst(300), ACTORS);
-    /* The first slow callback shows it.  After two slow turns, a burst gets
+    /* The first slow callback shows it.  Actors that were slow before get
      * help at once. */
-    assert_int_equal(burst(100000), 1);
     assert_int_equal(burst(100000), 1);
     assert_int_equal(burst(100000), 0);
     while (burst(300) != ACTORS) {

@@ -12,7 +12,9 @@
 #include "tests/lib/check.h"
 #include "tests/lib/host.h"
 
-#define SCHEDS  3
+#ifndef SCHEDS
+#define SCHEDS 3
+#endif
 #define SENDERS 3
 
 static struct host_threads host;

@@ -1,0 +1,340 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Turns and rounds are limited by time, and schedulers share their actors where
+ * that pays.  The test turns two schedulers itself, and each callback says how
+ * long it has taken. */
+#include "actor/sched/slice.h"
+#include "tests/lib/check.h"
+#include "tests/lib/host.h"
+
+#define BUDGET   4096
+#define QUICK_NS 100
+#define JOB_NS   100000
+#define CROWD    200
+
+struct worker {
+    ht_ref ref;
+    uint64_t ns;          /* for each message */
+    bool repeats;         /* It always has another message. */
+    struct worker *tells; /* It first sends a message to this one. */
+    unsigned handled;
+};
+
+static struct host host;
+static struct hti_host_ops ops;
+static ht_node *node;
+static struct worker crowd[CROWD], one, two;
+static unsigned readings, handled;
+static void (*in_callback)(void);
+
+static uint64_t read_clock(void *arg)
+{
+    (void)arg;
+    readings++;
+    return host.now_ns;
+}
+
+static ht_err work(ht_actor *self, const ht_msg *msg, ht_call call)
+{
+    struct worker *w = ht_state(self);
+
+    (void)msg;
+    (void)call;
+    if (w->tells != NULL) {
+        CHECK_OK(ht_cast(node, w->tells->ref, "", NULL, 0));
+    }
+    if (in_callback != NULL) {
+        in_callback();
+    }
+    host.now_ns += w->ns;
+    w->handled++;
+    handled++;
+    return w->repeats ? ht_cast(node, w->ref, "", NULL, 0) : HT_OK;
+}
+
+static void start_as(struct worker *w, struct worker how, ht_actor_spec spec)
+{
+    static const ht_behavior behavior = {.handle = work};
+
+    *w = how;
+    spec.behavior = &behavior;
+    spec.arg = w;
+    CHECK_OK(ht_spawn(node, &spec, &w->ref));
+    hti_set_home(hti_actor_find(node, w->ref.pid), 0);
+}
+
+static void start(struct worker *w, struct worker how)
+{
+    start_as(w, how, (ht_actor_spec){0});
+}
+
+static void tell(struct worker *w, unsigned count)
+{
+    while (count-- > 0) {
+        CHECK_OK(ht_cast(node, w->ref, "", NULL, 0));
+    }
+}
+
+static void start_crowd(unsigned count, struct worker how)
+{
+    for (unsigned i = 0; i < count; i++) {
+        start(&crowd[i], how);
+        tell(&crowd[i], 1);
+    }
+}
+
+/* Runs a round, and returns how many messages it has handled. */
+static unsigned round_on(unsigned sched)
+{
+    unsigned before = handled;
+
+    (void)hti_sched_turn(node, sched, BUDGET);
+    return handled - before;
+}
+
+static int setup(void **state)
+{
+    struct hti_rt_config config = host_config(&host, "test@localhost");
+
+    (void)state;
+    ops = *config.host;
+    ops.now_ns = read_clock;
+    config.host = &ops;
+    config.scheds = 2;
+    config.single_threaded = false;
+    in_callback = NULL;
+    CHECK_OK(hti_rt_new(&config, &node));
+    return 0;
+}
+
+static int teardown(void **state)
+{
+    (void)state;
+    hti_rt_free(node);
+    return 0;
+}
+
+/* ---- time --------------------------------------------------------------- */
+
+static void backlog_is_handled_in_short_rounds(bool waits)
+{
+    start_as(&one, (struct worker){.ns = JOB_NS},
+             (ht_actor_spec){.waits = waits});
+    tell(&one, 100);
+    assert_int_equal(round_on(0), HTI_ROUND_NS / JOB_NS);
+    one.ns = 10 * HTI_ROUND_NS;
+    assert_int_equal(round_on(0), 1);
+}
+
+TEST(test_a_round_lasts_half_a_millisecond_or_one_callback)
+{
+    backlog_is_handled_in_short_rounds(false);
+}
+
+TEST(test_callbacks_that_may_wait_have_short_rounds_too)
+{
+    backlog_is_handled_in_short_rounds(true);
+}
+
+TEST(test_a_message_waits_for_one_job_of_each_busy_actor)
+{
+    start_crowd(16, (struct worker){.ns = JOB_NS, .repeats = true});
+    start(&one, (struct worker){0});
+    tell(&one, 1);
+    while (one.handled == 0) {
+        round_on(0);
+    }
+    for (unsigned i = 0; i < 16; i++) {
+        CHECK(crowd[i].handled >= 1 && crowd[i].handled <= 2);
+    }
+}
+
+TEST(test_actors_share_time_and_not_messages)
+{
+    start(&one, (struct worker){.ns = 2000, .repeats = true});
+    start(&two, (struct worker){.ns = 20000, .repeats = true});
+    tell(&one, 1);
+    tell(&two, 1);
+    for (int i = 0; i < 100; i++) {
+        round_on(0);
+    }
+    CHECK(one.handled > 3 * two.handled && two.handled > 100);
+}
+
+TEST(test_quick_messages_share_readings_of_the_clock)
+{
+    start_crowd(CROWD, (struct worker){.ns = QUICK_NS, .repeats = true});
+    readings = 0;
+    CHECK(round_on(0) >= BUDGET);
+    CHECK(readings < BUDGET / HTI_STRIDE_MAX + 20);
+}
+
+static void become_slow(void)
+{
+    if (one.handled == two.handled) {
+        one.ns = HTI_ROUND_NS;
+    }
+}
+
+TEST(test_callbacks_that_become_slow_are_noticed_within_a_stride)
+{
+    in_callback = become_slow;
+    for (two.handled = 100; two.handled < 140; two.handled++) {
+        start(&one, (struct worker){.ns = QUICK_NS});
+        tell(&one, 200);
+        CHECK(round_on(0) <= two.handled + HTI_STRIDE_MAX);
+        assert_int_equal(round_on(0), 1);
+        CHECK_OK(ht_kill(node, one.ref));
+        round_on(0);
+    }
+}
+
+/* Quick actors make the stride long before each of its turns. */
+TEST(test_a_slow_actor_does_not_hide_among_quick_ones)
+{
+    start_crowd(3, (struct worker){.ns = QUICK_NS, .repeats = true});
+    start(&one, (struct worker){.ns = HTI_ROUND_NS, .repeats = true});
+    tell(&one, 1);
+    round_on(0);
+    for (int i = 0; i < 20; i++) {
+        one.handled = 0;
+        round_on(0);
+        assert_int_equal(one.handled, 1);
+    }
+}
+
+/* ---- the actors that keep a node alive ---------------------------------- */
+
+static void start_long_queue(void)
+{
+    start_crowd(CROWD, (struct worker){.ns = JOB_NS, .repeats = true});
+    round_on(0);
+}
+
+TEST(test_system_actors_pass_a_long_queue)
+{
+    start_long_queue();
+    start_as(&one, (struct worker){0}, (ht_actor_spec){.system = true});
+    start_as(&two, (struct worker){0}, (ht_actor_spec){.name = "hardtack.x"});
+    for (unsigned i = 1; i <= 10; i++) {
+        tell(&one, 1);
+        tell(&two, 1);
+        round_on(0);
+        CHECK(one.handled == i && two.handled == i);
+    }
+}
+
+TEST(test_settled_system_actors_wait_like_the_others)
+{
+    start_long_queue();
+    start_as(&one, (struct worker){0},
+             (ht_actor_spec){.system = true, .scheduler = 1});
+    tell(&one, 1);
+    round_on(0);
+    assert_int_equal(one.handled, 0);
+}
+
+TEST(test_a_busy_system_actor_starves_nobody)
+{
+    start_long_queue();
+    start_as(&one, (struct worker){.ns = HTI_ROUND_NS, .repeats = true},
+             (ht_actor_spec){.system = true});
+    tell(&one, 1);
+    handled = 0;
+    for (int i = 0; i < 20; i++) {
+        round_on(0);
+    }
+    assert_int_equal(one.handled, 10);
+    assert_int_equal(handled - one.handled, 10 * HTI_ROUND_NS / JOB_NS);
+}
+
+/* ---- two schedulers ----------------------------------------------------- */
+
+TEST(test_busy_schedulers_even_out_their_queues)
+{
+    start_crowd(15, (struct worker){.ns = JOB_NS, .repeats = true});
+    start(&one, (struct worker){.ns = JOB_NS, .repeats = true});
+    hti_set_home(hti_actor_find(node, one.ref.pid), 1);
+    tell(&one, 1);
+    for (int i = 0; i < 160; i++) {
+        round_on(0);
+        round_on(1);
+    }
+    CHECK(one.handled < 120);
+    for (unsigned i = 0; i < 15; i++) {
+        CHECK(crowd[i].handled > 80);
+    }
+}
+
+static void check_that_help_comes(void)
+{
+    in_callback = NULL;
+    assert_int_equal(host.wakes, 1);
+    CHECK(hti_sched_steal(node, 1));
+}
+
+TEST(test_half_of_a_long_job_goes_to_a_second_thread)
+{
+    start(&two, (struct worker){.ns = JOB_NS});
+    start(&one, (struct worker){.ns = JOB_NS, .tells = &two});
+    tell(&one, 1);
+    assert_int_equal(round_on(0), 2);
+    CHECK(!hti_sched_steal(node, 1));
+    tell(&one, 1);
+    host.wakes = 0;
+    in_callback = check_that_help_comes;
+    assert_int_equal(round_on(0), 1);
+    assert_int_equal(round_on(1), 1);
+}
+
+TEST(test_a_quick_message_wakes_no_second_thread)
+{
+    start(&two, (struct worker){.ns = QUICK_NS});
+    start(&one, (struct worker){.ns = QUICK_NS, .tells = &two});
+    CHECK(!hti_sched_steal(node, 1));
+    tell(&one, 1);
+    host.wakes = 0;
+    assert_int_equal(round_on(0), 2);
+    assert_int_equal(host.wakes, 0);
+}
+
+TEST(test_a_thief_takes_half_and_goes_on_while_that_pays)
+{
+    start_crowd(16, (struct worker){.ns = 10000});
+    for (unsigned half = 8; half > 0; half /= 2) {
+        CHECK(hti_sched_steal(node, 1));
+        CHECK(round_on(1) >= half);
+    }
+}
+
+TEST(test_a_thief_rests_when_its_steal_brought_little_work)
+{
+    uint64_t again_ns;
+
+    start_crowd(16, (struct worker){.ns = QUICK_NS});
+    CHECK(hti_sched_steal(node, 1));
+    assert_int_equal(round_on(1), 8);
+    CHECK(!hti_sched_steal(node, 1));
+    again_ns = hti_sched_next_steal(node, 1);
+    assert_int_equal(again_ns, host.now_ns + HTI_ROUND_NS);
+
+    /* Nobody wakes it meanwhile. */
+    host.wakes = 0;
+    start(&one, (struct worker){0});
+    tell(&one, 1);
+    assert_int_equal(host.wakes, 0);
+    host.now_ns = again_ns - 1;
+    CHECK(!hti_sched_steal(node, 1));
+    host.now_ns = again_ns;
+    CHECK(hti_sched_steal(node, 1));
+}
+
+TEST(test_a_thief_sets_no_timer_on_an_idle_node)
+{
+    start_crowd(16, (struct worker){.ns = QUICK_NS});
+    CHECK(hti_sched_steal(node, 1));
+    assert_int_equal(round_on(0) + round_on(1), 16);
+    CHECK(!hti_sched_steal(node, 0) && !hti_sched_steal(node, 1));
+    CHECK(hti_sched_next_steal(node, 1) == UINT64_MAX);
+}
+
+CHECK_MAIN(setup, teardown)
