@@ -4,9 +4,11 @@
  * An idle scheduler, the thief, takes half of another's queue.  That pays if
  * the actors have much to do, or keep each other busy on the new core.  It does
  * not pay if each only sends a quick message back, and then it slows down the
- * other core too.  So a thief keeps an account of the time that it has worked
- * and of what its steals have cost.  When the account is overdrawn, the thief
- * rests for the length of a round: it steals nothing, and nobody wakes it.
+ * other core too.  Nor does it pay if the other actors follow them, and leave
+ * their old scheduler idle.  So each scheduler keeps an account.  When it runs
+ * out of work, it gains the time since the latest steal by it or from it, less
+ * the cost of that steal.  When its account is overdrawn, it rests for the
+ * length of a round: it steals nothing, and nobody wakes it to help.
  *
  * A scheduler that is never idle compares its queue with one other in each
  * round, and takes half of the difference. */
@@ -119,17 +121,25 @@ static bool is_overdrawn(struct hti_sched *s, int64_t gain_ns)
 static bool must_rest(struct hti_sched *s)
 {
     struct hti_thief *t = &s->thief;
-    int64_t cost_ns = t->taken * MOVE_NS;
 
-    if (t->taken != 0) {
-        t->taken = 0;
-        return is_overdrawn(s, (int64_t)(hti_now(s->node) - t->taken_ns) -
-                                   cost_ns);
+    if (atomic_load(&t->moved) != 0) {
+        int64_t cost_ns = atomic_exchange(&t->moved, 0) * MOVE_NS;
+        uint64_t moved_ns = atomic_load(&t->moved_ns);
+
+        if (is_overdrawn(s, (int64_t)(hti_now(s->node) - moved_ns) - cost_ns)) {
+            return true;
+        }
     }
     if (t->rests_until_ns != 0 && hti_now(s->node) >= t->rests_until_ns) {
         t->rests_until_ns = 0;
     }
     return t->rests_until_ns != 0;
+}
+
+static void note_steal(struct hti_sched *s, unsigned count, uint64_t now_ns)
+{
+    atomic_store_explicit(&s->thief.moved_ns, now_ns, memory_order_relaxed);
+    atomic_store_explicit(&s->thief.moved, count, memory_order_release);
 }
 
 bool hti_sched_steal(ht_node *node, unsigned sched)
@@ -148,13 +158,16 @@ bool hti_sched_steal(ht_node *node, unsigned sched)
     t->is_idle = true;
     for (unsigned i = 1; i < node->scheds_count; i++) {
         struct hti_sched *s = &node->scheds[(sched + i) % node->scheds_count];
-        unsigned share = share_of(thief, s);
+        unsigned count = share_of(thief, s);
 
-        if (share != 0 && (t->taken = take(thief, s, share)) != 0) {
+        if (count != 0 && (count = take(thief, s, count)) != 0) {
+            uint64_t now_ns = hti_now(node);
+
             hti_steal_end_idle(thief);
-            t->taken_ns = hti_now(node);
+            note_steal(thief, count, now_ns);
+            note_steal(s, count, now_ns);
             /* If they turn out to be slow, further schedulers are woken. */
-            hti_thread.help_withheld = t->taken > 1;
+            hti_thread.help_withheld = count > 1;
             return true;
         }
     }

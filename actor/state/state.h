@@ -82,10 +82,12 @@ STAILQ_HEAD(hti_run_queue, ht_actor);
 
 /* What a scheduler remembers about stealing: see sched/steal.c. */
 struct hti_thief {
-    bool is_idle;            /* It has set its bit in idle_scheds. */
-    bool was_woken;          /* It was woken to help, and has not looked yet. */
-    unsigned taken;          /* how many actors the latest steal has brought */
-    uint64_t taken_ns;       /* when that was */
+    bool is_idle;   /* It has set its bit in idle_scheds. */
+    bool was_woken; /* It was woken to help, and has not looked yet. */
+    /* How many actors the latest steal by this scheduler or from it has moved,
+     * and when.  The thief writes them. */
+    _Atomic unsigned moved;
+    _Atomic uint64_t moved_ns;
     int64_t credit_ns;       /* the balance of its account */
     uint64_t rests_until_ns; /* 0: it does not rest */
     uint64_t evened_ns;      /* when it has last compared the queues */

@@ -328,12 +328,22 @@ TEST(test_a_thief_rests_when_its_steal_brought_little_work)
     CHECK(hti_sched_steal(node, 1));
 }
 
-TEST(test_a_thief_sets_no_timer_on_an_idle_node)
+TEST(test_a_scheduler_rests_if_a_steal_has_left_it_little_work)
+{
+    start_crowd(16, (struct worker){.ns = QUICK_NS});
+    CHECK(hti_sched_steal(node, 1));
+    assert_int_equal(round_on(0), 8);
+    CHECK(!hti_sched_steal(node, 0));
+    CHECK(hti_sched_next_steal(node, 0) != UINT64_MAX);
+}
+
+TEST(test_a_thief_does_not_rest_on_an_idle_node)
 {
     start_crowd(16, (struct worker){.ns = QUICK_NS});
     CHECK(hti_sched_steal(node, 1));
     assert_int_equal(round_on(0) + round_on(1), 16);
-    CHECK(!hti_sched_steal(node, 0) && !hti_sched_steal(node, 1));
+    atomic_fetch_or(&node->idle_scheds, 1);
+    CHECK(!hti_sched_steal(node, 1));
     CHECK(hti_sched_next_steal(node, 1) == UINT64_MAX);
 }
 
