@@ -406,7 +406,7 @@ static void end_turn(ht_actor *a, unsigned n)
 static HTI_RARE void begin_unusual_turn(struct hti_sched *s, ht_actor *a)
 {
     if (hti_is_slow(a)) {
-        hti_slow_turn_begin(s);
+        hti_slow_turn_begin(s, a);
     }
     if (a->lifecycle == HTI_LIFECYCLE_STARTING) {
         hti_spawn_finish(a);

@@ -32,12 +32,16 @@ void hti_round_begin(struct hti_sched *s)
     say_slow(s, false); /* A thread may have lost s in a slow turn. */
 }
 
-HTI_RARE void hti_slow_turn_begin(struct hti_sched *s)
+HTI_RARE void hti_slow_turn_begin(struct hti_sched *s, const ht_actor *a)
 {
     hti_thread.round.untimed = hti_thread.round.stride = 1;
     hti_thread.round.timed_ns = hti_now(s->node);
-    say_slow(s, true);
-    hti_wake_helpers(s->node, atomic_load(&s->queued));
+    /* A bound sender is slow only because it sends many messages at once, and
+     * its receiver is better off on the same core (affinity.c). */
+    if (a->affinity < HTI_AFFINITY_BOUND) {
+        say_slow(s, true);
+        hti_wake_helpers(s->node, atomic_load(&s->queued));
+    }
 }
 
 /* Returns whether the actor counts as slow, or did until now. */

@@ -23,7 +23,7 @@
 /* Call it before the first turn of a round. */
 void hti_round_begin(struct hti_sched *sched);
 /* Call it before a turn of an actor that is marked as slow. */
-void hti_slow_turn_begin(struct hti_sched *sched);
+void hti_slow_turn_begin(struct hti_sched *sched, const ht_actor *actor);
 /* The slow path of hti_turn_has_time(), which reads the clock. */
 bool hti_stride_end(ht_actor *actor);
 

@@ -186,6 +186,18 @@ TEST(test_a_slow_receiver_has_turns_of_the_usual_length)
     CHECK(backlog >= 2 * (BATCH - HTI_STRIDE_MAX));
 }
 
+TEST(test_no_helper_is_woken_for_the_long_turns_of_bound_senders)
+{
+    unsigned wakes;
+
+    play(3, 1000, 60);
+    host.now_ns += HTI_ROUND_NS;
+    CHECK(!hti_sched_steal(node, 0));
+    wakes = host.wakes;
+    settle();
+    assert_int_equal(host.wakes, wakes);
+}
+
 TEST(test_no_helper_is_woken_for_pinned_actors)
 {
     unsigned wakes;
