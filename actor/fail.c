@@ -4,9 +4,9 @@
  * need that. */
 #include <hardtack/layer.h>
 
-#include "actor/inspect/inspect.h"
 #include "actor/lifecycle/lifecycle.h"
 #include "actor/registry/directory.h"
+#include "actor/registry/notes.h"
 #include "actor/state/state.h"
 
 static ht_err keep_nothing(ht_actor *self)

@@ -74,7 +74,10 @@ ht_err hti_rt_new(const struct hti_rt_config *config, ht_node **ret_node)
         goto fail;
     }
     memcpy(node->name, config->name, strlen(config->name) + 1);
-    err = hti_probes_new(node);
+    err = hti_notes_new(node);
+    if (err == HT_OK) {
+        err = hti_probes_new(node);
+    }
     if (err == HT_OK) {
         err = hti_relations_new(node);
     }
@@ -218,6 +221,7 @@ void hti_rt_free(ht_node *node)
     hti_relations_free(node);
     hti_ties_free(node);
     hti_probes_free(node);
+    hti_notes_free(node);
     hti_free(node->name);
     hti_metrics_fini(&node->metrics);
     hti_spans_fini(&node->spans);

@@ -10,8 +10,8 @@
  *   overtakes the mailbox, and reaches an actor that waits.
  * - A *tap* records the messages that an actor takes.
  *
- * Their data is kept beside the slots, so an actor that has no label and that
- * nobody looks at needs no memory for them.
+ * Their data is kept beside the slots, so an actor that nobody looks at needs
+ * no memory for them.
  *
  * Thread: any, unless a comment says otherwise. */
 #ifndef HTI_ACTOR_INSPECT_INSPECT_H
@@ -19,11 +19,10 @@
 
 #include <hardtack/inspect.h>
 
-#include "actor/registry/directory.h"
+#include "actor/registry/notes.h"
 #include "actor/state/state.h"
 
-#define HTI_METHOD_SIZE 64 /* longer names of methods are cut */
-#define HTI_REFS_MAX    32
+#define HTI_REFS_MAX 32
 
 /* The first of a number of actors. */
 struct hti_refs {
@@ -43,34 +42,6 @@ static inline void hti_refs_add(struct hti_refs *refs, ht_ref ref)
 /* These create and free node->probes. */
 ht_err hti_probes_new(ht_node *node);
 void hti_probes_free(ht_node *node);
-
-/* ---- labels and refused casts (notes.c) --------------------------------- */
-
-/* Copies the text of ht_set_label(), or "".  Returns buf. */
-const char *
-hti_actor_label(ht_node *node, uint64_t pid, char buf[HT_LABEL_MAX + 1]);
-/* Writes what the log calls an actor: "NAME", "LABEL", "NAME (LABEL)" or "".
- * Returns buf. */
-const char *hti_actor_title(ht_node *node,
-                            uint64_t pid,
-                            const char *name,
-                            char buf[HTI_NAME_BYTES_MAX + 1]);
-
-/* The casts of one actor that were refused with HT_EBUSY. */
-struct hti_refusals {
-    uint64_t count;
-    /* These describe the last of them.  The texts may have any bytes. */
-    uint64_t at_ns;
-    ht_ref to; /* its pid is 0 if the cast went to a name or to a group */
-    char to_name[HTI_METHOD_SIZE], method[HTI_METHOD_SIZE];
-};
-
-/* Notes that count casts of the running actor, if any, were refused.  It does
- * nothing if the actor will wait for room (hti_sender_waits). */
-void hti_refusals_add(
-    ht_node *node, size_t count, ht_ref to, ht_bytes to_name, ht_bytes method);
-/* Returns false if no cast of the actor was refused. */
-bool hti_refusals_of(ht_node *node, uint64_t pid, struct hti_refusals *ret);
 
 /* ---- from outside (outside.c) ------------------------------------------- */
 

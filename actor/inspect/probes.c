@@ -16,7 +16,6 @@ ht_err hti_probes_new(ht_node *node)
 void hti_probes_free(ht_node *node)
 {
     if (node->probes != NULL) {
-        hti_notes_free(node->probes);
         hti_taps_free(node->probes);
         pthread_mutex_destroy(&node->probes->lock);
         free(node->probes);

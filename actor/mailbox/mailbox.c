@@ -12,10 +12,10 @@
  * item carries the id (pid) of the actor that it is meant for, and an item with
  * an old pid is rejected when it is taken out. */
 #include "actor/call/call.h"
-#include "actor/inspect/inspect.h"
 #include "actor/lifecycle/relation.h"
 #include "actor/mailbox/inbox.h"
 #include "actor/mailbox/put.h"
+#include "actor/registry/notes.h"
 #include "actor/sched/fd_watch.h"
 #include "actor/sched/timer.h"
 #include "base/data/bytes.h"

@@ -4,9 +4,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "actor/inspect/inspect.h"
 #include "actor/mailbox/mailbox.h"
 #include "actor/registry/directory.h"
+#include "actor/registry/notes.h"
 #include "actor/trace/trace.h"
 
 static ht_err cast_remote(ht_node *node, struct hti_view *view)

@@ -37,9 +37,9 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "actor/inspect/inspect.h"
 #include "actor/registry/directory.h"
 #include "actor/registry/groups.h"
+#include "actor/registry/notes.h"
 #include "actor/sched/handoff.h"
 #include "base/os/clock.h"
 #include "base/text/utf8.h"

@@ -63,6 +63,7 @@ struct hti_flight;
 struct hti_inbox;
 struct hti_item;
 struct hti_kind_birth;
+struct hti_notes_level;
 struct hti_pool;
 struct hti_probes;
 struct hti_relation;
@@ -402,7 +403,8 @@ struct ht_node {
     struct hti_directory *directory;
     struct hti_pool *pool;
     struct hti_sched *scheds;
-    struct hti_probes *probes; /* labels, inspections and taps */
+    struct hti_notes_level *notes; /* labels and refused casts */
+    struct hti_probes *probes;     /* inspections and taps */
     /* In a subprocess, an actor with this behavior is spawned for each call
      * that the parent makes to the process as a whole.  It may be NULL. */
     const ht_behavior *inspector;

@@ -3,15 +3,24 @@
  *
  * Only the actor writes its notes.  They belong to its slot and carry its pid,
  * so nothing has to be done when an actor starts or ends. */
+#include "actor/registry/notes.h"
+
 #include <stdlib.h>
 #include <string.h>
 
-#include "actor/inspect/probes.h"
 #include "actor/lifecycle/slot.h"
 #include "actor/mailbox/mailbox.h"
 #include "base/text/utf8.h"
 
 #define LEVELS 3
+#define FANOUT 256
+
+/* A level of the tree that finds the notes of a slot.  Each of the three levels
+ * takes one byte of the slot's index.  Nothing in the tree is freed before the
+ * node, so any thread may walk it without a lock. */
+struct hti_notes_level {
+    _Atomic(void *) below[FANOUT];
+};
 
 struct notes {
     struct hti_spin lock; /* guards the rest; no other lock is taken under it */
@@ -38,12 +47,12 @@ static void *fill(_Atomic(void *) *at, size_t size)
  * created. */
 static struct notes *notes_of(const ht_actor *slot, bool create)
 {
-    void *at = &slot->node->probes->notes;
+    void *at = slot->node->notes;
 
     for (int level = LEVELS - 1; level >= 0 && at != NULL; level--) {
         _Atomic(void *) *below =
             &((struct hti_notes_level *)at)
-                 ->below[slot->index >> (8 * level) & (HTI_NOTES_FANOUT - 1)];
+                 ->below[slot->index >> (8 * level) & (FANOUT - 1)];
 
         at = atomic_load(below);
         if (at == NULL && create) {
@@ -56,7 +65,7 @@ static struct notes *notes_of(const ht_actor *slot, bool create)
 
 static void free_below(struct hti_notes_level *at, int level)
 {
-    for (size_t i = 0; at != NULL && i < HTI_NOTES_FANOUT; i++) {
+    for (size_t i = 0; at != NULL && i < FANOUT; i++) {
         void *below = atomic_load(&at->below[i]);
 
         if (level > 0) {
@@ -66,9 +75,16 @@ static void free_below(struct hti_notes_level *at, int level)
     }
 }
 
-void hti_notes_free(struct hti_probes *probes)
+ht_err hti_notes_new(ht_node *node)
 {
-    free_below(&probes->notes, LEVELS - 1);
+    node->notes = calloc(1, sizeof(*node->notes));
+    return node->notes != NULL ? HT_OK : HT_ENOMEM;
+}
+
+void hti_notes_free(ht_node *node)
+{
+    free_below(node->notes, LEVELS - 1);
+    free(node->notes);
 }
 
 /* Returns the locked notes of the running actor, or NULL without memory. */

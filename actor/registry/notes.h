@@ -1,0 +1,48 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* notes.h - an actor's label, and the record of its refused casts.  The log and
+ * the operators' commands show them.
+ *
+ * The notes are kept beside the slots, so an actor that has none needs no
+ * memory for them.  They are freed with the node.
+ *
+ * Thread: any. */
+#ifndef HTI_ACTOR_REGISTRY_NOTES_H
+#define HTI_ACTOR_REGISTRY_NOTES_H
+
+#include <hardtack/inspect.h>
+
+#include "actor/registry/directory.h"
+
+#define HTI_METHOD_SIZE 64 /* longer names of methods are cut */
+
+/* These create and free node->notes. */
+ht_err hti_notes_new(ht_node *node);
+void hti_notes_free(ht_node *node);
+
+/* Copies the text of ht_set_label(), or "".  Returns buf. */
+const char *
+hti_actor_label(ht_node *node, uint64_t pid, char buf[HT_LABEL_MAX + 1]);
+/* Writes what the log calls an actor: "NAME", "LABEL", "NAME (LABEL)" or "".
+ * Returns buf. */
+const char *hti_actor_title(ht_node *node,
+                            uint64_t pid,
+                            const char *name,
+                            char buf[HTI_NAME_BYTES_MAX + 1]);
+
+/* The casts of one actor that were refused with HT_EBUSY. */
+struct hti_refusals {
+    uint64_t count;
+    /* These describe the last of them.  The texts may have any bytes. */
+    uint64_t at_ns;
+    ht_ref to; /* its pid is 0 if the cast went to a name or to a group */
+    char to_name[HTI_METHOD_SIZE], method[HTI_METHOD_SIZE];
+};
+
+/* Notes that count casts of the running actor, if any, were refused.  It does
+ * nothing if the actor will wait for room (hti_sender_waits). */
+void hti_refusals_add(
+    ht_node *node, size_t count, ht_ref to, ht_bytes to_name, ht_bytes method);
+/* Returns false if no cast of the actor was refused. */
+bool hti_refusals_of(ht_node *node, uint64_t pid, struct hti_refusals *ret);
+
+#endif /* HTI_ACTOR_REGISTRY_NOTES_H */
