@@ -137,8 +137,6 @@ ht_err hti_inspection_start(ht_actor *self,
                             ht_call_id *ret_call);
 /* Keeps other threads from using the struct.  It may be called again. */
 void hti_inspection_stop(struct hti_inspection *inspection);
-/* Handles HTI_CONTROL_LOOK, between two callbacks or while one waits.  (run) */
-void hti_inspection_serve(ht_actor *actor);
 
 /* An actor whose state belongs to another thread, as Python's does, calls the
  * first function in its show.  That thread then passes the text to the second,
@@ -189,16 +187,5 @@ ht_err hti_tap_read(ht_node *node,
                     bool close,
                     struct hti_tap_news *ret_news);
 void hti_tap_news_fini(struct hti_tap_news *news);
-/* These record a message that the actor is about to handle, if hti_is_tapped().
- * The second takes any item of the mailbox, and skips other kinds.  (run) */
-void hti_tap_note(ht_actor *actor, const ht_msg *msg, bool is_call);
-void hti_tap_item(ht_actor *actor, struct hti_item *item);
-
-static inline bool hti_is_tapped(const ht_actor *actor)
-{
-    return HTI_SELDOM(
-        (atomic_load_explicit(&actor->control, memory_order_relaxed) &
-         HTI_CONTROL_TAP) != 0);
-}
 
 #endif /* HTI_ACTOR_INSPECT_INSPECT_H */

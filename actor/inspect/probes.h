@@ -14,6 +14,10 @@ struct hti_probes {
     struct hti_tap *taps[HTI_TAPS_MAX];
 };
 
+/* These two are the functions of struct hti_probe_ops. */
+void hti_inspections_answer(ht_actor *actor);
+void hti_taps_record(ht_actor *actor, const ht_msg *msg, bool is_call);
+
 void hti_taps_free(struct hti_probes *probes);
 
 #endif /* HTI_ACTOR_INSPECT_PROBES_H */

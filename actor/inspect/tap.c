@@ -206,7 +206,7 @@ static bool matches(const struct hti_tap *tap, const ht_msg *msg)
            (ht_ref_is_none(tap->from) || ht_ref_equal(tap->from, msg->from));
 }
 
-HTI_RARE void hti_tap_note(ht_actor *a, const ht_msg *msg, bool is_call)
+void hti_taps_record(ht_actor *a, const ht_msg *msg, bool is_call)
 {
     struct hti_tap **taps = lock_taps(a->node);
     bool is_wanted = false;
@@ -226,11 +226,4 @@ HTI_RARE void hti_tap_note(ht_actor *a, const ht_msg *msg, bool is_call)
         atomic_fetch_and(&a->control, ~HTI_CONTROL_TAP);
     }
     pthread_mutex_unlock(&a->node->probes->lock);
-}
-
-HTI_RARE void hti_tap_item(ht_actor *a, struct hti_item *item)
-{
-    if (item->kind == HTI_ITEM_MESSAGE && item->pid == a->self_pid) {
-        hti_tap_note(a, hti_msg_of(item), hti_msg_of(item)->call != NULL);
-    }
 }

@@ -1,0 +1,46 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* probe_ops.h - lets the runner of an actor serve inspections and taps.  Those
+ * belong to actor/inspect, which is a higher module, so the runner reaches them
+ * through a table of functions.
+ *
+ * Thread: the actor's runner. */
+#ifndef HTI_ACTOR_MAILBOX_PROBE_OPS_H
+#define HTI_ACTOR_MAILBOX_PROBE_OPS_H
+
+#include "actor/mailbox/mailbox.h"
+
+struct hti_probe_ops {
+    void (*inspect)(ht_actor *actor);
+    void (*tap)(ht_actor *actor, const ht_msg *msg, bool is_call);
+};
+
+/* Handles HTI_CONTROL_LOOK, between two callbacks or while one waits. */
+static inline void hti_inspection_serve(ht_actor *actor)
+{
+    actor->node->probe_ops->inspect(actor);
+}
+
+static inline bool hti_is_tapped(const ht_actor *actor)
+{
+    return HTI_SELDOM(
+        (atomic_load_explicit(&actor->control, memory_order_relaxed) &
+         HTI_CONTROL_TAP) != 0);
+}
+
+/* Records a message that a tapped actor is about to handle. */
+static inline void
+hti_tap_note(ht_actor *actor, const ht_msg *msg, bool is_call)
+{
+    actor->node->probe_ops->tap(actor, msg, is_call);
+}
+
+/* Works like hti_tap_note() for any item, and skips those that are no messages
+ * for this actor. */
+static inline void hti_tap_item(ht_actor *actor, struct hti_item *item)
+{
+    if (item->kind == HTI_ITEM_MESSAGE && item->pid == actor->self_pid) {
+        hti_tap_note(actor, hti_msg_of(item), hti_msg_of(item)->call != NULL);
+    }
+}
+
+#endif /* HTI_ACTOR_MAILBOX_PROBE_OPS_H */
