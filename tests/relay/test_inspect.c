@@ -2,6 +2,7 @@
 /* test_inspect.c - inspections of a subprocess that is stalled, that crashes,
  * or that is of an older release. */
 #include "actor/inspect/inspect.h"
+#include "actor/lifecycle/slot.h"
 #include "node/admin/admin.h"
 #include "proto/admin/inspect.pb-c.h"
 #include "tests/relay/scene.h"
@@ -45,7 +46,7 @@ static void ask(void)
 
 TEST(test_both_processes_contribute_and_nothing_stays)
 {
-    uint64_t actors = node_at(SHOP)->actors;
+    uint64_t actors = hti_actors_count(node_at(SHOP));
     ht_monitor_id monitor;
 
     AS(&inside, CHECK_OK(ht_set_label(self, "deep")));
@@ -53,7 +54,7 @@ TEST(test_both_processes_contribute_and_nothing_stays)
     ask();
     CHECK(strstr(text, "label         deep\nsubprocess    shop\n") != NULL);
     CHECK(strstr(text, "monitored by  <") != NULL);
-    CHECK(node_at(SHOP)->actors == actors);
+    CHECK(hti_actors_count(node_at(SHOP)) == actors);
 }
 
 TEST(test_the_stand_in_of_a_stalled_process_is_described)
