@@ -6,7 +6,10 @@
  * cast keeps its order.  It waits in the list of ht_notify_writable(), and then
  * sends above the limits.  If it had to compete for the room instead, a sender
  * that runs earlier could fill the mailbox again each time, and a message that
- * needs more than half of the mailbox would be refused after every wait. */
+ * needs more than half of the mailbox would be refused after every wait.
+ *
+ * A callback that has got no stack cannot wait.  It sends above the limits at
+ * once, as far as a forwarded cast may. */
 #include <hardtack/wait.h>
 
 #include "actor/ask/dest.h"
@@ -143,7 +146,8 @@ static bool is_for_entity(ht_node *node, const struct hti_view *view)
  * it cannot keep.  So the cast goes as a call, whose answer says whether it was
  * kept.  Without that answer nobody knows, so the call gets ample time even
  * near the deadline, and its timeout is not reported as that of a wait for
- * room. */
+ * room.  A callback without a stack cannot wait for that answer, so it sends
+ * nothing. */
 static HTI_AFTER_WAIT ht_err offer_to_entity(ht_node *node,
                                              struct hti_view view,
                                              uint64_t deadline_ns)
@@ -177,6 +181,27 @@ cast_to_entity(ht_node *node, const struct hti_view *view, uint64_t deadline_ns)
     return err;
 }
 
+static HTI_AFTER_WAIT bool lacks_stack(const ht_node *node)
+{
+    const ht_actor *self = hti_caller(node);
+
+    return self != NULL && hti_inbox_of(self)->fiber == NULL;
+}
+
+/* Sends a refused cast above the limits.  Otherwise no more workers could
+ * answer one parent than its mailbox has places and the node has stacks. */
+static HTI_AFTER_WAIT ht_err cast_without_stack(ht_node *node,
+                                                const struct hti_view *view)
+{
+    ht_err err;
+
+    if (ht_ref_equal(refuser_of(node, view), hti_sender(node))) {
+        return HT_EBUSY;
+    }
+    err = insist(node, *view);
+    return err == HT_EBUSY ? HT_EOVERLOAD : err;
+}
+
 static ht_err
 cast_by(ht_node *node, const struct hti_view *view, uint64_t deadline_ns)
 {
@@ -184,11 +209,15 @@ cast_by(ht_node *node, const struct hti_view *view, uint64_t deadline_ns)
     ht_err err;
 
     if (is_for_entity(node, view)) {
-        return cast_to_entity(node, view, deadline_ns);
+        return lacks_stack(node) ? HT_EOVERLOAD
+                                 : cast_to_entity(node, view, deadline_ns);
     }
     err = offer(node, *view);
     if (err != HT_EBUSY) {
         return err;
+    }
+    if (lacks_stack(node)) {
+        return cast_without_stack(node, view);
     }
     hti_backoff_init(&backoff, POLL_MS, POLL_MAX_MS);
     while ((err = await_room(node, view, deadline_ns)) == HT_OK &&

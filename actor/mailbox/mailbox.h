@@ -266,14 +266,15 @@ static inline bool hti_is_half_full(const ht_actor *a, uint64_t load)
 #define HTI_EXCESS_BYTES_MAX    ((size_t)64 << 20)
 #define HTI_EXCESS_MESSAGES_MAX (1u << 19)
 
-static inline bool hti_is_flooded(const ht_actor *a)
+/* Returns whether the mailbox has exceeded that allowance so many times. */
+static inline bool hti_is_flooded(const ht_actor *a, unsigned times)
 {
     uint64_t load = atomic_load(&a->load);
 
-    return HTI_LOAD_MESSAGES(load) >
-               atomic_load(&a->messages_max) + HTI_EXCESS_MESSAGES_MAX ||
+    return HTI_LOAD_MESSAGES(load) > atomic_load(&a->messages_max) +
+                                         times * HTI_EXCESS_MESSAGES_MAX ||
            HTI_LOAD_BYTES(load) >
-               atomic_load(&a->bytes_max) + HTI_EXCESS_BYTES_MAX;
+               atomic_load(&a->bytes_max) + times * HTI_EXCESS_BYTES_MAX;
 }
 
 /* Set the limits of an actor that begins. */

@@ -40,6 +40,10 @@ extern "C" {
  * mailbox.  The function fails with HT_EINVAL where ht_may_wait() is false,
  * even if there is room.  ht_stop() lets the wait finish.
  *
+ * A callback that has got no stack cannot wait.  A full mailbox takes its cast
+ * above the limits, as far as it takes forwarded casts.  Beyond that, and for
+ * an entity, the result is HT_EOVERLOAD, and the message was not sent.
+ *
  * Nodes of release 0.1.0, ractor nodes and Erlang nodes do not report full
  * mailboxes, so towards them the function waits only for the send queue.
  */

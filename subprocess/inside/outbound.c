@@ -213,8 +213,10 @@ static ht_err send_to_one(struct hti_uplink *uplink,
 
 static ht_err on_cast(void *arg, uint64_t node, const struct hti_view *view)
 {
-    return send_to_one(arg, &(struct hti_record){.kind = HTI_RECORD_CAST}, node,
-                       view);
+    struct hti_record record = {.kind = HTI_RECORD_CAST,
+                                .flags = hti_sender_waits ? HTI_AS_WAITING : 0};
+
+    return send_to_one(arg, &record, node, view);
 }
 
 static size_t on_cast_many(void *arg,

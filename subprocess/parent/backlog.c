@@ -42,6 +42,15 @@ struct hti_pause {
     struct backlog_key backlog; /* it lasts at least as long as this backlog */
 };
 
+/* Returns how many times a cast may exceed the bounds at which casts are
+ * dropped.  A cast of ht_cast_wait() must not be lost because other senders
+ * have used up that room.  Its process refuses such casts long before the
+ * larger bound is reached. */
+static unsigned allowances_of(const struct hti_record *cast)
+{
+    return (cast->flags & HTI_AS_WAITING) != 0 ? 4 : 1;
+}
+
 /* ---- pauses ------------------------------------------------------------- */
 
 static void tell(struct hti_relay *relay, uint16_t kind, ht_ref to)
@@ -186,7 +195,7 @@ static void park(struct hti_relay *relay,
     size_t size = hti_record_size(record, NULL, 0);
     struct parked *parked;
 
-    if (relay->backlog_bytes > BACKLOG_BYTES_MAX &&
+    if (relay->backlog_bytes > allowances_of(record) * BACKLOG_BYTES_MAX &&
         record->kind == HTI_RECORD_CAST) {
         relay->node->dropped += count_targets(record);
         return;
@@ -250,14 +259,18 @@ bool hti_backlog_delay_end(struct hti_relay *relay,
 
 /* ---- local mailboxes ---------------------------------------------------- */
 
-static ht_err put(ht_node *node, uint64_t pid, ht_msg *msg, bool *ret_full)
+static ht_err put(ht_node *node,
+                  uint64_t pid,
+                  const struct hti_record *record,
+                  ht_msg *msg,
+                  bool *ret_full)
 {
     ht_actor *a = hti_actor_find(node, pid);
 
     if (a == NULL) {
         return HT_ENOPROC;
     }
-    if (hti_is_flooded(a)) {
+    if (hti_is_flooded(a, allowances_of(record))) {
         hti_count_dropped(a);
         return HT_EOVERLOAD;
     }
@@ -274,14 +287,14 @@ ht_err hti_backlog_put(struct hti_relay *relay,
     ht_err err = hti_relay_owns(relay, record->to.pid) &&
                          hti_stand_in_take_back(relay, record->to.pid, msg)
                      ? HT_OK
-                     : put(node, record->to.pid, msg, &full);
+                     : put(node, record->to.pid, record, msg, &full);
 
     if (err == HT_ENOPROC) {
         err = put(node,
                   name.data != NULL
                       ? hti_receiver_of(node, name, &is_entity)
                       : hti_successor_of(node, record->to.pid, name),
-                  msg, &full);
+                  record, msg, &full);
     }
     if (err == HT_OK && full) {
         (void)start_pause(relay, record->to);

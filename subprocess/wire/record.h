@@ -134,6 +134,7 @@ enum hti_record_kind {
 #define HTI_AS_LASTING 4u
 #define HTI_AS_ENDLESS 8u
 #define HTI_TO_MANY    16u
+#define HTI_AS_WAITING 32u /* up: a cast whose sender would have waited */
 /* The flags of a reply that is an error. */
 #define HTI_AFTER_END 1u /* up: its callee has ended */
 #define HTI_REFUSED   2u /* down: the call has reached no mailbox */

@@ -2,7 +2,8 @@
 /* Casts to destinations on one node, with and without waiting for room. */
 #include <hardtack/wait.h>
 
-#include "actor/state/state.h"
+#include "actor/mailbox/mailbox.h"
+#include "actor/sched/fiber.h"
 #include "tests/lib/check.h"
 #include "tests/lib/host.h"
 #include "tests/lib/tracer.h"
@@ -212,6 +213,45 @@ TEST(test_tries_wait_for_a_name)
     host_advance(&host, 500);
     CHECK(strncmp(sender.trace, "HT_ENOPROC HT_OK ", 100) == 0);
     TRACER_CHECK(&roomy, "y() ");
+}
+
+/* The rival takes the one free stack, and no further one can be made. */
+static void use_up_stacks(void)
+{
+    tracer_do(node, &rival, sleeps, (void *)100);
+    host_run(&host);
+    node->fibers += HTI_FIBERS_MAX;
+}
+
+TEST(test_without_a_stack_the_cast_goes_above_the_limits)
+{
+    const ht_ref refs[] = {full.ref, roomy.ref};
+
+    use_up_stacks();
+    send_from(&sender, "cd");
+    to = (ht_dest){.refs = refs, .refs_count = 2, .all = true};
+    send_from(&sender, "e");
+    to = (ht_dest){.ref = sender.ref};
+    send_from(&sender, "xy");
+    TRACER_CHECK(&sender, "HT_OK HT_OK HT_OK HT_OK HT_EBUSY x() ");
+    host_advance(&host, 100);
+    TRACER_CHECK(&full, "a() b() c() d() e() ");
+    TRACER_CHECK(&roomy, "e() ");
+}
+
+TEST(test_without_a_stack_the_allowance_has_an_end)
+{
+    const uint64_t others = (HTI_EXCESS_MESSAGES_MAX - 1) * HTI_LOAD_MESSAGE;
+    ht_actor *receiver = hti_actor_find(node, full.ref.pid);
+
+    use_up_stacks();
+    receiver->load += others;
+    send_from(&sender, "cde");
+    receiver->load -= others;
+    TRACER_CHECK(&sender, "HT_OK HT_OK HT_EOVERLOAD ");
+    host_advance(&host, 100);
+    TRACER_CHECK(&full, "a() b() c() d() ");
+    CHECK(ht_node_dropped(node) == 0);
 }
 
 TEST(test_mistakes)

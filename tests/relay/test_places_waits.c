@@ -4,7 +4,8 @@
 #include <hardtack/follow.h>
 #include <hardtack/wait.h>
 
-#include "actor/state/state.h"
+#include "actor/mailbox/mailbox.h"
+#include "actor/sched/fiber.h"
 #include "tests/relay/places.h"
 
 #define CASTS 60
@@ -107,6 +108,66 @@ EVERYWHERE(the_wait_ends_with_its_receiver)
     CHECK_ERR(flow.result, HT_ENOPROC);
 }
 
+static ht_err cast_large(ht_actor *self, void *to)
+{
+    static const char large[1 << 20];
+
+    flow.result =
+        ht_cast_wait(ht_actor_node(self), to, "J", large, sizeof(large));
+    flow.sent += flow.result == HT_OK;
+    return HT_OK;
+}
+
+static void cast_without_stack(ht_node *node, ht_dest to)
+{
+    static const ht_behavior worker = {.init = cast_large};
+
+    node->fibers += HTI_FIBERS_MAX;
+    CHECK_OK(ht_spawn(
+        node, &(ht_actor_spec){.behavior = &worker, .arg = &to, .waits = true},
+        NULL));
+    node->fibers -= HTI_FIBERS_MAX;
+    settle();
+}
+
+static void hold_b(bool on)
+{
+    AS(&b, CHECK_OK(ht_hold(self, on)); hti_actor_wake(self));
+}
+
+/* Casts until one is refused, and checks that all the others arrive.  Other
+ * senders have put that many bytes into the receiver's mailbox. */
+static void flood(enum place from, enum place to, uint64_t others)
+{
+    ht_actor *receiver;
+
+    scene_start(1);
+    memset(&flow, 0, sizeof(flow));
+    receiver = hti_actor_find(node_at(to), witness_at(&b, to, NULL).pid);
+    to_b = ref_for(node_at(from), &b);
+    hold_b(true);
+    receiver->load += others;
+    while (flow.result == HT_OK && flow.sent < 100) {
+        cast_without_stack(node_at(from), (ht_dest){.ref = to_b});
+    }
+    CHECK_ERR(flow.result, HT_EOVERLOAD);
+    receiver->load -= others;
+    hold_b(false);
+    run(1000);
+    CHECK(flow.sent > 10);
+    assert_int_equal(b.count, flow.sent);
+    scene_stop();
+}
+
+TEST(test_casts_without_a_stack_are_refused_or_arrive)
+{
+    flood(PARENT, REMOTE, 0);
+    flood(PARENT, SHOP, 0);
+    flood(SHOP, BANK, 0);
+    flood(SHOP, REMOTE, 0);
+    flood(SHOP, PARENT, HTI_EXCESS_BYTES_MAX);
+}
+
 /* It plays the manager of entities, which has room for the third offer. */
 static ht_err take_offer(ht_actor *self, const ht_msg *msg, ht_call call)
 {
@@ -132,6 +193,9 @@ TEST(test_a_subprocess_offers_its_casts_to_entities)
         node_at(PARENT),
         &(ht_actor_spec){.name = HT_ENTITIES, .behavior = &manager}, NULL));
     settle();
+    cast_without_stack(node_at(SHOP), to);
+    CHECK(flow.result == HT_EOVERLOAD && flow.received == 0);
+    flow.result = HT_OK;
     CHECK_OK(ht_spawn(
         node_at(SHOP),
         &(ht_actor_spec){.behavior = &producer, .arg = &to, .waits = true},
