@@ -14,6 +14,7 @@
 
 #include "actor/ask/dest.h"
 #include "actor/call/call.h"
+#include "actor/inspect/inspect.h"
 #include "actor/lifecycle/relation.h"
 #include "actor/lifecycle/slot.h"
 #include "actor/mailbox/pause.h"
@@ -22,6 +23,7 @@
 #include "actor/trace/trace.h"
 #include "base/data/bytes.h"
 #include "base/os/error_message.h"
+#include "base/text/utf8.h"
 
 /* Where nothing reports that there is room, the sender tries again after a
  * pause between these two lengths. */
@@ -103,6 +105,53 @@ static HTI_AFTER_WAIT ht_err await_room(ht_node *node,
     }
     hti_wait_fini(&wait);
     return err == HT_ENOPROC || err == HT_ENOCONN ? HT_OK : err;
+}
+
+/* ---- timeouts ----------------------------------------------------------- */
+
+/* The mailboxes share a few limits, each of one line a second.  So the many
+ * senders to one mailbox seldom hide the line about another mailbox. */
+static bool may_log(ht_node *node, ht_ref full, unsigned *ret_left_out)
+{
+    const size_t count = sizeof(node->full_limits) / sizeof(*node->full_limits);
+    uint64_t now_ms = ht_now_ms(node);
+    bool may;
+
+    pthread_mutex_lock(&node->lock);
+    may = hti_log_allow(&node->full_limits[full.pid % count], now_ms, 1,
+                        ret_left_out);
+    pthread_mutex_unlock(&node->lock);
+    return may;
+}
+
+static HTI_AFTER_WAIT void log_timeout(ht_node *node,
+                                       const struct hti_view *view)
+{
+    char name[HTI_NAME_BYTES_MAX + 1], title[sizeof(name)],
+        peer[sizeof(name)] = "", method[HTI_METHOD_SIZE];
+    ht_ref full = refuser_of(node, view);
+    bool is_local = hti_is_local(node, full);
+    unsigned left_out;
+
+    if (!may_log(node, full, &left_out)) {
+        return;
+    }
+    hti_utf8_copy_printable(title, sizeof(title), view->to_name.data,
+                            view->to_name.len);
+    if (is_local && title[0] == '\0') {
+        (void)hti_actor_title(node, full.pid,
+                              hti_actor_name(node, full.pid, name), title);
+    }
+    if (!is_local && node->remote != NULL && node->remote->name_node != NULL) {
+        node->remote->name_node(node->remote_arg, full.node, peer,
+                                sizeof(peer));
+    }
+    hti_utf8_copy_printable(method, sizeof(method), view->variant.data,
+                            view->variant.len);
+    hti_log(&node->log, HT_LOG_WARN, "HT-CAST-TIMEOUT",
+            "actor=\"%s\" pid=%llu node=%s method=\"%s\" left_out=%u", title,
+            (unsigned long long)full.pid, is_local ? node->name : peer, method,
+            left_out);
 }
 
 /* ---- one target --------------------------------------------------------- */
@@ -360,9 +409,15 @@ static ht_err cast_to_all(ht_node *node,
         }
     }
     for (size_t i = 0; i < refused; i++) {
+        ht_err err;
+
         view->node = refs[i].node;
         view->to = refs[i].pid;
-        result = combined(result, cast_by(node, view, deadline_ns));
+        err = cast_by(node, view, deadline_ns);
+        if (err == HT_ETIMEDOUT && result != HT_ETIMEDOUT) {
+            log_timeout(node, view);
+        }
+        result = combined(result, err);
     }
     result = list.failed ? HT_ENOMEM : result;
     hti_bytes_fini(&list);
@@ -419,6 +474,32 @@ ht_err ht_cast_wait(ht_node *node,
         return err;
     }
     deadline_ns = hti_deadline(node, hti_timeout_or_default(to->timeout_ms));
-    return to->all ? cast_to_all(node, to, &view, deadline_ns)
-                   : cast_with_tries(node, to, &view, deadline_ns);
+    if (to->all) {
+        return cast_to_all(node, to, &view, deadline_ns);
+    }
+    err = cast_with_tries(node, to, &view, deadline_ns);
+    if (err == HT_ETIMEDOUT) {
+        log_timeout(node, &view);
+    }
+    return err;
+}
+
+ht_err hti_dest_offer(ht_node *node,
+                      const ht_dest *to,
+                      const char *variant,
+                      ht_bytes args,
+                      bool is_last)
+{
+    struct hti_view view;
+    ht_err err = hti_view_of((ht_ref){0}, variant, args.data, args.len, &view);
+
+    if (err != HT_OK || (err = hti_dest_aim(node, to, NULL, &view)) != HT_OK) {
+        return err;
+    }
+    view.input = to->input;
+    err = is_last ? hti_cast_view(node, &view) : offer(node, view);
+    if (err == HT_EBUSY && is_last) {
+        log_timeout(node, &view);
+    }
+    return err;
 }

@@ -34,6 +34,14 @@ ht_err hti_dest_cast(ht_node *node,
                      const ht_dest *dest,
                      const char *variant,
                      ht_bytes args);
+/* Makes one attempt of a cast for a sender that waits by trying again.  Only
+ * the refusal of its last attempt is counted as a drop, and logged as a
+ * timeout.  It ignores dest->all. */
+ht_err hti_dest_offer(ht_node *node,
+                      const ht_dest *dest,
+                      const char *variant,
+                      ht_bytes args,
+                      bool is_last);
 
 /* hti_breaker_admits() returns false if the breaker refuses the call.  A call
  * that an open breaker lets through is a trial.  hti_breaker_count() records

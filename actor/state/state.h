@@ -457,8 +457,9 @@ struct ht_node {
     _Atomic uint64_t number_next; /* of monitors and taps */
 
     pthread_mutex_t lock;
-    struct hti_log_limit invalid_limit; /* (lock) see base/report/invalid.h */
-    struct hti_log_limit misfits;       /* (lock) see remote/erlang.h */
+    struct hti_log_limit invalid_limit;  /* (lock) see base/report/invalid.h */
+    struct hti_log_limit misfits;        /* (lock) see remote/erlang.h */
+    struct hti_log_limit full_limits[8]; /* (lock) see ask/cast.c */
 
     /* relations (lock) */
     struct hti_relation_list *remote_ends;

@@ -36,9 +36,10 @@ extern "C" {
  * and the targets that have room get the message before the first wait.
  *
  * Returns HT_ETIMEDOUT if there was no room in time; the target then does not
- * get the message.  Returns HT_EBUSY only if an actor sends to its own full
- * mailbox.  The function fails with HT_EINVAL where ht_may_wait() is false,
- * even if there is room.  ht_stop() lets the wait finish.
+ * get the message, and the log names it.  Returns HT_EBUSY only if an actor
+ * sends to its own full mailbox.  The function fails with HT_EINVAL where
+ * ht_may_wait() is false, even if there is room.  ht_stop() lets the wait
+ * finish.
  *
  * A callback that has got no stack cannot wait.  A full mailbox takes its cast
  * above the limits, as far as it takes forwarded casts.  Beyond that, and for

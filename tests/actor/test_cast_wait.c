@@ -12,6 +12,16 @@ static struct host host;
 static ht_node *node;
 static struct tracer sender, rival, full, roomy;
 static ht_dest to;
+static char logged[512];
+
+static void
+on_log(ht_log_level level, const char *id, const char *text, void *arg)
+{
+    size_t len = strlen(logged);
+
+    (void)level, (void)arg;
+    snprintf(logged + len, sizeof(logged) - len, "%s %s\n", id, text);
+}
 
 static void sleeps(ht_actor *self, void *ms)
 {
@@ -23,6 +33,8 @@ static int setup(void **state)
 {
     (void)state;
     node = host_new(&host);
+    hti_log_init(&node->log, on_log, NULL, HT_LOG_WARN);
+    logged[0] = '\0';
     sender = rival = full = roomy = (struct tracer){0};
     tracer_spawn(node, &sender,
                  &(ht_actor_spec){.waits = true, .mailbox_messages_max = 1});
@@ -92,6 +104,36 @@ TEST(test_after_a_timeout_the_message_is_not_sent)
     host_advance(&host, 100);
     TRACER_CHECK(&sender, "HT_ETIMEDOUT ");
     TRACER_CHECK(&full, "a() b() ");
+}
+
+static void check_log(const char *method)
+{
+    char want[200];
+
+    snprintf(want, sizeof(want),
+             "HT-CAST-TIMEOUT actor=\"full\" pid=%llu node=%s method=\"%s\" "
+             "left_out=0\n",
+             (unsigned long long)full.ref.pid, node->name, method);
+    assert_string_equal(logged, want);
+    logged[0] = '\0';
+}
+
+TEST(test_a_timeout_logs_the_mailbox_once_a_second)
+{
+    to = (ht_dest){.ref = full.ref, .timeout_ms = 30, .tries = 3, .try_ms = 5};
+    send_from(&sender, "cde");
+    host_advance(&host, 99);
+    check_log("c");
+}
+
+TEST(test_a_timeout_of_a_cast_to_all_is_logged)
+{
+    const ht_ref refs[] = {roomy.ref, full.ref};
+
+    to = (ht_dest){.refs = refs, .refs_count = 2, .all = true, .timeout_ms = 9};
+    send_from(&sender, "c");
+    host_advance(&host, 99);
+    check_log("c");
 }
 
 TEST(test_a_busy_sender_does_not_starve_another)
@@ -202,6 +244,7 @@ TEST(test_a_further_try_goes_to_the_next_target)
     TRACER_CHECK(&sender, "HT_OK ");
     TRACER_CHECK(&roomy, "c() ");
     TRACER_CHECK(&full, "a() b() ");
+    assert_string_equal(logged, "");
 }
 
 TEST(test_tries_wait_for_a_name)

@@ -4,6 +4,7 @@
 import asyncio
 import contextlib
 import dataclasses
+import json
 import os
 import subprocess
 import threading
@@ -85,6 +86,17 @@ class Looking(Pair):
         await self.server.monitor(ref)
         with self.assertRaises(hardtack.NoActor):
             await self.server.inspect("stuck")
+
+    async def test_a_waiting_cast_is_dropped_only_at_its_timeout(self):
+        ref = self.server.spawn(Shown(), name="crowded", mailbox=2)
+        for _ in range(66):  # Python takes 64.
+            await self.server.actor(ref, Shown, timeout=PATIENCE).wait()
+        with self.assertLogs("hardtack", "WARNING") as logs:
+            with self.assertRaises(hardtack.Busy):
+                await self.server.actor(ref, Shown, timeout=0.05).wait()
+            await until(lambda: any('HT-CAST-TIMEOUT actor="crowded"' in line for line in logs.output))
+        self.assertEqual(json.loads(await self.command("inspect", "crowded", "--json"))["actor"]["dropped"], 1)
+        await self.command("stop", "crowded")
 
     async def test_a_broken_repr_harms_nothing(self):
         class Broken(Session):

@@ -80,7 +80,8 @@ STOPPED: int
 LOG: int
 # The verbs of ask().
 CALL: int
-CAST: int
+OFFER: int  # a cast that is tried again if there is no room
+CAST: int  # the last try of a cast
 NEXT: int
 MONITOR: int
 INSPECT: int

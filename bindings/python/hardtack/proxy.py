@@ -218,8 +218,9 @@ class Method:
         data, pause = method.encode_request(args, fields), 0.001
         end = time.monotonic() + (target.ms or CAST_MS) / 1000
         while True:
-            code, reason = await target.link.ask(_native.CAST, target.to, method, data)
-            if code != BUSY or time.monotonic() > end:
+            is_last = time.monotonic() > end
+            code, reason = await target.link.ask(_native.CAST if is_last else _native.OFFER, target.to, method, data)
+            if code != BUSY or is_last:
                 break
             await asyncio.sleep(pause)
             pause = min(2 * pause, CAST_PAUSE_MAX)

@@ -243,7 +243,7 @@ HTPY_FUNCTIONS(HTPY_DECLARE)
 #undef HTPY_DECLARE
 
 /* What ask() does.  The module exports these names. */
-#define HTPY_VERBS(X) X(CALL) X(CAST) X(NEXT) X(MONITOR) X(INSPECT)
+#define HTPY_VERBS(X) X(CALL) X(OFFER) X(CAST) X(NEXT) X(MONITOR) X(INSPECT)
 enum htpy_verb { HTPY_VERBS(HTPY_ENUMERATE) };
 
 /* What act() does. */

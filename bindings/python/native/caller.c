@@ -312,8 +312,9 @@ static ht_err run_request(ht_actor *self, void *letter)
     if (r->trace.hops != 0) {
         (void)ht_trace_set(&r->trace);
     }
-    if (r->verb == HTPY_CAST) {
-        refuse(r, hti_dest_cast(ht_actor_node(self), r->to, r->data, r->args));
+    if (r->verb == HTPY_OFFER || r->verb == HTPY_CAST) {
+        refuse(r, hti_dest_offer(ht_actor_node(self), r->to, r->data, r->args,
+                                 r->verb == HTPY_CAST));
     } else {
         open_request(self, r);
     }
