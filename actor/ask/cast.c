@@ -460,6 +460,19 @@ ht_err ht_cast_to(ht_node *node,
     return err == HT_OK ? hti_cast_view(node, &view) : err;
 }
 
+/* Most casts find room, and so need neither a deadline nor a choice of the
+ * target. */
+static HTI_AFTER_WAIT bool
+is_cast_at_once(ht_node *node, ht_ref to, const char *variant, ht_bytes args)
+{
+    ht_err err;
+
+    hti_sender_waits = true;
+    err = ht_cast(node, to, variant, args.data, args.len);
+    hti_sender_waits = false;
+    return err == HT_OK;
+}
+
 ht_err ht_cast_wait(ht_node *node,
                     const ht_dest *to,
                     const char *variant,
@@ -472,6 +485,10 @@ ht_err ht_cast_wait(ht_node *node,
 
     if (err != HT_OK || (err = hti_wait_check(node)) != HT_OK) {
         return err;
+    }
+    if (hti_is_local(node, to->ref) &&
+        is_cast_at_once(node, to->ref, variant, view.args)) {
+        return HT_OK;
     }
     deadline_ns = hti_deadline(node, hti_timeout_or_default(to->timeout_ms));
     if (to->all) {
