@@ -11,6 +11,7 @@
 
 #include "actor/lifecycle/birth.h"
 #include "actor/lifecycle/lifecycle.h"
+#include "actor/lifecycle/nest.h"
 #include "actor/lifecycle/relation.h"
 #include "actor/mailbox/inbox.h"
 #include "actor/registry/directory.h"
@@ -240,8 +241,7 @@ static ht_err run_init(ht_actor *a)
         ht_trace trace = ht_trace_set(NULL);
 
         hti_thread.actor = a;
-        err = a->has_inbox ? hti_inbox_run_init(a)
-                           : a->behavior->init(a, a->state);
+        err = hti_init_inside(a, outer);
         hti_thread.actor = outer;
         hti_thread.trace = trace;
         hti_handoff_end(worker);

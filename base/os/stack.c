@@ -8,11 +8,16 @@
  * library, which make system calls. */
 #include "base/os/stack.h"
 
+#include <pthread.h>
 #include <signal.h>
 #include <stdbool.h>
 #include <stdint.h>
 #include <stdlib.h>
+#include <sys/auxv.h>
 #include <sys/mman.h>
+#include <sys/resource.h>
+#include <sys/syscall.h>
+#include <unistd.h>
 
 #ifndef __has_feature
 #define __has_feature(feature) 0
@@ -302,6 +307,75 @@ static void begin(struct hti_stack *stack)
         }
         hti_stack_rest(stack);
     }
+}
+
+/* ---- the room that is left ---------------------------------------------- */
+
+#define RESERVE_MAX ((size_t)64 << 10)
+/* The main thread's stack counts as this large if it has no limit. */
+#define MAIN_BYTES_MAX ((size_t)1 << 30)
+/* The thread sanitizer has room for the calls of only so much stack. */
+#define TSAN_BYTES_MAX ((size_t)2 << 20)
+
+struct extent {
+    uintptr_t top;
+    size_t size;
+};
+
+/* The main thread's stack grows on demand.  musl reports only the part that was
+ * used so far, and glibc reports nothing without /proc.  So its extent is taken
+ * from its limit, and from the program's name, which the kernel has put at the
+ * top.  After a fork in another thread, the main thread has another stack. */
+static struct extent extent_of_main(struct extent reported)
+{
+    struct extent ret = {getauxval(AT_EXECFN), MAIN_BYTES_MAX};
+    struct rlimit limit;
+
+    if (getrlimit(RLIMIT_STACK, &limit) == 0 && limit.rlim_cur < ret.size) {
+        ret.size = (size_t)limit.rlim_cur;
+    }
+    return reported.top == 0 || ret.top - reported.top + 4096 < ret.size
+               ? ret
+               : reported;
+}
+
+static struct extent extent_of_thread(void)
+{
+    struct extent ret = {0};
+    pthread_attr_t attr;
+    void *bottom;
+
+    if (pthread_getattr_np(pthread_self(), &attr) == 0) {
+        if (pthread_attr_getstack(&attr, &bottom, &ret.size) == 0) {
+            ret.top = (uintptr_t)bottom + ret.size;
+        }
+        (void)pthread_attr_destroy(&attr);
+    }
+    if (syscall(SYS_gettid) == getpid()) {
+        ret = extent_of_main(ret);
+    }
+    WITH_TSAN(ret.size = ret.size < TSAN_BYTES_MAX ? ret.size : TSAN_BYTES_MAX);
+    return ret;
+}
+
+/* The address of a local variable would not do, because the address sanitizer
+ * may keep variables elsewhere. */
+bool hti_stack_has_room(const struct hti_stack *stack, size_t bytes)
+{
+    static _Thread_local struct extent of_thread;
+    const uintptr_t here = (uintptr_t)__builtin_frame_address(0);
+    struct extent in = {stack != NULL ? (uintptr_t)stack->mapping + MAPPED_BYTES
+                                      : 0,
+                        HTI_STACK_BYTES};
+    size_t reserve;
+
+    if (in.top - here >= in.size) {
+        of_thread = of_thread.top != 0 ? of_thread : extent_of_thread();
+        in = of_thread;
+    }
+    reserve = in.size / 10 < RESERVE_MAX ? in.size / 10 : RESERVE_MAX;
+    return in.top - here >= in.size ||
+           in.top - here + bytes + reserve <= in.size;
 }
 
 /* ---- lifecycle ---------------------------------------------------------- */

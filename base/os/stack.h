@@ -17,6 +17,7 @@
 #define BASE_OS_STACK_H
 
 #include <stdatomic.h>
+#include <stdbool.h>
 #include <stddef.h>
 
 #include "base/os/error_message.h"
@@ -42,6 +43,13 @@ int hti_stack_suspend(struct hti_stack *stack);
 /* Suspends fn between two pieces of work that have nothing in common.  The next
  * piece begins with the floating-point mode of the thread that runs it. */
 void hti_stack_rest(struct hti_stack *stack);
+
+/* Returns whether the caller can use so many more bytes of its stack, and still
+ * leave a reserve: a tenth of the stack, but at most 64 KiB.  The caller runs
+ * on the given stack, which may be NULL, or on the stack of its thread.  On any
+ * other stack, such as that of a program's own coroutine, the result is true.
+ */
+bool hti_stack_has_room(const struct hti_stack *stack, size_t bytes);
 
 /* The exceptions of a thread, as the Itanium C++ ABI describes them. */
 struct hti_exceptions {

@@ -337,7 +337,8 @@ HT_API ht_actor *ht_current(void);
  * copied.
  *
  * Returns HT_OK, the error that init returned, HT_EEXIST if the name is taken,
- * or HT_ECLOSED if the node is stopping.
+ * or HT_ECLOSED if the node is stopping.  An init that spawns runs the next
+ * init on its own stack; the result is HT_EOVERLOAD if that is nearly full.
  */
 HT_API HT_MUSTUSE ht_err ht_spawn(ht_node *node,
                                   const ht_actor_spec *spec,
