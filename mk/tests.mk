@@ -28,7 +28,7 @@ PYTEST_ALONE = scripts/pytest --build=$(BUILD) --no-build
 PYTEST = $(PYTEST_ALONE) -n $(JOBS)
 BUILD_TESTS = $(Q)$(MAKE) --no-print-directory -j$$(nproc) tests
 
-tests: all $(addprefix $(BUILD)/,$(basename $(filter-out $(LEFT_OUT),$(TEST_SRCS)))) $(TOOLS) $(addprefix $(BUILD)/bench/,link local mesh gateway scale distance) ## building: the tests, without running them
+tests: all $(addprefix $(BUILD)/,$(basename $(filter-out $(LEFT_OUT),$(TEST_SRCS)))) $(TOOLS) $(addprefix $(BUILD)/bench/,link local crowd mesh gateway scale distance) ## building: the tests, without running them
 	$(Q)echo $(LEFT_OUT) >$(BUILD)/left-out.$$$$ && mv $(BUILD)/left-out.$$$$ $(BUILD)/left-out
 
 # The interpreter can load the Python package with the address sanitizer only if that was loaded first.  It does not free
