@@ -52,7 +52,7 @@
 #endif
 
 /* A function with a large array must not reach over it. */
-#define GUARD_BYTES    HTI_STACK_BYTES
+#define GUARD_BYTES    ((size_t)256 * 1024)
 #define MAPPED_BYTES   (GUARD_BYTES + HTI_STACK_BYTES)
 
 #define MODE_OF_CALLER UINT64_MAX

@@ -22,8 +22,10 @@
 
 #include "base/os/error_message.h"
 
-/* Only the pages that were used take memory. */
-#define HTI_STACK_BYTES ((size_t)256 * 1024)
+/* Programs are promised 256 KiB.  The rest is a margin, so that the reserve of
+ * hti_stack_has_room() does not refuse what fits into that size.  Only the
+ * pages that were used take memory. */
+#define HTI_STACK_BYTES ((size_t)320 * 1024)
 
 struct hti_stack;
 
