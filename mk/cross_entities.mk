@@ -16,7 +16,7 @@ $(LEDGER)/shop_plugin.so: $(addprefix $(LEDGER)/,shop_plugin.o clerk.o ledger.pb
 $(LEDGER)/client: $(addprefix $(LEDGER)/,client.o clerk.o ledger.pb-c.o) $(ENTITY_A) $(RAFT_A) $(LIB_A)
 	$(Q)$(CC) $(SAN) $(LDFLAGS) -o $@ $(LINKED) $(LIBS)
 
-cross-entities: $(CLI_BIN) $(LEDGER_PROGRAMS) python ## releasing: the guarantees of entities, for each storage, language, process and caller
+cross-entities: $(CLI_BIN) $(LEDGER_PROGRAMS) $(PLUGINS) python ## releasing: the guarantees of entities, for each storage, language, process and caller
 	$(Q)$(PYTEST) tests/cross/entities.py
 
 drills: $(CLI_BIN) $(LEDGER_PROGRAMS) python ## releasing: the manual's procedures for a bad day, under load

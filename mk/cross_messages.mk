@@ -15,5 +15,5 @@ $(MESSAGES)_plugin.so: $(MESSAGES)_plugin.o $(MESSAGES_ENDS)
 $(MESSAGES)_memory: $(MESSAGES)_memory.o $(MESSAGES_ENDS) $(BUILD)/tests/relay/scene.o $(TEST_LIB) $(LIB_OBJS) $(GW_A)
 	$(Q)$(CC) $(SAN) $(LDFLAGS) -o $@ $(LINKED) -lcmocka $(LIBS)
 
-cross-messages: $(CLI_BIN) python $(MESSAGES)_plugin.so $(MESSAGES)_memory ## releasing: order and delivery, for each pair of signals in each placement
+cross-messages: $(CLI_BIN) $(PLUGINS) python $(MESSAGES)_plugin.so $(MESSAGES)_memory ## releasing: order and delivery, for each pair of signals in each placement
 	$(Q)$(PYTEST) tests/cross/messages.py

@@ -12,7 +12,7 @@ import table
 from harness import contains, equal, until
 from ledger.callers import CALLER_ENDED
 from ledger.checker import check
-from ledger.deployment import Deployment, placements, start_all
+from ledger.deployment import Deployment, Placement, placements, start_all
 from ledger.load import Load
 from table import Cells, Limit
 
@@ -163,6 +163,8 @@ SCENARIOS = {scenario.__name__: scenario for scenario in (one_writer, durable_an
                                                           posts_give_up, export_and_import)}
 PROGRAMS = ("c", "python"), ("node", "subprocess"), ("host", "client", "gateway")
 PLACEMENTS = placements(("store", "postgres"), *PROGRAMS) | placements(["postgres"], *PROGRAMS, ["alone"])
+PLACEMENTS |= {f"{name} beside 200 busy actors": Placement(*name.split("-"), busy=True)
+               for name in ("store-c-node-host", "postgres-c-subprocess-client")}
 LIMITS: list[Limit] = []
 SLICES = {
     "test": [Cells("calls_and_posts_once", "store-c-subprocess-client"), Cells("repetitions", "store-python-node-gateway")],

@@ -31,6 +31,8 @@ PLACEMENTS = {
     "peer to python subprocess": Processes("node", "python subprocess", "tcp"),
     "0.3.0 to peer": Processes("0.3.0", "node", "tcp"),
     "peer to 0.3.0": Processes("node", "0.3.0", "tcp"),
+    "one node beside 200 busy actors": Processes("node", "node", busy=True),
+    "tcp beside 200 busy actors": Processes("node", "node", "tcp", busy=True),
     # Shop and bank are subprocesses of the parent.  The other pairs of places are mirror images of these.
     **{f"in memory, {a} to {b}": Memory(a, b) for a, b in [
         ("parent", "parent"), ("parent", "shop"), ("parent", "remote"), ("shop", "parent"), ("shop", "shop"),

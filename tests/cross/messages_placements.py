@@ -74,16 +74,18 @@ class Processes:
     sender: str
     receiver: str
     link: str = ""  # "tcp" or "shared memory"; without it both ends are on one node
+    busy: bool = False  # each node also has the 200 actors of busy_plugin.c
 
     def start(self, scene):
         """Returns the nodes of the senders and of the receivers."""
+        busy = f"[plugin busy]\npath = {built(scene, 'tests/system/plugins/busy_plugin.so')}\n" if self.busy else ""
         if not self.link:
-            node = start(scene, "a", {"senders": self.sender, "receivers": self.receiver})
+            node = start(scene, "a", {"senders": self.sender, "receivers": self.receiver}, busy)
             return node, node
         socket = "unix:" + scene.path("link")
-        b = start(scene, "b", {"receivers": self.receiver}, f"[listen near]\naddress = {socket}\n")
+        b = start(scene, "b", {"receivers": self.receiver}, f"{busy}[listen near]\naddress = {socket}\n")
         address = b.address() if self.link == "tcp" else socket
-        a = start(scene, "a", {"senders": self.sender}, f"[peer b]\naddress = {address}\n")
+        a = start(scene, "a", {"senders": self.sender}, f"{busy}[peer b]\naddress = {address}\n")
         a.sees(b)
         if self.link == "shared memory":
             until("the link uses shared memory", lambda: "hardtack-ring" in Path(f"/proc/{a.process.pid}/maps").read_text())

@@ -70,6 +70,7 @@ class Placement:
     process: str  # "node" or "subprocess", for the code of the hosts
     caller: str = ""  # "host", "client" or "gateway"
     alone: str = ""  # "alone" if the store is in PostgreSQL too
+    busy: bool = False  # the members and the hosts also have the 200 actors of busy_plugin.c
 
 
 def placements(*dimensions):
@@ -162,7 +163,11 @@ class Deployment:
             self.need_python()
         self.postgres = self.start_postgres() if placement.storage == "postgres" else None
         expect_faults(scene)
-        self.store = MembersOnPostgres(scene) if placement.alone else Members(scene, prepare_member, by_hand)
+
+        def prepare(member):
+            self.add_busy_actors(member)
+            prepare_member(member)
+        self.store = MembersOnPostgres(scene) if placement.alone else Members(scene, prepare, by_hand)
         self.members = self.a, self.b, self.c = list(self.store.nodes.values())
         self.cables = [Proxy(scene, member.port) for member in self.members]
         self.d = self.host("d", "node4.example", [member.address() for member in self.members])
@@ -170,6 +175,10 @@ class Deployment:
         self.hosts = [self.d, self.e]
         start_all(self.hosts)
         self.keep_c_a_follower()
+
+    def add_busy_actors(self, machine):
+        if self.placement.busy:
+            machine.configure(f"[plugin busy]\npath = {self.scene.plugin('busy')}\n")
 
     def need_python(self):
         if is_sanitized(self.scene):
@@ -196,6 +205,7 @@ class Deployment:
     def host(self, name, hostname, peers):
         machine = Machine(self.scene, name, hostname, peers)
         machine.caller = Clerk(self.scene, name)
+        self.add_busy_actors(machine)
         is_python, is_isolated = self.placement.language == "python", self.placement.process == "subprocess"
         path = machine.root + "/usr/lib/shop/shop." + ("py" if is_python else "so")
         Path(path).write_bytes(self.code())
