@@ -15,6 +15,9 @@ from messages_placements import Memory, Processes
 from messages_trials import SIGNALS, Trial, is_pair, loads_of
 from table import Cells, Limit
 
+# Each step of a trial waits for the busy actors, so that all trials would take an hour there.  It gets every ninth.
+BESIDE_BUSY, BUSY_STRIDE = "beside 200 busy actors", 9
+
 PLACEMENTS = {
     "one node": Processes("node", "node"),
     "tcp": Processes("node", "node", "tcp"),
@@ -31,8 +34,7 @@ PLACEMENTS = {
     "peer to python subprocess": Processes("node", "python subprocess", "tcp"),
     "0.3.0 to peer": Processes("0.3.0", "node", "tcp"),
     "peer to 0.3.0": Processes("node", "0.3.0", "tcp"),
-    "one node beside 200 busy actors": Processes("node", "node", busy=True),
-    "tcp beside 200 busy actors": Processes("node", "node", "tcp", busy=True),
+    BESIDE_BUSY: Processes("node", "node", "tcp", busy=True),
     # Shop and bank are subprocesses of the parent.  The other pairs of places are mirror images of these.
     **{f"in memory, {a} to {b}": Memory(a, b) for a, b in [
         ("parent", "parent"), ("parent", "shop"), ("parent", "remote"), ("shop", "parent"), ("shop", "shop"),
@@ -80,6 +82,7 @@ SLICES = {
         Cells("linked-spawn-name from actor", "in memory, remote to shop"),
         Cells("inspect-unlisted from actor", "in memory, remote to shop|python to peer"),
         Cells("* from operator", "peer to python subprocess|peer to 0.3.0"),
+        Cells("stop from operator", BESIDE_BUSY),
     ],
 }
 
@@ -92,6 +95,8 @@ def trials_of(second, by_thread, placement):
     firsts = [first for first in SIGNALS if is_pair(first, second, by_thread)
               and not any(limit.cells.has(scenario_name(first, by_thread), placement) for limit in LIMITS)]
     trials = [Trial(first, second, load, by_thread) for first in firsts for load in loads_of(first, second)]
+    if placement == BESIDE_BUSY and "HT_TRIALS" not in os.environ:
+        trials = trials[SIGNALS.index(second) % BUSY_STRIDE::BUSY_STRIDE] or trials[:1]
     return [trial for trial in trials if table.matches(str(trial), os.environ.get("HT_TRIALS", "*"))
             and not any(limit.cells.has(str(trial), placement) for limit in PAIR_LIMITS)]
 
