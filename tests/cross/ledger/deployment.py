@@ -35,7 +35,7 @@ CONFIGURATION = """
 name = {name}
 hostname = {hostname}
 admin_socket = {socket}
-threads = 2
+threads = {threads}
 spin = off
 [listen here]
 address = 127.0.0.1
@@ -70,7 +70,7 @@ class Placement:
     process: str  # "node" or "subprocess", for the code of the hosts
     caller: str = ""  # "host", "client" or "gateway"
     alone: str = ""  # "alone" if the store is in PostgreSQL too
-    busy: bool = False  # the members and the hosts also have the 200 actors of busy_plugin.c
+    busy: bool = False  # the hosts also have the 200 actors of busy_plugin.c
 
 
 def placements(*dimensions):
@@ -81,7 +81,7 @@ def placements(*dimensions):
 class Machine(Node):
     """A node with its own files.  It has the same port after a restart."""
 
-    def __init__(self, scene, name, hostname, peers=()):
+    def __init__(self, scene, name, hostname, peers=(), threads=2):
         super().__init__(scene, name)
         self.root, self.full, self.port = scene.path(name), f"{name}@{hostname}", scene.reserve_port()
         for folder in FOLDERS:
@@ -89,7 +89,7 @@ class Machine(Node):
         shutil.copy(scene.make_cookie(), self.root + "/etc/hardtack/cookie")
         self.config = self.root + "/etc/hardtack/hardtack.conf"
         self.argv = [scene.program, "start", "--config", self.config]
-        scene.write(self.config, CONFIGURATION.format(hostname=hostname, **vars(self))
+        scene.write(self.config, CONFIGURATION.format(hostname=hostname, threads=threads, **vars(self))
                     + "".join(f"[peer p{i}]\naddress = {address}\n" for i, address in enumerate(peers)))
         scene.nodes.append(self)
 
@@ -163,11 +163,7 @@ class Deployment:
             self.need_python()
         self.postgres = self.start_postgres() if placement.storage == "postgres" else None
         expect_faults(scene)
-
-        def prepare(member):
-            self.add_busy_actors(member)
-            prepare_member(member)
-        self.store = MembersOnPostgres(scene) if placement.alone else Members(scene, prepare, by_hand)
+        self.store = MembersOnPostgres(scene) if placement.alone else Members(scene, prepare_member, by_hand)
         self.members = self.a, self.b, self.c = list(self.store.nodes.values())
         self.cables = [Proxy(scene, member.port) for member in self.members]
         self.d = self.host("d", "node4.example", [member.address() for member in self.members])
@@ -175,10 +171,6 @@ class Deployment:
         self.hosts = [self.d, self.e]
         start_all(self.hosts)
         self.keep_c_a_follower()
-
-    def add_busy_actors(self, machine):
-        if self.placement.busy:
-            machine.configure(f"[plugin busy]\npath = {self.scene.plugin('busy')}\n")
 
     def need_python(self):
         if is_sanitized(self.scene):
@@ -203,9 +195,11 @@ class Deployment:
         return path.read_bytes().replace(b"shop-release:works", b"shop-release:" + release.encode())
 
     def host(self, name, hostname, peers):
-        machine = Machine(self.scene, name, hostname, peers)
+        # More busy threads than processors would test the kernel's scheduler, and not ours.
+        machine = Machine(self.scene, name, hostname, peers, threads=1 if self.placement.busy else 2)
         machine.caller = Clerk(self.scene, name)
-        self.add_busy_actors(machine)
+        if self.placement.busy:
+            machine.configure(f"[plugin busy]\npath = {self.scene.plugin('busy')}\n")
         is_python, is_isolated = self.placement.language == "python", self.placement.process == "subprocess"
         path = machine.root + "/usr/lib/shop/shop." + ("py" if is_python else "so")
         Path(path).write_bytes(self.code())
