@@ -6,6 +6,7 @@
 
 #include "actor/call/call.h"
 #include "actor/call/duration.h"
+#include "actor/call/shed.h"
 #include "actor/registry/directory.h"
 #include "actor/sched/blocking.h"
 #include "actor/sched/handoff.h"
@@ -269,6 +270,9 @@ ht_err hti_rt_show_metrics(ht_node *node)
 
     if (err == HT_OK) {
         err = hti_call_durations_show(node);
+    }
+    if (err == HT_OK) {
+        err = hti_shed_show(node);
     }
     return err == HT_OK ? hti_workers_show_metrics(node) : err;
 }

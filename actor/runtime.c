@@ -6,6 +6,7 @@
 
 #include "actor/call/call.h"
 #include "actor/call/cancel.h"
+#include "actor/call/shed.h"
 #include "actor/inspect/inspect.h"
 #include "actor/lifecycle/lifecycle.h"
 #include "actor/lifecycle/relation.h"
@@ -222,6 +223,7 @@ void hti_rt_free(ht_node *node)
     hti_ties_free(node);
     hti_probes_free(node);
     hti_notes_free(node);
+    hti_shed_free(node);
     hti_free(node->name);
     hti_metrics_fini(&node->metrics);
     hti_spans_fini(&node->spans);

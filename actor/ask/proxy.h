@@ -44,6 +44,7 @@ struct hti_errand {
  * legs. */
 struct hti_leg {
     uint32_t tries;
+    ht_err doubt; /* of the latest try that may have been done, or HT_OK */
     struct hti_backoff backoff;
     ht_call_id call; /* the latest try */
     ht_ref ref;      /* of a gathering; pid 0: by name */

@@ -14,6 +14,7 @@
  * running, because most calls are answered in time and the next call would have
  * to start it again. */
 #include "actor/call/cancel.h"
+#include "actor/call/shed.h"
 #include "actor/sched/timer.h"
 #include "actor/trace/trace.h"
 
@@ -286,6 +287,7 @@ void hti_answer_end(ht_actor *a, const ht_exit *why)
     hti_free(a->answers);
     a->answers = NULL;
     a->answers_cap = a->answers_free = 0;
+    hti_shed_end(a);
     /* hti_timer_end() has stopped it. */
     a->expiry = NULL;
 }

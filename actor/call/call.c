@@ -9,6 +9,7 @@
  * just gone down, the code that handles that event may have claimed it first.
  * The error then arrives as the answer of the call instead. */
 #include "actor/call/call.h"
+#include "actor/call/shed.h"
 #include "actor/trace/trace.h"
 
 HTI_FLAT ht_err hti_call_post(ht_node *node,
@@ -43,7 +44,7 @@ static void sign(ht_node *node,
     if (how != NULL && how->take == NULL) {
         origin->caller = how->from;
         origin->demand = how->demand;
-        origin->forwards = how->forwards;
+        origin->forwards = how->forwards & HTI_FORWARDS_MASK;
         origin->relayed = how->relayed;
         origin->term = how->term;
         view->from =
@@ -67,6 +68,7 @@ static ht_err dispatch(ht_node *node,
         .origin = {.to = view->to, .tag = hti_flight_tag(f)},
         .deadline_ns = what->deadline_ns};
 
+    hti_shed_stamp(&call, timeout_ms);
     sign(node, what->how, view, &call.origin);
     if (what->how != NULL && what->how->take != NULL) {
         return what->how->take(&call, what->how->arg);

@@ -322,12 +322,17 @@ ht_mailbox_full hti_inbox_overflow(ht_actor *a, uint64_t pid, uint64_t bytes)
 
 /* ---- lifecycle ---------------------------------------------------------- */
 
-static ht_err attach(ht_actor *a)
+struct hti_inbox *hti_inbox_allocate(ht_actor *a)
 {
     if (hti_inbox_of(a) == NULL) {
         atomic_store(&a->inbox, calloc(1, sizeof(struct hti_inbox)));
     }
-    a->has_inbox = hti_inbox_of(a) != NULL;
+    return hti_inbox_of(a);
+}
+
+static ht_err attach(ht_actor *a)
+{
+    a->has_inbox = hti_inbox_allocate(a) != NULL;
     return a->has_inbox ? HT_OK : HT_ENOMEM;
 }
 

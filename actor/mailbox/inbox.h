@@ -30,6 +30,7 @@
 #include "actor/sched/fiber.h"
 
 struct hti_filter;
+struct hti_overload;
 struct hti_timer;
 struct hti_wait;
 
@@ -65,6 +66,9 @@ struct hti_inbox {
     uint64_t stash_load, passed_load; /* HTI_LOAD_* */
 
     struct hti_filter *filter; /* see filter.h; may be NULL */
+    /* It is set while the mailbox is in trouble (call/shed.h), also if the
+     * actor does not use the lists of the inbox. */
+    struct hti_overload *overload;
 
     struct hti_timer *pause; /* ends the actor's pause; NULL: it has none */
     ht_ref paused_for;
@@ -101,6 +105,10 @@ static inline struct hti_inbox *hti_inbox_of(const ht_actor *actor)
 {
     return atomic_load_explicit(&actor->inbox, memory_order_acquire);
 }
+
+/* Returns the slot's inbox, which it allocates if necessary, or NULL without
+ * memory.  That does not make the actor use it. */
+struct hti_inbox *hti_inbox_allocate(ht_actor *actor);
 
 static inline struct hti_wait *hti_inbox_wait(const struct hti_inbox *inbox)
 {

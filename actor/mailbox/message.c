@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "actor/call/cancel.h"
+#include "actor/call/shed.h"
 #include "actor/mailbox/put.h"
 #include "actor/trace/trace.h"
 #include "base/data/mem_cache.h"
@@ -455,14 +456,34 @@ ht_err hti_expired(const struct hti_origin *origin)
     return origin->node == 0 ? HT_ETIMEDOUT : HT_EEXPIRED;
 }
 
+/* Returns the error for a call that has waited too long, or HT_OK. */
+static HTI_RARE ht_err judge_wait(ht_actor *a,
+                                  const struct hti_msg_call *call,
+                                  uint64_t now_ns)
+{
+    if (hti_shed_refuses(a, NULL, call, now_ns)) {
+        return HT_EOVERLOAD;
+    }
+    if (call->deadline_ns <= now_ns) {
+        atomic_fetch_add(&a->node->calls_skipped, 1);
+        return hti_expired(&call->origin);
+    }
+    return HT_OK;
+}
+
 /* HT_OK: the call is to be handled; else the error to answer with. */
 static ht_err is_late(ht_actor *a, const struct hti_msg_call *call)
 {
-    /* Read the clock: handlers of this turn may have taken long. */
-    if (call->deadline_ns != UINT64_MAX &&
-        call->deadline_ns <= hti_recent(a->node)) {
-        atomic_fetch_add(&a->node->calls_skipped, 1);
-        return hti_expired(&call->origin);
+    if (call->deadline_ns != UINT64_MAX) {
+        /* Read the clock: handlers of this turn may have taken long. */
+        uint64_t now_ns = hti_recent(a->node);
+        ht_err err = HTI_SELDOM(hti_shed_is_due(a, call, now_ns))
+                         ? judge_wait(a, call, now_ns)
+                         : HT_OK;
+
+        if (err != HT_OK) {
+            return err;
+        }
     }
     /* An actor may give a lease or a name back to the store, and end. */
     if (!hti_origin_waits(a->node, &call->origin) &&
@@ -497,9 +518,13 @@ static inline bool open_call(ht_actor *a, const ht_msg *msg, ht_call *ret_call)
         return !hti_msg_has_ended(a, msg);
     }
     err = is_late(a, msg->call);
-    if (err == HT_OK) {
-        err = hti_answer_open(a, msg->call, ret_call);
+    if (err != HT_OK) {
+        hti_origin_answer(a->node, &msg->call->origin, err,
+                          err == HT_EOVERLOAD ? HTI_OVERLOAD_TEXT : "",
+                          (ht_bytes){0});
+        return false;
     }
+    err = hti_answer_open(a, msg->call, ret_call);
     if (err != HT_OK) {
         hti_origin_answer(a->node, &msg->call->origin, err, "", (ht_bytes){0});
     }

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "actor/call/call.h"
+#include "actor/call/shed.h"
 #include "actor/lifecycle/relation.h"
 #include "actor/registry/directory.h"
 #include "actor/registry/rights.h"
@@ -197,6 +198,7 @@ HTI_FLAT ht_err hti_rt_deliver_call(ht_node *node,
 
     if (timeout_ms != HT_INFINITE) {
         call.deadline_ns = hti_deadline_after(hti_recent(node), timeout_ms);
+        hti_shed_stamp(&call, timeout_ms);
     }
     if (node->spans.on && view->trace == NULL) {
         adopted = *view;

@@ -68,6 +68,7 @@ struct hti_pool;
 struct hti_probe_ops;
 struct hti_probes;
 struct hti_relation;
+struct hti_shed_counter;
 struct hti_spawn_wait;
 struct hti_stand_ins;
 struct hti_ties;
@@ -483,6 +484,7 @@ struct ht_node {
     /* Messages of streams and gathered answers that proxies keep. */
     _Atomic size_t unread_bytes[HTI_CALLER_CLASSES];
     _Atomic uint64_t calls_skipped, calls_retried, calls_broken;
+    _Atomic(struct hti_shed_counter *) shed; /* see call/shed.c */
 
     _Atomic uint64_t dropped, wakes;
     _Atomic uint64_t pooled; /* messages that wait in worker pools */

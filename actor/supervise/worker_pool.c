@@ -20,6 +20,7 @@
 #include <stdlib.h>
 
 #include "actor/call/call.h"
+#include "actor/call/shed.h"
 #include "actor/lifecycle/lifecycle.h"
 #include "actor/registry/directory.h"
 #include "actor/supervise/reaper.h"
@@ -33,6 +34,7 @@
 
 struct queue {
     struct hti_mpsc_node *first, *last;
+    struct hti_overload *overload;
 };
 
 enum state {
@@ -52,6 +54,7 @@ struct seat {
     ht_ref worker;
     UT_hash_handle hh; /* by worker, while it has one */
     struct queue queue;
+    struct hti_started_call started; /* what its worker has got last */
     struct hti_backoff backoff;
 };
 TAILQ_HEAD(seats, seat);
@@ -106,6 +109,35 @@ static void bounce_first(struct pool *pool, struct queue *queue, ht_err err)
     count_waiting(pool, -1);
     hti_mailbox_discharge(pool->self, HTI_LOAD_MESSAGE + msg->bytes);
     hti_msg_bounce(pool->self->node, msg, err);
+}
+
+/* Refuses the first message if it is a call that has waited too long in an
+ * overloaded pool.  A call is judged only once, so its worker does not count
+ * the wait again. */
+static bool
+shed_first(struct pool *pool, struct seat *seat, struct queue *queue)
+{
+    ht_node *node = pool->self->node;
+    ht_msg *msg = first_of(queue);
+
+    seat->started.timeout_ms = 0;
+    if (msg->call == NULL) {
+        return false;
+    }
+    if (!hti_shed_refuses(pool->self, &queue->overload, msg->call,
+                          hti_recent(node))) {
+        if (queue->overload != NULL &&
+            queue->overload->started.deadline_ns == msg->call->deadline_ns) {
+            seat->started = queue->overload->started;
+        }
+        msg->call->origin.timeout_ms = 0;
+        return false;
+    }
+    hti_origin_answer(node, &msg->call->origin, HT_EOVERLOAD, HTI_OVERLOAD_TEXT,
+                      (ht_bytes){0});
+    msg->call = NULL; /* so that the bounce does not answer it again */
+    bounce_first(pool, queue, HT_EOVERLOAD);
+    return true;
 }
 
 static void refuse_first(struct pool *pool, struct queue *queue)
@@ -303,7 +335,9 @@ static ht_err serve(struct pool *pool, struct queue *queue)
         if (seat->state != FREE) {
             return err;
         }
-        assign(pool, seat, queue);
+        if (!shed_first(pool, seat, queue)) {
+            assign(pool, seat, queue);
+        }
     }
     return HT_OK;
 }
@@ -349,10 +383,15 @@ static ht_err on_finished(ht_actor *self, void *letter)
     struct pool *pool = self->state;
     /* The seat exists: a worker's exit comes after all that it has sent. */
     struct seat *seat = seat_of_worker(pool, *(ht_ref *)letter);
+    struct queue *queue = queue_of(pool, seat);
 
     ht_letter_free(letter);
+    if (queue->overload != NULL) {
+        hti_overload_ended(queue->overload, seat->started,
+                           hti_recent(self->node));
+    }
     set_state(pool, seat, FREE);
-    return serve(pool, queue_of(pool, seat));
+    return serve(pool, queue);
 }
 
 /* The seat gets a new worker if one is needed. */
@@ -459,6 +498,8 @@ static void pool_terminate(ht_actor *self, const ht_exit *why)
         while (queue->first != NULL) {
             bounce_first(pool, queue, HT_ENOPROC);
         }
+        free(queue->overload);
+        queue->overload = NULL;
     }
     free(pool);
 }

@@ -191,8 +191,8 @@ static void on_call(struct hti_link *link,
     origin.to = m->m.to;
     origin.tag = m->tag;
     origin.forwards =
-        (uint16_t)(m->forwards < HT_FORWARDS_MAX ? m->forwards
-                                                 : HT_FORWARDS_MAX);
+        (m->forwards < HT_FORWARDS_MAX ? m->forwards : HT_FORWARDS_MAX) &
+        HTI_FORWARDS_MASK;
     origin.endless = !m->has_timeout;
     err = hti_rt_deliver_call(link->cluster->node, &origin, &link->rights,
                               &view, timeout_of(m));

@@ -25,15 +25,15 @@ struct hti_view hti_record_view(const struct hti_record *record,
 
 struct hti_origin hti_record_origin(const struct hti_record *record)
 {
-    return (struct hti_origin){.term = (record->flags & HTI_AS_TERM) != 0,
-                               .relayed = (record->flags & HTI_AS_RELAYED) != 0,
-                               .lasting = (record->flags & HTI_AS_LASTING) != 0,
-                               .endless = (record->flags & HTI_AS_ENDLESS) != 0,
-                               .forwards =
-                                   (uint16_t)(record->code < HT_FORWARDS_MAX
-                                                  ? record->code
-                                                  : HT_FORWARDS_MAX),
-                               .demand = record->demand};
+    return (struct hti_origin){
+        .term = (record->flags & HTI_AS_TERM) != 0,
+        .relayed = (record->flags & HTI_AS_RELAYED) != 0,
+        .lasting = (record->flags & HTI_AS_LASTING) != 0,
+        .endless = (record->flags & HTI_AS_ENDLESS) != 0,
+        .forwards =
+            (record->code < HT_FORWARDS_MAX ? record->code : HT_FORWARDS_MAX) &
+            HTI_FORWARDS_MASK,
+        .demand = record->demand};
 }
 
 struct hti_signal hti_record_signal(const struct hti_record *record)
