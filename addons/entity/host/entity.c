@@ -190,6 +190,7 @@ void hte_entity_free(struct hte_entity *e)
     hte_isolated_free(e);
     free(e->state.data);
     free(e->compacted);
+    free(e->overload);
     ht_letter_free(e->failure);
     ht_letter_free(e->unknown);
     hti_bytes_fini(&e->writing);

@@ -11,6 +11,7 @@
 #include "addons/entity/front/front.h"
 #include "addons/entity/host/host.h"
 #include "addons/entity/placement/placement.h"
+#include "addons/entity/state/tally.h"
 #include "addons/entity/subprocess/parent/isolation.h"
 
 /* The limit for the memory of all requests that wait on a node. */
@@ -71,6 +72,14 @@ static struct hte_letter *call_letter(const Request *message,
     return hte_letter_add_user(letter, message->user);
 }
 
+/* A repetition may have been done by another host, or before its caller lost
+ * the answer.  HT_EOVERLOAD would say that it was not. */
+static bool may_be_shed(const Request *message)
+{
+    return message->kind == KIND(CALL) && message->timeout_ms != HT_INFINITE &&
+           !message->repeated && message->age_ms == 0;
+}
+
 struct hte_request *
 hte_request_new(struct hte_entity *e, const Request *message, ht_ref from)
 {
@@ -100,6 +109,7 @@ hte_request_new(struct hte_entity *e, const Request *message, ht_ref from)
                                                       : KEEP(CHANGE)),
         .arrived_ms = now_ms,
         .age_ms = message->age_ms,
+        .shed_ms = may_be_shed(message) ? message->timeout_ms : 0,
         .deadline_ms = message->timeout_ms == HT_INFINITE
                            ? UINT64_MAX
                            : now_ms + message->timeout_ms,
@@ -635,11 +645,71 @@ deliver(struct hte_entity *e, struct hte_request *request, uint64_t now_ms)
     return true;
 }
 
+static void log_overload(const struct hte_type *type,
+                         ht_log_level level,
+                         const void *name,
+                         uint64_t count)
+{
+    ht_node_log(type->manager->node, level, "HT-ENTITY-OVERLOAD",
+                "entity=\"%s\" count=%llu", (const char *)name,
+                (unsigned long long)count);
+}
+
+/* Returns whether the entity is overloaded, and must refuse the request.  A
+ * request is judged only once, because it may have been done when a crash of
+ * its subprocess puts it back. */
+static bool is_shed(struct hte_entity *e,
+                    struct hte_request *request,
+                    bool is_wanted,
+                    uint64_t now_ms)
+{
+    static const struct hte_tally_kind refusals = {HT_LOG_WARN, HTE_KEY_MAX,
+                                                   log_overload};
+    const struct hti_queued_call call = {
+        (request->arrived_ms + request->shed_ms) * 1000000, request->shed_ms,
+        !is_wanted};
+    char name[HTE_KEY_MAX];
+
+    request->shed_ms = 0;
+    if (call.timeout_ms == 0 ||
+        hti_overload_judge_lazily(&e->overload, call, now_ms * 1000000) !=
+            HTI_VERDICT_REFUSE) {
+        return false;
+    }
+    e->type->n.refused_overload++;
+    hte_tally(e->type, &refusals, 0, hte_entity_name(e, name));
+    return true;
+}
+
+/* Begins a request that needs the entity's actor, unless it is too late for
+ * that.  Returns false if the request must go on waiting. */
+static bool begin_in_time(struct hte_entity *e, struct hte_request *request)
+{
+    uint64_t now_ms = hte_now(e->manager);
+    bool is_wanted =
+        now_ms < request->deadline_ms &&
+        (request->pending == NULL || hte_pending_is_wanted(request->pending));
+
+    if (is_shed(e, request, is_wanted, now_ms)) {
+        hte_request_answer(e, request, HT_EOVERLOAD,
+                           hti_bytes_of(HTI_OVERLOAD_TEXT));
+    } else if (!is_wanted) {
+        e->manager->skipped += request->kind == KIND(CALL);
+        hte_request_answer(e, request, HT_ETIMEDOUT, hti_bytes_of(""));
+    } else if ((e->done.count >= DONE_MAX ||
+                e->answers_bytes > ANSWERS_BYTES_MAX) &&
+               !request->posting) {
+        make_room(e, request);
+    } else {
+        return deliver(e, request, now_ms);
+    }
+    return true;
+}
+
 /* Begins or answers a waiting request.  Returns false if the request must go on
  * waiting. */
 static bool begin(struct hte_entity *e, struct hte_request *request)
 {
-    uint64_t now_ms = hte_now(e->manager);
     struct hte_request *twin;
 
     hte_dedupe_forget(e, request);
@@ -657,17 +727,8 @@ static bool begin(struct hte_entity *e, struct hte_request *request)
         return true;
     } else if (request->kind >= KIND(WHERE)) {
         hte_answer_where(e, request);
-    } else if (now_ms >= request->deadline_ms ||
-               (request->pending != NULL &&
-                !hte_pending_is_wanted(request->pending))) {
-        e->manager->skipped += request->kind == KIND(CALL);
-        hte_request_answer(e, request, HT_ETIMEDOUT, hti_bytes_of(""));
-    } else if ((e->done.count >= DONE_MAX ||
-                e->answers_bytes > ANSWERS_BYTES_MAX) &&
-               !request->posting) {
-        make_room(e, request);
     } else {
-        return deliver(e, request, now_ms);
+        return begin_in_time(e, request);
     }
     return true;
 }

@@ -102,6 +102,7 @@ static const ht_metric of_type[] = {
     REFUSED(TYPE(refused_awake), "awake"),
     REFUSED(TYPE(refused_answers), "answers"),
     REFUSED(TYPE(refused_storage), "storage"),
+    REFUSED(TYPE(refused_overload), "overload"),
     HTE_REASONS(MOVES)};
 
 ht_err hte_manager_show(struct hte_manager *manager)

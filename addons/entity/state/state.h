@@ -33,6 +33,7 @@
 #include "base/data/bytes.h"
 #include "base/data/container.h"
 #include "base/data/mem.h"
+#include "base/data/overload.h"
 #include "base/data/table.h"
 #include "base/data/tree.h"
 
@@ -211,8 +212,8 @@ struct hte_counters {
         changes, kept_us, wakes, wakes_failed, storage_failed, deadlocks, posts,
         posts_due, posts_late_us, posts_failed, posts_set_aside, posts_given_up,
         posts_stuck, stuck_failures, refused_waiting, refused_awake,
-        refused_answers, refused_storage, storage_lost, storage_wrong,
-        moves[HTE_REASONS_COUNT];
+        refused_answers, refused_storage, refused_overload, storage_lost,
+        storage_wrong, moves[HTE_REASONS_COUNT];
     ht_histogram write_us;
 };
 
@@ -584,6 +585,8 @@ struct hte_request {
     uint32_t run_ms; /* of the Request */
     uint8_t keep;    /* of the Request */
     uint8_t trial;   /* of its answer */
+    /* The timeout of a call that an overloaded entity may refuse, or 0. */
+    uint32_t shed_ms;
     /* The tag that the actor knows the request by, and entity->changes when it
      * began. */
     uint64_t tag, changes;
@@ -704,6 +707,7 @@ struct hte_entity {
 
     /* The requests, by stage. */
     struct hte_queue waiting, running, held, done;
+    struct hti_overload *overload; /* of waiting; NULL while that is calm */
     RB_HEAD(hte_numbers, hte_request) numbers;
     RB_HEAD(hte_keys, hte_request) keys; /* of those that have begun */
     RB_HEAD(hte_tags, hte_request) tags; /* of those that run */
