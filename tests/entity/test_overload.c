@@ -56,6 +56,18 @@ TEST(test_an_overloaded_entity_serves_its_capacity)
     CHECK(watched.lines <= 6 && strstr(watched.last, A) != NULL);
 }
 
+/* The refusals at the host's limit make the front send later calls again. */
+TEST(test_a_full_entity_serves_its_capacity)
+{
+    prepare(2);
+    world.type.waiting_max = 30;
+    world_start();
+    CHECK_OK(move(A, "n1@sim"));
+    world.sim->latency_ms = 10;
+    CHECK(offer(0, (struct world_call){.name = A, .timeout_ms = 1000}, 10,
+                15000) > 12000 / WORK_MS);
+}
+
 TEST(test_repetitions_of_a_key_are_not_refused)
 {
     start_with_host();

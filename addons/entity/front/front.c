@@ -34,6 +34,9 @@
  * host. */
 #define CASTS_SENT_MAX 128
 #define DOWNS_MAX      2
+/* The front remembers for this long how many calls a full host has taken. */
+#define FULL_MS   1000
+#define FULL_TEXT "too many calls wait, or too many entities are busy"
 /* A call that was never sent fails this long before its deadline, so that its
  * caller learns that it was not carried out. */
 #define EARLY_MS (HTE_TICK_MS * 3 / 2)
@@ -252,8 +255,42 @@ static void on_pause(struct hte_timer *timer)
     mark(HTI_CONTAINER(timer, struct hte_call_queue, pause));
 }
 
+/* A call that a full host refuses is the predecessor of those that are on their
+ * way, so the whole queue is sent again.  Those calls then count as possibly
+ * done, and nobody may refuse them.  If new calls kept piling up behind them,
+ * the two nodes would do nothing but repeat calls that expire. */
+static void note_full_host(const struct hte_pending_call *refused)
+{
+    struct hte_call_queue *call_queue = refused->call_queue;
+    uint64_t now_ms = hte_now(call_queue->manager);
+
+    if (refused->message.kind != KIND(CALL) || call_queue->shard->here ||
+        now_ms < call_queue->full_ms) {
+        return;
+    }
+    call_queue->full_ms = now_ms + FULL_MS;
+    call_queue->host_room = 0;
+    for (const struct hte_queue_node *s = refused->in_call_queue.previous;
+         s != NULL; s = s->previous) {
+        call_queue->host_room++;
+    }
+}
+
+static bool is_host_full(struct hte_call_queue *call_queue)
+{
+    if (call_queue->pending_calls.count == 0) {
+        call_queue->full_ms = 0;
+    }
+    return call_queue->full_ms != 0 &&
+           call_queue->pending_calls.count >= call_queue->host_room &&
+           hte_now(call_queue->manager) < call_queue->full_ms;
+}
+
 void hte_pending_answered(struct hte_pending_call *pending, const Reply *reply)
 {
+    if (reply->verdict == VERDICT(FULL)) {
+        note_full_host(pending);
+    }
     if (reply->verdict == VERDICT(TAKEN) && pending->caller.post != NULL) {
         hte_post_answered(pending->caller.post, (ht_err)reply->err,
                           hte_bytes(reply->data), reply->trial);
@@ -262,9 +299,7 @@ void hte_pending_answered(struct hte_pending_call *pending, const Reply *reply)
         finish(pending, (ht_err)reply->err, hte_bytes(reply->data));
     } else if (reply->verdict == VERDICT(FULL) && !pending->maybe_done &&
                pending->message.kind != KIND(CAST)) {
-        finish(
-            pending, HT_EOVERLOAD,
-            hti_bytes_of("too many calls wait, or too many entities are busy"));
+        finish(pending, HT_EOVERLOAD, hti_bytes_of(FULL_TEXT));
     } else {
         rewind_call_queue(pending->call_queue, reply->err == HT_ENODEDOWN);
         pause_call_queue(pending->call_queue);
@@ -644,6 +679,12 @@ struct hte_pending_call *hte_pending_new(struct hte_manager *manager,
     }
     hte_manager_use(manager);
     call_queue = call_queue_get(manager, message->name);
+    if (call_queue != NULL && message->kind == KIND(CALL) &&
+        message->age_ms == 0 && is_host_full(call_queue)) {
+        manager->refused++;
+        tell(manager, caller, HT_EOVERLOAD, hti_bytes_of(FULL_TEXT));
+        return NULL;
+    }
     pending = call_queue != NULL && has_room(call_queue, message)
                   ? pending_copy(message)
                   : NULL;

@@ -518,6 +518,10 @@ struct hte_call_queue {
     struct hte_queue pending_calls;
     struct hte_queue_node *unsent; /* the first that is not sent */
     size_t sent, bytes;
+    /* The host was full when it had this many of the calls.  Until full_ms, the
+     * front refuses further calls itself. */
+    size_t host_room;
+    uint64_t full_ms;
     struct hte_queue_node in_shard;
     /* Stands in the manager's marked_call_queues, tick_call_queues or
      * stalled. */
