@@ -15,8 +15,8 @@ MessageType = NewType("MessageType", object)
 Recipe = NewType("Recipe", object)
 Service = NewType("Service", object)
 
-# kind, pid, id, code, data, milliseconds left, trace, user; see native/queue.h.
-_Event: TypeAlias = tuple[int, int, int, int, bytes, int, bytes | None, bytes | None]
+# kind, pid, id, code, data, milliseconds left, trace, user, queued; see native/queue.h.
+_Event: TypeAlias = tuple[int, int, int, int, bytes, int, bytes | None, bytes | None, bytes | None]
 # kind, type, message, receiver or group, method, name, after_ms, every_ms
 _Effect: TypeAlias = (
     tuple[int, MessageType | None, bytes, str, str, str, int, int]
@@ -95,6 +95,7 @@ FOLLOW_NODES: int
 ANSWER: int
 ONLY_RELEASE: int
 ONLY_ANSWER: int
+SHED: int
 # The kinds of effect.
 STATE: int
 POST: int
@@ -320,6 +321,15 @@ def migrated(
     bridge: Bridge, pid: int, state: MessageType | None, data: bytes, /
 ) -> None:
     """Answers the event MIGRATE with the new state.  Without a type, the data is the reason of a failure."""
+
+def judge(overload: bytes, queued: bytes, is_cancelled: bool, /) -> tuple[bytes, int]:
+    """Applies the rule for overload to the first call of a queue, whose state is empty at first.
+
+    Returns the new state, and ANSWER if the call is to begin, or else the way to finish it.
+    """
+
+def ended(overload: bytes, at_start: bytes, /) -> bytes:
+    """Returns the state of a queue after the end of the call whose verdict has left the state `at_start`."""
 
 def finish(
     bridge: Bridge,

@@ -43,7 +43,9 @@ class Call:
         "id",
         "method",
         "pid",
+        "queued",
         "runner",
+        "started",
         "task",
         "trace",
         "user",
@@ -73,6 +75,8 @@ class Call:
         self.task: asyncio.Task[Any] | None = None  # set when the handler has begun
         self.cancelled = False
         self.user: bytes | None = None  # of the gateway's client that has sent it
+        self.queued: bytes | None = None  # for judge(), if overload may refuse it
+        self.started = b""  # the state that judge() has then returned
 
     def limit(self, ms: int) -> int:
         """Cuts the timeout of a request that the handler makes to what is left of its own."""
@@ -259,13 +263,15 @@ class Link:
             return  # This is a child of fork(), and the events are its parent's.
         try:
             while events:
-                kind, pid, id, code, data, left_ms, trace, user = events.popleft()
+                kind, pid, id, code, data, left_ms, trace, user, queued = events.popleft()
                 if kind == REPLY:
                     future = self._futures.pop(id, None)
                     if future is not None:
                         future.deliver((code, data))
                 elif kind == MESSAGE:
-                    self.runners[pid].receive(id, code, data, left_ms, trace, user=user)
+                    self.runners[pid].receive(
+                        id, code, data, left_ms, trace, user=user, queued=queued
+                    )
                 elif kind == _native.POSTED:
                     self.runners[pid].receive(
                         id, code, data, left_ms, trace, is_post=True

@@ -109,6 +109,7 @@ class Runner:
         self.watches: dict[socket.socket, Watch] = {}
         self._room = served.concurrency  # how many more handlers may begin
         self._waiting: collections.deque[Call] = collections.deque()
+        self._overload = b""  # the state of judge() for those calls
         self._calls: dict[int, Call] = {}  # by id; casts have none
         self._running: set[Call] = set()  # in a task
         self._writable: dict[int, asyncio.Event] = {}  # by the id of a stream's call
@@ -146,9 +147,10 @@ class Runner:
         trace: bytes | None,
         is_post: bool = False,
         user: bytes | None = None,
+        queued: bytes | None = None,
     ) -> None:
         call = (Post if is_post else Call)(self, id, self.methods[method], data, left_ms, trace)
-        call.user = user
+        call.user, call.queued = user, queued
         if id:
             self._calls[id] = call
         self._waiting.append(call)
@@ -274,8 +276,12 @@ class Runner:
         try:
             while self._room and self._waiting and self._stop_reason is None:
                 call = self._waiting.popleft()
-                if call.cancelled:
-                    self._finish(call, _native.ONLY_RELEASE)
+                how = _native.ONLY_RELEASE if call.cancelled else _native.ANSWER
+                if call.queued is not None:
+                    self._overload, how = _native.judge(self._overload, call.queued, call.cancelled)
+                    call.started = self._overload
+                if how != _native.ANSWER:
+                    self._finish(call, how)
                 elif call.method.is_async or call.method.is_stream or self.link.threads or self._must_wake:
                     self._room -= 1
                     self._running.add(call)
@@ -315,6 +321,8 @@ class Runner:
         except BaseException as error:
             self._fail(call, error, _native.ANSWER)
         finally:
+            if call.cancelled:
+                self._overload = _native.ended(self._overload, call.started)
             self._leave(call)
             self._make_room()
 

@@ -235,7 +235,8 @@ extern const ht_carry htpy_carry;
     X(stop_self) X(membership) X(publish) X(act) X(shown) X(recipe)            \
     X(supervise) X(add_child) X(remove_child) X(child) X(offer)                \
     X(offer_carried) X(spawn_on) X(saved) X(restored) X(service) X(spawn)      \
-    X(host) X(migrated) X(finish) X(more) X(log_open) X(log_take) X(now)
+    X(host) X(migrated) X(finish) X(more) X(log_open) X(log_take) X(now)       \
+    X(judge) X(ended)
 /* clang-format on */
 #define HTPY_DECLARE(name)                                                     \
     PyObject *htpy_##name(PyObject *module, PyObject *args);
@@ -251,8 +252,8 @@ enum htpy_verb { HTPY_VERBS(HTPY_ENUMERATE) };
 enum htpy_act { HTPY_ACTS(HTPY_ENUMERATE) };
 
 /* What a letter of finish() does.  A stream releases its actor when it begins,
- * and answers when it ends. */
-#define HTPY_FINISHES(X) X(ANSWER) X(ONLY_RELEASE) X(ONLY_ANSWER)
+ * and answers when it ends.  SHED refuses a call that has waited too long. */
+#define HTPY_FINISHES(X) X(ANSWER) X(ONLY_RELEASE) X(ONLY_ANSWER) X(SHED)
 enum htpy_finish_kind { HTPY_FINISHES(HTPY_ENUMERATE) };
 
 /* What a call of an entity may do beside answering. */

@@ -72,12 +72,14 @@ static PyObject *to_tuple(const struct htpy_event *e)
     const char *data = (const char *)(e + 1);
 
     return Py_BuildValue(
-        "iKKiy#Iy#y#", (int)e->kind, (unsigned long long)e->pid,
+        "iKKiy#Iy#y#y#", (int)e->kind, (unsigned long long)e->pid,
         (unsigned long long)e->id, e->code, data + e->user_len,
         (Py_ssize_t)(e->len - e->user_len), (unsigned)e->left_ms,
         e->trace.hops != 0 ? (const char *)&e->trace : NULL,
         (Py_ssize_t)sizeof(e->trace), e->user_len != 0 ? data : NULL,
-        (Py_ssize_t)e->user_len);
+        (Py_ssize_t)e->user_len,
+        e->queued.timeout_ms != 0 ? (const char *)&e->queued : NULL,
+        (Py_ssize_t)sizeof(e->queued));
 }
 
 PyObject *htpy_queue_take(struct htpy_queue *queue)

@@ -13,6 +13,8 @@
 #include <pthread.h>
 #include <sys/queue.h>
 
+#include "base/data/overload.h"
+
 /* The kinds of event, and what their members mean.  The module exports them. */
 #define HTPY_KINDS(X)                                                          \
     /* id is a request's token, code its result, data its reply or reason. */  \
@@ -60,6 +62,8 @@ struct htpy_event {
     int code;
     uint64_t pid, id;
     uint32_t left_ms; /* until the deadline of a MESSAGE */
+    /* Its timeout_ms is 0 unless the event is a call that may be refused. */
+    struct hti_queued_call queued;
     ht_trace trace;
     size_t user_len; /* so many bytes of the data are a MESSAGE's user */
     size_t len;      /* of the data, which follows this struct */
