@@ -69,6 +69,7 @@ bench: ## releasing: measure, beside the raw ceiling of the same run
 	$(Q)bench/run-entities --build $(BUILD)
 	$(Q)bench/run-servers --build $(BUILD)
 	$(Q)bench/run-erlang --build $(BUILD)
+	$(Q)bench/run-overload --build $(BUILD)
 	$(Q)bench/run-subprocess --build $(BUILD)
 	$(Q)bench/run-grpc --build $(BUILD)
 
