@@ -459,9 +459,11 @@ HT_API void ht_node_forked(void);
 HT_API int ht_node_fd(ht_node *node);
 /**
  * Does the pending work of a single-threaded node, and runs its actors'
- * callbacks in the calling thread.  If no work is pending, it waits for at most
- * timeout_ms.  Only one thread at a time may call it.  Returns HT_EINVAL if the
- * node is not single-threaded, or inside an actor's callback.
+ * callbacks in the calling thread.  It begins no further callback after about
+ * half a millisecond; if work is left, ht_node_fd() stays readable.  If no work
+ * is pending, it waits for at most timeout_ms.  Only one thread at a time may
+ * call it.  Returns HT_EINVAL if the node is not single-threaded, or inside an
+ * actor's callback.
  */
 HT_API ht_err ht_node_poll(ht_node *node, uint32_t timeout_ms);
 

@@ -29,7 +29,7 @@
 #include "node/server/server.h"
 
 /* The most bytes read before other connections get their turn.  This is about
- * what the actors of one turn can handle (loop/loop.c).  If more is read,
+ * what quick actors can handle in one turn (loop/loop.c).  If more is read,
  * messages pile up in mailboxes, and page faults and cache misses double the
  * time for each. */
 #define HTI_CONN_READ_MAX (256 * 1024)
