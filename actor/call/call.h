@@ -179,6 +179,9 @@ struct hti_flight {
     struct hti_sched_deadline deadline;
     uint32_t slot;
     uint8_t table;
+    /* The record is of the table of threads, but a scheduler has its deadline:
+     * see hti_sched_arm_as_guest(). */
+    bool is_guest;
     _Atomic uint64_t state; /* generation << 2 | hti_flight_phase */
     _Atomic uint64_t peer;  /* handle of the target's node; 0: this one */
     _Atomic uint64_t target;

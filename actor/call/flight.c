@@ -13,7 +13,9 @@
  * call needs no new mailbox item, and cannot be refused.
  *
  * A record and its deadline belong to the scheduler that created them.  Other
- * threads return them through the queue hti_sched.back.
+ * threads return them through the queue hti_sched.back.  A thread that has lost
+ * its scheduler takes a record of the shared table, and gives only the deadline
+ * to that scheduler.
  *
  * Each other node has a list of the calls to it (lifecycle/ties.h).  A call
  * enters that list before it becomes PENDING, and the thread that claims the
@@ -162,6 +164,7 @@ record_new(ht_node *node, unsigned table, struct hti_flight **ret_flight)
     f->node = node;
     f->slot = slot;
     f->table = (uint8_t)table;
+    f->deadline.sched = (uint16_t)table;
     atomic_store_explicit(&t->count, slot + 1, memory_order_release);
     *ret_flight = f;
     return HT_OK;
@@ -215,8 +218,8 @@ ht_err hti_flight_open(ht_node *node,
                        const struct hti_flight_what *what,
                        struct hti_flight **ret_flight)
 {
-    struct hti_use use = {0};
-    struct hti_sched *here;
+    struct hti_worker *held = NULL;
+    struct hti_sched *here = NULL;
     struct hti_flight *f;
     uint64_t state;
     uint32_t generation;
@@ -225,10 +228,13 @@ ht_err hti_flight_open(ht_node *node,
     if (what->to.node != 0 && hti_ties_get(node, what->to.node) == NULL) {
         return HT_ENOMEM;
     }
-    here = self != NULL ? hti_use(node, &use) : NULL;
+    if (self != NULL) {
+        held = hti_hold();
+        here = hti_thread.node == node ? hti_thread.sched : hti_here(node);
+    }
     err = here != NULL ? take_of_sched(here, &f) : take_of_threads(node, &f);
     if (err != HT_OK) {
-        hti_unuse(&use);
+        hti_release(held);
         return err;
     }
     count_used(node, here, 1);
@@ -254,27 +260,44 @@ ht_err hti_flight_open(ht_node *node,
     f->listed = self != NULL;
     f->reply = (ht_reply){.reason = ""};
     if (self != NULL) {
-        assert(here != NULL);
         LIST_INSERT_HEAD(&self->flights, f, entry);
-        if (what->deadline_ns != UINT64_MAX) {
-            hti_sched_arm(here, &f->deadline, what->deadline_ns);
-        } else {
-            f->deadline.sched = (uint16_t)here->index;
-        }
     }
     if (what->to.node != 0) {
         enter_peer(hti_ties_find(node, what->to.node), f);
     }
     atomic_store_explicit(&f->state, state_of(generation, HTI_FLIGHT_PENDING),
                           memory_order_release);
-    hti_unuse(&use);
+    /* Only now, because another thread may fire a guest's deadline at once. */
+    if (self != NULL && what->deadline_ns != UINT64_MAX) {
+        if (HTI_MOSTLY(here != NULL)) {
+            hti_sched_arm(here, &f->deadline, what->deadline_ns);
+        } else {
+            f->is_guest = true;
+            hti_sched_arm_as_guest(hti_thread.sched, &f->deadline,
+                                   what->deadline_ns);
+        }
+    }
+    hti_release(held);
     *ret_flight = f;
     return HT_OK;
+}
+
+static HTI_RARE void give_to_threads(struct hti_flight *f)
+{
+    f->is_guest = false;
+    pthread_mutex_lock(&f->node->threads_lock);
+    f->next_free = f->node->threads_free;
+    f->node->threads_free = f;
+    pthread_mutex_unlock(&f->node->threads_lock);
 }
 
 void hti_flight_back(struct hti_sched *s, struct hti_flight *f)
 {
     hti_sched_disarm(s, &f->deadline);
+    if (HTI_SELDOM(f->is_guest)) {
+        give_to_threads(f);
+        return;
+    }
     f->next_free = s->free_flights;
     s->free_flights = f;
 }
@@ -318,15 +341,12 @@ void hti_flight_release(struct hti_flight *f)
     atomic_store_explicit(&f->state,
                           state_of((uint32_t)(state >> 2), HTI_FLIGHT_FREE),
                           memory_order_release);
-    if (f->table == HTI_FLIGHT_THREADS) {
-        pthread_mutex_lock(&node->threads_lock);
-        f->next_free = node->threads_free;
-        node->threads_free = f;
-        pthread_mutex_unlock(&node->threads_lock);
-    } else if (here == &node->scheds[f->table]) {
+    if (f->table == HTI_FLIGHT_THREADS && !f->is_guest) {
+        give_to_threads(f);
+    } else if (here == &node->scheds[f->deadline.sched]) {
         hti_flight_back(here, f);
     } else {
-        hti_mpsc_push(&node->scheds[f->table].back, &f->deadline.back);
+        hti_mpsc_push(&node->scheds[f->deadline.sched].back, &f->deadline.back);
     }
     hti_release(held);
 }

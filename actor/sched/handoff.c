@@ -25,7 +25,8 @@
  * membarrier(2), the thread executes a fence after each callback.
  *
  * A thread that has lost its scheduler still finishes the turn (time slice) of
- * its current actor.  When it needs the scheduler's data during that turn, it
+ * its current actor.  Its calls and timers do not need the scheduler
+ * (sched_deadline.h).  For its descriptors it
  * borrows the scheduler from the new thread with hti_use().  While that thread
  * is in a callback, the borrower uses the watchdog's protocol and need not
  * wait.  Otherwise that thread stands aside before its next round. */

@@ -276,10 +276,44 @@ void hti_sched_take_back(struct hti_sched *s)
     }
 }
 
+HTI_RARE void hti_sched_arm_as_guest(struct hti_sched *s,
+                                     struct hti_sched_deadline *deadline,
+                                     uint64_t at_ns)
+{
+    bool had_guests;
+
+    deadline->sched = (uint16_t)s->index;
+    hti_spin_lock(&s->guests_lock);
+    hti_heap_add(&s->guests, &deadline->entry, at_ns);
+    had_guests = atomic_exchange(&s->has_guests, true);
+    hti_spin_unlock(&s->guests_lock);
+    if (!had_guests) {
+        hti_wake(s->node, s->index);
+    }
+}
+
+HTI_RARE void hti_sched_move_guests(struct hti_sched *s)
+{
+    struct hti_deadline *guests, *first;
+
+    hti_spin_lock(&s->guests_lock);
+    guests = s->guests;
+    s->guests = NULL;
+    atomic_store(&s->has_guests, false);
+    hti_spin_unlock(&s->guests_lock);
+    while ((first = guests) != NULL) {
+        uint64_t at_ns = first->at;
+
+        hti_heap_remove(&guests, first);
+        hti_heap_add(&s->deadlines, first, at_ns);
+    }
+}
+
 static void fire_deadlines(struct hti_sched *s)
 {
     struct hti_sched_deadline *deadline;
 
+    hti_sched_admit_guests(s);
     while ((deadline = hti_sched_pop_due(s, s->now_ns)) != NULL) {
         if (deadline->is_timer) {
             hti_timer_fire(HTI_CONTAINER(deadline, struct hti_timer, deadline));
@@ -398,7 +432,8 @@ struct hti_turn hti_sched_peek(ht_node *node, unsigned sched)
     struct hti_sched *s = &node->scheds[sched];
 
     return (struct hti_turn){
-        .more = atomic_load(&s->queued) != 0 || !hti_mpsc_is_empty(&s->back),
+        .more = atomic_load(&s->queued) != 0 || !hti_mpsc_is_empty(&s->back) ||
+                atomic_load(&s->has_guests),
         .deadline_ns = s->deadlines != NULL ? s->deadlines->at : UINT64_MAX,
     };
 }

@@ -4,7 +4,11 @@
  *
  * Each scheduler has a heap of deadlines (base/data/deadline_heap.h).  Only the
  * thread that runs the scheduler may call these functions.  Another thread that
- * wants a deadline removed pushes it to the queue hti_sched.back. */
+ * wants a deadline removed pushes it to the queue hti_sched.back.
+ *
+ * A thread that has lost its scheduler in a callback must not wait for the new
+ * thread.  So it adds its deadlines to a second heap, that of the guests, which
+ * the scheduler moves into its own before it fires or removes a deadline. */
 #ifndef HTI_ACTOR_SCHED_SCHED_DEADLINE_H
 #define HTI_ACTOR_SCHED_SCHED_DEADLINE_H
 
@@ -35,10 +39,24 @@ static inline void hti_sched_arm(struct hti_sched *sched,
     hti_heap_add(&sched->deadlines, &deadline->entry, at_ns);
 }
 
+/* Works like hti_sched_arm() in a thread that has lost the scheduler. */
+void hti_sched_arm_as_guest(struct hti_sched *sched,
+                            struct hti_sched_deadline *deadline,
+                            uint64_t at_ns);
+void hti_sched_move_guests(struct hti_sched *sched);
+
+static inline void hti_sched_admit_guests(struct hti_sched *sched)
+{
+    if (HTI_SELDOM(atomic_load(&sched->has_guests))) {
+        hti_sched_move_guests(sched);
+    }
+}
+
 /* Removes a deadline from the heap.  Does nothing if it is not armed. */
 static inline void hti_sched_disarm(struct hti_sched *sched,
                                     struct hti_sched_deadline *deadline)
 {
+    hti_sched_admit_guests(sched);
     if (hti_deadline_is_armed(&deadline->entry)) {
         assert(deadline->sched == sched->index);
         hti_heap_remove(&sched->deadlines, &deadline->entry);

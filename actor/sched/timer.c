@@ -106,14 +106,30 @@ static void timer_ref(struct hti_timer *t)
     atomic_fetch_add_explicit(&t->refs, 1, memory_order_relaxed);
 }
 
+/* Also sets the high half of the id, which tells the timers of one place apart.
+ * The schedulers count from starts that lie far apart, and so need no common
+ * counter.  Threads that have lost their scheduler count downwards. */
+static void arm(struct hti_timer *t, uint64_t at_ns)
+{
+    struct hti_worker *held = hti_hold();
+    struct hti_sched *s = hti_here(t->node);
+
+    if (HTI_MOSTLY(s != NULL)) {
+        t->id |= (uint64_t)(++s->timer_number + (s->index << 26)) << 32;
+        hti_sched_arm(s, &t->deadline, at_ns);
+    } else {
+        t->id |= ~atomic_fetch_add(&t->node->number_next, 1) << 32;
+        hti_sched_arm_as_guest(hti_thread.sched, &t->deadline, at_ns);
+    }
+    hti_release(held);
+}
+
 ht_err hti_timer_new(ht_actor *self,
                      uint64_t deadline_ns,
                      uint64_t interval_ns,
                      struct hti_timer **ret_timer)
 {
     struct hti_timer *t = hti_zalloc(sizeof(*t));
-    struct hti_sched *s;
-    struct hti_use use;
 
     if (t == NULL || place(self, t) != HT_OK) {
         hti_free(t);
@@ -126,12 +142,7 @@ ht_err hti_timer_new(ht_actor *self,
     t->pid = self->self_pid;
     atomic_init(&t->deadline_ns, deadline_ns);
     t->interval_ns = interval_ns;
-    s = hti_use(self->node, &use);
-    /* The number tells the timers of one place apart.  The schedulers count
-     * from starts that lie far apart, and so need no common counter. */
-    t->id |= (uint64_t)(++s->timer_number + (s->index << 26)) << 32;
-    hti_sched_arm(s, &t->deadline, deadline_ns);
-    hti_unuse(&use);
+    arm(t, deadline_ns);
     *ret_timer = t;
     return HT_OK;
 }
@@ -164,6 +175,7 @@ void hti_timer_fire(struct hti_timer *t)
 
 void hti_timer_back(struct hti_sched *s, struct hti_timer *t)
 {
+    hti_sched_admit_guests(s);
     if (hti_deadline_is_armed(&t->deadline.entry)) {
         hti_sched_disarm(s, &t->deadline);
         timer_unref(t);

@@ -132,6 +132,11 @@ struct hti_sched {
     _Atomic int64_t calls; /* see hti_flights_used(), which any thread calls */
 
     struct hti_mpsc back; /* deadlines that other threads have returned */
+    /* The deadlines that threads have set after they had lost this scheduler:
+     * see sched/sched_deadline.h. */
+    struct hti_spin guests_lock;
+    _Atomic bool has_guests;
+    struct hti_deadline *guests;
 
     struct hti_spin fibers_lock; /* see sched/fiber.c */
     unsigned free_fibers_count;

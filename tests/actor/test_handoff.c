@@ -414,6 +414,30 @@ TEST_WITH(test_a_thread_stays_with_a_slow_actor, NULL, NULL)
 
 static sem_t has_lost, may_start, has_started;
 
+static unsigned timeouts;
+
+static void count_timeout(ht_actor *self, const ht_reply *reply, void *arg)
+{
+    (void)self;
+    (void)arg;
+    timeouts += reply->err == HT_ETIMEDOUT;
+}
+
+static ht_err keep_call(ht_actor *self, const ht_msg *msg, ht_call call)
+{
+    (void)self;
+    (void)msg;
+    (void)call;
+    return HT_OK;
+}
+
+static ht_err count_late_timer(ht_actor *self, const ht_event *event)
+{
+    (void)self;
+    timeouts += event->kind == HT_EVENT_TIMER;
+    return HT_OK;
+}
+
 static ht_err start_timer_late(ht_actor *self, const ht_msg *msg, ht_call call)
 {
     ht_timer_id timer;
@@ -424,15 +448,20 @@ static ht_err start_timer_late(ht_actor *self, const ht_msg *msg, ht_call call)
     while (sem_wait(&may_start) != 0) {
     }
     CHECK_OK(ht_timer_start(self, 1, 0, NULL, &timer));
+    CHECK_OK(ht_call_name_async(self, NULL, "silent", "", NULL, 0, 1,
+                                count_timeout, NULL, NULL));
+    CHECK_OK(ht_watch(self, 7, HT_READ, on_ready, &busy));
     sem_post(&has_started);
     return HT_OK;
 }
 
 /* The scheduler's new thread stays inside a query, so the test hangs if the
- * timer must wait for the end of that round. */
-TEST_WITH(test_a_borrower_does_not_wait_for_a_callback, NULL, NULL)
+ * timer, the call or the watch must wait for the end of that round. */
+TEST_WITH(test_who_has_lost_its_scheduler_waits_for_no_callback, NULL, NULL)
 {
-    static const ht_behavior behavior = {.handle = start_timer_late};
+    static const ht_behavior behavior = {.handle = start_timer_late,
+                                         .on_event = count_late_timer};
+    static const ht_behavior silent = {.handle = keep_call};
     pthread_t first = start_queries(1), second;
     ht_ref late;
 
@@ -441,6 +470,9 @@ TEST_WITH(test_a_borrower_does_not_wait_for_a_callback, NULL, NULL)
     sem_init(&has_started, 0, 0);
     CHECK_OK(
         ht_spawn(one.node, &(ht_actor_spec){.behavior = &behavior}, &late));
+    CHECK_OK(ht_spawn(one.node,
+                      &(ht_actor_spec){.behavior = &silent, .name = "silent"},
+                      NULL));
     CHECK_OK(ht_cast(one.node, late, "", NULL, 0));
     sem_post(&go_on);
     while (sem_wait(&has_lost) != 0) {
@@ -456,7 +488,10 @@ TEST_WITH(test_a_borrower_does_not_wait_for_a_callback, NULL, NULL)
     sem_post(&go_on);
     pthread_join(first, NULL);
     pthread_join(second, NULL);
-    CHECK(hti_sched_peek(one.node, 0).deadline_ns == one.now_ns + 1000000);
+    host_run(&one);
+    assert_int_equal(timeouts, 0);
+    host_advance(&one, 1);
+    assert_int_equal(timeouts, 2);
     hti_rt_free(one.node);
 }
 
