@@ -4,7 +4,7 @@
 #ifndef HTI_ACTOR_SCHED_AFFINITY_H
 #define HTI_ACTOR_SCHED_AFFINITY_H
 
-#include "actor/sched/sched.h"
+#include "actor/sched/slice.h"
 
 /* A mailbox that holds this many messages counts as long. */
 #define HTI_AFFINITY_MESSAGES 32
@@ -23,6 +23,10 @@ static inline void hti_affinity_count(ht_actor *to, unsigned messages)
         hti_thread.sends = 0;
     }
     hti_thread.sends += messages;
+    /* The turn would have ended by now, so these are of a single callback. */
+    if (HTI_SELDOM(hti_thread.sends % (2 * HTI_TURN_SENDS_MAX) == 0)) {
+        hti_callback_time();
+    }
 }
 
 /* Starts to time the turn of an actor that was a busy sender in its last turn,

@@ -44,6 +44,17 @@ HTI_RARE void hti_slow_turn_begin(struct hti_sched *s, const ht_actor *a)
     }
 }
 
+HTI_RARE void hti_callback_time(void)
+{
+    ht_actor *a = hti_caller(hti_thread.node);
+
+    if (a != NULL && hti_thread.in_turn && !hti_is_slow(a) &&
+        hti_now(a->node) - hti_thread.round.timed_ns >= OVERRUN_NS) {
+        atomic_store_explicit(&a->slow, SLOW_ITEMS, memory_order_relaxed);
+        hti_slow_turn_begin(hti_thread.sched, a);
+    }
+}
+
 /* Returns whether the actor counts as slow, or did until now. */
 static bool judge(ht_actor *a, bool was_slow)
 {

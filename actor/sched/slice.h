@@ -24,6 +24,9 @@
 void hti_round_begin(struct hti_sched *sched);
 /* Call it before a turn of an actor that is marked as slow. */
 void hti_slow_turn_begin(struct hti_sched *sched, const ht_actor *actor);
+/* Call it now and then in a callback that may be long.  If it is, the actors
+ * behind it get help at once, and not only from the actor's next turn on. */
+void hti_callback_time(void);
 /* The slow path of hti_turn_has_time(), which reads the clock. */
 bool hti_stride_end(ht_actor *actor);
 

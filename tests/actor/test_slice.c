@@ -286,6 +286,27 @@ TEST(test_half_of_a_long_job_goes_to_a_second_thread)
     assert_int_equal(round_on(1), 1);
 }
 
+static void feed_slowly(void)
+{
+    in_callback = NULL;
+    for (unsigned i = 0; i < 1000 && host.wakes == 0; i++) {
+        host.now_ns += 5000;
+        tell(&two, 1);
+    }
+    check_that_help_comes();
+}
+
+TEST(test_the_first_long_callback_gets_help_for_the_actor_that_it_feeds)
+{
+    start(&one, (struct worker){0});
+    start(&two, (struct worker){0});
+    CHECK(!hti_sched_steal(node, 1));
+    tell(&one, 1);
+    host.wakes = 0;
+    in_callback = feed_slowly;
+    assert_int_equal(round_on(0), 1);
+}
+
 TEST(test_a_quick_message_wakes_no_second_thread)
 {
     start(&two, (struct worker){.ns = QUICK_NS});
