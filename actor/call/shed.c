@@ -7,7 +7,7 @@
 #include <stdlib.h>
 
 #include "actor/call/cancel.h"
-#include "actor/inspect/inspect.h"
+#include "actor/registry/notes.h"
 
 /* Further names share the counter of the actors that have none. */
 #define NAMES_MAX     64

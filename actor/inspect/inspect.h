@@ -60,10 +60,6 @@ struct hti_relatives {
     struct hti_refs links, monitors, monitored_by;
 };
 
-/* Writes the actor's first name, or else the name that its layer has given it,
- * or "".  Returns buf. */
-const char *
-hti_actor_name(ht_node *node, uint64_t pid, char buf[HTI_NAME_BYTES_MAX + 1]);
 /* Returns whether operators must leave the actor alone. */
 bool hti_actor_is_internal(ht_node *node, uint64_t pid);
 /* Returns whether the actor has a layer, as an entity's has. */

@@ -14,26 +14,6 @@
 /* node->lock is held while the relations of an actor are counted. */
 #define RELATIONS_MAX 10000
 
-const char *
-hti_actor_name(ht_node *node, uint64_t pid, char buf[HTI_NAME_BYTES_MAX + 1])
-{
-    ht_actor *a;
-
-    if (hti_directory_name(node->directory, pid, buf)[0] != '\0') {
-        return buf;
-    }
-    a = hti_actor_lock(node, pid);
-    if (a == NULL) {
-        return buf;
-    }
-    if (a->layer != NULL && a->label != NULL) {
-        hti_utf8_copy_printable(buf, HTI_NAME_BYTES_MAX + 1, a->label,
-                                strlen(a->label));
-    }
-    hti_actor_unlock(a);
-    return buf;
-}
-
 bool hti_actor_is_internal(ht_node *node, uint64_t pid)
 {
     return (hti_actor_flags(node, pid) &

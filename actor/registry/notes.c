@@ -157,6 +157,26 @@ hti_actor_label(ht_node *node, uint64_t pid, char buf[HT_LABEL_MAX + 1])
     return buf;
 }
 
+const char *
+hti_actor_name(ht_node *node, uint64_t pid, char buf[HTI_NAME_BYTES_MAX + 1])
+{
+    ht_actor *a;
+
+    if (hti_directory_name(node->directory, pid, buf)[0] != '\0') {
+        return buf;
+    }
+    a = hti_actor_lock(node, pid);
+    if (a == NULL) {
+        return buf;
+    }
+    if (a->layer != NULL && a->label != NULL) {
+        hti_utf8_copy_printable(buf, HTI_NAME_BYTES_MAX + 1, a->label,
+                                strlen(a->label));
+    }
+    hti_actor_unlock(a);
+    return buf;
+}
+
 const char *hti_actor_title(ht_node *node,
                             uint64_t pid,
                             const char *name,

@@ -22,6 +22,10 @@ void hti_notes_free(ht_node *node);
 /* Copies the text of ht_set_label(), or "".  Returns buf. */
 const char *
 hti_actor_label(ht_node *node, uint64_t pid, char buf[HT_LABEL_MAX + 1]);
+/* Writes the actor's first name, or else the name that its layer has given it,
+ * or "".  Returns buf. */
+const char *
+hti_actor_name(ht_node *node, uint64_t pid, char buf[HTI_NAME_BYTES_MAX + 1]);
 /* Writes what the log calls an actor: "NAME", "LABEL", "NAME (LABEL)" or "".
  * Returns buf. */
 const char *hti_actor_title(ht_node *node,
