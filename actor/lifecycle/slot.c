@@ -291,6 +291,9 @@ HTI_RARE uint64_t hti_successor_of(ht_node *node, uint64_t pid, ht_bytes name)
     if (ops == NULL) {
         return 0;
     }
+    if (name.data != NULL) {
+        hti_directory_await(node->directory);
+    }
     next = name.data != NULL
                ? hti_directory_find(node->directory, name.data, name.len)
                : ops->successor(node->parent_arg, pid);

@@ -428,6 +428,12 @@ hti_directory_find(struct hti_directory *dir, const void *name, size_t len)
     return find(dir, name, len);
 }
 
+void hti_directory_await(struct hti_directory *dir)
+{
+    pthread_mutex_lock(&dir->lock);
+    pthread_mutex_unlock(&dir->lock);
+}
+
 /* ---- private names ------------------------------------------------------ */
 
 /* NUL, the owner's pid, the id.  Other names have no NUL. */

@@ -45,6 +45,11 @@ ht_err hti_directory_register(struct hti_directory *directory,
 uint64_t hti_directory_find(struct hti_directory *directory,
                             const void *name,
                             size_t len);
+/* Waits until a change of the directory that is under way is complete.  Call it
+ * before looking a name up again because its actor has refused a message.  An
+ * upgrade closes actors before it moves their names, and a lookup from the
+ * cache would not wait for that move. */
+void hti_directory_await(struct hti_directory *directory);
 /* The first name of a local actor, "" if it has none; returns buf. */
 const char *hti_directory_name(struct hti_directory *directory,
                                uint64_t pid,

@@ -290,6 +290,9 @@ ht_err hti_backlog_put(struct hti_relay *relay,
                      : put(node, record->to.pid, record, msg, &full);
 
     if (err == HT_ENOPROC) {
+        if (name.data != NULL) {
+            hti_directory_await(node->directory);
+        }
         err = put(node,
                   name.data != NULL
                       ? hti_receiver_of(node, name, &is_entity)

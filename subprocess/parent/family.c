@@ -159,9 +159,11 @@ static uint64_t on_successor(void *arg, uint64_t pid)
         memcpy(name, alias->name, strlen(alias->name) + 1);
     }
     pthread_mutex_unlock(&family->lock);
-    return name[0] != '\0'
-               ? hti_directory_find(family->node->directory, name, strlen(name))
-               : heir;
+    if (name[0] == '\0') {
+        return heir;
+    }
+    hti_directory_await(family->node->directory);
+    return hti_directory_find(family->node->directory, name, strlen(name));
 }
 
 /* ---- lifecycle ---------------------------------------------------------- */

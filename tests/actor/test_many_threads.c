@@ -6,6 +6,7 @@
 #include <stdio.h>
 
 #include "actor/registry/groups.h"
+#include "actor/registry/kin.h"
 #include "actor/registry/name_cache.h"
 #include "tests/actor/threads.h"
 
@@ -146,6 +147,49 @@ TEST_WITH(test_names_that_share_an_entry_are_never_mixed_up, NULL, NULL)
     hti_name_cache_set(cache, 7, names[2], len, 0);
     assert_int_equal(hti_name_cache_find(cache, 7, names[2], len), 0);
     free(cache);
+}
+
+static atomic_ulong asking;
+
+static void ignore_news(void *arg, const struct hti_dir_news *news)
+{
+    (void)arg;
+    (void)news;
+}
+
+static void *ask_for_successor(void *ref)
+{
+    ht_ref *asked = ref;
+
+    atomic_store(&asking, 1);
+    asked->pid = hti_successor_of(node, asked->pid, (ht_bytes){"moved", 5});
+    return NULL;
+}
+
+/* This thread plays an upgrade, which has closed the old actor already. */
+TEST(test_a_refused_sender_waits_for_the_move_of_the_name)
+{
+    static const struct hti_parent_ops parent = {.listed = ignore_news};
+    static const ht_behavior idle = {0};
+    pthread_t sender;
+    ht_ref found, heir;
+
+    CHECK_OK(ht_spawn(
+        node, &(ht_actor_spec){.behavior = &idle, .name = "moved"}, NULL));
+    CHECK_OK(ht_spawn(node, &(ht_actor_spec){.behavior = &idle}, &heir));
+    found = ht_whereis(node, "moved");
+    atomic_store(&node->parent_ops, &parent);
+    pthread_mutex_lock(&node->directory->lock);
+    CHECK(pthread_create(&sender, NULL, ask_for_successor, &found) == 0);
+    wait_for(&asking, 1);
+    for (int i = 0; i < 100; i++) {
+        sched_yield();
+    }
+    CHECK_OK(hti_dir_give(node->directory, heir.pid, "moved"));
+    pthread_mutex_unlock(&node->directory->lock);
+    pthread_join(sender, NULL);
+    atomic_store(&node->parent_ops, NULL);
+    CHECK(ht_ref_equal(found, heir));
 }
 
 /* ---- no common lock ----------------------------------------------------- */
