@@ -86,7 +86,9 @@ static bool publish(ht_actor *a, uint32_t flags, uint64_t lent)
         a->sender = hti_sender_of_actor(node, pid);
         a->lifecycle = HTI_LIFECYCLE_STARTING;
         a->was_linked = false;
-        atomic_store_explicit(&a->tied, false, memory_order_relaxed);
+        /* An upgrade uses stand-ins while it holds the directory lock. */
+        atomic_store_explicit(&a->tied, a->role == HTI_ROLE_STAND_IN,
+                              memory_order_relaxed);
         hti_actors_count_spawn(node);
         set_flags_and_pid(a, flags, pid);
     }
