@@ -74,9 +74,11 @@ static bool publish(ht_actor *a, uint32_t flags, uint64_t lent)
     if (a->role == HTI_ROLE_STAND_IN) {
         pthread_mutex_lock(&node->lock);
     }
+    /* The count comes first, or a stop could miss this actor and be done. */
+    hti_actors_count_spawn(node);
     /* A node that stops still needs reapers, to end its actors in order. */
     ok = (flags & HTI_ACTOR_REAPER) != 0 ||
-         (!atomic_load_explicit(&node->stopping, memory_order_relaxed) &&
+         (!atomic_load(&node->stopping) &&
           (!atomic_load_explicit(&node->refusing, memory_order_relaxed) ||
            is_for_pool(node) || (flags & HTI_ACTOR_PROXY) != 0 ||
            a->role == HTI_ROLE_STAND_IN));
@@ -89,8 +91,9 @@ static bool publish(ht_actor *a, uint32_t flags, uint64_t lent)
         /* An upgrade uses stand-ins while it holds the directory lock. */
         atomic_store_explicit(&a->tied, a->role == HTI_ROLE_STAND_IN,
                               memory_order_relaxed);
-        hti_actors_count_spawn(node);
         set_flags_and_pid(a, flags, pid);
+    } else {
+        hti_actors_count_end(node);
     }
     if (a->role == HTI_ROLE_STAND_IN) {
         pthread_mutex_unlock(&node->lock);
