@@ -168,7 +168,10 @@ ht_actor *hti_slot_take(ht_node *node)
 void hti_slot_give_back(ht_actor *a)
 {
     assert(a->self_pid == 0 && a->lifecycle == HTI_LIFECYCLE_FREE);
-    put_free(near(a->node), a, a);
+    /* A slot that has used all its pids is retired, so that no pid repeats. */
+    if (HTI_MOSTLY(a->generation != UINT32_MAX)) {
+        put_free(near(a->node), a, a);
+    }
 }
 
 void hti_actors_count_spawn(ht_node *node)

@@ -108,6 +108,23 @@ TEST(test_slots_return_from_the_lists_of_other_schedulers)
     assert_int_equal(atomic_load(&node->slots_count), HTI_SLOT_CHUNK);
 }
 
+TEST(test_a_slot_is_retired_before_its_pids_repeat)
+{
+    static const ht_behavior idle = {0};
+    ht_ref last, next;
+
+    CHECK_OK(ht_spawn(node, &(ht_actor_spec){.behavior = &idle}, &last));
+    hti_actor_find(node, last.pid)->generation = UINT32_MAX;
+    CHECK_OK(ht_stop(node, last, NULL));
+    while (!hti_rt_is_quiet(node)) {
+        sched_yield();
+    }
+    for (unsigned i = 0; i < 2 * HTI_SLOT_CHUNK; i++) {
+        CHECK_OK(ht_spawn(node, &(ht_actor_spec){.behavior = &idle}, &next));
+        CHECK((uint32_t)next.pid != (uint32_t)last.pid);
+    }
+}
+
 /* ---- the cache of names ------------------------------------------------- */
 
 static const char *const names[] = {"", "one name of some length, 1",
