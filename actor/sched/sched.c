@@ -309,9 +309,11 @@ HTI_RARE void hti_sched_move_guests(struct hti_sched *s)
     }
 }
 
-static void fire_deadlines(struct hti_sched *s)
+/* Returns the time afterwards. */
+static uint64_t fire_deadlines(struct hti_sched *s)
 {
     struct hti_sched_deadline *deadline;
+    bool has_fired = false;
 
     hti_sched_admit_guests(s);
     while ((deadline = hti_sched_pop_due(s, s->now_ns)) != NULL) {
@@ -321,14 +323,16 @@ static void fire_deadlines(struct hti_sched *s)
             hti_flight_timeout(
                 HTI_CONTAINER(deadline, struct hti_flight, deadline));
         }
+        has_fired = true;
     }
+    return has_fired ? hti_now(s->node) : s->now_ns;
 }
 
-static void run_actors(struct hti_sched *s, unsigned budget)
+static void run_actors(struct hti_sched *s, unsigned budget, uint64_t now_ns)
 {
     unsigned handled;
 
-    hti_round_begin(s);
+    hti_round_begin(s, now_ns);
     handled = hti_run_actors(s, budget);
     if (hti_thread.last_items != 0) {
         hti_thread.end_turn = false;
@@ -349,6 +353,7 @@ static struct hti_turn turn(struct hti_sched *s, unsigned budget)
 {
     uint64_t turns =
         atomic_load_explicit(&s->actor_turns, memory_order_relaxed);
+    uint64_t now_ns;
     unsigned passing;
     bool more;
 
@@ -358,12 +363,12 @@ static struct hti_turn turn(struct hti_sched *s, unsigned budget)
     hti_steal_end_idle(s);
     atomic_store_explicit(&s->now_ns, hti_now(s->node), memory_order_relaxed);
     hti_sched_take_back(s);
-    fire_deadlines(s);
+    now_ns = fire_deadlines(s);
     s->passing = passing = s->lets_pass ? atomic_load(&s->urgents) : 0;
     if (budget > 0) {
         budget += s->extra_budget;
         s->extra_budget = 0;
-        run_actors(s, budget);
+        run_actors(s, budget, now_ns);
     }
     if (hti_thread.lost != NULL) {
         if (hti_thread.apart) {

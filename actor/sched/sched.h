@@ -23,11 +23,11 @@ struct hti_job_owner {
 struct hti_round {
     unsigned untimed; /* how many items are left of the stride */
     unsigned stride;
-    bool owes_help;    /* Help was withheld from the actors of this round. */
-    unsigned items;    /* how many were handled while it owed that help */
-    uint64_t began_ns; /* when the round began */
-    uint64_t timed_ns; /* when the stride began */
-    const ht_actor *actor; /* whose turn began at turn_ns, or NULL */
+    bool owes_help; /* Help was withheld from the actors of this round. */
+    unsigned items; /* how many were handled while it owed that help */
+    uint64_t began_ns, end_ns; /* of the round */
+    uint64_t timed_ns;         /* when the stride began */
+    const ht_actor *actor;     /* whose turn began at turn_ns, or NULL */
     uint64_t turn_ns;
     unsigned empty_turns; /* see hti_run_actors() */
 };

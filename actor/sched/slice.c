@@ -19,14 +19,18 @@ static void say_slow(struct hti_sched *s, bool is_slow)
     atomic_store_explicit(&s->in_slow_turn, is_slow, memory_order_relaxed);
 }
 
-void hti_round_begin(struct hti_sched *s)
+void hti_round_begin(struct hti_sched *s, uint64_t now_ns)
 {
-    uint64_t now_ns = atomic_load_explicit(&s->now_ns, memory_order_relaxed);
+    /* The actors get at least as long as the timers have taken.  Otherwise many
+     * repeating timers could leave them hardly any time. */
+    uint64_t fired_ns = now_ns - s->now_ns;
+    uint64_t length_ns = fired_ns > HTI_ROUND_NS ? fired_ns : HTI_ROUND_NS;
 
     hti_thread.round = (struct hti_round){.untimed = 1,
                                           .stride = 1,
                                           .owes_help = hti_thread.help_withheld,
                                           .began_ns = now_ns,
+                                          .end_ns = now_ns + length_ns,
                                           .timed_ns = now_ns};
     hti_thread.help_withheld = false;
     say_slow(s, false); /* A thread may have lost s in a slow turn. */
@@ -106,7 +110,7 @@ HTI_RARE bool hti_stride_end(ht_actor *a)
         r->stride *= 2;
     }
     r->untimed = r->stride;
-    if (now_ns - r->began_ns >= HTI_ROUND_NS) {
+    if (now_ns >= r->end_ns) {
         hti_thread.end_turn = true;
         hti_thread.last_items = 0;
     }

@@ -20,8 +20,8 @@
 #define HTI_SLICE_NS   UINT64_C(50000)
 #define HTI_STRIDE_MAX 16
 
-/* Call it before the first turn of a round. */
-void hti_round_begin(struct hti_sched *sched);
+/* Call it before the first turn of a round, when its timers have fired. */
+void hti_round_begin(struct hti_sched *sched, uint64_t now_ns);
 /* Call it before a turn of an actor that is marked as slow. */
 void hti_slow_turn_begin(struct hti_sched *sched, const ht_actor *actor);
 /* Call it now and then in a callback that may be long.  If it is, the actors

@@ -24,12 +24,14 @@ static struct hti_host_ops ops;
 static ht_node *node;
 static struct worker crowd[CROWD], one, two;
 static unsigned readings, handled;
+static uint64_t firing_ns;
 static void (*in_callback)(void);
 
 static uint64_t read_clock(void *arg)
 {
     (void)arg;
-    readings++;
+    /* The timers of a round fire between its first two readings. */
+    host.now_ns += ++readings == 2 ? firing_ns : 0;
     return host.now_ns;
 }
 
@@ -102,6 +104,7 @@ static int setup(void **state)
     config.scheds = 2;
     config.single_threaded = false;
     in_callback = NULL;
+    firing_ns = 0;
     CHECK_OK(hti_rt_new(&config, &node));
     return 0;
 }
@@ -200,6 +203,25 @@ TEST(test_a_slow_actor_does_not_hide_among_quick_ones)
         round_on(0);
         assert_int_equal(one.handled, 1);
     }
+}
+
+static void start_timer(ht_actor *self, void *arg)
+{
+    ht_timer_id timer;
+
+    CHECK_OK(ht_timer_start(self, 1, 0, arg, &timer));
+}
+
+TEST(test_timers_that_take_long_to_fire_leave_the_actors_as_long)
+{
+    start(&one, (struct worker){.ns = JOB_NS});
+    CHECK_OK(ht_run_in(node, one.ref, start_timer, NULL, NULL));
+    round_on(0);
+    tell(&one, 100);
+    host.now_ns += 1000000;
+    readings = 0;
+    firing_ns = UINT64_C(20) * JOB_NS;
+    assert_int_equal(round_on(0), 20);
 }
 
 /* ---- the actors that keep a node alive ---------------------------------- */
