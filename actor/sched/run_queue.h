@@ -61,6 +61,9 @@ hti_queue_count(struct hti_sched *s, const ht_actor *a, int n)
     if (a->affinity >= HTI_AFFINITY_BOUND) {
         hti_queue_add(&s->bound, n);
     }
+    if (hti_stays_home(a)) {
+        hti_queue_add(&s->unmovable, n);
+    }
     if (a->urgent) {
         hti_queue_add(&s->urgents, n);
     }

@@ -19,6 +19,19 @@ static void say_slow(struct hti_sched *s, bool is_slow)
     atomic_store_explicit(&s->in_slow_turn, is_slow, memory_order_relaxed);
 }
 
+/* Wakes a helper for each actor that may be stolen, apart from those that this
+ * thread keeps.  It reads the counters without their lock. */
+static void call_helpers(struct hti_sched *s, unsigned kept)
+{
+    unsigned queued = atomic_load(&s->queued);
+    unsigned unmovable = atomic_load(&s->unmovable);
+
+    kept = unmovable > kept ? unmovable : kept;
+    if (queued > kept) {
+        hti_wake_helpers(s->node, queued - kept);
+    }
+}
+
 void hti_round_begin(struct hti_sched *s, uint64_t now_ns)
 {
     /* The actors get at least as long as the timers have taken.  Otherwise many
@@ -44,7 +57,7 @@ HTI_RARE void hti_slow_turn_begin(struct hti_sched *s, const ht_actor *a)
      * its receiver is better off on the same core (affinity.c). */
     if (a->affinity < HTI_AFFINITY_BOUND) {
         say_slow(s, true);
-        hti_wake_helpers(s->node, atomic_load(&s->queued));
+        call_helpers(s, 0);
     }
 }
 
@@ -77,14 +90,10 @@ static bool judge(ht_actor *a, bool was_slow)
 
 static void help_unless_quick(struct hti_round *r)
 {
-    struct hti_sched *s = hti_thread.sched;
-
     r->items += r->stride;
     if (r->timed_ns - r->began_ns > QUICK_NS + r->items * QUICK_ITEM_NS) {
-        unsigned queued = atomic_load(&s->queued);
-
         r->owes_help = false;
-        hti_wake_helpers(s->node, queued - (queued > 0));
+        call_helpers(hti_thread.sched, 1);
     }
 }
 

@@ -108,8 +108,9 @@ struct hti_sched {
     uint32_t stayed; /* how many actors have ever entered staying or urgent */
     /* the length of the run queue; written under lock */
     _Atomic unsigned queued;
-    _Atomic unsigned bound;   /* how many queued actors are bound by affinity */
-    _Atomic unsigned urgents; /* how many are urgent */
+    _Atomic unsigned bound; /* how many queued actors are bound by affinity */
+    _Atomic unsigned unmovable; /* how many are bound or pinned */
+    _Atomic unsigned urgents;   /* how many are urgent */
     /* Settled actors of one scheduler may share data without locks.  So while
      * one of them is in a callback that has lost the scheduler, the others wait
      * here. */

@@ -329,6 +329,20 @@ TEST(test_the_first_long_callback_gets_help_for_the_actor_that_it_feeds)
     assert_int_equal(round_on(0), 1);
 }
 
+TEST(test_slow_actors_that_cannot_move_wake_no_second_thread)
+{
+    const struct worker busy = {.ns = JOB_NS, .repeats = true};
+
+    start_as(&one, busy, (ht_actor_spec){.scheduler = 1});
+    start_as(&two, busy, (ht_actor_spec){.scheduler = 1});
+    tell(&one, 1);
+    tell(&two, 1);
+    CHECK(!hti_sched_steal(node, 1));
+    host.wakes = 0;
+    round_on(0);
+    assert_int_equal(host.wakes, 0);
+}
+
 TEST(test_a_quick_message_wakes_no_second_thread)
 {
     start(&two, (struct worker){.ns = QUICK_NS});
