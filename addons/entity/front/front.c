@@ -680,7 +680,8 @@ struct hte_pending_call *hte_pending_new(struct hte_manager *manager,
     hte_manager_use(manager);
     call_queue = call_queue_get(manager, message->name);
     if (call_queue != NULL && message->kind == KIND(CALL) &&
-        message->age_ms == 0 && is_host_full(call_queue)) {
+        message->age_ms == 0 && caller->deadline_ms != UINT64_MAX &&
+        is_host_full(call_queue)) {
         manager->refused++;
         tell(manager, caller, HT_EOVERLOAD, hti_bytes_of(FULL_TEXT));
         return NULL;
