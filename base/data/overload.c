@@ -17,6 +17,8 @@
 #define INTERVAL_SHARE 16
 /* A queue is short if a call waits for less than this share of a timeout. */
 #define SHORT_SHARE 8
+/* It is empty if a call waits for less than this share. */
+#define EMPTY_SHARE 64
 /* Calls that have crossed a link or a proxy have a little less time than their
  * neighbours.  So timeouts that differ by this share count as equal. */
 #define EQUAL_SHARE 8
@@ -40,12 +42,14 @@ static bool is_refused_timeout(const struct hti_overload *q, uint32_t ms)
 
 /* Ends the refusals once the queue is short, or has made no room for a timeout.
  * A strict queue is always short, and one of its handlers may take most of a
- * timeout, so it is calm only after two.  Losses count only while they follow
- * each other, and the queue stays long. */
+ * timeout, so it is calm only after two, or if it is empty after half of one.
+ * Losses count only while they follow each other, and the queue stays long. */
 static void recover(struct hti_overload *q, uint64_t waited_ns, uint64_t now_ns)
 {
     uint64_t timeout_ns = ns_of(q->refused_ms);
-    bool is_calm = q->is_strict ? now_ns >= q->refused_ns + 2 * timeout_ns
+    uint64_t patience_ns =
+        waited_ns < timeout_ns / EMPTY_SHARE ? timeout_ns / 2 : 2 * timeout_ns;
+    bool is_calm = q->is_strict ? now_ns >= q->refused_ns + patience_ns
                                 : now_ns >= q->refused_ns + timeout_ns ||
                                       waited_ns < timeout_ns / SHORT_SHARE;
 

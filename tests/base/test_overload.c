@@ -339,4 +339,17 @@ TEST(test_a_queue_forgets_its_overload)
     }
 }
 
+/* Handlers that need most of the timeout make the queue strict. */
+TEST(test_bursts_do_not_keep_a_queue_strict)
+{
+    while (next_seed()) {
+        offer(0, 200 * SECOND, 1000, 3 * SECOND, 5000);
+        for (uint64_t at = 205; at < 300; at += 5) {
+            burst(at * SECOND, SECOND, 10 * MS, 5000);
+        }
+        (void)run();
+        expect_no_harm(210 * SECOND, 5000);
+    }
+}
+
 CHECK_MAIN(setup, NULL)
