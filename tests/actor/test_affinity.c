@@ -193,8 +193,10 @@ TEST(test_no_helper_is_woken_for_the_long_turns_of_bound_senders)
     play(3, 1000, 60);
     host.now_ns += HTI_ROUND_NS;
     CHECK(!hti_sched_steal(node, 0));
+    atomic_store(&hti_actor_find(node, sink.pid)->pinned, false);
     wakes = host.wakes;
-    settle();
+    while (hti_sched_turn(node, 1, 4096).more) {
+    }
     assert_int_equal(host.wakes, wakes);
 }
 
