@@ -14,6 +14,8 @@
 #define QUICK_NS      UINT64_C(20000)
 #define QUICK_ITEM_NS UINT64_C(1000)
 
+static _Thread_local uint64_t reading_ns;
+
 static void say_slow(struct hti_sched *s, bool is_slow)
 {
     atomic_store_explicit(&s->in_slow_turn, is_slow, memory_order_relaxed);
@@ -32,13 +34,20 @@ static void call_helpers(struct hti_sched *s, unsigned kept)
     }
 }
 
+void hti_round_follows_reading(uint64_t ns)
+{
+    reading_ns = ns;
+}
+
 void hti_round_begin(struct hti_sched *s, uint64_t now_ns)
 {
-    /* The actors get at least as long as the timers have taken.  Otherwise many
-     * repeating timers could leave them hardly any time. */
-    uint64_t fired_ns = now_ns - s->now_ns;
-    uint64_t length_ns = fired_ns > HTI_ROUND_NS ? fired_ns : HTI_ROUND_NS;
+    /* The actors get at least as long as it has taken to read messages and fire
+     * timers for them.  Otherwise a flood of either would pile up in mailboxes,
+     * and leave the actors hardly any time. */
+    uint64_t input_ns = reading_ns + (now_ns - s->now_ns);
+    uint64_t length_ns = input_ns > HTI_ROUND_NS ? input_ns : HTI_ROUND_NS;
 
+    reading_ns = 0;
     hti_thread.round = (struct hti_round){.untimed = 1,
                                           .stride = 1,
                                           .owes_help = hti_thread.help_withheld,

@@ -20,6 +20,9 @@
 #define HTI_SLICE_NS   UINT64_C(50000)
 #define HTI_STRIDE_MAX 16
 
+/* The host calls it when it has read from its connections for so long, just
+ * before a round of this thread. */
+void hti_round_follows_reading(uint64_t ns);
 /* Call it before the first turn of a round, when its timers have fired. */
 void hti_round_begin(struct hti_sched *sched, uint64_t now_ns);
 /* Call it before a turn of an actor that is marked as slow. */

@@ -14,6 +14,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "actor/sched/slice.h"
 #include "base/os/clock.h"
 #include "node/loop/threads.h"
 
@@ -388,6 +389,15 @@ static void poll_descriptors(struct hti_loop *loop)
     event_base_loop(loop->base, EVLOOP_ONCE | EVLOOP_NONBLOCK);
 }
 
+/* Works like poll_descriptors() for a loop that may be behind with its work. */
+static void poll_before_round(struct hti_loop *loop)
+{
+    uint64_t began_ns = hti_clock_ns();
+
+    poll_descriptors(loop);
+    hti_round_follows_reading(hti_clock_ns() - began_ns);
+}
+
 /* Whether a turn now would run actors. */
 static bool has_work(struct hti_loop *loop)
 {
@@ -452,7 +462,7 @@ static bool loop_poll_and_round(struct hti_loop *loop,
 
     loop->activity = 0;
     loop->now_ms = hti_clock_ns() / 1000000u;
-    poll_descriptors(loop);
+    poll_before_round(loop);
     more = loop_round(loop, TURN_BUDGET, ret_deadline_ns) == LEFT;
     return more || loop->activity > 0;
 }
@@ -634,7 +644,7 @@ bool hti_loop_serve(struct hti_loop *loop)
          * costs one epoll_wait() and not three. */
         outcome = loop_round(loop, TURN_BUDGET, &deadline_ns);
         if (outcome == LEFT) {
-            poll_descriptors(loop);
+            poll_before_round(loop);
         } else if (outcome == DONE && !loop_steal(loop)) {
             uint64_t steal_ns = hti_sched_next_steal(loop->node, loop->index);
 

@@ -224,6 +224,15 @@ TEST(test_timers_that_take_long_to_fire_leave_the_actors_as_long)
     assert_int_equal(round_on(0), 20);
 }
 
+TEST(test_long_reading_leaves_the_actors_as_long)
+{
+    start(&one, (struct worker){.ns = JOB_NS});
+    tell(&one, 100);
+    hti_round_follows_reading(UINT64_C(20) * JOB_NS);
+    assert_int_equal(round_on(0), 20);
+    assert_int_equal(round_on(0), HTI_ROUND_NS / JOB_NS);
+}
+
 /* ---- the actors that keep a node alive ---------------------------------- */
 
 static void start_long_queue(void)
