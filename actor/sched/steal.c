@@ -1,17 +1,17 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* steal.c - implements work stealing, which spreads actors over the schedulers.
  *
- * An idle scheduler, the thief, takes half of another's queue.  That pays if
- * the actors have much to do, or keep each other busy on the new core.  It does
- * not pay if each only sends a quick message back, and then it slows down the
- * other core too.  Nor does it pay if the other actors follow them, and leave
- * their old scheduler idle.  So each scheduler keeps an account.  When it runs
- * out of work, it gains the time since the latest steal by it or from it, less
- * the cost of that steal.  When its account is overdrawn, it rests for the
+ * An idle scheduler, the thief, takes actors from another's queue.  That pays
+ * if the actors have much to do, or keep each other busy on the new core.  It
+ * does not pay if each only sends a quick message back, and then it slows down
+ * the other core too.  Nor does it pay if the other actors follow them, and
+ * leave their old scheduler idle.  So each scheduler keeps an account.  When it
+ * runs out of work, it gains the time since the latest steal by it or from it,
+ * less the cost of that steal.  When its account is overdrawn, it rests for the
  * length of a round: it steals nothing, and nobody wakes it to help.
  *
  * A scheduler that is never idle compares its queue with one other in each
- * round, and takes half of the difference. */
+ * round, and takes half of the difference if the actors there wait long. */
 #include "actor/sched/steal.h"
 
 #include "actor/sched/run_queue.h"
@@ -65,17 +65,21 @@ static unsigned waiting_on(struct hti_sched *s)
 
 /* ---- idle schedulers ---------------------------------------------------- */
 
-/* Returns how many actors a thief may take from s.  It takes a single one only
- * if s is in a slow turn, or has begun no turn since the thief last looked. */
+/* Returns how many actors a thief may take from s.  It is stuck if it is in a
+ * slow turn, or has begun no turn since the thief last looked, and may then
+ * lose even its only waiting actor.  Of a short queue that moves, one actor is
+ * enough, because the messages of several would share cache lines with those
+ * that stay. */
 static unsigned share_of(struct hti_sched *thief, struct hti_sched *s)
 {
     uint64_t turns =
         atomic_load_explicit(&s->actor_turns, memory_order_relaxed);
     bool stuck = thief->thief.seen_turns[s->index] == turns ||
                  atomic_load_explicit(&s->in_slow_turn, memory_order_relaxed);
+    unsigned waiting = waiting_on(s);
 
     thief->thief.seen_turns[s->index] = turns;
-    return (waiting_on(s) + stuck) / 2;
+    return stuck || waiting >= STEAL_MAX ? (waiting + stuck) / 2 : waiting >= 2;
 }
 
 static uint64_t bit_of(const struct hti_sched *s)
@@ -192,6 +196,7 @@ void hti_steal_to_even_out(struct hti_sched *s)
     struct hti_thief *t = &s->thief;
     struct hti_sched *other;
     unsigned own, theirs;
+    uint64_t turns;
 
     if (node->scheds_count == 1 || s->now_ns - t->evened_ns < HTI_ROUND_NS) {
         return;
@@ -201,8 +206,13 @@ void hti_steal_to_even_out(struct hti_sched *s)
     other = &node->scheds[(s->index + t->compared) % node->scheds_count];
     own = atomic_load(&s->queued);
     theirs = waiting_on(other) + 1; /* with the actor that runs there */
-    /* Long queues differ by chance, and moving their actors would not help. */
-    if (theirs >= own + own / 8 + 2) {
+    turns = other->actor_turns - t->seen_turns[other->index];
+    t->seen_turns[other->index] += turns;
+    /* Long queues differ by chance.  And no actor gains from a move if it waits
+     * for less than a slice where it is. */
+    if (theirs >= own + own / 8 + 2 &&
+        theirs * HTI_ROUND_NS * (node->scheds_count - 1) >=
+            turns * HTI_SLICE_NS) {
         (void)take(s, other, (theirs - own) / 2);
     }
 }

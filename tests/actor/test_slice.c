@@ -372,6 +372,21 @@ TEST(test_a_thief_takes_half_and_goes_on_while_that_pays)
     }
 }
 
+TEST(test_a_short_queue_of_quick_actors_loses_one_and_is_not_evened_out)
+{
+    for (unsigned i = 0; i < 32; i++) {
+        start(&crowd[i], (struct worker){.ns = 1000, .tells = &crowd[i ^ 1]});
+        tell(&crowd[i], i % 2);
+    }
+    round_on(0);
+    CHECK(hti_sched_steal(node, 1));
+    for (int i = 0; i < 10; i++) {
+        round_on(0);
+        round_on(1);
+    }
+    assert_int_equal(atomic_load(&node->scheds[1].queued), 1);
+}
+
 TEST(test_a_thief_rests_when_its_steal_brought_little_work)
 {
     uint64_t again_ns;
