@@ -26,10 +26,10 @@
  *
  * A thread that has lost its scheduler still finishes the turn (time slice) of
  * its current actor.  Its calls and timers do not need the scheduler
- * (sched_deadline.h).  For its descriptors it
- * borrows the scheduler from the new thread with hti_use().  While that thread
- * is in a callback, the borrower uses the watchdog's protocol and need not
- * wait.  Otherwise that thread stands aside before its next round. */
+ * (sched_deadline.h).  For its descriptors it borrows the scheduler from the
+ * new thread with hti_use().  While that thread is in a callback, the borrower
+ * uses the watchdog's protocol and need not wait.  Otherwise that thread stands
+ * aside before its next round. */
 #include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -198,7 +198,7 @@ struct hti_sched *hti_use_other(ht_node *node, struct hti_use *use)
     node->host->wake(node->host_arg, s->index);
     while (s->worker != NULL && (int32_t)(ticket - s->admitted) >= 0 &&
            (ask(s->worker) & HTI_HANDOFF_ALLOWED) == 0) {
-        /* The thread says nothing if it begins a long callback instead. */
+        /* The wait is timed, because no signal comes if a callback begins. */
         struct timespec end = hti_cond_end(1);
 
         (void)pthread_cond_timedwait(&node->moved, &node->handoff_lock, &end);

@@ -13,7 +13,7 @@
  * the lists.
  *
  * If a round cannot empty the queue, the urgent actors pass all others at the
- * start of the next round.  So each of their steps waits for one round at most,
+ * start of the next round.  So each of their steps waits for a round or two,
  * however long the queue is.  They pass only after a round in which some actor
  * has had its turn in order, so they starve nobody. */
 #ifndef HTI_ACTOR_SCHED_RUN_QUEUE_H

@@ -10,9 +10,9 @@
  * Waking a thread costs more than handling a message.  So a scheduler is woken
  * only when its empty queue gets an actor, and an idle scheduler is woken to
  * help only when at least two actors wait in one queue, or one waits behind a
- * slow callback (slice.h).  Actors that a
- * connection has made runnable get that help only once their callbacks turn out
- * to be slow, because quick ones are better off on the connection's core. */
+ * slow callback (slice.h).  Actors that a connection has made runnable get that
+ * help only once their callbacks turn out to be slow, because quick ones are
+ * better off on the connection's core. */
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>

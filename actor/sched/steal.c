@@ -65,11 +65,10 @@ static unsigned waiting_on(struct hti_sched *s)
 
 /* ---- idle schedulers ---------------------------------------------------- */
 
-/* Returns how many actors a thief may take from s.  It is stuck if it is in a
- * slow turn, or has begun no turn since the thief last looked, and may then
- * lose even its only waiting actor.  Of a short queue that moves, one actor is
- * enough, because the messages of several would share cache lines with those
- * that stay. */
+/* Returns how many actors a thief may take from s.  A scheduler is stuck if it
+ * is in a slow turn, or has begun no turn since the thief last looked.  A stuck
+ * or long queue gives half of its actors, and any other queue gives one.  Pairs
+ * of quick actors run more slowly if both cores have several of them. */
 static unsigned share_of(struct hti_sched *thief, struct hti_sched *s)
 {
     uint64_t turns =

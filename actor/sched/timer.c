@@ -106,7 +106,9 @@ static void timer_ref(struct hti_timer *t)
     atomic_fetch_add_explicit(&t->refs, 1, memory_order_relaxed);
 }
 
-/* Also sets the high half of the id, which tells the timers of one place apart.
+/* Adds the timer to its scheduler's deadlines, and sets the high half of its
+ * id, which tells the timers of one place apart.
+ *
  * The schedulers count from starts that lie far apart, and so need no common
  * counter.  Threads that have lost their scheduler count downwards. */
 static void arm(struct hti_timer *t, uint64_t at_ns)

@@ -17,7 +17,7 @@
 #define INTERVAL_SHARE 16
 /* A queue is short if a call waits for less than this share of a timeout. */
 #define SHORT_SHARE 8
-/* It is empty if a call waits for less than this share. */
+/* A queue is empty if a call waits for less than this share of a timeout. */
 #define EMPTY_SHARE 64
 /* Calls that have crossed a link or a proxy have a little less time than their
  * neighbours.  So timeouts that differ by this share count as equal. */

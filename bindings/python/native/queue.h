@@ -62,7 +62,7 @@ struct htpy_event {
     int code;
     uint64_t pid, id;
     uint32_t left_ms; /* until the deadline of a MESSAGE */
-    /* Its timeout_ms is 0 unless the event is a call that may be refused. */
+    /* queued.timeout_ms is 0 unless overload may refuse this event's call. */
     struct hti_queued_call queued;
     ht_trace trace;
     size_t user_len; /* so many bytes of the data are a MESSAGE's user */
