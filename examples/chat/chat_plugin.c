@@ -53,6 +53,10 @@ static const struct rate {
 struct client {
     LIST_ENTRY(client) entry;
     ht_ref ref, seat;
+    /* The newest id that it had when it attached.  It may come from a node that
+     * was ahead of this one, so messages that are new here may be old for it.
+     */
+    uint64_t last;
     uint64_t rested_ms[2]; /* when it may send a whole burst again */
     char user[USER_MAX + 1], guild[GUILD_MAX + 1];
 };
@@ -194,7 +198,8 @@ static void replay(const struct chat *chat,
     char newest[24];
     ht_args event;
 
-    snprintf(newest, sizeof(newest), "%" PRIu64, m != NULL ? m->id : last);
+    snprintf(newest, sizeof(newest), "%" PRIu64,
+             m != NULL && m->id > last ? m->id : last);
     for (; m != NULL && m->id > last && json_array_size(missed) < most;
          m = TAILQ_PREV(m, message_list, entry)) {
         if (hears(c, m->channel, m->from) &&
@@ -278,7 +283,7 @@ static void on_change(ht_actor *self, const ht_kv_event *change, void *arg)
     }
     event = event_new("Message", json_incref(m->json));
     LIST_FOREACH (c, &chat->clients, entry) {
-        if (hears(c, m->channel, m->from)) {
+        if (m->id > c->last && hears(c, m->channel, m->from)) {
             send_to(chat->node, c->ref, &event);
         }
     }
@@ -415,6 +420,7 @@ static void talk__attach(Chat__Talk_Service *self,
         (void)close_user(chat->node, c->user, c->seat,
                          "you are connected from elsewhere");
         snprintf(c->guild, sizeof(c->guild), "%s", in->guild);
+        c->last = in->last;
         out.user = c->user;
         reply(&out, call);
         replay(chat, c, in->last, NULL);

@@ -417,6 +417,19 @@ def talk_while_a_node_dies(scene):
     equal(alice.texts() + back.texts(), bob.texts(), "alice")
 
 
+@named_scenario("a-client-is-ahead-of-its-node")
+def a_client_is_ahead_of_its_node(scene):
+    """A client comes from a node that had more messages than its new one."""
+    chat = Chat(scene, "a")
+    bob = chat.user("bob")
+    ahead = str(int(bob.say("first")) + 1)
+    alice = chat.user("alice", last=ahead)
+    equal(alice.last, ahead)
+    equal(bob.say("she has this already"), ahead)
+    bob.say("new")
+    alice.hears("new")
+
+
 @named_scenario("history-is-bounded")
 def history_is_bounded(scene):
     chat = Chat(scene, "ab")
