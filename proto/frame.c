@@ -30,7 +30,8 @@ struct hti_frame *hti_frame_new(size_t payload_len, uint64_t pair)
     }
     atomic_init(&frame->node.next, NULL);
     frame->pair = pair;
-    frame->to = 0;
+    frame->to = frame->tag = 0;
+    frame->queued_us = frame->timeout_at = 0;
     frame->targets = 0;
     frame->joined = 0;
     frame->grows = false;

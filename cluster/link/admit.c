@@ -442,19 +442,22 @@ static void set_limits(struct hti_link *link, const struct hti_hello *hello)
     const uint32_t usual = HTI_FRAME_BYTES_MAX;
     uint64_t frame_max = hello->frame_max != 0 ? hello->frame_max : usual;
     uint64_t message_max = hello->message_max;
+    uint64_t whole_max = UINT64_MAX;
 
     link->payload_max = frame_max;
-    if (!hello->hardtack || (hello->capabilities & HTI_CAP_FRAGMENTS) == 0 ||
-        frame_max < HTI_FRAGMENT_BYTES + HTI_FRAGMENT_HEAD_MAX ||
-        message_max <= frame_max) {
+    if (!hello->hardtack || (hello->capabilities & HTI_CAP_FRAGMENTS) == 0) {
         return;
     }
-    link->payload_max = message_max;
+    if (frame_max >= HTI_FRAGMENT_BYTES + HTI_FRAGMENT_HEAD_MAX &&
+        message_max > frame_max) {
+        link->payload_max = message_max;
+        whole_max = frame_max < HTI_WHOLE_BYTES ? frame_max : HTI_WHOLE_BYTES;
+    }
     /* The peer stores at most twice its message limit of unfinished
      * messages. */
-    hti_outbox_fragment(
-        link->outbox, frame_max < HTI_WHOLE_BYTES ? frame_max : HTI_WHOLE_BYTES,
-        message_max <= UINT64_MAX / 2 ? 2 * message_max : UINT64_MAX);
+    hti_outbox_fragment(link->outbox, whole_max,
+                        message_max <= UINT64_MAX / 2 ? 2 * message_max
+                                                      : UINT64_MAX);
 }
 
 static ht_err attach(struct hti_cluster *c,

@@ -90,12 +90,17 @@ static unsigned cut_to(size_t bytes, struct iovec *iov, unsigned count)
 int hti_link_peek(struct hti_link *link, struct iovec *iov, unsigned max)
 {
     struct hti_stream *out = &link->out;
+    uint64_t thin = link->outlives ? hti_thin_step(&link->window.thin) : 0;
     uint64_t batch = hti_window_batch_bytes(&link->window);
     uint64_t end = out->end + room(link);
     struct hti_slice slice;
 
+    /* The peer acknowledges only whole records of TLS, so on a thin line a
+     * write is no larger than the step of the acknowledgements. */
+    batch = thin != 0 ? MIN(thin, batch) : batch;
     end = end < out->at + batch ? end : out->at + batch;
     hti_outbox_sort_early(link->outbox, link->window.shared_ms != 0);
+    hti_outbox_thin(link->outbox, thin);
     atomic_store_explicit(&link->pace.bytes,
                           hti_window_pace_bytes(&link->window),
                           memory_order_relaxed);

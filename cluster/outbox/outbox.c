@@ -35,6 +35,8 @@
 /* Frames that are sorted for each that is sent, so that a small one is found
  * soon behind many. */
 #define SORT_FRAMES 64
+/* A thin line sends only a few frames a second, so each sorts more. */
+#define THIN_SORT_FRAMES 4096
 /* Each target of a cast to many takes so much more credit while it waits.  The
  * peer makes a message for each, and must have room for a whole outbox of them
  * above the limits of its mailboxes (route/flow.c). */
@@ -65,6 +67,7 @@ struct hti_outbox {
     uint64_t in_order; /* bytes to send before the next look at state */
     bool sorts_early, delimits;
     bool (*divert)(void *arg, struct hti_frame *frame);
+    bool (*admit)(void *arg, struct hti_frame *call);
     struct hti_queues queues;
 
     pthread_mutex_t names_lock;
@@ -89,6 +92,7 @@ ht_err hti_outbox_new(size_t bytes_max,
     outbox->bytes_max = bytes_max;
     atomic_init(&outbox->cast_bytes_max, bytes_max);
     hti_queues_init(&outbox->queues);
+    outbox->queues.arg = outbox;
     outbox->on_busy = on_busy;
     outbox->arg = arg;
     *ret_outbox = outbox;
@@ -497,7 +501,26 @@ void hti_outbox_divert(struct hti_outbox *outbox,
 {
     outbox->divert = fn;
     outbox->queues.divert = fn != NULL ? divert : NULL;
-    outbox->queues.divert_arg = outbox;
+}
+
+/* Frees a call that the owner does not admit, and gives back its credit. */
+static bool drop(void *arg, struct hti_frame *call)
+{
+    struct hti_outbox *outbox = arg;
+
+    if (outbox->admit(outbox->arg, call)) {
+        return false;
+    }
+    atomic_fetch_sub(&outbox->state, credit_of(call));
+    hti_frame_free(call);
+    return true;
+}
+
+void hti_outbox_check_calls(struct hti_outbox *outbox,
+                            bool (*admit)(void *arg, struct hti_frame *call))
+{
+    outbox->admit = admit;
+    outbox->queues.drop = drop;
 }
 
 void hti_outbox_limit_casts(struct hti_outbox *outbox, uint64_t bytes)
@@ -527,6 +550,14 @@ void hti_outbox_sort_early(struct hti_outbox *outbox, bool early)
     outbox->sorts_early = early;
 }
 
+void hti_outbox_thin(struct hti_outbox *outbox, uint64_t thin_step)
+{
+    if (outbox->queues.thin_step != thin_step) {
+        outbox->queues.thin_step = thin_step;
+        outbox->in_order = 0;
+    }
+}
+
 /* Whether the frame may be sent at once, as nothing waits in a queue. */
 static bool is_next(struct hti_outbox *outbox, const struct hti_frame *frame)
 {
@@ -534,14 +565,14 @@ static bool is_next(struct hti_outbox *outbox, const struct hti_frame *frame)
         return false;
     }
     if (outbox->in_order < frame->len) {
-        uint64_t state =
-            atomic_load_explicit(&outbox->state, memory_order_relaxed);
+        uint64_t queued = (load(&outbox->state) & BYTES_MASK) - outbox->kept;
+        uint64_t thin = hti_queues_thin_window(&outbox->queues);
 
-        if ((state & BYTES_MASK) - outbox->kept >
-            (outbox->sorts_early ? LOOK_BYTES : IN_ORDER_BYTES)) {
+        if (queued > (outbox->sorts_early ? LOOK_BYTES : IN_ORDER_BYTES) ||
+            (thin != 0 && queued > thin)) {
             return false;
         }
-        outbox->in_order = LOOK_BYTES + frame->len;
+        outbox->in_order = (thin != 0 ? 0 : LOOK_BYTES) + frame->len;
     }
     outbox->in_order -= frame->len;
     return true;
@@ -551,14 +582,20 @@ static bool next_slice(struct hti_outbox *outbox, struct hti_slice *ret)
 {
     struct hti_frame *frame = next_frame(outbox);
 
-    if (outbox->queues.waiting == 0 && frame != NULL &&
-        is_next(outbox, frame)) {
-        hti_slice_whole(ret, frame);
-        return true;
+    while (outbox->queues.waiting == 0 && frame != NULL &&
+           is_next(outbox, frame)) {
+        if (frame->tag == 0 || outbox->admit == NULL || !drop(outbox, frame)) {
+            hti_slice_whole(ret, frame);
+            return true;
+        }
+        frame = next_frame(outbox);
     }
     for (unsigned i = 0; frame != NULL; i++) {
         hti_queues_push(&outbox->queues, frame);
-        frame = i < SORT_FRAMES ? next_frame(outbox) : NULL;
+        frame =
+            i < (outbox->queues.thin_step != 0 ? THIN_SORT_FRAMES : SORT_FRAMES)
+                ? next_frame(outbox)
+                : NULL;
     }
     return hti_queues_pop(&outbox->queues, ret);
 }

@@ -102,6 +102,10 @@ void hti_outbox_forget(struct hti_outbox *outbox, size_t len);
  * the function. */
 void hti_outbox_divert(struct hti_outbox *outbox,
                        bool (*divert)(void *arg, struct hti_frame *frame));
+/* Sets a function that is asked last before a call begins to be sent, with the
+ * arg of hti_outbox_new().  If it returns false, the frame is freed instead. */
+void hti_outbox_check_calls(struct hti_outbox *outbox,
+                            bool (*admit)(void *arg, struct hti_frame *call));
 /* Sets the room of casts, which must not be above bytes_max. */
 void hti_outbox_limit_casts(struct hti_outbox *outbox, uint64_t bytes);
 uint64_t hti_outbox_cast_limit(const struct hti_outbox *outbox);
@@ -113,7 +117,8 @@ void hti_outbox_widen(struct hti_outbox *outbox, uint64_t bytes);
 void hti_outbox_return(struct hti_outbox *outbox, struct hti_frame *frame);
 /* Turns on fragmentation: payloads above whole_max are sent in fragments of
  * HTI_FRAGMENT_BYTES.  Several partly sent frames may have at most
- * unfinished_max bytes together, but a single frame may be larger. */
+ * unfinished_max bytes together, but a single frame may be larger.  On a thin
+ * line, smaller payloads of up to half of unfinished_max are cut too. */
 void hti_outbox_fragment(struct hti_outbox *outbox,
                          uint64_t whole_max,
                          uint64_t unfinished_max);
@@ -124,6 +129,8 @@ void hti_outbox_delimit(struct hti_outbox *outbox);
 /* Sets whether senders take turns even while less than a
  * batch waits.  That costs time for each frame. */
 void hti_outbox_sort_early(struct hti_outbox *outbox, bool early);
+/* Passes on the result of hti_thin_step(). */
+void hti_outbox_thin(struct hti_outbox *outbox, uint64_t thin_step);
 /* Call this before the loop waits.  If it returns true, the next push calls
  * on_busy, or a push is calling it now.  If it returns false, there is a frame
  * to pop. */

@@ -5,6 +5,8 @@
  * why. */
 #include "cluster/outbox/window.h"
 
+#include <sys/param.h>
+
 /* What a round trip takes in the two processes. */
 #define HANDLING_NS 100000
 /* Small frames take the two sides so much longer for a batch each.  Without
@@ -43,7 +45,7 @@ uint64_t hti_window_pace_bytes(const struct hti_window *window)
     return is_flooded(window) ? flooded_size(window) : 0;
 }
 
-static uint64_t size_of(const struct hti_window *window)
+static uint64_t unbounded_size(const struct hti_window *window)
 {
     if (is_flooded(window)) {
         return flooded_size(window);
@@ -55,10 +57,18 @@ static uint64_t size_of(const struct hti_window *window)
            (window->is_small ? window->extra_if_small : 0);
 }
 
+static uint64_t size_of(const struct hti_window *window)
+{
+    return MIN(unbounded_size(window), hti_thin_bound(&window->thin));
+}
+
 uint64_t hti_window_room(struct hti_window *window, uint64_t on_the_way)
 {
-    if (on_the_way < size_of(window)) {
-        return size_of(window) - on_the_way;
+    uint64_t size = size_of(window);
+
+    hti_thin_held(&window->thin, on_the_way < size ? 0 : on_the_way);
+    if (on_the_way < size) {
+        return size - on_the_way;
     }
     window->was_full = true;
     return 0;
@@ -74,10 +84,12 @@ static uint64_t in_steps(uint64_t bytes, uint64_t step)
 
 uint64_t hti_window_ack_bytes(const struct hti_window *window)
 {
-    if (is_flooded(window)) {
-        return FLOODED_BATCH_BYTES * 7 / 8;
-    }
-    return in_steps(size_of(window) / 2, ACK_STEP);
+    uint64_t step = hti_thin_step(&window->thin);
+    uint64_t usual = is_flooded(window)
+                         ? FLOODED_BATCH_BYTES * 7 / 8
+                         : in_steps(size_of(window) / 2, ACK_STEP);
+
+    return step != 0 ? MIN(step, usual) : usual;
 }
 
 uint64_t hti_window_batch_bytes(const struct hti_window *window)
@@ -131,7 +143,14 @@ void hti_window_acked(struct hti_window *window,
 {
     uint64_t trip_ns = window->rtt_ns + HANDLING_NS;
     uint64_t took_ns = now_ns - window->since_ns;
+    const struct hti_thin_ack ack = {
+        .now_ns = now_ns,
+        .rtt_ns = window->rtt_ns,
+        .acked = acked,
+        .window_bytes = size_of(window),
+        .is_last = written < acked + hti_window_ack_bytes(window)};
 
+    hti_thin_acked(&window->thin, &ack);
     if (window->shared_ms + SHARED_MS < now_ns / 1000000) {
         window->shared_ms = 0;
     }

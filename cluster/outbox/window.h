@@ -17,6 +17,8 @@
  * frames.  Its bytes take the peer much longer, so beside it the writes and the
  * window are smaller still.
  *
+ * On a thin line, the window is smaller than all of these (thin.h).
+ *
  * A cast that refers to lists of targets (route/lists.h) counts here as if it
  * contained their pids.
  *
@@ -24,6 +26,7 @@
 #ifndef HTI_CLUSTER_OUTBOX_WINDOW_H
 #define HTI_CLUSTER_OUTBOX_WINDOW_H
 
+#include "cluster/outbox/thin.h"
 #include "proto/frame.h"
 
 /* A peer acknowledges half a window, while the other half is on its way. */
@@ -59,6 +62,7 @@ struct hti_window {
     bool was_full;     /* since then */
     unsigned next;     /* in rates */
     uint64_t rates[HTI_WINDOW_RATES]; /* bytes per second, the latest ones */
+    struct hti_thin thin;
 };
 
 /* Returns how many more bytes may be written while on_the_way bytes are

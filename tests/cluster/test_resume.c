@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* test_resume.c - links that outlive their connections. */
+#include "cluster/state/state.h"
 #include "tests/lib/check.h"
 #include "tests/lib/pipe.h"
 #include "tests/lib/probe.h"
@@ -167,6 +168,8 @@ TEST(test_mending_inside_a_large_frame)
     static const char large[60000];
 
     start(3, 0);
+    /* A link whose line may be thin would cut the frame into fragments. */
+    TAILQ_FIRST(&a->cluster->links)->window.thin.bound = 1 << 20;
     pipe_stall(a, b, true);
     CHECK_OK(ht_cast(a->node, to_b, "Large", large, sizeof large));
     CHECK(pipe_trickle(a, b, 1000) > 0);

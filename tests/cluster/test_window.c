@@ -12,6 +12,9 @@ struct path {
 #define STEP (UINT64_C(16) * 1024)
 #define ACK  (UINT64_C(64) * 1024)
 
+/* tests/sim/test_thin.c has new links and thin lines. */
+static const struct hti_window not_thin = {.thin.bound = 1 << 20};
+
 enum { STEPS_MAX = 1 << 20 };
 
 struct sent {
@@ -70,7 +73,7 @@ TEST(test_full_rate_with_little_on_its_way)
     };
 
     for (size_t i = 0; i < sizeof(paths) / sizeof(paths[0]); i++) {
-        struct hti_window w = {0};
+        struct hti_window w = not_thin;
         uint64_t trip_ns = paths[i].rtt_ns + 100000, most;
         double rate = run(&w, &paths[i], 100 + trip_ns / 1000000 * 40, &most);
 
@@ -84,7 +87,7 @@ TEST(test_full_rate_with_little_on_its_way)
 TEST(test_follows_the_peer)
 {
     const struct path fast = {20000, 2e9}, slow = {20000, 1e7};
-    struct hti_window w = {0};
+    struct hti_window w = not_thin;
     uint64_t most;
 
     CHECK(run(&w, &fast, 100, &most) > 0.97 * fast.rate);
@@ -98,7 +101,7 @@ TEST(test_follows_the_peer)
 TEST(test_pauses_do_not_count)
 {
     const struct path path = {20000, 2e9};
-    struct hti_window w = {0};
+    struct hti_window w = not_thin;
     uint64_t most, more, at = UINT64_C(1) << 40;
 
     (void)run(&w, &path, 100, &most);
@@ -109,6 +112,37 @@ TEST(test_pauses_do_not_count)
         hti_window_acked(&w, i * 1000000000, at + i, at + i);
     }
     assert_int_equal(w.more, more);
+}
+
+/* The peer reads twice a second, and acknowledges all that it finds at once. */
+TEST(test_a_window_that_is_emptied_at_once_grows)
+{
+    struct hti_window w = {0};
+    uint64_t written = 0;
+
+    for (uint64_t i = 1; i <= 20; i++) {
+        uint64_t room = hti_window_room(&w, 0);
+
+        CHECK(room >= (i < 4 ? HTI_THIN_BYTES_FIRST : HTI_WINDOW_BYTES_MIN));
+        written += room;
+        assert_int_equal(hti_window_room(&w, room), 0);
+        hti_window_acked(&w, i * 500000000, written, written);
+    }
+}
+
+/* Such a line is thin, although some acknowledgements come together. */
+TEST(test_bursts_do_not_hide_a_thin_line)
+{
+    struct hti_window w = {0};
+    uint64_t acked = 0;
+
+    for (uint64_t i = 1; i <= 100; i++) {
+        assert_int_equal(hti_window_room(&w, 1 << 20), 0);
+        acked += 2048;
+        hti_window_acked(&w, i / 2 * 250000000 + i % 2 * 300000, acked,
+                         acked + (1 << 20));
+        CHECK(hti_window_room(&w, 0) <= HTI_THIN_BYTES_FIRST);
+    }
 }
 
 static void note(struct hti_window *w, uint64_t pair, uint32_t len, uint64_t ms)
@@ -122,7 +156,7 @@ static void note(struct hti_window *w, uint64_t pair, uint32_t len, uint64_t ms)
 TEST(test_batches_are_smaller_while_the_link_is_shared)
 {
     const struct path path = {10000, 1e9};
-    struct hti_window w = {0};
+    struct hti_window w = not_thin;
     uint64_t whole = hti_window_batch_bytes(&w), most, alone;
 
     (void)run(&w, &path, 100, &alone);
@@ -149,7 +183,7 @@ TEST(test_batches_are_smaller_while_the_link_is_shared)
 TEST(test_a_flood_of_small_casts_shrinks_the_window)
 {
     const struct hti_frame run = {.pair = 1, .len = 4000, .joined = 50};
-    struct hti_window w = {0};
+    struct hti_window w = not_thin;
 
     hti_window_note(&w, &run, 100);
     note(&w, 2, 64, 100); /* after a few casts */

@@ -352,7 +352,7 @@ TEST(test_no_stream_loses_a_cast)
 
 /* ---- a small message beside bulk ---------------------------------------- */
 
-#define BULK_BYTES (16 * 1024)
+#define BULK_BYTES (8 * 1024)
 
 struct race {
     uint64_t bulk;         /* bytes that have arrived */
@@ -397,7 +397,10 @@ static void run_race(uint64_t seed)
     CHECK_OK(ht_spawn(to->node, &spec, &ref));
     sim_connect_all(sim);
     CHECK(sim_until_meshed(sim, 60000));
-    for (unsigned i = 0; i < sim->outbox_bytes_max / 2 / BULK_BYTES; i++) {
+    /* A frame counts twice while its fragments are under way, which must not
+     * fill a small outbox. */
+    for (unsigned i = 0; i < sim->outbox_bytes_max / 2 / (2 * BULK_BYTES);
+         i++) {
         (void)!ht_cast(from->node, ht_find(from->node, "bulk"), "x", bytes,
                        sizeof bytes);
     }

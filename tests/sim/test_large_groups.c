@@ -219,12 +219,14 @@ TEST(test_a_stuck_member_costs_the_others_nothing)
 TEST(test_the_window_counts_the_targets)
 {
     begin(1, 10000, 0);
+    (void)publish("crowd", 0); /* The peer gets the lists. */
+    settle();
     ht_sim_pause(sim, 1, 500);
     for (unsigned i = 0; i < 20; i++) {
         (void)publish("crowd", 0);
     }
     ht_sim_run(sim, 400);
-    assert_in_range(link_of(0)->listed.sent, 10000, 50000);
+    assert_in_range(link_of(0)->listed.sent - 10000, 10000, 50000);
     settle();
 }
 
