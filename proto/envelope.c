@@ -578,7 +578,9 @@ struct hti_frame *hti_frame_call(const struct hti_wire_call *call,
     p = put_head(p, &call->m);
     p = put_uint(p, CALL_TAG, call->tag);
     if (call->has_timeout) {
-        p = hti_pb_put_uint(p, CALL_TIMEOUT, call->timeout_ms);
+        p = hti_pb_put_varint(p, CALL_TIMEOUT);
+        frame->timeout_at = (uint32_t)(p - frame->bytes);
+        p = hti_pb_put_varint(p, call->timeout_ms);
     }
     p = put_bytes(p, CALL_VARIANT, call->m.variant);
     p = put_tail(p, &call->m);
@@ -587,6 +589,29 @@ struct hti_frame *hti_frame_call(const struct hti_wire_call *call,
     p = put_uint(p, CALL_FORWARDS, call->forwards);
     end(frame, p);
     return frame;
+}
+
+uint64_t hti_frame_timeout_ms(const struct hti_frame *call)
+{
+    struct hti_pb_in in = hti_pb_open((ht_bytes){call->bytes + call->timeout_at,
+                                                 call->len - call->timeout_at});
+    uint64_t ms = 0;
+
+    (void)hti_pb_varint(&in, &ms);
+    return ms;
+}
+
+/* The number keeps its width, so nothing moves.  Protobuf allows a varint to
+ * end in groups of zero bits. */
+void hti_frame_shorten_timeout(struct hti_frame *call, uint64_t ms)
+{
+    uint8_t *p = call->bytes + call->timeout_at;
+
+    assert(call->timeout_at != 0 && ms <= hti_frame_timeout_ms(call));
+    for (; (*p & 0x80) != 0; ms >>= 7) {
+        *p++ = (uint8_t)(ms | 0x80);
+    }
+    *p = (uint8_t)ms;
 }
 
 struct hti_frame *hti_frame_reply(const struct hti_wire_reply *reply,

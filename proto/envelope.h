@@ -119,6 +119,10 @@ struct hti_frame *hti_frame_call(const struct hti_wire_call *call,
 struct hti_frame *hti_frame_reply(const struct hti_wire_reply *reply,
                                   uint64_t pair);
 
+/* These two read and lower the timeout in the frame of a call that has one. */
+uint64_t hti_frame_timeout_ms(const struct hti_frame *call);
+void hti_frame_shorten_timeout(struct hti_frame *call, uint64_t ms);
+
 /* ---- runs of casts ------------------------------------------------------ */
 
 /* The field NetworkMessage.run, with the arguments of one further cast. */

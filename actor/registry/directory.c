@@ -57,7 +57,7 @@ struct hti_dir_actor *hti_dir_actor_find(struct hti_directory *dir, ht_ref ref)
 
 void hti_dir_peer_tidy(struct hti_directory *dir, struct hti_dir_peer *peer)
 {
-    if (LIST_EMPTY(&peer->actors) && LIST_EMPTY(&peer->places)) {
+    if (LIST_EMPTY(&peer->actors) && TAILQ_EMPTY(&peer->places)) {
         HASH_DEL(dir->peers, peer);
         free(peer);
     }
@@ -76,6 +76,7 @@ struct hti_dir_peer *hti_dir_peer_get(struct hti_directory *dir,
     if (peer == NULL) {
         return NULL;
     }
+    TAILQ_INIT(&peer->places);
     peer->node = by->node;
     peer->limited = by->limited;
     peer->in_zone = by->in_zone;

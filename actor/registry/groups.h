@@ -75,7 +75,7 @@ struct hti_dir_peer {
     UT_hash_handle hh; /* by node */
     uint64_t node;
     LIST_HEAD(, hti_dir_actor) actors;
-    LIST_HEAD(, hti_dir_place) places;
+    TAILQ_HEAD(, hti_dir_place) places; /* Hardtack's own names come first. */
     size_t places_count;
     struct hti_dir_use use;
     bool limited, in_zone; /* struct hti_announcer */
@@ -96,7 +96,7 @@ struct hti_dir_place {
     struct hti_dir_peer *peer;
     uint64_t pid;
     LIST_ENTRY(hti_dir_place) of_known;
-    LIST_ENTRY(hti_dir_place) of_peer;
+    TAILQ_ENTRY(hti_dir_place) of_peer;
 };
 
 /* The sets of nodes among which routing by key chooses.  It uses the first set

@@ -79,7 +79,7 @@ void hti_dir_each(struct hti_directory *dir,
         }
     }
     for (const struct hti_dir_peer *p = dir->peers; p != NULL; p = p->hh.next) {
-        LIST_FOREACH (place, &p->places, of_peer) {
+        TAILQ_FOREACH (place, &p->places, of_peer) {
             fn(arg, &(struct hti_dir_news){.ref = {p->node, place->pid},
                                            .peer = p,
                                            .name = place->known->text,

@@ -9,6 +9,7 @@
 
 #include "actor/mailbox/mailbox.h"
 #include "actor/registry/kin.h"
+#include "base/data/bytes.h"
 
 /* ---- records ------------------------------------------------------------ */
 
@@ -95,7 +96,7 @@ void hti_dir_names_last(struct hti_dir_peer *peer)
 {
     struct hti_dir_place *place;
 
-    LIST_FOREACH (place, &peer->places, of_peer) {
+    TAILQ_FOREACH (place, &peer->places, of_peer) {
         LIST_REMOVE(place, of_known);
         place_enter(place->known, place);
     }
@@ -115,10 +116,25 @@ static void place_free(struct hti_directory *dir, struct hti_dir_place *place)
 {
     tell_kin(dir, place, false);
     LIST_REMOVE(place, of_known);
-    LIST_REMOVE(place, of_peer);
+    TAILQ_REMOVE(&place->peer->places, place, of_peer);
     place->peer->places_count--;
     known_tidy(dir, place->known);
     free(place);
+}
+
+static bool is_system(const struct hti_dir_place *place)
+{
+    return hti_begins(place->known->text, HTI_SYSTEM_PREFIX);
+}
+
+static void peer_enter(struct hti_dir_peer *peer, struct hti_dir_place *place)
+{
+    if (is_system(place)) {
+        TAILQ_INSERT_HEAD(&peer->places, place, of_peer);
+    } else {
+        TAILQ_INSERT_TAIL(&peer->places, place, of_peer);
+    }
+    peer->places_count++;
 }
 
 static ht_err place_set(struct hti_directory *dir,
@@ -139,8 +155,7 @@ static ht_err place_set(struct hti_directory *dir,
             place->known = known;
             place->peer = peer;
             place_enter(known, place);
-            LIST_INSERT_HEAD(&peer->places, place, of_peer);
-            peer->places_count++;
+            peer_enter(peer, place);
         }
     }
     if (place == NULL) {
@@ -203,9 +218,9 @@ ht_err hti_rt_name_remote(ht_node *node,
 
 void hti_dir_forget_names(struct hti_directory *dir, struct hti_dir_peer *peer)
 {
-    while (!LIST_EMPTY(&peer->places)) {
+    while (!TAILQ_EMPTY(&peer->places)) {
         /* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): each leaves the list */
-        place_free(dir, LIST_FIRST(&peer->places));
+        place_free(dir, TAILQ_FIRST(&peer->places));
     }
 }
 
@@ -241,6 +256,32 @@ uint64_t hti_rt_name_on(ht_node *node, uint64_t peer, ht_bytes name)
     }
     pthread_mutex_unlock(&dir->lock);
     return pid;
+}
+
+bool hti_rt_is_system_on(ht_node *node,
+                         uint64_t peer,
+                         uint64_t pid,
+                         ht_bytes name)
+{
+    struct hti_directory *dir = node->directory;
+    const size_t prefix = strlen(HTI_SYSTEM_PREFIX);
+    const struct hti_dir_place *place;
+    struct hti_dir_peer *there;
+    bool is = false;
+
+    if (name.data != NULL) {
+        return name.len >= prefix &&
+               memcmp(name.data, HTI_SYSTEM_PREFIX, prefix) == 0;
+    }
+    pthread_mutex_lock(&dir->lock);
+    HASH_FIND(hh, dir->peers, &peer, sizeof peer, there);
+    place = there != NULL ? TAILQ_FIRST(&there->places) : NULL;
+    for (; !is && place != NULL && is_system(place);
+         place = TAILQ_NEXT(place, of_peer)) {
+        is = place->pid == pid;
+    }
+    pthread_mutex_unlock(&dir->lock);
+    return is;
 }
 
 ht_ref hti_dir_find_remote(struct hti_directory *dir,

@@ -37,6 +37,11 @@ uint64_t hti_rt_now_ns(ht_node *node)
     return hti_now(node);
 }
 
+uint64_t hti_rt_recent_ns(ht_node *node)
+{
+    return hti_recent(node);
+}
+
 uint64_t ht_now_ms(ht_node *node)
 {
     return hti_now(node) / 1000000;

@@ -192,6 +192,7 @@ static ht_err push_call(struct hti_link *link,
     ht_err err =
         hti_erl_put(table, HTI_ERL_KEY(CALL, tag, 0), &q->call, sizeof q->call);
 
+    hti_queued_call_init(link, frame, tag);
     if (err == HT_OK && !q->call.is_rpc) {
         q->m.op = HTI_ERL_MONITOR;
         err = hti_erl_offer(link, &q->m, NULL, frame->pair, room);

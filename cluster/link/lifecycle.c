@@ -65,6 +65,7 @@ static struct hti_link *link_new(struct hti_cluster *c,
         free(link);
         return NULL;
     }
+    hti_outbox_check_calls(link->outbox, hti_queued_call_admit);
     atomic_init(&link->refs, 1);
     pthread_mutex_init(&link->lock, NULL);
     pthread_mutex_init(&link->gate, NULL);

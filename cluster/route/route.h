@@ -27,6 +27,16 @@ hti_pair(const struct hti_cluster *c, uint64_t from, uint64_t to)
  * calls it after it has released frames. */
 void hti_router_drained(struct hti_link *link);
 
+/* ---- queued_call.c ------------------------------------------------------ */
+
+/* Marks a frame as the call with this tag, before it is queued. */
+void hti_queued_call_init(const struct hti_link *link,
+                          struct hti_frame *call,
+                          uint64_t tag);
+/* Returns whether a call whose turn has come is to be sent.  This is the
+ * function of hti_outbox_check_calls(), and arg is the link. */
+bool hti_queued_call_admit(void *arg, struct hti_frame *call);
+
 /* ---- flow.c ------------------------------------------------------------- */
 
 static inline bool hti_has_flow(const struct hti_link *link)

@@ -310,6 +310,11 @@ struct hti_link {
     struct hti_stream out;
     struct hti_window window;
     struct hti_trip trip;
+    /* Until then, calls with up to this timeout are refused after half of it;
+     * see route/queued_call.c. */
+    struct {
+        uint64_t until_ms, timeout_ms;
+    } overload;
     bool ping_due;
     struct hti_kept_list *kept_lists;
     /* These count the targets of casts that refer to lists. */

@@ -598,7 +598,8 @@ typedef struct ht_peer_info {
     /* The number of casts from the peer that no actor accepted, plus the peer's
      * announcements of names and groups that exceeded a limit. */
     uint64_t dropped;
-    /* The number of calls refused because ht_config.calls_max was reached. */
+    /* The number of calls refused because ht_config.calls_max was reached, or
+     * because the link could not carry them in time. */
     uint64_t calls_refused;
     /* True if the peer has announced that it is shutting down. */
     bool leaving;

@@ -59,8 +59,7 @@ TEST(test_a_call_that_times_out_leaves_no_monitor)
     pipe_run(w, 20);
     pipe_raw_stall(e.end, false);
     hears_bulk();
-    HEARS_OP(&e, MONITOR);
-    HEARS_OP(&e, SEND);
+    HEARS_OP(&e, MONITOR); /* The call itself is not sent any more. */
     HEARS_OP(&e, DEMONITOR);
 }
 
