@@ -314,6 +314,12 @@ HT_MUSTUSE ht_err hti_link_conn_receive(struct hti_link_conn *conn,
                                         uint64_t now_ms,
                                         const void *data,
                                         size_t len);
+/* Reports that bytes have arrived, even if they cannot be passed on yet.  On a
+ * thin line, a record of TLS may take longer than the peer may be silent.  The
+ * bytes count as a sign of life only if the peer is authenticated.  Errors are
+ * as for hti_link_conn_receive(). */
+HT_MUSTUSE ht_err hti_link_conn_heard(struct hti_link_conn *conn,
+                                      uint64_t now_ms);
 /* These two let the transport read the rest of a large frame without a copy.
  * See hti_session_target(). */
 size_t hti_link_conn_target(struct hti_link_conn *conn, uint8_t **ret_into);

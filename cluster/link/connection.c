@@ -408,6 +408,24 @@ hti_link_conn_filled(struct hti_link_conn *conn, uint64_t now_ms, size_t n)
     return hti_link_done(link, err);
 }
 
+ht_err hti_link_conn_heard(struct hti_link_conn *conn, uint64_t now_ms)
+{
+    struct hti_link *link = conn->link;
+    ht_err err;
+
+    if (link->heard_ms == now_ms || conn->is_moving || !link->attached ||
+        is_too_weak(conn)) {
+        return HT_OK;
+    }
+    err = hti_link_enter(link, now_ms);
+    if (err == HT_OK) {
+        conn->used_ms = link->heard_ms = now_ms;
+        hti_session_heard(link->session, now_ms);
+        heard(link);
+    }
+    return hti_link_done(link, err);
+}
+
 void hti_link_conn_count_received(struct hti_link_conn *conn, size_t bytes)
 {
     atomic_fetch_add_explicit(&conn->link->received_bytes, bytes,

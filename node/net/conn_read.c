@@ -178,6 +178,16 @@ static bool answer(struct hti_conn *conn)
     return true;
 }
 
+static bool hear(struct hti_conn *conn)
+{
+    ht_err err = hti_link_conn_heard(conn->link_conn, conn->loop->now_ms);
+
+    if (err != HT_OK) {
+        hti_conn_close(conn, err, "");
+    }
+    return err == HT_OK;
+}
+
 /* The first quarter of the buffer is for ciphertext, the rest for plaintext. */
 static void read_tls(struct hti_conn *conn)
 {
@@ -198,7 +208,7 @@ static void read_tls(struct hti_conn *conn)
         total += (size_t)n;
         hti_link_conn_count_received(conn->link_conn, (size_t)n);
         hti_tls_feed(conn->tls, loop->read_buf, (size_t)n);
-        if (!decrypt(conn) || !answer(conn)) {
+        if (!decrypt(conn) || !answer(conn) || !hear(conn)) {
             break;
         }
         if ((size_t)n < HTI_LOOP_BATCH_BYTES) {
