@@ -60,7 +60,8 @@ static void identity_init(struct hti_cluster *c)
     c->identity.erlang_hidden = c->config.hidden || c->config.erlang_hidden;
     c->identity.erlang_silence_ms = c->config.erlang_silence_ms;
     c->identity.lacks =
-        c->config.lacks | (c->config.hidden ? HTI_CAP_STREAM : 0);
+        c->config.lacks |
+        (c->config.hidden && !c->config.resumes_if_hidden ? HTI_CAP_STREAM : 0);
     hti_rt_random(c->node, c->identity.ticket_key, HTI_TICKET_BYTES);
     c->identity.frame_max = c->config.frame_max;
     c->identity.message_max = c->config.message_max;

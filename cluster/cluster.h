@@ -116,6 +116,7 @@ struct hti_cluster_config {
     const char *zone;              /* NULL: none */
     uint64_t incarnation;
     bool hidden;
+    bool resumes_if_hidden;
     bool transitive;
     struct hti_keyring *keys; /* keeps a reference */
     uint32_t connect_ms, handshake_ms, heartbeat_ms, silence_ms;

@@ -229,6 +229,7 @@ static ht_err make_cluster(struct hti_server *server, struct hti_keyring *keys)
         .zone = s->c.zone,
         .incarnation = server->incarnation,
         .hidden = s->c.hidden,
+        .resumes_if_hidden = s->c.resume == HT_RESUME_ALWAYS,
         .transitive = s->c.transitive,
         .keys = keys,
         .connect_ms = s->c.connect_timeout_ms,

@@ -82,7 +82,10 @@ static ht_err answer(const struct hti_link *new_link,
     const struct hti_link *link = known->link;
 
     if (peer->generation > ret->generation) {
-        ret->generation = peer->generation;
+        /* A hidden node is forgotten with its link.  If it still has a stream,
+         * no slot could remember that the next generation is due. */
+        ret->generation =
+            peer->generation + (known->slot == NULL && peer->received > 0);
         ret->received = 0;
     } else if (link == NULL) {
         /* It has a stream of which we know nothing. */

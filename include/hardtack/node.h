@@ -91,10 +91,12 @@ typedef enum ht_resume {
     /* The default, which is HT_RESUME_YES. */
     HT_RESUME_DEFAULT = 0,
     /* The session resumes on a new connection, so actors do not notice a break
-     * of under a second. */
+     * of under a second.  A hidden node does not resume. */
     HT_RESUME_YES,
     /* The peer counts as down as soon as its connection ends. */
     HT_RESUME_NO,
+    /* Works like HT_RESUME_YES, but also for a hidden node. */
+    HT_RESUME_ALWAYS,
 } ht_resume;
 
 /** An address on which the node accepts connections. */

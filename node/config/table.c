@@ -308,11 +308,12 @@ static const ht_setting limits[] = {
              "must be longer than heartbeat.  See also silence of [erlang]."},
     {.name = "resume",
      NODE(WORD, resume),
-     .words = "yes no",
+     .words = "yes no always",
      .standard = HT_RESUME_YES,
      .help = "Whether a link goes on with a new connection when it has lost "
              "one: then calls, monitors and messages do not notice a cut of "
-             "less than a second.  no: the peer is down at once."},
+             "less than a second.  no: the peer is down at once.  A hidden "
+             "node resumes only with always."},
     {.name = "redial_min",
      NODE(MS, redial_min_ms),
      .standard = 100,
