@@ -154,6 +154,7 @@ void hti_cluster_free(struct hti_cluster *c)
     hti_peers_fini(c);
     hti_slots_fini(&c->slots);
     hti_keyring_unref(c->keys);
+    free(c->role_times);
     pthread_mutex_destroy(&c->lock);
     pthread_mutex_destroy(&c->mirror_lock);
     free(c);

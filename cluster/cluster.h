@@ -38,6 +38,11 @@ struct hti_link_conn;
 /* ht_ref.node of local actors.  It is slot 1, generation 1, on every node. */
 #define HTI_LOCAL_HANDLE (UINT64_C(1) << 32 | 1)
 
+/* A link's own heartbeat and limit of silence.  0 selects the node's value. */
+struct hti_link_times {
+    uint32_t heartbeat_ms, silence_ms;
+};
+
 /* A dial target: an address, and how a connection to it must be protected.  The
  * strings need to stay valid only during the call that takes the target. */
 struct hti_target {
@@ -46,6 +51,7 @@ struct hti_target {
     ht_encryption encryption;
     bool any_peer;
     const char *server_name;
+    struct hti_link_times times;
     /* The host name that was resolved to this address, or NULL. */
     const char *host;
     bool admin; /* unix: authenticate by peer credentials */
@@ -153,6 +159,11 @@ ht_err hti_cluster_set_connection_string(struct hti_cluster *cluster,
                                          const char *text);
 void hti_cluster_set_keys(struct hti_cluster *cluster,
                           struct hti_keyring *keys);
+/* Replaces the times of the links to nodes with a role, also for the links that
+ * are up.  The array is copied.  Fails only with HT_ENOMEM. */
+HT_MUSTUSE ht_err hti_cluster_set_role_times(struct hti_cluster *cluster,
+                                             const ht_role_times *times,
+                                             size_t count);
 /* Returns the present key ring.  The caller must release the reference. */
 struct hti_keyring *hti_cluster_keys(struct hti_cluster *cluster);
 

@@ -296,10 +296,11 @@ static ht_err start_tracing(struct hti_server *server)
     return err;
 }
 
-static ht_err build(struct hti_server *server, const ht_access *access)
+static ht_err build(struct hti_server *server, const ht_config *config)
 {
     struct hti_keyring *keys = NULL;
-    ht_err err = hti_access_new(server->settings, access, &server->access);
+    ht_err err =
+        hti_access_new(server->settings, &config->access, &server->access);
 
     if (err == HT_OK) {
         err = hti_settings_keys(server->settings, server->access, NULL,
@@ -330,6 +331,11 @@ static ht_err build(struct hti_server *server, const ht_access *access)
     if (err == HT_OK) {
         err = make_cluster(server, keys);
     }
+    if (err == HT_OK && config->more != NULL) {
+        err = hti_cluster_set_role_times(server->cluster,
+                                         config->more->role_times,
+                                         config->more->role_times_count);
+    }
     if (err == HT_OK) {
         err = hti_server_show_metrics(server->node);
     }
@@ -354,6 +360,7 @@ static ht_err dial_seeds(struct hti_server *server)
             .encryption = peer->encryption,
             .any_peer = peer->protocol == HT_PROTOCOL_ANY,
             .server_name = peer->server_name,
+            .times = {peer->heartbeat_ms, peer->silence_ms},
         };
         ht_err err =
             hti_cluster_connect(server->cluster, &target, false, NULL, NULL);
@@ -572,7 +579,7 @@ ht_err hti_node_start(const ht_config *config,
     }
     if (err == HT_OK) {
         server->unblocked = *unblocked;
-        err = build(server, &config->access);
+        err = build(server, config);
     }
     if (err == HT_OK) {
         err = go(server);

@@ -33,7 +33,7 @@ struct hti_link *hti_dial_find_link(struct hti_cluster *c,
  * be dialled. */
 void hti_dial_met(struct hti_cluster *c,
                   struct hti_dial *dial,
-                  const struct hti_link *link);
+                  struct hti_link *link);
 /* Notes that the attempt to dial has failed, or that the link which it made has
  * ended. */
 void hti_dial_ended(struct hti_cluster *c,
@@ -43,11 +43,11 @@ void hti_dial_ended(struct hti_cluster *c,
 /* Notes that the peer of winner has refused our connection with this id,
  * because it keeps winner instead. */
 void hti_dials_elected_away(struct hti_cluster *c,
-                            const struct hti_link *winner,
+                            struct hti_link *winner,
                             uint64_t connection_id);
 /* These three update the targets that lead to a node when a link to that node
  * is attached, becomes ready, or is detached. */
-void hti_dials_attached(struct hti_cluster *c, const struct hti_link *link);
+void hti_dials_attached(struct hti_cluster *c, struct hti_link *link);
 void hti_dials_ready(struct hti_cluster *c, const struct hti_link *link);
 void hti_dials_lost(struct hti_cluster *c,
                     const char *name,

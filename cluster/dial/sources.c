@@ -69,7 +69,7 @@ bool hti_source_has_hope(struct hti_cluster *c, const struct hti_dial *source)
 
 void hti_source_asked(struct hti_cluster *c, struct hti_dial *source)
 {
-    const struct hti_link *link;
+    struct hti_link *link;
     struct hti_dial *dial;
 
     TAILQ_FOREACH (dial, &c->dials, entry) {
@@ -129,7 +129,7 @@ void hti_source_end(struct hti_cluster *c, const struct hti_dial *source)
 static void
 take(struct hti_cluster *c, struct hti_dial *source, struct hti_dial *dial)
 {
-    const struct hti_link *link = hti_dial_find_link(c, dial);
+    struct hti_link *link = hti_dial_find_link(c, dial);
 
     dial->source = source;
     dial->unlisted = false;

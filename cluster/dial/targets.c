@@ -150,7 +150,9 @@ bool hti_target_is_alike(const struct hti_target *a, const struct hti_target *b)
            same_text(a->server_name, b->server_name) &&
            a->encryption == b->encryption && a->any_peer == b->any_peer &&
            a->admin == b->admin && a->erlang == b->erlang &&
-           a->asks_port == b->asks_port;
+           a->asks_port == b->asks_port &&
+           a->times.heartbeat_ms == b->times.heartbeat_ms &&
+           a->times.silence_ms == b->times.silence_ms;
 }
 
 /* A target with another address or policy is a different one, and gets its own
@@ -312,11 +314,15 @@ static void wait_again(struct hti_cluster *c, struct hti_dial *dial)
 
 void hti_dial_met(struct hti_cluster *c,
                   struct hti_dial *dial,
-                  const struct hti_link *link)
+                  struct hti_link *link)
 {
     memcpy(dial->peer_name, link->name, sizeof dial->peer_name);
     dial->mends = false;
     dial->yields_ms = 0;
+    if (dial->target.times.heartbeat_ms != 0 ||
+        dial->target.times.silence_ms != 0) {
+        hti_link_set_times(link, dial->target.times);
+    }
     /* A learned address is out of date if its node has another one now. */
     if (dial->transitive && link->hardtack && link->dial != dial) {
         dial->unlisted =
@@ -391,7 +397,7 @@ void hti_dial_ended(struct hti_cluster *c,
                     ht_err err,
                     const char *text)
 {
-    const struct hti_link *other;
+    struct hti_link *other;
 
     hti_source_goes_on(dial);
     dial->link = NULL;
@@ -423,7 +429,7 @@ void hti_dial_listed(struct hti_cluster *c,
                      struct hti_dial *dial,
                      uint64_t again_ms)
 {
-    const struct hti_link *link;
+    struct hti_link *link;
 
     set_state(c, dial, HTI_TARGET_WAITING);
     set_last(dial, HT_OK, "");
@@ -438,7 +444,7 @@ void hti_dial_listed(struct hti_cluster *c,
 }
 
 void hti_dials_elected_away(struct hti_cluster *c,
-                            const struct hti_link *winner,
+                            struct hti_link *winner,
                             uint64_t connection_id)
 {
     struct hti_dial *dial;
@@ -465,7 +471,7 @@ void hti_dials_elected_away(struct hti_cluster *c,
     }
 }
 
-void hti_dials_attached(struct hti_cluster *c, const struct hti_link *link)
+void hti_dials_attached(struct hti_cluster *c, struct hti_link *link)
 {
     struct hti_dial *dial;
 

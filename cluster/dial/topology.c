@@ -330,7 +330,7 @@ static bool learn(struct hti_cluster *c,
     /* Two of ours may have met as Erlang nodes first; that link is replaced. */
     bool connected = peer != NULL && !TAILQ_EMPTY(&peer->links) &&
                      TAILQ_FIRST(&peer->links)->erl == NULL;
-    const struct hti_link *link;
+    struct hti_link *link;
     struct hti_dial *dial;
     char buf[BOTH_BUF];
 

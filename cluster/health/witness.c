@@ -141,7 +141,7 @@ void hti_witness_told(struct hti_link *link, const Hardtack__Wire__Tell *m)
 
 uint64_t hti_witnesses_vouch_until(const struct hti_link *link)
 {
-    uint64_t fresh_ms = 2 * (uint64_t)link->cluster->config.heartbeat_ms;
+    uint64_t fresh_ms = 2 * (uint64_t)link->heartbeat_ms;
     uint64_t until_ms = 0;
 
     for (size_t i = 0; i < HTI_WITNESSES; i++) {

@@ -477,6 +477,9 @@ static ht_err attach(struct hti_cluster *c,
     link->hardtack = hello->hardtack;
     slot->left_at = 0;
     link->has_role = hello->role[0] != '\0';
+    if (link->has_role) {
+        hti_link_set_role_times(link, hello->role);
+    }
     link->capabilities = hello->capabilities & ~c->config.lacks;
     route.has_runs =
         link->hardtack && (link->capabilities & HTI_CAP_RUNS) != 0 &&

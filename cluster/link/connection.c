@@ -446,7 +446,7 @@ static ht_err tick_idle(const struct hti_link_conn *conn,
                         uint64_t now_ms,
                         uint64_t *ret_deadline_ms)
 {
-    uint32_t heartbeat_ms = conn->link->cluster->config.heartbeat_ms;
+    uint32_t heartbeat_ms = conn->link->heartbeat_ms;
     uint64_t limit_ms = (conn->initiated ? 2 : 10) * (uint64_t)heartbeat_ms;
     uint64_t end_ms = conn->used_ms + limit_ms;
 
@@ -490,6 +490,8 @@ ht_err hti_link_conn_tick(struct hti_link_conn *conn,
     }
     err = hti_link_enter(link, now_ms);
     if (err == HT_OK) {
+        hti_session_set_times(link->session, now_ms, link->heartbeat_ms,
+                              link->silence_ms);
         listen_for_silence(conn, now_ms);
         err = hti_session_tick(link->session, now_ms, ret_deadline_ms);
     }

@@ -23,9 +23,9 @@
 
 /* The grace if the peer's kernel has ended the connection.  Then the peer's
  * process has mostly ended too, so it is less than for silence. */
-static uint64_t patience_ms(const struct hti_cluster *c)
+static uint64_t patience_ms(const struct hti_link *link)
 {
-    uint32_t silence_ms = c->config.silence_ms;
+    uint32_t silence_ms = link->silence_ms;
 
     return silence_ms == HT_INFINITE ? 1000 : silence_ms / 5;
 }
@@ -54,19 +54,17 @@ static bool can_dial(const struct hti_link *link)
  * will not dial again. */
 static uint64_t lost_grace_ms(const struct hti_link *link)
 {
-    const struct hti_cluster *c = link->cluster;
-
     if (link->leaving || can_dial(link) ||
         strncmp(link->address, "unix:", 5) == 0) {
-        return patience_ms(c);
+        return patience_ms(link);
     }
-    return MIN(3 * (uint64_t)c->config.heartbeat_ms + patience_ms(c),
-               c->config.silence_ms);
+    return MIN(3 * (uint64_t)link->heartbeat_ms + patience_ms(link),
+               link->silence_ms);
 }
 
-static uint64_t ask_every_ms(const struct hti_cluster *c)
+static uint64_t ask_every_ms(const struct hti_link *link)
 {
-    return MAX(MIN(patience_ms(c), c->config.heartbeat_ms) / 2, 1);
+    return MAX(MIN(patience_ms(link), link->heartbeat_ms) / 2, 1);
 }
 
 /* ---- the health of this node -------------------------------------------- */
@@ -105,16 +103,15 @@ static bool is_cut_off(const struct hti_cluster *c)
 
 void hti_grace_begin(struct hti_link *link, uint64_t now_ms)
 {
-    const struct hti_cluster *c = link->cluster;
     struct hti_grace *g = &link->grace;
 
     if (!link->is_broken) {
         *g = (struct hti_grace){.broken_ms = now_ms,
-                                .ask_ms = now_ms + ask_every_ms(c)};
+                                .ask_ms = now_ms + ask_every_ms(link)};
     }
     g->is_silent = link->writer != NULL;
     g->from_ms = g->is_silent ? MIN(link->heard_ms, now_ms) : now_ms;
-    g->ms = g->is_silent ? c->config.silence_ms : lost_grace_ms(link);
+    g->ms = g->is_silent ? link->silence_ms : lost_grace_ms(link);
     g->until_ms = g->ms == HT_INFINITE ? UINT64_MAX : g->from_ms + g->ms;
     g->reason = 0;
 }
@@ -123,10 +120,10 @@ void hti_grace_expect(struct hti_link *link)
 {
     const struct hti_cluster *c = link->cluster;
     struct hti_grace *g = &link->grace;
-    uint64_t until_ms = ht_now_ms(c->node) + patience_ms(c);
+    uint64_t until_ms = ht_now_ms(c->node) + patience_ms(link);
 
     /* Nothing is proved yet, so this must not go on for ever. */
-    if (link->is_broken && until_ms - g->broken_ms <= c->config.silence_ms) {
+    if (link->is_broken && until_ms - g->broken_ms <= link->silence_ms) {
         g->until_ms = MAX(g->until_ms, until_ms);
     }
 }
@@ -226,7 +223,7 @@ static void attend(struct hti_link *link, uint64_t now_ms)
     if (link->is_broken && gives_up_ms(link, now_ms) <= now_ms) {
         why = explain(link, now_ms, text);
     }
-    link->grace.ask_ms = now_ms + ask_every_ms(c);
+    link->grace.ask_ms = now_ms + ask_every_ms(link);
     hti_cluster_unlock(c);
     if (why != HT_OK) {
         hti_link_detach(link, why, text);

@@ -85,6 +85,7 @@ static struct hti_link *link_new(struct hti_cluster *c,
     if (params->erlang && (link->erl = hti_erl_link_new()) == NULL) {
         return hti_link_unref(link);
     }
+    hti_link_set_times(link, (struct hti_link_times){0});
     return link;
 }
 
@@ -310,10 +311,9 @@ static void leave_cluster(struct hti_link *link, ht_err err, const char *text)
 
 bool hti_link_is_fresh(const struct hti_link *link, uint64_t now_ms)
 {
-    const struct hti_cluster_config *config = &link->cluster->config;
     uint64_t heard_ms =
         atomic_load_explicit(&link->heard_ms, memory_order_relaxed);
-    uint64_t limit_ms = 2 * (uint64_t)config->heartbeat_ms;
+    uint64_t limit_ms = 2 * (uint64_t)link->heartbeat_ms;
 
     return now_ms <= heard_ms || now_ms - heard_ms <= limit_ms;
 }

@@ -336,6 +336,7 @@ struct hti_link {
     _Atomic uint64_t full_refused, pace_refused;
     _Atomic uint64_t casts_accepted, casts[HTI_CAST_FATES]; /* that we sent */
     _Atomic uint64_t rtt_us, received_frames, received_bytes, dropped;
+    _Atomic uint32_t heartbeat_ms, silence_ms; /* see times.c */
     _Atomic uint64_t heard_ms;        /* when bytes were last received */
     _Atomic uint64_t busy_ms, queued; /* struct hti_health of the peer */
 };
@@ -365,6 +366,8 @@ struct hti_cluster {
 
     pthread_mutex_t lock;
     struct hti_keyring *keys;
+    struct hti_role_times *role_times; /* sorted by role; see times.c */
+    size_t role_times_count;
     bool stopping;
     bool leaving;     /* dials nobody, and no node may dial it */
     bool minority;    /* as last logged */
@@ -490,6 +493,12 @@ void hti_link_denied(struct hti_link *link, const char *verb, const char *what);
 /* Closes the links to the nodes that the old or the new access rules name, so
  * that they reconnect under the new rules.  arg is the cluster. */
 void hti_cluster_policy_changed(void *arg, const struct hti_policy *after);
+
+/* ---- times.c ------------------------------------------------------------- */
+
+void hti_link_set_times(struct hti_link *link, struct hti_link_times times);
+/* Gives the link the times of a role.  The caller holds the cluster's lock. */
+void hti_link_set_role_times(struct hti_link *link, const char *role);
 
 /* ---- history.c ----------------------------------------------------------- */
 

@@ -141,7 +141,11 @@ typedef struct ht_peer_config {
      * Hardtack node, its certificate must always contain its node name, in the
      * form URI:hardtack:name@host. */
     const char *server_name;
-    uint64_t reserved[4]; /* must be zero */
+    /* These two replace the fields of the same names in ht_config for the link
+     * to this peer.  0 keeps the node's value. */
+    uint32_t heartbeat_ms;
+    uint32_t silence_ms;
+    uint64_t reserved[3]; /* must be zero */
 } ht_peer_config;
 
 /**
@@ -189,8 +193,21 @@ typedef struct ht_access {
 } ht_access;
 
 /**
+ * The heartbeat and the limit of silence for the links to all nodes of one role
+ * (ht_role).  They replace the fields of the same names in ht_config, and 0
+ * keeps the node's value.
+ */
+typedef struct ht_role_times {
+    /* The name of a role in ht_config.access. */
+    const char *role;
+    uint32_t heartbeat_ms;
+    uint32_t silence_ms;
+    uint64_t reserved[2]; /* must be zero */
+} ht_role_times;
+
+/**
  * Further settings of a node, to which ht_config.more points.  Zero selects the
- * default of every field.  Strings are copied.
+ * default of every field.  Strings and arrays are copied.
  */
 typedef struct ht_config_more {
     /* The URL of the proxy through which spans are sent, or "environment" for
@@ -200,7 +217,10 @@ typedef struct ht_config_more {
      * of traces, and with its key.  Set both or neither. */
     const char *trace_certificate;
     const char *trace_private_key;
-    uint64_t reserved[29]; /* must be zero */
+    /* The roles that have their own heartbeat or limit of silence. */
+    const ht_role_times *role_times;
+    size_t role_times_count;
+    uint64_t reserved[27]; /* must be zero */
 } ht_config_more;
 
 /**
@@ -514,7 +534,10 @@ typedef struct ht_connect_opts {
     uint32_t timeout_ms;
     /* If true, the node does not reconnect after the connection is lost. */
     bool once;
-    uint64_t reserved[4]; /* must be zero */
+    /* These two mean the same as in ht_peer_config. */
+    uint32_t heartbeat_ms;
+    uint32_t silence_ms;
+    uint64_t reserved[3]; /* must be zero */
 } ht_connect_opts;
 
 /**
@@ -528,7 +551,8 @@ typedef struct ht_connect_opts {
  * without asking epmd, Erlang's port mapper.
  *
  * Returns HT_EBUSY if the node has too many peers, and HT_ECONFIG for an Erlang
- * address if no Erlang cookie is configured.
+ * address if no Erlang cookie is configured, or for a heartbeat that is not
+ * below the silence.
  */
 HT_API HT_MUSTUSE ht_err ht_connect(ht_node *node,
                                     const char *address,

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/report/reserved.h"
 #include "node/config/internal.h"
 
 void hti_access_free(struct hti_access *access)
@@ -174,4 +175,41 @@ ht_err hti_access_new(const struct hti_settings *settings,
     }
     *ret_access = access;
     return HT_OK;
+}
+
+static bool lists_role(const ht_access *access, const char *name)
+{
+    for (size_t i = 0; access->roles != NULL && i < access->roles_count; i++) {
+        if (access->roles[i].name != NULL &&
+            strcmp(access->roles[i].name, name) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+ht_err hti_settings_check_role_times(const struct hti_settings *s,
+                                     const ht_config *config)
+{
+    const ht_config_more *more = config->more;
+    ht_err err = HT_OK;
+
+    for (size_t i = 0;
+         more != NULL && i < more->role_times_count && err == HT_OK; i++) {
+        const ht_role_times *at =
+            more->role_times != NULL ? &more->role_times[i] : NULL;
+
+        if (at == NULL || at->role == NULL || HTI_ASKS_MORE(at)) {
+            return hti_start_fail(
+                HT_EINVAL,
+                "role_times is NULL, lacks a role, or is of a newer library");
+        }
+        err = lists_role(&config->access, at->role)
+                  ? hti_settings_check_times(s, "role", at->role,
+                                             at->heartbeat_ms, at->silence_ms)
+                  : hti_start_fail(HT_ECONFIG,
+                                   "role_times: there is no role \"%s\"",
+                                   at->role);
+    }
+    return err;
 }

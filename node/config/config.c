@@ -244,6 +244,8 @@ static ht_err copy_more(struct hti_settings *s)
         return HT_ENOMEM;
     }
     *more = s->c.more != NULL ? *s->c.more : (ht_config_more){0};
+    more->role_times = NULL; /* The cluster gets its own copy. */
+    more->role_times_count = 0;
     s->c.more = more;
     err = hti_settings_copy_text(s, &more->trace_proxy);
     if (err == HT_OK) {
@@ -253,17 +255,31 @@ static ht_err copy_more(struct hti_settings *s)
                         : err;
 }
 
+ht_err hti_settings_check_times(const struct hti_settings *s,
+                                const char *kind,
+                                const char *name,
+                                uint32_t heartbeat_ms,
+                                uint32_t silence_ms)
+{
+    static const char why[] =
+        "heartbeat must be below silence, or live peers are taken for dead";
+
+    if ((heartbeat_ms != 0 ? heartbeat_ms : s->c.heartbeat_ms) <
+        (silence_ms != 0 ? silence_ms : s->c.silence_ms)) {
+        return HT_OK;
+    }
+    return kind != NULL
+               ? hti_start_fail(HT_ECONFIG, "%s %s: %s", kind, name, why)
+               : hti_start_fail(HT_ECONFIG, "%s", why);
+}
+
 static ht_err check_times(struct hti_settings *s)
 {
     if (s->c.redial_min_ms > s->c.redial_max_ms) {
         return hti_start_fail(HT_ECONFIG, "redial_min is above redial_max");
     }
-    if (s->c.heartbeat_ms >= s->c.silence_ms) {
-        return hti_start_fail(
-            HT_ECONFIG, "heartbeat must be below silence, or live peers are "
-                        "taken for dead");
-    }
-    return HT_OK;
+    return hti_settings_check_times(s, NULL, NULL, s->c.heartbeat_ms,
+                                    s->c.silence_ms);
 }
 
 static ht_err set_threads(struct hti_settings *s)
@@ -641,6 +657,9 @@ ht_err hti_settings_new(const ht_config *config,
     for (size_t i = 0; i < sizeof(steps) / sizeof(steps[0]) && err == HT_OK;
          i++) {
         err = steps[i](s);
+    }
+    if (err == HT_OK) {
+        err = hti_settings_check_role_times(s, config);
     }
     s->c.cookie = s->c.ractor_cookie = NULL;
     s->c.listeners = NULL;

@@ -78,6 +78,16 @@ ht_encryption hti_settings_encryption(const struct hti_settings *s,
 HT_MUSTUSE ht_err hti_settings_check_dial(const struct hti_settings *s,
                                           const char *address,
                                           ht_encryption asked);
+/* Checks the heartbeat and the silence of a "peer" or a "role" with that name,
+ * or of the node if kind is NULL.  A time of 0 stands for the node's. */
+HT_MUSTUSE ht_err hti_settings_check_times(const struct hti_settings *s,
+                                           const char *kind,
+                                           const char *name,
+                                           uint32_t heartbeat_ms,
+                                           uint32_t silence_ms);
+/* Checks config->more->role_times against the roles of config. */
+HT_MUSTUSE ht_err hti_settings_check_role_times(const struct hti_settings *s,
+                                                const ht_config *config);
 
 HT_MUSTUSE ht_err hti_access_new(const struct hti_settings *settings,
                                  const ht_access *from,

@@ -150,6 +150,10 @@ static ht_err add_peer(struct hti_settings *s, const ht_peer_config *from)
     if (err == HT_OK) {
         err = hti_settings_check_dial(s, to->address, to->encryption);
     }
+    if (err == HT_OK) {
+        err = hti_settings_check_times(s, "peer", to->address, to->heartbeat_ms,
+                                       to->silence_ms);
+    }
     if (err != HT_OK) {
         return err;
     }

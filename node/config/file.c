@@ -743,7 +743,7 @@ static void *array_of(ht_config_file *file, const char *section, size_t size)
 static ht_err add_access(ht_config_file *file, ht_access *access)
 {
     const struct hti_allow_section *allow = NULL;
-    const ht_role *role = NULL;
+    const struct hti_role_section *role = NULL;
     ht_role *roles = array_of(file, "role", sizeof(*roles));
     ht_rule *rules;
     size_t count = 0;
@@ -757,7 +757,7 @@ static ht_err add_access(ht_config_file *file, ht_access *access)
     }
     *access = (ht_access){.roles = roles, .rules = rules};
     while ((role = ht_config_next(file, "role", role)) != NULL) {
-        roles[access->roles_count++] = *role;
+        roles[access->roles_count++] = role->role;
     }
     while ((allow = ht_config_next(file, "allow", allow)) != NULL) {
         for (size_t i = 0; i < allow->targets_count; i++) {
@@ -768,11 +768,33 @@ static ht_err add_access(ht_config_file *file, ht_access *access)
     return HT_OK;
 }
 
+static ht_err add_role_times(ht_config_file *file, ht_config_more *more)
+{
+    const struct hti_role_section *role = NULL;
+    ht_role_times *times = array_of(file, "role", sizeof(*times));
+
+    if (times == NULL) {
+        return HT_ENOMEM;
+    }
+    more->role_times = times;
+    more->role_times_count = 0;
+    while ((role = ht_config_next(file, "role", role)) != NULL) {
+        if (role->heartbeat_ms != 0 || role->silence_ms != 0) {
+            times[more->role_times_count++] =
+                (ht_role_times){.role = role->role.name,
+                                .heartbeat_ms = role->heartbeat_ms,
+                                .silence_ms = role->silence_ms};
+        }
+    }
+    return HT_OK;
+}
+
 ht_err ht_config_node(ht_config_file *file, const ht_config **ret_config)
 {
     const struct hti_listen_section *listen = NULL;
     const struct hti_peer_section *peer = NULL;
     ht_config *config = file->data[0]; /* first in struct hti_node_file */
+    ht_config_more *more = &((struct hti_node_file *)file->data[0])->more;
     ht_listener_config *listeners =
         array_of(file, "listen", sizeof(*listeners));
     ht_peer_config *peers = array_of(file, "peer", sizeof(*peers));
@@ -782,10 +804,11 @@ ht_err ht_config_node(ht_config_file *file, const ht_config **ret_config)
         return err;
     }
     if (listeners == NULL || peers == NULL ||
-        add_access(file, &config->access) != HT_OK) {
+        add_access(file, &config->access) != HT_OK ||
+        add_role_times(file, more) != HT_OK) {
         return hti_start_fail(HT_ENOMEM, "%s", ht_strerror(HT_ENOMEM));
     }
-    config->more = &((struct hti_node_file *)file->data[0])->more;
+    config->more = more;
     config->listeners = listeners;
     config->listeners_count = 0;
     config->peers = peers;

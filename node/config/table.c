@@ -26,6 +26,8 @@
 #define PEER(kind, field)                                                      \
     .type = HT_SETTING_##kind,                                                 \
     .at = offsetof(struct hti_peer_section, set.field)
+#define ROLE(kind, field)                                                      \
+    .type = HT_SETTING_##kind, .at = offsetof(struct hti_role_section, field)
 #define ALLOW(kind, field)                                                     \
     .type = HT_SETTING_##kind, .at = offsetof(struct hti_allow_section, field)
 
@@ -573,18 +575,45 @@ const ht_setting hti_peer_settings[] = {
      .help = "The TLS server name.  The certificate of a ractor_cluster node "
              "must contain it.  That of a Hardtack node must contain "
              "URI:hardtack:NAME@HOST, its node name, instead."},
+    {.name = "heartbeat",
+     PEER(MS, heartbeat_ms),
+     .max = 24 * HOUR,
+     .otherwise = "that of [limits]",
+     .example = "60s",
+     .live = true,
+     .help = "As in [limits], for the link to this peer."},
+    {.name = "silence",
+     PEER(MS, silence_ms),
+     .max = 24 * HOUR,
+     .otherwise = "that of [limits]",
+     .example = "200s",
+     .live = true,
+     .help = "As in [limits], for the link to this peer."},
     {HTI_END_OF_OWN_SECTION},
 };
 
 static const ht_setting role[] = {
     {.name = "cookie_file",
-     .type = HT_SETTING_TEXT,
-     .at = offsetof(ht_role, cookie_file),
+     ROLE(TEXT, role.cookie_file),
      .value = "FILE",
      .example = "/etc/hardtack/edge-cookie",
      .required = true,
      .live = true,
      .help = "The role's cookies.  They must differ from those in [security]."},
+    {.name = "heartbeat",
+     ROLE(MS, heartbeat_ms),
+     .max = 24 * HOUR,
+     .otherwise = "that of [limits]",
+     .example = "60s",
+     .live = true,
+     .help = "As in [limits], for the links to nodes with this role."},
+    {.name = "silence",
+     ROLE(MS, silence_ms),
+     .max = 24 * HOUR,
+     .otherwise = "that of [limits]",
+     .example = "200s",
+     .live = true,
+     .help = "As in [limits], for the links to nodes with this role."},
     {HTI_END_OF_OWN_SECTION},
 };
 
@@ -650,7 +679,7 @@ static const ht_section sections[] = {
              "appears only in messages."},
     {.name = "role",
      .settings = role,
-     .size = sizeof(ht_role),
+     .size = sizeof(struct hti_role_section),
      .max = HTI_RULES_MAX, /* one without a rule may do nothing */
      .help =
          "Nodes that connect with another cookie, and have fewer rights: "

@@ -39,7 +39,10 @@ struct hti_allow_section {
     const char *const *targets;
     size_t targets_count;
 };
-/* The struct of a section [role NAME] is ht_role. */
+struct hti_role_section {
+    ht_role role; /* Its name is the label. */
+    uint32_t heartbeat_ms, silence_ms;
+};
 
 /* The node's sections, as the first part of a file. */
 extern const ht_part hti_node_part;

@@ -3,6 +3,7 @@
  * the settings that can change while the node runs. */
 #include "base/report/setting.h"
 #include "node/program/program.h"
+#include "node/server/server.h"
 
 static void on_difference(void *arg, const char *section, const char *name)
 {
@@ -50,6 +51,8 @@ static void add_peer(const struct hti_program *program,
         .encryption = peer->encryption,
         .protocol = peer->protocol,
         .server_name = peer->server_name,
+        .heartbeat_ms = peer->heartbeat_ms,
+        .silence_ms = peer->silence_ms,
     };
     ht_err err = ht_connect(program->node, peer->address, &opts);
 
@@ -100,14 +103,31 @@ void hti_program_warn(const struct hti_program *program)
     }
 }
 
+/* A peer with wrong times would be disconnected, and then could not be added
+ * again.  So they are checked before anything changes. */
+static ht_err check_times(const struct hti_settings *s, const ht_config *config)
+{
+    ht_err err = hti_settings_check_role_times(s, config);
+
+    for (size_t i = 0; i < config->peers_count && err == HT_OK; i++) {
+        const ht_peer_config *peer = &config->peers[i];
+
+        err = hti_settings_check_times(s, "peer", peer->address,
+                                       peer->heartbeat_ms, peer->silence_ms);
+    }
+    return err;
+}
+
 ht_err hti_program_reload(struct hti_program *program)
 {
+    const struct hti_server *server = hti_server_of(program->node);
     const ht_config *config;
     ht_config_file *after;
     ht_err err = hti_config_again(program->file, &after);
 
     if (err == HT_OK) {
         err = ht_config_node(after, &config);
+        err = err == HT_OK ? check_times(server->settings, config) : err;
         if (err != HT_OK) {
             ht_config_free(after);
         }
@@ -119,6 +139,11 @@ ht_err hti_program_reload(struct hti_program *program)
     }
     /* The node has logged the reason. */
     err = ht_node_set_access(program->node, &config->access);
+    if (err == HT_OK && server->cluster != NULL) {
+        err = hti_cluster_set_role_times(server->cluster,
+                                         config->more->role_times,
+                                         config->more->role_times_count);
+    }
     if (err != HT_OK) {
         ht_config_free(after);
         return err;

@@ -62,6 +62,7 @@ static ht_err make_target(struct hti_server *server,
     const struct hti_settings *s = server->settings;
     struct hti_address parsed;
     const char *why = "";
+    ht_err err;
 
     if (address == NULL || hti_address_parse(address, &parsed, &why) != HT_OK) {
         return hti_start_fail(HT_EINVAL, "%s", why);
@@ -84,9 +85,13 @@ static ht_err make_target(struct hti_server *server,
                          ? s->c.protocol
                          : opts->protocol) == HT_PROTOCOL_ANY,
         .server_name = opts->server_name,
+        .times = {opts->heartbeat_ms, opts->silence_ms},
         .admin = is_admin(s, &parsed, opts),
     };
-    return hti_settings_check_dial(s, address, opts->encryption);
+    err = hti_settings_check_times(s, "peer", address, opts->heartbeat_ms,
+                                   opts->silence_ms);
+    return err == HT_OK ? hti_settings_check_dial(s, address, opts->encryption)
+                        : err;
 }
 
 ht_err

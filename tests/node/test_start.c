@@ -353,6 +353,25 @@ TEST(test_a_node_removes_only_its_own_socket)
     log_fini(&log_);
 }
 
+TEST(test_the_times_of_roles_and_peers)
+{
+    ht_config c = good();
+    ht_peer_config peer = {.address = "localhost:1", .heartbeat_ms = 60000};
+    ht_role_times times = {.role = "egde", .heartbeat_ms = 60000};
+
+    c.peers = &peer;
+    c.peers_count = 1;
+    refused(&c, HT_ECONFIG, "peer localhost:1: heartbeat must be below");
+    c.peers_count = 0;
+    c.access = (ht_access){&(ht_role){"edge", "none"}, .roles_count = 1};
+    c.more = &(ht_config_more){.role_times = &times, .role_times_count = 1};
+    refused(&c, HT_ECONFIG, "there is no role");
+    times.role = "edge";
+    refused(&c, HT_ECONFIG, "role edge: heartbeat must be below");
+    times.role = NULL;
+    refused(&c, HT_EINVAL, "lacks a role");
+}
+
 /* What a newer program has set there is no member that we know. */
 TEST(test_a_newer_config)
 {
