@@ -18,6 +18,8 @@
 #include "cluster/link/link.h"
 
 #define LONGER 3
+/* TCP, TLS and the handshake take five round trips, and one more is spare. */
+#define CONNECT_TRIPS 6
 /* A timer that is so late shows a standstill, and not only a busy machine. */
 #define STANDSTILL_MS 500
 
@@ -60,6 +62,17 @@ static uint64_t lost_grace_ms(const struct hti_link *link)
     }
     return MIN(3 * (uint64_t)link->heartbeat_ms + patience_ms(link),
                link->silence_ms);
+}
+
+/* Returns how much longer than patience_ms() a new connection takes at the
+ * link's distance.  It is bounded, because the peer could delay its pongs. */
+static uint64_t distance_ms(const struct hti_link *link)
+{
+    uint64_t ms = MIN(CONNECT_TRIPS * link->trip.ping_ns / 1000000,
+                      (uint64_t)link->cluster->config.connect_ms +
+                          link->cluster->config.handshake_ms);
+
+    return ms > patience_ms(link) ? ms - patience_ms(link) : 0;
 }
 
 static uint64_t ask_every_ms(const struct hti_link *link)
@@ -112,6 +125,7 @@ void hti_grace_begin(struct hti_link *link, uint64_t now_ms)
     g->is_silent = link->writer != NULL;
     g->from_ms = g->is_silent ? MIN(link->heard_ms, now_ms) : now_ms;
     g->ms = g->is_silent ? link->silence_ms : lost_grace_ms(link);
+    g->ms += g->ms != HT_INFINITE ? distance_ms(link) : 0;
     g->until_ms = g->ms == HT_INFINITE ? UINT64_MAX : g->from_ms + g->ms;
     g->reason = 0;
 }
