@@ -264,6 +264,7 @@ pipe_start(struct pipe_world *w, const char *name, const struct pipe_opts *opts)
     config.incarnation =
         n->opts.incarnation != 0 ? n->opts.incarnation : w->incarnation;
     config.hidden = n->opts.hidden;
+    config.resumes_if_hidden = n->opts.resumes_if_hidden;
     config.transitive = n->opts.transitive;
     config.zone = n->opts.zone;
     config.keys = n->keys;
