@@ -114,6 +114,9 @@ struct hti_link_io {
     /* Returns the shortest round trip time of the connection, or 0 if that is
      * unknown.  This member may be NULL. */
     uint64_t (*rtt_ns)(void *io_arg);
+    /* Returns how many packets have arrived behind a lost one so far.  This
+     * member may be NULL. */
+    uint32_t (*out_of_order)(void *io_arg);
 };
 
 struct hti_cluster_config {

@@ -408,6 +408,14 @@ hti_link_conn_filled(struct hti_link_conn *conn, uint64_t now_ms, size_t n)
     return hti_link_done(link, err);
 }
 
+/* Notes a sign of life that brings no bytes for the session yet. */
+static void heard_on(struct hti_link_conn *conn, uint64_t now_ms)
+{
+    conn->used_ms = conn->link->heard_ms = now_ms;
+    hti_session_heard(conn->link->session, now_ms);
+    heard(conn->link);
+}
+
 ht_err hti_link_conn_heard(struct hti_link_conn *conn, uint64_t now_ms)
 {
     struct hti_link *link = conn->link;
@@ -419,9 +427,7 @@ ht_err hti_link_conn_heard(struct hti_link_conn *conn, uint64_t now_ms)
     }
     err = hti_link_enter(link, now_ms);
     if (err == HT_OK) {
-        conn->used_ms = link->heard_ms = now_ms;
-        hti_session_heard(link->session, now_ms);
-        heard(link);
+        heard_on(conn, now_ms);
     }
     return hti_link_done(link, err);
 }
@@ -455,6 +461,24 @@ static ht_err tick_idle(const struct hti_link_conn *conn,
     return now_ms >= end_ms ? HT_EDUPLICATE : HT_OK;
 }
 
+/* Returns whether packets keep arriving behind a lost one.  On a line with a
+ * long queue, TCP may take seconds to repeat that one, and delivers nothing
+ * meanwhile.  The kernel is asked only after a silent heartbeat. */
+static bool is_arriving(struct hti_link_conn *conn, uint64_t now_ms)
+{
+    const struct hti_link *link = conn->link;
+    bool was_asked = conn->out_of_order_ms >= link->heard_ms;
+    uint32_t before = conn->out_of_order;
+
+    if (conn->io->out_of_order == NULL || !link->attached ||
+        now_ms < link->heard_ms + link->heartbeat_ms) {
+        return false;
+    }
+    conn->out_of_order = conn->io->out_of_order(conn->io_arg);
+    conn->out_of_order_ms = now_ms;
+    return was_asked && conn->out_of_order != before;
+}
+
 static void listen_for_silence(struct hti_link_conn *conn, uint64_t now_ms)
 {
     struct hti_link *link = conn->link;
@@ -464,6 +488,9 @@ static void listen_for_silence(struct hti_link_conn *conn, uint64_t now_ms)
         link->takes_backlog = false;
         atomic_store_explicit(&link->heard_ms, now_ms, memory_order_relaxed);
         hti_session_heard(link->session, now_ms);
+    }
+    if (is_arriving(conn, now_ms)) {
+        heard_on(conn, now_ms);
     }
     if (conn->is_counted && !link->is_broken &&
         !hti_link_is_fresh(link, now_ms)) {

@@ -151,6 +151,9 @@ struct hti_link_conn {
     void *home; /* its loop */
     enum hti_session_mode mode;
     uint64_t due_ms; /* of its next tick; 0: not known */
+    /* The last result of io->out_of_order(), and when that was asked. */
+    uint32_t out_of_order;
+    uint64_t out_of_order_ms;
     bool initiated;
     bool is_listed; /* in link->conns */
     /* io->wake() was called, and hti_link_conn_sleep() has not been since. */

@@ -98,6 +98,13 @@ static uint64_t link_rtt_ns(void *arg)
     return hti_rtt_ns(conn->fd);
 }
 
+static uint32_t link_out_of_order(void *arg)
+{
+    const struct hti_conn *conn = arg;
+
+    return hti_packets_out_of_order(conn->fd);
+}
+
 /* on_work() watches the socket for what is to be done. */
 static void link_read(void *arg)
 {
@@ -113,6 +120,7 @@ static const struct hti_link_io link_io = {
     .cert_matches = link_cert_matches,
     .move = link_move,
     .rtt_ns = link_rtt_ns,
+    .out_of_order = link_out_of_order,
 };
 
 void hti_conn_evict(struct hti_unauthenticated_conn *unauthenticated)

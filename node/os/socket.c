@@ -173,14 +173,25 @@ ssize_t hti_send(int fd, struct iovec *iov, unsigned count)
     return n;
 }
 
-uint64_t hti_rtt_ns(int fd)
+/* What the kernel does not report is 0. */
+static struct tcp_info tcp_info_of(int fd)
 {
     struct tcp_info info;
     socklen_t len = sizeof(info);
 
     memset(&info, 0, sizeof(info));
-    return getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &len) == 0 &&
-                   info.tcpi_min_rtt != UINT32_MAX
-               ? (uint64_t)info.tcpi_min_rtt * 1000
-               : 0;
+    (void)getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &len);
+    return info;
+}
+
+uint64_t hti_rtt_ns(int fd)
+{
+    uint32_t us = tcp_info_of(fd).tcpi_min_rtt;
+
+    return us != UINT32_MAX ? (uint64_t)us * 1000 : 0;
+}
+
+uint32_t hti_packets_out_of_order(int fd)
+{
+    return tcp_info_of(fd).tcpi_rcv_ooopack;
 }

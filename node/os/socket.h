@@ -34,5 +34,8 @@ ssize_t hti_send(int fd, struct iovec *iov, unsigned count);
 /* Returns the shortest round trip that the kernel has measured on the socket.
  * Returns 0 if it is unknown, as for a Unix socket. */
 uint64_t hti_rtt_ns(int fd);
+/* Returns how many packets have arrived behind a lost one so far.  Returns 0 if
+ * that is unknown, as before Linux 5.4. */
+uint32_t hti_packets_out_of_order(int fd);
 
 #endif /* HTI_NODE_OS_SOCKET_H */

@@ -164,7 +164,36 @@ TEST(test_the_bytes_of_an_unfinished_record_keep_a_link_alive)
     assert_int_equal(at_hub.resumed, 1);
 }
 
-TEST(test_such_bytes_do_not_prolong_a_handshake)
+static uint32_t packets;
+
+static uint32_t count_packets(void *io_arg)
+{
+    (void)io_arg;
+    return packets;
+}
+
+TEST(test_packets_behind_a_lost_one_keep_a_link_alive)
+{
+    static struct hti_link_io io;
+    struct hti_link_conn *conn;
+
+    start((struct pipe_opts){0});
+    dial(device, "hub:1", (struct hti_link_times){0});
+    conn = link_of(hub, "device@test")->writer;
+    io = *conn->io;
+    io.out_of_order = count_packets;
+    conn->io = &io;
+    pipe_set_listening(hub, false);
+    pipe_stall(device, hub, true);
+    for (packets = 1; packets < 30; packets++) {
+        pipe_run(w, 1000);
+    }
+    assert_int_equal(at_hub.downs_of_nodes, 0);
+    pipe_run(w, 7000);
+    CHECK(at_hub.downs_of_nodes > 0);
+}
+
+TEST(test_unfinished_records_do_not_prolong_a_handshake)
 {
     struct pipe_end *stranger;
     char byte;
