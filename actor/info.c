@@ -10,6 +10,7 @@
 #include "actor/registry/directory.h"
 #include "actor/sched/blocking.h"
 #include "actor/sched/handoff.h"
+#include "actor/supervise/health.h"
 
 static uint64_t read_u64(const _Atomic uint64_t *at)
 {
@@ -273,6 +274,9 @@ ht_err hti_rt_show_metrics(ht_node *node)
     }
     if (err == HT_OK) {
         err = hti_shed_show(node);
+    }
+    if (err == HT_OK) {
+        err = hti_health_show(node);
     }
     return err == HT_OK ? hti_workers_show_metrics(node) : err;
 }

@@ -13,6 +13,7 @@
 #include "actor/lifecycle/ties.h"
 #include "actor/registry/directory.h"
 #include "actor/sched/blocking.h"
+#include "actor/supervise/health.h"
 #include "base/os/clock.h"
 
 #define MAILBOX_MESSAGES_DEFAULT 4096
@@ -78,6 +79,9 @@ ht_err hti_rt_new(const struct hti_rt_config *config, ht_node **ret_node)
     err = hti_notes_new(node);
     if (err == HT_OK) {
         err = hti_probes_new(node);
+    }
+    if (err == HT_OK) {
+        err = hti_health_new(node);
     }
     if (err == HT_OK) {
         err = hti_relations_new(node);
@@ -221,6 +225,7 @@ void hti_rt_free(ht_node *node)
     hti_slots_free(node);
     hti_relations_free(node);
     hti_ties_free(node);
+    hti_health_free(node);
     hti_probes_free(node);
     hti_notes_free(node);
     hti_shed_free(node);

@@ -60,6 +60,7 @@ struct hti_answer;
 struct hti_directory;
 struct hti_fiber;
 struct hti_flight;
+struct hti_health;
 struct hti_inbox;
 struct hti_item;
 struct hti_kind_birth;
@@ -414,6 +415,7 @@ struct ht_node {
     struct hti_notes_level *notes; /* labels and refused casts */
     struct hti_probes *probes;     /* inspections and taps */
     const struct hti_probe_ops *probe_ops;
+    struct hti_health *health; /* of supervisors: see supervise/health.h */
     /* In a subprocess, an actor with this behavior is spawned for each call
      * that the parent makes to the process as a whole.  It may be NULL. */
     const ht_behavior *inspector;

@@ -23,6 +23,7 @@
 
 struct deputy {
     ht_remote_spec *spec;
+    struct hti_child_health *health;
     /* None: it does not run.  It is written under the directory lock. */
     ht_ref child;
     bool is_stopping;
@@ -58,6 +59,7 @@ static void set_child(ht_actor *self, ht_ref child)
     pthread_mutex_lock(&self->node->directory->lock);
     d->child = child;
     pthread_mutex_unlock(&self->node->directory->lock);
+    hti_child_set_real(d->health, child);
 }
 
 /* If the request cannot be sent, the deputy's own end ends the child. */
@@ -89,6 +91,8 @@ static void start_failed(ht_actor *self, ht_err err, const char *reason)
         (void)!ht_group_monitor(self, HT_SCOPE_KINDS, d->spec->kind);
     }
     d->last_err = err;
+    hti_child_set_error(d->health, "start", reason);
+    hti_child_set_state(d->health, HTI_CHILD_WAITS);
     if (ht_timer_start(self, ms, 0, NULL, &d->pause) != HT_OK) {
         end(self, HT_EXIT_FAILED, ht_strerror(HT_ENOMEM));
     }
@@ -106,6 +110,7 @@ static void on_spawned(ht_actor *self, const ht_spawned *spawned, void *arg)
     if (d->last_err != HT_OK) {
         (void)ht_group_demonitor(self, HT_SCOPE_KINDS, d->spec->kind);
     }
+    hti_child_set_state(d->health, HTI_CHILD_WELL);
     set_child(self, spawned->ref);
     label(self);
 }
@@ -270,6 +275,7 @@ void hti_supervised_stop(ht_node *node, ht_ref child, const char *text)
 static void deputy_free(struct deputy *d)
 {
     if (d != NULL) {
+        hti_child_health_unref(d->health);
         free(d->spec);
         free(d);
     }
@@ -277,8 +283,11 @@ static void deputy_free(struct deputy *d)
 
 static void terminate(ht_actor *self, const ht_exit *why)
 {
+    struct deputy *d = self->state;
+
     (void)why;
-    deputy_free(self->state);
+    hti_child_set_state(d->health, HTI_CHILD_WELL);
+    deputy_free(d);
 }
 
 static const ht_behavior behavior = {.init = start,
@@ -289,6 +298,7 @@ static const ht_behavior behavior = {.init = start,
 ht_err hti_deputy_start(ht_node *node,
                         const char *id,
                         const ht_remote_spec *spec,
+                        struct hti_child_health *health,
                         uint32_t pause_max_ms,
                         ht_ref *ret_ref)
 {
@@ -302,6 +312,7 @@ ht_err hti_deputy_start(ht_node *node,
     if (d != NULL && (d->spec = hti_remote_spec_copy(spec)) != NULL) {
         d->spec->link = true;
         d->spec->monitor = false;
+        d->health = hti_child_health_ref(health);
         memcpy(d->id, id, id_size);
         hti_backoff_init(&d->backoff, PAUSE_MIN_MS, pause_max_ms);
         err = hti_spawn_flagged(node, &actor, HTI_ACTOR_CHILD, ret_ref);

@@ -18,13 +18,14 @@
 #ifndef HTI_ACTOR_SUPERVISE_DEPUTY_H
 #define HTI_ACTOR_SUPERVISE_DEPUTY_H
 
-#include <hardtack.h>
+#include "actor/supervise/health.h"
 
 /* Starts a deputy from a callback of its supervisor, and links the two.  id and
- * spec are copied.  Fails as ht_spawn(). */
+ * spec are copied, and it takes a reference to health.  Fails as ht_spawn(). */
 ht_err hti_deputy_start(ht_node *node,
                         const char *id,
                         const ht_remote_spec *spec,
+                        struct hti_child_health *health,
                         uint32_t pause_max_ms,
                         ht_ref *ret_ref);
 

@@ -20,6 +20,7 @@
  * A request to add or remove a child runs inside the supervisor actor, like one
  * of its callbacks, so the supervisor's state needs no lock. */
 #include <assert.h>
+#include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/queue.h>
@@ -33,6 +34,7 @@
 #include "base/data/backoff.h"
 #include "base/data/table.h"
 #include "base/report/invalid.h"
+#include "base/text/utf8.h"
 
 #define INTENSITY_MAX     65536
 #define PAUSE_MIN_MS      1
@@ -64,6 +66,7 @@ struct child {
     bool forget;           /* to be removed when it has ended */
     bool added;            /* not started yet: an error goes to the waiter */
     struct waiter *waiter; /* may be NULL */
+    struct hti_child_health *health; /* NULL until a supervisor has it */
     struct hti_backoff backoff;
     ht_timer_id pause; /* it is not started again before that; 0: none */
     char id[];
@@ -101,6 +104,7 @@ static const char *id_of(const ht_child_spec *spec)
 static void child_free(struct child *child)
 {
     if (child != NULL) {
+        hti_child_health_unref(child->health);
         free(child->remote);
         free(child);
     }
@@ -144,6 +148,10 @@ static ht_err child_enter(struct supervisor *sup, struct child *child)
 {
     if (child_by_id(sup, child->id) != NULL) {
         return HT_EEXIST;
+    }
+    child->health = hti_child_health_new(sup->self);
+    if (child->health == NULL) {
+        return HT_ENOMEM;
     }
     hti_backoff_init(&child->backoff, PAUSE_MIN_MS, sup->period_ms);
     HASH_ADD(hh, sup->children, id, (unsigned)strlen(child->id), child);
@@ -244,11 +252,12 @@ static ht_err child_track(struct supervisor *sup, struct child *child)
 static ht_err child_start(struct supervisor *sup, struct child *child)
 {
     ht_node *node = ht_actor_node(sup->self);
-    ht_err err = child->remote != NULL
-                     ? hti_deputy_start(node, child->id, child->remote,
-                                        sup->period_ms, &child->ref)
-                     : hti_spawn_flagged(node, &child->actor, HTI_ACTOR_CHILD,
-                                         &child->ref);
+    ht_err err =
+        child->remote != NULL
+            ? hti_deputy_start(node, child->id, child->remote, child->health,
+                               sup->period_ms, &child->ref)
+            : hti_spawn_flagged(node, &child->actor, HTI_ACTOR_CHILD,
+                                &child->ref);
 
     if (err == HT_OK) {
         err = child_track(sup, child);
@@ -390,6 +399,8 @@ start_failed(struct supervisor *sup, struct child *child, ht_err err)
     if (err == HT_ECLOSED) {
         return err; /* the node is stopping */
     }
+    hti_child_set_error(child->health, "start", ht_strerror(err));
+    hti_child_count_restart(child->health, true);
     return plan_restart(sup, child);
 }
 
@@ -453,6 +464,9 @@ child_ended(struct supervisor *sup, struct child *child, const ht_exit *why)
         }
     }
     child->stop_due = false;
+    if (!asked && is_abnormal(why->kind)) {
+        hti_child_set_error(child->health, ht_exit_name(why->kind), why->text);
+    }
     if (!asked &&
         (child->restart == HT_PERMANENT ||
          (child->restart == HT_TRANSIENT && is_abnormal(why->kind)))) {
@@ -461,8 +475,10 @@ child_ended(struct supervisor *sup, struct child *child, const ht_exit *why)
         if (!is_lost && !end_allowed(sup)) {
             log_child(sup, HT_LOG_ERROR, "HT-SUPERVISOR-GIVE-UP", child,
                       "reason", "too many restarts");
+            hti_health_give_up(sup->self, child->id);
             return HT_EFAILED;
         }
+        hti_child_count_restart(child->health, !is_lost);
         err = plan_restart(sup, child);
         if (err != HT_OK) {
             return err;
@@ -676,6 +692,41 @@ ht_ref ht_supervisor_child(ht_node *node, ht_ref supervisor, const char *id)
     return hti_supervised_real(node, (ht_ref){supervisor.node, pid});
 }
 
+/* ---- inspection --------------------------------------------------------- */
+
+static void show_child(ht_node *node, const struct child *child, FILE *out)
+{
+    const ht_ref ref = hti_supervised_real(node, child->ref);
+    char id[HTI_NAME_BYTES_MAX + 1], on[HTI_NAME_BYTES_MAX + 1];
+    struct hti_child_facts facts;
+    const char *state;
+
+    hti_child_health_read(child->health, &facts);
+    hti_utf8_copy_printable(id, sizeof id, child->id, strlen(child->id));
+    hti_name_node(node, ref.node, on, sizeof on);
+    state = facts.state == HTI_CHILD_HELD           ? "held"
+            : facts.state == HTI_CHILD_WAITS        ? "waiting"
+            : child->stop_due                       ? "stopping"
+            : !ht_ref_is_none(ref)                  ? "running"
+            : child->start_due || child_runs(child) ? "starting"
+                                                    : "ended";
+    (void)fprintf(out, "child=%s node=%s state=%s restarts=%" PRIu64, id,
+                  on[0] != '\0' ? on : "-", state, facts.restarts);
+    (void)fprintf(out, "%s%s\n", facts.error[0] != '\0' ? " last_error=" : "",
+                  facts.error);
+}
+
+/* The text is cut at HT_SHOW_MAX, which makes the stream fail. */
+static void sup_show(ht_actor *self, FILE *out)
+{
+    const struct supervisor *sup = ht_state(self);
+
+    for (const struct child *child = sup->children;
+         child != NULL && !ferror(out); child = child->hh.next) {
+        show_child(self->node, child, out);
+    }
+}
+
 /* ---- lifecycle ---------------------------------------------------------- */
 
 /* A reaper ends the children.  They are unlinked first: otherwise the end of
@@ -706,6 +757,7 @@ static void sup_free(struct supervisor *sup, ht_actor *self)
         first = child->hh.next;
         child_drop(child);
     }
+    hti_health_leave(self);
     free(sup);
 }
 
@@ -744,11 +796,12 @@ static ht_err sup_init(ht_actor *self, void *arg)
 {
     const struct sup_args *args = arg;
     struct supervisor *sup = sup_new(self, args);
-    ht_err err = HT_OK;
+    ht_err err;
 
     if (sup == NULL) {
         return HT_ENOMEM;
     }
+    err = hti_health_enter(self);
     for (size_t i = 0; err == HT_OK && i < args->spec->children_count; i++) {
         struct child *child = child_new(&args->spec->children[i]);
 
@@ -767,8 +820,10 @@ static ht_err sup_init(ht_actor *self, void *arg)
     return HT_OK;
 }
 
-static const ht_behavior behavior = {
-    .init = sup_init, .on_event = sup_event, .terminate = sup_terminate};
+static const ht_behavior behavior = {.init = sup_init,
+                                     .on_event = sup_event,
+                                     .terminate = sup_terminate,
+                                     .show = sup_show};
 
 static const char *why_invalid(const ht_supervisor_spec *spec)
 {

@@ -2,6 +2,7 @@
 /* Supervisors.  What children do is a line of text: "+a" when one starts, "-a"
  * when one ends. */
 #include "actor/runtime.h"
+#include "actor/supervise/health.h"
 #include "base/data/mem.h"
 #include "tests/lib/check.h"
 #include "tests/lib/host.h"
@@ -423,6 +424,53 @@ TEST(test_starts_that_fail_do_not_count)
     crash("b");
     host_advance(&host, 5000);
     CHECK(ht_is_alive(node, child("b")));
+}
+
+/* ---- what operators see ------------------------------------------------- */
+
+static void find_metric(const ht_sample *sample, void *arg)
+{
+    ht_sample *wanted = arg;
+
+    if (strcmp(sample->name, wanted->name) == 0) {
+        wanted->value = sample->value;
+    }
+}
+
+static uint64_t metric(const char *name)
+{
+    ht_sample wanted = {.name = name, .value = 1e9};
+
+    CHECK_OK(ht_metric_each(node, find_metric, &wanted));
+    return (uint64_t)wanted.value;
+}
+
+TEST(test_restarts_and_waiting_children_are_counted)
+{
+    const ht_child_spec far = {.id = "far",
+                               .remote = &(ht_remote_spec){.kind = "none"}};
+    struct hti_supervisor_health health;
+    struct hti_given_up given_up[HTI_GIVEN_UP_MAX];
+
+    CHECK_OK(hti_rt_show_metrics(node));
+    CHECK_OK(start_limited(HT_ONE_FOR_ONE, HT_PERMANENT, 1));
+    CHECK_OK(ht_supervisor_add(node, sup, &far));
+    crash("b");
+    CHECK(hti_supervisor_health(node, sup.pid, &health));
+    CHECK(health.restarts == 1 && health.recent_restarts == 1);
+    CHECK(health.waiting == 1 && metric("hardtack_children_waiting") == 1);
+    CHECK(!hti_supervisor_health(node, child("a").pid, &health));
+    host_advance(&host, HTI_RECENT_RESTART_MS);
+    CHECK(hti_supervisor_health(node, sup.pid, &health));
+    CHECK(health.restarts == 1 && health.recent_restarts == 0);
+
+    crash("a");
+    crash("c");
+    assert_int_equal(hti_supervisors_given_up(node, given_up), 1);
+    assert_string_equal(given_up[0].child, "c");
+    assert_int_equal(metric("hardtack_supervisor_restarts_total"), 2);
+    assert_int_equal(metric("hardtack_supervisors_given_up_total"), 1);
+    assert_int_equal(metric("hardtack_children_waiting"), 0);
 }
 
 /* ---- adding and removing ------------------------------------------------ */

@@ -1,0 +1,324 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* health.c - counts the troubles of supervisors and their children (health.h).
+ */
+#include "actor/supervise/health.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "actor/registry/notes.h"
+#include "actor/state/state.h"
+#include "base/data/table.h"
+#include "base/text/utf8.h"
+
+/* Recent restarts are counted in this many slices of time. */
+#define SLICES   6
+#define SLICE_MS (HTI_RECENT_RESTART_MS / SLICES)
+#define STATES   (HTI_CHILD_HELD + 1)
+
+struct counts {
+    uint64_t restarts, given_up;
+    uint64_t children[STATES]; /* that of HTI_CHILD_WELL has no meaning */
+};
+
+struct entry {
+    UT_hash_handle hh;
+    uint64_t pid;
+    struct counts counts;
+    struct slice {
+        uint64_t number, restarts;
+    } slices[SLICES];
+};
+
+struct hti_health {
+    pthread_mutex_t lock; /* also guards the records of the children */
+    struct entry *supervisors;
+    struct counts counts;
+    struct hti_given_up given_up[HTI_GIVEN_UP_MAX]; /* the latest first */
+};
+
+struct hti_child_health {
+    _Atomic unsigned refs;
+    enum hti_child_state state;
+    ht_node *node;
+    uint64_t supervisor, restarts;
+    ht_ref real;
+    char *error; /* may be NULL */
+};
+
+static struct hti_health *lock(const ht_node *node)
+{
+    pthread_mutex_lock(&node->health->lock);
+    return node->health;
+}
+
+static void unlock(struct hti_health *health)
+{
+    pthread_mutex_unlock(&health->lock);
+}
+
+static struct entry *find(const struct hti_health *health, uint64_t pid)
+{
+    struct entry *entry;
+
+    HASH_FIND(hh, health->supervisors, &pid, sizeof(pid), entry);
+    return entry;
+}
+
+/* ---- the node ----------------------------------------------------------- */
+
+ht_err hti_health_new(ht_node *node)
+{
+    node->health = calloc(1, sizeof(*node->health));
+    if (node->health == NULL) {
+        return HT_ENOMEM;
+    }
+    pthread_mutex_init(&node->health->lock, NULL);
+    return HT_OK;
+}
+
+void hti_health_free(ht_node *node)
+{
+    if (node->health != NULL) {
+        pthread_mutex_destroy(&node->health->lock);
+        free(node->health);
+    }
+}
+
+#define AT(field) offsetof(struct counts, field), NULL
+
+static const ht_metric table[] = {
+    {"hardtack_supervisor_restarts_total",
+     "Restarts of children that had ended or had failed to start.", HT_COUNTER,
+     AT(restarts)},
+    {"hardtack_supervisors_given_up_total",
+     "Supervisors that have ended because of too many restarts.", HT_COUNTER,
+     AT(given_up)},
+    {"hardtack_children_waiting",
+     "Children of supervisors that wait for a node that can start them.",
+     HT_GAUGE, AT(children[HTI_CHILD_WAITS])},
+    {"hardtack_children_held_back",
+     "Children of supervisors that are held back, because they may have "
+     "crashed their nodes.",
+     HT_GAUGE, AT(children[HTI_CHILD_HELD])},
+};
+
+static void read_metrics(ht_metric_rows *rows, void *node)
+{
+    struct hti_health *health = lock(node);
+    const struct counts counts = health->counts;
+
+    unlock(health);
+    ht_metrics_row(rows, &counts, NULL);
+}
+
+ht_err hti_health_show(ht_node *node)
+{
+    return ht_metrics_add(node, table, sizeof(table) / sizeof(table[0]),
+                          read_metrics, node);
+}
+
+/* ---- supervisors -------------------------------------------------------- */
+
+ht_err hti_health_enter(const ht_actor *self)
+{
+    struct entry *entry = calloc(1, sizeof(*entry));
+    struct hti_health *health;
+    bool is_in;
+
+    if (entry == NULL) {
+        return HT_ENOMEM;
+    }
+    entry->pid = self->self_pid;
+    health = lock(self->node);
+    HASH_ADD(hh, health->supervisors, pid, sizeof(entry->pid), entry);
+    is_in = hti_in_table(&entry->hh);
+    unlock(health);
+    if (!is_in) {
+        free(entry);
+    }
+    return is_in ? HT_OK : HT_ENOMEM;
+}
+
+void hti_health_leave(const ht_actor *self)
+{
+    struct hti_health *health = lock(self->node);
+    struct entry *entry = find(health, self->self_pid);
+
+    if (entry != NULL) {
+        HASH_DEL(health->supervisors, entry);
+    }
+    unlock(health);
+    free(entry);
+}
+
+bool hti_supervisor_health(ht_node *node,
+                           uint64_t pid,
+                           struct hti_supervisor_health *ret_health)
+{
+    uint64_t slice = ht_now_ms(node) / SLICE_MS;
+    struct hti_health *health = lock(node);
+    const struct entry *entry = find(health, pid);
+
+    if (entry != NULL) {
+        *ret_health = (struct hti_supervisor_health){
+            .restarts = entry->counts.restarts,
+            .waiting = entry->counts.children[HTI_CHILD_WAITS],
+            .held = entry->counts.children[HTI_CHILD_HELD]};
+        for (size_t i = 0; i < SLICES; i++) {
+            if (entry->slices[i].number + SLICES > slice) {
+                ret_health->recent_restarts += entry->slices[i].restarts;
+            }
+        }
+    }
+    unlock(health);
+    return entry != NULL;
+}
+
+/* Returns whether the actor has a name, a label or the id of a child. */
+static bool
+title_of(ht_node *node, uint64_t pid, char title[HTI_NAME_BYTES_MAX + 1])
+{
+    char name[HTI_NAME_BYTES_MAX + 1];
+
+    (void)hti_actor_title(node, pid, hti_actor_name(node, pid, name), title);
+    if (title[0] == '\0') {
+        hti_directory_child_id(node->directory, pid, title);
+    }
+    return title[0] != '\0';
+}
+
+void hti_health_give_up(const ht_actor *self, const char *child_id)
+{
+    struct hti_given_up one = {.pid = self->self_pid,
+                               .at_ms = ht_now_ms(self->node)};
+    struct hti_health *health;
+
+    if (!title_of(self->node, self->self_pid, one.name) && self->parent != 0) {
+        (void)title_of(self->node, self->parent, one.name);
+    }
+    (void)hti_utf8_copy(one.child, sizeof(one.child), child_id, SIZE_MAX);
+    health = lock(self->node);
+    memmove(health->given_up + 1, health->given_up,
+            (HTI_GIVEN_UP_MAX - 1) * sizeof(one));
+    health->given_up[0] = one;
+    health->counts.given_up++;
+    unlock(health);
+}
+
+size_t hti_supervisors_given_up(ht_node *node,
+                                struct hti_given_up ret[HTI_GIVEN_UP_MAX])
+{
+    struct hti_health *health = lock(node);
+    size_t count = health->counts.given_up < HTI_GIVEN_UP_MAX
+                       ? (size_t)health->counts.given_up
+                       : HTI_GIVEN_UP_MAX;
+
+    memcpy(ret, health->given_up, count * sizeof(*ret));
+    unlock(health);
+    return count;
+}
+
+/* ---- children ----------------------------------------------------------- */
+
+struct hti_child_health *hti_child_health_new(const ht_actor *self)
+{
+    struct hti_child_health *child = calloc(1, sizeof(*child));
+
+    if (child != NULL) {
+        atomic_init(&child->refs, 1);
+        child->node = self->node;
+        child->supervisor = self->self_pid;
+    }
+    return child;
+}
+
+struct hti_child_health *hti_child_health_ref(struct hti_child_health *child)
+{
+    atomic_fetch_add(&child->refs, 1);
+    return child;
+}
+
+void hti_child_health_unref(struct hti_child_health *child)
+{
+    if (child != NULL && atomic_fetch_sub(&child->refs, 1) == 1) {
+        hti_child_set_state(child, HTI_CHILD_WELL);
+        free(child->error);
+        free(child);
+    }
+}
+
+void hti_child_health_read(const struct hti_child_health *child,
+                           struct hti_child_facts *ret_facts)
+{
+    struct hti_health *health = lock(child->node);
+
+    *ret_facts = (struct hti_child_facts){.state = child->state,
+                                          .restarts = child->restarts,
+                                          .real = child->real};
+    if (child->error != NULL) {
+        memcpy(ret_facts->error, child->error, strlen(child->error) + 1);
+    }
+    unlock(health);
+}
+
+void hti_child_set_state(struct hti_child_health *child,
+                         enum hti_child_state state)
+{
+    struct hti_health *health = lock(child->node);
+    struct entry *entry = find(health, child->supervisor);
+
+    health->counts.children[child->state]--;
+    health->counts.children[state]++;
+    if (entry != NULL) {
+        entry->counts.children[child->state]--;
+        entry->counts.children[state]++;
+    }
+    child->state = state;
+    unlock(health);
+}
+
+void hti_child_set_real(struct hti_child_health *child, ht_ref real)
+{
+    struct hti_health *health = lock(child->node);
+
+    child->real = real;
+    unlock(health);
+}
+
+void hti_child_set_error(struct hti_child_health *child,
+                         const char *what,
+                         const char *text)
+{
+    char given[HTI_CHILD_ERROR_SIZE], error[HTI_CHILD_ERROR_SIZE];
+    struct hti_health *health;
+
+    /* The text may come from another node, and must stay on one line. */
+    hti_utf8_copy_printable(given, sizeof(given), text, strlen(text));
+    (void)hti_utf8_format(error, sizeof(error), "%s%s%s", what,
+                          given[0] != '\0' ? ": " : "", given);
+    health = lock(child->node);
+    free(child->error);
+    child->error = strdup(error);
+    unlock(health);
+}
+
+void hti_child_count_restart(struct hti_child_health *child, bool has_failed)
+{
+    uint64_t number = ht_now_ms(child->node) / SLICE_MS;
+    struct hti_health *health = lock(child->node);
+    struct entry *entry = find(health, child->supervisor);
+
+    child->restarts++;
+    health->counts.restarts++;
+    if (entry != NULL) {
+        struct slice *slice = &entry->slices[number % SLICES];
+
+        if (slice->number != number) {
+            *slice = (struct slice){.number = number};
+        }
+        slice->restarts += has_failed;
+        entry->counts.restarts++;
+    }
+    unlock(health);
+}
