@@ -5,6 +5,7 @@
 #include <hardtack/layer.h>
 
 #include "actor/lifecycle/lifecycle.h"
+#include "actor/mailbox/inbox.h"
 #include "actor/registry/directory.h"
 #include "actor/registry/notes.h"
 #include "actor/state/state.h"
@@ -13,6 +14,15 @@ static ht_err keep_nothing(ht_actor *self)
 {
     (void)self;
     return HT_OK;
+}
+
+/* A callback that fails because its wait was cancelled is not at fault, so the
+ * actor still ends for the reason that has cancelled the wait. */
+static uint32_t control_of(const ht_actor *self)
+{
+    return self->has_inbox && hti_inbox_of(self)->cancelled
+               ? HTI_CONTROL_STOP
+               : HTI_CONTROL_STOP | HTI_CONTROL_FAIL;
 }
 
 ht_err ht_actor_fail(ht_actor *self, const char *text)
@@ -32,6 +42,6 @@ ht_err ht_actor_fail(ht_actor *self, const char *text)
     if (self->layer != NULL) {
         self->layer->after = keep_nothing;
     }
-    return hti_actor_control(self->node, self->self_pid, HTI_CONTROL_STOP,
+    return hti_actor_control(self->node, self->self_pid, control_of(self),
                              HT_EXIT_FAILED, text);
 }

@@ -15,9 +15,6 @@ struct hti_kind_birth {
     /* The spawner is a supervisor's deputy (supervise/deputy.h).  The actor
      * ends when their link reports the deputy's end, even if it traps exits. */
     bool supervised;
-    /* If init fails, this receives the text of its ht_actor_fail(), or NULL.
-     * The spawning code frees that with hti_free(). */
-    char **ret_failure;
     /* Frees the record.  It runs before anybody is told of the actor's end. */
     void (*end)(struct hti_kind_birth *birth);
 };

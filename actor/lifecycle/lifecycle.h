@@ -38,8 +38,15 @@ static inline void hti_actor_set_busy(ht_actor *self, bool on)
 }
 /* Ends the actor and runs its terminate.  exit.c lists the steps.  (run) */
 void hti_actor_end(ht_actor *actor, const ht_exit *why);
+/* Ends an actor whose callback has returned an error.  (run) */
+void hti_actor_end_failed(ht_actor *actor, ht_err err);
 /* Ends an actor whose init has failed or could not run.  (run) */
 void hti_actor_abandon(ht_actor *actor, ht_err err);
+/* To learn why a spawn has failed, call the first function before it and the
+ * second after it.  The second returns the text that an init has given to
+ * ht_actor_fail() on this thread meanwhile, or else the text of err. */
+void hti_init_failure_clear(void);
+const char *hti_init_failure(ht_err err);
 /* Returns the HTI_CONTROL_* bit that a request to end with this kind needs. */
 static inline uint32_t hti_control_of(ht_exit_kind kind)
 {

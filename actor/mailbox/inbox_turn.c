@@ -119,7 +119,7 @@ static void finish(ht_actor *a, const struct hti_inbox *in)
         a->behavior = &without_terminate;
     }
     if (!in->cancelled) {
-        hti_actor_end(a, &(ht_exit){HT_EXIT_FAILED, ht_strerror(in->result)});
+        hti_actor_end_failed(a, in->result);
         return;
     }
     /* It ends for the reason that has cancelled its wait.  A drain must not go

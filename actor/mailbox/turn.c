@@ -245,8 +245,7 @@ add_to_row(const ht_actor *a, struct row *row, const ht_msg *msg)
 static HTI_RARE void fail(ht_actor *a, ht_err err)
 {
     if (a->lifecycle == HTI_LIFECYCLE_ALIVE) {
-        hti_actor_end(
-            a, &(ht_exit){.kind = HT_EXIT_FAILED, .text = ht_strerror(err)});
+        hti_actor_end_failed(a, err);
     }
 }
 

@@ -237,6 +237,9 @@ enum hti_role {
 #define HTI_CONTROL_LOOK  64u  /* an inspection waits: see inspect/inspect.h */
 #define HTI_CONTROL_TAP   128u /* a tap records the actor's messages */
 #define HTI_CONTROL_CARRY 256u /* see hti_subprocess_ops.summoned() */
+/* With STOP: the actor has called ht_actor_fail(), whose reason replaces that
+ * of an earlier stop or kill. */
+#define HTI_CONTROL_FAIL 512u
 
 /* Flags of an actor, beside those of base/access/policy.h (HTI_MAY_*), which
  * say who may send to it. */

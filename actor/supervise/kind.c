@@ -234,11 +234,8 @@ answer(ht_actor *self, ht_call call, ht_err err, uint64_t pid, const char *why)
 
 /* The spawner tries another node after the error of a call, but not after an
  * answer that has an error. */
-static void answer_failure(ht_actor *self,
-                           ht_call call,
-                           ht_err err,
-                           const char *name,
-                           const char *failure)
+static void
+answer_failure(ht_actor *self, ht_call call, ht_err err, const char *name)
 {
     ht_node *node = self->node;
     char why[REASON_MAX];
@@ -252,7 +249,7 @@ static void answer_failure(ht_actor *self,
                               name);
     } else {
         (void)hti_utf8_format(why, sizeof(why), "its init has failed: %s",
-                              failure != NULL ? failure : ht_strerror(err));
+                              hti_init_failure(err));
     }
     (void)answer(self, call, err, 0, why);
 }
@@ -316,7 +313,6 @@ static void begin(ht_actor *self,
     const struct kind *kind = self->state;
     ht_actor_spec spec = kind->spec;
     char name[HTI_NAME_BYTES_MAX + 1];
-    char *failure = NULL;
     struct child *child;
     ht_err err;
 
@@ -331,13 +327,12 @@ static void begin(ht_actor *self,
     memcpy(name, request->name.data, request->name.len);
     name[request->name.len] = '\0';
     spec.name = name[0] != '\0' ? name : NULL;
-    child->birth.ret_failure = &failure;
+    hti_init_failure_clear();
     err = hti_spawn_held(self->node, &spec, &child->birth, &child->actor);
     if (err == HT_OK) {
         hold(self, child, call);
     } else {
-        answer_failure(self, call, err, spec.name, failure);
-        hti_free(failure);
+        answer_failure(self, call, err, spec.name);
     }
 }
 

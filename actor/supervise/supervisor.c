@@ -395,11 +395,11 @@ start_failed(struct supervisor *sup, struct child *child, ht_err err)
         return HT_OK;
     }
     log_child(sup, HT_LOG_WARN, "HT-SUPERVISOR-START", child, "err",
-              ht_strerror(err));
+              hti_init_failure(err));
     if (err == HT_ECLOSED) {
         return err; /* the node is stopping */
     }
-    hti_child_set_error(child->health, "start", ht_strerror(err));
+    hti_child_set_error(child->health, "start", hti_init_failure(err));
     hti_child_count_restart(child->health, true);
     return plan_restart(sup, child);
 }
@@ -424,6 +424,7 @@ static ht_err advance(struct supervisor *sup)
         if (child == NULL) {
             return HT_OK;
         }
+        hti_init_failure_clear();
         err = child_start(sup, child);
         if (err == HT_OK) {
             child->added = false;

@@ -485,8 +485,10 @@ HT_API ht_err ht_kill(ht_node *node, ht_ref ref);
 /**
  * Ends self with HT_EXIT_FAILED as soon as its current callback has returned.
  * Unlike returning an error, this works in every callback, and gives monitors
- * and the log (HT-ACTOR-FAILED) a text as the reason.  An entity loses the
- * changes and answers that it has not stored yet, and the call that it was
+ * and the log (HT-ACTOR-FAILED) a text as the reason.  The text stays the
+ * reason if the callback then returns an error, or if self was told to end
+ * before, unless that has cancelled a wait of the callback.  An entity loses
+ * the changes and answers that it has not stored yet, and the call that it was
  * handling fails with HT_EFAILED and the text.  Returns HT_ENOPROC in the
  * terminate callback.
  */

@@ -473,6 +473,52 @@ TEST(test_restarts_and_waiting_children_are_counted)
     assert_int_equal(metric("hardtack_children_waiting"), 0);
 }
 
+/* The method says what the callback does before it fails. */
+static ht_err explain(ht_actor *self, const ht_msg *msg, ht_call call)
+{
+    const char *method = ht_msg_variant(msg);
+
+    (void)call;
+    if (strcmp(method, "stop") == 0) {
+        CHECK_OK(ht_stop(node, ht_self(self), "done"));
+    } else if (strcmp(method, "kill") == 0) {
+        CHECK_OK(ht_kill(node, ht_self(self)));
+    } else if (strcmp(method, "sleep") == 0) {
+        CHECK_ERR(ht_sleep(self, HT_INFINITE), HT_ECANCELLED);
+    }
+    CHECK_OK(ht_actor_fail(self, "full"));
+    return strcmp(method, "error") == 0 ? HT_EIO : HT_OK;
+}
+
+static void note_reason(ht_actor *self, const ht_exit *why)
+{
+    (void)self;
+    note(why->kind == HT_EXIT_FAILED ? "!" : "", why->text);
+}
+
+TEST(test_the_text_of_a_failure_is_the_reason_unless_a_wait_was_cancelled)
+{
+    static const ht_behavior behavior = {.handle = explain,
+                                         .terminate = note_reason};
+    static const char *const methods[] = {"error", "stop", "kill"};
+    ht_actor_spec spec = {.behavior = &behavior};
+    ht_ref ref;
+
+    for (size_t i = 0; i < 6; i++) {
+        spec.waits = i >= 3;
+        CHECK_OK(ht_spawn(node, &spec, &ref));
+        CHECK_OK(ht_cast(node, ref, methods[i % 3], NULL, 0));
+        host_run(&host);
+        check_lines("!full");
+    }
+    CHECK_OK(ht_spawn(node, &spec, &ref));
+    CHECK_OK(ht_cast(node, ref, "sleep", NULL, 0));
+    host_run(&host);
+    CHECK_OK(ht_stop(node, ref, "enough"));
+    host_run(&host);
+    check_lines("enough");
+}
+
 /* ---- adding and removing ------------------------------------------------ */
 
 TEST(test_children_can_be_added_and_removed)

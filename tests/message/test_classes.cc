@@ -331,8 +331,7 @@ void test_ends(ht::node &node, bool waits)
         } else {
             EXPECT(add(ref, what.c_str()).substr(0, 10), "HT_EFAILED");
         }
-        EXPECT(what + " " + watcher.wait(),
-               what + " failed: " + (what == "watch" ? "denied" : text));
+        EXPECT(what + " " + watcher.wait(), what + " failed: " + text);
     }
 }
 
