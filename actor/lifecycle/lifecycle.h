@@ -27,7 +27,8 @@ ht_err hti_spawn_stand_in(ht_node *node,
 /* Runs init for an actor that an ordinary thread has spawned and waits for.
  * (run) */
 void hti_spawn_finish(ht_actor *actor);
-/* Carries out a pending request to stop, kill or drain the actor.  (run) */
+/* Carries out a pending request to stop, kill or drain the actor, or goes on
+ * with the end of an actor that lingers.  (run) */
 void hti_actor_obey(ht_actor *actor);
 /* While this is on, a drain does not end self.  It is for an actor that only
  * passes its messages on, as to Python, where they are handled later.  Call it

@@ -5,7 +5,8 @@
  * relation.c keeps a record of each such request.
  *
  * If the target has ended already, the watching actor is notified at once.  It
- * gets the same event as if the target had ended a moment later. */
+ * gets the same event as if the target had ended a moment later.  If the target
+ * has only begun to end, a monitor waits until that is complete. */
 #include "actor/lifecycle/relation.h"
 
 /* HT_ENOPROC, HT_ENOCONN: ref has ended.  relate() checks an actor here. */
@@ -76,7 +77,9 @@ relate(ht_node *node, const struct hti_relation_key *key, bool *ret_new)
     }
     if (state == HT_OK && hti_is_local(node, key->target) &&
         !hti_actor_tie(node, key->target.pid)) {
-        state = HT_ENOPROC;
+        r->is_late = kind == HTI_RELATION_MONITOR &&
+                     hti_actor_tie_ending(node, key->target.pid);
+        state = r->is_late ? HT_OK : HT_ENOPROC;
     }
     made = kind == HTI_RELATION_MONITOR || /* there may be several */
            ((state == HT_OK || kind == HTI_RELATION_LINK) && !adopt(node, key));

@@ -436,8 +436,8 @@ void hti_relation_sever(struct hti_relation_batch *batch,
         r->ends[0].ref = survivor;
         list_end(node, &r->ends[0]);
     }
-    hti_relation_fire(r, batch->why->kind);
-    r->text = reason(batch);
+    hti_relation_fire(r, r->is_late ? HT_EXIT_NOPROC : batch->why->kind);
+    r->text = r->is_late ? NULL : reason(batch);
     if (!hti_is_local(node, r->ends[0].ref) ||
         hti_relation_is_of_wait(r->kind, r->id)) {
         detach(r);
@@ -457,6 +457,10 @@ static void tell_fired(ht_node *node, struct hti_relation *r)
                                 .id = r->id,
                                 .why = {r->why, text_of(r)}};
 
+    /* An owner that lingers takes no items, so the post would not wake it. */
+    if (r->owns) {
+        hti_actor_wake(hti_slot_of(node, signal.to));
+    }
     if (hti_relation_is_of_wait(r->kind, r->id)) {
         hti_wait_signal((struct hti_wait *)(uintptr_t)r->id);
     } else if (hti_is_local(node, r->ends[0].ref)) {
@@ -562,6 +566,41 @@ static void sever_waiters(struct hti_relation_batch *batch, ht_actor *a)
     if (atomic_exchange(&a->waiters, false)) {
         hti_relations_sever_actor(batch, ht_self(a));
     }
+}
+
+uint64_t hti_relation_owned(const ht_actor *owner)
+{
+    const struct hti_relation_end *end;
+    uint64_t pid = 0;
+
+    if ((owner->traits & HTI_TRAIT_OWNS) == 0) {
+        return 0;
+    }
+    pthread_mutex_lock(&owner->node->lock);
+    LIST_FOREACH (end, &owner->relations, entry) {
+        const struct hti_relation *r = end->relation;
+
+        if (r->owns && !r->fired && end == &r->ends[0]) {
+            pid = r->ends[1].ref.pid;
+            break;
+        }
+    }
+    pthread_mutex_unlock(&owner->node->lock);
+    return pid;
+}
+
+void hti_relation_own_silently(ht_actor *self,
+                               const struct hti_relation_key *key)
+{
+    struct hti_relation *r;
+
+    pthread_mutex_lock(&self->node->lock);
+    r = hti_relation_find(self->node, key);
+    if (r != NULL) {
+        r->owns = r->one_way = true;
+        self->traits |= HTI_TRAIT_OWNS;
+    }
+    pthread_mutex_unlock(&self->node->lock);
 }
 
 void hti_relation_end_all(ht_actor *a, const ht_exit *why)

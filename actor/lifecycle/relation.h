@@ -67,9 +67,16 @@ struct hti_relation {
     bool of_peer;   /* in ties->relations */
     bool counted;   /* in node->relations */
     bool charged;   /* hti_relation_charge() */
-    /* This link was made by a peer that may not stop the local actor.  So the
-     * local actor is not notified when the remote actor ends. */
+    /* The local actor is not notified when the other actor ends.  That is so if
+     * the link was made by a peer that may not stop the local actor, and after
+     * hti_relation_own_silently(). */
     bool one_way;
+    /* The watcher of this link has not ended until the target has: see exit.c.
+     */
+    bool owns;
+    /* This monitor was made when its target was ending already.  It reports
+     * HT_EXIT_NOPROC, but not before that end is complete. */
+    bool is_late;
     struct hti_ties *ties; /* of the other node; NULL: both ends are here */
     uint64_t id;
     /* For HTI_RELATION_WRITABLE: the target is on another node, and its mailbox
@@ -155,6 +162,14 @@ void hti_relations_sever_node(struct hti_relation_batch *batch, uint64_t peer);
  * 0, it is the link to ref's node that accepts them. */
 void hti_relations_sever_waits(struct hti_relation_batch *batch, ht_ref ref);
 
+/* Returns the youngest actor that the owner's end must wait for, or 0.  Only
+ * the owner's runner may call it. */
+uint64_t hti_relation_owned(const ht_actor *owner);
+/* Changes the link between the running actor and the target of the key, if
+ * there is one.  The running actor then owns the target, but is not told of its
+ * end. */
+void hti_relation_own_silently(ht_actor *self,
+                               const struct hti_relation_key *key);
 /* Notifies the watchers of a local actor that has ended, and removes the
  * monitors that it held on others. */
 void hti_relation_end_all(ht_actor *actor, const ht_exit *why);

@@ -336,6 +336,58 @@ bool hti_actor_tie(const ht_node *node, uint64_t pid)
     return a != NULL;
 }
 
+ht_actor *hti_actor_lock_ending(const ht_node *node, uint64_t pid)
+{
+    ht_actor *a = pid != 0 ? hti_slot_of(node, pid) : NULL;
+    uint64_t living;
+
+    if (a == NULL) {
+        return NULL;
+    }
+    hti_spin_lock(&a->life);
+    living = atomic_load(&a->pid);
+    if ((living != 0 ? living : a->ending_pid) != pid) {
+        hti_spin_unlock(&a->life);
+        return NULL;
+    }
+    return a;
+}
+
+bool hti_actor_tie_ending(const ht_node *node, uint64_t pid)
+{
+    ht_actor *a = hti_actor_lock_ending(node, pid);
+
+    if (a != NULL) {
+        atomic_store(&a->tied, true);
+        hti_actor_unlock(a);
+    }
+    return a != NULL;
+}
+
+bool hti_actor_has_terminated(const ht_node *node, uint64_t pid)
+{
+    ht_actor *a = hti_actor_lock_ending(node, pid);
+    bool has = true;
+
+    if (a != NULL) {
+        has = (atomic_load(&a->control) & HTI_CONTROL_LINGERS) != 0;
+        hti_actor_unlock(a);
+    }
+    return has;
+}
+
+uint64_t hti_actor_owner(const ht_node *node, uint64_t pid)
+{
+    ht_actor *a = hti_actor_lock_ending(node, pid);
+    uint64_t owner = 0;
+
+    if (a != NULL) {
+        owner = (a->traits & HTI_TRAIT_OWNED) != 0 ? a->parent : 0;
+        hti_actor_unlock(a);
+    }
+    return owner;
+}
+
 /* ---- the end, and flags ------------------------------------------------- */
 
 void hti_slots_free(ht_node *node)

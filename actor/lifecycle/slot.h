@@ -65,11 +65,23 @@ static inline void hti_actor_unlock(ht_actor *actor)
     hti_spin_unlock(&actor->life);
 }
 
+/* Works like hti_actor_lock(), but also finds an actor that is ending. */
+ht_actor *hti_actor_lock_ending(const ht_node *node, uint64_t pid);
+
 /* Returns whether the actor lives, and marks it as tied.  Call it with
  * node->lock held before giving the actor a monitor or a link, and with the
  * directory lock held before giving it a record there.  Only a tied actor takes
  * those locks when it ends, to remove what it has. */
 bool hti_actor_tie(const ht_node *node, uint64_t pid);
+
+/* Works like hti_actor_tie() for a monitor, which an actor can get until its
+ * end has been reported. */
+bool hti_actor_tie_ending(const ht_node *node, uint64_t pid);
+/* Returns whether the actor's terminate has returned. */
+bool hti_actor_has_terminated(const ht_node *node, uint64_t pid);
+/* Returns the actor whose end includes that of pid, or 0 if there is none.
+ * Either may be ending. */
+uint64_t hti_actor_owner(const ht_node *node, uint64_t pid);
 
 /* Returns who gets a message that was refused with HT_ENOPROC by the actor pid,
  * because an upgrade or a restart has just replaced that actor.  name is the

@@ -184,6 +184,12 @@ static ht_err actor_new(ht_node *node,
     a->state = spec->arg;
     a->trap_exit = spec->trap_exit;
     a->parent = spec->link ? hti_caller(node)->self_pid : 0;
+    atomic_store_explicit(
+        &a->traits,
+        (flags & (HTI_ACTOR_CHILD | HTI_ACTOR_NESTED | HTI_ACTOR_REAPER)) != 0
+            ? HTI_TRAIT_OWNED
+            : 0,
+        memory_order_relaxed);
     a->spawn_wait = NULL;
     a->layer = NULL;
     a->jobs = 0;
@@ -333,6 +339,12 @@ static ht_err link_parent(ht_actor *a)
     /* This thread runs both actors, so neither can end meanwhile. */
     atomic_store(&a->tied, true);
     atomic_store(&hti_caller(node)->tied, true);
+    /* A supervisor's children are not among these, since its reaper waits for
+     * them. */
+    if ((atomic_load(&a->flags) & (HTI_ACTOR_NESTED | HTI_ACTOR_REAPER)) != 0) {
+        r->owns = true;
+        hti_caller(node)->traits |= HTI_TRAIT_OWNS;
+    }
     pthread_mutex_lock(&node->lock);
     hti_relation_attach(node, r);
     pthread_mutex_unlock(&node->lock);

@@ -31,14 +31,16 @@ static ht_err attach(ht_node *node,
     uint64_t pid = key->target.pid;
     struct hti_relation *r;
     bool attached = false, is_link = key->kind == HTI_RELATION_LINK, may_stop;
+    bool may, is_late;
     ht_err err = HT_OK;
 
-    if (hti_actor_find(node, pid) == NULL) {
-        return HT_ENOPROC;
-    }
     may_stop = is_link && hti_rights_may_stop(node, rights, pid);
-    if (!may_stop && !may_watch(node, rights, pid, is_link)) {
-        return HT_EDENIED;
+    may = may_stop || may_watch(node, rights, pid, is_link);
+    /* An actor that is ending has no names left to check the rights by.  A late
+     * monitor needs none, because it learns no reason. */
+    is_late = hti_actor_find(node, pid) == NULL;
+    if (is_late ? is_link : !may) {
+        return is_late ? HT_ENOPROC : HT_EDENIED;
     }
     r = hti_relation_new(node, key);
     if (r == NULL) {
@@ -50,7 +52,8 @@ static ht_err attach(ht_node *node,
     }
     r->one_way = is_link && !may_stop;
     pthread_mutex_lock(&node->lock);
-    if (!hti_actor_tie(node, pid)) {
+    r->is_late = is_late || !hti_actor_tie(node, pid);
+    if (r->is_late && (is_link || !hti_actor_tie_ending(node, pid))) {
         err = HT_ENOPROC;
     } else if (hti_relation_find(node, key) == NULL) {
         hti_relation_attach(node, r);

@@ -187,6 +187,9 @@ enum hti_lifecycle {
     HTI_LIFECYCLE_STARTING, /* set up; init has not run */
     HTI_LIFECYCLE_ALIVE,
     HTI_LIFECYCLE_ENDING, /* no longer addressable; terminate runs */
+    /* Its terminate has run, but what it owns has not ended yet: see
+     * lifecycle/exit.c.  self_pid is 0, so that all items are bounced. */
+    HTI_LIFECYCLE_LINGERING,
 };
 
 /* A sender pushes its item and then sets QUEUED.  If the slot was IDLE, the
@@ -240,6 +243,9 @@ enum hti_role {
 /* With STOP: the actor has called ht_actor_fail(), whose reason replaces that
  * of an earlier stop or kill. */
 #define HTI_CONTROL_FAIL 512u
+/* The actor lingers, so each wake makes its runner look whether that is over.
+ */
+#define HTI_CONTROL_LINGERS 1024u
 
 /* Flags of an actor, beside those of base/access/policy.h (HTI_MAY_*), which
  * say who may send to it. */
@@ -256,6 +262,12 @@ enum hti_role {
 /* A proxy (ask/proxy.h), which may start even while the node refuses new
  * actors. */
 #define HTI_ACTOR_PROXY 128u
+
+/* The traits of an actor.  Unlike its flags, they last while it ends. */
+#define HTI_TRAIT_OWNS 1u /* it may have links that own their actors */
+/* Its parent's end includes its own, as it has one of the flags CHILD, NESTED
+ * and REAPER. */
+#define HTI_TRAIT_OWNED 2u
 
 /* The load of a mailbox is messages << 40 | bytes, so that one addition counts
  * both.  The limit leaves room in the word for all senders that add to it and
@@ -295,7 +307,8 @@ struct ht_actor {
     bool settled;
     /* Somebody waits for room in the mailbox: see ht_notify_writable(). */
     _Atomic bool waiters;
-    uint8_t affinity; /* enum hti_affinity; (run), or whoever queues it */
+    uint8_t affinity;       /* enum hti_affinity; (run), or whoever queues it */
+    _Atomic uint8_t traits; /* HTI_TRAIT_* */
     ht_node *node;
     uint32_t index;
     uint32_t generation;         /* (run) */
@@ -318,7 +331,11 @@ struct ht_actor {
     bool was_linked;
     struct hti_spin life; /* An actor cannot end while this is held. */
     _Atomic bool tied;    /* see hti_actor_tie() */
-    char *stop_text;      /* (life) */
+    union {
+        char *stop_text; /* (life) while pid is set */
+        /* (life) While pid is 0: the pid of the actor that is ending, or 0. */
+        uint64_t ending_pid;
+    };
     struct hti_relation_list relations; /* (lock) */
     /* Senders write the head of the mailbox.  Its stub is the first field of
      * the runner's cache line. */

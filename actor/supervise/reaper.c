@@ -91,7 +91,10 @@ void hti_reap(ht_node *node, const struct hti_reap *children, size_t count)
     static const ht_behavior behavior = {.init = reaper_init,
                                          .on_event = reaper_event,
                                          .terminate = reaper_terminate};
-    ht_actor_spec spec = {.behavior = &behavior, .local_only = true};
+    ht_actor_spec spec = {.behavior = &behavior,
+                          .link = true,
+                          .trap_exit = true,
+                          .local_only = true};
     struct reaper *reaper;
     ht_ref ref;
 

@@ -1,17 +1,62 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* stop_wait.c - implements ht_stop_wait().  A temporary actor monitors the
- * actor that is being stopped, and answers the caller when it has ended. */
+ * actor that is being stopped, and answers the caller when it has ended.
+ *
+ * The end of an ancestor includes the caller's own, so the monitor would never
+ * report it while the caller waits.  The temporary actor then polls instead. */
 #include <string.h>
 
 #include "actor/call/call.h"
+#include "actor/lifecycle/birth.h"
+#include "actor/lifecycle/slot.h"
+
+#define POLL_MS 1
+
+/* How the actor that is being stopped is related to the caller. */
+enum kinship {
+    UNRELATED,
+    ANCESTOR, /* The wait ends when its terminate has run. */
+    /* It is beside the caller's supervisor, in another process, and may be an
+     * ancestor.  The wait is cancelled when the caller is told to stop. */
+    PERHAPS_ANCESTOR,
+};
 
 struct ending {
     ht_ref ref;
+    enum kinship kinship;
+    uint64_t caller;
     const char *text; /* valid while init runs */
     ht_call waiter;
     ht_err err;
     bool ended;
 };
+
+static enum kinship kinship_of(const ht_actor *caller, ht_ref ref)
+{
+    const struct hti_kind_birth *birth = caller->birth;
+    uint64_t pid = caller->self_pid;
+
+    while (hti_is_local(caller->node, ref) &&
+           (pid = hti_actor_owner(caller->node, pid)) != 0) {
+        if (pid == ref.pid) {
+            return ANCESTOR;
+        }
+    }
+    return birth != NULL && birth->supervised &&
+                   (caller->traits & HTI_TRAIT_OWNED) == 0 &&
+                   birth->spawner.node == ref.node &&
+                   hti_pid_process(birth->spawner.pid) ==
+                       hti_pid_process(ref.pid)
+               ? PERHAPS_ANCESTOR
+               : UNRELATED;
+}
+
+static bool is_told_to_stop(const ht_node *node, uint64_t pid)
+{
+    const ht_actor *a = hti_actor_find(node, pid);
+
+    return a != NULL && (atomic_load(&a->control) & HTI_CONTROL_STOP) != 0;
+}
 
 static void tell(ht_actor *self, struct ending *ending)
 {
@@ -25,8 +70,12 @@ static ht_err on_init(ht_actor *self, void *arg)
 {
     struct ending *ending = arg;
     ht_monitor_id monitor;
+    ht_timer_id timer;
     ht_err err = ht_monitor(self, ending->ref, &monitor);
 
+    if (err == HT_OK && ending->kinship != UNRELATED) {
+        err = ht_timer_start(self, POLL_MS, POLL_MS, NULL, &timer);
+    }
     if (err != HT_OK) {
         return err;
     }
@@ -49,9 +98,19 @@ static ht_err on_event(ht_actor *self, const ht_event *event)
 {
     struct ending *ending = ht_state(self);
 
-    ending->ended = true;
-    ending->err =
-        event->u.down.why.kind == HT_EXIT_NOCONNECTION ? HT_ENOCONN : HT_OK;
+    if (ending->ended) {
+        return HT_OK;
+    }
+    if (event->kind == HT_EVENT_DOWN) {
+        ending->ended = true;
+        ending->err =
+            event->u.down.why.kind == HT_EXIT_NOCONNECTION ? HT_ENOCONN : HT_OK;
+    } else if (ending->kinship == ANCESTOR) {
+        ending->ended = hti_actor_has_terminated(self->node, ending->ref.pid);
+    } else {
+        ending->ended = is_told_to_stop(self->node, ending->caller);
+        ending->err = HT_ECANCELLED;
+    }
     tell(self, ending);
     return HT_OK;
 }
@@ -84,6 +143,10 @@ ht_stop_wait(ht_node *node, ht_ref ref, const char *text, uint32_t timeout_ms)
     }
     ending->ref = ref;
     ending->text = text;
+    if (hti_caller(node) != NULL) {
+        ending->kinship = kinship_of(hti_caller(node), ref);
+        ending->caller = hti_caller(node)->self_pid;
+    }
     spec.arg = ending;
     err = ht_spawn(node, &spec, &own);
     if (err != HT_OK) {

@@ -12,7 +12,8 @@
  * A child that has failed restarts after a pause (base/data/backoff.h).  A
  * supervisor may have a restart limit, called its intensity.  If more than that
  * many children end by themselves within period_ms, the supervisor gives up and
- * ends.  A helper actor (reaper.h) then stops its children in order.
+ * ends.  However it ends, a helper actor (reaper.h) stops its children in order
+ * before that end is reported.
  *
  * A child that may run on another node is represented by a local deputy
  * (deputy.h), which the supervisor treats like any other child.
@@ -27,6 +28,7 @@
 
 #include "actor/call/call.h"
 #include "actor/lifecycle/lifecycle.h"
+#include "actor/lifecycle/relation.h"
 #include "actor/registry/directory.h"
 #include "actor/supervise/deputy.h"
 #include "actor/supervise/kind.h"
@@ -386,6 +388,25 @@ static bool advance_stops(struct supervisor *sup)
     return false;
 }
 
+/* An init that has failed may have started a branch, which is being stopped
+ * now. The child counts as running until then, so that no successor starts
+ * beside that branch.  Without memory, the successor does not wait. */
+static void await_remains(struct supervisor *sup, struct child *child)
+{
+    const ht_ref ref = {ht_self(sup->self).node, hti_relation_owned(sup->self)};
+    ht_monitor_id monitor;
+
+    if (ref.pid == 0 || child_by_ref(sup, ref) != NULL ||
+        ht_monitor(sup->self, ref, &monitor) != HT_OK) {
+        return;
+    }
+    child->ref = ref;
+    child->stop_due = child_track(sup, child) == HT_OK;
+    if (!child->stop_due) {
+        child->ref = (ht_ref){0, 0};
+    }
+}
+
 static ht_err
 start_failed(struct supervisor *sup, struct child *child, ht_err err)
 {
@@ -401,6 +422,7 @@ start_failed(struct supervisor *sup, struct child *child, ht_err err)
     }
     hti_child_set_error(child->health, "start", hti_init_failure(err));
     hti_child_count_restart(child->health, true);
+    await_remains(sup, child);
     return plan_restart(sup, child);
 }
 
@@ -484,7 +506,7 @@ child_ended(struct supervisor *sup, struct child *child, const ht_exit *why)
         if (err != HT_OK) {
             return err;
         }
-    } else if (child->restart == HT_TEMPORARY) {
+    } else if (child->restart == HT_TEMPORARY && !child->start_due) {
         child->forget = true;
         requeue(sup, child);
     }
@@ -506,6 +528,12 @@ static ht_err sup_event(ht_actor *self, const ht_event *event)
         sup->timer.id = 0;
         if (sup->stopping != NULL) {
             ht_kill(ht_actor_node(self), sup->stopping->ref);
+        }
+    } else if (event->kind == HT_EVENT_DOWN) {
+        struct child *child = child_by_ref(sup, event->u.down.ref);
+
+        if (child != NULL) {
+            return child_ended(sup, child, &event->u.down.why);
         }
     } else if (event->kind == HT_EVENT_EXIT) {
         struct child *child = child_by_ref(sup, event->u.exit.from);

@@ -378,7 +378,8 @@ typedef struct ht_child_spec {
     ht_restart restart;
     /* How long the supervisor waits for the child to stop before it kills the
      * child. 0 means 5000.  Neither stopping nor killing interrupts a running
-     * callback. */
+     * callback.  The time does not include the end of a supervisor that the
+     * child has started. */
     uint32_t shutdown_ms;
     /* If this is set, the child runs on any node that offers its kind (kind.h),
      * and `actor` must be zero.  The child is started in the background, and
@@ -409,8 +410,10 @@ typedef struct ht_supervisor_spec {
  * Starts a supervisor: an actor that starts its children in order and restarts
  * them when they end.  A restarted child's init callback gets the same arg as
  * at the first start.  When the supervisor ends, it stops its children in
- * reverse order.  If an actor calls this function, the supervisor is linked to
- * that actor.
+ * reverse order, and its end is reported after theirs.  If an actor calls this
+ * function, the supervisor is linked to that actor.  It is then stopped after
+ * that actor's terminate callback, and the actor's end is reported after its
+ * own.
  *
  * The supervisor pauses before each restart.  The pause begins at about 1 ms
  * and doubles, up to period_ms, whenever the child fails to start or soon ends
@@ -498,10 +501,16 @@ HT_API ht_err ht_actor_fail(ht_actor *self, const char *text);
  * Returns the same errors as ht_stop(). */
 HT_API ht_err ht_drain(ht_node *node, ht_ref ref);
 /**
- * Stops an actor as ht_stop() does, and waits until its terminate callback has
- * run.  timeout_ms limits the wait; 0 means 5000, and HT_INFINITE means no
- * limit.  On a single-threaded node, only an actor that may block
- * (ht_actor_spec.waits) may call this function.
+ * Stops an actor as ht_stop() does, and waits until it has ended, even if it
+ * had already begun to end.  Its names are then free, its terminate callback
+ * has run, and its children, workers and supervisors have ended too. timeout_ms
+ * limits the wait; 0 means 5000, and HT_INFINITE means no limit.  On a
+ * single-threaded node, only an actor that may block (ht_actor_spec.waits) may
+ * call this function.
+ *
+ * An actor that stops its own ancestor waits only for that ancestor's terminate
+ * callback.  A supervised child (kind.h) that waits for an actor in the process
+ * of its remote supervisor gets HT_ECANCELLED once it is told to stop itself.
  *
  * Returns HT_OK, even if the actor had already ended.  HT_ETIMEDOUT means that
  * the actor has not ended yet, but still will.  HT_ENOCONN means that the
