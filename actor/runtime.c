@@ -122,6 +122,15 @@ void hti_rt_refuse(ht_node *node)
     atomic_store(&node->refusing, true);
 }
 
+/* An endless drain gives the children no time, because the stop after it must
+ * not be endless too. */
+void hti_rt_drain(ht_node *node, uint32_t timeout_ms)
+{
+    atomic_store(&node->drains_until_ms,
+                 timeout_ms != HT_INFINITE ? ht_now_ms(node) + timeout_ms : 0);
+    hti_rt_refuse(node);
+}
+
 /* Whether another actor ends it, in order: a supervisor's child, a reaper, and
  * a supervisor whose parent will end. */
 static bool is_ended_by_others(ht_node *node, const ht_actor *a, uint64_t pid)

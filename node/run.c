@@ -189,7 +189,7 @@ ht_err ht_node_drain(ht_node *node, uint32_t timeout_ms)
         timeout_ms = hand_over(node, timeout_ms);
     }
     hti_server_stop_listening(server);
-    hti_rt_refuse(node);
+    hti_rt_drain(node, timeout_ms);
     return hti_server_wait(server, is_drained, server, timeout_ms);
 }
 

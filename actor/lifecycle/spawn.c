@@ -455,17 +455,35 @@ static void label_with_kind(ht_actor *a)
     hti_thread.actor = outer;
 }
 
+/* Returns whether the deputy of a supervisor in this process spawns the actor,
+ * and so will also stop it in its turn. */
+static bool has_deputy_here(const ht_node *node,
+                            const struct hti_kind_birth *birth)
+{
+    return birth->supervised && hti_is_local(node, birth->spawner) &&
+           hti_pid_process(birth->spawner.pid) ==
+               hti_pid_process(node->first_index);
+}
+
 ht_err hti_spawn_held(ht_node *node,
                       const ht_actor_spec *spec,
                       struct hti_kind_birth *birth,
                       ht_actor **ret_actor)
 {
     ht_actor *a;
-    ht_err err = actor_new(node, spec, flags_of(spec), NULL, &a);
+    bool is_child = has_deputy_here(node, birth);
+    ht_err err =
+        actor_new(node, spec, flags_of(spec) | (is_child ? HTI_ACTOR_CHILD : 0),
+                  NULL, &a);
 
     if (err != HT_OK) {
         birth->end(birth);
         return err;
+    }
+    if (is_child) {
+        hti_spin_lock(&a->life);
+        a->parent = birth->spawner.pid;
+        hti_spin_unlock(&a->life);
     }
     a->birth = birth;
     err = introduce(a, spec);

@@ -76,6 +76,10 @@ void hti_directory_actor_ended(struct hti_directory *directory, uint64_t pid);
 /* The link to a node is gone: forget its actors and their names. */
 void hti_directory_node_down(struct hti_directory *directory, uint64_t node);
 
+/* Returns whether the link to another node has ended or is broken.  A broken
+ * link may still resume. */
+bool hti_node_is_unreachable(ht_node *node, uint64_t handle);
+
 /* Implements ht_nodes_follow().  peer_each is ht_peer_each(), which a higher
  * layer defines.  It is called with the directory's lock held.  With NULL, the
  * present peers are not reported. */

@@ -704,6 +704,23 @@ void hti_rt_node_reach(ht_node *node, uint64_t peer_node, enum hti_reach reach)
     pthread_mutex_unlock(&dir->lock);
 }
 
+bool hti_node_is_unreachable(ht_node *node, uint64_t handle)
+{
+    struct hti_directory *dir = node->directory;
+    const struct hti_dir_peer *peer;
+    bool is_broken;
+
+    if (handle == node->local_handle || node->remote == NULL) {
+        return false;
+    }
+    pthread_mutex_lock(&dir->lock);
+    HASH_FIND(hh, dir->peers, &handle, sizeof handle, peer);
+    is_broken = peer != NULL && peer->reach != HTI_REACH_WELL;
+    pthread_mutex_unlock(&dir->lock);
+    return is_broken ||
+           node->remote->node_state(node->remote_arg, handle) != HT_OK;
+}
+
 /* Watchers get one event for each group, with all members that it loses. */
 void hti_dir_peer_leave(struct hti_directory *dir, struct hti_dir_peer *peer)
 {

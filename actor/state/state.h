@@ -462,6 +462,8 @@ struct ht_node {
 
     _Atomic bool stopping; /* only reapers may start */
     _Atomic bool refusing; /* no new actors */
+    /* By ht_now_ms(): when the time for the node's drain is over, or 0. */
+    _Atomic uint64_t drains_until_ms;
 
     /* actors; written under lock */
     _Atomic(struct ht_actor *) *slots; /* HTI_SLOT_CHUNKS_MAX chunks */

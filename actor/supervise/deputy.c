@@ -17,6 +17,8 @@
 #include "base/text/utf8.h"
 
 #define PAUSE_MIN_MS 1
+/* A stop or a kill that has had no effect is repeated after this time. */
+#define PRESS_MS 100
 /* The cast of a carried child has its successor's pid, which is big-endian. */
 #define CARRIED       "Carried"
 #define CARRIED_BYTES 8
@@ -26,10 +28,13 @@ struct deputy {
     struct hti_child_health *health;
     /* None: it does not run.  It is written under the directory lock. */
     ht_ref child;
-    bool is_stopping;
-    ht_err last_err; /* of the latest start; HT_OK: none has failed */
+    bool is_spawning;
+    const char *stop_text; /* NULL: it has not been asked to stop */
+    uint32_t shutdown_ms;
+    uint64_t kill_ms; /* when the child is killed; 0: no stop was due yet */
+    ht_err last_err;  /* of the latest start; HT_OK: none has failed */
     struct hti_backoff backoff;
-    ht_timer_id pause; /* before the next start; 0: none */
+    ht_timer_id timer; /* 0: none; see on_timer() */
     char id[];
 };
 
@@ -39,6 +44,21 @@ static void end(ht_actor *self, ht_exit_kind kind, const char *text)
 {
     (void)hti_actor_control(self->node, self->self_pid, HTI_CONTROL_STOP, kind,
                             text);
+}
+
+/* Replaces the deputy's timer.  With HT_INFINITE, it has none. */
+static void wake_after(ht_actor *self, uint32_t ms)
+{
+    struct deputy *d = self->state;
+
+    if (d->timer.id != 0) {
+        (void)ht_timer_cancel(self, d->timer);
+        d->timer.id = 0;
+    }
+    if (ms != HT_INFINITE &&
+        ht_timer_start(self, ms, 0, NULL, &d->timer) != HT_OK) {
+        end(self, HT_EXIT_FAILED, ht_strerror(HT_ENOMEM));
+    }
 }
 
 static void label(ht_actor *self)
@@ -62,15 +82,47 @@ static void set_child(ht_actor *self, ht_ref child)
     hti_child_set_real(d->health, child);
 }
 
-/* If the request cannot be sent, the deputy's own end ends the child. */
-static void stop_child(ht_actor *self, const char *text)
+/* ---- stopping ----------------------------------------------------------- */
+
+/* Returns whether the deputy ends without the exit of a child that is overdue.
+ * The end of their link then ends the child, if that is still possible. */
+static bool gives_up(ht_actor *self)
+{
+    const struct deputy *d = self->state;
+    ht_node *node = self->node;
+
+    return ht_ref_is_none(d->child) ||
+           hti_node_is_unreachable(node, d->child.node) ||
+           (node->stopping && ht_now_ms(node) >= node->drains_until_ms);
+}
+
+/* Takes the next step of a stop.  A spawn that is under way is awaited, because
+ * the child's init may be running.  A request fails if the child has begun to
+ * end, but its link will still report that end. */
+static void press(ht_actor *self)
 {
     struct deputy *d = self->state;
+    const ht_exit why = {HT_EXIT_SHUTDOWN, d->stop_text};
+    uint64_t now_ms = ht_now_ms(self->node);
 
-    d->is_stopping = true;
-    if (hti_actor_stop(self->node, d->child,
-                       &(ht_exit){HT_EXIT_SHUTDOWN, text}) != HT_OK) {
-        end(self, HT_EXIT_SHUTDOWN, text);
+    if (d->kill_ms == 0) {
+        d->kill_ms = d->shutdown_ms != HT_INFINITE ? now_ms + d->shutdown_ms
+                                                   : UINT64_MAX;
+    }
+    if (ht_ref_is_none(d->child) && !d->is_spawning) {
+        end(self, why.kind, why.text);
+    } else if (now_ms >= d->kill_ms) {
+        (void)ht_kill(self->node, d->child);
+        if (gives_up(self)) {
+            end(self, HT_EXIT_KILLED, "killed");
+        }
+        wake_after(self, PRESS_MS);
+    } else if (hti_actor_stop(self->node, d->child, &why) == HT_EBUSY) {
+        wake_after(self, PRESS_MS);
+    } else {
+        wake_after(self, d->kill_ms != UINT64_MAX
+                             ? (uint32_t)(d->kill_ms - now_ms)
+                             : HT_INFINITE);
     }
 }
 
@@ -93,16 +145,23 @@ static void start_failed(ht_actor *self, ht_err err, const char *reason)
     d->last_err = err;
     hti_child_set_error(d->health, "start", reason);
     hti_child_set_state(d->health, HTI_CHILD_WAITS);
-    if (ht_timer_start(self, ms, 0, NULL, &d->pause) != HT_OK) {
-        end(self, HT_EXIT_FAILED, ht_strerror(HT_ENOMEM));
-    }
+    wake_after(self, ms);
 }
 
 static void on_spawned(ht_actor *self, const ht_spawned *spawned, void *arg)
 {
-    const struct deputy *d = self->state;
+    struct deputy *d = self->state;
 
     (void)arg;
+    d->is_spawning = false;
+    if (spawned->err == HT_OK) {
+        set_child(self, spawned->ref);
+        label(self);
+    }
+    if (d->stop_text != NULL) {
+        press(self);
+        return;
+    }
     if (spawned->err != HT_OK) {
         start_failed(self, spawned->err, spawned->reason);
         return;
@@ -111,15 +170,15 @@ static void on_spawned(ht_actor *self, const ht_spawned *spawned, void *arg)
         (void)ht_group_demonitor(self, HT_SCOPE_KINDS, d->spec->kind);
     }
     hti_child_set_state(d->health, HTI_CHILD_WELL);
-    set_child(self, spawned->ref);
-    label(self);
 }
 
 static ht_err start(ht_actor *self, void *deputy)
 {
-    const struct deputy *d = deputy;
-    ht_err err = hti_spawn_supervised(self, d->spec, on_spawned);
+    struct deputy *d = deputy;
+    ht_err err =
+        hti_spawn_supervised(self, d->spec, d->shutdown_ms, on_spawned);
 
+    d->is_spawning = err == HT_OK;
     label(self);
     if (err != HT_OK) {
         start_failed(self, err, ht_spawn_error());
@@ -140,7 +199,7 @@ static void on_link_ended(ht_actor *self, ht_ref from, const ht_exit *why)
     if (!ht_ref_equal(from, d->child) && !ht_ref_equal(from, supervisor)) {
         return;
     }
-    if (why->kind != HT_EXIT_SHUTDOWN || d->is_stopping) {
+    if (why->kind != HT_EXIT_SHUTDOWN || d->stop_text != NULL) {
         end(self, why->kind, why->text);
     } else if (hti_pid_process(from.pid) != 0 &&
                strcmp(why->text, "node is stopping") == 0) {
@@ -150,17 +209,29 @@ static void on_link_ended(ht_actor *self, ht_ref from, const ht_exit *why)
     }
 }
 
-static ht_err on_event(ht_actor *self, const ht_event *event)
+/* The timer is that of the next step of a stop, or else of the next start. */
+static void on_timer(ht_actor *self)
 {
     struct deputy *d = self->state;
 
+    wake_after(self, HT_INFINITE);
+    if (d->stop_text != NULL) {
+        press(self);
+    } else if (ht_ref_is_none(d->child)) {
+        (void)start(self, d);
+    }
+}
+
+static ht_err on_event(ht_actor *self, const ht_event *event)
+{
+    const struct deputy *d = self->state;
+
     if (event->kind == HT_EVENT_EXIT) {
         on_link_ended(self, event->u.exit.from, &event->u.exit.why);
-    } else if (d->pause.id != 0 &&
-               (event->kind == HT_EVENT_TIMER || event->u.group.joined)) {
-        (void)ht_timer_cancel(self, d->pause);
-        d->pause.id = 0;
-        return start(self, d);
+    } else if (event->kind == HT_EVENT_TIMER ||
+               (event->u.group.joined && ht_ref_is_none(d->child) &&
+                !d->is_spawning)) {
+        on_timer(self);
     }
     return HT_OK;
 }
@@ -197,8 +268,8 @@ static ht_err follow(ht_actor *self, uint64_t pid)
     err = ht_link(self, heir);
     if (err != HT_OK) {
         end(self, HT_EXIT_NOCONNECTION, ht_strerror(err));
-    } else if (d->is_stopping) {
-        stop_child(self, "stopped by its supervisor");
+    } else if (d->stop_text != NULL) {
+        press(self);
     }
     return HT_OK;
 }
@@ -247,27 +318,48 @@ ht_ref hti_supervised_real(ht_node *node, ht_ref child)
                : real;
 }
 
-static ht_err on_stop(ht_actor *self, void *text)
+static const char *stop_text_of(bool is_orphan)
 {
-    stop_child(self, text);
-    ht_letter_free(text);
+    return is_orphan ? "its supervisor ended" : "stopped by its supervisor";
+}
+
+static ht_err on_stop(ht_actor *self, void *letter)
+{
+    struct deputy *d = self->state;
+    bool is_orphan = *(bool *)letter;
+
+    ht_letter_free(letter);
+    if (d->stop_text == NULL) {
+        d->stop_text = stop_text_of(is_orphan);
+        press(self);
+    }
     return HT_OK;
 }
 
-void hti_supervised_stop(ht_node *node, ht_ref child, const char *text)
+ht_timer_id hti_supervised_stop(ht_actor *self,
+                                ht_ref child,
+                                uint32_t shutdown_ms,
+                                bool is_orphan)
 {
-    size_t size = strlen(text) + 1;
+    ht_node *node = self->node;
+    ht_timer_id timer = {0};
     ht_ref real;
-    char *letter =
-        is_deputy(node, child.pid, &real) ? ht_letter_new(size) : NULL;
+    bool *letter = is_deputy(node, child.pid, &real)
+                       ? ht_letter_new(sizeof(*letter))
+                       : NULL;
 
     if (letter != NULL) {
-        ht_letter_send(node, child, memcpy(letter, text, size), on_stop,
-                       ht_letter_free);
-    } else {
-        (void)hti_actor_control(node, child.pid, HTI_CONTROL_STOP,
-                                HT_EXIT_SHUTDOWN, text);
+        *letter = is_orphan;
+        ht_letter_send(node, child, letter, on_stop, ht_letter_free);
+        return timer;
     }
+    (void)hti_actor_control(node, child.pid, HTI_CONTROL_STOP, HT_EXIT_SHUTDOWN,
+                            stop_text_of(is_orphan));
+    if (shutdown_ms != HT_INFINITE &&
+        ht_timer_start(self, shutdown_ms, 0, NULL, &timer) != HT_OK) {
+        (void)ht_kill(node, child);
+    }
+    return timer;
 }
 
 /* ---- lifecycle ---------------------------------------------------------- */
@@ -300,6 +392,7 @@ ht_err hti_deputy_start(ht_node *node,
                         const ht_remote_spec *spec,
                         struct hti_child_health *health,
                         uint32_t pause_max_ms,
+                        uint32_t shutdown_ms,
                         ht_ref *ret_ref)
 {
     size_t id_size = strlen(id) + 1;
@@ -312,6 +405,7 @@ ht_err hti_deputy_start(ht_node *node,
     if (d != NULL && (d->spec = hti_remote_spec_copy(spec)) != NULL) {
         d->spec->link = true;
         d->spec->monitor = false;
+        d->shutdown_ms = shutdown_ms;
         d->health = hti_child_health_ref(health);
         memcpy(d->id, id, id_size);
         hti_backoff_init(&d->backoff, PAUSE_MIN_MS, pause_max_ms);

@@ -7,6 +7,11 @@
  * exit reason, but reports HT_EXIT_NOCONNECTION if the child's node or process
  * has shut down, since the child has then not chosen to end.
  *
+ * When it is asked to stop, it stops the real child, kills that after its
+ * shutdown time, and waits for its exit.  So no successor starts beside the old
+ * child.  It ends without that exit only after the kill, and only if the
+ * child's node cannot be reached or its own node has no time left.
+ *
  * If an upgrade carries the child, the successor links to the deputy before it
  * is restored, so it can never outlive the deputy.  When the upgrade is
  * certain, the old child tells the deputy to follow the successor.  If that
@@ -27,6 +32,7 @@ ht_err hti_deputy_start(ht_node *node,
                         const ht_remote_spec *spec,
                         struct hti_child_health *health,
                         uint32_t pause_max_ms,
+                        uint32_t shutdown_ms,
                         ht_ref *ret_ref);
 
 /* Tells the deputy of self, if it has one, that the actor heir of the same node
@@ -35,9 +41,13 @@ void hti_deputy_tell_carried(ht_actor *self, uint64_t heir);
 
 /* The next two take any child of a supervisor.
  *
- * Asks the child to end with HT_EXIT_SHUTDOWN.  A deputy passes that on, and
- * ends when the real child has ended. */
-void hti_supervised_stop(ht_node *node, ht_ref child, const char *text);
+ * Asks the child to end with HT_EXIT_SHUTDOWN, because its supervisor has ended
+ * or for another reason.  Returns a timer of self, at whose event the caller
+ * must kill the child.  Its id is 0 if no timer is needed, as for a deputy. */
+ht_timer_id hti_supervised_stop(ht_actor *self,
+                                ht_ref child,
+                                uint32_t shutdown_ms,
+                                bool is_orphan);
 /* Returns the child itself, or the real child of a deputy.  That is none while
  * it does not run. */
 ht_ref hti_supervised_real(ht_node *node, ht_ref child);

@@ -348,8 +348,12 @@ static bool was_linked(const ht_actor *a)
 
 /* If the access rules have refused the spawner's link, the spawner is told that
  * the child has ended.  That must be true. */
-static void confirm(struct child *child)
+static void confirm(struct child *child, ht_bytes args)
 {
+    if (args.len >= HTI_SHUTDOWN_BYTES) {
+        child->birth.shutdown_ms =
+            (uint32_t)hti_get_be(args.data, HTI_SHUTDOWN_BYTES);
+    }
     if (child->needs_link && !was_linked(child->actor)) {
         discard_loudly(child, "the spawner may not link to the child");
     } else {
@@ -375,7 +379,7 @@ on_step(ht_actor *self, const ht_msg *msg, ht_call call, bool may_name)
         }
         begin(self, &request, ht_msg_from(msg), call);
     } else if (child != NULL && request.step == HTI_SPAWN_CONFIRM) {
-        confirm(child);
+        confirm(child, request.args);
     } else if (child != NULL) {
         discard(child, "the spawner has stopped waiting");
     }

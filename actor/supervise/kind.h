@@ -29,6 +29,7 @@ void hti_name_node(const ht_node *node, uint64_t handle, char *buf, size_t len);
  * with self in any case: see hti_kind_birth.supervised. */
 ht_err hti_spawn_supervised(ht_actor *self,
                             const ht_remote_spec *spec,
+                            uint32_t shutdown_ms,
                             ht_spawned_fn on_spawned);
 
 #endif /* HTI_ACTOR_SUPERVISE_KIND_H */

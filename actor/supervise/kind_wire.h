@@ -41,12 +41,15 @@ enum hti_spawn_step { HTI_SPAWN_BEGIN = 1, HTI_SPAWN_CONFIRM, HTI_SPAWN_ABORT };
 
 #define HTI_SPAWN_HEAD_BYTES   11
 #define HTI_SPAWNED_HEAD_BYTES 12
+#define HTI_SHUTDOWN_BYTES     4
 
 struct hti_spawn_request {
     enum hti_spawn_step step;
     unsigned flags; /* HTI_SPAWN_* */
     uint64_t token;
     ht_bytes name; /* empty: the child has none */
+    /* In a confirmation, these may be HTI_SHUTDOWN_BYTES with the child's
+     * shutdown_ms. */
     ht_bytes args;
 };
 

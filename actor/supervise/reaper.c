@@ -10,9 +10,9 @@
 #include "actor/state/state.h"
 #include "actor/supervise/deputy.h"
 
-static void stop(ht_node *node, ht_ref ref)
+static void stop_at_once(ht_actor *self, ht_ref ref)
 {
-    hti_supervised_stop(node, ref, "its supervisor ended");
+    (void)hti_supervised_stop(self, ref, HT_INFINITE, true);
 }
 
 struct reaper {
@@ -26,19 +26,13 @@ struct reaper {
 static ht_err reap_last(ht_actor *self, struct reaper *reaper)
 {
     const struct hti_reap *child = &reaper->children[reaper->left - 1];
-    ht_node *node = ht_actor_node(self);
     ht_err err = ht_monitor(self, child->ref, &reaper->monitor);
 
-    if (err != HT_OK) {
-        return err;
+    if (err == HT_OK) {
+        reaper->timer =
+            hti_supervised_stop(self, child->ref, child->shutdown_ms, true);
     }
-    stop(node, child->ref);
-    if (child->shutdown_ms != HT_INFINITE &&
-        ht_timer_start(self, child->shutdown_ms, 0, NULL, &reaper->timer) !=
-            HT_OK) {
-        ht_kill(node, child->ref);
-    }
-    return HT_OK;
+    return err;
 }
 
 static ht_err reaper_init(ht_actor *self, void *arg)
@@ -81,7 +75,7 @@ static void reaper_terminate(ht_actor *self, const ht_exit *why)
     /* If the reaper itself is ended early, the others are told to stop at
      * once. */
     while (reaper->left > 0) {
-        stop(ht_actor_node(self), reaper->children[--reaper->left].ref);
+        stop_at_once(self, reaper->children[--reaper->left].ref);
     }
     free(reaper);
 }
@@ -113,6 +107,6 @@ void hti_reap(ht_node *node, const struct hti_reap *children, size_t count)
         free(reaper);
     }
     while (count > 0) {
-        stop(node, children[--count].ref);
+        stop_at_once(ht_current(), children[--count].ref);
     }
 }

@@ -29,6 +29,7 @@ struct spawn {
     char on[NODE_SIZE];              /* "": any node */
     const char *method;
     bool link, monitor, is_supervised;
+    uint32_t shutdown_ms; /* of a supervised child */
     uint64_t token, deadline_ns;
     uint32_t sender; /* keeps an abort behind its request */
     struct hti_tried tried;
@@ -182,16 +183,20 @@ static ht_err push_local(ht_node *node, const struct hti_view *view)
  * because the spawns that fill those must not keep earlier ones from ending. */
 static ht_err tell(struct spawn *s, enum hti_spawn_step step)
 {
-    const struct hti_spawn_request request = {.step = step, .token = s->token};
-    uint8_t bytes[HTI_SPAWN_HEAD_BYTES];
-    struct hti_view view = {
-        .variant = hti_bytes_of(HTI_KIND_SPAWN),
-        .args = {bytes, hti_spawn_request_write(bytes, &request)},
-        .node = s->view.node,
-        .to = s->view.to,
-        .to_name = s->view.to_name};
-    ht_err err = hti_cast_view(s->node, &view);
+    uint8_t ms[HTI_SHUTDOWN_BYTES], bytes[HTI_SPAWN_HEAD_BYTES + sizeof(ms)];
+    const struct hti_spawn_request request = {
+        .step = step,
+        .token = s->token,
+        .args = {ms, s->is_supervised ? sizeof(ms) : 0}};
+    struct hti_view view = {.variant = hti_bytes_of(HTI_KIND_SPAWN),
+                            .node = s->view.node,
+                            .to = s->view.to,
+                            .to_name = s->view.to_name};
+    ht_err err;
 
+    hti_put_be(ms, s->shutdown_ms, sizeof(ms));
+    view.args = (ht_bytes){bytes, hti_spawn_request_write(bytes, &request)};
+    err = hti_cast_view(s->node, &view);
     if (err == HT_EBUSY) {
         view.push = HTI_PUSH_PAST_LINK;
         err = view.node == s->node->local_handle
@@ -562,10 +567,14 @@ ht_err ht_spawn_on_async(ht_actor *self,
 
 ht_err hti_spawn_supervised(ht_actor *self,
                             const ht_remote_spec *spec,
+                            uint32_t shutdown_ms,
                             ht_spawned_fn on_spawned)
 {
-    unsigned flags = HTI_SPAWN_SUPERVISED | HTI_SPAWN_BY_ACTOR;
+    struct spawn *s =
+        spawn_new(self->node, spec, HTI_SPAWN_SUPERVISED | HTI_SPAWN_BY_ACTOR);
 
-    return spawn_async(self, spawn_new(self->node, spec, flags), on_spawned,
-                       NULL, NULL);
+    if (s != NULL) {
+        s->shutdown_ms = shutdown_ms;
+    }
+    return spawn_async(self, s, on_spawned, NULL, NULL);
 }

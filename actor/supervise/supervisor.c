@@ -257,7 +257,7 @@ static ht_err child_start(struct supervisor *sup, struct child *child)
     ht_err err =
         child->remote != NULL
             ? hti_deputy_start(node, child->id, child->remote, child->health,
-                               sup->period_ms, &child->ref)
+                               sup->period_ms, child->shutdown_ms, &child->ref)
             : hti_spawn_flagged(node, &child->actor, HTI_ACTOR_CHILD,
                                 &child->ref);
 
@@ -351,20 +351,6 @@ static ht_err plan_restart(struct supervisor *sup, struct child *failed)
 
 /* ---- stopping and starting ---------------------------------------------- */
 
-static void stop_begin(struct supervisor *sup, struct child *child)
-{
-    ht_node *node = ht_actor_node(sup->self);
-
-    sup->stopping = child;
-    /* If it has ended by itself, its exit will come. */
-    hti_supervised_stop(node, child->ref, "stopped by its supervisor");
-    if (child->shutdown_ms != HT_INFINITE &&
-        ht_timer_start(sup->self, child->shutdown_ms, 0, NULL, &sup->timer) !=
-            HT_OK) {
-        ht_kill(node, child->ref);
-    }
-}
-
 /* Stops the next marked child.  Returns true while a child is being stopped;
  * its exit will call advance() again. */
 static bool advance_stops(struct supervisor *sup)
@@ -376,7 +362,10 @@ static bool advance_stops(struct supervisor *sup)
     }
     while ((child = TAILQ_LAST(&sup->due[STOPS], children)) != NULL) {
         if (child->stop_due && child_runs(child)) {
-            stop_begin(sup, child);
+            /* If it has ended by itself, its exit will come. */
+            sup->stopping = child;
+            sup->timer = hti_supervised_stop(sup->self, child->ref,
+                                             child->shutdown_ms, false);
             return true;
         }
         child->stop_due = false;
