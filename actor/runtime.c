@@ -171,9 +171,60 @@ void hti_rt_stop(ht_node *node)
 
         if (pid != 0 && (again || !is_ended_by_others(node, a, pid))) {
             (void)hti_actor_control(node, pid, HTI_CONTROL_STOP,
-                                    HT_EXIT_SHUTDOWN, "node is stopping");
+                                    HT_EXIT_SHUTDOWN, HTI_NODE_STOPS);
         }
     }
+    hti_actors_resume_ends(node);
+}
+
+/* Stops the tree that an actor belongs to.  If an ordinary actor has started
+ * that tree, only its supervisor is stopped, and normally, so that the actor
+ * lives as long as the node's other actors. */
+static void stop_tree_of(ht_node *node, uint64_t pid)
+{
+    struct hti_supervisor_health health;
+    const ht_actor *a;
+    uint64_t below = 0;
+
+    while ((a = hti_actor_find(node, pid)) != NULL &&
+           is_ended_by_others(node, a, pid)) {
+        below = pid;
+        pid = hti_actor_owner(node, pid);
+    }
+    if (a == NULL) {
+        return; /* The branch is ending already, and cannot start again. */
+    }
+    if ((a->traits & HTI_TRAIT_EARLY) != 0 ||
+        hti_supervisor_health(node, pid, &health)) {
+        (void)hti_actor_control(node, pid, HTI_CONTROL_STOP, HT_EXIT_SHUTDOWN,
+                                HTI_NODE_STOPS);
+    } else {
+        (void)hti_actor_control(node, below, HTI_CONTROL_STOP, HT_EXIT_NORMAL,
+                                HTI_NODE_STOPS);
+    }
+}
+
+void hti_rt_stop_early(ht_node *node)
+{
+    const ht_actor *a;
+
+    for (uint32_t i = 1; (a = hti_slot_at(node, i)) != NULL; i++) {
+        if ((a->traits & HTI_TRAIT_EARLY) != 0 && a->pid != 0) {
+            stop_tree_of(node, a->pid);
+        }
+    }
+}
+
+bool hti_rt_has_stopped_early(ht_node *node)
+{
+    const ht_actor *a;
+
+    for (uint32_t i = 1; (a = hti_slot_at(node, i)) != NULL; i++) {
+        if ((a->traits & HTI_TRAIT_EARLY) != 0) {
+            return false;
+        }
+    }
+    return true;
 }
 
 void hti_rt_stop_pool(ht_node *node)

@@ -8,6 +8,10 @@
 
 #include "actor/state/state.h"
 
+/* The reason with which actors end when their node or process stops.  Deputies
+ * of every release recognise it. */
+#define HTI_NODE_STOPS "node is stopping"
+
 /* Works like ht_spawn(), and gives the actor these HTI_ACTOR_* flags. */
 ht_err hti_spawn_flagged(ht_node *node,
                          const ht_actor_spec *spec,
@@ -39,6 +43,14 @@ static inline void hti_actor_set_busy(ht_actor *self, bool on)
 }
 /* Ends the actor and runs its terminate.  exit.c lists the steps.  (run) */
 void hti_actor_end(ht_actor *actor, const ht_exit *why);
+/* Makes self linger until hti_actor_resume_end(), or until the node stops.  It
+ * is for the terminate callback of an actor whose last code runs elsewhere, as
+ * in Python.  The supervisors that it has started are stopped only then. */
+void hti_actor_defer_end(ht_actor *self);
+/* Does nothing unless the actor has deferred its end. */
+void hti_actor_resume_end(ht_node *node, uint64_t pid);
+/* Calls hti_actor_resume_end() for all actors. */
+void hti_actors_resume_ends(ht_node *node);
 /* Ends an actor whose callback has returned an error.  (run) */
 void hti_actor_end_failed(ht_actor *actor, ht_err err);
 /* Ends an actor whose init has failed or could not run.  (run) */

@@ -268,6 +268,10 @@ enum hti_role {
 /* Its parent's end includes its own, as it has one of the flags CHILD, NESTED
  * and REAPER. */
 #define HTI_TRAIT_OWNED 2u
+/* It is supervised, and its code stops before the node's actors do: see
+ * hti_rt_stop_early(). */
+#define HTI_TRAIT_EARLY  4u
+#define HTI_TRAIT_DEFERS 8u /* see hti_actor_defer_end() */
 
 /* The load of a mailbox is messages << 40 | bytes, so that one addition counts
  * both.  The limit leaves room in the word for all senders that add to it and

@@ -80,6 +80,10 @@ static void set_child(ht_actor *self, ht_ref child)
     d->child = child;
     pthread_mutex_unlock(&self->node->directory->lock);
     hti_child_set_real(d->health, child);
+    if (self->node->subprocess == NULL && hti_is_local(self->node, child) &&
+        hti_pid_process(child.pid) != 0) {
+        self->traits |= HTI_TRAIT_EARLY;
+    }
 }
 
 /* ---- stopping ----------------------------------------------------------- */
@@ -202,7 +206,7 @@ static void on_link_ended(ht_actor *self, ht_ref from, const ht_exit *why)
     if (why->kind != HT_EXIT_SHUTDOWN || d->stop_text != NULL) {
         end(self, why->kind, why->text);
     } else if (hti_pid_process(from.pid) != 0 &&
-               strcmp(why->text, "node is stopping") == 0) {
+               strcmp(why->text, HTI_NODE_STOPS) == 0) {
         end(self, HT_EXIT_NOCONNECTION, "its subprocess has stopped");
     } else {
         end(self, HT_EXIT_NOCONNECTION, why->text);

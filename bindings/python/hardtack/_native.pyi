@@ -159,6 +159,9 @@ def connect(bridge: Bridge, address: str, timeout_ms: int, /) -> None:
 def abandon(bridge: Bridge, /) -> None:
     """Tells the node that Python handles no more messages."""
 
+def resume_end(bridge: Bridge, pid: int, /) -> None:
+    """Lets the node report the end of a supervised actor, whose code has finished or has had its time."""
+
 def stop(bridge: Bridge, /) -> None:
     """Begins to drain.  The event STOPPED reports the end."""
 

@@ -11,6 +11,7 @@ import contextvars
 import datetime
 import itertools
 import math
+import sys
 import time
 from collections.abc import Callable, Iterable, Iterator
 from concurrent.futures import Executor
@@ -306,9 +307,10 @@ class Link:
         elif kind == _native.RESUME:
             self.runners[pid].resume()
         elif kind == _native.END:
-            self.runners.pop(pid).end(
-                drained=code == _native.EXIT_DRAINED, carried=bool(id)
-            )
+            runner = self.runners.pop(pid)
+            if data:
+                runner.shutdown_ms = int.from_bytes(data, sys.byteorder)
+            runner.end(drained=code == _native.EXIT_DRAINED, carried=bool(id))
         elif kind == _native.STOPPED:
             self.loop.remove_reader(self._bell)
             _native.join(self.bridge)

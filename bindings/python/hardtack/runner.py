@@ -105,6 +105,8 @@ class Runner:
         self.crashes = False  # A fault in a handler ends the actor.
         self.is_frozen = False  # An upgrade holds the actor's letters back, so nothing may wait for them.
         self.is_saving = False  # An upgrade wants the state, so no socket is read.
+        # If this is not None, the node reports the actor's end only after _resume_end().  0 stands for the default.
+        self.shutdown_ms: int | None = None
         self.shown_as = ""  # the label of node.label()
         self.watches: dict[socket.socket, Watch] = {}
         self._room = served.concurrency  # how many more handlers may begin
@@ -204,8 +206,15 @@ class Runner:
             self._hook.cancel()
         self._stop_reason = None
         self._pump()
-        if "on_stop" in self._shape.hooks:
-            self._start_hook(self._run_on_stop())
+        if "on_stop" in self._shape.hooks or (self.shutdown_ms is not None and (self._hook or self._running)):
+            self._start_hook(self._run_on_stop()).add_done_callback(lambda _: self._resume_end())
+        else:
+            self._resume_end()
+
+    def _resume_end(self) -> None:
+        if self.shutdown_ms is not None:
+            with contextlib.suppress(_native.Failure):
+                _native.resume_end(self.link.bridge, self.pid)
 
     # ---- start and stop ------------------------------------------------------
 
@@ -246,7 +255,7 @@ class Runner:
     async def _run_on_stop(self) -> None:
         while self._hook or self._running:
             await asyncio.sleep(STOP_PAUSE)
-        if self._prepare_stop():
+        if "on_stop" in self._shape.hooks and self._prepare_stop():
             await self._run_hook(self.served.on_stop)
 
     def _prepare_stop(self) -> bool:

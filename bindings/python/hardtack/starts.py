@@ -10,11 +10,14 @@ from .link import Link
 from .runner import Runner, obey_signal
 from .schema import Ref
 
+SHUTDOWN_MS_DEFAULT = 5000
+
 
 class Origin:
     """Where an actor comes from.  This base is for one whose object the program has made itself."""
 
     crashes = False
+    shutdown_ms = 0  # of a local supervisor's child
 
     def construct(self, ref: Ref, arguments: bytes | None) -> Actor:
         """Makes the object.  The arguments are None if an upgrade restores the actor."""
@@ -74,8 +77,12 @@ class LateRunner(Runner):
         self._origin.ended()
 
     async def _run_on_stop(self) -> None:
+        """Code that takes longer than its shutdown time goes on, but the supervisor no longer waits for it."""
         async with self._origin.turn():
-            await super()._run_on_stop()
+            ms = self.shutdown_ms or self._origin.shutdown_ms or SHUTDOWN_MS_DEFAULT
+            with contextlib.ExitStack() as limit:
+                limit.callback(self.link.loop.call_later(ms / 1000, self._resume_end).cancel)
+                await super()._run_on_stop()
 
     def _prepare_stop(self) -> bool:
         return not isinstance(self.served, type)

@@ -14,6 +14,7 @@ from .actors import Actor
 from .link import Link, Seconds, check_groups, check_name, timeout_ms, translated
 from .runner import Runner
 from .schema import Ref
+from .starts import LateRunner
 
 # These are in the order of ht_strategy and ht_restart.
 Strategy = Literal["one_for_one", "one_for_all", "rest_for_one"]
@@ -86,16 +87,12 @@ class RemoteChild(_Spec):
 class _LocalChild(kinds.Recipe):
     def __init__(self, supervisor: "Supervisor", id: str, spec: Child) -> None:
         super().__init__(supervisor._link, spec._cls, id)
-        self._supervisor, self._spec = supervisor, spec
+        self._supervisor, self._spec, self.shutdown_ms = supervisor, spec, spec._shutdown_ms
         # An upgrade starts a carried actor only after the program is ready, so nobody may wait for that start.
         self.is_postponed = self.link.is_starting_subprocess and spec._cls._hardtack_carry is not None
         self.first_start: asyncio.Future[BaseException | None] = self.link.loop.create_future()
         if self.is_postponed:
             self.first_start.set_result(None)
-
-    def runner(self, ref: Ref) -> Runner:
-        self._supervisor._ends.setdefault(self, asyncio.Event())
-        return super().runner(ref)
 
     def construct(self, ref: Ref, arguments: bytes | None) -> Actor:
         actor = self.cls(*self._spec._args, **self._spec._fields)
@@ -114,8 +111,6 @@ class _LocalChild(kinds.Recipe):
         return is_awaited
 
     def ended(self) -> None:
-        if end := self._supervisor._ends.pop(self, None):
-            end.set()
         if self._spec._is_temporary:
             self._supervisor._forget(self.label, self)
 
@@ -130,17 +125,17 @@ class Supervisor:
         self._children: dict[str, _LocalChild | None] = {}  # by id; None stands for a remote child
         self._stems: collections.Counter[str] = collections.Counter()
         self._lock = asyncio.Lock()
-        self._ends: dict[_LocalChild, asyncio.Event] = {}  # of the local children that run
+        self._owner: Runner | None = None  # the actor that has started it
 
     def __repr__(self) -> str:
         return f"<supervisor {self.ref}>"
 
     @contextlib.asynccontextmanager
     async def _turn(self, shutdown_ms: int) -> AsyncIterator[None]:
-        """The library does not wait for Python's hooks, so they get their order here.
+        """Runs the children's hooks one after another.
 
-        Without that, a child's new object could open a port before the old one has closed it.  A hook that takes
-        longer than `shutdown_ms` goes on, but loses its turn.
+        The library does not wait for a constructor or on_start(), and several children may fail at once.  A hook that
+        takes longer than `shutdown_ms` goes on, but loses its turn.
         """
         await self._lock.acquire()
         with contextlib.ExitStack() as turn:
@@ -201,6 +196,7 @@ class Supervisor:
         link, ref = self._link, Ref(b"", 0)
         running = link.running()
         parent = link.actor("supervise()").pid if running is not None and isinstance(running.served, Actor) else 0
+        self._owner = running if parent else None
         try:
             entered = [self._enter(spec) for spec in specs]
             rows = tuple(row for row, _ in entered)
@@ -257,29 +253,34 @@ class Supervisor:
         await self._change(_native.remove_child, id, f"removing the child {id}")
         await self._monitor(Ref(b"", 0))
         self._forget(id, child)
-        await self._await_hooks()
+
+    def _calling_child(self) -> str | None:
+        """Returns the id of the child to whose branch the running code belongs.  Its end would wait for that code."""
+        runner = self._link.running()
+        while isinstance(runner, LateRunner) and isinstance(child := runner._origin, _LocalChild):
+            if child._supervisor is self:
+                return child.label
+            runner = child._supervisor._owner
+        return None
 
     async def remove(self, id: str) -> None:
-        """Stops a child for good, and waits for its end."""
+        """Stops a child for good, and waits for its end, unless that child or its branch is the caller."""
         self._link.check_loop()
-        await asyncio.shield(self._in_background(self._remove(check_name(id, "a child's id"))))
-
-    async def _await_hooks(self) -> None:
-        await asyncio.sleep(0)  # The tasks of on_stop() are made, and must line up first.
-        async with self._turn(CHILD_WAIT * 1000):
-            pass
+        removal = self._in_background(self._remove(check_name(id, "a child's id")))
+        if self._calling_child() != id:
+            await asyncio.shield(removal)
 
     async def stop(self) -> None:
-        """Ends the supervisor, and waits until its children have ended, from the last to the first."""
+        """Ends the supervisor, and waits until its children have ended, from the last to the first.
+
+        If one of those children or its branch is the caller, it does not wait.
+        """
         self._link.check_loop()
         with contextlib.suppress(errors.Closed):
-            children = [ref for id in self._children if (ref := self._find(id))]
             with translated():
                 _native.stop_actor(self._link.bridge, self._link.destination(self.ref), "", self._link.sender())
-            if all(await asyncio.gather(*map(self._monitor, [self.ref, *children]))):
-                for end in list(self._ends.values()):  # _find() misses a child that is just being restarted.
-                    await end.wait()
-            await self._await_hooks()
+            if self._calling_child() is None:
+                await self._monitor(self.ref)
 
 
 async def supervise(

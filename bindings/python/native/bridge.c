@@ -12,6 +12,7 @@
 #include <hardtack/postgres.h>
 #endif
 
+#include "actor/lifecycle/lifecycle.h"
 #include "base/os/thread.h"
 #include "base/report/setting.h"
 #include "node/admin/admin.h"
@@ -462,6 +463,11 @@ PyObject *htpy_abandon(PyObject *module, PyObject *args)
         return NULL;
     }
     atomic_store(&bridge->abandoned, true);
+    if (htpy_enter(bridge) != NULL) {
+        hti_actors_resume_ends(bridge->node);
+        htpy_leave(bridge);
+    }
+    PyErr_Clear(); /* A node that is closed waits for nothing. */
     return Py_NewRef(Py_None);
 }
 

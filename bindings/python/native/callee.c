@@ -12,6 +12,7 @@
 
 #include "actor/call/shed.h"
 #include "actor/inspect/inspect.h"
+#include "actor/lifecycle/birth.h"
 #include "actor/lifecycle/lifecycle.h"
 #include "base/os/clock.h"
 #include "proto/pb.h"
@@ -328,6 +329,12 @@ PyObject *htpy_shown(PyObject *module, PyObject *args)
 
 /* ---- start and end ------------------------------------------------------ */
 
+static bool is_supervised(const ht_actor *self)
+{
+    return (self->traits & HTI_TRAIT_OWNED) != 0 ||
+           (self->birth != NULL && self->birth->supervised);
+}
+
 ht_err htpy_actor_init(ht_actor *self, const struct htpy_recipe *recipe)
 {
     const struct htpy_service *service = recipe->service;
@@ -338,6 +345,9 @@ ht_err htpy_actor_init(ht_actor *self, const struct htpy_recipe *recipe)
     }
     *actor = (struct htpy_actor){.bridge = service->bridge, .service = service};
     ht_set_state(self, actor);
+    if (is_supervised(self)) {
+        self->traits |= HTI_TRAIT_EARLY;
+    }
     if (service->traps_exits) {
         ht_trap_exit(self, true);
     }
@@ -447,18 +457,50 @@ static ht_err on_init(ht_actor *self, void *arg)
     return HT_OK;
 }
 
+/* The end of a supervised actor includes its on_stop().  It is deferred before
+ * `abandoned` is read, so either this function or htpy_abandon() resumes it. */
+static void
+tell_end(ht_actor *self, struct htpy_bridge *bridge, ht_exit_kind kind)
+{
+    uint32_t shutdown_ms = self->birth != NULL ? self->birth->shutdown_ms : 0;
+    bool is_awaited = is_supervised(self) && !ht_was_carried(self);
+    struct htpy_event *event =
+        htpy_event_new((struct htpy_event){.kind = HTPY_END,
+                                           .pid = ht_self(self).pid,
+                                           .id = ht_was_carried(self),
+                                           .code = (int)kind},
+                       &shutdown_ms, is_awaited ? sizeof(shutdown_ms) : 0);
+
+    if (is_awaited && event != NULL) {
+        hti_actor_defer_end(self);
+        if (atomic_load(&bridge->abandoned)) {
+            hti_actor_resume_end(self->node, self->self_pid);
+        }
+    }
+    htpy_queue_push(&bridge->queue, event);
+}
+
+PyObject *htpy_resume_end(PyObject *module, PyObject *args)
+{
+    struct htpy_bridge *bridge;
+    unsigned long long pid;
+
+    (void)module;
+    if (!PyArg_ParseTuple(args, "O&K", htpy_to_bridge, &bridge, &pid) ||
+        htpy_enter(bridge) == NULL) {
+        return NULL;
+    }
+    hti_actor_resume_end(bridge->node, pid);
+    htpy_leave(bridge);
+    return Py_NewRef(Py_None);
+}
+
 static void on_end(ht_actor *self, const ht_exit *why)
 {
     struct htpy_actor *actor = ht_state(self);
 
     if (actor->birth == NULL) {
-        htpy_queue_push(
-            &actor->bridge->queue,
-            htpy_event_new((struct htpy_event){.kind = HTPY_END,
-                                               .pid = ht_self(self).pid,
-                                               .id = ht_was_carried(self),
-                                               .code = (int)why->kind},
-                           NULL, 0));
+        tell_end(self, actor->bridge, why->kind);
     }
     free(actor->birth);
     htpy_end_requests(actor);

@@ -47,7 +47,8 @@
     /* Somebody inspects the actor. */                                         \
     X(SHOW)                                                                    \
     /* The actor has ended.  code is its ht_exit_kind, and id is 1 if it was   \
-     * carried. */                                                             \
+     * carried.  If there is data, the end waits for resume_end(), and the     \
+     * data is the shutdown_ms of a remote supervisor, or 0. */                \
     X(END)                                                                     \
     /* The node has been freed.  This is the last event. */                    \
     X(STOPPED)                                                                 \
