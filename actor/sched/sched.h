@@ -46,6 +46,9 @@ struct hti_thread {
     /* No other scheduler was woken for the actors of the next round. */
     bool help_withheld;
     ht_actor *actor; /* the actor whose callback runs, or NULL */
+    /* The actor of a kind while it runs a child's init, or NULL.  A crash is
+     * then the fault of the spawn that it handles. */
+    const ht_actor *spawning;
     struct hti_round round;
     /* Set during a turn if the scheduler can be handed off (handoff.h). */
     struct hti_worker *worker;

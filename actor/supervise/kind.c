@@ -328,7 +328,9 @@ static void begin(ht_actor *self,
     name[request->name.len] = '\0';
     spec.name = name[0] != '\0' ? name : NULL;
     hti_init_failure_clear();
+    hti_thread.spawning = self;
     err = hti_spawn_held(self->node, &spec, &child->birth, &child->actor);
+    hti_thread.spawning = NULL;
     if (err == HT_OK) {
         hold(self, child, call);
     } else {

@@ -4,8 +4,9 @@
  *
  * The spawner itself makes each try, and no proxy (ask/proxy.h).  It must link
  * to the child in the very callback that gets the answer, and confirm the spawn
- * behind that link.  Trying another node is safe after any failure, because a
- * child that is never confirmed never runs. */
+ * behind that link.  Trying another node never doubles the child, because one
+ * that is not confirmed never runs.  But its init may be what has ended the
+ * last process, so such tries are limited. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -22,6 +23,8 @@
 
 #define NODE_SIZE  256
 #define REASON_MAX 1024
+/* A spawn ends when so many processes were lost while they had its request. */
+#define LOSSES_MAX 2
 
 struct spawn {
     ht_node *node;
@@ -35,6 +38,7 @@ struct spawn {
     struct hti_tried tried;
     struct hti_view view; /* of the latest try */
     bool is_open;         /* that try may have started a child */
+    unsigned losses;
     ht_spawned result;
     char *reason; /* what result.reason points to, or NULL */
 
@@ -314,6 +318,23 @@ static bool is_too_late(const struct spawn *s)
            hti_deadline_after(s->deadline_ns, HTI_CONFIRM_MS / 2);
 }
 
+static bool is_crash(const ht_reply *reply)
+{
+    return reply->err != HT_OK &&
+           strstr(reply->reason, HTI_CRASHED_WITH) != NULL;
+}
+
+/* Returns whether a try that has failed with err was the last.  A subprocess
+ * answers HT_EFAILED if it knows that the child's init has crashed it. */
+static bool is_last_try(struct spawn *s, const ht_reply *reply, ht_err err)
+{
+    bool has_lost_node = err == HT_ENODEDOWN || err == HT_ETIMEDOUT ||
+                         (reply->err == HT_OK && err == HT_ENOCONN);
+
+    s->losses += has_lost_node || is_crash(reply);
+    return s->losses >= LOSSES_MAX || (is_crash(reply) && err == HT_EFAILED);
+}
+
 /* Sets the result by the end of a try.  Returns whether that is final. */
 static bool settle(struct spawn *s, const ht_reply *reply)
 {
@@ -334,11 +355,13 @@ static bool settle(struct spawn *s, const ht_reply *reply)
     if (err == HT_OK) {
         err = is_too_late(s) ? HT_ETIMEDOUT : adopt(s, ref_of(s, answer.pid));
     }
-    if (err != HT_OK) {
-        abort_try(s);
-        fail(s, err, hti_bytes_of(is_shut ? "" : reply->reason));
+    if (err == HT_OK) {
+        return true;
     }
-    return err == HT_OK;
+    abort_try(s);
+    fail(s, err,
+         hti_bytes_of(is_shut && !is_crash(reply) ? "" : reply->reason));
+    return is_last_try(s, reply, err);
 }
 
 /* ---- lifecycle ---------------------------------------------------------- */

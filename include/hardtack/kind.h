@@ -84,7 +84,9 @@ typedef struct ht_remote_spec {
     const char *kind;
     /* The node ("name@host") that is to run the child.  If it is NULL, a
      * lightly loaded node that offers the kind is chosen, which may be this
-     * one.  If that node refuses or is lost, up to seven others are tried. */
+     * one.  If that node refuses or is lost, up to seven others are tried.  The
+     * spawn fails when a second node is lost, or when the child's init has
+     * crashed a subprocess. */
     const char *node;
     /* The name to register for the child on its node, or NULL for none.  It
      * must not contain a slash or begin with "hardtack.". */

@@ -11,6 +11,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "actor/state/kin.h"
 #include "base/data/bytes.h"
 #include "base/text/utf8.h"
 #include "node/os/socket.h"
@@ -414,7 +415,7 @@ static void end_relay(struct hti_process *process, bool crashed)
                         process->of->change.stage == HTI_CHANGE_ON_PROBATION};
 
     if (crashed) {
-        (void)snprintf(reason, sizeof(reason), "%s crashed with %s",
+        (void)snprintf(reason, sizeof(reason), "%s" HTI_CRASHED_WITH "%s",
                        process->of->name, crash->why);
     }
     hti_relay_end(process->relay, &end);

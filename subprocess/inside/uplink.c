@@ -183,6 +183,7 @@ uint64_t hti_uplink_call_of(const ht_actor *actor)
 {
     const struct hti_origin *origin = NULL;
 
+    actor = hti_thread.spawning != NULL ? hti_thread.spawning : actor;
     if (actor == NULL || !ht_is_subprocess(actor->node)) {
         return 0;
     }
