@@ -77,6 +77,14 @@ TAILQ_HEAD(children, child);
 
 static const ht_behavior behavior;
 
+/* The end of a child that counts against the intensity. */
+struct end {
+    uint64_t at_ms;
+    /* The subprocess whose crash was the cause, or zeros. */
+    uint64_t node;
+    unsigned process;
+};
+
 struct supervisor {
     ht_actor *self;
     ht_ref parent;
@@ -90,7 +98,7 @@ struct supervisor {
     struct child *stopping; /* told to stop, not ended yet; or NULL */
     ht_timer_id timer;      /* when stopping is killed; 0: never */
     uint64_t ends;          /* children that ended by themselves, so far */
-    uint64_t end_ms[];      /* times of the last `intensity` ends, a ring */
+    struct end latest[];    /* the last `intensity` of them, a ring */
 };
 
 /* ---- children ----------------------------------------------------------- */
@@ -293,21 +301,57 @@ static void log_child(struct supervisor *sup,
             "child=\"%s\" %s=\"%s\"", child->id, what, text);
 }
 
+static struct end end_of(const struct supervisor *sup,
+                         const struct child *child,
+                         const ht_exit *why)
+{
+    struct end end = {.at_ms = ht_now_ms(ht_actor_node(sup->self))};
+    struct hti_child_facts facts;
+
+    if (why->kind == HT_EXIT_FAILED &&
+        strstr(why->text, HTI_CRASHED_WITH) != NULL) {
+        hti_child_health_read(child->health, &facts);
+        end.node = facts.real.node;
+        end.process = hti_pid_process(facts.real.pid);
+    }
+    return end;
+}
+
+/* Returns whether the crash that has caused an end was counted with another
+ * child.  The next process of a subprocess has another number. */
+static bool is_counted(const struct supervisor *sup, struct end end)
+{
+    for (uint64_t back = 1;
+         end.process != 0 && back <= sup->ends && back <= sup->intensity;
+         back++) {
+        const struct end *earlier =
+            &sup->latest[(sup->ends - back) % sup->intensity];
+
+        if (end.at_ms - earlier->at_ms >= sup->period_ms) {
+            break;
+        }
+        if (earlier->node == end.node && earlier->process == end.process) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* Counts a child that has ended by itself.  Returns false if that exceeds the
  * restart intensity. */
-static bool end_allowed(struct supervisor *sup)
+static bool end_allowed(struct supervisor *sup, struct end end)
 {
-    uint64_t *oldest;
+    struct end *oldest;
 
-    if (sup->intensity == 0) {
+    if (sup->intensity == 0 || is_counted(sup, end)) {
         return true;
     }
-    oldest = &sup->end_ms[sup->ends % sup->intensity];
+    oldest = &sup->latest[sup->ends % sup->intensity];
     if (sup->ends >= sup->intensity &&
-        ht_now_ms(ht_actor_node(sup->self)) - *oldest < sup->period_ms) {
+        end.at_ms - oldest->at_ms < sup->period_ms) {
         return false;
     }
-    *oldest = ht_now_ms(ht_actor_node(sup->self));
+    *oldest = end;
     sup->ends++;
     return true;
 }
@@ -484,7 +528,7 @@ child_ended(struct supervisor *sup, struct child *child, const ht_exit *why)
          (child->restart == HT_TRANSIENT && is_abnormal(why->kind)))) {
         log_child(sup, HT_LOG_WARN, "HT-SUPERVISOR-RESTART", child,
                   ht_exit_name(why->kind), why->text);
-        if (!is_lost && !end_allowed(sup)) {
+        if (!is_lost && !end_allowed(sup, end_of(sup, child, why))) {
             log_child(sup, HT_LOG_ERROR, "HT-SUPERVISOR-GIVE-UP", child,
                       "reason", "too many restarts");
             hti_health_give_up(sup->self, child->id);
@@ -794,7 +838,7 @@ static struct supervisor *sup_new(ht_actor *self, const struct sup_args *args)
 {
     const ht_supervisor_spec *spec = args->spec;
     struct supervisor *sup =
-        calloc(1, sizeof *sup + spec->intensity * sizeof sup->end_ms[0]);
+        calloc(1, sizeof *sup + spec->intensity * sizeof sup->latest[0]);
 
     if (sup == NULL) {
         return NULL;

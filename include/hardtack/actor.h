@@ -384,7 +384,8 @@ typedef struct ht_child_spec {
     /* If this is set, the child runs on any node that offers its kind (kind.h),
      * and `actor` must be zero.  The child is started in the background, and
      * failed starts are repeated.  The loss of its node does not count against
-     * the intensity. */
+     * the intensity, and a crash of a subprocess counts once for all its
+     * children. */
     const struct ht_remote_spec *remote;
     uint64_t reserved[1]; /* must be zero */
 } ht_child_spec;
