@@ -18,6 +18,8 @@
 struct hti_ties {
     _Alignas(64) struct hti_relation_keys relations; /* (lock) */
     _Atomic size_t made; /* the monitors and links that it has asked for */
+    /* The handle of the latest node that has announced its end, or 0. */
+    _Atomic uint64_t left;
     LIST_HEAD(, hti_cancel_record)
     cancel_records; /* under the lock of their table */
 

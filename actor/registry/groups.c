@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "actor/lifecycle/slot.h"
+#include "actor/lifecycle/ties.h"
 #include "actor/registry/kin.h"
 #include "actor/state/state.h"
 
@@ -676,8 +677,12 @@ static void update_ranks(struct hti_dir_peer *peer)
 void hti_rt_node_leaves(ht_node *node, uint64_t peer_node)
 {
     struct hti_directory *dir = node->directory;
+    struct hti_ties *ties = hti_ties_get(node, peer_node);
     struct hti_dir_peer *peer;
 
+    if (ties != NULL) {
+        ties->left = peer_node;
+    }
     pthread_mutex_lock(&dir->lock);
     HASH_FIND(hh, dir->peers, &peer_node, sizeof peer_node, peer);
     if (peer != NULL && !peer->leaving) {

@@ -19,6 +19,8 @@
 #define PAUSE_MIN_MS 1
 /* A stop or a kill that has had no effect is repeated after this time. */
 #define PRESS_MS 100
+/* A deputy that waits for the return of a node looks for it this often. */
+#define RETURN_LOOK_MS 500
 /* The cast of a carried child has its successor's pid, which is big-endian. */
 #define CARRIED       "Carried"
 #define CARRIED_BYTES 8
@@ -29,6 +31,7 @@ struct deputy {
     /* None: it does not run.  It is written under the directory lock. */
     ht_ref child;
     bool is_spawning;
+    bool is_on_probation;  /* see holdback.h */
     const char *stop_text; /* NULL: it has not been asked to stop */
     uint32_t shutdown_ms;
     uint64_t kill_ms; /* when the child is killed; 0: no stop was due yet */
@@ -152,18 +155,40 @@ static void start_failed(ht_actor *self, ht_err err, const char *reason)
     wake_after(self, ms);
 }
 
+/* Returns whether the node is lost.  A child that has `node` cannot crash a
+ * second one. */
+static bool note_if_lost(ht_actor *self, uint64_t handle)
+{
+    const struct deputy *d = self->state;
+    bool is_lost = handle != 0 && d->spec->node == NULL &&
+                   hti_node_is_unreachable(self->node, handle);
+
+    if (is_lost) {
+        hti_holdback_lose(hti_child_holdback(d->health), self->node, handle);
+    }
+    return is_lost;
+}
+
 static void on_spawned(ht_actor *self, const ht_spawned *spawned, void *arg)
 {
     struct deputy *d = self->state;
+    bool is_lost =
+        spawned->err != HT_OK && note_if_lost(self, spawned->ref.node);
 
     (void)arg;
     d->is_spawning = false;
     if (spawned->err == HT_OK) {
         set_child(self, spawned->ref);
         label(self);
+        d->is_on_probation = true;
     }
     if (d->stop_text != NULL) {
         press(self);
+        return;
+    }
+    if (is_lost) {
+        hti_child_set_error(d->health, "start", spawned->reason);
+        wake_after(self, 0);
         return;
     }
     if (spawned->err != HT_OK) {
@@ -174,16 +199,36 @@ static void on_spawned(ht_actor *self, const ht_spawned *spawned, void *arg)
         (void)ht_group_demonitor(self, HT_SCOPE_KINDS, d->spec->kind);
     }
     hti_child_set_state(d->health, HTI_CHILD_WELL);
+    wake_after(self, HTI_PROBATION_MS);
+}
+
+/* Returns whether the child is held back, and then starts the timer. */
+static bool is_held(ht_actor *self)
+{
+    struct deputy *d = self->state;
+    uint32_t ms =
+        hti_holdback_left_ms(hti_child_holdback(d->health), self->node, d->id);
+
+    hti_child_set_state(d->health, ms != 0                ? HTI_CHILD_HELD
+                                   : d->last_err != HT_OK ? HTI_CHILD_WAITS
+                                                          : HTI_CHILD_WELL);
+    if (ms != 0) {
+        wake_after(self, ms < RETURN_LOOK_MS ? ms : RETURN_LOOK_MS);
+    }
+    return ms != 0;
 }
 
 static ht_err start(ht_actor *self, void *deputy)
 {
     struct deputy *d = deputy;
-    ht_err err =
-        hti_spawn_supervised(self, d->spec, d->shutdown_ms, on_spawned);
+    ht_err err;
 
-    d->is_spawning = err == HT_OK;
     label(self);
+    if (is_held(self)) {
+        return HT_OK;
+    }
+    err = hti_spawn_supervised(self, d->spec, d->shutdown_ms, on_spawned);
+    d->is_spawning = err == HT_OK;
     if (err != HT_OK) {
         start_failed(self, err, ht_spawn_error());
     }
@@ -191,6 +236,20 @@ static ht_err start(ht_actor *self, void *deputy)
 }
 
 /* ---- while the child runs ----------------------------------------------- */
+
+/* A node whose link is broken is given up only some seconds later.  The
+ * probation lasts until that is decided. */
+static void end_probation(ht_actor *self)
+{
+    struct deputy *d = self->state;
+
+    if (hti_node_is_unreachable(self->node, d->child.node)) {
+        wake_after(self, RETURN_LOOK_MS);
+    } else {
+        d->is_on_probation = false;
+        *hti_child_holdback(d->health) = (struct hti_holdback){0};
+    }
+}
 
 /* Other links are those of successors, whose upgrade may have failed.  The
  * runtime of a subprocess gives the same reason as that of a node, although its
@@ -203,6 +262,9 @@ static void on_link_ended(ht_actor *self, ht_ref from, const ht_exit *why)
     if (!ht_ref_equal(from, d->child) && !ht_ref_equal(from, supervisor)) {
         return;
     }
+    if (why->kind == HT_EXIT_NOCONNECTION && d->is_on_probation) {
+        (void)note_if_lost(self, from.node);
+    }
     if (why->kind != HT_EXIT_SHUTDOWN || d->stop_text != NULL) {
         end(self, why->kind, why->text);
     } else if (hti_pid_process(from.pid) != 0 &&
@@ -213,7 +275,8 @@ static void on_link_ended(ht_actor *self, ht_ref from, const ht_exit *why)
     }
 }
 
-/* The timer is that of the next step of a stop, or else of the next start. */
+/* The timer is that of the next step of a stop, of the next start, or of the
+ * end of the probation. */
 static void on_timer(ht_actor *self)
 {
     struct deputy *d = self->state;
@@ -223,6 +286,8 @@ static void on_timer(ht_actor *self)
         press(self);
     } else if (ht_ref_is_none(d->child)) {
         (void)start(self, d);
+    } else {
+        end_probation(self);
     }
 }
 

@@ -43,7 +43,8 @@ struct hti_child_health {
     ht_node *node;
     uint64_t supervisor, restarts;
     ht_ref real;
-    char *error; /* may be NULL */
+    char *error;                  /* may be NULL */
+    struct hti_holdback holdback; /* The lock does not guard it. */
 };
 
 static struct hti_health *lock(const ht_node *node)
@@ -260,6 +261,11 @@ void hti_child_health_read(const struct hti_child_health *child,
         memcpy(ret_facts->error, child->error, strlen(child->error) + 1);
     }
     unlock(health);
+}
+
+struct hti_holdback *hti_child_holdback(struct hti_child_health *child)
+{
+    return &child->holdback;
 }
 
 void hti_child_set_state(struct hti_child_health *child,

@@ -11,6 +11,7 @@
 #define HTI_ACTOR_SUPERVISE_HEALTH_H
 
 #include "actor/registry/directory.h"
+#include "actor/supervise/holdback.h"
 
 /* A restart is recent for about this long. */
 #define HTI_RECENT_RESTART_MS 60000
@@ -82,6 +83,8 @@ void hti_child_health_unref(struct hti_child_health *child);
 void hti_child_health_read(const struct hti_child_health *child,
                            struct hti_child_facts *ret_facts);
 
+/* Only the child's present deputy may use the result. */
+struct hti_holdback *hti_child_holdback(struct hti_child_health *child);
 void hti_child_set_state(struct hti_child_health *child,
                          enum hti_child_state state);
 void hti_child_set_real(struct hti_child_health *child, ht_ref real);

@@ -26,7 +26,8 @@ ht_remote_spec *hti_remote_spec_copy(const ht_remote_spec *spec);
 void hti_name_node(const ht_node *node, uint64_t handle, char *buf, size_t len);
 
 /* Works like ht_spawn_on_async() for a valid spec with a link.  The child ends
- * with self in any case: see hti_kind_birth.supervised. */
+ * with self in any case: see hti_kind_birth.supervised.  If a node is lost or
+ * silent during a try, no other is tried, and ht_spawned.ref.node names it. */
 ht_err hti_spawn_supervised(ht_actor *self,
                             const ht_remote_spec *spec,
                             uint32_t shutdown_ms,

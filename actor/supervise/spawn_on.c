@@ -331,6 +331,10 @@ static bool is_last_try(struct spawn *s, const ht_reply *reply, ht_err err)
     bool has_lost_node = err == HT_ENODEDOWN || err == HT_ETIMEDOUT ||
                          (reply->err == HT_OK && err == HT_ENOCONN);
 
+    if (has_lost_node && s->is_supervised) {
+        s->result.ref.node = s->view.node;
+        return true;
+    }
     s->losses += has_lost_node || is_crash(reply);
     return s->losses >= LOSSES_MAX || (is_crash(reply) && err == HT_EFAILED);
 }

@@ -399,8 +399,9 @@ typedef struct ht_supervisor_spec {
      * times within period_ms.  With 0 it never gives up. */
     uint32_t intensity;
     /* The time window in which the children's ends are counted against the
-     * limit `intensity`.  It is also the longest pause before a restart. 0
-     * means 5000. */
+     * limit `intensity`.  It is also the longest pause before a restart, except
+     * that a child which may have crashed two nodes is held back for up to ten
+     * minutes (docs/kinds.md). 0 means 5000. */
     uint32_t period_ms;
     const ht_child_spec *children;
     size_t children_count;
