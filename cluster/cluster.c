@@ -112,6 +112,7 @@ ht_err hti_cluster_new(ht_node *node,
     }
     identity_init(c);
     hti_rt_set_remote(node, &hti_cluster_remote_ops, c);
+    hti_rt_set_untried(node, hti_cluster_has_untried);
     hti_rt_set_slot(node, HTI_SLOT_CLUSTER, c);
     *ret_cluster = c;
     return HT_OK;

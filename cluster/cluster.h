@@ -268,6 +268,9 @@ bool hti_cluster_is_visitor(struct hti_cluster *cluster, const char *name);
 /* Returns whether another running node has this node's name, and this node is
  * refused for that reason. */
 bool hti_cluster_has_namesake(struct hti_cluster *cluster);
+/* Returns whether the first dial of a peer has neither succeeded nor failed
+ * yet. It also works in a subprocess. */
+bool hti_cluster_has_untried(ht_node *node);
 /* Counts the nodes.  It also logs when this node has entered or left the
  * minority since the last call. */
 void hti_cluster_company(struct hti_cluster *cluster, struct hti_company *ret);

@@ -300,3 +300,19 @@ ht_err hti_cluster_show_metrics(ht_node *node)
                                          read_protection, node)
                         : err;
 }
+
+static void find_untried(const ht_peer_info *peer, void *arg)
+{
+    bool *untried = arg;
+
+    *untried |= peer->initiated && strcmp(peer->state, "ready") != 0 &&
+                peer->last_error[0] == '\0';
+}
+
+bool hti_cluster_has_untried(ht_node *node)
+{
+    bool untried = false;
+
+    ht_peer_each(node, find_untried, &untried);
+    return untried;
+}

@@ -420,6 +420,7 @@ struct ht_node {
     const struct hti_remote_ops *remote; /* NULL: no other nodes */
     void *remote_arg;
     const struct hti_foreign_ops *foreign; /* NULL: no Erlang nodes */
+    bool (*has_untried)(ht_node *node);    /* may be NULL */
     void *slots_above[HTI_SLOT_COUNT];
     uint64_t hash_key;
     /* The low half of the pid of the first slot, and the generation with which
@@ -468,6 +469,9 @@ struct ht_node {
     _Atomic bool refusing; /* no new actors */
     /* By ht_now_ms(): when the time for the node's drain is over, or 0. */
     _Atomic uint64_t drains_until_ms;
+    /* The latest result of has_untried() in bit 0, and above that the time
+     * until which it may be used: see supervise/deputy.c. */
+    _Atomic uint64_t untried;
 
     /* actors; written under lock */
     _Atomic(struct ht_actor *) *slots; /* HTI_SLOT_CHUNKS_MAX chunks */

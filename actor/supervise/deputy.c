@@ -21,6 +21,10 @@
 #define PRESS_MS 100
 /* A deputy that waits for the return of a node looks for it this often. */
 #define RETURN_LOOK_MS 500
+/* The first start waits at most this long until the node has tried its peers,
+ * and looks this often. */
+#define PEERS_MS      2000
+#define PEERS_LOOK_MS 10
 /* The cast of a carried child has its successor's pid, which is big-endian. */
 #define CARRIED       "Carried"
 #define CARRIED_BYTES 8
@@ -31,8 +35,9 @@ struct deputy {
     /* None: it does not run.  It is written under the directory lock. */
     ht_ref child;
     bool is_spawning;
-    bool is_on_probation;  /* see holdback.h */
-    const char *stop_text; /* NULL: it has not been asked to stop */
+    bool is_on_probation;    /* see holdback.h */
+    const char *stop_text;   /* NULL: it has not been asked to stop */
+    uint64_t peers_until_ms; /* 0: it has not waited for peers */
     uint32_t shutdown_ms;
     uint64_t kill_ms; /* when the child is killed; 0: no stop was due yet */
     ht_err last_err;  /* of the latest start; HT_OK: none has failed */
@@ -218,13 +223,47 @@ static bool is_held(ht_actor *self)
     return ms != 0;
 }
 
+/* All deputies share one look, since it takes the cluster's lock or a question
+ * to the parent process. */
+static bool has_untried_peers(ht_node *node, uint64_t now_ms)
+{
+    uint64_t word = node->untried;
+
+    if (now_ms >= word >> 1 && node->has_untried != NULL) {
+        word = (now_ms + PEERS_LOOK_MS) << 1 | node->has_untried(node);
+        node->untried = word;
+    }
+    return (word & 1) != 0;
+}
+
+/* Returns whether the first start must wait, and then starts the timer. Without
+ * that, the peer that answers first would get all children. */
+static bool awaits_peers(ht_actor *self)
+{
+    struct deputy *d = self->state;
+    uint64_t now_ms = ht_now_ms(self->node);
+    struct hti_child_facts facts;
+
+    hti_child_health_read(d->health, &facts);
+    if (d->spec->node != NULL || !ht_ref_is_none(facts.real) ||
+        (d->peers_until_ms != 0 && now_ms >= d->peers_until_ms) ||
+        !has_untried_peers(self->node, now_ms)) {
+        return false;
+    }
+    if (d->peers_until_ms == 0) {
+        d->peers_until_ms = now_ms + PEERS_MS;
+    }
+    wake_after(self, PEERS_LOOK_MS);
+    return true;
+}
+
 static ht_err start(ht_actor *self, void *deputy)
 {
     struct deputy *d = deputy;
     ht_err err;
 
     label(self);
-    if (is_held(self)) {
+    if (is_held(self) || awaits_peers(self)) {
         return HT_OK;
     }
     err = hti_spawn_supervised(self, d->spec, d->shutdown_ms, on_spawned);

@@ -68,25 +68,15 @@ void hti_program_choose_socket(struct hti_program *program)
 
 /* ---- is it -------------------------------------------------------------- */
 
-/* Finds a peer whose first dial has neither succeeded nor failed yet. */
-static void find_untried(const ht_peer_info *peer, void *arg)
-{
-    bool *untried = arg;
-
-    *untried |= peer->initiated && strcmp(peer->state, "ready") != 0 &&
-                peer->last_error[0] == '\0';
-}
-
 bool hti_program_is_ready(const struct hti_program *program,
                           char *text,
                           size_t len)
 {
-    bool untried = false;
+    bool untried = hti_cluster_has_untried(program->node);
     bool ready = true;
     size_t n = 0;
 
     text[0] = '\0';
-    ht_peer_each(program->node, find_untried, &untried);
     for (size_t i = 0; i < program->started && n + 2 < len; i++) {
         const ht_part *part = hti_config_part(program->file, i);
 
