@@ -91,13 +91,6 @@ bool hti_rt_is_quiet(ht_node *node)
     return hti_actors_count(node) == 0;
 }
 
-static bool slot_is_idle(const ht_actor *a)
-{
-    return HTI_LOAD_MESSAGES(atomic_load(&a->load)) == 0 &&
-           atomic_load(&a->answers_open) == 0 &&
-           atomic_load(&a->run_state) == HTI_RUN_IDLE && !hti_wait_is_busy(a);
-}
-
 /* A drain asks again and again.  Each search begins where the last has ended,
  * or it would pass the same idle actors every time. */
 bool hti_rt_is_idle(ht_node *node)
@@ -108,7 +101,7 @@ bool hti_rt_is_idle(ht_node *node)
         return true;
     }
     do {
-        if (!slot_is_idle(hti_slot_at(node, at + 1))) {
+        if (!hti_slot_is_idle(hti_slot_at(node, at + 1))) {
             atomic_store(&node->busy_slot, at);
             return false;
         }

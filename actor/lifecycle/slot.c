@@ -20,6 +20,7 @@
 #include "actor/lifecycle/slot.h"
 #include "actor/registry/directory.h"
 #include "actor/sched/sched.h"
+#include "actor/sched/wait.h"
 
 #define BUSY_MAX   64 /* how many busy slots a search of a free list passes */
 #define REFILL_MAX 64 /* how many slots it takes from another list at once */
@@ -196,6 +197,13 @@ uint64_t hti_actors_count(const ht_node *node)
         count += atomic_load(&node->scheds[i].spawned);
     }
     return count;
+}
+
+bool hti_slot_is_idle(const ht_actor *a)
+{
+    return HTI_LOAD_MESSAGES(atomic_load(&a->load)) == 0 &&
+           atomic_load(&a->answers_open) == 0 &&
+           atomic_load(&a->run_state) == HTI_RUN_IDLE && !hti_wait_is_busy(a);
 }
 
 void hti_slots_each_active(ht_node *node,

@@ -100,6 +100,10 @@ static inline void hti_slot_activate(const ht_actor *a)
     }
 }
 
+/* Returns whether the slot's actor has no message and no open call, and neither
+ * runs nor waits for an answer.  A drain waits for that. */
+bool hti_slot_is_idle(const ht_actor *actor);
+
 /* Takes a free slot, and makes the caller its runner.  Returns NULL if memory
  * is short or the table is full. */
 ht_actor *hti_slot_take(ht_node *node);

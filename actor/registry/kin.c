@@ -129,3 +129,22 @@ hti_dir_name_for_kin(struct hti_directory *dir, const char *name, uint64_t pid)
     pthread_mutex_unlock(&dir->lock);
     return err;
 }
+
+bool hti_dir_leave_groups(struct hti_directory *dir, uint64_t pid)
+{
+    const ht_ref ref = {dir->node->local_handle, pid};
+    const struct hti_dir_actor *actor;
+    bool was_member = false;
+
+    while ((actor = hti_dir_actor_find(dir, ref)) != NULL &&
+           !LIST_EMPTY(&actor->members)) {
+        const struct hti_dir_group *group =
+            LIST_FIRST(&actor->members)->key.group;
+
+        (void)hti_dir_set_member(
+            dir, &(struct hti_dir_news){
+                     .ref = ref, .scope = group->key, .name = group->group});
+        was_member = true;
+    }
+    return was_member;
+}

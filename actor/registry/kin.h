@@ -39,6 +39,9 @@ void hti_dir_each(struct hti_directory *dir,
 ht_err
 hti_dir_name_for_kin(struct hti_directory *dir, const char *name, uint64_t pid);
 
+/* Makes a local actor leave all its groups.  Returns whether it was in any. */
+bool hti_dir_leave_groups(struct hti_directory *dir, uint64_t pid);
+
 /* directory.c */
 
 /* Returns the local actor that has the name, or 0. */

@@ -12,6 +12,7 @@
 #include "actor/mailbox/mailbox.h"
 #include "actor/registry/groups.h"
 #include "actor/supervise/kind.h"
+#include "actor/supervise/kind_wire.h"
 #include "base/data/backoff.h"
 #include "base/data/bytes.h"
 #include "base/text/utf8.h"
@@ -19,6 +20,8 @@
 #define PAUSE_MIN_MS 1
 /* A stop or a kill that has had no effect is repeated after this time. */
 #define PRESS_MS 100
+/* A child that drains is asked this often whether it has finished. */
+#define DRAIN_LOOK_MS 10
 /* A deputy that waits for the return of a node looks for it this often. */
 #define RETURN_LOOK_MS 500
 /* The first start waits at most this long until the node has tried its peers,
@@ -35,6 +38,8 @@ struct deputy {
     /* None: it does not run.  It is written under the directory lock. */
     ht_ref child;
     bool is_spawning;
+    bool
+        is_draining; /* the stop waits until the child has answered its calls */
     bool is_on_probation;    /* see holdback.h */
     const char *stop_text;   /* NULL: it has not been asked to stop */
     uint64_t peers_until_ms; /* 0: it has not waited for peers */
@@ -108,6 +113,39 @@ static bool gives_up(ht_actor *self)
            (node->stopping && ht_now_ms(node) >= node->drains_until_ms);
 }
 
+static void on_drain_answer(ht_actor *self, const ht_reply *reply, void *arg)
+{
+    struct deputy *d = self->state;
+
+    (void)arg;
+    d->is_draining = d->is_draining && reply->err == HT_OK && reply->len > 0;
+    wake_after(self, d->is_draining ? DRAIN_LOOK_MS : 0);
+}
+
+/* This node's drain has not waited for a child in another process.  So that
+ * child gets the rest of the drain's time to answer its calls.  Returns false
+ * if that time is over.  A node of release 0.4.0 refuses the request. */
+static bool ask_to_drain(ht_actor *self, uint64_t now_ms)
+{
+    const struct deputy *d = self->state;
+    const struct hti_spawn_request request = {.step = HTI_SPAWN_DRAIN,
+                                              .token = d->child.pid};
+    uint64_t until_ms = self->node->drains_until_ms;
+    char on[HTI_NAME_BYTES_MAX + 1], kind[HTI_KIND_ACTOR_SIZE];
+    uint8_t bytes[HTI_SPAWN_HEAD_BYTES];
+
+    if (now_ms >= until_ms || ht_ref_is_none(d->child) ||
+        hti_is_local(self->node, d->child)) {
+        return false;
+    }
+    hti_name_node(self->node, d->child.node, on, sizeof(on));
+    hti_kind_actor_name(kind, d->spec->kind);
+    return ht_call_name_async(self, on, kind, HTI_KIND_SPAWN, bytes,
+                              hti_spawn_request_write(bytes, &request),
+                              (uint32_t)(until_ms - now_ms), on_drain_answer,
+                              NULL, NULL) == HT_OK;
+}
+
 /* Takes the next step of a stop.  A spawn that is under way is awaited, because
  * the child's init may be running.  A request fails if the child has begun to
  * end, but its link will still report that end. */
@@ -117,6 +155,11 @@ static void press(ht_actor *self)
     const ht_exit why = {HT_EXIT_SHUTDOWN, d->stop_text};
     uint64_t now_ms = ht_now_ms(self->node);
 
+    d->is_draining = d->is_draining && ask_to_drain(self, now_ms);
+    if (d->is_draining) {
+        wake_after(self, HT_INFINITE);
+        return;
+    }
     if (d->kill_ms == 0) {
         d->kill_ms = d->shutdown_ms != HT_INFINITE ? now_ms + d->shutdown_ms
                                                    : UINT64_MAX;
@@ -439,6 +482,7 @@ static ht_err on_stop(ht_actor *self, void *letter)
     ht_letter_free(letter);
     if (d->stop_text == NULL) {
         d->stop_text = stop_text_of(is_orphan);
+        d->is_draining = is_orphan;
         press(self);
     }
     return HT_OK;

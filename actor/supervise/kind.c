@@ -19,6 +19,7 @@
 #include "actor/call/call.h"
 #include "actor/lifecycle/birth.h"
 #include "actor/lifecycle/lifecycle.h"
+#include "actor/lifecycle/relation.h"
 #include "actor/lifecycle/slot.h"
 #include "actor/registry/groups.h"
 #include "actor/registry/kin.h"
@@ -363,6 +364,38 @@ static void confirm(struct child *child, ht_bytes args)
     }
 }
 
+/* A link that is not one-way shows that its other actor may stop the child. */
+static bool may_stop(ht_node *node, ht_ref from, uint64_t pid)
+{
+    const struct hti_relation_key key = {
+        HTI_RELATION_LINK, from, {node->local_handle, pid}, 0};
+    const struct hti_relation *link;
+    bool may;
+
+    pthread_mutex_lock(&node->lock);
+    link = hti_relation_find(node, &key);
+    may = link != NULL && !link->one_way;
+    pthread_mutex_unlock(&node->lock);
+    return may;
+}
+
+/* A child that has just left a group counts as busy, because messages for that
+ * group may be on their way. */
+static void drain(ht_actor *self, ht_ref from, uint64_t pid, ht_call call)
+{
+    ht_node *node = self->node;
+    const ht_actor *a = hti_actor_find(node, pid);
+    bool is_busy = false;
+
+    if (a != NULL && may_stop(node, from, pid)) {
+        pthread_mutex_lock(&node->directory->lock);
+        is_busy = hti_dir_leave_groups(node->directory, pid);
+        pthread_mutex_unlock(&node->directory->lock);
+        is_busy = is_busy || !hti_slot_is_idle(a);
+    }
+    (void)ht_reply_ok(self, call, "\1", is_busy);
+}
+
 static ht_err
 on_step(ht_actor *self, const ht_msg *msg, ht_call call, bool may_name)
 {
@@ -371,8 +404,13 @@ on_step(ht_actor *self, const ht_msg *msg, ht_call call, bool may_name)
 
     if (!hti_spawn_request_read(ht_msg_args(msg), &request) ||
         (request.name.len > 0 && !may_name) ||
-        (request.step == HTI_SPAWN_BEGIN) != (call.id != 0)) {
+        (request.step == HTI_SPAWN_BEGIN || request.step == HTI_SPAWN_DRAIN) !=
+            (call.id != 0)) {
         return HT_EARGS;
+    }
+    if (request.step == HTI_SPAWN_DRAIN) {
+        drain(self, ht_msg_from(msg), request.token, call);
+        return HT_OK;
     }
     child = held_child(self->state, request.token);
     if (request.step == HTI_SPAWN_BEGIN) {

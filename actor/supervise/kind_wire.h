@@ -32,7 +32,15 @@
  * ended.  A spawner that is late by half of it does not confirm any more. */
 #define HTI_CONFIRM_MS 30000u
 
-enum hti_spawn_step { HTI_SPAWN_BEGIN = 1, HTI_SPAWN_CONFIRM, HTI_SPAWN_ABORT };
+enum hti_spawn_step {
+    HTI_SPAWN_BEGIN = 1,
+    HTI_SPAWN_CONFIRM,
+    HTI_SPAWN_ABORT,
+    /* This is a call, whose token is the pid of a child that is linked to the
+     * sender.  The child leaves its groups.  The answer has one byte while it
+     * still has work, and is empty otherwise. */
+    HTI_SPAWN_DRAIN
+};
 
 #define HTI_SPAWN_LINKED 1u /* the spawner links before it confirms */
 #define HTI_SPAWN_BY_ACTOR                                                     \

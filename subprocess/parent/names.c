@@ -202,22 +202,6 @@ static struct hti_dir_actor *entry_of(ht_node *node, uint64_t pid)
                               (ht_ref){node->local_handle, pid});
 }
 
-static void leave_groups(ht_node *node, uint64_t pid)
-{
-    const struct hti_dir_actor *actor;
-
-    while ((actor = entry_of(node, pid)) != NULL &&
-           !LIST_EMPTY(&actor->members)) {
-        const struct hti_dir_group *group =
-            LIST_FIRST(&actor->members)->key.group;
-
-        (void)hti_dir_set_member(node->directory,
-                                 &(struct hti_dir_news){.ref = actor->ref,
-                                                        .scope = group->key,
-                                                        .name = group->group});
-    }
-}
-
 /* The old members leave last, so that no group is empty for a moment. */
 void hti_names_promote(struct hti_relay *relay, struct hti_relay *before)
 {
@@ -243,7 +227,7 @@ void hti_names_promote(struct hti_relay *relay, struct hti_relay *before)
         HASH_ITER(hh, dir->actors, actor, next)
         {
             if (actor->peer == NULL && hti_relay_owns(before, actor->ref.pid)) {
-                leave_groups(node, actor->ref.pid);
+                (void)hti_dir_leave_groups(dir, actor->ref.pid);
             }
         }
     }
