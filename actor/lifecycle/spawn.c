@@ -484,6 +484,8 @@ ht_err hti_spawn_held(ht_node *node,
         hti_spin_lock(&a->life);
         a->parent = birth->spawner.pid;
         hti_spin_unlock(&a->life);
+    } else if (birth->supervised) {
+        a->traits |= HTI_TRAIT_FAR_CHILD;
     }
     a->birth = birth;
     err = introduce(a, spec);

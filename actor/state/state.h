@@ -272,6 +272,8 @@ enum hti_role {
  * hti_rt_stop_early(). */
 #define HTI_TRAIT_EARLY  4u
 #define HTI_TRAIT_DEFERS 8u /* see hti_actor_defer_end() */
+/* A supervisor in another process or on another node restarts it. */
+#define HTI_TRAIT_FAR_CHILD 16u
 
 /* The load of a mailbox is messages << 40 | bytes, so that one addition counts
  * both.  The limit leaves room in the word for all senders that add to it and

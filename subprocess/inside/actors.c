@@ -8,6 +8,7 @@
 #include <protobuf-c/protobuf-c.h>
 #include <stdlib.h>
 
+#include "actor/lifecycle/lifecycle.h"
 #include "actor/lifecycle/slot.h"
 #include "actor/mailbox/inbox.h"
 #include "subprocess/inside/state.h"
@@ -70,6 +71,8 @@ static uint16_t flags_of(const ht_actor *a)
                                                        : 0) |
                   ((flags & HTI_ACTOR_UNLISTED) != 0 ? HTI_IS_UNLISTED : 0) |
                   ((flags & HTI_ACTOR_SYSTEM) != 0 ? HTI_IS_SYSTEM : 0) |
+                  ((a->traits & HTI_TRAIT_FAR_CHILD) != 0 ? HTI_IS_FAR_CHILD
+                                                          : 0) |
                   (inbox != NULL && inbox->when_full != HT_REFUSE
                        ? HTI_IS_DROPPING
                        : 0));
@@ -154,6 +157,16 @@ void hti_uplink_release(struct hti_uplink *uplink, uint64_t pid)
     if (a != NULL &&
         atomic_compare_exchange_strong(&a->exposure, &ended, HIDDEN)) {
         hti_slot_give_back(a);
+    }
+}
+
+void hti_uplink_retire(struct hti_uplink *uplink, uint64_t pid)
+{
+    const ht_actor *a = hti_actor_find(uplink->node, pid);
+
+    if (a != NULL && hti_slot_is_idle(a)) {
+        (void)hti_actor_control(uplink->node, pid, HTI_CONTROL_STOP,
+                                HT_EXIT_SHUTDOWN, HTI_NODE_STOPS);
     }
 }
 

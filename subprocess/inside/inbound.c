@@ -210,6 +210,9 @@ static void on_news(struct hti_uplink *uplink, const struct hti_record *r)
     case HTI_RECORD_RELEASE:
         hti_uplink_release(uplink, r->pid);
         break;
+    case HTI_RECORD_RETIRE:
+        hti_uplink_retire(uplink, r->pid);
+        break;
     case HTI_RECORD_CARRY:
         hti_carried_handle(uplink, r);
         break;

@@ -86,8 +86,9 @@ void hti_uplink_expose(void *uplink, uint64_t pid);
 void hti_uplink_service_changed(void *uplink, ht_actor *actor);
 bool hti_uplink_ended(void *uplink, ht_actor *actor, const ht_exit *why);
 void hti_uplink_listed(void *uplink, const struct hti_dir_news *news);
-/* Handles HTI_RECORD_RELEASE. */
+/* These handle HTI_RECORD_RELEASE and HTI_RECORD_RETIRE. */
 void hti_uplink_release(struct hti_uplink *uplink, uint64_t pid);
+void hti_uplink_retire(struct hti_uplink *uplink, uint64_t pid);
 
 /* ---- outbound.c --------------------------------------------------------- */
 

@@ -226,7 +226,8 @@ void hti_names_promote(struct hti_relay *relay, struct hti_relay *before)
         before->replaced = true;
         HASH_ITER(hh, dir->actors, actor, next)
         {
-            if (actor->peer == NULL && hti_relay_owns(before, actor->ref.pid)) {
+            if (actor->peer == NULL && hti_relay_owns(before, actor->ref.pid) &&
+                !hti_relief_applies(node, actor->ref.pid)) {
                 (void)hti_dir_leave_groups(dir, actor->ref.pid);
             }
         }

@@ -9,9 +9,6 @@
 
 #include "subprocess/parent/state.h"
 
-/* Peers that have just chosen a member of a group still send to the old
- * process. So it is drained no earlier than this after its retirement. */
-#define SETTLE_MS     50
 #define DRAIN_LOOK_MS 5
 #define CARGO_LOOK_MS 1
 #define PAUSE_MS_MAX  16 /* between two tries of the backlogs */
@@ -128,8 +125,8 @@ static void promote(struct hti_relay *relay)
 
 static bool is_drained(const struct hti_relay *relay)
 {
-    if (relay->holds > 0 || relay->backlog_bytes > 0 ||
-        ht_now_ms(relay->node) < relay->retired_ms + SETTLE_MS) {
+    if (relay->holds > 0 || relay->backlog_bytes > 0 || relay->is_relieving ||
+        ht_now_ms(relay->node) < relay->retired_ms + HTI_SETTLE_MS) {
         return false;
     }
     for (const struct hti_stand_in *s = relay->stand_ins; s != NULL;
@@ -161,6 +158,9 @@ static void advance(struct hti_relay *relay)
     }
     if (may_be_promoted(relay) && hti_cargo_advance(relay)) {
         promote(relay);
+    }
+    if (relay->phase == HTI_RELAY_RETIRED) {
+        hti_relief_step(relay);
     }
     if (relay->phase == HTI_RELAY_RETIRED && is_drained(relay)) {
         relay->phase = HTI_RELAY_DRAINED;

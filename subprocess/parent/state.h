@@ -33,6 +33,10 @@ struct hti_made_call;
 struct hti_pause;
 struct hti_open_call;
 
+/* Peers that have just chosen a member of a group still send to it for this
+ * long after it has left. */
+#define HTI_SETTLE_MS 50
+
 /* All subprocesses of a node.  It lives as long as the runtime. */
 struct hti_family {
     ht_node *node;
@@ -113,7 +117,9 @@ struct hti_relay {
     struct hti_backlog *backlogs;
     size_t backlog_bytes;
     struct hti_pause *pauses;
-    uint32_t pause_ms; /* until the backlogs are tried again */
+    uint32_t pause_ms;      /* until the backlogs are tried again */
+    uint64_t relief_due_ms; /* when hti_relief_step() has work again */
+    bool is_relieving;      /* a group may still send to one of its children */
 
     /* A later process has its names.  (directory) */
     bool replaced;
@@ -137,6 +143,13 @@ struct hti_held_back {
 struct hti_messages {
     ht_msg *first, *last;
     uint64_t load; /* HTI_LOAD_* */
+};
+
+/* How far an upgrade has come with a child that it replaces: see relief.c. */
+enum hti_relief {
+    HTI_RELIEF_NONE, /* it ends with its process */
+    HTI_RELIEF_LAST, /* a group that had several members has only this one */
+    HTI_RELIEF_DUE,  /* it is stopped as soon as it has no work */
 };
 
 /* The state of a stand-in, which is one of three things: the stand-in of an
@@ -169,6 +182,8 @@ struct hti_stand_in {
     struct hti_late_reply *late_replies; /* they follow its end */
     struct hti_messages returned;        /* by its actor, for the successor */
     uint32_t parcel;                     /* an index into the cargo */
+    bool is_far_child;                   /* HTI_IS_FAR_CHILD */
+    enum hti_relief relief;
 
     /* Only the stand-in itself uses these. */
     struct hti_messages held;
@@ -304,6 +319,15 @@ void hti_names_promote(struct hti_relay *relay, struct hti_relay *before);
 void hti_names_keep(struct hti_relay *relay);
 /* Ends the keepers.  It needs only the lineage's lock. */
 void hti_names_dismiss(struct hti_lineage *lineage);
+
+/* ---- relief.c ----------------------------------------------------------- */
+
+/* Returns whether an actor of a process that is being replaced keeps its groups
+ * at the promotion.  The directory lock must be held. */
+bool hti_relief_applies(ht_node *node, uint64_t pid);
+/* Goes on replacing the children of a retired process, and sets its
+ * is_relieving.  The relay's lock must be held. */
+void hti_relief_step(struct hti_relay *relay);
 
 /* ---- open_calls.c: calls that the process must answer ------------------- */
 

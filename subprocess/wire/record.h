@@ -120,6 +120,9 @@ enum hti_record_kind {
 
     /* Both ways, and as a question: a step of an upgrade (carry.h). */
     HTI_RECORD_CARRY,
+    /* Down: stop the actor pid if it has no work.  It is sent only for an actor
+     * that has HTI_IS_FAR_CHILD, so older programs never get it. */
+    HTI_RECORD_RETIRE,
     HTI_RECORD_KINDS
 };
 
@@ -127,7 +130,8 @@ enum hti_record_kind {
 #define HTI_IS_LOCAL_ONLY 1u
 #define HTI_IS_UNLISTED   2u
 #define HTI_IS_SYSTEM     4u
-#define HTI_IS_DROPPING   8u /* a full mailbox drops messages */
+#define HTI_IS_DROPPING   8u  /* a full mailbox drops messages */
+#define HTI_IS_FAR_CHILD  16u /* its supervisor is outside the process */
 /* The flags of casts and calls; most are those of struct hti_origin. */
 #define HTI_AS_TERM    1u
 #define HTI_AS_RELAYED 2u

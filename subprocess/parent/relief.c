@@ -1,0 +1,106 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* relief.c - keeps the groups of supervised children answering while an upgrade
+ * replaces their process.
+ *
+ * If a child's supervisor is outside the process, the new process does not
+ * start the child's successor.  The supervisor does, but only when the child
+ * has ended.  So each such member of a group leaves it, and is stopped as soon
+ * as it has no work, without waiting for the rest of the old process.  The last
+ * member of a group stays until a successor has joined.
+ *
+ * A group that has only one member is empty while that restarts.  So that
+ * member stays in the group until it is stopped. */
+#include "subprocess/parent/state.h"
+
+/* No child stays in a group for longer, since its successor may never come. */
+#define STAY_MS_MAX 5000
+
+/* The successor of a carried actor has taken its place already. */
+bool hti_relief_applies(ht_node *node, uint64_t pid)
+{
+    const struct hti_stand_in *s = hti_stand_in_listed(node, pid);
+
+    return s != NULL && s->is_far_child && !s->awaits_empty;
+}
+
+/* Returns the first of an actor's memberships, or NULL. */
+static struct hti_dir_member *groups_of(ht_node *node, uint64_t pid)
+{
+    const struct hti_dir_actor *actor =
+        hti_dir_actor_find(node->directory, (ht_ref){node->local_handle, pid});
+
+    return actor != NULL ? LIST_FIRST(&actor->members) : NULL;
+}
+
+/* Takes a child out of a group that has other members. */
+static void leave(struct hti_relay *relay, const struct hti_dir_member *member)
+{
+    const struct hti_dir_group *group = member->key.group;
+    struct hti_stand_in *last;
+
+    (void)hti_dir_set_member(relay->node->directory,
+                             &(struct hti_dir_news){.ref = member->key.ref,
+                                                    .scope = group->key,
+                                                    .name = group->group});
+    if (group->count == 1 && hti_is_local(relay->node, group->refs[0]) &&
+        hti_relay_owns(relay, group->refs[0].pid) &&
+        (last = hti_stand_in_at(relay, group->refs[0].pid)) != NULL) {
+        last->relief = HTI_RELIEF_LAST;
+    }
+    relay->is_relieving = true;
+}
+
+static void
+relieve(struct hti_relay *relay, struct hti_stand_in *s, bool is_late)
+{
+    struct hti_dir_member *member = groups_of(relay->node, s->pid), *next;
+
+    if (member == NULL && s->relief == HTI_RELIEF_NONE) {
+        return;
+    }
+    if (is_late) {
+        relay->is_relieving |=
+            hti_dir_leave_groups(relay->node->directory, s->pid);
+        member = NULL;
+    }
+    for (; member != NULL; member = next) {
+        next = LIST_NEXT(member, of_actor);
+        if (member->key.group->count > 1) {
+            leave(relay, member);
+        }
+    }
+    if (s->relief == HTI_RELIEF_LAST &&
+        groups_of(relay->node, s->pid) != NULL) {
+        relay->is_relieving = true;
+    } else {
+        s->relief = HTI_RELIEF_DUE;
+    }
+}
+
+/* A child is stopped one step after it has left its groups, so that the
+ * messages which were on their way have arrived. */
+void hti_relief_step(struct hti_relay *relay)
+{
+    struct hti_directory *dir = relay->node->directory;
+    uint64_t now_ms = ht_now_ms(relay->node);
+
+    if (now_ms < relay->relief_due_ms) {
+        return;
+    }
+    relay->relief_due_ms = now_ms + HTI_SETTLE_MS;
+    relay->is_relieving = false;
+    pthread_mutex_lock(&dir->lock);
+    for (struct hti_stand_in *s = relay->stand_ins;
+         s != NULL && relay->replaced; s = s->hh.next) {
+        if (!s->is_far_child || s->ended) {
+            continue;
+        }
+        if (s->relief == HTI_RELIEF_DUE && s->actor->load == 0) {
+            (void)hti_wire_send(
+                &relay->wire,
+                &(struct hti_record){.kind = HTI_RECORD_RETIRE, .pid = s->pid});
+        }
+        relieve(relay, s, now_ms >= relay->retired_ms + STAY_MS_MAX);
+    }
+    pthread_mutex_unlock(&dir->lock);
+}
