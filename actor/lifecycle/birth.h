@@ -8,6 +8,10 @@
 
 #include "actor/state/state.h"
 
+/* If a supervised child shuts down with a linked actor, its reason begins with
+ * this.  Its deputy would otherwise take that for the end of its node. */
+#define HTI_LINKED_SHUTDOWN "a linked actor has shut down: "
+
 struct hti_kind_birth {
     const char *kind;
     ht_bytes args;

@@ -21,8 +21,10 @@
 #include "actor/lifecycle/lifecycle.h"
 #include "actor/lifecycle/ties.h"
 #include "actor/sched/wait.h"
+#include "base/text/utf8.h"
 
-#define BUCKETS_MIN 1024
+#define FATAL_TEXT_SIZE 256
+#define BUCKETS_MIN     1024
 /* Monitors and links that all peers, and one peer, may have here. */
 #define REMOTE_MADE_MAX   (1u << 20)
 #define REMOTE_MADE_SHARE (REMOTE_MADE_MAX / 4)
@@ -706,19 +708,49 @@ bool hti_relation_is_fatal(const ht_actor *self, const struct hti_relation *r)
             ht_ref_equal(r->from, birth->spawner));
 }
 
-/* Returns the kind of exit with which a fatal relation ends self.  A supervisor
- * takes HT_EXIT_NOCONNECTION for the loss of its child's node, and does not
- * count that.  So a child that ends with an actor of a third node has failed.
- */
-static ht_exit_kind fatal_kind(const ht_actor *self,
-                               const struct hti_relation *r)
+/* Returns whether a linked actor has shut down because the process of self is
+ * ending. */
+static bool shares_fate(const ht_actor *self, const struct hti_relation *r)
+{
+    const ht_node *node = self->node;
+
+    return node->stopping || node->refusing ||
+           (hti_is_local(node, r->from) &&
+            hti_pid_process(r->from.pid) == hti_pid_process(self->self_pid) &&
+            strcmp(text_of(r), HTI_NODE_STOPS) == 0);
+}
+
+/* Returns the exit with which a fatal relation ends self, whose text may be in
+ * room.  A remote supervisor takes HT_EXIT_NOCONNECTION and HT_EXIT_SHUTDOWN
+ * for the end of its child's node.  So if a child ends with another actor, the
+ * first becomes a failure, and the second gets a mark. */
+static ht_exit fatal_exit(const ht_actor *self,
+                          const struct hti_relation *r,
+                          char room[FATAL_TEXT_SIZE])
 {
     const struct hti_kind_birth *birth = self->birth;
+    ht_exit why = {r->why, text_of(r)};
 
-    return r->why == HT_EXIT_NOCONNECTION && birth != NULL &&
-                   birth->supervised && !ht_ref_equal(r->from, birth->spawner)
-               ? HT_EXIT_FAILED
-               : r->why;
+    if (birth == NULL || !birth->supervised ||
+        ht_ref_equal(r->from, birth->spawner)) {
+        return why;
+    }
+    if (why.kind == HT_EXIT_NOCONNECTION) {
+        why.kind = HT_EXIT_FAILED;
+    } else if (why.kind == HT_EXIT_SHUTDOWN && !shares_fate(self, r)) {
+        (void)hti_utf8_format(room, FATAL_TEXT_SIZE, HTI_LINKED_SHUTDOWN "%s",
+                              why.text);
+        why.text = room;
+    }
+    return why;
+}
+
+static HTI_RARE void end_with(ht_actor *self, const struct hti_relation *r)
+{
+    char room[FATAL_TEXT_SIZE];
+    const ht_exit why = fatal_exit(self, r, room);
+
+    hti_actor_end(self, &why);
 }
 
 static ht_err deliver(ht_actor *self, const struct hti_relation *r)
@@ -734,7 +766,7 @@ static ht_err deliver(ht_actor *self, const struct hti_relation *r)
         break;
     case HTI_RELATION_LINK:
         if (hti_relation_is_fatal(self, r)) {
-            hti_actor_end(self, &(ht_exit){fatal_kind(self, r), why.text});
+            end_with(self, r);
             return HT_OK;
         }
         if (!self->trap_exit) {
@@ -763,9 +795,12 @@ ht_err hti_relation_run(ht_actor *self, struct hti_relation *r)
 void hti_relation_cancel_wait(ht_actor *self, struct hti_relation *r)
 {
     if (arrive(self->node, r)) {
+        char room[FATAL_TEXT_SIZE];
+        const ht_exit why = fatal_exit(self, r, room);
+
         (void)hti_actor_control(self->node, self->self_pid,
-                                HTI_CONTROL_STOP | HTI_CONTROL_CANCEL,
-                                fatal_kind(self, r), text_of(r));
+                                HTI_CONTROL_STOP | HTI_CONTROL_CANCEL, why.kind,
+                                why.text);
     }
     hti_relation_free(self->node, r);
 }

@@ -347,7 +347,8 @@ static void on_link_ended(ht_actor *self, ht_ref from, const ht_exit *why)
     if (why->kind == HT_EXIT_NOCONNECTION && d->is_on_probation) {
         (void)note_if_lost(self, from.node);
     }
-    if (why->kind != HT_EXIT_SHUTDOWN || d->stop_text != NULL) {
+    if (why->kind != HT_EXIT_SHUTDOWN || d->stop_text != NULL ||
+        hti_begins(why->text, HTI_LINKED_SHUTDOWN)) {
         end(self, why->kind, why->text);
     } else if (hti_pid_process(from.pid) != 0 &&
                strcmp(why->text, HTI_NODE_STOPS) == 0) {

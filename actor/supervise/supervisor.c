@@ -506,8 +506,11 @@ static ht_err
 child_ended(struct supervisor *sup, struct child *child, const ht_exit *why)
 {
     bool asked = child->stop_due || child->forget;
-    /* One node may have run more children than the intensity allows. */
-    bool is_lost = child->remote != NULL && why->kind == HT_EXIT_NOCONNECTION;
+    /* One node may have run more children than the intensity allows, or an
+     * actor to which they all were linked. */
+    bool is_lost =
+        child->remote != NULL &&
+        (why->kind == HT_EXIT_NOCONNECTION || why->kind == HT_EXIT_SHUTDOWN);
     ht_err err;
 
     HASH_DELETE(by_ref, sup->running, child);
