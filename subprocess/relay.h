@@ -104,6 +104,9 @@ void hti_relay_promote(struct hti_relay *relay);
 /* Works like hti_relay_promote(), but does without the actors that cannot be
  * restored.  It is for a rollback, which must not depend on the bad code. */
 void hti_relay_fall_back(struct hti_relay *relay);
+/* Works like hti_relay_promote(), but ops->broken() also follows if an actor
+ * cannot be saved, or has no place in the new process. */
+void hti_relay_promote_strictly(struct hti_relay *relay);
 /* Retires a process without a successor, so that ops->drained() will be called.
  * It keeps its names until it ends. */
 void hti_relay_retire(struct hti_relay *relay);

@@ -32,7 +32,7 @@ struct node {
 
 static struct subprocesses {
     struct cli cli;
-    bool all;
+    bool all, strict;
     struct node *nodes; /* the first is the one that we are connected to */
     size_t count, room;
     bool lacks_memory;
@@ -352,6 +352,10 @@ static int change(struct subprocesses *in,
 
     if (err == HT_OK) {
         reply = (const void *)out;
+    } else if (err == HT_ENOVARIANT && in->strict) {
+        failure.error = (char *)ht_errname(err);
+        failure.reason = (char *)"--strict needs a node of release 0.5.0 or "
+                                 "later; nothing was changed";
     } else {
         snprintf(text, sizeof(text), "%s%s", reason,
                  err == HT_EDENIED || result == NULL
@@ -361,7 +365,7 @@ static int change(struct subprocesses *in,
         failure.reason = text;
     }
     has_failed = reply->error[0] != '\0';
-    if (strcmp(method, "Upgrade") == 0 &&
+    if (hti_begins(method, "Upgrade") &&
         strcmp(reply->before, reply->code) == 0) {
         result = "restarted";
     }
@@ -419,7 +423,9 @@ static int upgrade(struct subprocesses *in)
 
     for (; code == EXIT_OK && done < in->count; done++) {
         if (in->nodes[done].list != NULL) {
-            code = change(in, &in->nodes[done], "Upgrade", "upgraded");
+            code =
+                change(in, &in->nodes[done],
+                       in->strict ? "UpgradeStrictly" : "Upgrade", "upgraded");
         }
     }
     while (code != EXIT_OK && done-- > 0) {
@@ -485,16 +491,23 @@ static int check_name(void *arg)
 
 /* ---- the commands ------------------------------------------------------- */
 
-static const ht_setting options[] = {
-    {.name = "all",
-     .option = "a",
-     CLI_OPTION(BOOL, subprocesses, all),
-     .help = "Do it on every node that is connected, one after the other."},
+#define ALL_OPTION                                                             \
+    {                                                                          \
+        .name = "all", .option = "a", CLI_OPTION(BOOL, subprocesses, all),     \
+        .help = "Do it on every node that is connected, one after the other."  \
+    }
+
+static const ht_setting options[] = {ALL_OPTION, {.name = NULL}};
+
+static const ht_setting upgrade_options[] = {
+    ALL_OPTION,
+    {.name = "strict",
+     CLI_OPTION(BOOL, subprocesses, strict),
+     .help = "Fail and keep the old process if an actor that should be carried "
+             "cannot be."},
     {.name = NULL}};
 
-#define COMMON                                                                 \
-    .check = check_name, .in = &given, .options = options, .timeout_ms = 5000, \
-    .most = 1
+#define COMMON .check = check_name, .in = &given, .timeout_ms = 5000, .most = 1
 
 const struct command subprocess_commands[] = {
     {.name = "subprocesses",
@@ -503,6 +516,7 @@ const struct command subprocess_commands[] = {
              "\vCODE is the beginning of the file's SHA-256, and BEFORE is the "
              "code that a rollback returns to.",
      .run = run_list,
+     .options = options,
      .arguments = "[NAME]",
      COMMON},
     {.name = "upgrade",
@@ -515,6 +529,7 @@ const struct command subprocess_commands[] = {
              "same file.  After a failure, the nodes that are done are rolled "
              "back too.",
      .run = run_upgrade,
+     .options = upgrade_options,
      .arguments = "NAME",
      .least = 1,
      COMMON},
@@ -522,6 +537,7 @@ const struct command subprocess_commands[] = {
      .help = "Return a subprocess to the code before its last upgrade.  The "
              "node has kept a copy of that code, and does not change the file.",
      .run = run_rollback,
+     .options = options,
      .arguments = "NAME",
      .least = 1,
      COMMON},

@@ -504,11 +504,13 @@ static const char *why_busy(const struct hti_subprocess *sub)
 void hti_change_begin(struct hti_subprocess *sub,
                       enum hti_change_kind kind,
                       const char *expected,
+                      bool is_strict,
                       ht_call call,
                       struct hti_request *request)
 {
     struct hti_change change = {.stage = HTI_CHANGE_READS,
                                 .kind = kind,
+                                .is_strict = is_strict,
                                 .call = call,
                                 .request = request};
     const char *busy;
@@ -580,6 +582,7 @@ void hti_change_tick(struct hti_subprocess *sub, uint64_t passed_ms)
                sub->change.stage == HTI_CHANGE_ON_PROBATION) {
         count_down(sub, passed_ms);
     } else if (is_due && why_busy(sub) == NULL) {
-        hti_change_begin(sub, HTI_CHANGE_UPGRADE, "", (ht_call){0}, NULL);
+        hti_change_begin(sub, HTI_CHANGE_UPGRADE, "", false, (ht_call){0},
+                         NULL);
     }
 }

@@ -123,6 +123,7 @@ enum hti_change_stage {
 struct hti_change {
     enum hti_change_stage stage;
     enum hti_change_kind kind;
+    bool is_strict;              /* see hti_relay_promote_strictly() */
     ht_call call;                /* who waits, if anybody */
     struct hti_request *request; /* or who else */
     char expected[HTI_HASH_CHARS + 1];
@@ -260,6 +261,7 @@ unsigned hti_subprocess_draining(const struct hti_subprocess *sub);
 void hti_change_begin(struct hti_subprocess *sub,
                       enum hti_change_kind kind,
                       const char *expected,
+                      bool is_strict,
                       ht_call call,
                       struct hti_request *request);
 /* Ends the change that is under way, if there is one, with HT_ECLOSED. */

@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/data/bytes.h"
 #include "node/admin/answer.h"
 #include "node/subprocess/child/catch.h"
 #include "node/subprocess/child/status.h"
@@ -164,10 +165,11 @@ static void change(struct hti_manager *manager,
         hti_admin_send(manager->self, call, &out);
     } else {
         hti_change_begin(sub,
-                         strcmp(method, "Upgrade") == 0    ? HTI_CHANGE_UPGRADE
+                         hti_begins(method, "Upgrade")     ? HTI_CHANGE_UPGRADE
                          : strcmp(method, "Rollback") == 0 ? HTI_CHANGE_ROLLBACK
                                                            : HTI_CHANGE_CHECK,
-                         in->code, call, NULL);
+                         in->code, strcmp(method, "UpgradeStrictly") == 0, call,
+                         NULL);
     }
 }
 

@@ -193,6 +193,9 @@ static void promote_if_ready(struct hti_process *process)
         process->state = HTI_PROCESS_AWAITS_PROMOTION;
         if (process->of->change.kind == HTI_CHANGE_ROLLBACK) {
             hti_relay_fall_back(process->relay);
+        } else if (process->of->change.is_strict &&
+                   process == process->of->candidate) {
+            hti_relay_promote_strictly(process->relay);
         } else {
             hti_relay_promote(process->relay);
         }
@@ -321,7 +324,7 @@ void hti_subprocess_add(struct hti_manager *manager,
     pthread_mutex_lock(&manager->lock);
     TAILQ_INSERT_TAIL(&manager->subprocesses, sub, link);
     pthread_mutex_unlock(&manager->lock);
-    hti_change_begin(sub, HTI_CHANGE_START, "", (ht_call){0}, request);
+    hti_change_begin(sub, HTI_CHANGE_START, "", false, (ht_call){0}, request);
 }
 
 void hti_subprocess_stop(struct hti_subprocess *sub, const char *why)

@@ -219,6 +219,22 @@ static void have_restored(struct hti_cargo *cargo, struct hti_relay *taker)
     }
 }
 
+/* Ends a taker that wants all actors, if one would be left behind. */
+static void insist(struct hti_cargo *cargo, struct hti_relay *taker)
+{
+    char why[sizeof(cargo->report.why) + 40];
+
+    if (cargo->stage >= HTI_CARGO_SAVED && cargo->actors > cargo->count) {
+        note(cargo, "an actor was spawned while the others were saved", false);
+    }
+    if (cargo->report.why[0] != '\0') {
+        (void)hti_utf8_format(why, sizeof(why),
+                              "not all actors can be carried: %s",
+                              cargo->report.why);
+        hti_wire_break(&taker->wire, HT_EFAILED, why);
+    }
+}
+
 bool hti_cargo_advance(struct hti_relay *taker)
 {
     struct hti_cargo *cargo = lock(taker->lineage);
@@ -231,7 +247,10 @@ bool hti_cargo_advance(struct hti_relay *taker)
         watch_silence(cargo, ht_now_ms(taker->node));
         if (cargo->has_failed && cargo->is_strict) {
             hti_wire_break(&taker->wire, HT_EFAILED, cargo->report.why);
-        } else if (cargo->stage == HTI_CARGO_SAVED) {
+        } else if (taker->wants_all) {
+            insist(cargo, taker);
+        }
+        if (cargo->stage == HTI_CARGO_SAVED && taker->wire.err == HT_OK) {
             have_restored(cargo, taker);
         }
         is_ready =

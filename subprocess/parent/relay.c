@@ -103,6 +103,12 @@ void hti_relay_fall_back(struct hti_relay *relay)
     hti_relay_promote(relay);
 }
 
+void hti_relay_promote_strictly(struct hti_relay *relay)
+{
+    relay->wants_all = true;
+    hti_relay_promote(relay);
+}
+
 void hti_relay_retire(struct hti_relay *relay)
 {
     relay->wants_retirement = true;

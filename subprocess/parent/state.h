@@ -101,6 +101,7 @@ struct hti_relay {
     _Atomic int holds;
     char warnings[HTI_WARNINGS_BYTES]; /* written only while it is held */
     _Atomic bool is_fallback;          /* hti_relay_fall_back() */
+    _Atomic bool wants_all;            /* hti_relay_promote_strictly() */
     _Atomic bool carries;              /* it has spawned a carried actor */
     _Atomic bool expects; /* actors of its start wait for their states */
 
