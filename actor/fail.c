@@ -4,6 +4,7 @@
  * need that. */
 #include <hardtack/layer.h>
 
+#include "actor/lifecycle/birth.h"
 #include "actor/lifecycle/lifecycle.h"
 #include "actor/mailbox/inbox.h"
 #include "actor/registry/directory.h"
@@ -33,10 +34,12 @@ ht_err ht_actor_fail(ht_actor *self, const char *text)
         return HT_EINVAL;
     }
     (void)hti_directory_name(self->node->directory, self->self_pid, name);
-    ht_node_log(self->node, HT_LOG_ERROR, "HT-ACTOR-FAILED",
-                "actor=\"%s\" pid=%llu text=\"%s\"",
-                hti_actor_title(self->node, self->self_pid, name, title),
-                (unsigned long long)self->self_pid, text);
+    if (self->birth == NULL || !self->birth->is_convertible) {
+        ht_node_log(self->node, HT_LOG_ERROR, "HT-ACTOR-FAILED",
+                    "actor=\"%s\" pid=%llu text=\"%s\"",
+                    hti_actor_title(self->node, self->self_pid, name, title),
+                    (unsigned long long)self->self_pid, text);
+    }
     /* A layer must not keep what a failed callback has half done.  Replacing
      * its hook spares every other callback a test. */
     if (self->layer != NULL) {

@@ -1179,7 +1179,8 @@ inline ht_ref spawn_on(ht_node *node, const remote &spec)
 }
 
 /** Returns the message with which the running actor was spawned as a kind.
- * Throws HT_EARGS if its arguments are no message of this type. */
+ * Throws HT_EARGS if its arguments are no message of this type.  `hardtack
+ * spawn` can give the message as a JSON object; see ht_spawn_expect(). */
 template <class In>
 message<In> spawn_args(const ProtobufCMessageDescriptor &type)
 {
@@ -1191,6 +1192,7 @@ message<In> spawn_args(const ProtobufCMessageDescriptor &type)
     message<In> in(reinterpret_cast<In *>(ht_read_message(&reader, &type)));
 
     if (ht_read_end(&reader) != HT_OK) {
+        ht_spawn_expect(ht_current(), &type);
         throw error(HT_EARGS,
                     std::string("the arguments must be a ") + type.name);
     }

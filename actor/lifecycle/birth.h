@@ -19,6 +19,9 @@ struct hti_kind_birth {
     /* The spawner is a supervisor's deputy (supervise/deputy.h).  The actor
      * ends when their link reports the deputy's end, even if it traps exits. */
     bool supervised;
+    /* The spawner can convert the arguments and try again, so the failure of
+     * init is not logged: see ht_spawn_expect(). */
+    bool is_convertible;
     uint32_t shutdown_ms; /* that its supervisor gives it; 0: not known */
     /* Frees the record.  It runs before anybody is told of the actor's end. */
     void (*end)(struct hti_kind_birth *birth);

@@ -46,6 +46,8 @@ struct kind {
     ht_actor_spec spec;
     uint32_t limit;
     struct child *held; /* by token */
+    void *description;  /* for HTI_KIND_DESCRIBE; may be NULL */
+    size_t description_len;
     bool has_timer;
     bool is_replaced; /* as the last sweep has found it */
     struct hti_log_limit log_limit;
@@ -71,6 +73,7 @@ struct child {
 static void kind_unref(struct kind *kind)
 {
     if (atomic_fetch_sub(&kind->refs, 1) == 1) {
+        free(kind->description);
         free(kind);
     }
 }
@@ -440,6 +443,10 @@ static ht_err handle(ht_actor *self, const ht_msg *msg, ht_call call)
     if (strcmp(method, HTI_KIND_SPAWN_NAMED) == 0) {
         return on_step(self, msg, call, true);
     }
+    if (strcmp(method, HTI_KIND_DESCRIBE) == 0) {
+        (void)ht_reply_ok(self, call, kind->description, kind->description_len);
+        return HT_OK;
+    }
     if (strcmp(method, HTI_KIND_COUNT) != 0) {
         return HT_ENOVARIANT;
     }
@@ -609,6 +616,25 @@ ht_err hti_kind_adopt(ht_actor *self, const char *kind, ht_ref deputy)
 ht_bytes ht_spawn_args(const ht_actor *self)
 {
     return self->birth != NULL ? self->birth->args : (ht_bytes){"", 0};
+}
+
+/* An argument block begins with the highest byte of a length, which is 0. */
+void hti_kind_describe(ht_actor *self, void *description, size_t len)
+{
+    const ht_bytes args = ht_spawn_args(self);
+    struct kind *kind;
+
+    if (self->birth == NULL || self->lifecycle != HTI_LIFECYCLE_STARTING ||
+        hti_thread.spawning == NULL) {
+        free(description);
+        return;
+    }
+    kind = HTI_CONTAINER(self->birth, struct child, birth)->kind;
+    free(kind->description);
+    kind->description = description;
+    kind->description_len = len;
+    self->birth->is_convertible =
+        args.len > 0 && *(const char *)args.data != '\0';
 }
 
 ht_ref ht_spawner(const ht_actor *self)

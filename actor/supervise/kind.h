@@ -16,6 +16,11 @@ ht_err hti_kind_spec(ht_node *node, const char *kind, ht_actor_spec *ret_spec);
  * ht_link(). */
 ht_err hti_kind_adopt(ht_actor *self, const char *kind, ht_ref deputy);
 
+/* Gives the kind of self its answer to HTI_KIND_DESCRIBE.  It takes ownership
+ * of the bytes, which come from malloc().  It does nothing unless the kind's
+ * actor is just running the init of self. */
+void hti_kind_describe(ht_actor *self, void *description, size_t len);
+
 /* Returns NULL if a spec is valid, and otherwise why it is not. */
 const char *hti_why_no_remote_spec(const ht_remote_spec *spec);
 /* Copies a valid spec and all that it points to into one block, which the

@@ -26,6 +26,11 @@
 #define HTI_KIND_COUNT       "Count"
 #define HTI_KIND_COUNT_BYTES 8
 
+/* The answer is a packed hardtack.admin.Description, whose service has the name
+ * of the type in ht_spawn_expect().  It is empty if no child has called that.
+ */
+#define HTI_KIND_DESCRIBE "Describe"
+
 /* The longest timeout of a spawn. */
 #define HTI_SPAWN_MS_MAX 3600000u
 /* A child that is still unconfirmed this long after the spawn's timeout is

@@ -12,6 +12,8 @@
 #include "cli/shell/out.h"
 #include "cli/shell/pb_json.h"
 #include "cli/shell/table.h"
+#include "typed/json/delimited.h"
+#include "typed/json/json_pb.h"
 
 #define PAGE 500
 
@@ -23,6 +25,7 @@ static struct spawning {
     const char *const *texts;
     size_t texts_count;
     ht_args args;
+    bool is_object; /* args is the text of a JSON object */
 } given_spawn;
 
 /* ---- kinds -------------------------------------------------------------- */
@@ -44,32 +47,39 @@ static size_t node_len(const char *ref)
     return len > 0 ? len - 1 : 0;
 }
 
-/* Asks a kind's actor for its children and their limit.  Returns false if it
- * does not answer. */
-static bool count(struct client *client, const char *ref, uint64_t ret[2])
+/* Calls a kind's actor.  Returns the answer, which the caller frees, or NULL.
+ */
+static Hardtack__Admin__CallReply *
+ask(struct client *client, const char *ref, const char *method)
 {
     static const struct client_method relay = {
         "hardtack.admin", &hardtack__admin__admin__descriptor, "Call"};
     Hardtack__Admin__CallRequest call = HARDTACK__ADMIN__CALL_REQUEST__INIT;
     Hardtack__Admin__Target target = HARDTACK__ADMIN__TARGET__INIT;
-    const Hardtack__Admin__CallReply *reply;
     ProtobufCMessage *message = NULL;
     char reason[CLIENT_REASON_MAX];
-    bool is_known;
 
     target.ref = (char *)ref;
     call.target = &target;
-    call.variant = (char *)HTI_KIND_COUNT;
+    call.variant = (char *)method;
     call.timeout_ms = client->timeout_ms;
     (void)client_call(client, &relay, &call.base, client->timeout_ms + 1000,
                       &message, reason);
-    reply = (const void *)message;
-    is_known = reply != NULL && reply->data.len >= HTI_KIND_COUNT_BYTES;
+    return (void *)message;
+}
+
+/* Asks a kind's actor for its children and their limit.  Returns false if it
+ * does not answer. */
+static bool count(struct client *client, const char *ref, uint64_t ret[2])
+{
+    Hardtack__Admin__CallReply *reply = ask(client, ref, HTI_KIND_COUNT);
+    bool is_known = reply != NULL && reply->data.len >= HTI_KIND_COUNT_BYTES;
+
     if (is_known) {
         ret[0] = hti_get_be(reply->data.data, 4);
         ret[1] = hti_get_be(reply->data.data + 4, 4);
     }
-    protobuf_c_message_free_unpacked(message, NULL);
+    protobuf_c_message_free_unpacked((ProtobufCMessage *)reply, NULL);
     return is_known;
 }
 
@@ -152,9 +162,10 @@ static int run_kinds(void *arg)
 
 /* ---- spawn -------------------------------------------------------------- */
 
-/* A kind has no description, so an object is sent as its text. */
-static int encode_json(const char *text, ht_args *args)
+/* A kind has no description at first, so an object is sent as its text. */
+static int encode_json(const char *text, struct spawning *in)
 {
+    ht_args *args = &in->args;
     json_t *json = NULL;
     int code = message_read_json(text, &json);
 
@@ -163,6 +174,7 @@ static int encode_json(const char *text, ht_args *args)
     } else if (code == EXIT_OK) {
         args->data = (uint8_t *)strdup(text);
         args->len = strlen(text);
+        in->is_object = true;
         code = args->data != NULL ? EXIT_OK : cli_fail("out of memory");
     }
     json_decref(json);
@@ -192,7 +204,72 @@ static int check_spawn(void *arg)
         return cli_fail("the text cannot be sent: %s",
                         ht_strerror(in->args.err));
     }
-    return json != NULL ? encode_json(json, &in->args) : EXIT_OK;
+    return json != NULL ? encode_json(json, in) : EXIT_OK;
+}
+
+/* Returns the description of the message that a kind has asked for with
+ * ht_spawn_expect(), or NULL.  The caller frees it. */
+static Hardtack__Admin__Description *describe(struct spawning *in)
+{
+    Hardtack__Admin__GroupsRequest request =
+        HARDTACK__ADMIN__GROUPS_REQUEST__INIT;
+    Hardtack__Admin__Description *description = NULL;
+    const Hardtack__Admin__GroupsReply *list;
+    const Hardtack__Admin__Group *kind;
+    ProtobufCMessage *message = NULL;
+
+    request.scope = (char *)HT_SCOPE_KINDS;
+    request.group = (char *)in->cli.arguments[0];
+    (void)client_admin(&in->cli.client, "Groups", &request.base, 0, &message);
+    list = (const void *)message;
+    kind = list != NULL && list->n_groups > 0 ? list->groups[0] : NULL;
+    for (size_t i = 0;
+         kind != NULL && i < kind->n_members && description == NULL; i++) {
+        const char *ref = kind->members[i];
+        bool is_asked =
+            in->on == NULL || (node_len(ref) == strlen(in->on) &&
+                               strncmp(ref + 1, in->on, node_len(ref)) == 0);
+        Hardtack__Admin__CallReply *reply =
+            is_asked ? ask(&in->cli.client, ref, HTI_KIND_DESCRIBE) : NULL;
+
+        if (reply != NULL && reply->data.len > 0) {
+            description = hardtack__admin__description__unpack(
+                NULL, reply->data.len, reply->data.data);
+        }
+        protobuf_c_message_free_unpacked((ProtobufCMessage *)reply, NULL);
+    }
+    protobuf_c_message_free_unpacked(message, NULL);
+    return description;
+}
+
+/* Replaces the text of the JSON object by the described message. */
+static int encode_message(struct spawning *in,
+                          const Hardtack__Admin__Description *description)
+{
+    char error[JSON_PB_ERROR_MAX] = "";
+    json_t *json = NULL;
+    uint8_t *data = NULL, *block = NULL;
+    size_t len = 0, block_len = 0;
+    int code = message_read_json(in->cli.arguments[1], &json);
+
+    ht_args_fini(&in->args);
+    in->args = (ht_args)HT_ARGS_INIT;
+    if (code == EXIT_OK &&
+        hti_json_pb_encode(description, description->service, json, &data, &len,
+                           error) != HT_OK) {
+        code = cli_fail("the arguments do not fit %s: %s", description->service,
+                        error);
+    } else if (code == EXIT_OK &&
+               hti_delimited_encode(data, len, &block, &block_len)) {
+        ht_args_bytes(&in->args, block, block_len);
+    }
+    if (code == EXIT_OK && (block == NULL || in->args.err != HT_OK)) {
+        code = cli_fail("out of memory");
+    }
+    free(block);
+    free(data);
+    json_decref(json);
+    return code;
 }
 
 static int print_spawned(const struct client *client,
@@ -212,13 +289,33 @@ static int print_spawned(const struct client *client,
     return EXIT_OK;
 }
 
-static int run_spawn(void *arg)
+static int spawn_once(struct spawning *in);
+
+/* Repeats a spawn that has failed, if the kind takes its JSON as a message. */
+static int convert_or_print(struct spawning *in,
+                            const Hardtack__Admin__SpawnReply *reply)
+{
+    Hardtack__Admin__Description *description =
+        in->is_object && strcmp(reply->error, ht_errname(HT_EARGS)) == 0
+            ? describe(in)
+            : NULL;
+    int code;
+
+    if (description == NULL) {
+        return print_spawned(&in->cli.client, reply);
+    }
+    in->is_object = false;
+    code = encode_message(in, description);
+    protobuf_c_message_free_unpacked(&description->base, NULL);
+    return code == EXIT_OK ? spawn_once(in) : code;
+}
+
+static int spawn_once(struct spawning *in)
 {
     static const struct client_method spawn = {
         "hardtack.admin", &hardtack__admin__spawner__descriptor, "Spawn"};
     Hardtack__Admin__SpawnRequest request =
         HARDTACK__ADMIN__SPAWN_REQUEST__INIT;
-    struct spawning *in = arg;
     struct client *client = &in->cli.client;
     ProtobufCMessage *reply = NULL;
     char reason[CLIENT_REASON_MAX];
@@ -234,7 +331,7 @@ static int run_spawn(void *arg)
     err = client_call(client, &spawn, &request.base, client->timeout_ms + 1000,
                       &reply, reason);
     if (err == HT_OK) {
-        code = print_spawned(client, (const void *)reply);
+        code = convert_or_print(in, (const void *)reply);
     } else if (err == HT_ENOVARIANT) {
         code = cli_fail("%s cannot spawn, because it runs a release before "
                         "0.4.0; ask another node with --node",
@@ -244,6 +341,14 @@ static int run_spawn(void *arg)
                         reason[0] != '\0' ? ": " : "", reason);
     }
     protobuf_c_message_free_unpacked(reply, NULL);
+    return code;
+}
+
+static int run_spawn(void *arg)
+{
+    struct spawning *in = arg;
+    int code = spawn_once(in);
+
     ht_args_fini(&in->args);
     return code;
 }
@@ -285,7 +390,8 @@ const struct command kind_commands[] = {
      .help = "Start an actor of a kind, and print its address."
              "\vThe actor reads JSON with ht_spawn_args().  An object arrives "
              "as its text, which a class in Python takes as the arguments of "
-             "its constructor.  An array arrives as arguments for "
+             "its constructor.  A kind in C++ gets it as its typed message.  "
+             "An array arrives as arguments for "
              "ht_reader_block().  Nothing supervises the actor; `hardtack "
              "stop` ends it.",
      .run = run_spawn,

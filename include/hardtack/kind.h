@@ -23,6 +23,8 @@
 extern "C" {
 #endif
 
+struct ProtobufCMessageDescriptor;
+
 /* ---- offering a kind ---------------------------------------------------- */
 
 /**
@@ -69,6 +71,15 @@ HT_API HT_MUSTUSE ht_err ht_kind_add(ht_node *node, const ht_kind_spec *spec);
  * kind, the result is empty.
  */
 HT_API ht_bytes ht_spawn_args(const ht_actor *self);
+/**
+ * Tells the kind of the child self that its arguments must be one message of
+ * this type, as ht_args_message() writes it.  Call it in an init that is about
+ * to refuse other arguments with HT_EARGS.  `hardtack spawn` then converts its
+ * JSON object to that message, and repeats the spawn.  Does nothing for an
+ * actor that was not spawned as a kind.
+ */
+HT_API void ht_spawn_expect(ht_actor *self,
+                            const struct ProtobufCMessageDescriptor *type);
 /**
  * Returns the actor that has spawned the child self.  Returns an all-zero ref
  * if a thread, a supervisor or the command line has spawned it, or if self was

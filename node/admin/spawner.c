@@ -1,9 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* spawner.c - spawns a kind on behalf of a client (spawner.h). */
+/* spawner.c - spawns a kind on behalf of a client (spawner.h), and describes a
+ * kind's arguments for that client. */
 #include "node/admin/spawner.h"
 
+#include "actor/supervise/kind.h"
 #include "node/admin/admin.h"
 #include "proto/admin/admin.pb-c.h"
+#include "subprocess/wire/message.h"
 
 #define REF_MAX 512
 
@@ -60,5 +63,24 @@ void hti_admin_on_spawn(struct hti_asked *asked, const void *request)
         asked->admin->relays++;
     } else {
         answer(asked->self, asked->call, &failure);
+    }
+}
+
+/* The library has no parser for JSON, so the client must convert it. */
+void ht_spawn_expect(ht_actor *self, const ProtobufCMessageDescriptor *type)
+{
+    const ProtobufCMethodDescriptor method = {"Spawn", type, type};
+    const ProtobufCServiceDescriptor service = {
+        .name = type != NULL ? type->name : NULL,
+        .n_methods = 1,
+        .methods = &method};
+    size_t len = 0;
+    void *packed = self != NULL && self == ht_current()
+                       ? hti_service_pack(
+                             &(ProtobufCService){.descriptor = &service}, &len)
+                       : NULL;
+
+    if (packed != NULL) {
+        hti_kind_describe(self, packed, len);
     }
 }
