@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Supervisors.  What children do is a line of text: "+a" when one starts, "-a"
- * when one ends. */
+ * when one ends.  tests/cross/supervisors.py has the strategies and the restart
+ * types, for each placement. */
 #include "actor/runtime.h"
 #include "actor/supervise/health.h"
 #include "base/data/mem.h"
@@ -156,14 +157,6 @@ TEST(test_children_start_in_order_and_stop_in_reverse)
     CHECK(!ht_is_alive(node, sup));
 }
 
-TEST(test_killing_a_supervisor_ends_its_children_in_order)
-{
-    started(HT_ONE_FOR_ONE, HT_PERMANENT);
-    CHECK_OK(ht_kill(node, sup));
-    host_run(&host);
-    check_lines("-c -b -a");
-}
-
 TEST(test_a_node_that_stops_ends_children_in_order)
 {
     started(HT_ONE_FOR_ALL, HT_PERMANENT);
@@ -249,34 +242,6 @@ TEST(test_bad_specs_are_refused)
 
 /* ---- strategies --------------------------------------------------------- */
 
-TEST(test_one_for_one_restarts_the_one)
-{
-    ht_ref before;
-
-    started(HT_ONE_FOR_ONE, HT_PERMANENT);
-    before = child("b");
-    crash("b");
-    check_lines("-b +b");
-    CHECK(ht_is_alive(node, child("b")));
-    CHECK(!ht_ref_equal(child("b"), before));
-}
-
-TEST(test_one_for_all_restarts_all_in_order)
-{
-    started(HT_ONE_FOR_ALL, HT_PERMANENT);
-    crash("b");
-    check_lines("-b -c -a +a +b +c");
-}
-
-TEST(test_rest_for_one_restarts_those_after)
-{
-    started(HT_REST_FOR_ONE, HT_PERMANENT);
-    crash("b");
-    check_lines("-b -c +b +c");
-    crash("c");
-    check_lines("-c +c");
-}
-
 /* Two crash before the supervisor has heard of the first. */
 TEST(test_two_that_crash_together_both_come_back)
 {
@@ -290,19 +255,6 @@ TEST(test_two_that_crash_together_both_come_back)
     CHECK(ht_is_alive(node, sup));
 }
 
-TEST(test_a_temporary_child_goes_with_the_others_for_good)
-{
-    const ht_child_spec children[] = {child_of(&a, HT_PERMANENT),
-                                      child_of(&b, HT_TEMPORARY)};
-    const ht_supervisor_spec spec = {
-        .strategy = HT_ONE_FOR_ALL, .children = children, .children_count = 2};
-
-    CHECK_OK(ht_supervisor_start(node, &spec, &sup));
-    crash("a");
-    check_lines("+a +b -a -b +a");
-    CHECK(ht_ref_is_none(child("b")));
-}
-
 /* ---- kinds of children -------------------------------------------------- */
 
 TEST(test_permanent_children_come_back_whatever_happens)
@@ -314,17 +266,6 @@ TEST(test_permanent_children_come_back_whatever_happens)
     CHECK_OK(ht_kill(node, child("b")));
     soon();
     check_lines("-b +b");
-}
-
-TEST(test_transient_children_come_back_after_trouble_only)
-{
-    started(HT_ONE_FOR_ONE, HT_TRANSIENT);
-    crash("a");
-    check_lines("-a +a");
-    CHECK_OK(ht_stop(node, child("b"), NULL));
-    host_run(&host);
-    check_lines("-b");
-    CHECK(ht_ref_is_none(child("b")));
 }
 
 TEST(test_temporary_children_are_forgotten)
@@ -391,19 +332,6 @@ TEST(test_a_child_that_lives_for_a_while_restarts_soon)
         crash("b");
         check_lines("-b +b");
     }
-}
-
-TEST(test_more_ends_than_intensity_end_the_supervisor)
-{
-    CHECK_OK(start_limited(HT_ONE_FOR_ONE, HT_PERMANENT, 3));
-    check_lines("+a +b +c");
-    for (int i = 0; i < 3; i++) {
-        crash("b");
-        check_lines("-b +b");
-    }
-    crash("b");
-    check_lines("-b -c -a");
-    CHECK(!ht_is_alive(node, sup));
 }
 
 TEST(test_ends_far_apart_do_not_end_it)

@@ -121,21 +121,6 @@ class Supervisors(Pair):
         proxy = self.client.actor(await supervisor.child(id, timeout=PATIENCE), Worker, timeout=PATIENCE)
         return (await asyncio.gather(getattr(proxy, method)(), return_exceptions=True))[0]
 
-    async def test_strategies_and_the_order_of_hooks(self):
-        for strategy, restart in (
-            ("one_for_one", "-b +b"),
-            ("rest_for_one", "-b -c +b +c"),
-            ("one_for_all", "-b -c -a +a +b +c"),
-        ):
-            log, wanted = [], f"+a +b +c {restart}".split()
-            children = [Child(Worker, log, tag, id=tag, shutdown=PATIENCE) for tag in "abc"]
-            supervisor = await self.client.supervise(*children, strategy=strategy)
-            self.assertEqual(log, wanted[:3])
-            self.assertIsInstance(await self.call(supervisor, "b", "crash"), hardtack.Failed)
-            await until(lambda: len(log) == len(wanted))  # noqa: B023
-            await supervisor.stop()
-            self.assertEqual(log, [*wanted, "-c", "-b", "-a"])
-
     async def test_each_hook_holds_the_others_up_for_its_own_time(self):
         class Stuck(Worker):
             async def on_start(self):

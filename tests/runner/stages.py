@@ -14,6 +14,7 @@ from .items import ScenarioTest
 STAGES = {
     "tests/system/soak.py::*": "release",
     "tests/grpc/go_peers.py::*": "release",
+    "tests/cross/supervisors.py::*": "ci",
     "tests/otel/*": "release",
     "tests/system/*.py::*": "ci",
     "tests/system/test_lint.sh::*": "ci",
