@@ -2,6 +2,9 @@
 /* Supervisors.  What children do is a line of text: "+a" when one starts, "-a"
  * when one ends.  tests/cross/supervisors.py has the strategies and the restart
  * types, for each placement. */
+#include <sched.h>
+#include <unistd.h>
+
 #include "actor/runtime.h"
 #include "actor/supervise/health.h"
 #include "base/data/mem.h"
@@ -566,6 +569,150 @@ TEST(test_a_supervisor_ends_with_its_parent)
     host_run(&host);
     check_lines("-c -b -a");
     CHECK(!ht_is_alive(node, sup));
+}
+
+/* The member never stops by itself, so its branch lingers until it is killed.
+ */
+static ht_err stubborn_init(ht_actor *self, void *arg)
+{
+    ht_reply reply;
+
+    CHECK_OK(kid_init(self, arg));
+    CHECK_ERR(
+        ht_call_wait(node, ht_self(self), "", NULL, 0, HT_INFINITE, &reply),
+        HT_ECANCELLED);
+    ht_reply_fini(&reply);
+    return HT_OK;
+}
+
+static const ht_behavior stubborn = {.init = stubborn_init,
+                                     .terminate = kid_terminate};
+
+/* It fails after it has started its branch, if arg says so. */
+static ht_err branch_init(ht_actor *self, void *arg)
+{
+    const ht_child_spec member = {
+        .id = "c",
+        .actor = {.behavior = &stubborn, .arg = &c, .waits = true},
+        .shutdown_ms = 1000};
+
+    CHECK_OK(ht_supervisor_start(
+        node, &(ht_supervisor_spec){.children = &member, .children_count = 1},
+        NULL));
+    return kid_init(self, arg);
+}
+
+static const ht_behavior branch = {
+    .init = branch_init, .handle = kid_handle, .terminate = kid_terminate};
+
+static void start_tree(void)
+{
+    const ht_child_spec children[] = {
+        child_of(&a, HT_PERMANENT),
+        {.id = "b",
+         .actor = {.behavior = &branch, .arg = &b},
+         .shutdown_ms = 10}};
+
+    CHECK_OK(ht_supervisor_start(
+        node, &(ht_supervisor_spec){.children = children, .children_count = 2},
+        &sup));
+    check_lines("+a +c +b");
+}
+
+static ht_err stop_and_note(ht_actor *self, void *ref)
+{
+    (void)self;
+    note(ht_errname(ht_stop_wait(node, *(ht_ref *)ref, NULL, HT_INFINITE)), "");
+    return HT_OK;
+}
+
+static void stop_wait(ht_ref *ref)
+{
+    static const ht_behavior stopper = {.init = stop_and_note};
+
+    CHECK_OK(ht_spawn(
+        node, &(ht_actor_spec){.behavior = &stopper, .arg = ref, .waits = true},
+        NULL));
+}
+
+TEST(test_a_late_wait_covers_a_branch_that_has_its_own_shutdown_time)
+{
+    start_tree();
+    CHECK_OK(ht_stop(node, sup, NULL));
+    host_advance(&host, 900);
+    CHECK(!ht_is_alive(node, sup));
+    stop_wait(&sup);
+    host_run(&host);
+    check_lines("-b");
+    host_advance(&host, 200);
+    check_lines("-c -a HT_OK");
+}
+
+TEST(test_a_start_that_has_failed_is_repeated_after_its_branch_has_ended)
+{
+    start_tree();
+    b.fail_from = 2;
+    b.fail_to = 3;
+    crash("b");
+    check_lines("-b");
+    host_advance(&host, 1500);
+    check_lines("-c +c !b");
+    host_advance(&host, 1000);
+    check_lines("-c +c +b");
+}
+
+TEST(test_the_end_of_a_pool_includes_its_workers)
+{
+    static ht_pool_spec spec = {
+        .worker = {.behavior = &stubborn, .arg = &c, .waits = true},
+        .workers = 2,
+        .shutdown_ms = 1000};
+    ht_ref pool;
+
+    CHECK_OK(ht_spawn(
+        node, &(ht_actor_spec){.behavior = &ht_pool, .arg = &spec}, &pool));
+    stop_wait(&pool);
+    host_advance(&host, 1100);
+    check_lines("+c +c -c -c HT_OK");
+}
+
+TEST(test_a_second_stop_of_the_node_ends_actors_that_linger)
+{
+    start_tree();
+    CHECK_OK(ht_stop(node, sup, NULL));
+    host_run(&host);
+    hti_rt_stop(node);
+    hti_rt_stop(node);
+    host_run(&host);
+    CHECK(hti_rt_is_quiet(node));
+}
+
+static _Atomic bool terminate_has_begun, terminate_has_returned;
+
+/* The pause gives a wait that is too short the time to return. */
+static void terminate_slowly(ht_actor *self, const ht_exit *why)
+{
+    (void)self, (void)why;
+    terminate_has_begun = true;
+    (void)usleep(50000);
+    terminate_has_returned = true;
+}
+
+TEST_WITH(test_a_late_wait_covers_terminate, NULL, NULL)
+{
+    static const ht_behavior slow = {.terminate = terminate_slowly};
+    struct host_threads threads;
+    ht_ref ref;
+
+    node = host_threads_new(&threads, 2);
+    CHECK_OK(ht_spawn(node, &(ht_actor_spec){.behavior = &slow}, &ref));
+    CHECK_OK(ht_stop(node, ref, NULL));
+    while (!terminate_has_begun) {
+        (void)sched_yield();
+    }
+    CHECK_OK(ht_stop_wait(node, ref, NULL, HT_INFINITE));
+    CHECK(terminate_has_returned);
+    host_threads_free(&threads);
 }
 
 /* Memory may end at any allocation; what is left must be whole. */

@@ -4,6 +4,7 @@
 #include <hardtack/layer.h>
 
 #include "actor/lifecycle/birth.h"
+#include "actor/lifecycle/lifecycle.h"
 #include "actor/state/state.h"
 #include "actor/supervise/kind_wire.h"
 #include "base/data/bytes.h"
@@ -50,11 +51,19 @@ static ht_err child_init(ht_actor *self, void *arg)
     if (is(self, "hold")) {
         return ht_hold(self, true);
     }
+    if (is(self, "crew")) {
+        return ht_group_join(children.node, NULL, "crew", children.ref);
+    }
     if (is(self, "tied")) {
         return ht_link(self, lost);
     }
     return is(self, "brief") ? ht_stop(children.node, ht_self(self), "done")
                              : HT_OK;
+}
+
+static void ignore_change(ht_actor *self, ht_call call, ht_err state, void *arg)
+{
+    (void)self, (void)call, (void)state, (void)arg;
 }
 
 static ht_err child_handle(ht_actor *self, const ht_msg *msg, ht_call call)
@@ -63,6 +72,9 @@ static ht_err child_handle(ht_actor *self, const ht_msg *msg, ht_call call)
 
     if (strcmp(ht_msg_variant(msg), "Fail") == 0) {
         return HT_EIO;
+    }
+    if (strcmp(ht_msg_variant(msg), "Keep") == 0) {
+        return ht_call_watch(self, call, ignore_change, NULL, NULL);
     }
     (void)ht_reply_ok(self, call, args.data, args.len);
     return HT_OK;
@@ -565,19 +577,143 @@ TEST_WITH(test_one_for_all_waits_for_remote_ends, two_nodes, stop_scene)
     assert_int_equal(children.living, 2);
 }
 
-TEST_WITH(test_a_silent_node_does_not_hold_up_a_stop, two_nodes, stop_scene)
+TEST_WITH(test_a_stop_waits_for_a_late_child_while_its_node_lives,
+          two_nodes,
+          stop_scene)
 {
     offer(0);
     supervise((ht_supervisor_spec){0}, HT_PERMANENT, "trap", NULL);
     pipe_hold(scene.remote, true);
-    AS(&a, CHECK_OK(ht_supervisor_remove(a.node, supervisor, "first")));
-    run(4900);
-    CHECK(!ht_ref_is_none(first_child()));
-    run(200);
-    CHECK(ht_ref_is_none(first_child()));
+    CHECK_OK(ht_stop(a.node, supervisor, NULL));
+    run(6000);
+    SAW(&a, "");
     pipe_hold(scene.remote, false);
     settle();
-    assert_int_equal(children.living, 0);
+    assert_string_equal(children.ends, "trap:killed ");
+    SAW(&a, "exit:normal ");
+}
+
+TEST_WITH(test_a_late_child_does_not_hold_up_the_stop_of_a_node,
+          two_nodes,
+          stop_scene)
+{
+    offer(0);
+    supervise((ht_supervisor_spec){0}, HT_PERMANENT, "trap", NULL);
+    pipe_hold(scene.remote, true);
+    hti_rt_stop(a.node);
+    run(5200);
+    CHECK(hti_rt_is_quiet(a.node));
+    pipe_hold(scene.remote, false);
+}
+
+TEST_WITH(test_children_of_the_own_node_stop_in_order, two_nodes, stop_scene)
+{
+    place_b = PARENT;
+    offer(0);
+    supervise((ht_supervisor_spec){0}, HT_PERMANENT, "one", "two");
+    hti_rt_stop(a.node);
+    settle();
+    assert_string_equal(children.ends, "two:shutdown one:shutdown ");
+}
+
+static void crash_with_reason(void)
+{
+    pipe_process_crash(
+        scene.processes[SHOP],
+        &(struct hti_relay_end){
+            .why = {HT_EXIT_FAILED, "shop" HTI_CRASHED_WITH "SIGSEGV"}});
+    scene.processes[SHOP] =
+        pipe_process_start(scene.parent, scene.lineages[SHOP]);
+    offer_at(SHOP, (ht_kind_spec){0});
+    pipe_process_promote(scene.processes[SHOP]);
+    run(100);
+}
+
+TEST_WITH(test_each_crash_of_a_subprocess_counts_once, two_nodes, stop_scene)
+{
+    place_b = SHOP;
+    offer(0);
+    supervise((ht_supervisor_spec){.intensity = 1}, HT_PERMANENT, "one", "two");
+    crash_with_reason();
+    SAW(&a, "");
+    assert_int_equal(children.started, 4);
+    crash_with_reason();
+    SAW(&a, "exit:failed ");
+}
+
+EVERYWHERE(a_transient_child_stays_down_after_a_linked_shutdown)
+{
+    lost = witness_at(&b, place_b, NULL);
+    offer(0);
+    supervise((ht_supervisor_spec){0}, HT_TRANSIENT, "tied", NULL);
+    CHECK_OK(
+        hti_actor_stop(b.node, b.ref, &(ht_exit){HT_EXIT_SHUTDOWN, "enough"}));
+    run(100);
+    assert_string_equal(children.ends, "tied:shutdown ");
+    assert_int_equal(children.started, 1);
+}
+
+TEST_WITH(test_only_a_linked_actor_can_drain_a_child, two_nodes, stop_scene)
+{
+    struct hti_spawn_request request = {.step = HTI_SPAWN_DRAIN};
+    uint8_t bytes[HTI_SPAWN_HEAD_BYTES];
+    ht_ref kind, member;
+
+    offer(0);
+    kind = ht_find(a.node, HTI_KIND_PREFIX "worker");
+    for (unsigned links = 0; links < 2; links++) {
+        spawn((ht_remote_spec){.link = links}, "crew");
+        request.token = latest.ref.pid;
+        AS(&a, CHECK_OK(ht_call_async(self, kind, HTI_KIND_SPAWN, bytes,
+                                      hti_spawn_request_write(bytes, &request),
+                                      1000, note_reply, NULL, NULL)));
+        settle();
+        CHECK_OK(ht_group_pick(a.node, NULL, "crew", false, &member));
+        CHECK(ht_ref_equal(member, latest.ref) == !links);
+        CHECK_OK(ht_group_pick(a.node, NULL, "crew", false, &member));
+        CHECK(ht_ref_equal(member, latest.ref) == !links);
+    }
+}
+
+/* One child has a call open, which keeps the old process from ending. */
+TEST_WITH(test_a_group_of_children_answers_throughout_an_upgrade,
+          two_nodes,
+          stop_scene)
+{
+    struct pipe_process *old = scene.processes[SHOP];
+    ht_call_id open;
+    ht_ref member;
+
+    (void)witness_at(&a, REMOTE, NULL);
+    place_b = SHOP;
+    offer(0);
+    supervise((ht_supervisor_spec){.intensity = 1}, HT_TRANSIENT, "crew",
+              "crew");
+    open = call(&a, first_child(), "Keep", HT_INFINITE);
+    CHECK_OK(ht_supervisor_add(
+        a.node, supervisor,
+        &(ht_child_spec){.id = "third",
+                         .remote = &(ht_remote_spec){.kind = "worker",
+                                                     .args = "crew",
+                                                     .args_len = 4}}));
+    settle();
+    scene.processes[SHOP] =
+        pipe_process_start(scene.parent, scene.lineages[SHOP]);
+    offer_at(SHOP, (ht_kind_spec){0});
+    pipe_process_promote(scene.processes[SHOP]);
+    for (unsigned i = 0; i < 100; i++) {
+        CHECK_OK(ht_group_pick(a.node, NULL, "crew", false, &member));
+        (void)call(&a, member, "Echo", 1000);
+        run(3);
+        SAW(&a, "HT_OK(crew) ");
+    }
+    CHECK(children.started == 5 && children.living == 3 && !old->drained);
+    AS(&a, CHECK_OK(ht_call_cancel(self, open)));
+    run(300);
+    CHECK(old->drained);
+    pipe_process_stop(old);
+    run(100);
+    CHECK(children.started == 6 && children.living == 3);
 }
 
 /* The confirmation goes to the new process, which does not have the child. */

@@ -195,6 +195,20 @@ def a_save_hangs(scene):
 
 
 @scenario
+def a_strict_upgrade_leaves_no_actor_behind(scene):
+    node, port = start(scene)
+    client = Client(scene, port).begin()
+    install(scene, 2, "save-hangs")
+    contains(node.run("upgrade", "shop", "--strict").out, "; carried 4 actors and 2 descriptors")
+    pid = running(node)["pid"]
+    install(scene, 3)
+    contains(node.run("upgrade", "shop", "--strict", code=1).err, "not all actors can be carried: the save of quirk has not returned")
+    equal(running(node)["pid"], pid, "the process")
+    client.finish()
+    node.kill()
+
+
+@scenario
 def the_old_process_crashes_while_it_saves(scene):
     """Envoy 33216 and 7468: the new process must not depend on the old one."""
     node, port = start(scene, "save-crashes")

@@ -4,7 +4,7 @@ import os
 import signal
 
 from harness import contains, equal, named_scenario, scenario, until
-from harness.subprocesses import released_program
+from harness.subprocesses import built, configure, released_program
 
 
 def tally(scene, name, *args, role="", **options):
@@ -38,6 +38,18 @@ def kinds_are_listed_and_spawned(scene):
     b.run("spawn", "tally")
     contains(a.run("spawn", "tally", code=1).err, "limit of 3")
     equal(a.run("kinds", "tally").out.split(), ["KIND", "NODE", "RUNNING", "LIMIT", "tally", b.full, "3", "3"])
+
+
+@scenario
+def kinds_with_a_typed_message_take_json(scene):
+    a = scene.node("a", config=configure(scene, settings=f"program = {built(scene, 'classes_program')}"))
+    b = scene.node("b", "--connect", a.address())
+    until("b knows the kind", lambda: running(b) == {a.full: 0})
+    b.run("spawn", "typed", '{"pid": 7}')
+    b.run("spawn", "typed", '{"pid": 8}', "--on", a.full)
+    equal(len(a.run("actors", "--match", "pid [78]").out.splitlines()), 3)
+    contains(b.run("spawn", "typed", '{"pig": 7}', code=1).err, "do not fit hardtack.Ref")
+    equal("HT-ACTOR-FAILED" in a.log(), False)
 
 
 @named_scenario("kinds_child_moves_between_nodes")
