@@ -6,6 +6,7 @@
 
 #include "actor/call/cancel.h"
 #include "actor/registry/groups.h"
+#include "actor/registry/guests.h"
 #include "base/access/target.h"
 #include "base/data/trailing.h"
 #include "base/report/invalid.h"
@@ -214,6 +215,10 @@ aim_by_name(ht_node *node, const ht_dest *d, struct hti_view *view)
     struct hti_view found;
     ht_err err = hti_view_of_name(node, d->node, d->name, "", NULL, 0, &found);
 
+    if (err == HT_OK && d->node == NULL &&
+        hti_guest_yields(node, d->name, (ht_ref){found.node, found.to})) {
+        err = HT_ENOPROC;
+    }
     /* An actor of any node, or with a global name, comes before an entity. */
     if (err == HT_OK && d->node == NULL &&
         (hti_dir_has_slashes(node->directory) ||

@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "actor/lifecycle/slot.h"
+#include "actor/registry/guests.h"
 #include "actor/registry/kin.h"
 #include "actor/registry/name_cache.h"
 #include "actor/state/state.h"
@@ -656,6 +657,7 @@ void hti_directory_free(struct hti_directory *dir)
     assert(dir->actors == NULL && dir->names == NULL && dir->groups == NULL);
     assert(dir->members == NULL && dir->topics == NULL && dir->peers == NULL);
     assert(dir->known == NULL);
+    hti_dir_forget_met(dir);
     hti_policy_free(dir->policy);
     pthread_mutex_destroy(&dir->lock);
     free(dir->cache);

@@ -3,7 +3,8 @@
  * text to an actor.
  *
  * Some texts can be read in two ways.  If an actor has the whole text as its
- * name, the text means that actor.  Only otherwise are these forms tried:
+ * name, the text means that actor, with the exception that guests.h describes.
+ * Only otherwise are these forms tried:
  *
  * - NODE:NAME is short for NODE@HOST:NAME, the actor NAME on that node.
  * - :NAME is the actor NAME on this node.
@@ -13,6 +14,7 @@
 
 #include "actor/mailbox/mailbox.h"
 #include "actor/registry/groups.h"
+#include "actor/registry/guests.h"
 #include "base/access/target.h"
 
 /* The search for the node that is called NODE, on whichever host. */
@@ -133,9 +135,13 @@ ht_ref ht_target_find(ht_node *node, const ht_target *target)
         return ref;
     }
     ref = ht_whereis(node, target->name);
-    return ht_ref_is_none(ref) && target->kind == HT_TARGET_NAME
-               ? hti_dir_find_remote(node->directory, NULL, target->name)
-               : ref;
+    if (target->kind != HT_TARGET_NAME) {
+        return ref;
+    }
+    if (ht_ref_is_none(ref)) {
+        ref = hti_dir_find_remote(node->directory, NULL, target->name);
+    }
+    return hti_guest_yields(node, target->name, ref) ? (ht_ref){0, 0} : ref;
 }
 
 const char *

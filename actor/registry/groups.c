@@ -9,6 +9,7 @@
 
 #include "actor/lifecycle/slot.h"
 #include "actor/lifecycle/ties.h"
+#include "actor/registry/guests.h"
 #include "actor/registry/kin.h"
 #include "actor/state/state.h"
 
@@ -67,6 +68,9 @@ static struct hti_dir_group *group_get(struct hti_directory *dir,
         return NULL;
     }
     hti_dir_order_add(dir, group);
+    if (strcmp(group->key, HTI_SCOPE_GUESTS) == 0) {
+        atomic_store(&dir->has_guests, true);
+    }
     return group;
 }
 

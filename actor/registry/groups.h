@@ -219,6 +219,10 @@ struct hti_directory {
     /* An actor here or on another node has had a name with a slash.  Until
      * then, the address of an entity need not be looked up as a name. */
     _Atomic bool has_slashes;
+    /* There has been a guest (guests.h).  Until then, a lookup need not take
+     * the lock to find out whether an actor is one. */
+    _Atomic bool has_guests;
+    struct hti_dir_met *met; /* see guests.c */
     /* A subprocess is applying a change that its parent has reported. */
     bool copying;
 };

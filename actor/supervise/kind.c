@@ -22,6 +22,7 @@
 #include "actor/lifecycle/relation.h"
 #include "actor/lifecycle/slot.h"
 #include "actor/registry/groups.h"
+#include "actor/registry/guests.h"
 #include "actor/registry/kin.h"
 #include "actor/supervise/kind_wire.h"
 #include "base/data/bytes.h"
@@ -309,14 +310,50 @@ static void hold(ht_actor *self, struct child *child, ht_call call)
     (void)answer(self, call, HT_OK, child->actor->self_pid, "");
 }
 
-static void begin(ht_actor *self,
-                  const struct hti_spawn_request *request,
-                  ht_ref from,
-                  ht_call call)
+/* The rights of the caller of a relayed call are not known. */
+static bool is_restricted(ht_actor *self, ht_call call)
+{
+    const struct hti_remote_ops *remote = self->node->remote;
+    struct hti_origin origin;
+
+    return hti_rt_call_origin(self, call, &origin) != HT_OK || origin.relayed ||
+           (origin.node != 0 && remote->is_restricted != NULL &&
+            remote->is_restricted(&origin));
+}
+
+/* Returns whether a guest (registry/guests.h) may have the name, and refuses
+ * the call if not.  This actor joins the guest's group first, so that no node
+ * learns of the name before it learns that it is a guest's. */
+static bool admit_guest(ht_actor *self, ht_call call, const char *name)
+{
+    ht_node *node = self->node;
+    ht_err err;
+
+    if (hti_name_is_address(node, name)) {
+        (void)answer(self, call, HT_EDENIED, 0,
+                     "a restricted node may not choose a name that begins with "
+                     "a colon, or with \"global\", \"group\" or the name of a "
+                     "node and a colon");
+        return false;
+    }
+    err = ht_ref_is_none(ht_whereis(node, name))
+              ? ht_group_join(node, HTI_SCOPE_GUESTS, name, ht_self(self))
+              : HT_EEXIST;
+    if (err != HT_OK) {
+        answer_failure(self, call, err, name);
+    }
+    return err == HT_OK;
+}
+
+static void start_child(ht_actor *self,
+                        const struct hti_spawn_request *request,
+                        ht_ref from,
+                        ht_call call,
+                        const char *name,
+                        bool is_guest)
 {
     const struct kind *kind = self->state;
     ht_actor_spec spec = kind->spec;
-    char name[HTI_NAME_BYTES_MAX + 1];
     struct child *child;
     ht_err err;
 
@@ -328,17 +365,37 @@ static void begin(ht_actor *self,
         (void)answer(self, call, HT_ENOMEM, 0, "");
         return;
     }
-    memcpy(name, request->name.data, request->name.len);
-    name[request->name.len] = '\0';
     spec.name = name[0] != '\0' ? name : NULL;
     hti_init_failure_clear();
     hti_thread.spawning = self;
     err = hti_spawn_held(self->node, &spec, &child->birth, &child->actor);
     hti_thread.spawning = NULL;
+    if (err == HT_OK && is_guest &&
+        (err = ht_group_join(self->node, HTI_SCOPE_GUESTS, name,
+                             ht_self(child->actor))) != HT_OK) {
+        discard(child, ht_strerror(err));
+    }
     if (err == HT_OK) {
         hold(self, child, call);
     } else {
         answer_failure(self, call, err, spec.name);
+    }
+}
+
+static void begin(ht_actor *self,
+                  const struct hti_spawn_request *request,
+                  ht_ref from,
+                  ht_call call)
+{
+    char name[HTI_NAME_BYTES_MAX + 1];
+
+    memcpy(name, request->name.data, request->name.len);
+    name[request->name.len] = '\0';
+    if (strchr(name, ':') == NULL || !is_restricted(self, call)) {
+        start_child(self, request, from, call, name, false);
+    } else if (admit_guest(self, call, name)) {
+        start_child(self, request, from, call, name, true);
+        (void)ht_group_leave(self->node, HTI_SCOPE_GUESTS, name, ht_self(self));
     }
 }
 

@@ -90,6 +90,9 @@ void hti_link_event(struct hti_link *link,
     e.u.node.hidden = link->hidden;
     e.u.node.text = text;
     hti_link_record(link, event, reason);
+    if (!link->hidden && (atomic_load(&link->rights.word) & HTI_MAY_ALL) != 0) {
+        hti_rt_node_met(link->cluster->node, link->name);
+    }
     hti_rt_node_event(link->cluster->node, &e);
 }
 

@@ -1061,7 +1061,8 @@ HT_API ht_ref ht_whereis(ht_node *node, const char *name);
  *                   are preferred.
  *
  * Names may contain colons.  So an actor that has the whole text as its name
- * comes before the forms NODE:NAME, :NAME and global:NAME, in this order.
+ * comes before the forms NODE:NAME, :NAME and global:NAME, in this order.  That
+ * does not hold for a name that a restricted node has given a child.
  *
  * The lookup uses the names that other Hardtack nodes have announced.  A node
  * does not announce local_only or unlisted actors, nor actors that its access

@@ -128,6 +128,14 @@ bool hti_uplink_may_administer(void *uplink,
                        NULL) == HT_OK;
 }
 
+bool hti_uplink_names_a_node(void *uplink, const char *text)
+{
+    return ask_briefly(uplink,
+                       &(struct hti_record){.kind = HTI_ASK_NODES,
+                                            .name = hti_bytes_of(text)},
+                       NULL) == HT_EEXIST;
+}
+
 /* Returns the text at *at in a list, and moves *at behind it. */
 static const char *next_text(ht_bytes list, size_t *at)
 {

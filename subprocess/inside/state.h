@@ -54,6 +54,7 @@ struct hti_passed_call {
     struct hti_uplink *uplink;
     uint64_t id;
     uint32_t downs; /* of its node, when it arrived */
+    bool is_restricted;
 };
 
 /* Returns the parent's handle of a node. */
@@ -125,6 +126,7 @@ void hti_uplink_peer_each(void *uplink,
 bool hti_uplink_may_administer(void *uplink,
                                const struct hti_origin *origin,
                                const char *what);
+bool hti_uplink_names_a_node(void *uplink, const char *text);
 void hti_uplink_each_node(void *uplink,
                           void (*fn)(const char *name, void *fn_arg),
                           void *fn_arg);

@@ -37,6 +37,7 @@ static const struct hti_subprocess_ops subprocess_ops = {
     .ref_node_name = hti_uplink_name_node,
     .peer_each = hti_uplink_peer_each,
     .may_administer = hti_uplink_may_administer,
+    .names_a_node = hti_uplink_names_a_node,
 };
 
 static void on_broken(void *arg)

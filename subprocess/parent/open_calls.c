@@ -139,6 +139,10 @@ static ht_err pass_call(struct hti_relay *relay,
         return HT_EOVERLOAD;
     }
     describe_call(record, &made->origin);
+    if (made->origin.node != 0 && node->remote->is_restricted != NULL &&
+        node->remote->is_restricted(&made->origin)) {
+        record->flags |= HTI_AS_RESTRICTED;
+    }
     record->id = id_of(relay, call);
     record->number = hti_ms_until(node, made->deadline_ns);
     if (record->number == 0 || !hti_origin_waits(node, &made->origin)) {

@@ -8,6 +8,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "actor/registry/guests.h"
 #include "cluster/cluster.h"
 #include "subprocess/parent/state.h"
 
@@ -144,6 +145,10 @@ static ht_err find_answer(struct hti_relay *relay,
     case HTI_ASK_NODE:
         return about_node(node, q, a);
     case HTI_ASK_NODES:
+        if (q->name.len > 0) {
+            return hti_names_a_node(node, q->name.data) ? HT_EEXIST : HT_OK;
+        }
+        return list(node, q, a);
     case HTI_ASK_PEERS:
         return list(node, q, a);
     case HTI_ASK_ALIVE:

@@ -103,7 +103,9 @@ enum hti_record_kind {
      * The answer has to.node, name, data, HTI_PEER_ERLANG, and the result of
      * hti_remote_ops.node_state() as its code. */
     HTI_ASK_NODE,
-    /* The answer's data are the names of hti_remote_ops.each_node(). */
+    /* The answer's data are the names of hti_remote_ops.each_node().  If the
+     * question has a name, a parent since 0.5.0 instead answers HT_EEXIST if
+     * hti_names_a_node() is true for it. */
     HTI_ASK_NODES,
     /* The answer's data has an ht_peer_info and its strings for each peer. */
     HTI_ASK_PEERS,
@@ -133,12 +135,13 @@ enum hti_record_kind {
 #define HTI_IS_DROPPING   8u  /* a full mailbox drops messages */
 #define HTI_IS_FAR_CHILD  16u /* its supervisor is outside the process */
 /* The flags of casts and calls; most are those of struct hti_origin. */
-#define HTI_AS_TERM    1u
-#define HTI_AS_RELAYED 2u
-#define HTI_AS_LASTING 4u
-#define HTI_AS_ENDLESS 8u
-#define HTI_TO_MANY    16u
-#define HTI_AS_WAITING 32u /* up: a cast whose sender would have waited */
+#define HTI_AS_TERM       1u
+#define HTI_AS_RELAYED    2u
+#define HTI_AS_LASTING    4u
+#define HTI_AS_ENDLESS    8u
+#define HTI_TO_MANY       16u
+#define HTI_AS_WAITING    32u /* up: a cast whose sender would have waited */
+#define HTI_AS_RESTRICTED 64u /* down: see hti_remote_ops.is_restricted() */
 /* The flags of a reply that is an error. */
 #define HTI_AFTER_END 1u /* up: its callee has ended */
 #define HTI_REFUSED   2u /* down: the call has reached no mailbox */

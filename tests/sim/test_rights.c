@@ -4,6 +4,7 @@
 #include <hardtack/entity.h>
 #include <hardtack/node.h>
 
+#include "actor/registry/guests.h"
 #include "addons/entity/data/data.h"
 #include "addons/store/kv/member/member.h"
 #include "proto/admin/inspect.pb-c.h"
@@ -91,6 +92,51 @@ check_refused(const char *actor, const char *const *methods, size_t count)
             fail_msg("%s: %s %s", methods[i], ht_errname(err), reply.reason);
         }
     }
+}
+
+/* ---- the names of guests ------------------------------------------------ */
+
+static ht_err answer_with_state(ht_actor *self, const ht_msg *msg, ht_call call)
+{
+    (void)msg;
+    return ht_reply_ok(self, call, ht_state(self), strlen(ht_state(self)) + 1);
+}
+
+static ht_ref spawn_named(unsigned node, const char *name, const char *answer)
+{
+    static const ht_behavior behavior = {.handle = answer_with_state};
+    const ht_actor_spec spec = {
+        .name = name, .behavior = &behavior, .arg = (char *)answer};
+    ht_ref ref;
+
+    CHECK_OK(ht_spawn(ht_sim_node(sim, node), &spec, &ref));
+    return ref;
+}
+
+static const char *who_answers(const char *name)
+{
+    ht_reply_fini(&reply);
+    CHECK_OK(ht_ask_wait(ht_sim_node(sim, MEMBER), &(ht_dest){.name = name},
+                         "Who", NULL, 0, &reply));
+    return reply.data;
+}
+
+TEST(test_a_destination_passes_over_a_guest_that_names_a_node)
+{
+    ht_node *host = ht_sim_node(sim, MEMBER);
+    char name[300];
+    ht_ref child, user = spawn_named(MEMBER, "user:17", "user");
+
+    (void)snprintf(name, sizeof(name), "%.*s:billing",
+                   (int)strcspn(name_of(FRONT), "@"), name_of(FRONT));
+    child = spawn_named(MEMBER, name, "child");
+    (void)spawn_named(FRONT, "billing", "real");
+    ht_sim_run(sim, 1000);
+    assert_string_equal(who_answers(name), "child");
+    CHECK_OK(ht_group_join(host, HTI_SCOPE_GUESTS, name, child));
+    CHECK_OK(ht_group_join(host, HTI_SCOPE_GUESTS, "user:17", user));
+    assert_string_equal(who_answers(name), "real");
+    assert_string_equal(who_answers("user:17"), "user");
 }
 
 /* ---- methods for administrators ----------------------------------------- */

@@ -129,6 +129,52 @@ def access_rules(scene, *isolate):
     until("the child runs", lambda: a.run("call", "tally", "Next", "[]", code=None).out == "{ok,2}\n")
 
 
+@named_scenario("kinds_restricted_names_divert_no_call")
+@named_scenario("kinds_restricted_names_divert_no_call_in_a_subprocess", "--isolate")
+def restricted_names(scene, *isolate):
+    """The host "a" restricts "edge".  "b" connects to "a" later, and "far" only ever to "x"."""
+    cookie = scene.path("edge")
+    scene.run("cookie", "-o", cookie)
+    rules = scene.write("a.conf", f"[role edge]\ncookie_file = {cookie}\n[allow edge]\nrole = edge\ntargets = send hardtack.kind.tally\n")
+    a = tally(scene, "a", *isolate, "--cookie-file", scene.make_cookie(), config=rules)
+    edge = scene.node("edge", "--cookie-file", cookie, "--connect", a.address())
+    x = scene.node("x", "--connect", a.address())
+    a.sees(edge, x)
+    edge.sees(a)
+    x.sees(a)
+
+    def spawn(by, on, name, first, code=0):
+        return by.run("spawn", "tally", "--on", on.full, "--name", name, f"[{first}]", code=code)
+
+    def owner(node, target):
+        """The tallies begin at different thousands."""
+        result = node.run("call", target, "Next", "[]", code=None)
+        return int(result.out.strip("{ok,}\n")) // 1000 if result.code == 0 else None
+
+    for name in ("global:leader", ":billing", "group:workers", "a:billing", "x:billing", "other@host:billing"):
+        contains(spawn(edge, a, name, 0, code=1).err, "a restricted node may not choose")
+    spawn(edge, a, "b:billing", 1000)
+    spawn(edge, a, "far:billing", 2000)
+    until("x finds the children", lambda: (owner(x, "b:billing"), owner(x, "far:billing")) == (1, 2))
+
+    b = tally(scene, "b", "--connect", a.address())
+    far = tally(scene, "far", "--connect", x.address())
+    a.sees(edge, x, b)
+    x.sees(a, far)
+    equal((owner(a, "b:billing"), owner(x, "far:billing")), (None, None))
+    spawn(b, b, "billing", 3000)
+    spawn(far, far, "billing", 4000)
+    until("the nodes' own actors answer", lambda: (owner(a, "b:billing"), owner(x, "far:billing")) == (3, 4))
+    equal(owner(a, f"{a.full}:b:billing"), 1)
+
+    b.stop()
+    a.sees(edge, x)
+    equal(owner(a, "b:billing"), None, "while b is away")
+    contains(spawn(edge, a, "b:other", 0, code=1).err, "a restricted node may not choose")
+    spawn(x, a, "b:trusted", 5000)
+    equal(owner(a, "b:trusted"), 5)
+
+
 @scenario
 def kinds_beside_an_older_release(scene):
     old = scene.node("old", program=released_program())

@@ -1,0 +1,132 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "actor/registry/guests.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "actor/registry/groups.h"
+#include "actor/state/state.h"
+#include "base/access/target.h"
+
+/* Above this number, the node that was met longest ago is forgotten. */
+#define MET_MAX 4096
+
+/* The name of a trusted node, without its host. */
+struct hti_dir_met {
+    UT_hash_handle hh;
+    char name[];
+};
+
+/* ---- the nodes that this one knows -------------------------------------- */
+
+static void forget(struct hti_directory *dir, struct hti_dir_met *met)
+{
+    /* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): each leaves the table */
+    HASH_DEL(dir->met, met);
+    free(met);
+}
+
+void hti_dir_forget_met(struct hti_directory *dir)
+{
+    while (dir->met != NULL) {
+        /* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): each leaves the table */
+        forget(dir, dir->met);
+    }
+}
+
+void hti_rt_node_met(ht_node *node, const char *name)
+{
+    struct hti_directory *dir = node->directory;
+    size_t len = strcspn(name, "@");
+    struct hti_dir_met *met = calloc(1, sizeof(*met) + len), *old;
+
+    if (met == NULL) {
+        return; /* the node still counts while it is connected */
+    }
+    memcpy(met->name, name, len);
+    pthread_mutex_lock(&dir->lock);
+    HASH_FIND(hh, dir->met, name, len, old);
+    if (old != NULL || HASH_COUNT(dir->met) == MET_MAX) {
+        forget(dir, old != NULL ? old : dir->met);
+    }
+    /* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): it has left the table */
+    HASH_ADD(hh, dir->met, name, len, met);
+    if (!hti_in_table(&met->hh)) {
+        free(met);
+    }
+    pthread_mutex_unlock(&dir->lock);
+}
+
+struct search {
+    const char *name; /* not terminated */
+    size_t len;
+    bool found;
+};
+
+static void consider(const char *node_name, void *arg)
+{
+    struct search *search = arg;
+
+    search->found |= strncmp(node_name, search->name, search->len) == 0 &&
+                     node_name[search->len] == '@';
+}
+
+bool hti_names_a_node(ht_node *node, const char *text)
+{
+    struct hti_directory *dir = node->directory;
+    struct search search = {.name = text, .len = strcspn(text, ":")};
+    const struct hti_dir_met *met;
+
+    if (node->subprocess != NULL) {
+        return node->subprocess->names_a_node(node->remote_arg, text);
+    }
+    pthread_mutex_lock(&dir->lock);
+    HASH_FIND(hh, dir->met, text, search.len, met);
+    pthread_mutex_unlock(&dir->lock);
+    consider(node->name, &search);
+    if (met == NULL && node->remote != NULL &&
+        node->remote->each_node != NULL) {
+        node->remote->each_node(node->remote_arg, consider, &search);
+    }
+    return met != NULL || search.found;
+}
+
+/* ---- names -------------------------------------------------------------- */
+
+bool hti_name_is_address(ht_node *node, const char *name)
+{
+    ht_target target;
+
+    return strchr(name, ':') != NULL &&
+           (name[0] == ':' || hti_target_global(name) != NULL ||
+            hti_target_split(&target, name) != NULL ||
+            target.kind != HT_TARGET_NAME || hti_names_a_node(node, name));
+}
+
+/* Any member on the holder's node counts, because the actor of the kind stands
+ * in the group until the child has joined it. */
+static bool is_guest(struct hti_directory *dir, const char *name, ht_ref holder)
+{
+    const struct hti_dir_group *group;
+    struct hti_dir_key key;
+    bool is = false;
+
+    if (hti_dir_key_make(&key, HTI_SCOPE_GUESTS, name) != HT_OK) {
+        return false;
+    }
+    pthread_mutex_lock(&dir->lock);
+    group = hti_dir_group_find(dir, &key);
+    for (size_t i = 0; group != NULL && i < group->count; i++) {
+        is |= group->refs[i].node == holder.node;
+    }
+    pthread_mutex_unlock(&dir->lock);
+    return is;
+}
+
+bool hti_guest_yields(ht_node *node, const char *name, ht_ref holder)
+{
+    return atomic_load(&node->directory->has_guests) &&
+           strchr(name, ':') != NULL &&
+           is_guest(node->directory, name, holder) &&
+           hti_names_a_node(node, name);
+}
