@@ -79,6 +79,14 @@ groups:
         annotations:
           summary: "posts of the entities {{ $labels.type }} keep failing, or are set aside"
           description: "`hardtack entities posts {{ $labels.type }} --failing` lists them with their errors."
+      # The second term finds a supervisor that has given up before the first scrape.  The restarts of an upgrade end too soon to count.
+      - alert: HardtackSupervisorInTrouble
+        expr: increase(hardtack_supervisors_given_up_total[1h]) > 0 or (hardtack_supervisors_given_up_total > 0 unless hardtack_supervisors_given_up_total offset 1h) or increase(hardtack_supervisor_restarts_total[3m]) > 0 or hardtack_children_waiting > 0 or hardtack_children_held_back > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "a supervisor on {{ $labels.instance }} has given up, keeps restarting children, or cannot start them"
+          description: "`hardtack top` names the supervisor, and `hardtack inspect` shows its children with their last errors."
       - alert: HardtackSubprocessCrashes
         expr: increase(hardtack_subprocess_crashes_total[10m]) > 0
         labels: {severity: warning}

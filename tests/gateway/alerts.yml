@@ -26,3 +26,41 @@ tests:
       - {<<: *fires, eval_time: 79m}
       - {<<: *fires, eval_time: 81m}
       - {eval_time: 156m, alertname: HardtackEntityPostsStuck, exp_alerts: []}
+  - name: each lasting trouble of a supervisor raises the alert, but an upgrade and a brief wait do not
+    interval: 1m
+    input_series:
+      - {series: 'hardtack_supervisor_restarts_total{instance="loop"}', values: 0+1x12 12x100}
+      - {series: 'hardtack_supervisor_restarts_total{instance="upgrade"}', values: 0x3 37x100}
+      - {series: 'hardtack_supervisors_given_up_total{instance="early"}', values: 1x100}
+      - {series: 'hardtack_supervisors_given_up_total{instance="late"}', values: 0x69 1x30}
+      - {series: 'hardtack_children_waiting{instance="waits"}', values: 37x12 0x100}
+      - {series: 'hardtack_children_waiting{instance="starts"}', values: 0x6 37x3 0x100}
+      - {series: 'hardtack_children_held_back{instance="held"}', values: 1x12 0x100}
+    alert_rule_test:
+      - eval_time: 10m
+        alertname: HardtackSupervisorInTrouble
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: loop}
+            exp_annotations:
+              summary: a supervisor on loop has given up, keeps restarting children, or cannot start them
+              description: &advice "`hardtack top` names the supervisor, and `hardtack inspect` shows its children with their last errors."
+          - exp_labels: {severity: warning, instance: early}
+            exp_annotations:
+              summary: a supervisor on early has given up, keeps restarting children, or cannot start them
+              description: *advice
+          - exp_labels: {severity: warning, instance: waits}
+            exp_annotations:
+              summary: a supervisor on waits has given up, keeps restarting children, or cannot start them
+              description: *advice
+          - exp_labels: {severity: warning, instance: held}
+            exp_annotations:
+              summary: a supervisor on held has given up, keeps restarting children, or cannot start them
+              description: *advice
+      - {eval_time: 65m, alertname: HardtackSupervisorInTrouble, exp_alerts: []}
+      - eval_time: 80m
+        alertname: HardtackSupervisorInTrouble
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: late}
+            exp_annotations:
+              summary: a supervisor on late has given up, keeps restarting children, or cannot start them
+              description: *advice
