@@ -12,6 +12,8 @@
 /* Further names share the counter of the actors that have none. */
 #define NAMES_MAX     64
 #define LOG_PERIOD_NS UINT64_C(10000000000)
+/* An actor counts as overloaded for this long after its last refusal. */
+#define RECENT_MS 60000
 
 /* node->lock guards the writes.  The list only grows at its head, so the reader
  * of metrics needs no lock. */
@@ -82,6 +84,8 @@ void hti_shed_count(ht_actor *a)
     uint64_t now_ns = hti_recent(node), unlogged = 0;
     struct hti_shed_counter *c;
 
+    hti_shed_note_add(a, now_ns);
+    atomic_store_explicit(&node->shed_ns, now_ns, memory_order_relaxed);
     (void)hti_actor_name(node, a->self_pid, name);
     pthread_mutex_lock(&node->lock);
     c = counter_of(node, name);
@@ -100,6 +104,29 @@ void hti_shed_count(ht_actor *a)
                 hti_actor_title(node, a->self_pid, name, title),
                 (unsigned long long)a->self_pid, (unsigned long long)unlogged);
     }
+}
+
+static uint64_t ms_since(ht_node *node, uint64_t at_ns)
+{
+    uint64_t now_ns = hti_recent(node);
+
+    return now_ns > at_ns ? (now_ns - at_ns) / 1000000 : 0;
+}
+
+bool hti_shed_is_recent(ht_node *node)
+{
+    uint64_t at_ns = atomic_load(&node->shed_ns);
+
+    return at_ns != 0 && ms_since(node, at_ns) < RECENT_MS;
+}
+
+uint64_t hti_shed_of(ht_node *node, uint64_t pid)
+{
+    struct hti_shed_note note = hti_shed_note_of(node, pid);
+
+    return note.count > 0 && ms_since(node, note.last_ns) < RECENT_MS
+               ? note.count
+               : 0;
 }
 
 static const ht_metric table[] = {

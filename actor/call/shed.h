@@ -57,6 +57,13 @@ void hti_shed_count(ht_actor *actor);
 /* Frees the state of the mailbox of an actor that ends. */
 void hti_shed_end(ht_actor *actor);
 
+/* Returns how many calls the actor has refused, or 0 if it has refused none
+ * within the last minute.  Any thread may call it. */
+uint64_t hti_shed_of(ht_node *node, uint64_t pid);
+/* Returns false if hti_shed_of() is 0 for all actors.  Any thread may call it.
+ */
+bool hti_shed_is_recent(ht_node *node);
+
 /* These add the node's counters to its metrics, and free them. */
 ht_err hti_shed_show(ht_node *node);
 void hti_shed_free(ht_node *node);

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* notes.c - keeps an actor's label, and a record of its refused casts.
+/* notes.c - keeps an actor's label, and records of its refused casts and of the
+ * calls that it has refused.
  *
  * Only the actor writes its notes.  They belong to its slot and carry its pid,
  * so nothing has to be done when an actor starts or ends. */
@@ -27,6 +28,7 @@ struct notes {
     uint64_t pid;
     char label[HT_LABEL_MAX + 1];
     struct hti_refusals refusals;
+    struct hti_shed_note shed;
 };
 
 /* ---- the tree ----------------------------------------------------------- */
@@ -100,6 +102,7 @@ static struct notes *lock_own(const ht_actor *self)
         notes->pid = self->self_pid;
         notes->label[0] = '\0';
         notes->refusals.count = 0;
+        notes->shed.count = 0;
     }
     return notes;
 }
@@ -238,4 +241,28 @@ bool hti_refusals_of(ht_node *node, uint64_t pid, struct hti_refusals *ret)
     *ret = notes->refusals;
     hti_spin_unlock(&notes->lock);
     return ret->count > 0;
+}
+
+/* ---- calls that the actor has refused ----------------------------------- */
+
+void hti_shed_note_add(const ht_actor *self, uint64_t now_ns)
+{
+    struct notes *notes = lock_own(self);
+
+    if (notes != NULL) {
+        notes->shed = (struct hti_shed_note){notes->shed.count + 1, now_ns};
+        hti_spin_unlock(&notes->lock);
+    }
+}
+
+struct hti_shed_note hti_shed_note_of(ht_node *node, uint64_t pid)
+{
+    struct notes *notes = lock_other(node, pid);
+    struct hti_shed_note note = {0};
+
+    if (notes != NULL) {
+        note = notes->shed;
+        hti_spin_unlock(&notes->lock);
+    }
+    return note;
 }

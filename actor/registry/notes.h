@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* notes.h - an actor's label, and the record of its refused casts.  The log and
- * the operators' commands show them.
+/* notes.h - an actor's label, and the records of its refused casts and of the
+ * calls that it has refused.  The log and the operators' commands show them.
  *
  * The notes are kept beside the slots, so an actor that has none needs no
  * memory for them.  They are freed with the node.
@@ -48,5 +48,14 @@ void hti_refusals_add(
     ht_node *node, size_t count, ht_ref to, ht_bytes to_name, ht_bytes method);
 /* Returns false if no cast of the actor was refused. */
 bool hti_refusals_of(ht_node *node, uint64_t pid, struct hti_refusals *ret);
+
+/* The calls that one actor has refused in overload (call/shed.h). */
+struct hti_shed_note {
+    uint64_t count, last_ns;
+};
+
+/* Only the actor's runner may add to its note. */
+void hti_shed_note_add(const ht_actor *self, uint64_t now_ns);
+struct hti_shed_note hti_shed_note_of(ht_node *node, uint64_t pid);
 
 #endif /* HTI_ACTOR_REGISTRY_NOTES_H */

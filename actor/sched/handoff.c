@@ -41,6 +41,7 @@
 #include "actor/registry/directory.h"
 #include "actor/registry/groups.h"
 #include "actor/registry/notes.h"
+#include "actor/sched/busy.h"
 #include "actor/sched/handoff.h"
 #include "base/os/clock.h"
 #include "base/text/utf8.h"
@@ -63,7 +64,8 @@ ht_err hti_workers_new(ht_node *node)
     node->workers_count = HTI_THREADS_MAX(node->scheds_count);
     size = node->workers_count * sizeof(*node->workers);
     node->workers = aligned_alloc(_Alignof(struct hti_worker), size);
-    if (node->workers == NULL) {
+    node->busy = calloc(1, sizeof(*node->busy));
+    if (node->workers == NULL || node->busy == NULL) {
         return HT_ENOMEM;
     }
     memset((void *)node->workers, 0, size);
@@ -77,6 +79,7 @@ ht_err hti_workers_new(ht_node *node)
 void hti_workers_free(ht_node *node)
 {
     free(node->workers);
+    free(node->busy);
 }
 
 /* ---- a scheduler's thread ----------------------------------------------- */
@@ -399,6 +402,10 @@ look_at(struct hti_worker *w, uint64_t now_ns, struct hti_look *look)
     uint32_t word = atomic_load_explicit(&w->word, memory_order_acquire);
     bool due;
 
+    /* If the next callback has begun meanwhile, the sample is as good. */
+    if ((word & HTI_CALLBACK) != 0) {
+        hti_busy_sample(w->node->busy, atomic_load(&w->actor)->pid);
+    }
     if (word / HTI_CALLBACK != w->seen) {
         if (w->sched != NULL && has_slow_actor(w, word, now_ns)) {
             take(w, word, look);
@@ -431,6 +438,9 @@ struct hti_look hti_sched_look(ht_node *node)
     struct hti_look look = {.quiet = true};
     uint64_t now_ns = hti_now(node);
 
+    pthread_mutex_lock(&node->handoff_lock);
+    hti_busy_look(node->busy, now_ns);
+    pthread_mutex_unlock(&node->handoff_lock);
     for (unsigned i = 0; i < node->workers_count; i++) {
         struct hti_worker *w = &node->workers[i];
 
@@ -441,6 +451,7 @@ struct hti_look hti_sched_look(ht_node *node)
             pthread_mutex_unlock(&node->handoff_lock);
         }
     }
+    node->busy->was_active = !look.quiet;
     return look;
 }
 

@@ -41,8 +41,8 @@ struct hti_slow {
 struct hti_worker {
     _Alignas(64) _Atomic uint32_t word;
     _Atomic uint32_t asks;
-    const ht_actor *actor; /* whose callback runs */
-    const char *what;      /* its message */
+    _Atomic(const ht_actor *) actor; /* whose callback runs */
+    const char *what;                /* its message */
     ht_node *node;
     struct hti_fiber *fiber; /* a free stack for this thread alone */
 
@@ -95,7 +95,7 @@ static inline struct hti_worker *hti_handoff_allow(const ht_actor *a,
     if (w != NULL) {
         uint32_t word = atomic_load_explicit(&w->word, memory_order_relaxed);
 
-        w->actor = a;
+        atomic_store_explicit(&w->actor, a, memory_order_release);
         w->what = what;
         atomic_store_explicit(&w->word,
                               word + HTI_CALLBACK + HTI_HANDOFF_ALLOWED,

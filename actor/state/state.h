@@ -57,6 +57,7 @@ enum hti_caller_class {
 
 struct hti_quota;
 struct hti_answer;
+struct hti_busy;
 struct hti_directory;
 struct hti_fiber;
 struct hti_flight;
@@ -450,6 +451,7 @@ struct ht_node {
     /* Threads that run schedulers, and who has which: see sched/handoff.c. */
     struct hti_worker *workers;
     unsigned workers_count;
+    struct hti_busy *busy; /* NULL in a single-threaded node */
     pthread_mutex_t handoff_lock;
     pthread_cond_t moved;
     _Atomic unsigned staying; /* threads that stay with a slow actor */
@@ -525,6 +527,7 @@ struct ht_node {
     _Atomic size_t unread_bytes[HTI_CALLER_CLASSES];
     _Atomic uint64_t calls_skipped, calls_retried, calls_broken;
     _Atomic(struct hti_shed_counter *) shed; /* see call/shed.c */
+    _Atomic uint64_t shed_ns; /* when a call was last refused; 0: never */
 
     _Atomic uint64_t dropped, wakes;
     _Atomic uint64_t pooled; /* messages that wait in worker pools */

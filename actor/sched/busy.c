@@ -1,0 +1,80 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "actor/sched/busy.h"
+
+/* The time constant of the moving average. */
+#define AVERAGE_NS 2e9
+/* The usual time between two looks. */
+#define LOOK_NS 1e7
+/* An actor is forgotten below this share, which is less than one sample. */
+#define SHARE_MIN 0.002
+
+void hti_busy_look(struct hti_busy *busy, uint64_t now_ns)
+{
+    double ns = (double)(now_ns - busy->looked_ns);
+
+    /* A sample stands for the time since the look before, which is long on a
+     * crowded machine.  But it is also long if the watchdog has dozed. */
+    busy->weight =
+        (busy->was_active || ns < LOOK_NS ? ns : LOOK_NS) / (AVERAGE_NS + ns);
+    busy->looked_ns = now_ns;
+    for (size_t i = busy->count; i-- > 0;) {
+        busy->actors[i].share *= AVERAGE_NS / (AVERAGE_NS + ns);
+        if (busy->actors[i].share < SHARE_MIN) {
+            busy->actors[i] = busy->actors[--busy->count];
+        }
+    }
+}
+
+void hti_busy_sample(struct hti_busy *busy, uint64_t pid)
+{
+    struct hti_busy_actor *least = busy->actors;
+
+    for (size_t i = 0; i < busy->count; i++) {
+        if (busy->actors[i].pid == pid) {
+            busy->actors[i].share += busy->weight;
+            return;
+        }
+        if (busy->actors[i].share < least->share) {
+            least = &busy->actors[i];
+        }
+    }
+    if (busy->count < HTI_BUSY_MAX) {
+        least = &busy->actors[busy->count++];
+    }
+    *least = (struct hti_busy_actor){pid, busy->weight};
+}
+
+void hti_busy_each(ht_node *node,
+                   void (*fn)(uint64_t pid, uint32_t percent, void *arg),
+                   void *arg)
+{
+    pthread_mutex_lock(&node->handoff_lock);
+    for (size_t i = 0; node->busy != NULL && i < node->busy->count; i++) {
+        const struct hti_busy_actor *a = &node->busy->actors[i];
+
+        fn(a->pid, a->share < 1 ? (uint32_t)(a->share * 100 + 0.5) : 100, arg);
+    }
+    pthread_mutex_unlock(&node->handoff_lock);
+}
+
+struct search {
+    uint64_t pid;
+    uint32_t percent;
+};
+
+static void consider(uint64_t pid, uint32_t percent, void *arg)
+{
+    struct search *search = arg;
+
+    if (pid == search->pid) {
+        search->percent = percent;
+    }
+}
+
+uint32_t hti_busy_percent(ht_node *node, uint64_t pid)
+{
+    struct search search = {.pid = pid};
+
+    hti_busy_each(node, consider, &search);
+    return search.percent;
+}
