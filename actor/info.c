@@ -57,10 +57,12 @@ bool hti_rt_actor_next(ht_node *node, ht_actor_info *info)
     return false;
 }
 
-void hti_rt_actor_describe(ht_node *node,
-                           ht_actor_info info,
-                           void (*fn)(const ht_actor_info *info, void *arg),
-                           void *arg)
+/* Fills in the strings of info, which takes the directory lock, and calls fn
+ * with it. */
+static void describe(ht_node *node,
+                     ht_actor_info info,
+                     void (*fn)(const ht_actor_info *info, void *arg),
+                     void *arg)
 {
     const ht_actor *a = hti_actor_find(node, info.ref.pid);
     char name[HTI_NAME_BYTES_MAX + 1];
@@ -82,7 +84,7 @@ void ht_actor_each(ht_node *node,
     ht_actor_info info = {0};
 
     while (hti_rt_actor_next(node, &info)) {
-        hti_rt_actor_describe(node, info, fn, arg);
+        describe(node, info, fn, arg);
     }
 }
 

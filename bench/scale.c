@@ -22,6 +22,7 @@
 #include "cluster/outbox/queues.h"
 #include "node/admin/list.h"
 #include "node/config/config.h"
+#include "node/inspect/rows.h"
 #include "session/session_internal.h"
 #include "tests/lib/splitmix.h"
 
@@ -630,25 +631,25 @@ OP(one_group,
 /* Ten actors and ten groups, from that one on. */
 static ht_err pages(struct thing *t)
 {
-    Hardtack__Admin__PageRequest actors = HARDTACK__ADMIN__PAGE_REQUEST__INIT;
     Hardtack__Admin__GroupsRequest groups =
         HARDTACK__ADMIN__GROUPS_REQUEST__INIT;
     Hardtack__Admin__Group last = HARDTACK__ADMIN__GROUP__INIT;
     struct hti_arena *memory = hti_arena_new(1 << 20);
-    const Hardtack__Admin__ActorsReply *of_actors;
+    struct hti_rows rows = {.node = node, .memory = memory};
+    ht_actor_info info = {.ref.pid = t->actor.pid - 1};
     const Hardtack__Admin__GroupsReply *of_groups;
-    bool listed;
+    bool listed = false;
 
     must(memory != NULL ? HT_OK : HT_ENOMEM, "arena");
-    actors.after = t->actor.pid - 1;
-    actors.limit = groups.limit = 10;
+    for (unsigned i = 0; i < 10 && hti_rt_actor_next(node, &info); i++) {
+        listed |= hti_rows_row(&rows, info.ref.pid, 0) != NULL &&
+                  info.ref.pid == t->actor.pid;
+    }
+    groups.limit = 10;
     last.scope = t->name;
     groups.last = &last;
-    of_actors = hti_admin_actors(memory, node, &actors);
     of_groups = hti_admin_groups(memory, node, &groups);
-    listed = of_actors != NULL && of_actors->n_actors > 0 &&
-             of_actors->actors[0]->pid == t->actor.pid && of_groups != NULL &&
-             of_groups->n_groups > 0 &&
+    listed = listed && of_groups != NULL && of_groups->n_groups > 0 &&
              strcmp(of_groups->groups[0]->scope, t->name) == 0;
     hti_arena_free(memory);
     return listed ? HT_OK : HT_EFAILED;

@@ -2,8 +2,8 @@
 /* actors.c - implements `hardtack actors`.
  *
  * Two lists are merged.  That of admin.proto comes from every release, and has
- * the busy entities.  That of inspect.proto has the labels, the parents, and
- * the actors that never leave their subprocess. */
+ * the busy entities.  That of inspect.proto has the parents, and the actors
+ * that never leave their subprocess. */
 #include <fnmatch.h>
 #include <stdlib.h>
 #include <string.h>
@@ -79,7 +79,10 @@ static void merge_row(const Hardtack__Inspect__Row *row, void *rows)
     if (had == NULL) {
         (void)json_object_set(rows, row->ref, more);
     } else if (strchr(text_of(had, "name"), '/') != NULL) {
-        (void)json_object_update_missing(had, more);
+        (void)json_object_del(more, "name");
+        (void)json_object_del(more, "mailbox_messages");
+        (void)json_object_del(more, "handled");
+        (void)json_object_update(had, more);
     } else {
         (void)json_object_update(had, more);
     }

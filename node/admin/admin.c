@@ -8,7 +8,7 @@
 
 #include "actor/runtime.h"
 #include "node/admin/address.h"
-#include "node/admin/entities.h"
+#include "node/admin/collect.h"
 #include "node/admin/list.h"
 #include "node/admin/spawner.h"
 #include "node/admin/target.h"
@@ -39,23 +39,16 @@ static void on_groups(struct hti_asked *asked, const void *in)
                      hti_admin_groups(asked->memory, asked->admin->node, in));
 }
 
-static void on_actors(struct hti_asked *asked, const void *data)
+static void on_actors(struct hti_asked *asked, const void *in)
 {
-    const Hardtack__Admin__PageRequest *in = data;
-
-    hti_admin_answer_actors(
-        asked, hti_admin_actors(asked->memory, asked->admin->node, in),
-        hti_admin_page_max(in));
+    hti_admin_answer_actors(asked, in);
 }
 
-static void on_look(struct hti_asked *asked, const void *data)
+static void on_look(struct hti_asked *asked, const void *in)
 {
-    const Hardtack__Admin__LookRequest *in = data;
-
-    hti_admin_answer_look(asked,
+    hti_admin_answer_look(asked, in,
                           hti_admin_look(asked->memory, asked->admin->node,
-                                         asked->admin->started_ms, in),
-                          hti_admin_top_max(in));
+                                         asked->admin->started_ms, in));
 }
 
 static void on_spans(struct hti_asked *asked, const void *data)

@@ -15,8 +15,8 @@
 struct hti_admin {
     ht_node *node;
     uint64_t started_ms;
-    size_t relays;          /* the number of relayed calls in progress */
-    size_t asking_entities; /* the replies that wait for the entity manager */
+    size_t relays;     /* the number of relayed calls in progress */
+    size_t collecting; /* the requests for actors that wait: see collect.h */
 };
 
 /* The request that is being handled. */

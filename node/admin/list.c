@@ -13,11 +13,9 @@
 
 #define MESSAGE(name) &hardtack__admin__##name##__descriptor
 
-/* The most entries of a page, members of a group in it, and actors in each list
- * of a look. */
+/* The most entries of a page, and members of a group in it. */
 #define PAGE_MAX    1000u
 #define MEMBERS_MAX 256u
-#define ACTORS_MAX  100u
 /* A look is repeated every two seconds, and the metrics of more links than
  * these would be most of it. */
 #define LOOK_LINKS_MAX 16
@@ -33,6 +31,11 @@ struct walk {
 static size_t at_most(uint32_t asked, size_t max)
 {
     return asked == 0 || asked > max ? max : asked;
+}
+
+size_t hti_admin_page_max(const Hardtack__Admin__PageRequest *request)
+{
+    return at_most(request->limit, PAGE_MAX);
 }
 
 /* ---- status ------------------------------------------------------------- */
@@ -212,7 +215,7 @@ hti_admin_nodes(struct hti_arena *memory,
     Hardtack__Admin__NodesReply *out =
         hti_arena_message(memory, MESSAGE(nodes_reply));
     struct walk walk = {.memory = memory, .out = out};
-    size_t max = at_most(request->limit, PAGE_MAX);
+    size_t max = hti_admin_page_max(request);
 
     if (out == NULL) {
         return NULL;
@@ -326,166 +329,7 @@ hti_admin_groups(struct hti_arena *memory,
     return out;
 }
 
-/* ---- actors ------------------------------------------------------------- */
-
-struct actors {
-    struct hti_arena *memory;
-    ht_node *node;
-    Hardtack__Admin__Actor ***list;
-    size_t *count;
-};
-
-static void add_actor(const ht_actor_info *info, void *arg)
-{
-    const struct actors *to = arg;
-    Hardtack__Admin__Actor *out =
-        hti_arena_add(to->memory, to->list, to->count, MESSAGE(actor));
-
-    if (out == NULL) {
-        return;
-    }
-    out->ref = ref_text(to->memory, to->node, info->ref);
-    out->name = hti_arena_text(to->memory, info->name);
-    out->waits_for = hti_arena_text(to->memory, info->waits_for);
-    out->pid = info->ref.pid;
-    out->mailbox_messages = info->mailbox_messages;
-    out->mailbox_bytes = info->mailbox_bytes;
-    out->system = hti_rt_is_system(to->node, info->ref.pid);
-    out->handled = info->handled;
-    out->dropped = info->dropped;
-}
-
-size_t hti_admin_page_max(const Hardtack__Admin__PageRequest *request)
-{
-    return at_most(request->limit, PAGE_MAX);
-}
-
-size_t hti_admin_top_max(const Hardtack__Admin__LookRequest *request)
-{
-    size_t max = request->actors > 0 ? at_most(request->actors, ACTORS_MAX) : 0;
-
-    return request->beyond_system ? 2 * max : max;
-}
-
-Hardtack__Admin__ActorsReply *
-hti_admin_actors(struct hti_arena *memory,
-                 ht_node *node,
-                 const Hardtack__Admin__PageRequest *request)
-{
-    Hardtack__Admin__ActorsReply *out =
-        hti_arena_message(memory, MESSAGE(actors_reply));
-    /* after is a pid and not a position, so that actors that start or end
-     * between two pages make no other actor appear twice or not at all. */
-    ht_actor_info info = {.ref.pid = request->after};
-    struct hti_rt_stats stats;
-
-    if (out == NULL) {
-        return NULL;
-    }
-    hti_rt_stats(node, &stats);
-    out->total = stats.actors;
-    for (size_t left = hti_admin_page_max(request);
-         left > 0 && hti_rt_actor_next(node, &info); left--) {
-        hti_rt_actor_describe(
-            node, info, add_actor,
-            &(struct actors){memory, node, &out->actors, &out->n_actors});
-    }
-    return hti_arena_starved(memory) ? NULL : out;
-}
-
 /* ---- a look ------------------------------------------------------------- */
-
-/* The max actors with the most of something, the most first. */
-struct top {
-    size_t count, max;
-    struct ranked {
-        uint64_t amount;
-        ht_actor_info info;
-    } list[ACTORS_MAX];
-};
-
-static void
-top_keep(struct top *top, uint64_t amount, const ht_actor_info *info)
-{
-    size_t at;
-
-    if (amount <=
-        (top->count < top->max ? 0 : top->list[top->max - 1].amount)) {
-        return;
-    }
-    top->count += top->count < top->max;
-    for (at = top->count - 1; at > 0 && amount > top->list[at - 1].amount;
-         at--) {
-        top->list[at] = top->list[at - 1];
-    }
-    top->list[at] = (struct ranked){amount, *info};
-}
-
-static bool top_has(const struct top *top, uint64_t pid)
-{
-    for (size_t i = 0; i < top->count; i++) {
-        if (top->list[i].info.ref.pid == pid) {
-            return true;
-        }
-    }
-    return false;
-}
-
-/* One list of a LookReply: the first of all actors, and the first of those that
- * are no system actors; see LookRequest.beyond_system. */
-struct ranking {
-    struct top all, ordinary;
-};
-
-static void rank(struct ranking *ranking,
-                 uint64_t amount,
-                 const ht_actor_info *info,
-                 bool ordinary)
-{
-    top_keep(&ranking->all, amount, info);
-    if (ordinary) {
-        top_keep(&ranking->ordinary, amount, info);
-    }
-}
-
-static void ranking_add(const struct ranking *ranking, struct actors *to)
-{
-    const struct top *all = &ranking->all, *ordinary = &ranking->ordinary;
-
-    for (size_t i = 0; i < all->count; i++) {
-        hti_rt_actor_describe(to->node, all->list[i].info, add_actor, to);
-    }
-    for (size_t i = 0; i < ordinary->count; i++) {
-        const ht_actor_info *info = &ordinary->list[i].info;
-
-        if (!top_has(all, info->ref.pid)) {
-            hti_rt_actor_describe(to->node, *info, add_actor, to);
-        }
-    }
-}
-
-static void add_tops(struct hti_arena *memory,
-                     ht_node *node,
-                     Hardtack__Admin__LookReply *out,
-                     const Hardtack__Admin__LookRequest *request)
-{
-    size_t max = at_most(request->actors, ACTORS_MAX);
-    struct ranking by_mailbox = {.all.max = max, .ordinary.max = max};
-    struct ranking by_handled = {.all.max = max, .ordinary.max = max};
-    ht_actor_info info = {0};
-
-    while (hti_rt_actor_next(node, &info)) {
-        bool ordinary =
-            request->beyond_system && !hti_rt_is_system(node, info.ref.pid);
-
-        rank(&by_mailbox, info.mailbox_messages, &info, ordinary);
-        rank(&by_handled, info.handled, &info, ordinary);
-    }
-    ranking_add(&by_mailbox, &(struct actors){memory, node, &out->by_mailbox,
-                                              &out->n_by_mailbox});
-    ranking_add(&by_handled, &(struct actors){memory, node, &out->by_handled,
-                                              &out->n_by_handled});
-}
 
 static void add_lost(const char *name, uint64_t ago_ms, void *arg)
 {
@@ -553,9 +397,6 @@ hti_admin_look(struct hti_arena *memory,
     }
     if (groups.limit > 0) {
         out->groups = hti_admin_groups(memory, node, &groups);
-    }
-    if (request->actors > 0) {
-        add_tops(memory, node, out, request);
     }
     return out->status != NULL ? out : NULL;
 }

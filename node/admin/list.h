@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* list.h - builds the replies of the administration service that list a node's
- * metrics, peers, groups and actors.
+ * metrics, peers and groups.  collect.h lists its actors.
  *
  * Each function allocates its reply in the arena allocator that the caller
  * passes, and returns NULL if the arena runs out of memory.
@@ -28,19 +28,14 @@ Hardtack__Admin__GroupsReply *
 hti_admin_groups(struct hti_arena *memory,
                  ht_node *node,
                  const Hardtack__Admin__GroupsRequest *request);
-Hardtack__Admin__ActorsReply *
-hti_admin_actors(struct hti_arena *memory,
-                 ht_node *node,
-                 const Hardtack__Admin__PageRequest *request);
 /* Returns the first entries of each list in one reply, as a snapshot of the
- * node for the dashboard and `hardtack top`. */
+ * node for the dashboard and `hardtack top`.  It has no actors yet. */
 Hardtack__Admin__LookReply *
 hti_admin_look(struct hti_arena *memory,
                ht_node *node,
                uint64_t started_ms,
                const Hardtack__Admin__LookRequest *request);
-/* These two functions return how many actors a list in the reply may have. */
+/* Returns how many entries the page may have. */
 size_t hti_admin_page_max(const Hardtack__Admin__PageRequest *request);
-size_t hti_admin_top_max(const Hardtack__Admin__LookRequest *request);
 
 #endif /* HTI_NODE_ADMIN_LIST_H */

@@ -6,18 +6,25 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "actor/call/shed.h"
 #include "actor/lifecycle/slot.h"
+#include "actor/sched/busy.h"
+#include "actor/supervise/health.h"
 #include "base/data/bytes.h"
 #include "base/text/utf8.h"
+#include "proto/pb.h"
 
 #define ROWS_MAX 500u
 /* A page ends after so many slots, so that a filter cannot make it slow. */
 #define SLOTS_MAX 20000u
+/* A supervisor that has given up is listed for this long. */
+#define GIVEN_UP_MS 3600000
 
 typedef Hardtack__Inspect__Other Other;
 typedef Hardtack__Inspect__Others Others;
 typedef Hardtack__Inspect__Refusals Refusals;
 typedef Hardtack__Inspect__Row Row;
+typedef Hardtack__Admin__Trouble Trouble;
 
 /* ---- refs and titles ---------------------------------------------------- */
 
@@ -148,6 +155,94 @@ static Refusals *refusals_of(struct hti_rows *rows, uint64_t pid)
     return out;
 }
 
+/* ---- troubles ----------------------------------------------------------- */
+
+/* Returns NULL, and adds nothing, if count is 0. */
+static Trouble *
+add_trouble(struct hti_rows *rows, Row *row, const char *kind, uint64_t count)
+{
+    Trouble *trouble =
+        count > 0
+            ? hti_arena_add(rows->memory, &row->troubles, &row->n_troubles,
+                            &hardtack__admin__trouble__descriptor)
+            : NULL;
+
+    if (trouble != NULL) {
+        trouble->kind = (char *)kind;
+        trouble->count = count;
+    }
+    return trouble;
+}
+
+/* A supervisor below another often has no name, but its parent has an id. */
+static char *title_of_parent(struct hti_rows *rows, uint64_t pid)
+{
+    char name[HTI_NAME_BYTES_MAX + 1], title[HTI_NAME_BYTES_MAX + 1];
+
+    (void)hti_actor_title(rows->node, pid,
+                          hti_actor_name(rows->node, pid, name), title);
+    if (title[0] == '\0') {
+        hti_directory_child_id(rows->node->directory, pid, title);
+    }
+    return printable(rows, title);
+}
+
+static void add_troubles(struct hti_rows *rows, Row *row, uint64_t parent)
+{
+    struct hti_supervisor_health health;
+
+    if (hti_supervisor_health(rows->node, row->pid, &health)) {
+        (void)add_trouble(rows, row, "restarts", health.recent_restarts);
+        (void)add_trouble(rows, row, "held_back", health.held);
+        (void)add_trouble(rows, row, "waiting", health.waiting);
+    }
+    (void)add_trouble(rows, row, "overload", hti_shed_of(rows->node, row->pid));
+    for (size_t i = 0; parent != 0 && i < row->n_troubles; i++) {
+        row->troubles[i]->parent = title_of_parent(rows, parent);
+    }
+}
+
+static bool is_same(const struct hti_given_up *a, const struct hti_given_up *b)
+{
+    return strcmp(a->name, b->name) == 0 && strcmp(a->child, b->child) == 0;
+}
+
+/* A supervisor below another may be restarted and give up again.  It then gets
+ * one row, with the latest pid. */
+void hti_rows_given_up(struct hti_rows *rows,
+                       Hardtack__Inspect__ListReply *page)
+{
+    struct hti_given_up all[HTI_GIVEN_UP_MAX];
+    size_t count = hti_supervisors_given_up(rows->node, all);
+    uint64_t now_ms = ht_now_ms(rows->node);
+
+    while (count > 0 && all[count - 1].at_ms + GIVEN_UP_MS < now_ms) {
+        count--;
+    }
+    for (size_t i = 0; i < count; i++) {
+        size_t times = 0;
+        bool is_latest = true;
+        Trouble *trouble;
+        Row *row;
+
+        for (size_t k = 0; k < count; k++) {
+            times += is_same(&all[k], &all[i]);
+            is_latest &= k >= i || !is_same(&all[k], &all[i]);
+        }
+        row = is_latest
+                  ? hti_arena_add(rows->memory, &page->rows, &page->n_rows,
+                                  &hardtack__inspect__row__descriptor)
+                  : NULL;
+        trouble = row != NULL ? add_trouble(rows, row, "gave_up", times) : NULL;
+        if (trouble != NULL) {
+            row->ref = pid_text(rows, all[i].pid);
+            row->pid = all[i].pid;
+            row->name = printable(rows, all[i].name);
+            trouble->child = printable(rows, all[i].child);
+        }
+    }
+}
+
 /* ---- rows --------------------------------------------------------------- */
 
 struct grouping {
@@ -211,18 +306,61 @@ Row *hti_rows_row(struct hti_rows *rows, uint64_t pid, uint32_t each)
     row->running_ms = o.running_ms;
     row->ending = o.ending;
     row->refused = refusals_of(rows, pid);
+    row->busy_percent = hti_busy_percent(rows->node, pid);
+    add_troubles(rows, row,
+                 o.name[0] == '\0' && label[0] == '\0' ? o.parent : 0);
     if (each > 0) {
         add_lists(rows, row, at_most(each, HTI_REFS_MAX));
     }
     return row;
 }
 
-/* The actor of a subprocess that makes the list exists only for that. */
+Row *hti_rows_entity(struct hti_rows *rows, char *name, uint64_t pid)
+{
+    Row *row = hti_rows_row(rows, pid, 0);
+
+    if (row == NULL && (row = HTI_ROWS_NEW(rows, row)) != NULL) {
+        row->ref = pid != 0 ? pid_text(rows, pid) : name;
+        row->pid = pid;
+    }
+    return row;
+}
+
+Row *hti_rows_find(const Hardtack__Inspect__ListReply *page, uint64_t pid)
+{
+    for (size_t i = 0; i < page->n_rows; i++) {
+        if (page->rows[i]->pid == pid) {
+            return page->rows[i];
+        }
+    }
+    return NULL;
+}
+
+void *hti_rows_unpack(struct hti_rows *rows,
+                      const ProtobufCMessageDescriptor *type,
+                      const ht_reply *reply)
+{
+    struct hti_pb_in in = hti_pb_open((ht_bytes){reply->data, reply->len});
+    ht_bytes packed;
+
+    return hti_pb_len(&in, &packed)
+               ? protobuf_c_message_unpack(type,
+                                           hti_arena_allocator(rows->memory),
+                                           packed.len, packed.data)
+               : NULL;
+}
+
+bool hti_rows_may_list(ht_node *node, uint64_t pid)
+{
+    return hti_actor_find(node, pid) != NULL &&
+           (node->subprocess == NULL || pid != ht_self(ht_current()).pid);
+}
+
 static bool is_listed(ht_node *node,
                       const Hardtack__Inspect__ListRequest *request,
                       uint64_t pid)
 {
-    return !(node->subprocess != NULL && pid == ht_self(ht_current()).pid) &&
+    return hti_rows_may_list(node, pid) &&
            !(request->without_system && hti_actor_is_internal(node, pid)) &&
            !(request->without_entities && hti_actor_has_layer(node, pid));
 }

@@ -29,6 +29,24 @@ struct hti_rows {
 /* Returns NULL if the actor has ended.  each is that of a ListRequest. */
 Hardtack__Inspect__Row *
 hti_rows_row(struct hti_rows *rows, uint64_t pid, uint32_t each);
+/* Returns a row for an entity, even if this process does not have its actor.
+ * pid may be 0, and the row then has the name as its ref. */
+Hardtack__Inspect__Row *
+hti_rows_entity(struct hti_rows *rows, char *name, uint64_t pid);
+/* Adds a row for each supervisor that has given up within the last hour. */
+void hti_rows_given_up(struct hti_rows *rows,
+                       Hardtack__Inspect__ListReply *page);
+/* Returns NULL if the page has no row with that pid. */
+Hardtack__Inspect__Row *hti_rows_find(const Hardtack__Inspect__ListReply *page,
+                                      uint64_t pid);
+/* Returns the message of a reply in the arena, where it may be changed, or
+ * NULL. */
+void *hti_rows_unpack(struct hti_rows *rows,
+                      const ProtobufCMessageDescriptor *type,
+                      const ht_reply *reply);
+/* Returns false for an actor that has ended, and for the actor of a subprocess
+ * that exists only to make the list. */
+bool hti_rows_may_list(ht_node *node, uint64_t pid);
 /* Adds the actors with pids of that process to a page, which begins behind the
  * slot `after`.  Returns the slot behind which the next page begins, or 0. */
 uint32_t hti_rows_list(struct hti_rows *rows,

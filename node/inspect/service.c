@@ -12,7 +12,7 @@
 #include "cluster/state/rights.h"
 #include "node/inspect/rows.h"
 #include "node/inspect/text.h"
-#include "proto/pb.h"
+#include "node/inspect/top.h"
 #include "subprocess/parent/process_call.h"
 
 /* The longest that a subprocess may take, beyond the wait for its actor. */
@@ -263,6 +263,8 @@ static void list_here(struct asked *asked)
     if (asked->pid != 0) {
         (void)hti_arena_push(asked->rows.memory, &page.rows, &page.n_rows,
                              hti_rows_row(&asked->rows, asked->pid, in->each));
+    } else if (in->top != 0 && in_subprocess(asked)) {
+        hti_top_list(&asked->rows, in, &page);
     } else {
         slot = hti_rows_list(&asked->rows, in, asked->process,
                              (uint32_t)in->after, &page);
@@ -497,26 +499,16 @@ static const ProtobufCMethodDescriptor *descriptor_of(const char *method)
         &hardtack__inspect__inspector__descriptor, method);
 }
 
-/* Returns the message in the arena, where it may be changed, or NULL. */
-static void *unpack(struct asked *asked, const ht_reply *reply)
-{
-    struct hti_pb_in in = hti_pb_open((ht_bytes){reply->data, reply->len});
-    ht_bytes packed;
-
-    return hti_pb_len(&in, &packed)
-               ? protobuf_c_message_unpack(
-                     descriptor_of(asked->method->name)->output,
-                     hti_arena_allocator(asked->rows.memory), packed.len,
-                     packed.data)
-               : NULL;
-}
-
 static void on_process(ht_actor *self, const ht_reply *reply, void *arg)
 {
     static const char silent[] = "its subprocess does not answer";
     struct asked *asked = arg;
     const struct method *method = asked->method;
-    void *out = reply->err == HT_OK ? unpack(asked, reply) : NULL;
+    void *out =
+        reply->err == HT_OK
+            ? hti_rows_unpack(&asked->rows, descriptor_of(method->name)->output,
+                              reply)
+            : NULL;
 
     (void)self;
     if (out != NULL) {

@@ -96,6 +96,9 @@ static void activity(FILE *out, const Row *row)
         fact(out, "running", "%s, for %.1f s", row->running,
              seconds(row->running_ms));
     }
+    if (row->busy_percent > 0) {
+        fact(out, "busy", "%" PRIu32 "%% of the time", row->busy_percent);
+    }
     optional(out, "waits for", row->waits_for);
     optional(out, "ending", row->ending ? "it has been asked to stop" : "");
     fact(out, "mailbox", "%" PRIu64 " message%s, %" PRIu64 " bytes",

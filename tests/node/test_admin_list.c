@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The pages of actors and groups that an operator gets. */
 #include "node/admin/list.h"
+#include "node/inspect/top.h"
 #include "tests/lib/check.h"
 
 #define ACTORS 40
@@ -61,15 +62,50 @@ static int teardown(void **state)
 
 /* ---- actors ------------------------------------------------------------- */
 
+static const Hardtack__Admin__ActorsReply *answered;
+
+static void on_page(ht_actor *self, const ht_reply *reply, void *arg)
+{
+    (void)self;
+    (void)arg;
+    CHECK_OK(reply->err);
+    answered =
+        hti_rows_unpack(&(struct hti_rows){node, memory, ""},
+                        &hardtack__admin__actors_reply__descriptor, reply);
+}
+
+static void ask_for_page(ht_actor *self, void *request)
+{
+    ht_args args = HT_ARGS_INIT;
+
+    ht_args_message(&args, request);
+    CHECK_OK(ht_call_name_async(self, NULL, "hardtack.admin", "Actors",
+                                args.data, args.len, HT_INFINITE, on_page, NULL,
+                                NULL));
+    ht_args_fini(&args);
+}
+
+static const Hardtack__Admin__ActorsReply *
+page_of(ht_ref asker, Hardtack__Admin__PageRequest *request)
+{
+    answered = NULL;
+    CHECK_OK(ht_run_in(node, asker, ask_for_page, NULL, request));
+    while (answered == NULL) {
+        CHECK_OK(ht_node_poll(node, 0));
+    }
+    return answered;
+}
+
 /* The last actor of each page ends, and a new one takes its slot. */
 TEST(test_pages_show_each_actor_once)
 {
     Hardtack__Admin__PageRequest request = HARDTACK__ADMIN__PAGE_REQUEST__INIT;
     const Hardtack__Admin__ActorsReply *page;
     unsigned seen[ACTORS] = {0};
+    ht_ref asker = spawn("asker");
 
     request.limit = 7;
-    while ((page = hti_admin_actors(memory, node, &request))->n_actors > 0) {
+    while ((page = page_of(asker, &request))->n_actors > 0) {
         CHECK(page->n_actors <= 7 && page->total >= ACTORS);
         for (size_t i = 0; i < page->n_actors; i++) {
             request.after = page->actors[i]->pid;
@@ -86,30 +122,86 @@ TEST(test_pages_show_each_actor_once)
         assert_int_equal(seen[k], 1);
     }
     request.after = UINT64_MAX;
-    CHECK(hti_admin_actors(memory, node, &request)->n_actors == 0);
+    CHECK(page_of(asker, &request)->n_actors == 0);
+}
+
+static Hardtack__Inspect__Row *top[2 * HTI_TOP_MAX];
+
+static size_t find_top(enum hti_order order, uint32_t max)
+{
+    Hardtack__Inspect__ListRequest request =
+        HARDTACK__INSPECT__LIST_REQUEST__INIT;
+    Hardtack__Inspect__ListReply page = HARDTACK__INSPECT__LIST_REPLY__INIT;
+
+    request.top = max;
+    hti_top_list(&(struct hti_rows){node, memory, ""}, &request, &page);
+    return hti_top_sort(&page, order, max, false, top);
 }
 
 TEST(test_a_look_names_the_fullest_mailboxes)
 {
-    Hardtack__Admin__LookRequest request = HARDTACK__ADMIN__LOOK_REQUEST__INIT;
-    const Hardtack__Admin__LookReply *look;
-
     for (size_t i = 0; i < ACTORS; i++) {
         for (size_t n = 0; n < i * 7 % ACTORS; n++) {
             CHECK_OK(ht_cast(node, refs[i], "x", NULL, 0));
         }
     }
-    CHECK(hti_admin_look(memory, node, 0, &request)->n_by_mailbox == 0);
-    request.actors = 3;
-    look = hti_admin_look(memory, node, 0, &request);
-    CHECK(look->n_by_mailbox == 3);
-    assert_string_equal(look->by_mailbox[0]->name, "actor-17");
-    assert_string_equal(look->by_mailbox[1]->name, "actor-34");
-    assert_string_equal(look->by_mailbox[2]->name, "actor-11");
-    CHECK(look->by_mailbox[0]->mailbox_messages == ACTORS - 1);
-    request.actors = UINT32_MAX;
-    look = hti_admin_look(memory, node, 0, &request);
-    CHECK(look->n_by_mailbox == ACTORS - 1); /* one is empty */
+    CHECK(find_top(HTI_BY_MAILBOX, 0) == 0);
+    CHECK(find_top(HTI_BY_MAILBOX, 3) == 3);
+    assert_string_equal(top[0]->name, "actor-17");
+    assert_string_equal(top[1]->name, "actor-34");
+    assert_string_equal(top[2]->name, "actor-11");
+    CHECK(top[0]->mailbox_messages == ACTORS - 1);
+    /* One is empty. */
+    CHECK(find_top(HTI_BY_MAILBOX, UINT32_MAX) == ACTORS - 1);
+}
+
+static ht_err fail_at_once(ht_actor *self, void *arg)
+{
+    (void)arg;
+    return ht_kill(ht_actor_node(self), ht_self(self));
+}
+
+/* Starts a supervisor without a name, whose intensity is in arg. */
+static ht_err start_branch(ht_actor *self, void *arg)
+{
+    static const ht_behavior failing = {.init = fail_at_once};
+    const ht_child_spec child = {.id = "leaf", .actor.behavior = &failing};
+
+    return ht_supervisor_start(
+        ht_actor_node(self),
+        &(ht_supervisor_spec){.intensity = *(const uint32_t *)arg,
+                              .period_ms = 3600000,
+                              .children = &child,
+                              .children_count = 1},
+        NULL);
+}
+
+TEST(test_a_look_names_supervisors_in_trouble_by_their_parents)
+{
+    static const ht_behavior branch = {.init = start_branch};
+    static uint32_t never = 0, soon = 1;
+    unsigned patient = 0, given_up = 0;
+    const ht_child_spec children[] = {
+        {.id = "patient", .actor = {.behavior = &branch, .arg = &never}},
+        {.id = "hasty", .actor = {.behavior = &branch, .arg = &soon}}};
+
+    CHECK_OK(ht_supervisor_start(node,
+                                 &(ht_supervisor_spec){.name = "root",
+                                                       .children = children,
+                                                       .children_count = 2},
+                                 NULL));
+    while (find_top(HTI_BY_TROUBLE, 1) == 0 || top[0]->troubles[0]->count < 3 ||
+           strcmp(top[0]->troubles[0]->kind, "gave_up") != 0) {
+        CHECK_OK(ht_node_poll(node, 10));
+    }
+    assert_string_equal(top[0]->name, "hasty");
+    assert_string_equal(top[0]->troubles[0]->child, "leaf");
+
+    for (size_t i = 0, count = find_top(HTI_BY_TROUBLE, 20); i < count; i++) {
+        patient += strcmp(top[i]->troubles[0]->parent, "patient") == 0;
+        given_up += strcmp(top[i]->troubles[0]->kind, "gave_up") == 0;
+    }
+    CHECK(patient == 1 && given_up == 1);
 }
 
 /* ---- groups ------------------------------------------------------------- */
