@@ -12,7 +12,14 @@
 /* A crash is listed for this long. */
 #define RECENT_MS 3600000
 #define TEXT_MAX  256
+/* From these figures on, an actor needs attention. */
+#define BACKLOG_MESSAGES 1000
+#define BUSY_PERCENT     80
+/* The most concerns of one kind about actors, so that a hundred busy workers do
+ * not hide the other kinds. */
+#define ACTORS_MAX 3
 
+typedef Hardtack__Admin__Actor Actor;
 typedef Hardtack__Dashboard__Concern Concern;
 typedef Hardtack__Admin__Metric Metric;
 
@@ -22,27 +29,30 @@ struct finding {
     uint64_t unix_ms;
 };
 
-static void add(struct finding *f,
-                const char *kind,
-                const struct htv_seen *seen,
-                const char *subject,
-                uint64_t count)
+/* Returns NULL if the concern has found no room. */
+static Concern *add(struct finding *f,
+                    const char *kind,
+                    const struct htv_seen *seen,
+                    const char *subject,
+                    uint64_t count)
 {
     Concern concern = HARDTACK__DASHBOARD__CONCERN__INIT;
     char text[TEXT_MAX];
 
     if (f->out->count == HTV_CONCERNS_MAX) {
         f->out->more = true;
-        return;
+        return NULL;
     }
     (void)hti_utf8_copy(text, sizeof(text), subject, SIZE_MAX);
     concern.kind = (char *)kind;
     concern.node = seen != NULL ? seen->name : concern.node;
     concern.subject = hti_arena_text(f->memory, text);
     concern.count = count;
-    if (concern.subject != NULL) {
-        f->out->all[f->out->count++] = concern;
+    if (concern.subject == NULL) {
+        return NULL;
     }
+    f->out->all[f->out->count] = concern;
+    return &f->out->all[f->out->count++];
 }
 
 /* Returns the value of the metric's first label. */
@@ -126,6 +136,142 @@ static void find_crashes(struct finding *f, const struct htv_seen *seen)
     }
 }
 
+/* ---- actors ------------------------------------------------------------- */
+
+const char *htv_actor_title(const Actor *actor, char buf[HTV_TITLE_BYTES])
+{
+    bool has_both = actor->name[0] != '\0' && actor->label[0] != '\0';
+
+    (void)hti_utf8_format(buf, HTV_TITLE_BYTES, "%s%s%s%s", actor->name,
+                          has_both ? " (" : "", actor->label,
+                          has_both ? ")" : "");
+    return buf[0] != '\0' ? buf : actor->ref;
+}
+
+/* The actors that have the most of one kind of trouble, the most first. */
+struct worst {
+    const char *kind;
+    size_t count; /* of all that have it */
+    struct suspect {
+        const struct htv_seen *seen;
+        const Actor *actor;
+        uint64_t amount;
+        const Hardtack__Admin__Trouble *trouble; /* may be NULL */
+    } list[ACTORS_MAX + 1];
+};
+
+static void keep(struct worst *worst, struct suspect suspect)
+{
+    size_t at = MIN(worst->count, ACTORS_MAX);
+
+    worst->count++;
+    for (; at > 0 && suspect.amount > worst->list[at - 1].amount; at--) {
+        worst->list[at] = worst->list[at - 1];
+    }
+    worst->list[at] = suspect;
+}
+
+static bool is_listed(const struct finding *f, const Actor *actor)
+{
+    for (size_t i = 0; i < f->out->count; i++) {
+        if (strcmp(f->out->all[i].ref, actor->ref) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* An overloaded actor usually has a backlog, and one with a backlog is usually
+ * busy.  Only the first of these is said. */
+static void suspect_of_load(const struct finding *f,
+                            struct worst *worst,
+                            const struct htv_seen *seen)
+{
+    const Hardtack__Admin__LookReply *look = seen->now.look;
+    bool by_busy = strcmp(worst->kind, "busy") == 0;
+
+    for (size_t i = 0; i < (by_busy ? look->n_by_busy : look->n_by_mailbox);
+         i++) {
+        const Actor *actor = by_busy ? look->by_busy[i] : look->by_mailbox[i];
+        uint64_t amount =
+            by_busy ? actor->busy_percent : actor->mailbox_messages;
+
+        if (amount >= (by_busy ? BUSY_PERCENT : BACKLOG_MESSAGES) &&
+            !actor->system && !is_listed(f, actor)) {
+            keep(worst, (struct suspect){seen, actor, amount, NULL});
+        }
+    }
+}
+
+static void suspect_of_trouble(const struct finding *f,
+                               struct worst *worst,
+                               const struct htv_seen *seen)
+{
+    const Hardtack__Admin__LookReply *look = seen->now.look;
+
+    (void)f;
+    for (size_t i = 0; i < look->n_in_trouble; i++) {
+        const Actor *actor = look->in_trouble[i];
+
+        for (size_t t = 0; t < actor->n_troubles; t++) {
+            const Hardtack__Admin__Trouble *trouble = actor->troubles[t];
+
+            if (strcmp(trouble->kind, worst->kind) == 0) {
+                keep(worst,
+                     (struct suspect){seen, actor, trouble->count, trouble});
+            }
+        }
+    }
+}
+
+static void add_worst(struct finding *f, const struct worst *worst)
+{
+    char title[HTV_TITLE_BYTES];
+
+    f->out->more |= worst->count > ACTORS_MAX;
+    for (size_t i = 0; i < MIN(worst->count, ACTORS_MAX); i++) {
+        const struct suspect *s = &worst->list[i];
+        bool by_parent = s->trouble != NULL && s->trouble->parent[0] != '\0';
+        Concern *concern = add(f, worst->kind, s->seen,
+                               by_parent ? s->trouble->parent
+                                         : htv_actor_title(s->actor, title),
+                               s->amount);
+
+        if (concern != NULL) {
+            concern->child =
+                s->trouble != NULL ? s->trouble->child : concern->child;
+            concern->ref = strcmp(worst->kind, "gave_up") != 0 ? s->actor->ref
+                                                               : concern->ref;
+        }
+    }
+}
+
+static void find_actors(struct finding *f, const struct htv_survey *survey)
+{
+    static const struct {
+        const char *name;
+        void (*suspect)(const struct finding *,
+                        struct worst *,
+                        const struct htv_seen *);
+    } kinds[] = {
+        {"gave_up", suspect_of_trouble},   {"restarts", suspect_of_trouble},
+        {"held_back", suspect_of_trouble}, {"waiting", suspect_of_trouble},
+        {"overload", suspect_of_trouble},  {"backlog", suspect_of_load},
+        {"busy", suspect_of_load}};
+
+    for (size_t i = 0; i < sizeof(kinds) / sizeof(kinds[0]); i++) {
+        struct worst worst = {.kind = kinds[i].name};
+
+        for (const struct htv_seen *seen = survey->nodes; seen != NULL;
+             seen = seen->hh.next) {
+            if (seen->state == HTI_SEEN_UP) {
+                kinds[i].suspect(f, &worst, seen);
+            }
+        }
+        add_worst(f, &worst);
+    }
+}
+
 void htv_concerns_find(const struct htv_survey *survey,
                        uint64_t unix_ms,
                        struct hti_arena *memory,
@@ -144,4 +290,5 @@ void htv_concerns_find(const struct htv_survey *survey,
             finders[i](&f, seen);
         }
     }
+    find_actors(&f, survey);
 }

@@ -14,8 +14,9 @@ struct htv_concerns {
     bool more; /* some have found no room */
 };
 
-/* Lists stuck posts, then nodes that are not ready, and then recent crashes.
- * The strings point into the survey or into `memory`. */
+/* Lists stuck posts, then nodes that are not ready, then recent crashes, and
+ * then actors in trouble.  The strings point into the survey or into `memory`.
+ */
 void htv_concerns_find(const struct htv_survey *survey,
                        uint64_t unix_ms,
                        struct hti_arena *memory,

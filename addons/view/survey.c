@@ -518,6 +518,8 @@ unpack(struct htv_answer *answer, ht_bytes packed, size_t bytes_max)
     add_up_processes(look->status);
     look->n_by_mailbox = MIN(look->n_by_mailbox, HTI_SURVEY_ROWS_MAX);
     look->n_by_handled = MIN(look->n_by_handled, HTI_SURVEY_ROWS_MAX);
+    look->n_by_busy = MIN(look->n_by_busy, HTI_SURVEY_ROWS_MAX);
+    look->n_in_trouble = MIN(look->n_in_trouble, HTI_SURVEY_ROWS_MAX);
     answer->look = look;
     return NULL;
 }

@@ -98,6 +98,12 @@ uint64_t htv_survey_rounds(const struct htv_survey *survey);
 const char *htv_link_state(const Hardtack__Admin__Node *link,
                            char buf[HTV_STATE_BYTES]);
 
+/* Returns "NAME (LABEL)", or the one of them that the actor has, or else its
+ * ref.  The result may point into buf. */
+#define HTV_TITLE_BYTES 400
+const char *htv_actor_title(const Hardtack__Admin__Actor *actor,
+                            char buf[HTV_TITLE_BYTES]);
+
 /* Finds a metric by name, and by labels if these are not NULL.  Returns NULL if
  * there is none. */
 const Hardtack__Admin__Metric *

@@ -410,38 +410,42 @@ static void add_groups(struct making *m)
 
 /* ---- actors ------------------------------------------------------------- */
 
+enum order { BY_MAILBOX, BY_HANDLED, BY_BUSY, ORDERS };
+
 struct ranked {
     const struct htv_seen *seen;
     Hardtack__Admin__Actor *actor;
+    uint64_t amount;
 };
 
-static int by_mailbox(const void *a, const void *b)
+static uint64_t amount_of(const Hardtack__Admin__Actor *actor, enum order order)
 {
-    const struct ranked *left = a;
-    const struct ranked *right = b;
-
-    return (left->actor->mailbox_messages < right->actor->mailbox_messages) -
-           (left->actor->mailbox_messages > right->actor->mailbox_messages);
+    return order == BY_MAILBOX   ? actor->mailbox_messages
+           : order == BY_HANDLED ? actor->handled
+                                 : actor->busy_percent;
 }
 
-static int by_handled(const void *a, const void *b)
+static int by_amount(const void *a, const void *b)
 {
-    const struct ranked *left = a;
-    const struct ranked *right = b;
+    const struct ranked *left = a, *right = b;
 
-    return (left->actor->handled < right->actor->handled) -
-           (left->actor->handled > right->actor->handled);
+    return (left->amount < right->amount) - (left->amount > right->amount);
 }
 
-static Hardtack__Admin__Actor **
-list_of(const Hardtack__Admin__LookReply *look, bool handled, size_t *ret_count)
+static Hardtack__Admin__Actor **list_of(const Hardtack__Admin__LookReply *look,
+                                        enum order order,
+                                        size_t *ret_count)
 {
     *ret_count = 0;
     if (look == NULL) {
         return NULL;
     }
-    *ret_count = handled ? look->n_by_handled : look->n_by_mailbox;
-    return handled ? look->by_handled : look->by_mailbox;
+    if (order == BY_BUSY) {
+        *ret_count = look->n_by_busy;
+        return look->by_busy;
+    }
+    *ret_count = order == BY_HANDLED ? look->n_by_handled : look->n_by_mailbox;
+    return order == BY_HANDLED ? look->by_handled : look->by_mailbox;
 }
 
 /* Returns the actor's rate of messages since the previous answer of its node,
@@ -451,10 +455,9 @@ static double rate_of(const struct ranked *ranked)
     const struct htv_answer *before = &ranked->seen->before;
     uint64_t ms = ranked->seen->now.look_ms - before->look_ms;
 
-    for (int handled = 0; handled <= 1; handled++) {
+    for (enum order order = 0; order < ORDERS; order++) {
         size_t count;
-        Hardtack__Admin__Actor **list =
-            list_of(before->look, handled != 0, &count);
+        Hardtack__Admin__Actor **list = list_of(before->look, order, &count);
 
         for (size_t i = 0; i < count; i++) {
             if (strcmp(list[i]->ref, ranked->actor->ref) == 0) {
@@ -480,7 +483,7 @@ static bool is_system(const Hardtack__Admin__Actor *actor)
 
 /* The first of all nodes together, with or without system actors. */
 static void top_actors(struct making *m,
-                       bool handled,
+                       enum order order,
                        bool system,
                        Hardtack__Dashboard__Actor ***actors,
                        size_t *actors_count)
@@ -493,16 +496,17 @@ static void top_actors(struct making *m,
     for (seen = m->survey->nodes; seen != NULL; seen = seen->hh.next) {
         size_t n;
         Hardtack__Admin__Actor **list = list_of(
-            seen->state == HTI_SEEN_UP ? seen->now.look : NULL, handled, &n);
+            seen->state == HTI_SEEN_UP ? seen->now.look : NULL, order, &n);
 
         for (size_t i = 0; all != NULL && i < n; i++) {
             if (system || !is_system(list[i])) {
-                all[count++] = (struct ranked){seen, list[i]};
+                all[count++] =
+                    (struct ranked){seen, list[i], amount_of(list[i], order)};
             }
         }
     }
     if (count > 0) {
-        qsort(all, count, sizeof(*all), handled ? by_handled : by_mailbox);
+        qsort(all, count, sizeof(*all), by_amount);
     }
     for (size_t i = 0; i < MIN(count, HTI_SURVEY_ACTORS_MAX); i++) {
         Hardtack__Dashboard__Actor shown = HARDTACK__DASHBOARD__ACTOR__INIT;
@@ -609,12 +613,15 @@ static void add_all(struct making *m,
     add_groups(m);
     add_nodes(m, NEAR, metrics_of, now);
     add_nodes(m, FAR, metrics_of, now);
-    top_actors(m, false, true, &out->by_mailbox, &out->n_by_mailbox);
-    top_actors(m, true, true, &out->by_handled, &out->n_by_handled);
-    top_actors(m, false, false, &out->program_by_mailbox,
+    top_actors(m, BY_MAILBOX, true, &out->by_mailbox, &out->n_by_mailbox);
+    top_actors(m, BY_HANDLED, true, &out->by_handled, &out->n_by_handled);
+    top_actors(m, BY_MAILBOX, false, &out->program_by_mailbox,
                &out->n_program_by_mailbox);
-    top_actors(m, true, false, &out->program_by_handled,
+    top_actors(m, BY_HANDLED, false, &out->program_by_handled,
                &out->n_program_by_handled);
+    top_actors(m, BY_BUSY, true, &out->by_busy, &out->n_by_busy);
+    top_actors(m, BY_BUSY, false, &out->program_by_busy,
+               &out->n_program_by_busy);
     add_points(m, m->survey->ended - after);
     add_links(m);
     list_nodes(m);

@@ -4,8 +4,8 @@
  *
  * The program joins the cluster with a node of its own, which is not announced
  * to other nodes.  An actor on that node queries the cluster
- * (addons/view/asker.h) and prints each snapshot.  The main thread handles key
- * presses and signals, and restores the terminal at the end. */
+ * (addons/view/asker.h) and prints each snapshot.  The main thread passes key
+ * presses to it, handles signals, and restores the terminal at the end. */
 #include <errno.h>
 #include <poll.h>
 #include <signal.h>
@@ -20,12 +20,15 @@
 #include <unistd.h>
 
 #include "addons/view/asker.h"
+#include "base/text/utf8.h"
 #include "cli/inspect/top_screen.h"
 #include "cli/shell/cli.h"
 #include "cli/shell/client.h"
 #include "cli/shell/pb_json.h"
+#include "node/inspect/service.h"
 
-#define DRAW "draw"
+/* The actor takes the bytes of this message as keys, and draws the screen. */
+#define KEYS "keys"
 /* How often the clock on the screen changes. */
 #define CLOCK_MS 1000
 /* Rates need two answers. */
@@ -46,8 +49,8 @@ static struct top {
     struct htv_asker *asker;
     uint64_t shown; /* the round that was printed last */
     int wake;       /* an eventfd: it is over */
-    _Atomic bool by_mailbox, system;
-    _Atomic unsigned node, page; /* as in struct top_screen */
+    struct top_screen screen;
+    ht_call_id inspecting; /* the call for screen.inspection; 0: none */
     _Atomic bool lost;
     _Atomic int code;
 } given = {.interval_ms = HTI_ASKER_INTERVAL_MS};
@@ -55,13 +58,8 @@ static struct top {
 /* ---- showing ------------------------------------------------------------ */
 
 /* Use one write(), so that the screen does not flicker. */
-static void draw(const struct top *top, const Hardtack__Dashboard__ViewReply *v)
+static void draw(struct top *top, const Hardtack__Dashboard__ViewReply *v)
 {
-    struct top_screen screen = {.colours = true,
-                                .by_mailbox = top->by_mailbox,
-                                .system = top->system,
-                                .node = top->node,
-                                .page = top->page};
     struct winsize size = {0};
     char *text = NULL;
     size_t len = 0;
@@ -71,11 +69,11 @@ static void draw(const struct top *top, const Hardtack__Dashboard__ViewReply *v)
         return;
     }
     if (ioctl(STDOUT_FILENO, TIOCGWINSZ, &size) == 0) {
-        screen.rows = size.ws_row;
-        screen.columns = size.ws_col;
+        top->screen.rows = size.ws_row;
+        top->screen.columns = size.ws_col;
     }
     fputs(HOME REST, out);
-    top_screen_print(&screen, v, out);
+    top_screen_print(&top->screen, v, out);
     if (fclose(out) == 0 && len > 0) {
         /* The last line feed would scroll the screen. */
         len -= text[len - 1] == '\n';
@@ -89,12 +87,11 @@ static void draw(const struct top *top, const Hardtack__Dashboard__ViewReply *v)
 static void print_once(struct top *top, const Hardtack__Dashboard__ViewReply *v)
 {
     /* Scripts read this output, so it lists all actors. */
-    struct top_screen screen = {.by_mailbox = top->by_mailbox, .system = true};
-
+    top->screen.system = true;
     if (top->json) {
         top->code = pb_json_print(pb_json(&v->base));
     } else {
-        top_screen_print(&screen, v, stdout);
+        top_screen_print(&top->screen, v, stdout);
     }
 }
 
@@ -145,6 +142,118 @@ static void on_round(void *arg)
     show(arg);
 }
 
+/* ---- inspecting an actor ------------------------------------------------ */
+
+/* Shows a text instead of the cluster, or the cluster again if it is NULL. */
+static void set_inspection(struct top *top, const char *text)
+{
+    free(top->screen.inspection);
+    top->screen.inspection = text != NULL ? strdup(text) : NULL;
+    top->screen.page = 0;
+}
+
+static void fail_inspection(struct top *top, ht_err err, const char *reason)
+{
+    char text[CLIENT_REASON_MAX];
+
+    (void)hti_utf8_format(
+        text, sizeof(text), "cannot inspect %s: %s\n", top->screen.cursor.ref,
+        err == HT_ENOVARIANT ? "a node runs a release before 0.4.0"
+        : reason[0] != '\0'  ? reason
+                             : ht_strerror(err));
+    set_inspection(top, text);
+}
+
+static void on_inspected(ht_actor *self, const ht_reply *reply, void *arg)
+{
+    struct top *top = arg;
+    ht_reader reader = ht_reader_reply(reply);
+    Hardtack__Inspect__Inspection *seen =
+        reply->err == HT_OK
+            ? (void *)ht_read_message(
+                  &reader, &hardtack__inspect__inspection__descriptor)
+            : NULL;
+
+    (void)self;
+    top->inspecting.id = 0;
+    if (seen != NULL) {
+        set_inspection(top, seen->text);
+        protobuf_c_message_free_unpacked(&seen->base, NULL);
+    } else {
+        fail_inspection(top, reply->err != HT_OK ? reply->err : HT_EPROTO,
+                        reply->reason);
+    }
+    show(top);
+}
+
+/* The request is that of `hardtack inspect`, and needs the same right.  It is
+ * made once and not for each snapshot, because the node logs it. */
+static void open_inspection(ht_actor *self, struct top *top, const char *ref)
+{
+    Hardtack__Inspect__InspectRequest request =
+        HARDTACK__INSPECT__INSPECT_REQUEST__INIT;
+    Hardtack__Inspect__Which which = HARDTACK__INSPECT__WHICH__INIT;
+    ht_args args = HT_ARGS_INIT;
+    ht_err err;
+
+    which.ref = (char *)ref;
+    request.actor = &which;
+    ht_args_message(&args, &request.base);
+    err = args.err != HT_OK
+              ? args.err
+              : ht_call_name_async(self, top->peer, HTI_ADMIN_NAME, "Inspect",
+                                   args.data, args.len,
+                                   top->cli.client.timeout_ms, on_inspected,
+                                   top, &top->inspecting);
+    ht_args_fini(&args);
+    if (err == HT_OK) {
+        set_inspection(top, "waiting for the actor\n");
+    } else {
+        fail_inspection(top, err, "");
+    }
+}
+
+static void close_inspection(ht_actor *self, struct top *top)
+{
+    if (top->inspecting.id != 0) {
+        (void)ht_call_cancel(self, top->inspecting);
+        top->inspecting.id = 0;
+    }
+    set_inspection(top, NULL);
+}
+
+/* ---- keys --------------------------------------------------------------- */
+
+/* The sequences of the arrows up and down end with A and B.  Their other bytes
+ * are no keys of this program, and so are ignored. */
+static void on_key(ht_actor *self, struct top *top, char key)
+{
+    struct top_screen *screen = &top->screen;
+    bool is_enter = key == '\n' || key == '\r';
+
+    if (key == ' ') {
+        screen->page++;
+    } else if (screen->inspection != NULL) {
+        if (is_enter) {
+            close_inspection(self, top);
+        }
+    } else if (is_enter && top_screen_chosen(screen) != NULL) {
+        open_inspection(self, top, top_screen_chosen(screen));
+    } else if (key == 'A' || key == 'B' || is_enter) {
+        top_screen_move(screen, key == 'B');
+    } else if (key == 'm' || key == 'b' || key == 'h') {
+        screen->order = key == 'm'   ? TOP_BY_MAILBOX
+                        : key == 'b' ? TOP_BY_BUSY
+                                     : TOP_BY_HANDLED;
+        screen->node = 0;
+    } else if (key == 'a') {
+        screen->system = !screen->system;
+    } else if (key == 'n') {
+        screen->node++;
+        screen->page = 0;
+    }
+}
+
 /* ---- the actor ---------------------------------------------------------- */
 
 static ht_err on_init(ht_actor *self, void *arg)
@@ -168,10 +277,14 @@ static ht_err on_init(ht_actor *self, void *arg)
 static ht_err on_message(ht_actor *self, const ht_msg *msg, ht_call call)
 {
     struct top *top = ht_state(self);
+    ht_bytes keys = ht_msg_args(msg);
 
     (void)call;
-    if (strcmp(ht_msg_variant(msg), DRAW) != 0) {
+    if (strcmp(ht_msg_variant(msg), KEYS) != 0) {
         return HT_ENOVARIANT;
+    }
+    for (size_t i = 0; i < keys.len; i++) {
+        on_key(self, top, ((const char *)keys.data)[i]);
     }
     if (htv_survey_rounds(htv_asker_survey(top->asker)) > 0) {
         show(top);
@@ -202,38 +315,31 @@ static void on_end(ht_actor *self, const ht_exit *why)
     (void)why;
     htv_asker_free(top->asker);
     top->asker = NULL;
+    set_inspection(top, NULL);
 }
 
-/* ---- keys and signals --------------------------------------------------- */
+/* ---- the main thread ---------------------------------------------------- */
 
-static void redraw(const struct client *client, ht_ref actor)
+static void
+redraw(const struct client *client, ht_ref actor, const char *keys, size_t len)
 {
-    if (ht_cast(client->node, actor, DRAW, NULL, 0) != HT_OK) {
+    if (ht_cast(client->node, actor, KEYS, keys, len) != HT_OK) {
         /* The next round will draw. */
     }
 }
 
-/* Handle a key.  Returns false if the program should end. */
-static bool on_key(struct top *top)
+/* Passes keys to the actor.  Returns false if the program should end. */
+static bool read_keys(const struct client *client, ht_ref actor)
 {
-    char key = 0;
-    ssize_t n = read(STDIN_FILENO, &key, 1);
+    char keys[64];
+    ssize_t n = read(STDIN_FILENO, keys, sizeof(keys) - 1);
 
-    if (n == 0 || (n < 0 && errno != EINTR && errno != EAGAIN)) {
-        return false;
+    if (n <= 0) {
+        return n < 0 && (errno == EINTR || errno == EAGAIN);
     }
-    if (key == 'm' || key == 'h') {
-        top->by_mailbox = key == 'm';
-        top->node = 0;
-    } else if (key == 'a') {
-        top->system = !top->system;
-    } else if (key == 'n') {
-        top->node++;
-        top->page = 0;
-    } else if (key == ' ') {
-        top->page++;
-    }
-    return key != 'q' && key != 'Q';
+    keys[n] = '\0';
+    redraw(client, actor, keys, (size_t)n);
+    return strpbrk(keys, "qQ") == NULL;
 }
 
 static bool on_signal(int fd)
@@ -263,10 +369,12 @@ static void wait_for_the_end(struct top *top,
         }
         if (fds[0].revents != 0 ||
             (fds[1].revents != 0 && !on_signal(signals)) ||
-            (fds[2].revents != 0 && !on_key(top))) {
+            (fds[2].revents != 0 && !read_keys(client, actor))) {
             return;
         }
-        redraw(client, actor);
+        if (fds[1].revents != 0) {
+            redraw(client, actor, NULL, 0);
+        }
     }
 }
 
@@ -309,6 +417,7 @@ static int watch(struct top *top, struct client *client, int signals)
     ht_err err;
 
     top->peer = client->peer;
+    top->screen.colours = screen;
     if (screen && !terminal_enter(&saved)) {
         return cli_fail("this is no terminal: --once or --json is for scripts");
     }
@@ -384,10 +493,11 @@ const struct command top_commands[] = {
     {.name = "top",
      .help = "Show a node and its peers, live.  With --json it prints one line "
              "for each snapshot."
-             "\vKeys: q ends; m and h list actors by mailbox and by messages "
-             "handled; a shows or hides system actors, which --once "
-             "always lists; n shows all metrics of the next node, and space "
-             "more of them.",
+             "\vKeys: q ends; the arrows choose an actor, and Enter shows it "
+             "as `hardtack inspect` does; m, b and h list actors by mailbox, "
+             "by busy time and by messages handled; a shows or hides system "
+             "actors, which --once always lists; n shows all metrics of the "
+             "next node, and space more of them.",
      .run = run,
      .in = &given,
      .arguments = "[ADDRESS]",

@@ -7,14 +7,24 @@
 #include <time.h>
 
 #include "addons/view/survey.h"
+#include "base/text/utf8.h"
 #include "cli/shell/table.h"
 
-#define BOLD    "\033[1m"
-#define DIM     "\033[2m"
-#define RED     "\033[31m"
-#define PLAIN   "\033[0m"
+#define BOLD      "\033[1m"
+#define DIM       "\033[2m"
+#define RED       "\033[31m"
+#define INVERSE   "\033[7m"
+#define PLAIN     "\033[0m"
 
-#define HANDLED "hardtack_messages_handled_total"
+#define HANDLED   "hardtack_messages_handled_total"
+#define MEMORY    "process_resident_memory_bytes"
+#define CPU       "process_cpu_seconds_total"
+
+#define CELL_SIZE 1024
+/* The columns that all lists of actors have. */
+#define FIGURES ">QUEUED|>BYTES|>MESSAGES|>A SECOND|>DROPPED"
+/* The rows that the parts above leave for the actors. */
+#define ACTORS_ROWS_MIN 4
 
 typedef Hardtack__Dashboard__ViewReply view_reply;
 
@@ -41,6 +51,14 @@ static void table_micros(struct table *table, uint64_t us)
     } else {
         snprintf(text, sizeof(text), "%.1f ms", (double)us / 1000);
     }
+    table_text(table, text);
+}
+
+static void table_percent(struct table *table, double percent)
+{
+    char text[32];
+
+    snprintf(text, sizeof(text), "%.0f%%", percent);
     table_text(table, text);
 }
 
@@ -128,12 +146,44 @@ static void print_summary(const view_reply *view, FILE *out)
     }
 }
 
+/* Returns false if the concern is not about an actor. */
+static bool describe_actor(const Hardtack__Dashboard__Concern *concern,
+                           char what[CELL_SIZE],
+                           char see[CELL_SIZE])
+{
+    static const struct {
+        const char *kind, *what, *unit;
+    } kinds[] = {
+        {"gave_up", "has given up", "x in the last hour"},
+        {"restarts", "restarts children", "x in the last minute"},
+        {"held_back", "holds children back", " held back"},
+        {"waiting", "cannot start children", " waiting"},
+        {"overload", "is overloaded", " calls refused"},
+        {"backlog", "has a backlog", " messages"},
+        {"busy", "uses a core", "% busy"},
+    };
+
+    for (size_t i = 0; i < sizeof(kinds) / sizeof(kinds[0]); i++) {
+        if (strcmp(concern->kind, kinds[i].kind) == 0) {
+            (void)hti_utf8_format(what, CELL_SIZE, "%s on %s %s",
+                                  concern->subject, concern->node,
+                                  kinds[i].what);
+            (void)hti_utf8_format(see, CELL_SIZE, "%s%s%" PRIu64 "%s",
+                                  concern->child,
+                                  concern->child[0] != '\0' ? ": " : "",
+                                  concern->count, kinds[i].unit);
+            return true;
+        }
+    }
+    return false;
+}
+
 /* The second column has the details, or the command that shows them. */
 static void add_concern(struct table *table,
                         const Hardtack__Dashboard__Concern *concern)
 {
     const char *subject = concern->subject, *node = concern->node;
-    char what[640], see[640];
+    char what[CELL_SIZE], see[CELL_SIZE];
 
     if (strcmp(concern->kind, "posts") == 0) {
         (void)snprintf(what, sizeof(what), "%s has %" PRIu64 " stuck %s",
@@ -149,7 +199,7 @@ static void add_concern(struct table *table,
     } else if (strcmp(concern->kind, "unready") == 0) {
         (void)snprintf(what, sizeof(what), "%s is not ready", node);
         (void)snprintf(see, sizeof(see), "%s", subject);
-    } else {
+    } else if (!describe_actor(concern, what, see)) {
         (void)snprintf(what, sizeof(what), "%s is %s", node, concern->kind);
         (void)snprintf(see, sizeof(see), "hardtack why %s", node);
     }
@@ -210,6 +260,72 @@ static void print_nodes(const view_reply *view, FILE *out)
     }
     table_print(&table, out);
     table_fini(&table);
+}
+
+struct process {
+    const node_view *node;
+    const Hardtack__Admin__Metric *memory;
+    double cores;
+};
+
+static int by_cores(const void *a, const void *b)
+{
+    const struct process *left = a, *right = b;
+
+    return (left->cores < right->cores) - (left->cores > right->cores);
+}
+
+/* Returns the number of processes, and writes them unless `all` is NULL. */
+static size_t find_processes(const view_reply *view, struct process *all)
+{
+    size_t count = 0;
+
+    for (size_t i = 0; i < view->n_nodes; i++) {
+        const node_view *node = view->nodes[i];
+
+        for (size_t m = 0; m < node->n_metrics; m++) {
+            const Hardtack__Admin__Metric *memory = node->metrics[m], *cpu;
+
+            if (strcmp(memory->name, MEMORY) != 0) {
+                continue;
+            }
+            if (all != NULL) {
+                cpu = htv_metric(node->metrics, node->n_metrics, CPU,
+                                 memory->labels);
+                all[count] =
+                    (struct process){node, memory, cpu != NULL ? cpu->rate : 0};
+            }
+            count++;
+        }
+    }
+    return count;
+}
+
+/* The metrics of a subprocess have its name as the value of their label. */
+static void print_processes(const view_reply *view, FILE *out)
+{
+    size_t count = find_processes(view, NULL);
+    struct process *all = count > 0 ? calloc(count, sizeof(*all)) : NULL;
+    struct table table;
+
+    if (all == NULL) {
+        return;
+    }
+    qsort(all, find_processes(view, all), sizeof(*all), by_cores);
+    table_init(&table, "PROCESS OF|SUBPROCESS|>CPU|>MEMORY");
+    for (const struct process *p = all; p < all + count; p++) {
+        const char *name = p->memory->labels + strcspn(p->memory->labels, "\"");
+
+        name += *name != '\0';
+        table_text(&table, p->node->name);
+        table_value(&table, name, strcspn(name, "\""));
+        table_percent(&table, 100 * p->cores);
+        table_bytes(&table,
+                    p->memory->value > 0 ? (uint64_t)p->memory->value : 0);
+    }
+    table_print(&table, out);
+    table_fini(&table);
+    free(all);
 }
 
 /* Callbacks that have run for more than a second, if there are any. */
@@ -275,7 +391,11 @@ static Hardtack__Dashboard__Actor **actors_of(const struct top_screen *screen,
                                               const view_reply *view,
                                               size_t *ret_count)
 {
-    if (screen->by_mailbox) {
+    if (screen->order == TOP_BY_BUSY) {
+        *ret_count = screen->system ? view->n_by_busy : view->n_program_by_busy;
+        return screen->system ? view->by_busy : view->program_by_busy;
+    }
+    if (screen->order == TOP_BY_MAILBOX) {
         *ret_count =
             screen->system ? view->n_by_mailbox : view->n_program_by_mailbox;
         return screen->system ? view->by_mailbox : view->program_by_mailbox;
@@ -285,29 +405,50 @@ static Hardtack__Dashboard__Actor **actors_of(const struct top_screen *screen,
     return screen->system ? view->by_handled : view->program_by_handled;
 }
 
+/* A script needs the ref of an actor that has no name, but on a screen that
+ * would push the figures out of sight. */
+static void table_actor(struct table *table,
+                        const struct top_screen *screen,
+                        const Hardtack__Admin__Actor *actor)
+{
+    Hardtack__Admin__Actor shown = *actor;
+    char title[HTV_TITLE_BYTES];
+
+    if (screen->rows == 0 && shown.name[0] == '\0') {
+        shown.name = shown.ref;
+    }
+    table_text(table, htv_actor_title(&shown, title));
+}
+
 static void
 print_actors(const struct top_screen *screen, const view_reply *view, FILE *out)
 {
+    static const char *const headers[] = {
+        [TOP_BY_HANDLED] = "BY MESSAGES|NODE|" FIGURES "|>BUSY",
+        [TOP_BY_MAILBOX] = "BY MAILBOX|NODE|" FIGURES "|>BUSY",
+        [TOP_BY_BUSY] = "BY BUSY TIME|NODE|>BUSY|" FIGURES};
     size_t count;
     Hardtack__Dashboard__Actor **rows = actors_of(screen, view, &count);
     struct table table;
 
-    table_init(&table, screen->by_mailbox
-                           ? "BY MAILBOX|NODE|>QUEUED|>BYTES|>MESSAGES|>A "
-                             "SECOND|>DROPPED"
-                           : "BY MESSAGES|NODE|>QUEUED|>BYTES|>MESSAGES|>A "
-                             "SECOND|>DROPPED");
+    table_init(&table, headers[screen->order]);
     for (size_t i = 0; i < count; i++) {
         const Hardtack__Dashboard__Actor *row = rows[i];
         const Hardtack__Admin__Actor *actor = row->actor;
 
-        table_text(&table, actor->name[0] != '\0' ? actor->name : actor->ref);
+        table_actor(&table, screen, actor);
         table_text(&table, row->node);
+        if (screen->order == TOP_BY_BUSY) {
+            table_percent(&table, actor->busy_percent);
+        }
         table_number(&table, actor->mailbox_messages);
         table_bytes(&table, actor->mailbox_bytes);
         table_number(&table, actor->handled);
         table_rate(&table, row->handled_rate);
         table_number(&table, actor->dropped);
+        if (screen->order != TOP_BY_BUSY) {
+            table_percent(&table, actor->busy_percent);
+        }
     }
     table_print(&table, out);
     table_fini(&table);
@@ -433,13 +574,24 @@ static void print_postgres_stores(const view_reply *view, FILE *out)
     table_fini(&table);
 }
 
+/* Returns how many of `count` lines a page has, and where the chosen one
+ * begins. */
+static size_t
+page_of(const struct top_screen *screen, size_t count, size_t *ret_first)
+{
+    size_t rows = screen->rows;
+    size_t page = rows > 12 ? rows - 8 : rows > 0 ? 4 : count + 1;
+
+    *ret_first = screen->page % (count / page + 1) * page;
+    return page;
+}
+
 /* Print all metrics of a node, in pages if the screen has a limited height. */
 static void
 print_metrics(const struct top_screen *screen, const node_view *node, FILE *out)
 {
-    size_t count = node->n_metrics, rows = screen->rows;
-    size_t page = rows > 12 ? rows - 8 : rows > 0 ? 4 : count + 1;
-    size_t first = screen->page % (count / page + 1) * page;
+    size_t count = node->n_metrics, first;
+    size_t page = page_of(screen, count, &first);
     struct table table;
 
     fprintf(out, "%s, %s\n", node->name, node->state);
@@ -458,7 +610,52 @@ print_metrics(const struct top_screen *screen, const node_view *node, FILE *out)
     table_fini(&table);
 }
 
-enum { SUMMARY, CONCERNS, NODES, SLOW, STORES, LINKS, EVENTS, ACTORS, PARTS };
+static unsigned count_lines(const char *text)
+{
+    unsigned count = 0;
+
+    for (; *text != '\0'; text++) {
+        count += *text == '\n';
+    }
+    return count;
+}
+
+/* The table escapes the text, which has come from another node. */
+static void print_inspection(const struct top_screen *screen, FILE *out)
+{
+    const char *line = screen->inspection;
+    size_t count = count_lines(line), first;
+    size_t page = page_of(screen, count - (count > 0), &first);
+    struct table table;
+
+    table_init(&table, "INSPECT");
+    for (size_t i = 0; *line != '\0' && i < first + page; i++) {
+        size_t len = strcspn(line, "\n");
+
+        if (i >= first) {
+            table_value(&table, line, len);
+        }
+        line += len + (line[len] != '\0');
+    }
+    if (*line != '\0') {
+        table_text(&table, "... space shows more");
+    }
+    table_print(&table, out);
+    table_fini(&table);
+}
+
+enum {
+    SUMMARY,
+    CONCERNS,
+    NODES,
+    PROCESSES,
+    SLOW,
+    STORES,
+    LINKS,
+    EVENTS,
+    ACTORS,
+    PARTS
+};
 
 /* ---- lines -------------------------------------------------------------- */
 
@@ -489,16 +686,6 @@ static bool is_bad(const char *line, size_t len)
     return false;
 }
 
-static unsigned count_lines(const char *text)
-{
-    unsigned count = 0;
-
-    for (; *text != '\0'; text++) {
-        count += *text == '\n';
-    }
-    return count;
-}
-
 /* Print a line.  If it is wider than the screen, cut it and end it with `>`. */
 static void print_line(const struct top_screen *screen,
                        const char *colour,
@@ -517,9 +704,65 @@ static void print_line(const struct top_screen *screen,
             colour[0] != '\0' ? PLAIN : "");
 }
 
+/* Return the node whose metrics are shown, or NULL for the cluster. */
+static const node_view *chosen(const struct top_screen *screen,
+                               const view_reply *view)
+{
+    size_t node = screen->node % (view->n_nodes + 1);
+
+    return node > 0 ? view->nodes[node - 1] : NULL;
+}
+
+/* Returns the ref of the actor in a row of a part's table, or "". */
+static const char *ref_at(const struct top_screen *screen,
+                          const view_reply *view,
+                          int which,
+                          size_t row)
+{
+    size_t count;
+    Hardtack__Dashboard__Actor **actors = actors_of(screen, view, &count);
+
+    if (screen->inspection != NULL || chosen(screen, view) != NULL) {
+        return "";
+    }
+    if (which == CONCERNS) {
+        return row < view->n_concerns ? view->concerns[row]->ref : "";
+    }
+    return which == ACTORS && row < count ? actors[row]->actor->ref : "";
+}
+
+static bool is_same(const struct top_choice *a, const struct top_choice *b)
+{
+    return a->is_concern == b->is_concern && strcmp(a->ref, b->ref) == 0;
+}
+
+/* Adds a line to the choices.  Returns whether the cursor is on it. */
+static bool offer(struct top_screen *screen, int which, const char *ref)
+{
+    struct top_choice *choice = &screen->choices[screen->choices_count];
+
+    if (ref[0] == '\0' || screen->choices_count == TOP_CHOICES_MAX) {
+        return false;
+    }
+    choice->is_concern = which == CONCERNS;
+    (void)hti_utf8_copy(choice->ref, sizeof(choice->ref), ref, SIZE_MAX);
+    /* A supervisor may have several concerns. */
+    for (const struct top_choice *c = screen->choices; c < choice; c++) {
+        if (is_same(c, choice)) {
+            return false;
+        }
+    }
+    screen->choices_count++;
+    if (screen->cursor.ref[0] == '\0') {
+        screen->cursor = *choice;
+    }
+    return is_same(choice, &screen->cursor);
+}
+
 /* Print at most max lines.  If there are more, the last line says how
  * many.  Returns how many were printed. */
-static unsigned print_lines(const struct top_screen *screen,
+static unsigned print_lines(struct top_screen *screen,
+                            const view_reply *view,
                             const char *text,
                             int which,
                             unsigned max,
@@ -532,10 +775,14 @@ static unsigned print_lines(const struct top_screen *screen,
 
     for (unsigned i = 0; i < shown; i++) {
         size_t whole = strcspn(text, "\n");
-        bool is_red = which == CONCERNS || (table && is_bad(text, whole));
+        bool is_red = which == CONCERNS ||
+                      (table && which != ACTORS && is_bad(text, whole));
+        bool is_chosen =
+            i > 0 && offer(screen, which, ref_at(screen, view, which, i - 1));
 
         print_line(screen,
                    table && i == 0 ? BOLD
+                   : is_chosen     ? (is_red ? RED INVERSE : INVERSE)
                    : is_red        ? RED
                                    : "",
                    text, whole, out);
@@ -549,15 +796,6 @@ static unsigned print_lines(const struct top_screen *screen,
     return max;
 }
 
-/* Return the node whose metrics are shown, or NULL for the cluster. */
-static const node_view *chosen(const struct top_screen *screen,
-                               const view_reply *view)
-{
-    size_t node = screen->node % (view->n_nodes + 1);
-
-    return node > 0 ? view->nodes[node - 1] : NULL;
-}
-
 static void print_part(int which,
                        const struct top_screen *screen,
                        const view_reply *view,
@@ -565,8 +803,10 @@ static void print_part(int which,
 {
     const node_view *node = chosen(screen, view);
 
-    if (which != SUMMARY && node != NULL) {
-        if (which == ACTORS) {
+    if (which != SUMMARY && (node != NULL || screen->inspection != NULL)) {
+        if (which == ACTORS && screen->inspection != NULL) {
+            print_inspection(screen, out);
+        } else if (which == ACTORS) {
             print_metrics(screen, node, out);
         }
         return;
@@ -580,6 +820,9 @@ static void print_part(int which,
         break;
     case NODES:
         print_nodes(view, out);
+        break;
+    case PROCESSES:
+        print_processes(view, out);
         break;
     case SLOW:
         print_slow(view, out);
@@ -600,13 +843,15 @@ static void print_part(int which,
     }
 }
 
-/* Nodes, links and events get a limited share of the rows, actors get the rest.
+/* The other parts get a limited share of the rows, and the actors get the rest.
  */
 static unsigned share_of(int which, unsigned rows)
 {
     switch (which) {
     case CONCERNS:
+        return rows / 2;
     case NODES:
+    case PROCESSES:
     case LINKS:
         return rows / 4;
     case SLOW:
@@ -622,21 +867,22 @@ static unsigned share_of(int which, unsigned rows)
 static void
 print_keys(const struct top_screen *screen, unsigned used, FILE *out)
 {
-    char keys[160];
+    char keys[160] = "q quit  Enter back  space more";
 
-    (void)snprintf(keys, sizeof(keys),
-                   "q quit   %s   n a node's metrics, space more   a %s   > "
-                   "and ... are cut",
-                   screen->by_mailbox ? "h actors by messages"
-                                      : "m actors by mailbox",
-                   screen->system ? "no system actors" : "all actors");
+    if (screen->inspection == NULL) {
+        (void)snprintf(
+            keys, sizeof(keys),
+            "q quit  Enter inspect  m mailbox  b busy  h messages  "
+            "a %s  n a node's metrics, space more  > and ... are cut",
+            screen->system ? "no system actors" : "all actors");
+    }
     for (; used + 1 < screen->rows; used++) {
         fputc('\n', out);
     }
     print_line(screen, DIM, keys, strlen(keys), out);
 }
 
-void top_screen_print(const struct top_screen *screen,
+void top_screen_print(struct top_screen *screen,
                       const view_reply *view,
                       FILE *out)
 {
@@ -646,9 +892,11 @@ void top_screen_print(const struct top_screen *screen,
                                        : 0;
     unsigned used = 0;
 
+    screen->choices_count = 0;
     for (int i = 0; i < PARTS; i++) {
         unsigned gap = i > 0 ? 1 : 0;
-        unsigned left = rows - used > gap ? rows - used - gap : 0;
+        unsigned kept = gap + (i > NODES && i < ACTORS ? ACTORS_ROWS_MIN : 0);
+        unsigned left = rows - used > kept ? rows - used - kept : 0;
         unsigned max = share_of(i, rows) < left ? share_of(i, rows) : left;
         char *text = NULL;
         size_t len = 0;
@@ -660,11 +908,34 @@ void top_screen_print(const struct top_screen *screen,
         print_part(i, screen, view, part);
         if (fclose(part) == 0 && len > 0 && max > 2) {
             fputs(gap > 0 ? "\n" : "", out);
-            used += gap + print_lines(screen, text, i, max, out);
+            used += gap + print_lines(screen, view, text, i, max, out);
         }
         free(text);
     }
     if (screen->rows > 0) {
         print_keys(screen, used, out);
     }
+}
+
+void top_screen_move(struct top_screen *screen, bool down)
+{
+    size_t at = 0, count = screen->choices_count;
+
+    while (at < count && !is_same(&screen->choices[at], &screen->cursor)) {
+        at++;
+    }
+    if (count > 0) {
+        at = at == count ? 0 : down ? at + (at + 1 < count) : at - (at > 0);
+        screen->cursor = screen->choices[at];
+    }
+}
+
+const char *top_screen_chosen(const struct top_screen *screen)
+{
+    for (size_t i = 0; i < screen->choices_count; i++) {
+        if (is_same(&screen->choices[i], &screen->cursor)) {
+            return screen->cursor.ref;
+        }
+    }
+    return NULL;
 }

@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <time.h>
 
 #include "base/data/bytes.h"
 #include "base/data/table.h"
@@ -41,6 +42,7 @@ static const ht_metric table[] = {
 /* The reports of one round, as they were encoded. */
 struct hti_samples {
     struct hti_bytes reports;
+    pid_t pid; /* of the process that has sent them */
 };
 
 /* ---- names and help texts ----------------------------------------------- */
@@ -116,6 +118,7 @@ void hti_samples_take(struct hti_process *process,
             process->arriving = samples = calloc(1, sizeof(*samples));
         }
         if (samples != NULL && samples->reports.len < SAMPLES_BYTES_MAX) {
+            samples->pid = process->joined;
             hti_bytes_put(&samples->reports, buf,
                           hti_report_write(report, buf));
         }
@@ -124,8 +127,21 @@ void hti_samples_take(struct hti_process *process,
 
 /* ---- showing ------------------------------------------------------------ */
 
+/* The report may be a second old.  The rate between two snapshots of `hardtack
+ * top` would then be far off, so this reads the present value if it can. */
+static double cpu_seconds(pid_t pid, double reported)
+{
+    struct timespec now;
+    clockid_t clock;
+
+    return pid > 0 && clock_getcpuclockid(pid, &clock) == 0 &&
+                   clock_gettime(clock, &now) == 0
+               ? (double)now.tv_sec + (double)now.tv_nsec / 1e9
+               : reported;
+}
+
 static void put_report(ht_metric_rows *rows,
-                       const char *subprocess,
+                       const struct hti_subprocess *sub,
                        const struct hti_report *report)
 {
     char labels[HTI_REPORT_BYTES_MAX + 100];
@@ -143,11 +159,14 @@ static void put_report(ht_metric_rows *rows,
     if (sample.name == NULL || sample.help == NULL) {
         return;
     }
-    (void)snprintf(labels, sizeof(labels), "subprocess=\"%s\"%s%s", subprocess,
+    (void)snprintf(labels, sizeof(labels), "subprocess=\"%s\"%s%s", sub->name,
                    report->texts[1][0] != '\0' ? "," : "", report->texts[1]);
     if (report->kind == HTI_REPORT_SAMPLE) {
         sample.value = hti_f64_of_bits(report->numbers[1]);
         sample.value = isfinite(sample.value) ? sample.value : 0;
+        if (strcmp(sample.name, "process_cpu_seconds_total") == 0) {
+            sample.value = cpu_seconds(sub->samples->pid, sample.value);
+        }
         hti_metrics_put(rows, &sample);
     } else {
         memcpy(histogram.histogram.buckets, report->numbers,
@@ -166,7 +185,7 @@ static void put_samples(ht_metric_rows *rows, const struct hti_subprocess *sub)
         used = hti_report_read((const char *)reports->data + at,
                                reports->len - at, &report);
         if (used > 0) {
-            put_report(rows, sub->name, &report);
+            put_report(rows, sub, &report);
         }
     }
 }

@@ -151,6 +151,12 @@ class Scene {
     await page.screenshot({ path: path.join(SHOTS, name + ".png"), fullPage: true });
   }
 
+  // Leaves the text of a terminal beside the screenshots.
+  keep(name, text) {
+    fs.mkdirSync(SHOTS, { recursive: true });
+    fs.writeFileSync(path.join(SHOTS, name + ".txt"), text);
+  }
+
   check() {
     if (this.complaints.length) throw new Error(this.complaints.join("\n"));
     for (const node of this.nodes) {

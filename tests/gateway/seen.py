@@ -408,7 +408,7 @@ def top_in_a_terminal(scene):
 
     try:
         until("a picture", lambda: shows("2 of 2 nodes up", "BY MESSAGES",
-                                          "q quit", ">", "more"))
+                                          "q quit", ">", "b busy"))
         contains(screen[0], "\033[?1049h")
         lines = re.sub(r"\033\[\d*m", "", screen[0].split("\033[H\033[J")[-1])
         lines = lines.split("\r\n")

@@ -1,8 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
 """`hardtack top` that is started after something has happened."""
+import os
 import re
+import signal
 
-from harness import contains, equal, scenario
+from harness import contains, equal, named_scenario, scenario, until
 
 
 def concerns(screen):
@@ -40,3 +42,51 @@ def top_puts_concerns_first(scene):
         (f"{b.full} is not ready", "it feels ill"),
         (f"faulty_plugin has crashed on {a.full}", f"hardtack subprocesses faulty_plugin, on {a.full}")])
     contains(b.run("status").out, "not ready    it feels ill")
+
+
+@named_scenario("top_names_children_that_wait")
+@named_scenario("top_names_children_that_wait_in_a_subprocess", "--isolate")
+def children_wait(scene, *isolate):
+    tally = os.path.join(scene.build, "examples/demo/tally_plugin.so")
+    a = scene.node("a", *isolate, "--load", tally + ":supervise")
+
+    def now():
+        return concerns(a.run("top", "--once", "--interval", "200ms").out)
+
+    until("top says so", lambda: now() == [(f"tally.supervisor on {a.full} cannot start children", "1 waiting")])
+    scene.node("b", "--load", tally, "--connect", a.address())
+    until("the child runs", lambda: now() == [])
+
+
+@scenario
+def top_has_the_labels_of_a_subprocess(scene):
+    """The actor with the backlog has no name, and its parent has never heard of it."""
+    a = scene.node("a", "--isolate", "--load", scene.plugin("trouble"))
+    a.run("call", "planter", "Backlog", "[]")
+    (listed,) = a.run("actors", "--json", "--match", "*alice*").json()
+
+    def fullest():
+        rows = a.run("top", "--once", "--json", "--interval", "200ms").json()["by_mailbox"]
+        return [[row["actor"][key] for key in ("ref", "label", "subprocess")] for row in rows[:1]]
+
+    until("top lists it", lambda: fullest() == [[listed["ref"], "<b>alice</b>", "trouble_plugin"]])
+
+    def cpu():
+        rows = a.run("status", "--json").json()["metrics"]
+        return [row["value"] for row in rows if row["name"] == "process_cpu_seconds_total" and row["labels"]]
+
+    # A call costs the process some time.  Its own report of that comes only once a second.
+    until("the process has reported", cpu)
+    for _ in range(3):
+        before = cpu()
+        a.run("call", "planter", "Backlog", "[]")
+        equal(cpu() > before, True, "its CPU time has grown")
+
+    # The node still answers, and has the actors that it knows itself.
+    pid = a.run("subprocesses", "--json").json()["subprocesses"][0]["pid"]
+    os.kill(pid, signal.SIGSTOP)
+    try:
+        look = a.run("call", f"{a.full}:hardtack.admin", "Look", '{"actors": 20}').json()
+    finally:
+        os.kill(pid, signal.SIGCONT)
+    equal([row["subprocess"] for row in look["by_handled"] if row["name"] == "planter"], ["trouble_plugin"])

@@ -310,6 +310,57 @@ TEST(test_leaving_broken_busy)
     assert_string_equal(shown("c@h")->state, "silent"); /* and not down */
 }
 
+/* Of the six actors, the first is overloaded and holds children back.  All are
+ * busy, and the first two have a backlog. */
+TEST(test_many_busy_actors_hide_no_other_trouble)
+{
+    static const char *const want[] = {"held_back 0 2",  "overload 0 7",
+                                       "backlog 1 1000", "busy 5 95",
+                                       "busy 4 94",      "busy 3 93"};
+    static char names[6][2] = {"0", "1", "2", "3", "4", "5"};
+    Hardtack__Admin__LookReply out = HARDTACK__ADMIN__LOOK_REPLY__INIT;
+    Hardtack__Admin__StatusReply status = HARDTACK__ADMIN__STATUS_REPLY__INIT;
+    Hardtack__Admin__Trouble overload = HARDTACK__ADMIN__TROUBLE__INIT;
+    Hardtack__Admin__Trouble held = overload, *troubles[] = {&overload, &held};
+    Hardtack__Admin__Actor actors[6], *list[6];
+    uint8_t bytes[1024];
+    char got[64];
+
+    for (unsigned i = 0; i < 6; i++) {
+        hardtack__admin__actor__init(list[i] = &actors[i]);
+        actors[i].ref = actors[i].label = names[i];
+        actors[i].busy_percent = 90 + i;
+        actors[i].mailbox_messages = i < 2 ? 1000 : 999;
+    }
+    overload.kind = (char *)"overload";
+    overload.count = 7;
+    held.kind = (char *)"held_back";
+    held.count = 2;
+    actors[0].troubles = troubles;
+    actors[0].n_troubles = 2;
+    out.status = &status;
+    out.by_mailbox = out.by_busy = out.in_trouble = list;
+    out.n_by_mailbox = out.n_by_busy = 6;
+    out.n_in_trouble = 1;
+    status.name = (char *)"a@h";
+    htv_survey_begin(s);
+    htv_survey_looked(
+        s, "a@h",
+        (ht_bytes){bytes, hardtack__admin__look_reply__pack(&out, bytes)}, now);
+    end();
+    look_after(0);
+    assert_int_equal(view.reply.n_concerns, 6);
+    for (size_t i = 0; i < 6; i++) {
+        const Hardtack__Dashboard__Concern *c = view.reply.concerns[i];
+
+        snprintf(got, sizeof(got), "%s %s %u", c->kind, c->subject,
+                 (unsigned)c->count);
+        assert_string_equal(got, want[i]);
+    }
+    assert_true(view.reply.more_concerns);
+    assert_string_equal(view.reply.by_busy[0]->actor->label, "5");
+}
+
 TEST(test_metrics)
 {
     const Hardtack__Admin__Metric *metric;

@@ -10,6 +10,7 @@ import { address, find, latestOnly, make, request, tell } from "./dashboard-page
  * @typedef {{ first?: { ref?: string }[], total?: string }} Others
  * @typedef {{ ref: string, pid?: string, name?: string, label?: string, parent?: string, child_id?: string, subprocess?: string,
  *   mailbox_messages?: string, handled?: string, waits_for?: string, running?: string, running_ms?: string, ending?: boolean,
+ *   system?: boolean, dropped?: string, busy_percent?: number, troubles?: { kind?: string, count?: string }[],
  *   links?: Others, monitors?: Others, monitored_by?: Others, groups?: { scope?: string, group?: string }[], groups_total?: string }} Row
  */
 /**
@@ -224,15 +225,20 @@ const listed = (first, total = "0") => (Number(total) > first.length ? [...first
 /** @param {Others} [others] */
 const linksTo = (others) => listed((others?.first ?? []).map(({ ref = "" }) => linkTo(ref)), others?.total);
 
+/** What the count of each kind of Trouble in admin.proto means. */
+const TROUBLES = new Map([["restarts", "restarts in the last minute"], ["held_back", "children held back"], ["waiting", "children waiting"], ["overload", "calls refused"]]);
+
 /** @param {Row} row */
 function describe(row) {
+  const troubles = (row.troubles ?? []).map(({ kind = "", count }) => `${count} ${TROUBLES.get(kind) ?? kind}`);
   /** @type {[string, (Node | string | undefined)[]][]} */
   const rows = [
     ["ref", [row.ref]], ["name", [row.name]], ["label", [row.label]], ["parent", [row.parent && linkTo(row.parent)]], ["child id", [row.child_id]],
-    ["subprocess", [row.subprocess]], ["messages", [`${row.handled ?? 0} handled, ${row.mailbox_messages ?? 0} queued`]],
-    ["waits for", [row.waits_for]], ["runs", [row.running && `${row.running}, for ${row.running_ms ?? 0} ms`]],
+    ["subprocess", [row.subprocess]], ["messages", [`${row.handled ?? 0} handled, ${row.mailbox_messages ?? 0} queued, ${row.dropped ?? 0} dropped`]],
+    ["busy", [`${row.busy_percent ?? 0}% of the time`]], ["trouble", troubles], ["waits for", [row.waits_for]], ["runs", [row.running && `${row.running}, for ${row.running_ms ?? 0} ms`]],
     ["links", linksTo(row.links)], ["monitors", linksTo(row.monitors)], ["monitored by", linksTo(row.monitored_by)],
     ["groups", listed(groupsOf(row), row.groups_total)],
+    ["call", [row.name && !row.system ? make("a", { href: address("call", { target: row.name }) }, "Call a method") : ""]],
   ];
   title.textContent = titleOf(row);
   facts.replaceChildren(...rows.filter(([, values]) => values[0]).flatMap(([name, values]) =>

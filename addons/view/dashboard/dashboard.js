@@ -127,7 +127,7 @@ function colourOf(name) {
 
 function remember(reply, fresh) {
   for (const node of reply.nodes || []) node.links = (node.links || []).map((l) => ({ ...l.end, ...l, peer: l.end.name }));
-  for (const list of ["by_mailbox", "by_handled", "program_by_mailbox", "program_by_handled"]) {
+  for (const list of ["by_mailbox", "by_handled", "by_busy", "program_by_mailbox", "program_by_handled", "program_by_busy"]) {
     reply[list] = (reply[list] || []).map((a) => ({ ...a.actor, ...a }));
   }
   if (fresh) {
@@ -172,8 +172,25 @@ const percentile = (node, name, part, labels = "") => highest((node.metrics || [
 
 const counted = (n, one, many) => `${short(n)} ${number(n) === 1 ? one : many}`;
 
+const percent = (value) => `${Math.round(number(value))}%`;
+
+// The kinds of concerns about an actor, with their words and a function for their details.
+const TROUBLES = new Map([
+  ["gave_up", ["has given up", (n) => `${counted(n, "time", "times")} in the last hour`]],
+  ["restarts", ["restarts children", (n) => `${counted(n, "time", "times")} in the last minute`]],
+  ["held_back", ["holds children back", (n) => `${short(n)} held back`]],
+  ["waiting", ["cannot start children", (n) => `${short(n)} waiting`]],
+  ["overload", ["is overloaded", (n) => `${counted(n, "call", "calls")} refused`]],
+  ["backlog", ["has a backlog", (n) => counted(n, "message", "messages")]],
+  ["busy", ["uses a core", (n) => `${percent(n)} busy`]],
+]);
+
 // Returns the words of a Concern of dashboard.proto, their details, and the address that it leads to.
-function concernParts({ kind, node = "", subject = "", count: n }) {
+function concernParts({ kind, node = "", subject = "", count: n, ref = "", child = "" }) {
+  if (TROUBLES.has(kind)) {
+    const [words, details] = TROUBLES.get(kind);
+    return [`${subject} on ${node} ${words}`, (child && `${child}: `) + details(n), page.address("tree", { node, actor: ref })];
+  }
   if (kind === "posts") {
     return [`${subject} has ${counted(n, "stuck post", "stuck posts")}`, "", page.address("entities", { type: subject, posts: "1" })];
   }
@@ -185,7 +202,7 @@ function concernParts({ kind, node = "", subject = "", count: n }) {
 
 function showConcerns() {
   const items = (view.concerns || []).map(concernParts);
-  if (view.more_concerns) items.push(["and more", "", page.address("nodes")]);
+  if (view.more_concerns) items.push(["and more", "", page.address(TROUBLES.has(view.concerns?.at(-1)?.kind) ? "actors" : "nodes")]);
   $("#concerns").hidden = items.length === 0;
   keyed($("#concerns ul"), items.map((item, i) => [...item, i]), ([, , href, i]) => `${i} ${href}`,
     ([, , href]) => element("li", {}, element("a", { href }), " ", element("span", { class: "weak" })), (li, [words, details]) => {
@@ -199,6 +216,7 @@ function showNumbers(nodes) {
   const up = nodes.filter((n) => n.state !== "down");
   const links = nodes.flatMap(linksOf);
   const crashed = total(nodes, crashCount);
+  const restarts = total(nodes.flatMap((n) => n.metrics || []), (m) => (m.name === "hardtack_supervisor_restarts_total" && m.value) || 0);
   const items = [
     ["nodes up", up.length < nodes.length ? `${up.length} of ${nodes.length}` : up.length, "nodes", up.length < nodes.length ? "bad" : ""],
     ["links ready", edges(nodes).filter((e) => e.ready).length, "nodes", "minor"], // each has two ends
@@ -208,7 +226,8 @@ function showNumbers(nodes) {
     ["between nodes", bytes(total(links, (l) => l.sent_bytes_rate || 0)) + "/s", "nodes", "minor"],
     ["queued", short(total(nodes, (n) => count(n, "mailbox_messages"))), "actors"],
     ["dropped", short(total(nodes, (n) => count(n, "messages_dropped_total"))), "nodes"],
-    ["clients", short(total(nodes, (n) => count(n, "gateway_websockets"))), "clients"],
+    ["clients", short(total(nodes, (n) => count(n, "gateway_websockets"))), "clients", "minor"],
+    ["restarts", short(restarts), "tree"],
     ["crashes", short(crashed), "subprocesses", crashed ? "bad" : ""],
   ];
   keyed($("#numbers"), items, (i) => i[0],
@@ -417,6 +436,15 @@ function showNodes(nodes) {
   });
 }
 
+// The metrics of a subprocess have its name as their label.
+function showProcesses(nodes) {
+  const rows = nodes.flatMap((n) => (n.metrics || []).filter((m) => m.name === "process_resident_memory_bytes").map((memory) => ({ n, memory })));
+  table("processes", rows, ({ n, memory }) => `${n.name} ${memory.labels}`, ({ n, memory }) => {
+    const cpu = n.metrics.find((m) => m.name === "process_cpu_seconds_total" && m.labels === memory.labels);
+    return [n.name, labelValue(memory.labels), [percent(100 * number(cpu?.rate)), "n"], [bytes(memory.value), "n"]];
+  });
+}
+
 function act(label, question, method, payload) {
   const button = element("button", { type: "button" }, label);
   button.addEventListener("click", async () => {
@@ -442,8 +470,9 @@ function showLinks(nodes) {
   $("#links thead .operator").hidden = !operator;
 }
 
-// An actor without a name is shown by its groups, and by its ref, which commands accept.
+// An actor without a name or a label is shown by its groups, and by its ref, which commands accept.
 function actorName(a) {
+  if (a.label) return a.name ? `${a.name} (${a.label})` : a.label;
   const groups = (view.groups || []).filter((g) => (g.members || []).includes(a.ref)).map((g) => g.group);
   return a.name || [...groups.slice(0, 2), a.ref].join(" ");
 }
@@ -454,12 +483,12 @@ function entityType(a, types) {
   return id !== undefined && types.includes(type) ? type : "";
 }
 
-// A name leads to the entity's state if the user may see that, and otherwise to the form that calls it.
+// An actor's name leads to its details.  An entity's leads to its state if the user may see that, and otherwise to the form that calls it.
 function nameCell(a, types) {
   const type = entityType(a, types);
-  const href = type && operator ? page.address("entities", { type, id: a.name.slice(type.length + 1) })
-    : a.name && !a.system && page.address("call", { target: a.name });
-  return [actorName(a), a.name ? "long" : "long weak", `${a.ref} on ${a.node}`, href];
+  const href = !type ? page.address("tree", { node: a.node, actor: a.ref, system: a.system ? "1" : "" })
+    : operator ? page.address("entities", { type, id: a.name.slice(type.length + 1) }) : page.address("call", { target: a.name });
+  return [actorName(a), "long", `${a.ref} on ${a.node}` + (a.subprocess ? `, in ${a.subprocess}` : ""), href];
 }
 
 const actorKey = (a) => `${a.node} ${a.ref} ${a.name}`;
@@ -478,9 +507,10 @@ function showActors(id, actors, cells) {
 // Those with waiting messages come first, and then those that are busy at present.
 function showBusiest() {
   const types = entityTypes();
-  const actors = [...new Map([...view.program_by_mailbox, ...view.program_by_handled].map((a) => [actorKey(a), a])).values()];
-  actors.sort((a, b) => number(b.mailbox_messages) - number(a.mailbox_messages) || number(b.handled_rate) - number(a.handled_rate));
-  table("busiest", actors.slice(0, 5), actorKey, (a) => [nameCell(a, types), ...handledCells(a)]);
+  const actors = [...new Map([...view.program_by_mailbox, ...view.program_by_busy, ...view.program_by_handled].map((a) => [actorKey(a), a])).values()];
+  actors.sort((a, b) => number(b.mailbox_messages) - number(a.mailbox_messages) || number(b.busy_percent) - number(a.busy_percent) ||
+    number(b.handled_rate) - number(a.handled_rate));
+  table("busiest", actors.slice(0, 5), actorKey, (a) => [nameCell(a, types), ...handledCells(a), [percent(a.busy_percent), "n"]]);
 }
 
 let loadingSubprocesses = false;
@@ -638,6 +668,7 @@ const VIEWS = {
   },
   nodes(nodes) {
     showNodes(nodes);
+    showProcesses(nodes);
     showLinks(nodes);
     showEvents();
     $("#connect").hidden = !operator;
@@ -647,6 +678,7 @@ const VIEWS = {
   actors() {
     const system = $("#system input").checked = route.query.has("system");
     showActors("handled", system ? view.by_handled : view.program_by_handled, handledCells);
+    showActors("busy", system ? view.by_busy : view.program_by_busy, (a) => [[percent(a.busy_percent), "n"], ...handledCells(a).slice(1)]);
     showActors("mailboxes", system ? view.by_mailbox : view.program_by_mailbox, (a) => [[short(a.mailbox_messages), "n"],
       [bytes(a.mailbox_bytes), "n"], [short(a.dropped), number(a.dropped) ? "n warn" : "n"]]);
     showGroups(view.groups || [], number(view.groups_total));
