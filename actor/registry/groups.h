@@ -50,6 +50,7 @@ struct hti_dir_actor {
     UT_hash_handle hh; /* by ref */
     ht_ref ref;
     bool advertised;      /* only an actor here */
+    bool ractor_knows;    /* A ractor node has been told of it. */
     bool targets_system;  /* It was a system actor when targets was built. */
     uint64_t last_change; /* the latest change that it was notified of */
     struct hti_dir_peer *peer; /* NULL: an actor here */

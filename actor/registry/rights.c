@@ -370,6 +370,46 @@ bool hti_rt_may_see(ht_node *node,
                      hti_rt_is_system(node, pid));
 }
 
+static struct hti_dir_actor *local_actor(ht_node *node, uint64_t pid)
+{
+    return hti_dir_actor_find(node->directory,
+                              (ht_ref){hti_rt_local_handle(node), pid});
+}
+
+/* The actor's flags are gone, so it counts as no system actor.  Whoever may see
+ * a system actor in a group may see the other members too. */
+bool hti_rt_may_see_end(ht_node *node,
+                        const struct hti_rights *rights,
+                        uint64_t pid)
+{
+    const struct hti_dir_member *m;
+
+    if ((atomic_load(&rights->word) & HTI_MAY_ALL) != 0) {
+        return true;
+    }
+    LIST_FOREACH (m, &local_actor(node, pid)->members, of_actor) {
+        if (may_group(node, rights, HTI_SEE, m->key.group->key,
+                      m->key.group->group, false)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+void hti_rt_set_ractor_knows(ht_node *node, uint64_t pid)
+{
+    struct hti_dir_actor *actor = local_actor(node, pid);
+
+    if (actor != NULL) {
+        actor->ractor_knows = true;
+    }
+}
+
+bool hti_rt_ractor_knows(ht_node *node, uint64_t pid)
+{
+    return local_actor(node, pid)->ractor_knows;
+}
+
 bool hti_rt_may_join(ht_node *node,
                      const struct hti_rights *rights,
                      const char *scope,

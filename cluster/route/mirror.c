@@ -45,17 +45,41 @@ static struct hti_frame *frame_copy(const struct hti_frame *frame)
 /* Whether a link must be told about something. */
 typedef bool (*told_fn)(const struct hti_link *link, const void *what);
 
-static bool is_told_actor(const struct hti_link *link, const void *pid)
+/* Returns is_told, and notes if a ractor node learns of the actor.  That node
+ * keeps the actor until it is told of its end, even if the actor has lost the
+ * name or the group by which it was known. */
+static bool tells_of(const struct hti_link *link, uint64_t pid, bool is_told)
 {
-    return !link->hardtack &&
-           hti_rt_may_know(link->cluster->node, &link->rights,
-                           *(const uint64_t *)pid);
+    if (is_told && !link->hardtack) {
+        hti_rt_set_ractor_knows(link->cluster->node, pid);
+    }
+    return is_told;
 }
 
-/* An actor has ended; grouped says whether it was in a group. */
-static bool is_told_end(const struct hti_link *link, const void *grouped)
+static bool is_told_actor(const struct hti_link *link, const void *what)
 {
-    return !link->hardtack || *(const bool *)grouped;
+    uint64_t pid = *(const uint64_t *)what;
+
+    return !link->hardtack &&
+           tells_of(link, pid,
+                    hti_rt_may_know(link->cluster->node, &link->rights, pid));
+}
+
+struct end {
+    uint64_t pid;
+    bool grouped; /* the actor was in a group */
+};
+
+/* All ractor nodes have the same rights.  A Hardtack node needs an actor's end
+ * only to take the actor out of its groups. */
+static bool is_told_end(const struct hti_link *link, const void *end)
+{
+    const struct end *e = end;
+    ht_node *node = link->cluster->node;
+
+    return link->hardtack
+               ? e->grouped && hti_rt_may_see_end(node, &link->rights, e->pid)
+               : hti_rt_ractor_knows(node, e->pid);
 }
 
 struct member {
@@ -67,8 +91,9 @@ static bool is_told_member(const struct hti_link *link, const void *member)
 {
     const struct member *m = member;
 
-    return hti_rt_may_see(link->cluster->node, &link->rights, m->scope,
-                          m->group, m->pid);
+    return tells_of(link, m->pid,
+                    hti_rt_may_see(link->cluster->node, &link->rights, m->scope,
+                                   m->group, m->pid));
 }
 
 /* Sends frame to every mirrored link that must be told, and takes ownership of
@@ -110,7 +135,8 @@ void hti_mirror_withdraw(void *arg, uint64_t pid, bool grouped)
     struct hti_cluster *c = arg;
 
     if (!is_mute(c)) {
-        broadcast(c, hti_frame_terminate(&pid, 1), is_told_end, &grouped);
+        broadcast(c, hti_frame_terminate(&pid, 1), is_told_end,
+                  &(struct end){pid, grouped});
     }
 }
 

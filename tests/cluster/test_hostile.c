@@ -545,6 +545,35 @@ TEST(test_a_ractor_node_keeps_off_what_is_ours)
     pipe_free(w);
 }
 
+/* A ractor node keeps an actor until it is told of its end, also after the
+ * actor has lost the name by which the node might know it. */
+TEST(test_a_ractor_node_is_told_only_the_ends_of_actors_that_it_knows)
+{
+    static const struct hti_rule rule = {.role = "ractor",
+                                         .target = "send plain"};
+    struct probe named = {0}, other = {0};
+    struct hti_policy *policy;
+    struct pipe_end *end;
+    char why[200];
+    bool closed;
+
+    w = pipe_new(19);
+    a = pipe_start(w, "a", &any);
+    CHECK_OK(hti_policy_new(&rule, 1, &policy, why, sizeof why));
+    hti_rt_set_policy(a->node, policy);
+    CHECK_OK(probe_spawn(a, "plain", false, &named));
+    CHECK_OK(probe_spawn(a, "other", false, &other));
+    end = join("rust@test", "rust:9");
+    CHECK(was_told(end, "plain"));
+    CHECK_OK(ht_unregister(a->node, "plain"));
+    drain(end, &closed);
+    CHECK_OK(ht_stop(a->node, other.ref, NULL));
+    assert_int_equal(drain(end, &closed), 0);
+    CHECK_OK(ht_stop(a->node, named.ref, NULL));
+    CHECK(drain(end, &closed) > 0 && !closed);
+    pipe_free(w);
+}
+
 /* What it may from now on it is told when it comes again. */
 TEST(test_new_rules_end_the_links_that_they_are_about)
 {
